@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -21,8 +22,9 @@ type benchSettings struct {
 	cfg     bench.Config
 	json    bool
 	short   bool
-	dir     string // for the databases of the relays
-	profile string // folder, "" is off
+	dir     string          // for the databases of the relays
+	profile string          // folder, "" is off
+	relay   benchExecutable // without a path it is this binary
 }
 
 const benchAbout = `Starts relays of its own and measures them. What it prints depends on the
@@ -35,11 +37,19 @@ func parseBench(args []string, out io.Writer) (benchSettings, error) {
 	var only listValue
 	d := bench.Default()
 	f := newFlags("bench")
-	f.BoolVar(&s.short, "short", false, "take less than a minute")
+	f.BoolVar(&s.short, "short", false, "take about a minute, with smaller crowds and databases")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of a table")
 	f.Var(&only, "only", "`parts` to run, separated by commas: "+strings.Join(bench.Parts(), ", ")+"; live, auth, idle and aelos name all parts of a kind")
 	f.StringVar(&s.dir, "dir", "", "`folder` for the database of the relay; it should be on the disk that is to be measured (default: one for temporary files that is not in memory)")
 	f.StringVar(&s.profile, "profile", "", "`folder` for processor and memory profiles of the relay, one each per measurement")
+	f.StringVar(&s.relay.path, "relay", "", "`file` of another blindpost binary to measure; its sweep is left out")
+	f.Func("env", "`NAME=VALUE` for the environment of the relay alone, such as GOMEMLIMIT=64MiB; may be repeated", func(v string) error {
+		if !strings.Contains(v, "=") {
+			return errors.New("it must be NAME=VALUE")
+		}
+		s.relay.environ = append(s.relay.environ, v)
+		return nil
+	})
 	measure := f.Duration("measure", d.Measure, "`time` that one measurement takes")
 	f.IntVar(&d.MessageBytes, "message-bytes", d.MessageBytes, "`bytes` of ciphertext in a message")
 	f.IntVar(&d.Burst, "burst", d.Burst, "`messages` that one pair sends at a time while latency is measured")
@@ -55,25 +65,28 @@ func parseBench(args []string, out io.Writer) (benchSettings, error) {
 	f.Visit(func(fl *flag.Flag) {
 		if fl.Name == "measure" {
 			s.cfg.Measure = *measure
+			s.cfg.Warmup = min(s.cfg.Warmup, *measure/4)
 		}
 	})
-	s.cfg.Only = only
+	s.cfg.Only, s.cfg.OtherBinary = only, s.relay.path != ""
 	s.cfg.MessageBytes, s.cfg.Burst, s.cfg.Senders, s.cfg.Askers = d.MessageBytes, d.Burst, d.Senders, d.Askers
 	return s, s.cfg.Check()
 }
 
-// runBench measures relays that it starts from its own executable.
+// runBench measures relays that it starts from its own executable, or from another.
 func runBench(ctx context.Context, e env, args []string) int {
 	s, err := parseBench(args, e.stdout)
 	if err != nil {
 		return noFlags(e, "bench", err)
 	}
-	exe, err := os.Executable()
+	if !s.cfg.OtherBinary {
+		s.relay.path, err = os.Executable()
+	}
 	if err != nil {
 		fmt.Fprintf(e.stderr, "blindpost bench: failed to find the executable: %v\n", err)
 		return 1
 	}
-	if err := measureAndReport(ctx, e, s, benchExecutable{path: exe}); err != nil {
+	if err := measureAndReport(ctx, e, s, s.relay); err != nil {
 		if ctx.Err() != nil {
 			err = errors.New("interrupted") // the other errors follow from that
 		}
@@ -111,6 +124,9 @@ func measureAndReport(ctx context.Context, e env, s benchSettings, exe benchExec
 	m := benchMachine{
 		Version: buildInfo().Version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH,
 		CPUs: runtime.GOMAXPROCS(0), Date: begin.UTC().Format(time.RFC3339), InMemory: inMemory,
+	}
+	if s.cfg.OtherBinary {
+		m.Version = "in " + filepath.Base(exe.path)
 	}
 	switch {
 	case s.json && errRun != nil:

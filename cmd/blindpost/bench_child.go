@@ -23,11 +23,12 @@ import (
 	"blindpost/shared/proof/bench"
 	"blindpost/shared/proof/port"
 	"blindpost/shared/settings"
+	"blindpost/shared/standalone"
 )
 
-// benchExecutable is how to run this binary again. before goes before the
-// arguments, environ is added to the environment; both are for tests, in which
-// this binary is the test program.
+// benchExecutable is how to run the relay. before goes before the
+// arguments, for tests, in which this binary is the test program. environ is added to the
+// environment.
 type benchExecutable struct {
 	path    string
 	before  []string
@@ -44,8 +45,8 @@ type benchLauncher struct {
 
 const (
 	// benchReady is how long a relay may take to start, benchStop to end.
-	benchReady = 20 * time.Second
-	benchStop  = 15 * time.Second
+	benchReady = 3 * time.Minute
+	benchStop  = time.Minute
 )
 
 // benchChild is a relay in another process.
@@ -57,6 +58,7 @@ type benchChild struct {
 	release []func()
 	profile string
 	said    *benchTail
+	halted  bool
 	exited  chan struct{} // closed when the process has ended
 	err     error         // why, set before
 }
@@ -65,9 +67,9 @@ var _ bench.Relay = (*benchChild)(nil)
 
 // start is a bench.Launcher. The relay dies with ctx and, where the system can do
 // that, with this process.
-func (l benchLauncher) start(ctx context.Context, plain bool) (bench.Relay, error) {
+func (l benchLauncher) start(ctx context.Context, plain bool, database string) (bench.Relay, error) {
 	c := &benchChild{profile: l.profile, said: &benchTail{}, exited: make(chan struct{})}
-	if err := c.start(ctx, l, plain); err != nil {
+	if err := c.start(ctx, l, plain, database); err != nil {
 		return nil, fmt.Errorf("failed to start a relay: %w", errors.Join(err, c.cleanUp()))
 	}
 	if err := c.ready(ctx, plain); err != nil {
@@ -76,7 +78,7 @@ func (l benchLauncher) start(ctx context.Context, plain bool) (bench.Relay, erro
 	return c, nil
 }
 
-func (c *benchChild) start(ctx context.Context, l benchLauncher, plain bool) error {
+func (c *benchChild) start(ctx context.Context, l benchLauncher, plain bool, database string) error {
 	c.target.Host = "localhost"
 	for _, address := range []*string{&c.target.Addr, &c.metrics} {
 		held, release, err := port.Hold()
@@ -88,6 +90,11 @@ func (c *benchChild) start(ctx context.Context, l benchLauncher, plain bool) err
 	var err error
 	if c.dir, err = os.MkdirTemp(l.dir, "relay-"); err != nil {
 		return fmt.Errorf("failed to make a data folder: %w", err)
+	}
+	if database != "" {
+		if err := os.Rename(database, filepath.Join(c.dir, standalone.DatabaseFile)); err != nil {
+			return err
+		}
 	}
 	if err := c.shareSecret(); err != nil {
 		return err
@@ -108,7 +115,7 @@ func (c *benchChild) cleanUp() error {
 	return os.RemoveAll(c.dir)
 }
 
-// args start a relay with an empty database, no limits and, unless plain, a self-signed
+// args start a relay with no limits and, unless plain, a self-signed
 // certificate.
 func (c *benchChild) args(plain bool) []string {
 	args := []string{
@@ -249,15 +256,25 @@ func (c *benchChild) Target() bench.Target { return c.target }
 // Usage implements bench.Relay.
 func (c *benchChild) Usage() (bench.Usage, bool) { return processUsage(c.cmd.Process.Pid) }
 
-// Stop implements bench.Relay. It is an error if the relay ended by itself or with a
-// failure; the error quotes the end of its output.
+// Stop implements bench.Relay.
 func (c *benchChild) Stop() error {
+	_, err := c.Halt(false)
+	return errors.Join(err, c.cleanUp())
+}
+
+// Halt implements bench.Relay. It is an error if the relay ended by itself or with a
+// failure; the error quotes the end of its output.
+func (c *benchChild) Halt(kill bool) (string, error) {
+	if c.halted {
+		return c.dir, nil
+	}
+	c.halted = true
 	alone, forced := false, false
 	select {
 	case <-c.exited:
 		alone = true
 	default:
-		if forced = c.cmd.Process.Signal(syscall.SIGTERM) != nil; forced { // Windows has no such signal
+		if forced = kill || c.cmd.Process.Signal(syscall.SIGTERM) != nil; forced { // Windows has no such signal
 			_ = c.cmd.Process.Kill()
 		}
 		select {
@@ -267,11 +284,10 @@ func (c *benchChild) Stop() error {
 			<-c.exited
 		}
 	}
-	err := c.cleanUp()
 	if alone || (c.err != nil && !forced) {
-		err = errors.Join(fmt.Errorf("the relay has ended (%v) and said: %q", c.cmd.ProcessState, c.said.String()), err)
+		return c.dir, fmt.Errorf("the relay has ended (%v) and said: %q", c.cmd.ProcessState, c.said.String())
 	}
-	return err
+	return c.dir, nil
 }
 
 // withoutSettings is an environment without the variables that set up a relay.

@@ -37,7 +37,7 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 	}
 	idle := fmt.Sprintf("bytes per idle connection, %s of them, ", commas(float64(c.Idle)))
 	rows := append(live(c.FewPairs, bench.LiveFew), live(c.ManyPairs, bench.LiveMany)...)
-	return append(rows, []benchRow{
+	rows = append(rows, []benchRow{
 		{bench.StoredRate, fmt.Sprintf("stored messages/s, durable, to %s clients offline", commas(float64(c.Senders))), commas},
 		{bench.StoredCPU, "  processor time of the relay for one", benchMicros},
 		{bench.DrainRate, fmt.Sprintf("drained messages/s, %s of them, confirmed", commas(r[bench.DrainMessages])), commas},
@@ -47,6 +47,8 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 		{bench.Exchanges.P50, latency(bench.Exchanges, "median"), benchMillis},
 		{bench.Exchanges.P99, latency(bench.Exchanges, "99 of 100"), benchMillis},
 		{bench.Exchanges.Most, latency(bench.Exchanges, "longest"), benchMillis},
+		{bench.ExchangesHalf.P50, latency(bench.ExchangesHalf, "half load, median"), benchMillis},
+		{bench.ExchangesHalf.P99, latency(bench.ExchangesHalf, "half load, 99 of 100"), benchMillis},
 		{bench.AelosSmall.Rate, snapshots(c.SmallSnapshot), commas},
 		{bench.AelosSmall.CPU, "  processor time of the relay for one copy", benchMicros},
 		{bench.AelosLarge.Rate, snapshots(c.LargeSnapshot), commas},
@@ -67,11 +69,38 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 		{bench.AuthPlain.CPU, "  processor time of the relay for one", benchMicros},
 		{bench.AuthTLS.Rate, "connections + authentications/s, TLS", commas},
 		{bench.AuthTLS.CPU, "  processor time of the relay for one", benchMicros},
+		{bench.AuthResumed.Rate, "connections + authentications/s, TLS resumed", commas},
+		{bench.AuthResumed.CPU, "  processor time of the relay for one", benchMicros},
 		{bench.IdlePlain.Resident, idle + "behind a TLS proxy", commas},
 		{bench.IdlePlain.Anonymous, "  without mapped files", commas},
 		{bench.IdleTLS.Resident, idle + "TLS ended here", commas},
 		{bench.IdleTLS.Anonymous, "  without mapped files", commas},
 	}...)
+	return append(rows, crowdRows(c, r)...)
+}
+
+// crowdRows are the lines about many connections and large databases.
+func crowdRows(c bench.Config, r bench.Report) []benchRow {
+	count := func(n int) string { return commas(float64(n)) }
+	ratio := func(k bench.ScaleKeys, what string) benchRow {
+		text := fmt.Sprintf("  %s: %s against %s us", what, commas(r[k.Many]), commas(r[k.Few]))
+		return benchRow{k.Ratio, text, func(v float64) string { return fmt.Sprintf("%.2f times", v) }}
+	}
+	restarted := c.Households * c.RestartTimes
+	return []benchRow{
+		{bench.Wave.P50, fmt.Sprintf("%s idle connections, then %s speak at once: median wait", count(c.Silent), count(c.Speakers)), benchMillis},
+		{bench.Wave.Most, "  longest", benchMillis},
+		{bench.RestartTime, fmt.Sprintf("first AuthOk after kill -9, %s members online, %s messages", count(2*restarted), count(bench.RestartWaiting*restarted)), benchMillis},
+		{bench.RestartCPU, "  processor time of the relay until then", benchMillis},
+		{bench.ScaleStart, fmt.Sprintf("%s namespaces (against %s), without TLS: start", count(c.Households*c.ScaleTimes), count(c.Households)), benchMillis},
+		{bench.ScaleMemory, "  bytes of memory after it, without mapped files", commas},
+		ratio(bench.ScaleConnect, "a connect"),
+		ratio(bench.ScaleStore, "a store"),
+		ratio(bench.ScaleRush, "processor time for both, many at a time"),
+		ratio(bench.ScaleSweep, "sweep of a due namespace that stays"),
+		ratio(bench.ScaleExpiry, "sweep of one that has expired"),
+		ratio(bench.ScaleUpkeep, "the other upkeep of a minute"),
+	}
 }
 
 // printBenchTable prints the table for people.
@@ -83,7 +112,7 @@ func printBenchTable(w io.Writer, m benchMachine, c bench.Config, r bench.Report
 		"Live and stored messages have %d bytes of ciphertext. Latency is counted from when a\n"+
 		"message was due; messages are due at random times, %d of one pair at once, at %.0f %% of the\n"+
 		"throughput, but at no more than %s/s. The agents that authenticate are known to the\n"+
-		"relay and begin with a full handshake; each idle agent has a namespace of its own.\n"+
+		"relay; each idle agent has a namespace of its own.\n"+
 		"An Agentknock exchange is three messages of that size, each stored, acknowledged,\n"+
 		"delivered, and acknowledged again. What Aelos boats publish is sealed for each viewer\n"+
 		"and opened there, which the generator pays for.\n", c.MessageBytes, c.Burst, c.LatencyShare*100, commas(c.LatencyRate))

@@ -58,6 +58,7 @@ func tinyBench(only ...string) benchSettings {
 	c.Only = only
 	c.FewPairs, c.ManyPairs, c.Senders, c.Askers, c.Agents, c.Idle = 4, 6, 3, 6, 5, 7
 	c.Boats, c.Viewers = 60, 3 // of the boats, a fifth has its moment within the time
+	c.Silent, c.Speakers, c.Households, c.RestartTimes, c.ScaleTimes = 7, 2, 3, 4, 5
 	c.LatencyRate = 2000
 	c.Warmup, c.Measure, c.Patience = 20*time.Millisecond, 200*time.Millisecond, 0
 	return benchSettings{cfg: c, short: true}
@@ -80,6 +81,7 @@ func TestBenchMeasuresRelaysInOtherProcesses(t *testing.T) {
 		"live_msgs_per_s_64", "live_p99_ms_64", "live_msgs_per_s_1000", "live_p99_ms_1000",
 		"stored_msgs_per_s", "drain_msgs_per_s", "agentknock_exchanges_per_s", "agentknock_p99_ms",
 		"aelos_snapshots_per_s_1k", "aelos_snapshots_per_s_32k", "aelos_p99_ms_1000_boats", "auth_per_s", "auth_tls_per_s",
+		"auth_resumed_per_s", "wave_max_ms", "restart_first_auth_ms", "scale_store_ratio", "scale_sweep_ratio",
 	} {
 		if v, ok := got[k].(float64); !ok || v <= 0 {
 			t.Errorf("%s is %v", k, got[k])
@@ -137,7 +139,7 @@ func TestBenchSaysWhyARelayDoesNotStart(t *testing.T) {
 // Stop reports a relay that has died, with the end of its output.
 func TestBenchNoticesThatARelayDies(t *testing.T) {
 	l := benchLauncher{exe: testExecutable(t), dir: t.TempDir(), environ: os.Environ()}
-	r, err := l.start(t.Context(), true)
+	r, err := l.start(t.Context(), true, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +158,7 @@ func TestBenchNoticesThatARelayDies(t *testing.T) {
 func TestBenchEndsItsRelayWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	l := benchLauncher{exe: testExecutable(t), dir: t.TempDir(), environ: os.Environ()}
-	r, err := l.start(ctx, true)
+	r, err := l.start(ctx, true, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +177,7 @@ func TestBenchParentProcess(t *testing.T) {
 		t.Skip("for another test only")
 	}
 	l := benchLauncher{exe: testExecutable(t), dir: os.Getenv(benchParentVariable), environ: os.Environ()}
-	r, err := l.start(context.Background(), true)
+	r, err := l.start(context.Background(), true, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,15 +243,19 @@ func TestBenchFlags(t *testing.T) {
 	}
 	want := bench.Short()
 	want.Only, want.Measure = []string{"live", "stored", "idle-tls"}, time.Second
-	if !slices.Equal(s.cfg.Only, want.Only) || s.cfg.Measure != want.Measure || s.cfg.Warmup != want.Warmup || s.cfg.Senders != 9 || s.cfg.Askers != 8 ||
+	if !slices.Equal(s.cfg.Only, want.Only) || s.cfg.Measure != want.Measure || s.cfg.Warmup != want.Measure/4 || s.cfg.Senders != 9 || s.cfg.Askers != 8 ||
 		s.cfg.MessageBytes != 100 || s.cfg.Burst != 2 || !s.json || !s.short || s.dir != "d" || s.profile != "p" {
 		t.Errorf("got %+v", s)
 	}
 	if s, err = parseBench(nil, io.Discard); err != nil || s.cfg.Measure != bench.Default().Measure || s.cfg.Idle != 5000 || s.cfg.FewPairs != 64 || s.cfg.ManyPairs != 1000 {
 		t.Errorf("without flags: %+v, %v", s, err)
 	}
+	s, err = parseBench(strings.Fields("--relay old --env A=1,2 --env B=3"), io.Discard)
+	if err != nil || !s.cfg.OtherBinary || s.relay.path != "old" || !slices.Equal(s.relay.environ, []string{"A=1,2", "B=3"}) {
+		t.Errorf("another binary: %+v, %v", s, err)
+	}
 	for args, said := range map[string]string{
-		"--only life": `"life"`, "--senders 0": "senders", "--askers 0": "asking clients", "--measure -1s": "time", "--bogus": "bogus", "more": `"more"`, "--message-bytes 3": "16 bytes",
+		"--env GOGC": "NAME=VALUE", "--only life": `"life"`, "--senders 0": "senders", "--askers 0": "asking clients", "--measure -1s": "time", "--bogus": "bogus", "more": `"more"`, "--message-bytes 3": "16 bytes",
 	} {
 		var errout bytes.Buffer
 		if status := runBench(t.Context(), env{stdout: io.Discard, stderr: &errout}, strings.Fields(args)); status != 2 || !strings.Contains(errout.String(), said) {
@@ -266,7 +272,7 @@ func TestBenchTable(t *testing.T) {
 	cfg := bench.Default()
 	report := bench.Report{
 		"live_msgs_per_s_64": 61234.4, "live_latency_load_msgs_per_s_64": 48987, "live_p50_ms_64": 1.234, "live_p99_ms_64": 10.5,
-		"stored_msgs_per_s": 9999, "idle_bytes_tls": 30000, "auth_tls_per_s": 812,
+		"stored_msgs_per_s": 9999, "idle_bytes_tls": 10500, "auth_tls_per_s": 812,
 	}
 	m := benchMachine{Version: "v1", Go: "go1.26", OS: "linux", Arch: "amd64", CPUs: 2, Date: "2026-01-02T03:04:05Z", InMemory: true}
 	var out bytes.Buffer
@@ -280,10 +286,10 @@ func TestBenchTable(t *testing.T) {
 	want := strings.TrimPrefix(`
 live messages/s, 64 pairs                                         61,234  goal: at least 50,000: met
   latency at 48,987/s, median                                    1.23 ms
-  latency at 48,987/s, 99 of 100                                10.50 ms  goal: at most 10.00 ms: MISSED
-stored messages/s, durable, to 512 clients offline                 9,999  goal: at least 10,000: MISSED
+  latency at 48,987/s, 99 of 100                                10.50 ms  goal: at most 6.00 ms: MISSED
+stored messages/s, durable, to 512 clients offline                 9,999  goal: at least 20,000: MISSED
 connections + authentications/s, TLS                                 812
-bytes per idle connection, 5,000 of them, TLS ended here          30,000  goal: at most 30,000: met
+bytes per idle connection, 5,000 of them, TLS ended here          10,500  goal: at most 10,500: met
 `, "\n")
 	if table != want {
 		t.Errorf("got\n%s\nwant\n%s", table, want)

@@ -2,6 +2,9 @@ package bench
 
 import (
 	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"slices"
 	"time"
 
 	skaldclient "blindpost/shared/client/skald"
@@ -17,11 +20,11 @@ func (f *fleet) agents(n int) ([]*skaldclient.Identity, error) {
 	return ids, err
 }
 
-// enterAll connects all agents, some at a time.
-func (f *fleet) enterAll(ids []*skaldclient.Identity, atATime int) ([]*conn, error) {
+// enterAll connects all agents, each to its own target.
+func (f *fleet) enterAll(ids []*skaldclient.Identity, at []Target) ([]*conn, error) {
 	conns := make([]*conn, len(ids))
-	err := f.each(len(ids), atATime, func(i int) (err error) {
-		conns[i], err = f.enter(skaldclient.AgentAuth(ids[i]))
+	err := f.each(len(ids), rush, func(i int) (err error) {
+		conns[i], err = f.enterAt(&at[i], skaldclient.AgentAuth(ids[i]))
 		return err
 	})
 	return conns, err
@@ -34,16 +37,26 @@ func (f *fleet) leaveAll(conns []*conn) error {
 	})
 }
 
+var errNotResumed = errors.New("the relay has not resumed a TLS session")
+
 // authRate measures connections that are opened and authenticated per second: TCP,
 // TLS if the relay has it, upgrade, challenge, signature, AuthOk. The agents are
 // known to the relay. They all connect, one round; they all leave, which is not
 // measured; and again, until the rounds have taken as long as is to be measured.
-func (f *fleet) authRate(relay Relay, what string, agents int, measure time.Duration) (n uint64, l lap, err error) {
+// With resume, each agent resumes the TLS session of its last connection.
+func (f *fleet) authRate(relay Relay, what string, agents int, resume bool, measure time.Duration) (n uint64, l lap, err error) {
 	ids, err := f.agents(agents)
 	if err != nil {
 		return 0, lap{}, err
 	}
-	conns, err := f.enterAll(ids, rush) // they become known, and everything warm
+	at := slices.Repeat([]Target{f.target}, agents)
+	if resume {
+		for i := range at {
+			at[i].TLS = f.target.TLS.Clone()
+			at[i].TLS.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+		}
+	}
+	conns, err := f.enterAll(ids, at) // they become known, and everything warm
 	if err != nil {
 		return 0, lap{}, err
 	}
@@ -54,10 +67,13 @@ func (f *fleet) authRate(relay Relay, what string, agents int, measure time.Dura
 	defer done()
 	for l.took < measure {
 		watch := startPart(relay)
-		conns, err := f.enterAll(ids, rush)
+		conns, err := f.enterAll(ids, at)
 		round := watch.stop()
 		if err != nil {
 			return 0, lap{}, err
+		}
+		if resume && slices.ContainsFunc(conns, func(c *conn) bool { return !c.nc.(*tls.Conn).ConnectionState().DidResume }) {
+			return 0, lap{}, errNotResumed
 		}
 		n += uint64(len(conns))
 		l.took += round.took

@@ -34,6 +34,7 @@
 // household.go its protocol, fleet.go the connections of one part. auth.go, idle.go,
 // live.go, pace.go, stored.go and drain.go are the parts; knock.go and knock_devices.go
 // are that of Agentknock, aelos.go and aelos_run.go that of Aelos, each with the peers of
-// its test suite; run.go runs them,
+// its test suite. wave.go, restart.go, scale.go and sweep.go are the parts with crowds, and
+// clone.go makes their databases. run.go runs them,
 // report.go is the result.
 package bench

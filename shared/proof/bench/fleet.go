@@ -64,7 +64,11 @@ func (f *fleet) end() {
 
 // enter opens a connection and authenticates.
 func (f *fleet) enter(auth skaldclient.AuthFunc) (*conn, error) {
-	c, err := f.dial(skaldPath)
+	return f.enterAt(&f.target, auth)
+}
+
+func (f *fleet) enterAt(t *Target, auth skaldclient.AuthFunc) (*conn, error) {
+	c, err := f.dialAt(t, skaldPath)
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +81,10 @@ func (f *fleet) enter(auth skaldclient.AuthFunc) (*conn, error) {
 }
 
 // dial opens a connection of the fleet.
-func (f *fleet) dial(path string) (*conn, error) {
-	c, err := f.target.dial(f.ctx, path)
+func (f *fleet) dial(path string) (*conn, error) { return f.dialAt(&f.target, path) }
+
+func (f *fleet) dialAt(t *Target, path string) (*conn, error) {
+	c, err := t.dial(f.ctx, path)
 	if err != nil {
 		return nil, f.because(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	skaldclient "blindpost/shared/client/skald"
 )
 
 // idleResult is memory per idle connection, in bytes.
@@ -30,16 +32,8 @@ func (f *fleet) idle(relay Relay, what string, n int, patience time.Duration) (i
 	if !ok {
 		return idleResult{}, errNoUsage
 	}
-	ids, err := f.agents(n)
-	if err != nil {
+	if err := f.enterIdle(n); err != nil {
 		return idleResult{}, err
-	}
-	conns, err := f.enterAll(ids, openers)
-	if err != nil {
-		return idleResult{}, err
-	}
-	for _, c := range conns {
-		f.watch("idle agent", c)
 	}
 	after, err := f.quiet(relay, patience)
 	if err != nil {
@@ -54,6 +48,21 @@ func (f *fleet) idle(relay Relay, what string, n int, patience time.Duration) (i
 		resident:  per(after.Resident, before.Resident),
 		anonymous: per(after.Anonymous, before.Anonymous),
 	}, nil
+}
+
+// enterIdle connects n new agents that only answer pings.
+func (f *fleet) enterIdle(n int) error {
+	ids, err := f.agents(n)
+	if err != nil {
+		return err
+	}
+	return f.each(n, openers, func(i int) error {
+		c, err := f.enter(skaldclient.AgentAuth(ids[i]))
+		if err == nil {
+			f.watch("idle agent", c)
+		}
+		return err
+	})
 }
 
 // quiet waits until the relay does next to nothing and its memory stays as it is,

@@ -217,6 +217,7 @@ func (r *knockRun) latency(relay Relay, what string, rate float64, warmup, measu
 	for _, k := range r.knockers {
 		k.mu.Lock()
 		all.merge(&k.latency)
+		k.latency = histogram{}
 		k.mu.Unlock()
 	}
 	return all, r.fleet.because(err)

@@ -20,6 +20,9 @@ type Relay interface {
 	// Measuring is called when something is being measured that takes about
 	// expect, and done when it is over.
 	Measuring(what string, expect time.Duration) (done func())
+	// Halt ends the relay, in good order or as kill -9 does, and returns its data folder. That
+	// stays until Stop.
+	Halt(kill bool) (dir string, err error)
 	// Stop ends the relay and removes what it has stored.
 	Stop() error
 }

@@ -32,13 +32,17 @@ func (r *liveRun) latency(relay Relay, what string, rate float64, burst int, war
 		err = r.settle()
 	}
 	watch.stop()
-	var all histogram
+	return r.latencies(), err
+}
+
+// latencies are those of all pairs.
+func (r *liveRun) latencies() (all histogram) {
 	for _, p := range r.pairs {
 		p.latencyMu.Lock()
 		all.merge(&p.latency)
 		p.latencyMu.Unlock()
 	}
-	return all, err
+	return all
 }
 
 // pace sends one burst after another until all that was due before the end is

@@ -42,10 +42,18 @@ var (
 		"agentknock_exchanges_per_s", "agentknock_latency_load_exchanges_per_s", "agentknock_p50_ms", "agentknock_p99_ms", "agentknock_max_ms",
 		"agentknock_relay_cpu_us_per_exchange",
 	}
-	AuthPlain = AuthKeys{"auth_per_s", "auth_relay_cpu_us"}
-	AuthTLS   = AuthKeys{"auth_tls_per_s", "auth_tls_relay_cpu_us"}
-	IdlePlain = IdleKeys{"idle_bytes_plain", "idle_anonymous_bytes_plain"}
-	IdleTLS   = IdleKeys{"idle_bytes_tls", "idle_anonymous_bytes_tls"}
+	// ExchangesHalf are their latencies at half of the throughput.
+	ExchangesHalf = LiveKeys{
+		LatencyRate: "agentknock_half_load_exchanges_per_s", P50: "agentknock_half_p50_ms", P99: "agentknock_half_p99_ms", Most: "agentknock_half_max_ms",
+	}
+	// Wave are the waits of those who speak at once.
+	Wave = LiveKeys{P50: "wave_p50_ms", P99: "wave_p99_ms", Most: "wave_max_ms"}
+
+	AuthPlain   = AuthKeys{"auth_per_s", "auth_relay_cpu_us"}
+	AuthTLS     = AuthKeys{"auth_tls_per_s", "auth_tls_relay_cpu_us"}
+	AuthResumed = AuthKeys{"auth_resumed_per_s", "auth_resumed_relay_cpu_us"}
+	IdlePlain   = IdleKeys{"idle_bytes_plain", "idle_anonymous_bytes_plain"}
+	IdleTLS     = IdleKeys{"idle_bytes_tls", "idle_anonymous_bytes_tls"}
 
 	AelosSmall = AelosKeys{"aelos_snapshots_per_s_1k", "aelos_relay_cpu_us_per_copy_1k"}
 	AelosLarge = AelosKeys{"aelos_snapshots_per_s_32k", "aelos_relay_cpu_us_per_copy_32k"}
@@ -75,6 +83,31 @@ const (
 // PipeOthers are live messages beside many busy pipes.
 var PipeOthers = struct{ P50, P99, Most Key }{"pipe_others_p50_ms", "pipe_others_p99_ms", "pipe_others_max_ms"}
 
+// Keys of starts: after kill -9, and in good order with many namespaces.
+const (
+	RestartTime Key = "restart_first_auth_ms"
+	RestartCPU  Key = "restart_relay_cpu_ms"
+	ScaleStart  Key = "scale_start_ms"
+	ScaleMemory Key = "scale_anonymous_bytes"
+)
+
+// ScaleKeys are a time with few namespaces, the same with many, and their ratio.
+type ScaleKeys struct{ Few, Many, Ratio Key }
+
+func scaleKeys(what Key) ScaleKeys {
+	return ScaleKeys{"scale_" + what + "_us_few", "scale_" + what + "_us_many", "scale_" + what + "_ratio"}
+}
+
+// What is compared.
+var (
+	ScaleConnect = scaleKeys("connect")
+	ScaleStore   = scaleKeys("store")
+	ScaleRush    = scaleKeys("rush_relay_cpu") // connect, store and leave, many at a time
+	ScaleSweep   = scaleKeys("sweep")          // a namespace that is due and stays
+	ScaleExpiry  = scaleKeys("expiry")         // one that is deleted
+	ScaleUpkeep  = scaleKeys("upkeep")         // the other work of each minute
+)
+
 // Goal is what we want a number to be.
 type Goal struct {
 	Value float64
@@ -94,12 +127,29 @@ func (g Goal) Met(v float64) bool {
 // Goals are for two processors with the load generator beside the relay.
 var Goals = map[Key]Goal{
 	LiveFew.Rate:       {50_000, false},
-	LiveFew.P99:        {10, true},
-	StoredRate:         {10_000, false},
+	LiveFew.CPU:        {12, true},
+	LiveFew.P99:        {6, true},
+	LiveMany.CPU:       {14, true},
+	LiveMany.P99:       {10, true},
+	StoredRate:         {20_000, false},
+	StoredCPU:          {60, true},
+	Exchanges.CPU:      {400, true},
+	ExchangesHalf.P99:  {60, true},
+	AelosSmall.CPU:     {5, true},
+	AelosLarge.CPU:     {30, true},
 	AuthPlain.Rate:     {5_000, false},
+	AuthPlain.CPU:      {150, true},
+	AuthTLS.CPU:        {500, true},
+	AuthResumed.CPU:    {300, true},
 	PipeOthers.P99:     {50, true},
-	IdlePlain.Resident: {10_000, true},
-	IdleTLS.Resident:   {30_000, true},
+	IdlePlain.Resident: {4_000, true},
+	IdleTLS.Resident:   {10_500, true},
+	Wave.Most:          {100, true},
+	RestartTime:        {2_000, true},
+	ScaleConnect.Ratio: {1.3, true},
+	ScaleStore.Ratio:   {1.3, true},
+	ScaleSweep.Ratio:   {1.3, true},
+	ScaleExpiry.Ratio:  {1.3, true},
 }
 
 // cpuPer notes what the relay spent on each of n things, where that is known.

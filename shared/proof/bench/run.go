@@ -24,6 +24,13 @@ type Config struct {
 	Agents int
 	// Idle is how many connections are idle.
 	Idle int
+	// Silent is how many connections are idle when Speakers of them send at once.
+	Silent, Speakers int
+	// Households is how many real households a large database is made of. That of the restart has
+	// each RestartTimes times, and that of the comparison ScaleTimes times.
+	Households, RestartTimes, ScaleTimes int
+	// OtherBinary says that the relays are not this binary. Their sweep cannot be measured then.
+	OtherBinary bool
 	// Boats is how many Aelos boats publish once a second, each to one viewer;
 	// Viewers is how many watch the one boat that publishes as fast as it can.
 	Boats, Viewers int
@@ -49,20 +56,22 @@ type Config struct {
 	Progress func(string)
 }
 
-// Default measures for about three minutes.
+// Default measures for about six minutes.
 func Default() Config {
 	return Config{
 		FewPairs: 64, ManyPairs: 1000, Senders: 512, Askers: 256, Agents: 1000, Idle: 5000,
+		Silent: 15_000, Speakers: 1000, Households: 1000, RestartTimes: 50, ScaleTimes: 1000,
 		Boats: 1000, Viewers: 8, Pipes: 200, SmallSnapshot: 1 << 10, LargeSnapshot: 32 << 10,
 		MessageBytes: 256, Burst: 4, LatencyRate: 50_000, LatencyShare: 0.8,
 		Warmup: 2 * time.Second, Measure: 10 * time.Second, Patience: 20 * time.Second,
 	}
 }
 
-// Short is Default in less than a minute.
+// Short is Default in about a minute, with smaller crowds and databases.
 func Short() Config {
 	c := Default()
 	c.Warmup, c.Measure, c.Patience = 500*time.Millisecond, 2*time.Second, 3*time.Second
+	c.Silent, c.Speakers, c.Households, c.RestartTimes, c.ScaleTimes = 600, 100, 100, 20, 50
 	return c
 }
 
@@ -71,6 +80,7 @@ func (c Config) Check() error {
 	for name, n := range map[string]int{
 		"pairs": min(c.FewPairs, c.ManyPairs), "senders": c.Senders, "asking clients": c.Askers, "agents": c.Agents,
 		"idle connections": c.Idle, "messages in a burst": c.Burst, "boats": c.Boats, "viewers": c.Viewers, "pipes": c.Pipes,
+		"speakers": c.Speakers, "connections that stay silent": c.Silent - 2*c.Speakers, "households": min(c.Households, c.RestartTimes, c.ScaleTimes),
 	} {
 		if n < 1 {
 			return fmt.Errorf("the number of %s must be 1 or more", name)
@@ -90,9 +100,9 @@ func (c Config) Check() error {
 	return err
 }
 
-// Launcher starts a relay with an empty database and its limits lifted. If plain,
-// it is reached as by a proxy that has ended TLS.
-type Launcher func(ctx context.Context, plain bool) (Relay, error)
+// Launcher starts a relay with its limits lifted. If plain, it is reached as by a proxy that has
+// ended TLS. It moves the file database into its data folder; with "" it begins empty.
+type Launcher func(ctx context.Context, plain bool, database string) (Relay, error)
 
 // part is what runs against one relay.
 type part struct {
@@ -123,6 +133,9 @@ func allParts() []part {
 		{"auth-tls", false, "connections and authentications, with TLS",
 			func(c Config) int { return c.Agents },
 			func(s *partRun) error { return s.auth(AuthTLS) }},
+		{"auth-resumed", false, "connections and authentications, with resumed TLS",
+			func(c Config) int { return c.Agents },
+			func(s *partRun) error { return s.auth(AuthResumed) }},
 		{"idle-plain", true, "memory of idle connections, without TLS",
 			func(c Config) int { return c.Idle },
 			func(s *partRun) error { return s.idle(IdlePlain) }},
@@ -141,6 +154,15 @@ func allParts() []part {
 		{"pipe", false, "Skald pipes, and live messages beside them",
 			func(c Config) int { return 2*c.Pipes + 2*c.FewPairs + c.Pipes/pipesOfOne + 1 },
 			(*partRun).pipes},
+		{"wave", false, "many idle connections, of which some speak at once",
+			func(c Config) int { return c.Silent },
+			(*partRun).wave},
+		{"restart", true, "a restart after kill -9",
+			func(c Config) int { return 3 * c.Households },
+			(*partRun).restart},
+		{"scale", true, "many namespaces against few",
+			func(c Config) int { return c.Households },
+			(*partRun).scale},
 	}
 }
 
@@ -194,6 +216,8 @@ type partRun struct {
 	relay Relay
 	fleet *fleet
 	out   Report
+	// launch starts a further relay.
+	launch func(plain bool, database string) (Relay, error)
 }
 
 // Run measures, each part against a relay that is started for it, and returns
@@ -223,14 +247,15 @@ func Run(ctx context.Context, cfg Config, launch Launcher) (Report, error) {
 }
 
 func runPart(ctx context.Context, cfg Config, p part, launch Launcher, out Report) (err error) {
-	relay, err := launch(ctx, p.plain)
+	relay, err := launch(ctx, p.plain, "")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, relay.Stop()) }()
 	f := newFleet(ctx, relay.Target())
 	defer f.end()
-	return p.run(&partRun{cfg: cfg, name: p.name, relay: relay, fleet: f, out: out})
+	further := func(plain bool, database string) (Relay, error) { return launch(ctx, plain, database) }
+	return p.run(&partRun{cfg: cfg, name: p.name, relay: relay, fleet: f, out: out, launch: further})
 }
 
 func (s *partRun) live(pairs int, keys LiveKeys) error {
@@ -295,11 +320,16 @@ func (s *partRun) exchanges() error {
 	}
 	s.out[Exchanges.LatencyRate] = rate
 	s.out.latency(Exchanges.P50, Exchanges.P99, Exchanges.Most, &h)
+	if h, err = r.latency(s.relay, "exchanges-half", reached/2, s.cfg.Warmup/2, s.cfg.Measure/2); err != nil {
+		return err
+	}
+	s.out[ExchangesHalf.LatencyRate] = reached / 2
+	s.out.latency(ExchangesHalf.P50, ExchangesHalf.P99, ExchangesHalf.Most, &h)
 	return nil
 }
 
 func (s *partRun) auth(keys AuthKeys) error {
-	n, l, err := s.fleet.authRate(s.relay, s.name, s.cfg.Agents, s.cfg.Measure)
+	n, l, err := s.fleet.authRate(s.relay, s.name, s.cfg.Agents, keys == AuthResumed, s.cfg.Measure)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +28,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type localRelay struct {
 	node   *standalone.Node
 	target Target
+	dir    string
+	halted bool
 	served chan error
 
 	mu       sync.Mutex
@@ -58,6 +63,24 @@ func (r *localRelay) Stop() error {
 		return errors.New("stopped twice")
 	}
 	r.stopped = true
+	if r.halted {
+		return nil
+	}
+	return r.shutdown()
+}
+
+func (r *localRelay) Halt(kill bool) (string, error) {
+	r.halted = true
+	if !kill {
+		return r.dir, r.shutdown()
+	}
+	// A copy of this moment is what a kill would leave.
+	var file bytes.Buffer
+	_, err := r.node.Database().Backup(context.Background(), &file)
+	return r.dir, errors.Join(err, r.shutdown(), os.WriteFile(filepath.Join(r.dir, standalone.DatabaseFile), file.Bytes(), 0o600))
+}
+
+func (r *localRelay) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	return errors.Join(r.node.Shutdown(ctx, 0), <-r.served)
@@ -69,10 +92,17 @@ type launcher struct {
 	limits func(*standalone.Limits)
 	usage  func() (Usage, bool)
 	relays []*localRelay
+
+	noTickets bool
 }
 
-func (h *launcher) launch(ctx context.Context, plain bool) (Relay, error) {
-	cfg := standalone.Config{DataDir: h.t.TempDir(), Limits: standalone.DefaultLimits()}
+func (h *launcher) launch(ctx context.Context, plain bool, database string) (Relay, error) {
+	cfg := standalone.Config{DataDir: h.t.TempDir(), Limits: standalone.DefaultLimits(), MaxDatabase: 1 << 30}
+	if database != "" {
+		if err := os.Rename(database, filepath.Join(cfg.DataDir, standalone.DatabaseFile)); err != nil {
+			return nil, err
+		}
+	}
 	l := &cfg.Limits.Relay
 	l.MailboxCap, l.ConnectionsPerIP, l.MessagesPerMinute, l.ControlPerMinute = 0, 0, 0, 0
 	a := &cfg.Limits.Agentknock
@@ -84,14 +114,14 @@ func (h *launcher) launch(ctx context.Context, plain bool) (Relay, error) {
 	if h.limits != nil {
 		h.limits(&cfg.Limits)
 	}
-	r := &localRelay{served: make(chan error, 1), usage: h.usage}
+	r := &localRelay{served: make(chan error, 1), usage: h.usage, dir: cfg.DataDir}
 	r.target.AelosSecret = []byte(secret)
 	if plain {
 		cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 	} else {
 		s := httptest.NewTLSServer(nil) // for its certificate
 		s.Close()
-		cfg.TLS = &tls.Config{Certificates: s.TLS.Certificates}
+		cfg.TLS = &tls.Config{Certificates: s.TLS.Certificates, SessionTicketsDisabled: h.noTickets}
 		r.target.TLS = s.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
 		r.target.TLS.ServerName = "example.com"
 	}
@@ -114,6 +144,7 @@ func tiny() Config {
 	c := Default()
 	c.FewPairs, c.ManyPairs, c.Senders, c.Askers, c.Agents, c.Idle = 4, 6, 3, 6, 5, 7
 	c.Pipes = 9
+	c.Silent, c.Speakers, c.Households, c.RestartTimes, c.ScaleTimes = 7, 2, 3, 4, 5
 	c.Boats, c.Viewers = 60, 3 // of the boats, a fifth has its moment within the time
 	c.LatencyRate = 2000
 	c.Warmup, c.Measure, c.Patience = 20*time.Millisecond, 200*time.Millisecond, 0
@@ -147,6 +178,8 @@ func TestRunMeasuresAll(t *testing.T) {
 		"aelos_p50_ms_1000_boats", "aelos_p99_ms_1000_boats", "aelos_max_ms_1000_boats", "aelos_relay_cpu_percent_1000_boats",
 		"pipe_mib_per_s", "pipe_bare_proxy_mib_per_s", "pipe_mib_per_s_200", "pipe_others_p99_ms", "pipe_relay_cpu_us_per_mib",
 		"live_p50_ms_64", "live_relay_cpu_us_per_msg_1000", "idle_anonymous_bytes_tls", "drain_msgs",
+		"auth_resumed_per_s", "agentknock_half_p99_ms", "wave_max_ms", "restart_first_auth_ms",
+		"scale_connect_ratio", "scale_store_ratio", "scale_sweep_ratio", "scale_expiry_ratio", "scale_upkeep_us_many",
 	} {
 		if report[k] <= 0 {
 			t.Errorf("%s is %v, want more than 0", k, report[k])
@@ -163,7 +196,7 @@ func TestRunMeasuresAll(t *testing.T) {
 	if got := int(report[DrainMessages]) % storedBatch; got != 0 {
 		t.Errorf("%v messages were drained, which are no whole batches", report[DrainMessages])
 	}
-	if len(progress) != len(Parts()) || len(h.relays) != len(Parts()) {
+	if len(progress) != len(Parts()) || len(h.relays) != len(Parts())+3 { // restart and scale start further ones
 		t.Errorf("%d parts, %d relays, %d words of progress", len(Parts()), len(h.relays), len(progress))
 	}
 	var measured []string
@@ -174,8 +207,8 @@ func TestRunMeasuresAll(t *testing.T) {
 		measured = append(measured, r.measured...)
 	}
 	want := []string{"live-few-rate", "live-few-latency", "live-many-rate", "live-many-latency", "stored", "drain", "exchanges-rate", "exchanges-latency",
-		"auth-plain", "auth-tls", "idle-plain", "idle-tls", "aelos-small", "aelos-large", "aelos-fleet",
-		"pipe-rate", "pipe-proxy", "pipe-alone", "pipe-others"}
+		"exchanges-half", "auth-plain", "auth-tls", "auth-resumed", "idle-plain", "idle-tls", "aelos-small", "aelos-large", "aelos-fleet",
+		"pipe-rate", "pipe-proxy", "pipe-alone", "pipe-others", "scale-one", "scale-many"}
 	if !slices.Equal(measured, want) {
 		t.Errorf("measured %v, want %v", measured, want)
 	}
@@ -186,7 +219,7 @@ func TestRunMeasuresOnlyWhatIsWanted(t *testing.T) {
 		only  []string
 		plain []string // of the parts
 	}{
-		{[]string{"auth"}, []string{"auth-plain", "auth-tls"}},
+		{[]string{"auth"}, []string{"auth-plain", "auth-tls", "auth-resumed"}},
 		{[]string{"aelos"}, []string{"aelos-small", "aelos-large", "aelos-fleet"}},
 		{[]string{"idle-tls", "live-few"}, []string{"live-few", "idle-tls"}},
 		{[]string{"drain"}, []string{"stored"}},
@@ -289,15 +322,21 @@ func TestRunEndsWithItsContext(t *testing.T) {
 				}
 				return u, ok
 			}
+			launch := func(ctx context.Context, plain bool, database string) (Relay, error) {
+				if only == "restart" && database != "" { // it waits for no time
+					cancel()
+				}
+				return h.launch(ctx, plain, database)
+			}
 			if !strings.HasPrefix(only, "idle") && !strings.HasPrefix(only, "auth") {
 				time.AfterFunc(300*time.Millisecond, cancel)
 			}
-			_, err := Run(ctx, cfg, h.launch)
+			_, err := Run(ctx, cfg, launch)
 			cancel()
 			if !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v", err)
 			}
-			if len(h.relays) != 1 || !h.relays[0].stopped {
+			if len(h.relays) == 0 || slices.ContainsFunc(h.relays, func(r *localRelay) bool { return !r.stopped }) {
 				t.Error("the relay was not stopped")
 			}
 		})
@@ -306,7 +345,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 
 func TestRunStopsWhenNoRelayStarts(t *testing.T) {
 	sorry := errors.New("sorry")
-	_, err := Run(t.Context(), tiny(), func(context.Context, bool) (Relay, error) { return nil, sorry })
+	_, err := Run(t.Context(), tiny(), func(context.Context, bool, string) (Relay, error) { return nil, sorry })
 	if !errors.Is(err, sorry) {
 		t.Errorf("got %v", err)
 	}
@@ -360,14 +399,14 @@ func TestGoals(t *testing.T) {
 		want bool
 	}{
 		{LiveFew.Rate, 50_000, true}, {LiveFew.Rate, 49_999, false},
-		{LiveFew.P99, 9.9, true}, {LiveFew.P99, 10.1, false},
-		{IdleTLS.Resident, 30_000, true}, {IdleTLS.Resident, 30_001, false},
+		{LiveFew.P99, 5.9, true}, {LiveFew.P99, 6.1, false},
+		{IdleTLS.Resident, 10_500, true}, {IdleTLS.Resident, 10_501, false},
 	} {
 		if got := Goals[c.key].Met(c.v); got != c.want {
 			t.Errorf("%s of %v: met is %v", c.key, c.v, got)
 		}
 	}
-	if len(Goals) != 7 {
+	if len(Goals) != 24 {
 		t.Errorf("%d goals", len(Goals))
 	}
 }

@@ -1,0 +1,106 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"go.etcd.io/bbolt"
+)
+
+// A million pairings would take an hour. So a large database is made of copies of what the relay
+// has written for some real households. A copy differs in the second eight digits of its namespace.
+// It therefore sorts beside its original: the file is written in the order of its keys, and the
+// real households lie far apart in it.
+
+// namespaceInKey finds the first digits of a namespace, in the name of a group or of a lane.
+var namespaceInKey = regexp.MustCompile(`(?:skald/|~)([0-9a-f]{16})`)
+
+const (
+	// cloneFill is how full the pages of a B+ tree are after insertions in random order.
+	cloneFill = 0.7
+	// cloneBatch is about how many keys one transaction writes.
+	cloneBatch = 5000
+)
+
+// cloneName is the name of a copy of a namespace, both in hexadecimal. Copy 0 is the original.
+func cloneName(name []byte, n int) []byte {
+	if n == 0 {
+		return name
+	}
+	return fmt.Appendf(nil, "%s%08x%s", name[:8], n, name[16:])
+}
+
+// stretch is neighbouring keys of one namespace, or one key of none.
+type stretch struct {
+	name         []byte
+	keys, values [][]byte
+}
+
+func stretches(b *bbolt.Bucket) (all []stretch) {
+	var last []byte
+	c := b.Cursor()
+	for k, v := c.First(); k != nil; k, v = c.Next() {
+		var name, start []byte
+		if at := namespaceInKey.FindSubmatchIndex(k); at != nil {
+			name, start = k[at[2]:at[3]], k[:at[3]]
+		}
+		if name == nil || !bytes.Equal(start, last) {
+			all, last = append(all, stretch{name: name}), start
+		}
+		s := &all[len(all)-1]
+		s.keys, s.values = append(s.keys, k), append(s.values, v)
+	}
+	return all
+}
+
+// cloneDatabase writes a database that has each namespace of another one so many times.
+func cloneDatabase(ctx context.Context, from, to string, times int) error {
+	src, err := bbolt.Open(from, 0o600, &bbolt.Options{ReadOnly: true, Timeout: callTime})
+	if err != nil {
+		return fmt.Errorf("failed to read the database of the relay: %w", err)
+	}
+	defer src.Close()
+	dst, err := bbolt.Open(to, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true})
+	if err != nil {
+		return fmt.Errorf("failed to make a large database: %w", err)
+	}
+	err = src.View(func(tx *bbolt.Tx) error {
+		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
+			for left := stretches(b); ; {
+				err := dst.Update(func(tx *bbolt.Tx) (err error) {
+					left, err = cloneSome(tx, name, left, times)
+					return errors.Join(err, ctx.Err())
+				})
+				if err != nil || len(left) == 0 {
+					return err
+				}
+			}
+		})
+	})
+	return errors.Join(err, dst.Sync(), dst.Close())
+}
+
+// cloneSome writes the first stretches, and returns the others.
+func cloneSome(tx *bbolt.Tx, bucket []byte, left []stretch, times int) ([]stretch, error) {
+	b, err := tx.CreateBucketIfNotExists(bucket)
+	if err != nil {
+		return nil, err
+	}
+	b.FillPercent = cloneFill
+	for written := 0; written < cloneBatch && len(left) > 0; left = left[1:] {
+		s := left[0]
+		for n := 0; n < times && (n == 0 || s.name != nil); n++ {
+			name := cloneName(s.name, n)
+			for i, k := range s.keys {
+				if err := b.Put(bytes.ReplaceAll(k, s.name, name), bytes.ReplaceAll(s.values[i], s.name, name)); err != nil {
+					return nil, err
+				}
+			}
+			written += len(s.keys)
+		}
+	}
+	return left, nil
+}

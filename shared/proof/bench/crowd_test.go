@@ -1,0 +1,62 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"blindpost/shared/table"
+)
+
+func TestFullHandshakeDoesNotPassForResumed(t *testing.T) {
+	cfg := tiny()
+	cfg.Only = []string{"auth-resumed"}
+	if _, err := Run(t.Context(), cfg, (&launcher{t: t, noTickets: true}).launch); !errors.Is(err, errNotResumed) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// The relay takes the copies for namespaces of their own, each with its members and messages.
+func TestClonesAreWholeNamespaces(t *testing.T) {
+	cfg, h := tiny(), &launcher{t: t}
+	cfg.Only = []string{"restart"}
+	_, err := Run(t.Context(), cfg, func(ctx context.Context, plain bool, database string) (Relay, error) {
+		r, err := h.launch(ctx, plain, database)
+		if err != nil || database == "" {
+			return r, err
+		}
+		node, n, frames := r.(*localRelay).node, cfg.Households*cfg.RestartTimes, 0
+		o, err := node.Admin(nil).Overview(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range o.Protocols {
+			if p.Name == "skald" && (p.Groups != n || p.Peers != 2*n || p.Waiting != RestartWaiting*n) {
+				t.Errorf("want %d households, got %+v", n, p)
+			}
+		}
+		err = node.Database().Scan(ctx, "l/", func(it table.Item) error {
+			if !it.Expires.IsZero() { // notices do not expire
+				frames++
+			}
+			return nil
+		})
+		if frames < RestartWaiting*n {
+			t.Errorf("%d frames: the copies share their mailboxes", frames)
+		}
+		return r, err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestCompareTakesMedians(t *testing.T) {
+	const us = time.Microsecond
+	r := Report{}
+	r.compare(ScaleStore, samples{{900 * us, 500 * us, us}, {us, time.Hour, 750 * us}})
+	if r[ScaleStore.Few] != 500 || r[ScaleStore.Many] != 750 || r[ScaleStore.Ratio] != 1.5 {
+		t.Errorf("got %v", r)
+	}
+}

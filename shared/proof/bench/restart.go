@@ -1,0 +1,87 @@
+package bench
+
+import (
+	"errors"
+	"path/filepath"
+	"time"
+
+	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/standalone"
+)
+
+// RestartWaiting is how many messages wait in each household at the restart.
+const RestartWaiting = 4
+
+// storeOn stores n messages, and waits until they are in the database.
+func (b *mailbox) storeOn(c *conn, n int) error {
+	var batch []byte
+	for range n {
+		batch = b.letter.append(batch, 0)
+	}
+	b.stored.Add(uint64(n))
+	c.within(callTime)
+	if err := c.write(batch); err != nil {
+		return err
+	}
+	return c.barrier()
+}
+
+// launchCloned starts a relay that has each namespace in a data folder so many times. It returns
+// when the start of the process began.
+func (s *partRun) launchCloned(dir string, times int, plain bool) (Relay, time.Time, error) {
+	file := filepath.Join(dir, "cloned.db")
+	if err := cloneDatabase(s.fleet.ctx, filepath.Join(dir, standalone.DatabaseFile), file, times); err != nil {
+		return nil, time.Time{}, err
+	}
+	began := time.Now()
+	relay, err := s.launch(plain, file)
+	return relay, began, err
+}
+
+// restart measures the hardest start. The relay was killed while every member was online, and no
+// phone had confirmed its messages. So each member has to leave, and each phone has to be woken.
+func (s *partRun) restart() (err error) {
+	r, err := openStored(s.fleet, s.cfg.Households, s.cfg.MessageBytes)
+	if err != nil {
+		return err
+	}
+	err = s.fleet.each(len(r.boxes), openers, func(i int) error {
+		b := r.boxes[i]
+		if _, err := s.fleet.enterClient(b.household); err != nil { // it reads no further
+			return err
+		}
+		return b.storeOn(b.agentConn, RestartWaiting)
+	})
+	if err != nil {
+		return err
+	}
+	dir, err := s.relay.Halt(true)
+	if err != nil {
+		return err
+	}
+	relay, began, err := s.launchCloned(dir, s.cfg.RestartTimes, false)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, relay.Stop()) }()
+	r.fleet = newFleet(s.fleet.ctx, relay.Target())
+	defer r.fleet.end()
+	if _, err := r.fleet.enter(skaldclient.AgentAuth(r.boxes[0].agent)); err != nil {
+		return err
+	}
+	took := time.Since(began)
+	u, known := relay.Usage()
+	// A fast start that has lost messages does not count.
+	err = r.fleet.each(len(r.boxes), openers, func(i int) error {
+		_, err := r.drainOne(r.boxes[i])
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	s.out[RestartTime] = milliseconds(took)
+	if known {
+		s.out[RestartCPU] = milliseconds(u.CPU)
+	}
+	return nil
+}

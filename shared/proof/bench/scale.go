@@ -1,0 +1,141 @@
+package bench
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	skaldclient "blindpost/shared/client/skald"
+)
+
+// scale compares two relays. The same real households use both, and the second has many more
+// namespaces that rest. The relays take turns, so other work on the machine disturbs both alike.
+func (s *partRun) scale() (err error) {
+	r, err := openStored(s.fleet, s.cfg.Households, s.cfg.MessageBytes)
+	if err != nil {
+		return err
+	}
+	err = s.fleet.each(len(r.boxes), openers, func(i int) error {
+		b := r.boxes[i]
+		defer s.fleet.leave(b.agentConn)
+		if i%10 != 0 { // most mailboxes are empty
+			return nil
+		}
+		return b.storeOn(b.agentConn, 1)
+	})
+	if err != nil {
+		return err
+	}
+	dir, err := s.relay.Halt(false)
+	if err != nil {
+		return err
+	}
+	var sides [2]side
+	for i, times := range []int{1, s.cfg.ScaleTimes} {
+		relay, began, errLaunch := s.launchCloned(dir, times, true)
+		if errLaunch != nil {
+			return errLaunch
+		}
+		defer func() { err = errors.Join(err, relay.Stop()) }()
+		sides[i] = side{relay, newFleet(s.fleet.ctx, relay.Target()), times, time.Since(began)}
+		defer sides[i].fleet.end()
+	}
+	s.out[ScaleStart] = milliseconds(sides[1].start)
+	if err := s.fleet.pause(s.cfg.Warmup); err != nil {
+		return err
+	}
+	if u, ok := sides[1].relay.Usage(); ok {
+		s.out[ScaleMemory] = float64(u.Anonymous)
+	}
+	if err := s.oneAtATime(sides, r.boxes); err != nil {
+		return err
+	}
+	if err := s.manyAtATime(sides, r.boxes); err != nil || s.cfg.OtherBinary {
+		return err
+	}
+	return s.sweeps(sides, r.boxes)
+}
+
+// side is one of the two relays.
+type side struct {
+	relay Relay
+	fleet *fleet
+	times int // how often it has each namespace
+	start time.Duration
+}
+
+// visit connects an agent, stores a message, and leaves.
+func (d side) visit(b *mailbox) (connect, store time.Duration, _ error) {
+	began := time.Now()
+	c, err := d.fleet.enter(skaldclient.AgentAuth(b.agent))
+	if err != nil {
+		return 0, 0, err
+	}
+	defer d.fleet.leave(c)
+	c.within(callTime)
+	if err := c.barrier(); err != nil { // what the relay does after AuthOk belongs to the connect
+		return 0, 0, d.fleet.because(err)
+	}
+	connect = time.Since(began)
+	err = b.storeOn(c, 1)
+	return connect, time.Since(began) - connect, d.fleet.because(err)
+}
+
+// visitGap lets a relay finish with an agent that has left.
+const visitGap = time.Millisecond
+
+func (s *partRun) oneAtATime(sides [2]side, boxes []*mailbox) error {
+	defer sides[1].relay.Measuring("scale-one", s.cfg.Measure)()
+	var connects, stores samples
+	for n, began := 0, time.Now(); n == 0 || time.Since(began) < s.cfg.Measure; n++ {
+		for i, d := range sides {
+			connect, store, err := d.visit(boxes[n%len(boxes)])
+			if err := errors.Join(err, d.fleet.pause(visitGap)); err != nil {
+				return err
+			}
+			connects.add(i, connect)
+			stores.add(i, store)
+		}
+	}
+	s.out.compare(ScaleConnect, connects)
+	s.out.compare(ScaleStore, stores)
+	return nil
+}
+
+// manyAtATime takes processor time. Here writes share a commit, and no fsync hides their work.
+func (s *partRun) manyAtATime(sides [2]side, boxes []*mailbox) error {
+	defer sides[1].relay.Measuring("scale-many", s.cfg.Measure/2)()
+	var cpu samples
+	for began := time.Now(); len(cpu[0]) == 0 || time.Since(began) < s.cfg.Measure/2; {
+		for i, d := range sides {
+			watch := startPart(d.relay)
+			err := d.fleet.each(len(boxes), rush, func(n int) error {
+				_, _, err := d.visit(boxes[n])
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			cpu.add(i, watch.stop().cpu/time.Duration(len(boxes)))
+		}
+	}
+	s.out.compare(ScaleRush, cpu)
+	return nil
+}
+
+// samples are times of the small relay and of the large one.
+type samples [2][]time.Duration
+
+func (s *samples) add(side int, d time.Duration) { s[side] = append(s[side], d) }
+
+// compare notes both medians and their ratio, if they are known.
+func (r Report) compare(k ScaleKeys, s samples) {
+	var micros [2]float64
+	for i, times := range s {
+		slices.Sort(times)
+		micros[i] = 1000 * milliseconds(times[len(times)/2])
+	}
+	if micros[0] > 0 {
+		r[k.Few], r[k.Many], r[k.Ratio] = micros[0], micros[1], micros[1]/micros[0]
+	}
+}
