@@ -140,7 +140,7 @@ func New(o Options) *Metrics {
 	m.panics = counters(r, "handler_panics_total", "Events whose handler panicked.", []string{"event"}, events)
 
 	m.tableOps = counters(r, "table_operations_total", "Operations on the table.", []string{"operation", "result"}, operations, tableResults)
-	m.tableSeconds = newFamily(histogram(r, "table_operation_seconds", "How long an operation on the table took.", workBuckets, "access"), newSet("read", "write"))
+	m.tableSeconds = newFamily(histogram(r, "table_operation_seconds", "How long a query or a write of the table took.", workBuckets, "access"), newSet("read", "write"))
 
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "certificate_remaining_seconds", Help: "Time until the certificate for clients ends; +Inf if there is none, or if that is not known.",

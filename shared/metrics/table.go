@@ -21,11 +21,10 @@ func NewTable(under table.Table, m *Metrics) *Table {
 	return &Table{under: under, metrics: m}
 }
 
-// Get implements table.Table.
+// Get implements table.Table. It is counted and not timed: that would cost more than most reads.
 func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
-	start := time.Now()
 	item, err := t.under.Get(ctx, k)
-	t.metrics.TableOperation("get", tableResult(err), time.Since(start))
+	t.metrics.tableOps.with("get", tableResult(err)).Inc()
 	return item, err
 }
 
@@ -57,7 +56,7 @@ func (t *Table) Transact(ctx context.Context, ops []table.Op) error {
 func (m *Metrics) TableOperation(operation, result string, took time.Duration) {
 	m.tableOps.with(operation, result).Inc()
 	access := "write"
-	if operation == "get" || operation == "query" {
+	if operation == "query" {
 		access = "read"
 	}
 	m.tableSeconds.with(access).Observe(took.Seconds())

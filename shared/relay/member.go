@@ -78,7 +78,8 @@ const memberSort = "m/"
 func groupPartition(group string) string { return GroupPrefix + group }
 
 func memberKey(group, key string) table.Key {
-	return table.Key{Partition: groupPartition(group), Sort: memberSort + key}
+	both, n := GroupPrefix+group+memberSort+key, len(GroupPrefix)+len(group) // one allocation
+	return table.Key{Partition: both[:n], Sort: both[n:]}
 }
 
 func memberFrom(group string, it table.Item) *Member {

@@ -155,6 +155,7 @@ func Open(cfg Config) (*Node, error) {
 		space = relay.NewSpace(cfg.Log)
 		file.Account = space.Account
 	}
+	file.Decoded = new(table.Decoded)
 	if n.bolt, err = bolt.Open(filepath.Join(cfg.DataDir, DatabaseFile), file); err != nil {
 		return nil, err
 	}
@@ -162,6 +163,7 @@ func Open(cfg Config) (*Node, error) {
 		space.Measure(n.bolt.Room)
 	}
 	n.mem = mem.New(cfg.Now)
+	n.mem.Decoded = file.Decoded
 	n.pushes = &pushes{Observer: jobObserver(cfg.Metrics)}
 	n.jobs = local.New(local.Options{
 		Handler:  n.runJob,

@@ -37,12 +37,16 @@ const numberSize = 11
 func Size(k Key, attrs Attrs) int {
 	size := len(k.Partition) + len(k.Sort)
 	for name, v := range attrs {
-		size += len(name) + len(v.str) + len(v.raw)
-		if v.kind == KindNumber {
-			size += numberSize
-		}
+		size += len(name) + v.size()
 	}
 	return size
+}
+
+func (v *Value) size() int {
+	if v.kind == KindNumber {
+		return numberSize
+	}
+	return len(v.str) + len(v.raw)
 }
 
 // Apply returns the item after op: nil if there is none. Old is the stored item, nil if
@@ -56,16 +60,17 @@ func Apply(op Op, old *Item, now time.Time) (*Item, error) {
 	if old != nil && old.Expired(now) {
 		old = nil
 	}
-	for i := range op.Conds {
-		if !holds(&op.Conds[i], old) {
-			return nil, &ConditionError{}
-		}
+	var was state
+	if old != nil {
+		was = state{exists: true, fields: fieldsOf(old.Attrs, nil), expires: old.Expires}
+	}
+	if err := was.check(op.Conds); err != nil {
+		return nil, err
 	}
 	switch op.Action {
 	case Put:
-		return put(op)
+		was = state{}
 	case Update:
-		return update(op, old)
 	case Delete:
 		return nil, nil
 	case Check:
@@ -73,71 +78,71 @@ func Apply(op Op, old *Item, now time.Time) (*Item, error) {
 	default:
 		return nil, invalid("unknown action")
 	}
+	next, err := update(&op, was.fields)
+	if err != nil {
+		return nil, err
+	}
+	return &Item{Key: op.Key, Attrs: next.attrs(), Expires: expiresAfter(&op, was.expires)}, nil
 }
 
-func put(op Op) (*Item, error) {
-	if Size(op.Key, op.Set) > MaxItemSize {
-		return nil, ErrTooLarge
-	}
-	next := &Item{Key: op.Key, Attrs: make(Attrs, len(op.Set)), Expires: RoundExpires(op.Expires)}
-	for name, v := range op.Set {
-		next.Attrs[name] = v
-	}
-	return next, nil
+// state is an item as a write finds it; the zero value is an absent one.
+type state struct {
+	exists  bool
+	fields  fields
+	expires time.Time
 }
 
-func update(op Op, old *Item) (*Item, error) {
-	next := &Item{Key: op.Key}
-	if old != nil {
-		next.Attrs = make(Attrs, len(old.Attrs)+len(op.Set))
-		for name, v := range old.Attrs {
-			next.Attrs[name] = v
-		}
-		next.Expires = old.Expires
-	} else {
-		next.Attrs = make(Attrs, len(op.Set)+len(op.Add))
-	}
+// update changes f in place, as far as it has room.
+func update(op *Op, f fields) (fields, error) {
 	for name, delta := range op.Add {
-		v, present := next.Attrs[name]
-		if present && v.kind != KindNumber {
+		v := f.get(name)
+		if v.kind != 0 && v.kind != KindNumber {
 			return nil, invalid("add to an attribute that is no number")
 		}
 		if (delta > 0 && v.num > math.MaxInt64-delta) || (delta < 0 && v.num < math.MinInt64-delta) {
 			return nil, invalid("sum exceeds 64 bits")
 		}
-		next.Attrs[name] = Number(v.num + delta)
+		f = f.with(name, Number(v.num+delta))
 	}
 	for _, name := range op.Remove {
-		delete(next.Attrs, name)
+		f = f.without(name)
 	}
 	for name, v := range op.Set {
-		next.Attrs[name] = v
+		f = f.with(name, v)
 	}
-	switch {
-	case op.KeepForever:
-		next.Expires = time.Time{}
-	case !op.Expires.IsZero():
-		next.Expires = RoundExpires(op.Expires)
+	size := Size(op.Key, nil)
+	for i := range f {
+		size += len(f[i].name) + f[i].v.size()
 	}
-	if Size(next.Key, next.Attrs) > MaxItemSize {
+	if size > MaxItemSize {
 		return nil, ErrTooLarge
 	}
-	return next, nil
+	return f, nil
 }
 
-// holds evaluates a condition against a live item or nil.
-func holds(c *Cond, it *Item) bool {
+func expiresAfter(op *Op, before time.Time) time.Time {
+	if op.KeepForever || !op.Expires.IsZero() {
+		return RoundExpires(op.Expires)
+	}
+	return before
+}
+
+func (s *state) check(conds []Cond) error {
+	for i := range conds {
+		if !s.holds(&conds[i]) {
+			return &ConditionError{}
+		}
+	}
+	return nil
+}
+
+func (s *state) holds(c *Cond) bool {
+	v := s.fields.get(c.Attr)
 	switch c.Test {
 	case Exists:
-		return it != nil
+		return s.exists
 	case Absent:
-		return it == nil
-	}
-	var v Value
-	if it != nil {
-		v = it.Attrs[c.Attr]
-	}
-	switch c.Test {
+		return !s.exists
 	case AttrAbsent:
 		return v.kind == 0
 	case Equal:

@@ -110,6 +110,10 @@ func TestConditions(t *testing.T) {
 		{IfAtMost("x", 9), false, false},
 		{Cond{}, false, false},
 	}
+	holds := func(c *Cond, it *Item) bool {
+		_, err := Apply(Op{Action: Check, Conds: []Cond{*c}}, it, time.Time{})
+		return err == nil
+	}
 	for _, c := range cases {
 		if got := holds(&c.cond, it); got != c.present {
 			t.Errorf("%+v with the item: %v", c.cond, got)

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -33,20 +32,16 @@ var errCorrupt = errors.New("stored item is corrupt")
 
 // AppendItem appends the encoding to dst. It keeps nothing of attrs.
 func AppendItem(dst []byte, attrs Attrs, expires time.Time) []byte {
-	type attr struct {
-		name string
-		v    Value
-	}
-	var few [12]attr // enough for the items of the relay
-	sorted := few[:0]
-	text, raw := 0, 0
-	for name, v := range attrs {
-		sorted = append(sorted, attr{name, v})
-		text += len(name) + len(v.str)
-		raw += len(v.raw)
-	}
-	slices.SortFunc(sorted, func(a, b attr) int { return strings.Compare(a.name, b.name) })
+	var few fewFields
+	return appendFields(dst, fieldsOf(attrs, few[:0]), expires)
+}
 
+func appendFields(dst []byte, sorted fields, expires time.Time) []byte {
+	text, raw := 0, 0
+	for i := range sorted {
+		text += len(sorted[i].name) + len(sorted[i].v.str)
+		raw += len(sorted[i].v.raw)
+	}
 	dst = slices.Grow(dst, 16+8*len(sorted)+text+raw)
 	dst = append(dst, encodingVersion)
 	if expires.IsZero() {
@@ -116,68 +111,77 @@ func decode[T string | []byte](k Key, b T) (Item, error) {
 	if err != nil {
 		return Item{}, err
 	}
+	var few fewFields
+	f, err := decodeFields(b, few[:0])
+	if err != nil {
+		return Item{}, err
+	}
+	return Item{Key: k, Attrs: f.attrs(), Expires: expires}, nil
+}
+
+// decodeFields decodes what follows the expiry.
+func decodeFields[T string | []byte](b T, room fields) (fields, error) {
 	_, pos := uvarint(b, 1)
 	count, pos := uvarint(b, pos)
 	textLen, pos := uvarint(b, pos)
 	rawLen, pos := uvarint(b, pos)
 	// Lengths are compared one by one, as their sum could wrap around.
 	if pos < 0 || textLen > uint64(len(b)-pos) || rawLen > uint64(len(b)-pos)-textLen {
-		return Item{}, errCorrupt
+		return nil, errCorrupt
 	}
 	textAt := len(b) - int(textLen) - int(rawLen)
 	rawAt := len(b) - int(rawLen)
 	if count > uint64(textAt-pos)/attrHeader {
-		return Item{}, errCorrupt
+		return nil, errCorrupt
 	}
 
 	header := b[:textAt]
 	text := string(b[textAt:rawAt])
 	raw := make([]byte, rawLen)
 	copy(raw, b[rawAt:])
-	attrs := make(Attrs, count)
 	last := ""
 	for range count {
 		var nameLen, n uint64
 		nameLen, pos = uvarint(header, pos)
 		if pos < 0 || pos >= len(header) || nameLen > uint64(len(text)) {
-			return Item{}, errCorrupt
+			return nil, errCorrupt
 		}
 		kind := Kind(header[pos])
 		n, pos = uvarint(header, pos+1)
 		if pos < 0 {
-			return Item{}, errCorrupt
+			return nil, errCorrupt
 		}
 		name := text[:nameLen]
 		text = text[nameLen:]
 		if name <= last { // also refuses an empty name
-			return Item{}, errCorrupt
+			return nil, errCorrupt
 		}
 		last = name
 		switch kind {
 		case KindString:
 			if n > uint64(len(text)) {
-				return Item{}, errCorrupt
+				return nil, errCorrupt
 			}
-			attrs[name] = Value{kind: KindString, str: text[:n]}
+			room = append(room, field{name, Value{kind: KindString, str: text[:n]}})
 			text = text[n:]
 		case KindBytes:
 			if n > uint64(len(raw)) {
-				return Item{}, errCorrupt
+				return nil, errCorrupt
 			}
 			// Without spare capacity: appending to one value must not reach
 			// into the next.
-			attrs[name] = Value{kind: KindBytes, raw: raw[:n:n]}
+			room = append(room, field{name, Value{kind: KindBytes, raw: raw[:n:n]}})
 			raw = raw[n:]
 		case KindNumber:
-			attrs[name] = Value{kind: KindNumber, num: int64(n>>1) ^ -int64(n&1)}
+			room = append(room, field{name, Value{kind: KindNumber, num: int64(n>>1) ^ -int64(n&1)}})
 		default:
-			return Item{}, errCorrupt
+			return nil, errCorrupt
 		}
 	}
 	if pos != len(header) || len(text) > 0 || len(raw) > 0 {
-		return Item{}, errCorrupt
+		return nil, errCorrupt
 	}
-	return Item{Key: k, Attrs: attrs, Expires: expires}, nil
+	return room, nil
 }
 
 // uvarint reads a varint at pos and returns the position behind it, or -1 if there is

@@ -35,15 +35,16 @@ func ApplyEncoded[T string | []byte](p *Prepared, old T, now time.Time, scratch 
 		}
 		return p.put, nil
 	}
-	stored, err := decodeStored(p.op.Key, old)
+	var few fewFields
+	was, err := checked(p, old, now, few[:0])
 	if err != nil {
 		return nil, err
 	}
-	next, err := Apply(p.op, stored, now)
-	if err != nil || next == nil {
+	next, err := update(&p.op, was.fields)
+	if err != nil {
 		return nil, err
 	}
-	return AppendItem(scratch[:0], next.Attrs, next.Expires), nil
+	return appendFields(scratch[:0], next, expiresAfter(&p.op, was.expires)), nil
 }
 
 // CheckEncoded evaluates only the conditions.
@@ -51,16 +52,24 @@ func CheckEncoded[T string | []byte](p *Prepared, old T, now time.Time) error {
 	if len(p.op.Conds) == 0 {
 		return nil
 	}
-	live, err := decodeLive(p.op.Key, old, now, looksInside(p.op.Conds))
-	if err != nil {
-		return err
-	}
-	for i := range p.op.Conds {
-		if !holds(&p.op.Conds[i], live) {
-			return &ConditionError{}
+	var few fewFields
+	_, err := checked(p, old, now, few[:0])
+	return err
+}
+
+// checked decodes as much of the stored item as the operation needs, and evaluates the conditions.
+func checked[T string | []byte](p *Prepared, old T, now time.Time, room fields) (was state, err error) {
+	was = state{exists: len(old) > 0 && !Expired(old, now), fields: room}
+	if was.exists {
+		was.expires, err = DecodeExpires(old)
+		if err == nil && (p.op.Action == Update || looksInside(p.op.Conds)) {
+			was.fields, err = decodeFields(old, room)
+		}
+		if err != nil {
+			return state{}, err
 		}
 	}
-	return nil
+	return was, was.check(p.op.Conds)
 }
 
 // looksInside reports whether a condition needs the attributes of the item.
@@ -71,35 +80,4 @@ func looksInside(conds []Cond) bool {
 		}
 	}
 	return false
-}
-
-// decodeLive decodes an item unless it is absent; without inside, the returned item has
-// no attributes.
-func decodeLive[T string | []byte](k Key, b T, now time.Time, inside bool) (*Item, error) {
-	if len(b) == 0 {
-		return nil, nil
-	}
-	expires, err := DecodeExpires(b)
-	if err != nil {
-		return nil, err
-	}
-	it := &Item{Key: k, Expires: expires}
-	if it.Expired(now) {
-		return nil, nil
-	}
-	if inside {
-		return decodeStored(k, b)
-	}
-	return it, nil
-}
-
-func decodeStored[T string | []byte](k Key, b T) (*Item, error) {
-	if len(b) == 0 {
-		return nil, nil
-	}
-	it, err := decode(k, b)
-	if err != nil {
-		return nil, err
-	}
-	return &it, nil
 }

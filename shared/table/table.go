@@ -14,7 +14,8 @@
 //     updates alike, from that very moment (expires at T: absent when now >= T),
 //     whether or not it has been removed physically. The clock is injected.
 //   - The table neither keeps nor changes what it is given; what it returns belongs to
-//     the caller.
+//     the caller. Only a table that was given a [Decoded] shares what Get returns, so the relay
+//     never changes an item that it has read.
 //
 // # When the answer to a write is lost
 //

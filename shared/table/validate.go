@@ -1,6 +1,7 @@
 package table
 
 import (
+	"encoding/binary"
 	"fmt"
 	"time"
 	"unicode"
@@ -243,6 +244,9 @@ func keyProblem(s string) string {
 	if len(s) > MaxKey {
 		return "is too long"
 	}
+	for len(s) >= 8 && printable(binary.LittleEndian.Uint64([]byte(s[:8]))) {
+		s = s[8:]
+	}
 	for i := range len(s) {
 		c := s[i]
 		if c < ' ' || c == 0x7f {
@@ -253,6 +257,12 @@ func keyProblem(s string) string {
 		}
 	}
 	return ""
+}
+
+// printable reports whether eight bytes are all from ' ' to '~'. Every read checks its key.
+func printable(w uint64) bool {
+	const each = 0x0101010101010101
+	return (w|(w+each)|(w-' '*each))&(0x80*each) == 0
 }
 
 // wideKeyProblem is the part of keyProblem for characters beyond ASCII.

@@ -155,3 +155,18 @@ func TestValidateTransaction(t *testing.T) {
 		t.Errorf("too many bytes: %v", err)
 	}
 }
+
+// Keys are checked eight bytes at a time.
+func TestEachByteAtEachPlaceOfAKey(t *testing.T) {
+	for _, around := range []string{" ", "~"} {
+		for at := range 17 {
+			for c := range 256 {
+				key := []byte(strings.Repeat(around, 17))
+				key[at] = byte(c)
+				if ok := keyProblem(string(key)) == ""; ok != (c >= ' ' && c <= '~') {
+					t.Fatalf("%q is accepted: %v", key, ok)
+				}
+			}
+		}
+	}
+}

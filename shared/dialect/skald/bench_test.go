@@ -59,12 +59,14 @@ type bench struct {
 }
 
 func newBench(tb testing.TB) *bench {
-	file, err := bolt.Open(filepath.Join(tb.TempDir(), "bench.db"), bolt.Options{})
+	records := mem.New(time.Now)
+	records.Decoded = new(table.Decoded) // as in the binary
+	file, err := bolt.Open(filepath.Join(tb.TempDir(), "bench.db"), bolt.Options{Decoded: records.Decoded})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = file.Close(context.Background()) })
-	var tbl table.Table = route.New(mem.New(time.Now), []string{relay.ConnPartition, relay.AddressPartition}, file)
+	var tbl table.Table = route.New(records, []string{relay.ConnPartition, relay.AddressPartition}, file)
 	return newBenchOver(tb, relay.Options{Table: tbl, Front: &sink{outcome: gateway.Pending}})
 }
 

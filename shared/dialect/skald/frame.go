@@ -77,8 +77,8 @@ func (d *Dialect) nextFrame(ctx context.Context, c *relay.Conn, e gateway.FrameE
 		return "undecodable", d.reject(ctx, c, "the frame cannot be decoded")
 	}
 	size := int64(len(e.Data))
-	if m := f.GetMessage(); m != nil {
-		return "message", d.message(ctx, c, m, size)
+	if f.GetMessage() != nil {
+		return "message", d.message(ctx, c, &f, size)
 	}
 	if size > d.lim().MaxFrame {
 		return "oversize", d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than allowed")

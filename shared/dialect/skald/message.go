@@ -1,6 +1,7 @@
 package skald
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -23,7 +24,8 @@ func (d *Dialect) Recipient(e gateway.FrameEvent) string {
 }
 
 // message routes a message to its recipient (section 6).
-func (d *Dialect) message(ctx context.Context, c *relay.Conn, m *skaldpb.Message, size int64) error {
+func (d *Dialect) message(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, size int64) error {
+	m := f.GetMessage()
 	if !c.Joined() {
 		return d.reject(ctx, c, "this connection was for pairing")
 	}
@@ -49,24 +51,25 @@ func (d *Dialect) message(ctx context.Context, c *relay.Conn, m *skaldpb.Message
 	case len(m.GetCiphertext()) == 0:
 		return d.fail(ctx, c, codeBadRequest, "a message has a ciphertext")
 	}
-	return d.route(ctx, c, m, class)
+	return d.route(ctx, c, f, class)
 }
 
-// route hands a message to its recipient.
-func (d *Dialect) route(ctx context.Context, c *relay.Conn, m *skaldpb.Message, class relay.Class) error {
-	peer := m.GetPeer()
-	from, err := hex.DecodeString(c.Member)
-	if err != nil {
+// route hands a message to its recipient. It encodes the frame again: the bytes of the sender could
+// hold more than our decoder has kept, such as a second peer for a decoder that takes the first.
+func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, class relay.Class) (err error) {
+	m := f.GetMessage()
+	peer := [keySize]byte(m.GetPeer())
+	if m.Peer, err = hex.AppendDecode(m.Peer[:0], []byte(c.Member)); err != nil { // the authenticated sender
 		return err
 	}
-	m.Peer = from // the authenticated sender
-	frame, err := encode(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: m}})
+	f.ProtoReflect().SetUnknown(nil) // a later version may know them as frames of the relay
+	frame, err := encode(f)
 	if err != nil {
 		return err
 	}
 	result, err := d.Send(ctx, &mailbox.Letter{
 		Sender: c,
-		To:     hex.EncodeToString(peer),
+		To:     string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])),
 		Class:  class,
 		Frame:  frame,
 		Admit:  mayReceive,
@@ -86,7 +89,7 @@ func (d *Dialect) route(ctx context.Context, c *relay.Conn, m *skaldpb.Message, 
 	}
 	switch result {
 	case relay.PeerOffline:
-		return d.reply(ctx, c, peerOffline(peer))
+		return d.reply(ctx, c, peerOffline(bytes.Clone(peer[:])))
 	case relay.QueueFull:
 		return d.fail(ctx, c, codeQueueFull, "the mailbox of the recipient is full")
 	case relay.NotFound:

@@ -16,20 +16,18 @@ func (d *Dialect) Wake(m *relay.Member, f relay.Frame) (push.Notification, bool)
 		return push.Notification{}, false
 	}
 	hint := push.Hint{App: push.Skald, Namespace: [32]byte(namespace), Text: d.text}
-	n, err := hint.Wake(push.Platform(m.Platform), m.Token, push.DeviceToken)
-	if err != nil {
-		return push.Notification{}, false
+	n := push.Notification{
+		Token: m.Token, Platform: push.Platform(m.Platform), Address: push.DeviceToken,
+		Kind: push.Content, Hint: hint, TTL: d.core.Limits().MessageTTL,
 	}
-	n.TTL = d.core.Limits().MessageTTL
-	msg, ok := pushMessage(f)
-	if !ok {
-		return n, true
+	if msg, ok := pushMessage(f); ok {
+		msg.Namespace = hint.Namespace
+		if payload, kind, err := push.SkaldPayload(n.Platform, msg, d.text); err == nil && kind == push.Content {
+			n.Payload = payload
+			return n, true
+		}
 	}
-	msg.Namespace = hint.Namespace
-	payload, kind, err := push.SkaldPayload(n.Platform, msg, d.text)
-	if err == nil && kind == push.Content {
-		n.Payload, n.Kind, n.Collapse = payload, kind, ""
-	}
+	n, err = n.AsWake()
 	return n, err == nil
 }
 

@@ -58,6 +58,8 @@ type Options struct {
 	// CacheBytes is about how much memory the cache may use; 32 MB if zero, none if
 	// negative.
 	CacheBytes int
+	// Decoded, if set, decodes what Get finds in the cache.
+	Decoded *table.Decoded
 	// Log gets a sentence when something was repaired; nothing is logged if nil.
 	Log *slog.Logger
 	// MaxBytes is the largest size of the file; 0: no limit. See [Table.Room].
@@ -88,6 +90,8 @@ type Table struct {
 	cache *cache        // nil: none
 	wake  chan struct{} // 1 deep: the queue has something, or closed changed
 	done  chan struct{} // closed when the writer has ended and the file is closed
+
+	decoded *table.Decoded
 
 	requests sync.Pool // of *request; not shared, as requests belong to a synctest bubble
 
@@ -168,6 +172,7 @@ func Open(path string, o Options) (*Table, error) {
 		room:    room{max: o.MaxBytes, account: o.Account, deltas: make(map[string]int64)},
 		path:    path,
 		now:     o.Now,
+		decoded: o.Decoded,
 		db:      db,
 		stale:   true, // the previous process may have been killed
 		wake:    make(chan struct{}, 1),

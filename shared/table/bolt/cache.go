@@ -40,6 +40,9 @@ const (
 	// read often still get in soon, and reads of more items than fit do not cost 2 µs
 	// each for an entry that is evicted before it is used.
 	cacheAdmit = 8
+	// cacheWritten is how many items a shard keeps only because they were written last. The next
+	// step of a handler, or its job, often reads them.
+	cacheWritten = 16
 )
 
 type cacheShard struct {
@@ -47,6 +50,8 @@ type cacheShard struct {
 	entries    map[string]cacheEntry
 	generation uint64 // counts blocked keys
 	size, max  int    // bytes
+
+	written [cacheWritten]string // their keys, the oldest first
 
 	misses atomic.Uint32
 }
@@ -128,8 +133,8 @@ func (c *cache) block(key []byte) {
 	}
 }
 
-// settle ends blocking. A key that was in the cache gets its new value; readers insert
-// the others. With an empty value the key is removed.
+// settle ends blocking. The key gets its new value: for a short time, if it was not in the cache.
+// With an empty value the key is removed.
 func (c *cache) settle(key string, enc []byte) {
 	if c == nil {
 		return
@@ -139,9 +144,17 @@ func (c *cache) settle(key string, enc []byte) {
 	defer s.mu.Unlock()
 	kept := s.entries[key].enc != ""
 	s.remove(key)
-	if kept && len(enc) > 0 && len(enc) <= cacheItem {
-		s.set(key, string(enc))
+	if len(enc) == 0 || len(enc) > cacheItem {
+		return
 	}
+	if !kept {
+		if oldest := s.written[0]; !s.entries[oldest].blocked {
+			s.remove(oldest)
+		}
+		copy(s.written[:], s.written[1:])
+		s.written[cacheWritten-1] = key
+	}
+	s.set(key, string(enc))
 }
 
 func (s *cacheShard) set(key, enc string) {

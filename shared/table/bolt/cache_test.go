@@ -25,6 +25,12 @@ func TestCacheProtocol(t *testing.T) {
 		}
 		return missed
 	}
+	writeOthers := func(c *cache) {
+		for i := range 10 * cacheShards * cacheWritten {
+			c.block(fmt.Append(nil, i))
+			c.settle(fmt.Sprint(i), []byte("other"))
+		}
+	}
 	t.Run("what was read is kept", func(t *testing.T) {
 		c := newOne()
 		c.insert(k, []byte("1"), wantGet(t, c, ""))
@@ -36,6 +42,26 @@ func TestCacheProtocol(t *testing.T) {
 		c.block(k)
 		c.settle("k", []byte("2"))
 		c.insert(k, []byte("1"), missed)
+		wantGet(t, c, "2")
+		writeOthers(c)
+		c.insert(k, []byte("1"), missed)
+		wantGet(t, c, "")
+	})
+	t.Run("an old read is not kept after a deletion", func(t *testing.T) {
+		c := newOne()
+		missed := wantGet(t, c, "")
+		c.block(k)
+		c.settle("k", nil)
+		c.insert(k, []byte("1"), missed)
+		wantGet(t, c, "")
+	})
+	t.Run("later writes do not end the blocking of a key", func(t *testing.T) {
+		c := newOne()
+		c.block(k)
+		c.settle("k", []byte("1"))
+		c.block(k)
+		writeOthers(c)
+		c.insert(k, []byte("1"), wantGet(t, c, ""))
 		wantGet(t, c, "")
 	})
 	t.Run("nothing is kept during a commit", func(t *testing.T) {
@@ -46,7 +72,7 @@ func TestCacheProtocol(t *testing.T) {
 		c.insert(k, []byte("1"), early)
 		c.insert(k, []byte("1"), during)
 		wantGet(t, c, "")
-		c.settle("k", []byte("2"))
+		c.settle("k", nil)
 		c.insert(k, []byte("1"), during)
 		wantGet(t, c, "")
 	})

@@ -53,7 +53,7 @@ func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 	if err != nil {
 		return table.Item{}, err
 	}
-	if it.Expired(t.now()) {
+	if !it.Expires.IsZero() && it.Expired(t.now()) {
 		return table.Item{}, table.ErrNotFound
 	}
 	return it, nil
@@ -66,7 +66,7 @@ func (t *Table) lookup(k table.Key, key []byte) (table.Item, error) {
 	}
 	enc, missed := t.cache.get(key)
 	if enc != "" {
-		return table.DecodeItemString(k, enc)
+		return t.decoded.Item(k, enc)
 	}
 	tx, err := t.begin()
 	if err != nil {

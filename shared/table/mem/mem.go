@@ -26,6 +26,9 @@ const pageSize = 1 << 20
 
 // Table is a table in memory. Make one with New.
 type Table struct {
+	// Decoded may be set before the first call.
+	Decoded *table.Decoded
+
 	now func() time.Time
 
 	mu      sync.RWMutex
@@ -70,11 +73,11 @@ func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 	if !ok {
 		return table.Item{}, table.ErrNotFound
 	}
-	it, err := table.DecodeItemString(k, enc)
+	it, err := t.Decoded.Item(k, enc)
 	if err != nil {
 		return table.Item{}, err
 	}
-	if it.Expired(t.now()) {
+	if !it.Expires.IsZero() && it.Expired(t.now()) {
 		return table.Item{}, table.ErrNotFound
 	}
 	return it, nil

@@ -1,0 +1,27 @@
+package skald_test
+
+import (
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+)
+
+// A recipient believes that every frame but a Message is the relay's own word.
+func TestNothingTravelsBesideAMessage(t *testing.T) {
+	d := newDesk(t)
+	message := func(peer []byte) *skaldpb.RelayFrame {
+		return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
+			Ciphertext: []byte("sealed"), Nonce: make([]byte, 12), Peer: peer, Live: true,
+		}}}
+	}
+	later := protowire.AppendString(protowire.AppendTag(nil, 99, protowire.BytesType), "a frame of a later version")
+	d.event(d.phone, gateway.FrameEvent{Data: slices.Concat(later, marshal(message(d.agent.pub)), later)})
+	if got := d.got[d.agent.conn]; len(got) == 0 || !proto.Equal(got[len(got)-1], message(d.phone.pub)) {
+		t.Errorf("the agent gets %v", got)
+	}
+}
