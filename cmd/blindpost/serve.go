@@ -100,6 +100,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if clients != nil {
 		cfg.GatewayClients = clients.All
 	}
+	go keepMemoryLow(ctx) // its pace of the collector shortens the recovery too
 	node, err := standalone.Open(cfg)
 	if err != nil {
 		return errors.Join(folderFault(v, err), listener.Close())
@@ -124,7 +125,6 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 
 	stopAdmin := serveAdmin(v, operated, log)
 	defer stopAdmin()
-	go keepMemoryLow(ctx)
 	go watchCertificate(ctx, cfg.TLS, v, time.Now, m, log)
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(ctx, listener) }()

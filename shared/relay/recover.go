@@ -18,6 +18,11 @@ type Recovery struct {
 	Woken  int // members for which a push was asked
 	Lost   int // members whose connection has died with the process
 
+	// AtOnce is how many transactions may be under way while Visit goes on, so that they share
+	// commits. With 0 it waits for each.
+	AtOnce int
+
+	writing []chan error // their answers, the oldest first
 	relay   *Relay
 	unclean bool
 	ops     []table.Op
@@ -81,7 +86,7 @@ func (y *Recovery) note(group string, undone bool) {
 // Finish writes what Visit has found and not written yet. Then it does what the process before
 // has left undone.
 func (y *Recovery) Finish(ctx context.Context) error {
-	if err := y.write(ctx); err != nil {
+	if err := errors.Join(y.write(ctx), y.await(0)); err != nil {
 		return err
 	}
 	for _, group := range slices.Sorted(maps.Keys(y.undone)) {
@@ -102,9 +107,25 @@ func (y *Recovery) write(ctx context.Context) error {
 	if len(y.ops) == 0 {
 		return nil
 	}
-	if err := y.relay.table.Transact(ctx, y.ops); err != nil {
-		return fmt.Errorf("failed to take members offline: %w", err)
+	ops, answer := y.ops, make(chan error, 1)
+	y.ops, y.writing = make([]table.Op, 0, len(ops)), append(y.writing, answer)
+	transact := func() { answer <- y.relay.table.Transact(ctx, ops) }
+	if y.AtOnce == 0 {
+		transact()
+	} else {
+		go transact()
 	}
-	y.ops = nil
+	return y.await(y.AtOnce)
+}
+
+// await waits until at most so many transactions are under way.
+func (y *Recovery) await(most int) error {
+	for len(y.writing) > most {
+		err := <-y.writing[0]
+		y.writing = y.writing[1:]
+		if err != nil {
+			return fmt.Errorf("failed to take members offline: %w", err)
+		}
+	}
 	return nil
 }

@@ -172,8 +172,12 @@ func Open(cfg Config) (*Node, error) {
 		Observer: n.pushes,
 	})
 	n.pushes.Queue = n.jobs
+	// The pushes that the recovery asks for wait for its end: until then no phone can connect.
+	opened := make(chan struct{})
+	defer close(opened)
+	runPush := func(ctx context.Context, j queue.Job) error { <-opened; return n.runJob(ctx, j) }
 	n.pushes.own = local.New(local.Options{
-		Handler: n.runJob, Workers: pushWorkers, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
+		Handler: runPush, Workers: pushWorkers, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
 	})
 	o := relay.Options{
 		Table:  n.tables(cfg),

@@ -18,6 +18,8 @@ const (
 	sweepEvery = time.Minute
 	// sweepBatch is how many expired items one transaction removes.
 	sweepBatch = 1000
+	// recoverAtOnce transactions keep the writer busy while the recovery reads on.
+	recoverAtOnce = 32
 )
 
 // runningKey is the key of an item that exists while a process uses the database, and
@@ -37,6 +39,7 @@ func (n *Node) recover(m *metrics.Metrics) error {
 	}
 	unclean := old.Attrs != nil
 	found := n.Relay.NewRecovery(unclean)
+	found.AtOnce = recoverAtOnce
 	err = n.bolt.Scan(ctx, relay.GroupPrefix, func(it table.Item) error { return found.Visit(ctx, it) })
 	if err == nil {
 		if m != nil {

@@ -57,10 +57,16 @@ func fitSteps(db *bbolt.DB) {
 func (t *Table) openRoom() error {
 	if t.room.account != nil {
 		err := t.db.View(func(tx *bbolt.Tx) error {
-			return tx.Bucket(bucketItems).ForEach(func(k, v []byte) error {
-				t.room.grow(k, itemSize(k, v))
-				return nil
-			})
+			// Not through deltas: a map stays as large as it was, and each commit walks over that one.
+			c := tx.Bucket(bucketItems).Cursor()
+			for k, v := c.First(); k != nil; {
+				partition, size := partitionOf(k), int64(0)
+				for ; k != nil && bytes.Equal(partitionOf(k), partition); k, v = c.Next() {
+					size += itemSize(k, v)
+				}
+				t.room.account(string(partition), size)
+			}
+			return nil
 		})
 		if err != nil {
 			return fmt.Errorf("failed to read what is stored: %w", err)
@@ -82,8 +88,12 @@ func (r *room) grow(key []byte, by int64) {
 	if r.account == nil || by == 0 {
 		return
 	}
+	r.deltas[string(partitionOf(key))] += by
+}
+
+func partitionOf(key []byte) []byte {
 	partition, _, _ := bytes.Cut(key, []byte{separator})
-	r.deltas[string(partition)] += by
+	return partition
 }
 
 // accountFor tells what the last batch has changed, if it was done, and looks how many pages are

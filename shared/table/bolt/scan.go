@@ -8,6 +8,10 @@ import (
 	"blindpost/shared/table"
 )
 
+// scanBytes is how much Scan reads at a time. Decoded items are several times as large, and those
+// of a small page stay in the cache of the processor.
+const scanBytes = 32 << 10
+
 // Scan visits the items of all partitions that begin with prefix, in order. It is for
 // the recovery at start; the table contract has no operation over all partitions. It
 // reads in pages, each in a transaction of its own, so that it never blocks writers.
@@ -44,7 +48,7 @@ func (t *Table) scanPage(prefix string, from []byte) ([]table.Item, []byte, erro
 	size, now := 0, t.now()
 	cursor := tx.Bucket(bucketItems).Cursor()
 	for k, stored := cursor.Seek(from); k != nil && bytes.HasPrefix(k, []byte(prefix)); k, stored = cursor.Next() {
-		if size >= pageSize {
+		if size >= scanBytes {
 			next = bytes.Clone(k)
 			break
 		}

@@ -2,6 +2,7 @@ package bolt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 
@@ -111,7 +112,7 @@ func (t *Table) overwriteFree() (size, used int64, _ error) {
 		}
 		free[id] = free[id] && id < len(before) && before[id]
 	}
-	changed, err := t.overwrite(free, page)
+	changed, err := t.overwrite(tx, free, page)
 	if err == nil && changed {
 		err = t.db.Sync()
 	}
@@ -148,23 +149,25 @@ func (t *Table) freePages(tx *bbolt.Tx) ([]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	free := make([]bool, info.Size()/int64(t.db.Info().PageSize))
-	for id := 0; id < len(free); id++ {
-		p, err := tx.Page(id)
-		if err != nil {
-			return nil, err
-		}
-		if p == nil || p.Type == "free" {
+	ids, err := freeList(t.db.DB)
+	if err != nil {
+		return nil, err
+	}
+	page := int64(t.db.Info().PageSize)
+	free := make([]bool, info.Size()/page)
+	for id := int(tx.Size() / page); id < len(free); id++ {
+		free[id] = true
+	}
+	for _, id := range ids {
+		if id < len(free) {
 			free[id] = true
-		} else {
-			id += p.OverflowCount
 		}
 	}
 	return free, nil
 }
 
 // overwrite overwrites those of the pages from scrubAt on that hold something.
-func (t *Table) overwrite(pages []bool, page int64) (changed bool, _ error) {
+func (t *Table) overwrite(tx *bbolt.Tx, pages []bool, page int64) (changed bool, _ error) {
 	zero := make([]byte, page)
 	buf := make([]byte, page)
 	for left := scrubBytes / page; t.scrubAt < len(pages); t.scrubAt++ {
@@ -180,6 +183,9 @@ func (t *Table) overwrite(pages []bool, page int64) (changed bool, _ error) {
 		}
 		if bytes.Equal(buf, zero) {
 			continue
+		}
+		if p, err := tx.Page(t.scrubAt); err != nil || p != nil && p.Type != "free" {
+			return changed, cmp.Or(err, errFreeList)
 		}
 		changed = true
 		if _, err := t.db.file.WriteAt(zero, at); err != nil {

@@ -44,12 +44,10 @@ func shrunk(db *database, path string) *database {
 
 // content is how many bytes the pages take that hold something.
 func content(db *bbolt.DB) (n int64) {
+	free, _ := freeList(db)                // without it the file counts as full
 	_ = db.View(func(tx *bbolt.Tx) error { // it returns what the function does
-		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-			s := b.Stats()
-			n += int64(s.LeafAlloc + s.BranchAlloc)
-			return nil
-		})
+		n = tx.Size() - int64(len(free))*int64(db.Info().PageSize)
+		return nil
 	})
 	return n
 }

@@ -1,0 +1,71 @@
+package bolt
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"blindpost/shared/table"
+)
+
+// withPartitions is a table with 2,000 partitions in more than 1,000 pages, and some free pages.
+func withPartitions(t *testing.T, o Options) *Table {
+	tbl := openWith(t, filepath.Join(t.TempDir(), "t.db"), o)
+	at := func(i int) table.Key { return table.Key{Partition: fmt.Sprintf("p%04d", i), Sort: "s"} }
+	for i := range 20 {
+		var ops []table.Op
+		for j := range 100 {
+			ops = append(ops, table.Op{Action: table.Put, Key: at(100*i + j), Set: secret(j, tbl.db.Info().PageSize/2)})
+		}
+		if err := tbl.Transact(ctx, ops); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range 5 {
+		mustWrite(t, tbl, table.Op{Action: table.Put, Key: at(300 * i), Set: secret(i, 10)})
+	}
+	return tbl
+}
+
+// A map never shrinks, and each commit walks over that of the deltas. It once held all partitions.
+func TestStartKeepsTheMapOfACommitSmall(t *testing.T) {
+	tbl := withPartitions(t, Options{})
+	defer closeTable(t, tbl)
+	told, most := 0, 0
+	tbl.room.account = func(string, int64) { told, most = told+1, max(most, len(tbl.room.deltas)) }
+	if err := tbl.openRoom(); err != nil || told != 2000 || most > 1 {
+		t.Errorf("%d partitions were told, %d were in the map: %v", told, most, err)
+	}
+}
+
+// The scrub finds the same free pages as a look at each page, and does not take that look.
+func TestFreePagesAreFoundWithoutAWalk(t *testing.T) {
+	tbl := withPartitions(t, Options{})
+	defer closeTable(t, tbl)
+	err := tbl.db.Update(func(tx *bbolt.Tx) (err error) {
+		var free []bool
+		// bbolt allocates for each page that it is asked about.
+		if n := testing.AllocsPerRun(5, func() { free, err = tbl.freePages(tx) }); n > 300 {
+			t.Errorf("%v allocations for %d pages", n, len(free))
+		}
+		listed := 0
+		for id, is := range free {
+			p, _ := tx.Page(id)
+			if is != (p == nil || p.Type == "free") {
+				t.Errorf("page %d is %+v, and taken for free: %v", id, p, is)
+			}
+			if is && p != nil {
+				listed++
+			}
+		}
+		if listed == 0 {
+			t.Error("no page is free: the test shows nothing")
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
