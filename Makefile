@@ -256,6 +256,24 @@ bench: build ## measure the relay, which runs in a process of its own, and the w
 bench-short: build
 	$(BIN) bench --short
 
+.PHONY: bench-peers bench-compare bench-micro bench-collector
+bench-peers: build ## the relay beside mosquitto, nats-server and bare Go programs, in 90 seconds; needs Linux, and Debian if mosquitto is not there
+	./.ci/bench peers
+
+bench-compare: ## two results of `blindpost bench --json`, BEFORE and AFTER; fails for what became worse by more than a tenth
+	@$(GO) run ./shared/proof/bench/compare $(BEFORE) $(AFTER)
+
+MICRO ?= .
+MICRO_IN ?= shared/dialect/skald shared/dialect/aelos
+MICRO_TIME ?= 200ms
+bench-micro: ## the benchmarks MICRO of the packages MICRO_IN, ten times at the commit OLDER and now, through benchstat
+	./.ci/bench micro $(OLDER) '$(value MICRO)' $(MICRO_TIME) $(MICRO_IN)
+
+PARTS ?= live-few,stored,auth-plain
+ENVIRONMENTS ?= GOMEMLIMIT= GOMEMLIMIT=48MiB GOMEMLIMIT=256MiB,GOGC=off
+bench-collector: build ## the PARTS of the bench, and the share of the garbage collector, in each of the ENVIRONMENTS of the relay
+	./.ci/bench collector $(PARTS) $(ENVIRONMENTS)
+
 COUNTS := $(CURDIR)/bin/cost.json
 COST_FLAGS ?=
 cost: build ## what the relay costs a month on AWS: run a day, count it and price it

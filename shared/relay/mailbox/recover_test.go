@@ -3,6 +3,7 @@ package mailbox
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -92,6 +93,9 @@ func TestRecovery(t *testing.T) {
 				t.Fatal(err)
 			}
 			y := r.NewRecovery(unclean)
+			if unclean {
+				y.AtOnce = 2
+			}
 			for _, it := range items {
 				if err := y.Visit(ctx, it); err != nil {
 					t.Fatal(err)
@@ -129,6 +133,23 @@ func TestRecovery(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A transaction that fails beside the recovery fails the start.
+func TestRecoveryAwaitsItsWrites(t *testing.T) {
+	for atOnce := range 3 {
+		r := relay.New(relay.Options{
+			Table: mem.New(fixedTime), Queue: &jobList{}, Log: slog.New(slog.DiscardHandler), Now: fixedTime,
+			Random: bytes.NewReader(make([]byte, 64)), NewID: func() string { return "id" },
+		})
+		r.Use(newDialect(r))
+		y := r.NewRecovery(true)
+		y.AtOnce = atOnce
+		absent := table.Item{Key: memberKey("absent"), Attrs: table.Attrs{"conn": table.String("c")}}
+		if err := errors.Join(y.Visit(t.Context(), absent), y.Finish(t.Context())); !errors.Is(err, table.ErrCondition) {
+			t.Errorf("%d at once: %v", atOnce, err)
+		}
 	}
 }
 

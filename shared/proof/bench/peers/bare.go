@@ -1,0 +1,157 @@
+//go:build unix
+
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/gobwas/ws"
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// bare runs this program as a server with a goroutine for each connection.
+func bare(kind string) command {
+	return func(p place, port string) ([]string, error) {
+		self, err := os.Executable()
+		return []string{self, kind, port, p.pem}, err
+	}
+}
+
+// calm is how long after the last connection the forwarder gives memory back, as the relay does.
+const calm = 250 * time.Millisecond
+
+func serveBare(kind, port, pem string) error {
+	debug.SetGCPercent(200) // as the relay
+	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp", "127.0.0.1:"+port)
+	if err != nil {
+		return err
+	}
+	if pem != "" {
+		cert, err := tls.LoadX509KeyPair(pem, pem)
+		if err != nil {
+			return err
+		}
+		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{cert}, DynamicRecordSizingDisabled: true})
+	}
+	serve := authenticate
+	if kind == "forward" {
+		tidy := time.AfterFunc(calm, func() { runtime.GC(); debug.FreeOSMemory() })
+		serve = func(c net.Conn) error { tidy.Reset(calm); return forward(c) }
+	}
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return err
+		}
+		go func() {
+			defer c.Close()
+			_ = serve(c) // the client notices
+		}()
+	}
+}
+
+// authenticate answers the upgrade, sends a challenge, verifies the signature, answers, and waits
+// for the client to close. That is two reads and two writes until AuthOk.
+func authenticate(c net.Conn) error {
+	var out bytes.Buffer
+	say := func(f *skaldpb.RelayFrame) error {
+		b, err := proto.Marshal(f)
+		_ = ws.WriteFrame(&out, ws.NewBinaryFrame(b))
+		_, errWrite := out.WriteTo(c)
+		return errors.Join(err, errWrite)
+	}
+	if _, err := ws.Upgrade(struct {
+		io.Reader
+		io.Writer
+	}{c, &out}); err != nil {
+		return err
+	}
+	nonce := make([]byte, 32)
+	_, _ = rand.Read(nonce)
+	if err := say(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Challenge{Challenge: &skaldpb.Challenge{Nonce: nonce}}}); err != nil {
+		return err
+	}
+	in := bufio.NewReaderSize(c, 256)
+	got, err := ws.ReadFrame(in)
+	var f skaldpb.RelayFrame
+	if err := errors.Join(err, proto.Unmarshal(ws.UnmaskFrameInPlace(got).Payload, &f)); err != nil {
+		return err
+	}
+	key := f.GetAuth().GetAgent().GetAgentEd25519Pub()
+	if len(key) != ed25519.PublicKeySize || !ed25519.Verify(key, append([]byte("skald-relay-auth-v1\x00"), nonce...), f.GetAuth().GetSignature()) {
+		return errors.New("the signature is wrong")
+	}
+	if err := say(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{AuthOk: &skaldpb.AuthOk{}}}); err != nil {
+		return err
+	}
+	_, err = ws.ReadFrame(in)
+	return err
+}
+
+// A frame of the forwarder begins with its length in two bytes, and its kind.
+const (
+	frameHead = 3
+	// acknowledged is the kind for which the sender gets ack.
+	acknowledged = 1
+)
+
+// ack is about as long as that of Agentknock.
+var ack = frame(0, make([]byte, 110))
+
+func frame(kind byte, payload []byte) []byte {
+	return append(append(binary.BigEndian.AppendUint16(nil, uint16(frameHead+len(payload))), kind), payload...)
+}
+
+var clients [1 << 16]atomic.Pointer[net.Conn]
+
+// forward passes the frames of client n on to client n^1. What has come together leaves together.
+func forward(c net.Conn) error {
+	first := make([]byte, 2)
+	if _, err := io.ReadFull(c, first); err != nil {
+		return err
+	}
+	n := binary.BigEndian.Uint16(first)
+	clients[n].Store(&c)
+	if _, err := c.Write([]byte{0}); err != nil {
+		return err
+	}
+	if _, err := io.ReadFull(c, first); err != nil { // a silent client has no buffers
+		return err
+	}
+	in := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(first), c), 16<<10)
+	out := bufio.NewWriterSize(*clients[n^1].Load(), 16<<10)
+	for {
+		f, err := in.Peek(frameHead)
+		if err == nil {
+			f, err = in.Peek(int(binary.BigEndian.Uint16(f)))
+		}
+		if err == nil && f[frameHead-1] == acknowledged {
+			_, err = c.Write(ack)
+		}
+		if err != nil {
+			return err
+		}
+		_, _ = out.Write(f) // Flush has the error
+		if _, _ = in.Discard(len(f)); in.Buffered() == 0 {
+			if err := out.Flush(); err != nil {
+				return err
+			}
+		}
+	}
+}
