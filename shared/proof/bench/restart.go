@@ -6,11 +6,30 @@ import (
 	"time"
 
 	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/standalone"
 )
 
 // RestartWaiting is how many messages wait in each household at the restart.
 const RestartWaiting = 4
+
+// originals makes the real households. They close their pairing windows, or those of all copies
+// would expire in the same minute.
+func (s *partRun) originals() (*storedRun, error) {
+	r, err := openStored(s.fleet, s.cfg.Households, s.cfg.MessageBytes)
+	if err != nil {
+		return nil, err
+	}
+	return r, s.fleet.each(len(r.boxes), openers, func(i int) error {
+		c := r.boxes[i].agentConn
+		c.within(callTime)
+		if err := c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}}); err != nil {
+			return err
+		}
+		_, err := c.await("PairingStopOk", func(f *skaldpb.RelayFrame) bool { return f.GetPairingStopOk() != nil })
+		return err
+	})
+}
 
 // storeOn stores n messages, and waits until they are in the database.
 func (b *mailbox) storeOn(c *conn, n int) error {
@@ -41,7 +60,7 @@ func (s *partRun) launchCloned(dir string, times int, plain bool) (Relay, time.T
 // restart measures the hardest start. The relay was killed while every member was online, and no
 // phone had confirmed its messages. So each member has to leave, and each phone has to be woken.
 func (s *partRun) restart() (err error) {
-	r, err := openStored(s.fleet, s.cfg.Households, s.cfg.MessageBytes)
+	r, err := s.originals()
 	if err != nil {
 		return err
 	}

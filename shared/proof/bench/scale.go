@@ -11,7 +11,7 @@ import (
 // scale compares two relays. The same real households use both, and the second has many more
 // namespaces that rest. The relays take turns, so other work on the machine disturbs both alike.
 func (s *partRun) scale() (err error) {
-	r, err := openStored(s.fleet, s.cfg.Households, s.cfg.MessageBytes)
+	r, err := s.originals()
 	if err != nil {
 		return err
 	}

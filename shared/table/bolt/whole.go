@@ -36,7 +36,9 @@ func checkWhole(path string) error {
 		return fmt.Errorf("it is damaged at its beginning, or no database of ours: %s", advice)
 	case info.Size() < need:
 		return fmt.Errorf("it is cut off: it has %d bytes and should have %d. Was the disk full, or a copy interrupted? If so, %s", info.Size(), need, advice)
-	case !pagesAreSound(path):
+	}
+	readAhead(f, need)
+	if !pagesAreSound(path) {
 		return fmt.Errorf("some of its pages are damaged. Was a copy interrupted, or is the disk failing? If so, %s", advice)
 	}
 	return nil
