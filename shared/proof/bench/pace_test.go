@@ -56,7 +56,7 @@ func gatedProxy(t *testing.T, addr string) (proxy string, gate *sync.RWMutex) {
 // that it has waited: a stall shows in as many messages as were due meanwhile.
 func TestLatencyTellsOfAStall(t *testing.T) {
 	h := &launcher{t: t}
-	relay, err := h.launch(t.Context(), true)
+	relay, err := h.launch(t.Context(), true, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestLatencyTellsOfAStall(t *testing.T) {
 // What was due in the warm-up is sent, not counted.
 func TestLatencyLeavesTheWarmUpOut(t *testing.T) {
 	h := &launcher{t: t}
-	relay, err := h.launch(t.Context(), true)
+	relay, err := h.launch(t.Context(), true, "")
 	if err != nil {
 		t.Fatal(err)
 	}
