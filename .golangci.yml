@@ -186,6 +186,9 @@ linters:
         - fieldalignment # order for the reader
         - shadow # err is shadowed all the time
 
+    misspell:
+      ignore-rules: [mosquitto]
+
     nolintlint:
       require-explanation: true
       require-specific: true

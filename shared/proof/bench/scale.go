@@ -85,7 +85,8 @@ func (d side) visit(b *mailbox) (connect, store time.Duration, _ error) {
 const visitGap = time.Millisecond
 
 func (s *partRun) oneAtATime(sides [2]side, boxes []*mailbox) error {
-	defer sides[1].relay.Measuring("scale-one", s.cfg.Measure)()
+	done := sides[1].relay.Measuring("scale-one", s.cfg.Measure)
+	defer done()
 	var connects, stores samples
 	for n, began := 0, time.Now(); n == 0 || time.Since(began) < s.cfg.Measure; n++ {
 		for i, d := range sides {
@@ -104,7 +105,8 @@ func (s *partRun) oneAtATime(sides [2]side, boxes []*mailbox) error {
 
 // manyAtATime takes processor time. Here writes share a commit, and no fsync hides their work.
 func (s *partRun) manyAtATime(sides [2]side, boxes []*mailbox) error {
-	defer sides[1].relay.Measuring("scale-many", s.cfg.Measure/2)()
+	done := sides[1].relay.Measuring("scale-many", s.cfg.Measure/2)
+	defer done()
 	var cpu samples
 	for began := time.Now(); len(cpu[0]) == 0 || time.Since(began) < s.cfg.Measure/2; {
 		for i, d := range sides {

@@ -88,9 +88,14 @@ func authenticate(c net.Conn) error {
 		return err
 	}
 	in := bufio.NewReaderSize(c, 256)
-	got, err := ws.ReadFrame(in)
+	h, err := ws.ReadHeader(in)
+	if err != nil {
+		return err
+	}
+	got, err := in.Peek(int(h.Length))
+	ws.Cipher(got, h.Mask, 0)
 	var f skaldpb.RelayFrame
-	if err := errors.Join(err, proto.Unmarshal(ws.UnmaskFrameInPlace(got).Payload, &f)); err != nil {
+	if err := errors.Join(err, proto.Unmarshal(got, &f)); err != nil {
 		return err
 	}
 	key := f.GetAuth().GetAgent().GetAgentEd25519Pub()
@@ -100,7 +105,7 @@ func authenticate(c net.Conn) error {
 	if err := say(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{AuthOk: &skaldpb.AuthOk{}}}); err != nil {
 		return err
 	}
-	_, err = ws.ReadFrame(in)
+	_, err = c.Read(nonce) // the close frame
 	return err
 }
 
