@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +14,13 @@ import (
 // listen opens the listener of a setting. An error says what to do.
 func listen(v settings.Values, n settings.Key[string]) (net.Listener, error) {
 	address := n.Of(v)
-	l, err := net.Listen("tcp", address)
+	var config net.ListenConfig
+	if n.It().Name == settings.Listen.It().Name {
+		// The front pings, and bounds every silence. TCP's own probes would add four system
+		// calls to each accept.
+		config.KeepAlive = -1
+	}
+	l, err := config.Listen(context.Background(), "tcp", address)
 	switch {
 	case err == nil:
 		return l, nil

@@ -36,7 +36,8 @@ type memoryUse struct {
 }
 
 // memoryKeeper decides when to give memory back. It is calm when a whole interval
-// has passed without a garbage collection.
+// has passed without a garbage collection, and with little new garbage: in the middle of a
+// burst the memory would be taken again at once.
 type memoryKeeper struct {
 	last  memoryUse // at the last look
 	freed uint64    // allocs when memory was last given back
@@ -45,13 +46,14 @@ type memoryKeeper struct {
 
 // look takes the next reading and reports whether now is the moment.
 func (k *memoryKeeper) look(use memoryUse) bool {
-	calm := use.cycles == k.last.cycles
+	worth := max(memoryWorth, use.live/memoryWorthPart)
+	calm := use.cycles == k.last.cycles && use.allocs-k.last.allocs < worth
 	k.last = use
 	if k.rest > 0 {
 		k.rest--
 		return false
 	}
-	return calm && use.allocs-k.freed >= max(memoryWorth, use.live/memoryWorthPart)
+	return calm && use.allocs-k.freed >= worth
 }
 
 // done notes that memory was given back.

@@ -23,7 +23,8 @@ const (
 )
 
 // conn is one connection. Its read goroutine owns its life: it is the one that
-// calls the handler, Disconnect included.
+// calls the handler, Disconnect included. That is whichever goroutine runs the read
+// loop at the moment, see park.go.
 type conn struct {
 	// set once, before the connection is shared
 	srv  *Server
@@ -57,6 +58,7 @@ type conn struct {
 	mu        sync.Mutex
 	stateVal  atomic.Uint32 // written under mu, read by all
 	nc        net.Conn      // set once by start, safe to read after that
+	parks     *socket       // as nc; nil if the read loop never parks
 	writing   bool          // a write goroutine runs
 	peerDone  bool          // the peer's close frame has come
 	out       *block        // whole frames that wait for the write goroutine
@@ -133,6 +135,9 @@ func (c *conn) start(nc net.Conn, early []byte) {
 	c.in.put(early)
 	c.mu.Lock()
 	c.nc = nc
+	if s, ok := underTLS(nc).(*socket); ok && c.end == nil { // a pipe is seldom silent
+		c.srv.poller.add(c, s)
+	}
 	if c.state() == stateDead {
 		c.abortLocked()
 	}
@@ -143,7 +148,7 @@ func (c *conn) start(nc net.Conn, early []byte) {
 		// The shutdown may have looked at the connections before this one was open.
 		_ = c.close(gateway.CloseGoingAway, "shutdown")
 	}
-	go func() { c.finish(c.read()) }()
+	c.spawn((*conn).run)
 }
 
 // close sends what is queued, then a close frame. The peer has closeWait to read it
@@ -246,6 +251,7 @@ func (c *conn) causeLocked(code gateway.CloseCode, reason string) {
 func (c *conn) abortLocked() {
 	if c.nc != nil {
 		_ = rawConn(c.nc).Close()
+		c.wake() // a closed socket has no more events
 	}
 }
 
@@ -281,6 +287,7 @@ func (c *conn) finish(closed bool) {
 		k.release()
 	}
 	c.srv.wheel.remove(c)
+	c.srv.poller.remove(c)
 	if err := c.srv.disconnect(gateway.DisconnectEvent{Conn: c.id, Code: why.code, Reason: why.reason, At: time.Now()}); err != nil {
 		c.srv.failed("disconnect", c, err)
 	}

@@ -73,6 +73,7 @@ type place struct {
 type socket struct {
 	net.Conn
 	place place
+	parking
 }
 
 // Close implements net.Conn.

@@ -120,6 +120,7 @@ func (w *wheel) run(stop chan struct{}) {
 	for {
 		select {
 		case <-t.C:
+			w.srv.poller.tidy()
 			w.advance(stop)
 		case <-stop:
 			return

@@ -16,10 +16,16 @@ import (
 // errPeerClosed ends reading: the peer's close frame has come.
 var errPeerClosed = errors.New("peer has closed")
 
-// read handles the peer's frames until the connection ends. closed is true when it
-// ended with a close frame of the peer.
-func (c *conn) read() (closed bool) {
-	err := c.readFrames()
+// run is the read loop: it handles the peer's frames until the connection parks or ends.
+func (c *conn) run() {
+	if err := c.readFrames(); !errors.Is(err, errSilent) {
+		c.finish(c.endReading(err))
+	}
+}
+
+// endReading acts on the error that has ended the read loop. closed is true for a close frame
+// of the peer.
+func (c *conn) endReading(err error) (closed bool) {
 	var broken *protocolError
 	switch {
 	case errors.Is(err, errPeerClosed):
@@ -84,6 +90,11 @@ func (c *conn) readFrames() error {
 			c.in.forPipe()
 		case c.in.r == c.in.w:
 			c.in.releaseBuffer()
+			if c.parks != nil {
+				if err := c.fillOrPark(); err != nil {
+					return err
+				}
+			}
 		}
 		h, err := c.readHeader()
 		if err != nil {
@@ -284,10 +295,12 @@ func (c *conn) handlerFailed(event string, err error) {
 // peer sends. fill notes for the idle check since when it waits for the peer.
 func (c *conn) fill(need int) error {
 	c.in.makeRoom(need)
-	c.waiting.Store(int64(c.srv.now()))
+	if c.waiting.Load() == 0 { // a wake that has brought nothing does not end the silence
+		c.waiting.Store(int64(c.srv.now()))
+	}
 	n, err := c.nc.Read(c.in.buf[c.in.w:])
-	c.waiting.Store(0)
 	if n > 0 {
+		c.waiting.Store(0)
 		c.in.w += n
 		c.in.last = c.srv.now()
 		c.lastRead.Store(int64(c.in.last))

@@ -35,6 +35,7 @@ type Server struct {
 	crowd       *crowd
 	debts       *debts
 	wheel       *wheel
+	poller      poller
 	pulse       pulse
 	pace        *pace
 	pipes       *pipes

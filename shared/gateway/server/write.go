@@ -140,7 +140,7 @@ func (c *conn) startWriteLocked() {
 	}
 	if c.out != nil || c.pingDueLocked() {
 		c.writing = true
-		go c.write()
+		c.spawn((*conn).write)
 	}
 }
 

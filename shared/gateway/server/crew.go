@@ -1,0 +1,96 @@
+package server
+
+import "sync"
+
+// crew runs the read and write loops of the connections that park. A new goroutine for each
+// run would grow its stack each time, which costs more than most messages do.
+//
+// The crew has no limit, and no task waits for the end of another: while tasks are queued, one
+// worker is always on its way to them. So there are about as many workers as blocked tasks.
+type crew struct {
+	mu     sync.Mutex
+	tasks  []task // tasks[next:] are queued
+	next   int
+	called bool        // a worker is on its way to the queue
+	idle   []chan bool // true calls the worker, false ends it
+	ended  bool        // workers end when the queue is empty
+}
+
+type task struct {
+	run func(*conn)
+	c   *conn
+}
+
+// do queues a task. It never waits, and the caller may hold any lock.
+func (w *crew) do(run func(*conn), c *conn) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tasks = append(w.tasks, task{run, c})
+	w.callLocked()
+}
+
+func (w *crew) callLocked() {
+	if w.called || len(w.tasks) == 0 {
+		return
+	}
+	w.called = true
+	last := len(w.idle) - 1
+	if last < 0 {
+		go w.work()
+		return
+	}
+	w.idle[last] <- true // its stack is the most likely one to be in the cache
+	w.idle = w.idle[:last]
+}
+
+func (w *crew) takeLocked() task {
+	t := w.tasks[w.next]
+	if w.next++; 2*w.next >= len(w.tasks) {
+		n := copy(w.tasks, w.tasks[w.next:])
+		clear(w.tasks[n:])
+		w.tasks, w.next = w.tasks[:n], 0
+	}
+	return t
+}
+
+func (w *crew) work() {
+	call := make(chan bool, 1)
+	for called := true; called; called = <-call {
+		w.mu.Lock()
+		w.called = false
+		for len(w.tasks) > 0 {
+			t := w.takeLocked()
+			w.callLocked() // t may block
+			w.mu.Unlock()
+			t.run(t.c)
+			w.mu.Lock()
+		}
+		if w.ended {
+			call <- false
+		} else {
+			w.idle = append(w.idle, call)
+		}
+		w.mu.Unlock()
+	}
+}
+
+// dismiss ends the idle workers, so that a burst leaves no stacks behind.
+func (w *crew) dismiss() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, call := range w.idle {
+		call <- false
+	}
+	w.idle = nil
+	if len(w.tasks) == 0 {
+		w.tasks = nil
+	}
+}
+
+// end ends each worker as soon as it is idle.
+func (w *crew) end() {
+	w.mu.Lock()
+	w.ended = true
+	w.mu.Unlock()
+	w.dismiss()
+}
