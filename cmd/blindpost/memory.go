@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"time"
 )
 
@@ -27,6 +28,10 @@ const (
 	memoryWorth     = 1 << 20
 	memoryWorthPart = 8
 )
+
+// stopHeapSamples ends the sampling for heap profiles. Its tables grow to more than a megabyte,
+// also where nobody can ask for a profile.
+var stopHeapSamples = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
 
 // memoryUse is one reading of the runtime's counters.
 type memoryUse struct {

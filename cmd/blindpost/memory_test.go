@@ -10,6 +10,7 @@ func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 		use  memoryUse
 		want bool
 	}{
+		{"a burst between two collections: not calm", memoryUse{cycles: 3, allocs: 49 * mb, live: 10 * mb}, false},
 		{"a collection has run meanwhile: not calm", memoryUse{cycles: 4, allocs: 50 * mb, live: 10 * mb}, false},
 		{"calm, and worth it", memoryUse{cycles: 4, allocs: 51 * mb, live: 10 * mb}, true},
 	}

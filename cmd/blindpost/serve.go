@@ -79,6 +79,9 @@ func reader(w io.Writer, v settings.Values) io.Writer {
 // serve runs the relay. greeting is where a person is told that it has started; nil if
 // nobody reads along.
 func serve(ctx context.Context, v settings.Values, args []string, greeting io.Writer, log *slog.Logger) error {
+	if !settings.Pprof.Of(v) {
+		stopHeapSamples()
+	}
 	build := buildInfo()
 	warnings := admin.NewWarnings(log.Handler())
 	log = slog.New(warnings)

@@ -36,8 +36,8 @@ const (
 
 // The bounds of the product, in bytes of resident memory per idle connection.
 const (
-	idlePlainMax = 10 << 10
-	idleTLSMax   = 30 << 10
+	idlePlainMax = 3 << 10
+	idleTLSMax   = 14 << 10
 )
 
 // silentHandler answers each frame with a marked message.
@@ -184,10 +184,10 @@ func measureIdle(t testing.TB, mode string) (atOnce, settled footprint) {
 			(f.stack - before.stack) / idleConns, (f.goroutines - before.goroutines),
 		}
 	}
-	// The last writers end within moments; they are what a goroutine too many is.
-	for start := time.Now(); ; runtime.Gosched() {
+	// The workers end within a tick. What stays is the wheel and the poller.
+	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		atOnce = each(ask("now"))
-		if atOnce.goroutines <= idleConns+3 {
+		if atOnce.goroutines <= 3 {
 			break
 		}
 		if time.Since(start) > 10*time.Second {

@@ -10,7 +10,7 @@ import (
 const (
 	// readBlock is the buffer of a connection with traffic.
 	readBlock = 16 << 10
-	// idleBytes is the buffer of an idle connection. It is part of the connection's
+	// idleBytes is the buffer of an idle connection that cannot park. It is part of its
 	// struct, and large enough for a pong that confirms (6 bytes of header, 8 of
 	// payload). A longer message costs a second read when it comes alone: that was 5 %
 	// of the CPU time of BenchmarkEchoRoundTrip, and nothing for pipelined messages.
@@ -85,8 +85,17 @@ func (in *input) makeRoom(need int) {
 }
 
 // grow moves to a pooled buffer of at least n bytes.
-func (in *input) grow(n int) {
-	b := takeBlock(max(n, readBlock))
+func (in *input) grow(n int) { in.moveTo(takeBlock(max(n, readBlock))) }
+
+// shrink moves few bytes to a small buffer: thousands of handlers may wait for one commit, and
+// each keeps its buffer meanwhile.
+func (in *input) shrink() {
+	if n := in.w - in.r; n <= 1<<minClass {
+		in.moveTo(takeBlock(n))
+	}
+}
+
+func (in *input) moveTo(b *block) {
 	whole := b.b[:cap(b.b)]
 	in.w = copy(whole, in.bytes())
 	in.r = 0

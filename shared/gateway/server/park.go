@@ -65,6 +65,7 @@ func (c *conn) fillOrPark() error {
 		err := c.fill(readBlock)
 		s.noWait = false
 		if !errors.Is(err, errSilent) {
+			c.in.shrink()
 			return err
 		}
 		c.in.releaseBuffer()

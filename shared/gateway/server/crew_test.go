@@ -1,0 +1,37 @@
+package server
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+)
+
+// The bubble fails the test if a worker outlives it.
+func TestCrewRunsTasksBehindBlockedOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 100
+		var w crew
+		round := func(meanwhile func()) {
+			t.Helper()
+			var begun atomic.Int32
+			release := make(chan struct{})
+			for range n {
+				w.do(func(*conn) { begun.Add(1); <-release }, nil)
+			}
+			synctest.Wait()
+			if got := begun.Load(); got != n {
+				t.Errorf("%d of %d tasks have begun", got, n)
+			}
+			meanwhile()
+			close(release)
+			synctest.Wait()
+		}
+		round(w.dismiss)
+		round(func() {})
+		if len(w.idle) != n {
+			t.Errorf("%d workers after two rounds of %d tasks", len(w.idle), n)
+		}
+		w.dismiss()
+		round(w.end)
+	})
+}

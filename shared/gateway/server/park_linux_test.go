@@ -1,0 +1,296 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/gobwas/ws"
+
+	"blindpost/shared/gateway"
+)
+
+// These tests need the kernel's sockets, and so the real clock. They wait for states, not times.
+
+func awaitState(t *testing.T, what string, reached func() bool) {
+	t.Helper()
+	for start := time.Now(); !reached(); time.Sleep(200 * time.Microsecond) {
+		if time.Since(start) > time.Minute {
+			t.Fatalf("never %s", what)
+		}
+	}
+}
+
+// heldTCP lets a test cut and join what TLS writes.
+type heldTCP struct {
+	*net.TCPConn
+	hold bool
+	held []byte
+}
+
+func (h *heldTCP) Write(b []byte) (int, error) {
+	if !h.hold {
+		return h.TCPConn.Write(b)
+	}
+	h.held = append(h.held, b...)
+	return len(b), nil
+}
+
+// parker is both ends of a connection to a server that echoes.
+type parker struct {
+	*rawPeer
+	t   *testing.T
+	tcp *heldTCP
+	c   *conn
+}
+
+// onWire returns the bytes of frames, a TLS record for each, without sending them.
+func (p parker) onWire(frames ...[]byte) []byte {
+	p.tcp.hold, p.tcp.held = true, nil
+	for _, f := range frames {
+		p.send(f)
+	}
+	p.tcp.hold = false
+	return p.tcp.held
+}
+
+func (p parker) sendWire(b []byte) {
+	p.t.Helper()
+	if _, err := p.tcp.Write(b); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p parker) awaitParked() {
+	p.t.Helper()
+	awaitState(p.t, "parked", func() bool {
+		p.c.mu.Lock()
+		defer p.c.mu.Unlock()
+		return p.c.parks != nil && p.c.parks.loop.Load() == loopParked
+	})
+}
+
+func (p parker) awaitGone() {
+	p.t.Helper()
+	awaitState(p.t, "gone", func() bool { return p.c.srv.Gone(p.c.id) })
+}
+
+func (p parker) echoes() {
+	p.t.Helper()
+	p.send(text("again"))
+	p.want(ws.OpText, "again")
+}
+
+// withParking runs a test without and with TLS. dial returns a connection that is parked.
+func withParking(t *testing.T, test func(t *testing.T, dial func() parker)) {
+	for _, mode := range []string{"plain", "TLS"} {
+		t.Run(mode, func(t *testing.T) {
+			serverTLS, clientTLS := testCert()
+			var s *Server
+			rec := echo(&s)
+			s = newServer(t, rec, func(o *Options) {
+				o.PingEvery, o.IdleAfter = time.Hour, 2*time.Hour // nothing else wakes a connection
+				if mode == "TLS" {
+					o.TLS = serverTLS
+				}
+			})
+			t.Cleanup(func() {
+				rec.Check(t)
+				if s.poller.epoll != nil {
+					t.Error("the epoll outlives the connections")
+				}
+			})
+			addr, n := serve(t, s), 0
+			test(t, func() parker {
+				nc, err := net.Dial("tcp", addr.String())
+				if err != nil {
+					t.Fatal(err)
+				}
+				_ = nc.SetDeadline(time.Now().Add(time.Minute))
+				tcp := &heldTCP{TCPConn: nc.(*net.TCPConn)}
+				if nc = tcp; mode == "TLS" {
+					nc = tls.Client(tcp, clientTLS)
+				}
+				n++
+				p := parker{upgraded(t, nc), t, tcp, s.conns.get(rec.WaitConnects(t, n)[n-1])}
+				p.awaitParked()
+				return p
+			})
+		})
+	}
+}
+
+func TestParkedConnectionEnds(t *testing.T) {
+	for name, end := range map[string]func(parker){
+		"close frame": func(p parker) { p.goAway(gateway.CloseNormal) },
+		"half-close":  func(p parker) { _ = p.tcp.CloseWrite() },
+		"reset":       func(p parker) { _, _ = p.tcp.SetLinger(0), p.tcp.Close() },
+		"cut":         func(p parker) { p.c.cut() },
+		"frame and half-close": func(p parker) {
+			p.c.srv.poller.mu.Lock() // both are there before the wake
+			defer p.c.srv.poller.mu.Unlock()
+			p.send(clientPong(nil))
+			_ = p.tcp.CloseWrite()
+		},
+		"close without an answer": func(p parker) {
+			p.c.mu.Lock()
+			defer p.c.mu.Unlock()
+			p.c.closeWait = time.Millisecond
+			p.c.closeLocked(gateway.CloseNormal, "")
+		},
+		"shutdown out of time": func(p parker) {
+			ctx, cancel := context.WithCancel(p.t.Context())
+			cancel()
+			_ = p.c.srv.Shutdown(ctx, 0)
+			<-p.c.srv.gate.close()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withParking(t, func(_ *testing.T, dial func() parker) {
+				p := dial()
+				end(p)
+				p.awaitGone()
+			})
+		})
+	}
+}
+
+// The second frame is cut at each place; with TLS, the connection parks within its record.
+func TestParkingKeepsPartsOfFramesAndRecords(t *testing.T) {
+	withParking(t, func(_ *testing.T, dial func() parker) {
+		p := dial()
+		for cut, last := 0, false; !last; cut++ {
+			first, second := p.onWire(text("first")), p.onWire(text("second"))
+			p.sendWire(append(first, second[:cut]...))
+			p.want(ws.OpText, "first")
+			if p.c.srv.o.TLS != nil {
+				p.awaitParked()
+			}
+			p.sendWire(second[cut:])
+			p.want(ws.OpText, "second")
+			last = cut == len(second)-1
+		}
+		p.send(masked(0x01, []byte("a")), clientPing(""))
+		p.want(ws.OpPong, "")
+		p.awaitParked()
+		p.send(masked(0x80, []byte("b")))
+		p.want(ws.OpText, "ab")
+	})
+}
+
+// The kernel has no event for what crypto/tls has read ahead.
+func TestParkingLeavesNothingUnread(t *testing.T) {
+	withParking(t, func(_ *testing.T, dial func() parker) {
+		p := dial()
+		sizes := []int{readBlock - 8, 1, 2, 3} // the first fills the buffer exactly
+		var frames [][]byte
+		for _, n := range sizes {
+			frames = append(frames, text(repeat(n)))
+		}
+		p.sendWire(p.onWire(frames...))
+		for _, n := range sizes {
+			p.want(ws.OpText, repeat(n))
+		}
+	})
+}
+
+func TestWakeWithoutBytesDoesNotEndTheSilence(t *testing.T) {
+	withParking(t, func(t *testing.T, dial func() parker) {
+		p := dial()
+		since := p.c.waiting.Load()
+		p.c.wake()
+		p.awaitParked()
+		if got := p.c.waiting.Load(); got != since || got == 0 {
+			t.Errorf("silent since %d, and after a wake since %d", since, got)
+		}
+	})
+}
+
+// afterRead calls a function between a read and what the loop makes of it.
+type afterRead struct {
+	syscall.RawConn
+	then func()
+}
+
+func (a afterRead) Control(f func(uintptr)) error {
+	defer a.then()
+	return a.RawConn.Control(f)
+}
+
+func TestWakeJustBeforeParkingIsNotLost(t *testing.T) {
+	withParking(t, func(t *testing.T, dial func() parker) {
+		p := dial()
+		s := p.c.parks
+		awaitState(t, "taken", func() bool { return s.loop.CompareAndSwap(loopParked, loopRuns) })
+		if p.c.in.pool != nil {
+			t.Error("a parked connection holds a buffer")
+		}
+		s.raw = afterRead{s.raw, sync.OnceFunc(p.c.cut)}
+		p.c.run()
+		if !p.c.srv.Gone(p.c.id) {
+			t.Error("the connection has parked with a closed socket")
+			p.c.wake()
+		}
+	})
+}
+
+// Connections that end late must not take the places of those that have their descriptors now.
+func TestDescriptorIsReusedBeforeItsConnectionEnds(t *testing.T) {
+	withParking(t, func(t *testing.T, dial func() parker) {
+		closed := map[int32]parker{}
+		for range 100 {
+			// Two, as the client's socket takes the first free descriptor.
+			for _, p := range []parker{dial(), dial()} {
+				if old, reused := closed[p.c.parks.fd]; reused {
+					old.c.run()
+					delete(closed, p.c.parks.fd)
+					p.echoes()
+					for _, other := range closed {
+						other.c.run()
+					}
+					return
+				}
+				awaitState(t, "taken", func() bool { return p.c.parks.loop.CompareAndSwap(loopParked, loopRuns) })
+				p.c.cut()
+				closed[p.c.parks.fd] = p
+			}
+		}
+		t.Fatal("no descriptor was reused")
+	})
+}
+
+// More connections than one batch of events speak at once. Then wakes race with their bytes.
+func TestManyParkAndWake(t *testing.T) {
+	withParking(t, func(_ *testing.T, dial func() parker) {
+		peers := make([]parker, 2*pollBatch+10)
+		for i := range peers {
+			peers[i] = dial()
+		}
+		poller := &peers[0].c.srv.poller
+		func() {
+			poller.mu.Lock() // the events pile up
+			defer poller.mu.Unlock()
+			for _, p := range peers {
+				p.send(text("0"))
+			}
+		}()
+		for _, p := range peers {
+			p.want(ws.OpText, "0")
+		}
+		for round := range 5 {
+			for _, p := range peers {
+				p.c.wake()
+				p.send(text(fmt.Sprint(round)))
+			}
+			poller.tidy()
+			for _, p := range peers {
+				p.want(ws.OpText, fmt.Sprint(round))
+			}
+		}
+	})
+}
