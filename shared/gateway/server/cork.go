@@ -2,7 +2,6 @@ package server
 
 import (
 	"net"
-	"os"
 	"sync"
 )
 
@@ -19,7 +18,7 @@ type corkConn struct {
 	corked bool
 	held   *block
 
-	ahead *ahead // of a side of a pipe; owned by the read goroutine
+	ahead ahead // owned by the read goroutine
 }
 
 // corkListener puts a corkConn under each TLS connection.
@@ -84,40 +83,43 @@ func (k *corkConn) drop() {
 	k.held = nil
 }
 
-// ahead is what a side of a pipe has read before TLS asked for it. With it a pipe takes several
-// records with one system call, and knows whether there is more to take without waiting.
+// ahead is what was read before TLS asked for it. crypto/tls has room for little more than its
+// largest record so far. With ahead one system call takes many records, and a pipe knows whether
+// there is more to take without waiting.
 type ahead struct {
-	buf  *block
-	rest []byte // of buf
-	stay bool   // do not wait for more
+	buf   *block // nil if TLS has taken all
+	taken int    // bytes of buf
+	size  int32  // of one read; 0: do not read ahead
+	stay  bool   // do not wait for more
 }
 
 // Read implements net.Conn.
 func (k *corkConn) Read(p []byte) (int, error) {
-	a := k.ahead
-	if a == nil {
-		return k.Conn.Read(p)
-	}
-	if len(a.rest) == 0 {
+	a := &k.ahead
+	if a.buf == nil {
 		if a.stay {
-			return 0, os.ErrDeadlineExceeded // crypto/tls can go on after it
+			return 0, errSilent
 		}
-		whole := a.buf.b[:cap(a.buf.b)]
-		n, err := k.Conn.Read(whole)
+		if len(p) >= int(a.size) {
+			return k.Conn.Read(p)
+		}
+		a.buf = takeBlock(int(a.size))
+		n, err := k.Conn.Read(a.buf.b[:a.size])
 		if n == 0 {
+			k.release()
 			return 0, err
 		}
-		a.rest = whole[:n] // a read that comes later returns the error again
+		a.buf.b = a.buf.b[:n] // a read that comes later returns the error again
 	}
-	n := copy(p, a.rest)
-	a.rest = a.rest[n:]
+	n := copy(p, a.buf.b[a.taken:])
+	if a.taken += n; a.taken == len(a.buf.b) {
+		k.release()
+	}
 	return n, nil
 }
 
-// release gives back what was read ahead. Nothing is read afterwards.
+// release gives back what was read ahead.
 func (k *corkConn) release() {
-	if k.ahead != nil {
-		k.ahead.buf.release()
-		k.ahead = nil
-	}
+	k.ahead.buf.release()
+	k.ahead.buf, k.ahead.taken = nil, 0
 }

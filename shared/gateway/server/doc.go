@@ -5,7 +5,7 @@
 // # What it promises
 //
 //   - Order: the frames and confirmations of one connection are handled one
-//     after another on the connection's own goroutine; connections run in
+//     after another by the connection's read loop; connections run in
 //     parallel. Disconnect comes exactly once for every accepted connection,
 //     when everything else of it has returned.
 //   - No sender waits for a slow reader: Post copies and returns. The buffer of a
@@ -24,16 +24,21 @@
 //
 // # What an idle connection costs
 //
-// One goroutine that waits to read a few bytes into the connection's own struct,
-// that struct, and its entries in two maps; with TLS also the state of crypto/tls.
-// There is no other goroutine, no timer, no buffer and nothing of net/http. The
-// server takes a buffer from a pool when the peer sends and gives it back when
-// all of it is handled. A write goroutine exists while there is something to
-// write. One goroutine pings all connections and closes the silent ones.
+// Its struct, its socket and its entries in the server's lists; with TLS also the
+// state of crypto/tls, which keeps room for the largest record that it has read.
+// There is no timer, no buffer of ours and nothing of net/http. The server takes a
+// buffer from a pool when the peer sends and gives it back when all of it is
+// handled. The write loop runs while there is something to write. One goroutine
+// pings all connections and closes the silent ones.
+//
+// On Linux a TCP connection that is silent between two frames has no goroutine: it
+// is parked. On other systems and transports, and for a side of a pipe, one
+// goroutine waits to read a few bytes into the connection's struct.
 //
 // # Shape
 //
 // accept.go decides on requests, proxy.go on the client's address and whether it
 // came over TLS. conn.go opens and closes a connection, read.go and frame.go read,
 // write.go and cork.go write, confirm.go keeps the marks, keepalive.go pings.
+// park.go parks the read loop, poll_linux.go wakes it, crew.go lends goroutines.
 package server

@@ -242,3 +242,19 @@ func TestProtocolsOffered(t *testing.T) {
 		_ = nc.Close()
 	}
 }
+
+func TestSessionIsResumed(t *testing.T) {
+	serverTLS, clientTLS := testCert()
+	addr := serve(t, newServer(t, echoHandler{}, func(o *Options) { o.TLS = serverTLS }))
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		cfg := clientTLS.Clone()
+		cfg.MaxVersion, cfg.ClientSessionCache = version, tls.NewLRUClientSessionCache(1)
+		for i := range 3 {
+			nc := dialTLS(t, addr, cfg)
+			upgraded(t, nc)
+			if got := nc.(*tls.Conn).ConnectionState().DidResume; got != (i > 0) {
+				t.Errorf("%s, connection %d: resumed is %v", tls.VersionName(version), i, got)
+			}
+		}
+	}
+}

@@ -61,9 +61,9 @@ func (c *conn) fillOrPark() error {
 	s := c.parks
 	for {
 		s.loop.Store(loopRuns) // the read sees the cause of every wake before this
-		s.noWait = true
+		c.setNoWait(true)
 		err := c.fill(readBlock)
-		s.noWait = false
+		c.setNoWait(false)
 		if !errors.Is(err, errSilent) {
 			c.in.shrink()
 			return err
@@ -71,6 +71,17 @@ func (c *conn) fillOrPark() error {
 		c.in.releaseBuffer()
 		if s.loop.CompareAndSwap(loopRuns, loopParked) {
 			return errSilent
+		}
+	}
+}
+
+// setNoWait also has TLS read ahead, which a read that waits would pay for with a buffer.
+func (c *conn) setNoWait(on bool) {
+	c.parks.noWait = on
+	if k, ok := rawConn(c.nc).(*corkConn); ok {
+		k.ahead.size = 0
+		if on {
+			k.ahead.size = readBlock
 		}
 	}
 }

@@ -81,10 +81,7 @@ func (c *conn) fillMore(left int64) {
 	if !ok || c.srv.pipes.open.Load() > fewPipes {
 		return
 	}
-	if k.ahead == nil {
-		k.ahead = &ahead{buf: takeBlock(pipeBlock)}
-	}
-	k.ahead.stay = true
+	k.ahead.size, k.ahead.stay = pipeBlock, true
 	for in := &c.in; int64(in.w-in.r) < left && in.w < len(in.buf); {
 		n, err := c.nc.Read(in.buf[in.w:])
 		if in.w += n; n == 0 || err != nil {
