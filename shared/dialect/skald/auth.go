@@ -42,7 +42,7 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, a *skaldpb.Auth) (boo
 	// The signature comes before any other logic.
 	var valid bool
 	known := func() (string, error) { return d.Known(ctx, groupOf(claimedNamespace(a)), hex.EncodeToString(pub)) }
-	ok, err := d.core.Compute(ctx, d.core.AddressOf(c.ID), known, func() { valid = verifyChallenge(pub, c.Private, a.GetSignature()) })
+	ok, err := d.core.Compute(ctx, d.core.AddressOf(c.ID), known, func() { valid = d.verify(pub, challengeText(c.Private), a.GetSignature()) })
 	switch {
 	case err != nil:
 		return false, err

@@ -35,13 +35,12 @@ func namespaceID(agent []byte) []byte {
 	return h.Sum(nil)
 }
 
-// verifyChallenge checks the signature of a challenge.
-func verifyChallenge(pub, nonce, signature []byte) bool {
+// challengeText is what a peer signs to answer a challenge.
+func challengeText(nonce []byte) []byte {
 	msg := make([]byte, 0, len(authDomain)+1+nonceSize)
 	msg = append(msg, authDomain...)
 	msg = append(msg, 0)
-	msg = append(msg, nonce...)
-	return Verify(pub, msg, signature)
+	return append(msg, nonce...)
 }
 
 // Verify checks a signature strictly. It refuses public keys and nonce points of small

@@ -89,7 +89,7 @@ func TestVerifyRefusesForgeriesWithSmallOrderKeys(t *testing.T) {
 	if !ed25519.Verify(identity, msg, signature) {
 		t.Fatal("the forgery is no longer one; this test has lost its meaning")
 	}
-	if verifyChallenge(identity, nonce, signature) {
+	if Verify(identity, challengeText(nonce), signature) {
 		t.Error("accepted a forgery with the identity as key")
 	}
 }
@@ -102,13 +102,13 @@ func TestNamespaceAndSignatureOfTheVectors(t *testing.T) {
 	client := unhex("12355ea750e60d6370ba6776037f25062f6c9450c5009669884895fd5b377a18")
 	nonce := unhex("aabbccddeeff00112233445566778899aabbccddeeff00112233445566778899")
 	sig := unhex("ae38491a1f25bb5fb11f0b17e3d344412bfc927461b6517e9a0ab6a64020054677f59490af026f34c81d9378d4daae4823109ca2d1afbf4ff00230a038270002")
-	if !verifyChallenge(client, nonce, sig) {
+	if !Verify(client, challengeText(nonce), sig) {
 		t.Error("refused the signature of vector V18")
 	}
 	for i := range sig {
 		bad := bytes.Clone(sig)
 		bad[i] ^= 1
-		if verifyChallenge(client, nonce, bad) {
+		if Verify(client, challengeText(nonce), bad) {
 			t.Errorf("accepted the signature of V18 with byte %d changed", i)
 		}
 	}
@@ -123,7 +123,7 @@ func TestNamespaceAndSignatureOfTheVectors(t *testing.T) {
 	for i := range 16 {
 		le[i], le[31-i] = le[31-i], le[i]
 	}
-	if verifyChallenge(client, nonce, append(bytes.Clone(sig[:32]), le...)) {
+	if Verify(client, challengeText(nonce), append(bytes.Clone(sig[:32]), le...)) {
 		t.Error("accepted a signature whose S is not reduced")
 	}
 }

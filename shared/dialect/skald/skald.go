@@ -66,6 +66,8 @@ type Options struct {
 	// Step is how many operations one step of a long list takes; 0 is as many as a transaction
 	// holds. Tests make it smaller.
 	Step int
+	// Verify checks a signature; nil is [Verify]. The simulation remembers its answers.
+	Verify func(pub, msg, signature []byte) bool
 }
 
 // Dialect is the Skald protocol.
@@ -76,6 +78,7 @@ type Dialect struct {
 	limits atomic.Pointer[Limits]
 	text   push.Text
 	step   int
+	verify func(pub, msg, signature []byte) bool
 	pipes  Pipes // may be nil
 }
 
@@ -91,6 +94,9 @@ var (
 // New makes the dialect on a core. The caller adds it with core.Use.
 func New(core *relay.Relay, o Options) *Dialect {
 	d := &Dialect{core: core, text: o.PushText, step: cmp.Or(o.Step, table.MaxTransaction)}
+	if d.verify = o.Verify; d.verify == nil {
+		d.verify = Verify
+	}
 	d.limits.Store(&o.Limits)
 	d.Mailbox = mailbox.New(core, d)
 	return d

@@ -69,6 +69,7 @@ type Engine struct {
 	started    bool          // a task has begun since the last pause
 	tasks      []*Task
 	gate       []*waiting
+	unsorted   bool // an operation has come to the gate since the last pause
 	last       *Task
 	choices    []choice
 	recovering bool
@@ -182,12 +183,16 @@ func (e *Engine) pause() {
 	e.mu.Unlock()
 	synctest.Wait()
 	e.mu.Lock()
+	if !e.unsorted {
+		return
+	}
+	e.unsorted = false
 	// Operations of one task may have come to the gate in any order.
 	slices.SortFunc(e.gate, func(a, b *waiting) int {
 		if a.task != b.task {
 			return cmp.Compare(a.task.ID, b.task.ID)
 		}
-		return cmp.Compare(a.op.order(), b.op.order())
+		return a.op.compare(&b.op)
 	})
 }
 

@@ -33,6 +33,8 @@ type Plan struct {
 	Long   bool
 	// Jumps says that the relay's clock is set now and then.
 	Jumps bool
+	// MoreJumps adds to the weight of that.
+	MoreJumps int
 	// Drain is how many frames the relay posts of those that wait before it pauses; 0 for
 	// as many as in use.
 	Drain int
@@ -68,7 +70,29 @@ type Faults struct {
 	Deny       int // the front says of an open connection that it is gone, for a while
 }
 
+// Harsh is the first of the seeds whose plans crowd together what rare failures were made of: a
+// clock that is set, a front that denies, handlers that are held up, and many faults.
+const Harsh = 9_000_000_000_000_000_000
+
 func drawPlan(seed uint64) Plan {
+	p := drawUsual(seed)
+	if seed < Harsh {
+		return p
+	}
+	r := rand.New(rand.NewPCG(seed, 0x6861727368))
+	p.Steps, p.Churn, p.Most = max(p.Steps, 500), max(p.Churn, 1), 6+r.IntN(7)
+	p.Freeze, p.Long = []int{10, 50, 50}[r.IntN(3)], r.IntN(3) > 0
+	p.Jumps, p.MoreJumps = r.IntN(3) > 0, r.IntN(3)
+	if r.IntN(3) == 0 {
+		p.Mode, p.Faults.Slow = Functions, 0
+	}
+	if p.Mode == Functions && (!p.Jumps || r.IntN(2) == 0) {
+		p.Faults.Deny = 100
+	}
+	return p
+}
+
+func drawUsual(seed uint64) Plan {
 	p := drawRest(seed)
 	drains := rand.New(rand.NewPCG(seed, 0x647261696e))
 	if drains.IntN(4) == 0 {

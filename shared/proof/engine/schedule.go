@@ -114,10 +114,13 @@ func (e *Engine) listChoices() (frozen bool) {
 		add(choice{kind: doSoon, weight: 10})
 	}
 	for _, k := range e.list {
-		e.listSocket(k, add)
+		if !k.left || k.attached {
+			e.listSocket(k, add)
+		}
 	}
-	for i := range e.jobs {
-		if e.due(i) {
+	now := e.Now()
+	for i, j := range e.jobs {
+		if !j.at.After(now) && e.due(i) {
 			add(choice{kind: doJob, weight: 5, job: e.jobs[i]})
 		}
 	}
@@ -132,16 +135,13 @@ func (e *Engine) listChoices() (frozen bool) {
 		})
 		add(choice{kind: doWait, weight: e.Plan.Wait})
 		if e.Plan.Jumps {
-			add(choice{kind: doClock, weight: 1})
+			add(choice{kind: doClock, weight: 1 + e.Plan.MoreJumps})
 		}
 	}
 	return frozen
 }
 
 func (e *Engine) listSocket(k *Socket, add func(choice)) {
-	if k.left && !k.attached {
-		return
-	}
 	if k.open && k.busy == nil && len(k.up) > 0 && !k.retryAt.After(time.Now()) {
 		add(choice{kind: doHandle, weight: 10, sock: k})
 	}

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"os"
 	"regexp"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +28,13 @@ type Suite struct {
 	// Mutations have to be found within Budget schedules each.
 	Mutations []Mutation
 	Budget    uint64
+}
+
+// Main runs the tests of a world.
+func Main(m *testing.M) {
+	debug.SetGCPercent(400)    // the garbage of a schedule is small and short-lived
+	runtime.MemProfileRate = 0 // -memprofilerate turns it on again
+	m.Run()
 }
 
 // Stores are the kinds of tables that TABLE names.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -115,6 +116,14 @@ func (o *op) order() string {
 	return fmt.Sprintf("%d %s %s %v %q %s", o.kind, o.name, o.conn, o.key, o.msg.Data, o.note)
 }
 
+// compare is the order of two operations. Most differ in their connection, which needs no text.
+func (o *op) compare(p *op) int {
+	if n := cmp.Or(cmp.Compare(o.kind, p.kind), cmp.Compare(o.name, p.name), cmp.Compare(o.conn, p.conn)); n != 0 {
+		return n
+	}
+	return cmp.Compare(o.order(), p.order())
+}
+
 // waiting is an operation at the gate.
 type waiting struct {
 	task    *Task
@@ -145,7 +154,7 @@ func (t *Task) step(ctx context.Context, o op, do func() error) error {
 	e.mu.Lock()
 	dead, quick := t.proc.dead, e.quick
 	if !dead && !quick { // of the dead nobody would release it
-		w.release = make(chan verdict)
+		w.release, e.unsorted = make(chan verdict), true
 		e.gate = append(e.gate, w)
 	}
 	e.mu.Unlock()

@@ -78,10 +78,8 @@ func (s *store) init(w *world) {
 
 // line finds a connection.
 func (w *world) line(c gateway.Conn) *line {
-	for _, k := range w.e.Sockets() {
-		if k.ID == c {
-			return lineOf(k)
-		}
+	if k := w.e.Socket(c); k != nil {
+		return lineOf(k)
 	}
 	return nil
 }

@@ -1,17 +1,12 @@
 package sim
 
 import (
-	"os"
-	"runtime/debug"
 	"testing"
 
 	"blindpost/shared/proof/engine"
 )
 
-func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the garbage of a schedule is small and short-lived
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { engine.Main(m) }
 
 var suite = engine.Suite{World: World, Dialect: "aelos", Seeds: 300, File: 40, Again: 40, Kept: kept, Mutations: Mutations(), Budget: 1000}
 

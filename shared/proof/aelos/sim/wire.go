@@ -25,7 +25,7 @@ func (w *world) Posted(t *engine.Task, k *engine.Socket, m gateway.Message, take
 		w.postedPayload(t, l, m.Data)
 		return
 	}
-	c, err := wire.ParseControl(m.Data)
+	c, err := parseControl(m.Data)
 	if err != nil {
 		w.e.Violate(propFrames, "%v posts %s to %v: %v", t, m.Data, l, err)
 		return
@@ -67,6 +67,12 @@ func (w *world) Posted(t *engine.Task, k *engine.Socket, m gateway.Message, take
 	default:
 		w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, l)
 	}
+}
+
+var controls engine.Memo[wire.Control]
+
+func parseControl(data []byte) (wire.Control, error) {
+	return controls.Of(data, func() (wire.Control, error) { return wire.ParseControl(data) })
 }
 
 // unsure says that what a handler has told may have come late, or be told again.

@@ -251,7 +251,7 @@ func (w *world) Received(k *engine.Socket, f engine.Frame) {
 	if !f.Text {
 		return
 	}
-	c, err := wire.ParseControl(f.Data)
+	c, err := parseControl(f.Data)
 	if err != nil {
 		w.e.Violate(propFrames, "%v is sent %s: %v", k, f.Data, err)
 		return

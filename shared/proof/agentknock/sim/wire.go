@@ -42,6 +42,9 @@ func (w *world) Posted(t *engine.Task, k *engine.Socket, m gateway.Message, take
 	}
 }
 
+// frames are the small ones of all schedules.
+var frames = map[peer.Role]*engine.Memo[peer.Frame]{peer.ClientRole: {}, peer.DeviceRole: {}}
+
 // decode decodes a frame to a peer, the same bytes only once: most frames are seen twice,
 // and many are posted again.
 func (w *world) decode(l *line, data []byte) (peer.Frame, error) {
@@ -52,7 +55,7 @@ func (w *world) decode(l *line, data []byte) (peer.Frame, error) {
 	if f, known := w.decoded[role][string(data)]; known {
 		return f, nil
 	}
-	f, err := peer.Decode(data, role)
+	f, err := frames[role].Of(data, func() (peer.Frame, error) { return peer.Decode(data, role) })
 	if err == nil {
 		w.decoded[role][string(data)] = f
 	}

@@ -122,7 +122,10 @@ func (g *ghost) group(name string) *group {
 
 // memberOf is a peer's member item, nil if there is none.
 func (g *ghost) memberOf(p *peer) *member {
-	return g.members[table.Key{Partition: groupPrefix + p.space.group, Sort: memberSort + p.ident.hex}]
+	if p.key.Sort == "" {
+		p.key = table.Key{Partition: groupPrefix + p.space.group, Sort: memberSort + p.ident.hex}
+	}
+	return g.members[p.key]
 }
 
 // online reports whether a member has a connection, as far as the relay can

@@ -6,7 +6,11 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"sync"
+
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/proof/engine"
 )
 
 // identities is how many different agents and phones a schedule can have.
@@ -57,6 +61,14 @@ func (id *identity) sign(nonce []byte) []byte {
 	sig := ed25519.Sign(id.key, append([]byte("skald-relay-auth-v1\x00"), nonce...))
 	signatures.Store(k, sig)
 	return sig
+}
+
+var verified engine.Memo[bool]
+
+// verify is the relay's own check, done once for the same bytes.
+func verify(pub, msg, signature []byte) bool {
+	valid, _ := verified.Of(slices.Concat(pub, msg, signature), func() (bool, error) { return skald.Verify(pub, msg, signature), nil })
+	return valid
 }
 
 // namespaceOf is the namespace of an agent.

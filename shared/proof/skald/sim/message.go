@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // payloadMark begins every ciphertext, so that a frame, a log record or an error
@@ -50,8 +51,13 @@ func (m *message) String() string {
 func newMessage(id int, from, to *peer, live bool, size int) *message {
 	m := &message{id: id, from: from, to: to, live: live}
 	b := append([]byte(payloadMark), binary.BigEndian.AppendUint32(nil, uint32(id))...)
-	for i := len(b); i < size; i++ {
+	head := len(b)
+	b = slices.Grow(b, max(0, size-head))
+	for i := head; i < min(size, head+256); i++ {
 		b = append(b, byte(i*7+id))
+	}
+	for len(b) < size { // the filler repeats itself
+		b = append(b, b[head:min(len(b), head+size-len(b))]...)
 	}
 	m.ciphertext = b
 	m.nonce = binary.BigEndian.AppendUint64([]byte("nnce"), uint64(id))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/table"
 )
 
 // authRole is how a connection authenticates.
@@ -55,6 +56,7 @@ type peer struct {
 	space   *namespace
 	ident   *identity
 	name    string
+	key     table.Key // of its member, see memberOf
 	agent   bool
 	device  string // device token
 	line    *line

@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/base64"
 	"encoding/hex"
-	"regexp"
 	"strings"
 	"time"
 
@@ -73,6 +72,7 @@ func (w *world) Dialect(core *relay.Relay, _ push.Sender) relay.Dialect {
 		Limits:   skald.DefaultLimits(),
 		PushText: push.Text{Title: "Skald", Body: "Action required"},
 		Step:     w.plan.step,
+		Verify:   verify,
 	})}
 	w.made = append(w.made, in)
 	w.limit(in)
@@ -268,7 +268,18 @@ func (w *world) Crashed() {
 	w.ghost.compare("after a crash")
 }
 
-var longHex = regexp.MustCompile(`[0-9a-fA-F]{32,}`)
+// hasLongHex reports whether a text has 32 hexadecimal digits in a row.
+func hasLongHex(text string) bool {
+	n := 0
+	for _, c := range []byte(text) {
+		if digit := '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'; !digit {
+			n = 0
+		} else if n++; n == 32 {
+			return true
+		}
+	}
+	return false
+}
 
 // Text looks for secrets in what a person may read.
 func (w *world) Text(where, text string) {
@@ -279,7 +290,7 @@ func (w *world) Text(where, text string) {
 	if strings.Contains(text, "DEVICE-TOKEN") {
 		w.e.Violate(propBytes, "a %s holds a device token: %q", where, text)
 	}
-	if longHex.MatchString(text) {
+	if hasLongHex(text) {
 		w.e.Violate(propBytes, "a %s holds a whole key or token: %q", where, text)
 	}
 }

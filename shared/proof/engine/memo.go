@@ -1,0 +1,35 @@
+package engine
+
+import "sync"
+
+// Memo remembers what a pure function has made of some bytes. Schedules share their keys, ids and
+// clock, so most frames and signatures come again and again. Nobody may change a result.
+type Memo[T any] struct {
+	mu    sync.Mutex
+	known map[string]T
+}
+
+// Of returns the result for key, and computes it if it is not known. An error is not kept.
+func (m *Memo[T]) Of(key []byte, compute func() (T, error)) (T, error) {
+	const most, longest = 8192, 1024
+	if len(key) > longest {
+		return compute()
+	}
+	m.mu.Lock()
+	v, ok := m.known[string(key)]
+	m.mu.Unlock()
+	if ok {
+		return v, nil
+	}
+	v, err := compute()
+	if err != nil {
+		return v, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.known == nil || len(m.known) >= most {
+		m.known = make(map[string]T)
+	}
+	m.known[string(key)] = v
+	return v, nil
+}
