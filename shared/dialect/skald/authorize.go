@@ -53,13 +53,13 @@ func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Autho
 		plan := planAuthorize(members, wanted)
 		fits := plan.operations() < d.step
 		if fits {
-			err = d.apply(ctx, relay.StillCurrent(c), plan)
+			err = d.apply(ctx, listGuard(c, self), plan)
 		} else {
-			err = d.keepList(ctx, c, plan)
+			err = d.keepList(ctx, c, self, plan)
 		}
 		if relay.NoRoom(err) { // and to revoke makes room
 			plan.cut(d.step)
-			err = d.apply(ctx, relay.StillCurrent(c), plan)
+			err = d.apply(ctx, listGuard(c, self), plan)
 		}
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during Authorize") || err == nil && !fits {
 			continue
@@ -79,6 +79,17 @@ func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Autho
 		return errors.Join(replied, d.core.AnnounceRemovals(ctx, finished.Without(relay.PurgeRepaired)))
 	}
 	return fmt.Errorf("failed to authorise: %w", table.ErrBusy)
+}
+
+// listGuard holds while c is the connection of the agent, and no client has paired since the agent
+// was read. A list would miss that client.
+func listGuard(c *relay.Conn, agent *relay.Member) table.Op {
+	op, same := relay.StillCurrent(c), relay.IfNoAttr(attrPaired)
+	if last := agent.Attr(attrPaired); last.Kind() != 0 {
+		same = relay.IfAttr(attrPaired, last)
+	}
+	op.Conds = append(op.Conds, same)
+	return op
 }
 
 // authorizePlan is what one Authorize changes.

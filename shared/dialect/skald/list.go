@@ -50,7 +50,7 @@ func isAuthorised(agent, m *relay.Member) bool {
 }
 
 // keepList notes the list of a plan. Of its clients, those that pair later are not meant.
-func (d *Dialect) keepList(ctx context.Context, c *relay.Conn, p authorizePlan) error {
+func (d *Dialect) keepList(ctx context.Context, c *relay.Conn, agent *relay.Member, p authorizePlan) error {
 	var list []byte
 	for _, key := range p.stay {
 		raw, err := hex.DecodeString(key)
@@ -64,7 +64,7 @@ func (d *Dialect) keepList(ctx context.Context, c *relay.Conn, p authorizePlan) 
 		return err
 	}
 	ch := relay.MemberChange{Attrs: map[string]table.Value{attrList: table.Bytes(list), attrListID: table.String(d.core.NewID())}}
-	_, err := d.core.Table().Write(ctx, relay.UpdateOp(c.Group, c.Member, ch, append(relay.StillCurrent(c).Conds, relay.IfNoAttr(attrListID))...))
+	_, err := d.core.Table().Write(ctx, relay.UpdateOp(c.Group, c.Member, ch, append(listGuard(c, agent).Conds, relay.IfNoAttr(attrListID))...))
 	return err
 }
 

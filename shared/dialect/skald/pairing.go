@@ -24,7 +24,8 @@ const (
 	windowEnd   = "end" // Unix milliseconds
 	windowFrame = "by"  // the frame that has opened the window, see relay.Conn.FrameID
 	attrX25519  = "x25519"
-	attrPaired  = "paired" // the number of the ClientPaired that the agent is owed
+	attrPaired  = "paired" // the number of the ClientPaired that the agent is owed; of the agent, that of the last one
+	attrBy      = "by"     // the frame with which the client has paired, if frames may come again
 	attrAgain   = "again"  // 1 if the client was a member before it paired
 )
 

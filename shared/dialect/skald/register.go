@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"maps"
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -70,14 +71,14 @@ func (d *Dialect) tryRegister(ctx context.Context, c *relay.Conn, agent *relay.M
 	}
 	window, hash := relay.GroupItem(root.Group, windowItem), sha256.Sum256(a.GetPairingToken())
 	it, ok, err := d.core.Find(ctx, window, "a pairing window")
-	if err != nil || !ok {
+	if err != nil {
 		return nil, err
 	}
 	used := it.Attrs[windowUsed].Str()
-	open := it.Attrs[relay.AttrGeneration].Str() == root.Generation && d.windowOpen(it)
+	open := ok && it.Attrs[relay.AttrGeneration].Str() == root.Generation && d.windowOpen(it)
 	if !open || (used != "" && used != string(c.ID)) ||
 		subtle.ConstantTimeCompare(it.Attrs[windowHash].Raw(), hash[:]) != 1 {
-		return nil, nil
+		return d.registeredByFrame(ctx, c, root, key)
 	}
 	m, err := d.core.GetMember(ctx, root.Group, key)
 	if err != nil {
@@ -86,7 +87,7 @@ func (d *Dialect) tryRegister(ctx context.Context, c *relay.Conn, agent *relay.M
 	if sometimes.True(used != "", "skald: an earlier run used the token") {
 		return d.registeredBefore(ctx, root, m)
 	}
-	p, ops, err := d.registerOps(root, m, key, a)
+	p, ops, err := d.registerOps(root, m, key, c.FrameID(), a)
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +110,20 @@ func (d *Dialect) tryRegister(ctx context.Context, c *relay.Conn, agent *relay.M
 	}))
 }
 
+// registeredByFrame is for a frame that finds no window. An earlier run of it may have registered
+// the client before the window ended; nil if none has.
+func (d *Dialect) registeredByFrame(ctx context.Context, c *relay.Conn, agent *relay.Member, key string) (*registered, error) {
+	if c.FrameID() == "" {
+		return nil, nil
+	}
+	m, err := d.core.GetMember(ctx, agent.Group, key)
+	if err != nil || m == nil || m.Generation != agent.Generation ||
+		!sometimes.True(m.Attr(attrBy).Str() == c.FrameID(), "skald: a pairing comes again after its window") {
+		return nil, err
+	}
+	return d.registeredBefore(ctx, agent, m)
+}
+
 // registeredBefore is what register has done when the same frame was handled before; m is the
 // client, which may have paired once more since.
 func (d *Dialect) registeredBefore(ctx context.Context, agent, m *relay.Member) (*registered, error) {
@@ -121,13 +136,15 @@ func (d *Dialect) registeredBefore(ctx context.Context, agent, m *relay.Member) 
 
 // registerOps makes the operations that record the client, in the place of m if it was a
 // member.
-func (d *Dialect) registerOps(root, m *relay.Member, key string, a *skaldpb.AuthPairing) (*registered, []table.Op, error) {
+func (d *Dialect) registerOps(root, m *relay.Member, key, frame string, a *skaldpb.AuthPairing) (*registered, []table.Op, error) {
 	f, err := encode(clientPaired(a.GetClientEd25519Pub(), a.GetClientX25519Pub(), a.GetPlatform()))
 	if err != nil {
 		return nil, nil, err
 	}
 	owed, ops := d.Owe(root, f)
 	ops[0].Conds = append(ops[0].Conds, relay.IfNoAttr(attrListID))
+	last := relay.MemberChange{Attrs: map[string]table.Value{attrPaired: table.Number(owed.Seq())}}
+	maps.Copy(ops[0].Set, relay.UpdateOp(root.Group, root.Key, last).Set) // see listGuard
 	p := &registered{owed: owed}
 	client := relay.NewMember{
 		Generation: root.Generation,
@@ -140,6 +157,9 @@ func (d *Dialect) registerOps(root, m *relay.Member, key string, a *skaldpb.Auth
 			attrX25519: table.Bytes(a.GetClientX25519Pub()),
 			attrPaired: table.Number(owed.Seq()),
 		},
+	}
+	if frame != "" {
+		client.Attrs[attrBy] = table.String(frame)
 	}
 	conds := []table.Cond{table.IfAbsent()}
 	if m != nil {

@@ -24,6 +24,7 @@ func (f stepFront) Post(ctx context.Context, c gateway.Conn, m gateway.Message) 
 
 func (f stepFront) Close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
 	t := taskOf(ctx)
+	defer f.e.triedToClose(t, c)
 	return t.step(ctx, op{kind: opClose, name: "close", conn: c, note: reason}, func() error {
 		k := f.e.socks[c]
 		f.e.watch.Closing(t, k)
@@ -33,6 +34,15 @@ func (f stepFront) Close(ctx context.Context, c gateway.Conn, code gateway.Close
 		k.closeByRelay(code)
 		return nil
 	})
+}
+
+func (e *Engine) triedToClose(t *Task, c gateway.Conn) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	t.attended = append(t.attended, c)
+	if k := e.socks[c]; k != nil && k.Open() {
+		k.unclosed = true
+	}
 }
 
 func (f stepFront) Stat(ctx context.Context, c gateway.Conn) (st gateway.Stat, err error) {

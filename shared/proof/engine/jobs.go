@@ -33,11 +33,14 @@ func (queueOfTask) Send(ctx context.Context, j queue.Job) error {
 	t := taskOf(ctx)
 	e := t.engine
 	skew := e.skew.Load()
-	return t.step(ctx, op{kind: opSend, name: "send", note: j.Kind}, func() error {
+	err := t.step(ctx, op{kind: opSend, name: "send", note: j.Kind}, func() error {
 		if m := e.mutation; m != nil && m.Send != nil && !m.Send(e, j) {
 			return nil
 		}
 		e.jobCount++
+		if j.Kind == jobLost || j.Kind == jobEnd {
+			t.attended = append(t.attended, gateway.Conn(j.Group))
+		}
 		j.Body = bytes.Clone(j.Body)
 		at := j.At
 		if by := time.Duration(e.skew.Load() - skew); by < 0 && !at.IsZero() {
@@ -46,7 +49,17 @@ func (queueOfTask) Send(ctx context.Context, j queue.Job) error {
 		e.jobs = append(e.jobs, &job{Job: j, at: at})
 		return nil
 	})
+	if m := e.mutation; m != nil && m.BelievedEnd && (j.Kind == jobLost || j.Kind == jobEnd) && t.Kind != jobLost && t.Kind != jobEnd {
+		return nil
+	}
+	return err
 }
+
+// The jobs with which the core ends a connection that the front calls gone.
+const (
+	jobLost = "gone"
+	jobEnd  = "end"
+)
 
 // due reports whether a job may run: its time has come and nothing of its group is
 // before it.

@@ -33,6 +33,10 @@ type Mutation struct {
 	LateQueue bool
 	// Jumps says that it shows only where the clock is set.
 	Jumps bool
+	// Harsh says that it is looked for among the harsh seeds of the functions.
+	Harsh bool
+	// BelievedEnd says that a job to end a connection counts as sent, although the queue has failed.
+	BelievedEnd bool
 	// PongForAll says that a pong confirms also what was sent after its ping.
 	PongForAll bool
 }
@@ -175,6 +179,13 @@ var LostIsLeftAlone = Mutation{
 			return next.Close(ctx, c, code, reason)
 		}}
 	},
+}
+
+// LostWithoutAJob is a fault that the histories have found.
+var LostWithoutAJob = Mutation{
+	Name:        "lost-without-a-job",
+	What:        "a connection that was taken for lost stays open if its job cannot be sent",
+	BelievedEnd: true, Harsh: true,
 }
 
 // Without drops the conditions of an operation on some attributes; "" is that on the

@@ -88,6 +88,9 @@ func drawPlan(seed uint64) Plan {
 	}
 	if p.Mode == Functions && (!p.Jumps || r.IntN(2) == 0) {
 		p.Faults.Deny = 100
+		if r.IntN(4) == 0 {
+			p.Faults.Queue = 100
+		}
 	}
 	return p
 }

@@ -46,6 +46,7 @@ type Socket struct {
 	byPeer    bool      // it has closed
 	lateAfter int       // step before which Disconnect does not come
 	denied    bool
+	unclosed  bool      // the front has denied or failed a close
 	deniedTo  time.Time // until when the front says that it is gone, and it is not
 
 	// The peer's end.
@@ -73,6 +74,7 @@ type event struct {
 	about    any // the world's
 	marks    []uint64
 	at       time.Time // when the front got it, by the relay's clock
+	step     int       // at which the front got a pong
 	attempts int
 	again    bool // it is handled once more although it was handled well
 }
@@ -87,6 +89,9 @@ func (k *Socket) Ending() bool { return !k.Open() && !k.left }
 
 // Denied reports whether the front has ever said that it is gone when it was not.
 func (k *Socket) Denied() bool { return k.denied }
+
+// Unclosed reports whether the relay has tried to close it, and the front has left it open.
+func (k *Socket) Unclosed() bool { return k.unclosed }
 
 // known reports whether the front says that it is open.
 func (k *Socket) known() bool {
@@ -373,7 +378,7 @@ func (k *Socket) code() gateway.CloseCode {
 // pong is a peer that answers a ping: it has what was sent before.
 func (k *Socket) pong() {
 	n := 1 + k.engine.Rand.IntN(len(k.read))
-	ev := &event{kind: upPong}
+	ev := &event{kind: upPong, step: k.engine.Step}
 	for _, f := range k.read[:n] {
 		ev.marks = append(ev.marks, f.Mark)
 	}

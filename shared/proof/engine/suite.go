@@ -142,7 +142,11 @@ func (s Suite) Find(t *testing.T) {
 		}
 		t.Run(m.Name, func(t *testing.T) {
 			began := time.Now()
-			rep := Run(t, Options{World: s.World, Start: start, Seeds: s.Budget, Mutation: &m})
+			o := Options{World: s.World, Start: start, Seeds: s.Budget, Mutation: &m}
+			if m.Harsh {
+				o.Start, o.FunctionsOnly = Harsh+start, true
+			}
+			rep := Run(t, o)
 			if rep.Failure == nil {
 				t.Fatalf("not found in %d schedules: %s", rep.Schedules, m.What)
 			}

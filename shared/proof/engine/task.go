@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"blindpost/shared/gateway"
@@ -45,14 +46,21 @@ type Task struct {
 	// Faulty says that one of its operations was made to fail.
 	Faulty bool
 
-	proc  *process
-	ev    *event
-	job   *job
-	ended func(*Task)
-	ctx   context.Context
-	done  bool
-	local local // in a search
+	proc     *process
+	ev       *event
+	job      *job
+	ended    func(*Task)
+	ctx      context.Context
+	done     bool
+	attended []gateway.Conn
+	local    local // in a search
 }
+
+// Attended says that it has tried to close a connection, or has sent a job that ends it.
+func (t *Task) Attended(k *Socket) bool { return slices.Contains(t.attended, k.ID) }
+
+// Ponged is the step at which the front got the pong that "confirmed" handles.
+func (t *Task) Ponged() int { return t.ev.step }
 
 // Redo says that an event whose handler was stopped or has failed comes again.
 func (t *Task) Redo() bool { return t.engine.Plan.Mode == Functions }

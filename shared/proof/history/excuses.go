@@ -1,6 +1,9 @@
 package history
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // The limits of the relay that the checkers accept. docs/reliability.md names each of them, and
 // a run counts how often it has used them.
@@ -64,20 +67,19 @@ func (n *namespace) noticeLost(member int) bool {
 	return p.at > n.heard[member] && p.outlived()
 }
 
-// pairedDuring are the phones that paired while the relay handled an Authorize. The list may miss them.
-func (n *namespace) pairedDuring(q *question) (phones set) {
-	for _, s := range n.sessions {
-		if q.kind == fAuthorize && s.mayHavePaired() && s.call < n.overBy(q) && s.done > q.call {
-			phones |= 1 << s.me
-		}
-	}
-	return phones
-}
-
 // mayHavePaired reports that a token may have worked. A function that handles the Auth again
-// answers pairing_closed if the window has ended since the first run.
-func (s *session) mayHavePaired() bool {
-	return s.window != nil && (s.verdict != "pairing_closed" || s.h.repeats())
+// answers pairing_closed if that pairing is void by then: the phone was revoked, or has paired again.
+func (n *namespace) mayHavePaired(s *session) bool {
+	if s.verdict != "pairing_closed" {
+		return true
+	}
+	again := func(o *session) bool {
+		return o != s && o.me == s.me && o.window != nil && o.call < s.done && o.done > s.call
+	}
+	revokes := func(q *question) bool {
+		return q.kind == fAuthorize && !q.list.has(s.me) && q.call < s.done && n.overBy(q) > s.call
+	}
+	return n.h.repeats() && (slices.ContainsFunc(n.sessions, again) || slices.ContainsFunc(n.questions, revokes))
 }
 
 // revives reports that letters may expire, and come back when the clock is set back.

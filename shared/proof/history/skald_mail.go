@@ -103,7 +103,7 @@ func (n *namespace) revoked(member int, from, to moment) bool {
 // purged is like revoked, but a new pairing counts too.
 func (n *namespace) purged(member int, from, to moment) bool {
 	return n.revoked(member, from, to) || slices.ContainsFunc(n.sessions, func(s *session) bool {
-		return s.me == member && s.mayHavePaired() && s.call < to && s.done > from
+		return s.me == member && s.window != nil && n.mayHavePaired(s) && s.call < to && s.done > from
 	})
 }
 

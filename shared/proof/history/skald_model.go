@@ -25,7 +25,8 @@ func (n *namespace) check() {
 	for _, s := range n.sessions {
 		text := fmt.Sprintf("%v Auth: %s", s, s.verdict)
 		if s.window != nil {
-			ops = append(ops, op[door]{s.call, s.done, text, s.pair})
+			may := n.mayHavePaired(s)
+			ops = append(ops, op[door]{s.call, s.done, text, func(d door) []door { return s.pair(d, may) }})
 		} else if s.me != 0 && s.verdict != "" {
 			ops = append(ops, op[door]{s.call, s.done, text, func(d door) []door { return only(d.authorised.has(s.me) == (s.verdict == "ok"), d) }})
 		}
@@ -58,30 +59,16 @@ func (n *namespace) opsOf(q *question) (ops []op[door]) {
 			return only(d.authorised.has(q.to) != slices.Contains(q.refusals, "not_found"), d)
 		}}}
 	}
-	racing := n.pairedDuring(q)
 	if q.done == never || n.h.repeats() {
-		ops = append(ops, op[door]{q.call, n.overBy(q), "perhaps " + text, func(d door) []door { return append(q.outcomes(d, racing), d) }})
+		ops = append(ops, op[door]{q.call, n.overBy(q), "perhaps " + text, func(d door) []door { return []door{q.apply(d), d} }})
 	}
 	if q.done != never {
 		ops = append(ops, op[door]{q.call, q.done, fmt.Sprint(text, ": ", q.answer.numbers[1]), func(d door) []door {
-			count := int(q.answer.numbers[1])
-			return slices.DeleteFunc(q.outcomes(d, racing), func(next door) bool {
-				return q.kind == fAuthorize && (count < bits.OnesCount8(uint8(next.authorised)) || count > bits.OnesCount8(uint8(q.apply(d).authorised)))
-			})
+			next := q.apply(d)
+			return only(q.kind != fAuthorize || int(q.answer.numbers[1]) == bits.OnesCount8(uint8(next.authorised)), next)
 		}})
 	}
 	return ops
-}
-
-// outcomes are the states after a question. Each of the racing phones may stay pending.
-func (q *question) outcomes(d door, racing set) (all []door) {
-	for missed := range set(1 << members) {
-		if next := q.apply(d); missed&^(racing&d.pending) == 0 {
-			next.pending, next.authorised = next.pending|missed, next.authorised&^missed
-			all = append(all, next)
-		}
-	}
-	return all
 }
 
 func (q *question) apply(d door) door {
@@ -99,7 +86,7 @@ func (q *question) apply(d door) door {
 }
 
 // pair is the step of an Auth with a token.
-func (s *session) pair(d door) (next []door) {
+func (s *session) pair(d door, mayHavePaired bool) (next []door) {
 	w, shifted := s.window, s.h.has(Clock)
 	mayBeOver := shifted || s.done > w.asked+w.ttl-time.Second
 	isOver := !shifted && s.call > w.ready+w.ttl+time.Second
@@ -108,7 +95,7 @@ func (s *session) pair(d door) (next []door) {
 	if s.verdict == "" || again || s.verdict != "ok" && (!open || d.usedBy != 0 || mayBeOver) {
 		next = append(next, d)
 	}
-	if s.mayHavePaired() && open && (d.usedBy == 0 || again) {
+	if mayHavePaired && open && (d.usedBy == 0 || again) {
 		d.usedBy, d.pending, d.authorised = s.me, d.pending|1<<s.me, d.authorised&^(1<<s.me)
 		next = append(next, d)
 	}

@@ -119,10 +119,10 @@ func (l *line) stays() bool {
 	return l.said && !l.forgotten() && l.world.e.Now().Add(looked).Before(l.expires) && !l.sock.Lapses(looked)
 }
 
-// mayBeStranded says that the front has denied a connection, and that no job may be left to close
-// it: the queue has not taken that, or all looks came at once by a leap of the clock.
+// mayBeStranded says that the front has denied a connection and its close, and that no job may be
+// left for it: the queue has not taken that, or all looks came at once by a leap of the clock.
 func (l *line) mayBeStranded() bool {
-	return l.sock.Denied() && (l.world.e.Plan.Faults.Queue > 0 || l.world.e.Leapt(20*time.Minute))
+	return l.sock.Denied() && l.sock.Unclosed() && (l.world.e.Excused() || l.world.e.Leapt(20*time.Minute))
 }
 
 // checkBeliefs: a boat knows its viewers, and each viewer whether its boat is there;

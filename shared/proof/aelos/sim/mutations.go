@@ -188,6 +188,7 @@ func onPost(change func(e *engine.Engine, c gateway.Conn, m gateway.Message) (ga
 func frontMutations() []engine.Mutation {
 	return []engine.Mutation{
 		engine.LostIsLeftAlone,
+		engine.LostWithoutAJob,
 		{
 			Name: "tag-of-the-viewer",
 			What: "the tag that a viewer has written into hs1 is believed",

@@ -49,6 +49,7 @@ type line struct {
 	busy    int // the step of the last end of a handler of its frames
 	began   int // the step of the begin of the first one that has ended, which is that of its hello
 	spoke   int // the step of the last begin of one that has ended well
+	ponged  int // the step at which the front got its last pong
 	dialed  time.Time
 	// clockSet says that the relay's clock was set since then.
 	clockSet bool

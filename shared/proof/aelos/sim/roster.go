@@ -121,6 +121,7 @@ func (s *store) written(t *engine.Task, k table.Key) {
 	}
 	if before != nil {
 		s.seated(t, before, r)
+		s.noteDropped(t, before, r)
 	}
 	seen := map[string]bool{}
 	for _, v := range r.Viewers {
@@ -160,9 +161,31 @@ func (s *store) seated(t *engine.Task, before, now *roster) {
 		}
 		for _, v := range before.Viewers {
 			x := s.w.line(v.Conn)
-			if !now.has(v.Conn) && !x.forgotten() && (x.of.user != s.w.line(n.Conn).of.user || x.asked == 0 || x.spoke > x.asked) {
+			// The job asks the front for pongs before it writes, and one may come in between.
+			answered := x.spoke > x.asked || x.ponged > x.asked && x.ponged < t.Start
+			if !now.has(v.Conn) && !x.forgotten() && (x.of.user != s.w.line(n.Conn).of.user || x.asked == 0 || answered) {
 				s.w.e.Violate(propSeats, "%v gives away the seat of %v", t, x)
 			}
+		}
+	}
+}
+
+// noteDropped notes the living viewers that a handler takes out of a roster. Nothing reaches them
+// any more, so it has to see to their end; see checkDropped.
+func (s *store) noteDropped(t *engine.Task, before, now *roster) {
+	for _, v := range before.Viewers {
+		if l := s.w.line(v.Conn); l.sock.Open() && !now.has(v.Conn) && !slices.Contains(now.Silent, v.Conn) {
+			dropped, _ := t.Owned.([]*line)
+			t.Owned = append(dropped, l)
+		}
+	}
+}
+
+func (w *world) checkDropped(t *engine.Task) {
+	dropped, _ := t.Owned.([]*line)
+	for _, l := range dropped {
+		if k := l.sock; !t.Killed && t.Err == nil && k.Open() && !k.Unclosed() && !t.Attended(k) && !l.forgotten() {
+			w.e.Violate(propOwed, "%v takes %v for lost, and lets it listen for ever", t, l)
 		}
 	}
 }

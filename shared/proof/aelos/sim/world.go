@@ -129,6 +129,7 @@ func (w *world) Pushed(t *engine.Task, _ push.Notification) {
 }
 
 func (w *world) TaskEnded(t *engine.Task) {
+	w.checkDropped(t)
 	limit := quickEnough
 	if (t.What == "frame" || t.What == "confirmed") && lineOf(t.Socket).of.viewer {
 		l := lineOf(t.Socket)
@@ -136,7 +137,9 @@ func (w *world) TaskEnded(t *engine.Task) {
 		if l.began == 0 {
 			l.began = t.Start
 		}
-		if t.Err == nil && !t.Killed && !strings.Contains(string(t.Data), `"hello"`) { // that may come again
+		if t.What == "confirmed" {
+			l.ponged = t.Ponged() // a pong that came before the question is no answer, however late it is handled
+		} else if t.Err == nil && !t.Killed && !strings.Contains(string(t.Data), `"hello"`) { // that may come again
 			l.spoke = t.Start
 		}
 		if w.plan.users > 0 {

@@ -35,6 +35,8 @@ type device struct {
 	// again as long as they differ: an answer can be lost.
 	wants map[*client]string
 	told  map[string]string
+	// onConnect is what it does first on its next connection.
+	onConnect func()
 }
 
 func newDevice(w *world, n int) *device {
@@ -61,6 +63,10 @@ func (d *device) connected(l *line, accepted bool, status int) {
 		return
 	}
 	d.newest = l
+	if do := d.onConnect; do != nil {
+		d.onConnect = nil
+		do()
+	}
 	if d.world.diligent {
 		d.recover()
 	}
@@ -182,6 +188,21 @@ func (d *device) acts(add func(int, func())) {
 		add(w.plan.odd, func() { d.odd(mine[w.e.Rand.IntN(len(mine))]) })
 	}
 	add(w.plan.changing, d.change)
+	if w.e.Seed >= engine.Harsh {
+		add(4*w.plan.changing, d.waver)
+	}
+}
+
+// waver sets a state, dials again, and sets the other state on the new connection.
+func (d *device) waver() {
+	c := d.world.clients[d.world.e.Rand.IntN(len(d.world.clients))]
+	first, then := "active", "suspended"
+	if d.world.store.clientState(c) == then {
+		first, then = then, first
+	}
+	d.setState(c, first)
+	d.onConnect = func() { d.setState(c, then) }
+	d.dial()
 }
 
 // odd sends something that is late, early, repeated or wrong.

@@ -211,6 +211,19 @@ func connectionMutations() []engine.Mutation {
 			},
 		},
 		{
+			Name:  "late-state",
+			What:  "a late set_client_state of a replaced connection undoes a newer one",
+			Harsh: true,
+			Table: func(_ *engine.Engine, next table.Table) table.Table {
+				return &engine.MutantTable{Table: next, OnWrite: func(_ context.Context, o table.Op) (table.Op, bool) {
+					if isItem(o.Key, clientSort) {
+						o = engine.Unset(o, "ep")
+					}
+					return o, true
+				}}
+			},
+		},
+		{
 			Name: "no-drain",
 			What: "a device that connects is not sent what waits",
 			Send: func(_ *engine.Engine, j queue.Job) bool { return j.Kind != drainJob },

@@ -37,12 +37,14 @@ type store struct {
 	conns     map[string]gateway.Conn
 	// told is the step at which the device was told that a client is revoked.
 	told map[string]int
+	// setOn is when the connection joined on which the state of a client was set last.
+	setOn map[string]int
 }
 
 func (s *store) init(w *world) {
 	*s = store{
 		w: w, exchanges: map[string]*stored{}, payloads: map[table.Key][]byte{}, states: map[string]string{}, changes: map[string]int{}, were: map[string]bool{},
-		conns: map[string]gateway.Conn{}, told: map[string]int{},
+		conns: map[string]gateway.Conn{}, told: map[string]int{}, setOn: map[string]int{},
 	}
 }
 
@@ -114,6 +116,7 @@ func (s *store) clientWritten(t *engine.Task, k table.Key) {
 	s.states[id], s.were[id+" "+now] = now, true
 	if now != before {
 		s.changes[id]++
+		s.checkNewestWord(t, id, now)
 	}
 	may := map[string]string{
 		"": "pending", "pending": "pending active revoked", "active": "active suspended revoked",
@@ -127,6 +130,18 @@ func (s *store) clientWritten(t *engine.Task, k table.Key) {
 	}
 }
 
+// checkNewestWord: what a device has set on one connection, an older one can only revoke.
+func (s *store) checkNewestWord(t *engine.Task, client, state string) {
+	if t.Socket == nil || lineOf(t.Socket).client != nil {
+		return
+	}
+	joined := lineOf(t.Socket).joined
+	if joined < s.setOn[client] && state != "revoked" {
+		s.w.e.Violate(propNewest, "%v makes a client %s, and undoes what a newer connection has set", t, state)
+	}
+	s.setOn[client] = joined
+}
+
 // memberWritten watches the pointer of a device to its connection.
 func (s *store) memberWritten(t *engine.Task, k table.Key) {
 	e := s.w.e
@@ -137,6 +152,9 @@ func (s *store) memberWritten(t *engine.Task, k table.Key) {
 		now = ""
 	}
 	s.conns[k.Partition] = now
+	if now != "" && now != before {
+		lineOf(e.Socket(now)).joined = e.Step
+	}
 	if before == "" || now == before {
 		return
 	}

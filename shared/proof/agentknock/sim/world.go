@@ -125,6 +125,8 @@ type line struct {
 	pairing bool
 	// changes are those of the state of the client when it dialed.
 	changes int
+	// joined is the step at which it became the connection of its device.
+	joined int
 
 	sent    map[string]bool // messages that the client has sent on it
 	resumed map[string]bool

@@ -21,7 +21,7 @@ var unplanted = map[string]bool{
 	"chatty-error": true, "no-hold": true, "pong-for-all": true, "late-queue": true, "wake-ahead": true,
 	"no-generation": true, "list-forgotten": true, "list-in-steps-only": true, "authorize-refused": true,
 	"confirm-what-is-there": true, "pairing-settled-by-a-list": true, "pairing-off-ends-nothing": true,
-	"ghosts-keep-their-seats": true, "seats-of-the-living": true,
+	"ghosts-keep-their-seats": true, "seats-of-the-living": true, "lost-without-a-job": true,
 }
 
 // ported makes the same mistake as a mutation that asks the engine for its sockets or its tasks.

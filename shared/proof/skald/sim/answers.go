@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"cmp"
+
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/engine"
 )
@@ -38,6 +40,8 @@ func (w *world) checkAuthError(t *engine.Task, code string) {
 		w.e.Violate(propAnswer, "%v answers not_found although the namespace was there all the time", t)
 	case code == "pairing_closed" && !factsOf(t).sawClosedWindow && !factsOf(t).sawNoGroup:
 		w.e.Violate(propPairing, "%v answers pairing_closed although the window was open for its token", t)
+	case code == "pairing_closed" && w.stillPairedBy(lineOf(t)) && !factsOf(t).sawNoGroup:
+		w.e.Violate(propPairing, "%v answers pairing_closed to a phone that has paired", t)
 	case (code == "invalid_signature" && lineOf(t).role != asImpostor) || code == "bad_request":
 		w.e.Violate(propAnswer, "%v answers %s to a good Auth", t, code)
 	}
@@ -90,7 +94,7 @@ func (w *world) authorizeOkPosted(t *engine.Task, f *skaldpb.AuthorizeOk) {
 		if l.dead != "revoked" || l.peer.space != ns || saidOf(t).listed[l.peer] {
 			continue
 		}
-		l.silent = true
+		l.silent = cmp.Or(l.silent, w.e.Step)
 		for _, e := range l.entries {
 			if !e.expired() {
 				w.e.Violate(propRevoked, "%v confirms the revocation of %v, but %s is still in its mailbox", t, l.peer, e.describe())
@@ -138,8 +142,22 @@ func (w *world) checkConfirmed(t *engine.Task) {
 	}
 }
 
+// checkDenied judges a handler to which the front has denied a living connection. The peer has
+// missed a frame, and must not go on as if it had not.
+func (w *world) checkDenied(t *engine.Task) {
+	for _, k := range factsOf(t).denied {
+		if m := w.ghost.memberOf(k.peer); k != lineOf(t) && (m == nil || m.conn != k.sock.ID) {
+			continue // whoever has replaced it closes it, see checkReplaced
+		}
+		if !t.Killed && t.Err == nil && k.sock.Open() && !t.Attended(k.sock) {
+			w.e.Violate(propAnswer, "%v could not post to %v, and lets it go on", t, k)
+		}
+	}
+}
+
 // checkEnd judges what has become of the frame of a task that has ended.
 func (w *world) checkEnd(t *engine.Task) {
+	w.checkDenied(t)
 	if t.What == "confirmed" {
 		w.checkConfirmed(t)
 	}

@@ -27,6 +27,7 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 			w.ghost.group(group).hasRoot = o.Action != table.Delete
 		}
 	}
+	w.checkWholeList(t, ops)
 	w.checkLists(t)
 	touched := make(map[*lane]bool, 2)
 	for i := range ops {
@@ -119,7 +120,7 @@ func (w *world) memberMade(t *engine.Task, m *member) {
 	}
 	m.peer.pairings++
 	m.peer.space.pairings++
-	l.nth = m.peer.pairings
+	l.nth, l.by = m.peer.pairings, lineOf(t)
 	if !pairs(t, m.peer) {
 		w.e.Violate(propPairing, "%v has made %v a member, which had not asked for it", t, m.peer)
 	}

@@ -42,8 +42,9 @@ type lane struct {
 	peer    *peer
 	dead    string       // the rule that has ended it
 	conn    gateway.Conn // the current connection when it ended
-	silent  bool         // AuthorizeOk has confirmed its revocation
+	silent  int          // the step at which AuthorizeOk has confirmed its revocation
 	nth     int          // which pairing of a phone has made it
+	by      *line        // on which it has paired
 	entries map[int64]*entry
 	last    int64
 	// Frames that were deleted after they had expired: the counters of the relay go on

@@ -77,6 +77,7 @@ type facts struct {
 	joined            bool // the record of its connection has a member, when it was last read
 
 	pairings  int                  // of its namespace, when the task began
+	denied    []*line              // open connections to which the front has denied it a post
 	touched   []*peer              // whose presence this task has changed
 	laneRead  map[string]time.Time // when a lane was last read
 	pushToken string               // of the member that a push job has read

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/table"
@@ -48,6 +51,21 @@ func onAppend(fn func(o table.Op) table.Op) func(*engine.Engine, table.Table) ta
 func frontMutations() []engine.Mutation {
 	return []engine.Mutation{
 		engine.LostIsLeftAlone,
+		engine.LostWithoutAJob,
+		{
+			Name: "denied-answer",
+			What: "a connection goes on without an answer that the front has denied",
+			Front: func(_ *engine.Engine, next gateway.Front) gateway.Front {
+				return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+					out, err := next.Post(ctx, c, m)
+					var f skaldpb.RelayFrame
+					if errors.Is(err, gateway.ErrGone) && proto.Unmarshal(m.Data, &f) == nil && (f.GetError() != nil || f.GetAuthOk() != nil) {
+						return gateway.Sent, nil
+					}
+					return out, err
+				}}
+			},
+		},
 		{
 			Name: "skip-the-ping",
 			What: "what was handed to the socket counts as delivered",

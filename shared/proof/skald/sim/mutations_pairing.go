@@ -116,6 +116,26 @@ func pairingMutations() []engine.Mutation {
 			}),
 		},
 		{
+			Name:  "list-misses-a-pairing",
+			What:  "a list is written although a phone has paired since the members were read",
+			Harsh: true,
+			Table: onTransact(func(ops []table.Op) []table.Op {
+				return append([]table.Op{engine.Unset(ops[0], "x.paired")}, ops[1:]...)
+			}),
+		},
+		{
+			Name:  "paired-and-refused",
+			What:  "a pairing that is handled again after its window hears pairing_closed",
+			Harsh: true,
+			Table: onTransact(func(ops []table.Op) []table.Op {
+				ops = slices.Clone(ops)
+				for i, o := range ops {
+					ops[i] = engine.Unset(o, "x.by")
+				}
+				return ops
+			}),
+		},
+		{
 			Name: "authorize-refused",
 			What: "an Authorize over the rate is answered with an Error",
 			Front: func(e *engine.Engine, next gateway.Front) gateway.Front {

@@ -112,6 +112,9 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	}
 	own := sock != nil && sock == t.Socket
 	facts := factsOf(t)
+	if !taken && k != nil && sock.Open() {
+		facts.denied = append(facts.denied, k)
+	}
 	switch f := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_Message:
 		w.messagePosted(t, k, f.Message, taken)
@@ -159,8 +162,10 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	if !taken || k == nil || k.lane == "" {
 		return
 	}
-	if l := w.ghost.lanes[k.lane]; l != nil && l.silent {
-		if f.GetError() == nil && f.GetAuthError() == nil {
+	if l := w.ghost.lanes[k.lane]; l != nil && l.silent > 0 {
+		// Only the close stops a handler that has looked before, and the front may deny the close.
+		underWay := sock.Denied() && sock.Unclosed() && t.Start <= l.silent
+		if f.GetError() == nil && f.GetAuthError() == nil && !underWay {
 			w.e.Violate(propRevoked, "%v posts %s to %v after AuthorizeOk has confirmed the revocation", t, w.describe(&f), k)
 		}
 	}

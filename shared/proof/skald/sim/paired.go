@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/hex"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -13,6 +15,12 @@ import (
 // pairs reports whether a task admits a phone that pairs.
 func pairs(t *engine.Task, p *peer) bool {
 	return saidOf(t) != nil && saidOf(t).window != nil && lineOf(t).role == asPairing && lineOf(t).peer == p
+}
+
+// stillPairedBy reports whether a phone is the member that it has become on a connection.
+func (w *world) stillPairedBy(k *line) bool {
+	m := w.ghost.memberOf(k.peer)
+	return m != nil && w.ghost.lane(m.lane).by == k && m.gen == w.ghost.group(m.group).gen
 }
 
 // pairingOwed judges a ClientPaired that the agent is owed from now on.
@@ -44,7 +52,7 @@ func (w *world) checkStartedOver(t *engine.Task, p *peer) {
 		if l.dead != "re-paired" || l.peer != p {
 			continue
 		}
-		l.silent = true
+		l.silent = cmp.Or(l.silent, w.e.Step)
 		for _, e := range l.entries {
 			if !e.expired() {
 				w.e.Violate(propRevoked, "%v lets %v in, which has paired again, but %s still waits for it", t, p, e.describe())
@@ -96,6 +104,26 @@ func (w *world) listWritten(t *engine.Task, o *table.Op, agent *member) {
 	gr.noted = &noted{stay: make(map[*peer]bool), step: w.e.Step, crashes: w.crashes}
 	for keys := raw.Raw(); len(keys) >= 32; keys = keys[32:] {
 		gr.noted.stay[w.peerOfHex(hex.EncodeToString(keys[:32]))] = true
+	}
+}
+
+// checkWholeList judges the write with which a list takes effect: it misses nobody who is on it and
+// has paired by then.
+func (w *world) checkWholeList(t *engine.Task, ops []table.Op) {
+	if s := saidOf(t); s == nil || !s.list {
+		return
+	}
+	ns := lineOf(t).peer.space
+	gr := w.ghost.group(ns.group)
+	notes := ops[0].Set["x.list"].Kind() != 0 && gr.noted != nil
+	applies := gr.noted == nil && slices.ContainsFunc(ops, func(o table.Op) bool {
+		return isMember(o.Key) && (o.Action == table.Delete || o.Set["st"].Kind() != 0)
+	})
+	for _, p := range ns.phones {
+		m := w.ghost.memberOf(p)
+		if m != nil && m.gen == gr.gen && saidOf(t).listed[p] && (notes && !gr.noted.stay[p] || applies && m.st != "authorised") {
+			w.e.Violate(propRevoked, "%v misses %v, which is on the list and has paired", t, p)
+		}
 	}
 }
 

@@ -1,0 +1,53 @@
+package relay_test
+
+import (
+	"testing"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/relay"
+)
+
+// A phone is registered, but the answer of the table is lost. The window ends before its frame
+// comes again. The phone has paired, and both ends have to hear that.
+func TestPairingThatComesAgainAfterItsWindow(t *testing.T) {
+	h := newHome(t)
+	l := h.connect()
+	pairs := h.sends(l, actors[2].auth(2, l.nonce, pairingToken(0)))
+	h.table.After = func(s relay.Step) error {
+		if len(s.Ops) > 1 {
+			return errTrouble
+		}
+		return nil
+	}
+	if pairs() == nil {
+		t.Fatal("the answer was not lost")
+	}
+	h.table.After, h.agent.got = nil, nil
+	h.frame(h.agent, marshal(pairingStart(pairingToken(7), 300)), false)
+	if h.canPair(0) {
+		t.Error("the old token works on another connection")
+	}
+	if err := pairs(); err != nil || l.got[0].GetAuthOk() == nil {
+		t.Errorf("the phone hears %v: %v", l.got, err)
+	}
+	if !h.agent.answered(func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil }) {
+		t.Error("the agent does not hear of the phone")
+	}
+}
+
+// A phone pairs again between the read and the write of a list that names it. The list takes effect
+// after the pairing, so it lets the phone in.
+func TestAuthorizeThatCrossesAPairing(t *testing.T) {
+	h := newHome(t)
+	promotes := func(s relay.Step) bool { return len(s.Ops) > 1 && s.Ops[1].Key.Sort == "m/"+keyOf(2) }
+	h.onceBefore(promotes, func() error {
+		h.r = h.process()
+		l := h.connect()
+		h.frame(l, marshal(actors[1].auth(2, l.nonce, pairingToken(0))), false)
+		return nil
+	})
+	h.frame(h.agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
+	if m := h.member(t, 1); !h.phone.closed || m.State != "authorised" {
+		t.Errorf("the phone on the list is %s", m.State)
+	}
+}
