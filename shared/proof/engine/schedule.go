@@ -65,7 +65,7 @@ func (e *Engine) turn() bool {
 func (e *Engine) choose() (choice, bool) {
 	if e.last != nil && e.Chance(e.Plan.Stick*10) {
 		for _, w := range e.gate {
-			if w.task == e.last && w.frozen <= e.Step {
+			if w.task == e.last && w.frozen <= e.Step && !w.task.yields {
 				return choice{kind: doOp, op: w}, true
 			}
 		}
@@ -74,7 +74,7 @@ func (e *Engine) choose() (choice, bool) {
 	if len(e.choices) == 0 {
 		if frozen {
 			for _, w := range e.gate {
-				w.frozen = 0
+				w.frozen, w.task.yields = 0, false
 			}
 			return e.choose()
 		}
@@ -101,7 +101,7 @@ func (e *Engine) listChoices() (frozen bool) {
 	e.choices = e.choices[:0]
 	add := func(c choice) { e.choices = append(e.choices, c) }
 	for _, w := range e.gate {
-		if w.frozen > e.Step && !e.calm {
+		if w.frozen > e.Step && !e.calm || w.task.yields {
 			frozen = true
 			continue
 		}
@@ -272,6 +272,10 @@ func (e *Engine) verdict(w *waiting) verdict {
 		return false
 	}
 	switch {
+	case w.task.loses && w.op.kind == opWrite:
+		w.task.loses = false
+		e.faults++
+		return doAndFail
 	case fault(f.Crash):
 		return die
 	case fault(f.CrashAfter):

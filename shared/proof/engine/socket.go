@@ -87,25 +87,6 @@ func (k *Socket) Open() bool { return k.open && !k.closed }
 // Ending reports whether it is over, and the relay has not handled that.
 func (k *Socket) Ending() bool { return !k.Open() && !k.left }
 
-// Denied reports whether the front has ever said that it is gone when it was not.
-func (k *Socket) Denied() bool { return k.denied }
-
-// Unclosed reports whether the relay has tried to close it, and the front has left it open.
-func (k *Socket) Unclosed() bool { return k.unclosed }
-
-// known reports whether the front says that it is open.
-func (k *Socket) known() bool {
-	return k.Open() && (k.engine.calm || !time.Now().Before(k.deniedTo))
-}
-
-// deny has the front say for a while that a connection is gone.
-func (e *Engine) deny(id gateway.Conn) {
-	if k := e.socks[id]; k != nil && k.Open() {
-		k.denied = true
-		k.deniedTo = time.Now().Add([]time.Duration{1, 5 * time.Second, 2 * time.Minute}[e.Rand.IntN(3)])
-	}
-}
-
 // Closed reports whether the front will never take messages for it again.
 func (k *Socket) Closed() bool { return k.closed }
 

@@ -51,6 +51,8 @@ type Task struct {
 	job      *job
 	ended    func(*Task)
 	ctx      context.Context
+	loses    bool // see LoseAnswer
+	yields   bool // see Yield
 	done     bool
 	attended []gateway.Conn
 	local    local // in a search
@@ -58,6 +60,12 @@ type Task struct {
 
 // Attended says that it has tried to close a connection, or has sent a job that ends it.
 func (t *Task) Attended(k *Socket) bool { return slices.Contains(t.attended, k.ID) }
+
+// LoseAnswer has its next write done and reported as failed, also in a calm world.
+func (t *Task) LoseAnswer() { t.loses = true }
+
+// Yield holds it up until nothing else can happen. It is for a calm world.
+func (t *Task) Yield() { t.yields = true }
 
 // Ponged is the step at which the front got the pong that "confirmed" handles.
 func (t *Task) Ponged() int { return t.ev.step }

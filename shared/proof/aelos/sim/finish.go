@@ -113,16 +113,10 @@ func (w *world) checkHellos() {
 // ends it before the sessions have been looked at: that would be right, and not at rest.
 func (l *line) stays() bool {
 	const looked = 5 * time.Minute
-	if l.mayBeStranded() {
+	if l.sock.MayBeStranded() {
 		return false // its peer waits in vain, and redials
 	}
 	return l.said && !l.forgotten() && l.world.e.Now().Add(looked).Before(l.expires) && !l.sock.Lapses(looked)
-}
-
-// mayBeStranded says that the front has denied a connection and its close, and that no job may be
-// left for it: the queue has not taken that, or all looks came at once by a leap of the clock.
-func (l *line) mayBeStranded() bool {
-	return l.sock.Denied() && l.sock.Unclosed() && (l.world.e.Excused() || l.world.e.Leapt(20*time.Minute))
 }
 
 // checkBeliefs: a boat knows its viewers, and each viewer whether its boat is there;
@@ -143,7 +137,7 @@ func (w *world) checkBeliefs() {
 	}
 	for _, b := range w.boats {
 		if slices.ContainsFunc(w.e.Sockets(), func(k *engine.Socket) bool {
-			return lineOf(k).of.boat == b && k.Open() && (!k.Attached() || lineOf(k).forgotten() || lineOf(k).mayBeStranded())
+			return lineOf(k).of.boat == b && k.Open() && (!k.Attached() || lineOf(k).forgotten() || k.MayBeStranded())
 		}) {
 			continue
 		}

@@ -15,20 +15,22 @@ var kept = []uint64{
 	1796104716288, // posts to viewers that take the turn of a boat that has just said hello
 
 	// In these the model was wrong.
-	123003947,        // a token expired while sessions were looked at
-	527009293,        // what was under way from a viewer came after the boat was told to forget it
-	1796135553818,    // the end of a viewer whose handler had failed was still to be handled
-	1796153712426,    // a viewer that the front denies gets no welcome, and the queue does not take the job that ends it
-	1796155801288,    // a viewer that the front has denied hears that its boat is not there
-	1796156144406,    // the same
-	1796158189012,    // a viewer that the front denies is looked for half an hour later, and was judged before
-	1796151645693,    // seats of one user are not asked more than twenty times a minute
-	298,              // the job that looks for a hello was held up until it had come
-	1798166618121704, // the roster was full, and expired by a leap of the clock before the viewer was told
-	1798166886106950, // by leaps of the clock all looks for a denied boat came while it was still denied
-	1798167316119162, // the end of a boat whose handler had failed was still to be handled
-	1798169438200251, // the front denies a viewer, and the queue does not take the job that ends it
-	1798171022104469, // the roster had expired by a leap of the clock when the viewer's handler read it
-	1798173802101268, // a fault of the relay: the job that ends a denied boat dies before it asks for another look
-	1798173948101703, // a fault of the relay: a read fails, and no job is sent for a denied boat
+	123003947,           // a token expired while sessions were looked at
+	527009293,           // what was under way from a viewer came after the boat was told to forget it
+	1796135553818,       // the end of a viewer whose handler had failed was still to be handled
+	1796153712426,       // a viewer that the front denies gets no welcome, and the queue does not take the job that ends it
+	1796155801288,       // a viewer that the front has denied hears that its boat is not there
+	1796156144406,       // the same
+	1796158189012,       // a viewer that the front denies is looked for half an hour later, and was judged before
+	1796151645693,       // seats of one user are not asked more than twenty times a minute
+	298,                 // the job that looks for a hello was held up until it had come
+	1798166618121704,    // the roster was full, and expired by a leap of the clock before the viewer was told
+	1798166886106950,    // by leaps of the clock all looks for a denied boat came while it was still denied
+	1798167316119162,    // the end of a boat whose handler had failed was still to be handled
+	1798169438200251,    // the front denies a viewer, and the queue does not take the job that ends it
+	1798171022104469,    // the roster had expired by a leap of the clock when the viewer's handler read it
+	1798173802101268,    // a fault of the relay: the job that ends a denied boat dies before it asks for another look
+	1798173948101703,    // a fault of the relay: a read fails, and no job is sent for a denied boat
+	1798175451100475,    // a pong came before the question, and was handled after it
+	9000179818059700427, // a limit: the job that guards a hello runs before its handler has written
 }

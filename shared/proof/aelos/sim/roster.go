@@ -66,6 +66,10 @@ type store struct {
 	// wasFull and wasAway are the last steps at which a boat had as many viewers as it
 	// may, or was not there.
 	wasFull, wasAway map[*boat]int
+	// writers are the handlers that have written a roster since it last owed nothing.
+	writers map[string][]*engine.Task
+	// overtaken are handlers that have failed after the time of their job; see noteOvertaken.
+	overtaken map[*engine.Task]bool
 }
 
 func (s *store) init(w *world) {
@@ -73,6 +77,7 @@ func (s *store) init(w *world) {
 		w: w, rosters: map[string]*roster{}, expires: map[string]time.Time{}, boats: map[string]*boat{},
 		tagOf: map[gateway.Conn]string{}, connOf: map[string]gateway.Conn{}, attached: map[gateway.Conn]int{},
 		wasFull: map[*boat]int{}, wasAway: map[*boat]int{},
+		writers: map[string][]*engine.Task{}, overtaken: map[*engine.Task]bool{},
 	}
 }
 
@@ -110,6 +115,9 @@ func (s *store) written(t *engine.Task, k table.Key) {
 		}
 	}
 	s.rosters[k.Partition], s.expires[k.Partition] = r, it.Expires
+	if s.writers[k.Partition] = append(s.writers[k.Partition], t); !r.owes() {
+		delete(s.writers, k.Partition)
+	}
 	if r.Boat != nil {
 		s.belongs(t, k.Partition, r.Boat.Conn, false)
 		if before == nil || before.Boat == nil || before.Boat.Conn != r.Boat.Conn {
@@ -201,9 +209,21 @@ func (s *store) checkOwed() {
 		if at := s.expires[partition]; !at.IsZero() && !e.Now().Before(at) {
 			continue // the clock was set forward, and the records of its connections have expired with it
 		}
+		if slices.ContainsFunc(s.writers[partition], func(t *engine.Task) bool { return s.overtaken[t] }) {
+			continue
+		}
 		if r.owes() && !e.Queued("aelos.settle", partition) && !s.endIsDue(r) {
 			e.Violate(propOwed, "nobody will do what is still to be done for %v", s.boats[partition].name)
 		}
+	}
+}
+
+// noteOvertaken: a handler sends its job first, for 20 s later. No real function runs so long, but
+// a clock that is set forward runs the job at once. If the handler fails after that, the sweeper
+// does what is left.
+func (s *store) noteOvertaken(t *engine.Task) {
+	if t.Redo() && (t.Killed || t.Err != nil) && (s.w.e.SetSince(t.Start) || time.Since(t.Begun) >= 20*time.Second) {
+		s.overtaken[t] = true
 	}
 }
 

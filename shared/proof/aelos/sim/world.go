@@ -130,6 +130,7 @@ func (w *world) Pushed(t *engine.Task, _ push.Notification) {
 
 func (w *world) TaskEnded(t *engine.Task) {
 	w.checkDropped(t)
+	w.store.noteOvertaken(t)
 	limit := quickEnough
 	if (t.What == "frame" || t.What == "confirmed") && lineOf(t.Socket).of.viewer {
 		l := lineOf(t.Socket)

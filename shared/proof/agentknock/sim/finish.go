@@ -177,8 +177,8 @@ func (w *world) waiting(d *device) []*stored {
 func (w *world) checkNewest() {
 	for _, k := range w.e.Sockets() {
 		l := lineOf(k)
-		if l.clockSet && l.record.Forgotten(w.e, 0) {
-			continue // without its record it is closed when it speaks
+		if l.clockSet && l.record.Forgotten(w.e, 0) || k.MayBeStranded() {
+			continue // without its record, or a job, it is closed when it speaks
 		}
 		if it, _ := w.e.Peek(memberKey(l.device)); l.client == nil && !l.torn && k.Open() && k.Attached() && string(k.ID) != it.Attrs["conn"].Str() {
 			w.e.Violate(propNewest, "%v is open, and the relay speaks to %q", k, it.Attrs["conn"].Str())

@@ -15,13 +15,14 @@ var kept = []uint64{
 	7007099,         // an exchange came back without its payload when the clock was set back
 
 	// In these the model was wrong.
-	50192,            // a resume had looked before the call that ended its pairing
-	1796088934585,    // a client was suspended for a moment while it dialed
-	1796108202485,    // a device that had never connected was deleted after a week, as it should be
-	1796131791093,    // a front that called a living connection gone had refused the ack that comes before a receipt
-	1796106566204,    // a device asked for more addresses than it may in a minute
-	1798167451109359, // by a clock set back, a paired client may use the id of its pairing again
-	1798169325106690, // the end of a device was not reported, and a clock set back made the sweeper late
-	1798170244106472, // a handler stops in a read while it holds its member, and the next one waits for ever
-	1798170920106412, // a response expired by a leap of the clock while its ack was under way
+	50192,               // a resume had looked before the call that ended its pairing
+	1796088934585,       // a client was suspended for a moment while it dialed
+	1796108202485,       // a device that had never connected was deleted after a week, as it should be
+	1796131791093,       // a front that called a living connection gone had refused the ack that comes before a receipt
+	1796106566204,       // a device asked for more addresses than it may in a minute
+	1798167451109359,    // by a clock set back, a paired client may use the id of its pairing again
+	1798169325106690,    // the end of a device was not reported, and a clock set back made the sweeper late
+	1798170244106472,    // a handler stops in a read while it holds its member, and the next one waits for ever
+	1798170920106412,    // a response expired by a leap of the clock while its ack was under way
+	9000179818031200667, // a limit: by leaps of the clock all looks for a denied device come while it is denied
 }

@@ -77,7 +77,7 @@ func World(e *engine.Engine) engine.World {
 	w.decoded = map[peer.Role]map[string]peer.Frame{peer.ClientRole: {}, peer.DeviceRole: {}}
 	w.plan = plan{
 		devices: pick(1, 1, 1, 2), clients: pick(1, 2, 2, 3), deals: pick(4, 10, 25, 40),
-		large: r.IntN(24) == 0, changing: pick(0, 0, 1, 2), abort: pick(0, 200, 500),
+		large: r.IntN(24) == 0 && e.Seed < engine.Harsh, changing: pick(0, 0, 1, 2), abort: pick(0, 200, 500),
 		odd: pick(0, 1, 2), lazy: pick(0, 100, 500),
 	}
 	l := agentknock.DefaultLimits()

@@ -11,6 +11,9 @@ import (
 func (w *world) Finish() {
 	w.e.Rest(0)
 	w.e.Quickly(w.finish)
+	if w.e.Seed%16 == 1 && !w.plan.expiry && !w.e.Failed() {
+		w.crossPairing()
+	}
 }
 
 func (w *world) finish() {
@@ -42,7 +45,7 @@ func (w *world) checkReplaced() {
 	}
 	for _, k := range w.lines {
 		m := w.ghost.memberOf(k.peer)
-		if k.joins == 0 || !k.sock.Open() || !k.sock.Attached() {
+		if k.joins == 0 || !k.sock.Open() || !k.sock.Attached() || k.sock.MayBeStranded() {
 			continue
 		}
 		if m != nil && k.lane == m.lane && k.sock.ID != m.conn || m == nil && k.sock.Denied() {
@@ -69,7 +72,7 @@ func (w *world) checkQuiet() {
 			w.e.Violate(propPresence, "%v counts as connected by %v, which the front has closed", p, k)
 			return
 		}
-		if k == nil || k.sock.Closed() || !k.sock.Attached() {
+		if k == nil || k.sock.Closed() || !k.sock.Attached() || k.sock.MayBeStranded() {
 			continue
 		}
 		if m.cs != 2 {
@@ -228,6 +231,33 @@ func (w *world) talkIntoNothing() {
 		}
 		return
 	}
+}
+
+// crossPairing has an agent change its list and its window while a phone pairs. In the functions
+// the answer to the write of that pairing is lost. Chance alone gets here in one schedule of
+// thousands.
+func (w *world) crossPairing() {
+	ns := w.spaces[0]
+	agent, phone, other := ns.agent, ns.phones[0], ns.phones[len(ns.phones)-1]
+	k := agent.line
+	if k == nil || !k.authed {
+		return
+	}
+	k.sendPairingStart(0)
+	w.e.Rest(0)
+	w.onMembers = func(t *engine.Task) {
+		w.onMembers = nil
+		t.Yield()
+		w.e.Soon(func() {
+			if phone.pair(); phone.pairing != nil {
+				phone.pairing.unlucky = t.Redo()
+			}
+		})
+	}
+	agent.list[other], agent.list[phone] = !agent.list[other], true
+	k.sendAuthorize(agent.list)
+	k.sendPairingStop()
+	w.e.Rest(2 * time.Second)
 }
 
 // everybodyLeaves ends all connections and lets the namespaces expire: nothing

@@ -206,6 +206,8 @@ func (w *world) Shut(sock *engine.Socket) {
 	at := w.e.Now()
 	if m := w.ghost.memberOf(k.peer); sock.Denied() && m != nil && m.conn == "" {
 		at = m.seen // the front has called it gone before, and the relay counts from then
+	} else if sock.Unclosed() && (m == nil || m.conn != sock.ID) {
+		return // replaced or revoked: it has not counted since, although the front has left it open
 	}
 	if gr := w.ghost.groups[k.peer.space.group]; gr != nil && (at.After(gr.idle) || w.e.SetBack()) {
 		gr.idle = at

@@ -3,28 +3,30 @@ package sim
 // kept are seeds that have failed once, each with what it has found. What they do
 // changes with the relay, so each bug has a test of its own too.
 var kept = []uint64{
-	179816037902117,  // the clock leaps by days under the last frame of a revoked phone
-	179815917201741,  // the front denies a connection whose record has expired
-	179815811900124,  // a phone is admitted while its namespace expires
-	179815731204619,  // a look for a sign of life comes between a post and its note
-	179815685904264,  // a message expires after a drain has read it, and before the drain counts the lane
-	1798155907904,    // the front denies the agent, a month passes by the clock, and only then is it closed
-	1796141526403,    // a look for a sign of life whose note lies ahead came every two minutes
-	1796157696547,    // a phone has left and is revoked, and OFFLINE is told again when an older connection ends
-	1796153712683,    // a phone is revoked while its leaving is half done, and nobody hears OFFLINE
-	1796153712683,    // a phone is revoked while its leaving is half done, and nobody hears OFFLINE
-	1796153546614,    // what was posted and waits is dropped from a mailbox that is full of what has expired
-	1796154831672,    // the model: a namespace expires by a clock set forward while a phone is admitted
-	1796153559950,    // the model: an OFFLINE that waited has expired, as the clock was set
-	1796144184021,    // a handler dies between storing and posting, and its sender has reconnected
-	1796145581779,    // a drain finds its connection gone, which it is not, and cannot report it
-	1796145323052,    // what the sweeper finds unposted is posted again together with what was posted before
-	1796146802463,    // the sweeper starts a drain beside a slow one
-	1796146887134,    // the model: a connection that the front has denied is ended before its last frames are handled
-	1796108731191,    // an Authorize that revokes a phone, and whose answer fails
-	1796129935250,    // a list lets a phone in that has paired again, and the others hear OFFLINE late
-	1796130067207,    // the storage fails when a phone pairs again, and its agent hears nothing of it
-	179816644102587,  // the clock leaps while the members of a namespace are read, of which one is connected
-	1798166779137515, // the model: by a clock set back, a namespace expires before a message in it
-	1798167184133345, // the model: after a leap of the clock the sweeper drains beside a handler that lives
+	179816037902117,     // the clock leaps by days under the last frame of a revoked phone
+	179815917201741,     // the front denies a connection whose record has expired
+	179815811900124,     // a phone is admitted while its namespace expires
+	179815731204619,     // a look for a sign of life comes between a post and its note
+	179815685904264,     // a message expires after a drain has read it, and before the drain counts the lane
+	1798155907904,       // the front denies the agent, a month passes by the clock, and only then is it closed
+	1796141526403,       // a look for a sign of life whose note lies ahead came every two minutes
+	1796157696547,       // a phone has left and is revoked, and OFFLINE is told again when an older connection ends
+	1796153712683,       // a phone is revoked while its leaving is half done, and nobody hears OFFLINE
+	1796153712683,       // a phone is revoked while its leaving is half done, and nobody hears OFFLINE
+	1796153546614,       // what was posted and waits is dropped from a mailbox that is full of what has expired
+	1796154831672,       // the model: a namespace expires by a clock set forward while a phone is admitted
+	1796153559950,       // the model: an OFFLINE that waited has expired, as the clock was set
+	1796144184021,       // a handler dies between storing and posting, and its sender has reconnected
+	1796145581779,       // a drain finds its connection gone, which it is not, and cannot report it
+	1796145323052,       // what the sweeper finds unposted is posted again together with what was posted before
+	1796146802463,       // the sweeper starts a drain beside a slow one
+	1796146887134,       // the model: a connection that the front has denied is ended before its last frames are handled
+	1796108731191,       // an Authorize that revokes a phone, and whose answer fails
+	1796129935250,       // a list lets a phone in that has paired again, and the others hear OFFLINE late
+	1796130067207,       // the storage fails when a phone pairs again, and its agent hears nothing of it
+	179816644102587,     // the clock leaps while the members of a namespace are read, of which one is connected
+	1798166779137515,    // the model: by a clock set back, a namespace expires before a message in it
+	1798167184133345,    // the model: after a leap of the clock the sweeper drains beside a handler that lives
+	1798175122201551,    // a limit: the front denies the close of a revoked phone, and an answer was under way
+	9000179818000102343, // a limit: the front denies each close of a connection whose record has expired by a leap
 }

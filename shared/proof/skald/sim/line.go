@@ -22,6 +22,7 @@ type line struct {
 	nonce   []byte
 	handled int64 // frames that handlers were given, without Auth
 	authed  bool  // AuthOk has been read
+	unlucky bool  // the answer to its first write is lost
 	token   *pairingWindow
 	claims  *peer     // of an impostor
 	dialed  time.Time // by the relay's clock

@@ -116,17 +116,15 @@ func pairingMutations() []engine.Mutation {
 			}),
 		},
 		{
-			Name:  "list-misses-a-pairing",
-			What:  "a list is written although a phone has paired since the members were read",
-			Harsh: true,
+			Name: "list-misses-a-pairing",
+			What: "a list is written although a phone has paired since the members were read",
 			Table: onTransact(func(ops []table.Op) []table.Op {
 				return append([]table.Op{engine.Unset(ops[0], "x.paired")}, ops[1:]...)
 			}),
 		},
 		{
-			Name:  "paired-and-refused",
-			What:  "a pairing that is handled again after its window hears pairing_closed",
-			Harsh: true,
+			Name: "paired-and-refused",
+			What: "a pairing that is handled again after its window hears pairing_closed",
 			Table: onTransact(func(ops []table.Op) []table.Op {
 				ops = slices.Clone(ops)
 				for i, o := range ops {

@@ -85,6 +85,9 @@ func (w *world) Read(t *engine.Task, k table.Key, it table.Item, err error) {
 }
 
 func (w *world) Queried(t *engine.Task, q table.Query) {
+	if w.onMembers != nil && q.Prefix == memberSort {
+		w.onMembers(t)
+	}
 	// A drain posts what it has read with a limit. It reads a whole lane only to count it.
 	if id, ok := strings.CutPrefix(q.Partition, lanePrefix); ok && q.Limit > 0 {
 		f := factsOf(t)

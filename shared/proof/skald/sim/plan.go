@@ -64,16 +64,10 @@ func drawPlan(seed uint64, general *engine.Plan) plan {
 		p.phones, p.paired, p.queued = pick(1, 1, 2), true, 4
 		general.Churn, general.Freeze, general.Steps = pick(2, 4), pick(20, 50), pick(300, 500)
 	}
-	if one(24) {
+	if one(24) && seed < engine.Harsh {
 		p.large, p.messages, p.cap = true, 12, 200
 	}
 	p.step = pick(0, 3, 3, 5)
-	if seed >= engine.Harsh && one(4) { // phones pair all the time, and answers of the table are lost
-		p.phones, p.messages, p.pairing, p.revoking, p.large = 3, 5, 10, 3, false
-		if general.Mode == engine.Functions {
-			general.Faults.Ambiguous, general.Jumps = 60, false
-		}
-	}
 	return p
 }
 

@@ -32,17 +32,18 @@ const (
 
 // world is a schedule's.
 type world struct {
-	e        *engine.Engine
-	plan     plan
-	spaces   []*namespace
-	peers    []*peer
-	messages []*message
-	lines    []*line
-	made     []instance
-	mishaps  int // faults that a handler has seen as an error
-	crashes  int
-	ghost    ghost
-	names    *strings.Replacer // for traces
+	e         *engine.Engine
+	plan      plan
+	spaces    []*namespace
+	peers     []*peer
+	messages  []*message
+	lines     []*line
+	made      []instance
+	mishaps   int // faults that a handler has seen as an error
+	crashes   int
+	ghost     ghost
+	onMembers func(*engine.Task) // is called when a handler has read the members; see crossPairing
+	names     *strings.Replacer  // for traces
 }
 
 // instance is a relay with its dialect.
@@ -207,6 +208,9 @@ func (w *world) Began(t *engine.Task) {
 	said := saidOf(t)
 	if said == nil {
 		return
+	}
+	if lineOf(t).unlucky && t.Attempt == 1 {
+		t.LoseAnswer()
 	}
 	f.pairings = lineOf(t).peer.space.pairings
 	if k := lineOf(t); t.Attempt == 1 && k.joins > 0 {
