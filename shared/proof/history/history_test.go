@@ -33,7 +33,7 @@ func TestTokenOpensOneDoor(t *testing.T) {
 		h, w := &History{Counts: map[string]int{}, last: 9}, &window{n: 1, ttl: week}
 		on := &socket{peer: &peer{h: h}}
 		first, second := &session{socket: on, me: 1, window: w, verdict: "ok"}, &session{socket: on, me: 2, window: w, verdict: verdict}
-		linearize(h, "", "", door{window: 1}, []op[door]{{2, 4, "first", first.pair}, {1, 3, "second", second.pair}})
+		linearize(h, "", "", door{window: 1}, []op[door]{{2, 4, "first", first.pair(true)}, {1, 3, "second", second.pair(verdict != "pairing_closed")}})
 		if len(h.findings) != findings {
 			t.Errorf("the second phone hears %q: %v", verdict, h.findings)
 		}

@@ -25,8 +25,7 @@ func (n *namespace) check() {
 	for _, s := range n.sessions {
 		text := fmt.Sprintf("%v Auth: %s", s, s.verdict)
 		if s.window != nil {
-			may := n.mayHavePaired(s)
-			ops = append(ops, op[door]{s.call, s.done, text, func(d door) []door { return s.pair(d, may) }})
+			ops = append(ops, op[door]{s.call, s.done, text, s.pair(n.mayHavePaired(s))})
 		} else if s.me != 0 && s.verdict != "" {
 			ops = append(ops, op[door]{s.call, s.done, text, func(d door) []door { return only(d.authorised.has(s.me) == (s.verdict == "ok"), d) }})
 		}
@@ -86,7 +85,11 @@ func (q *question) apply(d door) door {
 }
 
 // pair is the step of an Auth with a token.
-func (s *session) pair(d door, mayHavePaired bool) (next []door) {
+func (s *session) pair(mayHavePaired bool) func(door) []door {
+	return func(d door) []door { return s.afterPairing(d, mayHavePaired) }
+}
+
+func (s *session) afterPairing(d door, mayHavePaired bool) (next []door) {
 	w, shifted := s.window, s.h.has(Clock)
 	mayBeOver := shifted || s.done > w.asked+w.ttl-time.Second
 	isOver := !shifted && s.call > w.ready+w.ttl+time.Second

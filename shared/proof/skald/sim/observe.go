@@ -166,8 +166,9 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 		return
 	}
 	if l := w.ghost.lanes[k.lane]; l != nil && l.silent > 0 {
-		// Only the close stops a handler that has looked before, and the front may deny the close.
-		underWay := sock.Denied() && sock.Unclosed() && t.Start <= l.silent
+		// Only the close stops a handler that has looked before. A connection that the front has
+		// called gone is closed later, by a job.
+		underWay := sock.Denied() && t.Start <= l.silent
 		if f.GetError() == nil && f.GetAuthError() == nil && !underWay {
 			w.e.Violate(propRevoked, "%v posts %s to %v after AuthorizeOk has confirmed the revocation", t, w.describe(&f), k)
 		}
