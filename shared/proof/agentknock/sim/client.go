@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -85,7 +86,7 @@ func (c *client) ended(l *line) {
 func (c *client) send(l *line, f peer.Frame) {
 	switch f.Type {
 	case peer.Message:
-		l.sent[identity(f)] = true
+		l.sent[identity(f)] = cmp.Or(l.sent[identity(f)], c.world.e.Step)
 		x := c.world.deals[f.RequestID]
 		if !slices.Contains(x.sentOn[f.Kind], l) {
 			x.sentOn[f.Kind] = append(x.sentOn[f.Kind], l)

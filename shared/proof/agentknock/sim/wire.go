@@ -42,9 +42,6 @@ func (w *world) Posted(t *engine.Task, k *engine.Socket, m gateway.Message, take
 	}
 }
 
-// frames are the small ones of all schedules.
-var frames = map[peer.Role]*engine.Memo[peer.Frame]{peer.ClientRole: {}, peer.DeviceRole: {}}
-
 // decode decodes a frame to a peer, the same bytes only once: most frames are seen twice,
 // and many are posted again.
 func (w *world) decode(l *line, data []byte) (peer.Frame, error) {
@@ -55,7 +52,7 @@ func (w *world) decode(l *line, data []byte) (peer.Frame, error) {
 	if f, known := w.decoded[role][string(data)]; known {
 		return f, nil
 	}
-	f, err := frames[role].Of(data, func() (peer.Frame, error) { return peer.Decode(data, role) })
+	f, err := peer.Decode(data, role)
 	if err == nil {
 		w.decoded[role][string(data)] = f
 	}
@@ -83,7 +80,9 @@ func (w *world) postedToClient(t *engine.Task, l *line, f peer.Frame) {
 		once := len(w.deals[f.RequestID].sentOn[f.Kind]) == 1
 		// A front that has taken its connection for gone, wrongly, may have refused the ack, and
 		// takes the receipt: the relay cannot know, and closes the connection a moment later.
-		if id := identity(f); once && l.sent[id] && !l.acked[id] && !l.refused[id] && !l.resumed[f.RequestID] {
+		// By a leap of the clock a message seems so old that its ack must have been posted.
+		aged := t.Redo() && w.e.Leapt(time.Minute) && w.e.SetSince(l.sent[identity(f)])
+		if id := identity(f); once && !aged && l.sent[id] > 0 && !l.acked[id] && !l.refused[id] && !l.resumed[f.RequestID] {
 			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
 		}
 	case peer.Message:

@@ -128,7 +128,7 @@ type line struct {
 	// joined is the step at which it became the connection of its device.
 	joined int
 
-	sent    map[string]bool // messages that the client has sent on it
+	sent    map[string]int // messages that the client has sent on it, with the first step
 	resumed map[string]bool
 	acked   map[string]bool
 	refused map[string]bool // acks that the front did not take, since it said that the connection is gone
@@ -155,7 +155,7 @@ func newLine(d *device, c *client) *line {
 	return &line{
 		spoken: map[string]bool{},
 		device: d, client: c, dialed: time.Now(), record: engine.NewRecord(d.world.e),
-		sent: map[string]bool{}, resumed: map[string]bool{}, acked: map[string]bool{}, refused: map[string]bool{},
+		sent: map[string]int{}, resumed: map[string]bool{}, acked: map[string]bool{}, refused: map[string]bool{},
 		posted: map[string]bool{}, snaps: map[string]peer.Snapshot{}, ended: map[string]int{},
 	}
 }

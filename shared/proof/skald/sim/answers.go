@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"strings"
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/engine"
@@ -42,6 +43,8 @@ func (w *world) checkAuthError(t *engine.Task, code string) {
 		w.e.Violate(propPairing, "%v answers pairing_closed although the window was open for its token", t)
 	case code == "pairing_closed" && w.stillPairedBy(lineOf(t)) && !factsOf(t).sawNoGroup:
 		w.e.Violate(propPairing, "%v answers pairing_closed to a phone that has paired", t)
+	case code == "bad_request" && t.Socket.Unclosed() && !strings.HasPrefix(saidOf(t).what, "Auth("):
+		// A second run of its Auth was refused, the front has left it open, and this frame came behind.
 	case (code == "invalid_signature" && lineOf(t).role != asImpostor) || code == "bad_request":
 		w.e.Violate(propAnswer, "%v answers %s to a good Auth", t, code)
 	}

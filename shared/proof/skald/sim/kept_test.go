@@ -30,4 +30,5 @@ var kept = []uint64{
 	1798175122201551,    // a limit: the front denies the close of a revoked phone, and an answer was under way
 	9000179818000102343, // a limit: the front denies each close of a connection whose record has expired by a leap
 	9000179818134800428, // a limit: a phone is revoked before the job has closed its denied connection
+	9000179818244300183, // the model: frames behind an Auth that was refused, on a connection that the front left open
 }
