@@ -23,7 +23,7 @@ type deal struct {
 	// All payloads that were ever sent, by kind: which of them counts is for the relay
 	// to decide.
 	sent map[string][][]byte
-	// sentOn are the connections on which the client has sent a message.
+	// sentOn are the connections on which a message was sent.
 	sentOn map[string][]*line
 
 	// Of the client.

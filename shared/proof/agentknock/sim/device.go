@@ -98,6 +98,9 @@ func (d *device) send(f peer.Frame) {
 			l.spoken[identity(f)] = true
 		case peer.Message:
 			l.spoken[f.RequestID+"/"+peer.Request] = true
+			if x := d.world.deals[f.RequestID]; !slices.Contains(x.sentOn[f.Kind], l) {
+				x.sentOn[f.Kind] = append(x.sentOn[f.Kind], l)
+			}
 		}
 		l.sock.Send(f.Encode(), true)
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
@@ -99,11 +100,16 @@ func (w *world) postedToDevice(t *engine.Task, l *line, f peer.Frame) {
 	case peer.Message:
 		w.checkRevoked(t, l, f)
 	case peer.Receipt:
+		// As for a client, but another connection of the device may have had the ack.
+		if id, deal := identity(f), w.deals[f.RequestID]; deal != nil && slices.Equal(deal.sentOn[f.Kind], []*line{l}) && !l.acked[id] && !l.refused[id] {
+			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
+		}
 		// Otherwise it answers what the device has said again, at once or when there is room.
 		if t.Socket != l.sock && t.Kind != drainJob {
 			w.checkRevoked(t, l, f)
 		}
 	case peer.Ack:
+		l.acked[identity(f)] = true
 		// It may have expired since the handler read it, by a leap of the clock.
 		if x == nil || x.of[peer.Response] == absent && !(x.lapsed && w.e.SetSince(t.Start)) {
 			w.e.Violate(propStored, "%v acks a response that is not stored: %s", t, f)
