@@ -58,6 +58,8 @@ type stage struct {
 
 	// beforeGet, if set, is called before an item is read: what another process does.
 	beforeGet func(table.Key)
+	// around, if set, wraps the table of the next process.
+	around func(table.Table) table.Table
 }
 
 // stageConn is a connection as the front knows it.
@@ -102,6 +104,9 @@ func (s *stage) process() (*relay.Relay, *Dialect) {
 	}
 	if s.functions {
 		o.Distributed, o.ConnRecordTTL = true, 3*time.Hour
+	}
+	if s.around != nil {
+		o.Table = s.around(o.Table)
 	}
 	core := relay.New(o)
 	knock := New(core, Options{Limits: DefaultLimits()})

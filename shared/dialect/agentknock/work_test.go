@@ -1,0 +1,99 @@
+package agentknock
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	peer "blindpost/shared/client/agentknock"
+	"blindpost/shared/table"
+)
+
+// tally counts what is asked of a table. Items are those of transactions.
+type tally struct {
+	table.Table
+	reads, writes, transactions, items int
+	// expiries counts the entries that an index of expiries gains and loses by transactions.
+	expiries int
+	expires  map[table.Key]int64
+}
+
+func (t *tally) Get(ctx context.Context, k table.Key) (table.Item, error) {
+	t.reads++
+	return t.Table.Get(ctx, k)
+}
+
+func (t *tally) Query(ctx context.Context, q table.Query) (table.Page, error) {
+	t.reads++
+	return t.Table.Query(ctx, q)
+}
+
+func (t *tally) Write(ctx context.Context, op table.Op) (table.Item, error) {
+	t.writes++
+	return t.Table.Write(ctx, op)
+}
+
+func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
+	t.transactions, t.items = t.transactions+1, t.items+len(ops)
+	for _, op := range ops {
+		was, had := t.expires[op.Key]
+		switch will := op.Expires.Add(time.Second - 1).Unix(); {
+		case op.Action == table.Delete:
+			t.expiries += number(had)
+			delete(t.expires, op.Key)
+		case !op.Expires.IsZero() && will != was:
+			t.expiries += number(had) + 1
+			t.expires[op.Key] = will
+		}
+	}
+	return t.Table.Transact(ctx, ops)
+}
+
+// exchanges has a client go through whole exchanges, one every two seconds, with the default
+// limits. It returns the work for one.
+func exchanges(t testing.TB, functions bool, more func() bool) map[string]float64 {
+	c := newCast(t, functions, &stageDeal{})
+	device, client := c.dial(c.device.path, c.device.token), c.dial(c.client.path, c.client.token)
+	c.settle()
+	c.conns[device].inbox = nil
+	work := &tally{expires: map[table.Key]int64{}}
+	c.around = func(next table.Table) table.Table { work.Table = next; return work }
+	c.relay, c.knock = c.process()
+	payload := `,"payload":"` + strings.Repeat("x", 254) + `"}`
+	n, posts := 0, 0
+	for ; more(); n++ {
+		c.now = c.now.Add(2 * time.Second)
+		ids := `","client_id":"` + c.deals[0].client + `","request_id":"` + stageID(1, c.now) + `"`
+		from, to := client, device
+		for _, k := range kinds {
+			c.frame(from, `{"type":"message","kind":"`+string(k)+ids+payload)
+			c.frame(to, `{"type":"ack","kind":"`+string(k)+ids+`}`)
+			if !strings.Contains(c.last(from), peer.Receipt) {
+				t.Fatalf("exchange %d: the sender of the %s gets %s", n, k, c.conns[from].inbox)
+			}
+			from, to = to, from
+		}
+		for _, conn := range c.conns {
+			posts, conn.inbox = posts+len(conn.inbox), conn.inbox[:0]
+		}
+	}
+	each := func(all int) float64 { return float64(all) / float64(n) }
+	return map[string]float64{
+		"reads": each(work.reads), "writes": each(work.writes), "transactions": each(work.transactions),
+		"items": each(work.items), "expiries": each(work.expiries), "posts": each(posts),
+	}
+}
+
+// BenchmarkExchange measures the core and the dialect over a table in memory.
+func BenchmarkExchange(b *testing.B) {
+	for _, house := range []string{"binary", "functions"} {
+		b.Run(house, func(b *testing.B) {
+			b.ReportAllocs()
+			n := 0
+			for what, each := range exchanges(b, house == "functions", func() bool { n++; return n <= b.N }) {
+				b.ReportMetric(each, what+"/op")
+			}
+		})
+	}
+}
