@@ -90,11 +90,21 @@ var (
 type raw struct{ typ, client, request, kind, state, payload []byte }
 
 func (r *raw) take(name string, value []byte) error {
-	to, ok := map[string]*[]byte{
-		"type": &r.typ, "client_id": &r.client, "request_id": &r.request,
-		"kind": &r.kind, "state": &r.state, "payload": &r.payload,
-	}[name]
-	if !ok {
+	var to *[]byte
+	switch name {
+	case "type":
+		to = &r.typ
+	case "client_id":
+		to = &r.client
+	case "request_id":
+		to = &r.request
+	case "kind":
+		to = &r.kind
+	case "state":
+		to = &r.state
+	case "payload":
+		to = &r.payload
+	default:
 		return nil // unknown members are ignored
 	}
 	if *to != nil {
@@ -166,20 +176,21 @@ func (f frame) withState(r raw, client string) (frame, error) {
 // messageFrame puts a payload into a message, byte for byte. Only a message of an initial
 // pairing to a device has an address.
 func messageFrame(s scope, address string, payload []byte) relay.Frame {
-	b := make([]byte, 0, len(payload)+224)
-	b = append(b, `{"type":"message","client_id":"`...)
-	b = append(b, s.Client...)
-	b = append(b, `","request_id":"`...)
-	b = append(b, s.Request...)
-	if address != "" {
-		b = append(b, `","address_id":"`...)
-		b = append(b, address...)
-	}
-	b = append(b, `","kind":"`...)
-	b = append(b, s.Kind...)
-	b = append(b, `","payload":`...)
-	b = append(b, payload...)
+	b := appendHead(make([]byte, 0, headSize+len(payload)), typeMessage, s, address)
+	b = append(appendName(b, "payload"), payload...)
 	return relay.Frame{Data: append(b, '}'), Text: true}
+}
+
+// headSize is enough for all of a message but its payload.
+const headSize = 192
+
+// appendHead opens a frame.
+func appendHead(b []byte, typ string, s scope, address string) []byte {
+	b = appendWord(append(b, '{'), "type", typ)
+	b = appendWord(b, "client_id", s.Client)
+	b = appendWord(b, "request_id", s.Request)
+	b = appendWord(b, "address_id", address)
+	return appendWord(b, "kind", string(s.Kind))
 }
 
 // messageSize is the size of a message frame without its payload.
@@ -200,10 +211,14 @@ type bare struct {
 	scope
 }
 
-func ackFrame(s scope) relay.Frame      { return encode(bare{typeAck, s}) }
-func receiptFrame(s scope) relay.Frame  { return encode(bare{typeReceipt, s}) }
-func inactiveFrame(s scope) relay.Frame { return encode(bare{typeInactive, s}) }
-func caughtUpFrame() relay.Frame        { return encode(bare{Type: typeCaughtUp}) }
+func bareFrame(typ string, s scope) relay.Frame {
+	return relay.Frame{Data: append(appendHead(make([]byte, 0, 128), typ, s, ""), '}'), Text: true}
+}
+
+func ackFrame(s scope) relay.Frame      { return bareFrame(typeAck, s) }
+func receiptFrame(s scope) relay.Frame  { return bareFrame(typeReceipt, s) }
+func inactiveFrame(s scope) relay.Frame { return bareFrame(typeInactive, s) }
+func caughtUpFrame() relay.Frame        { return bareFrame(typeCaughtUp, scope{}) }
 
 func stateFrame(s scope, x Exchange) relay.Frame {
 	return encode(struct {

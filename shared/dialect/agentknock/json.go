@@ -1,6 +1,7 @@
 package agentknock
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"unicode/utf8"
@@ -22,36 +23,20 @@ func members(data []byte, take func(name string, raw []byte) error) error {
 		return errNotJSON
 	}
 	s := scanner{b: data}
+	var refused error
 	s.space()
-	if !s.eat('{') {
-		return errNotJSON
-	}
-	s.space()
-	for more := !s.eat('}'); more; {
-		s.space()
-		name, ok := s.text()
-		s.space()
-		if !ok || !s.eat(':') {
-			return errNotJSON
-		}
-		s.space()
+	ok := s.object(func(name string) bool {
 		start := s.i
 		if !s.value() {
-			return errNotJSON
+			return false
 		}
-		if err := take(name, data[start:s.i:s.i]); err != nil {
-			return err
-		}
-		s.space()
-		if more = s.eat(','); !more && !s.eat('}') {
-			return errNotJSON
-		}
-	}
-	s.space()
-	if s.i != len(data) {
+		refused = take(name, data[start:s.i:s.i])
+		return refused == nil
+	})
+	if s.space(); refused == nil && (!ok || s.i != len(data)) {
 		return errNotJSON
 	}
-	return nil
+	return refused
 }
 
 // scanner reads JSON (RFC 8259). Its methods report false where the JSON is invalid.
@@ -74,6 +59,35 @@ func (s *scanner) eat(c byte) bool {
 		return true
 	}
 	return false
+}
+
+// list reads what stands between two brackets; element reads each part.
+func (s *scanner) list(open, end byte, element func() bool) bool {
+	if !s.eat(open) {
+		return false
+	}
+	if s.space(); s.eat(end) {
+		return true
+	}
+	for element() {
+		if s.space(); !s.eat(',') {
+			return s.eat(end)
+		}
+		s.space()
+	}
+	return false
+}
+
+// object reads an object; member reads each value.
+func (s *scanner) object(member func(name string) bool) bool {
+	return s.list('{', '}', func() bool {
+		name, ok := s.text()
+		if s.space(); !ok || !s.eat(':') {
+			return false
+		}
+		s.space()
+		return member(name)
+	})
 }
 
 // value reads one value, without recursion: a frame can hold 130,000 nested arrays.
@@ -173,21 +187,18 @@ func (s *scanner) str() bool {
 	if !s.eat('"') {
 		return false
 	}
-	for s.i < len(s.b) {
-		c := s.b[s.i]
-		s.i++
-		switch {
-		case c == '"':
-			return true
-		case c < ' ':
+	for {
+		b, i := s.b, s.i // in registers: most bytes of a frame pass here
+		for i < len(b) && b[i] >= ' ' && b[i] != '"' && b[i] != '\\' {
+			i++
+		}
+		if s.i = i; !s.eat('\\') {
+			return s.eat('"')
+		}
+		if !s.escape() {
 			return false
-		case c == '\\':
-			if !s.escape() {
-				return false
-			}
 		}
 	}
-	return false
 }
 
 func (s *scanner) escape() bool {
@@ -250,11 +261,15 @@ func (s *scanner) text() (string, bool) {
 	return unquote(s.b[start:s.i])
 }
 
-// unquote reads a JSON string; false if raw is something else.
+// unquote decodes a value that a scanner has read; false if it is no string.
 func unquote(raw []byte) (string, bool) {
-	var v string
-	if len(raw) == 0 || raw[0] != '"' || json.Unmarshal(raw, &v) != nil {
+	if len(raw) < 2 || raw[0] != '"' {
 		return "", false
 	}
-	return v, true
+	if bytes.IndexByte(raw, '\\') < 0 {
+		return string(raw[1 : len(raw)-1]), true
+	}
+	var v string
+	err := json.Unmarshal(raw, &v)
+	return v, err == nil
 }

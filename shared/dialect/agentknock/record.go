@@ -135,44 +135,66 @@ func (x *record) bytes() (n int64) {
 func (x *record) scope(k kind) scope { return scope{Client: x.Client, Request: x.ID, Kind: k} }
 
 // sizeAttr names the attribute of a payload's size.
-func sizeAttr(k kind) string { return exchangeSize + string(k) }
+func sizeAttr(k kind) string {
+	switch k {
+	case request:
+		return exchangeSize + string(request)
+	case response:
+		return exchangeSize + string(response)
+	default:
+		return exchangeSize + string(completion)
+	}
+}
+
+// sparse builds attributes without the zero ones: every version reads an absent one as zero.
+type sparse table.Attrs
+
+func (a sparse) number(name string, n int64) {
+	if n != 0 {
+		a[name] = table.Number(n)
+	}
+}
+
+func (a sparse) flag(name string, set bool) { a.number(name, int64(number(set))) }
+
+func (a sparse) text(name, text string) {
+	if text != "" {
+		a[name] = table.String(text)
+	}
+}
+
+func (a sparse) time(name string, at time.Time) {
+	if !at.IsZero() {
+		a[name] = table.Number(at.UnixMilli())
+	}
+}
 
 func (x *record) attrs() table.Attrs {
-	a := table.Attrs{
-		exchangeClient:     table.String(x.Client),
-		exchangeSeq:        table.Number(x.Seq),
-		exchangeVersion:    table.Number(x.Version),
-		exchangePhase:      table.Number(int64(x.Phase)),
-		exchangeRequest:    table.Number(int64(x.Request)),
-		exchangeResponse:   table.Number(int64(x.Response)),
-		exchangeCompletion: table.Number(int64(x.Completion)),
-	}
+	a := make(sparse, 14)                        // enough for an ordinary exchange
+	a[exchangeVersion] = table.Number(x.Version) // also 0, for the condition
+	a.text(exchangeClient, x.Client)
+	a.number(exchangeSeq, x.Seq)
+	a.number(exchangePhase, int64(x.Phase))
+	a.number(exchangeRequest, int64(x.Request))
+	a.number(exchangeResponse, int64(x.Response))
+	a.number(exchangeCompletion, int64(x.Completion))
 	for k, size := range x.Sizes {
 		a[sizeAttr(k)] = table.Number(size)
 	}
 	for i, c := range x.Conns {
 		a[exchangeConns[i]] = table.String(string(c))
 	}
-	if x.Heard {
-		a[exchangeHeard] = table.Number(1)
-	}
-	if x.Behind {
-		a[exchangeBehind] = table.Number(1)
-	}
-	if x.Reminded != 0 {
-		a[exchangeReminded] = table.Number(x.Reminded)
-	}
-	for name, text := range map[string]string{exchangeAddress: x.Address, exchangeNetwork: x.Network, exchangeClientFrame: x.ClientFrame, exchangeDeviceFrame: x.DeviceFrame} {
-		if text != "" {
-			a[name] = table.String(text)
-		}
-	}
-	for name, at := range map[string]time.Time{exchangeConnAt: x.ConnAt, exchangeDeadline: x.Deadline, exchangeEnded: x.Ended} {
-		if !at.IsZero() {
-			a[name] = table.Number(at.UnixMilli())
-		}
-	}
-	return a
+	a.flag(exchangeHeard, x.Heard)
+	a.flag(exchangeBehind, x.Behind)
+	a.number(exchangeReminded, x.Reminded)
+	a.text(exchangeAddress, x.Address)
+	a.text(exchangeNetwork, x.Network)
+	a.text(exchangeClientFrame, x.ClientFrame)
+	a.text(exchangeDeviceFrame, x.DeviceFrame)
+	a.time(exchangeConnAt, x.ConnAt)
+	a.time(exchangeDeadline, x.Deadline)
+	a.time(exchangeEnded, x.Ended)
+	return table.Attrs(a)
 }
 
 func recordFrom(id string, a table.Attrs) *record {
@@ -243,21 +265,17 @@ func (x *record) keepUntil(lim *Limits) time.Time {
 
 // openAttrs is the entry of a live exchange in the order of acceptance.
 func (x *record) openAttrs() table.Attrs {
-	waits := func(d Delivery) table.Value {
-		if d == Accepted {
-			return table.Number(1)
-		}
-		return table.Number(0)
-	}
-	a := table.Attrs{
-		openID: table.String(x.ID), openClient: table.String(x.Client), openBytes: table.Number(x.bytes()),
-		openDeadline: table.Number(x.Deadline.UnixMilli()),
-		openAddress:  table.String(x.Address), openNetwork: table.String(x.Network), string(request): waits(x.Request), string(completion): waits(x.Completion),
-	}
-	if x.Behind {
-		a[openBehind] = table.Number(1)
-	}
-	return a
+	a := sparse{}
+	a.text(openID, x.ID)
+	a.text(openClient, x.Client)
+	a.number(openBytes, x.bytes())
+	a.time(openDeadline, x.Deadline)
+	a.text(openAddress, x.Address)
+	a.text(openNetwork, x.Network)
+	a.flag(string(request), x.Request == Accepted)
+	a.flag(string(completion), x.Completion == Accepted)
+	a.flag(openBehind, x.Behind)
+	return table.Attrs(a)
 }
 
 // entry is an item of the order of acceptance.

@@ -63,10 +63,41 @@ func (s *session) put(c *relay.Conn) error {
 	return nil
 }
 
+// sessionOf runs for every frame, so it reads without reflection.
 func sessionOf(c *relay.Conn) (*session, error) {
 	var s session
-	if json.Unmarshal(c.Private, &s) != nil {
+	if !s.decode(&scanner{b: c.Private}) {
 		return nil, errors.New("failed to decode a session")
 	}
 	return &s, nil
+}
+
+func (s *session) decode(in *scanner) bool {
+	return in.object(func(name string) bool {
+		switch name {
+		case "d":
+			return readText(in, &s.Device)
+		case "g":
+			return readText(in, &s.Generation)
+		case "c":
+			return readText(in, &s.Client)
+		case "p":
+			return readAny(in, &s.Pairing)
+		case "s":
+			return s.Drain.decode(in)
+		}
+		return in.value()
+	})
+}
+
+func (p *drainProgress) decode(in *scanner) bool {
+	return in.object(func(name string) bool {
+		switch name {
+		case "g":
+			return readFlag(in, &p.Greeted)
+		case "c":
+			return readFlag(in, &p.CaughtUp)
+		}
+		return in.value()
+	})
 }

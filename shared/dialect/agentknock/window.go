@@ -1,8 +1,8 @@
 package agentknock
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -78,7 +78,7 @@ type window struct {
 	limit   int64 // 0: none
 	now     int64
 	version int64
-	read    string // as it was stored
+	read    []byte // as it was stored
 }
 
 // windowVersion and windowBody are the attributes of a window.
@@ -105,10 +105,10 @@ func (d *Dialect) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 		return w, nil
 	}
 	body := it.Attrs[windowBody].Raw()
-	if json.Unmarshal(body, w) != nil {
+	if !w.decode(body) {
 		return nil, errors.New("failed to decode what is outstanding")
 	}
-	w.version, w.read = it.Attrs[windowVersion].Num(), string(body)
+	w.version, w.read = it.Attrs[windowVersion].Num(), body
 	w.age()
 	return w, nil
 }
@@ -116,11 +116,8 @@ func (d *Dialect) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 // saveWindow writes a window, if it has changed or must. table.ErrCondition says that another
 // handler wrote first.
 func (d *Dialect) saveWindow(ctx context.Context, w *window, must bool) error {
-	body, err := json.Marshal(w)
-	if err != nil {
-		return errors.New("failed to encode what is outstanding")
-	}
-	if !must && string(body) == w.read {
+	body := w.encode()
+	if !must && bytes.Equal(body, w.read) {
 		return nil
 	}
 	op := table.Op{
@@ -136,7 +133,7 @@ func (d *Dialect) saveWindow(ctx context.Context, w *window, must bool) error {
 	if _, err := d.core.Table().Write(ctx, op); err != nil {
 		return fmt.Errorf("failed to note what is outstanding: %w", err)
 	}
-	w.version, w.read = w.version+1, string(body)
+	w.version, w.read = w.version+1, body
 	return nil
 }
 
@@ -277,7 +274,7 @@ func (w *window) ack(id string, k kind) bool {
 		return false
 	}
 	w.Acked = w.now
-	kept := w.Frames[:0:0]
+	kept := w.Frames[:0]
 	for j, o := range w.Frames {
 		if j != i && (o.ID != "" || j > i) {
 			kept = append(kept, o)

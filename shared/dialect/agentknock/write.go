@@ -105,9 +105,9 @@ func (d *Dialect) write(ctx context.Context, s *step) error {
 			return err
 		}
 	}
-	ops := []table.Op{s.exchangeOp(d.lim())}
-	ops = append(ops, s.openOps()...)
-	ops = append(ops, s.payloadOps()...)
+	ops := append(make([]table.Op, 0, 5), s.exchangeOp(d.lim()))
+	ops = s.appendOpenOp(ops)
+	ops = s.appendPayloadOps(ops)
 	ops = append(ops, d.counterOps(s)...)
 	ops = append(ops, s.attempt...)
 	if err := d.core.Table().Transact(ctx, ops); err != nil {
@@ -129,23 +129,24 @@ func (s *step) exchangeOp(lim *Limits) table.Op {
 	return op
 }
 
-func (s *step) openOps() []table.Op {
+func (s *step) appendOpenOp(ops []table.Op) []table.Op {
 	switch {
 	case s.after.Live():
-		return []table.Op{{
+		return append(ops, table.Op{
 			Action: table.Put, Key: s.openKey(s.after.Seq), Set: s.after.openAttrs(), Expires: s.after.Deadline,
-		}}
+		})
 	case s.before != nil && s.before.Seq != 0:
-		return []table.Op{{Action: table.Delete, Key: s.openKey(s.before.Seq)}}
+		return append(ops, table.Op{Action: table.Delete, Key: s.openKey(s.before.Seq)})
 	}
-	return nil
+	return ops
 }
 
-func (s *step) payloadOps() []table.Op {
-	var ops []table.Op
+func (s *step) appendPayloadOps(ops []table.Op) []table.Op {
 	for _, k := range kinds {
-		_, keep := s.after.Sizes[k]
-		had := s.before != nil && s.before.has(k)
+		keep, had := s.after.has(k), s.before != nil && s.before.has(k)
+		if !keep && !had {
+			continue
+		}
 		key := s.payloadKey(s.after.ID, k)
 		switch {
 		case keep && s.payload != nil && k == s.kind:
@@ -158,7 +159,7 @@ func (s *step) payloadOps() []table.Op {
 				Action: table.Update, Key: key, Expires: s.after.Deadline,
 				Conds: []table.Cond{table.IfExists()},
 			})
-		case had && !keep:
+		case !keep:
 			ops = append(ops, table.Op{Action: table.Delete, Key: key})
 		}
 	}
