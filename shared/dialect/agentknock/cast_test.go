@@ -360,3 +360,18 @@ func (s *stage) wantLast(id gateway.Conn, f peer.Frame) {
 		s.t.Errorf("the last frame is %s, not %s", got, f)
 	}
 }
+
+// stored describes what is stored of a device, without what may stay.
+func (s *stage) stored() (payloads, open int, u usage) {
+	for _, it := range s.everything(devicePartition) {
+		switch {
+		case strings.HasPrefix(it.Key.Sort, payloadSort):
+			payloads++
+		case strings.HasPrefix(it.Key.Sort, openSort):
+			open++
+		case it.Key.Sort == countersSort:
+			u = usageFrom(it.Attrs)
+		}
+	}
+	return payloads, open, u
+}

@@ -44,3 +44,21 @@ func TestDeletedWhileAClientConnects(t *testing.T) {
 		}
 	}
 }
+
+// Each step of a deletion fails in turn. If the device is gone, so are all its connections.
+func TestDeletionThatFails(t *testing.T) {
+	inBothModes(t, func(t *testing.T, functions bool) {
+		for n, failed := 1, true; failed; n++ {
+			p := newPhone(t, functions)
+			p.asks(1)
+			p.failAt, p.failed, failed = p.ops+n, func() { failed = true }, false
+			_ = p.knock.ForgetGroup(t.Context(), groupOf(stageDevice))
+			p.failAt = 0
+			p.later(2 * purgeAfter)
+			m, err := p.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
+			if device, client := p.conns[p.conn].closed, p.conns[p.client].closed; err != nil || device != (m == nil) || client != (m == nil) {
+				t.Errorf("step %d: deleted %t, the device is closed %t, the client %t: %v", n, m == nil, device, client, err)
+			}
+		}
+	})
+}

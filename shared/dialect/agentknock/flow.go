@@ -57,7 +57,7 @@ func (d *Dialect) postOwed(ctx context.Context, c gateway.Conn, frames []string)
 			return errors.Join(fmt.Errorf("failed to post: %w", err), again)
 		}
 	}
-	return nil
+	return d.noteAcks(ctx, c, frames)
 }
 
 // handled notes that a device has acked a message, by whatever frame. It reports whether there

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -55,6 +54,10 @@ type stage struct {
 	// not; then failed is called.
 	failAt int
 	failed func()
+
+	// stallAt is the operation before which meanwhile is called.
+	stallAt   int
+	meanwhile func()
 
 	// beforeGet, if set, is called before an item is read: what another process does.
 	beforeGet func(table.Key)
@@ -122,7 +125,9 @@ func (s *stage) op(ctx context.Context, do func() error, writes ...table.Op) err
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	s.ops++
+	if s.ops++; s.ops == s.stallAt {
+		s.meanwhile()
+	}
 	if s.ops == s.failAt {
 		if s.afterEffect && do() == nil && len(writes) > 0 {
 			reach.LostAnswer()
@@ -381,19 +386,4 @@ func (f stageFront) Stat(ctx context.Context, id gateway.Conn) (gateway.Stat, er
 func (f stageFront) Gone(id gateway.Conn) bool {
 	c := f.s.conns[id]
 	return !f.s.functions && (c == nil || c.closed && !slices.Contains(f.s.ended, id))
-}
-
-// stored describes what is stored of a device, without what may stay.
-func (s *stage) stored() (payloads, open int, u usage) {
-	for _, it := range s.everything(devicePartition) {
-		switch {
-		case strings.HasPrefix(it.Key.Sort, payloadSort):
-			payloads++
-		case strings.HasPrefix(it.Key.Sort, openSort):
-			open++
-		case it.Key.Sort == countersSort:
-			u = usageFrom(it.Attrs)
-		}
-	}
-	return payloads, open, u
 }

@@ -73,8 +73,11 @@ type window struct {
 	Acked  int64 `json:"a,omitempty"`
 	Probed int64 `json:"p,omitempty"`
 	Timer  int64 `json:"j,omitempty"`
+	// Told are checksums of the acks that were posted, until their receipts are; see receipt.go.
+	Told []uint32 `json:"k,omitempty"`
 
 	conn    gateway.Conn
+	shared  bool  // handlers in other processes post too
 	limit   int64 // 0: none
 	now     int64
 	version int64
@@ -99,7 +102,7 @@ func (d *Dialect) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 	if err != nil {
 		return nil, err
 	}
-	w := &window{conn: c, limit: d.lim().DeviceOutstanding, now: d.core.Now().UnixMilli()}
+	w := &window{conn: c, shared: d.distributed(), limit: d.lim().DeviceOutstanding, now: d.core.Now().UnixMilli()}
 	if !ok {
 		w.Frames = []outstanding{{At: w.now}}
 		return w, nil
@@ -288,7 +291,7 @@ func (w *window) ack(id string, k kind) bool {
 func (w *window) take() (now []string) {
 	for len(w.Owed) > 0 && w.hasRoom() {
 		w.add(outstanding{})
-		now, w.Owed = append(now, w.Owed[0]), w.Owed[1:]
+		now = append(now, w.nextOwed(now))
 	}
 	return now
 }

@@ -21,6 +21,7 @@ func (w *window) encode() []byte {
 	b = appendNumber(b, "a", w.Acked)
 	b = appendNumber(b, "p", w.Probed)
 	b = appendNumber(b, "j", w.Timer)
+	b = appendList(b, "k", w.Told)
 	return append(b, '}')
 }
 
@@ -58,6 +59,8 @@ func (w *window) decode(body []byte) bool {
 			return readNumber(s, &w.Probed)
 		case "j":
 			return readNumber(s, &w.Timer)
+		case "k":
+			return readAny(s, &w.Told)
 		}
 		return s.value()
 	})
