@@ -92,23 +92,22 @@ func (d *Dialect) applyOrRefuse(ctx context.Context, h deviceKeys, m move) (outc
 		out, err := d.tryApply(ctx, h, m)
 		m.clientRead = false
 		m.doubt = n > 2
+		if errors.Is(err, errFull) && !counted {
+			// The counters include what has ended since the last recount. Only right ones refuse.
+			if counted, err = d.recount(ctx, h, m.Client); err == nil {
+				continue
+			}
+		}
 		switch {
 		case sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the exchange"):
+			counted = false
 			continue
 		case relay.NoRoom(err):
 			return outcome{}, &fault{codeCapacityExceeded, "the relay has no room", capacityRetry}
-		case counted && errors.Is(err, errStoredQuota):
+		case errors.Is(err, errStoredQuota):
 			return outcome{}, quotaFault(d.core.OverQuota(h.group(), settings.QuotaStored))
 		case errors.Is(err, errFull):
-			if counted {
-				return outcome{}, &fault{codeCapacityExceeded, "too much is waiting already", capacityRetry}
-			}
-			// The counters may include expired exchanges.
-			if err := d.recount(ctx, h, m.Client); err != nil {
-				return outcome{}, err
-			}
-			counted = true
-			continue
+			return outcome{}, &fault{codeCapacityExceeded, "too much is waiting already", capacityRetry}
 		}
 		return out, err
 	}

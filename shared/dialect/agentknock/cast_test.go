@@ -320,7 +320,10 @@ func (c *cast) check() {
 	for c.turn(c.client) || c.turn(c.device) || c.work() {
 		continue
 	}
-	payloads, open, u := c.stored()
+	if _, _, u := c.stored(); u.Open != int64(len(c.deals)) {
+		c.t.Errorf("%d exchanges were counted as %d", len(c.deals), u.Open)
+	}
+	payloads, open, u := c.recounted()
 	if payloads != 0 || open != 0 || u.Open != 0 || u.Bytes != 0 {
 		c.t.Errorf("%d payloads and %d open exchanges are left, the counters are %+v", payloads, open, u)
 	}
@@ -374,4 +377,16 @@ func (s *stage) stored() (payloads, open int, u usage) {
 		}
 	}
 	return payloads, open, u
+}
+
+// recounted is stored, after a recount.
+func (s *stage) recounted() (payloads, open int, u usage) {
+	_, h, err := s.knock.operated(s.t.Context(), groupOf(stageDevice))
+	if err == nil {
+		_, err = s.knock.recount(s.t.Context(), h, zeroID)
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return s.stored()
 }

@@ -40,8 +40,8 @@
 // Exchanges of initial pairings have counters of their own as well: every client that knows
 // the address can begin them, so they may use only a part of the limits, see share.
 //
-// Counters can be too high, because an exchange expires without a write; they are
-// recounted when a limit is reached. They are never too low.
+// Counters only grow: neither an ack nor an expiry writes them. They are recounted when they
+// reach a limit, so a refusal rests on what is stored. They are never too low.
 //
 // Within one process all handlers of a device run one after another (they hold its
 // member). That only keeps the number of repeated frames small; correctness does not

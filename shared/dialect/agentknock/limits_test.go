@@ -70,3 +70,28 @@ func TestLateFrameOfAnOlderConnection(t *testing.T) {
 		t.Errorf("the older connection got %s", inbox)
 	}
 }
+
+// The counter of a client is at its limit, though only one exchange is open. A response in another
+// function makes the recount fail its condition. The next request is accepted all the same.
+func TestRecountThatLosesARaceRefusesNothing(t *testing.T) {
+	for n, stalled := 1, true; stalled; n++ {
+		p := newPhone(t, true)
+		lim := DefaultLimits()
+		lim.ClientOpenExchanges = 2
+		p.knock.SetLimits(lim)
+		ids := p.asks(2)
+		p.acks(ids...)
+		x := &stageDeal{client: p.deals[0].client, id: ids[0]}
+		p.frame(p.client, string(x.frame(peer.Message, peer.Completion).Encode()))
+		p.says(peer.Ack, peer.Completion, x.client, x.id)
+		p.stallAt, stalled = p.ops+n, false
+		p.meanwhile = func() {
+			stalled = true
+			p.relay, p.knock = p.process()
+			p.says(peer.Message, peer.Response, x.client, ids[1])
+		}
+		if x.id = p.asks(1)[0]; !p.remembers(x) {
+			t.Errorf("step %d: the request is answered with %s", n, p.last(p.client))
+		}
+	}
+}

@@ -186,7 +186,7 @@ func TestPairingOffEndsWhatWaits(t *testing.T) {
 				if status := c.knockFrom("203.0.113.3", late.path(), late.token); status != refuses.status {
 					t.Errorf("and then is refused with %d, want %d", status, refuses.status)
 				}
-				if _, open, u := c.stored(); open != 2 || u.Open != 2 {
+				if _, open, u := c.recounted(); open != 2 || u.Open != 2 {
 					t.Errorf("%d exchanges are open, counted %d, want those of the client and of the first pairing", open, u.Open)
 				}
 				// With pairing on, at the address of now, all starts over.

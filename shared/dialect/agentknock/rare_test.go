@@ -66,9 +66,9 @@ func TestRecountLosesItsAnswer(t *testing.T) {
 		m, _ := c.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
 		h, id := deviceKeys{stageDevice, m.Generation}, c.deals[0].client
 		c.failAt, c.afterEffect, c.failed, failed = c.ops+n, true, func() { failed = true }, false
-		err := c.knock.recount(t.Context(), h, id)
+		_, err := c.knock.recount(t.Context(), h, id)
 		if c.failAt = 0; err != nil {
-			err = c.knock.recount(t.Context(), h, id)
+			_, err = c.knock.recount(t.Context(), h, id)
 		}
 		client, _ := c.knock.loadClient(t.Context(), h, id)
 		if _, _, u := c.stored(); err != nil || u.Open != 0 || client.Open != 0 {

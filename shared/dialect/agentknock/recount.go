@@ -26,27 +26,29 @@ func (d *Dialect) entries(ctx context.Context, h deviceKeys) ([]entry, error) {
 	return out, nil
 }
 
-// recount sets the counters of a device and of one of its clients to the exchanges that
-// are open. If another handler changes the counters at the same time, it changes nothing.
-func (d *Dialect) recount(ctx context.Context, h deviceKeys, client string) error {
+// recount sets the counters of a device and of one of its clients to the exchanges that are open,
+// and reports whether they were right already. If another handler changes a counter at the same
+// time, it leaves that one alone.
+func (d *Dialect) recount(ctx context.Context, h deviceKeys, client string) (right bool, _ error) {
 	// Read before the entries: a change after that makes the condition fail.
 	device, err := d.loadUsage(ctx, h)
 	if err != nil {
-		return err
+		return false, err
 	}
 	c, err := d.loadClient(ctx, h, client)
 	if err != nil {
-		return err
+		return false, err
 	}
 	entries, err := d.entries(ctx, h)
 	if err != nil {
-		return err
+		return false, err
 	}
-	if err := d.setUsage(ctx, h.key(countersSort), device, totals(entries)); err != nil || c == nil {
-		return err
+	if right, err = d.setUsage(ctx, h.key(countersSort), device, totals(entries)); err != nil || c == nil {
+		return right, err
 	}
 	own := slices.DeleteFunc(entries, func(e entry) bool { return e.client != client })
-	return d.setUsage(ctx, h.clientKey(client), c.usage, totals(own))
+	also, err := d.setUsage(ctx, h.clientKey(client), c.usage, totals(own))
+	return right && also, err
 }
 
 // totals counts exchanges.
@@ -57,16 +59,16 @@ func totals(entries []entry) (u usage) {
 	return u
 }
 
-func (d *Dialect) setUsage(ctx context.Context, key table.Key, was, is usage) error {
+func (d *Dialect) setUsage(ctx context.Context, key table.Key, was, is usage) (right bool, _ error) {
 	if was.Open == is.Open && was.Bytes == is.Bytes {
-		return nil
+		return true, nil
 	}
 	_, err := d.core.Table().Write(ctx, table.Op{
 		Action: table.Update, Key: key, Conds: was.unchanged(),
 		Set: table.Attrs{attrOpen: table.Number(is.Open), attrBytes: table.Number(is.Bytes)},
 	})
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: the usage changed during a recount") {
-		return fmt.Errorf("failed to recount: %w", err)
+		return false, fmt.Errorf("failed to recount: %w", err)
 	}
-	return nil
+	return false, nil
 }

@@ -65,7 +65,7 @@ func TestStrangersLeaveRoom(t *testing.T) {
 					t.Errorf("stranger %d is told %s", n, answer)
 				}
 			}
-			if _, open, u := c.stored(); open != k.open || u.Open != int64(k.open) {
+			if _, open, u := c.recounted(); open != k.open || u.Open != int64(k.open) {
 				t.Errorf("%d pairings are open, counted %d, want %d", open, u.Open, k.open)
 			}
 			x.id = stageID(100, c.now)

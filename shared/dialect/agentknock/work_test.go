@@ -85,6 +85,17 @@ func exchanges(t testing.TB, functions bool, more func() bool) map[string]float6
 	}
 }
 
+// The work includes a recount every 64 exchanges.
+func TestWorkOfAnExchange(t *testing.T) {
+	most := map[string]float64{"reads": 34.2, "writes": 6.1, "transactions": 6, "items": 24, "expiries": 11, "posts": 9}
+	n := 0
+	for what, each := range exchanges(t, false, func() bool { n++; return n <= 130 }) {
+		if each > most[what] {
+			t.Errorf("an exchange takes %.2f %s, more than %v", each, what, most[what])
+		}
+	}
+}
+
 // BenchmarkExchange measures the core and the dialect over a table in memory.
 func BenchmarkExchange(b *testing.B) {
 	for _, house := range []string{"binary", "functions"} {

@@ -86,15 +86,15 @@ func (x *record) settle() {
 	}
 }
 
-// growth is what a step adds to the counters.
+// growth is what a step adds to the counters. Only a recount takes something away.
 func (s *step) growth() (open, bytes int64) {
-	if s.after.Live() {
-		open, bytes = 1, s.after.bytes()
+	switch {
+	case !s.after.Live():
+		return 0, 0
+	case s.before == nil:
+		return 1, s.after.bytes()
 	}
-	if s.before != nil && s.before.counted {
-		open, bytes = open-1, bytes-s.before.bytes()
-	}
-	return open, bytes
+	return 0, max(0, s.after.bytes()-s.before.bytes())
 }
 
 // write carries out a step. table.ErrCondition says that an item has changed since it was
@@ -233,7 +233,7 @@ func (c *clientRecord) ifState() table.Cond { return table.IfEqual(clientState, 
 // changes.
 func (d *Dialect) keepOps(s *step) []table.Op {
 	c := s.client
-	if c == nil || c.isNew || c.State != statePending || !s.after.Live() {
+	if c == nil || c.isNew || c.State != statePending || !s.before.counted {
 		return nil
 	}
 	return []table.Op{{

@@ -111,16 +111,6 @@ func storeMutations() []engine.Mutation {
 			Table: func(_ *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{
 					Table: next,
-					OnTransact: func(_ context.Context, ops []table.Op) []table.Op {
-						ops = slices.Clone(ops)
-						for i := range ops {
-							if ops[i].Add["no"] < 0 {
-								ops[i].Add = maps.Clone(ops[i].Add)
-								delete(ops[i].Add, "no")
-							}
-						}
-						return ops
-					},
 					OnWrite: func(_ context.Context, o table.Op) (table.Op, bool) {
 						_, counts := o.Set["no"]
 						return o, o.Action != table.Update || !counts
