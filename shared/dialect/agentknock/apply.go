@@ -194,6 +194,7 @@ func (d *Dialect) current(ctx context.Context, m move, x *record) (move, error) 
 	}
 	_, err := d.core.Front().Stat(ctx, m.conn)
 	if errors.Is(err, gateway.ErrGone) {
+		d.core.EndLost(ctx, m.conn) // the front may be wrong, and the client would wait for ever
 		m.conn, err = "", nil
 	}
 	return m, err

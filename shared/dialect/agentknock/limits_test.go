@@ -95,3 +95,26 @@ func TestRecountThatLosesARaceRefusesNothing(t *testing.T) {
 		}
 	}
 }
+
+// The clock is set back, so a new connection seems older, and the front denies it at one step. Its
+// client gets the response, or a close after which it resumes.
+func TestConnectionThatSeemsOlderAndIsDenied(t *testing.T) {
+	for n, denied := 1, true; denied; n++ {
+		p := newPhone(t, true)
+		x := &stageDeal{client: p.deals[0].client, id: p.asks(1)[0]}
+		p.now = p.now.Add(-time.Minute)
+		id := p.dial(p.cast.client.path, p.cast.client.token)
+		conn := p.conns[id]
+		p.stallAt, denied = p.ops+n, false
+		p.meanwhile = func() {
+			denied, conn.closed = true, true
+			p.stallAt, p.meanwhile = p.ops+1, func() { conn.closed = false }
+		}
+		p.frame(id, string(x.frame(peer.Message, peer.Request).Encode()))
+		p.stallAt, conn.closed = 0, false
+		p.says(peer.Message, peer.Response, x.client, x.id)
+		if p.later(time.Minute); !conn.closed && p.count(id, peer.Response) == 0 {
+			t.Errorf("step %d: the client waits for ever, after %s", n, conn.inbox)
+		}
+	}
+}

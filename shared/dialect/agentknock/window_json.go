@@ -3,8 +3,8 @@ package agentknock
 import "strconv"
 
 // A window is stored as JSON, which functions of two versions share during a deployment. An
-// exchange reads it seven times and writes it six times, and encoding/json took a sixth of the
-// dialect's time for that. The tags of the types define the form; a test holds this file to them.
+// exchange reads it seven times and writes it six times, which with encoding/json took a tenth of
+// the relay's time. The tags of the types define the form; a test holds this file to them.
 
 func (w *window) encode() []byte {
 	b := append(make([]byte, 0, 64+48*len(w.Frames)), '{')

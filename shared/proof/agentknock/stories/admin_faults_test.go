@@ -64,6 +64,18 @@ func TestAdmin_CheckFinds(t *testing.T) {
 			_, err := w.Node.Database().Write(t.Context(), op)
 			w.must(err)
 		}
+		// The counters still include the pairing. They get what a recount would give them.
+		var open, bytes int64
+		for _, it := range w.itemsOfDevices() {
+			if strings.HasPrefix(it.Key.Sort, "o/") {
+				open, bytes = open+1, bytes+it.Attrs["b"].Num()
+			}
+		}
+		for _, it := range w.itemsOfDevices() {
+			if _, counts := it.Attrs["no"]; counts {
+				write(table.Op{Action: table.Update, Key: it.Key, Set: table.Attrs{"no": table.Number(open), "nb": table.Number(bytes)}})
+			}
+		}
 		for _, c := range []struct{ sort, lower, say string }{
 			{"n", "no", "counts less than is stored, in item n"},
 			{"c/", "nb", "counts less than is stored, in item c/"},
