@@ -61,7 +61,10 @@ func (d *Dialect) fail(ctx context.Context, c *relay.Conn, code, msg string) err
 
 func (d *Dialect) failWith(ctx context.Context, c *relay.Conn, code, msg string, cc gateway.CloseCode) error {
 	err := d.reply(ctx, c, errorFrame{T: typeError, Code: code, Msg: msg})
-	err = errors.Join(err, d.close(ctx, c.ID, cc, code))
+	if failed := d.close(ctx, c.ID, cc, code); failed != nil {
+		d.core.EndLost(ctx, c.ID) // the next run may decide otherwise, but the peer has left by then
+		err = errors.Join(err, failed)
+	}
 	// The peer may be slow to close its end; it leaves now, for all others.
 	if p, admitted := privateOf(c); admitted {
 		err = errors.Join(err, d.leave(ctx, p.group, c.ID))

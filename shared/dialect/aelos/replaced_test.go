@@ -133,3 +133,18 @@ func TestLateWordToAReplacedBoat(t *testing.T) {
 		t.Errorf("the boat is told of %v", attach)
 	}
 }
+
+// The close of a peer fails, and it leaves the roster. The next run may see no reason to close it,
+// as when the clock is set back before the end of its token. It is closed all the same.
+func TestFailedCloseThatNobodyRepeats(t *testing.T) {
+	story(t, func(w *world) {
+		boat := w.boat(2)
+		boat.stick(errors.New("throttled"))
+		if boat.sendErr([]byte(`{"t":"welcome"}`), true) == nil {
+			t.Fatal("the close has not failed")
+		}
+		boat.stick(nil)
+		time.Sleep(time.Minute)
+		boat.wantClosed(gateway.CloseGoingAway)
+	}, functions)
+}

@@ -33,4 +33,5 @@ var kept = []uint64{
 	1798173948101703,    // a fault of the relay: a read fails, and no job is sent for a denied boat
 	1798175451100475,    // a pong came before the question, and was handled after it
 	9000179818059700427, // a limit: the job that guards a hello runs before its handler has written
+	9000179818305900576, // a fault of the relay: a close fails, and by a clock set back the token is good again
 }

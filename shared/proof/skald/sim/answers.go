@@ -149,7 +149,7 @@ func (w *world) checkConfirmed(t *engine.Task) {
 // missed a frame, and must not go on as if it had not.
 func (w *world) checkDenied(t *engine.Task) {
 	for _, k := range factsOf(t).denied {
-		if m := w.ghost.memberOf(k.peer); k != lineOf(t) && (m == nil || m.conn != k.sock.ID) {
+		if m := w.ghost.memberOf(k.peer); k.joins > 0 && (m == nil || m.conn != k.sock.ID) {
 			continue // whoever has replaced it closes it, see checkReplaced
 		}
 		if !t.Killed && t.Err == nil && k.sock.Open() && !t.Attended(k.sock) {

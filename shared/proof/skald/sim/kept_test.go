@@ -31,4 +31,6 @@ var kept = []uint64{
 	9000179818000102343, // a limit: the front denies each close of a connection whose record has expired by a leap
 	9000179818134800428, // a limit: a phone is revoked before the job has closed its denied connection
 	9000179818244300183, // the model: frames behind an Auth that was refused, on a connection that the front left open
+	9000179818289400032, // the model: a denied connection was replaced under its own handler
+	9000179818293300806, // the model: a window ends between the look and the write, within one second
 }

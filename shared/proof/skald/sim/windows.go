@@ -39,7 +39,8 @@ func (w *world) windowWritten(t *engine.Task, group string, o *table.Op) {
 			w.e.Violate(propPairing, "%v is let in although no window is open", t)
 		case win.used:
 			w.e.Violate(propPairing, "%v is let in with a token that is used", t)
-		case !w.e.Now().Before(win.expires):
+		// The handler has looked at the clock before it writes, and the table counts in whole seconds.
+		case !w.e.Now().Before(win.expires) && (!t.At.Before(win.expires) || !w.e.Now().Before(table.RoundExpires(win.expires))):
 			w.e.Violate(propPairing, "%v is let in with a token that has expired", t)
 		case s == nil || s.window != win:
 			w.e.Violate(propPairing, "%v is let in with another token than that of the window", t)
