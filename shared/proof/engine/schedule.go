@@ -65,7 +65,7 @@ func (e *Engine) turn() bool {
 func (e *Engine) choose() (choice, bool) {
 	if e.last != nil && e.Chance(e.Plan.Stick*10) {
 		for _, w := range e.gate {
-			if w.task == e.last && w.frozen <= e.Step {
+			if w.task == e.last && w.frozen <= e.Step && !w.task.yields {
 				return choice{kind: doOp, op: w}, true
 			}
 		}
@@ -74,7 +74,7 @@ func (e *Engine) choose() (choice, bool) {
 	if len(e.choices) == 0 {
 		if frozen {
 			for _, w := range e.gate {
-				w.frozen = 0
+				w.frozen, w.task.yields = 0, false
 			}
 			return e.choose()
 		}
@@ -101,7 +101,7 @@ func (e *Engine) listChoices() (frozen bool) {
 	e.choices = e.choices[:0]
 	add := func(c choice) { e.choices = append(e.choices, c) }
 	for _, w := range e.gate {
-		if w.frozen > e.Step && !e.calm {
+		if w.frozen > e.Step && !e.calm || w.task.yields {
 			frozen = true
 			continue
 		}
@@ -114,10 +114,13 @@ func (e *Engine) listChoices() (frozen bool) {
 		add(choice{kind: doSoon, weight: 10})
 	}
 	for _, k := range e.list {
-		e.listSocket(k, add)
+		if !k.left || k.attached {
+			e.listSocket(k, add)
+		}
 	}
-	for i := range e.jobs {
-		if e.due(i) {
+	now := e.Now()
+	for i, j := range e.jobs {
+		if !j.at.After(now) && e.due(i) {
 			add(choice{kind: doJob, weight: 5, job: e.jobs[i]})
 		}
 	}
@@ -132,16 +135,13 @@ func (e *Engine) listChoices() (frozen bool) {
 		})
 		add(choice{kind: doWait, weight: e.Plan.Wait})
 		if e.Plan.Jumps {
-			add(choice{kind: doClock, weight: 1})
+			add(choice{kind: doClock, weight: 1 + e.Plan.MoreJumps})
 		}
 	}
 	return frozen
 }
 
 func (e *Engine) listSocket(k *Socket, add func(choice)) {
-	if k.left && !k.attached {
-		return
-	}
 	if k.open && k.busy == nil && len(k.up) > 0 && !k.retryAt.After(time.Now()) {
 		add(choice{kind: doHandle, weight: 10, sock: k})
 	}
@@ -272,6 +272,10 @@ func (e *Engine) verdict(w *waiting) verdict {
 		return false
 	}
 	switch {
+	case w.task.loses && w.op.kind == opWrite:
+		w.task.loses = false
+		e.faults++
+		return doAndFail
 	case fault(f.Crash):
 		return die
 	case fault(f.CrashAfter):

@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"blindpost/shared/gateway"
@@ -44,14 +46,29 @@ type Task struct {
 	// Faulty says that one of its operations was made to fail.
 	Faulty bool
 
-	proc  *process
-	ev    *event
-	job   *job
-	ended func(*Task)
-	ctx   context.Context
-	done  bool
-	local local // in a search
+	proc     *process
+	ev       *event
+	job      *job
+	ended    func(*Task)
+	ctx      context.Context
+	loses    bool // see LoseAnswer
+	yields   bool // see Yield
+	done     bool
+	attended []gateway.Conn
+	local    local // in a search
 }
+
+// Attended says that it has tried to close a connection, or has sent a job that ends it.
+func (t *Task) Attended(k *Socket) bool { return slices.Contains(t.attended, k.ID) }
+
+// LoseAnswer has its next write done and reported as failed, also in a calm world.
+func (t *Task) LoseAnswer() { t.loses = true }
+
+// Yield holds it up until nothing else can happen. It is for a calm world.
+func (t *Task) Yield() { t.yields = true }
+
+// Ponged is the step at which the front got the pong that "confirmed" handles.
+func (t *Task) Ponged() int { return t.ev.step }
 
 // Redo says that an event whose handler was stopped or has failed comes again.
 func (t *Task) Redo() bool { return t.engine.Plan.Mode == Functions }
@@ -115,6 +132,14 @@ func (o *op) order() string {
 	return fmt.Sprintf("%d %s %s %v %q %s", o.kind, o.name, o.conn, o.key, o.msg.Data, o.note)
 }
 
+// compare is the order of two operations. Most differ in their connection, which needs no text.
+func (o *op) compare(p *op) int {
+	if n := cmp.Or(cmp.Compare(o.kind, p.kind), cmp.Compare(o.name, p.name), cmp.Compare(o.conn, p.conn)); n != 0 {
+		return n
+	}
+	return cmp.Compare(o.order(), p.order())
+}
+
 // waiting is an operation at the gate.
 type waiting struct {
 	task    *Task
@@ -145,7 +170,7 @@ func (t *Task) step(ctx context.Context, o op, do func() error) error {
 	e.mu.Lock()
 	dead, quick := t.proc.dead, e.quick
 	if !dead && !quick { // of the dead nobody would release it
-		w.release = make(chan verdict)
+		w.release, e.unsorted = make(chan verdict), true
 		e.gate = append(e.gate, w)
 	}
 	e.mu.Unlock()

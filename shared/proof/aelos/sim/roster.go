@@ -66,6 +66,10 @@ type store struct {
 	// wasFull and wasAway are the last steps at which a boat had as many viewers as it
 	// may, or was not there.
 	wasFull, wasAway map[*boat]int
+	// writers are the handlers that have written a roster since it last owed nothing.
+	writers map[string][]*engine.Task
+	// overtaken are handlers that have failed after the time of their job; see noteOvertaken.
+	overtaken map[*engine.Task]bool
 }
 
 func (s *store) init(w *world) {
@@ -73,15 +77,14 @@ func (s *store) init(w *world) {
 		w: w, rosters: map[string]*roster{}, expires: map[string]time.Time{}, boats: map[string]*boat{},
 		tagOf: map[gateway.Conn]string{}, connOf: map[string]gateway.Conn{}, attached: map[gateway.Conn]int{},
 		wasFull: map[*boat]int{}, wasAway: map[*boat]int{},
+		writers: map[string][]*engine.Task{}, overtaken: map[*engine.Task]bool{},
 	}
 }
 
 // line finds a connection.
 func (w *world) line(c gateway.Conn) *line {
-	for _, k := range w.e.Sockets() {
-		if k.ID == c {
-			return lineOf(k)
-		}
+	if k := w.e.Socket(c); k != nil {
+		return lineOf(k)
 	}
 	return nil
 }
@@ -112,6 +115,9 @@ func (s *store) written(t *engine.Task, k table.Key) {
 		}
 	}
 	s.rosters[k.Partition], s.expires[k.Partition] = r, it.Expires
+	if s.writers[k.Partition] = append(s.writers[k.Partition], t); !r.owes() {
+		delete(s.writers, k.Partition)
+	}
 	if r.Boat != nil {
 		s.belongs(t, k.Partition, r.Boat.Conn, false)
 		if before == nil || before.Boat == nil || before.Boat.Conn != r.Boat.Conn {
@@ -123,6 +129,7 @@ func (s *store) written(t *engine.Task, k table.Key) {
 	}
 	if before != nil {
 		s.seated(t, before, r)
+		s.noteDropped(t, before, r)
 	}
 	seen := map[string]bool{}
 	for _, v := range r.Viewers {
@@ -162,9 +169,31 @@ func (s *store) seated(t *engine.Task, before, now *roster) {
 		}
 		for _, v := range before.Viewers {
 			x := s.w.line(v.Conn)
-			if !now.has(v.Conn) && !x.forgotten() && (x.of.user != s.w.line(n.Conn).of.user || x.asked == 0 || x.spoke > x.asked) {
+			// The job asks the front for pongs before it writes, and one may come in between.
+			answered := x.spoke > x.asked || x.ponged > x.asked && x.ponged < t.Start
+			if !now.has(v.Conn) && !x.forgotten() && (x.of.user != s.w.line(n.Conn).of.user || x.asked == 0 || answered) {
 				s.w.e.Violate(propSeats, "%v gives away the seat of %v", t, x)
 			}
+		}
+	}
+}
+
+// noteDropped notes the living viewers that a handler takes out of a roster. Nothing reaches them
+// any more, so it has to see to their end; see checkDropped.
+func (s *store) noteDropped(t *engine.Task, before, now *roster) {
+	for _, v := range before.Viewers {
+		if l := s.w.line(v.Conn); l.sock.Open() && !now.has(v.Conn) && !slices.Contains(now.Silent, v.Conn) {
+			dropped, _ := t.Owned.([]*line)
+			t.Owned = append(dropped, l)
+		}
+	}
+}
+
+func (w *world) checkDropped(t *engine.Task) {
+	dropped, _ := t.Owned.([]*line)
+	for _, l := range dropped {
+		if k := l.sock; !t.Killed && t.Err == nil && k.Open() && !k.Unclosed() && !t.Attended(k) && !l.forgotten() {
+			w.e.Violate(propOwed, "%v takes %v for lost, and lets it listen for ever", t, l)
 		}
 	}
 }
@@ -180,9 +209,21 @@ func (s *store) checkOwed() {
 		if at := s.expires[partition]; !at.IsZero() && !e.Now().Before(at) {
 			continue // the clock was set forward, and the records of its connections have expired with it
 		}
+		if slices.ContainsFunc(s.writers[partition], func(t *engine.Task) bool { return s.overtaken[t] }) {
+			continue
+		}
 		if r.owes() && !e.Queued("aelos.settle", partition) && !s.endIsDue(r) {
 			e.Violate(propOwed, "nobody will do what is still to be done for %v", s.boats[partition].name)
 		}
+	}
+}
+
+// noteOvertaken: a handler sends its job first, for 20 s later. No real function runs so long, but
+// a clock that is set forward runs the job at once. If the handler fails after that, the sweeper
+// does what is left.
+func (s *store) noteOvertaken(t *engine.Task) {
+	if t.Redo() && (t.Killed || t.Err != nil) && (s.w.e.SetSince(t.Start) || time.Since(t.Begun) >= 20*time.Second) {
+		s.overtaken[t] = true
 	}
 }
 

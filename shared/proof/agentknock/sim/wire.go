@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
@@ -80,7 +81,9 @@ func (w *world) postedToClient(t *engine.Task, l *line, f peer.Frame) {
 		once := len(w.deals[f.RequestID].sentOn[f.Kind]) == 1
 		// A front that has taken its connection for gone, wrongly, may have refused the ack, and
 		// takes the receipt: the relay cannot know, and closes the connection a moment later.
-		if id := identity(f); once && l.sent[id] && !l.acked[id] && !l.refused[id] && !l.resumed[f.RequestID] {
+		// By a leap of the clock a message seems so old that its ack must have been posted.
+		aged := t.Redo() && w.e.Leapt(time.Minute) && w.e.SetSince(l.sent[identity(f)])
+		if id := identity(f); once && !aged && l.sent[id] > 0 && !l.acked[id] && !l.refused[id] && !l.resumed[f.RequestID] {
 			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
 		}
 	case peer.Message:
@@ -97,11 +100,16 @@ func (w *world) postedToDevice(t *engine.Task, l *line, f peer.Frame) {
 	case peer.Message:
 		w.checkRevoked(t, l, f)
 	case peer.Receipt:
+		// As for a client, but another connection of the device may have had the ack.
+		if id, deal := identity(f), w.deals[f.RequestID]; deal != nil && slices.Equal(deal.sentOn[f.Kind], []*line{l}) && !l.acked[id] && !l.refused[id] {
+			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
+		}
 		// Otherwise it answers what the device has said again, at once or when there is room.
 		if t.Socket != l.sock && t.Kind != drainJob {
 			w.checkRevoked(t, l, f)
 		}
 	case peer.Ack:
+		l.acked[identity(f)] = true
 		// It may have expired since the handler read it, by a leap of the clock.
 		if x == nil || x.of[peer.Response] == absent && !(x.lapsed && w.e.SetSince(t.Start)) {
 			w.e.Violate(propStored, "%v acks a response that is not stored: %s", t, f)

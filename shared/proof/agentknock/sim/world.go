@@ -77,7 +77,7 @@ func World(e *engine.Engine) engine.World {
 	w.decoded = map[peer.Role]map[string]peer.Frame{peer.ClientRole: {}, peer.DeviceRole: {}}
 	w.plan = plan{
 		devices: pick(1, 1, 1, 2), clients: pick(1, 2, 2, 3), deals: pick(4, 10, 25, 40),
-		large: r.IntN(24) == 0, changing: pick(0, 0, 1, 2), abort: pick(0, 200, 500),
+		large: r.IntN(24) == 0 && e.Seed < engine.Harsh, changing: pick(0, 0, 1, 2), abort: pick(0, 200, 500),
 		odd: pick(0, 1, 2), lazy: pick(0, 100, 500),
 	}
 	l := agentknock.DefaultLimits()
@@ -125,8 +125,10 @@ type line struct {
 	pairing bool
 	// changes are those of the state of the client when it dialed.
 	changes int
+	// joined is the step at which it became the connection of its device.
+	joined int
 
-	sent    map[string]bool // messages that the client has sent on it
+	sent    map[string]int // messages that the client has sent on it, with the first step
 	resumed map[string]bool
 	acked   map[string]bool
 	refused map[string]bool // acks that the front did not take, since it said that the connection is gone
@@ -153,7 +155,7 @@ func newLine(d *device, c *client) *line {
 	return &line{
 		spoken: map[string]bool{},
 		device: d, client: c, dialed: time.Now(), record: engine.NewRecord(d.world.e),
-		sent: map[string]bool{}, resumed: map[string]bool{}, acked: map[string]bool{}, refused: map[string]bool{},
+		sent: map[string]int{}, resumed: map[string]bool{}, acked: map[string]bool{}, refused: map[string]bool{},
 		posted: map[string]bool{}, snaps: map[string]peer.Snapshot{}, ended: map[string]int{},
 	}
 }

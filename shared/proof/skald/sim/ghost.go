@@ -42,8 +42,9 @@ type lane struct {
 	peer    *peer
 	dead    string       // the rule that has ended it
 	conn    gateway.Conn // the current connection when it ended
-	silent  bool         // AuthorizeOk has confirmed its revocation
+	silent  int          // the step at which AuthorizeOk has confirmed its revocation
 	nth     int          // which pairing of a phone has made it
+	by      *line        // on which it has paired
 	entries map[int64]*entry
 	last    int64
 	// Frames that were deleted after they had expired: the counters of the relay go on
@@ -122,7 +123,10 @@ func (g *ghost) group(name string) *group {
 
 // memberOf is a peer's member item, nil if there is none.
 func (g *ghost) memberOf(p *peer) *member {
-	return g.members[table.Key{Partition: groupPrefix + p.space.group, Sort: memberSort + p.ident.hex}]
+	if p.key.Sort == "" {
+		p.key = table.Key{Partition: groupPrefix + p.space.group, Sort: memberSort + p.ident.hex}
+	}
+	return g.members[p.key]
 }
 
 // online reports whether a member has a connection, as far as the relay can
@@ -202,6 +206,8 @@ func (w *world) Shut(sock *engine.Socket) {
 	at := w.e.Now()
 	if m := w.ghost.memberOf(k.peer); sock.Denied() && m != nil && m.conn == "" {
 		at = m.seen // the front has called it gone before, and the relay counts from then
+	} else if sock.Unclosed() && (m == nil || m.conn != sock.ID) {
+		return // replaced or revoked: it has not counted since, although the front has left it open
 	}
 	if gr := w.ghost.groups[k.peer.space.group]; gr != nil && (at.After(gr.idle) || w.e.SetBack()) {
 		gr.idle = at

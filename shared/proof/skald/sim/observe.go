@@ -85,6 +85,9 @@ func (w *world) Read(t *engine.Task, k table.Key, it table.Item, err error) {
 }
 
 func (w *world) Queried(t *engine.Task, q table.Query) {
+	if w.onMembers != nil && q.Prefix == memberSort {
+		w.onMembers(t)
+	}
 	// A drain posts what it has read with a limit. It reads a whole lane only to count it.
 	if id, ok := strings.CutPrefix(q.Partition, lanePrefix); ok && q.Limit > 0 {
 		f := factsOf(t)
@@ -112,6 +115,9 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	}
 	own := sock != nil && sock == t.Socket
 	facts := factsOf(t)
+	if !taken && k != nil && sock.Open() {
+		facts.denied = append(facts.denied, k)
+	}
 	switch f := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_Message:
 		w.messagePosted(t, k, f.Message, taken)
@@ -159,8 +165,11 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	if !taken || k == nil || k.lane == "" {
 		return
 	}
-	if l := w.ghost.lanes[k.lane]; l != nil && l.silent {
-		if f.GetError() == nil && f.GetAuthError() == nil {
+	if l := w.ghost.lanes[k.lane]; l != nil && l.silent > 0 {
+		// Only the close stops a handler that has looked before. A connection that the front has
+		// called gone is closed later, by a job.
+		underWay := sock.Denied() && t.Start <= l.silent
+		if f.GetError() == nil && f.GetAuthError() == nil && !underWay {
 			w.e.Violate(propRevoked, "%v posts %s to %v after AuthorizeOk has confirmed the revocation", t, w.describe(&f), k)
 		}
 	}

@@ -64,7 +64,7 @@ func drawPlan(seed uint64, general *engine.Plan) plan {
 		p.phones, p.paired, p.queued = pick(1, 1, 2), true, 4
 		general.Churn, general.Freeze, general.Steps = pick(2, 4), pick(20, 50), pick(300, 500)
 	}
-	if one(24) {
+	if one(24) && seed < engine.Harsh {
 		p.large, p.messages, p.cap = true, 12, 200
 	}
 	p.step = pick(0, 3, 3, 5)

@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/base64"
 	"encoding/hex"
-	"regexp"
 	"strings"
 	"time"
 
@@ -33,17 +32,18 @@ const (
 
 // world is a schedule's.
 type world struct {
-	e        *engine.Engine
-	plan     plan
-	spaces   []*namespace
-	peers    []*peer
-	messages []*message
-	lines    []*line
-	made     []instance
-	mishaps  int // faults that a handler has seen as an error
-	crashes  int
-	ghost    ghost
-	names    *strings.Replacer // for traces
+	e         *engine.Engine
+	plan      plan
+	spaces    []*namespace
+	peers     []*peer
+	messages  []*message
+	lines     []*line
+	made      []instance
+	mishaps   int // faults that a handler has seen as an error
+	crashes   int
+	ghost     ghost
+	onMembers func(*engine.Task) // is called when a handler has read the members; see crossPairing
+	names     *strings.Replacer  // for traces
 }
 
 // instance is a relay with its dialect.
@@ -73,6 +73,7 @@ func (w *world) Dialect(core *relay.Relay, _ push.Sender) relay.Dialect {
 		Limits:   skald.DefaultLimits(),
 		PushText: push.Text{Title: "Skald", Body: "Action required"},
 		Step:     w.plan.step,
+		Verify:   verify,
 	})}
 	w.made = append(w.made, in)
 	w.limit(in)
@@ -208,6 +209,9 @@ func (w *world) Began(t *engine.Task) {
 	if said == nil {
 		return
 	}
+	if lineOf(t).unlucky && t.Attempt == 1 {
+		t.LoseAnswer()
+	}
 	f.pairings = lineOf(t).peer.space.pairings
 	if k := lineOf(t); t.Attempt == 1 && k.joins > 0 {
 		k.handled++
@@ -268,7 +272,18 @@ func (w *world) Crashed() {
 	w.ghost.compare("after a crash")
 }
 
-var longHex = regexp.MustCompile(`[0-9a-fA-F]{32,}`)
+// hasLongHex reports whether a text has 32 hexadecimal digits in a row.
+func hasLongHex(text string) bool {
+	n := 0
+	for _, c := range []byte(text) {
+		if digit := '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'; !digit {
+			n = 0
+		} else if n++; n == 32 {
+			return true
+		}
+	}
+	return false
+}
 
 // Text looks for secrets in what a person may read.
 func (w *world) Text(where, text string) {
@@ -279,7 +294,7 @@ func (w *world) Text(where, text string) {
 	if strings.Contains(text, "DEVICE-TOKEN") {
 		w.e.Violate(propBytes, "a %s holds a device token: %q", where, text)
 	}
-	if longHex.MatchString(text) {
+	if hasLongHex(text) {
 		w.e.Violate(propBytes, "a %s holds a whole key or token: %q", where, text)
 	}
 }
