@@ -33,7 +33,11 @@ func newHarbour(h *History) household {
 	a.boat.connect()
 	for i := range Seats + 1 {
 		name := fmt.Sprint("viewer", i)
-		v := a.newViewer(name, i > 0, ticket(24*time.Hour, jwt.MapClaims{"sub": name, "boat": "ada", "role": "viewer", "ctl": i > 0}))
+		user := name
+		if h.OneUser {
+			user = "ada"
+		}
+		v := a.newViewer(name, i > 0, ticket(24*time.Hour, jwt.MapClaims{"sub": user, "boat": "ada", "role": "viewer", "ctl": i > 0}))
 		a.viewers = append(a.viewers, v)
 		v.connect()
 	}
@@ -60,6 +64,8 @@ func (a *harbour) do(s Step) {
 			a.twin.publish()
 		case "command":
 			v.command()
+		case "leave":
+			a.h.leave(a.viewers[Seats].peer)
 		case "rekey":
 			v.greet()
 		case "ping":
@@ -82,6 +88,11 @@ func (a *harbour) finale() []func() {
 			stream()
 		},
 		a.boat.sleep,
+		func() {
+			for _, v := range a.viewers {
+				v.callInVain()
+			}
+		},
 		a.boat.wake,
 		func() {
 			for _, v := range a.viewers {
@@ -105,6 +116,9 @@ func (a *harbour) wish() string {
 		for _, v := range a.viewers {
 			if v.visit != nil && v.online {
 				return v.who + " believes that the boat is online"
+			}
+			if v.sock.sound() && (v.visit.wantsResult || v.visit.wantsOffline) {
+				return v.who + " is not told that its frame has not reached the boat"
 			}
 		}
 		return ""
@@ -152,6 +166,7 @@ type seats struct {
 func (a *harbour) check() {
 	var ops []op[seats]
 	for _, v := range a.visits {
+		a.checkSeat(v)
 		if v.verdict == "" || v.verdict == "limit" && a.h.repeats() { // a refused hello may be handled again
 			at := max(v.call, v.done+1)
 			ops = append(ops, op[seats]{at, at, v.name + " may sit down", func(s seats) []seats {
@@ -182,4 +197,30 @@ func (a *harbour) check() {
 		}
 	}
 	linearize(a.h, "seats", "the boat", seats{}, ops)
+}
+
+// checkSeat: a viewer that answers keeps its seat, and a silent one gives it up for its own user.
+func (a *harbour) checkSeat(v *visit) {
+	if !a.h.calm() || a.h.House == Process || a.guest != nil && v.peer == a.guest.peer {
+		return
+	}
+	if v.verdict == "welcome" && v.dismissed && v.struck == 0 {
+		a.h.fail("seats", "%v loses its seat, and nothing is broken", v)
+	}
+	if v.verdict != "limit" || !a.h.OneUser {
+		return
+	}
+	living, newcomers := 0, 0
+	for _, o := range a.visits {
+		// An earlier newcomer waits for 5 s, and gets its seat without being asked.
+		if o.call < v.done && o.verdict != "limit" && (o.spoke > v.call-time.Second || o.call > v.call-7*time.Second) {
+			living++
+		}
+		if o.call < v.done && o.call > v.call-2*time.Minute {
+			newcomers++
+		}
+	}
+	if living < Seats && newcomers <= 20 { // the relay asks the seats of a user 20 times a minute
+		a.h.fail("seats", "%v finds no seat, and only %d viewers of its user answer", v, living)
+	}
 }

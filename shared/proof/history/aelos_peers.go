@@ -41,6 +41,8 @@ type visit struct {
 	verdict    string // "welcome", the code of an error, or ""
 	tag        string
 	alive      moment // when the last frame was sent that got through, in either direction
+
+	wantsResult, wantsOffline bool // see callInVain
 }
 
 // shake is a handshake. It stands for the keys of a session.
@@ -194,13 +196,18 @@ func (a *harbour) newViewer(name string, controller bool, ticket string) *viewer
 	return v
 }
 
+func (v *viewer) hs1() *shake {
+	k, e := &shake{visit: v.visit, sent: v.h.now(), newest: map[*socket]int{}}, base64.StdEncoding.EncodeToString(v.h.bytes(72))
+	v.shake, v.a.shakes[e] = k, k
+	v.sock.json(control{T: "hs1", VS: "00000000", E: e})
+	return k
+}
+
 func (v *viewer) greet() {
 	if !v.online {
 		return
 	}
-	k, e := &shake{visit: v.visit, sent: v.h.now(), newest: map[*socket]int{}}, base64.StdEncoding.EncodeToString(v.h.bytes(72))
-	v.shake, v.a.shakes[e] = k, k
-	v.sock.json(control{T: "hs1", VS: "00000000", E: e})
+	k := v.hs1()
 	v.h.after(10*time.Second, func() {
 		if v.shake == k && !k.done {
 			v.greet()
@@ -212,6 +219,15 @@ func (v *viewer) command() {
 	if v.shake != nil && v.shake.done {
 		v.a.send(v.sock, command, v.shake).forbidden = !v.controller
 	}
+}
+
+// callInVain sends a handshake and a command to a boat that is away. The relay must answer both.
+func (v *viewer) callInVain() {
+	if !v.sock.sound() || v.visit.verdict != "welcome" || v.online || !v.h.calm() || v.h.House == Process {
+		return
+	}
+	v.visit.wantsOffline, v.visit.wantsResult = true, true
+	v.a.send(v.sock, command, v.hs1())
 }
 
 func (v *viewer) got(s *socket, data []byte, text bool) {
@@ -235,6 +251,10 @@ func (v *viewer) got(s *socket, data []byte, text bool) {
 		v.h.fail("protocol", "%v gets %s before welcome", s, f.T)
 	case f.Code == "proto":
 		v.h.fail("refused", "%v is told that it breaks the protocol", s)
+	case f.Code == "boat-offline":
+		v.visit.wantsOffline = false
+	case f.T == "result":
+		v.visit.wantsResult = false
 	case f.T == "ping":
 		s.json(control{T: "pong"})
 	case f.T == "boat-status" && f.Online != v.online:

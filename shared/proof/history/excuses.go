@@ -61,7 +61,7 @@ func (p post) outlived() bool {
 // noticeLost reports that the last ClientPaired about a member was lost behind a sign of life.
 func (n *namespace) noticeLost(member int) bool {
 	p := n.notices[member]
-	return p.at > n.heard[member] && p.outlived()
+	return p.at != 0 && !n.heardSince(member, p.at) && p.outlived()
 }
 
 // pairedDuring are the phones that paired while the relay handled an Authorize. The list may miss them.

@@ -42,6 +42,8 @@ type History struct {
 	mu       sync.Mutex
 	rand     *rand.Rand
 	last     moment
+	ready    moment // when the household was set up
+	absent   []*peer
 	resting  bool
 	pushes   int // that the peers wish for
 	over     bool
@@ -67,8 +69,9 @@ func Run(p Plan, r Relay) *History {
 	if !h.settle() {
 		return h
 	}
+	h.do(func() { h.ready = h.now() })
 	h.nemesis()
-	for _, deed := range append([]func(){h.rest}, h.home.finale()...) {
+	for _, deed := range append([]func(){h.rest, h.comeBack}, h.home.finale()...) {
 		from := time.Now()
 		if h.do(deed); !h.settle() {
 			break
@@ -109,6 +112,18 @@ func (h *History) rest() {
 		if h.Brief && s.down.dead {
 			s.cut()
 		}
+	}
+}
+
+// leave keeps a peer away until the wishes of the others are fulfilled.
+func (h *History) leave(p *peer) {
+	h.absent = append(h.absent, p)
+	p.sleep()
+}
+
+func (h *History) comeBack() {
+	for _, p := range h.absent {
+		p.wake()
 	}
 }
 
@@ -156,6 +171,10 @@ func (h *History) do(f func()) {
 }
 
 func (h *History) after(d time.Duration, f func()) { time.AfterFunc(d, func() { h.do(f) }) }
+
+func (h *History) within(d time.Duration, f func()) {
+	h.after(time.Duration(h.rand.Int64N(int64(d))), f)
+}
 
 func (h *History) now() moment {
 	if !h.over {

@@ -20,7 +20,7 @@ func TestImportsNothingOfTheRelay(t *testing.T) {
 }
 
 func TestShrinkKeepsWhatFails(t *testing.T) {
-	p := NewPlan(1, Memory, Skald)
+	p := NewPlan(1, Process, Skald)
 	want := []Step{p.Steps[2], p.Steps[11]}
 	got := Shrink(p, func(p Plan) bool { return slices.Contains(p.Steps, want[0]) && slices.Contains(p.Steps, want[1]) })
 	if !slices.Equal(got.Steps, want) {

@@ -113,10 +113,10 @@ func (k *knocks) newID() string {
 
 func (k *knocks) newToken() string { return base64.RawURLEncoding.EncodeToString(k.h.bytes(32)) }
 
-func (k *knocks) pair() {
+func (k *knocks) pair() *exchange {
 	c := &client{id: k.newID(), token: k.newToken()}
 	k.clients = append(k.clients, c)
-	k.begin(c, c.id, "/v1/address/"+k.address+"/request/"+c.id)
+	return k.begin(c, c.id, "/v1/address/"+k.address+"/request/"+c.id)
 }
 
 func (k *knocks) ask(c *client) *exchange {
@@ -145,6 +145,15 @@ func (k *knocks) do(s Step) {
 		e := k.ask(c)
 		e.thought = s.For / 10
 		k.h.after(between(k.h.rand, s.For/20, s.For/5), e.complete)
+	case "cross": // the client gives up while the device answers, and the device looks what came of it
+		e := k.ask(c)
+		k.h.within(4*slowest, e.complete)
+		k.h.within(3*time.Second, func() { k.device.look(e) })
+	case "ask the absent":
+		k.h.leave(k.device.peer)
+		k.ask(c).pushes = k.h.relay.Pushes() + 1
+	case "pairing off":
+		k.pairingOff()
 	case "burst":
 		count := 2
 		if s.N%60 == 0 {

@@ -176,6 +176,9 @@ func (k *knocks) check() {
 		linearize(k.h, "client states", c.id, standing{state: "pending"}, c.ops)
 	}
 	for _, e := range k.exchanges {
+		if e.unwanted {
+			e.ops = append(e.ops, offer(k.h.ready, expire))
+		}
 		for _, s := range e.client.sets {
 			if s.state != "revoked" {
 				continue

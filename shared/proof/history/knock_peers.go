@@ -20,9 +20,12 @@ var kinds = []string{"request", "response", "completion"}
 // of its own.
 type exchange struct {
 	*peer
-	client  *client
-	id      string
-	thought time.Duration // that the user of the device takes
+	k        *knocks
+	client   *client
+	id       string
+	thought  time.Duration // that the user of the device takes
+	pushes   int           // that are due once the request is accepted
+	unwanted bool          // the device turns pairing off before it has seen this one
 
 	completing, finished bool
 	decided              bool    // the device has a response
@@ -52,7 +55,7 @@ func (e *exchange) leg(s *socket) *leg {
 }
 
 func (k *knocks) begin(c *client, id, path string) *exchange {
-	e := &exchange{client: c, id: id, legs: map[*socket]*leg{}}
+	e := &exchange{k: k, client: c, id: id, legs: map[*socket]*leg{}}
 	e.peer = &peer{h: k.h, who: fmt.Sprint("ask", len(k.exchanges)), path: path, token: c.token, onOpen: e.opened, onFrame: e.got, onEnd: e.ended}
 	k.exchanges, k.byID[id] = append(k.exchanges, e), e
 	e.connect()
@@ -103,13 +106,13 @@ func (e *exchange) ended(s *socket) {
 	}
 	e.admitted(s)
 	// The user of a suspended client tries again later.
-	if s.status != http.StatusForbidden || e.client.wanted == "revoked" {
+	if s.status != http.StatusForbidden || e.unwanted || e.client.wanted == "revoked" {
 		e.giveUp(fmt.Sprint("status ", s.status), s.status == http.StatusBadRequest)
 	}
 }
 
 func (e *exchange) giveUp(why string, byClock bool) {
-	if e.client.wanted != "revoked" && !(byClock && e.h.has(Clock)) {
+	if e.client.wanted != "revoked" && !e.unwanted && !(byClock && e.h.has(Clock)) {
 		e.h.fail("refused", "%s (%s) ends with %s", e.who, e.id, why)
 	}
 	e.finished = true
@@ -128,8 +131,13 @@ func (e *exchange) got(s *socket, data []byte, _ bool) {
 		e.h.fail("bytes", "%v gets a frame of another exchange", s)
 		return
 	}
-	e.observe(s, f)
+	if e.observe(s, f); f.Type == "ack" && f.Kind == kinds[request] {
+		e.k.begun(e)
+	}
 	switch {
+	case f.Error == "CAPACITY_EXCEEDED":
+		e.failures = min(e.failures, 3)
+		s.close()
 	case f.Type == "error" && (f.Retryable || f.Error == "CLIENT_INACTIVE"):
 		s.close()
 	case f.Type == "error" || f.Type == "inactive" || f.Exchange == "expired":
@@ -260,6 +268,9 @@ func (d *device) handle(s *socket, e *exchange, f knock) {
 		s.close()
 	case "message":
 		kind := max(0, slices.Index(kinds, f.Kind))
+		if e.unwanted {
+			d.h.fail("refused", "%v gets a pairing after it has turned pairing off", s)
+		}
 		if kind == completion && !e.handled[request] {
 			d.h.fail("order", "%v gets the completion of %s before its request", s, e.id)
 		}

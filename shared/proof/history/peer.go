@@ -13,6 +13,7 @@ const (
 	pingEvery    = 30 * time.Second
 	pongWithin   = 10 * time.Second
 	answerWithin = 35 * time.Second
+	slowest      = 60 * time.Millisecond // of the networks
 )
 
 // peer is an app that keeps one connection: it backs off, sleeps and changes its network.
@@ -48,7 +49,7 @@ func (p *peer) connect() {
 	p.network = cmp.Or(p.network, uint16(h.rand.Uint32()))
 	ctx, release := context.WithCancel(context.Background())
 	s := &socket{peer: p, name: fmt.Sprintf("%s/%d", p.who, p.dials), dialled: h.now(), release: release, out: make(chan ws.Frame, 64+2*h.Cap)}
-	s.up = way{h: h, latency: between(h.rand, 200*time.Microsecond, 60*time.Millisecond)}
+	s.up = way{h: h, latency: between(h.rand, 200*time.Microsecond, slowest)}
 	s.down = s.up
 	p.sock, h.sockets = s, append(h.sockets, s)
 	h.Counts["connections"]++
@@ -86,6 +87,11 @@ func (p *peer) wake() {
 	p.connect()
 }
 
+func (p *peer) redial() {
+	p.sleep()
+	p.wake()
+}
+
 // suffer does a mishap. Half of those of the network wait for one of the next frames, so that
 // they strike between a question and its answer.
 func (p *peer) suffer(s Step) {
@@ -97,7 +103,9 @@ func (p *peer) suffer(s Step) {
 		p.strike(s)
 		p.sleep()
 		p.h.after(s.For, p.wake)
-	case s.N%2 == 0:
+	case s.Do == "redial":
+		p.redial()
+	case s.N%2 == 0 || s.Do == "overlap":
 		p.strike(s)
 	default:
 		p.fuse, p.blast = 1+s.N%7, func() { p.strike(s) }
@@ -128,6 +136,10 @@ func (p *peer) strike(step Step) {
 	case "stall":
 		s.up.stalled = p.h.now() + step.For
 		s.down.stalled = s.up.stalled
+	case "overlap": // the old connection ends at about the time when the new one is admitted
+		s.end("is left behind")
+		p.connect()
+		p.h.after(2*p.sock.up.latency+between(p.h.rand, time.Millisecond, slowest), s.release)
 	case "roam": // what the old network still carries arrives late, or never
 		s.up.stalled, s.up.dead, s.down.dead = p.h.now()+step.For/100, s.up.dead || step.N%3 == 0, true
 		s.end("is left behind")

@@ -63,16 +63,17 @@ const (
 	FalseGone   = "false 410"
 	Throttling  = "throttling"
 	Frozen      = "frozen"
+	Hiccups     = "hiccups" // a few calls of the table and posts are slow, and other handlers pass them
 )
 
 var faults = map[House][]string{
 	Process: {Kill, Kill, Stop, Upgrade, Clock, DiskFull, DiskSlow},
-	Memory:  {Kill, Kill, Upgrade, Clock, DiskFull, DiskSlow},
-	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen},
+	Memory:  {Kill, Kill, Upgrade, Clock, DiskFull, DiskSlow, Hiccups},
+	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen, Hiccups},
 }
 
 // mishaps happen to one peer, see peer.suffer.
-var mishaps = []string{"sleep", "vanish", "roam", "cut", "hole", "deaf", "stall", "twin"}
+var mishaps = []string{"sleep", "vanish", "roam", "cut", "hole", "deaf", "stall", "twin", "redial", "overlap"}
 
 // deeds are what the users of a protocol do. The first one is in every plan.
 var deeds = map[string][]string{
@@ -104,6 +105,11 @@ type Plan struct {
 	Protocol string
 	Cap      int           // of a mailbox
 	TTL      time.Duration // of a stored message
+	Theme    string        // of a narrow plan
+	Idle     time.Duration // after which a namespace expires
+	Rate     int           // of Skald's control frames in a minute; 0: none
+	Open     int           // exchanges of a device at most
+	OneUser  bool          // has all viewers
 	Steps    []Step
 	// Brief says that peers hardly back off, and that black holes end when the nemesis rests.
 	Brief bool
@@ -111,11 +117,14 @@ type Plan struct {
 
 const week = 7 * 24 * time.Hour
 
-// NewPlan draws a plan. Each plan leaves out about half of the kinds of steps, so that the
-// others meet more often.
+// NewPlan draws a plan. In a bubble, half of the plans are narrow. A broad one leaves out about
+// half of the kinds of steps, so that the others meet more often.
 func NewPlan(seed uint64, house House, protocol string) Plan {
 	r := rand.New(rand.NewPCG(seed, 1))
-	p := Plan{Seed: seed, House: house, Protocol: protocol, Cap: 4 + r.IntN(12), TTL: week}
+	p := Plan{Seed: seed, House: house, Protocol: protocol, Cap: 4 + r.IntN(12), TTL: week, Idle: week, Open: 256}
+	if house != Process && r.IntN(2) == 0 {
+		return p.narrow(r)
+	}
 	if r.IntN(100) == 0 {
 		p.Cap = 200
 	}
@@ -184,7 +193,14 @@ func (p Plan) has(kinds ...string) bool {
 }
 
 // calm reports that only the peers and their networks suffer.
-func (p Plan) calm() bool { return !p.has(faults[p.House]...) }
+func (p Plan) calm() bool { return p.calmBut("") }
+
+func (p Plan) calmBut(fault string) bool {
+	return !slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Do != fault && slices.Contains(faults[p.House], s.Do) })
+}
+
+// steady is calm, but the clock of one process may be set: it measures its waits with another.
+func (p Plan) steady() bool { return p.calm() || p.House == Memory && p.calmBut(Clock) }
 
 // repeats reports that the relay may handle a frame twice, or post twice.
 func (p Plan) repeats() bool {

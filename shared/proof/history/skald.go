@@ -35,9 +35,12 @@ type namespace struct {
 	apps   []*app // one for each member, then the twin of phone 1
 	guests []*app // that pair
 
-	list    set             // that the agent wants
-	heard   [members]moment // the last ClientPaired
-	notices [members]post   // and the last that has left the relay
+	list    set                  // that the agent wants
+	heard   [members][]arrival   // of ClientPaired
+	notices [members]post        // and the last that has left the relay
+	thought time.Duration        // that the agent's user takes to accept a phone
+	expired moment               // when the namespace had expired for certain
+	served  map[*socket][]moment // when frames left the relay that only a member gets
 
 	sessions  []*session
 	questions []*question
@@ -55,7 +58,7 @@ type window struct {
 }
 
 func newNamespace(h *History) household {
-	n := &namespace{h: h}
+	n := &namespace{h: h, served: map[*socket][]moment{}}
 	for m := range members {
 		n.keys[m] = ed25519.NewKeyFromSeed(h.bytes(32))
 		n.apps = append(n.apps, n.newApp(fmt.Sprint("phone", m), m))
@@ -66,7 +69,7 @@ func newNamespace(h *History) household {
 	id := sha256.Sum256(append([]byte("skald-namespace-v1\x00"), n.key(0)...))
 	n.id = id[:]
 	n.apps[0].connect()
-	n.invite(600*time.Second, 0, func() { n.invite(600*time.Second, 0, nil, 2) }, 1)
+	n.inviteEach(1, 2)
 	return n
 }
 
@@ -128,8 +131,9 @@ func (n *namespace) do(s Step) {
 	case "close window":
 		agent.want(question{kind: fPairingStop})
 	case "revoke":
-		n.list &^= 1 << (1 + s.Who%3)
-		agent.want(question{kind: fAuthorize})
+		n.revoke(1<<(1+s.Who%3), nil)
+	default:
+		n.scene(s)
 	}
 }
 
@@ -178,7 +182,7 @@ func (n *namespace) wish() string {
 		}
 	}
 	for _, s := range n.sessions {
-		if s.window != nil && s.verdict == "ok" && !n.noticeLost(s.me) && n.heard[s.me] < s.window.asked && !n.revoked(s.me, s.window.asked, never) {
+		if s.window != nil && s.verdict == "ok" && !n.noticeLost(s.me) && !n.heardSince(s.me, s.window.asked) && !n.revoked(s.me, s.window.asked, never) {
 			return fmt.Sprintf("the agent has not heard that %v has paired", s)
 		}
 	}
@@ -207,6 +211,10 @@ func (n *namespace) wish() string {
 		}
 	}
 	return ""
+}
+
+func (n *namespace) heardSince(member int, since moment) bool {
+	return slices.ContainsFunc(n.heard[member], func(a arrival) bool { return a.at > since })
 }
 
 // shutOut reports that the relay refuses a phone of the agent's list, and may be right: the agent

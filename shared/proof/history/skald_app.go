@@ -34,6 +34,7 @@ type session struct {
 	verdict    string // "ok", the code of AuthError, or "" without an answer
 	alive      moment // when the last question that got an answer was asked
 	asked      moment
+	online     [members]bool // by the last event about each
 }
 
 // question is a frame with an answer. A PresenceRequest is also the barrier behind letters:
@@ -141,12 +142,13 @@ func (a *app) got(_ *socket, data []byte, _ bool) {
 	case fClientPaired:
 		m := n.member(f.bytes[1])
 		h.note(s.name, "< ClientPaired %d", m)
-		n.heard[m], n.list = h.now(), n.list|1<<m
-		a.want(question{kind: fAuthorize})
-		h.after(300*time.Millisecond, n.apps[m].connect)
+		n.heard[m], n.list = append(n.heard[m], arrival{s, h.now()}), n.list|1<<m
+		h.after(n.thought, func() { a.want(question{kind: fAuthorize}) })
+		h.after(n.thought+300*time.Millisecond, n.apps[m].connect)
 	case fPresenceEvent:
 		m, online := n.member(f.bytes[1]), f.numbers[2] == 1
 		h.note(s.name, "< PresenceEvent %d online %v", m, online)
+		n.checkChange(s, m, online)
 		since := s.call
 		if h.House == Cloud {
 			since -= functionTime // a function tells what it has read, and corrects it afterwards
@@ -228,6 +230,9 @@ func (a *app) refusal(code string) {
 		return
 	}
 	a.h.note(a.sock.name, "< refused: %s", code)
+	if code == "rate_limited" && q != nil && q.kind == fAuthorize {
+		a.h.fail("refused", "%v is refused by a rate", q)
+	}
 	if q != nil && q.count > 0 {
 		q.refusals = append(q.refusals, code)
 	} else if code != "offline" {

@@ -72,6 +72,9 @@ func (n *namespace) letter(f proto) *letter {
 
 func (n *namespace) posted(s *socket, data []byte) {
 	f := parseProto(data)
+	if f.kind != fChallenge && f.kind != fAuthError && f.kind != fError {
+		n.served[s] = append(n.served[s], n.h.now())
+	}
 	if f.kind == fClientPaired {
 		n.notices[n.member(f.bytes[1])] = post{s, n.h.now()}
 	}
@@ -110,7 +113,7 @@ func (n *namespace) purged(member int, from, to moment) bool {
 // owed reports that a letter has not arrived, and that no rule allows the relay to drop it.
 func (n *namespace) owed(l *letter) bool {
 	switch {
-	case len(l.arrivals) > 0 || !l.accepted() || n.purged(l.to, l.call, never) || n.purged(l.on.me, l.call, l.done):
+	case len(l.arrivals) > 0 || !l.accepted() && !n.lastWord(l) || n.purged(l.to, l.call, never) || n.purged(l.on.me, l.call, l.done):
 		return false
 	case l.live || n.h.TTL < week: // only to a recipient that was there all the time
 		s := n.apps[l.to].session
@@ -119,14 +122,28 @@ func (n *namespace) owed(l *letter) bool {
 	return n.presumed(l) == ""
 }
 
+// lastWord reports that a letter counts without a barrier: API Gateway took it and the close
+// behind it before the sender connected again, and nothing gave a reason to refuse it.
+func (n *namespace) lastWord(l *letter) bool {
+	on := l.on
+	if n.h.House != Cloud || !n.h.calm() || l.live || l.to != 0 || on.bye == 0 || len(n.letters) > min(n.h.Cap, 50) {
+		return false
+	}
+	return !slices.ContainsFunc(n.sessions, func(s *session) bool { return s != on && s.me == on.me && s.call < on.bye && s.done > on.call }) &&
+		!n.purged(on.me, n.h.ready, never)
+}
+
 // confirmed is when the relay knew for certain that a letter had arrived: the recipient has
 // answered a ping behind it, and then got the answer to a question.
 func (n *namespace) confirmed(l *letter) moment {
-	if len(l.arrivals) == 0 || !n.h.calm() {
+	if len(l.arrivals) == 0 {
 		return never
 	}
-	a := l.arrivals[0]
-	if i, _ := slices.BinarySearch(a.on.pongs, a.at); i < len(a.on.pongs) {
+	return n.confirmedBy(l.arrivals[0])
+}
+
+func (n *namespace) confirmedBy(a arrival) moment {
+	if i, _ := slices.BinarySearch(a.on.pongs, a.at); i < len(a.on.pongs) && n.h.steady() {
 		for _, q := range n.questions {
 			if q.on == a.on && q.call > a.on.pongs[i] {
 				return q.done
@@ -147,6 +164,7 @@ func (n *namespace) checkMail() {
 		} else if why := n.presumed(l); why != "" && l.accepted() && !l.live && !n.purged(l.to, l.call, never) {
 			n.h.excuse(why)
 		}
+		n.checkStoredInTime(l)
 		for i, p := range l.posts {
 			n.checkPost(l, p, l.posts[:i])
 		}

@@ -18,11 +18,17 @@ type door struct {
 
 func (n *namespace) check() {
 	n.checkMail()
+	n.checkToldOnce(1)
+	n.checkToldOnce(2)
 	var ops []op[door]
+	if n.expired != 0 {
+		ops = append(ops, op[door]{n.expired, n.expired, "expired", func(door) []door { return []door{{}} }})
+	}
 	for _, q := range n.questions {
 		ops = append(ops, n.opsOf(q)...)
 	}
 	for _, s := range n.sessions {
+		n.checkSilence(s)
 		text := fmt.Sprintf("%v Auth: %s", s, s.verdict)
 		if s.window != nil {
 			ops = append(ops, op[door]{s.call, s.done, text, s.pair})

@@ -48,13 +48,15 @@ type socket struct {
 
 	// What the peer knows.
 	dialled, opened, ended moment
-	status                 int // of a refused upgrade
+	status                 int  // of a refused upgrade
+	dismissed              bool // by the relay
 	heard                  moment
 	pongs                  []moment // that the peer sent
 
 	// What only the network knows.
 	struck moment // by the first mishap
 	spoke  moment // when the relay was last given a frame
+	bye    moment // and when the peer's own close
 }
 
 func (s *socket) String() string { return s.name }
@@ -157,6 +159,7 @@ func (s *socket) receive(f ws.Frame) {
 	case ws.OpClose:
 		code, reason := ws.ParseCloseFrameData(f.Payload)
 		s.h.note(s.name, "< close %d %s", code, reason)
+		s.dismissed = true
 		s.close()
 	default:
 		s.onFrame(s, f.Payload, f.Header.OpCode == ws.OpText)
@@ -171,7 +174,9 @@ func (s *socket) frame(f ws.Frame) {
 	s.up.carry(func() {
 		select {
 		case s.out <- f:
-			s.spoke = s.h.now()
+			if s.spoke = s.h.now(); f.Header.OpCode == ws.OpClose && !s.dismissed {
+				s.bye = s.spoke
+			}
 		default: // the relay does not read, and the peer's buffer is full
 			s.cut()
 		}
@@ -199,7 +204,7 @@ func (s *socket) expect(what string, came func() bool) {
 		if s.ended != 0 || came() {
 			return
 		}
-		if s.struck == 0 && s.h.calm() && s.h.House != Process {
+		if s.struck == 0 && s.h.steady() && s.h.House != Process {
 			s.h.fail("answer", "%v gets no %s, and nothing is broken", s, what)
 		}
 		s.cancel("gets no " + what)

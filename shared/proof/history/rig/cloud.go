@@ -41,6 +41,7 @@ type cloud struct {
 	*pipes
 	values    settings.Values
 	plant     Plant
+	portion   int
 	table     *mem.Table
 	pingsLive bool // a ping counts as activity; AWS does not say whether it does
 	postsLive bool // and a post
@@ -63,7 +64,7 @@ type sandbox struct {
 
 // Cloud starts the functions in the bubble of t.
 func Cloud(t *testing.T, p history.Plan, plant Plant) history.Relay {
-	c := &cloud{weather: newWeather(p), pipes: newPipes(), values: values(t, p), plant: plant, groups: map[string]chan struct{}{}}
+	c := &cloud{weather: newWeather(p), pipes: newPipes(), values: values(t, p), plant: plant, portion: portion(p), groups: map[string]chan struct{}{}}
 	c.table, c.pingsLive, c.postsLive = mem.New(c.now), c.rand.IntN(2) == 0, c.rand.IntN(2) == 0
 	go http.Serve(c.pipes, c)
 	go func() {
@@ -99,13 +100,13 @@ func (c *cloud) sandbox() *sandbox {
 		Table: gated{c.table, func(ctx context.Context, _ bool, call func() error) error { return s.call(ctx, table.ErrBusy, call) }},
 		Front: apigw.NewFront(apigw.FrontOptions{NewClient: func(context.Context, string) (apigw.API, error) { return s, nil }}),
 		Queue: s, Pusher: &c.provider, Log: slog.New(slog.DiscardHandler), Now: c.now, Random: rand.Reader, NewID: c.newID,
-		Limits: relay.LimitsFrom(v), ConnRecordTTL: settings.ConnRecordTTL.Of(v), Distributed: true,
+		Limits: relay.LimitsFrom(v), ConnRecordTTL: settings.ConnRecordTTL.Of(v), Distributed: true, DrainFrames: c.portion,
 	}
 	c.plant(&o, func() *relay.Relay { return s.relay })
 	r := relay.New(o)
 	knock := agentknock.New(r, agentknock.Options{Limits: agentknock.LimitsFrom(v), RemoteIP: func(*http.Request) netip.Addr { return netip.IPv6Loopback() }})
 	r.Use(knock)
-	r.Use(skald.New(r, skald.Options{Limits: skald.LimitsFrom(v)}))
+	r.Use(skald.New(r, skald.Options{Limits: skald.LimitsFrom(v), Step: c.portion}))
 	r.Use(aelos.New(r, aelos.Options{Limits: aelos.LimitsFrom(v), Secrets: secrets}))
 	s.relay, s.http = r, knock
 	s.adapter = apigw.New(apigw.Options{Handler: r, Front: o.Front, Queue: o.Queue, Now: c.now, Callback: "https://localhost/prod"})
@@ -132,6 +133,7 @@ func (s *sandbox) call(ctx context.Context, throttled error, do func() error) er
 		s.killed.Store(true)
 		return errKilled
 	}
+	s.hiccup()
 	wait := s.upTo(8 * time.Millisecond)
 	if s.strikes(history.Delays, 4) {
 		wait = s.upTo(500 * time.Millisecond)

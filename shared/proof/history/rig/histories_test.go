@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -22,6 +23,7 @@ import (
 var (
 	bubbles  = flag.Int("bubbles", 0, "how many histories in bubbles")
 	drawings = flag.String("drawings", "../../../../bin/histories", "folder for the drawings of failed histories")
+	theme    = flag.String("theme", "", "leave out the plans whose theme does not match this regular expression")
 	shrink   = flag.Duration("shrink", 20*time.Second, "time for shrinking a failed history")
 )
 
@@ -33,8 +35,10 @@ func plans(t *testing.T, n int, houses ...history.House) (all []history.Plan) {
 		protocol := []string{history.Skald, history.Agentknock, history.Aelos}[seed%3]
 		all = append(all, history.NewPlan(seed, houses[seed%uint64(len(houses))], protocol))
 	}
-	return all
+	return slices.DeleteFunc(all, leftOut)
 }
+
+func leftOut(p history.Plan) bool { return !regexp.MustCompile(*theme).MatchString(p.Theme) }
 
 func inBubble(t *testing.T, p history.Plan, plant Plant) (h *history.History) {
 	synctest.Test(t, func(t *testing.T) {
@@ -72,7 +76,7 @@ func judgeAll(t *testing.T, all []history.Plan, atOnce int, run runner) {
 			recovery[p.House] = max(recovery[p.House], h.Recovery.Round(time.Second))
 			news := false
 			if len(found) > 0 {
-				kind := fmt.Sprint("FAILED: ", p.Protocol, " in ", p.House, ", ", found[0].Rule)
+				kind := fmt.Sprint("FAILED: ", p.Protocol, " in ", p.House, ", ", found[0].Rule, " ", p.Theme)
 				counts[kind]++
 				news = counts[kind] <= 3
 			}

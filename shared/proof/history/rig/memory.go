@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/proof/history"
 	relays "blindpost/shared/proof/rig"
@@ -19,11 +20,12 @@ import (
 // memory is the relay of the binary, with its front and its database file, in a bubble.
 type memory struct {
 	*weather
-	t     *testing.T
-	cfg   standalone.Config
-	plant Plant
-	down  atomic.Bool
-	life  atomic.Pointer[life]
+	t       *testing.T
+	cfg     standalone.Config
+	plant   Plant
+	portion int
+	down    atomic.Bool
+	life    atomic.Pointer[life]
 }
 
 // life stands for one process.
@@ -36,7 +38,7 @@ type life struct {
 // Memory starts a relay in the bubble of t.
 func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 	v := values(t, p)
-	m := &memory{weather: newWeather(p), t: t, plant: plant}
+	m := &memory{weather: newWeather(p), t: t, plant: plant, portion: portion(p)}
 	m.cfg = standalone.Config{
 		DataDir: relays.DataDir(t), Limits: standalone.LimitsFrom(v), Transport: server.TransportFrom(v),
 		Aelos: standalone.Aelos{Secrets: secrets}, Now: m.now, Pusher: &m.provider,
@@ -49,6 +51,7 @@ func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 func (m *memory) start() {
 	l, cfg := &life{pipes: newPipes()}, m.cfg
 	var serving atomic.Bool
+	var front gateway.Front
 	cfg.WrapCore = func(o *relay.Options) {
 		disk := gated{o.Table, func(_ context.Context, writes bool, call func() error) error {
 			if writes && m.strikes(history.DiskSlow, 1) {
@@ -61,6 +64,7 @@ func (m *memory) start() {
 		}}
 		o.Table = gated{route.New(o.Table, standalone.InMemory(), disk), func(_ context.Context, _ bool, call func() error) error {
 			time.Sleep(m.upTo(2 * time.Millisecond)) // lets other handlers in between
+			m.hiccup()
 			if l.power.Err() != nil {
 				return errKilled
 			}
@@ -69,15 +73,35 @@ func (m *memory) start() {
 			}
 			return call()
 		}}
+		o.Front, o.DrainFrames = slowFront{o.Front, m.weather}, m.portion
 		m.plant(o, func() *relay.Relay { return l.node.Relay })
+		front = o.Front
 	}
 	var err error
 	if l.node, err = standalone.Open(cfg); err != nil {
 		m.t.Fatalf("the relay does not start: %v", err)
 	}
+	if f, ok := front.(interceptor); ok {
+		l.node.Server.Handle(f.intercept(l.node.Relay))
+	}
 	serving.Store(true)
 	go l.node.Serve(context.Background(), l)
 	m.life.Store(l)
+}
+
+// interceptor is a planted front that also changes the events on their way to the core.
+type interceptor interface {
+	intercept(gateway.Handler) gateway.Handler
+}
+
+type slowFront struct {
+	gateway.Front
+	*weather
+}
+
+func (f slowFront) Post(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+	f.hiccup()
+	return f.Front.Post(ctx, c, m)
 }
 
 // kill ends the process. What it still does while it is cleared away reaches neither a peer nor the file.

@@ -29,6 +29,9 @@ var mutations = map[string][]engine.Mutation{
 func hunt(t *testing.T, protocol string, m engine.Mutation, first uint64, most int) (int, history.Plan, history.Finding) {
 	for i := range most {
 		p := history.NewPlan(first+uint64(i), []history.House{history.Memory, history.Cloud}[i%2], protocol)
+		if leftOut(p) {
+			continue
+		}
 		if found := inBubble(t, p, plant(m)).Check(); len(found) > 0 && passes(t, p) {
 			return i + 1, p, found[0]
 		}

@@ -3,6 +3,7 @@ package rig
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,15 +15,6 @@ import (
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
 )
-
-// unplanted are the mutations that no history can reach, or that only the engine can plant.
-// docs/judges.md has the reasons.
-var unplanted = map[string]bool{
-	"chatty-error": true, "no-hold": true, "pong-for-all": true, "late-queue": true, "wake-ahead": true,
-	"no-generation": true, "list-forgotten": true, "list-in-steps-only": true, "authorize-refused": true,
-	"confirm-what-is-there": true, "pairing-settled-by-a-list": true, "pairing-off-ends-nothing": true,
-	"ghosts-keep-their-seats": true, "seats-of-the-living": true,
-}
 
 // ported makes the same mistake as a mutation that asks the engine for its sockets or its tasks.
 func ported(name string) Plant {
@@ -75,6 +67,49 @@ func ported(name string) Plant {
 		})
 	case "revoked-not-looked-at":
 		return revokedGoesOn
+	case "pong-for-all":
+		return inOneProcess(func(o *relay.Options) { o.Front = &eagerFront{Front: o.Front, posted: map[gateway.Conn][]uint64{}} })
+	case "no-hold":
+		return inOneProcess(func(o *relay.Options) { o.Front = &lonelyFront{Front: o.Front, options: *o} })
+	case "late-queue":
+		return inOneProcess(func(o *relay.Options) { o.Queue = lateQueue{o.Queue, o.Now} })
+	case "wake-ahead":
+		return func(o *relay.Options, _ func() *relay.Relay) {
+			onMember(o, func(a table.Attrs) {
+				if now := o.Now().UnixMilli(); a["wk"].Num() > now {
+					a["wk"], a["ww"] = table.Number(now+1), table.Number(1)
+				}
+			})
+		}
+	case "list-forgotten":
+		return func(o *relay.Options, _ func() *relay.Relay) {
+			onMember(o, func(a table.Attrs) {
+				if a["x.list.id"].Kind() != 0 && !calledBy("authorize") {
+					delete(a, "x.list")
+					delete(a, "x.list.id")
+				}
+			})
+		}
+	case "pairing-off-ends-nothing":
+		return onQuery("o/", func(p table.Page) table.Page {
+			if calledBy("endWaiting") {
+				p.Items = nil
+			}
+			return p
+		})
+	case "confirm-what-is-there":
+		return onTransact(func(ops []table.Op) []table.Op {
+			if ops[0].Action == table.Delete && len(ops[0].Conds) == 0 && calledBy("confirmPart") {
+				return nil
+			}
+			return ops
+		})
+	case "pairing-settled-by-a-list":
+		return settledByList()
+	case "no-generation":
+		return noGeneration()
+	case "authorize-refused":
+		return authorizeRefused()
 	}
 	return nil
 }
@@ -137,4 +172,81 @@ func revokedGoesOn(o *relay.Options, _ func() *relay.Relay) {
 		}
 		return next.Close(ctx, c, code, reason)
 	}}
+}
+
+func inOneProcess(change func(*relay.Options)) Plant {
+	return func(o *relay.Options, _ func() *relay.Relay) {
+		if !o.Distributed {
+			change(o)
+		}
+	}
+}
+
+func onTransact(change func([]table.Op) []table.Op) Plant {
+	return func(o *relay.Options, _ func() *relay.Relay) {
+		o.Table = &engine.MutantTable{Table: o.Table, OnTransact: func(_ context.Context, ops []table.Op) []table.Op { return change(ops) }}
+	}
+}
+
+// onMember changes what is read of members.
+func onMember(o *relay.Options, change func(table.Attrs)) {
+	onQuery("m/", func(p table.Page) table.Page {
+		for _, it := range p.Items {
+			change(it.Attrs)
+		}
+		return p
+	})(o, nil)
+	o.Table = &engine.MutantTable{Table: o.Table, OnGet: func(_ context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
+		if err == nil && strings.HasPrefix(k.Sort, "m/") {
+			change(it.Attrs)
+		}
+		return it, err
+	}}
+}
+
+func settledByList() Plant {
+	var notices sync.Map // the key of the ClientPaired, by that of its phone
+	return onTransact(func(ops []table.Op) []table.Op {
+		for _, op := range ops {
+			if op.Set["x.paired"].Kind() != 0 {
+				notices.Store(op.Key, ops[1].Key)
+			} else if notice, ok := notices.Load(op.Key); ok && op.Set["st"].Str() == "authorised" {
+				ops = append(slices.Clip(ops), table.Op{Action: table.Delete, Key: notice.(table.Key)})
+			}
+		}
+		return ops
+	})
+}
+
+func noGeneration() Plant {
+	var newest atomic.Value
+	return func(o *relay.Options, _ func() *relay.Relay) {
+		onTransact(func(ops []table.Op) []table.Op {
+			for _, op := range ops {
+				if op.Key.Sort == "x/root" && op.Action == table.Put {
+					newest.Store(op.Set["gen"])
+				}
+			}
+			return ops
+		})(o, nil)
+		onMember(o, func(a table.Attrs) { a["gen"] = newest.Load().(table.Value) })
+		o.Table = &engine.MutantTable{Table: o.Table, OnWrite: func(_ context.Context, op table.Op) (table.Op, bool) {
+			return op, op.Action != table.Delete || !strings.HasPrefix(op.Key.Sort, "m/")
+		}}
+	}
+}
+
+func authorizeRefused() Plant {
+	const authorizeOk, rateLimited = 6, "\x8a\x01\x0e\x0a\x0crate_limited"
+	var lists sync.Map // how many each connection has sent
+	return func(o *relay.Options, _ func() *relay.Relay) {
+		onPost(o, func(ctx context.Context, next gateway.Front, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+			if rate := o.Limits.ControlPerMinute; rate > 0 && m.Data[0]>>3 == authorizeOk {
+				if n, _ := lists.LoadOrStore(c, new(atomic.Int64)); n.(*atomic.Int64).Add(1) > rate {
+					m.Data = []byte(rateLimited)
+				}
+			}
+			return next.Post(ctx, c, m)
+		})
+	}
 }

@@ -22,14 +22,15 @@ import (
 // core gives the relay, once it runs.
 type Plant func(o *relay.Options, core func() *relay.Relay)
 
-// chosen are the settings of a plan. Rates are off: the checkers do not model them.
+// chosen are the settings of a plan. Most rates are off: the checkers do not model them.
 func chosen(p history.Plan) map[string]string {
 	all := map[string]string{
 		"mailbox-cap": fmt.Sprint(p.Cap), "message-ttl": p.TTL.String(), "aelos-max-viewers": fmt.Sprint(history.Seats),
-		"behind-proxy": "127.0.0.0/8", "trail": "0", "connections-per-ip": "0",
+		"behind-proxy": "127.0.0.0/8", "trail": "0", "connections-per-ip": "0", "namespace-ttl": p.Idle.String(),
+		"control-frames-per-minute": fmt.Sprint(p.Rate), "agentknock-device-open-exchanges": fmt.Sprint(p.Open),
 	}
 	for _, rate := range []string{
-		"messages", "control-frames", "agentknock-client-exchanges", "agentknock-device-exchanges", "agentknock-connections",
+		"messages", "agentknock-client-exchanges", "agentknock-device-exchanges", "agentknock-connections",
 		"aelos-commands", "aelos-handshakes", "aelos-viewer-frames",
 	} {
 		all[rate+"-per-minute"] = "0"
@@ -92,6 +93,21 @@ func (w *weather) upTo(d time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return time.Duration(w.rand.Int64N(int64(d))) >> w.rand.IntN(4)
+}
+
+func (w *weather) hiccup() {
+	if w.strikes(history.Hiccups, 12) {
+		time.Sleep(w.upTo(1500 * time.Millisecond))
+	}
+}
+
+// portion is how many frames a drain posts before it pauses, and how many operations a step of a
+// list has. Narrow plans make it small, so that three phones have long mailboxes and long lists.
+func portion(p history.Plan) int {
+	if p.Theme == "" {
+		return 0 // the default
+	}
+	return 3
 }
 
 func (w *weather) now() time.Time {

@@ -8,6 +8,9 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
+// invisible are the mutations that change nothing for peers. docs/judges.md has the reasons.
+var invisible = map[string]bool{"chatty-error": true, "revoke-without-purge": true, "confirm-without-counting": true}
+
 // TestMutants reports which hand-made mutations the histories find. It is a survey, see
 // docs/judges.md; TestJudgeSees is the test.
 func TestMutants(t *testing.T) {
@@ -19,10 +22,10 @@ func TestMutants(t *testing.T) {
 		for _, m := range all {
 			t.Run(protocol+"-"+m.Name, func(t *testing.T) {
 				t.Parallel()
-				if unplanted[m.Name] {
-					t.Logf("%s %s: not planted", protocol, m.Name)
+				if invisible[m.Name] {
+					t.Logf("%s %s: peers cannot see it", protocol, m.Name)
 				} else if runs, p, f := hunt(t, protocol, m, first, *mutants); runs > 0 {
-					t.Logf("%s %s: caught in run %d, in %s, %v", protocol, m.Name, runs, p.House, f)
+					t.Logf("%s %s: caught in run %d, in %s, theme %q, %v", protocol, m.Name, runs, p.House, p.Theme, f)
 				} else {
 					t.Logf("%s %s: not caught in %d runs", protocol, m.Name, *mutants)
 				}

@@ -1,0 +1,37 @@
+package history
+
+import "time"
+
+// begun is called when a client has the ack of its request.
+func (k *knocks) begun(e *exchange) {
+	k.h.pushes = max(k.h.pushes, e.pushes)
+	open := 0
+	for _, o := range k.exchanges {
+		if o.acked[request] && !o.completing && !o.unwanted && o.client.wanted != "revoked" {
+			open++
+		}
+	}
+	if open > k.h.Open {
+		k.h.fail("cap", "%d exchanges are open with %s", open, e.id)
+	}
+}
+
+// pairingOff lets a stranger pair while the device sleeps. The device turns pairing off before it
+// connects. That must end the pairing, and the next one must be refused.
+func (k *knocks) pairingOff() {
+	h := k.h
+	k.device.sleep()
+	k.pair().unwanted = true
+	h.after(5*time.Second, func() {
+		h.running.Go(func() {
+			err := k.post("pairing", k.device.token, `{"enabled":false}`)
+			h.do(func() {
+				if err != nil {
+					h.fail("protocol", "the device cannot turn pairing off: %v", err)
+				}
+				k.pair().unwanted = true
+				k.device.wake()
+			})
+		})
+	})
+}

@@ -1,0 +1,86 @@
+package rig
+
+import (
+	"context"
+	"runtime"
+	"strings"
+	"sync"
+	"time"
+
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/gateway"
+	"blindpost/shared/queue"
+	"blindpost/shared/relay"
+	"blindpost/shared/settings"
+)
+
+// These are the mutations that the engine makes in its own front, queue and processes.
+
+// calledBy stands for the engine's knowledge of which handler is at work.
+func calledBy(function string) bool {
+	var callers [64]uintptr
+	for frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])]); ; {
+		f, more := frames.Next()
+		if found := strings.HasSuffix(f.Function, "."+function); found || !more {
+			return found
+		}
+	}
+}
+
+// eagerFront lets a pong confirm all that was posted so far.
+type eagerFront struct {
+	gateway.Front
+	gateway.Handler
+	mu     sync.Mutex
+	posted map[gateway.Conn][]uint64
+}
+
+func (f *eagerFront) intercept(h gateway.Handler) gateway.Handler { f.Handler = h; return f }
+
+func (f *eagerFront) Post(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+	out, err := f.Front.Post(ctx, c, m)
+	if err == nil && m.Mark != 0 {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.posted[c] = append(f.posted[c], m.Mark)
+	}
+	return out, err
+}
+
+func (f *eagerFront) Confirmed(ctx context.Context, e gateway.ConfirmedEvent) error {
+	f.mu.Lock()
+	e.Marks, f.posted[e.Conn] = f.posted[e.Conn], nil
+	f.mu.Unlock()
+	return f.Handler.Confirmed(ctx, e)
+}
+
+// lonelyFront gives each frame to a core of its own, which shares no lock.
+type lonelyFront struct {
+	gateway.Front
+	gateway.Handler
+	options relay.Options
+}
+
+func (f *lonelyFront) intercept(h gateway.Handler) gateway.Handler { f.Handler = h; return f }
+
+func (f *lonelyFront) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
+	o := f.options
+	o.Locks = 1
+	r := relay.New(o)
+	r.Use(skald.New(r, skald.Options{Limits: skald.LimitsFrom(settings.Defaults())}))
+	return r.Frame(ctx, e)
+}
+
+// lateQueue holds a job back until the clock shows its time.
+type lateQueue struct {
+	queue.Queue
+	now func() time.Time
+}
+
+func (q lateQueue) Send(ctx context.Context, j queue.Job) error {
+	if wait := j.At.Sub(q.now()); wait > 0 {
+		time.AfterFunc(wait, func() { _ = q.Send(context.Background(), j) })
+		return nil
+	}
+	return q.Queue.Send(ctx, j)
+}

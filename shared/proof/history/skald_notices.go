@@ -1,0 +1,92 @@
+package history
+
+import "slices"
+
+// checkSilence: after AuthorizeOk nothing more reaches a revoked phone, but a refusal.
+func (n *namespace) checkSilence(s *session) {
+	if s.me == 0 || s.window != nil || n.h.House == Process { // a frame may wait in a real socket
+		return
+	}
+	for _, at := range n.served[s.socket] {
+		var without *question
+		for _, q := range n.questions {
+			switch {
+			case q.kind != fAuthorize || q.call > at:
+			case q.list.has(s.me):
+				without = nil
+			case q.done < at:
+				without = q
+			}
+		}
+		if without != nil {
+			n.h.fail("revoked", "%v is posted a frame at %v, after the answer to %v", s, at, without)
+			return
+		}
+	}
+}
+
+// checkStoredInTime: nothing of a revoked phone is stored for the agent. A drain goes oldest
+// first, so it shows a letter that was stored after one that was sent after AuthorizeOk.
+func (n *namespace) checkStoredInTime(l *letter) {
+	if l.to != 0 || l.live || len(l.posts) == 0 || !n.h.calmBut(Hiccups) {
+		return
+	}
+	p := l.posts[0]
+	for _, q := range n.questions {
+		if q.kind != fAuthorize || q.list.has(l.on.me) || q.call < l.on.done || q.done > p.to.dialled {
+			continue
+		}
+		for _, o := range n.letters {
+			if o.call > q.done && slices.ContainsFunc(o.posts, func(e post) bool { return e.to == p.to && e.at < p.at }) {
+				n.h.fail("revoked", "%v was stored behind %v, so after the answer to %v", l, o, q)
+			}
+		}
+	}
+}
+
+// checkToldOnce: the ClientPaired of a phone that pairs again never comes after it was confirmed.
+// That of a new phone comes as long as the phone is pending, so this is only for one that has
+// been on the list since the beginning.
+func (n *namespace) checkToldOnce(member int) {
+	all := n.heard[member]
+	for _, a := range all {
+		owed := 0
+		for _, s := range n.sessions {
+			if s.me == member && s.mayHavePaired() && s.call < a.at {
+				owed++
+			}
+		}
+		for _, earlier := range all {
+			if n.confirmedBy(earlier) < a.on.dialled {
+				owed--
+			}
+		}
+		if owed <= 0 && !n.revoked(member, n.h.ready, a.at) {
+			n.h.fail("duplicate", "%v hears of a pairing of phone %d that it has confirmed", a.on, member)
+		}
+	}
+}
+
+// checkChange: presence changes only from no connection to one. The relay may say ONLINE again
+// only if it cannot know that it has said so: after a fault, or an admission that did not end.
+func (n *namespace) checkChange(s *session, member int, online bool) {
+	twice := online && s.online[member]
+	if s.online[member] = online; !twice || n.h.House != Memory || !n.h.calmBut(Hiccups) {
+		return
+	}
+	// All of the member's connections but the newest must have worked, back to one that did so
+	// before the listener came.
+	newest := true
+	for _, o := range slices.Backward(n.sessions) {
+		if o.me != member || o.window != nil {
+			continue
+		}
+		if !newest && o.alive == 0 {
+			return
+		}
+		if newest = false; o.done < s.call {
+			break
+		}
+	}
+	n.h.fail("presence", "%v hears twice in a row that %d is online", s, member)
+}

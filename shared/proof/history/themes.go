@@ -1,0 +1,81 @@
+package history
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// A theme makes narrow plans: a few kinds of steps come again and again. In a broad plan they
+// seldom meet, and the next reconnect mends what a step has broken.
+type theme struct {
+	name    string
+	house   House         // "" is both houses in a bubble
+	steps   []string      // nil: two deeds, a mishap and a lasting fault, by chance
+	lasting string        // a fault that lasts from the first step to the last
+	last    string        // a deed that comes once, at the end
+	apart   time.Duration // that a step takes at least
+	set     func(*Plan)
+}
+
+var themes = map[string][]theme{
+	Skald: {
+		{name: "chance"},
+		{name: "evictions", steps: []string{"evict"}, lasting: Hiccups, apart: 8 * time.Second},
+		{name: "long lists", house: Cloud, steps: []string{"evict all"}, lasting: Hiccups, apart: 20 * time.Second},
+		{name: "redials", house: Memory, steps: []string{"redial", "redial", "overlap", "overlap", "chat"}, lasting: Hiccups, apart: time.Second},
+		{name: "late frames", house: Cloud, steps: []string{"chat"}, lasting: Delays, apart: 20 * time.Second},
+		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) { p.Cap = 200 }},
+		{name: "failed posts", house: Cloud, steps: []string{"send", "live"}, lasting: Throttling},
+		{name: "lost ends", house: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
+		{name: "tunnels", steps: []string{"tunnel"}, apart: 4 * time.Minute},
+		{name: "second pairings", house: Memory, steps: []string{"pair slowly", "pair unheard"}, apart: 8 * time.Second},
+		{name: "expiry", house: Memory, steps: []string{"doze", Clock}, set: func(p *Plan) { p.TTL = 20 * time.Second }},
+		{name: "rate", steps: []string{"list", "list", "send", "revoke"}, set: func(p *Plan) { p.Rate = 5 }},
+		{name: "abandoned", steps: []string{"send"}, last: "abandon", set: func(p *Plan) { p.Idle = time.Minute }},
+	},
+	Agentknock: {
+		{name: "chance"},
+		{name: "crossings", steps: []string{"cross"}, lasting: Hiccups},
+		{name: "capacity", steps: []string{"ask", "abort", "sleep"}, set: func(p *Plan) { p.Open = 2 }},
+		{name: "wakes", house: Memory, steps: []string{"ask the absent"}, lasting: Clock},
+		{name: "pairing off", steps: []string{"ask"}, last: "pairing off"},
+	},
+	Aelos: {
+		{name: "chance"},
+		{name: "one user", steps: []string{"roam", "vanish", "publish"}, apart: 3 * time.Second, set: func(p *Plan) { p.OneUser = true }},
+		{name: "one user and the clock", house: Memory, steps: []string{"roam", "ping", Clock}, set: func(p *Plan) { p.OneUser = true }},
+		{name: "failed posts", house: Cloud, steps: []string{"redial", "redial", "leave"}, lasting: Throttling},
+	},
+}
+
+// narrow gives a plan the steps of one of its themes.
+func (p Plan) narrow(r *rand.Rand) Plan {
+	t := oneOf(r, slices.DeleteFunc(slices.Clone(themes[p.Protocol]), func(t theme) bool { return t.house != "" && t.house != p.House }))
+	if t.steps == nil {
+		t.steps, t.lasting = []string{oneOf(r, deeds[p.Protocol]), oneOf(r, deeds[p.Protocol]), oneOf(r, mishaps)}, oneOf(r, faults[p.House])
+	}
+	if p.Theme = t.name; t.set != nil {
+		t.set(&p)
+	}
+	var at time.Duration
+	add := func(do string, lasts time.Duration) {
+		p.Steps = append(p.Steps, Step{At: at, For: lasts, Do: do, Who: r.IntN(60), N: r.IntN(840)})
+		at += t.apart + between(r, 20*time.Millisecond, 3*time.Second)
+	}
+	if t.lasting != "" {
+		add(t.lasting, 0)
+	}
+	for i, count := 0, 4+r.IntN(12); i < count && (i < 2 || at < 90*time.Second); i++ {
+		add(oneOf(r, t.steps), t.apart+between(r, 200*time.Millisecond, 10*time.Second))
+	}
+	if at += 3 * time.Second; t.last != "" {
+		add(t.last, 3*time.Minute)
+	}
+	if t.lasting != "" {
+		p.Steps[0].For = at
+	}
+	return p
+}
+
+func oneOf[T any](r *rand.Rand, all []T) T { return all[r.IntN(len(all))] }
