@@ -63,13 +63,14 @@ const (
 	FalseGone   = "false 410"
 	Throttling  = "throttling"
 	Frozen      = "frozen"
+	FailedPosts = "failed posts"
 	Hiccups     = "hiccups" // a few calls of the table and posts are slow, and other handlers pass them
 )
 
 var faults = map[House][]string{
 	Process: {Kill, Kill, Stop, Upgrade, Clock, DiskFull, DiskSlow},
 	Memory:  {Kill, Kill, Upgrade, Clock, DiskFull, DiskSlow, Hiccups},
-	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen, Hiccups},
+	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen, FailedPosts, Hiccups},
 }
 
 // mishaps happen to one peer, see peer.suffer.
@@ -204,7 +205,7 @@ func (p Plan) steady() bool { return p.calm() || p.House == Memory && p.calmBut(
 
 // repeats reports that the relay may handle a frame twice, or post twice.
 func (p Plan) repeats() bool {
-	return p.House == Cloud && p.has(Kill, Duplicates, LostAnswers, Throttling, Frozen)
+	return p.House == Cloud && p.has(Kill, Duplicates, LostAnswers, Throttling, Frozen, FailedPosts)
 }
 
 // between draws a time. Each order of magnitude is as likely as the others.

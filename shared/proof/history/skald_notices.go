@@ -1,11 +1,22 @@
 package history
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
-// checkSilence: after AuthorizeOk nothing more reaches a revoked phone, but a refusal.
+// checkSilence: after AuthorizeOk nothing more reaches a revoked phone, but a refusal, and its
+// connection is closed.
 func (n *namespace) checkSilence(s *session) {
 	if s.me == 0 || s.window != nil || n.h.House == Process { // a frame may wait in a real socket
 		return
+	}
+	for _, q := range n.questions {
+		if q.kind == fAuthorize && !q.list.has(s.me) && s.verdict == "ok" && s.done < q.done && s.struck == 0 &&
+			cmp.Or(s.ended, n.h.last) > q.done+2*time.Second && n.h.calmBut(Hiccups) {
+			n.h.fail("revoked", "%v stays open after the answer to %v", s, q)
+		}
 	}
 	for _, at := range n.served[s.socket] {
 		var without *question

@@ -24,9 +24,9 @@ var themes = map[string][]theme{
 		{name: "evictions", steps: []string{"evict"}, lasting: Hiccups, apart: 8 * time.Second},
 		{name: "long lists", house: Cloud, steps: []string{"evict all"}, lasting: Hiccups, apart: 20 * time.Second},
 		{name: "redials", house: Memory, steps: []string{"redial", "redial", "overlap", "overlap", "chat"}, lasting: Hiccups, apart: time.Second},
-		{name: "late frames", house: Cloud, steps: []string{"chat"}, lasting: Delays, apart: 20 * time.Second},
+		{name: "late frames", house: Cloud, steps: []string{"chat"}, lasting: Delays, apart: 6 * time.Second},
 		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) { p.Cap = 200 }},
-		{name: "failed posts", house: Cloud, steps: []string{"send", "live"}, lasting: Throttling},
+		{name: "failed posts", house: Cloud, steps: []string{"send", "live"}, lasting: FailedPosts},
 		{name: "lost ends", house: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
 		{name: "tunnels", steps: []string{"tunnel"}, apart: 4 * time.Minute},
 		{name: "second pairings", house: Memory, steps: []string{"pair slowly", "pair unheard"}, apart: 8 * time.Second},
@@ -39,13 +39,14 @@ var themes = map[string][]theme{
 		{name: "crossings", steps: []string{"cross"}, lasting: Hiccups},
 		{name: "capacity", steps: []string{"ask", "abort", "sleep"}, set: func(p *Plan) { p.Open = 2 }},
 		{name: "wakes", house: Memory, steps: []string{"ask the absent"}, lasting: Clock},
+		{name: "rare wakes", house: Memory, steps: []string{"ask the absent"}, lasting: Clock, apart: time.Minute},
 		{name: "pairing off", steps: []string{"ask"}, last: "pairing off"},
 	},
 	Aelos: {
 		{name: "chance"},
 		{name: "one user", steps: []string{"roam", "vanish", "publish"}, apart: 3 * time.Second, set: func(p *Plan) { p.OneUser = true }},
 		{name: "one user and the clock", house: Memory, steps: []string{"roam", "ping", Clock}, set: func(p *Plan) { p.OneUser = true }},
-		{name: "failed posts", house: Cloud, steps: []string{"redial", "redial", "leave"}, lasting: Throttling},
+		{name: "failed posts", house: Cloud, steps: []string{"redial", "redial", "leave"}, lasting: FailedPosts},
 	},
 }
 

@@ -3,6 +3,7 @@ package rig
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -23,6 +24,7 @@ import (
 type connection struct {
 	net.Conn
 	deleted atomic.Bool
+	failing atomic.Bool
 	since   time.Time
 	active  atomic.Int64 // Unix milliseconds
 }
@@ -118,6 +120,12 @@ func (s *sandbox) PostToConnection(ctx context.Context, in *api.PostToConnection
 	return nil, s.with(ctx, in.ConnectionId, func(c *connection) error {
 		if s.strikes(history.FalseGone, 6) {
 			return &types.GoneException{}
+		}
+		if s.strikes(history.FailedPosts, 15) && !c.failing.Swap(true) {
+			time.AfterFunc(4*time.Second, func() { c.failing.Store(false) }) // longer than the adapter retries
+		}
+		if c.failing.Load() {
+			return errors.New("internal server error")
 		}
 		if s.postsLive {
 			c.active.Store(s.now().UnixMilli())

@@ -77,7 +77,7 @@ func ported(name string) Plant {
 		return func(o *relay.Options, _ func() *relay.Relay) {
 			onMember(o, func(a table.Attrs) {
 				if now := o.Now().UnixMilli(); a["wk"].Num() > now {
-					a["wk"], a["ww"] = table.Number(now+1), table.Number(1)
+					a["wk"], a["ww"] = table.Number(now+1000), table.Number(1) // time passes in a handler here
 				}
 			})
 		}
