@@ -66,6 +66,8 @@ func (a *harbour) do(s Step) {
 			v.command()
 		case "leave":
 			a.h.leave(a.viewers[Seats].peer)
+		case "boat leaves":
+			a.h.leave(a.boat.peer)
 		case "rekey":
 			v.greet()
 		case "ping":
