@@ -72,15 +72,16 @@ func (d *Dialect) handled(ctx context.Context, c gateway.Conn, id string, k kind
 
 // offer gives a message a place on the connection of a device, and reports whether it is to be
 // posted now. Otherwise flow posts it when there is room, or it was posted before and is not to be
-// posted again.
-func (d *Dialect) offer(ctx context.Context, c gateway.Conn, x *record, k kind, again bool) (post bool, err error) {
+// posted again; placed says the latter.
+func (d *Dialect) offer(ctx context.Context, c gateway.Conn, x *record, k kind, again bool) (post, placed bool, err error) {
 	err = d.changeWindow(ctx, c, func(w *window) bool {
+		placed = w.find(x.ID, k) != nil
 		post = w.offer(outstanding{ID: x.ID, Kind: k, Class: classOf(x.Address, x.Behind), Size: int(x.Sizes[k])}, again)
 		// A flow that has looked before must look again, so that it does not find that nothing
 		// waits any more.
 		return !post
 	})
-	return post, err
+	return post, placed, err
 }
 
 func classOf(address string, late bool) class {
