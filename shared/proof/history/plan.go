@@ -111,6 +111,7 @@ type Plan struct {
 	Rate     int           // of Skald's control frames in a minute; 0: none
 	Open     int           // exchanges of a device at most
 	OneUser  bool          // has all viewers
+	Tidy     bool          // no connection ends in silence, so nothing has to wait for the sweeper
 	Steps    []Step
 	// Brief says that peers hardly back off, and that black holes end when the nemesis rests.
 	Brief bool
@@ -175,7 +176,7 @@ func (p Plan) Calmly() Plan {
 // Patience is the time after the last fault within which every wish must be fulfilled.
 func (p Plan) Patience() time.Duration {
 	d := 4 * time.Minute // 120 s to notice a silence, 60 s of backoff, and a minute
-	if p.House == Cloud {
+	if p.House == Cloud && !p.Tidy {
 		d = 15 * time.Minute // API Gateway notices a silence after ten
 	}
 	if p.has(LostEnds) {

@@ -47,7 +47,7 @@ var themes = map[string][]theme{
 		{name: "one user", steps: []string{"roam", "vanish", "publish"}, apart: 3 * time.Second, set: func(p *Plan) { p.OneUser = true }},
 		{name: "one user and the clock", house: Memory, steps: []string{"roam", "ping", Clock}, set: func(p *Plan) { p.OneUser = true }},
 		{name: "failed posts", house: Cloud, steps: []string{"redial", "redial", "leave"}, lasting: FailedPosts},
-		{name: "the boat leaves", house: Cloud, steps: []string{"publish", "leave"}, last: "boat leaves", lasting: FailedPosts},
+		{name: "the boat leaves", house: Cloud, steps: []string{"publish", "leave"}, last: "boat leaves", lasting: FailedPosts, set: func(p *Plan) { p.Tidy = true }},
 	},
 }
 
