@@ -163,7 +163,7 @@ histories: ## the judge from outside: histories with PROCESSES and in BUBBLES, o
 histories-short:
 	$(HISTORIES) -run 'TestProcesses|TestBubbles' -short -processes 9 -bubbles 120
 
-RUNS ?= 300
+RUNS ?= 2000
 histories-mutants: ## which hand-made mutations the histories find, in at most RUNS runs each
 	$(HISTORIES) -run TestMutants -mutants $(RUNS)
 
