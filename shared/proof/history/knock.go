@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -89,7 +90,19 @@ func newKnocks(h *History) household {
 	return k
 }
 
-func (k *knocks) post(path, token, body string) error {
+// post repeats a call that has no answer: on a busy machine the relay's timeouts may end it.
+func (k *knocks) post(path, token, body string) (err error) {
+	for range 5 {
+		if err = k.postOnce(path, token, body); err == nil || errors.Is(err, errRefused) || k.h.House != Process {
+			break
+		}
+	}
+	return err
+}
+
+var errRefused = errors.New("refused")
+
+func (k *knocks) postOnce(path, token, body string) error {
 	conn, err := k.h.relay.Dial()
 	if err != nil {
 		return err
@@ -100,7 +113,7 @@ func (k *knocks) post(path, token, body string) error {
 		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", k.id, path, forwarded(1), token, len(body), body)
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err == nil && res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", path, res.Status)
+		return fmt.Errorf("%s is %w with %s", path, errRefused, res.Status)
 	}
 	return err
 }
