@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
-// invisible are the mutations that change nothing for peers. docs/judges.md has the reasons.
+// invisible are the mutations that change nothing for peers. docs/reliability.md has the reasons.
 var invisible = map[string]bool{"chatty-error": true, "revoke-without-purge": true, "confirm-without-counting": true}
 
 // TestMutants reports which hand-made mutations the histories find. It is a survey, see
