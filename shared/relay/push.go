@@ -112,12 +112,18 @@ func (m *Member) wakeAt() time.Time {
 // WakeAgain asks for the pushes that may have been lost with a process.
 func (r *Relay) WakeAgain(ctx context.Context, m *Member, seq int64) error {
 	b := jobBody{Group: m.Group, Member: m.Key, Seq: seq, InTurn: true}
+	last := clock.Bounded(m.wakeAt(), r.now(), r.Limits().WakeInterval)
+	ahead := last.After(r.now())
+	if m.wakeWaits() && !ahead {
+		// This push stands for that wake, and takes its mark away: the clock may be wrong now.
+		b.Due = m.wakeAt().UnixMilli()
+	}
 	if err := r.sendJob(ctx, JobPush, "", b); err != nil {
 		return err
 	}
 	// One was due at last, and until then nobody asks for another.
 	b.Tries = contentTries
-	if last := clock.Bounded(m.wakeAt(), r.now(), r.Limits().WakeInterval); m.wakeWaits() && last.After(r.now()) {
+	if m.wakeWaits() && ahead {
 		b.Due = m.wakeAt().UnixMilli()
 		return r.sendJobAt(ctx, JobPush, "", b, last)
 	}
