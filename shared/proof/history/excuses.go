@@ -64,7 +64,7 @@ func (p post) outlived() bool {
 // noticeLost reports that the last ClientPaired about a member was lost behind a sign of life.
 func (n *namespace) noticeLost(member int) bool {
 	p := n.notices[member]
-	return p.at > n.heard[member] && p.outlived()
+	return p.at != 0 && !n.heardSince(member, p.at) && p.outlived()
 }
 
 // mayHavePaired reports that a token may have worked. A function that handles the Auth again

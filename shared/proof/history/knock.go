@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -89,7 +90,19 @@ func newKnocks(h *History) household {
 	return k
 }
 
-func (k *knocks) post(path, token, body string) error {
+// post repeats a call that has no answer: on a busy machine the relay's timeouts may end it.
+func (k *knocks) post(path, token, body string) (err error) {
+	for range 5 {
+		if err = k.postOnce(path, token, body); err == nil || errors.Is(err, errRefused) || k.h.House != Process {
+			break
+		}
+	}
+	return err
+}
+
+var errRefused = errors.New("refused")
+
+func (k *knocks) postOnce(path, token, body string) error {
 	conn, err := k.h.relay.Dial()
 	if err != nil {
 		return err
@@ -100,7 +113,7 @@ func (k *knocks) post(path, token, body string) error {
 		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", k.id, path, forwarded(1), token, len(body), body)
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err == nil && res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", path, res.Status)
+		return fmt.Errorf("%s is %w with %s", path, errRefused, res.Status)
 	}
 	return err
 }
@@ -113,10 +126,10 @@ func (k *knocks) newID() string {
 
 func (k *knocks) newToken() string { return base64.RawURLEncoding.EncodeToString(k.h.bytes(32)) }
 
-func (k *knocks) pair() {
+func (k *knocks) pair() *exchange {
 	c := &client{id: k.newID(), token: k.newToken()}
 	k.clients = append(k.clients, c)
-	k.begin(c, c.id, "/v1/address/"+k.address+"/request/"+c.id)
+	return k.begin(c, c.id, "/v1/address/"+k.address+"/request/"+c.id)
 }
 
 func (k *knocks) ask(c *client) *exchange {
@@ -145,6 +158,15 @@ func (k *knocks) do(s Step) {
 		e := k.ask(c)
 		e.thought = s.For / 10
 		k.h.after(between(k.h.rand, s.For/20, s.For/5), e.complete)
+	case "cross": // the client gives up while the device answers, and the device looks what came of it
+		e := k.ask(c)
+		k.h.within(4*slowest, e.complete)
+		k.h.within(3*time.Second, func() { k.device.look(e) })
+	case "ask the absent":
+		k.h.leave(k.device.peer)
+		k.ask(c).pushes = k.h.relay.Pushes() + 1
+	case "pairing off":
+		k.pairingOff()
 	case "burst":
 		count := 2
 		if s.N%60 == 0 {
