@@ -199,7 +199,7 @@ func (r *Relay) RemoveGroup(ctx context.Context, group string, why Removal) erro
 		return err
 	}
 	if root == nil { // an earlier call may have died
-		return r.FinishGroup(ctx, group)
+		return r.CleanGroup(ctx, group)
 	}
 	for tries := 0; tries < maxTries; {
 		members, err := r.Members(ctx, group, root.Generation)
@@ -207,7 +207,7 @@ func (r *Relay) RemoveGroup(ctx context.Context, group string, why Removal) erro
 			return err
 		}
 		if len(members) == 0 {
-			return r.FinishGroup(ctx, group)
+			return r.CleanGroup(ctx, group)
 		}
 		next := members[0]
 		if next.Key == root.Key && len(members) > 1 {
@@ -222,12 +222,4 @@ func (r *Relay) RemoveGroup(ctx context.Context, group string, why Removal) erro
 		}
 	}
 	return fmt.Errorf("failed to remove a group: %w", table.ErrBusy)
-}
-
-// FinishGroup ends the removal of a group whose root is gone.
-func (r *Relay) FinishGroup(ctx context.Context, group string) error {
-	if _, err := r.FinishRemovals(ctx, group); err != nil {
-		return err // the removals must stay: they name the connections to close
-	}
-	return r.CleanGroup(ctx, group)
 }

@@ -95,7 +95,7 @@ func (r *Relay) ForgetPosted(ctx context.Context, id gateway.Conn, mark uint64) 
 // lies ahead is none: by which clock it is later than a post, nobody knows. The member behind
 // the connection is held.
 func (r *Relay) heard(ctx context.Context, c *Conn, at time.Time) error {
-	if len(c.posted) == 0 || c.memberLeft || at.After(r.now().Add(crossing)) {
+	if c.memberLeft || at.After(r.now().Add(crossing)) {
 		return nil
 	}
 	var marks []uint64

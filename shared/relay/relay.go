@@ -237,12 +237,7 @@ func ShortGroup(group string) string {
 }
 
 // Short is a key as it may be logged: its first eight characters.
-func Short(key string) string {
-	if len(key) > 8 {
-		return key[:8]
-	}
-	return key
-}
+func Short(key string) string { return key[:min(len(key), 8)] }
 
 // Refuse makes the answer that refuses an upgrade: an HTTP status, and a JSON body with
 // a code and a message.

@@ -26,7 +26,7 @@ func (m *remembered) take(id gateway.Conn) *Conn {
 }
 
 func (m *remembered) put(c Conn) {
-	c.pause, c.ahead, c.stale = 0, nil, true
+	c.ahead, c.stale = nil, true
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.of == nil || len(m.of) >= maxRemembered {

@@ -167,6 +167,11 @@ func removedFrom(group string, it table.Item) *Member {
 
 func told(it table.Item) bool { return it.Attrs[attrTold].Kind() != 0 }
 
+// hasToClose reports whether an item is a removal whose connections may still be open.
+func hasToClose(it table.Item) bool {
+	return isRemoval(it.Key) && !told(it) && it.Attrs[attrCloseCode].Num() != 0
+}
+
 // endRemovals ends removals: the others forget the removed members.
 func (r *Relay) endRemovals(ctx context.Context, group string, removals []table.Item) error {
 	if len(removals) == 0 {
@@ -234,6 +239,11 @@ func (r *Relay) CleanGroup(ctx context.Context, group string) error {
 	items, err := table.QueryAll(ctx, r.table, table.Query{Partition: groupPartition(group)})
 	if err != nil {
 		return fmt.Errorf("failed to read a group: %w", err)
+	}
+	if slices.ContainsFunc(items, hasToClose) {
+		if _, err := r.FinishRemovals(ctx, group); err != nil {
+			return err // the removals must stay: they name the connections to close
+		}
 	}
 	for _, it := range items {
 		if it.Attrs[AttrGeneration].Str() != gen.Str() || it.Key == rootItem(group) {

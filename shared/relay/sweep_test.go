@@ -100,3 +100,22 @@ func TestJoinIsNotedBeforeItIsDone(t *testing.T) {
 		t.Errorf("the steps are %v", steps)
 	}
 }
+
+// The operator's deletion has removed all members, and has failed to close one. Only the removal
+// still names that connection, so whoever cleans up must close it first.
+func TestCleaningClosesWhatADeletionLeftOpen(t *testing.T) {
+	for name, cleans := range map[string]func(*home) error{
+		"the sweeper":     func(h *home) error { return errOf(h.r.SweepMembers(h.ctx, group, 0)) },
+		"a new namespace": func(h *home) error { return errOf(h.admits(0)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHome(t)
+			h.front.closeFails = h.phone.id
+			want(t, "the deletion fails", errors.Is(h.operator().ForgetGroup(h.ctx, group), errTrouble), true)
+			want(t, "the first cleaning fails", errors.Is(cleans(h), errTrouble), true)
+			h.front.closeFails = ""
+			h.handled("the second cleaning", cleans(h))
+			want(t, "the phone is closed", h.phone.closed, true)
+		})
+	}
+}

@@ -161,7 +161,7 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
 	m, _, err := d.operated(ctx, group)
 	if errors.Is(err, relay.ErrUnknown) { // an earlier call has died
-		return d.core.FinishGroup(ctx, group)
+		return d.core.CleanGroup(ctx, group)
 	}
 	if err != nil {
 		return err

@@ -20,7 +20,9 @@ var work = must(filepath.Abs("bin/mutants"))
 func main() {
 	only := flag.String("only", "", "a regular expression for the names of mutants, such as ^relay/mailbox/")
 	budget := flag.Duration("time", 4*time.Hour, "the processor time of all tests; the next run goes on from there")
-	with := flag.String("tests", "", "a regular expression for the tests to try, such as a new one")
+	with := flag.String("tests", "", "a regular expression for the tests to try, such as a new one; no cap holds for them")
+	most := flag.Duration("cap", 300*time.Millisecond, "the processor time after which no more tests begin for a mutant")
+	mostInCore := flag.Duration("core-cap", allTests, "the same in relay and relay/mailbox, for a mutant that is not listed as harmless")
 	flag.Parse()
 	wanted, tried := must(regexp.Compile(*only)), must(regexp.Compile(*with))
 	reasons := must(readReasons(string(must(os.ReadFile(reasonsFile)))))
@@ -32,9 +34,20 @@ func main() {
 	if len(chosen) == 0 {
 		log.Fatal("no mutant has such a name")
 	}
+	for _, m := range chosen {
+		if m.allowance = *most; m.strict() && reasons[m.key()] == "" {
+			m.allowance = *mostInCore
+		}
+	}
 	// Most mutants die in a cheap test, so all get those before any gets the dear ones.
 	for depth := 10 * time.Millisecond; depth < allTests && h.left > 0; depth *= 2 {
-		each(h, chosen, func(m *mutant) { h.try(m, depth, tried) })
+		each(h, chosen, func(m *mutant) {
+			if *with != "" {
+				h.try(m, depth, tried)
+			} else {
+				h.try(m, min(depth, m.allowance-h.Verdicts[m.id].Spent), tried)
+			}
+		})
 		log.Printf("%v more for each mutant: %v used", depth, (*budget - h.left).Round(time.Second))
 	}
 	faults := h.report(os.Stdout, all, chosen, reasons)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func mutantsOf(src string) (all []*mutant, text string) {
@@ -26,7 +27,7 @@ const sample = "package p\nfunc f(a int, b bool) { if a-2*3 <= 1+1 && b { a++ } 
 
 func TestRewrite(t *testing.T) {
 	all, text := mutantsOf(sample)
-	const want = "if ((((((Compare(3, 1, Sum(4, false, a,2*3) , 1+1) <= 0) != On(2))) != On(1)) && ((b) != On(1))) != On(1)) { if !On(5) { a++ } }"
+	const want = "if Junction(1, true, ((((Compare(3, 1, Sum(4, false, a,2*3) , 1+1) <= 0) != On(2))) != Is(1)) && ((b) != Is(1))) { if !On(5) { a++ } }"
 	if !strings.Contains(strings.ReplaceAll(text, "mutating.", ""), want) {
 		t.Error(text)
 	}
@@ -34,6 +35,21 @@ func TestRewrite(t *testing.T) {
 	changed, _ := mutantsOf(strings.Replace(sample, "a++", "a--", 1))
 	if moved[0].id != all[0].id || changed[0].id == all[0].id || changed[0].key() != all[0].key() {
 		t.Error("a verdict must go by the text of the function, and a name by that of the change")
+	}
+}
+
+func TestReportSaysWhyAMutantLives(t *testing.T) {
+	all, _ := mutantsOf(sample)
+	m, two := all[0], []*test{{id: 1}, {id: 2}}
+	m.allowance = time.Second
+	for state, v := range map[string]verdict{
+		"survived": {Passed: []uint64{1, 2}, Spent: time.Second}, "capped": {Passed: []uint64{1}, Spent: time.Second}, "unfinished": {Passed: []uint64{1}},
+	} {
+		var out strings.Builder
+		h := &hunt{Verdicts: map[uint64]verdict{m.id: v}, reaching: map[uint64][]*test{m.id: two}}
+		if h.report(&out, all, all[:2], nil); !strings.Contains(out.String(), " 1 "+state) || !strings.Contains(out.String(), " 1 unreached") {
+			t.Error(state, out.String())
+		}
 	}
 }
 

@@ -13,8 +13,10 @@ import (
 
 const reasonsFile = "shared/proof/mutants/survivors.txt"
 
-// strict are the packages in which each survivor has to be in reasonsFile.
-var strict = []string{"relay", "relay/mailbox"}
+// strict reports whether a mutant has to be in reasonsFile if it lives.
+func (m *mutant) strict() bool {
+	return slices.Contains([]string{"relay", "relay/mailbox"}, path.Dir(m.file))
+}
 
 // readReasons maps the names of mutants to the indented sentence below them.
 func readReasons(text string) (map[string]string, error) {
@@ -51,17 +53,19 @@ func (h *hunt) report(w io.Writer, all, chosen []*mutant, reasons map[string]str
 			}
 			continue
 		}
-		state, tests, untried := "survived", len(h.reaching[m.id]), len(h.untried(m, allTests, isTest))
+		state, tests, untried := "survived", len(h.reaching[m.id]), len(h.untried(m))
 		switch {
-		case reason != "" && !strings.HasPrefix(reason, "Open"):
+		case reason != "":
 			state = "harmless"
 		case tests == 0:
 			state = "unreached"
+		case untried > 0 && h.Verdicts[m.id].Spent >= m.allowance:
+			state = "capped"
 		case untried > 0:
 			state = "unfinished"
 		}
 		sums[pkg][state]++
-		if reason == "" && slices.Contains(strict, pkg) {
+		if reason == "" && m.strict() {
 			state = strings.ToUpper(state)
 			unlisted++
 		}
@@ -73,7 +77,7 @@ func (h *hunt) report(w io.Writer, all, chosen []*mutant, reasons map[string]str
 	}
 	for _, pkg := range slices.Sorted(maps.Keys(sums)) {
 		fmt.Fprintf(w, "%-26s", pkg)
-		for _, state := range []string{"mutants", "killed", "harmless", "survived", "unreached", "unfinished"} {
+		for _, state := range []string{"mutants", "killed", "harmless", "survived", "unreached", "capped", "unfinished"} {
 			fmt.Fprintf(w, " %4d %s", sums[pkg][state], state)
 		}
 		fmt.Fprintln(w)

@@ -10,6 +10,7 @@ import (
 	"hash/fnv"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // mutant is one small change of the code.
@@ -20,6 +21,8 @@ type mutant struct {
 	function string
 	change   string
 	id       uint64 // in the cache; it changes with the text of the function
+	// allowance is the processor time after which no more tests begin for it.
+	allowance time.Duration
 }
 
 // key names a mutant without its line.
@@ -155,13 +158,26 @@ var others = map[token.Token]token.Token{
 	token.LSS: token.LEQ, token.LEQ: token.LSS, token.GTR: token.GEQ, token.GEQ: token.GTR,
 }
 
+// junction swaps && and ||. The mutant may skip the right side, which matters even with the same
+// result if that side calls something.
+func (r *rewriter) junction(number int, e *ast.BinaryExpr) {
+	if strings.Contains(strings.ReplaceAll(r.text(e.Y), "len(", ""), "(") {
+		r.flip(number, e, e.X, e.Y) // De Morgan
+		return
+	}
+	r.wrap(e, fmt.Sprintf("mutating.Junction(%d, %t, ", number, e.Op == token.LAND), ")")
+	for _, side := range []ast.Expr{e.X, e.Y} {
+		r.wrap(side, "((", fmt.Sprintf(") != mutating.Is(%d))", number))
+	}
+}
+
 func (r *rewriter) binary(e *ast.BinaryExpr) {
 	swap := func() int {
 		return r.add(e, fmt.Sprintf("%s [%s to %s] %s", r.text(e.X), e.Op, others[e.Op], r.text(e.Y)))
 	}
 	switch e.Op {
 	case token.LAND, token.LOR:
-		r.flip(swap(), e, e.X, e.Y) // De Morgan
+		r.junction(swap(), e)
 	case token.EQL, token.NEQ:
 		r.flip(r.add(e, "negate "+r.text(e)), e)
 	case token.LSS, token.LEQ, token.GTR, token.GEQ:

@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/gob"
 	"fmt"
@@ -36,6 +35,7 @@ type baseline struct {
 type verdict struct {
 	Killer uint64
 	Passed []uint64
+	Spent  time.Duration
 }
 
 // hunt is one run of the tool. Its exported fields are the cache.
@@ -47,20 +47,13 @@ type hunt struct {
 	left     time.Duration
 	saved    time.Time
 	reaching map[uint64][]*test
-	kills    map[kill]int
-	misses   map[uint64]int // by test: how many mutants have passed it
-}
-
-// kill says that a test has killed in a function, or in any. Then it is likely to kill there again.
-type kill struct {
-	test           uint64
-	file, function string
+	records  map[place]record
 }
 
 func newHunt(budget time.Duration) *hunt {
 	h := &hunt{
 		Baselines: map[uint64]baseline{}, Verdicts: map[uint64]verdict{},
-		left: budget, reaching: map[uint64][]*test{}, kills: map[kill]int{}, misses: map[uint64]int{},
+		left: budget, reaching: map[uint64][]*test{}, records: map[place]record{},
 	}
 	if data, err := os.ReadFile(filepath.Join(work, "cache")); err == nil {
 		check(gob.NewDecoder(bytes.NewReader(data)).Decode(h))
@@ -78,7 +71,7 @@ func (h *hunt) save() {
 // each calls f on all processors, with h.mu held.
 func each[T any](h *hunt, all []T, f func(T)) {
 	var running sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
+	for range 2 * runtime.GOMAXPROCS(0) { // some tests sleep, and some mutants hang
 		running.Go(func() {
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -152,16 +145,8 @@ func (h *hunt) measure(all []*mutant, tests []*test) {
 	})
 	log.Printf("%d mutants, %d tests; %d are slow or fail here, and do not judge: %s", len(all), len(tests), len(unused), write("unused.txt", []byte(strings.Join(unused, ""))))
 	for _, m := range all {
-		h.noteKill(m)
-		for _, id := range h.Verdicts[m.id].Passed {
-			h.misses[id]++
-		}
+		h.recall(m)
 	}
-}
-
-func (h *hunt) noteKill(m *mutant) {
-	h.kills[kill{h.Verdicts[m.id].Killer, m.file, m.function}]++
-	h.kills[kill{test: h.Verdicts[m.id].Killer}]++
 }
 
 // killer is the test that has killed a mutant, nil if none has.
@@ -174,30 +159,12 @@ func (h *hunt) killer(m *mutant) *test {
 	return nil
 }
 
-// untried are the next tests for a mutant, which cost about depth together. Those come first whose
-// kills have cost least.
-func (h *hunt) untried(m *mutant, depth time.Duration, names *regexp.Regexp) (next []*test) {
-	price := func(t *test) time.Duration {
-		b := h.Baselines[t.id]
-		kills := (1 + h.kills[kill{t.id, m.file, m.function}]) * (1 + min(h.kills[kill{test: t.id}], h.misses[t.id]))
-		return b.Cost * time.Duration(2+h.misses[t.id]) / time.Duration(kills)
-	}
-	slices.SortFunc(h.reaching[m.id], func(a, b *test) int { return cmp.Compare(price(a), price(b)) })
-	for _, t := range h.reaching[m.id] {
-		if depth > 0 && names.MatchString(t.name) && !slices.Contains(h.Verdicts[m.id].Passed, t.id) {
-			next = append(next, t)
-			depth -= h.Baselines[t.id].Cost
-		}
-	}
-	return next
-}
-
 // try sets tests on a mutant until one kills it.
 func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
-	if h.left <= 0 || h.killer(m) != nil {
+	if h.left <= 0 || depth <= 0 || h.killer(m) != nil {
 		return
 	}
-	for next := h.untried(m, depth, names); len(next) > 0; {
+	for next := h.next(m, depth, names); len(next) > 0; {
 		first := next[0]
 		together := func(t *test) bool { return t.pkg == first.pkg && t.start == first.start }
 		batch := slices.DeleteFunc(slices.Clone(next), func(t *test) bool { return !together(t) })
@@ -212,8 +179,8 @@ func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 		}
 		for _, t := range batch {
 			if passes, _ := h.passes(m, t); !passes {
-				h.Verdicts[m.id] = verdict{t.id, h.Verdicts[m.id].Passed}
-				h.noteKill(m)
+				h.Verdicts[m.id] = verdict{Killer: t.id, Passed: h.Verdicts[m.id].Passed}
+				h.note(t.id, m, record{kills: 1})
 				return
 			}
 		}
@@ -228,9 +195,10 @@ func (h *hunt) passes(m *mutant, tests ...*test) (bool, string) {
 	}
 	b, out := h.run(tests, limit, wall, fmt.Sprint("MUTANT=", m.number))
 	if b.Passes {
+		v.Spent += b.Cost
 		h.Verdicts[m.id] = v
 		for _, t := range tests {
-			h.misses[t.id]++
+			h.note(t.id, m, record{misses: 1})
 		}
 	}
 	return b.Passes, out

@@ -120,12 +120,10 @@ func (b *Mailbox) confirmTogether(ctx context.Context, t relay.Trace, lane strin
 	if owed != 0 {
 		add[attrOwed] = -owed
 	}
-	if len(add) > 0 {
-		m := &relay.Member{Group: t.Group, Key: t.To, Lane: lane}
-		update := m.WriteOp(nil, m.IfLane())
-		update.Add = add
-		ops = append(ops, update)
-	}
+	m := &relay.Member{Group: t.Group, Key: t.To, Lane: lane}
+	update := m.WriteOp(nil, m.IfLane())
+	update.Add = add
+	ops = append(ops, update)
 	if err := b.core.Table().Transact(ctx, ops); err != nil {
 		return err
 	}

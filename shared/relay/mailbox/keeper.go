@@ -75,13 +75,13 @@ func (b *Mailbox) Push(ctx context.Context, offline *relay.Member, seq int64) (p
 		return push.Notification{}, false, err
 	}
 	n, ok := b.dialect.Wake(m.Member, e.frame)
-	if left := e.expires.Sub(b.core.Now()); !e.expires.IsZero() && left > 0 && left < n.TTL {
-		n.TTL = left
+	if left := e.expires.Sub(b.core.Now()); left > 0 {
+		n.TTL = min(n.TTL, left)
 	}
 	if ok && e.seq != seq {
 		n, err = n.AsWake() // a push with the content of that frame was asked for already
 	}
-	return n, ok && err == nil, err
+	return n, ok, err
 }
 
 // waiting returns the stored frame with a number; if that is gone, the oldest that

@@ -57,6 +57,18 @@ func On(n int) bool {
 	return n == chosen
 }
 
+// Is is On for a place that does not count as reached.
+func Is(n int) bool { return n == chosen }
+
+// Junction finishes a && or a || whose operands the mutant has negated, by De Morgan. A && that is
+// true and a || that is false have equal operands, so the mutant would have changed nothing.
+func Junction(n int, and, result bool) bool {
+	if result != and {
+		On(n)
+	}
+	return result != Is(n)
+}
+
 func note(n int) {
 	if !noted[n].Load() && !noted[n].Swap(true) {
 		fmt.Fprintln(reached, n)

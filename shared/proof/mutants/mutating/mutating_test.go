@@ -4,6 +4,19 @@ package mutating
 
 import "testing"
 
+func TestJunctionBecomesTheOther(t *testing.T) {
+	chosen = 1
+	for i := range 4 {
+		a, b := i&1 != 0, i&2 != 0
+		for n, want := range map[int][2]bool{1: {a || b, a && b}, 2: {a && b, a || b}} {
+			x, y := a != Is(n), b != Is(n)
+			if got := [2]bool{Junction(n, true, x && y), Junction(n, false, x || y)}; got != want {
+				t.Error(n, a, b, got)
+			}
+		}
+	}
+}
+
 func TestOnlyTheChosenMutantIsOn(t *testing.T) {
 	chosen = 1
 	got := [...]int{
