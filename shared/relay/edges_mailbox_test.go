@@ -192,8 +192,7 @@ func TestQuotaReadsOnlyWhatIsNewInALane(t *testing.T) {
 }
 
 func TestDrainWatchesAPhoneForAnAnswer(t *testing.T) {
-	h := &home{stage: begin(t), t: t, ctx: t.Context()}
-	h.agent, h.phone = h.bothOnline()
+	h := singleHome(t)
 	h.says(h.agent, 1, "one")
 	want(t, "watches without the setting", h.checks(h.phone), 0)
 	h.limit(func(l *relay.Limits) { l.Silence = time.Second })

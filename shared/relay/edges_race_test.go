@@ -1,10 +1,12 @@
 package relay_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"blindpost/shared/gateway"
@@ -96,5 +98,54 @@ func TestFailedReadIsNoAbsence(t *testing.T) {
 	} {
 		h.onceBefore(func(relay.Step) bool { return true }, fails)
 		want(t, name, errors.Is(read(), errTrouble), true)
+	}
+}
+
+func TestConnectionEndsBeforeItsMemberIsHeld(t *testing.T) {
+	h := singleHome(t)
+	h.onceAfter(func(s relay.Step) bool { return s.Touches(connItem(h.phone)) }, func() error { return h.end(h.phone) })
+	h.says(h.phone, 0, "late")
+	wantHeard(t, h.agent)
+}
+
+func TestConnectionEndsWhileItWaitsForItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, agent, first, second, spoke := redials(t)
+		s.elsewhere(func() { s.disconnect(first); s.disconnect(second) })
+		<-spoke
+		wantHeard(t, agent)
+	})
+}
+
+func TestHeldConnectionKeepsOthersFromItsMember(t *testing.T) {
+	h := newHome(t)
+	_, release, err := h.r.HoldConn(h.ctx, h.phone.id)
+	h.handled("the hold", err)
+	defer release()
+	ended, cancel := context.WithCancel(h.ctx)
+	cancel()
+	want(t, "a second handler waits", errors.Is(errOf(h.r.Hold(ended, group, keyOf(1))), context.Canceled), true)
+}
+
+func TestJoinReportsARecordThatItCannotPutBack(t *testing.T) {
+	h := newHome(t)
+	h.onceBefore(writes(memberItem(1)), func() error {
+		h.onceBefore(func(relay.Step) bool { return true }, fails)
+		return table.ErrCondition
+	})
+	l := h.connect()
+	want(t, "reported", errors.Is(errOf(h.r.Join(h.ctx, h.conn(l), relay.Joining{Member: h.member(t, 1)})), errTrouble), true)
+	h.expires(connItem(l))
+}
+
+// Before its admission is complete nobody holds the member. After it has left, it was woken already.
+func TestFrameOutsideAMembershipIsNoSignOfLife(t *testing.T) {
+	for attr, v := range map[string]int64{"ok": 0, "lf": 1} {
+		h := newHome(t)
+		h.says(h.agent, 1, "one")
+		h.set(connItem(h.phone), attr, table.Number(v))
+		h.now = h.now.Add(3 * time.Second)
+		h.frame(h.phone, marshal(presenceRequest()), false)
+		want(t, attr, h.waits(t, 1), 1)
 	}
 }

@@ -210,3 +210,45 @@ func TestTokenComesAndGoesWithItsTime(t *testing.T) {
 	after(updateWake(m, noon, true))
 	same(t, "a wake waits", after(updateWake(m, noon, false)).wakeWaits(), false)
 }
+
+// addresser takes every frame for a message.
+type addresser struct {
+	Dialect
+	Addresser
+}
+
+func (addresser) Name() string                        { return "" }
+func (addresser) Recipient(gateway.FrameEvent) string { return "to" }
+
+func TestWhichConnectionTakesTheShortcut(t *testing.T) {
+	for name, x := range map[string]struct {
+		change func(*Conn, *Options)
+		takes  bool
+	}{
+		"admitted":        {func(*Conn, *Options) {}, true},
+		"without limits":  {func(_ *Conn, o *Options) { o.ConnRecordTTL, o.Limits = 0, Limits{} }, true},
+		"not admitted":    {func(c *Conn, _ *Options) { c.Admitted = false }, false},
+		"before its turn": {func(c *Conn, _ *Options) { c.after = "old" }, false},
+		"lost":            {func(c *Conn, _ *Options) { c.memberLeft = true }, false},
+		"expired":         {func(c *Conn, _ *Options) { c.At = noon.Add(-time.Hour) }, false},
+		"flooding":        {func(c *Conn, _ *Options) { c.messages.N = 9 }, false},
+	} {
+		c, o := &Conn{ID: "c", Group: "g", Admitted: true, At: noon}, Options{Distributed: true, ConnRecordTTL: time.Hour, Limits: Limits{MessagesPerMinute: 9}}
+		x.change(c, &o)
+		r := bare(o)
+		r.Use(addresser{})
+		r.remember(addresser{}, c)
+		r.remember(addresser{}, &Conn{ID: "other", Group: "g", Admitted: true})
+		c, _, _ = r.recall(gateway.FrameEvent{Conn: "c"})
+		same(t, name, c != nil, x.takes)
+		same(t, "a record that was not read is saved", c != nil && r.SaveConn(t.Context(), c) == nil, false)
+		c, _, _ = r.recall(gateway.FrameEvent{Conn: "c"})
+		same(t, "after a frame that has failed", c, nil)
+	}
+}
+
+func TestMembersThatWereReadAheadServeOnce(t *testing.T) {
+	r, c := bare(Options{}), &Conn{Group: "g", ahead: &membersAhead{"to", []table.Item{{}, {Attrs: table.Attrs{}}}}}
+	finds := func(key string) bool { _, other, _ := r.SelfAnd(t.Context(), c, key); return other != nil }
+	same(t, "found", []bool{finds("another"), finds("to"), finds("to")}, []bool{false, true, false})
+}

@@ -79,3 +79,24 @@ func TestShortcut_RateLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestShortcut_ReplacedAndEndedInAnotherProcess(t *testing.T) {
+	s, agent, phone := remembers(t)
+	s.elsewhere(func() { s.comes(1); s.disconnect(phone) })
+	s.handled("a late frame", s.deliver(phone, message(actors[0].pub, []byte("late"), true), "late"))
+	wantHeard(t, agent, "one", "two")
+}
+
+func TestShortcut_FailedReadIsReported(t *testing.T) {
+	s, _, phone := remembers(t)
+	s.onceBefore(func(relay.Step) bool { return true }, fails)
+	want(t, "it fails", s.deliver(phone, message(actors[0].pub, []byte("three"), true), "three") != nil, true)
+}
+
+func TestShortcut_SmallestLimitThatIsCountedInMemory(t *testing.T) {
+	h := newHome(t, func(o *relay.Options) { o.Limits.MessagesPerMinute = 32 })
+	for _, words := range numbered(33) {
+		h.saysLive(h.phone, 0, words)
+	}
+	wantHeard(t, h.agent, numbered(32)...)
+}

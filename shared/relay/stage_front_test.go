@@ -41,6 +41,8 @@ type line struct {
 	who    string         // the key behind it; "" before Auth
 	wire   [][]byte       // what the peer has sent and the relay has not handled
 	last   map[string]int // number of the last message, by sender
+	// unanswered is since when the front waits for an answer.
+	unanswered time.Time
 }
 
 var _ gateway.Front = (*front)(nil)
@@ -126,7 +128,7 @@ func (f *front) Stat(_ context.Context, id gateway.Conn) (gateway.Stat, error) {
 	if l := f.conns[id]; l == nil || l.closed || l.over || id == f.denies {
 		return gateway.Stat{}, gateway.ErrGone
 	}
-	return gateway.Stat{LastActiveAt: f.conns[id].active}, nil
+	return gateway.Stat{LastActiveAt: f.conns[id].active, Unanswered: f.conns[id].unanswered}, nil
 }
 
 func (f *front) Gone(id gateway.Conn) bool { return f.conns[id] == nil || f.conns[id].over }

@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/gob"
 	"fmt"
 	"log"
@@ -21,13 +20,13 @@ import (
 	"time"
 )
 
-// A fast test passes within so much processor time, and so much time on the clock.
-const fast, fastWall = time.Second, 20 * time.Second
+// A fast test passes within so much processor time, and so much idle time.
+const fast, fastIdle = time.Second, 5 * time.Second
 
 // baseline is what a test does without a mutant.
 type baseline struct {
 	Passes     bool
-	Cost, Wall time.Duration
+	Cost, Idle time.Duration
 	Reaches    []uint64
 }
 
@@ -89,7 +88,7 @@ func each[T any](h *hunt, all []T, f func(T)) {
 }
 
 // run runs tests of one package in one process.
-func (h *hunt) run(tests []*test, limit, wall time.Duration, env string) (b baseline, output string) {
+func (h *hunt) run(tests []*test, limit, idle time.Duration, env string) (b baseline, output string) {
 	h.mu.Unlock()
 	defer func() { h.mu.Lock(); h.left -= b.Cost }()
 	var names []string
@@ -98,22 +97,45 @@ func (h *hunt) run(tests []*test, limit, wall time.Duration, env string) (b base
 	}
 	tmp := must(os.MkdirTemp("", "mutant"))
 	defer os.RemoveAll(tmp)
-	ctx, cancel := context.WithTimeout(context.Background(), wall)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, tests[0].binary(), "-test.short", "-test.failfast", "-test.run=^("+strings.Join(names, "|")+")$")
+	cmd := exec.Command(tests[0].binary(), "-test.short", "-test.failfast", "-test.run=^("+strings.Join(names, "|")+")$")
 	// Without a PATH no test builds a binary, which would have no mutants.
 	cmd.Env = []string{
 		env, "MUTANT_LIMIT=" + limit.String(), "TMPDIR=" + tmp, "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("START=", tests[0].start), "SEEDS=5",
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms",
 	}
 	cmd.Dir, cmd.WaitDelay, cmd.SysProcAttr = "shared/"+tests[0].pkg, time.Second, &syscall.SysProcAttr{Setpgid: true}
-	began := time.Now()
-	out, err := cmd.CombinedOutput()
-	if cmd.ProcessState == nil {
-		check(err)
-	}
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
+	check(cmd.Start())
+	idle, err := await(cmd, idle)
 	syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // what the test has started
-	return baseline{Passes: err == nil, Cost: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), Wall: time.Since(began)}, string(out)
+	return baseline{Passes: err == nil, Cost: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), Idle: idle}, out.String()
+}
+
+// await kills a process that has been idle for too long. On Linux a wait for the processor does not
+// count, so a busy machine kills no mutant.
+func await(cmd *exec.Cmd, most time.Duration) (idle time.Duration, _ error) {
+	const tick = 100 * time.Millisecond
+	done := make(chan error)
+	go func() { done <- cmd.Wait() }()
+	for {
+		select {
+		case err := <-done:
+			return idle, err
+		case <-time.After(tick):
+		}
+		if !slices.ContainsFunc(must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", cmd.Process.Pid))), runnable) {
+			idle += tick
+		}
+		if idle > most {
+			cmd.Process.Kill()
+		}
+	}
+}
+
+func runnable(thread string) bool {
+	stat, _ := os.ReadFile(thread) // it may have ended
+	return bytes.Contains(stat, []byte(") R "))
 }
 
 // measure finds the fast tests and the mutants that each one reaches.
@@ -129,7 +151,7 @@ func (h *hunt) measure(all []*mutant, tests []*test) {
 		if !known || failed || slices.ContainsFunc(b.Reaches, func(id uint64) bool { return !exists[id] }) {
 			path := write(fmt.Sprint("reached", t.id), nil)
 			defer os.Remove(path)
-			if b, _ = h.run([]*test{t}, fast, fastWall, "MUTANT_REACHED="+path); b.Passes {
+			if b, _ = h.run([]*test{t}, fast, fastIdle, "MUTANT_REACHED="+path); b.Passes {
 				for number := range strings.FieldsSeq(string(must(os.ReadFile(path)))) {
 					b.Reaches = append(b.Reaches, all[must(strconv.Atoi(number))-1].id)
 				}
@@ -188,12 +210,12 @@ func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 }
 
 func (h *hunt) passes(m *mutant, tests ...*test) (bool, string) {
-	limit, wall, v := 150*time.Millisecond, 3*time.Second, h.Verdicts[m.id]
+	limit, idle, v := 150*time.Millisecond, time.Second, h.Verdicts[m.id]
 	for _, t := range tests {
 		b := h.Baselines[t.id]
-		limit, wall, v.Passed = limit+3*b.Cost, wall+2*b.Wall+20*b.Cost, append(v.Passed, t.id)
+		limit, idle, v.Passed = limit+3*b.Cost, idle+3*b.Idle+5*b.Cost, append(v.Passed, t.id)
 	}
-	b, out := h.run(tests, limit, wall, fmt.Sprint("MUTANT=", m.number))
+	b, out := h.run(tests, limit, idle, fmt.Sprint("MUTANT=", m.number))
 	if b.Passes {
 		v.Spent += b.Cost
 		h.Verdicts[m.id] = v
