@@ -181,3 +181,59 @@ func TestRefusedStrangerReadsNoGroup(t *testing.T) {
 	h.onceBefore(func(s relay.Step) bool { return strings.HasPrefix(s.Key.Partition, relay.GroupPrefix) }, fails)
 	h.handled("the frame", h.deliver(h.connect(), presenceRequest(), "first"))
 }
+
+func TestExpiredGroupHasNoRemovalToFinish(t *testing.T) {
+	h := newHome(t)
+	h.frame(h.agent, marshal(authorize()), false)
+	h.reap()
+	h.disconnect(h.agent)
+	h.onceBefore(func(s relay.Step) bool { return s.Touches(relay.GroupItem(group, "gone/")) }, fails)
+	h.handled("the deletion", errOf(h.r.DeleteGroup(h.ctx, h.member(t, 0))))
+}
+
+func TestFailedPushWaitsAtLeastItsPause(t *testing.T) {
+	h := newHome(t)
+	h.asleep(1)
+	h.down = true
+	h.jobsOf(h.job("push"))
+	want(t, "the pause without its jitter", h.jobs[0].At.Sub(h.now).Truncate(250*time.Millisecond), 500*time.Millisecond)
+}
+
+func TestConnectedPhoneWithNothingToConfirmGetsNoPush(t *testing.T) {
+	h := newHome(t)
+	h.stall()
+	h.handled("a wake", h.r.Wake(h.ctx, group, keyOf(1), 1))
+	h.handled("its job", h.job("push")())
+	want(t, "pushes", h.pushes, 0)
+}
+
+func TestDrainAsksForALook(t *testing.T) {
+	h := newHome(t)
+	h.asleep(1)
+	want(t, "looks", h.checks(h.comes(1)), 1)
+}
+
+func TestSweeperFindsALostMemberWithoutARecord(t *testing.T) {
+	h := newHome(t)
+	h.expires(connItem(h.phone))
+	h.phone.closed = true
+	h.handled("a sweep", h.sweeps()())
+	h.runJobs()
+	wantPresence(t, h.agent, 1, offline)
+}
+
+func TestLookComesWhenTheOldestPostIsDue(t *testing.T) {
+	h := newHome(t)
+	h.says(h.agent, 1, "one")
+	look := h.job("silent")
+	h.now = h.now.Add(-time.Minute)
+	h.jobsOf(look)
+	want(t, "the next look", h.jobs[0].At.Sub(h.now), time.Minute)
+}
+
+func TestLostFirstConnectionOfARemovedMemberHasNoneBefore(t *testing.T) {
+	h := newHome(t)
+	h.r.ReportLost(h.ctx, h.member(t, 1))
+	h.frame(h.agent, marshal(authorize()), false)
+	want(t, "jobs", h.jobsOf(h.job("gone")), "end")
+}

@@ -149,3 +149,32 @@ func TestFrameOutsideAMembershipIsNoSignOfLife(t *testing.T) {
 		want(t, attr, h.waits(t, 1), 1)
 	}
 }
+
+func TestOnlyAFunctionStandsBackAfterFourTries(t *testing.T) {
+	for name, send := range map[string]func(*home){
+		"live": func(h *home) { h.letter(relay.ClassLive, 1) },
+		"notice": func(h *home) {
+			h.handled("a notice", h.boxes().Notify(h.ctx, h.member(h.t, 1), relay.Frame{Data: []byte("x")}))
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			for quick, h := range map[int]*home{4: newHome(t), 6: singleHome(t)} {
+				h.draining()
+				tries, prompt, last := 0, 0, time.Now()
+				h.table.Before = func(s relay.Step) error {
+					if s.Read || tries == 6 {
+						return nil
+					}
+					if tries++; time.Since(last) == 0 {
+						prompt++
+					}
+					time.Sleep(time.Second)
+					last = time.Now()
+					return table.ErrCondition
+				}
+				send(h)
+				want(t, name+": tries without a pause", prompt, quick)
+			}
+		})
+	}
+}

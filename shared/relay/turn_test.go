@@ -159,3 +159,13 @@ func TestHangUpAndRedial_FoundGone(t *testing.T) {
 		wantHeard(t, agent, "one", "two")
 	})
 }
+
+func TestNoOtherProcessWaitsInVainAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, _, second, spoke := redials(t)
+		<-spoke
+		began := time.Now()
+		s.elsewhere(func() { s.says(second, 0, "five") })
+		want(t, "the wait", time.Since(began), 0)
+	})
+}

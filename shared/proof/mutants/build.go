@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
@@ -29,7 +30,7 @@ var (
 	simulations = map[string]int{"proof/skald/sim": 60, "proof/agentknock/sim": 15, "proof/aelos/sim": 15}
 )
 
-// test is one test function, or a few schedules.
+// test is one test function, one story of a conformance suite, or a few schedules.
 type test struct {
 	pkg, name string
 	start     int    // the first seed
@@ -89,11 +90,31 @@ func testsOf(pkg string) (tests []*test) {
 		f := must(parser.ParseFile(token.NewFileSet(), name, src, parser.SkipObjectResolution))
 		for _, d := range f.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv == nil && isTest.MatchString(fn.Name.Name) && fn.Name.Name != "TestMain" {
-				tests = append(tests, &test{pkg, fn.Name.Name, 1, hash(pkg + string(src[fn.Pos()-f.FileStart:fn.End()-f.FileStart]))})
+				whole := &test{pkg, fn.Name.Name, 1, hash(pkg + string(src[fn.Pos()-f.FileStart:fn.End()-f.FileStart]))}
+				tests = append(tests, whole.parts()...)
 			}
 		}
 	}
 	return tests
+}
+
+var storyName = regexp.MustCompile(`Name:\s+"(\w+_\w+)"`)
+
+// parts are the stories of a conformance suite, which is too slow as a whole, or else the test itself.
+func (t *test) parts() (parts []*test) {
+	if !slices.Contains(judges, t.pkg) || !strings.HasSuffix(t.name, "Conformance") {
+		return []*test{t}
+	}
+	for _, file := range must(filepath.Glob(filepath.Join("shared", t.pkg, "../conformance/*.go"))) {
+		src := string(must(os.ReadFile(file)))
+		for _, match := range storyName.FindAllStringSubmatch(src, -1) {
+			parts = append(parts, &test{t.pkg, t.name + "/" + match[1], 1, hash(match[1] + src)})
+		}
+	}
+	if len(parts) == 0 {
+		log.Fatal("found no story of ", t.name)
+	}
+	return parts
 }
 
 // write replaces a file in the work folder at once, and returns its path.

@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"math"
 	"regexp"
 	"slices"
 	"time"
@@ -34,11 +35,19 @@ func (h *hunt) note(test uint64, m *mutant, more record) {
 	}
 }
 
-// recall notes what the cache knows of a mutant.
-func (h *hunt) recall(m *mutant) {
+// learn notes a kill, and the tests that have missed that mutant. A miss of a living mutant says
+// nothing about a test: perhaps none can kill it.
+func (h *hunt) learn(m *mutant) {
 	h.note(h.Verdicts[m.id].Killer, m, record{kills: 1})
 	for _, id := range h.Verdicts[m.id].Passed {
 		h.note(id, m, record{misses: 1})
+	}
+}
+
+// recall notes what the cache knows of a mutant.
+func (h *hunt) recall(m *mutant) {
+	if h.killer(m) != nil {
+		h.learn(m)
 	}
 	for _, t := range h.reaching[m.id] {
 		h.note(t.id, m, record{share: 1 / float64(len(h.reaching[m.id]))})
@@ -53,7 +62,9 @@ func (h *hunt) promise(t *test, m *mutant) float64 {
 		r := h.records[p]
 		chance, share = (r.kills+4*chance)/(r.kills+r.misses+4), share/8+r.share
 	}
-	return (chance + 0.02) * share / h.Baselines[t.id].Cost.Seconds()
+	b := h.Baselines[t.id]
+	focus := math.Sqrt(share / float64(len(b.Reaches)))
+	return focus * (chance + 0.1) / (b.Cost + b.Idle/4).Seconds()
 }
 
 // untried are the tests that reach a mutant and have not met it.

@@ -21,7 +21,7 @@ import (
 )
 
 // A fast test passes within so much processor time, and so much idle time.
-const fast, fastIdle = time.Second, 5 * time.Second
+const fast, fastIdle = time.Second, 500 * time.Millisecond
 
 // baseline is what a test does without a mutant.
 type baseline struct {
@@ -93,11 +93,11 @@ func (h *hunt) run(tests []*test, limit, idle time.Duration, env string) (b base
 	defer func() { h.mu.Lock(); h.left -= b.Cost }()
 	var names []string
 	for _, t := range tests {
-		names = append(names, t.name)
+		names = append(names, "^"+strings.ReplaceAll(t.name, "/", "$/^")+"$")
 	}
 	tmp := must(os.MkdirTemp("", "mutant"))
 	defer os.RemoveAll(tmp)
-	cmd := exec.Command(tests[0].binary(), "-test.short", "-test.failfast", "-test.run=^("+strings.Join(names, "|")+")$")
+	cmd := exec.Command(tests[0].binary(), "-test.short", "-test.failfast", "-test.run="+strings.Join(names, "|"))
 	// Without a PATH no test builds a binary, which would have no mutants.
 	cmd.Env = []string{
 		env, "MUTANT_LIMIT=" + limit.String(), "TMPDIR=" + tmp, "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("START=", tests[0].start), "SEEDS=5",
@@ -147,7 +147,7 @@ func (h *hunt) measure(all []*mutant, tests []*test) {
 	var unused []string
 	each(h, tests, func(t *test) {
 		b, known := h.Baselines[t.id]
-		failed := !b.Passes && b.Cost < fast/2 // and may have been mended since
+		failed := !b.Passes && b.Cost < fast/2 && b.Idle <= fastIdle // and may have been mended since
 		if !known || failed || slices.ContainsFunc(b.Reaches, func(id uint64) bool { return !exists[id] }) {
 			path := write(fmt.Sprint("reached", t.id), nil)
 			defer os.Remove(path)
@@ -202,7 +202,7 @@ func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 		for _, t := range batch {
 			if passes, _ := h.passes(m, t); !passes {
 				h.Verdicts[m.id] = verdict{Killer: t.id, Passed: h.Verdicts[m.id].Passed}
-				h.note(t.id, m, record{kills: 1})
+				h.learn(m)
 				return
 			}
 		}
@@ -219,9 +219,6 @@ func (h *hunt) passes(m *mutant, tests ...*test) (bool, string) {
 	if b.Passes {
 		v.Spent += b.Cost
 		h.Verdicts[m.id] = v
-		for _, t := range tests {
-			h.note(t.id, m, record{misses: 1})
-		}
 	}
 	return b.Passes, out
 }
