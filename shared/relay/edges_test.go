@@ -252,3 +252,11 @@ func TestMembersThatWereReadAheadServeOnce(t *testing.T) {
 	finds := func(key string) bool { _, other, _ := r.SelfAnd(t.Context(), c, key); return other != nil }
 	same(t, "found", []bool{finds("another"), finds("to"), finds("to")}, []bool{false, true, false})
 }
+
+// A second release would let a third handler in beside the second.
+func TestMemberOfAnEndedConnectionIsReleasedOnce(t *testing.T) {
+	releases := 0
+	_, release, _ := readHeld(func() { releases++ }, func() (*Conn, error) { return nil, nil })
+	release()
+	same(t, "releases", releases, 1)
+}

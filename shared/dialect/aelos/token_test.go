@@ -360,3 +360,14 @@ func FuzzToken(f *testing.F) {
 		}
 	})
 }
+
+func TestNoTwoBoatsShareAGroup(t *testing.T) {
+	groups := map[string]bool{}
+	for _, ids := range [][2]string{{"ab", "c"}, {"a", "bc"}, {"ab", "d"}, {"a\x00", "c"}, {"a", "\x00c"}} {
+		group := groupOf(ids[0], ids[1])
+		if groups[group] {
+			t.Errorf("%q is in the group of another boat", ids)
+		}
+		groups[group] = true
+	}
+}

@@ -253,3 +253,14 @@ func TestNothingIsWrittenOfWhatIsForgotten(t *testing.T) {
 		t.Errorf("the exchange: %v", err)
 	}
 }
+
+// The record of an attempt expires. Then only the client keeps others from its id.
+func TestAttemptNeedsTokenAndAddressOfItsClient(t *testing.T) {
+	own, other := make([]byte, 32), append(make([]byte, 31), 1)
+	client := &clientRecord{State: stateActive, Token: own, Address: "own"}
+	for i, a := range []attempt{{Token: own, Address: "own"}, {Token: other, Address: "own"}, {Token: own, Address: "other"}} {
+		if admitted := a.admits(client) == nil; admitted != (i == 0) {
+			t.Errorf("attempt %d is admitted: %t", i, admitted)
+		}
+	}
+}

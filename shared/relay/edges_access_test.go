@@ -1,0 +1,74 @@
+package relay_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+// Who gets into a namespace, at the edges that `make mutants` has found untested in Skald.
+
+func TestWindowOfAnEarlierNamespaceAdmitsNobody(t *testing.T) {
+	h := newHome(t)
+	h.set(relay.GroupItem(group, "pairing"), relay.AttrGeneration, table.String("earlier"))
+	want(t, "paired", h.canPair(0), false)
+}
+
+func TestExpiredNamespaceAdmitsNoPhoneBeforeTheSweeperComes(t *testing.T) {
+	h := newHome(t)
+	h.asleep(0)
+	h.disconnect(h.agent)
+	h.later(400 * 24 * time.Hour)
+	want(t, "the answer", h.comes(1).got[0].GetAuthError().GetCode(), "not_found")
+}
+
+func TestFramesOfADeletedAgentChangeNothing(t *testing.T) {
+	h := newHome(t)
+	h.handled("the deletion", h.operator().ForgetGroup(h.ctx, group))
+	h.frame(h.agent, marshal(authorize(actors[1].pub)), false)
+	h.frame(h.agent, marshal(pairingStart(pairingToken(1), 300)), false)
+	want(t, "items", h.count("g/"), 0)
+}
+
+// listBegins notes a long list that names one phone, and has not been applied yet.
+func (h *home) listBegins(phone int) {
+	h.set(memberItem(0), "x.list", table.Bytes(actors[phone].pub))
+	h.set(memberItem(0), "x.list.id", table.String("long"))
+}
+
+func TestLongListDoesNotAuthoriseALaterPairing(t *testing.T) {
+	h := newHome(t)
+	h.rival(writes(memberItem(2)), func() error { h.listBegins(2); return nil })
+	want(t, "paired", h.canPair(0), true)
+	want(t, "the answer", h.comes(2).got[0].GetAuthError().GetCode(), "unauthorized")
+}
+
+func TestLongListRevokesInSpiteOfAConflict(t *testing.T) {
+	h := newHome(t)
+	h.listBegins(2)
+	h.onceBefore(writes(memberItem(1)), func() error { return table.ErrCondition })
+	h.handled("the list", h.operator().(relay.Resumer).Resume(h.ctx, group))
+	want(t, "revoked and closed", h.member(t, 1) == nil && h.phone.closed, true)
+	want(t, "the listed phone gets in", h.comes(2).got[0].GetAuthOk() != nil, true)
+}
+
+func TestFrameUnderWayStopsWhenItsSenderPairsAgain(t *testing.T) {
+	h := newHome(t)
+	h.rival(writes(memberItem(0)), func() error {
+		l := h.connect()
+		return h.deliver(l, actors[1].auth(2, l.nonce, pairingToken(0)), "pairs")
+	})
+	h.says(h.phone, 0, "late")
+	wantHeard(t, h.agent)
+}
+
+func TestHugeDeviceTokenIsRefused(t *testing.T) {
+	h := newHome(t)
+	phone, l := actors[1], h.connect()
+	phone.token = strings.Repeat("t", 10_000)
+	h.frame(l, marshal(phone.auth(1, l.nonce, nil)), false)
+	want(t, "the token", h.member(t, 1).Token == actors[1].token && l.closed, true)
+}
