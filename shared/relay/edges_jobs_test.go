@@ -35,7 +35,7 @@ func TestCloseGetsANewJobBeforeTheQueueGivesUp(t *testing.T) {
 	h.front.closeFails = h.phone.id
 	h.r.EndLost(h.ctx, h.phone.id)
 	end := h.job("end")
-	want(t, "two attempts fail", end() != nil && end() != nil, true)
+	want(t, "two attempts fail", []bool{end() != nil, end() != nil}, []bool{true, true})
 	want(t, "jobs of the third", h.jobsOf(end), "end")
 }
 
