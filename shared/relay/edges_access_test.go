@@ -43,6 +43,7 @@ func TestLongListDoesNotAuthoriseALaterPairing(t *testing.T) {
 	h := newHome(t)
 	h.rival(writes(memberItem(2)), func() error { h.listBegins(2); return nil })
 	want(t, "paired", h.canPair(0), true)
+	h.handled("the list", h.operator().(relay.Resumer).Resume(h.ctx, group))
 	want(t, "the answer", h.comes(2).got[0].GetAuthError().GetCode(), "unauthorized")
 }
 

@@ -264,3 +264,12 @@ func TestAttemptNeedsTokenAndAddressOfItsClient(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAWholeBearerTokenCounts(t *testing.T) {
+	token := strings.Repeat("A", 43)
+	for header, want := range map[string]bool{"bearer " + token: true, "Basic " + token: false, "Bearer " + token[1:] + "\n": false} {
+		if _, ok := bearer([]string{header}); ok != want {
+			t.Errorf("%q counts: %t", header, ok)
+		}
+	}
+}

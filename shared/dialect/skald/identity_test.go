@@ -127,3 +127,16 @@ func TestNamespaceAndSignatureOfTheVectors(t *testing.T) {
 		t.Error("accepted a signature whose S is not reduced")
 	}
 }
+
+// With the identity as key, the base point and S = 1 verify for every message. Only the key is odd.
+func TestVerifyRefusesAForgeryWithAnOrdinaryNoncePoint(t *testing.T) {
+	one := append([]byte{1}, make([]byte, 31)...)
+	base := append([]byte{0x58}, bytes.Repeat([]byte{0x66}, 31)...)
+	signature := append(bytes.Clone(base), one...)
+	if !ed25519.Verify(one, nil, signature) {
+		t.Fatal("the forgery is no longer one; this test has lost its meaning")
+	}
+	if Verify(one, nil, signature) || Verify(nil, nil, signature) || Verify(base, nil, nil) {
+		t.Error("accepted a forgery, or a missing key or signature")
+	}
+}
