@@ -4,8 +4,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"encoding/gob"
 	"fmt"
 	"log"
@@ -22,13 +20,13 @@ import (
 	"time"
 )
 
-// A fast test passes within so much processor time, and so much time on the clock.
-const fast, fastWall = time.Second, 20 * time.Second
+// A fast test passes within so much processor time, and so much idle time.
+const fast, fastIdle = time.Second, 500 * time.Millisecond
 
 // baseline is what a test does without a mutant.
 type baseline struct {
 	Passes     bool
-	Cost, Wall time.Duration
+	Cost, Idle time.Duration
 	Reaches    []uint64
 }
 
@@ -36,6 +34,7 @@ type baseline struct {
 type verdict struct {
 	Killer uint64
 	Passed []uint64
+	Spent  time.Duration
 }
 
 // hunt is one run of the tool. Its exported fields are the cache.
@@ -47,20 +46,13 @@ type hunt struct {
 	left     time.Duration
 	saved    time.Time
 	reaching map[uint64][]*test
-	kills    map[kill]int
-	misses   map[uint64]int // by test: how many mutants have passed it
-}
-
-// kill says that a test has killed in a function, or in any. Then it is likely to kill there again.
-type kill struct {
-	test           uint64
-	file, function string
+	records  map[place]record
 }
 
 func newHunt(budget time.Duration) *hunt {
 	h := &hunt{
 		Baselines: map[uint64]baseline{}, Verdicts: map[uint64]verdict{},
-		left: budget, reaching: map[uint64][]*test{}, kills: map[kill]int{}, misses: map[uint64]int{},
+		left: budget, reaching: map[uint64][]*test{}, records: map[place]record{},
 	}
 	if data, err := os.ReadFile(filepath.Join(work, "cache")); err == nil {
 		check(gob.NewDecoder(bytes.NewReader(data)).Decode(h))
@@ -78,7 +70,7 @@ func (h *hunt) save() {
 // each calls f on all processors, with h.mu held.
 func each[T any](h *hunt, all []T, f func(T)) {
 	var running sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
+	for range 2 * runtime.GOMAXPROCS(0) { // some tests sleep, and some mutants hang
 		running.Go(func() {
 			h.mu.Lock()
 			defer h.mu.Unlock()
@@ -96,31 +88,54 @@ func each[T any](h *hunt, all []T, f func(T)) {
 }
 
 // run runs tests of one package in one process.
-func (h *hunt) run(tests []*test, limit, wall time.Duration, env string) (b baseline, output string) {
+func (h *hunt) run(tests []*test, limit, idle time.Duration, env string) (b baseline, output string) {
 	h.mu.Unlock()
 	defer func() { h.mu.Lock(); h.left -= b.Cost }()
 	var names []string
 	for _, t := range tests {
-		names = append(names, t.name)
+		names = append(names, "^"+strings.ReplaceAll(t.name, "/", "$/^")+"$")
 	}
 	tmp := must(os.MkdirTemp("", "mutant"))
 	defer os.RemoveAll(tmp)
-	ctx, cancel := context.WithTimeout(context.Background(), wall)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, tests[0].binary(), "-test.short", "-test.failfast", "-test.run=^("+strings.Join(names, "|")+")$")
+	cmd := exec.Command(tests[0].binary(), "-test.short", "-test.failfast", "-test.run="+strings.Join(names, "|"))
 	// Without a PATH no test builds a binary, which would have no mutants.
 	cmd.Env = []string{
 		env, "MUTANT_LIMIT=" + limit.String(), "TMPDIR=" + tmp, "GOMAXPROCS=1", "GOGC=400", fmt.Sprint("START=", tests[0].start), "SEEDS=5",
 		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1ms",
 	}
 	cmd.Dir, cmd.WaitDelay, cmd.SysProcAttr = "shared/"+tests[0].pkg, time.Second, &syscall.SysProcAttr{Setpgid: true}
-	began := time.Now()
-	out, err := cmd.CombinedOutput()
-	if cmd.ProcessState == nil {
-		check(err)
-	}
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
+	check(cmd.Start())
+	idle, err := await(cmd, idle)
 	syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // what the test has started
-	return baseline{Passes: err == nil, Cost: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), Wall: time.Since(began)}, string(out)
+	return baseline{Passes: err == nil, Cost: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), Idle: idle}, out.String()
+}
+
+// await kills a process that has been idle for too long. On Linux a wait for the processor does not
+// count, so a busy machine kills no mutant.
+func await(cmd *exec.Cmd, most time.Duration) (idle time.Duration, _ error) {
+	const tick = 100 * time.Millisecond
+	done := make(chan error)
+	go func() { done <- cmd.Wait() }()
+	for {
+		select {
+		case err := <-done:
+			return idle, err
+		case <-time.After(tick):
+		}
+		if !slices.ContainsFunc(must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", cmd.Process.Pid))), runnable) {
+			idle += tick
+		}
+		if idle > most {
+			cmd.Process.Kill()
+		}
+	}
+}
+
+func runnable(thread string) bool {
+	stat, _ := os.ReadFile(thread) // it may have ended
+	return bytes.Contains(stat, []byte(") R "))
 }
 
 // measure finds the fast tests and the mutants that each one reaches.
@@ -132,11 +147,11 @@ func (h *hunt) measure(all []*mutant, tests []*test) {
 	var unused []string
 	each(h, tests, func(t *test) {
 		b, known := h.Baselines[t.id]
-		failed := !b.Passes && b.Cost < fast/2 // and may have been mended since
+		failed := !b.Passes && b.Cost < fast/2 && b.Idle <= fastIdle // and may have been mended since
 		if !known || failed || slices.ContainsFunc(b.Reaches, func(id uint64) bool { return !exists[id] }) {
 			path := write(fmt.Sprint("reached", t.id), nil)
 			defer os.Remove(path)
-			if b, _ = h.run([]*test{t}, fast, fastWall, "MUTANT_REACHED="+path); b.Passes {
+			if b, _ = h.run([]*test{t}, fast, fastIdle, "MUTANT_REACHED="+path); b.Passes {
 				for number := range strings.FieldsSeq(string(must(os.ReadFile(path)))) {
 					b.Reaches = append(b.Reaches, all[must(strconv.Atoi(number))-1].id)
 				}
@@ -152,16 +167,8 @@ func (h *hunt) measure(all []*mutant, tests []*test) {
 	})
 	log.Printf("%d mutants, %d tests; %d are slow or fail here, and do not judge: %s", len(all), len(tests), len(unused), write("unused.txt", []byte(strings.Join(unused, ""))))
 	for _, m := range all {
-		h.noteKill(m)
-		for _, id := range h.Verdicts[m.id].Passed {
-			h.misses[id]++
-		}
+		h.recall(m)
 	}
-}
-
-func (h *hunt) noteKill(m *mutant) {
-	h.kills[kill{h.Verdicts[m.id].Killer, m.file, m.function}]++
-	h.kills[kill{test: h.Verdicts[m.id].Killer}]++
 }
 
 // killer is the test that has killed a mutant, nil if none has.
@@ -174,30 +181,12 @@ func (h *hunt) killer(m *mutant) *test {
 	return nil
 }
 
-// untried are the next tests for a mutant, which cost about depth together. Those come first whose
-// kills have cost least.
-func (h *hunt) untried(m *mutant, depth time.Duration, names *regexp.Regexp) (next []*test) {
-	price := func(t *test) time.Duration {
-		b := h.Baselines[t.id]
-		kills := (1 + h.kills[kill{t.id, m.file, m.function}]) * (1 + min(h.kills[kill{test: t.id}], h.misses[t.id]))
-		return b.Cost * time.Duration(2+h.misses[t.id]) / time.Duration(kills)
-	}
-	slices.SortFunc(h.reaching[m.id], func(a, b *test) int { return cmp.Compare(price(a), price(b)) })
-	for _, t := range h.reaching[m.id] {
-		if depth > 0 && names.MatchString(t.name) && !slices.Contains(h.Verdicts[m.id].Passed, t.id) {
-			next = append(next, t)
-			depth -= h.Baselines[t.id].Cost
-		}
-	}
-	return next
-}
-
 // try sets tests on a mutant until one kills it.
 func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
-	if h.left <= 0 || h.killer(m) != nil {
+	if h.left <= 0 || depth <= 0 || h.killer(m) != nil {
 		return
 	}
-	for next := h.untried(m, depth, names); len(next) > 0; {
+	for next := h.next(m, depth, names); len(next) > 0; {
 		first := next[0]
 		together := func(t *test) bool { return t.pkg == first.pkg && t.start == first.start }
 		batch := slices.DeleteFunc(slices.Clone(next), func(t *test) bool { return !together(t) })
@@ -212,8 +201,8 @@ func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 		}
 		for _, t := range batch {
 			if passes, _ := h.passes(m, t); !passes {
-				h.Verdicts[m.id] = verdict{t.id, h.Verdicts[m.id].Passed}
-				h.noteKill(m)
+				h.Verdicts[m.id] = verdict{Killer: t.id, Passed: h.Verdicts[m.id].Passed}
+				h.learn(m)
 				return
 			}
 		}
@@ -221,17 +210,15 @@ func (h *hunt) try(m *mutant, depth time.Duration, names *regexp.Regexp) {
 }
 
 func (h *hunt) passes(m *mutant, tests ...*test) (bool, string) {
-	limit, wall, v := 150*time.Millisecond, 3*time.Second, h.Verdicts[m.id]
+	limit, idle, v := 150*time.Millisecond, time.Second, h.Verdicts[m.id]
 	for _, t := range tests {
 		b := h.Baselines[t.id]
-		limit, wall, v.Passed = limit+3*b.Cost, wall+2*b.Wall+20*b.Cost, append(v.Passed, t.id)
+		limit, idle, v.Passed = limit+3*b.Cost, idle+3*b.Idle+5*b.Cost, append(v.Passed, t.id)
 	}
-	b, out := h.run(tests, limit, wall, fmt.Sprint("MUTANT=", m.number))
+	b, out := h.run(tests, limit, idle, fmt.Sprint("MUTANT=", m.number))
 	if b.Passes {
+		v.Spent += b.Cost
 		h.Verdicts[m.id] = v
-		for _, t := range tests {
-			h.misses[t.id]++
-		}
 	}
 	return b.Passes, out
 }
