@@ -92,7 +92,19 @@ func (r *Relay) FinishRemovals(ctx context.Context, group string) (Removals, err
 	errs := make([]error, len(items))
 	// All connections first: the sooner they are closed, the better.
 	for i, it := range items {
-		errs[i] = r.closeRemoved(ctx, group, it)
+		m := removedFrom(group, it)
+		for _, conn := range []gateway.Conn{m.Conn, m.previous} {
+			if conn == "" || told(it) {
+				continue
+			}
+			err := r.front.Close(ctx, conn, gateway.CloseCode(it.Attrs[attrCloseCode].Num()), it.Attrs[attrReason].Str())
+			switch {
+			case errors.Is(err, gateway.ErrGone):
+				r.EndLost(ctx, conn)
+			case err != nil:
+				errs[i] = fmt.Errorf("failed to close the connection of a removed member: %w", err)
+			}
+		}
 	}
 	for i, it := range items {
 		if !told(it) {
@@ -104,24 +116,6 @@ func (r *Relay) FinishRemovals(ctx context.Context, group string) (Removals, err
 		}
 	}
 	return finished, errors.Join(errs...)
-}
-
-// closeRemoved closes the connections that a removal names, unless that was done.
-func (r *Relay) closeRemoved(ctx context.Context, group string, it table.Item) (failed error) {
-	m := removedFrom(group, it)
-	for _, conn := range []gateway.Conn{m.Conn, m.previous} {
-		if conn == "" || told(it) {
-			continue
-		}
-		err := r.front.Close(ctx, conn, gateway.CloseCode(it.Attrs[attrCloseCode].Num()), it.Attrs[attrReason].Str())
-		switch {
-		case errors.Is(err, gateway.ErrGone):
-			r.EndLost(ctx, conn)
-		case err != nil:
-			failed = fmt.Errorf("failed to close the connection of a removed member: %w", err)
-		}
-	}
-	return failed
 }
 
 // purge deletes what is kept for a member.
@@ -265,12 +259,7 @@ func (r *Relay) CleanGroup(ctx context.Context, group string) error {
 				}
 			}
 		case isRemoval(it.Key):
-			// Nothing else names its connection, and FinishRemovals may have failed.
-			if m = removedFrom(group, it); m.Conn != "" {
-				if err := r.closeRemoved(ctx, group, it); err != nil {
-					return err
-				}
-			}
+			m = removedFrom(group, it)
 		}
 		if m != nil {
 			if err := r.purge(ctx, m, PurgeGroup); err != nil {
