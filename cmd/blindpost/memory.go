@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -17,10 +16,6 @@ import (
 
 const (
 	memoryEvery = time.Second
-	// garbagePercent is how much garbage may pile up, as a part of the live heap,
-	// while there is traffic; calm moments clear it away. 200 instead of Go's 100
-	// took a tenth off the processor time of an authentication; GOGC overrides it.
-	garbagePercent = 200
 	// memoryGap is the least number of looks between two times that memory is given back.
 	memoryGap = 10
 	// memoryWorth is how much must have been allocated since the last time,
@@ -68,9 +63,6 @@ func (k *memoryKeeper) done(use memoryUse) {
 
 // keepMemoryLow gives memory back in moments of calm until ctx ends.
 func keepMemoryLow(ctx context.Context) {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(garbagePercent)
-	}
 	samples := []metrics.Sample{
 		{Name: "/gc/cycles/total:gc-cycles"},
 		{Name: "/gc/heap/allocs:bytes"},
