@@ -91,12 +91,8 @@ func (d *Dialect) deliverTo(ctx context.Context, h deviceKeys, m *relay.Member, 
 		return nil // the drain is running, and will send this message
 	}
 	p.address = x.Address
-	if post, placed, err := d.offer(ctx, m.Conn, x, p.Kind, p.again); err != nil || !post {
+	if post, err := d.offer(ctx, m.Conn, x, p.Kind, p.again); err != nil || !post {
 		d.core.Observer().Message(relay.ClassStored, relay.Queued)
-		if err == nil && placed && p.again {
-			// The first post may have failed, and flow takes a message with a place for posted.
-			return d.deliverLater(ctx, h, x, "", errNoPlace)
-		}
 		return err // flow posts it, when there is room
 	}
 	_, err := d.postPayload(ctx, m.Conn, h, p)
@@ -117,7 +113,7 @@ func (d *Dialect) remind(ctx context.Context, h deviceKeys, m *relay.Member, x *
 	if m.Conn == "" || !takesMessages(m) {
 		return nil
 	}
-	if post, _, err := d.offer(ctx, m.Conn, x, request, true); err != nil || !post {
+	if post, err := d.offer(ctx, m.Conn, x, request, true); err != nil || !post {
 		return err
 	}
 	_, err := d.postPayload(ctx, m.Conn, h, parcel{scope: x.scope(request), address: x.Address})
@@ -187,8 +183,6 @@ func (d *Dialect) ackBefore(ctx context.Context, h deviceKeys, parcels []parcel)
 	}
 	return nil
 }
-
-var errNoPlace = errors.New("too much is outstanding")
 
 // deliverAfter is the time until the retry of a failed post.
 const deliverAfter = 2 * time.Second

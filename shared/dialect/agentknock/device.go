@@ -140,7 +140,7 @@ func (d *Dialect) resumedByDevice(ctx context.Context, c *relay.Conn, h deviceKe
 		}
 		p := parcel{scope: out.x.scope(k), address: out.x.Address}
 		var post bool
-		if post, _, err = d.offer(ctx, c.ID, out.x, k, true); err != nil || !post {
+		if post, err = d.offer(ctx, c.ID, out.x, k, true); err != nil || !post {
 			continue // flow posts it, when there is room
 		}
 		if err = d.ackBefore(ctx, h, []parcel{p}); err == nil {

@@ -72,16 +72,15 @@ func (d *Dialect) handled(ctx context.Context, c gateway.Conn, id string, k kind
 
 // offer gives a message a place on the connection of a device, and reports whether it is to be
 // posted now. Otherwise flow posts it when there is room, or it was posted before and is not to be
-// posted again; placed says the latter.
-func (d *Dialect) offer(ctx context.Context, c gateway.Conn, x *record, k kind, again bool) (post, placed bool, err error) {
+// posted again.
+func (d *Dialect) offer(ctx context.Context, c gateway.Conn, x *record, k kind, again bool) (post bool, err error) {
 	err = d.changeWindow(ctx, c, func(w *window) bool {
-		placed = w.find(x.ID, k) != nil
 		post = w.offer(outstanding{ID: x.ID, Kind: k, Class: classOf(x.Address, x.Behind), Size: int(x.Sizes[k])}, again)
 		// A flow that has looked before must look again, so that it does not find that nothing
 		// waits any more.
 		return !post
 	})
-	return post, placed, err
+	return post, err
 }
 
 func classOf(address string, late bool) class {
@@ -222,7 +221,6 @@ func (d *Dialect) chooseOf(ctx context.Context, h deviceKeys, w *window, e entry
 	if len(all) == 0 {
 		return nil, nil
 	}
-	first := w.find(e.id, all[0])
 	for _, k := range all {
 		of := scope{Client: e.client, Request: e.id, Kind: k}
 		if o := w.find(e.id, k); o != nil && posted[of] {
@@ -230,6 +228,10 @@ func (d *Dialect) chooseOf(ctx context.Context, h deviceKeys, w *window, e entry
 		}
 		parcels = append(parcels, parcel{scope: of, address: e.address, fresh: e.isFresh(now, d.lim())})
 	}
+	if w.find(e.id, all[0]) != nil && w.repeat(e.id, all...) {
+		w.find(e.id, all[0]).Unsure = true
+	}
+	first := w.find(e.id, all[0])
 	if first != nil && !sometimes.True(first.Unsure, "agentknock: a message may not have been posted") || first == nil && w.Waits {
 		return nil, nil
 	}

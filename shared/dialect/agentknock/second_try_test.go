@@ -31,3 +31,55 @@ func TestSecondTryFindsTheWindowFull(t *testing.T) {
 		}
 	}
 }
+
+// fill has answers take all places of the device but some. other is a request that it has acked.
+func (p *phone) fill(other string, but int) {
+	for range int(DefaultLimits().DeviceOutstanding) - but {
+		p.says(peer.Resume, "", p.deals[0].client, other)
+	}
+	p.read()
+}
+
+// A resume brings the waiting request again, once, and not before there is room.
+func TestResumeFindsTheWindowFull(t *testing.T) {
+	inBothModes(t, func(t *testing.T, functions bool) {
+		for _, byDevice := range []bool{true, false} {
+			p := newPhone(t, functions)
+			ids, client := p.asks(2), p.deals[0].client
+			p.acks(ids[0])
+			p.fill(ids[0], 1)
+			want := []string{ids[1]}
+			if byDevice {
+				p.says(peer.Resume, "", client, ids[1])
+				want = []string{peer.State, ids[1]}
+			} else {
+				p.frame(p.client, string(peer.Frame{Type: peer.Resume, ClientID: client, RequestID: ids[1]}.Encode()))
+			}
+			p.later(bareTime - time.Second)
+			p.wants("while the window is full")
+			p.later(time.Second)
+			p.wants("when there is room", want...)
+			p.later(5 * time.Minute)
+			p.wants("later")
+		}
+	})
+}
+
+// A repeated message that waits for room costs nothing meanwhile: on AWS each look is paid.
+func TestRepeatedMessageWaitsWithoutWork(t *testing.T) {
+	p := newPhone(t, true)
+	ids := p.asks(2)
+	p.acks(ids...)
+	x := &stageDeal{client: p.deals[0].client, id: ids[1]}
+	completion := string(x.frame(peer.Message, peer.Completion).Encode())
+	p.frame(p.client, completion)
+	p.fill(ids[0], 1)
+	p.frame(p.dial(p.cast.client.path, p.cast.client.token), completion)
+	p.later(time.Second)
+	ops := p.ops
+	if p.later(bareTime - 2*time.Second); p.ops != ops {
+		t.Errorf("%d operations while nothing can be posted", p.ops-ops)
+	}
+	p.later(time.Second)
+	p.wants("when there is room", x.id)
+}

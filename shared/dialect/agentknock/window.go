@@ -50,6 +50,8 @@ type outstanding struct {
 	Size  int    `json:"s,omitempty"`
 	// Unsure says that the message has its place, but may not have been posted.
 	Unsure bool `json:"u,omitempty"`
+	// Again says that it is to be posted once more, and waits for room.
+	Again bool `json:"g,omitempty"`
 	// Late says that it counts no more. Noted says that its exchange says so too.
 	Late  bool `json:"l,omitempty"`
 	Noted bool `json:"n,omitempty"`
@@ -65,7 +67,7 @@ type window struct {
 	// Owed are frames without an ack of their own that wait for room, oldest first.
 	Owed []string `json:"o,omitempty"`
 	// Waits says that a message waits for room, and all that come after it; Rest the same of
-	// messages of the other classes.
+	// messages of the other classes, and of those that are to be posted once more.
 	Waits bool `json:"w,omitempty"`
 	Rest  bool `json:"r,omitempty"`
 	// Acked is when a message was acked last, Probed when one was called late because nothing
@@ -214,8 +216,8 @@ func (w *window) use() (u use) {
 	return u
 }
 
-// hasRoom reports whether a frame without an ack of its own may be posted.
-func (w *window) hasRoom() bool { return w.limit == 0 || w.use().frames < w.limit }
+// hasRoom reports whether n frames without an ack of their own may be posted.
+func (w *window) hasRoom(n int) bool { return w.limit == 0 || w.use().frames+int64(n) <= w.limit }
 
 // fits reports whether n messages of a class and a size may be posted. A quarter of the window
 // is kept for answers to the device. Messages of strangers, and those that were late, have a
@@ -251,13 +253,11 @@ func (w *window) add(o outstanding) {
 // offer gives a message its place, or has it wait. It reports whether to post the message. If one
 // that was posted before is posted again, that is a frame without an ack of its own.
 func (w *window) offer(o outstanding, again bool) bool {
-	switch {
-	case w.find(o.ID, o.Kind) != nil:
-		if !again || len(w.Owed) > 0 || !w.hasRoom() {
-			return false
-		}
-		w.add(outstanding{})
-		return true
+	switch placed := w.find(o.ID, o.Kind); {
+	case placed != nil && !again:
+	case placed != nil:
+		placed.Again = true
+		return w.repeat(o.ID, o.Kind)
 	case len(w.Owed) == 0 && !w.Waits && (o.Class == ordinary || !w.Rest) && w.fits(1, o.Class, int64(o.Size)):
 		w.add(o)
 		return true
@@ -267,6 +267,26 @@ func (w *window) offer(o outstanding, again bool) bool {
 		w.Rest = true
 	}
 	return false
+}
+
+// repeat reports whether messages of an exchange are to be posted once more now, and counts them.
+// Without room for all of them they wait.
+func (w *window) repeat(id string, kinds ...kind) bool {
+	asked := func(k kind) bool { o := w.find(id, k); return o != nil && o.Again }
+	if !slices.ContainsFunc(kinds, asked) {
+		return false
+	}
+	if len(w.Owed) > 0 || !w.hasRoom(len(kinds)) {
+		w.Rest = true
+		return false
+	}
+	for _, k := range kinds {
+		if o := w.find(id, k); o != nil {
+			o.Again = false
+			w.add(outstanding{})
+		}
+	}
+	return true
 }
 
 // ack takes a message out, and what was posted before it and has no ack of its own. It reports
@@ -289,7 +309,7 @@ func (w *window) ack(id string, k kind) bool {
 
 // take returns the owed frames for which there is room, and counts them.
 func (w *window) take() (now []string) {
-	for len(w.Owed) > 0 && w.hasRoom() {
+	for len(w.Owed) > 0 && w.hasRoom(1) {
 		w.add(outstanding{})
 		now = append(now, w.nextOwed(now))
 	}

@@ -32,6 +32,7 @@ func (o *outstanding) appendTo(b []byte) []byte {
 	b = appendNumber(b, "c", int64(o.Class))
 	b = appendNumber(b, "s", int64(o.Size))
 	b = appendFlag(b, "u", o.Unsure)
+	b = appendFlag(b, "g", o.Again)
 	b = appendFlag(b, "l", o.Late)
 	b = appendFlag(b, "n", o.Noted)
 	return append(b, '}')
@@ -81,6 +82,8 @@ func (o *outstanding) decode(s *scanner) bool {
 			return readNumber(s, &o.Size)
 		case "u":
 			return readFlag(s, &o.Unsure)
+		case "g":
+			return readFlag(s, &o.Again)
 		case "l":
 			return readFlag(s, &o.Late)
 		case "n":
