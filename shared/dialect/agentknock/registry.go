@@ -9,7 +9,6 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/push"
 	"blindpost/shared/relay"
 	"blindpost/shared/table"
 )
@@ -228,14 +227,6 @@ func (d *Dialect) setPairing(ctx context.Context, m *relay.Member, enabled bool)
 		return err
 	}
 	return d.endWaiting(ctx, deviceKeys{deviceOf(m.Group), m.Generation}, "")
-}
-
-func (d *Dialect) setPush(ctx context.Context, m *relay.Member, fid string) error {
-	platform := int64(push.Android)
-	return d.change(ctx, m, relay.MemberChange{
-		Token: &fid, TokenAt: d.core.Now(), Platform: &platform,
-		Attrs: map[string]table.Value{attrPush: table.String(pushRegistered)},
-	})
 }
 
 // delete removes a device and all that belongs to it. The device is gone with its member;

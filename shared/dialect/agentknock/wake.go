@@ -5,6 +5,7 @@ import (
 
 	"blindpost/shared/push"
 	"blindpost/shared/relay"
+	"blindpost/shared/table"
 )
 
 // A device that is offline when a message arrives for it gets a push, which is a wake. The
@@ -45,6 +46,10 @@ func (d *Dialect) MemberLeft(ctx context.Context, m *relay.Member) error {
 	if d.core.WokenInSilence(m.Conn) != 0 {
 		return nil
 	}
+	return d.wakeForWaiting(ctx, m)
+}
+
+func (d *Dialect) wakeForWaiting(ctx context.Context, m *relay.Member) error {
 	waits, err := d.anythingWaits(ctx, deviceKeys{deviceOf(m.Group), m.Generation})
 	if err != nil || !waits {
 		return err
@@ -65,6 +70,28 @@ func (d *Dialect) Push(ctx context.Context, m *relay.Member, _ int64) (push.Noti
 	n, err := push.Hint{App: push.Agentknock}.Wake(push.Platform(m.Platform), m.Token, push.InstallationID)
 	n.TTL = d.lim().ExchangeTTL
 	return n, err == nil, err
+}
+
+// setPush registers a push address. An offline device is woken for what waits: the wake for that
+// had no address, or an old one. The device is held, so that no message comes in between.
+func (d *Dialect) setPush(ctx context.Context, m *relay.Member, fid string) error {
+	h := deviceKeys{deviceOf(m.Group), m.Generation}
+	release, err := d.hold(ctx, h)
+	if err != nil {
+		return err
+	}
+	defer release()
+	err = d.change(ctx, m, relay.MemberChange{
+		Token: &fid, TokenAt: d.core.Now(), Platform: new(int64(push.Android)),
+		Attrs: map[string]table.Value{attrPush: table.String(pushRegistered)},
+	})
+	if err != nil {
+		return err
+	}
+	if m, err = d.device(ctx, h); err != nil || m == nil || d.core.Online(m) {
+		return err
+	}
+	return d.wakeForWaiting(ctx, m)
 }
 
 // pushState is the state of the push registration. The core takes away a token that the

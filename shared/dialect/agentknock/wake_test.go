@@ -121,3 +121,28 @@ func TestPushForADeviceThatIsGoneWhenItIsReminded(t *testing.T) {
 		}
 	}
 }
+
+// Firebase gives a sleeping device another id, and it registers that from the background. The wake
+// for what waits has gone to the old one.
+func TestPushToAnAddressThatComesLate(t *testing.T) {
+	inBothModes(t, func(t *testing.T, functions bool) {
+		p := newPhone(t, functions)
+		registers := func(fid string, want int) {
+			p.later(time.Minute)
+			p.pushes = nil
+			m, err := p.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
+			if err == nil {
+				err = p.knock.setPush(t.Context(), m, fid)
+			}
+			if p.later(time.Minute); err != nil || len(p.pushes) != want || want > 0 && p.pushes[0].Token != fid {
+				t.Errorf("%s: %d pushes, want %d to the new address: %v", fid, len(p.pushes), want, err)
+			}
+		}
+		p.hangUp(p.conn)
+		registers("nothing-waits", 0)
+		p.asks(1)
+		registers("asleep", 1)
+		p.conn = p.dial(p.device.path, p.device.token)
+		registers("connected", 0)
+	})
+}
