@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssqs"
 	"github.com/aws/jsii-runtime-go"
 
+	"blindpost/shared/gateway"
 	declared "blindpost/shared/settings"
 )
 
@@ -40,7 +41,7 @@ var sizesOf = map[string]size{
 	"connect":    {256, 15},
 	"message":    {256, 15},
 	"disconnect": {128, 10},
-	"sweeper":    {256, 60},
+	"sweeper":    {256, gateway.MaxHandlerTime.Seconds()},
 }
 
 func (r *relay) newFunctions(code func(function string) awslambda.Code) {

@@ -205,3 +205,7 @@ type Handler interface {
 	Confirmed(ctx context.Context, e ConfirmedEvent) error
 	Disconnect(ctx context.Context, e DisconnectEvent) error
 }
+
+// MaxHandlerTime is the longest timeout of a function. The core relies on it to tell its own posts
+// from a sign of life of a peer.
+const MaxHandlerTime = time.Minute

@@ -59,3 +59,21 @@ func TestOwnPostDuringALookIsNoSignOfLife(t *testing.T) {
 		})
 	}
 }
+
+// A slow handler has read the phone when nothing waited for a sign, so it notes no post. It posts
+// just before its time is over.
+func TestPostOfASlowHandlerIsNoSignOfLife(t *testing.T) {
+	s := begin(t, distributed)
+	agent, phone := s.bothOnline()
+	s.front.before = func(gateway.Conn) error {
+		s.front.before = nil
+		s.elsewhere(func() { s.says(agent, 1, "one") })
+		s.now = s.now.Add(gateway.MaxHandlerTime)
+		phone.active = s.now
+		return nil
+	}
+	s.saysLive(agent, 1, "slow")
+	s.later(5 * time.Minute)
+	s.disconnect(phone)
+	wantHeard(t, s.comes(1), "one")
+}

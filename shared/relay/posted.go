@@ -34,8 +34,8 @@ const (
 	// signTime is how long the peer has to give a sign of life.
 	signTime = 2 * time.Minute
 	// ownPosts covers posts that are not noted: those of handlers that had read the member
-	// before anything was to be confirmed. No handler runs for longer.
-	ownPosts = 30 * time.Second
+	// before anything was to be confirmed.
+	ownPosts = gateway.MaxHandlerTime
 )
 
 // NotePosted notes that frames with marks were posted to the connection of m by a front that

@@ -178,7 +178,7 @@ func TestOwnPostsAreNoSignOfLife(t *testing.T) {
 	if n := s.waits(t, 1); n != 1 || s.pushes != 1 {
 		t.Errorf("%d wait, %d pushes", n, s.pushes)
 	}
-	s.later(time.Minute)
+	s.later(90 * time.Second)
 	phone.active = s.now // that was the phone
 	s.later(time.Hour)
 	if n := s.waits(t, 1); n != 0 {
@@ -199,7 +199,7 @@ func TestOwnPostsAreNoSignOfLife_Notice(t *testing.T) {
 	if n := s.waits(t, 0); owed == 0 || n != owed {
 		t.Errorf("%d notices wait, then %d", owed, n)
 	}
-	s.later(time.Minute)
+	s.later(90 * time.Second)
 	agent.active = s.now // that was the agent
 	s.later(time.Hour)
 	if n := s.waits(t, 0); n != 0 {

@@ -193,7 +193,7 @@ var scenes = map[string]scene{
 	},
 	"sign of life": func(h *home) (func() error, func() bool) {
 		h.says(h.agent, 1, "one")
-		h.phone.active = h.now.Add(time.Minute)
+		h.phone.active = h.now.Add(90 * time.Second)
 		return h.job("silent"), func() bool { return h.waits(h.t, 1) == 0 }
 	},
 	"silence": func(h *home) (func() error, func() bool) {

@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"context"
+	"time"
 
 	"blindpost/shared/gateway"
 )
@@ -84,7 +85,8 @@ func (e *Engine) post(t *Task, c gateway.Conn, m gateway.Message) (gateway.Outco
 	if taken && k.attached && !k.vanished {
 		k.down = append(k.down, Frame{Data: m.Data, Text: m.Text, Mark: m.Mark, Step: e.Step})
 	}
-	if taken && e.Plan.Counts && e.Plan.Mode == Functions {
+	// Handlers here may be slower than Lambda lets them be. A real one would not have posted.
+	if taken && e.Plan.Counts && e.Plan.Mode == Functions && time.Since(t.Begun) <= gateway.MaxHandlerTime {
 		k.activeAt = e.Now()
 	}
 	e.world.Posted(t, k, m, taken)

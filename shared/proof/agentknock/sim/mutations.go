@@ -276,8 +276,10 @@ func paceMutations() []engine.Mutation {
 }
 
 func frontMutations() []engine.Mutation {
+	lost := engine.LostIsLeftAlone
+	lost.Harsh = true // devices mostly speak, so only one ordinary schedule in thousands shows it
 	return []engine.Mutation{
-		engine.LostIsLeftAlone,
+		lost,
 		{
 			Name: "no-ack",
 			What: "a request is not acked",

@@ -33,4 +33,5 @@ var kept = []uint64{
 	9000179818244300183, // the model: frames behind an Auth that was refused, on a connection that the front left open
 	9000179818289400032, // the model: a denied connection was replaced under its own handler
 	9000179818293300806, // the model: a window ends between the look and the write, within one second
+	1798193240105489,    // the post of a very slow job looks like a sign of life
 }
