@@ -61,8 +61,9 @@ func (k *memoryKeeper) done(use memoryUse) {
 	k.last, k.freed, k.rest = use, use.allocs, memoryGap
 }
 
-// keepMemoryLow gives memory back in moments of calm until ctx ends.
-func keepMemoryLow(ctx context.Context) {
+// keepMemoryLow gives memory back in moments of calm until ctx ends. It calls release for what
+// lies outside the heap.
+func keepMemoryLow(ctx context.Context, release func()) {
 	samples := []metrics.Sample{
 		{Name: "/gc/cycles/total:gc-cycles"},
 		{Name: "/gc/heap/allocs:bytes"},
@@ -86,6 +87,7 @@ func keepMemoryLow(ctx context.Context) {
 		case <-tick.C:
 		}
 		if k.look(read()) {
+			release()
 			// Twice: a pooled buffer outlives one collection, and each halves a
 			// stack that is too large.
 			runtime.GC()

@@ -103,11 +103,11 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if clients != nil {
 		cfg.GatewayClients = clients.All
 	}
-	go keepMemoryLow(ctx) // its pace of the collector shortens the recovery too
 	node, err := standalone.Open(cfg)
 	if err != nil {
 		return errors.Join(folderFault(v, err), listener.Close())
 	}
+	go keepMemoryLow(ctx, node.Database().Release)
 	operated := newAdmin(v, node, m, warnings)
 	watchStorage(ctx, v, operated, m)
 	stopMetrics, err := serveMetrics(v, m, page.Handler(operated.Overview), log)

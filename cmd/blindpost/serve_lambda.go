@@ -54,7 +54,7 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 		}, log))
 	defer stopReload()
 
-	go keepMemoryLow(ctx)
+	go keepMemoryLow(ctx, func() {})
 	go watchCertificate(ctx, clients, v, time.Now, m, log)
 	served := make(chan error, 1)
 	go func() { served <- front.Serve(ctx, listener, callbacks) }()

@@ -43,11 +43,12 @@ func (t Trace) Message() string {
 	return strings.TrimSpace(t.Kind + " " + t.ID)
 }
 
-// trail is a ring of a fixed size. It holds nothing that a handler has allocated.
+// trail is a ring that grows to its size. It holds nothing that a handler has allocated.
 type trail struct {
 	seed  maphash.Seed
 	mu    sync.Mutex
 	ring  []keptTrace
+	size  int
 	next  int
 	since int64 // nothing after this time is missing, in Unix milliseconds
 }
@@ -78,9 +79,11 @@ func (l *trail) add(t Trace, now time.Time) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if old := &l.ring[l.next]; old.what != "" {
-		l.since = old.at
+	if len(l.ring) < l.size {
+		l.ring = append(l.ring, k)
+		return
 	}
+	l.since = l.ring[l.next].at
 	l.ring[l.next], l.next = k, (l.next+1)%len(l.ring)
 }
 
@@ -92,5 +95,5 @@ func newTrail(entries int64, logged bool, now func() time.Time) *trail {
 	case logged:
 		return &trail{}
 	}
-	return &trail{seed: maphash.MakeSeed(), ring: make([]keptTrace, entries), since: now().UnixMilli()}
+	return &trail{seed: maphash.MakeSeed(), size: int(entries), since: now().UnixMilli()}
 }

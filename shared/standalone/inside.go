@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// Database is the database file. Tests read it, and close it to end a relay like kill -9.
+// Database is the database file. Tests also close it, to end a relay like kill -9.
 func (n *Node) Database() *bolt.Table { return n.bolt }
 
 // Memory is the table in memory.

@@ -37,7 +37,7 @@ func bare(kind string) command {
 const calm = 250 * time.Millisecond
 
 func serveBare(kind, port, pem string) error {
-	debug.SetGCPercent(200) // as the relay
+	debug.SetGCPercent(200) // its heap is so small that the collector would run all the time
 	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp", "127.0.0.1:"+port)
 	if err != nil {
 		return err
@@ -50,9 +50,16 @@ func serveBare(kind, port, pem string) error {
 		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{cert}, DynamicRecordSizingDisabled: true})
 	}
 	serve := authenticate
-	if kind == "forward" {
+	switch kind {
+	case "keep":
+		k, err := newKeeper(pem + ".db")
+		if err != nil {
+			return err
+		}
+		serve = func(c net.Conn) error { return forward(c, k) }
+	case "forward":
 		tidy := time.AfterFunc(calm, func() { runtime.GC(); debug.FreeOSMemory() })
-		serve = func(c net.Conn) error { tidy.Reset(calm); return forward(c) }
+		serve = func(c net.Conn) error { tidy.Reset(calm); return forward(c, nil) }
 	}
 	for {
 		c, err := l.Accept()
@@ -126,7 +133,8 @@ func frame(kind byte, payload []byte) []byte {
 var clients [1 << 16]atomic.Pointer[net.Conn]
 
 // forward passes the frames of client n on to client n^1. What has come together leaves together.
-func forward(c net.Conn) error {
+// With a keeper each frame is durable first.
+func forward(c net.Conn, k keeper) error {
 	first := make([]byte, 2)
 	if _, err := io.ReadFull(c, first); err != nil {
 		return err
@@ -141,10 +149,13 @@ func forward(c net.Conn) error {
 	}
 	in := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(first), c), 16<<10)
 	out := bufio.NewWriterSize(*clients[n^1].Load(), 16<<10)
-	for {
+	for number := uint32(0); ; number++ {
 		f, err := in.Peek(frameHead)
 		if err == nil {
 			f, err = in.Peek(int(binary.BigEndian.Uint16(f)))
+		}
+		if err == nil && k != nil {
+			err = k.keep(n, number, f)
 		}
 		if err == nil && f[frameHead-1] == acknowledged {
 			_, err = c.Write(ack)

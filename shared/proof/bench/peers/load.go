@@ -116,7 +116,9 @@ func (p place) traffic(ctx context.Context, b broker, r bench.Report) error {
 	if err != nil || b.name != forwarder.name {
 		return err
 	}
-	return run(bench.Exchanges.CPU, sizes.Askers, exchanges)
+	err = run(sockets, sizes.Askers, exchanges)
+	b.command = bare("keep")
+	return errors.Join(err, run(bench.Exchanges.CPU, sizes.Askers, exchanges))
 }
 
 // stream keeps some batches of messages under way.

@@ -30,6 +30,8 @@ const (
 	measure = time.Second
 	// lonely is the time for a message when each pair has only one under way.
 	lonely bench.Key = "lonely_us"
+	// sockets is the time for an exchange of which nothing is stored.
+	sockets bench.Key = "sockets_us"
 )
 
 var rows = []struct {
@@ -43,7 +45,8 @@ var rows = []struct {
 	{bench.AuthPlain.CPU, "us per authentication, plain", "%.0f"},
 	{bench.AuthTLS.CPU, "us per authentication, TLS", "%.0f"},
 	{bench.AuthResumed.CPU, "us per authentication, TLS resumed", "%.0f"},
-	{bench.Exchanges.CPU, "us per Agentknock exchange (bare: its sockets)", "%.0f"},
+	{bench.Exchanges.CPU, "us per Agentknock exchange, durable", "%.0f"},
+	{sockets, "  its sockets alone", "%.0f"},
 }
 
 func main() {
@@ -97,7 +100,8 @@ func run(blindpost string) error {
 
 func show(names []string, reports []bench.Report, sync time.Duration) error {
 	fmt.Print("Times are processor time of the server. Messages have 256 bytes. mosquitto (MQTT, QoS 0),\n" +
-		"nats-server and the bare forwarder speak no WebSocket, check no signature and store nothing.\n\n")
+		"nats-server and the bare forwarder speak no WebSocket, check no signature and store nothing.\n" +
+		"For a durable exchange the bare program writes one item to bbolt for each frame.\n\n")
 	t := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	for _, name := range names {
 		fmt.Fprintf(t, "\t%11s", name)

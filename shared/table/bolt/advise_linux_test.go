@@ -1,0 +1,42 @@
+package bolt
+
+import (
+	"bytes"
+	"os"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"blindpost/shared/table"
+)
+
+func TestReleaseUnmapsAndLosesNothing(t *testing.T) {
+	tbl := temporary(t, Options{})
+	residentKB := func() int {
+		maps, err := os.ReadFile("/proc/self/smaps")
+		m := regexp.MustCompile(regexp.QuoteMeta(tbl.path) + `\n(?s:.*?)Rss: +(\d+)`).FindSubmatch(maps)
+		if m == nil {
+			t.Fatalf("the file is not mapped: %v", err)
+		}
+		n, _ := strconv.Atoi(string(m[1]))
+		return n
+	}
+	key, value := table.Key{Partition: "p", Sort: "s"}, bytes.Repeat([]byte("abc"), 100<<10)
+	if _, err := tbl.Write(t.Context(), table.Op{Action: table.Put, Key: key, Set: table.Attrs{"v": table.Bytes(value)}}); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if it, err := tbl.Get(t.Context(), key); err != nil || !bytes.Equal(it.Attrs["v"].Raw(), value) {
+			t.Fatalf("the item has changed: %v", err)
+		}
+		before := residentKB()
+		tbl.Release()
+		if after := residentKB(); before-after < 200 {
+			t.Errorf("%d KB of the file were resident, and %d are", before, after)
+		}
+	}
+	if err := tbl.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	tbl.Release() // a calm moment may come during the shutdown
+}
