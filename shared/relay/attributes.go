@@ -66,6 +66,7 @@ const (
 	recControl       = "cn" // the other frames in that window
 	recCounted       = "id" // the id of the frame that was counted last
 	recAfter         = "af" // the connection whose last frames this one waits for
+	recOverdue       = "ov" // that connection, once this one has waited for it in vain
 	recDone          = "dn" // the ids of the frames that were handled to the end, one a line
 	recLeft          = "lf" // 1 when the member has left and all that follows is done
 	recDrained       = "lp" // the last number of what waited that was posted

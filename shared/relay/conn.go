@@ -62,6 +62,9 @@ type Conn struct {
 	// after is the connection before, as long as frames of it may still be under
 	// way; see awaitTurn.
 	after gateway.Conn
+	// overdue is that connection, once this one has stopped waiting for it. Only stopWaiting
+	// writes it.
+	overdue gateway.Conn
 	// memberLeft says that the member has left, and that all that follows is done:
 	// only the record remains.
 	memberLeft bool
@@ -211,6 +214,7 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		control:    windowFrom(a, recControlStart, recControl),
 		counted:    a[recCounted].Str(),
 		after:      gateway.Conn(a[recAfter].Str()),
+		overdue:    gateway.Conn(a[recOverdue].Str()),
 		memberLeft: a[recLeft].Num() == 1,
 		lane:       a[recLane].Str(),
 		Drain:      Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},

@@ -59,7 +59,7 @@
 //     which closes it if Join could not. After a crash in between the admission comes again
 //     and closes it (Conn.after); if it does not, the next frame or the end of the new one
 //     does (closeBefore), and a removal too (attrPrevious). Frames of the new one wait at
-//     most turnWait.
+//     most turnWait, and if that was in vain, as long again behind each fence (AwaitOverdue).
 //   - lost: a post sends jobLost, with which the member leaves; the record stays, because
 //     frames of the connection may still wait. The sweeper sends jobEnd. A job that is not
 //     sent is left to the next post (reportLostAgain) and to the sweeper.

@@ -59,24 +59,33 @@ func (r *Relay) awaitTurn(ctx context.Context, c *Conn) (waited bool, _ error) {
 	if !r.distributed || c.after == "" {
 		return false, nil
 	}
+	ended, waited, err := r.awaitEnd(ctx, c.after)
+	if err != nil {
+		return waited, err
+	}
+	if ended {
+		r.unsaved.turnCame(c.ID)
+		return waited, nil
+	}
+	r.log.WarnContext(ctx, "a replaced connection does not end", "conn", c.after, "by", c.ID)
+	if err := r.closeBefore(ctx, c); err != nil {
+		return true, err
+	}
+	return true, r.stopWaiting(ctx, c)
+}
+
+// awaitEnd waits until the record of a connection is deleted, at most turnWait.
+func (r *Relay) awaitEnd(ctx context.Context, id gateway.Conn) (ended, waited bool, _ error) {
 	for pause, since := firstLook, time.Duration(0); ; pause = min(2*pause, lastLook) {
-		_, found, err := r.Find(ctx, connKey(c.after), "the record of the connection before")
+		_, found, err := r.Find(ctx, connKey(id), "the record of the connection before")
 		if err != nil {
-			return false, err
+			return false, false, err
 		}
-		if !found {
-			r.unsaved.turnCame(c.ID)
-			return since > 0, nil
-		}
-		if since >= turnWait {
-			r.log.WarnContext(ctx, "a replaced connection does not end", "conn", c.after, "by", c.ID)
-			if err := r.closeBefore(ctx, c); err != nil {
-				return true, err
-			}
-			return true, r.stopWaiting(ctx, c)
+		if !found || since >= turnWait {
+			return !found, since > 0, nil
 		}
 		if err := backoff.Sleep(ctx, pause); err != nil {
-			return true, err
+			return false, true, err
 		}
 		since += pause
 	}
@@ -84,5 +93,17 @@ func (r *Relay) awaitTurn(ctx context.Context, c *Conn) (waited bool, _ error) {
 
 // stopWaiting lets the next frames of c be handled without a wait.
 func (r *Relay) stopWaiting(ctx context.Context, c *Conn) error {
-	return r.changeConn(ctx, c.ID, table.Op{Remove: []string{recAfter}})
+	return r.changeConn(ctx, c.ID, table.Op{Set: table.Attrs{recOverdue: table.String(string(c.after))}, Remove: []string{recAfter}})
+}
+
+// OutOfTurn reports that c has waited in vain, so frames of the connection before may be handled
+// beside its own.
+func (c *Conn) OutOfTurn() bool { return c.overdue != "" }
+
+// AwaitOverdue gives a handler of the connection before c time to finish, at most turnWait. It is
+// for a connection that is out of turn and has just raised a fence: that stops the frames to come,
+// but not one that has passed it and is still to be posted.
+func (r *Relay) AwaitOverdue(ctx context.Context, c *Conn) error {
+	_, _, err := r.awaitEnd(ctx, c.overdue)
+	return err
 }

@@ -1,10 +1,12 @@
 package relay_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"blindpost/shared/gateway"
 	"blindpost/shared/relay"
 )
 
@@ -168,4 +170,47 @@ func TestNoOtherProcessWaitsInVainAgain(t *testing.T) {
 		s.elsewhere(func() { s.says(second, 0, "five") })
 		want(t, "the wait", time.Since(began), 0)
 	})
+}
+
+// The queue brings a frame of the old connection so late that the new one has stopped waiting.
+// Its function has passed the fence, and is slow to post.
+func TestLateFrameIsNotOvertaken(t *testing.T) {
+	for _, c := range []struct{ oldLive, newLive, ends bool }{
+		{true, true, true}, {true, false, true}, {false, true, true}, {false, false, true}, {true, true, false},
+	} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := begin(t, distributed)
+				say := map[bool]func(*line, int, string){true: s.saysLive, false: s.says}
+				agent, first := s.bothOnline()
+				s.says(first, 0, "one")
+				second := s.comes(1)
+				s.saysLive(second, 1, "waits in vain")
+				began, spoke := time.Now(), make(chan bool)
+				s.front.before = func(gateway.Conn) error {
+					s.front.before = nil
+					here := s.r
+					s.r = s.process()
+					go func() {
+						say[c.newLive](second, 0, "three")
+						close(spoke)
+					}()
+					synctest.Wait()
+					s.r = here
+					return nil
+				}
+				say[c.oldLive](first, 0, "two")
+				say[c.oldLive](first, 0, "behind the fence")
+				wait := 3 * time.Second
+				if c.ends {
+					s.disconnect(first)
+					wait = 0
+				}
+				<-spoke
+				say[c.newLive](second, 0, "four")
+				want(t, "the wait", time.Since(began).Truncate(time.Second), wait)
+				wantHeard(t, agent, "one", "two", "three", "four")
+			})
+		})
+	}
 }

@@ -54,12 +54,26 @@ func (m box) lastOf(senderLane, id string) int64 {
 	return m.Kept(lastSeq(senderLane)).Num()
 }
 
-// raiseFence notes that the sender speaks from a newer connection than before.
-// It happens once per connection and recipient.
-func (b *Mailbox) raiseFence(ctx context.Context, m box, l *Letter) error {
+// mayOvertake reports that a frame of an older connection of the sender may have passed the fence
+// and still be on its way. Without a fence none has: the first frame writes one.
+func (m box) mayOvertake(sender *relay.Conn) bool {
+	return sender.OutOfTurn() && m.fenceOf(sender) > 0 && m.fenceOf(sender) < sender.Epoch
+}
+
+// raiseFence notes that the sender speaks from a newer connection than before, and waits for a
+// frame that it may overtake. It happens once per connection and recipient. again says that m has
+// to be read again.
+func (b *Mailbox) raiseFence(ctx context.Context, m box, l *Letter) (again bool, _ error) {
 	set := table.Attrs{fence(l.Sender.Lane()): table.Number(l.Sender.Epoch)}
 	_, err := b.core.Table().Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(l.Sender)))
-	return err
+	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a fence changed before it was raised") {
+		return true, nil
+	}
+	if !m.mayOvertake(l.Sender) {
+		return false, err
+	}
+	// Also after an error: the fence may be written, and then the next run does not wait.
+	return true, errors.Join(err, b.core.AwaitOverdue(ctx, l.Sender))
 }
 
 // CloseFences has an operation on a member, such as [relay.StillCurrent], close the fences of

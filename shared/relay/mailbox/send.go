@@ -154,6 +154,12 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 		if err := b.withinQuota(ctx, m, l); err != nil {
 			return box{}, nil, "", err
 		}
+		if m.mayOvertake(l.Sender) {
+			if _, err := b.raiseFence(ctx, m, l); err != nil {
+				return box{}, nil, "", err
+			}
+			continue
+		}
 		e := &entry{frame: l.Frame, sender: l.Sender.Member}
 		if err = b.core.RoomFor(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
 			err = b.append(ctx, m, e, l.Sender)
@@ -235,19 +241,21 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error)
 		if err := b.core.MaySend(ctx, l.quota, len(l.Frame.Data)); err != nil {
 			return "", err
 		}
+		if m.Open() && m.fenceOf(l.Sender) < l.Sender.Epoch || m.mayOvertake(l.Sender) {
+			again, err := b.raiseFence(ctx, m, l)
+			if err != nil {
+				return "", err
+			}
+			if again {
+				continue
+			}
+		}
 		if !m.Open() {
 			res, err := b.appendLive(ctx, m, l)
 			if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a live frame lost a race") {
 				continue
 			}
 			return res, err
-		}
-		if m.fenceOf(l.Sender) < l.Sender.Epoch {
-			if err := b.raiseFence(ctx, m, l); sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a fence changed before it was raised") {
-				continue
-			} else if err != nil {
-				return "", err
-			}
 		}
 		err = b.post(ctx, m, l.Frame)
 		switch {
