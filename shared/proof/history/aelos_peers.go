@@ -158,7 +158,7 @@ func (b *boat) got(s *socket, data []byte, text bool) {
 			delete(b.sessions, tag)
 		}
 		if b.watchers = f.Count; f.Count > Seats || f.Count != len(b.roster) {
-			b.h.failUnless(b.h.House == Cloud && b.h.has(Clock) && f.Count <= Seats, lateWord,
+			b.h.failUnless(b.h.leaseBroken(s) && f.Count <= Seats, lateWord,
 				"roster", "%v is told a count of %d, and the deltas make %d", s, f.Count, len(b.roster))
 		}
 	case "hs1":

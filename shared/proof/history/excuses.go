@@ -12,6 +12,7 @@ const (
 	fullMailbox  = "unconfirmed in a full mailbox"
 	lateWord     = "old count after a newer one"
 	neverPosted  = "stored by a function that died, and overtaken"
+	slowPost     = "posted by a slow function, and overtaken"
 	cameBack     = "expired, and back with the clock"
 	earlyReceipt = "receipt before ack"
 )
@@ -84,3 +85,20 @@ func (n *namespace) mayHavePaired(s *session) bool {
 
 // revives reports that letters may expire, and come back when the clock is set back.
 func (n *namespace) revives() bool { return n.h.TTL < week && n.h.has(Clock) }
+
+// leaseBroken reports that two functions may have told a boat of its viewers at once. They take
+// turns by a lease, which seems to be over when the clock jumps while a function holds it.
+func (h *History) leaseBroken(boat *socket) bool {
+	meanwhile := func(at time.Duration) bool { return h.ready+at > boat.dialled-functionTime && h.ready+at < h.now() }
+	return h.House == Cloud && slices.ContainsFunc(h.Steps, func(s Step) bool {
+		return s.Do == Clock && (meanwhile(s.At) || meanwhile(s.At+s.For))
+	})
+}
+
+// outwaited reports that a newer connection has waited its 3 s for l with its first letter to the
+// same recipient, and that a function can have taken longer than that to post l.
+func (n *namespace) outwaited(l *letter, newer *session) bool {
+	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
+	return n.h.has(Frozen, FailedPosts) && l.done == never && l.on != newer &&
+		i >= 0 && n.letters[i].posts[0].at > n.letters[i].call+3*time.Second
+}

@@ -146,9 +146,10 @@ func (h *History) settle() bool {
 	}
 }
 
-func (h *History) wantPush() {
+// wantPush wishes for one more push than there were before.
+func (h *History) wantPush(before int) {
 	if h.House != Process {
-		h.pushes = h.relay.Pushes() + 1
+		h.pushes = before + 1
 	}
 }
 

@@ -196,7 +196,7 @@ func (k *knocks) finale() []func() {
 		k.device.look(k.exchanges[k.h.rand.IntN(len(k.exchanges))])
 		k.ask(k.clients[1])
 	}, k.device.sleep, func() {
-		k.h.wantPush()
+		k.h.wantPush(k.h.relay.Pushes())
 		k.ask(k.clients[0])
 	}, k.device.wake}
 }

@@ -163,10 +163,12 @@ func (n *namespace) finale() []func() {
 		n.apps[2].sleep,
 		func() {
 			if n.h.TTL == week {
-				n.h.wantPush()
+				// Only an accepted letter is owed a push. The agent may lose its connection even now:
+				// a queue can still hold the Auth of an older one, which then replaces it.
+				before := n.h.relay.Pushes()
 				n.apps[0].want(question{kind: fPresenceRequest, to: 2, count: 1, then: func() {
-					if !n.letters[len(n.letters)-1].accepted() {
-						n.h.pushes = 0
+					if n.letters[len(n.letters)-1].accepted() {
+						n.h.wantPush(before)
 					}
 				}})
 			}

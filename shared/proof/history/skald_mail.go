@@ -209,6 +209,10 @@ func (n *namespace) checkOrder(l *letter) {
 				n.h.excuse(cameBack)
 				continue
 			}
+			if n.outwaited(l, later.on) {
+				n.h.excuse(slowPost)
+				continue
+			}
 			n.h.failUnless(n.h.repeats() && l.done == never && l.on != later.on && !l.live, neverPosted,
 				"order", "%v overtakes %v", later, l)
 		}
