@@ -199,6 +199,9 @@ func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, a *skaldpb.Auth
 	if root.Suspended {
 		return false, d.refuse(ctx, c, roleClient, codeRateLimited, suspendedText)
 	}
+	if err := d.settleFor(ctx, root, key); err != nil {
+		return false, err
+	}
 	release, err := d.core.Hold(ctx, group, key)
 	if err != nil {
 		return false, err

@@ -112,6 +112,19 @@ func (d *Dialect) settle(ctx context.Context, agent *relay.Member) error {
 	return errors.Join(err, d.core.AnnounceRemovals(ctx, finished))
 }
 
+// settleFor finishes a list that names a client and has not promoted it yet. That list already
+// shuts others out, so this client must not be refused.
+func (d *Dialect) settleFor(ctx context.Context, agent *relay.Member, key string) error {
+	if !unfinished(agent) || !listed(agent)[key] {
+		return nil
+	}
+	m, err := d.core.GetMember(ctx, agent.Group, key)
+	if err != nil || m == nil || m.State != statePending {
+		return err
+	}
+	return d.settle(ctx, agent)
+}
+
 // Undone implements relay.Resumer, with Resume.
 func (d *Dialect) Undone(m *relay.Member) bool { return unfinished(m) }
 

@@ -111,3 +111,29 @@ func TestFunctionDiesDuringALongList(t *testing.T) {
 		}
 	}
 }
+
+// A long list replaces one phone by another, and its function dies at each write in turn. Exactly
+// one of the two gets in.
+func TestLongListLetsInWhenItShutsOut(t *testing.T) {
+	for n, died := 1, true; died; n++ {
+		m := &mortal{done: true}
+		d := newDeskOver(t, func(next table.Table) table.Table { m.Table = next; return m }, 3)
+		d.openWindow()
+		pending := d.newPeer()
+		d.send(pending, d.auth(pending, 2, d.token))
+		m.left = n
+		_, err := d.r.Frame(t.Context(), gateway.FrameEvent{ID: "the list", Data: marshal(authorize(pending.pub)), Conn: d.agent.conn, At: d.now})
+		if died = m.dead; !died && err != nil {
+			t.Fatal(err)
+		}
+		m.left, m.dead = 0, false
+		getsIn := func(w *who) bool {
+			d.call(w)
+			d.send(w, d.auth(w, 1, nil))
+			return d.got[w.conn][0].GetAuthOk() != nil
+		}
+		if old := getsIn(d.phone); old == getsIn(pending) {
+			t.Errorf("write %d: the old phone gets in: %t, and the same goes for the new one", n, old)
+		}
+	}
+}
