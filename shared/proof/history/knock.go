@@ -184,6 +184,13 @@ func (k *knocks) do(s Step) {
 	case "suspend":
 		k.device.want(c, "suspended")
 		k.h.after(s.For, func() { k.device.want(c, "active") })
+	case "waver": // the device takes a suspension back on its next connection
+		k.device.want(c, "suspended")
+		k.h.after(2*slowest, func() {
+			k.device.redial()
+			k.device.want(c, "active")
+		})
+		k.h.after(10*time.Second, func() { k.ask(c) })
 	case "revoke":
 		if c != k.clients[0] {
 			k.device.want(c, "revoked")

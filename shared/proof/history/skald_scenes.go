@@ -65,6 +65,23 @@ func (n *namespace) scene(s Step) {
 			h.after(time.Second, agent.redial)
 		}, phone.me)
 		h.after(time.Second, func() { agent.strike(Step{Do: "deaf"}) })
+	case "pair under a list": // the list keeps the phone and revokes the other, which shows when it came into force
+		n.thought = 3 * time.Second
+		n.invite(time.Minute, 0, other.redial, phone.me)
+		n.revoke(1<<other.me, func() {
+			agent.send(phone.me, 1, 0)
+			h.after(2*time.Second, func() { n.inviteEach(other.me) })
+		})
+	case "pair both": // the same with a list that lets the other in
+		n.thought = 4 * time.Second
+		n.invite(time.Minute, 0, func() {
+			n.invite(time.Minute, 0, other.redial, phone.me)
+			agent.want(question{kind: fAuthorize})
+			agent.send(phone.me, 1, 0)
+		}, other.me)
+	case "pair just in time": // the agent closes the window before a queue repeats a frame
+		n.invite(time.Minute, 0, nil, phone.me)
+		h.after(800*time.Millisecond, func() { agent.want(question{kind: fPairingStop}) })
 	case "abandon":
 		n.abandon(s.For - 10*time.Second)
 	}

@@ -30,6 +30,9 @@ var themes = map[string][]theme{
 		{name: "lost ends", house: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
 		{name: "tunnels", steps: []string{"tunnel"}, apart: 4 * time.Minute},
 		{name: "second pairings", house: Memory, steps: []string{"pair slowly", "pair unheard"}, apart: 8 * time.Second},
+		{name: "crossed lists", house: Cloud, steps: []string{"pair under a list", "pair both"}, lasting: Hiccups, apart: 12 * time.Second},
+		{name: "short windows", house: Cloud, steps: []string{"pair just in time"}, lasting: LostAnswers, apart: 8 * time.Second},
+		{name: "denials", house: Cloud, steps: []string{"send", "sleep", Throttling}, lasting: FalseGone, set: func(p *Plan) { p.Tidy = true }},
 		{name: "expiry", house: Memory, steps: []string{"doze", Clock}, set: func(p *Plan) { p.TTL = 20 * time.Second }},
 		{name: "rate", steps: []string{"list", "list", "send", "revoke"}, set: func(p *Plan) { p.Rate = 5 }},
 		{name: "abandoned", steps: []string{"send"}, last: "abandon", set: func(p *Plan) { p.Idle = time.Minute }},
@@ -40,6 +43,7 @@ var themes = map[string][]theme{
 		{name: "capacity", steps: []string{"ask", "abort", "sleep"}, set: func(p *Plan) { p.Open = 2 }},
 		{name: "wakes", house: Memory, steps: []string{"ask the absent"}, lasting: Clock},
 		{name: "rare wakes", house: Memory, steps: []string{"ask the absent"}, lasting: Clock, apart: time.Minute},
+		{name: "second thoughts", house: Cloud, steps: []string{"waver"}, lasting: Delays, apart: 12 * time.Second},
 		{name: "pairing off", steps: []string{"ask"}, last: "pairing off"},
 	},
 	Aelos: {
@@ -47,6 +51,7 @@ var themes = map[string][]theme{
 		{name: "one user", steps: []string{"roam", "vanish", "publish"}, apart: 3 * time.Second, set: func(p *Plan) { p.OneUser = true }},
 		{name: "one user and the clock", house: Memory, steps: []string{"roam", "ping", Clock}, set: func(p *Plan) { p.OneUser = true }},
 		{name: "failed posts", house: Cloud, steps: []string{"redial", "redial", "leave"}, lasting: FailedPosts},
+		{name: "denials", house: Cloud, steps: []string{"publish", "publish", Throttling}, lasting: FalseGone},
 		{name: "the boat leaves", house: Cloud, steps: []string{"publish", "leave"}, last: "boat leaves", lasting: FailedPosts, set: func(p *Plan) { p.Tidy = true }},
 	},
 }

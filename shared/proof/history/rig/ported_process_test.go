@@ -84,3 +84,13 @@ func (q lateQueue) Send(ctx context.Context, j queue.Job) error {
 	}
 	return q.Queue.Send(ctx, j)
 }
+
+// believedQueue hides that the report of a lost connection was not sent.
+type believedQueue struct{ queue.Queue }
+
+func (q believedQueue) Send(ctx context.Context, j queue.Job) error {
+	if err := q.Queue.Send(ctx, j); err != nil && !calledBy("ReportLost") && !calledBy("EndLost") {
+		return err
+	}
+	return nil
+}

@@ -73,6 +73,8 @@ func ported(name string) Plant {
 		return inOneProcess(func(o *relay.Options) { o.Front = &lonelyFront{Front: o.Front, options: *o} })
 	case "late-queue":
 		return inOneProcess(func(o *relay.Options) { o.Queue = lateQueue{o.Queue, o.Now} })
+	case "lost-without-a-job":
+		return func(o *relay.Options, _ func() *relay.Relay) { o.Queue = believedQueue{o.Queue} }
 	case "wake-ahead":
 		return func(o *relay.Options, _ func() *relay.Relay) {
 			onMember(o, func(a table.Attrs) {

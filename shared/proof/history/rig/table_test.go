@@ -1,0 +1,34 @@
+package rig
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Each hand-made mutation has a row in the table of the three judges, and each row has a mutation.
+func TestMutationsAreListed(t *testing.T) {
+	doc, err := os.ReadFile("../../../../docs/reliability.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := regexp.MustCompile("(?m)^\\| (\\w+ `[a-z-]+`) \\| [\\d,]+ \\| (?:[\\d,]+|no) \\| (?:[\\d,]+|invisible) \\|$")
+	rows := map[string]bool{}
+	for _, found := range row.FindAllStringSubmatch(string(doc), -1) {
+		rows[strings.ToLower(found[1])] = true
+	}
+	for protocol, all := range mutations {
+		for _, m := range all {
+			name := fmt.Sprintf("%s `%s`", protocol, m.Name)
+			if !rows[name] {
+				t.Errorf("%s has no row in docs/reliability.md", name)
+			}
+			delete(rows, name)
+		}
+	}
+	for name := range rows {
+		t.Errorf("%s has a row, and is no mutation", name)
+	}
+}
