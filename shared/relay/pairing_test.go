@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
 	"blindpost/shared/relay"
 )
 
@@ -50,4 +51,32 @@ func TestAuthorizeThatCrossesAPairing(t *testing.T) {
 	if m := h.member(t, 1); !h.phone.closed || m.State != "authorised" {
 		t.Errorf("the phone on the list is %s", m.State)
 	}
+}
+
+// A phone pairs again. Its function is slow to say OFFLINE, the phone is back first, and the
+// function dies before it looks again.
+func TestLastWordOfAPairingThatDies(t *testing.T) {
+	h := newHome(t)
+	h.frame(h.agent, marshal(pairingStart(pairingToken(9), 300)), false)
+	l := h.connect()
+	pair := func() {
+		_, err := h.r.Frame(h.ctx, gateway.FrameEvent{ID: "pair", Conn: l.id, At: h.now, Data: marshal(actors[1].auth(2, l.nonce, pairingToken(9)))})
+		h.handled("the pairing", err)
+	}
+	h.front.before = func(to gateway.Conn) error {
+		if to != h.agent.id || h.agent.got[len(h.agent.got)-1].GetClientPaired() == nil {
+			return nil
+		}
+		h.front.before = nil
+		h.elsewhere(func() {
+			h.frame(h.agent, marshal(authorize(actors[1].pub)), false)
+			h.comes(1)
+		})
+		h.table.Before = func(relay.Step) error { panic("out of time") }
+		return nil
+	}
+	h.dies(t, pair)
+	wantPresence(t, h.agent, 1, online, offline)
+	h.elsewhere(pair)
+	wantPresence(t, h.agent, 1, online)
 }

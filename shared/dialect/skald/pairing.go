@@ -171,6 +171,12 @@ func (d *Dialect) authPairing(ctx context.Context, c *relay.Conn, a *skaldpb.Aut
 	if err := d.paired(ctx, c, group, pairing, authOk(a.GetNamespaceId())); err != nil {
 		return err
 	}
+	if pairing.again && pairing.back {
+		// The earlier run may have said OFFLINE after that, and died before it looked again.
+		if err := d.core.Announce(ctx, group, key); err != nil {
+			return err
+		}
+	}
 	if err := d.core.Later(ctx, d, jobLinger, []byte(c.ID), d.core.Now().Add(pairingLinger)); err != nil {
 		return err
 	}

@@ -22,6 +22,8 @@ type registered struct {
 	owed *mailbox.Owed
 	// again says that the client was a member before.
 	again bool
+	// back says that it has connected since an earlier run registered it.
+	back bool
 }
 
 // register consumes the token, records the client as pending and owes the agent a
@@ -131,7 +133,7 @@ func (d *Dialect) registeredBefore(ctx context.Context, agent, m *relay.Member) 
 		return &registered{}, nil
 	}
 	owed, err := d.FindOwed(ctx, agent, m.Attr(attrPaired).Num())
-	return &registered{owed, m.Attr(attrAgain).Num() == 1}, err
+	return &registered{owed, m.Attr(attrAgain).Num() == 1, m.Epoch > 0}, err
 }
 
 // registerOps makes the operations that record the client, in the place of m if it was a
