@@ -184,6 +184,13 @@ func (k *knocks) do(s Step) {
 	case "suspend":
 		k.device.want(c, "suspended")
 		k.h.after(s.For, func() { k.device.want(c, "active") })
+	case "waver": // the device takes a suspension back on its next connection
+		k.device.want(c, "suspended")
+		k.h.after(2*slowest, func() {
+			k.device.redial()
+			k.device.want(c, "active")
+		})
+		k.h.after(10*time.Second, func() { k.ask(c) })
 	case "revoke":
 		if c != k.clients[0] {
 			k.device.want(c, "revoked")
@@ -196,7 +203,7 @@ func (k *knocks) finale() []func() {
 		k.device.look(k.exchanges[k.h.rand.IntN(len(k.exchanges))])
 		k.ask(k.clients[1])
 	}, k.device.sleep, func() {
-		k.h.wantPush()
+		k.h.wantPush(k.h.relay.Pushes())
 		k.ask(k.clients[0])
 	}, k.device.wake}
 }
