@@ -19,8 +19,6 @@ import (
 var AskingKey = doorKey("asking")
 
 const (
-	attrAsking = "j" // the list as JSON, the last in front
-
 	maxKeptAsking   = 50
 	askingPerMinute = 5
 	askingTTL       = 7 * day

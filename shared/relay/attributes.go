@@ -49,6 +49,16 @@ const (
 	attrCount  = "n"  // of an address: the connections within the window
 )
 
+// Attributes of doors and quotas.
+const (
+	attrAsking      = "j"  // of the newcomers: the list as JSON, the last in front
+	attrLabel       = "l"  // of somebody who was admitted: the operator's name for it
+	attrAdmitted    = "at" // and when that was, in Unix milliseconds
+	attrRules       = "r"  // the operator's rules of quotas, written as in the settings
+	attrDayMessages = "m"  // of a day: the messages of a group
+	attrDayBytes    = "b"  // and their bytes
+)
+
 // Attributes of the record of a connection.
 const (
 	recDialect       = "d"  // the name of the dialect

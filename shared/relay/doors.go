@@ -15,12 +15,6 @@ import (
 // of its groups. Whoever has a group stays in. A refusal costs one read and no write; with
 // many processes see also asking.go.
 
-// Attributes of the item of somebody who was admitted.
-const (
-	attrLabel    = "l"  // the operator's name for it
-	attrAdmitted = "at" // when, in Unix milliseconds
-)
-
 // AdmitRetry is how long who is refused at a door is asked to wait, where the protocol can say so.
 const AdmitRetry = time.Minute
 

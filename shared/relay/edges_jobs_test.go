@@ -59,7 +59,7 @@ func TestOnlyFunctionsEndALostConnectionByAJob(t *testing.T) {
 // unopened has a job whose connection never opens.
 type unopened struct{ porter }
 
-func (unopened) Job(context.Context, queue.Job) error { return relay.ErrNotOpen }
+func (unopened) Job(context.Context, queue.Job) error { return gateway.ErrNotOpen }
 
 func TestJobWaitsAMomentForItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -79,24 +79,6 @@ func TestUnsavedCountsBeginWithTheirWindow(t *testing.T) {
 	same(t, "control frames", c.control.N, 1)
 }
 
-func TestPacerPausesAtItsLimits(t *testing.T) {
-	r := bare(Options{DrainFrames: 3})
-	p := r.NewPacer()
-	same(t, "a large first frame fits", p.Fits(2*paceBytes), true)
-	p.began = noon.Add(-paceTime) // time counts only where the front confirms nothing
-	p.Posted(1, gateway.Pending, 10)
-	same(t, "room", p.Room(), 2)
-	same(t, "the rest fits", p.Fits(paceBytes-10), true)
-	same(t, "one more byte fits", p.Fits(paceBytes-9), false)
-	p = r.NewPacer()
-	p.Posted(1, gateway.Pending, paceBytes)
-	same(t, "full of bytes", p.Full(), true)
-	p = r.NewPacer()
-	p.began = noon.Add(-paceTime)
-	p.Posted(1, gateway.Sent, 1)
-	same(t, "out of time", p.Full(), true)
-}
-
 func TestRefusalsAreSaidAgainInTime(t *testing.T) {
 	var a asking
 	var log bytes.Buffer

@@ -7,24 +7,17 @@ import (
 	"fmt"
 	"strings"
 
-	"blindpost/shared/base/backoff"
 	"blindpost/shared/gateway"
 	"blindpost/shared/queue"
 )
 
-// Job runs a job. It is the queue.Handler of the relay. A job that ends with ErrNotOpen
+// Job runs a job. It is the queue.Handler of the relay. A job that ends with gateway.ErrNotOpen
 // runs again, while it holds nothing.
 func (r *Relay) Job(ctx context.Context, j queue.Job) error {
-	err := r.runJob(ctx, j)
-	for try := 1; errors.Is(err, ErrNotOpen); try++ {
-		if try == openTries {
-			j.At, j.Attempt = r.now().Add(openLater), 0
-			return r.enqueue(ctx, j)
-		}
-		if err := backoff.Sleep(ctx, backoff.After(try, openPause, openLater)); err != nil {
-			return err
-		}
-		err = r.runJob(ctx, j)
+	err := gateway.UntilOpen(ctx, func() error { return r.runJob(ctx, j) })
+	if errors.Is(err, gateway.ErrNotOpen) {
+		j.At, j.Attempt = r.now().Add(openLater), 0
+		return r.enqueue(ctx, j)
 	}
 	return err
 }
@@ -72,7 +65,7 @@ const drainAttempts = 5
 
 func (r *Relay) drainOrClose(ctx context.Context, b jobBody, attempt int) error {
 	err := r.drain(ctx, b)
-	if err == nil || attempt < drainAttempts || errors.Is(err, ErrNotOpen) {
+	if err == nil || attempt < drainAttempts || errors.Is(err, gateway.ErrNotOpen) {
 		return err
 	}
 	r.log.ErrorContext(ctx, "failed to send a peer what waits for it, its connection is closed", "conn", b.Conn, "error", err)

@@ -10,30 +10,24 @@ import (
 
 // A front calls a connection gone that is not open yet, and a dialect may admit a member
 // during Connect. So a handler that is told that a connection is gone asks whether it may still open,
-// and if so comes again. There is one answer to that, ErrNotOpen, and one way to come
+// and if so comes again. There is one answer to that, gateway.ErrNotOpen, and one way to come
 // again: a job that ends with it runs again (see Job).
-
-// ErrNotOpen says that a connection is not open yet.
-var ErrNotOpen = errors.New("connection is not open yet")
 
 const (
 	// openTime is how long a front may take from an upgrade to a connection that can be
 	// posted to: API Gateway waits 29 s for Connect.
 	openTime = 30 * time.Second
 
-	// A job tries openTries times, with a backoff that doubles from openPause; then it leaves
-	// the rest to another job, openLater.
-	openTries = 7
-	openPause = 10 * time.Millisecond
+	// openLater is when another job goes on after one that has waited in vain.
 	openLater = time.Second
 )
 
-// Unopened makes ErrNotOpen of a front's ErrGone for a connection that may still open; other
+// Unopened makes gateway.ErrNotOpen of a front's ErrGone for a connection that may still open; other
 // errors stay. began is when its Connect began; looked is a time not after the front was
 // asked, because what the caller does in between may take any time.
 func (r *Relay) Unopened(err error, id gateway.Conn, began, looked time.Time) error {
 	if errors.Is(err, gateway.ErrGone) && r.mayOpen(id, began, looked) {
-		return ErrNotOpen
+		return gateway.ErrNotOpen
 	}
 	return err
 }

@@ -14,13 +14,7 @@ import (
 // tells it what other processes have added. So no item is hot, and each process is wrong by about
 // one part.
 
-const (
-	dayParts = 32
-
-	// Attributes of the item of a day.
-	attrDayMessages = "m"
-	attrDayBytes    = "b"
-)
+const dayParts = 32
 
 func trafficOf(it table.Item) traffic {
 	return traffic{it.Attrs[attrDayMessages].Num(), it.Attrs[attrDayBytes].Num()}

@@ -18,9 +18,6 @@ import (
 
 var rulesKey = doorKey("quotas")
 
-// attrRules holds the operator's rules, written as in the settings.
-const attrRules = "r"
-
 // quotaFresh is how long a process trusts what it has read of rules, labels and the use of a day.
 const quotaFresh = time.Minute
 

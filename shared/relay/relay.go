@@ -141,6 +141,9 @@ func New(o Options) *Relay {
 	return r
 }
 
+// DrainFrames is Options.DrainFrames.
+func (r *Relay) DrainFrames() int { return r.drainFrames }
+
 // NewLocks makes a set of locks, as many as Options say.
 func (r *Relay) NewLocks() *keylock.Set { return keylock.New(r.locks, r.random) }
 

@@ -84,7 +84,7 @@ func TestSweepThatIsHeldUpLeavesAConnectionThatOpens(t *testing.T) {
 func TestOpeningWhenTheClockIsSetBack(t *testing.T) {
 	s := distributedStage(0)
 	for ahead, want := range map[time.Duration]bool{0: true, -20 * time.Second: true, -time.Minute: false, time.Second: true, time.Hour: false} {
-		if got := errors.Is(s.r.Unopened(gateway.ErrGone, "c1", s.now.Add(ahead), s.now), relay.ErrNotOpen); got != want {
+		if got := errors.Is(s.r.Unopened(gateway.ErrGone, "c1", s.now.Add(ahead), s.now), gateway.ErrNotOpen); got != want {
 			t.Errorf("begun %v from now: may open %t", ahead, got)
 		}
 	}

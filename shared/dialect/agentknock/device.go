@@ -26,7 +26,7 @@ func (d *Dialect) deviceFrame(ctx context.Context, c *relay.Conn, s *session, f 
 	if self.Conn != c.ID {
 		return errors.Join(d.deviceSays(ctx, c, s, f), d.close(ctx, c.ID, d.ReplacedCode(), replacedText))
 	}
-	if _, err := d.greet(ctx, c, s); err != nil && !errors.Is(err, relay.ErrNotOpen) {
+	if _, err := d.greet(ctx, c, s); err != nil && !errors.Is(err, gateway.ErrNotOpen) {
 		return err
 	}
 	return d.deviceSays(ctx, c, s, f)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/shared/base/rate"
 	"blindpost/shared/relay"
 )
 
@@ -319,6 +320,12 @@ func (d *Dialect) servePush(c *call) (answer, error) {
 	fid, has := c.body.text("fid")
 	if !has || fid == "" || len(fid) > maxFID {
 		return errBody, nil
+	}
+	// It may cause a wake, as the end of a connection does, so it counts as a connection.
+	if limit := d.lim().ConnectionsPerMinute; limit > 0 {
+		if within, err := d.core.CountAt(c.Context(), relay.KnownCounter(name, c.device), limit); err != nil || !within {
+			return tooMany(rate.Length), err
+		}
 	}
 	if err := d.setPush(c.Context(), c.member, fid); err != nil {
 		return gone(err)

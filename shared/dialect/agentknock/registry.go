@@ -265,7 +265,7 @@ func (d *Dialect) delete(ctx context.Context, m *relay.Member, may func(*relay.M
 		return err
 	}
 	// The job closes what is not open yet.
-	if err := d.purge(ctx, h); err != nil && !errors.Is(err, relay.ErrNotOpen) {
+	if err := d.purge(ctx, h); err != nil && !errors.Is(err, gateway.ErrNotOpen) {
 		return err
 	}
 	d.core.Trace(ctx, relay.Trace{Group: h.group(), What: relay.TrailDropped, Why: "device_deleted"})
@@ -278,7 +278,7 @@ func (d *Dialect) delete(ctx context.Context, m *relay.Member, may func(*relay.M
 const purgeAfter = 30 * time.Second
 
 // purge closes the connections of a deleted device and deletes what is stored. The error is
-// relay.ErrNotOpen if all is done but for connections that are not open yet.
+// gateway.ErrNotOpen if all is done but for connections that are not open yet.
 func (d *Dialect) purge(ctx context.Context, h deviceKeys) error {
 	finished, err := d.core.FinishRemovals(ctx, h.group())
 	closed := d.closeSockets(ctx, h, "", gateway.CloseRevoked, "the device was deleted")
@@ -288,7 +288,7 @@ func (d *Dialect) purge(ctx context.Context, h deviceKeys) error {
 		d.core.CleanGroup(ctx, h.group()),
 		d.purgeStored(ctx, h),
 	)
-	if err != nil && errors.Is(closed, relay.ErrNotOpen) {
+	if err != nil && errors.Is(closed, gateway.ErrNotOpen) {
 		return err
 	}
 	return errors.Join(err, closed)

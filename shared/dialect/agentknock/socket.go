@@ -78,7 +78,7 @@ func (d *Dialect) unlistSocket(ctx context.Context, c *relay.Conn, s *session) e
 }
 
 // closeSockets closes the connections of one client, or of all if client is "". The error
-// is relay.ErrNotOpen if one could not be closed yet.
+// is gateway.ErrNotOpen if one could not be closed yet.
 func (d *Dialect) closeSockets(ctx context.Context, h deviceKeys, client string, code gateway.CloseCode, reason string) error {
 	q := table.Query{Partition: h.sockets()}
 	if client != "" {
@@ -103,7 +103,7 @@ func (d *Dialect) closeSockets(ctx context.Context, h deviceKeys, client string,
 // open yet.
 func (d *Dialect) evict(ctx context.Context, b jobBody, state string) error {
 	err := d.closeSocketsIn(ctx, b, state)
-	if errors.Is(err, relay.ErrNotOpen) {
+	if errors.Is(err, gateway.ErrNotOpen) {
 		return d.later(ctx, jobEvict, b, d.core.Now())
 	}
 	return err

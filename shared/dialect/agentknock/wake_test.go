@@ -146,3 +146,18 @@ func TestPushToAnAddressThatComesLate(t *testing.T) {
 		registers("connected", 0)
 	})
 }
+
+func TestRegistrationsHaveARate(t *testing.T) {
+	c := newCast(t, true, &stageDeal{})
+	lim := DefaultLimits()
+	lim.ConnectionsPerMinute = 2
+	c.knock.SetLimits(lim)
+	for range 2 {
+		c.now = c.now.Add(2 * time.Minute)
+		for i, want := range []int{200, 200, 429} {
+			if got, _, _ := c.ask("POST", stageDevice+"/push", c.device.token, jsonType, `{"fid":"x"}`); got != want {
+				t.Errorf("call %d of a minute: got %d, want %d", i+1, got, want)
+			}
+		}
+	}
+}

@@ -50,8 +50,8 @@ type outstanding struct {
 	Size  int    `json:"s,omitempty"`
 	// Unsure says that the message has its place, but may not have been posted.
 	Unsure bool `json:"u,omitempty"`
-	// Again says that it is to be posted once more, and waits for room.
-	Again bool `json:"g,omitempty"`
+	// Repeat says that it is to be posted once more, and waits for room.
+	Repeat bool `json:"g,omitempty"`
 	// Late says that it counts no more. Noted says that its exchange says so too.
 	Late  bool `json:"l,omitempty"`
 	Noted bool `json:"n,omitempty"`
@@ -256,7 +256,7 @@ func (w *window) offer(o outstanding, again bool) bool {
 	switch placed := w.find(o.ID, o.Kind); {
 	case placed != nil && !again:
 	case placed != nil:
-		placed.Again = true
+		placed.Repeat = true
 		return w.repeat(o.ID, o.Kind)
 	case len(w.Owed) == 0 && !w.Waits && (o.Class == ordinary || !w.Rest) && w.fits(1, o.Class, int64(o.Size)):
 		w.add(o)
@@ -272,7 +272,7 @@ func (w *window) offer(o outstanding, again bool) bool {
 // repeat reports whether messages of an exchange are to be posted once more now, and counts them.
 // Without room for all of them they wait.
 func (w *window) repeat(id string, kinds ...kind) bool {
-	asked := func(k kind) bool { o := w.find(id, k); return o != nil && o.Again }
+	asked := func(k kind) bool { o := w.find(id, k); return o != nil && o.Repeat }
 	if !slices.ContainsFunc(kinds, asked) {
 		return false
 	}
@@ -282,7 +282,7 @@ func (w *window) repeat(id string, kinds ...kind) bool {
 	}
 	for _, k := range kinds {
 		if o := w.find(id, k); o != nil {
-			o.Again = false
+			o.Repeat = false
 			w.add(outstanding{})
 		}
 	}

@@ -32,7 +32,7 @@ func (o *outstanding) appendTo(b []byte) []byte {
 	b = appendNumber(b, "c", int64(o.Class))
 	b = appendNumber(b, "s", int64(o.Size))
 	b = appendFlag(b, "u", o.Unsure)
-	b = appendFlag(b, "g", o.Again)
+	b = appendFlag(b, "g", o.Repeat)
 	b = appendFlag(b, "l", o.Late)
 	b = appendFlag(b, "n", o.Noted)
 	return append(b, '}')
@@ -83,7 +83,7 @@ func (o *outstanding) decode(s *scanner) bool {
 		case "u":
 			return readFlag(s, &o.Unsure)
 		case "g":
-			return readFlag(s, &o.Again)
+			return readFlag(s, &o.Repeat)
 		case "l":
 			return readFlag(s, &o.Late)
 		case "n":

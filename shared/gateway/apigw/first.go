@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"blindpost/shared/base/backoff"
 	"blindpost/shared/gateway"
 	"blindpost/shared/queue"
 )
@@ -19,18 +18,8 @@ import (
 // connection.
 const JobFirst = "apigw.first"
 
-const (
-	// openWithin is how long a connection may take to open.
-	openWithin = 15 * time.Second
-	// The first run of the job tries firstTries times, with pauses that double from
-	// firstTryPause. Then it fails and the queue retries it, so that other jobs do not
-	// wait long. Usually $connect returns within milliseconds. Later runs try once: a stranger
-	// who connects and drops must not hold a call each time.
-	firstTries    = 7
-	firstTryPause = 10 * time.Millisecond
-)
-
-var errNotOpen = errors.New("connection is not open yet")
+// openWithin is how long a connection may take to open.
+const openWithin = 15 * time.Second
 
 type firstBody struct {
 	Conn     gateway.Conn   `json:"c"`
@@ -82,37 +71,26 @@ func (a *Adapter) first(ctx context.Context, j queue.Job) error {
 			return err
 		}
 	}
-	tries := firstTries
+	post := func() error { return a.postFirst(ctx, &b) }
 	if j.Attempt > 1 {
-		tries = 1
+		return post() // a stranger who connects and drops must not hold a call each time
 	}
-	for _, m := range b.Messages {
-		gone, err := a.postOnOpen(ctx, b.Conn, time.UnixMilli(b.At), tries, gateway.Message{Data: m.Data, Text: m.Text})
-		if err != nil || gone {
+	return gateway.UntilOpen(ctx, post)
+}
+
+// postFirst posts the messages of b and takes them out. That the connection is gone is no error.
+func (a *Adapter) postFirst(ctx context.Context, b *firstBody) error {
+	for ; len(b.Messages) > 0; b.Messages = b.Messages[1:] {
+		_, err := a.o.Front.Post(ctx, b.Conn, gateway.Message{Data: b.Messages[0].Data, Text: b.Messages[0].Text})
+		switch {
+		case err == nil:
+		case !errors.Is(err, gateway.ErrGone):
 			return err
+		case a.o.Now().Sub(time.UnixMilli(b.At)) > openWithin:
+			return nil
+		default:
+			return gateway.ErrNotOpen
 		}
 	}
 	return nil
-}
-
-// postOnOpen posts one message to a connection that may not be open yet. It reports
-// true if the connection is gone.
-func (a *Adapter) postOnOpen(ctx context.Context, c gateway.Conn, at time.Time, tries int, m gateway.Message) (gone bool, _ error) {
-	pause := firstTryPause
-	for try := 1; ; try++ {
-		_, err := a.o.Front.Post(ctx, c, m)
-		if !errors.Is(err, gateway.ErrGone) {
-			return false, err
-		}
-		if a.o.Now().Sub(at) > openWithin {
-			return true, nil
-		}
-		if try == tries {
-			return false, errNotOpen
-		}
-		if err := backoff.Sleep(ctx, pause); err != nil {
-			return false, err
-		}
-		pause *= 2
-	}
 }

@@ -23,7 +23,7 @@ func (b *Mailbox) Drain(ctx context.Context, c *relay.Conn) error {
 			return err
 		}
 	}
-	pace := b.core.NewPacer()
+	pace := newPacer(b.core.Now, b.core.DrainFrames())
 	for {
 		m, err := b.find(ctx, c.Group, c.Member)
 		if err != nil {
@@ -32,7 +32,7 @@ func (b *Mailbox) Drain(ctx context.Context, c *relay.Conn) error {
 		if m.Member == nil || m.Conn != c.ID || m.Open() {
 			return nil // c was replaced or lost, the member was removed, or it is done
 		}
-		entries, err := b.readLane(ctx, m.Lane, c.Drain.Posted, pace.Room())
+		entries, err := b.readLane(ctx, m.Lane, c.Drain.Posted, pace.room())
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (b *Mailbox) Drain(ctx context.Context, c *relay.Conn) error {
 		if gone, err := b.postEntries(ctx, c, m, entries, pace); err != nil || gone {
 			return err
 		}
-		if paused, err := b.core.Pause(ctx, c, pace); err != nil || paused {
+		if paused, err := b.pause(ctx, c, pace); err != nil || paused {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func (b *Mailbox) turnOpen(ctx context.Context, m box) (bool, error) {
 // postEntries posts entries until the pacer pauses, and sees to those that the front will not
 // confirm: transient ones count as delivered, the others wait for a sign of life. gone says that
 // nothing more is to be posted to c.
-func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries []*entry, pace *relay.Pacer) (gone bool, _ error) {
+func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries []*entry, pace *pacer) (gone bool, _ error) {
 	var sent, drop []uint64
 	waits, noted := m.unconfirmed(), c.Unconfirmed()
 	for _, e := range entries {
@@ -102,7 +102,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 			gone = true // bound to a newer connection, which has replaced c
 			break
 		}
-		if !pace.Fits(len(e.frame.Data)) {
+		if !pace.fits(len(e.frame.Data)) {
 			break
 		}
 		waits = waits || e.conn == ""
@@ -127,7 +127,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 		default:
 			drop = append(drop, e.mark())
 		}
-		if pace.Posted(e.seq, outcome, len(e.frame.Data)); pace.Full() {
+		if pace.posted(e.seq, outcome, len(e.frame.Data)); pace.full {
 			break
 		}
 	}

@@ -1,4 +1,4 @@
-package relay
+package mailbox
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
+	"blindpost/shared/relay"
 )
 
 const (
@@ -18,8 +19,8 @@ const (
 	paceTime   = 5 * time.Second
 )
 
-// Pacer says when a drain pauses.
-type Pacer struct {
+// pacer says when a drain pauses.
+type pacer struct {
 	now   func() time.Time
 	began time.Time
 	most  int // frames
@@ -33,25 +34,25 @@ type load struct{ frames, bytes int }
 
 func (l *load) add(size int) { l.frames, l.bytes = l.frames+1, l.bytes+size }
 
-func (p *Pacer) fills(l load) bool { return l.frames >= p.most || l.bytes >= paceBytes }
+func (p *pacer) fills(l load) bool { return l.frames >= p.most || l.bytes >= paceBytes }
 
-// NewPacer makes the pacer of a drain that begins now.
-func (r *Relay) NewPacer() *Pacer {
-	return &Pacer{now: r.now, began: r.now(), most: cmp.Or(r.drainFrames, paceFrames)}
+// newPacer makes the pacer of a drain that begins now; 0 frames is the default.
+func newPacer(now func() time.Time, frames int) *pacer {
+	return &pacer{now: now, began: now(), most: cmp.Or(frames, paceFrames)}
 }
 
-// Room is how many frames may be posted before the next pause, at most.
-func (p *Pacer) Room() int { return max(1, p.most-p.pending.frames) }
+// room is how many frames may be posted before the next pause, at most.
+func (p *pacer) room() int { return max(1, p.most-p.pending.frames) }
 
-// Fits reports whether a frame of this size may be posted before the next pause. One
+// fits reports whether a frame of this size may be posted before the next pause. One
 // always may.
-func (p *Pacer) Fits(size int) bool {
+func (p *pacer) fits(size int) bool {
 	p.full = p.full || p.pending.bytes > 0 && p.pending.bytes+size > paceBytes
 	return !p.full
 }
 
-// Posted notes a frame, by its number and the outcome of its post.
-func (p *Pacer) Posted(number int64, outcome gateway.Outcome, size int) {
+// posted notes a frame, by its number and the outcome of its post.
+func (p *pacer) posted(number int64, outcome gateway.Outcome, size int) {
 	if outcome == gateway.Pending {
 		p.pending.add(size)
 		p.last = number
@@ -61,19 +62,16 @@ func (p *Pacer) Posted(number int64, outcome gateway.Outcome, size int) {
 	p.full = p.full || p.fills(p.pending) || p.fills(p.sent) || p.sent.frames > 0 && p.now().Sub(p.began) >= paceTime
 }
 
-// Full reports whether the drain pauses now.
-func (p *Pacer) Full() bool { return p.full }
-
-// Pause saves how far a drain has come. If the pacer is full, the drain pauses: it waits
+// pause saves how far a drain has come. If the pacer is full, the drain pauses: it waits
 // for the confirmation of the last frame that the peer is to confirm, or if there is none,
 // the rest is for a job.
-func (r *Relay) Pause(ctx context.Context, c *Conn, p *Pacer) (paused bool, _ error) {
+func (b *Mailbox) pause(ctx context.Context, c *relay.Conn, p *pacer) (paused bool, _ error) {
 	if p.full {
 		c.Drain.Paused = p.last
 	}
-	err := r.SaveDrain(ctx, c)
+	err := b.core.SaveDrain(ctx, c)
 	if err == nil && p.full && p.last == 0 {
-		err = r.DrainLater(ctx, &Conn{ID: c.ID}, time.Time{})
+		err = b.core.DrainLater(ctx, &relay.Conn{ID: c.ID}, time.Time{})
 	}
 	return p.full, err
 }
