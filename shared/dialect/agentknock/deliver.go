@@ -14,8 +14,6 @@ type parcel struct {
 	scope
 	address string // of an initial pairing
 	payload []byte // nil: the stored one
-	// fresh says that the message may have been accepted just now, see ackBefore.
-	fresh bool
 	// again says that it may be posted once more on the same connection.
 	again bool
 }
@@ -165,9 +163,9 @@ func (d *Dialect) toClient(ctx context.Context, x *record, f relay.Frame) error 
 // processes.
 func (d *Dialect) distributed() bool { return d.core.Distributed() }
 
-// ackBefore posts the acks of messages that were accepted just now, before the device gets
-// the messages. The handler that has accepted them may not have posted the acks yet, and
-// the ack must reach the client before the receipt. A second ack does no harm.
+// ackBefore posts the acks of messages before the device gets them. The handler that has accepted
+// them may be slow or dead, and no clock tells when its second run is over. The ack must reach the
+// client before the receipt. A second ack does no harm.
 func (d *Dialect) ackBefore(ctx context.Context, h deviceKeys, parcels []parcel) error {
 	if !d.distributed() {
 		return nil

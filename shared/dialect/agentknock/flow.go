@@ -216,8 +216,7 @@ func (d *Dialect) choose(ctx context.Context, h deviceKeys, w *window, entries [
 // chooseOf is choose for one exchange. A request and a completion that wait both go together: to
 // post the completion alone is left to whoever learns that the device has the request.
 func (d *Dialect) chooseOf(ctx context.Context, h deviceKeys, w *window, e entry, known revocations, posted map[scope]bool) (parcels []parcel, _ error) {
-	now := d.core.Now()
-	all := e.kinds(now)
+	all := e.kinds(d.core.Now())
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -226,7 +225,7 @@ func (d *Dialect) chooseOf(ctx context.Context, h deviceKeys, w *window, e entry
 		if o := w.find(e.id, k); o != nil && posted[of] {
 			o.Unsure = false
 		}
-		parcels = append(parcels, parcel{scope: of, address: e.address, fresh: e.isFresh(now, d.lim())})
+		parcels = append(parcels, parcel{scope: of, address: e.address})
 	}
 	if w.find(e.id, all[0]) != nil && w.repeat(e.id, all...) {
 		w.find(e.id, all[0]).Unsure = true
@@ -258,10 +257,8 @@ func (d *Dialect) postBatch(ctx context.Context, m *relay.Member, h deviceKeys, 
 		d.core.WatchAnswer(ctx, m, answerMark)
 	}
 	for _, parcels := range batch {
-		if parcels[0].fresh {
-			if err := d.ackBefore(ctx, h, parcels); err != nil {
-				return err
-			}
+		if err := d.ackBefore(ctx, h, parcels); err != nil {
+			return err
 		}
 		for _, p := range parcels {
 			if _, err := d.postPayload(ctx, m.Conn, h, p); err != nil {

@@ -289,15 +289,6 @@ type entry struct {
 	deadline time.Time
 }
 
-// ackTime is how long a handler may take from accepting a message to posting its ack,
-// including the second run of one that has died.
-const ackTime = time.Minute
-
-// isFresh reports whether a message may have been accepted within ackTime.
-func (e entry) isFresh(now time.Time, lim *Limits) bool {
-	return now.Sub(e.deadline.Add(-lim.ExchangeTTL)) < ackTime
-}
-
 func entryFrom(it table.Item) entry {
 	a := it.Attrs
 	deadline := it.Expires

@@ -2,6 +2,7 @@ package agentknock
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,4 +83,24 @@ func TestRepeatedMessageWaitsWithoutWork(t *testing.T) {
 	}
 	p.later(time.Second)
 	p.wants("when there is room", x.id)
+}
+
+// A function fails between storing a request and its ack. The queue brings the frame again after
+// 90 s, and the device comes before that.
+func TestAckBeforeTheReceiptOfAnOldRequest(t *testing.T) {
+	for n, failed := 1, true; failed; n++ {
+		p := newPhone(t, true)
+		p.hangUp(p.conn)
+		p.settle()
+		x := p.deals[0]
+		p.failAt, p.failed, failed = p.ops+n, func() { failed = true }, false
+		_, _ = p.relay.Frame(t.Context(), gateway.FrameEvent{Conn: p.client, ID: "request", Data: x.frame(peer.Message, peer.Request).Encode(), Text: true, At: p.now})
+		p.failAt, p.conn = 0, ""
+		p.later(80 * time.Second)
+		p.connect()
+		p.acks(x.id)
+		if got := p.conns[p.client].inbox; len(got) > 0 && !strings.HasPrefix(got[0], ackBegins) {
+			t.Errorf("step %d fails, and the client gets %s", n, got)
+		}
+	}
 }

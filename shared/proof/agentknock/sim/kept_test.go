@@ -25,6 +25,6 @@ var kept = []uint64{
 	1798170244106472,    // a handler stops in a read while it holds its member, and the next one waits for ever
 	1798170920106412,    // a response expired by a leap of the clock while its ack was under way
 	9000179818031200667, // a limit: by leaps of the clock all looks for a denied device come while it is denied
-	9000179818220900366, // a limit: the clock leaps while the ack of a request is under way
+	9000179818220900366, // the clock leaps while the ack of a request is under way
 	1798193141069,       // a push address is registered while the device is offline
 }

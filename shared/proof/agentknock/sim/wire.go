@@ -81,9 +81,7 @@ func (w *world) postedToClient(t *engine.Task, l *line, f peer.Frame) {
 		once := len(w.deals[f.RequestID].sentOn[f.Kind]) == 1
 		// A front that has taken its connection for gone, wrongly, may have refused the ack, and
 		// takes the receipt: the relay cannot know, and closes the connection a moment later.
-		// By a leap of the clock a message seems so old that its ack must have been posted.
-		aged := t.Redo() && w.e.Leapt(time.Minute) && w.e.SetSince(l.sent[identity(f)])
-		if id := identity(f); once && !aged && l.sent[id] > 0 && !l.acked[id] && !l.refused[id] && !l.resumed[f.RequestID] {
+		if id := identity(f); once && l.sent[id] > 0 && !l.acked[id] && !l.refused[id] && !l.resumed[f.RequestID] {
 			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
 		}
 	case peer.Message:
