@@ -214,3 +214,19 @@ func TestLateFrameIsNotOvertaken(t *testing.T) {
 		})
 	}
 }
+
+// The new connection raises its fence just before the old one does.
+func TestLiveFrameThatLosesItsFenceIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := begin(t, distributed)
+		agent, first := s.bothOnline()
+		second := s.comes(1)
+		key := s.member(t, 0).WriteOp(nil).Key
+		s.onceBefore(func(step relay.Step) bool { return !step.Read && step.Touches(key) }, func() error {
+			s.elsewhere(func() { s.saysLive(second, 0, "new") })
+			return nil
+		})
+		s.saysLive(first, 0, "old")
+		wantHeard(t, agent, "new")
+	})
+}
