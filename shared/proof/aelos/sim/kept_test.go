@@ -11,8 +11,13 @@ var kept = []uint64{
 	325003279,     // nobody closed it because the function that was to had died
 	1796087532352, // a late word came under the next lease, whose handler took its own for the last one
 	1796088862739, // a boat was told of a viewer and to forget it in one frame
+	325004709,     // the same
 	1796152334755, // a boat is closed while the front says that it is gone
 	1796104716288, // posts to viewers that take the turn of a boat that has just said hello
+
+	// This one was reported with "a boat hears from a tag before it was told of it", but it passes on
+	// the code of that time. Its neighbour 325003279 fails there, and 527009293 with those words.
+	325003280,
 
 	// In these the model was wrong.
 	123003947,           // a token expired while sessions were looked at

@@ -3,6 +3,8 @@ package sim
 // kept are seeds that have failed once, each with what it has found. What they do
 // changes with the relay, so each bug has a test of its own too.
 var kept = []uint64{
+	77007806,            // a late word about presence, whose speaker dies: TestLastWordOfWhoDies
+	426017348,           // a stored message is refused when it comes again: TestStoredMessageOfARevokedSenderThatComesAgain, TestStoredMessageOfAnOldConnectionThatComesAgain
 	179816037902117,     // the clock leaps by days under the last frame of a revoked phone
 	179815917201741,     // the front denies a connection whose record has expired
 	179815811900124,     // a phone is admitted while its namespace expires
@@ -11,7 +13,6 @@ var kept = []uint64{
 	1798155907904,       // the front denies the agent, a month passes by the clock, and only then is it closed
 	1796141526403,       // a look for a sign of life whose note lies ahead came every two minutes
 	1796157696547,       // a phone has left and is revoked, and OFFLINE is told again when an older connection ends
-	1796153712683,       // a phone is revoked while its leaving is half done, and nobody hears OFFLINE
 	1796153712683,       // a phone is revoked while its leaving is half done, and nobody hears OFFLINE
 	1796153546614,       // what was posted and waits is dropped from a mailbox that is full of what has expired
 	1796154831672,       // the model: a namespace expires by a clock set forward while a phone is admitted
