@@ -79,8 +79,9 @@ type Engine struct {
 	waited     int       // seconds in a row with nothing to do but to wait
 	faults     int
 	soon       []func()
-	unsent     bool // a job was not accepted by the queue
-	slow       bool // the post that happens now finds its reader too slow
+	hold       func(*Task, []byte) bool // see Hold
+	unsent     bool                     // a job was not accepted by the queue
+	slow       bool                     // the post that happens now finds its reader too slow
 
 	failure *Failure
 	hash    uint64

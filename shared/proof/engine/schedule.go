@@ -65,7 +65,7 @@ func (e *Engine) turn() bool {
 func (e *Engine) choose() (choice, bool) {
 	if e.last != nil && e.Chance(e.Plan.Stick*10) {
 		for _, w := range e.gate {
-			if w.task == e.last && w.frozen <= e.Step && !w.task.yields {
+			if w.task == e.last && w.frozen <= e.Step && !w.task.yields && !e.held(w) {
 				return choice{kind: doOp, op: w}, true
 			}
 		}
@@ -78,7 +78,7 @@ func (e *Engine) choose() (choice, bool) {
 			}
 			return e.choose()
 		}
-		if len(e.tasks) > 0 {
+		if slices.ContainsFunc(e.tasks, e.free) {
 			return e.chooseLater()
 		}
 		return choice{}, false
@@ -101,6 +101,9 @@ func (e *Engine) listChoices() (frozen bool) {
 	e.choices = e.choices[:0]
 	add := func(c choice) { e.choices = append(e.choices, c) }
 	for _, w := range e.gate {
+		if e.held(w) {
+			continue
+		}
 		if w.frozen > e.Step && !e.calm || w.task.yields {
 			frozen = true
 			continue
@@ -276,6 +279,9 @@ func (e *Engine) verdict(w *waiting) verdict {
 		w.task.loses = false
 		e.faults++
 		return doAndFail
+	case w.task.doomed:
+		e.faults++
+		return doAndDie
 	case fault(f.Crash):
 		return die
 	case fault(f.CrashAfter):

@@ -53,6 +53,7 @@ type Task struct {
 	ctx      context.Context
 	loses    bool // see LoseAnswer
 	yields   bool // see Yield
+	doomed   bool // see DieAfterNext
 	done     bool
 	attended []gateway.Conn
 	local    local // in a search
@@ -66,6 +67,9 @@ func (t *Task) LoseAnswer() { t.loses = true }
 
 // Yield holds it up until nothing else can happen. It is for a calm world.
 func (t *Task) Yield() { t.yields = true }
+
+// DieAfterNext has it crash after its next operation, also in a calm world.
+func (t *Task) DieAfterNext() { t.doomed = true }
 
 // Ponged is the step at which the front got the pong that "confirmed" handles.
 func (t *Task) Ponged() int { return t.ev.step }

@@ -11,8 +11,12 @@ import (
 func (w *world) Finish() {
 	w.e.Rest(0)
 	w.e.Quickly(w.finish)
-	if w.e.Seed%16 == 1 && !w.plan.expiry && !w.e.Failed() {
+	switch {
+	case w.plan.expiry || w.e.Failed():
+	case w.e.Seed%16 == 1:
 		w.crossPairing()
+	case w.harsh():
+		w.playScenes()
 	}
 }
 

@@ -37,6 +37,8 @@ type message struct {
 	// lost says that a front without confirmation has taken it for a peer that
 	// was no more. That is the limit of such a front, not a fault of the relay.
 	lost bool
+	// inTime says that its handler posts it within the time that a newer connection has to wait.
+	inTime bool
 }
 
 func (m *message) String() string {

@@ -64,9 +64,18 @@ func (w *world) Step(t *engine.Task) {
 	if gr == nil || w.ghost.members[gr.root] == nil || w.longIdle(ns) {
 		facts.sawNoGroup = true
 	}
-	if m := w.ghost.memberOf(k.peer); m == nil || m.st != "authorised" || gr == nil || m.gen != gr.gen || gr.noted != nil && !gr.noted.stay[k.peer] {
+	if m := w.ghost.memberOf(k.peer); m == nil || gr == nil || m.gen != gr.gen || !w.mustAdmit(gr, m) {
 		facts.sawUnauthorised = true
 	}
+}
+
+// mustAdmit reports whether a phone counts as authorised. A list that is noted shuts others out, so
+// harsh seeds demand that it lets its own phones in, whatever their items say.
+func (w *world) mustAdmit(gr *group, m *member) bool {
+	if gr.noted == nil {
+		return m.st == "authorised"
+	}
+	return gr.noted.stay[m.peer] && (m.st == "authorised" || w.harsh())
 }
 
 // longIdle reports whether a namespace may count as expired.

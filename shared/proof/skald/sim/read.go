@@ -138,7 +138,7 @@ func (w *world) mayOvertake(old, young *message) bool {
 	if l := w.ghost.lanes[old.sock.lane]; l == nil || l.dead != "" {
 		return true // its sender was removed while it was under way
 	}
-	return w.e.Plan.Mode == engine.Functions && old.sock != young.sock &&
+	return w.e.Plan.Mode == engine.Functions && old.sock != young.sock && !old.inTime &&
 		(old.ended == 0 || young.begun <= old.ended) && (young.ended == 0 || old.begun <= young.ended)
 }
 

@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"blindpost/shared/proof/engine"
+	"blindpost/shared/table"
+)
+
+// Each scene passes, and fails if the table hides from the relay what its fix relies on.
+func TestScenes(t *testing.T) {
+	// Without the random part a schedule is cheap, and only a scene can find the fault.
+	scenesOnly := func(e *engine.Engine) engine.World {
+		w := World(e).(*world)
+		e.Plan.Steps, w.plan.expiry, w.plan.step = 0, false, 3
+		return w
+	}
+	o := engine.Options{World: scenesOnly, Start: engine.Harsh, Seeds: 30, FunctionsOnly: true}
+	if f := engine.Run(t, o).Failure; f != nil {
+		t.Fatalf("%s\n%v", strings.Join(f.Trace, "\n"), f)
+	}
+	for _, c := range []struct {
+		name, want string
+		hide       func(k *line, read table.Attrs)
+	}{
+		{"late frame", "of the same sender", func(_ *line, read table.Attrs) { delete(read, "ov") }},
+		{"late OFFLINE", `last told "OFFLINE"`, func(k *line, read table.Attrs) {
+			if k.role == asPairing && k.world.stillPairedBy(k) && read["role"].Str() == "client" {
+				delete(read, "ep")
+			}
+		}},
+		{"long list", "answers unauthorized", func(k *line, read table.Attrs) {
+			if k.role == asClient {
+				delete(read, "x.list.id")
+			}
+		}},
+	} {
+		o.Mutation = &engine.Mutation{Table: func(_ *engine.Engine, next table.Table) table.Table {
+			return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, _ table.Key, it table.Item, err error) (table.Item, error) {
+				if k := lineOf(engine.TaskOf(ctx)); k != nil {
+					c.hide(k, it.Attrs)
+				}
+				return it, err
+			}}
+		}}
+		if f := engine.Run(t, o).Failure; f == nil || !strings.Contains(f.Detail, c.want) {
+			t.Errorf("%s: the failure is %v, want one with %q", c.name, f, c.want)
+		}
+	}
+}
