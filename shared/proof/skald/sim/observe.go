@@ -81,7 +81,20 @@ func (w *world) mustAdmit(gr *group, m *member) bool {
 // longIdle reports whether a namespace may count as expired.
 func (w *world) longIdle(ns *namespace) bool {
 	gr := w.ghost.groups[ns.group]
-	return gr != nil && !w.e.Latest().Before(gr.idle.Add(namespaceTTL))
+	if gr == nil {
+		return false
+	}
+	over := func(since time.Time) bool { return !w.e.Latest().Before(since.Add(namespaceTTL)) }
+	if over(gr.idle) || !w.e.SetBack() {
+		return over(gr.idle)
+	}
+	// The clock may have been set back between the end of a connection and the relay's note of it.
+	for _, m := range w.ghost.members {
+		if m.group == ns.group && m.gen == gr.gen && (m.conn != "" || !over(m.seen)) {
+			return false
+		}
+	}
+	return true
 }
 
 func (w *world) Read(t *engine.Task, k table.Key, it table.Item, err error) {
