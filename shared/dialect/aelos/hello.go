@@ -94,6 +94,9 @@ func (d *Dialect) savePrivate(ctx context.Context, c *relay.Conn, p private) err
 	return d.core.SaveConn(ctx, c)
 }
 
+// errViewerWaits has a frame handled again, because an earlier post to its viewer has failed.
+var errViewerWaits = fmt.Errorf("failed to bring a viewer up to date: %w", table.ErrBusy)
+
 // finishAttach brings a peer that is in the roster up to date, and counts it.
 func (d *Dialect) finishAttach(ctx context.Context, c *relay.Conn, p private) error {
 	if err := d.settleFor(ctx, p.group, c.ID); err != nil {
@@ -104,8 +107,7 @@ func (d *Dialect) finishAttach(ctx context.Context, c *relay.Conn, p private) er
 		return err
 	}
 	if v := r.byConn(c.ID); v != nil && (v.Said == saidNothing || v.waits(d.core.Now())) {
-		// An earlier post to it has failed.
-		return fmt.Errorf("failed to bring a viewer up to date: %w", table.ErrBusy)
+		return errViewerWaits
 	}
 	if r.Boat != nil && r.Boat.Conn == c.ID && !r.Boat.Welcome {
 		// The posts to viewers took so long that the lease was over before the boat's turn.

@@ -143,3 +143,18 @@ func TestWelcomeIsNotForgotten(t *testing.T) {
 		t.Errorf("roster is %+v, boat %+v", r, r.Boat)
 	}
 }
+
+// A welcome that seemed to fail may have arrived, so its viewer may speak before the next try.
+func TestHandshakeWaitsForTheWelcome(t *testing.T) {
+	story(t, func(w *world) {
+		boat, l := w.boat(2), w.dial()
+		boat.got()
+		l.failOnce(typeWelcome)
+		if l.sendErr(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"viewer","token":%q}`, mint(t, secretA, viewerClaims("org", "boat"))), true) == nil {
+			t.Fatal("the welcome has not failed")
+		}
+		l.deliver(l.event([]byte(`{"t":"hs1","vs":"00000000","e":"x"}`), true))
+		l.want(welcome2, online)
+		boat.want(viewers(1, []string{w.tagOf(l)}, nil), fmt.Sprintf(`{"t":"hs1","vs":%q,"e":"x"}`, w.tagOf(l)))
+	}, functions)
+}

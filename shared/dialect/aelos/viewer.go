@@ -161,6 +161,9 @@ func (d *Dialect) toBoat(ctx context.Context, r *roster, c *relay.Conn, proto in
 			return dropOffline, nil
 		case r.Boat.Proto < proto:
 			return dropProto, nil
+		case v.Said == saidNothing && v.waits(d.core.Now()):
+			// The boat is there, but hears of this viewer only after the next try of its welcome.
+			return "", errViewerWaits
 		}
 		var err error
 		if r.Boat.Listed && slices.Contains(r.Told, v.Tag) {

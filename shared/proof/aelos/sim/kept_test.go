@@ -39,4 +39,5 @@ var kept = []uint64{
 	1798175451100475,    // a pong came before the question, and was handled after it
 	9000179818059700427, // a limit: the job that guards a hello runs before its handler has written
 	9000179818305900576, // a fault of the relay: a close fails, and by a clock set back the token is good again
+	1798195999202572,    // a fault of the relay: a viewer speaks while its welcome waits for another try
 }
