@@ -165,6 +165,11 @@ func (w *world) everybodyBack() {
 	}
 	before := len(w.messages)
 	for _, p := range w.peers {
+		// An Authorize that has failed after its write, without AuthorizeOk, leaves the close to the next
+		// list or the sweeper. The revoked phone is rightly refused meanwhile.
+		if !p.agent && w.ghost.memberOf(p) == nil && w.e.Faults() > 0 {
+			continue
+		}
 		for _, q := range p.space.members() {
 			if p.line == nil || !p.line.authed {
 				break
