@@ -144,17 +144,24 @@ func TestWelcomeIsNotForgotten(t *testing.T) {
 	}
 }
 
-// A welcome that seemed to fail may have arrived, so its viewer may speak before the next try.
-func TestHandshakeWaitsForTheWelcome(t *testing.T) {
-	story(t, func(w *world) {
-		boat, l := w.boat(2), w.dial()
-		boat.got()
+// A viewer may speak before the relay knows that it has its welcome: the post seemed to fail, or a
+// job has just given it a seat.
+func TestFramesWaitForTheWelcome(t *testing.T) {
+	early := func(w *world, frame string) *line {
+		l := w.dial()
 		l.failOnce(typeWelcome)
 		if l.sendErr(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"viewer","token":%q}`, mint(t, secretA, viewerClaims("org", "boat"))), true) == nil {
 			t.Fatal("the welcome has not failed")
 		}
-		l.deliver(l.event([]byte(`{"t":"hs1","vs":"00000000","e":"x"}`), true))
+		l.deliver(l.event([]byte(frame), true))
+		return l
+	}
+	story(t, func(w *world) {
+		boat := w.boat(2)
+		boat.got()
+		l := early(w, `{"t":"hs1","vs":"","e":"x"}`)
 		l.want(welcome2, online)
 		boat.want(viewers(1, []string{w.tagOf(l)}, nil), fmt.Sprintf(`{"t":"hs1","vs":%q,"e":"x"}`, w.tagOf(l)))
+		early(w, `{"t":"ping"}`).want(welcome2, online, `{"t":"pong"}`)
 	}, functions)
 }

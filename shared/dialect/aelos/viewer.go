@@ -12,6 +12,10 @@ import (
 
 // fromViewer handles a frame of a viewer.
 func (d *Dialect) fromViewer(ctx context.Context, c *relay.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
+	r, err := d.afterWelcome(ctx, r, c.ID)
+	if err != nil {
+		return kindUnexpected, err
+	}
 	v := r.byConn(c.ID)
 	if v == nil {
 		return kindUnexpected, d.close(ctx, c.ID, gateway.CloseGoingAway, lostText)
@@ -71,6 +75,23 @@ func (d *Dialect) fromViewer(ctx context.Context, c *relay.Conn, p private, r *r
 	}
 	d.core.Observer().Message(relay.ClassLive, relay.Delivered)
 	return kind, nil
+}
+
+// afterWelcome is the roster once a viewer has its welcome. A job may have given it its seat, so its
+// frames can come earlier. No answer may overtake the welcome, and the boat does not know it before.
+func (d *Dialect) afterWelcome(ctx context.Context, r *roster, c gateway.Conn) (*roster, error) {
+	early := func() bool { v := r.byConn(c); return v != nil && v.Said == saidNothing }
+	if !early() {
+		return r, nil
+	}
+	err := d.settleFor(ctx, r.group, c)
+	if err == nil {
+		r, err = d.look(ctx, r.group)
+	}
+	if err == nil && early() {
+		err = errViewerWaits
+	}
+	return r, err
 }
 
 // commandBytes is how many bytes of commands a user may send per minute: at least one
@@ -161,9 +182,6 @@ func (d *Dialect) toBoat(ctx context.Context, r *roster, c *relay.Conn, proto in
 			return dropOffline, nil
 		case r.Boat.Proto < proto:
 			return dropProto, nil
-		case v.Said == saidNothing && v.waits(d.core.Now()):
-			// The boat is there, but hears of this viewer only after the next try of its welcome.
-			return "", errViewerWaits
 		}
 		var err error
 		if r.Boat.Listed && slices.Contains(r.Told, v.Tag) {

@@ -40,4 +40,5 @@ var kept = []uint64{
 	9000179818059700427, // a limit: the job that guards a hello runs before its handler has written
 	9000179818305900576, // a fault of the relay: a close fails, and by a clock set back the token is good again
 	1798195999202572,    // a fault of the relay: a viewer speaks while its welcome waits for another try
+	1798197340203603,    // a fault of the relay: a pong overtakes the welcome of a job
 }
