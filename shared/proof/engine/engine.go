@@ -362,6 +362,13 @@ func (e *Engine) Queued(kind, body string) bool {
 	return slices.ContainsFunc(e.jobs, func(j *job) bool { return j.Kind == kind && string(j.Body) == body })
 }
 
+// Ending reports whether a connection is over, and the relay has not handled that. A Disconnect
+// that has failed leaves it to a job.
+func (e *Engine) Ending(k *Socket) bool {
+	ends := func(j *job) bool { return j.Kind == jobEnd && j.Group == string(k.ID) }
+	return !k.Open() && (!k.left || slices.ContainsFunc(e.jobs, ends))
+}
+
 // Soon has something done as soon as the relay runs.
 func (e *Engine) Soon(do func()) { e.soon = append(e.soon, do) }
 

@@ -84,9 +84,6 @@ func (k *Socket) String() string { return string(k.ID) + "(" + k.Name + ")" }
 // Open reports whether the front takes messages for it.
 func (k *Socket) Open() bool { return k.open && !k.closed }
 
-// Ending reports whether it is over, and the relay has not handled that.
-func (k *Socket) Ending() bool { return !k.Open() && !k.left }
-
 // Closed reports whether the front will never take messages for it again.
 func (k *Socket) Closed() bool { return k.closed }
 

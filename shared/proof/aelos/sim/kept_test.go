@@ -41,4 +41,5 @@ var kept = []uint64{
 	9000179818305900576, // a fault of the relay: a close fails, and by a clock set back the token is good again
 	1798195999202572,    // a fault of the relay: a viewer speaks while its welcome waits for another try
 	1798197340203603,    // a fault of the relay: a pong overtakes the welcome of a job
+	1798197741201134,    // a Disconnect had failed, and its job was still to run
 }

@@ -234,11 +234,11 @@ func (s *store) endIsDue(r *roster) bool {
 		return false
 	}
 	for _, v := range r.Viewers {
-		if s.w.line(v.Conn).sock.Ending() {
+		if s.w.e.Ending(s.w.line(v.Conn).sock) {
 			return true
 		}
 	}
-	return r.Boat != nil && s.w.line(r.Boat.Conn).sock.Ending()
+	return r.Boat != nil && s.w.e.Ending(s.w.line(r.Boat.Conn).sock)
 }
 
 // note notes what is so at this step.
