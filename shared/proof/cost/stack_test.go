@@ -34,7 +34,7 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 		return out
 	}
 	for name, mb := range memoryMB {
-		if n := numbers("functions.go", `"`+name+`": +\{(\d+), \d+\}`); n[0] != mb {
+		if n := numbers("functions.go", `"`+name+`": +\{(\d+), [^}]+\}`); n[0] != mb {
 			t.Errorf("functions/%s has %v MB, not %v", name, n[0], mb)
 		}
 	}
