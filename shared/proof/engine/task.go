@@ -74,6 +74,9 @@ func (t *Task) DieAfterNext() { t.doomed = true }
 // Ponged is the step at which the front got the pong that "confirmed" handles.
 func (t *Task) Ponged() int { return t.ev.step }
 
+// Requeued says that it has run a job that waits in the queue for another attempt.
+func (t *Task) Requeued() bool { return slices.Contains(t.engine.jobs, t.job) }
+
 // Redo says that an event whose handler was stopped or has failed comes again.
 func (t *Task) Redo() bool { return t.engine.Plan.Mode == Functions }
 

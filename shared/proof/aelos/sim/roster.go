@@ -212,6 +212,9 @@ func (s *store) checkOwed() {
 		if slices.ContainsFunc(s.writers[partition], func(t *engine.Task) bool { return s.overtaken[t] }) {
 			continue
 		}
+		if slices.ContainsFunc(s.writers[partition], (*engine.Task).Requeued) {
+			continue // its next attempt does the rest
+		}
 		if r.owes() && !e.Queued("aelos.settle", partition) && !s.endIsDue(r) {
 			e.Violate(propOwed, "nobody will do what is still to be done for %v", s.boats[partition].name)
 		}
