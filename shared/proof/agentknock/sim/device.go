@@ -30,6 +30,7 @@ type device struct {
 	push    bool        // it is registered
 	pushBad bool        // the provider has refused its token
 	moved   []time.Time // when it has asked for an address
+	counted int64       // its connections and push registrations, which share a rate
 	calling int         // calls of its endpoints that are not answered
 	// wants is what it has asked for a client to be, told what the relay said last, by id. It asks
 	// again as long as they differ: an answer can be lost.
@@ -51,13 +52,15 @@ func (d *device) String() string { return d.name }
 func (d *device) dial() {
 	l := newLine(d, nil)
 	d.lines = append(d.lines, l)
+	d.counted++
 	header := http.Header{"Authorization": {"Bearer " + d.token}}
 	l.sock = d.world.e.Dial(l, d.name, "/v1/device/"+d.id, header, 1)
 }
 
 func (d *device) connected(l *line, accepted bool, status int) {
 	if !accepted {
-		if status/100 == 4 {
+		tooOften := status == http.StatusTooManyRequests && d.counted > d.world.limits.ConnectionsPerMinute
+		if status/100 == 4 && !tooOften {
 			d.world.e.Violate(propAdmission, "%v is refused with %d", d, status)
 		}
 		return
@@ -264,6 +267,7 @@ func (d *device) change() {
 
 func (d *device) registerPush() {
 	d.push, d.pushBad = true, false
+	d.counted++
 	d.call("push", fmt.Sprintf(`{"fid":"%s-%d"}`, fidMark, d.world.next()))
 }
 

@@ -27,4 +27,5 @@ var kept = []uint64{
 	9000179818031200667, // a limit: by leaps of the clock all looks for a denied device come while it is denied
 	9000179818220900366, // the clock leaps while the ack of a request is under way
 	1798193141069,       // a push address is registered while the device is offline
+	1798201248200444,    // the model: a device dialled more often in a minute than it may
 }
