@@ -11,8 +11,9 @@ import (
 // holds then must not grow.
 func playSoak(t *testing.T, u *run) {
 	began := time.Now()
-	// Timers that last longer would grow in number over the first rounds.
-	s := u.stage(t, t.TempDir(), "--challenge-timeout", "1s", "--push-silence", "1s", "--connections-per-ip", "1000000")
+	// Timers that last longer would grow in number over the first rounds. So would a longer
+	// trail, until it is full.
+	s := u.stage(t, t.TempDir(), "--challenge-timeout", "1s", "--push-silence", "1s", "--trail", "100", "--connections-per-ip", "1000000")
 	s.window = 3
 	s.relay.serve()
 	all := s.lifecycles(8, 2000)
