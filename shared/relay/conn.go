@@ -44,6 +44,10 @@ type Conn struct {
 	// front has said so.
 	EndCode gateway.CloseCode
 
+	// DrainDue is the time that DrainLater was given, in Unix milliseconds, during that job only.
+	// The clock cannot tell a keeper that its job has come: it may lag, or have been set back.
+	DrainDue int64
+
 	// messages and control count its frames where handlers run in many processes.
 	messages rate.Window
 	control  rate.Window

@@ -82,6 +82,7 @@ func (r *Relay) drain(ctx context.Context, b jobBody) error {
 		return r.closeLate(ctx, b)
 	}
 	if k := r.keeper(c.Group); k != nil {
+		c.DrainDue = b.Due
 		return k.Drain(ctx, c)
 	}
 	return nil

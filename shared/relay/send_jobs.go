@@ -85,7 +85,11 @@ func (r *Relay) Later(ctx context.Context, d Dialect, kind string, body []byte, 
 // sent; with a time in the future, before those that arrive after that time. Of a
 // connection that may not be open yet, c has Dialect and At.
 func (r *Relay) DrainLater(ctx context.Context, c *Conn, at time.Time) error {
-	return r.sendJobAt(ctx, jobDrain, string(c.ID), jobBody{Conn: c.ID, Dialect: c.Dialect, At: c.At}, at)
+	b := jobBody{Conn: c.ID, Dialect: c.Dialect, At: c.At}
+	if !at.IsZero() {
+		b.Due = at.UnixMilli()
+	}
+	return r.sendJobAt(ctx, jobDrain, string(c.ID), b, at)
 }
 
 // ReportLost sends a job that lets m leave: a post has found its connection gone. It is

@@ -97,10 +97,11 @@ func classOf(address string, late bool) class {
 // their own, then messages in the order of acceptance, then those that were late before. When
 // nothing waits any more, the device is caught up and gets messages as they come. The device is
 // held. Messages get their places before they are posted, so that a handler beside this one
-// counts them; one that dies in between leaves them unsure, and its second run posts them.
+// counts them; one that dies in between leaves them unsure, and its second run posts them. That
+// takes more places, because the first one may only be slow.
 func (d *Dialect) flow(ctx context.Context, c *relay.Conn, s *session) error {
 	h, known := s.keys(), make(revocations)
-	posted := make(map[scope]bool)
+	posted, timer := make(map[scope]bool), c.DrainDue
 	for {
 		m, err := d.device(ctx, h)
 		if err != nil || m == nil || m.Conn != c.ID {
@@ -115,6 +116,9 @@ func (d *Dialect) flow(ctx context.Context, c *relay.Conn, s *session) error {
 		w, err := d.loadWindow(ctx, c.ID)
 		if err != nil {
 			return err
+		}
+		if w.Timer == timer { // this is its job, whatever the clock says
+			w.Timer = 0
 		}
 		entries, err := d.entries(ctx, h)
 		if err != nil {
@@ -141,11 +145,14 @@ func (d *Dialect) flow(ctx context.Context, c *relay.Conn, s *session) error {
 		if err := d.goOnLater(ctx, w, restUntil); err != nil {
 			return err
 		}
-		if err := d.saveWindow(ctx, w, false); sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the window") {
+		// The job of a timer always writes: its sender may not have noted the timer yet, and
+		// must not do so now.
+		if err := d.saveWindow(ctx, w, timer != 0); sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the window") {
 			continue
 		} else if err != nil {
 			return err
 		}
+		timer = 0
 		err = d.postOwed(ctx, c.ID, owed)
 		if err == nil {
 			err = d.postBatch(ctx, m, h, batch, posted)
@@ -227,15 +234,20 @@ func (d *Dialect) chooseOf(ctx context.Context, h deviceKeys, w *window, e entry
 		}
 		parcels = append(parcels, parcel{scope: of, address: e.address})
 	}
-	if w.find(e.id, all[0]) != nil && w.repeat(e.id, all...) {
-		w.find(e.id, all[0]).Unsure = true
-	}
 	first := w.find(e.id, all[0])
-	if first != nil && !sometimes.True(first.Unsure, "agentknock: a message may not have been posted") || first == nil && w.Waits {
+	fresh := first == nil || sometimes.True(first.Unsure, "agentknock: a message may not have been posted")
+	if fresh && w.Waits || !fresh && !w.asked(e.id, all) {
 		return nil, nil
 	}
 	if skip, err := d.skips(ctx, h, known, e); err != nil || skip {
 		return nil, err
+	}
+	if first != nil {
+		if !w.repeat(e.id, all...) {
+			w.Waits = w.Waits || fresh // nothing overtakes what the device may not have
+			return nil, nil
+		}
+		w.find(e.id, all[0]).Unsure = true
 	}
 	c := classOf(e.address, e.behind)
 	if first == nil && !w.fits(int64(len(all)), c, e.bytes) {

@@ -8,6 +8,7 @@ import (
 
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/gateway"
+	"blindpost/shared/queue"
 )
 
 // One step of a request fails. Before the second try, answers take all places of the device.
@@ -101,6 +102,84 @@ func TestAckBeforeTheReceiptOfAnOldRequest(t *testing.T) {
 		p.acks(x.id)
 		if got := p.conns[p.client].inbox; len(got) > 0 && !strings.HasPrefix(got[0], ackBegins) {
 			t.Errorf("step %d fails, and the client gets %s", n, got)
+		}
+	}
+}
+
+// The clock is set back while a request waits for room, so the job that goes on comes early.
+func TestTimerOfTheWindowComesEarly(t *testing.T) {
+	inBothModes(t, func(t *testing.T, functions bool) {
+		for _, by := range []time.Duration{time.Millisecond, 3 * time.Second, time.Minute, time.Hour} {
+			p := newPhone(t, functions)
+			other := p.asks(1)[0]
+			p.acks(other)
+			p.fill(other, 0)
+			waits := p.asks(1)
+			p.later(bareTime / 2)
+			p.wants("while the window is full")
+			p.now = p.now.Add(-by)
+			for i := range p.jobs {
+				p.jobs[i].At = p.jobs[i].At.Add(-by)
+			}
+			p.later(2 * bareTime)
+			p.wants("set back by "+by.String(), waits...)
+		}
+	})
+}
+
+// drain runs the job that drains the connection of the device.
+func (p *phone) drain() error {
+	return p.relay.Job(p.t.Context(), queue.Job{Kind: "pump", Body: []byte(`{"c":"` + p.conn + `"}`), Attempt: 1})
+}
+
+// returning is a phone that has dialled, and for which a window of requests waits.
+func returning(t *testing.T) (p *phone, waiting []string) {
+	p = newPhone(t, true)
+	waiting = p.asks(messagesAtOnce)
+	p.hangUp(p.conn)
+	p.settle()
+	p.conn = p.dial(p.device.path, p.device.token)
+	return p, waiting
+}
+
+// A second function drains a device at each step of the first. It cannot tell what that has posted.
+func TestTwoDrainsShareTheWindow(t *testing.T) {
+	for n, stalled := 1, true; stalled; n++ {
+		p, _ := returning(t)
+		p.stallAt, stalled = p.ops+n, false
+		p.meanwhile = func() {
+			stalled = true
+			p.relay, p.knock = p.process()
+			if err := p.drain(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p.settle()
+		if got := p.read(); len(got) > int(DefaultLimits().DeviceOutstanding) {
+			t.Fatalf("before step %d: the device is sent %d frames", n, len(got))
+		}
+	}
+}
+
+// A drain fails at each of its steps. What it has left comes in order, as the device makes room.
+func TestSecondDrainKeepsTheOrder(t *testing.T) {
+	for n, failed := 1, true; failed; n++ {
+		p, want := returning(t)
+		p.failAt, p.failed, failed = p.ops+n, func() { failed = true }, false
+		_ = p.drain()
+		p.failAt = 0
+		p.settle()
+		var got []string
+		for fresh := p.read(); len(fresh) > 0; fresh = p.read() {
+			for _, id := range fresh {
+				if slices.Contains(want, id) && !slices.Contains(got, id) {
+					got = append(got, id)
+					p.acks(id)
+				}
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("step %d fails, and the device gets\n%s\nnot\n%s", n, got, want)
 		}
 	}
 }

@@ -269,14 +269,16 @@ func (w *window) offer(o outstanding, again bool) bool {
 	return false
 }
 
-// repeat reports whether messages of an exchange are to be posted once more now, and counts them.
-// Without room for all of them they wait.
+// asked reports whether one of the messages of an exchange is to be posted once more.
+func (w *window) asked(id string, kinds []kind) bool {
+	return slices.ContainsFunc(kinds, func(k kind) bool { o := w.find(id, k); return o != nil && o.Repeat })
+}
+
+// repeat reports whether there is room to post messages of an exchange once more, and counts them.
+// Without room for all of them they wait. The quarter that messages leave free is always enough,
+// or two would wait for their own places in a very small window.
 func (w *window) repeat(id string, kinds ...kind) bool {
-	asked := func(k kind) bool { o := w.find(id, k); return o != nil && o.Repeat }
-	if !slices.ContainsFunc(kinds, asked) {
-		return false
-	}
-	if len(w.Owed) > 0 || !w.hasRoom(len(kinds)) {
+	if len(w.Owed) > 0 || !w.hasRoom(min(len(kinds), int(w.limit/4))) {
 		w.Rest = true
 		return false
 	}

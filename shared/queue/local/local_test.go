@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -307,6 +308,31 @@ func TestClockThatIsSet(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The two clocks are read one after the other, so they never agree. That must not add up.
+func TestBusyQueueRunsNoJobEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var reads atomic.Int64
+		now := func() time.Time { return time.Now().Add(-time.Duration(reads.Add(1)%3) * time.Millisecond) }
+		at := time.Now().Add(time.Minute)
+		ran := make(chan time.Time, 1)
+		q := local.New(local.Options{Now: now, Handler: func(_ context.Context, j queue.Job) error {
+			if j.Kind == "job" {
+				ran <- time.Now()
+			}
+			return nil
+		}})
+		mustSend(t, q, queue.Job{Kind: "job", At: at})
+		for range 1000 {
+			mustSend(t, q, queue.Job{Kind: "other"})
+			time.Sleep(100 * time.Millisecond)
+		}
+		if late := (<-ran).Sub(at); late < 0 || late > 2*time.Millisecond {
+			t.Errorf("ran %v after its time", late)
+		}
+		wantClose(t, q)
+	})
 }
 
 func TestTimesOutOfRange(t *testing.T) {

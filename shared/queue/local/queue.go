@@ -104,9 +104,10 @@ type Queue struct {
 
 	mu       sync.Mutex
 	seq      uint64
-	ago      time.Duration // since the queue was made, by the clock that was faster each time
+	ago      time.Duration // since the queue was made, see now
 	wall     time.Time     // when that was read, by Options.Now
 	steady   time.Time     // and by the monotonic clock
+	lag      time.Duration // what the wall clock has lost and not made up for
 	delayed  delayHeap
 	runnable fifo[entry]
 	// lanes has a key for every group with a job that is running, runnable or between two

@@ -7,10 +7,20 @@ import (
 	"blindpost/shared/queue"
 )
 
-// now is how long the queue has been there. No clock that is set back slows it down.
+// setBack is by how much the wall clock must fall behind to count as set back.
+const setBack = time.Second
+
+// now is how long the queue has been there: the monotonic time, and what the wall clock has gained
+// on it. No clock that is set back slows it down. The two are read one after the other, so the wall
+// clock seems to lose and gain a little all the time. What it only makes up for is no gain.
 func (q *Queue) now() time.Duration {
 	wall, steady := q.clock().Round(0), time.Now()
-	q.ago += max(0, wall.Sub(q.wall), steady.Sub(q.steady))
+	passed := steady.Sub(q.steady)
+	gain := wall.Sub(q.wall) - passed - q.lag
+	q.ago += passed + max(0, gain)
+	if q.lag = max(0, -gain); q.lag >= setBack {
+		q.lag = 0
+	}
 	q.wall, q.steady = wall, steady
 	return q.ago
 }

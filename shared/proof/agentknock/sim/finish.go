@@ -19,6 +19,7 @@ func (w *world) Finish() {
 		return
 	}
 	w.checkNewest()
+	w.checkFlowing()
 	w.checkSleeping()
 	for _, k := range w.e.Sockets() {
 		if k.Attached() && w.e.Chance(700) {

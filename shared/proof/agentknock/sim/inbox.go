@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"encoding/json"
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
+	"blindpost/shared/table"
 )
 
 // A device handles what it receives in its turn and takes its time for each frame. The published
@@ -72,5 +74,32 @@ func (d *device) handle(l *line) {
 		f := l.inbox[0].frame
 		l.inbox, l.next = l.inbox[1:], l.next.Add(handling)
 		d.hears(l, f)
+	}
+}
+
+// checkFlowing: at rest, nothing waits for room on a connection while no job is to come. This is
+// checked before the peers speak again, because any frame of theirs would set it going.
+func (w *world) checkFlowing() {
+	for _, k := range w.e.Sockets() {
+		l := lineOf(k)
+		if l.client != nil || l.torn || !k.Open() || !k.Attached() || k.MayBeStranded() || l.record.Forgotten(w.e, 0) {
+			continue
+		}
+		it, ok := w.e.Peek(table.Key{Partition: "aks/w/" + string(k.ID), Sort: "w"})
+		if !ok {
+			continue
+		}
+		var window struct {
+			Owed  []string `json:"o"`
+			Waits bool     `json:"w"`
+			Rest  bool     `json:"r"`
+			Timer int64    `json:"j"`
+		}
+		body := it.Attrs["b"].Raw()
+		err := json.Unmarshal(body, &window)
+		blocked := len(window.Owed) > 0 || window.Waits || window.Rest
+		if err != nil || blocked && w.e.Now().Sub(time.UnixMilli(window.Timer)) > 10*time.Minute {
+			w.e.Violate(propLost, "frames wait for room on %v, and nothing goes on: %s", k, body)
+		}
 	}
 }
