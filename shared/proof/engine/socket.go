@@ -87,6 +87,9 @@ func (k *Socket) Open() bool { return k.open && !k.closed }
 // Closed reports whether the front will never take messages for it again.
 func (k *Socket) Closed() bool { return k.closed }
 
+// Unreported reports whether no Disconnect comes for it: the front has lost that, or Connect failed.
+func (k *Socket) Unreported() bool { return k.mute || k.closed && !k.open }
+
 // Attached reports whether the peer is still at its end.
 func (k *Socket) Attached() bool { return k.attached }
 

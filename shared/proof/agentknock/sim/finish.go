@@ -4,6 +4,7 @@ import (
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
+	"blindpost/shared/gateway"
 	"blindpost/shared/table"
 )
 
@@ -103,7 +104,7 @@ func (w *world) checkSleeping() {
 		if it.Attrs["tok"].Str() == "" {
 			continue // the provider has refused it
 		}
-		if it.Attrs["conn"].Str() != "" && w.e.Plan.Faults.Mute > 0 && w.e.SetBack() {
+		if k := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str())); k != nil && k.Unreported() && w.e.SetBack() {
 			continue // only the sweeper finds an end that was not reported, and the clock makes it late
 		}
 		for _, x := range w.waiting(d) {

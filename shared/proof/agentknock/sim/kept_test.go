@@ -28,4 +28,6 @@ var kept = []uint64{
 	9000179818220900366, // the clock leaps while the ack of a request is under way
 	1798193141069,       // a push address is registered while the device is offline
 	1798201248200444,    // the model: a device dialled more often in a minute than it may
+	1798201093101088,    // two drains at once posted the same messages, beyond the window
+	9000000000700002031, // the model: the end of a Connect that dies is not reported either
 }
