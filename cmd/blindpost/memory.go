@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -27,6 +28,25 @@ const (
 // stopHeapSamples ends the sampling for heap profiles. Its tables grow to more than a megabyte,
 // also where nobody can ask for a profile.
 var stopHeapSamples = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
+
+// startPercent is GOGC during the start, which decodes every member and keeps few.
+const startPercent = 300
+
+// starting keeps the relays of one process from restoring each other's setting.
+var starting sync.Mutex
+
+// collectRarely trades memory for time until restore is called, unless the operator has set GOGC.
+func collectRarely() (restore func()) {
+	if os.Getenv("GOGC") != "" {
+		return func() {}
+	}
+	starting.Lock()
+	before := debug.SetGCPercent(startPercent)
+	return func() {
+		debug.SetGCPercent(before)
+		starting.Unlock()
+	}
+}
 
 // memoryUse is one reading of the runtime's counters.
 type memoryUse struct {

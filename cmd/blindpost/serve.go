@@ -103,7 +103,9 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if clients != nil {
 		cfg.GatewayClients = clients.All
 	}
+	restore := collectRarely()
 	node, err := standalone.Open(cfg)
+	restore()
 	if err != nil {
 		return errors.Join(folderFault(v, err), listener.Close())
 	}

@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -175,7 +176,13 @@ func Open(cfg Config) (*Node, error) {
 	// The pushes that the recovery asks for wait for its end: until then no phone can connect.
 	opened := make(chan struct{})
 	defer close(opened)
-	runPush := func(ctx context.Context, j queue.Job) error { <-opened; return n.runJob(ctx, j) }
+	runPush := func(ctx context.Context, j queue.Job) error {
+		<-opened
+		// Most pushes of a long backlog may never wait for a provider. Hundreds of workers would
+		// each use up their time slice while peers wait.
+		runtime.Gosched()
+		return n.runJob(ctx, j)
+	}
 	n.pushes.own = local.New(local.Options{
 		Handler: runPush, Workers: pushWorkers, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
 	})
