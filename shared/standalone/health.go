@@ -35,7 +35,7 @@ func (h *health) check(ctx context.Context, now time.Time, probe func(context.Co
 func (n *Node) probe(ctx context.Context) error {
 	_, err := n.bolt.Write(ctx, table.Op{
 		Action: table.Update, Key: runningKey,
-		Set: table.Attrs{"probe": table.Number(n.now().Unix())},
+		Set: table.Attrs{runningProbe: table.Number(n.now().Unix())},
 	})
 	if err != nil {
 		return fmt.Errorf("failed to write to the database: %w", err)

@@ -26,13 +26,19 @@ const (
 // still exists after a process that did not shut down cleanly.
 var runningKey = table.Key{Partition: "process", Sort: "running"}
 
+// Its attributes, in Unix seconds.
+const (
+	runningSince = "since"
+	runningProbe = "probe" // the last check of the disk
+)
+
 // recover continues after the previous process: it counts the stored messages, and after
 // an unclean end it pushes to the members that the previous process may not have woken.
 func (n *Node) recover(m *metrics.Metrics) error {
 	ctx := context.Background()
 	old, err := n.bolt.Write(ctx, table.Op{
 		Action: table.Put, Key: runningKey,
-		Set: table.Attrs{"since": table.Number(n.now().Unix())},
+		Set: table.Attrs{runningSince: table.Number(n.now().Unix())},
 	})
 	if err != nil {
 		return fmt.Errorf("failed to mark the database as in use: %w", err)

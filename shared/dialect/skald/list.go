@@ -18,10 +18,6 @@ import (
 // the next Authorize; an agent or a client that comes meanwhile; a job; and the process that
 // starts after a crash, before it takes connections. Nothing else is decided about a client
 // before that.
-const (
-	attrList   = "list"    // the keys of the clients that stay or become authorised, one after another
-	attrListID = "list.id" // names the list
-)
 
 const (
 	jobList = "list"

@@ -15,20 +15,6 @@ import (
 	"blindpost/shared/table"
 )
 
-// The pairing window of a namespace is one item. It expires when the window ends,
-// rounded up to whole seconds.
-const (
-	windowItem  = "pairing"
-	windowHash  = "h"   // the hash of the token
-	windowUsed  = "u"   // the connection that has consumed the token
-	windowEnd   = "end" // Unix milliseconds
-	windowFrame = "by"  // the frame that has opened the window, see relay.Conn.FrameID
-	attrX25519  = "x25519"
-	attrPaired  = "paired" // the number of the ClientPaired that the agent is owed; of the agent, that of the last one
-	attrBy      = "by"     // the frame with which the client has paired, if frames may come again
-	attrAgain   = "again"  // 1 if the client was a member before it paired
-)
-
 // pairingStart opens a window. It replaces an open window and its token (section 9.1).
 func (d *Dialect) pairingStart(ctx context.Context, c *relay.Conn, p *skaldpb.PairingStart) error {
 	if len(p.GetPairingToken()) != tokenSize {

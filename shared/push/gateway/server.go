@@ -146,14 +146,17 @@ func (s *Server) giveBack(ctx context.Context, c client, day string) {
 	}
 }
 
+// attrWakes is the only attribute of the item of a client and day.
+const attrWakes = "n"
+
 // count adds to the wakes of a client and day, and returns how many there were.
 func (s *Server) count(ctx context.Context, c client, day string, n int64) (int64, error) {
 	old, err := s.o.Table.Write(ctx, table.Op{
 		Action: table.Update, Key: table.Key{Partition: "push-gateway", Sort: c.name + "/" + day},
-		Add: map[string]int64{"n": n}, Expires: s.o.Now().Add(48 * time.Hour),
+		Add: map[string]int64{attrWakes: n}, Expires: s.o.Now().Add(48 * time.Hour),
 	})
 	if err != nil {
 		return 0, fmt.Errorf("failed to count a wake: %w", err)
 	}
-	return old.Attrs["n"].Num(), nil
+	return old.Attrs[attrWakes].Num(), nil
 }

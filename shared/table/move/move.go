@@ -50,6 +50,9 @@ var (
 // as a revoked client is. So no later run may copy it again.
 var doneKey = table.Key{Partition: "process", Sort: "moved"}
 
+// doneHash is its only attribute: the hash of what was copied.
+const doneHash = "hash"
+
 // writers is how many items are written at a time.
 const writers = 32
 
@@ -80,7 +83,7 @@ func Copy(ctx context.Context, from, to Store, o Options) (Result, error) {
 	if err := errors.Join(o.verify(ctx, to, "target", r), o.verify(ctx, from, "source", r)); err != nil {
 		return Result{}, err
 	}
-	_, err = to.Write(ctx, table.Op{Action: table.Put, Key: doneKey, Set: table.Attrs{"hash": table.Bytes(r.Hash)}})
+	_, err = to.Write(ctx, table.Op{Action: table.Put, Key: doneKey, Set: table.Attrs{doneHash: table.Bytes(r.Hash)}})
 	return r, err
 }
 

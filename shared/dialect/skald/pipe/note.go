@@ -24,6 +24,9 @@ type note struct {
 	conn          gateway.Conn
 }
 
+// noteAt is the only attribute of a note: when it was written, in Unix milliseconds.
+const noteAt = "at"
+
 // noteTTL is longer than any pipe lasts.
 const noteTTL = 365 * 24 * time.Hour
 
@@ -47,7 +50,7 @@ func (d *Dialect) write(ctx context.Context, c *relay.Conn, n note) error {
 		return err
 	}
 	_, err := d.core.Table().Write(ctx, table.Op{
-		Action: table.Put, Key: n.key(), Set: table.Attrs{"at": table.Number(d.core.Now().UnixMilli())},
+		Action: table.Put, Key: n.key(), Set: table.Attrs{noteAt: table.Number(d.core.Now().UnixMilli())},
 		Expires: d.core.Now().Add(noteTTL),
 	})
 	if err != nil {
