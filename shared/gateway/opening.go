@@ -12,6 +12,14 @@ import (
 // caller decides this by the age of the connection.
 var ErrNotOpen = errors.New("connection is not open yet")
 
+// openTime is how long a front may take from an upgrade to a connection that can be posted to: API
+// Gateway waits 29 s for Connect.
+const openTime = 30 * time.Second
+
+// MayOpen reports whether a connection whose Connect began at a time may still open. One that has
+// begun later than now has begun before the clock was set back.
+func MayOpen(began, now time.Time) bool { return now.Sub(began).Abs() < openTime }
+
 const (
 	openTries = 7
 	openPause = 10 * time.Millisecond

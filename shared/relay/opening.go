@@ -13,14 +13,8 @@ import (
 // and if so comes again. There is one answer to that, gateway.ErrNotOpen, and one way to come
 // again: a job that ends with it runs again (see Job).
 
-const (
-	// openTime is how long a front may take from an upgrade to a connection that can be
-	// posted to: API Gateway waits 29 s for Connect.
-	openTime = 30 * time.Second
-
-	// openLater is when another job goes on after one that has waited in vain.
-	openLater = time.Second
-)
+// openLater is when another job goes on after one that has waited in vain.
+const openLater = time.Second
 
 // Unopened makes gateway.ErrNotOpen of a front's ErrGone for a connection that may still open; other
 // errors stay. began is when its Connect began; looked is a time not after the front was
@@ -36,8 +30,7 @@ func (r *Relay) mayOpen(id gateway.Conn, began, looked time.Time) bool {
 	if !r.distributed {
 		return !r.front.Gone(id) // this front reports every end, and waits for a Connect without a limit
 	}
-	// A connection that has begun later has begun before the clock was set back.
-	return looked.Sub(began).Abs() < openTime
+	return gateway.MayOpen(began, looked)
 }
 
 func (r *Relay) mayBeOpening(ctx context.Context, id gateway.Conn, looked time.Time) (bool, error) {

@@ -467,8 +467,10 @@ func TestFirstWords(t *testing.T) {
 		{name: "opens soon", answers: many(3), want: []string{"/wA=", "/wA=", "/wA=", "/wA=", "hi"}},
 		{name: "does not open soon", answers: many(100), want: strings.Split(strings.Repeat("/wA= ", 7), " ")[:7], fails: true},
 		{name: "holds no call up a second time", answers: many(100), attempt: 2, want: []string{"/wA="}, fails: true},
-		{name: "does not open", answers: many(100), age: 20 * time.Second, want: []string{"/wA="}},
-		{name: "closes in between", answers: append([]error{nil}, many(100)...), age: 20 * time.Second, want: []string{"/wA=", "hi"}},
+		{name: "opens late", answers: many(1), age: 25 * time.Second, want: []string{"/wA=", "/wA=", "hi"}},
+		{name: "does not open, and the clock is set back", answers: many(100), age: -time.Hour, want: []string{"/wA="}},
+		{name: "does not open", answers: many(100), age: 40 * time.Second, want: []string{"/wA="}},
+		{name: "closes in between", answers: append([]error{nil}, many(100)...), age: 40 * time.Second, want: []string{"/wA=", "hi"}},
 		{name: "cannot be posted to", answers: []error{busy}, want: []string{"/wA="}, fails: true},
 		{name: "not wanted any more", unasked: true},
 	} {

@@ -18,9 +18,6 @@ import (
 // connection.
 const JobFirst = "apigw.first"
 
-// openWithin is how long a connection may take to open.
-const openWithin = 15 * time.Second
-
 type firstBody struct {
 	Conn     gateway.Conn   `json:"c"`
 	At       int64          `json:"at"` // milliseconds
@@ -86,7 +83,7 @@ func (a *Adapter) postFirst(ctx context.Context, b *firstBody) error {
 		case err == nil:
 		case !errors.Is(err, gateway.ErrGone):
 			return err
-		case a.o.Now().Sub(time.UnixMilli(b.At)) > openWithin:
+		case !gateway.MayOpen(time.UnixMilli(b.At), a.o.Now()):
 			return nil
 		default:
 			return gateway.ErrNotOpen
