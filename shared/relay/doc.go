@@ -62,11 +62,16 @@
 //     most turnWait, and if that was in vain, as long again behind each fence (AwaitOverdue).
 //   - lost: a post sends jobLost, with which the member leaves; the record stays, because
 //     frames of the connection may still wait. The sweeper sends jobEnd. A job that is not
-//     sent is left to the next post (reportLostAgain) and to the sweeper.
+//     sent is left to the next post (reportLostAgain) and to the sweeper. A connection without
+//     a member gets jobEnd at once (EndLost). The front may be wrong, so jobEnd closes it too.
 //   - ended: the member leaves, unless it has left already (recLeft) or has joined with a
 //     newer connection. Then the dialect's Disconnected is called and the record is deleted.
 //     After a crash in between the event or job comes again, and attrLeft says that the
 //     item was written.
+//
+// A close is no arrow: it asks the front for the Disconnect. Beside the dialects, the core closes
+// a connection that is replaced, is lost, has no record (CloseUnknown), was denied an answer
+// (AnswerDenied), or takes no posts (CloseSlowReader).
 //
 // In one process no event comes again after a crash: all connections are lost with it,
 // and Recovery lets their members leave at the next start.

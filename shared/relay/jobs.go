@@ -96,5 +96,5 @@ func (r *Relay) closeLate(ctx context.Context, b jobBody) error {
 	if !r.distributed || b.At.IsZero() {
 		return r.CloseUnknown(ctx, b.Conn)
 	}
-	return r.CloseReplaced(ctx, &Conn{ID: b.Conn, Dialect: b.Dialect, At: b.At})
+	return r.CloseReplacedLate(ctx, &Conn{ID: b.Conn, Dialect: b.Dialect, At: b.At})
 }

@@ -48,9 +48,9 @@ func (r *Relay) closeBefore(ctx context.Context, c *Conn) error {
 	return r.closeReplaced(ctx, c.Dialect, c.after)
 }
 
-// CloseReplaced closes a connection that was replaced while it was being opened, when it
+// CloseReplacedLate closes a connection that was replaced while it was being opened, when it
 // could not be closed yet. No other handler would close it, and it would get no frames.
-func (r *Relay) CloseReplaced(ctx context.Context, c *Conn) error {
+func (r *Relay) CloseReplacedLate(ctx context.Context, c *Conn) error {
 	looked := r.now()
 	err := r.Unopened(r.front.Close(ctx, c.ID, r.replacedCode(c.Dialect), replacedText), c.ID, c.At, looked)
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
@@ -97,6 +97,20 @@ func (r *Relay) EndLost(ctx context.Context, id gateway.Conn) {
 		err = errors.Join(err, r.closeLost(ctx, id)) // the caller forgets it, so nobody else would
 		r.log.WarnContext(ctx, "failed to report a lost connection", "error", err)
 	}
+}
+
+// CloseSlowReader closes a connection to which the handler of another peer has failed to post.
+// API Gateway refuses posts for as long as a peer does not read, so a second run of that handler
+// would fail too, and hold up all frames behind it. The error is cause if the close fails as well.
+func (r *Relay) CloseSlowReader(ctx context.Context, id gateway.Conn, cause error) error {
+	switch err := r.front.Close(ctx, id, gateway.CloseTryLater, "slow reader"); {
+	case errors.Is(err, gateway.ErrGone):
+		r.EndLost(ctx, id)
+	case err != nil:
+		return cause
+	}
+	r.log.WarnContext(ctx, "failed to post to a peer, its connection is closed", "conn", id, "error", cause)
+	return nil
 }
 
 // closeLost closes a connection that was taken for lost, if it is open after all.

@@ -137,7 +137,7 @@ func (r *Relay) SweepMembers(ctx context.Context, group string, ttl time.Duratio
 	if err := errors.Join(err, r.AnnounceRemovals(ctx, finished)); err != nil {
 		return time.Time{}, err
 	}
-	connected, err := r.endLost(ctx, root)
+	connected, err := r.findLost(ctx, root)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -168,11 +168,11 @@ func (r *Relay) SweepMembers(ctx context.Context, group string, ttl time.Duratio
 	return time.Time{}, nil
 }
 
-// endLost finds the connections that are lost though no end was reported: their
+// findLost finds the connections that are lost though no end was reported: their
 // process died, or the front failed to report. It reports whether any member of the
 // group has, or had, a connection. Jobs end them, because frames of them may still
 // wait to be handled.
-func (r *Relay) endLost(ctx context.Context, root *Member) (bool, error) {
+func (r *Relay) findLost(ctx context.Context, root *Member) (bool, error) {
 	members, err := r.Members(ctx, root.Group, root.Generation)
 	if err != nil {
 		return false, err

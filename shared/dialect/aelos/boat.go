@@ -99,10 +99,13 @@ func (d *Dialect) hs2(ctx context.Context, r *roster, m control) error {
 		return nil
 	}
 	err := d.post(ctx, v.Conn, hs2Frame{T: typeHs2, VS: m.vs, E: json.RawMessage(m.e), S: json.RawMessage(m.s)})
-	if errors.Is(err, gateway.ErrGone) {
+	switch {
+	case errors.Is(err, gateway.ErrGone):
 		return d.viewerLost(ctx, r, v)
+	case err != nil:
+		return d.viewerSlow(ctx, r, v, err)
 	}
-	return err
+	return nil
 }
 
 // forward posts a frame of the boat to a viewer, without the tag. A snapshot that
@@ -123,13 +126,22 @@ func (d *Dialect) forward(ctx context.Context, r *roster, v *viewer, data []byte
 		d.drop(dropLost)
 		return nil
 	case err != nil:
-		return err
+		return d.viewerSlow(ctx, r, v, err)
 	case outcome == gateway.Dropped:
 		d.drop(dropSlow)
 		return nil
 	}
 	d.core.Observer().Message(relay.ClassLive, relay.Delivered)
 	return nil
+}
+
+// viewerSlow closes a viewer to which a frame of the boat could not be posted, and lets it leave.
+func (d *Dialect) viewerSlow(ctx context.Context, r *roster, v *viewer, cause error) error {
+	if err := d.core.CloseSlowReader(ctx, v.Conn, cause); err != nil {
+		return err
+	}
+	d.drop(dropSlow)
+	return d.leave(ctx, r.group, v.Conn)
 }
 
 // viewerLost lets a viewer leave whose connection a post has found gone.

@@ -423,6 +423,7 @@ func TestFrontThatFails(t *testing.T) {
 		v.got()
 		v.mu.Lock()
 		v.broken = errors.New("throttled")
+		v.stuck = v.broken // the limit is that of all calls
 		v.mu.Unlock()
 		boat.send(unhex(t, "01"+a+"0000000000000001"))
 		w.wantDropped(dropLost, 1)

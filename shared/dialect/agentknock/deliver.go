@@ -135,26 +135,40 @@ func (d *Dialect) respond(ctx context.Context, h deviceKeys, x *record, payload 
 	return errors.Join(errs...)
 }
 
-// respondOn posts a response to one connection.
+// respondOn posts a response to one connection, or has a job try again.
 func (d *Dialect) respondOn(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
-	_, err := d.postPayload(ctx, c, h, parcel{scope: x.scope(response), payload: payload})
-	if errors.Is(err, gateway.ErrGone) {
-		d.core.EndLost(ctx, c)
-		return nil
+	if err := d.postResponse(ctx, c, h, x, payload); err != nil {
+		return d.deliverLater(ctx, h, x, c, err)
 	}
-	if err == nil {
+	return nil
+}
+
+// respondAgain is that job. After a second failure the client has to come back and resume.
+func (d *Dialect) respondAgain(ctx context.Context, c gateway.Conn, h deviceKeys, x *record) error {
+	err := d.postResponse(ctx, c, h, x, nil)
+	if err == nil || d.core.CloseSlowReader(ctx, c, err) == nil {
 		return nil
 	}
 	return d.deliverLater(ctx, h, x, c, err)
 }
 
-// toClient posts an ack or a receipt to the connections of the client. A client that does
-// not get it can ask for the state.
+func (d *Dialect) postResponse(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
+	_, err := d.postPayload(ctx, c, h, parcel{scope: x.scope(response), payload: payload})
+	if errors.Is(err, gateway.ErrGone) {
+		d.core.EndLost(ctx, c)
+		return nil
+	}
+	return err
+}
+
+// toClient posts an ack or a receipt to the connections of the client, in a handler of the device.
+// A client that does not get it is closed, and asks for the state when it is back.
 func (d *Dialect) toClient(ctx context.Context, x *record, f relay.Frame) error {
 	var errs []error
 	for _, c := range x.Conns {
-		_, err := d.post(ctx, c, f)
-		errs = append(errs, err)
+		if _, err := d.post(ctx, c, f); err != nil {
+			errs = append(errs, d.core.CloseSlowReader(ctx, c, err))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -211,7 +225,7 @@ func (d *Dialect) deliverJob(ctx context.Context, b jobBody) error {
 		if x.Response != Accepted {
 			return nil
 		}
-		return d.respondOn(ctx, b.Conn, h, x, nil)
+		return d.respondAgain(ctx, b.Conn, h, x)
 	case x.Request == Accepted:
 		return d.deliver(ctx, h, x, request, true)
 	case x.Completion == Accepted:

@@ -50,7 +50,7 @@ func (d *Dialect) greet(ctx context.Context, c *relay.Conn, s *session) (gone bo
 	case err != nil || m == nil:
 		return true, err
 	case m.Conn != c.ID:
-		return true, d.core.CloseReplaced(ctx, c)
+		return true, d.core.CloseReplacedLate(ctx, c)
 	}
 	looked := d.core.Now()
 	_, err = d.core.Front().Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
@@ -63,7 +63,7 @@ func (d *Dialect) greet(ctx context.Context, c *relay.Conn, s *session) (gone bo
 	}
 	err = d.changeDevice(ctx, m, relay.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its greeting") {
-		return true, d.core.CloseReplaced(ctx, c)
+		return true, d.core.CloseReplacedLate(ctx, c)
 	}
 	if err != nil {
 		return false, err

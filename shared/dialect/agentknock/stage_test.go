@@ -72,6 +72,8 @@ type stageConn struct {
 	inbox        []string
 	// lasts, if not 0, is the number of posts before it is gone, which is not reported.
 	lasts int
+	// full says that its peer does not read, so the front refuses every post.
+	full bool
 }
 
 // stageStart is when all begins.
@@ -351,6 +353,9 @@ func (f stageFront) Post(ctx context.Context, id gateway.Conn, m gateway.Message
 		c := f.s.conns[id]
 		if c == nil || c.closed || !c.open {
 			return gateway.ErrGone
+		}
+		if c.full {
+			return errors.New("the buffer of the connection is full")
 		}
 		if !m.Text {
 			return errors.New("a binary message")

@@ -50,7 +50,9 @@ func (b *Mailbox) notify(ctx context.Context, m box, f relay.Frame) (again bool,
 		}
 		return false, err
 	}
-	err = b.post(ctx, m, f)
+	if err = b.willPost(ctx, m); err == nil {
+		_, err = b.core.Front().Post(ctx, m.Conn, f.Message(0))
+	}
 	switch {
 	case err == nil:
 		return false, nil
@@ -62,15 +64,6 @@ func (b *Mailbox) notify(ctx context.Context, m box, f relay.Frame) (again bool,
 	// The handler that notifies does not come again for one member of many: f waits in
 	// the lane, and is posted from there.
 	return true, b.drainAgain(ctx, m)
-}
-
-// post posts a frame that is not kept.
-func (b *Mailbox) post(ctx context.Context, m box, f relay.Frame) error {
-	if err := b.willPost(ctx, m); err != nil {
-		return err
-	}
-	_, err := b.core.Front().Post(ctx, m.Conn, f.Message(0))
-	return err
 }
 
 // willPost comes before each post to an open member, see [relay.Relay.WillPost].

@@ -257,7 +257,10 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error)
 			}
 			return res, err
 		}
-		err = b.post(ctx, m, l.Frame)
+		if err := b.willPost(ctx, m); err != nil {
+			return "", err
+		}
+		_, err = b.core.Front().Post(ctx, m.Conn, l.Frame.Message(0))
 		switch {
 		case err == nil:
 			return relay.Delivered, nil
@@ -269,8 +272,10 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error)
 			return relay.PeerOffline, err
 		case errors.Is(err, gateway.ErrTooLarge):
 			return relay.TooLarge, nil
-		default:
-			return "", fmt.Errorf("failed to post a live frame: %w", err)
+		}
+		// The recipient may not read. That must not hold up the sender: the frame waits in the lane.
+		if failed := b.drainAgain(ctx, m); failed != nil {
+			return "", fmt.Errorf("failed to post a live frame: %w", errors.Join(err, failed))
 		}
 	}
 	return "", fmt.Errorf("failed to deliver a live frame: %w", table.ErrBusy)

@@ -1,0 +1,56 @@
+package agentknock
+
+import (
+	"testing"
+	"time"
+
+	peer "blindpost/shared/client/agentknock"
+)
+
+// API Gateway refuses posts to a peer that does not read. That must cost the client its
+// connection, and its device nothing.
+
+func (p *phone) wantsOnlyClosed(slow *stageConn) {
+	p.t.Helper()
+	if device := p.conns[p.conn]; device.closed || !slow.closed {
+		p.t.Errorf("the device is closed: %v; the client that does not read: %v", device.closed, slow.closed)
+	}
+}
+
+func TestSlowClientDoesNotStopTheDrain(t *testing.T) {
+	p := newPhone(t, true)
+	p.hangUp(p.conn)
+	p.settle()
+	slow, ids := p.conns[p.client], p.asks(1)
+	p.client = p.dial(p.cast.client.path, p.cast.client.token)
+	ids = append(ids, p.asks(1)...)
+	slow.full, p.conn = true, ""
+	p.connect()
+	p.wants("after the drain", peer.PushRegistration, ids[0], ids[1], peer.CaughtUp)
+	p.wantsOnlyClosed(slow)
+}
+
+func TestSlowClientDoesNotFailAnAck(t *testing.T) {
+	p := newPhone(t, true)
+	slow, ids := p.conns[p.client], p.asks(1)
+	slow.full = true
+	p.acks(ids...)
+	p.wantsOnlyClosed(slow)
+}
+
+// The response gets a second try. More of them would cost a job every two seconds.
+func TestSlowClientResumesForItsResponse(t *testing.T) {
+	p := newPhone(t, true)
+	slow, x := p.conns[p.client], &stageDeal{client: p.deals[0].client, id: p.asks(1)[0]}
+	p.acks(x.id)
+	slow.full = true
+	p.says(peer.Message, peer.Response, x.client, x.id)
+	p.later(time.Minute)
+	p.wantsOnlyClosed(slow)
+
+	p.client = p.dial(p.cast.client.path, p.cast.client.token)
+	p.frame(p.client, string(peer.Frame{Type: peer.Resume, ClientID: x.client, RequestID: x.id}.Encode()))
+	if f, err := peer.Decode([]byte(p.last(p.client)), peer.ClientRole); err != nil || f.Type != peer.Message {
+		t.Errorf("the client resumes and gets %s", p.conns[p.client].inbox)
+	}
+}
