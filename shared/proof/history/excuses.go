@@ -42,9 +42,15 @@ func (n *namespace) presumed(l *letter) string {
 			return signOfLife
 		}
 	}
-	others, later := 0, false
+	// Only what waits for a sign of the present connection makes room. That ends with the next one.
+	others, later, until := 0, false, never
+	for _, s := range n.sessions {
+		if s.me == l.to && s.verdict == "ok" && s.call > l.posts[len(l.posts)-1].at {
+			until = min(until, s.done)
+		}
+	}
 	for _, o := range n.letters {
-		if o != l && o.to == l.to && !o.live && o.done > l.call {
+		if o != l && o.to == l.to && !o.live && o.done > l.call && o.call < until && !o.refused() {
 			others++
 			later = later || o.done > l.posts[0].at
 		}
@@ -58,8 +64,18 @@ func (n *namespace) presumed(l *letter) string {
 // outlived reports that API Gateway has seen a sign of life two seconds after a post, or may
 // believe so because its clock was set.
 func (p post) outlived() bool {
-	h := p.to.h
-	return h.House == Cloud && (p.to.spoke > p.at+2*time.Second-time.Millisecond || h.has(Clock))
+	return p.to.h.House == Cloud && (p.to.spoke > p.at+2*time.Second-time.Millisecond || p.misdated())
+}
+
+// misdated reports that a jump of the clock can make something else look like a sign of life after
+// a post. If it is set ahead under a handler that posts there, that is the post itself. If it is set
+// back, it is an older sign of this connection, until the clock has made up for the jump.
+func (p post) misdated() bool {
+	h, began, end := p.to.h, p.at-functionTime, max(p.at, p.to.posted)+functionTime
+	return slices.ContainsFunc(h.jumps(p.to.dialled, end), func(j jump) bool {
+		_, back := h.shifted(j.first, end)
+		return j.last > began || j.by < 0 && j.last+back > began
+	})
 }
 
 // noticeLost reports that the last ClientPaired about a member was lost behind a sign of life.
@@ -83,8 +99,36 @@ func (n *namespace) mayHavePaired(s *session) bool {
 	return n.h.repeats() && (slices.ContainsFunc(n.sessions, again) || slices.ContainsFunc(n.questions, revokes))
 }
 
-// revives reports that letters may expire, and come back when the clock is set back.
-func (n *namespace) revives() bool { return n.h.TTL < week && n.h.has(Clock) }
+// revives reports that a letter may have expired by one moment, and that the clock was then set
+// back by another.
+func (n *namespace) revives(l *letter, expired, back moment) bool {
+	return !l.live && slices.ContainsFunc(n.h.jumps(l.call, back), func(j jump) bool {
+		at := min(j.last, expired)
+		ahead, _ := n.h.shifted(l.call, at)
+		return j.by < 0 && at-l.call+ahead > n.h.TTL-time.Second // an expiry may be rounded
+	})
+}
+
+// revived counts the letters in the mailbox of l that may have expired when it was accepted, and
+// may have come back.
+func (n *namespace) revived(l *letter) (count int) {
+	for _, o := range n.letters {
+		if o.to == l.to && o.call < l.done && n.revives(o, l.done, never) {
+			count++
+		}
+	}
+	return count
+}
+
+// abandoned reports that a function may have ended between storing and posting l, before a letter
+// of a newer connection arrived. A duplicate ends no function.
+func (n *namespace) abandoned(l *letter, newer *session, arrived moment) bool {
+	return n.h.House == Cloud && l.done == never && l.on != newer && !l.live &&
+		n.h.suffered(l.call, arrived, Kill, LostAnswers, Throttling, Frozen, FailedPosts)
+}
+
+// denied reports that API Gateway may have said of a living connection that it is gone.
+func (s *socket) denied() bool { return s.h.suffered(s.dialled, s.h.now(), FalseGone) }
 
 // leaseBroken reports that two functions may have told a boat of its viewers at once. They take
 // turns by a lease, which seems to be over when the clock jumps while a function holds it.
@@ -97,8 +141,8 @@ func (h *History) leaseBroken(boat *socket) bool {
 
 // outwaited reports that a newer connection has waited its 3 s for l with its first letter to the
 // same recipient, and that a function can have taken longer than that to post l.
-func (n *namespace) outwaited(l *letter, newer *session) bool {
+func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
 	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
-	return n.h.has(Frozen, FailedPosts) && l.done == never && l.on != newer &&
+	return n.h.suffered(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&
 		i >= 0 && n.letters[i].posts[0].at > n.letters[i].call+3*time.Second
 }

@@ -49,6 +49,7 @@ type History struct {
 	over     bool
 	home     household
 	sockets  []*socket
+	spells   []*spell
 	events   []event
 	findings []Finding
 }
@@ -92,7 +93,7 @@ func (h *History) nemesis() {
 			switch {
 			case slices.Contains(faults[h.House], s.Do):
 				h.Counts["fault: "+s.Do]++
-				steps.Go(func() { h.relay.Suffer(s) })
+				steps.Go(h.suffer(s))
 			case slices.Contains(mishaps, s.Do):
 				h.Counts["mishaps"]++
 				h.home.victim(s).suffer(s)

@@ -105,7 +105,7 @@ func (e *exchange) observe(s *socket, f knock) {
 		}
 	case "receipt":
 		if l.sent[kind] != 0 && !e.acked[kind] && len(e.payloads[kind]) == 1 {
-			e.h.failUnless(e.h.has(FalseGone), earlyReceipt,
+			e.h.failUnless(s.denied(), earlyReceipt,
 				"order", "%v gets the receipt of %s before the ack", s, e.id)
 		}
 		fits = func(p progress) bool { return p.message[kind] == delivered }

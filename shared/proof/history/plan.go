@@ -48,6 +48,10 @@ const (
 	AelosSecret = "Qm7xV2pLk9TzR4wYc8NfH3dJs6GbA1eU5oXi0MvK"
 )
 
+// PostsFailFor is how long posts to a connection fail once FailedPosts has struck it: longer than
+// the adapter retries.
+const PostsFailFor = 4 * time.Second
+
 // The faults of the relay.
 const (
 	Kill        = "kill"

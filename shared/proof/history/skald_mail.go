@@ -204,17 +204,17 @@ func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 func (n *namespace) checkOrder(l *letter) {
 	mine := l.arrivals[0]
 	for _, later := range n.letters[l.n+1:] {
-		if l.before(later) && slices.ContainsFunc(later.arrivals, func(a arrival) bool { return a.at < mine.at && a.on.peer == mine.on.peer }) {
-			if n.revives() && !l.live {
-				n.h.excuse(cameBack)
-				continue
-			}
-			if n.outwaited(l, later.on) {
-				n.h.excuse(slowPost)
-				continue
-			}
-			n.h.failUnless(n.h.repeats() && l.done == never && l.on != later.on && !l.live, neverPosted,
-				"order", "%v overtakes %v", later, l)
+		i := slices.IndexFunc(later.arrivals, func(a arrival) bool { return a.at < mine.at && a.on.peer == mine.on.peer })
+		if i < 0 || !l.before(later) {
+			continue
+		}
+		switch at := later.arrivals[i].at; {
+		case n.revives(l, at, mine.at):
+			n.h.excuse(cameBack)
+		case n.outwaited(l, later.on, at):
+			n.h.excuse(slowPost)
+		default:
+			n.h.failUnless(n.abandoned(l, later.on, at), neverPosted, "order", "%v overtakes %v", later, l)
 		}
 	}
 }
@@ -228,7 +228,7 @@ func (n *namespace) checkCap(l *letter) {
 		}
 	}
 	if waiting > n.h.Cap {
-		n.h.failUnless(n.revives(), cameBack, "cap", "%d letters wait with %v", waiting, l)
+		n.h.failUnless(waiting <= n.h.Cap+n.revived(l), cameBack, "cap", "%d letters wait with %v", waiting, l)
 	}
 }
 

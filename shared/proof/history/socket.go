@@ -57,6 +57,7 @@ type socket struct {
 	struck moment // by the first mishap
 	spoke  moment // when the relay was last given a frame
 	bye    moment // and when the peer's own close
+	posted moment // when the last message left the relay
 }
 
 func (s *socket) String() string { return s.name }
@@ -103,8 +104,10 @@ func (s *socket) read(ctx context.Context, path, header string) error {
 			}
 		}
 		s.h.do(func() {
-			if s.onWire != nil && f.Header.OpCode.IsData() {
-				s.onWire(s, f.Payload)
+			if f.Header.OpCode.IsData() {
+				if s.posted = s.h.now(); s.onWire != nil {
+					s.onWire(s, f.Payload)
+				}
 			}
 			s.down.carry(func() { s.receive(f) })
 		})

@@ -122,7 +122,7 @@ func (s *sandbox) PostToConnection(ctx context.Context, in *api.PostToConnection
 			return &types.GoneException{}
 		}
 		if s.strikes(history.FailedPosts, 15) && !c.failing.Swap(true) {
-			time.AfterFunc(4*time.Second, func() { c.failing.Store(false) }) // longer than the adapter retries
+			time.AfterFunc(history.PostsFailFor, func() { c.failing.Store(false) })
 		}
 		if c.failing.Load() {
 			return errors.New("internal server error")
