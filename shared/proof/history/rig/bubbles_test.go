@@ -16,12 +16,13 @@ func TestBubbles(t *testing.T) {
 	}
 	t.Parallel()
 	reach.Count(t, "histories", func() uint64 {
-		judgeAll(t, plans(t, *bubbles, history.Memory, history.Cloud), runtime.GOMAXPROCS(0), func(t *testing.T, p history.Plan) *history.History {
+		all := plans(t, *bubbles, history.Memory, history.Cloud)
+		judgeAll(t, all, runtime.GOMAXPROCS(0), func(t *testing.T, p history.Plan) *history.History {
 			if testing.Short() && p.House == history.Cloud {
 				p = p.Calmly() // its faults still find something new too often for CI, see docs/judges.md
 			}
 			return inBubble(t, p, nothing)
 		})
-		return uint64(*bubbles)
+		return uint64(len(all))
 	})
 }

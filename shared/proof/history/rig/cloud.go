@@ -19,6 +19,7 @@ import (
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/proof/history"
+	"blindpost/shared/proof/reach"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
 	"blindpost/shared/settings"
@@ -97,7 +98,7 @@ func (c *cloud) sandbox() *sandbox {
 	}
 	s, v := &sandbox{cloud: c}, c.values
 	o := relay.Options{
-		Table: gated{c.table, func(ctx context.Context, _ bool, call func() error) error { return s.call(ctx, table.ErrBusy, call) }},
+		Table: gated{c.table, s.callTable},
 		Front: apigw.NewFront(apigw.FrontOptions{NewClient: func(context.Context, string) (apigw.API, error) { return s, nil }}),
 		Queue: s, Pusher: &c.provider, Log: slog.New(slog.DiscardHandler), Now: c.now, Random: rand.Reader, NewID: c.newID,
 		Limits: relay.LimitsFrom(v), ConnRecordTTL: settings.ConnRecordTTL.Of(v), Distributed: true, DrainFrames: c.portion,
@@ -150,6 +151,20 @@ func (s *sandbox) call(ctx context.Context, throttled error, do func() error) er
 	err := do()
 	if s.strikes(history.LostAnswers, 12) {
 		return errNoAnswer
+	}
+	return err
+}
+
+// callTable is call for the table. It counts the writes that were done and seem to have failed.
+func (s *sandbox) callTable(ctx context.Context, writes bool, do func() error) error {
+	done := false
+	err := s.call(ctx, table.ErrBusy, func() error {
+		err := do()
+		done = err == nil
+		return err
+	})
+	if writes && done && err != nil {
+		reach.LostAnswer()
 	}
 	return err
 }
