@@ -163,8 +163,9 @@ histories: ## the judge from outside: histories with PROCESSES and in BUBBLES, o
 histories-short:
 	$(HISTORIES) -run 'TestProcesses|TestBubbles' -short -processes 9 -bubbles 120
 
-RUNS ?= 2000
-histories-mutants: ## which hand-made mutations the histories find, in at most RUNS runs each
+# The rarest mutations take about 1,000 runs. With 2,000, chance alone would often miss one.
+RUNS ?= 10000
+histories-mutants: ## fails for a hand-made mutation that peers can see, and that RUNS histories miss
 	$(HISTORIES) -run TestMutants -mutants $(RUNS)
 
 STRANGERS ?= 10m

@@ -11,8 +11,8 @@ import (
 // invisible are the mutations that change nothing for peers. docs/reliability.md has the reasons.
 var invisible = map[string]bool{"chatty-error": true, "revoke-without-purge": true, "confirm-without-counting": true}
 
-// TestMutants reports which hand-made mutations the histories find. It is a survey, see
-// docs/judges.md; TestJudgeSees is the test.
+// TestMutants fails for a hand-made mutation that peers can see, and that the histories miss.
+// It takes too long for CI, which has TestJudgeSees.
 func TestMutants(t *testing.T) {
 	if *mutants == 0 {
 		t.Fatal("nothing to judge: make histories-mutants gives the arguments")
@@ -27,7 +27,7 @@ func TestMutants(t *testing.T) {
 				} else if runs, p, f := hunt(t, protocol, m, first, *mutants); runs > 0 {
 					t.Logf("%s %s: caught in run %d, in %s, theme %q, %v", protocol, m.Name, runs, p.House, p.Theme, f)
 				} else {
-					t.Logf("%s %s: not caught in %d runs", protocol, m.Name, *mutants)
+					t.Errorf("%s %s: not caught in %d runs", protocol, m.Name, *mutants)
 				}
 			})
 		}
