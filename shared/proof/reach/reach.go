@@ -43,8 +43,8 @@ func since(before map[string]uint64) map[string]uint64 {
 }
 
 // Want fails a test unless the statements are true between now and its end. The report finds these
-// calls in the tests of the core and the dialects, and takes the test in the place of a schedule. The
-// test must not be parallel.
+// calls in the tests of the core and the dialects. For a statement in exempt.txt it takes the test in
+// the place of a schedule. The test must not be parallel.
 func Want(t testing.TB, statements ...string) {
 	before := since(nil)
 	t.Cleanup(func() {

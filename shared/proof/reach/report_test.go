@@ -1,6 +1,7 @@
 package reach
 
 import (
+	_ "embed"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -19,8 +20,36 @@ var folder = flag.String("report", "", "the folder with the counts to judge")
 // enough is the number of schedules in which every statement has to be true.
 const enough = 100_000
 
+//go:embed exempt.txt
+var exemptions string
+
+// exempt are the statements that only their tests have to reach.
+func exempt() (names []string) {
+	for line := range strings.Lines(exemptions) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			names = append(names, line)
+		}
+	}
+	return names
+}
+
+// unfounded says which exemptions name no statement, or have no test in the place of a schedule.
+func (s source) unfounded(exempt []string) (faults []string) {
+	for _, name := range exempt {
+		if !slices.Contains(s.statements, name) {
+			faults = append(faults, "in exempt.txt, and no statement: "+name)
+		} else if s.tests[name] == "" {
+			faults = append(faults, "in exempt.txt, and in no reach.Want: "+name)
+		}
+	}
+	return faults
+}
+
 // report sums the runs in a folder. It returns a table with a column for each judge, and what fails.
-func report(t *testing.T, dir string, statements []string, tests map[string]string) (table string, faults []string) {
+// An exemption that was not needed is named below the table. It does not fail: one lucky schedule
+// does not show that the next report can do without it.
+func report(t *testing.T, dir string, s source, exempt []string) (table string, faults []string) {
+	faults = s.unfounded(exempt)
 	const schedules = "schedules"
 	sums, all := map[string]map[string]uint64{}, map[string]uint64{}
 	paths, _ := filepath.Glob(filepath.Join(dir, "*.json"))
@@ -47,16 +76,22 @@ func report(t *testing.T, dir string, statements []string, tests map[string]stri
 	for _, judge := range judges {
 		fmt.Fprintf(&out, "%11s", judge)
 	}
-	for _, name := range append([]string{schedules}, statements...) {
+	for _, name := range append([]string{schedules}, s.statements...) {
 		out.WriteString("\n")
 		for _, judge := range judges {
 			fmt.Fprintf(&out, "%11d", sums[judge][name])
 		}
 		out.WriteString("  " + name)
-		if test := tests[name]; test != "" {
+		if test := s.tests[name]; test != "" {
 			out.WriteString(" (" + test + ")")
-		} else if all[name] == 0 && name != schedules {
-			faults = append(faults, "never true: "+name)
+		}
+		if all[name] == 0 && name != schedules && !slices.Contains(exempt, name) {
+			faults = append(faults, "never true, and not in exempt.txt: "+name)
+		}
+	}
+	for _, name := range exempt {
+		if all[name] > 0 {
+			fmt.Fprintf(&out, "\nsuperfluous in exempt.txt, true %d times: %s", all[name], name)
 		}
 	}
 	if all[schedules] < enough {
@@ -68,16 +103,31 @@ func report(t *testing.T, dir string, statements []string, tests map[string]stri
 func TestRunsAreSummedAndJudged(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("SOMETIMES", dir)
-	for run, want := range [][]string{{"never true: b", "50000 schedules are fewer than 100000"}, {"never true: b"}} {
+	s := source{statements: []string{"a", "b", "c"}, tests: map[string]string{"a": "TestA", "b": "TestB", "c": "TestC"}}
+	const never = "never true, and not in exempt.txt: b" // its test alone is no excuse
+	for run, want := range [][]string{{never, "50000 schedules are fewer than 100000"}, {never}} {
 		sometimes.True(true, "b") // outside a run
 		Count(t, "judge", func() uint64 {
 			sometimes.True(true, "a")
 			sometimes.True(false, "b")
 			return enough / 2
 		})
-		table, faults := report(t, dir, []string{"a", "b", "c"}, map[string]string{"c": "TestC"})
-		if !slices.Equal(faults, want) || !strings.Contains(table, fmt.Sprintf(" %d  a\n", run+1)) {
+		table, faults := report(t, dir, s, []string{"a", "c"})
+		if !slices.Equal(faults, want) || !strings.Contains(table, fmt.Sprintf(" %d  a (TestA)\n", run+1)) {
 			t.Errorf("%q\n%s", faults, table)
 		}
+		if !strings.HasSuffix(table, fmt.Sprintf("(TestC)\nsuperfluous in exempt.txt, true %d times: a", run+1)) {
+			t.Errorf("only a is superfluous:\n%s", table)
+		}
+	}
+}
+
+func TestEachExemptionHasItsTest(t *testing.T) {
+	for _, fault := range readSource(t).unfounded(exempt()) {
+		t.Error(fault)
+	}
+	s := source{statements: []string{"a", "b"}, tests: map[string]string{"a": "TestA", "gone": "TestGone"}}
+	if faults := s.unfounded([]string{"a", "b", "gone"}); len(faults) != 2 {
+		t.Errorf("b has no test, and gone is no statement: %q", faults)
 	}
 }

@@ -11,7 +11,7 @@ func TestReport(t *testing.T) {
 		t.Fatal("nothing to judge: make sometimes gives the arguments")
 	}
 	s := readSource(t)
-	table, faults := report(t, *folder, s.statements, s.tests)
+	table, faults := report(t, *folder, s, exempt())
 	t.Logf("%d statements\n%s", len(s.statements), table)
 	for _, fault := range faults {
 		t.Error(fault)
