@@ -16,6 +16,8 @@ type parcel struct {
 	payload []byte // nil: the stored one
 	// again says that it may be posted once more on the same connection.
 	again bool
+	// retry says that a post of it has failed. If this one fails too, the device is closed.
+	retry bool
 }
 
 // answerMark asks the front for an answer to what is posted to a device, so that the core can
@@ -49,14 +51,13 @@ func (d *Dialect) postPayload(ctx context.Context, c gateway.Conn, h deviceKeys,
 }
 
 // deliver posts a message to the device if it is connected, else asks for a push. The
-// message is stored, so a failure here cannot lose it. again says that a message which was
-// posted on this connection before is posted once more.
-func (d *Dialect) deliver(ctx context.Context, h deviceKeys, x *record, k kind, again bool) error {
+// message is stored, so a failure here cannot lose it.
+func (d *Dialect) deliver(ctx context.Context, h deviceKeys, x *record, p parcel) error {
 	m, err := d.device(ctx, h)
 	if err != nil || m == nil {
 		return err
 	}
-	return d.deliverTo(ctx, h, m, x, parcel{scope: x.scope(k), again: again})
+	return d.deliverTo(ctx, h, m, x, p)
 }
 
 // deviceAfter is the device after a frame of a client has changed an exchange. Where the
@@ -98,6 +99,8 @@ func (d *Dialect) deliverTo(ctx context.Context, h deviceKeys, m *relay.Member, 
 	case errors.Is(err, gateway.ErrGone):
 		d.core.Observer().Message(relay.ClassStored, relay.Stored)
 		d.core.ReportLost(ctx, m)
+		return d.wake(ctx, m)
+	case err != nil && p.retry && d.core.CloseSlowReader(ctx, m.Conn, err) == nil:
 		return d.wake(ctx, m)
 	case err != nil:
 		return d.deliverLater(ctx, h, x, "", err)
@@ -227,9 +230,9 @@ func (d *Dialect) deliverJob(ctx context.Context, b jobBody) error {
 		}
 		return d.respondAgain(ctx, b.Conn, h, x)
 	case x.Request == Accepted:
-		return d.deliver(ctx, h, x, request, true)
+		return d.deliver(ctx, h, x, parcel{scope: x.scope(request), again: true, retry: true})
 	case x.Completion == Accepted:
-		return d.deliver(ctx, h, x, completion, true)
+		return d.deliver(ctx, h, x, parcel{scope: x.scope(completion), again: true, retry: true})
 	}
 	return nil
 }

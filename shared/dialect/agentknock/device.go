@@ -93,7 +93,7 @@ func (d *Dialect) requestDelivered(ctx context.Context, h deviceKeys, out outcom
 		if d.distributed() && !x.Heard { // see ackBefore
 			err = errors.Join(err, d.toClient(ctx, x, ackFrame(x.scope(completion))))
 		}
-		err = errors.Join(err, d.deliver(ctx, h, x, completion, out.again))
+		err = errors.Join(err, d.deliver(ctx, h, x, parcel{scope: x.scope(completion), again: out.again}))
 	}
 	return err
 }

@@ -54,3 +54,18 @@ func TestSlowClientResumesForItsResponse(t *testing.T) {
 		t.Errorf("the client resumes and gets %s", p.conns[p.client].inbox)
 	}
 }
+
+// The same for a message to a device. Its next connection gets it.
+func TestSlowDeviceIsClosed(t *testing.T) {
+	p := newPhone(t, true)
+	slow := p.conns[p.conn]
+	slow.full = true
+	ids := p.asks(1)
+	p.later(time.Minute)
+	if !slow.closed {
+		t.Error("the device is still tried")
+	}
+	p.conn = ""
+	p.connect()
+	p.wants("on the next connection", peer.PushRegistration, ids[0], peer.CaughtUp)
+}

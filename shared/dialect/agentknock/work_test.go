@@ -85,13 +85,18 @@ func exchanges(t testing.TB, functions bool, more func() bool) map[string]float6
 	}
 }
 
-// The work includes a recount every 64 exchanges.
+// The work includes a recount every 64 exchanges. Functions also count frames in the table, note
+// the ack of a response, and read the device again after a frame of a client, see deviceAfter.
 func TestWorkOfAnExchange(t *testing.T) {
-	most := map[string]float64{"reads": 34.2, "writes": 6.1, "transactions": 6, "items": 24, "expiries": 11, "posts": 9}
-	n := 0
-	for what, each := range exchanges(t, false, func() bool { n++; return n <= 130 }) {
-		if each > most[what] {
-			t.Errorf("an exchange takes %.2f %s, more than %v", each, what, most[what])
+	for functions, most := range map[bool]map[string]float64{
+		false: {"reads": 34.2, "writes": 6.1, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},
+		true:  {"reads": 38.2, "writes": 8, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},
+	} {
+		n := 0
+		for what, each := range exchanges(t, functions, func() bool { n++; return n <= 130 }) {
+			if each > most[what] {
+				t.Errorf("functions %v: an exchange takes %.2f %s, more than %v", functions, each, what, most[what])
+			}
 		}
 	}
 }
