@@ -1,10 +1,13 @@
 package relay_test
 
 import (
+	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"blindpost/shared/gateway"
+	"blindpost/shared/queue"
 )
 
 // API Gateway refuses posts to a phone that does not read. A frame of the agent that fails for
@@ -26,4 +29,34 @@ func TestSlowReaderDoesNotFailALiveMessage(t *testing.T) {
 	s.front.before = nil
 	s.later(10 * time.Second)
 	wantHeard(t, phone, "one", "two")
+}
+
+// The buffer has room for a part of what waits. The next drain goes on behind that part.
+func TestDrainThatFailsInTheMiddleRepeatsNothing(t *testing.T) {
+	for _, live := range []bool{false, true} {
+		s := begin(t, distributed)
+		agent, phone := s.bothOnline()
+		room := 0
+		s.front.before = func(to gateway.Conn) error {
+			if to != phone.id {
+				return nil
+			}
+			if room--; room < 0 {
+				return errTrouble
+			}
+			return nil
+		}
+		for _, words := range []string{"one", "two", "three"} {
+			s.handled(words, s.deliver(agent, message(actors[1].pub, []byte(words), live), words))
+		}
+		room = 2
+		drain := s.jobs[slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Group == string(phone.id) })]
+		if err := s.r.Job(t.Context(), drain); !errors.Is(err, errTrouble) {
+			t.Errorf("the drain ends with %v", err)
+		}
+		wantHeard(t, phone, "one", "two")
+		s.front.before = nil
+		s.later(time.Minute)
+		wantHeard(t, phone, "one", "two", "three")
+	}
 }

@@ -183,7 +183,7 @@ func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, _ gateway.ConnectE
 func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	kind, ok := strings.CutPrefix(j.Kind, name+".")
 	if ok && kind == jobSettle {
-		return d.settleOthers(ctx, string(j.Body))
+		return d.settleJob(ctx, string(j.Body))
 	}
 	if ok && kind == jobSeat {
 		var n newcomer

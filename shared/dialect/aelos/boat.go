@@ -99,11 +99,8 @@ func (d *Dialect) hs2(ctx context.Context, r *roster, m control) error {
 		return nil
 	}
 	err := d.post(ctx, v.Conn, hs2Frame{T: typeHs2, VS: m.vs, E: json.RawMessage(m.e), S: json.RawMessage(m.s)})
-	switch {
-	case errors.Is(err, gateway.ErrGone):
-		return d.viewerLost(ctx, r, v)
-	case err != nil:
-		return d.viewerSlow(ctx, r, v, err)
+	if err != nil {
+		return d.notForwarded(ctx, r, v, err, false)
 	}
 	return nil
 }
@@ -117,16 +114,8 @@ func (d *Dialect) forward(ctx context.Context, r *roster, v *viewer, data []byte
 		return err
 	})
 	switch {
-	case errors.Is(err, gateway.ErrGone):
-		return d.viewerLost(ctx, r, v)
-	case errors.Is(err, gateway.ErrTooLarge):
-		d.drop(dropTooLarge)
-		return nil
-	case err != nil && snapshot:
-		d.drop(dropLost)
-		return nil
 	case err != nil:
-		return d.viewerSlow(ctx, r, v, err)
+		return d.notForwarded(ctx, r, v, err, snapshot)
 	case outcome == gateway.Dropped:
 		d.drop(dropSlow)
 		return nil
@@ -135,17 +124,22 @@ func (d *Dialect) forward(ctx context.Context, r *roster, v *viewer, data []byte
 	return nil
 }
 
-// viewerSlow closes a viewer to which a frame of the boat could not be posted, and lets it leave.
-func (d *Dialect) viewerSlow(ctx context.Context, r *roster, v *viewer, cause error) error {
-	if err := d.core.CloseSlowReader(ctx, v.Conn, cause); err != nil {
-		return err
+// notForwarded follows a post to a viewer that has failed. No viewer holds up the frames of its boat.
+func (d *Dialect) notForwarded(ctx context.Context, r *roster, v *viewer, err error, snapshot bool) error {
+	switch {
+	case errors.Is(err, gateway.ErrGone):
+		d.drop(dropLost)
+		return d.lost(ctx, r.group, v.Conn)
+	case errors.Is(err, gateway.ErrTooLarge):
+		d.drop(dropTooLarge)
+	case snapshot:
+		d.drop(dropLost)
+	default:
+		if err := d.core.CloseSlowReader(ctx, v.Conn, err); err != nil {
+			return err
+		}
+		d.drop(dropSlow)
+		return d.leave(ctx, r.group, v.Conn)
 	}
-	d.drop(dropSlow)
-	return d.leave(ctx, r.group, v.Conn)
-}
-
-// viewerLost lets a viewer leave whose connection a post has found gone.
-func (d *Dialect) viewerLost(ctx context.Context, r *roster, v *viewer) error {
-	d.drop(dropLost)
-	return d.lost(ctx, r.group, v.Conn)
+	return nil
 }

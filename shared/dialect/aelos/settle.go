@@ -305,7 +305,23 @@ func (d *Dialect) settleOthers(ctx context.Context, group string) error {
 // failure there is an error, a job tries the rest again. It does so too if both have failed:
 // the handler may not run again, and the job of before has perhaps looked already.
 func (d *Dialect) settleFor(ctx context.Context, group string, self gateway.Conn) error {
+	return d.retryOthers(ctx, group, self, d.settle(ctx, group))
+}
+
+// settleJob is the try after a handler has failed or died. It closes a boat that still takes no
+// posts: all others wait for each try, and every change of the roster would add a job that never ends.
+func (d *Dialect) settleJob(ctx context.Context, group string) error {
 	err := d.settle(ctx, group)
+	if failed, ok := errors.AsType[*postError](err); ok {
+		r, unread := d.look(ctx, group)
+		if unread == nil && r.Boat != nil && slices.Contains(failed.conns, r.Boat.Conn) {
+			_ = d.core.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job sees to either outcome
+		}
+	}
+	return d.retryOthers(ctx, group, "", err)
+}
+
+func (d *Dialect) retryOthers(ctx context.Context, group string, self gateway.Conn, err error) error {
 	var failed *postError
 	if !errors.As(err, &failed) {
 		return err

@@ -147,8 +147,8 @@ func (d *Dialect) respondOn(ctx context.Context, c gateway.Conn, h deviceKeys, x
 }
 
 // respondAgain is that job. After a second failure the client has to come back and resume.
-func (d *Dialect) respondAgain(ctx context.Context, c gateway.Conn, h deviceKeys, x *record) error {
-	err := d.postResponse(ctx, c, h, x, nil)
+func (d *Dialect) respondAgain(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
+	err := d.postResponse(ctx, c, h, x, payload)
 	if err == nil || d.core.CloseSlowReader(ctx, c, err) == nil {
 		return nil
 	}
@@ -223,16 +223,25 @@ func (d *Dialect) deliverJob(ctx context.Context, b jobBody) error {
 	if err != nil || x == nil || x.Client != b.Client || !x.Live() {
 		return err
 	}
+	var k kind
 	switch {
 	case b.Conn != "":
-		if x.Response != Accepted {
-			return nil
-		}
-		return d.respondAgain(ctx, b.Conn, h, x)
+		k = response
 	case x.Request == Accepted:
-		return d.deliver(ctx, h, x, parcel{scope: x.scope(request), again: true, retry: true})
-	case x.Completion == Accepted:
-		return d.deliver(ctx, h, x, parcel{scope: x.scope(completion), again: true, retry: true})
+		k = request
+	default:
+		k = completion
 	}
-	return nil
+	if x.of(k) != Accepted {
+		return nil
+	}
+	// Read here, so that only a failure of the front closes a peer.
+	payload, ok, err := d.loadPayload(ctx, h, x.ID, k)
+	if err != nil || !ok {
+		return err
+	}
+	if k == response {
+		return d.respondAgain(ctx, b.Conn, h, x, payload)
+	}
+	return d.deliver(ctx, h, x, parcel{scope: x.scope(k), payload: payload, again: true, retry: true})
 }

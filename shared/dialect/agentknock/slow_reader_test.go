@@ -1,10 +1,13 @@
 package agentknock
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
+	"blindpost/shared/table"
 )
 
 // API Gateway refuses posts to a peer that does not read. That must cost the client its
@@ -68,4 +71,27 @@ func TestSlowDeviceIsClosed(t *testing.T) {
 	p.conn = ""
 	p.connect()
 	p.wants("on the next connection", peer.PushRegistration, ids[0], peer.CaughtUp)
+}
+
+// unreadPayloads fails each read of a payload.
+type unreadPayloads struct{ table.Table }
+
+func (u unreadPayloads) Get(ctx context.Context, k table.Key) (table.Item, error) {
+	if strings.HasPrefix(k.Sort, payloadSort) {
+		return table.Item{}, table.ErrBusy
+	}
+	return u.Table.Get(ctx, k)
+}
+
+func TestFailedReadClosesNoDevice(t *testing.T) {
+	p := newPhone(t, true)
+	device := p.conns[p.conn]
+	device.full = true
+	p.asks(1)
+	device.full = false
+	p.around = func(next table.Table) table.Table { return unreadPayloads{next} }
+	p.relay, p.knock = p.process()
+	if p.later(3 * time.Second); device.closed {
+		t.Error("the device is closed, and no second post has failed")
+	}
 }

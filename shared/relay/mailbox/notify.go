@@ -102,15 +102,20 @@ const drainAgainAfter = 5 * time.Second
 // drainAgain puts a member back to draining after a post has failed, and sends a job
 // that posts its lane.
 func (b *Mailbox) drainAgain(ctx context.Context, m box) error {
-	c := &relay.Conn{ID: m.Conn}
-	// The first job is sent before the write: it runs even if we die in between.
-	if err := b.core.DrainLater(ctx, c, b.core.Now().Add(drainAgainAfter)); err != nil {
+	if err := b.drainSoon(ctx, m); err != nil {
 		return err
 	}
-	if err := b.toDraining(ctx, m); err != nil {
+	return b.core.DrainLater(ctx, &relay.Conn{ID: m.Conn}, time.Time{})
+}
+
+// drainSoon is drainAgain for a frame that is not in the lane yet. A job at once might find the
+// lane empty, and open the member before it.
+func (b *Mailbox) drainSoon(ctx context.Context, m box) error {
+	// The job is sent before the write: it runs even if we die in between.
+	if err := b.core.DrainLater(ctx, &relay.Conn{ID: m.Conn}, b.core.Now().Add(drainAgainAfter)); err != nil {
 		return err
 	}
-	return b.core.DrainLater(ctx, c, time.Time{})
+	return b.toDraining(ctx, m)
 }
 
 // toDraining puts a member back to draining: what comes waits behind what was not posted.

@@ -92,6 +92,7 @@ func (b *Mailbox) turnOpen(ctx context.Context, m box) (bool, error) {
 // nothing more is to be posted to c.
 func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries []*entry, pace *pacer) (gone bool, _ error) {
 	var sent, drop []uint64
+	var failed error
 	waits, noted := m.unconfirmed(), c.Unconfirmed()
 	for _, e := range entries {
 		if slices.Contains(noted, e.mark()) {
@@ -107,17 +108,13 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 		}
 		waits = waits || e.conn == ""
 		if waits && e.conn != "" || len(noted) > 0 {
-			if err := b.core.WillPost(ctx, m.Conn); err != nil {
-				return false, err
+			if failed = b.core.WillPost(ctx, m.Conn); failed != nil {
+				break
 			}
 		}
 		var outcome gateway.Outcome
-		var err error
-		if gone, outcome, err = b.postEntry(ctx, m, e); err != nil {
-			return false, err
-		}
-		if gone {
-			break // what went before is still seen to: the front may be wrong
+		if gone, outcome, failed = b.postEntry(ctx, m, e); gone || failed != nil {
+			break // what went before is still seen to, or the next drain would post it again
 		}
 		c.Drain.Posted = e.seq
 		switch {
@@ -133,13 +130,13 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 	}
 	if len(sent) > 0 {
 		if err := b.sent(ctx, m, false, sent...); err != nil {
-			return gone, err
+			return gone, errors.Join(failed, err)
 		}
 	}
 	if len(drop) == 0 {
-		return gone, nil
+		return gone, failed
 	}
-	return gone, b.confirm(ctx, m.Group, m.Key, m.Lane, drop)
+	return gone, errors.Join(failed, b.confirm(ctx, m.Group, m.Key, m.Lane, drop))
 }
 
 // postEntry posts one entry. It drops a transient entry of an earlier connection

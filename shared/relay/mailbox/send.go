@@ -274,7 +274,7 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error)
 			return relay.TooLarge, nil
 		}
 		// The recipient may not read. That must not hold up the sender: the frame waits in the lane.
-		if failed := b.drainAgain(ctx, m); failed != nil {
+		if failed := b.drainSoon(ctx, m); failed != nil {
 			return "", fmt.Errorf("failed to post a live frame: %w", errors.Join(err, failed))
 		}
 	}
