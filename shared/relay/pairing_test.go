@@ -80,3 +80,25 @@ func TestLastWordOfAPairingThatDies(t *testing.T) {
 	h.elsewhere(pair)
 	wantPresence(t, h.agent, 1, online)
 }
+
+// A frame of a replaced connection is late. Its recipient has got a younger one, and has paired
+// again since, so the item with that fence is gone.
+func TestLateFrameIsRefusedAfterAPairing(t *testing.T) {
+	for _, revoked := range []bool{false, true} {
+		s := begin(t)
+		old, phone := s.bothOnline()
+		agent := s.comes(0)
+		s.says(agent, 1, "two")
+		wantHeard(t, phone, "two")
+		if revoked {
+			s.frame(agent, marshal(authorize()), false)
+		}
+		s.frame(agent, marshal(pairingStart(pairingToken(1), 300)), false)
+		l := s.connect()
+		s.frame(l, marshal(actors[1].auth(2, l.nonce, pairingToken(1))), false)
+		s.frame(agent, marshal(authorize(actors[1].pub)), false)
+		s.handled("the late frame", s.deliver(old, message(actors[1].pub, []byte("one"), false), ""))
+		s.says(agent, 1, "three")
+		wantHeard(t, s.comes(1), "three")
+	}
+}

@@ -167,8 +167,9 @@ func (d *Dialect) registerOps(root, m *relay.Member, key, frame string, a *skald
 	if m != nil {
 		conds = append(m.IfUnchanged(), m.IfConn(), relay.IfState(m.State))
 	}
+	var earlier *relay.Member
 	if p.again = m != nil && m.Generation == root.Generation; p.again { // else it is left from a namespace that was deleted
-		client.Attrs[attrAgain] = table.Number(1)
+		earlier, client.Attrs[attrAgain] = m, table.Number(1)
 		if client.Token == "" { // see endpoint
 			client.Token, client.TokenAt, client.Platform = m.Token, m.TokenAt, m.Platform
 		}
@@ -177,5 +178,5 @@ func (d *Dialect) registerOps(root, m *relay.Member, key, frame string, a *skald
 			ops = append(ops, relay.RemovalOp(m, relay.Removal{Code: gateway.ClosePolicy, Reason: "paired again", Rule: relay.PurgeRepaired}))
 		}
 	}
-	return p, append(ops, d.core.CreateOp(root.Group, key, client, conds...)), nil
+	return p, append(ops, mailbox.FirstFences(d.core.CreateOp(root.Group, key, client, conds...), root, earlier)), nil
 }

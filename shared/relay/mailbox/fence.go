@@ -93,6 +93,19 @@ func CloseFences(op table.Op, removed ...*relay.Member) table.Op {
 	return op
 }
 
+// FirstFences gives a member that op creates its first fences. It keeps those of its earlier
+// incarnation, if that is not nil. And it takes nothing from the replaced connections of root: what
+// they have sent was meant for an earlier incarnation, which may have got younger frames.
+func FirstFences(op table.Op, root, earlier *relay.Member) table.Op {
+	if earlier != nil {
+		for lane, epoch := range (box{earlier}).fences() {
+			op.Set[fence(lane)] = table.Number(epoch)
+		}
+	}
+	op.Set[fence(root.Lane)] = table.Number(root.Epoch)
+	return op
+}
+
 // Forget deletes the fences of removed senders.
 func (b *Mailbox) Forget(ctx context.Context, group string, removed []*relay.Member) error {
 	members, err := b.core.AllMembers(ctx, group)
