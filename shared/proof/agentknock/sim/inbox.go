@@ -2,9 +2,12 @@ package sim
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
+	"blindpost/shared/gateway"
+	"blindpost/shared/proof/engine"
 	"blindpost/shared/table"
 )
 
@@ -77,6 +80,26 @@ func (d *device) handle(l *line) {
 	}
 }
 
+// windowWritten notes a message that gets its place from a function of an older connection of the
+// device. That one runs beside the drain, and posts the message itself.
+func (w *world) windowWritten(t *engine.Task, o *table.Op) {
+	k := w.e.Socket(gateway.Conn(strings.TrimPrefix(o.Key.Partition, windowPartition)))
+	if w.e.Plan.Mode != engine.Functions || k == nil || t.Socket == nil || t.Socket == k || lineOf(t.Socket).client != nil {
+		return
+	}
+	var window struct {
+		Frames []struct {
+			ID   string `json:"i"`
+			Kind string `json:"k"`
+		} `json:"f"`
+	}
+	if json.Unmarshal(o.Set["b"].Raw(), &window) != nil || len(window.Frames) == 0 {
+		return
+	}
+	last := window.Frames[len(window.Frames)-1]
+	lineOf(k).takenByOlder[last.ID+"/"+last.Kind] = true
+}
+
 // checkFlowing: at rest, nothing waits for room on a connection while no job is to come. This is
 // checked before the peers speak again, because any frame of theirs would set it going.
 func (w *world) checkFlowing() {
@@ -85,7 +108,7 @@ func (w *world) checkFlowing() {
 		if l.client != nil || l.torn || !k.Open() || !k.Attached() || k.MayBeStranded() || l.record.Forgotten(w.e, 0) {
 			continue
 		}
-		it, ok := w.e.Peek(table.Key{Partition: "aks/w/" + string(k.ID), Sort: "w"})
+		it, ok := w.e.Peek(table.Key{Partition: windowPartition + string(k.ID), Sort: "w"})
 		if !ok {
 			continue
 		}

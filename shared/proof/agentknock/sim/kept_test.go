@@ -30,4 +30,5 @@ var kept = []uint64{
 	1798201248200444,    // the model: a device dialled more often in a minute than it may
 	1798201093101088,    // two drains at once posted the same messages, beyond the window
 	9000000000700002031, // the model: the end of a Connect that dies is not reported either
+	1838726128401179,    // a limit: caught_up overtakes a completion that a handler of an older connection posts
 }

@@ -61,6 +61,8 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 		case o.Action == table.Check:
 		case strings.HasPrefix(k.Partition, relay.GroupPrefix) && k.Sort == memberSort:
 			s.memberWritten(t, k)
+		case strings.HasPrefix(k.Partition, windowPartition):
+			w.windowWritten(t, o)
 		case strings.HasPrefix(k.Partition, devicePartition):
 			partitions[k.Partition] = true
 			switch {

@@ -209,7 +209,8 @@ func (w *world) checkCaughtUp(t *engine.Task, l *line) {
 			if (x.behind || x.address != "") && (time.Since(l.dialed) >= young-time.Second || l.clockSet) {
 				continue
 			}
-			if x.waits(kind, now) && x.since[kind] < l.sock.Dialed && !l.posted[x.id+"/"+kind] {
+			name := x.id + "/" + kind
+			if x.waits(kind, now) && x.since[kind] < l.sock.Dialed && !l.posted[name] && !l.takenByOlder[name] {
 				w.e.Violate(propCaughtUp, "%v has not posted the %s of %v", t, kind, x)
 			}
 		}

@@ -143,7 +143,9 @@ type line struct {
 	postedAt []time.Time
 	// spoken are the messages that the device has acknowledged or answered on it.
 	spoken map[string]bool
-	dialed time.Time
+	// takenByOlder are those that a handler of an older connection is to post, see windowWritten.
+	takenByOlder map[string]bool
+	dialed       time.Time
 	// clockSet says that the relay's clock was set since then, torn that it was while the
 	// upgrade was not answered yet: in the functions it may be taken for lost.
 	clockSet, torn bool
@@ -153,7 +155,7 @@ type line struct {
 
 func newLine(d *device, c *client) *line {
 	return &line{
-		spoken: map[string]bool{},
+		spoken: map[string]bool{}, takenByOlder: map[string]bool{},
 		device: d, client: c, dialed: time.Now(), record: engine.NewRecord(d.world.e),
 		sent: map[string]int{}, resumed: map[string]bool{}, acked: map[string]bool{}, refused: map[string]bool{},
 		posted: map[string]bool{}, snaps: map[string]peer.Snapshot{}, ended: map[string]int{},
