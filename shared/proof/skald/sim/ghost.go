@@ -208,6 +208,8 @@ func (w *world) Shut(sock *engine.Socket) {
 		at = m.seen // the front has called it gone before, and the relay counts from then
 	} else if sock.Unclosed() && (m == nil || m.conn != sock.ID) {
 		return // replaced or revoked: it has not counted since, although the front has left it open
+	} else if m == nil && w.e.Leapt(namespaceTTL) {
+		return // revoked by a list that was noted before the leap, and is applied only now
 	}
 	if gr := w.ghost.groups[k.peer.space.group]; gr != nil && (at.After(gr.idle) || w.e.SetBack()) {
 		gr.idle = at
