@@ -25,6 +25,7 @@ type ledger struct {
 	got     int           // messages seen in the current connection
 	news    chan struct{} // has a token when got has grown
 	repeats int           // messages seen again on a later connection
+	settled int           // the relay knows that all numbers below it have arrived
 }
 
 // account is one sender's page.
@@ -88,6 +89,8 @@ func (l *ledger) read(number int, f *skaldpb.RelayFrame) {
 		l.fault("%s: message %d after %d on one connection", from.name, n, from.last)
 	}
 	switch {
+	case n < l.settled:
+		l.fault("%s: message %d comes after its round was confirmed", from.name, n)
 	case !from.seen[n] && n < from.high:
 		l.fault("%s: message %d comes after %d was read", from.name, n, from.high)
 	case from.seen[n] && m.GetLive():
@@ -148,13 +151,12 @@ func numberOf(m *skaldpb.Message) (int, bool) {
 	return n, live == m.GetLive()
 }
 
-// flood sends to one recipient until told to stop, live and stored mixed, and
+// flood sends to one recipient from the number next on until told to stop, live and stored mixed, and
 // returns the numbers of those messages that the relay has accepted to store:
 // the answer to a PresenceRequest came after them, and no queue_full before it.
 // accepted counts them as it goes. It runs in a goroutine of its own and returns
 // errors.
-func flood(p *peer, to *identity, stop <-chan struct{}, chance *rand.Rand, accepted *atomic.Int64) (stored []int, err error) {
-	next := 1
+func flood(p *peer, to *identity, next int, stop <-chan struct{}, chance *rand.Rand, accepted *atomic.Int64) (stored []int, err error) {
 	for {
 		select {
 		case <-stop:
@@ -239,7 +241,7 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		for id, p := range writing {
 			chance := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 			wg.Go(func() {
-				numbers, err := flood(p, recipient, stop, chance, &accepted)
+				numbers, err := flood(p, recipient, 1, stop, chance, &accepted)
 				if err != nil {
 					t.Errorf("%s: %v", id, err)
 				}

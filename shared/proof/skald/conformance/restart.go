@@ -67,12 +67,9 @@ func killAway(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	all := h.phones(agent, 5)
 	agent.drop()
-	for range 3 {
-		book := newLedger()
-		for _, ph := range all {
-			book.expect(ph.identity)
-		}
-		stored := burstAndKill(t, r, all, h.agent)
+	for round := range 3 {
+		book, first := r.nextRound(round, all)
+		stored := burstAndKill(t, r, all, h.agent, first)
 		agent = h.dialAgent(line{watch: book.connection(1)})
 		book.wantStored(t, stored)
 		agent.settle()
@@ -87,19 +84,30 @@ func killReading(t *testing.T, r *relay) {
 	agent := h.dialAgent()
 	all := h.phones(agent, 5)
 	agent.drop()
-	for range 3 {
-		book := newLedger()
-		for _, ph := range all {
-			book.expect(ph.identity)
-		}
+	for round := range 3 {
+		book, first := r.nextRound(round, all)
 		agent = h.dialAgent(line{watch: book.connection(1)})
-		stored := burstAndKill(t, r, all, h.agent)
+		stored := burstAndKill(t, r, all, h.agent, first)
 		book.abandon(agent)
 		agent = h.dialAgent(line{watch: book.connection(2)})
 		book.wantStored(t, stored)
 		agent.settle()
 		agent.drop()
 	}
+}
+
+// nextRound is the ledger of a round, and the number of its first message. Numbers grow from round to
+// round: a function outlives the front that is killed, so its message may come too late for a sign
+// of life, and then comes again in the next round.
+func (r *relay) nextRound(round int, senders []*phone) (book *ledger, first int) {
+	book, first = newLedger(), round*10_000+1
+	if r.KnowsDelivery {
+		book.settled = first
+	}
+	for _, ph := range senders {
+		book.expect(ph.identity)
+	}
+	return book, first
 }
 
 // settle waits until the relay knows that this peer has everything. It is
@@ -129,7 +137,7 @@ func (p *peer) settle() {
 
 // burstAndKill makes the senders flood the recipient, kills the relay under
 // them, and returns what each was told is stored.
-func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity) map[*identity][]int {
+func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity, first int) map[*identity][]int {
 	t.Helper()
 	stop := make(chan struct{}) // never: the kill ends it
 	var accepted atomic.Int64
@@ -141,7 +149,7 @@ func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity) map[*i
 		p := ph.dial()
 		chance := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 		wg.Go(func() {
-			numbers, _ := flood(p, to, stop, chance, &accepted) // ends with the connection
+			numbers, _ := flood(p, to, first, stop, chance, &accepted) // ends with the connection
 			mu.Lock()
 			defer mu.Unlock()
 			stored[ph.identity] = numbers
