@@ -30,6 +30,8 @@ type stored struct {
 	// lapsed says that its deadline was over once, before the clock was set back: what had
 	// expired is there again, all of it or only what the table has kept.
 	lapsed bool
+	// answered says that a response was stored, also if the relay has forgotten that.
+	answered bool
 }
 
 const (
@@ -124,6 +126,7 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 			x.lapsed = true
 		}
 	}
+	x.answered = x.of[peer.Response] != absent || before != nil && before.answered
 	s.exchanges[x.id] = x
 	for _, kind := range kinds {
 		if x.of[kind] == accepted {

@@ -31,4 +31,5 @@ var kept = []uint64{
 	1798201093101088,    // two drains at once posted the same messages, beyond the window
 	9000000000700002031, // the model: the end of a Connect that dies is not reported either
 	1838726128401179,    // a limit: caught_up overtakes a completion that a handler of an older connection posts
+	1880727971820341,    // the model: an exchange is forgotten by a leap of the clock while its ack waits for room
 }

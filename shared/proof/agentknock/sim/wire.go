@@ -108,8 +108,9 @@ func (w *world) postedToDevice(t *engine.Task, l *line, f peer.Frame) {
 		}
 	case peer.Ack:
 		l.acked[identity(f)] = true
-		// It may have expired since the handler read it, by a leap of the clock.
-		if x == nil || x.of[peer.Response] == absent && !(x.lapsed && w.e.SetSince(t.Start)) {
+		// By a leap of the clock it may be forgotten since the handler read it, or while the ack has
+		// waited for room.
+		if x == nil || x.of[peer.Response] == absent && !(x.lapsed && x.answered) {
 			w.e.Violate(propStored, "%v acks a response that is not stored: %s", t, f)
 		}
 	case peer.ClientState:
