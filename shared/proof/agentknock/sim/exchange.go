@@ -32,6 +32,8 @@ type stored struct {
 	lapsed bool
 	// answered says that a response was stored, also if the relay has forgotten that.
 	answered bool
+	// behindUntil is the last step at which a change took the mark of a late message away.
+	behindUntil int
 }
 
 const (
@@ -141,6 +143,9 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 			e.Violate(propStates, "%v begins an exchange at version %d", t, x.version)
 		}
 		return
+	}
+	if x.behindUntil = before.behindUntil; before.behind {
+		x.behindUntil = e.Step
 	}
 	for _, kind := range kinds {
 		if before.of[kind] == accepted && x.of[kind] == accepted {

@@ -32,4 +32,5 @@ var kept = []uint64{
 	9000000000700002031, // the model: the end of a Connect that dies is not reported either
 	1838726128401179,    // a limit: caught_up overtakes a completion that a handler of an older connection posts
 	1880727971820341,    // the model: an exchange is forgotten by a leap of the clock while its ack waits for room
+	2049230210511972,    // the model: a completion takes the mark of a late request away while caught_up waits for room
 }

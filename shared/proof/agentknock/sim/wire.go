@@ -207,7 +207,8 @@ func (w *world) checkCaughtUp(t *engine.Task, l *line) {
 			continue
 		}
 		for _, kind := range []string{peer.Request, peer.Completion} {
-			if (x.behind || x.address != "") && (time.Since(l.dialed) >= young-time.Second || l.clockSet) {
+			// caught_up may have waited for room since the message was late.
+			if (x.behind || x.behindUntil > l.sock.Dialed || x.address != "") && (time.Since(l.dialed) >= young-time.Second || l.clockSet) {
 				continue
 			}
 			name := x.id + "/" + kind
