@@ -102,3 +102,22 @@ func TestLateFrameIsRefusedAfterAPairing(t *testing.T) {
 		wantHeard(t, s.comes(1), "three")
 	}
 }
+
+// The same for a frame of another phone, whose fence the new item takes over.
+func TestLateFrameOfAPhoneIsRefusedAfterAPairing(t *testing.T) {
+	s := begin(t)
+	agent, old := s.bothOnline()
+	pairs := func(token int) {
+		s.frame(agent, marshal(pairingStart(pairingToken(token), 300)), false)
+		l := s.connect()
+		s.frame(l, marshal(actors[2].auth(2, l.nonce, pairingToken(token))), false)
+		s.frame(agent, marshal(authorize(actors[1].pub, actors[2].pub)), false)
+	}
+	pairs(1)
+	phone := s.comes(1)
+	s.says(phone, 2, "two")
+	pairs(2)
+	s.handled("the late frame", s.deliver(old, message(actors[2].pub, []byte("one"), false), ""))
+	s.says(phone, 2, "three")
+	wantHeard(t, s.comes(2), "three")
+}

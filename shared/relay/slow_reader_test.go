@@ -60,3 +60,16 @@ func TestDrainThatFailsInTheMiddleRepeatsNothing(t *testing.T) {
 		wantHeard(t, phone, "one", "two", "three")
 	}
 }
+
+// The front refuses a post, and then says that the connection is gone. It may be wrong.
+func TestSlowReaderWhoseCloseIsDenied(t *testing.T) {
+	h := newHome(t)
+	h.front.denies = h.phone.id
+	if err := h.r.CloseSlowReader(h.ctx, h.phone.id, errTrouble); err != nil {
+		t.Fatal(err)
+	}
+	h.front.denies = ""
+	if h.later(time.Minute); !h.phone.closed {
+		t.Error("nobody closes the connection")
+	}
+}
