@@ -62,7 +62,8 @@ const (
 )
 
 // due reports whether a job may run: its time has come and nothing of its group is
-// before it.
+// before it. A job that was sent for later may come due beside a younger one that runs. Only a
+// queue without order does that, but the relay has to bear it.
 func (e *Engine) due(i int) bool {
 	j := e.jobs[i]
 	if j.busy != nil || j.at.After(e.Now()) {

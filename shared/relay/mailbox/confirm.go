@@ -13,18 +13,20 @@ import (
 
 // confirm deletes confirmed entries from a lane. A second confirmation is harmless.
 func (b *Mailbox) confirm(ctx context.Context, group, key, lane string, marks []uint64) error {
-	return b.takeOut(ctx, relay.Trace{Group: group, To: key, What: relay.TrailConfirmed}, lane, marks)
+	_, err := b.takeOut(ctx, relay.Trace{Group: group, To: key, What: relay.TrailConfirmed}, lane, marks)
+	return err
 }
 
 // takeOut deletes entries from a lane. t names the member, and says to the trail why they go.
-func (b *Mailbox) takeOut(ctx context.Context, t relay.Trace, lane string, marks []uint64) error {
+// It returns the marks of those that were gone already.
+func (b *Mailbox) takeOut(ctx context.Context, t relay.Trace, lane string, marks []uint64) (missing []uint64, err error) {
 	const chunk = (table.MaxTransaction - 1) / 2 // an entry may be two items
 	for part := range slices.Chunk(marks, chunk) {
-		if err := b.confirmPart(ctx, t, lane, part); err != nil {
-			return fmt.Errorf("failed to confirm delivery: %w", err)
+		if missing, err = b.confirmPart(ctx, t, lane, part, missing); err != nil {
+			return missing, fmt.Errorf("failed to confirm delivery: %w", err)
 		}
 	}
-	return nil
+	return missing, nil
 }
 
 // sent is for stored frames that were posted by a front that confirms nothing. Where handlers
@@ -75,23 +77,24 @@ func (b *Mailbox) dropFull(ctx context.Context, m box, mark uint64) (bool, error
 	return err == nil && !found, err
 }
 
-func (b *Mailbox) confirmPart(ctx context.Context, t relay.Trace, lane string, marks []uint64) error {
+// confirmPart appends to missing what was gone.
+func (b *Mailbox) confirmPart(ctx context.Context, t relay.Trace, lane string, marks, missing []uint64) ([]uint64, error) {
 	err := b.confirmTogether(ctx, t, lane, marks)
 	if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a confirmed entry was gone") {
-		return err
+		return missing, err
 	}
 	if len(marks) == 1 {
 		// It is deleted already, or has expired. What has expired must go too: it would
 		// come back if the clock were set back. The counters include it, as they do all
 		// that has expired.
-		return b.core.Table().Transact(ctx, deleteOps(lane, marks[0]))
+		return append(missing, marks[0]), b.core.Table().Transact(ctx, deleteOps(lane, marks[0]))
 	}
 	for i := range marks {
-		if err := b.confirmPart(ctx, t, lane, marks[i:i+1]); err != nil {
-			return err
+		if missing, err = b.confirmPart(ctx, t, lane, marks[i:i+1], missing); err != nil {
+			break
 		}
 	}
-	return nil
+	return missing, err
 }
 
 func (b *Mailbox) confirmTogether(ctx context.Context, t relay.Trace, lane string, marks []uint64) error {

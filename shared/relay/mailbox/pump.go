@@ -91,7 +91,8 @@ func (b *Mailbox) turnOpen(ctx context.Context, m box) (bool, error) {
 // confirm: transient ones count as delivered, the others wait for a sign of life. gone says that
 // nothing more is to be posted to c.
 func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries []*entry, pace *pacer) (gone bool, _ error) {
-	var sent, drop []uint64
+	var sent []uint64
+	var drop []*entry
 	var failed error
 	waits, noted := m.unconfirmed(), c.Unconfirmed()
 	for _, e := range entries {
@@ -122,7 +123,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 		case e.conn == "":
 			sent = append(sent, e.mark())
 		default:
-			drop = append(drop, e.mark())
+			drop = append(drop, e)
 		}
 		if pace.posted(e.seq, outcome, len(e.frame.Data)); pace.full {
 			break
@@ -136,7 +137,29 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 	if len(drop) == 0 {
 		return gone, failed
 	}
-	return gone, errors.Join(failed, b.confirm(ctx, m.Group, m.Key, m.Lane, drop))
+	return gone, errors.Join(failed, b.delivered(ctx, m, drop))
+}
+
+// delivered deletes transient entries that were posted, or dropped. Where no FIFO queue orders the
+// jobs of a connection, two may drain it at once. Then the second to delete finds an entry gone, and
+// either may have posted it after younger ones. A repeated message does no harm, but an old notice
+// of presence would stay the last word. So the peer has to connect again, and ask.
+func (b *Mailbox) delivered(ctx context.Context, m box, entries []*entry) error {
+	marks := make([]uint64, len(entries))
+	for i, e := range entries {
+		marks[i] = e.mark()
+	}
+	missing, err := b.takeOut(ctx, relay.Trace{Group: m.Group, To: m.Key, What: relay.TrailConfirmed}, m.Lane, marks)
+	repeated := func(e *entry) bool { return e.conn == m.Conn && !e.live && slices.Contains(missing, e.mark()) }
+	if !slices.ContainsFunc(entries, repeated) {
+		return err
+	}
+	// The entries of a member that has left or was removed are gone too. Others close its connection.
+	now, unread := b.find(ctx, m.Group, m.Key)
+	if unread == nil && (now.Member == nil || now.Conn != m.Conn) {
+		return err
+	}
+	return errors.Join(err, b.core.Close(ctx, m.Conn, gateway.CloseGoingAway, "presence may be out of date"))
 }
 
 // postEntry posts one entry. It drops a transient entry of an earlier connection

@@ -39,7 +39,8 @@ func (b *Mailbox) withdraw(ctx context.Context, m box, l *Letter) error {
 		if sometimes.True(m.Open(), "mailbox: a refused frame is withdrawn") {
 			t := m.trace(e, relay.TrailDropped)
 			t.Why = string(relay.Stale)
-			return b.takeOut(ctx, t, m.Lane, []uint64{e.mark()})
+			_, err := b.takeOut(ctx, t, m.Lane, []uint64{e.mark()})
+			return err
 		}
 		if sometimes.True(m.Conn == "", "mailbox: a refused frame stays and wakes") {
 			b.wake(ctx, m, e.seq) // the earlier run may have died before its push
