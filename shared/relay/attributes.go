@@ -81,13 +81,11 @@ const (
 	recLeft          = "lf" // 1 when the member has left and all that follows is done
 	recDrained       = "lp" // the last number of what waited that was posted
 	recDrainPaused   = "lw" // the mark whose confirmation the drain waits for
-	recCheck         = "ck" // 1 when a job is to look for a sign of life
-	recTold          = "tl" // about when something was posted behind what waits for a sign of life, in Unix milliseconds
 	recClosed        = "cl" // 1 when we close the connection
 )
 
-// recOptional are those of the record that it does not always have. The notes of what was
-// posted, and what goes with them, are not among them: any handler may write these.
+// recOptional are those of the record that it does not always have. Those of the keeper
+// are not among them: any handler may write these.
 var recOptional = []string{
 	recGroup, recMember, recEpoch, recRole, recLane, recAdmitted, recPrivate, recMessagesStart, recMessages,
 	recControlStart, recControl, recCounted, recAfter, recDone, recLeft, recDrained, recDrainPaused,

@@ -127,12 +127,8 @@ func (c *Check) conn(x *Conn, m *Member) {
 	switch {
 	case x.Joined() != (x.Member != "" && x.lane != "" && x.Role != "" && x.Epoch > 0):
 		c.Failf("connection %s has joined only in part", x.ID)
-	case x.Drain.Paused > x.Drain.Posted:
-		c.Failf("connection %s waits for number %d and has posted up to %d", x.ID, x.Drain.Paused, x.Drain.Posted)
 	case m == nil:
 	case x.Epoch > m.Epoch || (x.Epoch == m.Epoch && m.Conn != "" && m.Conn != x.ID):
 		c.Failf("connection %s has epoch %d, its member %d with %q", x.ID, x.Epoch, m.Epoch, m.Conn)
-	case m.Conn == x.ID && m.connState == connOpen && x.Drain.Paused != 0:
-		c.Failf("connection %s is open and waits for number %d", x.ID, x.Drain.Paused)
 	}
 }

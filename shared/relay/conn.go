@@ -76,11 +76,10 @@ type Conn struct {
 	// lane is that of the member when this connection joined.
 	lane string
 
-	// posted waits for a sign of life, told is when something else was posted meanwhile, and
-	// closed says that we close the connection. See posted.go, which alone writes them.
-	posted []note
-	told   time.Time
+	// closed says that we close the connection; see Relay.Close.
 	closed bool
+	// kept is the record as it was read; see Kept.
+	kept table.Attrs
 
 	// stale says that the record was remembered and not read, so it must not be saved. ahead
 	// is what was read for the frame that is being handled. See shortcut.go.
@@ -104,6 +103,26 @@ type Drain struct {
 
 // Joined reports whether a member stands behind the connection.
 func (c *Conn) Joined() bool { return c.Group != "" }
+
+// Left reports whether that member has left, though the connection has not ended.
+func (c *Conn) Left() bool { return c.memberLeft }
+
+// Kept returns an attribute of the keeper, which it has written with [Relay.ChangeConn]. Its names
+// are none of the core's. They are for many processes: in one, SaveConn drops them.
+func (c *Conn) Kept(name string) table.Value { return c.kept[name] }
+
+// EachKept visits the attributes of the keeper with a prefix, without it.
+func (c *Conn) EachKept(prefix string, visit func(name string, v table.Value)) {
+	eachWith(c.kept, prefix, visit)
+}
+
+func eachWith(a table.Attrs, prefix string, visit func(name string, v table.Value)) {
+	for name, v := range a {
+		if rest, ok := strings.CutPrefix(name, prefix); ok {
+			visit(rest, v)
+		}
+	}
+}
 
 // FrameID is the id of the frame that is being handled, unique over all
 // connections, and the same when the frame is delivered again; "" where the front
@@ -222,11 +241,8 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		memberLeft: a[recLeft].Num() == 1,
 		lane:       a[recLane].Str(),
 		Drain:      Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},
-		posted:     notesFrom(a),
+		kept:       a,
 		closed:     a[recClosed].Num() == 1,
-	}
-	if v, ok := a[recTold]; ok {
-		c.told = time.UnixMilli(v.Num())
 	}
 	if v := a[recDone].Str(); v != "" {
 		c.done = strings.Split(v, "\n")

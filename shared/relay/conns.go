@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
@@ -73,15 +74,40 @@ func (r *Relay) SaveDone(ctx context.Context, c *Conn) error {
 	return r.changeConn(ctx, c.ID, table.Op{Set: table.Attrs{recDone: c.doneAttr()}})
 }
 
-// changeConn changes a part of a record, if the record still exists. It neither brings
-// a deleted record back nor undoes what another handler has written.
-func (r *Relay) changeConn(ctx context.Context, id gateway.Conn, op table.Op) error {
+// ChangeConn changes a part of a record, on the conditions of op, or else if the record still
+// exists. It neither brings a deleted record back nor undoes what another handler has written. It
+// returns the connection as it was before, nil if it has changed nothing.
+func (r *Relay) ChangeConn(ctx context.Context, id gateway.Conn, op table.Op) (*Conn, error) {
 	defer r.recordsWritten.Add(1)
-	op.Action, op.Key, op.Conds = table.Update, connKey(id), []table.Cond{table.IfExists()}
-	if _, err := r.table.Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a record went before its change") {
-		return fmt.Errorf("failed to change the connection record: %w", err)
+	op.Action, op.Key = table.Update, connKey(id)
+	if len(op.Conds) == 0 {
+		op.Conds = []table.Cond{table.IfExists()}
 	}
-	return nil
+	old, err := r.table.Write(ctx, op)
+	if err == nil {
+		return connFrom(id, old), nil
+	}
+	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a record went before its change") {
+		return nil, nil
+	}
+	return nil, fmt.Errorf("failed to change the connection record: %w", err)
+}
+
+func (r *Relay) changeConn(ctx context.Context, id gateway.Conn, op table.Op) error {
+	_, err := r.ChangeConn(ctx, id, op)
+	return err
+}
+
+// DropKept deletes attributes of the keeper, in c and in its record.
+func (r *Relay) DropKept(ctx context.Context, c *Conn, names []string) error {
+	if c.ahead != nil && c.ahead.to == c.Member {
+		c.ahead = nil // it writes to itself, and the keeper has changed its item too
+	}
+	c.kept = maps.Clone(c.kept)
+	for _, name := range names {
+		delete(c.kept, name)
+	}
+	return r.changeConn(ctx, c.ID, table.Op{Remove: names})
 }
 
 func (r *Relay) deleteConn(ctx context.Context, id gateway.Conn) error {
@@ -92,5 +118,20 @@ func (r *Relay) deleteConn(ctx context.Context, id gateway.Conn) error {
 	r.rates.Forget(windowName{id, false}, windowName{id, true})
 	r.addresses.left(id)
 	r.unsaved.forget(id)
+	return nil
+}
+
+// Close closes a connection with a member behind it. Where a front has no close codes, its
+// report of the end must not be taken for a close of the peer.
+func (r *Relay) Close(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
+	if r.distributed {
+		if err := r.changeConn(ctx, id, table.Op{Set: table.Attrs{recClosed: table.Number(1)}}); err != nil {
+			return err
+		}
+	}
+	err := r.front.Close(ctx, id, code, reason)
+	if err != nil && !errors.Is(err, gateway.ErrGone) {
+		return fmt.Errorf("failed to close: %w", err)
+	}
 	return nil
 }

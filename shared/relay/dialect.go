@@ -67,9 +67,6 @@ type Replacer interface {
 // Keeper is a Dialect that keeps frames for its members until they are confirmed. Package
 // mailbox is one to build upon.
 type Keeper interface {
-	// Confirmed is called with the marks of frames that the peer has received. The member
-	// behind the connection is held.
-	Confirmed(ctx context.Context, c *Conn, marks []uint64) error
 	// Drain posts to a connection what waits for its member, which is held, and goes on where
 	// an earlier call has stopped; see [Relay.DrainLater].
 	Drain(ctx context.Context, c *Conn) error
@@ -80,10 +77,6 @@ type Keeper interface {
 	// to it may not have arrived, and frames that came since wait. m is the member as it
 	// was before. It may be called again.
 	MemberLeft(ctx context.Context, m *Member) error
-	// Unheard is called when a connection has given no sign of life for a while since
-	// something was posted to it. The member is held. It asks for a push, unless it has done
-	// so for all that waits; see [Relay.WakeUnheard]. It may be called again.
-	Unheard(ctx context.Context, c *Conn) error
 	// Recovered is called for a member whose connection or jobs may be lost, see
 	// [Recovery]. It only reads what it keeps and sends jobs: the caller is in the middle of
 	// reading the table, and lets the member leave afterwards.
@@ -91,6 +84,26 @@ type Keeper interface {
 	// Purge deletes what is kept for a member that was removed, or whose group is gone. It
 	// may be called again.
 	Purge(ctx context.Context, m *Member, why Purge) error
+}
+
+// Confirmer is a Keeper that posts frames with marks, and lets go of them when the peer has got
+// them. Where the front does not say so, it goes by signs of life, of which the core tells it. The
+// member behind the connection is held during each call that has a context.
+type Confirmer interface {
+	// Confirmed is called with the marks of frames that the peer has received.
+	Confirmed(ctx context.Context, c *Conn, marks []uint64) error
+	// Awaits reports whether something that was posted to c waits for a sign of life. Only then
+	// the core calls Silent, Heard and HeardFrame.
+	Awaits(c *Conn) bool
+	// Silent reports whether that sign is overdue: the member gets pushes as if it were offline.
+	Silent(c *Conn) bool
+	// Heard is called when the peer has closed its connection itself, at a time.
+	Heard(ctx context.Context, c *Conn, at time.Time) error
+	// HeardFrame is called before a frame is handled, which may be answered.
+	HeardFrame(ctx context.Context, c *Conn, at time.Time) error
+	// LookForSign is called for [Relay.LookLater], with what that was given, unless the member
+	// has left. It may be called again.
+	LookForSign(ctx context.Context, c *Conn, waited time.Duration) error
 }
 
 // Finder is a Keeper that finds what waits for a connected member and what nobody posts any

@@ -54,7 +54,7 @@ func TestDrainOfLiveFramesAwaitsNoSignOfLife(t *testing.T) {
 		drain := h.draining()
 		h.saysLive(h.agent, 1, "live")
 		drain()
-		want(t, "looks and the last noted post", []any{h.checks(h.phone), h.conn(h.phone).LastPost()}, []any{0, time.Time{}})
+		want(t, "looks and the last noted post", []any{h.checks(h.phone), h.noted(h.phone), h.toldNow(h.phone)}, []any{0, []string(nil), false})
 	}
 }
 
@@ -65,7 +65,7 @@ func TestNoteGoesOnlyWithItsFrame(t *testing.T) {
 		h.says(h.agent, 1, "two")
 		h.rival(writes(memberItem(1)), func() error { return h.boxes().Confirmed(h.ctx, h.conn(h.phone), []uint64{confirmed}) })
 		h.says(h.agent, 1, "three")
-		want(t, "the note of the oldest stays", slices.Contains(h.conn(h.phone).Unconfirmed(), 1), stays)
+		want(t, "the note of the oldest stays", slices.Contains(h.noted(h.phone), "1"), stays)
 	}
 }
 
@@ -147,5 +147,5 @@ func TestFrameThatFillsAnItemKeepsItsMark(t *testing.T) {
 	over := len(marshal(message(actors[0].pub, make([]byte, itemFull), false))) - itemFull
 	send := h.sends(h.agent, message(actors[0].pub, make([]byte, itemFull-over), false))
 	h.handled("the frame and its duplicate", errors.Join(send(), send()))
-	want(t, "marks", h.conn(h.phone).Unconfirmed(), []uint64{1})
+	want(t, "marks", h.noted(h.phone), []string{"1"})
 }

@@ -3,6 +3,7 @@ package relay_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +25,16 @@ func (h *home) stall() {
 }
 
 func (h *home) boxes() *mailbox.Mailbox { return h.operator().(*skald.Dialect).Mailbox }
+
+// noted are the marks that wait for a sign of life of a connection, in base 36 and sorted.
+func (h *home) noted(l *line) (marks []string) {
+	h.conn(l).EachKept("u.", func(_ string, v table.Value) { marks = append(marks, strings.Fields(v.Str())[1:]...) })
+	slices.Sort(marks)
+	return marks
+}
+
+// toldNow reports whether a post to a connection was noted at this moment.
+func (h *home) toldNow(l *line) bool { return h.conn(l).Kept("tl").Num() == h.now.UnixMilli() }
 
 func (h *home) conn(l *line) *relay.Conn { return okOf(h.r.LoadConn(h.ctx, l.id)) }
 
@@ -85,7 +96,7 @@ func TestNoLetterCrossesIncarnations(t *testing.T) {
 	want(t, "its jobs", h.jobsOf(func() error {
 		h.handled("a notice", h.boxes().NotifyMember(h.ctx, group, keyOf(1), relay.Frame{}))
 		h.handled("a drain", h.boxes().Drain(h.ctx, old))
-		return h.boxes().Unheard(h.ctx, old)
+		return h.boxes().LookForSign(h.ctx, old, 0)
 	}), "")
 	h.pairs(h.agent, 1)
 	want(t, "its next incarnation", okOf(h.r.Self(h.ctx, old)), nil)
@@ -116,7 +127,7 @@ func TestDrainNotesPostsThatNoNoteCovers(t *testing.T) {
 		}
 		h.now = h.now.Add(20 * time.Second)
 		want(t, "jobs of the drain", strings.Contains(h.jobsOf(h.job("pump")), "pump"), false)
-		want(t, before, h.conn(h.phone).LastPost().After(h.now), noted)
+		want(t, before, h.toldNow(h.phone), noted)
 	}
 }
 
@@ -144,25 +155,13 @@ func TestSweeperLeavesALivingHandlerAlone(t *testing.T) {
 	h.stall()
 	want(t, "a young drain", h.jobsOf(find), "")
 	h.handled("the drain", h.boxes().Drain(h.ctx, h.conn(h.phone)))
-	h.handled("a lost note", h.r.ForgetPosted(h.ctx, h.phone.id, 1))
+	h.handled("a lost note", h.r.DropKept(h.ctx, h.conn(h.phone), []string{"u.1"}))
 	h.now = h.now.Add(6 * time.Minute)
 	h.front.before = oncePost(func() { want(t, "a drained frame and a young one", h.jobsOf(find), "") })
 	h.says(h.agent, 1, "young")
 	m := h.member(t, 1)
 	h.disconnect(h.phone)
 	h.handled("an ended connection", h.boxes().FindUnposted(h.ctx, m))
-	h.handled("its notes", h.r.ForgetPosted(h.ctx, h.phone.id, 1))
-}
-
-func TestOneMarkLeavesItsNote(t *testing.T) {
-	h := newHome(t)
-	h.asleep(2)
-	l := h.comes(1)
-	h.handled("the first", h.r.ForgetPosted(h.ctx, l.id, 1))
-	want(t, "unconfirmed", h.conn(l).Unconfirmed(), []uint64{2})
-	h.handled("the second", h.r.ForgetPosted(h.ctx, l.id, 2))
-	it, _ := h.item(t, connItem(l))
-	want(t, "the note", it.Attrs["u.1"].Kind(), 0)
 }
 
 type lastPush struct{ push.Notification }

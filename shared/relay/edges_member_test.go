@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -53,10 +54,10 @@ func TestOnlyALaterFrameIsASignOfLife(t *testing.T) {
 		return h.waits(t, 1)
 	}
 	want(t, "after a frame from the future", asks(h.now.Add(time.Hour)), 1)
-	want(t, "its answer is noted", h.conn(h.phone).LastPost().After(h.now), true)
+	want(t, "its answer is noted", h.toldNow(h.phone), true)
 	h.now = h.now.Add(20 * time.Second)
 	want(t, "after a later frame", asks(h.now), 0)
-	want(t, "its answer is noted", h.conn(h.phone).LastPost().After(h.now), false)
+	want(t, "its answer is noted", h.toldNow(h.phone), false)
 }
 
 func TestLookGoesOnForAYoungerPost(t *testing.T) {
@@ -78,7 +79,8 @@ func TestPostAtTheEndOfALookGetsAnother(t *testing.T) {
 	h := newHome(t)
 	look, _ := scenes["sign of life"](h)
 	h.rival(func(s relay.Step) bool { return !s.Read && slices.Contains(s.Ops[0].Remove, "ck") }, func() error {
-		return h.r.NotePosted(h.ctx, h.member(t, 1), false, 2)
+		note := table.String(strconv.FormatInt(h.now.UnixMilli(), 36) + " 2")
+		return errOf(h.r.ChangeConn(h.ctx, h.phone.id, table.Op{Set: table.Attrs{"u.2": note}}))
 	})
 	want(t, "jobs", h.jobsOf(look), "silent")
 }

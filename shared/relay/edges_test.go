@@ -42,14 +42,8 @@ func TestRecordKeepsWhatItIsGiven(t *testing.T) {
 	}
 	c.frame = ""
 	same(t, "frames", strings.Join(c.done, " "), "2 3 4 5 6 7 8 9 10 11")
-	a := c.attrs()
-	for i := range 20 {
-		n := newNote(noon.Add(time.Duration(i)*time.Second), []uint64{uint64(100 - i)})
-		a[n.name], c.posted = n.value(), append(c.posted, n)
-	}
-	a[notePrefix+"other"] = table.String("of-another-version")
-	same(t, "the record", connFrom("c", table.Item{Attrs: a}), c)
-	same(t, "the last post", (&Conn{told: noon}).LastPost(), noon.Add(toldEvery))
+	c.kept = c.attrs()
+	same(t, "the record", connFrom("c", table.Item{Attrs: c.kept}), c)
 }
 
 func TestJoinWaitsForTheConnectionBefore(t *testing.T) {
@@ -108,13 +102,6 @@ func TestOneWatchAndOneWakeForASilence(t *testing.T) {
 	begins := func(d time.Duration) bool { return s.begins("c", silence{since: noon.Add(d)}) }
 	same(t, "watches", []bool{s.watch("c"), s.watch("c")}, []bool{true, false})
 	same(t, "wakes", []bool{begins(0), begins(time.Second - 1), begins(time.Second)}, []bool{true, false, true})
-}
-
-func TestNoteOfAPostCoversItsTime(t *testing.T) {
-	var x tolds
-	x.note("a", noon)
-	x.note("b", noon)
-	same(t, "covered", []bool{x.recent("a", noon.Add(toldEvery-1)), x.recent("a", noon.Add(toldEvery))}, []bool{true, false})
 }
 
 func TestJitterAndLooksStayInTheirTime(t *testing.T) {

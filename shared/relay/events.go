@@ -30,8 +30,8 @@ func (r *Relay) frame(ctx context.Context, e gateway.FrameEvent) (res gateway.Fr
 		return res, 0, r.CloseUnknown(ctx, e.Conn)
 	}
 	c.frame = e.ID
-	if len(c.posted) > 0 && c.admitted() {
-		if err := r.heardFrame(ctx, c, e); err != nil {
+	if c.admitted() && r.awaits(c) {
+		if err := r.confirmer(c.Group).HeardFrame(ctx, c, e.At); err != nil {
 			return res, 0, err
 		}
 	}
@@ -51,14 +51,6 @@ func (r *Relay) frame(ctx context.Context, e gateway.FrameEvent) (res gateway.Fr
 		r.remember(d, c)
 	}
 	return res, c.pause, err
-}
-
-// heardFrame takes a frame for a sign of life. What is posted in answer to it is none.
-func (r *Relay) heardFrame(ctx context.Context, c *Conn, e gateway.FrameEvent) error {
-	if err := r.heard(ctx, c, e.At); err != nil || len(c.posted) == 0 {
-		return err
-	}
-	return r.WillPost(ctx, c.ID)
 }
 
 // CloseUnknown closes a connection that has no record. It may have had one that has expired
@@ -81,7 +73,7 @@ func (r *Relay) Confirmed(ctx context.Context, e gateway.ConfirmedEvent) error {
 	if c == nil || !c.Joined() {
 		return nil
 	}
-	k := r.keeper(c.Group)
+	k := r.confirmer(c.Group)
 	if k == nil {
 		return nil
 	}
@@ -136,4 +128,18 @@ func (r *Relay) end(ctx context.Context, e gateway.DisconnectEvent, again bool) 
 		r.LogGone(ctx, c, c.Group, c.Member, c.Role)
 	}
 	return true, nil
+}
+
+// hungUp takes it for a sign of life that a peer has closed its connection. A front without close
+// codes reports some code for what we have closed too; then it says nothing about the peer.
+func (r *Relay) hungUp(ctx context.Context, c *Conn, e gateway.DisconnectEvent) error {
+	byPeer := e.Code == gateway.CloseNormal || e.Code == gateway.CloseNoStatus
+	if !byPeer || c.closed || !r.awaits(c) {
+		return nil
+	}
+	m, err := r.GetMember(ctx, c.Group, c.Member)
+	if err != nil || m == nil || m.Conn != c.ID { // it was replaced, and closed by us
+		return err
+	}
+	return r.confirmer(c.Group).Heard(ctx, c, e.At)
 }

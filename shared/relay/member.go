@@ -58,11 +58,7 @@ func (m *Member) Kept(name string) table.Value { return m.attrs[name] }
 
 // EachKept visits the attributes of the keeper with a prefix, without it.
 func (m *Member) EachKept(prefix string, visit func(name string, v table.Value)) {
-	for name, v := range m.attrs {
-		if rest, ok := strings.CutPrefix(name, prefix); ok {
-			visit(rest, v)
-		}
-	}
+	eachWith(m.attrs, prefix, visit)
 }
 
 // Open reports whether the connection of the member gets frames as they come. Until then

@@ -250,3 +250,28 @@ func (r *Relay) forgetToken(ctx context.Context, m *Member) error {
 	}
 	return nil
 }
+
+// WakeUnheard asks for a push to a member whose connection, present or last, has given no sign
+// of life since a frame, which is kept under a number, was posted to it.
+func (r *Relay) WakeUnheard(ctx context.Context, m *Member, seq int64) error {
+	if m.Token == "" {
+		return nil
+	}
+	return r.sendJob(ctx, JobPush, "", jobBody{Group: m.Group, Member: m.Key, Seq: seq, Conn: m.Conn})
+}
+
+// noteWoken notes that a push was sent that WakeUnheard has asked for. If that fails, there
+// may be one more.
+func (r *Relay) noteWoken(ctx context.Context, m *Member, b jobBody) {
+	if !r.distributed || b.Conn == "" {
+		return
+	}
+	_, err := r.table.Write(ctx, m.WriteOp(table.Attrs{attrUnheard: table.Number(b.Seq)}, m.IfLane()))
+	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member went during its push") {
+		r.log.WarnContext(ctx, "failed to note a push", "error", err)
+	}
+}
+
+// WokenUnheard is the number of the frame for which the last push was sent that WakeUnheard has
+// asked for.
+func (m *Member) WokenUnheard() int64 { return m.attrs[attrUnheard].Num() }

@@ -71,10 +71,10 @@ func TestEachWriteLosesItsAnswer(t *testing.T) {
 		"relay: lost answer in Admit", "relay: lost answer in Unadmit", "relay: lost answer in rewrite", "relay: lost answer in Beat",
 		"relay: lost answer in Suspend", "relay: lost answer in RemoveGroup", "relay: lost answer in DeleteGroup", "relay: lost answer in Sent",
 		"relay: lost answer in deleteOfGeneration", "relay: lost answer in endRemovals", "relay: lost answer in forgetToken",
-		"relay: lost answer in noteWoken", "relay: lost answer in wakeComes", "relay: lost answer in write", "relay: lost answer in lookForSign",
+		"relay: lost answer in noteWoken", "relay: lost answer in wakeComes", "relay: lost answer in write", "relay: lost answer in ChangeConn",
 		"relay: lost answer in sweepGroup", "mailbox: lost answer in Drop", "mailbox: lost answer in Forget", "mailbox: lost answer in dropFull",
 		"mailbox: lost answer in purgeLane", "mailbox: lost answer in confirmPart", "mailbox: lost answer in recount", "mailbox: lost answer in toDraining",
-		"relay: lost answer in AnnounceRemovals", "relay: lost answer in NotePosted", "mailbox: lost answer in raiseFence", "skald: lost answer in apply",
+		"relay: lost answer in AnnounceRemovals", "mailbox: lost answer in raiseFence", "skald: lost answer in apply",
 		"skald: lost answer in createNamespace", "skald: lost answer in tryRegister", "skald: lost answer in pairingStart", "skald: lost answer in pairingStop",
 		"skald: an earlier run used the token", "mailbox: an earlier run queued the live frame")
 	for name := range scenes {
@@ -110,7 +110,7 @@ func TestAnotherProcessDoesTheSame(t *testing.T) {
 func TestGroupGoesBeforeEachWrite(t *testing.T) {
 	reach.Want(t,
 		"relay: a root changed during a suspension", "relay: another handler ended the removal", "relay: a member went during its push",
-		"relay: a member changed before its wake came", "relay: a connection ended during a look", "mailbox: a member went before it forgot a sender")
+		"relay: a member changed before its wake came", "mailbox: a connection ended during a look", "mailbox: a member went before it forgot a sender")
 	for _, name := range []string{"suspend", "revoke", "push into silence", "second wake", "sign of life", "end a removal"} {
 		atEachStep(t, name, false, func(h *home, at func(relay.Step) bool, act func() error, _ func() bool) {
 			h.rival(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })

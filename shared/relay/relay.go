@@ -103,7 +103,6 @@ type Relay struct {
 	asking         asking
 	quotas         quotas
 	trail          *trail // nil: none
-	tolds          tolds
 	remembered     remembered
 	locks          int
 	drainFrames    int
@@ -216,6 +215,21 @@ func (r *Relay) dialectOfGroup(group string) Dialect {
 func (r *Relay) keeper(group string) Keeper {
 	k, _ := r.dialectOfGroup(group).(Keeper)
 	return k
+}
+
+// confirmer returns who waits for confirmations for the members of a group, nil if nobody does.
+func (r *Relay) confirmer(group string) Confirmer {
+	k, _ := r.dialectOfGroup(group).(Confirmer)
+	return k
+}
+
+// awaits reports whether something that was posted to a connection waits for a sign of life.
+func (r *Relay) awaits(c *Conn) bool {
+	if !r.distributed {
+		return false
+	}
+	k := r.confirmer(c.Group)
+	return k != nil && k.Awaits(c)
 }
 
 // Serves reports whether some dialect answers at a path.

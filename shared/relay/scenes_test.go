@@ -154,7 +154,7 @@ var scenes = map[string]scene{
 	},
 	"second post": func(h *home) (func() error, func() bool) {
 		h.says(h.agent, 1, "one")
-		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return len(h.conn(h.phone).Unconfirmed()) == 2 }
+		return h.sends(h.agent, message(actors[1].pub, []byte("two"), false)), func() bool { return len(h.noted(h.phone)) == 2 }
 	},
 	"list": func(h *home) (func() error, func() bool) {
 		return h.sends(h.agent, authorize()), func() bool { return h.phone.closed && h.member(h.t, 1) == nil }

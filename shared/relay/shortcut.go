@@ -70,7 +70,7 @@ func (r *Relay) recall(e gateway.FrameEvent) (_ *Conn, _ Addresser, to string) {
 // nil if its record is not that of an admitted one any more.
 func (r *Relay) readAhead(ctx context.Context, d Addresser, c *Conn, to string) (*Conn, error) {
 	keys := []table.Key{memberKey(c.Group, c.Member), memberKey(c.Group, to)}
-	if len(c.posted) > 0 || !r.countsInMemory(c) {
+	if r.awaits(c) || !r.countsInMemory(c) {
 		keys = append(keys, connKey(c.ID))
 	}
 	items, err := table.GetMany(ctx, r.table, keys...)

@@ -11,7 +11,7 @@ import (
 // A phone whose network has vanished seems connected until its front gives it up. Where
 // the front can tell that it waits for an answer (gateway.Stat.Unanswered), a member that
 // does not answer for Limits.Silence after a stored frame was posted gets a push, once,
-// and stays connected. Elsewhere a look for a sign of life plays this part, see posted.go.
+// and stays connected. Elsewhere a look for a sign of life plays this part, see Confirmer.
 
 // WatchAnswer is called after a frame, which is kept under a number other than 0, was posted
 // to a member by a front that is to confirm it.
@@ -64,6 +64,24 @@ func (r *Relay) lookForAnswer(ctx context.Context, b jobBody) error {
 	return r.sendJobAt(ctx, jobSilent, "", b, at)
 }
 
+// LookLater has the Confirmer of a connection look for a sign of life at a time, where handlers
+// run in many processes.
+func (r *Relay) LookLater(ctx context.Context, c *Conn, at time.Time, waited time.Duration) error {
+	return r.sendJobAt(ctx, jobSilent, "", jobBody{Group: c.Group, Member: c.Member, Conn: c.ID, Wait: waited}, at)
+}
+
+func (r *Relay) lookForSign(ctx context.Context, b jobBody) error {
+	c, release, err := r.HoldConn(ctx, b.Conn)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if c == nil || c.memberLeft || r.confirmer(c.Group) == nil {
+		return nil
+	}
+	return r.confirmer(c.Group).LookForSign(ctx, c, b.Wait)
+}
+
 // silentSince is since when the front has waited for an answer of a connection; the zero
 // time if it waits for none, or if the connection is gone.
 func (r *Relay) silentSince(ctx context.Context, id gateway.Conn) (time.Time, error) {
@@ -95,7 +113,7 @@ func (r *Relay) reachable(ctx context.Context, m *Member) (bool, error) {
 	}
 	if r.distributed {
 		c, err := r.LoadConn(ctx, m.Conn)
-		return c == nil || len(c.posted) == 0 || r.now().Sub(c.unheardSince(r.now())) < signTime, err
+		return c == nil || !r.awaits(c) || !r.confirmer(c.Group).Silent(c), err
 	}
 	limit := r.Limits().Silence
 	if limit == 0 {

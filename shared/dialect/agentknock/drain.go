@@ -74,10 +74,6 @@ func (d *Dialect) greet(ctx context.Context, c *relay.Conn, s *session) (gone bo
 
 const replacedText = "replaced by a newer connection"
 
-// Confirmed lets go of nothing: a pong says that the network of a device is there, and only acks
-// say what the device has handled.
-func (d *Dialect) Confirmed(context.Context, *relay.Conn, []uint64) error { return nil }
-
 func (d *Dialect) saveSession(ctx context.Context, c *relay.Conn, s *session) error {
 	if err := s.put(c); err != nil {
 		return err

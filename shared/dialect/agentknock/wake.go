@@ -57,10 +57,6 @@ func (d *Dialect) wakeForWaiting(ctx context.Context, m *relay.Member) error {
 	return d.wake(ctx, m)
 }
 
-// Unheard is never called, since nothing is noted with NotePosted: a message waits until the
-// device has acknowledged it, whatever its connection does.
-func (d *Dialect) Unheard(ctx context.Context, c *relay.Conn) error { return nil }
-
 // Push makes the push, if messages wait.
 func (d *Dialect) Push(ctx context.Context, m *relay.Member, _ int64) (push.Notification, bool, error) {
 	waits, err := d.anythingWaits(ctx, deviceKeys{deviceOf(m.Group), m.Generation})

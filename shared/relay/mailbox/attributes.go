@@ -15,6 +15,13 @@ const (
 	attrLastSeq   = "q." // prefix of the number of that frame
 )
 
+// Attributes of the record of a connection, beside those of the core.
+const (
+	recNote  = "u." // prefix of the notes of what was posted and waits for a sign of life
+	recCheck = "ck" // 1 when a job is to look for a sign of life
+	recTold  = "tl" // about when something was posted behind what waits for a sign of life, in Unix milliseconds
+)
+
 // Attributes of an entry in a lane.
 const (
 	entFrame  = "f"  // the frame, or a part of it

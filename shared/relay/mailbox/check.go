@@ -47,8 +47,14 @@ func (c *Check) Faults(exact, records bool) []string {
 		}
 	}
 	c.Conns(func(x *relay.Conn, m *relay.Member) {
-		if m != nil && x.Lane() == m.Lane && x.Drain.Posted > (box{m}).tail() {
-			c.Failf("connection %s has posted up to %d of %d", x.ID, x.Drain.Posted, box{m}.tail())
+		switch d := x.Drain; {
+		case d.Paused > d.Posted:
+			c.Failf("connection %s waits for number %d and has posted up to %d", x.ID, d.Paused, d.Posted)
+		case m == nil:
+		case m.Conn == x.ID && m.Open() && d.Paused != 0:
+			c.Failf("connection %s is open and waits for number %d", x.ID, d.Paused)
+		case x.Lane() == m.Lane && d.Posted > (box{m}).tail():
+			c.Failf("connection %s has posted up to %d of %d", x.ID, d.Posted, box{m}.tail())
 		}
 	})
 	return c.Check.Faults(records)

@@ -33,7 +33,7 @@ func (b *Mailbox) takeOut(ctx context.Context, t relay.Trace, lane string, marks
 // run in many processes, a sign of life confirms them; first says that none is looked for yet.
 func (b *Mailbox) sent(ctx context.Context, m box, first bool, marks ...uint64) error {
 	if b.core.Distributed() {
-		return b.core.NotePosted(ctx, m.Member, first, marks...)
+		return b.noteMarks(ctx, m, first, marks)
 	}
 	return b.confirm(ctx, m.Group, m.Key, m.Lane, marks)
 }
@@ -49,7 +49,7 @@ func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
 	if err != nil || c == nil {
 		return false, err
 	}
-	marks := c.Unconfirmed()
+	marks := notesOf(c).marks()
 	i := slices.IndexFunc(marks, func(mark uint64) bool { return mark&owedMark == 0 })
 	if i < 0 {
 		return false, nil
@@ -58,7 +58,7 @@ func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
 	if err != nil || !dropped {
 		return true, err
 	}
-	return true, b.core.ForgetPosted(ctx, m.Conn, marks[i])
+	return true, b.forgetMark(ctx, m.Conn, marks[i])
 }
 
 // dropFull drops one stored frame of a mailbox, on condition that it is as full as it was: others

@@ -28,7 +28,7 @@ func (b *Mailbox) FindUnposted(ctx context.Context, found *relay.Member) error {
 	}
 	old := b.core.Now().Add(-handled)
 	if !m.Open() {
-		if c.Drain.Paused != 0 || c.At.After(old) || c.LastPost().After(old) {
+		if c.Drain.Paused != 0 || c.At.After(old) || lastPost(c).After(old) {
 			return nil // somebody drains it, or its peer goes on
 		}
 		return b.core.DrainLater(ctx, c, time.Time{})
@@ -37,7 +37,7 @@ func (b *Mailbox) FindUnposted(ctx context.Context, found *relay.Member) error {
 	if err != nil {
 		return err
 	}
-	noted := c.Unconfirmed()
+	noted := notesOf(c).marks()
 	for _, e := range entries {
 		if e.conn == "" && e.seq > c.Drain.Posted && e.written.Before(old) && sometimes.True(!slices.Contains(noted, e.mark()), "mailbox: the sweeper finds an unposted frame") {
 			return b.drainAgain(ctx, m)

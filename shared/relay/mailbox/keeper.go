@@ -54,15 +54,6 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *relay.Member) error {
 	return nil
 }
 
-// Unheard asks for a push for what was posted and is not confirmed, once.
-func (b *Mailbox) Unheard(ctx context.Context, c *relay.Conn) error {
-	m, err := b.find(ctx, c.Group, c.Member)
-	if err != nil || m.Member == nil || m.Conn != c.ID || m.stored() == 0 || m.WokenUnheard() == m.tail() {
-		return err
-	}
-	return b.core.WakeUnheard(ctx, m.Member, m.tail())
-}
-
 // Push makes the push for the frame with a number; if that is gone and another one waits,
 // a wake.
 func (b *Mailbox) Push(ctx context.Context, offline *relay.Member, seq int64) (push.Notification, bool, error) {

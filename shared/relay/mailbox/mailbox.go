@@ -29,10 +29,12 @@ type Mailbox struct {
 	dialect Dialect
 	lanes   *keylock.Set     // the innermost: a handler that holds one takes no other lock
 	weights memo.Map[weight] // by lane
+	tolds   tolds
 }
 
 var (
 	_ relay.Keeper    = (*Mailbox)(nil)
+	_ relay.Confirmer = (*Mailbox)(nil)
 	_ relay.Forgetter = (*Mailbox)(nil)
 )
 

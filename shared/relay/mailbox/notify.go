@@ -66,12 +66,12 @@ func (b *Mailbox) notify(ctx context.Context, m box, f relay.Frame) (again bool,
 	return true, b.drainAgain(ctx, m)
 }
 
-// willPost comes before each post to an open member, see [relay.Relay.WillPost].
+// willPost comes before each post to an open member, see notePost.
 func (b *Mailbox) willPost(ctx context.Context, m box) error {
 	if !m.unconfirmed() {
 		return nil
 	}
-	return b.core.WillPost(ctx, m.Conn)
+	return b.notePost(ctx, m.Conn)
 }
 
 // reportLostAgain is for a member that is not online: if its item still has a

@@ -94,7 +94,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 	var sent []uint64
 	var drop []*entry
 	var failed error
-	waits, noted := m.unconfirmed(), c.Unconfirmed()
+	waits, noted := m.unconfirmed(), notesOf(c).marks()
 	for _, e := range entries {
 		if slices.Contains(noted, e.mark()) {
 			c.Drain.Posted = e.seq
@@ -109,7 +109,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries
 		}
 		waits = waits || e.conn == ""
 		if waits && e.conn != "" || len(noted) > 0 {
-			if failed = b.core.WillPost(ctx, m.Conn); failed != nil {
+			if failed = b.notePost(ctx, m.Conn); failed != nil {
 				break
 			}
 		}

@@ -1,0 +1,72 @@
+package mailbox
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+	"blindpost/shared/table/mem"
+)
+
+// withRecord makes mailboxes and the record of the connection "c", which has attributes of ours.
+// load reads it.
+func withRecord(t *testing.T, set table.Attrs) (_ *Mailbox, load func() *relay.Conn) {
+	t.Helper()
+	tab := mem.New(fixedTime)
+	key := table.Key{Partition: relay.ConnPartition + "c", Sort: "c"}
+	if _, err := tab.Write(t.Context(), table.Op{Action: table.Put, Key: key, Set: set}); err != nil {
+		t.Fatal(err)
+	}
+	b := New(relay.New(relay.Options{Table: tab, Random: strings.NewReader("")}), nil)
+	return b, func() *relay.Conn {
+		c, err := b.core.LoadConn(t.Context(), "c")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+}
+
+func TestNotesComeBackTheOldestFirst(t *testing.T) {
+	set := table.Attrs{recNote + "other": table.String("of-another-version")}
+	var want []uint64
+	for i := range 20 {
+		n := newNote(fixedTime().Add(time.Duration(i)*time.Second), []uint64{uint64(100 - i)})
+		set[n.name], want = n.value(), append(want, n.marks...)
+	}
+	_, load := withRecord(t, set)
+	if got := notesOf(load()); len(got) != len(want) || !slices.Equal(got.marks(), want) {
+		t.Errorf("%d notes with the marks %v, want %v", len(got), got.marks(), want)
+	}
+}
+
+func TestOneMarkLeavesItsNote(t *testing.T) {
+	n := newNote(fixedTime(), []uint64{1, 2})
+	b, load := withRecord(t, table.Attrs{n.name: n.value()})
+	if err := b.forgetMark(t.Context(), "c", 1); err != nil || !slices.Equal(notesOf(load()).marks(), []uint64{2}) {
+		t.Errorf("after the first: %v, %v", notesOf(load()), err)
+	}
+	if err := b.forgetMark(t.Context(), "c", 2); err != nil || load().Kept(n.name).Kind() != 0 {
+		t.Errorf("after the second: %v, %v", load().Kept(n.name), err)
+	}
+	if err := b.forgetMark(t.Context(), "ended", 1); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestNoteOfAPostCoversItsTime(t *testing.T) {
+	at := fixedTime()
+	var x tolds
+	x.note("a", at)
+	x.note("b", at)
+	if !x.recent("a", at.Add(toldEvery-1)) || x.recent("a", at.Add(toldEvery)) {
+		t.Error("the process relies on its note for another time")
+	}
+	_, load := withRecord(t, table.Attrs{recTold: table.Number(at.UnixMilli())})
+	if got := lastPost(load()); !got.Equal(at.Add(toldEvery)) {
+		t.Errorf("the last post is at %v", got)
+	}
+}
