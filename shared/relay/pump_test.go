@@ -2,7 +2,6 @@ package relay_test
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -169,38 +168,5 @@ func TestClockThatIsSetWhileAMailboxIsEmptied(t *testing.T) {
 	s.runJobs()
 	if m := s.member(t, 1); m.Conn == phone.id && !m.Open() && !phone.closed {
 		t.Error("the phone stays connected, and nobody empties its mailbox")
-	}
-}
-
-// Without a FIFO queue two jobs may drain one connection at once. The slower one posts an old
-// ONLINE after the other has posted OFFLINE. The agent has to come again, and ask.
-func TestDrainsSideBySideLeaveNoOldPresence(t *testing.T) {
-	s := begin(t, distributed)
-	agent, phone := s.bothOnline()
-	s.disconnect(phone)
-	s.front.before = func(to gateway.Conn) error {
-		if to == agent.id {
-			return errTrouble
-		}
-		return nil
-	}
-	s.disconnect(s.comes(1)) // both notices wait in the agent's lane
-	drain := s.jobs[slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Group == string(agent.id) })]
-	posts := 0
-	s.front.before = func(gateway.Conn) error {
-		switch posts++; posts {
-		case 1:
-			s.elsewhere(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) })
-		case 4:
-			return errTrouble // the slower one does not get as far as OFFLINE
-		}
-		return nil
-	}
-	if err := s.r.Job(t.Context(), drain); !errors.Is(err, errTrouble) {
-		t.Errorf("the slower drain ends with %v", err)
-	}
-	wantPresence(t, agent, 1, online, offline, online)
-	if !agent.closed {
-		t.Error("the agent stays connected, and takes the phone for online")
 	}
 }

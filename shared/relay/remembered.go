@@ -6,7 +6,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// maxRemembered bounds the memory, at about a kilobyte a connection.
+// maxRemembered bounds the memory, at about a kilobyte a connection, or four while one awaits a
+// sign of life.
 const maxRemembered = 1 << 13
 
 // remembered are admitted connections as they were after their last frame in this process; see

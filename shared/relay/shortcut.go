@@ -29,7 +29,11 @@ type Addresser interface {
 // turn yet; see awaitTurn.
 func (r *Relay) remember(d Dialect, c *Conn) {
 	if _, ok := d.(Addresser); ok && r.distributed && c.admitted() && c.after == "" && !c.memberLeft {
-		r.remembered.put(*c)
+		last := *c
+		if !r.awaits(c) {
+			last.kept = nil // it is larger than the rest, and the next frame asks nothing else of it
+		}
+		r.remembered.put(last)
 	}
 }
 

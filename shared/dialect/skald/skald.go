@@ -85,6 +85,7 @@ type Dialect struct {
 var (
 	_ mailbox.Dialect = (*Dialect)(nil)
 	_ relay.Keeper    = (*Dialect)(nil)
+	_ relay.Confirmer = (*Dialect)(nil)
 	_ relay.Finder    = (*Dialect)(nil)
 	_ relay.Announcer = (*Dialect)(nil)
 	_ relay.Addresser = (*Dialect)(nil)

@@ -22,7 +22,8 @@
 //   - "pump" posts the mailbox of a connection and stops when the connection is no longer
 //     draining or no longer current. Two at once may both post the same frames. The phone
 //     then gets frames again, after newer ones, and drops them by their counters. Nothing
-//     is lost, because a frame leaves the mailbox only after it was posted.
+//     is lost, because a frame leaves the mailbox only after it was posted. If a notice of
+//     presence came twice, the connection is closed: the last word may be an old one.
 //   - "apigw.first" posts the first messages. It may run twice; a late one finds the
 //     connection authenticated and posts nothing.
 //   - "push" and the jobs of dialects have no group.

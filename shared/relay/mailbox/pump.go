@@ -159,6 +159,7 @@ func (b *Mailbox) delivered(ctx context.Context, m box, entries []*entry) error 
 	if unread == nil && (now.Member == nil || now.Conn != m.Conn) {
 		return err
 	}
+	b.core.Log().WarnContext(ctx, "two jobs have drained one connection at once, so it is closed; a FIFO queue prevents that", "conn", m.Conn)
 	return errors.Join(err, b.core.Close(ctx, m.Conn, gateway.CloseGoingAway, "presence may be out of date"))
 }
 

@@ -1,0 +1,88 @@
+package relay_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/queue"
+)
+
+// Without a FIFO queue two jobs may drain one connection at once.
+
+// backlog has the posts to a connection fail during fill, so that they wait in its lane. It
+// returns the job that drains it.
+func (s *stage) backlog(l *line, fill func()) queue.Job {
+	s.front.before = func(to gateway.Conn) error {
+		if to == l.id {
+			return errTrouble
+		}
+		return nil
+	}
+	fill()
+	s.front.before = nil
+	return s.jobs[slices.IndexFunc(s.jobs, func(j queue.Job) bool { return j.Group == string(l.id) })]
+}
+
+// The slower drain posts an old ONLINE after the other has posted OFFLINE. The agent has to come
+// again, and ask.
+func TestTwoDrainsLeaveNoOldPresence(t *testing.T) {
+	s := begin(t, distributed)
+	agent, phone := s.bothOnline()
+	s.disconnect(phone)
+	drain := s.backlog(agent, func() { s.disconnect(s.comes(1)) })
+	posts := 0
+	s.front.before = func(gateway.Conn) error {
+		switch posts++; posts {
+		case 1:
+			s.elsewhere(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) })
+		case 4:
+			return errTrouble // the slower one does not get as far as OFFLINE
+		}
+		return nil
+	}
+	if err := s.r.Job(t.Context(), drain); !errors.Is(err, errTrouble) {
+		t.Errorf("the slower drain ends with %v", err)
+	}
+	wantPresence(t, agent, 1, online, offline, online)
+	if !agent.closed || !strings.Contains(s.log.String(), "FIFO") {
+		t.Errorf("the agent takes the phone for online; closed: %t, the log: %s", agent.closed, &s.log)
+	}
+}
+
+func TestTwoDrainsMayRepeatAMessage(t *testing.T) {
+	s := begin(t, distributed)
+	agent, phone := s.bothOnline()
+	drain := s.backlog(agent, func() { s.saysLive(phone, 0, "one") })
+	s.front.before = oncePost(func() { s.elsewhere(func() { s.handled("the faster drain", s.r.Job(t.Context(), drain)) }) })
+	s.handled("the slower drain", s.r.Job(t.Context(), drain))
+	wantHeard(t, agent, "one", "one")
+	want(t, "closed", agent.closed, false)
+}
+
+// With one drain too, others delete notices: those for a connection that was replaced or has ended.
+func TestNoticeThatGoesWithItsConnectionClosesNothing(t *testing.T) {
+	for name, meanwhile := range map[string]func(s *stage, agent, phone *line){
+		"replaced": func(s *stage, _, _ *line) { s.comes(1) },
+		"revoked":  func(s *stage, agent, _ *line) { s.frame(agent, marshal(authorize()), false) },
+		"ended":    func(s *stage, _, phone *line) { s.disconnect(phone) },
+	} {
+		s := begin(t, distributed)
+		agent, phone := s.bothOnline()
+		drain := s.backlog(phone, func() { s.disconnect(agent); agent = s.comes(0) })
+		s.front.before = oncePost(func() { s.elsewhere(func() { meanwhile(s, agent, phone) }) })
+		s.handled(name, s.r.Job(t.Context(), drain))
+		want(t, name+": a warning", strings.Contains(s.log.String(), "FIFO"), false)
+	}
+}
+
+// The drain of the next connection drops such notices, and the end of the one before does too.
+func TestNoticeForTheConnectionBeforeClosesNothing(t *testing.T) {
+	h := newHome(t)
+	h.backlog(h.phone, func() { h.disconnect(h.agent) })
+	notice, before := okOf(h.table.Everything(h.ctx, "l/"))[0].Key, h.member(t, 1)
+	h.rival(writes(notice), func() error { return h.boxes().MemberLeft(h.ctx, before) })
+	want(t, "closed", h.comes(1).closed, false)
+}
