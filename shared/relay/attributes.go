@@ -19,6 +19,7 @@ const (
 	attrPrevious  = "prev" // the connection that the current one has replaced: a removal closes both
 	attrLeft      = "left" // the connection with which the member has left last
 	attrSeen      = "seen" // when the member has left, in Unix milliseconds
+	attrOutlived  = "ol"   // of a root: when the last of the removed members was connected, in Unix milliseconds
 	attrToken     = "tok"  // the token of the push endpoint; none if the member gets no pushes
 	attrTokenAt   = "tka"  // when the phone has named that token last, in Unix milliseconds
 	attrPlatform  = "pf"   // the platform of the push endpoint

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"blindpost/shared/table"
@@ -34,12 +35,19 @@ func (r *Relay) Expired(ctx context.Context, root *Member, ttl time.Duration) (b
 		if m.Conn != "" {
 			return false, now.Add(ttl), nil
 		}
-		if m.Seen.After(last) {
-			last = m.Seen
-		}
+		last = slices.MaxFunc([]time.Time{last, m.Seen, m.outlived()}, time.Time.Compare)
 	}
 	return r.Absent(ctx, last, ttl)
 }
+
+// OutliveOp is [Member.CheckOp] on a root, in the transaction that removes another member while the
+// root may be away. It notes when that member was connected last: the group has its time from then.
+func (r *Relay) OutliveOp(root, removed *Member, conds ...table.Cond) table.Op {
+	last := max(root.outlived().UnixMilli(), lastConnected(removed, r.now()).UnixMilli())
+	return root.WriteOp(table.Attrs{attrOutlived: table.Number(last)}, append(conds, root.IfLane())...)
+}
+
+func (m *Member) outlived() time.Time { return time.UnixMilli(m.attrs[attrOutlived].Num()) }
 
 // lastConnected is when a member was last connected: now, if it may still be.
 func lastConnected(m *Member, now time.Time) time.Time {

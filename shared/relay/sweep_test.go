@@ -119,3 +119,28 @@ func TestCleaningClosesWhatADeletionLeftOpen(t *testing.T) {
 		})
 	}
 }
+
+// The agent has been away for long, and a phone keeps the namespace alive. If the operator revokes
+// that phone, the others must not have to pair again for it.
+func TestNamespaceOutlivesARevokedPhone(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, offline := range []time.Duration{0, 2 * day} {
+		h := singleHome(t)
+		h.disconnect(h.agent)
+		h.now = h.now.Add(30 * day)
+		if offline > 0 {
+			h.disconnect(h.phone)
+			h.now = h.now.Add(offline)
+		}
+		seen := h.member(t, 0).Seen
+		h.handled("the revocation", h.operator().Revoke(h.ctx, group, keyOf(1)))
+		h.reap()
+		want(t, "when the agent was seen", h.member(t, 0).Seen, seen)
+		lives := func(after time.Duration) bool {
+			h.now = h.now.Add(after)
+			okOf(h.r.SweepMembers(h.ctx, group, 7*day))
+			return h.member(t, 0) != nil
+		}
+		want(t, "it lives", []bool{lives(0), lives(7*day - offline - time.Second), lives(time.Second)}, []bool{true, true, false})
+	}
+}

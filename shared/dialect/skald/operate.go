@@ -76,7 +76,7 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 			return fmt.Errorf("an agent cannot be revoked, only suspended or forgotten: %w", relay.ErrCannot)
 		}
 		plan := authorizePlan{revoke: []*relay.Member{m}}
-		err = d.apply(ctx, root.CheckOp(relay.IfNoAttr(attrListID)), plan)
+		err = d.apply(ctx, d.core.OutliveOp(root, m, relay.IfNoAttr(attrListID)), plan)
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed while the operator revoked it") {
 			continue
 		}
