@@ -254,3 +254,22 @@ func TestNoPauseInAFunction(t *testing.T) {
 		want(t, "the pause", time.Since(began), 0)
 	})
 }
+
+func TestLookAtTheConnectionOfARemovedMemberWakesNobody(t *testing.T) {
+	h := newHome(t)
+	h.says(h.agent, 1, "one")
+	c := h.conn(h.phone)
+	h.frame(h.agent, marshal(authorize()), false)
+	h.phone.closed, h.now = false, h.now.Add(3*time.Minute) // the front is slow to close it
+	want(t, "jobs", h.jobsOf(func() error { return h.boxes().LookForSign(h.ctx, c, 0) }), "silent")
+}
+
+// A table may hand the same attributes to all that read an item.
+func TestDropKeptChangesNoOtherReader(t *testing.T) {
+	h := newHome(t)
+	h.says(h.agent, 1, "one")
+	c := h.conn(h.phone)
+	other := *c
+	h.handled("the drop", h.r.DropKept(h.ctx, c, []string{"u.1"}))
+	want(t, "who awaits a sign", []bool{h.boxes().Awaits(c), h.boxes().Awaits(&other)}, []bool{false, true})
+}
