@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/gateway"
+	"blindpost/shared/proof/engine"
 	"blindpost/shared/table"
 )
 
@@ -104,8 +106,10 @@ func (w *world) checkSleeping() {
 		if it.Attrs["tok"].Str() == "" {
 			continue // the provider has refused it
 		}
-		if k := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str())); k != nil && k.Unreported() && w.e.SetBack() {
-			continue // only the sweeper finds an end that was not reported, and the clock makes it late
+		// Only the sweeper finds an end that was not reported, or whose report found no record
+		// after a leap of the clock. A clock that is set back makes the sweeper late.
+		if k := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str())); k != nil && w.e.SetBack() && (k.Unreported() || w.e.Leapt(engine.RecordTTL)) {
+			continue
 		}
 		for _, x := range w.waiting(d) {
 			if w.e.Excused() {
@@ -260,7 +264,8 @@ func (w *world) checkLimits() {
 	w.limitOpen(3)
 	w.diligent = false
 	for _, c := range w.clients {
-		open := c.open()
+		// A connection for pairing carries that one exchange, also after its client is active.
+		open := slices.DeleteFunc(c.open(), func(l *line) bool { return l.pairing })
 		if w.store.clientState(c) != "active" || len(open) == 0 || !c.enrolled {
 			continue
 		}

@@ -33,4 +33,6 @@ var kept = []uint64{
 	1838726128401179,    // a limit: caught_up overtakes a completion that a handler of an older connection posts
 	1880727971820341,    // the model: an exchange is forgotten by a leap of the clock while its ack waits for room
 	2049230210511972,    // the model: a completion takes the mark of a late request away while caught_up waits for room
+	2947237979490723,    // the model: it opened exchanges on a connection for pairing
+	2961238228631164,    // a limit: a record expires by a leap, and the clock is set back before the sweeper finds the end
 }
