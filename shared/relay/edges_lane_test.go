@@ -54,7 +54,7 @@ func TestDrainOfLiveFramesAwaitsNoSignOfLife(t *testing.T) {
 		drain := h.draining()
 		h.saysLive(h.agent, 1, "live")
 		drain()
-		want(t, "looks and the last noted post", []any{h.checks(h.phone), h.noted(h.phone), h.toldNow(h.phone)}, []any{0, []string(nil), false})
+		want(t, "looks and the last noted post", []any{h.checks(h.phone), h.noted(h.phone), h.conn(h.phone).Kept("tl").Kind() != 0}, []any{0, []string(nil), false})
 	}
 }
 

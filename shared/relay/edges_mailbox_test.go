@@ -131,6 +131,12 @@ func TestDrainNotesPostsThatNoNoteCovers(t *testing.T) {
 	}
 }
 
+func TestDrainNotesEachStoredFrame(t *testing.T) {
+	h := newHome(t)
+	h.asleep(2)
+	want(t, "marks", h.noted(h.comes(1)), []string{"1", "2"})
+}
+
 func TestDrainReportsALostConnectionOnce(t *testing.T) {
 	h := newHome(t)
 	h.stall()
