@@ -19,6 +19,9 @@ ifndef START
 START := $(shell date +%s)000
 endif
 
+include $(wildcard mk/*.mk)
+.DEFAULT_GOAL := run
+
 .PHONY: run demo test build release test-packages test-same image test-container test-proxies test-monitoring test-python functions race sim hostile chaos chaos-short strangers strangers-short test-infra test-functions test-functions-short test-aws test-aws-short try-aws test-dynamo test-standins test-others test-push test-acme test-module module deploy autobahn fuzz bench bench-short cost cost-keep vet lint generate clean
 
 run: build ## start the relay, with a database file in ./blindpost-data and a phone at https://localhost:8443/try/
