@@ -20,7 +20,8 @@
 // memory along, and the front confirms. In [Functions] each handler has a process of
 // its own, which is used again when it has ended well; a crash takes that one, its
 // event comes again, events may come twice, a disconnect may never come, and the
-// front knows nothing of its peers.
+// front knows nothing of its peers. If the world asks for it, that front also reorders and
+// refuses the frames of a connection; see [Dispatch].
 //
 // # Tables and clocks
 //

@@ -38,6 +38,9 @@ type Engine struct {
 	jobs     []*job
 	sweepDue bool
 
+	serialFront  bool // see Options.Serial
+	dispatchRand *rand.Rand
+
 	// The relay and what is below it.
 	proc    *process   // OneProcess
 	lonely  []*process // see Mutation.Alone
@@ -119,6 +122,7 @@ func newEngine(seed uint64, o *Options, tr *trace) *Engine {
 		Seed: seed, Plan: drawPlan(seed), mutation: o.Mutation,
 		Rand:  rand.New(rand.NewPCG(seed, 0x73636865)),
 		socks: make(map[gateway.Conn]*Socket), trace: tr, store: o.Store,
+		serialFront: o.Serial, dispatchRand: newDispatchRand(seed),
 	}
 	if e.store.Open == nil {
 		e.store = Mem()

@@ -92,7 +92,7 @@ func (e *Engine) afterFrames(j *job) bool {
 	if j.behind == 0 {
 		j.behind = e.frameCount
 	}
-	return slices.ContainsFunc(k.up, func(ev *event) bool { return ev.id <= j.behind })
+	return slices.ContainsFunc(k.up, func(ev *event) bool { return ev.id <= j.behind && !ev.pastEnd })
 }
 
 func (e *Engine) runJob(j *job) {

@@ -50,6 +50,8 @@ type Plan struct {
 	Aim string
 	// Most is how many faults there are in all.
 	Most int
+	// Dispatch is serial unless the world calls [Engine.DispatchConcurrently].
+	Dispatch Dispatch
 }
 
 // Faults are probabilities in permille, for each step at which the fault is
@@ -164,6 +166,6 @@ func drawRest(seed uint64) Plan {
 }
 
 func (p Plan) String() string {
-	return fmt.Sprintf("%s, %d steps, faults %+v (at most %d, %s), stick %d%%, freeze %d‰, churn %d, wait %d, long %t, loose %t, jumps %t, drain %d, pings %t, counts %t",
-		p.Mode, p.Steps, p.Faults, p.Most, cmp.Or(p.Aim, "anywhere"), p.Stick, p.Freeze, p.Churn, p.Wait, p.Long, p.Loose, p.Jumps, p.Drain, p.Pings, p.Counts)
+	return fmt.Sprintf("%s, %d steps, faults %+v (at most %d, %s), stick %d%%, freeze %d‰, churn %d, wait %d, long %t, loose %t, jumps %t, drain %d, pings %t, counts %t, dispatch %+v",
+		p.Mode, p.Steps, p.Faults, p.Most, cmp.Or(p.Aim, "anywhere"), p.Stick, p.Freeze, p.Churn, p.Wait, p.Long, p.Loose, p.Jumps, p.Drain, p.Pings, p.Counts, p.Dispatch)
 }

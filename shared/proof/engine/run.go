@@ -28,6 +28,8 @@ type Options struct {
 	FunctionsOnly bool
 	// JumpsOnly leaves out the schedules in which nobody sets the clock, seven of eight.
 	JumpsOnly bool
+	// Serial keeps the front serial although the world calls [Engine.DispatchConcurrently].
+	Serial bool
 }
 
 // Report is what many schedules have come to.

@@ -117,7 +117,7 @@ func (e *Engine) listChoices() (frozen bool) {
 		add(choice{kind: doSoon, weight: 10})
 	}
 	for _, k := range e.list {
-		if !k.left || k.attached {
+		if !k.left || k.attached || k.pastEnd() {
 			e.listSocket(k, add)
 		}
 	}
@@ -145,7 +145,7 @@ func (e *Engine) listChoices() (frozen bool) {
 }
 
 func (e *Engine) listSocket(k *Socket, add func(choice)) {
-	if k.open && k.busy == nil && len(k.up) > 0 && !k.retryAt.After(time.Now()) {
+	if k.open && k.busy == nil && len(k.up) > 0 && !k.retryAt.After(time.Now()) && (k.left || !k.pastEnd()) {
 		add(choice{kind: doHandle, weight: 10, sock: k})
 	}
 	if k.attached && k.open && (len(k.down) > 0 || k.closed) {

@@ -17,6 +17,8 @@ type Socket struct {
 	Name string
 	// Owner belongs to the world.
 	Owner any
+	// Serial exempts it from Plan.Dispatch.
+	Serial bool
 	// Code is with which the relay has closed it, 0 if it has not.
 	Code gateway.CloseCode
 	// Dialed is the step at which it was dialed, OpenedAt the time at which it was open, by
@@ -45,6 +47,7 @@ type Socket struct {
 	endAt     time.Time // the same by the relay's clock
 	byPeer    bool      // it has closed
 	lateAfter int       // step before which Disconnect does not come
+	overtook  bool
 	denied    bool
 	unclosed  bool      // the front has denied or failed a close
 	deniedTo  time.Time // until when the front says that it is gone, and it is not
@@ -77,6 +80,7 @@ type event struct {
 	step     int       // at which the front got a pong
 	attempts int
 	again    bool // it is handled once more although it was handled well
+	pastEnd  bool // the Disconnect has overtaken it
 }
 
 func (k *Socket) String() string { return string(k.ID) + "(" + k.Name + ")" }
@@ -139,7 +143,7 @@ func (k *Socket) SendAbout(data []byte, text bool, about any) {
 	if e.trace != nil {
 		e.tracef("%v sends %s", k, e.describeData(data, text))
 	}
-	k.up = append(k.up, ev)
+	k.dispatch(ev)
 }
 
 // over is the end of an event that will not be handled any more.
@@ -276,11 +280,14 @@ func (k *Socket) end() {
 	if e.Chance(300) {
 		k.lateAfter = e.Step + e.Rand.IntN(200)
 	}
+	if !k.mute {
+		k.dispatchEnd()
+	}
 }
 
 // leaving reports whether the Disconnect can come now.
 func (k *Socket) leaving() bool {
-	return k.open && k.closed && !k.left && !k.mute && k.busy == nil && len(k.up) == 0 &&
+	return k.open && k.closed && !k.left && !k.mute && k.busy == nil && (len(k.up) == 0 || k.pastEnd()) &&
 		(k.engine.calm || k.lateAfter <= k.engine.Step)
 }
 
@@ -325,7 +332,11 @@ func (k *Socket) peerReads() {
 	if f.Mark != 0 && e.Plan.Mode == OneProcess {
 		k.read = append(k.read, f)
 	}
-	e.tracef("%v reads %s", k, e.describeData(f.Data, f.Text))
+	if f.GatewayError {
+		e.tracef("%v reads %s", k, f.Data)
+	} else {
+		e.tracef("%v reads %s", k, e.describeData(f.Data, f.Text))
+	}
 	e.world.Received(k, f)
 }
 

@@ -48,14 +48,14 @@ var Stores = map[string]func(*testing.T) Store{
 // `make sim` says which in the environment: SEED=n runs one and prints what happens in
 // it, START and SEEDS run many, TABLE=bolt runs them over the database file, and SURVEY=1
 // goes on after a failure and lists all kinds. JUMPS=1 runs only the seeds that set the
-// clock, which is where most rare failures were.
+// clock, which is where most rare failures were. SERIAL=1 sets Options.Serial.
 func (s Suite) Simulate(t *testing.T) {
 	name := os.Getenv("TABLE")
 	open := Stores[name]
 	if open == nil {
 		t.Fatalf("there is no table %q here (dynamo needs -tags aws, and is for skald)", name)
 	}
-	o := Options{World: s.World, Seeds: seeds.Env("SEEDS", s.Seeds/slowdown), Store: open(t)}
+	o := Options{World: s.World, Seeds: seeds.Env("SEEDS", s.Seeds/slowdown), Store: open(t), Serial: os.Getenv("SERIAL") != ""}
 	if seed := seeds.Env("SEED", 0); seed != 0 {
 		lines, f := Replay(t, seed, o)
 		t.Logf("seed %d\n%s", seed, strings.Join(lines, "\n"))
@@ -120,11 +120,17 @@ func survey(t *testing.T, rep Report) {
 	t.Logf("%d failures of %d kinds", len(rep.Failures), len(kinds))
 }
 
-// Keep runs the seeds that are kept.
+// Keep runs the seeds that are kept. Some have failed on a serial front, so those of the functions
+// run on both kinds.
 func (s Suite) Keep(t *testing.T) {
 	for _, seed := range s.Kept {
-		if lines, f := Replay(t, seed, Options{World: s.World}); f != nil {
-			t.Errorf("%s\n%v", strings.Join(lines, "\n"), f)
+		for _, serial := range []bool{false, true} {
+			if serial && drawPlan(seed).Mode != Functions {
+				continue
+			}
+			if lines, f := Replay(t, seed, Options{World: s.World, Serial: serial}); f != nil {
+				t.Errorf("%s\n%v (serial front: %t)", strings.Join(lines, "\n"), f, serial)
+			}
 		}
 	}
 }

@@ -62,4 +62,6 @@ type Frame struct {
 	Mark uint64
 	// Step is when it was posted.
 	Step int
+	// GatewayError says that it is the JSON error frame of the front, not of the relay; see Dispatch.
+	GatewayError bool
 }

@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+)
+
+// Dispatch says how a front of functions treats the frames of one connection. API Gateway
+// dispatches them concurrently, so they reach the queue in any order; the queue then has them
+// handled one at a time. The numbers are permille, and the zero value is a serial front.
+// None of this counts among [Engine.Faults], and none of it happens in a calm world.
+type Dispatch struct {
+	// Reorder is how often a frame overtakes some of those that no handler has seen yet.
+	Reorder int
+	// Refuse is how often a frame is dropped and answered with an error frame.
+	Refuse int
+	// Ambiguous is how often a frame is answered with an error frame although the queue has it.
+	Ambiguous int
+	// PastEnd is how often the Disconnect overtakes some of the frames that wait.
+	PastEnd int
+}
+
+// RefusalWatcher is a World that wants to know which frames the front has dropped.
+type RefusalWatcher interface {
+	// Refused is called within SendAbout, before Watcher.Over.
+	Refused(k *Socket, about any)
+}
+
+// DispatchConcurrently draws Plan.Dispatch. A world calls it when it is made, and may change
+// the result. It does nothing in one process and with Options.Serial.
+func (e *Engine) DispatchConcurrently() {
+	if e.Plan.Mode != Functions || e.serialFront {
+		return
+	}
+	pick := func(of ...int) int { return of[e.dispatchRand.IntN(len(of))] }
+	e.Plan.Dispatch = Dispatch{
+		Reorder: pick(100, 500, 900), Refuse: pick(0, 20, 50, 100), Ambiguous: pick(0, 0, 20), PastEnd: pick(0, 300),
+	}
+}
+
+// newDispatchRand is apart from Engine.Rand, so that a serial front leaves a seed its schedule.
+func newDispatchRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x6469737061746368)) }
+
+// Overtook reports whether a frame or the end of the connection has overtaken a frame of it.
+func (k *Socket) Overtook() bool { return k.overtook }
+
+func (k *Socket) dispatchChance(permille int) bool {
+	e := k.engine
+	return permille > 0 && !e.calm && !k.Serial && e.dispatchRand.IntN(1000) < permille
+}
+
+// dispatch takes a frame from the front to the queue.
+func (k *Socket) dispatch(ev *event) {
+	e, d := k.engine, k.engine.Plan.Dispatch
+	if k.dispatchChance(d.Refuse) {
+		e.tracef("%v: the front refuses that frame", k)
+		k.postError(ev, []string{"Too Many Requests", "Internal server error"}[e.dispatchRand.IntN(2)])
+		if w, ok := e.world.(RefusalWatcher); ok {
+			w.Refused(k, ev.about)
+		}
+		e.over(ev)
+		return
+	}
+	if k.dispatchChance(d.Ambiguous) {
+		e.tracef("%v: the front reports an error for that frame, which the queue has", k)
+		k.postError(ev, "Internal server error")
+	}
+	n := k.drawOvertaken(d.Reorder)
+	if n > 0 {
+		e.tracef("%v: that frame overtakes %d", k, n)
+	}
+	k.up = slices.Insert(k.up, len(k.up)-n, ev)
+}
+
+// drawOvertaken is how many of the last frames in the queue are overtaken.
+func (k *Socket) drawOvertaken(permille int) int {
+	unseen := count(k.up, func(ev *event) bool { return ev.attempts == 0 })
+	if unseen == 0 || !k.dispatchChance(permille) {
+		return 0
+	}
+	k.overtook = true
+	return 1 + k.engine.dispatchRand.IntN(unseen)
+}
+
+// postError sends API Gateway's error frame, which does not say which frame it is about.
+func (k *Socket) postError(ev *event, message string) {
+	data := fmt.Appendf(nil, `{"message":%q,"connectionId":%q,"requestId":"r%d"}`, message, k.ID, ev.id)
+	k.down = append(k.down, Frame{Data: data, Text: true, Step: k.engine.Step, GatewayError: true})
+}
+
+// dispatchEnd has the Disconnect reach the queue, perhaps before the last frames.
+func (k *Socket) dispatchEnd() {
+	n := k.drawOvertaken(k.engine.Plan.Dispatch.PastEnd)
+	if n > 0 {
+		k.engine.tracef("%v: its Disconnect overtakes %d", k, n)
+	}
+	for _, ev := range k.up[len(k.up)-n:] {
+		ev.pastEnd = true
+	}
+}
+
+// pastEnd reports whether the next frame comes behind the Disconnect.
+func (k *Socket) pastEnd() bool { return len(k.up) > 0 && k.up[0].pastEnd }
