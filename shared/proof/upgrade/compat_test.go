@@ -1,0 +1,141 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// releases are the commits that users could take, oldest first. docs/compatibility.md says what
+// the tests named TestCompat* hold this tree to.
+var releases = []release{
+	{commit: "6d87cb1", stackChanged: true, packages: []string{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer", "shared/standalone"}},
+	{commit: "4ea5228"},
+}
+
+type release struct {
+	commit string
+	// packages are the Go packages that it offered to users; nil for all that can be imported.
+	packages []string
+	// stackChanged says that a later release has changed its stack in ways that cannot be undone.
+	stackChanged bool
+}
+
+// tree is a checkout of this project: a release, or the working tree.
+type tree struct{ name, dir string }
+
+var (
+	current = tree{"current", must(filepath.Abs("../../.."))}
+	// cache keeps the releases and what is built from them. The dot hides it from tests that walk the tree.
+	cache = filepath.Join(current.dir, "bin", ".compat")
+)
+
+// eachRelease runs a parallel subtest for each release.
+func eachRelease(t *testing.T, test func(t *testing.T, r release, old tree)) {
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			test(t, r, r.checkout(t))
+		})
+	}
+}
+
+func (r release) checkout(t *testing.T) tree {
+	t.Helper()
+	dir := filepath.Join(cache, r.commit, "src")
+	return tree{r.commit, produce(t, dir, true, func(to string) error {
+		archive := to + ".tar"
+		defer os.Remove(archive)
+		if _, err := current.run("git", "archive", "-o", archive, r.commit); err != nil {
+			return fmt.Errorf("the release is not in the history of git (a shallow clone needs `git fetch --unshallow`): %w", err)
+		}
+		if err := os.Mkdir(to, 0o700); err != nil {
+			return err
+		}
+		_, err := current.run("tar", "-xf", archive, "-C", to)
+		return err
+	})}
+}
+
+var produced sync.Map // by path: a func() error that runs once
+
+// produce makes a file or folder once per run, or once for all runs if keep is set. What an
+// interrupted run has left half done is never taken for complete.
+func produce(t *testing.T, path string, keep bool, write func(to string) error) string {
+	t.Helper()
+	once, _ := produced.LoadOrStore(path, sync.OnceValue(func() error {
+		if _, err := os.Stat(path); err == nil && keep {
+			return nil
+		}
+		partial := path + ".partial"
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.RemoveAll(partial), os.RemoveAll(path)); err != nil {
+			return err
+		}
+		if err := write(partial); err != nil {
+			return err
+		}
+		return os.Rename(partial, path)
+	}))
+	if err := once.(func() error)(); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// run returns the standard output of a program that has to succeed.
+func (tr tree) run(program string, args ...string) (string, error) {
+	cmd := exec.Command(program, args...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Stderr = tr.dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %s %s: %w\n%s%s", tr.name, program, strings.Join(args, " "), err, out, &stderr)
+	}
+	return string(out), nil
+}
+
+// wantNone fails the test with each break.
+func wantNone(t *testing.T, breaks []string) {
+	t.Helper()
+	for _, b := range breaks {
+		t.Error(b)
+	}
+}
+
+// wantBreaks is for planted breaks: each of want is part of exactly one break, and there is no other.
+func wantBreaks(t *testing.T, breaks []string, want ...string) {
+	t.Helper()
+	ok := len(breaks) == len(want)
+	for _, w := range want {
+		found := 0
+		for _, b := range breaks {
+			if strings.Contains(b, w) {
+				found++
+			}
+		}
+		ok = ok && found == 1
+	}
+	if !ok {
+		t.Errorf("the check reports:\n%s\nwant one break for each of %q", strings.Join(breaks, "\n"), want)
+	}
+}
+
+// writeTree makes a tree of files, by their paths.
+func writeTree(t *testing.T, files map[string]string) tree {
+	dir := t.TempDir()
+	for name, content := range files {
+		path := filepath.Join(dir, name)
+		check(os.MkdirAll(filepath.Dir(path), 0o700))
+		check(os.WriteFile(path, []byte(content), 0o600))
+	}
+	return tree{"planted", dir}
+}
