@@ -72,10 +72,7 @@ func (s *Server) allowsOrigin(origins []string) bool {
 
 func (s *Server) serveHealth(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		w.Header().Set("Allow", "GET, HEAD")
 		w.Header().Set("Connection", "close") // there may be a body
-		writeText(w, http.StatusMethodNotAllowed, "use GET or HEAD")
-		return
 	}
 	if r.URL.Path == "/healthz" {
 		writeText(w, http.StatusOK, "ok")

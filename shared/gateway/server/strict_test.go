@@ -125,7 +125,7 @@ func TestRefusalsEndTheConnection(t *testing.T) {
 		"no key":         {upgradeWith("Sec-WebSocket-Key:"), 400},
 		"no TLS":         {upgradeWith("X-Forwarded-Proto:"), 403},
 		"both lengths":   {"POST / HTTP/1.1\r\nHost: relay\r\nX-Forwarded-Proto: https\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 404},
-		"POST of health": {"POST /healthz HTTP/1.1\r\nHost: relay\r\nContent-Length: 1000\r\n\r\n", 405},
+		"POST of health": {"POST /healthz HTTP/1.1\r\nHost: relay\r\nContent-Length: 1000\r\n\r\n", 200},
 	} {
 		res, more := rest(t, addr, c.request+next)
 		if res.StatusCode != c.status || more != "" {
@@ -137,10 +137,10 @@ func TestRefusalsEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestHealthTakesGetAndHead(t *testing.T) {
+func TestHealthTakesAnyMethod(t *testing.T) {
 	addr := serve(t, newServer(t, gatewaytest.NewRecorder()))
 	for _, path := range []string{"/healthz", "/readyz"} {
-		for method, status := range map[string]int{"GET": 200, "HEAD": 200, "POST": 405, "DELETE": 405} {
+		for _, method := range []string{"GET", "HEAD", "POST", "OPTIONS"} {
 			req, err := http.NewRequest(method, "http://"+addr.String()+path, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -150,7 +150,7 @@ func TestHealthTakesGetAndHead(t *testing.T) {
 				t.Fatal(err)
 			}
 			_ = res.Body.Close()
-			if res.StatusCode != status || status == 405 && res.Header.Get("Allow") != "GET, HEAD" {
+			if res.StatusCode != http.StatusOK {
 				t.Errorf("%s %s: %s", method, path, res.Status)
 			}
 		}
