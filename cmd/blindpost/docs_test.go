@@ -75,7 +75,11 @@ func TestEachCommandInTheDocsIsAccountedFor(t *testing.T) {
 
 func TestCommandsInTheDocsExist(t *testing.T) {
 	makefile, helps := readInTree(t, "Makefile"), map[string]string{}
-	target := regexp.MustCompile(`(?:^| )make ([a-z-]+)`)
+	included, _ := filepath.Glob(treeRoot + "/mk/*.mk")
+	for _, path := range included {
+		makefile += "\n" + readInTree(t, "mk/"+filepath.Base(path))
+	}
+	target := regexp.MustCompile(`(?:^| )make ([a-z][a-z0-9-]*)`)
 	call := regexp.MustCompile(`^(?:sudo (?:-u \w+ )?|bin/)?blindpost ([a-z]+)([^|]*)`)
 	flag := regexp.MustCompile(` --[a-z0-9-]+`)
 	for _, m := range slices.Concat(mentions(t)) {
