@@ -30,7 +30,7 @@ func TestSettingsFile(t *testing.T) {
 		}
 	}
 	got, want := settings.For(settings.Binary, settings.Line), settings.For(settings.Binary, settings.Line)
-	if err := setFile(got, "blindpost.yaml", []byte(set)); err != nil {
+	if err := setFile(&got, "blindpost.yaml", []byte(set)); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range settings.All(settings.Binary) {

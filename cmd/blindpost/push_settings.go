@@ -13,7 +13,7 @@ import (
 
 // checkPush finds settings of push that contradict each other.
 func (c *faults) checkPush() {
-	c.Add(provider.CheckSettings(c.Values, settings.PushAPNsKeyFile, settings.PushFCMAccountFile, settings.PushGatewayTokenFile))
+	c.Add(provider.CheckSettings(c.WithoutDefaults(), settings.PushAPNsKeyFile, settings.PushFCMAccountFile, settings.PushGatewayTokenFile))
 	c.When(c.IsSet(settings.PushGatewayClientsFile) && !c.IsSet(settings.PushAPNsKeyFile) && !c.IsSet(settings.PushFCMAccountFile),
 		settings.PushGatewayClientsFile, "a push gateway needs %s or %s", settings.PushAPNsKeyFile, settings.PushFCMAccountFile)
 }

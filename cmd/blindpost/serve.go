@@ -45,6 +45,7 @@ func runServe(ctx context.Context, e env, args []string) int {
 		return 2
 	}
 	log := newLog(e.stderr, v)
+	warnUnused(v, log)
 	run := func() error { return serve(ctx, v, args, reader(e.stderr, v), log) }
 	if settings.Lambda.Of(v) != "" {
 		run = func() error { return serveLambda(ctx, v, args, log) }

@@ -67,7 +67,7 @@ func TestLambdaSettings(t *testing.T) {
 	}
 }
 
-// Without --lambda no other setting of its group is taken, so that none is ignored.
+// Without --lambda every other setting of its group gets an error or a warning, so that none is ignored silently.
 func TestLambdaGroupNeedsLambda(t *testing.T) {
 	said := lines(t)
 	said["callback-secret-arn"] = "arn:x"
@@ -75,8 +75,12 @@ func TestLambdaGroupNeedsLambda(t *testing.T) {
 		if s.Group != settings.Lambda.Group || s.Name == settings.Lambda.Name {
 			continue
 		}
-		_, err := parse(t, "", settings.Flag(s.Name), said[s.Name])
-		if err == nil || !strings.HasSuffix(err.Error(), ": it means nothing without lambda") {
+		v, err := parse(t, "", settings.Flag(s.Name), said[s.Name])
+		if !slices.Contains(needTheirSwitch, s) {
+			if err != nil || !slices.Equal(unusedSettings(v), []unused{{s, settings.Lambda.It()}}) {
+				t.Errorf("%s gets no warning: %v", s.Name, err)
+			}
+		} else if err == nil || !strings.HasSuffix(err.Error(), ": it means nothing without lambda") {
 			t.Errorf("%s: %v", s.Name, err)
 		}
 	}

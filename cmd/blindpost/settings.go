@@ -38,9 +38,14 @@ func readSettings(args, environ []string, out io.Writer) (settings.Values, error
 	err = errors.Join(above.SetEnviron(environ), setFlags(above, flags))
 	v := settings.For(settings.Binary, settings.Line)
 	if name := settings.Config.Of(above); name != "" {
-		err = errors.Join(err, readFile(v, name))
+		err = errors.Join(err, readFile(&v, name))
 	}
-	return v.Under(above), err
+	v = v.Under(above)
+	// connections-per-ip 0 has always meant no limit for an address, as behind a NAT or in a load test.
+	if settings.ConnectionsPerIP.Of(v) == 0 && !v.IsSet(settings.SocketsPerIP) {
+		err = errors.Join(err, v.Set("", settings.Line, settings.SocketsPerIP.Name, "0"))
+	}
+	return v, err
 }
 
 // given is a flag with what was said.
@@ -49,14 +54,16 @@ type given struct{ name, text string }
 func readFlags(args []string, out io.Writer) (all []given, err error) {
 	f := newFlags("serve")
 	for _, s := range settings.All(settings.Binary) {
-		take := func(text string) error {
-			all = append(all, given{s.Name, text})
-			return nil
-		}
-		if s.Switch {
-			f.BoolFunc(s.Name, "", take)
-		} else {
-			f.Func(s.Name, "", take)
+		for _, name := range s.Names(settings.Binary) {
+			take := func(text string) error {
+				all = append(all, given{name, text})
+				return nil
+			}
+			if s.Switch {
+				f.BoolFunc(name, "", take)
+			} else {
+				f.Func(name, "", take)
+			}
 		}
 	}
 	everything := f.Bool("help-all", false, "")

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"log/slog"
+	"slices"
 	"strings"
 
 	"blindpost/shared/dialect/aelos"
@@ -19,18 +21,41 @@ func checkSettings(v settings.Values) error {
 	c.checkGeneral()
 	c.checkFrames()
 	c.checkPush()
-	c.checkGroup(settings.AelosSecretFile)
-	c.checkGroup(settings.Lambda)
+	for _, u := range unusedSettings(v) {
+		c.When(slices.Contains(needTheirSwitch, u.setting), u.setting, "it means nothing without %s", u.needs)
+	}
 	if settings.Lambda.Of(v) != "" {
 		c.checkLambda()
 	}
 	return c.Err()
 }
 
-// checkGroup finds settings in the group of n that were set although n, which turns them on, was not.
-func (c *faults) checkGroup(n settings.Named) {
-	for _, s := range settings.All(settings.Binary) {
-		c.When(s.Group == n.It().Group && !c.IsSet(n) && c.IsSet(s), s, "it means nothing without %s", n)
+// unused is a setting that differs from its default while the setting that turns its group on is not set.
+type unused struct{ setting, needs *settings.Setting }
+
+// needTheirSwitch are the settings that stop the start when they are unused: most likely the switch was forgotten. The
+// others of their groups only get a warning, because a release accepted them.
+var needTheirSwitch = []*settings.Setting{
+	settings.AelosPath.It(), settings.LambdaIngress.It(), settings.CallbackURL.It(),
+	settings.LambdaConnect.It(), settings.LambdaMessage.It(), settings.LambdaDisconnect.It(),
+}
+
+func unusedSettings(v settings.Values) (all []unused) {
+	changed := v.WithoutDefaults()
+	for _, needs := range []*settings.Setting{settings.AelosSecretFile.It(), settings.Lambda.It()} {
+		for _, s := range settings.All(settings.Binary) {
+			if s.Group == needs.Group && !v.IsSet(needs) && changed.IsSet(s) {
+				all = append(all, unused{s, needs})
+			}
+		}
+	}
+	return all
+}
+
+// warnUnused logs the settings that have no effect.
+func warnUnused(v settings.Values, log *slog.Logger) {
+	for _, u := range unusedSettings(v) {
+		log.Warn("setting has no effect", "setting", u.setting.Name, "needs", u.needs.Name)
 	}
 }
 
@@ -47,7 +72,7 @@ func (c *faults) checkGeneral() {
 	c.When(key && !cert, settings.TLSKey, "it needs %s", settings.TLSCert)
 	c.When(acme && (cert || key), settings.ACMEDomains, "it excludes %s and %s", settings.TLSCert, settings.TLSKey)
 	for _, n := range []settings.Named{settings.ACMEEmail, settings.ACMEDirectory, settings.ACMERoots, settings.ACMEKeyID, settings.ACMEHTTPListen} {
-		c.When(!acme && c.IsSet(n), n, "it needs %s", settings.ACMEDomains)
+		c.When(!acme && c.WithoutDefaults().IsSet(n), n, "it needs %s", settings.ACMEDomains)
 	}
 	c.When((settings.ACMEKeyID.Of(c.Values) == "") != (settings.ACMEKeyFile.Of(c.Values) == ""), settings.ACMEKeyID, "it needs %s, and the other way round", settings.ACMEKeyFile)
 }

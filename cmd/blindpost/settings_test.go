@@ -337,7 +337,6 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		{name: "no claim", args: "--aelos-controller=ctl", want: `--aelos-controller "ctl": "ctl" is not a claim and a value`},
 		{name: "a claim of the protocol", args: "--aelos-controller=role=viewer", want: `--aelos-controller "role=viewer": claim "role" has`},
 		{name: "Aelos path without a secret", args: "--aelos-path=/relay", want: `--aelos-path "/relay": it means nothing without aelos-secret-file`},
-		{name: "Aelos controller without a secret", args: "--aelos-controller=a=b", want: `--aelos-controller "a=b": it means nothing without aelos-secret-file`},
 		{name: "Aelos path of another protocol", args: "--aelos-secret-file=s --aelos-path=/v1/ws", want: `--aelos-path "/v1/ws": "/v1/ws" belongs to the relay`},
 		{name: "Aelos path with a query", args: "--aelos-secret-file=s --aelos-path=/a?b", want: `--aelos-path "/a?b": it must be a path`},
 		{name: "no viewers", args: "--aelos-max-viewers=0", want: `--aelos-max-viewers "0": it must be from 1 to 1000`},
@@ -385,7 +384,7 @@ func FuzzSettingsFile(f *testing.F) {
 	f.Add([]byte("a: &a [*a, {b: !!binary xx}]"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		v := settings.For(settings.Binary, settings.Line)
-		if err := setFile(v, "f", data); err == nil {
+		if err := setFile(&v, "f", data); err == nil {
 			_ = checkSettings(v)
 		}
 	})

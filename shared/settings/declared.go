@@ -85,7 +85,7 @@ var (
 	PushTitle = declare(pushes, pushed, "push-title", "Skald", "title of every push, whatever its content")
 	PushBody  = declare(pushes, pushed, "push-body", "Action required", "text of every push")
 
-	PushWakeInterval = declare(waking, duration, "push-wake-interval", "30s", "shortest time between two wakes of one phone, which are pushes without content", within("0s", forever), readBy(Binary|Handlers|Stack), reloaded)
+	PushWakeInterval = declare(waking, duration, "push-wake-interval", "30s", "shortest time between two wakes of one phone, which are pushes without content", within("0s", forever), readBy(Binary|Handlers|Stack), reloaded, formerly("agentknock-wake-interval", AllReaders))
 )
 
 var (
@@ -114,8 +114,8 @@ var (
 var (
 	AelosSecretFile = declare(aelos, file, "aelos-secret-file", "", "file with the secret that signs admission tokens, or with two of them; read again every 5m and on SIGHUP", readBy(Binary|Handlers), secret)
 	AelosSecretARN  = declare(aelos, secretARN, "aelos-secret-arn", "", "that secret in Secrets Manager, instead of a file", readBy(Handlers|Stack), secret)
-	AelosPath       = declare(aelos, path, "aelos-path", "", "another path for Aelos, besides /v1/aelos")
-	AelosController = declare(aelos, line, "aelos-controller", "ctl=true", "claim=value of a token whose viewer may send commands")
+	AelosPath       = declare(aelos, widePath, "aelos-path", "", "another path for Aelos, besides /v1/aelos")
+	AelosController = declare(aelos, trimmedLine, "aelos-controller", "ctl=true", "claim=value of a token whose viewer may send commands")
 )
 
 var (
@@ -127,7 +127,7 @@ var (
 	PingsPerMinute  = declare(transport, count, "pings-per-minute", "120", "pings a minute on one connection, with other frames that carry nothing; 0: no limit")
 	Origins         = declare(transport, origins, "origins", "", "origins of web pages that may connect, such as https://app.example.org; without any, all may")
 	MaxConnections  = declare(transport, count, "max-connections", "0", "open WebSocket connections, and with a few more all sockets; 0: as many as the limit of open files (ulimit -n) leaves room for", within("0", "1073741824"))
-	SocketsPerIP    = declare(transport, count, "sockets-per-ip", "100", "open sockets of one address (IPv6: one /64; a /48 has four times that), whatever they speak; 0: no limit", within("0", "1073741824"))
+	SocketsPerIP    = declare(transport, count, "sockets-per-ip", "100", "open sockets of one address (IPv6: one /64; a /48 has four times that), whatever they speak; 0: no limit, which is the default where connections-per-ip is 0", within("0", "1073741824"))
 	HandshakesPerIP = declare(transport, count, "handshakes-per-ip", "16", "TLS handshakes of one address that compute or wait at a time, and as many signatures, tokens and attestations that are checked; 0: no limit", within("0", "1073741824"))
 )
 
@@ -187,11 +187,11 @@ var (
 	LambdaDisconnect   = declare(lambda, filled, "lambda-disconnect", "Disconnect", "name or ARN of the function disconnect")
 	LambdaIngress      = declare(lambda, fifo, "lambda-ingress", "", "ingress queue to put frames in, instead of calling the function message")
 	LambdaTimeout      = declare(lambda, duration, "lambda-timeout", "29s", "time that a call of a function may take, retries included", within(moment, forever))
-	PathParameter      = declare(lambda, filled, "path-parameter", "p", "query parameter in which this front or CloudFront gives the path to functions/connect", readBy(Binary|Connect))
+	PathParameter      = declare(lambda, filled, "path-parameter", "p", "query parameter in which this front or CloudFront gives the path to functions/connect", readBy(Binary|Connect), formerly("lambda-path-parameter", AllReaders))
 	CallbackListen     = declare(lambda, listener, "callback-listen", "127.0.0.1:8444", "address for callbacks: calls by which the functions act on connections")
 	CallbackURL        = declare(lambda, endpoint, "callback-url", "", "URL at which the functions reach this process, one of their fronts; by default that of callback-listen")
 	CallbackTLSCert    = declare(lambda, file, "callback-tls-cert", "", "PEM file with the certificate chain for callbacks; without it, and unless acme-domain has the host of callback-url, they are plain HTTP")
 	CallbackTLSKey     = declare(lambda, file, "callback-tls-key", "", "PEM file with the private key of callback-tls-cert")
-	CallbackSecretFile = declare(lambda, file, "callback-secret-file", "", "file with the secret that the functions send with callbacks. For the front, the default is callback-secret in data-dir, made at the first start", secret, readBy(Binary|Handlers))
-	CallbackSecretARN  = declare(lambda, secretARN, "callback-secret-arn", "", "that secret in Secrets Manager, instead of a file", secret, readBy(Binary|Handlers))
+	CallbackSecretFile = declare(lambda, file, "callback-secret-file", "", "file with the secret that the functions send with callbacks. For the front, the default is callback-secret in data-dir, made at the first start", secret, readBy(Binary|Handlers), formerly("front-secret-file", AllReaders))
+	CallbackSecretARN  = declare(lambda, secretARN, "callback-secret-arn", "", "that secret in Secrets Manager, instead of a file", secret, readBy(Binary|Handlers), formerly("front-secret-arn", AllReaders))
 )

@@ -55,7 +55,7 @@ var (
 	JobsQueueURL       = declare(told, standard, "jobs-queue-url", "", "standard queue for jobs; without it they go through the FIFO queue")
 	IngressQueueURL    = declare(told, fifo, "ingress-queue-url", "", "FIFO queue for frames, the ends of connections, and their jobs; without it the front keeps the order of frames itself and calls the functions message and disconnect", readBy(Functions))
 	IngressAttempts    = declare(told, count, "ingress-attempts", "5", "deliveries after which a frame that fails ends its connection", within("1", "1000"), readBy(Message))
-	APICallbackURL     = declare(told, endpoint, "api-callback-url", "", "address for @connections: https://{api}.execute-api.{region}.amazonaws.com/{stage}; without it, that of each event, which is wrong with a custom domain", readBy(Functions))
+	APICallbackURL     = declare(told, endpoint, "api-callback-url", "", "address for @connections: https://{api}.execute-api.{region}.amazonaws.com/{stage}; without it, that of each event, which is wrong with a custom domain", readBy(Functions), formerly("callback-url", Functions))
 	OriginSecretARN    = declare(told, secretARN, "origin-secret-arn", "", "secret that CloudFront sends in a header; X-Forwarded-For is trusted only with it", secret, readBy(Connect))
 	OriginSecretHeader = declare(told, header, "origin-secret-header", "X-Origin-Secret", "header in which CloudFront sends it", readBy(Connect))
 )

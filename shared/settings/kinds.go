@@ -58,6 +58,10 @@ var (
 	headerName = matches(`[A-Za-z0-9-]+`)
 	secretARN  = textOf("ARN", "the ARN of a secret, not the secret itself", func(s string) bool { return strings.HasPrefix(s, "arn:") })
 
+	// widePath also has the punctuation that a path pattern of CloudFront takes literally, and may end in a slash.
+	widePath = textOf("PATH", "a path such as /relay", matches(`/[A-Za-z0-9._~:@+/-]+`))
+	// trimmedLine is read without the white space around it.
+	trimmedLine = kind[string]{unit: line.unit, want: line.want, read: func(s string) (string, bool) { return line.read(strings.TrimSpace(s)) }}
 	// off reads an address, or "off" for none.
 	off = kind[string]{unit: "ADDRESS", want: "an address such as 127.0.0.1:9464, or off", read: func(s string) (string, bool) {
 		if s == "off" || s == "" {

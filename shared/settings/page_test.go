@@ -28,6 +28,8 @@ over the file. A variable that is set to nothing counts as not set, and so does 
 
 **read by**: *binary* is ` + "`blindpost serve`" + `, *stack* the CDK app, *functions* (or single ones) the Lambda functions, which
 the stack tells what was chosen. **reload**: SIGHUP changes it in a running binary; without it a change needs a restart.
+
+A settings file is one YAML document; anchors, aliases and ` + "`<<:`" + ` are read. A default can always be written out.
 `
 
 func page() []byte {
@@ -40,6 +42,13 @@ func page() []byte {
 			fmt.Fprintf(&b, "\n## %s\n| setting | value | default | read by | reload | meaning |\n| --- | --- | --- | --- | --- | --- |\n", group.Title)
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, value(s), code(s.Default), s.Readers, map[bool]string{true: "yes"}[s.Reload], cell(s.Help))
+	}
+	b.WriteString("\n## Former names\nEach works wherever the current name does. If the flags, the environment or the context have both, the current name wins;\n" +
+		"a settings file may have only one of them.\n\n| former name | setting | accepted by |\n| --- | --- | --- |\n")
+	for _, s := range settings.All(settings.AllReaders) {
+		for _, a := range s.Aliases {
+			fmt.Fprintf(&b, "| `%s` | `%s` | %s |\n", a.Name, s.Name, a.Readers&s.Readers)
+		}
 	}
 	return b.Bytes()
 }

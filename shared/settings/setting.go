@@ -61,8 +61,27 @@ type Setting struct {
 	Secret              bool // it says where a secret is, and may by mistake be the secret: no error quotes it
 	List                bool // it can be given several times
 	Switch              bool // the flag alone is true
+	Aliases             []Alias
 
 	read func(text string) (value any, ok bool)
+}
+
+// Alias is a name that a setting had in an earlier release. It works wherever the name does: as a flag, a variable, a key
+// of a settings file and a key of the CDK's context.
+type Alias struct {
+	Name    string
+	Readers Readers // who accepts it: for other readers it may be the name of another setting
+}
+
+// Names are the name of the setting and then the aliases that any of readers accepts.
+func (s *Setting) Names(readers Readers) []string {
+	names := []string{s.Name}
+	for _, a := range s.Aliases {
+		if a.Readers&s.Readers&readers != 0 {
+			names = append(names, a.Name)
+		}
+	}
+	return names
 }
 
 // Group is what stands together in the help and in docs/settings.md.
@@ -99,6 +118,11 @@ func within(least, most string) option { return func(s *Setting) { s.Min, s.Max 
 
 // readBy names the readers, where they are not those of the group.
 func readBy(r Readers) option { return func(s *Setting) { s.Readers = r } }
+
+// formerly keeps a name of an earlier release working for these readers.
+func formerly(name string, r Readers) option {
+	return func(s *Setting) { s.Aliases = append(s.Aliases, Alias{name, r}) }
+}
 
 func secret(s *Setting) { s.Secret = true }
 func once(s *Setting)   { s.Reload = false }

@@ -1,0 +1,45 @@
+package wiring_test
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"blindpost/functions/internal/wiring"
+	"blindpost/shared/settings"
+)
+
+// Environments that a release accepted.
+func TestReleasedVariables(t *testing.T) {
+	for env, want := range map[string]map[string]string{
+		"CALLBACK_URL=https://a.example/s":                  {"api-callback-url": "https://a.example/s"},
+		"AGENTKNOCK_WAKE_INTERVAL=7s":                       {"push-wake-interval": "7s"},
+		"PUSH_WAKE_INTERVAL=1s AGENTKNOCK_WAKE_INTERVAL=7s": {"push-wake-interval": "1s"},
+		"AGENTKNOCK_WAKE_INTERVAL=7s PUSH_WAKE_INTERVAL=1s": {"push-wake-interval": "1s"},
+		"FRONT_SECRET_ARN=arn:x":                            {"callback-secret-arn": "arn:x"},
+		"FRONT_SECRET_ARN= FRONT_SECRET_FILE=/f":            {"callback-secret-file": "/f"},
+		"FRONT_SECRET_FILE=/f FRONT_SECRET_ARN=arn:x":       {"callback-secret-arn": "arn:x"},
+		"UNKNOWN= LISTEN=":                                  {},
+		"PUSH_APNS_ENVIRONMENT=production":                  {"push-apns-environment": "production"},
+	} {
+		environ := slices.Clone(minimal)
+		for kv := range strings.FieldsSeq(env) {
+			environ = append(environ, settings.Prefix+kv)
+		}
+		for _, f := range []wiring.Function{wiring.Connect, wiring.Message, wiring.Disconnect, wiring.Sweeper} {
+			v, err := wiring.Load(environ, f)
+			if err != nil {
+				t.Errorf("%s, %s: %v", f, env, err)
+				continue
+			}
+			got := v.Told(settings.Functions)
+			for _, name := range []string{"table", "jobs-queue-url", "ingress-queue-url"} {
+				delete(got, name)
+			}
+			if !maps.Equal(got, want) {
+				t.Errorf("%s, %s: got %v, want %v", f, env, got, want)
+			}
+		}
+	}
+}
