@@ -65,6 +65,7 @@ type Conn struct {
 	leave     context.CancelFunc
 
 	pings atomic.Int64
+	deaf  atomic.Bool
 
 	mu    sync.Mutex
 	inbox []arrival
@@ -80,6 +81,7 @@ type arrival struct {
 
 func newConn(role Role, o Options, in Inbox) *Conn {
 	c := &Conn{role: role, o: o, done: make(chan struct{}), grown: make(chan struct{})}
+	c.deaf.Store(o.Deaf)
 	c.quit, c.leave = context.WithCancel(context.Background())
 	if role == DeviceRole && in.Room > 0 {
 		c.waiting, c.pace = make(chan arrival, in.Room), in.Pace
@@ -208,8 +210,11 @@ func (c *Conn) Waiting() []string {
 // onPing is called by the reader for each ping and reports whether to answer it.
 func (c *Conn) onPing(context.Context, []byte) bool {
 	c.pings.Add(1)
-	return !c.o.Deaf
+	return !c.deaf.Load()
 }
+
+// Deafen stops answering pings, as if the connection had been opened with Options.Deaf.
+func (c *Conn) Deafen() { c.deaf.Store(true) }
 
 // Pings is the number of received pings.
 func (c *Conn) Pings() int { return int(c.pings.Load()) }

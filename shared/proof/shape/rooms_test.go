@@ -27,6 +27,7 @@ var floors = [][]string{
 	{"shared/relay/mailbox", "shared/metrics"},
 	{"shared/dialect/skald", "shared/dialect/agentknock", "shared/dialect/aelos", "shared/relay/admin"},
 	{"shared/client/skald", "shared/client/agentknock", "shared/client/aelos", "shared/standalone", "functions"},
+	{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer"}, // deprecated import paths
 	{"cmd", "infra", "examples"},
 }
 
@@ -140,6 +141,8 @@ func TestWhatIsWrong(t *testing.T) {
 		{"shared/relay/join.go", "shared/dialect/skald", true},
 		{"shared/dialect/skald/auth.go", "shared/dialect/skald/skaldpb", false},
 		{"shared/dialect/skald/auth.go", "shared/dialect/aelos", true},
+		{"shared/dialect/aelos/peer/aliases.go", "shared/client/aelos", false},
+		{"shared/dialect/aelos/aelos.go", "shared/dialect/aelos/peer", true},
 		{"shared/gateway/server/server.go", "shared/relay", true},
 		{"shared/table/table.go", "shared/queue", true},
 		{"functions/connect/main.go", "shared/proof/meter", true},
