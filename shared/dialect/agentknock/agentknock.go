@@ -100,6 +100,10 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		return d.evictJob(ctx, b)
 	case name + "." + jobPurge:
 		return d.purgeJob(ctx, b)
+	case name + "." + jobWake:
+		return d.wakeJob(ctx, b)
+	case name + "." + jobDrain:
+		return d.drainJob(ctx, j, b)
 	default:
 		return fmt.Errorf("job of unknown kind %q", j.Kind)
 	}

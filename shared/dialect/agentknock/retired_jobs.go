@@ -1,0 +1,38 @@
+package agentknock
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"blindpost/shared/queue"
+	"blindpost/shared/relay"
+)
+
+// Kinds of jobs that only earlier releases send. They can still be in a queue after an upgrade,
+// and each is turned into the job of the core that replaced it.
+const (
+	jobWake  = "wake"
+	jobDrain = "drain"
+)
+
+// wakeJob asks for a push. Unlike wake it returns a failure, so that the queue tries again.
+func (d *Dialect) wakeJob(ctx context.Context, b jobBody) error {
+	m, err := d.device(ctx, b.keys())
+	if err != nil || m == nil || m.Token == "" {
+		return err
+	}
+	return d.core.WakeInTurn(ctx, m)
+}
+
+// drainJob asks for a drain of the connection.
+func (d *Dialect) drainJob(ctx context.Context, j queue.Job, b jobBody) error {
+	var opened struct {
+		At time.Time `json:"a"`
+	}
+	if err := json.Unmarshal(j.Body, &opened); err != nil {
+		return fmt.Errorf("failed to decode a job of kind %q", j.Kind)
+	}
+	return d.core.DrainLater(ctx, &relay.Conn{ID: b.Conn, Dialect: name, At: opened.At}, time.Time{})
+}
