@@ -120,18 +120,3 @@ func (r *Relay) deleteConn(ctx context.Context, id gateway.Conn) error {
 	r.unsaved.forget(id)
 	return nil
 }
-
-// Close closes a connection with a member behind it. Where a front has no close codes, its
-// report of the end must not be taken for a close of the peer.
-func (r *Relay) Close(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
-	if r.distributed {
-		if err := r.changeConn(ctx, id, table.Op{Set: table.Attrs{recClosed: table.Number(1)}}); err != nil {
-			return err
-		}
-	}
-	err := r.front.Close(ctx, id, code, reason)
-	if err != nil && !errors.Is(err, gateway.ErrGone) {
-		return fmt.Errorf("failed to close: %w", err)
-	}
-	return nil
-}

@@ -56,7 +56,7 @@ func (r *Relay) frame(ctx context.Context, e gateway.FrameEvent) (res gateway.Fr
 // CloseUnknown closes a connection that has no record. It may have had one that has expired
 // while the clock was ahead, and then no other job looks at it.
 func (r *Relay) CloseUnknown(ctx context.Context, id gateway.Conn) error {
-	err := r.front.Close(ctx, id, gateway.CloseInternal, "unknown connection")
+	err := r.ForceClose(ctx, id, gateway.CloseInternal, "unknown connection")
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		return fmt.Errorf("failed to close an unknown connection: %w", err)
 	}

@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"blindpost/shared/gateway"
@@ -115,10 +114,5 @@ func (r *Relay) AnswerDenied(ctx context.Context, id gateway.Conn) error {
 	if !r.distributed {
 		return nil
 	}
-	err := r.front.Close(ctx, id, gateway.CloseGoingAway, "connection was taken for lost")
-	if errors.Is(err, gateway.ErrGone) {
-		return nil
-	}
-	// The report of its end comes behind this frame, and must not count as a sign of life.
-	return errors.Join(err, r.changeConn(ctx, id, table.Op{Set: table.Attrs{recClosed: table.Number(1)}}))
+	return r.closeLost(ctx, id)
 }

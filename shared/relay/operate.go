@@ -121,7 +121,7 @@ func (r *Relay) ClosePeers(ctx context.Context, group, peer string, code gateway
 		}
 		found = true
 		for _, c := range p.Conns {
-			switch err := r.front.Close(ctx, c, code, reason); {
+			switch err := r.closeConn(ctx, c, code, reason, false); {
 			case err == nil:
 				n++
 			case !errors.Is(err, gateway.ErrGone):

@@ -97,7 +97,7 @@ func (r *Relay) FinishRemovals(ctx context.Context, group string) (Removals, err
 			if conn == "" || told(it) {
 				continue
 			}
-			err := r.front.Close(ctx, conn, gateway.CloseCode(it.Attrs[attrCloseCode].Num()), it.Attrs[attrReason].Str())
+			err := r.ForceClose(ctx, conn, gateway.CloseCode(it.Attrs[attrCloseCode].Num()), it.Attrs[attrReason].Str())
 			switch {
 			case errors.Is(err, gateway.ErrGone):
 				r.EndLost(ctx, conn)

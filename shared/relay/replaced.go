@@ -52,7 +52,7 @@ func (r *Relay) closeBefore(ctx context.Context, c *Conn) error {
 // could not be closed yet. No other handler would close it, and it would get no frames.
 func (r *Relay) CloseReplacedLate(ctx context.Context, c *Conn) error {
 	looked := r.now()
-	err := r.Unopened(r.front.Close(ctx, c.ID, r.replacedCode(c.Dialect), replacedText), c.ID, c.At, looked)
+	err := r.Unopened(r.ForceClose(ctx, c.ID, r.replacedCode(c.Dialect), replacedText), c.ID, c.At, looked)
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		return fmt.Errorf("failed to close a replaced connection: %w", err)
 	}
@@ -71,7 +71,7 @@ func (r *Relay) replacedCode(dialect string) gateway.CloseCode {
 // closeOld closes a connection, if it is still open, with the code for those that were
 // replaced.
 func (r *Relay) closeOld(ctx context.Context, dialect string, id gateway.Conn) error {
-	err := r.front.Close(ctx, id, r.replacedCode(dialect), replacedText)
+	err := r.ForceClose(ctx, id, r.replacedCode(dialect), replacedText)
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		return fmt.Errorf("failed to close a replaced connection: %w", err)
 	}
@@ -103,7 +103,7 @@ func (r *Relay) EndLost(ctx context.Context, id gateway.Conn) {
 // API Gateway refuses posts for as long as a peer does not read, so a second run of that handler
 // would fail too, and hold up all frames behind it. The error is cause if the close fails as well.
 func (r *Relay) CloseSlowReader(ctx context.Context, id gateway.Conn, cause error) error {
-	switch err := r.front.Close(ctx, id, gateway.CloseTryLater, "slow reader"); {
+	switch err := r.closeConn(ctx, id, gateway.CloseTryLater, "slow reader", false); {
 	case errors.Is(err, gateway.ErrGone):
 		r.EndLost(ctx, id)
 	case err != nil:
@@ -115,7 +115,7 @@ func (r *Relay) CloseSlowReader(ctx context.Context, id gateway.Conn, cause erro
 
 // closeLost closes a connection that was taken for lost, if it is open after all.
 func (r *Relay) closeLost(ctx context.Context, id gateway.Conn) error {
-	err := r.front.Close(ctx, id, gateway.CloseGoingAway, "connection was taken for lost")
+	err := r.ForceClose(ctx, id, gateway.CloseGoingAway, "connection was taken for lost")
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		return fmt.Errorf("failed to close a lost connection: %w", err)
 	}

@@ -10,7 +10,6 @@ import (
 	"blindpost/shared/gateway"
 	"blindpost/shared/push"
 	"blindpost/shared/queue"
-	"blindpost/shared/table"
 )
 
 // Kinds of jobs of the core. Those of a dialect carry its name as a prefix.
@@ -98,8 +97,7 @@ func (r *Relay) ReportLost(ctx context.Context, m *Member) {
 	b := jobBody{Group: m.Group, Member: m.Key, Conn: m.Conn}
 	if err := r.sendJob(ctx, jobLost, string(m.Conn), b); err != nil {
 		if r.distributed { // it may be open, and has missed a post
-			noted := r.changeConn(ctx, m.Conn, table.Op{Set: table.Attrs{recClosed: table.Number(1)}})
-			err = errors.Join(err, noted, r.front.Close(ctx, m.Conn, gateway.CloseGoingAway, "connection was taken for lost"))
+			err = errors.Join(err, r.ForceClose(ctx, m.Conn, gateway.CloseGoingAway, "connection was taken for lost"))
 		}
 		r.log.WarnContext(ctx, "failed to report a lost connection", "error", err)
 	}

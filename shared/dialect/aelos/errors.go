@@ -79,7 +79,7 @@ func (d *Dialect) refuse(ctx context.Context, c *relay.Conn, role, code, msg str
 }
 
 func (d *Dialect) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	err := d.core.Front().Close(ctx, c, code, reason)
+	err := d.core.ForceClose(ctx, c, code, reason)
 	if errors.Is(err, gateway.ErrGone) {
 		d.core.EndLost(ctx, c) // the front may be wrong
 		return nil

@@ -147,7 +147,7 @@ func (d *Dialect) reply(ctx context.Context, c *relay.Conn, f relay.Frame) error
 }
 
 func (d *Dialect) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	err := d.core.Front().Close(ctx, c, code, reason)
+	err := d.core.ForceClose(ctx, c, code, reason)
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		return fmt.Errorf("failed to close: %w", err)
 	}

@@ -91,7 +91,7 @@ func (d *Dialect) closeSockets(ctx context.Context, h deviceKeys, client string,
 	var errs []error
 	for _, it := range items {
 		id, looked := gateway.Conn(it.Attrs[socketConn].Str()), d.core.Now()
-		err := d.core.Unopened(d.core.Front().Close(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
+		err := d.core.Unopened(d.core.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
 			errs = append(errs, fmt.Errorf("failed to close a connection of a client: %w", err))
 		}

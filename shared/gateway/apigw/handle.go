@@ -78,8 +78,17 @@ func (a *Adapter) GiveUp(ctx context.Context, r *record.Record, group string) er
 	return a.close(ctx, c, gateway.CloseInternal, "internal error")
 }
 
+// forceCloser is a handler that has to know which closes are not the peer's, as the relay does.
+type forceCloser interface {
+	ForceClose(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error
+}
+
 func (a *Adapter) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	if err := a.o.Front.Close(ctx, c, code, reason); err != nil && !errors.Is(err, gateway.ErrGone) {
+	closeConn := a.o.Front.Close
+	if h, ok := a.o.Handler.(forceCloser); ok {
+		closeConn = h.ForceClose
+	}
+	if err := closeConn(ctx, c, code, reason); err != nil && !errors.Is(err, gateway.ErrGone) {
 		return err
 	}
 	return nil

@@ -18,7 +18,7 @@ var storeys = map[string][]string{
 	"./shared/relay": {
 		"doc", "attributes", "message", "admission", "limits", // words
 		"conn", "member", "dialect", "observer", "unsaved", "remembered", "silences", "space", "addresses", "quota_memory", "trace", // what there is
-		"refusals", "relay", "conns", "members", "journal", "compute", "heartbeat", "group", "room", "hold", "send_jobs", "rates", "due", "opening", // one step each
+		"refusals", "relay", "conns", "close", "members", "journal", "compute", "heartbeat", "group", "room", "hold", "send_jobs", "rates", "due", "opening", // one step each
 		"rewrite", "asking", "doors", "quota_rules", "quota", "quota_day", "trail", // what an owner decides and sees
 		"presence", "replaced", "turn", "shortcut", "join", "leave", "forget", "remove", "silence", "push", "contention", // what happens to a member
 		"operate", "sweep", "events", "connect", "lost", "jobs", "recover", "check", // what comes from outside

@@ -77,7 +77,7 @@ func (d *Dialect) Frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent
 
 func (d *Dialect) auth(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (result string, err error) {
 	refuse := func(code gateway.CloseCode, result string) (string, error) {
-		err := d.core.Front().Close(ctx, c.ID, code, result)
+		err := d.core.ForceClose(ctx, c.ID, code, result)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
 			return "", fmt.Errorf("failed to close: %w", err)
 		}
@@ -162,7 +162,7 @@ func (d *Dialect) Cut(ctx context.Context, group, member string) error {
 	}
 	var errs []error
 	for _, n := range notes {
-		err := d.core.Front().Close(ctx, n.conn, gateway.ClosePolicy, "revoked")
+		err := d.core.ForceClose(ctx, n.conn, gateway.ClosePolicy, "revoked")
 		if errors.Is(err, gateway.ErrGone) {
 			err = d.drop(ctx, n)
 		}

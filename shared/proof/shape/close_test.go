@@ -1,0 +1,47 @@
+package shape
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// A close that bypasses relay.closeConn is not recorded, and on API Gateway its report then
+// confirms messages that the peer never had.
+func TestOneFunctionClosesConnections(t *testing.T) {
+	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax, Dir: root}, "./shared/relay/...", "./shared/dialect/...")
+	if err != nil || packages.PrintErrors(loaded) > 0 {
+		t.Fatal("failed to load the packages:", err)
+	}
+	var callers []string
+	for _, p := range loaded {
+		for _, f := range p.Syntax {
+			for _, decl := range f.Decls {
+				ast.Inspect(decl, func(n ast.Node) bool {
+					if id, ok := n.(*ast.Ident); ok && isFrontClose(p.TypesInfo.Uses[id]) {
+						where := p.Fset.Position(id.Pos()).String()
+						if fn, ok := decl.(*ast.FuncDecl); ok {
+							where = p.Name + "." + fn.Name.Name
+						}
+						callers = append(callers, where)
+					}
+					return true
+				})
+			}
+		}
+	}
+	if !slices.Equal(callers, []string{"relay.closeConn"}) {
+		t.Errorf("the front's Close is used in %v; call Relay.Close or Relay.ForceClose instead", callers)
+	}
+}
+
+// isFrontClose reports whether o is a method Close with a close code, of any type but the relay.
+func isFrontClose(o types.Object) bool {
+	fn, ok := o.(*types.Func)
+	return ok && fn.Name() == "Close" && strings.Contains(fn.Signature().Params().String(), "gateway.CloseCode") &&
+		!strings.HasSuffix(fn.FullName(), "relay.Relay).Close")
+}

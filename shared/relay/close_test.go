@@ -1,0 +1,61 @@
+package relay_test
+
+import (
+	"context"
+	"encoding/hex"
+	"testing"
+	"time"
+
+	"blindpost/shared/gateway"
+)
+
+// API Gateway reports code 1000 for a connection that the relay has closed. If the network of the
+// phone had vanished, what was posted to it must stay in the mailbox and cause a push.
+func TestCloseByTheRelayConfirmsNothing(t *testing.T) {
+	ctx := context.Background()
+	for name, closes := range map[string]func(s *stage, phone *line) error{
+		"admin disconnect": func(s *stage, _ *line) error {
+			_, err := s.r.ClosePeers(ctx, group, hex.EncodeToString(actors[1].pub), gateway.CloseGoingAway, "")
+			return err
+		},
+		"admin suspend": func(s *stage, _ *line) error { return s.r.Suspend(ctx, group, true) },
+		"slow reader":   func(s *stage, phone *line) error { return s.r.CloseSlowReader(ctx, phone.id, errTrouble) },
+		"answer denied": func(s *stage, phone *line) error { return s.r.AnswerDenied(ctx, phone.id) },
+		"forced": func(s *stage, phone *line) error {
+			return s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := begin(t, distributed)
+			agent, phone := s.bothOnline()
+			s.says(agent, 1, "one")
+			s.now = s.now.Add(10 * time.Second)
+			s.handled("the close", closes(s, phone))
+			if !phone.closed {
+				t.Fatal("the connection is open")
+			}
+			s.hangsUp(phone)
+			s.runJobs()
+			if n := s.waits(t, 1); n != 1 || s.pushes != 1 {
+				t.Errorf("%d messages wait, %d pushes; want 1 and 1", n, s.pushes)
+			}
+		})
+	}
+}
+
+// If the close cannot be recorded, the operator gets an error and the connection stays. A close
+// that nobody would try again happens all the same.
+func TestCloseThatCannotBeRecorded(t *testing.T) {
+	ctx := context.Background()
+	s := begin(t, distributed)
+	_, phone := s.bothOnline()
+	s.onceBefore(writes(connItem(phone)), fails)
+	n, err := s.r.ClosePeers(ctx, group, hex.EncodeToString(actors[1].pub), gateway.CloseGoingAway, "")
+	if n != 0 || err == nil || phone.closed {
+		t.Errorf("ClosePeers: %d, %v; closed: %t", n, err, phone.closed)
+	}
+	s.onceBefore(writes(connItem(phone)), fails)
+	if err := s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, ""); err != nil || !phone.closed {
+		t.Errorf("ForceClose: %v; closed: %t", err, phone.closed)
+	}
+}
