@@ -47,6 +47,8 @@ var rules = map[string]struct {
 	"failedFirstDeploymentLeavesNothing": {failedFirstDeploymentLeavesNothing, []string{"AWS::DynamoDB::Table", "AWS::Logs::LogGroup"}},
 	"machineBoots":                       {machineBoots, []string{"AWS::EC2::LaunchTemplate", "AWS::IAM::InstanceProfile"}},
 	"machineMayCallWhatItCalls":          {machineMayCallWhatItCalls, []string{"AWS::S3::Bucket", "AWS::S3::BucketPolicy"}},
+	"characterSets":                      {characterSets, []string{"AWS::EC2::SecurityGroup"}},
+	"machineHasCredits":                  {machineHasCredits, []string{"AWS::EC2::LaunchTemplate"}},
 	"oneMachine":                         {oneMachine, []string{"AWS::AutoScaling::AutoScalingGroup"}},
 	"updatesReplaceNothing":              {updatesReplaceNothing, []string{"AWS::DynamoDB::Table", "AWS::SQS::Queue", "AWS::ApiGatewayV2::Api", "AWS::SecretsManager::Secret"}},
 }
@@ -66,7 +68,6 @@ var enough = map[string]string{
 	"AWS::EC2::SubnetRouteTableAssociation": "made by the CDK's own construct",
 	"AWS::EC2::InternetGateway":             "made by the CDK's own construct",
 	"AWS::EC2::VPCGatewayAttachment":        "made by the CDK's own construct",
-	"AWS::EC2::SecurityGroup":               "TestBinaryNetwork knows every rule",
 	"AWS::EC2::EIP":                         "has nothing but its domain; oneMachine looks at what it waits for",
 	"AWS::Lambda::EventInvokeConfig":        "retries and age of what the clock asks for: TestWhatCallsTheFunctions",
 	"Custom::AWS":                           "TestProtectionComesLast reads the calls that it makes; TestEveryPermission what it may",
@@ -273,6 +274,31 @@ var planted = []struct {
 		for _, id := range []string{"BinaryGroup", "BinaryAddress"} {
 			delete(r[id].(map[string]any), "DependsOn")
 		}
+	}},
+	{"an apostrophe in a rule of a security group", "binary", "characterSets", "SecurityGroupEgress.Description", func(r map[string]any) {
+		each(r, "AWS::EC2::SecurityGroup", func(_ string, p map[string]any) {
+			list(p["SecurityGroupEgress"])[0].(map[string]any)["Description"] = "Let's Encrypt"
+		})
+	}},
+	{"a description that is too long", "plain", "characterSets", "of 256 at most", func(r map[string]any) {
+		each(r, "AWS::Lambda::Function", func(_ string, p map[string]any) { p["Description"] = strings.Repeat("x", 257) })
+	}},
+	{"a name of unknown format", "plain", "characterSets", "Add it to textFormats", func(r map[string]any) {
+		each(r, "AWS::Logs::LogGroup", func(_ string, p map[string]any) { p["LogGroupName"] = "blindpost" })
+	}},
+	{"pushes that are allowed on endpoints alone", "small", "functionsMayCallWhatTheyCall", "sns:Publish at arn:aws:sns:eu-central-1:123456789012:app/", func(r map[string]any) {
+		each(r, "AWS::IAM::Role", func(_ string, p map[string]any) {
+			for _, s := range statements(p) {
+				if slices.Contains(list(s["Action"]), any("sns:Publish")) {
+					s["Resource"] = slices.DeleteFunc(list(s["Resource"]), func(arn any) bool { return strings.Contains(flat(arn), ":app/") })
+				}
+			}
+		})
+	}},
+	{"a machine that boots without CPU credits", "binary", "machineHasCredits", "standard", func(r map[string]any) {
+		each(r, "AWS::EC2::LaunchTemplate", func(_ string, p map[string]any) {
+			p["LaunchTemplateData"].(map[string]any)["CreditSpecification"] = map[string]any{"CpuCredits": "standard"}
+		})
 	}},
 	{"variables that are too long", "plain", "quotas", "4 KB", func(r map[string]any) {
 		each(r, "AWS::Lambda::Function", func(id string, p map[string]any) {

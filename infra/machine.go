@@ -86,16 +86,16 @@ func (r *relay) newMachine(vpc awsec2.Vpc, role awsiam.Role, userData string) aw
 		Vpc: vpc, Description: str("Blindpost: the binary front"), AllowAllOutbound: jsii.Bool(false),
 	})
 	tcp := func(port float64) awsec2.Port { return awsec2.Port_Tcp(jsii.Number(port)) }
-	group.AddIngressRule(awsec2.Peer_AnyIpv4(), tcp(clientPort), str("clients, and Let's Encrypt"), nil)
+	group.AddIngressRule(awsec2.Peer_AnyIpv4(), tcp(clientPort), str("clients, and ACME validation"), nil)
 	group.AddIngressRule(awsec2.Peer_AnyIpv4(), tcp(callbackPort), str("functions, which show a secret"), nil)
-	group.AddEgressRule(awsec2.Peer_AnyIpv4(), tcp(443), str("AWS, and Let's Encrypt"), nil)
+	group.AddEgressRule(awsec2.Peer_AnyIpv4(), tcp(443), str("AWS, and the ACME server"), nil)
 	profile := awsiam.NewCfnInstanceProfile(r.Stack, str("BinaryProfile"), &awsiam.CfnInstanceProfileProps{Roles: &[]any{role.RoleName()}})
 	return awsec2.NewCfnLaunchTemplate(r.Stack, str("BinaryMachine"), &awsec2.CfnLaunchTemplateProps{
 		LaunchTemplateData: &awsec2.CfnLaunchTemplate_LaunchTemplateDataProperty{
 			ImageId:      str(binarySystem),
 			InstanceType: str(declared.BinaryMachine.Of(r.Values)),
-			// More than its share of the processor costs nothing this way: it gets slower.
-			CreditSpecification: &awsec2.CfnLaunchTemplate_CreditSpecificationProperty{CpuCredits: str("standard")},
+			// In standard mode a T4g instance starts without CPU credits, and would boot at its baseline.
+			CreditSpecification: &awsec2.CfnLaunchTemplate_CreditSpecificationProperty{CpuCredits: str("unlimited")},
 			IamInstanceProfile:  &awsec2.CfnLaunchTemplate_IamInstanceProfileProperty{Arn: profile.AttrArn()},
 			MetadataOptions: &awsec2.CfnLaunchTemplate_MetadataOptionsProperty{
 				HttpTokens: str("required"), HttpPutResponseHopLimit: jsii.Number(1),

@@ -59,7 +59,6 @@ func machineBoots(t testing.TB, name string, tm *template) (looked int) {
 		m.want(t, map[string]string{
 			"LaunchTemplateData.MetadataOptions.HttpTokens":                   "required",
 			"LaunchTemplateData.MetadataOptions.HttpPutResponseHopLimit":      "1",
-			"LaunchTemplateData.CreditSpecification.CpuCredits":               "standard",
 			"LaunchTemplateData.BlockDeviceMappings.0.Ebs.Encrypted":          "true",
 			"LaunchTemplateData.BlockDeviceMappings.0.Ebs.VolumeType":         "gp3",
 			"LaunchTemplateData.NetworkInterfaces.0.Groups":                   `[{"Fn::GetAtt":["` + longID(t, tm, "BinaryMachineGroup") + `","GroupId"]}]`,
@@ -83,6 +82,20 @@ func machineBoots(t testing.TB, name string, tm *template) (looked int) {
 					t.Errorf("%s: %s needs %s, which the machine is not told", name, file, word)
 				}
 			}
+		}
+	}
+	return looked
+}
+
+func TestMachineHasCredits(t *testing.T) { judge(t, machineHasCredits) }
+
+// machineHasCredits: a T4g instance gets no launch credits in standard mode, so a nano would boot
+// on 5 % of its processors. The mode is named, because an account can change the default.
+func machineHasCredits(t testing.TB, name string, tm *template) (looked int) {
+	for id, m := range tm.ofType("AWS::EC2::LaunchTemplate") {
+		looked++
+		if mode := m.at("LaunchTemplateData.CreditSpecification.CpuCredits"); mode != "unlimited" {
+			t.Errorf("%s: %s has the credit mode %q, want unlimited", name, id, mode)
 		}
 	}
 	return looked

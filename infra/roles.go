@@ -3,6 +3,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
@@ -102,7 +103,9 @@ func (r *relay) pushPermissions() []permission {
 	}
 	return append(all,
 		permission{[]string{"sns:CreatePlatformEndpoint"}, apps},
-		permission{[]string{"sns:Publish", "sns:GetEndpointAttributes", "sns:SetEndpointAttributes", "sns:DeleteEndpoint"}, endpoints},
+		// IAM has no resource type for an endpoint. By several reports SNS authorizes these
+		// against the application's ARN; AWS does not document it, so both are granted.
+		permission{[]string{"sns:Publish", "sns:GetEndpointAttributes", "sns:SetEndpointAttributes", "sns:DeleteEndpoint"}, slices.Concat(apps, endpoints)},
 	)
 }
 

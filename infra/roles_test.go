@@ -82,7 +82,9 @@ func TestEveryPermission(t *testing.T) {
 		"cloudformation:SignalResource ${AWS::StackId}"
 	full["SweeperRole"] += "sns:CreatePlatformEndpoint " + sns + "app/APNS/skald.ios|sns:CreatePlatformEndpoint " + sns + "app/GCM/skald"
 	for _, action := range []string{"Publish", "GetEndpointAttributes", "SetEndpointAttributes", "DeleteEndpoint"} {
-		full["SweeperRole"] += "|sns:" + action + " " + sns + "endpoint/APNS/skald.ios/*|sns:" + action + " " + sns + "endpoint/GCM/skald/*"
+		for _, resource := range []string{"app/APNS/skald.ios", "app/GCM/skald", "endpoint/APNS/skald.ios/*", "endpoint/GCM/skald/*"} {
+			full["SweeperRole"] += "|sns:" + action + " " + sns + resource
+		}
 	}
 
 	check := func(t *testing.T, tm *template, want map[string]string) {

@@ -118,7 +118,8 @@ func uses(tm *template) []use {
 	for _, variable := range []string{"BLINDPOST_SNS_IOS_ARN", "BLINDPOST_SNS_ANDROID_ARN"} {
 		if app := tm.resources["Sweeper"].at("Environment.Variables." + variable); app != "" {
 			all = append(all,
-				use{pusher, reflect.TypeFor[sns.API](), app, []string{"GetEndpointAttributes", "SetEndpointAttributes", "DeleteEndpoint", "Publish"}},
+				// IAM has no resource type for an endpoint: SNS may authorize against either ARN.
+				use{pusher, reflect.TypeFor[sns.API](), app, nil},
 				use{pusher, reflect.TypeFor[sns.API](), strings.Replace(app, ":app/", ":endpoint/", 1) + "/some-id", []string{"CreatePlatformEndpoint"}})
 		}
 	}
