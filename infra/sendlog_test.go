@@ -38,12 +38,14 @@ func TestSendLog(t *testing.T) {
 	}
 	write(t, filepath.Join(dir, "journal"), journal.String())
 	write(t, filepath.Join(dir, "journalctl"), "#!/bin/sh\nafter=0\nfor a; do case $a in --after-cursor=*) after=${a#*=} ;; esac; done\nexec tail -n +$((after + 1)) "+dir+"/journal\n")
-	// The first call fails.
+	// Calls fail while this file exists: how many a run makes depends on when the signal arrives.
+	outage := filepath.Join(dir, "outage")
+	write(t, outage, "")
 	write(t, filepath.Join(dir, "aws"), `#!/bin/sh
 cd `+dir+`
+[ ! -e outage ] || exit 254
 echo call >>calls
 n=$(wc -l <calls)
-[ $n -gt 1 ] || exit 254
 echo "$1 $2 $3 $4 $5 $6" >>args
 for a; do last=$a; done
 cp "${last#file://}" sent.$n
@@ -81,6 +83,9 @@ cp "${last#file://}" sent.$n
 	run()
 	if sent, _ := filepath.Glob(filepath.Join(dir, "sent.*")); len(sent) != 0 {
 		t.Errorf("the call failed, and there is %v", sent)
+	}
+	if err := os.Remove(outage); err != nil {
+		t.Fatal(err)
 	}
 	run()
 	run() // nothing is left
