@@ -45,7 +45,7 @@ func (r *relay) newAlarms() {
 		}
 	}
 	add := func(id, description string, m awscloudwatch.IMetric, above float64) {
-		if declared.Alarms.Of(r.Values) != "all" && onlyWithAll[id] {
+		if r.alarms() != "all" && onlyWithAll[id] {
 			return
 		}
 		alarm(id, &awscloudwatch.AlarmProps{

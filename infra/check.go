@@ -18,6 +18,16 @@ type complaints []error
 
 func (c *complaints) add(format string, args ...any) { *c = append(*c, fmt.Errorf(format, args...)) }
 
+// warnOfDefaults notes defaults that are written out where another value would be refused.
+func (s *settings) warnOfDefaults() {
+	if s.IsSet(declared.AelosController) && isDefault(s, declared.AelosController) && !s.IsSet(declared.AelosSecretARN) {
+		s.warn(declared.AelosController.Name, "Aelos is off without blindpost:aelos-secret-arn")
+	}
+	if s.IsSet(declared.MaxLiveFrame) && isDefault(s, declared.MaxLiveFrame) && s.allFronts() == nil {
+		s.warn(declared.MaxLiveFrame.Name, fmt.Sprintf("API Gateway is the only front, and carries frames of %dKiB", functions.MaxFrame>>10))
+	}
+}
+
 // check finds settings that contradict each other.
 func (s *settings) check() error {
 	var c complaints
@@ -61,7 +71,7 @@ func (s *settings) inZone(domain string) bool {
 
 func (s *settings) checkBinaryFront(c *complaints) {
 	aelos := declared.AelosSecretARN.Of(s.Values) != ""
-	if !aelos && (declared.AelosPath.Of(s.Values) != "" || s.Values.IsSet(declared.AelosController)) {
+	if !aelos && (declared.AelosPath.Of(s.Values) != "" || !isDefault(s, declared.AelosController)) {
 		c.add("blindpost:aelos-path and blindpost:aelos-controller are of no use without blindpost:aelos-secret-arn")
 	}
 	if aelos && s.allFronts() == nil && !declared.Edge.Of(s.Values) {
@@ -89,7 +99,7 @@ func (s *settings) checkAlarms(c *complaints) {
 	if email && topic {
 		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn exclude each other")
 	}
-	if declared.Alarms.Of(s.Values) == "none" && (email || topic) {
+	if s.alarms() == "none" && (email || topic) {
 		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn are of no use without blindpost:alarms")
 	}
 }
@@ -115,7 +125,7 @@ func (s *settings) checkFunctions(c *complaints) {
 		for setting, text := range s.told(name, samples) {
 			errs = append(errs, v.Set("", contextKey, setting, text))
 		}
-		err := errors.Join(append(errs, functions.Check(v, readers[name]))...)
+		err := errors.Join(append(errs, functions.Check(v.WithoutDefaults(), readers[name]))...)
 		if err != nil && !said[err.Error()] {
 			said[err.Error()] = true
 			c.add("%w", err)

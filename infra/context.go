@@ -13,6 +13,13 @@ import (
 	declared "blindpost/shared/settings"
 )
 
+// retiredKeys configured the binary front when it was a Fargate task. Released cdk.json files have them.
+var retiredKeys = map[string]string{
+	"binary-cpu":             "the binary front is an EC2 instance, whose size is blindpost:binary-machine",
+	"binary-memory":          "the binary front is an EC2 instance, whose size is blindpost:binary-machine",
+	"binary-certificate-arn": "the binary front gets its certificate from Let's Encrypt",
+}
+
 // readContext reads the settings out of the whole context of an app, which has
 // feature flags and cached look-ups too. An unknown
 // key with our prefix is an error, so that a typing mistake is noticed.
@@ -22,16 +29,26 @@ func readContext(context any) (*settings, error) {
 		return nil, fmt.Errorf("failed to read the context: it is a %T", context)
 	}
 	v := declared.For(declared.Stack, contextKey)
+	s := &settings{Values: v}
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		name, ours := strings.CutPrefix(key, contextKey(""))
 		if !ours {
 			continue
 		}
+		if why, retired := retiredKeys[name]; retired {
+			s.warn(name, why)
+			continue
+		}
 		text, err := contextText(all[key])
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", key, err))
-		} else if _, err = v.Lookup(name); err != nil || text != "" { // "" is as good as not set
+			continue
+		}
+		if name == declared.Fronts.Name {
+			text = strings.Join(strings.Fields(text), ",") // a release took spaces between them too
+		}
+		if _, err = v.Lookup(name); err != nil || text != "" { // "" is as good as not set
 			errs = append(errs, v.Set("", contextKey, name, text))
 		}
 	}
@@ -39,7 +56,7 @@ func readContext(context any) (*settings, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	s := &settings{Values: v}
+	s.warnOfDefaults()
 	if err := s.readAttestation(); err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func (s *settings) told(name string, a addresses) map[string]string {
 	fronts := s.allFronts()
 	if fronts != nil {
 		told[declared.Fronts.Name] = strings.Join(fronts, ",")
-	} else if !s.Values.IsSet(declared.MaxLiveFrame) {
+	} else if isDefault(s, declared.MaxLiveFrame) {
 		told[declared.MaxLiveFrame.Name] = strconv.Itoa(functions.MaxFrame>>10) + "KiB" // the default is beyond API Gateway
 	}
 	return told

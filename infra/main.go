@@ -35,6 +35,10 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	// Not as annotations: `cdk synth --strict` fails on those.
+	for _, warning := range settings.warnings {
+		fmt.Fprintln(os.Stderr, "blindpost: warning:", warning)
+	}
 	if err := build(".", settings.goarch(), declared.BinaryFront.Of(settings.Values)); err != nil {
 		return err
 	}

@@ -17,6 +17,8 @@ type settings struct {
 
 	attestation      attest.Demand
 	attestationRoots []byte // PEM, nil for none
+
+	warnings []string // about keys that are accepted and have no effect
 }
 
 // retentions are the useful ones of the times that CloudWatch offers.
@@ -44,6 +46,23 @@ func (s *settings) goarch() string {
 	return "arm64"
 }
 
+// alarms is none, few or all. A destination for alarms implies few, as it did when that was the default.
+func (s *settings) alarms() string {
+	if !s.IsSet(declared.Alarms) && (s.IsSet(declared.AlarmEmail) || s.IsSet(declared.AlarmTopicARN)) {
+		return "few"
+	}
+	return declared.Alarms.Of(s.Values)
+}
+
+// isDefault reports whether a setting has its default value, written out or not.
+func isDefault[T comparable](s *settings, key declared.Key[T]) bool {
+	return key.Of(s.Values) == key.Of(declared.Defaults())
+}
+
+func (s *settings) warn(key, why string) {
+	s.warnings = append(s.warnings, contextKey(key)+" has no effect: "+why)
+}
+
 // pushSecrets are the ARNs of the credentials for push.
 func (s *settings) pushSecrets() []string {
 	return slices.DeleteFunc([]string{
@@ -56,7 +75,7 @@ func (s *settings) pushSecrets() []string {
 // AWS needs one, because it may hang, and because its key is not for the function that reads
 // the frames of strangers.
 func (s *settings) jobsQueue() bool {
-	return declared.JobsQueue.Of(s.Values) || declared.Alarms.Of(s.Values) != "none" || declared.Dashboard.Of(s.Values) ||
+	return declared.JobsQueue.Of(s.Values) || s.alarms() != "none" || declared.Dashboard.Of(s.Values) ||
 		len(s.pushSecrets()) > 0 || s.Values.IsSet(declared.PushGateway)
 }
 

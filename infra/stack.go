@@ -76,7 +76,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 		r.newBinaryFront(code.front)
 	}
 	r.newFront()
-	if declared.Alarms.Of(s.Values) != "none" {
+	if s.alarms() != "none" {
 		r.newAlarms()
 	}
 	if declared.Dashboard.Of(s.Values) {

@@ -37,7 +37,7 @@ var (
 	SNSIOS     = declare(pushes, platform("APNS|APNS_SANDBOX", "APNS"), "sns-ios-arn", "", "platform application for APNs. CloudFormation cannot make one: it is made by hand, once. Without it and without push-apns-key-arn, no iPhone is woken", readBy(Message|Sweeper|Stack))
 	SNSAndroid = declare(pushes, platform("GCM", "GCM"), "sns-android-arn", "", "platform application for FCM", readBy(Message|Sweeper|Stack))
 
-	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 10 metrics, at $1.00 a month where these are not the 10 that are free in an account; all: 13 on 15, with edge 14 on 16. The binary front adds one")
+	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 10 metrics, at $1.00 a month where these are not the 10 that are free in an account; all: 13 on 15, with edge 14 on 16. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
 	Dashboard     = declare(alarms, boolean, "dashboard", "false", "make a dashboard, at $3.00 a month where it is not one of the 3 that are free in an account")
 	AlarmEmail    = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "alarm-email", "", "address to which alarms are sent. AWS first sends it a mail to confirm")
 	AlarmTopicARN = declare(alarms, shaped("ARN of a topic", `arn:[a-z-]+:sns:[a-z0-9-]+:\d{12}:[A-Za-z0-9_-]+`), "alarm-topic-arn", "", "existing topic to which alarms are sent, instead of alarm-email. Its policy must allow cloudwatch.amazonaws.com to publish")
