@@ -31,6 +31,9 @@ const (
 
 	attrUnheard = "uw" // the number of the frame for which a push was sent last because of silence
 
+	attrAcks       = "ak" // attrEpoch, if that connection acknowledges what it receives
+	attrAckOverdue = "ao" // the number of the last frame that it has not acknowledged in time
+
 	attrDialect = "x." // prefix of the attributes of the dialect
 )
 
@@ -83,11 +86,13 @@ const (
 	recDrained       = "lp" // the last number of what waited that was posted
 	recDrainPaused   = "lw" // the mark whose confirmation the drain waits for
 	recClosed        = "cl" // 1 when we close the connection
+	recAcks          = "ak" // 1 when the peer acknowledges what it receives
+	recEnvelope      = "en" // the number of the last envelope that is known to be handled
 )
 
 // recOptional are those of the record that it does not always have. Those of the keeper
 // are not among them: any handler may write these.
 var recOptional = []string{
 	recGroup, recMember, recEpoch, recRole, recLane, recAdmitted, recPrivate, recMessagesStart, recMessages,
-	recControlStart, recControl, recCounted, recAfter, recDone, recLeft, recDrained, recDrainPaused,
+	recControlStart, recControl, recCounted, recAfter, recDone, recLeft, recDrained, recDrainPaused, recAcks,
 }

@@ -76,6 +76,10 @@ type Conn struct {
 	// lane is that of the member when this connection joined.
 	lane string
 
+	// acks and envelope: see Acknowledges and LastEnvelope.
+	acks     bool
+	envelope int64
+
 	// closed says that we close the connection; see Relay.Close.
 	closed bool
 	// kept is the record as it was read; see Kept.
@@ -202,6 +206,12 @@ func (c *Conn) attrs() table.Attrs {
 	if c.Admitted {
 		a[recAdmitted] = table.Number(1)
 	}
+	if c.acks {
+		a[recAcks] = table.Number(1)
+	}
+	if c.envelope != 0 {
+		a[recEnvelope] = table.Number(c.envelope)
+	}
 	putWindow(a, c.messages, recMessagesStart, recMessages)
 	putWindow(a, c.control, recControlStart, recControl)
 	if c.counted != "" {
@@ -241,6 +251,8 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		memberLeft: a[recLeft].Num() == 1,
 		lane:       a[recLane].Str(),
 		Drain:      Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},
+		acks:       a[recAcks].Num() == 1,
+		envelope:   a[recEnvelope].Num(),
 		kept:       a,
 		closed:     a[recClosed].Num() == 1,
 	}

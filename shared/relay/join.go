@@ -19,6 +19,9 @@ type Joining struct {
 	Conds []table.Cond
 	// Change is written by the same operation.
 	Change MemberChange
+	// Acknowledges says that the peer acknowledges what it receives, so that neither pongs nor
+	// signs of life confirm anything.
+	Acknowledges bool
 }
 
 // Joined is the outcome of a join.
@@ -46,6 +49,7 @@ func (r *Relay) Join(ctx context.Context, c *Conn, j Joining) (Joined, error) {
 	}
 	before := *c
 	c.joins(m)
+	c.acks = j.Acknowledges
 	// The record comes first: if we die in between, the end of the connection finds
 	// which member leaves, and lets it leave only if the member item names c.
 	if err := r.SaveConn(ctx, c); err != nil {
@@ -65,6 +69,10 @@ func (r *Relay) Join(ctx context.Context, c *Conn, j Joining) (Joined, error) {
 	default:
 		// A removal must close it too, until the Close below has worked.
 		op.Set[attrPrevious] = table.String(string(m.Conn))
+	}
+	if c.acks {
+		op.Set[attrAcks] = table.Number(c.Epoch)
+		op.Remove = append(op.Remove, attrAckOverdue)
 	}
 	j.Change.apply(&op)
 	old, err := r.table.Write(ctx, op)

@@ -111,6 +111,9 @@ func (r *Relay) reachable(ctx context.Context, m *Member) (bool, error) {
 	if err != nil || !connected {
 		return connected, err
 	}
+	if m.Acknowledges() {
+		return r.acksInTime(ctx, m)
+	}
 	if r.distributed {
 		c, err := r.LoadConn(ctx, m.Conn)
 		return c == nil || !r.awaits(c) || !r.confirmer(c.Group).Silent(c), err

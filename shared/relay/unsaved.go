@@ -41,6 +41,8 @@ type unsavedConn struct {
 	messages, control rate.Window // what was counted
 	// inTurn says that the frames of the connection before are handled.
 	inTurn bool
+	// envelope is the number of the last envelope that was handled.
+	envelope int64
 }
 
 func (u *unsavedConn) window(control bool) *rate.Window {
@@ -91,6 +93,12 @@ func (u *unsaved) turnCame(id gateway.Conn) {
 	u.get(id).inTurn = true
 }
 
+func (u *unsaved) envelopeHandled(id gateway.Conn, number int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.get(id).envelope = number
+}
+
 // complete adds what is not written to a connection that was read.
 func (u *unsaved) complete(c *Conn) {
 	u.mu.Lock()
@@ -101,6 +109,7 @@ func (u *unsaved) complete(c *Conn) {
 	}
 	c.messages.Add(known.messages)
 	c.control.Add(known.control)
+	c.envelope = max(c.envelope, known.envelope)
 	if known.inTurn {
 		c.after = ""
 	}

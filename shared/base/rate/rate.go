@@ -76,6 +76,16 @@ func (m *Memory[K]) Take(k K, now time.Time, n, limit int64) bool {
 	return w.Take(now, n, limit)
 }
 
+// Left is how long the window of k still lasts, 0 if there is none.
+func (m *Memory[K]) Left(k K, now time.Time) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if w := m.of[k]; w != nil && !w.Over(now) {
+		return w.Left(now)
+	}
+	return 0
+}
+
 // Forget deletes the windows of what has ended.
 func (m *Memory[K]) Forget(keys ...K) {
 	m.mu.Lock()

@@ -53,9 +53,9 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, a *skaldpb.Auth) (boo
 	}
 	switch role {
 	case roleAgent:
-		return d.authAgent(ctx, c, pub)
+		return d.authAgent(ctx, c, pub, a.GetAcks())
 	case roleClient:
-		return d.authClient(ctx, c, a.GetClient())
+		return d.authClient(ctx, c, a.GetClient(), a.GetAcks())
 	default:
 		return false, d.authPairing(ctx, c, a.GetPairing())
 	}
@@ -71,7 +71,7 @@ func claimedNamespace(a *skaldpb.Auth) []byte {
 
 // authAgent admits the owner of a namespace, which is created here if it does
 // not exist (section 4.1).
-func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, pub []byte) (bool, error) {
+func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, pub []byte, acks bool) (bool, error) {
 	namespace := namespaceID(pub)
 	group, key := groupOf(namespace), hex.EncodeToString(pub)
 	release, err := d.core.Hold(ctx, group, key)
@@ -128,7 +128,7 @@ func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, pub []byte) (boo
 		if root.Key != key {
 			return false, d.refuse(ctx, c, roleAgent, codeNotFound, "the namespace belongs to another key")
 		}
-		joined, err := d.core.Join(ctx, c, relay.Joining{Member: root})
+		joined, err := d.core.Join(ctx, c, relay.Joining{Member: root, Acknowledges: acks})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an agent changed during its join") {
 			continue
 		}
@@ -181,7 +181,7 @@ func (d *Dialect) createNamespace(ctx context.Context, group, key string) (*rela
 }
 
 // authClient admits an authorised client (section 4.3).
-func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, a *skaldpb.AuthClient) (bool, error) {
+func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, a *skaldpb.AuthClient, acks bool) (bool, error) {
 	if len(a.GetNamespaceId()) != keySize {
 		return false, d.refuse(ctx, c, roleClient, codeBadRequest, "a namespace id has 32 bytes")
 	}
@@ -219,6 +219,8 @@ func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, a *skaldpb.Auth
 			Member: m,
 			Conds:  []table.Cond{relay.IfState(stateAuthorised)},
 			Change: d.endpoint(a),
+
+			Acknowledges: acks,
 		})
 		if over, ok := errors.AsType[*relay.QuotaError](err); ok {
 			return false, d.refuse(ctx, c, roleClient, codeRateLimited, over.Error())
@@ -257,7 +259,9 @@ func (d *Dialect) namespace(ctx context.Context, group string) (*relay.Member, e
 // again after a crash before that is handled again, a later one is ignored.
 func (d *Dialect) welcome(ctx context.Context, c *relay.Conn, namespace []byte, self *relay.Member, joined relay.Joined) error {
 	d.core.Observer().Authenticated(d.Name(), c.Role, "ok")
-	if err := d.reply(ctx, c, authOk(namespace)); err != nil {
+	ok := authOk(namespace)
+	ok.GetAuthOk().Acks = c.Acknowledges()
+	if err := d.reply(ctx, c, ok); err != nil {
 		return err
 	}
 	if c.Role == roleAgent {

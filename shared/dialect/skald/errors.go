@@ -50,9 +50,18 @@ func peerOffline(pub []byte) *skaldpb.RelayFrame {
 	}}
 }
 
-// reply sends a frame to the peer of this connection. A connection that is gone is no
-// error: its Disconnect follows.
+// reply answers the frame, or the entry of an envelope, that is being handled.
 func (d *Dialect) reply(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame) error {
+	if e := entryOf(ctx, c); e != nil {
+		e.result.Answer = f
+		return nil
+	}
+	return d.post(ctx, c, f)
+}
+
+// post sends a frame to the peer of this connection. A connection that is gone is no
+// error: its Disconnect follows.
+func (d *Dialect) post(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame) error {
 	out, err := encode(f)
 	if err != nil {
 		return err
@@ -69,9 +78,11 @@ func (d *Dialect) reply(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFram
 
 // fail answers an authenticated peer with an Error. The connection stays.
 func (d *Dialect) fail(ctx context.Context, c *relay.Conn, code, message string) error {
-	return d.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Error{
-		Error: &skaldpb.Error{Code: code, Message: message},
-	}})
+	return d.reply(ctx, c, errorFrame(code, message))
+}
+
+func errorFrame(code, message string) *skaldpb.RelayFrame {
+	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Error{Error: &skaldpb.Error{Code: code, Message: message}}}
 }
 
 // refuse answers with an AuthError and closes (section 12).

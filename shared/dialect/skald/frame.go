@@ -61,7 +61,11 @@ func (d *Dialect) readLimit(c *relay.Conn) int64 {
 	if !c.Joined() {
 		return d.lim().MaxFrame // a connection for pairing
 	}
-	return max(d.lim().MaxFrame, d.lim().MaxLiveFrame)
+	limit := max(d.lim().MaxFrame, d.lim().MaxLiveFrame)
+	if c.Acknowledges() {
+		return max(limit, minAckedReadLimit)
+	}
+	return limit
 }
 
 // nextFrame handles a frame of an authenticated peer (section 13).
@@ -77,9 +81,19 @@ func (d *Dialect) nextFrame(ctx context.Context, c *relay.Conn, e gateway.FrameE
 		return "undecodable", d.reject(ctx, c, "the frame cannot be decoded")
 	}
 	size := int64(len(e.Data))
-	if f.GetMessage() != nil {
+	switch {
+	case f.GetMessage() != nil:
 		return "message", d.message(ctx, c, &f, size)
+	case c.Acknowledges() && f.GetFrame() == nil && (f.GetAck() != 0 || f.GetEnvelope() != nil):
+		return d.ackedFrame(ctx, c, &f, e.ID)
+	case c.Acknowledges() && f.GetAuth() != nil:
+		return "auth", nil // a proxy has repeated it
 	}
+	return d.command(ctx, c, &f, size)
+}
+
+// command handles a frame that is no message.
+func (d *Dialect) command(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, size int64) (kind string, _ error) {
 	if size > d.lim().MaxFrame {
 		return "oversize", d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than allowed")
 	}
@@ -100,6 +114,9 @@ func (d *Dialect) nextFrame(ctx context.Context, c *relay.Conn, e gateway.FrameE
 	case nil:
 		return "empty", d.reject(ctx, c, "the frame is empty")
 	default:
+		if entryOf(ctx, c) != nil {
+			return "relay_only", d.reject(ctx, c, "this frame is the relay's")
+		}
 		return "relay_only", nil // only the relay may send it: ignored
 	}
 }
@@ -116,7 +133,7 @@ func (d *Dialect) limited(ctx context.Context, c *relay.Conn, handle func() erro
 		return err
 	}
 	if !ok {
-		return d.fail(ctx, c, codeRateLimited, "too many frames on this connection")
+		return d.tooFast(ctx, c, d.core.ControlBudgetIn(c), "too many frames on this connection")
 	}
 	return handle()
 }
@@ -143,6 +160,9 @@ func (d *Dialect) delayed(ctx context.Context, c *relay.Conn, handle func() erro
 func (d *Dialect) control(ctx context.Context, c *relay.Conn, within func(context.Context, *relay.Conn, func() error) error, handle func() error) error {
 	if c.Role != roleAgent {
 		return d.reject(ctx, c, "this frame is for the agent")
+	}
+	if entryOf(ctx, c) != nil {
+		return within(ctx, c, handle) // the number of its envelope keeps it from coming again
 	}
 	if sometimes.True(c.WasDone(), "skald: a control frame comes again") {
 		return nil

@@ -1,6 +1,9 @@
 package skald
 
-import "blindpost/shared/relay"
+import (
+	"blindpost/shared/relay"
+	"blindpost/shared/relay/mailbox"
+)
 
 // Labels are the words of this dialect in metrics.
 func Labels() relay.Labels {
@@ -10,8 +13,8 @@ func Labels() relay.Labels {
 		Refusals: []string{codeChallengeTimeout, codeInvalidSignature, codeUnauthorized, codeNotFound,
 			codePairingClosed, codeRateLimited, codePayloadTooLarge, codeBadRequest},
 		Frames: []string{"auth", "authorize", "pairing_start", "pairing_stop", "message", "presence_request", "pipe_auth",
-			"relay_only", "text", "oversize", "undecodable", "empty"},
+			"relay_only", "text", "oversize", "undecodable", "empty", "envelope", "ack"},
 		Drops: []string{codeRateLimited, "too_large"},
-		Jobs:  []string{jobTimeout, jobLinger, jobList},
+		Jobs:  []string{jobTimeout, jobLinger, jobList, mailbox.JobAckTimeout},
 	}
 }

@@ -23,57 +23,99 @@ func (d *Dialect) Recipient(e gateway.FrameEvent) string {
 	return hex.EncodeToString(f.GetMessage().GetPeer())
 }
 
+// errOverBudget says that a message is over the per-minute limit.
+var errOverBudget = errors.New("too many messages on this connection")
+
 // message routes a message to its recipient (section 6).
 func (d *Dialect) message(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, size int64) error {
 	m := f.GetMessage()
 	if !c.Joined() {
 		return d.reject(ctx, c, "this connection was for pairing")
 	}
-	ok, err := d.core.TakeMessage(ctx, c)
-	if err != nil {
-		return err
-	}
 	class, limit := relay.ClassStored, d.lim().MaxFrame
 	if m.GetLive() {
 		class, limit = relay.ClassLive, d.lim().MaxLiveFrame
 	}
-	switch {
-	case !ok:
-		d.core.Observer().Dropped(class, codeRateLimited, 1)
-		return d.fail(ctx, c, codeRateLimited, "too many messages on this connection")
-	case size > limit:
-		d.core.Observer().Dropped(class, "too_large", 1)
-		return d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than allowed")
-	case len(m.GetPeer()) != keySize:
-		return d.fail(ctx, c, codeBadRequest, "a public key has 32 bytes")
-	case len(m.GetNonce()) != aeadNonceSize:
-		return d.fail(ctx, c, codeBadRequest, "a nonce has 12 bytes")
-	case len(m.GetCiphertext()) == 0:
-		return d.fail(ctx, c, codeBadRequest, "a message has a ciphertext")
+	code, fault := messageFault(m, size, limit)
+	var err error
+	e := entryOf(ctx, c)
+	if e != nil && e.order != nil && code == "" {
+		e.order.Charge = func() error { return d.charge(ctx, c) } // the mailbox knows whether it is a copy
+	} else {
+		err = d.charge(ctx, c)
 	}
-	return d.route(ctx, c, f, class)
+	switch {
+	case err != nil:
+	case code != "":
+		if code == codePayloadTooLarge {
+			d.core.Observer().Dropped(class, "too_large", 1)
+		}
+		return d.fail(ctx, c, code, fault)
+	default:
+		err = d.route(ctx, c, f, class, e)
+	}
+	if !errors.Is(err, errOverBudget) {
+		return err
+	}
+	if e == nil || class == relay.ClassLive { // else it is sent again
+		d.core.Observer().Dropped(class, codeRateLimited, 1)
+	}
+	return d.tooFast(ctx, c, d.core.MessageBudgetIn(c), errOverBudget.Error())
+}
+
+// charge takes a message from the budget of a connection, or returns errOverBudget.
+func (d *Dialect) charge(ctx context.Context, c *relay.Conn) error {
+	ok, err := d.core.TakeMessage(ctx, c)
+	if err == nil && !ok {
+		return errOverBudget
+	}
+	return err
+}
+
+// messageFault returns the error for a message that is too large or malformed; no code if it is neither.
+func messageFault(m *skaldpb.Message, size, limit int64) (code, text string) {
+	switch {
+	case size > limit:
+		return codePayloadTooLarge, "the frame is larger than allowed"
+	case len(m.GetPeer()) != keySize:
+		return codeBadRequest, "a public key has 32 bytes"
+	case len(m.GetNonce()) != aeadNonceSize:
+		return codeBadRequest, "a nonce has 12 bytes"
+	case len(m.GetCiphertext()) == 0:
+		return codeBadRequest, "a message has a ciphertext"
+	}
+	return "", ""
 }
 
 // route hands a message to its recipient. It encodes the frame again: the bytes of the sender could
 // hold more than our decoder has kept, such as a second peer for a decoder that takes the first.
-func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, class relay.Class) (err error) {
+func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, class relay.Class, e *entry) (err error) {
 	m := f.GetMessage()
 	peer := [keySize]byte(m.GetPeer())
 	if m.Peer, err = hex.AppendDecode(m.Peer[:0], []byte(c.Member)); err != nil { // the authenticated sender
 		return err
 	}
 	f.ProtoReflect().SetUnknown(nil) // a later version may know them as frames of the relay
+	f.Envelope, f.Ack, f.Results, f.Delivery = nil, 0, nil, nil
 	frame, err := encode(f)
 	if err != nil {
 		return err
 	}
-	result, err := d.Send(ctx, &mailbox.Letter{
+	letter := &mailbox.Letter{
 		Sender: c,
 		To:     string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])),
 		Class:  class,
 		Frame:  frame,
 		Admit:  mayReceive,
-	})
+	}
+	if e != nil {
+		letter.Order = e.order
+	}
+	result, err := d.Send(ctx, letter)
+	if e != nil && (errors.Is(err, mailbox.ErrOutOfOrder) || err == nil && result == relay.Stale) {
+		e.result.Retry = true
+		return nil
+	}
 	if over, ok := errors.AsType[*relay.QuotaError](err); ok {
 		code := codeQueueFull
 		if over.After > 0 {
@@ -106,14 +148,6 @@ func mayReceive(m *relay.Member) bool {
 	return m.Role == roleAgent || m.State == stateAuthorised
 }
 
-// cutOff closes the connection of a member that was removed.
-func (d *Dialect) cutOff(ctx context.Context, c *relay.Conn) error {
-	if err := d.fail(ctx, c, codeUnauthorized, "the client is not authorised"); err != nil {
-		return err
-	}
-	return d.close(ctx, c, gateway.ClosePolicy, codeUnauthorized)
-}
-
 // presenceRequest answers with the connected members, the requester included
 // (section 7).
 func (d *Dialect) presenceRequest(ctx context.Context, c *relay.Conn) error {
@@ -125,7 +159,7 @@ func (d *Dialect) presenceRequest(ctx context.Context, c *relay.Conn) error {
 		return err
 	}
 	if !ok {
-		return d.fail(ctx, c, codeRateLimited, "too many messages on this connection")
+		return d.tooFast(ctx, c, d.core.MessageBudgetIn(c), errOverBudget.Error())
 	}
 	self, err := d.core.Self(ctx, c)
 	if err != nil {

@@ -169,11 +169,14 @@ func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, _ gateway.ConnectE
 	}, nil
 }
 
-// Job closes connections that have taken too long, see jobTimeout and jobLinger, and finishes
-// lists.
+// Job closes connections that have taken too long, see jobTimeout and jobLinger, finishes
+// lists, and looks for acknowledgements.
 func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
-	if j.Kind == d.Name()+"."+jobList {
+	switch j.Kind {
+	case d.Name() + "." + jobList:
 		return d.Resume(ctx, string(j.Body))
+	case d.Name() + "." + mailbox.JobAckTimeout:
+		return d.AckTimeout(ctx, j)
 	}
 	c, err := d.core.LoadConn(ctx, gateway.Conn(j.Body))
 	switch {

@@ -11,7 +11,7 @@ const (
 	attrOwed      = "on"   // how many notices are in the lane
 
 	attrFence     = "f." // prefix of the fences, before the lane of a sender
-	attrLastFrame = "i." // prefix of the id of the last frame that a sender has put into the lane
+	attrLastFrame = "i." // prefix of the id of the last frame that a sender has put into the lane, or of its Order
 	attrLastSeq   = "q." // prefix of the number of that frame
 )
 

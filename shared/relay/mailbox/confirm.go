@@ -42,7 +42,7 @@ func (b *Mailbox) sent(ctx context.Context, m box, first bool, marks ...uint64) 
 // to its connection and wait for a sign of life, the oldest counts as delivered. It reports
 // whether to read the member again. A notice takes no room, and waits on.
 func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
-	if !b.core.Distributed() || m.Conn == "" {
+	if !b.core.Distributed() || m.Conn == "" || m.Acknowledges() {
 		return false, nil
 	}
 	c, err := b.core.LoadConn(ctx, m.Conn)

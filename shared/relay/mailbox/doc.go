@@ -15,7 +15,8 @@
 //     bound to that connection and deleted when it ends. Nothing overtakes.
 //   - A frame leaves the lane only when it is confirmed, one by one, so a confirmed
 //     frame never takes an unconfirmed one with it. Where the front confirms nothing, a
-//     sign of life of the connection does; see signs.go.
+//     sign of life of the connection does; see signs.go. For a member that acknowledges, only
+//     its acknowledgement does; see acks.go.
 //   - The item of a recipient holds the highest epoch that each sender has sent with, its
 //     fence. A frame from an older connection is refused, because it would arrive after
 //     newer messages.

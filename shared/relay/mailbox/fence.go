@@ -100,6 +100,10 @@ func FirstFences(op table.Op, root, earlier *relay.Member) table.Op {
 	if earlier != nil {
 		for lane, epoch := range (box{earlier}).fences() {
 			op.Set[fence(lane)] = table.Number(epoch)
+			// A copy of a numbered letter stays a copy. Its number in the old lane is not kept.
+			if last := earlier.Kept(lastFrame(lane)); isOrder(last.Str()) {
+				op.Set[lastFrame(lane)] = last
+			}
 		}
 	}
 	op.Set[fence(root.Lane)] = table.Number(root.Epoch)

@@ -41,6 +41,10 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *relay.Member) error {
 	// Frames that were posted and never confirmed are still in the lane.
 	switch {
 	case m.stored() == 0:
+	case m.Acknowledges():
+		if m.AckOverdue() != m.tail() { // else the push was sent while it was connected
+			return b.core.Wake(ctx, m.Group, m.Key, m.tail())
+		}
 	case !b.core.Distributed():
 		if b.core.WokenInSilence(m.Conn) != m.tail() {
 			b.wake(ctx, m, m.tail())

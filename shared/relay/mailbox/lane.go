@@ -13,15 +13,15 @@ import (
 // append puts an entry into the lane of m under the next number, on condition
 // that lane, tail, connection and fence of m are as they were read.
 // table.ErrCondition means: read again. On success e.seq is set.
-func (b *Mailbox) append(ctx context.Context, m box, e *entry, sender *relay.Conn) error {
-	if err := b.core.Table().Transact(ctx, b.appendOps(m, e, sender)); err != nil {
+func (b *Mailbox) append(ctx context.Context, m box, e *entry, l *Letter) error {
+	if err := b.core.Table().Transact(ctx, b.appendOps(m, e, l)); err != nil {
 		return fmt.Errorf("failed to append to a lane: %w", err)
 	}
 	return nil
 }
 
-// appendOps makes the operations of append, the one on m first.
-func (b *Mailbox) appendOps(m box, e *entry, sender *relay.Conn) []table.Op {
+// appendOps makes the operations of append, the one on m first. l is nil for a notice.
+func (b *Mailbox) appendOps(m box, e *entry, l *Letter) []table.Op {
 	e.pair = len(e.frame.Data) > partSize
 	e.seq = m.tail() + 1
 	if e.pair {
@@ -36,12 +36,13 @@ func (b *Mailbox) appendOps(m box, e *entry, sender *relay.Conn) []table.Op {
 	default:
 		update.Add = map[string]int64{attrStored: 1}
 	}
-	if sender != nil {
+	if l != nil {
+		sender := l.Sender
 		// On condition that the fence is as it was read: a newer connection of the
 		// sender may have raised it since, and it must not fall.
 		update.Conds = append(update.Conds, m.ifFence(sender))
 		update.Set[fence(sender.Lane())] = table.Number(sender.Epoch)
-		if id := sender.EventID(); id != "" {
+		if id := l.recordedAs(); id != "" {
 			update.Set[lastFrame(sender.Lane())] = table.String(id)
 			update.Set[lastSeq(sender.Lane())] = table.Number(e.seq)
 		}

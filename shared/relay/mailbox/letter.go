@@ -14,6 +14,8 @@ type Letter struct {
 	// Admit, if set, decides whether the recipient may be sent to; false gives
 	// NotFound.
 	Admit func(*relay.Member) bool
+	// Order is set for a stored letter that its sender may send again.
+	Order *Order
 
 	self  *relay.Member // who sends
 	quota relay.Quota

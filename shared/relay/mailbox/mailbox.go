@@ -30,6 +30,9 @@ type Mailbox struct {
 	lanes   *keylock.Set     // the innermost: a handler that holds one takes no other lock
 	weights memo.Map[weight] // by lane
 	tolds   tolds
+
+	numberer   Numberer        // the dialect; nil if none of its peers acknowledges
+	handedOver memo.Map[int64] // the last numbered letter that this process has handed over; see finishCopy
 }
 
 var (
@@ -40,7 +43,8 @@ var (
 
 // New makes the mailboxes of a dialect.
 func New(core *relay.Relay, d Dialect) *Mailbox {
-	return &Mailbox{core: core, dialect: d, lanes: core.NewLocks()}
+	numberer, _ := d.(Numberer)
+	return &Mailbox{core: core, dialect: d, numberer: numberer, lanes: core.NewLocks()}
 }
 
 // maxTries bounds how often a conditional write is tried because another handler

@@ -51,7 +51,7 @@ func (b *Mailbox) notify(ctx context.Context, m box, f relay.Frame) (again bool,
 		return false, err
 	}
 	if err = b.willPost(ctx, m); err == nil {
-		_, err = b.core.Front().Post(ctx, m.Conn, f.Message(0))
+		_, err = b.core.Front().Post(ctx, m.Conn, b.behindLane(m, f))
 	}
 	switch {
 	case err == nil:
@@ -68,7 +68,7 @@ func (b *Mailbox) notify(ctx context.Context, m box, f relay.Frame) (again bool,
 
 // willPost comes before each post to an open member, see notePost.
 func (b *Mailbox) willPost(ctx context.Context, m box) error {
-	if !m.unconfirmed() {
+	if !m.unconfirmed() || m.Acknowledges() {
 		return nil
 	}
 	return b.notePost(ctx, m.Conn)

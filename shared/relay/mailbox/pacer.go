@@ -62,6 +62,13 @@ func (p *pacer) posted(number int64, outcome gateway.Outcome, size int) {
 	p.full = p.full || p.fills(p.pending) || p.fills(p.sent) || p.sent.frames > 0 && p.now().Sub(p.began) >= paceTime
 }
 
+// postedForAck is posted for a frame that the peer acknowledges. The time limit holds too, because
+// a post may be a network call.
+func (p *pacer) postedForAck(number int64, size int) {
+	p.posted(number, gateway.Pending, size)
+	p.full = p.full || p.now().Sub(p.began) >= paceTime
+}
+
 // pause saves how far a drain has come. If the pacer is full, the drain pauses: it waits
 // for the confirmation of the last frame that the peer is to confirm, or if there is none,
 // the rest is for a job.

@@ -12,6 +12,9 @@ import (
 	"blindpost/shared/table"
 )
 
+// tooLargeForFront is the rule under which a frame is counted that the recipient's front cannot carry.
+const tooLargeForFront = "too_large_for_front"
+
 // Drain posts the lane of a member in order until it is empty, and then turns the member
 // open. It pauses when the pacer says so, and goes on when the peer has confirmed, or in a
 // job. The caller holds the member. For a connection that has just joined, it has posted
@@ -44,13 +47,20 @@ func (b *Mailbox) Drain(ctx context.Context, c *relay.Conn) error {
 			}
 		}
 		if len(entries) == 0 {
+			if gone, err := b.skipToTail(ctx, c, m); err != nil || gone {
+				return err
+			}
 			done, err := b.turnOpen(ctx, m)
 			if err != nil || done {
 				return err
 			}
 			continue
 		}
-		if gone, err := b.postEntries(ctx, c, m, entries, pace); err != nil || gone {
+		post := b.postEntries
+		if m.Acknowledges() {
+			post = b.postForAcks
+		}
+		if gone, err := post(ctx, c, m, entries, pace); err != nil || gone {
 			return err
 		}
 		if paused, err := b.pause(ctx, c, pace); err != nil || paused {
@@ -182,7 +192,7 @@ func (b *Mailbox) postEntry(ctx context.Context, m box, e *entry) (gone bool, _ 
 	case errors.Is(err, gateway.ErrTooLarge):
 		// This front will never carry the frame, and the frames behind it must not
 		// wait. It stays in the lane for a front that can carry it.
-		b.core.Observer().Dropped(relay.ClassStored, "too_large_for_front", 1)
+		b.core.Observer().Dropped(relay.ClassStored, tooLargeForFront, 1)
 		return false, 0, nil
 	default:
 		return false, 0, fmt.Errorf("failed to post from a lane: %w", err)

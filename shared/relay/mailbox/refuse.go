@@ -36,6 +36,9 @@ func (b *Mailbox) withdraw(ctx context.Context, m box, l *Letter) error {
 		if e.conn != "" || e.sender != l.Sender.Member || !bytes.Equal(e.frame.Data, l.Frame.Data) {
 			continue
 		}
+		if m.Open() && m.Acknowledges() {
+			return b.drainAgain(ctx, m) // later frames wait for it, so it cannot come out of order
+		}
 		if sometimes.True(m.Open(), "mailbox: a refused frame is withdrawn") {
 			t := m.trace(e, relay.TrailDropped)
 			t.Why = string(relay.Stale)

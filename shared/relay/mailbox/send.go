@@ -16,7 +16,8 @@ import (
 var ErrRemoved = errors.New("sender was removed")
 
 // Send delivers a letter according to its class. The caller holds the sender. The error is a
-// *relay.QuotaError if a quota refuses the letter.
+// *relay.QuotaError if a quota refuses the letter. A letter with an Order may also end with
+// ErrOutOfOrder, and a copy of one that was stored counts as Stored.
 func (b *Mailbox) Send(ctx context.Context, l *Letter) (relay.Result, error) {
 	err := b.readMembers(ctx, l)
 	if err != nil {
@@ -36,6 +37,9 @@ func (b *Mailbox) Send(ctx context.Context, l *Letter) (relay.Result, error) {
 		res, err = b.sendLive(ctx, l)
 	} else {
 		res, err = b.sendStored(ctx, l)
+	}
+	if l.isCopy() {
+		return res, err
 	}
 	if err == nil {
 		b.core.Observer().Message(l.Class, res)
@@ -98,7 +102,13 @@ func (b *Mailbox) sendStored(ctx context.Context, l *Letter) (relay.Result, erro
 		b.traceRefusal(ctx, l, res, err)
 		return res, err
 	}
-	return b.handOver(ctx, m, e)
+	if l.isCopy() {
+		return relay.Stored, b.finishCopy(ctx, m, l)
+	}
+	if res, err = b.handOver(ctx, m, e); err == nil && l.Order != nil {
+		b.handedOver.Put(handOverKey(m, l), e.seq)
+	}
+	return res, err
 }
 
 // handOver does with a frame that is in the lane of m what m, as it was just before, is ready
@@ -128,11 +138,30 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 	for try := range maxTries {
 		b.core.StandBack(ctx, try, began)
 		m, res, err := b.recipient(ctx, l)
-		if res == relay.Stale {
+		switch {
+		case err != nil:
+		case res == relay.NotFound:
+			if err = l.Order.charge(); err != nil {
+				res = ""
+			}
+		case res == relay.Stale && l.Order == nil: // else its copy from the newer connection counts on it
 			err = b.withdraw(ctx, m, l)
+		case res == "" && l.Order != nil:
+			err = m.checkOrder(l)
 		}
 		if err != nil || res != "" {
 			return box{}, nil, res, err
+		}
+		if sometimes.True(l.isCopy(), "mailbox: a numbered letter comes again") {
+			return m, nil, "", nil
+		}
+		if b.mayRefuse(m, l) {
+			if _, err := b.raiseFence(ctx, m, l); relay.NoRoom(err) {
+				return box{}, nil, relay.QueueFull, nil
+			} else if err != nil {
+				return box{}, nil, "", err
+			}
+			continue
 		}
 		if e := m.alreadyStored(l); sometimes.True(e != nil, "mailbox: an earlier run stored the frame") {
 			return m, e, "", nil
@@ -162,7 +191,7 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 		}
 		e := &entry{frame: l.Frame, sender: l.Sender.Member}
 		if err = b.core.RoomFor(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
-			err = b.append(ctx, m, e, l.Sender)
+			err = b.append(ctx, m, e, l)
 		}
 		if err == nil {
 			b.core.Observer().Depth(m.stored() + 1)
@@ -192,12 +221,20 @@ func (m box) alreadyStored(l *Letter) *entry {
 // postStored hands a frame that is in the lane to the connection of an open
 // member.
 func (b *Mailbox) postStored(ctx context.Context, m box, e *entry) (relay.Result, error) {
+	if m.Acknowledges() && e.seq <= m.tail() {
+		// An earlier run stored it, and only a drain finds its predecessor.
+		return relay.Queued, b.drainAgain(ctx, m)
+	}
 	var outcome gateway.Outcome
 	err := b.willPost(ctx, m)
-	if err == nil {
+	if m.Acknowledges() {
+		err = b.postAndWatch(ctx, m, e)
+	} else if err == nil {
 		outcome, err = b.postFromLane(ctx, m, e)
 	}
 	switch {
+	case err == nil && m.Acknowledges():
+		return relay.Delivered, nil
 	case err == nil && outcome == gateway.Sent:
 		return relay.Delivered, b.sent(ctx, m, !m.unconfirmed(), e.mark())
 	case err == nil:
@@ -260,7 +297,7 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error)
 		if err := b.willPost(ctx, m); err != nil {
 			return "", err
 		}
-		_, err = b.core.Front().Post(ctx, m.Conn, l.Frame.Message(0))
+		_, err = b.core.Front().Post(ctx, m.Conn, b.behindLane(m, l.Frame))
 		switch {
 		case err == nil:
 			return relay.Delivered, nil
@@ -291,7 +328,7 @@ func (b *Mailbox) appendLive(ctx context.Context, m box, l *Letter) (relay.Resul
 	e := &entry{frame: l.Frame, sender: l.Sender.Member, conn: m.Conn, epoch: m.Epoch, live: true}
 	err := b.core.RoomFor(ctx, l.Sender.Group, l.Sender.ID, size)
 	if err == nil {
-		err = b.append(ctx, m, e, l.Sender)
+		err = b.append(ctx, m, e, l)
 	}
 	if relay.NoRoom(err) {
 		return relay.PeerOffline, nil

@@ -1,0 +1,262 @@
+package mailbox
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/queue"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+// Delivery to a member that acknowledges. Each entry of its lane is posted with its number and the
+// number of the one before, so the peer can restore their order and see a gap. Entries are posted
+// without a mark and without a note: only Acknowledge deletes them.
+
+// Numberer is a Dialect whose peers may acknowledge.
+type Numberer interface {
+	// Numbered returns f with its number, 0 if it is not acknowledged, and the number of the frame
+	// that the peer has to handle first. f may be empty.
+	Numbered(f relay.Frame, number, after int64) relay.Frame
+}
+
+// JobAckTimeout is the kind of job that the dialect passes to [Mailbox.AckTimeout].
+const JobAckTimeout = "ack_timeout"
+
+const (
+	// firstProbe is when a missing acknowledgement is asked for if the operator wants no push for it.
+	firstProbe = 10 * time.Second
+	// lastProbe bounds the doubling pause between probes.
+	lastProbe = 10 * time.Minute
+	// firstAckPage is how many entries an acknowledgement reads first: most cover one or two, and
+	// DynamoDB charges for the payloads that a query reads.
+	firstAckPage = 8
+)
+
+var _ relay.AckKeeper = (*Mailbox)(nil)
+
+// lastUnacked is the number that the next frame for an open member comes after, 0 if the peer has
+// acknowledged everything.
+func (m box) lastUnacked() int64 {
+	if m.unconfirmed() || m.transient() > 0 {
+		return m.tail()
+	}
+	return 0
+}
+
+// behindLane keeps a frame that bypasses the lane from overtaking what was posted from there.
+func (b *Mailbox) behindLane(m box, f relay.Frame) gateway.Message {
+	if after := m.lastUnacked(); after != 0 && m.Acknowledges() {
+		f = b.numberer.Numbered(f, 0, after)
+	}
+	return f.Message(0)
+}
+
+func (b *Mailbox) postNumbered(ctx context.Context, m box, e *entry, after int64) (err error) {
+	msg := b.numberer.Numbered(e.frame, e.seq, after).Message(0)
+	if e.stored() {
+		_, err = b.core.PostTraced(ctx, m.Conn, msg, m.trace(e, relay.TrailPosted))
+	} else {
+		_, err = b.core.Front().Post(ctx, m.Conn, msg)
+	}
+	return err
+}
+
+// ackWatch is the body of a JobAckTimeout.
+type ackWatch struct {
+	Group  string       `json:"g"`
+	Member string       `json:"m"`
+	Conn   gateway.Conn `json:"c"`
+	// Last is the last entry that was posted, Stored the last one that a push is due for.
+	Last   int64 `json:"l"`
+	Stored int64 `json:"s,omitempty"`
+	// Waited is the pause before this job, if another came before it.
+	Waited time.Duration `json:"w,omitempty"`
+}
+
+func (w *ackWatch) add(e *entry) {
+	if w.Last = e.seq; e.stored() {
+		w.Stored = e.seq
+	}
+}
+
+func (b *Mailbox) watchAck(ctx context.Context, m box, w ackWatch) error {
+	w.Group, w.Member, w.Conn = m.Group, m.Key, m.Conn
+	body, err := json.Marshal(w)
+	if err != nil {
+		return fmt.Errorf("failed to encode a job: %w", err)
+	}
+	return b.core.Later(ctx, b.dialect, JobAckTimeout, body, b.core.Now().Add(cmp.Or(w.Waited, b.core.Limits().Silence, firstProbe)))
+}
+
+// postAndWatch posts the entry that was just appended for an open member.
+func (b *Mailbox) postAndWatch(ctx context.Context, m box, e *entry) error {
+	if err := b.postNumbered(ctx, m, e, m.lastUnacked()); err != nil {
+		return err
+	}
+	var w ackWatch
+	w.add(e)
+	return b.watchAck(ctx, m, w)
+}
+
+// AckTimeout runs when the acknowledgement of an entry is due. If it is missing, the member gets a
+// push, and a probe: the acknowledgement may have been lost, or the entry never posted.
+func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
+	var w ackWatch
+	if err := json.Unmarshal(j.Body, &w); err != nil {
+		return fmt.Errorf("failed to decode a job of kind %q: %w", j.Kind, err)
+	}
+	m, err := b.find(ctx, w.Group, w.Member)
+	switch {
+	case err != nil || m.Member == nil:
+		return err
+	case m.Conn != w.Conn && w.Stored != 0 && m.AckOverdue() == w.Stored:
+		// An earlier run noted the push, which MemberLeft has relied on, and may have died before it.
+		return b.core.Wake(ctx, m.Group, m.Key, w.Stored)
+	case m.Conn != w.Conn || m.Open() && m.lastUnacked() == 0:
+		return nil
+	}
+	if w.Stored != 0 {
+		held, err := b.Holds(ctx, m.Member, w.Stored)
+		if err == nil && held {
+			err = b.core.PushForUnacked(ctx, m.Member, w.Stored)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if last, err := b.isLastUnacked(ctx, m, w.Last); err != nil || !last {
+		return err // the job of a later entry probes
+	}
+	_, err = b.core.Front().Post(ctx, m.Conn, b.numberer.Numbered(relay.Frame{}, 0, w.Last).Message(0))
+	if errors.Is(err, gateway.ErrGone) {
+		b.core.ReportLost(ctx, m.Member)
+		return nil
+	}
+	// After any other error the next probe is the retry.
+	return b.watchAck(ctx, m, ackWatch{Last: w.Last, Waited: min(2*cmp.Or(w.Waited, firstProbe), lastProbe)})
+}
+
+// isLastUnacked reports whether an entry is the last one posted, and is not acknowledged.
+func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, error) {
+	if !m.Open() {
+		c, err := b.core.LoadConn(ctx, m.Conn)
+		return c != nil && c.Drain.Paused == seq, err
+	}
+	entries, err := b.readLane(ctx, m.Lane, seq-1, 2)
+	return len(entries) == 1 && entries[0].seq == seq, err
+}
+
+// Holds implements [relay.AckKeeper].
+func (b *Mailbox) Holds(ctx context.Context, m *relay.Member, seq int64) (bool, error) {
+	_, found, err := b.core.Find(ctx, laneKey(m.Lane, seq), "a frame that was posted")
+	return found, err
+}
+
+// Acknowledge deletes the entries up to a number from the lane of a connection, and resumes a drain
+// that waits for them. The caller holds the member.
+func (b *Mailbox) Acknowledge(ctx context.Context, c *relay.Conn, through int64) error {
+	var marks []uint64
+	for after, limit := int64(0), firstAckPage; after < through; limit = min(4*limit, paceFrames) {
+		entries, err := b.readLane(ctx, c.Lane(), after, limit)
+		if err != nil {
+			return err
+		}
+		if len(entries) == 0 {
+			break
+		}
+		for _, e := range entries {
+			if after = e.seq; e.seq <= through {
+				marks = append(marks, e.mark())
+			}
+		}
+	}
+	if err := b.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
+		return err
+	}
+	if c.Drain.Paused == 0 || through < c.Drain.Paused {
+		return nil
+	}
+	return b.Drain(ctx, c)
+}
+
+// postForAcks is postEntries for a member that acknowledges.
+func (b *Mailbox) postForAcks(ctx context.Context, c *relay.Conn, m box, entries []*entry, pace *pacer) (gone bool, failed error) {
+	var w ackWatch
+	for _, e := range entries {
+		if gone = e.epoch > c.Epoch; gone || !pace.fits(len(e.frame.Data)) {
+			break // gone: it is bound to a newer connection
+		}
+		var err error
+		expired := e.conn != "" && e.conn != m.Conn
+		if !expired {
+			err = b.postNumbered(ctx, m, e, c.Drain.Posted)
+		}
+		if expired || errors.Is(err, gateway.ErrTooLarge) {
+			if failed = b.discard(ctx, m, e); failed != nil {
+				break
+			}
+			continue
+		}
+		if gone = errors.Is(err, gateway.ErrGone); gone {
+			b.core.ReportLost(ctx, m.Member)
+			break
+		}
+		if err != nil {
+			failed = fmt.Errorf("failed to post from a lane: %w", err)
+			break
+		}
+		c.Drain.Posted = e.seq
+		w.add(e)
+		if pace.postedForAck(e.seq, len(e.frame.Data)); pace.full {
+			break
+		}
+	}
+	if w.Last == 0 || gone {
+		return gone, failed
+	}
+	return false, errors.Join(failed, b.watchAck(ctx, m, w))
+}
+
+// discard drops an entry that this connection will never get: it is bound to an earlier one, or too
+// large for the front. It cannot stay, because the next acknowledgement would cover it.
+func (b *Mailbox) discard(ctx context.Context, m box, e *entry) error {
+	if !e.stored() {
+		if err := b.dropTransient(ctx, m, e); err != nil {
+			return err
+		}
+		return b.confirm(ctx, m.Group, m.Key, m.Lane, []uint64{e.mark()})
+	}
+	err := b.core.Table().Transact(ctx, m.dropOps(e.mark()))
+	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a frame that is too large went before it was dropped") {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("failed to drop a frame that is too large: %w", err)
+	}
+	b.dropped(ctx, m.Member, tooLargeForFront, 1)
+	return nil
+}
+
+// skipToTail ends a drain whose last entries are gone. Senders name the tail as the predecessor of
+// their frames, so the peer has to be told that it will not come. gone says that the connection is.
+func (b *Mailbox) skipToTail(ctx context.Context, c *relay.Conn, m box) (gone bool, _ error) {
+	if !m.Acknowledges() || m.lastUnacked() <= c.Drain.Posted {
+		return false, nil
+	}
+	_, err := b.core.Front().Post(ctx, m.Conn, b.numberer.Numbered(relay.Frame{}, m.tail(), c.Drain.Posted).Message(0))
+	if errors.Is(err, gateway.ErrGone) {
+		b.core.ReportLost(ctx, m.Member)
+		return true, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("failed to post the end of a lane: %w", err)
+	}
+	return false, nil
+}
