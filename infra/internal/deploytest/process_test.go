@@ -1,0 +1,127 @@
+//go:build others && linux
+
+package deploytest
+
+import (
+	"io"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// patience bounds each wait. Only a test that fails waits that long.
+const patience = 5 * time.Minute
+
+// process is a running program and what it has printed.
+type process struct {
+	t     *testing.T
+	name  string
+	cmd   *exec.Cmd
+	stdin io.WriteCloser
+	done  chan struct{} // closed when it has exited and its output is complete
+
+	mu      sync.Mutex
+	printed strings.Builder
+	changed chan struct{} // has a value after a write
+
+	seen int // offset in printed up to which expect has read
+}
+
+// start runs a program with no other variables than env. At the end of the test it is killed
+// with all its children.
+func start(t *testing.T, name string, env []string, program string, args ...string) *process {
+	t.Helper()
+	p := &process{t: t, name: name, cmd: exec.Command(program, args...), done: make(chan struct{}), changed: make(chan struct{}, 1)}
+	p.cmd.Env = append([]string{}, env...)
+	p.cmd.Stdout, p.cmd.Stderr = p, p
+	// Pdeathsig ends it also when the test is interrupted and runs no cleanup.
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	p.cmd.WaitDelay = time.Second
+	var err error
+	p.stdin, err = p.cmd.StdinPipe()
+	must(t, err)
+	must(t, p.cmd.Start())
+	go func() {
+		defer close(p.done)
+		_ = p.cmd.Wait()
+	}()
+	t.Cleanup(func() {
+		select {
+		case <-p.done: // its id may belong to another process by now
+		default:
+			_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
+			<-p.done
+		}
+		if out := p.output(); t.Failed() {
+			t.Logf("%s printed:\n%s", name, out[max(0, len(out)-16<<10):])
+		}
+	})
+	return p
+}
+
+func (p *process) Write(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
+	return p.printed.Write(b)
+}
+
+func (p *process) output() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.printed.String()
+}
+
+func (p *process) enter(text string) {
+	p.t.Helper()
+	if _, err := io.WriteString(p.stdin, text+"\n"); err != nil {
+		p.t.Fatalf("%s takes no input: %v", p.name, err)
+	}
+}
+
+func (p *process) closeInput() { _ = p.stdin.Close() }
+
+// expect waits for the next line that contains text, and returns it.
+func (p *process) expect(text string) string {
+	p.t.Helper()
+	timeout := time.After(patience)
+	for exited := false; ; {
+		for line := range strings.Lines(p.output()[p.seen:]) {
+			if !strings.HasSuffix(line, "\n") {
+				break
+			}
+			p.seen += len(line)
+			if strings.Contains(line, text) {
+				return strings.TrimSpace(line)
+			}
+		}
+		if exited {
+			p.t.Fatalf("%s has ended (%v) without printing %q", p.name, p.cmd.ProcessState, text)
+		}
+		select {
+		case <-p.changed:
+		case <-p.done:
+			exited = true
+		case <-timeout:
+			p.t.Fatalf("%s has not printed %q within %v", p.name, text, patience)
+		}
+	}
+}
+
+func (p *process) expectExit(status int) {
+	p.t.Helper()
+	select {
+	case <-p.done:
+	case <-time.After(patience):
+		p.t.Fatalf("%s has not ended within %v", p.name, patience)
+	}
+	if got := p.cmd.ProcessState.ExitCode(); got != status {
+		p.t.Fatalf("%s has ended with status %d, want %d", p.name, got, status)
+	}
+}
