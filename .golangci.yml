@@ -79,8 +79,8 @@ linters:
             - "**/cmd/**"
             - "**/examples/**"
             - "!**/shared/proof/**"
-            - "!**/cmd/blindpost/bench*.go"
-            - "!**/cmd/blindpost/cost*.go"
+            - "!**/cmd/blindpost/internal/bench/**"
+            - "!**/cmd/blindpost/internal/cost/**"
             - "!$test"
           deny:
             - pkg: blindpost/shared/proof
@@ -88,7 +88,7 @@ linters:
         bench:
           list-mode: lax
           files:
-            - "**/cmd/blindpost/bench*.go"
+            - "**/cmd/blindpost/internal/bench/**"
             - "!$test"
           allow:
             - blindpost/shared/proof/bench
@@ -99,7 +99,7 @@ linters:
         cost:
           list-mode: lax
           files:
-            - "**/cmd/blindpost/cost*.go"
+            - "**/cmd/blindpost/internal/cost/**"
             - "!$test"
           allow:
             - blindpost/shared/proof/cost
@@ -243,7 +243,7 @@ linters:
         linters: [revive]
         text: prefer not to defer inside loops
       # What these start and whom they trust is chosen by who runs them, for themselves.
-      - path: cmd/blindpost/(bench|doctor)
+      - path: cmd/blindpost/internal/(bench|doctor)/
         linters: [gosec]
         text: G204|G301|G402
       - path: _test\.go$
@@ -279,7 +279,7 @@ linters:
       - path: (shared/client/skald/wire|client/agentknock/relay)\.go$
         linters: [bodyclose]
       # A task that was stopped, or a check that has been noted, is no error.
-      - path: (cmd/blindpost/demo_skald_end|shared/client/skald/member)\.go$
+      - path: (cmd/blindpost/internal/demo/skald_end|shared/client/skald/member)\.go$
         linters: [nilerr]
       # Signed on some systems.
       - path: shared/proof/chaos/files_unix_test\.go$

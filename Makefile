@@ -142,7 +142,7 @@ HOSTILE ?= 3000
 hostile: ## the ends of Skald and a relay that lies: HOSTILE lives of a household, or that of SEED=n; the commands too
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make hostile START=$(START) HOSTILE=$(HOSTILE))'
 	@SEED=$(SEED) SEEDS=$(HOSTILE) START=$(START) $(GO) test ./shared/proof/skald/hostile -run Hostile -count=1 -timeout 0 -v
-	@SEED=$(SEED) SEEDS=30 START=$(START) $(GO) test ./cmd/blindpost -run 'TestCommands(AndA|Show)' -count=1 -timeout 0 -v
+	@SEED=$(SEED) SEEDS=30 START=$(START) $(GO) test ./cmd/blindpost/internal/chat -run 'TestCommands(AndA|Show)' -count=1 -timeout 0 -v
 
 chaos: ## real faults on the real binary, at most five minutes
 	$(GO) test ./shared/proof/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos
@@ -215,7 +215,7 @@ test-others:
 
 .PHONY: test-sam try-sam grow
 test-sam: build ## the functions in the containers of `sam local start-lambda`: the doctor, the demo, the Skald suite; needs what test-infra needs, cargo, and root on Debian
-	./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost
+	./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/demo
 
 try-sam: build ## the same functions in their containers, until Ctrl-C; it says how to start the front
 	$(GO) build -o bin/standins ./.ci/standins/aws
@@ -233,7 +233,7 @@ test-push: ## the same pushes by published libraries (aioapns, firebase-admin) a
 PEBBLE := github.com/letsencrypt/pebble/v2/cmd
 test-acme: ## certificates by ACME from pebble, the authority for tests of Let's Encrypt, installed into .tools
 	@test -x .tools/pebble -a -x .tools/pebble-challtestsrv || GOBIN=$(CURDIR)/.tools $(GO) install $(PEBBLE)/pebble@v2.10.3 $(PEBBLE)/pebble-challtestsrv@v2.10.3
-	$(GO) test -tags pebble ./cmd/blindpost -run '^TestAuthority$$' -count=1 -v -args -pebble $(CURDIR)/.tools
+	$(GO) test -tags pebble ./cmd/blindpost/internal/serve -run '^TestAuthority$$' -count=1 -v -args -pebble $(CURDIR)/.tools
 
 module: ## give the module another path, in go.mod and everywhere else: make module MODULE=example.com/you/blindpost
 	@./.ci/module "$(MODULE)"

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli"
 )
 
 const treeRoot = "../.."
@@ -96,7 +98,7 @@ func TestCommandsInTheDocsExist(t *testing.T) {
 		}
 		if helps[command] == "" {
 			var out strings.Builder
-			if run(t.Context(), env{stdout: &out, stderr: &out}, []string{command, ask}) != 0 {
+			if commands().Run(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, []string{command, ask}) != 0 {
 				t.Errorf("%s has `%s`: %s", m.page, m.text, &out)
 			}
 			helps[command] = out.String() + " --help " + ask

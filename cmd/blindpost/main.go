@@ -1,10 +1,9 @@
-// Command blindpost is the relay in one binary, and the tools around it.
+// Command blindpost is the relay in one binary, and the tools around it. This file is the command table; each family of
+// commands is a package below internal/.
 package main
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -12,86 +11,47 @@ import (
 	// The roots of Mozilla, for where the system has none: a container from scratch.
 	_ "golang.org/x/crypto/x509roots/fallback"
 
-	"blindpost/shared/settings"
+	"blindpost/cmd/blindpost/internal/admin"
+	"blindpost/cmd/blindpost/internal/bench"
+	"blindpost/cmd/blindpost/internal/chat"
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/config"
+	"blindpost/cmd/blindpost/internal/cost"
+	"blindpost/cmd/blindpost/internal/demo"
+	"blindpost/cmd/blindpost/internal/doctor"
+	"blindpost/cmd/blindpost/internal/push"
+	"blindpost/cmd/blindpost/internal/serve"
 )
 
-// env is what a command may use of the outside world.
-type env struct {
-	stdin  io.Reader
-	stdout io.Writer
-	stderr io.Writer
-	// environ is the environment in the form of os.Environ.
-	environ []string
-}
+// version is set by release builds: -ldflags "-X main.version=v1.2.3".
+var version string
 
-// command is one subcommand. run gets the arguments after its name and returns
-// the exit status: 0 fine, 1 failed, 2 used wrongly.
-type command struct {
-	name    string
-	summary string
-	run     func(ctx context.Context, e env, args []string) int
-}
-
-func commands() []command {
-	return []command{
-		{"serve", "run the relay", runServe},
-		{"health", "ask the relay on this machine whether it is ready", runHealth},
-		{"demo", "start a relay, pair, talk, and check what must hold", runDemo},
-		{"agent", "be a Skald agent: pair a client and chat with it", runAgent},
-		{"client", "be a Skald client: pair with an agent and chat with it", runClient},
-		{"admin", "look at a running relay, and act on it", runAdmin},
-		{"migrate", "move a stopped relay between its file and DynamoDB", runMigrate},
-		{"doctor", "check a relay from outside", runDoctor},
-		{"push", "send one wake to a phone, and explain the answer", runPush},
-		{"bench", "measure a relay", runBench},
-		{"cost", "print what the relay costs a month on AWS", runCost},
-		{"settings", "print a settings file with every default", runSettings},
-		{"completion", "print what makes bash, zsh or fish complete commands", runCompletion},
-		{"manual", "print the manual page, for man", runManual},
-		{"version", "print the version", runVersion},
+// commands is the command table. A new row appears in the help, the shell completion and the manual page.
+func commands() cli.Table {
+	return cli.Table{
+		{Name: "serve", Summary: "run the relay", Run: serve.Run, Flags: config.Flags},
+		{Name: "health", Summary: "ask the relay on this machine whether it is ready", Run: serve.RunHealth, Flags: config.Flags},
+		{Name: "demo", Summary: "start a relay, pair, talk, and check what must hold", Run: demo.Run, Flags: demo.Flags},
+		{Name: "agent", Summary: "be a Skald agent: pair a client and chat with it", Run: chat.RunAgent, Flags: chat.AgentFlags},
+		{Name: "client", Summary: "be a Skald client: pair with an agent and chat with it", Run: chat.RunClient, Flags: chat.ClientFlags},
+		{Name: "admin", Summary: "look at a running relay, and act on it", Run: admin.Run, Flags: admin.Flags, Subcommands: admin.Subcommands()},
+		{Name: "migrate", Summary: "move a stopped relay between its file and DynamoDB", Run: admin.RunMigrate, Flags: admin.MigrateFlags},
+		{Name: "doctor", Summary: "check a relay from outside", Run: doctor.Run, Flags: doctor.Flags},
+		{Name: "push", Summary: "send one wake to a phone, and explain the answer", Run: push.Run, Flags: push.Flags, Subcommands: push.Subcommands()},
+		{Name: "bench", Summary: "measure a relay", Run: bench.Run, Flags: bench.Flags},
+		{Name: "cost", Summary: "print what the relay costs a month on AWS", Run: cost.Run, Flags: cost.Flags},
+		{Name: "settings", Summary: "print a settings file with every default", Run: config.RunPrint},
+		{Name: "completion", Summary: "print what makes bash, zsh or fish complete commands", Run: cli.Completion(commands), Subcommands: cli.Shells()},
+		{Name: "manual", Summary: "print the manual page, for man", Run: cli.Manual(commands)},
+		{Name: "version", Summary: "print the version", Run: cli.RunVersion},
 	}
 }
 
 func main() {
+	cli.LinkedVersion = version
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	e := env{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, environ: os.Environ()}
-	status := run(ctx, e, os.Args[1:])
+	e := cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Environ: os.Environ()}
+	status := commands().Run(ctx, e, os.Args[1:])
 	stop()
 	os.Exit(status)
-}
-
-func run(ctx context.Context, e env, args []string) int {
-	if len(args) == 0 {
-		usage(e.stderr)
-		return 2
-	}
-	if args[0] == "help" && len(args) > 1 {
-		args = []string{args[1], "--help"}
-	}
-	switch args[0] {
-	case "help", "-h", "-help", "--help":
-		usage(e.stdout)
-		return 0
-	case "-version", "--version":
-		args[0] = "version"
-	}
-	var names []string
-	for _, c := range commands() {
-		if c.name == args[0] {
-			return c.run(ctx, e, args[1:])
-		}
-		names = append(names, c.name)
-	}
-	fmt.Fprintf(e.stderr, "blindpost: %s: %v\n\n", args[0], settings.Unknown("command", args[0], names, settings.Line))
-	usage(e.stderr)
-	return 2
-}
-
-func usage(w io.Writer) {
-	fmt.Fprint(w, "Blindpost, a relay that cannot read what it carries.\n\nUsage: blindpost COMMAND [flags]\n\nCommands:\n")
-	for _, c := range commands() {
-		fmt.Fprintf(w, "  %-11s %s\n", c.name, c.summary)
-	}
-	fmt.Fprint(w, "\n`blindpost COMMAND --help` lists the flags of a command.\n")
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"strings"
 	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli"
 )
 
 func TestCommands(t *testing.T) {
@@ -24,17 +26,9 @@ func TestCommands(t *testing.T) {
 		{"x", 2, "blindpost: x: there is no such command\n"},
 	} {
 		var out bytes.Buffer
-		status := run(context.Background(), env{stdout: &out, stderr: &out}, strings.Fields(tt.args))
+		status := commands().Run(context.Background(), cli.Env{Stdout: &out, Stderr: &out}, strings.Fields(tt.args))
 		if status != tt.status || !strings.Contains(out.String(), tt.want) {
 			t.Errorf("%s: status %d, %s", tt.args, status, &out)
 		}
-	}
-}
-
-// The other commands know the nearest flag as well.
-func TestNearestFlag(t *testing.T) {
-	_, err := parseCost([]string{"--househods=1"}, &bytes.Buffer{})
-	if err == nil || !strings.Contains(err.Error(), "--househods: there is no such flag; the nearest is --households") {
-		t.Errorf("error is %v", err)
 	}
 }

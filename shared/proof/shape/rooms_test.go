@@ -36,8 +36,8 @@ const proof = "shared/proof"
 // mayProve are the files of the product that import what shows that it is right: two
 // commands of the binary measure and price.
 var mayProve = map[string][]string{
-	"cmd/blindpost/bench": {proof + "/bench", proof + "/port"},
-	"cmd/blindpost/cost":  {proof + "/cost"},
+	"cmd/blindpost/internal/bench/": {proof + "/bench", proof + "/port"},
+	"cmd/blindpost/internal/cost/":  {proof + "/cost"},
 }
 
 func TestRoomsImportOnlyThoseBelow(t *testing.T) {
@@ -146,10 +146,10 @@ func TestWhatIsWrong(t *testing.T) {
 		{"shared/gateway/server/server.go", "shared/relay", true},
 		{"shared/table/table.go", "shared/queue", true},
 		{"functions/connect/main.go", "shared/proof/meter", true},
-		{"cmd/blindpost/bench_files.go", "shared/proof/bench", false},
-		{"cmd/blindpost/bench_files.go", "shared/proof/meter", true},
-		{"cmd/blindpost/cost.go", "shared/proof/bench", true},
-		{"cmd/blindpost/serve.go", "shared/proof/cost", true},
+		{"cmd/blindpost/internal/bench/files.go", "shared/proof/bench", false},
+		{"cmd/blindpost/internal/bench/files.go", "shared/proof/meter", true},
+		{"cmd/blindpost/internal/cost/cost.go", "shared/proof/bench", true},
+		{"cmd/blindpost/internal/serve/serve.go", "shared/proof/cost", true},
 		{"shared/proof/rig/rig.go", "shared/standalone", false},
 		{"shared/new/new.go", "shared/relay", true},
 	} {

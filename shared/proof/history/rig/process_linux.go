@@ -25,11 +25,12 @@ import (
 func Build(t *testing.T) string {
 	dir := t.TempDir()
 	const main, open = "../../../../cmd/blindpost", "standalone.Open(cfg)"
-	serve, err := os.ReadFile(main + "/serve.go")
+	const pkg = main + "/internal/serve"
+	serve, err := os.ReadFile(pkg + "/serve.go")
 	if bytes.Count(serve, []byte(open)) != 1 {
 		t.Fatalf("serve.go does not call %s once: %v", open, err)
 	}
-	overlay := fmt.Appendf(nil, `{"Replace":{%q:%q,%q:"testdata/rigged.go"}}`, main+"/serve.go", dir+"/serve.go", main+"/rigged.go")
+	overlay := fmt.Appendf(nil, `{"Replace":{%q:%q,%q:"testdata/rigged.go"}}`, pkg+"/serve.go", dir+"/serve.go", pkg+"/rigged.go")
 	serve = bytes.Replace(serve, []byte(open), []byte("standalone.Open(rigged(cfg))"), 1)
 	if err := errors.Join(os.WriteFile(dir+"/serve.go", serve, 0o600), os.WriteFile(dir+"/overlay", overlay, 0o600)); err != nil {
 		t.Fatal(err)

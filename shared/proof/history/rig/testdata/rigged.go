@@ -1,4 +1,4 @@
-package main
+package serve
 
 // This file is part of the binary only in the build for histories, see rig.Build.
 

@@ -1,6 +1,0 @@
-//go:build !linux && !darwin
-
-package main
-
-// freeOnDisk is not known here.
-func freeOnDisk(string) (int64, bool) { return 0, false }

@@ -1,0 +1,255 @@
+// Package admin is `blindpost admin`, which inspects and operates a running relay, and `blindpost migrate`, which copies
+// the data of a stopped one between its file and DynamoDB.
+package admin
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/config"
+	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/admin/socket"
+	"blindpost/shared/settings"
+)
+
+const adminAbout = `Looks at a running relay, and acts on it. The relay is the one that uses the data folder of these
+settings (--data-dir, BLINDPOST_DATA_DIR, or the file of --config) on this machine; only its user may
+ask it. An ID is that of a namespace, a device or a boat, or the beginning of it; so is a PEER.
+With --aws the relay is a stack on AWS, and the command uses your credentials for AWS.`
+
+// adminCommand is one of the commands of `blindpost admin`.
+type adminCommand struct {
+	name, args, summary string
+	// destroys is what cannot be undone; with it, the operator is asked first.
+	destroys string
+	run      func(context.Context, adminCall) error
+}
+
+// adminCall is what an adminCommand was called with.
+type adminCall struct {
+	cli.Env
+	adminFlags
+	client  *socket.Client
+	name    string
+	request admin.Request
+	file    string
+	folder  string // of the data
+	stack   string // on AWS; "" for a relay on this machine
+}
+
+type adminFlags struct {
+	json, yes, addresses, asking bool
+	config, dataDir              string
+}
+
+func adminCommands() []adminCommand {
+	return []adminCommand{
+		{"overview", "", "how the relay is, in numbers", "", ask(tellOverview)},
+		{"list", "", "who is here; with --asking, who waits to be admitted", "", adminList},
+		{"show", "ID", "who is in one of them, and what waits", "", ask(tellGroup)},
+		{"trail", "ID [PEER]", "what has happened to its stored messages in the last day", "", ask(tellTrail)},
+		{"admit", "ID", "let in somebody new who asks, or is to come (--admission)", "", ask(tellDone(""))},
+		{"quota", "[ID]", "the rules of quotas, or how much one of them uses; --set changes rules", "", ask(tellQuotas)},
+		{"disconnect", "ID [PEER]", "close connections; clients come again by themselves", "", ask(tellDone("connections closed"))},
+		{"revoke", "ID PEER", "shut one client out for good", "It must pair again to come back.", ask(tellDone("connections closed"))},
+		{"suspend", "ID", "refuse all of one until resume (Agentknock: close 4004)", "", ask(tellDone("connections closed"))},
+		{"resume", "ID", "let it come again", "", ask(tellDone(""))},
+		{"purge", "ID [PEER]", "drop the messages that wait", "They are lost, and nobody is told.", ask(tellDone("messages dropped"))},
+		{"forget", "ID", "delete it with all that is kept for it", "Its clients have to pair again.", ask(tellDone(""))},
+		{"check", "", "look whether what is stored agrees; changes nothing", "", ask(tellCheck)},
+		{"backup", "FILE", "copy the database as it is now, and read the copy back", "", adminBackup},
+		{"restore", "FILE", "begin a data folder that has no database with a backup", "", adminRestore},
+		{"compact", "", "give the free space of the database back; writes wait meanwhile", "", ask(tellCompact)},
+	}
+}
+
+func Run(ctx context.Context, e cli.Env, args []string) int {
+	c, call, err := parseAdmin(e, args)
+	if err != nil {
+		return cli.UsageStatus(e, "admin", err)
+	}
+	if c.destroys != "" && !call.yes {
+		if err := confirm(e, c, call.request); err != nil {
+			fmt.Fprintf(e.Stderr, "blindpost admin %s: %v\n", c.name, err)
+			return 2
+		}
+	}
+	if err := c.run(ctx, call); err != nil {
+		fmt.Fprintf(e.Stderr, "blindpost admin %s: %v\n", c.name, err)
+		return 1
+	}
+	return 0
+}
+
+func parseAdmin(e cli.Env, args []string) (adminCommand, adminCall, error) {
+	call := adminCall{Env: e}
+	f := call.flags()
+	var words []string
+	err := cli.ParseArgs(f, args)
+	for err == nil && f.NArg() > 0 { // flags may come anywhere
+		words = append(words, f.Arg(0))
+		err = cli.ParseArgs(f, f.Args()[1:])
+	}
+	if errors.Is(err, flag.ErrHelp) {
+		helpAdmin(e.Stdout, f)
+	}
+	if err != nil {
+		return adminCommand{}, call, err
+	}
+	if call.stack != "" {
+		c, err := call.take(words)
+		if call.config != "" || call.dataDir != "" {
+			err = errors.New("--aws excludes --config and --data-dir")
+		} else if c.args == "FILE" || c.name == "compact" {
+			err = errors.New("there is no database file on AWS: DynamoDB keeps backups, and `blindpost migrate` copies the table into a file")
+		}
+		return c, call, err
+	}
+	var own []string
+	if call.dataDir != "" {
+		own = []string{"--data-dir", call.dataDir}
+	}
+	v, err := config.ForRelay(e, call.config, own)
+	if err != nil {
+		return adminCommand{}, call, err
+	}
+	call.folder = settings.DataDir.Of(v)
+	call.client = socket.NewClient(call.folder)
+	c, err := call.take(words)
+	return c, call, err
+}
+
+// take finds the command, and gives it its words.
+func (call *adminCall) take(words []string) (adminCommand, error) {
+	var names []string
+	for _, c := range adminCommands() {
+		names = append(names, c.name)
+		if len(words) == 0 || words[0] != c.name {
+			continue
+		}
+		words := words[1:]
+		args := strings.Fields(c.args)
+		needed := len(args)
+		if needed > 0 && strings.HasPrefix(args[needed-1], "[") {
+			needed--
+		}
+		if len(words) < needed || len(words) > len(args) {
+			return c, fmt.Errorf("use it as `blindpost admin %s`", strings.TrimSpace(c.name+" "+c.args))
+		}
+		call.name = c.name
+		call.request.Addresses = call.addresses
+		if len(args) > 0 && args[0] == "FILE" {
+			call.file = words[0]
+			return c, nil
+		}
+		for i, w := range words {
+			if i == 0 {
+				call.request.ID = w
+			} else {
+				call.request.Peer = w
+			}
+		}
+		return c, nil
+	}
+	if len(words) == 0 {
+		return adminCommand{}, fmt.Errorf("what to do? There are %s", strings.Join(names, ", "))
+	}
+	return adminCommand{}, fmt.Errorf("%s: %w", words[0], settings.Unknown("command", words[0], names, settings.Line))
+}
+
+func helpAdmin(w io.Writer, f *flag.FlagSet) {
+	fmt.Fprintf(w, "Usage: blindpost admin COMMAND [ID [PEER]] [flags]\n\n%s\n\nCommands:\n", adminAbout)
+	for _, c := range adminCommands() {
+		fmt.Fprintf(w, "  %-20s %s\n", strings.TrimSpace(c.name+" "+c.args), c.summary)
+	}
+	fmt.Fprintln(w)
+	cli.HelpFlags(w, f)
+}
+
+// confirm asks whether to go on.
+func confirm(e cli.Env, c adminCommand, r admin.Request) error {
+	fmt.Fprintf(e.Stderr, "%s %s: %s %s Type yes to go on: ", c.name, strings.TrimSpace(r.ID+" "+r.Peer), c.summary+".", c.destroys)
+	line, _ := bufio.NewReader(e.Stdin).ReadString('\n')
+	if strings.TrimSpace(line) != "yes" {
+		return errors.New("nothing was done; --yes does it without asking")
+	}
+	return nil
+}
+
+func adminList(ctx context.Context, call adminCall) error {
+	if call.asking {
+		call.name = "asking"
+		return ask(tellAsking)(ctx, call)
+	}
+	return ask(tellGroups)(ctx, call)
+}
+
+// ask makes a command of an operation whose answer is told to a person by tell.
+func ask[T any](tell func(adminCall, T) error) func(context.Context, adminCall) error {
+	return func(ctx context.Context, call adminCall) error {
+		var answer T
+		if err := call.do(ctx, &answer); err != nil {
+			return err
+		}
+		if !call.json {
+			return tell(call, answer)
+		}
+		if err := call.print(answer); err != nil {
+			return err
+		}
+		if c, ok := any(answer).(admin.Checked); ok {
+			return faulty(c)
+		}
+		return nil
+	}
+}
+
+// do asks the relay for the operation.
+func (call adminCall) do(ctx context.Context, answer any) error {
+	if call.stack == "" {
+		return call.client.Do(ctx, call.name, call.request, answer)
+	}
+	a, err := openStack(ctx, call.stack, call.Stderr)
+	if err != nil {
+		return err
+	}
+	return socket.Direct{Admin: a}.Do(ctx, call.name, call.request, answer)
+}
+
+func (call adminCall) print(v any) error {
+	out := json.NewEncoder(call.Stdout)
+	out.SetIndent("", "  ")
+	return out.Encode(v)
+}
+
+func (call *adminCall) flags() *flag.FlagSet {
+	f := cli.NewFlags("admin")
+	f.BoolVar(&call.json, "json", false, "answer with JSON, for programs")
+	f.BoolVar(&call.yes, "yes", false, "do not ask before something is destroyed")
+	f.BoolVar(&call.addresses, "addresses", false, "with show: the network addresses of connections too")
+	f.BoolVar(&call.asking, "asking", false, "with list: those that were refused and wait to be admitted")
+	f.StringVar(&call.request.Label, "label", "", "with admit: your `name` for it")
+	f.StringVar(&call.request.Rules, "set", "", "with quota: `rules` such as members=5,LABEL:stored-bytes=4MiB; members= takes one back")
+	f.StringVar(&call.config, "config", "", "YAML `file` with the settings of the relay")
+	f.StringVar(&call.dataDir, "data-dir", "", "`folder` of the relay's data")
+	f.StringVar(&call.stack, "aws", "", "name of a `stack` on AWS, instead of a relay on this machine")
+	return f
+}
+
+// Flags are the flags of `blindpost admin`.
+func Flags() *flag.FlagSet { return new(adminCall).flags() }
+
+// Subcommands are the operations of `blindpost admin`.
+func Subcommands() (all []cli.Subcommand) {
+	for _, c := range adminCommands() {
+		all = append(all, cli.Subcommand{Name: c.name, Args: c.args, Summary: c.summary})
+	}
+	return all
+}

@@ -1,0 +1,53 @@
+package admin
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/standalone"
+)
+
+// hardRestores restores a backup where things have gone wrong before.
+func hardRestores(t *testing.T, backup string) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	restore := func(folder string) error {
+		return adminRestore(t.Context(), adminCall{Env: cli.Env{Stdout: io.Discard, Stderr: io.Discard}, file: backup, folder: folder})
+	}
+
+	// Root restores into a folder whose owner has left a link there.
+	folder, victim := t.TempDir(), filepath.Join(t.TempDir(), "victim")
+	must(os.WriteFile(victim, []byte("precious"), 0o600))
+	must(os.Symlink(victim, filepath.Join(folder, standalone.DatabaseFile+".part")))
+	must(restore(folder))
+	if got, _ := os.ReadFile(victim); string(got) != "precious" {
+		t.Error("a restore has written through a link")
+	}
+
+	// A restore was killed.
+	folder = t.TempDir()
+	must(os.WriteFile(filepath.Join(folder, standalone.DatabaseFile+".part"), []byte("half"), 0o600))
+	if n, err := standalone.Open(standalone.Config{DataDir: folder, Limits: standalone.DefaultLimits()}); err == nil {
+		t.Error("a relay begins with nothing beside half of a restore")
+		must(n.Shutdown(t.Context(), 0))
+	} else {
+		must(restore(folder))
+	}
+
+	// The backup has changed in a way that its pages do not show.
+	whole, err := os.ReadFile(backup)
+	must(err)
+	must(os.WriteFile(backup, append(whole, bytes.Repeat([]byte{0}, 4096)...), 0o600))
+	if err := restore(t.TempDir()); err == nil || !strings.Contains(err.Error(), "SHA-256") {
+		t.Errorf("a backup that has changed: %v", err)
+	}
+}

@@ -1,0 +1,25 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestProgress(t *testing.T) {
+	var out strings.Builder
+	at := time.Unix(0, 0)
+	p := &progress{w: &out, heard: at, now: func() time.Time { at = at.Add(time.Second / 4); return at }}
+	p.show("reading", 1, 0)
+	for i := range 80 {
+		p.show("copying", i+1, 80)
+	}
+	p.end()
+	const want = `reading             1 items, 4/s
+copying             [########        ] 40 of 80, 4/s, 10s left
+copying             [################] 80 of 80, 4/s, 0s left
+`
+	if out.String() != want {
+		t.Errorf("got\n%s", &out)
+	}
+}

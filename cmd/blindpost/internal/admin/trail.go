@@ -1,0 +1,31 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"blindpost/shared/relay/admin"
+)
+
+func tellTrail(call adminCall, t admin.Trail) error {
+	fmt.Fprintf(call.Stdout, "%s since %s UTC\n", t.ID, t.Since.Format(time.DateTime))
+	if len(t.Entries) == 0 {
+		fmt.Fprintln(call.Stdout, "Nothing has happened to a stored message since then. The trail does not reach further back.")
+		return nil
+	}
+	rows := [][]string{{"TIME", "FROM", "TO", "MESSAGE", "SIZE", "WHAT"}}
+	for _, e := range t.Entries {
+		message, size := cmp.Or(e.Message, "-"), "-"
+		if e.Count > 0 {
+			message = fmt.Sprintf("%d in all", e.Count)
+		}
+		if e.Bytes > 0 {
+			size = bytesText(int64(e.Bytes))
+		}
+		what := strings.TrimSuffix(e.What+": "+e.Why, ": ")
+		rows = append(rows, []string{e.At.Format(time.StampMilli), cmp.Or(e.From, "-"), cmp.Or(e.To, "-"), message, size, what})
+	}
+	return call.table(rows...)
+}

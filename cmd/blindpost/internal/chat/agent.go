@@ -1,0 +1,254 @@
+package chat
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/cmd/blindpost/internal/terminal"
+	skaldclient "blindpost/shared/client/skald"
+)
+
+const agentAbout = `Be a Skald agent: the computer that phones pair with. Shows a QR code for a Skald
+app, or a line for ` + "`blindpost client`" + ` in another terminal, and chats with the paired
+clients. The relay carries the messages and cannot read them.`
+
+// agentChat is the agent's side of a chat. Its alarm goes off when the pairing code on the
+// screen expires.
+type agentChat struct {
+	*talk
+	agent     *skaldclient.Agent
+	relay     string
+	publicURL string
+	// allowAll lets in every client with a valid pairing code, without asking the person.
+	allowAll bool
+
+	// asked are the questions that are open. The first one is on the screen.
+	asked []question
+	// names are what the clients call their devices, fit to print.
+	names map[skaldclient.PublicKey]string
+	// to is the client that gets the typed lines; zero for all clients.
+	to skaldclient.PublicKey
+}
+
+// question is a client that waits for a yes or no.
+type question struct {
+	skaldclient.PairingRequest
+	shown time.Time // when the person was last asked
+	// changed says that the relay has reported other keys since the client is in question.
+	changed bool
+}
+
+var _ party = (*agentChat)(nil)
+
+func RunAgent(ctx context.Context, e cli.Env, args []string) int {
+	a := &agentChat{names: make(map[skaldclient.PublicKey]string)}
+	f := a.flags(e)
+	if status, ok := f.parse(e, args); !ok {
+		return status
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s := terminal.NewScreen(e, "> ")
+	a.talk = newTalk(s, readLines(ctx, e.Stdin), f.stay)
+	a.party, a.relay = a, f.relay
+	a.commands = append(a.ownCommands(), a.commands...)
+	dial, err := f.dial(s)
+	if err != nil {
+		return chatFailed(s, err)
+	}
+	store, err := skaldclient.OpenFileStore(f.state)
+	if err != nil {
+		return chatFailed(s, err)
+	}
+	defer func() { _ = store.Close() }()
+	a.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
+		Config:    skaldclient.Config{Store: store, OnEvent: a.onEvent, Dial: dial},
+		URL:       f.relay,
+		PublicURL: a.publicURL,
+	})
+	if err != nil {
+		return chatFailed(s, err)
+	}
+	a.session = a.agent
+	s.Note("Blindpost agent\n  relay      %s\n  namespace  %s\n  state      %s", f.relay, a.agent.Identity().Namespace().Hex(), f.state)
+	if n := len(a.allowed()); n > 0 {
+		s.Note("  paired     with %s", terminal.Plural(n, "client"))
+	}
+	s.Note("/help lists what you can type.")
+	return a.loop(ctx)
+}
+
+// chatFailed ends a command that could not begin.
+func chatFailed(s *terminal.Screen, err error) int {
+	s.Warn("%s.", terminal.Capital(explain(err)))
+	return 1
+}
+
+func (a *agentChat) refused(error) bool { return false }
+
+func (a *agentChat) ended(err error) { a.screen.Warn("Stopped: %s.", explain(err)) }
+
+// connected shows a pairing code if no client is paired yet.
+func (a *agentChat) connected(ctx context.Context) {
+	clients := a.allowed()
+	if len(clients) == 0 {
+		if a.alarm == nil && len(a.asked) == 0 {
+			a.pair(ctx, "")
+		}
+		return
+	}
+	online := 0
+	for _, p := range clients {
+		if a.online[p.Key] {
+			online++
+		}
+	}
+	a.screen.Note("%d of %s online.", online, terminal.Plural(len(clients), "client"))
+}
+
+// event handles messages and pairing.
+func (a *agentChat) event(ctx context.Context, e skaldclient.Event) {
+	switch e := e.(type) {
+	case skaldclient.PairingRequested:
+		a.paired(ctx, e.PairingRequest)
+	case skaldclient.Declared:
+		if e.Known < e.Clients {
+			a.screen.Warn("The relay has forgotten %s: it forgets a namespace without a connection for a week. They have to pair again: /pair.",
+				terminal.Plural(e.Clients-e.Known, "client"))
+		}
+	case skaldclient.Message:
+		a.message(ctx, e)
+	}
+}
+
+// say sends a line to all clients, or to the one that /to has chosen.
+func (a *agentChat) say(ctx context.Context, text string, live bool) (later []string) {
+	to := a.allowed()
+	if a.to != (skaldclient.PublicKey{}) {
+		to = slices.DeleteFunc(to, func(p skaldclient.Peer) bool { return p.Key != a.to })
+	}
+	if len(to) == 0 {
+		a.screen.Warn("No client is paired, so this is not sent. /pair shows a pairing code.")
+		return nil
+	}
+	for _, p := range to {
+		later = append(later, a.sayTo(ctx, p.Key, text, live)...)
+	}
+	return later
+}
+
+// sayTo sends a line to one client, as the kind of message that Skald apps show
+// as a notification.
+func (a *agentChat) sayTo(ctx context.Context, to skaldclient.PublicKey, text string, live bool) (later []string) {
+	p, err := a.agent.NewPayload(skaldclient.KindNotification, notification{Title: "Blindpost", Body: unslash(text)})
+	if err == nil {
+		err = a.agent.Send(ctx, to, p, live)
+	}
+	if err != nil {
+		if a.sendFailed(err, a.who(to)) {
+			return []string{fmt.Sprintf("/to %d %s", a.number(to), text)}
+		}
+		return nil
+	}
+	a.sent = true
+	if !live && !a.online[to] {
+		a.screen.Note("%s is away: the relay keeps this, sealed.", terminal.Capital(a.who(to)))
+	}
+	return nil
+}
+
+// message shows a message, and answers the questions that apps ask by themselves.
+func (a *agentChat) message(ctx context.Context, m skaldclient.Message) {
+	if !slices.ContainsFunc(a.allowed(), func(p skaldclient.Peer) bool { return p.Key == m.From }) {
+		return // its sender was revoked while it waited for the screen
+	}
+	from := a.who(m.From)
+	switch m.Payload.Kind {
+	case skaldclient.KindAck:
+	case skaldclient.KindHello:
+		var h hello
+		if m.Payload.Decode(&h) == nil {
+			a.rename(m.From, terminal.SanitizeLine(h.Device.Name))
+		}
+	case skaldclient.KindInboxRequest:
+		a.sendInbox(ctx, m.From)
+	case skaldclient.KindLogout:
+		a.screen.Note("%s has logged out.", terminal.Capital(from))
+		a.revokeKey(ctx, m.From)
+	default:
+		a.received(m, from, payloadText(m.Payload))
+	}
+}
+
+// maxName bounds the name of a device, in runes.
+const maxName = 40
+
+// rename notes what a client calls itself.
+func (a *agentChat) rename(key skaldclient.PublicKey, name string) {
+	if r := []rune(name); len(r) > maxName {
+		name = string(r[:maxName]) + "…"
+	}
+	if name == "" || a.names[key] == name {
+		return
+	}
+	a.screen.Note("%s is called %q.", terminal.Capital(a.who(key)), name)
+	a.names[key] = name
+}
+
+// sendInbox tells an app that the agent has no open questions. Apps ask after each
+// connection, and wait for the answer.
+func (a *agentChat) sendInbox(ctx context.Context, to skaldclient.PublicKey) {
+	p, err := a.agent.NewPayload(skaldclient.KindInboxUpdate, inbox{
+		Approvals:      []inboxItem{},
+		Clarifications: []inboxItem{},
+		Elicitations:   []inboxItem{},
+	})
+	if err == nil {
+		err = a.agent.Send(ctx, to, p, true)
+	}
+	if err != nil && !errors.Is(err, skaldclient.ErrNotConnected) {
+		a.screen.Warn("No answer to %s: %s.", a.who(to), explain(err))
+	}
+}
+
+// allowed are the clients that may take part.
+func (a *agentChat) allowed() []skaldclient.Peer {
+	return slices.DeleteFunc(a.agent.Peers(), func(p skaldclient.Peer) bool {
+		return p.Status != skaldclient.StatusAuthorized
+	})
+}
+
+// number is the number of a client in commands. Clients are numbered in the order of
+// their first pairing, and keep their number.
+func (a *agentChat) number(key skaldclient.PublicKey) int {
+	return 1 + slices.IndexFunc(a.agent.Peers(), func(p skaldclient.Peer) bool { return p.Key == key })
+}
+
+func (a *agentChat) who(key skaldclient.PublicKey) string {
+	switch n := a.number(key); {
+	case key == a.agent.Identity().PublicKey():
+		return "you"
+	case n == 0:
+		return "a stranger (" + shownKey(key) + ")"
+	case a.names[key] != "":
+		return fmt.Sprintf("client %d (%s)", n, a.names[key])
+	default:
+		return fmt.Sprintf("client %d", n)
+	}
+}
+
+func (a *agentChat) flags(e cli.Env) *chatFlags {
+	f := newChatFlags(e, "agent", agentAbout, dial.DefaultRelay, "`url` of the relay")
+	f.text(&a.publicURL, "public-url", "", "`url` under which the other side reaches the relay, for the pairing code (default: as --relay)")
+	f.yes(&a.allowAll, "yes", "let in every new client that comes with a valid pairing code, without asking; this trusts the relay with the keys")
+	return f
+}
+
+// AgentFlags are the flags of `blindpost agent`.
+func AgentFlags() *flag.FlagSet { return new(agentChat).flags(cli.Env{}).FlagSet }

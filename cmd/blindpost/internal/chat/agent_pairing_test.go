@@ -1,0 +1,176 @@
+package chat
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/terminal"
+	skaldclient "blindpost/shared/client/skald"
+)
+
+// asking is an agent's chat without a relay, with clients that wait to be let in.
+type asking struct {
+	*agentChat
+	t       *testing.T
+	printed bytes.Buffer
+	clients []skaldclient.PublicKey
+}
+
+func newAsking(t *testing.T, clients int) *asking {
+	k := &asking{t: t, agentChat: &agentChat{names: make(map[skaldclient.PublicKey]string)}}
+	state := skaldclient.State{Role: skaldclient.RoleAgent, Seed: skaldclient.Seed{1}}
+	for i := range clients {
+		key := skaldclient.PublicKey{byte(i + 1)}
+		k.clients = append(k.clients, key)
+		state.Peers = append(state.Peers, skaldclient.PeerState{Peer: skaldclient.Peer{
+			Key: key, Exchange: skaldclient.ExchangeKey{byte(i + 1)}, Status: skaldclient.StatusPending}})
+	}
+	var err error
+	k.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
+		URL: "wss://relay.test", Config: skaldclient.Config{Store: skaldclient.NewMemoryStore(state)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	k.talk = newTalk(terminal.NewScreen(cli.Env{Stdout: &k.printed, Stderr: &k.printed}, ""), nil, false)
+	k.party, k.session = k.agentChat, k.agent
+	k.commands = append(k.ownCommands(), k.commands...)
+	return k
+}
+
+// reports has the relay report a client.
+func (k *asking) reports(n int) {
+	p := k.agent.Peers()[n-1]
+	f, _ := k.agent.Fingerprint(p.Key)
+	k.paired(k.t.Context(), skaldclient.PairingRequest{Peer: p, Fingerprint: f, Expected: true})
+}
+
+// types enters a line and returns what is printed then.
+func (k *asking) types(text string) string { return k.typed(text, time.Now()) }
+
+func (k *asking) typed(text string, at time.Time) string {
+	k.printed.Reset()
+	k.entered(k.t.Context(), line{text: text, at: at})
+	return k.printed.String()
+}
+
+// status is the status of client n.
+func (k *asking) status(n int) skaldclient.Status { return k.agent.Peers()[n-1].Status }
+
+func (k *asking) want(n int, want skaldclient.Status) {
+	k.t.Helper()
+	if got := k.status(n); got != want {
+		k.t.Errorf("client %d is %s, want %s; printed:\n%s", n, got, want, k.printed.String())
+	}
+}
+
+// A yes is for the question on the screen, which is the oldest one, whatever a relay reports
+// meanwhile.
+func TestYesIsForTheQuestionOnTheScreen(t *testing.T) {
+	k := newAsking(t, 3)
+	k.reports(1)
+	before := time.Now()
+	k.printed.Reset()
+	k.reports(2)
+	k.reports(3)
+	if text := k.printed.String(); digits.MatchString(text) {
+		t.Errorf("two questions are on the screen: %s", text)
+	}
+	if text := k.types("y"); !strings.Contains(text, "Client 2 wants in. Compare") {
+		t.Errorf("the next question is not asked: %s", text)
+	}
+	k.want(1, skaldclient.StatusAuthorized)
+	k.want(2, skaldclient.StatusPending)
+
+	t.Log("A second yes was typed before the second question was there.")
+	if text := k.typed("y", before); !strings.Contains(text, "does not count") || !digits.MatchString(text) {
+		t.Errorf("got %s", text)
+	}
+	k.want(2, skaldclient.StatusPending)
+
+	t.Log("Another one is asked first, and then the second again.")
+	if text := k.types("/allow 3"); !strings.Contains(text, "Client 3 wants in. Compare") {
+		t.Errorf("got %s", text)
+	}
+	k.want(3, skaldclient.StatusPending)
+	if text := k.types("/deny 3"); !strings.Contains(text, "Client 2 wants in. Compare") {
+		t.Errorf("got %s", text)
+	}
+	k.types("YES")
+	k.want(2, skaldclient.StatusAuthorized)
+	k.want(3, skaldclient.StatusDenied)
+}
+
+// Keys that have changed before the report of them was seen are noticed with the yes.
+func TestYesForKeysThatHaveChanged(t *testing.T) {
+	k := newAsking(t, 1)
+	p := k.agent.Peers()[0]
+	f, _ := k.agent.Fingerprint(p.Key)
+	before := f
+	before[0]++
+	k.paired(t.Context(), skaldclient.PairingRequest{Peer: p, Fingerprint: before, Expected: true})
+	if text := k.types("y"); !strings.Contains(text, "other keys for client 1") || digits.MatchString(text) {
+		t.Errorf("got %s", text)
+	}
+	k.reports(1) // now the report comes
+	for _, answer := range []string{"y", "/allow 1", before.String(), f.String()[:5]} {
+		k.types(answer)
+		k.want(1, skaldclient.StatusPending)
+	}
+	k.types(f.String())
+	k.want(1, skaldclient.StatusAuthorized)
+}
+
+// What was meant as an answer goes to no client.
+func TestAnswersAreNotChat(t *testing.T) {
+	k := newAsking(t, 2)
+	k.reports(1)
+	k.types("y")
+	k.reports(2)
+	for _, text := range []string{"yes.", "ja", "Y!", "01234 56789", "hello"} {
+		if got := k.types(text); !strings.Contains(got, "sent to nobody") || !strings.Contains(got, "y or n") || len(k.held) > 0 {
+			t.Errorf("%q: %s, and %q waits", text, got, k.held)
+		}
+	}
+	k.want(2, skaldclient.StatusPending)
+	f, _ := k.agent.Fingerprint(k.clients[1])
+	k.types(f.String())
+	k.want(2, skaldclient.StatusAuthorized)
+}
+
+// A line that waited for the connection is no answer to what is asked when it comes.
+func TestHeldLinesAreNoAnswers(t *testing.T) {
+	k := newAsking(t, 1)
+	k.types("y")
+	if len(k.held) != 1 {
+		t.Fatalf("%q waits", k.held)
+	}
+	k.types("/allow 1")
+	k.talk.connected(t.Context())
+	k.want(1, skaldclient.StatusPending)
+}
+
+// A message may wait for its turn on the screen while its sender is revoked.
+func TestNothingIsShownOfARevokedClient(t *testing.T) {
+	k := newAsking(t, 1)
+	k.reports(1)
+	k.types("y")
+	p, err := k.agent.NewPayload(skaldclient.KindNotification, notification{Body: "open the door"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown := func() bool {
+		k.printed.Reset()
+		k.message(t.Context(), skaldclient.Message{From: k.clients[0], Payload: p})
+		return strings.Contains(k.printed.String(), "open the door")
+	}
+	if !shown() {
+		t.Fatal("nothing is shown of a client that is in")
+	}
+	if k.types("/revoke 1"); shown() {
+		t.Error("a message is shown after the revocation")
+	}
+}

@@ -1,0 +1,35 @@
+package chat
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// What is wrong with a certificate and cannot be helped by --ca is said.
+func TestWordsAboutCertificates(t *testing.T) {
+	now := time.Now()
+	ended := &x509.Certificate{NotBefore: now.Add(-48 * time.Hour), NotAfter: now.Add(-24 * time.Hour), DNSNames: []string{"other.example.org"}}
+	future := &x509.Certificate{NotBefore: now.Add(24 * time.Hour), NotAfter: now.Add(48 * time.Hour)}
+	wrap := func(err error) error {
+		return fmt.Errorf("failed to dial: %w", &tls.CertificateVerificationError{Err: err})
+	}
+	for _, c := range []struct {
+		err  error
+		want string
+		ca   bool
+	}{
+		{x509.CertificateInvalidError{Cert: ended, Reason: x509.Expired}, "has ended on " + day(ended.NotAfter), false},
+		{x509.CertificateInvalidError{Cert: future, Reason: x509.Expired}, "valid from " + day(future.NotBefore), false},
+		{x509.HostnameError{Certificate: ended, Host: "relay.example.org"}, "is for other.example.org and not for relay.example.org", false},
+		{x509.UnknownAuthorityError{Cert: ended}, "not trusted", true},
+	} {
+		got := explain(wrap(c.err))
+		if !strings.Contains(got, c.want) || strings.Contains(got, "--ca") != c.ca {
+			t.Errorf("%T: %q", c.err, got)
+		}
+	}
+}

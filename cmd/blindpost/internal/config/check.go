@@ -1,0 +1,92 @@
+package config
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+
+	"blindpost/shared/dialect/aelos"
+	"blindpost/shared/dialect/agentknock"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/settings"
+)
+
+// faults are what is wrong with the settings of the binary.
+type faults struct{ settings.Faults }
+
+// checkSettings finds settings that contradict each other. What each must be by itself is declared.
+func checkSettings(v settings.Values) error {
+	c := &faults{settings.Faults{Values: v}}
+	c.Add(skald.CheckSettings(v), agentknock.CheckSettings(v), aelos.CheckSettings(v))
+	c.checkGeneral()
+	c.checkFrames()
+	c.checkPush()
+	for _, u := range unusedSettings(v) {
+		c.When(slices.Contains(needTheirSwitch, u.setting), u.setting, "it means nothing without %s", u.needs)
+	}
+	if settings.Lambda.Of(v) != "" {
+		c.checkLambda()
+	}
+	return c.Err()
+}
+
+// unused is a setting that differs from its default while the setting that turns its group on is not set.
+type unused struct{ setting, needs *settings.Setting }
+
+// needTheirSwitch are the settings that stop the start when they are unused: most likely the switch was forgotten. The
+// others of their groups only get a warning, because a release accepted them.
+var needTheirSwitch = []*settings.Setting{
+	settings.AelosPath.It(), settings.LambdaIngress.It(), settings.CallbackURL.It(),
+	settings.LambdaConnect.It(), settings.LambdaMessage.It(), settings.LambdaDisconnect.It(),
+}
+
+func unusedSettings(v settings.Values) (all []unused) {
+	changed := v.WithoutDefaults()
+	for _, needs := range []*settings.Setting{settings.AelosSecretFile.It(), settings.Lambda.It()} {
+		for _, s := range settings.All(settings.Binary) {
+			if s.Group == needs.Group && !v.IsSet(needs) && changed.IsSet(s) {
+				all = append(all, unused{s, needs})
+			}
+		}
+	}
+	return all
+}
+
+// WarnUnused logs the settings that have no effect.
+func WarnUnused(v settings.Values, log *slog.Logger) {
+	for _, u := range unusedSettings(v) {
+		log.Warn("setting has no effect", "setting", u.setting.Name, "needs", u.needs.Name)
+	}
+}
+
+func (c *faults) checkGeneral() {
+	listen, metrics := settings.Listen.Of(c.Values), settings.MetricsListen.Of(c.Values)
+	c.When(metrics == listen && !strings.HasSuffix(listen, ":0"), settings.MetricsListen, "it is the same address as %s", settings.Listen)
+	c.When(settings.Pprof.Of(c.Values) && metrics == "", settings.Pprof, "profiles are served on %s, which is off", settings.MetricsListen)
+
+	most := settings.DatabaseMax.Of(c.Values)
+	c.When(most > 0 && most < LeastDatabase, settings.DatabaseMax, "it is too small for a relay: 16MiB is the least")
+
+	cert, key, acme := settings.TLSCert.Of(c.Values) != "", settings.TLSKey.Of(c.Values) != "", len(settings.ACMEDomains.Of(c.Values)) > 0
+	c.When(cert && !key, settings.TLSCert, "it needs %s", settings.TLSKey)
+	c.When(key && !cert, settings.TLSKey, "it needs %s", settings.TLSCert)
+	c.When(acme && (cert || key), settings.ACMEDomains, "it excludes %s and %s", settings.TLSCert, settings.TLSKey)
+	for _, n := range []settings.Named{settings.ACMEEmail, settings.ACMEDirectory, settings.ACMERoots, settings.ACMEKeyID, settings.ACMEHTTPListen} {
+		c.When(!acme && c.WithoutDefaults().IsSet(n), n, "it needs %s", settings.ACMEDomains)
+	}
+	c.When((settings.ACMEKeyID.Of(c.Values) == "") != (settings.ACMEKeyFile.Of(c.Values) == ""), settings.ACMEKeyID, "it needs %s, and the other way round", settings.ACMEKeyFile)
+}
+
+func (c *faults) checkFrames() {
+	buffer, live := settings.SendBuffer.Of(c.Values), settings.MaxLiveFrame.Of(c.Values)
+	c.When(buffer < live, settings.SendBuffer, "it is smaller than %s, so that such a frame could not be sent", settings.MaxLiveFrame)
+	c.When(settings.AelosSecretFile.Of(c.Values) != "" && buffer < 2*settings.AelosMaxFrame.Of(c.Values),
+		settings.SendBuffer, "it does not hold two frames of %s", settings.AelosMaxFrame)
+	unsent := settings.UnsentBytes.Of(c.Values)
+	c.When(unsent > 0 && unsent < 2*buffer, settings.UnsentBytes, "it does not hold %s of two slow readers", settings.SendBuffer)
+	c.When(settings.PingInterval.Of(c.Values) >= settings.IdleTimeout.Of(c.Values),
+		settings.PingInterval, "it is not shorter than %s, so that idle connections would be closed", settings.IdleTimeout)
+}
+
+// LeastDatabase is the smallest ceiling of the database file.
+const LeastDatabase = 16 << 20

@@ -1,0 +1,126 @@
+// Package config reads the settings of the binary from flags, the environment and a YAML file, checks them against each
+// other and reloads them. It also makes what several commands derive from them: the log, listeners and push providers.
+// The settings themselves are declared in shared/settings.
+package config
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/settings"
+)
+
+// Parse reads the settings of `blindpost serve` from the arguments, from the environment of the process and from
+// the file that either names. A flag wins over a variable, a variable over the file. For --help it prints the settings
+// that most people need to out, for --help-all all of them, and returns flag.ErrHelp. Every other error names all that is
+// wrong, with its place.
+func Parse(args []string, out io.Writer) (settings.Values, error) {
+	v, err := readSettings(args, os.Environ(), out)
+	if errors.Is(err, flag.ErrHelp) {
+		return settings.Values{}, flag.ErrHelp
+	}
+	if err == nil {
+		err = checkSettings(v)
+	}
+	if err != nil {
+		return settings.Values{}, fmt.Errorf("failed to read the settings: %w", err)
+	}
+	return v, nil
+}
+
+func readSettings(args, environ []string, out io.Writer) (settings.Values, error) {
+	flags, err := readFlags(args, out)
+	if err != nil {
+		return settings.Values{}, err
+	}
+	above := settings.For(settings.Binary, settings.Line) // what wins over the file
+	err = errors.Join(above.SetEnviron(environ), setFlags(above, flags))
+	v := settings.For(settings.Binary, settings.Line)
+	if name := settings.Config.Of(above); name != "" {
+		err = errors.Join(err, readFile(&v, name))
+	}
+	v = v.Under(above)
+	// connections-per-ip 0 has always meant no limit for an address, as behind a NAT or in a load test.
+	if settings.ConnectionsPerIP.Of(v) == 0 && !v.IsSet(settings.SocketsPerIP) {
+		err = errors.Join(err, v.Set("", settings.Line, settings.SocketsPerIP.Name, "0"))
+	}
+	return v, err
+}
+
+// given is a flag with what was said.
+type given struct{ name, text string }
+
+// Flags are the flags of `blindpost serve` and `blindpost health` under their current names.
+func Flags() *flag.FlagSet {
+	f, _ := newFlags(new([]given))
+	return f
+}
+
+// newFlags makes a flag for each setting. What they are given is appended to all.
+func newFlags(all *[]given) (f *flag.FlagSet, helpAll *bool) {
+	f = cli.NewFlags("serve")
+	for _, s := range settings.All(settings.Binary) {
+		addFlag(f, s, s.Name, all)
+	}
+	return f, f.Bool("help-all", false, "")
+}
+
+func addFlag(f *flag.FlagSet, s *settings.Setting, name string, all *[]given) {
+	take := func(text string) error {
+		*all = append(*all, given{name, text})
+		return nil
+	}
+	if s.Switch {
+		f.BoolFunc(name, "", take)
+	} else {
+		f.Func(name, "", take)
+	}
+}
+
+func readFlags(args []string, out io.Writer) (all []given, err error) {
+	f, everything := newFlags(&all)
+	for _, s := range settings.All(settings.Binary) {
+		for _, alias := range s.Names(settings.Binary)[1:] {
+			addFlag(f, s, alias, &all)
+		}
+	}
+	err = cli.ParseOnlyFlags(f, args)
+	switch {
+	case errors.Is(err, flag.ErrHelp) || err == nil && *everything:
+		helpSettings(out, *everything)
+		return nil, flag.ErrHelp
+	case err != nil:
+		return nil, err
+	}
+	return all, nil
+}
+
+func setFlags(v settings.Values, flags []given) error {
+	var errs []error
+	lists := map[string]string{}
+	for _, g := range flags {
+		if s, err := v.Lookup(g.name); err == nil && s.List {
+			lists[g.name] += g.text + ","
+			g.text = strings.TrimSuffix(lists[g.name], ",")
+		}
+		errs = append(errs, v.Set("", settings.Flag, g.name, g.text))
+	}
+	return errors.Join(errs...)
+}
+
+// ForRelay reads the settings of a relay for a command that is not serve.
+func ForRelay(e cli.Env, config string, args []string) (settings.Values, error) {
+	if config != "" {
+		args = append([]string{"--config", config}, args...)
+	}
+	v, err := readSettings(args, e.Environ, io.Discard)
+	if err == nil {
+		err = checkSettings(v)
+	}
+	return v, err
+}

@@ -1,0 +1,25 @@
+package config
+
+import (
+	"io"
+	"log/slog"
+
+	"blindpost/cmd/blindpost/internal/terminal"
+	"blindpost/shared/settings"
+)
+
+func NewLog(w io.Writer, v settings.Values) *slog.Logger {
+	o := &slog.HandlerOptions{Level: settings.LogLevel.Of(v)}
+	if settings.LogFormat.Of(v) == "text" || Interactive(w, v) != nil {
+		return slog.New(slog.NewTextHandler(w, o))
+	}
+	return slog.New(slog.NewJSONHandler(w, o))
+}
+
+// Interactive returns w if it is a terminal where a person reads along, else nil.
+func Interactive(w io.Writer, v settings.Values) io.Writer {
+	if _, _, is := terminal.Size(w); is && settings.LogFormat.Of(v) != "json" {
+		return w
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/settings"
+)
+
+// TestSettingsFile takes the comments off each setting with a default and reads the file: it says
+// the defaults.
+func TestSettingsFile(t *testing.T) {
+	var out strings.Builder
+	if status := RunPrint(t.Context(), cli.Env{Stdout: &out}, nil); status != 0 {
+		t.Fatalf("status %d", status)
+	}
+	file := out.String()
+	set := file
+	for _, s := range settings.All(settings.Binary) {
+		if s.Default != "" {
+			set = strings.Replace(set, "\n#"+s.Name+":", "\n"+s.Name+":", 1)
+		}
+	}
+	got, want := settings.For(settings.Binary, settings.Line), settings.For(settings.Binary, settings.Line)
+	if err := setFile(&got, "blindpost.yaml", []byte(set)); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range settings.All(settings.Binary) {
+		if n := strings.Count(file, "\n#"+s.Name+":"); n != 1 && s != settings.Config.It() {
+			t.Errorf("%s is there %d times", s.Name, n)
+		}
+	}
+	if d := got.Differences(want); len(d) > 0 {
+		t.Errorf("the file sets %v to something else than the default", d)
+	}
+}

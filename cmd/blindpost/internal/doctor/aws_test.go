@@ -1,0 +1,123 @@
+//go:build !noaws
+
+package doctor
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/client/stack"
+	"blindpost/shared/standalone"
+)
+
+// deployed is a deployment in a test: what the look at the account finds is in
+// shared/client/stack, the relay behind its address is real.
+type deployed struct {
+	findings  []stack.Finding
+	addresses []string
+	http      string
+}
+
+func (d *deployed) Examine(_ context.Context, _ time.Duration, report func(stack.Finding)) bool {
+	for _, f := range d.findings {
+		report(f)
+	}
+	return !slices.ContainsFunc(d.findings, func(f stack.Finding) bool { return f.Status == stack.Failed })
+}
+
+func (d *deployed) Addresses() []string { return d.addresses }
+
+func (d *deployed) Output(name string) string { return map[string]string{"HttpUrl": d.http}[name] }
+
+// consultAWS asks the doctor about a deployment.
+func consultAWS(t *testing.T, d *deployed, err error, args ...string) *diagnosis {
+	t.Helper()
+	real := openDeployment
+	t.Cleanup(func() { openDeployment = real })
+	openDeployment = func(_ context.Context, name string) (deployment, error) {
+		if name != "Relay" {
+			t.Errorf("it asks for the stack %q", name)
+		}
+		return d, err
+	}
+	return consult(t.Context(), t, append([]string{"--aws", "Relay"}, args...)...)
+}
+
+// outcomes are the checks by their outcome, in order.
+func (d *diagnosis) outcomes(s checkStatus) string {
+	var names []string
+	for _, c := range d.Checks {
+		if c.Status == s {
+			names = append(names, c.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+const outside = "address, name, TCP, TLS, HTTP, clock, WebSocket, challenge, authentication, round trip, silence, "
+
+func TestDoctorOfADeployment(t *testing.T) {
+	a := newTestAuthority(t)
+	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good() })
+	status := http.StatusUnauthorized
+	endpoints := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	defer endpoints.Close()
+	well := &deployed{
+		findings:  []stack.Finding{{Name: "stack", Status: stack.OK, Detail: "UPDATE_COMPLETE"}, {Name: "alarms", Status: stack.Skipped, Detail: "there are none"}},
+		addresses: []string{"wss://" + r.addr}, http: endpoints.URL,
+	}
+	d := consultAWS(t, well, nil, "--ca", a.file)
+	if got := d.outcomes(checkOK); d.Relay != "Relay" || !d.OK || got != "stack, "+outside+"pairing, stored, live, revocation, HTTP endpoints" {
+		t.Errorf("%s\nwell: %s", d.out, got)
+	}
+	if !strings.Contains(r.log.String(), "namespace created") {
+		t.Error("nobody has authenticated")
+	}
+
+	// Without authentication there is no way.
+	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation") {
+		t.Errorf("%s\nskipped: %s", d.out, d.outcomes(checkSkipped))
+	}
+
+	// CloudFront that does not reach its origin.
+	status = http.StatusBadGateway
+	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); d.OK || d.outcomes(checkFailed) != "HTTP endpoints" {
+		t.Errorf("%s\nfailed: %s", d.out, d.outcomes(checkFailed))
+	}
+}
+
+// A part of the account that is wrong is red, and the rest is looked at.
+func TestDoctorOfADeploymentThatIsIll(t *testing.T) {
+	a := newTestAuthority(t)
+	full := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS, c.Limits.Relay.MailboxCap = a.good(), wayStored-1 })
+	d := consultAWS(t, &deployed{
+		findings:  []stack.Finding{{Name: "dead letters", Status: stack.Failed, Detail: "3", Advice: "Read the log."}},
+		addresses: []string{"wss://" + full.addr},
+	}, nil, "--ca", a.file)
+	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "live, revocation" {
+		t.Errorf("%s\nfailed: %s", d.out, got)
+	}
+}
+
+func TestDoctorWithoutAnAccount(t *testing.T) {
+	var said strings.Builder
+	real := openDeployment
+	t.Cleanup(func() { openDeployment = real })
+	openDeployment = func(context.Context, string) (deployment, error) { return nil, errors.New("no AWS region is set") }
+	e := cli.Env{Stdout: &strings.Builder{}, Stderr: &said}
+	if status := Run(t.Context(), e, []string{"--aws", "Relay"}); status != 1 || !strings.Contains(said.String(), "no AWS region is set") {
+		t.Errorf("status %d: %s", status, said.String())
+	}
+	for _, args := range [][]string{{"--aws", "Relay", "--relay", "x"}, {"--aws", "Relay", "--config", "x"}} {
+		if status := Run(t.Context(), e, args); status == 0 {
+			t.Errorf("%v is taken", args)
+		}
+	}
+}

@@ -1,0 +1,309 @@
+// Package doctor is `blindpost doctor`, which checks a relay or an AWS stack from outside and says how to fix what fails.
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"strings"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/cmd/blindpost/internal/terminal"
+	skaldclient "blindpost/shared/client/skald"
+)
+
+// doctorSettings are the flags of `blindpost doctor`.
+type doctorSettings struct {
+	relay    string
+	aws      string // name of a stack
+	insecure bool
+	ca       string
+	noAuth   bool
+	json     bool
+	timeout  time.Duration
+	silence  time.Duration
+	config   string
+}
+
+const doctorAbout = `Checks a Skald relay from outside, step by step as an app does: name, TCP, TLS, HTTP,
+WebSocket, challenge, authentication, and whether a connection stays that is silent for
+--silence. Says what to do about what is wrong. The exit status is 0 if all is well, else 1.
+
+It authenticates as a new agent, with keys made for this check. The relay makes a namespace
+for it, which expires when it has had no connection for some days.
+
+With --aws it looks at a deployment on AWS first, with the credentials of the environment: stack,
+table, functions, queues, quotas, alarms. It changes nothing. Then it checks each address of that
+stack, and sends frames along the whole way with two new identities: pair, store, drain, revoke.
+
+With the settings of the relay (--config, and the BLINDPOST_ variables) it also asks the push
+providers whether they take the relay's credentials. It sends no push.`
+
+// parseDoctor reads the flags. For --help it prints them to out and returns
+// flag.ErrHelp.
+func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
+	var s doctorSettings
+	f := s.flags()
+	err := cli.ParseArgs(f, args)
+	if err == nil && s.relay == "" && f.NArg() == 1 {
+		s.relay = f.Arg(0)
+	} else if err == nil && f.NArg() > 0 {
+		err = fmt.Errorf("unexpected argument %q", f.Arg(0))
+	}
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		fmt.Fprintf(out, "Usage: blindpost doctor --relay URL [flags]\n\n%s\n\n", doctorAbout)
+		cli.HelpFlags(out, f)
+		return s, err
+	case err != nil:
+		return s, err
+	case s.relay != "" && s.aws != "":
+		return s, errors.New("--relay and --aws exclude each other: the stack says where its relay is")
+	case s.aws != "" && s.config != "":
+		return s, errors.New("--config is of no use with --aws: the functions have their settings from the stack")
+	case s.relay == "" && s.aws == "":
+		return s, errors.New("there is no relay to check: name one with --relay URL, or a stack with --aws STACK")
+	case s.timeout <= 0:
+		return s, errors.New("--timeout must be more than 0")
+	case s.silence < 0:
+		return s, errors.New("--silence must not be less than 0")
+	}
+	return s, nil
+}
+
+// doctorURL completes and checks the URL of a relay: a host alone is enough, and
+// people copy https:// too.
+func doctorURL(s string) (*url.URL, error) {
+	if !strings.Contains(s, "://") {
+		s = "wss://" + s
+	}
+	u, err := url.Parse(s)
+	if err != nil {
+		return nil, errors.New("the URL of the relay cannot be read")
+	}
+	scheme := map[string]string{"wss": "wss", "https": "wss", "ws": "ws", "http": "ws"}[u.Scheme]
+	switch {
+	case scheme == "":
+		return nil, fmt.Errorf("the URL of a relay begins with wss://, not %s://", u.Scheme)
+	case u.Hostname() == "":
+		return nil, errors.New("the URL of the relay has no host")
+	case u.User != nil:
+		return nil, errors.New("the URL of a relay has no user and no password")
+	}
+	if u.Path == "" || u.Path == "/" {
+		u.Path = skaldclient.DefaultPath
+	}
+	u.Scheme, u.Fragment = scheme, ""
+	return u, nil
+}
+
+// Run checks a relay.
+func Run(ctx context.Context, e cli.Env, args []string) int {
+	s, err := parseDoctor(args, e.Stdout)
+	if err == nil && s.aws != "" {
+		return runDoctorAWS(ctx, e, s)
+	}
+	var d *doctor
+	if err == nil {
+		d, err = newDoctor(s)
+	}
+	if err == nil && s.config != "" {
+		err = d.alsoPush(e)
+	}
+	if err != nil {
+		return cli.UsageStatus(e, "doctor", err)
+	}
+	if !s.json {
+		fmt.Fprintf(e.Stdout, "Checking %s\n\n", terminal.SanitizeLine(d.url.String()))
+		d.each = func(c check) { printCheck(e.Stdout, c) }
+	}
+	ok := d.examine(ctx)
+	if s.json {
+		err = printDoctorJSON(e.Stdout, d.url.String(), d.checks, ok)
+	} else {
+		err = printVerdict(e.Stdout, ok)
+	}
+	if err != nil {
+		fmt.Fprintf(e.Stderr, "blindpost doctor: %v\n", err)
+	}
+	if !ok || err != nil {
+		return 1
+	}
+	return 0
+}
+
+// checkStatus is the outcome of a check.
+type checkStatus string
+
+const (
+	checkOK      checkStatus = "ok"
+	checkFailed  checkStatus = "failed"
+	checkSkipped checkStatus = "skipped" // after a failed check, or because of a flag
+)
+
+// check is one line of the result.
+type check struct {
+	Name   string      `json:"name"`
+	Status checkStatus `json:"status"`
+	Detail string      `json:"detail"`
+	// Advice is what to do about a check that has failed.
+	Advice string `json:"advice,omitempty"`
+}
+
+func passed(format string, args ...any) check {
+	return check{Status: checkOK, Detail: fmt.Sprintf(format, args...)}
+}
+
+func skipped(why string) check { return check{Status: checkSkipped, Detail: why} }
+
+func failed(advice, format string, args ...any) check {
+	return check{Status: checkFailed, Detail: fmt.Sprintf(format, args...), Advice: advice}
+}
+
+// doctor examines one relay.
+type doctor struct {
+	doctorSettings
+	url  *url.URL
+	now  func() time.Time
+	rand io.Reader
+	look func(ctx context.Context, host string) ([]string, error)
+	each func(check) // is called with each check as it ends
+	push func(ctx context.Context, report func(name string, err error))
+
+	checks []check
+	found  findings
+}
+
+// newDoctor checks the settings.
+func newDoctor(s doctorSettings) (*doctor, error) {
+	u, err := doctorURL(s.relay)
+	if err != nil {
+		return nil, err
+	}
+	d := &doctor{
+		doctorSettings: s, url: u, push: func(context.Context, func(string, error)) {},
+		now: time.Now, rand: rand.Reader, look: net.DefaultResolver.LookupHost, each: func(check) {},
+	}
+	if d.found.roots, err = dial.CertPool(s.ca); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// examine runs all checks and reports whether all is well. A check whose
+// prerequisite has failed is skipped.
+func (d *doctor) examine(ctx context.Context) bool {
+	defer func() {
+		if d.found.conn != nil {
+			d.found.conn.Close()
+		}
+	}()
+	ok := true
+	for _, step := range []struct {
+		name  string
+		needs bool // skipped once the checks are broken
+		run   func(context.Context) check
+	}{
+		{"name", false, d.checkName},
+		{"TCP", true, d.checkTCP},
+		{"TLS", true, d.checkTLS},
+		{"HTTP", true, d.checkHTTP},
+		{"clock", false, d.checkClock},
+		{"WebSocket", true, d.checkUpgrade},
+		{"challenge", true, d.checkChallenge},
+		{"authentication", true, d.checkAuth},
+		{"round trip", true, d.checkPing},
+		{"silence", true, d.checkSilence},
+	} {
+		c := skipped(becauseOfAbove)
+		if !step.needs || !d.found.broken {
+			limit := d.timeout
+			if step.name == "silence" {
+				limit = d.silence + d.timeout
+			}
+			stepCtx, cancel := context.WithTimeout(ctx, limit)
+			c = step.run(stepCtx)
+			cancel()
+		}
+		if ctx.Err() != nil {
+			c = failed("", "interrupted")
+			d.found.broken = true
+		}
+		c.Name = step.name
+		ok = ok && c.Status != checkFailed
+		d.note(c)
+	}
+	return d.checkPush(ctx) && ok
+}
+
+// note keeps a check that has ended.
+func (d *doctor) note(c check) {
+	d.checks = append(d.checks, c)
+	d.each(c)
+}
+
+// port is the port of the relay.
+func (d *doctor) port() string {
+	return cmp.Or(d.url.Port(), map[string]string{"ws": "80", "wss": "443"}[d.url.Scheme])
+}
+
+func (d *doctor) address() string { return net.JoinHostPort(d.url.Hostname(), d.port()) }
+
+// printCheck prints the outcome of a check, and the advice below.
+func printCheck(w io.Writer, c check) {
+	word := string(c.Status)
+	if c.Status == checkFailed {
+		word = "FAILED"
+	}
+	fmt.Fprintf(w, "%-8s %-15s %s\n", word, c.Name, c.Detail)
+	if c.Advice != "" {
+		for line := range strings.Lines(c.Advice) {
+			fmt.Fprintf(w, "%25s%s\n", "-> ", strings.TrimSuffix(line, "\n"))
+		}
+	}
+}
+
+func printVerdict(w io.Writer, ok bool) error {
+	verdict := "All is well: agents and apps can use this relay from here."
+	if !ok {
+		verdict = "Not all is well: see the lines that FAILED, the first one first."
+	}
+	_, err := fmt.Fprintf(w, "\n%s\n", verdict)
+	return err
+}
+
+func printDoctorJSON(w io.Writer, relay string, checks []check, ok bool) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	return enc.Encode(struct {
+		Relay  string  `json:"relay"`
+		OK     bool    `json:"ok"`
+		Checks []check `json:"checks"`
+	}{relay, ok, checks})
+}
+
+func (s *doctorSettings) flags() *flag.FlagSet {
+	f := cli.NewFlags("doctor")
+	f.StringVar(&s.relay, "relay", "", "`URL` of the relay, such as "+dial.DefaultRelay+"; a host alone is enough")
+	f.StringVar(&s.aws, "aws", "", "name of a `stack` in your AWS account, instead of a relay: such as Blindpost; the region is that of AWS_REGION or of the profile")
+	f.BoolVar(&s.insecure, "insecure", false, "accept any certificate, for instance one that a relay has signed itself")
+	f.StringVar(&s.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system")
+	f.BoolVar(&s.noAuth, "no-auth", false, "do not authenticate, so that the relay keeps nothing")
+	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay: check its credentials for push too")
+	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")
+	f.DurationVar(&s.timeout, "timeout", 10*time.Second, "`time` that one step may take")
+	f.DurationVar(&s.silence, "silence", 35*time.Second, "`time` that a silent connection has to stay: longer than the relay's --ping-interval; 0 leaves this check out")
+	return f
+}
+
+// Flags are the flags of `blindpost doctor`.
+func Flags() *flag.FlagSet { return new(doctorSettings).flags() }

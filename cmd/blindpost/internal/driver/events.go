@@ -1,0 +1,87 @@
+package driver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	skaldclient "blindpost/shared/client/skald"
+)
+
+// Events are the events of a peer that were not looked at yet, in order.
+type Events struct {
+	mu      sync.Mutex
+	waiting []any
+	changed chan struct{} // closed and replaced with each event
+}
+
+func NewEvents() *Events { return &Events{changed: make(chan struct{})} }
+
+func (q *Events) Put(e any) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = append(q.waiting, e)
+	close(q.changed)
+	q.changed = make(chan struct{})
+}
+
+// Forget drops the events that were not looked at.
+func (q *Events) Forget() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = nil
+}
+
+// Left are the events that were not looked at.
+func (q *Events) Left() []any {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.waiting)
+}
+
+// TakeEvent removes and returns the first event of a type that fits.
+func TakeEvent[E any](q *Events, fits func(E) bool) (found E, ok bool, changed <-chan struct{}) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for i, e := range q.waiting {
+		if v, is := e.(E); is && (fits == nil || fits(v)) {
+			q.waiting = slices.Delete(q.waiting, i, i+1)
+			return v, true, nil
+		}
+	}
+	return found, false, q.changed
+}
+
+// Await waits for the first event of a type that fits.
+func Await[E any](ctx context.Context, q *Events, what string, fits func(E) bool) (E, error) {
+	for {
+		e, ok, changed := TakeEvent(q, fits)
+		if ok {
+			return e, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return e, fmt.Errorf("%s did not come", what)
+		}
+	}
+}
+
+// Take is an OnEvent function.
+func (q *Events) Take(_ context.Context, e skaldclient.Event) { q.Put(e) }
+
+// Complaints returns what should not have happened: messages that were refused
+// and errors that no check has waited for.
+func (q *Events) Complaints() []error {
+	var all []error
+	for _, e := range q.Left() {
+		switch e := e.(type) {
+		case skaldclient.Dropped:
+			all = append(all, fmt.Errorf("a message was refused: %w", e.Err))
+		case skaldclient.Fault:
+			all = append(all, e.Err)
+		}
+	}
+	return all
+}

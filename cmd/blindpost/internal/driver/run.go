@@ -1,0 +1,49 @@
+// Package driver drives a Skald agent or client from a script: it runs the peer in the background and queues its events, so
+// that the script can wait for them.
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	skaldclient "blindpost/shared/client/skald"
+)
+
+// Run is an agent or phone that is at work.
+type Run struct {
+	cancel context.CancelFunc
+	Done   chan struct{}
+	Err    error // of run, once done is closed
+}
+
+// Start lets run work until stop.
+func Start(run func(context.Context) error) *Run {
+	ctx, cancel := context.WithCancel(context.Background())
+	r := &Run{cancel: cancel, Done: make(chan struct{})}
+	go func() {
+		defer close(r.Done)
+		r.Err = run(ctx)
+	}()
+	return r
+}
+
+// Stop ends the work, with a goodbye to the relay.
+func (r *Run) Stop() {
+	if r == nil {
+		return
+	}
+	r.cancel()
+	<-r.Done
+}
+
+// RefusedWith turns "was refused with this code" into success.
+func RefusedWith(err error, code string) error {
+	switch {
+	case err == nil:
+		return errors.New("it was let in")
+	case !skaldclient.IsCode(err, code):
+		return fmt.Errorf("it was refused otherwise: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package serve
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/config"
+	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/shared/settings"
+)
+
+// healthTimeout is how long the relay may take to say that it is ready.
+const healthTimeout = 5 * time.Second
+
+// RunHealth asks the relay that runs here with the same settings whether it is ready, for
+// the health check of a container that has no other program.
+func RunHealth(ctx context.Context, e cli.Env, args []string) int {
+	v, err := config.Parse(args, e.Stdout)
+	if errors.Is(err, flag.ErrHelp) {
+		return 0
+	}
+	if err != nil {
+		fmt.Fprintf(e.Stderr, "blindpost health: %v\n", err)
+		return 2
+	}
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	url, c := healthAddress(v)
+	if err := dial.WantOK(ctx, url, c); err != nil {
+		fmt.Fprintf(e.Stderr, "blindpost health: the relay at %s is not ready: %v\n", settings.Listen.Of(v), err)
+		return 1
+	}
+	fmt.Fprintln(e.Stdout, "ready")
+	return 0
+}
+
+// healthAddress is where the relay says whether it is ready. Whose certificate it has does not
+// matter: this machine is asked, nothing is told.
+func healthAddress(v settings.Values) (string, *tls.Config) {
+	host, port, err := net.SplitHostPort(settings.Listen.Of(v))
+	if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
+		host = "localhost"
+	}
+	c := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // nothing is told, and the answer is trusted with nothing
+	if domains := settings.ACMEDomains.Of(v); len(domains) > 0 {
+		c.ServerName = domains[0] // there is a certificate for no other name
+	}
+	scheme := "https"
+	if config.TLSSourceOf(v) == config.NoTLS {
+		scheme = "http"
+	}
+	return scheme + "://" + net.JoinHostPort(host, port) + "/readyz", c
+}

@@ -1,0 +1,118 @@
+package serve
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"time"
+)
+
+// A relay is idle most of the time and holds thousands of connections while it
+// is. What a burst leaves behind (garbage, and stacks that have grown) stays
+// with the process until the next garbage collection, which an idle process
+// puts off for minutes. memoryKeeper brings it forward to a moment of calm.
+
+const (
+	memoryEvery = time.Second
+	// memoryGap is the least number of looks between two times that memory is given back.
+	memoryGap = 10
+	// memoryWorth is how much must have been allocated since the last time,
+	// in bytes, and as a part of the live heap.
+	memoryWorth     = 1 << 20
+	memoryWorthPart = 8
+)
+
+// stopHeapSamples ends the sampling for heap profiles. Its tables grow to more than a megabyte,
+// also where nobody can ask for a profile.
+var stopHeapSamples = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
+
+// startPercent is GOGC during the start, which decodes every member and keeps few.
+const startPercent = 300
+
+// starting keeps the relays of one process from restoring each other's setting.
+var starting sync.Mutex
+
+// collectRarely trades memory for time until restore is called, unless the operator has set GOGC.
+func collectRarely() (restore func()) {
+	if os.Getenv("GOGC") != "" {
+		return func() {}
+	}
+	starting.Lock()
+	before := debug.SetGCPercent(startPercent)
+	return func() {
+		debug.SetGCPercent(before)
+		starting.Unlock()
+	}
+}
+
+// memoryUse is one reading of the runtime's counters.
+type memoryUse struct {
+	cycles uint64 // garbage collections so far
+	allocs uint64 // bytes allocated so far
+	live   uint64 // bytes that the last collection has left
+}
+
+// memoryKeeper decides when to give memory back. It is calm when a whole interval
+// has passed without a garbage collection, and with little new garbage: in the middle of a
+// burst the memory would be taken again at once.
+type memoryKeeper struct {
+	last  memoryUse // at the last look
+	freed uint64    // allocs when memory was last given back
+	rest  int       // looks left before memory may be given back again
+}
+
+// look takes the next reading and reports whether now is the moment.
+func (k *memoryKeeper) look(use memoryUse) bool {
+	worth := max(memoryWorth, use.live/memoryWorthPart)
+	calm := use.cycles == k.last.cycles && use.allocs-k.last.allocs < worth
+	k.last = use
+	if k.rest > 0 {
+		k.rest--
+		return false
+	}
+	return calm && use.allocs-k.freed >= worth
+}
+
+// done notes that memory was given back.
+func (k *memoryKeeper) done(use memoryUse) {
+	k.last, k.freed, k.rest = use, use.allocs, memoryGap
+}
+
+// keepMemoryLow gives memory back in moments of calm until ctx ends. It calls release for what
+// lies outside the heap.
+func keepMemoryLow(ctx context.Context, release func()) {
+	samples := []metrics.Sample{
+		{Name: "/gc/cycles/total:gc-cycles"},
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/heap/live:bytes"},
+	}
+	read := func() memoryUse {
+		metrics.Read(samples)
+		return memoryUse{
+			cycles: samples[0].Value.Uint64(),
+			allocs: samples[1].Value.Uint64(),
+			live:   samples[2].Value.Uint64(),
+		}
+	}
+	var k memoryKeeper
+	tick := time.NewTicker(memoryEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if k.look(read()) {
+			release()
+			// Twice: a pooled buffer outlives one collection, and each halves a
+			// stack that is too large.
+			runtime.GC()
+			debug.FreeOSMemory()
+			k.done(read())
+		}
+	}
+}

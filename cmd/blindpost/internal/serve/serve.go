@@ -1,0 +1,285 @@
+// Package serve is `blindpost serve`, as a standalone relay or as the front of the Lambda functions, and `blindpost health`.
+package serve
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/certs"
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/config"
+	"blindpost/shared/dialect/aelos"
+	"blindpost/shared/dialect/agentknock"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/gateway/server"
+	"blindpost/shared/metrics"
+	"blindpost/shared/push"
+	"blindpost/shared/relay"
+	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/admin/page"
+	"blindpost/shared/settings"
+	"blindpost/shared/settings/secret"
+	"blindpost/shared/standalone"
+)
+
+// shutdownGrace is how long handlers and connections get to end after the spread
+// of a shutdown.
+const shutdownGrace = 20 * time.Second
+
+// Run runs the relay until ctx ends.
+func Run(ctx context.Context, e cli.Env, args []string) int {
+	v, err := config.Parse(args, e.Stdout)
+	if errors.Is(err, flag.ErrHelp) {
+		return 0
+	}
+	if err != nil {
+		fmt.Fprintf(e.Stderr, "blindpost: %v\n", err)
+		return 2
+	}
+	log := config.NewLog(e.Stderr, v)
+	config.WarnUnused(v, log)
+	run := func() error { return serve(ctx, v, args, config.Interactive(e.Stderr, v), log) }
+	if settings.Lambda.Of(v) != "" {
+		run = func() error { return serveLambda(ctx, v, args, log) }
+	}
+	if err := run(); err != nil {
+		if config.Interactive(e.Stderr, v) != nil {
+			fmt.Fprintf(e.Stderr, "blindpost: %v\n", err)
+		} else {
+			log.Error("stopped", "error", err)
+		}
+		return 1
+	}
+	return 0
+}
+
+// serve runs the relay. greeting is where a person is told that it has started; nil if
+// nobody reads along.
+func serve(ctx context.Context, v settings.Values, args []string, greeting io.Writer, log *slog.Logger) error {
+	if !settings.Pprof.Of(v) {
+		stopHeapSamples()
+	}
+	build := cli.BuildInfo()
+	warnings := admin.NewWarnings(log.Handler())
+	log = slog.New(warnings)
+	m := metrics.New(metrics.Options{Version: build.Version, Revision: build.Revision, Dialects: dialects(v), Log: log})
+	listener, err := config.Listen(v, settings.Listen) // before anything is made in the data folder
+	if err != nil {
+		return err
+	}
+	cfg, err := nodeConfig(ctx, v, m, log)
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	pushes, clients, err := nodePush(ctx, v, log)
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	cfg.Pusher = pushes
+	cfg.WrapHTTP = tryPage(ctx, v, listener.Addr())
+	if clients != nil {
+		cfg.GatewayClients = clients.All
+	}
+	restore := collectRarely()
+	node, err := standalone.Open(cfg)
+	restore()
+	if err != nil {
+		return errors.Join(config.ExplainFolderError(v, err), listener.Close())
+	}
+	go keepMemoryLow(ctx, node.Database().Release)
+	operated := NewAdmin(v, node, m, warnings)
+	watchStorage(ctx, v, operated, m)
+	stopMetrics, err := serveMetrics(v, m, page.Handler(operated.Overview), log)
+	if err != nil {
+		return errors.Join(err, listener.Close(), node.Shutdown(ctx, 0))
+	}
+	defer stopMetrics()
+
+	reloader := config.NewReloader(v, func() (settings.Values, error) { return config.Parse(args, io.Discard) },
+		func(next settings.Values) { node.SetLimits(standalone.LimitsFrom(next)) }, log)
+	reloader.Also(cfg.Aelos.Reread)
+	reloader.Also(pushes.Reread)
+	if clients != nil {
+		reloader.Also(clients.Reread)
+	}
+	stopReload := reloadOnHangup(reloader)
+	defer stopReload()
+
+	stopAdmin := StartAdmin(v, operated, log)
+	defer stopAdmin()
+	go certs.Watch(ctx, cfg.Transport.TLS, v, time.Now, m, log)
+	served := make(chan error, 1)
+	go func() { served <- node.Serve(ctx, listener) }()
+	if greeting != nil {
+		greet(greeting, v, build, listener.Addr(), pushes)
+	} else {
+		tellPush(pushes, log)
+		log.Info("serving", "address", listener.Addr().String(), "version", build.Version,
+			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, listener.Addr()))
+	}
+
+	select {
+	case err = <-served: // the listener broke
+	case <-node.Failed():
+		err = errors.New("the database failed: start again, see the errors before")
+	case <-ctx.Done():
+	}
+	return errors.Join(err, shutDown(ctx, node.Shutdown, settings.ShutdownSpread.Of(v), shutdownGrace, log))
+}
+
+// shutDown stops the relay, which closes its connections over the time spread, and waits
+// at most grace longer. ctx may have ended already, so the shutdown has its own timeout.
+func shutDown(ctx context.Context, stop func(context.Context, time.Duration) error, spread, grace time.Duration, log *slog.Logger) error {
+	log.Info("shutting down", "spread", spread.String())
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), spread+grace)
+	defer cancel()
+	if err := stop(ctx, spread); err != nil {
+		return err
+	}
+	log.Info("stopped")
+	return nil
+}
+
+// serverTLS is the TLS configuration for clients. A self-signed certificate names this
+// machine.
+func serverTLS(ctx context.Context, v settings.Values, log *slog.Logger) (*tls.Config, error) {
+	hostname, err := os.Hostname()
+	if err != nil {
+		hostname = "localhost"
+	}
+	return certs.NewTLS(ctx, v, hostname, time.Now, log)
+}
+
+// nodeConfig turns settings into what standalone runs.
+func nodeConfig(ctx context.Context, v settings.Values, m *metrics.Metrics, log *slog.Logger) (standalone.Config, error) {
+	tlsConfig, err := serverTLS(ctx, v, log)
+	if err != nil {
+		return standalone.Config{}, err
+	}
+	speakAelos, err := nodeAelos(v, log)
+	if err != nil {
+		return standalone.Config{}, err
+	}
+	attestation, err := agentknock.AttestationFrom(v)
+	if err != nil {
+		return standalone.Config{}, err
+	}
+	transport := server.TransportFrom(v)
+	transport.TLS = tlsConfig
+	fitDescriptors(&transport, cli.OpenFiles(), log)
+	fitMemory(&transport)
+	return standalone.Config{
+		Attestation: attestation,
+		Aelos:       speakAelos,
+		DataDir:     settings.DataDir.Of(v),
+		Limits:      standalone.LimitsFrom(v),
+		MaxDatabase: maxDatabase(v, log),
+		Trail:       settings.Trail.Of(v),
+		PushText:    push.Text{Title: settings.PushTitle.Of(v), Body: settings.PushBody.Of(v)},
+		Transport:   transport,
+		Log:         log,
+		Metrics:     m,
+	}, nil
+}
+
+// nodeAelos turns the settings into what standalone runs, and checks that there is a
+// secret.
+func nodeAelos(v settings.Values, log *slog.Logger) (standalone.Aelos, error) {
+	file := settings.AelosSecretFile.Of(v)
+	if file == "" {
+		return standalone.Aelos{}, nil
+	}
+	secrets := secret.New(secret.Options{Read: secret.File(file), Check: aelos.CheckSecrets, Log: log})
+	if _, err := secrets.All(context.Background()); err != nil {
+		return standalone.Aelos{}, v.Wrong(settings.AelosSecretFile, "%w", err)
+	}
+	controller, err := aelos.ControllerFrom(v)
+	return standalone.Aelos{Secrets: secrets.All, Path: settings.AelosPath.Of(v), Controller: controller, Reread: secrets.Reread}, err
+}
+
+// dialects are the protocols that a relay with these settings speaks.
+func dialects(v settings.Values) []relay.Labels {
+	all := []relay.Labels{skald.Labels(), agentknock.Labels()}
+	if settings.AelosSecretFile.Of(v) != "" {
+		all = append(all, aelos.Labels())
+	}
+	return all
+}
+
+// publicURL is where a client on this machine finds the relay.
+func publicURL(v settings.Values, a net.Addr) string {
+	scheme := "wss"
+	if config.TLSSourceOf(v) == config.NoTLS {
+		scheme = "ws"
+	}
+	host := "localhost"
+	if domains := settings.ACMEDomains.Of(v); len(domains) > 0 {
+		host = domains[0]
+	}
+	_, port, err := net.SplitHostPort(a.String())
+	if err != nil {
+		return scheme + "://" + a.String() + skald.Path
+	}
+	return scheme + "://" + net.JoinHostPort(host, port) + skald.Path
+}
+
+// serveMetrics answers Prometheus and shows the status page, on a listener of its own.
+func serveMetrics(v settings.Values, m *metrics.Metrics, status http.Handler, log *slog.Logger) (stop func(), err error) {
+	if settings.MetricsListen.Of(v) == "" {
+		return func() {}, nil
+	}
+	l, err := config.Listen(v, settings.MetricsListen)
+	if err != nil {
+		return nil, err
+	}
+	mux := http.NewServeMux()
+	mux.Handle("GET /", status)
+	mux.Handle("GET /metrics", m.Handler())
+	if settings.Pprof.Of(v) {
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
+		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	}
+	srv := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	go func() {
+		if err := srv.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
+			log.Error("metrics stopped", "error", err)
+		}
+	}()
+	log.Debug("serving metrics", "address", l.Addr().String())
+	return func() { _ = srv.Close() }, nil
+}
+
+// reloadOnHangup reads the settings again on SIGHUP.
+func reloadOnHangup(r *config.Reloader) (stop func()) {
+	hup := make(chan os.Signal, 1)
+	signal.Notify(hup, syscall.SIGHUP)
+	done := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-hup:
+				r.Reload()
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() {
+		signal.Stop(hup)
+		close(done)
+	}
+}

@@ -1,0 +1,61 @@
+package serve
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/config"
+	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald/browser"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/gateway"
+	"blindpost/shared/settings"
+)
+
+// tries reports whether the relay serves the phone in the browser. Unless the settings say so, only
+// a relay for this machine does. A proxy or a real certificate means that others reach it, even
+// if it listens on loopback.
+func tries(v settings.Values, listening net.Addr) bool {
+	if v.IsSet(settings.Try) {
+		return settings.Try.Of(v)
+	}
+	return gateway.ParseAddr(listening.String()).IsLoopback() && config.TLSSourceOf(v) == config.SelfSigned && len(settings.BehindProxy.Of(v)) == 0
+}
+
+// tryURL is where a person finds the page, or "off".
+func tryURL(v settings.Values, listening net.Addr) string {
+	switch {
+	case !tries(v, listening):
+		return "off"
+	case config.TLSSourceOf(v) == config.NoTLS:
+		return "https://YOUR-PROXY" + browser.Path
+	}
+	return strings.NewReplacer("wss:", "https:", skald.Path, browser.Path).Replace(publicURL(v, listening))
+}
+
+// tryPage puts the page before the relay's other HTTP; nil if it is off. Its agent dials the
+// relay's own listener, so doors and limits hold for it too.
+func tryPage(ctx context.Context, v settings.Values, listening net.Addr) func(http.Handler) http.Handler {
+	own, err := netip.ParseAddrPort(listening.String())
+	if err != nil || !tries(v, listening) {
+		return nil
+	}
+	if own.Addr().IsUnspecified() {
+		own = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), own.Port())
+	}
+	_, anyCertificate := healthAddress(v) // this process holds the listener
+	return browser.New(ctx, browser.Options{
+		URL:       publicURL(v, listening),
+		LocalOnly: !v.IsSet(settings.Try),
+		Dial: skaldclient.DialOptions{
+			TLSConfig: anyCertificate,
+			Header:    http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {own.Addr().String()}},
+			DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, network, own.String())
+			},
+		},
+	}).Before
+}
