@@ -70,6 +70,7 @@ func adminCommands() []adminCommand {
 	}
 }
 
+// Run is `blindpost admin`.
 func Run(ctx context.Context, e cli.Env, args []string) int {
 	c, call, err := parseAdmin(e, args)
 	if err != nil {

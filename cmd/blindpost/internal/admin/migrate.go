@@ -20,6 +20,7 @@ your credentials for AWS. Stop both relays first. The target has to be unused; t
 At the end both sides are read again and compared. You can run it again: it copies what is missing,
 and refuses a target that was used since.`
 
+// RunMigrate is `blindpost migrate`.
 func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
 	var s migrateSettings
 	if err := cli.ParseFlags(s.flags(), args, e.Stdout, migrateAbout); err != nil {

@@ -198,6 +198,7 @@ func MakeSelfSigned(names []string, now time.Time) (certPEM, keyPEM []byte, err 
 	return EncodePEM("CERTIFICATE", cert), EncodePEM("PRIVATE KEY", keyDER), nil
 }
 
+// EncodePEM makes one PEM block of this kind, such as CERTIFICATE.
 func EncodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }

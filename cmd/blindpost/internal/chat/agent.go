@@ -46,6 +46,7 @@ type question struct {
 
 var _ party = (*agentChat)(nil)
 
+// RunAgent is `blindpost agent`.
 func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	a := &agentChat{names: make(map[skaldclient.PublicKey]string)}
 	f := a.flags(e)

@@ -41,6 +41,7 @@ type clientChat struct {
 
 var _ party = (*clientChat)(nil)
 
+// RunClient is `blindpost client`.
 func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	c := &clientChat{}
 	var code string

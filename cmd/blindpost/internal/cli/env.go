@@ -11,7 +11,7 @@ type Env struct {
 	Stdin  io.Reader
 	Stdout io.Writer
 	Stderr io.Writer
-	// environ is the environment in the form of os.Environ.
+	// Environ is the environment in the form of os.Environ.
 	Environ []string
 }
 

@@ -30,6 +30,7 @@ func ParseFlags(f *flag.FlagSet, args []string, out io.Writer, about string) err
 	return err
 }
 
+// ParseOnlyFlags is [ParseArgs] for a command that takes no other arguments.
 func ParseOnlyFlags(f *flag.FlagSet, args []string) error {
 	err := ParseArgs(f, args)
 	if err == nil && f.NArg() > 0 {

@@ -6,4 +6,5 @@ import (
 	"errors"
 )
 
+// ErrNoAWS is what a command answers when it is asked for something on AWS.
 var ErrNoAWS = errors.New("this program was built without AWS (-tags noaws): take one that was built without this tag")

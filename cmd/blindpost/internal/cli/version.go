@@ -61,6 +61,7 @@ func describeBuild(linked string, info *debug.BuildInfo) Build {
 	return b
 }
 
+// RunVersion is `blindpost version`.
 func RunVersion(_ context.Context, e Env, _ []string) int {
 	fmt.Fprintln(e.Stdout, "blindpost", BuildInfo())
 	return 0

@@ -8,6 +8,7 @@ import (
 	"blindpost/shared/settings"
 )
 
+// NewLog makes the log that log-level and log-format ask for.
 func NewLog(w io.Writer, v settings.Values) *slog.Logger {
 	o := &slog.HandlerOptions{Level: settings.LogLevel.Of(v)}
 	if settings.LogFormat.Of(v) == "text" || Interactive(w, v) != nil {

@@ -54,6 +54,7 @@ func defaultDemo() demoSettings {
 	return demoSettings{dialect: "skald", patience: 10 * time.Second, limits: standalone.DefaultLimits(), start: startDemoRelay}
 }
 
+// Run is `blindpost demo`.
 func Run(ctx context.Context, e cli.Env, args []string) int {
 	settings := defaultDemo()
 	f := settings.flags()

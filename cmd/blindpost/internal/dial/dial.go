@@ -41,6 +41,7 @@ func CertPool(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
+// CertNames lists the first few names that a certificate is valid for.
 func CertNames(c *x509.Certificate) string {
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {

@@ -16,6 +16,7 @@ type Events struct {
 	changed chan struct{} // closed and replaced with each event
 }
 
+// NewEvents makes an empty queue.
 func NewEvents() *Events { return &Events{changed: make(chan struct{})} }
 
 func (q *Events) Put(e any) {

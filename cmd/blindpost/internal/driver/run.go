@@ -14,10 +14,10 @@ import (
 type Run struct {
 	cancel context.CancelFunc
 	Done   chan struct{}
-	Err    error // of run, once done is closed
+	Err    error // of run, once Done is closed
 }
 
-// Start lets run work until stop.
+// Start lets run work until Stop.
 func Start(run func(context.Context) error) *Run {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Run{cancel: cancel, Done: make(chan struct{})}

@@ -84,6 +84,7 @@ func parsePush(args []string, out io.Writer) (pushSettings, error) {
 	return s, nil
 }
 
+// Run is `blindpost push`.
 func Run(ctx context.Context, e cli.Env, args []string) int {
 	s, err := parsePush(args, e.Stdout)
 	var v settings.Values

@@ -36,7 +36,7 @@ func Sanitize(text string) string {
 	return b.String()
 }
 
-// SanitizeLine is foreign for text that has to stay on one line.
+// SanitizeLine is Sanitize for text that has to stay on one line.
 func SanitizeLine(text string) string {
 	return strings.Join(strings.Fields(Sanitize(text)), " ")
 }
