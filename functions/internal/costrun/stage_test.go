@@ -99,6 +99,8 @@ func open(t *testing.T, connectionAge time.Duration, q *quotas) *stage {
 	s.api = apigwtest.Start(t, apigwtest.Config{
 		Connect: q.route(true, s.function(wiring.Connect)), Disconnect: q.route(false, s.function(wiring.Disconnect)), Integration: s.sendToIngress,
 		InMemory: true, MaxAge: connectionAge,
+		// The run prices a day without faults, and counts on each message that it sends.
+		Dispatch: apigwtest.Dispatch{Ordered: true},
 	})
 	s.api.Fail(func(string) int {
 		if !q.request() {

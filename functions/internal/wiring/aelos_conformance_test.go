@@ -8,6 +8,7 @@ import (
 
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/proof/aelos/conformance"
+	"blindpost/shared/proof/apigwtest"
 )
 
 // The conformance suite of the Aelos dialect against the functions, by way of what
@@ -26,6 +27,8 @@ func runAelos(t *testing.T, binary bool) {
 	conformance.Run(t, func(t *testing.T, o conformance.Settings) conformance.Target {
 		env := append(o.Environment(), "BLINDPOST_AELOS_SECRET_ARN="+aelosARN, "BLINDPOST_AELOS_CLOCK_LEEWAY=0s")
 		h := open(t, binary, false, env...)
+		// The suite expects one answer to each frame, in order, and Aelos has no way to repeat one.
+		h.SetDispatch(apigwtest.Dispatch{Ordered: true})
 		return conformance.Target{
 			URL:    h.URL() + aelos.Path,
 			TLS:    h.Client().Transport.(*http.Transport).TLSClientConfig.Clone(),

@@ -31,6 +31,8 @@ func TestAgentknockConformance(t *testing.T) {
 			pushes []conformance.Push // so far
 		)
 		h := open(t, false, false, append(o.Environment(), fcmDirectly)...)
+		// The suite's scripted peers expect one answer to each frame, in order, and repeat none.
+		h.SetDispatch(apigwtest.Dispatch{Ordered: true})
 		return conformance.Target{
 			URL:        h.URL(),
 			HTTP:       h.httpAPI().URL,

@@ -15,7 +15,7 @@ import (
 // A phone that sends, hangs up and redials at once, several times. The frames of its
 // connections wait in queues of their own, and all of them arrive in order.
 func TestHangUpAndRedial(t *testing.T) {
-	h := open(t, false, false)
+	h := openForCallers(t, false)
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
@@ -52,7 +52,7 @@ func TestHangUpAndRedial(t *testing.T) {
 // The functions are not told of the end of a connection, and no peer writes to it: the
 // schedule finds out.
 func TestScheduleFindsALostDisconnect(t *testing.T) {
-	h := open(t, false, false)
+	h := openForCallers(t, false)
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)

@@ -21,9 +21,18 @@ import (
 	"blindpost/functions/internal/wiring"
 	"blindpost/shared/base/textframes"
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/apigwtest"
 	"blindpost/shared/proof/suite"
 	"blindpost/shared/table"
 )
+
+// openForCallers is open with ordered dispatch: a caller has no acknowledgements, like a published
+// app, so it loses what API Gateway reorders or refuses.
+func openForCallers(t *testing.T, direct bool, env ...string) *stack {
+	h := open(t, false, direct, env...)
+	h.SetDispatch(apigwtest.Dispatch{Ordered: true})
+	return h
+}
 
 // caller is a Skald peer that speaks base64 in text frames, as API Gateway has it.
 type caller struct {
@@ -172,7 +181,7 @@ func (h *stack) pair(agent *caller, phone ed25519.PrivateKey) {
 func TestWayOfAFrame(t *testing.T) {
 	for _, direct := range []bool{false, true} {
 		t.Run(map[bool]string{false: "queue", true: "direct"}[direct], func(t *testing.T) {
-			h := open(t, false, direct)
+			h := openForCallers(t, direct)
 			agentKey, phoneKey := newKey(t), newKey(t)
 			agent := h.agent(agentKey)
 			h.pair(agent, phoneKey)
@@ -230,7 +239,7 @@ func (h *stack) wantPush(token string, ciphertext []byte) {
 
 // The schedule deletes a namespace whose time is over.
 func TestScheduleSweeps(t *testing.T) {
-	h := open(t, false, false, "BLINDPOST_NAMESPACE_TTL=1h")
+	h := openForCallers(t, false, "BLINDPOST_NAMESPACE_TTL=1h")
 	key := newKey(t)
 	agent := h.agent(key)
 	_ = agent.ws.Close(websocket.StatusNormalClosure, "")
@@ -260,7 +269,7 @@ func TestScheduleSweeps(t *testing.T) {
 // A connection whose end was never told is found by a post, and its member is
 // offline then.
 func TestLostDisconnect(t *testing.T) {
-	h := open(t, false, false)
+	h := openForCallers(t, false)
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)

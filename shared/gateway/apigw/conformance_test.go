@@ -40,6 +40,8 @@ func newRig(t *testing.T, h gateway.Handler, integration bool) *rig {
 	r := &rig{}
 	cfg := apigwtest.Config{
 		Edge: edgeSecret,
+		// The rig calls the adapter without a FIFO queue, and the adapter takes one frame at a time.
+		Dispatch: apigwtest.Dispatch{Ordered: true},
 		Connect: func(ctx context.Context, payload []byte) ([]byte, error) {
 			var e events.APIGatewayWebsocketProxyRequest
 			if err := json.Unmarshal(payload, &e); err != nil {

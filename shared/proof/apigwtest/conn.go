@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync"
@@ -29,6 +30,13 @@ type conn struct {
 	from *http.Request
 	ws   *websocket.Conn // set under mu when the peer has its answer
 	at   time.Time
+
+	// Owned by the read loop.
+	random   *rand.Rand
+	received int // frames
+	inFlight sync.WaitGroup
+
+	routed int // the highest number of a frame that has reached the route; under e.mu
 
 	mu       sync.Mutex
 	open     bool // DELETE has not been called
@@ -60,6 +68,7 @@ func (e *Emulator) upgrade(w http.ResponseWriter, r *http.Request) {
 	defer e.wg.Done()
 	e.conns[c.id] = c
 	e.traffic.Connects++
+	c.random = rand.New(rand.NewPCG(e.cfg.Seed, uint64(e.traffic.Connects)))
 	e.mu.Unlock()
 	if e.cfg.MaxAge > 0 {
 		defer func() { time.AfterFunc(e.cfg.MaxAge, c.end) }()
@@ -111,6 +120,7 @@ func (e *Emulator) connect(w http.ResponseWriter, c *conn) (res events.APIGatewa
 
 // read takes what the peer sends, one message after the other, until the end.
 func (c *conn) read() {
+	defer c.inFlight.Wait()
 	code, reason := c.frames()
 	c.mu.Lock()
 	c.open, c.ending = false, true
@@ -121,6 +131,7 @@ func (c *conn) read() {
 		return // @connections goes on taking messages for it
 	}
 	c.e.forget(c)
+	c.beforeDisconnect()
 	_, _ = c.e.invoke(c.e.cfg.Disconnect, c.disconnectEvent(code, reason))
 }
 
@@ -154,17 +165,14 @@ func (c *conn) frames() (code int64, reason string) {
 		if !open {
 			continue // DELETE was called
 		}
-		if err := c.dispatch(string(data)); err != nil {
-			b, _ := json.Marshal(map[string]string{"message": "Internal server error", "connectionId": c.id, "requestId": newID()})
-			c.post(b)
-		}
+		c.dispatch(string(data))
 	}
 }
 
-func (c *conn) dispatch(text string) error {
-	ev := c.messageEvent(text)
+// route calls what is behind $default.
+func (c *conn) route(ev events.APIGatewayWebsocketProxyRequest) error {
 	if c.e.cfg.Integration != nil {
-		return c.e.integrate(c, ev.RequestContext.MessageID.(string), text, ev.RequestContext.RequestTimeEpoch)
+		return c.e.integrate(c, ev.RequestContext.MessageID.(string), ev.Body, ev.RequestContext.RequestTimeEpoch)
 	}
 	_, err := c.e.invoke(c.e.cfg.Default, ev)
 	return err

@@ -2,12 +2,13 @@
 // WebSocket connections come in, functions are called with the events of API
 // Gateway, and @connections takes the calls of the AWS client.
 //
-// Where API Gateway promises nothing, the emulator is kind: it hands over the
-// frames of one connection one after another, and $disconnect comes always and
-// last. Its limits are those of API Gateway: 128 KB a message, 32 KB a frame.
+// Like API Gateway it dispatches the frames of one connection concurrently and
+// refuses some; see [Dispatch]. Its limits are those of API Gateway: 128 KB a
+// message, 32 KB a frame.
 package apigwtest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -44,8 +45,13 @@ type Config struct {
 	// have the header X-Origin-Secret.
 	Edge string
 	// Binary makes it a front that can carry binary messages: they are base64 only
-	// between it and the functions.
+	// between it and the functions. That is our own front, so Dispatch is Ordered.
 	Binary bool
+
+	Dispatch Dispatch
+	// Seed decides the delay and the refusal of the n-th frame of the m-th connection.
+	// Default is a hash of the test's name.
+	Seed uint64
 
 	// MaxAge is when a connection is closed, whatever happens on it; API Gateway
 	// has two hours. 0 is never.
@@ -65,10 +71,12 @@ type Emulator struct {
 	ctx    context.Context
 	wg     sync.WaitGroup
 
-	mu     sync.Mutex
-	conns  map[string]*conn
-	ending bool
-	posts  int
+	mu       sync.Mutex
+	conns    map[string]*conn
+	ending   bool
+	posts    int
+	dispatch Dispatch
+	faults   Faults
 	// traffic leaves out how long the connections in conns have been open.
 	traffic Traffic
 	// fault, if set, answers calls of @connections instead.
@@ -79,7 +87,8 @@ type Emulator struct {
 // returned.
 func Start(t testing.TB, cfg Config) *Emulator {
 	ctx, cancel := context.WithCancel(context.Background())
-	e := &Emulator{cfg: cfg, ctx: ctx, conns: make(map[string]*conn)}
+	cfg.Seed = cmp.Or(cfg.Seed, seedOf(t.Name()))
+	e := &Emulator{cfg: cfg, ctx: ctx, dispatch: cfg.Dispatch, conns: make(map[string]*conn)}
 	e.server = httptest.NewUnstartedServer(http.HandlerFunc(e.serve))
 	if cfg.InMemory {
 		_ = e.server.Listener.Close()

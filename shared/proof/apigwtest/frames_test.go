@@ -30,7 +30,8 @@ func TestLongestFrameAndMessage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, ended := make(chan int, 1), make(chan int64, 1)
 			e := Start(t, Config{
-				Connect: func(context.Context, []byte) ([]byte, error) { return []byte(`{"statusCode":200}`), nil },
+				Dispatch: Dispatch{Refuse: -1},
+				Connect:  func(context.Context, []byte) ([]byte, error) { return []byte(`{"statusCode":200}`), nil },
 				Default: func(_ context.Context, payload []byte) ([]byte, error) {
 					var ev events.APIGatewayWebsocketProxyRequest
 					err := json.Unmarshal(payload, &ev)
