@@ -126,12 +126,12 @@ func doctor(t *testing.T, e *emulator, ca string) {
 	for _, c := range report.Checks {
 		t.Logf("%-8s %-15s %s", c.Status, c.Name, c.Detail)
 		status[c.Name] = c.Status
-		// ministack ignores the table's TimeToLiveSpecification, and has no health page.
-		if expected := strings.HasSuffix(c.Detail, "its time to live is off") || c.Name == "HTTP"; c.Status == "failed" && !expected {
+		// ministack ignores the table's TimeToLiveSpecification.
+		if expected := strings.HasSuffix(c.Detail, "its time to live is off"); c.Status == "failed" && !expected {
 			t.Errorf("%s has failed: %s", c.Name, c.Detail)
 		}
 	}
-	for _, name := range []string{"stack", "functions", "authentication"} {
+	for _, name := range []string{"stack", "functions", "authentication", "pairing", "stored", "live", "revocation", "burst"} {
 		if status[name] != "ok" {
 			t.Errorf("%s is %q, want ok", name, status[name])
 		}

@@ -42,7 +42,7 @@ func runDoctorAWS(ctx context.Context, e cli.Env, s doctorSettings) int {
 	case s.json:
 		err = printDoctorJSON(e.Stdout, s.aws, checks, ok)
 	default:
-		err = printVerdict(e.Stdout, ok)
+		err = printVerdict(e.Stdout, checks, ok)
 	}
 	if err != nil {
 		fmt.Fprintf(e.Stderr, "blindpost doctor: %v\n", err)
@@ -76,7 +76,9 @@ func examineAWS(ctx context.Context, s doctorSettings, each func(check)) (checks
 		}
 		note(check{Name: "address", Status: checkOK, Detail: terminal.SanitizeLine(address)})
 		outside.each = note
-		ok = outside.examine(ctx) && outside.examineWay(ctx) && ok
+		outside.apiGateway = address != d.Output("BinaryUrl")
+		ok = outside.examine(ctx) && ok
+		ok = outside.examineWay(ctx) && ok
 	}
 	if u := d.Output("HttpUrl"); u != "" {
 		c := checkEndpoints(ctx, s.timeout, u)

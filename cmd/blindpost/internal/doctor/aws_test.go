@@ -23,6 +23,7 @@ type deployed struct {
 	findings  []stack.Finding
 	addresses []string
 	http      string
+	binary    string
 }
 
 func (d *deployed) Examine(_ context.Context, _ time.Duration, report func(stack.Finding)) bool {
@@ -34,7 +35,9 @@ func (d *deployed) Examine(_ context.Context, _ time.Duration, report func(stack
 
 func (d *deployed) Addresses() []string { return d.addresses }
 
-func (d *deployed) Output(name string) string { return map[string]string{"HttpUrl": d.http}[name] }
+func (d *deployed) Output(name string) string {
+	return map[string]string{"HttpUrl": d.http, "BinaryUrl": d.binary}[name]
+}
 
 // consultAWS asks the doctor about a deployment.
 func consultAWS(t *testing.T, d *deployed, err error, args ...string) *diagnosis {
@@ -74,7 +77,7 @@ func TestDoctorOfADeployment(t *testing.T) {
 		addresses: []string{"wss://" + r.addr}, http: endpoints.URL,
 	}
 	d := consultAWS(t, well, nil, "--ca", a.file)
-	if got := d.outcomes(checkOK); d.Relay != "Relay" || !d.OK || got != "stack, "+outside+"pairing, stored, live, revocation, HTTP endpoints" {
+	if got := d.outcomes(checkOK); d.Relay != "Relay" || !d.OK || got != "stack, "+outside+"pairing, stored, live, revocation, burst, HTTP endpoints" {
 		t.Errorf("%s\nwell: %s", d.out, got)
 	}
 	if !strings.Contains(r.log.String(), "namespace created") {
@@ -82,7 +85,7 @@ func TestDoctorOfADeployment(t *testing.T) {
 	}
 
 	// Without authentication there is no way.
-	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation") {
+	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation, burst") {
 		t.Errorf("%s\nskipped: %s", d.out, d.outcomes(checkSkipped))
 	}
 
@@ -101,7 +104,7 @@ func TestDoctorOfADeploymentThatIsIll(t *testing.T) {
 		findings:  []stack.Finding{{Name: "dead letters", Status: stack.Failed, Detail: "3", Advice: "Read the log."}},
 		addresses: []string{"wss://" + full.addr},
 	}, nil, "--ca", a.file)
-	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "live, revocation" {
+	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "live, revocation, burst" {
 		t.Errorf("%s\nfailed: %s", d.out, got)
 	}
 }

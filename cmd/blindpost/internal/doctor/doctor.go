@@ -12,6 +12,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,6 +45,8 @@ for it, which expires when it has had no connection for some days.
 With --aws it looks at a deployment on AWS first, with the credentials of the environment: stack,
 table, functions, queues, quotas, alarms. It changes nothing. Then it checks each address of that
 stack, and sends frames along the whole way with two new identities: pair, store, drain, revoke.
+Last it sends a burst of 50 unacknowledged messages, and reports how many the front reorders or
+loses. On API Gateway that is a warning, which leaves the exit status 0.
 
 With the settings of the relay (--config, and the BLINDPOST_ variables) it also asks the push
 providers whether they take the relay's credentials. It sends no push.`
@@ -130,7 +133,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	if s.json {
 		err = printDoctorJSON(e.Stdout, d.url.String(), d.checks, ok)
 	} else {
-		err = printVerdict(e.Stdout, ok)
+		err = printVerdict(e.Stdout, d.checks, ok)
 	}
 	if err != nil {
 		fmt.Fprintf(e.Stderr, "blindpost doctor: %v\n", err)
@@ -147,6 +150,7 @@ type checkStatus string
 const (
 	checkOK      checkStatus = "ok"
 	checkFailed  checkStatus = "failed"
+	checkWarning checkStatus = "warning" // matters to some clients; the exit status stays 0
 	checkSkipped checkStatus = "skipped" // after a failed check, or because of a flag
 )
 
@@ -155,7 +159,7 @@ type check struct {
 	Name   string      `json:"name"`
 	Status checkStatus `json:"status"`
 	Detail string      `json:"detail"`
-	// Advice is what to do about a check that has failed.
+	// Advice is what to do about a failure or a warning.
 	Advice string `json:"advice,omitempty"`
 }
 
@@ -178,6 +182,9 @@ type doctor struct {
 	look func(ctx context.Context, host string) ([]string, error)
 	each func(check) // is called with each check as it ends
 	push func(ctx context.Context, report func(name string, err error))
+
+	// apiGateway says that the address is known to lead to API Gateway, whatever its host name.
+	apiGateway bool
 
 	checks []check
 	found  findings
@@ -272,10 +279,13 @@ func printCheck(w io.Writer, c check) {
 	}
 }
 
-func printVerdict(w io.Writer, ok bool) error {
+func printVerdict(w io.Writer, checks []check, ok bool) error {
 	verdict := "All is well: agents and apps can use this relay from here."
-	if !ok {
+	switch {
+	case !ok:
 		verdict = "Not all is well: see the lines that FAILED, the first one first."
+	case slices.ContainsFunc(checks, func(c check) bool { return c.Status == checkWarning }):
+		verdict = "Nothing has failed, but see the warning: it matters to some clients."
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", verdict)
 	return err

@@ -42,7 +42,7 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	if resp.StatusCode == http.StatusOK {
 		return passed("/healthz answers 200 in %s", span(d.found.dateAt.Sub(begin)))
 	}
-	if strings.HasSuffix(d.url.Hostname(), ".amazonaws.com") {
+	if d.apiGateway || strings.HasSuffix(d.url.Hostname(), ".amazonaws.com") {
 		return skipped("Amazon's API Gateway has no health page")
 	}
 	advice := "If all that follows is well, apps can use the relay, but monitoring cannot. A proxy in front of it may not pass /healthz on."

@@ -59,7 +59,13 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 		c.Name = step.name
 		d.note(c)
 	}
-	return well
+	c := skipped(becauseOfAbove)
+	if !broken {
+		c = d.checkBurst(ctx)
+	}
+	c.Name = "burst"
+	d.note(c)
+	return well && c.Status != checkFailed
 }
 
 func (w *way) config(events *driver.Events) skaldclient.Config {
