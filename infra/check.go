@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"blindpost/functions"
@@ -33,6 +34,7 @@ func (s *settings) check() error {
 	var c complaints
 	s.checkDomain(&c)
 	s.checkBinaryFront(&c)
+	s.checkPathParameter(&c)
 	s.checkAlarms(&c)
 	s.checkAttestation(&c)
 	s.checkFunctions(&c)
@@ -91,6 +93,15 @@ func (s *settings) checkBinaryFront(c *complaints) {
 		c.add("blindpost:binary-domain and blindpost:domain lead to different places: they cannot be the same name")
 	case declared.HostedZoneID.Of(s.Values) != "" && !s.inZone(domain):
 		c.add("blindpost:binary-domain is not in blindpost:hosted-zone-name")
+	}
+}
+
+// plainName needs no escaping in a query, in CloudFront's JavaScript or in the machine's environment file.
+var plainName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,63}$`)
+
+func (s *settings) checkPathParameter(c *complaints) {
+	if !plainName.MatchString(declared.PathParameter.Of(s.Values)) {
+		*c = append(*c, s.Wrong(declared.PathParameter, "it must be a letter and up to 63 letters, digits, - and _"))
 	}
 }
 

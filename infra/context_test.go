@@ -81,6 +81,7 @@ func TestWhatIsRefused(t *testing.T) {
 		{"frame beyond a call", binary("", "5MiB"), "a call of a function carries frames of 4669440 bytes at most"},
 		{"paths", binary("paths", "some"), "it must be aelos or all"},
 		{"ARN for a table", map[string]any{"blindpost:table-name": "arn:aws:dynamodb:eu-central-1:123456789012:table/t"}, "it must be a name of a table"},
+		{"quote in the path parameter", map[string]any{"blindpost:lambda-path-parameter": "a'b"}, `blindpost:lambda-path-parameter "a'b": it must be a letter`},
 		{"path with a query", map[string]any{"blindpost:default-path": "/v1?x"}, "it must be a path"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -135,6 +136,7 @@ func TestEachSettingIsTested(t *testing.T) {
 	maps.Copy(left, direct) // which excludes SNS
 	maps.Copy(left, directFCM)
 	maps.Copy(left, forSAM)
+	maps.Copy(left, otherPathParameter)
 	delete(left, "@aws-cdk/some:flag")
 	for _, k := range declared.All(declared.Stack) {
 		key := contextKey(k.Name)

@@ -30,7 +30,7 @@ const maxPost = 64 << 10
 
 // edgeCode is the function that CloudFront runs for each upgrade, edgePostCode the
 // one for each request to an HTTP endpoint.
-func edgeCode() string {
+func edgeCode(pathParameter string) string {
 	return strings.NewReplacer("__PARAMETER__", pathParameter, "__STAGE__", stageName).Replace(edgeSource)
 }
 
@@ -61,7 +61,7 @@ func newSecret(stack awscdk.Stack, id, description string) awssecretsmanager.Sec
 // Requests at other paths than the HTTP endpoints are upgrades. It returns the address
 // for clients.
 func (r *relay) newEdge() string {
-	upgrades := r.edgeBehavior(r.edgeOrigin(r.apiHost()), r.edgeFunction("EdgePath", "the path becomes a query parameter", edgeCode()))
+	upgrades := r.edgeBehavior(r.edgeOrigin(r.apiHost()), r.edgeFunction("EdgePath", "the path becomes a query parameter", edgeCode(declared.PathParameter.Of(r.Values))))
 	endpoints := r.edgeBehavior(r.edgeOrigin(r.httpHost()), r.edgeFunction("EdgePost", "the bounds of a request", edgePostCode()))
 	endpoints.AllowedMethods = awscloudfront.AllowedMethods_ALLOW_ALL() // there is no smaller set with POST
 	paths := map[string]*awscloudfront.BehaviorOptions{}

@@ -57,7 +57,7 @@ func TestEdge(t *testing.T) {
 		"DistributionConfig.ViewerCertificate.MinimumProtocolVersion": "TLSv1.2_2021",
 		"DistributionConfig.Logging":                                  "",
 	})
-	for id, code := range map[string]string{"EdgePath": edgeCode(), "EdgePost": edgePostCode()} {
+	for id, code := range map[string]string{"EdgePath": edgeCode("p"), "EdgePost": edgePostCode()} {
 		tm.get(t, id, "AWS::CloudFront::Function").want(t, map[string]string{
 			"FunctionCode": code, "FunctionConfig.Runtime": "cloudfront-js-2.0", "AutoPublish": "true",
 		})
@@ -196,7 +196,7 @@ func TestEdgePath(t *testing.T) {
 		{"escapes in the path", "/a%2Fb?&p=1", query{}, query{"p": {"value": "%2Fa%252Fb%3F%26p%3D1"}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := runAtEdge(t, edgeCode(), map[string]any{"uri": tt.uri, "querystring": tt.query, "method": "GET"})
+			got := runAtEdge(t, edgeCode("p"), map[string]any{"uri": tt.uri, "querystring": tt.query, "method": "GET"})
 			q, _ := json.Marshal(got["querystring"])
 			want, _ := json.Marshal(tt.want)
 			if got["uri"] != "/prod" || got["method"] != "GET" || string(q) != string(want) {

@@ -10,10 +10,7 @@ import (
 	declared "blindpost/shared/settings"
 )
 
-const (
-	pathParameter      = "p"
-	originSecretHeader = "X-Origin-Secret"
-)
+const originSecretHeader = "X-Origin-Secret"
 
 // addresses are the resources of the stack that the functions are told of; "" if the
 // stack does not make one.
@@ -63,7 +60,7 @@ func (s *settings) told(name string, a addresses) map[string]string {
 	tell(declared.OriginSecretARN, a.originSecret)
 	if a.originSecret != "" {
 		tell(declared.OriginSecretHeader, originSecretHeader)
-		tell(declared.PathParameter, pathParameter)
+		tell(declared.PathParameter, declared.PathParameter.Of(s.Values))
 	}
 	tell(declared.KnockRoots, s.attestationFile())
 	if name == "disconnect" {

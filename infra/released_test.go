@@ -103,3 +103,21 @@ func TestDefaultsMayBeWrittenOut(t *testing.T) {
 		t.Errorf("warnings without a setting: %q", w)
 	}
 }
+
+var otherPathParameter = map[string]any{"blindpost:path-parameter": "route"}
+
+// CloudFront, the binary front and functions/connect have to agree on it.
+func TestPathParameter(t *testing.T) {
+	for name, keys := range map[string]map[string]any{"its name": otherPathParameter, "its alias": {"blindpost:lambda-path-parameter": "route"}} {
+		context := maps.Clone(fronts["binary"])
+		maps.Copy(context, keys)
+		tm := synth(t, "path parameter by "+name, context).template
+		tm.get(t, "Connect", "AWS::Lambda::Function").want(t, map[string]string{"Environment.Variables.BLINDPOST_PATH_PARAMETER": "route"})
+		if got := machineEnv(tm, "front.env")["BLINDPOST_PATH_PARAMETER"]; got != "route" {
+			t.Errorf("%s: the binary front is told %q", name, got)
+		}
+		if code := tm.get(t, "EdgePath", "AWS::CloudFront::Function").at("FunctionCode"); !strings.Contains(code, "querystring['route']") {
+			t.Errorf("%s: CloudFront runs\n%s", name, code)
+		}
+	}
+}

@@ -187,7 +187,7 @@ var (
 	LambdaDisconnect   = declare(lambda, filled, "lambda-disconnect", "Disconnect", "name or ARN of the function disconnect")
 	LambdaIngress      = declare(lambda, fifo, "lambda-ingress", "", "ingress queue to put frames in, instead of calling the function message")
 	LambdaTimeout      = declare(lambda, duration, "lambda-timeout", "29s", "time that a call of a function may take, retries included", within(moment, forever))
-	PathParameter      = declare(lambda, filled, "path-parameter", "p", "query parameter in which this front or CloudFront gives the path to functions/connect", readBy(Binary|Connect), formerly("lambda-path-parameter", AllReaders))
+	PathParameter      = declare(lambda, filled, "path-parameter", "p", "query parameter in which this front or CloudFront gives the path to functions/connect", readBy(Binary|Connect|Stack), formerly("lambda-path-parameter", AllReaders))
 	CallbackListen     = declare(lambda, listener, "callback-listen", "127.0.0.1:8444", "address for callbacks: calls by which the functions act on connections")
 	CallbackURL        = declare(lambda, endpoint, "callback-url", "", "URL at which the functions reach this process, one of their fronts; by default that of callback-listen")
 	CallbackTLSCert    = declare(lambda, file, "callback-tls-cert", "", "PEM file with the certificate chain for callbacks; without it, and unless acme-domain has the host of callback-url, they are plain HTTP")
