@@ -94,12 +94,19 @@ func (a *Agent) Peers() []Peer {
 	return peers
 }
 
-// Send encrypts a payload for an authorised client and writes it. An empty ID
-// or TS is filled in. The package comment explains what nil and an error mean;
+// Send encrypts a payload for an authorised client and sends it, without waiting for the
+// relay. An empty ID or TS is filled in. The package comment explains what nil and an error mean;
 // [ErrNotConnected], [ErrTooLarge] and [ErrUnknownPeer] are among the errors. If the relay
 // refuses the message, a [Fault] or [PeerOffline] event follows.
 func (a *Agent) Send(ctx context.Context, client PublicKey, p Payload, live bool) error {
-	return a.send(ctx, client, p, live)
+	return a.send(ctx, client, p, live, nil)
+}
+
+// Submit is Send for a stored message whose result the caller wants to know: see [Receipt.Wait]. A
+// refusal causes no [Fault]. Submit also works while there is no connection: the message is held for
+// the next one. It waits only while 256 messages or 4 MiB are held for this client.
+func (a *Agent) Submit(ctx context.Context, client PublicKey, p Payload) (*Receipt, error) {
+	return a.submit(ctx, client, p)
 }
 
 // Fingerprint returns the fingerprint of a client with the keys that the relay has
@@ -175,6 +182,8 @@ func (a *Agent) Revoke(ctx context.Context, client PublicKey) error {
 	if _, err := a.setStatus(client, StatusRevoked, func(Peer) error { return nil }); err != nil {
 		return err
 	}
+	// Afterwards, so that a last message can still go with the list.
+	defer a.outbox.drop(fmt.Errorf("%w: %v was revoked", ErrUnknownPeer, client), func(o *outgoing) bool { return o.to == client })
 	return a.waitDeclared(ctx, a.listChanged())
 }
 

@@ -142,6 +142,7 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 		return l.protocolFault(errors.New("client has unusable keys"))
 	}
 	var request PairingRequest
+	var began bool
 	err = a.ledger.update(func(s *State) error {
 		now := time.Now()
 		expected := s.Window.admits(key, now, l.since)
@@ -161,6 +162,7 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 			// what the client sent before. Our own counters go on, because the key of the two
 			// is the same, and a nonce must not come twice.
 			p.begins()
+			began = true
 		}
 		former := p.Status
 		switch {
@@ -201,10 +203,13 @@ func (a *Agent) clientPaired(l *link, f *skaldpb.ClientPaired) error {
 	case err != nil:
 		return err
 	}
-	switch {
-	case request == PairingRequest{}: // nothing was changed
+	if request == (PairingRequest{}) { // nothing was changed
 		return nil
-	case request.Peer.Status == StatusAuthorized && !request.Expected:
+	}
+	if began {
+		a.ledger.pairedAgain(key)
+	}
+	if request.Peer.Status == StatusAuthorized && !request.Expected {
 		// The list that was declared after connecting includes it.
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"blindpost/shared/base/backoff"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 )
@@ -58,14 +59,15 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	return c, nil
 }
 
-// Pair presents a scanned pairing code to the relay, once, and stores the agent. Afterwards
+// Pair presents a scanned pairing code to the relay, and stores the agent. Afterwards
 // Run works as soon as the agent has authorised this client. Pair replaces an earlier
 // pairing, and must not be called while Run is running.
 //
 // Errors: a [RelayError] with [CodePairingClosed] for a used or expired code,
-// [ErrKeyChanged], and errors of the network. If the connection breaks before the relay's
-// answer, the code may have been used. Pair then stores the agent too, unless the client is
-// paired with another one, and Run shows whether the pairing succeeded.
+// [ErrKeyChanged], and errors of the network. If a gateway drops the request, Pair dials again. If
+// the relay's answer may have been lost, the code may have been used. Pair then stores the agent too,
+// unless the client is paired with another one, and its error includes [ErrUnconfirmed]: Run shows
+// whether the pairing succeeded.
 func (c *Client) Pair(ctx context.Context, qr PairingQR) error {
 	if err := c.acquire(); err != nil {
 		return err
@@ -88,27 +90,51 @@ func (c *Client) Pair(ctx context.Context, qr PairingQR) error {
 		relayURL = c.cfg.URL
 	}
 	auth := PairingAuth(c.id, qr.Namespace, qr.Token, c.token(), c.cfg.Platform)
-	w, ns, answered, err := c.dial(ctx, relayURL, auth)
+	w, admitted, unsure, err := c.dialPairing(ctx, relayURL, auth)
 	if err != nil {
 		paired := c.ledger.view().PairedAgent
 		free := paired == nil || paired.Key == qr.AgentKey
-		if answered && free && refusedWith(err) == "" && !errors.Is(err, ErrProtocol) {
-			err = errors.Join(err, c.savePairing(qr))
+		if unsure && free {
+			if failed := c.savePairing(qr); failed != nil {
+				err = errors.Join(err, failed)
+			} else {
+				err = fmt.Errorf("%w: %w", ErrUnconfirmed, err)
+			}
 		}
 		return fmt.Errorf("failed to pair: %w", err)
 	}
 	w.close(gateway.CloseNormal, "")
 	w.abort()
-	if ns != qr.Namespace {
+	if admitted.ns != qr.Namespace {
 		return fmt.Errorf("failed to pair: %w: admitted to another namespace", ErrProtocol)
 	}
 	return c.savePairing(qr)
 }
 
+// pairingTries bounds how often Pair dials when a gateway drops its request.
+const pairingTries = 5
+
+// dialPairing is dial for a pairing. unsure says that the relay may have paired us in spite of the error.
+func (c *Client) dialPairing(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, a admission, unsure bool, err error) {
+	for try := 1; ; try++ {
+		var answered bool
+		if w, a, answered, err = c.dial(ctx, relayURL, auth); err == nil {
+			return w, a, false, nil
+		}
+		// A gateway may also report an error for a frame that the relay has handled.
+		refused := errors.Is(err, errGateway)
+		unsure = unsure || answered && refusedWith(err) == "" && (refused || !errors.Is(err, ErrProtocol))
+		dropped := refused || refusedWith(err) == CodeChallengeTimeout || answered && errors.Is(err, context.DeadlineExceeded)
+		if !dropped || try == pairingTries || backoff.Sleep(ctx, c.member.cfg.Backoff.Delay(try, c.rand.fraction())) != nil {
+			return nil, a, unsure, err
+		}
+	}
+}
+
 // savePairing stores the agent of a pairing code. Our counters for a known agent go on; the
 // published one counts from 1 again.
 func (c *Client) savePairing(qr PairingQR) error {
-	return c.ledger.update(func(s *State) error {
+	err := c.ledger.update(func(s *State) error {
 		if p := s.peer(qr.AgentKey); p != nil {
 			p.begins()
 		} else {
@@ -122,6 +148,10 @@ func (c *Client) savePairing(qr PairingQR) error {
 		s.PairedAgent = &PairedAgent{RelayURL: qr.RelayURL, Key: qr.AgentKey}
 		return nil
 	})
+	if err == nil {
+		c.ledger.pairedAgain(qr.AgentKey)
+	}
+	return err
 }
 
 // Run connects and stays connected until ctx ends; then it returns nil. Right
@@ -164,7 +194,16 @@ func (c *Client) Send(ctx context.Context, p Payload, live bool) error {
 	if !ok {
 		return ErrNotPaired
 	}
-	return c.send(ctx, agent.Key, p, live)
+	return c.send(ctx, agent.Key, p, live, nil)
+}
+
+// Submit sends a stored message to the agent and returns its receipt, as [Agent.Submit] does.
+func (c *Client) Submit(ctx context.Context, p Payload) (*Receipt, error) {
+	agent, ok := c.Agent()
+	if !ok {
+		return nil, ErrNotPaired
+	}
+	return c.submit(ctx, agent.Key, p)
 }
 
 func (c *Client) relayURL() string {

@@ -26,6 +26,13 @@ type Config struct {
 	// A method that waits for an answer of the relay may return before OnEvent has been
 	// called for earlier frames. If that matters, call Flush after it.
 	OnEvent func(ctx context.Context, e Event)
+	// AtLeastOnce stores the counter of a message, and acknowledges it to the relay, only after
+	// OnEvent has returned. A crash may then repeat a message, but cannot lose it. OnEvent has to
+	// finish with each message, also after its ctx has ended, so [ToChannel] does not suit. With
+	// a relay that lacks acknowledged delivery a crash can still lose what waits in the queue.
+	AtLeastOnce bool
+	// DisableAcks does not offer acknowledged delivery: the bytes on the wire are plain Skald.
+	DisableAcks bool
 	// QueueSize is in events; default 256. The queue also holds at most 8 MiB.
 	QueueSize int
 
@@ -50,8 +57,8 @@ type Config struct {
 	DialTimeout time.Duration
 	// WriteTimeout bounds the writing of one frame; default 30 s.
 	WriteTimeout time.Duration
-	// RequestTimeout bounds the relay's answer to Authorize and other requests; default
-	// 30 s. After it the connection is closed.
+	// RequestTimeout bounds the relay's answer to Authorize and other requests, and with
+	// acknowledged delivery to messages; default 30 s. After it the connection is closed.
 	RequestTimeout time.Duration
 	// KeepAlive is how long the relay may be silent before it is pinged; default 45 s.
 	// PongTimeout is how long its pong may take before the connection is closed; default

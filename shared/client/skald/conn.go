@@ -59,8 +59,8 @@ func Dial(ctx context.Context, relayURL string, o DialOptions) (*Conn, error) {
 // Authenticate waits for the challenge, answers it and returns the namespace.
 // A refusal is a [RelayError] with Auth set.
 func (c *Conn) Authenticate(ctx context.Context, auth AuthFunc) (NamespaceID, error) {
-	ns, _, err := handshake(ctx, c, auth)
-	return ns, err
+	a, _, err := handshake(ctx, c, auth)
+	return a.ns, err
 }
 
 // Receive returns the next frame. After the end of the connection it returns the frames

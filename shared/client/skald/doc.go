@@ -12,7 +12,7 @@
 //     messages, and never repeats a counter. [FileStore] is opened once.
 //   - A client is authorised by what it shows itself, and not by what the relay says: see
 //     [Fingerprint] and [Agent.Approve].
-//   - A message is delivered to OnEvent at most once: its counter is stored first,
+//   - By default a message is delivered to OnEvent at most once: its counter is stored first,
 //     and a counter not above the last stored one is refused, also after a restart. (The
 //     published apps count from 1 after each pairing. So a relay can repeat once, when such
 //     a peer pairs again, what came from it before.)
@@ -29,17 +29,27 @@
 // takes again, once, what the relay repeats of the last days, see [Config]. docs/security.md
 // lists what the protocol leaves open.
 //
-// The protocol has no acknowledgement between a sender and the relay. Send
-// returns nil when the frame was written to the socket. If it returns an error
-// after the connection broke, the frame was written not at all, or in part, or
-// (rarely) completely. A message that was written just before a connection
-// broke may never have reached the relay. A caller that needs certainty waits for a
-// [KindAck] payload with the payload's id (see [NewAck]) and otherwise sends again; the
-// receiver recognises a repetition by the id.
+// # Delivery
 //
-// On the receiving side a pong tells the relay that every frame before it was
-// read. A process that is killed while events wait in the queue loses these
-// events. [Agent.Run] and [Client.Run] deliver waiting events before they return.
+// [Agent] and [Client] offer acknowledged delivery, an extension of Skald that docs/protocols.md
+// specifies. With a relay that has it, a stored message is held in memory and sent again, in order,
+// until the relay has accepted or refused it: across lost frames, the per-minute limit and
+// reconnects. [Agent.Submit] returns a [Receipt] with that result. Send does not wait for it: nil
+// means that the message was written or is held. A Run that is told to stop waits up to five seconds
+// for results, and then reports what is still held. Live messages keep their place in the order and
+// are never sent again.
+//
+// The relay keeps a message until this side has acknowledged it, which it does once the counter is
+// stored. A process that is killed while events wait in the queue loses these events, unless
+// [Config].AtLeastOnce is set. [Agent.Run] and [Client.Run] deliver waiting events before they return.
+//
+// With a relay that lacks the extension, nil from Send means that the frame was written to the socket;
+// after an error it was written not at all, in part, or (rarely) completely. A message that was written
+// just before a connection broke may never have reached the relay, and a pong tells the relay that every
+// frame before it was read.
+//
+// Accepted does not mean read. A caller that needs to know that waits for a [KindAck] payload with the
+// payload's id (see [NewAck]).
 //
 // # Layers
 //

@@ -26,6 +26,8 @@ const (
 var (
 	// ErrNotConnected says that there is no authenticated connection now.
 	ErrNotConnected = errors.New("not connected to the relay")
+	// ErrUnconfirmed says that something was sent, and that the relay has not said what became of it.
+	ErrUnconfirmed = errors.New("sent, but not confirmed by the relay")
 	// ErrRunning says that Run (or Pair) is already running.
 	ErrRunning = errors.New("already running")
 	// ErrReplaced ends Run: the same identity has opened a newer connection,

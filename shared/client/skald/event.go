@@ -120,6 +120,12 @@ func (e PipeInvited) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "pipe asked for by %v", e.From)
 }
 
+// Throttled says that stored messages have met the relay's per-minute limit. They are held, and sent
+// again after RetryIn.
+type Throttled struct {
+	RetryIn time.Duration
+}
+
 // Fault is an error that belongs to no single call: a [RelayError] for an earlier frame, or
 // an invalid frame of the relay.
 type Fault struct {
@@ -136,6 +142,7 @@ func (PresenceChange) event()   {}
 func (PairingRequested) event() {}
 func (Declared) event()         {}
 func (PipeInvited) event()      {}
+func (Throttled) event()        {}
 func (Fault) event()            {}
 
 // ToChannel returns an OnEvent function that sends to a channel. When Run is told to stop,

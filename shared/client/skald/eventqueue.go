@@ -32,10 +32,10 @@ type queuedEvent struct {
 	bytes int
 }
 
-// barrier is no real event: it is closed when all earlier events have been delivered.
-type barrier chan struct{}
+// task is no real event: it runs when all earlier events have been delivered.
+type task func()
 
-func (barrier) event() {}
+func (task) event() {}
 
 func (q *eventQueue) push(e Event, bytes int) {
 	q.mu.Lock()
@@ -73,8 +73,8 @@ func (q *eventQueue) pop() (e Event, ok bool) {
 // dispatch calls f with each event until close.
 func (q *eventQueue) dispatch(f func(Event)) {
 	for e, ok := q.pop(); ok; e, ok = q.pop() {
-		if b, ok := e.(barrier); ok {
-			close(b)
+		if t, ok := e.(task); ok {
+			t()
 			continue
 		}
 		f(e)

@@ -99,42 +99,59 @@ type frameCarrier interface {
 	Send(ctx context.Context, f *skaldpb.RelayFrame) error
 }
 
-// handshake answers the relay's challenge and returns the namespace to which the relay has
+// offeringAcks adds the offer of acknowledged delivery to an Auth.
+func offeringAcks(auth AuthFunc) AuthFunc {
+	return func(nonce []byte) (*skaldpb.RelayFrame, error) {
+		f, err := auth(nonce)
+		if err == nil {
+			f.GetAuth().Acks = true
+		}
+		return f, err
+	}
+}
+
+// admission is what an AuthOk says.
+type admission struct {
+	ns   NamespaceID
+	acks bool
+}
+
+// handshake answers the relay's challenge and returns how the relay has
 // admitted us. answered says that our Auth was written: after an error the relay may still
 // have admitted us.
-func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (ns NamespaceID, answered bool, err error) {
+func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (a admission, answered bool, err error) {
 	f, err := c.Receive(ctx)
 	if err != nil {
-		return ns, false, fmt.Errorf("failed to wait for challenge: %w", err)
+		return a, false, fmt.Errorf("failed to wait for challenge: %w", err)
 	}
 	if err := refusal(f); err != nil {
-		return ns, false, err
+		return a, false, err
 	}
 	if f.GetChallenge() == nil {
-		return ns, false, fmt.Errorf("%w: first frame is no challenge", ErrProtocol)
+		return a, false, fmt.Errorf("%w: first frame is no challenge", ErrProtocol)
 	}
 	reply, err := auth(f.GetChallenge().GetNonce())
 	if err != nil {
-		return ns, false, err
+		return a, false, err
 	}
 	if err := c.Send(ctx, reply); err != nil {
-		return ns, true, fmt.Errorf("failed to answer challenge: %w", err)
+		return a, true, fmt.Errorf("failed to answer challenge: %w", err)
 	}
 	f, err = c.Receive(ctx)
 	if err != nil {
-		return ns, true, fmt.Errorf("failed to wait for admission: %w", err)
+		return a, true, fmt.Errorf("failed to wait for admission: %w", err)
 	}
 	if err := refusal(f); err != nil {
-		return ns, true, err
+		return a, true, err
 	}
 	if f.GetAuthOk() == nil {
-		return ns, true, fmt.Errorf("%w: challenge was answered by another frame", ErrProtocol)
+		return a, true, fmt.Errorf("%w: challenge was answered by another frame", ErrProtocol)
 	}
 	id, err := fixed32(f.GetAuthOk().GetNamespaceId())
 	if err != nil {
-		return ns, true, fmt.Errorf("%w: namespace: %w", ErrProtocol, err)
+		return a, true, fmt.Errorf("%w: namespace: %w", ErrProtocol, err)
 	}
-	return id, true, nil
+	return admission{id, f.GetAuthOk().GetAcks()}, true, nil
 }
 
 // refusal returns the error in an error frame. Before admission the relay may use either

@@ -72,10 +72,13 @@ type ledger struct {
 	// used is the last counter that was used for sending, per peer. It starts at the last
 	// one that may have been used before the restart.
 	used map[PublicKey]uint64
+	// ahead holds received counters that are not stored yet; see reserve.
+	ahead map[PublicKey]*ahead
 }
 
 func newLedger(store Store, s State, rand io.Reader) *ledger {
 	l := &ledger{store: store, rand: rand, now: time.Now, state: s, slots: make(map[PublicKey]uint64), used: make(map[PublicKey]uint64)}
+	l.ahead = make(map[PublicKey]*ahead)
 	for _, p := range s.Peers {
 		l.used[p.Key] = p.SendReserved
 	}
@@ -205,15 +208,22 @@ func (l *ledger) accept(key PublicKey, counter uint64, ts int64) error {
 	if p == nil {
 		return ErrUnknownPeer
 	}
-	if counter <= p.ReceiveSeen || counter >= firstDated && counter <= p.DatedSeen {
-		return fmt.Errorf("%w: %d, last seen %d", ErrReplay, counter, max(p.ReceiveSeen, p.DatedSeen))
-	}
-	if counter < firstDated && ts != 0 && ts <= p.PairedTS {
-		return fmt.Errorf("%w: its date lies before the last pairing", ErrReplay)
+	if err := p.checkReplay(counter, ts); err != nil {
+		return err
 	}
 	return l.updateLocked(func(s *State) error {
 		p := s.peer(key)
 		p.ReceiveSeen, p.NewestTS = counter, max(p.NewestTS, ts)
 		return nil
 	})
+}
+
+func (p *PeerState) checkReplay(counter uint64, ts int64) error {
+	if counter <= p.ReceiveSeen || counter >= firstDated && counter <= p.DatedSeen {
+		return fmt.Errorf("%w: %d, last seen %d", ErrReplay, counter, max(p.ReceiveSeen, p.DatedSeen))
+	}
+	if counter < firstDated && ts != 0 && ts <= p.PairedTS {
+		return fmt.Errorf("%w: its date lies before the last pairing", ErrReplay)
+	}
+	return nil
 }

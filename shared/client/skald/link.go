@@ -22,11 +22,19 @@ const (
 	closedGrace = 2 * writeGrace
 )
 
+// stopGrace bounds how long a Run that is told to stop waits for results and for OnEvent before it
+// closes a connection with acknowledged delivery.
+const stopGrace = 5 * time.Second
+
 // link is one admitted connection of an Agent or Client.
 type link struct {
 	m *member
 	w *wire
 	q *eventQueue
+
+	// sender is nil without acknowledged delivery, and deliveries unused.
+	sender     *sender
+	deliveries deliveries
 
 	// run is the context of Run.
 	run context.Context
@@ -74,13 +82,53 @@ func (l *link) spawn(f func()) bool {
 func (l *link) serve(ctx context.Context) error {
 	l.spawn(l.readLoop)
 	l.spawn(l.keepAlive)
+	if l.sender != nil {
+		l.spawn(l.sender.run)
+	} else {
+		l.spawn(func() { _ = l.m.inOrder(l.ctx, l.flush) })
+	}
 	select {
 	case <-l.ctx.Done():
 	case <-ctx.Done():
+		l.finish()
 		l.w.close(gateway.CloseNormal, "")
 		l.fail(context.Cause(ctx))
 	}
 	return context.Cause(l.ctx)
+}
+
+func (l *link) finish() {
+	if l.sender == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, stopGrace)
+	defer cancel()
+	// A write that is stuck must not outlast the grace.
+	stop := context.AfterFunc(ctx, func() { l.fail(context.Cause(l.run)) })
+	defer stop()
+	if l.m.cfg.AtLeastOnce {
+		_ = l.m.Flush(ctx)
+	}
+	l.sender.finish(ctx)
+}
+
+// flush writes what the outbox holds, as far as it may be sent now. The caller holds writeSlot.
+func (l *link) flush() error {
+	if l.sender != nil {
+		return l.sender.flush()
+	}
+	for box := &l.m.outbox; ; {
+		box.mu.Lock()
+		o := box.oldestLocked()
+		box.mu.Unlock()
+		if o == nil {
+			return nil
+		}
+		if err := l.writeMessage(o.frame); err != nil {
+			return err
+		}
+		box.settle(o, ErrUnconfirmed)
+	}
 }
 
 // end waits for all that runs on behalf of the link.
@@ -91,9 +139,15 @@ func (l *link) end(cause error) {
 	l.ended = true
 	l.mu.Unlock()
 	l.tasks.Wait()
+	// Under writeSlot, because a Send may still be writing to this link.
+	_ = l.m.inOrder(context.WithoutCancel(l.run), func() error {
+		l.m.outbox.linkEnded()
+		return nil
+	})
 }
 
 func (l *link) readLoop() {
+	defer l.deliveries.stop()
 	for {
 		// Before the read, because a frame that was read must be handled.
 		if err := l.q.waitRoom(l.ctx); err != nil {
@@ -101,6 +155,9 @@ func (l *link) readLoop() {
 		}
 		f, err := l.w.Receive(l.ctx)
 		switch {
+		case l.sender != nil && errors.Is(err, errGateway):
+			l.sender.refused()
+			continue
 		case errors.Is(err, errBadFrame):
 			l.q.push(Fault{Err: err}, 0)
 			continue
@@ -111,7 +168,15 @@ func (l *link) readLoop() {
 			l.fail(err)
 			return
 		}
-		if err := l.handle(f); err != nil {
+		switch {
+		case l.sender != nil && f.GetResults() != nil:
+			l.sender.results(f.GetResults())
+		case l.sender != nil && f.GetDelivery() != nil:
+			err = l.deliver(f)
+		default:
+			err = l.handle(f)
+		}
+		if err != nil {
 			l.fail(err)
 			return
 		}
@@ -141,20 +206,14 @@ func (l *link) handle(f *skaldpb.RelayFrame) error {
 		case skaldpb.Status_STATUS_OFFLINE:
 			l.q.push(PresenceChange{Peer: key}, 0)
 		}
-	case *skaldpb.RelayFrame_AuthorizeOk:
-		l.answer(replyAuthorizeOk, f)
-	case *skaldpb.RelayFrame_PairingReady:
-		l.answer(replyPairingReady, f)
-	case *skaldpb.RelayFrame_PairingStopOk:
-		l.answer(replyPairingStopOk, f)
-	case *skaldpb.RelayFrame_PresenceList:
-		l.answer(replyPresenceList, f)
 	case *skaldpb.RelayFrame_Error:
 		e := newRelayError(v.Error.GetCode(), v.Error.GetMessage(), false)
 		l.failPending(e)
 		l.q.push(Fault{Err: e}, 0)
 	case *skaldpb.RelayFrame_ClientPaired:
 		return l.m.role.clientPaired(l, v.ClientPaired)
+	default:
+		l.answer(replyOf(f), f)
 	}
 	return nil
 }
@@ -196,9 +255,9 @@ func (l *link) writeFailed(err error) {
 	})
 }
 
-// writeMessage writes a Message frame. The caller holds writeSlot.
-func (l *link) writeMessage(to PublicKey, s Sealed, live bool) error {
-	frame, err := EncodeMessage(to, s, live)
+// writeMessage writes a plain Message frame. The caller holds writeSlot.
+func (l *link) writeMessage(f *skaldpb.RelayFrame) error {
+	frame, err := encodeFrame(f)
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,8 @@ type member struct {
 	ledger *ledger
 	rand   *lockedRand
 
+	outbox outbox
+
 	// writeSlot is a lock, held while a frame gets its counter, is sealed and written, so
 	// that counters reach the relay in order. It outlives connections.
 	writeSlot chan struct{}
@@ -152,14 +154,14 @@ func (m *member) setQueue(q *eventQueue) {
 // Flush waits until OnEvent has returned for all events so far. It must not be called
 // from OnEvent.
 func (m *member) Flush(ctx context.Context) error {
-	b := make(barrier)
+	b := make(chan struct{})
 	m.mu.Lock()
 	if m.queue == nil {
 		m.mu.Unlock()
 		return nil
 	}
 	// Under the lock: a queue that is still set here is not closed yet.
-	m.queue.push(b, 0)
+	m.queue.push(task(func() { close(b) }), 0)
 	m.mu.Unlock()
 	select {
 	case <-b:
@@ -174,10 +176,12 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	for {
 		connected, lasted, err := m.connect(ctx, q)
 		if ctx.Err() != nil {
+			m.giveUp(q)
 			q.push(Disconnected{WasConnected: connected, Final: true}, 0)
 			return nil
 		}
 		if final := m.role.verdict(err); final != nil {
+			m.giveUp(q)
 			q.push(Disconnected{Err: final, WasConnected: connected, Final: true}, 0)
 			return final
 		}
@@ -190,6 +194,14 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 		if m.pause(ctx, delay) {
 			failures = 0
 		}
+	}
+}
+
+// giveUp reports the messages that are still held when Run ends.
+func (m *member) giveUp(q *eventQueue) {
+	err := fmt.Errorf("%w: Run ended before the relay had answered", ErrNotConnected)
+	if n := m.outbox.drop(err, func(*outgoing) bool { return true }); n > 0 {
+		q.push(Fault{Err: fmt.Errorf("%d of the messages: %w", n, err)}, 0)
 	}
 }
 
@@ -206,15 +218,23 @@ func (m *member) pause(ctx context.Context, d time.Duration) bool {
 
 // connect opens one connection and serves it until its end.
 func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, lasted time.Duration, err error) {
-	w, ns, _, err := m.dial(ctx, m.role.relayURL(), m.role.auth())
+	auth := m.role.auth()
+	if !m.cfg.DisableAcks {
+		auth = offeringAcks(auth)
+	}
+	w, admitted, _, err := m.dial(ctx, m.role.relayURL(), auth)
 	if err != nil {
 		return false, 0, err
 	}
+	ns := admitted.ns
 	if ns != m.role.namespace() {
 		w.abort()
 		return false, 0, fmt.Errorf("%w: admitted to another namespace", ErrProtocol)
 	}
 	l := newLink(ctx, m, w, q)
+	if admitted.acks && !m.cfg.DisableAcks {
+		l.sender = newSender(l)
+	}
 	stop := context.AfterFunc(ctx, func() { l.fail(context.Cause(ctx)) })
 	err = m.role.opened(l)
 	stop()
@@ -233,19 +253,19 @@ func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, la
 }
 
 // dial opens a connection and authenticates. answered is as in handshake.
-func (m *member) dial(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, ns NamespaceID, answered bool, err error) {
+func (m *member) dial(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, a admission, answered bool, err error) {
 	dialCtx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
 	defer cancel()
 	if w, err = dialWire(dialCtx, relayURL, m.cfg.Dial); err != nil {
-		return nil, ns, false, err
+		return nil, a, false, err
 	}
 	authCtx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	if ns, answered, err = handshake(authCtx, w, auth); err != nil {
+	if a, answered, err = handshake(authCtx, w, auth); err != nil {
 		w.abort()
-		return nil, ns, answered, err
+		return nil, a, answered, err
 	}
-	return w, ns, answered, nil
+	return w, a, answered, nil
 }
 
 func (m *member) setLink(l *link) {
@@ -277,6 +297,13 @@ func (m *member) WaitConnected(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", ErrNotConnected, err)
 	}
 	return nil
+}
+
+// Acknowledged reports whether Run is connected with acknowledged delivery. It is false with a relay
+// that lacks the extension: then no [Receipt] can say that a message was accepted.
+func (m *member) Acknowledged() bool {
+	l := m.current()
+	return l != nil && l.sender != nil
 }
 
 // Reconnect drops the connection, if there is one, and connects at once: for an app that

@@ -25,8 +25,8 @@ func (m *member) NewPayload(kind Kind, body any) (Payload, error) {
 	return NewPayload(m.rand, time.Now(), kind, body)
 }
 
-// send seals a payload for an authorised peer and writes it.
-func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool) error {
+// send seals a payload for an authorised peer and sends it. r may be nil.
+func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool, r *Receipt) error {
 	if p.ID == "" {
 		id, err := NewUUID(m.rand)
 		if err != nil {
@@ -45,11 +45,20 @@ func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool) e
 	if err != nil {
 		return err
 	}
-	return m.sendFramed(ctx, to, framed, live)
+	return m.sendFramed(ctx, to, framed, live, r)
 }
 
-// sendFramed seals what is framed for an authorised peer, and writes it.
-func (m *member) sendFramed(ctx context.Context, to PublicKey, framed []byte, live bool) error {
+// submit is send for a stored message whose result the caller wants.
+func (m *member) submit(ctx context.Context, to PublicKey, p Payload) (*Receipt, error) {
+	r := &Receipt{m: m, done: make(chan struct{})}
+	if err := m.send(ctx, to, p, false, r); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// sendFramed seals what is framed for an authorised peer, and sends it. r may be nil.
+func (m *member) sendFramed(ctx context.Context, to PublicKey, framed []byte, live bool, r *Receipt) error {
 	if err := checkSize(len(framed)+TagSize, live); err != nil {
 		return err
 	}
@@ -57,13 +66,9 @@ func (m *member) sendFramed(ctx context.Context, to PublicKey, framed []byte, li
 	if err != nil {
 		return err
 	}
-	return m.inOrder(ctx, func() error {
-		l := m.current()
-		if l == nil {
-			return ErrNotConnected
-		}
+	return m.transmit(ctx, to, live, r, func() (Sealed, error) {
 		if err := m.ledger.awaitSlot(ctx); err != nil {
-			return fmt.Errorf("failed to wait for a counter: %w", err)
+			return Sealed{}, fmt.Errorf("failed to wait for a counter: %w", err)
 		}
 		count := m.ledger.nextSend
 		if isPipeSignal(framed) {
@@ -71,29 +76,70 @@ func (m *member) sendFramed(ctx context.Context, to PublicKey, framed []byte, li
 		}
 		counter, err := count(to)
 		if err != nil {
-			return err
+			return Sealed{}, err
 		}
-		sealed, err := session.sealFramed(counter, framed)
-		if err != nil {
-			return err
-		}
-		return l.writeMessage(to, sealed, live)
+		return session.sealFramed(counter, framed)
 	})
 }
 
-// SendSealed writes a message that was sealed elsewhere, to any member of the
+// SendSealed sends a message that was sealed elsewhere, to any member of the
 // namespace.
 func (m *member) SendSealed(ctx context.Context, to PublicKey, s Sealed, live bool) error {
 	if err := checkSize(len(s.Ciphertext), live); err != nil {
 		return err
 	}
-	return m.inOrder(ctx, func() error {
-		l := m.current()
-		if l == nil {
-			return ErrNotConnected
+	return m.transmit(ctx, to, live, nil, func() (Sealed, error) { return s, nil })
+}
+
+var errOutboxFull = errors.New("too much is held for this recipient")
+
+// transmit writes the message that seal makes, or holds it in the outbox. It waits for room there
+// without writeSlot, so that one recipient does not hold up the others.
+func (m *member) transmit(ctx context.Context, to PublicKey, live bool, r *Receipt, seal func() (Sealed, error)) error {
+	for {
+		err := m.inOrder(ctx, func() error { return m.transmitNow(to, live, r, seal) })
+		if !errors.Is(err, errOutboxFull) {
+			return err
 		}
-		return l.writeMessage(to, s, live)
-	})
+		done := m.keepReading()
+		err = m.outbox.mu.await(ctx, func() bool { return !m.outbox.fullLocked(to) || r == nil && m.current() == nil })
+		done()
+		if err != nil {
+			return fmt.Errorf("failed to wait for earlier messages to %v: %w", to, err)
+		}
+	}
+}
+
+// transmitNow is one try of transmit. The caller holds writeSlot.
+func (m *member) transmitNow(to PublicKey, live bool, r *Receipt, seal func() (Sealed, error)) error {
+	l := m.current()
+	if l == nil && r == nil {
+		return ErrNotConnected
+	}
+	held, full := m.outbox.state(to)
+	if full {
+		return errOutboxFull
+	}
+	s, err := seal()
+	if err != nil {
+		return err
+	}
+	if r == nil && !held && (l.sender == nil || live && !l.w.text.Load()) {
+		return l.writeMessage(MessageFrame(to, s, live))
+	}
+	o := newOutgoing(to, s, live, r)
+	if live && l.w.text.Load() {
+		if err := checkTextSize(o.size + entryMargin + headerMargin); err != nil {
+			return err
+		}
+	}
+	if err := m.outbox.add(o, m.rand); err != nil {
+		return err
+	}
+	if l != nil {
+		_ = l.flush() // if it fails, the message goes with the next connection
+	}
+	return nil
 }
 
 func checkSize(ciphertext int, live bool) error {
@@ -167,11 +213,23 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 	}
 	payload, size, invalid := m.freshPayload(framed)
 	// The peer has sealed it, so its counter is used, even if its content is invalid.
-	switch counted := m.ledger.accept(from, counter, payload.TS); {
-	case errors.Is(counted, ErrReplay):
-		return drop(counted)
-	case counted != nil:
-		return counted
+	var commit func() error
+	if m.cfg.AtLeastOnce {
+		commit, err = m.ledger.reserve(from, counter, payload.TS)
+	} else {
+		err = m.ledger.accept(from, counter, payload.TS)
+	}
+	switch {
+	case errors.Is(err, ErrReplay):
+		return drop(err)
+	case err != nil:
+		return err
+	case commit != nil:
+		defer l.whenHandled(func() { // deferred, so that it comes behind the event
+			if err := commit(); err != nil {
+				l.fail(err)
+			}
+		})
 	}
 	if isPipeSignal(framed) {
 		if older(counter, m.cfg.Freshness, time.Now()) {

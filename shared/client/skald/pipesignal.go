@@ -115,7 +115,7 @@ func (m *member) sendSignal(ctx context.Context, to PublicKey, s pipewire.Signal
 	if err != nil {
 		return err
 	}
-	return m.sendFramed(ctx, to, slices.Concat([]byte{framingPipe, compressionNone}, b), true)
+	return m.sendFramed(ctx, to, slices.Concat([]byte{framingPipe, compressionNone}, b), true, nil)
 }
 
 func isPipeSignal(framed []byte) bool {

@@ -18,6 +18,21 @@ const (
 	replyPresenceList
 )
 
+// replyOf returns 0 for a frame that answers no request.
+func replyOf(f *skaldpb.RelayFrame) reply {
+	switch f.GetFrame().(type) {
+	case *skaldpb.RelayFrame_AuthorizeOk:
+		return replyAuthorizeOk
+	case *skaldpb.RelayFrame_PairingReady:
+		return replyPairingReady
+	case *skaldpb.RelayFrame_PairingStopOk:
+		return replyPairingStopOk
+	case *skaldpb.RelayFrame_PresenceList:
+		return replyPresenceList
+	}
+	return 0
+}
+
 // request is a frame that waits for its answer.
 type request struct {
 	want reply
@@ -67,6 +82,11 @@ func (l *link) start(ctx context.Context, f *skaldpb.RelayFrame, want reply) (<-
 	}
 	r := &request{want: want, answered: make(chan answer, 1)}
 	err = l.m.inOrder(ctx, func() error {
+		if l.sender != nil {
+			l.sender.ask(r, f)
+			_ = l.sender.flush() // if it fails, the link ends, and that is the answer
+			return nil
+		}
 		l.mu.Lock()
 		r.sentBefore = l.sent
 		l.pending = r
@@ -94,11 +114,15 @@ func (l *link) start(ctx context.Context, f *skaldpb.RelayFrame, want reply) (<-
 func (l *link) await(r *request) answer {
 	defer l.forget(r)
 	began, limit := time.Now(), l.m.cfg.RequestTimeout
+	var timeout <-chan time.Time
+	if l.sender == nil { // a sender has its own timeout
+		timeout = time.After(limit)
+	}
 	select {
 	case a := <-r.answered:
 		return a
 	case <-l.ctx.Done():
-	case <-time.After(limit):
+	case <-timeout:
 		if wasStopped(began, limit) {
 			return l.await(r)
 		}

@@ -34,6 +34,9 @@ const closeWait = 2 * time.Second
 // errBadFrame marks a message that is no frame. The connection can go on.
 var errBadFrame = fmt.Errorf("%w: message is no frame", ErrProtocol)
 
+// errGateway is the JSON with which API Gateway says that it has dropped one of our frames.
+var errGateway = fmt.Errorf("%w, but an error of its gateway", errBadFrame)
+
 // DialOptions say how to reach a relay. The zero value dials TCP, checks
 // certificates against the system's and honours the proxy variables.
 type DialOptions struct {
@@ -165,7 +168,9 @@ func (w *wire) Receive(ctx context.Context) (*skaldpb.RelayFrame, error) {
 		return nil, errBadFrame
 	}
 	if text {
-		// A failing API Gateway integration sends JSON here.
+		if len(data) > 0 && data[0] == '{' {
+			return nil, errGateway
+		}
 		if data, err = base64.StdEncoding.DecodeString(string(data)); err != nil {
 			return nil, errBadFrame
 		}
@@ -212,10 +217,17 @@ func (w *wire) write(ctx context.Context, frame []byte) error {
 
 func (w *wire) writeText(ctx context.Context, frame []byte) error {
 	size := base64.StdEncoding.EncodedLen(len(frame))
-	if size > textMessageMax {
-		return fmt.Errorf("%w: %d bytes as text, this relay takes %d", ErrTooLarge, size, textMessageMax)
+	if err := checkTextSize(len(frame)); err != nil {
+		return err
 	}
 	return textframes.Write(ctx, w.ws, base64.StdEncoding.AppendEncode(make([]byte, 0, size), frame))
+}
+
+func checkTextSize(frame int) error {
+	if size := base64.StdEncoding.EncodedLen(frame); size > textMessageMax {
+		return fmt.Errorf("%w: %d bytes as text, this relay takes %d", ErrTooLarge, size, textMessageMax)
+	}
+	return nil
 }
 
 // writeRawText sends a text message that is no frame.

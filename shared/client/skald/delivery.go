@@ -1,0 +1,102 @@
+package skald
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// gapTimeout is how long a delivery may be missing before the connection is given up. A new
+// connection gets the whole mailbox again.
+const gapTimeout = 10 * time.Second
+
+// Bounds of what waits behind a gap. A relay sends 128 frames of a backlog at a time.
+const (
+	maxEarly      = 1024
+	maxEarlyBytes = 8 << 20
+)
+
+var errGap = fmt.Errorf("%w: a message is missing", ErrSilent)
+
+// deliveries puts the frames of a mailbox back into their order. It is owned by the read loop.
+type deliveries struct {
+	last  uint64 // the number of the last one that was handled
+	early []*skaldpb.RelayFrame
+	bytes int
+	gap   *time.Timer // runs while early is not empty
+}
+
+// deliver handles a frame with a Delivery in its turn, and those that have waited for it.
+func (l *link) deliver(f *skaldpb.RelayFrame) error {
+	d := &l.deliveries
+	d.early, d.bytes = append(d.early, f), d.bytes+sizeOf(f)
+	if len(d.early) > maxEarly || d.bytes > maxEarlyBytes {
+		return errGap
+	}
+	before := d.last
+	for f := d.next(); f != nil; f = d.next() {
+		number := f.GetDelivery().GetNumber()
+		if d.isCopy(f) || number == 0 && f.GetFrame() == nil {
+			l.sender.acknowledge(0) // a copy or a probe: the relay misses an acknowledgement
+			continue
+		}
+		if err := l.handle(f); err != nil {
+			return err
+		}
+		if number != 0 {
+			d.last = number
+			l.whenHandled(func() { l.sender.acknowledge(number) })
+		}
+	}
+	if len(d.early) == 0 || d.last > before {
+		d.stop()
+	}
+	if len(d.early) > 0 && d.gap == nil {
+		d.gap = time.AfterFunc(gapTimeout, func() { l.fail(errGap) })
+	}
+	return nil
+}
+
+// next takes the frame whose turn it is, nil if there is none. Of two with the same predecessor the
+// one without a number was posted first: otherwise it would name the other.
+func (d *deliveries) next() *skaldpb.RelayFrame {
+	first := -1
+	for i, f := range d.early {
+		if f.GetDelivery().GetAfter() > d.last && !d.isCopy(f) {
+			continue
+		}
+		if first < 0 || f.GetDelivery().GetNumber() < d.early[first].GetDelivery().GetNumber() {
+			first = i
+		}
+	}
+	if first < 0 {
+		return nil
+	}
+	f := d.early[first]
+	d.early, d.bytes = slices.Delete(d.early, first, first+1), d.bytes-sizeOf(f)
+	return f
+}
+
+func (d *deliveries) isCopy(f *skaldpb.RelayFrame) bool {
+	number := f.GetDelivery().GetNumber()
+	return number != 0 && number <= d.last
+}
+
+func (d *deliveries) stop() {
+	if d.gap != nil {
+		d.gap.Stop()
+		d.gap = nil
+	}
+}
+
+// whenHandled runs f when the frames so far count as handled: now, or with AtLeastOnce when OnEvent
+// has returned for their events.
+func (l *link) whenHandled(f func()) {
+	if l.m.cfg.AtLeastOnce {
+		l.q.push(task(f), 0)
+	} else {
+		f()
+	}
+}

@@ -1,0 +1,143 @@
+package skald
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// Limits of the extension, see "Acknowledged delivery" in docs/protocols.md.
+const (
+	maxEntries   = 64
+	maxEnvelope  = 24 << 10
+	entryMargin  = 32 // what an entry adds to its frame, at most
+	headerMargin = 48 // what the envelope and an acknowledgement add, at most
+)
+
+// flight is an envelope that waits for its results.
+type flight struct {
+	number  uint64
+	sent    time.Time
+	entries []*skaldpb.Entry
+	// items are the messages of the entries; nil stands for the command.
+	items []*outgoing
+	size  int
+}
+
+func (f *flight) add(o *outgoing, e *skaldpb.Entry) {
+	f.entries, f.items = append(f.entries, e), append(f.items, o)
+}
+
+// cursor is how far a queue has been looked at for one envelope.
+type cursor struct {
+	q     *sendQueue
+	next  int
+	after uint64 // the last stored message before next
+	ahead int    // how many stored messages are before next
+}
+
+// take returns the next message of the queue that may be sent now and fits, nil if there is none.
+func (c *cursor) take(paused bool, room int) (o *outgoing, after uint64) {
+	for ; c.next < len(c.q.items); c.next++ {
+		o, after = c.q.items[c.next], c.after
+		if o.live() {
+			// It has a higher counter than the stored ones before it, which may yet be sent again.
+			if c.ahead > 0 || o.size > room {
+				return nil, 0
+			}
+			c.next++
+			return o, 0
+		}
+		if !o.inFlight && (paused || o.size > room || c.ahead >= maxEntries || c.q.refused && c.ahead > 0) {
+			return nil, 0
+		}
+		c.after, c.ahead = o.id, c.ahead+1
+		if !o.inFlight {
+			c.next++
+			return o, after
+		}
+	}
+	return nil, 0
+}
+
+// fillLocked adds the messages that may be sent now to f. The recipients take turns, so the backlog of
+// one does not use up the rate budget of the others. reserved counts the entries that f gets besides.
+func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
+	cursors := make([]cursor, len(b.ring))
+	for i, q := range b.ring {
+		cursors[i].q = q
+	}
+	for before := -1; before < len(f.items); {
+		before = len(f.items)
+		for i := range cursors {
+			if len(f.items)+reserved >= maxEntries {
+				break
+			}
+			room := maxEnvelope - headerMargin - f.size - entryMargin
+			if f.size == 0 {
+				room = MaxLiveCiphertext + maxEnvelope // a large message travels alone
+			}
+			o, after := cursors[i].take(paused, room)
+			if o == nil {
+				continue
+			}
+			e := &skaldpb.Entry{Frame: o.frame}
+			if !o.live() {
+				o.inFlight, e.Id, e.After = true, o.id, after
+			}
+			f.add(o, e)
+			f.size += o.size + entryMargin
+		}
+	}
+	if len(f.items) > 0 && len(b.ring) > 1 {
+		b.ring = append(b.ring[1:], b.ring[0])
+	}
+	for _, o := range f.items {
+		if o.live() {
+			b.settleLocked(o, nil) // it is never sent again
+		}
+	}
+}
+
+// nextFlightLocked makes the next envelope, nil if nothing may be sent now.
+func (s *sender) nextFlightLocked(now time.Time) *flight {
+	if s.l.w.text.Load() && len(s.flights) > 0 {
+		return nil
+	}
+	paused := now.Before(s.pausedUntil)
+	f, c, reserved := &flight{sent: now}, s.command, 0
+	if c != nil && !c.inFlight && s.mayAskLocked(c, paused) {
+		f.size, reserved = proto.Size(c.frame)+entryMargin, 1
+	}
+	s.box.fillLocked(f, paused, reserved)
+	if reserved > 0 {
+		// The list of a new connection comes first, or a client that was approved meanwhile would be
+		// unknown. Otherwise a command comes last, so that a last message precedes a revocation.
+		at := len(f.items)
+		if c.leads {
+			at = 0
+		}
+		c.inFlight = true
+		f.items, f.entries = slices.Insert(f.items, at, nil), slices.Insert(f.entries, at, &skaldpb.Entry{Frame: c.frame})
+	}
+	if len(f.items) == 0 {
+		return nil
+	}
+	s.number++
+	f.number = s.number
+	return f
+}
+
+// mayAskLocked reports whether a command may be sent now. Callers of Presence rely on its answer
+// coming after the relay has handled their earlier messages, so it waits for those, but not for the
+// rate limit: a revocation may be waiting behind it.
+func (s *sender) mayAskLocked(c *command, paused bool) bool {
+	if c.want != replyPresenceList || paused {
+		return true
+	}
+	oldest := s.box.oldestLocked()
+	return oldest == nil || oldest.id > c.lastID
+}

@@ -1,0 +1,58 @@
+package skald
+
+// With Config.AtLeastOnce a counter is stored only after OnEvent has returned. Until then the ledger
+// refuses replays by a copy of the peer's counters that runs ahead of the store.
+
+// ahead is a peer's state as it will be when all its messages in the event queue are handled.
+type ahead struct {
+	PeerState
+	// pairings counts how often the peer has paired again since the copy was made.
+	pairings int
+}
+
+// reserve is accept without the save, which commit does.
+func (l *ledger) reserve(key PublicKey, counter uint64, ts int64) (commit func() error, _ error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := l.state.peer(key)
+	if p == nil {
+		return nil, ErrUnknownPeer
+	}
+	a := l.ahead[key]
+	if a == nil {
+		a = &ahead{PeerState: *p}
+		l.ahead[key] = a
+	}
+	if err := a.checkReplay(counter, ts); err != nil {
+		return nil, err
+	}
+	a.ReceiveSeen, a.NewestTS = counter, max(a.NewestTS, ts)
+	pairings := a.pairings
+	return func() error {
+		return l.update(func(s *State) error {
+			p := s.peer(key)
+			switch {
+			case p == nil:
+				return errNothing
+			case a.pairings == pairings:
+				p.ReceiveSeen = counter
+			default: // it is from before the last pairing, after which counters may begin at 1
+				if p.PairedTS = max(p.PairedTS, ts); counter >= firstDated {
+					p.DatedSeen = max(p.DatedSeen, counter)
+				}
+			}
+			p.NewestTS = max(p.NewestTS, ts)
+			return nil
+		})
+	}, nil
+}
+
+// pairedAgain follows each stored PeerState.begins.
+func (l *ledger) pairedAgain(key PublicKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if a := l.ahead[key]; a != nil {
+		a.begins()
+		a.pairings++
+	}
+}

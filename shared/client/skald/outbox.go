@@ -1,0 +1,166 @@
+package skald
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// What is held for one recipient. Send and Submit wait for room beyond that.
+const (
+	maxHeld      = 256
+	maxHeldBytes = 4 << 20
+)
+
+// outbox holds messages until the relay has given a final result for them. It outlives
+// connections, but not Run. Messages are added under writeSlot, so in the order of their counters.
+type outbox struct {
+	mu     monitor // also guards the sender of the link; notified when a message leaves
+	stream uint64
+	lastID uint64
+	queues map[PublicKey]*sendQueue
+	ring   []*sendQueue // the same queues, in the order in which they are served
+}
+
+// sendQueue is what is held for one recipient; it is never empty.
+type sendQueue struct {
+	to    PublicKey
+	items []*outgoing
+	bytes int
+	// refused says that the last result was a refusal. The relay sends back all that follows a refused
+	// message, so until it accepts one again, one is sent at a time.
+	refused bool
+}
+
+// outgoing is one held message.
+type outgoing struct {
+	to      PublicKey
+	id      uint64
+	frame   *skaldpb.RelayFrame
+	size    int
+	receipt *Receipt // nil after Send
+	// inFlight says that it is in an envelope whose results count.
+	inFlight bool
+}
+
+func (o *outgoing) live() bool { return o.frame.GetMessage().GetLive() }
+
+func newOutgoing(to PublicKey, s Sealed, live bool, r *Receipt) *outgoing {
+	s.Ciphertext = slices.Clone(s.Ciphertext) // that of SendSealed is the caller's
+	f := MessageFrame(to, s, live)
+	return &outgoing{to: to, frame: f, size: proto.Size(f), receipt: r}
+}
+
+// state reports whether anything is held for a recipient, and whether nothing more may be.
+func (b *outbox) state(to PublicKey) (held, full bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.queues[to] != nil, b.fullLocked(to)
+}
+
+func (b *outbox) fullLocked(to PublicKey) bool {
+	q := b.queues[to]
+	return q != nil && (len(q.items) >= maxHeld || q.bytes >= maxHeldBytes)
+}
+
+func (b *outbox) add(o *outgoing, rand io.Reader) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.lastID == 0 {
+		// If a stream came twice, the relay would take new messages for copies. A nonce never
+		// comes twice, so this holds even with a Config.Rand that repeats itself after a restart.
+		seed := make([]byte, 16)
+		if _, err := io.ReadFull(rand, seed); err != nil {
+			return fmt.Errorf("failed to draw a stream id: %w", err)
+		}
+		sum := sha256.Sum256(append(seed, o.frame.GetMessage().GetNonce()...))
+		b.stream, b.queues = binary.BigEndian.Uint64(sum[:]), map[PublicKey]*sendQueue{}
+	}
+	b.lastID++
+	o.id = b.lastID
+	q := b.queues[o.to]
+	if q == nil {
+		q = &sendQueue{to: o.to}
+		b.queues[o.to], b.ring = q, append(b.ring, q)
+	}
+	q.items, q.bytes = append(q.items, o), q.bytes+o.size
+	return nil
+}
+
+// settleLocked removes a message and completes its receipt. It does nothing for one that is gone.
+func (b *outbox) settleLocked(o *outgoing, err error) {
+	q := b.queues[o.to]
+	if q == nil {
+		return
+	}
+	i := slices.Index(q.items, o)
+	if i < 0 {
+		return
+	}
+	q.items, q.bytes = slices.Delete(q.items, i, i+1), q.bytes-o.size
+	if len(q.items) == 0 {
+		delete(b.queues, o.to)
+		b.ring = slices.DeleteFunc(b.ring, func(r *sendQueue) bool { return r == q })
+	}
+	if r := o.receipt; r != nil {
+		r.err = err
+		close(r.done)
+	}
+	b.mu.notify()
+}
+
+func (b *outbox) settle(o *outgoing, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.settleLocked(o, err)
+}
+
+// drop settles the messages that match, and returns how many of them had no receipt.
+func (b *outbox) drop(err error, match func(*outgoing) bool) (unreported int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, o := range b.allLocked() {
+		if match(o) {
+			b.settleLocked(o, err)
+			if o.receipt == nil {
+				unreported++
+			}
+		}
+	}
+	return unreported
+}
+
+func (b *outbox) allLocked() (all []*outgoing) {
+	for _, q := range b.ring {
+		all = append(all, q.items...)
+	}
+	return all
+}
+
+// linkEnded makes the stored messages ready for the next connection, and drops the live ones.
+func (b *outbox) linkEnded() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, o := range b.allLocked() {
+		if o.inFlight = false; o.live() {
+			b.settleLocked(o, nil)
+		}
+	}
+	b.mu.notify()
+}
+
+// oldestLocked returns the message that has been held longest, nil if there is none.
+func (b *outbox) oldestLocked() (oldest *outgoing) {
+	for _, q := range b.ring {
+		if oldest == nil || q.items[0].id < oldest.id {
+			oldest = q.items[0]
+		}
+	}
+	return oldest
+}

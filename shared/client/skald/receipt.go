@@ -1,0 +1,54 @@
+package skald
+
+import (
+	"context"
+	"fmt"
+)
+
+// Receipt is the result of one stored message, see [Agent.Submit]. It is safe for concurrent use.
+type Receipt struct {
+	m    *member
+	done chan struct{}
+	err  error // set before done is closed
+}
+
+// Done is closed when the result is known.
+func (r *Receipt) Done() <-chan struct{} { return r.done }
+
+// Wait waits for the result:
+//
+//   - nil: the relay has accepted the message, and keeps it until the recipient has it.
+//   - a [RelayError]: the relay has refused it for good, for instance with [CodeQueueFull], or with
+//     [CodeRateLimited] for a daily quota. Later messages go on.
+//   - [ErrUnconfirmed]: it was written to a relay that does not acknowledge.
+//   - [ErrNotConnected]: Run ended first. [ErrUnknownPeer]: the recipient was revoked first. In both
+//     cases the message may have been accepted.
+//
+// If ctx ends first, Wait returns its cause, and the message is still sent.
+func (r *Receipt) Wait(ctx context.Context) error {
+	select {
+	case <-r.done:
+		return r.err
+	default:
+	}
+	defer r.m.keepReading()()
+	select {
+	case <-r.done:
+		return r.err
+	case <-ctx.Done():
+		return fmt.Errorf("failed to wait for the relay: %w", context.Cause(ctx))
+	}
+}
+
+// keepReading widens the event queue until done is called: the caller may be OnEvent, and what it
+// waits for comes behind the frames that fill the queue.
+func (m *member) keepReading() (done func()) {
+	m.mu.Lock()
+	q := m.queue
+	m.mu.Unlock()
+	if q == nil {
+		return func() {}
+	}
+	q.addRequests(1)
+	return func() { q.addRequests(-1) }
+}

@@ -1,0 +1,366 @@
+package stories
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/standalone"
+)
+
+// end is the library's agent or client, with what it has received.
+type end struct {
+	w     *world
+	store skaldclient.MemoryStore
+	stop  func()
+
+	mu     sync.Mutex
+	ids    []string
+	faults []error
+	// hold, if set, is waited for before each message.
+	hold chan struct{}
+}
+
+func (e *end) config(dial skaldclient.DialOptions) skaldclient.Config {
+	return skaldclient.Config{Store: &e.store, Dial: dial, AtLeastOnce: true, OnEvent: func(_ context.Context, ev skaldclient.Event) {
+		if _, ok := ev.(skaldclient.Message); ok && e.hold != nil {
+			<-e.hold
+		}
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		switch ev := ev.(type) {
+		case skaldclient.Message:
+			var body struct{ Name string }
+			if err := json.Unmarshal(ev.Payload.Body, &body); err != nil {
+				e.w.T.Error(err)
+			}
+			e.ids = append(e.ids, body.Name)
+		case skaldclient.Fault:
+			e.faults = append(e.faults, ev.Err)
+		}
+	}}
+}
+
+func (e *end) run(run func(context.Context) error, connected func(context.Context) error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = run(ctx)
+	}()
+	e.stop = func() {
+		cancel()
+		<-done
+	}
+	e.w.T.Cleanup(e.stop)
+	e.w.must(connected(e.w.within(time.Hour)))
+}
+
+func (e *end) got() []string {
+	e.w.Settle()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.ids)
+}
+
+func (e *end) wantIDs(want []string) {
+	e.w.T.Helper()
+	if got := e.got(); !slices.Equal(got, want) {
+		e.w.T.Fatalf("got %d messages %v\nwant %d %v", len(got), got, len(want), want)
+	}
+}
+
+func (w *world) must(err error) {
+	w.T.Helper()
+	if err != nil {
+		w.T.Fatal(err)
+	}
+}
+
+func (w *world) within(d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	w.T.Cleanup(cancel)
+	return ctx
+}
+
+type libAgent struct {
+	*skaldclient.Agent
+	*end
+	dial skaldclient.DialOptions
+}
+
+type libPhone struct {
+	*skaldclient.Client
+	*end
+	key skaldclient.PublicKey
+}
+
+func (w *world) binary() skaldclient.DialOptions {
+	return skaldclient.DialOptions{DialContext: w.dialRelay, Header: overTLS}
+}
+
+func (p *lossy) text() skaldclient.DialOptions { return skaldclient.DialOptions{DialContext: p.dial} }
+
+func (w *world) libAgent(dial skaldclient.DialOptions, change ...func(*skaldclient.Config)) libAgent {
+	e := &end{w: w}
+	cfg := skaldclient.AgentConfig{Config: e.config(dial), URL: "ws://localhost", Policy: skaldclient.TrustRelay}
+	for _, f := range change {
+		f(&cfg.Config)
+	}
+	a, err := skaldclient.NewAgent(cfg)
+	w.must(err)
+	e.run(a.Run, a.WaitConnected)
+	return libAgent{a, e, dial}
+}
+
+func (a libAgent) newPhone(e *end) libPhone {
+	c, err := skaldclient.NewClient(skaldclient.ClientConfig{Config: e.config(a.dial)})
+	a.w.must(err)
+	return libPhone{c, e, c.Identity().PublicKey()}
+}
+
+func (a libAgent) window() skaldclient.PairingQR {
+	window, err := a.StartPairing(a.w.within(time.Minute), 0)
+	a.w.must(err)
+	return window.QR
+}
+
+// phone pairs a phone and leaves it asleep.
+func (a libAgent) phone() libPhone {
+	p := a.newPhone(&end{w: a.w})
+	a.w.must(p.Pair(a.w.within(time.Minute), a.window()))
+	a.w.Sleep(time.Second)
+	return p
+}
+
+func (p libPhone) wake() { p.run(p.Run, p.WaitConnected) }
+
+func note(id string) skaldclient.Payload {
+	return skaldclient.Payload{Kind: skaldclient.KindNotification, Body: fmt.Appendf(nil, `{"name":%q}`, id)}
+}
+
+// submit sends n stored messages and returns their ids and receipts.
+func (a libAgent) submit(to libPhone, prefix string, n int) (ids []string, receipts []*skaldclient.Receipt) {
+	for i := range n {
+		ids = append(ids, fmt.Sprint(prefix, i))
+		r, err := a.Submit(a.w.within(time.Hour), to.key, note(ids[i]))
+		a.w.must(err)
+		receipts = append(receipts, r)
+	}
+	return ids, receipts
+}
+
+func (w *world) wantAccepted(receipts []*skaldclient.Receipt) {
+	w.T.Helper()
+	ctx := w.within(time.Hour)
+	for _, r := range receipts {
+		w.must(r.Wait(ctx))
+	}
+}
+
+func manyConnections(c *standalone.Config) { c.Limits.Relay.ConnectionsPerIP = 0 }
+
+// Every accepted message arrives once and in order, no refused one arrives, and no live one overtakes.
+func TestLibraryThroughALossyProxy(t *testing.T) {
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inBubble(t, func(t *testing.T, w *world) {
+				proxy := w.lossy(seed)
+				agent := w.libAgent(proxy.text())
+				phones := []libPhone{agent.phone(), agent.phone()}
+				phones[0].wake()
+				proxy.faults.Store(&faults{drop: 5, refuse: 10, repeat: 15, late: 10, cut: 4})
+				sent, receipts := [2][]string{}, map[string]*skaldclient.Receipt{}
+				for round := range 30 {
+					if round == 15 {
+						phones[1].wake()
+					}
+					i := proxy.intN(2)
+					ids, rs := agent.submit(phones[i], fmt.Sprint(round, "."), 1+proxy.intN(8))
+					for j, id := range ids {
+						receipts[id] = rs[j]
+					}
+					live := fmt.Sprint(round, ".live")
+					if err := agent.Send(w.within(time.Hour), phones[i].key, note(live), true); err != nil && !errors.Is(err, skaldclient.ErrNotConnected) {
+						t.Fatal(err)
+					}
+					sent[i] = append(append(sent[i], ids...), live)
+					w.Sleep(time.Duration(proxy.intN(3)) * time.Second)
+				}
+				w.Sleep(time.Hour)
+				proxy.faults.Store(&faults{})
+				w.Sleep(time.Hour)
+				accepted := 0
+				for i, phone := range phones {
+					got := phone.got()
+					phone.wantIDs(slices.DeleteFunc(sent[i], func(id string) bool {
+						if receipts[id] == nil {
+							return !slices.Contains(got, id)
+						}
+						err := receipts[id].Wait(w.within(time.Second))
+						if err == nil {
+							accepted++
+						} else if !skaldclient.IsCode(err, skaldclient.CodeQueueFull) {
+							t.Fatalf("%s: %v", id, err)
+						}
+						return err != nil
+					}))
+				}
+				if accepted < 20 {
+					t.Errorf("only %d of %d were accepted", accepted, len(receipts))
+				}
+				w.WantAgrees()
+			}, manyConnections, func(c *standalone.Config) {
+				c.Limits.Relay.MailboxCap, c.Limits.Relay.MessagesPerMinute = 20, 40
+			})
+		})
+	}
+}
+
+func TestLibraryWaitsOutTheRateLimit(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		agent := w.libAgent(w.binary())
+		phone := agent.phone()
+		began := time.Now()
+		ids, receipts := agent.submit(phone, "", 150)
+		w.wantAccepted(receipts)
+		if took := time.Since(began).Round(time.Minute); took != 2*time.Minute {
+			t.Errorf("150 messages took %v at 60 a minute", took)
+		}
+		phone.wake()
+		w.Sleep(time.Second)
+		phone.wantIDs(ids)
+		if len(agent.faults) > 0 {
+			t.Errorf("faults: %v", agent.faults)
+		}
+	})
+}
+
+func TestOnePhoneHoldsUpNoOtherAndNoRevocation(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		agent := w.libAgent(w.lossy(1).text())
+		busy, other := agent.phone(), agent.phone()
+		_, backlog := agent.submit(busy, "", 60+256)
+		if _, err := agent.Submit(w.within(time.Second), busy.key, note("one more")); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("with a full outbox: %v", err)
+		}
+		_, receipts := agent.submit(other, "", 1)
+		w.must(receipts[0].Wait(w.within(time.Minute))) // with the next budget
+		w.must(agent.Revoke(w.within(time.Second), busy.key))
+		if err := backlog[len(backlog)-1].Wait(w.within(time.Second)); !errors.Is(err, skaldclient.ErrUnknownPeer) {
+			t.Errorf("the last message to the revoked phone: %v", err)
+		}
+	})
+}
+
+func TestSendReportsARefusalAsAFault(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		agent := w.libAgent(w.binary())
+		phone := agent.phone()
+		for i := range 3 {
+			w.must(agent.Send(t.Context(), phone.key, note(fmt.Sprint(i)), false))
+		}
+		_, err := agent.Presence(t.Context())
+		w.must(errors.Join(err, agent.Flush(t.Context())))
+		if len(agent.faults) != 2 || !skaldclient.IsCode(agent.faults[1], skaldclient.CodeQueueFull) {
+			t.Errorf("faults: %v", agent.faults)
+		}
+	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
+}
+
+func TestABurstSharesEnvelopesAndIsSentBeforeRunEnds(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		proxy := w.lossy(1)
+		agent := w.libAgent(proxy.text())
+		phone := agent.phone()
+		proxy.frames.Store(0)
+		ids, receipts := agent.submit(phone, "", 50)
+		agent.stop()
+		w.wantAccepted(receipts)
+		phone.wake()
+		w.Sleep(time.Second)
+		phone.wantIDs(ids)
+		if n := proxy.frames.Load(); n > 6 {
+			t.Errorf("%d frames for 50 messages, an Auth and the acknowledgements", n)
+		}
+	})
+}
+
+func TestAtLeastOnceSurvivesACrashInTheHandler(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		agent := w.libAgent(w.binary())
+		stuck := agent.phone()
+		stuck.hold = make(chan struct{})
+		defer close(stuck.hold)
+		stuck.wake()
+		ids, receipts := agent.submit(stuck, "", 3)
+		w.wantAccepted(receipts)
+		w.Sleep(time.Minute) // it answers pings all the while
+
+		state, err := stuck.store.Load()
+		w.must(err)
+		restarted := &end{w: w}
+		w.must(restarted.store.Save(state))
+		for range 2 { // the second run gets nothing
+			agent.newPhone(restarted).wake()
+			w.Sleep(time.Second)
+			restarted.wantIDs(ids)
+			restarted.stop()
+		}
+	})
+}
+
+func TestReceiptsWithoutAcknowledgements(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		agent := w.libAgent(w.binary(), func(c *skaldclient.Config) { c.DisableAcks = true })
+		phone := agent.phone()
+		phone.wake()
+		ids, receipts := agent.submit(phone, "", 2)
+		if err := receipts[1].Wait(t.Context()); !errors.Is(err, skaldclient.ErrUnconfirmed) || agent.Acknowledged() || !phone.Acknowledged() {
+			t.Errorf("the receipt says %v", err)
+		}
+		phone.wantIDs(ids)
+	})
+}
+
+func TestAReceiptFailsWhenRunEndsFirst(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		proxy := w.lossy(1)
+		agent := w.libAgent(proxy.text())
+		phone := agent.phone()
+		proxy.faults.Store(&faults{drop: 100})
+		_, receipts := agent.submit(phone, "", 1)
+		w.must(agent.Send(t.Context(), phone.key, note("sent"), false))
+		agent.stop()
+		if err := receipts[0].Wait(t.Context()); !errors.Is(err, skaldclient.ErrNotConnected) || len(agent.faults) != 1 {
+			t.Errorf("the receipt says %v, and the faults are %v", err, agent.faults)
+		}
+	})
+}
+
+func TestPairingThroughAGatewayThatRefuses(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		proxy := w.lossy(1)
+		agent := w.libAgent(w.binary())
+		agent.dial = proxy.text()
+
+		phone := agent.newPhone(&end{w: w})
+		proxy.refuseNext.Store(2)
+		w.must(phone.Pair(w.within(time.Minute), agent.window()))
+		phone.wake()
+		w.Sleep(time.Second)
+
+		phone = agent.newPhone(&end{w: w})
+		proxy.loseNext.Store(1) // the relay pairs it, and the phone hears an error
+		if err := phone.Pair(w.within(time.Minute), agent.window()); !errors.Is(err, skaldclient.ErrUnconfirmed) {
+			t.Fatalf("Pair: %v", err)
+		}
+		phone.wake()
+	})
+}
