@@ -45,14 +45,23 @@ func TestDataThatOthersMayUse(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	warned := func(say string) {
+		t.Helper()
+		must(open())
+		if strings.Count(log.String(), "level=WARN") != 1 || !strings.Contains(log.String(), say) {
+			t.Errorf("want one warning with %q: %s", say, &log)
+		}
+	}
 	must(open())
 	mode(folder, 0o700)
 	mode(file, 0o600)
 
 	must(os.Chmod(folder, 0o777))
-	refused("everybody may replace files in the data folder " + folder + " (mode 0777)")
+	warned("now only its owner can")
+	mode(folder, 0o755)
 	must(os.Chmod(folder, 0o777|os.ModeSticky))
-	refused("everybody may replace files")
+	warned("every user can write")
+	mode(folder, 0o777)
 	must(os.Chmod(folder, 0o750))
 	must(open())
 	must(os.Chmod(folder, 0o700))
@@ -77,7 +86,7 @@ func TestDataThatOthersMayUse(t *testing.T) {
 	}
 
 	must(os.Link(file, filepath.Join(folder, "copy")))
-	refused("another name")
+	warned("another name")
 	must(os.Remove(filepath.Join(folder, "copy")))
 
 	elsewhere := filepath.Join(t.TempDir(), "elsewhere")

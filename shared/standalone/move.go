@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,7 +49,7 @@ func (m Move) Out(ctx context.Context) (move.Result, error) {
 
 // In copies the other table into the file, which it makes if necessary.
 func (m Move) In(ctx context.Context) (move.Result, error) {
-	if err := makeFolder(m.DataDir); err != nil {
+	if err := makeFolder(m.DataDir, slog.Default()); err != nil {
 		return move.Result{}, err
 	}
 	return m.withFile(ctx, func(file move.Store) (move.Result, error) { return m.copy(ctx, m.Other, file) })

@@ -139,7 +139,7 @@ type Node struct {
 // Open opens the database and starts everything but the front: call Serve.
 func Open(cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
-	if err := makeFolder(cfg.DataDir); err != nil {
+	if err := makeFolder(cfg.DataDir, cfg.Log); err != nil {
 		return nil, err
 	}
 	ids, err := newIDs(cfg)

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"blindpost/shared/internal/dirmode"
 )
 
 // claimTries bounds how often a claim begins again because the holder has just replaced
@@ -21,7 +24,7 @@ const claimTries = 100
 // itself, so that no second path leads to it. The lock ends with the process.
 func claim(path string) (*os.File, error) {
 	if err := checkFolder(filepath.Dir(path)); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("failed to look at state: %w", err)
 	}
 	for range claimTries {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o600)
@@ -93,25 +96,28 @@ func checkHeld(held *os.File, path string) error {
 	return nil
 }
 
-// checkFolder refuses a folder in which another user may replace files: an old copy in the
-// place of the state is enough to repeat what was received. A group with the number of its only
-// user is that user: some systems give everybody such a group, and let it write.
+// checkFolder warns about a folder in which another user may replace files, or repairs it: an old
+// copy in the place of the state is enough to repeat what was received. A group with the number of
+// its only user is that user: some systems give everybody such a group, and let it write.
 func checkFolder(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
-		return fmt.Errorf("failed to look at state: %w", err)
+		return err
 	}
 	mode := info.Mode()
-	st, ok := info.Sys().(*syscall.Stat_t)
-	others := fs.FileMode(0o022)
-	if ok && st.Gid == st.Uid {
-		others = 0o002
+	sticky := mode&fs.ModeSticky != 0
+	if mode&0o002 != 0 && !sticky {
+		return dirmode.Restrict(path, slog.Default())
 	}
-	switch {
-	case mode.Perm()&others != 0 && mode&fs.ModeSticky == 0:
-		return fmt.Errorf("%w: other users may replace files in %s (mode %04o); want 0700", ErrState, path, mode.Perm())
-	case ok && st.Uid != 0 && int(st.Uid) != os.Geteuid():
-		return fmt.Errorf("%w: the folder %s belongs to user %d, and this process runs as user %d", ErrState, path, st.Uid, os.Geteuid())
+	st, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
+		return nil
+	}
+	otherGroup := mode&0o020 != 0 && st.Gid != st.Uid && !sticky
+	otherOwner := st.Uid != 0 && int(st.Uid) != os.Geteuid()
+	if otherGroup || otherOwner {
+		slog.Warn("other users may replace the state file; use a folder of your own with mode 0700",
+			"folder", path, "mode", fmt.Sprintf("%04o", mode.Perm()), "owner", st.Uid)
 	}
 	return nil
 }

@@ -34,6 +34,10 @@ var _ Store = (*FileStore)(nil)
 // directory if necessary. Links are followed, and stay. [ErrLocked] says that the file is
 // already open, here or in another process; [ErrState] that others may use it, or that it
 // has another name.
+//
+// If other users could replace the file in its directory, OpenFileStore warns with the default
+// logger of slog. It makes a world-writable directory of this user writable by its owner only,
+// unless that is shared like /tmp.
 func OpenFileStore(path string) (*FileStore, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("failed to make state directory: %w", err)

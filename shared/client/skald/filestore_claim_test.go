@@ -6,11 +6,11 @@ import (
 	"bufio"
 	"errors"
 	"io/fs"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -90,22 +90,9 @@ func TestStateThatOthersMayUseIsRefused(t *testing.T) {
 		spoil func(path string) error
 		words string
 	}{
-		"readable":    {func(p string) error { return os.Chmod(p, 0o644) }, "mode 0644"},
-		"writable":    {func(p string) error { return os.Chmod(p, 0o620) }, "mode 0620"},
-		"hard link":   {func(p string) error { return os.Link(p, p+".link") }, "hard link"},
-		"open folder": {func(p string) error { return os.Chmod(filepath.Dir(p), 0o777) }, "mode 0777"},
-		"folder of another group": {func(p string) error {
-			if os.Geteuid() != 0 {
-				return nil
-			}
-			return errors.Join(os.Chown(filepath.Dir(p), -1, 12345), os.Chmod(filepath.Dir(p), 0o770))
-		}, "mode 0770"},
-		"folder of another user": {func(p string) error {
-			if os.Geteuid() != 0 {
-				return nil
-			}
-			return os.Chown(filepath.Dir(p), 12345, -1)
-		}, "belongs to user 12345"},
+		"readable":      {func(p string) error { return os.Chmod(p, 0o644) }, "mode 0644"},
+		"writable":      {func(p string) error { return os.Chmod(p, 0o620) }, "mode 0620"},
+		"hard link":     {func(p string) error { return os.Link(p, p+".link") }, "hard link"},
 		"no file":       {func(p string) error { return errors.Join(os.Remove(p), os.Mkdir(p, 0o700)) }, "is a directory"},
 		"a pipe":        {func(p string) error { return errors.Join(os.Remove(p), unix.Mkfifo(p, 0o600)) }, "no regular file"},
 		"dangling link": {func(p string) error { return errors.Join(os.Remove(p), os.Symlink(p+".gone", p)) }, "does not exist"},
@@ -133,16 +120,48 @@ func TestStateThatOthersMayUseIsRefused(t *testing.T) {
 			}
 		})
 	}
-	// A folder like this one is fine: the group is the user.
-	path := saved(t)
-	if st, err := os.Stat(filepath.Dir(path)); err == nil && int(st.Sys().(*syscall.Stat_t).Gid) == os.Geteuid() {
-		mustDo(t, os.Chmod(filepath.Dir(path), 0o770))
-		openStore(t, path)
+}
+
+// A state opens in any folder. If others could replace it there, that is one warning.
+func TestStateInAFolderThatOthersMayUse(t *testing.T) {
+	type folder struct {
+		mode, want fs.FileMode
+		uid, gid   int
+		warning    string
 	}
-	// So is one like /tmp: nobody can replace a file of ours there.
-	path = saved(t)
-	mustDo(t, os.Chmod(filepath.Dir(path), 0o777|fs.ModeSticky))
-	openStore(t, path)
+	cases := map[string]folder{
+		"private":        {0o700, 0o700, -1, -1, ""},
+		"world-writable": {0o777, 0o755, -1, -1, "now only its owner can"},
+		"sticky":         {0o777 | fs.ModeSticky, 0o777, -1, -1, ""}, // nobody can replace our file
+	}
+	if os.Geteuid() == 0 { // only root can give a folder away
+		cases["the user's own group"] = folder{0o770, 0o770, 0, 0, ""}
+		cases["another group"] = folder{0o770, 0o770, 0, 12345, "other users may replace"}
+		cases["another user"] = folder{0o755, 0o755, 12345, -1, "other users may replace"}
+		cases["another user, world-writable"] = folder{0o777, 0o777, 12345, -1, "every user can write"}
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			path := saved(t)
+			dir := filepath.Dir(path)
+			mustDo(t, errors.Join(os.Chown(dir, c.uid, c.gid), os.Chmod(dir, c.mode)))
+			var logged strings.Builder
+			defer log.SetOutput(log.Writer())
+			log.SetOutput(&logged) // where the default logger of slog writes
+			f := openStore(t, path)
+			s, err := f.Load()
+			mustDo(t, err)
+			mustDo(t, f.Save(s))
+			info, err := os.Stat(dir)
+			mustDo(t, err)
+			if info.Mode().Perm() != c.want {
+				t.Errorf("mode %v, want %v", info.Mode().Perm(), c.want)
+			}
+			if got := logged.String(); strings.Count(got, "\n") != min(len(c.warning), 1) || !strings.Contains(got, c.warning) {
+				t.Errorf("logged %q, want %q", got, c.warning)
+			}
+		})
+	}
 }
 
 // A file that is replaced or linked while it is open is noticed before anything is sent.

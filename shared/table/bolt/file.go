@@ -74,8 +74,8 @@ func ownFile(path string, log *slog.Logger) (string, error) {
 	if !info.Mode().IsRegular() {
 		return path, errors.New("it is no regular file")
 	}
-	if hasOtherNames(info) {
-		return path, errors.New("it has another name (a hard link), so that the other one would change with it; copy the file, and put the copy in its place")
+	if hasOtherNames(info) && log != nil {
+		log.Warn("the database file has another name (a hard link), which is no backup: it changes with the database, and keeps deleted data when the database is compacted", "file", resolved)
 	}
 	if info.Size() == 0 && log != nil {
 		log.Warn("the database file is empty, so the relay begins with nothing; if a copy has failed, stop the relay and put a backup in its place", "file", resolved)
