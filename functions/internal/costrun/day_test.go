@@ -65,6 +65,7 @@ func day() []string {
 		fmt.Sprintf("%d live messages of %d bytes: while it is open, a phone asks every %.0f seconds and gets %d answers, half a second apart",
 			liveADay, liveBytes, betweenAsks.Seconds(), answers),
 		fmt.Sprintf("API Gateway ends each connection after %.0f hours, and the agent connects again", maxAge.Hours()),
+		"agent and phones use acknowledged delivery",
 		"the clock calls the sweeper every minute",
 	}
 }
@@ -89,6 +90,11 @@ func Day(t *testing.T, households int, connectionAge time.Duration) (use cost.Us
 		wg.Wait()
 		time.Sleep(time.Until(begin.Add(24 * time.Hour)))
 		use = s.read().since(before)
+		// Only a peer that acknowledges has this job: one for each backlog, and one for each stored
+		// message that finds it connected.
+		if got, want := s.queues.ackTimeouts.Load(), int64(households*phones*sessions*(1+2*both)); got < want*95/100 {
+			t.Errorf("%d jobs have waited for an acknowledgement, want about %d", got, want)
+		}
 		for _, h := range all {
 			h.check()
 			h.end()
@@ -132,7 +138,7 @@ func (s *stage) newHousehold(n int, hear func() func(context.Context, sk.Event))
 			onEvent = hear()
 		}
 		return sk.Config{
-			Store: &sk.MemoryStore{}, OnEvent: onEvent,
+			Store: &sk.MemoryStore{}, OnEvent: onEvent, DisableAcks: s.disableAcks,
 			Dial: sk.DialOptions{TLSConfig: cloneTLS(transport.TLSClientConfig), DialContext: dial},
 		}
 	}
@@ -274,11 +280,11 @@ func filled(size int) map[string]string {
 	return map[string]string{"text": strings.Repeat("x", size-around)}
 }
 
-// check expects that the messages have come, so that real work was counted. A message
+// check expects that the messages have come, so that real work was counted. A live message
 // that is written while API Gateway ends a connection may be lost.
 func (h *household) check() {
 	stored, live := h.stored.Load(), h.live.Load()
-	if stored < storedADay*99/100 || stored > storedADay || live < liveADay*99/100 || live > liveADay {
+	if stored != storedADay || live < liveADay*99/100 || live > liveADay {
 		h.t.Errorf("%d of %d stored and %d of %d live messages have come", stored, storedADay, live, liveADay)
 	}
 }

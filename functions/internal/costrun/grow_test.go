@@ -62,8 +62,7 @@ func judge(t *testing.T, m model, r *hour) string {
 	t.Logf("at most %d functions at a time; throttled: %v; the slowest live message took %v; peers were told: %v", r.most, r.refused, r.all.quantile(1), r.faults)
 	share := float64(r.households) / sessions // of a household's day
 	lostStored, lostLive := r.households*(storedADay/sessions+1)-r.stored, r.households*liveADay/sessions-r.live
-	// Only a throttled frame may be lost: see TestThrottledFrame.
-	if lostStored < 0 || lostStored > min(r.refused["message"], r.households/10) {
+	if lostStored != 0 {
 		t.Errorf("%d stored messages have not come", lostStored)
 	}
 	// A live message is lost if its receiver is not back yet.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
@@ -15,6 +16,7 @@ import (
 	"blindpost/shared/proof/cost"
 	"blindpost/shared/push/sns"
 	"blindpost/shared/queue/sqs"
+	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
 
@@ -70,6 +72,8 @@ type queues struct {
 	names  map[string]string // by URL
 	quotas *quotas
 
+	ackTimeouts atomic.Int64 // jobs of that kind that were sent
+
 	mu  sync.Mutex
 	use map[string]cost.Queue // by name
 }
@@ -97,6 +101,9 @@ func (q *queues) put(ctx context.Context, in *awssqs.SendMessageInput) (*awssqs.
 
 func (q *queues) SendMessage(ctx context.Context, in *awssqs.SendMessageInput, _ ...func(*awssqs.Options)) (*awssqs.SendMessageOutput, error) {
 	time.Sleep(sendTime)
+	if strings.Contains(*in.MessageBody, "."+mailbox.JobAckTimeout+`"`) {
+		q.ackTimeouts.Add(1)
+	}
 	return q.put(ctx, in)
 }
 

@@ -120,7 +120,8 @@ func (m model) waits(households, pollers int) (took times) {
 // would have to.
 func (m model) storm(households int, a account) time.Duration {
 	peers := float64(households) * (1 + phones*openAt(stormAt))
-	frames := (m.day.API.In - storedADay - liveADay) / m.day.API.Connects
+	const acks = phones * sessions * (1 + 2*both) // one for each backlog and each later stored message
+	frames := (m.day.API.In - storedADay - liveADay - acks) / m.day.API.Connects
 	return max(sk.DefaultBackoff.Delay(1, 0), seconds(max(
 		peers/regionConnects-1,
 		(peers*(1+frames)-a.burst)/a.rate,

@@ -111,7 +111,7 @@ func (q *quotas) enter(function string) (leave func(), ok bool) {
 		return func() {}, true
 	}
 	q.mu.Lock()
-	if q.running == q.functions {
+	if q.running >= q.functions {
 		q.refused[function]++
 		q.mu.Unlock()
 		return nil, false
@@ -129,6 +129,23 @@ func (q *quotas) enter(function string) (leave func(), ok bool) {
 		return nil, false
 	}
 	return leave, true
+}
+
+// exhaust has other functions of the account use all of Lambda's quota for a time.
+func (q *quotas) exhaust(d time.Duration) {
+	add := func(n int) {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.running += n
+	}
+	add(q.functions)
+	time.AfterFunc(d, func() { add(-q.functions) })
+}
+
+func (q *quotas) refusals(quota string) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.refused[quota]
 }
 
 // limitedTable refuses what exceeds a partition or the table. It takes an item for one unit, which
@@ -205,34 +222,45 @@ func TestQuotasRefuse(t *testing.T) {
 	}
 }
 
-// A frame that Lambda throttles comes again after the visibility timeout. If its sender has
-// sent on a new connection by then, it is refused: docs/operations.md warns of that.
+// A frame that Lambda throttles comes again after the visibility timeout. If its sender has sent on a
+// new connection by then, it is refused. Only a sender with acknowledgements has sent it again.
 func TestThrottledFrame(t *testing.T) {
-	for reconnects, want := range map[bool]int64{false: 2, true: 1} {
-		synctest.Test(t, func(t *testing.T) {
-			s := open(t, maxAge, newQuotas(newAccount()))
-			h := s.newHousehold(0, nil)
-			time.Sleep(besideClock)
-			for range s.quotas.functions {
-				if leave, ok := s.quotas.enter("another"); ok {
-					time.AfterFunc(time.Second, leave)
+	for _, c := range []struct {
+		name                    string
+		disableAcks, reconnects bool
+		want                    int64
+	}{
+		{"acks", false, false, 2},
+		{"acks, reconnect", false, true, 2},
+		{"no acks", true, false, 2},
+		{"no acks, reconnect", true, true, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := open(t, maxAge, newQuotas(newAccount()))
+				s.disableAcks = c.disableAcks
+				h := s.newHousehold(0, nil)
+				time.Sleep(besideClock)
+				s.quotas.exhaust(time.Second)
+				h.tell(h.phones[0], storedBytes, false)
+				time.Sleep(2 * time.Second)
+				if s.quotas.refusals("message") == 0 {
+					t.Error("the frame was not throttled")
 				}
-			}
-			h.tell(h.phones[0], storedBytes, false)
-			time.Sleep(2 * time.Second)
-			if reconnects {
-				s.api.EndAll()
-			}
-			time.Sleep(10 * time.Second)
-			h.tell(h.phones[0], storedBytes, false)
-			time.Sleep(3 * time.Minute)
-			ctx, closeApp := context.WithTimeout(t.Context(), time.Minute)
-			defer closeApp()
-			if err := h.phones[0].Run(ctx); err != nil || h.stored.Load() != want {
-				t.Errorf("reconnects %v: %d messages have come, not %d: %v", reconnects, h.stored.Load(), want, err)
-			}
-			h.end()
-			time.Sleep(time.Minute)
+				if c.reconnects {
+					s.api.EndAll()
+				}
+				time.Sleep(10 * time.Second)
+				h.tell(h.phones[0], storedBytes, false)
+				time.Sleep(3 * time.Minute)
+				ctx, closeApp := context.WithTimeout(t.Context(), time.Minute)
+				defer closeApp()
+				if err := h.phones[0].Run(ctx); err != nil || h.stored.Load() != c.want {
+					t.Errorf("%d messages have come, not %d: %v", h.stored.Load(), c.want, err)
+				}
+				h.end()
+				time.Sleep(time.Minute)
+			})
 		})
 	}
 }

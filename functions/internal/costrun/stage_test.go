@@ -57,6 +57,8 @@ type stage struct {
 	quotas   *quotas       // nil for none
 	stop     chan struct{} // ends the schedule
 	stopped  chan struct{}
+	// disableAcks is for the peers that are made from now on.
+	disableAcks bool
 
 	mu         sync.Mutex
 	free       map[wiring.Function][]process
