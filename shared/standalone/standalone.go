@@ -8,7 +8,6 @@ package standalone
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -26,91 +25,20 @@ import (
 
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
-	"blindpost/shared/dialect/agentknock/attest"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/pipe"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/metrics"
-	"blindpost/shared/push"
 	pushgateway "blindpost/shared/push/gateway"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/local"
 	"blindpost/shared/relay"
-	"blindpost/shared/settings"
 	"blindpost/shared/table"
 	"blindpost/shared/table/bolt"
 	"blindpost/shared/table/mem"
 	"blindpost/shared/table/route"
 )
-
-// Config are the settings of a Node. DataDir is required. Zero values are defaults, except
-// in Limits, where 0 often means "none": begin with DefaultLimits.
-type Config struct {
-	// DataDir is the folder of the database file. Open creates it if necessary.
-	DataDir string
-	Limits  Limits
-	// MaxDatabase is the largest size of the database file, in bytes; 0: no limit.
-	MaxDatabase int64
-	// Trail is how many entries the trail of stored messages keeps; 0: none.
-	Trail int64
-	// PushText is the text that a phone shows for a push.
-	PushText push.Text
-	// Pusher sends pushes; by default none are sent.
-	Pusher push.Sender
-	// GatewayClients reads who may use this relay as a push gateway, see
-	// gateway.CheckClients. Without it, it is none.
-	GatewayClients func(ctx context.Context) ([]string, error)
-
-	// Attestation is what an Agentknock device must prove when it claims its id; by
-	// default nothing.
-	Attestation attest.Policy
-
-	// Aelos are the settings of Aelos; without secrets the relay does not speak it.
-	Aelos Aelos
-
-	// Transport are the settings of the front.
-	server.Transport
-	// WrapHTTP, if set, gets the handler of plain HTTP requests and returns the one to use.
-	WrapHTTP func(http.Handler) http.Handler
-	// WrapCore, if set, may replace the table, the queue and the front of the core. Tests plant faults with it.
-	WrapCore func(*relay.Options)
-
-	Log     *slog.Logger
-	Metrics *metrics.Metrics
-
-	// Now and Random are the sources of time and of secrets; by default those of the
-	// system.
-	Now    func() time.Time
-	Random io.Reader
-}
-
-// Aelos are the settings of the Aelos dialect, see aelos.Options.
-type Aelos struct {
-	Secrets    func(ctx context.Context) ([]string, error)
-	Path       string
-	Controller aelos.Controller
-	// Reread makes Secrets read the secrets again; nil if that never changes them.
-	Reread func()
-}
-
-// Limits are the limits that can be changed while the relay runs.
-type Limits struct {
-	Relay      relay.Limits
-	Skald      skald.Limits
-	Agentknock agentknock.Limits
-	Aelos      aelos.Limits
-}
-
-// DefaultLimits are those of the specifications.
-func DefaultLimits() Limits { return LimitsFrom(settings.Defaults()) }
-
-// LimitsFrom reads the limits of the core and of all dialects.
-func LimitsFrom(v settings.Values) Limits {
-	return Limits{
-		Relay: relay.LimitsFrom(v), Skald: skald.LimitsFrom(v), Agentknock: agentknock.LimitsFrom(v), Aelos: aelos.LimitsFrom(v),
-	}
-}
 
 // DatabaseFile is the name of the database file in the data folder.
 const DatabaseFile = "blindpost.db"
@@ -178,6 +106,9 @@ func Open(cfg Config) (*Node, error) {
 	defer close(opened)
 	runPush := func(ctx context.Context, j queue.Job) error {
 		<-opened
+		if err := ctx.Err(); err != nil { // Open has failed
+			return err
+		}
 		// Most pushes of a long backlog may never wait for a provider. Hundreds of workers would
 		// each use up their time slice while peers wait.
 		runtime.Gosched()
@@ -229,10 +160,10 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n.Server.Handle(n.Relay)
 	if _, err := n.Relay.LoadQuotas(context.Background(), n.bolt); err != nil {
-		return nil, errors.Join(err, n.bolt.Close(context.Background()))
+		return nil, errors.Join(err, n.abort())
 	}
 	if err := n.recover(cfg.Metrics); err != nil {
-		return nil, errors.Join(err, n.bolt.Close(context.Background()))
+		return nil, errors.Join(err, n.abort())
 	}
 	var ctx context.Context
 	ctx, n.stop = context.WithCancel(context.Background())
@@ -241,20 +172,14 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-func (cfg Config) withDefaults() Config {
-	if cfg.Now == nil {
-		cfg.Now = time.Now
-	}
-	if cfg.Random == nil {
-		cfg.Random = rand.Reader
-	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
-	if cfg.Pusher == nil {
-		cfg.Pusher = push.ByPlatform(nil)
-	}
-	return cfg
+// abort undoes an Open that has failed. The jobs of the recovery are dropped: the database stays
+// marked as in use, so the next start asks for them again.
+func (n *Node) abort() error {
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	// Their errors only count the dropped jobs.
+	_, _ = n.jobs.Close(now), n.pushes.own.Close(now)
+	return n.bolt.Close(context.Background())
 }
 
 func (n *Node) frontOptions(cfg Config, ids *ids) server.Options {

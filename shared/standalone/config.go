@@ -1,0 +1,134 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"blindpost/shared/dialect/aelos"
+	"blindpost/shared/dialect/agentknock"
+	"blindpost/shared/dialect/agentknock/attest"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/gateway/server"
+	"blindpost/shared/metrics"
+	"blindpost/shared/push"
+	"blindpost/shared/relay"
+	"blindpost/shared/settings"
+)
+
+// Config are the settings of a Node. DataDir is required. Zero values are defaults, except
+// in Limits, where 0 often means "none": begin with DefaultLimits.
+type Config struct {
+	// DataDir is the folder of the database file. Open creates it if necessary.
+	DataDir string
+	Limits  Limits
+	// MaxDatabase is the largest size of the database file, in bytes; 0: no limit.
+	MaxDatabase int64
+	// Trail is how many entries the trail of stored messages keeps; 0: none.
+	Trail int64
+	// PushText is the text that a phone shows for a push.
+	PushText push.Text
+	// Pusher sends pushes; by default none are sent.
+	Pusher push.Sender
+	// GatewayClients reads who may use this relay as a push gateway, see
+	// gateway.CheckClients. Without it, it is none.
+	GatewayClients func(ctx context.Context) ([]string, error)
+
+	// Attestation is what an Agentknock device must prove when it claims its id; by
+	// default nothing.
+	Attestation attest.Policy
+
+	// Aelos are the settings of Aelos; without secrets the relay does not speak it.
+	Aelos Aelos
+
+	// Transport are the settings of the front.
+	server.Transport
+	// WrapHTTP, if set, gets the handler of plain HTTP requests and returns the one to use.
+	WrapHTTP func(http.Handler) http.Handler
+	// WrapCore, if set, may replace the table, the queue and the front of the core. Tests plant faults with it.
+	WrapCore func(*relay.Options)
+
+	Log     *slog.Logger
+	Metrics *metrics.Metrics
+
+	// Now and Random are the sources of time and of secrets; by default those of the
+	// system.
+	Now    func() time.Time
+	Random io.Reader
+
+	// Each of these fields, unless it is zero, replaces its counterpart in Transport.
+
+	// Deprecated: use Transport.TLS.
+	TLS *tls.Config
+	// Deprecated: use Transport.TrustedProxies.
+	TrustedProxies []netip.Prefix
+	// Deprecated: use Transport.MaxConns.
+	MaxConns int
+	// Deprecated: use Transport.MaxBuffered.
+	SendBuffer int
+	// Deprecated: use Transport.WriteTimeout.
+	WriteTimeout time.Duration
+	// Deprecated: use Transport.PingEvery.
+	PingEvery time.Duration
+	// Deprecated: use Transport.IdleAfter.
+	IdleAfter time.Duration
+}
+
+// Aelos are the settings of the Aelos dialect, see aelos.Options.
+type Aelos struct {
+	Secrets    func(ctx context.Context) ([]string, error)
+	Path       string
+	Controller aelos.Controller
+	// Reread makes Secrets read the secrets again; nil if that never changes them.
+	Reread func()
+}
+
+// Limits are the limits that can be changed while the relay runs.
+type Limits struct {
+	Relay      relay.Limits
+	Skald      skald.Limits
+	Agentknock agentknock.Limits
+	Aelos      aelos.Limits
+}
+
+// DefaultLimits are those of the specifications.
+func DefaultLimits() Limits { return LimitsFrom(settings.Defaults()) }
+
+// LimitsFrom reads the limits of the core and of all dialects.
+func LimitsFrom(v settings.Values) Limits {
+	return Limits{
+		Relay: relay.LimitsFrom(v), Skald: skald.LimitsFrom(v), Agentknock: agentknock.LimitsFrom(v), Aelos: aelos.LimitsFrom(v),
+	}
+}
+
+func (cfg Config) withDefaults() Config {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.Random == nil {
+		cfg.Random = rand.Reader
+	}
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Pusher == nil {
+		cfg.Pusher = push.ByPlatform(nil)
+	}
+	t := &cfg.Transport
+	if cfg.TrustedProxies != nil {
+		t.TrustedProxies = cfg.TrustedProxies
+	}
+	t.TLS = cmp.Or(cfg.TLS, t.TLS)
+	t.MaxConns = cmp.Or(cfg.MaxConns, t.MaxConns)
+	t.MaxBuffered = cmp.Or(cfg.SendBuffer, t.MaxBuffered)
+	t.WriteTimeout = cmp.Or(cfg.WriteTimeout, t.WriteTimeout)
+	t.PingEvery = cmp.Or(cfg.PingEvery, t.PingEvery)
+	t.IdleAfter = cmp.Or(cfg.IdleAfter, t.IdleAfter)
+	return cfg
+}

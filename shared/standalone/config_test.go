@@ -1,0 +1,68 @@
+package standalone
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/netip"
+	"reflect"
+	"testing"
+	"time"
+
+	"blindpost/shared/gateway/server"
+	"blindpost/shared/queue"
+	"blindpost/shared/queue/local"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+func TestDeprecatedFieldsReachTheFront(t *testing.T) {
+	want := server.Transport{
+		TLS: &tls.Config{}, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
+		MaxConns: 1, MaxBuffered: 2, WriteTimeout: 3, PingEvery: 4, IdleAfter: 5, MaxConnsPerIP: 6,
+	}
+	for name, cfg := range map[string]Config{
+		"Transport": {Transport: want},
+		"deprecated fields, which win": {
+			TLS: want.TLS, TrustedProxies: want.TrustedProxies, MaxConns: 1, SendBuffer: 2, WriteTimeout: 3, PingEvery: 4, IdleAfter: 5,
+			Transport: server.Transport{MaxConns: 100, MaxConnsPerIP: 6},
+		},
+	} {
+		if got := new(Node).frontOptions(cfg.withDefaults(), &ids{}).Transport; !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: the front gets %+v, want %+v", name, got, want)
+		}
+	}
+}
+
+// brokenQueue refuses every job.
+type brokenQueue struct{}
+
+var errBrokenQueue = errors.New("broken queue")
+
+func (brokenQueue) Send(context.Context, queue.Job) error { return errBrokenQueue }
+
+func TestFailedRecoveryClosesTheQueues(t *testing.T) {
+	cfg := Config{DataDir: t.TempDir(), Limits: DefaultLimits()}
+	n, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A device with a push token that was connected: the recovery asks for a push.
+	_, err = n.bolt.Write(t.Context(), table.Op{
+		Action: table.Put, Key: table.Key{Partition: relay.GroupPrefix + "agentknock/device", Sort: "m/device"},
+		Set: table.Attrs{"tok": table.String("token"), "conn": table.String("lost")},
+	})
+	if err := errors.Join(err, n.Shutdown(t.Context(), 0)); err != nil {
+		t.Fatal(err)
+	}
+	var jobs queue.Queue
+	cfg.WrapCore = func(o *relay.Options) { jobs, o.Queue = o.Queue, brokenQueue{} }
+	if _, err := Open(cfg); !errors.Is(err, errBrokenQueue) {
+		t.Fatalf("Open returns %v", err)
+	}
+	for _, kind := range []string{relay.JobPush, "gone"} {
+		if err := jobs.Send(t.Context(), queue.Job{Kind: kind, At: time.Now().Add(time.Hour)}); !errors.Is(err, local.ErrClosed) {
+			t.Errorf("the queue for %q answers %v", kind, err)
+		}
+	}
+}
