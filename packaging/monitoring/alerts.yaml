@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. BlindpostDown expects the name "blindpost" for the scrape job.
-# A counter with labels begins at 1, and increase() misses that: `unless ... offset` finds it.
+# increase() misses an event before the first scrape: `> 0 unless ... offset` finds it.
 groups:
   - name: blindpost
     rules:
@@ -44,7 +44,7 @@ groups:
       - alert: BlindpostHandlersFail
         expr: |
           increase(blindpost_handler_errors_total{event!="job"}[15m]) > 0
-          or (blindpost_handler_errors_total{event!="job"}
+          or (blindpost_handler_errors_total{event!="job"} > 0
             unless blindpost_handler_errors_total{event!="job"} offset 15m)
         labels: {severity: critical}
         annotations:
@@ -52,7 +52,7 @@ groups:
       - alert: BlindpostPanics
         expr: |
           increase(blindpost_handler_panics_total[15m]) > 0
-          or (blindpost_handler_panics_total
+          or (blindpost_handler_panics_total > 0
             unless blindpost_handler_panics_total offset 15m)
         labels: {severity: critical}
         annotations:
@@ -60,7 +60,7 @@ groups:
       - alert: BlindpostJobsDie
         expr: |
           increase(blindpost_jobs_dead_total[15m]) > 0
-          or (blindpost_jobs_dead_total
+          or (blindpost_jobs_dead_total > 0
             unless blindpost_jobs_dead_total offset 15m)
         labels: {severity: warning}
         annotations:
@@ -74,7 +74,9 @@ groups:
         annotations:
           summary: Phones are not woken. `blindpost push test` says why.
       - alert: BlindpostDiskIsSlow
-        expr: histogram_quantile(0.9, rate(blindpost_table_operation_seconds_bucket{access="write"}[10m])) > 0.5
+        expr: |
+          histogram_quantile(0.9, sum without (operation) (
+            rate(blindpost_table_operation_seconds_bucket{access="write"}[10m]))) > 0.5
         for: 15m
         labels: {severity: warning}
         annotations:

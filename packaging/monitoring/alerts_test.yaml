@@ -104,3 +104,13 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 1h
         exp_samples: [{labels: '{alertname="BlindpostDiskIsSlow",instance="sick"}', value: 1}]
+  # A relay that has just started has these counters at 0.
+  - interval: 1m
+    input_series:
+      - {series: 'blindpost_handler_errors_total{event="frame",instance="well"}', values: _x50 0x10}
+      - {series: 'blindpost_handler_panics_total{event="front",instance="well"}', values: _x50 0x10}
+      - {series: 'blindpost_jobs_dead_total{kind="push",instance="well"}', values: _x50 0x10}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: []

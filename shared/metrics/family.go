@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"slices"
 	"strconv"
 	"sync/atomic"
 )
@@ -40,8 +41,13 @@ func (s *set) of(v string) int {
 	return len(s.values) - 1
 }
 
-// family is a metric with labels. It makes a child when that is first used, so only the series
-// of what has happened exist. Finding a child costs a map lookup per label and no allocation.
+// except returns the values without other and without the given ones.
+func (s *set) except(without ...string) []string {
+	return slices.DeleteFunc(slices.Clone(s.values), func(v string) bool { return v == other || slices.Contains(without, v) })
+}
+
+// family is a metric with labels. It makes a child when that is first used or created.
+// Finding a child costs a map lookup per label and no allocation.
 type family[C any] struct {
 	sets     []*set
 	child    func(labels ...string) C // returns the same child for the same labels
@@ -72,6 +78,31 @@ func (f *family[C]) with(values ...string) C {
 	c := f.child(labels...)
 	f.children[i].Store(&c)
 	return c
+}
+
+// create makes the children for all combinations of the given values, one list for each label.
+func (f *family[C]) create(values ...[]string) {
+	labels := make([]string, len(values))
+	var fill func(n int)
+	fill = func(n int) {
+		if n == len(values) {
+			f.with(labels...)
+			return
+		}
+		for _, labels[n] = range values[n] {
+			fill(n + 1)
+		}
+	}
+	fill(0)
+}
+
+// createAll makes the children for all combinations without other.
+func (f *family[C]) createAll() {
+	var values [][]string
+	for _, s := range f.sets {
+		values = append(values, s.except())
+	}
+	f.create(values...)
 }
 
 // byNumber is a family of one label whose values are numbers.

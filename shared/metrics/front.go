@@ -28,17 +28,11 @@ func (f Front) Closed(code gateway.CloseCode) {
 // Refused counts an upgrade that the front or the relay refused with this HTTP status.
 func (f Front) Refused(status int) { f.m.upgrades.with(status).Inc() }
 
-// FrameIn counts a frame from a peer and its payload bytes.
-func (f Front) FrameIn(bytes int) {
-	f.m.framesIn.Inc()
-	f.m.bytesIn.Add(float64(max(0, bytes)))
-}
+// FrameIn counts a frame from a peer of an unknown dialect, and its payload bytes.
+func (f Front) FrameIn(bytes int) { f.m.traffic.with(other).FrameIn(bytes) }
 
-// FrameOut counts a frame to a peer and its payload bytes.
-func (f Front) FrameOut(bytes int) {
-	f.m.framesOut.Inc()
-	f.m.bytesOut.Add(float64(max(0, bytes)))
-}
+// FrameOut counts a frame to a peer of an unknown dialect, and its payload bytes.
+func (f Front) FrameOut(bytes int) { f.m.traffic.with(other).FrameOut(bytes) }
 
 // Confirmed notes how long after its ping a message was confirmed.
 func (f Front) Confirmed(_ int, latency time.Duration) {

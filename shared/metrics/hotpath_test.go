@@ -19,6 +19,7 @@ func hotPath(m *Metrics) map[string]func() {
 		"JobRun":         func() { m.JobRun("push", 1, time.Millisecond, true) },
 		"TableOperation": func() { m.TableOperation("write", "ok", time.Millisecond) },
 		"front":          func() { front.Opened(); front.FrameIn(1); front.FrameOut(1); front.Buffered(1) },
+		"frames":         func() { m.Frames("skald").FrameIn(1); m.Frames("skald").FrameOut(1) },
 		"front ends":     func() { front.Confirmed(1, time.Second); front.Closed(gateway.CloseNormal); front.Refused(429) },
 		"core": func() {
 			core.Joined("skald", "agent")

@@ -30,12 +30,17 @@ var (
 // Invoke makes the observer. It must be called at most once.
 func (m *Metrics) Invoke() *Invoke {
 	r := m.registry
-	return &Invoke{
+	i := &Invoke{
 		calls:        counters(r, "invocations_total", "Calls of the AWS functions and of the ingress queue.", []string{"function", "result"}, invoked, invokeResults),
 		seconds:      newFamily(histogram(r, "invocation_seconds", "How long such a call took.", invokeBuckets, "function"), invoked),
 		callbacks:    counters(r, "callbacks_total", "Calls of the functions about connections.", []string{"method", "status"}, callbackMethods, callbackStatus),
 		callbackTime: newFamily(histogram(r, "callback_seconds", "How long answering such a call took.", workBuckets, "method"), callbackMethods),
 	}
+	i.calls.createAll()
+	i.callbacks.createAll()
+	i.seconds.createAll()
+	i.callbackTime.createAll()
+	return i
 }
 
 // Invoked counts a call of a function.

@@ -11,7 +11,7 @@ func (m *Metrics) JobRun(kind string, _ int, took time.Duration, failed bool) {
 		m.errors.with("job").Inc()
 	}
 	m.jobs.with(kind, result).Inc()
-	m.jobSeconds.Observe(took.Seconds())
+	m.jobSeconds.with(kind).Observe(took.Seconds())
 }
 
 // JobPanic counts a job whose handler panicked.

@@ -1,8 +1,8 @@
 // Package metrics counts what the relay does, for Prometheus.
 //
 // Every label value is from a closed list that is fixed when the Metrics are made, so
-// neither a peer nor a wrong caller can make series without end. A series with labels exists
-// from its first event on. After that the methods of a hot path do not allocate. No label
+// neither a peer nor a wrong caller can make series without end. Counters start at 0 for the
+// label combinations that can occur. Once a series exists, the methods of a hot path do not allocate. No label
 // identifies a member, a group or a message.
 package metrics
 
@@ -54,10 +54,9 @@ type Metrics struct {
 	refused       *family[prometheus.Counter]
 	authenticated *family[prometheus.Counter]
 
-	framesIn, framesOut prometheus.Counter
-	bytesIn, bytesOut   prometheus.Counter
-	frames              *family[prometheus.Counter]
-	frameSeconds        prometheus.Observer
+	traffic      *family[*traffic]
+	frames       *family[prometheus.Counter]
+	frameSeconds *family[prometheus.Observer]
 
 	messages       *family[prometheus.Counter]
 	dropped        *family[prometheus.Counter]
@@ -75,7 +74,7 @@ type Metrics struct {
 	pipeBytes    prometheus.Counter
 
 	jobs       *family[prometheus.Counter]
-	jobSeconds prometheus.Observer
+	jobSeconds *family[prometheus.Observer]
 	deadJobs   *family[prometheus.Counter]
 
 	errors, panics *family[prometheus.Counter]
@@ -111,12 +110,9 @@ func New(o Options) *Metrics {
 	m.refused = counters(r, "connects_refused_total", "What the relay refused, by its reason: upgrades, newcomers at a door, use over a quota.", []string{"dialect", "reason"}, d.dialects, refusals)
 	m.authenticated = counters(r, "authentications_total", "Attempts to authenticate.", []string{"dialect", "role", "result"}, d.dialects, d.roles, d.results)
 
-	m.framesIn = counter(r, "frames_received_total", "Frames from peers.")
-	m.framesOut = counter(r, "frames_sent_total", "Frames to peers.")
-	m.bytesIn = counter(r, "frame_bytes_received_total", "Payload bytes of frames from peers.")
-	m.bytesOut = counter(r, "frame_bytes_sent_total", "Payload bytes of frames to peers.")
+	m.traffic = newTraffic(r, d.dialects)
 	m.frames = counters(r, "frames_handled_total", "Frames from peers, by their kind.", []string{"dialect", "kind"}, d.dialects, d.frames)
-	m.frameSeconds = histogram(r, "frame_handling_seconds", "How long the handling of a frame took.", workBuckets)()
+	m.frameSeconds = newFamily(histogram(r, "frame_handling_seconds", "How long the handling of a frame took.", workBuckets, "dialect", "kind"), d.dialects, d.frames)
 
 	m.messages = counters(r, "messages_total", "Messages by what became of them when they were sent.", []string{"class", "outcome"}, classes, outcomes)
 	m.dropped = counters(r, "messages_dropped_total", "Messages that ended undelivered, by the rule that ended them.", []string{"class", "reason"}, classes, d.drops)
@@ -133,14 +129,16 @@ func New(o Options) *Metrics {
 	m.pipeBytes = counter(r, "pipe_bytes_total", "Payload bytes that pipes have passed on.")
 
 	m.jobs = counters(r, "job_attempts_total", "Attempts to run a job.", []string{"kind", "result"}, d.jobs, jobResults)
-	m.jobSeconds = histogram(r, "job_seconds", "How long an attempt to run a job took.", workBuckets)()
+	m.jobSeconds = newFamily(histogram(r, "job_seconds", "How long an attempt to run a job took.", workBuckets, "kind"), d.jobs)
 	m.deadJobs = counters(r, "jobs_dead_total", "Jobs that were put aside after their last attempt.", []string{"kind"}, d.jobs)
 
 	m.errors = counters(r, "handler_errors_total", "Events whose handler failed.", []string{"event"}, events)
 	m.panics = counters(r, "handler_panics_total", "Events whose handler panicked.", []string{"event"}, events)
 
 	m.tableOps = counters(r, "table_operations_total", "Operations on the table.", []string{"operation", "result"}, operations, tableResults)
-	m.tableSeconds = newFamily(histogram(r, "table_operation_seconds", "How long a query or a write of the table took.", workBuckets, "access"), newSet("read", "write"))
+	tableSeconds := histogram(r, "table_operation_seconds", "How long an operation on the table took.", workBuckets, "access", "operation")
+	m.tableSeconds = newFamily(func(op ...string) prometheus.Observer { return tableSeconds(accessOf(op[0]), op[0]) }, operations)
+	m.startAtZero(o.Dialects, d.jobs)
 
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "certificate_remaining_seconds", Help: "Time until the certificate for clients ends; +Inf if there is none, or if that is not known.",

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"pgregory.net/rapid"
 
+	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/server"
@@ -82,21 +83,22 @@ func TestEveryMethodMovesItsSeries(t *testing.T) {
 		want map[string]float64
 	}{
 		{"a kind that nobody has declared", func() { core.Frame("skald", "new", ms(500)) },
-			map[string]float64{`frames_handled_total{dialect="skald",kind="other"}`: 1, `frame_handling_seconds_count`: 1, `frame_handling_seconds_sum`: .5}},
+			map[string]float64{`frames_handled_total{dialect="skald",kind="other"}`: 1,
+				`frame_handling_seconds_count{dialect="skald",kind="other"}`: 1, `frame_handling_seconds_sum{dialect="skald",kind="other"}`: .5}},
 		{"a live message", func() { core.Message(relay.ClassLive, relay.PeerOffline) },
 			map[string]float64{`messages_total{class="live",outcome="peer_offline"}`: 1}},
 		{"mailbox", func() { m.MailboxTotal(40); core.Depth(7) },
 			map[string]float64{`mailbox_messages`: 41, `mailbox_depth_count`: 1, `mailbox_depth_sum`: 7}},
 		{"job", func() { m.JobRun("push", 1, ms(250), false) },
-			map[string]float64{`job_attempts_total{kind="push",result="ok"}`: 1, `job_seconds_count`: 1, `job_seconds_sum`: .25}},
+			map[string]float64{`job_attempts_total{kind="push",result="ok"}`: 1, `job_seconds_count{kind="push"}`: 1, `job_seconds_sum{kind="push"}`: .25}},
 		{"failed job", func() { m.JobPanic("push"); m.JobRun("push", 6, 0, true); m.JobDead("push") },
-			map[string]float64{`job_attempts_total{kind="push",result="failed"}`: 1, `job_seconds_count`: 1, `jobs_dead_total{kind="push"}`: 1,
+			map[string]float64{`job_attempts_total{kind="push",result="failed"}`: 1, `job_seconds_count{kind="push"}`: 1, `jobs_dead_total{kind="push"}`: 1,
 				`handler_errors_total{event="job"}`: 1, `handler_panics_total{event="job"}`: 1}},
 		{"table", func() { m.TableOperation("write", "condition", ms(500)) },
 			map[string]float64{`table_operations_total{operation="write",result="condition"}`: 1,
-				`table_operation_seconds_count{access="write"}`: 1, `table_operation_seconds_sum{access="write"}`: .5}},
+				`table_operation_seconds_count{access="write",operation="write"}`: 1, `table_operation_seconds_sum{access="write",operation="write"}`: .5}},
 		{"negative counts", func() { core.Dropped(relay.ClassLive, "expired", -1); core.Confirmed(-1); front.FrameOut(-1) },
-			map[string]float64{`frames_sent_total`: 1, `mailbox_messages`: 1}},
+			map[string]float64{`frames_sent_total{dialect="other"}`: 1, `mailbox_messages`: 1}},
 
 		{"front opens", func() { front.Opened(); front.Opened() },
 			map[string]float64{`sockets`: 2, `connects_accepted_total`: 2}},
@@ -105,8 +107,8 @@ func TestEveryMethodMovesItsSeries(t *testing.T) {
 		{"front refuses", func() { front.Refused(426); front.Refused(418) },
 			map[string]float64{`upgrades_refused_total{status="426"}`: 1, `upgrades_refused_total{status="other"}`: 1}},
 		{"front carries", func() { front.FrameIn(5); front.FrameOut(6) },
-			map[string]float64{`frames_received_total`: 1, `frame_bytes_received_total`: 5,
-				`frames_sent_total`: 1, `frame_bytes_sent_total`: 6}},
+			map[string]float64{`frames_received_total{dialect="other"}`: 1, `frame_bytes_received_total{dialect="other"}`: 5,
+				`frames_sent_total{dialect="other"}`: 1, `frame_bytes_sent_total{dialect="other"}`: 6}},
 		{"front waits", func() {
 			front.Buffered(100)
 			front.Buffered(-40)
@@ -124,7 +126,8 @@ func TestEveryMethodMovesItsSeries(t *testing.T) {
 		{"core presence", func() { core.Joined("skald", "agent"); core.Joined("skald", "agent"); core.Left("skald", "agent") },
 			map[string]float64{`connections{dialect="skald",role="agent"}`: 1}},
 		{"core frame", func() { core.Frame("skald", "authorize", ms(500)) },
-			map[string]float64{`frames_handled_total{dialect="skald",kind="authorize"}`: 1, `frame_handling_seconds_count`: 1, `frame_handling_seconds_sum`: .5}},
+			map[string]float64{`frames_handled_total{dialect="skald",kind="authorize"}`: 1,
+				`frame_handling_seconds_count{dialect="skald",kind="authorize"}`: 1, `frame_handling_seconds_sum{dialect="skald",kind="authorize"}`: .5}},
 		{"core message", func() { core.Message(relay.ClassStored, relay.Stored); core.Depth(4) },
 			map[string]float64{`messages_total{class="stored",outcome="stored"}`: 1, `mailbox_messages`: 1, `mailbox_depth_count`: 1, `mailbox_depth_sum`: 4}},
 		{"core drops from the mailbox", func() { core.Dropped(relay.ClassStored, "revoked", 5) },
@@ -280,6 +283,65 @@ func TestSetsAreClosed(t *testing.T) {
 	for v, want := range map[string]int{"b": 0, "a": 1, "other": 2, "": 2, "c": 2} {
 		if got := s.of(v); got != want {
 			t.Errorf("%q is at %d, want %d", v, got, want)
+		}
+	}
+}
+
+func TestCountersStartAtZero(t *testing.T) {
+	m := New(Options{Dialects: []relay.Labels{skald.Labels(), aelos.Labels()}})
+	m.Invoke()
+	got := scrape(t, m)
+	for _, series := range []string{
+		`upgrades_refused_total{status="429"}`,
+		`closes_total{code="1006"}`,
+		`connects_refused_total{dialect="skald",reason="rate_limited"}`,
+		`authentications_total{dialect="skald",result="invalid_signature",role="agent"}`,
+		`messages_total{class="stored",outcome="queue_full"}`,
+		`messages_dropped_total{class="stored",reason="expired"}`,
+		`pushes_total{kind="wake",platform="ios",result="failed"}`,
+		`job_attempts_total{kind="skald.timeout",result="failed"}`,
+		`jobs_dead_total{kind="push"}`,
+		`handler_errors_total{event="frame"}`,
+		`handler_panics_total{event="front"}`,
+		`table_operations_total{operation="write",result="failed"}`,
+		`invocations_total{function="message",result="throttled"}`,
+		`callbacks_total{method="POST",status="410"}`,
+		`frames_received_total{dialect="aelos"}`,
+	} {
+		if v, ok := got["blindpost_"+series]; !ok || v != 0 {
+			t.Errorf("%s is %v, %v", series, v, ok)
+		}
+	}
+	for _, series := range []string{
+		`authentications_total{dialect="skald",result="ok",role="boat"}`,
+		`messages_total{class="live",outcome="stored"}`,
+		`table_operations_total{operation="get",result="condition"}`,
+	} {
+		if _, ok := got["blindpost_"+series]; ok {
+			t.Errorf("%s cannot occur, and has a series", series)
+		}
+	}
+}
+
+// The status page reads these keys.
+func TestSeriesAreTotals(t *testing.T) {
+	m := New(withSkald)
+	m.Frames("skald").FrameIn(1)
+	m.Front().FrameIn(1)
+	for _, word := range []string{"auth", "message"} {
+		m.Relay().Frame("skald", word, 0)
+	}
+	m.JobRun("push", 1, 0, false)
+	m.JobRun("gone", 1, 0, false)
+	m.TableOperation("write", "ok", 0)
+	m.TableOperation("transact", "ok", 0)
+	got := m.Series()
+	for _, key := range []string{
+		"frames_received_total", "frame_bytes_received_total", "frame_handling_seconds_count", "job_seconds_count",
+		`table_operation_seconds_count{access="write"}`,
+	} {
+		if got[key] != 2 {
+			t.Errorf("%s is %v, want 2", key, got[key])
 		}
 	}
 }

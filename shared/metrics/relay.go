@@ -33,7 +33,7 @@ func (r Relay) Left(dialect, role string) { r.m.connections.with(dialect, role).
 // Frame counts a frame and notes how long its handling took.
 func (r Relay) Frame(dialect, kind string, took time.Duration) {
 	r.m.frames.with(dialect, kind).Inc()
-	r.m.frameSeconds.Observe(took.Seconds())
+	r.m.frameSeconds.with(dialect, kind).Observe(took.Seconds())
 }
 
 // Message counts a message by its outcome.

@@ -7,9 +7,21 @@ import (
 	"time"
 )
 
+// summed are the labels over which Series adds up: its keys are an interface of their own, which
+// the status page and `blindpost admin --json` use.
+var summed = map[string][]string{
+	"frames_received_total":      {"dialect"},
+	"frames_sent_total":          {"dialect"},
+	"frame_bytes_received_total": {"dialect"},
+	"frame_bytes_sent_total":     {"dialect"},
+	"frame_handling_seconds":     {"dialect", "kind"},
+	"job_seconds":                {"kind"},
+	"table_operation_seconds":    {"operation"},
+}
+
 // Series are all values that are not 0, by the name of their series without the prefix that all
 // have, as in `messages_total{class="stored",outcome="delivered"}`. A histogram has its count, its
-// sum and its buckets.
+// sum and its buckets. Frame counts and latencies are totals over dialects, kinds and operations.
 func (m *Metrics) Series() map[string]float64 {
 	families, err := m.registry.Gather()
 	if err != nil {
@@ -24,11 +36,13 @@ func (m *Metrics) Series() map[string]float64 {
 		for _, x := range f.GetMetric() {
 			var labels []string
 			for _, l := range x.GetLabel() {
-				labels = append(labels, fmt.Sprintf("%s=%q", l.GetName(), l.GetValue()))
+				if !slices.Contains(summed[name], l.GetName()) {
+					labels = append(labels, fmt.Sprintf("%s=%q", l.GetName(), l.GetValue()))
+				}
 			}
 			put := func(suffix string, v float64, more ...string) {
 				if v != 0 {
-					all[seriesName(name+suffix, slices.Concat(labels, more))] = v
+					all[seriesName(name+suffix, slices.Concat(labels, more))] += v
 				}
 			}
 			switch {

@@ -21,10 +21,11 @@ func NewTable(under table.Table, m *Metrics) *Table {
 	return &Table{under: under, metrics: m}
 }
 
-// Get implements table.Table. It is counted and not timed: that would cost more than most reads.
+// Get implements table.Table.
 func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
+	start := time.Now()
 	item, err := t.under.Get(ctx, k)
-	t.metrics.tableOps.with("get", tableResult(err)).Inc()
+	t.metrics.TableOperation("get", tableResult(err), time.Since(start))
 	return item, err
 }
 
@@ -55,11 +56,19 @@ func (t *Table) Transact(ctx context.Context, ops []table.Op) error {
 // TableOperation counts an operation on the table and notes how long it took.
 func (m *Metrics) TableOperation(operation, result string, took time.Duration) {
 	m.tableOps.with(operation, result).Inc()
-	access := "write"
-	if operation == "query" {
-		access = "read"
+	m.tableSeconds.with(operation).Observe(took.Seconds())
+}
+
+// accessOf is the label access of an operation. Its value read means queries: gets are so many and
+// so quick that they would hide them.
+func accessOf(operation string) string {
+	switch operation {
+	case "get":
+		return "get"
+	case "query":
+		return "read"
 	}
-	m.tableSeconds.with(access).Observe(took.Seconds())
+	return "write"
 }
 
 // tableResult is the label of a result. A failed condition or a missing item is a normal

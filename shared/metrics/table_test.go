@@ -87,9 +87,10 @@ func TestTableTimesAndChangesNothing(t *testing.T) {
 					}
 					want[`blindpost_table_operations_total{operation="`+c.name+`",result="`+tt.result+`"}`] = 1
 				}
-				for access, n := range map[string]float64{"read": 1, "write": 2} { // a get is not timed
-					want[`blindpost_table_operation_seconds_count{access="`+access+`"}`] = n
-					want[`blindpost_table_operation_seconds_sum{access="`+access+`"}`] = 3 * n
+				for operation, access := range map[string]string{"get": "get", "query": "read", "write": "write", "transact": "write"} {
+					labels := `{access="` + access + `",operation="` + operation + `"}`
+					want[`blindpost_table_operation_seconds_count`+labels] = 1
+					want[`blindpost_table_operation_seconds_sum`+labels] = 3
 				}
 				if got := changed(before, scrape(t, m)); !maps.Equal(got, want) {
 					t.Errorf("moved %v\nwant  %v", got, want)

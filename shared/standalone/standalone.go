@@ -196,8 +196,21 @@ func (n *Node) frontOptions(cfg Config, ids *ids) server.Options {
 	}
 	if cfg.Metrics != nil {
 		o.Observer = cfg.Metrics.Front()
+		o.FramesOf = func(path string) server.FrameObserver { return cfg.Metrics.Frames(n.dialectOf(path)) }
 	}
 	return o
+}
+
+// dialectOf is the name of the dialect of a connection on a path. Pipes belong to Skald, and on
+// an unknown path no connection is opened.
+func (n *Node) dialectOf(path string) string {
+	switch {
+	case n.Agentknock.Serves(path):
+		return n.Agentknock.Name()
+	case n.Aelos != nil && n.Aelos.Serves(path):
+		return n.Aelos.Name()
+	}
+	return n.Skald.Name()
 }
 
 // serveHTTP serves requests that are neither WebSocket nor health checks.

@@ -134,6 +134,9 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 		return
 	}
 	c := newConn(s, s.o.NewConn())
+	if s.o.FramesOf != nil {
+		c.frames = s.o.FramesOf(pathOf(r))
+	}
 	here := placeIn(r.Context())
 	if !here.upgrade(c, from.ip) {
 		s.gate.leave()

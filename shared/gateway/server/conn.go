@@ -32,6 +32,8 @@ type conn struct {
 	end  *end  // nil unless the connection becomes a side of a pipe; set by accept
 	pace *pace // set by accept
 
+	frames FrameObserver // set once, before the connection is shared
+
 	// written once by accept, by start, and by the read goroutine; read by all.
 	// Times are durations since srv.base.
 	openedAt atomic.Int64
@@ -87,7 +89,7 @@ type cause struct {
 }
 
 func newConn(s *Server, id gateway.Conn) *conn {
-	c := &conn{srv: s, id: id, closeWait: s.o.CloseWait}
+	c := &conn{srv: s, id: id, frames: s.o.Observer, closeWait: s.o.CloseWait}
 	c.in.releaseBuffer()
 	return c
 }

@@ -43,6 +43,12 @@ type Observer interface {
 	PipeBytes(n int)
 }
 
+// FrameObserver is the part of an [Observer] that counts frames.
+type FrameObserver interface {
+	FrameIn(bytes int)
+	FrameOut(bytes int)
+}
+
 // The limits of the front, as metrics call them.
 const (
 	LimitOrigin       = "origin"         // an upgrade of a web page that is not allowed

@@ -254,7 +254,7 @@ func (c *conn) deliver(op ws.OpCode, data []byte) error {
 	if text && !utf8.Valid(data) {
 		return errText
 	}
-	c.srv.o.Observer.FrameIn(len(data))
+	c.frames.FrameIn(len(data))
 	if c.end != nil {
 		c.end.asked = true
 	}

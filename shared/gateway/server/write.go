@@ -86,7 +86,7 @@ func (c *conn) appendMessageLocked(m gateway.Message) {
 		(c.marks.waiting() || c.queued > longQueue) {
 		c.pingLocked()
 	}
-	c.srv.o.Observer.FrameOut(len(m.Data))
+	c.frames.FrameOut(len(m.Data))
 }
 
 // control queues a ping or a pong. A peer that sends pings and does not read the

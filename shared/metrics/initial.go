@@ -1,0 +1,56 @@
+package metrics
+
+import (
+	"slices"
+
+	"blindpost/shared/relay"
+)
+
+// startAtZero makes the series of the label combinations that can occur. Prometheus's rate and
+// increase miss the first event of a counter that appears with the value 1. A combination that is
+// missing here is still counted, from its first event on.
+func (m *Metrics) startAtZero(dialects []relay.Labels, jobs *set) {
+	m.upgrades.family.createAll()
+	m.closes.family.createAll()
+	m.frontLimits.createAll()
+	m.pipesEnded.createAll()
+	m.pushes.createAll()
+	m.jobs.createAll()
+	m.deadJobs.createAll()
+	m.errors.create(events.except("front"))
+	m.panics.create([]string{"front", "job"})
+
+	stored, live := []string{string(relay.ClassStored)}, []string{string(relay.ClassLive)}
+	m.messages.create(stored, outcomes.except("peer_offline"))
+	m.messages.create(live, outcomes.except("stored"))
+	m.dropped.create(stored, newSet(coreDrops...).except("connection_lost"))
+	m.dropped.create(live, []string{"connection_lost", "too_large_for_front"})
+
+	m.tableOps.create([]string{"get"}, tableResults.except("condition", "full", "too_large"))
+	m.tableOps.create([]string{"query"}, tableResults.except("condition", "full", "too_large", "not_found"))
+	m.tableOps.create([]string{"write", "transact"}, tableResults.except("not_found"))
+
+	for _, d := range dialects {
+		name := []string{d.Dialect}
+		m.connections.create(name, d.Roles)
+		m.refused.create(name, []string{"dialect", "rate_limited", "internal", "not_admitted", "quota"})
+		m.authenticated.create(name, d.Roles, append([]string{"ok"}, d.Refusals...))
+		m.authenticated.create(name, []string{other}, d.Refusals) // before the role is known
+		m.frames.create(name, d.Frames)
+		m.dropped.create(live, d.Drops)
+		for _, reason := range []string{"rate_limited", "too_large"} {
+			if slices.Contains(d.Drops, reason) {
+				m.dropped.with(stored[0], reason)
+			}
+		}
+		m.Frames(d.Dialect)
+		// A histogram is ten series for each kind, so the others appear with their first event.
+		m.frameSeconds.create(name, d.Frames[:min(1, len(d.Frames))])
+	}
+	if len(dialects) == 0 { // a front for the functions counts its frames as other
+		m.Frames(other)
+		m.frameSeconds.with(other, other)
+	}
+	m.jobSeconds.with(jobs.values[0])
+	m.tableSeconds.with("write")
+}

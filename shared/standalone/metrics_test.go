@@ -1,0 +1,58 @@
+package standalone_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	knock "blindpost/shared/client/agentknock"
+	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/dialect/agentknock"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/metrics"
+	"blindpost/shared/proof/rig"
+	"blindpost/shared/relay"
+	"blindpost/shared/standalone"
+)
+
+func TestFramesAreCountedByDialect(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx := t.Context()
+	m := metrics.New(metrics.Options{Dialects: []relay.Labels{skald.Labels(), agentknock.Labels()}})
+	r := rig.InProcess(t, standalone.Config{Limits: standalone.DefaultLimits(), Metrics: m})
+
+	agent, err := skaldclient.Dial(ctx, "wss://"+r.Address, skaldclient.DialOptions{TLSConfig: r.TLS()})
+	must(err)
+	id, err := skaldclient.NewIdentity(skaldclient.Seed{1})
+	must(err)
+	_, err = agent.Authenticate(ctx, skaldclient.AgentAuth(id))
+	must(err)
+	agent.Close()
+
+	device := knock.NewDevice(&knock.Relay{URL: "wss://" + r.Address, TLS: r.TLS()}, time.Now())
+	must(device.Claim(ctx))
+	desk := device.Start(ctx, knock.DeskOptions{})
+	must(desk.CaughtUp(ctx))
+	desk.Stop()
+	r.Stop(t)
+
+	scrape := httptest.NewRecorder()
+	m.Handler().ServeHTTP(scrape, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	for _, want := range []string{
+		`frames_received_total{dialect="skald"} 1`, // Auth
+		`frames_sent_total{dialect="skald"} 2`,     // Challenge, AuthOk
+		`frames_received_total{dialect="agentknock"} 0`,
+		`frames_sent_total{dialect="agentknock"} 2`, // push_registration, caught_up
+	} {
+		if !strings.Contains(scrape.Body.String(), "blindpost_"+want+"\n") {
+			t.Errorf("no %s", want)
+		}
+	}
+}
