@@ -39,6 +39,7 @@ func (c Config) convert() skald.Config {
 		OnEvent:        knownEvents(c.OnEvent),
 		QueueSize:      c.QueueSize,
 		Freshness:      math.MaxInt64, // in this API the receiver checks the date
+		DisableAcks:    true,          // and the sender handles refusals
 		Dial:           c.Dial,
 		Rand:           c.Rand,
 		Backoff:        cmp.Or(c.Backoff, DefaultBackoff),

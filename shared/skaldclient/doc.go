@@ -10,6 +10,8 @@
 //     pairing window.
 //   - A [Message] is delivered however old it is, so a relay can hold it back. Check
 //     [Payload].Fresh.
+//   - Delivery is not acknowledged. Send returns nil when the frame is written, and the message
+//     can still be lost with the connection.
 //
 // # Behaviour inherited from package skald
 //

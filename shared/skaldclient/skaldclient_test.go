@@ -32,10 +32,12 @@ type world struct {
 	relay *rig.Relay
 }
 
-func newWorld(t *testing.T) world {
+func newWorld(t *testing.T) world { return newWorldWith(t, standalone.DefaultLimits()) }
+
+func newWorldWith(t *testing.T, limits standalone.Limits) world {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	return world{t, ctx, rig.InProcess(t, standalone.Config{Limits: standalone.DefaultLimits()})}
+	return world{t, ctx, rig.InProcess(t, standalone.Config{Limits: limits})}
 }
 
 func (w world) config(store skaldclient.Store) (skaldclient.Config, chan skaldclient.Event) {
@@ -222,6 +224,23 @@ func TestPipeInvitationIsDropped(t *testing.T) {
 	invite.Go(func() { _, _ = phone.OpenPipe(ctx, agent.Identity().PublicKey(), "test", nil) })
 	if e := next[skaldclient.Dropped](w, events); !errors.Is(e.Err, skaldclient.ErrFraming) {
 		t.Errorf("dropped with %v", e.Err)
+	}
+}
+
+// A caller of this API sends again itself, so a refused message must be reported and not held.
+func TestRateLimitIsAFault(t *testing.T) {
+	limits := standalone.DefaultLimits()
+	limits.Relay.MessagesPerMinute = 1
+	w := newWorldWith(t, limits)
+	agent, _, _ := w.agent(&skaldclient.MemoryStore{}, skaldclient.AutoApprove)
+	phone, events := w.client(&skaldclient.MemoryStore{})
+	w.pair(agent, phone)
+	w.run(phone)
+	for range 3 { // over the limit even if a new minute begins in between
+		check(phone.Send(w.ctx, must(phone.NewPayload(skaldclient.KindInboxRequest, nil)), false))
+	}
+	if e := next[skaldclient.Fault](w, events); !skaldclient.IsCode(e.Err, skaldclient.CodeRateLimited) {
+		t.Errorf("the fault is %v", e.Err)
 	}
 }
 
