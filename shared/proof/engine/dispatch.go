@@ -39,6 +39,9 @@ func (e *Engine) DispatchConcurrently() {
 	}
 }
 
+// Serial reports whether Options.Serial is set.
+func (e *Engine) Serial() bool { return e.serialFront }
+
 // newDispatchRand is apart from Engine.Rand, so that a serial front leaves a seed its schedule.
 func newDispatchRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x6469737061746368)) }
 
@@ -98,6 +101,11 @@ func (k *Socket) dispatchEnd() {
 	for _, ev := range k.up[len(k.up)-n:] {
 		ev.pastEnd = true
 	}
+}
+
+// PastEnd reports whether the Disconnect has overtaken the waiting frame that was sent with about.
+func (k *Socket) PastEnd(about any) bool {
+	return slices.ContainsFunc(k.up, func(ev *event) bool { return ev.pastEnd && ev.about == about })
 }
 
 // pastEnd reports whether the next frame comes behind the Disconnect.

@@ -90,6 +90,7 @@ type Engine struct {
 	hash    uint64
 	trace   *trace
 	counts  Counts
+	excuses []string
 }
 
 // Failure is a property that did not hold.

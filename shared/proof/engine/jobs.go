@@ -33,7 +33,7 @@ func (queueOfTask) Send(ctx context.Context, j queue.Job) error {
 	t := taskOf(ctx)
 	e := t.engine
 	skew := e.skew.Load()
-	err := t.step(ctx, op{kind: opSend, name: "send", note: j.Kind}, func() error {
+	err := t.step(ctx, op{kind: opSend, name: "send", note: j.Kind, body: j.Body}, func() error {
 		if m := e.mutation; m != nil && m.Send != nil && !m.Send(e, j) {
 			return nil
 		}

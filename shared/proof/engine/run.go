@@ -29,6 +29,7 @@ type Options struct {
 	// JumpsOnly leaves out the schedules in which nobody sets the clock, seven of eight.
 	JumpsOnly bool
 	// Serial keeps the front serial although the world calls [Engine.DispatchConcurrently].
+	// It is for kept seeds, so a world may leave out more of what they did not have.
 	Serial bool
 }
 
@@ -41,6 +42,8 @@ type Report struct {
 	Failure *Failure
 	// Failures are all, with Options.All, without traces.
 	Failures []*Failure
+	// Excuses says how many schedules have needed each; see Engine.Excuse.
+	Excuses map[string]uint64
 }
 
 // Run runs the schedules until all are done or one has failed.
@@ -54,7 +57,7 @@ func Run(t *testing.T, o Options) Report {
 		next    atomic.Uint64
 		stop    atomic.Bool
 		mu      sync.Mutex
-		rep     Report
+		rep     = Report{Excuses: map[string]uint64{}}
 		running sync.WaitGroup
 	)
 	for range workers {
@@ -74,6 +77,9 @@ func Run(t *testing.T, o Options) Report {
 				mu.Lock()
 				rep.Schedules++
 				rep.Counts.add(e.counts)
+				for _, name := range e.excuses {
+					rep.Excuses[name]++
+				}
 				if f := e.failure; f != nil {
 					stop.Store(!o.All)
 					rep.Failures = append(rep.Failures, f)

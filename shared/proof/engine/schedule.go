@@ -229,7 +229,7 @@ func (e *Engine) release(w *waiting, v verdict) {
 		t.Faulty = true
 	}
 	if v == fail || v == die {
-		e.watch.Faulty(t, Fault{Op: w.op.name, Killed: v == die})
+		e.watch.Faulty(t, w.op.fault(false, v == die))
 		e.traceOp(w, v, nil)
 	}
 	if v == deny {
@@ -242,7 +242,7 @@ func (e *Engine) release(w *waiting, v verdict) {
 	if v == doAndFail {
 		e.let(w, v)
 		e.pause()
-		e.watch.Faulty(t, Fault{Op: w.op.name, Done: true})
+		e.watch.Faulty(t, w.op.fault(true, false))
 		return
 	}
 	e.counts.Crashes++
@@ -253,7 +253,7 @@ func (e *Engine) release(w *waiting, v verdict) {
 	e.pause()
 	t.proc.kill()
 	if v == doAndDie {
-		e.watch.Faulty(t, Fault{Op: w.op.name, Done: true, Killed: true})
+		e.watch.Faulty(t, w.op.fault(true, true))
 	}
 	if e.Plan.Mode == OneProcess {
 		e.crash()

@@ -28,6 +28,8 @@ type Suite struct {
 	// Mutations have to be found within Budget schedules each.
 	Mutations []Mutation
 	Budget    uint64
+	// Excuses bound, in permille, how many of the usual schedules may need each; see Engine.Excuse.
+	Excuses map[string]int
 }
 
 // Main runs the tests of a world.
@@ -84,6 +86,15 @@ func (s Suite) Hold(t *testing.T, o Options) {
 	took := time.Since(began)
 	t.Logf("%d schedules over %s in %v (%.0f a second): %+v", rep.Schedules, o.Store.Name, took.Round(time.Millisecond),
 		float64(rep.Schedules)/took.Seconds(), rep.Counts)
+	if len(rep.Excuses) > 0 {
+		t.Logf("schedules with excuses: %v", rep.Excuses)
+	}
+	// Other schedules have more faults, and so more excuses.
+	if usual := o.Start < Harsh && !o.JumpsOnly && !o.FunctionsOnly; usual && rep.Failure == nil {
+		if err := rep.CheckExcuses(s.Excuses); err != nil {
+			t.Error(err)
+		}
+	}
 	if o.All {
 		survey(t, rep)
 	}
@@ -120,14 +131,11 @@ func survey(t *testing.T, rep Report) {
 	t.Logf("%d failures of %d kinds", len(rep.Failures), len(kinds))
 }
 
-// Keep runs the seeds that are kept. Some have failed on a serial front, so those of the functions
-// run on both kinds.
+// Keep runs the seeds that are kept. Some have failed on a serial front, so each runs with and
+// without Options.Serial.
 func (s Suite) Keep(t *testing.T) {
 	for _, seed := range s.Kept {
 		for _, serial := range []bool{false, true} {
-			if serial && drawPlan(seed).Mode != Functions {
-				continue
-			}
 			if lines, f := Replay(t, seed, Options{World: s.World, Serial: serial}); f != nil {
 				t.Errorf("%s\n%v (serial front: %t)", strings.Join(lines, "\n"), f, serial)
 			}

@@ -132,6 +132,15 @@ type op struct {
 	conn gateway.Conn
 	msg  gateway.Message
 	note string
+	body []byte // of a job
+}
+
+func (o *op) fault(done, killed bool) Fault {
+	f := Fault{Op: o.name, Done: done, Killed: killed}
+	if o.kind == opSend {
+		f.JobKind, f.JobBody = o.note, string(o.body)
+	}
+	return f
 }
 
 // order tells operations apart that one task has waiting at the same time.

@@ -32,6 +32,8 @@ type Fault struct {
 	Op     string // get, query, write, transact, post, close, stat, send, push
 	Done   bool   // it was done all the same
 	Killed bool   // the handler has ended with it
+	// JobKind and JobBody are those of a job that was to be sent.
+	JobKind, JobBody string
 }
 
 // Passer is a World that says itself how long nobody does anything.

@@ -90,26 +90,29 @@ func (w *world) authorizeOkPosted(t *engine.Task, f *skaldpb.AuthorizeOk) {
 		}
 	}
 	if w.e.Plan.Mode == engine.OneProcess && w.ghost.members[w.ghost.group(ns.group).root] != nil && f.GetAuthorized() != authorised &&
-		(f.GetAuthorized() < authorised || ns.pairings == factsOf(t).pairings) { // a client that has paired again meanwhile is pending
+		(f.GetAuthorized() < authorised || ns.pairings == factsOf(t).pairings && ns.revocations == factsOf(t).revocations) {
+		// (A client that has paired again meanwhile is pending, one that the operator has revoked is gone.)
 		w.e.Violate(propAnswer, "%v answers that %d clients are authorised, there are %d", t, f.GetAuthorized(), authorised)
 	}
 	for _, l := range w.ghost.lanes {
 		if l.dead != "revoked" || l.peer.space != ns || saidOf(t).listed[l.peer] {
 			continue
 		}
-		l.silent = cmp.Or(l.silent, w.e.Step)
-		for _, e := range l.entries {
-			if !e.expired() {
-				w.e.Violate(propRevoked, "%v confirms the revocation of %v, but %s is still in its mailbox", t, l.peer, e.describe())
-				return
-			}
+		w.checkSilenced(t, l)
+	}
+}
+
+// checkSilenced judges a task that confirms a revocation.
+func (w *world) checkSilenced(t *engine.Task, l *lane) {
+	l.silent = cmp.Or(l.silent, w.e.Step)
+	for _, e := range l.entries {
+		if !e.expired() {
+			w.e.Violate(propRevoked, "%v confirms the revocation of %v, but %s is still in its mailbox", t, l.peer, e.describe())
+			return
 		}
-		for _, k := range w.lines {
-			if k.sock.ID == l.conn && k.sock.Open() && !k.sock.Denied() {
-				w.e.Violate(propRevoked, "%v confirms the revocation of %v, but its connection %v is open", t, l.peer, k)
-				return
-			}
-		}
+	}
+	if k := w.line(l.conn); k != nil && k.sock.Open() && !k.sock.Denied() {
+		w.e.Violate(propRevoked, "%v confirms the revocation of %v, but its connection %v is open", t, l.peer, k)
 	}
 }
 
@@ -168,15 +171,17 @@ func (w *world) checkEnd(t *engine.Task) {
 		return
 	}
 	m := saidOf(t).msg
-	if factsOf(t).refused || factsOf(t).closedOwn {
-		return
+	switch f := factsOf(t); {
+	case f.refused:
+	case m.live && (f.posted || m.queued || f.offline) || !m.live && (f.stored || len(m.entries) > 0):
+		m.accepted = m.accepted || !f.closedOwn
+	case f.closedOwn && t.Socket.PastEnd(saidOf(t)):
+		w.e.Excuse(excusePastEnd)
+	case f.closedOwn:
+		w.e.Excuse(excuseClosed)
+	case f.stale:
+		w.e.Excuse(excuseStale)
+	default:
+		w.e.Violate(propLoss, "%v has ended well, but %v is nowhere and nobody was told", t, m)
 	}
-	if m.live && (factsOf(t).posted || m.queued || factsOf(t).offline) || !m.live && (factsOf(t).stored || len(m.entries) > 0) {
-		m.accepted = true
-		return
-	}
-	if factsOf(t).stale {
-		return // a newer connection of the same sender has spoken
-	}
-	w.e.Violate(propLoss, "%v has ended well, but %v is nowhere and nobody was told", t, m)
 }

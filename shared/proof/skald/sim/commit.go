@@ -138,6 +138,12 @@ func (w *world) memberGone(t *engine.Task, m *member) {
 		l.dead = "namespace deleted"
 	case saidOf(t) != nil && saidOf(t).list && !saidOf(t).listed[m.peer] && lineOf(t).peer == m.peer.space.agent && m.st == "authorised":
 		l.dead = "revoked"
+	case t.What == "call" && t.Kind == revokeCall(m.peer):
+		l.dead, factsOf(t).revoked = "revoked", l
+		m.peer.space.revocations++
+		if gr.outlived = later(gr.outlived, m.seen); m.conn != "" {
+			gr.outlived = later(gr.outlived, w.e.Now())
+		}
 	case gr.noted != nil && !gr.noted.stay[m.peer] && m.st == "authorised":
 		l.dead = "revoked"
 	case m.st == "authorised" && pairs(t, m.peer):
@@ -256,7 +262,7 @@ func (w *world) checkTurnOfConn(t *engine.Task) {
 			continue
 		}
 		for _, about := range o.sock.Waiting() {
-			if s, ok := about.(*said); ok && s.msg != nil {
+			if s, ok := about.(*said); ok && s.msg != nil && !o.sock.PastEnd(s) {
 				w.e.Violate(propLoss, "%v: %v speaks before %v of %v is handled, which is refused now", t, k, s.msg, o)
 				return
 			}
@@ -266,7 +272,11 @@ func (w *world) checkTurnOfConn(t *engine.Task) {
 
 // checkAlive judges an admission by the age of the namespace.
 func (w *world) checkAlive(t *engine.Task, m *member) {
-	last := w.ghost.group(m.group).idle
+	gr := w.ghost.group(m.group)
+	if root := w.ghost.members[gr.root]; root != nil && root.suspended {
+		return // it does not expire
+	}
+	last := later(gr.idle, gr.outlived)
 	for _, o := range w.ghost.members {
 		if o.group != m.group || o.gen != m.gen {
 			continue
@@ -274,13 +284,18 @@ func (w *world) checkAlive(t *engine.Task, m *member) {
 		if o.conn != "" && o != m {
 			return
 		}
-		if o.seen.After(last) {
-			last = o.seen
-		}
+		last = later(last, o.seen)
 	}
 	if !w.e.SetBack() && !t.At.Before(last.Add(namespaceTTL)) && last.Before(t.At) {
 		w.e.Violate(propExpiry, "%v is admitted to a namespace that nobody has been connected to since %v", t, last)
 	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 // authorised judges that a client is put on the list.

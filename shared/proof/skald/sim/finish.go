@@ -28,9 +28,12 @@ func (w *world) finish() {
 		w.e.Pass(35*time.Minute + max(0, w.e.Latest().Sub(w.e.Now())))
 		w.e.Settle()
 	}
-	steps := []func(){w.checkQuiet, w.everybodyBack, w.checkDelivered, func() { w.ghost.compare("at the end") }}
+	steps := []func(){w.checkQuiet, w.checkSuspended, w.resumeAll, w.everybodyBack, w.checkDelivered, func() { w.ghost.compare("at the end") }}
 	if p := w.e.Plan; p.Mode == engine.Functions && p.Counts && w.e.Seed%4 == 0 {
 		steps = append(steps, w.talkIntoNothing)
+	}
+	if w.plan.operator && w.e.Seed%4 == 2 {
+		steps = append(steps, w.closeVanished)
 	}
 	if w.plan.expiry {
 		steps = append(steps, w.everybodyLeaves)
@@ -107,12 +110,16 @@ func (w *world) checkQuiet() {
 // checkWoken looks at a phone that is offline: if something waits for it, it has
 // been woken since.
 func (w *world) checkWoken(p *peer, m *member) {
-	f := w.e.Plan.Faults
-	if p.agent || m.tok == "" || f.Queue > 0 || f.Ambiguous > 0 || f.Refuse > 0 || w.e.SetBack() {
+	if p.agent || m.tok == "" {
 		return
 	}
-	for _, e := range w.ghost.lanes[m.lane].entries {
-		if e.conn == "" && !e.expired() && p.pushed < e.put && (e.msg == nil || e.msg.accepted) {
+	l := w.ghost.lanes[m.lane]
+	for _, e := range l.entries {
+		switch {
+		case e.conn != "" || e.expired() || p.pushed >= e.put || e.msg != nil && !e.msg.accepted:
+		case p.pushRefused >= e.put:
+			w.e.Excuse(excuseNoJob)
+		default:
 			w.e.Violate(propWake, "%v is offline, %s waits for it, and nobody has woken it", p, e.describe())
 			return
 		}

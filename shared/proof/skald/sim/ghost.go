@@ -19,6 +19,7 @@ type ghost struct {
 	members map[table.Key]*member
 	lanes   map[string]*lane
 	groups  map[string]*group
+	entries []*entry // all there were
 }
 
 // member mirrors the item of a member.
@@ -30,6 +31,7 @@ type member struct {
 	tok                 string
 	list                string // names the list that is being applied
 	again               bool   // it was a member before it paired
+	suspended           bool
 	conn                gateway.Conn
 	cs, ep, tail, n, tn int64
 	seen                time.Time
@@ -50,23 +52,29 @@ type lane struct {
 	// Frames that were deleted after they had expired: the counters of the relay go on
 	// counting them.
 	lateStored, lateTransient int64
-	fences                    map[string]int64 // the highest epoch that a sender has spoken with, by its lane
+	// Frames that were deleted after a clock that was set back had revived them: the counters
+	// have gone down for each, although they may not have counted it any more.
+	revivedStored, revivedTransient int64
+	fences                          map[string]int64 // the highest epoch that a sender has spoken with, by its lane
 }
 
 // entry mirrors a frame in a mailbox.
 type entry struct {
-	lane    *lane
-	seq     int64
-	msg     *message // nil: a notice of the relay
-	paired  *peer    // of a ClientPaired that is owed
-	nth     int      // which pairing that is
-	conn    gateway.Conn
-	expires time.Time
-	put     int            // the step
-	posted  bool           // handed to a connection, as far as the relay could know
-	sent    bool           // the front has taken it
-	handed  []gateway.Conn // to whom it was posted
-	read    bool           // the peer has it
+	lane     *lane
+	seq      int64
+	msg      *message // nil: a notice of the relay
+	paired   *peer    // of a ClientPaired that is owed
+	nth      int      // which pairing that is
+	conn     gateway.Conn
+	expires  time.Time
+	put      int            // the step
+	posted   bool           // handed to a connection, as far as the relay could know
+	sent     bool           // the front has taken it
+	handed   []gateway.Conn // to whom it was posted
+	read     bool           // the peer has it
+	lapsed   bool           // it had expired before the clock was set
+	misdated bool           // see world.misdated
+	posters  []*engine.Task
 }
 
 // group mirrors what is known of a namespace in the relay.
@@ -78,6 +86,8 @@ type group struct {
 	// idle is since when nobody has been connected, by the relay's clock; it is
 	// meaningless while somebody is.
 	idle time.Time
+	// outlived is when the phones that the operator has revoked were last connected.
+	outlived time.Time
 }
 
 // noted is a list that is being applied.
@@ -137,8 +147,10 @@ func (g *ghost) online(m *member) bool {
 
 // expired reports whether an entry's time has ever been over.
 func (e *entry) expired() bool {
-	return !e.expires.IsZero() && !e.lane.world().e.Latest().Before(e.expires)
+	return e.lapsed || e.expiredAt(e.lane.world().e.Now())
 }
+
+func (e *entry) expiredAt(t time.Time) bool { return !e.expires.IsZero() && !t.Before(e.expires) }
 
 // stored reports whether it is a frame that the cap is about.
 func (e *entry) stored() bool { return e.conn == "" && e.paired == nil }
@@ -180,7 +192,7 @@ func (g *ghost) readMember(k table.Key) *member {
 		lane: a["lane"].Str(), gen: a["gen"].Str(), st: a["st"].Str(), role: a["role"].Str(), tok: a["tok"].Str(),
 		conn: gateway.Conn(a["conn"].Str()), cs: a["cs"].Num(), ep: a["ep"].Num(),
 		tail: a["tail"].Num(), n: a["n"].Num(), tn: a["tn"].Num(),
-		list: a["x.list.id"].Str(), again: a["x.again"].Kind() != 0,
+		list: a["x.list.id"].Str(), again: a["x.again"].Kind() != 0, suspended: a["off"].Kind() != 0,
 	}
 	if v, ok := a["seen"]; ok {
 		m.seen = time.UnixMilli(v.Num()).UTC()

@@ -30,6 +30,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	data := o.Set["f"].Raw()
 	e := &entry{lane: l, seq: seq, put: w.e.Step, msg: w.findMessage(data), conn: gateway.Conn(o.Set["c"].Str()), expires: table.RoundExpires(o.Expires)}
 	l.entries[seq] = e
+	w.ghost.entries = append(w.ghost.entries, e)
 	if o.Set["o"].Num() == 1 {
 		w.pairingOwed(t, e, data)
 		return
@@ -61,7 +62,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	}
 	factsOf(t).stored = true
 	msg.entries = append(msg.entries, e)
-	if limit := w.plan.cap; limit > 0 && !w.e.SetBack() && l.depth() > limit {
+	if limit := w.plan.cap; limit > 0 && l.depth() > limit+l.revivedStored {
 		w.e.Violate(propCap, "%v: %v's mailbox holds %d frames, the cap is %d", t, l.peer, l.depth(), limit)
 	}
 }
@@ -90,6 +91,12 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 			l.dead = "namespace deleted"
 		}
 	}
+	revived := e.lapsed && !e.expiredAt(w.e.Now())
+	if revived && e.stored() {
+		l.revivedStored++
+	} else if revived && e.conn != "" {
+		l.revivedTransient++
+	}
 	switch {
 	case l.dead != "":
 		return
@@ -104,12 +111,10 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 	got := e.read || functions && e.conn != "" && e.sent
 	switch {
 	case got:
-	case functions && e.conn == "" && e.sent && (w.e.SetBack() || w.e.OwnPostsLookLater() || w.plan.cap > 0 && l.depth()+1 >= w.plan.cap):
-		// In a full mailbox the oldest that was posted counts as delivered. When the clock is
-		// set, what was heard before, or a post, seems to come after the post.
-		if e.msg != nil {
-			e.msg.lost = true
-		}
+	case functions && e.stored() && e.sent && w.makesRoom(t, e, w.ghost.members[l.owner]):
+		w.excuseLoss(e, excuseAtCap)
+	case functions && e.conn == "" && e.sent && w.misdated(e):
+		w.excuseLoss(e, excuseClock)
 	case saidOf(t) != nil && e.msg != nil && saidOf(t).msg == e.msg && !e.msg.accepted && w.mayRefuse(t):
 		// A handler has stored it and failed; now it is refused, as if it had not been.
 		e.msg.entries = slices.DeleteFunc(e.msg.entries, func(o *entry) bool { return o == e })
@@ -127,6 +132,13 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 	if functions && e.conn != "" && e.msg != nil && e.sent && !e.read {
 		// The limit of a front that cannot confirm: a live message may have been sent to a
 		// peer that was no more.
+		e.msg.lost = true
+	}
+}
+
+func (w *world) excuseLoss(e *entry, excuse string) {
+	w.e.Excuse(excuse)
+	if e.msg != nil {
 		e.msg.lost = true
 	}
 }
@@ -152,8 +164,8 @@ func (e *entry) describe() string {
 // What has expired may be counted or not.
 func (w *world) checkCounters(t *engine.Task, l *lane) {
 	m := w.ghost.members[l.owner]
-	if l.peer == nil || m == nil || m.lane != l.id || w.e.SetBack() {
-		return // a clock that is set back brings back to life what was not counted any more
+	if l.peer == nil || m == nil || m.lane != l.id || l.dead != "" {
+		return // (the lanes of a deleted namespace are emptied before their members go)
 	}
 	var stored, transient int64
 	expiredStored, expiredTransient := l.lateStored, l.lateTransient
@@ -170,10 +182,10 @@ func (w *world) checkCounters(t *engine.Task, l *lane) {
 			transient++
 		}
 	}
-	if m.n < stored || m.n > stored+expiredStored {
+	if m.n < stored-l.revivedStored || m.n > stored+expiredStored {
 		w.e.Violate(propCap, "%v: %v counts %d stored frames, there are %d (and %d expired)", t, l.peer, m.n, stored, expiredStored)
 	}
-	if m.tn < transient || m.tn > transient+expiredTransient {
+	if m.tn < transient-l.revivedTransient || m.tn > transient+expiredTransient {
 		w.e.Violate(propCap, "%v: %v counts %d transient frames, there are %d (and %d expired)", t, l.peer, m.tn, transient, expiredTransient)
 	}
 }

@@ -32,7 +32,12 @@ type line struct {
 	epoch int64
 	joins int
 	// joinedAt is when it joined last.
-	joinedAt time.Time
+	joinedAt       time.Time
+	admissionBegan time.Time
+	// peak is the highest that the relay's clock was before it was set, since the dial.
+	peak time.Time
+	// ownPostLooksLate says that the front may show a post to it as activity of the peer.
+	ownPostLooksLate bool
 	// reopened says that its mailbox has had to be emptied again.
 	reopened bool
 	view     map[*peer]bool // presence as this connection was told
@@ -69,19 +74,22 @@ type facts struct {
 	stored, posted    bool // what happened to the message of the frame
 	offline, refused  bool // PeerOffline, Error was answered
 	closedOwn         bool
-	stale             bool // a newer connection of the sender had spoken
-	sawFull, sawUnfit bool // at some step the recipient's lane was full; it could not be sent to
+	ended             bool
+	revoked           *lane // by the operator
+	stale             bool  // a newer connection of the sender had spoken
+	sawFull, sawUnfit bool  // at some step the recipient's lane was full; it could not be sent to
 	sawOffline        bool
 	sawUnauthorised   bool
 	sawClosedWindow   bool
 	sawNoGroup        bool
 	joined            bool // the record of its connection has a member, when it was last read
 
-	pairings  int                  // of its namespace, when the task began
-	denied    []*line              // open connections to which the front has denied it a post
-	touched   []*peer              // whose presence this task has changed
-	laneRead  map[string]time.Time // when a lane was last read
-	pushToken string               // of the member that a push job has read
+	pairings    int                  // of its namespace, when the task began
+	revocations int                  // the same
+	denied      []*line              // open connections to which the front has denied it a post
+	touched     []*peer              // whose presence this task has changed
+	laneRead    map[string]time.Time // when a lane was last read
+	pushToken   string               // of the member that a push job has read
 }
 
 // lineOf is the connection whose event a task handles; nil if it handles none.

@@ -66,6 +66,16 @@ func newMessage(id int, from, to *peer, live bool, size int) *message {
 	return m
 }
 
+// takeTurn gives m, which a handler sees for the first time, its place in the order. What the front
+// has swapped or dropped, the relay cannot put right: it has to keep the order of the queue.
+func (w *world) takeTurn(m *message) {
+	for _, o := range slices.Backward(w.messages) {
+		if o.sock == m.sock && o.to == m.to && o.begun == 0 && o.seq < m.seq {
+			o.seq, m.seq = m.seq, o.seq
+		}
+	}
+}
+
 // findMessage looks for a ciphertext within encoded bytes; nil if there is none.
 func (w *world) findMessage(b []byte) *message {
 	i := bytes.Index(b, []byte(payloadMark))

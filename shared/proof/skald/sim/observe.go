@@ -135,6 +135,9 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	if d.Mark != 0 && k != nil {
 		w.findEntry(t, k, d, taken)
 	}
+	if taken && k != nil {
+		w.datePost(t, k, k.marked[d.Mark])
+	}
 	own := sock != nil && sock == t.Socket
 	facts := factsOf(t)
 	if !taken && k != nil && sock.Open() {

@@ -31,6 +31,11 @@ type namespace struct {
 	windows []*pairingWindow
 	// pairings is how many clients were registered.
 	pairings int
+	// revocations is how many the operator has revoked.
+	revocations int
+	// suspended is what the operator has asked for last.
+	suspended, everSuspended bool
+	suspendFailed            bool // a call has ended without having done all
 }
 
 // pairingWindow is one window as peers see it; its state in the relay is the
@@ -65,10 +70,11 @@ type peer struct {
 	pairings int           // how often a phone was registered
 	heard    map[*peer]int // which pairing of each phone an agent has read of last
 
-	paired  bool // a phone believes to be
-	pushed  int  // step of the last push
-	cutOff  bool // it was removed while it was connected
-	refused int  // how often in a row it was not admitted
+	paired      bool // a phone believes to be
+	pushed      int  // step of the last push
+	pushRefused int  // step at which the queue has last refused the job of a push
+	cutOff      bool // it was removed while it was connected
+	refused     int  // how often in a row it was not admitted
 	// list is what an agent would authorise.
 	list map[*peer]bool
 

@@ -25,6 +25,7 @@ type plan struct {
 
 	pairing, revoking int  // weights of what peers do
 	expiry            bool // at the end, namespaces expire
+	operator          bool // disconnects, suspends and revokes
 }
 
 // drawPlan draws what a seed decides, and changes the engine's plan for some schedules.
@@ -71,7 +72,15 @@ func drawPlan(seed uint64, general *engine.Plan) plan {
 	return p
 }
 
+// drawLater draws what the oldest kept seeds did not have. It has a source of its own, so that
+// they keep their schedules without it.
+func (p *plan) drawLater(e *engine.Engine) {
+	r := rand.New(rand.NewPCG(e.Seed, 0x6c61746572))
+	e.DispatchConcurrently()
+	p.operator = r.IntN(3) == 0
+}
+
 func (p plan) String() string {
-	return fmt.Sprintf("%d namespace(s) with %d phone(s), cap %d, large %t, ttl %v, expiry %t",
-		p.namespaces, p.phones, p.cap, p.large, p.ttl, p.expiry)
+	return fmt.Sprintf("%d namespace(s) with %d phone(s), cap %d, large %t, ttl %v, expiry %t, operator %t",
+		p.namespaces, p.phones, p.cap, p.large, p.ttl, p.expiry, p.operator)
 }

@@ -14,6 +14,12 @@ import (
 // Received is a frame that a peer reads.
 func (w *world) Received(sock *engine.Socket, d engine.Frame) {
 	k := sock.Owner.(*line)
+	if d.GatewayError {
+		if !k.authed {
+			k.sock.HangUp() // its Auth may be lost, and no answer would come
+		}
+		return
+	}
 	e := k.marked[d.Mark]
 	if e != nil {
 		e.read = true
@@ -112,6 +118,7 @@ func (p *peer) gotMessage(k *line, f *skaldpb.Message) {
 		if newer := w.overtaker(m); newer == nil || !w.mayOvertake(m, newer) {
 			w.e.Violate(propOrder, "%v reads %v after #%d of the same sender", k, m, p.seen[m.from])
 		}
+		w.e.Excuse(excuseOvertake)
 		return
 	}
 	p.seen[m.from] = m.seq

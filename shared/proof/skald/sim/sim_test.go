@@ -11,6 +11,10 @@ func TestMain(m *testing.M) { engine.Main(m) }
 var suite = engine.Suite{
 	World: World, Dialect: "skald", Seeds: 1000, File: 100, Again: 60, Kept: kept,
 	Mutations: Mutations(), Budget: 3000,
+	// Each bound is at least twice the measured rate.
+	Excuses: map[string]int{
+		excuseAtCap: 60, excuseClock: 2, excuseNoJob: 2, excuseStale: 40, excuseClosed: 80, excusePastEnd: 80, excuseOvertake: 2,
+	},
 }
 
 func TestSimulation(t *testing.T) { suite.Simulate(t) }

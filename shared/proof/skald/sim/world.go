@@ -41,6 +41,7 @@ type world struct {
 	made      []instance
 	mishaps   int // faults that a handler has seen as an error
 	crashes   int
+	operated  int // how often the operator has acted
 	ghost     ghost
 	onMembers func(*engine.Task) // is called when a handler has read the members; see crossPairing
 	names     *strings.Replacer  // for traces
@@ -62,6 +63,9 @@ var (
 // World makes the world of one schedule.
 func World(e *engine.Engine) engine.World {
 	w := &world{e: e, plan: drawPlan(e.Seed, &e.Plan)}
+	if !e.Serial() {
+		w.plan.drawLater(e)
+	}
 	w.ghost.init(w)
 	w.build()
 	return w
@@ -149,6 +153,9 @@ func (w *world) Acts(add func(weight int, do func())) {
 			add(4, p.act)
 		}
 	}
+	if w.plan.operator && w.operated < operatorActs {
+		add(1, w.operate)
+	}
 }
 
 // Pass is seconds or minutes, or days in some schedules.
@@ -184,7 +191,8 @@ func (w *world) drawPass() time.Duration {
 }
 
 // ClockSet excuses notices: what waits for minutes at most may count as expired now.
-func (w *world) ClockSet(time.Time) {
+func (w *world) ClockSet(before time.Time) {
+	w.clockSet(before)
 	for _, k := range w.lines {
 		clear(k.want)
 	}
@@ -212,7 +220,10 @@ func (w *world) Began(t *engine.Task) {
 	if lineOf(t).unlucky && t.Attempt == 1 {
 		t.LoseAnswer()
 	}
-	f.pairings = lineOf(t).peer.space.pairings
+	if k := lineOf(t); k.joins == 0 {
+		k.admissionBegan = t.Begun
+	}
+	f.pairings, f.revocations = lineOf(t).peer.space.pairings, lineOf(t).peer.space.revocations
 	if k := lineOf(t); t.Attempt == 1 && k.joins > 0 {
 		k.handled++
 	}
@@ -220,6 +231,7 @@ func (w *world) Began(t *engine.Task) {
 		m.attempts++
 		if m.begun == 0 {
 			m.begun = w.e.Step
+			w.takeTurn(m)
 		}
 		m.ended = 0
 	}
@@ -242,7 +254,10 @@ func (w *world) Closing(t *engine.Task, k *engine.Socket) {
 // was not sent is lost with what it was to tell. What a front does not take waits in a
 // mailbox.
 func (w *world) Faulty(t *engine.Task, f engine.Fault) {
-	again := t.Redo()
+	if !f.Done && !f.Killed {
+		w.jobRefused(f)
+	}
+	again := t.Redo() && t.What != "call"
 	if f.Done && f.Killed && !again {
 		return // nobody is left
 	}
@@ -265,7 +280,10 @@ func (w *world) excuse(p *peer) {
 	}
 }
 
-func (w *world) TaskEnded(t *engine.Task) { w.checkEnd(t) }
+func (w *world) TaskEnded(t *engine.Task) {
+	factsOf(t).ended = true
+	w.checkEnd(t)
+}
 
 func (w *world) Crashed() {
 	w.crashes++

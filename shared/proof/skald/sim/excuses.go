@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/shared/proof/engine"
+	"blindpost/shared/relay"
+)
+
+// The known limits by which a message or a push may be lost. Each has an exact condition here or at
+// its check, and a bound on how often it is needed in sim_test.go.
+const (
+	excuseAtCap    = "posted, and dropped from a full mailbox"
+	excuseClock    = "posted, and confirmed by a clock that was set"
+	excuseNoJob    = "the queue refused the job of a push"
+	excuseStale    = "a newer connection of the sender had spoken"
+	excuseClosed   = "the relay had ended the connection of the sender"
+	excusePastEnd  = "the end of the connection overtook the frame"
+	excuseOvertake = "two connections of a sender were handled at once"
+)
+
+// makesRoom reports whether a task may drop e, which was posted: it stores a message for the same
+// mailbox and has found that full. m is the recipient after the drop.
+func (w *world) makesRoom(t *engine.Task, e *entry, m *member) bool {
+	s := saidOf(t)
+	return s != nil && s.msg != nil && !s.msg.live && s.msg.to == e.lane.peer && s.msg != e.msg &&
+		factsOf(t).sawFull && m != nil && m.n+1 >= w.plan.cap
+}
+
+// misdated reports whether a clock that was set can make a sign of life seem later than the post
+// of e, although it is none.
+func (w *world) misdated(e *entry) bool {
+	return e.misdated || slices.ContainsFunc(w.lines, func(k *line) bool {
+		return k.ownPostLooksLate && slices.Contains(e.handed, k.sock.ID)
+	})
+}
+
+// datePost notes what the clock has done around a post to k. e is its entry, if it has one.
+func (w *world) datePost(t *engine.Task, k *line, e *entry) {
+	if w.e.OwnPostsLookLater() && w.e.SetSince(t.Start) {
+		k.ownPostLooksLate = true // the handler has noted the time of this post before
+	}
+	if e != nil {
+		e.misdated = e.misdated || k.peak.After(w.e.Now())
+		e.posters = append(e.posters, t)
+	}
+}
+
+// clockSet notes what has expired by the clock as it was, and what is misdated from now on.
+func (w *world) clockSet(before time.Time) {
+	for _, k := range w.lines {
+		k.peak = later(k.peak, before)
+	}
+	atWork := func(t *engine.Task) bool { return !factsOf(t).ended }
+	for _, e := range w.ghost.entries {
+		e.lapsed = e.lapsed || e.expiredAt(before)
+		// The time of a post is noted after it.
+		e.misdated = e.misdated || w.e.Now().Before(before) && slices.ContainsFunc(e.posters, atWork)
+	}
+}
+
+// jobRefused notes for whom the queue has refused a push. The relay only logs that.
+func (w *world) jobRefused(f engine.Fault) {
+	for _, p := range w.peers {
+		if f.JobKind == relay.JobPush && strings.Contains(f.JobBody, p.ident.hex) {
+			p.pushRefused = w.e.Step
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package sim
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/proof/engine"
+	"blindpost/shared/queue"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+// planted is a fault that needs the world, so the histories cannot plant it as they do Mutations.
+type planted struct {
+	engine.Mutation
+	want string // in the failure
+}
+
+// findPlanted looks for each fault in schedules that are always the same.
+func findPlanted(t *testing.T, world func(*engine.Engine) engine.World, all []planted) {
+	for _, p := range all {
+		t.Run(p.Name, func(t *testing.T) {
+			rep := engine.Run(t, engine.Options{World: world, Start: 1, Seeds: suite.Budget, Mutation: &p.Mutation})
+			if f := rep.Failure; f == nil || !strings.Contains(f.Error(), p.want) {
+				t.Fatalf("after %d schedules the failure is %v, want one with %q", rep.Schedules, f, p.want)
+			}
+			t.Logf("%4d schedules: %v", rep.Schedules, rep.Failure)
+		})
+	}
+}
+
+func worldOf(e *engine.Engine) *world { return e.World().(*world) }
+
+// dropWhenPosted takes a stored frame out of its mailbox, with its count, when the front has taken it.
+func dropWhenPosted(when func(*engine.Engine, *line) bool) func(*engine.Engine, gateway.Front) gateway.Front {
+	return func(e *engine.Engine, next gateway.Front) gateway.Front {
+		return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+			out, err := next.Post(ctx, c, m)
+			k := worldOf(e).line(c)
+			if err != nil || out != gateway.Sent || m.Mark == 0 || m.Mark&marks != 0 || !when(e, k) {
+				return out, err
+			}
+			_ = e.Table().Transact(ctx, []table.Op{ // if it fails, the frame stays
+				{Action: table.Delete, Key: laneEntry(k.lane, int64(m.Mark)), Conds: []table.Cond{table.IfExists()}},
+				{Action: table.Update, Key: k.peer.key, Conds: []table.Cond{table.IfEqual("lane", table.String(k.lane))}, Add: map[string]int64{"n": -1}},
+			})
+			return out, nil
+		}}
+	}
+}
+
+func noPush(when func(*engine.Engine) bool) func(*engine.Engine, queue.Job) bool {
+	return func(e *engine.Engine, j queue.Job) bool { return j.Kind != relay.JobPush || !when(e) }
+}
+
+// Each of these faults shows only where the model knows a limit of the relay, and is not that limit.
+func TestExceptionsHideNoFault(t *testing.T) {
+	findPlanted(t, World, []planted{
+		{engine.Mutation{
+			Name:  "posted-is-delivered-at-cap-1",
+			Front: dropWhenPosted(func(e *engine.Engine, _ *line) bool { return worldOf(e).plan.cap == 1 }),
+		}, "has not been delivered"},
+		{engine.Mutation{
+			Name: "posted-is-delivered-after-set-back", Jumps: true,
+			Front: dropWhenPosted(func(e *engine.Engine, _ *line) bool { return e.SetBack() }),
+		}, "has not been delivered"},
+		{engine.Mutation{
+			Name: "no-cap-after-set-back", Jumps: true,
+			Table: func(e *engine.Engine, next table.Table) table.Table {
+				return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
+					if s := saidOf(engine.TaskOf(ctx)); e.SetBack() && s != nil && s.msg != nil && it.Attrs["n"].Num() >= worldOf(e).plan.cap {
+						it.Attrs["n"] = table.Number(worldOf(e).plan.cap - 1)
+					}
+					return it, err
+				}}
+			},
+		}, "the cap is"},
+		{engine.Mutation{
+			Name: "counted-twice-after-set-back", Jumps: true,
+			Table: func(e *engine.Engine, next table.Table) table.Table {
+				return onAppend(func(o table.Op) table.Op {
+					if e.SetBack() && o.Add["n"] == 1 && worldOf(e).plan.cap == 200 {
+						o.Add = map[string]int64{"n": 2}
+					}
+					return o
+				})(e, next)
+			},
+		}, "stored frames, there are"},
+		{engine.Mutation{Name: "no-wake-after-set-back", Jumps: true, Send: noPush((*engine.Engine).SetBack)}, propWake},
+		{engine.Mutation{Name: "no-wake-if-the-queue-may-fail", Send: noPush(func(e *engine.Engine) bool { return e.Plan.Faults.Queue > 0 })}, propWake},
+		{engine.Mutation{Name: "no-wake-if-answers-may-be-lost", Send: noPush(func(e *engine.Engine) bool { return e.Plan.Faults.Ambiguous > 0 })}, propWake},
+		{engine.Mutation{Name: "no-wake-if-tokens-may-be-refused", Send: noPush(func(e *engine.Engine) bool { return e.Plan.Faults.Refuse > 0 })}, propWake},
+		{engine.Mutation{
+			Name: "close-of-the-operator-is-a-sign-of-life",
+			Table: func(_ *engine.Engine, next table.Table) table.Table {
+				return &engine.MutantTable{Table: next, OnWrite: func(ctx context.Context, o table.Op) (table.Op, bool) {
+					return o, engine.TaskOf(ctx).What != "call" || !strings.HasPrefix(o.Key.Partition, connPrefix)
+				}}
+			},
+		}, "has not been delivered"},
+	})
+}
+
+// A relay that often loses the record of a sender closes that sender, which each single schedule
+// excuses. Only the bound shows it.
+func TestExcusesAreBounded(t *testing.T) {
+	m := engine.Mutation{Table: func(_ *engine.Engine, next table.Table) table.Table {
+		return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
+			task := engine.TaskOf(ctx)
+			if s := saidOf(task); s != nil && s.msg != nil && s.msg.id%4 == 1 && s.msg.attempts == 1 && !task.Socket.Attached() &&
+				k.Partition == connPrefix+string(task.Socket.ID) {
+				return table.Item{}, table.ErrNotFound
+			}
+			return it, err
+		}}
+	}}
+	rep := engine.Run(t, engine.Options{World: World, Start: 1, Seeds: 300, Mutation: &m})
+	if rep.Failure != nil {
+		t.Fatalf("a single schedule shows it, so this test says nothing about the bound: %v", rep.Failure)
+	}
+	if err := rep.CheckExcuses(suite.Excuses); err == nil || !strings.Contains(err.Error(), excuseClosed) {
+		t.Errorf("the bounds say %v about %v", err, rep.Excuses)
+	}
+}
