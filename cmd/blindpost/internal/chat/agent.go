@@ -2,7 +2,6 @@ package chat
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -32,6 +31,8 @@ type agentChat struct {
 	asked []question
 	// names are what the clients call their devices, fit to print.
 	names map[skaldclient.PublicKey]string
+	// cards are the approval cards with the digits that clients have yet to answer.
+	cards map[skaldclient.PublicKey]*card
 	// to is the client that gets the typed lines; zero for all clients.
 	to skaldclient.PublicKey
 }
@@ -46,17 +47,21 @@ type question struct {
 
 var _ party = (*agentChat)(nil)
 
+func newAgentChat() *agentChat {
+	return &agentChat{names: make(map[skaldclient.PublicKey]string), cards: make(map[skaldclient.PublicKey]*card)}
+}
+
 // RunAgent is `blindpost agent`.
 func RunAgent(ctx context.Context, e cli.Env, args []string) int {
-	a := &agentChat{names: make(map[skaldclient.PublicKey]string)}
+	a := newAgentChat()
 	f := a.flags(e)
 	if status, ok := f.parse(e, args); !ok {
 		return status
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s := terminal.NewScreen(e, "> ")
-	a.talk = newTalk(s, readLines(ctx, e.Stdin), f.stay)
+	a.talk = newTalk(ctx, e, f)
+	s := a.screen
 	a.party, a.relay = a, f.relay
 	a.commands = append(a.ownCommands(), a.commands...)
 	dial, err := f.dial(s)
@@ -69,7 +74,7 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	}
 	defer func() { _ = store.Close() }()
 	a.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
-		Config:    skaldclient.Config{Store: store, OnEvent: a.onEvent, Dial: dial},
+		Config:    a.config(store, dial),
 		URL:       f.relay,
 		PublicURL: a.publicURL,
 	})
@@ -129,39 +134,22 @@ func (a *agentChat) event(ctx context.Context, e skaldclient.Event) {
 }
 
 // say sends a line to all clients, or to the one that /to has chosen.
-func (a *agentChat) say(ctx context.Context, text string, live bool) (later []string) {
+func (a *agentChat) say(ctx context.Context, text string, live bool) {
 	to := a.allowed()
 	if a.to != (skaldclient.PublicKey{}) {
 		to = slices.DeleteFunc(to, func(p skaldclient.Peer) bool { return p.Key != a.to })
 	}
 	if len(to) == 0 {
-		a.screen.Warn("No client is paired, so this is not sent. /pair shows a pairing code.")
-		return nil
+		a.fail("No client is paired, so this is not sent. /pair shows a pairing code.")
 	}
 	for _, p := range to {
-		later = append(later, a.sayTo(ctx, p.Key, text, live)...)
+		a.sayTo(ctx, p.Key, text, live)
 	}
-	return later
 }
 
-// sayTo sends a line to one client, as the kind of message that Skald apps show
-// as a notification.
-func (a *agentChat) sayTo(ctx context.Context, to skaldclient.PublicKey, text string, live bool) (later []string) {
-	p, err := a.agent.NewPayload(skaldclient.KindNotification, notification{Title: "Blindpost", Body: unslash(text)})
-	if err == nil {
-		err = a.agent.Send(ctx, to, p, live)
-	}
-	if err != nil {
-		if a.sendFailed(err, a.who(to)) {
-			return []string{fmt.Sprintf("/to %d %s", a.number(to), text)}
-		}
-		return nil
-	}
-	a.sent = true
-	if !live && !a.online[to] {
-		a.screen.Note("%s is away: the relay keeps this, sealed.", terminal.Capital(a.who(to)))
-	}
-	return nil
+// sayTo sends a line to one client, as a notification.
+func (a *agentChat) sayTo(ctx context.Context, to skaldclient.PublicKey, text string, live bool) {
+	a.send(ctx, to, a.who(to), skaldclient.KindNotification, notification{Title: "Blindpost", Body: unslash(text)}, live)
 }
 
 // message shows a message, and answers the questions that apps ask by themselves.
@@ -176,6 +164,13 @@ func (a *agentChat) message(ctx context.Context, m skaldclient.Message) {
 		var h hello
 		if m.Payload.Decode(&h) == nil {
 			a.rename(m.From, terminal.SanitizeLine(h.Device.Name))
+			if c := a.cards[m.From]; c != nil && !c.announced && h.Device.showsDigits() {
+				delete(a.cards, m.From)
+			}
+		}
+	case skaldclient.KindApprovalResponse:
+		if !a.cardAnswered(ctx, m) {
+			a.received(m, from, payloadText(m.Payload))
 		}
 	case skaldclient.KindInboxRequest:
 		a.sendInbox(ctx, m.From)
@@ -200,22 +195,6 @@ func (a *agentChat) rename(key skaldclient.PublicKey, name string) {
 	}
 	a.screen.Note("%s is called %q.", terminal.Capital(a.who(key)), name)
 	a.names[key] = name
-}
-
-// sendInbox tells an app that the agent has no open questions. Apps ask after each
-// connection, and wait for the answer.
-func (a *agentChat) sendInbox(ctx context.Context, to skaldclient.PublicKey) {
-	p, err := a.agent.NewPayload(skaldclient.KindInboxUpdate, inbox{
-		Approvals:      []inboxItem{},
-		Clarifications: []inboxItem{},
-		Elicitations:   []inboxItem{},
-	})
-	if err == nil {
-		err = a.agent.Send(ctx, to, p, true)
-	}
-	if err != nil && !errors.Is(err, skaldclient.ErrNotConnected) {
-		a.screen.Warn("No answer to %s: %s.", a.who(to), explain(err))
-	}
 }
 
 // allowed are the clients that may take part.

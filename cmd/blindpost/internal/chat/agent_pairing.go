@@ -22,6 +22,7 @@ func (a *agentChat) ownCommands() []chatCommand {
 		{"deny", "N", "turn client N away; so does `n`", true, a.denyCommand},
 		{"revoke", "N", "take client N's permission back, and delete what waits for it at the relay", true, a.revoke},
 		{"digits", "N", "show the digits of client N again, to compare them with those that it shows", true, a.showDigits},
+		{"confirm", "N", "show the digits in the Skald app of client N, as an approval card", false, a.confirm},
 		{"forget", "N", "take client N off the list, if it has no permission; those after it get new numbers", true, a.forget},
 	}
 }
@@ -118,7 +119,7 @@ func (a *agentChat) ask() {
 		a.screen.Warn("Careful: client %d was %s before.", n, statusWords[q.Former])
 	}
 	a.screen.Print("Client %d wants in. Compare these digits with those that it shows:\n\n    %s\n\nAre they the same: y or n?", n, q.Fingerprint)
-	a.screen.Note("A Skald app shows no digits, only its key (Settings, My key), which begins with %.12s here. Let it in then, and write it a line: when the phone shows the line, its keys are right. Until then, believe nothing that comes from it.",
+	a.screen.Note("A Skald app shows no digits, only its key (Settings, My key), which begins with %.12s here. Let it in then, and keep the app open: when it shows an approval card with these digits, its keys are right. Until then, believe nothing that comes from it.",
 		q.Peer.Key.Hex())
 }
 
@@ -131,13 +132,17 @@ func (a *agentChat) answer(ctx context.Context, l line) bool {
 	q := a.asked[0]
 	n := a.number(q.Peer.Key)
 	text := strings.ToLower(strings.Join(strings.Fields(l.text), ""))
+	digits := strings.ReplaceAll(q.Fingerprint.String(), " ", "")
+	if !a.typed && !slices.Contains([]string{"y", "yes", "n", "no", digits}, text) {
+		a.failed++ // a pipe has meant it as a message
+	}
 	switch {
 	case l.at.Before(q.shown):
 		a.screen.Warn("You have typed that before you were asked this, so it does not count:")
 		a.ask()
 	case text == "n" || text == "no":
 		a.deny(ctx, q.Peer.Key)
-	case text == strings.ReplaceAll(q.Fingerprint.String(), " ", ""):
+	case text == digits:
 		a.allowCompared(ctx, q)
 	case q.changed:
 		a.screen.Warn("These are not the digits of client %d. Type all 30 as it shows them, or n.", n)
@@ -157,7 +162,11 @@ func (a *agentChat) decided(key skaldclient.PublicKey) {
 // allowCompared lets in a client whose digits the person has seen and called the same.
 func (a *agentChat) allowCompared(ctx context.Context, q question) {
 	a.allow(ctx, q.Peer.Key, func(ctx context.Context, key skaldclient.PublicKey) error {
-		return a.agent.Approve(ctx, key, q.Fingerprint)
+		err := a.agent.Approve(ctx, key, q.Fingerprint)
+		if !errors.Is(err, skaldclient.ErrFingerprint) {
+			a.openCard(key)
+		}
+		return err
 	})
 }
 
@@ -272,6 +281,7 @@ func (a *agentChat) clientThatIs(rest string, status skaldclient.Status, wrong s
 }
 
 func (a *agentChat) revokeKey(ctx context.Context, key skaldclient.PublicKey) {
+	delete(a.cards, key)
 	if a.to == key {
 		a.to = skaldclient.PublicKey{}
 	}
@@ -287,7 +297,7 @@ func (a *agentChat) client(number string) (skaldclient.Peer, bool) {
 	peers := a.agent.Peers()
 	n, err := strconv.Atoi(number)
 	if err != nil || n < 1 || n > len(peers) {
-		a.screen.Warn("Which client? Give its number: /clients lists them.")
+		a.mistake("Which client? Give its number: /clients lists them.")
 		return skaldclient.Peer{}, false
 	}
 	return peers[n-1], true
@@ -305,12 +315,12 @@ func (a *agentChat) sendTo(ctx context.Context, rest string) {
 	switch {
 	case !ok:
 	case p.Status != skaldclient.StatusAuthorized:
-		a.screen.Warn("%s gets nothing: it is %s.", terminal.Capital(a.who(p.Key)), statusWords[p.Status])
+		a.fail("%s gets nothing: it is %s.", terminal.Capital(a.who(p.Key)), statusWords[p.Status])
 	case text == "":
 		a.to = p.Key
 		a.screen.Note("What you type goes to %s only. /to all ends that.", a.who(p.Key))
 	default:
-		a.hold(a.sayTo(ctx, p.Key, strings.TrimSpace(text), false)...)
+		a.sayTo(ctx, p.Key, strings.TrimSpace(text), false)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
 
@@ -20,7 +19,7 @@ type asking struct {
 }
 
 func newAsking(t *testing.T, clients int) *asking {
-	k := &asking{t: t, agentChat: &agentChat{names: make(map[skaldclient.PublicKey]string)}}
+	k := &asking{t: t, agentChat: newAgentChat()}
 	state := skaldclient.State{Role: skaldclient.RoleAgent, Seed: skaldclient.Seed{1}}
 	for i := range clients {
 		key := skaldclient.PublicKey{byte(i + 1)}
@@ -35,7 +34,7 @@ func newAsking(t *testing.T, clients int) *asking {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k.talk = newTalk(terminal.NewScreen(cli.Env{Stdout: &k.printed, Stderr: &k.printed}, ""), nil, false)
+	k.talk = newTalk(t.Context(), cli.Env{Stdin: strings.NewReader(""), Stdout: &k.printed, Stderr: &k.printed}, new(chatFlags))
 	k.party, k.session = k.agentChat, k.agent
 	k.commands = append(k.ownCommands(), k.commands...)
 	return k

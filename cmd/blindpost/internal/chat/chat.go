@@ -4,9 +4,11 @@ package chat
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -16,6 +18,10 @@ type session interface {
 	// Run connects and stays connected until ctx ends.
 	Run(ctx context.Context) error
 	Presence(ctx context.Context) ([]skaldclient.PublicKey, error)
+	Acknowledged() bool
+	NewPayload(kind skaldclient.Kind, body any) (skaldclient.Payload, error)
+	Send(ctx context.Context, to skaldclient.PublicKey, p skaldclient.Payload, live bool) error
+	Submit(ctx context.Context, to skaldclient.PublicKey, p skaldclient.Payload) (*skaldclient.Receipt, error)
 }
 
 // party is the part of a chat in which an agent and a client differ. talk calls its
@@ -29,8 +35,8 @@ type party interface {
 	// refused tells the person about an attempt that failed, if it knows better than
 	// talk why, and reports whether it did.
 	refused(err error) bool
-	// say sends a line. Without a connection it returns the lines to enter later.
-	say(ctx context.Context, text string, live bool) (later []string)
+	// say sends a line.
+	say(ctx context.Context, text string, live bool)
 	// answer takes a line if a question is open.
 	answer(ctx context.Context, l line) bool
 	// who names a member.
@@ -52,60 +58,96 @@ type chatCommand struct {
 // talk is a chat: one loop that owns everything, fed by the lines that a person
 // types and by the events of the connection.
 type talk struct {
-	screen   *terminal.Screen
-	input    <-chan line
-	stay     bool
-	session  session
-	party    party
-	commands []chatCommand
+	screen *terminal.Screen
+	stdout *checkedWriter
+	input  <-chan line
+	// typed says that the input is a terminal.
+	typed          bool
+	stay           bool
+	connectTimeout time.Duration
+	session        session
+	party          party
+	commands       []chatCommand
 
-	events chan skaldclient.Event
+	// The library's handler sends to events, and returns when it has received from handled.
+	events  chan skaldclient.Event
+	handled chan struct{}
 	// alarm is when to call the party's tick, once; nil for never.
 	alarm <-chan time.Time
 	// linked says that there is a connection, as far as the events tell;
 	// linkedOnce that there was one before.
 	linked, linkedOnce bool
-	online             map[skaldclient.PublicKey]bool
+	// plain says that the connection lacks acknowledged delivery.
+	plain bool
+	// awaitsPermission says that the relay is there, and the agent has yet to let this client in.
+	awaitsPermission bool
+	online           map[skaldclient.PublicKey]bool
 	// failure is what was last said about a failed attempt.
 	failure string
-	// held are lines that wait for the connection.
-	held []string
 	// tried says that an attempt to connect has come to an end, good or bad.
 	tried bool
-	// sent says that something was sent on this connection.
+	// sent says that something without a receipt of the relay was sent on this connection.
 	sent bool
 	// quit says that the person wants to end; ended that the input has ended;
 	// leaving that the end has begun.
 	quit, ended, leaving bool
+
+	delivery
 }
 
-// Bounds of what a person waits for.
-const (
-	maxHeld      = 1000
-	askRelay     = 10 * time.Second
-	leaveTimeout = 3 * time.Second
-)
+// askRelay bounds how long a person waits for an answer of the relay.
+const askRelay = 10 * time.Second
 
-func newTalk(s *terminal.Screen, input <-chan line, stay bool) *talk {
-	t := &talk{
-		screen: s,
-		input:  input,
-		stay:   stay,
-		events: make(chan skaldclient.Event, 16),
-		online: make(map[skaldclient.PublicKey]bool),
+// checkedWriter remembers the first write that has failed.
+type checkedWriter struct {
+	w   io.Writer
+	err error
+}
+
+func (c *checkedWriter) Write(b []byte) (int, error) {
+	n, err := c.w.Write(b)
+	if c.err == nil {
+		c.err = err
 	}
+	return n, err
+}
+
+// newTalk reads the input until ctx ends.
+func newTalk(ctx context.Context, e cli.Env, f *chatFlags) *talk {
+	t := &talk{
+		stdout:         &checkedWriter{w: e.Stdout},
+		input:          readLines(ctx, e.Stdin),
+		stay:           f.stay,
+		connectTimeout: f.connectTimeout,
+		events:         make(chan skaldclient.Event),
+		handled:        make(chan struct{}),
+		online:         make(map[skaldclient.PublicKey]bool),
+	}
+	_, _, t.typed = terminal.Size(e.Stdin)
+	if _, _, shown := terminal.Size(e.Stdout); !shown { // a wrapper would hide a terminal from the screen
+		e.Stdout = t.stdout
+	}
+	t.screen = terminal.NewScreen(e, "> ")
 	t.commands = []chatCommand{
 		{"live", "TEXT", "send only to peers that are online; nothing waits at the relay", false, t.live},
 		{"who", "", "ask the relay who is online", false, t.listOnline},
 		{"help", "", "show this list", true, func(context.Context, string) { t.help() }},
-		{"quit", "", "end; so does Ctrl-C", true, func(context.Context, string) { t.quit = true }},
+		{"quit", "", "end; so does Ctrl-C", true, func(context.Context, string) { t.quit, t.input = true, nil }},
 	}
 	return t
 }
 
-// onEvent takes events from the connection. The loop takes them all, until the
-// session has ended: so a message is shown even while the chat ends.
-func (t *talk) onEvent(_ context.Context, e skaldclient.Event) { t.events <- e }
+// config is what the library needs to feed this chat.
+func (t *talk) config(store skaldclient.Store, dial skaldclient.DialOptions) skaldclient.Config {
+	return skaldclient.Config{Store: store, Dial: dial, OnEvent: t.onEvent, AtLeastOnce: true}
+}
+
+// onEvent returns when the loop has handled the event, so a message is acknowledged only after it
+// was written. The loop takes events until the session has ended.
+func (t *talk) onEvent(_ context.Context, e skaldclient.Event) {
+	t.events <- e
+	<-t.handled
+}
 
 // loop runs the chat and returns the exit status.
 func (t *talk) loop(ctx context.Context) int {
@@ -119,11 +161,16 @@ func (t *talk) loop(ctx context.Context) int {
 			t.leave(ctx)
 			stop()
 		}
+		giveUp := t.giveUpTimer()
+		input := t.input
+		if t.full() {
+			input = nil
+		}
 		if !t.leaving {
 			t.screen.Ready()
 		}
 		select {
-		case l, more := <-t.input:
+		case l, more := <-input:
 			if !more {
 				t.input, t.ended = nil, true
 				continue
@@ -132,32 +179,49 @@ func (t *talk) loop(ctx context.Context) int {
 			t.entered(ctx, l)
 		case e := <-t.events:
 			t.event(ctx, e)
+			if t.stdout.err != nil {
+				// The handler must never return: that would acknowledge a message that nobody has.
+				t.screen.Warn("Stopped, because the output cannot be written: %s.", explain(t.stdout.err))
+				t.summarize()
+				return 1
+			}
+			t.handled <- struct{}{}
+		case <-t.nextResult():
+			t.settle()
 		case <-t.alarm:
 			t.alarm = nil
 			t.party.tick(ctx)
+		case <-giveUp:
+			t.screen.Warn("Giving up after %v without the relay: %s.", t.connectTimeout, t.failure)
+			t.leaving, t.input = true, nil
+			stop()
 		case <-interrupted:
 			interrupted, t.leaving, t.input = nil, true, nil
 		case err := <-result:
-			for len(t.events) > 0 {
-				t.event(ctx, <-t.events)
-			}
 			return t.end(err)
 		}
 	}
 }
 
+// finishing says that the chat ends once nothing waits any more.
+func (t *talk) finishing() bool { return t.quit || t.ended && !t.stay }
+
+// mayLeave lets a person quit at once; a /quit in a pipe waits for the lines before it.
 func (t *talk) mayLeave() bool {
-	return !t.leaving && (t.quit || t.ended && !t.stay && t.tried && len(t.held) == 0)
+	if t.leaving || !t.finishing() {
+		return false
+	}
+	return t.quit && t.typed || t.waiting() == 0 && (t.tried || t.quit)
 }
 
-// leave waits until the relay has what was sent: it handles frames in order, so its
-// answer to one more request comes after them.
+// leave waits for the errors of what was sent without a receipt: the relay handles frames in
+// order, so its answer to one more request comes after them.
 func (t *talk) leave(ctx context.Context) {
 	t.leaving, t.input = true, nil
 	if !t.linked || !t.sent {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askRelay)
 	defer cancel()
 	if _, err := t.session.Presence(ctx); err != nil {
 		t.screen.Warn("The relay has not confirmed that it has everything: %s.", explain(err))
@@ -167,10 +231,8 @@ func (t *talk) leave(ctx context.Context) {
 func (t *talk) end(err error) int {
 	if err != nil {
 		t.party.ended(err)
-		return 1
 	}
-	if len(t.held) > 0 {
-		t.screen.Warn("Not sent, because there was no connection: %s.", terminal.Plural(len(t.held), "line"))
+	if ok := t.summarize(); !ok || err != nil {
 		return 1
 	}
 	if t.ended && !t.quit && !t.linkedOnce && t.failure != "" {
@@ -185,8 +247,13 @@ func (t *talk) end(err error) int {
 func (t *talk) entered(ctx context.Context, l line) {
 	text := strings.TrimSpace(l.text)
 	switch {
+	case l.err != nil:
+		if !t.stay { // under nohup the input is unreadable on purpose
+			t.fail("The input cannot be read: %s.", explain(l.err))
+		}
+		return
 	case l.tooLong:
-		t.screen.Warn("That line was too long and is not sent.")
+		t.fail("That line was too long and is not sent.")
 		return
 	case text == "":
 		return
@@ -202,7 +269,7 @@ func (t *talk) entered(ctx context.Context, l line) {
 func (t *talk) do(ctx context.Context, text string) {
 	name, rest, isCommand := cutCommand(text)
 	if !isCommand {
-		t.whenLinked(text, func() { t.hold(t.party.say(ctx, text, false)...) })
+		t.whenLinked(text, func() { t.party.say(ctx, text, false) })
 		return
 	}
 	for _, c := range t.commands {
@@ -216,7 +283,7 @@ func (t *talk) do(ctx context.Context, text string) {
 		}
 		return
 	}
-	t.screen.Warn("There is no command /%s. /help lists them; a second slash (//…) sends a line that begins with one.", terminal.Sanitize(name))
+	t.mistake("There is no command /%s. /help lists them; a second slash (//…) sends a line that begins with one.", terminal.Sanitize(name))
 }
 
 // cutCommand takes a command line apart. Two slashes are one slash of a text.
@@ -238,28 +305,12 @@ func (t *talk) whenLinked(text string, do func()) {
 	t.hold(text)
 }
 
-// hold keeps lines until there is a connection.
-func (t *talk) hold(lines ...string) {
-	for _, text := range lines {
-		if len(t.held) >= maxHeld {
-			t.screen.Warn("There is no connection, and too many lines wait for it: this one is not sent.")
-			return
-		}
-		t.held = append(t.held, text)
-		if len(t.held) == 1 {
-			t.screen.Note("No connection yet: this waits here until there is one.")
-		}
-	}
-}
-
 func (t *talk) live(ctx context.Context, rest string) {
 	if rest == "" {
 		t.screen.Warn("What shall I send? /live TEXT")
 		return
 	}
-	if later := t.party.say(ctx, rest, true); len(later) > 0 {
-		t.screen.Warn("The connection has just been lost: a live message does not wait, so it is not sent.")
-	}
+	t.party.say(ctx, rest, true)
 }
 
 func (t *talk) help() {

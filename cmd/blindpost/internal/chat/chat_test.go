@@ -309,7 +309,10 @@ func TestChatSaysThatAMailboxIsFull(t *testing.T) {
 	agent.enter("one is kept")
 	agent.expect("the relay keeps this")
 	agent.enter("two is not")
-	agent.expect("The recipient's mailbox at the relay is full")
+	agent.expect("Not sent to client 1 (phone): the recipient's mailbox at the relay is full")
+	agent.hangUp()
+	agent.ends(1)
+	agent.printed(1, "the relay keeps this")
 }
 
 func TestChatFlags(t *testing.T) {
@@ -318,10 +321,10 @@ func TestChatFlags(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			help := start(t, name, run, "--help")
 			help.ends(0)
-			for _, flag := range []string{"--relay", "--insecure", "--ca", "--state", "--stay"} {
+			for _, flag := range []string{"--relay", "--insecure", "--ca", "--state", "--stay", "--connect-timeout"} {
 				help.expect(flag)
 			}
-			for _, args := range [][]string{{"--nonsense"}, {"extra"}, {"--stay=perhaps"}} {
+			for _, args := range [][]string{{"--nonsense"}, {"extra"}, {"--stay=perhaps"}, {"--connect-timeout=-1s"}} {
 				wrong := start(t, name, run, args...)
 				wrong.ends(2)
 				wrong.expect("--help")

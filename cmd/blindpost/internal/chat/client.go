@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
 
@@ -33,6 +32,8 @@ type clientChat struct {
 
 	// paired says that this client has not introduced itself since it paired.
 	paired bool
+	// unsure says that the relay has not confirmed the pairing yet.
+	unsure bool
 	// knocking says that the agent has yet to allow this client, and that the person was
 	// told so at knockingSince.
 	knocking      bool
@@ -40,6 +41,17 @@ type clientChat struct {
 }
 
 var _ party = (*clientChat)(nil)
+
+// clientSession gives a client the methods of an agent. Its only recipient is the agent.
+type clientSession struct{ *skaldclient.Client }
+
+func (c clientSession) Send(ctx context.Context, _ skaldclient.PublicKey, p skaldclient.Payload, live bool) error {
+	return c.Client.Send(ctx, p, live)
+}
+
+func (c clientSession) Submit(ctx context.Context, _ skaldclient.PublicKey, p skaldclient.Payload) (*skaldclient.Receipt, error) {
+	return c.Client.Submit(ctx, p)
+}
 
 // RunClient is `blindpost client`.
 func RunClient(ctx context.Context, e cli.Env, args []string) int {
@@ -51,8 +63,8 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s := terminal.NewScreen(e, "> ")
-	c.talk = newTalk(s, readLines(ctx, e.Stdin), f.stay)
+	c.talk = newTalk(ctx, e, f)
+	s := c.screen
 	c.party, c.relay = c, f.relay
 	dial, err := f.dial(s)
 	if err != nil {
@@ -64,13 +76,13 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	}
 	defer func() { _ = store.Close() }()
 	c.client, err = skaldclient.NewClient(skaldclient.ClientConfig{
-		Config: skaldclient.Config{Store: store, OnEvent: c.onEvent, Dial: dial},
+		Config: c.config(store, dial),
 		URL:    f.relay,
 	})
 	if err != nil {
 		return chatFailed(s, err)
 	}
-	c.session = c.client
+	c.session = clientSession{c.client}
 	s.Note("Blindpost client\n  key        %s\n  state      %s", shownKey(c.client.Identity().PublicKey()), f.state)
 	if _, paired := c.client.Agent(); code != "" || !paired {
 		if status, ok := c.pair(ctx, code); !ok {
@@ -115,11 +127,15 @@ func (c *clientChat) tick(context.Context) {
 // connected introduces this client to an agent that has let it in.
 func (c *clientChat) connected(ctx context.Context) {
 	c.knocking = false
+	if c.unsure {
+		c.unsure = false
+		c.screen.Note("Paired.")
+	}
 	agent, _ := c.client.Agent()
 	if c.online[agent.Key] {
 		c.screen.Note("The agent is online.")
 	} else {
-		c.screen.Note("The agent is away: the relay keeps what you send, sealed.")
+		c.screen.Note("The agent is away: it gets later what the relay accepts.")
 	}
 	if c.paired || c.online[agent.Key] {
 		c.introduce(ctx)
@@ -131,7 +147,7 @@ func (c *clientChat) connected(ctx context.Context) {
 func (c *clientChat) introduce(ctx context.Context) {
 	p, err := c.client.NewPayload(skaldclient.KindHello, hello{deviceInfo{
 		Platform: "android", // Skald has no name for a terminal
-		Model:    "blindpost client",
+		Model:    clientModel,
 		Version:  cli.BuildInfo().Version,
 		Name:     c.name,
 	}})
@@ -160,26 +176,13 @@ func (c *clientChat) event(ctx context.Context, e skaldclient.Event) {
 }
 
 // say sends a line to the agent.
-func (c *clientChat) say(ctx context.Context, text string, live bool) (later []string) {
+func (c *clientChat) say(ctx context.Context, text string, live bool) {
 	if _, err := skaldclient.ParsePairingQR([]byte(text)); err == nil {
 		c.screen.Warn("That is a pairing code, and this client is paired already. To pair again: blindpost client --pair CODE")
-		return nil
+		return
 	}
-	p, err := c.client.NewPayload(kindChat, chatText{Text: unslash(text)})
-	if err == nil {
-		err = c.client.Send(ctx, p, live)
-	}
-	if err != nil {
-		if c.sendFailed(err, "the agent") {
-			return []string{text}
-		}
-		return nil
-	}
-	c.sent = true
-	if agent, _ := c.client.Agent(); !live && !c.online[agent.Key] {
-		c.screen.Note("The agent is away: the relay keeps this, sealed.")
-	}
-	return nil
+	agent, _ := c.client.Agent()
+	c.send(ctx, agent.Key, "the agent", kindChat, chatText{Text: unslash(text)}, live)
 }
 
 func (c *clientChat) answer(context.Context, line) bool { return false }

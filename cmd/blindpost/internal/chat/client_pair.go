@@ -101,11 +101,16 @@ func (c *clientChat) enteredCode(ctx context.Context) (skaldclient.PairingQR, er
 
 // pairWith pairs by a code, which the relay accepts once.
 func (c *clientChat) pairWith(ctx context.Context, qr skaldclient.PairingQR) error {
-	if err := c.client.Pair(ctx, qr); err != nil {
+	switch err := c.client.Pair(ctx, qr); {
+	case err == nil:
+		c.screen.Note("Paired.")
+	case errors.Is(err, skaldclient.ErrUnconfirmed) && ctx.Err() == nil:
+		c.unsure = true
+		c.screen.Warn("Not sure yet whether the pairing has worked: the relay's answer is missing. If the agent does not report this client, pair again with a new code: blindpost client --pair CODE")
+	default:
 		return err
 	}
 	c.paired = true
-	c.screen.Note("Paired.")
 	if c.relay == "" {
 		c.screen.Note("  relay      %s", terminal.Sanitize(qr.RelayURL))
 	}

@@ -34,8 +34,13 @@ func (t *talk) event(ctx context.Context, e skaldclient.Event) {
 		t.notePresence(e.Peer, false)
 		t.screen.Warn("Not delivered: %s is not online. (Without /live it would wait at the relay.)", t.party.who(e.Peer))
 	case skaldclient.Fault:
-		t.screen.Warn("%s.", terminal.Capital(explain(e.Err)))
+		t.fault(e.Err)
+	case skaldclient.Throttled:
+		t.throttle(e)
 	case skaldclient.Dropped:
+		if errors.Is(e.Err, skaldclient.ErrReplay) {
+			return // a relay repeats a message whose acknowledgement was lost
+		}
 		t.screen.Warn("A message from %s was refused: %s.", t.party.who(e.From), explain(e.Err))
 	case skaldclient.SealedMessage:
 		t.screen.Note("A message from %s came that cannot be read here.", t.party.who(e.From))
@@ -46,7 +51,7 @@ func (t *talk) event(ctx context.Context, e skaldclient.Event) {
 
 func (t *talk) connected(ctx context.Context) {
 	again := t.linkedOnce
-	t.tried = true
+	t.tried, t.awaitsPermission, t.plain = true, false, !t.session.Acknowledged()
 	t.linked, t.linkedOnce, t.sent, t.failure = true, true, false, ""
 	if again {
 		t.screen.Note("Connected again.")
@@ -55,17 +60,19 @@ func (t *talk) connected(ctx context.Context) {
 	}
 	t.learnPresence(ctx)
 	t.party.connected(ctx)
-	held := t.held
-	t.held = nil
-	for _, text := range held {
-		t.do(ctx, text)
-	}
+	t.release(ctx)
 }
 
 func (t *talk) disconnected(e skaldclient.Disconnected) {
+	for t.hasResult() { // while it is still known who was away
+		t.settle()
+	}
 	t.linked, t.tried = false, true
 	clear(t.online)
-	if e.Final || t.party.refused(e.Err) {
+	if e.Final {
+		return
+	}
+	if t.awaitsPermission = t.party.refused(e.Err); t.awaitsPermission {
 		return
 	}
 	why := explain(e.Err)
@@ -118,16 +125,6 @@ func (t *talk) listOnline(ctx context.Context, _ string) {
 		names = append(names, t.party.who(key))
 	}
 	t.screen.Print("Online: %s", strings.Join(names, ", "))
-}
-
-// sendFailed says why a message was not sent. It reports whether it is worth
-// sending again with the next connection.
-func (t *talk) sendFailed(err error, to string) (later bool) {
-	if errors.Is(err, skaldclient.ErrNotConnected) {
-		return true
-	}
-	t.screen.Warn("Not sent to %s: %s.", to, explain(err))
-	return false
 }
 
 // received shows a message.

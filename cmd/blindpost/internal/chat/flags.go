@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
@@ -29,6 +30,8 @@ type chatFlags struct {
 	ca       string
 	state    string
 	stay     bool
+
+	connectTimeout time.Duration
 }
 
 // newChatFlags makes the flags of a command. about is the first part of its
@@ -40,6 +43,8 @@ func newChatFlags(e cli.Env, command, about, relay, relayUsage string) *chatFlag
 	f.text(&f.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
 	f.text(&f.state, "state", stateFile(e, command), "`file` with identity, peers and counters; keep it to yourself")
 	f.yes(&f.stay, "stay", "go on when the input ends; without it, the end of the input ends the command")
+	f.DurationVar(&f.connectTimeout, "connect-timeout", time.Minute, "`time` that lines wait for an unreachable relay once the input has ended or is held up; 0 is for ever")
+	f.names = append(f.names, "connect-timeout")
 	return f
 }
 
@@ -62,6 +67,8 @@ func (f *chatFlags) parse(e cli.Env, args []string) (status int, ok bool) {
 		return 0, false
 	case err == nil && f.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", f.Arg(0))
+	case err == nil && f.connectTimeout < 0:
+		err = errors.New("--connect-timeout is negative")
 	case err == nil && f.state == "":
 		err = errors.New("there is no place for the state: name one with --state FILE")
 	}

@@ -18,6 +18,8 @@ type line struct {
 	text string
 	// tooLong says that the line was over maxLine; its text is lost.
 	tooLong bool
+	// err is why the input has ended early; such a line has no text.
+	err error
 	// at is when it was read: an answer counts for a question that was there before.
 	at time.Time
 }
@@ -61,6 +63,9 @@ func readLine(in *bufio.Reader) (line, error) {
 		}
 		if errors.Is(err, bufio.ErrBufferFull) {
 			continue
+		}
+		if err != nil && !errors.Is(err, io.EOF) {
+			return line{err: err}, err
 		}
 		if long {
 			return line{tooLong: true}, err

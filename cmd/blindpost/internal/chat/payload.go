@@ -38,6 +38,18 @@ type deviceInfo struct {
 	Name     string `json:"device_name,omitempty"`
 }
 
+// clientModel is the model in the hello of `blindpost client`.
+const clientModel = "blindpost client"
+
+// showsDigits reports whether a device is one of ours, which show the digits when they pair.
+func (d deviceInfo) showsDigits() bool { return d.Platform == "web" || d.Model == clientModel }
+
+// approvalResponse is the answer to an approval card.
+type approvalResponse struct {
+	RequestID string `json:"request_id"`
+	Decision  string `json:"decision"`
+}
+
 // inbox lists the open questions of an agent.
 type inbox struct {
 	Badge          int         `json:"badge"`
@@ -46,11 +58,15 @@ type inbox struct {
 	Elicitations   []inboxItem `json:"elicitations"`
 }
 
-// inboxItem is one question, with the parts that are shown here.
+// inboxItem is one question, with the parts that are shown here or that an approval must have.
 type inboxItem struct {
-	Summary  string `json:"summary,omitempty"`
-	Question string `json:"question,omitempty"`
-	Message  string `json:"message,omitempty"`
+	RequestID  string `json:"request_id,omitempty"`
+	CreatedAt  int64  `json:"created_at,omitempty"`
+	ToolName   string `json:"tool_name,omitempty"`
+	AgentLabel string `json:"agent_label,omitempty"`
+	Summary    string `json:"summary,omitempty"`
+	Question   string `json:"question,omitempty"`
+	Message    string `json:"message,omitempty"`
 }
 
 // unslash removes the first of two slashes, which marks a line that is no command.

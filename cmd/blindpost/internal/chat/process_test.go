@@ -105,6 +105,14 @@ func (p *process) ends(status int) {
 	}
 }
 
+// printed checks how often a text was printed so far.
+func (p *process) printed(times int, text string) {
+	p.t.Helper()
+	if n := strings.Count(p.out.all(), text); n != times {
+		p.t.Errorf("%s has printed %q %d times, want %d", p.name, text, n, times)
+	}
+}
+
 // hangUp ends the input.
 func (p *process) hangUp() { _ = p.keys.Close() }
 

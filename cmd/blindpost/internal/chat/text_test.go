@@ -88,7 +88,7 @@ func TestEveryRelayErrorHasWords(t *testing.T) {
 		skaldclient.CodePayloadTooLarge, skaldclient.CodeQueueFull, skaldclient.CodeBadRequest,
 	} {
 		words := explain(fmt.Errorf("wrapped: %w", &skaldclient.RelayError{Code: code, Message: "from the relay"}))
-		if words == "" || strings.Contains(words, "from the relay") || strings.Contains(words, code) {
+		if !strings.Contains(words, ` (the relay says "from the relay")`) || strings.Contains(words, code) {
 			t.Errorf("%s is explained as %q", code, words)
 		}
 	}
@@ -100,6 +100,7 @@ func TestExplain(t *testing.T) {
 		want string
 	}{
 		{&skaldclient.RelayError{Code: "new_code", Message: "\x1b[31mred"}, `relay error: "new_code"`},
+		{&skaldclient.RelayError{Code: skaldclient.CodeRateLimited, Message: "\x1b[2J\nBye.\u202e"}, `"\x1b[2J\nBye.\u202e"`},
 		{fmt.Errorf("dial: %w", syscall.ECONNREFUSED), "nothing listens"},
 		{fmt.Errorf("x: %w", skaldclient.ErrReplaced), "only one can be connected"},
 		{&skaldclient.CloseError{Code: gateway.CloseGoingAway}, "shutting down"},

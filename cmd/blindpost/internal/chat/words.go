@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"syscall"
@@ -23,7 +24,7 @@ var relayWords = map[string]string{
 	skaldclient.CodeUnauthorized:     "the agent has not allowed this client",
 	skaldclient.CodeNotFound:         "the relay does not know the recipient, or this namespace",
 	skaldclient.CodePairingClosed:    "the pairing code was used before, has expired, or was replaced by a newer one",
-	skaldclient.CodeRateLimited:      "too much at once: the relay limits messages per minute; the last one was not taken",
+	skaldclient.CodeRateLimited:      "refused for now",
 	skaldclient.CodePayloadTooLarge:  "the message is larger than the relay takes",
 	skaldclient.CodeQueueFull:        "the recipient's mailbox at the relay is full, so the message was not taken; there is room again when the recipient has connected",
 	skaldclient.CodeBadRequest:       "the relay cannot make sense of what we sent",
@@ -41,11 +42,11 @@ var errorWords = []struct {
 	{skaldclient.ErrUnexpectedClient, "the relay reports a client that no pairing code was open for; it was not let in and not kept"},
 	{skaldclient.ErrStale, "its date is more than a week off: the relay may have held it back"},
 	{skaldclient.ErrUnknownPeer, "there is no allowed client like that"},
-	{skaldclient.ErrReplay, "it came a second time"},
 	{skaldclient.ErrOpen, "it does not decrypt: it was changed on the way, or is not meant for us"},
 	{skaldclient.ErrFraming, "its content has an unknown form"},
 	{skaldclient.ErrPayload, "its content has an unknown form"},
 	{skaldclient.ErrTooLarge, "it is too long: at most 65,000 bytes wait at the relay, 524,000 go live"},
+	{skaldclient.ErrUnconfirmed, "a message was sent, and the relay has not said what became of it"},
 	{skaldclient.ErrSilent, "the relay does not answer any more"},
 	{skaldclient.ErrNotConnected, "there is no connection to the relay now"},
 	{skaldclient.ErrNotPaired, "this client is not paired with an agent"},
@@ -62,6 +63,10 @@ func explain(err error) string {
 	var relay *skaldclient.RelayError
 	if errors.As(err, &relay) {
 		if words, ok := relayWords[relay.Code]; ok {
+			// One code has many causes, and only the relay's text tells them apart.
+			if relay.Message != "" {
+				words += fmt.Sprintf(" (the relay says %q)", relay.Message)
+			}
 			return words
 		}
 	}

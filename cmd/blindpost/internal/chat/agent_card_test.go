@@ -1,0 +1,142 @@
+package chat
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	skaldclient "blindpost/shared/client/skald"
+)
+
+// app behaves as the open iOS app does: it asks for its inbox after each connection, ignores
+// notifications, and drops a list that lacks a required member.
+type app struct {
+	t       *testing.T
+	client  *skaldclient.Client
+	updates chan skaldclient.Payload
+}
+
+type approval struct {
+	RequestID  string `json:"request_id"`
+	CreatedAt  int64  `json:"created_at"`
+	ToolName   string `json:"tool_name"`
+	AgentLabel string `json:"agent_label"`
+	Summary    string `json:"summary"`
+}
+
+// pairApp pairs an app, which the person lets in. It returns the digits that the agent has shown.
+func (h *household) pairApp(agent *process, platform string) (a *app, shown string) {
+	t := h.t
+	qr, err := skaldclient.ParsePairingQR([]byte(agent.expect(`{"v":1,`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a = &app{t: t, updates: make(chan skaldclient.Payload, 16)}
+	store, err := skaldclient.OpenFileStore(h.dir + "/app.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.client, err = skaldclient.NewClient(skaldclient.ClientConfig{Config: skaldclient.Config{
+		Store: store, Dial: skaldclient.DialOptions{TLSConfig: h.tls()}, DisableAcks: true,
+		OnEvent: func(_ context.Context, e skaldclient.Event) {
+			switch e := e.(type) {
+			case skaldclient.Connected:
+				a.send(skaldclient.KindHello, hello{deviceInfo{Platform: platform, Name: "app"}}, false)
+				a.send(skaldclient.KindInboxRequest, struct{}{}, true)
+			case skaldclient.Message:
+				if e.Payload.Kind == skaldclient.KindInboxUpdate {
+					a.updates <- e.Payload
+				}
+			}
+		},
+	}})
+	if err == nil {
+		err = a.client.Pair(t.Context(), qr)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	agent.expect("Compare these digits")
+	shown = digits.FindString(agent.expect("    "))
+	agent.enter("y")
+	agent.expect("is in.")
+	ended := make(chan error)
+	go func() { ended <- a.client.Run(t.Context()) }()
+	t.Cleanup(func() { <-ended; _ = store.Close() })
+	return a, shown
+}
+
+func (a *app) send(kind skaldclient.Kind, body any, live bool) {
+	p, err := a.client.NewPayload(kind, body)
+	if err == nil {
+		err = a.client.Send(a.t.Context(), p, live)
+	}
+	if err != nil {
+		a.t.Error(err)
+	}
+}
+
+func (a *app) decide(id, decision string) {
+	a.send(skaldclient.KindApprovalResponse, map[string]string{"request_id": id, "decision": decision}, false)
+}
+
+// cards waits for the next list, which must have n approvals.
+func (a *app) cards(n int) []approval {
+	a.t.Helper()
+	var list struct {
+		Badge          *int       `json:"badge"`
+		Approvals      []approval `json:"approvals"`
+		Clarifications []any      `json:"clarifications"`
+	}
+	select {
+	case p := <-a.updates:
+		if err := p.Decode(&list); err != nil {
+			a.t.Fatal(err)
+		}
+	case <-time.After(patience):
+		a.t.Fatal("the app gets no list")
+	}
+	if list.Badge == nil || *list.Badge != n || list.Approvals == nil || len(list.Approvals) != n || list.Clarifications == nil {
+		a.t.Fatalf("the list is %+v, want %d approvals", list, n)
+	}
+	for _, c := range list.Approvals {
+		if c.RequestID == "" || c.CreatedAt == 0 || c.ToolName == "" || c.AgentLabel == "" || len(c.Summary) > 120 {
+			a.t.Fatalf("the app cannot show %+v", c)
+		}
+	}
+	return list.Approvals
+}
+
+func TestSkaldAppIsConfirmedByACard(t *testing.T) {
+	t.Parallel()
+	h := newHousehold(t)
+	agent := h.agent()
+	phone, shown := h.pairApp(agent, "ios")
+	first := phone.cards(1)[0]
+	if shown == "" || !strings.Contains(first.Summary, shown) {
+		t.Errorf("the card says %q, the agent %q", first.Summary, shown)
+	}
+	agent.expect("should now show an approval card")
+	agent.expect(shown)
+	phone.decide(first.RequestID, "approved")
+	agent.expect("has approved the card")
+	phone.cards(0)
+
+	t.Log("An old answer does not settle a new card, and a rejected card revokes.")
+	agent.enter("/confirm 1")
+	second := phone.cards(1)[0]
+	phone.decide(first.RequestID, "approved")
+	phone.decide(second.RequestID, "rejected")
+	agent.expect("has rejected the card")
+	agent.expect("is out")
+	agent.printed(1, "has approved the card")
+}
+
+// The page has shown the digits while it paired.
+func TestBrowserGetsNoCard(t *testing.T) {
+	t.Parallel()
+	h := newHousehold(t)
+	page, _ := h.pairApp(h.agent(), "web")
+	page.cards(0)
+}
