@@ -29,7 +29,7 @@ func declare(dialects []relay.Labels) declared {
 // The closed sets of label values. A value that is missing here is counted as "other".
 var (
 	classes   = newSet("stored", "live")
-	platforms = newSet("ios", "android")
+	platforms = newSet("ios", "android", "web")
 	pushKinds = newSet("content", "wake")
 
 	// refusals are why an upgrade is refused.
@@ -45,7 +45,7 @@ var (
 
 	// coreDrops are the rules by which the core drops a message.
 	coreDrops = []string{"expired", "revoked", "re-paired", "namespace_deleted", "purged",
-		"too_large_for_front", "connection_lost", "unconfirmed_at_cap"}
+		"too_large_for_front", "connection_lost", "unconfirmed_at_cap", "superseded"}
 
 	// pipeEnds are how pipes end.
 	pipeEnds = newSet("closed", "idle", "half_open", "mismatched")

@@ -31,7 +31,7 @@ func (h Hint) Wake(p Platform, token string, a Address) (Notification, error) {
 	switch h.App {
 	case Skald:
 		n.Payload, err = SkaldWake(p, h.Namespace, h.Text)
-		if p == IOS {
+		if p != Android {
 			// One alert for each agent on the screen. FCM keeps only four values for a phone,
 			// which may be paired with more agents.
 			n.Collapse = hex.EncodeToString(h.Namespace[:])

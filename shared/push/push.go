@@ -35,6 +35,7 @@ type Platform uint8
 const (
 	IOS     Platform = iota + 1 // APNs
 	Android                     // FCM
+	Web                         // a browser's push service; see PlatformOf
 )
 
 // String returns the name for logs and metrics.
@@ -44,6 +45,8 @@ func (p Platform) String() string {
 		return "ios"
 	case Android:
 		return "android"
+	case Web:
+		return "web"
 	}
 	return "unknown"
 }

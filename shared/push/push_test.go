@@ -47,7 +47,7 @@ func TestNames(t *testing.T) {
 		value fmt.Stringer
 		want  string
 	}{
-		{push.IOS, "ios"}, {push.Android, "android"}, {push.Platform(0), "unknown"}, {push.Platform(3), "unknown"},
+		{push.IOS, "ios"}, {push.Android, "android"}, {push.Platform(0), "unknown"}, {push.Web, "web"}, {push.Platform(4), "unknown"},
 		{push.Content, "content"}, {push.Wake, "wake"}, {push.Kind(0), "unknown"}, {push.Kind(3), "unknown"},
 	}
 	for _, tt := range tests {

@@ -57,6 +57,11 @@ type SkaldMessage struct {
 //	{"fcmV1Message":{"message":{"data":{"ns":HEX,"from":HEX,"n":HEX,"c":BASE64},"android":{"priority":"high"}}}}
 //	{"fcmV1Message":{"message":{"data":{"ns":HEX,"wake":"true"},"android":{"priority":"high"}}}}
 //
+// For Web they are the plaintext, of at most MaxWebPayload bytes:
+//
+//	{"ns":HEX,"from":HEX,"n":HEX,"c":BASE64,"title":T,"body":B}
+//	{"ns":HEX,"wake":true,"title":T,"body":B}
+//
 // HEX is lowercase, BASE64 the standard alphabet with padding. T and B are JSON strings
 // with only the escapes that JSON requires (and U+2028 and U+2029, which package
 // encoding/json always escapes).
@@ -67,7 +72,7 @@ func SkaldPayload(p Platform, m SkaldMessage, text Text) ([]byte, Kind, error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		if len(payload) <= MaxPayload {
+		if len(payload) <= MaxPayload && (p != Web || len(payload) <= MaxWebPayload) {
 			return payload, Content, nil
 		}
 	}
@@ -104,6 +109,8 @@ func skaldPayload(p Platform, text Text, data any, kind Kind) ([]byte, error) {
 		return encode(apnsPayload{APS: a, D: data})
 	case Android:
 		return encode(fcmPayload{FCM: fcmV1{Message: fcmMessage{Data: data, Android: fcmAndroid{Priority: "high"}}}})
+	case Web:
+		return webPayload(text, data)
 	default:
 		return nil, fmt.Errorf("failed to build a push payload: unknown platform %d", p)
 	}

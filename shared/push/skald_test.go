@@ -132,7 +132,7 @@ func TestSkaldPayloadRefuses(t *testing.T) {
 		want     error
 	}{
 		{"no platform", 0, text, nil},
-		{"unknown platform", 3, text, nil},
+		{"unknown platform", 4, text, nil},
 		{"title too long", push.IOS, push.Text{Title: strings.Repeat("t", 257)}, push.ErrText},
 		{"body too long", push.Android, push.Text{Body: strings.Repeat("t", 257)}, push.ErrText},
 		{"title not UTF-8", push.IOS, push.Text{Title: "\xff"}, push.ErrText},

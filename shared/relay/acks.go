@@ -25,9 +25,10 @@ func (c *Conn) Acknowledges() bool { return c.acks }
 
 // Acknowledges reports whether the member is connected and acknowledges what it receives. The
 // attribute holds an epoch, so a join by a release that does not know it turns it off.
-func (m *Member) Acknowledges() bool {
-	return m.Conn != "" && m.Epoch > 0 && m.attrs[attrAcks].Num() == m.Epoch
-}
+func (m *Member) Acknowledges() bool { return m.Conn != "" && m.LastAcknowledged() }
+
+// LastAcknowledged reports whether the latest connection of the member, present or past, acknowledged.
+func (m *Member) LastAcknowledged() bool { return m.Epoch > 0 && m.attrs[attrAcks].Num() == m.Epoch }
 
 // AckOverdue is the number of the last frame that the member has failed to acknowledge in time on
 // its latest connection, 0 if there is none.

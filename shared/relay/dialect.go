@@ -130,6 +130,12 @@ const (
 	PurgeGroup    Purge = "namespace_deleted"
 )
 
+// Lifetimer is a Dialect whose groups do not all live equally long without a connection.
+type Lifetimer interface {
+	// Lifetime is that time for the group of a root, where usual is the dialect's own; 0 is for ever.
+	Lifetime(root *Member, usual time.Duration) time.Duration
+}
+
 // Resumer is a Dialect that a crash may stop in the middle of something about a whole group.
 type Resumer interface {
 	// Undone reports whether that may be so, by a member of the group as it was found after the

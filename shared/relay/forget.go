@@ -22,7 +22,7 @@ func (r *Relay) ForgetTokens(ctx context.Context, ms ...*Member) {
 		return
 	}
 	for _, m := range ms {
-		if m.Token == "" {
+		if m.Token == "" || push.IsSubscription(m.Token) {
 			continue
 		}
 		b := jobBody{Group: m.Group, Member: m.Key, Token: m.Token, Platform: push.Platform(m.Platform)}

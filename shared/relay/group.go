@@ -20,6 +20,9 @@ func GroupItem(group, name string) table.Key {
 // expire: it would be back without the suspension.
 func (r *Relay) Expired(ctx context.Context, root *Member, ttl time.Duration) (bool, time.Time, error) {
 	now := r.now()
+	if d, ok := r.dialectOfGroup(root.Group).(Lifetimer); ok {
+		ttl = d.Lifetime(root, ttl)
+	}
 	if ttl <= 0 || root.Suspended {
 		return false, now.Add(24 * time.Hour), nil
 	}

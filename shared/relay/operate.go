@@ -75,7 +75,7 @@ func (m *Member) Peer() Peer {
 		p.Seen = m.Seen
 	}
 	if m.Token != "" {
-		p.Push = push.Platform(m.Platform).String()
+		p.Push = push.PlatformOf(m.Token, push.Platform(m.Platform)).String()
 	}
 	return p
 }

@@ -176,17 +176,56 @@ func (r *Relay) pushFor(ctx context.Context, b jobBody) (*Member, push.Notificat
 		return nil, push.Notification{}, err
 	}
 	n.TokenAt = m.TokenAt
-	if b.Tries >= contentTries || push.WakesOnly(r.pusher, n.Platform) {
+	if b.Tries >= contentTries || push.WakesOnly(r.senderOf(n), n.Platform) {
 		n, err = n.AsWake()
 	}
 	return m, n, err
 }
 
-// send sends a push, and again later if it fails.
-func (r *Relay) send(ctx context.Context, m *Member, n push.Notification, b jobBody) error {
-	err := r.pusher.Send(ctx, n)
+// WebPush is the sender of Web Push, nil if that is off.
+func (r *Relay) WebPush() push.WebSender { return r.web }
+
+// senderOf keeps a subscription, which holds a browser's keys, away from APNs, FCM, SNS and gateways.
+func (r *Relay) senderOf(n push.Notification) push.Sender {
+	switch {
+	case !push.IsSubscription(n.Token):
+		return r.pusher
+	case r.web == nil:
+		return push.ByPlatform(nil)
+	}
+	return r.web
+}
+
+func (r *Relay) attemptPush(ctx context.Context, m *Member, n push.Notification) error {
+	err := r.senderOf(n).Send(ctx, n)
 	r.observe.Pushed(n, err)
 	r.Trace(ctx, Trace{Group: m.Group, To: m.Key, What: TrailPushed, Why: push.ResultOf(err)})
+	return err
+}
+
+// PushNow tries a push to a member once, for at most limit. The error is meant for that member.
+func (r *Relay) PushNow(ctx context.Context, m *Member, n push.Notification, limit time.Duration) error {
+	short, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := r.attemptPush(short, m, n)
+	switch f, failed := errors.AsType[*push.Failure](err); {
+	case err == nil || errors.Is(err, push.ErrNotConfigured):
+		return err
+	case failed:
+		return errors.New(f.Provider + ": " + f.Reason)
+	case errors.Is(err, push.ErrTokenGone):
+		_ = r.forgetToken(ctx, m) // else the next push does
+		return push.ErrTokenGone
+	case short.Err() != nil:
+		return errors.New("the push service has not answered in time")
+	}
+	r.tellPush(ctx, n, err)
+	return errors.New("the relay has failed; its log says why")
+}
+
+// send sends a push, and again later if it fails.
+func (r *Relay) send(ctx context.Context, m *Member, n push.Notification, b jobBody) error {
+	err := r.attemptPush(ctx, m, n)
 	switch {
 	case err == nil:
 		r.noteWoken(ctx, m, b)

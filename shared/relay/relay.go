@@ -31,7 +31,9 @@ type Options struct {
 	Queue  queue.Queue
 	Front  gateway.Front
 	Pusher push.Sender
-	Log    *slog.Logger
+	// WebPush sends to the subscriptions of browsers; nil turns that off.
+	WebPush push.WebSender
+	Log     *slog.Logger
 	// Now, Random and NewID are the sources of time, of secrets and of ids.
 	Now    func() time.Time
 	Random io.Reader
@@ -76,6 +78,7 @@ type Relay struct {
 	queue         queue.Queue
 	front         gateway.Front
 	pusher        push.Sender
+	web           push.WebSender
 	log           *slog.Logger
 	now           func() time.Time
 	random        io.Reader
@@ -120,7 +123,7 @@ const maxTries = 64
 // New makes a relay without dialects; see Use.
 func New(o Options) *Relay {
 	r := &Relay{
-		table: o.Table, queue: o.Queue, front: o.Front, pusher: o.Pusher, log: o.Log,
+		table: o.Table, queue: o.Queue, front: o.Front, pusher: o.Pusher, web: o.WebPush, log: o.Log,
 		now: o.Now, random: o.Random, newID: o.NewID,
 		connRecordTTL: o.ConnRecordTTL, distributed: o.Distributed, computePerIP: o.ComputePerIP, space: o.Space,
 		locks: cmp.Or(o.Locks, defaultLocks), drainFrames: o.DrainFrames, sweepAtOnce: cmp.Or(o.SweepAtOnce, 1), trail: newTrail(o.Trail, o.Distributed, o.Now),

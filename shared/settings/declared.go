@@ -68,6 +68,7 @@ var (
 	MailboxCap         = declare(limits, count, "mailbox-cap", "200", "messages that wait for one recipient; 0: no limit")
 	MessageTTL         = declare(limits, duration, "message-ttl", "7d", "time that a message waits before it is dropped", within(moment, forever))
 	NamespaceTTL       = declare(limits, duration, "namespace-ttl", "7d", "time that a namespace lives without any connection; 0s: for ever", within("0s", forever))
+	PairedNamespaceTTL = declare(owning, duration, "paired-namespace-ttl", "90d", "time that a pairing of Blindpost's own agents (ask, agent, the Go library) lives without any connection; an explicit namespace-ttl wins", within("1s", forever))
 	ConnectionsPerIP   = declare(limits, count, "connections-per-ip", "30", "connections a minute from one address (IPv6: one /64); 0: no limit")
 	ConnectionsPerSite = declare(limits, count, "connections-per-site", "300", "connections a minute from one IPv6 /48, the most that one site gets; 0: no limit")
 	MessagesPerMinute  = declare(limits, count, "messages-per-minute", "60", "messages a minute on one connection; 0: no limit")
@@ -89,7 +90,11 @@ var (
 )
 
 var (
-	PushSilence = declare(waking, duration, "push-silence", "10s", "time after which a phone that seems connected, but does not answer the ping behind a stored message, gets a push; 0s: never. Only where the front sees pongs", within("0s", forever), readBy(Binary|Handlers|Stack), reloaded)
+	PushSilence = declare(waking, duration, "push-silence", "10s", "time after which a phone that seems connected, but does not acknowledge a stored message, gets a push; 0s: never. For published apps only where the front sees pongs", within("0s", forever), readBy(Binary|Handlers|Stack), reloaded)
+
+	WebPush        = declare(waking, boolean, "web-push", "true", "wake the web app by Web Push; needs no account, and the relay makes its own key", readBy(Binary|Handlers|Stack))
+	WebPushHosts   = declare(waking, hostPorts, "web-push-hosts", "", "push services that are allowed beside those of Chrome, Firefox, Safari and Edge, for example for UnifiedPush; they may have private addresses", readBy(Binary|Handlers|Stack))
+	WebPushSubject = declare(waking, contact, "web-push-subject", "mailto:relay@example.org", "whom a push service may contact about this relay", readBy(Binary|Handlers|Stack))
 
 	PushAPNsKeyFile     = declare(waking, file, "push-apns-key-file", "", "Apple's .p8 file with the key that signs pushes to iPhones; with it, the relay sends to APNs itself", readBy(Binary), secret)
 	PushAPNsKeyARN      = declare(waking, secretARN, "push-apns-key-arn", "", "that key in Secrets Manager; with it, the relay sends to APNs itself and not through SNS", readBy(Sweeper|Stack), secret)

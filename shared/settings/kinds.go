@@ -81,6 +81,17 @@ var (
 		u, err := url.Parse(s)
 		return s, err == nil && u.Scheme != "" && u.Host != "" && s == u.Scheme+"://"+u.Host
 	})
+	hostPorts = listOf("HOSTS", "hosts such as ntfy.example.org or 10.0.0.5:8443, separated by commas", func(s string) (string, bool) {
+		s = strings.ToLower(s)
+		u, err := url.Parse("https://" + s)
+		return s, err == nil && u.Host == s && u.Hostname() != "" && !strings.ContainsAny(s, "*;") && !strings.HasSuffix(s, ":")
+	})
+	// contact excludes the names that Apple's push service refuses.
+	contact = textOf("URL", "a mailto: or https: URL, at neither localhost nor a name that ends in .invalid", func(s string) bool {
+		u, err := url.Parse(strings.Replace(strings.ToLower(s), "mailto:", "mailto://", 1))
+		return err == nil && (u.Scheme == "https" || u.Scheme == "mailto" && u.User != nil) && strings.Contains(u.Hostname(), ".") &&
+			!strings.HasSuffix(u.Hostname(), ".invalid") && !strings.HasSuffix(u.Hostname(), ".localhost")
+	})
 	admissions = listOf("MODES", "open, ask or list, for one protocol as in skald=ask, separated by commas", func(s string) (string, bool) {
 		mode := s[strings.Index(s, "=")+1:]
 		return s, slices.Contains([]string{AdmissionOpen, AdmissionAsk, AdmissionList}, mode) &&

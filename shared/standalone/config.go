@@ -18,6 +18,7 @@ import (
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/metrics"
 	"blindpost/shared/push"
+	"blindpost/shared/push/webpush"
 	"blindpost/shared/relay"
 	"blindpost/shared/settings"
 )
@@ -36,6 +37,8 @@ type Config struct {
 	PushText push.Text
 	// Pusher sends pushes; by default none are sent.
 	Pusher push.Sender
+	// WebPush, if set, turns Web Push on. Its key is kept in the database.
+	WebPush *webpush.Options
 	// GatewayClients reads who may use this relay as a push gateway, see
 	// gateway.CheckClients. Without it, it is none.
 	GatewayClients func(ctx context.Context) ([]string, error)

@@ -31,6 +31,7 @@ import (
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/metrics"
 	pushgateway "blindpost/shared/push/gateway"
+	"blindpost/shared/push/webpush"
 	"blindpost/shared/queue"
 	"blindpost/shared/queue/local"
 	"blindpost/shared/relay"
@@ -57,7 +58,8 @@ type Node struct {
 	mem      *mem.Table
 	jobs     *local.Queue
 	pushes   *pushes
-	wakes    http.Handler // the push gateway, or nil
+	web      *webpush.Sender // nil if Web Push is off
+	wakes    http.Handler    // the push gateway, or nil
 	stop     context.CancelFunc
 	swept    chan struct{}
 	stopping atomic.Bool
@@ -136,6 +138,10 @@ func Open(cfg Config) (*Node, error) {
 	if cfg.Metrics != nil {
 		cfg.Metrics.Database(n.bolt)
 		o.Observer = cfg.Metrics.Relay()
+	}
+	if cfg.WebPush != nil {
+		n.web = webpush.New(o.Table, *cfg.WebPush)
+		o.WebPush = n.web
 	}
 	if cfg.WrapCore != nil {
 		cfg.WrapCore(&o)
@@ -301,6 +307,9 @@ func (n *Node) Shutdown(ctx context.Context, spread time.Duration) error {
 	n.stop()
 	<-n.swept
 	err = errors.Join(err, n.jobs.Close(ctx), n.pushes.own.Close(ctx))
+	if n.web != nil {
+		n.web.CloseIdle()
+	}
 	if err == nil && n.pushes.open.Load() == 0 {
 		err = n.markClean(ctx)
 	}

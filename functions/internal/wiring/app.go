@@ -80,7 +80,7 @@ func (a *App) newCore(t table.Table) (*core, error) {
 		Fronts: settings.Fronts.Of(a.values), NewRemote: a.frontClients(),
 	})
 	r := relay.New(relay.Options{
-		Table: t, Queue: a.queue, Front: front, Pusher: pusher, Log: a.backend.Log,
+		Table: t, Queue: a.queue, Front: front, Pusher: pusher, WebPush: a.webPush(t), Log: a.backend.Log,
 		Now: a.backend.Now, Random: a.backend.Random, NewID: a.backend.NewID,
 		Limits: relay.LimitsFrom(a.values), ConnRecordTTL: settings.ConnRecordTTL.Of(a.values), Distributed: true,
 		SweepAtOnce: sweepAtOnce, Trail: settings.Trail.Of(a.values),

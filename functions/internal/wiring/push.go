@@ -6,7 +6,9 @@ import (
 	"blindpost/shared/push"
 	"blindpost/shared/push/provider"
 	"blindpost/shared/push/sns"
+	"blindpost/shared/push/webpush"
 	"blindpost/shared/settings"
+	"blindpost/shared/table"
 )
 
 // pusher makes the senders: through SNS where there is a platform application, directly
@@ -28,6 +30,16 @@ func (a *App) pusher() (push.Sender, error) {
 		through[push.Android] = s
 	}
 	return through, nil
+}
+
+// webPush makes the sender of Web Push, nil if that is off.
+func (a *App) webPush(t table.Table) push.WebSender {
+	o := webpush.OptionsFrom(a.values)
+	if o == nil {
+		return nil
+	}
+	o.Now, o.RootCAs, o.Idle = a.backend.Now, a.backend.RootCAs, pushIdleTimeout
+	return webpush.New(t, *o)
 }
 
 // credential is a credential in Secrets Manager.

@@ -105,8 +105,8 @@ func (a *Agent) Send(ctx context.Context, client PublicKey, p Payload, live bool
 // Submit is Send for a stored message whose result the caller wants to know: see [Receipt.Wait]. A
 // refusal causes no [Fault]. Submit also works while there is no connection: the message is held for
 // the next one. It waits only while 256 messages or 4 MiB are held for this client.
-func (a *Agent) Submit(ctx context.Context, client PublicKey, p Payload) (*Receipt, error) {
-	return a.submit(ctx, client, p)
+func (a *Agent) Submit(ctx context.Context, client PublicKey, p Payload, options ...SubmitOption) (*Receipt, error) {
+	return a.submit(ctx, client, p, options)
 }
 
 // Fingerprint returns the fingerprint of a client with the keys that the relay has

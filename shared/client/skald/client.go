@@ -198,12 +198,12 @@ func (c *Client) Send(ctx context.Context, p Payload, live bool) error {
 }
 
 // Submit sends a stored message to the agent and returns its receipt, as [Agent.Submit] does.
-func (c *Client) Submit(ctx context.Context, p Payload) (*Receipt, error) {
+func (c *Client) Submit(ctx context.Context, p Payload, options ...SubmitOption) (*Receipt, error) {
 	agent, ok := c.Agent()
 	if !ok {
 		return nil, ErrNotPaired
 	}
-	return c.submit(ctx, agent.Key, p)
+	return c.submit(ctx, agent.Key, p, options)
 }
 
 func (c *Client) relayURL() string {

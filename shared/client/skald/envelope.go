@@ -87,6 +87,7 @@ func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
 			e := &skaldpb.Entry{Frame: o.frame}
 			if !o.live() {
 				o.inFlight, e.Id, e.After = true, o.id, after
+				e.Expendable = o.receipt != nil && o.receipt.expendable
 			}
 			f.add(o, e)
 			f.size += o.size + entryMargin

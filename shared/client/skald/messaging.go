@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -49,8 +50,8 @@ func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool, r
 }
 
 // submit is send for a stored message whose result the caller wants.
-func (m *member) submit(ctx context.Context, to PublicKey, p Payload) (*Receipt, error) {
-	r := &Receipt{m: m, done: make(chan struct{})}
+func (m *member) submit(ctx context.Context, to PublicKey, p Payload, options []SubmitOption) (*Receipt, error) {
+	r := &Receipt{m: m, expendable: slices.Contains(options, Expendable), done: make(chan struct{})}
 	if err := m.send(ctx, to, p, false, r); err != nil {
 		return nil, err
 	}

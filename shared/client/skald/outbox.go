@@ -79,7 +79,7 @@ func (b *outbox) add(o *outgoing, rand io.Reader) error {
 		if _, err := io.ReadFull(rand, seed); err != nil {
 			return fmt.Errorf("failed to draw a stream id: %w", err)
 		}
-		sum := sha256.Sum256(append(seed, o.frame.GetMessage().GetNonce()...))
+		sum := sha256.Sum256(slices.Concat(seed, o.frame.GetMessage().GetNonce()))
 		b.stream, b.queues = binary.BigEndian.Uint64(sum[:]), map[PublicKey]*sendQueue{}
 	}
 	b.lastID++

@@ -5,11 +5,20 @@ import (
 	"fmt"
 )
 
+// SubmitOption changes how the relay keeps a message.
+type SubmitOption int
+
+// Expendable marks a message that a newer one may replace. If the recipient's mailbox is full, the
+// relay drops this sender's oldest expendable message instead of refusing a new one, so a phone that
+// never connects still gets a push for each.
+const Expendable SubmitOption = 1
+
 // Receipt is the result of one stored message, see [Agent.Submit]. It is safe for concurrent use.
 type Receipt struct {
-	m    *member
-	done chan struct{}
-	err  error // set before done is closed
+	m          *member
+	expendable bool
+	done       chan struct{}
+	err        error // set before done is closed
 }
 
 // Done is closed when the result is known.
@@ -31,7 +40,8 @@ func (r *Receipt) Wait(ctx context.Context) error {
 		return r.err
 	default:
 	}
-	defer r.m.keepReading()()
+	done := r.m.keepReading()
+	defer done()
 	select {
 	case <-r.done:
 		return r.err

@@ -53,9 +53,9 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, a *skaldpb.Auth) (boo
 	}
 	switch role {
 	case roleAgent:
-		return d.authAgent(ctx, c, pub, a.GetAcks())
+		return d.authAgent(ctx, c, a)
 	case roleClient:
-		return d.authClient(ctx, c, a.GetClient(), a.GetAcks())
+		return d.authClient(ctx, c, a)
 	default:
 		return false, d.authPairing(ctx, c, a.GetPairing())
 	}
@@ -71,7 +71,8 @@ func claimedNamespace(a *skaldpb.Auth) []byte {
 
 // authAgent admits the owner of a namespace, which is created here if it does
 // not exist (section 4.1).
-func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, pub []byte, acks bool) (bool, error) {
+func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth) (bool, error) {
+	pub := auth.GetAgent().GetAgentEd25519Pub()
 	namespace := namespaceID(pub)
 	group, key := groupOf(namespace), hex.EncodeToString(pub)
 	release, err := d.core.Hold(ctx, group, key)
@@ -128,7 +129,7 @@ func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, pub []byte, acks
 		if root.Key != key {
 			return false, d.refuse(ctx, c, roleAgent, codeNotFound, "the namespace belongs to another key")
 		}
-		joined, err := d.core.Join(ctx, c, relay.Joining{Member: root, Acknowledges: acks})
+		joined, err := d.core.Join(ctx, c, relay.Joining{Member: root, Acknowledges: auth.GetAcks()})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an agent changed during its join") {
 			continue
 		}
@@ -141,7 +142,7 @@ func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, pub []byte, acks
 		if isNew {
 			d.core.Log().InfoContext(ctx, "namespace created", "namespace", relay.ShortGroup(group))
 		}
-		return true, d.welcome(ctx, c, namespace, root, joined)
+		return true, d.welcome(ctx, c, auth, root, joined)
 	}
 	return false, fmt.Errorf("failed to admit an agent: %w", table.ErrBusy)
 }
@@ -181,7 +182,8 @@ func (d *Dialect) createNamespace(ctx context.Context, group, key string) (*rela
 }
 
 // authClient admits an authorised client (section 4.3).
-func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, a *skaldpb.AuthClient, acks bool) (bool, error) {
+func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth) (bool, error) {
+	a := auth.GetClient()
 	if len(a.GetNamespaceId()) != keySize {
 		return false, d.refuse(ctx, c, roleClient, codeBadRequest, "a namespace id has 32 bytes")
 	}
@@ -220,7 +222,7 @@ func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, a *skaldpb.Auth
 			Conds:  []table.Cond{relay.IfState(stateAuthorised)},
 			Change: d.endpoint(a),
 
-			Acknowledges: acks,
+			Acknowledges: auth.GetAcks(),
 		})
 		if over, ok := errors.AsType[*relay.QuotaError](err); ok {
 			return false, d.refuse(ctx, c, roleClient, codeRateLimited, over.Error())
@@ -234,7 +236,7 @@ func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, a *skaldpb.Auth
 		if err != nil {
 			return false, err
 		}
-		return true, d.welcome(ctx, c, a.GetNamespaceId(), m, joined)
+		return true, d.welcome(ctx, c, auth, m, joined)
 	}
 	return false, fmt.Errorf("failed to admit a client: %w", table.ErrBusy)
 }
@@ -257,10 +259,13 @@ func (d *Dialect) namespace(ctx context.Context, group string) (*relay.Member, e
 // the agent the clients that are still pending, then the mailbox; then it opens the
 // connection to new traffic. The challenge is forgotten last: an Auth that is delivered
 // again after a crash before that is handled again, a later one is ignored.
-func (d *Dialect) welcome(ctx context.Context, c *relay.Conn, namespace []byte, self *relay.Member, joined relay.Joined) error {
+func (d *Dialect) welcome(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth, self *relay.Member, joined relay.Joined) error {
 	d.core.Observer().Authenticated(d.Name(), c.Role, "ok")
-	ok := authOk(namespace)
+	ok := authOk(claimedNamespace(auth))
 	ok.GetAuthOk().Acks = c.Acknowledges()
+	if err := d.answerWebPush(ctx, auth, ok.GetAuthOk()); err != nil {
+		return err
+	}
 	if err := d.reply(ctx, c, ok); err != nil {
 		return err
 	}
@@ -294,7 +299,7 @@ func (d *Dialect) endpoint(a interface {
 	GetDeviceToken() string
 	GetPlatform() skaldpb.Platform
 }) relay.MemberChange {
-	token, platform := a.GetDeviceToken(), int64(a.GetPlatform())
+	token, platform := d.usableToken(a.GetDeviceToken()), int64(a.GetPlatform())
 	if token == "" {
 		return relay.MemberChange{}
 	}

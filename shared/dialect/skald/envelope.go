@@ -39,8 +39,9 @@ func (d *Dialect) Numbered(f relay.Frame, number, after int64) relay.Frame {
 // handlers of the base protocol serve both: what they reply becomes its result.
 type entry struct {
 	result skaldpb.Result
-	// order is set for a stored message.
-	order *mailbox.Order
+	// order and expendable are set for a stored message.
+	order      *mailbox.Order
+	expendable bool
 	// closed says that the handler has closed the connection.
 	closed bool
 }
@@ -139,6 +140,9 @@ func (d *Dialect) handleEntry(ctx context.Context, c *relay.Conn, b *batch, in *
 	size := int64(proto.Size(f))
 	m := f.GetMessage()
 	if m == nil {
+		if f.GetPushTest() != nil {
+			return d.limited(ctx, c, func() error { return d.pushTest(ctx, c) })
+		}
 		b.decisive = b.decisive || f.GetPresenceRequest() == nil
 		_, err := d.command(ctx, c, f, size)
 		if r.Answer == nil {
@@ -155,6 +159,7 @@ func (d *Dialect) handleEntry(ctx context.Context, c *relay.Conn, b *batch, in *
 			return nil
 		}
 		e.order = &mailbox.Order{Stream: b.stream, ID: in.GetId(), After: in.GetAfter()}
+		e.expendable = in.GetExpendable()
 	}
 	if over := b.overBudget; over != nil {
 		r.Answer, r.Retry, r.RetryAfterMs = over.Answer, true, over.RetryAfterMs

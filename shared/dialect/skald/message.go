@@ -96,7 +96,7 @@ func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFram
 		return err
 	}
 	f.ProtoReflect().SetUnknown(nil) // a later version may know them as frames of the relay
-	f.Envelope, f.Ack, f.Results, f.Delivery = nil, 0, nil, nil
+	f.Envelope, f.Ack, f.Results, f.Delivery, f.PushTest = nil, 0, nil, nil, nil
 	frame, err := encode(f)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFram
 		Admit:  mayReceive,
 	}
 	if e != nil {
-		letter.Order = e.order
+		letter.Order, letter.Expendable = e.order, e.expendable
 	}
 	result, err := d.Send(ctx, letter)
 	if e != nil && (errors.Is(err, mailbox.ErrOutOfOrder) || err == nil && result == relay.Stale) {

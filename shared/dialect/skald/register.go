@@ -152,7 +152,7 @@ func (d *Dialect) registerOps(root, m *relay.Member, key, frame string, a *skald
 		Generation: root.Generation,
 		Role:       roleClient,
 		State:      statePending,
-		Token:      a.GetDeviceToken(),
+		Token:      d.usableToken(a.GetDeviceToken()),
 		TokenAt:    d.core.Now(),
 		Platform:   int64(a.GetPlatform()),
 		Attrs: map[string]table.Value{

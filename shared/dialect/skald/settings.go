@@ -11,7 +11,7 @@ func DefaultLimits() Limits { return LimitsFrom(settings.Defaults()) }
 
 // LimitsFrom reads the limits. CheckSettings has found that they make sense.
 func LimitsFrom(v settings.Values) Limits {
-	return Limits{
+	l := Limits{
 		MaxFrame:         settings.MaxFrame.Of(v),
 		MaxLiveFrame:     settings.MaxLiveFrame.Of(v),
 		ChallengeTimeout: settings.ChallengeTimeout.Of(v),
@@ -19,6 +19,10 @@ func LimitsFrom(v settings.Values) Limits {
 		PairingTTL:       settings.PairingTTL.Of(v),
 		PairingTTLMax:    settings.PairingTTLMax.Of(v),
 	}
+	if !v.IsSet(settings.NamespaceTTL) || l.NamespaceTTL != specNamespaceTTL { // any other value wins by itself
+		l.PairedNamespaceTTL = settings.PairedNamespaceTTL.Of(v)
+	}
+	return l
 }
 
 // CheckSettings finds limits that contradict each other.

@@ -52,6 +52,10 @@ type Limits struct {
 	ChallengeTimeout time.Duration
 	// NamespaceTTL is how long a namespace lives without any connection.
 	NamespaceTTL time.Duration
+	// PairedNamespaceTTL replaces the specification's seven days for a namespace in which a client has
+	// paired and whose agent uses acknowledged delivery. It is not used if it is 0, or if NamespaceTTL
+	// has another value.
+	PairedNamespaceTTL time.Duration
 	// PairingTTL is the length of the pairing window that PairingStart with ttl 0
 	// opens, PairingTTLMax the longest that it can ask for.
 	PairingTTL    time.Duration
@@ -90,6 +94,7 @@ var (
 	_ relay.Announcer = (*Dialect)(nil)
 	_ relay.Addresser = (*Dialect)(nil)
 	_ relay.Forgetter = (*Dialect)(nil)
+	_ relay.Lifetimer = (*Dialect)(nil)
 	_ relay.Resumer   = (*Dialect)(nil)
 )
 
@@ -118,6 +123,18 @@ func (d *Dialect) Serves(path string) bool { return path == Path }
 // SweepGroup deletes a namespace at the end of its life without connections (section 11).
 func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, error) {
 	return d.core.SweepMembers(ctx, group, d.lim().NamespaceTTL)
+}
+
+// specNamespaceTTL is what section 11 says.
+const specNamespaceTTL = 7 * 24 * time.Hour
+
+// Lifetime implements relay.Lifetimer. Our agents connect only while they have something to ask, so
+// a pairing has to outlast months without a connection.
+func (d *Dialect) Lifetime(agent *relay.Member, usual time.Duration) time.Duration {
+	if long := d.lim().PairedNamespaceTTL; long != 0 && usual == specNamespaceTTL && agent.LastAcknowledged() && agent.Attr(attrPaired).Num() != 0 {
+		return long
+	}
+	return usual
 }
 
 func groupOf(namespace []byte) string { return "skald/" + hex.EncodeToString(namespace) }

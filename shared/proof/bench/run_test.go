@@ -117,11 +117,11 @@ func (h *launcher) launch(ctx context.Context, plain bool, database string) (Rel
 	r := &localRelay{served: make(chan error, 1), usage: h.usage, dir: cfg.DataDir}
 	r.target.AelosSecret = []byte(secret)
 	if plain {
-		cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
+		cfg.Transport.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 	} else {
 		s := httptest.NewTLSServer(nil) // for its certificate
 		s.Close()
-		cfg.TLS = &tls.Config{Certificates: s.TLS.Certificates, SessionTicketsDisabled: h.noTickets}
+		cfg.Transport.TLS = &tls.Config{Certificates: s.TLS.Certificates, SessionTicketsDisabled: h.noTickets}
 		r.target.TLS = s.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
 		r.target.TLS.ServerName = "example.com"
 	}

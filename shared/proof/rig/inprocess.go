@@ -19,7 +19,7 @@ func InProcess(t *testing.T, cfg standalone.Config) *Relay {
 	cert := NewCertificate(t)
 	r := &Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: DataDir(t), Log: &Log{}}
 	cfg.DataDir = r.Dir
-	cfg.TLS = &tls.Config{Certificates: []tls.Certificate{cert.Pair}, NextProtos: []string{"http/1.1"}}
+	cfg.Transport.TLS = &tls.Config{Certificates: []tls.Certificate{cert.Pair}, NextProtos: []string{"http/1.1"}}
 	cfg.Log = slog.New(slog.NewJSONHandler(r.Log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	r.start = func(t *testing.T) {
 		t.Helper()

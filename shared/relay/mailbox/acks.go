@@ -34,9 +34,9 @@ const (
 	firstProbe = 10 * time.Second
 	// lastProbe bounds the doubling pause between probes.
 	lastProbe = 10 * time.Minute
-	// firstAckPage is how many entries an acknowledgement reads first: most cover one or two, and
+	// firstPage is how many entries a search from the oldest reads first: most need one or two, and
 	// DynamoDB charges for the payloads that a query reads.
-	firstAckPage = 8
+	firstPage = 8
 )
 
 var _ relay.AckKeeper = (*Mailbox)(nil)
@@ -163,7 +163,7 @@ func (b *Mailbox) Holds(ctx context.Context, m *relay.Member, seq int64) (bool, 
 // that waits for them. The caller holds the member.
 func (b *Mailbox) Acknowledge(ctx context.Context, c *relay.Conn, through int64) error {
 	var marks []uint64
-	for after, limit := int64(0), firstAckPage; after < through; limit = min(4*limit, paceFrames) {
+	for after, limit := int64(0), firstPage; after < through; limit = min(4*limit, paceFrames) {
 		entries, err := b.readLane(ctx, c.Lane(), after, limit)
 		if err != nil {
 			return err

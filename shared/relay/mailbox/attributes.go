@@ -24,14 +24,15 @@ const (
 
 // Attributes of an entry in a lane.
 const (
-	entFrame  = "f"  // the frame, or a part of it
-	entSender = "s"  // the key of the sending member
-	entAt     = "at" // when the entry was written, in Unix milliseconds
-	entText   = "t"  // 1 for a text frame
-	entConn   = "c"  // the connection that a transient entry is bound to
-	entEpoch  = "e"  // the epoch of that connection
-	entLive   = "l"  // 1 if the sender is told when the entry is dropped
-	entOwed   = "o"  // 1 in a notice that is owed
-	entFirst  = "p1" // 1 in the first half of a frame that takes two items
-	entSecond = "p2" // 1 in the second half
+	entFrame      = "f"  // the frame, or a part of it
+	entSender     = "s"  // the key of the sending member
+	entAt         = "at" // when the entry was written, in Unix milliseconds
+	entText       = "t"  // 1 for a text frame
+	entConn       = "c"  // the connection that a transient entry is bound to
+	entEpoch      = "e"  // the epoch of that connection
+	entLive       = "l"  // 1 if the sender is told when the entry is dropped
+	entOwed       = "o"  // 1 in a notice that is owed
+	entExpendable = "x"  // 1 in a stored frame that is expendable
+	entFirst      = "p1" // 1 in the first half of a frame that takes two items
+	entSecond     = "p2" // 1 in the second half
 )

@@ -54,7 +54,7 @@ func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
 	if i < 0 {
 		return false, nil
 	}
-	dropped, err := b.dropFull(ctx, m, marks[i])
+	dropped, err := b.dropFull(ctx, m, marks[i], "unconfirmed_at_cap")
 	if err != nil || !dropped {
 		return true, err
 	}
@@ -63,11 +63,11 @@ func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
 
 // dropFull drops one stored frame of a mailbox, on condition that it is as full as it was: others
 // make room at the same time. It reports whether the frame is gone.
-func (b *Mailbox) dropFull(ctx context.Context, m box, mark uint64) (bool, error) {
+func (b *Mailbox) dropFull(ctx context.Context, m box, mark uint64, rule string) (bool, error) {
 	ops := m.dropOps(mark, m.ifCount(attrStored, m.stored()))
 	err := b.core.Table().Transact(ctx, ops)
 	if err == nil {
-		b.dropped(ctx, m.Member, "unconfirmed_at_cap", 1)
+		b.dropped(ctx, m.Member, rule, 1)
 		return true, nil
 	}
 	if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: another handler made room") {

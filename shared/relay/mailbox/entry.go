@@ -48,6 +48,8 @@ type entry struct {
 	// owed says that it is a notice of the relay itself, which waits until it is confirmed,
 	// however long, and counts against no cap.
 	owed bool
+	// expendable: see Letter.
+	expendable bool
 	// pair says that the frame is in two items, of which seq is the second.
 	pair bool
 	// first says, in a Check only, that it is the first half of such a frame.
@@ -125,6 +127,9 @@ func (e *entry) putOp(lane string, seq int64, data []byte, part string, now time
 	if e.live {
 		set[entLive] = table.Number(1)
 	}
+	if e.expendable {
+		set[entExpendable] = table.Number(1)
+	}
 	op := table.Op{
 		Action:  table.Put,
 		Key:     laneKey(lane, seq),
@@ -151,6 +156,8 @@ func entryFrom(it table.Item) (*entry, error) {
 		epoch:  it.Attrs[entEpoch].Num(),
 		live:   it.Attrs[entLive].Num() == 1,
 		owed:   it.Attrs[entOwed].Num() == 1,
+
+		expendable: it.Attrs[entExpendable].Num() == 1,
 
 		written: time.UnixMilli(it.Attrs[entAt].Num()),
 		expires: it.Expires,

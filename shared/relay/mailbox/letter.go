@@ -16,6 +16,8 @@ type Letter struct {
 	Admit func(*relay.Member) bool
 	// Order is set for a stored letter that its sender may send again.
 	Order *Order
+	// Expendable lets a stored letter take the place of its sender's oldest expendable one in a full mailbox.
+	Expendable bool
 
 	self  *relay.Member // who sends
 	quota relay.Quota

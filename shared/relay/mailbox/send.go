@@ -172,6 +172,9 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 			if err == nil && !again {
 				again, err = b.letGo(ctx, m)
 			}
+			if err == nil && !again {
+				again, err = b.supersede(ctx, m, l)
+			}
 			if err != nil {
 				return box{}, nil, "", err
 			}
@@ -189,7 +192,7 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 			}
 			continue
 		}
-		e := &entry{frame: l.Frame, sender: l.Sender.Member}
+		e := &entry{frame: l.Frame, sender: l.Sender.Member, expendable: l.Expendable}
 		if err = b.core.RoomFor(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
 			err = b.append(ctx, m, e, l)
 		}

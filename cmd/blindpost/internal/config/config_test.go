@@ -149,6 +149,10 @@ agentknock-recovery-ttl: 8h
 agentknock-pairing-ttl: 9m
 push-wake-interval: 10s
 push-silence: 11s
+paired-namespace-ttl: 91d
+web-push: false
+web-push-hosts: [ntfy.example.org, "10.0.0.5:8443"]
+web-push-subject: mailto:me@relay.example
 lambda: http://127.0.0.1:3001
 lambda-region: eu-west-3
 lambda-connect: c

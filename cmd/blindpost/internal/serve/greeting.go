@@ -32,8 +32,13 @@ func greet(w io.Writer, v settings.Values, b cli.Build, listening net.Addr, p pr
 		on = append(on, "Aelos")
 	}
 	protocols := on
+	if settings.WebPush.Of(v) {
+		on = append(on, "Web Push")
+	} else {
+		off = append(off, "Web Push (--web-push)")
+	}
 	if len(p.ByPlatform) == 0 {
-		off = append(off, "push: nobody wakes a phone (--push-gateway, or the keys of its app)")
+		off = append(off, "push to native apps (--push-gateway, or the keys of the app)")
 	} else {
 		on = append(on, "push through "+p.Describe())
 	}

@@ -99,7 +99,7 @@ func TestFirstStart(t *testing.T) {
 				t.Fatalf("the greeting is %q", said)
 			}
 			for i, want := range []string{
-				"Blindpost ", "  Listens   127.0.0.1:", "  Data      ", "  Next      open https://localhost:", "  On        Skald, Agentknock, for everybody who finds it (--admission", "  Off       Aelos ",
+				"Blindpost ", "  Listens   127.0.0.1:", "  Data      ", "  Next      open https://localhost:", "  On        Skald, Agentknock, Web Push, for everybody who finds it (--admission", "  Off       Aelos ",
 			} {
 				if got := said[len(said)-6+i]; !strings.HasPrefix(got, want) {
 					t.Errorf("line %d of the greeting is %q, it should begin with %q", i+1, got, want)
@@ -121,7 +121,7 @@ func TestGreeting(t *testing.T) {
 	greet(&b, v, cli.Build{Version: "v1"}, &net.TCPAddr{Port: 443}, config.PushProviders(v, config.NewLog(&b, v)))
 	for _, want := range []string{
 		"wss://relay.example:443/v1/ws", "blindpost agent --relay wss://relay.example:443/v1/ws, and then blindpost client\n",
-		"Skald, Agentknock, Aelos, push through iPhones: ", "metrics are off (--metrics-listen)", "  Off       a phone in the browser (--try)\n",
+		"Skald, Agentknock, Aelos, Web Push, push through iPhones: ", "metrics are off (--metrics-listen)", "  Off       a phone in the browser (--try)\n",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the greeting is\n%s\nit should have %q", b.String(), want)

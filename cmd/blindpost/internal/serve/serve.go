@@ -26,6 +26,7 @@ import (
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/metrics"
 	"blindpost/shared/push"
+	"blindpost/shared/push/webpush"
 	"blindpost/shared/relay"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/admin/page"
@@ -87,7 +88,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	cfg.Pusher = pushes
+	cfg.Pusher, cfg.WebPush = pushes, webpush.OptionsFrom(v)
 	cfg.WrapHTTP = tryPage(ctx, v, listener.Addr())
 	if clients != nil {
 		cfg.GatewayClients = clients.All
@@ -125,7 +126,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if greeting != nil {
 		greet(greeting, v, build, listener.Addr(), pushes)
 	} else {
-		tellPush(pushes, log)
+		tellPush(v, pushes, log)
 		log.Info("serving", "address", listener.Addr().String(), "version", build.Version,
 			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, listener.Addr()))
 	}

@@ -145,10 +145,11 @@ type RelayFrame struct {
 	//	*RelayFrame_PresenceEvent
 	//	*RelayFrame_Error
 	Frame         isRelayFrame_Frame `protobuf_oneof:"frame"`
-	Envelope      *Envelope          `protobuf:"bytes,1000,opt,name=envelope,proto3" json:"envelope,omitempty"` // to the relay
-	Ack           uint64             `protobuf:"varint,1001,opt,name=ack,proto3" json:"ack,omitempty"`          // to the relay, alone or beside an envelope: the last delivery handled
-	Results       *Results           `protobuf:"bytes,1002,opt,name=results,proto3" json:"results,omitempty"`   // from the relay
-	Delivery      *Delivery          `protobuf:"bytes,1003,opt,name=delivery,proto3" json:"delivery,omitempty"` // from the relay, alone or beside a frame
+	Envelope      *Envelope          `protobuf:"bytes,1000,opt,name=envelope,proto3" json:"envelope,omitempty"`                 // to the relay
+	Ack           uint64             `protobuf:"varint,1001,opt,name=ack,proto3" json:"ack,omitempty"`                          // to the relay, alone or beside an envelope: the last delivery handled
+	Results       *Results           `protobuf:"bytes,1002,opt,name=results,proto3" json:"results,omitempty"`                   // from the relay
+	Delivery      *Delivery          `protobuf:"bytes,1003,opt,name=delivery,proto3" json:"delivery,omitempty"`                 // from the relay, alone or beside a frame
+	PushTest      *PushTest          `protobuf:"bytes,1004,opt,name=push_test,json=pushTest,proto3" json:"push_test,omitempty"` // a command in an envelope, and its answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -367,6 +368,13 @@ func (x *RelayFrame) GetResults() *Results {
 func (x *RelayFrame) GetDelivery() *Delivery {
 	if x != nil {
 		return x.Delivery
+	}
+	return nil
+}
+
+func (x *RelayFrame) GetPushTest() *PushTest {
+	if x != nil {
+		return x.PushTest
 	}
 	return nil
 }
@@ -776,8 +784,9 @@ type Auth struct {
 	//	*Auth_Client
 	//	*Auth_Pairing
 	Role          isAuth_Role `protobuf_oneof:"role"`
-	Signature     []byte      `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"` // 64 bytes
-	Acks          bool        `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"`       // offers acknowledged delivery
+	Signature     []byte      `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`                // 64 bytes
+	Acks          bool        `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"`                      // offers acknowledged delivery
+	WebPush       bool        `protobuf:"varint,1001,opt,name=web_push,json=webPush,proto3" json:"web_push,omitempty"` // asks for the key to subscribe with
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -856,6 +865,13 @@ func (x *Auth) GetSignature() []byte {
 func (x *Auth) GetAcks() bool {
 	if x != nil {
 		return x.Acks
+	}
+	return false
+}
+
+func (x *Auth) GetWebPush() bool {
+	if x != nil {
+		return x.WebPush
 	}
 	return false
 }
@@ -1081,7 +1097,9 @@ func (x *AuthPairing) GetPlatform() Platform {
 type AuthOk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NamespaceId   []byte                 `protobuf:"bytes,1,opt,name=namespace_id,json=namespaceId,proto3" json:"namespace_id,omitempty"`
-	Acks          bool                   `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"` // acknowledged delivery is in force
+	Acks          bool                   `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"`                                      // acknowledged delivery is in force
+	WebPushKey    []byte                 `protobuf:"bytes,1001,opt,name=web_push_key,json=webPushKey,proto3" json:"web_push_key,omitempty"`       // the VAPID public key, 65 bytes; none if Web Push is off
+	WebPushError  string                 `protobuf:"bytes,1002,opt,name=web_push_error,json=webPushError,proto3" json:"web_push_error,omitempty"` // why the subscription in the Auth is not used
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1128,6 +1146,20 @@ func (x *AuthOk) GetAcks() bool {
 		return x.Acks
 	}
 	return false
+}
+
+func (x *AuthOk) GetWebPushKey() []byte {
+	if x != nil {
+		return x.WebPushKey
+	}
+	return nil
+}
+
+func (x *AuthOk) GetWebPushError() string {
+	if x != nil {
+		return x.WebPushError
+	}
+	return ""
 }
 
 type AuthError struct {
@@ -1614,9 +1646,10 @@ func (x *Envelope) GetEntries() []*Entry {
 
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Frame         *RelayFrame            `protobuf:"bytes,1,opt,name=frame,proto3" json:"frame,omitempty"`  // a Message or a command
-	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`       // of a stored message: grows within the stream, and stays when sent again
-	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"` // the id of the previous message to this recipient, if that has no result yet
+	Frame         *RelayFrame            `protobuf:"bytes,1,opt,name=frame,proto3" json:"frame,omitempty"`            // a Message or a command
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`                 // of a stored message: grows within the stream, and stays when sent again
+	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`           // the id of the previous message to this recipient, if that has no result yet
+	Expendable    bool                   `protobuf:"varint,4,opt,name=expendable,proto3" json:"expendable,omitempty"` // in a full mailbox it replaces, and may be replaced by, another one like it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1670,6 +1703,13 @@ func (x *Entry) GetAfter() uint64 {
 		return x.After
 	}
 	return 0
+}
+
+func (x *Entry) GetExpendable() bool {
+	if x != nil {
+		return x.Expendable
+	}
+	return false
 }
 
 type Results struct {
@@ -1836,11 +1876,47 @@ func (x *Delivery) GetAfter() uint64 {
 	return 0
 }
 
+type PushTest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PushTest) Reset() {
+	*x = PushTest{}
+	mi := &file_relay_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PushTest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PushTest) ProtoMessage() {}
+
+func (x *PushTest) ProtoReflect() protoreflect.Message {
+	mi := &file_relay_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PushTest.ProtoReflect.Descriptor instead.
+func (*PushTest) Descriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{26}
+}
+
 var File_relay_proto protoreflect.FileDescriptor
 
 const file_relay_proto_rawDesc = "" +
 	"\n" +
-	"\vrelay.proto\x12\x0eskald.relay.v2\"\x84\n" +
+	"\vrelay.proto\x12\x0eskald.relay.v2\"\xbc\n" +
 	"\n" +
 	"\n" +
 	"RelayFrame\x129\n" +
@@ -1866,7 +1942,8 @@ const file_relay_proto_rawDesc = "" +
 	"\benvelope\x18\xe8\a \x01(\v2\x18.skald.relay.v2.EnvelopeR\benvelope\x12\x11\n" +
 	"\x03ack\x18\xe9\a \x01(\x04R\x03ack\x122\n" +
 	"\aresults\x18\xea\a \x01(\v2\x17.skald.relay.v2.ResultsR\aresults\x125\n" +
-	"\bdelivery\x18\xeb\a \x01(\v2\x18.skald.relay.v2.DeliveryR\bdeliveryB\a\n" +
+	"\bdelivery\x18\xeb\a \x01(\v2\x18.skald.relay.v2.DeliveryR\bdelivery\x126\n" +
+	"\tpush_test\x18\xec\a \x01(\v2\x18.skald.relay.v2.PushTestR\bpushTestB\a\n" +
 	"\x05frameJ\x04\b\x12\x10\x13J\x04\b\x13\x10\x14\"g\n" +
 	"\aMessage\x12\x1e\n" +
 	"\n" +
@@ -1884,13 +1961,14 @@ const file_relay_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12.\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x16.skald.relay.v2.StatusR\x06status\"!\n" +
 	"\tChallenge\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xe3\x01\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xff\x01\n" +
 	"\x04Auth\x121\n" +
 	"\x05agent\x18\x01 \x01(\v2\x19.skald.relay.v2.AuthAgentH\x00R\x05agent\x124\n" +
 	"\x06client\x18\x02 \x01(\v2\x1a.skald.relay.v2.AuthClientH\x00R\x06client\x127\n" +
 	"\apairing\x18\x03 \x01(\v2\x1b.skald.relay.v2.AuthPairingH\x00R\apairing\x12\x1c\n" +
 	"\tsignature\x18\x04 \x01(\fR\tsignature\x12\x13\n" +
-	"\x04acks\x18\xe8\a \x01(\bR\x04acksB\x06\n" +
+	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12\x1a\n" +
+	"\bweb_push\x18\xe9\a \x01(\bR\awebPushB\x06\n" +
 	"\x04role\"7\n" +
 	"\tAuthAgent\x12*\n" +
 	"\x11agent_ed25519_pub\x18\x01 \x01(\fR\x0fagentEd25519Pub\"\xb6\x01\n" +
@@ -1906,10 +1984,13 @@ const file_relay_proto_rawDesc = "" +
 	"\x11client_x25519_pub\x18\x03 \x01(\fR\x0fclientX25519Pub\x12#\n" +
 	"\rpairing_token\x18\x04 \x01(\fR\fpairingToken\x12!\n" +
 	"\fdevice_token\x18\x05 \x01(\tR\vdeviceToken\x124\n" +
-	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"@\n" +
+	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"\x8a\x01\n" +
 	"\x06AuthOk\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\fR\vnamespaceId\x12\x13\n" +
-	"\x04acks\x18\xe8\a \x01(\bR\x04acks\"9\n" +
+	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12!\n" +
+	"\fweb_push_key\x18\xe9\a \x01(\fR\n" +
+	"webPushKey\x12%\n" +
+	"\x0eweb_push_error\x18\xea\a \x01(\tR\fwebPushError\"9\n" +
 	"\tAuthError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"%\n" +
@@ -1936,11 +2017,14 @@ const file_relay_proto_rawDesc = "" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x06R\x06stream\x12/\n" +
-	"\aentries\x18\x03 \x03(\v2\x15.skald.relay.v2.EntryR\aentries\"_\n" +
+	"\aentries\x18\x03 \x03(\v2\x15.skald.relay.v2.EntryR\aentries\"\x7f\n" +
 	"\x05Entry\x120\n" +
 	"\x05frame\x18\x01 \x01(\v2\x1a.skald.relay.v2.RelayFrameR\x05frame\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x04R\x05after\"W\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x1e\n" +
+	"\n" +
+	"expendable\x18\x04 \x01(\bR\n" +
+	"expendable\"W\n" +
 	"\aResults\x12\x1a\n" +
 	"\benvelope\x18\x01 \x01(\x04R\benvelope\x120\n" +
 	"\aresults\x18\x02 \x03(\v2\x16.skald.relay.v2.ResultR\aresults\"x\n" +
@@ -1950,7 +2034,9 @@ const file_relay_proto_rawDesc = "" +
 	"\x0eretry_after_ms\x18\x03 \x01(\rR\fretryAfterMs\"8\n" +
 	"\bDelivery\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\x04R\x05after*G\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\"\n" +
+	"\n" +
+	"\bPushTest*G\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATUS_ONLINE\x10\x01\x12\x12\n" +
@@ -1973,7 +2059,7 @@ func file_relay_proto_rawDescGZIP() []byte {
 }
 
 var file_relay_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_relay_proto_goTypes = []any{
 	(Status)(0),             // 0: skald.relay.v2.Status
 	(Platform)(0),           // 1: skald.relay.v2.Platform
@@ -2003,6 +2089,7 @@ var file_relay_proto_goTypes = []any{
 	(*Results)(nil),         // 25: skald.relay.v2.Results
 	(*Result)(nil),          // 26: skald.relay.v2.Result
 	(*Delivery)(nil),        // 27: skald.relay.v2.Delivery
+	(*PushTest)(nil),        // 28: skald.relay.v2.PushTest
 }
 var file_relay_proto_depIdxs = []int32{
 	8,  // 0: skald.relay.v2.RelayFrame.challenge:type_name -> skald.relay.v2.Challenge
@@ -2025,22 +2112,23 @@ var file_relay_proto_depIdxs = []int32{
 	23, // 17: skald.relay.v2.RelayFrame.envelope:type_name -> skald.relay.v2.Envelope
 	25, // 18: skald.relay.v2.RelayFrame.results:type_name -> skald.relay.v2.Results
 	27, // 19: skald.relay.v2.RelayFrame.delivery:type_name -> skald.relay.v2.Delivery
-	0,  // 20: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
-	10, // 21: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
-	11, // 22: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
-	12, // 23: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
-	1,  // 24: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
-	1,  // 25: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
-	1,  // 26: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
-	24, // 27: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
-	2,  // 28: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
-	26, // 29: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
-	2,  // 30: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	28, // 20: skald.relay.v2.RelayFrame.push_test:type_name -> skald.relay.v2.PushTest
+	0,  // 21: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
+	10, // 22: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
+	11, // 23: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
+	12, // 24: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
+	1,  // 25: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
+	1,  // 26: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
+	1,  // 27: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
+	24, // 28: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
+	2,  // 29: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
+	26, // 30: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
+	2,  // 31: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_relay_proto_init() }
@@ -2078,7 +2166,7 @@ func file_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_relay_proto_rawDesc), len(file_relay_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

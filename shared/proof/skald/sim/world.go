@@ -94,7 +94,7 @@ func (w *world) limit(in instance) {
 		ControlPerMinute:  w.plan.perMinute,
 	})
 	l := skald.DefaultLimits()
-	l.NamespaceTTL = namespaceTTL
+	l.NamespaceTTL, l.PairedNamespaceTTL = namespaceTTL, 0 // as with an explicit namespace-ttl
 	if w.plan.large {
 		l.MaxFrame = largeFrame + 4096
 	}

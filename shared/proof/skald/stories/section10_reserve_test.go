@@ -34,5 +34,5 @@ func TestSection10_ReserveForMembers(t *testing.T) {
 		w.refused(http.StatusServiceUnavailable, line{})
 		h.agent.connect(home)
 		h.phones[0].connect(home).askPresenceIs(t, h.agent, h.phones[0])
-	}, func(cfg *standalone.Config) { cfg.MaxConns = places })
+	}, func(cfg *standalone.Config) { cfg.Transport.MaxConns = places })
 }

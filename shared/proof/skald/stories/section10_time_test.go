@@ -221,5 +221,5 @@ func TestSection10_ConnectionsPerAddressOverTLS(t *testing.T) {
 		dial("2001:db8::1", "203.0.113.5", http.StatusSwitchingProtocols)
 		w.Sleep(time.Minute)
 		dial("203.0.113.5", "192.0.2.77", http.StatusSwitchingProtocols)
-	}, func(c *standalone.Config) { c.TLS = server })
+	}, func(c *standalone.Config) { c.Transport.TLS = server })
 }

@@ -1,0 +1,59 @@
+package push
+
+import (
+	"context"
+	"encoding/hex"
+	"strings"
+)
+
+// MaxWebPayload is the largest plaintext in bytes that a Web Push of 4,096 bytes carries.
+const MaxWebPayload = 3993
+
+// WebSender sends Web Push. Its tokens are subscriptions, as a browser's JSON.stringify writes them.
+type WebSender interface {
+	Sender
+	// PublicKey is the VAPID key that browsers subscribe with: 65 bytes, uncompressed.
+	PublicKey(ctx context.Context) ([]byte, error)
+	// CheckSubscription says why a subscription cannot be used. The error holds no part of it.
+	CheckSubscription(token string) error
+}
+
+// IsSubscription reports whether a token is a Web Push subscription. No token of APNs or FCM is JSON.
+func IsSubscription(token string) bool { return strings.HasPrefix(token, "{") }
+
+// PlatformOf is the platform of a phone that has named a token and a platform. Skald has no platform
+// for browsers, so the token decides.
+func PlatformOf(token string, named Platform) Platform {
+	if IsSubscription(token) {
+		return Web
+	}
+	return named
+}
+
+// webText is what a service worker shows if it cannot decrypt the message.
+type webText struct {
+	Title string `json:"title"`
+	Body  string `json:"body"`
+}
+
+// webPayload is the members of data and the text in one object.
+func webPayload(text Text, data any) ([]byte, error) {
+	first, err := encode(data)
+	if err != nil {
+		return nil, err
+	}
+	second, err := encode(webText(text))
+	if err != nil {
+		return nil, err
+	}
+	first[len(first)-1] = ','
+	return append(first, second[1:]...), nil
+}
+
+// WebTest builds the payload of a Web Push that a browser has asked for to see whether pushes arrive.
+func WebTest(ns [32]byte, text Text) ([]byte, error) {
+	return webPayload(text, struct {
+		NS   string `json:"ns"`
+		Test bool   `json:"test"`
+	}{hex.EncodeToString(ns[:]), true})
+}

@@ -1,0 +1,175 @@
+// Package webpush sends Web Push (RFC 8030), encrypted for the browser (RFC 8291) and signed with
+// the relay's VAPID key (RFC 8292). It needs no account: the key is made at its first use and kept
+// in the table.
+//
+// A client chooses the URL that is posted to. So a Sender posts only to the push services of the
+// known browsers and to hosts that the operator has listed, only over HTTPS, follows no redirect, and
+// reaches a private address only at a listed host. No error holds any part of a subscription.
+package webpush
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"blindpost/shared/push"
+	"blindpost/shared/settings"
+	"blindpost/shared/table"
+)
+
+const (
+	provider = "Web Push"
+	timeout  = 15 * time.Second
+	// connsPerHost matters for push services without HTTP/2.
+	connsPerHost = 16
+	// defaultTTL is for a notification without one; maxTTL is the most that Google keeps a push.
+	defaultTTL, maxTTL = 24 * time.Hour, 28 * 24 * time.Hour
+	// rejectedPause spaces the retries of a push that will hardly be taken another time.
+	rejectedPause = time.Hour
+)
+
+// Options are the settings of a Sender. The zero value is ready for use.
+type Options struct {
+	// Subject tells a push service whom to contact: a mailto: or https: URL.
+	Subject string
+	// Hosts are allowed beside the push services of browsers, as HOST (port 443) or HOST:PORT. They
+	// may have private addresses.
+	Hosts []string
+	// Idle is how long an unused connection is kept; default an hour.
+	Idle time.Duration
+
+	// The rest is for tests; the defaults are those of the system.
+	RootCAs *x509.CertPool
+	Dial    push.Dial
+	Lookup  func(ctx context.Context, host string) ([]netip.Addr, error)
+	Now     func() time.Time
+	Random  io.Reader
+}
+
+// OptionsFrom reads the settings; nil if Web Push is off.
+func OptionsFrom(v settings.Values) *Options {
+	if !settings.WebPush.Of(v) {
+		return nil
+	}
+	return &Options{Subject: settings.WebPushSubject.Of(v), Hosts: settings.WebPushHosts.Of(v)}
+}
+
+// Sender is a [push.WebSender].
+type Sender struct {
+	o      Options
+	client *http.Client
+	vapid  vapid
+}
+
+var _ push.WebSender = (*Sender)(nil)
+
+// New makes a sender that keeps its key in a table. It reads and connects to nothing yet.
+func New(t table.Table, o Options) *Sender {
+	o.Subject = cmp.Or(o.Subject, settings.WebPushSubject.Of(settings.Defaults()))
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Random == nil {
+		o.Random = rand.Reader
+	}
+	if o.Dial == nil {
+		o.Dial = (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}).DialContext
+	}
+	if o.Lookup == nil {
+		o.Lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
+			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		}
+	}
+	s := &Sender{o: o, vapid: vapid{table: t, subject: o.Subject, now: o.Now, random: o.Random}}
+	s.client = push.NewClient(o.RootCAs, s.dial, o.Idle, timeout, connsPerHost)
+	return s
+}
+
+// CloseIdle closes the connections that are not in use.
+func (s *Sender) CloseIdle() { s.client.CloseIdleConnections() }
+
+// PublicKey implements [push.WebSender].
+func (s *Sender) PublicKey(ctx context.Context) ([]byte, error) {
+	k, err := s.vapid.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return k.public, nil
+}
+
+// CheckSubscription implements [push.WebSender].
+func (s *Sender) CheckSubscription(token string) error {
+	_, err := s.parse(token)
+	return err
+}
+
+// Send implements [push.Sender].
+func (s *Sender) Send(ctx context.Context, n push.Notification) error {
+	sub, err := s.parse(n.Token)
+	if err != nil {
+		return fmt.Errorf("%w: %w", push.ErrNotConfigured, err)
+	}
+	if len(n.Payload) > push.MaxWebPayload {
+		return &push.Failure{Cause: push.Invalid, Provider: provider, Reason: "the payload is too large"}
+	}
+	body, err := sub.encrypt(n.Payload, s.o.Random)
+	if err != nil {
+		return err
+	}
+	authorization, err := s.vapid.authorization(ctx, sub.origin)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, sub.endpoint, bytes.NewReader(body))
+	if err != nil {
+		return fmt.Errorf("%w: %w", push.ErrNotConfigured, errEndpoint) // err quotes the URL
+	}
+	req.Header = http.Header{
+		"Authorization":    {authorization},
+		"Content-Encoding": {"aes128gcm"},
+		"Content-Type":     {"application/octet-stream"},
+		"Ttl":              {strconv.Itoa(int(min(cmp.Or(n.TTL, defaultTTL), maxTTL).Seconds()))},
+		"Urgency":          {"high"},
+	}
+	if n.Collapse != "" {
+		sum := sha256.Sum256([]byte(n.Collapse)) // a topic has at most 32 characters, and the push service reads it
+		req.Header.Set("Topic", base64.RawURLEncoding.EncodeToString(sum[:24]))
+	}
+	res, err := s.client.Do(req)
+	if err != nil {
+		return unanswered(ctx, err)
+	}
+	defer res.Body.Close()
+	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 4<<10)) // so that the connection is used again
+	return s.outcome(res)
+}
+
+func (s *Sender) outcome(res *http.Response) error {
+	f := &push.Failure{Provider: provider, Reason: "status " + strconv.Itoa(res.StatusCode)}
+	switch code := res.StatusCode; {
+	case code/100 == 2:
+		return nil
+	case code == http.StatusNotFound || code == http.StatusGone:
+		return push.ErrTokenGone
+	case code == http.StatusTooManyRequests || code/100 == 5:
+		f.Cause, f.After = push.Unavailable, push.RetryAfter(res.Header, s.o.Now(), 0)
+	case code == http.StatusRequestEntityTooLarge:
+		f.Cause = push.Invalid
+	default:
+		// One client's subscription says nothing about the others, so this never counts as refused.
+		f.Cause, f.After = push.Suspended, rejectedPause
+		f.Advice = "the subscription may be for another VAPID key, which opening the app repairs; else check this machine's clock and web-push-subject"
+	}
+	return f
+}
