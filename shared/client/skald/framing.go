@@ -44,6 +44,15 @@ func Frame(plaintext []byte) ([]byte, error) {
 	return slices.Concat([]byte{framingVersion, compressionNone}, plaintext), nil
 }
 
+// frameToSend compresses only what would be over limit as ciphertext: the published iOS app cannot
+// read a zlib stream.
+func frameToSend(plaintext []byte, limit int) ([]byte, error) {
+	if framingHeader+len(plaintext)+TagSize > limit {
+		return Frame(plaintext)
+	}
+	return slices.Concat([]byte{framingVersion, compressionNone}, plaintext), nil
+}
+
 func deflate(plaintext []byte) ([]byte, error) {
 	var b bytes.Buffer
 	b.Grow(len(plaintext)/2 + framingHeader)

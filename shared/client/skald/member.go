@@ -317,3 +317,14 @@ func (m *member) Reconnect() {
 		l.fail(errReconnect)
 	}
 }
+
+// retryIfDown cuts short the wait between two attempts, and leaves a connection alone.
+func (m *member) retryIfDown() {
+	if m.current() != nil {
+		return
+	}
+	select {
+	case m.retryNow <- struct{}{}:
+	default:
+	}
+}

@@ -42,12 +42,26 @@ func (m *member) send(ctx context.Context, to PublicKey, p Payload, live bool, r
 	if err != nil {
 		return err
 	}
-	framed, err := Frame(doc)
+	framed, err := frameToSend(doc, m.plainLimit(live))
 	if err != nil {
 		return err
 	}
 	return m.sendFramed(ctx, to, framed, live, r)
 }
+
+// plainLimit is the largest ciphertext in bytes that is known to fit.
+func (m *member) plainLimit(live bool) int {
+	if !live {
+		return MaxStoredCiphertext
+	}
+	if l := m.current(); l != nil && l.w.text.Load() {
+		return textMessageMax/4*3 - textFrameMargin
+	}
+	return MaxLiveCiphertext
+}
+
+// textFrameMargin is for what a frame has beside the ciphertext: key, nonce and envelope.
+const textFrameMargin = 128 + entryMargin + headerMargin
 
 // submit is send for a stored message whose result the caller wants.
 func (m *member) submit(ctx context.Context, to PublicKey, p Payload, options []SubmitOption) (*Receipt, error) {

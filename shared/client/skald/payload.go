@@ -81,13 +81,11 @@ func NewPayload(rand io.Reader, now time.Time, kind Kind, body any) (Payload, er
 	}
 	p := Payload{Kind: kind, ID: id, TS: now.UnixMilli()}
 	if body != nil {
-		var b bytes.Buffer
-		e := json.NewEncoder(&b)
-		e.SetEscapeHTML(false)
-		if err := e.Encode(body); err != nil {
+		raw, err := encodeJSON(body)
+		if err != nil {
 			return Payload{}, fmt.Errorf("failed to encode payload body: %w", err)
 		}
-		if raw := bytes.TrimSpace(b.Bytes()); !bytes.Equal(raw, []byte("null")) {
+		if !bytes.Equal(raw, []byte("null")) {
 			p.Body = raw
 		}
 	}
@@ -95,6 +93,15 @@ func NewPayload(rand io.Reader, now time.Time, kind Kind, body any) (Payload, er
 		return Payload{}, err
 	}
 	return p, nil
+}
+
+// encodeJSON is json.Marshal without the escapes for HTML.
+func encodeJSON(v any) ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return bytes.TrimSpace(b.Bytes()), err
 }
 
 // ackBody names the payload that an acknowledgement is for.

@@ -1,0 +1,43 @@
+package skald
+
+import (
+	"encoding/base64"
+	"errors"
+	"net/url"
+	"strings"
+)
+
+// Link returns the link that pairs the web app at appURL. The code is in the fragment, which a browser
+// sends to no server. computer is the name under which the app lists the agent. The link holds the
+// pairing token: show it, do not log it.
+func (q PairingQR) Link(appURL, computer string) (string, error) {
+	code, err := q.Marshal()
+	if err != nil {
+		return "", err
+	}
+	// %20, because only some decoders read a plus as a space.
+	name := strings.ReplaceAll(url.QueryEscape(computer), "+", "%20")
+	return appURL + "#pair=" + base64.RawURLEncoding.EncodeToString(code) + "&name=" + name, nil
+}
+
+// ParsePairingLink reads what [PairingQR.Link] has made, or a bare code as [ParsePairingQR] does.
+func ParsePairingLink(link string) (q PairingQR, computer string, err error) {
+	link = strings.TrimSpace(link)
+	_, fragment, isLink := strings.Cut(link, "#")
+	if strings.HasPrefix(link, "{") || !isLink && !strings.Contains(link, "://") {
+		q, err = ParsePairingQR([]byte(link))
+		return q, "", err
+	}
+	values, err := url.ParseQuery(fragment)
+	if err != nil || len(values["pair"]) != 1 {
+		return PairingQR{}, "", errors.New("failed to read pairing link: it needs one code, behind #pair=")
+	}
+	code, err := base64.RawURLEncoding.DecodeString(values.Get("pair"))
+	if err != nil {
+		return PairingQR{}, "", errors.New("failed to read pairing link: its code is cut or damaged")
+	}
+	if q, err = ParsePairingQR(code); err != nil {
+		return PairingQR{}, "", err
+	}
+	return q, values.Get("name"), nil
+}
