@@ -12,6 +12,7 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"blindpost/cmd/blindpost/internal/admin"
+	"blindpost/cmd/blindpost/internal/ask"
 	"blindpost/cmd/blindpost/internal/bench"
 	"blindpost/cmd/blindpost/internal/chat"
 	"blindpost/cmd/blindpost/internal/cli"
@@ -32,6 +33,12 @@ func commands() cli.Table {
 		{Name: "serve", Summary: "run the relay", Run: serve.Run, Flags: config.Flags},
 		{Name: "health", Summary: "ask the relay on this machine whether it is ready", Run: serve.RunHealth, Flags: config.Flags},
 		{Name: "demo", Summary: "start a relay, pair, talk, and check what must hold", Run: demo.Run, Flags: demo.Flags},
+		{Name: "pair", Summary: "pair a phone, for ask, notify and hook", Run: ask.RunPair, Flags: ask.PairFlags},
+		{Name: "phones", Summary: "list the paired phones, or remove one", Run: ask.RunPhones, Flags: ask.PhonesFlags, Subcommands: ask.PhonesSubcommands()},
+		{Name: "ask", Summary: "ask the phone for an approval or an answer", Run: ask.RunAsk, Flags: ask.AskFlags},
+		{Name: "notify", Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
+		{Name: "hook", Summary: "let the phone answer the permission prompts of Claude Code and Codex", Run: ask.RunHook, Flags: ask.HookFlags},
+		{Name: "daemon", Summary: "show, stop or run the background process of ask", Run: ask.RunDaemon, Flags: ask.DaemonFlags, Subcommands: ask.DaemonSubcommands()},
 		{Name: "agent", Summary: "be a Skald agent: pair a client and chat with it", Run: chat.RunAgent, Flags: chat.AgentFlags},
 		{Name: "client", Summary: "be a Skald client: pair with an agent and chat with it", Run: chat.RunClient, Flags: chat.ClientFlags},
 		{Name: "admin", Summary: "look at a running relay, and act on it", Run: admin.Run, Flags: admin.Flags, Subcommands: admin.Subcommands()},

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -24,4 +26,17 @@ func (e Env) Variable(name string) string {
 		}
 	}
 	return ""
+}
+
+// StateFile is where a command keeps its state by default; "" if the system does
+// not say where a user's settings are.
+func (e Env) StateFile(command string) string {
+	dir := e.Variable("XDG_CONFIG_HOME")
+	if !filepath.IsAbs(dir) {
+		var err error
+		if dir, err = os.UserConfigDir(); err != nil {
+			return ""
+		}
+	}
+	return filepath.Join(dir, "blindpost", command+".json")
 }

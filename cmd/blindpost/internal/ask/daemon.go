@@ -1,0 +1,75 @@
+package ask
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/askd"
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/terminal"
+)
+
+const daemonAbout = `Run the background process of pair, phones, ask, notify and hook in the foreground.
+They start it by themselves, so nobody has to. "status" exits 0 if it runs, else 1.
+"stop" ends it: open requests are withdrawn, and their callers exit 4.`
+
+type daemonCommand struct {
+	*command
+	idle time.Duration
+}
+
+func newDaemon(e cli.Env) *daemonCommand {
+	c := &daemonCommand{command: newCommand(e, "daemon", "[flags] [status|stop]", daemonAbout)}
+	c.DurationVar(&c.idle, "idle", 10*time.Minute, "`time` without a call after which it ends; 0 is never")
+	return c
+}
+
+// DaemonFlags are the flags of `blindpost daemon`.
+func DaemonFlags() *flag.FlagSet { return newDaemon(cli.Env{}).FlagSet }
+
+// DaemonSubcommands are the words that may follow `blindpost daemon`.
+func DaemonSubcommands() []cli.Subcommand {
+	return []cli.Subcommand{
+		{Name: "status", Summary: "say whether the background process runs"},
+		{Name: "stop", Summary: "end the background process"},
+	}
+}
+
+// RunDaemon is `blindpost daemon`.
+func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
+	c := newDaemon(e)
+	words, err := c.parse(args)
+	switch {
+	case err != nil:
+		return c.misuse(err)
+	case c.idle < 0:
+		return c.misuse(errors.New("--idle is negative"))
+	case len(words) == 1 && (words[0] == "status" || words[0] == "stop"):
+		return c.control(ctx, askd.Op(words[0]))
+	case len(words) > 0:
+		return c.misuse(errors.New("it takes nothing, status or stop"))
+	}
+	place, err := askd.Find(c.state)
+	if err == nil {
+		err = place.Serve(ctx, c.idle)
+	}
+	if err != nil {
+		return c.fail(1, err)
+	}
+	return 0
+}
+
+func (c *daemonCommand) control(ctx context.Context, op askd.Op) int {
+	r, err := c.do(ctx, askd.Call{Op: op, Deadline: time.Now().Add(15 * time.Second)})
+	switch {
+	case op == askd.OpStop && (err == nil || errors.Is(err, askd.ErrNotRunning)):
+		return 0
+	case err != nil:
+		return c.fail(1, err)
+	}
+	fmt.Fprintf(c.env.Stdout, "process %d, %s\n", r.Status.PID, terminal.Plural(r.Status.Calls, "open call"))
+	return 0
+}

@@ -1,0 +1,101 @@
+package askd
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+)
+
+// Place is a state file and what lies beside it: STATE.conf with the settings, and the private directory
+// STATE.run with the socket, the lock for starting and the log.
+type Place struct {
+	state string // absolute and without links, so that all names of a state lead to one process
+}
+
+// Find returns the place of a state file, which need not exist.
+func Find(state string) (Place, error) {
+	path, err := filepath.Abs(state)
+	if err != nil {
+		return Place{}, fmt.Errorf("failed to find the state: %w", err)
+	}
+	resolved, err := filepath.EvalSymlinks(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return Place{path}, nil
+	case err != nil:
+		return Place{}, fmt.Errorf("failed to find the state: %w", err)
+	}
+	if info, err := os.Stat(resolved); err == nil && info.IsDir() {
+		return Place{}, fmt.Errorf("the state %s is a directory, not a file", path)
+	}
+	return Place{resolved}, nil
+}
+
+func (p Place) runDir() string  { return p.state + ".run" }
+func (p Place) socket() string  { return filepath.Join(p.runDir(), socketName) }
+func (p Place) logFile() string { return filepath.Join(p.runDir(), "log") }
+
+const socketName = "socket"
+
+// maxSocketPath is what sun_path holds on every system, in bytes.
+const maxSocketPath = 103
+
+// prepare makes the run directory. Callers check it too: whoever listens there can say "approved".
+func (p Place) prepare() error {
+	if err := os.MkdirAll(p.runDir(), 0o700); err != nil {
+		return fmt.Errorf("failed to make a directory for the background process: %w", err)
+	}
+	return checkPrivate(p.runDir())
+}
+
+// withSocketPath calls f with a path of the socket that fits into sun_path: if need be, through a link that
+// exists only meanwhile.
+func (p Place) withSocketPath(f func(path string) error) error {
+	if len(p.socket()) <= maxSocketPath {
+		return f(p.socket())
+	}
+	for _, temp := range []string{os.TempDir(), "/tmp"} {
+		dir, err := os.MkdirTemp(temp, "bp")
+		if err != nil {
+			continue
+		}
+		defer os.RemoveAll(dir)
+		link := filepath.Join(dir, "d")
+		if path := filepath.Join(link, socketName); len(path) <= maxSocketPath && os.Symlink(p.runDir(), link) == nil {
+			return f(path)
+		}
+	}
+	return fmt.Errorf("%w: %s; give a shorter --state", errLongPath, p.socket())
+}
+
+var errLongPath = errors.New("the path is too long for a socket, and no link to it can be made")
+
+func (p Place) dial() (c net.Conn, err error) {
+	err = p.withSocketPath(func(path string) error {
+		c, err = net.Dial("unix", path)
+		return err
+	})
+	return c, err
+}
+
+// listen replaces the socket. The caller holds the state, so no other process listens there.
+func (p Place) listen() (l *net.UnixListener, err error) {
+	if err := os.Remove(p.socket()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	err = p.withSocketPath(func(path string) error {
+		l, err = net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	l.SetUnlinkOnClose(false) // the path may be that of the link, or by then of a successor's socket
+	if err := os.Chmod(p.socket(), 0o600); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}

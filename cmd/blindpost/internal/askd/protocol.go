@@ -1,0 +1,140 @@
+// Package askd is the background process behind `blindpost ask`, and the calls that reach it.
+//
+// One process owns a state file, its connection to the relay and the list of open requests. A caller starts it
+// if there is none, and talks to it in lines of JSON over a Unix socket that only their user can open. A
+// connection carries one call, and its end cancels the call.
+package askd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/cmd/blindpost/internal/terminal"
+	"blindpost/shared/client/skald"
+)
+
+// protocolVersion changes when two builds would misread each other's calls. Stop and Status work across versions.
+const protocolVersion = 1
+
+// Op is what a call wants.
+type Op string
+
+// The calls.
+const (
+	OpAsk    Op = "ask"
+	OpNotify Op = "notify"
+	OpPair   Op = "pair"
+	OpPhones Op = "phones"
+	OpRemove Op = "remove"
+	OpStatus Op = "status"
+	OpStop   Op = "stop"
+)
+
+// Call is the caller's first line.
+type Call struct {
+	Protocol int
+	Build    string
+	Op       Op
+	Deadline time.Time `json:",omitzero"`
+
+	Request      skald.Request      `json:",omitzero"`
+	Notification skald.Notification `json:",omitzero"`
+	// Name is the phone to remove, or the name for the one that pairs.
+	Name string `json:",omitempty"`
+	// Settings replace the stored ones if OpPair reaches the relay with them.
+	Settings Settings `json:",omitzero"`
+}
+
+// Verdict is the second line of OpPair, in answer to Reply.Pairing.
+type Verdict struct{ Allow bool }
+
+// Reply is a line of the background process. The first one of a call is empty, and comes before the call has
+// any effect: without it a caller may try again.
+type Reply struct {
+	Failure *Failure `json:",omitempty"`
+	// Done marks the last line of a call that has succeeded.
+	Done bool `json:",omitempty"`
+
+	Answer *skald.Answer `json:",omitempty"`
+	// Phone has answered, paired or was removed.
+	Phone  string  `json:",omitempty"`
+	Phones []Phone `json:",omitempty"`
+
+	Code    string    `json:",omitempty"`
+	Expires time.Time `json:",omitzero"`
+	Pairing *Pairing  `json:",omitempty"`
+
+	Status *Status `json:",omitempty"`
+}
+
+// Phone is a paired phone.
+type Phone struct {
+	Name     string
+	Key      skald.PublicKey
+	PairedAt time.Time
+}
+
+// Pairing is a phone that has used the code, and waits for a Verdict.
+type Pairing struct {
+	Digits string
+	// Former is set for one that was removed or turned away before.
+	Former skald.Status
+}
+
+// Status describes the background process.
+type Status struct {
+	PID   int
+	Calls int // but for this one
+}
+
+// Failure is why a call has failed. Its text is fit to print.
+type Failure struct {
+	Text string
+	// TimedOut says that a request was sent and not answered in time; TooLarge that it does not fit.
+	TimedOut, TooLarge bool
+}
+
+func (f *Failure) Error() string { return f.Text }
+
+// ErrNotPaired says that there is no phone to ask.
+var ErrNotPaired = &Failure{Text: "no phone is paired: run `blindpost pair`"}
+
+func failure(err error) *Failure {
+	var f *Failure
+	switch {
+	case errors.As(err, &f):
+		return f
+	case errors.Is(err, skald.ErrNoPhone):
+		return ErrNotPaired
+	case errors.Is(err, skald.ErrUnanswered):
+		return &Failure{Text: "no answer in time", TimedOut: errors.Is(err, context.DeadlineExceeded)}
+	case errors.Is(err, skald.ErrTooLarge):
+		return &Failure{Text: err.Error(), TooLarge: true}
+	case errors.Is(err, skald.ErrUnconfirmed):
+		return &Failure{Text: "it was sent, but this relay does not say what it accepts: it lacks acknowledged delivery"}
+	case skald.IsCode(err, skald.CodeNotFound):
+		return &Failure{Text: "the relay does not know a paired phone any more: pair it again, or remove it with `blindpost phones remove`"}
+	case skald.IsCode(err, skald.CodeRateLimited):
+		return &Failure{Text: terminal.SanitizeLine(err.Error())}
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok && errors.Is(joined.Unwrap()[0], skald.ErrNotConnected) {
+		return &Failure{Text: "the relay cannot be reached: " + dial.Explain(joined.Unwrap()[1])}
+	}
+	return &Failure{Text: dial.Explain(err)}
+}
+
+// build identifies the executable as it is on disk now, so that a rebuild counts as an upgrade too.
+func build() string {
+	id := cli.BuildInfo().String()
+	if path, err := os.Executable(); err == nil {
+		if info, err := os.Stat(path); err == nil {
+			id += fmt.Sprintf(" %d %d", info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	return id
+}

@@ -1,0 +1,259 @@
+package askd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"blindpost/shared/base/backoff"
+	"blindpost/shared/client/skald"
+)
+
+const (
+	// maxCall bounds what is read from one caller, in bytes; MaxText leaves room for escapes in it.
+	maxCall = 16 * MaxText
+	// lockWait is how long a predecessor may take to give up the state.
+	lockWait = 8 * time.Second
+	// lineTimeout bounds the first line of a caller, and each write to it.
+	lineTimeout = 10 * time.Second
+)
+
+// MaxText bounds the texts of a call together, in bytes.
+const MaxText = 4 << 20
+
+var errStopped = &Failure{Text: "the background process was stopped"}
+
+type server struct {
+	place Place
+	build string
+	idle  time.Duration
+	store *skald.FileStore
+	ctx   context.Context
+	stop  context.CancelCauseFunc
+	tasks sync.WaitGroup
+
+	mu       sync.Mutex
+	config   config
+	session  *session // nil before the first pairing
+	calls    int
+	until    time.Time // it is not idle before
+	outdated bool      // a caller of another build has come: it ends with its last call
+	pairing  bool
+	// switching says that a pairing tries other settings, which other calls must not use.
+	switching bool
+	stoppers  []net.Conn // are closed last
+}
+
+// Serve is the background process. It ends with ctx, when it has been idle for so long (0 is never), when it is
+// told to, and when its socket is removed.
+func (p Place) Serve(ctx context.Context, idle time.Duration) error {
+	s := &server{place: p, build: build(), idle: idle, until: time.Now().Add(idle)}
+	err := p.prepare()
+	if err != nil {
+		return err
+	}
+	if s.store, err = p.claim(ctx); err != nil {
+		return err
+	}
+	defer func() {
+		_ = s.store.Close()
+		for _, c := range s.stoppers {
+			_ = c.Close()
+		}
+	}()
+	if s.config, err = p.loadConfig(); err != nil {
+		return err
+	}
+	s.ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
+	defer s.tasks.Wait()
+	defer s.stop(errStopped)
+	defer context.AfterFunc(ctx, func() { s.stop(errStopped) })()
+	if s.config.Relay != "" {
+		if s.session, err = s.connect(s.config.Settings); err != nil {
+			return err
+		}
+	}
+	l, err := p.listen()
+	if err != nil {
+		return fmt.Errorf("failed to listen on %s: %w", p.socket(), err)
+	}
+	s.tasks.Go(func() {
+		s.watch()
+		_ = l.Close()
+	})
+	for s.ctx.Err() == nil {
+		if conn, err := l.Accept(); err == nil {
+			s.tasks.Go(func() { s.serve(conn) })
+		} else {
+			_ = backoff.Sleep(s.ctx, 100*time.Millisecond) // out of descriptors, most likely
+		}
+	}
+	return nil
+}
+
+// claim opens the state. It waits for a predecessor that no longer listens.
+func (p Place) claim(ctx context.Context) (*skald.FileStore, error) {
+	ctx, cancel := context.WithTimeout(ctx, lockWait)
+	defer cancel()
+	for {
+		store, err := skald.OpenFileStore(p.state)
+		if !errors.Is(err, skald.ErrLocked) {
+			return store, err
+		}
+		if conn, err := p.dial(); err == nil {
+			_ = conn.Close()
+			return nil, errors.New("a background process is running for this state already")
+		}
+		if backoff.Sleep(ctx, 5*time.Millisecond) != nil {
+			return nil, err
+		}
+	}
+}
+
+// watch returns when the process is to end. It stops one that is idle, or that no caller can reach.
+func (s *server) watch() {
+	own, err := os.Lstat(s.place.socket())
+	for err == nil && backoff.Sleep(s.ctx, min(time.Second, max(s.idle, time.Second/10))) == nil {
+		if now, err := os.Lstat(s.place.socket()); err != nil || !os.SameFile(own, now) {
+			break
+		}
+		s.mu.Lock()
+		if s.calls == 0 && s.idle > 0 && time.Now().Round(0).After(s.until) {
+			s.stop(errStopped)
+		}
+		s.mu.Unlock()
+	}
+	s.stop(errStopped)
+}
+
+// caller is the connection of one call.
+type caller struct {
+	conn     net.Conn
+	verdicts chan Verdict
+}
+
+// reply ignores errors: the end of the connection cancels the call.
+func (c caller) reply(r Reply) {
+	_ = c.conn.SetWriteDeadline(time.Now().Add(lineTimeout))
+	_ = json.NewEncoder(c.conn).Encode(r)
+}
+
+func (s *server) serve(conn net.Conn) {
+	c, decoder := caller{conn, make(chan Verdict, 1)}, json.NewDecoder(io.LimitReader(conn, maxCall))
+	var call Call
+	_ = conn.SetReadDeadline(time.Now().Add(lineTimeout))
+	keep := context.AfterFunc(s.ctx, func() { _ = conn.Close() })
+	err := decoder.Decode(&call)
+	if keep() && err == nil && (call.Op == OpStatus || call.Op == OpStop) {
+		s.control(c, call.Op)
+		return
+	}
+	defer conn.Close()
+	if err != nil || !s.begin(call) {
+		return
+	}
+	defer s.end()
+	c.reply(Reply{})
+
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	_ = conn.SetReadDeadline(time.Time{})
+	s.tasks.Go(func() {
+		defer cancel() // the caller has ended, or was killed
+		for v := (Verdict{}); decoder.Decode(&v) == nil; v = (Verdict{}) {
+			select {
+			case c.verdicts <- v:
+			default:
+			}
+		}
+	})
+	r, err := s.dispatch(ctx, c, call)
+	if err != nil && s.ctx.Err() != nil {
+		err = context.Cause(s.ctx)
+	}
+	if r.Done = err == nil; err != nil {
+		r = Reply{Failure: failure(err)}
+	}
+	c.reply(r)
+}
+
+// control answers the calls that are about the process itself, and do not keep it alive.
+func (s *server) control(c caller, op Op) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.reply(Reply{})
+	c.reply(Reply{Done: true, Status: &Status{PID: os.Getpid(), Calls: s.calls}})
+	if op == OpStatus {
+		_ = c.conn.Close()
+		return
+	}
+	s.stoppers = append(s.stoppers, c.conn)
+	s.stop(errStopped)
+}
+
+// begin counts a call, unless the process is ending. After an upgrade it ends as soon as that cuts no call short.
+func (s *server) begin(call Call) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.outdated = s.outdated || call.Build != s.build; s.outdated && s.calls == 0 {
+		s.stop(errStopped)
+	}
+	if s.ctx.Err() != nil {
+		return false
+	}
+	s.calls++
+	// A phone that slept may answer until the expiry, and should hear that it came too late.
+	s.stayLocked(call.Deadline)
+	return true
+}
+
+func (s *server) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stayLocked(time.Now().Add(s.idle))
+	if s.calls--; s.calls == 0 && s.outdated {
+		s.stop(errStopped)
+	}
+}
+
+func (s *server) stayLocked(until time.Time) {
+	if until.After(s.until) {
+		s.until = until
+	}
+}
+
+func (s *server) dispatch(ctx context.Context, c caller, call Call) (Reply, error) {
+	if call.Protocol != protocolVersion {
+		return Reply{}, errors.New("the background process of another version has open requests: try again when they have ended, or run `blindpost daemon stop`")
+	}
+	if !call.Deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, call.Deadline)
+		defer cancel()
+	}
+	if call.Op == OpPair {
+		return s.pair(ctx, c, call)
+	}
+	inbox, err := s.inbox()
+	if err != nil {
+		return Reply{}, err
+	}
+	switch call.Op {
+	case OpAsk:
+		a, err := inbox.Ask(ctx, call.Request)
+		return Reply{Answer: &a, Phone: s.name(a.From)}, err
+	case OpNotify:
+		return Reply{}, inbox.Notify(ctx, call.Notification)
+	case OpPhones:
+		return Reply{Phones: s.phones(inbox)}, nil
+	case OpRemove:
+		return s.remove(ctx, inbox, call.Name)
+	}
+	return Reply{}, fmt.Errorf("the background process does not know the call %q", call.Op)
+}

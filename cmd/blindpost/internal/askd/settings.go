@@ -1,0 +1,85 @@
+package askd
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"blindpost/shared/client/skald"
+)
+
+// Settings are what `pair` stores for the other commands.
+type Settings struct {
+	Relay     string `json:"relay"`
+	PublicURL string `json:"public_url,omitempty"`
+	// CA is PEM, and not the name of a file, which might be gone or changed later.
+	CA       string `json:"ca,omitempty"`
+	Insecure bool   `json:"insecure,omitempty"`
+	Computer string `json:"computer"`
+}
+
+func (s Settings) dial() (skald.DialOptions, error) {
+	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.Insecure}
+	if s.CA != "" {
+		var err error
+		if c.RootCAs, err = x509.SystemCertPool(); err != nil {
+			c.RootCAs = x509.NewCertPool()
+		}
+		if !c.RootCAs.AppendCertsFromPEM([]byte(s.CA)) {
+			return skald.DialOptions{}, errors.New("the stored CA holds no certificate: give it again with `blindpost pair --ca FILE`")
+		}
+	}
+	return skald.DialOptions{TLSConfig: c}, nil
+}
+
+// config is the file beside the state. Only the process that holds the state writes it.
+type config struct {
+	Settings
+	Names map[skald.PublicKey]string `json:"phones,omitempty"`
+}
+
+func (p Place) configFile() string { return p.state + ".conf" }
+
+// Settings returns the stored settings, which are empty before the first `pair`.
+func (p Place) Settings() (Settings, error) {
+	c, err := p.loadConfig()
+	return c.Settings, err
+}
+
+func (p Place) loadConfig() (config, error) {
+	var c config
+	doc, err := os.ReadFile(p.configFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return c, nil
+	}
+	if err != nil {
+		return c, fmt.Errorf("failed to read the settings: %w", err)
+	}
+	if err := json.Unmarshal(doc, &c); err != nil {
+		return config{}, fmt.Errorf("%s is damaged (%w): remove it, and give the relay again with `blindpost pair --relay URL`", p.configFile(), err)
+	}
+	return c, nil
+}
+
+func (p Place) saveConfig(c config) error {
+	doc, err := json.MarshalIndent(c, "", "  ")
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(p.runDir(), "conf")
+	if err != nil {
+		return fmt.Errorf("failed to save the settings: %w", err)
+	}
+	_, err = f.Write(append(doc, '\n'))
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), p.configFile())
+	}
+	if err != nil {
+		return fmt.Errorf("failed to save the settings: %w", errors.Join(err, os.Remove(f.Name())))
+	}
+	return nil
+}
