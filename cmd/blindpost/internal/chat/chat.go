@@ -21,7 +21,7 @@ type session interface {
 	Acknowledged() bool
 	NewPayload(kind skaldclient.Kind, body any) (skaldclient.Payload, error)
 	Send(ctx context.Context, to skaldclient.PublicKey, p skaldclient.Payload, live bool) error
-	Submit(ctx context.Context, to skaldclient.PublicKey, p skaldclient.Payload) (*skaldclient.Receipt, error)
+	Submit(ctx context.Context, to skaldclient.PublicKey, p skaldclient.Payload, options ...skaldclient.SubmitOption) (*skaldclient.Receipt, error)
 }
 
 // party is the part of a chat in which an agent and a client differ. talk calls its

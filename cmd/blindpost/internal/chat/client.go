@@ -49,8 +49,8 @@ func (c clientSession) Send(ctx context.Context, _ skaldclient.PublicKey, p skal
 	return c.Client.Send(ctx, p, live)
 }
 
-func (c clientSession) Submit(ctx context.Context, _ skaldclient.PublicKey, p skaldclient.Payload) (*skaldclient.Receipt, error) {
-	return c.Client.Submit(ctx, p)
+func (c clientSession) Submit(ctx context.Context, _ skaldclient.PublicKey, p skaldclient.Payload, options ...skaldclient.SubmitOption) (*skaldclient.Receipt, error) {
+	return c.Client.Submit(ctx, p, options...)
 }
 
 // RunClient is `blindpost client`.
