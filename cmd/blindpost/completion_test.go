@@ -45,3 +45,11 @@ func TestSubcommandsArePrinted(t *testing.T) {
 		}
 	}
 }
+
+// helpStatus is the exit status of a command's --help. For ask and notify 0 is an answer, so it is not that.
+func helpStatus(command string) int {
+	if command == "ask" || command == "notify" {
+		return 2
+	}
+	return 0
+}

@@ -98,11 +98,7 @@ func TestCommandsInTheDocsExist(t *testing.T) {
 		}
 		if helps[command] == "" {
 			var out strings.Builder
-			want := 0
-			if command == "ask" || command == "notify" {
-				want = 2 // their 0 is an answer
-			}
-			if commands().Run(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, []string{command, ask}) != want {
+			if commands().Run(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, []string{command, ask}) != helpStatus(command) {
 				t.Errorf("%s has `%s`: %s", m.page, m.text, &out)
 			}
 			helps[command] = out.String() + " --help " + ask

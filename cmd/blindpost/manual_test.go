@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,8 +14,12 @@ import (
 
 func output(t *testing.T, args ...string) string {
 	t.Helper()
+	want := 0
+	if slices.Contains(args, "--help") {
+		want = helpStatus(args[0])
+	}
 	var out bytes.Buffer
-	if status := commands().Run(t.Context(), cli.Env{Stdout: &out, Stderr: io.Discard}, args); status != 0 {
+	if status := commands().Run(t.Context(), cli.Env{Stdout: &out, Stderr: io.Discard}, args); status != want {
 		t.Fatalf("%v ended with %d", args, status)
 	}
 	return out.String()

@@ -64,7 +64,7 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	s := a.screen
 	a.party, a.relay = a, f.relay
 	a.commands = append(a.ownCommands(), a.commands...)
-	dial, err := f.dial(s)
+	options, err := f.dial(s)
 	if err != nil {
 		return chatFailed(s, err)
 	}
@@ -74,7 +74,7 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	}
 	defer func() { _ = store.Close() }()
 	a.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
-		Config:    a.config(store, dial),
+		Config:    a.config(store, options),
 		URL:       f.relay,
 		PublicURL: a.publicURL,
 	})
@@ -92,13 +92,13 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 
 // chatFailed ends a command that could not begin.
 func chatFailed(s *terminal.Screen, err error) int {
-	s.Warn("%s.", terminal.Capital(explain(err)))
+	s.Warn("%s.", terminal.Capital(dial.Explain(err)))
 	return 1
 }
 
 func (a *agentChat) refused(error) bool { return false }
 
-func (a *agentChat) ended(err error) { a.screen.Warn("Stopped: %s.", explain(err)) }
+func (a *agentChat) ended(err error) { a.screen.Warn("Stopped: %s.", dial.Explain(err)) }
 
 // connected shows a pairing code if no client is paired yet.
 func (a *agentChat) connected(ctx context.Context) {

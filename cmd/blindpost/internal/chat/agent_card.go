@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -61,7 +62,7 @@ func (a *agentChat) sendInbox(ctx context.Context, to skaldclient.PublicKey) {
 	switch {
 	case errors.Is(err, skaldclient.ErrNotConnected): // the app asks again when the agent is back
 	case err != nil:
-		a.screen.Warn("No answer to %s: %s.", a.who(to), explain(err))
+		a.screen.Warn("No answer to %s: %s.", a.who(to), dial.Explain(err))
 	case c != nil && !c.announced:
 		c.announced = true
 		f, _ := a.agent.Fingerprint(to)

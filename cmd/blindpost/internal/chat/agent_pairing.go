@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -33,12 +34,12 @@ func (a *agentChat) pair(ctx context.Context, _ string) {
 	defer cancel()
 	p, err := a.agent.StartPairing(ctx, 0)
 	if err != nil {
-		a.screen.Warn("No pairing code: %s. /pair tries again.", explain(err))
+		a.screen.Warn("No pairing code: %s. /pair tries again.", dial.Explain(err))
 		return
 	}
 	code, err := p.QR.Marshal()
 	if err != nil {
-		a.screen.Warn("No pairing code: %s.", explain(err))
+		a.screen.Warn("No pairing code: %s.", dial.Explain(err))
 		return
 	}
 	a.screen.ShowQR(string(code))
@@ -195,7 +196,7 @@ func (a *agentChat) deny(ctx context.Context, key skaldclient.PublicKey) {
 	ctx, cancel := context.WithTimeout(ctx, askRelay)
 	defer cancel()
 	if err := a.agent.Reject(ctx, key); err != nil {
-		a.screen.Warn("%s.", terminal.Capital(explain(err)))
+		a.screen.Warn("%s.", terminal.Capital(dial.Explain(err)))
 		return
 	}
 	a.screen.Note("%s is turned away.", terminal.Capital(a.who(key)))
@@ -204,7 +205,7 @@ func (a *agentChat) deny(ctx context.Context, key skaldclient.PublicKey) {
 // confirmed reports whether the relay has confirmed a decision, and warns if it has not.
 func (a *agentChat) confirmed(err error) bool {
 	if err != nil {
-		a.screen.Warn("Noted, but the relay has not confirmed it: %s. The agent tells it again with the next connection.", explain(err))
+		a.screen.Warn("Noted, but the relay has not confirmed it: %s. The agent tells it again with the next connection.", dial.Explain(err))
 	}
 	return err == nil
 }
@@ -248,7 +249,7 @@ func (a *agentChat) forget(_ context.Context, rest string) {
 	default:
 		name := terminal.Capital(a.who(p.Key))
 		if err := a.agent.Forget(p.Key); err != nil {
-			a.screen.Warn("%s.", terminal.Capital(explain(err)))
+			a.screen.Warn("%s.", terminal.Capital(dial.Explain(err)))
 			return
 		}
 		a.decided(p.Key)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -181,7 +182,7 @@ func (t *talk) loop(ctx context.Context) int {
 			t.event(ctx, e)
 			if t.stdout.err != nil {
 				// The handler must never return: that would acknowledge a message that nobody has.
-				t.screen.Warn("Stopped, because the output cannot be written: %s.", explain(t.stdout.err))
+				t.screen.Warn("Stopped, because the output cannot be written: %s.", dial.Explain(t.stdout.err))
 				t.summarize()
 				return 1
 			}
@@ -224,7 +225,7 @@ func (t *talk) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askRelay)
 	defer cancel()
 	if _, err := t.session.Presence(ctx); err != nil {
-		t.screen.Warn("The relay has not confirmed that it has everything: %s.", explain(err))
+		t.screen.Warn("The relay has not confirmed that it has everything: %s.", dial.Explain(err))
 	}
 }
 
@@ -249,7 +250,7 @@ func (t *talk) entered(ctx context.Context, l line) {
 	switch {
 	case l.err != nil:
 		if !t.stay { // under nohup the input is unreadable on purpose
-			t.fail("The input cannot be read: %s.", explain(l.err))
+			t.fail("The input cannot be read: %s.", dial.Explain(l.err))
 		}
 		return
 	case l.tooLong:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/dial"
 	skaldclient "blindpost/shared/client/skald"
 )
 
@@ -66,7 +67,7 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	c.talk = newTalk(ctx, e, f)
 	s := c.screen
 	c.party, c.relay = c, f.relay
-	dial, err := f.dial(s)
+	options, err := f.dial(s)
 	if err != nil {
 		return chatFailed(s, err)
 	}
@@ -76,7 +77,7 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	}
 	defer func() { _ = store.Close() }()
 	c.client, err = skaldclient.NewClient(skaldclient.ClientConfig{
-		Config: c.config(store, dial),
+		Config: c.config(store, options),
 		URL:    f.relay,
 	})
 	if err != nil {
@@ -157,7 +158,7 @@ func (c *clientChat) introduce(ctx context.Context) {
 	if err == nil {
 		c.paired, c.sent = false, true
 	} else if !errors.Is(err, skaldclient.ErrNotConnected) {
-		c.screen.Warn("The agent was not told the name of this client: %s.", explain(err))
+		c.screen.Warn("The agent was not told the name of this client: %s.", dial.Explain(err))
 	}
 }
 
@@ -202,7 +203,7 @@ func (c *clientChat) ended(err error) {
 	if errors.Is(err, skaldclient.ErrRevoked) {
 		c.screen.Warn("The agent has taken back its permission, or the relay has forgotten this client after a week without a connection. To pair again: blindpost client --pair CODE")
 	} else {
-		c.screen.Warn("Stopped: %s.", explain(err))
+		c.screen.Warn("Stopped: %s.", dial.Explain(err))
 	}
 }
 

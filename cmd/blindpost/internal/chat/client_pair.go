@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -23,7 +24,7 @@ func (c *clientChat) pair(ctx context.Context, given string) (status int, ok boo
 			err = c.pairWith(ctx, qr)
 		}
 		if err != nil {
-			c.screen.Warn("Not paired: %s.", explain(err))
+			c.screen.Warn("Not paired: %s.", dial.Explain(err))
 			return 1, false
 		}
 		return 0, true
@@ -45,7 +46,7 @@ func (c *clientChat) pair(ctx context.Context, given string) (status int, ok boo
 		if ctx.Err() != nil {
 			return 1, false
 		}
-		c.screen.Warn("Not paired: %s. Paste another code:", explain(err))
+		c.screen.Warn("Not paired: %s. Paste another code:", dial.Explain(err))
 	}
 }
 

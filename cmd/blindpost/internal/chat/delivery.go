@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -117,7 +118,7 @@ func (t *talk) send(ctx context.Context, to skaldclient.PublicKey, name string, 
 		}
 	}
 	if err != nil {
-		t.fail("Not sent to %s: %s.", name, explain(err))
+		t.fail("Not sent to %s: %s.", name, dial.Explain(err))
 	}
 }
 
@@ -146,7 +147,7 @@ func (t *talk) settle() {
 	case errors.Is(err, skaldclient.ErrUnknownPeer):
 		t.fail("Not delivered to %s: it was revoked first.", m.name)
 	default:
-		t.fail("Not sent to %s: %s.", m.name, explain(err))
+		t.fail("Not sent to %s: %s.", m.name, dial.Explain(err))
 	}
 }
 
@@ -156,7 +157,7 @@ func (t *talk) fault(err error) {
 	if t.untracked && (refusal || errors.Is(err, skaldclient.ErrUnconfirmed) || errors.Is(err, skaldclient.ErrNotConnected)) {
 		t.failed++
 	}
-	t.screen.Warn("%s.", terminal.Capital(explain(err)))
+	t.screen.Warn("%s.", terminal.Capital(dial.Explain(err)))
 }
 
 func (t *talk) throttle(e skaldclient.Throttled) {

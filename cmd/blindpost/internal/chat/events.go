@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -41,7 +42,7 @@ func (t *talk) event(ctx context.Context, e skaldclient.Event) {
 		if errors.Is(e.Err, skaldclient.ErrReplay) {
 			return // a relay repeats a message whose acknowledgement was lost
 		}
-		t.screen.Warn("A message from %s was refused: %s.", t.party.who(e.From), explain(e.Err))
+		t.screen.Warn("A message from %s was refused: %s.", t.party.who(e.From), dial.Explain(e.Err))
 	case skaldclient.SealedMessage:
 		t.screen.Note("A message from %s came that cannot be read here.", t.party.who(e.From))
 	default:
@@ -75,7 +76,7 @@ func (t *talk) disconnected(e skaldclient.Disconnected) {
 	if t.awaitsPermission = t.party.refused(e.Err); t.awaitsPermission {
 		return
 	}
-	why := explain(e.Err)
+	why := dial.Explain(e.Err)
 	switch {
 	case e.WasConnected:
 		t.screen.Warn("Connection lost: %s. Connecting again …", why)
@@ -115,7 +116,7 @@ func (t *talk) listOnline(ctx context.Context, _ string) {
 	defer cancel()
 	online, err := t.session.Presence(ctx)
 	if err != nil {
-		t.screen.Warn("The relay does not say who is online: %s.", explain(err))
+		t.screen.Warn("The relay does not say who is online: %s.", dial.Explain(err))
 		return
 	}
 	names := make([]string, 0, len(online))

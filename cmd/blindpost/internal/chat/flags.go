@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -41,7 +39,7 @@ func newChatFlags(e cli.Env, command, about, relay, relayUsage string) *chatFlag
 	f.text(&f.relay, "relay", relay, relayUsage)
 	f.yes(&f.insecure, "insecure", "accept any certificate of the relay, for instance the one that a relay on this computer has signed itself")
 	f.text(&f.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
-	f.text(&f.state, "state", stateFile(e, command), "`file` with identity, peers and counters; keep it to yourself")
+	f.text(&f.state, "state", e.StateFile(command), "`file` with identity, peers and counters; keep it to yourself")
 	f.yes(&f.stay, "stay", "go on when the input ends; without it, the end of the input ends the command")
 	f.DurationVar(&f.connectTimeout, "connect-timeout", time.Minute, "`time` that lines wait for an unreachable relay once the input has ended or is held up; 0 is for ever")
 	f.names = append(f.names, "connect-timeout")
@@ -84,19 +82,6 @@ func (f *chatFlags) help(w io.Writer) {
 	for _, name := range f.names {
 		cli.HelpFlag(w, f.Lookup(name))
 	}
-}
-
-// stateFile is where a command keeps its state by default; "" if the system does
-// not say where a user's settings are.
-func stateFile(e cli.Env, command string) string {
-	dir := e.Variable("XDG_CONFIG_HOME")
-	if !filepath.IsAbs(dir) {
-		var err error
-		if dir, err = os.UserConfigDir(); err != nil {
-			return ""
-		}
-	}
-	return filepath.Join(dir, "blindpost", command+".json")
 }
 
 // dial says how to reach the relay. It warns if the certificate

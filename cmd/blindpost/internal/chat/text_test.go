@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/dial"
 	skaldclient "blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 )
@@ -87,7 +88,7 @@ func TestEveryRelayErrorHasWords(t *testing.T) {
 		skaldclient.CodeNotFound, skaldclient.CodePairingClosed, skaldclient.CodeRateLimited,
 		skaldclient.CodePayloadTooLarge, skaldclient.CodeQueueFull, skaldclient.CodeBadRequest,
 	} {
-		words := explain(fmt.Errorf("wrapped: %w", &skaldclient.RelayError{Code: code, Message: "from the relay"}))
+		words := dial.Explain(fmt.Errorf("wrapped: %w", &skaldclient.RelayError{Code: code, Message: "from the relay"}))
 		if !strings.Contains(words, ` (the relay says "from the relay")`) || strings.Contains(words, code) {
 			t.Errorf("%s is explained as %q", code, words)
 		}
@@ -108,7 +109,7 @@ func TestExplain(t *testing.T) {
 		{&skaldclient.CloseError{Code: gateway.CloseInternal}, "ended the connection"},
 		{errors.New("plain \x1b[1m"), "plain \uFFFD[1m"},
 	} {
-		got := explain(c.err)
+		got := dial.Explain(c.err)
 		if !strings.Contains(got, c.want) || strings.ContainsRune(got, '\x1b') {
 			t.Errorf("%v is explained as %q, want %q", c.err, got, c.want)
 		}
@@ -141,7 +142,7 @@ func TestPayloadText(t *testing.T) {
 func TestStateFile(t *testing.T) {
 	dir := t.TempDir()
 	e := cli.Env{Environ: []string{"XDG_CONFIG_HOME=/overruled", "XDG_CONFIG_HOME=" + dir}}
-	if got, want := stateFile(e, "agent"), filepath.Join(dir, "blindpost", "agent.json"); got != want {
+	if got, want := e.StateFile("agent"), filepath.Join(dir, "blindpost", "agent.json"); got != want {
 		t.Errorf("the state is in %s, want %s", got, want)
 	}
 }

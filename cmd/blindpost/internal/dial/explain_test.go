@@ -1,4 +1,4 @@
-package chat
+package dial
 
 import (
 	"crypto/tls"
@@ -27,7 +27,7 @@ func TestWordsAboutCertificates(t *testing.T) {
 		{x509.HostnameError{Certificate: ended, Host: "relay.example.org"}, "is for other.example.org and not for relay.example.org", false},
 		{x509.UnknownAuthorityError{Cert: ended}, "not trusted", true},
 	} {
-		got := explain(wrap(c.err))
+		got := Explain(wrap(c.err))
 		if !strings.Contains(got, c.want) || strings.Contains(got, "--ca") != c.ca {
 			t.Errorf("%T: %q", c.err, got)
 		}
