@@ -67,7 +67,7 @@ groups:
           summary: A job has failed its last attempt. Read the log.
       - alert: BlindpostPushesFail
         expr: |
-          sum by (job, instance) (rate(blindpost_pushes_total{result=~"failed|refused|suspended"}[30m]))
+          sum by (job, instance) (rate(blindpost_pushes_total{result=~"failed|refused|suspended|invalid"}[30m]))
           / sum by (job, instance) (rate(blindpost_pushes_total[30m])) > 0.25
         for: 15m
         labels: {severity: warning}

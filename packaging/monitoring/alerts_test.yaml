@@ -94,6 +94,14 @@ tests:
         exp_samples: [{labels: '{alertname="BlindpostPushesFail",instance="sick"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'blindpost_pushes_total{result="invalid",instance="sick"}', values: 0+3x60}
+      - {series: 'blindpost_pushes_total{result="ok",instance="sick"}', values: 0+7x60}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: [{labels: '{alertname="BlindpostPushesFail",instance="sick"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'blindpost_table_operation_seconds_bucket{access="write",le="0.5",instance="sick"}', values: 0+8x60}
       - {series: 'blindpost_table_operation_seconds_bucket{access="write",le="0.5",instance="well"}', values: 0+10x60}
       - {series: 'blindpost_table_operation_seconds_bucket{access="write",le="2.5",instance="sick"}', values: 0+10x60}

@@ -40,8 +40,8 @@ func (h Hint) Wake(p Platform, token string, a Address) (Notification, error) {
 		if p != Android {
 			return Notification{}, fmt.Errorf("failed to build a push payload: Agentknock has no wake for %s", p)
 		}
+		// Without a collapse key: FCM delays those to one in three minutes after a burst of 20.
 		n.Payload, err = AgentknockWake()
-		n.Collapse = "wake"
 	default:
 		err = fmt.Errorf("failed to build a push payload: unknown app")
 	}

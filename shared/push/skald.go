@@ -54,7 +54,7 @@ type SkaldMessage struct {
 // and for Android, where the app makes its own text, an FCM data message inside the two
 // objects that SNS requires; the limit applies to all of it:
 //
-//	{"fcmV1Message":{"message":{"data":{"ns":HEX,"from":HEX,"n":HEX,"c":BASE64},"android":{"priority":"high"}}}}
+//	{"fcmV1Message":{"message":{"data":{"ns":HEX,"sender":HEX,"n":HEX,"c":BASE64},"android":{"priority":"high"}}}}
 //	{"fcmV1Message":{"message":{"data":{"ns":HEX,"wake":"true"},"android":{"priority":"high"}}}}
 //
 // For Web they are the plaintext, of at most MaxWebPayload bytes:
@@ -68,7 +68,7 @@ type SkaldMessage struct {
 func SkaldPayload(p Platform, m SkaldMessage, text Text) ([]byte, Kind, error) {
 	// Most messages that do not fit are far too large: do not encode these.
 	if base64.StdEncoding.EncodedLen(len(m.Ciphertext))+hex.EncodedLen(len(m.Nonce)) < MaxPayload {
-		payload, err := skaldPayload(p, text, m.content(), Content)
+		payload, err := skaldPayload(p, text, m.content(p), Content)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -136,7 +136,8 @@ type (
 	}
 	skaldContent struct {
 		NS         string `json:"ns"`
-		From       string `json:"from"`
+		From       string `json:"from,omitempty"`
+		Sender     string `json:"sender,omitempty"`
 		Nonce      string `json:"n"`
 		Ciphertext []byte `json:"c"` // encoding/json makes standard base64 of it
 	}
@@ -159,17 +160,21 @@ type (
 	}
 )
 
-func (m SkaldMessage) content() skaldContent {
+func (m SkaldMessage) content(p Platform) skaldContent {
 	c := m.Ciphertext
 	if c == nil {
 		c = []byte{} // nil would become null
 	}
-	return skaldContent{
+	content := skaldContent{
 		NS:         hex.EncodeToString(m.Namespace[:]),
 		From:       hex.EncodeToString(m.From[:]),
 		Nonce:      hex.EncodeToString(m.Nonce),
 		Ciphertext: c,
 	}
+	if p == Android { // FCM reserves the key "from"
+		content.From, content.Sender = "", content.From
+	}
+	return content
 }
 
 // encode makes JSON without white space and without escapes for HTML.

@@ -2,6 +2,7 @@ package push_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -49,7 +50,7 @@ func TestSkaldPayloadBytes(t *testing.T) {
 			`{"aps":{"alert":{"title":"Skald","body":"Action required"},"badge":1,"sound":"default","content-available":1},` +
 				`"d":{"ns":"` + ns + `","wake":true}}`},
 		{"FCM content", push.Android, small, text, push.Content,
-			`{"fcmV1Message":{"message":{"data":{"ns":"` + ns + `","from":"` + from + `","n":"` + nonce + `","c":"+//+AA=="},"android":{"priority":"high"}}}}`},
+			`{"fcmV1Message":{"message":{"data":{"ns":"` + ns + `","sender":"` + from + `","n":"` + nonce + `","c":"+//+AA=="},"android":{"priority":"high"}}}}`},
 		{"FCM wake", push.Android, large, text, push.Wake,
 			`{"fcmV1Message":{"message":{"data":{"ns":"` + ns + `","wake":"true"},"android":{"priority":"high"}}}}`},
 		{"text that looks like HTML and JSON", push.IOS, large, push.Text{Title: `<b>&"\`, Body: "zwölf\n"}, push.Wake,
@@ -206,7 +207,8 @@ func TestSkaldPayloadAlwaysFits(t *testing.T) {
 			return
 		}
 		c, err := base64.StdEncoding.DecodeString(d["c"].(string))
-		if err != nil || !bytes.Equal(c, m.Ciphertext) || d["n"] != hex.EncodeToString(m.Nonce) || d["from"] != hex.EncodeToString(m.From[:]) {
+		sender := cmp.Or(d["from"], d["sender"])
+		if err != nil || !bytes.Equal(c, m.Ciphertext) || d["n"] != hex.EncodeToString(m.Nonce) || sender != hex.EncodeToString(m.From[:]) {
 			t.Errorf("the message changed on its way")
 		}
 	})

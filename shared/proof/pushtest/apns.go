@@ -32,6 +32,8 @@ type APNs struct {
 	phones map[string]phone
 	issued int64  // when the last provider token was issued
 	token  string // that token
+	// inUse is the provider token of each connection, by its remote address.
+	inUse map[string]tokenUse
 }
 
 // phone is what APNs knows of a device token.
@@ -167,6 +169,15 @@ func (a *APNs) credentials(r *http.Request) *reply {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if use := a.inUse[r.RemoteAddr]; use.token != text {
+		if use.token != "" && a.now().Sub(use.since).Abs() < 20*time.Minute {
+			return no(429, "TooManyProviderTokenUpdates")
+		}
+		if a.inUse == nil {
+			a.inUse = map[string]tokenUse{}
+		}
+		a.inUse[r.RemoteAddr] = tokenUse{text, a.now()}
+	}
 	if text == a.token {
 		return nil
 	}
@@ -175,6 +186,11 @@ func (a *APNs) credentials(r *http.Request) *reply {
 	}
 	a.token, a.issued = text, iat.Unix()
 	return nil
+}
+
+type tokenUse struct {
+	token string
+	since time.Time
 }
 
 var pushTypes = map[string]bool{
@@ -219,5 +235,5 @@ func headers(r *http.Request) *reply {
 func (a *APNs) ForgetToken() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.token = ""
+	a.token, a.inUse = "", nil
 }

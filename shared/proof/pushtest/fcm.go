@@ -9,9 +9,11 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -35,6 +37,8 @@ type FCM struct {
 	tokens map[string]time.Time // access tokens, and when they end
 	phones map[string]target
 	issued int
+	// collapsible holds, for each phone, when its budget of collapsible messages is whole again.
+	collapsible map[string]time.Time
 }
 
 // target is what FCM knows of a registration token or an installation id.
@@ -54,9 +58,9 @@ func NewFCMOn(l net.Listener, now func() time.Time) (*FCM, error) {
 	}
 	f := &FCM{
 		Project: "example-project", Email: "push@example-project.iam.gserviceaccount.com", Life: time.Hour, key: key,
-		tokens: map[string]time.Time{}, phones: map[string]target{},
+		tokens: map[string]time.Time{}, phones: map[string]target{}, collapsible: map[string]time.Time{},
 	}
-	f.now, f.listener = now, l
+	f.now, f.listener, f.streams = now, l, 100
 	return f, f.start(f)
 }
 
@@ -235,6 +239,11 @@ func (f *FCM) judge(r *http.Request, body []byte) (reply, string) {
 		return refusal(400, "INVALID_ARGUMENT", "Invalid value", "", "message.android.priority"), name
 	case a.TTL != "" && !seconds.MatchString(a.TTL):
 		return refusal(400, "INVALID_ARGUMENT", "Invalid value", "", "message.android.ttl"), name
+	case slices.ContainsFunc(slices.Collect(maps.Keys(m.Message.Data)), reservedKey):
+		return refusal(400, "INVALID_ARGUMENT", "Invalid data payload key", "INVALID_ARGUMENT", "message.data"), name
+	case a.Collapse != "" && !f.takeCollapsible(name):
+		// FCM answers 200 and delivers minutes later, which a test would not see.
+		return refusal(429, "RESOURCE_EXHAUSTED", "Collapsible messages to this device are delayed", "QUOTA_EXCEEDED", ""), name
 	case size > 4096:
 		return refusal(400, "INVALID_ARGUMENT", "Android message is too big", "INVALID_ARGUMENT", ""), name
 	case !known && m.Message.Token != "" && !strings.Contains(name, ":"):
@@ -247,4 +256,24 @@ func (f *FCM) judge(r *http.Request, body []byte) (reply, string) {
 		return refusal(404, "NOT_FOUND", "Requested entity was not found.", "UNREGISTERED", ""), name
 	}
 	return reply{status: 200, body: map[string]string{"name": "projects/" + f.Project + "/messages/0:1"}}, name
+}
+
+// reservedKey reports whether FCM refuses a key of the data, by its reference and its guide.
+func reservedKey(key string) bool {
+	return key == "from" || key == "message_type" || key == "notification" || key == "collapse_key" ||
+		strings.HasPrefix(key, "google") || strings.HasPrefix(key, "gcm")
+}
+
+// takeCollapsible counts a message with a collapse key: a phone has 20, and one more every 3 minutes.
+func (f *FCM) takeCollapsible(phone string) bool {
+	const burst, refill = 20, 3 * time.Minute
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now := f.now()
+	owed := max(f.collapsible[phone].Sub(now), 0) + refill
+	if owed > burst*refill {
+		return false
+	}
+	f.collapsible[phone] = now.Add(owed)
+	return true
 }

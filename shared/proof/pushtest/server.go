@@ -4,6 +4,7 @@
 package pushtest
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -59,6 +60,7 @@ type server struct {
 	roots    *x509.CertPool
 	pem      []byte
 	now      func() time.Time
+	streams  int // of a connection, at a time; 0: 1,000, as at APNs
 
 	mu    sync.Mutex
 	sent  []Sent
@@ -88,7 +90,7 @@ func (s *server) start(h http.Handler) error {
 	s.http = &http.Server{
 		Handler: h, ReadHeaderTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
 		TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}},
-		HTTP2:     &http.HTTP2Config{MaxConcurrentStreams: 1000}, // as many as APNs
+		HTTP2:     &http.HTTP2Config{MaxConcurrentStreams: cmp.Or(s.streams, 1000)},
 		ConnState: func(c net.Conn, state http.ConnState) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

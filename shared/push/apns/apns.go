@@ -125,7 +125,7 @@ func New(o Options) (*Sender, error) {
 	if o.Key == nil || o.KeyID == "" || o.TeamID == "" || o.Topic == "" {
 		return nil, errors.New("APNs needs a key, its id, a team id and a topic")
 	}
-	if _, err := s.tokens.at(o.Now()); err != nil { // the curve may be another
+	if _, err := s.tokens.sign(0); err != nil { // the curve may be another
 		return nil, err
 	}
 	return s, nil

@@ -421,9 +421,43 @@ func TestProviderTokens(t *testing.T) {
 	if err := s.Send(t.Context(), wake(t, phone)); push.ResultOf(err) != "refused" || !strings.Contains(err.Error(), "clock") {
 		t.Errorf("with a clock that is 3 hours ahead: %v", err)
 	}
-	ours.set(day)
+	ours.set(day + 20*time.Minute)
+	appleClock.pass(20 * time.Minute)
 	if err := s.Send(t.Context(), wake(t, phone)); err != nil {
 		t.Errorf("when it is right again: %v", err)
+	}
+}
+
+func TestATokenStaysAfterItsFirstUse(t *testing.T) {
+	var c clock
+	c.set(time.Until(time.Date(2030, 1, 1, 10, 34, 0, 0, time.UTC)))
+	text, public, err := pushtest.APNsKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := apns.ReadKey(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	apple, err := pushtest.NewAPNs(public, c.now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer apple.Close()
+	apple.Install(phone)
+	s, err := apns.New(apns.Options{
+		Key: key, KeyID: apple.KeyID, TeamID: apple.TeamID, Topic: apple.Topic,
+		URLs: [2]string{apple.URL(), apple.URL()}, RootCAs: apple.Roots(), Now: c.now,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.CloseIdle()
+	for _, minutes := range []time.Duration{0, 2, 17, 2, 11, 10} { // the periods end at 10:35 and 11:05
+		c.pass(minutes * time.Minute)
+		if err := s.Send(t.Context(), wake(t, phone)); err != nil {
+			t.Errorf("at %s: %v", c.now().UTC().Format("15:04"), err)
+		}
 	}
 }
 

@@ -20,13 +20,15 @@ import (
 
 // APNs takes a provider token for an hour, and wants no new one within 20 minutes. So the
 // time is cut into periods, with one token each. It is dated a few minutes before its
-// period, for the sake of a clock that is ahead, and is then at most 35 minutes old.
+// period, for the sake of a clock that is ahead. A token that is first used at the end of its period
+// stays for 20 minutes all the same, and is then at most 55 minutes old.
 //
 // The signature is deterministic: all processes with the same key send the same token,
 // and a process that starts again and again asks for no new one.
 const (
 	period = 30 * time.Minute
 	ahead  = 5 * time.Minute
+	hold   = 20 * time.Minute
 )
 
 // signer makes the provider tokens. It is safe for concurrent use.
@@ -37,6 +39,7 @@ type signer struct {
 	mu     sync.Mutex
 	issued int64
 	token  string
+	first  time.Time // when it was first used
 }
 
 // at is the provider token to use at a time.
@@ -46,14 +49,14 @@ func (s *signer) at(now time.Time) (string, error) {
 	issued := start - start%seconds
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.token != "" && s.issued == issued {
+	if used := now.Sub(s.first); s.token != "" && (s.issued == issued || used >= 0 && used < hold) {
 		return s.token, nil
 	}
 	token, err := s.sign(issued)
 	if err != nil {
 		return "", err
 	}
-	s.issued, s.token = issued, token
+	s.issued, s.token, s.first = issued, token, now
 	return token, nil
 }
 

@@ -83,7 +83,7 @@ func New(o Options) (*Sender, error) {
 	if o.Account.Project == "" {
 		return nil, errors.New("FCM needs a service account")
 	}
-	client := push.NewClient(o.RootCAs, o.Dial, o.Idle, timeout, 1)
+	client := push.Spread(push.NewClient(o.RootCAs, o.Dial, o.Idle, timeout, 1))
 	return &Sender{
 		url:    o.URL + "/v1/projects/" + url.PathEscape(o.Account.Project) + "/messages:send",
 		client: client, tokens: newTokens(o.Account, client, o.Now),

@@ -87,9 +87,9 @@ func TestWhatGoogleGets(t *testing.T) {
 		want string
 	}{
 		{skald, `{"message":{"token":"` + phone + `","data":{"ns":"01` + zeros[2:] + `","wake":"true"},"android":{"priority":"high","ttl":"604800s"}}}`},
-		{knock, `{"message":{"fid":"` + fid + `","data":{"type":"wake"},"android":{"priority":"high","ttl":"2419200s","collapse_key":"wake"}}}`},
+		{knock, `{"message":{"fid":"` + fid + `","data":{"type":"wake"},"android":{"priority":"high","ttl":"2419200s"}}}`},
 		{push.Notification{Token: phone, Platform: push.Android, Payload: content, Kind: push.Content},
-			`{"message":{"token":"` + phone + `","data":{"ns":"` + zeros + `","from":"` + zeros + `","n":"01","c":"PCY+"},"android":{"priority":"high"}}}`},
+			`{"message":{"token":"` + phone + `","data":{"ns":"` + zeros + `","sender":"` + zeros + `","n":"01","c":"PCY+"},"android":{"priority":"high"}}}`},
 	} {
 		if err := s.Send(t.Context(), tt.n); err != nil {
 			t.Fatal(err)
@@ -286,5 +286,34 @@ func TestReadAccount(t *testing.T) {
 	}
 	if !errors.Is(push.ByPlatform(nil).Send(t.Context(), push.Notification{}), push.ErrNotConfigured) {
 		t.Error("no provider is no error")
+	}
+}
+
+func TestABurstAboveTheStreamsOfAConnection(t *testing.T) {
+	s := newStage(t)
+	s.google.Forget()
+	s.google.Inject(func() pushtest.Fault { return pushtest.Fault{Delay: 20 * time.Millisecond} })
+	n := wake(t, push.Skald, phone, push.DeviceToken)
+	var failed atomic.Int64
+	var all sync.WaitGroup
+	for range 5000 {
+		all.Go(func() {
+			if s.Send(t.Context(), n) != nil {
+				failed.Add(1)
+			}
+		})
+	}
+	all.Wait()
+	if failed.Load() > 0 || s.google.Conns() > 8 {
+		t.Errorf("%d pushes failed, over %d connections", failed.Load(), s.google.Conns())
+	}
+}
+
+func TestWakesOfAgentknockAreNotThrottled(t *testing.T) {
+	s := newStage(t)
+	for i := range 25 {
+		if err := s.Send(t.Context(), wake(t, push.Agentknock, fid, push.InstallationID)); err != nil {
+			t.Fatalf("wake %d: %v", i+1, err)
+		}
 	}
 }

@@ -57,7 +57,7 @@ func New(o Options) *Sender {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Sender{o: o, client: push.NewClient(o.RootCAs, nil, o.Idle, timeout, conns)}
+	return &Sender{o: o, client: push.Spread(push.NewClient(o.RootCAs, nil, o.Idle, timeout, conns))}
 }
 
 // WakesOnly says that a gateway gets no content.

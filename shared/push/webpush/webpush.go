@@ -49,7 +49,7 @@ type Options struct {
 	// Idle is how long an unused connection is kept; default an hour.
 	Idle time.Duration
 
-	// The rest is for tests; the defaults are those of the system.
+	// The rest is for tests; the defaults are those of the system. No proxy is used with Dial.
 	RootCAs *x509.CertPool
 	Dial    push.Dial
 	Lookup  func(ctx context.Context, host string) ([]netip.Addr, error)
@@ -83,7 +83,8 @@ func New(t table.Table, o Options) *Sender {
 	if o.Random == nil {
 		o.Random = rand.Reader
 	}
-	if o.Dial == nil {
+	ownNetwork := o.Dial != nil
+	if !ownNetwork {
 		o.Dial = (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}).DialContext
 	}
 	if o.Lookup == nil {
@@ -93,6 +94,10 @@ func New(t table.Table, o Options) *Sender {
 	}
 	s := &Sender{o: o, vapid: vapid{table: t, subject: o.Subject, now: o.Now, random: o.Random}}
 	s.client = push.NewClient(o.RootCAs, s.dial, o.Idle, timeout, connsPerHost)
+	if ownNetwork {
+		s.client.Transport.(*http.Transport).Proxy = nil
+	}
+	s.client = push.Spread(s.client)
 	return s
 }
 

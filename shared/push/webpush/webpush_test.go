@@ -143,7 +143,6 @@ func offline(hosts []string, addresses ...string) (*Sender, *[]string) {
 			return all, nil
 		},
 	})
-	s.client.Transport.(*http.Transport).Proxy = nil
 	return s, dialed
 }
 

@@ -59,7 +59,7 @@ func show(t *testing.T, push Push) shown {
 	}
 	search(whole)
 	text := func(key string) string { s, _ := found[key].(string); return s }
-	return shown{NS: text("ns"), From: text("from"), N: text("n"), C: text("c"), Wake: text("wake") == "true"}
+	return shown{NS: text("ns"), From: text("from") + text("sender"), N: text("n"), C: text("c"), Wake: text("wake") == "true"}
 }
 
 // wantPush waits for exactly n pushes to the token and returns the last.
