@@ -107,6 +107,9 @@ func TestDoctorOfADeploymentThatIsIll(t *testing.T) {
 	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "live, revocation, burst" {
 		t.Errorf("%s\nfailed: %s", d.out, got)
 	}
+	if !strings.Contains(d.out, "message 3 of 3 was not accepted") || !strings.Contains(d.out, "queue_full") {
+		t.Errorf("the relay's reason is missing:\n%s", d.out)
+	}
 }
 
 func TestDoctorWithoutAnAccount(t *testing.T) {

@@ -42,7 +42,7 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 		run          func(context.Context) (string, error)
 	}{
 		{"pairing", "Read the logs of functions/message and functions/sweeper.", w.pair},
-		{"stored", "Read the log of functions/message. If the order is wrong: the group of a frame in the ingress queue has to be its connection.", w.store},
+		{"stored", "Read the log of functions/message, and look at mailbox-cap and the quotas.", w.store},
 		{"live", "Read the log of functions/message: may it post to connections?", w.live},
 		{"revocation", "Read the log of functions/message: may it close connections?", w.revoke},
 	} {
@@ -109,17 +109,23 @@ func (w *way) pair(ctx context.Context) (detail string, err error) {
 const wayStored = 3
 
 func (w *way) store(ctx context.Context) (string, error) {
-	for i := range wayStored {
+	var receipts [wayStored]*skaldclient.Receipt
+	for i := range receipts {
 		p, err := w.agent.NewPayload(skaldclient.KindNotification, map[string]any{"n": i})
 		if err == nil {
-			err = w.agent.Send(ctx, w.phone.Identity().PublicKey(), p, false)
+			receipts[i], err = w.agent.Submit(ctx, w.phone.Identity().PublicKey(), p)
 		}
 		if err != nil {
 			return "", fmt.Errorf("a message could not be sent: %w", err)
 		}
 	}
-	// The answer comes behind the messages. Without it the client could connect first, and
-	// nothing would have waited.
+	for i, r := range receipts {
+		if err := r.Wait(ctx); err != nil && !errors.Is(err, skaldclient.ErrUnconfirmed) {
+			return "", fmt.Errorf("message %d of %d was not accepted: %w", i+1, wayStored, err)
+		}
+	}
+	// A relay without acknowledged delivery answers this behind the messages. Otherwise the client
+	// could connect first, and nothing would have waited.
 	if _, err := w.agent.Presence(ctx); err != nil {
 		return "", fmt.Errorf("the relay does not answer behind the messages: %w", err)
 	}
