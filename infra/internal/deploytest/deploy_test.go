@@ -28,7 +28,7 @@ const burst = 200
 // stackSettings are all that differs from a deployment without settings.
 var stackSettings = map[string]any{
 	"blindpost:deletion-protection": false, // ministack's Node runtime cannot run the custom resource
-	"blindpost:messages-per-minute": 1000,
+	"blindpost:messages-per-minute": 120,   // the agent waits for the limit once; at the default, three minutes
 }
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 )
 
 // patience bounds each wait. Only a test that fails waits that long.
-const patience = 5 * time.Minute
+const patience = 4 * time.Minute
 
 // process is a running program and what it has printed.
 type process struct {
