@@ -110,7 +110,8 @@ func (m model) waits(households, pollers int) (took times) {
 		}
 		free[p] = begin + pollTime.Seconds() + m.call(len(came))
 		for _, c := range came {
-			took = append(took, seconds(free[p]-c)-sendTime) // nobody waits for the deletion
+			// The recipient waits neither for the sender's result nor for the deletion.
+			took = append(took, seconds(free[p]-c)-postTime-sendTime)
 		}
 	}
 	return took
