@@ -7,5 +7,6 @@
 // with a new run.
 //
 // `make grow` runs a busy hour on the same stage, under the quotas of an account, and checks a
-// model of larger numbers against it.
+// model of larger numbers against it. `make test-delivery` sends 10,000 stored messages through it
+// while frames are reordered and refused, Lambda throttles, connections break and processes die.
 package costrun

@@ -21,47 +21,77 @@ import (
 )
 
 // slowTable takes its time, as DynamoDB does.
-type slowTable struct{ table.Table }
+type slowTable struct {
+	table.Table
+	life *life
+}
 
 func (t slowTable) Get(ctx context.Context, k table.Key) (table.Item, error) {
+	if err := t.life.step(stepRead); err != nil {
+		return table.Item{}, err
+	}
 	time.Sleep(readTime)
 	return t.Table.Get(ctx, k)
 }
 
 func (t slowTable) GetMany(ctx context.Context, keys ...table.Key) ([]table.Item, error) {
+	if err := t.life.step(stepRead); err != nil {
+		return nil, err
+	}
 	time.Sleep(readTime)
 	return table.GetMany(ctx, t.Table, keys...)
 }
 
 func (t slowTable) Query(ctx context.Context, q table.Query) (table.Page, error) {
+	if err := t.life.step(stepRead); err != nil {
+		return table.Page{}, err
+	}
 	time.Sleep(readTime)
 	return t.Table.Query(ctx, q)
 }
 
 func (t slowTable) Write(ctx context.Context, op table.Op) (table.Item, error) {
+	if err := t.life.step(stepWrite); err != nil {
+		return table.Item{}, err
+	}
 	time.Sleep(writeTime)
 	return t.Table.Write(ctx, op)
 }
 
 func (t slowTable) Transact(ctx context.Context, ops []table.Op) error {
+	if err := t.life.step(stepTransaction); err != nil {
+		return err
+	}
 	time.Sleep(transactTime)
 	return t.Table.Transact(ctx, ops)
 }
 
 // slowConnections is @connections; the emulator counts.
-type slowConnections struct{ apigw.API }
+type slowConnections struct {
+	apigw.API
+	life *life
+}
 
 func (c slowConnections) PostToConnection(ctx context.Context, in *api.PostToConnectionInput, o ...func(*api.Options)) (*api.PostToConnectionOutput, error) {
+	if err := c.life.step(stepPost); err != nil {
+		return nil, err
+	}
 	time.Sleep(postTime)
 	return c.API.PostToConnection(ctx, in, o...)
 }
 
 func (c slowConnections) GetConnection(ctx context.Context, in *api.GetConnectionInput, o ...func(*api.Options)) (*api.GetConnectionOutput, error) {
+	if err := c.life.step(stepOther); err != nil {
+		return nil, err
+	}
 	time.Sleep(postTime)
 	return c.API.GetConnection(ctx, in, o...)
 }
 
 func (c slowConnections) DeleteConnection(ctx context.Context, in *api.DeleteConnectionInput, o ...func(*api.Options)) (*api.DeleteConnectionOutput, error) {
+	if err := c.life.step(stepOther); err != nil {
+		return nil, err
+	}
 	time.Sleep(postTime)
 	return c.API.DeleteConnection(ctx, in, o...)
 }

@@ -59,6 +59,7 @@ type stage struct {
 	stopped  chan struct{}
 	// disableAcks is for the peers that are made from now on.
 	disableAcks bool
+	killer      killer
 
 	mu         sync.Mutex
 	free       map[wiring.Function][]process
@@ -71,11 +72,16 @@ type stage struct {
 // process is one that does nothing.
 type process struct {
 	app   *wiring.App
+	life  *life
 	since time.Time
 }
 
 // open builds a stage. connectionAge is when API Gateway ends a connection.
 func open(t *testing.T, connectionAge time.Duration, q *quotas) *stage {
+	return openSeeded(t, 1, connectionAge, q)
+}
+
+func openSeeded(t *testing.T, seed uint64, connectionAge time.Duration, q *quotas) *stage {
 	s := &stage{
 		t: t, server: sqstest.NewServer(1), provider: &provider{}, log: &logbook{},
 		free: map[wiring.Function][]process{}, functions: map[string]cost.Function{},
@@ -100,7 +106,7 @@ func open(t *testing.T, connectionAge time.Duration, q *quotas) *stage {
 	s.server.Serve(t, s.ingress, 30*time.Second, s.source(wiring.Message, s.ingress))
 	s.api = apigwtest.Start(t, apigwtest.Config{
 		Connect: q.route(true, s.function(wiring.Connect)), Disconnect: q.route(false, s.function(wiring.Disconnect)), Integration: s.sendToIngress,
-		InMemory: true, MaxAge: connectionAge,
+		InMemory: true, MaxAge: connectionAge, Seed: seed,
 		// The run prices a day without faults, and counts on each message that it sends.
 		Dispatch: apigwtest.Dispatch{Ordered: true},
 	})
@@ -123,17 +129,17 @@ func open(t *testing.T, connectionAge time.Duration, q *quotas) *stage {
 	return s
 }
 
-func (s *stage) backend(process int) wiring.Backend {
+func (s *stage) backend(process int, l *life) wiring.Backend {
 	var ids atomic.Uint64
 	return wiring.Backend{
-		Table: func(context.Context) (table.Table, error) { return slowTable{limitedTable{s.table, s.quotas}}, nil },
-		SQS:   func(context.Context) (sqs.API, error) { return s.queues, nil },
-		SNS:   func(context.Context) (sns.API, error) { return s.provider, nil },
+		Table: func(context.Context) (table.Table, error) { return slowTable{limitedTable{s.table, s.quotas}, l}, nil },
+		SQS:   func(context.Context) (sqs.API, error) { return mortalQueues{s.queues, l}, nil },
+		SNS:   func(context.Context) (sns.API, error) { return mortalProvider{s.provider, l}, nil },
 		Connections: func(_ context.Context, endpoint string) (apigw.API, error) {
 			return slowConnections{apigatewaymanagementapi.New(apigatewaymanagementapi.Options{
 				BaseEndpoint: &endpoint, Region: "eu-central-1", HTTPClient: s.api.Client(),
 				Credentials: credentials.NewStaticCredentialsProvider("id", "key", ""),
-			})}, nil
+			}), l}, nil
 		},
 		Log: slog.New(slog.NewJSONHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 		Now: time.Now, Random: rand.Reader,
@@ -150,19 +156,22 @@ func (s *stage) function(f wiring.Function) apigwtest.Function {
 		}
 		defer leave()
 		begin := time.Now()
-		app, cold := s.take(f)
+		p, cold := s.take(f)
 		if cold {
 			time.Sleep(initTime)
 		}
 		records := bytes.Count(payload, []byte(`"receiptHandle"`))
 		time.Sleep(time.Duration(max(1, records)) * workTime)
-		out, err := app.Invoke(ctx, f, payload)
-		s.release(f, app, cold, time.Since(begin))
+		out, err := p.app.Invoke(ctx, f, payload)
+		if err := p.life.step(stepReturn); err != nil {
+			return nil, err
+		}
+		s.release(f, p, cold, time.Since(begin))
 		return out, err
 	}
 }
 
-func (s *stage) take(f wiring.Function) (app *wiring.App, cold bool) {
+func (s *stage) take(f wiring.Function) (_ process, cold bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := s.free[f]
@@ -171,17 +180,19 @@ func (s *stage) take(f wiring.Function) (app *wiring.App, cold bool) {
 	}
 	if n := len(list); n > 0 {
 		s.free[f] = list[:n-1]
-		return list[n-1].app, false
+		return list[n-1], false
 	}
 	s.free[f] = nil
 	s.made++
-	return wiring.New(s.config, s.backend(s.made)), true
+	l := &life{killer: &s.killer}
+	return process{app: wiring.New(s.config, s.backend(s.made, l)), life: l}, true
 }
 
-func (s *stage) release(f wiring.Function, app *wiring.App, cold bool, took time.Duration) {
+func (s *stage) release(f wiring.Function, p process, cold bool, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.free[f] = append(s.free[f], process{app, time.Now()})
+	p.since = time.Now()
+	s.free[f] = append(s.free[f], p)
 	u := s.functions[string(f)]
 	u.Calls++
 	u.Milliseconds += float64((took + time.Millisecond - 1) / time.Millisecond)
@@ -249,7 +260,7 @@ func (s *stage) schedule() {
 		case <-s.stop:
 			return
 		case <-tick.C:
-			if _, err := sweep(context.Background(), []byte(`{"source":"aws.events"}`)); err != nil && !errors.Is(err, errThrottled) {
+			if _, err := sweep(context.Background(), []byte(`{"source":"aws.events"}`)); err != nil && !errors.Is(err, errThrottled) && !errors.Is(err, errKilled) {
 				s.t.Errorf("the sweeper failed: %v", err)
 			}
 		}
