@@ -88,7 +88,7 @@ func (r *localRelay) shutdown() error {
 
 // launcher launches relays and remembers them.
 type launcher struct {
-	t      *testing.T
+	t      testing.TB
 	limits func(*standalone.Limits)
 	usage  func() (Usage, bool)
 	relays []*localRelay
