@@ -6,9 +6,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -68,10 +71,17 @@ func (r release) checkout(t *testing.T) tree {
 
 var produced sync.Map // by path: a func() error that runs once
 
-// produce makes a file or folder once per run, or once for all runs if keep is set. What an
-// interrupted run has left half done is never taken for complete.
 func produce(t *testing.T, path string, keep bool, write func(to string) error) string {
 	t.Helper()
+	if _, err := produceOnce(path, keep, write); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// produceOnce makes a file or folder once per run, or once for all runs if keep is set. What an
+// interrupted run has left half done is never taken for complete.
+func produceOnce(path string, keep bool, write func(to string) error) (string, error) {
 	once, _ := produced.LoadOrStore(path, sync.OnceValue(func() error {
 		if _, err := os.Stat(path); err == nil && keep {
 			return nil
@@ -85,10 +95,7 @@ func produce(t *testing.T, path string, keep bool, write func(to string) error) 
 		}
 		return os.Rename(partial, path)
 	}))
-	if err := once.(func() error)(); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return path, once.(func() error)()
 }
 
 // run returns the standard output of a program that has to succeed.
@@ -138,4 +145,50 @@ func writeTree(t *testing.T, files map[string]string) tree {
 		check(os.WriteFile(path, []byte(content), 0o600))
 	}
 	return tree{"planted", dir}
+}
+
+// sources are the Go files of the product below some folders, without tests, by their paths in the tree.
+func (tr tree) sources(folders ...string) map[string]string {
+	all := map[string]string{}
+	for _, folder := range folders {
+		check(fs.WalkDir(os.DirFS(tr.dir), folder, func(path string, e fs.DirEntry, err error) error {
+			switch {
+			case errors.Is(err, fs.ErrNotExist):
+				return nil
+			case err != nil:
+				return err
+			case e.IsDir() && slices.Contains([]string{"proof", "conformance", "sim", "testdata"}, e.Name()):
+				return fs.SkipDir
+			case strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go"):
+				all[path] = tr.read(path)
+			}
+			return nil
+		}))
+	}
+	return all
+}
+
+func (tr tree) read(path string) string {
+	return string(must(os.ReadFile(filepath.Join(tr.dir, path))))
+}
+
+func (tr tree) has(path string) bool {
+	_, err := os.Stat(filepath.Join(tr.dir, path))
+	return err == nil
+}
+
+// captures are the first groups of all matches.
+func captures(pattern, text string) (all []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, m[1])
+	}
+	return all
+}
+
+// atLeast guards against a check that passes because it has found nothing to compare.
+func atLeast(t *testing.T, least, found int, what string) {
+	t.Helper()
+	if found < least {
+		t.Fatalf("%d %s were found, want at least %d: the check cannot read this release", found, what, least)
+	}
 }

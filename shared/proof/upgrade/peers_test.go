@@ -15,7 +15,7 @@ import (
 // peers live with the old binary and come back to the new one. Their keys and ids follow from
 // numbers and from the time of the file. Aelos has never kept anything in the file.
 type peers struct {
-	*testing.T
+	testing.TB
 	ctx   context.Context
 	relay *knock.Relay // where it is, for both protocols
 	at    time.Time

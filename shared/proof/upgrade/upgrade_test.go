@@ -1,6 +1,6 @@
-// Package upgrade has only tests: that this version goes on with the files of earlier ones. Each file
+// Package upgrade has only tests: that this version goes on with the files of earlier ones. Each database
 // in testdata was written by the binary of the commit that it is named after, which was then killed.
-// Its gzip header has the time and the protocols.
+// Its gzip header has the time and the protocols. The files compat_*_test.go are `make test-compat`.
 package upgrade
 
 import (

@@ -1,0 +1,238 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Each command and flag in the help of a release is still taken.
+func TestCompatCommands(t *testing.T) {
+	eachRelease(t, func(t *testing.T, _ release, old tree) {
+		commands := commandsOf(t, old.binary(t))
+		atLeast(t, 8, len(commands), "commands")
+		wantNone(t, commandBreaks(t, old.binary(t), current.binary(t), commands))
+	})
+}
+
+func TestCompatCommandsPlanted(t *testing.T) {
+	t.Parallel()
+	broken := planted(t, `case "$*" in 
+		cost* | client*--pair*) exit 2 ;;
+		"demo --no-such-flag"*) exit 1 ;;
+		"admin --help") "$real" "$@" | grep -v '^  compact '; exit ;;
+		esac`)
+	wantBreaks(t, commandBreaks(t, current.binary(t), broken, []string{"cost", "client", "admin", "demo"}),
+		"cost --help", "client --pair", "admin compact", "demo --no-such-flag")
+}
+
+// commandsOf reads the commands in the help of the binary, or of one of its commands.
+func commandsOf(t *testing.T, binary string, command ...string) []string {
+	_, list, _ := strings.Cut(execute(t.TempDir(), nil, binary, append(command, "--help")...).stdout, "\nCommands:\n")
+	list, _, _ = strings.Cut(list, "\n\n")
+	return captures(`(?m)^  ([a-z][a-z-]*) `, list)
+}
+
+// helpFlag is a flag as the help shows it.
+type helpFlag struct{ name, placeholder, fallback string }
+
+var flagLine = regexp.MustCompile(`^([a-z][a-z0-9-]*)(?: ([A-Z][A-Z=]*)\b)?`)
+
+func flagsIn(help string) (flags []helpFlag) {
+	for _, entry := range strings.Split(help, "\n  --")[1:] {
+		entry, _, _ = strings.Cut(entry, "\n\n")
+		m := flagLine.FindStringSubmatch(entry)
+		f := helpFlag{name: m[1], placeholder: m[2]}
+		if fallback := captures(`\(default ([^()]+)\)$`, strings.Join(strings.Fields(entry), " ")); fallback != nil {
+			f.fallback = fallback[0]
+		}
+		flags = append(flags, f)
+	}
+	return flags
+}
+
+// written is the flag with a value that its parser takes.
+func (f helpFlag) written() string {
+	switch {
+	case f.placeholder == "":
+		return "--" + f.name
+	case f.fallback != "":
+		return "--" + f.name + "=" + f.fallback
+	}
+	return "--" + f.name + "=a=b"
+}
+
+// commandBreaks puts --help behind each flag, so that the command parses it and does nothing. An unknown
+// flag in the same place shows that it does parse them. TestCompatSettings has the flags of serve.
+func commandBreaks(t *testing.T, old, now string, commands []string) (breaks []string) {
+	dir := t.TempDir()
+	differs := func(args ...string) string {
+		before, after := execute(dir, nil, old, args...), execute(dir, nil, now, args...)
+		if before.status == after.status {
+			return ""
+		}
+		return fmt.Sprintf("blindpost %s: was exit status %d, is %s", strings.Join(args, " "), before.status, after)
+	}
+	for _, c := range commands {
+		if b := differs(c, "--help"); b != "" {
+			breaks = append(breaks, b)
+			continue
+		}
+		if c != "version" { // it has never read its arguments
+			breaks = append(breaks, differs(c, "--no-such-flag", "--help"))
+		}
+		for _, sub := range missing(commandsOf(t, old, c), commandsOf(t, now, c)) {
+			breaks = append(breaks, fmt.Sprintf("blindpost %s %s: the command is gone", c, sub))
+		}
+		var flags []string
+		for _, f := range flagsIn(execute(dir, nil, old, c, "--help").stdout) {
+			flags = append(flags, f.written())
+		}
+		if c == "serve" || execute(dir, nil, now, slices.Concat([]string{c}, flags, []string{"--help"})...).status == 0 {
+			continue
+		}
+		for _, f := range flags {
+			breaks = append(breaks, differs(c, f, "--help"))
+		}
+	}
+	return slices.DeleteFunc(breaks, func(b string) bool { return b == "" })
+}
+
+// invocations are command lines of scripts. {site}, {dir} and {ca} are those of a relay with the data of
+// [peers], {id} is its namespace, and nothing speaks TLS at {nobody}.
+var invocations = []string{
+	"", "no-such-command", "help", "version", "--version", "serve --mailbox-cap many", "serve --listen {nobody}",
+	"cost --json", "cost --households none", "settings", "manual", "completion bash", "completion zsh", "completion fish", "completion",
+	"bench --json --short --only auth-plain --measure 500ms", "demo --dialect none",
+	"doctor --json --no-auth --relay wss://{site} --ca {ca} {silence}", "doctor --json --relay wss://{nobody} --timeout 2s", "doctor",
+	"health --listen {site} --tls-cert {ca} --tls-key {ca}", "health --listen {nobody}", "migrate", "push",
+	"admin overview --json", "admin list --json", "admin list --asking --json", "admin show {id} --json --addresses", "admin show none --json",
+	"admin trail {id} --json", "admin quota --json", "admin quota {id} --json", "admin check --json", "admin compact --json",
+	"admin backup {dir}/backup --json", "admin admit {id} --json", "admin disconnect {id} --json", "admin purge {id}",
+	"admin purge {id} --yes --json", "admin suspend {id} --json", "admin resume {id} --json", "admin forget {id} --yes --json",
+}
+
+// Scripts get the same exit status, and all JSON keys with the same types.
+func TestCompatOutput(t *testing.T) {
+	eachRelease(t, func(t *testing.T, _ release, old tree) {
+		commands := append(commandsOf(t, old.binary(t)), "no-such-command", "help", "--version", "")
+		lines := slices.DeleteFunc(slices.Clone(invocations), func(line string) bool {
+			command, _, _ := strings.Cut(line, " ")
+			return !slices.Contains(commands, command)
+		})
+		before := invoke(t, old.binary(t), lines)
+		for line, o := range before {
+			if strings.Contains(line, "--json") && !strings.Contains(line, " none") {
+				atLeast(t, 1, len(jsonShape(o.stdout)), "JSON values in `"+line+"` ("+o.String()+")")
+			}
+		}
+		wantNone(t, outputBreaks(before, invoke(t, current.binary(t), lines)))
+	})
+}
+
+func TestCompatOutputPlanted(t *testing.T) {
+	t.Parallel()
+	before := map[string]outcome{"a": {stdout: `{"rows":[{"n":1,"id":"x"},{"n":2,"rare":true}]}`}, "b": {status: 2}}
+	after := map[string]outcome{"a": {stdout: `{"rows":[{"n":"1","id":"y","added":1}]}`}, "b": {status: 1}}
+	wantBreaks(t, outputBreaks(before, after), ".rows[].n float64", ".rows[].rare bool", "was exit status 2")
+}
+
+// invoke runs command lines one after another, beside a relay of the same binary.
+func invoke(t *testing.T, binary string, lines []string) map[string]outcome {
+	s, silence := newSite(t), ""
+	check(s.serve(t, binary))
+	s.peers(t).skaldBefore()
+	if strings.Contains(execute(s.dir, nil, binary, "doctor", "--help").stdout, "--silence") {
+		silence = "--silence 0"
+	}
+	fill := strings.NewReplacer("{site}", s.address, "{dir}", s.dir, "{ca}", s.cert.Cert, "{id}", agent.Namespace().Hex(),
+		"{nobody}", refuser().Listener.Addr().String(), "{silence}", silence)
+	outcomes := map[string]outcome{}
+	for _, line := range lines {
+		args := strings.Fields(fill.Replace(line))
+		if strings.HasPrefix(line, "admin ") {
+			args = append(args, "--data-dir", s.dir)
+		}
+		outcomes[line] = execute(t.TempDir(), nil, binary, args...)
+	}
+	return outcomes
+}
+
+func outputBreaks(before, after map[string]outcome) (breaks []string) {
+	for _, line := range slices.Sorted(maps.Keys(before)) {
+		if before[line].status != after[line].status {
+			breaks = append(breaks, fmt.Sprintf("blindpost %s: was exit status %d, is %s", line, before[line].status, after[line]))
+			continue
+		}
+		for _, key := range missing(jsonShape(before[line].stdout), jsonShape(after[line].stdout)) {
+			breaks = append(breaks, fmt.Sprintf("blindpost %s: the JSON lacks %s", line, key))
+		}
+	}
+	return breaks
+}
+
+// jsonShape lists the path and type of each value; nothing if the text is no JSON.
+func jsonShape(text string) (shape []string) {
+	var walk func(path string, v any)
+	walk = func(path string, v any) {
+		if v != nil {
+			shape = append(shape, fmt.Sprintf("%s %T", path, v))
+		}
+		switch v := v.(type) {
+		case map[string]any:
+			for name, field := range v {
+				walk(path+"."+name, field)
+			}
+		case []any:
+			for _, item := range v {
+				walk(path+"[]", item)
+			}
+		}
+	}
+	var v any
+	if json.Unmarshal([]byte(text), &v) == nil {
+		walk("", v)
+	}
+	return shape
+}
+
+// missing is what was there before and is not there now, sorted.
+func missing(before, now []string) []string {
+	gone := slices.DeleteFunc(slices.Clone(before), func(s string) bool { return slices.Contains(now, s) })
+	slices.Sort(gone)
+	return slices.Compact(gone)
+}
+
+func TestCompatMakeTargets(t *testing.T) {
+	eachRelease(t, func(t *testing.T, _ release, old tree) {
+		atLeast(t, 20, len(makeTargets(old)), "make targets")
+		for _, target := range missing(makeTargets(old), makeTargets(current)) {
+			t.Errorf("make %s: the target is gone", target)
+		}
+	})
+}
+
+func TestCompatMakeTargetsPlanted(t *testing.T) {
+	t.Parallel()
+	old := writeTree(t, map[string]string{"Makefile": "X := 1\nkept moved: dep\n\techo a: b\ngone: ## text\n"})
+	now := writeTree(t, map[string]string{"Makefile": ".PHONY: gone\ngone: X := 1\nkept:\n", "mk/a.mk": "moved:\n"})
+	wantBreaks(t, missing(makeTargets(old), makeTargets(now)), "gone")
+}
+
+func makeTargets(tr tree) (targets []string) {
+	text := tr.read("Makefile")
+	for _, path := range must(filepath.Glob(filepath.Join(tr.dir, "mk", "*.mk"))) {
+		text += "\n" + tr.read(filepath.Join("mk", filepath.Base(path)))
+	}
+	for _, names := range captures(`(?m)^([a-z][a-z0-9 -]*):[^=#\n]*(?:#.*)?$`, text) {
+		targets = append(targets, strings.Fields(names)...)
+	}
+	return targets
+}

@@ -1,0 +1,213 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	knock "blindpost/shared/client/agentknock"
+	"blindpost/shared/proof/port"
+	"blindpost/shared/proof/rig"
+)
+
+// patience bounds each wait. Only a test that fails waits so long.
+const patience = time.Minute
+
+// build compiles a main package. A release is built once for all runs.
+func (tr tree) build(t *testing.T, pkg string, flags ...string) string {
+	t.Helper()
+	return produce(t, filepath.Join(cache, tr.name, filepath.Base(pkg)), tr != current, func(to string) error {
+		_, err := tr.run("go", slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", to}, flags, []string{pkg})...)
+		return err
+	})
+}
+
+func (tr tree) binary(t *testing.T) string {
+	t.Helper()
+	return tr.build(t, "./cmd/blindpost")
+}
+
+// planted is the current binary behind some lines of shell that break a promise. They can call $real.
+func planted(t *testing.T, lines string) string {
+	t.Helper()
+	script := filepath.Join(t.TempDir(), "planted")
+	check(writeScript(script, fmt.Sprintf("real='%s'\n%s\nexec \"$real\" \"$@\"", current.binary(t), lines)))
+	return script
+}
+
+// writeScript leaves the writing to another process: a file that this one holds open while a parallel
+// test forks cannot be executed (ETXTBSY).
+func writeScript(path, lines string) error {
+	return exec.Command("sh", "-c", `printf '#!/bin/sh\n%s\n' "$1" >"$0" && chmod +x "$0"`, path, lines).Run()
+}
+
+// refuser is a server on loopback that refuses every request. Its port is taken for all tests.
+var refuser = sync.OnceValue(func() *httptest.Server {
+	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+})
+
+// isolated is an environment without the user's settings and credentials, in which no HTTP request
+// leaves the machine.
+func isolated(home string, more ...string) []string {
+	return append([]string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + home, "AWS_EC2_METADATA_DISABLED=true",
+		"HTTP_PROXY=" + refuser().URL, "HTTPS_PROXY=" + refuser().URL,
+	}, more...)
+}
+
+type outcome struct {
+	status         int
+	stdout, stderr string
+}
+
+func (o outcome) String() string {
+	return fmt.Sprintf("exit status %d: %.400s", o.status, strings.TrimSpace(o.stderr))
+}
+
+// execute runs a program in the folder dir until it ends.
+func execute(dir string, env []string, program string, args ...string) outcome {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
+	defer cancel()
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, isolated(dir, env...), &stdout, &stderr
+	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
+		panic(err)
+	}
+	return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
+}
+
+// process is a running program with its output.
+type process struct {
+	*rig.Process
+	log  *rig.Log
+	seen int // how much of the output await has passed
+}
+
+func launch(t testing.TB, p *rig.Process) *process {
+	log := &rig.Log{}
+	p.Output = log
+	must(p.Start())
+	t.Cleanup(func() { _ = p.End(os.Kill) })
+	return &process{Process: p, log: log}
+}
+
+// await returns the next whole line of the output that contains text.
+func (p *process) await(text string) (string, error) {
+	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+		ended := false
+		select {
+		case <-p.Ended():
+			ended = true
+		default:
+		}
+		for line := range strings.Lines(p.log.String()[p.seen:]) {
+			if !strings.HasSuffix(line, "\n") {
+				break
+			}
+			if p.seen += len(line); strings.Contains(line, text) {
+				return strings.TrimSpace(line), nil
+			}
+		}
+		if ended || time.Now().After(deadline) {
+			return "", fmt.Errorf("%s does not print %q:\n%s", p.Binary, text, p.log)
+		}
+	}
+}
+
+// site is the address, certificate and data folder that relays of several versions take in turn.
+type site struct {
+	address, metrics, dir string
+	cert                  rig.Certificate
+	secret                string // file with aelosSecret
+	relay                 *process
+}
+
+const aelosSecret = "the-secret-that-signs-the-tokens-of-these-tests"
+
+func newSite(t *testing.T) *site {
+	s := &site{address: port.Reserve(t), metrics: port.Reserve(t), dir: rig.DataDir(t), cert: rig.NewCertificate(t)}
+	s.secret = filepath.Join(t.TempDir(), "aelos-secret")
+	check(os.WriteFile(s.secret, []byte(aelosSecret), 0o600))
+	return s
+}
+
+// serve stops the relay that runs at the site, and starts another.
+func (s *site) serve(t testing.TB, binary string, flags ...string) error {
+	if s.relay != nil {
+		_ = s.relay.End(os.Interrupt)
+	}
+	args := []string{
+		"serve", "--listen", s.address, "--metrics-listen", s.metrics, "--data-dir", s.dir, "--log-format", "json",
+		"--tls-cert", s.cert.Cert, "--tls-key", s.cert.Key, "--connections-per-ip", "0", "--shutdown-spread", "0s",
+	}
+	if !slices.Contains(flags, "--lambda") {
+		args = append(args, "--aelos-secret-file", s.secret)
+	}
+	s.relay = launch(t, &rig.Process{Binary: binary, Args: append(args, flags...), Env: isolated(s.dir)})
+	_, err := s.relay.await(`"msg":"serving"`)
+	return err
+}
+
+func (s *site) tls() *tls.Config { return &tls.Config{RootCAs: s.cert.Roots} }
+
+func (s *site) peers(t testing.TB) peers {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	t.Cleanup(cancel)
+	return peers{t, ctx, &knock.Relay{URL: "wss://" + s.address, TLS: s.tls()}, time.Now()}
+}
+
+// breaksOf runs a scenario and returns its failures and panics, so that a test can also expect them.
+func breaksOf(t *testing.T, scenario func(testing.TB)) []string {
+	r := &recorder{TB: t}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer func() {
+			if p := recover(); p != nil {
+				r.Errorf("%v (%s)", p, callers())
+			}
+		}()
+		scenario(r)
+	})
+	wg.Wait()
+	return r.breaks
+}
+
+// callers are the lines of this package on the stack.
+func callers() string {
+	var lines []string
+	for i := 2; ; i++ {
+		_, file, line, ok := runtime.Caller(i)
+		if !ok {
+			return strings.Join(lines, " < ")
+		}
+		if strings.HasSuffix(file, "_test.go") {
+			lines = append(lines, fmt.Sprintf("%s:%d", filepath.Base(file), line))
+		}
+	}
+}
+
+type recorder struct {
+	testing.TB
+	breaks []string
+}
+
+func (r *recorder) Error(args ...any)                 { r.breaks = append(r.breaks, fmt.Sprint(args...)) }
+func (r *recorder) Errorf(format string, args ...any) { r.Error(fmt.Sprintf(format, args...)) }
+func (r *recorder) Fatal(args ...any)                 { panic(errors.New(fmt.Sprint(args...))) }
+func (r *recorder) Fatalf(format string, args ...any) { panic(fmt.Errorf(format, args...)) }
