@@ -112,6 +112,33 @@ func TestCompatSkaldPlanted(t *testing.T) {
 	wantBreaks(t, chatBreaks(t, []versions{{now, now, now}, {now, now, forgetful}}), `does not print "agent: waiting 0"`)
 }
 
+// A relay of 4ea5228 acknowledges nothing: a script is told so, and still learns of a full mailbox.
+func TestCompatSkaldWithoutAcknowledgements(t *testing.T) {
+	t.Parallel()
+	s, dir, now := newSite(t), t.TempDir(), current.binary(t)
+	check(s.serve(t, release{commit: "4ea5228"}.checkout(t).binary(t), "--mailbox-cap", "4"))
+	wantNone(t, breaksOf(t, func(t testing.TB) {
+		a := startChat(t, s, now, "agent", dir, "--yes")
+		c := startChat(t, s, now, "client", dir, "--pair", a.expect(`{"v":1,`))
+		a.expect("is called")
+		c.quit()
+		a.expect("is away.")
+		a.quit()
+		for _, run := range []struct {
+			says  string
+			fails bool
+		}{{"3 messages sent, unconfirmed", false}, {"mailbox at the relay is full", true}} {
+			a = startChat(t, s, now, "agent", dir)
+			a.enter("1\n2\n3")
+			check(a.keys.Close())
+			a.expect(run.says)
+			if err := a.wait(); (err != nil) != run.fails || strings.Contains(a.log.String(), "keeps this") {
+				t.Errorf("the agent ends with %v after:\n%s", err, a.log)
+			}
+		}
+	}))
+}
+
 // chatBreaks pairs in the first step. In each, a message goes either way, and one waits for the next step.
 func chatBreaks(t *testing.T, steps []versions) []string {
 	s, dir := newSite(t), t.TempDir()
@@ -137,7 +164,7 @@ func chatBreaks(t *testing.T, steps []versions) []string {
 			c.quit()
 			a.expect("is away.")
 			a.enter(fmt.Sprint("waiting ", i))
-			a.expect("the relay keeps this")
+			a.expect("is away: ")
 			a.quit()
 		}
 	})
@@ -168,8 +195,11 @@ func (c chat) enter(line string)         { must(fmt.Fprintln(c.keys, line)) }
 func (c chat) quit() {
 	c.enter("/quit")
 	c.expect("Bye.")
-	check(c.End(syscall.Signal(0))) // only waits
+	check(c.wait())
 }
+
+// wait returns how the command ends by itself: signal 0 does nothing.
+func (c chat) wait() error { return c.End(syscall.Signal(0)) }
 
 // A program with the Agentknock and Aelos clients of a release talks to this relay. Compiled against this
 // tree, it talks to the relay of the release.
