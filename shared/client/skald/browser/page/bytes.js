@@ -16,19 +16,22 @@ export function join(...parts) {
   return all;
 }
 
-const varint = (n) => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >>> 7)]);
+const varint = (n) => (n < 128 ? [Number(n)] : [Number(BigInt(n) & 127n) | 128, ...varint(BigInt(n) >> 7n)]);
 
 // encode makes a message from an object whose names are field numbers.
 export function encode(fields) {
   return join(...Object.entries(fields).map(([n, value]) => {
-    if (typeof value === "number") return join(varint(n << 3), varint(value));
+    if (typeof value === "number" || typeof value === "bigint") return join(varint(n << 3), varint(value));
     const bytes = value instanceof Uint8Array ? value : encode(value);
     return join(varint((n << 3) | 2), varint(bytes.length), bytes);
   }));
 }
 
 // decode reads one level of a message. Of a repeated field it keeps the last value.
-export function decode(bytes) {
+export const decode = (bytes) => Object.fromEntries(decodeAll(bytes));
+
+// decodeAll reads one level of a message as pairs of field number and value.
+export function decodeAll(bytes) {
   let at = 0;
   const take = (length) => {
     if (length > bytes.length - at) throw new Error("the frame is cut");
@@ -43,11 +46,11 @@ export function decode(bytes) {
     throw new Error("a number in the frame is too long");
   };
   const readers = { 0: number, 1: () => take(8), 2: () => take(number()), 5: () => take(4) };
-  const fields = {};
+  const fields = [];
   while (at < bytes.length) {
     const tag = number();
     if (!readers[tag & 7]) throw new Error("the frame is no protobuf");
-    fields[tag >>> 3] = readers[tag & 7]();
+    fields.push([tag >>> 3, readers[tag & 7]()]);
   }
   return fields;
 }

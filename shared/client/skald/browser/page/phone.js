@@ -1,11 +1,15 @@
 // A Skald phone without its screen: it pairs, stays connected, counts, and keeps what has come.
 
 import { hex, random, unhex } from "./bytes.js";
-import { connect, present } from "./link.js";
+import { heldMessages, withMessage, withOutcomes } from "./held.js";
+import { connect } from "./link.js";
+import { Outbox } from "./outbox.js";
+import { present } from "./pairing.js";
 import { readCode, readPayload, session } from "./seal.js";
 
 const MAX_LOG = 200, MAX_TEXT = 8000;
 const FIRST_PAUSE = 250, PENDING_PAUSE = 5000, LONGEST_PAUSE = 60000; // milliseconds between attempts
+const LOGOUT_TIMEOUT = 3000; // milliseconds
 
 const sessionOf = (state) => session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
 const requests = (list) => (Array.isArray(list) ? list.filter((item) => typeof item?.request_id === "string") : []);
@@ -18,6 +22,7 @@ export class Phone {
   #vault;
   #screen;
   #link;
+  #outbox;
   #timer;
   #queue = Promise.resolve();
 
@@ -34,7 +39,8 @@ export class Phone {
       this.session = await sessionOf(state);
       this.state = state;
       for (const [nonce, ciphertext] of this.#vault.held()) {
-        await this.#receive(nonce, ciphertext).catch(() => {}); // it may be of an earlier pairing
+        const change = await this.#read(nonce, ciphertext).catch(() => {}); // it may be of an earlier pairing
+        if (change) await this.#commit(change);
         this.#vault.release(nonce);
       }
       this.#connect();
@@ -48,8 +54,9 @@ export class Phone {
       const { agent, exchange, token } = await readCode(line);
       const state = { seed: hex(random(32)), agent, exchange, demo, sent: "0", seen: "0", log: [], approvals: [], others: 0 };
       this.session = await sessionOf(state);
-      await present(this.session, unhex(token));
+      const confirmed = await present(this.session, unhex(token));
       await this.#save(state);
+      if (!confirmed) this.#screen.warn("The relay's answer was lost. If the agent shows no digits, unpair and pair again.");
       this.#connect();
     });
   }
@@ -62,29 +69,26 @@ export class Phone {
     return this.#step(() => this.#connect());
   }
 
-  forget() {
+  async forget() {
+    await this.#step(() => this.#send("logout").catch(() => {})); // a phone without a connection forgets too
+    await this.#outbox?.drained(LOGOUT_TIMEOUT);
     return this.#step(async () => {
-      await this.#send("logout").catch(() => {}); // a phone without a connection forgets too
       await this.#vault.clear();
       this.#hangUp("unpaired");
-      this.state = this.session = null;
+      this.state = this.session = this.#outbox = null;
     });
   }
 
   // `blindpost agent` shows this kind. The published agent ignores it.
   say(text) {
-    return this.#step(async () => {
-      await this.#send("chat", { text });
-      await this.#save(this.#logged({ mine: true, text }));
-    });
+    return this.#step(() => this.#send("chat", { text }, { shown: text }));
   }
 
   decide({ request_id, summary }, decision) {
     return this.#step(async () => {
       const approvals = this.state.approvals.filter((other) => other.request_id !== request_id);
       if (approvals.length === this.state.approvals.length) return; // a second click
-      await this.#send("approval_response", { request_id, decision });
-      await this.#save({ approvals, ...this.#logged({ mine: true, text: `You have ${decision}: ${summary}` }) });
+      await this.#send("approval_response", { request_id, decision }, { shown: `You have ${decision}: ${summary}`, change: { approvals } });
     });
   }
 
@@ -110,6 +114,23 @@ export class Phone {
     this.state = next;
   }
 
+  // commit saves what the relay must not hear of before it is stored. If that fails, the phone goes
+  // to sleep, because a later message would move the counter past this one.
+  async #commit(change) {
+    try {
+      await this.#save(change);
+    } catch (error) {
+      this.#hangUp("asleep");
+      this.#screen.draw();
+      throw new Error(`The phone cannot store its messages (${error?.message}). Free some space, and wake it.`);
+    }
+  }
+
+  // mustStep is a step that rejects if it has failed.
+  async #mustStep(work) {
+    if (!(await this.#step(work))) throw new Error("the step has failed");
+  }
+
   #logged({ text, ...entry }) {
     const { log } = this.state;
     const short = text.length > MAX_TEXT ? `${text.slice(0, MAX_TEXT)}…` : text;
@@ -118,37 +139,42 @@ export class Phone {
 
   #hangUp(status) {
     clearTimeout(this.#timer);
-    this.#link?.close();
+    this.#outbox?.detach();
+    this.#link?.close(1000);
     this.#link = null;
     this.status = status;
   }
 
   #connect(pause = FIRST_PAUSE) {
     this.#hangUp(this.state.admitted ? "connecting" : "pending");
-    const { session } = this;
+    const { session } = this, outbox = (this.#outbox ??= this.#openOutbox());
     const isAgent = (peer) => session === this.session && hex(peer) === this.state.agent;
     const whileCurrent = (work) => (...args) => this.#step(() => link === this.#link && work(...args));
     const link = connect(session, {
-      admitted: whileCurrent(async () => {
+      admitted: whileCurrent(async (acks) => {
         pause = 4 * FIRST_PAUSE;
+        outbox.attach(link, acks);
         if (!this.state.admitted) {
-          await this.#send("hello", { device_info: { platform: "web", device_name: "Browser" } });
-          await this.#save({ admitted: true });
+          await this.#send("hello", { device_info: { platform: "web", device_name: "Browser" } }, { change: { admitted: true } });
         }
         await this.#agentIs(true);
       }),
-      // A message counts even if the phone has hung up since: the relay takes it for delivered.
-      message: (peer, nonce, ciphertext) => {
+      message: (peer, nonce, ciphertext, acks) => {
         if (!isAgent(peer)) return;
+        const receive = () => isAgent(peer) && this.#receive(nonce, ciphertext);
+        if (acks) return this.#mustStep(receive);
+        // Without acknowledgements a message counts even if the phone has hung up since: the relay
+        // takes it for delivered.
         this.#vault.hold(nonce, ciphertext);
-        this.#step(() => isAgent(peer) && this.#receive(nonce, ciphertext).catch((error) => {
-          throw new Error(`The phone has dropped a message: ${error.message}.`);
-        })).then(() => this.#vault.release(nonce));
+        this.#step(receive).then(() => this.#vault.release(nonce));
       },
+      results: (results) => outbox.results(results),
+      gatewayError: () => outbox.gatewayError(),
       presence: whileCurrent((peer, online) => isAgent(peer) && this.#agentIs(online)),
       error: (code) => this.#screen.warn(`The relay has refused a message (${code}).`),
       closed: whileCurrent((refusal) => {
         const { admitted } = this.state;
+        outbox.detach();
         if (refusal === "replaced") return this.#hangUp("asleep");
         if (refusal === "not_found" || (refusal === "unauthorized" && admitted)) return this.#hangUp("out");
         this.status = admitted ? "connecting" : "pending";
@@ -159,22 +185,55 @@ export class Phone {
     this.#link = link;
   }
 
+  #openOutbox() {
+    this.state.stream ??= hex(random(8)); // it is saved with the first message
+    const whileCurrent = (work) => () => outbox === this.#outbox && work();
+    const outbox = new Outbox(this.session.agent, unhex(this.state.stream), {
+      settle: (outcomes) => this.#mustStep(whileCurrent(async () => {
+        await this.#commit(withOutcomes(this.state, outcomes));
+        const refusal = outcomes.find((outcome) => outcome.refusal)?.refusal;
+        if (refusal) this.#screen.warn(`The relay has refused a message (${refusal}).`);
+      })),
+      offline: () => this.#step(whileCurrent(() => this.status === "online" && this.#agentIs(false))),
+    });
+    heldMessages(this.state).forEach((message) => outbox.add(message));
+    return outbox;
+  }
+
   async #agentIs(online) {
     this.status = online ? "online" : "alone";
-    if (online) await this.#send("inbox_request", {}, true);
+    if (online) await this.#send("inbox_request", {}, { live: true });
   }
 
   // The counter is stored before it is used. It follows the clock in nanoseconds, so a profile from
-  // a backup repeats no nonce.
-  async #send(kind, body = {}, live = false) {
+  // a backup repeats no nonce. It is the id of a stored message too, which is saved together with
+  // the text that is shown for it and with any other change.
+  async #send(kind, body = {}, { live, shown, change } = {}) {
     if (!this.#link) throw new Error("The phone is not connected, so it has sent nothing.");
     const ts = Date.now(), byClock = BigInt(ts) * 1000000n, next = BigInt(this.state.sent) + 1n;
     const counter = byClock > next ? byClock : next;
-    await this.#save({ sent: String(counter) });
-    this.#link.send(await this.session.seal(counter, { v: 1, kind, id: crypto.randomUUID(), ts, ...body }), live);
+    const sealed = await this.session.seal(counter, { v: 1, kind, id: crypto.randomUUID(), ts, ...body });
+    const message = { id: live ? 0n : counter, ...sealed };
+    this.#outbox.check(message);
+    await this.#save({
+      sent: String(counter),
+      ...change,
+      ...(!live && withMessage(this.state, message)),
+      ...(shown !== undefined && this.#logged({ mine: true, text: shown, id: String(counter), status: "sending" })),
+    });
+    this.#outbox.add(message);
   }
 
+  // A message that cannot be read is handled too: it would be no better the next time.
   async #receive(nonce, ciphertext) {
+    const change = await this.#read(nonce, ciphertext).catch((error) => {
+      this.#screen.warn(`The phone has dropped a message: ${error.message}.`);
+    });
+    if (change) await this.#commit(change);
+  }
+
+  // read returns the change that a message makes to the state, if any.
+  async #read(nonce, ciphertext) {
     const { counter, framed } = await this.session.open(nonce, ciphertext);
     if (counter <= BigInt(this.state.seen)) return; // a relay repeats what it could not confirm
     const payload = await readPayload(framed, Date.now());
@@ -186,6 +245,6 @@ export class Phone {
       change.approvals = requests(payload.approvals);
       change.others = requests(payload.clarifications).length + requests(payload.elicitations).length;
     }
-    await this.#save(change);
+    return change;
   }
 }

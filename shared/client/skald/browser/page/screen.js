@@ -1,5 +1,6 @@
 // The screen of the phone. What an agent sends becomes text here, and never markup.
 
+import { statusNote } from "./held.js";
 import { Phone } from "./phone.js";
 import { openVault } from "./vault.js";
 
@@ -64,6 +65,10 @@ function draw(phone) {
     whole.classList.toggle("mine", Boolean(entry.mine));
     part("p").textContent = entry.text;
     part("small").textContent = entry.mine ? `You, ${time}` : `${time} · the relay saw ${entry.sealed}`;
+  });
+  state?.log.forEach((entry, i) => {
+    const note = $("log").children[i].querySelector(".note"), words = statusNote(entry);
+    if (note.textContent !== words) note.textContent = words;
   });
   list("approvals", state?.approvals ?? [], JSON.stringify, (request, part) => {
     part("h2").textContent = request.summary;

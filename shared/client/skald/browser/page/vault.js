@@ -32,8 +32,8 @@ export async function openVault() {
     },
     clear: () => commit((store) => store.delete(RECORD)),
 
-    // The browser answers pings at once, and the relay then forgets the message. So a message
-    // waits for its turn in localStorage, which writes at once. It is still sealed there.
+    // The browser answers pings at once, and a relay without acknowledgements then forgets the message.
+    // So its messages wait for their turn in localStorage, which writes at once. They are still sealed.
     hold(nonce, ciphertext) {
       try {
         localStorage.setItem(ARRIVED + hex(nonce), hex(ciphertext));

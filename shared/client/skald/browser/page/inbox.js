@@ -1,0 +1,89 @@
+// The receiving half of acknowledged delivery, for one connection: it restores the order of the
+// relay's frames, drops copies, and acknowledges what has been handled.
+
+import { ackFrame } from "./frames.js";
+
+/** @import { Frame } from "./frames.js" */
+/** @import { Transport } from "./transport.js" */
+
+// In milliseconds. The pause keeps a gateway that throttles from being answered at once, for ever.
+const GAP_TIMEOUT = 10000, PAUSE_AFTER_ERROR = 500;
+
+export class Inbox {
+  #transport;
+  #handle;
+  /** @type {{number: number, after: number, frame: Frame}[]} In the order of handling. */
+  #waiting = [];
+  #last = 0;
+  #ackDue = false;
+  #running = false;
+  #stopped = false;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #gapTimer;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #ackTimer;
+
+  /**
+   * @param {Transport} transport
+   * @param {(frame: Frame) => unknown} handle Is called for one frame at a time. Once it has
+   *   resolved, the relay may delete the frame. If it rejects, the connection is closed, and
+   *   neither that frame nor a later one is acknowledged.
+   */
+  constructor(transport, handle) {
+    this.#transport = transport;
+    this.#handle = handle;
+  }
+
+  /** @param {Frame} frame */
+  receive(frame) {
+    if (this.#stopped) return;
+    this.#waiting.push({ number: 0, after: 0, ...frame.delivery, frame });
+    // Of two frames with one predecessor, the live one (number 0) was sent first.
+    this.#waiting.sort((a, b) => a.after - b.after || a.number - b.number);
+    if (!this.#running) this.#run().catch(() => this.#fail());
+  }
+
+  /** The frame that a gateway has refused may have been an acknowledgement. */
+  gatewayError() {
+    this.#ackTimer ??= setTimeout(() => {
+      this.#ackTimer = undefined;
+      this.#ack();
+    }, PAUSE_AFTER_ERROR);
+  }
+
+  /** Drops what is waiting. The relay sends it again on the next connection. */
+  stop() {
+    this.#stopped = true;
+    this.#waiting = [];
+    clearTimeout(this.#gapTimer);
+    clearTimeout(this.#ackTimer);
+  }
+
+  async #run() {
+    this.#running = true;
+    while (this.#waiting.length > 0 && this.#waiting[0].after <= this.#last) {
+      const [{ number, frame }] = this.#waiting.splice(0, 1);
+      const isCopy = number !== 0 && number <= this.#last;
+      if (frame.kind !== 0 && !isCopy) await this.#handle(frame);
+      if (number > this.#last) {
+        this.#last = number;
+        clearTimeout(this.#gapTimer);
+        this.#gapTimer = undefined;
+      }
+      this.#ackDue ||= number !== 0 || frame.kind === 0;
+    }
+    this.#running = false;
+    if (this.#ackDue) this.#ack();
+    if (this.#waiting.length > 0) this.#gapTimer ??= setTimeout(() => this.#fail(), GAP_TIMEOUT);
+  }
+
+  #ack() {
+    this.#ackDue = false;
+    if (this.#last !== 0 && !this.#stopped) this.#transport.send(ackFrame(this.#last));
+  }
+
+  #fail() {
+    this.stop();
+    this.#transport.close();
+  }
+}

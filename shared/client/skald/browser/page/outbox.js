@@ -1,0 +1,236 @@
+// The sending half of acknowledged delivery. It outlives connections, and holds each stored message
+// until the relay has accepted or refused it. All messages go to one recipient, the agent, and one
+// envelope is in flight at a time, so the same rules serve binary and text connections.
+
+import { envelopeEntry, envelopeFrame, messageFrame } from "./frames.js";
+
+/** @import { Message, Results } from "./frames.js" */
+/** @import { Transport } from "./transport.js" */
+
+const MAX_HELD = 200, MAX_ENTRIES = 64;
+// In bytes, each less the fields around it. A relay closes the connection for a much larger
+// message and gives no result, so that message would be sent again for ever.
+const MAX_ENTRY_BYTES = 24 * 1024 - 32, MAX_CIPHERTEXT = 64 * 1024 - 64;
+// In milliseconds. Both double with each attempt that brings no final result.
+const FIRST_TIMEOUT = 5000, FIRST_PAUSE = 250;
+const LONGEST_PAUSE = 8000, LONGEST_RETRY_AFTER = 60000;
+// A browser does not notice a dead network, so this many timeouts in a row end the connection.
+const MAX_TIMEOUTS = 3;
+
+/**
+ * @typedef {object} Outcome What became of a stored message.
+ * @property {bigint} id
+ * @property {"accepted" | "refused" | "unconfirmed"} status Unconfirmed: it was sent to a relay
+ *   that gives no results.
+ * @property {string} [refusal]
+ *
+ * @typedef {object} OutboxEvents
+ * @property {(outcomes: Outcome[]) => Promise<unknown>} settle Stores outcomes. Nothing is sent
+ *   until it has resolved: a relay takes any id below its last for a copy, so a refused message
+ *   that a restarted page sent again after a later one would be reported as accepted. If it
+ *   rejects, the messages stay and the connection is closed.
+ * @property {() => void} offline A live message has not found the agent.
+ */
+
+export class Outbox {
+  #peer;
+  #stream;
+  #on;
+  /** @type {Message[]} In the order of their counters. */
+  #queue = [];
+  #settling = false;
+  /** @type {(() => void)[]} */
+  #waiters = [];
+
+  // Of the current connection.
+  /** @type {Transport | undefined} */
+  #transport;
+  #acks = false;
+  #number = 0;
+  /** @type {Message[] | undefined} The entries of envelope #number, until it is answered or given up. */
+  #inFlight;
+  /** @type {ReturnType<typeof setTimeout> | undefined} Nothing is sent while it runs. */
+  #timer;
+  #pauses = 0;
+  #timeouts = 0;
+
+  /**
+   * @param {Uint8Array} peer
+   * @param {Uint8Array} stream Eight random bytes, which last as long as the ids grow.
+   * @param {OutboxEvents} on
+   */
+  constructor(peer, stream, on) {
+    this.#peer = peer;
+    this.#stream = stream;
+    this.#on = on;
+  }
+
+  /**
+   * @param {Message} message
+   * @throws {Error} If the outbox cannot take the message.
+   */
+  check(message) {
+    if (message.ciphertext.length > MAX_CIPHERTEXT) throw new Error("This message is too large, so the phone has not sent it.");
+    if (this.#queue.length >= MAX_HELD) throw new Error(`${MAX_HELD} messages are waiting for the relay, so the phone has not sent this one.`);
+  }
+
+  /** @param {Message} message With a higher counter than all before it. */
+  add(message) {
+    if (isStored(message) || this.#transport) this.#queue.push(message);
+    this.#flush();
+  }
+
+  /**
+   * Sends what is held on a connection that has been authenticated.
+   * @param {Transport} transport
+   * @param {boolean} acks Whether the relay has confirmed the extension.
+   */
+  attach(transport, acks) {
+    this.detach();
+    this.#transport = transport;
+    this.#acks = acks;
+    this.#number = this.#pauses = this.#timeouts = 0;
+    this.#flush();
+  }
+
+  /** Live messages end with their connection. */
+  detach() {
+    this.#transport = undefined;
+    this.#queue = this.#queue.filter(isStored);
+    this.#endFlight();
+    this.#wakeWaiters();
+  }
+
+  /**
+   * Resolves when nothing is held, the connection has ended, or the time is up.
+   * @param {number} timeout In milliseconds.
+   * @returns {Promise<void>}
+   */
+  drained(timeout) {
+    return new Promise((resolve) => {
+      if (!this.#transport || this.#queue.length === 0) return resolve();
+      const timer = setTimeout(resolve, timeout);
+      this.#waiters.push(() => {
+        clearTimeout(timer);
+        resolve();
+      });
+    });
+  }
+
+  /** @param {Results} answer */
+  results({ envelope, results }) {
+    const sent = this.#inFlight;
+    if (!sent || envelope !== this.#number) return;
+    if (results.length !== sent.length) return this.#disconnect();
+    this.#endFlight();
+    this.#timeouts = 0;
+
+    /** @type {Outcome[]} */
+    const outcomes = [];
+    results.forEach(({ retry, refusal, offline }, i) => {
+      if (!isStored(sent[i])) {
+        if (offline) this.#on.offline();
+      } else if (!retry) {
+        outcomes.push(refusal ? { id: sent[i].id, status: "refused", refusal } : { id: sent[i].id, status: "accepted" });
+      }
+    });
+    const retryAfter = Math.max(...results.map((result) => result.retryAfter));
+    if (results.some((result) => !result.retry)) this.#pauses = 0;
+    if (retryAfter > 0) this.#wait(Math.min(retryAfter, LONGEST_RETRY_AFTER));
+    else if (results.every((result) => result.retry)) this.#wait(this.#nextPause());
+    void this.#settle(outcomes);
+  }
+
+  /** The refused frame may have been another one, so results count until the pause is over. */
+  gatewayError() {
+    if (this.#inFlight) this.#wait(this.#nextPause());
+  }
+
+  #flush() {
+    if (this.#queue.length === 0) return this.#wakeWaiters();
+    if (!this.#transport || this.#timer !== undefined || this.#settling) return;
+    if (this.#acks) this.#sendEnvelope(this.#transport);
+    else this.#sendPlain(this.#transport);
+  }
+
+  /** @param {Transport} transport */
+  #sendEnvelope(transport) {
+    /** @type {Message[]} */
+    const batch = [];
+    const entries = [];
+    let size = 0, after = 0n;
+    for (const message of this.#queue.slice(0, MAX_ENTRIES)) {
+      // The agent would drop a stored message that is sent again after this higher counter.
+      if (!isStored(message) && after !== 0n) break;
+      const entry = envelopeEntry(this.#peer, message, after);
+      size += entry.length;
+      if (size > MAX_ENTRY_BYTES && batch.length > 0) break;
+      batch.push(message);
+      entries.push(entry);
+      after = message.id;
+    }
+    this.#queue = this.#queue.filter((message) => isStored(message) || !batch.includes(message));
+    this.#inFlight = batch;
+    this.#timer = setTimeout(() => {
+      this.#endFlight();
+      if (++this.#timeouts === MAX_TIMEOUTS) this.#disconnect();
+      else this.#flush();
+    }, FIRST_TIMEOUT * 2 ** this.#timeouts);
+    transport.send(envelopeFrame(++this.#number, this.#stream, entries));
+  }
+
+  /** @param {Transport} transport */
+  #sendPlain(transport) {
+    const sent = this.#queue.filter((message) => transport.send(messageFrame(this.#peer, message)));
+    this.#queue = this.#queue.filter(isStored);
+    if (sent.length > 0) void this.#settle(sent.filter(isStored).map(({ id }) => ({ id, status: "unconfirmed" })));
+  }
+
+  /** @param {Outcome[]} outcomes */
+  async #settle(outcomes) {
+    if (outcomes.length > 0) {
+      this.#settling = true;
+      try {
+        await this.#on.settle(outcomes);
+        this.#queue = this.#queue.filter((message) => !outcomes.some(({ id }) => id === message.id));
+      } catch {
+        this.#disconnect();
+      }
+      this.#settling = false;
+    }
+    this.#flush();
+  }
+
+  /** @param {number} pause In milliseconds. */
+  #wait(pause) {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#endFlight();
+      this.#flush();
+    }, pause);
+  }
+
+  #nextPause() {
+    return Math.min(FIRST_PAUSE * 2 ** this.#pauses++, LONGEST_PAUSE);
+  }
+
+  #endFlight() {
+    clearTimeout(this.#timer);
+    this.#timer = this.#inFlight = undefined;
+  }
+
+  #disconnect() {
+    const transport = this.#transport;
+    this.detach();
+    transport?.close();
+  }
+
+  #wakeWaiters() {
+    for (const wake of this.#waiters.splice(0)) wake();
+  }
+}
+
+/** @param {Message} message */
+function isStored(message) {
+  return message.id !== 0n;
+}

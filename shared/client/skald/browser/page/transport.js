@@ -1,0 +1,59 @@
+// A WebSocket that carries frames as binary messages, or as base64 text if the relay begins so.
+
+/**
+ * @typedef {object} Transport
+ * @property {(frame: Uint8Array) => boolean} send False if the socket is not open.
+ * @property {(code?: number) => void} close Calls `closed` at once: on a dead network the closing
+ *   handshake can take a minute.
+ *
+ * @typedef {object} TransportEvents None is called after `closed`.
+ * @property {(frame: Uint8Array) => unknown} frame If it throws or rejects, the socket is closed.
+ * @property {() => void} gatewayError A gateway has refused a frame, and does not say which.
+ * @property {(code?: number) => void} closed With the code if the other side has closed.
+ */
+
+/**
+ * @param {string} url
+ * @param {TransportEvents} on
+ * @returns {Transport}
+ */
+export function dial(url, on) {
+  const socket = new WebSocket(url);
+  socket.binaryType = "arraybuffer";
+  /** @type {boolean | undefined} */
+  let isText;
+  let ended = false;
+
+  /** @param {number} [code] */
+  const end = (code) => {
+    if (ended) return;
+    ended = true;
+    on.closed(code);
+  };
+  /** @type {Transport["close"]} */
+  const close = (code) => {
+    socket.close(code);
+    end();
+  };
+
+  socket.onclose = ({ code }) => end(code);
+  socket.onmessage = async ({ data }) => {
+    if (ended) return;
+    try {
+      const text = typeof data === "string";
+      if (text && data.startsWith("{")) return on.gatewayError();
+      isText ??= text;
+      await on.frame(text ? Uint8Array.from(atob(data), (c) => c.charCodeAt(0)) : new Uint8Array(data));
+    } catch {
+      close();
+    }
+  };
+  return {
+    send(frame) {
+      if (socket.readyState !== WebSocket.OPEN) return false;
+      socket.send(isText ? btoa(Array.from(frame, (b) => String.fromCharCode(b)).join("")) : frame);
+      return true;
+    },
+    close,
+  };
+}

@@ -1,0 +1,206 @@
+// The whole phone in Node, over a vault whose commits a test can hold or fail: what it stores
+// before it tells the relay, and what it tells the person.
+
+import assert from "node:assert/strict";
+import { createCipheriv, generateKeyPairSync, randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { hex, join, unhex } from "../../client/skald/browser/page/bytes.js";
+import { statusNote } from "../../client/skald/browser/page/held.js";
+import { Phone } from "../../client/skald/browser/page/phone.js";
+import { derive } from "../../client/skald/browser/page/seal.js";
+import { FakeSocket, fakeClock, frames, results } from "./fakes.mjs";
+
+const { subtle } = crypto;
+const AGENT = new Uint8Array(32).fill(1);
+const exchange = generateKeyPairSync("x25519");
+const EXCHANGE = Buffer.from(exchange.publicKey.export({ format: "jwk" }).x, "base64url");
+
+// A record as release 4ea5228 stored it.
+const released = () => ({
+  seed: hex(randomBytes(32)), agent: hex(AGENT), exchange: hex(EXCHANGE), sent: "5", seen: "0", admitted: true,
+  log: [{ n: 1, at: 1, mine: true, text: "old" }], approvals: [], others: 0,
+});
+
+// WebCrypto works in other threads, so a test cannot count turns. The bound keeps a broken one from hanging.
+async function until(holds) {
+  for (const end = Date.now() + 60000; !holds(); await turn()) assert.ok(Date.now() < end, `never: ${holds}`);
+}
+
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {object | null} record
+ */
+function stage(t, record = released()) {
+  const s = {
+    ...fakeClock(t),
+    sockets: FakeSocket.install(),
+    record,
+    warnings: [],
+    aside: 0,
+    beforeCommit() {},
+    get socket() {
+      return s.sockets.at(-1);
+    },
+    sent: (kind) => s.socket.sent.map((frame) => frame[kind]).filter(Boolean),
+    log: () => s.record.log.map((entry) => [entry.text, statusNote(entry)].filter(Boolean).join(": ")),
+    async open() {
+      s.phone = new Phone({
+        load: async () => structuredClone(s.record),
+        async save(state) {
+          await s.beforeCommit();
+          s.record = JSON.parse(JSON.stringify(state));
+        },
+        clear: async () => (s.record = null),
+        held: () => [],
+        hold: () => s.aside++,
+        release() {},
+      }, { draw() {}, warn: (words) => s.warnings.push(words) });
+      await s.phone.start();
+    },
+    async challenge() {
+      s.socket.post(frames.challenge);
+      await until(() => s.sent("auth").length === 1);
+    },
+    // The phone's first frame after AuthOk is its live inbox_request, unless it holds messages.
+    async admit(acks = true) {
+      await s.challenge();
+      s.socket.post(frames.authOk(acks));
+      await until(() => s.socket.sent.length > 1);
+    },
+    async answer(number, ...all) {
+      await until(() => s.sent("envelope").length === number);
+      s.socket.post(frames.results(number, ...all));
+    },
+    async notification(counter, body, ts = Date.now()) {
+      const { session } = s.phone;
+      const secret = await subtle.importKey("jwk", exchange.privateKey.export({ format: "jwk" }), "X25519", false, ["deriveBits"]);
+      const theirs = await subtle.importKey("raw", session.exchange, "X25519", true, []);
+      const key = await derive(await subtle.deriveBits({ name: "X25519", public: theirs }, secret, 256), "skald-session-v1", "aes-256-gcm");
+      const nonce = unhex(`00000001${counter.toString(16).padStart(16, "0")}`);
+      const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(join(session.namespace, AGENT, session.key));
+      const plain = `\x01\x00${JSON.stringify({ v: 1, kind: "notification", ts, body })}`;
+      return frames.message(AGENT, { nonce, ciphertext: join(cipher.update(plain), cipher.final(), cipher.getAuthTag()) });
+    },
+    deliver: (frame, number) => s.socket.post({ ...frame, ...frames.delivery(number, number - 1) }),
+  };
+  return s;
+}
+
+async function online(t, acks) {
+  const s = stage(t);
+  await s.open();
+  await s.admit(acks);
+  return s;
+}
+
+test("a message is acknowledged only after its commit", async (t) => {
+  const s = await online(t);
+  let commit;
+  s.beforeCommit = () => new Promise((resolve) => (commit = resolve));
+  s.deliver(await s.notification(1, "one"), 1);
+  await until(() => commit);
+  s.socket.post(frames.delivery(0, 1));
+  s.socket.gatewayError();
+  await s.advance(30000);
+  assert.deepEqual(s.sent("ack"), []);
+  commit();
+  await until(() => s.sent("ack").length > 0);
+  assert.deepEqual([s.sent("ack"), s.log(), s.aside], [[1], ["old", "one"], 0]);
+});
+
+test("undecryptable, stale and replayed messages are acknowledged, one behind a gap is not", async (t) => {
+  const s = await online(t);
+  const first = await s.notification(1, "one"), forged = await s.notification(2, "forged");
+  forged[12][1][0] ^= 1;
+  const stranger = frames.message(new Uint8Array(32), { nonce: new Uint8Array(12), ciphertext: new Uint8Array(1) });
+  s.deliver(await s.notification(9, "behind a gap"), 7);
+  for (const [i, frame] of [first, forged, await s.notification(3, "stale", 1), first, stranger].entries()) {
+    s.deliver(frame, i + 1);
+    await until(() => s.sent("ack").at(-1) === i + 1);
+  }
+  await s.advance(10000);
+  assert.deepEqual([s.sent("ack"), s.socket.open, s.log(), s.warnings.length], [[1, 2, 3, 4, 5], false, ["old", "one"], 2]);
+});
+
+test("after a commit that fails, nothing is acknowledged and nothing is skipped", async (t) => {
+  const s = await online(t), both = [await s.notification(1, "one"), await s.notification(2, "two")];
+  s.beforeCommit = () => {
+    s.beforeCommit = () => {};
+    throw new Error("the disk is full");
+  };
+  both.forEach((frame, i) => s.deliver(frame, i + 1));
+  await until(() => s.warnings.length > 0);
+  assert.match(s.warnings[0], /cannot store.*the disk is full/);
+  assert.deepEqual([s.phone.status, s.socket.open, s.sent("ack")], ["asleep", false, []]);
+  await s.phone.wake();
+  await s.admit();
+  both.forEach((frame, i) => s.deliver(frame, i + 1));
+  await until(() => s.sent("ack").at(-1) === 2);
+  assert.deepEqual(s.log(), ["old", "one", "two"]);
+});
+
+test("a page that is opened again sends what had no result, and shows each result", async (t) => {
+  const s = await online(t);
+  await s.answer(1, results.accepted);
+  for (const text of ["a", "b"]) await s.phone.say(text);
+  assert.deepEqual(s.log(), ["old", "a: sending", "b: sending"]);
+  const before = s.sent("envelope")[1];
+
+  await s.open();
+  await s.admit();
+  const [after] = s.sent("envelope");
+  assert.deepEqual([after.stream, after.entries[0], after.entries[1].after], [before.stream, before.entries[0], before.entries[0].id]);
+  await s.answer(1, results.accepted, results.refused("rate_limited", "the daily quota is used up"));
+  await until(() => s.warnings.length > 0);
+  assert.deepEqual(s.log(), ["old", "a: accepted by the relay", "b: refused (rate_limited: the daily quota is used up)"]);
+  assert.deepEqual(s.record.held, []);
+});
+
+test("with a relay that lacks the extension, a message is sent but not called accepted", async (t) => {
+  const s = await online(t, false);
+  await s.phone.say("a");
+  s.socket.post(await s.notification(1, "one"));
+  await until(() => s.log().length === 3 && s.record.held.length === 0);
+  assert.deepEqual([s.log(), s.aside], [["old", "a: sent, unconfirmed", "one"], 1]);
+  assert.deepEqual(s.socket.sent.map((frame) => Object.keys(frame)[0]), ["auth", "message", "message"]);
+});
+
+test("unpairing waits for the result of the logout, but not for long", async (t) => {
+  for (const end of [(s) => s.answer(2, results.accepted), (s) => s.advance(3000)]) {
+    await t.test(async (t) => {
+      const s = await online(t), forgotten = s.phone.forget();
+      await until(() => s.record.held?.length === 1);
+      await s.answer(1, results.accepted);
+      await until(() => s.sent("envelope").length === 2);
+      await end(s);
+      assert.deepEqual([await forgotten, s.record, s.socket.open], [true, null, false]);
+    });
+  }
+});
+
+test("a pairing whose AuthOk was lost goes on as a client with the same key, also after a gateway error", async (t) => {
+  const s = stage(t, null);
+  await s.open();
+  const namespace = await subtle.digest("SHA-256", Buffer.concat([Buffer.from("skald-namespace-v1\0"), AGENT]));
+  const paired = s.phone.pair(JSON.stringify({
+    v: 1, namespace_id: hex(new Uint8Array(namespace)), agent_ed25519_pub: hex(AGENT), agent_x25519_pub: hex(EXCHANGE), pairing_token: hex(AGENT),
+  }));
+  const attempt = async (count, end) => {
+    await until(() => s.sockets.length === count);
+    await s.challenge();
+    end();
+    await s.advance(0);
+    await s.advance(1000);
+  };
+  await attempt(1, () => s.socket.close(1006));
+  await attempt(2, () => (s.socket.post(frames.authError("pairing_closed")), s.socket.close(1008)));
+  assert.equal(await paired, true);
+  await attempt(3, () => s.socket.gatewayError());
+  await until(() => s.sockets.length === 4);
+  await s.admit();
+  const auths = s.sockets.map((socket) => socket.sent[0].auth);
+  assert.deepEqual(auths.map(({ role }) => role), ["pairing", "pairing", "client", "client"]);
+  assert.equal(new Set(auths.map(({ key }) => hex(key))).size, 1);
+  assert.match(s.warnings.join(), /answer was lost/);
+});

@@ -1,0 +1,133 @@
+// A clock and a WebSocket that let the page's modules run in Node, under the control of a test.
+
+import { setImmediate as turn } from "node:timers/promises";
+import { decode, decodeAll, encode, join } from "../../client/skald/browser/page/bytes.js";
+
+/** @import { TestContext } from "node:test" */
+
+/**
+ * Replaces setTimeout for the time of a test.
+ * @param {TestContext} t
+ * @returns {{advance(ms: number): Promise<void>}} Runs the timers that become due, and after each
+ *   the promises that it has resolved.
+ */
+export function fakeClock(t) {
+  const timers = new Set(), real = { setTimeout, clearTimeout };
+  let now = 0;
+  globalThis.setTimeout = (run, ms) => {
+    const timer = { at: now + ms, run };
+    timers.add(timer);
+    return timer;
+  };
+  globalThis.clearTimeout = (timer) => timers.delete(timer);
+  t.after(() => Object.assign(globalThis, real));
+  return {
+    async advance(ms) {
+      const end = now + ms;
+      for (;;) {
+        await turn();
+        const next = [...timers].reduce((a, b) => (b.at < a.at ? b : a), { at: Infinity });
+        if (next.at > end) break;
+        timers.delete(next);
+        now = next.at;
+        next.run();
+      }
+      now = end;
+    },
+  };
+}
+
+/** The page's end of a text connection, with methods for a test that plays the relay. */
+export class FakeSocket {
+  static OPEN = 1;
+  readyState = FakeSocket.OPEN;
+  /** What the page has sent, as readSent returns it. */
+  sent = [];
+
+  /**
+   * Makes this the page's WebSocket.
+   * @param {(socket: FakeSocket) => void} [onDial]
+   * @returns {FakeSocket[]} It grows as the page dials.
+   */
+  static install(onDial) {
+    const sockets = [];
+    globalThis.location = { host: "relay.invalid" };
+    globalThis.WebSocket = class extends FakeSocket {
+      constructor() {
+        super();
+        sockets.push(this);
+        onDial?.(this);
+      }
+    };
+    return sockets;
+  }
+
+  get open() {
+    return this.readyState === FakeSocket.OPEN;
+  }
+
+  /** @param {string} data */
+  send(data) {
+    this.sent.push(readSent(Uint8Array.from(Buffer.from(data, "base64"))));
+    this.onsent?.(this.sent.at(-1));
+  }
+
+  /** @param {number} [code] */
+  close(code = 1005) {
+    if (!this.open) return;
+    this.readyState = 3;
+    queueMicrotask(() => this.onclose({ code }));
+  }
+
+  /** @param {object} fields A RelayFrame by field numbers. */
+  post(fields) {
+    if (this.open) this.onmessage({ data: Buffer.from(encode(fields)).toString("base64") });
+  }
+
+  gatewayError() {
+    if (this.open) this.onmessage({ data: '{"message":"Too Many Requests","connectionId":"c","requestId":"r"}' });
+  }
+}
+
+/** @param {Uint8Array} frame A RelayFrame with a Message. */
+function readMessage(frame) {
+  const { 1: ciphertext, 2: nonce, 4: live } = decode(decode(frame)[12]);
+  return { ciphertext, nonce, live: Boolean(live) };
+}
+
+/** @param {Uint8Array} bytes */
+function readSent(bytes) {
+  const { 2: auth, 12: message, 1000: envelope, 1001: ack } = decode(bytes);
+  if (auth) {
+    const { 2: client, 3: pairing, 1000: acks } = decode(auth);
+    return { auth: { role: pairing ? "pairing" : "client", key: decode(pairing ?? client)[2], acks: Boolean(acks) } };
+  }
+  if (!envelope) return message ? { message: readMessage(bytes) } : { ack };
+  const entries = decodeAll(envelope).filter(([n]) => n === 3).map(([, entry]) => {
+    const { 1: frame, 2: id = 0, 3: after = 0 } = decode(entry);
+    return { id, after, ...readMessage(frame) };
+  });
+  const { 1: number, 2: stream } = decode(envelope);
+  return { envelope: { number, stream, entries, size: bytes.length } };
+}
+
+const utf8 = (text) => new TextEncoder().encode(text);
+
+/** Frames of the relay, for FakeSocket.post. */
+export const frames = {
+  challenge: { 1: { 1: new Uint8Array(32) } },
+  authOk: (acks) => ({ 3: acks ? { 1000: 1 } : {} }),
+  authError: (code) => ({ 4: { 1: utf8(code) } }),
+  message: (peer, { nonce, ciphertext }) => ({ 12: { 1: ciphertext, 2: nonce, 3: peer } }),
+  delivery: (number, after) => ({ 1003: { 1: number, 2: after } }),
+  results: (envelope, ...all) => ({ 1002: join(encode({ 1: envelope }), ...all.map((result) => encode({ 2: result }))) }),
+};
+
+/** Elements of frames.results. */
+export const results = {
+  accepted: {},
+  offline: { 1: { 13: {} } },
+  refused: (code, words) => ({ 1: { 17: { 1: utf8(code), 2: utf8(words) } } }),
+  outOfOrder: { 2: 1 },
+  rateLimited: (ms) => ({ 1: { 17: { 1: utf8("rate_limited") } }, 2: 1, 3: ms }),
+};
