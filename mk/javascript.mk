@@ -1,0 +1,30 @@
+JS_LINTERS := eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @types/node@20.19.25
+JS_TOOLS := $(CURDIR)/.tools/javascript-lint
+
+# These files are older than the checks, and stay out of them. Do not add to this list.
+JS_UNCHECKED := infra/edge.js infra/edge_post.js \
+  $(addprefix examples/javascript/,aelos.mjs agentknock.mjs skald.mjs socket.mjs) \
+  $(addprefix shared/client/skald/browser/page/,bytes.js link.js phone.js screen.js seal.js vault.js) \
+  $(addprefix shared/proof/browser/,pair.mjs phone.test.mjs rig.mjs vectors.mjs)
+JS_FILES = $(wildcard $(shell git ls-files --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs'))
+JS_CHECKED = $(filter-out $(JS_UNCHECKED),$(JS_FILES))
+JS_SOURCE = $(filter-out shared/proof/% %.test.js %.test.mjs %.test.cjs,$(JS_CHECKED))
+
+# tsc reports on every file that a checked one imports. So both tools run on a copy of the files,
+# in which the unchecked ones are marked, and from which the tools' packages can be imported.
+.PHONY: lint-javascript test-page
+lint-javascript: ## ESLint, and tsc --checkJs for what is no test; needs Node 20 or later
+	@[ "$$(cat $(JS_TOOLS)/installed 2>/dev/null)" = "$(JS_LINTERS)" ] || { mkdir -p $(JS_TOOLS) && cd $(JS_TOOLS) && \
+	  npm install --prefix . --save-exact --ignore-scripts --no-audit --no-fund $(JS_LINTERS) && echo "$(JS_LINTERS)" >installed; }
+	@set -e; copy=$$(mktemp -d); trap 'rm -rf "$$copy"' EXIT; \
+	  tar cf - $(JS_FILES) | tar xf - -C "$$copy"; \
+	  for f in $(wildcard $(JS_UNCHECKED)); do { echo '// @ts-nocheck'; cat $$f; } >"$$copy/$$f"; done; \
+	  cd "$$copy"; ln -s $(JS_TOOLS)/node_modules .; status=0; \
+	  node_modules/.bin/eslint --max-warnings 0 --config shared/proof/browser/eslint.config.mjs $(JS_CHECKED) || status=1; \
+	  node_modules/.bin/tsc --allowJs --checkJs --noEmit --strict --skipLibCheck --target es2023 \
+	    --module preserve --moduleDetection force $(JS_SOURCE) || status=1; \
+	  echo "ESLint: $(words $(JS_CHECKED)) files, tsc: $(words $(JS_SOURCE))"; exit $$status
+
+test-browser: test-page
+test-page: ## the ordering and resending of the phone in the browser, in Node alone; needs Node 20.19 or later
+	node --test --test-reporter=dot $(filter-out %/phone.test.mjs,$(wildcard shared/proof/browser/*.test.mjs))
