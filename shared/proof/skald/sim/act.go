@@ -51,7 +51,10 @@ func (p *peer) act() {
 		{churn, func() { k.sock.Lose() }},
 		{churn, func() { k.sock.Lose(); p.comeBack() }},
 	}
-	if k.sock.Queued() < w.plan.queued {
+	if k.acks && !k.suspended {
+		options = append(options, k.ackOptions()...)
+	}
+	if k.hasRoom() {
 		if len(w.messages) < w.plan.messages {
 			options = append(options,
 				option{20, func() { k.sendMessage(p.someone(), false) }},
@@ -82,6 +85,14 @@ func (p *peer) act() {
 		}
 		n -= o.weight
 	}
+}
+
+// hasRoom reports whether a peer sends more, or waits for what is under way.
+func (k *line) hasRoom() bool {
+	if k.acks {
+		return !k.suspended && len(k.peer.outbox.items) < maxHeld
+	}
+	return k.sock.Queued() < k.world.plan.queued
 }
 
 func (p *peer) agentOptions(k *line) []option {

@@ -17,18 +17,43 @@ func (w *world) pairingStopped(t *engine.Task) {
 	}
 }
 
-// checkError judges the answer to a frame.
-func (w *world) checkError(t *engine.Task, code string) {
+// answerPosted judges f if it is an answer to s, which is a plain frame or an entry of an envelope.
+func (w *world) answerPosted(t *engine.Task, k *line, s *said, f *skaldpb.RelayFrame, taken bool) {
+	switch f := f.GetFrame().(type) {
+	case *skaldpb.RelayFrame_PeerOffline:
+		if s.msg == nil {
+			return
+		}
+		facts := factsOf(t).about(s.msg)
+		if facts.offline = true; !facts.sawOffline {
+			w.e.Violate(propAnswer, "%v answers PeerOffline, but the recipient was connected all the time", t)
+		}
+	case *skaldpb.RelayFrame_Error:
+		if taken {
+			w.checkError(t, s, f.Error.GetCode())
+		}
+	case *skaldpb.RelayFrame_AuthorizeOk:
+		w.authorizeOkPosted(t, f.AuthorizeOk)
+	case *skaldpb.RelayFrame_PresenceList:
+		w.presenceListPosted(t, k, f.PresenceList)
+	case *skaldpb.RelayFrame_PairingStopOk:
+		w.pairingStopped(t)
+	}
+}
+
+// checkError judges an Error that answers s.
+func (w *world) checkError(t *engine.Task, s *said, code string) {
+	facts := factsOf(t).about(s.msg)
 	switch {
-	case code == "queue_full" && !factsOf(t).sawFull:
+	case code == "queue_full" && !facts.sawFull:
 		w.e.Violate(propCap, "%v answers queue_full, but the mailbox was not full", t)
-	case code == "not_found" && !factsOf(t).sawUnfit:
+	case code == "not_found" && !facts.sawUnfit:
 		w.e.Violate(propAnswer, "%v answers not_found, but the recipient was there all the time", t)
-	case code == "rate_limited" && saidOf(t).list && !saidOf(t).nonsense:
+	case code == "rate_limited" && s.list && !s.nonsense:
 		w.e.Violate(propAnswer, "%v is refused by a rate: the agent believes that its list is in force", t)
 	case code == "rate_limited" && (w.plan.perMinute == 0 || lineOf(t).handled <= w.plan.perMinute):
 		w.e.Violate(propAnswer, "%v answers rate_limited to frame %d, the limit is %d", t, lineOf(t).handled, w.plan.perMinute)
-	case code == "bad_request" && w.e.Faults() == 0 && lineOf(t).role != asPairing && !saidOf(t).nonsense:
+	case code == "bad_request" && w.e.Faults() == 0 && lineOf(t).role != asPairing && !s.nonsense:
 		w.e.Violate(propAnswer, "%v answers bad_request to a good frame", t)
 	}
 }
@@ -171,13 +196,13 @@ func (w *world) checkEnd(t *engine.Task) {
 		return
 	}
 	m := saidOf(t).msg
-	switch f := factsOf(t); {
-	case f.refused:
+	switch task, f := factsOf(t), factsOf(t).about(m); {
+	case task.refused:
 	case m.live && (f.posted || m.queued || f.offline) || !m.live && (f.stored || len(m.entries) > 0):
-		m.accepted = m.accepted || !f.closedOwn
-	case f.closedOwn && t.Socket.PastEnd(saidOf(t)):
+		m.accepted = m.accepted || !task.closedOwn
+	case task.closedOwn && t.Socket.PastEnd(saidOf(t)):
 		w.e.Excuse(excusePastEnd)
-	case f.closedOwn:
+	case task.closedOwn:
 		w.e.Excuse(excuseClosed)
 	case f.stale:
 		w.e.Excuse(excuseStale)

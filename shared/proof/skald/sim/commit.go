@@ -12,6 +12,7 @@ import (
 // Wrote shows the model what a task has written. Members come first,
 // since what happens to a lane is judged by the member after the step.
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
+	w.checkLateCommand(t, ops)
 	for i := range ops {
 		o := &ops[i]
 		group, ok := strings.CutPrefix(o.Key.Partition, groupPrefix)

@@ -5,16 +5,18 @@
 // Phones pair, also two with one token; the agent authorises and revokes them, and they pair
 // again. Everybody sends messages, live and stored, over networks that vanish. In some
 // schedules frames are so large that a mailbox is emptied in parts, days pass, the clock is
-// set, or everybody leaves for good.
+// set, or everybody leaves for good. An operator disconnects, suspends and revokes (operator.go).
+// In half of the schedules some or all peers use acknowledged delivery (outbox.go, inbox.go).
 //
 // # The model
 //
 // The ghost (ghost.go) mirrors members, mailboxes, windows and groups by watching every
 // write as it takes effect. The checks are in commit.go, lanes.go and windows.go (what may
 // be written), observe.go (what may be posted), answers.go (what may be said), read.go (what
-// a peer may receive), world.go (what may be logged) and finish.go (what must be true when
-// the faults have stopped). These files and the mutations are the only ones that know how
-// the core lays out its items.
+// a peer may receive), world.go (what may be logged), acks.go (what acknowledged delivery
+// promises) and finish.go (what must be true when the faults have stopped); excuses.go has
+// the known limits. These files and the mutations are the only ones that know how the core
+// lays out its items.
 //
 // The package is for tests only: nothing in it is part of a binary.
 package sim

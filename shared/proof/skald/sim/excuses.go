@@ -18,15 +18,19 @@ const (
 	excuseStale    = "a newer connection of the sender had spoken"
 	excuseClosed   = "the relay had ended the connection of the sender"
 	excusePastEnd  = "the end of the connection overtook the frame"
+	excuseGap      = "a gap in the deliveries stayed, and the peer connected again"
 	excuseOvertake = "two connections of a sender were handled at once"
 )
 
 // makesRoom reports whether a task may drop e, which was posted: it stores a message for the same
 // mailbox and has found that full. m is the recipient after the drop.
 func (w *world) makesRoom(t *engine.Task, e *entry, m *member) bool {
-	s := saidOf(t)
-	return s != nil && s.msg != nil && !s.msg.live && s.msg.to == e.lane.peer && s.msg != e.msg &&
-		factsOf(t).sawFull && m != nil && m.n+1 >= w.plan.cap
+	if m == nil || m.n+1 < w.plan.cap {
+		return false
+	}
+	return slices.ContainsFunc(saidOf(t).messages(), func(next *message) bool {
+		return !next.live && next.to == e.lane.peer && next != e.msg && factsOf(t).about(next).sawFull
+	})
 }
 
 // misdated reports whether a clock that was set can make a sign of life seem later than the post

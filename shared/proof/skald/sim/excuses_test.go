@@ -22,11 +22,19 @@ type planted struct {
 func findPlanted(t *testing.T, world func(*engine.Engine) engine.World, all []planted) {
 	for _, p := range all {
 		t.Run(p.Name, func(t *testing.T) {
-			rep := engine.Run(t, engine.Options{World: world, Start: 1, Seeds: suite.Budget, Mutation: &p.Mutation})
-			if f := rep.Failure; f == nil || !strings.Contains(f.Error(), p.want) {
-				t.Fatalf("after %d schedules the failure is %v, want one with %q", rep.Schedules, f, p.want)
+			// A fault may break several promises, and the first to break need not be the wanted one.
+			for start := uint64(1); start < suite.Budget; {
+				f := engine.Run(t, engine.Options{World: world, Start: start, Seeds: suite.Budget - start, Mutation: &p.Mutation}).Failure
+				if f == nil {
+					break
+				}
+				if strings.Contains(f.Error(), p.want) {
+					t.Log(f)
+					return
+				}
+				start = f.Seed + 1
 			}
-			t.Logf("%4d schedules: %v", rep.Schedules, rep.Failure)
+			t.Errorf("no failure has %q", p.want)
 		})
 	}
 }

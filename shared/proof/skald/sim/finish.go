@@ -13,6 +13,7 @@ func (w *world) Finish() {
 	w.e.Quickly(w.finish)
 	switch {
 	case w.plan.expiry || w.e.Failed():
+	case w.plan.acks != 0: // the scenes are about plain frames
 	case w.e.Seed%16 == 1:
 		w.crossPairing()
 	case w.harsh():
@@ -22,6 +23,7 @@ func (w *world) Finish() {
 
 func (w *world) finish() {
 	w.e.Settle()
+	w.settleAcks()
 	if w.e.Plan.Mode == engine.Functions && !w.e.Failed() {
 		// By then the sweeper looks for lost connections, and a job is due that was put
 		// off before the clock was set back.
@@ -31,6 +33,9 @@ func (w *world) finish() {
 	steps := []func(){w.checkQuiet, w.checkSuspended, w.resumeAll, w.everybodyBack, w.checkDelivered, func() { w.ghost.compare("at the end") }}
 	if p := w.e.Plan; p.Mode == engine.Functions && p.Counts && w.e.Seed%4 == 0 {
 		steps = append(steps, w.talkIntoNothing)
+	}
+	if w.plan.acks != 0 && w.e.Seed%2 == 1 {
+		steps = append(steps, w.suspendedTab)
 	}
 	if w.plan.operator && w.e.Seed%4 == 2 {
 		steps = append(steps, w.closeVanished)
@@ -87,7 +92,7 @@ func (w *world) checkQuiet() {
 			return
 		}
 		for _, e := range w.ghost.lanes[m.lane].entries {
-			if e.expired() || e.msg != nil && (e.msg.received || e.msg.lost) || w.e.Plan.Mode == engine.Functions && e.posted {
+			if e.expired() || !k.acks && (e.msg != nil && (e.msg.received || e.msg.lost) || w.e.Plan.Mode == engine.Functions && e.posted) {
 				continue
 			}
 			w.e.Violate(propStuck, "%v is connected by %v and at rest, but %s waits in its mailbox", p, k, e.describe())
@@ -110,17 +115,21 @@ func (w *world) checkQuiet() {
 // checkWoken looks at a phone that is offline: if something waits for it, it has
 // been woken since.
 func (w *world) checkWoken(p *peer, m *member) {
+	w.checkWokenFor(p, m, "is offline", func(*entry) bool { return true })
+}
+
+func (w *world) checkWokenFor(p *peer, m *member, state string, counts func(*entry) bool) {
 	if p.agent || m.tok == "" {
 		return
 	}
 	l := w.ghost.lanes[m.lane]
 	for _, e := range l.entries {
 		switch {
-		case e.conn != "" || e.expired() || p.pushed >= e.put || e.msg != nil && !e.msg.accepted:
+		case e.conn != "" || e.expired() || p.pushed >= e.put || e.msg != nil && !e.msg.accepted || !counts(e):
 		case p.pushRefused >= e.put:
 			w.e.Excuse(excuseNoJob)
 		default:
-			w.e.Violate(propWake, "%v is offline, %s waits for it, and nobody has woken it", p, e.describe())
+			w.e.Violate(propWake, "%v %s, %s waits for it, and nobody has woken it", p, state, e.describe())
 			return
 		}
 	}
@@ -165,6 +174,7 @@ func (w *world) everybodyBack() {
 				w.e.Rest(0)
 			}
 		}
+		w.emptyOutboxes()
 		w.e.Settle()
 		if w.e.Failed() {
 			return
@@ -209,7 +219,7 @@ func (w *world) checkDelivered() {
 			return
 		}
 		for _, e := range w.ghost.lanes[m.lane].entries {
-			if e.expired() || w.e.Plan.Mode == engine.Functions && (e.posted || e.msg != nil && (e.msg.received || e.msg.lost)) {
+			if e.expired() || w.e.Plan.Mode == engine.Functions && !k.acks && (e.posted || e.msg != nil && (e.msg.received || e.msg.lost)) {
 				continue
 			}
 			w.e.Violate(propStuck, "%v is connected, but %s is still in its mailbox", p, e.describe())

@@ -55,6 +55,7 @@ type lane struct {
 	// Frames that were deleted after a clock that was set back had revived them: the counters
 	// have gone down for each, although they may not have counted it any more.
 	revivedStored, revivedTransient int64
+	newest                          map[string]int   // the last message of a sender with acknowledged delivery, by its lane
 	fences                          map[string]int64 // the highest epoch that a sender has spoken with, by its lane
 }
 
@@ -68,10 +69,10 @@ type entry struct {
 	conn     gateway.Conn
 	expires  time.Time
 	put      int            // the step
-	posted   bool           // handed to a connection, as far as the relay could know
+	posted   bool           // handed to a connection, as far as the relay could know, that does not acknowledge
 	sent     bool           // the front has taken it
 	handed   []gateway.Conn // to whom it was posted
-	read     bool           // the peer has it
+	read     bool           // the peer has it; with acknowledged delivery, a handler has its acknowledgement
 	lapsed   bool           // it had expired before the clock was set
 	misdated bool           // see world.misdated
 	posters  []*engine.Task
@@ -116,7 +117,7 @@ const (
 func (g *ghost) lane(id string) *lane {
 	l := g.lanes[id]
 	if l == nil {
-		l = &lane{id: id, entries: make(map[int64]*entry), fences: make(map[string]int64)}
+		l = &lane{id: id, entries: make(map[int64]*entry), fences: make(map[string]int64), newest: make(map[string]int)}
 		g.lanes[id] = l
 	}
 	return l

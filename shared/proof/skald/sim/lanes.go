@@ -36,7 +36,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 		return
 	}
 	if e.conn != "" {
-		if e.msg != nil && saidOf(t) != nil && e.msg == saidOf(t).msg {
+		if saidOf(t).carries(e.msg) {
 			e.msg.queued = true
 		}
 		if e.conn != m.conn {
@@ -48,7 +48,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 		return
 	}
 	msg := e.msg
-	if msg == nil || saidOf(t) == nil || saidOf(t).msg != msg || msg.live || msg.to != l.peer || msg.from.space != l.peer.space {
+	if !saidOf(t).carries(msg) || msg.live || msg.to != l.peer || msg.from.space != l.peer.space {
 		w.e.Violate(propBytes, "%v has put a frame into %v's mailbox that nobody has sent there", t, l.peer)
 		return
 	}
@@ -60,7 +60,10 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	if from := w.ghost.lanes[lineOf(t).lane]; from != nil && (from.dead == "revoked" || from.dead == "re-paired") && fenced {
 		w.e.Violate(propRevoked, "%v has stored %v for the agent, whose sender is %s", t, msg, from.dead)
 	}
-	factsOf(t).stored = true
+	if msg.numbered {
+		w.numberedPut(t, l, msg)
+	}
+	factsOf(t).about(msg).stored = true
 	msg.entries = append(msg.entries, e)
 	if limit := w.plan.cap; limit > 0 && l.depth() > limit+l.revivedStored {
 		w.e.Violate(propCap, "%v: %v's mailbox holds %d frames, the cap is %d", t, l.peer, l.depth(), limit)
@@ -115,7 +118,7 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 		w.excuseLoss(e, excuseAtCap)
 	case functions && e.conn == "" && e.sent && w.misdated(e):
 		w.excuseLoss(e, excuseClock)
-	case saidOf(t) != nil && e.msg != nil && saidOf(t).msg == e.msg && !e.msg.accepted && w.mayRefuse(t):
+	case saidOf(t).carries(e.msg) && !e.msg.accepted && w.mayRefuse(t, e.msg):
 		// A handler has stored it and failed; now it is refused, as if it had not been.
 		e.msg.entries = slices.DeleteFunc(e.msg.entries, func(o *entry) bool { return o == e })
 	case e.conn != "":
@@ -145,9 +148,9 @@ func (w *world) excuseLoss(e *entry, excuse string) {
 
 // mayRefuse reports whether a task may refuse the message that it handles, because its
 // sender is gone or has spoken from a newer connection.
-func (w *world) mayRefuse(t *engine.Task) bool {
+func (w *world) mayRefuse(t *engine.Task, m *message) bool {
 	from := w.ghost.lanes[lineOf(t).lane]
-	return factsOf(t).stale || from != nil && from.dead != ""
+	return factsOf(t).about(m).stale || from != nil && from.dead != ""
 }
 
 func (e *entry) describe() string {

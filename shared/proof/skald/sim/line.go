@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -26,6 +27,19 @@ type line struct {
 	token   *pairingWindow
 	claims  *peer     // of an impostor
 	dialed  time.Time // by the relay's clock
+
+	// The peer's, with acknowledged delivery.
+	acks                bool
+	text                bool   // frames may be reordered, repeated or dropped
+	suspended           bool   // the app does nothing
+	throttled           bool   // it waits after a retry
+	envelopes, inFlight uint64 // how many it has sent; the one that it waits for
+	sentIn              map[uint64][]*item
+	last, acked         uint64                // the deliveries that it has handled and acknowledged last
+	overtaken           []*skaldpb.RelayFrame // on their way to it
+	behindGap           []*skaldpb.RelayFrame
+	taken               []*entry // what it has handled
+	delayed             []func() // frames that are held back
 
 	// The model's.
 	lane  string // that the connection has joined with
@@ -60,7 +74,28 @@ type said struct {
 	list     bool
 	window   *pairingWindow // PairingStart, Auth of a pairing
 	nonsense bool
+
+	// Of a frame of acknowledged delivery.
+	items   []*item
+	command *item // the one among them that is no message
+	ack     uint64
 }
+
+// messages are those in the frame; s may be nil.
+func (s *said) messages() (all []*message) {
+	if s == nil {
+		return nil
+	}
+	if s.msg != nil {
+		return []*message{s.msg}
+	}
+	for _, it := range s.items {
+		all = append(all, it.said.messages()...)
+	}
+	return all
+}
+
+func (s *said) carries(m *message) bool { return slices.Contains(s.messages(), m) }
 
 func (s *said) String() string {
 	if s.msg != nil {
@@ -71,18 +106,15 @@ func (s *said) String() string {
 
 // facts are what the checks want to know about a task.
 type facts struct {
-	stored, posted    bool // what happened to the message of the frame
-	offline, refused  bool // PeerOffline, Error was answered
-	closedOwn         bool
-	ended             bool
-	revoked           *lane // by the operator
-	stale             bool  // a newer connection of the sender had spoken
-	sawFull, sawUnfit bool  // at some step the recipient's lane was full; it could not be sent to
-	sawOffline        bool
-	sawUnauthorised   bool
-	sawClosedWindow   bool
-	sawNoGroup        bool
-	joined            bool // the record of its connection has a member, when it was last read
+	messages        map[*message]*messageFacts
+	refused         bool // an Error was answered
+	closedOwn       bool
+	ended           bool
+	revoked         *lane // by the operator
+	sawUnauthorised bool
+	sawClosedWindow bool
+	sawNoGroup      bool
+	joined          bool // the record of its connection has a member, when it was last read
 
 	pairings    int                  // of its namespace, when the task began
 	revocations int                  // the same
@@ -90,6 +122,26 @@ type facts struct {
 	touched     []*peer              // whose presence this task has changed
 	laneRead    map[string]time.Time // when a lane was last read
 	pushToken   string               // of the member that a push job has read
+}
+
+// messageFacts are what the checks want to know about one message of a task.
+type messageFacts struct {
+	stored, posted    bool // what happened to it
+	offline           bool // PeerOffline was answered
+	stale             bool // a newer connection of the sender had spoken
+	sawFull, sawUnfit bool // at some step the recipient's lane was full; it could not be sent to
+	sawOffline        bool
+	free              bool // it is a copy of what is stored, and costs no rate budget
+}
+
+func (f *facts) about(m *message) *messageFacts {
+	if f.messages == nil {
+		f.messages = map[*message]*messageFacts{}
+	}
+	if f.messages[m] == nil {
+		f.messages[m] = &messageFacts{}
+	}
+	return f.messages[m]
 }
 
 // lineOf is the connection whose event a task handles; nil if it handles none.
@@ -122,17 +174,33 @@ func (w *world) dial(p *peer, role authRole) *line {
 		world: w, peer: p, role: role, dialed: w.e.Now(),
 		view: make(map[*peer]bool), want: make(map[*peer]bool), posts: make(map[*message]int), marked: make(map[uint64]*entry),
 	}
+	if role == asAgent || role == asClient {
+		p.acks = p.acks || w.plan.upgrades && w.e.Chance(100)
+		k.acks = p.acks
+	}
+	if k.acks { // on our own server, half of the connections are binary
+		k.text, k.sentIn = w.e.Plan.Mode == engine.Functions || w.e.Chance(500), map[uint64][]*item{}
+	}
 	w.lines = append(w.lines, k)
 	k.sock = w.e.Dial(k, p.name, skald.Path, nil, byte(p.ident.index))
 	return k
 }
 
-// send puts a frame into the hands of the front.
+// send sends a frame, through the outbox if the connection has one.
 func (k *line) send(what string, f *skaldpb.RelayFrame, about *said) {
+	about.what = what
+	if k.acks && f.GetAuth() == nil && !about.nonsense {
+		k.hold(f, about)
+		return
+	}
+	k.sendPlain(f, about)
+}
+
+// sendPlain puts a frame into the hands of the front.
+func (k *line) sendPlain(f *skaldpb.RelayFrame, about *said) {
 	data, err := proto.Marshal(f)
 	if err != nil {
 		panic(err)
 	}
-	about.what = what
 	k.sock.SendAbout(data, false, about)
 }

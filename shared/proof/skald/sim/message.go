@@ -39,6 +39,11 @@ type message struct {
 	lost bool
 	// inTime says that its handler posts it within the time that a newer connection has to wait.
 	inTime bool
+
+	// numbered says that its sender uses acknowledged delivery.
+	numbered bool
+	refused  bool // its sender has read a final refusal
+	givenUp  bool // a live one whose sender has stopped waiting for its result
 }
 
 func (m *message) String() string {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"strings"
@@ -48,6 +49,32 @@ func (w *world) Describe(data []byte, _ bool) string {
 
 // describe names a frame.
 func (w *world) describe(f *skaldpb.RelayFrame) string {
+	var parts []string
+	if f.GetFrame() != nil {
+		parts = append(parts, w.describePlain(f))
+	}
+	if d := f.GetDelivery(); d != nil {
+		parts = append(parts, fmt.Sprintf("Delivery %d after %d", d.GetNumber(), d.GetAfter()))
+	}
+	if ack := f.GetAck(); ack != 0 {
+		parts = append(parts, fmt.Sprintf("ack %d", ack))
+	}
+	if env := f.GetEnvelope(); env != nil {
+		parts = append(parts, fmt.Sprintf("Envelope %d", env.GetNumber()))
+		for _, in := range env.GetEntries() {
+			parts = append(parts, fmt.Sprintf("[%s, id %d after %d]", w.describe(in.GetFrame()), in.GetId(), in.GetAfter()))
+		}
+	}
+	if r := f.GetResults(); r != nil {
+		parts = append(parts, fmt.Sprintf("Results %d", r.GetEnvelope()))
+		for _, r := range r.GetResults() {
+			parts = append(parts, fmt.Sprintf("[%s, retry %t]", cmp.Or(w.describe(r.GetAnswer()), "no answer"), r.GetRetry()))
+		}
+	}
+	return strings.Join(parts, " ")
+}
+
+func (w *world) describePlain(f *skaldpb.RelayFrame) string {
 	name := func(pub []byte) string {
 		if p := w.peerOf(pub); p != nil {
 			return p.name
@@ -77,8 +104,6 @@ func (w *world) describe(f *skaldpb.RelayFrame) string {
 		return "Error " + f.Error.GetCode()
 	case *skaldpb.RelayFrame_AuthError:
 		return "AuthError " + f.AuthError.GetCode()
-	case nil:
-		return "an empty frame"
 	default:
 		full := fmt.Sprintf("%T", f)
 		return full[strings.LastIndexByte(full, '_')+1:]

@@ -30,29 +30,10 @@ func (w *world) Step(t *engine.Task) {
 	}
 	k, facts := lineOf(t), factsOf(t)
 	ns := k.peer.space
-	if m := said.msg; m != nil {
-		r := w.ghost.memberOf(m.to)
-		if m.to.space != ns {
-			facts.sawUnfit = true
-			return
-		}
-		if r == nil || r.role == "client" && r.st != "authorised" {
-			facts.sawUnfit, facts.sawOffline = true, true
-		} else if l := w.ghost.lanes[r.lane]; l != nil {
-			if w.plan.cap > 0 && l.mayDepth() >= w.plan.cap {
-				facts.sawFull = true
-			}
-			if l.fences[k.lane] > k.epoch {
-				facts.stale = true
-			}
-			rk := w.line(r.conn)
-			if rk == nil || rk.sock.Closed() || rk.sock.Denied() || r.cs == 1 && (r.tn >= 64 || len(m.ciphertext) > 60<<10) {
-				facts.sawOffline = true
-			}
-		}
-		if r == nil {
-			facts.sawOffline = true
-		}
+	for _, m := range said.messages() {
+		w.seeRecipient(k, m, facts.about(m))
+	}
+	if said.msg != nil || said.items != nil || said.ack != 0 {
 		return
 	}
 	// A window that ends later than any may was opened before the clock was set back.
@@ -66,6 +47,33 @@ func (w *world) Step(t *engine.Task) {
 	}
 	if m := w.ghost.memberOf(k.peer); m == nil || gr == nil || m.gen != gr.gen || !w.mustAdmit(gr, m) {
 		facts.sawUnauthorised = true
+	}
+}
+
+// seeRecipient is Step for a message that has come over k.
+func (w *world) seeRecipient(k *line, m *message, facts *messageFacts) {
+	if facts.free && !w.isStored(m) {
+		facts.free = false
+		k.handled++
+	}
+	r := w.ghost.memberOf(m.to)
+	if m.to.space != k.peer.space {
+		facts.sawUnfit = true
+		return
+	}
+	if r == nil || r.role == "client" && r.st != "authorised" {
+		facts.sawUnfit, facts.sawOffline = true, true
+	} else if l := w.ghost.lanes[r.lane]; l != nil {
+		if w.plan.cap > 0 && l.mayDepth() >= w.plan.cap {
+			facts.sawFull = true
+		}
+		if l.fences[k.lane] > k.epoch {
+			facts.stale = true
+		}
+		rk := w.line(r.conn)
+		if rk == nil || rk.sock.Closed() || rk.sock.Denied() || r.cs == 1 && (r.tn >= 64 || len(m.ciphertext) > 60<<10) {
+			facts.sawOffline = true
+		}
 	}
 }
 
@@ -132,6 +140,12 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 		w.e.Violate(propFrames, "%v posts a frame that cannot be decoded: %v", t, err)
 		return
 	}
+	if k != nil && !k.acks && (f.GetDelivery() != nil || f.GetResults() != nil || f.GetAuthOk().GetAcks()) {
+		w.e.Violate(propFrames, "%v posts %s to %v, which has not offered acknowledged delivery", t, w.describe(&f), k)
+	}
+	if n := f.GetDelivery().GetNumber(); n != 0 && f.GetFrame() != nil {
+		d.Mark = n // it names the place in the mailbox as a mark does
+	}
 	if d.Mark != 0 && k != nil {
 		w.findEntry(t, k, d, taken)
 	}
@@ -143,6 +157,11 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	if !taken && k != nil && sock.Open() {
 		facts.denied = append(facts.denied, k)
 	}
+	if r := f.GetResults(); r != nil {
+		w.resultsPosted(t, k, r, taken)
+	} else if own && d.Mark == 0 && saidOf(t) != nil {
+		w.answerPosted(t, k, saidOf(t), &f, taken)
+	}
 	switch f := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_Message:
 		w.messagePosted(t, k, f.Message, taken)
@@ -150,20 +169,8 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 		if d.Mark == 0 { // otherwise it was judged when it was put into the lane
 			w.presencePosted(t, k, f.PresenceEvent)
 		}
-	case *skaldpb.RelayFrame_PeerOffline:
-		if s := saidOf(t); own && d.Mark == 0 && s != nil && s.msg != nil {
-			facts.offline = true
-			if !facts.sawOffline {
-				w.e.Violate(propAnswer, "%v answers PeerOffline, but the recipient was connected all the time", t)
-			}
-		}
 	case *skaldpb.RelayFrame_Error:
-		if own {
-			facts.refused = true
-			if taken {
-				w.checkError(t, f.Error.GetCode())
-			}
-		}
+		facts.refused = facts.refused || own
 	case *skaldpb.RelayFrame_AuthError:
 		if own {
 			facts.refused = true
@@ -173,12 +180,6 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 		}
 	case *skaldpb.RelayFrame_AuthOk:
 		w.authOkPosted(t, k)
-	case *skaldpb.RelayFrame_AuthorizeOk:
-		w.authorizeOkPosted(t, f.AuthorizeOk)
-	case *skaldpb.RelayFrame_PresenceList:
-		w.presenceListPosted(t, k, f.PresenceList)
-	case *skaldpb.RelayFrame_PairingStopOk:
-		w.pairingStopped(t)
 	case *skaldpb.RelayFrame_ClientPaired:
 		if d.Mark == 0 {
 			w.pairedRepeated(t, f.ClientPaired)
@@ -224,9 +225,10 @@ func (w *world) findEntry(t *engine.Task, k *line, d gateway.Message, taken bool
 		return // confirmed meanwhile, or removed with the lane
 	}
 	k.marked[d.Mark] = e
-	e.posted = true
 	e.handed = append(e.handed, k.sock.ID)
-	e.sent = e.sent || taken
+	if !k.acks { // else nothing follows from a post
+		e.posted, e.sent = true, e.sent || taken
+	}
 	if e.msg != nil && !bytes.Contains(d.Data, e.msg.ciphertext) {
 		w.e.Violate(propBytes, "%v posts other bytes than those of %v", t, e.msg)
 	}
@@ -235,7 +237,7 @@ func (w *world) findEntry(t *engine.Task, k *line, d gateway.Message, taken bool
 		at = t.At
 	}
 	// What a handler was given to send it need not read from the mailbox again.
-	own := saidOf(t) != nil && saidOf(t).msg == e.msg
+	own := saidOf(t).carries(e.msg)
 	if e.stored() && !own && !w.e.SetBack() && !at.Before(e.expires) {
 		w.e.Violate(propExpiry, "%v posts %v, which has expired at %v", t, e.describe(), e.expires)
 	}
@@ -248,8 +250,8 @@ func (w *world) messagePosted(t *engine.Task, k *line, f *skaldpb.Message, taken
 		w.e.Violate(propBytes, "%v posts a message to %v that nobody has sent there", t, k)
 		return
 	}
-	if saidOf(t) != nil && saidOf(t).msg == m {
-		factsOf(t).posted = factsOf(t).posted || taken
+	if saidOf(t).carries(m) && taken {
+		factsOf(t).about(m).posted = true
 	}
 	if !taken {
 		return
@@ -259,7 +261,9 @@ func (w *world) messagePosted(t *engine.Task, k *line, f *skaldpb.Message, taken
 	if w.e.Plan.Mode == engine.Functions && w.e.Leapt(4*time.Minute) {
 		most = 2 // the sweeper takes a handler that is still at work for dead, and drains beside it
 	}
-	if k.posts[m] > most && m.attempts <= 1 && w.mishaps == 0 && w.e.Faults() == 0 {
+	// A peer that acknowledges drops a copy by its number. One process knows each copy of an envelope.
+	once := m.attempts <= 1 || m.live && m.numbered && w.e.Plan.Mode == engine.OneProcess
+	if k.posts[m] > most && once && (!k.acks || m.live && !m.queued) && w.mishaps == 0 && w.e.Faults() == 0 {
 		w.e.Violate(propTwice, "%v posts %v to %v for the second time", t, m, k)
 	}
 	if w.e.Plan.Mode == engine.Functions && m.live && !k.sock.Attached() {

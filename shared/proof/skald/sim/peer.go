@@ -67,6 +67,9 @@ type peer struct {
 	line    *line
 	pairing *line // a phone's connection for pairing
 
+	acks   bool // it offers acknowledged delivery
+	outbox outbox
+
 	pairings int           // how often a phone was registered
 	heard    map[*peer]int // which pairing of each phone an agent has read of last
 
@@ -97,6 +100,7 @@ func (w *world) build() {
 				world: w, space: ns, ident: take(), name: name, agent: agent,
 				heard: make(map[*peer]int), list: make(map[*peer]bool), sent: make(map[*peer]int), seen: make(map[*peer]int),
 			}
+			p.acks = w.plan.acks>>p.ident.index&1 == 1
 			p.device = fmt.Sprintf("DEVICE-TOKEN-%s-0", name)
 			w.peers = append(w.peers, p)
 			return p
@@ -156,7 +160,7 @@ func (k *line) sendMessage(to *peer, live bool) {
 
 func (k *line) sendAuth() {
 	p, ns := k.peer, k.peer.space
-	a := &skaldpb.Auth{Signature: p.ident.sign(k.nonce)}
+	a := &skaldpb.Auth{Signature: p.ident.sign(k.nonce), Acks: k.acks}
 	e := &said{}
 	what := ""
 	switch k.role {

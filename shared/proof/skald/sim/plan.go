@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -26,6 +27,13 @@ type plan struct {
 	pairing, revoking int  // weights of what peers do
 	expiry            bool // at the end, namespaces expire
 	operator          bool // disconnects, suspends and revokes
+
+	// acks has a bit for each peer that offers acknowledged delivery, by the index of its identity.
+	// With upgrades the others may begin to, at a later connection.
+	acks     uint32
+	upgrades bool
+	silence  time.Duration // before a push
+	proxy    int           // permille of the frames of a text connection that are dropped, late or repeated
 }
 
 // drawPlan draws what a seed decides, and changes the engine's plan for some schedules.
@@ -78,9 +86,20 @@ func (p *plan) drawLater(e *engine.Engine) {
 	r := rand.New(rand.NewPCG(e.Seed, 0x6c61746572))
 	e.DispatchConcurrently()
 	p.operator = r.IntN(3) == 0
+	switch r.IntN(4) {
+	case 0:
+		p.acks = math.MaxUint32
+	case 1:
+		p.acks, p.upgrades = r.Uint32(), true
+	default:
+		return
+	}
+	if p.proxy = []int{0, 100, 300}[r.IntN(3)]; r.IntN(8) > 0 {
+		p.silence = pushSilence
+	}
 }
 
 func (p plan) String() string {
-	return fmt.Sprintf("%d namespace(s) with %d phone(s), cap %d, large %t, ttl %v, expiry %t, operator %t",
-		p.namespaces, p.phones, p.cap, p.large, p.ttl, p.expiry, p.operator)
+	return fmt.Sprintf("%d namespace(s) with %d phone(s), cap %d, large %t, ttl %v, expiry %t, operator %t, acks %x, proxy %d",
+		p.namespaces, p.phones, p.cap, p.large, p.ttl, p.expiry, p.operator, p.acks, p.proxy)
 }

@@ -15,24 +15,45 @@ import (
 func (w *world) Received(sock *engine.Socket, d engine.Frame) {
 	k := sock.Owner.(*line)
 	if d.GatewayError {
-		if !k.authed {
-			k.sock.HangUp() // its Auth may be lost, and no answer would come
-		}
+		k.gatewayError()
 		return
-	}
-	e := k.marked[d.Mark]
-	if e != nil {
-		e.read = true
 	}
 	var f skaldpb.RelayFrame
 	if err := proto.Unmarshal(d.Data, &f); err != nil {
 		w.e.Violate(propFrames, "%v got a frame that cannot be decoded: %v", k, err)
 		return
 	}
-	if paired := f.GetClientPaired(); paired != nil {
-		k.peer.hear(w.peerOf(paired.GetClientEd25519Pub()), e)
+	if k.acks {
+		k.gotAcked(&f)
+		return
 	}
-	k.peer.receive(k, &f)
+	k.handle(&f, k.marked[d.Mark])
+}
+
+// gatewayError is a peer that learns that the front may have dropped one of its frames.
+func (k *line) gatewayError() {
+	switch {
+	case !k.authed:
+		k.sock.HangUp() // no answer to its Auth may come
+	case k.acks && !k.suspended:
+		k.sendAck()
+		k.sendAgain()
+	}
+}
+
+// handle gives a frame to the app; e is its place in the mailbox, if it has one.
+func (k *line) handle(f *skaldpb.RelayFrame, e *entry) {
+	switch {
+	case e == nil:
+	case k.acks:
+		k.taken = append(k.taken, e)
+	default:
+		e.read = true
+	}
+	if paired := f.GetClientPaired(); paired != nil {
+		k.peer.hear(k.world.peerOf(paired.GetClientEd25519Pub()), e)
+	}
+	k.peer.receive(k, f)
 }
 
 // receive is a peer that reads a frame.
@@ -81,6 +102,9 @@ func (p *peer) receive(k *line, f *skaldpb.RelayFrame) {
 // admitted is a peer that has read AuthOk.
 func (p *peer) admitted(k *line) {
 	w := p.world
+	if k.acks && !k.authed {
+		k.openOutbox()
+	}
 	k.authed = true
 	p.refused = 0
 	switch k.role {
@@ -115,6 +139,11 @@ func (p *peer) gotMessage(k *line, f *skaldpb.Message) {
 	m.received = true
 	p.checkHeard(k, m)
 	if m.seq <= p.seen[m.from] {
+		// A live message whose sender has gone on without it is dropped for its counter. So is one
+		// that the functions handle again, as they write nothing for it.
+		if m.givenUp || m.live && m.numbered && m.attempts > 1 && w.e.Plan.Mode == engine.Functions {
+			return
+		}
 		if newer := w.overtaker(m); newer == nil || !w.mayOvertake(m, newer) {
 			w.e.Violate(propOrder, "%v reads %v after #%d of the same sender", k, m, p.seen[m.from])
 		}
@@ -145,7 +174,7 @@ func (w *world) mayOvertake(old, young *message) bool {
 	if l := w.ghost.lanes[old.sock.lane]; l == nil || l.dead != "" {
 		return true // its sender was removed while it was under way
 	}
-	return w.e.Plan.Mode == engine.Functions && old.sock != young.sock && !old.inTime &&
+	return w.e.Plan.Mode == engine.Functions && old.sock != young.sock && !old.inTime && !old.numbered &&
 		(old.ended == 0 || young.begun <= old.ended) && (young.ended == 0 || old.begun <= young.ended)
 }
 

@@ -13,7 +13,7 @@ import (
 func TestScenes(t *testing.T) {
 	// Without the random part a schedule is cheap, and only a scene can find the fault.
 	scenesOnly := func(e *engine.Engine) engine.World {
-		w := World(e).(*world)
+		w := newWorld(e, false)
 		e.Plan.Steps, w.plan.expiry, w.plan.step = 0, false, 3
 		return w
 	}

@@ -13,7 +13,7 @@ var suite = engine.Suite{
 	Mutations: Mutations(), Budget: 3000,
 	// Each bound is at least twice the measured rate.
 	Excuses: map[string]int{
-		excuseAtCap: 60, excuseClock: 2, excuseNoJob: 2, excuseStale: 40, excuseClosed: 80, excusePastEnd: 80, excuseOvertake: 2,
+		excuseAtCap: 45, excuseClock: 2, excuseNoJob: 2, excuseStale: 25, excuseClosed: 55, excusePastEnd: 50, excuseOvertake: 2, excuseGap: 2,
 	},
 }
 
@@ -25,4 +25,9 @@ func TestKeptSeeds(t *testing.T) { suite.Keep(t) }
 
 func TestASeedIsASchedule(t *testing.T) { suite.Repeat(t) }
 
-func TestMutations(t *testing.T) { suite.Find(t) }
+// The mutations are about plain frames, so they are found sooner where all peers send those.
+func TestMutations(t *testing.T) {
+	plain := suite
+	plain.World = func(e *engine.Engine) engine.World { return newWorld(e, false) }
+	plain.Find(t)
+}

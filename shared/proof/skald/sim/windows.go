@@ -26,7 +26,7 @@ func (w *world) windowWritten(t *engine.Task, group string, o *table.Op) {
 				ttl = 300 * time.Second
 			}
 			// A handler may have looked at the clock some time ago.
-			win.open, win.used = true, false
+			win.open, win.used, win.line = true, false, lineOf(t)
 			win.soonest, win.expires = t.At.Add(ttl), w.e.Now().Add(ttl)
 			if win.expires.Before(win.soonest) {
 				win.soonest, win.expires = win.expires, win.soonest

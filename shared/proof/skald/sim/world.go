@@ -27,6 +27,7 @@ const (
 	propWake     = "a sleeping phone is woken"
 	propStuck    = "what is accepted arrives in the end"
 	propAnswer   = "answers are true"
+	propCopy     = "a late or repeated copy has no effect"
 	propFrames   = "frames"
 )
 
@@ -61,9 +62,12 @@ var (
 )
 
 // World makes the world of one schedule.
-func World(e *engine.Engine) engine.World {
+func World(e *engine.Engine) engine.World { return newWorld(e, !e.Serial()) }
+
+// newWorld leaves out what plan.drawLater draws, unless later is set.
+func newWorld(e *engine.Engine, later bool) *world {
 	w := &world{e: e, plan: drawPlan(e.Seed, &e.Plan)}
-	if !e.Serial() {
+	if later {
 		w.plan.drawLater(e)
 	}
 	w.ghost.init(w)
@@ -88,6 +92,7 @@ func (w *world) Dialect(core *relay.Relay, _ push.Sender) relay.Dialect {
 func (w *world) limit(in instance) {
 	in.relay.SetLimits(relay.Limits{
 		MailboxCap:        w.plan.cap,
+		Silence:           w.plan.silence,
 		MessageTTL:        w.plan.ttl,
 		ConnectionsPerIP:  w.plan.perIP,
 		MessagesPerMinute: w.plan.perMinute,
@@ -224,7 +229,9 @@ func (w *world) Began(t *engine.Task) {
 		k.admissionBegan = t.Begun
 	}
 	f.pairings, f.revocations = lineOf(t).peer.space.pairings, lineOf(t).peer.space.revocations
-	if k := lineOf(t); t.Attempt == 1 && k.joins > 0 {
+	if said.items != nil || said.ack != 0 {
+		w.ackedBegan(t, said)
+	} else if k := lineOf(t); t.Attempt == 1 && k.joins > 0 {
 		k.handled++
 	}
 	if m := said.msg; m != nil {

@@ -1,0 +1,215 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// The sending side of a peer with acknowledged delivery. It is written from docs/protocols.md and
+// shares no code with the client library.
+
+// outbox is what a peer holds until it has a final result. It outlives connections.
+type outbox struct {
+	lane           string // of the pairing that it belongs to
+	stream, lastID uint64
+	items          []*item
+}
+
+// item is a message or a command in an outbox.
+type item struct {
+	said  *said
+	frame *skaldpb.RelayFrame
+	id    uint64 // of a stored message
+	// envelope is the number of the last one that held it, 0 while it is to be sent.
+	envelope uint64
+	final    bool // the sender has read its final result
+}
+
+// maxHeld keeps outboxes short enough for a schedule to empty them.
+const maxHeld = 8
+
+// openOutbox begins the use of the outbox on a connection. What was meant for an earlier pairing is
+// given up, because its keys are gone.
+func (k *line) openOutbox() {
+	o := &k.peer.outbox
+	if o.lane != k.lane {
+		*o = outbox{lane: k.lane, stream: o.stream + 1}
+	}
+	k.sendAgain()
+}
+
+func (k *line) hold(f *skaldpb.RelayFrame, about *said) {
+	o := &k.peer.outbox
+	it := &item{said: about, frame: f}
+	if m := about.msg; m != nil {
+		if m.numbered = true; !m.live {
+			o.lastID++
+			it.id = o.lastID
+		}
+	}
+	o.items = append(o.items, it)
+	k.pump()
+}
+
+// sendAgain is a sender that has stopped waiting, for an answer or for its rate.
+func (k *line) sendAgain() {
+	o := &k.peer.outbox
+	o.items = slices.DeleteFunc(o.items, func(it *item) bool {
+		m := it.said.msg
+		sent := it.envelope != 0
+		if it.envelope = 0; m == nil || !m.live {
+			return false
+		}
+		m.givenUp = sent
+		return sent
+	})
+	k.inFlight, k.throttled = 0, false
+	k.pump()
+}
+
+// pump sends what may be sent now.
+func (k *line) pump() {
+	for !k.throttled && !k.suspended && (k.inFlight == 0 || !k.text) {
+		items, entries := k.nextEntries()
+		if len(items) == 0 {
+			return
+		}
+		k.sendEnvelope(items, entries)
+	}
+}
+
+// nextEntries chooses the entries of the next envelope.
+func (k *line) nextEntries() (items []*item, entries []*skaldpb.Entry) {
+	last, blocked := map[*peer]uint64{}, map[*peer]bool{}
+	commanded := false
+	for _, it := range k.peer.outbox.items {
+		entry, m := &skaldpb.Entry{Frame: it.frame, Id: it.id}, it.said.msg
+		ready := it.envelope == 0
+		switch {
+		case m == nil:
+			ready, commanded = ready && !commanded, true
+		case m.live:
+			blocked[m.to] = blocked[m.to] || ready && last[m.to] != 0
+			ready = ready && !blocked[m.to]
+		default:
+			entry.After, last[m.to] = last[m.to], it.id
+			ready = ready && !blocked[m.to]
+		}
+		if !ready {
+			continue
+		}
+		if items, entries = append(items, it), append(entries, entry); k.world.plan.large {
+			break
+		}
+	}
+	return items, entries
+}
+
+func (k *line) sendEnvelope(items []*item, entries []*skaldpb.Entry) {
+	k.envelopes++
+	k.inFlight = k.envelopes
+	s := &said{what: fmt.Sprintf("Envelope %d", k.envelopes), items: items}
+	for _, it := range items {
+		it.envelope = k.envelopes
+		s.what += " [" + it.said.String() + "]"
+		if c := it.said; c.msg == nil { // the checks of commands look here
+			s.command, s.list, s.listed, s.window = it, c.list, c.listed, c.window
+		}
+	}
+	if k.last > k.acked {
+		s.ack, k.acked = k.last, k.last
+	}
+	k.throughProxy(&skaldpb.RelayFrame{
+		Envelope: &skaldpb.Envelope{Number: k.envelopes, Stream: k.peer.outbox.stream, Entries: entries}, Ack: s.ack,
+	}, s)
+}
+
+// gotResults is a sender that reads the answer to an envelope.
+func (k *line) gotResults(r *skaldpb.Results) {
+	o := &k.peer.outbox
+	var answers []*item
+	var frames []*skaldpb.RelayFrame
+	for i, it := range k.sentIn[r.GetEnvelope()] {
+		if it.envelope != r.GetEnvelope() || k != k.peer.line || !slices.Contains(o.items, it) {
+			continue
+		}
+		result, m := r.GetResults()[i], it.said.msg
+		if result.GetRetry() && (m == nil || !m.live) {
+			it.envelope, k.throttled = 0, true
+			continue
+		}
+		it.final = true
+		if m != nil {
+			k.world.messageAnswered(m, result)
+		} else {
+			answers, frames = append(answers, it), append(frames, result.GetAnswer())
+		}
+	}
+	o.items = slices.DeleteFunc(o.items, func(it *item) bool { return it.final })
+	if k.inFlight == r.GetEnvelope() {
+		k.inFlight = 0
+	}
+	for i, it := range answers {
+		if frames[i].GetPairingReady() != nil {
+			it.said.window.ready = true
+		} else {
+			k.peer.receive(k, frames[i])
+		}
+	}
+	k.pump()
+}
+
+// throughProxy sends a frame over a text connection, on which a proxy may drop it, hold it back or
+// repeat it later. That comes on top of what the front does.
+func (k *line) throughProxy(f *skaldpb.RelayFrame, s *said) {
+	if env := f.GetEnvelope(); env != nil {
+		k.sentIn[env.GetNumber()] = s.items
+	}
+	send := func() { k.sendPlain(f, s) }
+	e := k.world.e
+	if !k.text || e.Calm() || !e.Chance(k.world.plan.proxy) {
+		send()
+		return
+	}
+	switch e.Rand.IntN(4) {
+	case 0:
+		e.Trace("%v: a proxy drops %v", k, s)
+	case 1:
+		e.Trace("%v: a proxy holds %v back", k, s)
+		k.delayed = append(k.delayed, send)
+	default:
+		send()
+		k.delayed = append(k.delayed, send)
+	}
+}
+
+// release lets one frame through that was held back, in either direction.
+func (k *line) release() {
+	i := k.world.e.Rand.IntN(len(k.delayed))
+	pass := k.delayed[i]
+	k.delayed = slices.Delete(k.delayed, i, i+1)
+	pass()
+}
+
+// ackOptions are what only a peer with acknowledged delivery does.
+func (k *line) ackOptions() (out []option) {
+	if len(k.peer.outbox.items) > 0 && k.sock.Queued() < 3 {
+		weight := 4
+		if k.throttled || k.sock.Queued() == 0 {
+			weight = 15
+		}
+		out = append(out, option{weight, k.sendAgain})
+	}
+	if len(k.delayed) > 0 {
+		out = append(out, option{10, k.release})
+	}
+	if k.last > k.acked {
+		out = append(out, option{10, k.sendAck})
+	}
+	if k.world.e.Chance(300) {
+		out = append(out, option{k.world.e.Plan.Churn, k.suspend})
+	}
+	return out
+}
