@@ -33,7 +33,7 @@ const codeTimeout = 25 * time.Second
 var files embed.FS
 
 // types are not left to package mime: it asks the system, and Windows may call a script plain text.
-var types = map[string]string{".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
+var types = map[string]string{".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml", ".json": "application/json"}
 
 // Options are the settings of a Page.
 type Options struct {

@@ -1,0 +1,125 @@
+package browser
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"html"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// AppPath is where the web app is.
+const AppPath = "/app/"
+
+// appPolicy is the app's Content-Security-Policy, as far as a meta element can state it. Its
+// parameter is the relay. The one Trusted Types policy names the service worker's script.
+const appPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; manifest-src 'self'; " +
+	"worker-src 'self'; connect-src %s; base-uri 'none'; form-action 'none'; " +
+	"require-trusted-types-for 'script'; trusted-types worker"
+
+// policyHost matches the hosts that a Content-Security-Policy can name. IPv6 addresses are not among them.
+var policyHost = regexp.MustCompile(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*(:[0-9]+)?$`)
+
+// AppOptions are the settings of the web app.
+type AppOptions struct {
+	// Relay is the WebSocket URL of the only relay that the app may connect to. If it is empty,
+	// that is the relay at the origin that serves the app.
+	Relay string
+}
+
+// App serves the web app below [AppPath], and answers 404 elsewhere. All its files are text and
+// all its links are relative, so a proxy may put a prefix before the path. If [AppFiles] refuses
+// the options, every request is answered with 500 and the reason.
+func App(o AppOptions) http.Handler {
+	all, policy, err := buildApp(o)
+	if err != nil {
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		})
+	}
+	etags := make(map[string]string, len(all))
+	for name, content := range all {
+		etags[name] = fmt.Sprintf(`"%.12x"`, sha256.Sum256(append([]byte(policy), content...)))
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		name, below := strings.CutPrefix(r.URL.Path, AppPath)
+		if name == "" {
+			name = "index.html"
+		}
+		switch {
+		case r.URL.Path+"/" == AppPath:
+			h.Set("Location", AppPath[1:]) // http.Redirect would make it absolute, and lose a proxy's prefix
+			w.WriteHeader(http.StatusFound)
+		case !below || all[name] == nil:
+			http.NotFound(w, r)
+		case r.Method != http.MethodGet && r.Method != http.MethodHead:
+			h.Set("Allow", "GET, HEAD")
+			http.Error(w, "method not allowed", http.StatusMethodNotAllowed)
+		default:
+			h.Set("Content-Type", types[path.Ext(name)]+"; charset=utf-8")
+			h.Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
+			h.Set("Cross-Origin-Opener-Policy", "same-origin")
+			h.Set("Cross-Origin-Resource-Policy", "same-origin")
+			h.Set("X-Content-Type-Options", "nosniff")
+			h.Set("Referrer-Policy", "no-referrer")
+			h.Set("Cache-Control", "no-cache") // modules of two releases must not be mixed
+			h.Set("ETag", etags[name])
+			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(all[name]))
+		}
+	})
+}
+
+// AppFiles returns the files of the web app by their slash-separated paths, for a static host.
+// They need no special response headers: index.html carries the Content-Security-Policy.
+func AppFiles(o AppOptions) (map[string][]byte, error) {
+	all, _, err := buildApp(o)
+	return all, err
+}
+
+func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
+	source, err := relaySource(o.Relay)
+	if err != nil {
+		return nil, "", err
+	}
+	policy = fmt.Sprintf(appPolicy, source)
+	all = map[string][]byte{}
+	err = fs.WalkDir(files, "page", func(file string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		switch name := strings.TrimPrefix(file, "page/"); name {
+		case "index.html", "screen.js", "style.css": // only the demo page uses these
+		case "app/index.html", "app/manifest.json":
+			all[path.Base(name)], err = files.ReadFile(file)
+		default:
+			all[name], err = files.ReadFile(file)
+		}
+		return err
+	})
+	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay))
+	all["index.html"] = []byte(fill.Replace(string(all["index.html"])))
+	return all, policy, err
+}
+
+// relaySource returns the Content-Security-Policy source that allows the relay and nothing else.
+func relaySource(relay string) (string, error) {
+	if relay == "" {
+		return "'self'", nil
+	}
+	u, err := url.Parse(relay)
+	if err != nil || u.Scheme != "wss" && u.Scheme != "ws" || u.User != nil || strings.Contains(relay, "#") {
+		return "", errors.New("the relay must be a URL such as wss://relay.example/v1/ws, without a user name or a fragment")
+	}
+	if !policyHost.MatchString(u.Host) {
+		return "", fmt.Errorf("a Content-Security-Policy cannot name the relay's host %q: use a DNS name", u.Host)
+	}
+	return u.Scheme + "://" + u.Host, nil
+}
