@@ -12,6 +12,7 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"blindpost/cmd/blindpost/internal/admin"
+	"blindpost/cmd/blindpost/internal/app"
 	"blindpost/cmd/blindpost/internal/ask"
 	"blindpost/cmd/blindpost/internal/bench"
 	"blindpost/cmd/blindpost/internal/chat"
@@ -41,6 +42,7 @@ func commands() cli.Table {
 		{Name: "daemon", Summary: "show, stop or run the background process of ask", Run: ask.RunDaemon, Flags: ask.DaemonFlags, Subcommands: ask.DaemonSubcommands()},
 		{Name: "agent", Summary: "be a Skald agent: pair a client and chat with it", Run: chat.RunAgent, Flags: chat.AgentFlags},
 		{Name: "client", Summary: "be a Skald client: pair with an agent and chat with it", Run: chat.RunClient, Flags: chat.ClientFlags},
+		{Name: "app", Summary: "write the web app for a static host", Run: app.Run, Flags: app.Flags, Subcommands: app.Subcommands()},
 		{Name: "admin", Summary: "look at a running relay, and act on it", Run: admin.Run, Flags: admin.Flags, Subcommands: admin.Subcommands()},
 		{Name: "migrate", Summary: "move a stopped relay between its file and DynamoDB", Run: admin.RunMigrate, Flags: admin.MigrateFlags},
 		{Name: "doctor", Summary: "check a relay from outside", Run: doctor.Run, Flags: doctor.Flags},

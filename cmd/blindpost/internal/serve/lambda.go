@@ -62,7 +62,8 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 	served := make(chan error, 1)
 	go func() { served <- front.Serve(ctx, listener, callbacks) }()
 	log.Info("serving", "address", listener.Addr().String(), "version", build.Version, "url", publicURL(v, listener.Addr()),
-		"lambda", settings.Lambda.Of(v), "frames", cmp.Or(settings.LambdaIngress.Of(v), "function "+settings.LambdaMessage.Of(v)), "callbacks", callbacks.Addr().String(), "callback_url", config.CallbackURL(v))
+		"lambda", settings.Lambda.Of(v), "frames", cmp.Or(settings.LambdaIngress.Of(v), "function "+settings.LambdaMessage.Of(v)), "callbacks", callbacks.Addr().String(), "callback_url", config.CallbackURL(v),
+		"app", appURL(v, listener.Addr()))
 
 	select {
 	case err = <-served: // a listener broke
@@ -88,7 +89,7 @@ func newLambdaFront(ctx context.Context, v settings.Values, clientTLS *tls.Confi
 	}
 	o := invoke.Options{
 		Server: so, Lambda: api, Functions: functions, PathParameter: settings.PathParameter.Of(v), Timeout: settings.LambdaTimeout.Of(v),
-		Callback: config.CallbackURL(v), Check: shared.Check, Log: log, Observer: m.Invoke(),
+		Callback: config.CallbackURL(v), Check: shared.Check, Log: log, Observer: m.Invoke(), WrapHTTP: withApp(v, nil),
 	}
 	if ingress := settings.LambdaIngress.Of(v); ingress != "" {
 		queue, err := clients.SQS(ctx, ingress)

@@ -89,7 +89,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 		return errors.Join(err, listener.Close())
 	}
 	cfg.Pusher, cfg.WebPush = pushes, webpush.OptionsFrom(v)
-	cfg.WrapHTTP = tryPage(ctx, v, listener.Addr())
+	cfg.WrapHTTP = withApp(v, tryPage(ctx, v, listener.Addr()))
 	if clients != nil {
 		cfg.GatewayClients = clients.All
 	}
@@ -128,7 +128,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	} else {
 		tellPush(v, pushes, log)
 		log.Info("serving", "address", listener.Addr().String(), "version", build.Version,
-			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, listener.Addr()))
+			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, listener.Addr()), "app", appURL(v, listener.Addr()))
 	}
 
 	select {

@@ -5,12 +5,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
 
 	"blindpost/cmd/blindpost/internal/config"
 	skaldclient "blindpost/shared/client/skald"
 	"blindpost/shared/client/skald/browser"
-	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway"
 	"blindpost/shared/settings"
 )
@@ -27,13 +25,10 @@ func tries(v settings.Values, listening net.Addr) bool {
 
 // tryURL is where a person finds the page, or "off".
 func tryURL(v settings.Values, listening net.Addr) string {
-	switch {
-	case !tries(v, listening):
+	if !tries(v, listening) {
 		return "off"
-	case config.TLSSourceOf(v) == config.NoTLS:
-		return "https://YOUR-PROXY" + browser.Path
 	}
-	return strings.NewReplacer("wss:", "https:", skald.Path, browser.Path).Replace(publicURL(v, listening))
+	return pageURL(v, listening, browser.Path)
 }
 
 // tryPage puts the page before the relay's other HTTP; nil if it is off. Its agent dials the

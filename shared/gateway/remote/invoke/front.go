@@ -38,6 +38,9 @@ func New(o Options) (*Front, error) {
 	if so.HTTP == nil {
 		so.HTTP = &httpHandler{h}
 	}
+	if o.WrapHTTP != nil {
+		so.HTTP = o.WrapHTTP(so.HTTP)
+	}
 	f := &Front{handler: h, unused: unused{conns: make(map[net.Conn]struct{})}}
 	if f.Server, err = server.New(so); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
@@ -41,6 +42,8 @@ type Options struct {
 	// Server are the settings of the WebSocket server. NewConn, HTTP, MaxBuffered and
 	// ReadLimit have defaults that fit.
 	Server server.Options
+	// WrapHTTP, if set, gets the handler of plain HTTP requests and returns the one to use.
+	WrapHTTP func(http.Handler) http.Handler
 
 	Lambda    Lambda
 	Functions Functions

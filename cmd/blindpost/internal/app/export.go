@@ -1,0 +1,112 @@
+// Package app is `blindpost app export`, which writes the web app for a static host.
+package app
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/client/skald/browser"
+)
+
+const usage = `Usage: blindpost app export DIR --relay URL
+
+Writes the web app into DIR, for any static host with HTTPS. The relay then never serves the
+code that holds a phone's keys. The app can connect to that one relay only. Give it an origin
+of its own, because every page of an origin can use those keys. Pair with
+
+  blindpost pair --relay URL --app-url https://HOST/PATH/
+
+DIR must be new, empty, or an earlier export, whose files are replaced.
+
+`
+
+// Flags are the flags of `blindpost app export`.
+func Flags() *flag.FlagSet { return flags(new(string)) }
+
+// Subcommands are the operations of `blindpost app`.
+func Subcommands() []cli.Subcommand {
+	return []cli.Subcommand{{Name: "export", Summary: "write the web app into a folder"}}
+}
+
+func flags(relay *string) *flag.FlagSet {
+	f := cli.NewFlags("app export")
+	f.StringVar(relay, "relay", "", "`URL` of the relay, such as wss://relay.example/v1/ws")
+	return f
+}
+
+// Run is `blindpost app`.
+func Run(_ context.Context, e cli.Env, args []string) int {
+	dir, relay, err := parse(args, e.Stdout)
+	if err != nil {
+		return cli.UsageStatus(e, "app export", err)
+	}
+	files, err := browser.AppFiles(browser.AppOptions{Relay: relay})
+	if err != nil {
+		return cli.UsageStatus(e, "app export", fmt.Errorf("--relay: %w", err))
+	}
+	if err := write(dir, files); err != nil {
+		fmt.Fprintf(e.Stderr, "blindpost app export: %v\n", err)
+		return 1
+	}
+	fmt.Fprintf(e.Stdout, "Wrote %d files to %s.\n", len(files), dir)
+	return 0
+}
+
+// parse takes flags before, between and after the words.
+func parse(args []string, help io.Writer) (dir, relay string, err error) {
+	f := flags(&relay)
+	var words []string
+	for err = cli.ParseArgs(f, args); err == nil && f.NArg() > 0; err = cli.ParseArgs(f, f.Args()[1:]) {
+		words = append(words, f.Arg(0))
+	}
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		fmt.Fprint(help, usage)
+		cli.HelpFlags(help, f)
+		return "", "", err
+	case err != nil:
+		return "", "", err
+	case len(words) == 0 || words[0] != "export":
+		return "", "", errors.New("the only operation is `blindpost app export DIR --relay URL`")
+	case len(words) != 2 || words[1] == "":
+		return "", "", errors.New("name one folder to write to")
+	case relay == "":
+		return "", "", errors.New("--relay is missing: the app's Content-Security-Policy has to name the relay")
+	case strings.HasPrefix(relay, "ws:"):
+		return "", "", errors.New("--relay must be wss://, because a page on HTTPS cannot use ws://")
+	}
+	return words[1], relay, nil
+}
+
+func write(dir string, files map[string][]byte) error {
+	if entries, _ := os.ReadDir(dir); !isExport(dir) {
+		for _, entry := range entries {
+			if !strings.HasPrefix(entry.Name(), ".") { // a fresh clone has .git
+				return fmt.Errorf("%s is neither empty nor an earlier export, so nothing was written", dir)
+			}
+		}
+	}
+	for name, content := range files {
+		file := filepath.Join(dir, filepath.FromSlash(name))
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, content, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isExport(dir string) bool {
+	page, err := os.ReadFile(filepath.Join(dir, "index.html"))
+	return err == nil && bytes.Contains(page, []byte(`<meta name="relay"`))
+}

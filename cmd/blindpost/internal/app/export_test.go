@@ -1,0 +1,56 @@
+package app
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli"
+)
+
+func run(t *testing.T, args ...string) (status int, output string) {
+	var out strings.Builder
+	return Run(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, args), out.String()
+}
+
+func TestExportReplacesAnEarlierOne(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "site")
+	for _, relay := range []string{"wss://old.example", "wss://new.example"} {
+		if status, output := run(t, "export", dir, "--relay", relay+"/v1/ws"); status != 0 {
+			t.Fatalf("status %d: %s", status, output)
+		}
+		page, err := os.ReadFile(filepath.Join(dir, "index.html"))
+		if err != nil || !strings.Contains(string(page), "connect-src "+relay+";") {
+			t.Errorf("the page does not name %s: %v\n%s", relay, err, page)
+		}
+	}
+}
+
+func TestExportRefusals(t *testing.T) {
+	site := t.TempDir()
+	page := filepath.Join(site, "index.html")
+	if err := os.WriteFile(page, []byte("mine"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		args   []string
+		status int
+		want   string
+	}{
+		{nil, 2, "only operation"},
+		{[]string{"export", "--relay", "wss://a"}, 2, "one folder"},
+		{[]string{"export", site}, 2, "--relay is missing"},
+		{[]string{"export", site, "--relay", "ws://a"}, 2, "must be wss://"},
+		{[]string{"export", site, "--relay", "a"}, 2, "must be a URL"},
+		{[]string{"export", "--relay", "wss://a", site}, 1, "neither empty"},
+		{[]string{"export", "--help"}, 0, "Usage:"},
+	} {
+		if status, output := run(t, c.args...); status != c.status || !strings.Contains(output, c.want) {
+			t.Errorf("%+v: status %d: %s", c, status, output)
+		}
+	}
+	if kept, _ := os.ReadFile(page); string(kept) != "mine" {
+		t.Errorf("the folder's own page is now %q", kept)
+	}
+}
