@@ -145,7 +145,11 @@ func (o *op) fault(done, killed bool) Fault {
 
 // order tells operations apart that one task has waiting at the same time.
 func (o *op) order() string {
-	return fmt.Sprintf("%d %s %s %v %q %s", o.kind, o.name, o.conn, o.key, o.msg.Data, o.note)
+	key := o.key
+	if len(o.ops) > 0 {
+		key = o.ops[0].Key
+	}
+	return fmt.Sprintf("%d %s %s %v %q %s %s", o.kind, o.name, o.conn, key, o.msg.Data, o.note, o.body)
 }
 
 // compare is the order of two operations. Most differ in their connection, which needs no text.
