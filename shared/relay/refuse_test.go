@@ -52,6 +52,28 @@ func TestStoredMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 	}
 }
 
+// A numbered message may have been accepted, so its copy takes nothing back.
+func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
+	s := begin(t, distributed)
+	agent, _, pairing := s.household()
+	s.disconnect(pairing)
+	phone := s.connect()
+	auth := actors[1].auth(1, phone.nonce, nil)
+	auth.GetAuth().Acks = true
+	s.frame(phone, marshal(auth), false)
+	s.reap()
+	envelope := func(number uint64) *skaldpb.RelayFrame {
+		entry := &skaldpb.Entry{Frame: message(actors[0].pub, []byte("accepted"), false), Id: 1}
+		return &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: number, Stream: 1, Entries: []*skaldpb.Entry{entry}}}
+	}
+	s.handled("the message", s.deliver(phone, envelope(1), "first"))
+	s.handled("the revocation", s.deliver(agent, authorize(), "revocation"))
+	s.handled("its copy", s.deliver(phone, envelope(2), "copy"))
+	if n := s.stored(t, 0); n != 1 {
+		t.Errorf("%d messages wait for the agent's sign of life, want the accepted one", n)
+	}
+}
+
 // The same when the sender has sent from a newer connection: the refused message does not
 // arrive later, after newer messages.
 func TestStoredMessageOfAnOldConnectionThatComesAgain(t *testing.T) {

@@ -36,8 +36,10 @@ func (b *Mailbox) withdraw(ctx context.Context, m box, l *Letter) error {
 		if e.conn != "" || e.sender != l.Sender.Member || !bytes.Equal(e.frame.Data, l.Frame.Data) {
 			continue
 		}
-		if m.Open() && m.Acknowledges() {
-			return b.drainAgain(ctx, m) // later frames wait for it, so it cannot come out of order
+		// A recipient that acknowledges holds later frames until it has this one, and the sender of a
+		// numbered letter may have been told that it is accepted.
+		if m.Open() && (m.Acknowledges() || l.Order != nil) {
+			return b.drainAgain(ctx, m)
 		}
 		if sometimes.True(m.Open(), "mailbox: a refused frame is withdrawn") {
 			t := m.trace(e, relay.TrailDropped)
