@@ -55,10 +55,9 @@ func wellFormed(f *skaldpb.RelayFrame) error {
 		return errors.Join(size(f.ClientPaired.GetClientEd25519Pub(), 32), size(f.ClientPaired.GetClientX25519Pub(), 32))
 	case *skaldpb.RelayFrame_AuthorizeOk, *skaldpb.RelayFrame_PairingReady, *skaldpb.RelayFrame_PairingStopOk:
 		return nil
-	case nil:
-		if f.GetResults().GetEnvelope() != 0 {
-			return nil
-		}
+	}
+	if f.GetResults().GetEnvelope() != 0 {
+		return nil
 	}
 	return fmt.Errorf("no relay sends after the challenge: %T", f.GetFrame())
 }
