@@ -58,7 +58,7 @@ func (r *relay) newRoutes() {
 
 // newFrameIntegration puts frames into the ordered queue without a function in
 // between. API Gateway handles the frames of one connection in parallel; the queue
-// keeps their order.
+// keeps the order in which they reach it, which need not be the client's.
 func (r *relay) newFrameIntegration() awsapigatewayv2.WebSocketRouteIntegration {
 	role := awsiam.NewRole(r.Stack, str("FrameRole"), &awsiam.RoleProps{
 		Description: str("Blindpost: API Gateway puts frames into the queue"),
