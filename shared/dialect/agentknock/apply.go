@@ -41,6 +41,10 @@ type move struct {
 	// was opened.
 	conn   gateway.Conn
 	connAt time.Time
+	// at is when the front has got the frame of a client.
+	at time.Time
+	// fence is what this try has read in place of the exchange, see raiseFence.
+	fence *record
 	// self is the device, for a frame of a client.
 	self *relay.Member
 	// client is the client as it was read with the device, if clientRead says so; it counts
@@ -129,6 +133,9 @@ func (d *Dialect) tryApply(ctx context.Context, h deviceKeys, m move) (outcome, 
 	if err != nil {
 		return outcome{}, err
 	}
+	if x != nil && !x.Fence.IsZero() {
+		x, m.fence = nil, x
+	}
 	if m.doubt && x != nil {
 		if err := d.dropIfGone(ctx, h, x); err != nil {
 			return outcome{}, err
@@ -146,7 +153,12 @@ func (d *Dialect) tryApply(ctx context.Context, h deviceKeys, m move) (outcome, 
 	case x != nil && x.Live() && client == nil:
 		// One transaction has created both, after the client was read.
 		return outcome{}, table.ErrCondition
+	case x == nil && m.resume && !m.device:
+		return outcome{verdict: Dead}, d.raiseFence(ctx, h, m)
 	case x == nil && m.event == RequestSent && !m.resume:
+		if m.fence.fences(m) {
+			return outcome{verdict: Dead}, nil
+		}
 		return d.begin(ctx, h, m, client, holds)
 	case x == nil && m.event == CompletionSent && !m.resume:
 		return d.markUsed(ctx, h, m, client, holds)
@@ -304,7 +316,7 @@ func (d *Dialect) begin(ctx context.Context, h deviceKeys, m move, client *clien
 		Seq: u.Seq + 1, Sizes: map[kind]int64{request: size},
 		Conns: []gateway.Conn{m.conn}, ConnAt: m.connAt, ClientFrame: m.frame, Deadline: now.Add(d.lim().ExchangeTTL),
 	}
-	s := &step{deviceKeys: h, after: x, client: client, begins: &u, attempt: holds, kind: request, payload: m.payload}
+	s := &step{deviceKeys: h, after: x, client: client, begins: &u, fence: m.fence, attempt: holds, kind: request, payload: m.payload}
 	if m.pairing != nil {
 		x.Address, x.Network, s.room = m.pairing.Address, m.pairing.Network, &u
 		if err := d.makeRoom(ctx, h, x, 1, size); err != nil {
@@ -370,7 +382,7 @@ func (d *Dialect) markUsed(ctx context.Context, h deviceKeys, m move, client *cl
 	if m.pairing != nil {
 		x.Address, x.Network = m.pairing.Address, m.pairing.Network
 	}
-	s := &step{deviceKeys: h, after: x, client: client, begins: &u, attempt: holds}
+	s := &step{deviceKeys: h, after: x, client: client, begins: &u, fence: m.fence, attempt: holds}
 	if err := d.write(ctx, s); err != nil {
 		return outcome{}, err
 	}

@@ -67,6 +67,7 @@ const (
 	exchangeConnAt      = "ca" // when its youngest connection was opened, in Unix milliseconds
 	exchangeDeadline    = "dl" // when it expires, in Unix milliseconds
 	exchangeEnded       = "en" // when it was settled or has expired, in Unix milliseconds
+	exchangeFence       = "fe" // of a fence: when the front has got the resume, in Unix milliseconds
 	exchangeSize        = "z." // prefix of the size of a payload, before its kind
 )
 

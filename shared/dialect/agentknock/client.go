@@ -3,13 +3,14 @@ package agentknock
 import (
 	"context"
 	"errors"
+	"time"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/relay"
 )
 
-// clientFrame handles a frame of a client. The device is held.
-func (d *Dialect) clientFrame(ctx context.Context, c *relay.Conn, s *session, f frame) error {
+// clientFrame handles a frame of a client, which the front has got at a time. The device is held.
+func (d *Dialect) clientFrame(ctx context.Context, c *relay.Conn, s *session, f frame, at time.Time) error {
 	h := s.keys()
 	self, client, err := d.checkClient(ctx, c, s, f.scope)
 	if err != nil || self == nil {
@@ -20,7 +21,7 @@ func (d *Dialect) clientFrame(ctx context.Context, c *relay.Conn, s *session, f 
 		no := &fault{code: codeInvalidFrame, message: "with the address the message is larger than a frame can be"}
 		return d.failAndClose(ctx, c, f.scope, no, gateway.CloseTooLarge)
 	}
-	m := move{scope: f.scope, frame: c.FrameID(), connAt: c.At, pairing: s.Pairing, self: self, client: client, clientRead: f.Client == s.Client}
+	m := move{scope: f.scope, frame: c.FrameID(), connAt: c.At, at: at, pairing: s.Pairing, self: self, client: client, clientRead: f.Client == s.Client}
 	switch {
 	case f.Type == typeResume:
 		m.resume, m.conn = true, c.ID

@@ -1,6 +1,7 @@
 package agentknock
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -60,7 +61,7 @@ func (d *Dialect) frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent
 		return f.Type, err
 	}
 	defer release()
-	return f.Type, d.clientFrame(ctx, c, s, f)
+	return f.Type, d.clientFrame(ctx, c, s, f, cmp.Or(e.At, d.core.Now()))
 }
 
 // visible is the scope of an error as the peer may see it: without the ids of other

@@ -93,6 +93,8 @@ type record struct {
 	// Deadline is when a live exchange expires; Ended is when it was settled or expired.
 	Deadline time.Time
 	Ended    time.Time
+	// Fence is set if there is no exchange, only a resume of that time; see raiseFence.
+	Fence time.Time
 
 	// counted says that a recount would count it. It does not count an exchange after its
 	// deadline, because the entry in the order of acceptance has expired.
@@ -194,6 +196,7 @@ func (x *record) attrs() table.Attrs {
 	a.time(exchangeConnAt, x.ConnAt)
 	a.time(exchangeDeadline, x.Deadline)
 	a.time(exchangeEnded, x.Ended)
+	a.time(exchangeFence, x.Fence)
 	return table.Attrs(a)
 }
 
@@ -211,7 +214,7 @@ func recordFrom(id string, a table.Attrs) *record {
 		ConnAt: timeFrom(a[exchangeConnAt]), Reminded: a[exchangeReminded].Num(), Heard: a[exchangeHeard].Num() == 1,
 		Behind:      a[exchangeBehind].Num() == 1,
 		ClientFrame: a[exchangeClientFrame].Str(), DeviceFrame: a[exchangeDeviceFrame].Str(),
-		Deadline: timeFrom(a[exchangeDeadline]), Ended: timeFrom(a[exchangeEnded]),
+		Deadline: timeFrom(a[exchangeDeadline]), Ended: timeFrom(a[exchangeEnded]), Fence: timeFrom(a[exchangeFence]),
 	}
 	for _, k := range kinds {
 		if v, ok := a[sizeAttr(k)]; ok {

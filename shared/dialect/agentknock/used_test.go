@@ -69,3 +69,66 @@ func TestExpiredExchangeOfWhichAPartIsBack(t *testing.T) {
 		c.wantLast(again, x.frame(peer.Ack, peer.Completion))
 	}
 }
+
+// A resume on a new connection may be handled before the request of an older one. The client stops
+// at inactive, so that request must begin nothing. One that is sent afterwards does.
+func TestResumeThatOvertakesItsRequest(t *testing.T) {
+	for _, earlier := range []time.Duration{0, time.Second} {
+		x := &stageDeal{}
+		c := newCast(t, true, x)
+		older, newer := c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)
+		c.frame(newer, string(x.frame(peer.Resume, "").Encode()))
+		c.wantLast(newer, x.frame(peer.Inactive, ""))
+		c.now = c.now.Add(-earlier) // for the time of the frame
+		c.frame(older, string(x.frame(peer.Message, peer.Request).Encode()))
+		c.now = c.now.Add(earlier)
+		c.wantLast(older, x.frame(peer.Inactive, ""))
+		if payloads, open, _ := c.stored(); payloads+open > 0 {
+			t.Errorf("%d payloads and %d exchanges", payloads, open)
+		}
+		c.frame(newer, string(x.frame(peer.Message, peer.Request).Encode()))
+		c.wantLast(newer, x.frame(peer.Ack, peer.Request))
+	}
+}
+
+// Wherever the handler of the resume is held up while the request is handled, the client is not
+// told inactive about an exchange that begins.
+func TestResumeWhileItsRequestIsHandled(t *testing.T) {
+	states := 0
+	for at := 1; ; at++ {
+		x := &stageDeal{}
+		c := newCast(t, true, x)
+		older, newer := c.dial(c.client.path, c.client.token), c.dial(c.client.path, c.client.token)
+		conn, err := c.relay.LoadConn(t.Context(), older)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := sessionOf(conn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var request *outcome
+		c.ops, c.stallAt, c.meanwhile = 0, at, func() {
+			m := move{scope: scope{Client: x.client, Request: x.id, Kind: peer.Request}, payload: []byte("1"), conn: older, connAt: conn.At, at: c.now}
+			out, err := c.knock.apply(t.Context(), s.keys(), m)
+			if err != nil {
+				t.Fatal(err)
+			}
+			request = &out
+		}
+		c.frame(newer, string(x.frame(peer.Resume, "").Encode()))
+		if request == nil {
+			break
+		}
+		open := strings.Contains(c.last(newer), `"exchange":"open"`)
+		if open {
+			states++
+		}
+		if open != (request.verdict == Changed) {
+			t.Errorf("held up at operation %d: the request has verdict %d, and the resume gets %s", at, request.verdict, c.last(newer))
+		}
+	}
+	if states == 0 {
+		t.Error("the request has never won")
+	}
+}

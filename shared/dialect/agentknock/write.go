@@ -55,6 +55,7 @@ type step struct {
 	deviceKeys
 	before, after *record       // before is nil for a new exchange
 	client        *clientRecord // nil if it has expired
+	fence         *record       // that a new exchange replaces, or nil
 	// begins are the counters of the device as they were read, if the exchange is new.
 	begins *usage
 	// room are the counters of the device when there was room for what a pairing adds. They
@@ -121,7 +122,7 @@ func (d *Dialect) write(ctx context.Context, s *step) error {
 func (s *step) exchangeOp(lim *Limits) table.Op {
 	op := table.Op{
 		Action: table.Put, Key: s.exchangeKey(s.after.ID), Set: s.after.attrs(), Expires: s.after.keepUntil(lim),
-		Conds: []table.Cond{table.IfAbsent()},
+		Conds: []table.Cond{ifNoExchange(s.fence)},
 	}
 	if s.before != nil {
 		op.Conds = []table.Cond{table.IfEqual(exchangeVersion, table.Number(s.before.Version))}

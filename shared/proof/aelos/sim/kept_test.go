@@ -43,4 +43,5 @@ var kept = []uint64{
 	1798197340203603,    // a fault of the relay: a pong overtakes the welcome of a job
 	1798197741201134,    // a Disconnect had failed, and its job was still to run
 	1798199543200029,    // the job that gives a seat had failed, and was to run again
+	772155,              // the model: a ping overtakes the hello
 }

@@ -43,13 +43,16 @@ type line struct {
 	n     int // its number
 	seq   int // of what it has sent
 	said  bool
+	// handled are the numbers of what it has sent, in the order in which handlers have got them.
+	handled []int
 	// strange says that it has sent what it must not.
 	strange bool
-	endedAt int // the step at which its peer has gone, 0 before
-	busy    int // the step of the last end of a handler of its frames
-	began   int // the step of the begin of the first one that has ended, which is that of its hello
-	spoke   int // the step of the last begin of one that has ended well
-	ponged  int // the step at which the front got its last pong
+	refused bool // the front has dropped a frame of it
+	endedAt int  // the step at which its peer has gone, 0 before
+	busy    int  // the step of the last end of a handler of its frames
+	began   int  // the step of the begin of the first one that has ended, which is that of its hello
+	spoke   int  // the step of the last begin of one that has ended well
+	ponged  int  // the step at which the front got its last pong
 	dialed  time.Time
 	// clockSet says that the relay's clock was set since then.
 	clockSet bool
@@ -73,7 +76,7 @@ type line struct {
 	forgets  map[string]int  // tags that a boat was told to forget, with the step
 	statuses []bool          // that were posted
 	toldAt   int             // the step of the last of them
-	last     map[*line]int   // highest number posted, by sender
+	last     map[*line]int   // the number that was posted last, by sender
 	got      map[string]bool // everything that was posted, by mark
 }
 
@@ -161,6 +164,14 @@ func (l *line) hello() {
 func (l *line) mark(to string) string {
 	l.seq++
 	return fmt.Sprintf("%s %d %d %s .", cipherMark, l.n, l.seq, to)
+}
+
+// place is the position of a number among those that handlers have got, from 1.
+func (l *line) place(seq int) int {
+	if !slices.Contains(l.handled, seq) {
+		l.handled = append(l.handled, seq)
+	}
+	return slices.Index(l.handled, seq) + 1
 }
 
 // readMark takes a ciphertext apart.

@@ -5,7 +5,7 @@ import "blindpost/shared/proof/engine"
 // Small are the worlds of which a search runs all schedules.
 func Small() []engine.Small {
 	return []engine.Small{{Name: "takeover", Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
-		w := World(e).(*world)
+		w := newWorld(e)
 		w.plan, w.diligent = plan{boats: 1, viewers: 2, seats: 2}, true
 		return w, w.oneTakeover
 	}}}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 
@@ -194,9 +195,15 @@ func (w *world) postedToViewer(t *engine.Task, l *line, vs, text string) {
 	w.checkOrder(t, l, from, seq, text)
 }
 
-// checkOrder: between two connections nothing overtakes.
+// checkOrder: between two connections nothing overtakes. Where the front has reordered the frames
+// of the sender, the relay keeps the order in which it has got them.
 func (w *world) checkOrder(t *engine.Task, l, from *line, seq int, text string) {
-	if last := l.last[from]; seq < last || seq == last && w.e.Plan.Mode == engine.OneProcess {
+	last, place := l.last[from], from.place(seq)
+	overtaken := seq < last
+	if from.sock.Overtook() && last != 0 {
+		overtaken = place < from.place(last)
+	}
+	if overtaken || seq == last && w.e.Plan.Mode == engine.OneProcess {
 		w.e.Violate(propOrder, "%v posts number %d of %v to %v after number %d", t, seq, from, l, last)
 	}
 	l.last[from] = seq
@@ -246,7 +253,9 @@ func (w *world) checkError(t *engine.Task, l *line, c wire.Error) {
 		}
 	case "proto":
 		late := (!l.greeted || t.Start <= l.admitted) && (l.clockSet || w.e.Now().Sub(l.dialed) >= aelos.DefaultLimits().HelloTimeout)
-		if !l.strange && !late {
+		// A peer that does not wait for welcome: the front has put its next frame before the hello.
+		early := !l.greeted && (l.sock.Overtook() || l.refused) && t.What == "frame" && !bytes.Contains(t.Data, []byte(`"hello"`))
+		if !l.strange && !late && !early {
 			w.e.Violate(propAnswers, "%v finds fault with what %v has sent", t, l)
 		}
 	case "auth":

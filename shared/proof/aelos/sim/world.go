@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -77,6 +78,11 @@ var _ engine.World = (*world)(nil)
 
 // World makes the world of one schedule.
 func World(e *engine.Engine) engine.World {
+	e.DispatchConcurrently()
+	return newWorld(e)
+}
+
+func newWorld(e *engine.Engine) *world {
 	r := rand.New(rand.NewPCG(e.Seed, 0x61656c6f73))
 	pick := func(of ...int) int { return of[r.IntN(len(of))] }
 	w := &world{e: e}
@@ -131,6 +137,12 @@ func (w *world) Pushed(t *engine.Task, _ push.Notification) {
 func (w *world) TaskEnded(t *engine.Task) {
 	w.checkDropped(t)
 	w.store.noteOvertaken(t)
+	if i := bytes.Index(t.Data, []byte(cipherMark)); t.What == "frame" && i >= 0 {
+		mark, _, _ := strings.Cut(string(t.Data[i:]), `"`)
+		if from, seq, _, ok := w.readMark(mark); ok {
+			from.place(seq)
+		}
+	}
 	limit := quickEnough
 	if (t.What == "frame" || t.What == "confirmed") && lineOf(t.Socket).of.viewer {
 		l := lineOf(t.Socket)
@@ -247,9 +259,18 @@ func (w *world) Connected(k *engine.Socket, accepted bool, r gateway.ConnectResu
 	}
 }
 
+func (w *world) Refused(k *engine.Socket, _ any) { lineOf(k).refused = true }
+
 func (w *world) Ended(k *engine.Socket) { lineOf(k).ended() }
 
 func (w *world) Received(k *engine.Socket, f engine.Frame) {
+	if f.GatewayError {
+		// It is no frame of the protocol. Our peers dial again; what others do is not specified.
+		if k.Attached() && w.e.Chance(500) {
+			k.HangUp()
+		}
+		return
+	}
 	l := lineOf(k)
 	l.heard++
 	if !f.Text {

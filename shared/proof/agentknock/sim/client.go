@@ -88,11 +88,14 @@ func (c *client) send(l *line, f peer.Frame) {
 	case peer.Message:
 		l.sent[identity(f)] = cmp.Or(l.sent[identity(f)], c.world.e.Step)
 		x := c.world.deals[f.RequestID]
+		if f.Kind == peer.Request {
+			x.requested = c.world.e.Step
+		}
 		if !slices.Contains(x.sentOn[f.Kind], l) {
 			x.sentOn[f.Kind] = append(x.sentOn[f.Kind], l)
 		}
 	case peer.Resume:
-		l.resumed[f.RequestID] = true
+		l.resumed[f.RequestID] = cmp.Or(l.resumed[f.RequestID], c.world.e.Step)
 	}
 	l.sock.Send(f.Encode(), true)
 }

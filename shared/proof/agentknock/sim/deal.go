@@ -27,6 +27,7 @@ type deal struct {
 	sentOn map[string][]*line
 
 	// Of the client.
+	requested        int // the step at which it has sent the request last
 	acked, completed bool
 	over             bool // inactive, or refused for good
 	response         []byte

@@ -25,6 +25,8 @@ type stored struct {
 	deadline   time.Time
 	// behind says that its message was late before.
 	behind bool
+	// began is the step at which it was first written.
+	began int
 	// since is the step at which a message was accepted.
 	since map[string]int
 	// lapsed says that its deadline was over once, before the clock was set back: what had
@@ -105,6 +107,12 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 		e.Violate(propStates, "%v deletes an exchange", t)
 		return
 	}
+	if _, fence := a["fe"]; fence { // a resume has found no exchange
+		if x := s.exchanges[strings.TrimPrefix(k.Sort, exchangeSort)]; x != nil && x.lasts(e.Now()) {
+			e.Violate(propStates, "%v puts a fence in the place of %v", t, x)
+		}
+		return
+	}
 	x := &stored{
 		id: strings.TrimPrefix(k.Sort, exchangeSort), client: a["c"].Str(), address: a["ad"].Str(), phase: a["ph"].Num(), seq: a["q"].Num(),
 		version: a["v"].Num(), behind: a["bh"].Num() == 1, deadline: time.UnixMilli(a["dl"].Num()), since: map[string]int{}, sizes: map[string]int64{},
@@ -118,7 +126,7 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 	if !isValid(x.phase, x.of[peer.Request], x.of[peer.Response], x.of[peer.Completion]) {
 		e.Violate(propStates, "%v writes a combination that there is not: %v", t, x)
 	}
-	x.lapsed = !ok
+	x.lapsed, x.began = !ok, e.Step
 	before := s.exchanges[x.id]
 	if before != nil && before.lapsed {
 		if x.version == 0 {
@@ -144,6 +152,7 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 		}
 		return
 	}
+	x.began = before.began
 	if x.behindUntil = before.behindUntil; before.behind {
 		x.behindUntil = e.Step
 	}

@@ -12,7 +12,7 @@ import (
 // Small are the worlds of which a search runs all schedules.
 func Small() []engine.Small {
 	return []engine.Small{{Name: "exchange", Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
-		w := World(e).(*world)
+		w := newWorld(e)
 		w.plan, w.limits, w.diligent = plan{}, agentknock.DefaultLimits(), true
 		return w, w.oneExchange
 	}}}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
@@ -81,7 +82,7 @@ func (w *world) postedToClient(t *engine.Task, l *line, f peer.Frame) {
 		once := len(w.deals[f.RequestID].sentOn[f.Kind]) == 1
 		// A front that has taken its connection for gone, wrongly, may have refused the ack, and
 		// takes the receipt: the relay cannot know, and closes the connection a moment later.
-		if id := identity(f); once && l.sent[id] > 0 && !l.acked[id] && !l.refused[id] && !l.resumed[f.RequestID] {
+		if id := identity(f); once && l.sent[id] > 0 && !l.acked[id] && !l.refused[id] && l.resumed[f.RequestID] == 0 {
 			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
 		}
 	case peer.Message:
@@ -157,7 +158,7 @@ func (w *world) checkSnapshot(t *engine.Task, l *line, f peer.Frame, x *stored) 
 	switch f.Type {
 	case peer.Inactive:
 		if f.Kind == "" && x != nil && x.client == f.ClientID {
-			if _, known := l.ended[id]; !known {
+			if _, known := l.ended[id]; !known && !w.requestedSince(t, l, x) {
 				l.ended[id] = w.e.Step
 			}
 			if x.lasts(w.e.Now()) && w.store.states[x.client] != "revoked" && x.since[peer.Request] < t.Start {
@@ -192,6 +193,16 @@ func (w *world) checkSnapshot(t *engine.Task, l *line, f peer.Frame, x *stored) 
 		}
 		l.snaps[id] = f.Snapshot
 	}
+}
+
+// requestedSince reports that an exchange has begun while a handler ran, and that its request was
+// sent again after the frame which that handler answers. Then inactive was true for that frame.
+func (w *world) requestedSince(t *engine.Task, l *line, x *stored) bool {
+	asked := l.sent[x.id+"/"+peer.Request]
+	if bytes.Contains(t.Data, []byte(`"type":"resume"`)) {
+		asked = l.resumed[x.id]
+	}
+	return l.client != nil && x.began >= t.Start && w.deals[x.id].requested > asked
 }
 
 // checkCaughtUp: everything that was waiting when the device connected has been posted,

@@ -71,6 +71,11 @@ var _ engine.World = (*world)(nil)
 
 // World makes the world of one schedule.
 func World(e *engine.Engine) engine.World {
+	e.DispatchConcurrently()
+	return newWorld(e)
+}
+
+func newWorld(e *engine.Engine) *world {
 	r := rand.New(rand.NewPCG(e.Seed, 0x6b6e6f636b))
 	pick := func(of ...int) int { return of[r.IntN(len(of))] }
 	w := &world{e: e, deals: make(map[string]*deal)}
@@ -129,7 +134,7 @@ type line struct {
 	joined int
 
 	sent    map[string]int // messages that the client has sent on it, with the first step
-	resumed map[string]bool
+	resumed map[string]int // exchanges, with the first step
 	acked   map[string]bool
 	refused map[string]bool // acks that the front did not take, since it said that the connection is gone
 	posted  map[string]bool // messages that were posted
@@ -157,7 +162,7 @@ func newLine(d *device, c *client) *line {
 	return &line{
 		spoken: map[string]bool{}, takenByOlder: map[string]bool{},
 		device: d, client: c, dialed: time.Now(), record: engine.NewRecord(d.world.e),
-		sent: map[string]int{}, resumed: map[string]bool{}, acked: map[string]bool{}, refused: map[string]bool{},
+		sent: map[string]int{}, resumed: map[string]int{}, acked: map[string]bool{}, refused: map[string]bool{},
 		posted: map[string]bool{}, snaps: map[string]peer.Snapshot{}, ended: map[string]int{},
 	}
 }
@@ -221,6 +226,13 @@ func (w *world) Describe(data []byte, _ bool) string {
 }
 
 func (w *world) Received(k *engine.Socket, f engine.Frame) {
+	if f.GatewayError {
+		// It is no frame of the protocol. Our peers dial again; what others do is not specified.
+		if k.Attached() && w.e.Chance(500) {
+			k.HangUp()
+		}
+		return
+	}
 	l := lineOf(k)
 	m, err := w.decode(l, f.Data)
 	if err != nil || !f.Text {
