@@ -56,7 +56,8 @@ func (b *Boat) Watchers() int {
 	return len(b.roster)
 }
 
-// Receive handles a message of the relay. An error means that the relay broke the protocol.
+// Receive handles a message of the relay. An error is [ErrGateway], or means that the relay broke
+// the protocol.
 func (b *Boat) Receive(m Message) (replies []Message, e Event, err error) {
 	if !m.Text {
 		return b.payload(m.Data)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"blindpost/shared/internal/gatewayerror"
 )
 
 // Control is a control frame (section 3), one of the types below.
@@ -131,6 +133,10 @@ func (f fields) check(got map[string]json.RawMessage) error {
 	return nil
 }
 
+// ErrGateway says that API Gateway has refused a frame. It may have been a handshake, so the peer
+// should connect again.
+var ErrGateway = errors.New("the gateway in front of the relay has refused a frame")
+
 // ParseControl reads a control frame strictly, to detect a relay that adds to the protocol.
 func ParseControl(text []byte) (Control, error) {
 	var got map[string]json.RawMessage
@@ -139,6 +145,9 @@ func ParseControl(text []byte) (Control, error) {
 	}
 	var kind string
 	if err := json.Unmarshal(got["t"], &kind); err != nil {
+		if gatewayerror.Is(text) {
+			return nil, ErrGateway
+		}
 		return nil, errors.New("failed to read a control frame: it has no type")
 	}
 	want, ok := schema[kind]

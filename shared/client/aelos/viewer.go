@@ -25,6 +25,8 @@ type Viewer struct {
 	cfg     ViewerConfig
 	begun   *Initiator
 	session *Session
+	// superseded counts the handshakes that a newer one has replaced before their answer came.
+	superseded int
 }
 
 // NewViewer makes a viewer.
@@ -37,14 +39,15 @@ func NewViewer(cfg ViewerConfig) *Viewer {
 
 // Hello begins a connection.
 func (v *Viewer) Hello(token string) Message {
-	v.welcomed, v.begun, v.session = false, nil, nil
+	v.welcomed, v.begun, v.session, v.superseded = false, nil, nil, 0
 	return control(Hello{Proto: v.proto, Role: "viewer", Token: token})
 }
 
 // Secure reports whether there is a session with the boat.
 func (v *Viewer) Secure() bool { return v.session != nil }
 
-// Receive handles a message of the relay. An error means that the relay broke the protocol.
+// Receive handles a message of the relay. An error is [ErrGateway], or means that the relay broke
+// the protocol.
 func (v *Viewer) Receive(m Message) (replies []Message, e Event, err error) {
 	if !m.Text {
 		e, err := v.payload(m.Data)
@@ -65,6 +68,12 @@ func (v *Viewer) Receive(m Message) (replies []Message, e Event, err error) {
 		}
 		return nil, BoatIs(c), nil
 	case Hs2:
+		if v.begun == nil && v.superseded > 0 {
+			// A front has reordered two handshakes, and the boat may have the older session.
+			v.superseded = 0
+			m, err := v.Begin()
+			return []Message{m}, Rejected{Err: errors.New("the answer is to an older handshake")}, err
+		}
 		return nil, v.finish(c), nil
 	case Result:
 		if v.proto < 2 {
@@ -82,6 +91,9 @@ func (v *Viewer) Begin() (Message, error) {
 	if err != nil {
 		return Message{}, err
 	}
+	if v.begun != nil {
+		v.superseded++
+	}
 	v.begun = i
 	return control(Hs1{VS: "00000000", E: e}), nil
 }
@@ -92,6 +104,7 @@ func (v *Viewer) finish(c Hs2) Event {
 	}
 	session, err := v.begun.Finish(c.E, c.S)
 	if err != nil {
+		v.superseded = max(0, v.superseded-1)
 		return Rejected{Err: err}
 	}
 	v.session, v.begun = session, nil

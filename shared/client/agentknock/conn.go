@@ -12,6 +12,7 @@ import (
 
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/base/textframes"
+	"blindpost/shared/internal/gatewayerror"
 )
 
 // ErrOverflow says that a peer has hung up because its inbox was full.
@@ -31,6 +32,10 @@ var Published = Inbox{Room: 64, Pace: 50 * time.Millisecond}
 
 // ErrClosed says that a connection has ended. [CodeOf] returns its close code.
 var ErrClosed = errors.New("connection is closed")
+
+// ErrGateway says that API Gateway has refused a frame, and not which. A [Session] and a [Desk]
+// connect again, and repeat what the relay has not confirmed.
+var ErrGateway = errors.New("the gateway in front of the relay has refused a frame")
 
 // CodeOf is the close code that ended a connection, -1 if there was none.
 func CodeOf(err error) int {
@@ -149,6 +154,9 @@ func (c *Conn) read(take func(arrival)) {
 		}
 		f, err := Decode(data, c.role)
 		switch {
+		case err != nil && gatewayerror.Is(data):
+			take(arrival{err: ErrGateway})
+			continue
 		case kind != websocket.MessageText:
 			err = errors.New("a binary message")
 		case len(data) > MaxFrame:
@@ -169,8 +177,8 @@ func (c *Conn) put(a arrival) {
 	c.grown = make(chan struct{})
 }
 
-// Next returns the next frame, or a *Fault for an invalid one. After the last one it always
-// returns [ErrClosed].
+// Next returns the next frame, a *Fault for an invalid one, or [ErrGateway]. After the last one it
+// always returns [ErrClosed].
 func (c *Conn) Next(ctx context.Context) (Frame, error) {
 	for {
 		c.mu.Lock()
