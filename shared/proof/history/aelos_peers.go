@@ -60,6 +60,7 @@ type parcel struct {
 	shake     *shake
 	from      *socket
 	sent      moment
+	given     moment // to the front
 	expected  []byte // by the receiver
 	forbidden bool
 	arrivals  int
@@ -75,6 +76,7 @@ func (a *harbour) send(s *socket, kind byte, k *shake) *parcel {
 		frame, p.expected = p.expected, frame
 	}
 	a.h.note(s.name, "> payload %d of type %d, %v", p.n, kind, k.visit)
+	s.up.carry(func() { p.given = a.h.now() })
 	s.binary(frame)
 	return p
 }
@@ -99,7 +101,10 @@ func (a *harbour) arrived(s *socket, data []byte) *parcel {
 	case p.arrivals > 1 || p.from == p.shake.visit.socket && s != p.shake.boat: // the receiver cannot open it
 		return nil
 	case i < p.shake.newest[p.from]:
-		a.h.fail("order", "%v gets payload %d after %d", s, i, p.shake.newest[p.from])
+		newer := a.parcels[p.shake.newest[p.from]]
+		a.h.failUnless(a.h.unordered() && newer.given-p.given < DispatchJitter+time.Millisecond, swapped,
+			"order", "%v gets payload %d after %d", s, i, newer.n)
+		return nil // the receiver drops it for its counter
 	}
 	p.shake.newest[p.from], p.shake.visit.alive = i, max(p.shake.visit.alive, p.sent)
 	return p
@@ -264,6 +269,9 @@ func (v *viewer) got(s *socket, data []byte, text bool) {
 		if k := v.a.shakes[f.E]; k != nil && k.visit == v.visit && f.S == f.E {
 			if !k.done && k == v.shake {
 				v.a.send(s, identify, k)
+			}
+			if !k.done && k != v.shake && v.shake != nil && v.shake.done && v.h.unordered() {
+				v.greet() // two handshakes were reordered, and the boat may have the older session
 			}
 			k.done = true
 		} else {

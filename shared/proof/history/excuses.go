@@ -15,6 +15,8 @@ const (
 	slowPost     = "posted by a slow function, and overtaken"
 	cameBack     = "expired, and back with the clock"
 	earlyReceipt = "receipt before ack"
+	swapped      = "reordered by API Gateway"
+	newStream    = "stored again after its sender has paired again"
 )
 
 // functionTime is how long a function runs at most.
@@ -34,7 +36,7 @@ func (h *History) failUnless(excused bool, why, rule, format string, args ...any
 // presumed says why the functions may count a letter that they have posted as delivered, or is "".
 // API Gateway shows no pongs.
 func (n *namespace) presumed(l *letter) string {
-	if n.h.House != Cloud || len(l.posts) == 0 {
+	if n.h.House != Cloud || n.h.unordered() || len(l.posts) == 0 {
 		return ""
 	}
 	for _, p := range l.posts {
@@ -81,7 +83,7 @@ func (p post) misdated() bool {
 // noticeLost reports that the last ClientPaired about a member was lost behind a sign of life.
 func (n *namespace) noticeLost(member int) bool {
 	p := n.notices[member]
-	return p.at != 0 && !n.heardSince(member, p.at) && p.outlived()
+	return p.at != 0 && !n.h.unordered() && !n.heardSince(member, p.at) && p.outlived()
 }
 
 // mayHavePaired reports that a token may have worked. A function that handles the Auth again
@@ -145,4 +147,10 @@ func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
 	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
 	return n.h.suffered(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&
 		i >= 0 && n.letters[i].posts[0].at > n.letters[i].call+3*time.Second
+}
+
+// streamForgotten reports that the relay may not know a copy of l: its sender has paired again
+// before it had the result, and is a new member.
+func (n *namespace) streamForgotten(l *letter) bool {
+	return l.sends > 1 && n.pairedAgain(l.on.me, l.call, l.done)
 }

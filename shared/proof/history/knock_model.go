@@ -120,7 +120,7 @@ func (e *exchange) observe(s *socket, f knock) {
 		fits = func(p progress) bool { return p.message[kind] == accepted }
 	case "state":
 		l.answered, call = true, max(call, l.resumed)
-		sure := l.sure
+		sure := l.sure(s)
 		fits = func(p progress) bool {
 			for kind, state := range p.message {
 				if state == accepted && sure&(accept<<kind) != 0 {

@@ -41,10 +41,26 @@ type exchange struct {
 
 // leg is what was said about an exchange on one socket.
 type leg struct {
-	sent       [3]moment
-	resumed    moment
-	acks, sure moves // sure are those that were sent before the first resume
-	answered   bool
+	sent     [3]moment
+	resumed  moment
+	acked    [3]moment
+	answered bool
+}
+
+// sure are the acks that the relay has got before the first resume.
+func (l *leg) sure(s *socket) (acks moves) {
+	before := l.resumed
+	if s.h.unordered() {
+		if before -= DispatchJitter + time.Millisecond; s.struck != 0 { // a stall brings frames together
+			return 0
+		}
+	}
+	for kind, at := range l.acked {
+		if at != 0 && at < before {
+			acks |= accept << kind
+		}
+	}
+	return acks
 }
 
 func (e *exchange) leg(s *socket) *leg {
@@ -75,14 +91,16 @@ func (e *exchange) publish(s *socket, kind int) {
 
 func (e *exchange) ack(s *socket, kind int) {
 	e.offer(accept << kind)
-	e.leg(s).acks |= accept << kind
+	if l := e.leg(s); l.acked[kind] == 0 {
+		l.acked[kind] = e.h.now()
+	}
 	s.json(knock{Type: "ack", Kind: kinds[kind], Client: e.client.id, ID: e.id})
 }
 
 func (e *exchange) resume(s *socket) {
 	l := e.leg(s)
 	if l.resumed == 0 {
-		l.resumed, l.sure = e.h.now(), l.acks
+		l.resumed = e.h.now()
 	}
 	s.json(knock{Type: "resume", Client: e.client.id, ID: e.id})
 	s.expect("state", func() bool { return l.answered })

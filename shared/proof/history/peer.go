@@ -26,6 +26,8 @@ type peer struct {
 	onEnd       func(*socket)
 	// onWire, if set, sees each frame when it leaves the relay, even if it never arrives.
 	onWire func(s *socket, data []byte)
+	// onRefused, if set, takes API Gateway's error frame. Other peers connect again.
+	onRefused func(*socket)
 
 	sock     *socket
 	network  uint16

@@ -52,6 +52,9 @@ const (
 // the adapter retries.
 const PostsFailFor = 4 * time.Second
 
+// DispatchJitter is how long API Gateway takes at most to dispatch a frame, unless the plan is Ordered.
+const DispatchJitter = 5 * time.Millisecond
+
 // The faults of the relay.
 const (
 	Kill        = "kill"
@@ -117,6 +120,9 @@ type Plan struct {
 	OneUser  bool          // has all viewers
 	Tidy     bool          // no connection ends in silence, so nothing has to wait for the sweeper
 	Steps    []Step
+	// Ordered has API Gateway keep the order of a connection's frames, and refuse none. It is for
+	// Skald's published apps: they have no acknowledgements, and lose messages otherwise.
+	Ordered bool
 	// Brief says that peers hardly back off, and that black holes end when the nemesis rests.
 	Brief bool
 }
@@ -128,6 +134,7 @@ const week = 7 * 24 * time.Hour
 func NewPlan(seed uint64, house House, protocol string) Plan {
 	r := rand.New(rand.NewPCG(seed, 1))
 	p := Plan{Seed: seed, House: house, Protocol: protocol, Cap: 4 + r.IntN(12), TTL: week, Idle: week, Open: 256}
+	p.Ordered = house == Cloud && protocol == Skald && rand.New(rand.NewPCG(seed, 4)).IntN(3) == 0
 	if house != Process && r.IntN(2) == 0 {
 		return p.narrow(r)
 	}
@@ -197,6 +204,9 @@ func (p Plan) Patience() time.Duration {
 func (p Plan) has(kinds ...string) bool {
 	return slices.ContainsFunc(p.Steps, func(s Step) bool { return slices.Contains(kinds, s.Do) })
 }
+
+// unordered reports that the front reorders and refuses frames, so Skald's peers acknowledge.
+func (p Plan) unordered() bool { return p.House == Cloud && !p.Ordered }
 
 // calm reports that only the peers and their networks suffer.
 func (p Plan) calm() bool { return p.calmBut("") }

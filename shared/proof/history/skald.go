@@ -194,7 +194,7 @@ func (n *namespace) wish() string {
 		switch {
 		case in && !welcome:
 			return a.who + " is revoked and still connected"
-		case in && (len(a.todo) > 0 || a.open != nil):
+		case in && (len(a.todo)+len(a.held) > 0 || a.open != nil):
 			return a.who + " waits for an answer"
 		case in:
 			online |= 1 << m

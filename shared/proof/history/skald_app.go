@@ -23,11 +23,16 @@ type app struct {
 	view    set    // who it believes to be online
 	told    set    // whose presence has changed while the question was open
 	refused moment // when it last sent an Auth in vain
+
+	// With acknowledgements.
+	stream uint64
+	held   []*letter // that are not sent yet, or stored and without a final result
 }
 
 // session is what happened on one socket.
 type session struct {
 	*socket
+	*acking    // nil without acknowledgements
 	me         int
 	window     *window
 	call, done moment // of Auth
@@ -51,11 +56,15 @@ type question struct {
 	letters    []*letter
 	refusals   []string
 	answer     *proto
+	sends      int // envelopes that it was in
 }
 
 func (n *namespace) newApp(name string, member int) *app {
 	a := &app{n: n, me: member}
 	a.peer = &peer{h: n.h, who: name, path: "/v1/ws", onOpen: a.opened, onFrame: a.got, onEnd: a.ended, onWire: n.posted}
+	if n.h.unordered() {
+		a.stream, a.onRefused = n.h.rand.Uint64(), a.gatewayRefused
+	}
 	return a
 }
 
@@ -89,28 +98,37 @@ func (a *app) ask() {
 	q := new(a.todo[0])
 	q.on, q.call, q.done, q.list = s, a.h.now(), never, a.n.list
 	a.todo, a.open, a.told, a.n.questions = a.todo[1:], q, 0, append(a.n.questions, q)
-	var body []byte
-	switch q.kind {
-	case fAuthorize:
-		for m := range members {
-			if q.list.has(m) {
-				body = append(body, field(1, a.n.key(m))...)
-			}
-		}
-	case fPairingStart:
-		body = append(field(1, q.window.token), number(2, uint64(q.window.ttl.Seconds()))...)
+	if s.acking != nil {
+		a.hold(q)
+		a.sendEnvelope()
+		return
 	}
 	for i := range q.count {
 		s.binary(a.n.write(q, q.lives>>i&1 == 1))
 	}
 	a.h.note(s.name, "> %v", q)
-	s.binary(field(q.kind, body))
+	s.binary(a.n.command(q))
 	if a.h.repeats() {
 		// A repeated answer must not be taken for that of the next question. So a frame with
 		// another answer, bad_request, follows each question.
 		s.binary(field(fAuthorize, field(1, []byte{0})))
 	}
 	s.expect("answer", func() bool { return q.done != never })
+}
+
+func (n *namespace) command(q *question) []byte {
+	var body []byte
+	switch q.kind {
+	case fAuthorize:
+		for m := range members {
+			if q.list.has(m) {
+				body = append(body, field(1, n.key(m))...)
+			}
+		}
+	case fPairingStart:
+		body = append(field(1, q.window.token), number(2, uint64(q.window.ttl.Seconds()))...)
+	}
+	return field(q.kind, body)
 }
 
 func (q *question) String() string {
@@ -126,6 +144,14 @@ func (q *question) String() string {
 }
 
 func (a *app) got(_ *socket, data []byte, _ bool) {
+	if a.session.acking != nil {
+		a.gotAcked(data)
+	} else {
+		a.handle(data)
+	}
+}
+
+func (a *app) handle(data []byte) {
 	h, n, s, q, f := a.h, a.n, a.session, a.open, parseProto(data)
 	if s.verdict == "" && f.kind > fAuthError && f.kind != fError {
 		h.fail("protocol", "%v gets frame %d before AuthOk", s, f.kind)
@@ -134,6 +160,11 @@ func (a *app) got(_ *socket, data []byte, _ bool) {
 	case fChallenge:
 		a.authenticate(f.bytes[1])
 	case fAuthOk:
+		if s.verdict == "" && s.window == nil && h.unordered() {
+			if s.acking = new(acking); f.numbers[0] != 1 {
+				h.fail("protocol", "%v is not granted acknowledgements", s)
+			}
+		}
 		a.admitted("ok")
 	case fAuthError:
 		a.admitted(string(f.bytes[1]))
@@ -183,6 +214,9 @@ func (a *app) authenticate(nonce []byte) {
 	} else if a.me != 0 {
 		role = field(2, field(1, n.id), field(2, n.key(a.me)), field(3, []byte("push")), number(4, 2))
 	}
+	if a.h.unordered() && s.window == nil {
+		role = append(role, number(fAcks, 1)...)
+	}
 	s.call, n.sessions = a.h.now(), append(n.sessions, s)
 	a.h.note(s.name, "> Auth")
 	s.binary(field(fAuth, role, field(4, ed25519.Sign(n.keys[a.me], append([]byte("skald-relay-auth-v1\x00"), nonce...)))))
@@ -223,7 +257,7 @@ func (a *app) admitted(verdict string) {
 
 func (a *app) refusal(code string) {
 	q := a.open
-	if code == "bad_request" && a.h.repeats() {
+	if code == "bad_request" && a.h.repeats() && !a.h.unordered() {
 		if q != nil && q.answer != nil {
 			a.finish(q)
 		}
@@ -256,7 +290,7 @@ func (a *app) answered(q *question, f proto) {
 			a.n.sightings = append(a.n.sightings, sighting{q.on, m, online.has(m), q.call, a.h.now()})
 		}
 	}
-	if !a.h.repeats() {
+	if !a.h.repeats() || q.on.acking != nil {
 		a.finish(q)
 	}
 }

@@ -41,7 +41,8 @@ func (l *letter) accepted() bool {
 // refused reports that all letters before the barrier got an Error. PeerOffline proves nothing: it
 // may be the late answer to an earlier letter. And "unauthorized" may answer the barrier behind it.
 func (l *letter) refused() bool {
-	unsure := slices.Contains(l.refusals, "offline") || slices.Contains(l.refusals, "unauthorized")
+	unsure := slices.Contains(l.refusals, "offline") || slices.Contains(l.refusals, "unauthorized") ||
+		l.sends > 1 && slices.Contains(l.refusals, "not_found") // an earlier copy may have been accepted
 	return len(l.refusals) >= l.count && !unsure && !l.on.h.repeats()
 }
 
@@ -54,11 +55,15 @@ func (n *namespace) write(q *question, live bool) []byte {
 	l := &letter{question: q, n: len(n.letters), live: live, body: n.h.bytes(16 + n.h.rand.IntN(200))}
 	l.nonce = binary.BigEndian.AppendUint64(n.h.bytes(4), uint64(l.n))
 	n.letters, q.letters = append(n.letters, l), append(q.letters, l)
+	return n.message(l)
+}
+
+func (n *namespace) message(l *letter) []byte {
 	var flag []byte
-	if live {
+	if l.live {
 		flag = number(4, 1)
 	}
-	return field(fMessage, field(1, l.body), field(2, l.nonce), field(3, n.key(q.to)), flag)
+	return field(fMessage, field(1, l.body), field(2, l.nonce), field(3, n.key(l.to)), flag)
 }
 
 func (n *namespace) letter(f proto) *letter {
@@ -105,15 +110,31 @@ func (n *namespace) revoked(member int, from, to moment) bool {
 
 // purged is like revoked, but a new pairing counts too.
 func (n *namespace) purged(member int, from, to moment) bool {
-	return n.revoked(member, from, to) || slices.ContainsFunc(n.sessions, func(s *session) bool {
+	return n.revoked(member, from, to) || n.pairedAgain(member, from, to)
+}
+
+func (n *namespace) pairedAgain(member int, from, to moment) bool {
+	return slices.ContainsFunc(n.sessions, func(s *session) bool {
 		return s.me == member && s.window != nil && n.mayHavePaired(s) && s.call < to && s.done > from
 	})
+}
+
+// passedAt is when a younger letter first arrived, or never. Nothing overtakes, so what purges the
+// mailbox after that cannot explain why l is missing.
+func (n *namespace) passedAt(l *letter) moment {
+	at := never
+	for _, later := range n.letters[l.n+1:] {
+		if len(later.arrivals) > 0 && l.before(later) {
+			at = min(at, later.arrivals[0].at)
+		}
+	}
+	return at
 }
 
 // owed reports that a letter has not arrived, and that no rule allows the relay to drop it.
 func (n *namespace) owed(l *letter) bool {
 	switch {
-	case len(l.arrivals) > 0 || !l.accepted() && !n.lastWord(l) || n.purged(l.to, l.call, never) || n.purged(l.on.me, l.call, l.done):
+	case len(l.arrivals) > 0 || !l.accepted() && !n.lastWord(l) || n.purged(l.to, l.call, n.passedAt(l)) || n.purged(l.on.me, l.call, l.done):
 		return false
 	case l.live || n.h.TTL < week: // only to a recipient that was there all the time
 		s := n.apps[l.to].session
@@ -126,7 +147,7 @@ func (n *namespace) owed(l *letter) bool {
 // behind it before the sender connected again, and nothing gave a reason to refuse it.
 func (n *namespace) lastWord(l *letter) bool {
 	on := l.on
-	if n.h.House != Cloud || !n.h.calm() || l.live || l.to != 0 || on.bye == 0 || len(n.letters) > min(n.h.Cap, 50) {
+	if n.h.House != Cloud || n.h.unordered() || !n.h.calm() || l.live || l.to != 0 || on.bye == 0 || len(n.letters) > min(n.h.Cap, 50) {
 		return false
 	}
 	return !slices.ContainsFunc(n.sessions, func(s *session) bool { return s != on && s.me == on.me && s.call < on.bye && s.done > on.call }) &&
@@ -143,6 +164,12 @@ func (n *namespace) confirmed(l *letter) moment {
 }
 
 func (n *namespace) confirmedBy(a arrival) moment {
+	if a.on.acking != nil { // each envelope has the acknowledgement beside it
+		if i := slices.IndexFunc(n.questions, func(q *question) bool { return q.on == a.on && q.call > a.at }); i >= 0 {
+			return n.questions[i].done
+		}
+		return never
+	}
 	if i, _ := slices.BinarySearch(a.on.pongs, a.at); i < len(a.on.pongs) && n.h.steady() {
 		for _, q := range n.questions {
 			if q.on == a.on && q.call > a.on.pongs[i] {
@@ -161,7 +188,8 @@ func (n *namespace) checkMail() {
 		if len(l.arrivals) > 0 {
 			n.checkOrder(l)
 			n.checkCap(l)
-		} else if why := n.presumed(l); why != "" && l.accepted() && !l.live && !n.purged(l.to, l.call, never) {
+			n.checkOnePlace(l)
+		} else if why := n.presumed(l); why != "" && l.accepted() && !l.live && !n.purged(l.to, l.call, n.passedAt(l)) {
 			n.h.excuse(why)
 		}
 		n.checkStoredInTime(l)
@@ -180,10 +208,10 @@ func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 		h.fail("live", "%v was kept for %v", l, p.to)
 	case !h.has(Clock) && p.to.dialled > l.done+h.TTL+time.Second:
 		h.fail("expiry", "%v is posted to %v after its time", l, p.to)
-	case h.calm() && slices.ContainsFunc(earlier, func(e post) bool { return e.to == p.to }):
+	case h.calm() && !h.unordered() && slices.ContainsFunc(earlier, func(e post) bool { return e.to == p.to }):
 		h.fail("duplicate", "%v is posted twice to %v", l, p.to)
 	case len(earlier) > 0 && p.to.dialled > n.confirmed(l):
-		h.fail("duplicate", "%v was confirmed, and is posted again to %v", l, p.to)
+		h.failUnless(n.streamForgotten(l), newStream, "duplicate", "%v was confirmed, and is posted again to %v", l, p.to)
 	}
 	since := p.at
 	if h.House == Process {
@@ -201,6 +229,16 @@ func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 	}
 }
 
+// checkOnePlace: a peer that acknowledges drops a copy for its number, so it gets a stored letter
+// twice on one connection only if the letter has taken two places in the mailbox.
+func (n *namespace) checkOnePlace(l *letter) {
+	for i, a := range l.arrivals {
+		if !l.live && a.on.acking != nil && slices.ContainsFunc(l.arrivals[:i], func(e arrival) bool { return e.on == a.on }) {
+			n.h.failUnless(n.streamForgotten(l), newStream, "duplicate", "%v gets %v twice", a.on, l)
+		}
+	}
+}
+
 func (n *namespace) checkOrder(l *letter) {
 	mine := l.arrivals[0]
 	for _, later := range n.letters[l.n+1:] {
@@ -211,6 +249,8 @@ func (n *namespace) checkOrder(l *letter) {
 		switch at := later.arrivals[i].at; {
 		case n.revives(l, at, mine.at):
 			n.h.excuse(cameBack)
+		case l.live && l.done == never && l.on.acking != nil: // its envelope was given up, and came late
+			n.h.excuse(swapped)
 		case n.outwaited(l, later.on, at):
 			n.h.excuse(slowPost)
 		default:

@@ -64,7 +64,7 @@ func (n *namespace) opsOf(q *question) (ops []op[door]) {
 			return only(d.authorised.has(q.to) != slices.Contains(q.refusals, "not_found"), d)
 		}}}
 	}
-	if q.done == never || n.h.repeats() {
+	if q.done == never || n.h.repeats() || q.sends > 1 {
 		ops = append(ops, op[door]{q.call, n.overBy(q), "perhaps " + text, func(d door) []door { return []door{q.apply(d), d} }})
 	}
 	if q.done != never {

@@ -50,6 +50,9 @@ func parseProto(b []byte) (p proto) {
 	}
 	for b, n = protowire.ConsumeBytes(b[n:]); n >= 0 && len(b) > 0; b = b[max(n, 0):] {
 		at, typ, tag := protowire.ConsumeTag(b)
+		if kind == fAuthOk && at == fAcks {
+			at = 0 // which no field has
+		}
 		if tag < 0 || int(at) >= len(p.bytes) {
 			return proto{}
 		}
@@ -64,4 +67,49 @@ func parseProto(b []byte) (p proto) {
 		p.kind = kind
 	}
 	return p
+}
+
+// fields are those of any message, by number. Each value is a []byte or a uint64.
+type fields map[protowire.Number][]any
+
+// parseFields stops at what is malformed.
+func parseFields(b []byte) fields {
+	all := fields{}
+	for len(b) > 0 {
+		at, typ, n := protowire.ConsumeField(b)
+		if n < 0 {
+			break
+		}
+		switch value := b[protowire.SizeTag(at):n]; typ {
+		case protowire.VarintType:
+			v, _ := protowire.ConsumeVarint(value)
+			all[at] = append(all[at], v)
+		case protowire.BytesType:
+			v, _ := protowire.ConsumeBytes(value)
+			all[at] = append(all[at], v)
+		default:
+		}
+		b = b[n:]
+	}
+	return all
+}
+
+func valueOf[T any](f fields, n protowire.Number) (v T) {
+	if f.has(n) {
+		v, _ = f[n][0].(T)
+	}
+	return v
+}
+
+func (f fields) has(n protowire.Number) bool       { return len(f[n]) > 0 }
+func (f fields) number(n protowire.Number) uint64  { return valueOf[uint64](f, n) }
+func (f fields) bytes(n protowire.Number) []byte   { return valueOf[[]byte](f, n) }
+func (f fields) message(n protowire.Number) fields { return parseFields(f.bytes(n)) }
+
+func (f fields) messages(n protowire.Number) (all []fields) {
+	for _, v := range f[n] {
+		b, _ := v.([]byte)
+		all = append(all, parseFields(b))
+	}
+	return all
 }

@@ -2,6 +2,8 @@ package history
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -104,6 +106,10 @@ func (s *socket) read(ctx context.Context, path, header string) error {
 			}
 		}
 		s.h.do(func() {
+			if s.h.unordered() && f.Header.OpCode == ws.OpText && bytes.HasPrefix(f.Payload, []byte(`{"message":`)) {
+				s.refused()
+				return
+			}
 			if f.Header.OpCode.IsData() {
 				if s.posted = s.h.now(); s.onWire != nil {
 					s.onWire(s, f.Payload)
@@ -112,6 +118,24 @@ func (s *socket) read(ctx context.Context, path, header string) error {
 			s.down.carry(func() { s.receive(f) })
 		})
 	}
+}
+
+// refused carries API Gateway's error frame to the peer.
+func (s *socket) refused() {
+	s.h.Counts["frames refused by API Gateway"]++
+	if s.onRefused == nil { // the protocol cannot repeat the frame on this connection
+		s.struck = cmp.Or(s.struck, s.h.now())
+	}
+	s.down.carry(func() {
+		if s.ended != 0 {
+			return
+		}
+		if s.h.note(s.name, "< error of API Gateway"); s.onRefused != nil {
+			s.onRefused(s)
+		} else {
+			s.close()
+		}
+	})
 }
 
 func (s *socket) write(ctx context.Context, conn net.Conn) {

@@ -25,7 +25,7 @@ var themes = map[string][]theme{
 		{name: "long lists", house: Cloud, steps: []string{"evict all"}, lasting: Hiccups, apart: 20 * time.Second},
 		{name: "redials", house: Memory, steps: []string{"redial", "redial", "overlap", "overlap", "chat"}, lasting: Hiccups, apart: time.Second},
 		{name: "late frames", house: Cloud, steps: []string{"chat"}, lasting: Delays, apart: 6 * time.Second},
-		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) { p.Cap = 200 }},
+		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) { p.Cap, p.Ordered = 200, true }},
 		{name: "failed posts", house: Cloud, steps: []string{"send", "live"}, lasting: FailedPosts},
 		{name: "lost ends", house: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
 		{name: "tunnels", steps: []string{"tunnel"}, apart: 4 * time.Minute},

@@ -115,7 +115,7 @@ func Shrink(p Plan, fails func(Plan) bool) Plan {
 // name.html, with a row for each peer.
 func (h *History) Draw(name string) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s in %s, seed %d, theme %q, cap %d, ttl %v\n", h.Protocol, h.House, h.Seed, h.Theme, h.Cap, h.TTL)
+	fmt.Fprintf(&text, "%s in %s, seed %d, theme %q, cap %d, ttl %v, unordered %t\n", h.Protocol, h.House, h.Seed, h.Theme, h.Cap, h.TTL, h.unordered())
 	for _, f := range h.findings {
 		fmt.Fprintln(&text, f)
 	}

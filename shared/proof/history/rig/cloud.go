@@ -43,6 +43,7 @@ type cloud struct {
 	values    settings.Values
 	plant     Plant
 	portion   int
+	ordered   bool
 	table     *mem.Table
 	pingsLive bool // a ping counts as activity; AWS does not say whether it does
 	postsLive bool // and a post
@@ -65,7 +66,7 @@ type sandbox struct {
 
 // Cloud starts the functions in the bubble of t.
 func Cloud(t *testing.T, p history.Plan, plant Plant) history.Relay {
-	c := &cloud{weather: newWeather(p), pipes: newPipes(), values: values(t, p), plant: plant, portion: portion(p), groups: map[string]chan struct{}{}}
+	c := &cloud{weather: newWeather(p), pipes: newPipes(), values: values(t, p), plant: plant, portion: portion(p), ordered: p.Ordered, groups: map[string]chan struct{}{}}
 	c.table, c.pingsLive, c.postsLive = mem.New(c.now), c.rand.IntN(2) == 0, c.rand.IntN(2) == 0
 	go http.Serve(c.pipes, c)
 	go func() {

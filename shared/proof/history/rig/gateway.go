@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -65,7 +66,7 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.conns.Delete(id)
 		conn.Close()
 		if !c.strikes(history.LostEnds, 2) {
-			c.ingress(&record.Record{Event: record.Disconnect, ConnectionID: id, Code: int64(code)})
+			c.dispatch(conn, &record.Record{Event: record.Disconnect, ConnectionID: id, Code: int64(code)})
 		}
 	}
 }
@@ -87,15 +88,33 @@ func (c *cloud) read(id string, conn *connection) ws.StatusCode {
 		case ws.OpPing:
 			_ = conn.send(ws.NewPongFrame(f.Payload))
 		case ws.OpText:
-			c.ingress(&record.Record{Event: record.Message, ConnectionID: id, MessageID: c.newID(), Body: base64.StdEncoding.EncodeToString(f.Payload)})
+			c.dispatch(conn, &record.Record{Event: record.Message, ConnectionID: id, MessageID: c.newID(), Body: base64.StdEncoding.EncodeToString(f.Payload)})
 		default:
 			return ws.StatusNormalClosure
 		}
 	}
 }
 
+// dispatch takes each event of a connection to the queue on its own. One frame in a hundred is
+// answered with an error frame, and a quarter of those reach the queue all the same.
+func (c *cloud) dispatch(conn *connection, r *record.Record) {
+	if r.Time = record.Millis(c.now().UnixMilli()); c.ordered {
+		c.ingress(r)
+		return
+	}
+	refused := r.Event == record.Message && c.oneIn(100)
+	queued := !refused || c.oneIn(4)
+	time.AfterFunc(c.upTo(history.DispatchJitter), func() {
+		if queued {
+			c.ingress(r)
+		}
+		if refused {
+			_ = conn.send(ws.NewTextFrame(fmt.Appendf(nil, `{"message":"Internal server error","connectionId":%q,"requestId":%q}`, r.ConnectionID, r.MessageID)))
+		}
+	})
+}
+
 func (c *cloud) ingress(r *record.Record) {
-	r.Time = record.Millis(c.now().UnixMilli())
 	c.enqueue(r.ConnectionID, func(ctx context.Context, s *sandbox, attempt int) error {
 		err := s.adapter.Handle(ctx, r, "")
 		if err != nil && r.Event == record.Message && attempt >= int(settings.IngressAttempts.Of(c.values)) {

@@ -88,6 +88,12 @@ func (w *weather) strikes(fault string, n int) bool {
 	return w.faults[fault] > 0 && w.rand.IntN(n) == 0
 }
 
+func (w *weather) oneIn(n int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.rand.IntN(n) == 0
+}
+
 // upTo draws a time. Short ones are more likely.
 func (w *weather) upTo(d time.Duration) time.Duration {
 	w.mu.Lock()

@@ -1,0 +1,41 @@
+package rig
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/proof/history"
+	"blindpost/shared/relay"
+)
+
+// A relay loses one message, delivers younger ones, and then the phone is revoked. The revocation
+// cannot have dropped that message.
+func TestLaterRevocationExcusesNoLoss(t *testing.T) {
+	p := history.Plan{Seed: 1, House: history.Memory, Protocol: history.Skald, Cap: 10, TTL: 7 * 24 * time.Hour, Idle: 7 * 24 * time.Hour, Steps: []history.Step{
+		{At: time.Second, Do: "send", Who: 1, N: 2}, // three messages to phone 1
+		{At: 5 * time.Second, Do: "revoke", Who: 0},
+	}}
+	if found := inBubble(t, p, nothing).Check(); len(found) > 0 {
+		t.Fatalf("without the fault: %v", found)
+	}
+	var lost atomic.Bool
+	found := inBubble(t, p, func(o *relay.Options, _ func() *relay.Relay) {
+		onPost(o, func(ctx context.Context, next gateway.Front, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+			if f := new(skaldpb.RelayFrame); proto.Unmarshal(m.Data, f) == nil && f.GetMessage() != nil && !lost.Swap(true) {
+				// A frame that the phone ignores takes its place, and confirms it.
+				m.Data, _ = proto.Marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PeerOffline{PeerOffline: &skaldpb.PeerOffline{}}})
+			}
+			return next.Post(ctx, c, m)
+		})
+	}).Check()
+	if len(found) == 0 || !strings.Contains(found[0].Text, "letter 0 (0 to 1) was accepted and has not arrived") {
+		t.Errorf("the loss is not found: %v", found)
+	}
+}
