@@ -149,7 +149,7 @@ func (a *agentChat) say(ctx context.Context, text string, live bool) {
 
 // sayTo sends a line to one client, as a notification.
 func (a *agentChat) sayTo(ctx context.Context, to skaldclient.PublicKey, text string, live bool) {
-	a.send(ctx, to, a.who(to), skaldclient.KindNotification, notification{Title: "Blindpost", Body: unslash(text)}, live)
+	a.send(ctx, to, a.who(to), skaldclient.KindNotification, skaldclient.Notification{Title: "Blindpost", Body: unslash(text)}, live)
 }
 
 // message shows a message, and answers the questions that apps ask by themselves.
@@ -161,10 +161,10 @@ func (a *agentChat) message(ctx context.Context, m skaldclient.Message) {
 	switch m.Payload.Kind {
 	case skaldclient.KindAck:
 	case skaldclient.KindHello:
-		var h hello
+		var h skaldclient.Hello
 		if m.Payload.Decode(&h) == nil {
 			a.rename(m.From, terminal.SanitizeLine(h.Device.Name))
-			if c := a.cards[m.From]; c != nil && !c.announced && h.Device.showsDigits() {
+			if c := a.cards[m.From]; c != nil && !c.announced && showsDigits(h.Device) {
 				delete(a.cards, m.From)
 			}
 		}

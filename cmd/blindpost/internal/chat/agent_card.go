@@ -18,9 +18,9 @@ import (
 // openCard puts a card into a client's inbox, which an app asks for after each connection.
 func (a *agentChat) openCard(key skaldclient.PublicKey) {
 	f, _ := a.agent.Fingerprint(key)
-	a.cards[key] = &card{item: inboxItem{
-		RequestID:  rand.Text(), // an answer may wait for days, so no id may come twice
-		CreatedAt:  time.Now().UnixMilli(),
+	a.cards[key] = &card{item: skaldclient.Approval{
+		// An answer may wait for days, so no id may come twice.
+		InboxItem:  skaldclient.InboxItem{RequestID: rand.Text(), CreatedAt: time.Now().UnixMilli()},
 		ToolName:   "Confirm pairing",
 		AgentLabel: "Blindpost",
 		Summary:    "Does your computer show these digits? " + f.String(),
@@ -29,7 +29,7 @@ func (a *agentChat) openCard(key skaldclient.PublicKey) {
 
 // card is an approval card that the client has not answered.
 type card struct {
-	item inboxItem
+	item skaldclient.Approval
 	// announced says that the person was told to look for it.
 	announced bool
 }
@@ -50,10 +50,10 @@ func (a *agentChat) confirm(ctx context.Context, rest string) {
 
 // sendInbox sends an app the agent's open questions: its card, or none.
 func (a *agentChat) sendInbox(ctx context.Context, to skaldclient.PublicKey) {
-	list := inbox{Approvals: []inboxItem{}, Clarifications: []inboxItem{}, Elicitations: []inboxItem{}}
+	var list skaldclient.InboxUpdate
 	c := a.cards[to]
 	if c != nil {
-		list.Badge, list.Approvals = 1, []inboxItem{c.item}
+		list.Badge, list.Approvals = 1, []skaldclient.Approval{c.item}
 	}
 	p, err := a.agent.NewPayload(skaldclient.KindInboxUpdate, list)
 	if err == nil {
@@ -73,18 +73,18 @@ func (a *agentChat) sendInbox(ctx context.Context, to skaldclient.PublicKey) {
 
 // cardAnswered handles the answer to a card, and reports whether the message was one.
 func (a *agentChat) cardAnswered(ctx context.Context, m skaldclient.Message) bool {
-	var r approvalResponse
+	var r skaldclient.ApprovalResponse
 	c := a.cards[m.From]
 	if c == nil || m.Payload.Decode(&r) != nil || r.RequestID != c.item.RequestID {
 		return false
 	}
 	name := terminal.Capital(a.who(m.From))
 	switch r.Decision {
-	case "approved":
+	case skaldclient.DecisionApproved:
 		delete(a.cards, m.From)
 		a.screen.Note("%s has approved the card. If that was not you, on the phone: /revoke %d.", name, a.number(m.From))
 		a.sendInbox(ctx, m.From)
-	case "rejected":
+	case skaldclient.DecisionRejected:
 		a.screen.Warn("%s has rejected the card with the digits.", name)
 		a.revokeKey(ctx, m.From)
 	default:

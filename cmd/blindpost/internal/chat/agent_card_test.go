@@ -42,7 +42,7 @@ func (h *household) pairApp(agent *process, platform string) (a *app, shown stri
 		OnEvent: func(_ context.Context, e skaldclient.Event) {
 			switch e := e.(type) {
 			case skaldclient.Connected:
-				a.send(skaldclient.KindHello, hello{deviceInfo{Platform: platform, Name: "app"}}, false)
+				a.send(skaldclient.KindHello, skaldclient.Hello{Device: skaldclient.DeviceInfo{Platform: platform, Name: "app"}}, false)
 				a.send(skaldclient.KindInboxRequest, struct{}{}, true)
 			case skaldclient.Message:
 				if e.Payload.Kind == skaldclient.KindInboxUpdate {

@@ -157,7 +157,7 @@ func TestNothingIsShownOfARevokedClient(t *testing.T) {
 	k := newAsking(t, 1)
 	k.reports(1)
 	k.types("y")
-	p, err := k.agent.NewPayload(skaldclient.KindNotification, notification{Body: "open the door"})
+	p, err := k.agent.NewPayload(skaldclient.KindNotification, skaldclient.Notification{Body: "open the door"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	skaldclient "blindpost/shared/client/skald"
 )
 
-const clientAbout = `Be a Skald client, as a phone is: pair with an agent by its pairing code, and chat
-with it. The relay carries the messages and cannot read them.`
+const clientAbout = `Be a Skald client, as a phone is: pair with an agent by its pairing code, chat with
+it and answer its requests. The relay carries the messages and cannot read them.`
 
 // A client that waits for the agent's permission connects again every knockEvery for as
 // long as knockFor, and after that at the library's own intervals.
@@ -39,6 +39,11 @@ type clientChat struct {
 	// told so at knockingSince.
 	knocking      bool
 	knockingSince time.Time
+
+	// open is the agent's list, newest first. hasList says that the first one has come, or is not waited for any more.
+	open    []openRequest
+	hasList bool
+	unacked []sentResponse
 }
 
 var _ party = (*clientChat)(nil)
@@ -67,6 +72,7 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	c.talk = newTalk(ctx, e, f)
 	s := c.screen
 	c.party, c.relay = c, f.relay
+	c.commands = append(c.ownCommands(), c.commands...)
 	options, err := f.dial(s)
 	if err != nil {
 		return chatFailed(s, err)
@@ -118,9 +124,11 @@ func (c *clientChat) digits() string {
 	return f.String()
 }
 
-// tick asks again whether the agent has let us in.
-func (c *clientChat) tick(context.Context) {
-	if !c.linked {
+// tick asks again whether the agent has let us in, or ends the wait for its list.
+func (c *clientChat) tick(ctx context.Context) {
+	if c.linked {
+		c.stopWaitingForList(ctx)
+	} else if c.knocking {
 		c.client.Reconnect()
 	}
 }
@@ -141,16 +149,20 @@ func (c *clientChat) connected(ctx context.Context) {
 	if c.paired || c.online[agent.Key] {
 		c.introduce(ctx)
 	}
+	if c.online[agent.Key] {
+		c.askForList(ctx)
+	}
+	c.alarm = time.After(listWait)
 }
 
 // introduce tells the agent the name of this client. An agent does not keep names over
 // a restart.
 func (c *clientChat) introduce(ctx context.Context) {
-	p, err := c.client.NewPayload(skaldclient.KindHello, hello{deviceInfo{
-		Platform: "android", // Skald has no name for a terminal
-		Model:    clientModel,
-		Version:  cli.BuildInfo().Version,
-		Name:     c.name,
+	p, err := c.client.NewPayload(skaldclient.KindHello, skaldclient.Hello{Device: skaldclient.DeviceInfo{
+		Platform:   "android", // Skald has no name for a terminal
+		Model:      clientModel,
+		AppVersion: cli.BuildInfo().Version,
+		Name:       c.name,
 	}})
 	if err == nil {
 		err = c.client.Send(ctx, p, false)
@@ -168,9 +180,15 @@ func (c *clientChat) event(ctx context.Context, e skaldclient.Event) {
 	case skaldclient.PresenceChange:
 		if agent, _ := c.client.Agent(); e.Online && e.Peer == agent.Key {
 			c.introduce(ctx)
+			c.askForList(ctx)
 		}
 	case skaldclient.Message:
-		if e.Payload.Kind != skaldclient.KindAck {
+		switch e.Payload.Kind {
+		case skaldclient.KindAck:
+			c.acked(e.Payload)
+		case skaldclient.KindInboxUpdate:
+			c.listed(ctx, e)
+		default:
 			c.received(e, c.who(e.From), payloadText(e.Payload))
 		}
 	}
@@ -178,7 +196,7 @@ func (c *clientChat) event(ctx context.Context, e skaldclient.Event) {
 
 // say sends a line to the agent.
 func (c *clientChat) say(ctx context.Context, text string, live bool) {
-	if _, err := skaldclient.ParsePairingQR([]byte(text)); err == nil {
+	if _, err := parseCode(text); err == nil {
 		c.screen.Warn("That is a pairing code, and this client is paired already. To pair again: blindpost client --pair CODE")
 		return
 	}
@@ -209,7 +227,7 @@ func (c *clientChat) ended(err error) {
 
 func (c *clientChat) flags(e cli.Env, code *string) *chatFlags {
 	f := newChatFlags(e, "client", clientAbout, "", "`url` of the relay, if it is another than the pairing code says")
-	f.text(code, "pair", "", "pairing `code` as the agent shows it; @FILE reads it from a file, - from the input. A client that is not paired asks for it by itself")
+	f.text(code, "pair", "", "pairing `code` as the agent shows it, or the link of 'blindpost pair'; @FILE reads it from a file, - from the input. A client that is not paired asks for it by itself")
 	hostname, _ := os.Hostname()
 	f.text(&c.name, "name", cmp.Or(hostname, "blindpost client"), "`name` that the agent sees")
 	return f

@@ -54,13 +54,19 @@ func (c *clientChat) pair(ctx context.Context, given string) (status int, ok boo
 func readCode(given string) (skaldclient.PairingQR, error) {
 	name, isFile := strings.CutPrefix(given, "@")
 	if !isFile {
-		return skaldclient.ParsePairingQR([]byte(given))
+		return parseCode(given)
 	}
 	doc, err := os.ReadFile(name)
 	if err != nil {
 		return skaldclient.PairingQR{}, fmt.Errorf("failed to read pairing code: %w", err)
 	}
-	return skaldclient.ParsePairingQR([]byte(strings.TrimSpace(string(doc))))
+	return parseCode(string(doc))
+}
+
+// parseCode reads a pairing code, or a link with one.
+func parseCode(text string) (skaldclient.PairingQR, error) {
+	qr, _, err := skaldclient.ParsePairingLink(text)
+	return qr, err
 }
 
 // errNoCode says that the person has given up pairing.
@@ -96,7 +102,7 @@ func (c *clientChat) enteredCode(ctx context.Context) (skaldclient.PairingQR, er
 		if n < maxCodeLines && strings.HasPrefix(whole, "{") && !strings.HasSuffix(whole, "}") {
 			continue
 		}
-		return skaldclient.ParsePairingQR([]byte(whole))
+		return parseCode(whole)
 	}
 }
 

@@ -33,6 +33,8 @@ type delivery struct {
 	failed, unanswered, unconfirmed int
 	// untracked says that a line was sent whose refusal would come as a Fault, not in a receipt.
 	untracked bool
+	// sentLive says that a line was sent with /live.
+	sentLive bool
 	// throttled is when the rate limit was last met.
 	throttled time.Time
 	// stuckSince is when the wait for the relay began that --connect-timeout bounds; zero if none has.
@@ -101,14 +103,14 @@ func (t *talk) release(ctx context.Context) {
 	}
 }
 
-// send sends a line of the input to one peer, which is called name.
-func (t *talk) send(ctx context.Context, to skaldclient.PublicKey, name string, kind skaldclient.Kind, body any, live bool) {
+// send sends a line of the input to one peer, which is called name. It returns the payload's id, "" if it was not sent.
+func (t *talk) send(ctx context.Context, to skaldclient.PublicKey, name string, kind skaldclient.Kind, body any, live bool) string {
 	p, err := t.session.NewPayload(kind, body)
 	switch {
 	case err != nil:
 	case live:
 		if err = t.session.Send(ctx, to, p, true); err == nil {
-			t.sent, t.untracked = true, true
+			t.sent, t.untracked, t.sentLive = true, true, true
 		}
 	default:
 		var r *skaldclient.Receipt
@@ -119,7 +121,9 @@ func (t *talk) send(ctx context.Context, to skaldclient.PublicKey, name string, 
 	}
 	if err != nil {
 		t.fail("Not sent to %s: %s.", name, dial.Explain(err))
+		return ""
 	}
+	return p.ID
 }
 
 // settle reports the result of the oldest pending message, without waiting for it.

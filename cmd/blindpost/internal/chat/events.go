@@ -32,6 +32,10 @@ func (t *talk) event(ctx context.Context, e skaldclient.Event) {
 		}
 		t.party.event(ctx, e)
 	case skaldclient.PeerOffline:
+		if !t.sentLive { // a list or the request for one, which is repeated when the peer is back
+			t.event(ctx, skaldclient.PresenceChange{Peer: e.Peer})
+			return
+		}
 		t.notePresence(e.Peer, false)
 		t.screen.Warn("Not delivered: %s is not online. (Without /live it would wait at the relay.)", t.party.who(e.Peer))
 	case skaldclient.Fault:
