@@ -54,7 +54,8 @@
 // # Layers
 //
 // [Agent] and [Client] are complete: connect, authenticate, reconnect, seal,
-// open, persist. [Conn] carries single frames for tests and load generators.
+// open, persist. [Inbox] is an agent that asks its phones for approvals and answers.
+// [Conn] carries single frames for tests and load generators.
 // [Identity], [Session], [Frame], [Payload] and [PairingQR] are the
 // cryptography and the formats without any network.
 //

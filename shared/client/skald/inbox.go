@@ -333,9 +333,18 @@ func (in *Inbox) untilOutage(ctx context.Context) (_ context.Context, done func(
 	}
 }
 
+// NotifyError says that the relay has not accepted a notification for one phone.
+type NotifyError struct {
+	Phone PublicKey
+	Err   error // as of [Receipt.Wait]
+}
+
+func (e *NotifyError) Error() string { return fmt.Sprintf("not accepted for %v: %v", e.Phone, e.Err) }
+func (e *NotifyError) Unwrap() error { return e.Err }
+
 // Notify sends a notification to all phones. It returns nil only if the relay has accepted it for each
-// of them; with a relay that does not acknowledge, the error is [ErrUnconfirmed]. After an error some
-// phones may get it all the same. An empty title is the Label.
+// of them. Once it was sent, the error joins a [NotifyError] for each phone that may miss it; with a relay
+// that does not acknowledge, these wrap [ErrUnconfirmed]. An empty title is the Label.
 func (in *Inbox) Notify(ctx context.Context, n Notification) error {
 	setDefault(&n.Title, in.cfg.Label)
 	p, err := in.agent.NewPayload(KindNotification, n)
@@ -363,11 +372,11 @@ func (in *Inbox) Notify(ctx context.Context, n Notification) error {
 		if r != nil {
 			errs[i] = r.Wait(ctx)
 		}
+		if errs[i] != nil {
+			errs[i] = &NotifyError{Phone: phones[i].Key, Err: errs[i]}
+		}
 	}
-	if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > 0 {
-		return fmt.Errorf("not accepted for %d of %d phones: %w", len(errs), len(phones), errors.Join(errs...))
-	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func (in *Inbox) handle(ctx context.Context, e Event) {

@@ -33,10 +33,12 @@ type pairCommand struct {
 	flags            askd.Settings // but for CA
 	ca, name, appURL string
 	code, yes        bool
+	// stopQR ends the wait for a window that is wide enough.
+	stopQR func()
 }
 
 func newPair(e cli.Env) *pairCommand {
-	c := &pairCommand{command: newCommand(e, "pair", "[flags]", pairAbout)}
+	c := &pairCommand{command: newCommand(e, "pair", "[flags]", pairAbout), stopQR: func() {}}
 	c.StringVar(&c.flags.Relay, "relay", "", "`url` of the relay (default: the stored one, at first "+dial.DefaultRelay+")")
 	c.StringVar(&c.flags.PublicURL, "public-url", "", "`url` under which phones reach the relay (default: as --relay)")
 	c.StringVar(&c.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
@@ -162,6 +164,7 @@ func (c *pairCommand) pair(ctx context.Context) error {
 	}
 	for {
 		r, err := conn.Next()
+		c.stopQR()
 		switch {
 		case err != nil:
 		case r.Done:
@@ -197,7 +200,7 @@ func (c *pairCommand) show(r askd.Reply, s askd.Settings) error {
 		}
 		hint = "Scan this with the phone's camera, or open this link there:"
 	}
-	c.screen.ShowQR(text)
+	c.stopQR = c.screen.ShowQROnceItFits(text)
 	c.screen.Note("%s\n", hint)
 	c.screen.Print("%s", text)
 	c.screen.Note("\nIt lets one phone in, until %s.", r.Expires.Local().Format("15:04"))

@@ -14,7 +14,6 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
-	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/shared/client/skald"
 )
 
@@ -118,14 +117,24 @@ func failure(err error) *Failure {
 	case errors.Is(err, skald.ErrUnconfirmed):
 		return &Failure{Text: "it was sent, but this relay does not say what it accepts: it lacks acknowledged delivery"}
 	case skald.IsCode(err, skald.CodeNotFound):
-		return &Failure{Text: "the relay does not know a paired phone any more: pair it again, or remove it with `blindpost phones remove`"}
-	case skald.IsCode(err, skald.CodeRateLimited):
-		return &Failure{Text: terminal.SanitizeLine(err.Error())}
+		return &Failure{Text: "the relay does not know the phone any more: pair it again, or remove it with `blindpost phones remove`"}
 	}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok && errors.Is(joined.Unwrap()[0], skald.ErrNotConnected) {
-		return &Failure{Text: "the relay cannot be reached: " + dial.Explain(joined.Unwrap()[1])}
+	if both := parts(err); len(both) == 2 && errors.Is(both[0], skald.ErrNotConnected) {
+		return unreachable(both[1])
 	}
 	return &Failure{Text: dial.Explain(err)}
+}
+
+func unreachable(cause error) *Failure {
+	return &Failure{Text: "the relay cannot be reached: " + dial.Explain(cause)}
+}
+
+// parts returns the errors that err joins, or err itself.
+func parts(err error) []error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return joined.Unwrap()
+	}
+	return []error{err}
 }
 
 // build identifies the executable as it is on disk now, so that a rebuild counts as an upgrade too.

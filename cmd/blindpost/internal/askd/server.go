@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -208,8 +209,6 @@ func (s *server) begin(call Call) bool {
 		return false
 	}
 	s.calls++
-	// A phone that slept may answer until the expiry, and should hear that it came too late.
-	s.stayLocked(call.Deadline)
 	return true
 }
 
@@ -246,14 +245,38 @@ func (s *server) dispatch(ctx context.Context, c caller, call Call) (Reply, erro
 	}
 	switch call.Op {
 	case OpAsk:
-		a, err := inbox.Ask(ctx, call.Request)
-		return Reply{Answer: &a, Phone: s.name(a.From)}, err
+		return s.ask(ctx, inbox, call)
 	case OpNotify:
-		return Reply{}, inbox.Notify(ctx, call.Notification)
+		return Reply{}, s.notify(ctx, inbox, call.Notification)
 	case OpPhones:
 		return Reply{Phones: s.phones(inbox)}, nil
 	case OpRemove:
 		return s.remove(ctx, inbox, call.Name)
 	}
 	return Reply{}, fmt.Errorf("the background process does not know the call %q", call.Op)
+}
+
+func (s *server) ask(ctx context.Context, inbox *skald.Inbox, call Call) (Reply, error) {
+	a, err := inbox.Ask(ctx, call.Request)
+	if errors.Is(err, skald.ErrUnanswered) || err == nil && len(inbox.Phones()) > 1 {
+		// A phone that slept has the card until its expiry, and must find somebody who says that it is gone.
+		s.mu.Lock()
+		s.stayLocked(call.Deadline)
+		s.mu.Unlock()
+	}
+	return Reply{Answer: &a, Phone: s.name(a.From)}, err
+}
+
+func (s *server) notify(ctx context.Context, inbox *skald.Inbox, n skald.Notification) error {
+	err := inbox.Notify(ctx, n)
+	var texts []string
+	for _, part := range parts(err) {
+		if e, ok := errors.AsType[*skald.NotifyError](part); ok {
+			texts = append(texts, fmt.Sprintf("not accepted for %s: %v", s.name(e.Phone), failure(e.Err)))
+		}
+	}
+	if len(texts) > 0 {
+		return &Failure{Text: strings.Join(texts, "; ")}
+	}
+	return err
 }

@@ -1,9 +1,9 @@
 package askd
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"blindpost/shared/client/skald"
 )
@@ -14,6 +14,8 @@ type session struct {
 	stop     func() // returns when the state is unused
 	pairings chan skald.PairingRequest
 	hellos   chan skald.PublicKey
+	// attempts has the result of the first attempt to connect.
+	attempts chan error
 }
 
 func (s *server) connect(settings Settings) (*session, error) {
@@ -21,7 +23,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16)}
+	n := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16), attempts: make(chan error, 1)}
 	n.inbox, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
 		URL: settings.Relay, PublicURL: settings.PublicURL,
 		Config: skald.Config{Store: s.store, Dial: dial, OnEvent: func(_ context.Context, e skald.Event) { s.handle(n, e) }},
@@ -46,6 +48,10 @@ func (s *server) connect(settings Settings) (*session, error) {
 
 func (s *server) handle(n *session, e skald.Event) {
 	switch e := e.(type) {
+	case skald.Connected:
+		offer(n.attempts, nil)
+	case skald.Disconnected:
+		offer(n.attempts, cmp.Or[error](e.Err, errStopped))
 	case skald.PairingRequested:
 		if e.Expected {
 			offer(n.pairings, e.PairingRequest)
@@ -121,14 +127,15 @@ func (s *server) sessionFor(ctx context.Context, settings Settings) (*session, e
 	return nil, err
 }
 
-// firstContact is how long new settings may take to reach the relay.
-const firstContact = 10 * time.Second
-
+// adopt stores the settings of a new session if its first attempt succeeds: a typing error should not take long.
 func (s *server) adopt(ctx context.Context, n *session, settings Settings) error {
-	ctx, cancel := context.WithTimeout(ctx, firstContact)
-	defer cancel()
-	if err := n.inbox.Connect(ctx); err != nil {
-		return err
+	select {
+	case err := <-n.attempts:
+		if err != nil {
+			return unreachable(err)
+		}
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 	return s.changeConfig(func(c *config) { c.Settings = settings })
 }

@@ -1,13 +1,16 @@
 package terminal
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"sync"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/base/backoff"
 )
 
 // Screen writes what a person reads. Answers and messages go to standard output,
@@ -22,6 +25,8 @@ type Screen struct {
 	ansi     bool // it knows escape sequences
 	color    bool // and the user likes colours
 	Prompt   string
+	// size is that of the window now; set if draws is.
+	size func() (width, height int)
 
 	mu       sync.Mutex
 	prompted bool // the cursor stands behind the prompt
@@ -55,6 +60,10 @@ func NewScreen(e cli.Env, prompt string) *Screen {
 		s.Width = width
 	}
 	s.draws = true
+	s.size = func() (int, int) {
+		width, height, _ := Size(e.Stdout)
+		return width, height
+	}
 	s.ansi = e.Variable("TERM") != "dumb"
 	s.color = s.ansi && e.Variable("NO_COLOR") == ""
 	if _, _, typed := Size(e.Stdin); typed && s.ansi {
@@ -134,8 +143,45 @@ func (s *Screen) ShowQR(text string) {
 		s.Note("(The QR code is left out: %v.)", err)
 		return
 	}
+	s.printQR(lines, s.height)
+}
+
+func (s *Screen) printQR(lines []string, height int) {
 	s.Print("\n%s\n", strings.Join(lines, "\n"))
-	if s.height > 0 && s.height < len(lines) {
-		s.Note("(The QR code takes %d lines, the window has %d: make it higher, or take the text below.)", len(lines), s.height)
+	if height > 0 && height < len(lines) {
+		s.Note("(The QR code takes %d lines, the window has %d: make it higher, or take the text below.)", len(lines), height)
+	}
+}
+
+// resizePoll is how often ShowQROnceItFits looks at the window.
+const resizePoll = 200 * time.Millisecond
+
+// ShowQROnceItFits is ShowQR for a code that may need more than 80 columns. If the window is too narrow, the code
+// is drawn as soon as it is wide enough, unless stop was called.
+func (s *Screen) ShowQROnceItFits(text string) (stop func()) {
+	_, err := drawQR(text, s.Width, s.ansi)
+	if !s.draws || !errors.Is(err, errQRTooWide) {
+		s.ShowQR(text)
+		return func() {}
+	}
+	s.Warn("For the QR code, make the window larger or the font smaller, and it appears: %v.", err)
+	ctx, cancel := context.WithCancel(context.Background())
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for tried := s.Width; backoff.Sleep(ctx, resizePoll) == nil; {
+			width, height := s.size()
+			if width == tried {
+				continue
+			}
+			tried = width
+			if lines, err := drawQR(text, width, s.ansi); err == nil {
+				s.printQR(lines, height)
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watcher.Wait()
 	}
 }

@@ -1,0 +1,39 @@
+package skald_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"time"
+
+	"blindpost/shared/client/skald"
+)
+
+// The state is that of an agent with a paired phone.
+func ExampleInbox_Ask() {
+	store, err := skald.OpenFileStore("agent.json")
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	defer store.Close()
+	inbox, err := skald.NewInbox(skald.InboxConfig{
+		AgentConfig: skald.AgentConfig{Config: skald.Config{Store: store}, URL: "wss://relay.example"},
+		Label:       "build server",
+	})
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	running, stop := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- inbox.Run(running) }()
+
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	answer, err := inbox.Ask(ctx, skald.Request{Text: "Deploy 4f2a to production?"})
+	fmt.Println(answer.Approved, err)
+
+	stop()
+	fmt.Println(<-ended) // by now the phone was told that its answer has counted
+}
