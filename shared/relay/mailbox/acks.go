@@ -147,7 +147,14 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, error) {
 	if !m.Open() {
 		c, err := b.core.LoadConn(ctx, m.Conn)
-		return c != nil && c.Drain.Paused == seq, err
+		if err != nil || c == nil || c.Drain.Posted > seq {
+			return false, err
+		}
+		if c.Drain.Paused == seq {
+			return true, nil
+		}
+		// A slow drain has not saved its place yet. It may still pause or end at this entry.
+		return b.Holds(ctx, m.Member, seq)
 	}
 	entries, err := b.readLane(ctx, m.Lane, seq-1, 2)
 	return len(entries) == 1 && entries[0].seq == seq, err

@@ -2,10 +2,12 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,6 +16,7 @@ import (
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
+	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
 
@@ -149,5 +152,55 @@ func TestFaultsOfAcknowledgedDelivery(t *testing.T) {
 		{engine.Mutation{Name: "no-push-when-it-leaves", Send: func(e *engine.Engine, j queue.Job) bool {
 			return j.Kind != relay.JobPush || !slices.ContainsFunc(e.Sockets(), func(k *engine.Socket) bool { return k.Closed() && e.Ending(k) })
 		}}, "is offline"},
+	})
+}
+
+// scripted is a world with one phone, in which a story takes the place of the schedule.
+type scripted struct {
+	*world
+	story func(w *world, agent, phone *peer)
+}
+
+func (s scripted) Finish() { s.story(s.world, s.spaces[0].agent, s.spaces[0].phones[0]) }
+
+// play runs a story in the functions, in several orders. All peers acknowledge at first.
+func play(t *testing.T, story func(w *world, agent, phone *peer)) {
+	t.Helper()
+	rep := engine.Run(t, engine.Options{Start: 1, Seeds: 10, FunctionsOnly: true, World: func(e *engine.Engine) engine.World {
+		e.Plan.Steps, e.Plan.Drain = 0, 1
+		w := &world{e: e, plan: plan{namespaces: 1, phones: 1, paired: true, cap: 200, ttl: messageTTL, acks: math.MaxUint32, silence: pushSilence}}
+		w.ghost.init(w)
+		w.build()
+		return scripted{w, story}
+	}})
+	if f := rep.Failure; f != nil {
+		t.Fatalf("%s\n%v", strings.Join(f.Trace, "\n"), f)
+	}
+}
+
+// The acknowledgement is due before a slow drain has noted that it waits for it, and it is lost.
+func TestLostAckDuringASlowDrain(t *testing.T) {
+	play(t, func(w *world, agent, phone *peer) {
+		agent.line.sendMessage(phone, false)
+		agent.line.sendMessage(phone, false)
+		w.e.Rest(0)
+		phone.connect(asClient)
+		k := phone.line
+		k.acked = math.MaxUint64 // it sends an acknowledgement only when it is asked for one
+		watches := fmt.Sprintf(`{"g":%q,"m":%q,"c":%q,"l":1,"s":1}`, phone.space.group, phone.ident.hex, k.sock.ID)
+		watched := false
+		w.e.Hold(func(t *engine.Task, _ []byte) bool {
+			watched = watched || w.e.Queued("skald."+mailbox.JobAckTimeout, watches)
+			return watched && lineOf(t) == k
+		})
+		w.e.Rest(pushSilence + time.Second)
+		if w.e.Held() == nil {
+			w.e.Violate(propStuck, "the story has not held the drain up")
+		}
+		w.letGo()
+		w.e.Rest(lastProbe)
+		if m := w.messages[1]; !m.received {
+			w.e.Violate(propStuck, "%v has not arrived", m)
+		}
 	})
 }
