@@ -187,7 +187,10 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *relay.Conn, through int64)
 	if err := b.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
 		return err
 	}
-	if c.Drain.Paused == 0 || through < c.Drain.Paused {
+	resumes := c.Drain.Paused != 0 && through >= c.Drain.Paused
+	// An earlier run may have ended the pause and then failed. Drain does nothing for an open member.
+	again := b.core.Distributed() && c.Drain.Paused == 0 && through == c.Drain.Posted
+	if !resumes && !again {
 		return nil
 	}
 	return b.Drain(ctx, c)

@@ -1,0 +1,39 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/proof/history"
+	"blindpost/shared/relay"
+)
+
+// An acknowledgement resumes a paused drain, and the next post fails. The second delivery of that
+// frame has to go on with the drain: nothing else would while the connection lasts.
+func TestResumedDrainThatFails(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	p := history.Plan{Seed: 1, House: history.Cloud, Protocol: history.Skald, Cap: 6, TTL: week, Idle: week, Theme: "a drain pauses after three", Steps: []history.Step{
+		{At: time.Second, For: 10 * time.Second, Do: "sleep", Who: 2}, // phone 1
+		{At: 5 * time.Second, Do: "burst", Who: 1},
+	}}
+	var failed atomic.Bool
+	found := inBubble(t, p, func(o *relay.Options, _ func() *relay.Relay) {
+		onPost(o, func(ctx context.Context, next gateway.Front, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
+			f := new(skaldpb.RelayFrame)
+			if proto.Unmarshal(m.Data, f) == nil && f.GetMessage() != nil && f.GetDelivery().GetNumber() == 4 && !failed.Swap(true) {
+				return 0, errors.New("internal server error")
+			}
+			return next.Post(ctx, c, m)
+		})
+	}).Check()
+	if !failed.Load() || len(found) > 0 {
+		t.Errorf("a post has failed: %t; %v", failed.Load(), found)
+	}
+}
