@@ -2,6 +2,8 @@ package wiring
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"blindpost/shared/push"
 	"blindpost/shared/push/provider"
@@ -39,7 +41,31 @@ func (a *App) webPush(t table.Table) push.WebSender {
 		return nil
 	}
 	o.Now, o.RootCAs, o.Idle = a.backend.Now, a.backend.RootCAs, pushIdleTimeout
-	return webpush.New(t, *o)
+	sender := webpush.New(t, *o)
+	if settings.JobsQueueURL.Of(a.values) == "" {
+		return boundedWebPush{sender}
+	}
+	return sender
+}
+
+// sharedQueuePush bounds an attempt of Web Push when jobs share the queue of frames. The attempt occupies one of the few
+// calls of functions/message, and the next frames of the connections in its batch wait for that call to end.
+const sharedQueuePush = 3 * time.Second
+
+// boundedWebPush gives up after sharedQueuePush, with a failure that the relay retries.
+type boundedWebPush struct{ push.WebSender }
+
+func (s boundedWebPush) Send(ctx context.Context, n push.Notification) error {
+	short, cancel := context.WithTimeout(ctx, sharedQueuePush)
+	defer cancel()
+	err := s.WebSender.Send(short, n)
+	if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
+		return &push.Failure{
+			Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer within " + sharedQueuePush.String(),
+			Advice: "if that goes on, set jobs-queue, with which a push may take longer",
+		}
+	}
+	return err
 }
 
 // credential is a credential in Secrets Manager.

@@ -64,9 +64,10 @@ type stack struct {
 	mute  atomic.Bool  // $disconnect is not told
 	muted atomic.Int64 // how many were not
 
-	mu   sync.Mutex
-	free []*wiring.App // processes that do nothing
-	made int
+	mu    sync.Mutex
+	roots *x509.CertPool // of a push service other than fcm
+	free  []*wiring.App  // processes that do nothing
+	made  int
 }
 
 func (h *stack) now() time.Time { return time.Now().Add(time.Duration(h.ahead.Load())) }
@@ -124,7 +125,7 @@ func open(t *testing.T, binary, direct bool, env ...string) *stack {
 
 func (h *stack) backend(process int) wiring.Backend {
 	seen := func(name string) { h.asked.Store(name, true) }
-	var roots *x509.CertPool
+	roots := h.roots
 	if h.fcm != nil {
 		roots = h.fcm.Roots()
 	}

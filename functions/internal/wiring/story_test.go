@@ -41,6 +41,7 @@ type caller struct {
 	key ed25519.PrivateKey
 	// presence is what was last heard about others.
 	presence map[string]skaldpb.Status
+	ok       *skaldpb.AuthOk
 }
 
 func newKey(t *testing.T) ed25519.PrivateKey {
@@ -71,11 +72,12 @@ func (h *stack) call(key ed25519.PrivateKey, auth *skaldpb.Auth) *caller {
 	}
 	ws.SetReadLimit(-1)
 	h.t.Cleanup(func() { _ = ws.CloseNow() })
-	c := &caller{h.t, ws, key, map[string]skaldpb.Status{}}
+	c := &caller{t: h.t, ws: ws, key: key, presence: map[string]skaldpb.Status{}}
 	nonce := c.read().GetChallenge().GetNonce()
 	auth.Signature = ed25519.Sign(key, append([]byte("skald-relay-auth-v1\x00"), nonce...))
 	c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: auth}})
-	if f := c.read(); f.GetAuthOk() == nil {
+	f := c.read()
+	if c.ok = f.GetAuthOk(); c.ok == nil {
 		h.t.Fatalf("not let in: %v", f)
 	}
 	return c

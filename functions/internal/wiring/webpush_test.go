@@ -1,0 +1,75 @@
+package wiring_test
+
+import (
+	"crypto/ecdh"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/coder/websocket"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// With the default stack's single queue, functions/message sends Web Push. A push service that hangs stops no
+// connection, and is given up well before the function's time is over, so that the relay's retry policy applies.
+func TestWebPushWithOneQueue(t *testing.T) {
+	var requests atomic.Int32
+	var authorization atomic.Value
+	service := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if requests.Add(1) == 1 {
+			<-r.Context().Done()
+			return
+		}
+		authorization.Store(r.Header.Get("Authorization"))
+		w.WriteHeader(http.StatusCreated)
+	}))
+	t.Cleanup(service.Close)
+	h := openForCallers(t, false, "BLINDPOST_WEB_PUSH_HOSTS="+service.Listener.Addr().String())
+	h.mu.Lock()
+	h.roots = x509.NewCertPool()
+	h.roots.AddCert(service.Certificate())
+	h.mu.Unlock()
+
+	browserKey, err := ecdh.P256().GenerateKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := base64.RawURLEncoding.EncodeToString
+	agentKey, phoneKey := newKey(t), newKey(t)
+	agent := h.agent(agentKey)
+	h.pair(agent, phoneKey)
+	phone := h.call(phoneKey, &skaldpb.Auth{WebPush: true, Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
+		NamespaceId: namespaceOf(agentKey), ClientEd25519Pub: public(phoneKey), Platform: skaldpb.Platform_PLATFORM_ANDROID,
+		DeviceToken: fmt.Sprintf(`{"endpoint":"%s/send","keys":{"p256dh":%q,"auth":%q}}`, service.URL, text(browserKey.PublicKey().Bytes()), text(make([]byte, 16))),
+	}}})
+	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
+	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+
+	agent.message(phoneKey, "for later", false)
+	h.eventually("the first attempt", func() bool { return requests.Load() > 0 })
+	agent.message(phoneKey, "meanwhile", true)
+	if f := agent.read(); f.GetPeerOffline() == nil {
+		t.Fatalf("got %v", f)
+	}
+
+	h.eventually("the second attempt", func() bool { return authorization.Load() != nil })
+	if got := authorization.Load().(string); !strings.HasSuffix(got, ", k="+text(phone.ok.GetWebPushKey())) {
+		t.Error("the push is signed with another key than the browser was given")
+	}
+	if log := string(h.log.Bytes()); !strings.Contains(log, "no answer within 3s") || strings.Contains(log, "message failed") {
+		t.Error("the first attempt was not ended by its own limit")
+	}
+	if len(h.sns.pushes()) > 0 {
+		t.Error("a subscription has gone to SNS")
+	}
+}
