@@ -63,7 +63,7 @@ func NewBill(c Counts, p Prices, households int) (Bill, error) {
 	}
 	w := &writer{prices: p.Prices, counts: c, households: float64(households)}
 	b := Bill{Households: households}
-	b.Lines = w.relay()
+	b.Lines = append(w.relay(), w.web()...)
 	b.Total = Sum(b.Lines)
 	b.Watching = []Line{
 		w.line("CloudWatch alarms", "alarm", alarmMetrics),

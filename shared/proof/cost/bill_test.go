@@ -63,6 +63,12 @@ func TestBill(t *testing.T) {
 			"CloudWatch, access log":        n * month / 2048 * 0.50,
 			"CloudWatch, kept logs":         n * 14 * 1.5 / 1024 * 0.03,
 			"Data to the internet":          n * month * (1<<20 + 1000) / (1 << 30) * 0.09,
+			"Web app, API Gateway":          n * month * 800 * 1.00e-6,
+			"Web app, Lambda calls":         n * month * 800 * 0.20e-6,
+			"Web app, Lambda time":          n * month * 800 * 0.05 * 0.25 * 13.3334e-6,
+			"Web app, data":                 n * month * 800 * 4 / (1 << 20) * 0.09,
+			"Web Push, Lambda time":         n * month * 4 * 0.5 * 0.25 * 13.3334e-6,
+			"Web Push, data":                n * month * 4 * 6 / (1 << 20) * 0.09,
 		}
 		sum := 0.0
 		for _, l := range b.Lines {
@@ -107,6 +113,9 @@ func TestManyAreCheaper(t *testing.T) {
 		b, err := NewBill(c, prices, n)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if b.Each() >= 1 {
+			t.Errorf("each of %d pays %v, and is to pay less than a dollar", n, b.Each())
 		}
 		if b.Each() >= last {
 			t.Errorf("each of %d pays %v, of fewer %v", n, b.Each(), last)

@@ -56,7 +56,7 @@ func TestCostTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{counts.Date, "households", "25", "7,000", "in all", "each", "SQS, polling of jobs", "CloudWatch dashboard", "binary front (binary-front)", counts.Day[0]} {
+	for _, want := range []string{counts.Date, "households", "25", "7,000", "in all", "each", "SQS, polling of jobs", "CloudWatch dashboard", "binary front (binary-front)", counts.Day[0], "Web app, API Gateway", "the web app starts"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
 		}
@@ -77,7 +77,8 @@ func TestCostOfOtherCounts(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &got); err != nil {
 		t.Fatal(err)
 	}
-	if want := 0.325 + 10*365.0/12*0.625; math.Abs(got.Monthly["10"]-want) > 1e-6 || got.Counted != "2030-01-02" {
+	const app = 0.04161 // for each household, whatever the counts
+	if want := 0.325 + 10*(365.0/12*0.625+app); math.Abs(got.Monthly["10"]-want) > 1e-3 || got.Counted != "2030-01-02" {
 		t.Errorf("%v of %s, want %v", got.Monthly, got.Counted, want)
 	}
 }

@@ -3,6 +3,7 @@ package cost
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -19,7 +20,7 @@ func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill
 		fmt.Fprintf(&b, "  - %s\n", line)
 	}
 	fmt.Fprint(&b, "and assuming that\n")
-	for _, line := range c.Assumed {
+	for _, line := range slices.Concat(c.Assumed, cost.Estimated()) {
 		fmt.Fprintf(&b, "  - %s\n", line)
 	}
 	fmt.Fprintln(&b)
