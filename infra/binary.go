@@ -64,7 +64,7 @@ func (r *relay) binaryTold() map[string]string {
 		declared.CallbackSecretARN.Name: *r.frontSecret.SecretArn(),
 	}
 	chosen := r.Values.Told(declared.Binary)
-	for _, n := range []declared.Named{declared.LogLevel, declared.MaxFrame, declared.MaxLiveFrame, declared.PathParameter} {
+	for _, n := range []declared.Named{declared.LogLevel, declared.MaxFrame, declared.MaxLiveFrame, declared.PathParameter, declared.App} {
 		if r.Values.IsSet(n) {
 			told[n.It().Name] = chosen[n.It().Name]
 		}

@@ -32,12 +32,7 @@ func (r *relay) newHTTP() {
 		Description:        str("Blindpost, the HTTP endpoints of Agentknock"),
 		CreateDefaultStage: jsii.Bool(false),
 	})
-	integration := awsapigatewayv2integrations.NewHttpLambdaIntegration(str("PostIntegration"), r.functions["connect"].Function,
-		&awsapigatewayv2integrations.HttpLambdaIntegrationProps{
-			PayloadFormatVersion: awsapigatewayv2.PayloadFormatVersion_VERSION_2_0(),
-			// One permission for the API instead of one for each route.
-			ScopePermissionToRoute: jsii.Bool(false),
-		})
+	integration := r.httpIntegration("PostIntegration")
 	for _, p := range posts() {
 		r.http.AddRoutes(&awsapigatewayv2.AddRoutesOptions{
 			Path: str(p.route), Methods: &[]awsapigatewayv2.HttpMethod{awsapigatewayv2.HttpMethod_POST}, Integration: integration,
@@ -56,6 +51,16 @@ func (r *relay) newHTTP() {
 		cfn := r.httpStage.Node().DefaultChild().(awsapigatewayv2.CfnStage)
 		cfn.SetAccessLogSettings(r.accessLogSettings("HttpAccessLog", httpLogFields))
 	}
+}
+
+// httpIntegration lets one HTTP API call functions/connect.
+func (r *relay) httpIntegration(id string) awsapigatewayv2.HttpRouteIntegration {
+	return awsapigatewayv2integrations.NewHttpLambdaIntegration(str(id), r.functions["connect"].Function,
+		&awsapigatewayv2integrations.HttpLambdaIntegrationProps{
+			PayloadFormatVersion: awsapigatewayv2.PayloadFormatVersion_VERSION_2_0(),
+			// One permission for the API instead of one for each route.
+			ScopePermissionToRoute: jsii.Bool(false),
+		})
 }
 
 // httpLogFields is one line for each request. The route stands for the path, which

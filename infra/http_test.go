@@ -54,7 +54,7 @@ func TestHTTPStage(t *testing.T) {
 	})
 	synth(t, "no log", fronts["no log"]).template.get(t, "HttpStage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{"AccessLogSettings": ""})
 	for id, a := range synth(t, "plain", nil).template.ofType("AWS::ApiGatewayV2::Api") {
-		if a.at("ProtocolType") != "WEBSOCKET" {
+		if a.at("ProtocolType") != "WEBSOCKET" && id != "App" {
 			t.Errorf("there is an API %s that no path of Agentknock leads to", id)
 		}
 	}

@@ -49,6 +49,7 @@ var rules = map[string]struct {
 	"machineMayCallWhatItCalls":          {machineMayCallWhatItCalls, []string{"AWS::S3::Bucket", "AWS::S3::BucketPolicy"}},
 	"characterSets":                      {characterSets, []string{"AWS::EC2::SecurityGroup"}},
 	"machineHasCredits":                  {machineHasCredits, []string{"AWS::EC2::LaunchTemplate"}},
+	"appKeepsItsOrigin":                  {appKeepsItsOrigin, []string{"AWS::ApiGatewayV2::Api", "AWS::ApiGatewayV2::Stage", "AWS::ApiGatewayV2::Route"}},
 	"oneMachine":                         {oneMachine, []string{"AWS::AutoScaling::AutoScalingGroup"}},
 	"updatesReplaceNothing":              {updatesReplaceNothing, []string{"AWS::DynamoDB::Table", "AWS::SQS::Queue", "AWS::ApiGatewayV2::Api", "AWS::SecretsManager::Secret"}},
 }
@@ -170,8 +171,9 @@ var planted = []struct {
 	{"jobs run where nobody can push", "direct", "jobsAmongFrames", "BLINDPOST_PUSH_APNS_KEY_ARN", withoutJobsQueue},
 	{"2: an access log without the id of the request", "plain", "accessLogFormats", "no id of the request", func(r map[string]any) {
 		each(r, "AWS::ApiGatewayV2::Stage", func(_ string, p map[string]any) {
-			log := p["AccessLogSettings"].(map[string]any)
-			log["Format"] = strings.ReplaceAll(log["Format"].(string), "$context.requestId", "$context.stage")
+			if log, ok := p["AccessLogSettings"].(map[string]any); ok {
+				log["Format"] = strings.ReplaceAll(log["Format"].(string), "$context.requestId", "$context.stage")
+			}
 		})
 	}},
 	{"2: a table that a rollback leaves", "plain", "failedFirstDeploymentLeavesNothing", "stays when its creation is rolled back", func(r map[string]any) {
@@ -235,6 +237,12 @@ var planted = []struct {
 	}},
 	{"a table with a name, which would be replaced", "edge", "updatesReplaceNothing", "TableName", func(r map[string]any) {
 		each(r, "AWS::DynamoDB::Table", func(_ string, p map[string]any) { p["TableName"] = "Blindpost" })
+	}},
+	{"an edge that turns the APIs' own addresses off", "edge", "appKeepsItsOrigin", "its own address", func(r map[string]any) {
+		each(r, "AWS::ApiGatewayV2::Api", func(_ string, p map[string]any) { p["DisableExecuteApiEndpoint"] = true })
+	}},
+	{"an app whose API takes every request", "plain", "appKeepsItsOrigin", "$default is too much", func(r map[string]any) {
+		each(r, "AWS::ApiGatewayV2::Route", func(_ string, p map[string]any) { p["RouteKey"] = "$default" })
 	}},
 	{"a function that may not delete an item", "plain", "functionsMayCallWhatTheyCall", "dynamodb:DeleteItem", func(r map[string]any) { withoutAction(r, "dynamodb:DeleteItem") }},
 	{"a function that may not hide a message again", "plain", "functionsMayCallWhatTheyCall", "sqs:ChangeMessageVisibility", func(r map[string]any) {

@@ -132,6 +132,11 @@ var everything = map[string]any{
 	"blindpost:pairing-ttl":                            "301s",
 	"blindpost:pairing-ttl-max":                        "601s",
 	"blindpost:conn-record-ttl":                        "2h11m",
+	"blindpost:app":                                    false,
+	"blindpost:web-push":                               false,
+	"blindpost:web-push-hosts":                         "ntfy.example.org",
+	"blindpost:web-push-subject":                       "mailto:someone@example.org",
+	"blindpost:paired-namespace-ttl":                   "30d",
 	"@aws-cdk/some:flag":                               true,
 }
 

@@ -31,7 +31,7 @@ var fronts = map[string]map[string]any{
 	"boats":     {"blindpost:edge": true, "blindpost:aelos-secret-arn": aelosSecret},
 	"direct":    direct,
 	"restored":  {"blindpost:table-name": "Blindpost-Restored", "blindpost:jobs-queue": true},
-	"small":     {"blindpost:access-log": "false", "blindpost:sns-android-arn": "arn:aws:sns:eu-central-1:123456789012:app/GCM/skald"},
+	"small":     {"blindpost:access-log": "false", "blindpost:admission": "ask", "blindpost:web-push-hosts": "ntfy.example.org", "blindpost:sns-android-arn": "arn:aws:sns:eu-central-1:123456789012:app/GCM/skald"},
 }
 
 func TestNagFindsNothing(t *testing.T) {

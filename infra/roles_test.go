@@ -147,6 +147,7 @@ func TestWhoMayCallTheFunctions(t *testing.T) {
 	same(t, "permissions", got, []string{
 		"lambda:InvokeFunction ${Connect.Arn}" + api + "$connect",
 		"lambda:InvokeFunction ${Connect.Arn} by apigateway.amazonaws.com from arn:${AWS::Partition}:execute-api:${AWS::Region}:${AWS::AccountId}:${Http}/*/*/*",
+		"lambda:InvokeFunction ${Connect.Arn} by apigateway.amazonaws.com from arn:${AWS::Partition}:execute-api:${AWS::Region}:${AWS::AccountId}:${App}/*/*/*",
 		"lambda:InvokeFunction ${Disconnect.Arn}" + api + "$disconnect",
 		"lambda:InvokeFunction ${Sweeper.Arn} by events.amazonaws.com from ${Schedule.Arn}",
 	})

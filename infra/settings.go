@@ -73,7 +73,8 @@ func (s *settings) pushSecrets() []string {
 // jobsQueue reports whether jobs have a queue of their own. Alarms and the dashboard need one,
 // because a job that waits among the frames looks like an old frame. A push provider outside
 // AWS needs one, because it may hang, and because its key is not for the function that reads
-// the frames of strangers.
+// the frames of strangers. Web Push does not: the functions bound its attempts, and its key
+// is in the table.
 func (s *settings) jobsQueue() bool {
 	return declared.JobsQueue.Of(s.Values) || s.alarms() != "none" || declared.Dashboard.Of(s.Values) ||
 		len(s.pushSecrets()) > 0 || s.Values.IsSet(declared.PushGateway)

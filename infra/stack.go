@@ -76,6 +76,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 		r.newBinaryFront(code.front)
 	}
 	r.newFront()
+	r.newApp()
 	if s.alarms() != "none" {
 		r.newAlarms()
 	}

@@ -46,7 +46,7 @@ var (
 	ShutdownSpread = declare(general, duration, "shutdown-spread", "5s", "time over which a shutdown closes connections", within("0s", "1h"))
 )
 
-var App = declare(trying, boolean, "app", "true", "serve the web app for phones at /app/")
+var App = declare(trying, boolean, "app", "true", "serve the web app for phones at /app/", readBy(Binary|Connect|Stack))
 
 var Try = declare(trying, boolean, "try", "", "serve a phone for browsers at /try/; if not set, only a relay for localhost does")
 

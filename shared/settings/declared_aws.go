@@ -21,7 +21,7 @@ var (
 
 	ThrottleRate  = declare(loads, count, "throttle-rate", "500", "connects, frames and disconnects a second, for the whole relay; the HTTP endpoints take that many requests besides", within("1", "10000"))
 	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "how many of these may come at once", within("1", "5000"))
-	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "jobs get a queue of their own, at $0.26 a month, and functions/sweeper runs them; it pays from some 40 households. Otherwise they share the queue of frames. Alarms, the dashboard and pushes without SNS bring it anyway")
+	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "jobs get a queue of their own, at $0.26 a month, and functions/sweeper runs them; it pays from some 40 households. Otherwise they share the queue of frames. Alarms, the dashboard and pushes to native apps without SNS bring it anyway")
 	// Reserved and MaxConcurrency are by function; 0 if not set.
 	Reserved = map[string]Key[int64]{
 		"connect":    reserved("connect", "reserved concurrency of functions/connect, which is also its maximum; without it, the function shares that of the account. A new account has 10 in all, and can reserve none"),

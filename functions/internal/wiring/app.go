@@ -3,6 +3,7 @@ package wiring
 import (
 	"context"
 	"net/http"
+	"sync"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw"
@@ -23,6 +24,7 @@ type App struct {
 	core    func(context.Context) (*core, error)
 	ingress *sqs.Consumer
 	jobs    *sqs.Consumer
+	webApp  func() http.Handler
 }
 
 // core is the relay with its adapter.
@@ -46,6 +48,7 @@ func New(v settings.Values, backend Backend) *App {
 		QueueURL: settings.IngressQueueURL.Of(v), MaxAttempts: int(settings.IngressAttempts.Of(v)), Log: backend.Log,
 	})
 	a.jobs = sqs.NewConsumer(backend.SQS, sqs.ConsumerOptions{QueueURL: settings.JobsQueueURL.Of(v), Log: backend.Log})
+	a.webApp = sync.OnceValue(func() http.Handler { return newWebApp(v) })
 	a.core = memoize(func(ctx context.Context) (*core, error) {
 		t, err := backend.Table(ctx)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/aws/aws-lambda-go/events"
 
@@ -26,22 +27,26 @@ func httpRequest(payload []byte) (events.APIGatewayV2HTTPRequest, bool) {
 	return e, ok
 }
 
-// serveHTTP has the handler of the dialects answer a request.
+// serveHTTP has the web app or the handler of the dialects answer a request.
 func (a *App) serveHTTP(ctx context.Context, e events.APIGatewayV2HTTPRequest) (any, error) {
-	c, err := a.core(ctx)
-	if err != nil {
-		return nil, err
-	}
 	r, no := requestOf(ctx, e)
 	if no != nil {
 		return *no, nil
+	}
+	w := &recorder{header: make(http.Header), status: http.StatusOK}
+	if forWebApp(e) {
+		a.webApp().ServeHTTP(w, r)
+		return w.response(), nil
+	}
+	c, err := a.core(ctx)
+	if err != nil {
+		return nil, err
 	}
 	if r.Method == http.MethodGet && c.relay.Serves(r.URL.Path) {
 		return upgradeRequired, nil
 	}
 	ip := c.adapter.RemoteIP(ctx, e.RequestContext.HTTP.SourceIP, r.Header)
 	r.Header.Del(settings.OriginSecretHeader.Of(a.values))
-	w := &recorder{header: make(http.Header), status: http.StatusOK}
 	c.http.ServeHTTP(w, r.WithContext(context.WithValue(ctx, remoteIPKey{}, ip)))
 	return w.response(), nil
 }
@@ -134,6 +139,9 @@ func (w *recorder) Write(b []byte) (int, error) { return w.body.Write(b) }
 
 func (w *recorder) response() events.APIGatewayV2HTTPResponse {
 	out := events.APIGatewayV2HTTPResponse{StatusCode: w.status, Headers: make(map[string]string), Body: w.body.String()}
+	if !utf8.Valid(w.body.Bytes()) { // JSON carries only text
+		out.Body, out.IsBase64Encoded = base64.StdEncoding.EncodeToString(w.body.Bytes()), true
+	}
 	for name, values := range w.header {
 		out.Headers[name] = strings.Join(values, ", ")
 	}

@@ -1,0 +1,97 @@
+package wiring_test
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/aws/aws-lambda-go/events"
+
+	"blindpost/functions/internal/wiring"
+	"blindpost/shared/client/skald/browser"
+)
+
+const (
+	apiHost  = "a1b2c3d4e5.execute-api.eu-central-1.amazonaws.com"
+	withAPI  = "BLINDPOST_API_CALLBACK_URL=https://" + apiHost + "/prod"
+	appRoute = "GET /{proxy+}"
+)
+
+// request calls functions/connect as an HTTP API does, and returns the body as the client gets it.
+func (d *desk) request(route, path string, headers map[string]string) (events.APIGatewayV2HTTPResponse, []byte) {
+	d.t.Helper()
+	e := events.APIGatewayV2HTTPRequest{RouteKey: route, RawPath: path, Headers: headers}
+	e.RequestContext.HTTP.Method, _, _ = strings.Cut(route, " ")
+	e.RequestContext.HTTP.SourceIP = "203.0.113.7"
+	payload, err := json.Marshal(e)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	out, err := d.Invoke(d.t.Context(), wiring.Connect, payload)
+	var res events.APIGatewayV2HTTPResponse
+	if err != nil || json.Unmarshal(out, &res) != nil {
+		d.t.Fatalf("%s is not answered: %v", path, err)
+	}
+	body := []byte(res.Body)
+	if res.IsBase64Encoded {
+		if body, err = base64.StdEncoding.DecodeString(res.Body); err != nil {
+			d.t.Fatal(err)
+		}
+	}
+	return res, body
+}
+
+func TestWebApp(t *testing.T) {
+	d := newDesk(t, wiring.Connect, withAPI)
+	files, err := browser.AppFiles(browser.AppOptions{Relay: "wss://" + apiHost + "/prod"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	files[""] = files["index.html"]
+	for name, want := range files {
+		res, body := d.request(appRoute, "/app/"+name, nil)
+		if res.StatusCode != 200 || !bytes.Equal(body, want) {
+			t.Errorf("%q: status %d, %d of %d bytes", name, res.StatusCode, len(body), len(want))
+		}
+		if policy := res.Headers["Content-Security-Policy"]; !strings.Contains(policy, "connect-src wss://"+apiHost+";") {
+			t.Errorf("%q has the policy %s", name, policy)
+		}
+		if again, _ := d.request(appRoute, "/app/"+name, map[string]string{"if-none-match": res.Headers["Etag"]}); again.StatusCode != 304 {
+			t.Errorf("%q, unchanged: status %d", name, again.StatusCode)
+		}
+	}
+	if len(d.asked) > 0 {
+		t.Errorf("static files have needed %v", d.asked)
+	}
+
+	// Half a character is no text, and JSON would replace it.
+	for name, content := range files {
+		if i := slices.IndexFunc(content, func(b byte) bool { return b >= utf8.RuneSelf }); i >= 0 {
+			if _, body := d.request(appRoute, "/app/"+name, map[string]string{"range": fmt.Sprintf("bytes=0-%d", i)}); !bytes.Equal(body, content[:i+1]) {
+				t.Errorf("%q: bytes that are no UTF-8 have changed", name)
+			}
+			return
+		}
+	}
+	t.Error("no file has a byte outside ASCII")
+}
+
+func TestTheAppsAPIServesNothingElse(t *testing.T) {
+	d := newDesk(t, wiring.Connect, withAPI)
+	for _, path := range []string{"/v1/ws", "/try/", "/v1/device/01K5XT7Q2M8V3N6B4C9D0E1F2G/claim", "/app/../v1/ws"} {
+		if res, _ := d.request(appRoute, path, nil); res.StatusCode != 404 || len(d.asked) > 0 {
+			t.Errorf("%s: status %d, with %v", path, res.StatusCode, d.asked)
+		}
+	}
+	if res, _ := d.request("GET /other", "/app/", nil); res.StatusCode == 200 {
+		t.Error("another route serves the app")
+	}
+	if res, _ := newDesk(t, wiring.Connect, withAPI, "BLINDPOST_APP=false").request(appRoute, "/app/", nil); res.StatusCode != 404 {
+		t.Errorf("turned off: status %d", res.StatusCode)
+	}
+}

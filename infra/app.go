@@ -1,0 +1,69 @@
+//go:build cdk
+
+package main
+
+import (
+	"fmt"
+
+	"github.com/aws/aws-cdk-go/awscdk/v2/awsapigatewayv2"
+	"github.com/aws/jsii-runtime-go"
+
+	"blindpost/functions"
+	"blindpost/shared/client/skald/browser"
+	"blindpost/shared/dialect/skald"
+	core "blindpost/shared/relay"
+	declared "blindpost/shared/settings"
+)
+
+// The throttle of the app's API, in requests. One start of the app makes up to 40.
+const appRate, appBurst = 10, 200
+
+// newApp makes the origin of the web app. Browsers keep the phones' keys under it, so no setting changes this API: with
+// app off it stays, and the function answers 404. It is apart from Agentknock's API, which comes and goes with the edge.
+func (r *relay) newApp() {
+	api := awsapigatewayv2.NewHttpApi(r.Stack, str("App"), &awsapigatewayv2.HttpApiProps{
+		Description:        str("Blindpost, the web app. Paired phones keep their keys under this address"),
+		CreateDefaultStage: jsii.Bool(false),
+	})
+	api.AddRoutes(&awsapigatewayv2.AddRoutesOptions{
+		Path:        str(functions.AppRoute),
+		Methods:     &[]awsapigatewayv2.HttpMethod{awsapigatewayv2.HttpMethod_GET, awsapigatewayv2.HttpMethod_HEAD},
+		Integration: r.httpIntegration("AppIntegration"),
+	})
+	stage := awsapigatewayv2.NewHttpStage(r.Stack, str("AppStage"), &awsapigatewayv2.HttpStageProps{
+		HttpApi:    api,
+		AutoDeploy: jsii.Bool(true),
+		Throttle:   &awsapigatewayv2.ThrottleSettings{RateLimit: jsii.Number(appRate), BurstLimit: jsii.Number(appBurst)},
+	})
+	suppress(api, "AwsSolutions-APIG4", "It serves the public files of the web app and nothing else.")
+	suppress(stage, "AwsSolutions-APIG1", "Requests for public static files are not worth a log. Pairing codes are in the fragment, which no server sees.")
+
+	appURL := "https://YOUR-EXPORTED-APP/"
+	if declared.App.Of(r.Values) {
+		appURL = "https://" + r.executeAPI(*api.ApiId()) + browser.AppPath
+		r.output("AppUrl", "address of the web app", appURL)
+	}
+	// The CDK prints outputs in alphabetical order, and these are to come last.
+	r.output("UsageStep1", "pairs a phone", fmt.Sprintf("blindpost pair --relay %s --app-url %s", r.appRelay(), appURL))
+	r.output("UsageStep2", "who may use this relay", r.admissionAdvice())
+}
+
+// appRelay is the relay's address for the app, as a shell word. It is API Gateway's own also with an edge or a domain:
+// a phone keeps the address that it has paired with, and only this one outlives every change of settings.
+func (r *relay) appRelay() string {
+	if declared.DefaultPath.Of(r.Values) == skald.Path {
+		return r.apiURL()
+	}
+	return fmt.Sprintf(`"%s?%s=%s"`, r.apiURL(), declared.PathParameter.Of(r.Values), skald.Path)
+}
+
+func (s *settings) admissionAdvice() string {
+	admin := "blindpost admin --aws " + declared.StackName.Of(s.Values)
+	switch core.AdmissionFrom(s.Values).ModeOf("skald") {
+	case declared.AdmissionAsk:
+		return "Admission is closed. A new computer is refused until you find it with `" + admin + " list --asking` and run `" + admin + " admit ID`."
+	case declared.AdmissionList:
+		return "Admission is closed. A new computer is refused until it is in blindpost:admitted or you run `" + admin + " admit ID`."
+	}
+	return `Anybody who learns the address can use this relay at your cost. When your computers are paired, add "blindpost:admission": "ask" to cdk.context.json and run make deploy again. They stay in.`
+}
