@@ -47,6 +47,7 @@ func TestDeployment(t *testing.T) {
 	front := startFront(t, e)
 	outputs := e.deploy(t, assembly, front)
 
+	t.Run("web app", func(t *testing.T) { webApp(t, e, outputs) })
 	t.Run("stored messages", func(t *testing.T) { storedMessages(t, outputs["Url"], front.ca) })
 	t.Run("doctor", func(t *testing.T) { doctor(t, e, front.ca) })
 	if n := e.queueLength(t, outputs["IngressDeadLettersUrl"]); n != "0" {
