@@ -104,7 +104,7 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 		}
 		return err
 	})
-	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay))
+	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay), "{{icon}}", touchIcon())
 	all["index.html"] = []byte(fill.Replace(string(all["index.html"])))
 	return all, policy, err
 }

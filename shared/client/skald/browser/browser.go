@@ -94,7 +94,7 @@ func serveFile(w http.ResponseWriter, r *http.Request, name string) {
 		name = "index.html"
 	}
 	content, err := files.ReadFile("page/" + name)
-	if err != nil {
+	if err != nil || name == "sw.js" || strings.HasPrefix(name, "app/") { // those are the web app's
 		http.NotFound(w, r)
 		return
 	}

@@ -43,6 +43,7 @@ func TestRequestsThatStartNoAgent(t *testing.T) {
 		{"GET", home + "/try", "", 302},
 		{"GET", home + "/try/../browser.go", "", 404},
 		{"GET", home + "/try/pairing", "", 404},
+		{"GET", home + "/try/app/index.html", "", 404},
 		{"POST", home + "/v1/device/x/claim", "", passed},
 		{"POST", home + "/try/pairing", "Sec-Fetch-Site: cross-site", 403},
 		{"POST", home + "/try/pairing", "Origin: https://other.example", 403},

@@ -7,7 +7,7 @@ import { decode, decodeAll, encode, join, text } from "./bytes.js";
 export const ACKS = 1000;
 
 const MESSAGE = 12, PEER_OFFLINE = 13, ERROR = 17;
-const ENVELOPE = 1000, ACK = 1001, RESULTS = 1002, DELIVERY = 1003;
+const ENVELOPE = 1000, ACK = 1001, RESULTS = 1002, DELIVERY = 1003, PUSH_TEST = 1004;
 const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
 
 /**
@@ -15,6 +15,8 @@ const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
  * @property {bigint} id Grows from one stored message to the next. 0 for a live message.
  * @property {Uint8Array} nonce
  * @property {Uint8Array} ciphertext
+ * @property {(refusal: string) => void} [tested] Makes this a push test instead. Like a live message,
+ *   it has the id 0 and is sent once. The refusal is "" if the push service has taken the push.
  *
  * @typedef {object} Result What the relay did with one entry of an envelope.
  * @property {boolean} retry The entry has had no effect.
@@ -38,7 +40,8 @@ const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
  * @param {Message} message
  * @returns {Uint8Array}
  */
-export function messageFrame(peer, { id, nonce, ciphertext }) {
+export function messageFrame(peer, { id, nonce, ciphertext, tested }) {
+  if (tested) return encode({ [PUSH_TEST]: {} });
   return encode({ [MESSAGE]: { 1: ciphertext, 2: nonce, 3: peer, 4: Number(id === 0n) } });
 }
 
@@ -105,7 +108,7 @@ function readResult(bytes) {
     // One code has several causes, so the relay's own words follow it.
     const { 1: code, 2: words } = fieldsOf(frame[ERROR]);
     result.refusal = [code, words].filter(Boolean).map(text).join(": ") || "no reason given";
-  } else if (answer) {
+  } else if (answer && !frame[PUSH_TEST]) {
     result.refusal = result.offline ? "the agent is offline" : "an unknown answer";
   }
   return result;

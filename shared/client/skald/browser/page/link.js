@@ -1,12 +1,13 @@
-// One connection to the relay that has served this page. The numbers are those of relay.proto.
+// One connection to the relay. The numbers are those of relay.proto.
 
-import { decode, encode, text } from "./bytes.js";
+import { decode, encode, text, utf8 } from "./bytes.js";
 import { ACKS, readFrame } from "./frames.js";
 import { Inbox } from "./inbox.js";
 import { dial } from "./transport.js";
 
 const CHALLENGE = 1, AUTH = 2, AUTH_OK = 3, AUTH_ERROR = 4, MESSAGE = 12;
-const ANDROID = 2; // the protocol wants a platform; without a push token it means nothing
+const WEB_PUSH = 1001, WEB_PUSH_KEY = 1001, WEB_PUSH_ERROR = 1002; // in Auth and AuthOk
+const ANDROID = 2; // the protocol wants a platform, and this one goes with a subscription
 const ONLINE = 1;
 const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame without an error
 
@@ -14,10 +15,17 @@ const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame wit
 // on.admitted with whether acknowledgements are in force; on.message, on.presence, on.error, on.results
 // and on.gatewayError as frames come; and at last on.closed with the code of a refusal, if any, and
 // whether Auth was sent. A message is acknowledged when the promise of on.message has resolved.
-export function connect(session, on, token) {
+//
+// By default the relay is the one that has served this page. With webPush, a client names its
+// subscription, if it has one, and webPush gets the relay's key and any objection to the subscription.
+export function connect(session, on, token, { url = `wss://${location.host}/v1/ws`, subscription, webPush } = {}) {
   const role = token
     ? { 3: { 1: session.namespace, 2: session.key, 3: session.exchange, 4: token, 6: ANDROID } }
-    : { 2: { 1: session.namespace, 2: session.key, 4: ANDROID }, [ACKS]: 1 };
+    : {
+      2: { 1: session.namespace, 2: session.key, ...(subscription && { 3: utf8(subscription) }), 4: ANDROID },
+      [ACKS]: 1,
+      ...(webPush && { [WEB_PUSH]: 1 }),
+    };
   let refusal, authSent = false, admitted = false, inbox;
   const early = []; // frames that have overtaken AuthOk
   const handlers = {
@@ -31,6 +39,7 @@ export function connect(session, on, token) {
       clearTimeout(deadline);
       if (authOk[ACKS]) inbox = new Inbox(transport, handle);
       on.admitted(Boolean(inbox));
+      if (!token) webPush?.(authOk[WEB_PUSH_KEY]?.slice(), text(authOk[WEB_PUSH_ERROR]));
       return Promise.all(early.splice(0).map(route));
     },
     [AUTH_ERROR]: (authError) => (refusal = text(authError[1])),
@@ -46,7 +55,7 @@ export function connect(session, on, token) {
     if (frame.results) return on.results(frame.results);
     return inbox ? inbox.receive(frame) : handle(frame);
   };
-  const transport = dial(`wss://${location.host}/v1/ws`, {
+  const transport = dial(url, {
     frame: (bytes) => route(readFrame(bytes)),
     gatewayError() {
       if (!admitted) return transport.close();

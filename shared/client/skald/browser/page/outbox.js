@@ -130,6 +130,7 @@ export class Outbox {
     results.forEach(({ retry, refusal, offline }, i) => {
       if (!isStored(sent[i])) {
         if (offline) this.#on.offline();
+        sent[i].tested?.(refusal ?? (retry ? "rate_limited" : ""));
       } else if (!retry) {
         outcomes.push(refusal ? { id: sent[i].id, status: "refused", refusal } : { id: sent[i].id, status: "accepted" });
       }

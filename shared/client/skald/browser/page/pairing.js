@@ -15,14 +15,15 @@ const REFUSALS = {
  * because a relay refuses a pending key like an unknown one. So the token is presented again first.
  * @param {object} session From seal.js. Every attempt has the same key.
  * @param {Uint8Array} token
+ * @param {{url: string}} [relay] For connect.
  * @returns {Promise<boolean>} True if the relay has confirmed the pairing, false if its
  *   confirmation may have been lost. The caller goes on in the role client either way.
  * @throws {Error} If the phone is certainly not paired.
  */
-export async function present(session, token) {
+export async function present(session, token, relay) {
   let maybeSpent = false;
   for (let attempt = 0; ; attempt++) {
-    const { admitted, refusal, authSent } = await presentOnce(session, token);
+    const { admitted, refusal, authSent } = await presentOnce(session, token, relay);
     if (admitted) return true;
     maybeSpent ||= authSent && !refusal;
     if (refusal || attempt === PAUSES.length) {
@@ -36,9 +37,10 @@ export async function present(session, token) {
 /**
  * @param {object} session
  * @param {Uint8Array} token
+ * @param {{url: string}} [relay]
  * @returns {Promise<{admitted: boolean, refusal?: string, authSent: boolean}>}
  */
-function presentOnce(session, token) {
+function presentOnce(session, token, relay) {
   return new Promise((resolve) => {
     let admitted = false;
     const link = connect(session, {
@@ -48,6 +50,6 @@ function presentOnce(session, token) {
       },
       /** @type {(refusal: string | undefined, authSent: boolean) => void} */
       closed: (refusal, authSent) => resolve({ admitted, refusal, authSent }),
-    }, token);
+    }, token, relay);
   });
 }

@@ -9,10 +9,25 @@ import { readCode, readPayload, session } from "./seal.js";
 
 const MAX_LOG = 200, MAX_TEXT = 8000;
 const FIRST_PAUSE = 250, PENDING_PAUSE = 5000, LONGEST_PAUSE = 60000; // milliseconds between attempts
-const LOGOUT_TIMEOUT = 3000; // milliseconds
+const LOGOUT_TIMEOUT = 3000, TEST_TIMEOUT = 10000; // milliseconds
 
 const sessionOf = (state) => session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
 const requests = (list) => (Array.isArray(list) ? list.filter((item) => typeof item?.request_id === "string") : []);
+
+// What the demo page makes of a phone. The app has a role of its own.
+const DEMO = {
+  device: { platform: "web", device_name: "Browser" },
+  // link returns the options of the next connection.
+  link: () => undefined,
+  // changeFor returns the change that a payload makes to the state.
+  changeFor(payload, state, logged, ciphertext) {
+    if (payload.kind === "notification") {
+      return logged({ text: String(payload.body || payload.title), at: payload.ts, sealed: `${hex(ciphertext.subarray(0, 4))}…` });
+    }
+    if (payload.kind !== "inbox_update") return {};
+    return { approvals: requests(payload.approvals), others: requests(payload.clarifications).length + requests(payload.elicitations).length };
+  },
+};
 
 export class Phone {
   state = null; // as it is in the vault; null without a pairing
@@ -21,13 +36,15 @@ export class Phone {
 
   #vault;
   #screen;
+  #role;
   #link;
   #outbox;
   #timer;
-  #queue = Promise.resolve();
+  #queue = Promise.resolve(true);
 
   // The phone calls screen.draw after each step, and screen.warn with what has failed.
-  constructor(vault, screen) {
+  constructor(vault, screen, role) {
+    this.#role = role ?? DEMO;
     this.#vault = vault;
     this.#screen = screen;
   }
@@ -48,13 +65,13 @@ export class Phone {
   }
 
   // Each pairing has a seed of its own, so no counter of an earlier one matters.
-  pair(line, demo) {
+  pair(line, demo, more) {
     return this.#step(async () => {
       if (this.state) return;
       const { agent, exchange, token } = await readCode(line);
-      const state = { seed: hex(random(32)), agent, exchange, demo, sent: "0", seen: "0", log: [], approvals: [], others: 0 };
+      const state = { seed: hex(random(32)), agent, exchange, demo, sent: "0", seen: "0", log: [], approvals: [], others: 0, ...more };
       this.session = await sessionOf(state);
-      const confirmed = await present(this.session, unhex(token));
+      const confirmed = await present(this.session, unhex(token), this.#role.link());
       await this.#save(state);
       if (!confirmed) this.#screen.warn("The relay's answer was lost. If the agent shows no digits, unpair and pair again.");
       this.#connect();
@@ -89,6 +106,23 @@ export class Phone {
       const approvals = this.state.approvals.filter((other) => other.request_id !== request_id);
       if (approvals.length === this.state.approvals.length) return; // a second click
       await this.#send("approval_response", { request_id, decision }, { shown: `You have ${decision}: ${summary}`, change: { approvals } });
+    });
+  }
+
+  // submit sends the stored message that prepare returns when its turn has come.
+  submit(prepare) {
+    return this.#step(() => {
+      const { kind, body, ...options } = prepare();
+      if (this.status === "asleep") this.#connect();
+      return this.#send(kind, body, options);
+    });
+  }
+
+  // testPush has the relay push to this phone. It resolves to why that has failed, or "".
+  testPush() {
+    return new Promise((tested) => {
+      setTimeout(tested, TEST_TIMEOUT, "the relay has not answered");
+      this.#outbox.add({ id: 0n, tested });
     });
   }
 
@@ -155,7 +189,7 @@ export class Phone {
         pause = 4 * FIRST_PAUSE;
         outbox.attach(link, acks);
         if (!this.state.admitted) {
-          await this.#send("hello", { device_info: { platform: "web", device_name: "Browser" } }, { change: { admitted: true } });
+          await this.#send("hello", { device_info: this.#role.device }, { change: { admitted: true } });
         }
         await this.#agentIs(true);
       }),
@@ -181,7 +215,7 @@ export class Phone {
         const next = Math.min(2 * pause, admitted ? LONGEST_PAUSE : PENDING_PAUSE);
         this.#timer = setTimeout(whileCurrent(() => this.#connect(next)), pause * (1 + Math.random() / 4));
       }),
-    });
+    }, undefined, this.#role.link());
     this.#link = link;
   }
 
@@ -207,8 +241,8 @@ export class Phone {
 
   // The counter is stored before it is used. It follows the clock in nanoseconds, so a profile from
   // a backup repeats no nonce. It is the id of a stored message too, which is saved together with
-  // the text that is shown for it and with any other change.
-  async #send(kind, body = {}, { live, shown, change } = {}) {
+  // the text that is shown for it and with any other change. One that is inMemory is never saved.
+  async #send(kind, body = {}, { live, shown, entry, change, inMemory } = {}) {
     if (!this.#link) throw new Error("The phone is not connected, so it has sent nothing.");
     const ts = Date.now(), byClock = BigInt(ts) * 1000000n, next = BigInt(this.state.sent) + 1n;
     const counter = byClock > next ? byClock : next;
@@ -218,8 +252,8 @@ export class Phone {
     await this.#save({
       sent: String(counter),
       ...change,
-      ...(!live && withMessage(this.state, message)),
-      ...(shown !== undefined && this.#logged({ mine: true, text: shown, id: String(counter), status: "sending" })),
+      ...(!live && !inMemory && withMessage(this.state, message)),
+      ...(shown !== undefined && this.#logged({ mine: true, text: shown, id: String(counter), status: "sending", ...entry })),
     });
     this.#outbox.add(message);
   }
@@ -237,14 +271,6 @@ export class Phone {
     const { counter, framed } = await this.session.open(nonce, ciphertext);
     if (counter <= BigInt(this.state.seen)) return; // a relay repeats what it could not confirm
     const payload = await readPayload(framed, Date.now());
-    const change = { seen: String(counter) };
-    if (payload.kind === "notification") {
-      const sealed = `${hex(ciphertext.subarray(0, 4))}…`;
-      Object.assign(change, this.#logged({ text: String(payload.body || payload.title), at: payload.ts, sealed }));
-    } else if (payload.kind === "inbox_update") {
-      change.approvals = requests(payload.approvals);
-      change.others = requests(payload.clarifications).length + requests(payload.elicitations).length;
-    }
-    return change;
+    return { ...this.#role.changeFor(payload, this.state, (entry) => this.#logged(entry), ciphertext), seen: String(counter) };
   }
 }

@@ -1,0 +1,21 @@
+// What the app has to know about the device that it runs on.
+
+// An iPad calls itself a Macintosh.
+const isIPad = () => /iPad/.test(navigator.userAgent) || (/Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1);
+const isIOS = () => /iPhone/.test(navigator.userAgent) || isIPad();
+
+/** @returns {boolean} */
+export const isInstalled = () => Reflect.get(navigator, "standalone") === true || matchMedia("(display-mode: standalone)").matches;
+
+/**
+ * On iOS only the installed app gets pushes, and it shares no storage with the browser.
+ * @returns {boolean}
+ */
+export const mustInstall = () => isIOS() && !isInstalled();
+
+/** @returns {{platform: string, device_name: string}} The device_info of a hello. */
+export function deviceInfo() {
+  if (isIOS()) return { platform: "ios", device_name: isIPad() ? "iPad" : "iPhone" };
+  if (/Android/.test(navigator.userAgent)) return { platform: "android", device_name: "Android" };
+  return { platform: "web", device_name: "Browser" };
+}

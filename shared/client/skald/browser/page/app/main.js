@@ -1,0 +1,255 @@
+// Starts the app, and connects the screens with the computers.
+
+import { Computer } from "./computer.js";
+import { mustInstall } from "./device.js";
+import { $, foreignText, setText } from "./dom.js";
+import { cards, drawHome } from "./home.js";
+import { homeRelay, readInvitation, uniqueName } from "./invitation.js";
+import { Push } from "./push.js";
+import { canScan, scan } from "./scanner.js";
+import { drawSettings } from "./settings.js";
+import { STORE_NAME, Store } from "./store.js";
+import { visible } from "./text.js";
+
+/** @import { Invitation } from "./invitation.js" */
+/** @typedef {"starting" | "home" | "settings" | "add" | "scanning" | "confirm" | "install" | "elsewhere"} View */
+
+// In milliseconds. The first lets the ack of a last answer arrive.
+const HANG_UP_DELAY = 1500, SUBSCRIPTION_PATIENCE = 1000;
+
+const relay = homeRelay(document.querySelector("meta[name=relay]")?.getAttribute("content") ?? "", location.href);
+const push = new Push(changed);
+/** @type {Computer[]} */
+let computers = [];
+/** @type {Store} */
+let store;
+/** @type {View} */
+let view = "starting";
+/** @type {Invitation | undefined} It is spent only by a tap on Pair. */
+let invitation;
+let link = "";
+let warning = "";
+
+const screen = { draw: changed, warn };
+const pushStatus = () => push.status(computers.filter(({ state, status }) => state.admitted && status !== "out").map((c) => c.registered));
+
+// The subscription may be ready before a connection is, or after.
+function changed() {
+  computers.forEach((computer) => computer.offerSubscription());
+  draw();
+}
+
+/** @param {string} words */
+function warn(words) {
+  warning = visible(words);
+  draw();
+}
+
+/** @param {View} next */
+function show(next) {
+  if (view === "elsewhere") return;
+  view = next === "home" && computers.length === 0 ? "add" : next;
+  if (view === "add" && mustInstall()) view = "install";
+  draw();
+  scrollTo(0, 0);
+  $("main").focus({ preventScroll: true });
+}
+
+function draw() {
+  computers = computers.filter((computer) => computer.state);
+  const before = new Map(cards().map((card) => [card, card.position]));
+  document.body.dataset.view = view;
+  for (const section of $("main").querySelectorAll(":scope > [data-view]")) {
+    section.toggleAttribute("hidden", section.getAttribute("data-view") !== view);
+  }
+  $("to-settings").hidden = view !== "home";
+  $("back").hidden = !["settings", "scanning", "confirm"].includes(view) && !(["add", "install"].includes(view) && computers.length > 0);
+  $("copy-step").hidden = !link;
+  $("alert").hidden = !warning || view === "elsewhere";
+  setText($("warning"), warning);
+
+  const away = computers.filter(({ status }) => status === "connecting" || status === "asleep");
+  setText($("connection"), away.length === 0 || view === "elsewhere" ? "" : away.some(({ status }) => status === "asleep") ? "Not connected" : "Connecting…");
+  $("reconnect").hidden = !away.some(({ status }) => status === "asleep");
+  const open = drawHome(computers, unpair);
+  drawSettings(computers, pushStatus(), unpair);
+  document.title = open > 0 ? `(${open}) Blindpost` : "Blindpost";
+
+  cards().forEach((card) => card.refresh());
+  for (const card of cards().filter((each) => Math.abs(each.position - (before.get(each) ?? each.position)) > 2)) {
+    card.unsettle();
+    card.refresh();
+  }
+}
+
+/**
+ * Makes a handler for something that the person does.
+ * @param {() => unknown} work
+ * @returns {(event?: Event) => Promise<void>}
+ */
+const act = (work) => async (event) => {
+  event?.preventDefault();
+  warn("");
+  try {
+    await work();
+  } catch (error) {
+    warn(error instanceof Error ? error.message : String(error));
+  }
+};
+
+/** @param {string} input A pairing link or code. */
+async function offer(input) {
+  invitation = await readInvitation(input, relay, computers.map(({ state }) => state));
+  if (mustInstall()) {
+    link = input;
+    return show("install");
+  }
+  $("name", HTMLInputElement).value = uniqueName(visible(invitation.name), computers.map(({ state }) => state.name));
+  setText($("its-relay"), new URL(invitation.relay).host);
+  show("confirm");
+}
+
+async function pair() {
+  if (!invitation) return;
+  const computer = new Computer(invitation, store, push, screen), form = $("pairing", HTMLFieldSetElement);
+  form.disabled = true;
+  const paired = await computer.pair(invitation, uniqueName($("name", HTMLInputElement).value, computers.map(({ state }) => state.name)));
+  form.disabled = false;
+  if (!paired) return;
+  invitation = undefined;
+  computers.push(computer);
+  void navigator.storage?.persist?.().catch(() => {}); // or the browser may evict the keys
+  show("home");
+}
+
+/** @param {Computer} computer */
+function unpair(computer) {
+  const dialog = $("unpair", HTMLDialogElement);
+  $("unpair-name").replaceChildren(foreignText(computer.state.name));
+  $("unpair-yes").onclick = act(async () => {
+    dialog.close();
+    if (await computer.unpair() && computers.length === 0) show("home");
+  });
+  dialog.showModal();
+}
+
+async function testPush() {
+  const computer = computers.find(({ isConnected }) => isConnected);
+  setText($("test-result"), "Sending…");
+  const failure = computer ? await computer.testPush() : "not connected to the relay";
+  setText($("test-result"), failure ? `The test failed (${visible(failure)}).` : "The push service has taken the test. It should show in a moment.");
+  $("renew").hidden = !failure.startsWith("push_failed");
+}
+
+/** Takes a pairing link out of the address bar and the tab's history. */
+function takeLink() {
+  const { href, hash } = location;
+  if (!hash) return "";
+  history.replaceState(null, "", location.pathname + location.search);
+  return hash.includes("pair=") ? href : "";
+}
+
+function yieldToOtherWindow() {
+  show("elsewhere");
+  computers.forEach((computer) => computer.sleep());
+}
+
+// A frozen page keeps its socket, and the relay would wait for its silence before it pushes. So a
+// hidden page hangs up, and a page that comes back distrusts the socket that it has.
+async function visibilityChanged() {
+  if (document.hidden) {
+    await new Promise((resolve) => setTimeout(resolve, HANG_UP_DELAY));
+    if (!document.hidden || pushStatus().state !== "on") return;
+    return computers.filter(({ state, isConnected }) => isConnected && !state.held?.length).forEach((computer) => computer.sleep());
+  }
+  cards().forEach((card) => card.unsettle());
+  if (!(await store.isOwner().catch(() => false))) return location.reload();
+  reconnect();
+  if (view === "settings") show("home"); // a notification may have brought the app back
+  void push.closeNotifications();
+}
+
+const reconnect = () => computers.filter(({ status }) => status !== "out").forEach((computer) => computer.wake());
+
+function listen() {
+  const remedy = act(() => (pushStatus().remedy === "allow" ? push.allow() : push.sync(true)));
+  /** @type {Record<string, (event: Event) => unknown>} */
+  const clicks = {
+    "to-settings": act(() => show("settings")),
+    "to-add": act(() => show("add")),
+    back: act(() => show("home")),
+    dismiss: act(() => {}),
+    reconnect: act(reconnect),
+    "use-here": () => location.reload(),
+    "unpair-no": () => $("unpair", HTMLDialogElement).close(),
+    "push-remedy": remedy,
+    "hint-remedy": remedy,
+    test: act(testPush),
+    renew: act(async () => {
+      $("renew").hidden = true;
+      setText($("test-result"), "");
+      await push.sync(true);
+    }),
+    copy: act(async () => {
+      await navigator.clipboard.writeText(link);
+      setText($("copy"), "Copied");
+    }),
+    scan: act(async () => {
+      show("scanning");
+      const found = await scan($("camera", HTMLVideoElement), () => view === "scanning" && !document.hidden).finally(() => view === "scanning" && show("add"));
+      if (found) await offer(found);
+    }),
+  };
+  for (const [id, handler] of Object.entries(clicks)) $(id).onclick = handler;
+  $("paste").onsubmit = act(async () => {
+    await offer($("link", HTMLTextAreaElement).value);
+    $("link", HTMLTextAreaElement).value = "";
+  });
+  $("confirm").onsubmit = act(pair);
+
+  addEventListener("hashchange", () => {
+    if (view === "elsewhere") return location.reload();
+    const input = takeLink();
+    if (input) void act(() => offer(input))();
+  });
+  addEventListener("online", () => view !== "elsewhere" && !document.hidden && reconnect());
+  for (const type of ["scroll", "resize"]) addEventListener(type, () => cards().forEach((card) => card.refresh()), { passive: true });
+  document.addEventListener("visibilitychange", visibilityChanged);
+  setInterval(() => document.hidden || draw(), 1000);
+}
+
+async function start() {
+  // A static host may send no frame-ancestors, and a page that frames this one could steer a tap.
+  if (top !== self) throw new Error("it does not run inside another page");
+  const input = takeLink();
+  addEventListener("beforeinstallprompt", (event) => {
+    event.preventDefault();
+    $("install").hidden = false;
+    $("install").onclick = () => {
+      $("install").hidden = true;
+      Reflect.get(event, "prompt").call(event);
+    };
+  });
+  await crypto.subtle.generateKey("Ed25519", false, ["sign"]); // fails in a browser that is too old
+  store = await Store.open();
+  const windows = new BroadcastChannel(STORE_NAME);
+  windows.onmessage = async () => (await store.isOwner()) || yieldToOtherWindow();
+  await store.claim();
+  windows.postMessage("claimed");
+
+  await Promise.race([push.start(), new Promise((resolve) => setTimeout(resolve, SUBSCRIPTION_PATIENCE))]);
+  const stored = (await store.all()).map((state) => new Computer(state, store, push, screen));
+  await Promise.all(stored.map((computer) => computer.start()));
+  computers = stored;
+  if (view === "elsewhere") yieldToOtherWindow();
+  listen();
+  setText($("relay"), relay);
+  show("home");
+  if (input) await act(() => offer(input))();
+  if (!document.hidden) void push.closeNotifications();
+  $("scan").hidden = !(await canScan());
+}
+
+start().catch((error) => {
+  setText($("starting"), `The app cannot start: ${error.message}. It needs HTTPS, a window of its own, and a browser with Ed25519, X25519 and IndexedDB.`);
+});

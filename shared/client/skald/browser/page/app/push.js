@@ -1,0 +1,134 @@
+// The service worker's registration and the push subscription, and why push is off if it is.
+
+import { hex } from "../bytes.js";
+import { mustInstall } from "./device.js";
+
+/**
+ * @typedef {object} PushStatus
+ * @property {"on" | "off" | "waiting"} state
+ * @property {string} words
+ * @property {"allow" | "renew"} [remedy]
+ */
+
+/** @returns {Promise<ServiceWorkerRegistration>} */
+async function register() {
+  const url = new URL("../sw.js", import.meta.url).href;
+  const policy = Reflect.get(globalThis, "trustedTypes")?.createPolicy("worker", { createScriptURL: () => url });
+  const registration = await navigator.serviceWorker.register(policy?.createScriptURL("") ?? url, { type: "module", updateViaCache: "none" });
+  const worker = registration.installing ?? registration.waiting;
+  while (!registration.active) {
+    if (!worker || worker.state === "redundant") throw new Error("it has failed to install");
+    await new Promise((resolve) => worker.addEventListener("statechange", resolve, { once: true }));
+  }
+  return registration;
+}
+
+/** @type {(error: unknown) => string} */
+const reason = (error) => (error instanceof Error ? error.message : String(error));
+
+export class Push {
+  /** The subscription as the relay takes it, or "". */
+  token = "";
+  #changed;
+  #supported = "serviceWorker" in navigator && "PushManager" in globalThis && "Notification" in globalThis;
+  /** @type {Promise<ServiceWorkerRegistration> | undefined} */
+  #registration;
+  /** @type {Uint8Array<ArrayBuffer> | null | undefined} The relay's VAPID key; null if it has none. */
+  #key;
+  #failure = "";
+  #refusal = "";
+  #queue = Promise.resolve();
+
+  /** @param {() => void} changed */
+  constructor(changed) {
+    this.#changed = changed;
+  }
+
+  /** Finds the subscription of an earlier start, so that the first connection can name it. */
+  async start() {
+    if (!this.#supported) return;
+    this.#registration = register();
+    this.#registration.catch((error) => {
+      this.#supported = false;
+      this.#failure = `The service worker cannot run (${reason(error)}). It needs a certificate that this device trusts, and no private window.`;
+      this.#changed();
+    });
+    const subscription = await (await this.#existing())?.pushManager.getSubscription().catch(() => null);
+    if (subscription) this.token ||= JSON.stringify(subscription);
+  }
+
+  /**
+   * @param {Uint8Array<ArrayBuffer> | undefined} key
+   * @param {string} refusal Why the relay will not use the current subscription.
+   */
+  relayHas(key, refusal) {
+    this.#key = key ?? null;
+    this.#refusal = refusal;
+    return this.sync();
+  }
+
+  /** Browsers ask only in answer to a tap. */
+  async allow() {
+    await Notification.requestPermission();
+    await this.sync();
+  }
+
+  /**
+   * Subscribes if there is no subscription, or it has lapsed, or it is for another key.
+   * @param {boolean} [anew] Replaces even one that looks good: only the push service knows.
+   */
+  sync(anew = false) {
+    return (this.#queue = this.#queue.then(() => this.#subscribe(anew)).catch((error) => {
+      this.token = "";
+      this.#failure ||= `The browser could not subscribe to its push service (${reason(error)}).`;
+    }).then(this.#changed));
+  }
+
+  /** The open app shows all that these announce. */
+  async closeNotifications() {
+    const shown = await (await this.#existing())?.getNotifications().catch(() => []);
+    for (const notification of shown ?? []) if (notification.tag !== "test") notification.close();
+  }
+
+  /**
+   * @param {string[]} registered The subscription that the relay has for each pairing.
+   * @returns {PushStatus}
+   */
+  status(registered) {
+    /** @type {(words: string, remedy?: PushStatus["remedy"]) => PushStatus} */
+    const off = (words, remedy) => ({ state: "off", words, remedy });
+    if (mustInstall()) return off("On an iPhone or iPad, only an app on the Home Screen gets notifications.");
+    if (!this.#supported) return off(this.#failure || "This browser has no Web Push. Requests show only while the app is open.");
+    if (this.#key === null) return off("This relay has Web Push turned off. Requests show only while the app is open.");
+    if (Notification.permission === "denied") return off("Notifications are blocked. Allow them for this app in the settings of your browser or phone.");
+    if (registered.length === 0) return { state: "waiting", words: "Pair a computer first." };
+    if (Notification.permission !== "granted") return off("Allow them, so that a request reaches you while the phone is locked.", "allow");
+    if (this.#failure) return off(this.#failure, "renew");
+    if (this.#refusal) return off(`The relay cannot push to this browser: ${this.#refusal}.`);
+    if (this.token && registered.every((token) => token === this.token)) return { state: "on", words: "A request reaches you while the phone is locked." };
+    return { state: "waiting", words: "Telling the relay where to send them…" };
+  }
+
+  async #existing() {
+    if (this.#supported) return navigator.serviceWorker.getRegistration().catch(() => undefined);
+  }
+
+  /** @param {boolean} anew */
+  async #subscribe(anew) {
+    const key = this.#key;
+    if (!this.#supported || !this.#registration || !key || Notification.permission !== "granted") return;
+    this.#failure = "";
+    const { pushManager } = await this.#registration;
+    let subscription = await pushManager.getSubscription();
+    if (subscription) {
+      const itsKey = new Uint8Array(subscription.options.applicationServerKey ?? new ArrayBuffer(0));
+      if (anew || hex(itsKey) !== hex(key) || (subscription.expirationTime ?? Infinity) <= Date.now()) {
+        await subscription.unsubscribe();
+        subscription = null;
+      }
+    }
+    const token = JSON.stringify(subscription ?? await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key }));
+    if (token !== this.token) this.#refusal = "";
+    this.token = token;
+  }
+}
