@@ -27,6 +27,8 @@ type front struct {
 type plan struct {
 	stack localaws.Options
 	args  []string
+	// cert is the front's certificate; by default it gets a new one.
+	cert *rig.Certificate
 	// ingress puts frames into the queue; they go to the function otherwise.
 	ingress bool
 	// callback is the address that the functions call, if it is not that of the front;
@@ -37,6 +39,9 @@ type plan struct {
 func open(t *testing.T, p plan) *front {
 	t.Helper()
 	cert := rig.NewCertificate(t)
+	if p.cert != nil {
+		cert = *p.cert
+	}
 	f := &front{
 		Relay: &rig.Relay{Address: port.Reserve(t), Roots: cert.Roots, Dir: t.TempDir(), Log: &rig.Log{}},
 		t:     t, next: port.Reserve(t),

@@ -1,0 +1,177 @@
+// A phone, a computer and a relay for the tests of the web app.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { binary, inspect, launch, start, until } from "./rig.mjs";
+
+/** @import { TestContext } from "node:test" */
+
+const PATIENCE = 120000; // milliseconds; it only keeps a broken test from hanging
+
+export const work = mkdtempSync(`${tmpdir()}/bp-`);
+process.on("exit", () => rmSync(work, { recursive: true, force: true }));
+
+// One certificate serves the relay, the push service and the static host.
+export const { APP_TEST_CERT: certFile = `${work}/cert.pem`, APP_TEST_KEY: keyFile = `${work}/key.pem` } = process.env;
+if (!process.env.APP_TEST_CERT) {
+  execFileSync("openssl", ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "1", "-subj", "/CN=test",
+    "-addext", "subjectAltName=IP:127.0.0.1", "-out", certFile, "-keyout", keyFile], { stdio: "pipe" });
+}
+export const tls = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+process.env.SSL_CERT_FILE = certFile; // for the relay's posts to the push service
+
+/**
+ * @param {TestContext} t
+ * @param {string[]} flags
+ */
+export async function startRelay(t, ...flags) {
+  const relay = start(t, "serve", "--listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", mkdtempSync(`${work}/`), "--tls-cert", certFile,
+    "--tls-key", keyFile, "--log-level", "debug", "--connections-per-ip", "0", ...flags);
+  return { ...relayAt(await relay.says(/"address":"([^"]+)"/)), output: relay.output };
+}
+
+/** @param {string} host */
+export const relayAt = (host) => ({ host, url: `wss://${host}/v1/ws`, app: `https://${host}/app/` });
+
+/**
+ * The commands of one computer, with a state file of its own.
+ * @param {TestContext} t
+ * @param {string} relay
+ * @param {string} name
+ */
+export function computer(t, relay, name) {
+  const state = ["--state", `${mkdtempSync(`${work}/`)}/state`];
+  t.after(() => execFileSync(binary, ["daemon", "stop", ...state], { stdio: "pipe" }));
+  const run = (command, ...args) => start(t, command, ...state, ...args);
+  return {
+    run,
+    async invite(...flags) {
+      const pairing = run("pair", "--relay", relay, "--ca", certFile, "--computer", name, ...flags);
+      return { ...pairing, link: await pairing.says(/^(https:\S+#pair=\S+)\n/m) };
+    },
+  };
+}
+
+/** Runs in the page: Chromium's own subscribe would dial Google. */
+function replacePushManager() {
+  const wrap = (stored) => stored && {
+    options: { applicationServerKey: Uint8Array.from(stored.key).buffer },
+    toJSON: () => stored.subscription,
+    unsubscribe: async () => localStorage.removeItem("subscription"),
+  };
+  if (!globalThis.PushManager) return;
+  PushManager.prototype.getSubscription = async () => wrap(JSON.parse(localStorage.getItem("subscription")));
+  PushManager.prototype.subscribe = async ({ applicationServerKey }) => {
+    const key = [...applicationServerKey], stored = { key, subscription: await globalThis.subscribe(key) };
+    localStorage.setItem("subscription", JSON.stringify(stored));
+    return wrap(stored);
+  };
+}
+
+/**
+ * A browser at the size of a small phone, whose only push service is ours.
+ * @param {TestContext} t
+ * @param {string} name
+ * @param {Awaited<ReturnType<import("./push-service.mjs").pushService>>} service
+ */
+export async function startPhone(t, name, service) {
+  const isFirefox = name.startsWith("firefox");
+  const browser = await launch(name, {
+    defaultViewport: { width: 375, height: 553 },
+    extraPrefsFirefox: service.firefoxPreferences,
+    args: ["--ignore-certificate-errors", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+  });
+  t.after(() => browser.close());
+
+  // A tab that is not the app. It reads notifications, and hands pushes to Chromium.
+  const observer = await browser.newPage(), registrations = new Map();
+  const devtools = isFirefox ? undefined : await observer.createCDPSession();
+  devtools?.on("ServiceWorker.workerRegistrationUpdated", (event) => event.registrations.forEach((r) => registrations.set(r.scopeURL, r.registrationId)));
+  await devtools?.send("ServiceWorker.enable");
+  const push = (app, data) => devtools.send("ServiceWorker.deliverPushMessage", { origin: new URL(app).origin, registrationId: registrations.get(app), data });
+  // Chromium's getNotifications can drop one that is just being shown, so its own record is read.
+  const displayed = [];
+  devtools?.on("BackgroundService.backgroundServiceEventReceived", ({ backgroundServiceEvent: { origin, eventName, eventMetadata } }) => {
+    const { Title, Body } = Object.fromEntries(eventMetadata.map(({ key, value }) => [key, value]));
+    if (eventName === "Notification displayed") displayed.push({ origin: new URL(origin).origin, text: `${Title}: ${Body}` });
+  });
+  await devtools?.send("BackgroundService.setRecording", { service: "notifications", shouldRecord: true });
+  await devtools?.send("BackgroundService.startObserving", { service: "notifications" });
+  const notifications = async (app) => {
+    if (!isFirefox) return displayed.filter(({ origin }) => origin === new URL(app).origin).map(({ text }) => text);
+    if (observer.url() !== `${app}icon.svg`) await observer.goto(`${app}icon.svg`, { timeout: PATIENCE });
+    return observer.evaluate(async () => (await (await navigator.serviceWorker.ready).getNotifications()).map(({ title, body }) => `${title}: ${body}`));
+  };
+
+  return {
+    isFirefox,
+    push,
+    notified: (app, words) => until(async () => ({ shown: await notifications(app), faults: service.faults }), ({ shown }) => shown.includes(words)),
+    /** Firefox has the permission from its preferences. */
+    permit: (app, state) => isFirefox || browser.defaultBrowserContext().setPermission(new URL(app).origin, { permission: { name: "notifications" }, state }),
+    /**
+     * @param {string} url
+     * @param {() => void} [prepare] Runs in the page before the app.
+     */
+    async open(url, prepare) {
+      const page = await browser.newPage(), errors = [];
+      page.on("pageerror", (error) => errors.push(error.message));
+      if (!isFirefox) {
+        page.on("console", (message) => /Content Security Policy|Trusted/.test(message.text()) && errors.push(message.text()));
+        await page.exposeFunction("subscribe", (key) => service.subscribe(Buffer.from(key), (data) => push(url.split("#")[0], data)));
+        await page.evaluateOnNewDocument(replacePushManager);
+      }
+      if (prepare) await page.evaluateOnNewDocument(prepare);
+      await page.goto(url, { timeout: PATIENCE });
+      return tabOf(page, errors, isFirefox ? undefined : "app");
+    },
+  };
+}
+
+/**
+ * @param {any} page
+ * @param {string[]} errors
+ * @param {string | undefined} pictures The prefix of screenshots. One browser's are enough.
+ */
+function tabOf(page, errors, pictures) {
+  // Only what a person can see counts.
+  const texts = (selector) => page.evaluate((s) => [...document.querySelectorAll(s)].filter((e) => e.checkVisibility()).map((e) => e.textContent), selector);
+  const tab = {
+    page,
+    texts,
+    shows: (selector, words) => until(async () => ({ found: await texts(selector), warning: await texts("#warning") }), ({ found }) => found.some((text) => text.includes(words))),
+    lacks: (selector) => until(() => texts(selector), (all) => all.length === 0),
+    ready: (selector) => until(() => texts(`${selector}:enabled:not([aria-disabled=true])`), (all) => all.length > 0),
+    fill: (selector, value) => page.$eval(selector, (e, v) => void (e.value = v), value),
+    // A click by position could miss, because a message that arrives moves the buttons.
+    press: (selector) => until(() => page.evaluate((s) => {
+      const button = document.querySelector(s);
+      if (!button?.checkVisibility() || button.matches(":disabled, [aria-disabled=true]")) return `no ${s}`;
+      return button.click(), "pressed";
+    }, selector), (result) => result === "pressed"),
+    /** Whether a finger reaches the element without scrolling. */
+    inReach: (selector) => page.$eval(selector, (e) => {
+      const box = e.getBoundingClientRect();
+      return box.top >= 0 && box.bottom <= innerHeight && document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) === e;
+    }),
+    inspect: (screen) => pictures && inspect(page, `${pictures}-${screen}`),
+    /** Taps Pair, and says yes at the computer if the digits match. */
+    async pair(pairing) {
+      await tab.press("#pair");
+      await tab.shows(".pending .digits", await pairing.says(/\d{5}(?: \d{5}){5}/));
+      await tab.inspect("digits");
+      await pairing.says(/y or n/);
+      pairing.type("y");
+      assert.equal(await pairing.status(), 0, pairing.output());
+      await tab.lacks(".pending");
+    },
+    async pushIsOn() {
+      await tab.press("#to-settings");
+      await tab.shows("#push-heading", "Notifications are on");
+    },
+    close: () => (assert.deepEqual(errors, []), page.close()),
+  };
+  return tab;
+}
