@@ -96,7 +96,7 @@ func write(dir string, files map[string][]byte) error {
 	}
 	for name, content := range files {
 		file := filepath.Join(dir, filepath.FromSlash(name))
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { //nolint:gosec // a web server has to read it
 			return err
 		}
 		if err := os.WriteFile(file, content, 0o644); err != nil {
