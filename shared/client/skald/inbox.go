@@ -125,7 +125,8 @@ func (in *Inbox) Run(ctx context.Context) error {
 	// The agent outlives ctx by the last withdrawals.
 	agentCtx, stopAgent := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopAgent()
-	defer context.AfterFunc(ctx, func() { in.stop(errInboxStopped) })()
+	release := context.AfterFunc(ctx, func() { in.stop(errInboxStopped) })
+	defer release()
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() {

@@ -188,7 +188,7 @@ func (p Place) spawn(environ []string) (<-chan error, error) {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.Command(self, "daemon", "--state", p.state)
+	cmd := exec.Command(self, "daemon", "--state", p.state) //nolint:gosec // this program, and no shell
 	// In the root, so that it keeps no directory of its starter busy.
 	cmd.Env, cmd.Dir, cmd.Stderr = environ, filepath.VolumeName(p.state)+string(filepath.Separator), log
 	detach(cmd)

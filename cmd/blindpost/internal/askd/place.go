@@ -58,17 +58,28 @@ func (p Place) withSocketPath(f func(path string) error) error {
 		return f(p.socket())
 	}
 	for _, temp := range []string{os.TempDir(), "/tmp"} {
-		dir, err := os.MkdirTemp(temp, "bp")
-		if err != nil {
-			continue
-		}
-		defer os.RemoveAll(dir)
-		link := filepath.Join(dir, "d")
-		if path := filepath.Join(link, socketName); len(path) <= maxSocketPath && os.Symlink(p.runDir(), link) == nil {
-			return f(path)
+		if linked, err := p.withLinkIn(temp, f); linked {
+			return err
 		}
 	}
 	return fmt.Errorf("%w: %s; give a shorter --state", errLongPath, p.socket())
+}
+
+func (p Place) withLinkIn(temp string, f func(path string) error) (linked bool, _ error) {
+	dir, err := os.MkdirTemp(temp, "bp")
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	link := filepath.Join(dir, "d")
+	path := filepath.Join(link, socketName)
+	if len(path) > maxSocketPath {
+		return false, errLongPath
+	}
+	if err := os.Symlink(p.runDir(), link); err != nil {
+		return false, err
+	}
+	return true, f(path)
 }
 
 var errLongPath = errors.New("the path is too long for a socket, and no link to it can be made")

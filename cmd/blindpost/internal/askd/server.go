@@ -74,7 +74,8 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	s.ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.tasks.Wait()
 	defer s.stop(errStopped)
-	defer context.AfterFunc(ctx, func() { s.stop(errStopped) })()
+	release := context.AfterFunc(ctx, func() { s.stop(errStopped) })
+	defer release()
 	if s.config.Relay != "" {
 		if s.session, err = s.connect(s.config.Settings); err != nil {
 			return err

@@ -23,7 +23,7 @@ type Settings struct {
 }
 
 func (s Settings) dial() (skald.DialOptions, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.Insecure}
+	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.Insecure} //nolint:gosec // the user has given --insecure
 	if s.CA != "" {
 		var err error
 		if c.RootCAs, err = x509.SystemCertPool(); err != nil {
