@@ -38,7 +38,8 @@ func TestAskToPush(t *testing.T) {
 
 	t.Setenv("SSL_CERT_FILE", cert.Cert)
 	binary := rig.Build(t)
-	c := computerAt(t, rig.Binary(t, binary, "--web-push-hosts", service.Listener.Addr().String(), "--messages-per-minute", "0"))
+	c := computerAt(t, rig.Binary(t, binary, "--web-push-hosts", service.Listener.Addr().String(),
+		"--messages-per-minute", "0", "--connections-per-ip", "0"))
 	c.binary = binary
 	encode := base64.RawURLEncoding.EncodeToString
 	c.pairPhone(c.newPhone("phone", fmt.Sprintf(`{"endpoint":"%s/push","keys":{"p256dh":%q,"auth":%q}}`, service.URL,
