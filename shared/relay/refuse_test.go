@@ -57,10 +57,7 @@ func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
 	s := begin(t, distributed)
 	agent, _, pairing := s.household()
 	s.disconnect(pairing)
-	phone := s.connect()
-	auth := actors[1].auth(1, phone.nonce, nil)
-	auth.GetAuth().Acks = true
-	s.frame(phone, marshal(auth), false)
+	phone := s.comesAcking(1)
 	s.reap()
 	envelope := func(number uint64) *skaldpb.RelayFrame {
 		entry := &skaldpb.Entry{Frame: message(actors[0].pub, []byte("accepted"), false), Id: 1}

@@ -151,6 +151,7 @@ push-wake-interval: 10s
 push-silence: 11s
 paired-namespace-ttl: 91d
 web-push: false
+app: false
 web-push-hosts: [ntfy.example.org, "10.0.0.5:8443"]
 web-push-subject: mailto:me@relay.example
 lambda: http://127.0.0.1:3001

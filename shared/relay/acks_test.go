@@ -1,0 +1,83 @@
+package relay_test
+
+import (
+	"testing"
+	"time"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/proof/reach"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+// comesAcking is comes with acknowledged delivery.
+func (s *stage) comesAcking(i int) *line {
+	l := s.connect()
+	auth := actors[i].auth(min(i, 1), l.nonce, nil)
+	auth.GetAuth().Acks = true
+	s.frame(l, marshal(auth), false)
+	return l
+}
+
+// An acknowledgement would cover a message that the front cannot carry, so it is dropped by name, and
+// the next one does not wait for it.
+func TestTooLargeForTheFrontOfAPeerThatAcknowledges(t *testing.T) {
+	reach.Want(t, "mailbox: a frame that is too large went before it was dropped")
+	for _, expires := range []bool{false, true} {
+		s := begin(t, distributed)
+		agent, phone := s.bothOnline()
+		s.disconnect(phone)
+		s.says(agent, 1, "large")
+		s.says(agent, 1, "small")
+		n := 0
+		s.front.before = func(id gateway.Conn) error {
+			if id == agent.id {
+				return nil
+			}
+			if n++; n != 2 { // AuthOk is first
+				return nil
+			}
+			if expires {
+				_, err := s.table.Write(t.Context(), table.Op{Action: table.Delete, Key: table.Key{Partition: "l/" + s.member(t, 1).Lane, Sort: "0000000000000001"}})
+				s.handled("the expiry", err)
+			}
+			return gateway.ErrTooLarge
+		}
+		phone = s.comesAcking(1)
+		wantHeard(t, phone, "small")
+		d := phone.got[len(phone.got)-1].GetDelivery()
+		if d.GetAfter() != 0 || s.waits(t, 1) != 1 {
+			t.Errorf("it comes with %v, and %d wait", d, s.waits(t, 1))
+		}
+		s.frame(phone, marshal(&skaldpb.RelayFrame{Ack: d.GetNumber()}), false)
+		s.disconnect(phone)
+		wantHeard(t, s.comesAcking(1))
+	}
+}
+
+func TestAConnectionEndsWhileItsAcknowledgementIsOverdue(t *testing.T) {
+	reach.Want(t, "relay: a connection ended while its acknowledgement was overdue")
+	s := begin(t, distributed)
+	agent, phone := s.bothOnline()
+	s.disconnect(phone)
+	phone = s.comesAcking(1)
+	s.says(agent, 1, "unanswered")
+	m := s.member(t, 1)
+	s.disconnect(phone)
+	pushes := func() (n int) {
+		for _, j := range s.jobs {
+			if j.Kind == relay.JobPush {
+				n++
+			}
+		}
+		return n
+	}
+	limits := s.r.Limits()
+	limits.Silence = 10 * time.Second
+	s.r.SetLimits(limits)
+	s.handled("the timeout", s.r.PushForUnacked(t.Context(), m, 1))
+	if n := pushes(); n != 1 {
+		t.Errorf("%d pushes are asked for, want that of the connection's end", n)
+	}
+}
