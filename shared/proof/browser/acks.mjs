@@ -50,7 +50,8 @@ export async function stoppedRenderer(t, s, name) {
   await s.has({ connections: 1 });
 
   // The first tab holds the phone's lock for as long as it lives, so this one starts only if it was killed.
-  const second = await open(browser, s.url);
+  // Chromium may give the first new tab its spare renderer, which was killed too, and that tab never opens.
+  const second = await open(browser, s.url).catch((error) => (error.name === "TimeoutError" ? open(browser, s.url) : Promise.reject(error)));
   await second.shows("#status", "Connected.");
   agent.type("after");
   await second.shows("#log p", "after");
