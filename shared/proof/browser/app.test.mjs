@@ -251,7 +251,7 @@ async function pairings(t, { phone }) {
   await tab.press(".ended button");
   await tab.press("#unpair-yes");
   await tab.shows("#warning", "open in another window");
-  await tab.page.evaluate(() => new BroadcastChannel("blindpost-app:/app/").postMessage("claimed"));
+  await tab.page.evaluate(() => new BroadcastChannel("blindpost-app:/app/").postMessage(Date.now()));
   await tab.shows("main h2", "Open in another window");
   await tab.inspect("elsewhere");
   await tab.close();
@@ -324,6 +324,27 @@ async function subPath(t, { phone, service }) {
   await (await ringsAndApproves(phone, laptop, await laptop.invite(), `https://${host}/relay/app/`)).close();
 }
 
+async function frozenTab(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host, "--push-silence", "1s");
+  const laptop = computer(t, relay.url, "laptop"), frozen = await ringsAndApproves(phone, laptop, await laptop.invite(), relay.app);
+  await frozen.page.evaluate(() => {
+    const { transaction } = IDBDatabase.prototype;
+    globalThis.transactions = 0;
+    document.addEventListener("freeze", () => (IDBDatabase.prototype.transaction = function (...args) {
+      globalThis.transactions += Number(new Error().stack.includes("isOwner"));
+      return transaction.apply(this, args);
+    }));
+  });
+  await (await frozen.page.createCDPSession()).send("Page.setWebLifecycleState", { state: "frozen" });
+  assert.equal(await laptop.run("notify", "While frozen").status(), 0);
+  await phone.notified(relay.app, "laptop: While frozen");
+  const tab = await phone.open(relay.app);
+  await tab.shows("#activity .text", "While frozen");
+  assert.equal(await frozen.page.evaluate(() => globalThis.transactions), 0, "one that a frozen tab begins blocks the others");
+  await frozen.close();
+  await tab.close();
+}
+
 /** Runs in the page. Desktop browsers have no BarcodeDetector, so this checks only our side of it. */
 function fakeCamera() {
   globalThis.BarcodeDetector = class {
@@ -380,6 +401,7 @@ for (const name of process.argv.slice(2)) {
     await run("exported to a static host, over text frames", staticHost);
     if (phone.isFirefox) return;
     await run("several computers and windows", pairings);
+    await run("a frozen tab loses nothing, and blocks no other", frozenTab);
     await run("under a proxy's sub-path", subPath);
     await run("an iPhone copies the link, and a camera scans it", iPhoneAndCamera);
   });

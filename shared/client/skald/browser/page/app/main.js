@@ -232,10 +232,12 @@ async function start() {
   });
   await crypto.subtle.generateKey("Ed25519", false, ["sign"]); // fails in a browser that is too old
   store = await Store.open();
-  const windows = new BroadcastChannel(STORE_NAME);
-  windows.onmessage = async () => (await store.isOwner()) || yieldToOtherWindow();
   await store.claim();
-  windows.postMessage("claimed");
+  // Chromium runs this handler even in a frozen tab. A transaction begun there would never end, and
+  // block the new window for a minute, so the handler compares times and does not ask the store.
+  const windows = new BroadcastChannel(STORE_NAME), claimedAt = Date.now();
+  windows.onmessage = ({ data }) => data >= claimedAt && yieldToOtherWindow();
+  windows.postMessage(claimedAt);
 
   await Promise.race([push.start(), new Promise((resolve) => setTimeout(resolve, SUBSCRIPTION_PATIENCE))]);
   const stored = (await store.all()).map((state) => new Computer(state, store, push, screen));
