@@ -58,6 +58,7 @@ test("a code is used only for the app's own relay", async () => {
   assert.equal((await readInvitation(` ${link.slice(0, 80)}\n${link.slice(80)}\n`, home, [])).name, "my laptop");
   assert.equal((await readInvitation(code("wss://localhost:8443"), home, [])).relay, home);
   assert.equal((await readInvitation(code("wss://relay.example"), home, [])).relay, "wss://relay.example/v1/ws");
+  assert.equal((await readInvitation(code(`${home}?p=/v1/ws`), home, [{ agent: "another", relay: home }])).relay, `${home}?p=/v1/ws`);
   for (const [input, paired, words] of [
     [code("wss://other.example/x/v1/ws"), [], /serves only/],
     [code("wss://relay.example/y/v1/ws"), [{ agent: "another", relay: home }], /serves only/],

@@ -140,6 +140,7 @@ function tabOf(page, errors, pictures) {
   const texts = (selector) => page.evaluate((s) => [...document.querySelectorAll(s)].filter((e) => e.checkVisibility()).map((e) => e.textContent), selector);
   const tab = {
     page,
+    errors,
     texts,
     shows: (selector, words) => until(async () => ({ found: await texts(selector), warning: await texts("#warning") }), ({ found }) => found.some((text) => text.includes(words))),
     lacks: (selector) => until(() => texts(selector), (all) => all.length === 0),

@@ -267,6 +267,8 @@ async function listen(t, handler) {
 async function ringsAndApproves(phone, laptop, pairing, app, prepare) {
   await phone.permit(app, "granted");
   let tab = await phone.open(pairing.link, prepare);
+  await until(() => tab.texts("#pair").catch(() => []), (found) => found.length > 0); // the page may reload itself
+  assert.deepEqual(tab.errors.splice(0).filter((error) => !error.includes("/outbox.js")), []); // Firefox reports a refused module
   await tab.pair(pairing);
   await tab.pushIsOn();
   await tab.close();
@@ -296,12 +298,15 @@ async function staticHost(t, { phone, service }) {
   const relay = await startRelay(t, "--app=false", "--web-push-hosts", service.host), site = mkdtempSync(`${work}/`);
   execFileSync(binary, ["app", "export", site, "--relay", relay.url]);
   const types = { ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml", ".json": "application/json" };
+  let refused = 0;
   const { host } = await listen(t, async ({ url }, response) => {
+    if (url === "/outbox.js" && refused++ === 0) return response.writeHead(503).end(); // as a throttled function does
     const content = url === "/framing" ? '<iframe src="/"></iframe>' : await readFile(site + url.replace(/\/$/, "/index.html")).catch(() => null);
     response.writeHead(content ? 200 : 404, { "Content-Type": types[extname(url)] ?? "text/html" }).end(content);
   });
   const app = `https://${host}/`, laptop = computer(t, relay.url, "laptop");
   const tab = await ringsAndApproves(phone, laptop, await laptop.invite("--app-url", app), app, textFrames);
+  assert.ok(refused > 1);
   assert.equal(await tab.page.evaluate(() => fetch("icon.svg").then(() => "allowed", () => "blocked")), "blocked", "the policy holds without a header");
   await tab.page.goto(`${app}framing`);
   await until(() => tab.page.evaluate(() => frames[0].document.getElementById("starting")?.textContent), (words) => /inside another page/.test(words));

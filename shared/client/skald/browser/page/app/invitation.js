@@ -67,7 +67,7 @@ export async function readInvitation(input, home, paired) {
   // A computer that runs the relay itself may know it as localhost, which means nothing here.
   const named = relayURL(String(address)), ours = new URL(paired[0]?.relay ?? home);
   const relay = LOOPBACK.test(named.hostname) && !LOOPBACK.test(ours.hostname) ? ours : named;
-  if (relay.origin !== ours.origin || (paired.length > 0 && relay.href !== ours.href)) {
+  if (relay.origin !== ours.origin || (paired.length > 0 && relay.pathname !== ours.pathname)) {
     throw new Error(`This code is for the relay ${named.href}, and this app serves only ${ours.href}. Open the app of that relay.`);
   }
   return { code, agent, namespace: namespace.toLowerCase(), relay: relay.href, name };
