@@ -64,9 +64,3 @@ func TestDeploymentEndsWithHowToPair(t *testing.T) {
 		}
 	}
 }
-
-func TestBinaryFrontFollowsTheAppSetting(t *testing.T) {
-	if got := machineEnv(synth(t, "everything", everything).template, "front.env")["BLINDPOST_APP"]; got != "false" {
-		t.Errorf("the binary front is told %q", got)
-	}
-}

@@ -30,7 +30,7 @@ func TestBinaryEnvironment(t *testing.T) {
 	}
 	same(t, "variables", lines, []string{
 		"AWS_REGION=${AWS::Region}",
-		"BLINDPOST_LISTEN=:443", "BLINDPOST_ACME_DOMAIN=frames.example.org", "BLINDPOST_METRICS_LISTEN=off", "BLINDPOST_LOG_LEVEL=debug",
+		"BLINDPOST_LISTEN=:443", "BLINDPOST_ACME_DOMAIN=frames.example.org", "BLINDPOST_METRICS_LISTEN=off", "BLINDPOST_APP=false", "BLINDPOST_LOG_LEVEL=debug",
 		"BLINDPOST_LAMBDA=https://lambda.${AWS::Region}.${AWS::URLSuffix}",
 		"BLINDPOST_LAMBDA_CONNECT=${Connect}", "BLINDPOST_LAMBDA_MESSAGE=${Message}", "BLINDPOST_LAMBDA_DISCONNECT=${Disconnect}",
 		"BLINDPOST_CALLBACK_LISTEN=:8443", "BLINDPOST_CALLBACK_URL=https://frames.example.org:8443", "BLINDPOST_CALLBACK_SECRET_ARN=${FrontSecret}",
