@@ -10,7 +10,7 @@ import (
 )
 
 // The state is that of an agent with a paired phone.
-func ExampleInbox_Ask() {
+func Example_ask() {
 	store, err := skald.OpenFileStore("agent.json")
 	if err != nil {
 		log.Print(err)

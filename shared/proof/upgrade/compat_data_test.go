@@ -219,9 +219,9 @@ func TestCompatClientsPlanted(t *testing.T) {
 
 // clientProgram compiles testdata/clients.go.txt, with the import paths of a release, in a tree.
 func clientProgram(t *testing.T, old, in tree) string {
-	layout := "shared/client/%s"
+	layout := "client/%s"
 	if !old.has("shared/client") {
-		layout = "shared/dialect/%s/peer"
+		layout = "dialect/%s/peer"
 	}
 	source := strings.NewReplacer("{aelos}", fmt.Sprintf(layout, "aelos"), "{agentknock}", fmt.Sprintf(layout, "agentknock")).
 		Replace(string(must(os.ReadFile("testdata/clients.go.txt"))))

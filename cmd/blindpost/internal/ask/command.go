@@ -93,6 +93,8 @@ func (c *command) parseText(args []string) (string, error) {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return "", err
+	case err != nil && strings.Contains(err.Error(), "-timeout:"):
+		return "", fmt.Errorf("%w (a time has a unit, as in 30s or 5m)", err)
 	case err != nil && !slices.Contains(args, "--"):
 		return "", fmt.Errorf("%w (a text that begins with a dash goes behind --)", err)
 	case err != nil:

@@ -61,7 +61,7 @@ func listText(requests []openRequest) string {
 		return "[the agent has no open questions]"
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "[the agent's open questions: %d; /approve, /reject and /answer are for the first]", len(requests))
+	fmt.Fprintf(&b, "[the agent's open questions: %d; /approve, /reject and /answer are for the newest, listed first]", len(requests))
 	for _, r := range requests {
 		text := strings.Join(slices.DeleteFunc(append([]string{r.title}, r.more...), func(s string) bool { return s == "" }), "\n")
 		// Indented, so that no line of a request looks like another request.

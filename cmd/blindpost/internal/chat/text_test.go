@@ -130,7 +130,7 @@ func TestPayloadText(t *testing.T) {
 		{payload(skaldclient.KindNotification, `{"title":"Skald","body":"done"}`), "done"},
 		{payload(skaldclient.KindInboxUpdate, `{"badge":0,"approvals":[],"clarifications":[],"elicitations":[]}`), "[the agent has no open questions]"},
 		{payload(skaldclient.KindInboxUpdate, `{"badge":2,"approvals":[{"summary":"pay?"}],"clarifications":[{"question":"now?"}]}`),
-			"[the agent's open questions: 2; /approve, /reject and /answer are for the first]\n- pay?\n- now?"},
+			"[the agent's open questions: 2; /approve, /reject and /answer are for the newest, listed first]\n- pay?\n- now?"},
 		{payload("approval_response", `{"decision": "approved"}`), `[approval_response] {"decision":"approved"}`},
 	} {
 		if got := payloadText(c.p); got != c.want {
