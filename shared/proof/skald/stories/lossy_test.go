@@ -89,7 +89,7 @@ func (p *lossy) intN(n int) int {
 func (p *lossy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	p.tasks.Add(1)
 	defer p.tasks.Done()
-	relay, _, err := websocket.Dial(p.ctx, "ws://relay"+skald.Path, &websocket.DialOptions{ //nolint:bodyclose // Dial closes it
+	relay, _, err := websocket.Dial(p.ctx, "ws://relay"+skald.Path, &websocket.DialOptions{
 		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: p.w.dialRelay}}, HTTPHeader: overTLS})
 	if err != nil {
 		return
