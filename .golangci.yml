@@ -78,6 +78,7 @@ linters:
             - "**/infra/**"
             - "**/cmd/**"
             - "**/examples/**"
+            - "**/internal/textfile/**"
             - "!**/shared/proof/**"
             - "!**/cmd/blindpost/internal/bench/**"
             - "!**/cmd/blindpost/internal/cost/**"

@@ -20,6 +20,7 @@ const root = "../../.."
 // floors below its own, and none beside it. A folder belongs to the room with the longest
 // name.
 var floors = [][]string{
+	{"internal/textfile"},
 	{"shared/base", "shared/internal/dirmode", "shared/internal/gatewayerror", "shared/settings", "shared/client/stack"},
 	{"shared/table", "shared/queue"},
 	{"shared/push", "shared/gateway"},
