@@ -126,8 +126,10 @@ type Throttled struct {
 	RetryIn time.Duration
 }
 
-// Fault is an error that belongs to no single call: a [RelayError] for an earlier frame, or
-// an invalid frame of the relay.
+// Fault is an error that belongs to no single call: a [RelayError] for an earlier frame, an
+// invalid frame of the relay, or [ErrUnconfirmed] for a live message that the relay has not answered
+// in time. A live message that is under way when the connection ends gets no Fault: [Disconnected]
+// stands for all of them.
 type Fault struct {
 	Err error
 }

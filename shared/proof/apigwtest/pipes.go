@@ -15,6 +15,8 @@ type pipes struct {
 
 var _ net.Listener = (*pipes)(nil)
 
+var listenAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443}
+
 func newPipes() *pipes { return &pipes{conns: make(chan net.Conn), closed: make(chan struct{})} }
 
 // Accept implements net.Listener.
@@ -34,7 +36,7 @@ func (l *pipes) Close() error {
 }
 
 // Addr implements net.Listener.
-func (l *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
+func (l *pipes) Addr() net.Addr { return listenAddr }
 
 type fromKey struct{}
 
@@ -48,9 +50,9 @@ func (l *pipes) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	if !ok {
 		from = net.IPv4(192, 0, 2, 1)
 	}
-	near, far := net.Pipe()
+	near, far := socketPair(from)
 	select {
-	case l.conns <- pipe{far, from}:
+	case l.conns <- far:
 		return near, nil
 	case <-l.closed:
 		return nil, net.ErrClosed
@@ -58,11 +60,3 @@ func (l *pipes) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		return nil, ctx.Err()
 	}
 }
-
-// pipe has an address as a connection over a network has one.
-type pipe struct {
-	net.Conn
-	from net.IP
-}
-
-func (p pipe) RemoteAddr() net.Addr { return &net.TCPAddr{IP: p.from, Port: 40000} }

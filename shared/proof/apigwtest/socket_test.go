@@ -1,0 +1,38 @@
+package apigwtest
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+	"golang.org/x/net/nettest"
+)
+
+func TestSocketIsAConn(t *testing.T) {
+	nettest.TestConn(t, func() (a, b net.Conn, stop func(), _ error) {
+		a, b = socketPair(net.IPv4(192, 0, 2, 1))
+		return a, b, func() { a.Close(); b.Close() }, nil
+	})
+}
+
+// Both ends of a closing connection write a TLS alert that nobody reads. Without a buffer each
+// waits five seconds for the other, and a peer takes its last frames for unanswered.
+func TestPeerSeesTheEndOfAConnectionAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ok := func(context.Context, []byte) ([]byte, error) { return []byte(`{"statusCode":200}`), nil }
+		e := Start(t, Config{InMemory: true, MaxAge: time.Minute, Connect: ok, Disconnect: ok})
+		ws, _, err := websocket.Dial(t.Context(), e.URL()+"/"+Stage, &websocket.DialOptions{HTTPClient: e.Client()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ws.CloseNow()
+		began := time.Now()
+		_, _, err = ws.Read(t.Context())
+		if took := time.Since(began); websocket.CloseStatus(err) != websocket.StatusNormalClosure || took != time.Minute {
+			t.Errorf("the connection ended after %v with %v, want a normal closure after a minute", took, err)
+		}
+	})
+}
