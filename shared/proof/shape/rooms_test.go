@@ -21,6 +21,7 @@ const root = "../../.."
 // name.
 var floors = [][]string{
 	{"internal/textfile"},
+	{"internal/pemfile"},
 	{"shared/base", "shared/internal/dirmode", "shared/internal/gatewayerror", "shared/settings", "shared/client/stack"},
 	{"shared/table", "shared/queue"},
 	{"shared/push", "shared/gateway"},
