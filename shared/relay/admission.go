@@ -4,7 +4,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"blindpost/shared/base/rate"
 	"blindpost/shared/settings"
@@ -38,7 +40,32 @@ func (a Admission) ModeOf(dialect string) string {
 
 // names reports whether an id is one of those that may.
 func (a Admission) names(id string) bool {
-	return strings.Contains(","+a.Admitted+",", ","+id+",")
+	return a.Admitted != "" && admittedIDs.contains(a.Admitted, id)
+}
+
+var admittedIDs admittedIndex
+
+// admittedIndex looks ids up in a comma-separated list in constant time. Admission is a
+// comparable value that callers fill in themselves, so it cannot hold the set; the index
+// keeps the set of the list that it was last asked about.
+type admittedIndex struct{ last atomic.Pointer[admittedSet] }
+
+type admittedSet struct {
+	list string
+	ids  map[string]bool
+}
+
+func (x *admittedIndex) contains(list, id string) bool {
+	set := x.last.Load()
+	// Compared by identity: after a reload, == would read two equal lists at every lookup.
+	if set == nil || len(set.list) != len(list) || unsafe.StringData(set.list) != unsafe.StringData(list) {
+		set = &admittedSet{list, make(map[string]bool, strings.Count(list, ",")+1)}
+		for one := range strings.SplitSeq(list, ",") {
+			set.ids[one] = true
+		}
+		x.last.Store(set)
+	}
+	return set.ids[id]
 }
 
 const doorPartition = "door"
