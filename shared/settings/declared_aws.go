@@ -3,25 +3,25 @@ package settings
 // Settings of the CDK app.
 var (
 	StackName      = declare(places, shaped("stack name", `[A-Za-z][A-Za-z0-9-]{0,127}`), "stack-name", "Blindpost", "name of the stack; a second relay in a region needs another")
-	Edge           = declare(places, boolean, "edge", "false", "CloudFront in front: one host name, the paths of all dialects, the HTTP endpoints of Agentknock. Without it there is one dialect, that of default-path, at the address of the API")
+	Edge           = declare(places, boolean, "edge", "false", "add CloudFront: one host name with the paths of all protocols and Agentknock's HTTP endpoints. Without it the stack speaks only the protocol of default-path")
 	DefaultPath    = declare(places, path, "default-path", "/v1/ws", "path, and so the protocol, of clients that connect without one; the default is that of Skald", readBy(Connect|Stack))
-	Domain         = declare(places, domain, "domain", "", "your own host name: that of CloudFront with edge, else that of API Gateway, which takes no path behind it")
-	CertificateARN = declare(places, certificate, "certificate-arn", "", "its certificate in ACM: in us-east-1 with edge, else in the region of the stack. Without edge, and with a hosted zone, one is made")
-	HostedZoneID   = declare(places, shaped("id of a hosted zone", `Z[A-Z0-9]+`), "hosted-zone-id", "", "hosted zone of Route 53 that gets records for domain and binary-domain; without it, the outputs say what a CNAME has to name")
+	Domain         = declare(places, domain, "domain", "", "custom domain: of CloudFront with edge, else of API Gateway, which accepts no path")
+	CertificateARN = declare(places, certificate, "certificate-arn", "", "ACM certificate for domain: in us-east-1 with edge, else in the stack's region. Without edge, a stack with a hosted zone creates one")
+	HostedZoneID   = declare(places, shaped("id of a hosted zone", `Z[A-Z0-9]+`), "hosted-zone-id", "", "Route 53 hosted zone for the records of domain and binary-domain; without it, the outputs name the DNS targets")
 	HostedZoneName = declare(places, domain, "hosted-zone-name", "", "name of that zone")
-	Architecture   = declare(places, word("arm64", "x86_64"), "architecture", "arm64", "processor of the functions. arm64 costs a fifth less; sam local needs that of your machine")
-	SAM            = declare(places, boolean, "sam", "false", "declare the variables AWS_ENDPOINT_URL_* of the functions, empty, so that sam local can point them to stand-ins: it sets no variable that the template lacks")
+	Architecture   = declare(places, word("arm64", "x86_64"), "architecture", "arm64", "CPU architecture of the functions. arm64 costs a fifth less; sam local needs that of your machine")
+	SAM            = declare(places, boolean, "sam", "false", "declare empty AWS_ENDPOINT_URL_* variables, so that sam local can point the functions to emulators")
 
-	DeletionProtection  = declare(keeping, boolean, "deletion-protection", "true", "the table cannot be deleted, and stays when the stack goes. It is turned on when all else has been made")
+	DeletionProtection  = declare(keeping, boolean, "deletion-protection", "true", "protect the table from deletion and keep it when the stack is destroyed")
 	PointInTimeRecovery = declare(keeping, boolean, "point-in-time-recovery", "true", "the table can be restored to any second of the last 35 days")
 	TableInUse          = declare(keeping, shaped("name of a table", `[A-Za-z0-9_.-]{3,255}`), "table-name", "", "existing table to use instead of that of the stack, such as one restored from a backup")
-	LogRetention        = declare(keeping, word("1", "3", "5", "7", "14", "30", "60", "90", "120", "150", "180", "365"), "log-retention-days", "14", "how long logs are kept: the times that CloudWatch offers")
+	LogRetention        = declare(keeping, word("1", "3", "5", "7", "14", "30", "60", "90", "120", "150", "180", "365"), "log-retention-days", "14", "retention of CloudWatch logs")
 	AccessLog           = declare(keeping, boolean, "access-log", "true", "a line for each connect, frame and disconnect, without paths, queries and addresses")
-	APILoggingRole      = declare(keeping, boolean, "api-logging-role", "true", "set the role by which API Gateway writes logs. It is one for all APIs of a region: false where there is one already. It stays when the stack goes, not when its first deployment fails")
+	APILoggingRole      = declare(keeping, boolean, "api-logging-role", "true", "set API Gateway's CloudWatch role, which all APIs of a region share: false if the region has one. It outlives the stack, unless the first deployment fails")
 
 	ThrottleRate  = declare(loads, count, "throttle-rate", "500", "connects, frames and disconnects a second, for the whole relay; the HTTP endpoints take that many requests besides", within("1", "10000"))
-	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "how many of these may come at once", within("1", "5000"))
-	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "jobs get a queue of their own, at $0.26 a month, and functions/sweeper runs them; it pays from some 40 households. Otherwise they share the queue of frames. Alarms, the dashboard and pushes to native apps without SNS bring it anyway")
+	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "burst size of throttle-rate", within("1", "5000"))
+	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "give jobs their own queue, run by functions/sweeper. It costs $0.26 a month and pays from about 40 households. Alarms, the dashboard and native pushes without SNS imply it")
 	// Reserved and MaxConcurrency are by function; 0 if not set.
 	Reserved = map[string]Key[int64]{
 		"connect":    reserved("connect", "reserved concurrency of functions/connect, which is also its maximum; without it, the function shares that of the account. A new account has 10 in all, and can reserve none"),
@@ -30,23 +30,23 @@ var (
 		"sweeper":    reserved("sweeper", "reserved concurrency of functions/sweeper, which is also its maximum"),
 	}
 	MaxConcurrency = map[string]Key[int64]{
-		"message": declare(loads, count, "max-concurrency-message", "4", "how many calls of functions/message the queue of frames makes at a time, each with up to 10 frames. A new account runs 10 functions at a time in all: raise this with its quota", within("2", "1000")),
-		"sweeper": declare(loads, count, "max-concurrency-sweeper", "2", "how many calls of functions/sweeper the queue of jobs (see jobs-queue) makes at a time, each with up to 10 jobs", within("2", "1000")),
+		"message": declare(loads, count, "max-concurrency-message", "4", "concurrent invocations of functions/message, each with up to 10 frames. A new account allows 10 in all: raise this with its quota", within("2", "1000")),
+		"sweeper": declare(loads, count, "max-concurrency-sweeper", "2", "concurrent invocations of functions/sweeper from the jobs queue, each with up to 10 jobs", within("2", "1000")),
 	}
 
-	SNSIOS     = declare(pushes, platform("APNS|APNS_SANDBOX", "APNS"), "sns-ios-arn", "", "platform application for APNs. CloudFormation cannot make one: it is made by hand, once. Without it and without push-apns-key-arn, no iPhone is woken", readBy(Message|Sweeper|Stack))
-	SNSAndroid = declare(pushes, platform("GCM", "GCM"), "sns-android-arn", "", "platform application for FCM", readBy(Message|Sweeper|Stack))
+	SNSIOS     = declare(pushes, platform("APNS|APNS_SANDBOX", "APNS"), "sns-ios-arn", "", "SNS platform application for APNs, which you create outside the stack", readBy(Message|Sweeper|Stack))
+	SNSAndroid = declare(pushes, platform("GCM", "GCM"), "sns-android-arn", "", "SNS platform application for FCM", readBy(Message|Sweeper|Stack))
 
 	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 10 metrics, at $1.00 a month where these are not the 10 that are free in an account; all: 13 on 15, with edge 14 on 16. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
 	Dashboard     = declare(alarms, boolean, "dashboard", "false", "make a dashboard, at $3.00 a month where it is not one of the 3 that are free in an account")
-	AlarmEmail    = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "alarm-email", "", "address to which alarms are sent. AWS first sends it a mail to confirm")
+	AlarmEmail    = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "alarm-email", "", "address that alarms are sent to; AWS first sends a confirmation mail")
 	AlarmTopicARN = declare(alarms, shaped("ARN of a topic", `arn:[a-z-]+:sns:[a-z0-9-]+:\d{12}:[A-Za-z0-9_-]+`), "alarm-topic-arn", "", "existing topic to which alarms are sent, instead of alarm-email. Its policy must allow cloudwatch.amazonaws.com to publish")
 
-	Fronts        = declare(binaryFront, fronts, "fronts", "", "callback addresses of binary fronts that run elsewhere: the functions call these too, and no other address but API Gateway", readBy(Handlers|Stack))
-	BinaryFront   = declare(binaryFront, boolean, "binary-front", "false", "one small machine (arm64) that carries binary frames and large messages, with TLS by Let's Encrypt. It costs about $8 a month, used or not")
-	BinaryDomain  = declare(binaryFront, domain, "binary-domain", "", "its host name, another one than domain: clients may connect to it, and the functions reach it there")
-	BinaryPaths   = declare(binaryFront, word("aelos", "all"), "binary-paths", "aelos", "what CloudFront sends there: the paths of Aelos, or all upgrades")
-	BinaryMachine = declare(binaryFront, word("t4g.nano", "t4g.micro", "t4g.small", "t4g.medium", "t4g.large"), "binary-machine", "t4g.nano", "what kind of machine: with 0.5, 1, 2, 4 or 8 GB of memory")
+	Fronts        = declare(binaryFront, fronts, "fronts", "", "callback URLs of binary fronts outside the stack; the functions call only listed fronts and API Gateway", readBy(Handlers|Stack))
+	BinaryFront   = declare(binaryFront, boolean, "binary-front", "false", "add one small EC2 instance for binary frames and large messages, with a certificate from Let's Encrypt. It costs about $8 a month, used or not")
+	BinaryDomain  = declare(binaryFront, domain, "binary-domain", "", "host name of the binary front, for clients and functions; it must differ from domain")
+	BinaryPaths   = declare(binaryFront, word("aelos", "all"), "binary-paths", "aelos", "which upgrades CloudFront routes to the binary front: those of Aelos, or all")
+	BinaryMachine = declare(binaryFront, word("t4g.nano", "t4g.micro", "t4g.small", "t4g.medium", "t4g.large"), "binary-machine", "t4g.nano", "instance type, with 0.5, 1, 2, 4 or 8 GB of memory")
 )
 
 // Settings of the functions whose values the stack knows.

@@ -15,22 +15,22 @@ const pageFile = "../../docs/settings.md"
 
 var write = flag.Bool("write", false, "write docs/settings.md instead of looking whether it is stale")
 
-const pageHead = `# Settings
+var pageHead = strings.ReplaceAll(`# Settings
 
-Every setting of the relay, of its functions and of its stack. Written by ` + "`make settings`" + ` from the declarations in
-` + "`shared/settings`" + `: change them there.
+Every setting of the binary, the Lambda functions and the AWS stack. ´make settings´ generates this page from the
+declarations in ´shared/settings´.
 
-A setting has one name: ` + "`mailbox-cap`" + ` is the flag ` + "`--mailbox-cap`" + ` of ` + "`blindpost serve`" + `, the variable
-` + "`BLINDPOST_MAILBOX_CAP`" + `, the line ` + "`mailbox-cap: 200`" + ` of a settings file (` + "`--config`" + `, YAML), and for the stack
-` + "`-c blindpost:mailbox-cap=200`" + ` (or a key in ` + "`cdk.json`" + ` under ` + "`context`" + `). The flag wins over the variable, the variable
-over the file. A variable that is set to nothing counts as not set, and so does a key of the context. Times are written
-` + "`30s`, `168h` or `7d`, sizes `65536` or `64KiB`" + `. No setting is a secret: those are in files or in Secrets Manager.
+A setting has one name. ´mailbox-cap´ is the flag ´--mailbox-cap´ of ´blindpost serve´, the variable
+´BLINDPOST_MAILBOX_CAP´, the line ´mailbox-cap: 200´ of a YAML file (´--config´), and the CDK context key
+´-c blindpost:mailbox-cap=200´. A flag wins over a variable, and a variable over the file. An empty variable or context
+key counts as unset. Durations are written ´30s´, ´168h´ or ´7d´, and sizes ´65536´ or ´64KiB´. Secrets are never
+settings: they are in files or in Secrets Manager.
 
-**read by**: *binary* is ` + "`blindpost serve`" + `, *stack* the CDK app, *functions* (or single ones) the Lambda functions, which
-the stack tells what was chosen. **reload**: SIGHUP changes it in a running binary; without it a change needs a restart.
+**read by**: *binary* is ´blindpost serve´, *stack* the CDK app, and the others are the Lambda functions, which get
+their values from the stack. **reload**: SIGHUP applies a change; other settings need a restart.
 
-A settings file is one YAML document; anchors, aliases and ` + "`<<:`" + ` are read. A default can always be written out.
-`
+A settings file is one YAML document, and may use anchors, aliases and ´<<:´.
+`, "´", "`")
 
 func page() []byte {
 	var b bytes.Buffer

@@ -61,6 +61,7 @@ type Setting struct {
 	Secret              bool // it says where a secret is, and may by mistake be the secret: no error quotes it
 	List                bool // it can be given several times
 	Switch              bool // the flag alone is true
+	More                bool // only in `serve --help-all`
 	Aliases             []Alias
 
 	read func(text string) (value any, ok bool)
@@ -87,7 +88,7 @@ func (s *Setting) Names(readers Readers) []string {
 // Group is what stands together in the help and in docs/settings.md.
 type Group struct {
 	Title  string
-	More   bool // only in `serve --help-all`
+	More   bool // the default of its settings' More
 	reader Readers
 	reload bool
 }
@@ -129,10 +130,14 @@ func once(s *Setting)   { s.Reload = false }
 
 func reloaded(s *Setting) { s.Reload = true }
 
+// common and rare put a setting into `serve --help` or leave it out, whatever its group does.
+func common(s *Setting) { s.More = false }
+func rare(s *Setting)   { s.More = true }
+
 // declare makes a setting. Without a default its value is zero until it is set.
 func declare[T any](g *Group, k kind[T], name, def, help string, options ...option) Key[T] {
 	s := &Setting{
-		Name: name, Default: def, Help: help, Unit: k.unit, Want: k.want, Group: g, Readers: g.reader, Reload: g.reload, List: k.list,
+		Name: name, Default: def, Help: help, Unit: k.unit, Want: k.want, Group: g, Readers: g.reader, Reload: g.reload, More: g.More, List: k.list,
 		read: func(text string) (any, bool) { return k.read(text) },
 	}
 	var value any = *new(T)

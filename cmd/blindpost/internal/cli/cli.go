@@ -71,7 +71,7 @@ func (t Table) names() (names []string) {
 }
 
 func (t Table) usage(w io.Writer) {
-	fmt.Fprint(w, "Blindpost, a relay that cannot read what it carries.\n\nUsage: blindpost COMMAND [flags]\n\nCommands:\n")
+	fmt.Fprint(w, "Blindpost, an end-to-end encrypted relay between computers and their phones.\n\nUsage: blindpost COMMAND [flags]\n\nCommands:\n")
 	for _, c := range t {
 		fmt.Fprintf(w, "  %-11s %s\n", c.Name, c.Summary)
 	}

@@ -20,14 +20,14 @@ func Manual(table func() Table) RunFunc {
 func (t Table) manual(w io.Writer) {
 	fmt.Fprintf(w, `.TH BLINDPOST 1 "" "Blindpost %s" "User Commands"
 .SH NAME
-blindpost \- a relay that cannot read what it carries
+blindpost \- an end\-to\-end encrypted relay between computers and their phones
 .SH SYNOPSIS
 .B blindpost
 .I COMMAND
 [\fIflags\fR]
 .SH DESCRIPTION
-A computer behind a router and the phones that are paired with it dial out to the relay. It checks who they are and passes
-encrypted messages between them, keeps what a sleeping phone must not miss, and forgets the rest.
+A computer behind NAT and its paired phones each dial out to the relay. It authenticates them, routes ciphertext,
+stores messages for a sleeping phone, and wakes the phone with a push.
 .SH COMMANDS
 `, roff(BuildInfo().Version))
 	for _, c := range t {
@@ -45,8 +45,8 @@ settings of the service; \fBblindpost settings\fR prints one with all defaults
 .I /var/lib/blindpost
 database and certificates of the service
 .SH SIGNALS
-SIGHUP reads the settings and the files that they name again. SIGTERM and SIGINT close the connections over a few seconds,
-and end.
+SIGHUP reloads the settings and the files that they name. SIGTERM and SIGINT close the connections over a few seconds
+and stop the relay.
 `)
 }
 

@@ -18,17 +18,17 @@ func helpSettings(out io.Writer, everything bool) {
 		"(log-level: debug). The flag wins over the variable, the variable over the file.\n", settings.LogLevel.Variable())
 	var group *settings.Group
 	for _, s := range settings.All(settings.Binary) {
-		if s.Group.More && !everything {
+		if s.More && !everything {
 			continue
 		}
 		if s.Group != group {
 			group = s.Group
-			fmt.Fprintf(out, "\n%s%s\n", group.Title, map[bool]string{true: " (SIGHUP reads them again)"}[s.Reload])
+			fmt.Fprintf(out, "\n%s%s\n", group.Title, map[bool]string{true: " (reloaded on SIGHUP)"}[s.Reload])
 		}
 		helpSetting(out, s)
 	}
 	if !everything {
-		fmt.Fprintln(out, "\n--help-all lists the rest: the transport, Agentknock, the limits of Aelos, the front of the AWS\nfunctions. docs/settings.md has every setting of relay, functions and stack.")
+		fmt.Fprintln(out, "\n--help-all lists the rest: push providers, other CAs, more limits, Agentknock and the binary front.\ndocs/settings.md also has the settings of the AWS stack.")
 	}
 }
 

@@ -21,7 +21,7 @@ func TestHelp(t *testing.T) {
 		}
 		helps[args[0] == "--help-all"] = out.String()
 		for _, line := range strings.Split(out.String(), "\n") {
-			if len(line) > 100 && !strings.HasPrefix(line, "Front of") {
+			if len(line) > 100 {
 				t.Errorf("%d columns: %s", len(line), line)
 			}
 		}
@@ -31,7 +31,7 @@ func TestHelp(t *testing.T) {
 	}
 	for _, s := range settings.All(settings.Binary) {
 		name := regexp.MustCompile(`(?m)^  --` + s.Name + `( |$)`)
-		if !name.MatchString(helps[true]) || name.MatchString(helps[false]) == s.Group.More {
+		if !name.MatchString(helps[true]) || name.MatchString(helps[false]) == s.More {
 			t.Errorf("%s is in the wrong help", s.Name)
 		}
 	}
@@ -41,6 +41,11 @@ func TestHelp(t *testing.T) {
 	} {
 		if !strings.Contains(helps[true], want) {
 			t.Errorf("help lacks %q", want)
+		}
+	}
+	for _, name := range []string{"try", "quota", "push-gateway", "acme-email"} {
+		if !strings.Contains(helps[false], "\n  --"+name+" ") {
+			t.Errorf("the short help lacks --%s", name)
 		}
 	}
 	if t.Failed() {

@@ -20,7 +20,7 @@ func RunPrint(_ context.Context, e cli.Env, args []string) int {
 		fmt.Fprint(out, "Usage: blindpost settings > blindpost.yaml\n\nPrints a settings file for `blindpost serve --config`. Every setting stands there with its default,\nas a comment.\n")
 		return status
 	}
-	fmt.Fprint(e.Stdout, "# Settings of Blindpost, for `blindpost serve --config THIS-FILE`. Each line without its # is a setting;\n# a value is what is so anyway, a word in capitals says what a value would be.\n")
+	fmt.Fprint(e.Stdout, "# Settings of Blindpost, for `blindpost serve --config THIS-FILE`. Remove the # of a line to set it.\n# The value shown is the default, or a placeholder in capitals.\n")
 	var group *settings.Group
 	for _, s := range settings.All(settings.Binary) {
 		if s == settings.Config.It() {
@@ -28,7 +28,7 @@ func RunPrint(_ context.Context, e cli.Env, args []string) int {
 		}
 		if s.Group != group {
 			group = s.Group
-			fmt.Fprintf(e.Stdout, "\n## %s%s\n", group.Title, map[bool]string{true: " (SIGHUP reads them again)"}[s.Reload])
+			fmt.Fprintf(e.Stdout, "\n## %s%s\n", group.Title, map[bool]string{true: " (reloaded on SIGHUP)"}[s.Reload])
 		}
 		fmt.Fprintf(e.Stdout, "\n# %s\n#%s: %s\n", s.Help, s.Name, example(s))
 	}
