@@ -115,46 +115,39 @@ func (t *Table) replace(small *database, aside string) error {
 	if t.copies.Load() > 0 {
 		return errors.Join(errCopying, small.Close())
 	}
-	if err := os.Rename(aside, t.path); err != nil {
-		return errors.Join(err, small.Close())
+	db, err := t.names.replace(t.db, small, aside, t.path)
+	if db == nil { // t.db is closed, and answers every read so
+		t.broken = true
+		close(t.failed)
+		return err
 	}
-	syncDirectory(t.path)
-	old := t.db
-	t.db = small
-	_ = old.Close() // there is nothing in it that is not in the other
-	return nil
+	t.db = db
+	return err
 }
 
 // Verify reads all of a file that no process uses: its pages, and each item. It returns how many
 // items there are.
 func Verify(path string) (items int, _ error) {
-	if err := checkWhole(path); err != nil {
+	db, err := openChecked(path, defaultLockTimeout)
+	if err != nil {
 		return 0, fmt.Errorf("%s cannot be used: %w", path, err)
 	}
-	db, err := bbolt.Open(path, fileMode, &bbolt.Options{ReadOnly: true, Timeout: defaultLockTimeout, PreLoadFreelist: true})
-	if err != nil {
-		return 0, fmt.Errorf("%s cannot be opened: %w", path, err)
-	}
 	err = db.View(func(tx *bbolt.Tx) error {
-		for err := range tx.Check() {
-			return err
-		}
-		stored := tx.Bucket(bucketItems)
 		if n, err := formatOf(tx); err != nil {
 			return err
-		} else if n == 0 || stored == nil {
+		} else if n == 0 {
 			return errForeign
 		}
-		return stored.ForEach(func(k, v []byte) error {
+		return tx.Bucket(bucketItems).ForEach(func(_, v []byte) error {
 			items++
-			_, err := table.DecodeItem(table.Key{Partition: "p", Sort: "s"}, v)
-			return err
+			if _, err := table.DecodeItem(table.Key{Partition: "p", Sort: "s"}, v); err != nil {
+				return damaged(err)
+			}
+			return nil
 		})
 	})
-	if errors.Is(err, errNewer) {
+	if err != nil {
 		err = fmt.Errorf("%s cannot be used: %w", path, err)
-	} else if err != nil {
-		err = fmt.Errorf("%s is damaged: %w", path, err)
 	}
 	return items, errors.Join(err, db.Close())
 }

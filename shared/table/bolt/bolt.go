@@ -15,7 +15,7 @@
 //   - A context that ends before its operation's batch begins withdraws the operation.
 //     After that the call waits for the answer, which is then definite.
 //   - A second process that opens the file gets an error that says so, and so does whoever
-//     opens a file that was cut off.
+//     opens a file that was cut off or has damaged pages.
 //   - A file of an older format is upgraded after a copy is kept. A newer one is refused.
 //   - A file that is mostly empty is written again when it is opened.
 //   - The file never grows above Options.MaxBytes: a write that would need more is
@@ -86,6 +86,7 @@ var (
 type Table struct {
 	// Set once.
 	path  string // of the file itself, not of a link to it
+	names renamer
 	now   func() time.Time
 	cache *cache        // nil: none
 	wake  chan struct{} // 1 deep: the queue has something, or closed changed
@@ -123,7 +124,9 @@ type Table struct {
 }
 
 // Open opens the file, or creates it, readable by its owner only.
-func Open(path string, o Options) (*Table, error) {
+func Open(path string, o Options) (*Table, error) { return openFile(path, o, systemRenamer) }
+
+func openFile(path string, o Options, names renamer) (*Table, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -134,7 +137,7 @@ func Open(path string, o Options) (*Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)
 	}
-	if err := checkWhole(path); err != nil {
+	if err := checkWhole(path, o.LockTimeout); err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)
 	}
 	options := bbolt.Options{
@@ -152,7 +155,7 @@ func Open(path string, o Options) (*Table, error) {
 	}
 	db, err := openDatabase(path, options)
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("failed to open %s: another process is using it: end that one first, or choose another folder", path)
+		err = errInUse
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)
@@ -160,17 +163,17 @@ func Open(path string, o Options) (*Table, error) {
 	if err := db.isAt(path); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to open %s: %w", path, err), db.Close())
 	}
-	if err := prepareFile(db.DB, path, o.Log); err != nil {
+	if err := prepareFile(db.DB, path, names, o.Log); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to open %s: %w", path, err), db.Close())
 	}
 	syncDirectory(path)
-	if small := shrunk(db, path); small != db {
-		_ = db.Close() // there is nothing in it that is not in the other
-		db = small
+	if db, err = shrunk(db, path, names); err != nil {
+		return nil, fmt.Errorf("failed to open %s: %w", path, err)
 	}
 	t := &Table{
 		room:    room{max: o.MaxBytes, account: o.Account, deltas: make(map[string]int64)},
 		path:    path,
+		names:   names,
 		now:     o.Now,
 		decoded: o.Decoded,
 		db:      db,

@@ -17,7 +17,8 @@ import (
 // new state page, which refers to the same data pages.
 
 // ErrBroken is the answer of every write after a commit that could neither be confirmed
-// nor be rolled back. Only opening the file again shows which state it has.
+// nor be rolled back, or after a compaction that could not open the file again. Only
+// opening the file again shows which state it has.
 var ErrBroken = errors.New("the disk did not confirm a commit and has not accepted a write since")
 
 const (

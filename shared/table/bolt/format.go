@@ -20,13 +20,16 @@ const format = 2
 
 var (
 	errNewer   = errors.New("a newer version of Blindpost has written it")
-	errForeign = errors.New("it is no database of ours")
+	errForeign = errors.New("it is damaged, or no database of ours: " + advice)
 )
 
 // formatOf returns the format of a file that this version can read; 0 for a new file.
 func formatOf(tx *bbolt.Tx) (byte, error) {
 	meta := tx.Bucket(bucketMeta)
 	if meta == nil {
+		if name, _ := tx.Cursor().First(); name != nil {
+			return 0, errForeign
+		}
 		return 0, nil
 	}
 	switch v := meta.Get(keyFormat); {
@@ -34,6 +37,8 @@ func formatOf(tx *bbolt.Tx) (byte, error) {
 		return 0, errForeign
 	case v[0] > format:
 		return 0, fmt.Errorf("%w (format %d, and this one reads up to %d), so run that version, or put back the copy that it has kept beside the database", errNewer, v[0], format)
+	case tx.Bucket(bucketItems) == nil || tx.Bucket(bucketExpiry) == nil:
+		return 0, errForeign // with a damaged name, an empty bucket would take the place of the items
 	default:
 		return v[0], nil
 	}
@@ -41,14 +46,14 @@ func formatOf(tx *bbolt.Tx) (byte, error) {
 
 // prepareFile makes the buckets of a new file, refuses a newer file, and upgrades an older one. It
 // writes nothing to an older file before a copy of it is on the disk.
-func prepareFile(db *bbolt.DB, path string, log *slog.Logger) error {
+func prepareFile(db *bbolt.DB, path string, names renamer, log *slog.Logger) error {
 	err := db.View(func(tx *bbolt.Tx) error {
 		old, err := formatOf(tx)
 		if err != nil || old == 0 || old == format {
 			return err
 		}
 		kept := fmt.Sprint(path, ".format-", old)
-		if err := keepCopy(tx, kept); err != nil {
+		if err := keepCopy(tx, kept, names); err != nil {
 			return fmt.Errorf("it has an older format and stays as it is, because a copy of it cannot be kept: %w", err)
 		}
 		if log != nil {
@@ -70,7 +75,7 @@ func prepareFile(db *bbolt.DB, path string, log *slog.Logger) error {
 }
 
 // keepCopy gives the copy its name only when it is whole. It replaces that of an earlier upgrade.
-func keepCopy(tx *bbolt.Tx, kept string) error {
+func keepCopy(tx *bbolt.Tx, kept string, names renamer) error {
 	aside := kept + ".new"
 	_ = os.Remove(aside) // of an earlier try that was cut off
 	f, err := os.OpenFile(aside, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
@@ -79,7 +84,7 @@ func keepCopy(tx *bbolt.Tx, kept string) error {
 	}
 	_, err = tx.WriteTo(f)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(aside, kept)
+		err = names.rename(aside, kept)
 	}
 	if err != nil {
 		_ = os.Remove(aside)

@@ -76,7 +76,7 @@ func (t *Table) lookup(k table.Key, key []byte) (table.Item, error) {
 	if stored == nil {
 		return table.Item{}, t.end(tx, table.ErrNotFound)
 	}
-	it, err := table.DecodeItem(k, stored)
+	it, err := decodeStored(k, stored)
 	if err == nil {
 		t.cache.insert(key, stored, missed)
 	}
@@ -129,7 +129,7 @@ func (t *Table) readPage(cursor *bbolt.Cursor, q table.Query) (table.Page, error
 		if table.Expired(stored, now) {
 			continue
 		}
-		it, err := table.DecodeItem(table.Key{Partition: q.Partition, Sort: sort}, stored)
+		it, err := decodeStored(table.Key{Partition: q.Partition, Sort: sort}, stored)
 		if err != nil {
 			return table.Page{}, err
 		}

@@ -3,6 +3,7 @@ package bolt
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"time"
 
 	"blindpost/shared/table"
@@ -70,6 +71,15 @@ func itemOf(key, stored []byte, now time.Time) (table.Item, bool, error) {
 	if !ok || table.Expired(stored, now) {
 		return table.Item{}, false, nil
 	}
-	it, err := table.DecodeItem(table.Key{Partition: string(partition), Sort: string(sort)}, stored)
+	it, err := decodeStored(table.Key{Partition: string(partition), Sort: string(sort)}, stored)
 	return it, err == nil, err
+}
+
+// decodeStored decodes an item of the file. Open checks pages, not the items in them.
+func decodeStored(k table.Key, stored []byte) (table.Item, error) {
+	it, err := table.DecodeItem(k, stored)
+	if err != nil {
+		return it, fmt.Errorf("failed to read the database: %w", damaged(err))
+	}
+	return it, nil
 }

@@ -22,24 +22,19 @@ const (
 // shrunk is the database in a file of its own size, if that is worth the work, and else db. The
 // new file takes the place of the old one in one step, when all of it is on the disk: a crash at
 // any point leaves one of the two. If it cannot be written (the disk may be full), db stays.
-// Otherwise the caller closes db.
-func shrunk(db *database, path string) *database {
+// After an error no database is open.
+func shrunk(db *database, path string, names renamer) (*database, error) {
 	aside := path + ".new"
 	_ = os.Remove(aside) // of an earlier try that was cut off
-	info, err := os.Stat(path)
-	if err != nil || info.Size() < worthShrinking || content(db.DB)*sparse > info.Size() {
-		return db
-	}
-	small, err := writeCompacted(db, aside)
-	if err == nil {
-		if err = os.Rename(aside, path); err == nil {
-			syncDirectory(path)
-			return small
+	if info, err := os.Stat(path); err == nil && info.Size() >= worthShrinking && content(db.DB)*sparse <= info.Size() {
+		defer func() { _ = os.Remove(aside) }() // where it is still there
+		if small, err := writeCompacted(db, aside); err == nil {
+			if db, err = names.replace(db, small, aside, path); db == nil {
+				return nil, err
+			}
 		}
-		_ = small.Close()
 	}
-	_ = os.Remove(aside)
-	return db
+	return db, nil
 }
 
 // content is how many bytes the pages take that hold something.

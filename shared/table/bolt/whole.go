@@ -1,120 +1,153 @@
 package bolt
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
+	"math"
 	"os"
-	"runtime/debug"
 	"time"
 
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // advice is what helps against a file that is damaged.
 const advice = "put a backup in its place, or move it away to begin with an empty database (agents come back by themselves, phones have to pair again)"
 
-// checkWhole finds a file that is cut off or has holes, after a full disk or an interrupted copy.
-// bbolt reads it through a memory map, where a missing page ends the process without a word that
-// helps. A file that is missing or empty is fine: it is about to be made.
-func checkWhole(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil // bbolt says what is wrong, if anything is
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil || info.Size() == 0 {
-		return nil
-	}
-	need, err := neededSize(f)
-	switch {
-	case err != nil:
-		return fmt.Errorf("it is damaged at its beginning, or no database of ours: %s", advice)
-	case info.Size() < need:
-		return fmt.Errorf("it is cut off: it has %d bytes and should have %d. Was the disk full, or a copy interrupted? If so, %s", info.Size(), need, advice)
-	}
-	readAhead(f, need)
-	if !pagesAreSound(path) {
-		return fmt.Errorf("some of its pages are damaged. Was a copy interrupted, or is the disk failing? If so, %s", advice)
-	}
-	return nil
+var (
+	errInUse  = errors.New("another process is using it: end that one first, or choose another folder")
+	errNoMeta = errors.New("it is damaged at its beginning, or no database of ours: " + advice)
+)
+
+// damaged is the error for a file of which a part is wrong.
+func damaged(cause error) error {
+	return fmt.Errorf("some of its pages are damaged (%w). Was a copy interrupted, or is the disk failing? If so, %s", cause, advice)
 }
 
-// pagesAreSound walks over all keys. bbolt does so too when it opens a file for writing, but in a
-// goroutine of its own, where a damaged page ends the process.
-func pagesAreSound(path string) (sound bool) {
-	db, err := bbolt.Open(path, fileMode, &bbolt.Options{ReadOnly: true, Timeout: time.Nanosecond})
-	if err != nil {
-		return true // another process has it, or the next Open says what is wrong
+// checkWhole finds a file that is cut off or damaged. bbolt reads it through a memory map, where
+// that ends the process without a word that helps. A file that is missing or empty is fine: it is
+// about to be made.
+func checkWhole(path string, lockTimeout time.Duration) error {
+	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
+		return nil // bbolt says what is wrong, if anything is
 	}
-	defer func() { _ = db.Close() }()
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() { _ = recover() }() // sound stays false; the value may quote keys
-	return db.View(func(tx *bbolt.Tx) error {
-		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-			var last []byte
-			return b.ForEach(func(k, _ []byte) error {
-				if bytes.Compare(last, k) >= 0 {
-					return errors.New("keys are out of order")
-				}
-				last = k
-				return nil
-			})
-		})
-	}) == nil
+	db, err := openChecked(path, lockTimeout)
+	if err != nil {
+		return err
+	}
+	return db.Close()
+}
+
+// openChecked opens a file for reading, and checks all its pages. Opened in this way, bbolt reads
+// only the two state pages, and its lock keeps writers away during the check.
+func openChecked(path string, lockTimeout time.Duration) (*database, error) {
+	db, err := openDatabase(path, bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		return nil, errInUse
+	}
+	if err != nil {
+		// bbolt's errors for a short or foreign file do not say what to do.
+		if f, errOpen := os.Open(path); errOpen == nil {
+			defer f.Close()
+			if _, errLength := checkLength(f); errLength != nil {
+				return nil, errLength
+			}
+		}
+		return nil, err
+	}
+	if err := db.isAt(path); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	m, err := checkLength(db.file)
+	if err == nil {
+		readAhead(db.file, m.size())
+		err = checkPages(db.file, m)
+	}
+	if _, ok := errors.AsType[*pageError](err); ok {
+		err = damaged(err)
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
+}
+
+// checkLength returns the state of a file, if the file is as long as that says.
+func checkLength(f *os.File) (meta, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return meta{}, err
+	}
+	m, err := currentMeta(f)
+	if err == nil && info.Size() < m.size() {
+		err = fmt.Errorf("it is cut off: it has %d bytes and should have %d. Was the disk full, or a copy interrupted? If so, %s", info.Size(), m.size(), advice)
+	}
+	return m, err
 }
 
 // The layout of the first two pages of bbolt, each of which describes a state of the file. Numbers
 // are in the order of the machine.
 const (
-	pageHeader   = 16
 	metaLength   = 64
 	metaChecksum = metaLength - 8
 	metaMagic    = 0xED0CDAED
-	// defaultPage is the size of a page on most machines, where the second state is looked for
-	// if the first one does not say.
-	defaultPage = 4096
+	metaVersion  = 2
+
+	smallestPage, largestPage = 1 << 10, 64 << 10
 )
-
-var errNoMeta = errors.New("no page describes the file")
-
-// neededSize is how long a file is at least, by the newer of its two states.
-func neededSize(f io.ReaderAt) (int64, error) {
-	first, page, ok := readMeta(f, 0)
-	if !ok {
-		page = defaultPage
-	}
-	second, size, also := readMeta(f, page)
-	switch {
-	case !ok && !also:
-		return 0, errNoMeta
-	case !ok || also && second.tx > first.tx:
-		return second.pages * size, nil
-	}
-	return first.pages * page, nil
-}
 
 // meta is what counts of a state.
 type meta struct {
-	pages int64 // above the highest that is in use
-	tx    uint64
+	pageSize uint64
+	pages    uint64 // above the highest that is in use
+	root     uint64
+	freeList uint64
+	tx       uint64
 }
 
-func readMeta(f io.ReaderAt, at int64) (m meta, page int64, ok bool) {
-	b := make([]byte, metaLength)
-	if _, err := f.ReadAt(b, at+pageHeader); err != nil {
-		return m, 0, false
+// size is how long the file is at least.
+func (m meta) size() int64 { return int64(m.pages * m.pageSize) }
+
+func (m meta) plausible() bool {
+	return m.pageSize >= smallestPage && m.pageSize <= largestPage && m.pageSize&(m.pageSize-1) == 0 &&
+		m.pages <= math.MaxInt64/m.pageSize
+}
+
+// currentMeta returns the state that bbolt will use: the newer of those with a right checksum.
+func currentMeta(f io.ReaderAt) (meta, error) {
+	m, ok := readMeta(f, 0)
+	pageSize := m.pageSize
+	// Without the first state the size of a page is not known, so the second is searched for.
+	for at := uint64(smallestPage); !ok && at <= largestPage; at *= 2 {
+		m, ok = readMeta(f, at)
+		pageSize = at
 	}
-	order := binary.NativeEndian
+	if second, also := readMeta(f, pageSize); also && second.tx > m.tx {
+		m = second
+	}
+	if !ok || m.pageSize != pageSize || !m.plausible() {
+		return meta{}, errNoMeta
+	}
+	return m, nil
+}
+
+func readMeta(f io.ReaderAt, at uint64) (m meta, ok bool) {
+	b := make([]byte, metaLength)
+	if _, err := f.ReadAt(b, int64(at)+pageHeader); err != nil {
+		return m, false
+	}
 	sum := fnv.New64a()
 	sum.Write(b[:metaChecksum])
-	if order.Uint32(b) != metaMagic || sum.Sum64() != order.Uint64(b[metaChecksum:]) {
-		return m, 0, false
+	if order.Uint32(b) != metaMagic || order.Uint32(b[4:]) != metaVersion || sum.Sum64() != order.Uint64(b[metaChecksum:]) {
+		return m, false
 	}
-	page = int64(order.Uint32(b[8:]))
-	return meta{pages: int64(order.Uint64(b[40:])), tx: order.Uint64(b[48:])}, page, page >= 512 && page <= 64<<10
+	return meta{
+		pageSize: uint64(order.Uint32(b[8:])),
+		root:     order.Uint64(b[16:]),
+		freeList: order.Uint64(b[32:]),
+		pages:    order.Uint64(b[40:]),
+		tx:       order.Uint64(b[48:]),
+	}, true
 }

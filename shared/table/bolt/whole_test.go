@@ -15,6 +15,9 @@ import (
 
 const cutEnv = "BLINDPOST_TEST_CUT_FILE"
 
+// testPage is the size of a page in a file that Open makes.
+var testPage = int64(os.Getpagesize())
+
 // A file that was cut anywhere is an error with a sentence, in a process that lives. What bbolt
 // does with such a file ends the process, so it is opened in a child.
 func TestFileThatWasCut(t *testing.T) {
@@ -46,11 +49,11 @@ func TestFileThatWasCut(t *testing.T) {
 	}
 	// One damaged state is what a crash may leave.
 	copy(whole[pageHeader+20:], "damaged")
-	if _, err := neededSize(strings.NewReader(string(whole))); err != nil {
+	if _, err := currentMeta(strings.NewReader(string(whole))); err != nil {
 		t.Errorf("with one state: %v", err)
 	}
-	copy(whole[defaultPage+pageHeader+20:], "damaged")
-	if _, err := neededSize(strings.NewReader(string(whole))); !errors.Is(err, errNoMeta) {
+	copy(whole[testPage+pageHeader+20:], "damaged")
+	if _, err := currentMeta(strings.NewReader(string(whole))); !errors.Is(err, errNoMeta) {
 		t.Errorf("with none: %v", err)
 	}
 }
@@ -59,7 +62,7 @@ func TestFileThatWasCut(t *testing.T) {
 func TestFileWithHoles(t *testing.T) {
 	whole, need := fileOfItems(t)
 	for _, filler := range []byte{0, 0xa5} {
-		for _, from := range []int64{2 * defaultPage, need / 3, need / 2} {
+		for _, from := range []int64{2 * testPage, need / 3, need / 2} {
 			path := filepath.Join(t.TempDir(), "holes.db")
 			damaged := append(whole[:from:from], bytes.Repeat([]byte{filler}, len(whole)-int(from))...)
 			if err := os.WriteFile(path, damaged, 0o600); err != nil {
@@ -96,7 +99,8 @@ func fileOfItems(t *testing.T) ([]byte, int64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	need, err := neededSize(strings.NewReader(string(whole)))
+	m, err := currentMeta(bytes.NewReader(whole))
+	need := m.size()
 	if err != nil || need > int64(len(whole)) || need < 300*4000 {
 		t.Fatalf("the file of %d bytes needs %d, %v", len(whole), need, err)
 	}
