@@ -61,6 +61,9 @@ func provisioned(c *x509.Certificate) {
 	extend(attesttest.Provisioning, false, []byte{0xa1, 1, 1, 24, 10})(c)
 }
 
+// endEntity gives a certificate CA:false and no certSign, as some makers do for the factory key.
+func endEntity(c *x509.Certificate) { c.IsCA, c.KeyUsage = false, x509.KeyUsageDigitalSignature }
+
 func TestVerify(t *testing.T) {
 	maker := attesttest.NewMaker(t, now)
 	roots := rootsOf(t, attesttest.NewMaker(t, now), maker)
@@ -133,9 +136,17 @@ func TestVerify(t *testing.T) {
 			}
 		}}, nil},
 
-		{"no CA", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { c.IsCA = false })}, attest.ErrIssuer},
+		{"factory key in an end-entity certificate", attesttest.Chain{Change: only(1, endEntity)}, nil},
+		{"factory key in an end-entity certificate, not yet", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { endEntity(c); future(c) })}, attest.ErrDate},
+		{"end-entity certificate of an attested key", attesttest.Chain{Change: only(1, func(c *x509.Certificate) {
+			endEntity(c)
+			extend(attesttest.Description, false, good.Encode(t))(c)
+		})}, attest.ErrOtherKey},
+		{"fetched, no CA", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { provisioned(c); c.IsCA = false })}, attest.ErrIssuer},
+		{"fetched, for signatures only", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { provisioned(c); c.KeyUsage = x509.KeyUsageDigitalSignature })}, attest.ErrIssuer},
+		{"no CA above the factory key", attesttest.Chain{Change: only(2, func(c *x509.Certificate) { c.IsCA = false })}, attest.ErrIssuer},
 		{"nothing about it", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { c.IsCA, c.BasicConstraintsValid, c.KeyUsage = false, false, 0 })}, nil},
-		{"for signatures only", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageDigitalSignature })}, attest.ErrIssuer},
+		{"for signatures only, above the factory key", attesttest.Chain{Change: only(2, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageDigitalSignature })}, attest.ErrIssuer},
 		{"path of none", attesttest.Chain{Change: only(1, func(c *x509.Certificate) { c.MaxPathLenZero = true })}, nil},
 		{"path that is too long", attesttest.Chain{Change: only(2, func(c *x509.Certificate) { c.MaxPathLenZero = true })}, attest.ErrIssuer},
 		{"path of one", attesttest.Chain{Change: only(2, func(c *x509.Certificate) { c.MaxPathLen = 1 })}, nil},

@@ -110,19 +110,24 @@ func checkCritical(c *x509.Certificate) error {
 // dates of the first certificate are the device's own words, from a clock that anybody
 // may set, and count for nothing.
 func checkIssuer(c *x509.Certificate, index int, now time.Time, fetched bool) error {
-	if c.BasicConstraintsValid {
-		bounded := c.MaxPathLen > 0 || c.MaxPathLenZero
-		if !c.IsCA || bounded && index-1 > c.MaxPathLen {
-			return ErrIssuer
-		}
-	}
-	if c.KeyUsage != 0 && c.KeyUsage&x509.KeyUsageCertSign == 0 {
+	// Some makers certify the factory key as an end entity, and Google's verifier accepts that.
+	// An attested key cannot pose as one: its certificate has a key description, see describe.
+	if factoryKey := index == 1 && !fetched; !factoryKey && !mayIssue(c, index) {
 		return ErrIssuer
 	}
 	if now.Before(c.NotBefore) || fetched && now.After(c.NotAfter) {
 		return ErrDate
 	}
 	return nil
+}
+
+// mayIssue checks the basic constraints and the key usage of the certificate at index.
+func mayIssue(c *x509.Certificate, index int) bool {
+	bounded := c.MaxPathLen > 0 || c.MaxPathLenZero
+	if c.BasicConstraintsValid && (!c.IsCA || bounded && index-1 > c.MaxPathLen) {
+		return false
+	}
+	return c.KeyUsage == 0 || c.KeyUsage&x509.KeyUsageCertSign != 0
 }
 
 // signed reports whether the key of by has signed c. CheckSignatureFrom would demand of
