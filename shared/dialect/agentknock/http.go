@@ -348,8 +348,8 @@ func (d *Dialect) serveDelete(c *call) (answer, error) {
 	return ok(map[string]any{"deleted": true}), nil
 }
 
-// serveSubscription answers that the subscription is active: this relay sells none. Only the
-// operator suspends the service.
-func (d *Dialect) serveSubscription(c *call) (answer, error) {
-	return ok(map[string]any{"active": !c.member.Suspended}), nil
+// serveSubscription reports no active subscription: the app would otherwise offer the vendor's
+// review service, which this relay does not have.
+func (d *Dialect) serveSubscription(*call) (answer, error) {
+	return ok(map[string]any{"active": false}), nil
 }

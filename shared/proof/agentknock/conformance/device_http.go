@@ -241,13 +241,13 @@ func endpointDelete(t *testing.T, r *relay) {
 	r.refuses(t, "its client", peer.ClientRole, m.Path(), m.Token, http.StatusNotFound, http.StatusUnauthorized)
 }
 
-// What was the vendor's business: everybody has a subscription, the rest is not here.
+// The vendor's services are absent, so no subscription is active.
 func endpointSubscription(t *testing.T, r *relay) {
 	h := r.household(t)
 	for range 2 {
 		m, err := h.device.Post(soon(t), "/subscription/status", struct{}{})
 		must(t, err)
-		if string(m["active"]) != "true" {
+		if string(m["active"]) != "false" {
 			t.Errorf("the answer is %s", m)
 		}
 	}
