@@ -17,10 +17,14 @@ import (
 var ErrTooLarge = errors.New("file is too large")
 
 // Read returns the content of a file of at most limit bytes, converted by [Decode]. The
-// file may be a pipe. Every error is an [*fs.PathError], so it names the file, and its Err
-// is the cause without the name.
+// file may be a pipe, and its name is read by [Path]. Every error is an [*fs.PathError], so
+// it names the file, and its Err is the cause without the name.
 func Read(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
+	expanded, err := Path(path)
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	f, err := os.Open(expanded)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/settings"
 )
 
@@ -43,7 +44,7 @@ func ParseOnlyFlags(f *flag.FlagSet, args []string) error {
 func ParseArgs(f *flag.FlagSet, args []string) error {
 	err := f.Parse(args)
 	if err == nil {
-		return nil
+		return expandPaths(f)
 	}
 	if name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); unknown {
 		var names []string
@@ -54,6 +55,25 @@ func ParseArgs(f *flag.FlagSet, args []string) error {
 		return fmt.Errorf("--%s: it needs a value, as in --%s=VALUE", name, name)
 	}
 	return err
+}
+
+// expandPaths passes the flags whose help calls their value a `file` or a `folder` through
+// [textfile.Path]. A shell does not expand the ~ of --state=~/x.
+func expandPaths(f *flag.FlagSet) error {
+	var errs []error
+	f.Visit(func(fl *flag.Flag) {
+		if placeholder, _ := flag.UnquoteUsage(fl); placeholder != "file" && placeholder != "folder" {
+			return
+		}
+		path, err := textfile.Path(fl.Value.String())
+		if err == nil && path != fl.Value.String() {
+			err = fl.Value.Set(path)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("--%s: %w", fl.Name, err))
+		}
+	})
+	return errors.Join(errs...)
 }
 
 // UsageStatus returns the exit status of a command that ends after its flags were read: 0

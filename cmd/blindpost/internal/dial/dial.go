@@ -6,11 +6,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
+
+	"blindpost/internal/pemfile"
 )
 
 // DefaultRelay is where `blindpost serve` listens by default.
@@ -27,18 +29,35 @@ func CertPool(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(file)
+	roots, err := ReadRoots(file)
 	if err != nil {
-		return nil, fmt.Errorf("failed to read a certificate: %w", err)
+		return nil, err
 	}
 	pool, err := x509.SystemCertPool()
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("failed to read a certificate: there is none in %s", file)
+	for _, c := range roots {
+		pool.AddCert(c)
 	}
 	return pool, nil
+}
+
+// ReadRoots reads the certificates of --ca. It warns with the default logger of each that is
+// intact but cannot be used.
+func ReadRoots(file string) ([]*x509.Certificate, error) {
+	f, err := pemfile.Read(file)
+	if err != nil {
+		return nil, fmt.Errorf("failed to read a certificate: %w", err)
+	}
+	roots, skipped, err := f.Roots()
+	if err != nil {
+		return nil, fmt.Errorf("failed to read a certificate: %w", err)
+	}
+	for _, why := range skipped {
+		slog.Warn("a certificate is not trusted", "error", why)
+	}
+	return roots, nil
 }
 
 // CertNames lists the first few names that a certificate is valid for.

@@ -1,0 +1,117 @@
+package textfile
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"blindpost/internal/textfile/textfiletest"
+)
+
+func TestPath(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Chdir(t.TempDir())
+	for name, want := range map[string]string{
+		"": "", "-": "-", "data": "data", "a/~b": "a/~b", "my relay": "my relay", "cost$5": "cost$5",
+		"~": home, "~/relay": home + "/relay", `"~/my relay"`: home + "/my relay", "/srv/relay\r": "/srv/relay",
+	} {
+		if got, err := Path(name); got != want || err != nil || IsLiteral(got) {
+			t.Errorf("%q: %q, %v", name, got, err)
+		}
+	}
+	for _, name := range []string{"~ana/relay", "$HOME/relay", "${STATE}x", "/home/$USER/relay", "~/$NAME", `%APPDATA%\relay`, "file:///srv/relay"} {
+		if got, err := Path(name); err == nil || strings.Contains(err.Error(), name) {
+			t.Errorf("%q: %q, %v", name, got, err)
+		}
+	}
+
+	if err := os.WriteFile(home+"/note", []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Read("~/note", 10); string(got) != "text" {
+		t.Errorf("%q, %v", got, err)
+	}
+
+	for _, literal := range []string{"~/relay", "$HOME/relay"} {
+		if err := os.MkdirAll(literal, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := Path(literal); got == literal {
+			t.Errorf("the empty folder %s is used", literal)
+		}
+		if err := os.WriteFile(literal+"/database", nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := Path(literal); got != literal || err != nil || !IsLiteral(got) {
+			t.Errorf("%s is in use: %q, %v", literal, got, err)
+		}
+	}
+
+	t.Setenv("HOME", "")
+	if got, err := Path("~/other"); err == nil {
+		t.Errorf("without a home folder: %q", got)
+	}
+}
+
+func TestUnquote(t *testing.T) {
+	for value, want := range map[string]string{
+		` "a b" `: "a b", "\u200b“a”\u00a0": "a", "<a>": "a", `"a`: `"a`, `"`: `"`, `'"a"'`: `"a"`,
+	} {
+		if got := Unquote(value); got != want {
+			t.Errorf("%q: %q", value, got)
+		}
+	}
+}
+
+func TestReadSHA256(t *testing.T) {
+	sum := sha256.Sum256([]byte("backup"))
+	want, other := hex.EncodeToString(sum[:]), strings.Repeat("ab", 32)
+	path := filepath.Join(t.TempDir(), "sums")
+	read := func(data []byte) (string, error) {
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return ReadSHA256(path, "relay.db")
+	}
+	for _, text := range []string{
+		want, want + "  relay.db\n", want + " *renamed.db\n", `\` + want + "  a\\\\b\n", "sha256:" + want,
+		"SHA256 (relay.db) = " + want + "\n", "SHA2-256(relay.db)= " + strings.ReplaceAll(fmt.Sprintf("% x", sum), " ", ":"),
+		fmt.Sprintf("SHA256 hash of relay.db:\n% x\nCertUtil: -hashfile command completed successfully.\n", sum),
+		fmt.Sprintf("\nAlgorithm  Hash  Path\n---------  ----  ----\nSHA256  %X  C:\\relay.db\n", sum),
+		base64.StdEncoding.EncodeToString(sum[:]) + "\n",
+		other + "  old-relay.db\n" + other + "  relay.db.1\n" + want + "  ./relay.db\n",
+		"# " + other + "\n" + want,
+	} {
+		for form, data := range textfiletest.Forms(text) {
+			if got, err := read(data); got != want || err != nil {
+				t.Errorf("%q as %s: %q, %v", text, form, got, err)
+			}
+		}
+	}
+	for text, cause := range map[string]string{
+		"": "64 hexadecimal digits", want[:32] + "  relay.db": "64 hexadecimal digits", want + want: "64 hexadecimal digits",
+		want + "  a.db\n" + other + "  b.db\n": "2 checksums, and 0 of them",
+	} {
+		if got, err := read([]byte(text)); err == nil || !strings.Contains(err.Error(), cause) || !strings.Contains(err.Error(), path) {
+			t.Errorf("%q: %q, %v", text, got, err)
+		}
+	}
+}
+
+func FuzzChecksumLine(f *testing.F) {
+	f.Add(strings.Repeat("ab", 32)+"  relay.db\n", "relay.db")
+	f.Fuzz(func(t *testing.T, line, name string) {
+		if sum, ok := sha256In(line); ok && len(sum) != 64 {
+			t.Errorf("%q gives %q", line, sum)
+		}
+		if namesFile(line, name) && !strings.Contains(line, name) {
+			t.Errorf("%q is found in %q", name, line)
+		}
+	})
+}
