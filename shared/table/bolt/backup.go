@@ -125,33 +125,6 @@ func (t *Table) replace(small *database, aside string) error {
 	return err
 }
 
-// Verify reads all of a file that no process uses: its pages, and each item. It returns how many
-// items there are.
-func Verify(path string) (items int, _ error) {
-	db, err := openChecked(path, defaultLockTimeout)
-	if err != nil {
-		return 0, fmt.Errorf("%s cannot be used: %w", path, err)
-	}
-	err = db.View(func(tx *bbolt.Tx) error {
-		if n, err := formatOf(tx); err != nil {
-			return err
-		} else if n == 0 {
-			return errForeign
-		}
-		return tx.Bucket(bucketItems).ForEach(func(_, v []byte) error {
-			items++
-			if _, err := table.DecodeItem(table.Key{Partition: "p", Sort: "s"}, v); err != nil {
-				return damaged(err)
-			}
-			return nil
-		})
-	})
-	if err != nil {
-		err = fmt.Errorf("%s cannot be used: %w", path, err)
-	}
-	return items, errors.Join(err, db.Close())
-}
-
 // Snapshot visits all items as they are at one moment, in the order of their keys. It is not for
 // many items: until it ends, no page that it may read is used again.
 func (t *Table) Snapshot(ctx context.Context, visit func(table.Item) error) error {

@@ -155,7 +155,7 @@ func openFile(path string, o Options, names renamer) (*Table, error) {
 	}
 	db, err := openDatabase(path, options)
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		err = errInUse
+		err = ErrInUse
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)

@@ -43,7 +43,7 @@ func (d *database) isAt(path string) error {
 		return err
 	}
 	if info, err := d.file.Stat(); err != nil || !os.SameFile(now, info) {
-		return errors.Join(errors.New("another process is using it"), err)
+		return errors.Join(ErrInUse, err)
 	}
 	return nil
 }

@@ -162,7 +162,8 @@ func TestDamagedFileIsRefused(t *testing.T) {
 			path := s.write(t)
 			_, opened := Open(path, Options{})
 			_, verified := Verify(path)
-			for _, err := range []error{opened, verified} {
+			visited := Visit(ctx, path, time.Now(), func(table.Item) error { return nil })
+			for _, err := range []error{opened, verified, visited} {
 				if err == nil || !strings.Contains(err.Error(), " damaged") || !strings.Contains(err.Error(), advice) {
 					t.Errorf("the answer is %v", err)
 				}

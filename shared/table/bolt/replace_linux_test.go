@@ -63,7 +63,7 @@ func wantUsable(t *testing.T, tbl *Table, shrunk bool) {
 	if size, err := tbl.Size(); err != nil || size < worthShrinking != shrunk {
 		t.Errorf("the file has %d bytes: %v", size, err)
 	}
-	if _, err := Open(tbl.path, Options{LockTimeout: 1}); !errors.Is(err, errInUse) {
+	if _, err := Open(tbl.path, Options{LockTimeout: 1}); !errors.Is(err, ErrInUse) {
 		t.Errorf("a second Open: %v", err)
 	}
 	if left, _ := filepath.Glob(tbl.path + ".*"); len(left) > 0 {

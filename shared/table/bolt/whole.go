@@ -16,10 +16,10 @@ import (
 // advice is what helps against a file that is damaged.
 const advice = "put a backup in its place, or move it away to begin with an empty database (agents come back by themselves, phones have to pair again)"
 
-var (
-	errInUse  = errors.New("another process is using it: end that one first, or choose another folder")
-	errNoMeta = errors.New("it is damaged at its beginning, or no database of ours: " + advice)
-)
+// ErrInUse says that another process holds the file.
+var ErrInUse = errors.New("another process is using it: end that one first, or choose another folder")
+
+var errNoMeta = errors.New("it is damaged at its beginning, or no database of ours: " + advice)
 
 // damaged is the error for a file of which a part is wrong.
 func damaged(cause error) error {
@@ -45,7 +45,7 @@ func checkWhole(path string, lockTimeout time.Duration) error {
 func openChecked(path string, lockTimeout time.Duration) (*database, error) {
 	db, err := openDatabase(path, bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, errInUse
+		return nil, ErrInUse
 	}
 	if err != nil {
 		// bbolt's errors for a short or foreign file do not say what to do.
