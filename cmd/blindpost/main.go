@@ -52,7 +52,7 @@ func commands() cli.Table {
 		{Name: "settings", Summary: "print a settings file with every default", Run: config.RunPrint},
 		{Name: "completion", Summary: "print the completion script for bash, zsh or fish", Run: cli.Completion(commands), Subcommands: cli.Shells()},
 		{Name: "manual", Summary: "print the manual page, for man", Run: cli.Manual(commands)},
-		{Name: "version", Summary: "print the version", Run: cli.RunVersion},
+		{Name: "version", Summary: "print the version", Run: cli.RunVersion, Flags: cli.VersionFlags},
 	}
 }
 

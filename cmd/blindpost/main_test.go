@@ -23,6 +23,11 @@ func TestCommands(t *testing.T) {
 		{"migrate --to-table a --from-table b", 2, "give either"},
 		{"sevre", 2, "blindpost: sevre: there is no such command; the nearest is serve\n"},
 		{"help sevre", 2, "blindpost: sevre: there is no such command; the nearest is serve\n"},
+		{"version --json", 0, `"version": "`},
+		{"version --short", 0, "blindpost "},
+		{"\x1b[2J", 2, "blindpost: \uFFFD[2J: there is no such command"},
+		{"cost --\x1b[2J", 2, "blindpost cost: --\uFFFD[2J: "},
+		{"cost --counts \x1b[2J", 1, "\uFFFD[2J"},
 		{"x", 2, "blindpost: x: there is no such command\n"},
 	} {
 		var out bytes.Buffer

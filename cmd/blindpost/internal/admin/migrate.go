@@ -47,8 +47,7 @@ func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
 	}
 	bar.end()
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost migrate: %v\n", err)
-		return 1
+		return cli.Fail(e, "migrate", err)
 	}
 	fmt.Fprintf(e.Stdout, "Copied %d items. Both sides have the same %d items, with the hash\n%x\n", r.Copied, r.Items, r.Hash)
 	return 0

@@ -8,11 +8,14 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/shared/client/skald/browser"
 )
 
@@ -29,22 +32,24 @@ DIR must be new, empty, or an earlier export, whose files are replaced.
 `
 
 // Flags are the flags of `blindpost app export`.
-func Flags() *flag.FlagSet { return flags(new(string)) }
+func Flags() *flag.FlagSet { return flags(new(string), new(bool)) }
 
 // Subcommands are the operations of `blindpost app`.
 func Subcommands() []cli.Subcommand {
 	return []cli.Subcommand{{Name: "export", Summary: "write the web app into a folder"}}
 }
 
-func flags(relay *string) *flag.FlagSet {
+func flags(relay *string, asJSON *bool) *flag.FlagSet {
 	f := cli.NewFlags("app export")
 	f.StringVar(relay, "relay", "", "`URL` of the relay, such as wss://relay.example/v1/ws")
+	f.BoolVar(asJSON, "json", false, "print one JSON object instead of a line")
 	return f
 }
 
 // Run is `blindpost app`.
 func Run(_ context.Context, e cli.Env, args []string) int {
-	dir, relay, err := parse(args, e.Stdout)
+	var asJSON bool
+	dir, relay, err := parse(args, &asJSON, e.Stdout)
 	if err != nil {
 		return cli.UsageStatus(e, "app export", err)
 	}
@@ -53,16 +58,19 @@ func Run(_ context.Context, e cli.Env, args []string) int {
 		return cli.UsageStatus(e, "app export", fmt.Errorf("--relay: %w", err))
 	}
 	if err := write(dir, files); err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost app export: %v\n", err)
-		return 1
+		return cli.Fail(e, "app export", err)
 	}
-	fmt.Fprintf(e.Stdout, "Wrote %d files to %s.\n", len(files), dir)
+	if !asJSON {
+		fmt.Fprintf(e.Stdout, "Wrote %d files to %s.\n", len(files), escape.Line(dir))
+	} else if err := escape.PrintJSON(e.Stdout, map[string]any{"folder": dir, "files": slices.Sorted(maps.Keys(files))}); err != nil {
+		return cli.Fail(e, "app export", err)
+	}
 	return 0
 }
 
 // parse takes flags before, between and after the words.
-func parse(args []string, help io.Writer) (dir, relay string, err error) {
-	f := flags(&relay)
+func parse(args []string, asJSON *bool, help io.Writer) (dir, relay string, err error) {
+	f := flags(&relay, asJSON)
 	var words []string
 	for err = cli.ParseArgs(f, args); err == nil && f.NArg() > 0; err = cli.ParseArgs(f, f.Args()[1:]) {
 		words = append(words, f.Arg(0))

@@ -1,8 +1,10 @@
 package app
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,6 +26,18 @@ func TestExportReplacesAnEarlierOne(t *testing.T) {
 		if err != nil || !strings.Contains(string(page), "connect-src "+relay+";") {
 			t.Errorf("the page does not name %s: %v\n%s", relay, err, page)
 		}
+	}
+}
+
+func TestExportReportsAsJSON(t *testing.T) {
+	dir := t.TempDir()
+	status, output := run(t, "export", dir, "--relay", "wss://a/v1/ws", "--json")
+	var r struct {
+		Folder string
+		Files  []string
+	}
+	if err := json.Unmarshal([]byte(output), &r); err != nil || status != 0 || r.Folder != dir || !slices.Contains(r.Files, "index.html") {
+		t.Errorf("status %d, %v: %s", status, err, output)
 	}
 }
 

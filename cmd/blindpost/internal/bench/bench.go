@@ -68,15 +68,13 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		s.relay.path, err = os.Executable()
 	}
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost bench: failed to find the executable: %v\n", err)
-		return 1
+		return cli.Fail(e, "bench", fmt.Errorf("failed to find the executable: %w", err))
 	}
 	if err := measureAndReport(ctx, e, s, s.relay); err != nil {
 		if ctx.Err() != nil {
 			err = errors.New("interrupted") // the other errors follow from that
 		}
-		fmt.Fprintf(e.Stderr, "blindpost bench: %v\n", err)
-		return 1
+		return cli.Fail(e, "bench", err)
 	}
 	return 0
 }

@@ -58,7 +58,8 @@ func (t Table) Run(ctx context.Context, e Env, args []string) int {
 			return c.Run(ctx, e, args[1:])
 		}
 	}
-	fmt.Fprintf(e.Stderr, "blindpost: %s: %v\n\n", name, settings.Unknown("command", name, t.names(), settings.Line))
+	PrintError(e, "", fmt.Errorf("%s: %w", name, settings.Unknown("command", name, t.names(), settings.Line)))
+	fmt.Fprintln(e.Stderr)
 	t.usage(e.Stderr)
 	return 2
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/internal/textfile"
 	"blindpost/shared/settings"
 )
@@ -82,8 +83,19 @@ func UsageStatus(e Env, command string, err error) int {
 	if errors.Is(err, flag.ErrHelp) {
 		return 0
 	}
-	fmt.Fprintf(e.Stderr, "blindpost %s: %v\n", command, err)
+	PrintError(e, command, err)
 	return 2
+}
+
+// Fail prints the error of a command, and returns the exit status of a failure.
+func Fail(e Env, command string, err error) int {
+	PrintError(e, command, err)
+	return 1
+}
+
+// PrintError prints an error as "blindpost COMMAND: ...". It is escaped: any error may quote a file or another program.
+func PrintError(e Env, command string, err error) {
+	fmt.Fprintf(e.Stderr, "%s: %s\n", strings.TrimSpace("blindpost "+command), escape.Lines(err.Error()))
 }
 
 // HelpFlags prints the flags of a command by their names.

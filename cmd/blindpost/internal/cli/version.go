@@ -3,8 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
+	"flag"
 	"fmt"
 	"runtime/debug"
+
+	"blindpost/cmd/blindpost/internal/escape"
 )
 
 // LinkedVersion is the version of a release build. Package main sets it before a command runs.
@@ -12,9 +16,9 @@ var LinkedVersion string
 
 // Build describes this binary.
 type Build struct {
-	Version  string // "v1.2.3", or "devel" if none was set
-	Revision string // commit, with "+dirty" if the tree had changes; "" if unknown
-	Go       string
+	Version  string `json:"version"`  // "v1.2.3", or "devel" if none was set
+	Revision string `json:"revision"` // commit, with "+dirty" if the tree had changes; "" if unknown
+	Go       string `json:"go"`
 }
 
 // String is the version with the commit, for people.
@@ -61,8 +65,25 @@ func describeBuild(linked string, info *debug.BuildInfo) Build {
 	return b
 }
 
-// RunVersion is `blindpost version`.
-func RunVersion(_ context.Context, e Env, _ []string) int {
-	fmt.Fprintln(e.Stdout, "blindpost", BuildInfo())
+// VersionFlags are the flags of `blindpost version`.
+func VersionFlags() *flag.FlagSet { return versionFlags(new(bool)) }
+
+func versionFlags(asJSON *bool) *flag.FlagSet {
+	f := NewFlags("version")
+	f.BoolVar(asJSON, "json", false, "print one JSON object instead of a line")
+	return f
+}
+
+// RunVersion is `blindpost version`. It ignores arguments that it does not know, as every release has.
+func RunVersion(_ context.Context, e Env, args []string) int {
+	var asJSON bool
+	if err := ParseFlags(versionFlags(&asJSON), args, e.Stdout, "Prints the version of this program."); errors.Is(err, flag.ErrHelp) {
+		return 0
+	}
+	if !asJSON {
+		fmt.Fprintln(e.Stdout, "blindpost", BuildInfo())
+	} else if err := escape.PrintJSON(e.Stdout, BuildInfo()); err != nil {
+		return Fail(e, "version", err)
+	}
 	return 0
 }

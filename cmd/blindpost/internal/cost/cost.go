@@ -57,8 +57,7 @@ func Run(_ context.Context, e cli.Env, args []string) int {
 		return cli.UsageStatus(e, "cost", err)
 	}
 	if err := printCost(e.Stdout, s); err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost cost: %v\n", err)
-		return 1
+		return cli.Fail(e, "cost", err)
 	}
 	return 0
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/shared/standalone"
 )
@@ -38,6 +39,7 @@ type demoSettings struct {
 	dialect string
 	verbose bool
 	keep    bool
+	json    bool
 
 	patience time.Duration // for one thing to happen
 	limits   standalone.Limits
@@ -64,6 +66,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		fmt.Fprintf(e.Stdout, "Usage: blindpost demo [flags]\n\n%s\n\n"+
 			"  --dialect NAME\n      protocol to speak: %s (default skald)\n"+
 			"  --verbose\n      show what the relay logs\n"+
+			"  --json\n      print the checks as one JSON object; the story goes to standard error\n"+
 			"  --keep\n      keep the relay's folder, to look into\n", demoAbout, demoDialects())
 		return 0
 	case err == nil && f.NArg() > 0:
@@ -72,7 +75,8 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		err = fmt.Errorf("there is no demo of dialect %q: only of %s", settings.dialect, demoDialects())
 	}
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost demo: %v\n`blindpost demo --help` lists the flags.\n", err)
+		cli.PrintError(e, "demo", err)
+		fmt.Fprintln(e.Stderr, "`blindpost demo --help` lists the flags.")
 		return 2
 	}
 	return playDemo(ctx, e, settings)
@@ -80,7 +84,11 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 
 // playDemo runs the demo in a folder of its own and returns the exit status.
 func playDemo(ctx context.Context, e cli.Env, settings demoSettings) int {
-	s := terminal.NewScreen(cli.Env{Stdout: e.Stdout, Stderr: e.Stdout, Environ: e.Environ}, "")
+	story := e.Stdout
+	if settings.json {
+		story = e.Stderr
+	}
+	s := terminal.NewScreen(cli.Env{Stdout: story, Stderr: story, Environ: e.Environ}, "")
 	began := time.Now()
 	dir, err := os.MkdirTemp("", "blindpost-demo-")
 	if err != nil {
@@ -90,7 +98,7 @@ func playDemo(ctx context.Context, e cli.Env, settings demoSettings) int {
 	if !settings.keep {
 		defer func() {
 			if err := os.RemoveAll(dir); err != nil {
-				fmt.Fprintf(e.Stderr, "demo: failed to remove %s: %v\n", dir, err)
+				cli.PrintError(e, "demo", fmt.Errorf("failed to remove %s: %w", dir, err))
 			}
 		}()
 	}
@@ -104,13 +112,24 @@ func playDemo(ctx context.Context, e cli.Env, settings demoSettings) int {
 		return 1
 	}
 	s.Note("\nThat took %.1f s.", time.Since(began).Seconds())
-	return r.finish()
+	status := r.finish()
+	if settings.json {
+		result := demoResult{Dialect: settings.dialect, OK: status == 0, Checks: r.results}
+		if settings.keep {
+			result.Folder = dir
+		}
+		if err := escape.PrintJSON(e.Stdout, result); err != nil {
+			return cli.Fail(e, "demo", err)
+		}
+	}
+	return status
 }
 
 func (s *demoSettings) flags() *flag.FlagSet {
 	f := cli.NewFlags("demo")
 	f.StringVar(&s.dialect, "dialect", s.dialect, "")
 	f.BoolVar(&s.verbose, "verbose", false, "")
+	f.BoolVar(&s.json, "json", false, "")
 	f.BoolVar(&s.keep, "keep", false, "")
 	return f
 }

@@ -5,10 +5,12 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +59,21 @@ func TestDemoKeepsItsFolder(t *testing.T) {
 	}
 	if !strings.Contains(out, "relay: time=") {
 		t.Error("it does not show the relay's log")
+	}
+}
+
+func TestDemoReportsAsJSON(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	s := defaultDemo()
+	s.json, s.limits.Relay.ConnectionsPerIP = true, 1
+	var out bytes.Buffer
+	status := playDemo(t.Context(), cli.Env{Stdout: &out, Stderr: io.Discard}, s)
+	var r demoResult
+	if err := json.Unmarshal(out.Bytes(), &r); err != nil || status != 1 || r.OK || len(r.Checks) < 2 || !r.Checks[0].OK {
+		t.Fatalf("status %d, %v: %s", status, err, &out)
+	}
+	if !slices.ContainsFunc(r.Checks, func(c checkResult) bool { return !c.OK && c.Error != "" }) {
+		t.Errorf("no check has failed: %s", &out)
 	}
 }
 

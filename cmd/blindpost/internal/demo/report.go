@@ -8,9 +8,23 @@ import (
 
 // demoReport tells the story of a demo and counts its checks.
 type demoReport struct {
-	screen *terminal.Screen
-	checks int
-	failed []string
+	screen  *terminal.Screen
+	failed  []string
+	results []checkResult
+}
+
+// demoResult is the output of --json.
+type demoResult struct {
+	Dialect string        `json:"dialect"`
+	OK      bool          `json:"ok"`
+	Checks  []checkResult `json:"checks"`
+	Folder  string        `json:"folder,omitempty"` // with --keep
+}
+
+type checkResult struct {
+	Claim string `json:"claim"`
+	OK    bool   `json:"ok"`
+	Error string `json:"error,omitempty"`
 }
 
 // chapter begins a part of the story.
@@ -36,13 +50,15 @@ func (r *demoReport) tell(format string, args ...any) {
 // chapter can end where going on makes no sense.
 func (r *demoReport) check(err error, format string, args ...any) error {
 	claim := fmt.Sprintf(format, args...)
-	r.checks++
+	result := checkResult{Claim: claim, OK: err == nil}
 	mark := r.screen.Styled(terminal.StyleGreen, "✓")
 	if err != nil {
 		mark = r.screen.Styled(terminal.StyleRed, "✗")
 		claim += ": " + terminal.Sanitize(err.Error())
 		r.failed = append(r.failed, claim)
+		result.Error = err.Error()
 	}
+	r.results = append(r.results, result)
 	for i, l := range terminal.Wrap(claim, min(demoColumns, r.screen.Width)-4) {
 		if i == 0 {
 			r.screen.Print("  %s %s", mark, l)
@@ -56,13 +72,13 @@ func (r *demoReport) check(err error, format string, args ...any) error {
 // finish prints the result and returns the exit status. Scripts can read the last line.
 func (r *demoReport) finish() int {
 	if len(r.failed) == 0 {
-		r.screen.Print("%s", r.screen.Styled(terminal.StyleGreen, fmt.Sprintf("demo: %s passed", terminal.Plural(r.checks, "check"))))
+		r.screen.Print("%s", r.screen.Styled(terminal.StyleGreen, fmt.Sprintf("demo: %s passed", terminal.Plural(len(r.results), "check"))))
 		return 0
 	}
 	r.screen.Print("\nWhat failed:")
 	for _, claim := range r.failed {
 		r.screen.Print("  ✗ %s", claim)
 	}
-	r.screen.Print("%s", r.screen.Styled(terminal.StyleRed, fmt.Sprintf("demo: %d of %s failed", len(r.failed), terminal.Plural(r.checks, "check"))))
+	r.screen.Print("%s", r.screen.Styled(terminal.StyleRed, fmt.Sprintf("demo: %d of %s failed", len(r.failed), terminal.Plural(len(r.results), "check"))))
 	return 1
 }

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/shared/base/backoff"
 )
 
@@ -72,23 +74,42 @@ func NewScreen(e cli.Env, prompt string) *Screen {
 	return s
 }
 
-// Print writes lines to standard output.
+// Print writes lines to standard output. They may have styles, so the caller escapes untrusted text.
 func (s *Screen) Print(format string, args ...any) {
 	s.write(s.out, fmt.Sprintf(format, args...))
 }
 
-// Note writes a remark to standard error.
+// Note writes a remark to standard error. Strings and errors among its arguments are escaped.
 func (s *Screen) Note(format string, args ...any) { s.remark(styleDim, format, args...) }
 
 // Warn writes a remark that should not be overlooked.
 func (s *Screen) Warn(format string, args ...any) { s.remark(StyleRed, format, args...) }
 
 func (s *Screen) remark(style, format string, args ...any) {
+	// The format is ours. An argument may be an error or a name from outside.
+	args = slices.Clone(args)
+	for i, arg := range args {
+		switch arg := arg.(type) {
+		case error:
+			args[i] = escape.Lines(arg.Error())
+		case string:
+			args[i] = eachLine(arg)
+		}
+	}
 	text := fmt.Sprintf(format, args...)
 	if s.draws {
 		text = fold(text, s.Width-1)
 	}
 	s.write(s.err, s.Styled(style, text))
+}
+
+// eachLine escapes a string and keeps its lines as they are: it is text of ours, or has been through [Sanitize].
+func eachLine(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, l := range lines {
+		lines[i] = escape.Line(l)
+	}
+	return strings.Join(lines, "\n")
 }
 
 func (s *Screen) write(w io.Writer, text string) {

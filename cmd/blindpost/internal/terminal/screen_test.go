@@ -2,6 +2,7 @@ package terminal
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -23,6 +24,15 @@ func TestScreenKeepsThePromptLast(t *testing.T) {
 	want := "> " + clearLine + "somebody is here, and has a\nlot to say\n> an answer\n> "
 	if out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
+
+func TestRemarksAreEscaped(t *testing.T) {
+	var out strings.Builder
+	s := &Screen{out: &out, err: &out}
+	s.Warn("%s: %v\n%d", "a\x1b[2J", errors.New("b\a\nc"), 7)
+	if want := "a\uFFFD[2J: b\uFFFD\n    c\n7\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
 	}
 }
 

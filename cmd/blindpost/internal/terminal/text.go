@@ -6,34 +6,19 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"blindpost/cmd/blindpost/internal/escape"
 )
 
 // maxShown bounds what is shown of one message, in runes.
 const maxShown = 4000
 
-// Sanitize makes text of a peer fit to print: what could move the cursor,
-// change colours or reorder the line is replaced, and lines after the first are
-// indented, so that no message can look like output of this program.
+// Sanitize is [escape.Lines] for a message of a peer, of which only the beginning is shown if it is very long.
 func Sanitize(text string) string {
-	var b strings.Builder
-	shown := 0
-	for _, r := range strings.TrimRight(strings.ToValidUTF8(text, "\uFFFD"), "\r\n") {
-		if shown++; shown > maxShown {
-			fmt.Fprintf(&b, "… (%d characters in all)", utf8.RuneCountInString(text))
-			break
-		}
-		switch {
-		case r == '\n':
-			b.WriteString("\n    ")
-		case r == '\t':
-			b.WriteByte(' ')
-		case unicode.IsControl(r), unicode.In(r, unicode.Bidi_Control), r == '\u2028', r == '\u2029':
-			b.WriteRune('\uFFFD')
-		default:
-			b.WriteRune(r)
-		}
+	if utf8.RuneCountInString(strings.TrimRight(text, "\r\n")) > maxShown {
+		return fmt.Sprintf("%s… (%d characters in all)", escape.Lines(fmt.Sprintf("%.*s", maxShown, text)), utf8.RuneCountInString(text))
 	}
-	return b.String()
+	return escape.Lines(text)
 }
 
 // SanitizeLine is Sanitize for text that has to stay on one line.
