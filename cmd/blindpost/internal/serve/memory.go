@@ -35,16 +35,24 @@ const startPercent = 300
 // starting keeps the relays of one process from restoring each other's setting.
 var starting sync.Mutex
 
+// startWorth is how much a start must have allocated, in bytes, for a collection at its end.
+const startWorth = 32 << 20
+
 // collectRarely trades memory for time until restore is called, unless the operator has set GOGC.
+// restore gives that memory back. memoryKeeper would wait for a calm moment, and after a start all
+// clients connect at once.
 func collectRarely() (restore func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
 	starting.Lock()
-	before := debug.SetGCPercent(startPercent)
+	before, allocs := debug.SetGCPercent(startPercent), readMemoryUse().allocs
 	return func() {
+		defer starting.Unlock()
 		debug.SetGCPercent(before)
-		starting.Unlock()
+		if readMemoryUse().allocs-allocs >= startWorth {
+			debug.FreeOSMemory()
+		}
 	}
 }
 
@@ -53,6 +61,20 @@ type memoryUse struct {
 	cycles uint64 // garbage collections so far
 	allocs uint64 // bytes allocated so far
 	live   uint64 // bytes that the last collection has left
+}
+
+func readMemoryUse() memoryUse {
+	samples := []metrics.Sample{
+		{Name: "/gc/cycles/total:gc-cycles"},
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/heap/live:bytes"},
+	}
+	metrics.Read(samples)
+	return memoryUse{
+		cycles: samples[0].Value.Uint64(),
+		allocs: samples[1].Value.Uint64(),
+		live:   samples[2].Value.Uint64(),
+	}
 }
 
 // memoryKeeper decides when to give memory back. It is calm when a whole interval
@@ -84,19 +106,6 @@ func (k *memoryKeeper) done(use memoryUse) {
 // keepMemoryLow gives memory back in moments of calm until ctx ends. It calls release for what
 // lies outside the heap.
 func keepMemoryLow(ctx context.Context, release func()) {
-	samples := []metrics.Sample{
-		{Name: "/gc/cycles/total:gc-cycles"},
-		{Name: "/gc/heap/allocs:bytes"},
-		{Name: "/gc/heap/live:bytes"},
-	}
-	read := func() memoryUse {
-		metrics.Read(samples)
-		return memoryUse{
-			cycles: samples[0].Value.Uint64(),
-			allocs: samples[1].Value.Uint64(),
-			live:   samples[2].Value.Uint64(),
-		}
-	}
 	var k memoryKeeper
 	tick := time.NewTicker(memoryEvery)
 	defer tick.Stop()
@@ -106,13 +115,13 @@ func keepMemoryLow(ctx context.Context, release func()) {
 			return
 		case <-tick.C:
 		}
-		if k.look(read()) {
+		if k.look(readMemoryUse()) {
 			release()
 			// Twice: a pooled buffer outlives one collection, and each halves a
 			// stack that is too large.
 			runtime.GC()
 			debug.FreeOSMemory()
-			k.done(read())
+			k.done(readMemoryUse())
 		}
 	}
 }

@@ -1,6 +1,26 @@
 package serve
 
-import "testing"
+import (
+	"runtime"
+	"runtime/metrics"
+	"testing"
+)
+
+func TestLargeStartGivesItsMemoryBack(t *testing.T) {
+	t.Setenv("GOGC", "")
+	forced := func() uint64 {
+		s := []metrics.Sample{{Name: "/gc/cycles/forced:gc-cycles"}}
+		metrics.Read(s)
+		return s[0].Value.Uint64()
+	}
+	restore := collectRarely()
+	runtime.KeepAlive(make([]byte, startWorth))
+	before := forced()
+	restore()
+	if forced() == before {
+		t.Error("the garbage of the start waits for a later collection")
+	}
+}
 
 func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 	const mb = 1 << 20
