@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"blindpost/shared/push"
@@ -16,8 +17,10 @@ var _ relay.Observer = Relay{}
 // Relay returns the observer for a relay.
 func (m *Metrics) Relay() Relay { return Relay{m} }
 
-// Refused counts an upgrade that was refused.
-func (r Relay) Refused(dialect, reason string) { r.m.refused.with(dialect, reason).Inc() }
+// Refused counts an upgrade that was refused. A pipe counts for its protocol, as in all other metrics.
+func (r Relay) Refused(dialect, reason string) {
+	r.m.refused.with(strings.TrimSuffix(dialect, "-pipe"), reason).Inc()
+}
 
 // Authenticated counts an attempt to authenticate; result is "ok" or the error code.
 func (r Relay) Authenticated(dialect, role, result string) {

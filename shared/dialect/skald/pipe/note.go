@@ -1,8 +1,10 @@
 package pipe
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -34,9 +36,23 @@ func (n note) key() table.Key {
 	return table.Key{Partition: Partition + n.group, Sort: n.member + "/" + string(n.conn)}
 }
 
+// addressMark begins the peer's network in the record of a connection, behind the challenge. It is
+// there until the note replaces it, because Frame may run in another process than Connect.
+const addressMark = 0
+
+func keepAddress(c *relay.Conn, ip netip.Addr) {
+	c.Private = append(append(c.Private, addressMark), gateway.Subscriber(ip).Addr().AsSlice()...)
+}
+
+// addressOf returns what keepAddress has kept; it is invalid if there is none.
+func addressOf(c *relay.Conn) netip.Addr {
+	ip, _ := netip.AddrFromSlice(bytes.TrimPrefix(c.Private[pipewire.Size:], []byte{addressMark}))
+	return ip
+}
+
 // noteOf reads the note of a connection from its record, behind the challenge.
 func noteOf(c *relay.Conn) (note, bool) {
-	if len(c.Private) <= pipewire.Size {
+	if len(c.Private) <= pipewire.Size || c.Private[pipewire.Size] == addressMark {
 		return note{}, false
 	}
 	group, member, _ := strings.Cut(string(c.Private[pipewire.Size:]), "\n")

@@ -34,6 +34,7 @@ type Dialect struct {
 var (
 	_ relay.Dialect      = (*Dialect)(nil)
 	_ relay.Disconnecter = (*Dialect)(nil)
+	_ relay.Gatekeeper   = (*Dialect)(nil)
 )
 
 // New makes the endpoint for the members of a dialect. The caller adds it with core.Use.
@@ -59,6 +60,7 @@ func (d *Dialect) Connect(_ context.Context, c *relay.Conn, e gateway.ConnectEve
 		if err := d.core.Random(c.Private); err != nil {
 			return gateway.ConnectResult{}, err
 		}
+		keepAddress(c, e.RemoteIP)
 	}
 	challenge, err := pipewire.Encode(pipewire.Challenge{Nonce: c.Private[:pipewire.Size]})
 	return gateway.ConnectResult{ReadLimit: maxAuth, First: []gateway.Message{{Data: challenge}}, Pipe: true}, err
@@ -113,7 +115,7 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, e gateway.FrameEvent)
 		write := func() error { return d.write(ctx, c, n) }
 		if _, again := noteOf(c); again {
 			err = write() // it has its place in the quota
-		} else {
+		} else if err = d.credit(ctx, addressOf(c)); err == nil {
 			err = d.skald.AddPipe(ctx, n.group, n.member, write)
 		}
 		if err == nil {

@@ -1,0 +1,106 @@
+package pipe
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+// Upgrades of pipes have their own counters, so they never use up the budget of /v1/ws. Who is
+// behind an upgrade is known only after it, so each counts against the usual limit of its address,
+// and each that then authenticates as a member earns a credit that raises this limit by one for the
+// same minute. Credits belong to the address, not to the member: anybody can create namespaces.
+
+// memberFactor times the usual limit is the most credits of a minute. By default that is 600
+// connections, or 300 pipes with both ends at one address. The iPhone app opens a pipe for each TCP
+// connection of a web page.
+const memberFactor = 20
+
+// budget is the limit of an address or of an IPv6 site.
+type budget struct {
+	network netip.Prefix
+	limit   int64
+}
+
+// budgets returns those that apply to an address, the narrowest first.
+func (d *Dialect) budgets(ip netip.Addr) (all []budget) {
+	l := d.core.Limits()
+	if l.ConnectionsPerIP > 0 {
+		all = append(all, budget{gateway.Subscriber(ip), l.ConnectionsPerIP})
+	}
+	if site := gateway.Site(ip); l.ConnectionsPerSite > 0 && site.IsValid() {
+		all = append(all, budget{site, l.ConnectionsPerSite})
+	}
+	return all
+}
+
+func (d *Dialect) upgrades(b budget) table.Key {
+	return relay.KnownCounter(d.Name(), b.network.String())
+}
+
+// credits returns the counter of the credits of the current minute; false if none has begun.
+func (d *Dialect) credits(ctx context.Context, b budget) (table.Key, bool, error) {
+	window, ok, err := d.core.Find(ctx, d.upgrades(b), "the pipe connections of an address")
+	return relay.KnownCounter(d.Name(), b.network.String()+"/"+strconv.FormatInt(window.Expires.Unix(), 10)), ok, err
+}
+
+// allowance is the limit of a budget with its credits.
+func (d *Dialect) allowance(ctx context.Context, b budget) (int64, error) {
+	key, ok, err := d.credits(ctx, b)
+	if err != nil || !ok {
+		return b.limit, err
+	}
+	counter, _, err := d.core.Find(ctx, key, "the pipe credits of an address")
+	earned := counter.Attrs[key.Sort].Num() // a counter's attribute is named like its sort key
+	if earned/memberFactor >= b.limit {
+		earned = memberFactor * b.limit
+	}
+	return b.limit + earned, err
+}
+
+// credit notes that a connection from an address has authenticated as a member.
+func (d *Dialect) credit(ctx context.Context, ip netip.Addr) error {
+	for _, b := range d.budgets(ip) {
+		key, ok, err := d.credits(ctx, b)
+		if err == nil && ok {
+			_, err = d.core.CountAt(ctx, key, math.MaxInt64)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Precheck implements relay.Gatekeeper. The upgrade of a pipe carries nothing to check.
+func (d *Dialect) Precheck(gateway.ConnectEvent) (gateway.ConnectResult, bool) {
+	return gateway.ConnectResult{}, true
+}
+
+// Known implements relay.Gatekeeper. The core counts at one key only, so an address is counted here
+// where its site has a limit too. An address over its limit does not count against its site.
+func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key, int64, error) {
+	all := d.budgets(e.RemoteIP)
+	for i, b := range all {
+		limit, err := d.allowance(ctx, b)
+		if err != nil || i == len(all)-1 {
+			return d.upgrades(b), limit, err
+		}
+		if ok, err := d.core.CountAt(ctx, d.upgrades(b), limit); err != nil || !ok {
+			return d.upgrades(b), limit, err
+		}
+	}
+	return table.Key{}, 0, nil // the core has no limit for this address either
+}
+
+// RateLimited implements relay.Gatekeeper.
+func (d *Dialect) RateLimited(after time.Duration) gateway.ConnectResult {
+	return relay.Refuse(http.StatusTooManyRequests, "rate_limited", "too many new connections from this address", after)
+}
