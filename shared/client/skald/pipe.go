@@ -2,22 +2,21 @@ package skald
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/ecdh"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
-	"github.com/coder/websocket"
+	"github.com/gobwas/ws"
 
 	"blindpost/shared/dialect/skald/pipewire"
-	"blindpost/shared/gateway"
 )
 
 // Labels and limits of pipes.
@@ -45,27 +44,41 @@ const (
 // A relay ends a pipe that carries nothing for some time, 2 minutes in the published protocol, with
 // a [CloseError]. There is no keep-alive: send something to keep a quiet pipe open.
 type Pipe struct {
-	peer PublicKey
-	ws   *websocket.Conn
-	aead cipher.AEAD
-	aad  [KeySize]byte // the id of the pipe
+	peer   PublicKey
+	socket *pipeSocket
+	aead   cipher.AEAD
+	aad    [KeySize]byte // the id of the pipe
 
-	closed  atomic.Bool // by this end
 	readBy  *deadline
 	writeBy *deadline
 
+	closeCalled atomic.Bool
+	closed      chan struct{} // closed when closeErr is set
+	closeErr    error
+
 	writeMu  sync.Mutex
-	send     Direction
+	out      Direction
 	sent     uint64
 	sealed   []byte
 	writeErr error
 
-	readMu   sync.Mutex
-	receive  Direction
-	read     uint64
-	sealedIn bytes.Buffer
-	rest     []byte // opened and not read yet
-	readErr  error
+	readMu  sync.Mutex
+	readErr error
+
+	// Owned by the goroutine that reads the socket.
+	in          Direction
+	opened      uint64
+	lastReceipt time.Time
+
+	changed chan struct{} // wakes Read
+	ended   chan struct{} // closed when end is set
+
+	mu        sync.Mutex
+	unread    bytes.Buffer // decrypted, for Read
+	received  uint64       // messages that went into unread
+	receiving bool         // a goroutine reads the socket
+	closing   bool         // by this end
+	end       error        // why the connection has ended
 }
 
 var _ io.ReadWriteCloser = (*Pipe)(nil)
@@ -82,16 +95,20 @@ func (m *member) openPipe(ctx context.Context, peer PublicKey, id [KeySize]byte,
 	}
 	p := &Pipe{
 		peer: peer, aad: id, readBy: newDeadline(), writeBy: newDeadline(),
-		send: role, receive: pipeInitiator + pipeResponder - role,
+		out: role, in: pipeInitiator + pipeResponder - role, lastReceipt: time.Now(),
+		closed: make(chan struct{}), changed: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	if p.aead, err = pipeCipher(secret); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
 	defer cancel()
-	if p.ws, err = m.dialPipe(ctx, peer, id); err != nil {
+	if p.socket, err = m.dialPipe(ctx, peer, id); err != nil {
 		return nil, fmt.Errorf("failed to open a pipe: %w", err)
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.receiveLocked()
 	return p, nil
 }
 
@@ -109,30 +126,31 @@ func pipeCipher(secret []byte) (cipher.AEAD, error) {
 
 // dialPipe connects and answers the challenge. The relay says no more: what is wrong shows
 // at the first read.
-func (m *member) dialPipe(ctx context.Context, peer PublicKey, id [KeySize]byte) (*websocket.Conn, error) {
+func (m *member) dialPipe(ctx context.Context, peer PublicKey, id [KeySize]byte) (*pipeSocket, error) {
 	target, err := pipeEndpoint(m.role.relayURL())
 	if err != nil {
 		return nil, err
 	}
-	ws, err := dialWebSocket(ctx, target, m.cfg.Dial, websocket.DialOptions{})
+	s, err := dialPipeSocket(ctx, target, m.cfg.Dial)
 	if err != nil {
 		return nil, err
 	}
-	ws.SetReadLimit(pipeReadLimit)
-	if err := m.authPipe(ctx, ws, peer, id); err != nil {
-		_ = ws.CloseNow()
-		return nil, err
+	stop := context.AfterFunc(ctx, s.abort)
+	err = m.authPipe(s, peer, id)
+	if !stop() || err != nil {
+		s.abort()
+		return nil, cmp.Or(ctx.Err(), err)
 	}
-	return ws, nil
+	return s, nil
 }
 
-func (m *member) authPipe(ctx context.Context, ws *websocket.Conn, peer PublicKey, id [KeySize]byte) error {
-	kind, b, err := ws.Read(ctx)
+func (m *member) authPipe(s *pipeSocket, peer PublicKey, id [KeySize]byte) error {
+	b, binary, err := s.read()
 	if err != nil {
-		return readError(err)
+		return err
 	}
 	challenge, err := pipewire.Decode[pipewire.Challenge](b)
-	if err != nil || kind != websocket.MessageBinary {
+	if err != nil || !binary {
 		return fmt.Errorf("%w: its first message is no challenge", ErrProtocol)
 	}
 	signature, err := m.id.SignPipe(challenge.Nonce, id[:])
@@ -147,7 +165,7 @@ func (m *member) authPipe(ctx context.Context, ws *websocket.Conn, peer PublicKe
 	if err != nil {
 		return err
 	}
-	return ws.Write(ctx, websocket.MessageBinary, auth)
+	return s.write(ws.OpBinary, auth)
 }
 
 // pipeEndpoint is where a relay serves pipes, beside its other endpoint.
@@ -169,97 +187,30 @@ func (p *Pipe) String() string { return "pipe to " + p.peer.String() }
 // Format implements fmt.Formatter, so that no verb shows the keys.
 func (p *Pipe) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, p.String()) }
 
-// Write implements io.Writer.
+// Write implements io.Writer. Only [Pipe.Close] says whether the bytes have arrived.
 func (p *Pipe) Write(b []byte) (n int, err error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
-	for n < len(b) && p.writeErr == nil {
+	if p.writeErr != nil || len(b) == 0 {
+		return 0, p.writeErr
+	}
+	defer context.AfterFunc(p.writeBy.ctx, p.socket.abort)()
+	for n < len(b) {
 		part := b[n:min(n+pipeChunk, len(b))]
 		p.sent++
-		nonce := Nonce(p.send, p.sent)
+		nonce := Nonce(p.out, p.sent)
 		p.sealed = p.aead.Seal(p.sealed[:0], nonce[:], part, p.aad[:])
-		if err := p.ws.Write(p.writeBy.ctx, websocket.MessageBinary, p.sealed); err != nil {
+		err := context.Cause(p.writeBy.ctx)
+		if err == nil {
+			err = p.socket.write(ws.OpBinary, p.sealed)
+		} else {
+			p.socket.abort()
+		}
+		if err != nil {
 			p.writeErr = fmt.Errorf("failed to write to a pipe: %w", p.writeBy.cause(err))
 			break
 		}
 		n += len(part)
 	}
 	return n, p.writeErr
-}
-
-// Read implements io.Reader. It returns io.EOF when the relay says that the peer has closed by
-// itself, a [CloseError] when the relay gives another reason or, as the published one, none, and
-// [ErrPipe] for what the peer has not sealed. With any error but io.EOF the stream may be cut.
-func (p *Pipe) Read(b []byte) (int, error) {
-	p.readMu.Lock()
-	defer p.readMu.Unlock()
-	for len(p.rest) == 0 && p.readErr == nil && len(b) > 0 {
-		p.rest, p.readErr = p.next()
-	}
-	if len(p.rest) == 0 {
-		return 0, p.readErr
-	}
-	n := copy(b, p.rest)
-	p.rest = p.rest[n:]
-	return n, nil
-}
-
-// next reads and opens one message.
-func (p *Pipe) next() ([]byte, error) {
-	kind, r, err := p.ws.Reader(p.readBy.ctx)
-	if err != nil {
-		var closed *CloseError
-		err = p.broken(err)
-		switch whole := errors.As(err, &closed) && closed.Code == gateway.CloseNormal; {
-		case whole && p.closed.Load(): // it is the answer to our own
-			return nil, fmt.Errorf("failed to read from a pipe: %w", net.ErrClosed)
-		case whole:
-			return nil, io.EOF
-		}
-		return nil, err
-	}
-	p.sealedIn.Reset()
-	if _, err := p.sealedIn.ReadFrom(r); err != nil {
-		return nil, fmt.Errorf("failed to read the rest of a message: %w", p.broken(err))
-	}
-	p.read++
-	nonce, sealed := Nonce(p.receive, p.read), p.sealedIn.Bytes()
-	plain, err := p.aead.Open(sealed[:0], nonce[:], sealed, p.aad[:])
-	if err != nil || kind != websocket.MessageBinary {
-		_ = p.ws.CloseNow()
-		return nil, ErrPipe
-	}
-	return plain, nil
-}
-
-// broken says why nothing more can be read. It is never an io.EOF, also where the transport ends
-// with one.
-func (p *Pipe) broken(err error) error {
-	err = p.readBy.cause(readError(err))
-	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: %s", io.ErrUnexpectedEOF, err.Error())
-	}
-	return err
-}
-
-// Close implements io.Closer. It ends both directions. What was written before arrives, if the
-// peer reads it: Close waits for the relay, up to 5 s to say it and 5 s for the answer, and cuts
-// the pipe then. It cuts it at once if a Write is going on or has failed, or if a deadline has
-// passed: then the peer must not take the stream for complete.
-func (p *Pipe) Close() error {
-	p.closed.Store(true)
-	p.readBy.timer.Stop()
-	p.writeBy.timer.Stop()
-	if !p.writeMu.TryLock() {
-		_ = p.ws.CloseNow()
-		return nil
-	}
-	defer p.writeMu.Unlock()
-	if p.writeErr != nil || p.readBy.ctx.Err() != nil || p.writeBy.ctx.Err() != nil {
-		_ = p.ws.CloseNow()
-		return nil
-	}
-	p.writeErr = fmt.Errorf("failed to write to a pipe: %w", net.ErrClosed)
-	_ = p.ws.Close(websocket.StatusNormalClosure, "") // fails only for what has ended already
-	return nil
 }

@@ -21,7 +21,7 @@ func (p *Pipe) SetDeadline(t time.Time) error {
 // [os.ErrDeadlineExceeded], and no later deadline helps, because half a message cannot be undone.
 func (p *Pipe) SetReadDeadline(t time.Time) error { return p.readBy.set(t) }
 
-// SetWriteDeadline does for Write what SetReadDeadline does for Read.
+// SetWriteDeadline does for Write and Close what SetReadDeadline does for Read.
 func (p *Pipe) SetWriteDeadline(t time.Time) error { return p.writeBy.set(t) }
 
 // deadline ends its context once it has passed.

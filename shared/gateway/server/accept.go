@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/pipereceipt"
 )
 
 // restTime is how long the rest of a body may take after its request was answered.
@@ -171,7 +172,12 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 	}
 	opened = true
 	s.o.Observer.Opened()
-	c.accept(res, switchingProtocols(key))
+	if res.Pipe && r.Header.Get(pipereceipt.Header) == pipereceipt.Version {
+		c.accept(res, switchingProtocols(key, pipereceipt.Header+": "+pipereceipt.Version+"\r\n"))
+		c.end.receipts = true
+	} else {
+		c.accept(res, switchingProtocols(key))
+	}
 	nc, rw, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		c.fail(gateway.CloseAbnormal, "transport broke")
@@ -219,8 +225,8 @@ func hasToken(h http.Header, name, token string) bool {
 }
 
 // switchingProtocols is the answer that opens the connection.
-func switchingProtocols(key string) []byte {
+func switchingProtocols(key string, headerLines ...string) []byte {
 	sum := sha1.Sum([]byte(key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
 	return []byte("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: " +
-		base64.StdEncoding.EncodeToString(sum[:]) + "\r\n\r\n")
+		base64.StdEncoding.EncodeToString(sum[:]) + "\r\n" + strings.Join(headerLines, "") + "\r\n")
 }

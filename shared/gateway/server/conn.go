@@ -18,7 +18,7 @@ type connState uint32
 const (
 	stateConnecting connState = iota // Connect has not returned
 	stateOpen
-	stateClosing // a close frame is queued or sent; nothing may follow it
+	stateClosing // a close frame is queued, sent or deferred; no message may follow
 	stateDead    // the transport is cut
 )
 
@@ -102,6 +102,9 @@ func (c *conn) setStateLocked(s connState) {
 	c.stateVal.Store(uint32(s))
 	if s >= stateClosing && c.end != nil {
 		c.end.cancel()
+		if s == stateDead {
+			c.end.settle()
+		}
 	}
 }
 
@@ -159,6 +162,7 @@ func (c *conn) close(code gateway.CloseCode, reason string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.state() != stateOpen {
+		c.stopLingeringLocked() // a shutdown or a revocation does not wait for a slow reader
 		return gateway.ErrGone
 	}
 	c.closeLocked(code, reason)
@@ -203,11 +207,18 @@ func (c *conn) peerClosed(code gateway.CloseCode, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.peerDone = true
+	if c.end != nil {
+		c.finalReceiptLocked(code, reason)
+	}
 	if c.state() != stateOpen {
 		return
 	}
 	c.causeLocked(code, reason)
 	c.cause.byPeer, c.cause.within = true, c.in.fragmented
+	if c.end != nil {
+		c.answerCloseLocked(code)
+		return
+	}
 	c.sendCloseLocked(code, "")
 }
 

@@ -41,4 +41,5 @@
 // came over TLS. conn.go opens and closes a connection, read.go and frame.go read,
 // write.go and cork.go write, confirm.go keeps the marks, keepalive.go pings.
 // park.go parks the read loop, poll_linux.go wakes it, crew.go lends goroutines.
+// pipe.go joins the sides of a pipe, splice.go copies between them, pipeclose.go delivers the tail.
 package server

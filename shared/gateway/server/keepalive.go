@@ -170,7 +170,11 @@ func (c *conn) keepAlive(now time.Duration) time.Duration {
 	if now-silentSince >= c.pace.idleAfter {
 		c.closeSilent()
 	}
-	if now >= c.nextPing {
+	switch {
+	case now < c.nextPing:
+	case c.end != nil && c.end.isSide():
+		c.nextPing = c.pingSide(now)
+	default:
 		c.control(ws.OpPing, nil)
 		c.nextPing = now + c.pace.pingEvery
 	}

@@ -85,6 +85,8 @@ type end struct {
 	// taken is when the peer's transport last took a part, since srv.base.
 	taken atomic.Int64
 
+	delivery
+
 	// owned by the read goroutine
 	asked bool          // the handler has the first message
 	size  int64         // of the message that is being passed on, so far
@@ -97,6 +99,7 @@ func newPipes(s *Server) *pipes {
 
 func newEnd(s *Server) *end {
 	e := &end{ready: make(chan struct{}), wire: make(chan struct{}, 1)}
+	e.init()
 	e.ctx, e.cancel = context.WithCancel(s.ctx)
 	if bps := s.o.Pipes.Rate; bps > 0 {
 		e.rate = rate.NewLimiter(rate.Limit(bps), int(min(max(bps, pipeBlock), 1<<30)))
@@ -180,9 +183,14 @@ func (ps *pipes) run(p *pipe) {
 	if who != nil {
 		code, reason = who.farewell()
 	}
-	_ = p.first.close(code, reason) // a side that has closed already is closed
-	if second != nil {
-		_ = second.close(code, reason)
+	for _, c := range []*conn{p.first, second} {
+		switch {
+		case c == nil:
+		case code == gateway.CloseNormal:
+			c.closeAfter(who, reason)
+		default:
+			_ = c.close(code, reason) // a side that has closed already is closed
+		}
 	}
 	ps.srv.o.Observer.PipeEnded(why)
 }
@@ -241,7 +249,7 @@ func (e PipeEnd) close() (gateway.CloseCode, string) {
 }
 
 // farewell is how the other side hears that c has ended. 1000 says that c has closed by itself
-// after a whole message, so that all of it has come. The published ends close without a code.
+// after a whole message, so that all of it has come.
 // Everything else is 1001: there may have been more.
 func (c *conn) farewell() (gateway.CloseCode, string) {
 	c.mu.Lock()
@@ -249,7 +257,7 @@ func (c *conn) farewell() (gateway.CloseCode, string) {
 	switch w := c.cause; {
 	case w.within:
 		return gateway.CloseGoingAway, "the other side left in a message"
-	case w.byPeer && (w.code == gateway.CloseNormal || w.code == gateway.CloseNoStatus):
+	case w.byPeer && orderly(w.code):
 		return gateway.CloseNormal, "the other side has left"
 	case w.byPeer: // its words are not ours
 		return gateway.CloseGoingAway, fmt.Sprintf("the other side ended with %d", w.code)

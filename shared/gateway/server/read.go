@@ -29,6 +29,7 @@ func (c *conn) endReading(err error) (closed bool) {
 	var broken *protocolError
 	switch {
 	case errors.Is(err, errPeerClosed):
+		c.answerDeferred()
 		c.awaitWriter() // our close frame; the cut timer runs
 		return true
 	case errors.As(err, &broken):
@@ -140,7 +141,7 @@ func (c *conn) readControl(h ws.Header) error {
 		c.pipeActive()
 		c.control(ws.OpPong, payload)
 	case ws.OpPong:
-		if !c.pong(payload) {
+		if !c.pipePong(payload) && !c.pong(payload) {
 			return c.idleFrame()
 		}
 	case ws.OpClose:

@@ -116,7 +116,7 @@ func (c *conn) pass(to *conn, op ws.OpCode, fin bool, part []byte) bool {
 	}
 	part = withHeader(part, op, fin)
 	to.owe(len(part)) // to the budget of all slow readers
-	err := to.writePart(part)
+	err := to.writePart(part, fin)
 	to.owe(-len(part))
 	if err != nil {
 		return false
@@ -159,12 +159,16 @@ func (c *conn) pipeActive() {
 	}
 }
 
-// writePart writes one frame. If the peer does not read it in time, the connection ends.
-func (c *conn) writePart(frame []byte) error {
+// writePart writes one frame, with fin the last of its message. If the peer does not read it in
+// time, the connection ends.
+func (c *conn) writePart(frame []byte, fin bool) error {
 	c.end.wire <- struct{}{}
 	defer func() { <-c.end.wire }()
 	if c.state() != stateOpen {
 		return gateway.ErrGone
+	}
+	if fin {
+		c.end.passed.Add(1) // before the write, which the peer's receipt may overtake
 	}
 	err := c.writeOnce(frame)
 	if err == nil {

@@ -29,11 +29,16 @@ type pipeEnds struct {
 }
 
 func newPipeEnds(t *testing.T, quota ...string) *pipeEnds {
-	e := &pipeEnds{t: t, invited: make(chan skaldclient.PipeInvited, 8), asked: make(chan skaldclient.PipeInvited, 8)}
 	limits := standalone.DefaultLimits()
 	limits.Relay.Quota = strings.Join(quota, ",")
-	e.relay = rig.InProcess(t, standalone.Config{Limits: limits})
-	url := "wss://" + e.relay.Address
+	relay := rig.InProcess(t, standalone.Config{Limits: limits})
+	e := pairPipeEnds(t, "wss://"+relay.Address, skaldclient.DialOptions{TLSConfig: &tls.Config{RootCAs: relay.Roots}})
+	e.relay = relay
+	return e
+}
+
+func pairPipeEnds(t *testing.T, url string, dial skaldclient.DialOptions) *pipeEnds {
+	e := &pipeEnds{t: t, invited: make(chan skaldclient.PipeInvited, 8), asked: make(chan skaldclient.PipeInvited, 8)}
 	paired := make(chan skaldclient.PublicKey, 1)
 	on := func(invited chan skaldclient.PipeInvited) func(context.Context, skaldclient.Event) {
 		return func(_ context.Context, ev skaldclient.Event) {
@@ -47,7 +52,6 @@ func newPipeEnds(t *testing.T, quota ...string) *pipeEnds {
 			}
 		}
 	}
-	dial := skaldclient.DialOptions{TLSConfig: &tls.Config{RootCAs: e.relay.Roots}}
 	var err error
 	e.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{URL: url, Config: skaldclient.Config{
 		Store: &skaldclient.MemoryStore{}, Dial: dial, OnEvent: on(e.invited),
@@ -108,7 +112,12 @@ func (e *pipeEnds) open() (agent, client *skaldclient.Pipe) {
 	if err != nil || agent == nil {
 		e.t.Fatal(err)
 	}
-	e.t.Cleanup(func() { _, _ = agent.Close(), client.Close() })
+	e.t.Cleanup(func() {
+		for _, p := range []*skaldclient.Pipe{agent, client} {
+			_ = p.SetDeadline(time.Now()) // Close would wait for a side that was refused
+			_ = p.Close()
+		}
+	})
 	return agent, client
 }
 

@@ -1,0 +1,137 @@
+package skald
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/pipereceipt"
+)
+
+const (
+	// pipeSilence is how long Close waits for a relay that sends nothing. Blindpost pings every 30 s,
+	// and ends a pipe that makes no progress after 2 minutes.
+	pipeSilence = 150 * time.Second
+	// pipeAnswerWait bounds a closing handshake on which no data of this end depends.
+	pipeAnswerWait = 5 * time.Second
+)
+
+// ErrPipeUnconfirmed says that the peer may not have received everything that was written to a pipe.
+var ErrPipeUnconfirmed = errors.New("the peer has not confirmed all that was written to the pipe")
+
+// Close implements io.Closer. It ends both directions, discards what was not read, and waits until
+// the peer has received everything that was written. If that is not confirmed, the error is
+// [ErrPipeUnconfirmed] and names the cause. Further calls wait for the first and return its result.
+//
+// Close waits for as long as the peer goes on reading, but not past the write deadline, which may
+// be set meanwhile, and not for a relay that is silent for 150 s. It cuts the pipe at once if a
+// Write is going on or has failed, or if a deadline has passed: then the peer does not take the
+// stream for complete.
+//
+// Received means that the peer's library has the bytes; this package takes up to 1 MiB ahead of
+// Read. Two cases are weaker. A peer with another library that closes first does not say what it
+// has read, so nil means that the relay has written everything to it. With the published relay,
+// which has no receipts, nil means only that the relay has read everything, or has ended the pipe
+// without naming an error.
+func (p *Pipe) Close() error {
+	if !p.closeCalled.Swap(true) {
+		if err := p.close(); err != nil {
+			p.closeErr = fmt.Errorf("%w: %w", ErrPipeUnconfirmed, err)
+		}
+		close(p.closed)
+	}
+	<-p.closed
+	return p.closeErr
+}
+
+func (p *Pipe) close() error {
+	p.readBy.timer.Stop()
+	defer p.writeBy.timer.Stop()
+	p.mu.Lock()
+	p.closing, p.unread = true, bytes.Buffer{}
+	received := p.received
+	p.receiveLocked()
+	p.mu.Unlock()
+	p.wakeReader()
+	defer func() {
+		p.socket.abort()
+		<-p.ended
+	}()
+
+	if !p.writeMu.TryLock() {
+		return errors.New("it was closed during a Write")
+	}
+	sent, failed := p.sent, p.writeErr
+	p.writeErr = fmt.Errorf("failed to write to a pipe: %w", net.ErrClosed)
+	p.writeMu.Unlock()
+	if failed != nil {
+		return failed
+	}
+
+	patience := pipeSilence
+	if sent == 0 {
+		patience = pipeAnswerWait
+	}
+	err := p.handshake(received, patience)
+	if sent == 0 {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return p.confirmed(sent)
+}
+
+// handshake sends the close frame, and waits until the connection has ended.
+func (p *Pipe) handshake(received uint64, patience time.Duration) error {
+	select {
+	case <-p.ended:
+		return nil
+	default:
+	}
+	if err := cmp.Or(context.Cause(p.readBy.ctx), context.Cause(p.writeBy.ctx)); err != nil {
+		return err
+	}
+	go func() { // ends with the transport at the latest
+		if !p.socket.receipts {
+			p.socket.flush()
+		}
+		p.socket.writeClose(gateway.CloseNormal, received)
+	}()
+	silence := time.NewTimer(patience)
+	defer silence.Stop()
+	for {
+		select {
+		case <-p.ended:
+			return nil
+		case <-p.writeBy.ctx.Done():
+			return context.Cause(p.writeBy.ctx)
+		case <-silence.C:
+		}
+		left := patience - p.socket.idle()
+		if left <= 0 || patience == pipeAnswerWait {
+			return fmt.Errorf("the relay has been silent for %v", patience)
+		}
+		silence.Reset(left)
+	}
+}
+
+// confirmed returns why the end of the connection does not confirm so many messages, or nil.
+func (p *Pipe) confirmed(sent uint64) error {
+	closed, ok := errors.AsType[*CloseError](p.end)
+	if !ok && p.socket.flushed.Load() {
+		return nil
+	}
+	if !ok || closed.Code != gateway.CloseNormal && closed.Code != gateway.CloseNoStatus {
+		return p.end
+	}
+	if n, _ := pipereceipt.Parse(closed.Reason); p.socket.receipts && n < sent {
+		return fmt.Errorf("it has confirmed %d of %d messages", n, sent)
+	}
+	return nil
+}

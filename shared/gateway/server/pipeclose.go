@@ -1,0 +1,200 @@
+package server
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gobwas/ws"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/pipereceipt"
+)
+
+// When a side of a pipe closes, megabytes of its data may still be in the socket buffers on the way
+// to the other side. Closing that socket would lose them: the next byte from the peer, a pong for
+// instance, resets the connection. So the other side lingers until it has read them, and a side
+// that has asked for receipts gets the answer to its close frame only then (see pipereceipt).
+
+// delivery tracks the messages that are written to one side of a pipe.
+type delivery struct {
+	receipts bool // the peer has asked for them; set before the connection starts
+
+	passed   atomic.Uint64 // messages whose last part has gone to the transport
+	received atomic.Uint64 // those that the peer has confirmed; written under conn.mu
+
+	// settled is closed, by settle, when received is final.
+	settled chan struct{}
+	settle  func()
+
+	// guarded by conn.mu
+	lingering bool // our close frame is behind unconfirmed messages
+	probed    bool // and so is a ping whose pong confirms them
+	deferred  bool // the peer's close frame has come, and our answer waits for the other side
+}
+
+func (d *delivery) init() {
+	d.settled = make(chan struct{})
+	d.settle = sync.OnceFunc(func() { close(d.settled) })
+}
+
+func (d *delivery) unconfirmed() bool { return d.received.Load() < d.passed.Load() }
+
+func (d *delivery) receipt() string { return pipereceipt.Format(d.received.Load()) }
+
+// confirm takes a receipt of the peer, and reports whether it confirms anything new.
+func (d *delivery) confirm(n uint64) bool {
+	if n = min(n, d.passed.Load()); n <= d.received.Load() {
+		return false
+	}
+	d.received.Store(n)
+	return true
+}
+
+// orderly reports whether a peer that closes with this code has finished. The published ends close
+// without a code.
+func orderly(code gateway.CloseCode) bool {
+	return code == gateway.CloseNormal || code == gateway.CloseNoStatus
+}
+
+// pipePong takes a pong that may be a receipt, and reports whether it shows progress. Progress
+// restarts the time limits: a slow reader frees room in the socket buffer too rarely to show it.
+func (c *conn) pipePong(payload []byte) bool {
+	if c.end == nil {
+		return false
+	}
+	n, ok := pipereceipt.Parse(string(payload))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !ok || !c.end.confirm(n) {
+		return false
+	}
+	c.pipeActive()
+	if len(c.end.wire) > 0 {
+		_ = c.nc.SetWriteDeadline(time.Now().Add(c.writeTimeout())) // fails only for a closed transport
+	}
+	switch {
+	case !c.end.lingering:
+	case c.end.unconfirmed():
+		c.restartCutLocked()
+	default:
+		c.end.settle()
+		c.stopLingeringLocked()
+	}
+	return true
+}
+
+// closeAfter closes c because the other side has closed in an orderly way.
+func (c *conn) closeAfter(other *conn, reason string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.state() != stateOpen {
+		return
+	}
+	e := c.end
+	if e.receipts {
+		reason = other.end.receipt()
+	}
+	if e.unconfirmed() {
+		e.lingering, c.closeWait = true, max(c.closeWait, c.srv.o.Pipes.Idle)
+		if e.probed = other.end.receipts && !e.receipts; e.probed {
+			c.appendLocked(ws.OpPing, []byte(pipereceipt.Format(e.passed.Load())))
+		}
+	}
+	c.closeLocked(gateway.CloseNormal, reason)
+}
+
+// stopLingeringLocked leaves a lingering side only the usual time to answer the close.
+func (c *conn) stopLingeringLocked() {
+	if c.end != nil && c.end.lingering {
+		c.end.lingering, c.closeWait = false, c.srv.o.CloseWait
+		c.restartCutLocked()
+	}
+}
+
+func (c *conn) restartCutLocked() {
+	if c.cutTimer != nil {
+		c.cutTimer.Reset(c.closeWait)
+	}
+}
+
+// finalReceiptLocked takes the peer's close frame as its last receipt. A peer that has no receipts
+// and was not probed does not say what it has read, so it counts as having read everything.
+func (c *conn) finalReceiptLocked(code gateway.CloseCode, reason string) {
+	e := c.end
+	if n, ok := pipereceipt.Parse(reason); ok && e.receipts {
+		e.confirm(n)
+	} else if orderly(code) && !e.probed {
+		e.confirm(e.passed.Load())
+	}
+	e.settle()
+}
+
+// answerCloseLocked answers the close frame of a side, or leaves that to answerDeferred.
+func (c *conn) answerCloseLocked(code gateway.CloseCode) {
+	other := c.joined()
+	switch {
+	case !c.end.receipts || other == nil || !orderly(code) || c.cause.within:
+		c.sendCloseLocked(code, "")
+	case other.end.unconfirmed():
+		c.end.deferred = true
+		c.setStateLocked(stateClosing)
+	default:
+		c.sendCloseLocked(gateway.CloseNormal, other.end.receipt())
+	}
+}
+
+// answerDeferred waits until the other side has received all that it will, and sends the answer
+// that answerCloseLocked has deferred, if any. The other side's cut timer bounds the wait.
+func (c *conn) answerDeferred() {
+	if c.end == nil || !c.end.deferred { // only this goroutine writes it
+		return
+	}
+	other := c.joined()
+	<-other.end.settled
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.end.deferred = false
+	if c.state() != stateDead {
+		c.sendCloseLocked(gateway.CloseNormal, other.end.receipt())
+	}
+}
+
+// joined is the other side of c, or nil if there is none yet.
+func (c *conn) joined() *conn {
+	if !c.end.isSide() {
+		return nil
+	}
+	select {
+	case <-c.end.pipe.joined:
+		return c.end.pipe.other(c)
+	default:
+		return nil
+	}
+}
+
+// pingSide is the keep-alive of a side of a pipe, and returns when it is next due.
+//
+// A side with receipts is always pinged, also while it waits for the answer to its close frame: that
+// tells it that the relay is still there. Any other is pinged only when it is silent. It may have
+// closed its socket with data still unsent, which the reset that answers a ping would discard.
+func (c *conn) pingSide(now time.Duration) time.Duration {
+	every := c.pace.pingEvery
+	if !c.end.receipts {
+		since := time.Duration(c.waiting.Load())
+		if since == 0 { // the read goroutine is passing data on
+			since = now
+		}
+		if now < since+every {
+			return since + every
+		}
+	}
+	c.control(ws.OpPing, nil)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.end.deferred && c.state() != stateDead && c.out == nil {
+		c.appendLocked(ws.OpPing, nil)
+		c.startWriteLocked()
+	}
+	return now + every
+}

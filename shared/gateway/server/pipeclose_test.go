@@ -1,0 +1,111 @@
+package server
+
+import (
+	"bufio"
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gobwas/ws"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/pipereceipt"
+)
+
+// tailStory has a pipe from a to b, in which b has read one message and has not confirmed it. Only a
+// may have asked for receipts.
+func tailStory(t *testing.T, receipts bool, story func(t *testing.T, s *Server, a, b *rawPeer)) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &porter{}
+		s, l := bubbleListener(t, h)
+		h.s = s
+		request := upgradeRequest
+		if receipts {
+			request = strings.Replace(request, "Host:", pipereceipt.Header+": 1\r\nHost:", 1)
+		}
+		a := &rawPeer{Conn: l.dial(), t: t}
+		t.Cleanup(func() { _ = a.Close() })
+		a.br = bufio.NewReader(a.Conn)
+		a.send([]byte(request))
+		if res, err := http.ReadResponse(a.br, nil); err != nil || (res.Header.Get(pipereceipt.Header) == "1") != receipts {
+			t.Fatalf("the upgrade was answered with %v, %v", res, err)
+		}
+		a.want(ws.OpBinary, "who")
+		a.send(binaryMsg("g 1 a b"))
+		b := upgraded(t, l.dial())
+		b.want(ws.OpBinary, "who")
+		b.send(binaryMsg("g 1 b a"))
+		a.sendAside(binaryMsg("tail"))
+		b.want(ws.OpBinary, "tail")
+		story(t, s, a, b)
+	})
+}
+
+// Two published apps see the frames that they always saw, and the reader has the idle time to catch up.
+func TestPipeLingersForASlowReader(t *testing.T) {
+	tailStory(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
+		a.send(clientClose(gateway.CloseNormal, ""))
+		a.want(ws.OpClose, "\x03\xe8")
+		start := time.Now()
+		b.want(ws.OpClose, "\x03\xe8the other side has left")
+		b.wantEOF()
+		if d := time.Since(start); d != 2*time.Minute {
+			t.Errorf("the reader was cut off after %v", d)
+		}
+	})
+}
+
+func TestPipeLingerEndsWithARevocation(t *testing.T) {
+	tailStory(t, false, func(t *testing.T, s *Server, a, b *rawPeer) {
+		a.goAway(gateway.CloseNormal)
+		b.wantClose(gateway.CloseNormal)
+		start := time.Now()
+		_ = s.Close(context.Background(), "c2", gateway.ClosePolicy, "revoked")
+		b.wantEOF()
+		if d := time.Since(start); d != 5*time.Second {
+			t.Errorf("the reader was cut off after %v", d)
+		}
+	})
+}
+
+// A published app confirms with the pong that every WebSocket library sends.
+func TestPipeReceiptOfAPublishedApp(t *testing.T) {
+	for name, c := range map[string]struct {
+		reply []byte
+		want  string
+	}{
+		"pong":                 {clientPong([]byte("received 1")), "received 1"},
+		"pong beyond the data": {clientPong([]byte("received 9")), "received 1"},
+		"an older pong":        {clientPong(nil), "received 0"},
+		"close without a pong": {clientClose(gateway.CloseNormal, ""), "received 0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tailStory(t, true, func(t *testing.T, _ *Server, a, b *rawPeer) {
+				a.send(clientClose(gateway.CloseNormal, "received 0"))
+				b.want(ws.OpPing, "received 1")
+				b.want(ws.OpClose, "\x03\xe8the other side has left")
+				a.want(ws.OpPing, "") // the answer waits
+				b.send(c.reply)
+				if got := a.wantClose(gateway.CloseNormal); got != c.want {
+					t.Errorf("the writer is told %q, want %q", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+// A writer may have closed its socket with data still unsent, which a ping would reset.
+func TestPipeDoesNotPingAWriterThatIsHeldUp(t *testing.T) {
+	tailStory(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
+		a.sendAside(binaryMsg("held up"))
+		start := time.Now()
+		time.AfterFunc(100*time.Second, func() { b.message() })
+		a.want(ws.OpPing, "")
+		if d := time.Since(start); d < 100*time.Second {
+			t.Errorf("pinged after %v", d)
+		}
+	})
+}
