@@ -186,8 +186,8 @@ func (ps *pipes) run(p *pipe) {
 	for _, c := range []*conn{p.first, second} {
 		switch {
 		case c == nil:
-		case code == gateway.CloseNormal:
-			c.closeAfter(who, reason)
+		case who != nil && who.endedByItself():
+			c.closeAfter(who, code, reason)
 		default:
 			_ = c.close(code, reason) // a side that has closed already is closed
 		}

@@ -84,24 +84,31 @@ func (c *conn) pipePong(payload []byte) bool {
 	return true
 }
 
-// closeAfter closes c because the other side has closed in an orderly way.
-func (c *conn) closeAfter(other *conn, reason string) {
+// endedByItself reports whether the peer or its network has ended c, and not the relay.
+func (c *conn) endedByItself() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cause.byPeer || c.cause.code == gateway.CloseAbnormal
+}
+
+// closeAfter closes c because the other side has ended by itself.
+func (c *conn) closeAfter(other *conn, code gateway.CloseCode, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.state() != stateOpen {
 		return
 	}
-	e := c.end
-	if e.receipts {
+	e, whole := c.end, code == gateway.CloseNormal
+	if whole && e.receipts {
 		reason = other.end.receipt()
 	}
 	if e.unconfirmed() {
 		e.lingering, c.closeWait = true, max(c.closeWait, c.srv.o.Pipes.Idle)
-		if e.probed = other.end.receipts && !e.receipts; e.probed {
+		if e.probed = whole && other.end.receipts && !e.receipts; e.probed {
 			c.appendLocked(ws.OpPing, []byte(pipereceipt.Format(e.passed.Load())))
 		}
 	}
-	c.closeLocked(gateway.CloseNormal, reason)
+	c.closeLocked(code, reason)
 }
 
 // stopLingeringLocked leaves a lingering side only the usual time to answer the close.

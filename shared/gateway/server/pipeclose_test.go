@@ -109,3 +109,16 @@ func TestPipeDoesNotPingAWriterThatIsHeldUp(t *testing.T) {
 		}
 	})
 }
+
+// What a writer has sent before its transport ended is still worth reading.
+func TestPipeLingersAfterAWriterThatBreaks(t *testing.T) {
+	tailStory(t, false, func(t *testing.T, _ *Server, a, b *rawPeer) {
+		_ = a.Close()
+		start := time.Now()
+		b.wantClose(gateway.CloseGoingAway)
+		b.wantEOF()
+		if d := time.Since(start); d != 2*time.Minute {
+			t.Errorf("the reader was cut off after %v", d)
+		}
+	})
+}
