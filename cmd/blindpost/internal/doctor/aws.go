@@ -4,7 +4,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -31,26 +30,12 @@ var openDeployment = func(ctx context.Context, name string) (deployment, error) 
 
 // runDoctorAWS checks a deployment.
 func runDoctorAWS(ctx context.Context, e cli.Env, s doctorSettings) int {
-	each := func(check) {}
-	if !s.json {
-		fmt.Fprintf(e.Stdout, "Checking the stack %s\n\n", terminal.SanitizeLine(s.aws))
-		each = func(c check) { printCheck(e.Stdout, c) }
-	}
-	checks, ok, err := examineAWS(ctx, s, each)
-	switch {
-	case err != nil:
-	case s.json:
-		err = printDoctorJSON(e.Stdout, s.aws, checks, ok)
-	default:
-		err = printVerdict(e.Stdout, checks, ok)
-	}
+	r := report{env: e, json: s.json, relay: s.aws, allWell: relayIsWell}
+	checks, ok, err := examineAWS(ctx, s, r.begin("the stack "+s.aws))
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost doctor: %v\n", err)
+		return cli.Fail(e, "doctor", err)
 	}
-	if !ok || err != nil {
-		return 1
-	}
-	return 0
+	return r.end(checks, ok)
 }
 
 // examineAWS looks at a stack, then at each of its addresses from outside, and

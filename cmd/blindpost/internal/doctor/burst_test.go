@@ -177,8 +177,7 @@ func TestHealthPageOfADeployment(t *testing.T) {
 }
 
 func TestVerdictNamesAWarning(t *testing.T) {
-	var out strings.Builder
-	if err := printVerdict(&out, []check{{Status: checkOK}, {Status: checkWarning}}, true); err != nil || !strings.Contains(out.String(), "see the warning") {
-		t.Errorf("%q, %v", out.String(), err)
+	if got := (report{}).verdict([]check{{Status: checkOK}, {Status: checkWarning}}, true); !strings.Contains(got, "see the warning") {
+		t.Error(got)
 	}
 }

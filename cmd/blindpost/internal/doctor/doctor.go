@@ -5,21 +5,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"net"
 	"net/url"
-	"slices"
-	"strings"
 	"time"
+
+	"golang.org/x/net/http/httpproxy"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
-	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
 )
 
 // doctorSettings are the flags of `blindpost doctor`.
@@ -29,10 +26,12 @@ type doctorSettings struct {
 	insecure bool
 	ca       string
 	noAuth   bool
+	quick    bool
 	json     bool
 	timeout  time.Duration
 	silence  time.Duration
 	config   string
+	proxies  httpproxy.Config // from the environment
 }
 
 const doctorAbout = `Checks a Skald relay from outside, step by step as an app does: name, TCP, TLS, HTTP,
@@ -49,7 +48,10 @@ Last it sends a burst of 50 unacknowledged messages, and reports how many the fr
 loses. On API Gateway that is a warning, which leaves the exit status 0.
 
 With the settings of the relay (--config, and the BLINDPOST_ variables) it also asks the push
-providers whether they take the relay's credentials. It sends no push.`
+providers whether they take the relay's credentials. It sends no push. Without --relay it does
+only that.
+
+It connects through the proxy in HTTPS_PROXY, unless the relay is on this computer or in NO_PROXY.`
 
 // parseDoctor reads the flags. For --help it prints them to out and returns
 // flag.ErrHelp.
@@ -73,75 +75,43 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 		return s, errors.New("--relay and --aws exclude each other: the stack says where its relay is")
 	case s.aws != "" && s.config != "":
 		return s, errors.New("--config is of no use with --aws: the functions have their settings from the stack")
-	case s.relay == "" && s.aws == "":
-		return s, errors.New("there is no relay to check: name one with --relay URL, or a stack with --aws STACK")
+	case s.relay == "" && s.aws == "" && s.config == "":
+		return s, errors.New("there is no relay to check: name one with --relay URL, a stack with --aws STACK, or settings with --config FILE")
 	case s.timeout <= 0:
 		return s, errors.New("--timeout must be more than 0")
 	case s.silence < 0:
 		return s, errors.New("--silence must not be less than 0")
 	}
+	if s.quick {
+		s.silence = 0
+	}
 	return s, nil
-}
-
-// doctorURL completes and checks the URL of a relay: a host alone is enough, and
-// people copy https:// too.
-func doctorURL(s string) (*url.URL, error) {
-	if !strings.Contains(s, "://") {
-		s = "wss://" + s
-	}
-	u, err := url.Parse(s)
-	if err != nil {
-		return nil, errors.New("the URL of the relay cannot be read")
-	}
-	scheme := map[string]string{"wss": "wss", "https": "wss", "ws": "ws", "http": "ws"}[u.Scheme]
-	switch {
-	case scheme == "":
-		return nil, fmt.Errorf("the URL of a relay begins with wss://, not %s://", u.Scheme)
-	case u.Hostname() == "":
-		return nil, errors.New("the URL of the relay has no host")
-	case u.User != nil:
-		return nil, errors.New("the URL of a relay has no user and no password")
-	}
-	if u.Path == "" || u.Path == "/" {
-		u.Path = skaldclient.DefaultPath
-	}
-	u.Scheme, u.Fragment = scheme, ""
-	return u, nil
 }
 
 // Run checks a relay.
 func Run(ctx context.Context, e cli.Env, args []string) int {
 	s, err := parseDoctor(args, e.Stdout)
-	if err == nil && s.aws != "" {
+	if err != nil {
+		return cli.UsageStatus(e, "doctor", err)
+	}
+	s.proxies = proxySettings(e)
+	switch {
+	case s.aws != "":
 		return runDoctorAWS(ctx, e, s)
+	case s.relay == "":
+		return runDoctorPush(ctx, e, s)
 	}
-	var d *doctor
-	if err == nil {
-		d, err = newDoctor(s)
-	}
+	d, err := newDoctor(s)
 	if err == nil && s.config != "" {
 		err = d.alsoPush(e)
 	}
 	if err != nil {
 		return cli.UsageStatus(e, "doctor", err)
 	}
-	if !s.json {
-		fmt.Fprintf(e.Stdout, "Checking %s\n\n", terminal.SanitizeLine(d.url.String()))
-		d.each = func(c check) { printCheck(e.Stdout, c) }
-	}
+	r := report{env: e, json: s.json, relay: d.url.String(), allWell: relayIsWell}
+	d.each = r.begin(r.relay)
 	ok := d.examine(ctx)
-	if s.json {
-		err = printDoctorJSON(e.Stdout, d.url.String(), d.checks, ok)
-	} else {
-		err = printVerdict(e.Stdout, d.checks, ok)
-	}
-	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost doctor: %v\n", err)
-	}
-	if !ok || err != nil {
-		return 1
-	}
-	return 0
+	return r.end(d.checks, ok)
 }
 
 // checkStatus is the outcome of a check.
@@ -176,12 +146,13 @@ func failed(advice, format string, args ...any) check {
 // doctor examines one relay.
 type doctor struct {
 	doctorSettings
-	url  *url.URL
-	now  func() time.Time
-	rand io.Reader
-	look func(ctx context.Context, host string) ([]string, error)
-	each func(check) // is called with each check as it ends
-	push func(ctx context.Context, report func(name string, err error))
+	url   *url.URL
+	proxy *url.URL // a forward proxy, or nil
+	now   func() time.Time
+	rand  io.Reader
+	look  func(ctx context.Context, host string) ([]string, error)
+	each  func(check) // is called with each check as it ends
+	push  func(ctx context.Context, report func(name string, err error))
 
 	// apiGateway says that the address is known to lead to API Gateway, whatever its host name.
 	apiGateway bool
@@ -192,13 +163,16 @@ type doctor struct {
 
 // newDoctor checks the settings.
 func newDoctor(s doctorSettings) (*doctor, error) {
-	u, err := doctorURL(s.relay)
+	u, err := dial.RelayURL(s.relay)
 	if err != nil {
 		return nil, err
 	}
 	d := &doctor{
 		doctorSettings: s, url: u, push: func(context.Context, func(string, error)) {},
 		now: time.Now, rand: rand.Reader, look: net.DefaultResolver.LookupHost, each: func(check) {},
+	}
+	if d.proxy, err = proxyFor(s.proxies, u); err != nil {
+		return nil, err
 	}
 	if d.found.roots, err = dial.CertPool(s.ca); err != nil {
 		return nil, err
@@ -265,42 +239,6 @@ func (d *doctor) port() string {
 
 func (d *doctor) address() string { return net.JoinHostPort(d.url.Hostname(), d.port()) }
 
-// printCheck prints the outcome of a check, and the advice below.
-func printCheck(w io.Writer, c check) {
-	word := string(c.Status)
-	if c.Status == checkFailed {
-		word = "FAILED"
-	}
-	fmt.Fprintf(w, "%-8s %-15s %s\n", word, c.Name, c.Detail)
-	if c.Advice != "" {
-		for line := range strings.Lines(c.Advice) {
-			fmt.Fprintf(w, "%25s%s\n", "-> ", strings.TrimSuffix(line, "\n"))
-		}
-	}
-}
-
-func printVerdict(w io.Writer, checks []check, ok bool) error {
-	verdict := "All is well: agents and apps can use this relay from here."
-	switch {
-	case !ok:
-		verdict = "Not all is well: see the lines that FAILED, the first one first."
-	case slices.ContainsFunc(checks, func(c check) bool { return c.Status == checkWarning }):
-		verdict = "Nothing has failed, but see the warning: it matters to some clients."
-	}
-	_, err := fmt.Fprintf(w, "\n%s\n", verdict)
-	return err
-}
-
-func printDoctorJSON(w io.Writer, relay string, checks []check, ok bool) error {
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	return enc.Encode(struct {
-		Relay  string  `json:"relay"`
-		OK     bool    `json:"ok"`
-		Checks []check `json:"checks"`
-	}{relay, ok, checks})
-}
-
 func (s *doctorSettings) flags() *flag.FlagSet {
 	f := cli.NewFlags("doctor")
 	f.StringVar(&s.relay, "relay", "", "`URL` of the relay, such as "+dial.DefaultRelay+"; a host alone is enough")
@@ -308,7 +246,8 @@ func (s *doctorSettings) flags() *flag.FlagSet {
 	f.BoolVar(&s.insecure, "insecure", false, "accept any certificate, for instance one that a relay has signed itself")
 	f.StringVar(&s.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system")
 	f.BoolVar(&s.noAuth, "no-auth", false, "do not authenticate, so that the relay keeps nothing")
-	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay: check its credentials for push too")
+	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay: check its credentials for push")
+	f.BoolVar(&s.quick, "quick", false, "skip the wait for a silent connection, like --silence 0")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")
 	f.DurationVar(&s.timeout, "timeout", 10*time.Second, "`time` that one step may take")
 	f.DurationVar(&s.silence, "silence", 35*time.Second, "`time` that a silent connection has to stay: longer than the relay's --ping-interval; 0 leaves this check out")

@@ -40,9 +40,14 @@ type diagnosis struct {
 
 func consult(ctx context.Context, t *testing.T, args ...string) *diagnosis {
 	t.Helper()
+	return consultWith(ctx, t, nil, args...)
+}
+
+func consultWith(ctx context.Context, t *testing.T, environ []string, args ...string) *diagnosis {
+	t.Helper()
 	var out, errout bytes.Buffer
 	d := &diagnosis{t: t}
-	d.status = Run(ctx, cli.Env{Stdout: &out, Stderr: &errout}, append([]string{"--json", "--silence", "50ms"}, args...))
+	d.status = Run(ctx, cli.Env{Stdout: &out, Stderr: &errout, Environ: environ}, append([]string{"--json", "--silence", "50ms"}, args...))
 	d.out, d.errout = out.String(), errout.String()
 	if err := json.Unmarshal(out.Bytes(), d); err != nil {
 		t.Fatalf("no JSON: %v\n%s%s", err, d.out, d.errout)
@@ -141,7 +146,7 @@ func TestDoctorJudgesCertificates(t *testing.T) {
 	}{
 		{"ended", a.issue("127.0.0.1", -100*time.Hour, -50*time.Hour), []string{"it ended 2 days ago", "Renew"}},
 		{"to come", a.issue("127.0.0.1", time.Hour, 2*time.Hour), []string{"not valid yet", "clock"}},
-		{"ends soon", a.issue("127.0.0.1", -time.Hour, 50*time.Hour), []string{"it ends in 2 days", "renews"}},
+		{"ends soon", a.issue("127.0.0.1", -900*time.Hour, 50*time.Hour), []string{"it ends in 2 days", "renews"}},
 		{"another name", a.issue("relay.example", -time.Hour, 1000*time.Hour), []string{"certificate for relay.example", "for another name"}},
 		{"another issuer", other.good(), []string{"Test Authority", "not trusted on this computer"}},
 		{"signed by itself", selfSigned, []string{"signed by itself", "--insecure", "--ca"}},
@@ -417,33 +422,6 @@ func TestDoctorPrintsLines(t *testing.T) {
 	for _, want := range []string{"ok       TCP ", "FAILED   TLS ", "-> Renew the certificate", "FAILED   WebSocket ", "skipped  challenge ", "Not all is well"} {
 		if !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(strings.TrimLeft(l, " "), want) }) {
 			t.Errorf("no line begins with %q:\n%s", want, out.String())
-		}
-	}
-}
-
-func TestDoctorURL(t *testing.T) {
-	for _, c := range []struct{ in, want, err string }{
-		{"relay.example", "wss://relay.example/v1/ws", ""},
-		{"relay.example:8443", "wss://relay.example:8443/v1/ws", ""},
-		{"[2001:db8::1]:8443", "wss://[2001:db8::1]:8443/v1/ws", ""},
-		{"https://relay.example/", "wss://relay.example/v1/ws", ""},
-		{"http://relay.example", "ws://relay.example/v1/ws", ""},
-		{"wss://relay.example/a/b?c=d#e", "wss://relay.example/a/b?c=d", ""},
-		{"ftp://relay.example", "", "not ftp://"},
-		{"wss://", "", "no host"},
-		{"wss://:8443", "", "no host"},
-		{"wss://me:secret@relay.example", "", "no user"},
-		{"wss://relay.example:port", "", "cannot be read"},
-		{"wss://relay\x00.example", "", "cannot be read"},
-	} {
-		u, err := doctorURL(c.in)
-		switch {
-		case c.err != "":
-			if err == nil || !strings.Contains(err.Error(), c.err) || strings.Contains(err.Error(), "secret") {
-				t.Errorf("%q: got %v, want %q", c.in, err, c.err)
-			}
-		case err != nil || u.String() != c.want:
-			t.Errorf("%q: got %v, %v, want %s", c.in, u, err, c.want)
 		}
 	}
 }

@@ -29,6 +29,8 @@ type findings struct {
 	dateAt time.Time      // when it came
 	conn   *skaldclient.Conn
 	nonce  []byte // of the challenge
+	// unadmitted says that admission control has refused the new agent, and closed conn.
+	unadmitted bool
 }
 
 // broke is a failure after which the later checks make no sense.
@@ -39,6 +41,9 @@ func (d *doctor) broke(advice, format string, args ...any) check {
 
 func (d *doctor) checkName(ctx context.Context) check {
 	host := d.url.Hostname()
+	if d.proxy != nil {
+		return skipped("the proxy " + d.proxy.Host + " looks it up")
+	}
 	if _, err := netip.ParseAddr(host); err == nil {
 		return passed("%s is an address, there is nothing to look up", host)
 	}
@@ -56,8 +61,10 @@ func (d *doctor) checkName(ctx context.Context) check {
 
 func (d *doctor) checkTCP(ctx context.Context) check {
 	begin := d.now()
-	nc, err := new(net.Dialer).DialContext(ctx, "tcp", d.address())
+	nc, err := d.dial(ctx)
 	switch {
+	case err != nil && d.proxy != nil:
+		return d.proxyFailure(err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		advice := "The computer is there, but nothing listens on this port. Does the relay run? Is the port right?"
 		if dial.IsLoopback(d.url.Hostname()) {
@@ -73,6 +80,9 @@ func (d *doctor) checkTCP(ctx context.Context) check {
 		return d.broke("Does a firewall on this computer stop it?", "no connection to %s: %s", d.address(), plainError(err))
 	}
 	defer nc.Close()
+	if d.proxy != nil {
+		return passed("connected to %s through the proxy %s in %s", d.address(), d.proxy.Host, span(d.now().Sub(begin)))
+	}
 	return passed("connected to %s in %s", nc.RemoteAddr(), span(d.now().Sub(begin)))
 }
 
@@ -81,7 +91,7 @@ func (d *doctor) checkTLS(ctx context.Context) check {
 		return failed("Use wss://. A relay takes no connection without TLS, as anybody on the way could see who talks to whom.",
 			"the URL begins with ws://: no TLS")
 	}
-	nc, err := new(net.Dialer).DialContext(ctx, "tcp", d.address())
+	nc, err := d.dial(ctx)
 	if err != nil {
 		return d.broke("Try again. If it happens often, connections are lost on the way, or the relay is overloaded.", "the second connection failed: %s", plainError(err))
 	}
@@ -108,16 +118,19 @@ func (d *doctor) checkTLS(ctx context.Context) check {
 		// The other checks go on, not trusting it: more may be wrong.
 		return failed(advice, "%s; %s", detail, problem)
 	}
-	if left := leaf.NotAfter.Sub(d.now()); left < certRenewal {
+	if left := leaf.NotAfter.Sub(d.now()); left < min(certRenewal, leaf.NotAfter.Sub(leaf.NotBefore)/certRenewalPart) {
 		return failed("The certificate was not renewed in time: look into the log of what renews it. Clients will refuse the relay when it has ended.",
 			"%s; it ends in %d days", detail, int(left.Hours()/24))
 	}
 	return passed("%s; trusted", detail)
 }
 
-// certRenewal is when a certificate should have been renewed: those with the
-// shortest lives are replaced when some days are left.
-const certRenewal = 3 * 24 * time.Hour
+// A certificate should have been renewed when certRenewal is left, or that part of its lifetime if
+// it is less: a healthy certificate for six days is renewed with two days left.
+const (
+	certRenewal     = 3 * 24 * time.Hour
+	certRenewalPart = 6
+)
 
 // distrust says what is wrong with a certificate, "" if nothing is.
 func (d *doctor) distrust(chain []*x509.Certificate) (problem, advice string) {
@@ -170,6 +183,7 @@ func (d *doctor) client() *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
 			DisableKeepAlives: true,
+			DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return d.dial(ctx) },
 			TLSClientConfig:   &tls.Config{ServerName: d.url.Hostname(), InsecureSkipVerify: true},
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -11,6 +11,18 @@ import (
 	"blindpost/shared/push"
 )
 
+// runDoctorPush checks the credentials for push, and no relay.
+func runDoctorPush(ctx context.Context, e cli.Env, s doctorSettings) int {
+	d := &doctor{doctorSettings: s}
+	if err := d.alsoPush(e); err != nil {
+		return cli.UsageStatus(e, "doctor", err)
+	}
+	r := report{env: e, json: s.json, allWell: "Nothing has failed. To check the relay itself too, add --relay URL."}
+	d.each = r.begin("the credentials for push in " + s.config)
+	ok := d.checkPush(ctx)
+	return r.end(d.checks, ok)
+}
+
 // alsoPush makes the doctor check the credentials for push in the settings of the relay.
 func (d *doctor) alsoPush(e cli.Env) error {
 	v, err := config.ForRelay(e, d.config, nil)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -22,14 +23,24 @@ const answerMost = 4 << 10
 
 // checkHTTP asks for the health page, and notes the relay's clock.
 func (d *doctor) checkHTTP(ctx context.Context) check {
-	u := *d.url
-	u.Scheme, u.Path, u.RawPath, u.RawQuery = strings.Replace(u.Scheme, "ws", "http", 1), "/healthz", "", ""
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
-	if err != nil {
-		return d.broke("Is the URL right?", "no request: %s", plainError(err))
+	// A proxy that puts a prefix before the endpoint puts it before the health page too.
+	prefix, below := strings.CutSuffix(d.url.Path, skaldclient.DefaultPath)
+	page := healthPath
+	if below {
+		page = prefix + healthPath
 	}
 	begin := d.now()
-	resp, err := d.client().Do(req)
+	resp, err := d.get(ctx, page)
+	if err == nil && resp.StatusCode == http.StatusNotFound && page != healthPath {
+		// Or it has a rule for each of the two.
+		if top, err := d.get(ctx, healthPath); err == nil {
+			defer top.Body.Close()
+			if top.StatusCode == http.StatusOK {
+				_ = resp.Body.Close()
+				resp, page = top, healthPath
+			}
+		}
+	}
 	if err != nil {
 		if isTimeout(err) {
 			return d.broke("The relay takes connections and does not answer. Is it overloaded? Restart it, and look into its log.",
@@ -40,7 +51,7 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	defer resp.Body.Close()
 	d.found.date, d.found.dateAt = resp.Header.Get("Date"), d.now()
 	if resp.StatusCode == http.StatusOK {
-		return passed("/healthz answers 200 in %s", span(d.found.dateAt.Sub(begin)))
+		return passed("%s answers 200 in %s", terminal.SanitizeLine(page), span(d.found.dateAt.Sub(begin)))
 	}
 	if d.apiGateway || strings.HasSuffix(d.url.Hostname(), ".amazonaws.com") {
 		return skipped("Amazon's API Gateway has no health page")
@@ -49,7 +60,19 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	if d.url.Scheme == "ws" {
 		advice = asAboveTLS
 	}
-	return failed(advice, "/healthz answers %s instead of 200", httpAnswer(resp))
+	return failed(advice, "%s answers %s instead of 200", terminal.SanitizeLine(page), httpAnswer(resp))
+}
+
+const healthPath = "/healthz"
+
+// get asks the relay's host for a path.
+func (d *doctor) get(ctx context.Context, path string) (*http.Response, error) {
+	u := url.URL{Scheme: httpScheme(d.url), Host: d.url.Host, Path: path}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	return d.client().Do(req)
 }
 
 const (
@@ -126,8 +149,8 @@ func (d *doctor) upgradeAdvice(status int) string {
 	}
 	switch status {
 	case http.StatusNotFound:
-		if d.url.Path != skaldclient.DefaultPath {
-			return "There is nothing at this path. Relays are at " + skaldclient.DefaultPath + ": leave the path out."
+		if !strings.HasSuffix(d.url.Path, skaldclient.DefaultPath) {
+			return "There is nothing at this path. Relays are at " + skaldclient.DefaultPath + ": leave the path out, or add that to a proxy's sub-path."
 		}
 		return "There is no relay at this path. Is this the right host? Does a proxy in front of the relay pass this path on?"
 	case http.StatusForbidden:
@@ -194,6 +217,9 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	}
 	ns := id.Namespace()
 	switch {
+	case isNotAdmitted(f.GetAuthError()):
+		d.found.unadmitted = true
+		return passed("the relay accepts the signature in %s; admission control is on, so a new agent needs `blindpost admin admit`", span(d.now().Sub(begin)))
 	case f.GetAuthError() != nil:
 		e := f.GetAuthError()
 		return d.broke("The log of the relay may say more. Keys that are good were refused, so apps cannot get in either.",
@@ -206,10 +232,22 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	return passed("a new agent gets in, in %s; its namespace ends by itself", span(d.now().Sub(begin)))
 }
 
+// isNotAdmitted reports whether admission control has refused an agent. The protocol has no code of
+// its own for that, so the message decides.
+func isNotAdmitted(e *skaldpb.AuthError) bool {
+	return e.GetCode() == skaldclient.CodeRateLimited && strings.Contains(e.GetMessage(), "has not admitted")
+}
+
 // pings is how many round trips are measured.
 const pings = 5
 
 func (d *doctor) checkPing(ctx context.Context) check {
+	if d.found.unadmitted { // pings need no authentication
+		d.found.conn.Close()
+		if c := d.checkUpgrade(ctx); c.Status != checkOK {
+			return c
+		}
+	}
 	var took []time.Duration
 	for range pings {
 		begin := d.now()
@@ -222,7 +260,7 @@ func (d *doctor) checkPing(ctx context.Context) check {
 		took = append(took, d.now().Sub(begin))
 	}
 	slices.Sort(took)
-	if d.noAuth {
+	if d.noAuth || d.found.unadmitted {
 		return passed("%s (of %d pings)", span(took[pings/2]), pings)
 	}
 	begin := d.now()
@@ -236,10 +274,14 @@ func (d *doctor) checkPing(ctx context.Context) check {
 // pinged. It is the last to use the connection.
 func (d *doctor) checkSilence(ctx context.Context) check {
 	switch {
+	case d.quick:
+		return skipped("because of --quick")
 	case d.silence == 0:
 		return skipped("because of --silence 0")
 	case d.noAuth: // the relay does not wait that long for an answer to its challenge
 		return skipped("because of --no-auth")
+	case d.found.unadmitted:
+		return skipped("only an admitted agent may stay connected that long")
 	}
 	begin := d.now()
 	ctx, cancel := context.WithTimeout(ctx, d.silence)

@@ -94,6 +94,7 @@ func (a *testAuthority) good() *tls.Config { return a.issue("127.0.0.1", -time.H
 
 // doctorRelay is a whole relay, and what it logs.
 type doctorRelay struct {
+	node *standalone.Node
 	addr string
 	log  *rig.Log
 }
@@ -111,7 +112,7 @@ func startDoctorRelay(t *testing.T, change func(*standalone.Config)) *doctorRela
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.addr = l.Addr().String()
+	r.node, r.addr = node, l.Addr().String()
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(context.Background(), l) }()
 	t.Cleanup(func() {

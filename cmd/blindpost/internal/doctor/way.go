@@ -36,7 +36,7 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 		w.phoneRun.Stop()
 		w.agentRun.Stop()
 	}()
-	well, broken := true, d.found.broken || d.noAuth
+	well, broken := true, d.found.broken || d.noAuth || d.found.unadmitted
 	for _, step := range []struct {
 		name, advice string
 		run          func(context.Context) (string, error)
