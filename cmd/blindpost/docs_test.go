@@ -13,8 +13,8 @@ import (
 
 const treeRoot = "../.."
 
-// commandsPage says of each command in the docs which test runs it, or why none does.
-const commandsPage = "docs/commands.md"
+// commandList says of each command in the docs which test runs it, or why none does.
+const commandList = "cmd/blindpost/testdata/documented-commands.md"
 
 var (
 	codeBlock    = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```")
@@ -60,18 +60,18 @@ func mentions(t *testing.T) (lines, inText []mention) {
 func TestEachCommandInTheDocsIsAccountedFor(t *testing.T) {
 	lines, _ := mentions(t)
 	left := slices.Clone(lines)
-	for _, row := range regexp.MustCompile("(?m)^\\| (`.*`) \\| .+ \\|$").FindAllStringSubmatch(readInTree(t, commandsPage), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| (`.*`) \\| .+ \\|$").FindAllStringSubmatch(readInTree(t, commandList), -1) {
 		for _, pattern := range codeSpan.FindAllStringSubmatch(row[1], -1) {
 			re := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern[1]), `\*`, ".*") + "$")
 			matches := func(m mention) bool { return re.MatchString(m.text) }
 			if !slices.ContainsFunc(lines, matches) {
-				t.Errorf("%s lists %s, which no page has", commandsPage, pattern[0])
+				t.Errorf("%s lists %s, which no page has", commandList, pattern[0])
 			}
 			left = slices.DeleteFunc(left, matches)
 		}
 	}
 	for _, m := range left {
-		t.Errorf("%s has `%s`: say in %s which test runs it, or why none does", m.page, m.text, commandsPage)
+		t.Errorf("%s has `%s`: say in %s which test runs it, or why none does", m.page, m.text, commandList)
 	}
 }
 

@@ -31,7 +31,7 @@ var plots = []struct {
 	}},
 	{"memory", "Bytes for an idle connection (less is better)", []bar{
 		{"behind a proxy", "resident bytes per idle connection of 5,000, behind a TLS proxy"},
-		{"with TLS", "the same, TLS ended here"},
+		{"with TLS", "resident bytes per idle connection, TLS"},
 	}},
 }
 

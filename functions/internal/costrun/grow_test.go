@@ -17,9 +17,9 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
-var keep = flag.Bool("keep", false, "write the tables into docs/operations.md")
+var keep = flag.Bool("keep", false, "write the tables into README.md")
 
-const page = "../../../docs/operations.md"
+const page = "README.md"
 
 func TestGrow(t *testing.T) {
 	counts, err := cost.Embedded()

@@ -85,7 +85,7 @@ func functionPackage(t *testing.T, program string) string {
 	return b.String()
 }
 
-// adapt makes the changes that ministack forces. docs/operations.md lists each of them.
+// adapt makes the changes that ministack forces. infra/README.md lists each of them.
 func (a assembly) adapt(t *testing.T, endpoint, url string) {
 	t.Helper()
 	resources := at(a.template, "Resources")

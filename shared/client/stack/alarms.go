@@ -48,7 +48,7 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 		}
 	}
 	if ringing != nil {
-		return failed("docs/operations.md says what each alarm means.", "in alarm: %s", strings.Join(ringing, ", "))
+		return failed("docs/aws.md says what each alarm means.", "in alarm: %s", strings.Join(ringing, ", "))
 	}
 	if silent != nil {
 		return failed("aws cloudwatch enable-alarm-actions --alarm-names "+strings.Join(silent, " "), "they tell nobody: %s", strings.Join(silent, ", "))

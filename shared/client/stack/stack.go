@@ -41,7 +41,7 @@ func skipped(why string) Finding { return Finding{Status: Skipped, Detail: why} 
 
 // unreadable is what AWS did not tell.
 func unreadable(err error) Finding {
-	return failed("Are these the credentials of the right account and region, and may they read this? docs/first-deployment.md has what a look needs.", "AWS does not tell: %s", plain(err))
+	return failed("Are these the credentials of the right account and region, and may they read this? docs/aws.md lists the permissions.", "AWS does not tell: %s", plain(err))
 }
 
 // Needed are the outputs of every deployment.

@@ -47,7 +47,7 @@ func (e *Engine) SetClock(by time.Duration) {
 	e.tracef("the clock is set by %v", by)
 }
 
-// drawJump is by how much the clock is set: by what docs/reliability.md has a column for, or
+// drawJump is by how much the clock is set: by a round amount, or
 // by anything.
 func (e *Engine) drawJump() time.Duration {
 	switch n := e.Rand.IntN(8); {

@@ -32,7 +32,7 @@
 // # All schedules
 //
 // A [Search] takes the place of the seed. It runs every schedule of a [Small] world within a
-// [Bound]. docs/judges.md says what that covers.
+// [Bound]. README.md says what that covers.
 //
 // # Mutations
 //

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The limits of the relay that the checkers accept. docs/reliability.md names each of them, and
+// The limits of the relay that the checkers accept. README.md names each of them, and
 // a run counts how often it has used them.
 const (
 	signOfLife   = "lost behind a sign of life"

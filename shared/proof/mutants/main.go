@@ -1,7 +1,7 @@
 //go:build unix
 
 // Command mutants makes small changes in the core, the dialects and the tables, and lists those that
-// no fast test notices. It runs in the root of the repository. See docs/judges.md.
+// no fast test notices. It runs in the root of the repository. See shared/proof/README.md.
 package main
 
 import (

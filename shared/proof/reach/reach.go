@@ -1,6 +1,6 @@
 // Package reach counts how often the statements of package sometimes are true, and which writes
 // lose their answer. Its tests check that no rare branch lacks a statement, and report the counts.
-// See docs/judges.md.
+// See ../README.md.
 package reach
 
 import (

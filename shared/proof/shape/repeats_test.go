@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The table of what a peer may send again, in docs/reliability.md, has a row for each command
+// The table of what a peer may send again, in repeats.md, has a row for each command
 // that the dialects know, and names stories that there are.
 func TestRepeatsAreListed(t *testing.T) {
 	read := func(pattern string) string {
@@ -33,8 +33,7 @@ func TestRepeatsAreListed(t *testing.T) {
 		}
 		return all
 	}
-	_, section, _ := strings.Cut(read("docs/reliability.md"), "## What a peer may send again")
-	section, _, _ = strings.Cut(section, "\n## ")
+	section := read("shared/proof/shape/repeats.md")
 	for dialect, known := range map[string][]string{
 		// The frames that the dialect handles; a message has a way of its own.
 		"Skald": append(find(read("shared/dialect/skald/frame.go"), `case \*skaldpb\.RelayFrame_(\w+):`), "Message"),

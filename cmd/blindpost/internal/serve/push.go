@@ -37,7 +37,7 @@ func tellPush(v settings.Values, p provider.Providers, log *slog.Logger) {
 	}
 	if len(p.ByPlatform) == 0 {
 		log.Warn("sleeping phones are NOT woken: no push provider is configured",
-			"hint", "with the keys of the app set push-apns-key-file or push-fcm-account-file, without them push-gateway; see docs/operations.md")
+			"hint", "with the keys of the app set push-apns-key-file or push-fcm-account-file, without them push-gateway; see docs/push.md")
 		return
 	}
 	log.Info("sleeping phones are woken", "through", p.Describe())

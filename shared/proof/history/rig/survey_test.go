@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
-// invisible are the mutations that change nothing for peers. docs/reliability.md has the reasons.
+// invisible are the mutations that change nothing for peers. mutations.md has the reasons.
 var invisible = map[string]bool{"chatty-error": true, "revoke-without-purge": true, "confirm-without-counting": true}
 
 // TestMutants fails for a hand-made mutation that peers can see, and that the histories miss.

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// Each hand-made mutation has a row in the table of the three judges, and each row has a mutation.
+// Each hand-made mutation has a row in mutations.md, and each row has a mutation.
 func TestMutationsAreListed(t *testing.T) {
-	doc, err := os.ReadFile("../../../../docs/reliability.md")
+	doc, err := os.ReadFile("mutations.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestMutationsAreListed(t *testing.T) {
 		for _, m := range all {
 			name := fmt.Sprintf("%s `%s`", protocol, m.Name)
 			if !rows[name] {
-				t.Errorf("%s has no row in docs/reliability.md", name)
+				t.Errorf("%s has no row in mutations.md", name)
 			}
 			delete(rows, name)
 		}

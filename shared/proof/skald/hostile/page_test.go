@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// docs/security.md names tests, and they exist.
+// README.md names the tests behind the claims of docs/security.md, and they exist.
 func TestPageNamesTests(t *testing.T) {
 	root := filepath.Join("..", "..", "..", "..")
-	page, err := os.ReadFile(filepath.Join(root, "docs", "security.md"))
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestPageNamesTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := regexp.MustCompile("`(Test[A-Za-z]+)`").FindAllStringSubmatch(string(page), -1)
+	names := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1)
 	if len(names) < 20 {
 		t.Errorf("the page names %d tests", len(names))
 	}

@@ -1,5 +1,5 @@
 // Package sim simulates the Skald dialect: agents and their phones, a world of package
-// engine. docs/reliability.md says what has to hold, in which mode, and where the promises
+// engine. docs/guarantees.md says what has to hold, in which mode, and where the promises
 // end.
 //
 // Phones pair, also two with one token; the agent authorises and revokes them, and they pair

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const commandsPage = "docs/commands.md"
+
+var write = flag.Bool("write", false, "write "+commandsPage+" instead of checking that it is current")
+
+// renderCommands is the reference page: the command table, then the help of each command that has flags.
+func renderCommands(t *testing.T) string {
+	var index, sections strings.Builder
+	index.WriteString("# Commands\n\n`make settings` generates this page from the command table and each command's `--help`.\n\n" +
+		"| Command | Purpose |\n| --- | --- |\n")
+	for _, c := range commands() {
+		name := "`" + c.Name + "`"
+		if c.Flags != nil {
+			help := output(t, c.Name, "--help")
+			if strings.HasPrefix(help, "Usage: blindpost serve ") {
+				name = "[" + name + "](settings.md)"
+			} else {
+				name = "[" + name + "](#" + c.Name + ")"
+				fmt.Fprintf(&sections, "\n## %s\n\n```text\n%s\n```\n", c.Name, strings.TrimSpace(help))
+			}
+		}
+		fmt.Fprintf(&index, "| %s | %s |\n", name, c.Summary)
+	}
+	return index.String() + withoutLocalDefaults(sections.String())
+}
+
+// withoutLocalDefaults replaces the defaults that depend on the machine.
+func withoutLocalDefaults(help string) string {
+	if dir, err := os.UserConfigDir(); err == nil {
+		help = strings.ReplaceAll(help, "(default "+filepath.Join(dir, "blindpost")+string(filepath.Separator), "(default ~/.config/blindpost/")
+	}
+	if host, err := os.Hostname(); err == nil {
+		help = strings.ReplaceAll(help, "sees (default "+host+")", "sees (default: the host name)")
+	}
+	return help
+}
+
+func TestCommandsPage(t *testing.T) {
+	want := renderCommands(t)
+	if *write {
+		if err := os.WriteFile(filepath.Join(treeRoot, commandsPage), []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if readInTree(t, commandsPage) != want {
+		t.Errorf("%s is stale: run `make settings`", commandsPage)
+	}
+}
