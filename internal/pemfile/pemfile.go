@@ -209,7 +209,7 @@ func firstSequence(data []byte) (der []byte, ok bool) {
 // missing says that the file lacks something, and what it has instead.
 func (f *File) missing(what string) error {
 	if len(f.blocks) == 0 {
-		return f.errorf(0, "there is no %s in PEM: no line begins with -----BEGIN", what)
+		return f.errorf(0, "there is no %s in PEM form", what)
 	}
 	return f.errorf(f.blocks[0].line, "there is no %s in PEM, but a %s", what, f.blocks[0].noun())
 }

@@ -63,7 +63,7 @@ type Metrics struct {
 	confirmed      prometheus.Counter
 	confirmSeconds prometheus.Observer
 	mailbox        prometheus.Gauge
-	certificate    atomic.Int64 // when it ends, in Unix seconds; 0 if unknown
+	certificates   atomic.Pointer[[]Certificate]
 	mailboxDepth   prometheus.Observer
 
 	pushes *family[prometheus.Counter]
@@ -140,9 +140,7 @@ func New(o Options) *Metrics {
 	m.tableSeconds = newFamily(func(op ...string) prometheus.Observer { return tableSeconds(accessOf(op[0]), op[0]) }, operations)
 	m.startAtZero(o.Dialects, d.jobs)
 
-	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "certificate_remaining_seconds", Help: "Time until the certificate for clients ends; +Inf if there is none, or if that is not known.",
-	}, m.certificateLasts))
+	m.registerCertificates(r)
 
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "build_info", Help: "Always 1; the labels describe the build.",

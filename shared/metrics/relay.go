@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"math"
 	"strings"
 	"time"
 
@@ -71,17 +70,6 @@ func notStored(reason string) bool {
 func (r Relay) Depth(n int64) {
 	r.m.mailbox.Inc()
 	r.m.mailboxDepth.Observe(float64(n))
-}
-
-// CertificateEnds notes until when the certificate is valid that clients get.
-func (m *Metrics) CertificateEnds(t time.Time) { m.certificate.Store(t.Unix()) }
-
-func (m *Metrics) certificateLasts() float64 {
-	ends := m.certificate.Load()
-	if ends == 0 {
-		return math.Inf(1) // there is none, or nobody has looked
-	}
-	return time.Until(time.Unix(ends, 0)).Seconds()
 }
 
 // MailboxTotal sets the number of messages in all mailboxes, as found at start.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // summed are the labels over which Series adds up: its keys are an interface of their own, which
@@ -70,14 +69,4 @@ func seriesName(name string, labels []string) string {
 		return name
 	}
 	return name + "{" + strings.Join(labels, ",") + "}"
-}
-
-// CertificateEnd is until when the certificate is valid that clients get; nil if that is not known.
-func (m *Metrics) CertificateEnd() *time.Time {
-	ends := m.certificate.Load()
-	if ends == 0 {
-		return nil
-	}
-	t := time.Unix(ends, 0).UTC()
-	return &t
 }

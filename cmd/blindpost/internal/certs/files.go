@@ -1,96 +1,131 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
+	"blindpost/internal/pemfile"
 	"blindpost/shared/settings"
 )
 
-// fileCert is a certificate from two PEM files that are read again when one of
-// them changes, so that a renewed certificate needs no restart.
-type fileCert struct {
-	certFile, keyFile string
-	log               *slog.Logger
+// filesRetry is how often files that could not be used are read again although they look the
+// same: a repaired owner or ACL does not show in what is compared.
+const filesRetry = time.Second
 
-	mu    sync.Mutex
-	cert  *tls.Certificate
-	stamp [2]fileStamp // of the files when they were last read, well or not
-}
+// Files is a certificate from two PEM files that are read again when one of them changes, so
+// that a renewed certificate needs no restart. While they cannot be used (a renewal may be half
+// done), the previous certificate is served.
+type Files struct {
+	paths [2]string // of the chain and of the key
+	read  func(path string) (*pemfile.File, error)
+	now   func() time.Time
+	log   *slog.Logger
 
-// fileStamp changes when a file does.
-type fileStamp struct {
-	modified time.Time
-	size     int64
+	mu       sync.Mutex
+	cert     *tls.Certificate
+	seen     [2]fs.FileInfo // before the last reading; nil for a missing file
+	failure  error          // of the last reading
+	failedAt time.Time
 }
 
 // FromFiles is the certificate in the files that two settings name.
-func FromFiles(v settings.Values, cert, key settings.Key[string], log *slog.Logger) (*fileCert, error) {
-	f, err := newFileCert(cert.Of(v), key.Of(v), log)
-	if err != nil {
+func FromFiles(v settings.Values, cert, key settings.Key[string], now func() time.Time, log *slog.Logger) (*Files, error) {
+	f := &Files{paths: [2]string{cert.Of(v), key.Of(v)}, read: pemfile.Read, now: now, log: log}
+	f.seen = f.stat()
+	var err error
+	if f.cert, err = f.load(); err != nil {
 		return nil, v.Wrong(cert, "it cannot be used with %s: %w", key, err)
 	}
 	return f, nil
 }
 
-func newFileCert(certFile, keyFile string, log *slog.Logger) (*fileCert, error) {
-	f := &fileCert{certFile: certFile, keyFile: keyFile, log: log}
-	stamp, err := f.look()
-	if err != nil {
-		return nil, err
-	}
-	if f.cert, err = f.read(); err != nil {
-		return nil, err
-	}
-	f.stamp = stamp
-	return f, nil
+// GetCertificate returns the latest usable certificate. It never fails.
+func (f *Files) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	return f.current(), nil
 }
 
-// GetCertificate returns the certificate as it is in the files now, or, when they
-// cannot be used (a renewal may be half done), as it was before.
-func (f *fileCert) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+func (f *Files) inUse() []namedLeaf { return []namedLeaf{{leaf: f.current().Leaf}} }
+
+func (f *Files) current() *tls.Certificate {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// Looking first makes sure that a change while reading is seen next time.
-	stamp, err := f.look()
-	if stamp == f.stamp {
-		return f.cert, nil
+	infos, before := f.stat(), f.failure
+	if slices.EqualFunc(infos[:], f.seen[:], unchanged) && (before == nil || f.now().Sub(f.failedAt).Abs() < filesRetry) {
+		return f.cert
 	}
-	f.stamp = stamp
-	var fresh *tls.Certificate
-	if err == nil {
-		fresh, err = f.read()
-	}
-	if err != nil {
+	if _, err := f.refresh(infos); err != nil && (before == nil || before.Error() != err.Error()) {
 		f.log.Error("changed certificate not used, the old one holds", "error", err)
-		return f.cert, nil
 	}
-	f.cert = fresh
-	f.log.Info("changed certificate in use", "file", f.certFile, "expires", fresh.Leaf.NotAfter)
-	return fresh, nil
+	return f.cert
 }
 
-// look returns the stamps of the files; that of a missing one is zero.
-func (f *fileCert) look() (stamp [2]fileStamp, err error) {
-	for i, name := range []string{f.certFile, f.keyFile} {
-		info, e := os.Stat(name)
-		if e != nil {
-			err = fmt.Errorf("failed to find a certificate file: %w", e)
-			continue
-		}
-		stamp[i] = fileStamp{info.ModTime(), info.Size()}
+// Reread reads the files, whether or not they look changed. It reports whether clients get another
+// certificate now. An error, which is the caller's to log, means that they still get the old one.
+func (f *Files) Reread() (changed bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if changed, err = f.refresh(f.stat()); err != nil {
+		return false, fmt.Errorf("the certificate that ends %s stays in use: %w", f.cert.Leaf.NotAfter.UTC().Format(time.DateOnly), err)
 	}
-	return stamp, err
+	return changed, nil
 }
 
-func (f *fileCert) read() (*tls.Certificate, error) {
-	c, err := tls.LoadX509KeyPair(f.certFile, f.keyFile)
+// refresh reads the files. infos are from before that, so a change in between is seen next time.
+func (f *Files) refresh(infos [2]fs.FileInfo) (changed bool, err error) {
+	f.seen = infos
+	var fresh *tls.Certificate
+	// Opening a pipe again could block for ever, and every handshake with it.
+	if i := slices.IndexFunc(infos[:], func(i fs.FileInfo) bool { return i != nil && !i.Mode().IsRegular() }); i >= 0 {
+		err = fmt.Errorf("%s is not a regular file, so it is read only at the start", f.paths[i])
+	} else {
+		fresh, err = f.load()
+	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to load the certificate %s with the key %s: %w", f.certFile, f.keyFile, err)
+		f.failure, f.failedAt = err, f.now()
+		return false, err
 	}
-	return &c, nil
+	changed = !slices.EqualFunc(fresh.Certificate, f.cert.Certificate, bytes.Equal)
+	if changed {
+		f.log.Info("changed certificate in use", "file", f.paths[0], "expires", fresh.Leaf.NotAfter)
+	} else if f.failure != nil {
+		f.log.Info("the certificate files can be used again", "file", f.paths[0])
+	}
+	f.cert, f.failure = fresh, nil
+	return changed, nil
+}
+
+func (f *Files) stat() (infos [2]fs.FileInfo) {
+	for i, path := range f.paths {
+		if info, err := os.Stat(path); err == nil { // reading reports the error
+			infos[i] = info
+		}
+	}
+	return infos
+}
+
+// unchanged compares two looks at a path. A link may lead to a new file of the same size and time.
+func unchanged(a, b fs.FileInfo) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
+}
+
+func (f *Files) load() (*tls.Certificate, error) {
+	chain, err := f.read(f.paths[0])
+	if err != nil {
+		return nil, err
+	}
+	key, err := f.read(f.paths[1])
+	if err != nil {
+		return nil, err
+	}
+	return pemfile.KeyPair(chain, key)
 }

@@ -20,6 +20,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"blindpost/internal/pemfile"
+	"blindpost/internal/textfile"
 )
 
 // A self-signed certificate lives for a year, which all clients accept, and is
@@ -114,6 +117,11 @@ func (s *selfSigned) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, err
 	return fresh, nil
 }
 
+func (s *selfSigned) inUse() []namedLeaf {
+	cert, _ := s.GetCertificate(nil) // it never fails
+	return []namedLeaf{{leaf: cert.Leaf}}
+}
+
 // fits reports whether a certificate has our names and lives long enough.
 func (s *selfSigned) fits(c *tls.Certificate) bool {
 	now := s.now()
@@ -126,18 +134,18 @@ func (s *selfSigned) fits(c *tls.Certificate) bool {
 // read reads the certificate, and makes its file private: it holds the key.
 func (s *selfSigned) read() (*tls.Certificate, error) {
 	name := filepath.Join(s.dir, selfSignedFile)
-	data, err := os.ReadFile(name)
+	f, err := pemfile.Read(name)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the certificate of this machine: %w", err)
 	}
-	c, err := tls.X509KeyPair(data, data)
+	c, err := pemfile.KeyPair(f, f)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the certificate of this machine: %w", err)
 	}
 	if err := os.Chmod(name, 0o600); err != nil {
 		return nil, fmt.Errorf("failed to protect the key of this machine: %w", err)
 	}
-	return &c, nil
+	return c, nil
 }
 
 // create makes a certificate and puts it into the folder.
@@ -160,7 +168,7 @@ func (s *selfSigned) create() (*tls.Certificate, error) {
 func (s *selfSigned) publish(c *tls.Certificate) error {
 	name := filepath.Join(s.dir, SelfSignedPublic)
 	want := EncodePEM("CERTIFICATE", c.Leaf.Raw)
-	if have, err := os.ReadFile(name); err == nil && bytes.Equal(have, want) {
+	if have, err := textfile.Read(name, textfile.MaxPEM); err == nil && bytes.Equal(have, want) {
 		return nil
 	}
 	return writeFile(name, want, 0o644)

@@ -14,11 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/settings"
-
-	"golang.org/x/crypto/acme"
-
 	"blindpost/cmd/blindpost/internal/config"
+	"blindpost/shared/settings"
 )
 
 // clock is a clock that tests set.
@@ -72,7 +69,7 @@ func TestTLSSource(t *testing.T) {
 			t.Errorf("%q: source %d, want %d", tt.lines, got, tt.want)
 		}
 	}
-	if c, err := NewTLS(t.Context(), with(t, proxy), "h", time.Now, slog.New(slog.DiscardHandler)); c != nil || err != nil {
+	if c, err := Open(t.Context(), with(t, proxy), "h", time.Now, slog.New(slog.DiscardHandler)); err != nil || c.TLS != nil {
 		t.Errorf("behind a proxy: %v, %v", c, err)
 	}
 }
@@ -80,7 +77,7 @@ func TestTLSSource(t *testing.T) {
 // A client that trusts the public copy reaches the relay by every name.
 func TestSelfSignedServesEveryName(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "data")
-	c, err := NewTLS(t.Context(), with(t, "data-dir="+dir), "Box.Example.org.", time.Now, slog.New(slog.DiscardHandler))
+	c, err := Open(t.Context(), with(t, "data-dir="+dir), "Box.Example.org.", time.Now, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,21 +91,21 @@ func TestSelfSignedServesEveryName(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(public)
 	for _, name := range []string{"localhost", "127.0.0.1", "::1", "box.example.org"} {
-		if err := handshake(t, c, &tls.Config{RootCAs: roots, ServerName: name, NextProtos: []string{"h2", "http/1.1"}}); err != nil {
+		if err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: name, NextProtos: []string{"h2", "http/1.1"}}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := handshake(t, c, &tls.Config{RootCAs: roots, ServerName: "other.example.org"}); err == nil {
+	if err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: "other.example.org"}); err == nil {
 		t.Error("the certificate is good for any name")
 	}
-	if err := handshake(t, c, &tls.Config{RootCAs: roots, ServerName: "localhost", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}); err == nil {
+	if err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: "localhost", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}); err == nil {
 		t.Error("TLS 1.1 is spoken")
 	}
 	for suite, fine := range map[uint16]bool{
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: true, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256: true,
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA: false, tls.TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA: false,
 	} {
-		err := handshake(t, c, &tls.Config{RootCAs: roots, ServerName: "localhost", MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite}})
+		err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: "localhost", MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite}})
 		if (err == nil) != fine {
 			t.Errorf("%s: %v", tls.CipherSuiteName(suite), err)
 		}
@@ -298,142 +295,6 @@ func TestWriteFileLeavesTheOldOneOnError(t *testing.T) {
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 {
 		t.Errorf("left over: %v, %v", entries, err)
-	}
-}
-
-// writePair writes a new certificate for a name, with a time in the past that
-// differs each time: file systems may keep time too coarsely to tell two
-// writes apart.
-func writePair(t *testing.T, certFile, keyFile, name string, at time.Time) {
-	t.Helper()
-	certPEM, keyPEM, err := MakeSelfSigned([]string{name}, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file, data := range map[string][]byte{certFile: certPEM, keyFile: keyPEM} {
-		if data == nil || file == "" {
-			continue
-		}
-		if err := os.WriteFile(file, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Chtimes(file, at, at); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-func TestFilesAreReadAgainWhenTheyChange(t *testing.T) {
-	dir := t.TempDir()
-	certFile, keyFile := filepath.Join(dir, "c.pem"), filepath.Join(dir, "k.pem")
-	at := time.Now().Add(-time.Hour)
-	writePair(t, certFile, keyFile, "one.example.org", at)
-	var log bytes.Buffer
-	c, err := NewTLS(t.Context(), with(t, "tls-cert="+certFile, "tls-key="+keyFile), "", time.Now, textLog(&log))
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := func(name string, errorsLogged int) {
-		t.Helper()
-		for range 3 {
-			if got := served(t, c, "").DNSNames[0]; got != name {
-				t.Errorf("%s is served, want %s", got, name)
-			}
-		}
-		if n := strings.Count(log.String(), "level=ERROR"); n != errorsLogged {
-			t.Errorf("%d errors logged, want %d:\n%s", n, errorsLogged, log.String())
-		}
-	}
-	want("one.example.org", 0)
-
-	writePair(t, certFile, keyFile, "two.example.org", at.Add(time.Second))
-	want("two.example.org", 0)
-
-	// Half a renewal: the new certificate does not fit the old key. It is said
-	// once, and used when the key has come.
-	writePair(t, certFile, "", "three.example.org", at.Add(2*time.Second))
-	want("two.example.org", 1)
-	if err := os.Remove(keyFile); err != nil {
-		t.Fatal(err)
-	}
-	want("two.example.org", 2)
-	writePair(t, certFile, keyFile, "four.example.org", at.Add(3*time.Second))
-	want("four.example.org", 2)
-
-	if err := os.WriteFile(certFile, []byte("garbage"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	want("four.example.org", 3)
-	writePair(t, certFile, keyFile, "five.example.org", at.Add(4*time.Second))
-	want("five.example.org", 3)
-	if strings.Contains(log.String(), "BEGIN") {
-		t.Error("the log holds a file")
-	}
-}
-
-func TestFilesThatCannotBeUsedStopTheStart(t *testing.T) {
-	dir := t.TempDir()
-	certFile, keyFile, other := filepath.Join(dir, "c"), filepath.Join(dir, "k"), filepath.Join(dir, "o")
-	writePair(t, certFile, keyFile, "a.example.org", time.Now())
-	writePair(t, filepath.Join(dir, "x"), other, "a.example.org", time.Now())
-	for _, files := range [][2]string{
-		{filepath.Join(dir, "none"), keyFile},
-		{certFile, filepath.Join(dir, "none")},
-		{certFile, other},
-		{keyFile, certFile},
-	} {
-		c, err := NewTLS(t.Context(), with(t, "tls-cert="+files[0], "tls-key="+files[1]), "", time.Now, slog.New(slog.DiscardHandler))
-		if err == nil {
-			t.Errorf("%+v: %v", files, c)
-		} else if want := `tls-cert "` + files[0] + `": it cannot be used with tls-key: `; !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error()[len(want):], dir) {
-			t.Errorf("%+v: the error does not name the settings and a file: %v", files, err)
-		}
-	}
-}
-
-// A certificate of an earlier run is served from the data folder. Let's Encrypt is not
-// asked about other domains.
-func TestACMEServesFromItsCache(t *testing.T) {
-	dir := t.TempDir()
-	cache := filepath.Join(dir, Folder, "acme")
-	if err := os.MkdirAll(cache, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	certPEM, keyPEM, err := MakeSelfSigned([]string{"relay.example.org"}, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(cache, "relay.example.org"), slices.Concat(keyPEM, certPEM), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var log bytes.Buffer
-	s := with(t, "data-dir="+dir, "acme-domain=Relay.example.org", "acme-email=me@example.org")
-	c, err := NewTLS(t.Context(), s, "", time.Now, textLog(&log))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Contains(c.NextProtos, acme.ALPNProto) || !slices.Contains(c.NextProtos, "http/1.1") || slices.Contains(c.NextProtos, "h2") {
-		t.Errorf("protocols are %v", c.NextProtos)
-	}
-	hello := &tls.ClientHelloInfo{
-		ServerName:        "relay.example.org",
-		SignatureSchemes:  []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256},
-		SupportedCurves:   []tls.CurveID{tls.CurveP256},
-		CipherSuites:      []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256},
-		SupportedVersions: []uint16{tls.VersionTLS13},
-	}
-	cert, err := c.GetCertificate(hello)
-	if err != nil || cert.Leaf.DNSNames[0] != "relay.example.org" {
-		t.Errorf("got %v, %v", cert, err)
-	}
-	for _, name := range []string{"other.example.org", "", "localhost", "../relay.example.org", "a\nb.example.org"} {
-		hello.ServerName = name
-		if cert, err := c.GetCertificate(hello); err == nil {
-			t.Errorf("%q got %v", name, cert)
-		}
-	}
-	if log.Len() > 0 {
-		t.Errorf("foreign names are logged:\n%s", log.String())
 	}
 }
 

@@ -2,98 +2,111 @@ package certs
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/config"
 	"blindpost/shared/metrics"
-	"blindpost/shared/settings"
 )
 
 const (
-	// certWarning is how long before its end a certificate is worth a word. Whatever renews it
-	// has done so by then: certificates of 90 days are renewed when 30 are left, those of six
-	// days when two or three are left.
-	certWarning = 7 * 24 * time.Hour
-	certEvery   = 24 * time.Hour
-	// certRetry is the first pause after a certificate could not be fetched, each further one is
-	// twice as long. Let's Encrypt takes five failures an hour.
-	certRetry, certRetryMost = 2 * time.Minute, time.Hour
+	day = 24 * time.Hour
+	// lookEvery is how often the certificates in use are looked at.
+	lookEvery = time.Minute
 )
 
-// renewal says how the certificate of a source is renewed.
-var renewal = map[config.TLSSource]string{
-	config.SelfSigned: "the relay renews it by itself, so look into the log before this",
-	config.FromFiles:  "put a new one into the files of tls-cert and tls-key, which are read again by themselves",
-	config.FromACME:   "the relay renews it by ACME, so look into the log before this, and whether port 443 is reached from outside",
+func lifetime(leaf *x509.Certificate) time.Duration { return leaf.NotAfter.Sub(leaf.NotBefore) }
+
+// warningPeriod is how long before its end a certificate is overdue: a week, or a quarter of its
+// lifetime if that is less. Renewals come earlier, when about a third is left. The alert
+// BlindpostCertificateEnds has the same rule.
+func warningPeriod(leaf *x509.Certificate) time.Duration { return min(7*day, lifetime(leaf)/4) }
+
+// EndsSoon reports whether a certificate should have been renewed by now, or has ended.
+func EndsSoon(leaf *x509.Certificate, now time.Time) bool {
+	return leaf.NotAfter.Sub(now) < warningPeriod(leaf)
 }
 
-// Watch looks at the certificates that clients get, at once and every day until ctx
-// ends. Looking at one by ACME fetches it; what fails is tried again.
-func Watch(ctx context.Context, c *tls.Config, v settings.Values, now func() time.Time, m *metrics.Metrics, log *slog.Logger) {
-	if c == nil {
+// Problem says why clients refuse a certificate or soon will. It is empty if they do not.
+func Problem(leaf *x509.Certificate, now time.Time) string {
+	switch {
+	case !now.Before(leaf.NotAfter):
+		return "the certificate has ended, and clients refuse the relay"
+	case now.Before(leaf.NotBefore):
+		return "the certificate is not valid yet, and clients refuse the relay"
+	case EndsSoon(leaf, now):
+		return "the certificate ends soon, and clients will then refuse the relay"
+	}
+	return ""
+}
+
+// Watch reports the certificates in use to the metrics and warns of their ends, until ctx ends.
+// With ACME it also orders and renews them, so the listener must be open.
+func (s *Server) Watch(ctx context.Context, m *metrics.Metrics) {
+	if s.source == nil {
 		return
 	}
-	source, names := config.TLSSourceOf(v), []string{"localhost"}
-	if source == config.FromACME {
-		names = settings.ACMEDomains.Of(v)
+	w := &watcher{Server: s, metrics: m, warned: map[string]warning{}}
+	w.report()
+	if a, ok := s.source.(*acmeCertificates); ok {
+		a.maintain(ctx, w.report)
+		return
 	}
-	known := map[string]bool{}
-	look := func() (all bool) {
-		all = true
-		for _, name := range names {
-			cert, err := c.GetCertificate(askFor(name))
-			if err != nil || cert.Leaf == nil {
-				all = false // said where it happened
-				continue
-			}
-			if source == config.FromACME && !known[name] {
-				log.Info("there is a certificate by ACME", "domain", name, "ends", cert.Leaf.NotAfter.UTC())
-			}
-			known[name] = true
-			m.CertificateEnds(cert.Leaf.NotAfter)
-			warnOfEnd(cert.Leaf, renewal[source], now(), log)
-		}
-		return all
-	}
-	retry := certRetry
-	for {
-		wait := certEvery
-		if !look() {
-			wait, retry = retry, min(2*retry, certRetryMost)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	for sleep(ctx, lookEvery) {
+		w.report()
 	}
 }
 
-// askFor is the hello of a client of today: it takes an ECDSA certificate. The manager of ACME
-// would fetch one with RSA otherwise, which no client asks for.
-func askFor(name string) *tls.ClientHelloInfo {
-	return &tls.ClientHelloInfo{
-		ServerName: name, SupportedVersions: []uint16{tls.VersionTLS13}, CipherSuites: []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256},
-		SignatureSchemes: []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256}, SupportedCurves: []tls.CurveID{tls.CurveP256},
-	}
+type watcher struct {
+	*Server
+	metrics *metrics.Metrics
+	warned  map[string]warning // by domain
 }
 
-// warnOfEnd says that a certificate has ended or soon will, or is not valid yet.
-func warnOfEnd(leaf *x509.Certificate, renews string, now time.Time, log *slog.Logger) {
-	left := leaf.NotAfter.Sub(now)
-	short := certWarning // a certificate of six days is renewed when two are left
-	if life := leaf.NotAfter.Sub(leaf.NotBefore); life < 4*certWarning {
-		short = life / 4
+type warning struct {
+	problem string
+	at      time.Time
+}
+
+// report logs a problem when it begins, and then once a day.
+func (w *watcher) report() {
+	var all []metrics.Certificate
+	for _, n := range w.source.inUse() {
+		if n.leaf == nil {
+			all = append(all, metrics.Certificate{}) // the failed orders are in the log
+			continue
+		}
+		now := w.now()
+		all = append(all, metrics.Certificate{NotBefore: n.leaf.NotBefore, NotAfter: n.leaf.NotAfter, EndsSoon: EndsSoon(n.leaf, now)})
+		if last, problem := w.warned[n.domain], Problem(n.leaf, now); problem != last.problem || now.Sub(last.at) >= day {
+			w.warned[n.domain] = warning{problem, now}
+			w.warn(n, problem, now)
+		}
+	}
+	w.metrics.Certificates(all)
+}
+
+func (w *watcher) warn(n namedLeaf, problem string, now time.Time) {
+	log, left := w.log, n.leaf.NotAfter.Sub(now)
+	if n.domain != "" {
+		log = log.With(slog.String("domain", n.domain))
 	}
 	switch {
+	case problem == "":
 	case left <= 0:
-		log.Error("the certificate has ended, and clients refuse the relay: "+renews, "ended", leaf.NotAfter.UTC())
-	case now.Before(leaf.NotBefore):
-		log.Error("the certificate is not valid yet, and clients refuse the relay: is the clock of this machine right?", "begins", leaf.NotBefore.UTC())
-	case left < short:
-		log.Warn("the certificate ends soon, and clients will then refuse the relay: "+renews, "ends", leaf.NotAfter.UTC(), "days", int(left.Hours()/24))
+		log.Error(problem+": "+w.advice, "ended", n.leaf.NotAfter.UTC())
+	case now.Before(n.leaf.NotBefore):
+		log.Error(problem+": is the clock of this machine right?", "begins", n.leaf.NotBefore.UTC())
+	default:
+		log.Warn(problem+": "+w.advice, "ends", n.leaf.NotAfter.UTC(), "days", int(left/day))
 	}
+}
+
+// sleep waits, and reports whether ctx is still alive.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
 }

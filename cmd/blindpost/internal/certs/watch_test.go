@@ -1,8 +1,6 @@
 package certs
 
 import (
-	"bytes"
-	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"strings"
@@ -16,12 +14,11 @@ import (
 // A certificate that ends is one line a day, with what to do, from the last days on.
 func TestCertificateThatEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const day = 24 * time.Hour
 		leaf := &x509.Certificate{NotBefore: time.Now().Add(-80 * day), NotAfter: time.Now().Add(10*day - time.Hour)}
-		c := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &tls.Certificate{Leaf: leaf}, nil }}
-		var out bytes.Buffer
-		v, m := with(t, "tls-cert=c", "tls-key=k"), metrics.New(metrics.Options{})
-		go Watch(t.Context(), c, v, time.Now, m, textLog(&out))
+		p := newFilePair(t)
+		p.source.(*Files).cert.Leaf, p.now = leaf, time.Now
+		out := &p.logged
+		go p.Watch(t.Context(), metrics.New(metrics.Options{}))
 		var said []string
 		for range 13 {
 			synctest.Wait()
@@ -37,11 +34,8 @@ func TestCertificateThatEnds(t *testing.T) {
 			t.Errorf("day by day: %s", got)
 		}
 		leaf = &x509.Certificate{NotBefore: time.Now().Add(3 * day), NotAfter: time.Now().Add(90 * day)}
-		time.Sleep(time.Second)
-		out.Reset()
-		warnOfEnd(leaf, "", time.Now(), textLog(&out))
-		if !strings.Contains(out.String(), "not valid yet") {
-			t.Errorf("a certificate of the future: %q", out.String())
+		if got := Problem(leaf, time.Now()); !strings.Contains(got, "not valid yet") {
+			t.Errorf("a certificate of the future: %q", got)
 		}
 	})
 }

@@ -6,10 +6,14 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -18,6 +22,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/crypto/acme"
+	"golang.org/x/crypto/acme/autocert"
 
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
@@ -36,6 +43,11 @@ func waitFor(t *testing.T, log *rig.Log, want string) {
 	suite.Eventually(t, 30*time.Second, fmt.Sprintf("%q in the log", want), func() bool { return strings.Contains(log.String(), want) })
 }
 
+func waitForCertificates(t *testing.T, log *rig.Log, n int) {
+	t.Helper()
+	suite.Eventually(t, time.Minute, fmt.Sprint(n, " certificates"), func() bool { return strings.Count(log.String(), fetched) >= n })
+}
+
 // portOf is the port of an address.
 func portOf(t *testing.T, address string) int {
 	t.Helper()
@@ -50,6 +62,7 @@ func portOf(t *testing.T, address string) int {
 type authority struct {
 	directory, roots string
 	relay, http01    string
+	management       string
 	log              rig.Log
 	kill             context.CancelFunc
 }
@@ -66,13 +79,14 @@ func newAuthority(t *testing.T, alpn bool) *authority {
 	}
 	listens := port.Reserve(t)
 	a.directory = fmt.Sprintf("https://localhost:%d/dir", portOf(t, listens))
-	a.relay, a.http01 = port.Reserve(t), port.Reserve(t)
+	a.relay, a.http01, a.management = port.Reserve(t), port.Reserve(t), port.Reserve(t)
 	asked := a.relay
 	if !alpn {
 		asked = port.Reserve(t)
 	}
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
-		"listenAddress": listens, "certificate": a.roots, "privateKey": key, "httpPort": portOf(t, a.http01), "tlsPort": portOf(t, asked),
+		"listenAddress": listens, "managementListenAddress": a.management,
+		"certificate": a.roots, "privateKey": key, "httpPort": portOf(t, a.http01), "tlsPort": portOf(t, asked),
 		"externalAccountBindingRequired": true, "externalAccountMACKeys": map[string]string{"kid-1": goodBinding},
 	}})
 	if err != nil {
@@ -100,7 +114,13 @@ func newAuthority(t *testing.T, alpn bool) *authority {
 		waitPebble()
 	}
 	t.Cleanup(a.kill)
-	waitFor(t, &a.log, "ACME directory available at")
+	// Both say that they listen before they do.
+	for _, address := range []string{listens, a.management, dns} {
+		suite.Eventually(t, 30*time.Second, "pebble at "+address, func() bool {
+			c, err := net.Dial("tcp", address)
+			return err == nil && c.Close() == nil
+		})
+	}
 	return a
 }
 
@@ -127,19 +147,93 @@ func (a *authority) serves(t *testing.T, dataDir, key string, more ...string) (l
 	})
 }
 
+// leaf is the certificate that a client gets. With suites, the client speaks TLS 1.2 only.
+func (a *authority) leaf(name string, suites ...uint16) (*x509.Certificate, error) {
+	config := &tls.Config{ServerName: name, InsecureSkipVerify: true, CipherSuites: suites}
+	if len(suites) > 0 {
+		config.MaxVersion = tls.VersionTLS12
+	}
+	c, err := tls.Dial("tcp", a.relay, config)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.ConnectionState().PeerCertificates[0], nil
+}
+
 // issuer names the authority of the certificate that a client of the relay gets.
 func (a *authority) issuer(t *testing.T) string {
 	t.Helper()
-	c, err := tls.Dial("tcp", a.relay, &tls.Config{ServerName: "relay.example", InsecureSkipVerify: true})
+	leaf, err := a.leaf("relay.example")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
-	leaf := c.ConnectionState().PeerCertificates[0]
 	if _, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok {
 		t.Errorf("the key is a %T", leaf.PublicKey)
 	}
 	return leaf.Issuer.CommonName
+}
+
+// wantLogged checks how often pebble has logged a text.
+func (a *authority) wantLogged(t *testing.T, text string, want int) {
+	t.Helper()
+	waitFor(t, &a.log, text)
+	if n := strings.Count(a.log.String(), text); n != want {
+		t.Errorf("pebble logged %q %d times, want %d", text, n, want)
+	}
+}
+
+// client is an HTTP client that trusts pebble.
+func (a *authority) client(t *testing.T) *http.Client {
+	t.Helper()
+	text, err := os.ReadFile(a.roots)
+	roots := x509.NewCertPool()
+	if err != nil || !roots.AppendCertsFromPEM(text) {
+		t.Fatalf("no roots: %v", err)
+	}
+	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}
+}
+
+// askForRenewal puts the renewal window of a certificate into the past, as before a revocation.
+func (a *authority) askForRenewal(t *testing.T, leaf *x509.Certificate) {
+	t.Helper()
+	body := fmt.Sprintf(`{"Certificate": %q, "ARIResponse": %q}`, certs.EncodePEM("CERTIFICATE", leaf.Raw),
+		`{"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}`)
+	resp, err := a.client(t).Post(fmt.Sprintf("https://localhost:%d/set-renewal-info/", portOf(t, a.management)), "application/json", strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Fatal(resp.Status)
+	}
+}
+
+// storeAsReleased fills a data folder by autocert, as the releases that used it did.
+func (a *authority) storeAsReleased(t *testing.T, dataDir string) *x509.Certificate {
+	t.Helper()
+	key, err := base64.RawURLEncoding.DecodeString(goodBinding)
+	if err != nil {
+		t.Fatal(err)
+	}
+	folder := "acme-" + strings.NewReplacer("https://", "", ":", "-", "/", "-").Replace(a.directory)
+	m := &autocert.Manager{
+		Prompt: autocert.AcceptTOS, Cache: autocert.DirCache(filepath.Join(dataDir, certs.Folder, folder)),
+		ExternalAccountBinding: &acme.ExternalAccountBinding{KID: "kid-1", Key: key},
+		Client:                 &acme.Client{DirectoryURL: a.directory, HTTPClient: a.client(t)},
+	}
+	l, err := net.Listen("tcp", a.relay)
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := &http.Server{TLSConfig: m.TLSConfig()}
+	defer srv.Close()
+	go func() { _ = srv.ServeTLS(l, "", "") }()
+	leaf, err := a.leaf("relay.example")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return leaf
 }
 
 const (
@@ -189,6 +283,47 @@ func TestAuthority(t *testing.T) {
 		if got := a.issuer(t); !strings.HasPrefix(got, "Pebble") {
 			t.Errorf("the certificate is issued by %s", got)
 		}
+	})
+	t.Run("clients start no order", func(t *testing.T) {
+		a := newAuthority(t, false)
+		log, stop := a.serves(t, t.TempDir(), goodBinding)
+		defer stop()
+		waitFor(t, log, "failed to get a certificate by ACME")
+		for _, suites := range [][]uint16{nil, {tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}} {
+			if _, err := a.leaf("relay.example", suites...); err == nil {
+				t.Error("there is a certificate")
+			}
+		}
+		a.wantLogged(t, "Added order", 1)
+	})
+	t.Run("one certificate for each name", func(t *testing.T) {
+		a := newAuthority(t, true)
+		log, stop := a.serves(t, t.TempDir(), goodBinding, "--acme-domain", "second.example")
+		defer stop()
+		waitForCertificates(t, log, 2)
+		for _, name := range []string{"relay.example", "second.example"} {
+			if leaf, err := a.leaf(name); err != nil || leaf.VerifyHostname(name) != nil {
+				t.Errorf("no certificate for %s: %v", name, err)
+			}
+			if _, err := a.leaf(name, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256); err == nil {
+				t.Errorf("%s has an RSA certificate too", name)
+			}
+		}
+		a.wantLogged(t, "Issued certificate serial", 2)
+	})
+	t.Run("what a release stored is served, and replaced when the authority asks", func(t *testing.T) {
+		a, dir := newAuthority(t, true), t.TempDir()
+		stored := a.storeAsReleased(t, dir)
+		a.askForRenewal(t, stored)
+		log, stop := a.serves(t, dir, goodBinding)
+		defer stop()
+		// Pebble lets only the account that ordered a certificate replace it.
+		a.wantLogged(t, "is a replacement of", 1)
+		waitForCertificates(t, log, 2) // the stored one and its successor
+		if leaf, err := a.leaf("relay.example"); err != nil || leaf.Equal(stored) {
+			t.Errorf("no new certificate is served: %v", err)
+		}
+		a.wantLogged(t, "accounts in memory", 1)
 	})
 	t.Run("an account of somebody else", func(t *testing.T) {
 		a := newAuthority(t, true)

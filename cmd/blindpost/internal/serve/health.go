@@ -1,14 +1,17 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
 	"net"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/config"
 	"blindpost/cmd/blindpost/internal/dial"
@@ -32,11 +35,36 @@ func RunHealth(ctx context.Context, e cli.Env, args []string) int {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	url, c := healthAddress(v)
+	var leaf *x509.Certificate
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		leaf = s.PeerCertificates[0]
+		return nil
+	}
 	if err := dial.WantOK(ctx, url, c); err != nil {
 		fmt.Fprintf(e.Stderr, "blindpost health: the relay at %s is not ready: %v\n", settings.Listen.Of(v), err)
 		return 1
 	}
 	fmt.Fprintln(e.Stdout, "ready")
+	// Only warnings: a supervisor answers a failure with a restart, which renews nothing sooner
+	// and forgets the back-off.
+	warn := func(name, problem string) {
+		fmt.Fprintf(e.Stderr, "blindpost health: warning: %s: %s\n", cmp.Or(name, settings.Listen.Of(v)), problem)
+	}
+	for i := range max(1, len(settings.ACMEDomains.Of(v))) {
+		if i > 0 {
+			c.ServerName = settings.ACMEDomains.Of(v)[i]
+			if err := dial.WantOK(ctx, url, c); err != nil {
+				warn(c.ServerName, "it is not served: "+err.Error())
+				continue
+			}
+		}
+		if leaf == nil { // behind a proxy
+			break
+		}
+		if problem := certs.Problem(leaf, time.Now()); problem != "" {
+			warn(c.ServerName, fmt.Sprintf("%s (valid until %s)", problem, leaf.NotAfter.UTC().Format(time.RFC3339)))
+		}
+	}
 	return 0
 }
 

@@ -3,7 +3,16 @@ package serve
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"log"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +39,7 @@ func TestHealth(t *testing.T) {
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			ended := make(chan int, 1)
-			go func() { var log bytes.Buffer; ended <- Run(ctx, cli.Env{Stdout: &log, Stderr: &log}, args) }()
+			go func() { ended <- Run(ctx, cli.Env{Stdout: io.Discard, Stderr: io.Discard}, args) }()
 			status := 1
 			for end := time.Now().Add(10 * time.Second); status != 0 && time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 				out.Reset()
@@ -44,5 +53,34 @@ func TestHealth(t *testing.T) {
 				t.Errorf("serve ended with %d", status)
 			}
 		})
+	}
+}
+
+func TestHealthWarnsOfEveryDomain(t *testing.T) {
+	const day = 24 * time.Hour
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	lives := map[string][2]time.Duration{"short.example": {4 * day, 2 * day}, "late.example": {85 * day, 5 * day}, "well.example": {day, 89 * day}}
+	relay := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	relay.Config.ErrorLog = log.New(io.Discard, "", 0)
+	relay.TLS = &tls.Config{GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		life, ok := lives[hello.ServerName]
+		if !ok {
+			return nil, errors.New("no certificate")
+		}
+		c := &x509.Certificate{NotBefore: time.Now().Add(-life[0]), NotAfter: time.Now().Add(life[1])}
+		der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+		return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+	}}
+	relay.StartTLS()
+	defer relay.Close()
+	var out, warnings bytes.Buffer
+	status := RunHealth(t.Context(), cli.Env{Stdout: &out, Stderr: &warnings}, []string{
+		"--listen", relay.Listener.Addr().String(), "--acme-directory", "https://127.0.0.1:1",
+		"--acme-domain", "short.example,late.example,none.example,well.example",
+	})
+	got := warnings.String()
+	if status != 0 || out.String() != "ready\n" || strings.Count(got, "\n") != 2 ||
+		!strings.Contains(got, "late.example: the certificate ends soon") || !strings.Contains(got, "none.example: it is not served") {
+		t.Errorf("status %d, %q, with the warnings\n%s", status, &out, got)
 	}
 }

@@ -35,13 +35,14 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	clients, err := serverTLS(ctx, v, log)
+	certificates, err := openCertificates(ctx, v, log)
+	var callbackCert *certs.Files
 	if err == nil {
-		callbacks, err = callbackTLS(v, callbacks, clients, log)
+		callbacks, callbackCert, err = callbackTLS(v, callbacks, certificates.TLS, log)
 	}
 	var front *invoke.Front
 	if err == nil {
-		front, err = newLambdaFront(ctx, v, clients, m, log)
+		front, err = newLambdaFront(ctx, v, certificates.TLS, m, log)
 	}
 	if err != nil {
 		return errors.Join(err, listener.Close(), callbacks.Close())
@@ -51,14 +52,19 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 		return errors.Join(err, listener.Close(), callbacks.Close())
 	}
 	defer stopMetrics()
-	stopReload := reloadOnHangup(config.NewReloader(v, func() (settings.Values, error) { return config.Parse(args, io.Discard) },
+	reloader := config.NewReloader(v, func() (settings.Values, error) { return config.Parse(args, io.Discard) },
 		func(settings.Values) {
 			log.Warn("the limits of this front need a restart, the others are those of the functions")
-		}, log))
+		}, log)
+	reloader.Also(logFailure(certificates.Reread, log))
+	if callbackCert != nil {
+		reloader.Also(logFailure(callbackCert.Reread, log))
+	}
+	stopReload := reloadOnHangup(reloader)
 	defer stopReload()
 
 	go keepMemoryLow(ctx, func() {})
-	go certs.Watch(ctx, clients, v, time.Now, m, log)
+	go certificates.Watch(ctx, m)
 	served := make(chan error, 1)
 	go func() { served <- front.Serve(ctx, listener, callbacks) }()
 	log.Info("serving", "address", listener.Addr().String(), "version", build.Version, "url", publicURL(v, listener.Addr()),
@@ -143,20 +149,21 @@ func callbackSecret(ctx context.Context, v settings.Values, clients invoke.Clien
 }
 
 // callbackTLS puts TLS on the listener for callbacks, if there is a certificate for them: one
-// of their own, or that of the clients' listener, which ACME has given for the same name.
-func callbackTLS(v settings.Values, l net.Listener, clients *tls.Config, log *slog.Logger) (net.Listener, error) {
+// of their own, or that of the clients' listener, which ACME has given for the same name. It
+// returns the files of their own certificate, if they have one.
+func callbackTLS(v settings.Values, l net.Listener, clients *tls.Config, log *slog.Logger) (net.Listener, *certs.Files, error) {
 	c := certs.NewServerTLS()
 	if settings.CallbackTLSCert.Of(v) == "" {
 		if !config.CallbackByACME(v) {
-			return l, nil
+			return l, nil, nil
 		}
 		c.GetCertificate = clients.GetCertificate
-		return tls.NewListener(l, c), nil
+		return tls.NewListener(l, c), nil, nil
 	}
-	f, err := certs.FromFiles(v, settings.CallbackTLSCert, settings.CallbackTLSKey, log)
+	f, err := certs.FromFiles(v, settings.CallbackTLSCert, settings.CallbackTLSKey, time.Now, log)
 	if err != nil {
-		return l, err
+		return l, nil, err
 	}
 	c.GetCertificate = f.GetCertificate
-	return tls.NewListener(l, c), nil
+	return tls.NewListener(l, c), f, nil
 }

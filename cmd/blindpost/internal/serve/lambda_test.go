@@ -170,7 +170,7 @@ func dialUntil(t *testing.T, url string, client *http.Client) *websocket.Conn {
 // With a certificate by ACME for its own name the front needs no other for callbacks.
 func TestCallbacksHaveTheCertificateByACME(t *testing.T) {
 	dir := t.TempDir()
-	cache := filepath.Join(dir, certs.Folder, "acme")
+	cache := filepath.Join(dir, certs.Folder, "acme-127.0.0.1-1")
 	if err := os.MkdirAll(cache, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -184,9 +184,9 @@ func TestCallbacksHaveTheCertificateByACME(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certPEM)
 	for url, encrypted := range map[string]bool{"https://Front.example:8443": true, "https://another.example": false} {
-		v := with(t, "data-dir="+dir, "acme-domain=front.example", "lambda=https://l.example", "callback-url="+url, "behind-proxy=10.0.0.0/8")
+		v := with(t, "data-dir="+dir, "acme-domain=front.example", "acme-directory=https://127.0.0.1:1", "lambda=https://l.example", "callback-url="+url, "behind-proxy=10.0.0.0/8")
 		log := textLog(&bytes.Buffer{})
-		clients, err := serverTLS(t.Context(), v, log)
+		clients, err := openCertificates(t.Context(), v, log)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +194,7 @@ func TestCallbacksHaveTheCertificateByACME(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l, err := callbackTLS(v, plain, clients, log)
+		l, _, err := callbackTLS(v, plain, clients.TLS, log)
 		if err != nil {
 			t.Fatal(err)
 		}

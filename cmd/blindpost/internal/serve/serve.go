@@ -80,7 +80,11 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if err != nil {
 		return err
 	}
-	cfg, err := nodeConfig(ctx, v, m, log)
+	certificates, err := openCertificates(ctx, v, log)
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	cfg, err := nodeConfig(v, certificates.TLS, m, log)
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
@@ -112,6 +116,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 		func(next settings.Values) { node.SetLimits(standalone.LimitsFrom(next)) }, log)
 	reloader.Also(cfg.Aelos.Reread)
 	reloader.Also(pushes.Reread)
+	reloader.Also(logFailure(certificates.Reread, log))
 	if clients != nil {
 		reloader.Also(clients.Reread)
 	}
@@ -120,7 +125,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 
 	stopAdmin := StartAdmin(v, operated, log)
 	defer stopAdmin()
-	go certs.Watch(ctx, cfg.Transport.TLS, v, time.Now, m, log)
+	go certificates.Watch(ctx, m)
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(ctx, listener) }()
 	if greeting != nil {
@@ -153,22 +158,26 @@ func shutDown(ctx context.Context, stop func(context.Context, time.Duration) err
 	return nil
 }
 
-// serverTLS is the TLS configuration for clients. A self-signed certificate names this
-// machine.
-func serverTLS(ctx context.Context, v settings.Values, log *slog.Logger) (*tls.Config, error) {
+// logFailure makes a step of a reload that says when a certificate was not applied.
+func logFailure(reread func() (bool, error), log *slog.Logger) func() {
+	return func() {
+		if _, err := reread(); err != nil {
+			log.Error("certificate not reloaded", "error", err)
+		}
+	}
+}
+
+// openCertificates opens the certificates for clients. A self-signed one names this machine.
+func openCertificates(ctx context.Context, v settings.Values, log *slog.Logger) (*certs.Server, error) {
 	hostname, err := os.Hostname()
 	if err != nil {
 		hostname = "localhost"
 	}
-	return certs.NewTLS(ctx, v, hostname, time.Now, log)
+	return certs.Open(ctx, v, hostname, time.Now, log)
 }
 
 // nodeConfig turns settings into what standalone runs.
-func nodeConfig(ctx context.Context, v settings.Values, m *metrics.Metrics, log *slog.Logger) (standalone.Config, error) {
-	tlsConfig, err := serverTLS(ctx, v, log)
-	if err != nil {
-		return standalone.Config{}, err
-	}
+func nodeConfig(v settings.Values, tlsConfig *tls.Config, m *metrics.Metrics, log *slog.Logger) (standalone.Config, error) {
 	speakAelos, err := nodeAelos(v, log)
 	if err != nil {
 		return standalone.Config{}, err
