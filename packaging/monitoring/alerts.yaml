@@ -22,11 +22,21 @@ groups:
         annotations:
           summary: Soon the disk has no room for a copy of the database. Free some.
       - alert: BlindpostCertificateEnds
-        expr: blindpost_certificate_remaining_seconds < 7 * 86400
+        # Less than a week and less than a quarter of the lifetime is left. A relay that reports
+        # no ratio is judged by the week alone.
+        expr: |
+          blindpost_certificate_remaining_seconds < 7 * 86400
+          unless blindpost_certificate_remaining_ratio >= 0.25 < Inf
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The certificate ends within a week. The log says what to do.
+          summary: A certificate was not renewed in time and ends soon. The log says what to do.
+      - alert: BlindpostCertificateMissing
+        expr: blindpost_certificates_missing > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: A domain has no certificate, so clients cannot connect to it. The log has the ACME authority's reason.
       - alert: BlindpostFewFilesLeft
         expr: |
           process_open_fds / process_max_fds > 0.8

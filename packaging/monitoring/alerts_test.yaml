@@ -40,6 +40,27 @@ tests:
         exp_samples: [{labels: '{alertname="BlindpostCertificateEnds",instance="sick"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'blindpost_certificates_missing{instance="sick"}', values: 1x60}
+      - {series: 'blindpost_certificates_missing{instance="starting"}', values: 0x55 1x4}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: [{labels: '{alertname="BlindpostCertificateMissing",instance="sick"}', value: 1}]
+  - interval: 1m
+    input_series:
+      # Six-day certificates with one day and two days left, and one of a year with a month left.
+      - {series: 'blindpost_certificate_remaining_seconds{instance="sick"}', values: 86400x60}
+      - {series: 'blindpost_certificate_remaining_ratio{instance="sick"}', values: 0.17x60}
+      - {series: 'blindpost_certificate_remaining_seconds{instance="well"}', values: 172800x60}
+      - {series: 'blindpost_certificate_remaining_ratio{instance="well"}', values: 0.33x60}
+      - {series: 'blindpost_certificate_remaining_seconds{instance="long"}', values: 2592000x60}
+      - {series: 'blindpost_certificate_remaining_ratio{instance="long"}', values: 0.08x60}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples: [{labels: '{alertname="BlindpostCertificateEnds",instance="sick"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'process_open_fds{instance="sick"}', values: 81x60}
       - {series: 'process_open_fds{instance="well"}', values: 79x60}
       - {series: 'process_max_fds{instance="sick"}', values: 100x60}

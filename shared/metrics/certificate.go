@@ -56,14 +56,11 @@ func (m *Metrics) registerCertificates(r prometheus.Registerer) {
 		}
 		return math.Inf(1)
 	})
-	gauge("certificate_remaining_ratio", "Smallest share of its lifetime that a certificate for clients has left; NaN if that is not known.", func() float64 {
-		least := math.NaN() // fails every comparison, so that a rule falls back on the seconds
+	gauge("certificate_remaining_ratio", "Smallest share of its lifetime that a certificate for clients has left; +Inf if that is not known.", func() float64 {
+		least := math.Inf(1)
 		for _, c := range m.notedCertificates() {
-			if c.NotBefore.IsZero() || !c.NotAfter.After(c.NotBefore) {
-				continue
-			}
-			if ratio := time.Until(c.NotAfter).Seconds() / c.NotAfter.Sub(c.NotBefore).Seconds(); math.IsNaN(least) || ratio < least {
-				least = ratio
+			if !c.NotBefore.IsZero() && c.NotAfter.After(c.NotBefore) {
+				least = min(least, time.Until(c.NotAfter).Seconds()/c.NotAfter.Sub(c.NotBefore).Seconds())
 			}
 		}
 		return least
