@@ -5,6 +5,15 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"blindpost/shared/internal/recent"
+)
+
+const (
+	// maxViewers is the most viewers that a relay may attach: ten times what Blindpost can be set to.
+	maxViewers = 10_000
+	// keepLeft is how many viewers that have left a boat remembers, for handshakes that were under way.
+	keepLeft = 4096
 )
 
 // BoatConfig are the results of a boat's pairing.
@@ -30,7 +39,7 @@ type Boat struct {
 	// them on this connection, and left are those that have left since.
 	roster   []Tag
 	heard    bool
-	left     map[Tag]bool
+	left     recent.Set[Tag]
 	sessions map[Tag]*Session
 }
 
@@ -39,12 +48,12 @@ func NewBoat(cfg BoatConfig) *Boat {
 	if cfg.Proto == 0 {
 		cfg.Proto = 2
 	}
-	return &Boat{common: common{proto: cfg.Proto}, cfg: cfg, left: map[Tag]bool{}, sessions: map[Tag]*Session{}}
+	return &Boat{common: common{proto: cfg.Proto}, cfg: cfg, left: recent.Set[Tag]{Keep: keepLeft}, sessions: map[Tag]*Session{}}
 }
 
 // Hello begins a connection.
 func (b *Boat) Hello(token string) Message {
-	b.welcomed, b.heard, b.left = false, false, map[Tag]bool{}
+	b.welcomed, b.heard, b.left = false, false, recent.Set[Tag]{Keep: keepLeft}
 	return control(Hello{Proto: b.proto, Role: "boat", Token: token})
 }
 
@@ -92,6 +101,9 @@ func (b *Boat) viewers(c Viewers) (Event, error) {
 		if slices.Contains(b.roster, tag) {
 			return nil, errors.New("relay attaches a viewer twice")
 		}
+		if len(b.roster) >= maxViewers {
+			return nil, fmt.Errorf("relay attaches more than %d viewers", maxViewers)
+		}
 		b.roster = append(b.roster, tag)
 		e.Attach = append(e.Attach, tag)
 	}
@@ -101,7 +113,7 @@ func (b *Boat) viewers(c Viewers) (Event, error) {
 		switch i := slices.Index(b.roster, tag); {
 		case i >= 0:
 			b.roster = slices.Delete(b.roster, i, i+1)
-			b.left[tag] = true
+			b.left.Add(tag)
 		case b.heard:
 			return nil, errors.New("relay detaches a viewer that was not attached")
 		}
@@ -124,7 +136,7 @@ func (b *Boat) respond(c Hs1) ([]Message, Event, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if b.left[tag] { // while this was under way
+	if b.left.Has(tag) { // while this was under way
 		return nil, Rejected{tag, errLeft}, nil
 	}
 	if !slices.Contains(b.roster, tag) {

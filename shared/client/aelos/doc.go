@@ -13,6 +13,8 @@
 //   - Frames of the relay are checked: a frame that is not in the schema, or not
 //     allowed for this end, is an error. A payload that does not open is reported
 //     and changes nothing.
+//   - Memory is bounded: a message has at most 2 MiB, a boat at most 10,000 viewers.
+//     Nothing here dials again; that, and the back-off, is the caller's.
 //
 // The specification does not define the encoding of the handshake's bytes. Here it is
 // standard base64 with padding; the relay does not decode it.

@@ -12,6 +12,10 @@ import (
 	"blindpost/shared/base/textframes"
 )
 
+// readLimit is the largest message in bytes. Blindpost can be set to frames of 1 MiB, which are a
+// third longer as base64.
+const readLimit = 2 << 20
+
 // DialOptions say how to reach a relay.
 type DialOptions struct {
 	// Client makes the request; nil is the default client. No redirect is followed.
@@ -46,7 +50,7 @@ func Dial(ctx context.Context, url string, o DialOptions) (*Line, *http.Response
 	if err != nil {
 		return nil, resp, fmt.Errorf("failed to dial: %w", err)
 	}
-	ws.SetReadLimit(-1)
+	ws.SetReadLimit(readLimit)
 	return &Line{ws: ws, base64: o.Base64}, resp, nil
 }
 
@@ -73,7 +77,8 @@ func (l *Line) Send(ctx context.Context, all ...Message) error {
 	return nil
 }
 
-// Receive returns the next message. An error means that the connection has ended.
+// Receive returns the next message. An error means that the connection has ended, as it does at a
+// message of more than 2 MiB.
 func (l *Line) Receive(ctx context.Context) (Message, error) {
 	kind, data, err := l.ws.Read(ctx)
 	switch {

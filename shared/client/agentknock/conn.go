@@ -55,7 +55,16 @@ type Fault struct {
 func (e *Fault) Error() string { return "fault of the relay: " + e.Err.Error() }
 func (e *Fault) Unwrap() error { return e.Err }
 
-// Conn is one WebSocket. It always reads, so that it answers pings; frames wait for Next.
+const (
+	// readLimit is the largest message in bytes. One between MaxFrame and this is only a Fault.
+	readLimit = 4 * MaxFrame
+	// maxUnread is how many bytes may wait for Next, each arrival with arrivalSize more than its message.
+	maxUnread   = 8 << 20
+	arrivalSize = 512
+)
+
+// Conn is one WebSocket. It reads by itself, so that it answers pings; frames wait for Next. While
+// 8 MiB of them wait, it reads no more.
 type Conn struct {
 	role Role
 	o    Options
@@ -72,9 +81,14 @@ type Conn struct {
 	pings atomic.Int64
 	deaf  atomic.Bool
 
-	mu    sync.Mutex
-	inbox []arrival
-	grown chan struct{} // closed and replaced when the inbox has grown
+	mu     sync.Mutex
+	inbox  []arrival
+	grown  chan struct{} // closed and replaced when the inbox has grown
+	unread int           // the size of inbox
+	// taken has an entry when Next has made room.
+	taken chan struct{}
+	// abandoned says that this side has ended the connection with a full inbox: only the end follows.
+	abandoned bool
 }
 
 // arrival is a frame, a fault, or the end of the connection.
@@ -82,10 +96,11 @@ type arrival struct {
 	frame Frame
 	err   error
 	end   bool
+	size  int // of its message
 }
 
 func newConn(role Role, o Options, in Inbox) *Conn {
-	c := &Conn{role: role, o: o, done: make(chan struct{}), grown: make(chan struct{})}
+	c := &Conn{role: role, o: o, done: make(chan struct{}), grown: make(chan struct{}), taken: make(chan struct{}, 1)}
 	c.deaf.Store(o.Deaf)
 	c.quit, c.leave = context.WithCancel(context.Background())
 	if role == DeviceRole && in.Room > 0 {
@@ -96,7 +111,7 @@ func newConn(role Role, o Options, in Inbox) *Conn {
 
 func (c *Conn) start(ws *websocket.Conn) {
 	c.ws = ws
-	ws.SetReadLimit(-1)
+	ws.SetReadLimit(readLimit)
 	go func() {
 		defer c.leave()
 		if c.waiting == nil {
@@ -145,6 +160,10 @@ func (c *Conn) handle(a arrival) {
 func (c *Conn) read(take func(arrival)) {
 	for {
 		kind, data, err := c.ws.Read(context.Background())
+		if errors.Is(err, websocket.ErrMessageTooBig) {
+			take(arrival{err: &Fault{Err: fmt.Errorf("a frame of more than %d bytes", readLimit)}})
+			_ = c.ws.CloseNow()
+		}
 		if c.overflown {
 			err = ErrOverflow
 		}
@@ -165,13 +184,27 @@ func (c *Conn) read(take func(arrival)) {
 		if err != nil {
 			err = &Fault{Data: data, Err: err}
 		}
-		take(arrival{frame: f, err: err})
+		take(arrival{frame: f, err: err, size: len(data)})
 	}
 }
 
+// put adds an arrival to the inbox, when there is room.
 func (c *Conn) put(a arrival) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for !a.end && (c.abandoned || c.unread >= maxUnread) {
+		if c.abandoned || c.o.OnFrame != nil { // with OnFrame these are faults, and nobody need call Next
+			return
+		}
+		c.mu.Unlock()
+		select {
+		case <-c.taken:
+		case <-c.quit.Done():
+		}
+		c.mu.Lock()
+		c.abandoned = c.quit.Err() != nil && c.unread >= maxUnread
+	}
+	c.unread += arrivalSize + a.size
 	c.inbox = append(c.inbox, a)
 	close(c.grown)
 	c.grown = make(chan struct{})
@@ -185,7 +218,13 @@ func (c *Conn) Next(ctx context.Context) (Frame, error) {
 		if len(c.inbox) > 0 {
 			a := c.inbox[0]
 			if !a.end {
+				c.inbox[0] = arrival{}
 				c.inbox = c.inbox[1:]
+				c.unread -= arrivalSize + a.size
+				select {
+				case c.taken <- struct{}{}:
+				default:
+				}
 			}
 			c.mu.Unlock()
 			return a.frame, a.err

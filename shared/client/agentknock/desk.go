@@ -3,10 +3,23 @@ package agentknock
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"blindpost/shared/internal/recent"
 )
+
+const (
+	// keepTaken is how many accepted messages a desk recognises, at least. A relay repeats only those
+	// of open exchanges, of which a device has 256 by default.
+	keepTaken = 16 << 10
+	// maxUnreceived is how many acknowledged responses may wait for their receipt.
+	maxUnreceived = 1024
+)
+
+var errForgotten = errors.New("the receipt is no longer awaited: too many later responses wait for theirs")
 
 // Incoming is a request or completion that a device has accepted.
 type Incoming struct {
@@ -21,9 +34,10 @@ type Incoming struct {
 // DeskOptions are the settings of a Desk.
 type DeskOptions struct {
 	// OnMessage is called with each message once, in order, before the device acknowledges
-	// it. It must not wait for the desk.
+	// it. It must not wait for the desk. A repetition is recognised among the last 16,384.
 	OnMessage func(Incoming)
-	// Pause is the wait before it dials again; default 50 ms.
+	// Pause is the first wait before it dials again; default 50 ms. It doubles with each failure
+	// in a row, up to 30 s, and a random part of up to half of it is added.
 	Pause time.Duration
 	// Impatient stops it when the relay refuses a connection, even temporarily.
 	Impatient bool
@@ -37,9 +51,8 @@ type Desk struct {
 	o      DeskOptions
 
 	mu     sync.Mutex
-	taken  map[identity]bool
+	taken  recent.Set[identity]
 	out    []*outgoing
-	states map[string]string // of clients, as the relay said last
 	asked  []*change
 	caught bool // up, on this connection
 	push   string
@@ -65,7 +78,7 @@ type change struct {
 
 // Start runs the device until Stop.
 func (d *Device) Start(ctx context.Context, o DeskOptions) *Desk {
-	k := &Desk{device: d, o: o, taken: make(map[identity]bool), states: make(map[string]string)}
+	k := &Desk{device: d, o: o, taken: recent.Set[identity]{Keep: keepTaken}}
 	k.pause, k.impatient = o.Pause, o.Impatient
 	k.dial = func(ctx context.Context) (*Conn, error) { return d.Dial(ctx, Options{}) }
 	k.recover, k.take = k.unconfirmed, k.hear
@@ -82,7 +95,6 @@ func (d *Desk) unconfirmed() (again []Frame) {
 		s.again = true
 		again = append(again, s.frame)
 	}
-	d.out = slices.DeleteFunc(d.out, func(o *outgoing) bool { return o.err != nil || o.received })
 	for _, o := range d.out {
 		if o.acked {
 			again = append(again, Frame{Type: Resume, ClientID: o.frame.ClientID, RequestID: o.frame.RequestID})
@@ -108,8 +120,8 @@ func (d *Desk) hear(c *Conn, f Frame) {
 func (d *Desk) accept(f Frame) {
 	id := identity{f.ClientID, f.RequestID, f.Kind}
 	d.mu.Lock()
-	known := d.taken[id]
-	d.taken[id] = true
+	known := d.taken.Has(id)
+	d.taken.Add(id)
 	d.mu.Unlock()
 	if !known && d.o.OnMessage != nil {
 		d.o.OnMessage(Incoming{f.ClientID, f.RequestID, f.AddressID, f.Kind, f.Payload})
@@ -123,7 +135,6 @@ func (d *Desk) note(f Frame) {
 	case PushRegistration:
 		d.push = f.State
 	case ClientState:
-		d.states[f.ClientID] = f.State
 		d.settle(func(s *change) bool { return s.frame.ClientID == f.ClientID && s.frame.State == f.State }, nil)
 	case Error:
 		if f.RequestID == "" && !f.Retryable {
@@ -138,6 +149,22 @@ func (d *Desk) note(f Frame) {
 			o.note(f)
 		}
 	}
+	d.forget()
+}
+
+// forget drops the responses that have ended, and the payloads that the relay has. A client that is
+// gone never sends its receipt, so the oldest beyond maxUnreceived end too.
+func (d *Desk) forget() {
+	unreceived := 0
+	for _, o := range slices.Backward(d.out) {
+		if o.acked && !o.received && o.err == nil {
+			o.frame.Payload = nil
+			if unreceived++; unreceived > maxUnreceived {
+				o.err = errForgotten
+			}
+		}
+	}
+	d.out = slices.DeleteFunc(d.out, func(o *outgoing) bool { return o.err != nil || o.received })
 }
 
 // settle ends the first matching change.
@@ -197,11 +224,12 @@ type Answer struct {
 
 // Respond publishes a response.
 func (d *Desk) Respond(clientID, requestID string, payload json.RawMessage) *Answer {
-	o := &outgoing{frame: Frame{Type: Message, ClientID: clientID, RequestID: requestID, Kind: Response, Payload: payload}}
+	f := Frame{Type: Message, ClientID: clientID, RequestID: requestID, Kind: Response, Payload: payload}
+	o := &outgoing{frame: f}
 	d.mu.Lock()
 	d.out = append(d.out, o)
 	d.mu.Unlock()
-	d.send(o.frame)
+	d.send(f)
 	return &Answer{d, o}
 }
 
@@ -210,7 +238,7 @@ func (a *Answer) Accepted(ctx context.Context) error {
 	return a.until(ctx, "the acknowledgement", func() bool { return a.o.acked })
 }
 
-// Received waits until the client has the response.
+// Received waits until the client has the response. It fails once 1,024 later responses wait too.
 func (a *Answer) Received(ctx context.Context) error {
 	return a.until(ctx, "the receipt", func() bool { return a.o.received })
 }

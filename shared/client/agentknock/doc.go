@@ -8,6 +8,10 @@
 // and [Desk] a device: they reconnect and follow the recovery rules, so that an exchange
 // continues over any number of lost connections.
 //
+// What a relay sends cannot exhaust memory: a message over 1 MiB ends the connection, a [Conn]
+// stops reading while 8 MiB wait for Next, and old messages and exchanges are forgotten. What the
+// caller has begun is kept until the relay answers it.
+//
 // Everything is safe for concurrent use. Nothing is encrypted: a payload is any JSON value
 // of the caller.
 package agentknock

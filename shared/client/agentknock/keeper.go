@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,18 @@ import (
 // invalid, or the relay no longer accepts the peer.
 var deliberate = []int{1008, 1009, 4002, 4003, 4004}
 
+const (
+	// maxPause is where the back-off stops doubling.
+	maxPause = 30 * time.Second
+	// maxRetryAfter bounds the wait that a relay can ask for.
+	maxRetryAfter = 24 * time.Hour
+	// stableAfter is how long a connection must last to restart the back-off.
+	stableAfter = 10 * time.Second
+	dialTimeout = 30 * time.Second
+	// stopWait is how long a write to a relay that does not read may delay Stop.
+	stopWait = 5 * time.Second
+)
+
 // keeper keeps one connection open and reconnects until the relay refuses the peer.
 type keeper struct {
 	dial func(context.Context) (*Conn, error)
@@ -23,7 +36,7 @@ type keeper struct {
 	recover func() []Frame
 	// take is called for each frame.
 	take func(*Conn, Frame)
-	// pause is the wait before dialling again.
+	// pause is the first wait before dialling again.
 	pause time.Duration
 	// impatient stops the keeper when the relay refuses a connection for any reason.
 	impatient bool
@@ -33,6 +46,9 @@ type keeper struct {
 
 	conn  atomic.Pointer[Conn] // nil between connections
 	opens atomic.Int64
+	// worked restarts the back-off: the connection has lasted, or the relay has accepted a message on
+	// it, or the caller has cut it.
+	worked atomic.Bool
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when something may have changed
@@ -59,8 +75,10 @@ func (k *keeper) start(ctx context.Context) {
 
 // keep dials, reads, and dials again. It returns why it stopped.
 func (k *keeper) keep(ctx context.Context) error {
-	for {
-		c, err := k.dial(ctx)
+	for failures := 1; ; failures++ {
+		dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+		c, err := k.dial(dialing)
+		cancel()
 		if err == nil {
 			err = k.use(ctx, c)
 		}
@@ -74,8 +92,12 @@ func (k *keeper) keep(ctx context.Context) error {
 		case no != nil:
 			k.retryAfter(no.RetryAfter)
 		}
+		if k.worked.Swap(false) {
+			failures = 1
+		}
+		pause := backoff.After(failures, k.pause, max(k.pause, maxPause))
 		k.mu.Lock()
-		wait := max(k.pause, k.wait)
+		wait := max(pause, k.wait) + rand.N(max(pause/2, 1))
 		k.wait = 0
 		k.mu.Unlock()
 		if backoff.Sleep(ctx, wait) != nil {
@@ -87,7 +109,18 @@ func (k *keeper) keep(ctx context.Context) error {
 // use reads one connection until its end.
 func (k *keeper) use(ctx context.Context, c *Conn) error {
 	k.conn.Store(c) // first: what begins from now on is sent on it
+	opened := time.Now()
+	defer context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(stopWait):
+			c.Drop()
+		case <-c.Done():
+		}
+	})()
 	defer func() {
+		if time.Since(opened) >= stableAfter {
+			k.worked.Store(true)
+		}
 		k.conn.Store(nil)
 		if ctx.Err() != nil {
 			c.Close()
@@ -106,6 +139,9 @@ func (k *keeper) use(ctx context.Context, c *Conn) error {
 		if err != nil {
 			return err
 		}
+		if f.Type == Ack {
+			k.worked.Store(true)
+		}
 		k.take(c, f)
 		if f.Type == Error && f.Retryable {
 			k.retryAfter(f.RetryAfter)
@@ -119,7 +155,7 @@ func (k *keeper) use(ctx context.Context, c *Conn) error {
 func (k *keeper) retryAfter(d time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.wait = max(k.wait, d)
+	k.wait = max(k.wait, min(d, maxRetryAfter))
 }
 
 // change wakes the callers of until.
@@ -167,6 +203,7 @@ func (k *keeper) send(f Frame) {
 // Drop cuts the connection like a lost network. The keeper then dials again.
 func (k *keeper) Drop() {
 	if c := k.conn.Load(); c != nil {
+		k.worked.Store(true)
 		c.Drop()
 	}
 }

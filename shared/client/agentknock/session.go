@@ -22,7 +22,8 @@ func (e *RelayError) Error() string { return fmt.Sprintf("relay says %s: %s", e.
 type SessionOptions struct {
 	// Pairing dials the initial-pairing route.
 	Pairing bool
-	// Pause is the wait before it dials again; default 50 ms.
+	// Pause is the first wait before it dials again; default 50 ms. It doubles with each failure
+	// in a row, up to 30 s, and a random part of up to half of it is added.
 	Pause time.Duration
 	// Impatient stops it when the relay refuses a connection, even temporarily.
 	Impatient bool
@@ -67,17 +68,44 @@ type Exchange struct {
 	completion json.RawMessage // nil once the relay has it
 	completed  bool
 	err        error
+	forgotten  bool // by the session, until Complete
 }
 
 // Begin publishes a request. On a pairing connection its id is the id of the client.
 func (s *Session) Begin(requestID string, payload json.RawMessage) *Exchange {
 	x := &Exchange{s: s, id: requestID, request: payload}
 	s.mu.Lock()
-	s.exchanges[requestID] = x
-	s.order = append(s.order, x)
+	s.track(x)
 	s.mu.Unlock()
 	s.send(x.frame(Request, payload))
 	return x
+}
+
+// keepIdle is how many idle exchanges a session keeps, to acknowledge a response that comes again.
+const keepIdle = 128
+
+// idle reports whether the exchange expects nothing from the relay: it has ended, or it is for the
+// caller to complete it.
+func (x *Exchange) idle() bool {
+	return x.err != nil || x.completed || x.answered && x.completion == nil
+}
+
+// track adds an exchange, and forgets the oldest idle ones beyond keepIdle.
+func (s *Session) track(x *Exchange) {
+	x.forgotten = false
+	s.exchanges[x.id] = x
+	s.order = append(s.order, x)
+	idle := 0
+	for _, old := range slices.Backward(s.order) {
+		if old.idle() {
+			idle++
+			old.forgotten = idle > keepIdle
+		}
+		if old.forgotten && s.exchanges[old.id] == old {
+			delete(s.exchanges, old.id)
+		}
+	}
+	s.order = slices.DeleteFunc(s.order, func(x *Exchange) bool { return x.forgotten })
 }
 
 func (x *Exchange) frame(kind string, payload json.RawMessage) Frame {
@@ -103,19 +131,18 @@ func (s *Session) unconfirmed() (again []Frame) {
 			again = append(again, Frame{Type: Resume, ClientID: s.client.ID, RequestID: x.id})
 		}
 	}
-	s.order = slices.DeleteFunc(s.order, func(x *Exchange) bool { return x.err != nil || x.completed })
 	return again
 }
 
 // hear handles a frame of the relay.
 func (s *Session) hear(c *Conn, f Frame) {
 	s.mu.Lock()
-	ack := s.note(f)
+	x, ack := s.exchanges[f.RequestID], s.note(f)
 	s.mu.Unlock()
 	if ack {
 		_ = c.Send(context.Background(), Frame{Type: Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
 		s.mu.Lock()
-		s.exchanges[f.RequestID].answered = true // a completion may only come after the ack
+		x.answered = true // a completion may only come after the ack
 		s.mu.Unlock()
 	}
 }
@@ -209,6 +236,9 @@ func (x *Exchange) Complete(ctx context.Context, payload json.RawMessage) error 
 	x.s.mu.Lock()
 	if !x.completed {
 		x.completion = payload
+		if x.forgotten {
+			x.s.track(x)
+		}
 	}
 	x.s.mu.Unlock()
 	x.s.send(x.frame(Completion, payload))

@@ -1,0 +1,66 @@
+package aelos
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/coder/websocket"
+)
+
+// The largest frame that a relay can be set to is 1 MiB, which is a third more as base64.
+func TestLineBoundsAMessage(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ws, err := websocket.Accept(w, r, nil)
+		if err != nil {
+			return
+		}
+		defer ws.CloseNow()
+		for _, size := range []int{1400 << 10, 2<<20 + 4} {
+			_ = ws.Write(context.Background(), websocket.MessageText, []byte(strings.Repeat("A", size)))
+		}
+		_, _, _ = ws.Read(context.Background())
+	}))
+	defer server.Close()
+	l, _, err := Dial(t.Context(), "ws"+strings.TrimPrefix(server.URL, "http"), DialOptions{Base64: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Abort()
+	if m, err := l.Receive(t.Context()); err != nil || len(m.Data) < 1<<20 {
+		t.Errorf("the largest frame: %d bytes, %v", len(m.Data), err)
+	}
+	if m, err := l.Receive(t.Context()); err == nil {
+		t.Errorf("it received %d bytes", len(m.Data))
+	}
+}
+
+func nthTag(n int) string { return fmt.Sprintf("%08x", n) }
+
+func TestBoatForgetsViewersThatHaveLeft(t *testing.T) {
+	b := NewBoat(BoatConfig{})
+	const viewers = 10_000
+	for n := range viewers {
+		if _, err := b.viewers(Viewers{Attach: []string{nthTag(n)}, Detach: []string{nthTag(n)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, e, err := b.respond(Hs1{VS: nthTag(viewers - 2000)}); err != nil || e.(Rejected).Err != errLeft {
+		t.Errorf("a late handshake: %v, %v", e, err)
+	}
+	if _, _, err := b.respond(Hs1{VS: nthTag(0)}); err == nil {
+		t.Error("it remembers all")
+	}
+}
+
+func TestBoatBoundsItsViewers(t *testing.T) {
+	b := NewBoat(BoatConfig{})
+	for n := range 10_001 {
+		if _, err := b.viewers(Viewers{Count: n + 1, Attach: []string{nthTag(n)}}); (err != nil) != (n == 10_000) {
+			t.Fatalf("viewer %d: %v", n+1, err)
+		}
+	}
+}
