@@ -3,15 +3,16 @@ package skald
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
+
+	"blindpost/internal/textfile"
 )
 
-// maxStateFile is the largest state file in bytes: about 40,000 peers.
-const maxStateFile = 16 << 20
+const maxStateFile = textfile.MaxState
 
 // FileStore keeps a [State] in one file, which only its owner may use. A save
 // writes a second file beside it, syncs it, renames it over the first and syncs
@@ -21,7 +22,8 @@ const maxStateFile = 16 << 20
 // on the file itself, whatever path or link leads to it. A file that is replaced or linked
 // while it is open is noticed with the next save. A copy is not: see the package comment.
 type FileStore struct {
-	path string // without links
+	path    string // without links
+	existed bool   // before it was opened
 
 	mu     sync.Mutex
 	held   *os.File                // holds the lock; nil when closed
@@ -46,14 +48,16 @@ func OpenFileStore(path string) (*FileStore, error) {
 	if err != nil {
 		return nil, err
 	}
+	_, missing := os.Lstat(resolved)
 	held, err := claim(resolved)
 	if err != nil {
 		return nil, err
 	}
 	return &FileStore{
-		path:   resolved,
-		held:   held,
-		before: func(string) error { return nil },
+		path:    resolved,
+		existed: missing == nil,
+		held:    held,
+		before:  func(string) error { return nil },
 	}, nil
 }
 
@@ -93,7 +97,8 @@ func (f *FileStore) Close() error {
 }
 
 // Load implements [Store]. A file that does not parse, or that is not the one that was
-// opened, is [ErrState].
+// opened, is [ErrState]. An empty one is [ErrNoState], with a warning to the default logger of
+// slog unless this store has made it.
 func (f *FileStore) Load() (State, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,24 +108,23 @@ func (f *FileStore) Load() (State, error) {
 	if err := checkHeld(f.held, f.path); err != nil {
 		return State{}, err
 	}
-	file, err := os.Open(f.path)
-	if errors.Is(err, fs.ErrNotExist) {
+	b, err := textfile.Read(f.path, maxStateFile)
+	var s State
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return State{}, ErrNoState
-	}
-	if err != nil {
+	case errors.Is(err, textfile.ErrTooLarge) || errors.Is(err, textfile.ErrEncoding):
+		err = fmt.Errorf("%w: %w", ErrState, errors.Unwrap(err))
+	case err != nil:
 		return State{}, fmt.Errorf("failed to load state: %w", err)
-	}
-	defer file.Close()
-	b, err := io.ReadAll(io.LimitReader(file, maxStateFile+1))
-	if err != nil {
-		return State{}, fmt.Errorf("failed to load state: %w", err)
-	}
-	if len(b) == 0 {
-		// It was made to be locked, and nothing was saved yet.
+	case len(b) == 0:
+		// The file is made empty to be locked. One that was there before may have been emptied,
+		// but also have come from mktemp, so it is not refused.
+		if f.existed {
+			slog.Warn("the state file is empty, so a new identity is made; if it held one, its pairings are lost unless you put a copy back", "file", f.path)
+		}
 		return State{}, ErrNoState
-	}
-	s, err := State{}, fmt.Errorf("%w: more than %d bytes", ErrState, maxStateFile)
-	if len(b) <= maxStateFile {
+	default:
 		s, err = decodeState(b)
 	}
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"blindpost/internal/textfile/textfiletest"
 )
 
 func someState(counter uint64) State {
@@ -279,3 +282,36 @@ func (f *failingStore) Save(s State) error {
 }
 
 var errDisk = fmt.Errorf("disk is full")
+
+func TestFileStoreReadsWhatAnEditorSaved(t *testing.T) {
+	want := someState(64)
+	doc, err := encodeState(want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for form, data := range textfiletest.Forms(string(doc)) {
+		path := filepath.Join(t.TempDir(), "state.json")
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := openStore(t, path).Load(); err != nil || got.Seed != want.Seed {
+			t.Errorf("%s: %v", form, err)
+		}
+	}
+}
+
+func TestFileStoreWarnsOfAnEmptiedFile(t *testing.T) {
+	var log strings.Builder
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+	path := filepath.Join(t.TempDir(), "state.json")
+	for _, existed := range []bool{false, true} {
+		f := openStore(t, path)
+		if _, err := f.Load(); !errors.Is(err, ErrNoState) || strings.Contains(log.String(), "new identity") != existed {
+			t.Errorf("existed: %v: %v, log: %s", existed, err, &log)
+		}
+		if err := errors.Join(f.Save(someState(64)), f.Close(), os.Truncate(path, 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

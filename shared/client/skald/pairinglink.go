@@ -17,22 +17,26 @@ func (q PairingQR) Link(appURL, computer string) (string, error) {
 	}
 	// %20, because only some decoders read a plus as a space.
 	name := strings.ReplaceAll(url.QueryEscape(computer), "+", "%20")
+	if rest, ok := strings.CutSuffix(name, "."); ok {
+		name = rest + "%2E" // a full stop at the end of a link is taken for that of a sentence
+	}
 	return appURL + "#pair=" + base64.RawURLEncoding.EncodeToString(code) + "&name=" + name, nil
 }
 
 // ParsePairingLink reads what [PairingQR.Link] has made, or a bare code as [ParsePairingQR] does.
+// Either may be in quotes, wrapped over lines, or followed by punctuation.
 func ParsePairingLink(link string) (q PairingQR, computer string, err error) {
-	link = strings.TrimSpace(link)
+	link = pastedCode(link)
 	_, fragment, isLink := strings.Cut(link, "#")
 	if strings.HasPrefix(link, "{") || !isLink && !strings.Contains(link, "://") {
 		q, err = ParsePairingQR([]byte(link))
 		return q, "", err
 	}
 	values, err := url.ParseQuery(fragment)
-	if err != nil || len(values["pair"]) != 1 {
+	if err != nil || len(values["pair"]) != 1 || strings.Contains(fragment, "#pair=") {
 		return PairingQR{}, "", errors.New("failed to read pairing link: it needs one code, behind #pair=")
 	}
-	code, err := base64.RawURLEncoding.DecodeString(values.Get("pair"))
+	code, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(values.Get("pair"), "="))
 	if err != nil {
 		return PairingQR{}, "", errors.New("failed to read pairing link: its code is cut or damaged")
 	}

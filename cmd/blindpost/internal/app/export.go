@@ -15,7 +15,9 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/escape"
+	"blindpost/internal/textfile"
 	"blindpost/shared/client/skald/browser"
 )
 
@@ -75,6 +77,9 @@ func parse(args []string, asJSON *bool, help io.Writer) (dir, relay string, err 
 	for err = cli.ParseArgs(f, args); err == nil && f.NArg() > 0; err = cli.ParseArgs(f, f.Args()[1:]) {
 		words = append(words, f.Arg(0))
 	}
+	if err == nil {
+		err = dial.NormalizeRelay("relay", &relay)
+	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		fmt.Fprint(help, usage)
@@ -91,7 +96,8 @@ func parse(args []string, asJSON *bool, help io.Writer) (dir, relay string, err 
 	case strings.HasPrefix(relay, "ws:"):
 		return "", "", errors.New("--relay must be wss://, because a page on HTTPS cannot use ws://")
 	}
-	return words[1], relay, nil
+	dir, err = textfile.Path(words[1])
+	return dir, relay, err
 }
 
 func write(dir string, files map[string][]byte) error {

@@ -19,7 +19,7 @@ func run(t *testing.T, args ...string) (status int, output string) {
 func TestExportReplacesAnEarlierOne(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "site")
 	for _, relay := range []string{"wss://old.example", "wss://new.example"} {
-		if status, output := run(t, "export", dir, "--relay", relay+"/v1/ws"); status != 0 {
+		if status, output := run(t, "export", dir, "--relay", strings.Replace(relay, "wss://new", "new", 1)+"/"); status != 0 {
 			t.Fatalf("status %d: %s", status, output)
 		}
 		page, err := os.ReadFile(filepath.Join(dir, "index.html"))
@@ -56,7 +56,7 @@ func TestExportRefusals(t *testing.T) {
 		{[]string{"export", "--relay", "wss://a"}, 2, "one folder"},
 		{[]string{"export", site}, 2, "--relay is missing"},
 		{[]string{"export", site, "--relay", "ws://a"}, 2, "must be wss://"},
-		{[]string{"export", site, "--relay", "a"}, 2, "must be a URL"},
+		{[]string{"export", site, "--relay", "a b"}, 2, "cannot be read"},
 		{[]string{"export", "--relay", "wss://a", site}, 1, "neither empty"},
 		{[]string{"export", "--help"}, 0, "Usage:"},
 	} {

@@ -19,6 +19,7 @@ import (
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/terminal"
+	"blindpost/internal/textfile"
 )
 
 const hookAbout = `The PermissionRequest hook of Claude Code and Codex: reads their JSON, asks the phones,
@@ -90,6 +91,9 @@ func (c *hookCommand) answer(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if doc, err = textfile.Decode(doc); err != nil {
+		return fmt.Errorf("standard input is not the JSON of a hook: %w", err)
 	}
 	var in hookInput
 	if err := json.Unmarshal(doc, &in); err != nil {

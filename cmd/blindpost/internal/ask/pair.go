@@ -81,6 +81,9 @@ func (c *pairCommand) check() error {
 	if c.given("relay") && c.flags.Relay == "" {
 		return errors.New("--relay is empty")
 	}
+	if err := errors.Join(dial.NormalizeRelay("relay", &c.flags.Relay), dial.NormalizeRelay("public-url", &c.flags.PublicURL)); err != nil {
+		return err
+	}
 	if !c.given("app-url") {
 		return nil
 	}
@@ -96,7 +99,7 @@ func (c *pairCommand) check() error {
 
 // settings are the stored ones with the flags applied. Trust in one relay does not pass to another.
 func (c *pairCommand) settings(s askd.Settings) (askd.Settings, error) {
-	if relay := withPath(cmp.Or(c.flags.Relay, s.Relay, dial.DefaultRelay)); relay != s.Relay {
+	if relay := cmp.Or(c.flags.Relay, s.Relay, dial.DefaultRelay); !sameRelay(relay, s.Relay) {
 		s = askd.Settings{Relay: relay, Computer: s.Computer}
 	}
 	if c.given("ca") || c.given("insecure") {
@@ -110,29 +113,17 @@ func (c *pairCommand) settings(s askd.Settings) (askd.Settings, error) {
 	if c.ca == "" {
 		return s, nil
 	}
-	rest, err := os.ReadFile(c.ca)
-	if err != nil {
-		return s, fmt.Errorf("failed to read a certificate: %w", err)
+	roots, err := dial.ReadRoots(c.ca)
+	for _, root := range roots {
+		s.CA += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Raw}))
 	}
-	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" { // the file may hold the key too
-			s.CA += string(pem.EncodeToMemory(block))
-		}
-	}
-	if s.CA == "" {
-		return s, fmt.Errorf("failed to read a certificate: there is none in %s", c.ca)
-	}
-	return s, nil
+	return s, err
 }
 
-// withPath completes a URL that names a host only, so that two spellings are one relay.
-func withPath(relay string) string {
-	u, err := url.Parse(relay)
-	if err != nil || u.Host == "" || len(u.Path) > 1 {
-		return relay
-	}
-	u.Path = skald.DefaultPath
-	return u.String()
+// sameRelay reports whether two URLs are spellings of one relay. A stored URL may be from a
+// release that kept it as it was typed.
+func sameRelay(a, b string) bool {
+	return dial.NormalizeRelay("relay", &a) == nil && dial.NormalizeRelay("relay", &b) == nil && a == b
 }
 
 // appOf is where a relay serves the app.

@@ -15,7 +15,7 @@ import (
 func TestPairComparesTheDigits(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	pair := c.start("pair", "--relay", "wss://"+c.relay.Address, "--insecure", "--computer", "a & b")
+	pair := c.start("pair", "--relay", c.relay.Address+"/", "--insecure", "--computer", "a & b")
 	link := pair.prints(linkPattern)
 	if !strings.HasPrefix(link, "https://"+c.relay.Address+"/app/#pair=") || !strings.HasSuffix(link, "&name=a%20%26%20b\n") {
 		t.Errorf("the link is %s", link)
@@ -71,7 +71,7 @@ func TestPairStoresOnlyWhatWorks(t *testing.T) {
 	}
 
 	c.start("pair", "--relay", "wss://"+port.Reserve(t)).ends(1, "remove them first")
-	c.start("pair", "--ca", cert.Key).ends(1, "there is none")
+	c.start("pair", "--ca", cert.Key).ends(1, "no certificate")
 	c.start("pair", "--ca", rig.NewCertificate(t).Cert).ends(1, "not trusted")
 	c.start("notify", "with the old settings").ends(0)
 	c.stopDaemon()
@@ -80,6 +80,11 @@ func TestPairStoresOnlyWhatWorks(t *testing.T) {
 	if _, err := skald.ParsePairingQR([]byte(c.start("pair", "--code").prints(`\{.*\}\n`))); err != nil {
 		t.Error(err)
 	}
+	c.stopDaemon()
+	if err := os.Truncate(c.state(), 0); err != nil {
+		t.Fatal(err)
+	}
+	c.start("notify", "with an emptied state").ends(statusFailed, "is empty, although phones were paired")
 	for _, args := range [][]string{{"--name="}, {"--computer=a\nb"}, {"--relay="}, {"--app-url=http://app.example/"}, {"--app-url=https://a.example/#x"}, {"--code", "--app-url=https://a.example/"}, {"word"}} {
 		c.start(append([]string{"pair"}, args...)...).ends(statusMisuse)
 	}

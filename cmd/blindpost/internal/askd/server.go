@@ -101,6 +101,9 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 
 // claim opens the state. It waits for a predecessor that no longer listens.
 func (p Place) claim(ctx context.Context) (*skald.FileStore, error) {
+	if err := p.checkNotEmptied(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
 	for {

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/client/skald"
 )
 
@@ -52,7 +53,7 @@ func (p Place) Settings() (Settings, error) {
 
 func (p Place) loadConfig() (config, error) {
 	var c config
-	doc, err := os.ReadFile(p.configFile())
+	doc, err := textfile.Read(p.configFile(), textfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}
@@ -63,6 +64,17 @@ func (p Place) loadConfig() (config, error) {
 		return config{}, fmt.Errorf("%s is damaged (%w): remove it, and give the relay again with `blindpost pair --relay URL`", p.configFile(), err)
 	}
 	return c, nil
+}
+
+// checkNotEmptied refuses a state file that is empty although phones were paired. The store
+// only warns of it, and nobody reads the log of the background process.
+func (p Place) checkNotEmptied() error {
+	if info, err := os.Stat(p.state); err == nil && info.Size() == 0 {
+		if c, err := p.loadConfig(); err == nil && len(c.Names) > 0 {
+			return fmt.Errorf("the state file %s is empty, although phones were paired: put a copy of it back, or remove it and pair again", p.state)
+		}
+	}
+	return nil
 }
 
 func (p Place) saveConfig(c config) error {

@@ -21,9 +21,8 @@ clients. The relay carries the messages and cannot read them.`
 // screen expires.
 type agentChat struct {
 	*talk
-	agent     *skaldclient.Agent
-	relay     string
-	publicURL string
+	agent *skaldclient.Agent
+	relay string
 	// allowAll lets in every client with a valid pairing code, without asking the person.
 	allowAll bool
 
@@ -76,7 +75,7 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	a.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
 		Config:    a.config(store, options),
 		URL:       f.relay,
-		PublicURL: a.publicURL,
+		PublicURL: f.publicURL,
 	})
 	if err != nil {
 		return chatFailed(s, err)
@@ -225,7 +224,7 @@ func (a *agentChat) who(key skaldclient.PublicKey) string {
 
 func (a *agentChat) flags(e cli.Env) *chatFlags {
 	f := newChatFlags(e, "agent", agentAbout, dial.DefaultRelay, "`url` of the relay")
-	f.text(&a.publicURL, "public-url", "", "`url` under which the other side reaches the relay, for the pairing code (default: as --relay)")
+	f.text(&f.publicURL, "public-url", "", "`url` under which the other side reaches the relay, for the pairing code (default: as --relay)")
 	f.yes(&a.allowAll, "yes", "let in every new client that comes with a valid pairing code, without asking; this trusts the relay with the keys")
 	return f
 }

@@ -329,9 +329,9 @@ func TestChatFlags(t *testing.T) {
 				wrong.ends(2)
 				wrong.expect("--help")
 			}
-			badURL := start(t, name, run, "--relay", "https://example.org", "--state", filepath.Join(t.TempDir(), "s.json"))
-			badURL.expect("does not begin with wss://")
-			badURL.ends(1)
+			badURL := start(t, name, run, "--relay", "ftp://localhost", "--state", filepath.Join(t.TempDir(), "s.json"))
+			badURL.expect("begins with wss:// or https://")
+			badURL.ends(2)
 			plain := start(t, name, run, "--relay", "ws://localhost:8443/v1/ws", "--state", filepath.Join(t.TempDir(), "s.json"))
 			plain.expect("over TLS only")
 			plain.ends(1)

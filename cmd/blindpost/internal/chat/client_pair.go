@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
+	"blindpost/internal/textfile"
 	skaldclient "blindpost/shared/client/skald"
 )
 
@@ -56,7 +57,7 @@ func readCode(given string) (skaldclient.PairingQR, error) {
 	if !isFile {
 		return parseCode(given)
 	}
-	doc, err := os.ReadFile(name)
+	doc, err := textfile.Read(name, textfile.MaxPasted)
 	if err != nil {
 		return skaldclient.PairingQR{}, fmt.Errorf("failed to read pairing code: %w", err)
 	}
@@ -73,10 +74,10 @@ func parseCode(text string) (skaldclient.PairingQR, error) {
 var errNoCode = errors.New("no pairing code was entered")
 
 // enteredCode waits for a pairing code to be entered. It may come in several
-// lines: that is how some terminals copy a long one.
+// lines: that is how some terminals copy a long one. An empty line ends one that is cut.
 func (c *clientChat) enteredCode(ctx context.Context) (skaldclient.PairingQR, error) {
 	var code strings.Builder
-	for n := 0; ; {
+	for n, width := 0, 0; ; {
 		var l line
 		var more bool
 		select {
@@ -97,12 +98,40 @@ func (c *clientChat) enteredCode(ctx context.Context) (skaldclient.PairingQR, er
 			return skaldclient.PairingQR{}, errNoCode
 		}
 		n++
-		code.WriteString(text)
+		code.WriteString(text + "\n")
 		whole := code.String()
-		if n < maxCodeLines && strings.HasPrefix(whole, "{") && !strings.HasSuffix(whole, "}") {
+		qr, err := parseCode(whole)
+		isJSON, isLink := strings.Contains(whole, "{"), strings.Contains(whole, "://")
+		// A line as long as those before it was wrapped, so more follows although the code is
+		// complete: the computer's name in a link, or a closing quote.
+		wrapped := err == nil && n > 1 && len(text) >= width && !strings.HasPrefix(whole, "{")
+		width = max(width, len(text))
+		switch {
+		case n >= maxCodeLines || text == "":
+		case wrapped:
+			c.skipRestOfPaste(width)
+		case err != nil && (isJSON && !strings.Contains(whole, "}") || !isJSON && isLink):
 			continue
 		}
-		return parseCode(whole)
+		return qr, err
+	}
+}
+
+// pasteGap is longer than the time between two lines of one paste, and shorter than anybody
+// takes to type a line.
+const pasteGap = 100 * time.Millisecond
+
+// skipRestOfPaste drops the last lines of a wrapped code, which would be sent as messages.
+func (c *clientChat) skipRestOfPaste(width int) {
+	for range maxCodeLines {
+		select {
+		case l := <-c.input:
+			if len(strings.TrimSpace(l.text)) < width {
+				return
+			}
+		case <-time.After(pasteGap):
+			return
+		}
 	}
 }
 

@@ -23,11 +23,12 @@ type chatFlags struct {
 	about string
 	names []string // in the order of the help
 
-	relay    string
-	insecure bool
-	ca       string
-	state    string
-	stay     bool
+	relay     string
+	publicURL string // of the agent only
+	insecure  bool
+	ca        string
+	state     string
+	stay      bool
 
 	connectTimeout time.Duration
 }
@@ -69,12 +70,18 @@ func (f *chatFlags) parse(e cli.Env, args []string) (status int, ok bool) {
 		err = errors.New("--connect-timeout is negative")
 	case err == nil && f.state == "":
 		err = errors.New("there is no place for the state: name one with --state FILE")
+	case err == nil:
+		err = f.normalizeURLs()
 	}
 	if err != nil {
 		fmt.Fprintf(e.Stderr, "%s: %v\n`%s --help` lists the flags.\n", f.Name(), err, f.Name())
 		return 2, false
 	}
 	return 0, true
+}
+
+func (f *chatFlags) normalizeURLs() error {
+	return errors.Join(dial.NormalizeRelay("relay", &f.relay), dial.NormalizeRelay("public-url", &f.publicURL))
 }
 
 func (f *chatFlags) help(w io.Writer) {
@@ -88,7 +95,7 @@ func (f *chatFlags) help(w io.Writer) {
 // is not checked.
 func (f *chatFlags) dial(s *terminal.Screen) (skaldclient.DialOptions, error) {
 	if strings.HasPrefix(f.relay, "ws://") {
-		return skaldclient.DialOptions{}, errors.New("a relay is reached over TLS only: --relay begins with wss://, not ws://")
+		return skaldclient.DialOptions{}, errors.New("a relay is reached over TLS only: --relay begins with wss:// or https://, not ws:// or http://")
 	}
 	roots, err := dial.CertPool(f.ca)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/textfile"
 	"blindpost/shared/proof/cost"
 )
 
@@ -66,7 +66,7 @@ func printCost(w io.Writer, s costSettings) error {
 	counts, err := cost.Embedded()
 	if s.counts != "" {
 		var data []byte
-		if data, err = os.ReadFile(s.counts); err == nil {
+		if data, err = textfile.Read(s.counts, textfile.MaxJSON); err == nil {
 			counts, err = cost.ParseCounts(data)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -65,7 +64,7 @@ func parsePush(args []string, out io.Writer) (pushSettings, error) {
 	if s.agentknock && platform == "" {
 		platform = push.Android.String()
 	}
-	switch platform {
+	switch strings.ToLower(platform) {
 	case push.IOS.String():
 		s.platform = push.IOS
 	case push.Android.String():
@@ -76,7 +75,7 @@ func parsePush(args []string, out io.Writer) (pushSettings, error) {
 	if s.agentknock && s.platform != push.Android {
 		return s, errors.New("--agentknock is for android")
 	}
-	n, err := hex.DecodeString(namespace)
+	n, err := hex.DecodeString(strings.TrimPrefix(strings.ToLower(namespace), "skald/"))
 	if err != nil || namespace != "" && len(n) != len(s.namespace) {
 		return s, errors.New("--namespace must be 64 hexadecimal digits")
 	}
@@ -97,7 +96,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	p := config.PushProviders(v, config.NewLog(e.Stderr, v))
 	var token string
 	if err = p.Read(ctx, v); err == nil {
-		token, err = readToken(e, s.tokenFile)
+		token, err = readToken(e, s.tokenFile, s.platform)
 	}
 	if err != nil {
 		fmt.Fprintf(e.Stderr, "blindpost push test: %v\n", err)
@@ -106,25 +105,6 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	return s.try(ctx, e.Stdout, v, p, token)
-}
-
-// readToken reads the token of a phone.
-func readToken(e cli.Env, name string) (string, error) {
-	in := e.Stdin
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return "", errors.New("the file with the token cannot be opened: give its name, not the token")
-		}
-		defer f.Close()
-		in = f
-	}
-	b, err := io.ReadAll(io.LimitReader(in, 8<<10))
-	token := strings.TrimSpace(string(b))
-	if err != nil || token == "" || strings.ContainsAny(token, " \t\r\n") {
-		return "", errors.New("the file with the token must hold one word")
-	}
-	return token, nil
 }
 
 // try sends the wake and explains the answer.
