@@ -12,8 +12,9 @@ var quotes = [][2]string{{`"`, `"`}, {"'", "'"}, {"`", "`"}, {"“", "”"}, {"�
 func Unquote(value string) string {
 	value = strings.TrimFunc(value, IsBlank)
 	for _, q := range quotes {
-		if inner, ok := strings.CutPrefix(value, q[0]); ok && strings.HasSuffix(inner, q[1]) {
-			return strings.TrimFunc(strings.TrimSuffix(inner, q[1]), IsBlank)
+		rest, opened := strings.CutPrefix(value, q[0])
+		if inner, after, closed := strings.Cut(rest, q[1]); opened && closed && after == "" {
+			return strings.TrimFunc(inner, IsBlank)
 		}
 	}
 	return value

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"log/slog"
-	"math"
 	"net"
 	"net/netip"
 	"net/url"
@@ -14,6 +13,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"blindpost/internal/textfile"
 )
 
 // kind is how the values of a setting are written.
@@ -21,25 +22,23 @@ type kind[T any] struct {
 	unit string
 	want string
 	read func(string) (T, bool)
-	list bool
+	// badEntry is set for a list. It finds the entry that read refuses, if it is one entry.
+	badEntry func(string) string
+	// explain, if it is set, may know better than want why read refuses a text.
+	explain func(string) error
 }
 
 var (
 	count    = kind[int64]{unit: "NUMBER", want: "a whole number, 0 or more", read: readCount}
 	size     = kind[int64]{unit: "BYTES", want: "a number of bytes, such as 65536, 64KiB or 4MiB", read: readSize}
 	duration = kind[time.Duration]{unit: "TIME", want: "a time with its unit, such as 500ms, 30s, 168h or 7d", read: readDuration}
-	boolean  = kind[bool]{want: "true or false", read: func(s string) (bool, bool) {
-		b, err := strconv.ParseBool(s)
-		return b, err == nil
-	}}
-	level = kind[slog.Level]{unit: "LEVEL", want: "debug, info, warn or error", read: func(s string) (l slog.Level, ok bool) {
-		return l, !strings.ContainsAny(s, "+-") && l.UnmarshalText([]byte(s)) == nil
-	}}
+	boolean  = kind[bool]{want: "true or false", read: readSwitch}
+	level    = kind[slog.Level]{unit: "LEVEL", want: "debug, info, warn or error", read: readLevel}
 
 	text     = textOf("TEXT", "text", func(string) bool { return true })
 	filled   = textOf("NAME", "text that is not empty", isFilled)
-	folder   = textOf("FOLDER", "the name of a folder", isFilled)
-	file     = textOf("FILE", "the name of a file", func(string) bool { return true })
+	folder   = pathOf("FOLDER", "the name of a folder", isFilled)
+	file     = pathOf("FILE", "the name of a file", func(string) bool { return true })
 	listener = textOf("ADDRESS", "an address such as :8443 or 127.0.0.1:8443, with a port from 0 to 65535", isAddress)
 	fifo     = textOf("URL", "the URL of a FIFO queue, which ends in .fifo", func(s string) bool { return isURL(s) && strings.HasSuffix(s, ".fifo") })
 	standard = textOf("URL", "the URL of a standard queue: a FIFO queue cannot delay a job", func(s string) bool { return isURL(s) && !strings.HasSuffix(s, ".fifo") })
@@ -49,10 +48,11 @@ var (
 	pushed   = textOf("TEXT", "a line of at most 256 bytes", func(s string) bool {
 		return len(s) <= 256 && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 	})
-	appleID = textOf("ID", "ten letters and digits", matches(`[A-Z0-9]{10}`))
-	bundle  = textOf("ID", "a bundle id such as org.example.app", matches(`[A-Za-z0-9.-]{1,255}`))
-	path    = textOf("PATH", "a path such as /v1/ws", matches(`(?:/[A-Za-z0-9._~-]+)+`))
-	header  = textOf("HEADER", "the name of a header, other than X-Forwarded-For", func(s string) bool {
+	appleID   = kind[string]{unit: "ID", want: "ten letters and digits", read: func(s string) (string, bool) { return strings.ToUpper(s), isAppleID(s) }}
+	isAppleID = matches(`[A-Za-z0-9]{10}`)
+	bundle    = textOf("ID", "a bundle id such as org.example.app", matches(`[A-Za-z0-9.-]{1,255}`))
+	path      = textOf("PATH", "a path such as /v1/ws", matches(`(?:/[A-Za-z0-9._~-]+)+`))
+	header    = textOf("HEADER", "the name of a header, other than X-Forwarded-For", func(s string) bool {
 		return headerName(s) && !strings.EqualFold(s, "X-Forwarded-For")
 	})
 	headerName = matches(`[A-Za-z0-9-]+`)
@@ -64,27 +64,22 @@ var (
 	trimmedLine = kind[string]{unit: line.unit, want: line.want, read: func(s string) (string, bool) { return line.read(strings.TrimSpace(s)) }}
 	// off reads an address, or "off" for none.
 	off = kind[string]{unit: "ADDRESS", want: "an address such as 127.0.0.1:9464, or off", read: func(s string) (string, bool) {
-		if s == "off" || s == "" {
+		if slices.Contains([]string{"", "off", "no", "false", "none", "disabled"}, strings.ToLower(s)) {
 			return "", true
 		}
 		return s, isAddress(s)
 	}}
 	// domain is read in small letters.
 	domain = kind[string]{unit: "DOMAIN", want: "a host name such as relay.example.org, neither an address nor a wildcard", read: func(s string) (string, bool) {
-		s = strings.ToLower(s)
+		s = strings.TrimSuffix(strings.ToLower(s), ".")
 		return s, len(s) <= 253 && domainName(s)
 	}}
 	domainName = matches(`(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?`)
 	domains    = listOf("DOMAINS", "host names such as relay.example.org, neither addresses nor wildcards, separated by commas", domain.read)
-	origins    = listOf("URLS", "origins such as https://app.example.org, with no more than a host and a port, separated by commas", func(s string) (string, bool) {
-		s = strings.ToLower(s)
-		u, err := url.Parse(s)
-		return s, err == nil && u.Scheme != "" && u.Host != "" && s == u.Scheme+"://"+u.Host
-	})
-	hostPorts = listOf("HOSTS", "hosts such as ntfy.example.org or 10.0.0.5:8443, separated by commas", func(s string) (string, bool) {
+	hostPorts  = listOf("HOSTS", "hosts such as ntfy.example.org or 10.0.0.5:8443, separated by commas", func(s string) (string, bool) {
 		s = strings.ToLower(s)
 		u, err := url.Parse("https://" + s)
-		return s, err == nil && u.Host == s && u.Hostname() != "" && !strings.ContainsAny(s, "*;") && !strings.HasSuffix(s, ":")
+		return s, err == nil && u.Host == s && u.Hostname() != "" && !strings.ContainsAny(s, `*;"'`) && !strings.HasSuffix(s, ":")
 	})
 	// contact excludes the names that Apple's push service refuses.
 	contact = textOf("URL", "a mailto: or https: URL, at neither localhost nor a name that ends in .invalid", func(s string) bool {
@@ -92,16 +87,6 @@ var (
 		return err == nil && (u.Scheme == "https" || u.Scheme == "mailto" && u.User != nil) && strings.Contains(u.Hostname(), ".") &&
 			!strings.HasSuffix(u.Hostname(), ".invalid") && !strings.HasSuffix(u.Hostname(), ".localhost")
 	})
-	admissions = listOf("MODES", "open, ask or list, for one protocol as in skald=ask, separated by commas", func(s string) (string, bool) {
-		mode := s[strings.Index(s, "=")+1:]
-		return s, slices.Contains([]string{AdmissionOpen, AdmissionAsk, AdmissionList}, mode) &&
-			(mode == s || slices.Contains([]string{"skald", "agentknock", "aelos"}, strings.TrimSuffix(s, "="+mode)))
-	})
-	ids = listOf("IDS", "ids such as skald/ and 64 hexadecimal digits, separated by commas", func(s string) (string, bool) {
-		return s, IsID(s)
-	})
-	// IsID reports whether somebody can be admitted with an id.
-	IsID     = matches(`(skald/[0-9a-f]{64}|agentknock/[0-9A-Z]{26}|aelos/[^\p{Cc}]{1,200})`)
 	networks = listOf("ADDRESSES", "addresses or CIDRs such as 10.0.0.0/8, separated by commas", readNetwork)
 )
 
@@ -109,69 +94,28 @@ func textOf(unit, want string, fits func(string) bool) kind[string] {
 	return kind[string]{unit: unit, want: want, read: func(s string) (string, bool) { return s, fits(s) }}
 }
 
-// word is one of several words.
+// word is one of several words, which are in lower case, written in any case.
 func word(words ...string) kind[string] {
 	all := strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
-	return textOf("WORD", all, func(s string) bool { return strings.Contains(","+strings.Join(words, ",")+",", ","+s+",") })
+	return kind[string]{unit: "WORD", want: all, read: func(s string) (string, bool) {
+		s = strings.ToLower(s)
+		return s, slices.Contains(words, s)
+	}}
+}
+
+// pathOf is the name of a file or folder, as [textfile.Path] reads it.
+func pathOf(unit, want string, fits func(string) bool) kind[string] {
+	return kind[string]{
+		unit: unit, want: want,
+		read:    func(s string) (string, bool) { path, err := textfile.Path(s); return path, err == nil && fits(path) },
+		explain: func(s string) error { _, err := textfile.Path(s); return err },
+	}
 }
 
 // matches compiles the pattern at its first use: a function that starts needs few of them.
 func matches(pattern string) func(string) bool {
 	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:` + pattern + `)$`) })
 	return func(s string) bool { return compiled().MatchString(s) }
-}
-
-// listOf reads values that are separated by commas.
-func listOf[T any](unit, want string, read func(string) (T, bool)) kind[[]T] {
-	return kind[[]T]{unit: unit, want: want, list: true, read: func(s string) (list []T, ok bool) {
-		for one := range strings.SplitSeq(s, ",") {
-			if one = strings.TrimSpace(one); one == "" {
-				continue
-			}
-			v, ok := read(one)
-			if !ok {
-				return nil, false
-			}
-			list = append(list, v)
-		}
-		return list, true
-	}}
-}
-
-func readCount(s string) (int64, bool) {
-	n, err := strconv.ParseInt(s, 10, 64)
-	return n, err == nil && n >= 0
-}
-
-// readSize reads a number of bytes: 65536, 64KiB, 4MiB.
-func readSize(s string) (int64, bool) {
-	digits, bits := s, 0
-	for i, unit := range []string{"KiB", "MiB", "GiB"} {
-		if d, ok := strings.CutSuffix(s, unit); ok {
-			digits, bits = d, 10*(i+1)
-		}
-	}
-	n, ok := readCount(strings.TrimSpace(digits))
-	return n << bits, ok && n<<bits>>bits == n
-}
-
-// readDuration is time.ParseDuration with days in front, which have 24 hours.
-func readDuration(s string) (time.Duration, bool) {
-	days, rest, found := strings.Cut(s, "d")
-	if !found {
-		days, rest = "0", s
-	}
-	const most = uint64(math.MaxInt64 / (24 * time.Hour))
-	n, err := strconv.ParseUint(days, 10, 32)
-	if err != nil || n > most {
-		return 0, false
-	}
-	d := time.Duration(n) * 24 * time.Hour
-	if found && rest == "" {
-		return d, true
-	}
-	more, err := time.ParseDuration(rest)
-	return d + more, err == nil && more >= 0 && d <= math.MaxInt64-more
 }
 
 func readNetwork(s string) (netip.Prefix, bool) {
@@ -184,16 +128,17 @@ func readNetwork(s string) (netip.Prefix, bool) {
 }
 
 func isAddress(s string) bool {
-	_, port, err := net.SplitHostPort(s)
+	host, port, err := net.SplitHostPort(s)
 	if err == nil {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
-	return err == nil
+	return err == nil && !strings.ContainsFunc(host, unicode.IsSpace)
 }
 
 func isFilled(s string) bool { return strings.TrimSpace(s) != "" }
 
 func isURL(s string) bool {
 	u, err := url.Parse(s)
-	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.User == nil && u.RawQuery == "" && u.Fragment == ""
+	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.User == nil && u.RawQuery == "" && u.Fragment == "" &&
+		strings.Count(s, "://") == 1 && !strings.HasSuffix(s, " ") // not two URLs of a list
 }

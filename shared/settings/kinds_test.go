@@ -49,7 +49,7 @@ func TestKinds(t *testing.T) {
 		read      func(string) bool
 		good, bad []string
 	}{
-		{"size", reads(size), []string{"0", "65536", "64KiB", "4 MiB", "1GiB"}, []string{"", "64KB", "-1", "1.5MiB", "9999999999GiB", "9223372036854775807KiB"}},
+		{"size", reads(size), []string{"0", "65536", "64KiB", "4 MiB", "1GiB"}, []string{"", "64KB", "-1", "1.500MiB", "9999999999GiB", "9223372036854775807KiB"}},
 		{"level", reads(level), []string{"debug", "INFO", "warn", "error"}, []string{"", "loud", "info+1", "error-4"}},
 		{"listener", reads(listener), []string{":8443", "127.0.0.1:0", "[::1]:65535"}, []string{"", "8443", ":65536", "a:b"}},
 		{"off", reads(off), []string{"off", "", ":1"}, []string{"on", "1"}},

@@ -20,14 +20,30 @@ type QuotaRule struct {
 
 var quotaRules = listOf("RULES", "rules such as members=5 or LABEL:stored-bytes=4MiB, separated by commas; "+
 	"the names are members, connections, stored-bytes, messages-per-day and bytes-per-day", func(s string) (string, bool) {
+	s = normalizeRule(s)
 	_, ok := ReadQuotaRule(s)
 	return s, ok
 })
 
+// normalizeRule drops the spaces around the colon and the equals sign of a rule, and writes
+// its name in lower case.
+func normalizeRule(s string) string {
+	label := ""
+	if i := strings.LastIndex(s, ":"); i >= 0 {
+		label, s = strings.TrimSpace(s[:i])+":", s[i+1:]
+	}
+	name, limit, _ := strings.Cut(s, "=")
+	return label + strings.ToLower(strings.TrimSpace(name)) + "=" + strings.TrimSpace(limit)
+}
+
+// holdsRule matches what would be the label if two rules had no comma between them, as in
+// "members=3 family:members=10". Neither rule would then hold for anybody.
+var holdsRule = matches(`(?i).*(?:(?:members|connections|stored-bytes|per-day)\s*(?:=|:\s*\d)|=\s*\d\w*[\s;|]).*`)
+
 // ReadQuotaRule reads one rule.
 func ReadQuotaRule(s string) (r QuotaRule, ok bool) {
 	if i := strings.LastIndex(s, ":"); i >= 0 {
-		if r.Label, ok = line.read(s[:i]); !ok {
+		if r.Label, ok = line.read(s[:i]); !ok || holdsRule(r.Label) {
 			return r, false
 		}
 		s = s[i+1:]

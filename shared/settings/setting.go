@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"blindpost/internal/textfile"
 )
 
 // Readers are programs that read a setting.
@@ -64,7 +66,9 @@ type Setting struct {
 	More                bool // only in `serve --help-all`
 	Aliases             []Alias
 
-	read func(text string) (value any, ok bool)
+	read     func(text string) (value any, ok bool)
+	badEntry func(text string) string
+	explain  func(text string) error
 }
 
 // Alias is a name that a setting had in an earlier release. It works wherever the name does: as a flag, a variable, a key
@@ -137,8 +141,8 @@ func rare(s *Setting)   { s.More = true }
 // declare makes a setting. Without a default its value is zero until it is set.
 func declare[T any](g *Group, k kind[T], name, def, help string, options ...option) Key[T] {
 	s := &Setting{
-		Name: name, Default: def, Help: help, Unit: k.unit, Want: k.want, Group: g, Readers: g.reader, Reload: g.reload, More: g.More, List: k.list,
-		read: func(text string) (any, bool) { return k.read(text) },
+		Name: name, Default: def, Help: help, Unit: k.unit, Want: k.want, Group: g, Readers: g.reader, Reload: g.reload, More: g.More, List: k.badEntry != nil,
+		read: func(text string) (any, bool) { return k.read(text) }, badEntry: k.badEntry, explain: k.explain,
 	}
 	var value any = *new(T)
 	_, s.Switch = value.(bool)
@@ -151,8 +155,11 @@ func declare[T any](g *Group, k kind[T], name, def, help string, options ...opti
 
 // Value reads a value from its written form. The error says what it must be.
 func (s *Setting) Value(text string) (any, error) {
-	v, ok := s.read(text)
+	v, ok := s.read(s.cleaned(text))
 	if !ok {
+		if s.explain != nil && s.explain(text) != nil {
+			return nil, s.explain(text)
+		}
 		if s.Max != "" { // the number may be one that no program can hold
 			return nil, fmt.Errorf("it must be %s, from %s to %s", s.Want, s.Min, s.Max)
 		}
@@ -162,6 +169,22 @@ func (s *Setting) Value(text string) (any, error) {
 		return nil, fmt.Errorf("it must be from %s to %s", s.Min, s.Max)
 	}
 	return v, nil
+}
+
+// cleaned drops the quotes and white space around a value that cannot have them. Docker's
+// --env-file keeps quotes, and a shell keeps the CR of a Windows line ending.
+func (s *Setting) cleaned(text string) string {
+	if s.List {
+		text = strings.ReplaceAll(text, "\n", ",") // Told passes one line on
+	}
+	bare := textfile.Unquote(text)
+	if bare == text {
+		return text
+	}
+	if _, ok := s.read(text); ok {
+		return text
+	}
+	return bare
 }
 
 func (s *Setting) outside(v any) bool {

@@ -1,12 +1,14 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/agnivade/levenshtein"
 )
@@ -117,8 +119,12 @@ func (v Values) Set(file string, spell Spelling, name, text string) error {
 	value, err := s.Value(text)
 	g := given{value, text, place}
 	if err != nil {
+		if s.List {
+			g.text = cmp.Or(s.badEntry(s.cleaned(text)), text)
+		}
 		return fmt.Errorf("%s: %w", g.quote(s), err)
 	}
+	g.text = s.cleaned(text)
 	v.given[s] = g
 	return nil
 }
@@ -127,8 +133,14 @@ func (g given) quote(s *Setting) string {
 	if s.Secret {
 		return g.place
 	}
+	if utf8.RuneCountInString(g.text) > maxQuoted {
+		return fmt.Sprintf("%s %.*q...", g.place, maxQuoted, g.text)
+	}
 	return fmt.Sprintf("%s %q", g.place, g.text)
 }
+
+// maxQuoted is how many characters of a value an error shows.
+const maxQuoted = 200
 
 // ofAService matches the variables, without our prefix, by which Kubernetes and Docker tell a container of a service called
 // blindpost or blindpost-something. The value of the bare PORT is an URL, or else it is somebody's mistake for a setting.

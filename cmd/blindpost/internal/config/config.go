@@ -8,7 +8,9 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -102,13 +104,20 @@ func readFlags(args []string, out io.Writer) (all []given, err error) {
 
 func setFlags(v settings.Values, flags []given) error {
 	var errs []error
-	lists := map[string]string{}
+	lists := map[string][]string{}
+	isOneMode := func(text string) bool { return !strings.ContainsAny(text, "=,") }
 	for _, g := range flags {
-		if s, err := v.Lookup(g.name); err == nil && s.List {
-			lists[g.name] += g.text + ","
-			g.text = strings.TrimSuffix(lists[g.name], ",")
+		if s, err := v.Lookup(g.name); err != nil || !s.List {
+			errs = append(errs, v.Set("", settings.Flag, g.name, g.text))
+			continue
 		}
-		errs = append(errs, v.Set("", settings.Flag, g.name, g.text))
+		if g.name == settings.Admission.Name && isOneMode(g.text) { // the later flag wins, as with any single value
+			lists[g.name] = slices.DeleteFunc(lists[g.name], isOneMode)
+		}
+		lists[g.name] = append(lists[g.name], g.text)
+	}
+	for _, name := range slices.Sorted(maps.Keys(lists)) {
+		errs = append(errs, v.Set("", settings.Flag, name, strings.Join(lists[name], ",")))
 	}
 	return errors.Join(errs...)
 }

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 )
@@ -277,7 +278,7 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		{name: "bad size", args: "--max-frame=64KB", want: `--max-frame "64KB": it must be a number of bytes`},
 		{name: "huge size", args: "--max-frame=9223372036854775807KiB", want: "--max-frame"},
 		{name: "bad level", args: "--log-level=loud", want: `--log-level "loud": it must be debug`},
-		{name: "bad CIDR", args: "--behind-proxy=10.0.0.0/8,10.0.0.0/33", want: `--behind-proxy "10.0.0.0/8,10.0.0.0/33": it must be addresses or CIDRs`},
+		{name: "bad CIDR", args: "--behind-proxy=10.0.0.0/8,10.0.0.0/33", want: `--behind-proxy "10.0.0.0/33": it must be addresses or CIDRs`},
 		{name: "address with zone", args: "--behind-proxy=fe80::1%eth0", want: "--behind-proxy"},
 		{name: "argument", args: "serve", want: `unexpected argument "serve"`},
 
@@ -302,7 +303,7 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		{name: "no YAML behind a document", file: "mailbox-cap: 1\n---\na: @", want: "blindpost.yaml:3: settings file is no YAML"},
 		{name: "key of the stack", file: "edge: true", want: "blindpost.yaml:1: edge: it means nothing here: it is read by stack"},
 		{name: "variable of the functions", env: "BLINDPOST_CONN_RECORD_TTL=3h", want: "BLINDPOST_CONN_RECORD_TTL: it means nothing here: it is read by connect, message, sweeper, stack"},
-		{name: "too large", file: "# " + strings.Repeat("x", 1<<20), want: "larger than"},
+		{name: "too large", file: "# " + strings.Repeat("x", textfile.MaxSettings), want: "blindpost.yaml: file is too large: the limit is 32 MiB"},
 
 		{name: "listen", args: "--listen=8443", want: `--listen "8443": it must be an address such as :8443`},
 		{name: "port", args: "--listen=:99999", want: `--listen ":99999"`},

@@ -2,40 +2,38 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/settings"
 )
-
-// maxSettingsFile is the largest settings file that is read.
-const maxSettingsFile = 1 << 20
 
 // readFile reads a settings file: YAML, a flat map from names to values. It takes a value as it is written, not as YAML
 // reads it: 010 and 1:30 are no numbers.
 func readFile(v *settings.Values, name string) error {
-	f, err := os.Open(name)
+	_, err := loadFile(v, name)
+	return err
+}
+
+// loadFile is readFile that also reports whether the file is blank: without even a comment.
+func loadFile(v *settings.Values, name string) (blank bool, _ error) {
+	data, err := textfile.Read(name, textfile.MaxSettings)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no settings file %s: `blindpost settings` prints one", name)
+		return false, fmt.Errorf("there is no settings file %s: `blindpost settings` prints one", name)
 	}
 	if err != nil {
-		return fmt.Errorf("failed to read the settings file: %w", err)
+		return false, fmt.Errorf("failed to read the settings file: %w", err)
 	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxSettingsFile+1))
-	if err != nil {
-		return fmt.Errorf("failed to read the settings file: %w", err)
-	}
-	if len(data) > maxSettingsFile {
-		return fmt.Errorf("%s: settings file is larger than %d bytes", name, maxSettingsFile)
-	}
-	return setFile(v, name, data)
+	return len(bytes.TrimSpace(data)) == 0, setFile(v, name, data)
 }
 
 func setFile(v *settings.Values, name string, data []byte) error {
@@ -47,7 +45,7 @@ func setFile(v *settings.Values, name string, data []byte) error {
 		return fmt.Errorf("%s:%d: a list begins here: write the settings as lines \"name: value\", without a dash", name, root.Line)
 	}
 	if root.Kind != yaml.MappingNode {
-		return fmt.Errorf("%s:%d: settings file must be lines \"name: value\"", name, root.Line)
+		return fmt.Errorf("%s:%d: settings file must be lines \"name: value\", with a space behind the colon", name, root.Line)
 	}
 	return setMap(v, name, root, map[*yaml.Node]bool{})
 }
@@ -87,8 +85,8 @@ func setMap(v *settings.Values, name string, m *yaml.Node, visited map[*yaml.Nod
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s%s: %w", place, key.Value, err))
-		} else {
-			errs = append(errs, own.Set(place, settings.Line, key.Value, text))
+		} else if err := own.Set(place, settings.Line, key.Value, text); err != nil {
+			errs = append(errs, cmp.Or(badEntry(name, key.Value, value), err))
 		}
 	}
 	*v = own.Under(*v)
@@ -100,6 +98,17 @@ func setMap(v *settings.Values, name string, m *yaml.Node, visited map[*yaml.Nod
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// badEntry is the error about the first entry of a YAML list that is wrong by itself, with the line of that entry.
+func badEntry(file, setting string, list *yaml.Node) error {
+	scratch := settings.For(settings.Binary, settings.Line)
+	for _, entry := range list.Content {
+		if err := scratch.Set(fmt.Sprintf("%s:%d: ", file, entry.Line), settings.Line, setting, resolve(entry).Value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // resolve is the node that an alias stands for; any other node stands for itself.
@@ -118,9 +127,13 @@ func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
 		var at *yaml.LoadError
 		switch err := d.Decode(&document); {
 		case errors.As(err, &at) && at.Mark.Line > 0:
-			return nil, fmt.Errorf("%s:%d: settings file is no YAML: %s", name, at.Mark.Line, at.Message)
+			line, cause := likelyCause(data, at.Mark.Line)
+			return nil, fmt.Errorf("%s:%d: settings file is no YAML: %s", name, line, cmp.Or(cause, at.Message))
 		case errors.Is(err, io.EOF):
 			return root, nil
+		case err != nil && !utf8.Valid(data):
+			line := slices.IndexFunc(bytes.Split(data, []byte("\n")), func(line []byte) bool { return !utf8.Valid(line) })
+			return nil, fmt.Errorf("%s:%d: this line is in another encoding: %w", name, line+1, textfile.ErrEncoding)
 		case err != nil:
 			return nil, fmt.Errorf("%s: settings file is no YAML: %w", name, err)
 		case len(document.Content) == 0 || document.Content[0].Tag == "!!null":
@@ -135,6 +148,10 @@ func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
 // fileText is a value as it is written, or a list of values with commas between them.
 func fileText(s *settings.Setting, value *yaml.Node) (string, error) {
 	switch {
+	case value.Kind == yaml.ScalarNode && value.Tag == "!!null" && s.List: // every entry is commented out
+		return "", nil
+	case value.Kind == yaml.ScalarNode && value.Tag == "!!null" && value.Value == "~":
+		return "", errors.New("it has no value: a ~ by itself is null in YAML, and the home folder is ~/")
 	case value.Kind == yaml.ScalarNode && value.Tag == "!!null":
 		return "", errors.New("it has no value")
 	case value.Kind == yaml.ScalarNode:
@@ -147,7 +164,7 @@ func fileText(s *settings.Setting, value *yaml.Node) (string, error) {
 	var texts []string
 	for _, one := range value.Content {
 		if one = resolve(one); one.Kind != yaml.ScalarNode {
-			return "", errors.New("it must be one value or a list of values")
+			return "", fmt.Errorf("it must be one value or a list of values, and the entry in line %d is none: put it in quotes if it has a space behind a colon", one.Line)
 		}
 		texts = append(texts, one.Value)
 	}

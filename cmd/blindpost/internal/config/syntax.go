@@ -1,0 +1,39 @@
+package config
+
+import (
+	"regexp"
+	"strings"
+)
+
+// mistakes are the usual ways in which a line of a settings file is no YAML. The parser's own message speaks of tokens
+// and contexts, and may be about a later line.
+var mistakes = []struct {
+	line  *regexp.Regexp
+	cause string
+}{
+	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "this line is indented with a tab: use spaces"},
+	{regexp.MustCompile(`^ *[\x{a0}\x{2002}-\x{200b}\x{3000}]`), "this line is indented with a no-break or other special space: use plain spaces"},
+	{regexp.MustCompile(`^ +[a-z][a-z0-9-]*:(\s|$)`), "wrong indentation: remove the space before the name of this setting"},
+	{regexp.MustCompile(`^[a-z][a-z0-9-]*(\s*=|:\S)`), `write this line as "name: value", with a space behind the colon`},
+	{regexp.MustCompile(`^-[^\s-]`), "put a space behind the dash"},
+	{regexp.MustCompile(`^[a-z][a-z0-9-]*: +(\[[0-9a-fA-F:]+\]:\d|[*%@]|[^\s"'\[{#][^#]*: )`), "put this value in quotes"},
+	{regexp.MustCompile(`^[a-z][a-z0-9-]*: +"[A-Za-z]:\\`), "a backslash in double quotes is an escape: use single quotes"},
+}
+
+// likelyCause looks for a usual mistake in the line where the parser has stopped, and in the two settings or entries
+// before it. Without one it returns that line and "".
+func likelyCause(data []byte, stopped int) (line int, cause string) {
+	lines := strings.SplitN(string(data), "\n", stopped+1)
+	for i, left := min(stopped, len(lines))-1, 3; i >= 0 && left > 0; i-- {
+		if text := strings.TrimSpace(lines[i]); text == "" || text[0] == '#' {
+			continue
+		}
+		left--
+		for _, m := range mistakes {
+			if m.line.MatchString(lines[i]) {
+				return i + 1, m.cause
+			}
+		}
+	}
+	return stopped, ""
+}
