@@ -1,12 +1,13 @@
 // A token service, a boat and a viewer of Aelos relay-protocol 2. The relay takes any text as a
-// handshake and any bytes as ciphertext; real ends seal both.
+// handshake and any bytes as ciphertext; real endpoints encrypt both.
 //   node aelos.mjs wss://relay.example aelos.secret
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { dial } from "./socket.mjs";
+import { args, dial } from "./socket.mjs";
 
-const secret = readFileSync(process.argv[3], "utf8").trim();
+const [relay, secretFile] = args("RELAY-URL", "SECRET-FILE");
+const secret = readFileSync(secretFile, "utf8").trim();
 function mint(claims) {
   const signed = [{ alg: "HS256", typ: "JWT" }, { org: "marina", exp: Math.floor(Date.now() / 1000) + 300, ...claims }]
     .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
@@ -14,7 +15,7 @@ function mint(claims) {
 }
 
 async function enter(claims) {
-  const token = mint(claims), ws = await dial(claims.role, new URL("/v1/aelos", process.argv[2]));
+  const token = mint(claims), ws = await dial(claims.role, new URL("/v1/aelos", relay));
   ws.send({ t: "hello", proto: 2, role: claims.role, token });
   assert.deepEqual(await ws.next(), { t: "welcome", proto: 2 });
   return ws;

@@ -3,9 +3,10 @@
 //   node agentknock.mjs wss://relay.example
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { dial } from "./socket.mjs";
+import { args, dial } from "./socket.mjs";
 
-const at = (path) => new URL(path, process.argv[2]).href;
+const [relay] = args("RELAY-URL");
+const at = (path) => new URL(path, relay).href;
 const bearer = (token) => ({ Authorization: `Bearer ${token}` });
 const like = (want) => (frame) => Object.keys(want).every((name) => frame[name] === want[name]);
 function ulid() { // 48 bits of time and 80 of chance, in Crockford's base 32

@@ -3,8 +3,9 @@
 //   node skald.mjs wss://relay.example/v1/ws
 import assert from "node:assert/strict";
 import { createHash, generateKeyPairSync, randomBytes, sign } from "node:crypto";
-import { dial } from "./socket.mjs";
+import { args, dial } from "./socket.mjs";
 
+const [relay] = args("RELAY-URL");
 const CHALLENGE = 1, AUTH = 2, AUTH_OK = 3, AUTHORIZE = 5, AUTHORIZE_OK = 6;
 const PAIRING_START = 7, PAIRING_READY = 8, CLIENT_PAIRED = 11, MESSAGE = 12, ANDROID = 2;
 
@@ -31,7 +32,7 @@ const [agent, phone] = ["agent", "phone"].map((name) => {
 const namespace = createHash("sha256").update(bytes("skald-namespace-v1\0", agent.key)).digest();
 
 async function enter({ name, privateKey }, role) {
-  const ws = await dial(name, process.argv[2]);
+  const ws = await dial(name, relay);
   const signature = sign(null, bytes("skald-relay-auth-v1\0", (await want(ws, CHALLENGE))[1]), privateKey);
   ws.send(field(AUTH, role, field(4, signature)));
   assert.deepEqual((await want(ws, AUTH_OK))[1], namespace);

@@ -1,6 +1,21 @@
 // A WebSocket that prints each frame: objects travel as JSON, buffers as they are.
 import { on, once } from "node:events";
+import { basename } from "node:path";
 import WebSocket from "ws";
+
+/**
+ * Returns the command line's arguments, or prints the usage and exits if their number is wrong.
+ * @param {...string} names What each argument is.
+ * @returns {string[]}
+ */
+export function args(...names) {
+  const given = process.argv.slice(2);
+  if (given.length !== names.length) {
+    console.error("Usage: node", basename(process.argv[1]), ...names);
+    process.exit(2);
+  }
+  return given;
+}
 
 export async function dial(name, url, headers) {
   const ws = new WebSocket(url, { headers });

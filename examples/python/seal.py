@@ -1,4 +1,4 @@
-"""How the two ends of Skald seal for each other, held to the known answers of the protocol.
+"""Skald's end-to-end encryption, checked against the protocol's test vectors.
 
     python seal.py ../../shared/client/skald/testdata/skald-crypto.txt
 """
@@ -8,6 +8,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+
+if len(sys.argv) != 2:
+    print("Usage: python seal.py VECTORS-FILE", file=sys.stderr)
+    sys.exit(2)
 
 answers = {}
 for line in open(sys.argv[1]):

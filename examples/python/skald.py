@@ -9,6 +9,10 @@ import asyncio, hashlib, os, ssl, sys
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from websockets.asyncio.client import connect
 
+if len(sys.argv) not in (2, 3):
+    print("Usage: python skald.py RELAY-URL [CERTIFICATE-FILE]", file=sys.stderr)
+    sys.exit(2)
+
 AUTH, NAMESPACE = b"skald-relay-auth-v1\0", b"skald-namespace-v1\0"
 NAMES = dict(challenge=1, auth=2, auth_ok=3, auth_error=4, authorize=5, authorize_ok=6, pairing_start=7, pairing_ready=8, client_paired=11, message=12)
 url, trust = sys.argv[1], ssl.create_default_context(cafile=sys.argv[2] if len(sys.argv) > 2 else None)

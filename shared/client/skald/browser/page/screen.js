@@ -10,7 +10,7 @@ const STATUS = {
   connecting: "Connecting to the relay.",
   online: "Connected.",
   alone: "Connected, but the agent is away. The relay keeps what you send.",
-  asleep: "Asleep. The relay keeps what the agent sends, sealed.",
+  asleep: "Asleep. The relay keeps what the agent sends, end-to-end encrypted.",
   out: "This pairing has ended. Unpair, and pair again.",
 };
 const DEMO_GONE = "The demo agent has gone: it ends with the relay's process. Unpair, and pair again.";
