@@ -28,7 +28,7 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 			{k.Rate, fmt.Sprintf("live messages/s, %s pairs", terminal.Commas(float64(pairs))), terminal.Commas},
 			{k.CPU, "  processor time of the relay for one", benchMicros},
 			{k.P50, latency(k, "median"), benchMillis},
-			{k.P99, latency(k, "99 of 100"), benchMillis},
+			{k.P99, latency(k, "p99"), benchMillis},
 			{k.Most, latency(k, "longest"), benchMillis},
 		}
 	}
@@ -45,25 +45,25 @@ func benchRows(c bench.Config, r bench.Report) []benchRow {
 		{bench.Exchanges.Rate, fmt.Sprintf("Agentknock exchanges/s, whole and durable, of %s clients", terminal.Commas(float64(c.Askers))), terminal.Commas},
 		{bench.Exchanges.CPU, "  processor time of the relay for one", benchMicros},
 		{bench.Exchanges.P50, latency(bench.Exchanges, "median"), benchMillis},
-		{bench.Exchanges.P99, latency(bench.Exchanges, "99 of 100"), benchMillis},
+		{bench.Exchanges.P99, latency(bench.Exchanges, "p99"), benchMillis},
 		{bench.Exchanges.Most, latency(bench.Exchanges, "longest"), benchMillis},
 		{bench.ExchangesHalf.P50, latency(bench.ExchangesHalf, "half load, median"), benchMillis},
-		{bench.ExchangesHalf.P99, latency(bench.ExchangesHalf, "half load, 99 of 100"), benchMillis},
+		{bench.ExchangesHalf.P99, latency(bench.ExchangesHalf, "half load, p99"), benchMillis},
 		{bench.AelosSmall.Rate, snapshots(c.SmallSnapshot), terminal.Commas},
 		{bench.AelosSmall.CPU, "  processor time of the relay for one copy", benchMicros},
 		{bench.AelosLarge.Rate, snapshots(c.LargeSnapshot), terminal.Commas},
 		{bench.AelosLarge.CPU, "  processor time of the relay for one copy", benchMicros},
 		{bench.AelosFleet.CPU, fmt.Sprintf("Aelos, %s boats with a viewer each, once a second: relay, of one processor", terminal.Commas(float64(c.Boats))), benchPercent},
 		{bench.AelosFleet.P50, "  latency, median", benchMillis},
-		{bench.AelosFleet.P99, "  latency, 99 of 100", benchMillis},
+		{bench.AelosFleet.P99, "  latency, p99", benchMillis},
 		{bench.AelosFleet.Most, "  latency, longest", benchMillis},
 		{bench.PipeRate, "pipe, MiB/s", terminal.Commas},
 		{bench.PipeCPU, "  processor time of the relay for one MiB", benchMicros},
 		{bench.ProxyRate, "  MiB/s of a bare TLS proxy in the generator", terminal.Commas},
 		{bench.PipesRate, fmt.Sprintf("  MiB/s of %s busy pipes together", terminal.Commas(float64(c.Pipes))), terminal.Commas},
-		{bench.PipeAlone, "  latency of live messages, 500/s, without pipes, 99 of 100", benchMillis},
+		{bench.PipeAlone, "  latency of live messages, 500/s, without pipes, p99", benchMillis},
 		{bench.PipeOthers.P50, "  latency of live messages beside them, median", benchMillis},
-		{bench.PipeOthers.P99, "  99 of 100", benchMillis},
+		{bench.PipeOthers.P99, "  p99", benchMillis},
 		{bench.PipeOthers.Most, "  longest", benchMillis},
 		{bench.AuthPlain.Rate, "connections + authentications/s, without TLS", terminal.Commas},
 		{bench.AuthPlain.CPU, "  processor time of the relay for one", benchMicros},
@@ -114,7 +114,7 @@ func printBenchTable(w io.Writer, m benchMachine, c bench.Config, r bench.Report
 		"throughput, but at no more than %s/s. The agents that authenticate are known to the\n"+
 		"relay; each idle agent has a namespace of its own.\n"+
 		"An Agentknock exchange is three messages of that size, each stored, acknowledged,\n"+
-		"delivered, and acknowledged again. What Aelos boats publish is sealed for each viewer\n"+
+		"delivered, and acknowledged again. What Aelos boats publish is encrypted for each viewer\n"+
 		"and opened there, which the generator pays for.\n", c.MessageBytes, c.Burst, c.LatencyShare*100, terminal.Commas(c.LatencyRate))
 	if m.InMemory {
 		fmt.Fprint(&b, "The database was in memory: what is called durable here is not. Use --dir.\n")

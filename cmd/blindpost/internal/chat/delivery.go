@@ -138,7 +138,7 @@ func (t *talk) settle() {
 	switch {
 	case err == nil:
 		if away {
-			t.screen.Note("%s is away: the relay keeps this, sealed.", terminal.Capital(m.name))
+			t.screen.Note("%s is away: the relay keeps this, encrypted.", terminal.Capital(m.name))
 		}
 	case errors.Is(err, skaldclient.ErrUnconfirmed):
 		t.unconfirmed++

@@ -141,7 +141,7 @@ func (d *aelosDemo) guest(ctx context.Context) error {
 	if d.check(err, "Ben sees the instruments too; the boat is told that it has two viewers") != nil {
 		return err
 	}
-	_ = d.check(d.notForBen(), "what was sealed for Ana does not open with Ben's keys, should the relay mix them up")
+	_ = d.check(d.notForBen(), "what was encrypted for Ana does not open with Ben's keys, should the relay mix them up")
 	err = d.within(ctx, func(ctx context.Context) error {
 		if _, err := d.ben.order("anchor/disarm", 0); err != nil {
 			return err

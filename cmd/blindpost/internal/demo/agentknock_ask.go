@@ -33,7 +33,7 @@ func (d *agentknockDemo) wake(ctx context.Context) error {
 		return err
 	}
 	err := d.within(ctx, func(ctx context.Context) error { return d.relay.pushes.wait(ctx, d.fid, len(before)+1) })
-	if err := d.check(err, "the wake arrives at the push provider (a stand-in of Google's, over TLS)"); err != nil {
+	if err := d.check(err, "the wake arrives at the push provider (a mock of FCM, over TLS)"); err != nil {
 		return err
 	}
 	pushes, _ := d.relay.pushes.to(d.fid)

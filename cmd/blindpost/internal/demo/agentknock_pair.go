@@ -11,7 +11,7 @@ import (
 // pair makes the phone accept the agent.
 func (d *agentknockDemo) pair(ctx context.Context) error {
 	d.chapter("Pairing",
-		"Mia tells her agent the four words. It knocks at the address they stand for, with a token that it has just made up. What it says is sealed: the relay sees an envelope.")
+		"Mia tells her agent the four words. It knocks at the address they stand for, with a token that it has just made up. What it says is end-to-end encrypted: the relay sees an envelope.")
 	var err error
 	if d.box, err = newSealer(); err != nil {
 		return d.check(err, "agent and phone have a key")

@@ -21,7 +21,7 @@ const streamProxy = "http-local-proxy"
 // pipe has Ana's phone fetch a page that only the agent's machine serves.
 func (d *skaldDemo) pipe(ctx context.Context) error {
 	d.chapter("A page through the relay",
-		"The agent's machine has a web page that nobody outside can reach. Ana's phone opens a pipe to the agent, and speaks HTTP through it. The relay passes sealed bytes from one socket to the other.")
+		"The agent's machine has a web page that nobody outside can reach. Ana's phone opens a pipe to the agent, and speaks HTTP through it. The relay passes ciphertext from one socket to the other.")
 	const secret = "the page that only this household can read"
 	d.texts = append(d.texts, secret)
 	local, err := net.Listen("tcp", "127.0.0.1:0")

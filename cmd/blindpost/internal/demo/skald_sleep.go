@@ -22,7 +22,7 @@ var waiting = []string{
 // sleep sends messages to a phone that is away.
 func (d *skaldDemo) sleep(ctx context.Context) error {
 	d.chapter("A sleeping phone",
-		"Some messages make sense at once or never: those are sent live. The others wait in a mailbox at the relay, sealed, and a push wakes the phone.")
+		"Some messages make sense at once or never: those are sent live. The others wait in a mailbox at the relay, encrypted, and a push wakes the phone.")
 	_ = d.check(d.within(ctx, func(ctx context.Context) error {
 		p, err := d.notify("are you there")
 		if err != nil {
@@ -58,8 +58,8 @@ func (d *skaldDemo) wake(ctx context.Context) error {
 	})
 	_ = d.check(err, "five messages to Ben wait in his mailbox")
 	_ = d.check(d.within(ctx, func(ctx context.Context) error { return d.relay.pushes.wait(ctx, d.ben.token, 1) }),
-		"the wake for his phone arrives at the push provider (a stand-in of Google's, over TLS)")
-	_ = d.check(d.onDisk(), "the relay's database has them only sealed")
+		"the wake for his phone arrives at the push provider (a mock of FCM, over TLS)")
+	_ = d.check(d.onDisk(), "the relay's database has only their ciphertext")
 	d.tell("Ben opens the app.")
 	if err := d.check(d.within(ctx, d.ben.online), "his phone connects again"); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 // talk sends messages both ways. Their bodies are as in the apps.
 func (d *skaldDemo) talk(ctx context.Context) error {
 	d.chapter("Messages",
-		"The agent asks Ana for permission, she answers. Both are encrypted on one end and decrypted on the other; the relay gets sealed bytes and an address.")
+		"The agent asks Ana for permission, she answers. Both are encrypted on one end and decrypted on the other; the relay gets ciphertext and an address.")
 	const question, answer = "Send 240 EUR to Acme for invoice 1234?", "approved, but take the business account"
 	ask, err := d.say(skaldclient.KindInboxUpdate, question, map[string]any{
 		"badge":          1,

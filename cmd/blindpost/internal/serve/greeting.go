@@ -48,7 +48,7 @@ func greet(w io.Writer, v settings.Values, b cli.Build, listening net.Addr, p pr
 	whom := "those that you admit"
 	for _, protocol := range protocols {
 		if relay.AdmissionFrom(v).ModeOf(strings.ToLower(protocol)) == settings.AdmissionOpen {
-			whom = "everybody who finds it (--admission ask closes the door)"
+			whom = "everybody who finds it (--admission ask restricts that)"
 		}
 	}
 	next := fmt.Sprintf("blindpost agent --relay %s%s, and then blindpost client%s", url, insecure, insecure)
