@@ -33,7 +33,7 @@ func retry(what string, try func() error) error {
 type move struct {
 	scope
 	event Event
-	// resume asks for the state. It is no event, but counts as activity.
+	// resume asks for the state. It is no event, but a client's counts as activity.
 	resume bool
 	// payload is that of a new message.
 	payload []byte
@@ -273,10 +273,11 @@ func (m move) decide(x *record, d *Dialect) (outcome, *step) {
 	if changed || moved {
 		*y.frame(m.device) = m.frame
 	}
-	// A resume keeps an exchange open, but not that of a pairing: strangers can begin those. It
-	// is written down about once a minute, so that most resumes only read.
+	// A client's resume renews the deadline, except in a pairing, which anyone can begin. A
+	// device's does not: the app resumes every open exchange on every connection. The renewal is
+	// written about once a minute, so that most resumes only read.
 	deadline := now.Add(lim.ExchangeTTL)
-	resumed := m.resume && x.Address == "" && deadline.Sub(x.Deadline) >= lim.ExchangeTTL/1024
+	resumed := m.resume && !m.device && x.Address == "" && deadline.Sub(x.Deadline) >= lim.ExchangeTTL/1024
 	if y.Live() && (changed || resumed) {
 		y.Deadline = deadline
 	}
