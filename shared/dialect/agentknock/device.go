@@ -67,7 +67,7 @@ func (d *Dialect) deviceSays(ctx context.Context, c *relay.Conn, s *session, f f
 	}
 	switch {
 	case m.resume:
-		return d.resumedByDevice(ctx, c, h, f.scope, out)
+		return d.resumedByDevice(ctx, c, h, f.scope, out, !s.Drain.CaughtUp)
 	case m.event == ResponseSent:
 		return d.responseSent(ctx, c, h, f.scope, out)
 	case m.event == RequestTaken:
@@ -128,14 +128,15 @@ func (d *Dialect) responseSent(ctx context.Context, c *relay.Conn, h deviceKeys,
 	return err
 }
 
-// resumedByDevice answers a resume of a device with the state and what waits for it.
-func (d *Dialect) resumedByDevice(ctx context.Context, c *relay.Conn, h deviceKeys, s scope, out outcome) error {
+// resumedByDevice answers a resume of a device with the state and what waits for it. While the
+// connection is draining, the drain posts those messages: in order, and all before caught_up.
+func (d *Dialect) resumedByDevice(ctx context.Context, c *relay.Conn, h deviceKeys, s scope, out outcome, draining bool) error {
 	if out.x == nil || out.verdict == Dead {
 		return d.reply(ctx, c, inactiveFrame(s))
 	}
 	err := d.reply(ctx, c, stateFrame(s, out.x.Exchange))
 	for _, k := range []kind{request, completion} {
-		if err != nil || out.x.of(k) != Accepted {
+		if err != nil || draining || out.x.of(k) != Accepted {
 			continue
 		}
 		p := parcel{scope: out.x.scope(k), address: out.x.Address}

@@ -15,22 +15,24 @@ import (
 
 // tell posts frames without an ack of their own to a device, or keeps them until there is room.
 // That the connection is gone is no error: its Disconnect follows.
-func (d *Dialect) tell(ctx context.Context, c gateway.Conn, frames ...relay.Frame) error {
-	if err := d.tellOpen(ctx, c, frames...); !errors.Is(err, gateway.ErrGone) {
+func (d *Dialect) tell(ctx context.Context, c gateway.Conn, f relay.Frame) error {
+	if err := d.tellOpen(ctx, c, f); !errors.Is(err, gateway.ErrGone) {
 		return err
 	}
 	return nil
 }
 
 // tellOpen is tell, with the error gateway.ErrGone.
-func (d *Dialect) tellOpen(ctx context.Context, c gateway.Conn, frames ...relay.Frame) error {
+func (d *Dialect) tellOpen(ctx context.Context, c gateway.Conn, f relay.Frame) error {
 	var now []string
 	full := false
 	err := d.changeWindow(ctx, c, func(w *window) bool {
-		for _, f := range frames {
-			w.Owed = append(w.Owed, string(f.Data))
-		}
+		frame := string(f.Data)
+		w.Owed = append(w.Owed, frame)
 		now, full = w.take(), len(w.Owed) > maxOwed
+		if isAnswer(frame) {
+			w.startProbe()
+		}
 		return false
 	})
 	switch {
@@ -127,6 +129,7 @@ func (d *Dialect) flow(ctx context.Context, c *relay.Conn, s *session) error {
 		if err := d.noteLate(ctx, h, w, entries); err != nil {
 			return err
 		}
+		w.finishProbe()
 		owed := w.take()
 		batch, err := d.choose(ctx, h, w, entries, known, posted)
 		if err != nil {

@@ -36,9 +36,7 @@ func TestSecondTryFindsTheWindowFull(t *testing.T) {
 
 // fill has answers take all places of the device but some. other is a request that it has acked.
 func (p *phone) fill(other string, but int) {
-	for range int(DefaultLimits().DeviceOutstanding) - but {
-		p.says(peer.Resume, "", p.deals[0].client, other)
-	}
+	p.resumes(other, int(DefaultLimits().DeviceOutstanding)-but)
 	p.read()
 }
 
@@ -50,16 +48,16 @@ func TestResumeFindsTheWindowFull(t *testing.T) {
 			ids, client := p.asks(2), p.deals[0].client
 			p.acks(ids[0])
 			p.fill(ids[0], 1)
-			want := []string{ids[1]}
+			want, wait := []string{ids[1]}, bareTime
 			if byDevice {
 				p.says(peer.Resume, "", client, ids[1])
-				want = []string{peer.State, ids[1]}
+				want, wait = []string{peer.State, ids[1]}, minProbeTime
 			} else {
 				p.frame(p.client, string(peer.Frame{Type: peer.Resume, ClientID: client, RequestID: ids[1]}.Encode()))
 			}
-			p.later(bareTime - time.Second)
+			p.later(wait - time.Millisecond)
 			p.wants("while the window is full")
-			p.later(time.Second)
+			p.later(time.Millisecond)
 			p.wants("when there is room", want...)
 			p.later(5 * time.Minute)
 			p.wants("later")

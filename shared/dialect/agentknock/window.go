@@ -2,6 +2,7 @@ package agentknock
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,8 @@ type outstanding struct {
 	// Late says that it counts no more. Noted says that its exchange says so too.
 	Late  bool `json:"l,omitempty"`
 	Noted bool `json:"n,omitempty"`
+	// Answer marks the answer to an operation of the device; see probe.go.
+	Answer bool `json:"a,omitempty"`
 }
 
 func (o *outstanding) is(id string, k kind) bool { return o.ID == id && o.Kind == k }
@@ -77,6 +80,8 @@ type window struct {
 	Timer  int64 `json:"j,omitempty"`
 	// Told are checksums of the acks that were posted, until their receipts are; see receipt.go.
 	Told []uint32 `json:"k,omitempty"`
+	// ProbeEnd is when the running probe ends, in Unix milliseconds; see probe.go.
+	ProbeEnd int64 `json:"q,omitempty"`
 
 	conn    gateway.Conn
 	shared  bool  // handlers in other processes post too
@@ -299,6 +304,12 @@ func (w *window) ack(id string, k kind) bool {
 		return false
 	}
 	w.Acked = w.now
+	w.release(i)
+	return true
+}
+
+// release removes frame i, which the device has handled, and the control frames before it.
+func (w *window) release(i int) {
 	kept := w.Frames[:0]
 	for j, o := range w.Frames {
 		if j != i && (o.ID != "" || j > i) {
@@ -306,14 +317,19 @@ func (w *window) ack(id string, k kind) bool {
 		}
 	}
 	w.Frames = kept
-	return true
 }
 
 // take returns the owed frames for which there is room, and counts them.
 func (w *window) take() (now []string) {
 	for len(w.Owed) > 0 && w.hasRoom(1) {
-		w.add(outstanding{})
-		now = append(now, w.nextOwed(now))
+		waiting := len(w.Owed)
+		frame := w.nextOwed(now)
+		answer := len(w.Owed) < waiting && isAnswer(frame) // not an ack that is repeated before its receipt
+		if answer {
+			w.ProbeEnd = 0
+		}
+		w.add(outstanding{Answer: answer})
+		now = append(now, frame)
 	}
 	return now
 }
@@ -324,7 +340,7 @@ func (w *window) blocked() bool { return w.Waits || w.Rest || len(w.Owed) > 0 }
 // due is when there may be room for what waits, or something is to be noted; never if nothing
 // is to be done.
 func (w *window) due() int64 {
-	at := never
+	at := cmp.Or(w.ProbeEnd, never)
 	for i := range w.Frames {
 		switch o := &w.Frames[i]; {
 		case o.Late && !o.Noted:

@@ -22,6 +22,7 @@ func (w *window) encode() []byte {
 	b = appendNumber(b, "p", w.Probed)
 	b = appendNumber(b, "j", w.Timer)
 	b = appendList(b, "k", w.Told)
+	b = appendNumber(b, "q", w.ProbeEnd)
 	return append(b, '}')
 }
 
@@ -35,6 +36,7 @@ func (o *outstanding) appendTo(b []byte) []byte {
 	b = appendFlag(b, "g", o.Repeat)
 	b = appendFlag(b, "l", o.Late)
 	b = appendFlag(b, "n", o.Noted)
+	b = appendFlag(b, "a", o.Answer)
 	return append(b, '}')
 }
 
@@ -62,6 +64,8 @@ func (w *window) decode(body []byte) bool {
 			return readNumber(s, &w.Timer)
 		case "k":
 			return readAny(s, &w.Told)
+		case "q":
+			return readNumber(s, &w.ProbeEnd)
 		}
 		return s.value()
 	})
@@ -88,6 +92,8 @@ func (o *outstanding) decode(s *scanner) bool {
 			return readFlag(s, &o.Late)
 		case "n":
 			return readFlag(s, &o.Noted)
+		case "a":
+			return readFlag(s, &o.Answer)
 		}
 		return s.value()
 	})

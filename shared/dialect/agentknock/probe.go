@@ -1,0 +1,63 @@
+package agentknock
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// The current app has one operation (response, resume or change of a client's state) outstanding
+// at a time, so each operation shows that it has handled the answer to the one before. An older app
+// pipelines its operations and handles nothing meanwhile. Both send the same frames, and the older
+// one's may well arrive after the previous answer was posted. They differ only when an answer does
+// not come: the older app keeps sending.
+//
+// So an answer that finds the window full is a probe. If no further operation arrives while it is
+// held back, the device is waiting for it, and the earlier answers are released. A burst that ends or
+// stalls exactly at the probe is misjudged, which costs at most one more window: the default is half
+// of the app's buffer.
+
+const (
+	// minProbeTime is the least time for which a probe is held back.
+	minProbeTime = 100 * time.Millisecond
+	// probeIntervals is that time in mean intervals between the device's operations, so that a
+	// slow burst is recognized too.
+	probeIntervals = 3
+)
+
+// isAnswer reports whether a control frame answers an operation of the device.
+func isAnswer(frame string) bool {
+	return !strings.HasPrefix(frame, receiptBegins) && !strings.HasPrefix(frame, `{"type":"`+typeCaughtUp+`"`)
+}
+
+// startProbe is called for each new answer. It starts a probe if that answer is the only one that
+// waits, and else cancels the probe.
+func (w *window) startProbe() {
+	w.ProbeEnd = 0
+	if i := slices.IndexFunc(w.Owed, isAnswer); i < 0 || i != len(w.Owed)-1 {
+		return
+	}
+	answers, first := int64(0), w.now
+	for _, o := range w.Frames {
+		if o.Answer {
+			answers, first = answers+1, min(first, o.At)
+		}
+	}
+	if answers > 0 {
+		w.ProbeEnd = w.now + max(minProbeTime.Milliseconds(), probeIntervals*(w.now-first)/answers)
+	}
+}
+
+// finishProbe releases the control frames up to the last answer, if the probe's time is over.
+func (w *window) finishProbe() {
+	if w.ProbeEnd == 0 || w.now < w.ProbeEnd {
+		return
+	}
+	w.ProbeEnd = 0
+	for i, o := range slices.Backward(w.Frames) {
+		if o.Answer {
+			w.release(i)
+			return
+		}
+	}
+}
