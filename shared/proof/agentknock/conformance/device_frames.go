@@ -3,8 +3,10 @@ package conformance
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	peer "blindpost/shared/client/agentknock"
+	"blindpost/shared/proof/agentknock/internal/android"
 )
 
 // deviceFrames are the rows of the table of a device's frames, deviceConnects what
@@ -30,6 +32,8 @@ var (
 		{Name: "DeviceConnect_NewTrafficAfterWhatWaited", Tell: connectOrder},
 		{Name: "DeviceConnect_NothingOfOthers", Tell: connectOthers},
 		{Name: "DeviceConnect_MoreThanItHasRoomFor", Tell: connectMuch},
+		{Name: "DeviceConnect_AppResumesOneAtATime", Tell: connectApp(false, 36)},
+		{Name: "DeviceConnect_OlderAppResumesAllAtOnce", Tell: connectApp(true, 20)},
 	}
 )
 
@@ -301,6 +305,37 @@ func connectMuch(t *testing.T, r *relay) {
 		c.send(last.resume())
 		return c.next("its state").Request == "delivered"
 	})
+}
+
+// connectApp has the Android app hold n exchanges open and resume them on its next connection,
+// while a completion and a new request wait for it.
+func connectApp(pipelined bool, n int) func(*testing.T, *relay) {
+	return func(t *testing.T, r *relay) {
+		h, m, c, first := r.waiting(t)
+		h.device.Relay = r.over(nil)
+		h.device.Relay.Inbox.Pace = time.Millisecond
+		app := android.App{Pipelined: pipelined}
+		sync := func() *end {
+			dv := h.dial()
+			must(t, app.Sync(t.Context(), dv.conn, func() (peer.Frame, error) { return dv.conn.Next(soon(t)) }))
+			if app.Open() != n {
+				t.Fatalf("the app has %d exchanges open, want %d", app.Open(), n)
+			}
+			return dv
+		}
+		all := []*deal{first}
+		for len(all) < n {
+			all = append(all, m.deal())
+			all[len(all)-1].publish(c)
+		}
+		dv := sync()
+		c.mayGet(receipts(all[:n-1])...)
+		c.want(all[n-1].receipt(peer.Request))
+		dv.close()
+		first.complete(c)
+		m.deal().publish(c)
+		sync()
+	}
 }
 
 func receipts(all []*deal) (fs []peer.Frame) {

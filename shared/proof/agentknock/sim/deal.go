@@ -38,6 +38,8 @@ type deal struct {
 	told     map[string]bool // acks that it has sent
 	said     bool            // its response
 	answered bool            // the relay has its response, or wants none
+	stored   bool            // it has had the request
+	ended    bool            // it resumes the exchange no more
 }
 
 func (w *world) newDeal(c *client, id string) *deal {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	peer "blindpost/shared/client/agentknock"
+	"blindpost/shared/proof/agentknock/internal/android"
 	"blindpost/shared/proof/engine"
 )
 
@@ -73,6 +74,11 @@ func (d *device) connected(l *line, accepted bool, status int) {
 	if d.world.diligent {
 		d.recover()
 	}
+	for _, x := range d.mine() {
+		if x.stored && !x.ended {
+			d.send(x.frame(peer.Resume, ""))
+		}
+	}
 }
 
 func (d *device) ended(l *line) {
@@ -94,8 +100,18 @@ func (d *device) isThere() bool {
 	return slices.ContainsFunc(d.lines, func(l *line) bool { return l.sock.Open() && l.sock.Attached() })
 }
 
+// send sends a frame on the newest connection, when it is its turn.
 func (d *device) send(f peer.Frame) {
 	if l := d.line(); l != nil {
+		d.write(l, l.ops.Submit(f))
+	}
+}
+
+func (d *device) write(l *line, frames []peer.Frame) {
+	if l != d.line() {
+		return
+	}
+	for _, f := range frames {
 		switch f.Type {
 		case peer.Ack:
 			l.spoken[identity(f)] = true
@@ -328,8 +344,9 @@ func (d *device) again(_ *engine.Task, verb, body string) {
 }
 
 // hears handles a frame of the relay.
-func (d *device) hears(_ *line, f peer.Frame) {
+func (d *device) hears(l *line, f peer.Frame) {
 	w := d.world
+	defer func() { d.write(l, l.ops.Receive(f)) }()
 	switch f.Type {
 	case peer.PushRegistration, peer.CaughtUp:
 		return
@@ -352,6 +369,10 @@ func (d *device) hears(_ *line, f peer.Frame) {
 		}
 		return
 	}
+	if android.NeedsRequest(f) && !x.stored {
+		w.e.Violate(propFrames, "%v stops syncing at %s: it has no such request", d, f)
+	}
+	x.ended = x.ended || android.EndsExchange(f)
 	switch f.Type {
 	case peer.Message:
 		d.takes(x, f)
@@ -375,7 +396,7 @@ func (d *device) takes(x *deal, f peer.Frame) {
 	if has := f.AddressID != ""; has != x.pairing && (has || !x.mayBeginAgain()) {
 		w.e.Violate(propFrames, "the %s of %v has the address %q", f.Kind, x, f.AddressID)
 	}
-	x.taken[f.Kind] = f.Payload
+	x.taken[f.Kind], x.stored = f.Payload, true
 	x.owes[f.Kind] = true
 	if w.diligent || !w.e.Chance(w.plan.lazy) {
 		d.acknowledge(x, f.Kind)

@@ -169,6 +169,8 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 	switch {
 	case x.address != "" && still && x.deadline.After(before.deadline):
 		e.Violate(propStates, "%v keeps a pairing open in which nothing has happened: %v", t, x)
+	case still && x.deadline.After(before.deadline) && t.Socket != nil && lineOf(t.Socket).client == nil:
+		e.Violate(propStates, "%v renews an exchange for a device that has changed nothing: %v", t, x)
 	case x.client != before.client || x.seq != before.seq:
 		e.Violate(propStates, "%v begins an exchange again: %v, then %v", t, before, x)
 	case x.version != before.version+1:

@@ -66,7 +66,8 @@ func (w *world) comeBack() {
 		}
 	}
 	for _, d := range w.devices {
-		if d.line() == nil {
+		// An operation or its answer may have been lost, and the app repeats it only on a new connection.
+		if l := d.line(); l == nil || !l.ops.Pipelined && !l.ops.Idle() {
 			d.dial()
 		} else {
 			d.recover()

@@ -14,6 +14,7 @@ var kept = []uint64{
 	1796086652135,   // a join is done and reported as failed, and the connection that it has replaced stays open
 	7007099,         // an exchange came back without its payload when the clock was set back
 	3234746033,      // a resume was answered with inactive while its request was being stored
+	760,             // a resume before the drain posted a request, and caught_up overtook its completion
 
 	// In these the model was wrong.
 	50192,               // a resume had looked before the call that ended its pairing

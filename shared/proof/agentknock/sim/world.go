@@ -13,6 +13,7 @@ import (
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/gateway"
+	"blindpost/shared/proof/agentknock/internal/android"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/push"
 	"blindpost/shared/relay"
@@ -61,10 +62,11 @@ type plan struct {
 	devices, clients int
 	deals            int
 	large            bool
-	changing         int // weight of what a device does to its clients and itself
-	abort            int // permille of exchanges that are aborted
-	odd              int // weight of frames at odds with the protocol
-	lazy             int // permille: a device lets a message lie
+	changing         int  // weight of what a device does to its clients and itself
+	abort            int  // permille of exchanges that are aborted
+	odd              int  // weight of frames at odds with the protocol
+	lazy             int  // permille: a device lets a message lie
+	pipelined        bool // devices are the older app, which does not wait for answers
 }
 
 var _ engine.World = (*world)(nil)
@@ -97,6 +99,7 @@ func newWorld(e *engine.Engine) *world {
 	if pick(0, 0, 0, 1) == 1 && !w.plan.large {
 		l.ClientStoredBytes, l.DeviceStoredBytes = 1500, 4000
 	}
+	w.plan.pipelined = pick(0, 1) == 1
 	w.limits = l
 	w.store.init(w)
 	return w
@@ -146,6 +149,8 @@ type line struct {
 	inbox    []received
 	next     time.Time
 	postedAt []time.Time
+	// ops are the operations of a device that wait for their answers or their turn.
+	ops android.Operations
 	// spoken are the messages that the device has acknowledged or answered on it.
 	spoken map[string]bool
 	// takenByOlder are those that a handler of an older connection is to post, see windowWritten.
@@ -160,7 +165,7 @@ type line struct {
 
 func newLine(d *device, c *client) *line {
 	return &line{
-		spoken: map[string]bool{}, takenByOlder: map[string]bool{},
+		spoken: map[string]bool{}, takenByOlder: map[string]bool{}, ops: android.Operations{Pipelined: d.world.plan.pipelined},
 		device: d, client: c, dialed: time.Now(), record: engine.NewRecord(d.world.e),
 		sent: map[string]int{}, resumed: map[string]int{}, acked: map[string]bool{}, refused: map[string]bool{},
 		posted: map[string]bool{}, snaps: map[string]peer.Snapshot{}, ended: map[string]int{},
