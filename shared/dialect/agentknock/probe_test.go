@@ -89,6 +89,8 @@ func TestResumeBeforeTheDrain(t *testing.T) {
 		p.acks(ids[0])
 		x := &stageDeal{client: p.deals[0].client, id: ids[1]}
 		p.frame(p.client, string(x.frame(peer.Message, peer.Completion).Encode()))
+		p.hangUp(p.conn)
+		p.settle()
 		p.conn = p.dial(p.device.path, p.device.token)
 		p.resumes(ids[0], int(DefaultLimits().DeviceOutstanding)-3)
 		p.resumes(x.id, 1)
