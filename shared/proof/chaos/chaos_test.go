@@ -2,10 +2,10 @@ package chaos
 
 import (
 	"blindpost/shared/proof/rig"
+	"blindpost/shared/proof/seeds"
 	"blindpost/shared/proof/suite"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,7 +14,7 @@ import (
 
 var (
 	chaosFlag  = flag.Bool("chaos", false, "run the scenarios; with -short in under a minute")
-	seedFlag   = flag.Uint64("seed", 0, "of what is drawn by chance; 0 draws one")
+	seedFlag   = flag.Uint64("seed", 0, "of what is drawn by chance; 0 is START, or 1")
 	binaryFlag = flag.String("binary", "", "a relay that is built already")
 )
 
@@ -44,7 +44,7 @@ func TestChaos(t *testing.T) {
 		press: newPress(), secrets: suite.NewSecrets(),
 	}
 	if u.seed == 0 {
-		u.seed = rand.Uint64()
+		u.seed = seeds.First(t)
 	}
 	t.Logf("seed %d", u.seed)
 	if u.binary == "" {

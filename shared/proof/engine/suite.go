@@ -46,7 +46,7 @@ var Stores = map[string]func(*testing.T) Store{
 	"bolt": func(*testing.T) Store { return Bolt() },
 }
 
-// Simulate runs schedules that are new (see FirstSeed) and shows the first that fails.
+// Simulate runs the schedules from [seeds.First] on and shows the first that fails.
 // `make sim` says which in the environment: SEED=n runs one and prints what happens in
 // it, START and SEEDS run many, TABLE=bolt runs them over the database file, and SURVEY=1
 // goes on after a failure and lists all kinds. JUMPS=1 runs only the seeds that set the
@@ -76,7 +76,7 @@ func (s Suite) HoldOverFile(t *testing.T) {
 	s.Hold(t, Options{World: s.World, Seeds: s.File / slowdown, Store: Bolt()})
 }
 
-// Hold runs new schedules and shows the first that fails.
+// Hold runs the schedules from [seeds.First] on and shows the first that fails.
 func (s Suite) Hold(t *testing.T, o Options) {
 	t.Helper()
 	o.Start = seeds.First(t)

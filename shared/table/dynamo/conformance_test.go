@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 
+	"blindpost/shared/proof/seeds"
 	"blindpost/shared/proof/tabletest"
 	"blindpost/shared/table"
 )
@@ -30,8 +31,7 @@ func TestConformance(t *testing.T) {
 // The suite again, with the troubles of a real DynamoDB: it must not be able to
 // tell the difference.
 func TestConformanceInTrouble(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seeds.First(t)
 	troubles := &troubled{API: standin, rand: rand.New(rand.NewPCG(seed, 0))}
 	tabletest.Run(t, func(t *testing.T, now func() time.Time) table.Table {
 		// Small random numbers make short pauses.

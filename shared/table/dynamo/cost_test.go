@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"blindpost/shared/proof/meter"
+	"blindpost/shared/proof/seeds"
 	"blindpost/shared/table"
 	"blindpost/shared/table/dynamo/layout"
 )
@@ -47,8 +48,7 @@ var requestOf = map[meter.Kind]string{meter.Get: "GetItem", meter.Query: "Query"
 // it took, for each of many random operations that are done. (DynamoDB does not
 // say what one costs that is refused. For those there is meter's own test.)
 func TestMeterAgreesWithDynamoDB(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := seeds.First(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	cash := &till{units: map[string]float64{}}
 	now := time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)

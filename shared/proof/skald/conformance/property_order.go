@@ -211,7 +211,7 @@ func (p *peer) verdict() (refused bool, err error) {
 func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 	return func(t *testing.T, r *relay) {
 		const senders = 20
-		reconnects := rounds(100)
+		reconnects, random := rounds(100), seeded(t, 0)
 		h := r.household(t)
 		agent := h.dialAgent()
 		recipient := h.agent
@@ -239,7 +239,7 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		stored := make(map[*identity][]int)
 		var wg sync.WaitGroup
 		for id, p := range writing {
-			chance := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+			chance := rand.New(rand.NewPCG(random.Uint64(), 0))
 			wg.Go(func() {
 				numbers, err := flood(p, recipient, 1, stop, chance, &accepted)
 				if err != nil {
@@ -254,9 +254,9 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		for i := range reconnects {
 			wire := r.proxy(t)
 			p := dial(line{through: wire, watch: book.connection(i + 1)})
-			book.wait(rand.IntN(40), 40*time.Millisecond)
+			book.wait(random.IntN(40), 40*time.Millisecond)
 			book.abandon(p)
-			switch rand.IntN(5) {
+			switch random.IntN(5) {
 			case 0:
 				p.close()
 			case 1:

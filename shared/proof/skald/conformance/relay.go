@@ -3,6 +3,7 @@ package conformance
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/seeds"
 	"blindpost/shared/proof/suite"
 	"blindpost/shared/proof/tcpproxy"
 )
@@ -26,6 +28,11 @@ func rounds(n int) int {
 		return (n + 4) / 5
 	}
 	return n
+}
+
+// seeded returns one of the random sequences of a run.
+func seeded(t *testing.T, sequence int) *rand.Rand {
+	return rand.New(rand.NewPCG(seeds.First(t), uint64(sequence)))
 }
 
 // relay is the target as the stories see it.

@@ -141,13 +141,14 @@ func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity, first 
 	t.Helper()
 	stop := make(chan struct{}) // never: the kill ends it
 	var accepted atomic.Int64
-	enough := int64(20 + rand.IntN(80)) // somewhere in it
+	random := seeded(t, first)
+	enough := int64(20 + random.IntN(80)) // somewhere in it
 	stored := make(map[*identity][]int)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, ph := range senders {
 		p := ph.dial()
-		chance := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+		chance := rand.New(rand.NewPCG(random.Uint64(), 0))
 		wg.Go(func() {
 			numbers, _ := flood(p, to, first, stop, chance, &accepted) // ends with the connection
 			mu.Lock()
@@ -216,6 +217,7 @@ func killPairing(t *testing.T, r *relay) {
 // Property 5: kill -9 in the middle of a list that revokes many. It is in force for all of them
 // or for none, before anybody else speaks.
 func killLongList(t *testing.T, r *relay) {
+	random := seeded(t, 0)
 	for range rounds(3) {
 		h := r.household(t)
 		agent := h.dialAgent()
@@ -224,7 +226,7 @@ func killLongList(t *testing.T, r *relay) {
 		agent.wantNothing()
 		agent.lateSign()
 		_ = agent.post(frameAuthorize())
-		time.Sleep(time.Duration(rand.IntN(20_000)) * time.Microsecond)
+		time.Sleep(time.Duration(random.IntN(20_000)) * time.Microsecond)
 		r.Kill(t)
 		in := 0
 		for _, ph := range all {

@@ -288,8 +288,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A household lives with a relay that lies, in many ways, from new seeds each time (see
-// seeds.First). SEED=n replays one, START and SEEDS run many.
+// A household lives with a relay that lies, in many ways. SEED=n replays one life, START and
+// SEEDS run many.
 func TestEndsAndAHostileRelay(t *testing.T) {
 	first, n := seeds.First(t), seeds.Env("SEEDS", 150)
 	if seed := seeds.Env("SEED", 0); seed != 0 {

@@ -1,0 +1,65 @@
+# The Lambda functions and the stack, against emulators of AWS.
+.PHONY: functions test-infra test-functions-short test-aws-short test-functions test-aws try-aws test-dynamo test-standins test-others test-sam try-sam grow deploy cost cost-keep
+
+FUNCTIONS := connect message disconnect sweeper
+functions: ## the four Lambda binaries
+	@for f in $(FUNCTIONS); do \
+	  GOOS=linux GOARCH=arm64 CGO_ENABLED=0 $(GO) build -tags lambda.norpc -trimpath -buildvcs=false \
+	    -ldflags '-s -w -buildid=' -o bin/functions/$$f/bootstrap ./functions/$$f || exit 1; \
+	done
+
+test-infra: ## the AWS stack: template tests, cdk-nag, cfn-lint, sam validate, the request template in Velocity; needs Node, Python, a JDK and Maven
+	./.ci/infra
+
+# The short forms tell every story, and the long stories with a fifth of their rounds.
+test-functions-short test-aws-short: SHORT := -short
+test-functions-short: test-functions
+test-aws-short: test-aws
+
+test-functions: ## the conformance suites through the functions, over stand-ins of the AWS services
+	$(GO) test -tags aws -count=1 -timeout 20m -parallel 4 $(SHORT) ./functions/internal/wiring
+
+RIE := github.com/aws/aws-lambda-runtime-interface-emulator/cmd/aws-lambda-rie@v0.0.0-20261030222936-bef5c4ba774d
+test-aws: ## the compiled functions behind `serve --lambda`, over stand-ins of AWS: the conformance suites, faults, order, cold start; needs cargo
+	./.ci/standins/dynamo install
+	@test -x .tools/aws-lambda-rie || GOBIN=$(CURDIR)/.tools $(GO) install $(RIE)
+	$(GO) test -tags aws -count=1 -timeout 25m -parallel 4 $(SHORT) ./shared/proof/localaws
+
+try-aws: build ## the functions and stand-ins of AWS on this machine, for `bin/blindpost serve --lambda http://127.0.0.1:3001`; needs cargo
+	./.ci/standins/dynamo install
+	$(GO) run ./.ci/standins/aws
+
+test-dynamo: ## the storage suite and the simulation against a stand-in of DynamoDB; needs cargo
+	./.ci/standins/dynamo install
+	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./shared/table/dynamo/...
+	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./shared/proof/skald/sim -run OverDynamo -v
+
+# DynamoDB Local counts the units of a transaction twice: docs/decisions.md.
+test-standins: ## the suites of table, queue and push, and the Skald suite of the compiled functions, against stand-ins that are not ours: DynamoDB Local, ElasticMQ, moto; needs a JDK, Maven and Python 3
+	./.ci/standins/others run $(MAKE) --no-print-directory test-others
+test-others:
+	$(GO) test -tags aws -count=1 -timeout 45m -skip '^TestMeterAgreesWithDynamoDB$$' ./shared/table/dynamo
+	$(GO) test -tags others -count=1 -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
+	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./shared/proof/localaws
+
+test-sam: build ## the functions in the containers of `sam local start-lambda`: the doctor, the demo, the Skald suite; needs what test-infra needs, cargo, and root on Debian
+	./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/demo
+
+try-sam: build ## the same functions in their containers, until Ctrl-C; it says how to start the front
+	$(GO) build -o bin/standins ./.ci/standins/aws
+	./.ci/docker .ci/sam bin/standins -sam
+
+grow: ## a busy hour of 1 and of 100 households under AWS's quotas, and what a model says of more; GROW=-keep writes the tables of docs/operations.md
+	GOGC=400 $(GO) test -tags grow ./functions/internal/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)
+
+deploy: ## deploy to AWS; settings in ARGS='-c blindpost:edge=true', see docs/settings.md
+	npx aws-cdk@2 deploy $(ARGS)
+
+COUNTS := $(CURDIR)/bin/cost.json
+COST_FLAGS ?=
+cost: build ## estimate the monthly cost on AWS from a simulated day
+	@$(GO) test ./functions/internal/costrun -run '^TestCounts$$' -count=1 -args -write $(COUNTS) >&2
+	$(BIN) cost --counts $(COUNTS) $(COST_FLAGS)
+
+cost-keep: ## keep the counts of a new run as those that `blindpost cost` uses
+	$(GO) test ./functions/internal/costrun -run '^TestCounts$$' -count=1 -args -write $(CURDIR)/shared/proof/cost/counts.json

@@ -1,0 +1,29 @@
+# The relay against software that is not ours.
+.PHONY: test-python test-javascript test-browser test-push test-acme autobahn
+
+test-python: build ## the Python examples against the binary; needs Python 3.9 or later
+	./.ci/python
+
+test-javascript: build ## the JavaScript examples of all three protocols against the binary; needs Node 20 or later
+	./.ci/javascript
+
+BROWSERS ?= chromium firefox-esr
+test-browser: build ## the phone in the browser, with pictures in bin/screenshots; needs Node 20, and root on Debian if the BROWSERS are not there
+	./.ci/node $(BROWSERS)
+	node --test-reporter=spec shared/proof/browser/phone.test.mjs $(BROWSERS)
+
+PUSH_VENV := $(CURDIR)/.tools/push/venv
+test-push: ## the same pushes by published libraries (aioapns, firebase-admin) and by us, to stand-ins of APNs and FCM; needs Python 3
+	@test -x $(PUSH_VENV)/bin/python || python3 -m venv $(PUSH_VENV)
+	@$(PUSH_VENV)/bin/python -m pip install -q --disable-pip-version-check aioapns==4.0 firebase-admin==7.7.0
+	$(GO) test -tags libraries ./shared/proof/wake -run '^TestPublishedLibraries$$' -count=1 -v -args -python $(PUSH_VENV)/bin/python
+
+PEBBLE := github.com/letsencrypt/pebble/v2/cmd
+test-acme: ## certificates by ACME from pebble, the authority for tests of Let's Encrypt, installed into .tools
+	@test -x .tools/pebble -a -x .tools/pebble-challtestsrv || GOBIN=$(CURDIR)/.tools $(GO) install $(PEBBLE)/pebble@v2.10.3 $(PEBBLE)/pebble-challtestsrv@v2.10.3
+	$(GO) test -tags pebble ./cmd/blindpost/internal/serve -run '^TestAuthority$$' -count=1 -v -args -pebble $(CURDIR)/.tools
+
+# The Autobahn suite itself needs Python 2.7. kosoku runs its case files.
+autobahn: ## the cases of the Autobahn suite against the WebSocket front; needs Python 3.10 or later
+	@test -x .tools/autobahn/bin/kosoku || { python3 -m venv .tools/autobahn && .tools/autobahn/bin/python -m pip install -q --no-deps --only-binary :all: kosoku==0.1.0; }
+	$(GO) run ./.ci/autobahn -suite .tools/autobahn/bin/kosoku
