@@ -34,7 +34,7 @@ test-dynamo: ## the storage suite and the simulation against a stand-in of Dynam
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./shared/table/dynamo/...
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./shared/proof/skald/sim -run OverDynamo -v
 
-# DynamoDB Local counts the units of a transaction twice: docs/decisions.md.
+# DynamoDB Local counts the units of a transaction twice: shared/proof/README.md.
 test-standins: ## the suites of table, queue and push, and the Skald suite of the compiled functions, against stand-ins that are not ours: DynamoDB Local, ElasticMQ, moto; needs a JDK, Maven and Python 3
 	./.ci/standins/others run $(MAKE) --no-print-directory test-others
 test-others:
@@ -49,7 +49,7 @@ try-sam: build ## the same functions in their containers, until Ctrl-C; it says 
 	$(GO) build -o bin/standins ./.ci/standins/aws
 	./.ci/docker .ci/sam bin/standins -sam
 
-grow: ## a busy hour of 1 and of 100 households under AWS's quotas, and what a model says of more; GROW=-keep writes the tables of docs/operations.md
+grow: ## a busy hour of 1 and of 100 households under AWS's quotas, and what a model says of more; GROW=-keep writes the tables of functions/internal/costrun/README.md
 	GOGC=400 $(GO) test -tags grow ./functions/internal/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)
 
 deploy: ## deploy to AWS; settings in ARGS='-c blindpost:edge=true', see docs/settings.md

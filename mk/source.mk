@@ -22,9 +22,10 @@ lint: ## run golangci-lint, which is installed into .tools
 	.tools/golangci-lint run ./...
 	.tools/golangci-lint run --build-tags cdk ./infra/...
 
-settings: ## write docs/settings.md from the declarations
+settings: ## write docs/settings.md and docs/commands.md from the declarations
 	$(GO) test ./shared/settings -run '^TestPage$$' -count=1 -args -write
+	$(GO) test ./cmd/blindpost -run '^TestCommandsPage$$' -count=1 -args -write
 
-generate: settings ## write docs/settings.md and the protobuf code; needs protoc
+generate: settings ## write those pages and the protobuf code; needs protoc
 	@test -x .tools/protoc-gen-go || GOBIN=$(CURDIR)/.tools $(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 	PATH="$(CURDIR)/.tools:$$PATH" $(GO) generate ./shared/...
