@@ -66,6 +66,7 @@ linters:
           list-mode: lax
           files:
             - "**/shared/relay/**"
+            - "**/shared/internal/**"
             - "!$test"
           deny:
             - pkg: blindpost/shared/dialect

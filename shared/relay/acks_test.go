@@ -6,6 +6,7 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/parts"
 	"blindpost/shared/proof/reach"
 	"blindpost/shared/relay"
 	"blindpost/shared/table"
@@ -76,7 +77,7 @@ func TestAConnectionEndsWhileItsAcknowledgementIsOverdue(t *testing.T) {
 	limits := s.r.Limits()
 	limits.Silence = 10 * time.Second
 	s.r.SetLimits(limits)
-	s.handled("the timeout", s.r.PushForUnacked(t.Context(), m, 1))
+	s.handled("the timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), m, 1))
 	if n := pushes(); n != 1 {
 		t.Errorf("%d pushes are asked for, want that of the connection's end", n)
 	}

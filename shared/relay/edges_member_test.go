@@ -188,7 +188,7 @@ func TestSweepOfTwoAtOnce(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Second) // ten are its reserve
 		defer cancel()
-		failed := strings.Count(s.r.Sweep(ctx).Error(), "failed to sweep")
+		failed := strings.Count(s.r.Sweep(ctx).Error(), "sweep porter/")
 		want(t, "groups, panics and time", []any{failed, strings.Count(s.log.String(), "sweep panicked"), time.Since(began)}, []any{5, 5, 3 * time.Second})
 		s.log.Reset()
 	})

@@ -2,11 +2,14 @@ package relay_test
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 
 	"blindpost/shared/relay"
 )
+
+var namesStep = regexp.MustCompile(`failed to |connection c1|member skald/`)
 
 // Whatever write of an admission fails: nothing is logged as done that was not, and the error
 // says what failed.
@@ -29,7 +32,7 @@ func TestNothingIsLoggedBeforeItIsDone(t *testing.T) {
 			}
 			return
 		}
-		if !errors.Is(err, errTrouble) || !strings.Contains(err.Error(), "failed to ") {
+		if !errors.Is(err, errTrouble) || !namesStep.MatchString(err.Error()) {
 			t.Errorf("write %d: %v", failing, err)
 		}
 		if strings.Contains(s.log.String(), "namespace created") && s.member(t, 0).Conn == "" {

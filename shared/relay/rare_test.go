@@ -68,13 +68,13 @@ func TestEachReadFails(t *testing.T) {
 
 func TestEachWriteLosesItsAnswer(t *testing.T) {
 	reach.Want(t,
-		"relay: lost answer in Admit", "relay: lost answer in Unadmit", "relay: lost answer in rewrite", "relay: lost answer in Beat",
-		"relay: lost answer in Suspend", "relay: lost answer in RemoveGroup", "relay: lost answer in DeleteGroup", "relay: lost answer in Sent",
-		"relay: lost answer in deleteOfGeneration", "relay: lost answer in endRemovals", "relay: lost answer in forgetToken",
-		"relay: lost answer in noteWoken", "relay: lost answer in wakeComes", "relay: lost answer in write", "relay: lost answer in ChangeConn",
-		"relay: lost answer in sweepGroup", "mailbox: lost answer in Drop", "mailbox: lost answer in Forget", "mailbox: lost answer in dropFull",
+		"admission: lost answer in Admit", "admission: lost answer in Unadmit", "core: lost answer in Rewrite", "core: lost answer in Beat",
+		"core: lost answer in Suspend", "core: lost answer in removeNext", "core: lost answer in DeleteIdle", "quota: lost answer in CountMessage",
+		"core: lost answer in deleteOfGeneration", "core: lost answer in endRemovals", "wake: lost answer in deleteToken",
+		"wake: lost answer in pushed", "wake: lost answer in clearPending", "core: lost answer in flush", "core: lost answer in Update",
+		"core: lost answer in sweepGroup", "mailbox: lost answer in Drop", "mailbox: lost answer in Forget", "mailbox: lost answer in dropFull",
 		"mailbox: lost answer in purgeLane", "mailbox: lost answer in confirmPart", "mailbox: lost answer in recount", "mailbox: lost answer in toDraining",
-		"relay: lost answer in AnnounceRemovals", "mailbox: lost answer in raiseFence", "skald: lost answer in apply",
+		"core: lost answer in AnnounceRemovals", "mailbox: lost answer in raiseFence", "skald: lost answer in apply",
 		"skald: lost answer in createNamespace", "skald: lost answer in tryRegister", "skald: lost answer in pairingStart", "skald: lost answer in pairingStop",
 		"skald: an earlier run used the token", "mailbox: an earlier run queued the live frame")
 	for name := range scenes {

@@ -14,7 +14,7 @@ import (
 )
 
 // Bugs that the simulation, the restart tests or a review have found, each as its shortest
-// sequence of steps. docs/reliability.md lists them.
+// sequence of steps.
 
 // pairs pairs a phone, authorises it and lets it go.
 func (s *stage) pairs(agent *line, i int) {

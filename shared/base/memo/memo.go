@@ -1,14 +1,19 @@
 // Package memo remembers values that a process can afford to forget.
 package memo
 
-import "sync"
+import (
+	"cmp"
+	"sync"
+)
 
-// most is how many values a Map holds.
-const most = 1 << 15
+const defaultMax = 1 << 15
 
 // Map is a bounded map for many goroutines. When it is full, a new key takes the place of any
 // other. The zero value is ready for use.
 type Map[V any] struct {
+	// Max is how many values it holds; 0 is 32,768. It is set before the first use.
+	Max int
+
 	mu sync.Mutex
 	of map[string]V
 }
@@ -23,6 +28,15 @@ func (m *Map[V]) Get(key string) V {
 // Put remembers a value.
 func (m *Map[V]) Put(key string, v V) { m.Change(key, func(old *V) { *old = v }) }
 
+// Delete forgets a key, and returns the value that it had.
+func (m *Map[V]) Delete(key string) V {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	v := m.of[key]
+	delete(m.of, key)
+	return v
+}
+
 // Change changes the value of a key in one step, and returns the new value.
 func (m *Map[V]) Change(key string, change func(*V)) V {
 	m.mu.Lock()
@@ -31,7 +45,7 @@ func (m *Map[V]) Change(key string, change func(*V)) V {
 		m.of = map[string]V{}
 	}
 	v, known := m.of[key]
-	if !known && len(m.of) >= most {
+	if !known && len(m.of) >= cmp.Or(m.Max, defaultMax) {
 		for other := range m.of {
 			delete(m.of, other)
 			break

@@ -7,11 +7,11 @@ import (
 
 func TestMapIsBounded(t *testing.T) {
 	var m Map[int]
-	for i := range most + 100 {
+	for i := range defaultMax + 100 {
 		key := strconv.Itoa(i)
 		m.Put(key, i)
 		m.Change(key, func(n *int) { *n++ })
-		if got := m.Get(key); got != i+1 || len(m.of) != min(i+1, most) {
+		if got := m.Get(key); got != i+1 || len(m.of) != min(i+1, defaultMax) {
 			t.Fatalf("key %d has %d, among %d values", i, got, len(m.of))
 		}
 	}

@@ -39,6 +39,7 @@ import (
 	"blindpost/shared/base/clock"
 	"blindpost/shared/base/rate"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
 )
@@ -110,7 +111,7 @@ type Options struct {
 
 // Dialect is the Aelos protocol.
 type Dialect struct {
-	core       *relay.Relay
+	core       deps
 	limits     atomic.Pointer[Limits]
 	secrets    func(context.Context) ([]string, error)
 	path       string
@@ -120,13 +121,13 @@ type Dialect struct {
 }
 
 var (
-	_ relay.Dialect      = (*Dialect)(nil)
-	_ relay.Disconnecter = (*Dialect)(nil)
+	_ core.Dialect      = (*Dialect)(nil)
+	_ core.Disconnecter = (*Dialect)(nil)
 )
 
-// New makes the dialect on a core. The caller adds it with core.Use.
-func New(core *relay.Relay, o Options) *Dialect {
-	d := &Dialect{core: core, secrets: o.Secrets, path: o.Path, controller: o.Controller}
+// New makes the dialect on a relay. The caller adds it with r.Use.
+func New(r *relay.Relay, o Options) *Dialect {
+	d := &Dialect{core: depsOf(r), secrets: o.Secrets, path: o.Path, controller: o.Controller}
 	if d.controller == (Controller{}) {
 		d.controller = DefaultController
 	}
@@ -167,10 +168,10 @@ const (
 )
 
 // Connect accepts every connection: the token comes with hello.
-func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
+func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	if _, admitted := privateOf(c); !admitted {
 		at := c.At.Add(d.lim().HelloTimeout)
-		if err := d.core.Later(ctx, d, jobHello, []byte(c.ID), at); err != nil {
+		if err := d.core.Jobs.Schedule(ctx, d, jobHello, []byte(c.ID), at); err != nil {
 			return gateway.ConnectResult{}, err
 		}
 		c.OpenBy(at)
@@ -192,12 +193,12 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		}
 		return d.lookForSeat(ctx, n)
 	}
-	c, err := d.core.LoadConn(ctx, gateway.Conn(j.Body))
+	c, err := d.core.Conns.Load(ctx, gateway.Conn(j.Body))
 	switch {
 	case err != nil:
 		return err
 	case c == nil:
-		return d.core.CloseUnknown(ctx, gateway.Conn(j.Body))
+		return d.core.Conns.CloseUnknown(ctx, gateway.Conn(j.Body))
 	}
 	p, admitted := privateOf(c)
 	switch {
@@ -208,7 +209,7 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		// The limit may have been raised since the job was sent.
 		now, limit := d.core.Now(), d.lim().HelloTimeout
 		if at := clock.Bounded(c.At.Add(limit), now, limit); now.Before(at) {
-			return d.core.Later(ctx, d, jobHello, j.Body, at)
+			return d.core.Jobs.Schedule(ctx, d, jobHello, j.Body, at)
 		}
 		return d.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
 	case ok && kind == jobExpiry:
@@ -235,19 +236,19 @@ func (d *Dialect) closeAtExpiry(ctx context.Context, c gateway.Conn, p private) 
 	if tomorrow := d.core.Now().Add(24 * time.Hour); tomorrow.Before(at) {
 		at = tomorrow
 	}
-	return d.core.Later(ctx, d, jobExpiry, []byte(c), at)
+	return d.core.Jobs.Schedule(ctx, d, jobExpiry, []byte(c), at)
 }
 
 // Disconnected lets the peer leave.
-func (d *Dialect) Disconnected(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 	d.forgetRates(c.ID)
 	p, admitted := privateOf(c)
 	if !admitted {
 		return nil
 	}
 	if p.counted {
-		d.core.Observer().Left(name, p.role)
-		d.core.LogGone(ctx, c, p.group, p.sub, p.role)
+		d.core.Observer.Left(name, p.role)
+		d.core.LogDisconnected(ctx, c, p.group, p.sub, p.role)
 	}
 	return d.leave(ctx, p.group, c.ID)
 }

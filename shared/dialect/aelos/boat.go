@@ -6,11 +6,11 @@ import (
 	"errors"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // fromBoat handles a frame of a boat.
-func (d *Dialect) fromBoat(ctx context.Context, c *relay.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
+func (d *Dialect) fromBoat(ctx context.Context, c *core.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
 	switch {
 	case r.Boat == nil:
 		return kindUnexpected, d.close(ctx, c.ID, gateway.CloseGoingAway, lostText)
@@ -58,7 +58,7 @@ func (d *Dialect) fromBoat(ctx context.Context, c *relay.Conn, p private, r *ros
 	return kind, d.forward(ctx, r, v, e.Data, kind == kindSnapshot)
 }
 
-func (d *Dialect) boatControl(ctx context.Context, c *relay.Conn, r *roster, data []byte) (string, error) {
+func (d *Dialect) boatControl(ctx context.Context, c *core.Conn, r *roster, data []byte) (string, error) {
 	m, err := parseControl(data)
 	if err != nil {
 		return d.unreadable(ctx, c)
@@ -110,7 +110,7 @@ func (d *Dialect) hs2(ctx context.Context, r *roster, m control) error {
 func (d *Dialect) forward(ctx context.Context, r *roster, v *viewer, data []byte, snapshot bool) error {
 	var outcome gateway.Outcome
 	err := withoutTag(data, func(b []byte) (err error) {
-		outcome, err = d.core.Front().Post(ctx, v.Conn, gateway.Message{Data: b, Droppable: snapshot})
+		outcome, err = d.core.Front.Post(ctx, v.Conn, gateway.Message{Data: b, Droppable: snapshot})
 		return err
 	})
 	switch {
@@ -120,7 +120,7 @@ func (d *Dialect) forward(ctx context.Context, r *roster, v *viewer, data []byte
 		d.drop(dropSlow)
 		return nil
 	}
-	d.core.Observer().Message(relay.ClassLive, relay.Delivered)
+	d.core.Observer.Message(core.ClassLive, core.Delivered)
 	return nil
 }
 
@@ -135,7 +135,7 @@ func (d *Dialect) notForwarded(ctx context.Context, r *roster, v *viewer, err er
 	case snapshot:
 		d.drop(dropLost)
 	default:
-		if err := d.core.CloseSlowReader(ctx, v.Conn, err); err != nil {
+		if err := d.core.Sessions.CloseSlowReader(ctx, v.Conn, err); err != nil {
 			return err
 		}
 		d.drop(dropSlow)

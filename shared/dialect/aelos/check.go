@@ -2,7 +2,7 @@ package aelos
 
 import (
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -12,8 +12,8 @@ type check struct {
 	rosters []table.Item
 }
 
-// NewChecker implements relay.Checked.
-func (d *Dialect) NewChecker() relay.Checker { return &check{d: d} }
+// NewChecker implements core.Checked.
+func (d *Dialect) NewChecker() core.Checker { return &check{d: d} }
 
 func (c *check) Visit(it table.Item) {
 	if _, ok := c.d.GroupOf(it); ok {
@@ -21,23 +21,23 @@ func (c *check) Visit(it table.Item) {
 	}
 }
 
-func (c *check) Finish(core *relay.Check) {
+func (c *check) Finish(all *core.Check) {
 	records := map[gateway.Conn]private{}
-	core.Conns(func(x *relay.Conn, _ *relay.Member) {
+	all.Conns(func(x *core.Conn, _ *core.Member) {
 		if p, ok := privateOf(x); ok {
 			records[x.ID] = p
 		}
 	})
 	for _, it := range c.rosters {
-		boat := relay.ShortGroup(it.Key.Partition)
+		boat := core.ShortGroup(it.Key.Partition)
 		r, err := decodeRoster(it.Key.Partition, it)
 		if err != nil {
-			core.Failf("%s has a roster that cannot be read", boat)
+			all.Failf("%s has a roster that cannot be read", boat)
 			continue
 		}
 		known := func(conn gateway.Conn, role string) {
 			if p := records[conn]; p.group != r.group || p.role != role {
-				core.Failf("%s has connection %q as a %s, whose record knows nothing of it", boat, conn, role)
+				all.Failf("%s has connection %q as a %s, whose record knows nothing of it", boat, conn, role)
 			}
 		}
 		if r.Boat != nil {
@@ -47,7 +47,7 @@ func (c *check) Finish(core *relay.Check) {
 			v := &r.Viewers[i]
 			known(v.Conn, roleViewer)
 			if r.byTag(v.Tag) != v || r.byConn(v.Conn) != v {
-				core.Failf("%s has two viewers with one tag or one connection", boat)
+				all.Failf("%s has two viewers with one tag or one connection", boat)
 			}
 		}
 	}

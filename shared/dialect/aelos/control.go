@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Types of control frames (section 3).
@@ -144,12 +144,12 @@ type bareFrame struct {
 
 // encode makes a text frame. It leaves the fields that it passes between peers as they
 // are, without escapes for HTML.
-func encode(v any) (relay.Frame, error) {
+func encode(v any) (core.Frame, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		return relay.Frame{}, fmt.Errorf("failed to encode a frame: %w", err)
+		return core.Frame{}, fmt.Errorf("failed to encode a frame: %w", err)
 	}
-	return relay.Frame{Data: bytes.TrimSuffix(b.Bytes(), []byte("\n")), Text: true}, nil
+	return core.Frame{Data: bytes.TrimSuffix(b.Bytes(), []byte("\n")), Text: true}, nil
 }

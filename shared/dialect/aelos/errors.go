@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Error codes of section 3.
@@ -42,7 +42,7 @@ func (d *Dialect) post(ctx context.Context, c gateway.Conn, v any) error {
 	if err != nil {
 		return err
 	}
-	if _, err := d.core.Front().Post(ctx, c, gateway.Message{Data: f.Data, Text: true}); err != nil {
+	if _, err := d.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true}); err != nil {
 		return fmt.Errorf("failed to post: %w", err)
 	}
 	return nil
@@ -50,19 +50,19 @@ func (d *Dialect) post(ctx context.Context, c gateway.Conn, v any) error {
 
 // reply sends a control frame to the peer of this connection. A connection that is gone
 // is no error.
-func (d *Dialect) reply(ctx context.Context, c *relay.Conn, v any) error {
+func (d *Dialect) reply(ctx context.Context, c *core.Conn, v any) error {
 	return ignoreGone(d.post(ctx, c.ID, v))
 }
 
 // fail answers with an error and closes.
-func (d *Dialect) fail(ctx context.Context, c *relay.Conn, code, msg string) error {
+func (d *Dialect) fail(ctx context.Context, c *core.Conn, code, msg string) error {
 	return d.failWith(ctx, c, code, msg, closeCodes[code])
 }
 
-func (d *Dialect) failWith(ctx context.Context, c *relay.Conn, code, msg string, cc gateway.CloseCode) error {
+func (d *Dialect) failWith(ctx context.Context, c *core.Conn, code, msg string, cc gateway.CloseCode) error {
 	err := d.reply(ctx, c, errorFrame{T: typeError, Code: code, Msg: msg})
 	if failed := d.close(ctx, c.ID, cc, code); failed != nil {
-		d.core.EndLost(ctx, c.ID) // the next run may decide otherwise, but the peer has left by then
+		d.core.Runtime.EndLost(ctx, c.ID) // the next run may decide otherwise, but the peer has left by then
 		err = errors.Join(err, failed)
 	}
 	// The peer may be slow to close its end; it leaves now, for all others.
@@ -73,15 +73,15 @@ func (d *Dialect) failWith(ctx context.Context, c *relay.Conn, code, msg string,
 }
 
 // refuse is fail for a peer that is not admitted.
-func (d *Dialect) refuse(ctx context.Context, c *relay.Conn, role, code, msg string) error {
-	d.core.Observer().Authenticated(name, role, code)
+func (d *Dialect) refuse(ctx context.Context, c *core.Conn, role, code, msg string) error {
+	d.core.Observer.Authenticated(name, role, code)
 	return d.fail(ctx, c, code, msg)
 }
 
 func (d *Dialect) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	err := d.core.ForceClose(ctx, c, code, reason)
+	err := d.core.Conns.ForceClose(ctx, c, code, reason)
 	if errors.Is(err, gateway.ErrGone) {
-		d.core.EndLost(ctx, c) // the front may be wrong
+		d.core.Runtime.EndLost(ctx, c) // the front may be wrong
 		return nil
 	}
 	if err != nil {
@@ -103,4 +103,4 @@ const (
 	dropLost        = "connection_lost"
 )
 
-func (d *Dialect) drop(reason string) { d.core.Observer().Dropped(relay.ClassLive, reason, 1) }
+func (d *Dialect) drop(reason string) { d.core.Observer.Dropped(core.ClassLive, reason, 1) }

@@ -5,19 +5,19 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Frame handles one frame.
-func (d *Dialect) Frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
+func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	kind, err := d.frame(ctx, c, e)
-	d.core.Observer().Frame(name, kind, time.Since(start))
+	d.core.Observer.Frame(name, kind, time.Since(start))
 	// Every result has the limit, because the settings may have changed.
 	return gateway.FrameResult{ReadLimit: d.lim().MaxFrame}, err
 }
 
-func (d *Dialect) frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (string, error) {
+func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, error) {
 	p, admitted := privateOf(c)
 	if !admitted || (e.ID != "" && e.ID == p.hello) {
 		return typeHello, d.hello(ctx, c, e)
@@ -40,18 +40,18 @@ func (d *Dialect) frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent
 }
 
 // wrongLeg answers a frame that its sender must not send (section 3).
-func (d *Dialect) wrongLeg(ctx context.Context, c *relay.Conn) (string, error) {
+func (d *Dialect) wrongLeg(ctx context.Context, c *core.Conn) (string, error) {
 	return kindUnexpected, d.fail(ctx, c, codeProto, "this frame is not for you to send")
 }
 
 // unreadable answers a control frame that cannot be read.
-func (d *Dialect) unreadable(ctx context.Context, c *relay.Conn) (string, error) {
+func (d *Dialect) unreadable(ctx context.Context, c *core.Conn) (string, error) {
 	return kindUndecodable, d.fail(ctx, c, codeProto, "the frame cannot be read")
 }
 
 // tooMany closes the connection of a peer that is over its rate with frames that must not
 // be dropped silently.
-func (d *Dialect) tooMany(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) tooMany(ctx context.Context, c *core.Conn) error {
 	return d.fail(ctx, c, codeLimit, "too many frames on this connection")
 }
 
@@ -62,11 +62,11 @@ func (d *Dialect) largeHandshake(data []byte) bool {
 	return most > 0 && int64(len(data)) > most
 }
 
-func (d *Dialect) tooLargeHandshake(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) tooLargeHandshake(ctx context.Context, c *core.Conn) error {
 	d.drop(dropTooLarge)
 	return d.failWith(ctx, c, codeLimit, "the handshake is larger than allowed", gateway.CloseTooLarge)
 }
 
-func (d *Dialect) pong(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) pong(ctx context.Context, c *core.Conn) error {
 	return d.reply(ctx, c, bareFrame{T: typePong})
 }

@@ -11,15 +11,15 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
 // hello admits a peer by its first frame. A frame that is delivered again has the same
 // outcome as the first time.
-func (d *Dialect) hello(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) error {
+func (d *Dialect) hello(ctx context.Context, c *core.Conn, e gateway.FrameEvent) error {
 	if e.Oversize || int64(len(e.Data)) > d.lim().MaxFrame {
-		d.core.Observer().Authenticated(name, "", codeLimit)
+		d.core.Observer.Authenticated(name, "", codeLimit)
 		return d.failWith(ctx, c, codeLimit, "the frame is larger than allowed", gateway.CloseTooLarge)
 	}
 	if d.core.Now().Sub(c.At) >= d.lim().HelloTimeout && c.Private == nil {
@@ -39,7 +39,7 @@ func (d *Dialect) hello(ctx context.Context, c *relay.Conn, e gateway.FrameEvent
 	case m.proto == 0:
 		return d.refuse(ctx, c, m.role, codeProto, "the relay speaks versions 1 and 2")
 	}
-	a, err := d.admit(ctx, d.core.AddressOf(c.ID), m.role, m.token)
+	a, err := d.admit(ctx, d.core.Conns.Address(c.ID), m.role, m.token)
 	switch {
 	case errors.Is(err, errBusy):
 		return d.refuse(ctx, c, m.role, codeLimit, "too many tokens of this address are being checked")
@@ -50,7 +50,7 @@ func (d *Dialect) hello(ctx context.Context, c *relay.Conn, e gateway.FrameEvent
 	}
 	before, again := privateOf(c)
 	if !sometimes.True(again, "aelos: a hello comes again") {
-		switch may, err := d.core.MayBegin(ctx, orgID(a.org), d.core.AddressOf(c.ID)); {
+		switch may, err := d.core.Admission.AllowNewGroup(ctx, orgID(a.org), d.core.Conns.Address(c.ID)); {
 		case err != nil:
 			return err
 		case !may:
@@ -89,16 +89,16 @@ func orgID(org string) string {
 // maxOrg is how long in bytes the name of an organisation may be that its operator can write.
 const maxOrg = 200
 
-func (d *Dialect) savePrivate(ctx context.Context, c *relay.Conn, p private) error {
+func (d *Dialect) savePrivate(ctx context.Context, c *core.Conn, p private) error {
 	p.put(c)
-	return d.core.SaveConn(ctx, c)
+	return d.core.Conns.Save(ctx, c)
 }
 
 // errViewerWaits has a frame handled again, because an earlier post to its viewer has failed.
 var errViewerWaits = fmt.Errorf("failed to bring a viewer up to date: %w", table.ErrBusy)
 
 // finishAttach brings a peer that is in the roster up to date, and counts it.
-func (d *Dialect) finishAttach(ctx context.Context, c *relay.Conn, p private) error {
+func (d *Dialect) finishAttach(ctx context.Context, c *core.Conn, p private) error {
 	if err := d.settleFor(ctx, p.group, c.ID); err != nil {
 		return err
 	}
@@ -116,17 +116,17 @@ func (d *Dialect) finishAttach(ctx context.Context, c *relay.Conn, p private) er
 	if p.counted {
 		return nil
 	}
-	d.core.Observer().Authenticated(name, p.role, "ok")
-	d.core.Observer().Joined(name, p.role)
-	d.core.LogCame(ctx, p.group, p.sub, p.role, false)
-	d.core.Reserve(c) // the token service vouches for it
+	d.core.Observer.Authenticated(name, p.role, "ok")
+	d.core.Observer.Joined(name, p.role)
+	d.core.LogConnected(ctx, p.group, p.sub, p.role, false)
+	d.core.Conns.Reserve(c) // the token service vouches for it
 	p.counted = true
 	return d.savePrivate(ctx, c, p)
 }
 
 // attachBoat makes c the connection of its boat. What viewers were told of an earlier one
 // counts no more: its session keys may be gone with it.
-func (d *Dialect) attachBoat(ctx context.Context, c *relay.Conn, p private, again bool) error {
+func (d *Dialect) attachBoat(ctx context.Context, c *core.Conn, p private, again bool) error {
 	replaced := false
 	_, _, err := d.change(ctx, p.group, func(r *roster) bool {
 		before := r.Boat
@@ -160,7 +160,7 @@ func (d *Dialect) attachBoat(ctx context.Context, c *relay.Conn, p private, agai
 const replacedText = "replaced by a newer connection"
 
 // attachViewer gives a viewer a tag.
-func (d *Dialect) attachViewer(ctx context.Context, c *relay.Conn, p private) error {
+func (d *Dialect) attachViewer(ctx context.Context, c *core.Conn, p private) error {
 	full, err := d.addViewer(ctx, c, p, seat{})
 	if err == nil && full != "" {
 		// Some of the viewers may be lost without a report of their end.
@@ -181,27 +181,27 @@ func (d *Dialect) attachViewer(ctx context.Context, c *relay.Conn, p private) er
 }
 
 // seated welcomes a viewer that has a seat, and refuses one that has not.
-func (d *Dialect) seated(ctx context.Context, c *relay.Conn, p private, full string) error {
+func (d *Dialect) seated(ctx context.Context, c *core.Conn, p private, full string) error {
 	switch full {
 	case "":
 		return d.finishAttach(ctx, c, p)
 	case allTaken:
 		return d.refuse(ctx, c, p.role, codeLimit, "the boat has as many viewers as it may")
 	}
-	return d.refuse(ctx, c, p.role, codeLimit, d.core.OverQuota(p.group, full).Error())
+	return d.refuse(ctx, c, p.role, codeLimit, d.core.Quotas.Exceeded(p.group, full).Error())
 }
 
 // addViewer puts a viewer into the roster, and into the seat of old if there is no other and
 // old has said nothing since it was asked. If there is no seat, it says why, see noSeat.
-func (d *Dialect) addViewer(ctx context.Context, c *relay.Conn, p private, old seat) (full string, err error) {
+func (d *Dialect) addViewer(ctx context.Context, c *core.Conn, p private, old seat) (full string, err error) {
 	var failed error
 	_, _, err = d.change(ctx, p.group, func(r *roster) bool {
 		if full = ""; r.byConn(c.ID) != nil {
 			return false
 		}
 		r.Door = cmp.Or(p.door, r.Door)
-		var q relay.Quota
-		if q, failed = d.core.QuotaOf(ctx, p.group, r.Door); failed != nil {
+		var q core.Quota
+		if q, failed = d.core.Quotas.Of(ctx, p.group, r.Door); failed != nil {
 			return false
 		}
 		if full = d.noSeat(r, q, p.sub); full != "" {

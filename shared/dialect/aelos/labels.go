@@ -1,10 +1,10 @@
 package aelos
 
-import "blindpost/shared/relay"
+import "blindpost/shared/internal/core"
 
 // Labels are the words of this dialect in metrics.
-func Labels() relay.Labels {
-	return relay.Labels{
+func Labels() core.Labels {
+	return core.Labels{
 		Dialect:  name,
 		Roles:    []string{roleBoat, roleViewer},
 		Refusals: []string{codeAuth, codeProto, codeBoatOffline, codeLimit},

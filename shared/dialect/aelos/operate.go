@@ -6,16 +6,16 @@ import (
 	"strings"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
 // What an operator can see of a boat and its viewers, and do to them. The relay keeps neither:
 // the token service decides who may come.
 
-var _ relay.Operated = (*Dialect)(nil)
+var _ core.Operated = (*Dialect)(nil)
 
-// GroupOf implements relay.Operated.
+// GroupOf implements core.Operated.
 func (d *Dialect) GroupOf(it table.Item) (string, bool) {
 	return it.Key.Partition, it.Key == rosterKey(it.Key.Partition) && strings.HasPrefix(it.Key.Partition, Partition)
 }
@@ -27,18 +27,18 @@ func (d *Dialect) IsNamed(group, name string) bool {
 }
 
 // Peers are the boat and its viewers. A viewer is named by its tag.
-func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error) {
+func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
 	r, err := d.look(ctx, group)
 	if err != nil {
 		return nil, err
 	}
-	var peers []relay.Peer
+	var peers []core.Peer
 	if r.Boat != nil {
-		peers = append(peers, relay.Peer{ID: roleBoat, Role: roleBoat, Conns: []gateway.Conn{r.Boat.Conn}})
+		peers = append(peers, core.Peer{ID: roleBoat, Role: roleBoat, Conns: []gateway.Conn{r.Boat.Conn}})
 	}
 	for i := range r.Viewers {
 		v := &r.Viewers[i]
-		peers = append(peers, relay.Peer{ID: v.Tag.String(), Role: roleViewer, Conns: []gateway.Conn{v.Conn}})
+		peers = append(peers, core.Peer{ID: v.Tag.String(), Role: roleViewer, Conns: []gateway.Conn{v.Conn}})
 	}
 	return peers, nil
 }
@@ -46,13 +46,13 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error)
 // Suspension says that there is none.
 func (d *Dialect) Suspension() (gateway.CloseCode, string) { return 0, "" }
 
-var errTokens = fmt.Errorf("the token service decides who may come: %w", relay.ErrCannot)
+var errTokens = fmt.Errorf("the token service decides who may come: %w", core.ErrCannot)
 
-// Revoke implements relay.Operated.
+// Revoke implements core.Operated.
 func (d *Dialect) Revoke(context.Context, string, string) error { return errTokens }
 
-// DropWaiting implements relay.Operated: nothing waits.
+// DropWaiting implements core.Operated: nothing waits.
 func (d *Dialect) DropWaiting(context.Context, string, string) (int, error) { return 0, nil }
 
-// ForgetGroup implements relay.Operated: the relay keeps nothing of a boat that is away.
+// ForgetGroup implements core.Operated: the relay keeps nothing of a boat that is away.
 func (d *Dialect) ForgetGroup(context.Context, string) error { return errTokens }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // private is what the record of a connection says about an admitted peer.
@@ -43,7 +43,7 @@ const (
 )
 
 // privateOf decodes the record of a connection; false if the peer is not admitted yet.
-func privateOf(c *relay.Conn) (private, bool) {
+func privateOf(c *core.Conn) (private, bool) {
 	b := c.Private
 	if len(b) < helloAt {
 		return private{}, false
@@ -59,7 +59,7 @@ func privateOf(c *relay.Conn) (private, bool) {
 	return p, strings.HasPrefix(p.group, Partition)
 }
 
-func (p private) put(c *relay.Conn) {
+func (p private) put(c *core.Conn) {
 	b := make([]byte, groupAt, helloAt+len(p.hello))
 	if p.role == roleViewer {
 		b[0] |= flagViewer

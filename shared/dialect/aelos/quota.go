@@ -4,27 +4,28 @@ import (
 	"context"
 	"errors"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
 	"blindpost/shared/settings"
 )
 
 // The members of a boat are the users that watch it now, and its connections are their viewers. The
 // roster decides about both, so both are exact. Nothing is stored.
 
-// Use implements relay.Operated.
-func (d *Dialect) Use(ctx context.Context, group string) (limit, used relay.Quota, _ error) {
+// Use implements core.Operated.
+func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota, _ error) {
 	r, err := d.look(ctx, group)
 	if err != nil {
 		return limit, used, err
 	}
-	limit, err = d.core.QuotaOf(ctx, group, r.Door)
-	return limit, relay.Quota{Members: r.users(), Connections: int64(len(r.Viewers))}, err
+	limit, err = d.core.Quotas.Of(ctx, group, r.Door)
+	return limit, core.Quota{Members: r.users(), Connections: int64(len(r.Viewers))}, err
 }
 
 // doorOf is what a roster keeps of an organisation, so that the quota finds its label. Functions
 // without quotas keep nothing.
 func (d *Dialect) doorOf(org string) string {
-	if d.core.Distributed() && d.core.Limits().Quota == "" {
+	if d.core.Distributed && d.core.Limits().Quota == "" {
 		return ""
 	}
 	return orgID(org)
@@ -43,7 +44,7 @@ const allTaken = "seats"
 
 // noSeat says why there is no seat for another viewer of a user: allTaken, or the name of a quota.
 // It is "" if there is a seat.
-func (d *Dialect) noSeat(r *roster, q relay.Quota, sub string) string {
+func (d *Dialect) noSeat(r *roster, q core.Quota, sub string) string {
 	switch {
 	case d.full(r, sub):
 		return allTaken
@@ -58,15 +59,15 @@ func (d *Dialect) noSeat(r *roster, q relay.Quota, sub string) string {
 // spend counts a payload frame for the day. It reports false if the day has no room for the frame.
 // A result always passes, because its command was carried out.
 func (d *Dialect) spend(ctx context.Context, r *roster, kind string, size int) (bool, error) {
-	q, err := d.core.QuotaOf(ctx, r.group, r.Door)
+	q, err := d.core.Quotas.Of(ctx, r.group, r.Door)
 	if err == nil && kind != kindResult {
-		err = d.core.MaySend(ctx, q, size)
+		err = d.core.Quotas.AllowMessage(ctx, q, size)
 	}
 	if err == nil {
-		d.core.Sent(ctx, q, size)
+		d.core.Quotas.CountMessage(ctx, q, size)
 		return true, nil
 	}
-	if _, over := errors.AsType[*relay.QuotaError](err); over {
+	if _, over := errors.AsType[*quota.Error](err); over {
 		return false, nil
 	}
 	return false, err

@@ -10,7 +10,7 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -236,7 +236,7 @@ func (d *Dialect) store(ctx context.Context, r *roster) error {
 			return nil
 		}
 		op.Action = table.Delete
-		_, err := d.core.Table().Write(ctx, op)
+		_, err := d.core.Table.Write(ctx, op)
 		return err
 	}
 	body, err := json.Marshal(r)
@@ -245,7 +245,7 @@ func (d *Dialect) store(ctx context.Context, r *roster) error {
 	}
 	version := d.core.NewID() // not a number: a roster may be deleted and created again
 	op.Set = table.Attrs{rosterVersion: table.String(version), rosterBody: table.Bytes(body)}
-	ttl := d.core.ConnRecordTTL()
+	ttl := d.core.ConnRecordTTL
 	switch {
 	case r.empty():
 		op.Expires = r.keptUntil()
@@ -254,9 +254,9 @@ func (d *Dialect) store(ctx context.Context, r *roster) error {
 	}
 	if ttl > 0 && !r.empty() && (r.version == "" || r.wasEmpty) {
 		// The front may fail to report the end of a connection: the sweeper looks.
-		err = d.core.Table().Transact(ctx, []table.Op{op, relay.DueOp(d.core.Now().Add(sweepEvery), r.group)})
+		err = d.core.Table.Transact(ctx, []table.Op{op, core.DueOp(d.core.Now().Add(sweepEvery), r.group)})
 	} else {
-		_, err = d.core.Table().Write(ctx, op)
+		_, err = d.core.Table.Write(ctx, op)
 	}
 	if err == nil {
 		r.version, r.wasEmpty = version, r.empty()
@@ -333,7 +333,7 @@ func (d *Dialect) prune(ctx context.Context, group string) error {
 		return err
 	}
 	for _, c := range r.conns() {
-		if _, err := d.core.Front().Stat(ctx, c); !errors.Is(err, gateway.ErrGone) {
+		if _, err := d.core.Front.Stat(ctx, c); !errors.Is(err, gateway.ErrGone) {
 			continue // alive, or we cannot tell
 		}
 		if err := d.lost(ctx, group, c); err != nil {
@@ -345,6 +345,6 @@ func (d *Dialect) prune(ctx context.Context, group string) error {
 
 // lost lets a peer leave whose connection the front calls gone.
 func (d *Dialect) lost(ctx context.Context, group string, c gateway.Conn) error {
-	d.core.EndLost(ctx, c)
+	d.core.Runtime.EndLost(ctx, c)
 	return d.leave(ctx, group, c)
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // A viewer whose network has vanished holds its seat until somebody notices. When its user
@@ -51,7 +51,7 @@ type seat struct {
 
 // askForSeat has the seats of a user asked for a newcomer. It reports false if there are none,
 // or they have been asked too often.
-func (d *Dialect) askForSeat(ctx context.Context, c *relay.Conn, p private) (bool, error) {
+func (d *Dialect) askForSeat(ctx context.Context, c *core.Conn, p private) (bool, error) {
 	if !d.within(rateSeats, p.group+p.sub, seatsAsked) {
 		return false, nil
 	}
@@ -67,13 +67,13 @@ func (d *Dialect) lookLater(ctx context.Context, n newcomer) error {
 	if err != nil {
 		return fmt.Errorf("failed to encode a newcomer: %w", err)
 	}
-	return d.core.Later(ctx, d, jobSeat, body, d.core.Now().Add(seatLook))
+	return d.core.Jobs.Schedule(ctx, d, jobSeat, body, d.core.Now().Add(seatLook))
 }
 
 // lookForSeat gives a newcomer a seat that has become free, or after seatPatience one that is
 // still silent. When none is silent any more it is refused.
 func (d *Dialect) lookForSeat(ctx context.Context, n newcomer) error {
-	c, err := d.core.LoadConn(ctx, n.Conn)
+	c, err := d.core.Conns.Load(ctx, n.Conn)
 	if err != nil || c == nil {
 		return err // it has left
 	}
@@ -134,7 +134,7 @@ func (d *Dialect) askSeats(ctx context.Context, p private) (all []seat, _ error)
 			}
 			// Who cannot be asked is not silent.
 			if failed != nil {
-				d.core.Log().WarnContext(ctx, "a viewer could not be asked whether it is there", "error", failed)
+				d.core.Log.WarnContext(ctx, "a viewer could not be asked whether it is there", "error", failed)
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func (d *Dialect) askSeats(ctx context.Context, p private) (all []seat, _ error)
 func (d *Dialect) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()
-	before, err := d.core.Front().Stat(ctx, c)
+	before, err := d.core.Front.Stat(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (d *Dialect) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, erro
 	if err != nil {
 		return nil, err
 	}
-	outcome, err := d.core.Front().Post(ctx, c, gateway.Message{Data: f.Data, Text: true, Mark: 1})
+	outcome, err := d.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true, Mark: 1})
 	if err != nil || outcome != gateway.Pending {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func (d *Dialect) silentSeats(ctx context.Context, p private, all []seat) (silen
 			continue
 		}
 		if last := all[n].Last; last != nil {
-			now, err := d.core.Front().Stat(ctx, v.Conn)
+			now, err := d.core.Front.Stat(ctx, v.Conn)
 			if err == nil && !now.LastActiveAt.Equal(*last) {
 				continue
 			}

@@ -131,7 +131,7 @@ func (e *postError) Unwrap() error { return e.err }
 // *postError means that this has failed for some.
 func (d *Dialect) settle(ctx context.Context, group string) error {
 	// Within one process the lock does what the lease does between processes.
-	release, err := d.core.Hold(ctx, group, "")
+	release, err := d.core.Members.Lock(ctx, group, "")
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (r *roster) addTold(tags []tag) {
 func (d *Dialect) returnLease(ctx context.Context, lent *roster, n *announcements) error {
 	for _, c := range lent.conns() {
 		if slices.Contains(n.gone, c) && !slices.Contains(lent.Replaced, c) {
-			d.core.EndLost(ctx, c)
+			d.core.Runtime.EndLost(ctx, c)
 		}
 	}
 	_, _, err := d.change(ctx, lent.group, func(r *roster) bool {
@@ -315,7 +315,7 @@ func (d *Dialect) settleJob(ctx context.Context, group string) error {
 	if failed, ok := errors.AsType[*postError](err); ok {
 		r, unread := d.look(ctx, group)
 		if unread == nil && r.Boat != nil && slices.Contains(failed.conns, r.Boat.Conn) {
-			_ = d.core.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job sees to either outcome
+			_ = d.core.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job sees to either outcome
 		}
 	}
 	return d.retryOthers(ctx, group, "", err)
@@ -333,10 +333,10 @@ func (d *Dialect) retryOthers(ctx context.Context, group string, self gateway.Co
 		}
 		return err
 	}
-	d.core.Log().WarnContext(ctx, "some peers could not be told, trying again", "error", failed.err)
+	d.core.Log.WarnContext(ctx, "some peers could not be told, trying again", "error", failed.err)
 	return d.settleLater(ctx, group, d.core.Now().Add(retryAfter+time.Second))
 }
 
 func (d *Dialect) settleLater(ctx context.Context, group string, at time.Time) error {
-	return d.core.Later(ctx, d, jobSettle, []byte(group), at)
+	return d.core.Jobs.Schedule(ctx, d, jobSettle, []byte(group), at)
 }

@@ -59,7 +59,7 @@ func (d *Dialect) admit(ctx context.Context, from netip.Addr, role, token string
 		jwt.WithStrictDecoding(),
 	)
 	var bad error
-	ok, err := d.core.Compute(ctx, from, nil, func() {
+	ok, err := d.core.Throttle.Do(ctx, from, nil, func() {
 		_, bad = parser.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) { return keys, wellFormed(t) })
 	})
 	switch {

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // fromViewer handles a frame of a viewer.
-func (d *Dialect) fromViewer(ctx context.Context, c *relay.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
+func (d *Dialect) fromViewer(ctx context.Context, c *core.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
 	r, err := d.afterWelcome(ctx, r, c.ID)
 	if err != nil {
 		return kindUnexpected, err
@@ -45,7 +45,7 @@ func (d *Dialect) fromViewer(ctx context.Context, c *relay.Conn, p private, r *r
 	if !d.within(rateCommands, string(c.ID), closeFactor*d.lim().Commands) {
 		return kind, d.tooMany(ctx, c)
 	}
-	ok, err := d.core.TakeMessageOf(ctx, c, d.lim().Commands)
+	ok, err := d.core.Conns.TakeMessageOf(ctx, c, d.lim().Commands)
 	switch {
 	case err != nil:
 		return kind, err
@@ -63,7 +63,7 @@ func (d *Dialect) fromViewer(ctx context.Context, c *relay.Conn, p private, r *r
 	}
 	reason, err := d.toBoat(ctx, r, c, 2, func(b gateway.Conn, t tag) error {
 		return withTag(t, e.Data, func(out []byte) error {
-			_, err := d.core.Front().Post(ctx, b, gateway.Message{Data: out})
+			_, err := d.core.Front.Post(ctx, b, gateway.Message{Data: out})
 			return err
 		})
 	})
@@ -73,7 +73,7 @@ func (d *Dialect) fromViewer(ctx context.Context, c *relay.Conn, p private, r *r
 	if reason != "" {
 		return kind, d.refuseCommand(ctx, c, kind, reason)
 	}
-	d.core.Observer().Message(relay.ClassLive, relay.Delivered)
+	d.core.Observer.Message(core.ClassLive, core.Delivered)
 	return kind, nil
 }
 
@@ -110,7 +110,7 @@ const closeFactor = 10
 
 // refuseCommand counts a command that does not reach the boat, and answers with a result:
 // the viewer must not believe that it was carried out. An identify has no answer.
-func (d *Dialect) refuseCommand(ctx context.Context, c *relay.Conn, kind, reason string) error {
+func (d *Dialect) refuseCommand(ctx context.Context, c *core.Conn, kind, reason string) error {
 	d.drop(reason)
 	if kind != kindCommand {
 		return nil
@@ -131,7 +131,7 @@ func (d *Dialect) refuseCommand(ctx context.Context, c *relay.Conn, kind, reason
 
 // viewerControl handles a control frame. asked says that the relay has asked for a pong, which
 // counts for no rate then.
-func (d *Dialect) viewerControl(ctx context.Context, c *relay.Conn, p private, r *roster, data []byte, asked bool) (string, error) {
+func (d *Dialect) viewerControl(ctx context.Context, c *core.Conn, p private, r *roster, data []byte, asked bool) (string, error) {
 	m, err := parseControl(data)
 	within := asked && m.t == typePong || d.within(rateFrames, string(c.ID), d.lim().ViewerFrames)
 	if err != nil {
@@ -158,7 +158,7 @@ func (d *Dialect) viewerControl(ctx context.Context, c *relay.Conn, p private, r
 }
 
 // hs1 forwards the beginning of a handshake to the boat, with the tag from the roster.
-func (d *Dialect) hs1(ctx context.Context, c *relay.Conn, p private, r *roster, m control) error {
+func (d *Dialect) hs1(ctx context.Context, c *core.Conn, p private, r *roster, m control) error {
 	if r.Boat != nil && !d.takeHandshake(p) {
 		d.drop(dropRate)
 		return d.reply(ctx, c, errorFrame{T: typeError, Code: codeLimit, Msg: "too many handshakes with this boat"})
@@ -174,7 +174,7 @@ func (d *Dialect) hs1(ctx context.Context, c *relay.Conn, p private, r *roster, 
 
 // toBoat posts a frame of a viewer to the boat, if the boat speaks at least version
 // proto. A reason other than "" says why the frame did not reach the boat.
-func (d *Dialect) toBoat(ctx context.Context, r *roster, c *relay.Conn, proto int, post func(gateway.Conn, tag) error) (reason string, _ error) {
+func (d *Dialect) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int, post func(gateway.Conn, tag) error) (reason string, _ error) {
 	for range maxTries {
 		v := r.byConn(c.ID)
 		switch {

@@ -20,5 +20,5 @@ const (
 	windowHash  = "h"   // the hash of the token
 	windowUsed  = "u"   // the connection that has consumed the token
 	windowEnd   = "end" // Unix milliseconds
-	windowFrame = "by"  // the frame that has opened the window, see relay.Conn.FrameID
+	windowFrame = "by"  // the frame that has opened the window, see core.Conn.FrameID
 )

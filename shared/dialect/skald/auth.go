@@ -10,7 +10,9 @@ import (
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/quota"
 	"blindpost/shared/table"
 )
 
@@ -20,7 +22,7 @@ const maxTries = 16
 
 // auth checks an Auth and admits the peer in its role. It reports whether the
 // peer is admitted as a member.
-func (d *Dialect) auth(ctx context.Context, c *relay.Conn, a *skaldpb.Auth) (bool, error) {
+func (d *Dialect) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth) (bool, error) {
 	var role string
 	var pub []byte
 	switch r := a.GetRole().(type) {
@@ -42,7 +44,7 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, a *skaldpb.Auth) (boo
 	// The signature comes before any other logic.
 	var valid bool
 	known := func() (string, error) { return d.Known(ctx, groupOf(claimedNamespace(a)), hex.EncodeToString(pub)) }
-	ok, err := d.core.Compute(ctx, d.core.AddressOf(c.ID), known, func() { valid = d.verify(pub, challengeText(c.Private), a.GetSignature()) })
+	ok, err := d.core.Throttle.Do(ctx, d.core.Conns.Address(c.ID), known, func() { valid = d.verify(pub, challengeText(c.Private), a.GetSignature()) })
 	switch {
 	case err != nil:
 		return false, err
@@ -71,17 +73,17 @@ func claimedNamespace(a *skaldpb.Auth) []byte {
 
 // authAgent admits the owner of a namespace, which is created here if it does
 // not exist (section 4.1).
-func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth) (bool, error) {
+func (d *Dialect) authAgent(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
 	pub := auth.GetAgent().GetAgentEd25519Pub()
 	namespace := namespaceID(pub)
 	group, key := groupOf(namespace), hex.EncodeToString(pub)
-	release, err := d.core.Hold(ctx, group, key)
+	release, err := d.core.Members.Lock(ctx, group, key)
 	if err != nil {
 		return false, err
 	}
 	defer release()
 	for range maxTries {
-		root, err := d.core.Root(ctx, group)
+		root, err := d.core.Members.Root(ctx, group)
 		if err != nil {
 			return false, err
 		}
@@ -102,7 +104,7 @@ func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, auth *skaldpb.Au
 		}
 		isNew := root == nil
 		if isNew {
-			may, err := d.core.MayBegin(ctx, group, d.core.AddressOf(c.ID))
+			may, err := d.core.Admission.AllowNewGroup(ctx, group, d.core.Conns.Address(c.ID))
 			if err != nil {
 				return false, err
 			}
@@ -110,7 +112,7 @@ func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, auth *skaldpb.Au
 				return false, d.refuse(ctx, c, roleAgent, codeRateLimited, notAdmitted)
 			}
 		}
-		if isNew && !d.core.RoomForNewOn(c) {
+		if isNew && !d.core.Storage.AllowNewOn(c) {
 			return false, d.refuse(ctx, c, roleAgent, codeRateLimited, noRoom)
 		}
 		if isNew {
@@ -118,29 +120,29 @@ func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, auth *skaldpb.Au
 			if sometimes.True(errors.Is(err, table.ErrCondition), "skald: another handler created the namespace") {
 				continue
 			}
-			if relay.NoRoom(err) {
+			if limit.IsFull(err) {
 				return false, d.refuse(ctx, c, roleAgent, codeRateLimited, noRoom)
 			}
 			if err != nil {
 				return false, err
 			}
-			d.core.BeganOn(group, c)
+			d.core.Storage.CreatedOn(group, c)
 		}
 		if root.Key != key {
 			return false, d.refuse(ctx, c, roleAgent, codeNotFound, "the namespace belongs to another key")
 		}
-		joined, err := d.core.Join(ctx, c, relay.Joining{Member: root, Acknowledges: auth.GetAcks()})
+		joined, err := d.core.Sessions.Join(ctx, c, core.Joining{Member: root, Acknowledges: auth.GetAcks()})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an agent changed during its join") {
 			continue
 		}
-		if sometimes.True(errors.Is(err, relay.ErrReplaced), "skald: the Auth of a replaced agent comes again") {
+		if sometimes.True(errors.Is(err, core.ErrReplaced), "skald: the Auth of a replaced agent comes again") {
 			return false, d.close(ctx, c, gateway.CloseReplaced, "replaced by a newer connection")
 		}
 		if err != nil {
 			return false, err
 		}
 		if isNew {
-			d.core.Log().InfoContext(ctx, "namespace created", "namespace", relay.ShortGroup(group))
+			d.core.Log.InfoContext(ctx, "namespace created", "namespace", core.ShortGroup(group))
 		}
 		return true, d.welcome(ctx, c, auth, root, joined)
 	}
@@ -149,32 +151,32 @@ func (d *Dialect) authAgent(ctx context.Context, c *relay.Conn, auth *skaldpb.Au
 
 // dropExpired deletes a namespace whose time is over, whether or not the sweeper
 // has been there. It returns the root that is in force, nil if there is none.
-func (d *Dialect) dropExpired(ctx context.Context, root *relay.Member) (*relay.Member, error) {
-	expired, _, err := d.core.Expired(ctx, root, d.lim().NamespaceTTL)
+func (d *Dialect) dropExpired(ctx context.Context, root *core.Member) (*core.Member, error) {
+	expired, _, err := d.core.Groups.Expired(ctx, root, d.lim().NamespaceTTL)
 	if err != nil || !expired {
 		return root, err
 	}
-	if _, err := d.core.DeleteGroup(ctx, root); err != nil {
+	if _, err := d.core.Groups.DeleteIdle(ctx, root); err != nil {
 		return nil, err
 	}
-	return d.core.Root(ctx, root.Group)
+	return d.core.Members.Root(ctx, root.Group)
 }
 
-func (d *Dialect) createNamespace(ctx context.Context, group, key string) (*relay.Member, error) {
+func (d *Dialect) createNamespace(ctx context.Context, group, key string) (*core.Member, error) {
 	// The deletion of an earlier namespace of this key may have been interrupted.
-	if err := d.core.CleanGroup(ctx, group); err != nil {
+	if err := d.core.Groups.Clean(ctx, group); err != nil {
 		return nil, err
 	}
 	generation := d.core.NewID()
-	err := d.core.Table().Transact(ctx, []table.Op{
-		d.core.CreateOp(group, key, relay.NewMember{Generation: generation, Role: roleAgent}, table.IfAbsent()),
-		d.core.RootOp(group, generation, key),
-		relay.DueOp(d.core.Now().Add(max(d.lim().NamespaceTTL, time.Minute)), group),
+	err := d.core.Table.Transact(ctx, []table.Op{
+		d.core.Members.CreateOp(group, key, core.NewMember{Generation: generation, Role: roleAgent}, table.IfAbsent()),
+		d.core.Members.RootOp(group, generation, key),
+		core.DueOp(d.core.Now().Add(max(d.lim().NamespaceTTL, time.Minute)), group),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a namespace: %w", err)
 	}
-	m, err := d.core.GetMember(ctx, group, key)
+	m, err := d.core.Members.Get(ctx, group, key)
 	if err == nil && m == nil {
 		return nil, table.ErrCondition
 	}
@@ -182,7 +184,7 @@ func (d *Dialect) createNamespace(ctx context.Context, group, key string) (*rela
 }
 
 // authClient admits an authorised client (section 4.3).
-func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth) (bool, error) {
+func (d *Dialect) authClient(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
 	a := auth.GetClient()
 	if len(a.GetNamespaceId()) != keySize {
 		return false, d.refuse(ctx, c, roleClient, codeBadRequest, "a namespace id has 32 bytes")
@@ -204,33 +206,33 @@ func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, auth *skaldpb.A
 	if err := d.settleFor(ctx, root, key); err != nil {
 		return false, err
 	}
-	release, err := d.core.Hold(ctx, group, key)
+	release, err := d.core.Members.Lock(ctx, group, key)
 	if err != nil {
 		return false, err
 	}
 	defer release()
 	for range maxTries {
-		m, err := d.core.GetMember(ctx, group, key)
+		m, err := d.core.Members.Get(ctx, group, key)
 		if err != nil {
 			return false, err
 		}
 		if !isAuthorised(root, m) {
 			return false, d.refuse(ctx, c, roleClient, codeUnauthorized, "the client is not authorised")
 		}
-		joined, err := d.joinClient(ctx, c, relay.Joining{
+		joined, err := d.joinClient(ctx, c, core.Joining{
 			Member: m,
-			Conds:  []table.Cond{relay.IfState(stateAuthorised)},
+			Conds:  []table.Cond{core.IfState(stateAuthorised)},
 			Change: d.endpoint(a),
 
 			Acknowledges: auth.GetAcks(),
 		})
-		if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+		if over, ok := errors.AsType[*quota.Error](err); ok {
 			return false, d.refuse(ctx, c, roleClient, codeRateLimited, over.Error())
 		}
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed during its join") {
 			continue
 		}
-		if sometimes.True(errors.Is(err, relay.ErrReplaced), "skald: the Auth of a replaced client comes again") {
+		if sometimes.True(errors.Is(err, core.ErrReplaced), "skald: the Auth of a replaced client comes again") {
 			return false, d.close(ctx, c, gateway.CloseReplaced, "replaced by a newer connection")
 		}
 		if err != nil {
@@ -243,12 +245,12 @@ func (d *Dialect) authClient(ctx context.Context, c *relay.Conn, auth *skaldpb.A
 
 // namespace reads the agent's member of a namespace, nil if there is none or it has
 // expired.
-func (d *Dialect) namespace(ctx context.Context, group string) (*relay.Member, error) {
-	root, err := d.core.Root(ctx, group)
+func (d *Dialect) namespace(ctx context.Context, group string) (*core.Member, error) {
+	root, err := d.core.Members.Root(ctx, group)
 	if err != nil || root == nil {
 		return nil, err
 	}
-	expired, _, err := d.core.Expired(ctx, root, d.lim().NamespaceTTL)
+	expired, _, err := d.core.Groups.Expired(ctx, root, d.lim().NamespaceTTL)
 	if err != nil || expired {
 		return nil, err
 	}
@@ -259,8 +261,8 @@ func (d *Dialect) namespace(ctx context.Context, group string) (*relay.Member, e
 // the agent the clients that are still pending, then the mailbox; then it opens the
 // connection to new traffic. The challenge is forgotten last: an Auth that is delivered
 // again after a crash before that is handled again, a later one is ignored.
-func (d *Dialect) welcome(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth, self *relay.Member, joined relay.Joined) error {
-	d.core.Observer().Authenticated(d.Name(), c.Role, "ok")
+func (d *Dialect) welcome(ctx context.Context, c *core.Conn, auth *skaldpb.Auth, self *core.Member, joined core.Joined) error {
+	d.core.Observer.Authenticated(d.Name(), c.Role, "ok")
 	ok := authOk(claimedNamespace(auth))
 	ok.GetAuthOk().Acks = c.Acknowledges()
 	if err := d.answerWebPush(ctx, auth, ok.GetAuthOk()); err != nil {
@@ -275,7 +277,7 @@ func (d *Dialect) welcome(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth
 		}
 	}
 	if joined.First {
-		if err := d.core.Announce(ctx, c.Group, c.Member); err != nil {
+		if err := d.core.Sessions.Announce(ctx, c.Group, c.Member); err != nil {
 			return err
 		}
 	}
@@ -284,7 +286,7 @@ func (d *Dialect) welcome(ctx context.Context, c *relay.Conn, auth *skaldpb.Auth
 	}
 	c.Private, c.Admitted = nil, true
 	c.Done()
-	return d.core.SaveConn(ctx, c)
+	return d.core.Conns.Save(ctx, c)
 }
 
 func authOk(namespace []byte) *skaldpb.RelayFrame {
@@ -298,12 +300,12 @@ func authOk(namespace []byte) *skaldpb.RelayFrame {
 func (d *Dialect) endpoint(a interface {
 	GetDeviceToken() string
 	GetPlatform() skaldpb.Platform
-}) relay.MemberChange {
+}) core.MemberChange {
 	token, platform := d.usableToken(a.GetDeviceToken()), int64(a.GetPlatform())
 	if token == "" {
-		return relay.MemberChange{}
+		return core.MemberChange{}
 	}
-	return relay.MemberChange{Token: &token, TokenAt: d.core.Now(), Platform: &platform}
+	return core.MemberChange{Token: &token, TokenAt: d.core.Now(), Platform: &platform}
 }
 
 func validDevice(token string, p skaldpb.Platform) bool {

@@ -10,7 +10,8 @@ import (
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
@@ -20,7 +21,7 @@ import (
 // transaction deletes them with their device tokens, then their connections are closed
 // and their mailboxes purged. AuthorizeOk is sent after that. What does not fit into one
 // transaction is noted first, see keepList.
-func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Authorize) error {
+func (d *Dialect) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Authorize) error {
 	wanted := make(map[string]bool, len(a.GetClients()))
 	for _, pub := range a.GetClients() {
 		if len(pub) != keySize {
@@ -29,7 +30,7 @@ func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Autho
 		wanted[hex.EncodeToString(pub)] = true
 	}
 	for range maxTries {
-		self, err := d.core.Self(ctx, c)
+		self, err := d.core.Members.Self(ctx, c)
 		if err != nil || self == nil || self.Conn != c.ID {
 			return err // replaced: an old list must not override a newer one
 		}
@@ -39,14 +40,14 @@ func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Autho
 			}
 			continue
 		}
-		members, err := d.core.Members(ctx, c.Group, self.Generation)
+		members, err := d.core.Members.List(ctx, c.Group, self.Generation)
 		if err != nil {
 			return err
 		}
 		if slices.ContainsFunc(members, pairedAgain) {
 			// The others hear that they are gone before the list lets them in: now that is true.
-			finished, err := d.core.FinishRemovals(ctx, c.Group)
-			if err := errors.Join(err, d.core.AnnounceRemovals(ctx, finished)); err != nil {
+			finished, err := d.core.Groups.FinishRemovals(ctx, c.Group)
+			if err := errors.Join(err, d.core.Groups.AnnounceRemovals(ctx, finished)); err != nil {
 				return err
 			}
 		}
@@ -57,7 +58,7 @@ func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Autho
 		} else {
 			err = d.keepList(ctx, c, self, plan)
 		}
-		if relay.NoRoom(err) { // and to revoke makes room
+		if limit.IsFull(err) { // and to revoke makes room
 			plan.cut(d.step)
 			err = d.apply(ctx, listGuard(c, self), plan)
 		}
@@ -68,7 +69,7 @@ func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Autho
 			return fmt.Errorf("failed to authorise: %w", err)
 		}
 		// This also finishes the removals of an earlier Authorize that was interrupted.
-		finished, err := d.core.FinishRemovals(ctx, c.Group)
+		finished, err := d.core.Groups.FinishRemovals(ctx, c.Group)
 		if err != nil {
 			return err
 		}
@@ -76,17 +77,17 @@ func (d *Dialect) authorize(ctx context.Context, c *relay.Conn, a *skaldpb.Autho
 			AuthorizeOk: &skaldpb.AuthorizeOk{Authorized: uint32(len(plan.stay))},
 		}})
 		// The others are told although the answer has failed: not every front comes again.
-		return errors.Join(replied, d.core.AnnounceRemovals(ctx, finished.Without(relay.PurgeRepaired)))
+		return errors.Join(replied, d.core.Groups.AnnounceRemovals(ctx, finished.Without(core.PurgeRepaired)))
 	}
 	return fmt.Errorf("failed to authorise: %w", table.ErrBusy)
 }
 
 // listGuard holds while c is the connection of the agent, and no client has paired since the agent
 // was read. A list would miss that client.
-func listGuard(c *relay.Conn, agent *relay.Member) table.Op {
-	op, same := relay.StillCurrent(c), relay.IfNoAttr(attrPaired)
+func listGuard(c *core.Conn, agent *core.Member) table.Op {
+	op, same := core.StillCurrent(c), core.IfNoAttr(attrPaired)
 	if last := agent.Attr(attrPaired); last.Kind() != 0 {
-		same = relay.IfAttr(attrPaired, last)
+		same = core.IfAttr(attrPaired, last)
 	}
 	op.Conds = append(op.Conds, same)
 	return op
@@ -94,11 +95,11 @@ func listGuard(c *relay.Conn, agent *relay.Member) table.Op {
 
 // authorizePlan is what one Authorize changes.
 type authorizePlan struct {
-	revoke, promote []*relay.Member
+	revoke, promote []*core.Member
 	stay            []string // the keys of all that are authorised afterwards
 }
 
-func planAuthorize(members []*relay.Member, wanted map[string]bool) authorizePlan {
+func planAuthorize(members []*core.Member, wanted map[string]bool) authorizePlan {
 	var p authorizePlan
 	for _, m := range members {
 		if m.Role != roleClient {
@@ -140,17 +141,17 @@ func (d *Dialect) apply(ctx context.Context, agent table.Op, p authorizePlan) er
 	for _, m := range p.revoke {
 		// RemoveOps demands that it has not joined since it was read: otherwise the
 		// connection to close would be unknown.
-		ops = append(ops, relay.RemoveOps(m,
-			relay.Removal{Code: gateway.ClosePolicy, Reason: "revoked", Rule: relay.PurgeRemoved},
-			append(m.IfUnchanged(), relay.IfState(m.State))...)...)
+		ops = append(ops, core.RemoveOps(m,
+			core.Removal{Code: gateway.ClosePolicy, Reason: "revoked", Rule: core.PurgeRemoved},
+			append(m.IfUnchanged(), core.IfState(m.State))...)...)
 	}
 	state := stateAuthorised
 	for _, m := range p.promote {
-		ops = append(ops, relay.UpdateOp(m.Group, m.Key, relay.MemberChange{State: &state},
-			append(m.IfUnchanged(), relay.IfState(statePending))...))
+		ops = append(ops, core.UpdateOp(m.Group, m.Key, core.MemberChange{State: &state},
+			append(m.IfUnchanged(), core.IfState(statePending))...))
 	}
-	d.core.ForgetTokens(ctx, p.revoke...)
-	if err := d.core.Table().Transact(ctx, ops); err != nil {
+	d.core.Runtime.ForgetTokens(ctx, p.revoke...)
+	if err := d.core.Table.Transact(ctx, ops); err != nil {
 		return err
 	}
 	for _, m := range p.promote {

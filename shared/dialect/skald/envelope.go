@@ -11,7 +11,7 @@ import (
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/relay/mailbox"
 )
 
@@ -29,10 +29,10 @@ var _ mailbox.Numberer = (*Dialect)(nil)
 
 // Numbered implements mailbox.Numberer. Protobuf merges concatenated messages, so the stored frame
 // need not be decoded.
-func (d *Dialect) Numbered(f relay.Frame, number, after int64) relay.Frame {
+func (d *Dialect) Numbered(f core.Frame, number, after int64) core.Frame {
 	tail := &skaldpb.RelayFrame{Delivery: &skaldpb.Delivery{Number: uint64(number), After: uint64(after)}}
 	data, _ := proto.MarshalOptions{}.MarshalAppend(slices.Clip(f.Data), tail) // two numbers cannot fail
-	return relay.Frame{Data: data}
+	return core.Frame{Data: data}
 }
 
 // entry is the entry of an envelope that is being handled. It travels in the context, so that the
@@ -49,7 +49,7 @@ type entry struct {
 type entryKey struct{}
 
 // entryOf returns nil for a plain frame.
-func entryOf(ctx context.Context, c *relay.Conn) *entry {
+func entryOf(ctx context.Context, c *core.Conn) *entry {
 	if !c.Acknowledges() {
 		return nil
 	}
@@ -58,7 +58,7 @@ func entryOf(ctx context.Context, c *relay.Conn) *entry {
 }
 
 // ackedFrame handles a frame with an acknowledgement, an envelope or both.
-func (d *Dialect) ackedFrame(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, eventID string) (kind string, _ error) {
+func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, eventID string) (kind string, _ error) {
 	if kind = "ack"; f.GetEnvelope() != nil {
 		kind = "envelope"
 	}
@@ -73,7 +73,7 @@ func (d *Dialect) ackedFrame(ctx context.Context, c *relay.Conn, f *skaldpb.Rela
 	return kind, d.envelope(ctx, c, f.GetEnvelope(), eventID)
 }
 
-func (d *Dialect) envelope(ctx context.Context, c *relay.Conn, env *skaldpb.Envelope, eventID string) error {
+func (d *Dialect) envelope(ctx context.Context, c *core.Conn, env *skaldpb.Envelope, eventID string) error {
 	if fault := envelopeFault(env); fault != "" {
 		return d.reject(ctx, c, fault)
 	}
@@ -93,14 +93,14 @@ func (d *Dialect) envelope(ctx context.Context, c *relay.Conn, env *skaldpb.Enve
 	}
 	// Before the answer: once the sender knows it, no older copy may contradict it.
 	if b.decisive {
-		if err := d.core.EnvelopeHandled(ctx, c, number, true); err != nil {
+		if err := d.core.Conns.EnvelopeHandled(ctx, c, number, true); err != nil {
 			return err
 		}
 	}
 	if err := d.post(ctx, c, &skaldpb.RelayFrame{Results: results}); err != nil || b.decisive {
 		return err
 	}
-	return d.core.EnvelopeHandled(ctx, c, number, false)
+	return d.core.Conns.EnvelopeHandled(ctx, c, number, false)
 }
 
 // envelopeFault says why an envelope cannot be handled, "" if it can.
@@ -135,7 +135,7 @@ type batch struct {
 	stored     map[string]uint64
 }
 
-func (d *Dialect) handleEntry(ctx context.Context, c *relay.Conn, b *batch, in *skaldpb.Entry, e *entry) error {
+func (d *Dialect) handleEntry(ctx context.Context, c *core.Conn, b *batch, in *skaldpb.Entry, e *entry) error {
 	f, r := in.GetFrame(), &e.result
 	size := int64(proto.Size(f))
 	m := f.GetMessage()
@@ -182,7 +182,7 @@ func (d *Dialect) handleEntry(ctx context.Context, c *relay.Conn, b *batch, in *
 }
 
 // tooFast answers a frame that is over a per-minute limit, which has a new budget after wait.
-func (d *Dialect) tooFast(ctx context.Context, c *relay.Conn, wait time.Duration, message string) error {
+func (d *Dialect) tooFast(ctx context.Context, c *core.Conn, wait time.Duration, message string) error {
 	if e := entryOf(ctx, c); e != nil {
 		e.result.Retry, e.result.RetryAfterMs = true, uint32(max(wait, 0).Milliseconds())+1
 	}
@@ -190,7 +190,7 @@ func (d *Dialect) tooFast(ctx context.Context, c *relay.Conn, wait time.Duration
 }
 
 // cutOff closes the connection of a member that was removed.
-func (d *Dialect) cutOff(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) cutOff(ctx context.Context, c *core.Conn) error {
 	if e := entryOf(ctx, c); e != nil {
 		e.closed = true
 	}

@@ -9,7 +9,7 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Error codes of section 12.
@@ -25,7 +25,7 @@ const (
 	codeBadRequest       = "bad_request"
 )
 
-// noRoom is what they hear for whom the database has no room, see relay.Space.
+// noRoom is what they hear for whom the database has no room, see limit.Space.
 const noRoom = "the relay has no room for anything new"
 
 // suspendedText is what they hear whose namespace the operator has suspended. The code says to
@@ -36,12 +36,12 @@ const suspendedText = "the operator of the relay has suspended this namespace"
 // later.
 const notAdmitted = "the operator of the relay has not admitted this namespace yet"
 
-func encode(f *skaldpb.RelayFrame) (relay.Frame, error) {
+func encode(f *skaldpb.RelayFrame) (core.Frame, error) {
 	b, err := proto.Marshal(f)
 	if err != nil {
-		return relay.Frame{}, fmt.Errorf("failed to encode a frame: %w", err)
+		return core.Frame{}, fmt.Errorf("failed to encode a frame: %w", err)
 	}
-	return relay.Frame{Data: b}, nil
+	return core.Frame{Data: b}, nil
 }
 
 func peerOffline(pub []byte) *skaldpb.RelayFrame {
@@ -51,7 +51,7 @@ func peerOffline(pub []byte) *skaldpb.RelayFrame {
 }
 
 // reply answers the frame, or the entry of an envelope, that is being handled.
-func (d *Dialect) reply(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame) error {
+func (d *Dialect) reply(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
 	if e := entryOf(ctx, c); e != nil {
 		e.result.Answer = f
 		return nil
@@ -61,14 +61,14 @@ func (d *Dialect) reply(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFram
 
 // post sends a frame to the peer of this connection. A connection that is gone is no
 // error: its Disconnect follows.
-func (d *Dialect) post(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame) error {
+func (d *Dialect) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
 	out, err := encode(f)
 	if err != nil {
 		return err
 	}
-	_, err = d.core.Front().Post(ctx, c.ID, gateway.Message{Data: out.Data})
+	_, err = d.core.Front.Post(ctx, c.ID, gateway.Message{Data: out.Data})
 	if errors.Is(err, gateway.ErrGone) {
-		err = d.core.AnswerDenied(ctx, c.ID)
+		err = d.core.Runtime.CloseIfOpen(ctx, c.ID)
 	}
 	if err != nil {
 		return fmt.Errorf("failed to reply: %w", err)
@@ -77,7 +77,7 @@ func (d *Dialect) post(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame
 }
 
 // fail answers an authenticated peer with an Error. The connection stays.
-func (d *Dialect) fail(ctx context.Context, c *relay.Conn, code, message string) error {
+func (d *Dialect) fail(ctx context.Context, c *core.Conn, code, message string) error {
 	return d.reply(ctx, c, errorFrame(code, message))
 }
 
@@ -86,8 +86,8 @@ func errorFrame(code, message string) *skaldpb.RelayFrame {
 }
 
 // refuse answers with an AuthError and closes (section 12).
-func (d *Dialect) refuse(ctx context.Context, c *relay.Conn, role, code, message string) error {
-	d.core.Observer().Authenticated(d.Name(), role, code)
+func (d *Dialect) refuse(ctx context.Context, c *core.Conn, role, code, message string) error {
+	d.core.Observer.Authenticated(d.Name(), role, code)
 	err := d.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
 		AuthError: &skaldpb.AuthError{Code: code, Message: message},
 	}})
@@ -98,6 +98,6 @@ func (d *Dialect) refuse(ctx context.Context, c *relay.Conn, role, code, message
 	return errors.Join(err, d.close(ctx, c, closeCode, code))
 }
 
-func (d *Dialect) close(ctx context.Context, c *relay.Conn, code gateway.CloseCode, reason string) error {
-	return d.core.Close(ctx, c.ID, code, reason)
+func (d *Dialect) close(ctx context.Context, c *core.Conn, code gateway.CloseCode, reason string) error {
+	return d.core.Conns.Close(ctx, c.ID, code, reason)
 }

@@ -9,18 +9,18 @@ import (
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Frame decodes one frame and gives it to its handler.
-func (d *Dialect) Frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
+func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	kind, res, err := d.frame(ctx, c, e)
-	d.core.Observer().Frame(d.Name(), kind, time.Since(start))
+	d.core.Observer.Frame(d.Name(), kind, time.Since(start))
 	return res, err
 }
 
-func (d *Dialect) frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (string, gateway.FrameResult, error) {
+func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, gateway.FrameResult, error) {
 	if c.Private != nil {
 		return d.firstFrame(ctx, c, e)
 	}
@@ -30,7 +30,7 @@ func (d *Dialect) frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent
 }
 
 // firstFrame handles the only frame that is accepted before AuthOk, an Auth.
-func (d *Dialect) firstFrame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (string, gateway.FrameResult, error) {
+func (d *Dialect) firstFrame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, gateway.FrameResult, error) {
 	const kind = "auth"
 	no := func(code, message string) (string, gateway.FrameResult, error) {
 		return kind, gateway.FrameResult{}, d.refuse(ctx, c, "", code, message)
@@ -57,7 +57,7 @@ func (d *Dialect) firstFrame(ctx context.Context, c *relay.Conn, e gateway.Frame
 }
 
 // readLimit is the largest frame that an authenticated peer may send.
-func (d *Dialect) readLimit(c *relay.Conn) int64 {
+func (d *Dialect) readLimit(c *core.Conn) int64 {
 	if !c.Joined() {
 		return d.lim().MaxFrame // a connection for pairing
 	}
@@ -69,7 +69,7 @@ func (d *Dialect) readLimit(c *relay.Conn) int64 {
 }
 
 // nextFrame handles a frame of an authenticated peer (section 13).
-func (d *Dialect) nextFrame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (string, error) {
+func (d *Dialect) nextFrame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, error) {
 	if e.Oversize {
 		return "oversize", d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than allowed")
 	}
@@ -93,7 +93,7 @@ func (d *Dialect) nextFrame(ctx context.Context, c *relay.Conn, e gateway.FrameE
 }
 
 // command handles a frame that is no message.
-func (d *Dialect) command(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, size int64) (kind string, _ error) {
+func (d *Dialect) command(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64) (kind string, _ error) {
 	if size > d.lim().MaxFrame {
 		return "oversize", d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than allowed")
 	}
@@ -123,17 +123,17 @@ func (d *Dialect) command(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFr
 
 // reject answers a frame that cannot be handled with bad_request, within the rate limit
 // of frames that are no messages.
-func (d *Dialect) reject(ctx context.Context, c *relay.Conn, message string) error {
+func (d *Dialect) reject(ctx context.Context, c *core.Conn, message string) error {
 	return d.limited(ctx, c, func() error { return d.fail(ctx, c, codeBadRequest, message) })
 }
 
-func (d *Dialect) limited(ctx context.Context, c *relay.Conn, handle func() error) error {
-	ok, err := d.core.TakeControl(ctx, c)
+func (d *Dialect) limited(ctx context.Context, c *core.Conn, handle func() error) error {
+	ok, err := d.core.Conns.TakeControl(ctx, c)
 	if err != nil {
 		return err
 	}
 	if !ok {
-		return d.tooFast(ctx, c, d.core.ControlBudgetIn(c), "too many frames on this connection")
+		return d.tooFast(ctx, c, d.core.Conns.ControlBudgetIn(c), "too many frames on this connection")
 	}
 	return handle()
 }
@@ -143,8 +143,8 @@ const authorizePause = time.Second
 
 // delayed is limited for a frame that is never refused: over the limit, the frames behind it
 // wait. An agent only logs an Error, and believes that its list is in force.
-func (d *Dialect) delayed(ctx context.Context, c *relay.Conn, handle func() error) error {
-	ok, err := d.core.TakeControl(ctx, c)
+func (d *Dialect) delayed(ctx context.Context, c *core.Conn, handle func() error) error {
+	ok, err := d.core.Conns.TakeControl(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (d *Dialect) delayed(ctx context.Context, c *relay.Conn, handle func() erro
 // control runs the handler of a frame that only the agent may send, within the rate
 // limit of frames that are no messages. A frame that was handled is not handled again:
 // an old list would revoke clients on a newer one, and an old token would be valid again.
-func (d *Dialect) control(ctx context.Context, c *relay.Conn, within func(context.Context, *relay.Conn, func() error) error, handle func() error) error {
+func (d *Dialect) control(ctx context.Context, c *core.Conn, within func(context.Context, *core.Conn, func() error) error, handle func() error) error {
 	if c.Role != roleAgent {
 		return d.reject(ctx, c, "this frame is for the agent")
 	}
@@ -171,6 +171,6 @@ func (d *Dialect) control(ctx context.Context, c *relay.Conn, within func(contex
 		if err := handle(); err != nil {
 			return err
 		}
-		return d.core.SaveDone(ctx, c)
+		return d.core.Conns.SaveDone(ctx, c)
 	})
 }

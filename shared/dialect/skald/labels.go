@@ -1,13 +1,13 @@
 package skald
 
 import (
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/relay/mailbox"
 )
 
 // Labels are the words of this dialect in metrics.
-func Labels() relay.Labels {
-	return relay.Labels{
+func Labels() core.Labels {
+	return core.Labels{
 		Dialect: "skald",
 		Roles:   []string{roleAgent, roleClient, rolePairing, "pipe"},
 		Refusals: []string{codeChallengeTimeout, codeInvalidSignature, codeUnauthorized, codeNotFound,

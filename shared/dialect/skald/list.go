@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -26,10 +26,10 @@ const (
 )
 
 // unfinished reports whether a list is being applied.
-func unfinished(agent *relay.Member) bool { return agent.Attr(attrListID).Kind() != 0 }
+func unfinished(agent *core.Member) bool { return agent.Attr(attrListID).Kind() != 0 }
 
 // listed are the clients on the list that is being applied.
-func listed(agent *relay.Member) map[string]bool {
+func listed(agent *core.Member) map[string]bool {
 	raw := agent.Attr(attrList).Raw()
 	keys := make(map[string]bool, len(raw)/keySize)
 	for ; len(raw) >= keySize; raw = raw[keySize:] {
@@ -40,13 +40,13 @@ func listed(agent *relay.Member) map[string]bool {
 
 // isAuthorised reports whether m is a client of the agent that is authorised, and stays so if
 // a list is being applied.
-func isAuthorised(agent, m *relay.Member) bool {
+func isAuthorised(agent, m *core.Member) bool {
 	return m != nil && m.Generation == agent.Generation && m.State == stateAuthorised &&
 		(!unfinished(agent) || listed(agent)[m.Key])
 }
 
 // keepList notes the list of a plan. Of its clients, those that pair later are not meant.
-func (d *Dialect) keepList(ctx context.Context, c *relay.Conn, agent *relay.Member, p authorizePlan) error {
+func (d *Dialect) keepList(ctx context.Context, c *core.Conn, agent *core.Member, p authorizePlan) error {
 	var list []byte
 	for _, key := range p.stay {
 		raw, err := hex.DecodeString(key)
@@ -56,29 +56,29 @@ func (d *Dialect) keepList(ctx context.Context, c *relay.Conn, agent *relay.Memb
 		list = append(list, raw...)
 	}
 	// The job is sent first: it runs even if we die in between.
-	if err := d.core.Later(ctx, d, jobList, []byte(c.Group), d.core.Now().Add(listAfter)); err != nil {
+	if err := d.core.Jobs.Schedule(ctx, d, jobList, []byte(c.Group), d.core.Now().Add(listAfter)); err != nil {
 		return err
 	}
-	ch := relay.MemberChange{Attrs: map[string]table.Value{attrList: table.Bytes(list), attrListID: table.String(d.core.NewID())}}
-	_, err := d.core.Table().Write(ctx, relay.UpdateOp(c.Group, c.Member, ch, append(listGuard(c, agent).Conds, relay.IfNoAttr(attrListID))...))
+	ch := core.MemberChange{Attrs: map[string]table.Value{attrList: table.Bytes(list), attrListID: table.String(d.core.NewID())}}
+	_, err := d.core.Table.Write(ctx, core.UpdateOp(c.Group, c.Member, ch, append(listGuard(c, agent).Conds, core.IfNoAttr(attrListID))...))
 	return err
 }
 
 // finishList applies what is left of the list that agent was read with. When it returns nil,
 // that is in the table; the removals may be left to do. Other handlers may do the same.
-func (d *Dialect) finishList(ctx context.Context, agent *relay.Member) error {
-	same := relay.IfAttr(attrListID, agent.Attr(attrListID))
+func (d *Dialect) finishList(ctx context.Context, agent *core.Member) error {
+	same := core.IfAttr(attrListID, agent.Attr(attrListID))
 	wanted := listed(agent)
 	for tries := 0; tries < maxTries; {
-		members, err := d.core.Members(ctx, agent.Group, agent.Generation)
+		members, err := d.core.Members.List(ctx, agent.Group, agent.Generation)
 		if err != nil {
 			return err
 		}
 		plan, guard := planAuthorize(members, wanted), agent.CheckOp(same)
 		last := plan.cut(d.step)
 		if last {
-			done := relay.MemberChange{Attrs: map[string]table.Value{attrList: {}, attrListID: {}}}
-			guard = relay.UpdateOp(agent.Group, agent.Key, done, guard.Conds...)
+			done := core.MemberChange{Attrs: map[string]table.Value{attrList: {}, attrListID: {}}}
+			guard = core.UpdateOp(agent.Group, agent.Key, done, guard.Conds...)
 		}
 		err = d.apply(ctx, guard, plan)
 		switch {
@@ -90,7 +90,7 @@ func (d *Dialect) finishList(ctx context.Context, agent *relay.Member) error {
 			return fmt.Errorf("failed to apply a list: %w", err)
 		}
 		// Another handler has applied a part of it, or all, or a client has just connected.
-		now, err := d.core.GetMember(ctx, agent.Group, agent.Key)
+		now, err := d.core.Members.Get(ctx, agent.Group, agent.Key)
 		if err != nil || now == nil || now.Attr(attrListID).Str() != agent.Attr(attrListID).Str() {
 			return err
 		}
@@ -100,33 +100,33 @@ func (d *Dialect) finishList(ctx context.Context, agent *relay.Member) error {
 }
 
 // settle finishes the list that agent was read with, and what follows from it.
-func (d *Dialect) settle(ctx context.Context, agent *relay.Member) error {
+func (d *Dialect) settle(ctx context.Context, agent *core.Member) error {
 	if err := d.finishList(ctx, agent); err != nil {
 		return err
 	}
-	finished, err := d.core.FinishRemovals(ctx, agent.Group)
-	return errors.Join(err, d.core.AnnounceRemovals(ctx, finished))
+	finished, err := d.core.Groups.FinishRemovals(ctx, agent.Group)
+	return errors.Join(err, d.core.Groups.AnnounceRemovals(ctx, finished))
 }
 
 // settleFor finishes a list that names a client and has not promoted it yet. That list already
 // shuts others out, so this client must not be refused.
-func (d *Dialect) settleFor(ctx context.Context, agent *relay.Member, key string) error {
+func (d *Dialect) settleFor(ctx context.Context, agent *core.Member, key string) error {
 	if !unfinished(agent) || !listed(agent)[key] {
 		return nil
 	}
-	m, err := d.core.GetMember(ctx, agent.Group, key)
+	m, err := d.core.Members.Get(ctx, agent.Group, key)
 	if err != nil || m == nil || m.State != statePending {
 		return err
 	}
 	return d.settle(ctx, agent)
 }
 
-// Undone implements relay.Resumer, with Resume.
-func (d *Dialect) Undone(m *relay.Member) bool { return unfinished(m) }
+// Undone implements core.Resumer, with Resume.
+func (d *Dialect) Undone(m *core.Member) bool { return unfinished(m) }
 
 // Resume finishes the list of a namespace, if one is being applied.
 func (d *Dialect) Resume(ctx context.Context, group string) error {
-	root, err := d.core.Root(ctx, group)
+	root, err := d.core.Members.Root(ctx, group)
 	if err != nil || root == nil || !unfinished(root) {
 		return err
 	}

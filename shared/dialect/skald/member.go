@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Group is the group of a namespace in the core.
@@ -20,11 +20,11 @@ func (d *Dialect) IsMember(ctx context.Context, group, key string) (bool, error)
 	if root.Key == key {
 		return true, nil
 	}
-	m, err := d.core.GetMember(ctx, group, key)
+	m, err := d.core.Members.Get(ctx, group, key)
 	return isAuthorised(root, m), err
 }
 
-// Known is a name for a member of a namespace, "" if a key is none; see relay.Compute.
+// Known is a name for a member of a namespace, "" if a key is none; see limit.Throttle.
 func (d *Dialect) Known(ctx context.Context, group, key string) (string, error) {
 	if ok, err := d.IsMember(ctx, group, key); err != nil || !ok {
 		return "", err
@@ -43,8 +43,8 @@ type Pipes interface {
 // UsePipes is called before the first event.
 func (d *Dialect) UsePipes(p Pipes) { d.pipes = p }
 
-// Purge implements relay.Keeper.
-func (d *Dialect) Purge(ctx context.Context, m *relay.Member, why relay.Purge) error {
+// Purge implements core.Keeper.
+func (d *Dialect) Purge(ctx context.Context, m *core.Member, why core.Purge) error {
 	var err error
 	if d.pipes != nil {
 		err = d.pipes.Cut(ctx, m.Group, m.Key)

@@ -10,11 +10,12 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
 	"blindpost/shared/relay/mailbox"
 )
 
-// Recipient implements relay.Addresser.
+// Recipient implements core.Addresser.
 func (d *Dialect) Recipient(e gateway.FrameEvent) string {
 	var f skaldpb.RelayFrame
 	if e.Oversize || e.Text || proto.Unmarshal(e.Data, &f) != nil || len(f.GetMessage().GetPeer()) != keySize {
@@ -27,14 +28,14 @@ func (d *Dialect) Recipient(e gateway.FrameEvent) string {
 var errOverBudget = errors.New("too many messages on this connection")
 
 // message routes a message to its recipient (section 6).
-func (d *Dialect) message(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, size int64) error {
+func (d *Dialect) message(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64) error {
 	m := f.GetMessage()
 	if !c.Joined() {
 		return d.reject(ctx, c, "this connection was for pairing")
 	}
-	class, limit := relay.ClassStored, d.lim().MaxFrame
+	class, limit := core.ClassStored, d.lim().MaxFrame
 	if m.GetLive() {
-		class, limit = relay.ClassLive, d.lim().MaxLiveFrame
+		class, limit = core.ClassLive, d.lim().MaxLiveFrame
 	}
 	code, fault := messageFault(m, size, limit)
 	var err error
@@ -48,7 +49,7 @@ func (d *Dialect) message(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFr
 	case err != nil:
 	case code != "":
 		if code == codePayloadTooLarge {
-			d.core.Observer().Dropped(class, "too_large", 1)
+			d.core.Observer.Dropped(class, "too_large", 1)
 		}
 		return d.fail(ctx, c, code, fault)
 	default:
@@ -57,15 +58,15 @@ func (d *Dialect) message(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFr
 	if !errors.Is(err, errOverBudget) {
 		return err
 	}
-	if e == nil || class == relay.ClassLive { // else it is sent again
-		d.core.Observer().Dropped(class, codeRateLimited, 1)
+	if e == nil || class == core.ClassLive { // else it is sent again
+		d.core.Observer.Dropped(class, codeRateLimited, 1)
 	}
-	return d.tooFast(ctx, c, d.core.MessageBudgetIn(c), errOverBudget.Error())
+	return d.tooFast(ctx, c, d.core.Conns.MessageBudgetIn(c), errOverBudget.Error())
 }
 
 // charge takes a message from the budget of a connection, or returns errOverBudget.
-func (d *Dialect) charge(ctx context.Context, c *relay.Conn) error {
-	ok, err := d.core.TakeMessage(ctx, c)
+func (d *Dialect) charge(ctx context.Context, c *core.Conn) error {
+	ok, err := d.core.Conns.TakeMessage(ctx, c)
 	if err == nil && !ok {
 		return errOverBudget
 	}
@@ -89,7 +90,7 @@ func messageFault(m *skaldpb.Message, size, limit int64) (code, text string) {
 
 // route hands a message to its recipient. It encodes the frame again: the bytes of the sender could
 // hold more than our decoder has kept, such as a second peer for a decoder that takes the first.
-func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFrame, class relay.Class, e *entry) (err error) {
+func (d *Dialect) route(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, class core.Class, e *entry) (err error) {
 	m := f.GetMessage()
 	peer := [keySize]byte(m.GetPeer())
 	if m.Peer, err = hex.AppendDecode(m.Peer[:0], []byte(c.Member)); err != nil { // the authenticated sender
@@ -112,11 +113,11 @@ func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFram
 		letter.Order, letter.Expendable = e.order, e.expendable
 	}
 	result, err := d.Send(ctx, letter)
-	if e != nil && (errors.Is(err, mailbox.ErrOutOfOrder) || err == nil && result == relay.Stale) {
+	if e != nil && (errors.Is(err, mailbox.ErrOutOfOrder) || err == nil && result == core.Stale) {
 		e.result.Retry = true
 		return nil
 	}
-	if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+	if over, ok := errors.AsType[*quota.Error](err); ok {
 		code := codeQueueFull
 		if over.After > 0 {
 			code = codeRateLimited
@@ -130,13 +131,13 @@ func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFram
 		return err
 	}
 	switch result {
-	case relay.PeerOffline:
+	case core.PeerOffline:
 		return d.reply(ctx, c, peerOffline(bytes.Clone(peer[:])))
-	case relay.QueueFull:
+	case core.QueueFull:
 		return d.fail(ctx, c, codeQueueFull, "the mailbox of the recipient is full")
-	case relay.NotFound:
+	case core.NotFound:
 		return d.fail(ctx, c, codeNotFound, "there is no such recipient in this namespace")
-	case relay.TooLarge:
+	case core.TooLarge:
 		return d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than the recipient's connection carries")
 	}
 	return nil
@@ -144,37 +145,37 @@ func (d *Dialect) route(ctx context.Context, c *relay.Conn, f *skaldpb.RelayFram
 
 // mayReceive reports whether messages may go to a member: to the agent, or to an
 // authorised client.
-func mayReceive(m *relay.Member) bool {
+func mayReceive(m *core.Member) bool {
 	return m.Role == roleAgent || m.State == stateAuthorised
 }
 
 // presenceRequest answers with the connected members, the requester included
 // (section 7).
-func (d *Dialect) presenceRequest(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) presenceRequest(ctx context.Context, c *core.Conn) error {
 	if !c.Joined() {
 		return d.reject(ctx, c, "this connection was for pairing")
 	}
-	ok, err := d.core.TakeMessage(ctx, c)
+	ok, err := d.core.Conns.TakeMessage(ctx, c)
 	if err != nil {
 		return err
 	}
 	if !ok {
-		return d.tooFast(ctx, c, d.core.MessageBudgetIn(c), errOverBudget.Error())
+		return d.tooFast(ctx, c, d.core.Conns.MessageBudgetIn(c), errOverBudget.Error())
 	}
-	self, err := d.core.Self(ctx, c)
+	self, err := d.core.Members.Self(ctx, c)
 	if err != nil {
 		return err
 	}
 	if self == nil {
 		return d.cutOff(ctx, c)
 	}
-	members, err := d.core.Members(ctx, c.Group, self.Generation)
+	members, err := d.core.Members.List(ctx, c.Group, self.Generation)
 	if err != nil {
 		return err
 	}
 	list := &skaldpb.PresenceList{}
 	for _, m := range members {
-		if !d.core.Online(m) && m.Key != c.Member {
+		if !d.core.Members.Online(m) && m.Key != c.Member {
 			continue
 		}
 		pub, err := hex.DecodeString(m.Key)

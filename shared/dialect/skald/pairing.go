@@ -11,20 +11,22 @@ import (
 	"blindpost/shared/base/clock"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/quota"
 	"blindpost/shared/table"
 )
 
 // pairingStart opens a window. It replaces an open window and its token (section 9.1).
-func (d *Dialect) pairingStart(ctx context.Context, c *relay.Conn, p *skaldpb.PairingStart) error {
+func (d *Dialect) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.PairingStart) error {
 	if len(p.GetPairingToken()) != tokenSize {
 		return d.fail(ctx, c, codeBadRequest, "a pairing token has 32 bytes")
 	}
-	self, err := d.core.Self(ctx, c)
+	self, err := d.core.Members.Self(ctx, c)
 	if err != nil || self == nil {
 		return err
 	}
-	if !d.core.RoomForNewOn(c) {
+	if !d.core.Storage.AllowNewOn(c) {
 		return d.fail(ctx, c, codeRateLimited, noRoom)
 	}
 	ttl := d.pairingTTL(p.GetTtl())
@@ -40,16 +42,16 @@ func (d *Dialect) pairingStart(ctx context.Context, c *relay.Conn, p *skaldpb.Pa
 	}
 	hash := sha256.Sum256(p.GetPairingToken())
 	end := d.core.Now().Add(ttl)
-	err = d.core.Table().Transact(ctx, []table.Op{
-		relay.StillCurrent(c),
+	err = d.core.Table.Transact(ctx, []table.Op{
+		core.StillCurrent(c),
 		{
 			Action: table.Put,
-			Key:    relay.GroupItem(c.Group, windowItem),
+			Key:    core.GroupItem(c.Group, windowItem),
 			Set: table.Attrs{
-				relay.AttrGeneration: table.String(self.Generation),
-				windowHash:           table.Bytes(hash[:]),
-				windowEnd:            table.Number(end.UnixMilli()),
-				windowFrame:          table.String(c.FrameID()),
+				core.AttrGeneration: table.String(self.Generation),
+				windowHash:          table.Bytes(hash[:]),
+				windowEnd:           table.Number(end.UnixMilli()),
+				windowFrame:         table.String(c.FrameID()),
 			},
 			Expires: end,
 		},
@@ -57,7 +59,7 @@ func (d *Dialect) pairingStart(ctx context.Context, c *relay.Conn, p *skaldpb.Pa
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a replaced agent opens a window") {
 		return nil // c was replaced: its frames no longer count
 	}
-	if relay.NoRoom(err) {
+	if limit.IsFull(err) {
 		return d.fail(ctx, c, codeRateLimited, noRoom)
 	}
 	if err != nil {
@@ -69,11 +71,11 @@ func (d *Dialect) pairingStart(ctx context.Context, c *relay.Conn, p *skaldpb.Pa
 // windowOpenedBy reports whether the frame that is being handled has opened the window,
 // and is delivered again. The token may have been consumed since, and must not become
 // valid again.
-func (d *Dialect) windowOpenedBy(ctx context.Context, c *relay.Conn) (bool, error) {
+func (d *Dialect) windowOpenedBy(ctx context.Context, c *core.Conn) (bool, error) {
 	if c.FrameID() == "" {
 		return false, nil
 	}
-	it, ok, err := d.core.Find(ctx, relay.GroupItem(c.Group, windowItem), "a pairing window")
+	it, ok, err := d.core.Find(ctx, core.GroupItem(c.Group, windowItem), "a pairing window")
 	if err != nil || !ok {
 		return false, err
 	}
@@ -92,10 +94,10 @@ func (d *Dialect) pairingTTL(seconds uint32) time.Duration {
 }
 
 // pairingStop closes the window (section 9.2).
-func (d *Dialect) pairingStop(ctx context.Context, c *relay.Conn) error {
-	err := d.core.Table().Transact(ctx, []table.Op{
-		relay.StillCurrent(c),
-		{Action: table.Delete, Key: relay.GroupItem(c.Group, windowItem)},
+func (d *Dialect) pairingStop(ctx context.Context, c *core.Conn) error {
+	err := d.core.Table.Transact(ctx, []table.Op{
+		core.StillCurrent(c),
+		{Action: table.Delete, Key: core.GroupItem(c.Group, windowItem)},
 	})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a replaced agent closes a window") {
 		return nil // c was replaced: its frames no longer count
@@ -109,7 +111,7 @@ func (d *Dialect) pairingStop(ctx context.Context, c *relay.Conn) error {
 }
 
 // authPairing registers a client that has the token of an open window (section 4.2).
-func (d *Dialect) authPairing(ctx context.Context, c *relay.Conn, a *skaldpb.AuthPairing) error {
+func (d *Dialect) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.AuthPairing) error {
 	switch {
 	case len(a.GetNamespaceId()) != keySize:
 		return d.refuse(ctx, c, rolePairing, codeBadRequest, "a namespace id has 32 bytes")
@@ -131,19 +133,19 @@ func (d *Dialect) authPairing(ctx context.Context, c *relay.Conn, a *skaldpb.Aut
 	if key == root.Key {
 		return d.refuse(ctx, c, rolePairing, codeBadRequest, "the agent cannot pair with itself")
 	}
-	release, err := d.core.Hold(ctx, group, key)
+	release, err := d.core.Members.Lock(ctx, group, key)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if !d.core.RoomForNewOn(c) {
+	if !d.core.Storage.AllowNewOn(c) {
 		return d.refuse(ctx, c, rolePairing, codeRateLimited, noRoom)
 	}
 	pairing, err := d.register(ctx, c, root, key, a)
-	if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+	if over, ok := errors.AsType[*quota.Error](err); ok {
 		return d.refuse(ctx, c, rolePairing, codeRateLimited, over.Error())
 	}
-	if relay.NoRoom(err) {
+	if limit.IsFull(err) {
 		return d.refuse(ctx, c, rolePairing, codeRateLimited, noRoom)
 	}
 	if err != nil {
@@ -152,24 +154,24 @@ func (d *Dialect) authPairing(ctx context.Context, c *relay.Conn, a *skaldpb.Aut
 	if pairing == nil {
 		return d.refuse(ctx, c, rolePairing, codePairingClosed, "no pairing window is open for this token")
 	}
-	d.core.Observer().Authenticated(d.Name(), rolePairing, "ok")
+	d.core.Observer.Authenticated(d.Name(), rolePairing, "ok")
 	d.core.LogState(ctx, group, key, "paired")
 	if err := d.paired(ctx, c, group, pairing, authOk(a.GetNamespaceId())); err != nil {
 		return err
 	}
 	if pairing.again && pairing.back {
 		// The earlier run may have said OFFLINE after that, and died before it looked again.
-		if err := d.core.Announce(ctx, group, key); err != nil {
+		if err := d.core.Sessions.Announce(ctx, group, key); err != nil {
 			return err
 		}
 	}
-	if err := d.core.Later(ctx, d, jobLinger, []byte(c.ID), d.core.Now().Add(pairingLinger)); err != nil {
+	if err := d.core.Jobs.Schedule(ctx, d, jobLinger, []byte(c.ID), d.core.Now().Add(pairingLinger)); err != nil {
 		return err
 	}
 	// Last, as in welcome.
 	c.Private, c.Role = nil, rolePairing
 	c.Done()
-	return d.core.SaveConn(ctx, c)
+	return d.core.Conns.Save(ctx, c)
 }
 
 // windowOpen reports whether the time of a pairing window is not over.
@@ -180,7 +182,7 @@ func (d *Dialect) windowOpen(window table.Item) bool {
 
 // paired does what follows when a client is registered: nothing more reaches its earlier
 // incarnation, if there was one, and the agent hears of it. It may be called again.
-func (d *Dialect) paired(ctx context.Context, c *relay.Conn, group string, p *registered, ok *skaldpb.RelayFrame) error {
+func (d *Dialect) paired(ctx context.Context, c *core.Conn, group string, p *registered, ok *skaldpb.RelayFrame) error {
 	// What fails must not keep the others from hearing: not every front comes again.
 	var told error
 	if p.owed != nil {
@@ -189,11 +191,11 @@ func (d *Dialect) paired(ctx context.Context, c *relay.Conn, group string, p *re
 	if !p.again {
 		return errors.Join(told, d.reply(ctx, c, ok))
 	}
-	finished, err := d.core.FinishRemovals(ctx, group)
+	finished, err := d.core.Groups.FinishRemovals(ctx, group)
 	if err == nil {
 		err = d.reply(ctx, c, ok)
 	}
-	return errors.Join(told, err, d.core.AnnounceRemovals(ctx, finished))
+	return errors.Join(told, err, d.core.Groups.AnnounceRemovals(ctx, finished))
 }
 
 // resendPaired sends an agent that has just connected a ClientPaired for every client that
@@ -201,8 +203,8 @@ func (d *Dialect) paired(ctx context.Context, c *relay.Conn, group string, p *re
 // It also leaves out those that were members before and have paired again, because with each
 // ClientPaired the published agent resets its counters, and its list may include them
 // already: they are told until it is confirmed once (see package mailbox, Owe).
-func (d *Dialect) resendPaired(ctx context.Context, c *relay.Conn, agent *relay.Member) error {
-	members, err := d.core.Members(ctx, c.Group, agent.Generation)
+func (d *Dialect) resendPaired(ctx context.Context, c *core.Conn, agent *core.Member) error {
+	members, err := d.core.Members.List(ctx, c.Group, agent.Generation)
 	if err != nil {
 		return err
 	}

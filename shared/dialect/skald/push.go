@@ -4,13 +4,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
-	"blindpost/shared/relay"
 )
 
 // Wake makes the push for a client with a device token (section 6.3). A message that
 // fits travels in the push, encrypted as it is; otherwise the push only wakes the phone.
-func (d *Dialect) Wake(m *relay.Member, f relay.Frame) (push.Notification, bool) {
+func (d *Dialect) Wake(m *core.Member, f core.Frame) (push.Notification, bool) {
 	namespace, err := namespaceOf(m.Group)
 	if err != nil || len(namespace) != keySize || m.Role != roleClient {
 		return push.Notification{}, false
@@ -32,7 +32,7 @@ func (d *Dialect) Wake(m *relay.Member, f relay.Frame) (push.Notification, bool)
 }
 
 // pushMessage returns the message in a stored frame.
-func pushMessage(f relay.Frame) (push.SkaldMessage, bool) {
+func pushMessage(f core.Frame) (push.SkaldMessage, bool) {
 	var frame skaldpb.RelayFrame
 	if len(f.Data) == 0 || proto.Unmarshal(f.Data, &frame) != nil {
 		return push.SkaldMessage{}, false

@@ -3,14 +3,14 @@ package skald
 import (
 	"context"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
 )
 
 // The quotas on members and connections. The mailbox keeps those on messages.
 
-// Use implements relay.Operated.
-func (d *Dialect) Use(ctx context.Context, group string) (limit, used relay.Quota, _ error) {
+// Use implements core.Operated.
+func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota, _ error) {
 	peers, err := d.Peers(ctx, group)
 	if err != nil {
 		return limit, used, err
@@ -24,51 +24,51 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used relay.Quot
 	if used.Connections, err = d.connections(ctx, group); err != nil {
 		return limit, used, err
 	}
-	limit, err = d.core.QuotaOf(ctx, group, "")
+	limit, err = d.core.Quotas.Of(ctx, group, "")
 	return limit, used, err
 }
 
-// roomForClient returns a *relay.QuotaError if a namespace may have no further client. Each pairing
+// roomForClient returns a *quota.Error if a namespace may have no further client. Each pairing
 // writes the agent's item on condition that no other has, so the count is exact.
-func (d *Dialect) roomForClient(ctx context.Context, agent *relay.Member) error {
-	q, err := d.core.QuotaOf(ctx, agent.Group, "")
+func (d *Dialect) roomForClient(ctx context.Context, agent *core.Member) error {
+	q, err := d.core.Quotas.Of(ctx, agent.Group, "")
 	if err != nil || q.Members == 0 {
 		return err
 	}
-	members, err := d.core.Members(ctx, agent.Group, agent.Generation)
+	members, err := d.core.Members.List(ctx, agent.Group, agent.Generation)
 	if err == nil && int64(len(members)-1) >= q.Members {
-		return d.core.OverQuota(agent.Group, settings.QuotaMembers)
+		return d.core.Quotas.Exceeded(agent.Group, settings.QuotaMembers)
 	}
 	return err
 }
 
 // joinClient is Join within the quota on connections. A client may always replace its own.
-func (d *Dialect) joinClient(ctx context.Context, c *relay.Conn, j relay.Joining) (joined relay.Joined, err error) {
-	err = d.withinConnections(ctx, j.Member.Group, func() (bool, error) { return !d.core.Online(j.Member), nil }, func() error {
-		joined, err = d.core.Join(ctx, c, j)
+func (d *Dialect) joinClient(ctx context.Context, c *core.Conn, j core.Joining) (joined core.Joined, err error) {
+	err = d.withinConnections(ctx, j.Member.Group, func() (bool, error) { return !d.core.Members.Online(j.Member), nil }, func() error {
+		joined, err = d.core.Sessions.Join(ctx, c, j)
 		return err
 	})
 	return joined, err
 }
 
-// AddPipe calls add within the quota on connections, or returns a *relay.QuotaError. A client's
+// AddPipe calls add within the quota on connections, or returns a *quota.Error. A client's
 // side of a pipe is a connection.
 func (d *Dialect) AddPipe(ctx context.Context, group, key string, add func() error) error {
 	return d.withinConnections(ctx, group, func() (bool, error) {
-		m, err := d.core.GetMember(ctx, group, key)
+		m, err := d.core.Members.Get(ctx, group, key)
 		return m != nil && m.Role == roleClient, err
 	}, add)
 }
 
 func (d *Dialect) withinConnections(ctx context.Context, group string, counts func() (bool, error), add func() error) error {
-	q, err := d.core.QuotaOf(ctx, group, "")
+	q, err := d.core.Quotas.Of(ctx, group, "")
 	if err != nil {
 		return err
 	}
 	if q.Connections == 0 {
 		return add()
 	}
-	release, err := d.core.HoldConnections(ctx, q)
+	release, err := d.core.Quotas.LockConnections(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (d *Dialect) withinConnections(ctx context.Context, group string, counts fu
 		case err != nil:
 			return err
 		case one:
-			return d.core.OverQuota(group, settings.QuotaConnections)
+			return d.core.Quotas.Exceeded(group, settings.QuotaConnections)
 		}
 	}
 	return add()
@@ -90,7 +90,7 @@ func (d *Dialect) withinConnections(ctx context.Context, group string, counts fu
 
 // connections counts those of the clients of a namespace.
 func (d *Dialect) connections(ctx context.Context, group string) (n int64, _ error) {
-	members, err := d.core.AllMembers(ctx, group)
+	members, err := d.core.Members.ListAll(ctx, group)
 	if err != nil {
 		return 0, err
 	}
@@ -98,7 +98,7 @@ func (d *Dialect) connections(ctx context.Context, group string) (n int64, _ err
 		if m.Role != roleClient {
 			continue
 		}
-		if d.core.Online(m) {
+		if d.core.Members.Online(m) {
 			n++
 		}
 		if d.pipes != nil {

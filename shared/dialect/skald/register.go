@@ -11,7 +11,7 @@ import (
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
@@ -32,7 +32,7 @@ type registered struct {
 //
 // A client that was a member starts over, also if it was authorised: its connection ends, and
 // what waits for it is dropped. That was sealed with counters which both ends forget now.
-func (d *Dialect) register(ctx context.Context, c *relay.Conn, agent *relay.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
+func (d *Dialect) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
 	for range maxTries {
 		p, err := d.tryRegister(ctx, c, agent, key, a)
 		switch {
@@ -51,13 +51,13 @@ func (d *Dialect) register(ctx context.Context, c *relay.Conn, agent *relay.Memb
 }
 
 // pairedAgain reports whether m is a client that has paired again, and is not authorised yet.
-func pairedAgain(m *relay.Member) bool {
+func pairedAgain(m *core.Member) bool {
 	return m.State == statePending && m.Attr(attrAgain).Num() == 1
 }
 
 var errUnfinished = errors.New("a list is being applied")
 
-func (d *Dialect) tryRegister(ctx context.Context, c *relay.Conn, agent *relay.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
+func (d *Dialect) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
 	// The lock only keeps handlers of this process from failing each other's conditions.
 	unlock, err := d.LockLane(ctx, agent.Group, agent.Key)
 	if err != nil {
@@ -71,18 +71,18 @@ func (d *Dialect) tryRegister(ctx context.Context, c *relay.Conn, agent *relay.M
 	if unfinished(root) {
 		return nil, errUnfinished
 	}
-	window, hash := relay.GroupItem(root.Group, windowItem), sha256.Sum256(a.GetPairingToken())
+	window, hash := core.GroupItem(root.Group, windowItem), sha256.Sum256(a.GetPairingToken())
 	it, ok, err := d.core.Find(ctx, window, "a pairing window")
 	if err != nil {
 		return nil, err
 	}
 	used := it.Attrs[windowUsed].Str()
-	open := ok && it.Attrs[relay.AttrGeneration].Str() == root.Generation && d.windowOpen(it)
+	open := ok && it.Attrs[core.AttrGeneration].Str() == root.Generation && d.windowOpen(it)
 	if !open || (used != "" && used != string(c.ID)) ||
 		subtle.ConstantTimeCompare(it.Attrs[windowHash].Raw(), hash[:]) != 1 {
 		return d.registeredByFrame(ctx, c, root, key)
 	}
-	m, err := d.core.GetMember(ctx, root.Group, key)
+	m, err := d.core.Members.Get(ctx, root.Group, key)
 	if err != nil {
 		return nil, err
 	}
@@ -99,9 +99,9 @@ func (d *Dialect) tryRegister(ctx context.Context, c *relay.Conn, agent *relay.M
 		}
 	}
 	if p.again && a.GetDeviceToken() != "" && a.GetDeviceToken() != m.Token {
-		d.core.ForgetTokens(ctx, m)
+		d.core.Runtime.ForgetTokens(ctx, m)
 	}
-	return p, d.core.Table().Transact(ctx, append(ops, table.Op{
+	return p, d.core.Table.Transact(ctx, append(ops, table.Op{
 		Action: table.Update,
 		Key:    window,
 		Conds: []table.Cond{
@@ -114,11 +114,11 @@ func (d *Dialect) tryRegister(ctx context.Context, c *relay.Conn, agent *relay.M
 
 // registeredByFrame is for a frame that finds no window. An earlier run of it may have registered
 // the client before the window ended; nil if none has.
-func (d *Dialect) registeredByFrame(ctx context.Context, c *relay.Conn, agent *relay.Member, key string) (*registered, error) {
+func (d *Dialect) registeredByFrame(ctx context.Context, c *core.Conn, agent *core.Member, key string) (*registered, error) {
 	if c.FrameID() == "" {
 		return nil, nil
 	}
-	m, err := d.core.GetMember(ctx, agent.Group, key)
+	m, err := d.core.Members.Get(ctx, agent.Group, key)
 	if err != nil || m == nil || m.Generation != agent.Generation ||
 		!sometimes.True(m.Attr(attrBy).Str() == c.FrameID(), "skald: a pairing comes again after its window") {
 		return nil, err
@@ -128,7 +128,7 @@ func (d *Dialect) registeredByFrame(ctx context.Context, c *relay.Conn, agent *r
 
 // registeredBefore is what register has done when the same frame was handled before; m is the
 // client, which may have paired once more since.
-func (d *Dialect) registeredBefore(ctx context.Context, agent, m *relay.Member) (*registered, error) {
+func (d *Dialect) registeredBefore(ctx context.Context, agent, m *core.Member) (*registered, error) {
 	if m == nil {
 		return &registered{}, nil
 	}
@@ -138,17 +138,17 @@ func (d *Dialect) registeredBefore(ctx context.Context, agent, m *relay.Member) 
 
 // registerOps makes the operations that record the client, in the place of m if it was a
 // member.
-func (d *Dialect) registerOps(root, m *relay.Member, key, frame string, a *skaldpb.AuthPairing) (*registered, []table.Op, error) {
+func (d *Dialect) registerOps(root, m *core.Member, key, frame string, a *skaldpb.AuthPairing) (*registered, []table.Op, error) {
 	f, err := encode(clientPaired(a.GetClientEd25519Pub(), a.GetClientX25519Pub(), a.GetPlatform()))
 	if err != nil {
 		return nil, nil, err
 	}
 	owed, ops := d.Owe(root, f)
-	ops[0].Conds = append(ops[0].Conds, relay.IfNoAttr(attrListID))
-	last := relay.MemberChange{Attrs: map[string]table.Value{attrPaired: table.Number(owed.Seq())}}
-	maps.Copy(ops[0].Set, relay.UpdateOp(root.Group, root.Key, last).Set) // see listGuard
+	ops[0].Conds = append(ops[0].Conds, core.IfNoAttr(attrListID))
+	last := core.MemberChange{Attrs: map[string]table.Value{attrPaired: table.Number(owed.Seq())}}
+	maps.Copy(ops[0].Set, core.UpdateOp(root.Group, root.Key, last).Set) // see listGuard
 	p := &registered{owed: owed}
-	client := relay.NewMember{
+	client := core.NewMember{
 		Generation: root.Generation,
 		Role:       roleClient,
 		State:      statePending,
@@ -165,9 +165,9 @@ func (d *Dialect) registerOps(root, m *relay.Member, key, frame string, a *skald
 	}
 	conds := []table.Cond{table.IfAbsent()}
 	if m != nil {
-		conds = append(m.IfUnchanged(), m.IfConn(), relay.IfState(m.State))
+		conds = append(m.IfUnchanged(), m.IfConn(), core.IfState(m.State))
 	}
-	var earlier *relay.Member
+	var earlier *core.Member
 	if p.again = m != nil && m.Generation == root.Generation; p.again { // else it is left from a namespace that was deleted
 		earlier, client.Attrs[attrAgain] = m, table.Number(1)
 		if client.Token == "" { // see endpoint
@@ -175,8 +175,8 @@ func (d *Dialect) registerOps(root, m *relay.Member, key, frame string, a *skald
 		}
 		if m.State == stateAuthorised {
 			ops[0] = mailbox.CloseFences(ops[0], m)
-			ops = append(ops, relay.RemovalOp(m, relay.Removal{Code: gateway.ClosePolicy, Reason: "paired again", Rule: relay.PurgeRepaired}))
+			ops = append(ops, core.RemovalOp(m, core.Removal{Code: gateway.ClosePolicy, Reason: "paired again", Rule: core.PurgeRepaired}))
 		}
 	}
-	return p, append(ops, mailbox.FirstFences(d.core.CreateOp(root.Group, key, client, conds...), root, earlier)), nil
+	return p, append(ops, mailbox.FirstFences(d.core.Members.CreateOp(root.Group, key, client, conds...), root, earlier)), nil
 }

@@ -19,6 +19,7 @@ import (
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
@@ -78,7 +79,7 @@ type Options struct {
 type Dialect struct {
 	*mailbox.Mailbox // what waits for clients and agents
 
-	core   *relay.Relay
+	core   deps
 	limits atomic.Pointer[Limits]
 	text   push.Text
 	step   int
@@ -88,24 +89,24 @@ type Dialect struct {
 
 var (
 	_ mailbox.Dialect = (*Dialect)(nil)
-	_ relay.Keeper    = (*Dialect)(nil)
-	_ relay.Confirmer = (*Dialect)(nil)
-	_ relay.Finder    = (*Dialect)(nil)
-	_ relay.Announcer = (*Dialect)(nil)
-	_ relay.Addresser = (*Dialect)(nil)
-	_ relay.Forgetter = (*Dialect)(nil)
-	_ relay.Lifetimer = (*Dialect)(nil)
-	_ relay.Resumer   = (*Dialect)(nil)
+	_ core.Keeper     = (*Dialect)(nil)
+	_ core.Confirmer  = (*Dialect)(nil)
+	_ core.Finder     = (*Dialect)(nil)
+	_ core.Announcer  = (*Dialect)(nil)
+	_ core.Addresser  = (*Dialect)(nil)
+	_ core.Forgetter  = (*Dialect)(nil)
+	_ core.Lifetimer  = (*Dialect)(nil)
+	_ core.Resumer    = (*Dialect)(nil)
 )
 
-// New makes the dialect on a core. The caller adds it with core.Use.
-func New(core *relay.Relay, o Options) *Dialect {
-	d := &Dialect{core: core, text: o.PushText, step: cmp.Or(o.Step, table.MaxTransaction)}
+// New makes the dialect on a relay. The caller adds it with r.Use.
+func New(r *relay.Relay, o Options) *Dialect {
+	d := &Dialect{core: depsOf(r), text: o.PushText, step: cmp.Or(o.Step, table.MaxTransaction)}
 	if d.verify = o.Verify; d.verify == nil {
 		d.verify = Verify
 	}
 	d.limits.Store(&o.Limits)
-	d.Mailbox = mailbox.New(core, d)
+	d.Mailbox = mailbox.New(r, d)
 	return d
 }
 
@@ -122,15 +123,15 @@ func (d *Dialect) Serves(path string) bool { return path == Path }
 
 // SweepGroup deletes a namespace at the end of its life without connections (section 11).
 func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, error) {
-	return d.core.SweepMembers(ctx, group, d.lim().NamespaceTTL)
+	return d.core.Groups.SweepMembers(ctx, group, d.lim().NamespaceTTL)
 }
 
 // specNamespaceTTL is what section 11 says.
 const specNamespaceTTL = 7 * 24 * time.Hour
 
-// Lifetime implements relay.Lifetimer. Our agents connect only while they have something to ask, so
+// Lifetime implements core.Lifetimer. Our agents connect only while they have something to ask, so
 // a pairing has to outlast months without a connection.
-func (d *Dialect) Lifetime(agent *relay.Member, usual time.Duration) time.Duration {
+func (d *Dialect) Lifetime(agent *core.Member, usual time.Duration) time.Duration {
 	if long := d.lim().PairedNamespaceTTL; long != 0 && usual == specNamespaceTTL && agent.LastAcknowledged() && agent.Attr(attrPaired).Num() != 0 {
 		return long
 	}
@@ -142,7 +143,7 @@ func groupOf(namespace []byte) string { return "skald/" + hex.EncodeToString(nam
 func namespaceOf(group string) ([]byte, error) {
 	const prefix = len("skald/")
 	if len(group) < prefix {
-		return nil, fmt.Errorf("group %q is no namespace", relay.ShortGroup(group))
+		return nil, fmt.Errorf("group %q is no namespace", core.ShortGroup(group))
 	}
 	return hex.DecodeString(group[prefix:])
 }
@@ -160,7 +161,7 @@ const pairingLinger = 30 * time.Second
 
 // Connect sends the challenge: the relay speaks first (section 4). A Connect that comes
 // again sends the same challenge, because the client may have signed it already.
-func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
+func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	if !sometimes.True(c.Again(), "skald: a Connect comes again") {
 		c.Private = make([]byte, nonceSize)
 		if err := d.core.Random(c.Private); err != nil {
@@ -176,7 +177,7 @@ func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, _ gateway.ConnectE
 		return gateway.ConnectResult{}, err
 	}
 	at := c.At.Add(d.lim().ChallengeTimeout)
-	if err := d.core.Later(ctx, d, jobTimeout, []byte(c.ID), at); err != nil {
+	if err := d.core.Jobs.Schedule(ctx, d, jobTimeout, []byte(c.ID), at); err != nil {
 		return gateway.ConnectResult{}, err
 	}
 	c.OpenBy(at)
@@ -195,12 +196,12 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	case d.Name() + "." + mailbox.JobAckTimeout:
 		return d.AckTimeout(ctx, j)
 	}
-	c, err := d.core.LoadConn(ctx, gateway.Conn(j.Body))
+	c, err := d.core.Conns.Load(ctx, gateway.Conn(j.Body))
 	switch {
 	case err != nil:
 		return err
 	case c == nil:
-		return d.core.CloseUnknown(ctx, gateway.Conn(j.Body))
+		return d.core.Conns.CloseUnknown(ctx, gateway.Conn(j.Body))
 	}
 	switch j.Kind {
 	case d.Name() + "." + jobTimeout:
@@ -210,7 +211,7 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		// The limit may have been raised since the job was sent.
 		now, limit := d.core.Now(), d.lim().ChallengeTimeout
 		if at := clock.Bounded(c.At.Add(limit), now, limit); now.Before(at) {
-			return d.core.Later(ctx, d, jobTimeout, j.Body, at)
+			return d.core.Jobs.Schedule(ctx, d, jobTimeout, j.Body, at)
 		}
 		return d.refuse(ctx, c, "", codeChallengeTimeout, "no Auth within the time allowed")
 	case d.Name() + "." + jobLinger:
@@ -221,10 +222,10 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 }
 
 // Presence makes a PresenceEvent (section 7).
-func (d *Dialect) Presence(member string, online bool) (relay.Frame, bool) {
+func (d *Dialect) Presence(member string, online bool) (core.Frame, bool) {
 	pub, err := hex.DecodeString(member)
 	if err != nil {
-		return relay.Frame{}, false
+		return core.Frame{}, false
 	}
 	status := skaldpb.Status_STATUS_OFFLINE
 	if online {
@@ -237,10 +238,10 @@ func (d *Dialect) Presence(member string, online bool) (relay.Frame, bool) {
 }
 
 // Undelivered makes the PeerOffline for a live message (section 6.4).
-func (d *Dialect) Undelivered(member string) (relay.Frame, bool) {
+func (d *Dialect) Undelivered(member string) (core.Frame, bool) {
 	pub, err := hex.DecodeString(member)
 	if err != nil {
-		return relay.Frame{}, false
+		return core.Frame{}, false
 	}
 	f, err := encode(peerOffline(pub))
 	return f, err == nil

@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
 	"blindpost/shared/push"
-	"blindpost/shared/relay"
 )
 
 // What a browser needs for Web Push; docs/protocols.md specifies it.
@@ -24,7 +25,7 @@ var errWebPushOff = errors.New("this relay sends no Web Push")
 
 // checkToken says why a device token is not stored; nil if it is.
 func (d *Dialect) checkToken(token string) error {
-	switch web := d.core.WebPush(); {
+	switch web := d.core.Waker.WebPush(); {
 	case !push.IsSubscription(token):
 		return nil
 	case web == nil:
@@ -50,15 +51,15 @@ func (d *Dialect) answerWebPush(ctx context.Context, a *skaldpb.Auth, ok *skaldp
 	if unusable := d.checkToken(a.GetClient().GetDeviceToken()); unusable != nil {
 		ok.WebPushError = unusable.Error()
 	}
-	if web := d.core.WebPush(); web != nil {
+	if web := d.core.Waker.WebPush(); web != nil {
 		ok.WebPushKey, err = web.PublicKey(ctx)
 	}
 	return err
 }
 
 // pushTest pushes to the caller's own subscription, and answers what the push service has said.
-func (d *Dialect) pushTest(ctx context.Context, c *relay.Conn) error {
-	self, err := d.core.Self(ctx, c)
+func (d *Dialect) pushTest(ctx context.Context, c *core.Conn) error {
+	self, err := d.core.Members.Self(ctx, c)
 	switch {
 	case err != nil:
 		return err
@@ -67,7 +68,7 @@ func (d *Dialect) pushTest(ctx context.Context, c *relay.Conn) error {
 	case !push.IsSubscription(self.Token):
 		return d.fail(ctx, c, codePushFailed, "the relay has no subscription of this client")
 	}
-	within, err := d.core.CountAt(ctx, relay.KnownCounter(d.Name(), "test/"+c.Lane()), testsPerMinute)
+	within, err := d.core.Counters.Take(ctx, limit.KnownCounter(d.Name(), "test/"+c.Lane()), testsPerMinute)
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func (d *Dialect) pushTest(ctx context.Context, c *relay.Conn) error {
 	if n.Payload, err = push.WebTest([keySize]byte(namespace), d.text); err != nil {
 		return err
 	}
-	if err := d.core.PushNow(ctx, self, n, testTimeout); err != nil {
+	if err := d.core.Waker.PushNow(ctx, self, n, testTimeout); err != nil {
 		return d.fail(ctx, c, codePushFailed, err.Error())
 	}
 	return d.reply(ctx, c, &skaldpb.RelayFrame{PushTest: &skaldpb.PushTest{}})

@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	mutated = []string{"./shared/relay/...", "./shared/dialect/...", "./shared/table/..."}
+	mutated = []string{"./shared/internal/...", "./shared/relay/...", "./shared/dialect/...", "./shared/table/..."}
 	// The tests of these packages judge, beside those of the mutated ones.
 	judges = []string{"proof/skald/stories", "proof/agentknock/stories", "proof/aelos/stories"}
 	// Each simulation judges with so many tests of five schedules, always the same ones.

@@ -93,7 +93,7 @@ func (y tally) save(dir string) error {
 }
 
 // writer finds the package and the declared function in a function's name as the runtime gives it.
-var writer = regexp.MustCompile(`/shared/((?:relay|dialect)[\w/]*)\.(?:.*?\.)??(\w+)(?:\.func\d+|\.\d+|-range\d+)*$`)
+var writer = regexp.MustCompile(`/shared/((?:internal|relay|dialect)[\w/]*)\.(?:.*?\.)??(\w+)(?:\.func\d+|\.\d+|-range\d+)*$`)
 
 // LostAnswer is for a table that has done a write and will report a failure. It counts that for the
 // function of the core or of a dialect that has called the table.

@@ -27,7 +27,7 @@ var signs = []string{"ErrCondition", "ConditionError", "ErrReplaced", "Again", "
 
 func readSource(t *testing.T) (s source) {
 	s.tests = map[string]string{}
-	for _, dir := range []string{"../../relay", "../../dialect"} {
+	for _, dir := range []string{"../../internal", "../../relay", "../../dialect"} {
 		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".go") {
 				s.read(t, path, nil)
@@ -59,7 +59,7 @@ func (s *source) read(t *testing.T, path string, text any) {
 	}
 	for _, d := range f.Decls {
 		fn, ok := d.(*ast.FuncDecl)
-		if !ok || fn.Body == nil || f.Name.Name == "relay" && fn.Name.Name == "Done" { // it asks only to keep a set
+		if !ok || fn.Body == nil || f.Name.Name == "core" && fn.Name.Name == "Done" { // it asks only to keep a set
 			continue
 		}
 		if strings.HasSuffix(path, "_test.go") {

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// A close that bypasses relay.closeConn is not recorded, and on API Gateway its report then
+// A close that bypasses Conns.closeConn is not recorded, and on API Gateway its report then
 // confirms messages that the peer never had.
 func TestOneFunctionClosesConnections(t *testing.T) {
-	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax, Dir: root}, "./shared/relay/...", "./shared/dialect/...")
+	loaded, err := packages.Load(&packages.Config{Mode: packages.LoadSyntax, Dir: root}, "./shared/internal/...", "./shared/relay/...", "./shared/dialect/...")
 	if err != nil || packages.PrintErrors(loaded) > 0 {
 		t.Fatal("failed to load the packages:", err)
 	}
@@ -34,14 +34,14 @@ func TestOneFunctionClosesConnections(t *testing.T) {
 			}
 		}
 	}
-	if !slices.Equal(callers, []string{"relay.closeConn"}) {
-		t.Errorf("the front's Close is used in %v; call Relay.Close or Relay.ForceClose instead", callers)
+	if !slices.Equal(callers, []string{"core.closeConn"}) {
+		t.Errorf("the front's Close is used in %v; call Conns.Close or Conns.ForceClose instead", callers)
 	}
 }
 
-// isFrontClose reports whether o is a method Close with a close code, of any type but the relay.
+// isFrontClose reports whether o is a method Close with a close code, of any type but Conns.
 func isFrontClose(o types.Object) bool {
 	fn, ok := o.(*types.Func)
 	return ok && fn.Name() == "Close" && strings.Contains(fn.Signature().Params().String(), "gateway.CloseCode") &&
-		!strings.HasSuffix(fn.FullName(), "relay.Relay).Close")
+		!strings.HasSuffix(fn.FullName(), "core.Conns).Close")
 }

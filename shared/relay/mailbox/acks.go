@@ -10,8 +10,9 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/queue"
-	"blindpost/shared/relay"
 	"blindpost/shared/table"
 )
 
@@ -23,7 +24,7 @@ import (
 type Numberer interface {
 	// Numbered returns f with its number, 0 if it is not acknowledged, and the number of the frame
 	// that the peer has to handle first. f may be empty.
-	Numbered(f relay.Frame, number, after int64) relay.Frame
+	Numbered(f core.Frame, number, after int64) core.Frame
 }
 
 // JobAckTimeout is the kind of job that the dialect passes to [Mailbox.AckTimeout].
@@ -39,7 +40,7 @@ const (
 	firstPage = 8
 )
 
-var _ relay.AckKeeper = (*Mailbox)(nil)
+var _ core.AckKeeper = (*Mailbox)(nil)
 
 // lastUnacked is the number that the next frame for an open member comes after, 0 if the peer has
 // acknowledged everything.
@@ -51,7 +52,7 @@ func (m box) lastUnacked() int64 {
 }
 
 // behindLane keeps a frame that bypasses the lane from overtaking what was posted from there.
-func (b *Mailbox) behindLane(m box, f relay.Frame) gateway.Message {
+func (b *Mailbox) behindLane(m box, f core.Frame) gateway.Message {
 	if after := m.lastUnacked(); after != 0 && m.Acknowledges() {
 		f = b.numberer.Numbered(f, 0, after)
 	}
@@ -61,9 +62,9 @@ func (b *Mailbox) behindLane(m box, f relay.Frame) gateway.Message {
 func (b *Mailbox) postNumbered(ctx context.Context, m box, e *entry, after int64) (err error) {
 	msg := b.numberer.Numbered(e.frame, e.seq, after).Message(0)
 	if e.stored() {
-		_, err = b.core.PostTraced(ctx, m.Conn, msg, m.trace(e, relay.TrailPosted))
+		_, err = b.core.Trail.Post(ctx, m.Conn, msg, m.trace(e, trail.Posted))
 	} else {
-		_, err = b.core.Front().Post(ctx, m.Conn, msg)
+		_, err = b.core.Front.Post(ctx, m.Conn, msg)
 	}
 	return err
 }
@@ -92,7 +93,7 @@ func (b *Mailbox) watchAck(ctx context.Context, m box, w ackWatch) error {
 	if err != nil {
 		return fmt.Errorf("failed to encode a job: %w", err)
 	}
-	return b.core.Later(ctx, b.dialect, JobAckTimeout, body, b.core.Now().Add(cmp.Or(w.Waited, b.core.Limits().Silence, firstProbe)))
+	return b.core.Jobs.Schedule(ctx, b.dialect, JobAckTimeout, body, b.core.Now().Add(cmp.Or(w.Waited, b.core.Limits().Silence, firstProbe)))
 }
 
 // postAndWatch posts the entry that was just appended for an open member.
@@ -118,14 +119,14 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 		return err
 	case m.Conn != w.Conn && w.Stored != 0 && m.AckOverdue() == w.Stored:
 		// An earlier run noted the push, which MemberLeft has relied on, and may have died before it.
-		return b.core.Wake(ctx, m.Group, m.Key, w.Stored)
+		return b.core.Waker.Push(ctx, m.Group, m.Key, w.Stored)
 	case m.Conn != w.Conn || m.Open() && m.lastUnacked() == 0:
 		return nil
 	}
 	if w.Stored != 0 {
 		held, err := b.Holds(ctx, m.Member, w.Stored)
 		if err == nil && held {
-			err = b.core.PushForUnacked(ctx, m.Member, w.Stored)
+			err = b.core.Waker.PushForUnacked(ctx, m.Member, w.Stored)
 		}
 		if err != nil {
 			return err
@@ -134,9 +135,9 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 	if last, err := b.isLastUnacked(ctx, m, w.Last); err != nil || !last {
 		return err // the job of a later entry probes
 	}
-	_, err = b.core.Front().Post(ctx, m.Conn, b.numberer.Numbered(relay.Frame{}, 0, w.Last).Message(0))
+	_, err = b.core.Front.Post(ctx, m.Conn, b.numberer.Numbered(core.Frame{}, 0, w.Last).Message(0))
 	if errors.Is(err, gateway.ErrGone) {
-		b.core.ReportLost(ctx, m.Member)
+		b.core.Sessions.ReportLost(ctx, m.Member)
 		return nil
 	}
 	// After any other error the next probe is the retry.
@@ -146,7 +147,7 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 // isLastUnacked reports whether an entry is the last one posted, and is not acknowledged.
 func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, error) {
 	if !m.Open() {
-		c, err := b.core.LoadConn(ctx, m.Conn)
+		c, err := b.core.Conns.Load(ctx, m.Conn)
 		if err != nil || c == nil || c.Drain.Posted > seq {
 			return false, err
 		}
@@ -160,15 +161,15 @@ func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, er
 	return len(entries) == 1 && entries[0].seq == seq, err
 }
 
-// Holds implements [relay.AckKeeper].
-func (b *Mailbox) Holds(ctx context.Context, m *relay.Member, seq int64) (bool, error) {
+// Holds implements [core.AckKeeper].
+func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, error) {
 	_, found, err := b.core.Find(ctx, laneKey(m.Lane, seq), "a frame that was posted")
 	return found, err
 }
 
 // Acknowledge deletes the entries up to a number from the lane of a connection, and resumes a drain
 // that waits for them. The caller holds the member.
-func (b *Mailbox) Acknowledge(ctx context.Context, c *relay.Conn, through int64) error {
+func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) error {
 	var marks []uint64
 	for after, limit := int64(0), firstPage; after < through; limit = min(4*limit, paceFrames) {
 		entries, err := b.readLane(ctx, c.Lane(), after, limit)
@@ -189,7 +190,7 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *relay.Conn, through int64)
 	}
 	resumes := c.Drain.Paused != 0 && through >= c.Drain.Paused
 	// An earlier run may have ended the pause and then failed. Drain does nothing for an open member.
-	again := b.core.Distributed() && c.Drain.Paused == 0 && through == c.Drain.Posted
+	again := b.core.Distributed && c.Drain.Paused == 0 && through == c.Drain.Posted
 	if !resumes && !again {
 		return nil
 	}
@@ -197,7 +198,7 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *relay.Conn, through int64)
 }
 
 // postForAcks is postEntries for a member that acknowledges.
-func (b *Mailbox) postForAcks(ctx context.Context, c *relay.Conn, m box, entries []*entry, pace *pacer) (gone bool, failed error) {
+func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m box, entries []*entry, pace *pacer) (gone bool, failed error) {
 	var w ackWatch
 	for _, e := range entries {
 		if gone = e.epoch > c.Epoch; gone || !pace.fits(len(e.frame.Data)) {
@@ -215,7 +216,7 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *relay.Conn, m box, entries
 			continue
 		}
 		if gone = errors.Is(err, gateway.ErrGone); gone {
-			b.core.ReportLost(ctx, m.Member)
+			b.core.Sessions.ReportLost(ctx, m.Member)
 			break
 		}
 		if err != nil {
@@ -243,7 +244,7 @@ func (b *Mailbox) discard(ctx context.Context, m box, e *entry) error {
 		}
 		return b.confirm(ctx, m.Group, m.Key, m.Lane, []uint64{e.mark()})
 	}
-	err := b.core.Table().Transact(ctx, m.dropOps(e.mark()))
+	err := b.core.Table.Transact(ctx, m.dropOps(e.mark()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a frame that is too large went before it was dropped") {
 		return nil
 	}
@@ -256,13 +257,13 @@ func (b *Mailbox) discard(ctx context.Context, m box, e *entry) error {
 
 // skipToTail ends a drain whose last entries are gone. Senders name the tail as the predecessor of
 // their frames, so the peer has to be told that it will not come. gone says that the connection is.
-func (b *Mailbox) skipToTail(ctx context.Context, c *relay.Conn, m box) (gone bool, _ error) {
+func (b *Mailbox) skipToTail(ctx context.Context, c *core.Conn, m box) (gone bool, _ error) {
 	if !m.Acknowledges() || m.lastUnacked() <= c.Drain.Posted {
 		return false, nil
 	}
-	_, err := b.core.Front().Post(ctx, m.Conn, b.numberer.Numbered(relay.Frame{}, m.tail(), c.Drain.Posted).Message(0))
+	_, err := b.core.Front.Post(ctx, m.Conn, b.numberer.Numbered(core.Frame{}, m.tail(), c.Drain.Posted).Message(0))
 	if errors.Is(err, gateway.ErrGone) {
-		b.core.ReportLost(ctx, m.Member)
+		b.core.Sessions.ReportLost(ctx, m.Member)
 		return true, nil
 	}
 	if err != nil {

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
-// Check is relay.Check, and looks whether the mailboxes agree with their members.
+// Check is core.Check, and looks whether the mailboxes agree with their members.
 type Check struct {
-	*relay.Check
+	*core.Check
 	lanes map[string][]*entry
 }
 
 // NewCheck begins a check.
-func NewCheck() *Check { return &Check{relay.NewCheck(), map[string][]*entry{}} }
+func NewCheck() *Check { return &Check{core.NewCheck(), map[string][]*entry{}} }
 
 // Visit takes an item.
 func (c *Check) Visit(it table.Item) {
@@ -31,12 +31,12 @@ func (c *Check) Visit(it table.Item) {
 		return
 	}
 	e.first = it.Attrs[entFirst].Num() == 1
-	e.frame = relay.Frame{} // its content does not matter, and there may be much of it
+	e.frame = core.Frame{} // its content does not matter, and there may be much of it
 	c.lanes[lane] = append(c.lanes[lane], e)
 }
 
 // Faults finishes the check. exact says that nothing has expired that counters include; records is
-// as for relay.Check.
+// as for core.Check.
 func (c *Check) Faults(exact, records bool) []string {
 	for _, m := range c.Members() {
 		c.lane(box{m}, exact)
@@ -46,7 +46,7 @@ func (c *Check) Faults(exact, records bool) []string {
 			c.Failf("lane %s with %d entries belongs to no member", lane, len(c.lanes[lane]))
 		}
 	}
-	c.Conns(func(x *relay.Conn, m *relay.Member) {
+	c.Conns(func(x *core.Conn, m *core.Member) {
 		switch d := x.Drain; {
 		case d.Paused > d.Posted:
 			c.Failf("connection %s waits for number %d and has posted up to %d", x.ID, d.Paused, d.Posted)

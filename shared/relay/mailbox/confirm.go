@@ -7,19 +7,20 @@ import (
 	"slices"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/table"
 )
 
 // confirm deletes confirmed entries from a lane. A second confirmation is harmless.
 func (b *Mailbox) confirm(ctx context.Context, group, key, lane string, marks []uint64) error {
-	_, err := b.takeOut(ctx, relay.Trace{Group: group, To: key, What: relay.TrailConfirmed}, lane, marks)
+	_, err := b.takeOut(ctx, trail.Entry{Group: group, To: key, What: trail.Confirmed}, lane, marks)
 	return err
 }
 
 // takeOut deletes entries from a lane. t names the member, and says to the trail why they go.
 // It returns the marks of those that were gone already.
-func (b *Mailbox) takeOut(ctx context.Context, t relay.Trace, lane string, marks []uint64) (missing []uint64, err error) {
+func (b *Mailbox) takeOut(ctx context.Context, t trail.Entry, lane string, marks []uint64) (missing []uint64, err error) {
 	const chunk = (table.MaxTransaction - 1) / 2 // an entry may be two items
 	for part := range slices.Chunk(marks, chunk) {
 		if missing, err = b.confirmPart(ctx, t, lane, part, missing); err != nil {
@@ -32,7 +33,7 @@ func (b *Mailbox) takeOut(ctx context.Context, t relay.Trace, lane string, marks
 // sent is for stored frames that were posted by a front that confirms nothing. Where handlers
 // run in many processes, a sign of life confirms them; first says that none is looked for yet.
 func (b *Mailbox) sent(ctx context.Context, m box, first bool, marks ...uint64) error {
-	if b.core.Distributed() {
+	if b.core.Distributed {
 		return b.noteMarks(ctx, m, first, marks)
 	}
 	return b.confirm(ctx, m.Group, m.Key, m.Lane, marks)
@@ -42,10 +43,10 @@ func (b *Mailbox) sent(ctx context.Context, m box, first bool, marks ...uint64) 
 // to its connection and wait for a sign of life, the oldest counts as delivered. It reports
 // whether to read the member again. A notice takes no room, and waits on.
 func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
-	if !b.core.Distributed() || m.Conn == "" || m.Acknowledges() {
+	if !b.core.Distributed || m.Conn == "" || m.Acknowledges() {
 		return false, nil
 	}
-	c, err := b.core.LoadConn(ctx, m.Conn)
+	c, err := b.core.Conns.Load(ctx, m.Conn)
 	if err != nil || c == nil {
 		return false, err
 	}
@@ -65,7 +66,7 @@ func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
 // make room at the same time. It reports whether the frame is gone.
 func (b *Mailbox) dropFull(ctx context.Context, m box, mark uint64, rule string) (bool, error) {
 	ops := m.dropOps(mark, m.ifCount(attrStored, m.stored()))
-	err := b.core.Table().Transact(ctx, ops)
+	err := b.core.Table.Transact(ctx, ops)
 	if err == nil {
 		b.dropped(ctx, m.Member, rule, 1)
 		return true, nil
@@ -78,7 +79,7 @@ func (b *Mailbox) dropFull(ctx context.Context, m box, mark uint64, rule string)
 }
 
 // confirmPart appends to missing what was gone.
-func (b *Mailbox) confirmPart(ctx context.Context, t relay.Trace, lane string, marks, missing []uint64) ([]uint64, error) {
+func (b *Mailbox) confirmPart(ctx context.Context, t trail.Entry, lane string, marks, missing []uint64) ([]uint64, error) {
 	err := b.confirmTogether(ctx, t, lane, marks)
 	if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a confirmed entry was gone") {
 		return missing, err
@@ -87,7 +88,7 @@ func (b *Mailbox) confirmPart(ctx context.Context, t relay.Trace, lane string, m
 		// It is deleted already, or has expired. What has expired must go too: it would
 		// come back if the clock were set back. The counters include it, as they do all
 		// that has expired.
-		return append(missing, marks[0]), b.core.Table().Transact(ctx, deleteOps(lane, marks[0]))
+		return append(missing, marks[0]), b.core.Table.Transact(ctx, deleteOps(lane, marks[0]))
 	}
 	for i := range marks {
 		if missing, err = b.confirmPart(ctx, t, lane, marks[i:i+1], missing); err != nil {
@@ -97,7 +98,7 @@ func (b *Mailbox) confirmPart(ctx context.Context, t relay.Trace, lane string, m
 	return missing, err
 }
 
-func (b *Mailbox) confirmTogether(ctx context.Context, t relay.Trace, lane string, marks []uint64) error {
+func (b *Mailbox) confirmTogether(ctx context.Context, t trail.Entry, lane string, marks []uint64) error {
 	ops := make([]table.Op, 0, len(marks)+1)
 	var stored, transient, owed int64
 	for _, mark := range marks {
@@ -123,18 +124,18 @@ func (b *Mailbox) confirmTogether(ctx context.Context, t relay.Trace, lane strin
 	if owed != 0 {
 		add[attrOwed] = -owed
 	}
-	m := &relay.Member{Group: t.Group, Key: t.To, Lane: lane}
+	m := &core.Member{Group: t.Group, Key: t.To, Lane: lane}
 	update := m.WriteOp(nil, m.IfLane())
 	update.Add = add
 	ops = append(ops, update)
-	if err := b.core.Table().Transact(ctx, ops); err != nil {
+	if err := b.core.Table.Transact(ctx, ops); err != nil {
 		return err
 	}
-	b.core.Observer().Confirmed(int(stored))
+	b.core.Observer.Confirmed(int(stored))
 	for _, mark := range marks {
 		if mark&(transientMark|owedMark) == 0 {
 			t.Seq = markSeq(mark)
-			b.core.Trace(ctx, t)
+			b.core.Trail.Add(ctx, t)
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -37,7 +37,7 @@ const (
 // entry is one frame in a lane.
 type entry struct {
 	seq    int64
-	frame  relay.Frame
+	frame  core.Frame
 	sender string
 	// conn is the connection a transient entry is bound to, "" for a stored one,
 	// and epoch the epoch of that connection.
@@ -150,7 +150,7 @@ func entryFrom(it table.Item) (*entry, error) {
 	}
 	return &entry{
 		seq:    seq,
-		frame:  relay.Frame{Data: it.Attrs[entFrame].Raw(), Text: it.Attrs[entText].Num() == 1},
+		frame:  core.Frame{Data: it.Attrs[entFrame].Raw(), Text: it.Attrs[entText].Num() == 1},
 		sender: it.Attrs[entSender].Str(),
 		conn:   gateway.Conn(it.Attrs[entConn].Str()),
 		epoch:  it.Attrs[entEpoch].Num(),

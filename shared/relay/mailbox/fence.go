@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -27,7 +27,7 @@ func lastFrame(senderLane string) string { return attrLastFrame + senderLane }
 func lastSeq(senderLane string) string   { return attrLastSeq + senderLane }
 
 // fenceOf is the highest epoch that a sender has spoken with.
-func (m box) fenceOf(sender *relay.Conn) int64 { return m.Kept(fence(sender.Lane())).Num() }
+func (m box) fenceOf(sender *core.Conn) int64 { return m.Kept(fence(sender.Lane())).Num() }
 
 // fences are those of all senders, by their lanes.
 func (m box) fences() map[string]int64 {
@@ -37,7 +37,7 @@ func (m box) fences() map[string]int64 {
 }
 
 // ifFence holds as long as the fence of a sender is what was read.
-func (m box) ifFence(sender *relay.Conn) table.Cond {
+func (m box) ifFence(sender *core.Conn) table.Cond {
 	name := fence(sender.Lane())
 	if v := m.Kept(name); v.Kind() != 0 {
 		return table.IfEqual(name, v)
@@ -56,7 +56,7 @@ func (m box) lastOf(senderLane, id string) int64 {
 
 // mayOvertake reports that a frame of an older connection of the sender may have passed the fence
 // and still be on its way. Without a fence none has: the first frame writes one.
-func (m box) mayOvertake(sender *relay.Conn) bool {
+func (m box) mayOvertake(sender *core.Conn) bool {
 	return sender.OutOfTurn() && m.fenceOf(sender) > 0 && m.fenceOf(sender) < sender.Epoch
 }
 
@@ -65,7 +65,7 @@ func (m box) mayOvertake(sender *relay.Conn) bool {
 // to be read again.
 func (b *Mailbox) raiseFence(ctx context.Context, m box, l *Letter) (again bool, _ error) {
 	set := table.Attrs{fence(l.Sender.Lane()): table.Number(l.Sender.Epoch)}
-	_, err := b.core.Table().Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(l.Sender)))
+	_, err := b.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(l.Sender)))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a fence changed before it was raised") {
 		return true, nil
 	}
@@ -73,12 +73,12 @@ func (b *Mailbox) raiseFence(ctx context.Context, m box, l *Letter) (again bool,
 		return false, err
 	}
 	// Also after an error: the fence may be written, and then the next run does not wait.
-	return true, errors.Join(err, b.core.AwaitOverdue(ctx, l.Sender))
+	return true, errors.Join(err, b.core.Conns.AwaitOverdue(ctx, l.Sender))
 }
 
-// CloseFences has an operation on a member, such as [relay.StillCurrent], close the fences of
+// CloseFences has an operation on a member, such as [core.StillCurrent], close the fences of
 // senders that are removed: their frames under way no longer reach the member.
-func CloseFences(op table.Op, removed ...*relay.Member) table.Op {
+func CloseFences(op table.Op, removed ...*core.Member) table.Op {
 	if len(removed) == 0 {
 		return op
 	}
@@ -96,7 +96,7 @@ func CloseFences(op table.Op, removed ...*relay.Member) table.Op {
 // FirstFences gives a member that op creates its first fences. It keeps those of its earlier
 // incarnation, if that is not nil. And it takes nothing from the replaced connections of root: what
 // they have sent was meant for an earlier incarnation, which may have got younger frames.
-func FirstFences(op table.Op, root, earlier *relay.Member) table.Op {
+func FirstFences(op table.Op, root, earlier *core.Member) table.Op {
 	if earlier != nil {
 		for lane, epoch := range (box{earlier}).fences() {
 			op.Set[fence(lane)] = table.Number(epoch)
@@ -111,8 +111,8 @@ func FirstFences(op table.Op, root, earlier *relay.Member) table.Op {
 }
 
 // Forget deletes the fences of removed senders.
-func (b *Mailbox) Forget(ctx context.Context, group string, removed []*relay.Member) error {
-	members, err := b.core.AllMembers(ctx, group)
+func (b *Mailbox) Forget(ctx context.Context, group string, removed []*core.Member) error {
+	members, err := b.core.Members.ListAll(ctx, group)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (b *Mailbox) Forget(ctx context.Context, group string, removed []*relay.Mem
 			}
 			op := m.WriteOp(nil, m.IfLane())
 			op.Remove = names
-			if _, err := b.core.Table().Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a member went before it forgot a sender") {
+			if _, err := b.core.Table.Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a member went before it forgot a sender") {
 				return fmt.Errorf("failed to forget a sender: %w", err)
 			}
 		}

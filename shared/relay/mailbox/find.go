@@ -6,23 +6,23 @@ import (
 	"time"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // handled is after how long no handler works on a frame or a drain any more, and none comes
 // again. A clock that is wrong costs a frame that comes twice, or another look.
 const handled = 5 * time.Minute
 
-// FindUnposted implements [relay.Finder]. Two kinds of handlers that have died leave such work
+// FindUnposted implements [core.Finder]. Two kinds of handlers that have died leave such work
 // behind: one that has stored a frame and has not posted it, while its sender has reconnected, so
 // that the redelivered frame is dropped; and one that has drained a lane and found its connection
 // gone, which it was not.
-func (b *Mailbox) FindUnposted(ctx context.Context, found *relay.Member) error {
+func (b *Mailbox) FindUnposted(ctx context.Context, found *core.Member) error {
 	m := box{found}
 	if m.Open() && !m.unconfirmed() {
 		return nil
 	}
-	c, err := b.core.LoadConn(ctx, m.Conn)
+	c, err := b.core.Conns.Load(ctx, m.Conn)
 	if err != nil || c == nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (b *Mailbox) FindUnposted(ctx context.Context, found *relay.Member) error {
 		if c.Drain.Paused != 0 || c.At.After(old) || lastPost(c).After(old) {
 			return nil // somebody drains it, or its peer goes on
 		}
-		return b.core.DrainLater(ctx, c, time.Time{})
+		return b.core.Jobs.ScheduleDrain(ctx, c, time.Time{})
 	}
 	entries, err := b.readAll(ctx, m.Lane)
 	if err != nil {

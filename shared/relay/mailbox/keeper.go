@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 
+	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
-	"blindpost/shared/relay"
 	"blindpost/shared/table"
 )
 
 // Confirmed takes frames that the peer has received out of its mailbox.
-func (b *Mailbox) Confirmed(ctx context.Context, c *relay.Conn, marks []uint64) error {
+func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) error {
 	// A replaced connection may still confirm what it got: it is the same device. It
 	// confirms in the lane with which it has joined, not in that of a later incarnation.
 	if err := b.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
@@ -28,10 +28,10 @@ func (b *Mailbox) Confirmed(ctx context.Context, c *relay.Conn, marks []uint64) 
 }
 
 // Unconfirmed reports whether a member has anything to confirm.
-func (b *Mailbox) Unconfirmed(m *relay.Member) bool { return box{m}.unconfirmed() }
+func (b *Mailbox) Unconfirmed(m *core.Member) bool { return box{m}.unconfirmed() }
 
 // MemberLeft drops what was meant for the connection, and asks for a push if frames wait.
-func (b *Mailbox) MemberLeft(ctx context.Context, left *relay.Member) error {
+func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 	m := box{left}
 	if m.transient() > 0 {
 		if err := b.dropTransients(ctx, m); err != nil {
@@ -43,24 +43,24 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *relay.Member) error {
 	case m.stored() == 0:
 	case m.Acknowledges():
 		if m.AckOverdue() != m.tail() { // else the push was sent while it was connected
-			return b.core.Wake(ctx, m.Group, m.Key, m.tail())
+			return b.core.Waker.Push(ctx, m.Group, m.Key, m.tail())
 		}
-	case !b.core.Distributed():
-		if b.core.WokenInSilence(m.Conn) != m.tail() {
+	case !b.core.Distributed:
+		if b.core.Waker.PushedWhileSilent(m.Conn) != m.tail() {
 			b.wake(ctx, m, m.tail())
 		}
 	case m.Open() && m.WokenUnheard() == m.tail():
 		// All of it was posted, and the phone was woken for it: it is not woken again and
 		// again because it gives no sign of life.
 	default:
-		return b.core.WakeUnheard(ctx, m.Member, m.tail())
+		return b.core.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
 	}
 	return nil
 }
 
 // Push makes the push for the frame with a number; if that is gone and another one waits,
 // a wake.
-func (b *Mailbox) Push(ctx context.Context, offline *relay.Member, seq int64) (push.Notification, bool, error) {
+func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (push.Notification, bool, error) {
 	m := box{offline}
 	if m.stored() == 0 {
 		return push.Notification{}, false, nil
@@ -104,7 +104,7 @@ func (b *Mailbox) waiting(ctx context.Context, m box, seq int64) (*entry, error)
 }
 
 // Recovered counts what waits for a member, and asks for a push that may be lost.
-func (b *Mailbox) Recovered(ctx context.Context, found *relay.Member, unclean bool) (relay.Recovered, error) {
+func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean bool) (core.Recovered, error) {
 	m := box{found}
 	if m.Removed {
 		// What is still to be purged is taken off the number of stored frames then.
@@ -115,19 +115,19 @@ func (b *Mailbox) Recovered(ctx context.Context, found *relay.Member, unclean bo
 				stored++
 			}
 		}
-		return relay.Recovered{Stored: stored}, err
+		return core.Recovered{Stored: stored}, err
 	}
 	woken := m.stored() > 0 && m.Token != "" && (unclean || m.Conn != "")
 	if woken {
-		if err := b.core.WakeAgain(ctx, found, m.tail()); err != nil {
-			return relay.Recovered{}, err
+		if err := b.core.Waker.PushAfterCrash(ctx, found, m.tail()); err != nil {
+			return core.Recovered{}, err
 		}
 	}
-	return relay.Recovered{Stored: int(m.stored()), Woken: woken}, nil
+	return core.Recovered{Stored: int(m.stored()), Woken: woken}, nil
 }
 
 // Purge deletes the mailbox of a member.
-func (b *Mailbox) Purge(ctx context.Context, m *relay.Member, why relay.Purge) error {
+func (b *Mailbox) Purge(ctx context.Context, m *core.Member, why core.Purge) error {
 	n, err := b.purgeLane(ctx, m.Lane)
 	b.dropped(ctx, m, string(why), n)
 	return err
@@ -139,7 +139,7 @@ func (b *Mailbox) purgeLane(ctx context.Context, lane string) (int, error) {
 	stored := 0
 	q := table.Query{Partition: lanePartition(lane), Limit: table.MaxTransaction}
 	for {
-		p, err := b.core.Table().Query(ctx, q)
+		p, err := b.core.Table.Query(ctx, q)
 		if err != nil {
 			return stored, fmt.Errorf("failed to read a lane: %w", err)
 		}
@@ -151,7 +151,7 @@ func (b *Mailbox) purgeLane(ctx context.Context, lane string) (int, error) {
 			ops = append(ops, table.Op{Action: table.Delete, Key: it.Key})
 		}
 		if len(ops) > 0 {
-			if err := b.core.Table().Transact(ctx, ops); err != nil {
+			if err := b.core.Table.Transact(ctx, ops); err != nil {
 				return stored, fmt.Errorf("failed to purge a lane: %w", err)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/table"
 )
 
@@ -14,7 +14,7 @@ import (
 // that lane, tail, connection and fence of m are as they were read.
 // table.ErrCondition means: read again. On success e.seq is set.
 func (b *Mailbox) append(ctx context.Context, m box, e *entry, l *Letter) error {
-	if err := b.core.Table().Transact(ctx, b.appendOps(m, e, l)); err != nil {
+	if err := b.core.Table.Transact(ctx, b.appendOps(m, e, l)); err != nil {
 		return fmt.Errorf("failed to append to a lane: %w", err)
 	}
 	return nil
@@ -62,7 +62,7 @@ func (m box) ifTail() table.Cond {
 func (b *Mailbox) readLane(ctx context.Context, lane string, after int64, limit int) ([]*entry, error) {
 	q := table.Query{Partition: lanePartition(lane), After: laneSort(after), Limit: limit}
 	for {
-		p, err := b.core.Table().Query(ctx, q)
+		p, err := b.core.Table.Query(ctx, q)
 		if err != nil {
 			return nil, fmt.Errorf("failed to read a lane: %w", err)
 		}
@@ -72,7 +72,7 @@ func (b *Mailbox) readLane(ctx context.Context, lane string, after int64, limit 
 		}
 		if n := len(p.Items); n > 0 && p.Items[n-1].Attrs[entFirst].Num() == 1 {
 			// The page ends in the middle of a frame.
-			rest, err := b.core.Table().Query(ctx, table.Query{
+			rest, err := b.core.Table.Query(ctx, table.Query{
 				Partition: q.Partition, After: p.Items[n-1].Key.Sort, Limit: 1,
 			})
 			if err != nil {
@@ -86,7 +86,7 @@ func (b *Mailbox) readLane(ctx context.Context, lane string, after int64, limit 
 
 // readAll reads a whole lane.
 func (b *Mailbox) readAll(ctx context.Context, lane string) ([]*entry, error) {
-	items, err := table.QueryAll(ctx, b.core.Table(), table.Query{Partition: lanePartition(lane)})
+	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(lane)})
 	if err != nil {
 		return nil, fmt.Errorf("failed to read a lane: %w", err)
 	}
@@ -99,7 +99,7 @@ func (b *Mailbox) readAll(ctx context.Context, lane string) ([]*entry, error) {
 // expired is there again. It reports whether to read the member again, because the
 // counters or the member have changed.
 func (b *Mailbox) recount(ctx context.Context, m box) (bool, error) {
-	items, err := table.QueryAll(ctx, b.core.Table(), table.Query{Partition: lanePartition(m.Lane)})
+	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(m.Lane)})
 	if err != nil {
 		return false, fmt.Errorf("failed to recount a lane: %w", err)
 	}
@@ -119,7 +119,7 @@ func (b *Mailbox) recount(ctx context.Context, m box) (bool, error) {
 		return false, nil
 	}
 	set := table.Attrs{attrStored: table.Number(stored), attrTransient: table.Number(transient)}
-	_, err = b.core.Table().Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
+	_, err = b.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
 		m.ifCount(attrStored, m.stored()), m.ifCount(attrTransient, m.transient())))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a lane changed during a recount") {
 		return true, nil // changed by another handler
@@ -128,7 +128,7 @@ func (b *Mailbox) recount(ctx context.Context, m box) (bool, error) {
 		return false, fmt.Errorf("failed to recount a lane: %w", err)
 	}
 	if stored < m.stored() {
-		b.dropped(ctx, m.Member, relay.TrailExpired, int(m.stored()-stored))
+		b.dropped(ctx, m.Member, trail.Expired, int(m.stored()-stored))
 	}
 	return true, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"blindpost/shared/base/keylock"
 	"blindpost/shared/base/memo"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
 	"blindpost/shared/relay"
 	"blindpost/shared/table"
@@ -12,20 +13,20 @@ import (
 
 // Dialect is a dialect whose members have mailboxes.
 type Dialect interface {
-	relay.Dialect
+	core.Dialect
 
 	// Undelivered makes the frame that tells a sender that a live frame did not
 	// reach a member; false if this dialect has none.
-	Undelivered(member string) (relay.Frame, bool)
+	Undelivered(member string) (core.Frame, bool)
 
 	// Wake makes the push for a stored frame that waits for m; false for none.
-	Wake(m *relay.Member, f relay.Frame) (push.Notification, bool)
+	Wake(m *core.Member, f core.Frame) (push.Notification, bool)
 }
 
 // Mailbox keeps the mailboxes of the members of one dialect. The dialect embeds it, so
 // that the core finds it there.
 type Mailbox struct {
-	core    *relay.Relay
+	core    deps
 	dialect Dialect
 	lanes   *keylock.Set     // the innermost: a handler that holds one takes no other lock
 	weights memo.Map[weight] // by lane
@@ -36,15 +37,16 @@ type Mailbox struct {
 }
 
 var (
-	_ relay.Keeper    = (*Mailbox)(nil)
-	_ relay.Confirmer = (*Mailbox)(nil)
-	_ relay.Forgetter = (*Mailbox)(nil)
+	_ core.Keeper    = (*Mailbox)(nil)
+	_ core.Confirmer = (*Mailbox)(nil)
+	_ core.Forgetter = (*Mailbox)(nil)
 )
 
 // New makes the mailboxes of a dialect.
-func New(core *relay.Relay, d Dialect) *Mailbox {
+func New(r *relay.Relay, d Dialect) *Mailbox {
 	numberer, _ := d.(Numberer)
-	return &Mailbox{core: core, dialect: d, numberer: numberer, lanes: core.NewLocks()}
+	deps := depsOf(r)
+	return &Mailbox{core: deps, dialect: d, numberer: numberer, lanes: deps.NewLocks()}
 }
 
 // maxTries bounds how often a conditional write is tried because another handler
@@ -52,7 +54,7 @@ func New(core *relay.Relay, d Dialect) *Mailbox {
 const maxTries = 64
 
 // box is a member with what its item says about the mailbox.
-type box struct{ *relay.Member }
+type box struct{ *core.Member }
 
 // tail is the last number given out in the lane.
 func (m box) tail() int64 { return m.Kept(attrTail).Num() }
@@ -74,6 +76,6 @@ func (m box) ifCount(attr string, n int64) table.Cond {
 
 // find reads the mailbox of a member; its Member is nil if there is none.
 func (b *Mailbox) find(ctx context.Context, group, key string) (box, error) {
-	m, err := b.core.GetMember(ctx, group, key)
+	m, err := b.core.Members.Get(ctx, group, key)
 	return box{m}, err
 }

@@ -10,7 +10,7 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -49,7 +49,7 @@ func (n note) value() table.Value {
 // notes are those of one connection, the oldest first.
 type notes []note
 
-func notesOf(c *relay.Conn) (all notes) {
+func notesOf(c *core.Conn) (all notes) {
 	c.EachKept(recNote, func(name string, v table.Value) {
 		n := note{name: recNote + name}
 		for i, word := range strings.Fields(v.Str()) {
@@ -87,7 +87,7 @@ func (all notes) age(now time.Time) time.Duration {
 }
 
 // lastPost is a time after all that we have posted to a connection and noted.
-func lastPost(c *relay.Conn) (last time.Time) {
+func lastPost(c *core.Conn) (last time.Time) {
 	if v := c.Kept(recTold); v.Kind() != 0 {
 		last = time.UnixMilli(v.Num()).Add(toldEvery)
 	}
@@ -105,23 +105,23 @@ func (b *Mailbox) noteMarks(ctx context.Context, m box, first bool, marks []uint
 	n := newNote(b.core.Now(), marks)
 	set := table.Attrs{n.name: n.value()}
 	if !first {
-		before, err := b.core.ChangeConn(ctx, m.Conn, table.Op{Set: set, Conds: []table.Cond{table.IfEqual(recCheck, table.Number(1))}})
+		before, err := b.core.Conns.Update(ctx, m.Conn, table.Op{Set: set, Conds: []table.Cond{table.IfEqual(recCheck, table.Number(1))}})
 		if err != nil || !sometimes.True(before == nil, "mailbox: no job looks for a sign of life") {
 			return err
 		}
 	}
 	// The job comes first: if we die in between, it finds nothing.
-	if err := b.core.LookLater(ctx, &relay.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(signTime), 0); err != nil {
+	if err := b.core.Waker.ScheduleSignCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(signTime), 0); err != nil {
 		return err
 	}
 	set[recCheck] = table.Number(1)
-	_, err := b.core.ChangeConn(ctx, m.Conn, table.Op{Set: set})
+	_, err := b.core.Conns.Update(ctx, m.Conn, table.Op{Set: set})
 	return err
 }
 
 // forgetMark takes a mark out of the notes of a connection.
 func (b *Mailbox) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) error {
-	c, err := b.core.LoadConn(ctx, id)
+	c, err := b.core.Conns.Load(ctx, id)
 	if err != nil || c == nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (b *Mailbox) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) 
 		if n.marks = slices.Delete(n.marks, i, i+1); len(n.marks) > 0 {
 			op = table.Op{Set: table.Attrs{n.name: n.value()}}
 		}
-		_, err := b.core.ChangeConn(ctx, id, op)
+		_, err := b.core.Conns.Update(ctx, id, op)
 		return err
 	}
 	return nil
@@ -143,14 +143,14 @@ func (b *Mailbox) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) 
 // notePost comes before each post to a connection on which something else waits for a sign of
 // life: the post may look like one.
 func (b *Mailbox) notePost(ctx context.Context, id gateway.Conn) error {
-	if !b.core.Distributed() {
+	if !b.core.Distributed {
 		return nil
 	}
 	now := b.core.Now()
 	if b.tolds.recent(id, now) {
 		return nil
 	}
-	if _, err := b.core.ChangeConn(ctx, id, table.Op{Set: table.Attrs{recTold: table.Number(now.UnixMilli())}}); err != nil {
+	if _, err := b.core.Conns.Update(ctx, id, table.Op{Set: table.Attrs{recTold: table.Number(now.UnixMilli())}}); err != nil {
 		return err
 	}
 	b.tolds.note(id, now)

@@ -22,7 +22,7 @@ func withRecord(t *testing.T, set table.Attrs) (_ *Mailbox, load func() *relay.C
 	}
 	b := New(relay.New(relay.Options{Table: tab, Random: strings.NewReader("")}), nil)
 	return b, func() *relay.Conn {
-		c, err := b.core.LoadConn(t.Context(), "c")
+		c, err := b.core.Conns.Load(t.Context(), "c")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,13 +8,13 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
 // NotifyMember is Notify for a member that was not read yet.
-func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f relay.Frame) error {
-	m, err := b.core.GetMember(ctx, group, key)
+func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f core.Frame) error {
+	m, err := b.core.Members.Get(ctx, group, key)
 	if err != nil || m == nil {
 		return err
 	}
@@ -23,11 +23,11 @@ func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f relay.F
 
 // Notify sends a frame of the relay itself to a member that is connected, behind the
 // frames that wait in its lane; a member that is not connected gets nothing.
-func (b *Mailbox) Notify(ctx context.Context, to *relay.Member, f relay.Frame) error {
+func (b *Mailbox) Notify(ctx context.Context, to *core.Member, f core.Frame) error {
 	m := box{to}
 	began := time.Now()
 	for try := range maxTries {
-		b.core.StandBack(ctx, try, began)
+		b.core.Retry.Pause(ctx, try, began)
 		again, err := b.notify(ctx, m, f)
 		if err != nil || !again {
 			return err
@@ -39,8 +39,8 @@ func (b *Mailbox) Notify(ctx context.Context, to *relay.Member, f relay.Frame) e
 	return fmt.Errorf("failed to notify a member: %w", table.ErrBusy)
 }
 
-func (b *Mailbox) notify(ctx context.Context, m box, f relay.Frame) (again bool, err error) {
-	if m.Conn == "" || b.core.Front().Gone(m.Conn) {
+func (b *Mailbox) notify(ctx context.Context, m box, f core.Frame) (again bool, err error) {
+	if m.Conn == "" || b.core.Front.Gone(m.Conn) {
 		return false, nil
 	}
 	if !m.Open() {
@@ -51,7 +51,7 @@ func (b *Mailbox) notify(ctx context.Context, m box, f relay.Frame) (again bool,
 		return false, err
 	}
 	if err = b.willPost(ctx, m); err == nil {
-		_, err = b.core.Front().Post(ctx, m.Conn, b.behindLane(m, f))
+		_, err = b.core.Front.Post(ctx, m.Conn, b.behindLane(m, f))
 	}
 	switch {
 	case err == nil:
@@ -78,21 +78,21 @@ func (b *Mailbox) willPost(ctx context.Context, m box) error {
 // connection, an earlier try to write that the member leaves has failed.
 func (b *Mailbox) reportLostAgain(ctx context.Context, m box) {
 	if m.Conn != "" {
-		b.core.ReportLost(ctx, m.Member)
+		b.core.Sessions.ReportLost(ctx, m.Member)
 	}
 }
 
 // lostOrReplaced is called when a post has found the connection of m gone. It reports
 // whether the member has another one by now; otherwise the connection is lost.
 func (b *Mailbox) lostOrReplaced(ctx context.Context, m box) (bool, error) {
-	now, err := b.core.GetMember(ctx, m.Group, m.Key)
+	now, err := b.core.Members.Get(ctx, m.Group, m.Key)
 	if err != nil {
 		return false, err
 	}
 	if now != nil && now.Conn != "" && now.Conn != m.Conn {
 		return true, nil
 	}
-	b.core.ReportLost(ctx, m.Member)
+	b.core.Sessions.ReportLost(ctx, m.Member)
 	return false, nil
 }
 
@@ -105,14 +105,14 @@ func (b *Mailbox) drainAgain(ctx context.Context, m box) error {
 	if err := b.drainSoon(ctx, m); err != nil {
 		return err
 	}
-	return b.core.DrainLater(ctx, &relay.Conn{ID: m.Conn}, time.Time{})
+	return b.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
 }
 
 // drainSoon is drainAgain for a frame that is not in the lane yet. A job at once might find the
 // lane empty, and open the member before it.
 func (b *Mailbox) drainSoon(ctx context.Context, m box) error {
 	// The job is sent before the write: it runs even if we die in between.
-	if err := b.core.DrainLater(ctx, &relay.Conn{ID: m.Conn}, b.core.Now().Add(drainAgainAfter)); err != nil {
+	if err := b.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, b.core.Now().Add(drainAgainAfter)); err != nil {
 		return err
 	}
 	return b.toDraining(ctx, m)
@@ -120,7 +120,7 @@ func (b *Mailbox) drainSoon(ctx context.Context, m box) error {
 
 // toDraining puts a member back to draining: what comes waits behind what was not posted.
 func (b *Mailbox) toDraining(ctx context.Context, m box) error {
-	_, err := b.core.Table().Write(ctx, m.DrainOp())
+	_, err := b.core.Table.Write(ctx, m.DrainOp())
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a connection went before it drained again") {
 		return fmt.Errorf("failed to put a member back to draining: %w", err)
 	}
@@ -130,7 +130,7 @@ func (b *Mailbox) toDraining(ctx context.Context, m box) error {
 // wake asks for a push. A failure is only logged: the frame that the push is for is in
 // the mailbox already.
 func (b *Mailbox) wake(ctx context.Context, m box, seq int64) {
-	if err := b.core.Wake(ctx, m.Group, m.Key, seq); err != nil {
-		b.core.Log().WarnContext(ctx, "failed to ask for a push", "error", err)
+	if err := b.core.Waker.Push(ctx, m.Group, m.Key, seq); err != nil {
+		b.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
 	}
 }

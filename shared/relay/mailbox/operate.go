@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
 // Waiting is what is stored for a member.
-func (b *Mailbox) Waiting(ctx context.Context, m *relay.Member) (relay.Waiting, error) {
-	var w relay.Waiting
+func (b *Mailbox) Waiting(ctx context.Context, m *core.Member) (core.Waiting, error) {
+	var w core.Waiting
 	if (box{m}).stored() == 0 {
 		return w, nil
 	}
-	items, err := table.QueryAll(ctx, b.core.Table(), table.Query{Partition: lanePartition(m.Lane)})
+	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(m.Lane)})
 	if err != nil {
 		return w, fmt.Errorf("failed to read a lane: %w", err)
 	}
@@ -39,18 +39,18 @@ func (b *Mailbox) Waiting(ctx context.Context, m *relay.Member) (relay.Waiting, 
 
 // Drop drops the stored frames that wait for a member now, as the operator wants, and returns how
 // many there were. The caller holds the member.
-func (b *Mailbox) Drop(ctx context.Context, m *relay.Member) (int, error) {
+func (b *Mailbox) Drop(ctx context.Context, m *core.Member) (int, error) {
 	entries, err := b.readAll(ctx, m.Lane)
 	if err != nil {
 		return 0, err
 	}
 	n := 0
-	defer func() { b.dropped(ctx, m, string(relay.PurgeOperator), n) }()
+	defer func() { b.dropped(ctx, m, string(core.PurgeOperator), n) }()
 	for _, e := range entries {
 		if !e.stored() {
 			continue
 		}
-		err := b.core.Table().Transact(ctx, box{m}.dropOps(e.mark()))
+		err := b.core.Table.Transact(ctx, box{m}.dropOps(e.mark()))
 		switch {
 		case err == nil:
 			n++

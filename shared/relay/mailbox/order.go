@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Order is the place of a stored letter among those that its sender has numbered. The item of the
@@ -51,7 +51,7 @@ func (l *Letter) recordedAs() string {
 	switch {
 	case l.Order != nil:
 		return l.Order.String()
-	case l.Sender.Acknowledges() && l.Class == relay.ClassLive:
+	case l.Sender.Acknowledges() && l.Class == core.ClassLive:
 		return ""
 	}
 	return l.Sender.EventID()

@@ -3,7 +3,7 @@ package mailbox
 import (
 	"context"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -19,7 +19,7 @@ type Owed struct {
 // the dialect; the first one is on the member. After the transaction comes [Mailbox.PayOwed].
 // If another frame came since the member was read, the transaction fails with
 // table.ErrCondition; see also [Mailbox.LockLane].
-func (b *Mailbox) Owe(to *relay.Member, f relay.Frame) (*Owed, []table.Op) {
+func (b *Mailbox) Owe(to *core.Member, f core.Frame) (*Owed, []table.Op) {
 	o := &Owed{box{to}, &entry{frame: f, owed: true}}
 	return o, b.appendOps(o.to, o.e, nil)
 }
@@ -34,7 +34,7 @@ func (b *Mailbox) PayOwed(ctx context.Context, o *Owed) error {
 }
 
 // FindOwed looks for a notice that is owed to a member; nil if it was confirmed.
-func (b *Mailbox) FindOwed(ctx context.Context, to *relay.Member, seq int64) (*Owed, error) {
+func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Owed, error) {
 	if seq == 0 {
 		return nil, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 const (
@@ -72,13 +72,13 @@ func (p *pacer) postedForAck(number int64, size int) {
 // pause saves how far a drain has come. If the pacer is full, the drain pauses: it waits
 // for the confirmation of the last frame that the peer is to confirm, or if there is none,
 // the rest is for a job.
-func (b *Mailbox) pause(ctx context.Context, c *relay.Conn, p *pacer) (paused bool, _ error) {
+func (b *Mailbox) pause(ctx context.Context, c *core.Conn, p *pacer) (paused bool, _ error) {
 	if p.full {
 		c.Drain.Paused = p.last
 	}
-	err := b.core.SaveDrain(ctx, c)
+	err := b.core.Conns.SaveDrain(ctx, c)
 	if err == nil && p.full && p.last == 0 {
-		err = b.core.DrainLater(ctx, &relay.Conn{ID: c.ID}, time.Time{})
+		err = b.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: c.ID}, time.Time{})
 	}
 	return p.full, err
 }

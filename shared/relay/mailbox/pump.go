@@ -8,7 +8,8 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/table"
 )
 
@@ -19,14 +20,14 @@ const tooLargeForFront = "too_large_for_front"
 // open. It pauses when the pacer says so, and goes on when the peer has confirmed, or in a
 // job. The caller holds the member. For a connection that has just joined, it has posted
 // all that must come before.
-func (b *Mailbox) Drain(ctx context.Context, c *relay.Conn) error {
+func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error {
 	if c.Drain.Paused != 0 {
 		c.Drain.Paused = 0
-		if err := b.core.SaveDrain(ctx, c); err != nil {
+		if err := b.core.Conns.SaveDrain(ctx, c); err != nil {
 			return err
 		}
 	}
-	pace := newPacer(b.core.Now, b.core.DrainFrames())
+	pace := newPacer(b.core.Now, b.core.DrainFrames)
 	for {
 		m, err := b.find(ctx, c.Group, c.Member)
 		if err != nil {
@@ -87,7 +88,7 @@ func (m box) miscounts(first []*entry) bool {
 // turnOpen ends the draining of a member whose lane has no more entries, on condition that
 // nothing was appended since it was read. It reports false if something was.
 func (b *Mailbox) turnOpen(ctx context.Context, m box) (bool, error) {
-	_, err := b.core.Table().Write(ctx, m.OpenOp(m.ifTail()))
+	_, err := b.core.Table.Write(ctx, m.OpenOp(m.ifTail()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a member changed before it turned open") {
 		return false, nil
 	}
@@ -100,7 +101,7 @@ func (b *Mailbox) turnOpen(ctx context.Context, m box) (bool, error) {
 // postEntries posts entries until the pacer pauses, and sees to those that the front will not
 // confirm: transient ones count as delivered, the others wait for a sign of life. gone says that
 // nothing more is to be posted to c.
-func (b *Mailbox) postEntries(ctx context.Context, c *relay.Conn, m box, entries []*entry, pace *pacer) (gone bool, _ error) {
+func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m box, entries []*entry, pace *pacer) (gone bool, _ error) {
 	var sent []uint64
 	var drop []*entry
 	var failed error
@@ -159,7 +160,7 @@ func (b *Mailbox) delivered(ctx context.Context, m box, entries []*entry) error 
 	for i, e := range entries {
 		marks[i] = e.mark()
 	}
-	missing, err := b.takeOut(ctx, relay.Trace{Group: m.Group, To: m.Key, What: relay.TrailConfirmed}, m.Lane, marks)
+	missing, err := b.takeOut(ctx, trail.Entry{Group: m.Group, To: m.Key, What: trail.Confirmed}, m.Lane, marks)
 	repeated := func(e *entry) bool { return e.conn == m.Conn && !e.live && slices.Contains(missing, e.mark()) }
 	if !slices.ContainsFunc(entries, repeated) {
 		return err
@@ -169,8 +170,8 @@ func (b *Mailbox) delivered(ctx context.Context, m box, entries []*entry) error 
 	if unread == nil && (now.Member == nil || now.Conn != m.Conn) {
 		return err
 	}
-	b.core.Log().WarnContext(ctx, "two jobs have drained one connection at once, so it is closed; a FIFO queue prevents that", "conn", m.Conn)
-	return errors.Join(err, b.core.Close(ctx, m.Conn, gateway.CloseGoingAway, "presence may be out of date"))
+	b.core.Log.WarnContext(ctx, "two jobs have drained one connection at once, so it is closed; a FIFO queue prevents that", "conn", m.Conn)
+	return errors.Join(err, b.core.Conns.Close(ctx, m.Conn, gateway.CloseGoingAway, "presence may be out of date"))
 }
 
 // postEntry posts one entry. It drops a transient entry of an earlier connection
@@ -183,16 +184,16 @@ func (b *Mailbox) postEntry(ctx context.Context, m box, e *entry) (gone bool, _ 
 	switch {
 	case err == nil:
 		if e.stored() && outcome == gateway.Pending {
-			b.core.WatchAnswer(ctx, m.Member, e.seq)
+			b.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
 		}
 		return false, outcome, nil
 	case errors.Is(err, gateway.ErrGone):
-		b.core.ReportLost(ctx, m.Member)
+		b.core.Sessions.ReportLost(ctx, m.Member)
 		return true, 0, nil
 	case errors.Is(err, gateway.ErrTooLarge):
 		// This front will never carry the frame, and the frames behind it must not
 		// wait. It stays in the lane for a front that can carry it.
-		b.core.Observer().Dropped(relay.ClassStored, tooLargeForFront, 1)
+		b.core.Observer.Dropped(core.ClassStored, tooLargeForFront, 1)
 		return false, 0, nil
 	default:
 		return false, 0, fmt.Errorf("failed to post from a lane: %w", err)

@@ -12,15 +12,15 @@ import (
 // remembers an upper bound for each lane and reads only the entries that are new to it. It reads the
 // whole lanes before it refuses a letter.
 
-// withinQuota returns a *relay.QuotaError if a letter may not be stored for a member. The answer is
+// withinQuota returns a *quota.Error if a letter may not be stored for a member. The answer is
 // exact for that member's lane, because the append demands the tail as it was read. It is exact for
 // the other lanes if only one process stores.
 func (b *Mailbox) withinQuota(ctx context.Context, to box, l *Letter) error {
 	size := len(l.Frame.Data)
-	if err := b.core.MaySend(ctx, l.quota, size); err != nil || l.quota.Stored == 0 {
+	if err := b.core.Quotas.AllowMessage(ctx, l.quota, size); err != nil || l.quota.Stored == 0 {
 		return err
 	}
-	members, err := b.core.Members(ctx, to.Group, to.Generation)
+	members, err := b.core.Members.List(ctx, to.Group, to.Generation)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (b *Mailbox) withinQuota(ctx context.Context, to box, l *Letter) error {
 			return nil
 		}
 	}
-	return b.core.OverQuota(to.Group, settings.QuotaStored)
+	return b.core.Quotas.Exceeded(to.Group, settings.QuotaStored)
 }
 
 // weigh returns the stored bytes of a member, or more than that unless exact.
@@ -55,7 +55,7 @@ func (b *Mailbox) weigh(ctx context.Context, m box, exact bool) (int64, error) {
 	if w.tail >= m.tail() {
 		return w.bytes, nil
 	}
-	items, err := table.QueryAll(ctx, b.core.Table(), table.Query{Partition: lanePartition(m.Lane), After: laneSort(w.tail)})
+	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(m.Lane), After: laneSort(w.tail)})
 	if err != nil {
 		return 0, fmt.Errorf("failed to weigh a lane: %w", err)
 	}

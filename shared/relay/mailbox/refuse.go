@@ -5,7 +5,8 @@ import (
 	"context"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
 )
 
 // A handler stores a frame, and dies or loses the answer of the table. When the frame is
@@ -25,7 +26,7 @@ func (b *Mailbox) withdrawUnread(ctx context.Context, l *Letter) error {
 // withdraw takes a letter out of the lane of m, if an earlier run has stored it and m is
 // open. If m is not open, the letter is in its place and stays.
 func (b *Mailbox) withdraw(ctx context.Context, m box, l *Letter) error {
-	if l.Sender.EventID() == "" || l.Class == relay.ClassLive || m.stored() == 0 {
+	if l.Sender.EventID() == "" || l.Class == core.ClassLive || m.stored() == 0 {
 		return nil
 	}
 	entries, err := b.readAll(ctx, m.Lane)
@@ -42,8 +43,8 @@ func (b *Mailbox) withdraw(ctx context.Context, m box, l *Letter) error {
 			return b.drainAgain(ctx, m)
 		}
 		if sometimes.True(m.Open(), "mailbox: a refused frame is withdrawn") {
-			t := m.trace(e, relay.TrailDropped)
-			t.Why = string(relay.Stale)
+			t := m.trace(e, trail.Dropped)
+			t.Why = string(core.Stale)
 			_, err := b.takeOut(ctx, t, m.Lane, []uint64{e.mark()})
 			return err
 		}

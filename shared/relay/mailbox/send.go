@@ -8,7 +8,9 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/table"
 )
 
@@ -16,9 +18,9 @@ import (
 var ErrRemoved = errors.New("sender was removed")
 
 // Send delivers a letter according to its class. The caller holds the sender. The error is a
-// *relay.QuotaError if a quota refuses the letter. A letter with an Order may also end with
+// *quota.Error if a quota refuses the letter. A letter with an Order may also end with
 // ErrOutOfOrder, and a copy of one that was stored counts as Stored.
-func (b *Mailbox) Send(ctx context.Context, l *Letter) (relay.Result, error) {
+func (b *Mailbox) Send(ctx context.Context, l *Letter) (core.Result, error) {
 	err := b.readMembers(ctx, l)
 	if err != nil {
 		return "", err
@@ -29,11 +31,11 @@ func (b *Mailbox) Send(ctx context.Context, l *Letter) (relay.Result, error) {
 		}
 		return "", ErrRemoved
 	}
-	if l.quota, err = b.core.QuotaOf(ctx, l.Sender.Group, ""); err != nil {
+	if l.quota, err = b.core.Quotas.Of(ctx, l.Sender.Group, ""); err != nil {
 		return "", err
 	}
-	var res relay.Result
-	if l.Class == relay.ClassLive {
+	var res core.Result
+	if l.Class == core.ClassLive {
 		res, err = b.sendLive(ctx, l)
 	} else {
 		res, err = b.sendStored(ctx, l)
@@ -42,10 +44,10 @@ func (b *Mailbox) Send(ctx context.Context, l *Letter) (relay.Result, error) {
 		return res, err
 	}
 	if err == nil {
-		b.core.Observer().Message(l.Class, res)
+		b.core.Observer.Message(l.Class, res)
 	}
-	if err == nil && (res == relay.Delivered || res == relay.Stored || res == relay.Queued) {
-		b.core.Sent(ctx, l.quota, len(l.Frame.Data))
+	if err == nil && (res == core.Delivered || res == core.Stored || res == core.Queued) {
+		b.core.Quotas.CountMessage(ctx, l.quota, len(l.Frame.Data))
 	}
 	return res, err
 }
@@ -54,19 +56,19 @@ func (b *Mailbox) Send(ctx context.Context, l *Letter) (relay.Result, error) {
 // takes its time. In one process it does not, and the recipient of a stored letter is read
 // under a lock.
 func (b *Mailbox) readMembers(ctx context.Context, l *Letter) (err error) {
-	if !b.core.Distributed() {
-		l.self, err = b.core.Self(ctx, l.Sender)
+	if !b.core.Distributed {
+		l.self, err = b.core.Members.Self(ctx, l.Sender)
 		return err
 	}
-	var recipient *relay.Member
-	l.self, recipient, err = b.core.SelfAnd(ctx, l.Sender, l.To)
+	var recipient *core.Member
+	l.self, recipient, err = b.core.Members.SelfAnd(ctx, l.Sender, l.To)
 	l.read = &box{recipient}
 	return err
 }
 
 // recipient reads the recipient of a letter; a Result other than "" is final. With
 // Stale it returns the recipient too.
-func (b *Mailbox) recipient(ctx context.Context, l *Letter) (box, relay.Result, error) {
+func (b *Mailbox) recipient(ctx context.Context, l *Letter) (box, core.Result, error) {
 	var m box
 	var err error
 	if l.read != nil {
@@ -75,15 +77,15 @@ func (b *Mailbox) recipient(ctx context.Context, l *Letter) (box, relay.Result, 
 		return box{}, "", err
 	}
 	if m.Member == nil || m.Generation != l.self.Generation || (l.Admit != nil && !l.Admit(m.Member)) {
-		return box{}, relay.NotFound, nil
+		return box{}, core.NotFound, nil
 	}
 	if m.fenceOf(l.Sender) > l.Sender.Epoch {
-		return m, relay.Stale, nil
+		return m, core.Stale, nil
 	}
 	return m, "", nil
 }
 
-func (b *Mailbox) sendStored(ctx context.Context, l *Letter) (relay.Result, error) {
+func (b *Mailbox) sendStored(ctx context.Context, l *Letter) (core.Result, error) {
 	// The lane lock only keeps handlers of this process from failing each other's
 	// conditions. Correctness needs only the conditions.
 	key := l.To
@@ -94,7 +96,7 @@ func (b *Mailbox) sendStored(ctx context.Context, l *Letter) (relay.Result, erro
 	if err != nil {
 		return "", err
 	}
-	m, e, res, err := func() (box, *entry, relay.Result, error) {
+	m, e, res, err := func() (box, *entry, core.Result, error) {
 		defer lane.Unlock()
 		return b.store(ctx, l)
 	}()
@@ -103,7 +105,7 @@ func (b *Mailbox) sendStored(ctx context.Context, l *Letter) (relay.Result, erro
 		return res, err
 	}
 	if l.isCopy() {
-		return relay.Stored, b.finishCopy(ctx, m, l)
+		return core.Stored, b.finishCopy(ctx, m, l)
 	}
 	if res, err = b.handOver(ctx, m, e); err == nil && l.Order != nil {
 		b.handedOver.Put(handOverKey(m, l), e.seq)
@@ -113,38 +115,38 @@ func (b *Mailbox) sendStored(ctx context.Context, l *Letter) (relay.Result, erro
 
 // handOver does with a frame that is in the lane of m what m, as it was just before, is ready
 // for.
-func (b *Mailbox) handOver(ctx context.Context, m box, e *entry) (relay.Result, error) {
+func (b *Mailbox) handOver(ctx context.Context, m box, e *entry) (core.Result, error) {
 	switch {
 	case m.Conn == "":
 		if e.stored() {
 			b.wake(ctx, m, e.seq)
 		}
-		return relay.Stored, nil
-	case !b.core.Online(m.Member):
+		return core.Stored, nil
+	case !b.core.Members.Online(m.Member):
 		// The member leaves after the frame was stored, and that causes the push.
-		b.core.ReportLost(ctx, m.Member)
-		return relay.Stored, nil
+		b.core.Sessions.ReportLost(ctx, m.Member)
+		return core.Stored, nil
 	case m.Open():
 		return b.postStored(ctx, m, e)
 	default:
-		return relay.Queued, nil
+		return core.Queued, nil
 	}
 }
 
 // store puts a letter into the lane of its recipient. It returns the recipient
 // as it was just before, or a Result that is final.
-func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Result, error) {
+func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, core.Result, error) {
 	began := time.Now()
 	for try := range maxTries {
-		b.core.StandBack(ctx, try, began)
+		b.core.Retry.Pause(ctx, try, began)
 		m, res, err := b.recipient(ctx, l)
 		switch {
 		case err != nil:
-		case res == relay.NotFound:
+		case res == core.NotFound:
 			if err = l.Order.charge(); err != nil {
 				res = ""
 			}
-		case res == relay.Stale && l.Order == nil: // else its copy from the newer connection counts on it
+		case res == core.Stale && l.Order == nil: // else its copy from the newer connection counts on it
 			err = b.withdraw(ctx, m, l)
 		case res == "" && l.Order != nil:
 			err = m.checkOrder(l)
@@ -156,8 +158,8 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 			return m, nil, "", nil
 		}
 		if b.mayRefuse(m, l) {
-			if _, err := b.raiseFence(ctx, m, l); relay.NoRoom(err) {
-				return box{}, nil, relay.QueueFull, nil
+			if _, err := b.raiseFence(ctx, m, l); limit.IsFull(err) {
+				return box{}, nil, core.QueueFull, nil
 			} else if err != nil {
 				return box{}, nil, "", err
 			}
@@ -179,7 +181,7 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 				return box{}, nil, "", err
 			}
 			if !again {
-				return box{}, nil, relay.QueueFull, nil
+				return box{}, nil, core.QueueFull, nil
 			}
 			continue
 		}
@@ -193,16 +195,16 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, relay.Resu
 			continue
 		}
 		e := &entry{frame: l.Frame, sender: l.Sender.Member, expendable: l.Expendable}
-		if err = b.core.RoomFor(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
+		if err = b.core.Storage.AllowStore(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
 			err = b.append(ctx, m, e, l)
 		}
 		if err == nil {
-			b.core.Observer().Depth(m.stored() + 1)
-			b.core.Trace(ctx, m.trace(e, relay.TrailAccepted))
+			b.core.Observer.Depth(m.stored() + 1)
+			b.core.Trail.Add(ctx, m.trace(e, trail.Accepted))
 			return m, e, "", nil
 		}
-		if relay.NoRoom(err) {
-			return box{}, nil, relay.QueueFull, nil
+		if limit.IsFull(err) {
+			return box{}, nil, core.QueueFull, nil
 		}
 		if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a stored frame lost a race") {
 			return box{}, nil, "", err
@@ -223,10 +225,10 @@ func (m box) alreadyStored(l *Letter) *entry {
 
 // postStored hands a frame that is in the lane to the connection of an open
 // member.
-func (b *Mailbox) postStored(ctx context.Context, m box, e *entry) (relay.Result, error) {
+func (b *Mailbox) postStored(ctx context.Context, m box, e *entry) (core.Result, error) {
 	if m.Acknowledges() && e.seq <= m.tail() {
 		// An earlier run stored it, and only a drain finds its predecessor.
-		return relay.Queued, b.drainAgain(ctx, m)
+		return core.Queued, b.drainAgain(ctx, m)
 	}
 	var outcome gateway.Outcome
 	err := b.willPost(ctx, m)
@@ -237,48 +239,48 @@ func (b *Mailbox) postStored(ctx context.Context, m box, e *entry) (relay.Result
 	}
 	switch {
 	case err == nil && m.Acknowledges():
-		return relay.Delivered, nil
+		return core.Delivered, nil
 	case err == nil && outcome == gateway.Sent:
-		return relay.Delivered, b.sent(ctx, m, !m.unconfirmed(), e.mark())
+		return core.Delivered, b.sent(ctx, m, !m.unconfirmed(), e.mark())
 	case err == nil:
 		if e.stored() {
-			b.core.WatchAnswer(ctx, m.Member, e.seq)
+			b.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
 		}
-		return relay.Delivered, nil
+		return core.Delivered, nil
 	case errors.Is(err, gateway.ErrGone):
 		// When the member leaves, the frame is found and causes a push. Until then nothing
 		// overtakes it, should the front be wrong.
 		if err := b.toDraining(ctx, m); err != nil {
 			return "", err
 		}
-		b.core.ReportLost(ctx, m.Member)
-		return relay.Stored, nil
+		b.core.Sessions.ReportLost(ctx, m.Member)
+		return core.Stored, nil
 	default:
 		// The frame is in the lane and was not posted. Nothing may overtake it: the
 		// member drains again, and the pump posts the lane in order.
 		if err := b.drainAgain(ctx, m); err != nil {
 			return "", err
 		}
-		return relay.Queued, nil
+		return core.Queued, nil
 	}
 }
 
-func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error) {
+func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (core.Result, error) {
 	began := time.Now()
 	for try := range maxTries {
-		b.core.StandBack(ctx, try, began)
+		b.core.Retry.Pause(ctx, try, began)
 		m, res, err := b.recipient(ctx, l)
 		if err != nil || res != "" {
 			return res, err
 		}
 		if sometimes.True(m.alreadyStored(l) != nil, "mailbox: an earlier run queued the live frame") {
-			return relay.Queued, nil // it waits in the lane, or was posted from there
+			return core.Queued, nil // it waits in the lane, or was posted from there
 		}
-		if !b.core.Online(m.Member) {
+		if !b.core.Members.Online(m.Member) {
 			b.reportLostAgain(ctx, m)
-			return relay.PeerOffline, nil
+			return core.PeerOffline, nil
 		}
-		if err := b.core.MaySend(ctx, l.quota, len(l.Frame.Data)); err != nil {
+		if err := b.core.Quotas.AllowMessage(ctx, l.quota, len(l.Frame.Data)); err != nil {
 			return "", err
 		}
 		if m.Open() && m.fenceOf(l.Sender) < l.Sender.Epoch || m.mayOvertake(l.Sender) {
@@ -300,18 +302,18 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error)
 		if err := b.willPost(ctx, m); err != nil {
 			return "", err
 		}
-		_, err = b.core.Front().Post(ctx, m.Conn, b.behindLane(m, l.Frame))
+		_, err = b.core.Front.Post(ctx, m.Conn, b.behindLane(m, l.Frame))
 		switch {
 		case err == nil:
-			return relay.Delivered, nil
+			return core.Delivered, nil
 		case errors.Is(err, gateway.ErrGone):
 			again, err := b.lostOrReplaced(ctx, m)
 			if again {
 				continue
 			}
-			return relay.PeerOffline, err
+			return core.PeerOffline, err
 		case errors.Is(err, gateway.ErrTooLarge):
-			return relay.TooLarge, nil
+			return core.TooLarge, nil
 		}
 		// The recipient may not read. That must not hold up the sender: the frame waits in the lane.
 		if failed := b.drainSoon(ctx, m); failed != nil {
@@ -323,21 +325,21 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (relay.Result, error)
 
 // appendLive puts a live frame into the lane of a member that is draining, behind the
 // frames that wait there.
-func (b *Mailbox) appendLive(ctx context.Context, m box, l *Letter) (relay.Result, error) {
+func (b *Mailbox) appendLive(ctx context.Context, m box, l *Letter) (core.Result, error) {
 	size := len(l.Frame.Data)
 	if m.transient() >= maxTransient || (size > large && m.transient() >= maxLarge) || size > 2*partSize {
-		return relay.PeerOffline, nil // the recipient is too slow for what waits already
+		return core.PeerOffline, nil // the recipient is too slow for what waits already
 	}
 	e := &entry{frame: l.Frame, sender: l.Sender.Member, conn: m.Conn, epoch: m.Epoch, live: true}
-	err := b.core.RoomFor(ctx, l.Sender.Group, l.Sender.ID, size)
+	err := b.core.Storage.AllowStore(ctx, l.Sender.Group, l.Sender.ID, size)
 	if err == nil {
 		err = b.append(ctx, m, e, l)
 	}
-	if relay.NoRoom(err) {
-		return relay.PeerOffline, nil
+	if limit.IsFull(err) {
+		return core.PeerOffline, nil
 	}
 	if err != nil {
 		return "", err
 	}
-	return relay.Queued, nil
+	return core.Queued, nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -28,15 +28,15 @@ import (
 // after the post, so what a handler has posted that died may come twice.
 
 // Awaits reports whether anything that was posted to a connection waits for a sign of life.
-func (b *Mailbox) Awaits(c *relay.Conn) bool { return len(notesOf(c)) > 0 }
+func (b *Mailbox) Awaits(c *core.Conn) bool { return len(notesOf(c)) > 0 }
 
 // Silent reports whether that sign is overdue, of a connection that awaits one.
-func (b *Mailbox) Silent(c *relay.Conn) bool {
+func (b *Mailbox) Silent(c *core.Conn) bool {
 	return notesOf(c).age(b.core.Now()) >= signTime
 }
 
 // HeardFrame takes a frame for a sign of life. What is posted in answer to it is none.
-func (b *Mailbox) HeardFrame(ctx context.Context, c *relay.Conn, at time.Time) error {
+func (b *Mailbox) HeardFrame(ctx context.Context, c *core.Conn, at time.Time) error {
 	if err := b.Heard(ctx, c, at); err != nil || !b.Awaits(c) {
 		return err
 	}
@@ -45,7 +45,7 @@ func (b *Mailbox) HeardFrame(ctx context.Context, c *relay.Conn, at time.Time) e
 
 // Heard confirms what was posted to a connection long enough before a sign of life. One that
 // lies ahead is none: by which clock it is later than a post, nobody knows.
-func (b *Mailbox) Heard(ctx context.Context, c *relay.Conn, at time.Time) error {
+func (b *Mailbox) Heard(ctx context.Context, c *core.Conn, at time.Time) error {
 	if c.Left() || at.After(b.core.Now().Add(crossing)) {
 		return nil
 	}
@@ -67,12 +67,12 @@ func (b *Mailbox) Heard(ctx context.Context, c *relay.Conn, at time.Time) error 
 	if err := b.Confirmed(ctx, c, marks); err != nil {
 		return err
 	}
-	return b.core.DropKept(ctx, c, names)
+	return b.core.Conns.DropKept(ctx, c, names)
 }
 
 // LookForSign asks the front whether a connection has been active since something was posted to
 // it, and sees to the next look.
-func (b *Mailbox) LookForSign(ctx context.Context, c *relay.Conn, waited time.Duration) error {
+func (b *Mailbox) LookForSign(ctx context.Context, c *core.Conn, waited time.Duration) error {
 	if b.Awaits(c) {
 		var err error
 		if c, err = b.askFront(ctx, c); err != nil || c == nil {
@@ -81,12 +81,12 @@ func (b *Mailbox) LookForSign(ctx context.Context, c *relay.Conn, waited time.Du
 	}
 	if !b.Awaits(c) {
 		// Somebody may post at this moment, and rely on this job.
-		before, err := b.core.ChangeConn(ctx, c.ID, table.Op{Remove: []string{recCheck}})
+		before, err := b.core.Conns.Update(ctx, c.ID, table.Op{Remove: []string{recCheck}})
 		if err != nil || sometimes.True(before == nil, "mailbox: a connection ended during a look") || !b.Awaits(before) {
 			return err
 		}
 		c = before
-		if _, err := b.core.ChangeConn(ctx, c.ID, table.Op{Set: table.Attrs{recCheck: table.Number(1)}}); err != nil {
+		if _, err := b.core.Conns.Update(ctx, c.ID, table.Op{Set: table.Attrs{recCheck: table.Number(1)}}); err != nil {
 			return err
 		}
 	}
@@ -102,32 +102,32 @@ func (b *Mailbox) LookForSign(ctx context.Context, c *relay.Conn, waited time.Du
 		next = max(age, signTime, 2*waited)
 		wait = next
 	}
-	return b.core.LookLater(ctx, c, now.Add(next), wait)
+	return b.core.Waker.ScheduleSignCheck(ctx, c, now.Add(next), wait)
 }
 
 // askFront takes the last activity of a connection for a sign of life, unless a post of ours may
 // explain it. It returns the connection as it is then, nil if it is gone.
-func (b *Mailbox) askFront(ctx context.Context, c *relay.Conn) (*relay.Conn, error) {
-	s, err := b.core.Front().Stat(ctx, c.ID)
+func (b *Mailbox) askFront(ctx context.Context, c *core.Conn) (*core.Conn, error) {
+	s, err := b.core.Front.Stat(ctx, c.ID)
 	if errors.Is(err, gateway.ErrGone) {
-		b.core.ReportLost(ctx, &relay.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
+		b.core.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
 		return nil, nil
 	}
 	if err != nil || !s.LastActiveAt.After(lastPost(c).Add(ownPosts)) {
 		return c, err
 	}
 	// Another handler may have posted since the record was read.
-	if c, err = b.core.LoadConn(ctx, c.ID); err != nil || c == nil || !s.LastActiveAt.After(lastPost(c).Add(ownPosts)) {
+	if c, err = b.core.Conns.Load(ctx, c.ID); err != nil || c == nil || !s.LastActiveAt.After(lastPost(c).Add(ownPosts)) {
 		return c, err
 	}
 	return c, b.Heard(ctx, c, s.LastActiveAt)
 }
 
 // unheard asks for a push for what was posted and is not confirmed, once.
-func (b *Mailbox) unheard(ctx context.Context, c *relay.Conn) error {
+func (b *Mailbox) unheard(ctx context.Context, c *core.Conn) error {
 	m, err := b.find(ctx, c.Group, c.Member)
 	if err != nil || m.Member == nil || m.Conn != c.ID || m.stored() == 0 || m.WokenUnheard() == m.tail() {
 		return err
 	}
-	return b.core.WakeUnheard(ctx, m.Member, m.tail())
+	return b.core.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
 }

@@ -5,41 +5,43 @@ import (
 	"errors"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
+	"blindpost/shared/internal/trail"
 )
 
 // trace is the entry of the trail for a stored frame.
-func (m box) trace(e *entry, what string) relay.Trace {
-	return relay.Trace{Group: m.Group, From: e.sender, To: m.Key, What: what, Seq: e.seq, Bytes: len(e.frame.Data)}
+func (m box) trace(e *entry, what string) trail.Entry {
+	return trail.Entry{Group: m.Group, From: e.sender, To: m.Key, What: what, Seq: e.seq, Bytes: len(e.frame.Data)}
 }
 
 // postFromLane posts an entry to the connection of its member.
 func (b *Mailbox) postFromLane(ctx context.Context, m box, e *entry) (gateway.Outcome, error) {
 	if e.stored() {
-		return b.core.PostTraced(ctx, m.Conn, e.frame.Message(e.mark()), m.trace(e, relay.TrailPosted))
+		return b.core.Trail.Post(ctx, m.Conn, e.frame.Message(e.mark()), m.trace(e, trail.Posted))
 	}
-	return b.core.Front().Post(ctx, m.Conn, e.frame.Message(e.mark()))
+	return b.core.Front.Post(ctx, m.Conn, e.frame.Message(e.mark()))
 }
 
 // traceRefusal notes why a letter was not stored. A fault is no refusal.
-func (b *Mailbox) traceRefusal(ctx context.Context, l *Letter, res relay.Result, err error) {
+func (b *Mailbox) traceRefusal(ctx context.Context, l *Letter, res core.Result, err error) {
 	why := string(res)
-	if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+	if over, ok := errors.AsType[*quota.Error](err); ok {
 		why = over.Name
 	}
 	if why != "" {
-		b.core.Trace(ctx, relay.Trace{Group: l.Sender.Group, From: l.Sender.Member, To: l.To, What: relay.TrailRefused, Why: why, Bytes: len(l.Frame.Data)})
+		b.core.Trail.Add(ctx, trail.Entry{Group: l.Sender.Group, From: l.Sender.Member, To: l.To, What: trail.Refused, Why: why, Bytes: len(l.Frame.Data)})
 	}
 }
 
 // dropped counts stored frames that a rule has dropped, and notes them in the trail.
-func (b *Mailbox) dropped(ctx context.Context, m *relay.Member, rule string, n int) {
-	b.core.Observer().Dropped(relay.ClassStored, rule, n)
-	t := relay.Trace{Group: m.Group, To: m.Key, What: relay.TrailDropped, Why: rule, Count: n}
-	if rule == relay.TrailExpired {
-		t.What, t.Why = relay.TrailExpired, ""
+func (b *Mailbox) dropped(ctx context.Context, m *core.Member, rule string, n int) {
+	b.core.Observer.Dropped(core.ClassStored, rule, n)
+	t := trail.Entry{Group: m.Group, To: m.Key, What: trail.Dropped, Why: rule, Count: n}
+	if rule == trail.Expired {
+		t.What, t.Why = trail.Expired, ""
 	}
 	if n > 0 {
-		b.core.Trace(ctx, t)
+		b.core.Trail.Add(ctx, t)
 	}
 }

@@ -3,7 +3,7 @@ package mailbox
 import (
 	"context"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // dropTransients takes the entries out of the lane of m that are bound to the
@@ -31,7 +31,7 @@ func (b *Mailbox) dropTransient(ctx context.Context, m box, e *entry) error {
 	if !e.live {
 		return nil
 	}
-	b.core.Observer().Dropped(relay.ClassLive, "connection_lost", 1)
+	b.core.Observer.Dropped(core.ClassLive, "connection_lost", 1)
 	f, ok := b.dialect.Undelivered(m.Key)
 	if !ok {
 		return nil

@@ -1,0 +1,28 @@
+package aelos
+
+import (
+	admissions "blindpost/shared/internal/admission"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/parts"
+	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay"
+)
+
+// deps are the parts of the relay that this package uses.
+type deps struct {
+	*core.Env
+	Jobs      *core.Jobs
+	Members   *core.Members
+	Conns     *core.Conns
+	Runtime   core.Runtime
+	Sessions  *core.Sessions
+	Quotas    *quota.Quotas
+	Admission *admissions.Control
+	Throttle  *limit.Throttle
+}
+
+func depsOf(r *relay.Relay) deps {
+	p := parts.Of(r)
+	return deps{p.Env, p.Jobs, p.Members, p.Conns, p.Runtime, p.Sessions, p.Quotas, p.Admission, p.Throttle}
+}

@@ -1,0 +1,33 @@
+package skald
+
+import (
+	"blindpost/shared/internal/admission"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/parts"
+	"blindpost/shared/internal/quota"
+	"blindpost/shared/internal/wake"
+	"blindpost/shared/relay"
+)
+
+// deps are the parts of the relay that this package uses.
+type deps struct {
+	*core.Env
+	Jobs      *core.Jobs
+	Members   *core.Members
+	Conns     *core.Conns
+	Runtime   core.Runtime
+	Sessions  *core.Sessions
+	Groups    *core.Groups
+	Waker     *wake.Waker
+	Quotas    *quota.Quotas
+	Admission *admission.Control
+	Counters  *limit.Counters
+	Throttle  *limit.Throttle
+	Storage   *limit.Storage
+}
+
+func depsOf(r *relay.Relay) deps {
+	p := parts.Of(r)
+	return deps{p.Env, p.Jobs, p.Members, p.Conns, p.Runtime, p.Sessions, p.Groups, p.Waker, p.Quotas, p.Admission, p.Counters, p.Throttle, p.Storage}
+}

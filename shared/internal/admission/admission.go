@@ -1,0 +1,111 @@
+// Package admission decides who may create a group or, with Aelos, whose groups are not stored, who
+// may connect. Whoever has a group keeps it. A refusal costs one read.
+package admission
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/settings"
+	"blindpost/shared/table"
+)
+
+// RetryAfter is how long a refused client is asked to wait, where the protocol can say so.
+const RetryAfter = time.Minute
+
+// Stored attributes.
+const (
+	attrLabel    = "l"  // of an admitted id: the operator's name for it
+	attrAdmitted = "at" // and when it was admitted, in Unix milliseconds
+	attrPending  = "j"  // of PendingKey: the list as JSON, the latest first
+)
+
+// Key is the key of the item that admits an id, such as "skald/0123".
+func Key(id string) table.Key { return table.Key{Partition: "door", Sort: id} }
+
+// Control is the admission control of a relay.
+type Control struct {
+	env     *core.Env
+	recent  *recentRequests
+	pending pendingList
+}
+
+// pendingList is where the operator finds the refused requests.
+type pendingList interface {
+	add(ctx context.Context, id, from string)
+	remove(ctx context.Context, id string) error
+	list(ctx context.Context) ([]Request, error)
+}
+
+// New makes a Control.
+func New(env *core.Env) *Control {
+	recent := &recentRequests{byID: map[string]*recentRequest{}}
+	if env.Distributed {
+		return &Control{env, recent, storedRequests{env, recent}}
+	}
+	return &Control{env, recent, recent}
+}
+
+// AllowNewGroup reports whether id is admitted, and records the request if it is not. from is the
+// client's address, if known.
+func (c *Control) AllowNewGroup(ctx context.Context, id string, from netip.Addr) (bool, error) {
+	dialect, _, _ := strings.Cut(id, "/")
+	mode := c.env.Limits().Admission.ModeOf(dialect)
+	if mode == settings.AdmissionOpen || c.env.Allowlisted(id) {
+		return true, nil
+	}
+	_, admitted, err := c.find(ctx, id)
+	if err != nil || admitted {
+		return admitted, err
+	}
+	c.env.Observer.Refused(dialect, "not_admitted")
+	address := ""
+	if from.IsValid() {
+		address = from.String()
+	}
+	if c.recent.record(id, address, c.env.Now(), mode == settings.AdmissionAsk) {
+		c.env.Log.InfoContext(ctx, "somebody new was refused: `blindpost admin admit` lets them in", "id", core.ShortGroup(id))
+		if mode == settings.AdmissionAsk {
+			c.pending.add(ctx, id, address)
+		}
+	}
+	return false, nil
+}
+
+func (c *Control) find(ctx context.Context, id string) (table.Item, bool, error) {
+	return c.env.Find(ctx, Key(id), "the admission of "+core.ShortGroup(id))
+}
+
+// Pending lists the latest refused requests, the latest first. One process forgets them when it stops.
+func (c *Control) Pending(ctx context.Context) ([]Request, error) { return c.pending.list(ctx) }
+
+// Admit admits an id from now on. label is the operator's name for it.
+func (c *Control) Admit(ctx context.Context, id, label string) error {
+	_, err := c.env.Table.Write(ctx, table.Op{
+		Action: table.Put, Key: Key(id),
+		Set: table.Attrs{attrLabel: table.String(label), attrAdmitted: table.Number(c.env.Now().UnixMilli())},
+	})
+	if err != nil {
+		return fmt.Errorf("admit %s: %w", core.ShortGroup(id), err)
+	}
+	return c.pending.remove(ctx, id)
+}
+
+// Unadmit undoes Admit, and reports whether id was admitted. An existing group stays.
+func (c *Control) Unadmit(ctx context.Context, id string) (bool, error) {
+	old, err := c.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: Key(id)})
+	if err != nil {
+		return false, fmt.Errorf("unadmit %s: %w", core.ShortGroup(id), err)
+	}
+	return old.Attrs != nil, nil
+}
+
+// Label is the operator's name for an id, "" without one.
+func (c *Control) Label(ctx context.Context, id string) (string, error) {
+	it, _, err := c.find(ctx, id)
+	return it.Attrs[attrLabel].Str(), err
+}

@@ -1,0 +1,90 @@
+package core
+
+// The names of the attributes of stored items. They are in the tables of every
+// installation: a name never changes its meaning.
+
+// AttrGeneration is the life of the group that an item of its partition belongs to;
+// what bears another generation is left from a group that was deleted.
+const AttrGeneration = "gen"
+
+// Attributes of a member item. A removal item has some of them too.
+const (
+	attrRole      = "role" // what the member is in its dialect, as it is logged and counted
+	attrState     = "st"   // the state that the dialect has given the member
+	attrLane      = "lane" // the name of the member's lane: another one for each incarnation
+	attrEpoch     = "ep"   // how many connections the member has had
+	attrCame      = "came" // on Lambda: attrEpoch when the member last came online
+	attrConn      = "conn" // the current connection; none while the member is offline
+	attrConnState = "cs"   // whether that connection is draining (1) or open (2)
+	attrPrevious  = "prev" // the connection that the current one has replaced: a removal closes both
+	attrLeft      = "left" // the connection with which the member has left last
+	attrSeen      = "seen" // when the member has left, in Unix milliseconds
+	attrOutlived  = "ol"   // of a root: when the last of the removed members was connected, in Unix milliseconds
+	attrTokenAt   = "tka"  // when the phone has named that token last, in Unix milliseconds
+	attrPlatform  = "pf"   // the platform of the push endpoint
+
+	attrSuspended = "off" // 1 on the root of a group that the operator has suspended
+
+	attrAcks = "ak" // attrEpoch, if that connection acknowledges what it receives
+
+	attrDialect = "x." // prefix of the attributes of the dialect
+)
+
+// Attributes of a member item that package wake writes.
+const (
+	AttrToken             = "tok" // the token of the push endpoint; none if the member gets no pushes
+	AttrWakeAt            = "wk"  // when the last wake was due, or is, in Unix milliseconds
+	AttrWakePending       = "ww"  // 1 while the job of that wake waits for its time
+	AttrPushedUnconfirmed = "uw"  // see Member.WokenUnheard
+	AttrAckOverdue        = "ao"  // see Member.AckOverdue
+)
+
+// Attributes of a removal item.
+const (
+	attrCloseCode = "code" // the code that the connections of the removed member are closed with
+	attrReason    = "why"  // the reason that goes with it
+	attrRule      = "rule" // why what was kept for the member is deleted; none: it was revoked
+	attrAnnounced = "told" // when the group was told, in Unix milliseconds; none until then
+)
+
+// Attributes of small items.
+const (
+	attrMember  = "m"    // of a root or removal item: the key of the member
+	attrBegan   = "at"   // of a root item: when the group began, in Unix milliseconds; none in old ones
+	attrGroup   = "g"    // of an item of the sweeper: the group to look at
+	attrOutages = "away" // of the heartbeat: the outages as JSON
+)
+
+// Attributes of the record of a connection.
+const (
+	recDialect       = "d"  // the name of the dialect
+	recAt            = "at" // when the connection was made, in Unix milliseconds
+	recGroup         = "g"  // the group of the member behind the connection; none until it joins
+	recMember        = "m"  // the key of that member
+	recEpoch         = "e"  // the epoch of the member with this connection
+	recRole          = "r"  // the role of the member
+	recLane          = "ln" // the lane that the member had when it joined
+	recAdmitted      = "ok" // 1 when admission is complete
+	recPrivate       = "p"  // what the dialect keeps
+	recMessagesStart = "mw" // when the window that counts messages began
+	recMessages      = "mn" // the messages in that window
+	recControlStart  = "cw" // when the window that counts other frames began
+	recControl       = "cn" // the other frames in that window
+	recCounted       = "id" // the id of the frame that was counted last
+	recPredecessor   = "af" // the connection whose last frames this one waits for
+	recOverdue       = "ov" // that connection, once this one has waited for it in vain
+	recDone          = "dn" // the ids of the frames that were handled to the end, one a line
+	recLeft          = "lf" // 1 when the member has left and all that follows is done
+	recDrained       = "lp" // the last number of what waited that was posted
+	recDrainPaused   = "lw" // the mark whose confirmation the drain waits for
+	recClosed        = "cl" // 1 when we close the connection
+	recAcks          = "ak" // 1 when the peer acknowledges what it receives
+	recEnvelope      = "en" // the number of the last envelope that is known to be handled
+)
+
+// recOptional are those of the record that it does not always have. Those of the keeper
+// are not among them: any handler may write these.
+var recOptional = []string{
+	recGroup, recMember, recEpoch, recRole, recLane, recAdmitted, recPrivate, recMessagesStart, recMessages,
+	recControlStart, recControl, recCounted, recPredecessor, recDone, recLeft, recDrained, recDrainPaused, recAcks,
+}

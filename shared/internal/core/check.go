@@ -1,0 +1,131 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// Check verifies that the stored groups, members and connections are consistent. It gets all
+// items, as they are while no handler runs, and writes nothing. Package mailbox adds what waits.
+type Check struct {
+	members map[string]*Member // by lane
+	roots   map[string]table.Item
+	removed map[string]bool // lanes of members that are being removed
+	conns   map[gateway.Conn]*Conn
+	faults  []string
+}
+
+// Checked is a Dialect with items of its own that must agree.
+type Checked interface{ NewChecker() Checker }
+
+// Checker is the part of a dialect in one check. It gets all items, and then reports to the check of
+// the core, which has had them too.
+type Checker interface {
+	Visit(it table.Item)
+	Finish(c *Check)
+}
+
+// NewCheck begins a check.
+func NewCheck() *Check {
+	return &Check{
+		members: map[string]*Member{}, roots: map[string]table.Item{}, removed: map[string]bool{}, conns: map[gateway.Conn]*Conn{},
+	}
+}
+
+// Failf notes that something is wrong.
+func (c *Check) Failf(format string, args ...any) {
+	c.faults = append(c.faults, fmt.Sprintf(format, args...))
+}
+
+// Visit takes an item. It ignores those that are not the core's.
+func (c *Check) Visit(it table.Item) {
+	if group, ok := strings.CutPrefix(it.Key.Partition, GroupPrefix); ok {
+		c.visitGroup(group, it)
+	}
+	if id, ok := strings.CutPrefix(it.Key.Partition, ConnPartition); ok {
+		c.conns[gateway.Conn(id)] = connFrom(gateway.Conn(id), it)
+	}
+}
+
+func (c *Check) visitGroup(group string, it table.Item) {
+	switch {
+	case strings.HasPrefix(it.Key.Sort, memberSort):
+		m := memberFrom(group, it)
+		if c.members[m.Lane] != nil {
+			c.Failf("two members have the lane %s", m.Lane)
+		}
+		c.members[m.Lane] = m
+	case it.Key == rootItem(group):
+		c.roots[group] = it
+	case isRemoval(it.Key):
+		c.removed[it.Attrs[attrLane].Str()] = !announced(it)
+	}
+}
+
+// Members are the members that were found, in the order of their lanes.
+func (c *Check) Members() []*Member {
+	all := slices.Collect(maps.Values(c.members))
+	slices.SortFunc(all, func(a, b *Member) int { return cmp.Compare(a.Lane, b.Lane) })
+	return all
+}
+
+// Has reports whether a lane belongs to a member, or to one that is being removed.
+func (c *Check) Has(lane string) bool { return c.members[lane] != nil || c.removed[lane] }
+
+// Epoch is how many connections the member with a lane has had; false if there is none.
+func (c *Check) Epoch(lane string) (int64, bool) {
+	m := c.members[lane]
+	if m == nil {
+		return 0, false
+	}
+	return m.Epoch, true
+}
+
+// Conns are the connections that were found, with their members; nil for one that is not there.
+func (c *Check) Conns(visit func(*Conn, *Member)) {
+	for _, id := range slices.Sorted(maps.Keys(c.conns)) {
+		visit(c.conns[id], c.members[c.conns[id].lane])
+	}
+}
+
+// Faults finishes the check and says what is wrong, a sentence each. records says that the
+// records of connections were among the items.
+func (c *Check) Faults(records bool) []string {
+	for _, m := range c.Members() {
+		c.member(m)
+		if x := c.conns[m.Conn]; records && m.Conn != "" &&
+			(x == nil || x.Group != m.Group || x.Member != m.Key || x.lane != m.Lane || x.Epoch != m.Epoch) {
+			c.Failf("%s points to connection %q, whose record knows nothing of it", m.Name(), m.Conn)
+		}
+	}
+	c.Conns(c.conn)
+	return c.faults
+}
+
+func (c *Check) member(m *Member) {
+	root := c.roots[m.Group]
+	switch {
+	case m.Lane == "" || m.Role == "" || m.Generation == "":
+		c.Failf("%s lacks lane, role or generation", m.Name())
+	case root.Attrs[AttrGeneration].Str() != m.Generation:
+		c.Failf("%s is of a generation that has no root", m.Name())
+	case (m.Conn != "") != (m.connState == connDraining || m.connState == connOpen):
+		c.Failf("%s has connection %q in state %d", m.Name(), m.Conn, m.connState)
+	}
+}
+
+func (c *Check) conn(x *Conn, m *Member) {
+	switch {
+	case x.Joined() != (x.Member != "" && x.lane != "" && x.Role != "" && x.Epoch > 0):
+		c.Failf("connection %s has joined only in part", x.ID)
+	case m == nil:
+	case x.Epoch > m.Epoch || (x.Epoch == m.Epoch && m.Conn != "" && m.Conn != x.ID):
+		c.Failf("connection %s has epoch %d, its member %d with %q", x.ID, x.Epoch, m.Epoch, m.Conn)
+	}
+}

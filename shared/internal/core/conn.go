@@ -1,0 +1,272 @@
+package core
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"blindpost/shared/base/rate"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// ConnPartition is the prefix of the partitions of connection records. They
+// may live in a table that forgets them on restart, when the connections are
+// gone too.
+const ConnPartition = "c/"
+
+// Conn is the record of one connection. A protocol gets it with every event, and saves it with
+// [Conns.Save] if it has changed something. The events of a connection are handled one at a time, so
+// no other handler writes the whole record.
+type Conn struct {
+	// Stored, and set by Connect.
+	ID      gateway.Conn
+	Dialect string
+	At      time.Time
+
+	// Stored, and set by Join.
+	Group  string
+	Member string
+	Epoch  int64
+	Role   string
+	lane   string
+	acks   bool
+	// predecessor is the connection before, while its frames may be in flight; see lambda_order.go.
+	predecessor gateway.Conn
+
+	// Admitted says that authentication is complete. From then on the core locks the member during a
+	// frame. Until then the protocol does, since only it learns who the member is. The protocol sets it.
+	Admitted bool
+	// Private is stored for the protocol, for example a challenge.
+	Private []byte
+	// Drain is stored for the keeper; see [Conns.SaveDrain].
+	Drain Drain
+
+	// Stored, and owned by the core.
+	windows    [budgets]rate.Window // the rate limits, on Lambda
+	counted    string               // the frame that windows have counted last
+	done       []string             // see Done; the newest is last
+	envelope   int64                // see LastEnvelope
+	overdue    gateway.Conn         // the predecessor, after the wait for it has timed out
+	memberLeft bool                 // the member is offline, and only the record remains
+	closed     bool                 // we close the connection; see Conns.closeConn
+	kept       table.Attrs          // the record as it was read; see Kept
+
+	// EndCode is the close code, during Disconnected only; 0 if no front has reported one.
+	EndCode gateway.CloseCode
+	// DrainDue is the time that [Jobs.ScheduleDrain] was given, in Unix milliseconds, during that job
+	// only. The clock cannot tell a keeper that its job has come: it may lag, or have been set back.
+	DrainDue int64
+
+	// Valid during one event only.
+	frame      string // see gateway.FrameEvent.ID
+	again      bool   // see Again
+	openBy     time.Time
+	pause      time.Duration
+	stale      bool // the record comes from the cache, and must not be saved; see lambda_cache.go
+	prefetched *prefetchedMembers
+}
+
+// prefetchedMembers are the items of the sender of a message and of its recipient.
+type prefetchedMembers struct {
+	to    string
+	items []table.Item
+}
+
+// Drain is how far the frames that wait for a member are posted to its connection.
+type Drain struct {
+	// Posted is the number of the last one; numbers grow.
+	Posted int64
+	// Paused is the mark whose confirmation the drain waits for; 0: it does not wait.
+	Paused int64
+}
+
+// Joined reports whether the connection belongs to a member.
+func (c *Conn) Joined() bool { return c.Group != "" }
+
+// Left reports whether that member has left, though the connection has not ended.
+func (c *Conn) Left() bool { return c.memberLeft }
+
+// Kept returns an attribute of the keeper, which it has written with [Conns.Update]. Its names
+// are none of the core's. They are for Lambda: in one process, Save drops them.
+func (c *Conn) Kept(name string) table.Value { return c.kept[name] }
+
+// EachKept visits the attributes of the keeper with a prefix, without it.
+func (c *Conn) EachKept(prefix string, visit func(name string, v table.Value)) {
+	eachWith(c.kept, prefix, visit)
+}
+
+func eachWith(a table.Attrs, prefix string, visit func(name string, v table.Value)) {
+	for name, v := range a {
+		if rest, ok := strings.CutPrefix(name, prefix); ok {
+			visit(rest, v)
+		}
+	}
+}
+
+// FrameID is the id of the frame that is being handled, unique over all
+// connections, and the same when the frame is delivered again; "" where the front
+// never delivers a frame again.
+func (c *Conn) FrameID() string {
+	if c.frame == "" {
+		return ""
+	}
+	return string(c.ID) + "/" + c.frame
+}
+
+// EventID is the part of FrameID that the front has given: enough where one sender is
+// meant.
+func (c *Conn) EventID() string { return c.frame }
+
+// Lane is the lane of the member when it joined with this connection.
+func (c *Conn) Lane() string { return c.lane }
+
+// Again says, during Connect, that an earlier Connect of this connection has saved
+// the record, and that its answer was lost. Then the dialect answers as it did before.
+func (c *Conn) Again() bool { return c.again }
+
+// OpenBy, during Connect, has the connection refused if it is not open by then. A job that checks
+// the connection at that time would not find it, and no other job checks it.
+func (c *Conn) OpenBy(at time.Time) { c.openBy = at }
+
+// Pause has the frames behind the one that is being handled wait for so long. It is for a
+// frame that is over a limit and must not be refused, and much shorter than a handler may run.
+// Lambda ignores it.
+func (c *Conn) Pause(d time.Duration) { c.pause = d }
+
+// maxDone is how many frames a queue hands over, and takes back, at a time.
+const maxDone = 10
+
+// Done notes that the frame that is being handled must not be handled a second time if
+// it is delivered again; see [Conn.WasDone]. A frame whose second handling changes
+// nothing, nor undoes what a later frame has changed, does not need it. The caller saves
+// c, or calls SaveDone instead.
+func (c *Conn) Done() {
+	if c.frame == "" || c.WasDone() {
+		return
+	}
+	c.done = append(c.done, c.frame)
+	c.done = c.done[max(0, len(c.done)-maxDone):]
+}
+
+// WasDone reports whether the frame that is being handled was Done before.
+func (c *Conn) WasDone() bool { return c.frame != "" && slices.Contains(c.done, c.frame) }
+
+// Acknowledges reports whether the peer acknowledges what it receives.
+func (c *Conn) Acknowledges() bool { return c.acks }
+
+// LastEnvelope is the highest number that [Conns.EnvelopeHandled] has recorded.
+func (c *Conn) LastEnvelope() int64 { return c.envelope }
+
+// BeginEntry makes entry i of the envelope with this event id the frame that is being handled: it
+// has an id of its own, and counts against the rate limits by itself.
+func (c *Conn) BeginEntry(eventID string, i int) {
+	if eventID != "" {
+		c.frame = eventID + "#" + strconv.Itoa(i)
+	}
+}
+
+// OutOfTurn reports that the wait for the previous connection has timed out, so that its frames may
+// be handled concurrently with those of c.
+func (c *Conn) OutOfTurn() bool { return c.overdue != "" }
+
+func (c *Conn) admitted() bool { return c.Joined() && c.Admitted }
+
+func connKey(id gateway.Conn) table.Key {
+	return table.Key{Partition: ConnPartition + string(id), Sort: "c"}
+}
+
+func (c *Conn) attrs() table.Attrs {
+	a := table.Attrs{
+		recDialect: table.String(c.Dialect),
+		recAt:      table.Number(c.At.UnixMilli()),
+	}
+	if c.Group != "" {
+		a[recGroup] = table.String(c.Group)
+		a[recMember] = table.String(c.Member)
+		a[recEpoch] = table.Number(c.Epoch)
+		a[recRole] = table.String(c.Role)
+		a[recLane] = table.String(c.lane)
+	}
+	if c.predecessor != "" {
+		a[recPredecessor] = table.String(string(c.predecessor))
+	}
+	if c.memberLeft {
+		a[recLeft] = table.Number(1)
+	}
+	if c.Private != nil {
+		a[recPrivate] = table.Bytes(c.Private)
+	}
+	if c.Admitted {
+		a[recAdmitted] = table.Number(1)
+	}
+	if c.acks {
+		a[recAcks] = table.Number(1)
+	}
+	if c.envelope != 0 {
+		a[recEnvelope] = table.Number(c.envelope)
+	}
+	putWindow(a, c.windows[messageBudget], recMessagesStart, recMessages)
+	putWindow(a, c.windows[controlBudget], recControlStart, recControl)
+	if c.counted != "" {
+		a[recCounted] = table.String(c.counted)
+	}
+	if len(c.done) > 0 {
+		a[recDone] = c.doneAttr()
+	}
+	if c.Drain.Posted != 0 {
+		a[recDrained] = table.Number(c.Drain.Posted)
+	}
+	if c.Drain.Paused != 0 {
+		a[recDrainPaused] = table.Number(c.Drain.Paused)
+	}
+	return a
+}
+
+func (c *Conn) doneAttr() table.Value { return table.String(strings.Join(c.done, "\n")) }
+
+func connFrom(id gateway.Conn, it table.Item) *Conn {
+	a := it.Attrs
+	c := &Conn{
+		ID:          id,
+		Dialect:     a[recDialect].Str(),
+		At:          time.UnixMilli(a[recAt].Num()),
+		Group:       a[recGroup].Str(),
+		Member:      a[recMember].Str(),
+		Epoch:       a[recEpoch].Num(),
+		Role:        a[recRole].Str(),
+		Admitted:    a[recAdmitted].Num() == 1,
+		Private:     a[recPrivate].Raw(),
+		windows:     [budgets]rate.Window{windowFrom(a, recMessagesStart, recMessages), windowFrom(a, recControlStart, recControl)},
+		counted:     a[recCounted].Str(),
+		predecessor: gateway.Conn(a[recPredecessor].Str()),
+		overdue:     gateway.Conn(a[recOverdue].Str()),
+		memberLeft:  a[recLeft].Num() == 1,
+		lane:        a[recLane].Str(),
+		Drain:       Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},
+		acks:        a[recAcks].Num() == 1,
+		envelope:    a[recEnvelope].Num(),
+		kept:        a,
+		closed:      a[recClosed].Num() == 1,
+	}
+	if v := a[recDone].Str(); v != "" {
+		c.done = strings.Split(v, "\n")
+	}
+	return c
+}
+
+func windowFrom(a table.Attrs, start, n string) rate.Window {
+	v, ok := a[start]
+	if !ok {
+		return rate.Window{}
+	}
+	return rate.Window{Start: time.UnixMilli(v.Num()), N: a[n].Num()}
+}
+
+func putWindow(a table.Attrs, w rate.Window, start, n string) {
+	if w.N != 0 {
+		a[start] = table.Number(w.Start.UnixMilli())
+		a[n] = table.Number(w.N)
+	}
+}

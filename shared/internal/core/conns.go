@@ -1,0 +1,242 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// Conns owns the connection records.
+type Conns struct {
+	// Set once.
+	env       *Env
+	protocols *Protocols
+	members   *Members
+	state     connState
+	reserve   func(netip.Addr) // may be nil
+
+	// writes counts the finished writes of records in this process; see lockLoaded.
+	writes atomic.Uint64
+}
+
+// Load reads the record of a connection; nil if there is none.
+func (cs *Conns) Load(ctx context.Context, id gateway.Conn) (*Conn, error) {
+	it, found, err := cs.env.Find(ctx, connKey(id), "its record")
+	if err != nil {
+		return nil, fmt.Errorf("connection %s: %w", id, err)
+	}
+	if !found {
+		return nil, nil
+	}
+	c := connFrom(id, it)
+	cs.state.restore(c)
+	return c, nil
+}
+
+// Save writes the record of a connection.
+func (cs *Conns) Save(ctx context.Context, c *Conn, conds ...table.Cond) error {
+	if c.stale {
+		return fmt.Errorf("save connection %s: its record was not read", c.ID)
+	}
+	op := cs.state.saveOp(table.Op{Action: table.Put, Key: connKey(c.ID), Conds: conds, Set: c.attrs()})
+	if ttl := cs.env.ConnRecordTTL; ttl > 0 {
+		op.Expires = c.At.Add(ttl)
+	}
+	defer cs.writes.Add(1)
+	if _, err := cs.env.Table.Write(ctx, op); err != nil {
+		return fmt.Errorf("save connection %s: %w", c.ID, err)
+	}
+	cs.state.saved(c.ID)
+	return nil
+}
+
+// SaveDrain writes only c.Drain, because a job may drain while a handler changes the rest.
+func (cs *Conns) SaveDrain(ctx context.Context, c *Conn) error {
+	op := table.Op{Set: table.Attrs{recDrained: table.Number(c.Drain.Posted)}}
+	if c.Drain.Paused != 0 {
+		op.Set[recDrainPaused] = table.Number(c.Drain.Paused)
+	} else {
+		op.Remove = []string{recDrainPaused}
+	}
+	return cs.patch(ctx, c.ID, op)
+}
+
+// SaveDone calls [Conn.Done] and writes only that. It does nothing if the front never redelivers.
+func (cs *Conns) SaveDone(ctx context.Context, c *Conn) error {
+	if c.frame == "" {
+		return nil
+	}
+	c.Done()
+	return cs.patch(ctx, c.ID, table.Op{Set: table.Attrs{recDone: c.doneAttr()}})
+}
+
+// EnvelopeHandled records the number of an envelope, so that copies of it and older ones can be
+// ignored. Unless durable is set, Lambda keeps the number in memory only, because a write for each
+// live message would double its cost.
+func (cs *Conns) EnvelopeHandled(ctx context.Context, c *Conn, number int64, durable bool) error {
+	c.envelope = number
+	if !durable && cs.state.cacheEnvelope(c.ID, number) {
+		return nil
+	}
+	return cs.patch(ctx, c.ID, table.Op{Set: table.Attrs{recEnvelope: table.Number(number)}})
+}
+
+// Update changes part of a record, on the conditions of op or else if the record still exists. So it
+// neither revives a deleted record nor undoes another handler's write. It returns the connection as
+// it was before; nil if nothing was changed.
+func (cs *Conns) Update(ctx context.Context, id gateway.Conn, op table.Op) (*Conn, error) {
+	defer cs.writes.Add(1)
+	op.Action, op.Key = table.Update, connKey(id)
+	if len(op.Conds) == 0 {
+		op.Conds = []table.Cond{table.IfExists()}
+	}
+	old, err := cs.env.Table.Write(ctx, op)
+	if err == nil {
+		return connFrom(id, old), nil
+	}
+	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a record went before its change") {
+		return nil, nil
+	}
+	return nil, fmt.Errorf("update connection %s: %w", id, err)
+}
+
+func (cs *Conns) patch(ctx context.Context, id gateway.Conn, op table.Op) error {
+	_, err := cs.Update(ctx, id, op)
+	return err
+}
+
+// DropKept deletes attributes of the keeper from c and from its record.
+func (cs *Conns) DropKept(ctx context.Context, c *Conn, names []string) error {
+	if c.prefetched != nil && c.prefetched.to == c.Member {
+		c.prefetched = nil // it writes to itself, and the keeper has changed its item too
+	}
+	c.kept = maps.Clone(c.kept)
+	for _, name := range names {
+		delete(c.kept, name)
+	}
+	return cs.patch(ctx, c.ID, table.Op{Remove: names})
+}
+
+func (cs *Conns) deleteRecord(ctx context.Context, id gateway.Conn) error {
+	defer cs.writes.Add(1)
+	if _, err := cs.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: connKey(id)}); err != nil {
+		return fmt.Errorf("delete connection %s: %w", id, err)
+	}
+	cs.state.forget(id)
+	return nil
+}
+
+func noUnlock() {}
+
+// Lock loads a connection and, if it has joined, locks its member.
+func (cs *Conns) Lock(ctx context.Context, id gateway.Conn) (c *Conn, unlock func(), err error) {
+	return cs.lockIf(ctx, id, (*Conn).Joined)
+}
+
+func (cs *Conns) lockIf(ctx context.Context, id gateway.Conn, needsLock func(*Conn) bool) (*Conn, func(), error) {
+	writes := cs.writes.Load()
+	c, err := cs.Load(ctx, id)
+	if err != nil || c == nil || !needsLock(c) {
+		return c, noUnlock, err
+	}
+	return cs.lockLoaded(ctx, c, writes)
+}
+
+// lockLoaded locks the member of a connection that was loaded when cs.writes had the given value.
+// If it has grown, the previous holder of the lock may have written this record, so it is loaded
+// again. No lock keeps other processes out.
+func (cs *Conns) lockLoaded(ctx context.Context, c *Conn, writes uint64) (*Conn, func(), error) {
+	unlock, err := cs.members.Lock(ctx, c.Group, c.Member)
+	if err != nil {
+		return nil, noUnlock, err
+	}
+	if cs.writes.Load() == writes {
+		return c, unlock, nil
+	}
+	return readLocked(unlock, func() (*Conn, error) { return cs.Load(ctx, c.ID) })
+}
+
+// readLocked reads a connection whose member is locked. It unlocks the member if there is no
+// connection, also after a panic.
+func readLocked(unlock func(), read func() (*Conn, error)) (c *Conn, _ func(), err error) {
+	defer func() {
+		if c == nil {
+			unlock()
+		}
+	}()
+	if c, err = read(); err != nil || c == nil {
+		return nil, noUnlock, err
+	}
+	return c, unlock, nil
+}
+
+// Address is the IP address of a connection's peer; invalid if unknown, as it always is on Lambda.
+func (cs *Conns) Address(id gateway.Conn) netip.Addr { return cs.state.address(id) }
+
+// Reserve asks the front to keep sockets free for the address of a trusted peer.
+func (cs *Conns) Reserve(c *Conn) {
+	if cs.reserve != nil {
+		cs.reserve(cs.Address(c.ID))
+	}
+}
+
+// reserveIfEstablished is Reserve for a member of a group that anybody could have created.
+func (cs *Conns) reserveIfEstablished(ctx context.Context, c *Conn) {
+	if cs.reserve == nil {
+		return
+	}
+	if ok, _ := cs.members.Established(ctx, c.Group); ok { // after an error the peer does without
+		cs.Reserve(c)
+	}
+}
+
+// Unopened turns gateway.ErrGone into gateway.ErrNotOpen for a connection that may still open; other
+// errors stay. A front calls a connection gone until its Connect has returned, and a protocol may
+// join a member during Connect. began is when that Connect began; asked is a time not after the
+// front was asked. A job that returns ErrNotOpen runs again.
+func (cs *Conns) Unopened(err error, id gateway.Conn, began, asked time.Time) error {
+	if errors.Is(err, gateway.ErrGone) && cs.state.mayOpen(id, began, asked) {
+		return gateway.ErrNotOpen
+	}
+	return err
+}
+
+// TakeMessage counts a message of a connection, and reports whether it is within the rate limit.
+func (cs *Conns) TakeMessage(ctx context.Context, c *Conn) (bool, error) {
+	return cs.take(ctx, c, messageBudget, cs.env.Limits().MessagesPerMinute)
+}
+
+// TakeMessageOf is TakeMessage with a limit of the protocol; 0 is no limit.
+func (cs *Conns) TakeMessageOf(ctx context.Context, c *Conn, limit int64) (bool, error) {
+	return cs.take(ctx, c, messageBudget, limit)
+}
+
+// TakeControl is TakeMessage for any other frame.
+func (cs *Conns) TakeControl(ctx context.Context, c *Conn) (bool, error) {
+	return cs.take(ctx, c, controlBudget, cs.env.Limits().ControlPerMinute)
+}
+
+func (cs *Conns) take(ctx context.Context, c *Conn, b budget, limit int64) (bool, error) {
+	if limit == 0 || (c.frame != "" && c.frame == c.counted) {
+		return true, nil
+	}
+	ok, save := cs.state.take(c, b, limit)
+	if save {
+		return ok, cs.Save(ctx, c)
+	}
+	return ok, nil
+}
+
+// MessageBudgetIn is the time until TakeMessage has a new budget.
+func (cs *Conns) MessageBudgetIn(c *Conn) time.Duration { return cs.state.budgetIn(c, messageBudget) }
+
+// ControlBudgetIn is the time until TakeControl has a new budget.
+func (cs *Conns) ControlBudgetIn(c *Conn) time.Duration { return cs.state.budgetIn(c, controlBudget) }

@@ -1,0 +1,78 @@
+package core
+
+import (
+	"context"
+	"net/netip"
+
+	"blindpost/shared/queue"
+	"blindpost/shared/table"
+)
+
+// Options are what the core needs besides its Env.
+type Options struct {
+	Queue    queue.Queue
+	Counters ConnectCounters
+	// LaneSuffix, if set, returns the end of the names of a group's lanes.
+	LaneSuffix func(group string) string
+	// Reserve, if set, is told the addresses of established members.
+	Reserve func(netip.Addr)
+	// SweepAtOnce is the number of groups that a sweep handles concurrently.
+	SweepAtOnce int
+}
+
+// ConnectCounters rate-limit new connections. Both methods count one, and report whether it is
+// within the limit.
+type ConnectCounters interface {
+	TakeAddress(ctx context.Context, ip netip.Addr) (bool, error)
+	Take(ctx context.Context, key table.Key, limit int64) (bool, error)
+}
+
+// Core is the result of New. No part refers to it.
+type Core struct {
+	*Env
+	Protocols *Protocols
+	Jobs      *Jobs
+	Members   *Members
+	Conns     *Conns
+	Runtime   Runtime
+	Sessions  *Sessions
+	Uptime    *Uptime
+	Groups    *Groups
+}
+
+// New builds the parts of the core on env, and chooses the runtime.
+func New(env *Env, o Options) Core {
+	env.refusals = newRefusalLog(env)
+	env.Observer = env.refusals
+	protocols := &Protocols{}
+	jobs := &Jobs{env: env, protocols: protocols, queue: o.Queue, handlers: map[string]JobHandler{}}
+	members := &Members{env: env, locks: env.NewLocks(), laneSuffix: o.LaneSuffix}
+	conns := &Conns{env: env, protocols: protocols, members: members, reserve: o.Reserve}
+
+	var rt Runtime
+	if env.Distributed {
+		env.Retry.Jitter = env.Jitter
+		state := newLambdaConns(env)
+		conns.state = state
+		rt = newLambda(conns, state, jobs)
+	} else {
+		conns.state = newLocalConns(env)
+		rt = local{conns}
+	}
+
+	presence := &presence{protocols: protocols, members: members}
+	uptime := &Uptime{env: env}
+	sessions := &Sessions{
+		env: env, protocols: protocols, jobs: jobs, members: members, conns: conns, runtime: rt, presence: presence,
+		counters: o.Counters,
+	}
+	groups := &Groups{
+		env: env, protocols: protocols, jobs: jobs, members: members, conns: conns, runtime: rt, presence: presence,
+		uptime: uptime, sweepAtOnce: o.SweepAtOnce,
+	}
+	jobs.Handle(jobLost, sessions.lostJob)
+	jobs.Handle(jobEnd, sessions.endJob)
+	jobs.Handle(jobDrain, sessions.drainJob)
+	jobs.Handle(jobSuspended, groups.suspendedJob)
+	return Core{env, protocols, jobs, members, conns, rt, sessions, uptime, groups}
+}

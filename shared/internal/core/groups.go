@@ -1,0 +1,193 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/retry"
+	"blindpost/shared/table"
+)
+
+// Groups removes members, and suspends, expires and deletes groups.
+type Groups struct {
+	env         *Env
+	protocols   *Protocols
+	jobs        *Jobs
+	members     *Members
+	conns       *Conns
+	runtime     Runtime
+	presence    *presence
+	uptime      *Uptime
+	sweepAtOnce int
+}
+
+// GroupItem is the key of a protocol's own item in the partition of a group. The item has the
+// generation of the group in [AttrGeneration], and is deleted with it.
+func GroupItem(group, name string) table.Key {
+	return table.Key{Partition: groupPartition(group), Sort: "x/" + name}
+}
+
+// rootItem is the key of the item that names the root of a group.
+func rootItem(group string) table.Key { return GroupItem(group, "root") }
+
+// Expired reports whether a group has had no connection for ttl, and if not, when that may be the
+// case. The members decide, whether or not the sweeper has run. A suspended group does not expire,
+// because it could then come back without the suspension.
+func (g *Groups) Expired(ctx context.Context, root *Member, ttl time.Duration) (bool, time.Time, error) {
+	now := g.env.Now()
+	if d := g.protocols.Of(root.Group).Lifetimer; d != nil {
+		ttl = d.Lifetime(root, ttl)
+	}
+	if ttl <= 0 || root.Suspended {
+		return false, now.Add(24 * time.Hour), nil
+	}
+	if root.Conn != "" || now.Before(root.Seen.Add(ttl)) {
+		return false, root.lastConnected(now).Add(ttl), nil
+	}
+	members, err := g.members.List(ctx, root.Group, root.Generation)
+	if err != nil {
+		return false, time.Time{}, err
+	}
+	var last time.Time
+	for _, m := range members {
+		if m.Conn != "" {
+			return false, now.Add(ttl), nil
+		}
+		last = slices.MaxFunc([]time.Time{last, m.Seen, m.outlived()}, time.Time.Compare)
+	}
+	return g.uptime.Absent(ctx, last, ttl)
+}
+
+// DeleteIdle deletes a group without connections, and reports false if its root has changed since it
+// was read. The root goes first. With it the group is gone, because no handler asks for the generation
+// of what remains.
+func (g *Groups) DeleteIdle(ctx context.Context, root *Member) (bool, error) {
+	err := g.env.Table.Transact(ctx, []table.Op{
+		{
+			Action: table.Delete,
+			Key:    memberKey(root.Group, root.Key),
+			Conds:  append(root.IfUnchanged(), table.IfNone(attrConn)),
+		},
+		RemovalOp(root, Removal{Rule: PurgeGroup}), // names the root's lane
+	})
+	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: an expired group came back") {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("delete group %s: %w", ShortGroup(root.Group), err)
+	}
+	return true, g.Clean(ctx, root.Group)
+}
+
+// Remove deletes a group, whoever is connected. The root goes last, so that the connections of the
+// others are closed. When it returns nil, nothing of this generation is left.
+func (g *Groups) Remove(ctx context.Context, group string, why Removal) error {
+	root, err := g.members.Root(ctx, group)
+	if err != nil {
+		return err
+	}
+	for root != nil { // nil if an earlier call has died
+		removed, err := g.removeNext(ctx, root, why)
+		if err != nil {
+			return fmt.Errorf("remove group %s: %w", ShortGroup(group), err)
+		}
+		if !removed {
+			break
+		}
+	}
+	return g.Clean(ctx, group)
+}
+
+// removeNext removes one member of a group, and reports false if none is left.
+func (g *Groups) removeNext(ctx context.Context, root *Member, why Removal) (bool, error) {
+	for range retry.MaxAttempts {
+		members, err := g.members.List(ctx, root.Group, root.Generation)
+		if err != nil || len(members) == 0 {
+			return false, err
+		}
+		next := members[0]
+		if next.Key == root.Key && len(members) > 1 {
+			next = members[1]
+		}
+		g.runtime.ForgetTokens(ctx, next)
+		err = g.env.Table.Transact(ctx, RemoveOps(next, why, next.IfUnchanged()...))
+		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed while its group was removed") {
+			return true, err
+		}
+	}
+	return false, table.ErrBusy
+}
+
+// Clean deletes what is left of a group whose root is gone. It does nothing if the root exists.
+func (g *Groups) Clean(ctx context.Context, group string) error {
+	it, ok, err := g.members.findRootItem(ctx, group)
+	if err != nil || !ok {
+		return err
+	}
+	root, err := g.members.Get(ctx, group, it.Attrs[attrMember].Str())
+	if err != nil || root != nil {
+		return err
+	}
+	generation := it.Attrs[AttrGeneration]
+	items, err := table.QueryAll(ctx, g.env.Table, table.Query{Partition: groupPartition(group)})
+	if err != nil {
+		return fmt.Errorf("read group %s: %w", ShortGroup(group), err)
+	}
+	if slices.ContainsFunc(items, hasToClose) {
+		if _, err := g.FinishRemovals(ctx, group); err != nil {
+			return err // the removal items must stay: they name the connections to close
+		}
+	}
+	for _, it := range items {
+		if it.Attrs[AttrGeneration].Str() != generation.Str() || it.Key == rootItem(group) {
+			continue
+		}
+		if err := g.purgeLeftover(ctx, group, it); err != nil {
+			return err
+		}
+		if err := g.deleteOfGeneration(ctx, group, it.Key, generation); err != nil {
+			return err
+		}
+	}
+	// The root item goes last: while it exists, an interrupted clean-up is found and continued.
+	return g.deleteOfGeneration(ctx, group, rootItem(group), generation)
+}
+
+// purgeLeftover deletes what belongs to the member that an item of a deleted group names, if any.
+func (g *Groups) purgeLeftover(ctx context.Context, group string, it table.Item) error {
+	var m *Member
+	switch {
+	case isRemoval(it.Key):
+		m = removedFrom(group, it)
+	case strings.HasPrefix(it.Key.Sort, memberSort):
+		if m = memberFrom(group, it); m.Conn != "" { // it joined in the group's last moment
+			if err := g.conns.Close(ctx, m.Conn, gateway.ClosePolicy, "deleted"); err != nil {
+				return err
+			}
+		}
+	default:
+		return nil
+	}
+	if err := g.purge(ctx, m, PurgeGroup); err != nil {
+		return err
+	}
+	g.runtime.ForgetTokens(ctx, m)
+	return nil
+}
+
+func (g *Groups) deleteOfGeneration(ctx context.Context, group string, k table.Key, generation table.Value) error {
+	_, err := g.env.Table.Write(ctx, table.Op{
+		Action: table.Delete, Key: k,
+		Conds: []table.Cond{table.IfEqual(AttrGeneration, generation)},
+	})
+	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: another handler cleaned the group") {
+		return fmt.Errorf("clean up group %s: %w", ShortGroup(group), err)
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// Joining says which member joins with a connection, and on which conditions.
+type Joining struct {
+	// Member is the member as the protocol has read and authenticated it. Its epoch and incarnation
+	// are conditions of the join.
+	Member *Member
+	// Conds are further conditions on the member item.
+	Conds []table.Cond
+	// Change is written by the same operation.
+	Change MemberChange
+	// Acknowledges says that the peer acknowledges what it receives, so that neither pongs nor
+	// signs of life confirm anything.
+	Acknowledges bool
+}
+
+// Joined is the outcome of a join.
+type Joined struct {
+	// First says that the group has to be told that the member is online.
+	First bool
+	// Replaced is the connection that the member had until now.
+	Replaced gateway.Conn
+}
+
+// ErrReplaced is the answer of Join to a redelivered authentication, if the connection has joined
+// before and was replaced since.
+var ErrReplaced = errors.New("connection has been replaced")
+
+// Join makes c the connection of a member, in the state draining, and closes its previous one.
+// table.ErrCondition means that the member has changed since it was read, and the protocol has to
+// decide again. The caller has locked the member.
+func (s *Sessions) Join(ctx context.Context, c *Conn, j Joining) (Joined, error) {
+	m := j.Member
+	if sometimes.True(c.Epoch != 0 && m.Conn != c.ID && m.Epoch >= c.Epoch, "relay: an earlier run joined and was replaced") {
+		return Joined{}, ErrReplaced
+	}
+	op := j.op(c.ID)
+	if err := s.runtime.prepareJoin(ctx, m, op.Set); err != nil {
+		return Joined{}, err
+	}
+	unjoined := *c
+	c.joins(m)
+	c.acks = j.Acknowledges
+	// The record comes first. If we die in between, the end of the connection finds the member, and
+	// takes it offline only if its item names c.
+	if err := s.conns.Save(ctx, c); err != nil {
+		return Joined{}, err
+	}
+	old, err := s.env.Table.Write(ctx, op)
+	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed during its join") {
+		*c = unjoined // it may have joined in an earlier delivery
+		if saveErr := s.conns.Save(ctx, c); saveErr != nil {
+			return Joined{}, errors.Join(err, saveErr)
+		}
+	}
+	if err != nil {
+		// The record stays, in case the write succeeded after all.
+		return Joined{}, fmt.Errorf("join member %s: %w", m.Name(), err)
+	}
+	s.env.Observer.Joined(c.Dialect, c.Role)
+	s.conns.reserveIfEstablished(ctx, c)
+	return s.replace(ctx, c, memberFrom(c.Group, old))
+}
+
+// replace closes the connection that a member had before c joined.
+func (s *Sessions) replace(ctx context.Context, c *Conn, before *Member) (Joined, error) {
+	replaced, rejoined := before.Conn, before.Conn == c.ID
+	s.env.LogConnected(ctx, c.Group, c.Member, c.Role, replaced != "" && !rejoined)
+	out := Joined{Replaced: replaced, First: replaced == "" || s.env.Front.Gone(replaced)}
+	if sometimes.True(rejoined, "relay: an earlier run joined") {
+		replaced = c.predecessor // that run may not have closed it
+	}
+	// The close comes before anything that may fail: in one process nothing is redelivered.
+	if replaced != "" {
+		s.conns.tryCloseReplaced(ctx, c.Dialect, replaced)
+		if err := s.runtime.ensureEnd(ctx, replaced); err != nil {
+			return out, err
+		}
+	}
+	var err error
+	if out.First = out.First || rejoined; !out.First {
+		out.First, err = s.runtime.mayBeUnannounced(ctx, before)
+	}
+	return out, err
+}
+
+// op makes the write of the member item.
+func (j Joining) op(id gateway.Conn) table.Op {
+	m, epoch := j.Member, table.Number(j.Member.Epoch+1)
+	op := m.WriteOp(table.Attrs{
+		attrConn:      table.String(string(id)),
+		attrConnState: table.Number(connDraining),
+		attrEpoch:     epoch,
+	}, append(m.IfUnchanged(), j.Conds...)...)
+	if m.Conn != "" && m.Conn != id {
+		op.Set[attrPrevious] = table.String(string(m.Conn)) // so that a removal closes it if we cannot
+	}
+	if j.Acknowledges {
+		op.Set[attrAcks] = epoch
+		op.Remove = append(op.Remove, AttrAckOverdue)
+	}
+	j.Change.apply(&op)
+	return op
+}
+
+// joins makes c the next connection of m.
+func (c *Conn) joins(m *Member) {
+	switch left := gateway.Conn(m.attrs[attrLeft].Str()); {
+	case m.Conn != "" && m.Conn != c.ID:
+		c.predecessor = m.Conn
+	case m.Conn == "" && left != c.ID:
+		c.predecessor = left // it may have been lost before its last frames were handled
+	}
+	c.Group, c.Member, c.Role, c.lane = m.Group, m.Key, m.Role, m.Lane
+	c.Epoch = m.Epoch + 1
+	c.Drain = Drain{}
+	c.memberLeft = false
+}

@@ -1,0 +1,162 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"time"
+
+	"blindpost/shared/base/memo"
+	"blindpost/shared/gateway"
+	"blindpost/shared/push"
+	"blindpost/shared/table"
+)
+
+// lambda is the Runtime of handlers that share nothing but the table.
+//
+// API Gateway may call a live connection gone. Its member then goes offline and gets no more posts,
+// so the connection is closed to make the peer reconnect: by the job that ends it, after its next
+// frame and, if the front still denies it, by later checks.
+type lambda struct {
+	// Set once.
+	env       *Env
+	protocols *Protocols
+	jobs      *Jobs
+	members   *Members
+	conns     *Conns
+	state     *lambdaConns
+
+	records memo.Map[*Conn] // see lambda_cache.go
+}
+
+func newLambda(conns *Conns, state *lambdaConns, jobs *Jobs) *lambda {
+	return &lambda{
+		env: conns.env, protocols: conns.protocols, jobs: jobs, members: conns.members, conns: conns, state: state,
+		records: memo.Map[*Conn]{Max: maxCachedRecords},
+	}
+}
+
+func (l *lambda) AwaitsSign(c *Conn) bool {
+	k := l.protocols.Of(c.Group).Confirmer
+	return k != nil && k.Awaits(c)
+}
+
+func (l *lambda) earlierConnect(ctx context.Context, id gateway.Conn) (*Conn, error) {
+	return l.conns.Load(ctx, id)
+}
+
+// The Connect may be delivered again, and the record expires otherwise.
+func (*lambda) connectFailed(context.Context, gateway.Handler, gateway.ConnectEvent) error {
+	return nil
+}
+
+// A wait would occupy an invocation, which all connections share.
+func (*lambda) pause(context.Context, time.Duration) {}
+
+func (*lambda) resumes(attempt int) bool { return attempt > 1 }
+
+// The sweep is scheduled before the join: after a crash in between, nobody else may do it.
+func (l *lambda) prepareJoin(ctx context.Context, m *Member, set table.Attrs) error {
+	if m.Conn == "" {
+		set[attrCame] = set[attrEpoch]
+	}
+	op := DueOp(nextLivenessCheck(l.env.Now(), m.Group), m.Group)
+	_, err := l.env.Table.Get(ctx, op.Key) // a read costs less than a second write
+	if errors.Is(err, table.ErrNotFound) {
+		_, err = l.env.Table.Write(ctx, op)
+	}
+	if err != nil {
+		return fmt.Errorf("schedule the sweep of %s: %w", ShortGroup(m.Group), err)
+	}
+	return nil
+}
+
+// The previous connection may have died while it authenticated, or still be doing so.
+func (*lambda) mayBeUnannounced(_ context.Context, before *Member) (bool, error) {
+	return before.connState == connDraining, nil
+}
+
+func (l *lambda) ensureEnd(ctx context.Context, id gateway.Conn) error {
+	return l.jobs.scheduleEnd(ctx, id)
+}
+
+func (l *lambda) EndLost(ctx context.Context, id gateway.Conn) {
+	c, err := l.conns.Load(ctx, id)
+	if err != nil || c != nil {
+		err = errors.Join(err, l.jobs.scheduleEnd(ctx, id))
+	}
+	if err != nil {
+		err = errors.Join(err, l.conns.closeLost(ctx, id)) // the caller forgets it, so nobody else would
+		l.env.Log.WarnContext(ctx, "failed to report a lost connection", "error", err)
+	}
+}
+
+func (l *lambda) CloseIfOpen(ctx context.Context, id gateway.Conn) error {
+	return l.conns.closeLost(ctx, id)
+}
+
+// recheckAfter are the delays of the checks after the end of a connection.
+var recheckAfter = [...]time.Duration{time.Minute, 30 * time.Minute}
+
+func (l *lambda) recheckEnded(ctx context.Context, b JobBody) error {
+	if b.Tries == len(recheckAfter) {
+		return nil
+	}
+	at := l.env.Now().Add(recheckAfter[b.Tries])
+	return l.jobs.sendBehindFrames(ctx, jobEnd, JobBody{Conn: b.Conn, Tries: b.Tries + 1}, at)
+}
+
+// The job that ends a replaced connection can run before its Connect has returned. Then the
+// connection is closed here, once it is open.
+func (l *lambda) closeWithoutRecord(ctx context.Context, b JobBody) error {
+	if b.At.IsZero() {
+		return l.conns.CloseUnknown(ctx, b.Conn)
+	}
+	return l.conns.CloseReplacedLate(ctx, &Conn{ID: b.Conn, Dialect: b.Dialect, At: b.At})
+}
+
+// livenessEvery is how often the sweeper checks the connections of a group. A post finds a lost
+// connection at once; the sweeper finds those that get no posts.
+const livenessEvery = 30 * time.Minute
+
+// nextLivenessCheck gives each group its own second of every period. So many joins within a group
+// write one item, and the sweeper's load is even.
+func nextLivenessCheck(now time.Time, group string) time.Time {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(group)) // never fails
+	own := time.Duration(h.Sum64()%uint64(livenessEvery/time.Second)) * time.Second
+	return now.Add(-own).Truncate(livenessEvery).Add(livenessEvery + own)
+}
+
+func (l *lambda) nextSweep(group string, at time.Time) time.Time {
+	if next := nextLivenessCheck(l.env.Now(), group); next.Before(at) {
+		return next
+	}
+	return at
+}
+
+func (l *lambda) findUnposted(ctx context.Context, m *Member) error {
+	if f := l.protocols.Of(m.Group).Finder; f != nil {
+		return f.FindUnposted(ctx, m)
+	}
+	return nil
+}
+
+// forgetTokenAfter is longer than a removal takes, and than a push that began before it.
+const forgetTokenAfter = 5 * time.Minute
+
+// The function that removes a member does not know whether SNS is set up, so it always sends the
+// job. That checks whether the member was really removed, so a crash in between does no harm. A
+// failing queue does not hold up the removal.
+func (l *lambda) ForgetTokens(ctx context.Context, ms ...*Member) {
+	for _, m := range ms {
+		if m.Token == "" || push.IsSubscription(m.Token) {
+			continue
+		}
+		b := JobBody{Group: m.Group, Member: m.Key, Token: m.Token, Platform: push.Platform(m.Platform)}
+		if err := l.jobs.Send(ctx, JobForget, b, l.env.Now().Add(forgetTokenAfter)); err != nil {
+			l.env.Log.ErrorContext(ctx, "what the push service keeps about a removed member stays there", "error", err)
+		}
+	}
+}

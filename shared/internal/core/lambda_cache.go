@@ -1,0 +1,86 @@
+package core
+
+import (
+	"context"
+	"fmt"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// A message needs its connection record to know the sender, and then the items of sender and
+// recipient. To save one round trip and one read, a process caches the record from the previous
+// frame and reads both members at once. Members are never cached: their items still decide.
+//
+// The cached record is valid if the sender's item names the connection as open, and nothing waits
+// for a sign of life. Otherwise, or if the rate counter is to be written, the record is read too.
+
+// maxCachedRecords bounds the memory: a record takes about 1 KB, or 4 KB while it awaits a sign of
+// life.
+const maxCachedRecords = 1 << 13
+
+// A connection that has just been admitted is not cached: it has not waited for its predecessor.
+func (l *lambda) frameHandled(c *Conn) {
+	if l.protocols.named(c.Dialect).Addresser == nil || !c.admitted() || c.predecessor != "" || c.memberLeft {
+		return
+	}
+	cached := *c
+	cached.prefetched, cached.stale = nil, true
+	if !l.AwaitsSign(c) {
+		cached.kept = nil // it is larger than the rest, and the next frame does not need it
+	}
+	l.records.Put(string(c.ID), &cached)
+}
+
+func (l *lambda) lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn, func(), error) {
+	if cached, d, to := l.cachedRoute(e); to != "" {
+		unlock, err := l.members.Lock(ctx, cached.Group, cached.Member)
+		if err != nil {
+			return nil, noUnlock, err
+		}
+		c, unlock, err := readLocked(unlock, func() (*Conn, error) { return l.prefetch(ctx, d, cached, to) })
+		if err != nil || c != nil {
+			return c, unlock, err
+		}
+	}
+	return l.lockInOrder(ctx, e.Conn, (*Conn).admitted)
+}
+
+// cachedRoute returns the cached record and the recipient of a message; no recipient if the cache
+// cannot be used. The record leaves the cache, so a frame that fails leaves nothing behind.
+func (l *lambda) cachedRoute(e gateway.FrameEvent) (_ *Conn, _ Addresser, to string) {
+	c, limit := l.records.Delete(string(e.Conn)), l.env.Limits().MessagesPerMinute
+	if c == nil || limit > 0 && c.windows[messageBudget].N >= limit { // a flood is refused after one read
+		return nil, nil, ""
+	}
+	if ttl := l.env.ConnRecordTTL; ttl > 0 && !l.env.Now().Before(c.At.Add(ttl)) {
+		return nil, nil, ""
+	}
+	d := l.protocols.named(c.Dialect).Addresser
+	return c, d, d.Recipient(e)
+}
+
+// prefetch reads what a message on a cached connection needs. It returns nil if the connection is no
+// longer admitted.
+func (l *lambda) prefetch(ctx context.Context, d Addresser, c *Conn, to string) (*Conn, error) {
+	keys := []table.Key{memberKey(c.Group, c.Member), memberKey(c.Group, to)}
+	if l.AwaitsSign(c) || l.state.savesNextMessage(c) {
+		keys = append(keys, connKey(c.ID))
+	}
+	items, err := table.GetMany(ctx, l.env.Table, keys...)
+	if err != nil {
+		return nil, fmt.Errorf("read member %s and its recipient: %w", memberName(c.Group, c.Member), err)
+	}
+	if len(items) > 2 {
+		c = connFrom(c.ID, items[2])
+		l.state.restore(c)
+	} else if self := memberFrom(c.Group, items[0]); self.Conn != c.ID || !self.Open() || d.Unconfirmed(self) {
+		c, err = l.conns.Load(ctx, c.ID)
+	}
+	if err != nil || c == nil || !c.admitted() {
+		return nil, err
+	}
+	c.predecessor = "" // an earlier frame has waited for it
+	c.prefetched = &prefetchedMembers{to, items}
+	return c, nil
+}

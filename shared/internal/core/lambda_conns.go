@@ -1,0 +1,127 @@
+package core
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"blindpost/shared/base/memo"
+	"blindpost/shared/base/rate"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// A write for every counted frame would be the most expensive part of handling it. So a process
+// counts in memory while the limit is far off, and writes every eighth frame. Its own count is
+// exact; another process that takes over within the minute may let up to seven more frames pass.
+const (
+	saveEvery  = 8
+	batchFrom  = 4 * saveEvery // smaller limits are counted exactly
+	maxUnsaved = 1 << 16       // connections
+)
+
+// mayStayUnsaved reports whether the nth frame of a window needs no write, if that leaves so many
+// unwritten.
+func mayStayUnsaved(limit, n, unwritten int64) bool {
+	return limit >= batchFrom && unwritten < saveEvery && n <= limit/2
+}
+
+// lambdaConns is the connState of Lambda: the record counts, and memory saves writes of it.
+type lambdaConns struct {
+	env     *Env
+	unsaved memo.Map[unsavedConn]
+}
+
+// unsavedConn is what this process has learned about a connection since it last wrote its record.
+type unsavedConn struct {
+	windows          [budgets]rate.Window
+	predecessorEnded bool
+	envelope         int64
+}
+
+func newLambdaConns(env *Env) *lambdaConns {
+	return &lambdaConns{env: env, unsaved: memo.Map[unsavedConn]{Max: maxUnsaved}}
+}
+
+func (*lambdaConns) opened(gateway.Conn, netip.Addr) {}
+func (*lambdaConns) address(gateway.Conn) netip.Addr { return netip.Addr{} }
+func (l *lambdaConns) saved(id gateway.Conn)         { l.forget(id) }
+func (l *lambdaConns) forget(id gateway.Conn)        { l.unsaved.Delete(string(id)) }
+
+func (*lambdaConns) mayOpen(_ gateway.Conn, began, asked time.Time) bool {
+	return gateway.MayOpen(began, asked)
+}
+
+func (l *lambdaConns) restore(c *Conn) {
+	known := l.unsaved.Get(string(c.ID))
+	for b, w := range known.windows {
+		c.windows[b].Add(w)
+	}
+	c.envelope = max(c.envelope, known.envelope)
+	if known.predecessorEnded {
+		c.predecessor = ""
+	}
+}
+
+// A Put would erase the notes of posts that other handlers add meanwhile.
+func (*lambdaConns) saveOp(op table.Op) table.Op {
+	if len(op.Conds) > 0 {
+		return op
+	}
+	op.Action = table.Update
+	for _, name := range recOptional {
+		if _, set := op.Set[name]; !set {
+			op.Remove = append(op.Remove, name)
+		}
+	}
+	return op
+}
+
+func (l *lambdaConns) cacheEnvelope(id gateway.Conn, number int64) bool {
+	l.unsaved.Change(string(id), func(u *unsavedConn) { u.envelope = number })
+	return true
+}
+
+func (l *lambdaConns) predecessorEnded(id gateway.Conn) {
+	l.unsaved.Change(string(id), func(u *unsavedConn) { u.predecessorEnded = true })
+}
+
+func (*lambdaConns) recordClose(ctx context.Context, cs *Conns, id gateway.Conn) error {
+	if deadline, ok := ctx.Deadline(); ok { // a table that hangs must leave time for the close
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	return cs.patch(ctx, id, table.Op{Set: table.Attrs{recClosed: table.Number(1)}})
+}
+
+func (l *lambdaConns) take(c *Conn, b budget, limit int64) (ok, save bool) {
+	w := &c.windows[b]
+	began := w.Start
+	if !w.Take(l.env.Now(), 1, limit) {
+		return false, false
+	}
+	c.counted = c.frame
+	if limit < batchFrom {
+		return true, true
+	}
+	unsaved := l.unsaved.Change(string(c.ID), func(u *unsavedConn) {
+		if !w.Start.Equal(began) {
+			u.windows[b].N = 0
+		}
+		u.windows[b].Start = w.Start
+		u.windows[b].N++
+	})
+	return true, !mayStayUnsaved(limit, w.N, unsaved.windows[b].N)
+}
+
+// savesNextMessage reports whether counting the next message will write the record.
+func (l *lambdaConns) savesNextMessage(c *Conn) bool {
+	limit := l.env.Limits().MessagesPerMinute
+	unwritten := l.unsaved.Get(string(c.ID)).windows[messageBudget].N
+	return limit != 0 && !mayStayUnsaved(limit, c.windows[messageBudget].N+1, unwritten+1)
+}
+
+func (l *lambdaConns) budgetIn(c *Conn, b budget) time.Duration {
+	return c.windows[b].Left(l.env.Now())
+}

@@ -1,0 +1,121 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"blindpost/shared/base/backoff"
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// A client that sends, closes and reconnects at once has frames of two connections in flight. Each
+// connection has its own queue, so the newer frames could be handled first. They would raise the
+// fences, and the remaining older frames would be refused. So a connection waits until the record of
+// its predecessor is deleted: the Disconnect, or the job in its place, runs behind the last frame.
+
+const (
+	// predecessorWait bounds that wait, so that a lost Disconnect does not block the member. A
+	// queue needs a second or two to redeliver a frame that has failed.
+	predecessorWait = 3 * time.Second
+	// The pause between two polls doubles from firstPoll to lastPoll.
+	firstPoll = 20 * time.Millisecond
+	lastPoll  = 320 * time.Millisecond
+)
+
+// The end waits too, because a deleted record says that the frames of all earlier connections are
+// handled.
+func (l *lambda) lockForEnd(ctx context.Context, id gateway.Conn) (*Conn, func(), error) {
+	return l.lockInOrder(ctx, id, (*Conn).Joined)
+}
+
+// lockInOrder is Conns.lockIf after the wait for the predecessor.
+func (l *lambda) lockInOrder(ctx context.Context, id gateway.Conn, needsLock func(*Conn) bool) (*Conn, func(), error) {
+	writes := l.conns.writes.Load()
+	c, err := l.conns.Load(ctx, id)
+	if err != nil || c == nil || !needsLock(c) {
+		return c, noUnlock, err
+	}
+	predecessor := c.predecessor
+	// Wait before locking: the handler that we wait for may need the lock.
+	waited, err := l.awaitPredecessor(ctx, c)
+	if err != nil {
+		return nil, noUnlock, err
+	}
+	if waited { // other processes may have changed the record
+		writes = l.conns.writes.Load()
+		if c, err = l.conns.Load(ctx, id); err != nil || c == nil {
+			return nil, noUnlock, err
+		}
+	}
+	c, unlock, err := l.conns.lockLoaded(ctx, c, writes)
+	if c != nil && c.predecessor == predecessor {
+		c.predecessor = "" // saved with the next change
+	}
+	return c, unlock, err
+}
+
+func (l *lambda) awaitPredecessor(ctx context.Context, c *Conn) (waited bool, _ error) {
+	if c.predecessor == "" {
+		return false, nil
+	}
+	ended, waited, err := l.conns.awaitEnd(ctx, c.predecessor)
+	if err != nil {
+		return waited, err
+	}
+	if ended {
+		l.state.predecessorEnded(c.ID)
+		return waited, nil
+	}
+	l.env.Log.WarnContext(ctx, "a replaced connection does not end", "conn", c.predecessor, "by", c.ID)
+	if err := l.closePredecessor(ctx, c); err != nil {
+		return true, err
+	}
+	// The next frames do not wait again.
+	op := table.Op{Set: table.Attrs{recOverdue: table.String(string(c.predecessor))}, Remove: []string{recPredecessor}}
+	return true, l.conns.patch(ctx, c.ID, op)
+}
+
+// A peer that only listens does not notice that its connection was replaced: the front still answers
+// its pings. So whoever finds the predecessor still there closes it.
+func (l *lambda) closePredecessor(ctx context.Context, c *Conn) error {
+	if c.predecessor == "" {
+		return nil
+	}
+	m, err := l.members.Get(ctx, c.Group, c.Member)
+	if err != nil {
+		return err
+	}
+	if sometimes.True(m != nil && m.Conn == c.predecessor, "relay: an admission died before it joined") {
+		return nil // c has not replaced it after all
+	}
+	l.conns.tryCloseReplaced(ctx, c.Dialect, c.predecessor)
+	return l.ensureEnd(ctx, c.predecessor)
+}
+
+// awaitEnd waits until the record of a connection is deleted, for predecessorWait at most.
+func (cs *Conns) awaitEnd(ctx context.Context, id gateway.Conn) (ended, waited bool, _ error) {
+	for pause, since := firstPoll, time.Duration(0); ; pause = min(2*pause, lastPoll) {
+		_, found, err := cs.env.Find(ctx, connKey(id), "its record")
+		if err != nil {
+			return false, false, fmt.Errorf("replaced connection %s: %w", id, err)
+		}
+		if !found || since >= predecessorWait {
+			return !found, since > 0, nil
+		}
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return false, true, err
+		}
+		since += pause
+	}
+}
+
+// AwaitOverdue gives a handler of the predecessor time to finish, after c, which is
+// [Conn.OutOfTurn], has raised a fence. The fence stops later frames, but not one that has passed
+// it and is still to be posted.
+func (cs *Conns) AwaitOverdue(ctx context.Context, c *Conn) error {
+	_, _, err := cs.awaitEnd(ctx, c.overdue)
+	return err
+}

@@ -1,0 +1,130 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// Disconnect ends a connection. If that fails, a job tries again: no front repeats its report for
+// ever, and our own never does.
+func (s *Sessions) Disconnect(ctx context.Context, e gateway.DisconnectEvent) error {
+	if err := s.end(ctx, e, false); err != nil {
+		return errors.Join(err, s.jobs.scheduleEnd(ctx, e.Conn))
+	}
+	return nil
+}
+
+// end does all that follows the end of a connection. It is idempotent, because the record is
+// deleted last. e has no code if the front has not reported the end. resumed is as for leave.
+func (s *Sessions) end(ctx context.Context, e gateway.DisconnectEvent, resumed bool) error {
+	c, unlock, err := s.runtime.lockForEnd(ctx, e.Conn)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if c == nil {
+		return nil
+	}
+	c.EndCode = e.Code
+	if c.Joined() && (!c.memberLeft || resumed) {
+		if err := s.confirmByHangUp(ctx, c, e); err != nil {
+			return err
+		}
+		if err := s.leave(ctx, c, resumed); err != nil {
+			return err
+		}
+	}
+	if d := s.protocols.named(c.Dialect).Disconnecter; d != nil {
+		if err := d.Disconnected(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := s.conns.deleteRecord(ctx, c.ID); err != nil {
+		return err
+	}
+	if c.Joined() {
+		s.env.Observer.Left(c.Dialect, c.Role)
+		s.env.LogDisconnected(ctx, c, c.Group, c.Member, c.Role)
+	}
+	return nil
+}
+
+// confirmByHangUp treats a close by the peer as a sign of life. API Gateway reports the same code
+// for a close by us, which says nothing about the peer.
+func (s *Sessions) confirmByHangUp(ctx context.Context, c *Conn, e gateway.DisconnectEvent) error {
+	byPeer := e.Code == gateway.CloseNormal || e.Code == gateway.CloseNoStatus
+	if !byPeer || c.closed || !s.runtime.AwaitsSign(c) {
+		return nil
+	}
+	m, err := s.members.Get(ctx, c.Group, c.Member)
+	if err != nil || m == nil || m.Conn != c.ID { // it was replaced, so we have closed it
+		return err
+	}
+	return s.protocols.Of(c.Group).Confirmer.Heard(ctx, c, e.At)
+}
+
+// leave takes the member of c offline if c is still its connection, or continues where an earlier
+// attempt has stopped. resumed says that such an attempt may have died halfway. The caller has locked
+// the member, and afterwards updates or deletes the record.
+func (s *Sessions) leave(ctx context.Context, c *Conn, resumed bool) error {
+	done, err := s.tryLeave(ctx, c.Group, c.Member, c.ID)
+	if err != nil || done {
+		return err
+	}
+	m, err := s.members.Get(ctx, c.Group, c.Member)
+	if err != nil {
+		return err
+	}
+	if m == nil {
+		return s.leaveRemoved(ctx, c)
+	}
+	left := m.attrs[attrLeft].Str() == string(c.ID)
+	offlineSince := m.attrs[attrCame].Num() > c.Epoch // after c, or after a later connection
+	switch {
+	case sometimes.True(left && m.Conn == "", "relay: an earlier run left"):
+		m.Conn = c.ID // as it was before that attempt
+		return s.afterLeave(ctx, m)
+	case sometimes.True(left || offlineSince || resumed, "relay: an earlier run may have left before a newer join"):
+		// The earlier attempt may have announced "offline" after the newer connection's "online",
+		// and died before it noticed.
+		return s.Announce(ctx, c.Group, c.Member)
+	}
+	return nil // it was replaced, and the group knows of the newer connection
+}
+
+// leaveRemoved is leave for a removed member. If that had left with c before its removal, the removal
+// has announced nothing, and the attempt that left may have died before it did.
+func (s *Sessions) leaveRemoved(ctx context.Context, c *Conn) error {
+	it, found, err := s.env.Find(ctx, removalKey(c.Group, c.lane), "the removal of "+memberName(c.Group, c.Member))
+	if err != nil || !found || it.Attrs[attrConn].Str() != "" || it.Attrs[attrLeft].Str() != string(c.ID) {
+		return err
+	}
+	return s.presence.announceRemoved(ctx, c)
+}
+
+// tryLeave reports whether id was the member's connection, which it then no longer is.
+func (s *Sessions) tryLeave(ctx context.Context, group, key string, id gateway.Conn) (bool, error) {
+	old, err := s.env.Table.Write(ctx, (&Member{Group: group, Key: key, Conn: id}).leaveOp(s.env.Now()))
+	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a connection that is not current leaves") {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("take member %s offline: %w", memberName(group, key), err)
+	}
+	return true, s.afterLeave(ctx, memberFrom(group, old))
+}
+
+// afterLeave tells the keeper and the group. m is the member before it left. It is idempotent.
+func (s *Sessions) afterLeave(ctx context.Context, m *Member) error {
+	if k := s.protocols.Of(m.Group).Keeper; k != nil {
+		if err := k.MemberLeft(ctx, m); err != nil {
+			return err
+		}
+	}
+	return s.presence.announce(ctx, m.Group, m.Key, m)
+}

@@ -1,0 +1,60 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func admitting(list string) *Env {
+	env := &Env{}
+	env.SetLimits(Limits{Admission: Admission{Admitted: list}})
+	return env
+}
+
+func TestAdmittedIDsMatchWhole(t *testing.T) {
+	const two = "aelos/acme,aelos/zeta"
+	for _, c := range []struct {
+		list, id string
+		want     bool
+	}{
+		{two, "aelos/acme", true},
+		{two, "aelos/zeta", true},
+		{two, two, false},
+		{two, "aelos/acm", false},
+		{two, "aelos/other", false},
+		{"aelos/other", "aelos/other", true},
+		{"", "", false},
+	} {
+		if got := admitting(c.list).Allowlisted(c.id); got != c.want {
+			t.Errorf("%q in %q: %v", c.id, c.list, got)
+		}
+	}
+}
+
+func skaldID(i int) string { return fmt.Sprintf("skald/%064x", i) }
+
+func admittingMany(n int) *Env {
+	ids := make([]string, n)
+	for i := range ids {
+		ids[i] = skaldID(i)
+	}
+	return admitting(strings.Join(ids, ","))
+}
+
+func TestLongAdmissionList(t *testing.T) {
+	if env := admittingMany(100_000); !env.Allowlisted(skaldID(99_999)) || env.Allowlisted(skaldID(100_000)) {
+		t.Error("the last id is not admitted, or the one after it is")
+	}
+}
+
+func BenchmarkAllowlisted(b *testing.B) {
+	for _, n := range []int{10, 100_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			env, id := admittingMany(n), skaldID(n)
+			for b.Loop() {
+				env.Allowlisted(id)
+			}
+		})
+	}
+}

@@ -1,0 +1,274 @@
+package core
+
+import (
+	"strings"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// States of a member's connection.
+const (
+	connDraining = 1 // joined; the lane is being posted, others only append
+	connOpen     = 2 // others append and post
+)
+
+// Member is the item that decides about delivery to one member of a group.
+type Member struct {
+	Group string
+	Key   string
+
+	// Generation is the life of the group this member belongs to. Members of
+	// different generations do not know of each other.
+	Generation string
+	Role       string
+	// State belongs to the dialect (Skald: pending or authorised).
+	State string
+	// Lane names what is kept for the member; a new incarnation of it has a new one.
+	Lane string
+
+	// Conn is the current connection, "" when offline.
+	Conn  gateway.Conn
+	Epoch int64
+	// Seen is when the member has left; it counts while the member is offline.
+	Seen time.Time
+
+	// Token and Platform are the push endpoint; an empty token means no push.
+	Token    string
+	TokenAt  time.Time // when the phone has named the token last; the zero time if that is not known
+	Platform int64
+
+	// Removed says that the member was read from a removal item.
+	Removed bool
+	// Suspended is set on the root of a group that the operator has suspended.
+	Suspended bool
+
+	connState int64
+	previous  gateway.Conn // see attrPrevious
+
+	attrs table.Attrs
+}
+
+// Attr returns an attribute of the dialect.
+func (m *Member) Attr(name string) table.Value { return m.attrs[attrDialect+name] }
+
+// Kept returns an attribute of the keeper. Its names are none of the core's.
+func (m *Member) Kept(name string) table.Value { return m.attrs[name] }
+
+// EachKept visits the attributes of the keeper with a prefix, without it.
+func (m *Member) EachKept(prefix string, visit func(name string, v table.Value)) {
+	eachWith(m.attrs, prefix, visit)
+}
+
+// Open reports whether the connection of the member gets frames as they come. Until then
+// it is draining: it gets what waits for the member, in order, and new frames wait too.
+func (m *Member) Open() bool { return m.connState == connOpen }
+
+// Acknowledges reports whether the member is connected and acknowledges what it receives. The
+// attribute holds an epoch, so a join by a release that does not know it turns it off.
+func (m *Member) Acknowledges() bool { return m.Conn != "" && m.LastAcknowledged() }
+
+// LastAcknowledged reports whether the latest connection of the member, present or past, acknowledged.
+func (m *Member) LastAcknowledged() bool { return m.Epoch > 0 && m.attrs[attrAcks].Num() == m.Epoch }
+
+// AckOverdue is the number of the last frame that the member has failed to acknowledge in time on
+// its latest connection, 0 if there is none.
+func (m *Member) AckOverdue() int64 { return m.attrs[AttrAckOverdue].Num() }
+
+// WokenUnheard is the number of the last frame for which a push was sent because the member gave no
+// sign of life.
+func (m *Member) WokenUnheard() int64 { return m.attrs[AttrPushedUnconfirmed].Num() }
+
+// Name is the member as it may be logged.
+func (m *Member) Name() string { return memberName(m.Group, m.Key) }
+
+func memberName(group, key string) string { return ShortGroup(group) + " " + Short(key) }
+
+func (m *Member) outlived() time.Time { return time.UnixMilli(m.attrs[attrOutlived].Num()) }
+
+// lastConnected is now if the member may still be connected.
+func (m *Member) lastConnected(now time.Time) time.Time {
+	if m.Conn != "" {
+		return now
+	}
+	return m.Seen
+}
+
+// GroupPrefix is the prefix of the partitions of all groups. A relay that keeps its
+// jobs in memory reads them all at start, see Recovery.
+const GroupPrefix = "g/"
+
+const memberSort = "m/"
+
+func groupPartition(group string) string { return GroupPrefix + group }
+
+func memberKey(group, key string) table.Key {
+	both, n := GroupPrefix+group+memberSort+key, len(GroupPrefix)+len(group) // one allocation
+	return table.Key{Partition: both[:n], Sort: both[n:]}
+}
+
+func memberFrom(group string, it table.Item) *Member {
+	a := it.Attrs
+	m := &Member{
+		Group:      group,
+		Key:        strings.TrimPrefix(it.Key.Sort, memberSort),
+		Generation: a[AttrGeneration].Str(),
+		Role:       a[attrRole].Str(),
+		State:      a[attrState].Str(),
+		Lane:       a[attrLane].Str(),
+		Conn:       gateway.Conn(a[attrConn].Str()),
+		Epoch:      a[attrEpoch].Num(),
+		Token:      a[AttrToken].Str(),
+		Platform:   a[attrPlatform].Num(),
+		connState:  a[attrConnState].Num(),
+		previous:   gateway.Conn(a[attrPrevious].Str()),
+		Suspended:  a[attrSuspended].Num() == 1,
+		attrs:      a,
+	}
+	if v, ok := a[attrTokenAt]; ok {
+		m.TokenAt = time.UnixMilli(v.Num())
+	}
+	if v, ok := a[attrSeen]; ok {
+		m.Seen = time.UnixMilli(v.Num())
+	}
+	return m
+}
+
+// NewMember describes a member that is to be created.
+type NewMember struct {
+	Generation string
+	Role       string
+	State      string
+	Token      string
+	TokenAt    time.Time // goes with Token
+	Platform   int64
+	// Attrs are attributes of the dialect.
+	Attrs map[string]table.Value
+}
+
+// IfUnchanged holds as long as the member has neither been recreated nor joined
+// again since it was read.
+func (m *Member) IfUnchanged() []table.Cond {
+	return []table.Cond{
+		m.IfLane(),
+		table.IfEqual(attrEpoch, table.Number(m.Epoch)),
+	}
+}
+
+// IfAttr holds as long as an attribute of the dialect has this value.
+func IfAttr(name string, v table.Value) table.Cond { return table.IfEqual(attrDialect+name, v) }
+
+// IfNoAttr holds as long as the dialect has set no such attribute.
+func IfNoAttr(name string) table.Cond { return table.IfNone(attrDialect + name) }
+
+// IfState holds as long as the dialect's state is this one.
+func IfState(state string) table.Cond { return table.IfEqual(attrState, table.String(state)) }
+
+// IfLane holds as long as the member is the incarnation that was read.
+func (m *Member) IfLane() table.Cond { return table.IfEqual(attrLane, table.String(m.Lane)) }
+
+// IfConn holds as long as the member has the connection, or none, with which it was read.
+func (m *Member) IfConn() table.Cond {
+	if m.Conn == "" {
+		return table.IfNone(attrConn)
+	}
+	return table.IfEqual(attrConn, table.String(string(m.Conn)))
+}
+
+// IfConnState is IfConn, and the connection is draining or open as it was read.
+func (m *Member) IfConnState() []table.Cond {
+	if m.Conn == "" {
+		return []table.Cond{m.IfConn()}
+	}
+	return []table.Cond{m.IfConn(), table.IfEqual(attrConnState, table.Number(m.connState))}
+}
+
+// WriteOp makes an operation of the keeper on a member.
+func (m *Member) WriteOp(set table.Attrs, conds ...table.Cond) table.Op {
+	return table.Op{Action: table.Update, Key: memberKey(m.Group, m.Key), Conds: conds, Set: set}
+}
+
+// CheckOp makes an operation that lets its transaction succeed only while conditions hold for
+// the incarnation that was read.
+func (m *Member) CheckOp(conds ...table.Cond) table.Op {
+	return table.Op{Action: table.Check, Key: memberKey(m.Group, m.Key), Conds: append(conds, m.IfLane())}
+}
+
+// OpenOp makes the operation that turns the connection of a member open. The keeper adds
+// the condition that nothing waits.
+func (m *Member) OpenOp(conds ...table.Cond) table.Op {
+	return m.WriteOp(table.Attrs{attrConnState: table.Number(connOpen)}, append(conds, m.IfLane(), m.IfConn())...)
+}
+
+// DrainOp makes the operation that turns the connection of a member back to draining.
+func (m *Member) DrainOp() table.Op {
+	return m.WriteOp(table.Attrs{attrConnState: table.Number(connDraining)}, m.IfLane(), m.IfConn())
+}
+
+// StillCurrent makes an operation that lets its transaction succeed only while c is
+// the current connection of its member.
+func StillCurrent(c *Conn) table.Op {
+	return table.Op{
+		Action: table.Check,
+		Key:    memberKey(c.Group, c.Member),
+		Conds:  []table.Cond{table.IfEqual(attrConn, table.String(string(c.ID)))},
+	}
+}
+
+// UpdateOp makes the operation that changes the dialect's part of a member.
+func UpdateOp(group, key string, ch MemberChange, conds ...table.Cond) table.Op {
+	op := table.Op{Action: table.Update, Key: memberKey(group, key), Conds: conds, Set: table.Attrs{}}
+	ch.apply(&op)
+	return op
+}
+
+// MemberChange is what a dialect may change of a member. Nil fields stay.
+type MemberChange struct {
+	State    *string
+	Token    *string
+	TokenAt  time.Time // goes with Token
+	Platform *int64
+	Attrs    map[string]table.Value // the zero Value removes an attribute
+}
+
+func (ch MemberChange) apply(op *table.Op) {
+	if ch.State != nil {
+		op.Set[attrState] = table.String(*ch.State)
+	}
+	if ch.Token != nil {
+		if *ch.Token == "" {
+			op.Remove = append(op.Remove, AttrToken)
+		} else {
+			op.Set[AttrToken] = table.String(*ch.Token)
+			op.Set[attrTokenAt] = table.Number(ch.TokenAt.UnixMilli())
+		}
+	}
+	if ch.Platform != nil {
+		op.Set[attrPlatform] = table.Number(*ch.Platform)
+	}
+	for name, v := range ch.Attrs {
+		if v.Kind() == 0 {
+			op.Remove = append(op.Remove, attrDialect+name)
+		} else {
+			op.Set[attrDialect+name] = v
+		}
+	}
+}
+
+// leaveOp makes the operation with which m leaves, if m.Conn is still its connection.
+// It notes the connection in attrLeft: a later try that finds it there knows that an
+// earlier one has written the item and lost the answer or died, and that what follows
+// may still have to be done.
+func (m *Member) leaveOp(now time.Time) table.Op {
+	return table.Op{
+		Action: table.Update,
+		Key:    memberKey(m.Group, m.Key),
+		Conds:  []table.Cond{table.IfEqual(attrConn, table.String(string(m.Conn)))},
+		Set: table.Attrs{
+			attrSeen: table.Number(now.UnixMilli()),
+			attrLeft: table.String(string(m.Conn)),
+		},
+		Remove: []string{attrConn, attrConnState},
+	}
+}

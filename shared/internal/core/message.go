@@ -1,0 +1,51 @@
+package core
+
+import "blindpost/shared/gateway"
+
+// Frame is one encoded message of a dialect.
+type Frame struct {
+	Data []byte
+	Text bool
+}
+
+// Message is the frame as a front takes it. With a mark that is not 0 the front confirms
+// it, if it can; see [gateway.Message].
+func (f Frame) Message(mark uint64) gateway.Message {
+	return gateway.Message{Data: f.Data, Text: f.Text, Mark: mark}
+}
+
+// Class is how a frame is delivered.
+type Class string
+
+// The classes.
+const (
+	// ClassStored waits until it is confirmed.
+	ClassStored Class = "stored"
+	// ClassLive is posted to the connection of the recipient, or dropped.
+	ClassLive Class = "live"
+)
+
+// Result is what has become of a message.
+type Result string
+
+// The results.
+const (
+	// Delivered: posted to the connection of the recipient. (A stored frame waits until
+	// the recipient confirms it.)
+	Delivered Result = "delivered"
+	// Stored: it waits, and the recipient is not connected.
+	Stored Result = "stored"
+	// Queued: the recipient is draining; it gets the frame after what waits already.
+	Queued Result = "queued"
+	// PeerOffline: a live frame for a recipient that is not connected.
+	PeerOffline Result = "peer_offline"
+	// QueueFull: the mailbox is at its cap.
+	QueueFull Result = "queue_full"
+	// NotFound: there is no such member.
+	NotFound Result = "not_found"
+	// TooLarge: no front of the recipient can carry the frame.
+	TooLarge Result = "too_large"
+	// Stale: the sender has spoken to this recipient from a newer connection;
+	// the frame would arrive out of order and is dropped.
+	Stale Result = "stale_sender"
+)

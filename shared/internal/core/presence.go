@@ -1,0 +1,93 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"blindpost/shared/internal/retry"
+)
+
+// presence tells the members of a group who is online.
+type presence struct {
+	protocols *Protocols
+	members   *Members
+}
+
+// announce broadcasts whether a member is online, unless that is what the group last heard (nil: it
+// has heard nothing). It then reads the member again and repeats until nothing has changed, so that
+// the last announcement is true.
+func (p *presence) announce(ctx context.Context, group, key string, heard *Member) error {
+	d := p.protocols.Of(group).Announcer
+	if d == nil {
+		return nil
+	}
+	for range retry.MaxAttempts { // no pause: the group has wrong information meanwhile
+		m, err := p.members.Get(ctx, group, key)
+		if err != nil {
+			return err
+		}
+		switch {
+		case m == nil && (heard == nil || heard.Conn == ""):
+			return nil
+		case m == nil: // removed since it was announced as online
+			m = heard
+			m.Conn = ""
+		case heard != nil && (m.Conn != "") == (heard.Conn != ""):
+			return nil
+		}
+		if err := p.broadcast(ctx, d, m); err != nil {
+			return err
+		}
+		heard = m
+	}
+	return nil
+}
+
+// announceRemoved is announce for the removed member of c, which the group may believe to be online.
+func (p *presence) announceRemoved(ctx context.Context, c *Conn) error {
+	root, err := p.members.Root(ctx, c.Group)
+	if err != nil || root == nil {
+		return err
+	}
+	return p.announce(ctx, c.Group, c.Member, &Member{Group: c.Group, Key: c.Member, Generation: root.Generation, Conn: c.ID})
+}
+
+// correct follows an authentication whose first delivery joined and died, and whose second one was
+// refused. The first may have announced "online" after an "offline". It locks the member itself.
+func (p *presence) correct(ctx context.Context, c *Conn) error {
+	unlock, err := p.members.Lock(ctx, c.Group, c.Member)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	m, err := p.members.Get(ctx, c.Group, c.Member)
+	switch {
+	case err != nil || m != nil && m.Conn == c.ID:
+		return err // the end of the connection will be announced
+	case m == nil:
+		return p.announceRemoved(ctx, c)
+	}
+	return p.announce(ctx, c.Group, c.Member, nil)
+}
+
+func (p *presence) broadcast(ctx context.Context, d Announcer, m *Member) error {
+	f, ok := d.Presence(m.Key, m.Conn != "")
+	if !ok {
+		return nil
+	}
+	members, err := p.members.List(ctx, m.Group, m.Generation)
+	if err != nil {
+		return err
+	}
+	var errs []error // one failure must not keep the rest from being told
+	for _, other := range members {
+		if other.Key == m.Key || other.Conn == "" {
+			continue
+		}
+		if err := d.Notify(ctx, other, f); err != nil {
+			errs = append(errs, fmt.Errorf("announce presence to %s: %w", other.Name(), err))
+		}
+	}
+	return errors.Join(errs...)
+}

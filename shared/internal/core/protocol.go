@@ -1,0 +1,180 @@
+package core
+
+import (
+	"context"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/push"
+	"blindpost/shared/queue"
+	"blindpost/shared/table"
+)
+
+// Dialect is one wire protocol on top of the core. Its methods are called for
+// the connections it has accepted.
+type Dialect interface {
+	// Name is short and stable; it prefixes groups ("name/...") and job kinds
+	// ("name.kind"), and is a label of metrics.
+	Name() string
+
+	// Serves reports whether this dialect answers at a path.
+	Serves(path string) bool
+
+	// Connect decides about an upgrade. The core saves c afterwards if the
+	// connection is accepted.
+	Connect(ctx context.Context, c *Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error)
+
+	// Frame handles one frame. Once c.Admitted is set, the core locks the member
+	// meanwhile.
+	Frame(ctx context.Context, c *Conn, e gateway.FrameEvent) (gateway.FrameResult, error)
+
+	// Job handles a job whose kind has the prefix of this dialect.
+	Job(ctx context.Context, j queue.Job) error
+
+	// SweepGroup does what is due for a group (see [DueOp]) and says when to look at it
+	// again; the zero time says that there is nothing left to look at. For a group with
+	// members that is [Groups.SweepMembers].
+	SweepGroup(ctx context.Context, group string) (time.Time, error)
+}
+
+// Gatekeeper is a Dialect with its own answers to upgrades that the core refuses before
+// it calls Connect.
+type Gatekeeper interface {
+	// Precheck reports false, with the answer, for an upgrade that is wrong by itself. The
+	// core calls it before it counts, reads or writes anything.
+	Precheck(e gateway.ConnectEvent) (gateway.ConnectResult, bool)
+	// Known finds who shows a good token with an upgrade, and how many connections it may open a
+	// minute; 0 is no limit. It counts by itself, at the key, and not against the limits of its
+	// address, which others may share. The zero Key is an unknown client.
+	Known(ctx context.Context, e gateway.ConnectEvent) (table.Key, int64, error)
+	// RateLimited is the answer to a peer that opens too many connections.
+	RateLimited(after time.Duration) gateway.ConnectResult
+}
+
+// Disconnecter is a Dialect that has something to do when a connection ends.
+type Disconnecter interface {
+	// Disconnected is called after the member of the connection has left. It may be called
+	// again.
+	Disconnected(ctx context.Context, c *Conn) error
+}
+
+// Replacer is a Dialect that says with which code its replaced connections are closed.
+// The others use [gateway.CloseReplaced].
+type Replacer interface {
+	ReplacedCode() gateway.CloseCode
+}
+
+// Keeper is a Dialect that keeps frames for its members until they are confirmed. Package
+// mailbox is one to build upon.
+type Keeper interface {
+	// Drain posts to a connection what waits for its member, which is locked, and goes on where
+	// an earlier call has stopped; see [Jobs.ScheduleDrain].
+	Drain(ctx context.Context, c *Conn) error
+	// Push makes the push for a member that is offline, for the frame with a number, or for
+	// another one that waits; false if nothing waits.
+	Push(ctx context.Context, m *Member, seq int64) (push.Notification, bool, error)
+	// MemberLeft is called when a member, which is locked, has left: frames that were posted
+	// to it may not have arrived, and frames that came since wait. m is the member as it
+	// was before. It may be called again.
+	MemberLeft(ctx context.Context, m *Member) error
+	// Recovered is called for a member whose connection or jobs may be lost, see
+	// [Recovery]. It only reads what it keeps and sends jobs: the caller is in the middle of
+	// reading the table, and lets the member leave afterwards.
+	Recovered(ctx context.Context, m *Member, unclean bool) (Recovered, error)
+	// Purge deletes what is kept for a member that was removed, or whose group is gone. It
+	// may be called again.
+	Purge(ctx context.Context, m *Member, why Purge) error
+}
+
+// Confirmer is a Keeper that posts frames with marks, and lets go of them when the peer has got
+// them. Where the front does not say so, it goes by signs of life, of which the core tells it. The
+// member behind the connection is locked during each call that has a context.
+type Confirmer interface {
+	// Confirmed is called with the marks of frames that the peer has received.
+	Confirmed(ctx context.Context, c *Conn, marks []uint64) error
+	// Awaits reports whether something that was posted to c waits for a sign of life. Only then
+	// the core calls Silent, Heard and HeardFrame.
+	Awaits(c *Conn) bool
+	// Silent reports whether that sign is overdue: the member gets pushes as if it were offline.
+	Silent(c *Conn) bool
+	// Heard is called when the peer has closed its connection itself, at a time.
+	Heard(ctx context.Context, c *Conn, at time.Time) error
+	// HeardFrame is called before a frame is handled, which may be answered.
+	HeardFrame(ctx context.Context, c *Conn, at time.Time) error
+	// LookForSign is called for a check that package wake has scheduled, with what that was given, unless the member
+	// has left. It may be called again.
+	LookForSign(ctx context.Context, c *Conn, waited time.Duration) error
+}
+
+// Finder is a Keeper that finds what waits for a connected member and what nobody posts any
+// more.
+type Finder interface {
+	// FindUnposted is called by the sweeper for a member that is connected, on Lambda:
+	// a handler may have died, and nobody handles its frame again.
+	FindUnposted(ctx context.Context, m *Member) error
+}
+
+// Recovered is what a Keeper has found for a member.
+type Recovered struct {
+	Stored int  // frames that wait
+	Woken  bool // a push was asked for
+}
+
+// Purge is why a Keeper deletes what it keeps for a member, as it is counted.
+type Purge string
+
+// The reasons.
+const (
+	PurgeRemoved  Purge = "revoked"
+	PurgeRepaired Purge = "re-paired" // the member has paired again
+	PurgeGroup    Purge = "namespace_deleted"
+	PurgeOperator Purge = "purged" // the operator has dropped the messages
+)
+
+// Lifetimer is a Dialect whose groups do not all live equally long without a connection.
+type Lifetimer interface {
+	// Lifetime is that time for the group of a root, where usual is the dialect's own; 0 is for ever.
+	Lifetime(root *Member, usual time.Duration) time.Duration
+}
+
+// Resumer is a Dialect that a crash may stop in the middle of something about a whole group.
+type Resumer interface {
+	// Undone reports whether that may be so, by a member of the group as it was found after the
+	// crash.
+	Undone(m *Member) bool
+	// Resume does what is left undone. A process calls it before it takes connections.
+	Resume(ctx context.Context, group string) error
+}
+
+// Announcer is a Dialect whose members hear of each other's presence.
+type Announcer interface {
+	// Presence makes the frame that tells a member that another one went online or offline;
+	// false if there is none.
+	Presence(member string, online bool) (Frame, bool)
+	// Notify sends a frame of the relay itself to a member, as it was read, behind the
+	// frames that wait for it; a member that is not connected gets nothing.
+	Notify(ctx context.Context, to *Member, f Frame) error
+}
+
+// Forgetter is a Dialect whose members remember something about the others of their group.
+type Forgetter interface {
+	// Forget is called for members that were removed, when no frame of them can be under
+	// way any more. It may be called again.
+	Forget(ctx context.Context, group string, removed []*Member) error
+}
+
+// AckKeeper is a Keeper whose members may acknowledge frames themselves.
+type AckKeeper interface {
+	// Holds reports whether the frame with a number is still stored for a member.
+	Holds(ctx context.Context, m *Member, seq int64) (bool, error)
+}
+
+// Addresser is a Dialect whose messages go to one member each. On Lambda that saves a round trip;
+// see lambda_cache.go.
+type Addresser interface {
+	// Recipient is the member that a frame is a message for, "" for any other frame. The handler
+	// of such a frame changes the record of its connection by [Conns.TakeMessage] only.
+	Recipient(e gateway.FrameEvent) string
+	// Unconfirmed reports whether anything is stored for a member that a sign of life may confirm.
+	Unconfirmed(m *Member) bool
+}

@@ -1,0 +1,132 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"blindpost/shared/table"
+)
+
+// Recovery finishes what the previous process on the same storage has left undone. It runs before
+// connections are accepted.
+type Recovery struct {
+	Stored int // frames that wait in all mailboxes
+	Woken  int // members for which a push was asked
+	Lost   int // members whose connection has died with the process
+
+	// AtOnce is how many transactions may be in flight while Visit continues, so that they share
+	// commits. With 0 it waits for each.
+	AtOnce int
+
+	// Set once.
+	groups  *Groups
+	unclean bool
+
+	// Owned by the caller of Visit and Finish.
+	writing []chan error // results of the transactions in flight, the oldest first
+	ops     []table.Op
+	undone  map[string]bool // groups with unfinished work
+}
+
+// NewRecovery begins a recovery. unclean says that the previous process has crashed.
+func (g *Groups) NewRecovery(unclean bool) *Recovery {
+	return &Recovery{groups: g, unclean: unclean, undone: make(map[string]bool)}
+}
+
+// Visit looks at an item of a group. The caller gives it all items, then calls Finish.
+//
+// All connections are lost, so every member that has one leaves. Jobs in the memory of
+// the process are lost too, pushes among them: after a crash each member with a stored
+// frame gets a push again. A duplicate push is better than a missing one.
+func (y *Recovery) Visit(ctx context.Context, it table.Item) error {
+	group, ok := strings.CutPrefix(it.Key.Partition, GroupPrefix)
+	var m *Member
+	switch {
+	case !ok:
+		return nil
+	case isRemoval(it.Key):
+		m = removedFrom(group, it)
+		m.Conn = "" // its end is part of the removal
+		y.note(group, !announced(it))
+	case strings.HasPrefix(it.Key.Sort, memberSort):
+		m = memberFrom(group, it)
+		d := y.groups.protocols.Of(group).Resumer
+		y.note(group, d != nil && d.Undone(m))
+	default:
+		return nil
+	}
+	if k := y.groups.protocols.Of(group).Keeper; k != nil {
+		found, err := k.Recovered(ctx, m, y.unclean)
+		if err != nil {
+			return err
+		}
+		y.Stored += found.Stored
+		if found.Woken {
+			y.Woken++
+		}
+	}
+	if m.Conn == "" {
+		return nil
+	}
+	y.Lost++
+	y.ops = append(y.ops, m.leaveOp(y.groups.env.Now()))
+	if len(y.ops) < table.MaxTransaction {
+		return nil
+	}
+	return y.flush(ctx)
+}
+
+func (y *Recovery) note(group string, undone bool) {
+	if undone {
+		y.undone[group] = true
+	}
+}
+
+// Finish writes the rest of what Visit has found, and then finishes interrupted work.
+func (y *Recovery) Finish(ctx context.Context) error {
+	if err := errors.Join(y.flush(ctx), y.await(0)); err != nil {
+		return err
+	}
+	for _, group := range slices.Sorted(maps.Keys(y.undone)) {
+		if d := y.groups.protocols.Of(group).Resumer; d != nil {
+			if err := d.Resume(ctx, group); err != nil {
+				return err
+			}
+		}
+		if err := y.groups.completeRemovals(ctx, group); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (y *Recovery) flush(ctx context.Context) error {
+	if len(y.ops) == 0 {
+		return nil
+	}
+	ops, answer := y.ops, make(chan error, 1)
+	y.ops, y.writing = make([]table.Op, 0, len(ops)), append(y.writing, answer)
+	transact := func() { answer <- y.groups.env.Table.Transact(ctx, ops) }
+	if y.AtOnce == 0 {
+		transact()
+	} else {
+		go transact()
+	}
+	return y.await(y.AtOnce)
+}
+
+// await waits until at most so many transactions are in flight.
+func (y *Recovery) await(most int) error {
+	for len(y.writing) > most {
+		err := <-y.writing[0]
+		y.writing = y.writing[1:]
+		if err != nil {
+			return fmt.Errorf("take members offline: %w", err)
+		}
+	}
+	return nil
+}

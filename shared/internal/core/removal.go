@@ -1,0 +1,198 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// Removing a member takes four steps. A removal item says what is left to do after a crash.
+//
+//  1. RemoveOps, in the protocol's transaction, deletes the member item, and with it the current
+//     connection and the push token, and writes the removal item.
+//  2. FinishRemovals closes the connection and purges the lane.
+//  3. AnnounceRemovals tells the group.
+//  4. AnnounceRemovals deletes the removal item, forgetAfter later. Until then frames of the member
+//     may be in flight, so the others keep what they know about it; see Forgetter.
+
+// forgetAfter is longer than any handler runs.
+const forgetAfter = time.Hour
+
+// Removal is why a member is removed: Code and Reason close its connection, and Rule is the label
+// under which its dropped messages are counted.
+type Removal struct {
+	Code   gateway.CloseCode
+	Reason string
+	Rule   Purge
+}
+
+// Removals are the removals that FinishRemovals has finished.
+type Removals struct {
+	group string
+	items []table.Item
+}
+
+// Without leaves out the unannounced removals by a rule. It is for a caller that has not locked
+// those members, so that they may be back meanwhile.
+func (f Removals) Without(rule Purge) Removals {
+	f.items = slices.DeleteFunc(slices.Clone(f.items), func(it table.Item) bool {
+		return !announced(it) && it.Attrs[attrRule].Str() == string(rule)
+	})
+	return f
+}
+
+// RemoveOps makes the two operations of a transaction that remove m, on condition that its
+// connection is the one that was read. conds are further conditions on the member item.
+func RemoveOps(m *Member, why Removal, conds ...table.Cond) []table.Op {
+	return []table.Op{
+		{Action: table.Delete, Key: memberKey(m.Group, m.Key), Conds: append(conds, m.IfConn())},
+		RemovalOp(m, why),
+	}
+}
+
+// RemovalOp is the second of RemoveOps, for a transaction that replaces m by a new incarnation on the
+// same condition.
+func RemovalOp(m *Member, why Removal) table.Op {
+	return table.Op{
+		Action: table.Put,
+		Key:    removalKey(m.Group, m.Lane),
+		Set: table.Attrs{
+			AttrGeneration: table.String(m.Generation),
+			attrMember:     table.String(m.Key),
+			attrLane:       table.String(m.Lane),
+			attrConn:       table.String(string(m.Conn)),
+			attrPrevious:   table.String(string(m.previous)),
+			attrLeft:       table.String(m.attrs[attrLeft].Str()),
+			attrCloseCode:  table.Number(int64(why.Code)),
+			attrReason:     table.String(why.Reason),
+			attrRule:       table.String(string(why.Rule)),
+		},
+	}
+}
+
+func removalKey(group, lane string) table.Key { return GroupItem(group, "gone/"+lane) }
+
+func isRemoval(k table.Key) bool { return strings.HasPrefix(k.Sort, removalKey("", "").Sort) }
+
+func announced(removal table.Item) bool { return removal.Attrs[attrAnnounced].Kind() != 0 }
+
+// hasToClose reports whether an item is a removal whose connections may still be open.
+func hasToClose(it table.Item) bool {
+	return isRemoval(it.Key) && !announced(it) && it.Attrs[attrCloseCode].Num() != 0
+}
+
+// removedFrom is the member of a removal item, as it was when it was removed.
+func removedFrom(group string, it table.Item) *Member {
+	m := memberFrom(group, it)
+	m.Key, m.Removed = it.Attrs[attrMember].Str(), true
+	return m
+}
+
+// FinishRemovals closes the connections of a group's removed members and purges their lanes. When it
+// returns nil, nothing more reaches them. Its result is for AnnounceRemovals, which must not see a
+// removal that another handler has begun meanwhile.
+func (g *Groups) FinishRemovals(ctx context.Context, group string) (Removals, error) {
+	finished, prefix := Removals{group: group}, removalKey(group, "")
+	items, err := table.QueryAll(ctx, g.env.Table, table.Query{Partition: prefix.Partition, Prefix: prefix.Sort})
+	if err != nil {
+		return finished, fmt.Errorf("read the removals of %s: %w", ShortGroup(group), err)
+	}
+	errs := make([]error, len(items))
+	for i, it := range items { // all connections first: closing them is the most urgent
+		m := removedFrom(group, it)
+		for _, conn := range []gateway.Conn{m.Conn, m.previous} {
+			if conn == "" || announced(it) {
+				continue
+			}
+			err := g.conns.ForceClose(ctx, conn, gateway.CloseCode(it.Attrs[attrCloseCode].Num()), it.Attrs[attrReason].Str())
+			switch {
+			case errors.Is(err, gateway.ErrGone):
+				g.runtime.EndLost(ctx, conn)
+			case err != nil:
+				errs[i] = fmt.Errorf("close connection %s of removed member %s: %w", conn, m.Name(), err)
+			}
+		}
+	}
+	for i, it := range items {
+		if !announced(it) {
+			rule := Purge(cmp.Or(it.Attrs[attrRule].Str(), string(PurgeRemoved)))
+			errs[i] = errors.Join(errs[i], g.purge(ctx, removedFrom(group, it), rule))
+		}
+		if errs[i] == nil {
+			finished.items = append(finished.items, it)
+		}
+	}
+	return finished, errors.Join(errs...)
+}
+
+func (g *Groups) purge(ctx context.Context, m *Member, why Purge) error {
+	if k := g.protocols.Of(m.Group).Keeper; k != nil {
+		return k.Purge(ctx, m, why)
+	}
+	return nil
+}
+
+// AnnounceRemovals tells the group that members who were connected when they were removed are
+// offline. It also ends the removals that were announced more than forgetAfter ago.
+func (g *Groups) AnnounceRemovals(ctx context.Context, finished Removals) error {
+	group := finished.group
+	var old []table.Item
+	for _, it := range finished.items {
+		if announced(it) {
+			if !g.env.Now().Before(time.UnixMilli(it.Attrs[attrAnnounced].Num()).Add(forgetAfter)) {
+				old = append(old, it)
+			}
+			continue
+		}
+		m := removedFrom(group, it)
+		if m.Conn != "" {
+			// Nothing is sent if a new incarnation is online already.
+			if err := g.presence.announce(ctx, group, m.Key, m); err != nil {
+				return err
+			}
+		}
+		_, err := g.env.Table.Write(ctx, table.Op{
+			Action: table.Update, Key: it.Key, Conds: []table.Cond{table.IfExists()},
+			Set: table.Attrs{attrAnnounced: table.Number(g.env.Now().UnixMilli())},
+		})
+		if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: another handler ended the removal") {
+			return fmt.Errorf("mark the removal of %s as announced: %w", m.Name(), err)
+		}
+	}
+	return g.endRemovals(ctx, group, old)
+}
+
+// completeRemovals does the steps that other handlers have left undone.
+func (g *Groups) completeRemovals(ctx context.Context, group string) error {
+	finished, err := g.FinishRemovals(ctx, group)
+	return errors.Join(err, g.AnnounceRemovals(ctx, finished))
+}
+
+func (g *Groups) endRemovals(ctx context.Context, group string, removals []table.Item) error {
+	if len(removals) == 0 {
+		return nil
+	}
+	if d := g.protocols.Of(group).Forgetter; d != nil {
+		var removed []*Member
+		for _, it := range removals {
+			removed = append(removed, removedFrom(group, it))
+		}
+		if err := d.Forget(ctx, group, removed); err != nil {
+			return err
+		}
+	}
+	for _, it := range removals {
+		if _, err := g.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: it.Key}); err != nil {
+			return fmt.Errorf("end the removal of %s: %w", removedFrom(group, it).Name(), err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package core
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// Runtime is what differs between one process and Lambda.
+//
+// In one process, handlers share memory and locks, an event is delivered once, and the front reports
+// every end and is never wrong about one. On Lambda, handlers share only the table, an event may be
+// delivered again, frames wait in a queue per connection, and API Gateway may omit a Disconnect or
+// call a live connection gone.
+type Runtime interface {
+	// AwaitsSign reports whether something that was posted to c waits for a sign of life.
+	AwaitsSign(c *Conn) bool
+	// EndLost closes and ends a connection that the front calls gone, and that has no member to take
+	// offline; for one that has, see [Sessions.ReportLost].
+	EndLost(ctx context.Context, id gateway.Conn)
+	// CloseIfOpen closes a connection that missed a post because the front called it gone. Its peer
+	// would take later posts as a sign that it has missed nothing.
+	CloseIfOpen(ctx context.Context, id gateway.Conn) error
+	// ForgetTokens is called before members are removed, so that a push service that stores their
+	// tokens, as SNS does, deletes them.
+	ForgetTokens(ctx context.Context, ms ...*Member)
+
+	// earlierConnect returns the record that an earlier delivery of a Connect has saved, or nil.
+	earlierConnect(ctx context.Context, id gateway.Conn) (*Conn, error)
+	// connectFailed cleans up after a Connect that has returned an error.
+	connectFailed(ctx context.Context, h gateway.Handler, e gateway.ConnectEvent) error
+
+	// lockForFrame loads the connection of a frame, and locks its member if it is admitted.
+	lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn, func(), error)
+	// lockForEnd loads a connection that ends, and locks its member if it has joined.
+	lockForEnd(ctx context.Context, id gateway.Conn) (*Conn, func(), error)
+	// frameHandled is called after a frame has succeeded, while the member is locked.
+	frameHandled(c *Conn)
+	// pause carries out [Conn.Pause].
+	pause(ctx context.Context, d time.Duration)
+
+	// prepareJoin is called before anything of a join is written. It may add to set, which is
+	// written to the member item.
+	prepareJoin(ctx context.Context, m *Member, set table.Attrs) error
+	// mayBeUnannounced reports whether the group may not know yet that a member is online, though
+	// it had a connection before a join.
+	mayBeUnannounced(ctx context.Context, before *Member) (bool, error)
+
+	// resumes reports whether an earlier attempt of a job may have died halfway.
+	resumes(attempt int) bool
+	// ensureEnd makes sure that a connection ends even if no Disconnect comes.
+	ensureEnd(ctx context.Context, id gateway.Conn) error
+	// closePredecessor closes the connection that c has replaced, in case its Join could not.
+	closePredecessor(ctx context.Context, c *Conn) error
+	// recheckEnded schedules the next check that the ended connection of a job is really closed.
+	recheckEnded(ctx context.Context, b JobBody) error
+	// closeWithoutRecord closes the connection of a drain job that has found no record.
+	closeWithoutRecord(ctx context.Context, b JobBody) error
+
+	// nextSweep is when the sweeper visits a group that has connections; its expiry is due at at.
+	nextSweep(group string, at time.Time) time.Time
+	// findUnposted has the keeper post what a dead handler has stored for a connected member.
+	findUnposted(ctx context.Context, m *Member) error
+}
+
+// connState is the part of the runtime below Conns: what a process knows about connections beyond
+// their records.
+type connState interface {
+	// opened notes the address of a new connection, and forget drops all that is known of one.
+	opened(id gateway.Conn, ip netip.Addr)
+	forget(id gateway.Conn)
+	address(id gateway.Conn) netip.Addr
+	// mayOpen reports whether a connection that the front calls gone may still open.
+	mayOpen(id gateway.Conn, began, asked time.Time) bool
+
+	// restore adds what is not written yet to a record that was just read.
+	restore(c *Conn)
+	// saveOp adapts the Put of a whole record, and saved follows its success.
+	saveOp(put table.Op) table.Op
+	saved(id gateway.Conn)
+	// cacheEnvelope reports whether it has kept a number, so that no write is needed.
+	cacheEnvelope(id gateway.Conn, number int64) bool
+	// recordClose marks a close as ours, if the front cannot tell.
+	recordClose(ctx context.Context, cs *Conns, id gateway.Conn) error
+
+	// take counts a frame. save says that the record has to be written.
+	take(c *Conn, b budget, limit int64) (ok, save bool)
+	budgetIn(c *Conn, b budget) time.Duration
+}
+
+// budget names one of the two rate limits of a connection.
+type budget int
+
+const (
+	messageBudget budget = iota
+	controlBudget
+	budgets
+)

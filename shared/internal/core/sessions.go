@@ -1,0 +1,118 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+)
+
+// Sessions ties connections to members, from Connect to Disconnect. It is the gateway.Handler of the
+// relay, and has no state of its own.
+type Sessions struct {
+	env       *Env
+	protocols *Protocols
+	jobs      *Jobs
+	members   *Members
+	conns     *Conns
+	runtime   Runtime
+	presence  *presence
+	counters  ConnectCounters
+}
+
+// Frame hands a frame to the protocol of its connection.
+func (s *Sessions) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.FrameResult, error) {
+	res, pause, err := s.handleFrame(ctx, e)
+	if err == nil && pause > 0 {
+		s.runtime.pause(ctx, pause) // the member is unlocked by now
+	}
+	return res, err
+}
+
+func (s *Sessions) handleFrame(ctx context.Context, e gateway.FrameEvent) (res gateway.FrameResult, pause time.Duration, err error) {
+	c, unlock, err := s.runtime.lockForFrame(ctx, e)
+	if err != nil {
+		return res, 0, err
+	}
+	defer unlock()
+	if c == nil {
+		return res, 0, s.conns.CloseUnknown(ctx, e.Conn)
+	}
+	c.frame = e.ID
+	if c.admitted() && s.runtime.AwaitsSign(c) {
+		if err := s.protocols.Of(c.Group).Confirmer.HeardFrame(ctx, c, e.At); err != nil {
+			return res, 0, err
+		}
+	}
+	d := s.protocols.named(c.Dialect).Dialect
+	if d == nil {
+		return res, 0, s.conns.CloseUnknown(ctx, e.Conn)
+	}
+	joinedBefore := c.Joined() && !c.Admitted // in an earlier delivery of this frame
+	res, err = d.Frame(ctx, c, e)
+	if sometimes.True(err == nil && joinedBefore && !c.Admitted, "relay: an earlier run joined and this one is refused") {
+		err = s.presence.correct(ctx, c)
+	}
+	if err == nil && c.memberLeft {
+		err = s.conns.closeLost(ctx, c.ID)
+	}
+	if err == nil {
+		s.runtime.frameHandled(c)
+	}
+	return res, c.pause, err
+}
+
+// Confirmed tells the keeper which frames the peer has received.
+func (s *Sessions) Confirmed(ctx context.Context, e gateway.ConfirmedEvent) error {
+	c, unlock, err := s.conns.Lock(ctx, e.Conn)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if c == nil || !c.Joined() {
+		return nil
+	}
+	if k := s.protocols.Of(c.Group).Confirmer; k != nil {
+		return k.Confirmed(ctx, c, e.Marks)
+	}
+	return nil
+}
+
+// Announce tells the other members of a group whether a member is online. The caller has locked the
+// member.
+func (s *Sessions) Announce(ctx context.Context, group, key string) error {
+	return s.presence.announce(ctx, group, key, nil)
+}
+
+// drainAttempts is the number of failed drains after which a connection is closed, so that its peer
+// reconnects.
+const drainAttempts = 5
+
+func (s *Sessions) drainJob(ctx context.Context, b JobBody, attempt int) error {
+	err := s.drain(ctx, b)
+	if err == nil || attempt < drainAttempts || errors.Is(err, gateway.ErrNotOpen) {
+		return err
+	}
+	s.env.Log.ErrorContext(ctx, "failed to send a peer what waits for it, its connection is closed", "conn", b.Conn, "error", err)
+	return s.conns.Close(ctx, b.Conn, gateway.CloseInternal, "internal error")
+}
+
+func (s *Sessions) drain(ctx context.Context, b JobBody) error {
+	c, unlock, err := s.conns.Lock(ctx, b.Conn)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if c == nil {
+		// Usually it has ended. But a clock that jumped may have expired the record, and then the
+		// peer has to reconnect, because nobody else would drain it.
+		return s.runtime.closeWithoutRecord(ctx, b)
+	}
+	if k := s.protocols.Of(c.Group).Keeper; k != nil {
+		c.DrainDue = b.Due
+		return k.Drain(ctx, c)
+	}
+	return nil
+}

@@ -1,0 +1,211 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"blindpost/shared/base/panics"
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// duePartition indexes groups by the time of their next sweep, so that a sweep reads only what is due.
+const duePartition = "due"
+
+func dueSort(at time.Time) string { return fmt.Sprintf("%012d", at.Unix()) }
+
+// DueOp makes the operation that schedules the sweep of a group. A protocol puts it into the
+// transaction that creates the group.
+func DueOp(at time.Time, group string) table.Op {
+	return table.Op{
+		Action: table.Put,
+		Key:    table.Key{Partition: duePartition, Sort: dueSort(at) + "/" + group},
+		Set:    table.Attrs{attrGroup: table.String(group)},
+	}
+}
+
+const (
+	// maxSweepErrors bounds the errors that a sweep reports one by one.
+	maxSweepErrors = 10
+	// sweepReserve is the time that a sweep keeps for finishing the groups that it has begun.
+	sweepReserve = 10 * time.Second
+)
+
+// Sweep visits the groups that are due, the oldest first, so its cost does not depend on how many
+// groups exist. A group that fails stays due and does not hold up the others. So does the rest when
+// the deadline of ctx nears.
+func (g *Groups) Sweep(ctx context.Context) error {
+	var (
+		running sync.WaitGroup
+		report  sweepReport
+	)
+	slots := make(chan struct{}, g.sweepAtOnce)
+	err := g.eachDue(ctx, func(it table.Item) {
+		if g.sweepAtOnce == 1 {
+			report.add(it, g.sweepGroup(ctx, it))
+			return
+		}
+		slots <- struct{}{}
+		running.Go(func() {
+			var err error
+			defer func() { report.add(it, err); <-slots }()
+			// The caller cannot recover a panic of this goroutine.
+			defer panics.Recover(&err, func(v any) { panics.Log(ctx, g.env.Log, "sweep panicked", v) })
+			err = g.sweepGroup(ctx, it)
+		})
+	})
+	running.Wait()
+	return report.join(err)
+}
+
+func (g *Groups) eachDue(ctx context.Context, f func(table.Item)) error {
+	end, bounded := ctx.Deadline()
+	q := table.Query{Partition: duePartition, Before: dueSort(g.env.Now()) + "0", Limit: 100}
+	for {
+		p, err := g.env.Table.Query(ctx, q)
+		if err != nil {
+			return fmt.Errorf("read the groups that are due: %w", err)
+		}
+		for _, it := range p.Items {
+			if ctx.Err() != nil || bounded && time.Until(end) < sweepReserve {
+				g.env.Log.WarnContext(ctx, "the time of the sweep is over; the rest stays due")
+				return ctx.Err()
+			}
+			f(it)
+		}
+		if !p.More {
+			return nil
+		}
+		q.After = p.Next
+	}
+}
+
+// sweepReport collects the errors of a sweep.
+type sweepReport struct {
+	mu     sync.Mutex
+	errs   []error
+	failed int
+}
+
+func (s *sweepReport) add(due table.Item, err error) {
+	if err == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failed++
+	if len(s.errs) < maxSweepErrors {
+		s.errs = append(s.errs, fmt.Errorf("sweep %s: %w", ShortGroup(due.Attrs[attrGroup].Str()), err))
+	}
+}
+
+func (s *sweepReport) join(err error) error {
+	if n := s.failed - len(s.errs); n > 0 {
+		s.errs = append(s.errs, fmt.Errorf("failed to sweep %d more", n))
+	}
+	return errors.Join(append(s.errs, err)...)
+}
+
+func (g *Groups) sweepGroup(ctx context.Context, due table.Item) (err error) {
+	group := due.Attrs[attrGroup].Str()
+	var at time.Time
+	if d := g.protocols.Of(group).Dialect; d != nil {
+		if at, err = d.SweepGroup(ctx, group); err != nil {
+			return err
+		}
+	}
+	// The new entry comes first. A transaction would cost twice as much, and a crash in between only
+	// causes a second visit.
+	if !at.IsZero() {
+		next := DueOp(at, group)
+		if next.Key == due.Key {
+			return nil
+		}
+		if _, err := g.env.Table.Write(ctx, next); err != nil {
+			return fmt.Errorf("schedule the next sweep: %w", err)
+		}
+	}
+	if _, err := g.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: due.Key}); err != nil {
+		return fmt.Errorf("delete the due entry: %w", err)
+	}
+	return nil
+}
+
+// SweepMembers implements Dialect.SweepGroup for a group with a root. It finishes what handlers have
+// left undone, and deletes a group that has had no connection for ttl; 0 is never.
+func (g *Groups) SweepMembers(ctx context.Context, group string, ttl time.Duration) (time.Time, error) {
+	root, err := g.members.Root(ctx, group)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if root == nil {
+		return time.Time{}, g.Clean(ctx, group)
+	}
+	if err := g.completeRemovals(ctx, group); err != nil {
+		return time.Time{}, err
+	}
+	connected, err := g.checkConnections(ctx, root)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if root, err = g.members.Root(ctx, group); err != nil || root == nil {
+		return time.Time{}, err
+	}
+	expired, at, err := g.Expired(ctx, root, ttl)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if !expired {
+		if soonest := g.env.Now().Add(time.Minute); at.Before(soonest) {
+			at = soonest
+		}
+		if connected {
+			at = g.runtime.nextSweep(group, at)
+		}
+		return at, nil
+	}
+	deleted, err := g.DeleteIdle(ctx, root)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if !deleted {
+		return g.env.Now().Add(time.Minute), nil
+	}
+	g.env.Log.InfoContext(ctx, "group expired", "group", ShortGroup(group))
+	return time.Time{}, nil
+}
+
+// checkConnections checks the connections of a group, and reports whether it has any.
+func (g *Groups) checkConnections(ctx context.Context, root *Member) (connected bool, _ error) {
+	members, err := g.members.List(ctx, root.Group, root.Generation)
+	if err != nil {
+		return false, err
+	}
+	for _, m := range members {
+		if m.Conn == "" {
+			continue
+		}
+		connected = true
+		if err := g.checkConnection(ctx, m); err != nil {
+			return false, err
+		}
+	}
+	return connected, nil
+}
+
+// checkConnection ends a connection that is gone though no Disconnect came. That is a job, because
+// its frames may still be queued.
+func (g *Groups) checkConnection(ctx context.Context, m *Member) error {
+	asked := g.env.Now()
+	if _, err := g.env.Front.Stat(ctx, m.Conn); !errors.Is(err, gateway.ErrGone) {
+		return g.runtime.findUnposted(ctx, m) // it is alive, or we cannot tell
+	}
+	c, err := g.conns.Load(ctx, m.Conn)
+	if err != nil || c != nil && g.conns.state.mayOpen(c.ID, c.At, asked) {
+		return err // the next sweep is soon enough
+	}
+	return g.jobs.sendBehindFrames(ctx, jobEnd, JobBody{Group: m.Group, Member: m.Key, Conn: m.Conn}, time.Time{})
+}

@@ -1,0 +1,123 @@
+package core
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"blindpost/shared/base/clock"
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/table"
+)
+
+// Uptime keeps groups from expiring while nobody could connect. It writes a heartbeat to the table. A
+// gap in that is an outage, whether the process was down, the machine slept or the clock jumped.
+// Messages expire during an outage all the same.
+type Uptime struct {
+	env      *Env
+	lastBeat atomic.Int64 // of this process, in Unix milliseconds
+}
+
+// HeartbeatKey is the key of the item with the last heartbeat and the outages before it.
+var HeartbeatKey = table.Key{Partition: "heartbeat", Sort: "h"}
+
+const (
+	beatEvery  = 5 * time.Minute
+	minOutage  = 15 * time.Minute // a shorter gap may be a late sweeper
+	maxOutages = 64               // the latest are kept
+)
+
+type heartbeat struct {
+	at      time.Time // zero if there was none
+	outages []outage
+}
+
+// outage is in Unix milliseconds.
+type outage struct {
+	From int64 `json:"f"`
+	To   int64 `json:"t"`
+}
+
+// Beat records that the relay is up. Call it before each Sweep.
+func (u *Uptime) Beat(ctx context.Context) error {
+	now := u.env.Now()
+	if since := now.UnixMilli() - u.lastBeat.Load(); since >= 0 && since < beatEvery.Milliseconds() {
+		return nil
+	}
+	h, err := u.read(ctx)
+	if err != nil {
+		return err
+	}
+	cond := table.IfAbsent()
+	if !h.at.IsZero() {
+		cond = table.IfEqual(attrSeen, table.Number(h.at.UnixMilli()))
+	}
+	outages := h.outagesUntil(now)
+	text, err := json.Marshal(outages[max(0, len(outages)-maxOutages):])
+	if err != nil {
+		return fmt.Errorf("encode the heartbeat: %w", err)
+	}
+	_, err = u.env.Table.Write(ctx, table.Op{
+		Action: table.Put, Key: HeartbeatKey, Conds: []table.Cond{cond},
+		Set: table.Attrs{attrSeen: table.Number(now.UnixMilli()), attrOutages: table.String(string(text))},
+	})
+	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: another process wrote the heartbeat") {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("write the heartbeat: %w", err)
+	}
+	u.lastBeat.Store(now.UnixMilli())
+	if gap := now.Sub(h.at); !h.at.IsZero() && gap > minOutage {
+		u.env.Log.WarnContext(ctx, "the relay was away, or the clock was set; for this time nobody is deleted for being absent", "time", gap.Round(time.Second).String())
+	}
+	return nil
+}
+
+func (u *Uptime) read(ctx context.Context) (heartbeat, error) {
+	it, ok, err := u.env.Find(ctx, HeartbeatKey, "the heartbeat")
+	if err != nil || !ok {
+		return heartbeat{}, err
+	}
+	h := heartbeat{at: time.UnixMilli(it.Attrs[attrSeen].Num())}
+	if err := json.Unmarshal([]byte(it.Attrs[attrOutages].Str()), &h.outages); err != nil {
+		return heartbeat{}, fmt.Errorf("decode the heartbeat: %w", err)
+	}
+	return h, nil
+}
+
+// outagesUntil includes an outage that is not recorded yet, and cuts off times after now, which a
+// clock has written that was ahead.
+func (h heartbeat) outagesUntil(now time.Time) []outage {
+	all := []outage{}
+	for _, o := range h.outages {
+		if o.To = min(o.To, now.UnixMilli()); o.From < o.To {
+			all = append(all, o)
+		}
+	}
+	if !h.at.IsZero() && now.Sub(h.at) > minOutage {
+		all = append(all, outage{h.at.UnixMilli(), now.UnixMilli()})
+	}
+	return all
+}
+
+// Absent reports whether the relay has been up for ttl since last, and if not, when it will have been.
+func (u *Uptime) Absent(ctx context.Context, last time.Time, ttl time.Duration) (bool, time.Time, error) {
+	now := u.env.Now()
+	last = clock.Bounded(last, now, 0)
+	at := last.Add(ttl)
+	if now.Before(at) {
+		return false, at, nil
+	}
+	h, err := u.read(ctx)
+	if err != nil {
+		return false, time.Time{}, err
+	}
+	for _, o := range h.outagesUntil(now) {
+		at = at.Add(time.Duration(max(0, o.To-max(o.From, last.UnixMilli()))) * time.Millisecond)
+	}
+	return !now.Before(at), at, nil
+}

@@ -1,0 +1,104 @@
+// Package limit keeps one client from using up what all share: connections per minute (Counters),
+// CPU (Throttle) and storage (Storage). The rate limits of one connection are in core.Conns.
+package limit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"blindpost/shared/base/clock"
+	"blindpost/shared/base/rate"
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/retry"
+	"blindpost/shared/table"
+)
+
+// Partition is the prefix of the partitions of counters. They may live in a table that forgets them
+// on restart.
+const Partition = "ip/"
+
+const attrCount = "n"
+
+// Counters are fixed-window rate limits in the table, so all processes share them.
+type Counters struct{ env *core.Env }
+
+// NewCounters makes Counters.
+func NewCounters(env *core.Env) *Counters { return &Counters{env} }
+
+// AddressKey names the counter of an address; see [gateway.Subscriber].
+func AddressKey(ip netip.Addr) string {
+	p := gateway.Subscriber(ip)
+	if p.IsSingleIP() {
+		return p.Addr().String()
+	}
+	return p.String()
+}
+
+// AddressCounter is the key of the counter of an address.
+func AddressCounter(ip netip.Addr) table.Key { return counterKey(AddressKey(ip)) }
+
+// KnownCounter is the key of the counter of a peer that has shown a token to a protocol.
+func KnownCounter(dialect, who string) table.Key { return counterKey(dialect + "/" + who) }
+
+func counterKey(of string) table.Key { return table.Key{Partition: Partition + of, Sort: attrCount} }
+
+// TakeAddress counts a new connection from an address, or an HTTP request that is limited like one,
+// and reports whether it is within the limits.
+func (c *Counters) TakeAddress(ctx context.Context, ip netip.Addr) (bool, error) {
+	lim := c.env.Limits()
+	if lim.ConnectionsPerIP > 0 {
+		if ok, err := c.Take(ctx, AddressCounter(ip), lim.ConnectionsPerIP); err != nil || !ok {
+			return false, err
+		}
+	}
+	if site := gateway.Site(ip); lim.ConnectionsPerSite > 0 && site.IsValid() {
+		return c.Take(ctx, counterKey(site.String()), lim.ConnectionsPerSite)
+	}
+	return true, nil
+}
+
+// Take counts one event in the item at key, and reports whether it is within the limit. The window
+// is the life of the item: it begins with the first event and lasts a minute.
+func (c *Counters) Take(ctx context.Context, key table.Key, limit int64) (bool, error) {
+	for range retry.MaxAttempts {
+		old, err := c.env.Table.Write(ctx, table.Op{
+			Action: table.Update, Key: key,
+			Conds: []table.Cond{table.IfExists()},
+			Add:   map[string]int64{attrCount: 1},
+		})
+		if err == nil && old.Attrs[attrCount].Num() < limit {
+			return true, nil
+		}
+		if err == nil {
+			// The table may round the end up by a second. A later end predates a clock that was set back.
+			now := c.env.Now()
+			if clock.Bounded(old.Expires, now, rate.Length+2*time.Second).After(now) {
+				return false, nil
+			}
+			if _, err = c.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: key}); err == nil {
+				continue
+			}
+		}
+		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a window has not begun") {
+			return false, fmt.Errorf("count against a rate limit: %w", err)
+		}
+		_, err = c.env.Table.Write(ctx, table.Op{
+			Action: table.Put, Key: key,
+			Conds:   []table.Cond{table.IfAbsent()},
+			Set:     table.Attrs{attrCount: table.Number(1)},
+			Expires: c.env.Now().Add(rate.Length),
+		})
+		if err == nil {
+			return true, nil
+		}
+		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: another handler began the window") {
+			return false, fmt.Errorf("count against a rate limit: %w", err)
+		}
+	}
+	return false, fmt.Errorf("count against a rate limit: %w", table.ErrBusy)
+}

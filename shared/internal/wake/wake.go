@@ -1,0 +1,217 @@
+// Package wake decides when a member gets a push. One policy applies to all providers:
+//
+//   - A push with content is sent once per message. Wakes, which have no content, are at least
+//     Limits.WakeInterval apart, and the one at the end of an interval covers all that came in it.
+//   - Each attempt reads the current state. A member that is connected and answers, or for which
+//     nothing is stored any more, gets no push.
+//   - A failed push is retried with back-off for as long as something is stored. After a few failures
+//     a push with content becomes a wake, so that the end of an outage causes no storm.
+//   - The job of a wake is sent before its time is written, so a crash in between causes a duplicate
+//     and never a loss.
+package wake
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"blindpost/shared/base/clock"
+	"blindpost/shared/base/keylock"
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
+	"blindpost/shared/push"
+	"blindpost/shared/table"
+)
+
+// Options are what a Waker needs besides the core.
+type Options struct {
+	Sender  push.Sender
+	WebPush push.WebSender // may be nil
+	Trail   *trail.Log
+	// Locks are innermost: a handler that holds one takes no other lock.
+	Locks *keylock.Set
+}
+
+// Waker schedules and sends pushes.
+type Waker struct {
+	// Set once.
+	env       *core.Env
+	protocols *core.Protocols
+	jobs      *core.Jobs
+	members   *core.Members
+	liveness  liveness
+	sender    push.Sender
+	web       push.WebSender
+	trail     *trail.Log
+	locks     *keylock.Set
+
+	logged push.Told // has a lock of its own
+}
+
+// liveness tells whether a member that is connected still answers, for peers that do not acknowledge.
+// A phone whose network has vanished seems connected until its front gives up on it.
+type liveness interface {
+	answers(ctx context.Context, m *core.Member) (bool, error)
+	// silentJob handles core.JobSilent.
+	silentJob(ctx context.Context, b core.JobBody, attempt int) error
+	// watch and pushedWhileSilent are Waker.WatchAnswer and Waker.PushedWhileSilent.
+	watch(ctx context.Context, m *core.Member, seq int64)
+	pushedWhileSilent(id gateway.Conn) int64
+	// pushed is called after the push of a job, and isDuplicate reports whether it was before.
+	pushed(ctx context.Context, m *core.Member, b core.JobBody)
+	isDuplicate(m *core.Member, b core.JobBody) bool
+}
+
+// New makes a Waker and registers its jobs.
+func New(c core.Core, o Options) *Waker {
+	w := &Waker{
+		env: c.Env, protocols: c.Protocols, jobs: c.Jobs, members: c.Members,
+		sender: o.Sender, web: o.WebPush, trail: o.Trail, locks: o.Locks,
+	}
+	if c.Distributed {
+		w.liveness = signsOfLife{c.Env, c.Protocols, c.Conns}
+	} else {
+		w.liveness = &pongs{env: c.Env, jobs: c.Jobs, watched: map[gateway.Conn]silence{}}
+	}
+	c.Jobs.Handle(core.JobPush, w.pushJob)
+	c.Jobs.Handle(core.JobSilent, w.liveness.silentJob)
+	c.Jobs.Handle(core.JobForget, w.forgetJob)
+	return w
+}
+
+// WebPush is the sender of Web Push, nil if that is off.
+func (w *Waker) WebPush() push.WebSender { return w.web }
+
+// Push asks for a push to a member for which the frame with a number is stored.
+func (w *Waker) Push(ctx context.Context, group, key string, seq int64) error {
+	return w.jobs.Send(ctx, core.JobPush, core.JobBody{Group: group, Member: key, Seq: seq}, time.Time{})
+}
+
+// PushForUnacked asks for a push to a connected member that has not acknowledged a stored frame in
+// time. Until it does, it gets pushes as if it were offline.
+func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64) error {
+	if m.Token == "" || w.env.Limits().Silence == 0 {
+		return nil
+	}
+	if m.AckOverdue() < seq {
+		_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrAckOverdue: table.Number(seq)}, m.IfLane(), m.IfConn()))
+		if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a connection ended while its acknowledgement was overdue") {
+			return nil // its end causes the push
+		}
+		if err != nil {
+			return fmt.Errorf("record an overdue acknowledgement of %s: %w", m.Name(), err)
+		}
+	}
+	return w.Push(ctx, m.Group, m.Key, seq)
+}
+
+// PushForUnconfirmed asks for a push to a member whose connection, present or last, has given no sign
+// of life since the frame with a number was posted.
+func (w *Waker) PushForUnconfirmed(ctx context.Context, m *core.Member, seq int64) error {
+	if m.Token == "" {
+		return nil
+	}
+	return w.jobs.Send(ctx, core.JobPush, core.JobBody{Group: m.Group, Member: m.Key, Seq: seq, Conn: m.Conn}, time.Time{})
+}
+
+// WatchAnswer is called after a stored frame was posted by a front that will confirm it. A member
+// that then leaves a ping unanswered for Limits.Silence gets one push, and stays connected.
+func (w *Waker) WatchAnswer(ctx context.Context, m *core.Member, seq int64) {
+	w.liveness.watch(ctx, m, seq)
+}
+
+// PushedWhileSilent is the number of the frame for which WatchAnswer has caused a push; 0 if none.
+func (w *Waker) PushedWhileSilent(id gateway.Conn) int64 { return w.liveness.pushedWhileSilent(id) }
+
+// PushPaced asks for a wake at the end of the member's wake interval, unless one is pending.
+func (w *Waker) PushPaced(ctx context.Context, m *core.Member) error {
+	return w.pace(ctx, m, core.JobBody{Group: m.Group, Member: m.Key})
+}
+
+func (w *Waker) pace(ctx context.Context, m *core.Member, b core.JobBody) error {
+	now, interval := w.env.Now(), w.env.Limits().WakeInterval
+	at := now
+	if wakePending(m) {
+		if clock.Bounded(wakeAt(m), now, interval).After(now) {
+			return nil
+		}
+	} else if next := clock.Bounded(wakeAt(m), now, 0).Add(interval); next.After(now) {
+		at = next
+	}
+	b.Paced, b.Due = true, at.UnixMilli()
+	if err := w.jobs.Send(ctx, core.JobPush, b, at); err != nil {
+		return err
+	}
+	_, err := w.env.Table.Write(ctx, wakeOp(m, at, at.After(now)))
+	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed before its wake was noted") {
+		w.env.Log.ErrorContext(ctx, "failed to note a wake", "error", err)
+	}
+	return nil
+}
+
+// paceLocked is pace for a job. Of concurrent ones in this process, the second sees what the first
+// has written.
+func (w *Waker) paceLocked(ctx context.Context, b core.JobBody) error {
+	held, err := w.locks.Lock(ctx, b.Group, b.Member)
+	if err != nil {
+		return fmt.Errorf("pace a wake in %s: %w", core.ShortGroup(b.Group), err)
+	}
+	defer held.Unlock()
+	m, err := w.members.Get(ctx, b.Group, b.Member)
+	if err != nil || m == nil {
+		return err
+	}
+	return w.pace(ctx, m, b)
+}
+
+// clearPending records that the job of the wake that was due at a time has run. The clock alone
+// cannot tell, because it may have been set back.
+func (w *Waker) clearPending(ctx context.Context, m *core.Member, due int64) error {
+	if !wakePending(m) || wakeAt(m).UnixMilli() != due {
+		return nil
+	}
+	_, err := w.env.Table.Write(ctx, wakeOp(m, wakeAt(m), false))
+	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed before its wake came") {
+		return fmt.Errorf("record the wake of %s: %w", m.Name(), err)
+	}
+	return nil
+}
+
+// PushAfterCrash asks again for the pushes whose jobs may have died with a process.
+func (w *Waker) PushAfterCrash(ctx context.Context, m *core.Member, seq int64) error {
+	b := core.JobBody{Group: m.Group, Member: m.Key, Seq: seq, Paced: true}
+	due := clock.Bounded(wakeAt(m), w.env.Now(), w.env.Limits().WakeInterval)
+	ahead := due.After(w.env.Now())
+	if wakePending(m) && !ahead {
+		b.Due = wakeAt(m).UnixMilli() // this push replaces the pending wake
+	}
+	if err := w.jobs.Send(ctx, core.JobPush, b, time.Time{}); err != nil || !wakePending(m) || !ahead {
+		return err
+	}
+	// Nobody asks for another wake until the pending one is due, so its job is needed too.
+	b.Tries, b.Due = contentTries, wakeAt(m).UnixMilli()
+	return w.jobs.Send(ctx, core.JobPush, b, due)
+}
+
+func wakeOp(m *core.Member, at time.Time, pending bool) table.Op {
+	op := m.WriteOp(table.Attrs{core.AttrWakeAt: table.Number(at.UnixMilli())}, m.IfUnchanged()...)
+	if pending {
+		op.Set[core.AttrWakePending] = table.Number(1)
+	} else {
+		op.Remove = []string{core.AttrWakePending}
+	}
+	return op
+}
+
+func wakePending(m *core.Member) bool { return m.Kept(core.AttrWakePending).Num() == 1 }
+
+// wakeAt is when the last wake was due, or is; the zero time if there was none.
+func wakeAt(m *core.Member) time.Time {
+	if v := m.Kept(core.AttrWakeAt); v.Kind() != 0 {
+		return time.UnixMilli(v.Num())
+	}
+	return time.Time{}
+}

@@ -1,0 +1,56 @@
+package wake
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"testing"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/queue"
+	"blindpost/shared/table/mem"
+)
+
+var noon = time.UnixMilli(1_800_000_000_000)
+
+type countingQueue struct {
+	queue.Queue
+	sent int
+}
+
+func (q *countingQueue) Send(context.Context, queue.Job) error { q.sent++; return nil }
+
+func newWaker() (*Waker, *countingQueue) {
+	env, q := &core.Env{Now: func() time.Time { return noon }, NewID: rand.Text, Entropy: rand.Reader, Locks: 1}, &countingQueue{}
+	env.Table = mem.New(env.Now)
+	env.SetLimits(core.Limits{Silence: time.Second})
+	return New(core.New(env, core.Options{Queue: q}), Options{}), q
+}
+
+func TestOneWatchAndOnePushForASilence(t *testing.T) {
+	w, q := newWaker()
+	for seq := range int64(2) {
+		w.WatchAnswer(t.Context(), &core.Member{Conn: "c", Token: "t"}, seq+1)
+	}
+	if q.sent != 1 {
+		t.Errorf("%d jobs watch one connection", q.sent)
+	}
+	isNew := func(d time.Duration) bool { return w.liveness.(*pongs).isNew("c", silence{since: noon.Add(d)}) }
+	if got := []bool{isNew(0), isNew(time.Second - 1), isNew(time.Second)}; !slices.Equal(got, []bool{true, false, true}) {
+		t.Errorf("new silences: %v", got)
+	}
+}
+
+func TestPendingMarkIsSetAndCleared(t *testing.T) {
+	w, _ := newWaker()
+	ctx := t.Context()
+	w.env.Table.Write(ctx, w.members.CreateOp("g", "k", core.NewMember{}))
+	m, _ := w.members.Get(ctx, "g", "k")
+	for _, pending := range []bool{true, false} {
+		w.env.Table.Write(ctx, wakeOp(m, noon, pending))
+		if m, _ = w.members.Get(ctx, "g", "k"); wakePending(m) != pending || !wakeAt(m).Equal(noon) {
+			t.Errorf("pending %v at %v, want %v", wakePending(m), wakeAt(m), pending)
+		}
+	}
+}
