@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/dialect/agentknock/attest"
 	declared "blindpost/shared/settings"
 )
@@ -30,7 +31,7 @@ func (s *settings) readAttestation() (err error) {
 	if name == "" {
 		return nil
 	}
-	s.attestationRoots, err = os.ReadFile(name)
+	s.attestationRoots, err = textfile.Read(name, textfile.MaxPEM)
 	if err == nil {
 		_, err = attest.ParseRoots(s.attestationRoots)
 	}

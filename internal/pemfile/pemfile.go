@@ -97,7 +97,7 @@ func (f *File) Roots() (certs []*x509.Certificate, skipped []error, err error) {
 // OnlyCertificates returns an error if the file has a block of another kind, such as a key.
 func (f *File) OnlyCertificates() error {
 	for i, b := range f.blocks {
-		if b.damage == nil && !b.isCertificate() {
+		if !b.isCertificate() {
 			return f.errorf(b.line, "block number %d is no certificate", i+1)
 		}
 	}
@@ -116,14 +116,16 @@ func (f *File) certificateBlocks() ([]block, error) {
 	for _, b := range f.blocks {
 		switch {
 		case b.isKey():
+		case b.damage != nil && len(f.blocks) == 1:
+			return nil, f.errorf(b.line, "there is no certificate to read: the only block %w", b.damage)
 		case b.damage != nil: // also with another label, which may be what is left of CERTIFICATE
-			return nil, f.errorf(b.line, "the %s %w", b.noun(), b.damage)
+			return nil, f.errorf(b.line, "a %s %w", b.noun(), b.damage)
 		case b.label == "PKCS7" || b.label == "CMS":
 			return nil, f.errorf(b.line, "these certificates are packed as PKCS #7: unpack them with `openssl pkcs7 -print_certs`")
 		case b.isCertificate():
 			der, ok := firstSequence(b.der)
 			if !ok || len(der) < len(b.der) && b.label != trustedLabel {
-				return nil, f.errorf(b.line, "the certificate is damaged: a part of it is missing or repeated")
+				return nil, f.errorf(b.line, "a certificate is damaged: a part of it is missing or repeated")
 			}
 			b.der = der
 			found = append(found, b)

@@ -5,9 +5,12 @@ import (
 	"encoding/pem"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
+	"blindpost/internal/textfile"
+	"blindpost/internal/textfile/textfiletest"
 	"blindpost/shared/dialect/agentknock/attest"
 	"blindpost/shared/proof/attesttest"
 )
@@ -27,16 +30,33 @@ func TestRootsThatWillNotDo(t *testing.T) {
 		"with text":      {append([]byte("# the root of the devices\n"), one...), ""},
 		"nothing":        {nil, "there is no certificate"},
 		"only text":      {[]byte("https://example.org/root"), "there is no certificate"},
-		"JSON":           {[]byte(`["` + strings.ReplaceAll(string(one), "\n", `\n`) + `"]`), "there is no certificate"},
+		"JSON":           {[]byte(`["` + strings.ReplaceAll(string(one), "\n", `\n`) + `"]`), "in place of line breaks, as in JSON"},
 		"cut":            {append(bytes.Clone(one), one[:len(one)-40]...), "is not whole"},
 		"a key":          {append(bytes.Clone(one), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})...), "number 2 is no certificate"},
-		"damaged":        {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte{0x30, 3, 1}}), "failed to read root 1"},
+		"damaged":        {pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte{0x30, 3, 1}}), "line 1: a certificate is damaged"},
 		"too many":       {many, "more than 32"},
-		"too large":      {append(bytes.Repeat([]byte("\n"), 1<<20), one...), "more than 1048576 bytes"},
+		"too large":      {append(bytes.Repeat([]byte("\n"), textfile.MaxPEM), one...), "too large"},
 	} {
 		_, err := attest.ParseRoots(tt.file)
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", name, err, tt.want)
+		}
+	}
+}
+
+func TestRootsInEveryTextForm(t *testing.T) {
+	text := string(attesttest.NewMaker(t, now).PEM()) + string(attesttest.NewMaker(t, now).PEM())
+	want, err := attest.ParseRoots([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := filepath.Join(t.TempDir(), "roots.pem")
+	for form, content := range textfiletest.Forms(text) {
+		if err := os.WriteFile(name, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := attest.ReadRoots(name); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: other roots than from the clean file, or %v", form, err)
 		}
 	}
 }
