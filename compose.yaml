@@ -1,6 +1,6 @@
 # The relay at port 443 of this machine, with a certificate by ACME, after `make image`:
 #
-#	RELAY=relay.example MAIL=you@example docker compose up -d
+#	RELAY=relay.example ACME_EMAIL=you@example docker compose up -d
 #
 # Without RELAY it signs its own certificate, for a try.
 version: "3.8"
@@ -11,7 +11,9 @@ services:
     ports: ["${PORT:-443}:8443"]
     environment:
       BLINDPOST_ACME_DOMAIN: "${RELAY:-}"
-      BLINDPOST_ACME_EMAIL: "${MAIL:-}"
+      BLINDPOST_ACME_EMAIL: "${ACME_EMAIL:-}"
+      # MAIL counts only if it is an address: login shells set it to the path of a mailbox.
+      BLINDPOST_ACME_EMAIL_FALLBACK: "${MAIL:-}"
     volumes: [data:/data]
     read_only: true
     cap_drop: [ALL]

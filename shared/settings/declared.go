@@ -51,16 +51,17 @@ var App = declare(trying, boolean, "app", "true", "serve the web app for phones 
 var Try = declare(trying, boolean, "try", "", "serve the demo page at /try/; by default only a relay on localhost does", common)
 
 var (
-	TLSCert        = declare(certificates, file, "tls-cert", "", "PEM certificate chain; reloaded when it changes")
-	TLSKey         = declare(certificates, file, "tls-key", "", "PEM private key")
-	ACMEDomains    = declare(certificates, domains, "acme-domain", "", "get certificates by ACME (Let's Encrypt); the CA must reach port 443, or acme-http-listen on port 80")
-	ACMEEmail      = declare(authorities, text, "acme-email", "", "contact address of the ACME account", common)
-	ACMEDirectory  = declare(authorities, link, "acme-directory", "https://acme-v02.api.letsencrypt.org/directory", "directory URL of the ACME CA")
-	ACMERoots      = declare(authorities, file, "acme-roots", "", "PEM root certificates of a private CA, such as step-ca")
-	ACMEKeyID      = declare(authorities, text, "acme-eab-key-id", "", "key id for external account binding (EAB), which ZeroSSL requires")
-	ACMEKeyFile    = declare(authorities, file, "acme-eab-key-file", "", "file with the HMAC key for acme-eab-key-id, in base64", secret)
-	ACMEHTTPListen = declare(authorities, off, "acme-http-listen", "off", "address for HTTP-01 challenges, such as :80, or off; other requests are redirected to HTTPS")
-	BehindProxy    = declare(certificates, networks, "behind-proxy", "", "proxies whose X-Forwarded-For and X-Forwarded-Proto are trusted; without a certificate the relay then serves plain HTTP")
+	TLSCert           = declare(certificates, file, "tls-cert", "", "PEM certificate chain; reloaded when it changes")
+	TLSKey            = declare(certificates, file, "tls-key", "", "PEM private key")
+	ACMEDomains       = declare(certificates, domains, "acme-domain", "", "get certificates by ACME (Let's Encrypt); the CA must reach port 443, or acme-http-listen on port 80")
+	ACMEEmail         = declare(authorities, text, "acme-email", "", "contact address of the ACME account", common)
+	ACMEEmailFallback = declare(authorities, text, "acme-email-fallback", "", "used if acme-email is empty and this is a mail address, otherwise ignored; compose.yaml passes $MAIL here")
+	ACMEDirectory     = declare(authorities, link, "acme-directory", "https://acme-v02.api.letsencrypt.org/directory", "directory URL of the ACME CA")
+	ACMERoots         = declare(authorities, file, "acme-roots", "", "PEM root certificates of a private CA, such as step-ca")
+	ACMEKeyID         = declare(authorities, text, "acme-eab-key-id", "", "key id for external account binding (EAB), which ZeroSSL requires")
+	ACMEKeyFile       = declare(authorities, file, "acme-eab-key-file", "", "file with the HMAC key for acme-eab-key-id, in base64", secret)
+	ACMEHTTPListen    = declare(authorities, off, "acme-http-listen", "off", "address for HTTP-01 challenges, such as :80, or off; other requests are redirected to HTTPS")
+	BehindProxy       = declare(certificates, networks, "behind-proxy", "", "proxies whose X-Forwarded-For and X-Forwarded-Proto are trusted; without a certificate the relay then serves plain HTTP")
 )
 
 var (

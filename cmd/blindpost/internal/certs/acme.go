@@ -1,12 +1,14 @@
 package certs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/mail"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -71,7 +73,7 @@ func newACME(v settings.Values, now func() time.Time, log *slog.Logger) (*acmeCe
 	if a.binding, err = acmeBinding(v); err != nil {
 		return nil, err
 	}
-	if email := settings.ACMEEmail.Of(v); email != "" {
+	if email := acmeEmail(v); email != "" {
 		a.contact = []string{"mailto:" + email}
 	}
 	if settings.ACMEHTTPListen.Of(v) != "" {
@@ -88,6 +90,16 @@ func newACME(v settings.Values, now func() time.Time, log *slog.Logger) (*acmeCe
 		}
 	}
 	return a, nil
+}
+
+// acmeEmail is the contact address of the account, or empty. A mailbox's path may have an @ too, as
+// in /var/mail/me@example.org.
+func acmeEmail(v settings.Values) string {
+	fallback := settings.ACMEEmailFallback.Of(v)
+	if a, err := mail.ParseAddress(fallback); err != nil || a.Address != fallback || strings.Contains(fallback, "/") {
+		fallback = ""
+	}
+	return cmp.Or(settings.ACMEEmail.Of(v), fallback)
 }
 
 // acmeBinding is what binds the account to one that the owner has with the authority; nil

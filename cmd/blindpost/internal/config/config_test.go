@@ -67,6 +67,7 @@ pprof: true
 shutdown-spread: 1m
 acme-domain: [a.example.org, b.example.org]
 acme-email: me@example.org
+acme-email-fallback: /var/mail/me
 acme-directory: https://ca.example.org/directory
 acme-roots: ca.pem
 acme-eab-key-id: kid
