@@ -18,11 +18,11 @@ func TestBashCompletes(t *testing.T) {
 	for line, want := range map[string]string{
 		"ad":                       "admin",
 		"help do":                  "doctor",
-		"admin re":                 "revoke resume restore",
-		"admin --json re":          "revoke resume restore",
+		"admin re":                 "revoke resume reload restore",
+		"admin --json re":          "revoke resume reload restore",
 		"admin --data-dir re":      "relay.db",
 		"admin --data-dir = re":    "relay.db", // bash splits --data-dir=re like this
-		"admin --data-dir list re": "revoke resume restore",
+		"admin --data-dir list re": "revoke resume reload restore",
 		"admin restore re":         "relay.db",
 		"admin list --as":          "--asking",
 		"push ":                    "test",

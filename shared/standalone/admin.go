@@ -2,11 +2,19 @@ package standalone
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"log/slog"
+	"path/filepath"
+	"time"
 
+	"blindpost/shared/dialect/agentknock"
+	"blindpost/shared/dialect/skald"
 	"blindpost/shared/relay"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/table"
+	"blindpost/shared/table/bolt"
+	"blindpost/shared/table/mem"
 )
 
 // Admin is what an operator can do with this relay. process tells what only the process knows.
@@ -23,4 +31,17 @@ func (n *Node) groups(ctx context.Context, visit func(table.Item) error) error {
 
 func (n *Node) snapshot(ctx context.Context, visit func(table.Item) error) error {
 	return errors.Join(n.mem.Scan(ctx, visit), n.bolt.Snapshot(ctx, visit))
+}
+
+// CheckStopped is admin.Admin.Check for the database in a data folder that no relay uses. It also checks every page of
+// the file, and changes nothing. The error is bolt.ErrInUse if a relay has the file.
+func CheckStopped(ctx context.Context, dataDir string, now func() time.Time) (admin.Checked, error) {
+	// This core handles no event: it only holds the dialects, each of which checks its own items. Aelos stores none.
+	limits := DefaultLimits()
+	core := relay.New(relay.Options{Table: mem.New(now), Now: now, Random: rand.Reader, Log: slog.New(slog.DiscardHandler), Limits: limits.Relay})
+	core.Use(skald.New(core, skald.Options{Limits: limits.Skald}))
+	core.Use(agentknock.New(core, agentknock.Options{Limits: limits.Agentknock}))
+	return admin.New(admin.Options{Core: core, Stopped: true, Snapshot: func(ctx context.Context, visit func(table.Item) error) error {
+		return bolt.Visit(ctx, filepath.Join(dataDir, DatabaseFile), now(), visit)
+	}}).Check(ctx)
 }

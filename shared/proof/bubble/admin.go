@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/standalone"
 )
 
 // wantSilentAdmin ends every story: it searches all that an operator can see for secrets. The keys of
@@ -96,6 +98,9 @@ func (w *World) KillAtEachStep(do Command, prepare func() (admin.Request, func()
 		f.left.Store(steps)
 		_, err := do(w.Node.Admin(nil), f, r)
 		w.Crash()
+		if c, err := standalone.CheckStopped(w.T.Context(), w.Cfg.DataDir, time.Now); err != nil || len(c.Faults) > 0 {
+			w.T.Errorf("check of the stopped relay: %v, %v", c, err)
+		}
 		w.Open()
 		w.WantAgrees()
 		if err != nil {

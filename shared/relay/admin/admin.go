@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +29,11 @@ type Options struct {
 	Storage Storage
 	// Process tells what the process knows of itself.
 	Process func(*Overview)
+	// Reload reads the settings and the files that they name again; nil if the relay cannot.
+	Reload func(ctx context.Context) (Reloaded, error)
+	// Stopped says that Snapshot reads the database of a relay that does not run: nothing changes
+	// in it, and it has no records of connections.
+	Stopped bool
 }
 
 // Storage is a database in one file.
@@ -52,18 +56,19 @@ func New(o Options) *Admin { return &Admin{Options: o} }
 
 // Errors that an operator can do something about. All others are faults.
 var (
-	ErrNobody = errors.New("nobody here has that id; `blindpost admin list` says who is here")
+	ErrNobody = errors.New("nobody here has that id or label; `blindpost admin list` says who is here")
 	ErrNoPeer = errors.New("revoke needs a peer; `blindpost admin show ID` says who is there")
-	ErrMany   = errors.New("more than one begins like that; give more of the id")
+	ErrMany   = errors.New("that is ambiguous, so nothing was done; give more of one of these ids")
 )
 
 // Request says whom an operation is about.
 type Request struct {
-	// ID is that of a namespace, a device or a boat, as list shows it, or the beginning of it.
+	// ID is that of a namespace, a device or a boat, as list shows it, or the beginning of it, in
+	// either case; or a label that only one of them has.
 	ID string `json:"id,omitempty"`
 	// Peer is one of those in it, as show names them, or the beginning of that.
 	Peer string `json:"peer,omitempty"`
-	// Label is the operator's name for who is admitted.
+	// Label is the operator's name for who is admitted, of at most [MaxLabel] characters.
 	Label string `json:"label,omitempty"`
 	// Rules change quotas, see relay.Relay.ChangeQuotas.
 	Rules string `json:"rules,omitempty"`
@@ -90,61 +95,6 @@ func (a *Admin) groups(ctx context.Context, visit func(group string, d relay.Ope
 		}
 		return nil
 	})
-}
-
-// namer is a dialect whose groups have names besides their ids.
-type namer interface{ IsNamed(group, name string) bool }
-
-// begins reports whether an id begins as typed, with or without its protocol. The protocol alone
-// names nobody.
-func begins(id, typed string) bool {
-	protocol, bare, _ := strings.Cut(id, "/")
-	typed = strings.TrimPrefix(typed, protocol+"/")
-	return typed != "" && strings.HasPrefix(bare, typed)
-}
-
-// find is the group and the peer of a request.
-func (a *Admin) find(ctx context.Context, r Request) (group string, d relay.Operated, peer relay.Peer, _ error) {
-	if r.ID == "" {
-		return "", nil, peer, ErrNobody
-	}
-	found := map[string]relay.Operated{}
-	err := a.groups(ctx, func(g string, d relay.Operated) error {
-		if n, ok := d.(namer); begins(g, r.ID) || ok && n.IsNamed(g, r.ID) {
-			found[g] = d
-			group = g
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		return "", nil, peer, err
-	case len(found) > 1 && found[r.ID] == nil:
-		return "", nil, peer, ErrMany
-	case len(found) == 0:
-		return "", nil, peer, ErrNobody
-	case len(found) > 1:
-		group = r.ID
-	}
-	d = found[group]
-	if r.Peer == "" {
-		return group, d, peer, nil
-	}
-	peers, err := d.Peers(ctx, group)
-	if err != nil {
-		return "", nil, peer, err
-	}
-	matches := slices.DeleteFunc(slices.Clone(peers), func(p relay.Peer) bool { return !strings.HasPrefix(p.ID, r.Peer) })
-	exact := slices.IndexFunc(peers, func(p relay.Peer) bool { return p.ID == r.Peer })
-	switch {
-	case exact >= 0:
-		return group, d, peers[exact], nil
-	case len(matches) == 0:
-		return "", nil, peer, ErrNobody
-	case len(matches) > 1:
-		return "", nil, peer, ErrMany
-	}
-	return group, d, matches[0], nil
 }
 
 // Disconnect closes the connections of a peer, or of all of a group. Its clients come again.
@@ -216,84 +166,26 @@ func (a *Admin) Purge(ctx context.Context, r Request) (Done, error) {
 }
 
 // Forget deletes a group with all that is kept for it, its admission too. An organisation of Aelos
-// has nothing else.
+// has nothing else, and neither has an id that has not connected.
 func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
-	if settings.IsID(r.ID) {
-		admitted, err := a.Core.Unadmit(ctx, r.ID)
-		if err != nil {
-			return Done{}, err
-		}
-		if admitted && strings.HasPrefix(r.ID, "aelos/") {
-			return Done{ID: r.ID}, nil
+	// An organisation's name may also be read as that of a boat.
+	if id := settings.NormalizeID(r.ID); settings.IsID(id) && strings.HasPrefix(id, organisationPrefix) {
+		if admitted, err := a.Core.Unadmit(ctx, id); admitted || err != nil {
+			return Done{ID: id}, err
 		}
 	}
-	group, d, _, err := a.find(ctx, Request{ID: r.ID})
+	m, err := a.resolve(ctx, r.ID)
 	if err != nil {
 		return Done{}, err
 	}
-	_, err = a.Core.Unadmit(ctx, group)
-	return Done{ID: group}, errors.Join(err, d.ForgetGroup(ctx, group))
-}
-
-// Asking is somebody new who was refused.
-type Asking struct {
-	ID    string     `json:"id"`
-	From  string     `json:"from"`
-	First *time.Time `json:"first"`
-	Last  *time.Time `json:"last"`
-	Times int        `json:"times"`
-}
-
-// Asking are those who were refused and are waiting to be admitted, the last in front.
-func (a *Admin) Asking(ctx context.Context) ([]Asking, error) {
-	all := []Asking{}
-	asking, err := a.Core.Asking(ctx)
-	for _, x := range asking {
-		all = append(all, Asking{ID: x.ID, From: x.From, First: stamp(x.First), Last: stamp(x.Last), Times: x.Times})
+	admitted, err := a.Core.Unadmit(ctx, m.id)
+	switch {
+	case m.d != nil:
+		err = errors.Join(err, m.d.ForgetGroup(ctx, m.id))
+	case err == nil && !admitted:
+		err = fmt.Errorf("%w: it is in the setting admitted, so remove it there", noGroupError{m.id})
 	}
-	return all, err
-}
-
-// ErrForm says that an id cannot be admitted.
-var ErrForm = errors.New("nobody who asks has that id; to admit somebody before they ask, give all of it: skald/ and 64 hexadecimal digits, agentknock/ and 26 letters and digits, or aelos/ and the name of the organisation")
-
-// Admit lets somebody new begin: one who asks, or whoever comes with a whole id. For one who is here
-// already it gives the label.
-func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
-	asking, err := a.Core.Asking(ctx)
-	if err != nil {
-		return Done{}, err
-	}
-	id := ""
-	for _, x := range asking {
-		switch org, named := strings.CutPrefix(x.ID, "aelos/"); {
-		case !begins(x.ID, r.ID):
-		case named && r.ID != org && r.ID != x.ID: // the beginning of a name is another name
-		case id != "":
-			return Done{}, ErrMany
-		default:
-			id = x.ID
-		}
-	}
-	if id == "" && settings.IsID(r.ID) {
-		id = r.ID
-	}
-	if id == "" {
-		group, _, _, err := a.find(ctx, Request{ID: r.ID})
-		if errors.Is(err, ErrNobody) {
-			err = ErrForm
-		}
-		if err != nil {
-			return Done{}, err
-		}
-		id = group
-	}
-	if r.Label == "" { // quotas hang on the one that it has
-		if r.Label, err = a.Core.Label(ctx, id); err != nil {
-			return Done{}, err
-		}
-	}
-	return Done{ID: id}, a.Core.Admit(ctx, id, r.Label)
+	return Done{ID: m.id}, err
 }
 
 // Compacted is how large the database file was, and is.

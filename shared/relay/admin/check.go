@@ -16,6 +16,8 @@ import (
 type Checked struct {
 	Items  int      `json:"items"`
 	Faults []string `json:"faults"` // a sentence each; none if all agrees
+	// Stopped says that the database was read without a relay.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 const (
@@ -31,7 +33,7 @@ func (a *Admin) Check(ctx context.Context) (Checked, error) {
 	if a.Snapshot == nil {
 		return Checked{}, fmt.Errorf("the items cannot be read all at once: %w", relay.ErrCannot)
 	}
-	var c Checked
+	c := Checked{Stopped: a.Stopped}
 	for look := range checkLooks {
 		if look > 0 {
 			if err := backoff.Sleep(ctx, checkPause); err != nil {
@@ -45,7 +47,7 @@ func (a *Admin) Check(ctx context.Context) (Checked, error) {
 		if look > 0 {
 			faults = slices.DeleteFunc(faults, func(f string) bool { return !slices.Contains(c.Faults, f) })
 		}
-		if c.Items, c.Faults = items, faults; len(faults) == 0 {
+		if c.Items, c.Faults = items, faults; len(faults) == 0 || a.Stopped {
 			break
 		}
 	}
@@ -71,5 +73,5 @@ func (a *Admin) checkOnce(ctx context.Context) (int, []string, error) {
 	for _, p := range parts {
 		p.Finish(c.Check)
 	}
-	return items, append([]string{}, c.Faults(false, true)...), err
+	return items, append([]string{}, c.Faults(false, !a.Stopped)...), err
 }

@@ -22,6 +22,10 @@ type Overview struct {
 	Database  *Database  `json:"database"`
 	// CertificateEnds is null without a certificate of our own.
 	CertificateEnds *time.Time `json:"certificate_ends"`
+	// CertificateEndsSoon says that its renewal is overdue, for a certificate of its lifetime.
+	CertificateEndsSoon bool `json:"certificate_ends_soon,omitempty"`
+	// Push is null where that is not known, as on AWS.
+	Push *Push `json:"push"`
 	// Files are open files of the process, and how many it may have; 0 where that is not known.
 	Files struct {
 		Open  int64 `json:"open"`
@@ -32,6 +36,13 @@ type Overview struct {
 	Series map[string]float64 `json:"series"`
 	// Warnings are the last warnings and errors that were logged, the newest last.
 	Warnings []Warning `json:"warnings"`
+}
+
+// Push says which phones the relay can wake.
+type Push struct {
+	Web     bool `json:"web"` // the web app, by Web Push
+	IOS     bool `json:"ios"`
+	Android bool `json:"android"`
 }
 
 // Protocol is the sum of all groups of a protocol.

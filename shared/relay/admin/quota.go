@@ -54,6 +54,11 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 	if err != nil {
 		return q, err
 	}
+	if limit.Label == "" { // a quota has the label only if some rule has one
+		if limit.Label, err = a.Core.Label(ctx, group); err != nil {
+			return q, err
+		}
+	}
 	used.Messages, used.Bytes, err = a.Core.SentToday(ctx, group)
 	q.ID, q.Label, q.Use = group, limit.Label, []Use{
 		{settings.QuotaMembers, used.Members, limit.Members},

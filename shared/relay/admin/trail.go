@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"blindpost/shared/relay"
@@ -33,9 +32,10 @@ type Trace struct {
 // Trail shows the trail of a group, or of the messages to one peer. The peer may be gone. The group
 // may be gone too, if the request has its whole id.
 func (a *Admin) Trail(ctx context.Context, r Request) (Trail, error) {
-	group, _, _, err := a.find(ctx, Request{ID: r.ID})
-	if errors.Is(err, ErrNobody) && settings.IsID(r.ID) {
-		group, err = r.ID, nil
+	m, err := a.resolve(ctx, r.ID)
+	group := m.id
+	if id := settings.NormalizeID(r.ID); errors.Is(err, ErrNobody) && settings.IsID(id) {
+		group, err = id, nil
 	}
 	if err != nil {
 		return Trail{}, err
@@ -43,7 +43,7 @@ func (a *Admin) Trail(ctx context.Context, r Request) (Trail, error) {
 	all, since, err := a.Core.Trail(group)
 	out := Trail{ID: group, Since: since.UTC(), Entries: []Trace{}}
 	for _, t := range all {
-		if t.To == "" || strings.HasPrefix(t.To, relay.Short(r.Peer)) {
+		if t.To == "" || hasPrefixFold(t.To, relay.Short(r.Peer)) {
 			out.Entries = append(out.Entries, Trace{
 				At: t.At.UTC(), What: t.What, From: t.From, To: t.To, Message: t.Message(), Why: t.Why, Bytes: t.Bytes, Count: t.Count,
 			})

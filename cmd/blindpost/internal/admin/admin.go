@@ -5,15 +5,17 @@ package admin
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/cmd/blindpost/internal/config"
+	"blindpost/cmd/blindpost/internal/escape"
+	"blindpost/internal/textfile"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/settings"
@@ -21,7 +23,8 @@ import (
 
 const adminAbout = `Looks at a running relay, and acts on it. The relay is the one that uses the data folder of these
 settings (--data-dir, BLINDPOST_DATA_DIR, or the file of --config) on this machine; only its user may
-ask it. An ID is that of a namespace, a device or a boat, or the beginning of it; so is a PEER.
+ask it. An ID is that of a namespace, a device or a boat, a unique beginning of it, or a label that
+only one of them has. A PEER is an id or a unique beginning of it.
 With --aws the relay is a stack on AWS, and the command uses your credentials for AWS.`
 
 // adminCommand is one of the commands of `blindpost admin`.
@@ -36,7 +39,8 @@ type adminCommand struct {
 type adminCall struct {
 	cli.Env
 	adminFlags
-	client  *socket.Client
+	client  *socket.Client // of a relay on this machine
+	direct  *socket.Direct // of a stack
 	name    string
 	request admin.Request
 	file    string
@@ -45,14 +49,14 @@ type adminCall struct {
 }
 
 type adminFlags struct {
-	json, yes, addresses, asking bool
-	config, dataDir              string
+	json, yes, addresses, asking, admitted bool
+	config, dataDir                        string
 }
 
 func adminCommands() []adminCommand {
 	return []adminCommand{
-		{"overview", "", "how the relay is, in numbers", "", ask(tellOverview)},
-		{"list", "", "who is here; with --asking, who waits to be admitted", "", adminList},
+		{"overview", "", "how the relay is, in numbers, and who waits to be admitted", "", adminOverview},
+		{"list", "", "who is here or admitted; with --asking, who waits to be admitted", "", adminList},
 		{"show", "ID", "who is in one of them, and what waits", "", ask(tellGroup)},
 		{"trail", "ID [PEER]", "what has happened to its stored messages in the last day", "", ask(tellTrail)},
 		{"admit", "ID", "let in somebody new who asks, or is to come (--admission)", "", ask(tellDone(""))},
@@ -63,7 +67,8 @@ func adminCommands() []adminCommand {
 		{"resume", "ID", "let it come again", "", ask(tellDone(""))},
 		{"purge", "ID [PEER]", "drop the messages that wait", "They are lost, and nobody is told.", ask(tellDone("messages dropped"))},
 		{"forget", "ID", "delete it with all that is kept for it", "Its clients have to pair again.", ask(tellDone(""))},
-		{"check", "", "look whether what is stored agrees; changes nothing", "", ask(tellCheck)},
+		{"reload", "", "read the settings and their files again, and say what has changed", "", adminReload},
+		{"check", "", "look whether what is stored agrees, also while stopped; changes nothing", "", adminCheck},
 		{"backup", "FILE", "copy the database as it is now, and read the copy back", "", adminBackup},
 		{"restore", "FILE", "begin a data folder that has no database with a backup", "", adminRestore},
 		{"compact", "", "give the free space of the database back; writes wait meanwhile", "", ask(tellCompact)},
@@ -76,17 +81,29 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return cli.UsageStatus(e, "admin", err)
 	}
-	if c.destroys != "" && !call.yes {
-		if err := confirm(e, c, call.request); err != nil {
-			fmt.Fprintf(e.Stderr, "blindpost admin %s: %v\n", c.name, err)
-			return 2
-		}
-	}
-	if err := c.run(ctx, call); err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost admin %s: %v\n", c.name, err)
-		return 1
+	switch err = call.run(ctx, c); {
+	case errors.Is(err, errNotConfirmed):
+		return cli.UsageStatus(e, "admin "+c.name, err)
+	case err != nil:
+		return cli.Fail(e, "admin "+c.name, call.explain(err))
 	}
 	return 0
+}
+
+func (call adminCall) run(ctx context.Context, c adminCommand) error {
+	if call.stack != "" {
+		a, err := openStack(ctx, call.stack, call.Stderr)
+		if err != nil {
+			return err
+		}
+		call.direct = &socket.Direct{Admin: a}
+	}
+	if c.destroys != "" && !call.yes {
+		if err := call.confirm(ctx, c); err != nil {
+			return err
+		}
+	}
+	return c.run(ctx, call)
 }
 
 func parseAdmin(e cli.Env, args []string) (adminCommand, adminCall, error) {
@@ -104,26 +121,22 @@ func parseAdmin(e cli.Env, args []string) (adminCommand, adminCall, error) {
 	if err != nil {
 		return adminCommand{}, call, err
 	}
-	if call.stack != "" {
-		c, err := call.take(words)
-		if call.config != "" || call.dataDir != "" {
-			err = errors.New("--aws excludes --config and --data-dir")
-		} else if c.args == "FILE" || c.name == "compact" {
-			err = errors.New("there is no database file on AWS: DynamoDB keeps backups, and `blindpost migrate` copies the table into a file")
-		}
-		return c, call, err
-	}
-	var own []string
-	if call.dataDir != "" {
-		own = []string{"--data-dir", call.dataDir}
-	}
-	v, err := config.ForRelay(e, call.config, own)
-	if err != nil {
-		return adminCommand{}, call, err
-	}
-	call.folder = settings.DataDir.Of(v)
-	call.client = socket.NewClient(call.folder)
 	c, err := call.take(words)
+	switch {
+	case err != nil:
+	case call.asking && call.admitted:
+		err = errors.New("--asking excludes --admitted")
+	case !utf8.ValidString(call.request.Label):
+		err = errors.New("--label is not valid UTF-8")
+	case call.stack == "":
+		err = call.findRelay()
+	case call.config != "" || call.dataDir != "":
+		err = errors.New("--aws excludes --config and --data-dir")
+	case c.args == "FILE" || c.name == "compact":
+		err = errors.New("there is no database file on AWS: DynamoDB keeps backups, and `blindpost migrate` copies the table into a file")
+	case c.name == "reload":
+		err = errReloadOnAWS
+	}
 	return c, call, err
 }
 
@@ -147,8 +160,12 @@ func (call *adminCall) take(words []string) (adminCommand, error) {
 		call.name = c.name
 		call.request.Addresses = call.addresses
 		if len(args) > 0 && args[0] == "FILE" {
-			call.file = words[0]
-			return c, nil
+			var err error
+			call.file, err = textfile.Path(words[0])
+			return c, err
+		}
+		if c.destroys != "" && slices.Index(words, "") == 1 { // an unset shell variable must not mean all peers
+			return c, errors.New("PEER is empty")
 		}
 		for i, w := range words {
 			if i == 0 {
@@ -174,60 +191,50 @@ func helpAdmin(w io.Writer, f *flag.FlagSet) {
 	cli.HelpFlags(w, f)
 }
 
-// confirm asks whether to go on.
-func confirm(e cli.Env, c adminCommand, r admin.Request) error {
-	fmt.Fprintf(e.Stderr, "%s %s: %s %s Type yes to go on: ", c.name, strings.TrimSpace(r.ID+" "+r.Peer), c.summary+".", c.destroys)
-	line, _ := bufio.NewReader(e.Stdin).ReadString('\n')
+var errNotConfirmed = errors.New("nothing was done; --yes does it without asking")
+
+// confirm shows whom a label or the beginning of an id stands for, and asks whether to go on. The request then has the
+// whole ids, so the command hits what was shown, whoever comes or goes meanwhile.
+func (call *adminCall) confirm(ctx context.Context, c adminCommand) error {
+	found := admin.Found{ID: call.request.ID, Peer: call.request.Peer} // for a relay that is too old to say
+	if err := call.do(ctx, "find", &found); err != nil && !errors.Is(err, socket.ErrOperation) {
+		return err
+	}
+	call.request.ID, call.request.Peer = found.ID, found.Peer
+	whom := strings.TrimSpace(labelled(found.ID, found.Label) + " " + found.Peer)
+	fmt.Fprintf(call.Stderr, "%s %s: %s. %s Type yes to go on: ", c.name, escape.Line(whom), c.summary, c.destroys)
+	line, _ := bufio.NewReader(io.LimitReader(call.Stdin, 1<<10)).ReadString('\n')
 	if strings.TrimSpace(line) != "yes" {
-		return errors.New("nothing was done; --yes does it without asking")
+		return errNotConfirmed
 	}
 	return nil
-}
-
-func adminList(ctx context.Context, call adminCall) error {
-	if call.asking {
-		call.name = "asking"
-		return ask(tellAsking)(ctx, call)
-	}
-	return ask(tellGroups)(ctx, call)
 }
 
 // ask makes a command of an operation whose answer is told to a person by tell.
 func ask[T any](tell func(adminCall, T) error) func(context.Context, adminCall) error {
 	return func(ctx context.Context, call adminCall) error {
 		var answer T
-		if err := call.do(ctx, &answer); err != nil {
+		if err := call.do(ctx, call.name, &answer); err != nil {
 			return err
 		}
-		if !call.json {
-			return tell(call, answer)
-		}
-		if err := call.print(answer); err != nil {
-			return err
-		}
-		if c, ok := any(answer).(admin.Checked); ok {
-			return faulty(c)
-		}
-		return nil
+		return report(call, answer, tell)
 	}
 }
 
-// do asks the relay for the operation.
-func (call adminCall) do(ctx context.Context, answer any) error {
-	if call.stack == "" {
-		return call.client.Do(ctx, call.name, call.request, answer)
+// report prints an answer: as JSON, or by tell.
+func report[T any](call adminCall, answer T, tell func(adminCall, T) error) error {
+	if call.json {
+		return escape.PrintJSON(call.Stdout, answer)
 	}
-	a, err := openStack(ctx, call.stack, call.Stderr)
-	if err != nil {
-		return err
-	}
-	return socket.Direct{Admin: a}.Do(ctx, call.name, call.request, answer)
+	return tell(call, answer)
 }
 
-func (call adminCall) print(v any) error {
-	out := json.NewEncoder(call.Stdout)
-	out.SetIndent("", "  ")
-	return out.Encode(v)
+// do asks the relay for an operation.
+func (call adminCall) do(ctx context.Context, operation string, answer any) error {
+	if call.direct != nil {
+		return call.direct.Do(ctx, operation, call.request, answer)
+	}
+	return call.client.Do(ctx, operation, call.request, answer)
 }
 
 func (call *adminCall) flags() *flag.FlagSet {
@@ -236,7 +243,8 @@ func (call *adminCall) flags() *flag.FlagSet {
 	f.BoolVar(&call.yes, "yes", false, "do not ask before something is destroyed")
 	f.BoolVar(&call.addresses, "addresses", false, "with show: the network addresses of connections too")
 	f.BoolVar(&call.asking, "asking", false, "with list: those that were refused and wait to be admitted")
-	f.StringVar(&call.request.Label, "label", "", "with admit: your `name` for it")
+	f.BoolVar(&call.admitted, "admitted", false, "with list: only those that are admitted and have not connected")
+	f.StringVar(&call.request.Label, "label", "", fmt.Sprintf("with admit: your `name` for it, of at most %d characters", admin.MaxLabel))
 	f.StringVar(&call.request.Rules, "set", "", "with quota: `rules` such as members=5,LABEL:stored-bytes=4MiB; members= takes one back")
 	f.StringVar(&call.config, "config", "", "YAML `file` with the settings of the relay")
 	f.StringVar(&call.dataDir, "data-dir", "", "`folder` of the relay's data")

@@ -2,55 +2,25 @@ package admin
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/cmd/blindpost/internal/serve"
-	"blindpost/shared/metrics"
 	"blindpost/shared/relay/admin"
-	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 )
 
 // operated starts a relay that `blindpost admin` can ask, and returns what asks it.
 func operated(t *testing.T) (folder string, ask func(in string, args ...string) (status int, out, err string)) {
 	t.Helper()
-	folder, err := os.MkdirTemp("", "bp") // the name of a socket has to be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(folder) })
-	log := slog.New(slog.DiscardHandler)
-	m := metrics.New(metrics.Options{})
-	n, err := standalone.Open(standalone.Config{DataDir: folder, Limits: standalone.DefaultLimits(), Metrics: m, Log: log})
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := settings.For(settings.Binary, settings.Line)
-	if err := v.Set("", settings.Flag, "data-dir", folder); err != nil {
-		t.Fatal(err)
-	}
-	warnings := admin.NewWarnings(log.Handler())
-	slog.New(warnings).With("a", 1).Warn("the roof leaks", "since", "May")
-	stop := serve.StartAdmin(v, serve.NewAdmin(v, n, m, warnings), log)
-	t.Cleanup(func() {
-		stop()
-		if err := n.Shutdown(context.Background(), 0); err != nil {
-			t.Error(err)
-		}
-	})
-	return folder, func(in string, args ...string) (int, string, string) {
-		var out, failed bytes.Buffer
-		e := cli.Env{Stdin: strings.NewReader(in), Stdout: &out, Stderr: &failed}
-		status := Run(context.Background(), e, append([]string{"--data-dir", folder}, args...))
-		return status, out.String(), failed.String()
+	r := startRelay(t, nil)
+	r.log.With("a", 1).Warn("the roof leaks", "since", "May")
+	return r.folder, func(in string, args ...string) (int, string, string) {
+		return runAdmin(strings.NewReader(in), append([]string{"--data-dir", r.folder}, args...)...)
 	}
 }
 
@@ -82,12 +52,14 @@ func TestAdminCommands(t *testing.T) {
 		{"trail skald/" + strings.Repeat("a", 64), "", 1, "", "no trail is kept here"},
 		{"quota --json", "", 0, `"members=5"`, ""},
 		{"show abc", "", 1, "", "nobody here has that id"},
-		{"forget abc", "no\n", 2, "", "nothing was done"},
-		{"forget abc", "", 2, "", "nothing was done"},
+		{"admit aelos/acme", "", 0, "done", ""},
+		{"forget acme", "no\n", 2, "", "nothing was done"},
+		{"forget acme", "", 2, "", "nothing was done"},
+		{"forget acme", "yes\n", 0, "done", ""},
 		{"forget abc", "yes\n", 1, "", "nobody here has that id"},
 		{"forget abc --yes", "", 1, "", "nobody here has that id"},
 		{"purge --yes abc", "", 1, "", "nobody here has that id"},
-		{"revoke abc d", "", 2, "", "nothing was done"},
+		{"revoke abc d", "", 1, "", "nobody here has that id"},
 		{"backup " + backup, "", 0, "read back and found whole", ""},
 		{"backup " + backup, "", 1, "", "exists already"},
 		{"restore " + backup, "", 1, "", "there is a database in " + folder + " already"},

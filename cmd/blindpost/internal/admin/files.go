@@ -2,10 +2,12 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/standalone"
@@ -19,12 +21,8 @@ type copied struct {
 	Items int    `json:"items"`
 }
 
-// tell says what was copied.
-func (call adminCall) tellCopied(c copied) error {
-	if call.json {
-		return call.print(c)
-	}
-	fmt.Fprintf(call.Stdout, "%s: %s, %d items, read back and found whole\n", c.File, bytesText(c.Bytes), c.Items)
+func tellCopied(call adminCall, c copied) error {
+	call.say("%s: %s, %d items, read back and found whole", c.File, bytesText(c.Bytes), c.Items)
 	return nil
 }
 
@@ -38,7 +36,7 @@ func adminBackup(ctx context.Context, call adminCall) error {
 	if err != nil {
 		return err
 	}
-	return call.tellCopied(c)
+	return report(call, c, tellCopied)
 }
 
 // adminRestore works without a relay: one that runs has a database.
@@ -52,20 +50,53 @@ func adminRestore(_ context.Context, call adminCall) error {
 		return fmt.Errorf("the backup cannot be opened: %w", err)
 	}
 	defer from.Close()
+	sum, err := socket.ReadSum(call.file)
+	if err != nil {
+		return fmt.Errorf("nothing was written: %w; correct the checksum file, or remove it to restore without one", err)
+	}
+	if sum == "" {
+		call.note("There is no checksum beside %s, so only its structure is checked.", call.file)
+	}
+	_, missing := os.Lstat(call.folder)
 	if err := os.MkdirAll(call.folder, fs.FileMode(0o700)); err != nil {
 		return fmt.Errorf("failed to make the data folder: %w", err)
 	}
 	c := copied{File: path}
-	sum := socket.SumOf(call.file)
-	if sum == "" {
-		fmt.Fprintf(call.Stderr, "There is no checksum beside %s, so only its structure is checked.\n", call.file)
-	}
-	c.Bytes, err = socket.Place(path, from, sum, func(path string) error {
-		c.Items, err = bolt.Verify(path)
-		return err
+	var ownership string
+	c.Bytes, err = socket.PlaceWith(path, from, sum, func(f *os.File) { ownership = keepOwner(f, call.folder) }, func(part string) error {
+		if c.Items, err = bolt.Verify(part); err != nil { // the operator knows the backup, and the copy is about to go
+			return errors.New(strings.ReplaceAll(err.Error(), part, call.file))
+		}
+		return nil
 	})
 	if err != nil {
+		if missing != nil {
+			_ = os.Remove(call.folder) // only if it is empty
+		}
 		return err
 	}
-	return call.tellCopied(c)
+	if ownership != "" {
+		call.note("%s", ownership)
+	}
+	return report(call, c, tellCopied)
+}
+
+// keepOwner gives a new database to the owner of its folder: only a file's owner can open it, and a restore is often run
+// by root. It returns a warning if the relay's user may still be unable to open it.
+func keepOwner(f *os.File, folder string) (warning string) {
+	info, err := os.Stat(folder)
+	if err != nil {
+		return ""
+	}
+	switch uid, gid, known := ownerOf(info); {
+	case !known:
+	case uid == 0 && os.Geteuid() == 0:
+		return fmt.Sprintf("The database and its folder belong to root. If the relay runs as another user, run: chown -R USER %s", folder)
+	case uid != 0 && uid != os.Geteuid():
+		if err := f.Chown(uid, gid); err != nil {
+			return fmt.Sprintf("The database does not belong to the owner of its folder (%v). If the relay runs as that user, run: chown %d:%d %s",
+				errors.Unwrap(err), uid, gid, filepath.Join(folder, standalone.DatabaseFile))
+		}
+	}
+	return ""
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/standalone"
 )
 
@@ -49,5 +50,35 @@ func hardRestores(t *testing.T, backup string) {
 	must(os.WriteFile(backup, append(whole, bytes.Repeat([]byte{0}, 4096)...), 0o600))
 	if err := restore(t.TempDir()); err == nil || !strings.Contains(err.Error(), "SHA-256") {
 		t.Errorf("a backup that has changed: %v", err)
+	}
+}
+
+func TestAFailedRestoreLeavesNothing(t *testing.T) {
+	backup, folder := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	startRelay(t, nil).want(0, "found whole", "backup", backup)
+	whole, err := os.ReadFile(backup)
+	must(t, err)
+	sum := socket.SumOf(backup)
+	fails := func(text string) {
+		t.Helper()
+		wantAdmin(t, 1, text, "restore", backup, "--data-dir", folder)
+		if _, err := os.Lstat(folder); err == nil {
+			t.Errorf("%s: the data folder stays", text)
+		}
+	}
+	must(t, os.WriteFile(backup+".sha256", nil, 0o600))
+	fails("holds no SHA-256")
+	must(t, os.Remove(backup+".sha256"))
+	holes := bytes.Clone(whole)
+	clear(holes[2*os.Getpagesize():])
+	for _, damaged := range [][]byte{nil, whole[:len(whole)/2], holes} {
+		must(t, os.WriteFile(backup, damaged, 0o600))
+		fails(backup + " cannot be used")
+	}
+
+	must(t, os.WriteFile(backup, whole, 0o600))
+	must(t, os.WriteFile(backup+".sha256", []byte("\ufeffSHA256 (backup) = "+strings.ToUpper(sum)+"\r\n"), 0o600))
+	if said := wantAdmin(t, 0, "found whole", "restore", backup, "--data-dir", folder); strings.Contains(said, "no checksum") {
+		t.Errorf("the checksum was not read: %s", said)
 	}
 }

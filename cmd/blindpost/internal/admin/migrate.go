@@ -5,12 +5,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/config"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
-	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
 	"blindpost/shared/table/move"
 )
@@ -29,14 +30,14 @@ func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
 	if (s.to == "") == (s.from == "") {
 		return cli.UsageStatus(e, "migrate", errors.New("give either --to-table or --from-table"))
 	}
-	v, err := config.ForRelay(e, s.config, s.own)
+	folder, _, err := config.DataDir(e, s.config, s.dataDir)
 	if err != nil {
 		return cli.UsageStatus(e, "migrate", err)
 	}
 	began := time.Now()
 	_, _, interactive := terminal.Size(e.Stderr)
 	bar := &progress{w: e.Stderr, terminal: interactive, now: time.Now, heard: began}
-	m := standalone.Move{DataDir: settings.DataDir.Of(v), Now: func() time.Time { return began }, Progress: bar.show}
+	m := standalone.Move{DataDir: folder, Now: func() time.Time { return began }, Progress: bar.show}
 	var r move.Result
 	switch m.Other, err = openTable(ctx, s.to+s.from, m.Now); {
 	case err != nil:
@@ -46,16 +47,27 @@ func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
 		r, err = m.In(ctx)
 	}
 	bar.end()
+	if err == nil {
+		err = s.report(e.Stdout, r)
+	}
 	if err != nil {
 		return cli.Fail(e, "migrate", err)
 	}
-	fmt.Fprintf(e.Stdout, "Copied %d items. Both sides have the same %d items, with the hash\n%x\n", r.Copied, r.Items, r.Hash)
 	return 0
 }
 
+func (s *migrateSettings) report(w io.Writer, r move.Result) error {
+	hash := fmt.Sprintf("%x", r.Hash)
+	if s.json {
+		return escape.PrintJSON(w, map[string]any{"copied": r.Copied, "items": r.Items, "hash": hash})
+	}
+	_, err := fmt.Fprintf(w, "Copied %d items. Both sides have the same %d items, with the hash\n%s\n", r.Copied, r.Items, hash)
+	return err
+}
+
 type migrateSettings struct {
-	to, from, config string
-	own              []string // flags that are passed on to the settings of the relay
+	to, from, config, dataDir string
+	json                      bool
 }
 
 func (s *migrateSettings) flags() *flag.FlagSet {
@@ -63,7 +75,8 @@ func (s *migrateSettings) flags() *flag.FlagSet {
 	f.StringVar(&s.to, "to-table", "", "`name` of the table that gets the data: the output TableName of a stack")
 	f.StringVar(&s.from, "from-table", "", "`name` of the table that has the data")
 	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay")
-	f.Func("data-dir", "`folder` of the relay's data", func(dir string) error { s.own = []string{"--data-dir", dir}; return nil })
+	f.StringVar(&s.dataDir, "data-dir", "", "`folder` of the relay's data")
+	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")
 	return f
 }
 

@@ -1,9 +1,12 @@
 package admin
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
+
+	"blindpost/shared/table/move"
 )
 
 func TestProgress(t *testing.T) {
@@ -21,5 +24,16 @@ copying             [################] 80 of 80, 4/s, 0s left
 `
 	if out.String() != want {
 		t.Errorf("got\n%s", &out)
+	}
+}
+
+func TestMigrateReportsAsJSON(t *testing.T) {
+	var out strings.Builder
+	var s migrateSettings
+	must(t, s.flags().Parse([]string{"--json"}))
+	must(t, s.report(&out, move.Result{Copied: 2, Items: 3}))
+	var r struct{ Copied, Items int }
+	if err := json.Unmarshal([]byte(out.String()), &r); err != nil || r.Copied != 2 || r.Items != 3 {
+		t.Errorf("%v: %s", err, &out)
 	}
 }

@@ -15,7 +15,7 @@ func tellQuotas(call adminCall, q admin.Quotas) error {
 			[]string{"from --set", cmp.Or(strings.Join(q.Operator, ", "), "none")},
 		)
 	}
-	fmt.Fprintln(call.Stdout, strings.TrimSpace(q.ID+"  "+q.Label))
+	call.say("%s", labelled(q.ID, q.Label))
 	rows := [][]string{{"QUOTA", "USED", "LIMIT"}}
 	for _, u := range q.Use {
 		used, limit := fmt.Sprint(u.Used), fmt.Sprint(u.Limit)

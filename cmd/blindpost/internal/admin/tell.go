@@ -3,23 +3,45 @@ package admin
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/shared/relay/admin"
 )
 
-// What `blindpost admin` tells a person.
+// What `blindpost admin` tells a person. Ids, labels and warnings come from outside, so all of it goes through say, note
+// or table, which escape it.
+
+// say prints one line.
+func (call adminCall) say(format string, args ...any) {
+	fmt.Fprintln(call.Stdout, escape.Line(fmt.Sprintf(format, args...)))
+}
+
+// note prints one line to standard error.
+func (call adminCall) note(format string, args ...any) {
+	fmt.Fprintln(call.Stderr, escape.Line(fmt.Sprintf(format, args...)))
+}
 
 // table prints rows in columns.
 func (call adminCall) table(rows ...[]string) error {
-	w := tabwriter.NewWriter(call.Stdout, 0, 0, 2, ' ', 0)
+	var aligned strings.Builder
+	w := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
-		fmt.Fprintln(w, strings.TrimRight(strings.Join(row, "\t"), "\t "))
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = escape.Line(cell)
+		}
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
-	return w.Flush()
+	err := w.Flush()
+	for line := range strings.Lines(aligned.String()) {
+		if err == nil {
+			_, err = fmt.Fprintln(call.Stdout, strings.TrimRight(line, " \n"))
+		}
+	}
+	return err
 }
 
 func bytesText(n int64) string {
@@ -71,78 +93,23 @@ func waitingText(t admin.Totals) string {
 	return fmt.Sprintf("%d (%s, oldest %s)", t.Waiting, bytesText(t.WaitingBytes), ago(t.Oldest))
 }
 
-func tellOverview(call adminCall, o admin.Overview) error {
-	if o.Started != nil { // functions have no start
-		fmt.Fprintf(call.Stdout, "Blindpost %s, running for %s\n\n", cmp.Or(o.Version, "of an unknown version"), ago(o.Started))
-	}
-	rows := [][]string{{"PROTOCOL", "GROUPS", "ONLINE", "PEERS", "CONNECTIONS", "SUSPENDED", "WAITING"}}
-	for _, p := range o.Protocols {
-		rows = append(rows, []string{p.Name, fmt.Sprint(p.Groups), fmt.Sprint(p.Online), fmt.Sprint(p.Peers), fmt.Sprint(p.Connections), fmt.Sprint(p.Suspended), waitingText(p.Totals)})
-	}
-	if err := call.table(rows...); err != nil {
-		return err
-	}
-	fmt.Fprintln(call.Stdout)
-	rows = nil
-	if d := o.Database; d != nil {
-		text := bytesText(d.Size)
-		if d.Usable > 0 {
-			text += fmt.Sprintf(", %s in use of %s", bytesText(d.Used), bytesText(d.Usable))
-		}
-		if d.DiskFree > 0 {
-			text += ", " + bytesText(d.DiskFree) + " free on the disk"
-		}
-		rows = append(rows, []string{"database", text})
-	}
-	if o.Files.Limit > 0 {
-		rows = append(rows, []string{"open files", fmt.Sprintf("%d of %d", o.Files.Open, o.Files.Limit)})
-	}
-	if o.CertificateEnds != nil {
-		rows = append(rows, []string{"certificate", "ends " + o.CertificateEnds.Format(time.DateOnly)})
-	}
-	if err := call.table(rows...); err != nil {
-		return err
-	}
-	for _, w := range o.Warnings {
-		fmt.Fprintf(call.Stdout, "%s ago  %s  %s\n", ago(&w.At), w.Level, w.Text)
-	}
-	return nil
-}
-
-func tellGroups(call adminCall, groups []admin.Group) error {
-	if len(groups) == 0 {
-		fmt.Fprintln(call.Stdout, "Nobody is here yet.")
-		return nil
-	}
-	slices.SortFunc(groups, func(a, b admin.Group) int { return strings.Compare(a.ID, b.ID) })
-	rows := [][]string{{"ID", "PEERS", "PRESENCE", "WAITING", ""}}
-	for _, g := range groups {
-		rows = append(rows, []string{g.ID, fmt.Sprint(g.Peers), presence(g.Totals, g.Seen), waitingText(g.Totals), strings.TrimSpace(g.Label + "  " + suspended(g))})
-	}
-	return call.table(rows...)
-}
-
-func tellAsking(call adminCall, asking []admin.Asking) error {
-	if len(asking) == 0 {
-		fmt.Fprintln(call.Stdout, "Nobody asks.")
-		return nil
-	}
-	rows := [][]string{{"ID", "FROM", "FIRST", "LAST", "TIMES"}}
-	for _, x := range asking {
-		rows = append(rows, []string{x.ID, cmp.Or(x.From, "-"), ago(x.First), ago(x.Last), fmt.Sprint(x.Times)})
-	}
-	return call.table(rows...)
-}
-
 func suspended(g admin.Group) string {
 	if g.Suspended {
-		return "suspended"
+		return ", suspended"
 	}
 	return ""
 }
 
+// labelled is an id with its label, if it has one.
+func labelled(id, label string) string {
+	if label == "" {
+		return id
+	}
+	return id + " (" + label + ")"
+}
+
 func tellGroup(call adminCall, g admin.Group) error {
-	fmt.Fprintln(call.Stdout, strings.TrimSpace(g.ID+"  "+g.Label+"  "+suspended(g)))
+	call.say("%s%s", labelled(g.ID, g.Label), suspended(g))
 	rows := [][]string{{"PEER", "ROLE", "STATE", "PRESENCE", "WAITING", "PUSH", ""}}
 	for _, p := range g.Who {
 		text := presence(p.Totals, p.Seen)
@@ -159,28 +126,12 @@ func tellDone(what string) func(adminCall, admin.Done) error {
 	return func(call adminCall, d admin.Done) error {
 		text := strings.TrimSpace(d.ID + " " + d.Peer)
 		if what == "" {
-			fmt.Fprintf(call.Stdout, "%s: done\n", text)
+			call.say("%s: done", text)
 		} else {
-			fmt.Fprintf(call.Stdout, "%s: %d %s\n", text, d.Count, what)
+			call.say("%s: %d %s", text, d.Count, what)
 		}
 		return nil
 	}
-}
-
-func tellCheck(call adminCall, c admin.Checked) error {
-	for _, f := range c.Faults {
-		fmt.Fprintln(call.Stdout, f)
-	}
-	fmt.Fprintf(call.Stdout, "%d items, %d faults\n", c.Items, len(c.Faults))
-	return faulty(c)
-}
-
-// faulty is an error if something is wrong: the status of the command says so.
-func faulty(c admin.Checked) error {
-	if len(c.Faults) > 0 {
-		return fmt.Errorf("%d things that are stored do not agree: please report them", len(c.Faults))
-	}
-	return nil
 }
 
 func tellCompact(call adminCall, c admin.Compacted) error {

@@ -10,7 +10,7 @@ import (
 )
 
 func tellTrail(call adminCall, t admin.Trail) error {
-	fmt.Fprintf(call.Stdout, "%s since %s UTC\n", t.ID, t.Since.Format(time.DateTime))
+	call.say("%s since %s UTC", t.ID, t.Since.Format(time.DateTime))
 	if len(t.Entries) == 0 {
 		fmt.Fprintln(call.Stdout, "Nothing has happened to a stored message since then. The trail does not reach further back.")
 		return nil

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/config"
 	"blindpost/shared/metrics"
+	"blindpost/shared/push"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/admin/socket"
 	"blindpost/shared/settings"
@@ -17,11 +19,15 @@ import (
 // NewAdmin makes what answers `blindpost admin` and the status page.
 func NewAdmin(v settings.Values, n *standalone.Node, m *metrics.Metrics, warnings *admin.Warnings) *admin.Admin {
 	folder, started := settings.DataDir.Of(v), time.Now().UTC()
+	// A provider is added or removed by a restart only.
+	native := config.PushProviders(v, slog.New(slog.DiscardHandler)).ByPlatform
+	woken := admin.Push{Web: settings.WebPush.Of(v), IOS: native[push.IOS] != nil, Android: native[push.Android] != nil}
 	return n.Admin(func(o *admin.Overview) {
 		o.Version, o.Started = cli.BuildInfo().Version, &started
 		o.Warnings = warnings.Last()
+		o.Push = &woken
 		o.Series = m.Series()
-		o.CertificateEnds = m.CertificateEnd()
+		o.CertificateEnds, o.CertificateEndsSoon = m.CertificateEnd(), m.CertificateEndsSoon()
 		if fds, err := os.ReadDir("/dev/fd"); err == nil {
 			o.Files.Open, o.Files.Limit = int64(len(fds)), int64(min(cli.OpenFiles(), 1<<62))
 		}

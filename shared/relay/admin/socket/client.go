@@ -17,10 +17,19 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/relay/admin"
 )
 
 func newHash() hash.Hash { return sha256.New() }
+
+// Errors of a Client that its caller may work around.
+var (
+	// ErrNotRunning says that nothing answers at the socket.
+	ErrNotRunning = errors.New("no relay is running")
+	// ErrOperation says that the relay has no such operation.
+	ErrOperation = errors.New("it may be of another version")
+)
 
 // Client asks the relay that uses a data folder.
 type Client struct {
@@ -32,8 +41,7 @@ type Client struct {
 func NewClient(folder string) *Client {
 	c := &Client{folder: folder}
 	c.http.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", filepath.Join(folder, Name))
+		return dial(ctx, folder)
 	}}
 	return c
 }
@@ -51,6 +59,9 @@ func (c *Client) Do(ctx context.Context, name string, r admin.Request, answer an
 	return nil
 }
 
+// wsaConnRefused is ECONNREFUSED on Windows.
+const wsaConnRefused = syscall.Errno(10061)
+
 func (c *Client) post(ctx context.Context, name string, r admin.Request) (*http.Response, error) {
 	body, err := json.Marshal(r)
 	if err != nil {
@@ -62,8 +73,8 @@ func (c *Client) post(ctx context.Context, name string, r admin.Request) (*http.
 	}
 	res, err := c.http.Do(q)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fmt.Errorf("no relay is running with the data folder %s: start it with `blindpost serve`, or name its folder with --data-dir", c.folder)
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, wsaConnRefused):
+		return nil, fmt.Errorf("%w with the data folder %s: start it with `blindpost serve`, or name its folder with --data-dir", ErrNotRunning, c.folder)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("the relay with the data folder %s belongs to another user: run this as that user, or as root", c.folder)
 	case err != nil:
@@ -76,7 +87,7 @@ func (c *Client) post(ctx context.Context, name string, r admin.Request) (*http.
 		Error string `json:"error"`
 	}
 	if json.NewDecoder(res.Body).Decode(&no) != nil || no.Error == "" {
-		return nil, fmt.Errorf("the relay does not know %q: it may be of another version", name)
+		return nil, fmt.Errorf("the relay does not know %q: %w", name, ErrOperation)
 	}
 	return nil, errors.New(no.Error)
 }
@@ -113,11 +124,19 @@ func (c *Client) Backup(ctx context.Context, path string, verify func(path strin
 // has no checksums over what it stores.
 const sumSuffix = ".sha256"
 
-// SumOf is the hash that lies beside a backup; "" if there is none.
+// SumOf is the hash that lies beside a backup; "" if there is none, or it cannot be read. [ReadSum] tells these apart.
 func SumOf(backup string) (sum string) {
-	text, _ := os.ReadFile(backup + sumSuffix)
-	_, _ = fmt.Sscan(string(text), &sum)
+	sum, _ = ReadSum(backup)
 	return sum
+}
+
+// ReadSum reads the SHA-256 that lies beside a backup, as lower-case hexadecimal; "" if there is no such file.
+func ReadSum(backup string) (string, error) {
+	sum, err := textfile.ReadSHA256(backup+sumSuffix, filepath.Base(backup))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return sum, err
 }
 
 // free returns an error if there is something with a name.
@@ -138,6 +157,12 @@ func create(path string) (*os.File, error) {
 // Place writes what it reads to a new file, in one step as others see it; want is its hash, "" if
 // that is not known.
 func Place(path string, from io.Reader, want string, verify func(path string) error) (n int64, err error) {
+	return PlaceWith(path, from, want, func(*os.File) {}, verify)
+}
+
+// PlaceWith is [Place], and calls prepare with the new file while it is open and empty. An owner that is set there goes
+// to this very file, whatever another user does to the folder meanwhile.
+func PlaceWith(path string, from io.Reader, want string, prepare func(*os.File), verify func(path string) error) (n int64, err error) {
 	if err := free(path); err != nil {
 		return 0, err
 	}
@@ -147,6 +172,7 @@ func Place(path string, from io.Reader, want string, verify func(path string) er
 		return 0, fmt.Errorf("failed to write the file: %w", err)
 	}
 	defer func() { _ = os.Remove(part) }() // where it is still there
+	prepare(f)
 	sum := newHash()
 	n, err = io.Copy(io.MultiWriter(f, sum), from)
 	if err == nil {

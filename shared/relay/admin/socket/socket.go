@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -45,6 +44,9 @@ var operations = map[string]operation{
 	"overview":   whole((*admin.Admin).Overview),
 	"list":       whole((*admin.Admin).List),
 	"asking":     whole((*admin.Admin).Asking),
+	"admitted":   whole((*admin.Admin).Admitted),
+	"find":       as((*admin.Admin).Find),
+	"reload":     whole((*admin.Admin).ReloadSettings),
 	"admit":      as((*admin.Admin).Admit),
 	"check":      whole((*admin.Admin).Check),
 	"compact":    whole((*admin.Admin).Compact),
@@ -64,7 +66,7 @@ const maxRequest = 64 << 10
 
 // Serve answers at the socket of a data folder until the returned function is called.
 func Serve(folder string, a *admin.Admin, log *slog.Logger) (stop func(), _ error) {
-	l, err := listen(filepath.Join(folder, Name))
+	l, err := listen(folder)
 	if err != nil {
 		return nil, fmt.Errorf("failed to listen for `blindpost admin`: %w", err)
 	}
@@ -83,30 +85,6 @@ func Serve(folder string, a *admin.Admin, log *slog.Logger) (stop func(), _ erro
 		_ = srv.Close()
 		_ = os.Remove(filepath.Join(folder, Name))
 	}, nil
-}
-
-// listen makes the socket in a folder of its own, where nobody else can open it before it has its
-// mode, and then puts it in its place. The database keeps a second process away, so what is there
-// is left from one that was killed.
-func listen(path string) (net.Listener, error) {
-	apart, err := os.MkdirTemp(filepath.Dir(path), ".admin-*") // mode 0700
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(apart) }()
-	made := filepath.Join(apart, "s")
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
-	if err != nil {
-		return nil, fmt.Errorf("%w (the name of the data folder may be too long for a socket)", err)
-	}
-	l.SetUnlinkOnClose(false)
-	if err = os.Chmod(made, 0o600); err == nil {
-		err = os.Rename(made, path)
-	}
-	if err != nil {
-		return nil, errors.Join(err, l.Close())
-	}
-	return l, nil
 }
 
 func serve(w http.ResponseWriter, r *http.Request, a *admin.Admin, name string, do operation, log *slog.Logger) {
@@ -130,7 +108,9 @@ func serve(w http.ResponseWriter, r *http.Request, a *admin.Admin, name string, 
 }
 
 // reads are the operations that change nothing, or log their change themselves.
-var reads = map[string]bool{"overview": true, "list": true, "show": true, "asking": true, "check": true, "trail": true, "quota": true}
+var reads = map[string]bool{
+	"overview": true, "list": true, "show": true, "asking": true, "admitted": true, "find": true, "check": true, "trail": true, "quota": true,
+}
 
 // logDone notes what the operator has done.
 func logDone(ctx context.Context, log *slog.Logger, name string, answer any, err error) {
@@ -142,7 +122,10 @@ func logDone(ctx context.Context, log *slog.Logger, name string, answer any, err
 }
 
 func refuse(w http.ResponseWriter, log *slog.Logger, name string, err error) {
-	for _, mine := range []error{admin.ErrNobody, admin.ErrMany, admin.ErrNoPeer, admin.ErrForm, admin.ErrRuleFor, relay.ErrRule, relay.ErrNoTrail, relay.ErrUnknown, relay.ErrCannot} {
+	for _, mine := range []error{
+		admin.ErrNobody, admin.ErrMany, admin.ErrNoPeer, admin.ErrForm, admin.ErrRuleFor, admin.ErrLabel, admin.ErrNoReload,
+		relay.ErrRule, relay.ErrNoTrail, relay.ErrUnknown, relay.ErrCannot,
+	} {
 		if errors.Is(err, mine) {
 			fail(w, http.StatusBadRequest, err.Error())
 			return

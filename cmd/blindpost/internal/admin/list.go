@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"blindpost/shared/relay/admin"
+	"blindpost/shared/relay/admin/socket"
+)
+
+func adminList(ctx context.Context, call adminCall) error {
+	switch {
+	case call.asking:
+		call.name = "asking"
+		return ask(tellAsking)(ctx, call)
+	case call.admitted:
+		call.name = "admitted"
+		return ask(tellAdmitted)(ctx, call)
+	}
+	// The JSON has groups only: scripts count them, and pass their ids to other commands.
+	return ask(func(call adminCall, groups []admin.Group) error {
+		var admitted []admin.Admitted
+		if err := call.do(ctx, "admitted", &admitted); err != nil && !errors.Is(err, socket.ErrOperation) {
+			return err
+		}
+		if err := tellGroups(call, groups); err != nil || len(admitted) == 0 {
+			return err
+		}
+		call.say("")
+		return tellAdmitted(call, admitted)
+	})(ctx, call)
+}
+
+func tellGroups(call adminCall, groups []admin.Group) error {
+	if len(groups) == 0 {
+		call.say("Nobody is here yet.")
+		return nil
+	}
+	slices.SortFunc(groups, func(a, b admin.Group) int { return strings.Compare(a.ID, b.ID) })
+	rows := [][]string{{"ID", "PEERS", "PRESENCE", "WAITING", "LABEL"}}
+	for _, g := range groups {
+		rows = append(rows, []string{g.ID, fmt.Sprint(g.Peers), presence(g.Totals, g.Seen) + suspended(g), waitingText(g.Totals), g.Label})
+	}
+	return call.table(rows...)
+}
+
+func tellAdmitted(call adminCall, admitted []admin.Admitted) error {
+	if len(admitted) == 0 {
+		call.say("Nobody is admitted who has not connected.")
+		return nil
+	}
+	rows := [][]string{{"ID", "ADMITTED", "STATE", "LABEL"}}
+	for _, x := range admitted {
+		when, state := "in the settings", "not connected"
+		if x.At != nil {
+			when = ago(x.At) + " ago"
+		}
+		if strings.HasPrefix(x.ID, "aelos/") { // whether one of its boats is connected is not known
+			state = "organisation"
+		}
+		rows = append(rows, []string{x.ID, when, state, x.Label})
+	}
+	return call.table(rows...)
+}
+
+func tellAsking(call adminCall, asking []admin.Asking) error {
+	if len(asking) == 0 {
+		call.say("Nobody asks.")
+		return nil
+	}
+	rows := [][]string{{"ID", "FROM", "FIRST", "LAST", "TIMES"}}
+	for _, x := range asking {
+		rows = append(rows, []string{x.ID, cmp.Or(x.From, "-"), ago(x.First), ago(x.Last), fmt.Sprint(x.Times)})
+	}
+	return call.table(rows...)
+}

@@ -1,0 +1,8 @@
+//go:build !unix
+
+package admin
+
+import "io/fs"
+
+// ownerOf knows none here: a new file inherits the access rights of its folder.
+func ownerOf(fs.FileInfo) (uid, gid int, known bool) { return 0, 0, false }

@@ -1,0 +1,181 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"blindpost/shared/relay"
+	"blindpost/shared/settings"
+)
+
+// organisationPrefix begins the id of an Aelos organisation, and that of a boat.
+const organisationPrefix = "aelos/"
+
+// maxCandidates is how many candidates an error lists.
+const maxCandidates = 10
+
+// match is an id that fits what the operator has typed.
+type match struct {
+	id, label string
+	whole     bool           // the whole id was typed, with its protocol
+	d         relay.Operated // nil if the id has no group: it was only admitted, or asks to be
+}
+
+// namer is a dialect whose groups have names besides their ids.
+type namer interface{ IsNamed(group, name string) bool }
+
+func hasPrefixFold(s, prefix string) bool {
+	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
+}
+
+// begins reports whether an id begins as typed, in either case, with or without its protocol. The protocol alone
+// names nobody.
+func begins(id, typed string) bool {
+	protocol, bare, _ := strings.Cut(id, "/")
+	if before, after, ok := strings.Cut(typed, "/"); ok && strings.EqualFold(before, protocol) {
+		typed = after
+	}
+	return typed != "" && hasPrefixFold(bare, typed)
+}
+
+// fitsAdmitted is begins for an id that can be admitted. An organisation's name must be whole and in its own case,
+// because anything else is the name of another organisation.
+func fitsAdmitted(id, typed string) bool {
+	if name, ok := strings.CutPrefix(id, organisationPrefix); ok {
+		return typed == name || typed == id
+	}
+	return begins(id, typed)
+}
+
+// matches returns the groups and admitted ids that have this label, or whose id begins like this. A whole id stands for
+// itself alone, so there is always a way to name one.
+func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
+	if typed == "" {
+		return nil, nil
+	}
+	admitted, err := a.admissions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var all []match
+	id := settings.NormalizeID(typed)
+	err = a.groups(ctx, func(g string, d relay.Operated) error {
+		m := match{id: g, label: admitted[g].Label, whole: strings.EqualFold(g, id), d: d}
+		delete(admitted, g)
+		n, named := d.(namer)
+		named = named && n.IsNamed(g, id)
+		m.whole = m.whole || named && strings.HasPrefix(id, organisationPrefix)
+		if named || begins(g, id) || m.label == typed {
+			all = append(all, m)
+		}
+		return nil
+	})
+	for _, x := range admitted {
+		if fitsAdmitted(x.ID, id) || x.Label == typed {
+			all = append(all, match{id: x.ID, label: x.Label, whole: x.ID == id})
+		}
+	}
+	if i := slices.IndexFunc(all, func(m match) bool { return m.whole }); i >= 0 {
+		all = all[i : i+1]
+	}
+	return all, err
+}
+
+// only returns the only match. An ambiguous name is never guessed.
+func only(all []match) (match, error) {
+	slices.SortStableFunc(all, func(a, b match) int { return cmp.Compare(a.id, b.id) })
+	all = slices.CompactFunc(all, func(a, b match) bool { return a.id == b.id })
+	switch len(all) {
+	case 0:
+		return match{}, ErrNobody
+	case 1:
+		return all[0], nil
+	}
+	var list strings.Builder
+	for _, m := range all[:min(len(all), maxCandidates)] {
+		list.WriteString("\n" + strings.Join(strings.Fields(m.id+" "+m.label), " "))
+	}
+	if len(all) > maxCandidates {
+		fmt.Fprintf(&list, "\nand %d more", len(all)-maxCandidates)
+	}
+	return match{}, fmt.Errorf("%w:%s", ErrMany, &list)
+}
+
+// resolve returns the one group or admitted id that the operator means.
+func (a *Admin) resolve(ctx context.Context, typed string) (match, error) {
+	all, err := a.matches(ctx, typed)
+	if err != nil {
+		return match{}, err
+	}
+	return only(all)
+}
+
+// noGroupError is the ErrNobody of an id that is admitted.
+type noGroupError struct{ id string }
+
+func (e noGroupError) Error() string {
+	if strings.HasPrefix(e.id, organisationPrefix) {
+		return fmt.Sprintf("%s is an admitted organisation: name one of its boats, as in %[1]s/BOAT", e.id)
+	}
+	return e.id + " is admitted, but has not connected"
+}
+
+func (noGroupError) Unwrap() error { return ErrNobody }
+
+// find is the group and the peer of a request.
+func (a *Admin) find(ctx context.Context, r Request) (group string, d relay.Operated, peer relay.Peer, _ error) {
+	m, err := a.resolve(ctx, r.ID)
+	if err == nil {
+		peer, err = m.peer(ctx, r.Peer)
+	}
+	if err != nil {
+		return "", nil, peer, err
+	}
+	return m.id, m.d, peer, nil
+}
+
+// peer returns the peer whose id begins as typed; the zero Peer for "". It fails if m has no group.
+func (m match) peer(ctx context.Context, typed string) (relay.Peer, error) {
+	if m.d == nil {
+		return relay.Peer{}, noGroupError{m.id}
+	}
+	if typed == "" {
+		return relay.Peer{}, nil
+	}
+	peers, err := m.d.Peers(ctx, m.id)
+	if err != nil {
+		return relay.Peer{}, err
+	}
+	var all []match
+	byID := map[string]relay.Peer{}
+	for _, p := range peers {
+		if p.ID == typed {
+			return p, nil
+		}
+		if hasPrefixFold(p.ID, typed) {
+			all, byID[p.ID] = append(all, match{id: p.ID, label: p.Role}), p
+		}
+	}
+	found, err := only(all)
+	return byID[found.id], err
+}
+
+// Found is whom a request is about, with whole ids.
+type Found struct {
+	ID    string `json:"id"`
+	Label string `json:"label,omitempty"`
+	Peer  string `json:"peer,omitempty"`
+}
+
+// Find says whom a request is about, and changes nothing. A command shows that before it destroys something.
+func (a *Admin) Find(ctx context.Context, r Request) (Found, error) {
+	m, err := a.resolve(ctx, r.ID)
+	var p relay.Peer
+	if err == nil && r.Peer != "" {
+		p, err = m.peer(ctx, r.Peer)
+	}
+	return Found{ID: m.id, Label: m.label, Peer: p.ID}, err
+}
