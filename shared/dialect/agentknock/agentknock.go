@@ -3,7 +3,6 @@ package agentknock
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -26,12 +25,20 @@ type Options struct {
 	Attestation attest.Policy
 }
 
-// Dialect is the Agentknock protocol.
+// Dialect is the Agentknock protocol. Its methods are the entry points that the core calls.
 type Dialect struct {
-	core        *relay.Relay
-	limits      atomic.Pointer[Limits]
-	remoteIP    func(*http.Request) netip.Addr
-	attestation attest.Policy
+	relay *relay.Relay
+	// limits is the only mutable field, and the parts share it. All other state is in the table.
+	limits atomic.Pointer[Limits]
+
+	// Each part uses only parts above it.
+	store     *store
+	outbox    *outbox
+	exchanges *exchanges
+	sockets   *sockets
+	registry  *registry
+	frames    *frameHandler
+	api       *httpAPI
 }
 
 var (
@@ -44,22 +51,30 @@ var (
 
 // New makes the dialect on a core. The caller adds it with core.Use.
 func New(core *relay.Relay, o Options) *Dialect {
-	d := &Dialect{core: core, remoteIP: o.RemoteIP, attestation: o.Attestation}
-	d.limits.Store(&o.Limits)
+	d := &Dialect{relay: core}
+	limits := &d.limits
+	limits.Store(&o.Limits)
+	d.store = &store{relay: core, limits: limits}
+	d.outbox = &outbox{relay: core, limits: limits, store: d.store, later: d.later}
+	d.exchanges = &exchanges{relay: core, limits: limits, store: d.store, outbox: d.outbox}
+	d.sockets = &sockets{relay: core, limits: limits, store: d.store, later: d.later}
+	d.registry = &registry{relay: core, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, later: d.later}
+	d.frames = &frameHandler{relay: core, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, registry: d.registry}
+	d.api = &httpAPI{relay: core, limits: limits, registry: d.registry, remoteIP: o.RemoteIP, attestation: o.Attestation}
 	return d
 }
 
 // SetLimits puts new limits in force, at once.
 func (d *Dialect) SetLimits(l Limits) { d.limits.Store(&l) }
 
-func (d *Dialect) lim() *Limits { return d.limits.Load() }
-
 // Name is "agentknock".
 func (d *Dialect) Name() string { return name }
 
-// ReplacedCode is 1000: the protocol has no code for a connection that a newer one of the
-// device has replaced.
-func (d *Dialect) ReplacedCode() gateway.CloseCode { return gateway.CloseNormal }
+// The protocol has no code for a connection that a newer one of the device has replaced.
+const closeReplaced, replacedText = gateway.CloseNormal, "replaced by a newer connection"
+
+// ReplacedCode is 1000.
+func (d *Dialect) ReplacedCode() gateway.CloseCode { return closeReplaced }
 
 // Kinds of jobs, without the name of the dialect.
 const (
@@ -79,12 +94,15 @@ type jobBody struct {
 
 func (b jobBody) keys() deviceKeys { return deviceKeys{b.Device, b.Generation} }
 
+// scheduler enqueues a job of this protocol.
+type scheduler func(ctx context.Context, kind string, b jobBody, at time.Time) error
+
 func (d *Dialect) later(ctx context.Context, kind string, b jobBody, at time.Time) error {
 	body, err := json.Marshal(b)
 	if err != nil {
 		return fmt.Errorf("failed to encode a job: %w", err)
 	}
-	return d.core.Later(ctx, d, kind, body, at)
+	return d.relay.Later(ctx, d, kind, body, at)
 }
 
 // Job runs a job.
@@ -95,11 +113,11 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	}
 	switch j.Kind {
 	case name + "." + jobDeliver:
-		return d.deliverJob(ctx, b)
+		return d.outbox.deliverJob(ctx, b)
 	case name + "." + jobEvict:
-		return d.evictJob(ctx, b)
+		return d.sockets.evictJob(ctx, b)
 	case name + "." + jobPurge:
-		return d.purgeJob(ctx, b)
+		return d.registry.purgeJob(ctx, b)
 	case name + "." + jobWake:
 		return d.wakeJob(ctx, b)
 	case name + "." + jobDrain:
@@ -109,53 +127,13 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	}
 }
 
-// hold holds the device: its handlers run one after another.
-func (d *Dialect) hold(ctx context.Context, h deviceKeys) (release func(), err error) {
-	return d.core.Hold(ctx, h.group(), deviceMember)
-}
-
-// device reads the member of one generation of a device, nil if that was deleted.
-func (d *Dialect) device(ctx context.Context, h deviceKeys) (*relay.Member, error) {
-	m, err := d.core.GetMember(ctx, h.group(), deviceMember)
-	if err != nil || m == nil || m.Generation != h.generation {
-		return nil, err
+// Labels are the words of this dialect in metrics.
+func Labels() relay.Labels {
+	return relay.Labels{
+		Dialect:  name,
+		Roles:    []string{roleDevice, roleClient, rolePairing},
+		Refusals: []string{"bad_request", "unauthorized", "forbidden", "not_found", "conflict", "too_many_requests"},
+		Frames:   []string{typeMessage, typeAck, typeResume, typeSetClientState, kindFlood, kindOversize, kindUndecodable},
+		Jobs:     []string{jobDeliver, jobEvict, jobPurge},
 	}
-	return m, nil
-}
-
-// post sends a frame to a connection. It reports false if the connection is gone, which
-// is no error: its end follows.
-func (d *Dialect) post(ctx context.Context, c gateway.Conn, f relay.Frame) (bool, error) {
-	_, err := d.core.Front().Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
-	if errors.Is(err, gateway.ErrGone) {
-		d.core.EndLost(ctx, c)
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("failed to post: %w", err)
-	}
-	return true, nil
-}
-
-// reply answers a peer. What a device is told waits until it has room for it.
-func (d *Dialect) reply(ctx context.Context, c *relay.Conn, f relay.Frame) error {
-	if c.Joined() {
-		return d.tell(ctx, c.ID, f)
-	}
-	_, err := d.post(ctx, c.ID, f)
-	return err
-}
-
-func (d *Dialect) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	err := d.core.ForceClose(ctx, c, code, reason)
-	if err != nil && !errors.Is(err, gateway.ErrGone) {
-		return fmt.Errorf("failed to close: %w", err)
-	}
-	return nil
-}
-
-// failAndClose sends a peer an error and closes its connection.
-func (d *Dialect) failAndClose(ctx context.Context, c *relay.Conn, s scope, f *fault, code gateway.CloseCode) error {
-	_, err := d.post(ctx, c.ID, f.frame(s))
-	return errors.Join(err, d.close(ctx, c.ID, code, f.code))
 }

@@ -96,15 +96,15 @@ func TestPendingClientStaysWithItsExchange(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := &session{Device: stageDevice, Generation: m.Generation, Client: x.client}
-		record, err := c.knock.loadClient(t.Context(), s.keys(), x.client)
+		record, err := c.knock.store.loadClient(t.Context(), s.keys(), x.client)
 		if err != nil || record == nil {
 			t.Fatalf("after %v the client is forgotten: %v", c.now.Sub(stageStart), err)
 		}
-		mv := move{scope: scope{Client: x.client, Request: x.id}, event: event, device: event != ResponseTaken}
+		mv := command{scope: scope{Client: x.client, Request: x.id}, event: event, device: event != ResponseTaken}
 		if event == ResponseSent {
 			mv.Kind, mv.payload = response, []byte("1")
 		}
-		if out, err := c.knock.apply(t.Context(), s.keys(), mv); err != nil || out.verdict != Changed {
+		if out, err := c.knock.exchanges.apply(t.Context(), s.keys(), mv); err != nil || out.verdict != Changed {
 			t.Fatalf("after %v event %d comes to %+v, %v", c.now.Sub(stageStart), event, out, err)
 		}
 	}
@@ -157,7 +157,7 @@ func TestStateThatChangesMeanwhile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			record, err := c.knock.loadClient(t.Context(), deviceKeys{stageDevice, m.Generation}, x.client)
+			record, err := c.knock.store.loadClient(t.Context(), deviceKeys{stageDevice, m.Generation}, x.client)
 			if err != nil || record == nil || record.State != state {
 				t.Errorf("%s while it becomes %s: after a month it is %+v, %v", typ, state, record, err)
 			}
@@ -183,7 +183,7 @@ func TestExpiresToTheMillisecond(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if waits, err := c.knock.anythingWaits(t.Context(), deviceKeys{stageDevice, m.Generation}); err != nil || waits {
+	if waits, err := c.knock.store.hasPending(t.Context(), deviceKeys{stageDevice, m.Generation}); err != nil || waits {
 		t.Errorf("something waits: %t, %v", waits, err)
 	}
 	device := c.dial(c.device.path, c.device.token)
@@ -245,8 +245,8 @@ func TestNothingIsWrittenOfWhatIsForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := deviceKeys{stageDevice, m.Generation}
-	mv := move{scope: scope{Client: x.client, Request: x.id}, resume: true, conn: client, connAt: stageStart}
-	if out, err := c.knock.apply(t.Context(), h, mv); err != nil || out.verdict != Dead {
+	mv := command{scope: scope{Client: x.client, Request: x.id}, resume: true, conn: client, connAt: stageStart}
+	if out, err := c.knock.exchanges.apply(t.Context(), h, mv); err != nil || out.verdict != Dead {
 		t.Errorf("a resume comes to %+v, %v", out, err)
 	}
 	if _, err := c.durable.Get(t.Context(), h.exchangeKey(x.id)); err != nil {

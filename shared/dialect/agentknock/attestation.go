@@ -64,9 +64,9 @@ var errNoAttestation = errors.New("this relay demands an attestation")
 // errBusy says that as many attestations of an address are being checked as may be.
 var errBusy = errors.New("too many attestations at once")
 
-// attested checks that a new claim has the attestation that the operator demands.
-func (d *Dialect) attested(ctx context.Context, from netip.Addr, a *attestation, device, token string) error {
-	switch demand := d.attestation.Demand; {
+// verifyAttestation checks a new claim against the operator's attestation policy.
+func (api *httpAPI) verifyAttestation(ctx context.Context, from netip.Addr, a *attestation, device, token string) error {
+	switch demand := api.attestation.Demand; {
 	case demand == attest.Off:
 		return nil
 	case a == nil && demand == attest.Check:
@@ -75,8 +75,8 @@ func (d *Dialect) attested(ctx context.Context, from netip.Addr, a *attestation,
 		return &unattested{"ATTESTATION_REQUIRED", errNoAttestation}
 	}
 	var invalid error
-	ok, err := d.core.Compute(ctx, from, nil, func() {
-		invalid = d.attestation.Roots.Verify(a.chain, d.core.Now(), challenges(device, token)...)
+	ok, err := api.relay.Compute(ctx, from, nil, func() {
+		invalid = api.attestation.Roots.Verify(a.chain, api.relay.Now(), challenges(device, token)...)
 	})
 	switch {
 	case err != nil:

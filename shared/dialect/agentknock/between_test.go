@@ -23,11 +23,11 @@ func TestClientThatComesBetweenTwoReads(t *testing.T) {
 	x := c.deals[0]
 	send := func(k string, e Event) {
 		t.Helper()
-		m := move{
+		m := command{
 			scope: scope{Client: x.client, Request: x.id, Kind: kind(k)}, event: e,
 			payload: []byte(x.payload(k)), conn: client, connAt: conn.At, pairing: s.Pairing,
 		}
-		if _, err := c.knock.apply(t.Context(), s.keys(), m); err != nil {
+		if _, err := c.knock.exchanges.apply(t.Context(), s.keys(), m); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -38,7 +38,7 @@ func TestClientThatComesBetweenTwoReads(t *testing.T) {
 		}
 	}
 	send(peer.Completion, CompletionSent)
-	record, err := c.knock.loadClient(t.Context(), s.keys(), x.client)
+	record, err := c.knock.store.loadClient(t.Context(), s.keys(), x.client)
 	if err != nil || record == nil {
 		t.Fatal("there is no client", err)
 	}

@@ -95,11 +95,11 @@ func newCast(t testing.TB, functions bool, deals ...*stageDeal) *cast {
 			t.Fatal(err)
 		}
 	}
-	must(c.knock.claim(ctx, stageDevice, hash, netip.Addr{}, func() error { return nil }))
+	must(c.knock.registry.claim(ctx, stageDevice, hash, netip.Addr{}, func() error { return nil }))
 	m, err := c.relay.GetMember(ctx, groupOf(stageDevice), deviceMember)
 	must(err)
-	must(c.knock.setAddress(ctx, m, stageAddress))
-	must(c.knock.setPush(ctx, m, "fid"))
+	must(c.knock.registry.setAddress(ctx, m, stageAddress))
+	must(c.knock.registry.setPush(ctx, m, "fid"))
 	c.device = &actor{name: "device", path: "/v1/device/" + stageDevice, token: token, role: peer.DeviceRole}
 	c.device.hear, c.device.resume = c.deviceHears, c.deviceResumes
 
@@ -381,9 +381,9 @@ func (s *stage) stored() (payloads, open int, u usage) {
 
 // recounted is stored, after a recount.
 func (s *stage) recounted() (payloads, open int, u usage) {
-	_, h, err := s.knock.operated(s.t.Context(), groupOf(stageDevice))
+	_, h, err := s.knock.store.deviceOfGroup(s.t.Context(), groupOf(stageDevice))
 	if err == nil {
-		_, err = s.knock.recount(s.t.Context(), h, zeroID)
+		_, err = s.knock.store.recount(s.t.Context(), h, zeroID)
 	}
 	if err != nil {
 		s.t.Fatal(err)

@@ -24,7 +24,7 @@ type check struct {
 func (d *Dialect) NewChecker() relay.Checker {
 	return &check{
 		// What expires while the items are read may be there in part.
-		now:      d.core.Now().Add(time.Second),
+		now:      d.relay.Now().Add(time.Second),
 		counters: map[table.Key]usage{}, exchanges: map[table.Key]*record{}, entries: map[table.Key]entry{}, payloads: map[table.Key]int64{},
 	}
 }

@@ -123,7 +123,7 @@ func TestUnusedClaimThatIsUsedAtLast(t *testing.T) {
 		if !s.exists() {
 			continue
 		}
-		if _, err := s.knock.loadUsage(t.Context(), deviceKeys{stageDevice, "id1"}); err != nil {
+		if _, err := s.knock.store.loadUsage(t.Context(), deviceKeys{stageDevice, "id1"}); err != nil {
 			t.Errorf("before read %d: %v", reads, err)
 		}
 	}

@@ -9,19 +9,19 @@ import (
 	"blindpost/shared/relay"
 )
 
-// clientFrame handles a frame of a client, which the front has got at a time. The device is held.
-func (d *Dialect) clientFrame(ctx context.Context, c *relay.Conn, s *session, f frame, at time.Time) error {
+// clientFrame handles a client's frame, which the front received at at. The device is locked.
+func (fh *frameHandler) clientFrame(ctx context.Context, c *relay.Conn, s *session, f frame, at time.Time) error {
 	h := s.keys()
-	self, client, err := d.checkClient(ctx, c, s, f.scope)
+	self, client, err := fh.checkClient(ctx, c, s, f.scope)
 	if err != nil || self == nil {
 		return err
 	}
 	if f.Type == typeMessage && messageSize(f.scope, addressFor(s, client, f.Request))+len(f.Payload) > MaxFrame {
 		// The relay adds the address, which makes the frame too large for the device.
 		no := &fault{code: codeInvalidFrame, message: "with the address the message is larger than a frame can be"}
-		return d.failAndClose(ctx, c, f.scope, no, gateway.CloseTooLarge)
+		return fh.outbox.failAndClose(ctx, c, f.scope, no, gateway.CloseTooLarge)
 	}
-	m := move{scope: f.scope, frame: c.FrameID(), connAt: c.At, at: at, pairing: s.Pairing, self: self, client: client, clientRead: f.Client == s.Client}
+	m := command{scope: f.scope, frame: c.FrameID(), connAt: c.At, at: at, pairing: s.Pairing, self: self, client: client, clientRead: f.Client == s.Client}
 	switch {
 	case f.Type == typeResume:
 		m.resume, m.conn = true, c.ID
@@ -32,22 +32,22 @@ func (d *Dialect) clientFrame(ctx context.Context, c *relay.Conn, s *session, f 
 	default:
 		m.event, m.payload, m.conn = CompletionSent, f.Payload, c.ID
 	}
-	out, err := d.apply(ctx, h, m)
+	out, err := fh.exchanges.apply(ctx, h, m)
 	if err != nil {
 		if errors.Is(err, errAttemptOver) {
-			return d.attemptOver(ctx, c, f.scope, m)
+			return fh.rejectExpiredAttempt(ctx, c, f.scope, m)
 		}
-		return d.failed(ctx, c, f.scope, err)
+		return fh.replyError(ctx, c, f.scope, err)
 	}
 	switch {
 	case m.resume:
-		return d.resumed(ctx, c, h, self, f.scope, out)
+		return fh.onClientResume(ctx, c, h, self, f.scope, out)
 	case m.event == ResponseTaken:
-		return d.responseTaken(ctx, h, self, f.scope, out)
+		return fh.onResponseAck(ctx, h, self, f.scope, out)
 	case m.event == RequestSent:
-		return d.requestSent(ctx, c, h, self, f.scope, out)
+		return fh.onRequest(ctx, c, h, self, f.scope, out)
 	default:
-		return d.completionSent(ctx, c, h, self, f.scope, out)
+		return fh.onCompletion(ctx, c, h, self, f.scope, out)
 	}
 }
 
@@ -68,65 +68,64 @@ func addressFor(s *session, client *clientRecord, request string) string {
 
 // checkClient checks that the device exists and that the client may be connected. If not,
 // it closes the connection and returns nil as the device.
-func (d *Dialect) checkClient(ctx context.Context, c *relay.Conn, s *session, sc scope) (*relay.Member, *clientRecord, error) {
+func (fh *frameHandler) checkClient(ctx context.Context, c *relay.Conn, s *session, sc scope) (*relay.Member, *clientRecord, error) {
 	inactive := &fault{code: codeClientInactive, message: "the pairing is not active"}
 	h := s.keys()
-	m, it, err := d.core.MemberAnd(ctx, h.group(), deviceMember, h.clientKey(s.Client))
+	m, it, err := fh.relay.MemberAnd(ctx, h.group(), deviceMember, h.clientKey(s.Client))
 	switch {
 	case err != nil:
 		return nil, nil, err
 	case m == nil || m.Generation != h.generation:
-		return nil, nil, d.failAndClose(ctx, c, sc, inactive, gateway.CloseRevoked)
+		return nil, nil, fh.outbox.failAndClose(ctx, c, sc, inactive, gateway.CloseRevoked)
 	case m.Suspended:
-		return nil, nil, d.failAndClose(ctx, c, sc, suspendedFault, gateway.CloseService)
+		return nil, nil, fh.outbox.failAndClose(ctx, c, sc, suspendedFault, gateway.CloseService)
 	case it.Attrs == nil && s.Pairing != nil:
 		return m, nil, nil
 	case it.Attrs == nil:
-		return nil, nil, d.failAndClose(ctx, c, sc, inactive, gateway.CloseRevoked)
+		return nil, nil, fh.outbox.failAndClose(ctx, c, sc, inactive, gateway.CloseRevoked)
 	}
 	client := clientFrom(s.Client, it.Attrs)
 	if code, over := closeCodeOf(client.State); over {
-		return nil, nil, d.failAndClose(ctx, c, sc, inactive, code)
+		return nil, nil, fh.outbox.failAndClose(ctx, c, sc, inactive, code)
 	}
 	return m, client, nil
 }
 
-// failed answers a move that was refused.
-func (d *Dialect) failed(ctx context.Context, c *relay.Conn, s scope, err error) error {
+// replyError answers a refused command, and returns any other error.
+func (fh *frameHandler) replyError(ctx context.Context, c *relay.Conn, s scope, err error) error {
 	var f *fault
 	switch {
 	case errors.Is(err, errOtherAttempt):
 		f = &fault{code: codeRequestIDConflict, message: errOtherAttempt.Error()}
-		return d.failAndClose(ctx, c, s, f, gateway.ClosePolicy)
+		return fh.outbox.failAndClose(ctx, c, s, f, gateway.ClosePolicy)
 	case errors.As(err, &f):
-		return d.reply(ctx, c, f.frame(s))
-	}
-	if errors.Is(err, errNoDevice) {
+		return fh.outbox.reply(ctx, c, f.frame(s))
+	case errors.Is(err, errNoDevice):
 		f = &fault{code: codeClientInactive, message: "the device is gone"}
-		return d.failAndClose(ctx, c, s, f, gateway.CloseRevoked)
+		return fh.outbox.failAndClose(ctx, c, s, f, gateway.CloseRevoked)
 	}
 	return err
 }
 
-// requestSent answers a request. The ack comes before the receipt and the delivery, so
+// onRequest answers a request. The ack comes before the receipt and the delivery, so
 // that no frame of the device can reach the client before the ack.
-func (d *Dialect) requestSent(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+func (fh *frameHandler) onRequest(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
 	if out.verdict == Dead {
-		return d.reply(ctx, c, inactiveFrame(s.whole()))
+		return fh.outbox.reply(ctx, c, inactiveFrame(s.whole()))
 	}
-	err := d.reply(ctx, c, ackFrame(s))
-	if err != nil && d.distributed() {
+	err := fh.outbox.reply(ctx, c, ackFrame(s))
+	if err != nil && fh.relay.Distributed() {
 		return err // the frame is delivered again, and the ack has to come first
 	}
 	if out.x.Request == Delivered {
-		err = errors.Join(err, d.reply(ctx, c, receiptFrame(s)))
+		err = errors.Join(err, fh.outbox.reply(ctx, c, receiptFrame(s)))
 	}
 	switch {
 	case out.x.Request == Accepted && (out.verdict == Changed || out.again):
-		return errors.Join(err, d.deliverFrom(ctx, h, device, out.x, request, out.payload))
+		return errors.Join(err, fh.outbox.deliverFrom(ctx, h, device, out.x, request, out.payload))
 	case out.verdict == Repeated:
 		// A client that has missed the ack sends its request again and does not resume.
-		return errors.Join(err, d.sendWaiting(ctx, c, h, device, out))
+		return errors.Join(err, fh.sendWaiting(ctx, c, h, device, out))
 	}
 	return err
 }
@@ -134,52 +133,64 @@ func (d *Dialect) requestSent(ctx context.Context, c *relay.Conn, h deviceKeys, 
 // sendWaiting posts what waits in an exchange that its client has published again or
 // resumed on c: the response on c, and the request to the device once more, in case the
 // handler that has accepted it has died before its post.
-func (d *Dialect) sendWaiting(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, out outcome) error {
+func (fh *frameHandler) sendWaiting(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, out outcome) error {
 	if out.x.Response == Accepted {
-		return d.respondOn(ctx, c.ID, h, out.x, nil)
+		return fh.outbox.respondOn(ctx, c.ID, h, out.x, nil)
 	}
 	if out.x.Request == Accepted && out.remind {
-		return d.remind(ctx, h, device, out.x)
+		return fh.outbox.redeliverRequest(ctx, h, device, out.x)
 	}
 	return nil
 }
 
-// completionSent answers a completion. Every completion gets an ack, also one that is
+// onCompletion answers a completion. Every completion gets an ack, also one that is
 // discarded.
-func (d *Dialect) completionSent(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
-	err := d.reply(ctx, c, ackFrame(s))
+func (fh *frameHandler) onCompletion(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+	err := fh.outbox.reply(ctx, c, ackFrame(s))
 	switch {
-	case out.x == nil || err != nil && d.distributed():
+	case out.x == nil || err != nil && fh.relay.Distributed():
 		return err
 	case out.x.Completion == Delivered:
-		return errors.Join(err, d.reply(ctx, c, receiptFrame(s)))
+		return errors.Join(err, fh.outbox.reply(ctx, c, receiptFrame(s)))
 	case out.x.Completion == Accepted && out.x.Request == Delivered && (out.verdict == Changed || out.again || out.remind):
-		return errors.Join(err, d.deliverFrom(ctx, h, device, out.x, completion, out.payload))
+		return errors.Join(err, fh.outbox.deliverFrom(ctx, h, device, out.x, completion, out.payload))
 	case out.x.Completion == Accepted && (out.verdict == Changed || out.again):
-		return errors.Join(err, d.wakeOffline(ctx, h))
+		return errors.Join(err, fh.outbox.wakeOffline(ctx, h))
 	}
 	return err
 }
 
-// responseTaken tells the device that the client has its response.
-func (d *Dialect) responseTaken(ctx context.Context, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+// onResponseAck sends the device the receipt for its response.
+func (fh *frameHandler) onResponseAck(ctx context.Context, h deviceKeys, device *relay.Member, s scope, out outcome) error {
 	if out.verdict != Changed && !out.again {
 		return nil
 	}
-	m, err := d.deviceAfter(ctx, h, device)
+	m, err := fh.outbox.reloadDevice(ctx, h, device)
 	if err != nil || m == nil || m.Conn == "" || !greeted(m) {
 		return err
 	}
-	return d.tell(ctx, m.Conn, receiptFrame(s))
+	return fh.outbox.sendControl(ctx, m.Conn, receiptFrame(s))
 }
 
-// resumed answers a resume of a client with the state and what waits for it.
-func (d *Dialect) resumed(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+// onClientResume answers a resume of a client with the state and what waits for it.
+func (fh *frameHandler) onClientResume(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
 	if out.x == nil || out.verdict == Dead {
-		return d.reply(ctx, c, inactiveFrame(s))
+		return fh.outbox.reply(ctx, c, inactiveFrame(s))
 	}
-	if err := d.reply(ctx, c, stateFrame(s, out.x.Exchange)); err != nil {
+	if err := fh.outbox.reply(ctx, c, stateFrame(s, out.x.Exchange)); err != nil {
 		return err
 	}
-	return d.sendWaiting(ctx, c, h, device, out)
+	return fh.sendWaiting(ctx, c, h, device, out)
+}
+
+// rejectExpiredAttempt answers a frame of an attempt that has expired, and closes the connection.
+func (fh *frameHandler) rejectExpiredAttempt(ctx context.Context, c *relay.Conn, s scope, m command) error {
+	f := (&fault{code: codeClientInactive, message: errAttemptOver.Error()}).frame(s)
+	switch {
+	case m.resume:
+		f = inactiveFrame(s)
+	case m.event == CompletionSent: // there is nothing to complete
+		f = ackFrame(s)
+	}
+	return errors.Join(fh.outbox.reply(ctx, c, f), fh.outbox.close(ctx, c.ID, gateway.ClosePolicy, errAttemptOver.Error()))
 }

@@ -2,7 +2,6 @@ package agentknock
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"math"
 	"time"
@@ -81,13 +80,6 @@ func (u *usage) begin(now time.Time, limit int64) (wait time.Duration) {
 	return 0
 }
 
-// pendingTTL is how long a client that was never accepted is kept after the last activity
-// of its exchange: longer than the exchange is.
-func (d *Dialect) pendingTTL() time.Duration {
-	lim := d.lim()
-	return 4*lim.ExchangeTTL + lim.RecoveryTTL + maxAge
-}
-
 func (c *clientRecord) attrs() table.Attrs {
 	a := c.usage.attrs()
 	a[clientState] = table.String(c.State)
@@ -98,32 +90,11 @@ func (c *clientRecord) attrs() table.Attrs {
 	return a
 }
 
-// loadClient reads a client, nil if there is none.
-func (d *Dialect) loadClient(ctx context.Context, h deviceKeys, id string) (*clientRecord, error) {
-	it, ok, err := d.core.Find(ctx, h.clientKey(id), "a client")
-	if err != nil || !ok {
-		return nil, err
-	}
-	return clientFrom(id, it.Attrs), nil
-}
-
 func clientFrom(id string, a table.Attrs) *clientRecord {
 	return &clientRecord{
 		ID: id, State: a[clientState].Str(), Token: a[clientToken].Raw(), Address: a[clientAddress].Str(), Changed: a[clientChanged].Str(),
 		Epoch: a[clientEpoch].Num(), usage: usageFrom(a),
 	}
-}
-
-// loadUsage reads the counters of a device. They exist as long as the device.
-func (d *Dialect) loadUsage(ctx context.Context, h deviceKeys) (usage, error) {
-	it, ok, err := d.core.Find(ctx, h.key(countersSort), "the counters of a device")
-	if err != nil {
-		return usage{}, err
-	}
-	if !ok {
-		return usage{}, errNoDevice
-	}
-	return usageFrom(it.Attrs), nil
 }
 
 // errNoDevice says that the device was deleted.

@@ -16,6 +16,12 @@
 //   - A device gets the completion of an exchange only when it has acknowledged the
 //     request, or right behind the request.
 //
+// # Structure
+//
+// [Dialect] wires the parts, each of which uses only earlier ones: store (a device's items),
+// outbox (posting and flow control), exchanges (state changes), sockets (client connections),
+// registry (devices, addresses, clients), and on top frameHandler and httpAPI.
+//
 // # How it keeps its data
 //
 // A device is a group of the core with one member, the device itself: that gives it

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
@@ -11,12 +13,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// When a device connects, a job sends push_registration, then all messages that wait for
-// the device in the order of acceptance, then caught_up, as far as there is room; acks, and
-// jobs, go on (see flow). Until then a new request is only stored, and is sent in its turn. The
-// core says whether the device is draining or open. What differs from its mailbox is that a
-// message can wait for both: a request is posted only to a device that is open, a completion to
-// one that was greeted.
+// When a device connects, a job drains its backlog: push_registration, the waiting messages in the
+// order of acceptance, then caught_up. Acks and timers continue the drain when the window is full, see
+// flush. Until it ends, a new request is only stored; a completion is posted once push_registration
+// was.
 
 // takesMessages reports whether the device's connection gets messages as they come. One
 // that was opened by an earlier version has that in attrTakes.
@@ -31,88 +31,359 @@ func (d *Dialect) Drain(ctx context.Context, c *relay.Conn) error {
 	if err != nil {
 		return err
 	}
-	if gone, err := d.greet(ctx, c, s); err != nil || gone {
+	if gone, err := d.outbox.greet(ctx, c, s); err != nil || gone {
 		return err
 	}
-	return d.flow(ctx, c, s)
+	return d.outbox.flush(ctx, c, s)
 }
 
 // greet posts push_registration to a connection once; the first frame and the job both
 // call it. It reports true if the connection is gone. From then on completions and
 // receipts are posted to the device; earlier messages are found by the drain, which reads
-// after greet has written. The device is held.
-func (d *Dialect) greet(ctx context.Context, c *relay.Conn, s *session) (gone bool, err error) {
+// after greet has written. The device is locked.
+func (ob *outbox) greet(ctx context.Context, c *relay.Conn, s *session) (gone bool, err error) {
 	if s.Drain.Greeted {
 		return false, nil
 	}
-	m, err := d.device(ctx, s.keys())
+	m, err := ob.store.loadDevice(ctx, s.keys())
 	switch {
 	case err != nil || m == nil:
 		return true, err
 	case m.Conn != c.ID:
-		return true, d.core.CloseReplacedLate(ctx, c)
+		return true, ob.relay.CloseReplacedLate(ctx, c)
 	}
-	looked := d.core.Now()
-	_, err = d.core.Front().Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
-	switch err = d.core.Unopened(err, c.ID, c.At, looked); {
+	looked := ob.relay.Now()
+	_, err = ob.relay.Front().Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
+	switch err = ob.relay.Unopened(err, c.ID, c.At, looked); {
 	case errors.Is(err, gateway.ErrGone):
-		d.core.ReportLost(ctx, m)
+		ob.relay.ReportLost(ctx, m)
 		return true, nil
 	case err != nil:
 		return false, fmt.Errorf("failed to greet a device: %w", err)
 	}
-	err = d.changeDevice(ctx, m, relay.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
+	err = ob.store.updateDevice(ctx, m, relay.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its greeting") {
-		return true, d.core.CloseReplacedLate(ctx, c)
+		return true, ob.relay.CloseReplacedLate(ctx, c)
 	}
 	if err != nil {
 		return false, err
 	}
 	s.Drain.Greeted = true
-	return false, d.saveSession(ctx, c, s)
+	return false, ob.saveSession(ctx, c, s)
 }
 
-const replacedText = "replaced by a newer connection"
-
-func (d *Dialect) saveSession(ctx context.Context, c *relay.Conn, s *session) error {
+func (ob *outbox) saveSession(ctx context.Context, c *relay.Conn, s *session) error {
 	if err := s.put(c); err != nil {
 		return err
 	}
-	return d.core.SaveConn(ctx, c)
+	return ob.relay.SaveConn(ctx, c)
 }
 
-// revocations says of clients that were read whether they are revoked.
-type revocations map[string]bool
-
-// skips reports whether nothing of an exchange is to be posted: nothing waits, or its
-// client was revoked.
-func (d *Dialect) skips(ctx context.Context, h deviceKeys, known revocations, e entry) (bool, error) {
-	if !e.waits(d.core.Now()) {
-		return true, nil
+// sendControl posts a control frame to a device, or queues it until the window has room. A connection
+// that is gone is no error: its Disconnect follows.
+func (ob *outbox) sendControl(ctx context.Context, c gateway.Conn, f relay.Frame) error {
+	if err := ob.queueControl(ctx, c, f); !errors.Is(err, gateway.ErrGone) {
+		return err
 	}
-	revoked, ok := known[e.client]
-	if !ok {
-		client, err := d.loadClient(ctx, h, e.client)
+	return nil
+}
+
+// queueControl is like sendControl, but returns gateway.ErrGone.
+func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f relay.Frame) error {
+	var now []string
+	full := false
+	err := ob.updateWindow(ctx, c, func(w *window) bool {
+		frame := string(f.Data)
+		w.Queued = append(w.Queued, frame)
+		now, full = w.take(), len(w.Queued) > maxQueued
+		if isAnswer(frame) {
+			w.startProbe()
+		}
+		return false
+	})
+	switch {
+	case err != nil:
+		return err
+	case full: // it sends and does not read
+		return ob.close(ctx, c, gateway.CloseTryLater, "too many answers wait")
+	}
+	return ob.postControl(ctx, c, now)
+}
+
+// postControl posts control frames that have their slots, and requeues those that fail.
+func (ob *outbox) postControl(ctx context.Context, c gateway.Conn, frames []string) error {
+	for i, text := range frames {
+		_, err := ob.relay.Front().Post(ctx, c, gateway.Message{Data: []byte(text), Text: true})
+		switch {
+		case errors.Is(err, gateway.ErrGone):
+			return err
+		case err != nil:
+			again := ob.updateWindow(ctx, c, func(w *window) bool {
+				w.Queued = append(slices.Clone(frames[i:]), w.Queued...)
+				return false
+			})
+			return errors.Join(fmt.Errorf("failed to post: %w", err), again)
+		}
+	}
+	return ob.recordPostedAcks(ctx, c, frames)
+}
+
+// recordAck frees the slot of a message that the device has acked or responded to, and reports whether
+// waiting frames may fit now.
+func (ob *outbox) recordAck(ctx context.Context, c gateway.Conn, id string, k kind) (unblocked bool, err error) {
+	err = ob.updateWindow(ctx, c, func(w *window) bool {
+		unblocked = w.ack(id, k) && w.blocked()
+		return false
+	})
+	return unblocked, err
+}
+
+// reserve reserves a slot for a message, and reports whether to post it now. If not, flush posts it
+// later, or it was already posted.
+func (ob *outbox) reserve(ctx context.Context, c gateway.Conn, x *record, k kind, again bool) (post bool, err error) {
+	err = ob.updateWindow(ctx, c, func(w *window) bool {
+		post = w.offer(outstanding{ID: x.ID, Kind: k, Class: classOf(x.Address, x.Behind), Size: int(x.Sizes[k])}, again)
+		// Force a write, so that a concurrent flush conflicts and finds the waiting message.
+		return !post
+	})
+	return post, err
+}
+
+func classOf(address string, late bool) class {
+	switch {
+	case late:
+		return classLate
+	case address != "":
+		return classPairing
+	}
+	return classNormal
+}
+
+// flush posts what waits for a device, as far as the window allows: control frames, then messages in the
+// order of acceptance, then deprioritized ones. When nothing is left, the device is caught up. The
+// device is locked. Slots are reserved before posting, so that a concurrent handler counts them. If a
+// handler dies in between, its messages stay Unsure and a retry posts them in new slots, because the
+// first run may only be slow.
+func (ob *outbox) flush(ctx context.Context, c *relay.Conn, s *session) error {
+	h, known := s.keys(), make(revocations)
+	posted, timer := make(map[scope]bool), c.DrainDue
+	for {
+		m, err := ob.store.loadDevice(ctx, h)
+		if err != nil || m == nil || m.Conn != c.ID {
+			return err
+		}
+		// Read before the entries: an exchange accepted after this fails the condition in
+		// opened.
+		u, err := ob.store.loadUsage(ctx, h)
 		if err != nil {
-			return false, err
+			return err
 		}
-		revoked = client != nil && client.State == stateRevoked
-		known[e.client] = revoked
+		w, err := ob.loadWindow(ctx, c.ID)
+		if err != nil {
+			return err
+		}
+		if w.Timer == timer { // this is its job, whatever the clock says
+			w.Timer = 0
+		}
+		entries, err := ob.store.listOpen(ctx, h)
+		if err != nil {
+			return err
+		}
+		if err := ob.persistLate(ctx, h, w, entries); err != nil {
+			return err
+		}
+		w.finishProbe()
+		queued := w.take()
+		batch, err := ob.selectBatch(ctx, h, w, entries, known, posted)
+		if err != nil {
+			return err
+		}
+		idle := len(queued) == 0 && len(batch) == 0
+		done := idle && len(w.Queued) == 0 && !w.NormalBlocked
+		var othersUntil time.Time
+		if done && w.OthersBlocked && !s.Drain.CaughtUp {
+			// Blocked pairings and late messages delay caught_up by controlTimeout at most.
+			if age := ob.relay.Now().Sub(c.At); age >= 0 && age < controlTimeout {
+				done, othersUntil = false, c.At.Add(controlTimeout)
+			}
+		}
+		if err := ob.scheduleFlush(ctx, w, othersUntil); err != nil {
+			return err
+		}
+		// A timer's job always writes, so that a sender that has not yet stored the timer fails.
+		if err := ob.saveWindow(ctx, w, timer != 0); sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the window") {
+			continue
+		} else if err != nil {
+			return err
+		}
+		timer = 0
+		err = ob.postControl(ctx, c.ID, queued)
+		if err == nil {
+			err = ob.postBatch(ctx, m, h, batch, posted)
+		}
+		switch {
+		case errors.Is(err, gateway.ErrGone):
+			ob.relay.ReportLost(ctx, m)
+			return nil
+		case err != nil:
+			return err
+		case !idle:
+			continue
+		case !done || m.Open():
+			return nil
+		}
+		if done, err := ob.markCaughtUp(ctx, c, s, m, u); err != nil || done {
+			return err
+		}
 	}
-	return revoked, nil
 }
 
-func (d *Dialect) anythingWaits(ctx context.Context, h deviceKeys) (bool, error) {
-	entries, err := d.entries(ctx, h)
-	if err != nil {
-		return false, err
-	}
-	known := make(revocations)
+// persistLate deprioritizes the exchanges of late messages, for the next connection. It frees the slots
+// of timed-out messages that no longer wait.
+func (ob *outbox) persistLate(ctx context.Context, h deviceKeys, w *window, entries []entry) error {
+	waits := make(map[scope]bool)
 	for _, e := range entries {
-		skip, err := d.skips(ctx, h, known, e)
-		if err != nil || !skip {
-			return !skip, err
+		for _, k := range e.kinds(ob.relay.Now()) {
+			waits[scope{Request: e.id, Kind: k}] = true
 		}
 	}
-	return false, nil
+	w.Frames = slices.DeleteFunc(w.Frames, func(o outstanding) bool {
+		return o.ID != "" && !waits[scope{Request: o.ID, Kind: o.Kind}] && w.now-o.At >= ackTimeout.Milliseconds()
+	})
+	for i := range w.Frames {
+		o := &w.Frames[i]
+		if !o.Late || o.Noted {
+			continue
+		}
+		if err := ob.deprioritize(ctx, h, o.ID, o.Kind); err != nil {
+			return err
+		}
+		o.Noted = true
+	}
+	return nil
+}
+
+// selectBatch reserves slots for waiting messages and returns them, grouped by exchange. posted are
+// those that this handler has already posted.
+func (ob *outbox) selectBatch(ctx context.Context, h deviceKeys, w *window, entries []entry, known revocations, posted map[scope]bool) (batch [][]outgoing, _ error) {
+	w.NormalBlocked, w.OthersBlocked = len(w.Queued) > 0, false
+	for _, late := range []bool{false, true} {
+		for _, e := range entries {
+			if e.behind != late {
+				continue
+			}
+			messages, err := ob.selectMessages(ctx, h, w, e, known, posted)
+			if err != nil {
+				return nil, err
+			}
+			if len(messages) > 0 {
+				batch = append(batch, messages)
+			}
+		}
+	}
+	return batch, nil
+}
+
+// selectMessages is selectBatch for one exchange. A waiting request and completion go together: only the
+// handler of the request's ack posts a completion alone.
+func (ob *outbox) selectMessages(ctx context.Context, h deviceKeys, w *window, e entry, known revocations, posted map[scope]bool) (messages []outgoing, _ error) {
+	all := e.kinds(ob.relay.Now())
+	if len(all) == 0 {
+		return nil, nil
+	}
+	for _, k := range all {
+		of := scope{Client: e.client, Request: e.id, Kind: k}
+		if o := w.find(e.id, k); o != nil && posted[of] {
+			o.Unsure = false
+		}
+		messages = append(messages, outgoing{scope: of, address: e.address})
+	}
+	first := w.find(e.id, all[0])
+	fresh := first == nil || sometimes.True(first.Unsure, "agentknock: a message may not have been posted")
+	if fresh && w.NormalBlocked || !fresh && !w.asked(e.id, all) {
+		return nil, nil
+	}
+	if skip, err := ob.store.shouldSkip(ctx, h, known, e); err != nil || skip {
+		return nil, err
+	}
+	if first != nil {
+		if !w.repeat(e.id, all...) {
+			w.NormalBlocked = w.NormalBlocked || fresh // nothing overtakes what the device may not have
+			return nil, nil
+		}
+		w.find(e.id, all[0]).Unsure = true
+	}
+	c := classOf(e.address, e.behind)
+	if first == nil && !w.fits(int64(len(all)), c, e.bytes) {
+		w.NormalBlocked = w.NormalBlocked || c == classNormal
+		w.OthersBlocked = w.OthersBlocked || c != classNormal
+		return nil, nil
+	}
+	for _, k := range all {
+		if w.find(e.id, k) == nil {
+			w.add(outstanding{ID: e.id, Kind: k, Class: c, Size: int(e.bytes) / len(all), Unsure: true})
+		}
+	}
+	return messages, nil
+}
+
+// postBatch posts messages that have their slots.
+func (ob *outbox) postBatch(ctx context.Context, m *relay.Member, h deviceKeys, batch [][]outgoing, posted map[scope]bool) error {
+	if len(batch) > 0 {
+		ob.relay.WatchAnswer(ctx, m, answerMark)
+	}
+	for _, messages := range batch {
+		if err := ob.repeatAcks(ctx, h, messages); err != nil {
+			return err
+		}
+		for _, p := range messages {
+			if _, err := ob.postPayload(ctx, m.Conn, h, p); err != nil {
+				return err
+			}
+			posted[p.scope] = true
+		}
+	}
+	return nil
+}
+
+// deprioritize moves an exchange behind the others, if its message of kind k still waits.
+func (ob *outbox) deprioritize(ctx context.Context, h deviceKeys, id string, k kind) error {
+	return retry("put a message behind the others", func() error {
+		x, err := ob.store.loadExchange(ctx, h, id, false)
+		if err != nil || x == nil || !x.Live() || x.of(k) != Accepted || x.Behind {
+			return err
+		}
+		y := x.next()
+		y.Behind = true
+		return ob.store.commit(ctx, &step{deviceKeys: h, before: x, after: y})
+	})
+}
+
+// markCaughtUp posts caught_up and switches the device to live delivery, on condition that no exchange
+// was accepted since u was read. It reports false if one was.
+func (ob *outbox) markCaughtUp(ctx context.Context, c *relay.Conn, s *session, m *relay.Member, u usage) (bool, error) {
+	if !s.Drain.CaughtUp {
+		switch err := ob.queueControl(ctx, c.ID, caughtUpFrame()); {
+		case errors.Is(err, gateway.ErrGone):
+			ob.relay.ReportLost(ctx, m)
+			return true, nil
+		case err != nil:
+			return true, err
+		}
+		s.Drain.CaughtUp = true
+	}
+	err := ob.relay.Table().Transact(ctx, []table.Op{
+		m.OpenOp(),
+		{
+			Action: table.Check, Key: s.keys().key(countersSort),
+			Conds: []table.Cond{table.IfEqual(attrSeq, table.Number(u.Seq))},
+		},
+	})
+	if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a message came before the device turned open") {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("failed to open a device: %w", err)
+	}
+	return true, ob.saveSession(ctx, c, s)
 }

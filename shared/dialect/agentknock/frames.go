@@ -3,6 +3,7 @@ package agentknock
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"blindpost/shared/base/rate"
@@ -10,11 +11,21 @@ import (
 	"blindpost/shared/relay"
 )
 
+// frameHandler turns the frames of clients and devices into commands, and answers them.
+type frameHandler struct {
+	relay     *relay.Relay
+	limits    *atomic.Pointer[Limits]
+	store     *store
+	outbox    *outbox
+	exchanges *exchanges
+	registry  *registry
+}
+
 // Frame decodes one frame and gives it to its handler.
 func (d *Dialect) Frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
-	kind, err := d.frame(ctx, c, e)
-	d.core.Observer().Frame(name, kind, time.Since(start))
+	kind, err := d.frames.handle(ctx, c, e)
+	d.relay.Observer().Frame(name, kind, time.Since(start))
 	return gateway.FrameResult{}, err
 }
 
@@ -25,22 +36,22 @@ const (
 	kindFlood       = "rate_limited"
 )
 
-func (d *Dialect) frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (string, error) {
+func (fh *frameHandler) handle(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (string, error) {
 	s, err := sessionOf(c)
 	if err != nil {
 		return kindUndecodable, err
 	}
-	ok, err := d.core.TakeMessageOf(ctx, c, d.lim().FramesPerMinute)
+	ok, err := fh.relay.TakeMessageOf(ctx, c, fh.limits.Load().FramesPerMinute)
 	switch {
 	case err != nil:
 		return kindFlood, err
 	case !ok:
 		f := &fault{codeRateLimited, "too many frames on this connection", rate.Length}
-		return kindFlood, d.failAndClose(ctx, c, scope{}, f, gateway.CloseTryLater)
+		return kindFlood, fh.outbox.failAndClose(ctx, c, scope{}, f, gateway.CloseTryLater)
 	case e.Oversize || len(e.Data) > MaxFrame:
-		return kindOversize, d.close(ctx, c.ID, gateway.CloseTooLarge, "the frame is larger than 256 KiB")
+		return kindOversize, fh.outbox.close(ctx, c.ID, gateway.CloseTooLarge, "the frame is larger than 256 KiB")
 	case !e.Text:
-		return kindUndecodable, d.invalid(ctx, c, scope{}, "frames are text")
+		return kindUndecodable, fh.outbox.rejectFrame(ctx, c, scope{}, "frames are text")
 	}
 	may := clientMay
 	if s.role() == roleDevice {
@@ -48,20 +59,20 @@ func (d *Dialect) frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent
 	}
 	f, err := decode(e.Data, may)
 	if err != nil {
-		return kindUndecodable, d.invalid(ctx, c, s.visible(f.scope), err.Error())
+		return kindUndecodable, fh.outbox.rejectFrame(ctx, c, s.visible(f.scope), err.Error())
 	}
 	if s.role() == roleDevice {
-		return f.Type, d.deviceFrame(ctx, c, s, f)
+		return f.Type, fh.deviceFrame(ctx, c, s, f)
 	}
 	if f.Client != s.Client || (s.Pairing != nil && f.Request != s.Client) {
-		return f.Type, d.invalid(ctx, c, scope{}, "the frame names a client or request that is not this connection's")
+		return f.Type, fh.outbox.rejectFrame(ctx, c, scope{}, "the frame names a client or request that is not this connection's")
 	}
-	release, err := d.hold(ctx, s.keys())
+	release, err := fh.store.lockDevice(ctx, s.keys())
 	if err != nil {
 		return f.Type, err
 	}
 	defer release()
-	return f.Type, d.clientFrame(ctx, c, s, f, cmp.Or(e.At, d.core.Now()))
+	return f.Type, fh.clientFrame(ctx, c, s, f, cmp.Or(e.At, fh.relay.Now()))
 }
 
 // visible is the scope of an error as the peer may see it: without the ids of other
@@ -71,9 +82,4 @@ func (s *session) visible(sc scope) scope {
 		return scope{}
 	}
 	return sc
-}
-
-// invalid refuses a malformed frame and closes the connection.
-func (d *Dialect) invalid(ctx context.Context, c *relay.Conn, s scope, message string) error {
-	return d.failAndClose(ctx, c, s, &fault{code: codeInvalidFrame, message: message}, gateway.ClosePolicy)
 }

@@ -25,47 +25,47 @@ var (
 	newAddresses = guesses{"g/address", 10}
 )
 
-// takeGuess counts a guess; if there are too many, it returns how long to wait. m is nil
-// if there is no such device.
-func (d *Dialect) takeGuess(c *call, m *relay.Member, g guesses) (wait time.Duration, err error) {
-	wait, err = d.takeAddress(c)
+// limitGuess counts a guess, and returns how long to wait if there are too many. m is nil for an unknown
+// device.
+func (api *httpAPI) limitGuess(c *call, m *relay.Member, g guesses) (wait time.Duration, err error) {
+	wait, err = api.limitIP(c)
 	if err != nil || wait > 0 || m == nil {
 		return wait, err
 	}
 	key := deviceKeys{c.device, m.Generation}.key(g.sort)
-	within, err := d.core.CountAt(c.Context(), key, g.limit)
+	within, err := api.relay.CountAt(c.Context(), key, g.limit)
 	if err != nil || within {
 		return 0, err
 	}
-	return d.windowLeft(c.Context(), key)
+	return api.windowLeft(c.Context(), key)
 }
 
-// takeAddress counts a call against the limit of its network address.
-func (d *Dialect) takeAddress(c *call) (wait time.Duration, err error) {
-	if d.remoteIP == nil {
+// limitIP counts a call against the rate limit of its IP address.
+func (api *httpAPI) limitIP(c *call) (wait time.Duration, err error) {
+	if api.remoteIP == nil {
 		return 0, nil
 	}
-	ip := d.remoteIP(c.Request)
+	ip := api.remoteIP(c.Request)
 	if !ip.IsValid() {
 		return 0, nil
 	}
-	within, err := d.core.TakeAddress(c.Context(), ip)
+	within, err := api.relay.TakeAddress(c.Context(), ip)
 	if err != nil || within {
 		return 0, err
 	}
-	return d.windowLeft(c.Context(), relay.AddressCounter(ip))
+	return api.windowLeft(c.Context(), relay.AddressCounter(ip))
 }
 
 // windowLeft is how long the window of a counter still lasts, at least a second.
-func (d *Dialect) windowLeft(ctx context.Context, key table.Key) (time.Duration, error) {
-	it, ok, err := d.core.Find(ctx, key, "how many calls there were")
+func (api *httpAPI) windowLeft(ctx context.Context, key table.Key) (time.Duration, error) {
+	it, ok, err := api.relay.Find(ctx, key, "how many calls there were")
 	if err != nil {
 		return 0, err
 	}
 	if !ok {
 		return time.Second, nil // it has just ended
 	}
-	return max(it.Expires.Sub(d.core.Now()), time.Second), nil
+	return max(it.Expires.Sub(api.relay.Now()), time.Second), nil
 }
 
 // pathOf is the path of a call. An escaped slash does not count as one.

@@ -9,11 +9,22 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"blindpost/shared/base/rate"
+	"blindpost/shared/dialect/agentknock/attest"
 	"blindpost/shared/relay"
 )
+
+// httpAPI serves the HTTP endpoints of devices.
+type httpAPI struct {
+	relay       *relay.Relay
+	limits      *atomic.Pointer[Limits]
+	registry    *registry
+	remoteIP    func(*http.Request) netip.Addr
+	attestation attest.Policy
+}
 
 // maxBody bounds the body of a request: a claim with a chain of certificates is the
 // largest.
@@ -71,25 +82,25 @@ func (m bodyMembers) text(name string) (string, bool) { return unquote(m[name]) 
 type endpoint struct {
 	// open says that the device need not authenticate. Its network address is counted.
 	open   bool
-	handle func(*Dialect, *call) (answer, error)
+	handle func(*httpAPI, *call) (answer, error)
 }
 
 // endpoints are those under /v1/device/{device_id}.
 var endpoints = map[string]endpoint{
-	"claim":               {open: true, handle: (*Dialect).serveClaim},
-	"address":             {handle: (*Dialect).serveAddress},
-	"pairing":             {handle: (*Dialect).servePairing},
-	"push":                {handle: (*Dialect).servePush},
-	"delete":              {handle: (*Dialect).serveDelete},
-	"subscription/status": {handle: (*Dialect).serveSubscription},
+	"claim":               {open: true, handle: (*httpAPI).serveClaim},
+	"address":             {handle: (*httpAPI).serveAddress},
+	"pairing":             {handle: (*httpAPI).servePairing},
+	"push":                {handle: (*httpAPI).servePush},
+	"delete":              {handle: (*httpAPI).serveDelete},
+	"subscription/status": {handle: (*httpAPI).serveSubscription},
 }
 
 // ServeHTTP serves the endpoints of devices.
 func (d *Dialect) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	a, err := d.serve(r)
+	a, err := d.api.serve(r)
 	if err != nil {
 		if r.Context().Err() == nil {
-			d.core.Log().ErrorContext(r.Context(), "failed to handle a request", "error", err)
+			d.relay.Log().ErrorContext(r.Context(), "failed to handle a request", "error", err)
 		}
 		a = no(http.StatusInternalServerError, "INTERNAL_ERROR", "The relay failed to handle the request.")
 		a.body["retryable"] = true
@@ -140,8 +151,8 @@ func splitPath(path string) (device string, e endpoint, ok bool) {
 	return device, e, ok
 }
 
-func (d *Dialect) serve(r *http.Request) (answer, error) {
-	c, e, a, err := d.admit(r)
+func (api *httpAPI) serve(r *http.Request) (answer, error) {
+	c, e, a, err := api.admit(r)
 	if err != nil || a.status != 0 {
 		a.early = r.ContentLength != 0
 		return a, err
@@ -149,12 +160,12 @@ func (d *Dialect) serve(r *http.Request) (answer, error) {
 	if a := c.read(); a.status != 0 {
 		return a, nil
 	}
-	return e.handle(d, c)
+	return e.handle(api, c)
 }
 
 // admit decides about a request before its body is read: a body may take its time. An answer
 // with a status refuses it.
-func (d *Dialect) admit(r *http.Request) (*call, endpoint, answer, error) {
+func (api *httpAPI) admit(r *http.Request) (*call, endpoint, answer, error) {
 	device, e, found := splitPath(pathOf(r))
 	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	c := &call{Request: r, device: device}
@@ -172,22 +183,22 @@ func (d *Dialect) admit(r *http.Request) (*call, endpoint, answer, error) {
 		a = no(http.StatusBadRequest, "INVALID_REQUEST", "The device id is not a canonical ULID.")
 	case e.open:
 		var wait time.Duration
-		if wait, err = d.takeAddress(c); wait > 0 {
+		if wait, err = api.limitIP(c); wait > 0 {
 			a = tooMany(wait)
 		}
 	default:
-		a, err = d.authenticate(c)
+		a, err = api.authenticate(c)
 	}
 	return c, e, a, err
 }
 
 // authenticate finds the device of a call; an answer with a status refuses it.
-func (d *Dialect) authenticate(c *call) (answer, error) {
+func (api *httpAPI) authenticate(c *call) (answer, error) {
 	token, hasToken := bearer(c.Header.Values("Authorization"))
 	if !hasToken {
 		return no(refuseToken.status, refuseToken.code, refuseToken.message), nil
 	}
-	m, err := d.core.GetMember(c.Context(), groupOf(c.device), deviceMember)
+	m, err := api.relay.GetMember(c.Context(), groupOf(c.device), deviceMember)
 	if err != nil {
 		return answer{}, err
 	}
@@ -197,7 +208,7 @@ func (d *Dialect) authenticate(c *call) (answer, error) {
 	}
 	// Only wrong tokens are counted, so that others cannot use up the limit of the device
 	// itself.
-	if wait, err := d.takeGuess(c, m, wrongTokens); err != nil || wait > 0 {
+	if wait, err := api.limitGuess(c, m, wrongTokens); err != nil || wait > 0 {
 		return tooMany(wait), err
 	}
 	if m == nil {
@@ -233,7 +244,7 @@ func (c *call) read() answer {
 	return answer{}
 }
 
-func (d *Dialect) serveClaim(c *call) (answer, error) {
+func (api *httpAPI) serveClaim(c *call) (answer, error) {
 	token, has := c.body.text("device_token")
 	if !has {
 		return errBody, nil
@@ -247,16 +258,16 @@ func (d *Dialect) serveClaim(c *call) (answer, error) {
 		return errBody, nil
 	}
 	var from netip.Addr
-	if d.remoteIP != nil {
-		from = d.remoteIP(c.Request)
+	if api.remoteIP != nil {
+		from = api.remoteIP(c.Request)
 	}
-	err := d.claim(c.Context(), c.device, hash, from, func() error {
-		return d.attested(c.Context(), from, given, c.device, token)
+	err := api.registry.claim(c.Context(), c.device, hash, from, func() error {
+		return api.verifyAttestation(c.Context(), from, given, c.device, token)
 	})
 	var refused *unattested
 	switch {
 	case errors.As(err, &refused):
-		d.core.Log().InfoContext(c.Context(), "claim refused", "device", short(c.device), "reason", refused.Error())
+		api.relay.Log().InfoContext(c.Context(), "claim refused", "device", short(c.device), "reason", refused.Error())
 		return no(http.StatusForbidden, refused.code, refused.message()), nil
 	case errors.Is(err, errBusy):
 		return tooMany(capacityRetry), nil
@@ -274,17 +285,17 @@ func (d *Dialect) serveClaim(c *call) (answer, error) {
 	return ok(map[string]any{"claimed": true, "device_id": c.device}), nil
 }
 
-func (d *Dialect) serveAddress(c *call) (answer, error) {
+func (api *httpAPI) serveAddress(c *call) (answer, error) {
 	address, has := c.body.text("address_id")
 	if !has || !validAddress(address) {
 		return no(http.StatusBadRequest, "INVALID_REQUEST", "The address is not 32 lowercase hexadecimal digits."), nil
 	}
 	if c.member.Attr(attrAddress).Str() != address { // its own address is no guess
-		if wait, err := d.takeGuess(c, c.member, newAddresses); err != nil || wait > 0 {
+		if wait, err := api.limitGuess(c, c.member, newAddresses); err != nil || wait > 0 {
 			return tooMany(wait), err
 		}
 	}
-	switch err := d.setAddress(c.Context(), c.member, address); {
+	switch err := api.registry.setAddress(c.Context(), c.member, address); {
 	case errors.Is(err, errAddressTaken):
 		return no(http.StatusConflict, "ADDRESS_ALREADY_CLAIMED", "The address belongs to another device."), nil
 	case err != nil:
@@ -301,12 +312,12 @@ func gone(err error) (answer, error) {
 	return answer{}, err
 }
 
-func (d *Dialect) servePairing(c *call) (answer, error) {
+func (api *httpAPI) servePairing(c *call) (answer, error) {
 	raw := string(c.body["enabled"])
 	if raw != "true" && raw != "false" {
 		return errBody, nil
 	}
-	if err := d.setPairing(c.Context(), c.member, raw == "true"); err != nil {
+	if err := api.registry.setPairing(c.Context(), c.member, raw == "true"); err != nil {
 		return gone(err)
 	}
 	return ok(map[string]any{"pairing_enabled": raw == "true"}), nil
@@ -316,29 +327,29 @@ func (d *Dialect) servePairing(c *call) (answer, error) {
 // Such ids have 22 characters; this leaves room for registration tokens.
 const maxFID = 4096
 
-func (d *Dialect) servePush(c *call) (answer, error) {
+func (api *httpAPI) servePush(c *call) (answer, error) {
 	fid, has := c.body.text("fid")
 	if !has || fid == "" || len(fid) > maxFID {
 		return errBody, nil
 	}
 	// It may cause a wake, as the end of a connection does, so it counts as a connection.
-	if limit := d.lim().ConnectionsPerMinute; limit > 0 {
-		if within, err := d.core.CountAt(c.Context(), relay.KnownCounter(name, c.device), limit); err != nil || !within {
+	if limit := api.limits.Load().ConnectionsPerMinute; limit > 0 {
+		if within, err := api.relay.CountAt(c.Context(), relay.KnownCounter(name, c.device), limit); err != nil || !within {
 			return tooMany(rate.Length), err
 		}
 	}
-	if err := d.setPush(c.Context(), c.member, fid); err != nil {
+	if err := api.registry.setPush(c.Context(), c.member, fid); err != nil {
 		return gone(err)
 	}
 	return ok(map[string]any{"push_registration": pushRegistered}), nil
 }
 
-func (d *Dialect) serveDelete(c *call) (answer, error) {
+func (api *httpAPI) serveDelete(c *call) (answer, error) {
 	// A suspension ends with its device, which could then claim the same id again.
 	suspended := c.member.Suspended
 	if !suspended {
 		may := func(m *relay.Member) bool { suspended = m.Suspended; return !suspended }
-		if err := d.delete(c.Context(), c.member, may); err != nil {
+		if err := api.registry.delete(c.Context(), c.member, may); err != nil {
 			return answer{}, err
 		}
 	}
@@ -350,6 +361,6 @@ func (d *Dialect) serveDelete(c *call) (answer, error) {
 
 // serveSubscription reports no active subscription: the app would otherwise offer the vendor's
 // review service, which this relay does not have.
-func (d *Dialect) serveSubscription(*call) (answer, error) {
+func (api *httpAPI) serveSubscription(*call) (answer, error) {
 	return ok(map[string]any{"active": false}), nil
 }

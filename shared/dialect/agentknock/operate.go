@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,48 +24,36 @@ func (d *Dialect) Suspension() (gateway.CloseCode, string) {
 	return gateway.CloseService, suspendedText
 }
 
-// operated reads the device of a group.
-func (d *Dialect) operated(ctx context.Context, group string) (*relay.Member, deviceKeys, error) {
-	m, err := d.core.GetMember(ctx, group, deviceMember)
-	if err == nil && m == nil {
-		err = relay.ErrUnknown
-	}
-	if err != nil {
-		return nil, deviceKeys{}, err
-	}
-	return m, deviceKeys{deviceOf(group), m.Generation}, nil
-}
-
 // GroupOf implements relay.Operated.
 func (d *Dialect) GroupOf(it table.Item) (string, bool) { return relay.GroupOf(d, it) }
 
 // Peers are the device and its clients.
 func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error) {
-	m, h, err := d.operated(ctx, group)
+	m, h, err := d.store.deviceOfGroup(ctx, group)
 	if errors.Is(err, relay.ErrUnknown) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	entries, err := d.entries(ctx, h)
+	entries, err := d.store.listOpen(ctx, h)
 	if err != nil {
 		return nil, err
 	}
 	device := m.Peer()
 	for _, e := range entries {
-		if n := len(e.kinds(d.core.Now())); n > 0 {
+		if n := len(e.kinds(d.relay.Now())); n > 0 {
 			device.Stored, device.Bytes = device.Stored+n, device.Bytes+e.bytes
 			if at := timeOf(e.id); device.Oldest.IsZero() || at.Before(device.Oldest) {
 				device.Oldest = at
 			}
 		}
 	}
-	conns, err := d.connsOfClients(ctx, h)
+	conns, err := d.sockets.byClient(ctx, h)
 	if err != nil {
 		return nil, err
 	}
-	items, err := table.QueryAll(ctx, d.core.Table(), table.Query{Partition: h.partition(), Prefix: clientSort})
+	items, err := table.QueryAll(ctx, d.relay.Table(), table.Query{Partition: h.partition(), Prefix: clientSort})
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the clients of a device: %w", err)
 	}
@@ -74,46 +63,27 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error)
 		peers = append(peers, relay.Peer{ID: client.ID, Role: roleClient, State: client.State, Conns: conns[client.ID]})
 		delete(conns, client.ID)
 	}
-	var pairing []string
-	for id := range conns {
-		pairing = append(pairing, id)
-	}
-	slices.Sort(pairing)
-	for _, id := range pairing { // that have sent nothing yet
+	for _, id := range slices.Sorted(maps.Keys(conns)) { // pairings that have sent nothing yet
 		peers = append(peers, relay.Peer{ID: id, Role: rolePairing, Conns: conns[id]})
 	}
 	return peers, nil
 }
 
-// connsOfClients are the listed connections, by client.
-func (d *Dialect) connsOfClients(ctx context.Context, h deviceKeys) (map[string][]gateway.Conn, error) {
-	items, err := table.QueryAll(ctx, d.core.Table(), table.Query{Partition: h.sockets()})
-	if err != nil {
-		return nil, fmt.Errorf("failed to read the connections of a device's clients: %w", err)
-	}
-	conns := map[string][]gateway.Conn{}
-	for _, it := range items {
-		client := it.Attrs[socketClient].Str()
-		conns[client] = append(conns[client], gateway.Conn(it.Attrs[socketConn].Str()))
-	}
-	return conns, nil
-}
-
 // Revoke revokes a client, as its device does.
 func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
-	_, h, err := d.operated(ctx, group)
+	_, h, err := d.store.deviceOfGroup(ctx, group)
 	if err != nil {
 		return err
 	}
 	if peer == deviceMember {
 		return fmt.Errorf("a device cannot be revoked, only suspended or forgotten: %w", relay.ErrCannot)
 	}
-	release, err := d.hold(ctx, h)
+	release, err := d.store.lockDevice(ctx, h)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if ok, err := d.toState(ctx, h, peer, stateRevoked, "", 0); err != nil || ok {
+	if ok, err := d.registry.setClientState(ctx, h, peer, stateRevoked, "", 0); err != nil || ok {
 		return err
 	}
 	return relay.ErrUnknown
@@ -122,18 +92,18 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 // DropWaiting ends the open exchanges of a client, or of all clients for the device. They count
 // as expired.
 func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, error) {
-	_, h, err := d.operated(ctx, group)
+	_, h, err := d.store.deviceOfGroup(ctx, group)
 	if err != nil {
 		return 0, err
 	}
-	release, err := d.hold(ctx, h)
+	release, err := d.store.lockDevice(ctx, h)
 	if err != nil {
 		return 0, err
 	}
 	defer release()
 	clients := []string{peer}
 	if peer == deviceMember {
-		entries, err := d.entries(ctx, h)
+		entries, err := d.store.listOpen(ctx, h)
 		if err != nil {
 			return 0, err
 		}
@@ -143,12 +113,12 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 				clients = append(clients, e.client)
 			}
 		}
-	} else if client, err := d.loadClient(ctx, h, peer); err != nil || client == nil {
+	} else if client, err := d.store.loadClient(ctx, h, peer); err != nil || client == nil {
 		return 0, errors.Join(err, relay.ErrUnknown)
 	}
 	n := 0
 	for _, id := range clients {
-		ended, err := d.endExchanges(ctx, h, id)
+		ended, err := d.exchanges.endExchanges(ctx, h, id)
 		n += ended
 		if err != nil {
 			return n, err
@@ -159,12 +129,29 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 
 // ForgetGroup deletes a device, as it does itself.
 func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
-	m, _, err := d.operated(ctx, group)
+	m, _, err := d.store.deviceOfGroup(ctx, group)
 	if errors.Is(err, relay.ErrUnknown) { // an earlier call has died
-		return d.core.CleanGroup(ctx, group)
+		return d.relay.CleanGroup(ctx, group)
 	}
 	if err != nil {
 		return err
 	}
-	return d.delete(ctx, m, func(*relay.Member) bool { return true })
+	return d.registry.delete(ctx, m, func(*relay.Member) bool { return true })
+}
+
+// Use implements relay.Operated.
+func (d *Dialect) Use(ctx context.Context, group string) (limit, used relay.Quota, _ error) {
+	_, h, err := d.store.deviceOfGroup(ctx, group)
+	if err != nil {
+		return limit, used, err
+	}
+	clients, noClients := d.store.enrolledClients(ctx, h)
+	conns, noConns := d.sockets.byClient(ctx, h)
+	entries, noEntries := d.store.listOpen(ctx, h)
+	used.Members, used.Stored = int64(len(clients)), totals(entries).Bytes
+	for id := range clients {
+		used.Connections += int64(len(conns[id]))
+	}
+	limit, err = d.relay.QuotaOf(ctx, group, "")
+	return limit, used, errors.Join(noClients, noConns, noEntries, err)
 }

@@ -1,10 +1,15 @@
 package agentknock
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/relay"
@@ -27,16 +32,15 @@ func networkOf(ip netip.Addr) string {
 	return relay.AddressKey(ip)
 }
 
-// makeRoom sees to it that one more pairing (open is 1), or a further message of one, has room.
-// If it has made some, the error is table.ErrCondition: the caller reads again. If it cannot,
-// it is errFull. The caller has read the counters of the device before, and writes on
-// condition that they are unchanged.
-func (d *Dialect) makeRoom(ctx context.Context, h deviceKeys, x *record, open, bytes int64) error {
-	all, err := d.entries(ctx, h)
+// makeRoom evicts an older pairing if a new one (open is 1) or a further message does not fit. It
+// returns table.ErrCondition after an eviction, so that the caller reads again, and errFull if there is
+// nothing to evict. The caller writes on condition that the counters it read before are unchanged.
+func (ex *exchanges) makeRoom(ctx context.Context, h deviceKeys, x *record, open, bytes int64) error {
+	all, err := ex.store.listOpen(ctx, h)
 	if err != nil {
 		return err
 	}
-	lim := d.lim()
+	lim := ex.limits.Load()
 	have, pairs := totals(all), usage{}
 	held := map[string]int64{x.Network: open}
 	var others []entry
@@ -70,7 +74,7 @@ func (d *Dialect) makeRoom(ctx context.Context, h deviceKeys, x *record, open, b
 			cmp.Compare(a.seq(), b.seq()),
 		)
 	})
-	return cmp.Or(d.endPairing(ctx, h, goes, End), table.ErrCondition)
+	return cmp.Or(ex.endPairing(ctx, h, goes, End), table.ErrCondition)
 }
 
 func number(b bool) int {
@@ -80,29 +84,29 @@ func number(b bool) int {
 	return 0
 }
 
-// endPairing ends the exchange of a pairing, and tells its client, as far as it can. A device
-// that has the request is told when it says something about it.
-func (d *Dialect) endPairing(ctx context.Context, h deviceKeys, e entry, how Event) error {
+// endPairing ends a pairing's exchange and notifies its client, best effort. A device that has the
+// request learns of it with its next frame about it.
+func (ex *exchanges) endPairing(ctx context.Context, h deviceKeys, e entry, how Event) error {
 	of := scope{Client: e.client, Request: e.id}
-	out, err := d.apply(ctx, h, move{scope: of, event: how})
+	out, err := ex.apply(ctx, h, command{scope: of, event: how})
 	if err != nil || out.verdict != Changed {
 		return err
 	}
-	if err := d.toClient(ctx, out.x, inactiveFrame(of)); err != nil {
-		d.core.Log().WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(h.device), "error", err)
+	if err := ex.outbox.notifyClient(ctx, out.x, inactiveFrame(of)); err != nil {
+		ex.relay.Log().WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(h.device), "error", err)
 	}
 	return nil
 }
 
-// endWaiting ends the pairings that the device has not acknowledged and that did not come
-// through an address. No new one can begin meanwhile, see attemptHolds.
-func (d *Dialect) endWaiting(ctx context.Context, h deviceKeys, but string) error {
-	release, err := d.hold(ctx, h)
+// endUnackedPairings ends the pairings that the device has not acked, except those at the address but.
+// No new one can begin meanwhile, see attemptConditions.
+func (ex *exchanges) endUnackedPairings(ctx context.Context, h deviceKeys, but string) error {
+	release, err := ex.store.lockDevice(ctx, h)
 	if err != nil {
 		return err
 	}
 	defer release()
-	all, err := d.entries(ctx, h)
+	all, err := ex.store.listOpen(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -110,9 +114,94 @@ func (d *Dialect) endWaiting(ctx context.Context, h deviceKeys, but string) erro
 		if e.address == "" || e.address == but || !e.request {
 			continue
 		}
-		if err := d.endPairing(ctx, h, e, Unwanted); err != nil {
+		if err := ex.endPairing(ctx, h, e, Unwanted); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Errors of a connection for an initial pairing whose attempt has expired.
+var (
+	errAttemptOver  = errors.New("the pairing attempt is over")
+	errOtherAttempt = errors.New("the request id is bound to another address or token")
+)
+
+// attemptConditions checks that a connection's pairing attempt is still valid: it matches the client,
+// or, while there is none, it is the stored attempt and the device accepts pairings at its address. The
+// transaction that creates the client must include the returned checks.
+func (ex *exchanges) attemptConditions(ctx context.Context, h deviceKeys, m command, client *clientRecord) ([]table.Op, error) {
+	a := m.pairing
+	if client != nil {
+		if client.State != stateRevoked && (!sameToken(client.Token, a.Token) || client.Address != a.Address) {
+			return nil, errOtherAttempt
+		}
+		return nil, nil
+	}
+	at, kept, err := ex.store.loadAttempt(ctx, m.Client)
+	switch {
+	case err != nil:
+		return nil, err
+	case kept == nil:
+		return nil, errAttemptOver
+	case at != h || kept.Address != a.Address || !bytes.Equal(kept.Token, a.Token):
+		return nil, errOtherAttempt
+	}
+	device, err := ex.store.loadDevice(ctx, h)
+	switch {
+	case err != nil:
+		return nil, err
+	case device == nil:
+		return nil, errNoDevice
+	case a.unwanted(device) != nil:
+		return nil, errAttemptOver
+	}
+	wanted := device.CheckOp(relay.IfAttr(attrPairing, table.Number(1)), relay.IfAttr(attrAddress, table.String(a.Address)))
+	return []table.Op{wanted, {
+		Action: table.Check, Key: attemptKey(m.Client),
+		Conds: append(h.are(),
+			table.IfEqual(attemptToken, table.Bytes(a.Token)), table.IfEqual(attemptAddress, table.String(a.Address))),
+	}}, nil
+}
+
+// pairingRate counts the initial pairings of a device in the window of its exchanges.
+type pairingRate struct {
+	n    int64
+	via  string // the tag of the address that they came through
+	from string // the tags of the network addresses that they came from
+}
+
+// maxPairingTags bounds pairingRate.from, in bytes: 128 network addresses.
+const maxPairingTags = 128 * 5
+
+// take counts a pairing, and reports whether it may begin. limit is that of all exchanges; 0 is
+// none.
+//
+// Pairings have their share of the limit. Two network addresses could use that up and keep the
+// owner out. So each further one has one pairing, up to half of the limit. The count starts over
+// at a new address of the device, which those clients do not know.
+func (r *pairingRate) take(address, network string, limit int64) bool {
+	if via := pairingTag(address); via != r.via {
+		*r = pairingRate{via: via}
+	}
+	most := share(limit, minPairings)
+	if from := pairingTag(network); !strings.Contains(r.from, from) && len(r.from) < maxPairingTags {
+		r.from += from
+		most = max(most, limit/2)
+	}
+	r.n++
+	return limit == 0 || r.n <= most
+}
+
+func pairingTag(s string) string {
+	sum := sha256.Sum256([]byte(s))
+	return base64.StdEncoding.EncodeToString(sum[:3]) + " "
+}
+
+func pairingRateFrom(a table.Attrs) pairingRate {
+	return pairingRate{a[attrPairBegan].Num(), a[attrPairVia].Str(), a[attrPairFrom].Str()}
+}
+
+func (r pairingRate) put(a table.Attrs) {
+	a[attrPairBegan], a[attrPairVia], a[attrPairFrom] = table.Number(r.n), table.String(r.via), table.String(r.from)
 }

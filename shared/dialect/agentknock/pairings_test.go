@@ -219,7 +219,7 @@ func TestPairingOffWhileARequestComes(t *testing.T) {
 			busy = true
 			m, err := c.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
 			if err == nil {
-				err = other.setPairing(t.Context(), m, false)
+				err = other.registry.setPairing(t.Context(), m, false)
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -27,14 +27,14 @@ const (
 
 // isAnswer reports whether a control frame answers an operation of the device.
 func isAnswer(frame string) bool {
-	return !strings.HasPrefix(frame, receiptBegins) && !strings.HasPrefix(frame, `{"type":"`+typeCaughtUp+`"`)
+	return !strings.HasPrefix(frame, receiptPrefix) && !strings.HasPrefix(frame, `{"type":"`+typeCaughtUp+`"`)
 }
 
 // startProbe is called for each new answer. It starts a probe if that answer is the only one that
 // waits, and else cancels the probe.
 func (w *window) startProbe() {
 	w.ProbeEnd = 0
-	if i := slices.IndexFunc(w.Owed, isAnswer); i < 0 || i != len(w.Owed)-1 {
+	if i := slices.IndexFunc(w.Queued, isAnswer); i < 0 || i != len(w.Queued)-1 {
 		return
 	}
 	answers, first := int64(0), w.now

@@ -59,7 +59,7 @@ func TestProbe(t *testing.T) {
 			p.resumes(id, 1)
 			p.now = p.now.Add(time.Second)
 			p.resumes(id, 1)
-			p.later(bareTime - 2*time.Second)
+			p.later(controlTimeout - 2*time.Second)
 			p.wants("while the answers count")
 			p.later(time.Second)
 			p.wants("then", peer.State, peer.State)
@@ -94,7 +94,7 @@ func TestResumeBeforeTheDrain(t *testing.T) {
 		p.conn = p.dial(p.device.path, p.device.token)
 		p.resumes(ids[0], int(DefaultLimits().DeviceOutstanding)-3)
 		p.resumes(x.id, 1)
-		p.later(bareTime)
+		p.later(controlTimeout)
 		got := slices.DeleteFunc(p.read(), func(f string) bool { return f == peer.State })
 		if want := []string{peer.PushRegistration, x.id, x.id, peer.CaughtUp}; !slices.Equal(got, want) {
 			t.Errorf("the device is sent %s, want %s", got, want)

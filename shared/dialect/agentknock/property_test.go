@@ -112,16 +112,16 @@ func (c *chaos) say(a *actor, f peer.Frame) {
 func (c *chaos) welcome(a *actor) bool {
 	end := c.inspect()
 	defer end()
-	client, err := c.knock.loadClient(c.t.Context(), c.deviceKeys(), c.deals[0].client)
+	client, err := c.knock.store.loadClient(c.t.Context(), c.deviceKeys(), c.deals[0].client)
 	if err != nil {
 		c.fail("%v", err)
 	}
 	// Connections whose end is not reported yet count; and time stands still.
-	listed, err := table.QueryAll(c.t.Context(), c.knock.core.Table(), table.Query{Partition: c.deviceKeys().sockets()})
+	listed, err := table.QueryAll(c.t.Context(), c.knock.relay.Table(), table.Query{Partition: c.deviceKeys().sockets()})
 	if err != nil {
 		c.fail("%v", err)
 	}
-	return a == c.device || client.State == stateActive && int64(len(listed)) < c.knock.lim().ClientOpenExchanges+spareConnections
+	return a == c.device || client.State == stateActive && int64(len(listed)) < c.knock.limits.Load().ClientOpenExchanges+spareConnections
 }
 
 // inspect lets the test look at the table without being counted.
@@ -145,7 +145,7 @@ func (c *chaos) count() {
 	end := c.inspect()
 	defer end()
 	h := c.deviceKeys()
-	entries, err := c.knock.entries(c.t.Context(), h)
+	entries, err := c.knock.store.listOpen(c.t.Context(), h)
 	if err != nil {
 		c.fail("%v", err)
 	}
@@ -154,7 +154,7 @@ func (c *chaos) count() {
 		open, bytes = open+1, bytes+e.bytes
 	}
 	_, _, u := c.stored()
-	client, err := c.knock.loadClient(c.t.Context(), h, c.deals[0].client)
+	client, err := c.knock.store.loadClient(c.t.Context(), h, c.deals[0].client)
 	if err != nil || client == nil {
 		c.fail("the client is lost: %v", err)
 	}

@@ -48,7 +48,7 @@ func TestLostAnswerWhileAnEndedConnectionIsUnlisted(t *testing.T) {
 	}
 	for n := 1; n < 5 && len(listed()) == 2; n++ {
 		c.failAt, c.afterEffect, c.failed = c.ops+n, true, func() {}
-		if more, err := c.knock.moreSocketsThan(t.Context(), conn, listed(), 1); !more && err == nil {
+		if more, err := c.knock.sockets.moreSocketsThan(t.Context(), conn, listed(), 1); !more && err == nil {
 			t.Errorf("the failure of step %d is taken for room", n)
 		}
 	}
@@ -66,11 +66,11 @@ func TestRecountLosesItsAnswer(t *testing.T) {
 		m, _ := c.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
 		h, id := deviceKeys{stageDevice, m.Generation}, c.deals[0].client
 		c.failAt, c.afterEffect, c.failed, failed = c.ops+n, true, func() { failed = true }, false
-		_, err := c.knock.recount(t.Context(), h, id)
+		_, err := c.knock.store.recount(t.Context(), h, id)
 		if c.failAt = 0; err != nil {
-			_, err = c.knock.recount(t.Context(), h, id)
+			_, err = c.knock.store.recount(t.Context(), h, id)
 		}
-		client, _ := c.knock.loadClient(t.Context(), h, id)
+		client, _ := c.knock.store.loadClient(t.Context(), h, id)
 		if _, _, u := c.stored(); err != nil || u.Open != 0 || client.Open != 0 {
 			t.Errorf("step %d: the device counts %d and the client %d: %v", n, u.Open, client.Open, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
+	"blindpost/shared/relay"
 	"blindpost/shared/table"
 )
 
@@ -93,7 +94,7 @@ type record struct {
 	// Deadline is when a live exchange expires; Ended is when it was settled or expired.
 	Deadline time.Time
 	Ended    time.Time
-	// Fence is set if there is no exchange, only a resume of that time; see raiseFence.
+	// Fence is set if there is no exchange, only a resume of that time; see writeFence.
 	Fence time.Time
 
 	// counted says that a recount would count it. It does not count an exchange after its
@@ -324,3 +325,48 @@ func (e entry) kinds(now time.Time) (all []kind) {
 
 // waits reports whether a message of the exchange waits for the device.
 func (e entry) waits(now time.Time) bool { return e.live(now) && (e.request || e.completion) }
+
+// An exchange is associated with the connections on which its client has published or
+// resumed it. The newest would be enough if it were known: but frames of two connections
+// come in any order, and a connection whose network is gone looks alive. So the last few
+// connections get receipts and responses.
+
+// maxConns is how many connections of its client an exchange is associated with.
+const maxConns = 4
+
+// associate puts a connection first, and drops those that the front knows to be gone.
+func (x *record) associate(c gateway.Conn, at time.Time, gone func(gateway.Conn) bool) {
+	conns := []gateway.Conn{c}
+	for _, other := range x.Conns {
+		if other != c && len(conns) < maxConns && !gone(other) {
+			conns = append(conns, other)
+		}
+	}
+	x.Conns = conns
+	if at.After(x.ConnAt) {
+		x.ConnAt = at
+	}
+}
+
+// remind reports whether the message that the device has not acked is to be posted again,
+// and notes that it was. That happens once per message and connection of the device:
+// otherwise a client could cause any number of posts.
+func (x *record) remind(device *relay.Member) bool {
+	if device == nil || device.Conn == "" || !x.Live() {
+		return false
+	}
+	// The mark is twice the epoch for a request, and one more for a completion.
+	mark := 2 * device.Epoch
+	switch {
+	case x.Request == Accepted && takesMessages(device):
+	case x.Request == Delivered && x.Completion == Accepted && greeted(device):
+		mark++
+	default:
+		return false
+	}
+	if x.Reminded == mark {
+		return false
+	}
+	x.Reminded = mark
+	return true
+}

@@ -143,14 +143,14 @@ func TestAckBeforeReceipt(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			m := move{
+			m := command{
 				scope: scope{Client: x.client, Request: x.id, Kind: kind(k)}, event: RequestSent,
 				payload: []byte(x.payload(k)), conn: client, connAt: conn.At,
 			}
 			if k == peer.Completion {
 				m.event = CompletionSent
 			}
-			if _, err := c.knock.apply(t.Context(), s.keys(), m); err != nil {
+			if _, err := c.knock.exchanges.apply(t.Context(), s.keys(), m); err != nil {
 				t.Fatal(err)
 			}
 			if how == "resume" {
@@ -216,7 +216,7 @@ func TestLateStateOfAReplacedConnection(t *testing.T) {
 	if _, err := c.knock.Frame(t.Context(), conn, gateway.FrameEvent{Conn: old, Data: late, Text: true}); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := c.knock.loadClient(t.Context(), s.keys(), client); err != nil || got.State != stateSuspended {
+	if got, err := c.knock.store.loadClient(t.Context(), s.keys(), client); err != nil || got.State != stateSuspended {
 		t.Errorf("the client is %+v: %v", got, err)
 	}
 }

@@ -19,11 +19,11 @@ const (
 
 // wakeJob asks for a push. Unlike wake it returns a failure, so that the queue tries again.
 func (d *Dialect) wakeJob(ctx context.Context, b jobBody) error {
-	m, err := d.device(ctx, b.keys())
+	m, err := d.store.loadDevice(ctx, b.keys())
 	if err != nil || m == nil || m.Token == "" {
 		return err
 	}
-	return d.core.WakeInTurn(ctx, m)
+	return d.relay.WakeInTurn(ctx, m)
 }
 
 // drainJob asks for a drain of the connection.
@@ -34,5 +34,5 @@ func (d *Dialect) drainJob(ctx context.Context, j queue.Job, b jobBody) error {
 	if err := json.Unmarshal(j.Body, &opened); err != nil {
 		return fmt.Errorf("failed to decode a job of kind %q", j.Kind)
 	}
-	return d.core.DrainLater(ctx, &relay.Conn{ID: b.Conn, Dialect: name, At: opened.At}, time.Time{})
+	return d.relay.DrainLater(ctx, &relay.Conn{ID: b.Conn, Dialect: name, At: opened.At}, time.Time{})
 }

@@ -48,7 +48,7 @@ func TestResumeFindsTheWindowFull(t *testing.T) {
 			ids, client := p.asks(2), p.deals[0].client
 			p.acks(ids[0])
 			p.fill(ids[0], 1)
-			want, wait := []string{ids[1]}, bareTime
+			want, wait := []string{ids[1]}, controlTimeout
 			if byDevice {
 				p.says(peer.Resume, "", client, ids[1])
 				want, wait = []string{peer.State, ids[1]}, minProbeTime
@@ -77,7 +77,7 @@ func TestRepeatedMessageWaitsWithoutWork(t *testing.T) {
 	p.frame(p.dial(p.cast.client.path, p.cast.client.token), completion)
 	p.later(time.Second)
 	ops := p.ops
-	if p.later(bareTime - 2*time.Second); p.ops != ops {
+	if p.later(controlTimeout - 2*time.Second); p.ops != ops {
 		t.Errorf("%d operations while nothing can be posted", p.ops-ops)
 	}
 	p.later(time.Second)
@@ -98,7 +98,7 @@ func TestAckBeforeTheReceiptOfAnOldRequest(t *testing.T) {
 		p.later(80 * time.Second)
 		p.connect()
 		p.acks(x.id)
-		if got := p.conns[p.client].inbox; len(got) > 0 && !strings.HasPrefix(got[0], ackBegins) {
+		if got := p.conns[p.client].inbox; len(got) > 0 && !strings.HasPrefix(got[0], ackPrefix) {
 			t.Errorf("step %d fails, and the client gets %s", n, got)
 		}
 	}
@@ -113,13 +113,13 @@ func TestTimerOfTheWindowComesEarly(t *testing.T) {
 			p.acks(other)
 			p.fill(other, 0)
 			waits := p.asks(1)
-			p.later(bareTime / 2)
+			p.later(controlTimeout / 2)
 			p.wants("while the window is full")
 			p.now = p.now.Add(-by)
 			for i := range p.jobs {
 				p.jobs[i].At = p.jobs[i].At.Add(-by)
 			}
-			p.later(2 * bareTime)
+			p.later(2 * controlTimeout)
 			p.wants("set back by "+by.String(), waits...)
 		}
 	})

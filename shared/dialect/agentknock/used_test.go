@@ -109,8 +109,8 @@ func TestResumeWhileItsRequestIsHandled(t *testing.T) {
 		}
 		var request *outcome
 		c.ops, c.stallAt, c.meanwhile = 0, at, func() {
-			m := move{scope: scope{Client: x.client, Request: x.id, Kind: peer.Request}, payload: []byte("1"), conn: older, connAt: conn.At, at: c.now}
-			out, err := c.knock.apply(t.Context(), s.keys(), m)
+			m := command{scope: scope{Client: x.client, Request: x.id, Kind: peer.Request}, payload: []byte("1"), conn: older, connAt: conn.At, at: c.now}
+			out, err := c.knock.exchanges.apply(t.Context(), s.keys(), m)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -132,7 +132,7 @@ func TestPushToAnAddressThatComesLate(t *testing.T) {
 			p.pushes = nil
 			m, err := p.relay.GetMember(t.Context(), groupOf(stageDevice), deviceMember)
 			if err == nil {
-				err = p.knock.setPush(t.Context(), m, fid)
+				err = p.knock.registry.setPush(t.Context(), m, fid)
 			}
 			if p.later(time.Minute); err != nil || len(p.pushes) != want || want > 0 && p.pushes[0].Token != fid {
 				t.Errorf("%s: %d pushes, want %d to the new address: %v", fid, len(p.pushes), want, err)

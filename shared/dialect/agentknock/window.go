@@ -14,46 +14,44 @@ import (
 	"blindpost/shared/table"
 )
 
-// A device has room for so many frames that it has not handled, and hangs up when one more
-// comes. Its socket library answers pings before the device has handled anything: only its
-// acks tell how far it is. So the relay remembers, of each connection of a device, which
-// frames are outstanding, and posts no more than a limit of them.
+// Flow control. The app buffers a fixed number of unhandled frames and disconnects on overflow. Its
+// pongs say nothing about its progress, so each device connection has a window of slots that its acks
+// free. Frames other than messages have no ack of their own, and are called control frames here.
 
 const (
-	// bareTime is how long a frame counts that has no ack of its own, if no frame that was
-	// posted after it is acked before.
-	bareTime = 10 * time.Second
-	// lateTime is how long a message counts that is not acked while others are.
-	lateTime = time.Minute
+	// controlTimeout is how long a control frame holds its slot, unless a later frame is confirmed.
+	controlTimeout = 10 * time.Second
+	// ackTimeout is how long an unacked message holds its slot while others are acked.
+	ackTimeout = time.Minute
 	// windowBytes is how much of messages may be outstanding. One message always may.
 	windowBytes = 1 << 20
-	// maxOwed is how many frames may wait for room: they answer what the device has sent.
-	maxOwed = 512
+	// maxQueued is how many control frames may wait for a slot.
+	maxQueued = 512
 )
 
 // class says which part of the window a message may use.
 type class uint8
 
 const (
-	ordinary   class = iota
-	ofStranger       // of an initial pairing
-	behind           // a message that was late before
+	classNormal  class = iota
+	classPairing       // of an initial pairing
+	classLate          // a message that was late before
 	classes
 )
 
 // outstanding is a frame that was posted to a device.
 type outstanding struct {
 	At int64 `json:"t"` // in Unix milliseconds
-	// ID and Kind are those of a message; other frames have no ack of their own.
+	// ID and Kind are empty for a control frame.
 	ID    string `json:"i,omitempty"`
 	Kind  kind   `json:"k,omitempty"`
 	Class class  `json:"c,omitempty"`
 	Size  int    `json:"s,omitempty"`
-	// Unsure says that the message has its place, but may not have been posted.
+	// Unsure marks a message that has its slot, but may not have been posted.
 	Unsure bool `json:"u,omitempty"`
-	// Repeat says that it is to be posted once more, and waits for room.
+	// Repeat marks a message that waits for a slot to be posted again.
 	Repeat bool `json:"g,omitempty"`
-	// Late says that it counts no more. Noted says that its exchange says so too.
+	// Late marks a message that has timed out; Noted, that its exchange records this.
 	Late  bool `json:"l,omitempty"`
 	Noted bool `json:"n,omitempty"`
 	// Answer marks the answer to an operation of the device; see probe.go.
@@ -62,27 +60,28 @@ type outstanding struct {
 
 func (o *outstanding) is(id string, k kind) bool { return o.ID == id && o.Kind == k }
 
-// window is what is outstanding on one connection of a device. As long as handlers of a
-// device run one after another, it is written by one at a time; elsewhere a version tells.
+// window is the flow-control state of one device connection. In one process the device's lock guards
+// it; on Lambda, its version.
 type window struct {
 	// Frames are in the order in which they were posted.
 	Frames []outstanding `json:"f,omitempty"`
-	// Owed are frames without an ack of their own that wait for room, oldest first.
-	Owed []string `json:"o,omitempty"`
-	// Waits says that a message waits for room, and all that come after it; Rest the same of
-	// messages of the other classes, and of those that are to be posted once more.
-	Waits bool `json:"w,omitempty"`
-	Rest  bool `json:"r,omitempty"`
-	// Acked is when a message was acked last, Probed when one was called late because nothing
-	// is acked, Timer when a job goes on; in Unix milliseconds.
-	Acked  int64 `json:"a,omitempty"`
-	Probed int64 `json:"p,omitempty"`
-	Timer  int64 `json:"j,omitempty"`
-	// Told are checksums of the acks that were posted, until their receipts are; see receipt.go.
-	Told []uint32 `json:"k,omitempty"`
+	// Queued are the control frames that wait for a slot, oldest first.
+	Queued []string `json:"o,omitempty"`
+	// NormalBlocked is set while a message of classNormal waits for a slot, and blocks all later ones.
+	// OthersBlocked is the same for the other classes and for repeats.
+	NormalBlocked bool `json:"w,omitempty"`
+	OthersBlocked bool `json:"r,omitempty"`
+	// Acked is the time of the last ack, TimedOut of the last timeout without any ack (see lateAt), and
+	// Timer of the next drain job; in Unix milliseconds.
+	Acked    int64 `json:"a,omitempty"`
+	TimedOut int64 `json:"p,omitempty"`
+	Timer    int64 `json:"j,omitempty"`
+	// PostedAcks are checksums of the acks that were posted, until their receipts are; see lambda.go.
+	PostedAcks []uint32 `json:"k,omitempty"`
 	// ProbeEnd is when the running probe ends, in Unix milliseconds; see probe.go.
 	ProbeEnd int64 `json:"q,omitempty"`
 
+	// Not stored; set by loadWindow.
 	conn    gateway.Conn
 	shared  bool  // handlers in other processes post too
 	limit   int64 // 0: none
@@ -102,14 +101,13 @@ func windowKey(c gateway.Conn) table.Key {
 	return table.Key{Partition: SocketPartition + "w/" + string(c), Sort: "w"}
 }
 
-// loadWindow reads the window of a connection as it is now. The first frame on each is
-// push_registration.
-func (d *Dialect) loadWindow(ctx context.Context, c gateway.Conn) (*window, error) {
-	it, ok, err := d.core.Find(ctx, windowKey(c), "what is outstanding")
+// loadWindow reads the window of a connection. A new one starts with push_registration.
+func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, error) {
+	it, ok, err := ob.relay.Find(ctx, windowKey(c), "what is outstanding")
 	if err != nil {
 		return nil, err
 	}
-	w := &window{conn: c, shared: d.distributed(), limit: d.lim().DeviceOutstanding, now: d.core.Now().UnixMilli()}
+	w := &window{conn: c, shared: ob.relay.Distributed(), limit: ob.limits.Load().DeviceOutstanding, now: ob.relay.Now().UnixMilli()}
 	if !ok {
 		w.Frames = []outstanding{{At: w.now}}
 		return w, nil
@@ -123,9 +121,9 @@ func (d *Dialect) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 	return w, nil
 }
 
-// saveWindow writes a window, if it has changed or must. table.ErrCondition says that another
-// handler wrote first.
-func (d *Dialect) saveWindow(ctx context.Context, w *window, must bool) error {
+// saveWindow writes a window if it has changed or must is set. table.ErrCondition reports a concurrent
+// write.
+func (ob *outbox) saveWindow(ctx context.Context, w *window, must bool) error {
 	body := w.encode()
 	if !must && bytes.Equal(body, w.read) {
 		return nil
@@ -137,48 +135,46 @@ func (d *Dialect) saveWindow(ctx context.Context, w *window, must bool) error {
 	if w.version != 0 {
 		op.Conds = []table.Cond{table.IfEqual(windowVersion, table.Number(w.version))}
 	}
-	if ttl := d.core.ConnRecordTTL(); ttl > 0 {
-		op.Expires = d.core.Now().Add(ttl)
+	if ttl := ob.relay.ConnRecordTTL(); ttl > 0 {
+		op.Expires = ob.relay.Now().Add(ttl)
 	}
-	if _, err := d.core.Table().Write(ctx, op); err != nil {
+	if _, err := ob.relay.Table().Write(ctx, op); err != nil {
 		return fmt.Errorf("failed to note what is outstanding: %w", err)
 	}
 	w.version, w.read = w.version+1, body
 	return nil
 }
 
-// changeWindow changes the window of a connection; change reports whether it must be written
-// even if it is as before.
-func (d *Dialect) changeWindow(ctx context.Context, c gateway.Conn, change func(*window) (must bool)) error {
+// updateWindow applies change to a window and retries on conflict. change returns true to force a write.
+func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (must bool)) error {
 	return retry("note what is outstanding", func() error {
-		w, err := d.loadWindow(ctx, c)
+		w, err := ob.loadWindow(ctx, c)
 		if err != nil {
 			return err
 		}
 		must := change(w)
-		if err := d.goOnLater(ctx, w, time.Time{}); err != nil {
+		if err := ob.scheduleFlush(ctx, w, time.Time{}); err != nil {
 			return err
 		}
-		return d.saveWindow(ctx, w, must)
+		return ob.saveWindow(ctx, w, must)
 	})
 }
 
-// age lets frames count no more whose time is over. A time that lies ahead, because the clock
-// was set back, counts as now.
+// age applies timeouts. A time in the future, after the clock was set back, counts as now.
 func (w *window) age() {
-	for _, at := range []*int64{&w.Acked, &w.Probed} {
+	for _, at := range []*int64{&w.Acked, &w.TimedOut} {
 		*at = min(*at, w.now)
 	}
 	for i := range w.Frames {
 		w.Frames[i].At = min(w.Frames[i].At, w.now)
 	}
 	w.Frames = slices.DeleteFunc(w.Frames, func(o outstanding) bool {
-		return o.ID == "" && w.now-o.At >= bareTime.Milliseconds()
+		return o.ID == "" && w.now-o.At >= controlTimeout.Milliseconds()
 	})
 	for i := range w.Frames {
 		if o := &w.Frames[i]; o.ID != "" && !o.Late && w.now >= w.lateAt(o) {
-			if w.Acked <= o.At && o.Class != behind {
-				w.Probed = w.now
+			if w.Acked <= o.At && o.Class != classLate {
+				w.TimedOut = w.now
 			}
 			o.Late = true
 		}
@@ -188,15 +184,15 @@ func (w *window) age() {
 // never is a time that does not come.
 const never = int64(1) << 62
 
-// lateAt is when a message counts no more. If the device acks nothing at all and messages
-// wait, one of them after another is late, so that others have a chance.
+// lateAt is when a message times out and frees its slot. If the device acks nothing at all, one message
+// at a time does, so that waiting ones get a chance.
 func (w *window) lateAt(o *outstanding) int64 {
-	late := lateTime.Milliseconds()
+	late := ackTimeout.Milliseconds()
 	switch {
-	case w.Acked > o.At || o.Class == behind:
+	case w.Acked > o.At || o.Class == classLate:
 		return o.At + late
-	case w.Waits || w.Rest || len(w.Owed) > 0:
-		return max(o.At, w.Probed) + late
+	case w.NormalBlocked || w.OthersBlocked || len(w.Queued) > 0:
+		return max(o.At, w.TimedOut) + late
 	}
 	return never
 }
@@ -221,12 +217,11 @@ func (w *window) use() (u use) {
 	return u
 }
 
-// hasRoom reports whether n frames without an ack of their own may be posted.
+// hasRoom reports whether n control frames fit.
 func (w *window) hasRoom(n int) bool { return w.limit == 0 || w.use().frames+int64(n) <= w.limit }
 
-// fits reports whether n messages of a class and a size may be posted. A quarter of the window
-// is kept for answers to the device. Messages of strangers, and those that were late, have a
-// quarter each.
+// fits reports whether n messages of a class and total size fit. A quarter of the window is reserved for
+// control frames; classPairing and classLate may each use a quarter.
 func (w *window) fits(n int64, c class, size int64) bool {
 	if w.limit == 0 {
 		return true
@@ -235,7 +230,7 @@ func (w *window) fits(n int64, c class, size int64) bool {
 	switch {
 	case u.messages > 0 && u.bytes+size > windowBytes:
 		return false
-	case c != ordinary && u.of[c]+n > max(quarter, n):
+	case c != classNormal && u.of[c]+n > max(quarter, n):
 		return false
 	}
 	return u.frames+n <= w.limit && u.messages+n <= w.limit-quarter
@@ -255,21 +250,21 @@ func (w *window) add(o outstanding) {
 	w.Frames = append(w.Frames, o)
 }
 
-// offer gives a message its place, or has it wait. It reports whether to post the message. If one
-// that was posted before is posted again, that is a frame without an ack of its own.
+// offer reserves a slot for a message or marks its class as blocked, and reports whether to post it. A
+// repeated message counts as a control frame.
 func (w *window) offer(o outstanding, again bool) bool {
 	switch placed := w.find(o.ID, o.Kind); {
 	case placed != nil && !again:
 	case placed != nil:
 		placed.Repeat = true
 		return w.repeat(o.ID, o.Kind)
-	case len(w.Owed) == 0 && !w.Waits && (o.Class == ordinary || !w.Rest) && w.fits(1, o.Class, int64(o.Size)):
+	case len(w.Queued) == 0 && !w.NormalBlocked && (o.Class == classNormal || !w.OthersBlocked) && w.fits(1, o.Class, int64(o.Size)):
 		w.add(o)
 		return true
-	case o.Class == ordinary:
-		w.Waits = true
+	case o.Class == classNormal:
+		w.NormalBlocked = true
 	default:
-		w.Rest = true
+		w.OthersBlocked = true
 	}
 	return false
 }
@@ -283,8 +278,8 @@ func (w *window) asked(id string, kinds []kind) bool {
 // Without room for all of them they wait. The quarter that messages leave free is always enough,
 // or two would wait for their own places in a very small window.
 func (w *window) repeat(id string, kinds ...kind) bool {
-	if len(w.Owed) > 0 || !w.hasRoom(min(len(kinds), int(w.limit/4))) {
-		w.Rest = true
+	if len(w.Queued) > 0 || !w.hasRoom(min(len(kinds), int(w.limit/4))) {
+		w.OthersBlocked = true
 		return false
 	}
 	for _, k := range kinds {
@@ -296,8 +291,7 @@ func (w *window) repeat(id string, kinds ...kind) bool {
 	return true
 }
 
-// ack takes a message out, and what was posted before it and has no ack of its own. It reports
-// whether there was one.
+// ack releases a message and the control frames before it, and reports whether it was outstanding.
 func (w *window) ack(id string, k kind) bool {
 	i := slices.IndexFunc(w.Frames, func(o outstanding) bool { return o.is(id, k) })
 	if i < 0 {
@@ -319,12 +313,12 @@ func (w *window) release(i int) {
 	w.Frames = kept
 }
 
-// take returns the owed frames for which there is room, and counts them.
+// take dequeues the control frames that fit, and reserves their slots.
 func (w *window) take() (now []string) {
-	for len(w.Owed) > 0 && w.hasRoom(1) {
-		waiting := len(w.Owed)
-		frame := w.nextOwed(now)
-		answer := len(w.Owed) < waiting && isAnswer(frame) // not an ack that is repeated before its receipt
+	for len(w.Queued) > 0 && w.hasRoom(1) {
+		waiting := len(w.Queued)
+		frame := w.nextQueued(now)
+		answer := len(w.Queued) < waiting && isAnswer(frame) // not an ack that is repeated before its receipt
 		if answer {
 			w.ProbeEnd = 0
 		}
@@ -335,10 +329,9 @@ func (w *window) take() (now []string) {
 }
 
 // blocked reports whether something waits for room.
-func (w *window) blocked() bool { return w.Waits || w.Rest || len(w.Owed) > 0 }
+func (w *window) blocked() bool { return w.NormalBlocked || w.OthersBlocked || len(w.Queued) > 0 }
 
-// due is when there may be room for what waits, or something is to be noted; never if nothing
-// is to be done.
+// due is when the next flush has work: a slot times out, a probe ends, or a late message is unsaved.
 func (w *window) due() int64 {
 	at := cmp.Or(w.ProbeEnd, never)
 	for i := range w.Frames {
@@ -347,7 +340,7 @@ func (w *window) due() int64 {
 			return w.now
 		case o.Late || !w.blocked():
 		case o.ID == "":
-			at = min(at, o.At+bareTime.Milliseconds())
+			at = min(at, o.At+controlTimeout.Milliseconds())
 		default:
 			at = min(at, w.lateAt(o))
 		}
@@ -355,8 +348,8 @@ func (w *window) due() int64 {
 	return at
 }
 
-// goOnLater sends the job that goes on when the time has come; also is one more time for it.
-func (d *Dialect) goOnLater(ctx context.Context, w *window, also time.Time) error {
+// scheduleFlush enqueues a drain job for when the window is due, or for also if that is earlier.
+func (ob *outbox) scheduleFlush(ctx context.Context, w *window, also time.Time) error {
 	at := w.due()
 	if !also.IsZero() {
 		at = min(at, also.UnixMilli())
@@ -365,5 +358,5 @@ func (d *Dialect) goOnLater(ctx context.Context, w *window, also time.Time) erro
 		return nil
 	}
 	w.Timer = max(at, w.now)
-	return d.core.DrainLater(ctx, &relay.Conn{ID: w.conn}, time.UnixMilli(w.Timer))
+	return ob.relay.DrainLater(ctx, &relay.Conn{ID: w.conn}, time.UnixMilli(w.Timer))
 }

@@ -15,13 +15,13 @@ func (w *window) encode() []byte {
 		}
 		b[len(b)-1] = ']'
 	}
-	b = appendList(b, "o", w.Owed)
-	b = appendFlag(b, "w", w.Waits)
-	b = appendFlag(b, "r", w.Rest)
+	b = appendList(b, "o", w.Queued)
+	b = appendFlag(b, "w", w.NormalBlocked)
+	b = appendFlag(b, "r", w.OthersBlocked)
 	b = appendNumber(b, "a", w.Acked)
-	b = appendNumber(b, "p", w.Probed)
+	b = appendNumber(b, "p", w.TimedOut)
 	b = appendNumber(b, "j", w.Timer)
-	b = appendList(b, "k", w.Told)
+	b = appendList(b, "k", w.PostedAcks)
 	b = appendNumber(b, "q", w.ProbeEnd)
 	return append(b, '}')
 }
@@ -51,19 +51,19 @@ func (w *window) decode(body []byte) bool {
 				return w.Frames[len(w.Frames)-1].decode(s)
 			})
 		case "o":
-			return readAny(s, &w.Owed)
+			return readAny(s, &w.Queued)
 		case "w":
-			return readFlag(s, &w.Waits)
+			return readFlag(s, &w.NormalBlocked)
 		case "r":
-			return readFlag(s, &w.Rest)
+			return readFlag(s, &w.OthersBlocked)
 		case "a":
 			return readNumber(s, &w.Acked)
 		case "p":
-			return readNumber(s, &w.Probed)
+			return readNumber(s, &w.TimedOut)
 		case "j":
 			return readNumber(s, &w.Timer)
 		case "k":
-			return readAny(s, &w.Told)
+			return readAny(s, &w.PostedAcks)
 		case "q":
 			return readNumber(s, &w.ProbeEnd)
 		}

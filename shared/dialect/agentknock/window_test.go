@@ -147,7 +147,7 @@ func TestDeviceIsPaced(t *testing.T) {
 func TestAnswersArePaced(t *testing.T) {
 	inBothModes(t, func(t *testing.T, functions bool) {
 		p := newPhone(t, functions)
-		p.later(bareTime)
+		p.later(controlTimeout)
 		p.read()
 		for n := range 70 {
 			p.says(peer.Resume, "", p.deals[0].client, stageID(1000+n, p.now))
@@ -161,11 +161,11 @@ func TestAnswersArePaced(t *testing.T) {
 		p.wants("at once", answers(32)...)
 		id := p.asks(1)[0]
 		p.wants("a request that has to wait")
-		p.later(bareTime - time.Second)
+		p.later(controlTimeout - time.Second)
 		p.wants("too early")
 		p.later(time.Second)
 		p.wants("after ten seconds", answers(32)...)
-		p.later(bareTime)
+		p.later(controlTimeout)
 		p.wants("after ten more", append(answers(6), id)...)
 
 		for range 40 {
@@ -201,7 +201,7 @@ func TestStrangersArePaced(t *testing.T) {
 		if len(got) != 1+8+3 || got[len(got)-1] != ids[2] {
 			t.Errorf("on connect the device is sent %s", got)
 		}
-		p.later(bareTime) // the strangers hold up the rest for a moment only
+		p.later(controlTimeout) // the strangers hold up the rest for a moment only
 		p.wants("then", peer.CaughtUp)
 	})
 }
@@ -218,7 +218,7 @@ func TestLateMessageGoesBehind(t *testing.T) {
 		p.acks(rest[0])
 		p.settle()
 		p.wants("the only place", rest[1])
-		p.later(lateTime - time.Second)
+		p.later(ackTimeout - time.Second)
 		p.wants("too early")
 		p.acks(rest[1])
 		p.later(2 * time.Second)
@@ -235,9 +235,9 @@ func TestLateMessageGoesBehind(t *testing.T) {
 		p.connect()
 		want := append([]string{peer.PushRegistration}, next...)
 		p.wants("on connect", append(want, poison[:8]...)...)
-		p.later(bareTime)
+		p.later(controlTimeout)
 		p.wants("it does not wait for all of them", peer.CaughtUp)
-		p.later(lateTime)
+		p.later(ackTimeout)
 		p.wants("a minute later", poison[8:16]...)
 		p.acks(poison...)
 		p.settle()
@@ -258,7 +258,7 @@ func TestDeviceThatAcksNothing(t *testing.T) {
 		ids := p.asks(60)
 		p.read()
 		for i := range 3 {
-			p.later(lateTime)
+			p.later(ackTimeout)
 			p.wants("a minute later", ids[messagesAtOnce+i])
 		}
 		p.acks(ids[messagesAtOnce+2])
@@ -280,7 +280,7 @@ func TestWindowWhenTheClockIsSetBack(t *testing.T) {
 		at := len(p.read())
 		p.now = p.now.Add(-time.Hour)
 		id := p.asks(1)[0]
-		p.later(2 * bareTime)
+		p.later(2 * controlTimeout)
 		if got := p.read(); len(got) != 70-at+1 || got[len(got)-1] != id {
 			t.Errorf("an hour back, the device is sent %s", got)
 		}

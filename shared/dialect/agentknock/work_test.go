@@ -50,9 +50,9 @@ func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
 	return t.Table.Transact(ctx, ops)
 }
 
-// exchanges has a client go through whole exchanges, one every two seconds, with the default
+// runExchanges has a client go through whole exchanges, one every two seconds, with the default
 // limits. It returns the work for one.
-func exchanges(t testing.TB, functions bool, more func() bool) map[string]float64 {
+func runExchanges(t testing.TB, functions bool, more func() bool) map[string]float64 {
 	c := newCast(t, functions, &stageDeal{})
 	device, client := c.dial(c.device.path, c.device.token), c.dial(c.client.path, c.client.token)
 	c.settle()
@@ -86,14 +86,14 @@ func exchanges(t testing.TB, functions bool, more func() bool) map[string]float6
 }
 
 // The work includes a recount every 64 exchanges. Functions also count frames in the table, note
-// the ack of a response, and read the device again after a frame of a client, see deviceAfter.
+// the ack of a response, and read the device again after a frame of a client, see reloadDevice.
 func TestWorkOfAnExchange(t *testing.T) {
 	for functions, most := range map[bool]map[string]float64{
 		false: {"reads": 34.2, "writes": 6.1, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},
 		true:  {"reads": 38.2, "writes": 8, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},
 	} {
 		n := 0
-		for what, each := range exchanges(t, functions, func() bool { n++; return n <= 130 }) {
+		for what, each := range runExchanges(t, functions, func() bool { n++; return n <= 130 }) {
 			if each > most[what] {
 				t.Errorf("functions %v: an exchange takes %.2f %s, more than %v", functions, each, what, most[what])
 			}
@@ -107,7 +107,7 @@ func BenchmarkExchange(b *testing.B) {
 		b.Run(house, func(b *testing.B) {
 			b.ReportAllocs()
 			n := 0
-			for what, each := range exchanges(b, house == "functions", func() bool { n++; return n <= b.N }) {
+			for what, each := range runExchanges(b, house == "functions", func() bool { n++; return n <= b.N }) {
 				b.ReportMetric(each, what+"/op")
 			}
 		})

@@ -52,7 +52,7 @@ func (d *Dialect) Precheck(e gateway.ConnectEvent) (gateway.ConnectResult, bool)
 		return refuseID.result(), false
 	}
 	if _, ok := bearer(e.Header.Values("Authorization")); !ok {
-		d.core.Observer().Authenticated(name, r.role, "unauthorized")
+		d.relay.Observer().Authenticated(name, r.role, "unauthorized")
 		return refuseToken.result(), false
 	}
 	return gateway.ConnectResult{}, true
@@ -67,13 +67,13 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 	if !ok || r.role == rolePairing {
 		return table.Key{}, 0, nil
 	}
-	m, err := d.core.GetMember(ctx, groupOf(r.first), deviceMember)
+	m, err := d.relay.GetMember(ctx, groupOf(r.first), deviceMember)
 	if err != nil || m == nil {
 		return table.Key{}, 0, err
 	}
 	who, want := r.first, m.Attr(attrToken).Raw()
 	if r.role == roleClient {
-		client, err := d.loadClient(ctx, deviceKeys{r.first, m.Generation}, r.second)
+		client, err := d.store.loadClient(ctx, deviceKeys{r.first, m.Generation}, r.second)
 		if err != nil || client == nil || client.State != stateActive {
 			return table.Key{}, 0, err
 		}
@@ -82,7 +82,7 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 	if !sameToken(want, token) {
 		return table.Key{}, 0, nil
 	}
-	return relay.KnownCounter(name, who), d.lim().ConnectionsPerMinute, nil
+	return relay.KnownCounter(name, who), d.limits.Load().ConnectionsPerMinute, nil
 }
 
 // RateLimited is the answer to an address that opens too many connections.
@@ -102,20 +102,20 @@ func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, e gateway.ConnectE
 	var err error
 	switch r.role {
 	case rolePairing:
-		no, err = quotaRefusal(d.admitPairing(ctx, c, e, r, token))
+		no, err = quotaRefusal(d.registry.admitPairing(ctx, c, e, r, token))
 	case roleClient:
-		no, err = quotaRefusal(d.admitClient(ctx, c, r, token))
+		no, err = quotaRefusal(d.registry.admitClient(ctx, c, r, token))
 	default:
-		no, err = d.admitDevice(ctx, c, r, token)
+		no, err = d.registry.admitDevice(ctx, c, r, token)
 	}
 	if err != nil {
 		return gateway.ConnectResult{}, err
 	}
 	if no != nil {
-		d.core.Observer().Authenticated(name, r.role, resultOf(no.status))
+		d.relay.Observer().Authenticated(name, r.role, resultOf(no.status))
 		return no.result(), nil
 	}
-	d.core.Observer().Authenticated(name, r.role, "ok")
+	d.relay.Observer().Authenticated(name, r.role, "ok")
 	return gateway.ConnectResult{ReadLimit: MaxFrame}, nil
 }
 
@@ -125,8 +125,8 @@ func resultOf(status int) string {
 }
 
 // admitClient admits an enrolled client.
-func (d *Dialect) admitClient(ctx context.Context, c *relay.Conn, r route, token []byte) (*refusal, error) {
-	m, err := d.core.GetMember(ctx, groupOf(r.first), deviceMember)
+func (rg *registry) admitClient(ctx context.Context, c *relay.Conn, r route, token []byte) (*refusal, error) {
+	m, err := rg.relay.GetMember(ctx, groupOf(r.first), deviceMember)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (d *Dialect) admitClient(ctx context.Context, c *relay.Conn, r route, token
 		return &refuseSuspended, nil
 	}
 	s := &session{Device: r.first, Generation: m.Generation, Client: r.second}
-	return d.admitToList(ctx, c, s, func(client *clientRecord) *refusal {
+	return rg.registerConn(ctx, c, s, func(client *clientRecord) *refusal {
 		switch {
 		case client == nil:
 			return &refuseClient
@@ -152,12 +152,11 @@ func (d *Dialect) admitClient(ctx context.Context, c *relay.Conn, r route, token
 	})
 }
 
-// admitToList lists the connection of a client, and then reads the client. A handler that
-// suspends the client writes it first and then reads the list, so that at least one of
-// the two sees what the other has written.
-func (d *Dialect) admitToList(ctx context.Context, c *relay.Conn, s *session, check func(*clientRecord) *refusal) (*refusal, error) {
+// registerConn lists a client's connection and then reads the client again. A suspension writes the
+// client and then reads the list, so at least one of the two sees the other's write.
+func (rg *registry) registerConn(ctx context.Context, c *relay.Conn, s *session, check func(*clientRecord) *refusal) (*refusal, error) {
 	look := func() (*refusal, error) {
-		client, err := d.loadClient(ctx, s.keys(), s.Client)
+		client, err := rg.store.loadClient(ctx, s.keys(), s.Client)
 		if err != nil {
 			return nil, err
 		}
@@ -169,35 +168,35 @@ func (d *Dialect) admitToList(ctx context.Context, c *relay.Conn, s *session, ch
 	if err := s.put(c); err != nil {
 		return nil, err
 	}
-	if err := d.listWithinQuota(ctx, c, s); err != nil {
+	if err := rg.sockets.addWithinQuota(ctx, c, s); err != nil {
 		return nil, err
 	}
 	no, err := look()
 	if err == nil && no == nil {
 		var many bool
-		if many, err = d.tooManySockets(ctx, c, s); many {
+		if many, err = rg.sockets.overLimit(ctx, c, s); many {
 			no = &refuseSockets
 		}
 	}
 	if err != nil || no != nil {
-		return no, errors.Join(err, d.unlistSocket(ctx, c, s))
+		return no, errors.Join(err, rg.sockets.remove(ctx, c, s))
 	}
-	d.core.Observer().Joined(name, s.role())
-	d.core.LogCame(ctx, s.keys().group(), s.Client, s.role(), false)
+	rg.relay.Observer().Joined(name, s.role())
+	rg.relay.LogCame(ctx, s.keys().group(), s.Client, s.role(), false)
 	return nil, nil
 }
 
 // admitPairing admits an attempt to pair, or one that was admitted before.
-func (d *Dialect) admitPairing(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent, r route, token []byte) (no *refusal, err error) {
+func (rg *registry) admitPairing(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent, r route, token []byte) (no *refusal, err error) {
 	err = retry("admit a pairing attempt", func() error {
-		no, err = d.tryPairing(ctx, c, e, r, token)
+		no, err = rg.tryPairing(ctx, c, e, r, token)
 		return err
 	})
 	return no, err
 }
 
-func (d *Dialect) tryPairing(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent, r route, token []byte) (*refusal, error) {
-	h, a, err := d.loadAttempt(ctx, r.second)
+func (rg *registry) tryPairing(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent, r route, token []byte) (*refusal, error) {
+	h, a, err := rg.store.loadAttempt(ctx, r.second)
 	if err != nil {
 		return nil, err
 	}
@@ -206,14 +205,16 @@ func (d *Dialect) tryPairing(ctx context.Context, c *relay.Conn, e gateway.Conne
 		return &refuseConflict, nil
 	}
 	if !known {
-		var no *refusal
-		if h, no, err = d.resolve(ctx, r.first); err != nil || no != nil {
-			return no, err
+		var found bool
+		if h, found, err = rg.lookUpAddress(ctx, r.first); err != nil {
+			return nil, err
+		} else if !found {
+			return &refuseAddress, nil
 		}
 		a = &attempt{Address: r.first, Token: token}
 	}
 	a.Network = networkOf(e.RemoteIP)
-	m, err := d.device(ctx, h)
+	m, err := rg.store.loadDevice(ctx, h)
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +224,7 @@ func (d *Dialect) tryPairing(ctx context.Context, c *relay.Conn, e gateway.Conne
 	if m.Suspended {
 		return &refuseSuspended, nil
 	}
-	client, err := d.loadClient(ctx, h, r.second)
+	client, err := rg.store.loadClient(ctx, h, r.second)
 	if err != nil {
 		return nil, err
 	}
@@ -234,25 +235,25 @@ func (d *Dialect) tryPairing(ctx context.Context, c *relay.Conn, e gateway.Conne
 		if no := a.unwanted(m); no != nil {
 			return no, nil
 		}
-		if err := d.roomForClient(ctx, h); err != nil {
+		if err := rg.store.checkClientQuota(ctx, h); err != nil {
 			return nil, err
 		}
 	}
 	if !known {
-		if client == nil && !fresh(r.second, d.core.Now()) {
+		if client == nil && !fresh(r.second, rg.relay.Now()) {
 			return &refuseRequestID, nil
 		}
-		if !d.core.RoomForNewOn(c) {
+		if !rg.relay.RoomForNewOn(c) {
 			return &refuseRoom, nil
 		}
-		if err := d.saveAttempt(ctx, h, r.second, a); relay.NoRoom(err) {
+		if err := rg.saveAttempt(ctx, h, r.second, a); relay.NoRoom(err) {
 			return &refuseRoom, nil
 		} else if err != nil {
 			return nil, err
 		}
 	}
 	s := &session{Device: h.device, Generation: h.generation, Client: r.second, Pairing: a}
-	return d.admitToList(ctx, c, s, a.admits)
+	return rg.registerConn(ctx, c, s, a.admits)
 }
 
 // unwanted refuses an attempt without a client, if the device takes no pairings where it has
@@ -287,22 +288,13 @@ func attemptKey(request string) table.Key {
 	return table.Key{Partition: attemptPartition + request, Sort: "a"}
 }
 
-func (d *Dialect) loadAttempt(ctx context.Context, request string) (deviceKeys, *attempt, error) {
-	it, ok, err := d.core.Find(ctx, attemptKey(request), "a pairing attempt")
-	if err != nil || !ok {
-		return deviceKeys{}, nil, err
-	}
-	a := it.Attrs
-	return keysFrom(a), &attempt{Address: a[attemptAddress].Str(), Token: a[attemptToken].Raw()}, nil
-}
-
 // saveAttempt stores an admitted attempt, on condition that none is stored for the id.
-func (d *Dialect) saveAttempt(ctx context.Context, h deviceKeys, request string, a *attempt) error {
+func (rg *registry) saveAttempt(ctx context.Context, h deviceKeys, request string, a *attempt) error {
 	set := h.attrs()
 	set[attemptAddress], set[attemptToken] = table.String(a.Address), table.Bytes(a.Token)
-	_, err := d.core.Table().Write(ctx, table.Op{
+	_, err := rg.relay.Table().Write(ctx, table.Op{
 		Action: table.Put, Key: attemptKey(request), Conds: []table.Cond{table.IfAbsent()}, Set: set,
-		Expires: d.core.Now().Add(d.lim().PairingTTL),
+		Expires: rg.relay.Now().Add(rg.limits.Load().PairingTTL),
 	})
 	if err != nil {
 		return fmt.Errorf("failed to store a pairing attempt: %w", err)
@@ -312,15 +304,15 @@ func (d *Dialect) saveAttempt(ctx context.Context, h deviceKeys, request string,
 
 // admitDevice admits a device. Its connection replaces the one before, and a job sends
 // the messages that wait for it.
-func (d *Dialect) admitDevice(ctx context.Context, c *relay.Conn, r route, token []byte) (*refusal, error) {
+func (rg *registry) admitDevice(ctx context.Context, c *relay.Conn, r route, token []byte) (*refusal, error) {
 	group := groupOf(r.first)
-	release, err := d.core.Hold(ctx, group, deviceMember)
+	release, err := rg.relay.Hold(ctx, group, deviceMember)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	for range maxTries {
-		m, err := d.core.GetMember(ctx, group, deviceMember)
+		m, err := rg.relay.GetMember(ctx, group, deviceMember)
 		if err != nil {
 			return nil, err
 		}
@@ -338,7 +330,7 @@ func (d *Dialect) admitDevice(ctx context.Context, c *relay.Conn, r route, token
 			return nil, err
 		}
 		c.Admitted = true
-		_, err = d.core.Join(ctx, c, relay.Joining{Member: m})
+		_, err = rg.relay.Join(ctx, c, relay.Joining{Member: m})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its join") {
 			continue
 		}
@@ -346,7 +338,15 @@ func (d *Dialect) admitDevice(ctx context.Context, c *relay.Conn, r route, token
 			return nil, err
 		}
 		// If this fails, so does the upgrade, and the device connects again.
-		return nil, d.core.DrainLater(ctx, c, time.Time{})
+		return nil, rg.relay.DrainLater(ctx, c, time.Time{})
 	}
 	return nil, fmt.Errorf("failed to admit a device: %w", table.ErrBusy)
+}
+
+// quotaRefusal turns a refusal by a quota into that of an upgrade, and leaves all else as it is.
+func quotaRefusal(no *refusal, err error) (*refusal, error) {
+	if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+		return &refusal{http.StatusTooManyRequests, codeCapacityExceeded, over.Error()}, nil
+	}
+	return no, err
 }

@@ -2,53 +2,15 @@ package agentknock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"time"
 
 	"blindpost/shared/relay"
+	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
-
-// loadExchange reads an exchange as it is now, nil if there is none.
-func (d *Dialect) loadExchange(ctx context.Context, h deviceKeys, id string, revoked bool) (*record, error) {
-	it, ok, err := d.core.Find(ctx, h.exchangeKey(id), "an exchange")
-	if err != nil || !ok {
-		return nil, err
-	}
-	x := recordFrom(id, it.Attrs)
-	x.age(d.core.Now(), revoked, d.lim())
-	return x, nil
-}
-
-// dropIfGone lets an exchange expire of which a payload is not there. It has expired before, by
-// a clock that was ahead and was set back then: the table keeps an exchange for longer than
-// its payloads.
-func (d *Dialect) dropIfGone(ctx context.Context, h deviceKeys, x *record) error {
-	for _, k := range kinds {
-		if !x.Live() || !x.has(k) {
-			continue
-		}
-		_, ok, err := d.loadPayload(ctx, h, x.ID, k)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			x.Exchange, _ = x.Next(End)
-			x.Ended, x.stale, x.counted = d.core.Now(), true, false
-		}
-	}
-	return nil
-}
-
-// loadPayload reads a payload that waits; false if it is not there.
-func (d *Dialect) loadPayload(ctx context.Context, h deviceKeys, id string, k kind) ([]byte, bool, error) {
-	it, ok, err := d.core.Find(ctx, h.payloadKey(id, k), "a payload")
-	if err != nil || !ok {
-		return nil, false, err
-	}
-	return it.Attrs[payloadBody].Raw(), true, nil
-}
 
 // step is one change of an exchange, to be written in one transaction.
 type step struct {
@@ -98,24 +60,23 @@ func (s *step) growth() (open, bytes int64) {
 	return 0, max(0, s.after.bytes()-s.before.bytes())
 }
 
-// write carries out a step. table.ErrCondition says that an item has changed since it was
-// read.
-func (d *Dialect) write(ctx context.Context, s *step) error {
+// commit writes a step in one transaction. table.ErrCondition reports a concurrent change.
+func (st *store) commit(ctx context.Context, s *step) error {
 	if s.payload != nil {
-		if err := d.withinQuota(ctx, s); err != nil {
+		if err := st.checkQuota(ctx, s); err != nil {
 			return err
 		}
 	}
-	ops := append(make([]table.Op, 0, 5), s.exchangeOp(d.lim()))
+	ops := append(make([]table.Op, 0, 5), s.exchangeOp(st.limits.Load()))
 	ops = s.appendOpenOp(ops)
 	ops = s.appendPayloadOps(ops)
-	ops = append(ops, d.counterOps(s)...)
+	ops = append(ops, st.counterOps(s)...)
 	ops = append(ops, s.attempt...)
-	if err := d.core.Table().Transact(ctx, ops); err != nil {
+	if err := st.relay.Table().Transact(ctx, ops); err != nil {
 		return fmt.Errorf("failed to write an exchange: %w", err)
 	}
-	d.traceStep(ctx, s)
-	d.core.Sent(ctx, s.quota, len(s.payload))
+	st.traceStep(ctx, s)
+	st.relay.Sent(ctx, s.quota, len(s.payload))
 	return nil
 }
 
@@ -175,12 +136,12 @@ func (x *record) has(k kind) bool {
 
 // counterOps change the counters of the device and of the client, on condition that
 // they stay within their limits.
-func (d *Dialect) counterOps(s *step) []table.Op {
+func (st *store) counterOps(s *step) []table.Op {
 	open, bytes := s.growth()
 	if open == 0 && bytes == 0 && s.begins == nil {
-		return d.keepOps(s)
+		return st.keepOps(s)
 	}
-	lim := d.lim()
+	lim := st.limits.Load()
 	stored := lim.DeviceStoredBytes
 	if q := s.quota.Stored; q > 0 && (stored == 0 || q < stored) {
 		stored = q
@@ -191,10 +152,10 @@ func (d *Dialect) counterOps(s *step) []table.Op {
 	}
 	if u := s.begins; u != nil {
 		device.Conds = append(device.Conds, table.IfEqual(attrSeq, table.Number(u.Seq)))
-		u.setBegan(&device, d.core.Now(), lim.DeviceExchangesPerMinute)
+		u.setBegan(&device, st.relay.Now(), lim.DeviceExchangesPerMinute)
 		device.Set[attrSeq] = table.Number(u.Seq + 1)
 		began := *u
-		began.begin(d.core.Now(), 0)
+		began.begin(st.relay.Now(), 0)
 		if s.pairs() {
 			began.Pairings.take(s.after.Address, s.after.Network, 0)
 		}
@@ -209,19 +170,19 @@ func (d *Dialect) counterOps(s *step) []table.Op {
 	case c.isNew:
 		fresh := *c
 		fresh.Open, fresh.Bytes = open, bytes
-		fresh.begin(d.core.Now(), 0)
+		fresh.begin(st.relay.Now(), 0)
 		return []table.Op{device, {
-			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: d.core.Now().Add(d.pendingTTL()),
+			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: st.relay.Now().Add(st.pendingTTL()),
 			Conds: []table.Cond{table.IfAbsent()},
 		}}
 	}
 	client := growOp(s.clientKey(c.ID), open, bytes, lim.ClientOpenExchanges, lim.ClientStoredBytes)
 	client.Conds = append(client.Conds, c.ifState())
 	if s.begins != nil {
-		c.setBegan(&client, d.core.Now(), lim.ClientExchangesPerMinute)
+		c.setBegan(&client, st.relay.Now(), lim.ClientExchangesPerMinute)
 	}
 	if c.State == statePending {
-		client.Expires = d.core.Now().Add(d.pendingTTL())
+		client.Expires = st.relay.Now().Add(st.pendingTTL())
 	}
 	return []table.Op{device, client}
 }
@@ -230,16 +191,15 @@ func (d *Dialect) counterOps(s *step) []table.Op {
 // client demands it, because the state decides whether the record expires.
 func (c *clientRecord) ifState() table.Cond { return table.IfEqual(clientState, table.String(c.State)) }
 
-// keepOps extend the expiry of a pending client with that of its exchange, when no counter
-// changes.
-func (d *Dialect) keepOps(s *step) []table.Op {
+// keepOps extends the expiry of a pending client along with its exchange's, when no counter changes.
+func (st *store) keepOps(s *step) []table.Op {
 	c := s.client
 	if c == nil || c.isNew || c.State != statePending || !s.before.counted {
 		return nil
 	}
 	return []table.Op{{
 		Action: table.Update, Key: s.clientKey(c.ID), Conds: []table.Cond{c.ifState()},
-		Expires: d.core.Now().Add(d.pendingTTL()),
+		Expires: st.relay.Now().Add(st.pendingTTL()),
 	}}
 }
 
@@ -276,4 +236,117 @@ func (u usage) setBegan(op *table.Op, now time.Time, limit int64) {
 	u.begin(now, limit) // u is a copy
 	op.Set[attrBegan] = table.Number(u.Began.N)
 	op.Set[attrWindow] = table.Number(u.Began.Start.UnixMilli())
+}
+
+// trace is the entry of the trail for a message. An id begins with its time, so its end names it.
+func (h deviceKeys) trace(s scope, what, why string, size int) relay.Trace {
+	t := relay.Trace{
+		Group: h.group(), From: s.Client, To: deviceMember, What: what, Why: why,
+		ID: s.Request[max(len(s.Request)-6, 0):], Bytes: size,
+	}
+	for _, k := range kinds {
+		if k == s.Kind {
+			t.Kind = string(k) // the constant, which keeps no frame alive
+		}
+	}
+	if s.Kind == response {
+		t.From, t.To = t.To, t.From
+	}
+	return t
+}
+
+// traceStep adds the messages that a step has ended or accepted to the delivery log.
+func (st *store) traceStep(ctx context.Context, s *step) {
+	for _, k := range kinds {
+		if s.before != nil && s.before.has(k) && !s.after.has(k) {
+			what, why := s.fate(k)
+			st.relay.Trace(ctx, s.trace(s.after.scope(k), what, why, int(s.before.Sizes[k])))
+		}
+	}
+	if s.payload != nil {
+		st.relay.Trace(ctx, s.trace(s.after.scope(s.kind), relay.TrailAccepted, "", len(s.payload)))
+	}
+}
+
+// fate says why a message waits no longer after a step.
+func (s *step) fate(k kind) (what, why string) {
+	switch {
+	case s.after.of(k) == Delivered:
+		return relay.TrailConfirmed, ""
+	case s.before.stale && s.before.counted:
+		return relay.TrailDropped, string(relay.PurgeRemoved)
+	case s.before.stale:
+		return relay.TrailExpired, ""
+	case s.after.Live():
+		return relay.TrailDropped, "completed"
+	case s.pairs():
+		return relay.TrailDropped, "pairing_ended"
+	}
+	return relay.TrailDropped, string(relay.PurgeOperator)
+}
+
+// pendingTTL is how long a client that was never accepted is kept after the last activity
+// of its exchange: longer than the exchange is.
+func (st *store) pendingTTL() time.Duration {
+	lim := st.limits.Load()
+	return 4*lim.ExchangeTTL + lim.RecoveryTTL + maxAge
+}
+
+// Any client that knows the address of a device can begin a pairing, and must not use up the quota
+// of the device. So a pairing is no member and no connection, its messages do not count for the day,
+// and it stores only while the device uses less than half of its stored bytes.
+
+// checkClientQuota returns a *relay.QuotaError if a device may enrol no further client.
+func (st *store) checkClientQuota(ctx context.Context, h deviceKeys) error {
+	q, err := st.relay.QuotaOf(ctx, h.group(), "")
+	if err != nil || q.Members == 0 {
+		return err
+	}
+	clients, err := st.enrolledClients(ctx, h)
+	if err == nil && int64(len(clients)) >= q.Members {
+		return st.relay.OverQuota(q.Group, settings.QuotaMembers)
+	}
+	return err
+}
+
+// quotaFault is the error frame for a refusal by a quota.
+func quotaFault(over *relay.QuotaError) *fault {
+	if over.After > 0 {
+		return &fault{codeRateLimited, over.Error(), over.After}
+	}
+	return &fault{codeCapacityExceeded, over.Error(), capacityRetry}
+}
+
+// errStoredQuota is errFull for the quota on stored bytes.
+var errStoredQuota = fmt.Errorf("by a quota: %w", errFull)
+
+// checkQuota checks a step that accepts a message, and sets its quota. The daily quota refuses only
+// requests, so that an exchange that has begun can end.
+func (st *store) checkQuota(ctx context.Context, s *step) (err error) {
+	if s.quota, err = st.relay.QuotaOf(ctx, s.group(), ""); err != nil {
+		return err
+	}
+	if s.pairs() {
+		s.quota.Messages, s.quota.Bytes = 0, 0
+		if s.kind != response {
+			s.quota.Stored -= s.quota.Stored / 2
+		}
+	}
+	if s.kind == request {
+		err := st.relay.MaySend(ctx, s.quota, len(s.payload))
+		if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+			return quotaFault(over)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if s.quota.Stored == 0 {
+		return nil
+	}
+	u, err := st.loadUsage(ctx, s.deviceKeys)
+	if _, bytes := s.growth(); err == nil && over(u.Bytes, bytes, s.quota.Stored) {
+		return errStoredQuota
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"blindpost/shared/base/sometimes"
@@ -13,6 +14,14 @@ import (
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
+
+// exchanges applies commands to exchanges, within the limits of their client and device.
+type exchanges struct {
+	relay  *relay.Relay
+	limits *atomic.Pointer[Limits]
+	store  *store
+	outbox *outbox
+}
 
 // maxTries bounds how often a change is decided because another handler wrote first.
 // Within one process that does not happen.
@@ -29,8 +38,8 @@ func retry(what string, try func() error) error {
 	return fmt.Errorf("failed to %s: %w", what, table.ErrBusy)
 }
 
-// move is what a frame asks of an exchange.
-type move struct {
+// command is what a frame asks of an exchange.
+type command struct {
 	scope
 	event Event
 	// resume asks for the state. It is no event, but a client's counts as activity.
@@ -43,7 +52,7 @@ type move struct {
 	connAt time.Time
 	// at is when the front has got the frame of a client.
 	at time.Time
-	// fence is what this try has read in place of the exchange, see raiseFence.
+	// fence is what this try has read in place of the exchange, see writeFence.
 	fence *record
 	// self is the device, for a frame of a client.
 	self *relay.Member
@@ -51,8 +60,8 @@ type move struct {
 	// for the first try only.
 	client     *clientRecord
 	clientRead bool
-	// doubt says that it could not be written a few times, perhaps since the exchange is there
-	// and a payload is not, see dropIfGone.
+	// doubt is set after repeated conflicts, which a missing payload can cause; see
+	// expireIfPayloadMissing.
 	doubt bool
 	// frame is the id of the frame, by which a second delivery is found, see
 	// relay.Conn.FrameID. device says that the device has sent it.
@@ -63,9 +72,9 @@ type move struct {
 	pairing *attempt
 }
 
-// outcome is the outcome of a move.
+// outcome is the outcome of a command.
 type outcome struct {
-	// x is the exchange after the move, nil if there is none.
+	// x is the exchange after the command, nil if there is none.
 	x       *record
 	verdict Verdict
 	// again says that the frame was handled before, perhaps not to its end: it gets the
@@ -74,31 +83,31 @@ type outcome struct {
 	// remind says that a message which the device has not acked is to be posted again: the
 	// handler that has accepted the message may have died before it posted it.
 	remind bool
-	// taken says that this move shows that the device has the request, now or when it was
+	// taken says that this command shows that the device has the request, now or when it was
 	// handled for the first time.
 	taken bool
-	// payload is that of the move, if it was accepted now.
+	// payload is that of the command, if it was accepted now.
 	payload []byte
 }
 
-// apply carries out a move. A *fault is the answer to a move that is refused.
-func (d *Dialect) apply(ctx context.Context, h deviceKeys, m move) (outcome, error) {
-	out, err := d.applyOrRefuse(ctx, h, m)
+// apply applies a command, and retries on conflict. A refused command returns a *fault.
+func (ex *exchanges) apply(ctx context.Context, h deviceKeys, m command) (outcome, error) {
+	out, err := ex.applyOrRefuse(ctx, h, m)
 	if no, ok := errors.AsType[*fault](err); ok && m.payload != nil {
-		d.core.Trace(ctx, h.trace(m.scope, relay.TrailRefused, no.code, len(m.payload)))
+		ex.relay.Trace(ctx, h.trace(m.scope, relay.TrailRefused, no.code, len(m.payload)))
 	}
 	return out, err
 }
 
-func (d *Dialect) applyOrRefuse(ctx context.Context, h deviceKeys, m move) (outcome, error) {
+func (ex *exchanges) applyOrRefuse(ctx context.Context, h deviceKeys, m command) (outcome, error) {
 	counted := false
 	for n := range maxTries {
-		out, err := d.tryApply(ctx, h, m)
+		out, err := ex.tryApply(ctx, h, m)
 		m.clientRead = false
 		m.doubt = n > 2
 		if errors.Is(err, errFull) && !counted {
 			// The counters include what has ended since the last recount. Only right ones refuse.
-			if counted, err = d.recount(ctx, h, m.Client); err == nil {
+			if counted, err = ex.store.recount(ctx, h, m.Client); err == nil {
 				continue
 			}
 		}
@@ -109,7 +118,7 @@ func (d *Dialect) applyOrRefuse(ctx context.Context, h deviceKeys, m move) (outc
 		case relay.NoRoom(err):
 			return outcome{}, &fault{codeCapacityExceeded, "the relay has no room", capacityRetry}
 		case errors.Is(err, errStoredQuota):
-			return outcome{}, quotaFault(d.core.OverQuota(h.group(), settings.QuotaStored))
+			return outcome{}, quotaFault(ex.relay.OverQuota(h.group(), settings.QuotaStored))
 		case errors.Is(err, errFull):
 			return outcome{}, &fault{codeCapacityExceeded, "too much is waiting already", capacityRetry}
 		}
@@ -121,15 +130,15 @@ func (d *Dialect) applyOrRefuse(ctx context.Context, h deviceKeys, m move) (outc
 // errFull says that a limit on what is stored seems to be reached.
 var errFull = errors.New("a limit is reached")
 
-func (d *Dialect) tryApply(ctx context.Context, h deviceKeys, m move) (outcome, error) {
+func (ex *exchanges) tryApply(ctx context.Context, h deviceKeys, m command) (outcome, error) {
 	client := m.client
 	var err error
 	if !m.clientRead {
-		if client, err = d.loadClient(ctx, h, m.Client); err != nil {
+		if client, err = ex.store.loadClient(ctx, h, m.Client); err != nil {
 			return outcome{}, err
 		}
 	}
-	x, err := d.loadExchange(ctx, h, m.Request, client != nil && client.State == stateRevoked)
+	x, err := ex.store.loadExchange(ctx, h, m.Request, client != nil && client.State == stateRevoked)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -137,13 +146,13 @@ func (d *Dialect) tryApply(ctx context.Context, h deviceKeys, m move) (outcome, 
 		x, m.fence = nil, x
 	}
 	if m.doubt && x != nil {
-		if err := d.dropIfGone(ctx, h, x); err != nil {
+		if err := ex.store.expireIfPayloadMissing(ctx, h, x); err != nil {
 			return outcome{}, err
 		}
 	}
 	var holds []table.Op
 	if m.pairing != nil {
-		if holds, err = d.attemptHolds(ctx, h, m, client); err != nil {
+		if holds, err = ex.attemptConditions(ctx, h, m, client); err != nil {
 			return outcome{}, err
 		}
 	}
@@ -154,67 +163,66 @@ func (d *Dialect) tryApply(ctx context.Context, h deviceKeys, m move) (outcome, 
 		// One transaction has created both, after the client was read.
 		return outcome{}, table.ErrCondition
 	case x == nil && m.resume && !m.device:
-		return outcome{verdict: Dead}, d.raiseFence(ctx, h, m)
+		return outcome{verdict: Dead}, ex.writeFence(ctx, h, m)
 	case x == nil && m.event == RequestSent && !m.resume:
 		if m.fence.fences(m) {
 			return outcome{verdict: Dead}, nil
 		}
-		return d.begin(ctx, h, m, client, holds)
+		return ex.begin(ctx, h, m, client, holds)
 	case x == nil && m.event == CompletionSent && !m.resume:
-		return d.markUsed(ctx, h, m, client, holds)
+		return ex.markUsed(ctx, h, m, client, holds)
 	case x == nil:
 		return outcome{verdict: verdictOfUnknown(m)}, nil
 	}
-	if m, err = d.current(ctx, m, x); err != nil {
+	if m, err = ex.dropClosedConn(ctx, m, x); err != nil {
 		return outcome{}, err
 	}
-	out, s := m.decide(x, d)
+	out, s := ex.decide(m, x)
 	if s == nil {
 		return out, nil
 	}
 	s.deviceKeys, s.client = h, client
 	if _, bytes := s.growth(); bytes > 0 {
-		u, err := d.loadUsage(ctx, h)
+		u, err := ex.store.loadUsage(ctx, h)
 		if err != nil {
 			return outcome{}, err
 		}
 		if s.pairs() && s.kind != response { // a response of the device counts for the whole only
 			s.room = &u
-			if err := d.makeRoom(ctx, h, x, 0, bytes); err != nil {
+			if err := ex.makeRoom(ctx, h, x, 0, bytes); err != nil {
 				return outcome{}, err
 			}
 		}
-		if d.full(u, client, 0, bytes) {
+		if ex.atCapacity(u, client, 0, bytes) {
 			return outcome{}, errFull
 		}
-		if err := d.core.RoomFor(ctx, h.group(), m.conn, int(bytes)); err != nil {
+		if err := ex.relay.RoomFor(ctx, h.group(), m.conn, int(bytes)); err != nil {
 			return outcome{}, err
 		}
 	}
-	if err := d.write(ctx, s); err != nil {
+	if err := ex.store.commit(ctx, s); err != nil {
 		return outcome{}, err
 	}
 	return out, nil
 }
 
-// current takes the connection out of a move if the front says that it is gone. Frames of
-// two connections come in any order, and a late frame of the older connection need not be
-// answered there.
-func (d *Dialect) current(ctx context.Context, m move, x *record) (move, error) {
+// dropClosedConn clears a command's connection if the front reports it closed. Frames of two connections
+// arrive in any order, and a late frame of the older one needs no answer.
+func (ex *exchanges) dropClosedConn(ctx context.Context, m command, x *record) (command, error) {
 	if m.conn == "" || slices.Contains(x.Conns, m.conn) || !m.connAt.Before(x.ConnAt) {
 		return m, nil
 	}
-	_, err := d.core.Front().Stat(ctx, m.conn)
+	_, err := ex.relay.Front().Stat(ctx, m.conn)
 	if errors.Is(err, gateway.ErrGone) {
-		d.core.EndLost(ctx, m.conn) // the front may be wrong, and the client would wait for ever
+		ex.relay.EndLost(ctx, m.conn) // the front may be wrong, and the client would wait for ever
 		m.conn, err = "", nil
 	}
 	return m, err
 }
 
-// foreign answers a move on an exchange of another client. This client has no such
+// foreign answers a command on an exchange of another client. This client has no such
 // exchange, and cannot begin one with that id.
-func foreign(m move) (outcome, error) {
+func foreign(m command) (outcome, error) {
 	if m.event == RequestSent && !m.resume {
 		return outcome{}, &fault{code: codeRequestIDConflict, message: "the request id belongs to another exchange"}
 	}
@@ -224,18 +232,18 @@ func foreign(m move) (outcome, error) {
 	return outcome{verdict: verdictOfUnknown(m)}, nil
 }
 
-// verdictOfUnknown is the verdict on a move without an exchange.
-func verdictOfUnknown(m move) Verdict {
+// verdictOfUnknown is the verdict on a command without an exchange.
+func verdictOfUnknown(m command) Verdict {
 	if !m.resume && (m.event == RequestTaken || m.event == ResponseTaken || m.event == CompletionTaken) {
 		return Ignored
 	}
 	return Dead
 }
 
-// decide returns the outcome of a move and the step to write, nil if there is nothing to
+// decide returns the outcome of a command and the step to write, nil if there is nothing to
 // write.
-func (m move) decide(x *record, d *Dialect) (outcome, *step) {
-	now, lim := d.core.Now(), d.lim()
+func (ex *exchanges) decide(m command, x *record) (outcome, *step) {
+	now, lim := ex.relay.Now(), ex.limits.Load()
 	y := x.next()
 	verdict := Repeated
 	if !m.resume {
@@ -249,7 +257,7 @@ func (m move) decide(x *record, d *Dialect) (outcome, *step) {
 	elsewhere := m.conn != "" && y.Live() && (len(x.Conns) == 0 || m.conn != x.Conns[0])
 	moved := elsewhere && !slices.Contains(x.Conns, m.conn)
 	if moved {
-		y.associate(m.conn, m.connAt, d.core.Front().Gone)
+		y.associate(m.conn, m.connAt, ex.relay.Front().Gone)
 	}
 	out.taken = y.Request == Delivered && (x.Request != Delivered || out.again)
 	s := &step{before: x, after: y, kind: m.Kind}
@@ -297,40 +305,40 @@ func (m move) decide(x *record, d *Dialect) (outcome, *step) {
 }
 
 // begin accepts the first request of an exchange.
-func (d *Dialect) begin(ctx context.Context, h deviceKeys, m move, client *clientRecord, holds []table.Op) (outcome, error) {
+func (ex *exchanges) begin(ctx context.Context, h deviceKeys, m command, client *clientRecord, holds []table.Op) (outcome, error) {
 	if client == nil {
 		client = m.pairing.client(m.Client)
 	}
 	if client == nil || (client.State != stateActive && client.State != statePending) {
 		return outcome{}, &fault{code: codeClientInactive, message: "the client is not active"}
 	}
-	if !fresh(m.Request, d.core.Now()) {
+	if !fresh(m.Request, ex.relay.Now()) {
 		return outcome{}, faultOfID
 	}
-	u, err := d.mayBegin(ctx, h, m, client)
+	u, err := ex.checkRates(ctx, h, m, client)
 	if err != nil {
 		return outcome{}, err
 	}
-	size, now := int64(len(m.payload)), d.core.Now()
+	size, now := int64(len(m.payload)), ex.relay.Now()
 	x := &record{
 		Exchange: Begun(), ID: m.Request, Client: m.Client,
 		Seq: u.Seq + 1, Sizes: map[kind]int64{request: size},
-		Conns: []gateway.Conn{m.conn}, ConnAt: m.connAt, ClientFrame: m.frame, Deadline: now.Add(d.lim().ExchangeTTL),
+		Conns: []gateway.Conn{m.conn}, ConnAt: m.connAt, ClientFrame: m.frame, Deadline: now.Add(ex.limits.Load().ExchangeTTL),
 	}
 	s := &step{deviceKeys: h, after: x, client: client, begins: &u, fence: m.fence, attempt: holds, kind: request, payload: m.payload}
 	if m.pairing != nil {
 		x.Address, x.Network, s.room = m.pairing.Address, m.pairing.Network, &u
-		if err := d.makeRoom(ctx, h, x, 1, size); err != nil {
+		if err := ex.makeRoom(ctx, h, x, 1, size); err != nil {
 			return outcome{}, err
 		}
 	}
-	if d.full(u, client, 1, size) {
+	if ex.atCapacity(u, client, 1, size) {
 		return outcome{}, errFull
 	}
-	if err := d.core.RoomFor(ctx, h.group(), m.conn, int(size)); err != nil {
+	if err := ex.relay.RoomFor(ctx, h.group(), m.conn, int(size)); err != nil {
 		return outcome{}, err
 	}
-	if err := d.write(ctx, s); err != nil {
+	if err := ex.store.commit(ctx, s); err != nil {
 		return outcome{}, err
 	}
 	return outcome{x: x, verdict: Changed, payload: m.payload}, nil
@@ -339,10 +347,10 @@ func (d *Dialect) begin(ctx context.Context, h deviceKeys, m move, client *clien
 // faultOfID refuses an id whose time is too far from now.
 var faultOfID = &fault{code: codeInvalidRequestID, message: "the time in the request id is too far from now"}
 
-// mayBegin checks the rates of new exchanges. It returns the counters of the device.
-func (d *Dialect) mayBegin(ctx context.Context, h deviceKeys, m move, client *clientRecord) (usage, error) {
-	now, lim := d.core.Now(), d.lim()
-	u, err := d.loadUsage(ctx, h)
+// checkRates checks the rate limits for new exchanges, and returns the device's counters.
+func (ex *exchanges) checkRates(ctx context.Context, h deviceKeys, m command, client *clientRecord) (usage, error) {
+	now, lim := ex.relay.Now(), ex.limits.Load()
+	u, err := ex.store.loadUsage(ctx, h)
 	if err != nil {
 		return usage{}, err
 	}
@@ -360,12 +368,10 @@ func (d *Dialect) mayBegin(ctx context.Context, h deviceKeys, m move, client *cl
 	return u, nil
 }
 
-// markUsed notes that an id is used, by a completion that came before its request or
-// without one. An id that is too old needs no note, because no exchange can begin with it. One
-// that is ahead does: an exchange can begin with it later. So an id that is very far ahead is
-// refused.
-func (d *Dialect) markUsed(ctx context.Context, h deviceKeys, m move, client *clientRecord, holds []table.Op) (outcome, error) {
-	switch now := d.core.Now(); {
+// markUsed records the id of a completion that has no request, so that no exchange begins with it later.
+// An id that is too old needs no record, and one far in the future is refused.
+func (ex *exchanges) markUsed(ctx context.Context, h deviceKeys, m command, client *clientRecord, holds []table.Op) (outcome, error) {
+	switch now := ex.relay.Now(); {
 	case timeOf(m.Request).Before(now.Add(-maxAge)):
 		return outcome{verdict: Repeated}, nil
 	case timeOf(m.Request).After(now.Add(maxAge)):
@@ -375,7 +381,7 @@ func (d *Dialect) markUsed(ctx context.Context, h deviceKeys, m move, client *cl
 	if counting == nil {
 		counting = &clientRecord{ID: m.Client}
 	}
-	u, err := d.mayBegin(ctx, h, m, counting)
+	u, err := ex.checkRates(ctx, h, m, counting)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -384,18 +390,38 @@ func (d *Dialect) markUsed(ctx context.Context, h deviceKeys, m move, client *cl
 		x.Address, x.Network = m.pairing.Address, m.pairing.Network
 	}
 	s := &step{deviceKeys: h, after: x, client: client, begins: &u, fence: m.fence, attempt: holds}
-	if err := d.write(ctx, s); err != nil {
+	if err := ex.store.commit(ctx, s); err != nil {
 		return outcome{}, err
 	}
 	return outcome{verdict: Repeated}, nil
 }
 
-// full reports whether a limit on what is stored is reached.
-func (d *Dialect) full(u usage, client *clientRecord, open, bytes int64) bool {
-	lim := d.lim()
+// atCapacity reports whether more exchanges or bytes would exceed a limit of the device or client.
+func (ex *exchanges) atCapacity(u usage, client *clientRecord, open, bytes int64) bool {
+	lim := ex.limits.Load()
 	return over(u.Open, open, lim.DeviceOpenExchanges) || over(u.Bytes, bytes, lim.DeviceStoredBytes) || client != nil &&
 		(over(client.Open, open, lim.ClientOpenExchanges) || over(client.Bytes, bytes, lim.ClientStoredBytes))
 }
 
 // over reports whether more does not fit below a limit; 0 is no limit.
 func over(have, more, limit int64) bool { return limit > 0 && more > 0 && have+more > limit }
+
+// endExchanges expires a client's open exchanges, deletes their payloads and returns their number. If it
+// is interrupted, those of a revoked client expire on read, see record.age.
+func (ex *exchanges) endExchanges(ctx context.Context, h deviceKeys, client string) (n int, _ error) {
+	entries, err := ex.store.listOpen(ctx, h)
+	if err != nil {
+		return 0, err
+	}
+	for _, e := range entries {
+		if e.client != client {
+			continue
+		}
+		m := command{scope: scope{Client: client, Request: e.id}, event: End}
+		if _, err := ex.apply(ctx, h, m); err != nil {
+			return n, err
+		}
+		n++
+	}
+	return n, nil
+}

@@ -1,0 +1,139 @@
+package agentknock
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+// This file holds what only Lambda needs, where the handlers of one device run concurrently.
+
+// A client's resume can overtake its request. The client gives up at inactive, so the request must
+// not begin an exchange afterwards. The resume therefore stores a fence, a void record with Fence set,
+// under the exchange's key. It blocks the requests that the front received before the resume.
+
+// fenceTTL is longer than a queue tries a frame.
+const fenceTTL = time.Hour
+
+// fences reports whether m was sent before the resume that left the fence x, which may be nil. Within
+// the same millisecond, only frames on the resume's connection count as later.
+func (x *record) fences(m command) bool {
+	if x == nil || x.Client != m.Client {
+		return false
+	}
+	at, fence := m.at.UnixMilli(), x.Fence.UnixMilli()
+	return at < fence || at == fence && !slices.Contains(x.Conns, m.conn)
+}
+
+// ifNoExchange is the condition that an exchange's key still holds the given fence, or nothing.
+func ifNoExchange(fence *record) table.Cond {
+	if fence == nil {
+		return table.IfAbsent()
+	}
+	return table.IfEqual(exchangeFence, table.Number(fence.Fence.UnixMilli()))
+}
+
+// writeFence stores a fence for a client's resume of an unknown exchange.
+func (ex *exchanges) writeFence(ctx context.Context, h deviceKeys, m command) error {
+	now := ex.relay.Now()
+	if !ex.relay.Distributed() || timeOf(m.Request).Before(now.Add(-maxAge)) {
+		return nil // frames are handled as they come, or no exchange can begin with this id
+	}
+	x := &record{ID: m.Request, Client: m.Client, Fence: m.at, Conns: []gateway.Conn{m.conn}}
+	if m.fence.fences(m) {
+		x.Fence, x.Conns = m.fence.Fence, nil
+	}
+	op := table.Op{
+		Action: table.Put, Key: h.exchangeKey(x.ID), Set: x.attrs(), Expires: now.Add(fenceTTL), Conds: []table.Cond{ifNoExchange(m.fence)},
+	}
+	if _, err := ex.relay.Table().Write(ctx, op); err != nil {
+		return fmt.Errorf("failed to note a resume: %w", err)
+	}
+	return nil
+}
+
+// A device must get the ack of a response before its receipt, but the function that posts the ack may
+// be slow. So the window records posted acks, and a receipt without one is preceded by another ack.
+
+// How the two frames begin. The rest is the same for both.
+const (
+	ackPrefix     = `{"type":"` + typeAck + `"`
+	receiptPrefix = `{"type":"` + typeReceipt + `"`
+)
+
+// maxPostedAcks bounds that record: a response that is discarded never gets a receipt.
+const maxPostedAcks = 64
+
+func ackChecksum(ack string) uint32 { return crc32.ChecksumIEEE([]byte(ack)) }
+
+// nextQueued dequeues the oldest control frame, or returns the ack that must precede it. before are the
+// frames that the caller is about to post.
+func (w *window) nextQueued(before []string) string {
+	next := w.Queued[0]
+	if rest, ok := strings.CutPrefix(next, receiptPrefix); ok && w.shared {
+		ack := ackPrefix + rest
+		if i := slices.Index(w.PostedAcks, ackChecksum(ack)); i >= 0 {
+			w.PostedAcks = slices.Delete(w.PostedAcks, i, i+1)
+		} else if !slices.Contains(before, ack) {
+			return ack
+		}
+	}
+	w.Queued = w.Queued[1:]
+	return next
+}
+
+// recordPostedAcks records the posted acks whose receipts are still to come.
+func (ob *outbox) recordPostedAcks(ctx context.Context, c gateway.Conn, posted []string) error {
+	if !ob.relay.Distributed() {
+		return nil
+	}
+	var notes []uint32
+	for _, text := range posted {
+		if rest, ok := strings.CutPrefix(text, ackPrefix); ok && !slices.Contains(posted, receiptPrefix+rest) {
+			notes = append(notes, ackChecksum(text))
+		}
+	}
+	if len(notes) == 0 {
+		return nil
+	}
+	return ob.updateWindow(ctx, c, func(w *window) bool {
+		w.PostedAcks = append(w.PostedAcks, notes...)
+		w.PostedAcks = w.PostedAcks[max(0, len(w.PostedAcks)-maxPostedAcks):]
+		return false
+	})
+}
+
+// repeatAcks acks messages to their client again before the device gets them, so that the ack precedes
+// the receipt even if the function that stored them is slow or dead. A duplicate ack is harmless.
+func (ob *outbox) repeatAcks(ctx context.Context, h deviceKeys, messages []outgoing) error {
+	if !ob.relay.Distributed() {
+		return nil
+	}
+	x, err := ob.store.loadExchange(ctx, h, messages[0].Request, false)
+	if err != nil || x == nil || x.Heard {
+		return err
+	}
+	for _, p := range messages {
+		if err := ob.notifyClient(ctx, x, ackFrame(p.scope)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reloadDevice returns the device as it is after a client's frame has changed an exchange. In one
+// process the lock has kept it unchanged. On Lambda its drain may have ended meanwhile and missed the
+// change.
+func (ob *outbox) reloadDevice(ctx context.Context, h deviceKeys, before *relay.Member) (*relay.Member, error) {
+	if !ob.relay.Distributed() {
+		return before, nil
+	}
+	return ob.store.loadDevice(ctx, h)
+}

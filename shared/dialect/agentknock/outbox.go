@@ -1,0 +1,264 @@
+package agentknock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/relay"
+)
+
+// outbox posts frames to peers. It owns the flow-control window of each device connection, and
+// asks for a push when a device is offline.
+type outbox struct {
+	relay  *relay.Relay
+	limits *atomic.Pointer[Limits]
+	store  *store
+	later  scheduler
+}
+
+// post sends a frame. A connection that is gone is no error: its Disconnect follows.
+func (ob *outbox) post(ctx context.Context, c gateway.Conn, f relay.Frame) error {
+	_, err := ob.relay.Front().Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
+	if errors.Is(err, gateway.ErrGone) {
+		ob.relay.EndLost(ctx, c)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("failed to post: %w", err)
+	}
+	return nil
+}
+
+// reply answers a peer. Answers to a device go through its window.
+func (ob *outbox) reply(ctx context.Context, c *relay.Conn, f relay.Frame) error {
+	if c.Joined() {
+		return ob.sendControl(ctx, c.ID, f)
+	}
+	return ob.post(ctx, c.ID, f)
+}
+
+func (ob *outbox) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
+	err := ob.relay.ForceClose(ctx, c, code, reason)
+	if err != nil && !errors.Is(err, gateway.ErrGone) {
+		return fmt.Errorf("failed to close: %w", err)
+	}
+	return nil
+}
+
+// failAndClose sends a peer an error and closes its connection.
+func (ob *outbox) failAndClose(ctx context.Context, c *relay.Conn, s scope, f *fault, code gateway.CloseCode) error {
+	return errors.Join(ob.post(ctx, c.ID, f.frame(s)), ob.close(ctx, c.ID, code, f.code))
+}
+
+// rejectFrame refuses a malformed frame and closes the connection.
+func (ob *outbox) rejectFrame(ctx context.Context, c *relay.Conn, s scope, message string) error {
+	return ob.failAndClose(ctx, c, s, &fault{code: codeInvalidFrame, message: message}, gateway.ClosePolicy)
+}
+
+// outgoing is a message to be posted.
+type outgoing struct {
+	scope
+	address string // of an initial pairing
+	payload []byte // nil: the stored one
+	// again says that it may be posted once more on the same connection.
+	again bool
+	// retry says that a post of it has failed. If this one fails too, the device is closed.
+	retry bool
+}
+
+// answerMark asks the front for an answer to what is posted to a device, so that the core can
+// tell whether its connection is silent. What the answer says of the message is nothing: see
+// Confirmed.
+const answerMark = 1
+
+// postPayload posts a message. The outcome is 0 if its payload is no longer stored, or if
+// it was not posted; the error is gateway.ErrGone if the connection is gone.
+func (ob *outbox) postPayload(ctx context.Context, c gateway.Conn, h deviceKeys, p outgoing) (gateway.Outcome, error) {
+	if p.payload == nil {
+		payload, ok, err := ob.store.loadPayload(ctx, h, p.Request, p.Kind)
+		if err != nil || !ok {
+			return 0, err
+		}
+		p.payload = payload
+	}
+	var mark uint64
+	if p.Kind == response {
+		p.address = ""
+	} else {
+		mark = answerMark
+	}
+	outcome, err := ob.relay.PostTraced(ctx, c, messageFrame(p.scope, p.address, p.payload).Message(mark), h.trace(p.scope, relay.TrailPosted, "", len(p.payload)))
+	if errors.Is(err, gateway.ErrTooLarge) {
+		// This front will never carry the message; another one may.
+		ob.relay.Observer().Dropped(relay.ClassLive, "too_large_for_front", 1)
+		return 0, nil
+	}
+	return outcome, err
+}
+
+// deliver posts a message to the device if it is connected, else asks for a push. The
+// message is stored, so a failure here cannot lose it.
+func (ob *outbox) deliver(ctx context.Context, h deviceKeys, x *record, p outgoing) error {
+	m, err := ob.store.loadDevice(ctx, h)
+	if err != nil || m == nil {
+		return err
+	}
+	return ob.deliverTo(ctx, h, m, x, p)
+}
+
+// deliverFrom is deliver for a frame of a client, which has read the device before.
+func (ob *outbox) deliverFrom(ctx context.Context, h deviceKeys, before *relay.Member, x *record, k kind, payload []byte) error {
+	m, err := ob.reloadDevice(ctx, h, before)
+	if err != nil || m == nil {
+		return err
+	}
+	return ob.deliverTo(ctx, h, m, x, outgoing{scope: x.scope(k), payload: payload, again: true})
+}
+
+func (ob *outbox) deliverTo(ctx context.Context, h deviceKeys, m *relay.Member, x *record, p outgoing) error {
+	if m.Conn == "" || ob.relay.Front().Gone(m.Conn) {
+		ob.relay.Observer().Message(relay.ClassStored, relay.Stored)
+		return ob.wake(ctx, m)
+	}
+	ob.relay.WatchAnswer(ctx, m, answerMark)
+	if !greeted(m) || (p.Kind == request && !takesMessages(m)) {
+		ob.relay.Observer().Message(relay.ClassStored, relay.Queued)
+		return nil // the drain is running, and will send this message
+	}
+	p.address = x.Address
+	if post, err := ob.reserve(ctx, m.Conn, x, p.Kind, p.again); err != nil || !post {
+		ob.relay.Observer().Message(relay.ClassStored, relay.Queued)
+		return err // flush posts it, when there is room
+	}
+	_, err := ob.postPayload(ctx, m.Conn, h, p)
+	switch {
+	case errors.Is(err, gateway.ErrGone):
+		ob.relay.Observer().Message(relay.ClassStored, relay.Stored)
+		ob.relay.ReportLost(ctx, m)
+		return ob.wake(ctx, m)
+	case err != nil && p.retry && ob.relay.CloseSlowReader(ctx, m.Conn, err) == nil:
+		return ob.wake(ctx, m)
+	case err != nil:
+		return ob.scheduleRedelivery(ctx, h, x, "", err)
+	}
+	ob.relay.Observer().Message(relay.ClassStored, relay.Delivered)
+	return nil
+}
+
+// redeliverRequest posts a request again to a connected device.
+func (ob *outbox) redeliverRequest(ctx context.Context, h deviceKeys, m *relay.Member, x *record) error {
+	if m.Conn == "" || !takesMessages(m) {
+		return nil
+	}
+	if post, err := ob.reserve(ctx, m.Conn, x, request, true); err != nil || !post {
+		return err
+	}
+	_, err := ob.postPayload(ctx, m.Conn, h, outgoing{scope: x.scope(request), address: x.Address})
+	switch {
+	case errors.Is(err, gateway.ErrGone):
+		ob.relay.ReportLost(ctx, m)
+		return nil
+	case err != nil:
+		return ob.scheduleRedelivery(ctx, h, x, "", err)
+	}
+	return nil
+}
+
+// respond posts a response to the connections on which the client has published or resumed
+// the exchange. If they are gone, the client will resume.
+func (ob *outbox) respond(ctx context.Context, h deviceKeys, x *record, payload []byte) error {
+	var errs []error
+	for _, c := range x.Conns {
+		errs = append(errs, ob.respondOn(ctx, c, h, x, payload))
+	}
+	return errors.Join(errs...)
+}
+
+// respondOn posts a response to one connection, or has a job try again.
+func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
+	if err := ob.postResponse(ctx, c, h, x, payload); err != nil {
+		return ob.scheduleRedelivery(ctx, h, x, c, err)
+	}
+	return nil
+}
+
+// retryResponse is that job. After a second failure the client is closed, and resumes on reconnect.
+func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
+	err := ob.postResponse(ctx, c, h, x, payload)
+	if err == nil || ob.relay.CloseSlowReader(ctx, c, err) == nil {
+		return nil
+	}
+	return ob.scheduleRedelivery(ctx, h, x, c, err)
+}
+
+func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
+	_, err := ob.postPayload(ctx, c, h, outgoing{scope: x.scope(response), payload: payload})
+	if errors.Is(err, gateway.ErrGone) {
+		ob.relay.EndLost(ctx, c)
+		return nil
+	}
+	return err
+}
+
+// notifyClient posts a control frame to the client's connections. One that cannot take it is closed, and
+// the client asks for the state when it reconnects.
+func (ob *outbox) notifyClient(ctx context.Context, x *record, f relay.Frame) error {
+	var errs []error
+	for _, c := range x.Conns {
+		if err := ob.post(ctx, c, f); err != nil {
+			errs = append(errs, ob.relay.CloseSlowReader(ctx, c, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// deliverAfter is the time until the retry of a failed post.
+const deliverAfter = 2 * time.Second
+
+// scheduleRedelivery sends a job that posts a message again: to the connection c of the client,
+// or to the device if c is "".
+func (ob *outbox) scheduleRedelivery(ctx context.Context, h deviceKeys, x *record, c gateway.Conn, cause error) error {
+	ob.relay.Log().WarnContext(ctx, "failed to post a message, trying again", "device", short(h.device), "error", cause)
+	b := jobBody{Device: h.device, Generation: h.generation, Client: x.Client, Request: x.ID, Conn: c}
+	return ob.later(ctx, jobDeliver, b, ob.relay.Now().Add(deliverAfter))
+}
+
+// deliverJob posts the message that waits in an exchange: for the connection of the
+// client that the job names, or for the device.
+func (ob *outbox) deliverJob(ctx context.Context, b jobBody) error {
+	h := b.keys()
+	release, err := ob.store.lockDevice(ctx, h)
+	if err != nil {
+		return err
+	}
+	defer release()
+	x, err := ob.store.loadExchange(ctx, h, b.Request, false)
+	if err != nil || x == nil || x.Client != b.Client || !x.Live() {
+		return err
+	}
+	var k kind
+	switch {
+	case b.Conn != "":
+		k = response
+	case x.Request == Accepted:
+		k = request
+	default:
+		k = completion
+	}
+	if x.of(k) != Accepted {
+		return nil
+	}
+	// Read here, so that only a failure of the front closes a peer.
+	payload, ok, err := ob.store.loadPayload(ctx, h, x.ID, k)
+	if err != nil || !ok {
+		return err
+	}
+	if k == response {
+		return ob.retryResponse(ctx, b.Conn, h, x, payload)
+	}
+	return ob.deliver(ctx, h, x, outgoing{scope: x.scope(k), payload: payload, again: true, retry: true})
+}

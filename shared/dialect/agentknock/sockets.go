@@ -1,0 +1,216 @@
+package agentknock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/relay"
+	"blindpost/shared/settings"
+	"blindpost/shared/table"
+)
+
+// sockets owns the list of client connections, by which they are counted and closed.
+type sockets struct {
+	relay  *relay.Relay
+	limits *atomic.Pointer[Limits]
+	store  *store
+	later  scheduler
+}
+
+func (h deviceKeys) sockets() string { return SocketPartition + h.device + "/" + h.generation }
+
+func socketKey(s *session, c *relay.Conn) table.Key {
+	return table.Key{Partition: s.keys().sockets(), Sort: s.Client + "/" + string(c.ID)}
+}
+
+func (sk *sockets) add(ctx context.Context, c *relay.Conn, s *session) error {
+	op := table.Op{
+		Action: table.Put, Key: socketKey(s, c),
+		Set: table.Attrs{socketClient: table.String(s.Client), socketConn: table.String(string(c.ID)), socketAt: table.Number(c.At.UnixMilli())},
+	}
+	if ttl := sk.relay.ConnRecordTTL(); ttl > 0 {
+		op.Expires = c.At.Add(ttl)
+	}
+	if _, err := sk.relay.Table().Write(ctx, op); err != nil {
+		return fmt.Errorf("failed to list a connection: %w", err)
+	}
+	return nil
+}
+
+// spareConnections is how many connections a client may have beyond its open exchanges.
+const spareConnections = 4
+
+// overLimit reports whether a client has more connections than it can use. Callers add theirs first, so
+// that concurrent upgrades cannot exceed the limit. Closed connections are removed.
+func (sk *sockets) overLimit(ctx context.Context, c *relay.Conn, s *session) (bool, error) {
+	limit := int(sk.limits.Load().ClientOpenExchanges)
+	if limit == 0 {
+		return false, nil
+	}
+	limit += spareConnections
+	q := table.Query{Partition: s.keys().sockets(), Prefix: s.Client + "/", Limit: limit + 1}
+	items, err := table.QueryAll(ctx, sk.relay.Table(), q)
+	if err != nil {
+		return false, fmt.Errorf("failed to count the connections of a client: %w", err)
+	}
+	return sk.moreSocketsThan(ctx, c, items, int64(limit))
+}
+
+// moreSocketsThan reports whether more than limit of the listed connections are still open.
+func (sk *sockets) moreSocketsThan(ctx context.Context, c *relay.Conn, items []table.Item, limit int64) (bool, error) {
+	there := int64(len(items))
+	for i := 0; i < len(items) && there > limit; i++ {
+		id, looked := gateway.Conn(items[i].Attrs[socketConn].Str()), sk.relay.Now()
+		_, err := sk.relay.Front().Stat(ctx, id)
+		err = sk.relay.Unopened(err, id, timeFrom(items[i].Attrs[socketAt]), looked)
+		if !errors.Is(err, gateway.ErrGone) || id == c.ID {
+			continue
+		}
+		if _, err := sk.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: items[i].Key}); err != nil {
+			return false, fmt.Errorf("failed to take a connection off the list: %w", err)
+		}
+		there--
+	}
+	return there > limit, nil
+}
+
+func (sk *sockets) remove(ctx context.Context, c *relay.Conn, s *session) error {
+	if _, err := sk.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: socketKey(s, c)}); err != nil {
+		return fmt.Errorf("failed to take a connection off the list: %w", err)
+	}
+	return nil
+}
+
+// closeAll closes the connections of one client, or of all if client is "". The error
+// is gateway.ErrNotOpen if one could not be closed yet.
+func (sk *sockets) closeAll(ctx context.Context, h deviceKeys, client string, code gateway.CloseCode, reason string) error {
+	q := table.Query{Partition: h.sockets()}
+	if client != "" {
+		q.Prefix = client + "/"
+	}
+	items, err := table.QueryAll(ctx, sk.relay.Table(), q)
+	if err != nil {
+		return fmt.Errorf("failed to read the connections of a client: %w", err)
+	}
+	var errs []error
+	for _, it := range items {
+		id, looked := gateway.Conn(it.Attrs[socketConn].Str()), sk.relay.Now()
+		err := sk.relay.Unopened(sk.relay.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
+		if err != nil && !errors.Is(err, gateway.ErrGone) {
+			errs = append(errs, fmt.Errorf("failed to close a connection of a client: %w", err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// evict closes the connections of a suspended or revoked client. A job closes what is not
+// open yet.
+func (sk *sockets) evict(ctx context.Context, b jobBody, state string) error {
+	err := sk.closeForState(ctx, b, state)
+	if errors.Is(err, gateway.ErrNotOpen) {
+		return sk.later(ctx, jobEvict, b, sk.relay.Now())
+	}
+	return err
+}
+
+func (sk *sockets) closeForState(ctx context.Context, b jobBody, state string) error {
+	code, over := closeCodeOf(state)
+	if !over {
+		return nil
+	}
+	return sk.closeAll(ctx, b.keys(), b.Client, code, "client "+state)
+}
+
+func (sk *sockets) evictJob(ctx context.Context, b jobBody) error {
+	client, err := sk.store.loadClient(ctx, b.keys(), b.Client)
+	if err != nil || client == nil {
+		return err
+	}
+	return sk.closeForState(ctx, b, client.State)
+}
+
+// closeCodeOf is the code that connections of a client in a state are closed with; false
+// if they stay open.
+func closeCodeOf(state string) (gateway.CloseCode, bool) {
+	switch state {
+	case stateSuspended:
+		return gateway.CloseSuspended, true
+	case stateRevoked:
+		return gateway.CloseRevoked, true
+	}
+	return 0, false
+}
+
+// Disconnected takes the connection of a client off the list, and forgets what is outstanding on
+// that of a device, for which the core has called MemberLeft before.
+func (d *Dialect) Disconnected(ctx context.Context, c *relay.Conn) error {
+	s, err := sessionOf(c)
+	if err != nil {
+		return err
+	}
+	if s.role() == roleDevice {
+		if _, err := d.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: windowKey(c.ID)}); err != nil {
+			return fmt.Errorf("failed to forget what is outstanding: %w", err)
+		}
+		return nil
+	}
+	if err := d.sockets.remove(ctx, c, s); err != nil {
+		return err
+	}
+	d.relay.Observer().Left(name, s.role())
+	d.relay.LogGone(ctx, c, s.keys().group(), s.Client, s.role())
+	return nil
+}
+
+// byClient are the listed connections, by client.
+func (sk *sockets) byClient(ctx context.Context, h deviceKeys) (map[string][]gateway.Conn, error) {
+	items, err := table.QueryAll(ctx, sk.relay.Table(), table.Query{Partition: h.sockets()})
+	if err != nil {
+		return nil, fmt.Errorf("failed to read the connections of a device's clients: %w", err)
+	}
+	conns := map[string][]gateway.Conn{}
+	for _, it := range items {
+		client := it.Attrs[socketClient].Str()
+		conns[client] = append(conns[client], gateway.Conn(it.Attrs[socketConn].Str()))
+	}
+	return conns, nil
+}
+
+// addWithinQuota adds a connection to the list, or returns a *relay.QuotaError.
+func (sk *sockets) addWithinQuota(ctx context.Context, c *relay.Conn, s *session) error {
+	h := s.keys()
+	q, err := sk.relay.QuotaOf(ctx, h.group(), "")
+	if err != nil {
+		return err
+	}
+	if q.Connections == 0 || s.Pairing != nil {
+		return sk.add(ctx, c, s)
+	}
+	release, err := sk.relay.HoldConnections(ctx, q)
+	if err != nil {
+		return err
+	}
+	defer release()
+	clients, err := sk.store.enrolledClients(ctx, h)
+	if err != nil {
+		return err
+	}
+	others, err := table.QueryAll(ctx, sk.relay.Table(), table.Query{Partition: h.sockets()})
+	if err != nil {
+		return fmt.Errorf("failed to count the connections of a device: %w", err)
+	}
+	others = slices.DeleteFunc(others, func(it table.Item) bool {
+		return !clients[it.Attrs[socketClient].Str()] || it.Key == socketKey(s, c)
+	})
+	switch many, err := sk.moreSocketsThan(ctx, c, others, q.Connections-1); {
+	case err != nil:
+		return err
+	case many:
+		return sk.relay.OverQuota(q.Group, settings.QuotaConnections)
+	}
+	return sk.add(ctx, c, s)
+}
