@@ -100,7 +100,7 @@ type scheduler func(ctx context.Context, kind string, b jobBody, at time.Time) e
 func (d *Dialect) later(ctx context.Context, kind string, b jobBody, at time.Time) error {
 	body, err := json.Marshal(b)
 	if err != nil {
-		return fmt.Errorf("failed to encode a job: %w", err)
+		return fmt.Errorf("encode a job of kind %q: %w", kind, err)
 	}
 	return d.relay.Later(ctx, d, kind, body, at)
 }
@@ -109,7 +109,7 @@ func (d *Dialect) later(ctx context.Context, kind string, b jobBody, at time.Tim
 func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	var b jobBody
 	if err := json.Unmarshal(j.Body, &b); err != nil {
-		return fmt.Errorf("failed to decode a job of kind %q", j.Kind)
+		return fmt.Errorf("malformed job of kind %q", j.Kind)
 	}
 	switch j.Kind {
 	case name + "." + jobDeliver:

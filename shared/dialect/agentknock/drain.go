@@ -59,7 +59,7 @@ func (ob *outbox) greet(ctx context.Context, c *relay.Conn, s *session) (gone bo
 		ob.relay.ReportLost(ctx, m)
 		return true, nil
 	case err != nil:
-		return false, fmt.Errorf("failed to greet a device: %w", err)
+		return false, fmt.Errorf("greet connection %s: %w", c.ID, err)
 	}
 	err = ob.store.updateDevice(ctx, m, relay.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its greeting") {
@@ -122,7 +122,7 @@ func (ob *outbox) postControl(ctx context.Context, c gateway.Conn, frames []stri
 				w.Queued = append(slices.Clone(frames[i:]), w.Queued...)
 				return false
 			})
-			return errors.Join(fmt.Errorf("failed to post: %w", err), again)
+			return errors.Join(fmt.Errorf("post to connection %s: %w", c, err), again)
 		}
 	}
 	return ob.recordPostedAcks(ctx, c, frames)
@@ -348,7 +348,7 @@ func (ob *outbox) postBatch(ctx context.Context, m *relay.Member, h deviceKeys, 
 
 // deprioritize moves an exchange behind the others, if its message of kind k still waits.
 func (ob *outbox) deprioritize(ctx context.Context, h deviceKeys, id string, k kind) error {
-	return retry("put a message behind the others", func() error {
+	return retry("deprioritize an exchange of device "+short(h.device), func() error {
 		x, err := ob.store.loadExchange(ctx, h, id, false)
 		if err != nil || x == nil || !x.Live() || x.of(k) != Accepted || x.Behind {
 			return err
@@ -383,7 +383,7 @@ func (ob *outbox) markCaughtUp(ctx context.Context, c *relay.Conn, s *session, m
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("failed to open a device: %w", err)
+		return false, fmt.Errorf("mark connection %s as caught up: %w", c.ID, err)
 	}
 	return true, ob.saveSession(ctx, c, s)
 }

@@ -35,7 +35,7 @@ func retry(what string, try func() error) error {
 			return err
 		}
 	}
-	return fmt.Errorf("failed to %s: %w", what, table.ErrBusy)
+	return fmt.Errorf("%s: %w", what, table.ErrBusy)
 }
 
 // command is what a frame asks of an exchange.
@@ -124,7 +124,7 @@ func (ex *exchanges) applyOrRefuse(ctx context.Context, h deviceKeys, m command)
 		}
 		return out, err
 	}
-	return outcome{}, fmt.Errorf("failed to change an exchange: %w", table.ErrBusy)
+	return outcome{}, fmt.Errorf("update an exchange of device %s: %w", short(h.device), table.ErrBusy)
 }
 
 // errFull says that a limit on what is stored seems to be reached.

@@ -54,7 +54,7 @@ func (ex *exchanges) writeFence(ctx context.Context, h deviceKeys, m command) er
 		Action: table.Put, Key: h.exchangeKey(x.ID), Set: x.attrs(), Expires: now.Add(fenceTTL), Conds: []table.Cond{ifNoExchange(m.fence)},
 	}
 	if _, err := ex.relay.Table().Write(ctx, op); err != nil {
-		return fmt.Errorf("failed to note a resume: %w", err)
+		return fmt.Errorf("write a fence for device %s: %w", short(h.device), err)
 	}
 	return nil
 }

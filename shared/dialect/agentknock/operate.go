@@ -55,7 +55,7 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error)
 	}
 	items, err := table.QueryAll(ctx, d.relay.Table(), table.Query{Partition: h.partition(), Prefix: clientSort})
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the clients of a device: %w", err)
+		return nil, fmt.Errorf("list the clients of device %s: %w", short(h.device), err)
 	}
 	peers := []relay.Peer{device}
 	for _, it := range items {

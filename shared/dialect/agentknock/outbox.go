@@ -28,7 +28,7 @@ func (ob *outbox) post(ctx context.Context, c gateway.Conn, f relay.Frame) error
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("failed to post: %w", err)
+		return fmt.Errorf("post to connection %s: %w", c, err)
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (ob *outbox) reply(ctx context.Context, c *relay.Conn, f relay.Frame) error
 func (ob *outbox) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
 	err := ob.relay.ForceClose(ctx, c, code, reason)
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
-		return fmt.Errorf("failed to close: %w", err)
+		return fmt.Errorf("close connection %s: %w", c, err)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 // admit before it writes a new device.
 func (rg *registry) claim(ctx context.Context, device string, token []byte, from netip.Addr, admit func() error) error {
 	group := groupOf(device)
-	return retry("claim a device", func() error {
+	return retry("claim device "+short(device), func() error {
 		m, err := rg.relay.GetMember(ctx, group, deviceMember)
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func (rg *registry) claim(ctx context.Context, device string, token []byte, from
 			{Action: table.Put, Key: h.key(countersSort), Set: usage{}.attrs()},
 		})
 		if err != nil {
-			return fmt.Errorf("failed to claim a device: %w", err)
+			return fmt.Errorf("claim device %s: %w", short(device), err)
 		}
 		rg.relay.Began(group, from)
 		rg.relay.Log().InfoContext(ctx, "device claimed", "device", short(device))
@@ -142,7 +142,7 @@ func (rg *registry) lookUpAddress(ctx context.Context, address string) (deviceKe
 // setAddress assigns an address to a device and releases its previous one.
 func (rg *registry) setAddress(ctx context.Context, m *relay.Member, address string) error {
 	self := deviceKeys{deviceOf(m.Group), m.Generation}
-	err := rg.retryDevice(ctx, "claim an address", m, func(m *relay.Member) error {
+	err := rg.retryDevice(ctx, "set the address", m, func(m *relay.Member) error {
 		before := m.Attr(attrAddress).Str()
 		holder, taken, err := rg.lookUpAddress(ctx, address)
 		if err != nil {
@@ -176,7 +176,7 @@ func (rg *registry) setAddress(ctx context.Context, m *relay.Member, address str
 			ops = append(ops, table.Op{Action: table.Delete, Key: addressKey(before)})
 		}
 		if err := rg.relay.Table().Transact(ctx, ops); err != nil {
-			return fmt.Errorf("failed to claim an address: %w", err)
+			return fmt.Errorf("set the address of device %s: %w", short(self.device), err)
 		}
 		return nil
 	})
@@ -197,7 +197,7 @@ func ifAttr(m *relay.Member, attr string) table.Cond {
 // retryDevice is like retry, and reads the device again before each further attempt.
 func (rg *registry) retryDevice(ctx context.Context, what string, m *relay.Member, try func(*relay.Member) error) error {
 	self := deviceKeys{deviceOf(m.Group), m.Generation}
-	return retry(what, func() error {
+	return retry(what+" of device "+short(self.device), func() error {
 		err := try(m)
 		if !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during a request") {
 			return err
@@ -216,7 +216,7 @@ func (rg *registry) retryDevice(ctx context.Context, what string, m *relay.Membe
 
 // update updates a device's member, and retries on conflict.
 func (rg *registry) update(ctx context.Context, m *relay.Member, ch relay.MemberChange) error {
-	return rg.retryDevice(ctx, "change a device", m, func(m *relay.Member) error { return rg.store.updateDevice(ctx, m, ch) })
+	return rg.retryDevice(ctx, "update the member", m, func(m *relay.Member) error { return rg.store.updateDevice(ctx, m, ch) })
 }
 
 func (rg *registry) setPairing(ctx context.Context, m *relay.Member, enabled bool) error {
@@ -244,7 +244,7 @@ func (rg *registry) delete(ctx context.Context, m *relay.Member, may func(*relay
 		return err
 	}
 	stays := false
-	err = retry("delete a device", func() error {
+	err = retry("delete device "+short(h.device), func() error {
 		m, err := rg.store.loadDevice(ctx, h)
 		stays = m != nil && !may(m)
 		if err != nil || m == nil || stays {
@@ -256,7 +256,7 @@ func (rg *registry) delete(ctx context.Context, m *relay.Member, may func(*relay
 			ops = append(ops, table.Op{Action: table.Delete, Key: addressKey(address)})
 		}
 		if err := rg.relay.Table().Transact(ctx, ops); err != nil {
-			return fmt.Errorf("failed to delete a device: %w", err)
+			return fmt.Errorf("delete device %s: %w", short(h.device), err)
 		}
 		return nil
 	})

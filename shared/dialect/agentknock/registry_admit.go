@@ -188,7 +188,7 @@ func (rg *registry) registerConn(ctx context.Context, c *relay.Conn, s *session,
 
 // admitPairing admits an attempt to pair, or one that was admitted before.
 func (rg *registry) admitPairing(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent, r route, token []byte) (no *refusal, err error) {
-	err = retry("admit a pairing attempt", func() error {
+	err = retry("admit the pairing attempt of connection "+string(c.ID), func() error {
 		no, err = rg.tryPairing(ctx, c, e, r, token)
 		return err
 	})
@@ -297,7 +297,7 @@ func (rg *registry) saveAttempt(ctx context.Context, h deviceKeys, request strin
 		Expires: rg.relay.Now().Add(rg.limits.Load().PairingTTL),
 	})
 	if err != nil {
-		return fmt.Errorf("failed to store a pairing attempt: %w", err)
+		return fmt.Errorf("store a pairing attempt for device %s: %w", short(h.device), err)
 	}
 	return nil
 }
@@ -340,7 +340,7 @@ func (rg *registry) admitDevice(ctx context.Context, c *relay.Conn, r route, tok
 		// If this fails, so does the upgrade, and the device connects again.
 		return nil, rg.relay.DrainLater(ctx, c, time.Time{})
 	}
-	return nil, fmt.Errorf("failed to admit a device: %w", table.ErrBusy)
+	return nil, fmt.Errorf("admit device %s: %w", short(r.first), table.ErrBusy)
 }
 
 // quotaRefusal turns a refusal by a quota into that of an upgrade, and leaves all else as it is.

@@ -40,7 +40,7 @@ func (rg *registry) setClientState(ctx context.Context, h deviceKeys, client, st
 // redelivered frame. An older connection can only revoke what a newer one has set: any other change
 // returns relay.ErrReplaced.
 func (rg *registry) writeState(ctx context.Context, h deviceKeys, id, state, frameID string, epoch int64) (allowed bool, err error) {
-	err = retry("change a client", func() error {
+	err = retry("set the state of a client of device "+short(h.device), func() error {
 		client, err := rg.store.loadClient(ctx, h, id)
 		if err != nil || client == nil {
 			return err
@@ -77,7 +77,7 @@ func (rg *registry) writeState(ctx context.Context, h deviceKeys, id, state, fra
 			op.Remove = []string{clientToken}
 		}
 		if _, err := rg.relay.Table().Write(ctx, op); err != nil {
-			return fmt.Errorf("failed to change a client: %w", err)
+			return fmt.Errorf("set the state of a client of device %s: %w", short(h.device), err)
 		}
 		allowed = true
 		return nil

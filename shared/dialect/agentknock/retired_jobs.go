@@ -32,7 +32,7 @@ func (d *Dialect) drainJob(ctx context.Context, j queue.Job, b jobBody) error {
 		At time.Time `json:"a"`
 	}
 	if err := json.Unmarshal(j.Body, &opened); err != nil {
-		return fmt.Errorf("failed to decode a job of kind %q", j.Kind)
+		return fmt.Errorf("malformed job of kind %q", j.Kind)
 	}
 	return d.relay.DrainLater(ctx, &relay.Conn{ID: b.Conn, Dialect: name, At: opened.At}, time.Time{})
 }

@@ -2,7 +2,7 @@ package agentknock
 
 import (
 	"encoding/json"
-	"errors"
+	"fmt"
 
 	"blindpost/shared/relay"
 )
@@ -57,7 +57,7 @@ func (s *session) role() string {
 func (s *session) put(c *relay.Conn) error {
 	b, err := json.Marshal(s)
 	if err != nil {
-		return errors.New("failed to encode a session")
+		return fmt.Errorf("encode the session of connection %s", c.ID)
 	}
 	c.Private = b
 	return nil
@@ -67,7 +67,7 @@ func (s *session) put(c *relay.Conn) error {
 func sessionOf(c *relay.Conn) (*session, error) {
 	var s session
 	if !s.decode(&scanner{b: c.Private}) {
-		return nil, errors.New("failed to decode a session")
+		return nil, fmt.Errorf("malformed session of connection %s", c.ID)
 	}
 	return &s, nil
 }

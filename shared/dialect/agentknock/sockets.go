@@ -36,7 +36,7 @@ func (sk *sockets) add(ctx context.Context, c *relay.Conn, s *session) error {
 		op.Expires = c.At.Add(ttl)
 	}
 	if _, err := sk.relay.Table().Write(ctx, op); err != nil {
-		return fmt.Errorf("failed to list a connection: %w", err)
+		return fmt.Errorf("list connection %s: %w", c.ID, err)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (sk *sockets) overLimit(ctx context.Context, c *relay.Conn, s *session) (bo
 	q := table.Query{Partition: s.keys().sockets(), Prefix: s.Client + "/", Limit: limit + 1}
 	items, err := table.QueryAll(ctx, sk.relay.Table(), q)
 	if err != nil {
-		return false, fmt.Errorf("failed to count the connections of a client: %w", err)
+		return false, fmt.Errorf("count the client connections of device %s: %w", short(s.Device), err)
 	}
 	return sk.moreSocketsThan(ctx, c, items, int64(limit))
 }
@@ -71,7 +71,7 @@ func (sk *sockets) moreSocketsThan(ctx context.Context, c *relay.Conn, items []t
 			continue
 		}
 		if _, err := sk.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: items[i].Key}); err != nil {
-			return false, fmt.Errorf("failed to take a connection off the list: %w", err)
+			return false, fmt.Errorf("unlist connection %s: %w", id, err)
 		}
 		there--
 	}
@@ -80,7 +80,7 @@ func (sk *sockets) moreSocketsThan(ctx context.Context, c *relay.Conn, items []t
 
 func (sk *sockets) remove(ctx context.Context, c *relay.Conn, s *session) error {
 	if _, err := sk.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: socketKey(s, c)}); err != nil {
-		return fmt.Errorf("failed to take a connection off the list: %w", err)
+		return fmt.Errorf("unlist connection %s: %w", c.ID, err)
 	}
 	return nil
 }
@@ -94,14 +94,14 @@ func (sk *sockets) closeAll(ctx context.Context, h deviceKeys, client string, co
 	}
 	items, err := table.QueryAll(ctx, sk.relay.Table(), q)
 	if err != nil {
-		return fmt.Errorf("failed to read the connections of a client: %w", err)
+		return fmt.Errorf("list the client connections of device %s: %w", short(h.device), err)
 	}
 	var errs []error
 	for _, it := range items {
 		id, looked := gateway.Conn(it.Attrs[socketConn].Str()), sk.relay.Now()
 		err := sk.relay.Unopened(sk.relay.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
-			errs = append(errs, fmt.Errorf("failed to close a connection of a client: %w", err))
+			errs = append(errs, fmt.Errorf("close connection %s: %w", id, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -154,7 +154,7 @@ func (d *Dialect) Disconnected(ctx context.Context, c *relay.Conn) error {
 	}
 	if s.role() == roleDevice {
 		if _, err := d.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: windowKey(c.ID)}); err != nil {
-			return fmt.Errorf("failed to forget what is outstanding: %w", err)
+			return fmt.Errorf("delete the window of connection %s: %w", c.ID, err)
 		}
 		return nil
 	}
@@ -170,7 +170,7 @@ func (d *Dialect) Disconnected(ctx context.Context, c *relay.Conn) error {
 func (sk *sockets) byClient(ctx context.Context, h deviceKeys) (map[string][]gateway.Conn, error) {
 	items, err := table.QueryAll(ctx, sk.relay.Table(), table.Query{Partition: h.sockets()})
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the connections of a device's clients: %w", err)
+		return nil, fmt.Errorf("list the client connections of device %s: %w", short(h.device), err)
 	}
 	conns := map[string][]gateway.Conn{}
 	for _, it := range items {
@@ -201,7 +201,7 @@ func (sk *sockets) addWithinQuota(ctx context.Context, c *relay.Conn, s *session
 	}
 	others, err := table.QueryAll(ctx, sk.relay.Table(), table.Query{Partition: h.sockets()})
 	if err != nil {
-		return fmt.Errorf("failed to count the connections of a device: %w", err)
+		return fmt.Errorf("count the connections of device %s: %w", short(h.device), err)
 	}
 	others = slices.DeleteFunc(others, func(it table.Item) bool {
 		return !clients[it.Attrs[socketClient].Str()] || it.Key == socketKey(s, c)

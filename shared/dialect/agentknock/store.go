@@ -65,7 +65,7 @@ func (st *store) loadClient(ctx context.Context, h deviceKeys, id string) (*clie
 func (st *store) enrolledClients(ctx context.Context, h deviceKeys) (map[string]bool, error) {
 	items, err := table.QueryAll(ctx, st.relay.Table(), table.Query{Partition: h.partition(), Prefix: clientSort})
 	if err != nil {
-		return nil, fmt.Errorf("failed to count the clients of a device: %w", err)
+		return nil, fmt.Errorf("count the clients of device %s: %w", short(h.device), err)
 	}
 	ids := map[string]bool{}
 	for _, it := range items {
@@ -140,7 +140,7 @@ func (st *store) loadPayload(ctx context.Context, h deviceKeys, id string, k kin
 func (st *store) listOpen(ctx context.Context, h deviceKeys) ([]entry, error) {
 	items, err := table.QueryAll(ctx, st.relay.Table(), table.Query{Partition: h.partition(), Prefix: openSort})
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the open exchanges: %w", err)
+		return nil, fmt.Errorf("list the open exchanges of device %s: %w", short(h.device), err)
 	}
 	now := st.relay.Now()
 	out := make([]entry, 0, len(items))
@@ -218,7 +218,7 @@ func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (ri
 		Set: table.Attrs{attrOpen: table.Number(is.Open), attrBytes: table.Number(is.Bytes)},
 	})
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: the usage changed during a recount") {
-		return false, fmt.Errorf("failed to recount: %w", err)
+		return false, fmt.Errorf("write the recounted usage: %w", err)
 	}
 	return false, nil
 }
@@ -228,11 +228,11 @@ func (st *store) purgeStored(ctx context.Context, h deviceKeys) error {
 	for {
 		p, err := st.relay.Table().Query(ctx, q)
 		if err != nil {
-			return fmt.Errorf("failed to read what belonged to a device: %w", err)
+			return fmt.Errorf("list the items of device %s: %w", short(h.device), err)
 		}
 		for _, it := range p.Items {
 			if _, err := st.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: it.Key}); err != nil {
-				return fmt.Errorf("failed to delete what belonged to a device: %w", err)
+				return fmt.Errorf("delete an item of device %s: %w", short(h.device), err)
 			}
 		}
 		if !p.More {

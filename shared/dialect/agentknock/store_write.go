@@ -73,7 +73,7 @@ func (st *store) commit(ctx context.Context, s *step) error {
 	ops = append(ops, st.counterOps(s)...)
 	ops = append(ops, s.attempt...)
 	if err := st.relay.Table().Transact(ctx, ops); err != nil {
-		return fmt.Errorf("failed to write an exchange: %w", err)
+		return fmt.Errorf("write an exchange of device %s: %w", short(s.device), err)
 	}
 	st.traceStep(ctx, s)
 	st.relay.Sent(ctx, s.quota, len(s.payload))

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -114,7 +113,7 @@ func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 	}
 	body := it.Attrs[windowBody].Raw()
 	if !w.decode(body) {
-		return nil, errors.New("failed to decode what is outstanding")
+		return nil, fmt.Errorf("malformed window of connection %s", c)
 	}
 	w.version, w.read = it.Attrs[windowVersion].Num(), body
 	w.age()
@@ -139,7 +138,7 @@ func (ob *outbox) saveWindow(ctx context.Context, w *window, must bool) error {
 		op.Expires = ob.relay.Now().Add(ttl)
 	}
 	if _, err := ob.relay.Table().Write(ctx, op); err != nil {
-		return fmt.Errorf("failed to note what is outstanding: %w", err)
+		return fmt.Errorf("save the window of connection %s: %w", w.conn, err)
 	}
 	w.version, w.read = w.version+1, body
 	return nil
@@ -147,7 +146,7 @@ func (ob *outbox) saveWindow(ctx context.Context, w *window, must bool) error {
 
 // updateWindow applies change to a window and retries on conflict. change returns true to force a write.
 func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (must bool)) error {
-	return retry("note what is outstanding", func() error {
+	return retry("update the window", func() error {
 		w, err := ob.loadWindow(ctx, c)
 		if err != nil {
 			return err
