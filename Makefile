@@ -27,7 +27,7 @@ export RAPID_SEED = $(START)
 include $(wildcard mk/*.mk)
 .DEFAULT_GOAL := run
 
-.PHONY: run demo build test clean help help-all
+.PHONY: run demo build test test-slow test-mutations clean help help-all
 
 run: build ## start the relay, with its data in ./blindpost-data and a phone at https://localhost:8443/try/
 	$(BIN) serve --try
@@ -38,11 +38,25 @@ demo: build ## show a relay, an agent and two phones at work, with over 30 check
 build: ## build bin/blindpost
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/blindpost
 
+# What `make test` leaves to test-slow and test-mutations.
+SLOW_TESTS := Test(Aelos|Agentknock)?ConformanceBinary|TestPipeGibibyte
+MUTATION_TESTS := TestMutations
+# Runs the tests that match a pattern, in all packages that have one.
+test_only = $(GO) test $(UNCACHED) -vet=off -timeout 30m -parallel 8 -run '^($(1))$$' \
+  $$(grep -rlE '^func ($(1))\(' --include='*_test.go' ./cmd ./functions ./internal ./shared | xargs -n1 dirname | sort -u)
+
 # Many packages mostly wait, so twice as many as there are cores run at once, the longest first.
 PACKAGES_AT_ONCE ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 test: build ## run go vet and the unit, conformance and simulation tests; START=n for other seeds
 	$(GO) vet ./...
-	$(GO) test $(UNCACHED) -vet=off -timeout 9m -p $(PACKAGES_AT_ONCE) -parallel 8 -skip '^TestMutations$$' ./shared/proof/... ./...
+	$(GO) test $(UNCACHED) -vet=off -timeout 9m -p $(PACKAGES_AT_ONCE) -parallel 8 \
+	  -skip '^($(SLOW_TESTS)|$(MUTATION_TESTS))$$' ./shared/proof/... ./...
+
+test-slow: ## the conformance suites against the binary, which they also kill, and a gibibyte through a pipe
+	$(call test_only,$(SLOW_TESTS))
+
+test-mutations: ## the simulations have to find every planted fault
+	$(call test_only,$(MUTATION_TESTS))
 
 clean: ## remove bin/
 	rm -rf bin

@@ -1,5 +1,5 @@
 # Simulations, and other searches for rare schedules.
-.PHONY: sim test-mutations explore explore-short explore-check sometimes sometimes-report mutants hostile histories histories-short histories-mutants
+.PHONY: sim explore explore-short explore-check sometimes sometimes-report mutants hostile histories histories-short histories-mutants
 
 SEEDS ?= 100000
 DIALECT ?= skald
@@ -8,9 +8,6 @@ sim: ## simulate SEEDS new schedules, or replay SEED=n; DIALECT=skald|agentknock
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make sim START=$(START) SEEDS=$(SEEDS) DIALECT=$(DIALECT) TABLE=$(TABLE))'
 	@SEED=$(SEED) SEEDS=$(SEEDS) TABLE=$(TABLE) \
 	  $(GO) test $(if $(filter dynamo,$(TABLE)),-tags aws) ./shared/proof/$(DIALECT)/sim -run '^TestSimulation$$' -count=1 -timeout 0 -v
-
-test-mutations: ## the simulations have to find every planted fault; `make test` leaves this out
-	$(GO) test -vet=off -timeout 30m -run '^TestMutations$$' ./shared/proof/.../sim ./shared/proof/explore
 
 EXPLORE ?= 27m
 EXPLORER = $(GO) test ./shared/proof/explore -count=1 -parallel 2 -v

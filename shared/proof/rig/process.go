@@ -23,7 +23,7 @@ const endWithin = 30 * time.Second
 func Build(t testing.TB) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "blindpost")
-	if out, err := exec.Command("go", "build", "-o", binary, "blindpost/cmd/blindpost").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, "blindpost/cmd/blindpost").CombinedOutput(); err != nil {
 		t.Fatalf("failed to build: %v\n%s", err, out)
 	}
 	return binary
