@@ -32,7 +32,7 @@ var version string
 func commands() cli.Table {
 	return cli.Table{
 		{Name: "serve", Summary: "run the relay", Run: serve.Run, Flags: config.Flags},
-		{Name: "health", Summary: "check that the relay on this machine is ready", Run: serve.RunHealth, Flags: config.Flags},
+		{Name: "health", Summary: "check that the relay on this machine is ready", Run: serve.RunHealth, Flags: serve.HealthFlags},
 		{Name: "demo", Summary: "run a relay and its clients, and check the guarantees", Run: demo.Run, Flags: demo.Flags},
 		{Name: "pair", Summary: "pair a phone, for ask, notify and hook", Run: ask.RunPair, Flags: ask.PairFlags},
 		{Name: "phones", Summary: "list the paired phones, or remove one", Run: ask.RunPhones, Flags: ask.PhonesFlags, Subcommands: ask.PhonesSubcommands()},

@@ -13,6 +13,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/shared/client/skald"
 )
@@ -171,18 +172,5 @@ func (c *askCommand) print(o outcome) error {
 
 // printJSON prints one line in which every character that could act on a terminal is an escape.
 func printJSON(w io.Writer, v any) error {
-	doc, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	var b strings.Builder
-	for _, r := range string(doc) {
-		if r >= 0x7f && terminal.Sanitize(string(r)) != string(r) {
-			fmt.Fprintf(&b, `\u%04x`, r)
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	_, err = fmt.Fprintln(w, b.String())
-	return err
+	return json.NewEncoder(escape.JSON(w)).Encode(v)
 }

@@ -12,6 +12,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/escape"
 )
 
 // Exit statuses of ask; notify has those that apply to it.
@@ -129,7 +130,7 @@ func (c *command) misuse(err error) int {
 }
 
 func (c *command) note(format string, args ...any) {
-	fmt.Fprintf(c.env.Stderr, "%s: %s\n", c.Name(), fmt.Sprintf(format, args...))
+	fmt.Fprintf(c.env.Stderr, "%s: %s\n", c.Name(), escape.Lines(fmt.Sprintf(format, args...)))
 }
 
 func (c *command) do(ctx context.Context, call askd.Call) (askd.Reply, error) {

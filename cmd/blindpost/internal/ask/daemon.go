@@ -19,11 +19,13 @@ They start it by themselves, so nobody has to. "status" exits 0 if it runs, else
 type daemonCommand struct {
 	*command
 	idle time.Duration
+	json bool
 }
 
 func newDaemon(e cli.Env) *daemonCommand {
 	c := &daemonCommand{command: newCommand(e, "daemon", "[flags] [status|stop]", daemonAbout)}
 	c.DurationVar(&c.idle, "idle", 10*time.Minute, "`time` without a call after which it ends; 0 is never")
+	c.BoolVar(&c.json, "json", false, "with status or stop: print one line of JSON")
 	return c
 }
 
@@ -51,6 +53,8 @@ func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 		return c.control(ctx, askd.Op(words[0]))
 	case len(words) > 0:
 		return c.misuse(errors.New("it takes nothing, status or stop"))
+	case c.json:
+		return c.misuse(errors.New("--json needs status or stop"))
 	}
 	place, err := askd.Find(c.state)
 	if err == nil {
@@ -64,12 +68,22 @@ func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 
 func (c *daemonCommand) control(ctx context.Context, op askd.Op) int {
 	r, err := c.do(ctx, askd.Call{Op: op, Deadline: time.Now().Add(15 * time.Second)})
+	if c.json && (err == nil || errors.Is(err, askd.ErrNotRunning)) {
+		state := map[string]any{"running": false}
+		if op == askd.OpStatus && err == nil {
+			state = map[string]any{"running": true, "pid": r.Status.PID, "open_calls": r.Status.Calls}
+		}
+		if err := printJSON(c.env.Stdout, state); err != nil {
+			return c.fail(1, err)
+		}
+	}
 	switch {
 	case op == askd.OpStop && (err == nil || errors.Is(err, askd.ErrNotRunning)):
 		return 0
 	case err != nil:
 		return c.fail(1, err)
+	case !c.json:
+		fmt.Fprintf(c.env.Stdout, "process %d, %s\n", r.Status.PID, terminal.Plural(r.Status.Calls, "open call"))
 	}
-	fmt.Fprintf(c.env.Stdout, "process %d, %s\n", r.Status.PID, terminal.Plural(r.Status.Calls, "open call"))
 	return 0
 }

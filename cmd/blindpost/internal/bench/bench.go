@@ -4,7 +4,6 @@ package bench
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/shared/proof/bench"
 )
 
@@ -142,9 +142,7 @@ func printBenchJSON(w io.Writer, m benchMachine, s benchSettings, r bench.Report
 	for k, v := range r {
 		object[string(k)] = v
 	}
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	if err := enc.Encode(object); err != nil {
+	if err := escape.PrintJSON(w, object); err != nil {
 		return fmt.Errorf("failed to print the result: %w", err)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
 	skaldclient "blindpost/shared/client/skald"
 )
@@ -74,7 +75,7 @@ func (f *chatFlags) parse(e cli.Env, args []string) (status int, ok bool) {
 		err = f.normalizeURLs()
 	}
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "%s: %v\n`%s --help` lists the flags.\n", f.Name(), err, f.Name())
+		fmt.Fprintf(e.Stderr, "%s: %v\n`%s --help` lists the flags.\n", f.Name(), escape.Lines(err.Error()), f.Name())
 		return 2, false
 	}
 	return 0, true

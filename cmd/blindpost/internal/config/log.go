@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/shared/settings"
 )
@@ -14,7 +15,7 @@ func NewLog(w io.Writer, v settings.Values) *slog.Logger {
 	if settings.LogFormat.Of(v) == "text" || Interactive(w, v) != nil {
 		return slog.New(slog.NewTextHandler(w, o))
 	}
-	return slog.New(slog.NewJSONHandler(w, o))
+	return slog.New(slog.NewJSONHandler(escape.JSON(w), o))
 }
 
 // Interactive returns w if it is a terminal where a person reads along, else nil.

@@ -3,7 +3,6 @@ package cost
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/internal/textfile"
 	"blindpost/shared/proof/cost"
 )
@@ -112,9 +112,7 @@ func printCostJSON(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill)
 		o.Watching = cost.Sum(b.Watching)
 		o.Front = cost.Sum(b.Front)
 	}
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	if err := enc.Encode(o); err != nil {
+	if err := escape.PrintJSON(w, o); err != nil {
 		return fmt.Errorf("failed to print the bill: %w", err)
 	}
 	return nil

@@ -34,6 +34,7 @@ type pushSettings struct {
 	tokenFile  string
 	namespace  [32]byte
 	agentknock bool
+	json       bool
 	config     string
 	rest       []string // settings as flags
 	timeout    time.Duration
@@ -99,17 +100,18 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		token, err = readToken(e, s.tokenFile, s.platform)
 	}
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost push test: %v\n", err)
-		return 1
+		return cli.Fail(e, "push test", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	return s.try(ctx, e.Stdout, v, p, token)
+	return s.try(ctx, e, v, p, token)
 }
 
 // try sends the wake and explains the answer.
-func (s pushSettings) try(ctx context.Context, out io.Writer, v settings.Values, p provider.Providers, token string) int {
-	fmt.Fprintf(out, "Settings: %s\n", p.Describe())
+func (s pushSettings) try(ctx context.Context, e cli.Env, v settings.Values, p provider.Providers, token string) int {
+	if !s.json {
+		fmt.Fprintf(e.Stdout, "Settings: %s\n", p.Describe())
+	}
 	hint := push.Hint{App: push.Skald, Namespace: s.namespace, Text: push.Text{Title: settings.PushTitle.Of(v), Body: settings.PushBody.Of(v)}}
 	address := push.DeviceToken
 	if s.agentknock {
@@ -120,7 +122,9 @@ func (s pushSettings) try(ctx context.Context, out io.Writer, v settings.Values,
 		n.TTL = time.Hour
 		err = p.Send(ctx, n)
 	}
-	fmt.Fprintln(out, explainPush(err))
+	if err := s.report(e.Stdout, p.Describe(), err); err != nil {
+		return cli.Fail(e, "push test", err)
+	}
 	if err != nil {
 		return 1
 	}
@@ -164,6 +168,7 @@ func (s *pushSettings) flags(platform, namespace *string) *flag.FlagSet {
 	f.StringVar(namespace, "namespace", "", "Skald `namespace` for which the phone is woken, 64 hexadecimal digits; by default all zeros, of which the app knows nothing")
 	f.BoolVar(&s.agentknock, "agentknock", false, "the phone is an Agentknock device, and the token is its Firebase installation id")
 	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay")
+	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")
 	f.DurationVar(&s.timeout, "timeout", 30*time.Second, "`time` that it may take")
 	return f
 }

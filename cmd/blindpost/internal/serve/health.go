@@ -9,29 +9,67 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/config"
 	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/shared/settings"
 )
 
 // healthTimeout is how long the relay may take to say that it is ready.
 const healthTimeout = 5 * time.Second
 
+// HealthFlags are the flags of `blindpost health`: those of serve, and --json.
+func HealthFlags() *flag.FlagSet {
+	f := config.Flags()
+	f.Bool("json", false, "print one JSON object instead of lines")
+	return f
+}
+
+// health is the output of --json.
+type health struct {
+	Ready    bool     `json:"ready"`
+	Error    string   `json:"error,omitempty"`
+	Warnings []string `json:"warnings"`
+}
+
 // RunHealth asks the relay that runs here with the same settings whether it is ready, for
 // the health check of a container that has no other program.
 func RunHealth(ctx context.Context, e cli.Env, args []string) int {
-	v, err := config.Parse(args, e.Stdout)
+	own := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--json" || arg == "-json" })
+	v, err := config.Parse(own, e.Stdout)
 	if errors.Is(err, flag.ErrHelp) {
-		return 0
+		fmt.Fprintln(e.Stdout, "\nhealth takes these settings to find the relay, and also:")
+		cli.HelpFlag(e.Stdout, HealthFlags().Lookup("json"))
 	}
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost health: %v\n", err)
-		return 2
+		return cli.UsageStatus(e, "health", err)
 	}
+	warnings, err := askHealth(ctx, v)
+	if len(own) < len(args) {
+		h := health{Ready: err == nil, Warnings: append([]string{}, warnings...)}
+		if err != nil {
+			h.Error = err.Error()
+		}
+		err = errors.Join(err, escape.PrintJSON(e.Stdout, h))
+	} else if err == nil {
+		fmt.Fprintln(e.Stdout, "ready")
+	}
+	for _, w := range warnings {
+		fmt.Fprintln(e.Stderr, "blindpost health: warning:", escape.Line(w))
+	}
+	if err != nil {
+		return cli.Fail(e, "health", err)
+	}
+	return 0
+}
+
+// askHealth returns an error if the relay is not ready, and else what is wrong with its certificates.
+func askHealth(ctx context.Context, v settings.Values) (warnings []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	url, c := healthAddress(v)
@@ -41,14 +79,12 @@ func RunHealth(ctx context.Context, e cli.Env, args []string) int {
 		return nil
 	}
 	if err := dial.WantOK(ctx, url, c); err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost health: the relay at %s is not ready: %v\n", settings.Listen.Of(v), err)
-		return 1
+		return nil, fmt.Errorf("the relay at %s is not ready: %w", settings.Listen.Of(v), err)
 	}
-	fmt.Fprintln(e.Stdout, "ready")
 	// Only warnings: a supervisor answers a failure with a restart, which renews nothing sooner
 	// and forgets the back-off.
 	warn := func(name, problem string) {
-		fmt.Fprintf(e.Stderr, "blindpost health: warning: %s: %s\n", cmp.Or(name, settings.Listen.Of(v)), problem)
+		warnings = append(warnings, cmp.Or(name, settings.Listen.Of(v))+": "+problem)
 	}
 	for i := range max(1, len(settings.ACMEDomains.Of(v))) {
 		if i > 0 {
@@ -65,7 +101,7 @@ func RunHealth(ctx context.Context, e cli.Env, args []string) int {
 			warn(c.ServerName, fmt.Sprintf("%s (valid until %s)", problem, leaf.NotAfter.UTC().Format(time.RFC3339)))
 		}
 	}
-	return 0
+	return warnings, nil
 }
 
 // healthAddress is where the relay says whether it is ready. Whose certificate it has does not

@@ -48,6 +48,11 @@ func TestHealth(t *testing.T) {
 			if status != 0 || out.String() != "ready\n" {
 				t.Errorf("it runs, and is said to be %d, %s", status, &out)
 			}
+			out.Reset()
+			status = RunHealth(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, append(args, "--json"))
+			if got := strings.Join(strings.Fields(out.String()), " "); status != 0 || got != `{ "ready": true, "warnings": [] }` {
+				t.Errorf("with --json it says %d, %s", status, got)
+			}
 			stop()
 			if status := <-ended; status != 0 {
 				t.Errorf("serve ended with %d", status)
