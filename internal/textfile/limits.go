@@ -7,8 +7,8 @@ const (
 	MaxSettings = 32 << 20
 	// MaxSecret is for a file with shared secrets or a token.
 	MaxSecret = 64 << 10
-	// MaxClients is for the list of a push gateway's clients.
-	MaxClients = 4 << 20
+	// MaxClients is for the list of a push gateway's clients: about 15,000.
+	MaxClients = 1 << 20
 	// MaxPEM is for certificates, CA bundles and private keys. The CA bundle of a Linux
 	// distribution takes 220 KB, or 1.5 MB with the text form of each certificate.
 	MaxPEM = 8 << 20

@@ -5,17 +5,16 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"math/big"
-	"strings"
 	"sync"
 	"time"
+
+	"blindpost/internal/pemfile"
 )
 
 // APNs takes a provider token for an hour, and wants no new one within 20 minutes. So the
@@ -93,13 +92,13 @@ func (s *signer) sign(issued int64) (string, error) {
 
 // ReadKey reads a key as Apple hands it out: a .p8 file. No error quotes the text.
 func ReadKey(text string) (*ecdsa.PrivateKey, error) {
-	block, _ := pem.Decode([]byte(strings.TrimSpace(text) + "\n"))
-	if block == nil {
-		return nil, errors.New("this is no key of APNs: Apple's .p8 file begins with -----BEGIN PRIVATE KEY-----")
+	file, err := pemfile.Parse("", []byte(text))
+	var parsed crypto.Signer
+	if err == nil {
+		parsed, err = file.PrivateKey()
 	}
-	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, errors.New("this is no key of APNs: it is not in PKCS #8 form, as Apple's .p8 file is")
+		return nil, fmt.Errorf("this is no key of APNs, as Apple's .p8 file is: %w", err)
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok || key.Curve != elliptic.P256() {

@@ -1,12 +1,16 @@
 package fcm
 
 import (
+	"bytes"
+	"crypto"
 	"crypto/rsa"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
+	"fmt"
 	"net/url"
+
+	"blindpost/internal/pemfile"
+	"blindpost/internal/textfile"
 )
 
 // Account is a service account of Google, with a private key.
@@ -25,7 +29,15 @@ func ReadAccount(text string) (Account, error) {
 		Email    string `json:"client_email"`
 		TokenURL string `json:"token_uri"`
 	}
-	if json.Unmarshal([]byte(text), &f) != nil || f.Type != "service_account" {
+	doc, err := textfile.Decode([]byte(text))
+	if err != nil {
+		return Account{}, err
+	}
+	err = json.Unmarshal(doc, &f)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && syntax.Offset > 1 { // its message quotes the text
+		return Account{}, fmt.Errorf("the JSON of the service account is damaged or cut off in line %d", 1+bytes.Count(doc[:syntax.Offset-1], []byte("\n")))
+	}
+	if err != nil || f.Type != "service_account" {
 		return Account{}, errors.New(`this is no service account: its file is JSON with "type": "service_account"`)
 	}
 	if f.Project == "" || f.Email == "" {
@@ -42,14 +54,17 @@ func ReadAccount(text string) (Account, error) {
 }
 
 func readKey(text string) (*rsa.PrivateKey, error) {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil, errors.New("private_key of the service account is no PEM")
+	file, err := pemfile.Parse("", []byte(text))
+	var parsed crypto.Signer
+	if err == nil {
+		parsed, err = file.PrivateKey()
 	}
-	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		return nil, fmt.Errorf("private_key of the service account: %w", err)
+	}
 	key, ok := parsed.(*rsa.PrivateKey)
-	if err != nil || !ok {
-		return nil, errors.New("private_key of the service account is no RSA key in PKCS #8 form")
+	if !ok {
+		return nil, errors.New("private_key of the service account is no RSA key")
 	}
 	return key, nil
 }

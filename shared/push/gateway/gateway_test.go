@@ -306,7 +306,7 @@ func TestMalformedRequests(t *testing.T) {
 
 func TestClients(t *testing.T) {
 	for _, words := range []string{
-		"", "home", "home " + bearer, "home short 5", "home " + bearer + " 0", "home " + bearer + " many", "a/b " + bearer + " 5",
+		"home", "home " + bearer, "home short 5", "home " + bearer + " 0", "home " + bearer + " many", "a/b " + bearer + " 5",
 		"home " + bearer + " 5 home " + bearer + "2 5", "home " + bearer + " 5 boat " + bearer + " 6",
 	} {
 		if err := CheckClients(strings.Fields(words)); err == nil || strings.Contains(err.Error(), bearer) {
@@ -316,4 +316,38 @@ func TestClients(t *testing.T) {
 	if err := CheckClients(strings.Fields("home " + bearer + " 5\nboat " + bearer + "2 5\n")); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestSplitClients(t *testing.T) {
+	home := "home " + bearer + " 5"
+	for text, want := range map[string]string{
+		"":                                      "",
+		"# " + home:                             "",
+		home + "\n#boat " + bearer + "2 5\n":    home,
+		home + "\n  # boat " + bearer + "2 5\n": home,
+		"# name token wakes\n\n" + home + " # Ana's relay": home,
+		"home #" + bearer + " 5":                           "home #" + bearer + " 5",
+	} {
+		if words, err := SplitClients(text); err != nil || strings.Join(words, " ") != want {
+			t.Errorf("%q: %q, %v", text, words, err)
+		}
+	}
+	for _, third := range []string{"boat " + bearer + "2", "boat," + bearer + "2,5", "// boat " + bearer + "2 5", home} {
+		if _, err := SplitClients(home + "\n# comment\n" + third); err == nil || !strings.HasPrefix(err.Error(), "line 3: ") || strings.Contains(err.Error(), bearer) {
+			t.Errorf("%q: %v", third, err)
+		}
+	}
+}
+
+// Whatever a line holds, it gives nobody access once it is commented out.
+func FuzzSplitClients(f *testing.F) {
+	f.Add("home " + bearer + " 5 # comment\nboat\t" + bearer + "2 5")
+	f.Fuzz(func(t *testing.T, text string) {
+		if words, err := SplitClients(text); err == nil && CheckClients(words) != nil {
+			t.Errorf("%q gives %q", text, words)
+		}
+		if words, err := SplitClients("#" + strings.ReplaceAll(text, "\n", "\n#")); err != nil || len(words) > 0 {
+			t.Errorf("%q commented out gives %q, %v", text, words, err)
+		}
+	})
 }

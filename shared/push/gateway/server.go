@@ -37,7 +37,13 @@ type Server struct {
 	o ServerOptions
 
 	mu   sync.Mutex
-	full map[string]string // clients whose quota is used up, and on which day
+	full map[string]usedUp // by the names of clients
+}
+
+// usedUp says which quota a client has used up on which day. A reload may raise the quota.
+type usedUp struct {
+	day   string
+	quota int64
 }
 
 // NewServer makes a Server.
@@ -45,7 +51,7 @@ func NewServer(o ServerOptions) *Server {
 	if o.Observe == nil {
 		o.Observe = func(push.Notification, error) {}
 	}
-	return &Server{o: o, full: map[string]string{}}
+	return &Server{o: o, full: map[string]usedUp{}}
 }
 
 // ServeHTTP implements http.Handler.
@@ -116,7 +122,7 @@ func (s *Server) take(ctx context.Context, c client) (today string, left time.Du
 	today = now.Format(time.DateOnly)
 	left = now.Truncate(24 * time.Hour).Add(24 * time.Hour).Sub(now)
 	s.mu.Lock()
-	full := s.full[c.name] == today
+	full := s.full[c.name] == usedUp{today, c.quota}
 	s.mu.Unlock()
 	if full {
 		return today, left, nil
@@ -130,7 +136,7 @@ func (s *Server) take(ctx context.Context, c client) (today string, left time.Du
 	}
 	s.giveBack(ctx, c, today)
 	s.mu.Lock()
-	s.full[c.name] = today
+	s.full[c.name] = usedUp{today, c.quota}
 	s.mu.Unlock()
 	s.o.Log.WarnContext(ctx, "a client of the push gateway has used up its quota of the day", "client", c.name, "quota", c.quota)
 	return today, left, nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/push"
 	"blindpost/shared/push/apns"
 	"blindpost/shared/push/fcm"
@@ -87,7 +88,7 @@ func From(v settings.Values, from Sources, o Options) Providers {
 		return fcm.New(fcm.Options{Account: account, URL: settings.PushFCMURL.Of(v), RootCAs: o.RootCAs, Idle: o.Idle, Now: o.Now, Log: o.Log})
 	}, push.Android)
 	add(throughGateway, from.Gateway, func(text string) (push.Sender, error) {
-		token := strings.TrimSpace(text)
+		token := textfile.Unquote(text)
 		if token == "" || strings.ContainsAny(token, " \t\r\n") {
 			return nil, errors.New("this is no token for a push gateway: it must be one word")
 		}
@@ -113,6 +114,16 @@ func (p Providers) Reread() {
 	for _, s := range p.all {
 		s.drop()
 	}
+}
+
+// Reloads returns, for the setting of each credential, a function that reads it now and
+// reports whether it has changed. After an error the credential that was in use still is.
+func (p Providers) Reloads() map[*settings.Setting]func(context.Context) (changed bool, _ error) {
+	reloads := map[*settings.Setting]func(context.Context) (bool, error){}
+	for _, s := range p.all {
+		reloads[s.credential.It()] = s.reload
+	}
+	return reloads
 }
 
 // Describe says for a person through what each platform is woken.

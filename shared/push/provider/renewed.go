@@ -2,10 +2,12 @@ package provider
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"sync"
 	"time"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/push"
 )
 
@@ -23,6 +25,7 @@ type renewed struct {
 
 	mu     sync.Mutex
 	sender push.Sender
+	sum    [sha256.Size]byte // of the credentials that sender was made with
 	readAt time.Time
 }
 
@@ -38,16 +41,39 @@ func (r *renewed) get(ctx context.Context) (push.Sender, error) {
 	if r.sender != nil {
 		return r.sender, nil
 	}
-	text, err := r.credential.Read(ctx)
+	_, err := r.load(ctx)
+	return r.sender, err
+}
+
+// reload reads the credentials now. If they are of no use, the sender stays.
+func (r *renewed) reload(ctx context.Context) (changed bool, _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.load(ctx)
+}
+
+// load keeps a sender whose credentials have not changed, with its connections and tokens:
+// APNs refuses a provider that makes new tokens too often.
+func (r *renewed) load(ctx context.Context) (changed bool, _ error) {
+	raw, err := r.credential.Read(ctx)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	s, err := r.make(text)
+	text, err := textfile.Decode([]byte(raw)) // it may come from Secrets Manager
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	r.sender, r.readAt = s, r.now()
-	return s, nil
+	sum := sha256.Sum256(text)
+	if changed = sum != r.sum; !changed && r.sender != nil {
+		return false, nil
+	}
+	s, err := r.make(string(text))
+	if err != nil {
+		return false, err
+	}
+	closeIdle(r.sender)
+	r.sender, r.sum, r.readAt = s, sum, r.now()
+	return changed, nil
 }
 
 // drop makes the next use read the credentials again.

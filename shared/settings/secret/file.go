@@ -5,42 +5,39 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"blindpost/internal/textfile"
 )
 
-// maxFile bounds a file of secrets, in bytes.
-const maxFile = 64 << 10
-
-// File is an Options.Read for a file.
+// File is an Options.Read for a text file of at most 64 KiB.
 func File(name string) func(context.Context) (string, error) {
+	return FileUpTo(name, textfile.MaxSecret)
+}
+
+// FileUpTo is [File] with another size limit, in bytes.
+func FileUpTo(name string, limit int64) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) {
-		f, err := os.Open(name)
+		text, err := textfile.Read(name, limit)
 		if err != nil {
 			return "", unnamed(err)
 		}
-		defer f.Close()
-		data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-		if err != nil {
-			return "", unnamed(err)
-		}
-		if len(data) > maxFile {
-			return "", fmt.Errorf("failed to read a secret: its file is larger than %d bytes", maxFile)
-		}
-		return string(data), nil
+		return string(text), nil
 	}
 }
 
-// unnamed is the error without the name of the file: an operator may have written the
-// secret itself in its place.
+// unnamed is the error without the name of a file that is not there: an operator may have
+// written the secret itself in its place.
 func unnamed(err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
-		err = path.Err
+	if path, ok := errors.AsType[*fs.PathError](err); ok && path.Op == "open" {
+		if errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("failed to read the file of a secret: %w", path.Err)
+		}
+		return fmt.Errorf("failed to read the file of a secret: %w; give the name of a file, not the secret", path.Err)
 	}
-	return fmt.Errorf("failed to read the file of a secret: %w; give the name of a file, not the secret", err)
+	return fmt.Errorf("failed to read the file of a secret: %w", err)
 }
 
 // EnsureFile makes a file with a random secret of 128 bits, which only its owner may

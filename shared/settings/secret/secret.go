@@ -1,5 +1,6 @@
 // Package secret keeps a shared secret that can be rotated: one value or several, separated
-// by white space, read from a file or from AWS and read again every few minutes.
+// by white space, read from a file or from AWS and read again every few minutes. A # that
+// stands by itself begins a comment.
 //
 // Several values are for a rotation without a gap: the side that checks accepts each of
 // them, the side that sends one sends the first. So an operator appends the new value, waits
@@ -16,9 +17,10 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+
+	"blindpost/internal/textfile"
 )
 
 const (
@@ -35,6 +37,9 @@ const (
 // Options say where the values come from. Read is required.
 type Options struct {
 	Read func(ctx context.Context) (string, error)
+	// Split, if it is set, finds the values in a text that has a format of its own. Its error
+	// must not hold a value.
+	Split func(text string) ([]string, error)
 	// Long refuses an empty secret, and values that are shorter than MinLength.
 	Long bool
 	// Check, if it is set, refuses values that are of no use. Its error must not hold a
@@ -117,6 +122,20 @@ func (r *Rotating) Reread() {
 	r.readAt = time.Time{}
 }
 
+// Reload reads the values now, and reports whether they have changed. After an error the last
+// ones still count.
+func (r *Rotating) Reload(ctx context.Context) (changed bool, _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	values, err := r.read(ctx)
+	if err != nil {
+		return false, err
+	}
+	changed = !slices.Equal(values, r.last)
+	r.last, r.readAt = values, r.o.Now()
+	return changed, nil
+}
+
 // values are the last ones, or new ones if those are too old. If the new ones cannot be
 // read, the last ones are used for another MaxAge.
 func (r *Rotating) values(ctx context.Context) ([]string, error) {
@@ -143,7 +162,20 @@ func (r *Rotating) read(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	values := append([]string{}, strings.Fields(text)...) // not nil
+	// A secret in Secrets Manager may have come from a file with a byte order mark.
+	decoded, err := textfile.Decode([]byte(text))
+	if err != nil {
+		return nil, fmt.Errorf("failed to read a secret: %w", err)
+	}
+	split := r.o.Split
+	if split == nil {
+		split = splitValues
+	}
+	values, err := split(string(decoded))
+	if err != nil {
+		return nil, err
+	}
+	values = append([]string{}, values...) // not nil
 	if r.o.Long && len(values) == 0 {
 		return nil, errors.New("secret is empty")
 	}
@@ -155,6 +187,11 @@ func (r *Rotating) read(ctx context.Context) ([]string, error) {
 	if r.o.Check != nil {
 		if err := r.o.Check(values); err != nil {
 			return nil, err
+		}
+	}
+	for i, v := range values {
+		if why := doubt(v); why != "" && r.o.Split == nil && !slices.Contains(r.last, v) {
+			r.o.Log.WarnContext(ctx, "a value of a secret is taken as it is written: "+why, "value_number", i+1)
 		}
 	}
 	return values, nil

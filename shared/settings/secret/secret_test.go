@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/textfile/textfiletest"
 	"blindpost/shared/settings/secret"
 )
 
@@ -147,5 +148,32 @@ func TestFile(t *testing.T) {
 	}
 	if _, err := secret.File(name)(context.Background()); err == nil {
 		t.Error("a file that is too large was read")
+	}
+}
+
+func TestEveryFormOfAFile(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "secret")
+	for form, data := range textfiletest.Forms(newValue + " # since May\n# " + oldValue + "\n") {
+		if err := os.WriteFile(name, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, w := range []*secret.Rotating{secret.New(secret.Options{Read: secret.File(name), Long: true}), (&source{text: string(data)}).open(true)} {
+			if got, err := w.All(t.Context()); err != nil || len(got) != 1 || got[0] != newValue {
+				t.Errorf("%s: %q, %v", form, got, err)
+			}
+		}
+	}
+}
+
+func TestDoubtfulValuesAreTakenWithOneWarning(t *testing.T) {
+	for _, value := range []string{"#" + oldValue, `"` + oldValue + `"`, oldValue + "\u200b"} {
+		s := &source{text: value}
+		w := s.open(true)
+		wantCheck(t, w, value, true)
+		w.Reread()
+		wantCheck(t, w, oldValue, false)
+		if log := s.log.String(); s.reads != 2 || strings.Count(log, "level=WARN") != 1 || strings.Contains(log, oldValue) {
+			t.Errorf("%q: %d reads, log: %s", value, s.reads, log)
+		}
 	}
 }
