@@ -49,7 +49,7 @@ func commands() cli.Table {
 		{Name: "push", Summary: "send a test push, and explain the provider's answer", Run: push.Run, Flags: push.Flags, Subcommands: push.Subcommands()},
 		{Name: "bench", Summary: "benchmark a relay", Run: bench.Run, Flags: bench.Flags},
 		{Name: "cost", Summary: "print what the relay costs a month on AWS", Run: cost.Run, Flags: cost.Flags},
-		{Name: "settings", Summary: "print a settings file with every default", Run: config.RunPrint},
+		{Name: "settings", Summary: "print a settings file with every default, or check settings", Run: serve.RunSettings, Flags: serve.SettingsFlags, Subcommands: serve.SettingsSubcommands()},
 		{Name: "completion", Summary: "print the completion script for bash, zsh or fish", Run: cli.Completion(commands), Subcommands: cli.Shells()},
 		{Name: "manual", Summary: "print the manual page, for man", Run: cli.Manual(commands)},
 		{Name: "version", Summary: "print the version", Run: cli.RunVersion, Flags: cli.VersionFlags},

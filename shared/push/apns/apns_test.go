@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"blindpost/internal/textfile/textfiletest"
 	"blindpost/shared/proof/pushtest"
 	"blindpost/shared/push"
 	"blindpost/shared/push/apns"
@@ -582,6 +583,11 @@ func TestReadKey(t *testing.T) {
 	good, _, err := pushtest.APNsKey()
 	if err != nil {
 		t.Fatal(err)
+	}
+	for form, data := range textfiletest.Forms(good) {
+		if _, err := apns.ReadKey(string(data)); err != nil {
+			t.Errorf("%s: %v", form, err)
+		}
 	}
 	if _, err := apns.ReadKey("\n " + good + "\n"); err != nil {
 		t.Errorf("a good key: %v", err)

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"blindpost/internal/textfile/textfiletest"
 	"blindpost/shared/proof/pushtest"
 	"blindpost/shared/push"
 	"blindpost/shared/push/fcm"
@@ -270,11 +271,16 @@ func TestReadAccount(t *testing.T) {
 	s := newStage(t)
 	good := s.google.Account()
 	for _, text := range []string{
-		"", "{}", `{"type":"authorized_user"}`, strings.Replace(good, "example-project\"", "\"", 1), strings.Replace(good, `"private_key":"`, `"private_key":"x`, 1),
+		"", "{}", `{"type":"authorized_user"}`, strings.Replace(good, "example-project\"", "\"", 1), strings.Replace(good, "BEGIN", "BEGUN", 1), good[:len(good)/2],
 		strings.Replace(good, "https://127", "http://127", 3), strings.Replace(good, "MII", "MXI", 1),
 	} {
 		if _, err := fcm.ReadAccount(text); err == nil || strings.Contains(err.Error(), "MII") {
 			t.Errorf("%.60s: %v", text, err)
+		}
+	}
+	for form, data := range textfiletest.Forms(good + "\n") {
+		if _, err := fcm.ReadAccount(string(data)); err != nil {
+			t.Errorf("%s: %v", form, err)
 		}
 	}
 	a, err := fcm.ReadAccount(good)

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"blindpost/internal/textfile"
 )
@@ -19,10 +20,18 @@ func File(name string) func(context.Context) (string, error) {
 
 // FileUpTo is [File] with another size limit, in bytes.
 func FileUpTo(name string, limit int64) func(context.Context) (string, error) {
+	var piped atomic.Pointer[string]
 	return func(context.Context) (string, error) {
+		if text := piped.Load(); text != nil {
+			return *text, nil
+		}
 		text, err := textfile.Read(name, limit)
 		if err != nil {
 			return "", unnamed(err)
+		}
+		// A pipe that is read again is empty, or blocks.
+		if info, err := os.Stat(name); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+			piped.Store(new(string(text)))
 		}
 		return string(text), nil
 	}

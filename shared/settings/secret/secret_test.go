@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -167,13 +168,32 @@ func TestEveryFormOfAFile(t *testing.T) {
 
 func TestDoubtfulValuesAreTakenWithOneWarning(t *testing.T) {
 	for _, value := range []string{"#" + oldValue, `"` + oldValue + `"`, oldValue + "\u200b"} {
-		s := &source{text: value}
+		s := &source{text: value, now: time.Unix(1e9, 0)}
 		w := s.open(true)
 		wantCheck(t, w, value, true)
 		w.Reread()
 		wantCheck(t, w, oldValue, false)
 		if log := s.log.String(); s.reads != 2 || strings.Count(log, "level=WARN") != 1 || strings.Contains(log, oldValue) {
 			t.Errorf("%q: %d reads, log: %s", value, s.reads, log)
+		}
+	}
+}
+
+// As in --aelos-secret-file <(pass show aelos).
+func TestPipeIsReadOnce(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	_, err = w.WriteString(oldValue)
+	if err = errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	read := secret.File(fmt.Sprintf("/dev/fd/%d", r.Fd()))
+	for range 2 {
+		if got, err := read(t.Context()); got != oldValue {
+			t.Errorf("%q, %v", got, err)
 		}
 	}
 }

@@ -2,9 +2,11 @@ package config
 
 import (
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/skald"
@@ -52,8 +54,19 @@ func unusedSettings(v settings.Values) (all []unused) {
 	return all
 }
 
-// WarnUnused logs the settings that have no effect.
-func WarnUnused(v settings.Values, log *slog.Logger) {
+// Warn logs the settings that work, but probably not as they were meant.
+func Warn(v settings.Values, log *slog.Logger) {
+	if name := settings.Config.Of(v); name != "" {
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() <= int64(len("\ufeff\r\n")) {
+			log.Warn("the settings file is empty", "file", name)
+		}
+	}
+	for _, s := range settings.All(settings.Binary) {
+		if path := (settings.Key[string]{Setting: s}); (s.Unit == "FILE" || s.Unit == "FOLDER") && textfile.IsLiteral(path.Of(v)) {
+			log.Warn("a path is not expanded, because a file or folder of exactly this name is in use; move that to where it was meant to be",
+				"setting", s.Name, "path", path.Of(v))
+		}
+	}
 	for _, u := range unusedSettings(v) {
 		log.Warn("setting has no effect", "setting", u.setting.Name, "needs", u.needs.Name)
 	}

@@ -35,23 +35,71 @@ func Parse(args []string, out io.Writer) (settings.Values, error) {
 	return v, nil
 }
 
+// errBlankFile comes with the settings that a blank file leaves.
+var errBlankFile = errors.New("the settings file is empty; if it is meant to be, write a comment into it")
+
+// Reparse returns what reads the settings again for a [Reloader]. It does not take a blank settings file for a wish to
+// reset everything, admission included: a full disk or a mistaken redirection leaves one.
+func Reparse(args []string) func() (settings.Values, error) {
+	return func() (settings.Values, error) {
+		flags, err := readFlags(args, io.Discard)
+		if err != nil {
+			return settings.Values{}, err
+		}
+		v, blank, err := combine(flags, os.Environ())
+		switch {
+		case err != nil:
+			return v, err
+		case blank:
+			return v, fmt.Errorf("%s: %w", settings.Config.Of(v), errBlankFile)
+		}
+		return v, checkSettings(v)
+	}
+}
+
+// UsageError is a mistake in the form of a command line, as opposed to one in the settings.
+type UsageError struct{ error }
+
+func (e UsageError) Unwrap() error { return e.error }
+
+// ParseWith is [Parse] for a command that has the flags of serve and those that more adds. It prints no help.
+func ParseWith(args, environ []string, more func(*flag.FlagSet)) (settings.Values, error) {
+	flags, err := readFlags(args, io.Discard, more)
+	if err != nil {
+		return settings.Values{}, UsageError{err}
+	}
+	v, _, err := combine(flags, environ)
+	if err == nil {
+		err = checkSettings(v)
+	}
+	return v, err
+}
+
 func readSettings(args, environ []string, out io.Writer) (settings.Values, error) {
 	flags, err := readFlags(args, out)
 	if err != nil {
 		return settings.Values{}, err
 	}
+	v, _, err := combine(flags, environ)
+	return v, err
+}
+
+// combine lays the flags over the environment, and both over the settings file. blank says that there is an empty one.
+func combine(flags []given, environ []string) (v settings.Values, blank bool, err error) {
 	above := settings.For(settings.Binary, settings.Line) // what wins over the file
 	err = errors.Join(above.SetEnviron(environ), setFlags(above, flags))
-	v := settings.For(settings.Binary, settings.Line)
+	v = settings.For(settings.Binary, settings.Line)
 	if name := settings.Config.Of(above); name != "" {
-		err = errors.Join(err, readFile(&v, name))
+		var fileErr error
+		blank, fileErr = loadFile(&v, name)
+		err = errors.Join(err, fileErr)
 	}
 	v = v.Under(above)
 	// connections-per-ip 0 has always meant no limit for an address, as behind a NAT or in a load test.
 	if settings.ConnectionsPerIP.Of(v) == 0 && !v.IsSet(settings.SocketsPerIP) {
 		err = errors.Join(err, v.Set("", settings.Line, settings.SocketsPerIP.Name, "0"))
 	}
-	return v, err
+	return v, blank, err
 }
 
 // given is a flag with what was said.
@@ -84,8 +132,11 @@ func addFlag(f *flag.FlagSet, s *settings.Setting, name string, all *[]given) {
 	}
 }
 
-func readFlags(args []string, out io.Writer) (all []given, err error) {
+func readFlags(args []string, out io.Writer, more ...func(*flag.FlagSet)) (all []given, err error) {
 	f, everything := newFlags(&all)
+	for _, add := range more {
+		add(f)
+	}
 	for _, s := range settings.All(settings.Binary) {
 		for _, alias := range s.Names(settings.Binary)[1:] {
 			addFlag(f, s, alias, &all)

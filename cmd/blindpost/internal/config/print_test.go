@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/settings"
 )
 
@@ -12,9 +11,7 @@ import (
 // the defaults.
 func TestSettingsFile(t *testing.T) {
 	var out strings.Builder
-	if status := RunPrint(t.Context(), cli.Env{Stdout: &out}, nil); status != 0 {
-		t.Fatalf("status %d", status)
-	}
+	Print(&out)
 	file := out.String()
 	set := file
 	for _, s := range settings.All(settings.Binary) {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -57,7 +58,7 @@ func TestReload(t *testing.T) {
 			log.Reset()
 			applied = nil
 			write(step.file)
-			if ok := r.Reload(); ok != step.ok {
+			if ok := len(r.Reload(t.Context()).Failed) == 0; ok != step.ok {
 				t.Errorf("Reload says %v", ok)
 			}
 			got := ""
@@ -79,7 +80,7 @@ func TestReload(t *testing.T) {
 		if err := os.Remove(name); err != nil {
 			t.Fatal(err)
 		}
-		if r.Reload() || applied != nil || !strings.Contains(log.String(), "level=ERROR") {
+		if len(r.Reload(t.Context()).Failed) == 0 || applied != nil || !strings.Contains(log.String(), "level=ERROR") {
 			t.Errorf("applied %v, log:\n%s", applied, log.String())
 		}
 	})
@@ -89,20 +90,19 @@ func TestReloadKeepsLimitsOnAnyError(t *testing.T) {
 	start := with(t)
 	r := NewReloader(start, func() (settings.Values, error) { return settings.Values{}, errors.New("no") },
 		func(settings.Values) { t.Error("limits were applied") }, slog.New(slog.DiscardHandler))
-	if r.Reload() {
+	if len(r.Reload(t.Context()).Failed) == 0 {
 		t.Error("Reload says that it went well")
 	}
 }
 
-// What Also adds runs with every reload, even if the settings are wrong.
+// The files are read with every reload, even if the settings are wrong.
 func TestReloadDoesMore(t *testing.T) {
 	r := NewReloader(with(t), func() (settings.Values, error) { return settings.Values{}, errors.New("no") },
 		func(settings.Values) {}, slog.New(slog.DiscardHandler))
 	done := 0
-	r.Also(nil)
-	r.Also(func() { done++ })
-	r.Reload()
-	r.Reload()
+	r.AddFile(settings.AelosSecretFile, func(context.Context) (bool, error) { done++; return true, nil })
+	r.Reload(t.Context())
+	r.Reload(t.Context())
 	if done != 2 {
 		t.Errorf("done %d times", done)
 	}
@@ -129,7 +129,7 @@ func TestReloadIsAsDeclared(t *testing.T) {
 		var log bytes.Buffer
 		applied := base
 		r := NewReloader(base, func() (settings.Values, error) { return fresh, nil }, func(v settings.Values) { applied = v }, slog.New(slog.NewTextHandler(&log, nil)))
-		if !r.Reload() {
+		if len(r.Reload(t.Context()).Failed) > 0 {
 			t.Errorf("%s: %s", s.Name, &log)
 			continue
 		}
@@ -165,5 +165,34 @@ func differ(names *[]string, path string, x, y reflect.Value) {
 		} else if !g.IsValid() || !f.Equal(g) {
 			*names = append(*names, name)
 		}
+	}
+}
+
+func TestReloadSaysWhatChanged(t *testing.T) {
+	long := "aelos/0"
+	for i := range 20 {
+		long += fmt.Sprint(",aelos/", i+1)
+	}
+	roots := filepath.Join(t.TempDir(), "roots.pem")
+	files := []string{"acme-domain=a.example", "acme-roots=" + roots}
+	start := with(t, append(files, "admission=ask,aelos=list", "admitted="+long+",aelos/old")...)
+	parse := func() (settings.Values, error) {
+		return with(t, append(files, "admission=aelos=list", "admitted="+long, "message-ttl=1 h", "listen=:1")...), nil
+	}
+	var log bytes.Buffer
+	r := NewReloader(start, parse, func(settings.Values) {}, slog.New(slog.NewTextHandler(&log, nil)))
+	front := NewReloader(start, parse, nil, slog.New(slog.DiscardHandler))
+	if err := os.WriteFile(roots, []byte("other roots"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const want = "{[{admission ask,aelos=list aelos=list} {admitted 22 entries, among them aelos/old 21 entries} {message-ttl 7d 1 h}] [] [acme-roots listen] []}"
+	if got := fmt.Sprint(r.Reload(t.Context())); got != want {
+		t.Errorf("got %s", got)
+	}
+	if !strings.Contains(log.String(), `level=WARN msg="admission is open now: anybody may use this relay" protocols="[skald agentknock]"`) {
+		t.Errorf("log:\n%s", &log)
+	}
+	if got := fmt.Sprint(front.Reload(t.Context())); got != "{[] [] [acme-roots admission admitted listen message-ttl] []}" {
+		t.Errorf("where nothing is applied: %s", got)
 	}
 }

@@ -29,7 +29,7 @@ func TestAelosSecretSlip(t *testing.T) {
 		}
 		write(good)
 		var log bytes.Buffer
-		a, err := nodeAelos(with(t, "aelos-secret-file="+file), slog.New(slog.NewTextHandler(&log, nil)))
+		a, _, err := nodeAelos(with(t, "aelos-secret-file="+file), slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,7 @@ func TestAelosSecretSlip(t *testing.T) {
 // A secret in place of the name of its file is not in the error.
 func TestSecretInsteadOfItsFile(t *testing.T) {
 	const given = "a-secret-and-not-the-name-of-a-file"
-	_, err := nodeAelos(with(t, "aelos-secret-file="+given), slog.New(slog.DiscardHandler))
+	_, _, err := nodeAelos(with(t, "aelos-secret-file="+given), slog.New(slog.DiscardHandler))
 	if err == nil || strings.Contains(err.Error(), given) || !strings.Contains(err.Error(), "aelos-secret-file: ") {
 		t.Errorf("error is %v", err)
 	}

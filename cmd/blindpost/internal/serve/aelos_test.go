@@ -42,7 +42,7 @@ func TestAelosSecretFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			var log bytes.Buffer
-			a, err := nodeAelos(s, slog.New(slog.NewTextHandler(&log, nil)))
+			a, _, err := nodeAelos(s, slog.New(slog.NewTextHandler(&log, nil)))
 			if tt.want == nil {
 				if err == nil || !strings.Contains(err.Error(), "--aelos-secret-file: ") {
 					t.Errorf("error is %v", err)
@@ -59,7 +59,7 @@ func TestAelosSecretFile(t *testing.T) {
 			}
 		})
 	}
-	if a, err := nodeAelos(with(t), slog.New(slog.DiscardHandler)); err != nil || a.Secrets != nil {
+	if a, _, err := nodeAelos(with(t), slog.New(slog.DiscardHandler)); err != nil || a.Secrets != nil {
 		t.Errorf("without a file: %+v, %v", a, err)
 	}
 }

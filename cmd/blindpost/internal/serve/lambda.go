@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -41,8 +40,9 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 		callbacks, callbackCert, err = callbackTLS(v, callbacks, certificates.TLS, log)
 	}
 	var front *invoke.Front
+	var shared *secret.Rotating
 	if err == nil {
-		front, err = newLambdaFront(ctx, v, certificates.TLS, m, log)
+		front, shared, err = newLambdaFront(ctx, v, certificates.TLS, m, log)
 	}
 	if err != nil {
 		return errors.Join(err, listener.Close(), callbacks.Close())
@@ -52,15 +52,14 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 		return errors.Join(err, listener.Close(), callbacks.Close())
 	}
 	defer stopMetrics()
-	reloader := config.NewReloader(v, func() (settings.Values, error) { return config.Parse(args, io.Discard) },
-		func(settings.Values) {
-			log.Warn("the limits of this front need a restart, the others are those of the functions")
-		}, log)
-	reloader.Also(logFailure(certificates.Reread, log))
+	// The limits of this front need a restart, and the others are those of the functions.
+	reloader := config.NewReloader(v, config.Reparse(args), nil, log)
+	reloader.AddFile(settings.TLSCert, withoutContext(certificates.Reread))
 	if callbackCert != nil {
-		reloader.Also(logFailure(callbackCert.Reread, log))
+		reloader.AddFile(settings.CallbackTLSCert, withoutContext(callbackCert.Reread))
 	}
-	stopReload := reloadOnHangup(reloader)
+	reloader.AddFile(callbackSecretSetting(v), shared.Reload)
+	stopReload := reloadOnHangup(ctx, reloader)
 	defer stopReload()
 
 	go keepMemoryLow(ctx, func() {})
@@ -79,15 +78,15 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 	return errors.Join(err, shutDown(ctx, front.Shutdown, settings.ShutdownSpread.Of(v), grace, log))
 }
 
-func newLambdaFront(ctx context.Context, v settings.Values, clientTLS *tls.Config, m *metrics.Metrics, log *slog.Logger) (*invoke.Front, error) {
+func newLambdaFront(ctx context.Context, v settings.Values, clientTLS *tls.Config, m *metrics.Metrics, log *slog.Logger) (*invoke.Front, *secret.Rotating, error) {
 	clients := invoke.Clients{Region: settings.LambdaRegion.Of(v)}
 	api, err := clients.Lambda(ctx, settings.Lambda.Of(v))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	shared, err := callbackSecret(ctx, v, clients, log)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	so := lambdaServer(v, clientTLS, m, log)
 	functions := invoke.Functions{
@@ -100,11 +99,12 @@ func newLambdaFront(ctx context.Context, v settings.Values, clientTLS *tls.Confi
 	if ingress := settings.LambdaIngress.Of(v); ingress != "" {
 		queue, err := clients.SQS(ctx, ingress)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		o.Ingress, o.IngressURL = queue, ingress
 	}
-	return invoke.New(o)
+	front, err := invoke.New(o)
+	return front, shared, err
 }
 
 func lambdaServer(v settings.Values, clientTLS *tls.Config, m *metrics.Metrics, log *slog.Logger) server.Options {
@@ -119,11 +119,17 @@ func lambdaServer(v settings.Values, clientTLS *tls.Config, m *metrics.Metrics, 
 	}
 }
 
+func callbackSecretSetting(v settings.Values) settings.Key[string] {
+	if v.IsSet(settings.CallbackSecretARN) {
+		return settings.CallbackSecretARN
+	}
+	return settings.CallbackSecretFile
+}
+
 // callbackSecret reads the secret at once, so that a wrong secret is an error at start.
 func callbackSecret(ctx context.Context, v settings.Values, clients invoke.Clients, log *slog.Logger) (*secret.Rotating, error) {
-	o, place := secret.Options{Long: true, Log: log}, settings.CallbackSecretFile
+	o, place := secret.Options{Long: true, Log: log}, callbackSecretSetting(v)
 	if arn := settings.CallbackSecretARN.Of(v); arn != "" {
-		place = settings.CallbackSecretARN
 		var err error
 		if o.Read, err = clients.Secret(ctx, arn); err != nil {
 			return nil, v.Wrong(place, "%w", err)

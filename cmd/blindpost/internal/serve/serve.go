@@ -31,7 +31,6 @@ import (
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/relay/admin/page"
 	"blindpost/shared/settings"
-	"blindpost/shared/settings/secret"
 	"blindpost/shared/standalone"
 )
 
@@ -50,7 +49,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		return 2
 	}
 	log := config.NewLog(e.Stderr, v)
-	config.WarnUnused(v, log)
+	config.Warn(v, log)
 	run := func() error { return serve(ctx, v, args, config.Interactive(e.Stderr, v), log) }
 	if settings.Lambda.Of(v) != "" {
 		run = func() error { return serveLambda(ctx, v, args, log) }
@@ -84,19 +83,14 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	cfg, err := nodeConfig(v, certificates.TLS, m, log)
+	cfg := nodeConfig(v, certificates.TLS, m, log)
+	files, err := readFiles(ctx, v, &cfg, log)
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	pushes, clients, err := nodePush(ctx, v, log)
-	if err != nil {
-		return errors.Join(err, listener.Close())
-	}
-	cfg.Pusher, cfg.WebPush = pushes, webpush.OptionsFrom(v)
+	pushes := files.pushes
+	cfg.WebPush = webpush.OptionsFrom(v)
 	cfg.WrapHTTP = withApp(v, tryPage(ctx, v, listener.Addr()))
-	if clients != nil {
-		cfg.GatewayClients = clients.All
-	}
 	restore := collectRarely()
 	node, err := standalone.Open(cfg)
 	restore()
@@ -112,15 +106,9 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	}
 	defer stopMetrics()
 
-	reloader := config.NewReloader(v, func() (settings.Values, error) { return config.Parse(args, io.Discard) },
-		func(next settings.Values) { node.SetLimits(standalone.LimitsFrom(next)) }, log)
-	reloader.Also(cfg.Aelos.Reread)
-	reloader.Also(pushes.Reread)
-	reloader.Also(logFailure(certificates.Reread, log))
-	if clients != nil {
-		reloader.Also(clients.Reread)
-	}
-	stopReload := reloadOnHangup(reloader)
+	reloader := files.reloader(v, args, certificates, node.SetLimits, log)
+	operated.Reload = func(ctx context.Context) (admin.Reloaded, error) { return reloader.Reload(ctx), nil }
+	stopReload := reloadOnHangup(ctx, reloader)
 	defer stopReload()
 
 	stopAdmin := StartAdmin(v, operated, log)
@@ -158,15 +146,6 @@ func shutDown(ctx context.Context, stop func(context.Context, time.Duration) err
 	return nil
 }
 
-// logFailure makes a step of a reload that says when a certificate was not applied.
-func logFailure(reread func() (bool, error), log *slog.Logger) func() {
-	return func() {
-		if _, err := reread(); err != nil {
-			log.Error("certificate not reloaded", "error", err)
-		}
-	}
-}
-
 // openCertificates opens the certificates for clients. A self-signed one names this machine.
 func openCertificates(ctx context.Context, v settings.Values, log *slog.Logger) (*certs.Server, error) {
 	hostname, err := os.Hostname()
@@ -176,23 +155,13 @@ func openCertificates(ctx context.Context, v settings.Values, log *slog.Logger) 
 	return certs.Open(ctx, v, hostname, time.Now, log)
 }
 
-// nodeConfig turns settings into what standalone runs.
-func nodeConfig(v settings.Values, tlsConfig *tls.Config, m *metrics.Metrics, log *slog.Logger) (standalone.Config, error) {
-	speakAelos, err := nodeAelos(v, log)
-	if err != nil {
-		return standalone.Config{}, err
-	}
-	attestation, err := agentknock.AttestationFrom(v)
-	if err != nil {
-		return standalone.Config{}, err
-	}
+// nodeConfig turns settings into what standalone runs, apart from the files that they name.
+func nodeConfig(v settings.Values, tlsConfig *tls.Config, m *metrics.Metrics, log *slog.Logger) standalone.Config {
 	transport := server.TransportFrom(v)
 	transport.TLS = tlsConfig
 	fitDescriptors(&transport, cli.OpenFiles(), log)
 	fitMemory(&transport)
 	return standalone.Config{
-		Attestation: attestation,
-		Aelos:       speakAelos,
 		DataDir:     settings.DataDir.Of(v),
 		Limits:      standalone.LimitsFrom(v),
 		MaxDatabase: maxDatabase(v, log),
@@ -201,22 +170,7 @@ func nodeConfig(v settings.Values, tlsConfig *tls.Config, m *metrics.Metrics, lo
 		Transport:   transport,
 		Log:         log,
 		Metrics:     m,
-	}, nil
-}
-
-// nodeAelos turns the settings into what standalone runs, and checks that there is a
-// secret.
-func nodeAelos(v settings.Values, log *slog.Logger) (standalone.Aelos, error) {
-	file := settings.AelosSecretFile.Of(v)
-	if file == "" {
-		return standalone.Aelos{}, nil
 	}
-	secrets := secret.New(secret.Options{Read: secret.File(file), Check: aelos.CheckSecrets, Log: log})
-	if _, err := secrets.All(context.Background()); err != nil {
-		return standalone.Aelos{}, v.Wrong(settings.AelosSecretFile, "%w", err)
-	}
-	controller, err := aelos.ControllerFrom(v)
-	return standalone.Aelos{Secrets: secrets.All, Path: settings.AelosPath.Of(v), Controller: controller, Reread: secrets.Reread}, err
 }
 
 // dialects are the protocols that a relay with these settings speaks.
@@ -274,7 +228,7 @@ func serveMetrics(v settings.Values, m *metrics.Metrics, status http.Handler, lo
 }
 
 // reloadOnHangup reads the settings again on SIGHUP.
-func reloadOnHangup(r *config.Reloader) (stop func()) {
+func reloadOnHangup(ctx context.Context, r *config.Reloader) (stop func()) {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
 	done := make(chan struct{})
@@ -282,7 +236,7 @@ func reloadOnHangup(r *config.Reloader) (stop func()) {
 		for {
 			select {
 			case <-hup:
-				r.Reload()
+				r.Reload(ctx)
 			case <-done:
 				return
 			}

@@ -1,0 +1,67 @@
+package provider_test
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"blindpost/shared/proof/pushtest"
+	"blindpost/shared/push/provider"
+	"blindpost/shared/settings"
+)
+
+// The key that signs is the last usable one.
+func TestReloadedKeySigns(t *testing.T) {
+	known, public, err := pushtest.APNsKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	unknown, _, err := pushtest.APNsKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	apple, err := pushtest.NewAPNs(public, time.Now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer apple.Close()
+	v := settings.Defaults()
+	for name, text := range map[string]string{
+		"push-apns-key-id": apple.KeyID, "push-apns-team-id": apple.TeamID, "push-apns-topic": apple.Topic, "push-apns-url": apple.URL(),
+	} {
+		if err := v.Set("", settings.Line, name, text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var file string
+	p := provider.From(v, provider.Sources{APNs: provider.Credential{
+		Key: settings.PushAPNsKeyFile, Read: func(context.Context) (string, error) { return file, nil },
+	}}, provider.Options{Now: time.Now, Log: slog.New(slog.DiscardHandler), RootCAs: apple.Roots()})
+	wantTaken := func(step string, want bool) {
+		t.Helper()
+		p.Checks(t.Context(), func(_ string, err error) {
+			if (err == nil) != want {
+				t.Errorf("%s: %v", step, err)
+			}
+		})
+	}
+	for _, step := range []struct {
+		name, file             string
+		changed, failed, taken bool
+	}{
+		{"a key that APNs does not know", unknown, true, false, false},
+		{"the right key", known, true, false, true},
+		{"the same with a BOM", "\ufeff" + known, false, false, true},
+		{"emptied", "", false, true, true},
+	} {
+		file = step.file
+		if changed, err := p.Reloads()[settings.PushAPNsKeyFile.It()](t.Context()); changed != step.changed || (err != nil) != step.failed {
+			t.Errorf("%s: %v, %v", step.name, changed, err)
+		}
+		wantTaken(step.name, step.taken)
+	}
+	file = unknown
+	p.Reread()
+	wantTaken("after Reread", false)
+}
