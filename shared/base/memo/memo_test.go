@@ -16,3 +16,13 @@ func TestMapIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestDeleteAndMax(t *testing.T) {
+	m := Map[int]{Max: 2}
+	for i, key := range []string{"a", "b", "c"} {
+		m.Put(key, i+1)
+	}
+	if len(m.of) != 2 || m.Delete("c") != 3 || m.Delete("c") != 0 || len(m.of) != 1 {
+		t.Errorf("it holds %v", m.of)
+	}
+}

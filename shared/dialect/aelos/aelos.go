@@ -37,6 +37,7 @@ import (
 	"time"
 
 	"blindpost/shared/base/clock"
+	"blindpost/shared/base/memo"
 	"blindpost/shared/base/rate"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -117,7 +118,9 @@ type Dialect struct {
 	path       string
 	controller Controller
 	rates      rate.Memory[counted]
-	cache      rosterCache
+	// cache holds decoded rosters, which nobody may change. The version in the table says whether
+	// one is current.
+	cache memo.Map[*roster]
 }
 
 var (
@@ -128,6 +131,7 @@ var (
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
 	d := &Dialect{core: depsOf(r), secrets: o.Secrets, path: o.Path, controller: o.Controller}
+	d.cache.Max = 4096
 	if d.controller == (Controller{}) {
 		d.controller = DefaultController
 	}

@@ -201,12 +201,12 @@ func (d *Dialect) look(ctx context.Context, group string) (*roster, error) {
 	if err != nil || !found {
 		return &roster{group: group}, err
 	}
-	if r := d.cache.get(group); r != nil && r.version == it.Attrs[rosterVersion].Str() {
+	if r := d.cache.Get(group); r != nil && r.version == it.Attrs[rosterVersion].Str() {
 		return r, nil
 	}
 	r, err := decodeRoster(group, it)
 	if err == nil {
-		d.cache.put(r)
+		d.cache.Put(group, r)
 	}
 	return r, err
 }
@@ -229,7 +229,7 @@ func (d *Dialect) store(ctx context.Context, r *roster) error {
 	}
 	r.trim(d.core.Now())
 	if r.empty() {
-		d.cache.forget(r.group)
+		d.cache.Delete(r.group)
 	}
 	if r.empty() && len(r.Forgotten) == 0 {
 		if r.version == "" {
@@ -261,20 +261,17 @@ func (d *Dialect) store(ctx context.Context, r *roster) error {
 	if err == nil {
 		r.version, r.wasEmpty = version, r.empty()
 		if !r.empty() {
-			d.cache.put(r.clone())
+			d.cache.Put(r.group, r.clone())
 		}
 	}
 	return err
 }
 
-// maxTries bounds how often a change is tried because another handler wrote first.
-const maxTries = 64
-
 // change applies f to the roster of a group and writes it, again if another handler wrote
 // first. f reports whether it has changed anything. change returns the roster as it is
 // then, and whether it was written.
 func (d *Dialect) change(ctx context.Context, group string, f func(*roster) bool) (*roster, bool, error) {
-	for range maxTries {
+	for range d.core.Retry.Attempts(ctx) {
 		r, err := d.load(ctx, group)
 		if err != nil || !f(r) {
 			return r, false, err

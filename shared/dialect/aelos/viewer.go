@@ -175,7 +175,7 @@ func (d *Dialect) hs1(ctx context.Context, c *core.Conn, p private, r *roster, m
 // toBoat posts a frame of a viewer to the boat, if the boat speaks at least version
 // proto. A reason other than "" says why the frame did not reach the boat.
 func (d *Dialect) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int, post func(gateway.Conn, tag) error) (reason string, _ error) {
-	for range maxTries {
+	for range d.core.Retry.Attempts(ctx) {
 		v := r.byConn(c.ID)
 		switch {
 		case v == nil || r.Boat == nil:

@@ -16,10 +16,6 @@ import (
 	"blindpost/shared/table"
 )
 
-// maxTries bounds how often admission is decided again because the member has
-// changed meanwhile.
-const maxTries = 16
-
 // auth checks an Auth and admits the peer in its role. It reports whether the
 // peer is admitted as a member.
 func (d *Dialect) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth) (bool, error) {
@@ -82,7 +78,7 @@ func (d *Dialect) authAgent(ctx context.Context, c *core.Conn, auth *skaldpb.Aut
 		return false, err
 	}
 	defer release()
-	for range maxTries {
+	for range d.core.attempts(ctx) {
 		root, err := d.core.Members.Root(ctx, group)
 		if err != nil {
 			return false, err
@@ -211,7 +207,7 @@ func (d *Dialect) authClient(ctx context.Context, c *core.Conn, auth *skaldpb.Au
 		return false, err
 	}
 	defer release()
-	for range maxTries {
+	for range d.core.attempts(ctx) {
 		m, err := d.core.Members.Get(ctx, group, key)
 		if err != nil {
 			return false, err

@@ -29,7 +29,7 @@ func (d *Dialect) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Author
 		}
 		wanted[hex.EncodeToString(pub)] = true
 	}
-	for range maxTries {
+	for range d.core.attempts(ctx) {
 		self, err := d.core.Members.Self(ctx, c)
 		if err != nil || self == nil || self.Conn != c.ID {
 			return err // replaced: an old list must not override a newer one

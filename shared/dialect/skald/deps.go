@@ -1,6 +1,9 @@
 package skald
 
 import (
+	"context"
+	"iter"
+
 	"blindpost/shared/internal/admission"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
@@ -31,3 +34,6 @@ func depsOf(r *relay.Relay) deps {
 	p := parts.Of(r)
 	return deps{p.Env, p.Jobs, p.Members, p.Conns, p.Runtime, p.Sessions, p.Groups, p.Waker, p.Quotas, p.Admission, p.Counters, p.Throttle, p.Storage}
 }
+
+// attempts paces the retries of a conditional write. Few handlers compete for a member.
+func (d deps) attempts(ctx context.Context) iter.Seq[int] { return d.Retry.UpTo(16).Attempts(ctx) }

@@ -67,36 +67,40 @@ func (d *Dialect) keepList(ctx context.Context, c *core.Conn, agent *core.Member
 // finishList applies what is left of the list that agent was read with. When it returns nil,
 // that is in the table; the removals may be left to do. Other handlers may do the same.
 func (d *Dialect) finishList(ctx context.Context, agent *core.Member) error {
-	same := core.IfAttr(attrListID, agent.Attr(attrListID))
 	wanted := listed(agent)
-	for tries := 0; tries < maxTries; {
-		members, err := d.core.Members.List(ctx, agent.Group, agent.Generation)
-		if err != nil {
+	for {
+		if done, err := d.applyListStep(ctx, agent, wanted); done || err != nil {
 			return err
 		}
-		plan, guard := planAuthorize(members, wanted), agent.CheckOp(same)
+	}
+}
+
+// applyListStep applies as much of a list as one transaction holds.
+func (d *Dialect) applyListStep(ctx context.Context, agent *core.Member, wanted map[string]bool) (done bool, _ error) {
+	for range d.core.attempts(ctx) {
+		members, err := d.core.Members.List(ctx, agent.Group, agent.Generation)
+		if err != nil {
+			return false, err
+		}
+		plan, guard := planAuthorize(members, wanted), agent.CheckOp(core.IfAttr(attrListID, agent.Attr(attrListID)))
 		last := plan.cut(d.step)
 		if last {
 			done := core.MemberChange{Attrs: map[string]table.Value{attrList: {}, attrListID: {}}}
 			guard = core.UpdateOp(agent.Group, agent.Key, done, guard.Conds...)
 		}
-		err = d.apply(ctx, guard, plan)
-		switch {
-		case err == nil && last:
-			return nil
+		switch err := d.apply(ctx, guard, plan); {
 		case err == nil:
-			continue
+			return last, nil
 		case !sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during a long list"):
-			return fmt.Errorf("failed to apply a list: %w", err)
+			return false, fmt.Errorf("failed to apply a list: %w", err)
 		}
 		// Another handler has applied a part of it, or all, or a client has just connected.
 		now, err := d.core.Members.Get(ctx, agent.Group, agent.Key)
 		if err != nil || now == nil || now.Attr(attrListID).Str() != agent.Attr(attrListID).Str() {
-			return err
+			return true, err
 		}
-		tries++
 	}
-	return fmt.Errorf("failed to apply a list: %w", table.ErrBusy)
+	return false, fmt.Errorf("failed to apply a list: %w", table.ErrBusy)
 }
 
 // settle finishes the list that agent was read with, and what follows from it.

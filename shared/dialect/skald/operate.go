@@ -52,7 +52,7 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 // Revoke revokes a client, as an Authorize without it does. The next Authorize of the agent
 // does not bring it back: it would have to pair again.
 func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
-	for range maxTries {
+	for range d.core.attempts(ctx) {
 		root, err := d.core.Members.Root(ctx, group)
 		if err != nil {
 			return err

@@ -33,7 +33,7 @@ type registered struct {
 // A client that was a member starts over, also if it was authorised: its connection ends, and
 // what waits for it is dropped. That was sealed with counters which both ends forget now.
 func (d *Dialect) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
-	for range maxTries {
+	for range d.core.attempts(ctx) {
 		p, err := d.tryRegister(ctx, c, agent, key, a)
 		switch {
 		case err == nil:

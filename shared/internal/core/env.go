@@ -72,7 +72,7 @@ func (e *Env) Find(ctx context.Context, k table.Key, what string) (table.Item, b
 // Rewrite is a read-modify-write of an item that holds one string. It writes nothing if the string
 // stays the same.
 func (e *Env) Rewrite(ctx context.Context, k table.Key, attr string, expires time.Time, change func(string) (string, error)) error {
-	for range retry.MaxAttempts {
+	for range e.Retry.Attempts(ctx) {
 		it, found, err := e.Find(ctx, k, "item "+k.Sort)
 		if err != nil {
 			return err

@@ -10,7 +10,6 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/retry"
 	"blindpost/shared/table"
 )
 
@@ -106,7 +105,7 @@ func (g *Groups) Remove(ctx context.Context, group string, why Removal) error {
 
 // removeNext removes one member of a group, and reports false if none is left.
 func (g *Groups) removeNext(ctx context.Context, root *Member, why Removal) (bool, error) {
-	for range retry.MaxAttempts {
+	for range g.env.Retry.Attempts(ctx) {
 		members, err := g.members.List(ctx, root.Group, root.Generation)
 		if err != nil || len(members) == 0 {
 			return false, err

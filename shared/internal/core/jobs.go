@@ -122,7 +122,7 @@ func (js *Jobs) enqueue(ctx context.Context, j queue.Job) error {
 }
 
 // Schedule sends a job of a protocol that runs at a time.
-func (js *Jobs) Schedule(ctx context.Context, d Dialect, kind string, body []byte, at time.Time) error {
+func (js *Jobs) Schedule(ctx context.Context, d interface{ Name() string }, kind string, body []byte, at time.Time) error {
 	return js.enqueue(ctx, queue.Job{Kind: d.Name() + "." + kind, Body: body, At: at})
 }
 

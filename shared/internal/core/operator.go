@@ -9,7 +9,6 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/retry"
 	"blindpost/shared/push"
 	"blindpost/shared/table"
 )
@@ -134,7 +133,7 @@ func (g *Groups) Suspend(ctx context.Context, group string, on bool) error {
 	} else if code, _ := d.Suspension(); code == 0 {
 		return ErrCannot
 	}
-	for range retry.MaxAttempts {
+	for range g.env.Retry.Attempts(ctx) {
 		root, err := g.members.Root(ctx, group)
 		if err != nil {
 			return err

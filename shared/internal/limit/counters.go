@@ -14,7 +14,6 @@ import (
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
-	"blindpost/shared/internal/retry"
 	"blindpost/shared/table"
 )
 
@@ -65,7 +64,7 @@ func (c *Counters) TakeAddress(ctx context.Context, ip netip.Addr) (bool, error)
 // Take counts one event in the item at key, and reports whether it is within the limit. The window
 // is the life of the item: it begins with the first event and lasts a minute.
 func (c *Counters) Take(ctx context.Context, key table.Key, limit int64) (bool, error) {
-	for range retry.MaxAttempts {
+	for range c.env.Retry.Attempts(ctx) {
 		old, err := c.env.Table.Write(ctx, table.Op{
 			Action: table.Update, Key: key,
 			Conds: []table.Cond{table.IfExists()},

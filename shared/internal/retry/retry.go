@@ -2,6 +2,7 @@
 package retry
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"time"
@@ -22,6 +23,14 @@ const (
 type Policy struct {
 	// Jitter returns a random duration below limit.
 	Jitter func(limit time.Duration) time.Duration
+
+	max int
+}
+
+// UpTo is p with another number of attempts than MaxAttempts.
+func (p Policy) UpTo(attempts int) Policy {
+	p.max = attempts
+	return p
 }
 
 // Attempts yields the attempts of one operation, counted from 0. The caller continues the loop
@@ -32,7 +41,7 @@ func (p Policy) Attempts(ctx context.Context) iter.Seq[int] {
 		if p.Jitter != nil {
 			began = time.Now()
 		}
-		for attempt := range MaxAttempts {
+		for attempt := range cmp.Or(p.max, MaxAttempts) {
 			p.Pause(ctx, attempt, began)
 			if !yield(attempt) {
 				return

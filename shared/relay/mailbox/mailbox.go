@@ -2,6 +2,7 @@ package mailbox
 
 import (
 	"context"
+	"time"
 
 	"blindpost/shared/base/keylock"
 	"blindpost/shared/base/memo"
@@ -26,11 +27,11 @@ type Dialect interface {
 // Mailbox keeps the mailboxes of the members of one dialect. The dialect embeds it, so
 // that the core finds it there.
 type Mailbox struct {
-	core    deps
-	dialect Dialect
-	lanes   *keylock.Set     // the innermost: a handler that holds one takes no other lock
-	weights memo.Map[weight] // by lane
-	tolds   tolds
+	core      deps
+	dialect   Dialect
+	lanes     *keylock.Set        // the innermost: a handler that holds one takes no other lock
+	weights   memo.Map[weight]    // by lane
+	lastPosts memo.Map[time.Time] // by connection; see notePost
 
 	numberer   Numberer        // the dialect; nil if none of its peers acknowledges
 	handedOver memo.Map[int64] // the last numbered letter that this process has handed over; see finishCopy
@@ -48,10 +49,6 @@ func New(r *relay.Relay, d Dialect) *Mailbox {
 	deps := depsOf(r)
 	return &Mailbox{core: deps, dialect: d, numberer: numberer, lanes: deps.NewLocks()}
 }
-
-// maxTries bounds how often a conditional write is tried because another handler
-// wrote first. Within one process the lane lock makes that rare.
-const maxTries = 64
 
 // box is a member with what its item says about the mailbox.
 type box struct{ *core.Member }

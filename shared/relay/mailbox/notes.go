@@ -25,6 +25,8 @@ const (
 	// ownPosts covers posts that are not noted: those of handlers that had read the member
 	// before anything was to be confirmed.
 	ownPosts = gateway.MaxHandlerTime
+	// toldEvery is how often a process notes that it is about to post.
+	toldEvery = 15 * time.Second
 )
 
 // note is what was posted to a connection at one time.
@@ -147,12 +149,15 @@ func (b *Mailbox) notePost(ctx context.Context, id gateway.Conn) error {
 		return nil
 	}
 	now := b.core.Now()
-	if b.tolds.recent(id, now) {
+	if noteCovers(b.lastPosts.Get(string(id)), now) {
 		return nil
 	}
 	if _, err := b.core.Conns.Update(ctx, id, table.Op{Set: table.Attrs{recTold: table.Number(now.UnixMilli())}}); err != nil {
 		return err
 	}
-	b.tolds.note(id, now)
+	b.lastPosts.Put(string(id), now)
 	return nil
 }
+
+// noteCovers reports whether the note of a post at one time also stands for a post now.
+func noteCovers(noted, now time.Time) bool { return now.Sub(noted).Abs() < toldEvery }

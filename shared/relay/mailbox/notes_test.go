@@ -59,10 +59,7 @@ func TestOneMarkLeavesItsNote(t *testing.T) {
 
 func TestNoteOfAPostCoversItsTime(t *testing.T) {
 	at := fixedTime()
-	var x tolds
-	x.note("a", at)
-	x.note("b", at)
-	if !x.recent("a", at.Add(toldEvery-1)) || x.recent("a", at.Add(toldEvery)) {
+	if !noteCovers(at, at.Add(toldEvery-1)) || noteCovers(at, at.Add(toldEvery)) || noteCovers(time.Time{}, at) {
 		t.Error("the process relies on its note for another time")
 	}
 	_, load := withRecord(t, table.Attrs{recTold: table.Number(at.UnixMilli())})

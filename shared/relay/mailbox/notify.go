@@ -25,9 +25,7 @@ func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f core.Fr
 // frames that wait in its lane; a member that is not connected gets nothing.
 func (b *Mailbox) Notify(ctx context.Context, to *core.Member, f core.Frame) error {
 	m := box{to}
-	began := time.Now()
-	for try := range maxTries {
-		b.core.Retry.Pause(ctx, try, began)
+	for range b.core.Retry.Attempts(ctx) {
 		again, err := b.notify(ctx, m, f)
 		if err != nil || !again {
 			return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
@@ -136,9 +135,7 @@ func (b *Mailbox) handOver(ctx context.Context, m box, e *entry) (core.Result, e
 // store puts a letter into the lane of its recipient. It returns the recipient
 // as it was just before, or a Result that is final.
 func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, core.Result, error) {
-	began := time.Now()
-	for try := range maxTries {
-		b.core.Retry.Pause(ctx, try, began)
+	for range b.core.Retry.Attempts(ctx) {
 		m, res, err := b.recipient(ctx, l)
 		switch {
 		case err != nil:
@@ -266,9 +263,7 @@ func (b *Mailbox) postStored(ctx context.Context, m box, e *entry) (core.Result,
 }
 
 func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (core.Result, error) {
-	began := time.Now()
-	for try := range maxTries {
-		b.core.Retry.Pause(ctx, try, began)
+	for range b.core.Retry.Attempts(ctx) {
 		m, res, err := b.recipient(ctx, l)
 		if err != nil || res != "" {
 			return res, err
