@@ -28,17 +28,16 @@
 package aelos
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"blindpost/shared/base/clock"
 	"blindpost/shared/base/memo"
-	"blindpost/shared/base/rate"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
@@ -110,17 +109,17 @@ type Options struct {
 	Controller Controller
 }
 
-// Dialect is the Aelos protocol.
+// Dialect is the Aelos protocol. It routes frames and jobs to its parts.
 type Dialect struct {
-	core       deps
-	limits     atomic.Pointer[Limits]
-	secrets    func(context.Context) ([]string, error)
-	path       string
-	controller Controller
-	rates      rate.Memory[counted]
-	// cache holds decoded rosters, which nobody may change. The version in the table says whether
-	// one is current.
-	cache memo.Map[*roster]
+	*base
+	path string
+
+	rosters  *rosterStore
+	settler  *settler
+	respond  *responder
+	limiter  *rateLimiter
+	attacher *attacher
+	router   *router
 }
 
 var (
@@ -130,22 +129,25 @@ var (
 
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
-	d := &Dialect{core: depsOf(r), secrets: o.Secrets, path: o.Path, controller: o.Controller}
-	d.cache.Max = 4096
-	if d.controller == (Controller{}) {
-		d.controller = DefaultController
-	}
-	d.limits.Store(&o.Limits)
+	b := &base{core: depsOf(r)}
+	b.limits.Store(&o.Limits)
+	d := &Dialect{base: b, path: o.Path, limiter: &rateLimiter{base: b}}
+	d.rosters = &rosterStore{base: b, cache: memo.Map[*roster]{Max: maxCachedRosters}}
+	d.settler = &settler{b, d.rosters}
+	d.respond = &responder{b, d.settler}
+	tokens := &tokenChecker{b, o.Secrets, cmp.Or(o.Controller, DefaultController)}
+	d.attacher = &attacher{b, d.rosters, d.settler, d.respond, d.limiter, tokens}
+	d.router = &router{b, d.rosters, d.settler, d.respond, d.limiter, d.attacher}
 	return d
 }
 
 // SetLimits puts new limits in force, at once.
 func (d *Dialect) SetLimits(l Limits) { d.limits.Store(&l) }
 
-func (d *Dialect) lim() *Limits { return d.limits.Load() }
+func (d *base) lim() *Limits { return d.limits.Load() }
 
 // Name is "aelos".
-func (d *Dialect) Name() string { return name }
+func (d *base) Name() string { return name }
 
 // Serves reports whether path is an endpoint.
 func (d *Dialect) Serves(path string) bool { return path == Path || (d.path != "" && path == d.path) }
@@ -188,14 +190,14 @@ func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEv
 func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	kind, ok := strings.CutPrefix(j.Kind, name+".")
 	if ok && kind == jobSettle {
-		return d.settleJob(ctx, string(j.Body))
+		return d.settler.settleJob(ctx, string(j.Body))
 	}
 	if ok && kind == jobSeat {
 		var n newcomer
 		if err := json.Unmarshal(j.Body, &n); err != nil {
 			return fmt.Errorf("failed to decode a newcomer: %w", err)
 		}
-		return d.lookForSeat(ctx, n)
+		return d.attacher.lookForSeat(ctx, n)
 	}
 	c, err := d.core.Conns.Load(ctx, gateway.Conn(j.Body))
 	switch {
@@ -215,15 +217,15 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		if at := clock.Bounded(c.At.Add(limit), now, limit); now.Before(at) {
 			return d.core.Jobs.Schedule(ctx, d, jobHello, j.Body, at)
 		}
-		return d.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
+		return d.respond.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
 	case ok && kind == jobExpiry:
 		if !admitted {
 			return nil
 		}
-		if d.core.Now().Before(d.closeTime(p.expires)) {
-			return d.closeAtExpiry(ctx, c.ID, p)
+		if d.core.Now().Before(d.attacher.closeTime(p.expires)) {
+			return d.attacher.closeAtExpiry(ctx, c.ID, p)
 		}
-		return d.fail(ctx, c, codeAuth, refusedText)
+		return d.respond.fail(ctx, c, codeAuth, refusedText)
 	default:
 		return fmt.Errorf("job of unknown kind %q", j.Kind)
 	}
@@ -231,21 +233,21 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 
 // closeTime is when a connection is closed whose token expires at expires. The leeway
 // counts as at admission (section 8).
-func (d *Dialect) closeTime(expires time.Time) time.Time { return expires.Add(d.lim().Leeway) }
+func (ah *attacher) closeTime(expires time.Time) time.Time { return expires.Add(ah.lim().Leeway) }
 
 // closeAtExpiry sends a job that closes a connection when its token has expired. The job
 // looks at least once a day, however late the token expires.
-func (d *Dialect) closeAtExpiry(ctx context.Context, c gateway.Conn, p private) error {
-	at := d.closeTime(p.expires)
-	if tomorrow := d.core.Now().Add(24 * time.Hour); tomorrow.Before(at) {
+func (ah *attacher) closeAtExpiry(ctx context.Context, c gateway.Conn, p private) error {
+	at := ah.closeTime(p.expires)
+	if tomorrow := ah.core.Now().Add(24 * time.Hour); tomorrow.Before(at) {
 		at = tomorrow
 	}
-	return d.core.Jobs.Schedule(ctx, d, jobExpiry, []byte(c), at)
+	return ah.core.Jobs.Schedule(ctx, ah, jobExpiry, []byte(c), at)
 }
 
 // Disconnected lets the peer leave.
 func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
-	d.forgetRates(c.ID)
+	d.limiter.forgetRates(c.ID)
 	p, admitted := privateOf(c)
 	if !admitted {
 		return nil
@@ -254,7 +256,7 @@ func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 		d.core.Observer.Left(name, p.role)
 		d.core.LogDisconnected(ctx, c, p.group, p.sub, p.role)
 	}
-	return d.leave(ctx, p.group, c.ID)
+	return d.settler.leave(ctx, p.group, c.ID)
 }
 
 // ignoreGone drops the error of a connection that is gone: its Disconnect follows.

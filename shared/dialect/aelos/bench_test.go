@@ -66,7 +66,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	for _, size := range []int{1 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			core, d, front := benchRelay(b)
-			r, err := d.load(b.Context(), groupOf("org", "boat"))
+			r, err := d.rosters.load(b.Context(), groupOf("org", "boat"))
 			if err != nil || len(r.Viewers) != 8 {
 				b.Fatal(r, err)
 			}

@@ -23,7 +23,7 @@ func TestCheckOfRosters(t *testing.T) {
 			w.controller()
 			r, n := w.roster("org", "boat"), w.nodes[0]
 			spoil(r)
-			if err := n.d.store(w.t.Context(), r); err != nil {
+			if err := n.d.rosters.store(w.t.Context(), r); err != nil {
 				w.t.Fatal(err)
 			}
 			c, err := admin.New(admin.Options{Core: n.core, Snapshot: w.table.Table.(*mem.Table).Scan}).Check(w.t.Context())

@@ -1,6 +1,8 @@
 package aelos
 
 import (
+	"sync/atomic"
+
 	admissions "blindpost/shared/internal/admission"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
@@ -25,4 +27,10 @@ type deps struct {
 func depsOf(r *relay.Relay) deps {
 	p := parts.Of(r)
 	return deps{p.Env, p.Jobs, p.Members, p.Conns, p.Runtime, p.Sessions, p.Quotas, p.Admission, p.Throttle}
+}
+
+// base is what all parts of the dialect share.
+type base struct {
+	core   deps
+	limits atomic.Pointer[Limits]
 }

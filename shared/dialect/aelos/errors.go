@@ -36,8 +36,14 @@ var closeCodes = map[string]gateway.CloseCode{
 	codeLimit: gateway.CloseTryLater,
 }
 
+// responder answers a frame, and ends the connection after a fatal error.
+type responder struct {
+	*base
+	settler *settler
+}
+
 // post sends a control frame to a connection.
-func (d *Dialect) post(ctx context.Context, c gateway.Conn, v any) error {
+func (d *base) post(ctx context.Context, c gateway.Conn, v any) error {
 	f, err := encode(v)
 	if err != nil {
 		return err
@@ -50,35 +56,35 @@ func (d *Dialect) post(ctx context.Context, c gateway.Conn, v any) error {
 
 // reply sends a control frame to the peer of this connection. A connection that is gone
 // is no error.
-func (d *Dialect) reply(ctx context.Context, c *core.Conn, v any) error {
-	return ignoreGone(d.post(ctx, c.ID, v))
+func (rp *responder) reply(ctx context.Context, c *core.Conn, v any) error {
+	return ignoreGone(rp.post(ctx, c.ID, v))
 }
 
 // fail answers with an error and closes.
-func (d *Dialect) fail(ctx context.Context, c *core.Conn, code, msg string) error {
-	return d.failWith(ctx, c, code, msg, closeCodes[code])
+func (rp *responder) fail(ctx context.Context, c *core.Conn, code, msg string) error {
+	return rp.failWith(ctx, c, code, msg, closeCodes[code])
 }
 
-func (d *Dialect) failWith(ctx context.Context, c *core.Conn, code, msg string, cc gateway.CloseCode) error {
-	err := d.reply(ctx, c, errorFrame{T: typeError, Code: code, Msg: msg})
-	if failed := d.close(ctx, c.ID, cc, code); failed != nil {
-		d.core.Runtime.EndLost(ctx, c.ID) // the next run may decide otherwise, but the peer has left by then
+func (rp *responder) failWith(ctx context.Context, c *core.Conn, code, msg string, cc gateway.CloseCode) error {
+	err := rp.reply(ctx, c, errorFrame{T: typeError, Code: code, Msg: msg})
+	if failed := rp.close(ctx, c.ID, cc, code); failed != nil {
+		rp.core.Runtime.EndLost(ctx, c.ID) // the next run may decide otherwise, but the peer has left by then
 		err = errors.Join(err, failed)
 	}
 	// The peer may be slow to close its end; it leaves now, for all others.
 	if p, admitted := privateOf(c); admitted {
-		err = errors.Join(err, d.leave(ctx, p.group, c.ID))
+		err = errors.Join(err, rp.settler.leave(ctx, p.group, c.ID))
 	}
 	return err
 }
 
 // refuse is fail for a peer that is not admitted.
-func (d *Dialect) refuse(ctx context.Context, c *core.Conn, role, code, msg string) error {
-	d.core.Observer.Authenticated(name, role, code)
-	return d.fail(ctx, c, code, msg)
+func (rp *responder) refuse(ctx context.Context, c *core.Conn, role, code, msg string) error {
+	rp.core.Observer.Authenticated(name, role, code)
+	return rp.fail(ctx, c, code, msg)
 }
 
-func (d *Dialect) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
+func (d *base) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
 	err := d.core.Conns.ForceClose(ctx, c, code, reason)
 	if errors.Is(err, gateway.ErrGone) {
 		d.core.Runtime.EndLost(ctx, c) // the front may be wrong
@@ -103,4 +109,4 @@ const (
 	dropLost        = "connection_lost"
 )
 
-func (d *Dialect) drop(reason string) { d.core.Observer.Dropped(core.ClassLive, reason, 1) }
+func (d *base) drop(reason string) { d.core.Observer.Dropped(core.ClassLive, reason, 1) }

@@ -307,10 +307,10 @@ func TestTagsAreNotUsedAgain(t *testing.T) {
 	r := &roster{Viewers: []viewer{{Tag: used}}, Told: []tag{told}}
 	random := bytes.NewReader(slices.Concat(used[:], told[:], free[:]))
 	d := New(relay.New(relay.Options{Random: io.MultiReader(bytes.NewReader(make([]byte, 8)), random)}), Options{})
-	if got, err := d.newTag(r); err != nil || got != free {
+	if got, err := d.attacher.newTag(r); err != nil || got != free {
 		t.Errorf("tag %v, %v", got, err)
 	}
-	if got, err := d.newTag(r); err == nil {
+	if got, err := d.attacher.newTag(r); err == nil {
 		t.Errorf("tag %v out of nothing", got)
 	}
 }
@@ -350,7 +350,7 @@ func TestTakenForLost(t *testing.T) {
 	story(t, func(w *world) {
 		boat, v := w.boat(2), w.viewer(2)
 		for _, l := range []*line{boat, v} {
-			if err := w.nodes[0].d.leave(context.Background(), groupOf("org", "boat"), l.id); err != nil {
+			if err := w.nodes[0].d.settler.leave(context.Background(), groupOf("org", "boat"), l.id); err != nil {
 				t.Fatal(err)
 			}
 			l.got()

@@ -15,67 +15,77 @@ import (
 	"blindpost/shared/table"
 )
 
+// attacher handles hello: it puts a boat or a viewer into the roster, and frees seats for viewers.
+type attacher struct {
+	*base
+	rosters *rosterStore
+	settler *settler
+	respond *responder
+	limiter *rateLimiter
+	tokens  *tokenChecker
+}
+
 // hello admits a peer by its first frame. A frame that is delivered again has the same
 // outcome as the first time.
-func (d *Dialect) hello(ctx context.Context, c *core.Conn, e gateway.FrameEvent) error {
-	if e.Oversize || int64(len(e.Data)) > d.lim().MaxFrame {
-		d.core.Observer.Authenticated(name, "", codeLimit)
-		return d.failWith(ctx, c, codeLimit, "the frame is larger than allowed", gateway.CloseTooLarge)
+func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEvent) error {
+	if e.Oversize || int64(len(e.Data)) > ah.lim().MaxFrame {
+		ah.core.Observer.Authenticated(name, "", codeLimit)
+		return ah.respond.failWith(ctx, c, codeLimit, "the frame is larger than allowed", gateway.CloseTooLarge)
 	}
-	if d.core.Now().Sub(c.At) >= d.lim().HelloTimeout && c.Private == nil {
-		return d.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
+	if ah.core.Now().Sub(c.At) >= ah.lim().HelloTimeout && c.Private == nil {
+		return ah.respond.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
 	}
 	if !e.Text {
-		return d.refuse(ctx, c, "", codeProto, "the first frame is hello")
+		return ah.respond.refuse(ctx, c, "", codeProto, "the first frame is hello")
 	}
 	m, err := parseControl(e.Data)
 	switch {
 	case err != nil:
-		return d.refuse(ctx, c, "", codeProto, "the frame cannot be read")
+		return ah.respond.refuse(ctx, c, "", codeProto, "the frame cannot be read")
 	case m.t != typeHello:
-		return d.refuse(ctx, c, "", codeProto, "the first frame is hello")
+		return ah.respond.refuse(ctx, c, "", codeProto, "the first frame is hello")
 	case m.role != roleBoat && m.role != roleViewer:
-		return d.refuse(ctx, c, "", codeProto, "there is no such role")
+		return ah.respond.refuse(ctx, c, "", codeProto, "there is no such role")
 	case m.proto == 0:
-		return d.refuse(ctx, c, m.role, codeProto, "the relay speaks versions 1 and 2")
+		return ah.respond.refuse(ctx, c, m.role, codeProto, "the relay speaks versions 1 and 2")
 	}
-	a, err := d.admit(ctx, d.core.Conns.Address(c.ID), m.role, m.token)
+	a, err := ah.tokens.admit(ctx, ah.core.Conns.Address(c.ID), m.role, m.token)
 	switch {
 	case errors.Is(err, errBusy):
-		return d.refuse(ctx, c, m.role, codeLimit, "too many tokens of this address are being checked")
+		return ah.respond.refuse(ctx, c, m.role, codeLimit, "too many tokens of this address are being checked")
 	case errors.Is(err, errRefused):
-		return d.refuse(ctx, c, m.role, codeAuth, refusedText)
+		return ah.respond.refuse(ctx, c, m.role, codeAuth, refusedText)
 	case err != nil:
 		return err
 	}
 	before, again := privateOf(c)
 	if !sometimes.True(again, "aelos: a hello comes again") {
-		switch may, err := d.core.Admission.AllowNewGroup(ctx, orgID(a.org), d.core.Conns.Address(c.ID)); {
+		switch may, err := ah.core.Admission.AllowNewGroup(ctx, orgID(a.org), ah.core.Conns.Address(c.ID)); {
 		case err != nil:
 			return err
 		case !may:
-			return d.refuse(ctx, c, m.role, codeLimit, "the operator of the relay has not admitted this organisation yet")
+			return ah.respond.refuse(ctx, c, m.role, codeLimit, "the operator of the relay has not admitted this organisation yet")
 		}
 	}
 	p := private{
 		role: m.role, proto: m.proto, group: a.group, sub: a.sub, ctl: a.ctl, expires: a.expires,
-		hello: e.ID, counted: before.counted, door: d.doorOf(a.org),
+		hello: e.ID, counted: before.counted, door: ah.doorOf(a.org),
 	}
 	// The record comes first: if the handler dies after the next step, Disconnected finds
 	// the roster that the connection is in.
-	if err := d.savePrivate(ctx, c, p); err != nil {
+	if err := ah.savePrivate(ctx, c, p); err != nil {
 		return err
 	}
-	if err := d.closeAtExpiry(ctx, c.ID, p); err != nil {
+	if err := ah.closeAtExpiry(ctx, c.ID, p); err != nil {
 		return err
 	}
-	if err := d.settleLater(ctx, p.group, d.core.Now().Add(settleAfter)); err != nil {
+	if err := ah.settler.settleLater(ctx, p.group, ah.core.Now().Add(settleAfter)); err != nil {
 		return err
 	}
 	if p.role == roleBoat {
-		return d.attachBoat(ctx, c, p, again)
+		return ah.attachBoat(ctx, c, p, again)
 	}
-	return d.attachViewer(ctx, c, p)
+	return ah.attachViewer(ctx, c, p)
 }
 
 // orgID names an organisation at the door. One whose name is no word of a person has its digest.
@@ -89,24 +99,24 @@ func orgID(org string) string {
 // maxOrg is how long in bytes the name of an organisation may be that its operator can write.
 const maxOrg = 200
 
-func (d *Dialect) savePrivate(ctx context.Context, c *core.Conn, p private) error {
+func (ah *attacher) savePrivate(ctx context.Context, c *core.Conn, p private) error {
 	p.put(c)
-	return d.core.Conns.Save(ctx, c)
+	return ah.core.Conns.Save(ctx, c)
 }
 
 // errViewerWaits has a frame handled again, because an earlier post to its viewer has failed.
 var errViewerWaits = fmt.Errorf("failed to bring a viewer up to date: %w", table.ErrBusy)
 
 // finishAttach brings a peer that is in the roster up to date, and counts it.
-func (d *Dialect) finishAttach(ctx context.Context, c *core.Conn, p private) error {
-	if err := d.settleFor(ctx, p.group, c.ID); err != nil {
+func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, p private) error {
+	if err := ah.settler.settleFor(ctx, p.group, c.ID); err != nil {
 		return err
 	}
-	r, err := d.look(ctx, p.group)
+	r, err := ah.rosters.look(ctx, p.group)
 	if err != nil {
 		return err
 	}
-	if v := r.byConn(c.ID); v != nil && (v.Said == saidNothing || v.waits(d.core.Now())) {
+	if v := r.byConn(c.ID); v != nil && (v.Said == saidNothing || v.waits(ah.core.Now())) {
 		return errViewerWaits
 	}
 	if r.Boat != nil && r.Boat.Conn == c.ID && !r.Boat.Welcome {
@@ -116,19 +126,19 @@ func (d *Dialect) finishAttach(ctx context.Context, c *core.Conn, p private) err
 	if p.counted {
 		return nil
 	}
-	d.core.Observer.Authenticated(name, p.role, "ok")
-	d.core.Observer.Joined(name, p.role)
-	d.core.LogConnected(ctx, p.group, p.sub, p.role, false)
-	d.core.Conns.Reserve(c) // the token service vouches for it
+	ah.core.Observer.Authenticated(name, p.role, "ok")
+	ah.core.Observer.Joined(name, p.role)
+	ah.core.LogConnected(ctx, p.group, p.sub, p.role, false)
+	ah.core.Conns.Reserve(c) // the token service vouches for it
 	p.counted = true
-	return d.savePrivate(ctx, c, p)
+	return ah.savePrivate(ctx, c, p)
 }
 
 // attachBoat makes c the connection of its boat. What viewers were told of an earlier one
 // counts no more: its session keys may be gone with it.
-func (d *Dialect) attachBoat(ctx context.Context, c *core.Conn, p private, again bool) error {
+func (ah *attacher) attachBoat(ctx context.Context, c *core.Conn, p private, again bool) error {
 	replaced := false
-	_, _, err := d.change(ctx, p.group, func(r *roster) bool {
+	_, _, err := ah.rosters.change(ctx, p.group, func(r *roster) bool {
 		before := r.Boat
 		// A hello that is delivered again may come after a newer connection.
 		replaced = slices.Contains(r.Replaced, c.ID) ||
@@ -152,70 +162,70 @@ func (d *Dialect) attachBoat(ctx context.Context, c *core.Conn, p private, again
 		return err
 	}
 	if replaced {
-		return d.close(ctx, c.ID, gateway.CloseReplaced, replacedText)
+		return ah.close(ctx, c.ID, gateway.CloseReplaced, replacedText)
 	}
-	return d.finishAttach(ctx, c, p)
+	return ah.finishAttach(ctx, c, p)
 }
 
 const replacedText = "replaced by a newer connection"
 
 // attachViewer gives a viewer a tag.
-func (d *Dialect) attachViewer(ctx context.Context, c *core.Conn, p private) error {
-	full, err := d.addViewer(ctx, c, p, seat{})
+func (ah *attacher) attachViewer(ctx context.Context, c *core.Conn, p private) error {
+	full, err := ah.addViewer(ctx, c, p, seat{})
 	if err == nil && full != "" {
 		// Some of the viewers may be lost without a report of their end.
-		if err = d.prune(ctx, p.group); err == nil {
-			full, err = d.addViewer(ctx, c, p, seat{})
+		if err = ah.settler.prune(ctx, p.group); err == nil {
+			full, err = ah.addViewer(ctx, c, p, seat{})
 		}
 	}
 	if err == nil && full != "" {
 		var asked bool
-		if asked, err = d.askForSeat(ctx, c, p); asked {
+		if asked, err = ah.askForSeat(ctx, c, p); asked {
 			return err
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return d.seated(ctx, c, p, full)
+	return ah.seated(ctx, c, p, full)
 }
 
 // seated welcomes a viewer that has a seat, and refuses one that has not.
-func (d *Dialect) seated(ctx context.Context, c *core.Conn, p private, full string) error {
+func (ah *attacher) seated(ctx context.Context, c *core.Conn, p private, full string) error {
 	switch full {
 	case "":
-		return d.finishAttach(ctx, c, p)
+		return ah.finishAttach(ctx, c, p)
 	case allTaken:
-		return d.refuse(ctx, c, p.role, codeLimit, "the boat has as many viewers as it may")
+		return ah.respond.refuse(ctx, c, p.role, codeLimit, "the boat has as many viewers as it may")
 	}
-	return d.refuse(ctx, c, p.role, codeLimit, d.core.Quotas.Exceeded(p.group, full).Error())
+	return ah.respond.refuse(ctx, c, p.role, codeLimit, ah.core.Quotas.Exceeded(p.group, full).Error())
 }
 
 // addViewer puts a viewer into the roster, and into the seat of old if there is no other and
 // old has said nothing since it was asked. If there is no seat, it says why, see noSeat.
-func (d *Dialect) addViewer(ctx context.Context, c *core.Conn, p private, old seat) (full string, err error) {
+func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, p private, old seat) (full string, err error) {
 	var failed error
-	_, _, err = d.change(ctx, p.group, func(r *roster) bool {
+	_, _, err = ah.rosters.change(ctx, p.group, func(r *roster) bool {
 		if full = ""; r.byConn(c.ID) != nil {
 			return false
 		}
 		r.Door = cmp.Or(p.door, r.Door)
 		var q core.Quota
-		if q, failed = d.core.Quotas.Of(ctx, p.group, r.Door); failed != nil {
+		if q, failed = ah.core.Quotas.Of(ctx, p.group, r.Door); failed != nil {
 			return false
 		}
-		if full = d.noSeat(r, q, p.sub); full != "" {
+		if full = ah.noSeat(r, q, p.sub); full != "" {
 			if v := r.byConn(old.Conn); v == nil || v.Asked != old.Asked {
 				return false
 			}
 			r.remove(old.Conn)
 			r.Silent = append(r.Silent, old.Conn)
-			if full = d.noSeat(r, q, p.sub); full != "" { // the limit was lowered
+			if full = ah.noSeat(r, q, p.sub); full != "" { // the limit was lowered
 				return false
 			}
 		}
 		var t tag
-		if t, failed = d.newTag(r); failed != nil {
+		if t, failed = ah.newTag(r); failed != nil {
 			return false
 		}
 		r.Viewers = append(r.Viewers, viewer{Tag: t, Conn: c.ID, Proto: p.proto, Sub: p.sub})
@@ -225,10 +235,10 @@ func (d *Dialect) addViewer(ctx context.Context, c *core.Conn, p private, old se
 }
 
 // newTag makes a tag that the roster does not hold.
-func (d *Dialect) newTag(r *roster) (tag, error) {
+func (ah *attacher) newTag(r *roster) (tag, error) {
 	for {
 		var t tag
-		if err := d.core.Random(t[:]); err != nil {
+		if err := ah.core.Random(t[:]); err != nil {
 			return tag{}, err
 		}
 		if r.free(t) {

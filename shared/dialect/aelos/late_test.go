@@ -75,15 +75,15 @@ func TestLateWordToABoatUnderTheNextLease(t *testing.T) {
 		now := &roster{
 			group: groupOf("org", "boat"), Boat: &boat{Conn: "boat", Proto: 2, Welcome: true}, Told: []tag{left}, Lease: next,
 		}
-		if err := d.store(t.Context(), now); err != nil {
+		if err := d.rosters.store(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
 		late := &announcements{tried: []tag{left}}
 		late.failedFor("boat", errors.New("too late"))
 		first := &roster{group: now.group, Lease: &lease{ID: "first"}}
 		for _, err := range []error{
-			d.returnLease(t.Context(), first, late),
-			d.returnLease(t.Context(), now, &announcements{boat: "boat"}),
+			d.settler.returnLease(t.Context(), first, late),
+			d.settler.returnLease(t.Context(), now, &announcements{boat: "boat"}),
 		} {
 			if err != nil {
 				t.Fatal(err)
@@ -120,7 +120,7 @@ func TestViewerThatTakesTheTurnOfTheBoat(t *testing.T) {
 					r.Viewers = append(r.Viewers, viewer{Tag: tag{1}, Conn: v.id, Proto: 2})
 					return true
 				}
-				if _, _, err := w.nodes[0].d.change(context.Background(), groupOf("org", "boat"), joins); err != nil {
+				if _, _, err := w.nodes[0].d.rosters.change(context.Background(), groupOf("org", "boat"), joins); err != nil {
 					t.Fatal(err)
 				}
 				hello := boat.event(fmt.Appendf(nil, `{"t":"hello","proto":2,"role":"boat","token":%q}`, mint(t, secretA, boatClaims("org", "boat"))), true)

@@ -28,7 +28,7 @@ func (d *Dialect) IsNamed(group, name string) bool {
 
 // Peers are the boat and its viewers. A viewer is named by its tag.
 func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
-	r, err := d.look(ctx, group)
+	r, err := d.rosters.look(ctx, group)
 	if err != nil {
 		return nil, err
 	}

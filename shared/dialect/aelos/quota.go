@@ -14,7 +14,7 @@ import (
 
 // Use implements core.Operated.
 func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota, _ error) {
-	r, err := d.look(ctx, group)
+	r, err := d.rosters.look(ctx, group)
 	if err != nil {
 		return limit, used, err
 	}
@@ -24,8 +24,8 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 
 // doorOf is what a roster keeps of an organisation, so that the quota finds its label. Functions
 // without quotas keep nothing.
-func (d *Dialect) doorOf(org string) string {
-	if d.core.Distributed && d.core.Limits().Quota == "" {
+func (ah *attacher) doorOf(org string) string {
+	if ah.core.Distributed && ah.core.Limits().Quota == "" {
 		return ""
 	}
 	return orgID(org)
@@ -44,9 +44,9 @@ const allTaken = "seats"
 
 // noSeat says why there is no seat for another viewer of a user: allTaken, or the name of a quota.
 // It is "" if there is a seat.
-func (d *Dialect) noSeat(r *roster, q core.Quota, sub string) string {
+func (ah *attacher) noSeat(r *roster, q core.Quota, sub string) string {
 	switch {
-	case d.full(r, sub):
+	case ah.full(r, sub):
 		return allTaken
 	case q.Connections > 0 && int64(len(r.Viewers)) >= q.Connections:
 		return settings.QuotaConnections
@@ -58,13 +58,13 @@ func (d *Dialect) noSeat(r *roster, q core.Quota, sub string) string {
 
 // spend counts a payload frame for the day. It reports false if the day has no room for the frame.
 // A result always passes, because its command was carried out.
-func (d *Dialect) spend(ctx context.Context, r *roster, kind string, size int) (bool, error) {
-	q, err := d.core.Quotas.Of(ctx, r.group, r.Door)
+func (ro *router) spend(ctx context.Context, r *roster, kind string, size int) (bool, error) {
+	q, err := ro.core.Quotas.Of(ctx, r.group, r.Door)
 	if err == nil && kind != kindResult {
-		err = d.core.Quotas.AllowMessage(ctx, q, size)
+		err = ro.core.Quotas.AllowMessage(ctx, q, size)
 	}
 	if err == nil {
-		d.core.Quotas.CountMessage(ctx, q, size)
+		ro.core.Quotas.CountMessage(ctx, q, size)
 		return true, nil
 	}
 	if _, over := errors.AsType[*quota.Error](err); over {

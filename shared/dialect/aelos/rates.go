@@ -1,6 +1,9 @@
 package aelos
 
-import "blindpost/shared/gateway"
+import (
+	"blindpost/shared/base/rate"
+	"blindpost/shared/gateway"
+)
 
 // Frames and bytes are counted in the memory of the process: a write to the table for
 // every snapshot would cost more than the snapshot. With several processes a peer may use
@@ -26,15 +29,21 @@ const (
 	rateHs1                       // handshakes of all with a boat
 )
 
+// rateLimiter counts frames and handshakes in the memory of this process.
+type rateLimiter struct {
+	*base
+	rates rate.Memory[counted]
+}
+
 // forgetRates forgets what was counted of a connection.
-func (d *Dialect) forgetRates(c gateway.Conn) {
+func (rl *rateLimiter) forgetRates(c gateway.Conn) {
 	of := string(c)
-	d.rates.Forget(counted{rateFrames, of}, counted{rateSnapshots, of}, counted{rateHs2, of}, counted{rateCommands, of})
+	rl.rates.Forget(counted{rateFrames, of}, counted{rateSnapshots, of}, counted{rateHs2, of}, counted{rateCommands, of})
 }
 
 // within counts one frame.
-func (d *Dialect) within(what rateKind, of string, limit int64) bool {
-	return d.rates.Take(counted{what, of}, d.core.Now(), 1, limit)
+func (rl *rateLimiter) within(what rateKind, of string, limit int64) bool {
+	return rl.rates.Take(counted{what, of}, rl.core.Now(), 1, limit)
 }
 
 // hs2PerHs1 is how many hs2 a boat may send for each hs1 that may reach it. It is more
@@ -44,11 +53,11 @@ const hs2PerHs1 = 4
 
 // takeHandshake counts an hs1 and reports whether it may reach the boat. One user gets a
 // quarter of the limit, so that a guest cannot use up the handshakes of the others.
-func (d *Dialect) takeHandshake(p private) bool {
-	all := d.lim().Handshakes
+func (rl *rateLimiter) takeHandshake(p private) bool {
+	all := rl.lim().Handshakes
 	own := all
 	if all > 0 {
 		own = max(1, all/4)
 	}
-	return d.within(rateHs1OfSub, p.group+p.sub, own) && d.within(rateHs1, p.group, all)
+	return rl.within(rateHs1OfSub, p.group+p.sub, own) && rl.within(rateHs1, p.group, all)
 }

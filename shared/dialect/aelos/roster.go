@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"blindpost/shared/base/memo"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -177,10 +178,20 @@ func (r *roster) conns() []gateway.Conn {
 
 func rosterKey(group string) table.Key { return table.Key{Partition: group, Sort: "roster"} }
 
+// rosterStore reads and writes rosters.
+type rosterStore struct {
+	*base
+	// cache holds decoded rosters, which nobody may change. The version in the table says whether
+	// one is current.
+	cache memo.Map[*roster]
+}
+
+const maxCachedRosters = 4096
+
 // load reads the roster of a group, an empty one if there is none. The caller may change
 // it.
-func (d *Dialect) load(ctx context.Context, group string) (*roster, error) {
-	r, err := d.look(ctx, group)
+func (rs *rosterStore) load(ctx context.Context, group string) (*roster, error) {
+	r, err := rs.look(ctx, group)
 	if err != nil {
 		return nil, err
 	}
@@ -196,17 +207,17 @@ const (
 
 // look is load for a caller that changes nothing, as with every payload frame. It decodes
 // each version of a roster once, and none that this process has written.
-func (d *Dialect) look(ctx context.Context, group string) (*roster, error) {
-	it, found, err := d.core.Find(ctx, rosterKey(group), "a roster")
+func (rs *rosterStore) look(ctx context.Context, group string) (*roster, error) {
+	it, found, err := rs.core.Find(ctx, rosterKey(group), "a roster")
 	if err != nil || !found {
 		return &roster{group: group}, err
 	}
-	if r := d.cache.Get(group); r != nil && r.version == it.Attrs[rosterVersion].Str() {
+	if r := rs.cache.Get(group); r != nil && r.version == it.Attrs[rosterVersion].Str() {
 		return r, nil
 	}
 	r, err := decodeRoster(group, it)
 	if err == nil {
-		d.cache.Put(group, r)
+		rs.cache.Put(group, r)
 	}
 	return r, err
 }
@@ -222,46 +233,46 @@ func decodeRoster(group string, it table.Item) (*roster, error) {
 
 // store writes a roster on condition that it has not been written since it was read;
 // otherwise the error is table.ErrCondition.
-func (d *Dialect) store(ctx context.Context, r *roster) error {
+func (rs *rosterStore) store(ctx context.Context, r *roster) error {
 	op := table.Op{Action: table.Put, Key: rosterKey(r.group), Conds: []table.Cond{table.IfAbsent()}}
 	if r.version != "" {
 		op.Conds = []table.Cond{table.IfEqual(rosterVersion, table.String(r.version))}
 	}
-	r.trim(d.core.Now())
+	r.trim(rs.core.Now())
 	if r.empty() {
-		d.cache.Delete(r.group)
+		rs.cache.Delete(r.group)
 	}
 	if r.empty() && len(r.Forgotten) == 0 {
 		if r.version == "" {
 			return nil
 		}
 		op.Action = table.Delete
-		_, err := d.core.Table.Write(ctx, op)
+		_, err := rs.core.Table.Write(ctx, op)
 		return err
 	}
 	body, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("failed to encode a roster: %w", err)
 	}
-	version := d.core.NewID() // not a number: a roster may be deleted and created again
+	version := rs.core.NewID() // not a number: a roster may be deleted and created again
 	op.Set = table.Attrs{rosterVersion: table.String(version), rosterBody: table.Bytes(body)}
-	ttl := d.core.ConnRecordTTL
+	ttl := rs.core.ConnRecordTTL
 	switch {
 	case r.empty():
 		op.Expires = r.keptUntil()
 	case ttl > 0:
-		op.Expires = d.core.Now().Add(ttl)
+		op.Expires = rs.core.Now().Add(ttl)
 	}
 	if ttl > 0 && !r.empty() && (r.version == "" || r.wasEmpty) {
 		// The front may fail to report the end of a connection: the sweeper looks.
-		err = d.core.Table.Transact(ctx, []table.Op{op, core.DueOp(d.core.Now().Add(sweepEvery), r.group)})
+		err = rs.core.Table.Transact(ctx, []table.Op{op, core.DueOp(rs.core.Now().Add(sweepEvery), r.group)})
 	} else {
-		_, err = d.core.Table.Write(ctx, op)
+		_, err = rs.core.Table.Write(ctx, op)
 	}
 	if err == nil {
 		r.version, r.wasEmpty = version, r.empty()
 		if !r.empty() {
-			d.cache.Put(r.group, r.clone())
+			rs.cache.Put(r.group, r.clone())
 		}
 	}
 	return err
@@ -270,13 +281,13 @@ func (d *Dialect) store(ctx context.Context, r *roster) error {
 // change applies f to the roster of a group and writes it, again if another handler wrote
 // first. f reports whether it has changed anything. change returns the roster as it is
 // then, and whether it was written.
-func (d *Dialect) change(ctx context.Context, group string, f func(*roster) bool) (*roster, bool, error) {
-	for range d.core.Retry.Attempts(ctx) {
-		r, err := d.load(ctx, group)
+func (rs *rosterStore) change(ctx context.Context, group string, f func(*roster) bool) (*roster, bool, error) {
+	for range rs.core.Retry.Attempts(ctx) {
+		r, err := rs.load(ctx, group)
 		if err != nil || !f(r) {
 			return r, false, err
 		}
-		err = d.store(ctx, r)
+		err = rs.store(ctx, r)
 		if err == nil {
 			return r, true, nil
 		}
@@ -288,20 +299,20 @@ func (d *Dialect) change(ctx context.Context, group string, f func(*roster) bool
 }
 
 // leave takes a connection out of the roster, if it is there, and tells the others.
-func (d *Dialect) leave(ctx context.Context, group string, c gateway.Conn) error {
-	r, err := d.look(ctx, group)
+func (st *settler) leave(ctx context.Context, group string, c gateway.Conn) error {
+	r, err := st.rosters.look(ctx, group)
 	if err != nil {
 		return err
 	}
 	if slices.Contains(r.conns(), c) {
-		if err := d.settleLater(ctx, group, d.core.Now().Add(settleAfter)); err != nil {
+		if err := st.settleLater(ctx, group, st.core.Now().Add(settleAfter)); err != nil {
 			return err
 		}
-		if _, _, err := d.change(ctx, group, func(r *roster) bool { return r.remove(c) }); err != nil {
+		if _, _, err := st.rosters.change(ctx, group, func(r *roster) bool { return r.remove(c) }); err != nil {
 			return err
 		}
 	}
-	return d.settleOthers(ctx, group)
+	return st.settleOthers(ctx, group)
 }
 
 // sweepEvery is how often the sweeper looks for lost connections.
@@ -309,14 +320,14 @@ const sweepEvery = 10 * time.Minute
 
 // SweepGroup lets peers leave whose connection is lost and whose end was not reported.
 func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, error) {
-	if err := d.prune(ctx, group); err != nil {
+	if err := d.settler.prune(ctx, group); err != nil {
 		return time.Time{}, err
 	}
-	if err := d.settle(ctx, group); err != nil {
+	if err := d.settler.settle(ctx, group); err != nil {
 		return time.Time{}, err
 	}
 	// Write the roster again, so that it does not expire before its connections end.
-	r, _, err := d.change(ctx, group, func(r *roster) bool { return !r.empty() })
+	r, _, err := d.rosters.change(ctx, group, func(r *roster) bool { return !r.empty() })
 	if err != nil || r.empty() {
 		return time.Time{}, err
 	}
@@ -324,16 +335,16 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 }
 
 // prune lets all peers leave whose connections are gone, as the front says.
-func (d *Dialect) prune(ctx context.Context, group string) error {
-	r, err := d.look(ctx, group)
+func (st *settler) prune(ctx context.Context, group string) error {
+	r, err := st.rosters.look(ctx, group)
 	if err != nil {
 		return err
 	}
 	for _, c := range r.conns() {
-		if _, err := d.core.Front.Stat(ctx, c); !errors.Is(err, gateway.ErrGone) {
+		if _, err := st.core.Front.Stat(ctx, c); !errors.Is(err, gateway.ErrGone) {
 			continue // alive, or we cannot tell
 		}
-		if err := d.lost(ctx, group, c); err != nil {
+		if err := st.lost(ctx, group, c); err != nil {
 			return err
 		}
 	}
@@ -341,7 +352,7 @@ func (d *Dialect) prune(ctx context.Context, group string) error {
 }
 
 // lost lets a peer leave whose connection the front calls gone.
-func (d *Dialect) lost(ctx context.Context, group string, c gateway.Conn) error {
-	d.core.Runtime.EndLost(ctx, c)
-	return d.leave(ctx, group, c)
+func (st *settler) lost(ctx context.Context, group string, c gateway.Conn) error {
+	st.core.Runtime.EndLost(ctx, c)
+	return st.leave(ctx, group, c)
 }

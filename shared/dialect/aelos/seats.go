@@ -51,47 +51,47 @@ type seat struct {
 
 // askForSeat has the seats of a user asked for a newcomer. It reports false if there are none,
 // or they have been asked too often.
-func (d *Dialect) askForSeat(ctx context.Context, c *core.Conn, p private) (bool, error) {
-	if !d.within(rateSeats, p.group+p.sub, seatsAsked) {
+func (ah *attacher) askForSeat(ctx context.Context, c *core.Conn, p private) (bool, error) {
+	if !ah.limiter.within(rateSeats, p.group+p.sub, seatsAsked) {
 		return false, nil
 	}
-	all, err := d.askSeats(ctx, p)
+	all, err := ah.askSeats(ctx, p)
 	if err != nil || len(all) == 0 {
 		return false, err
 	}
-	return true, d.lookLater(ctx, newcomer{Conn: c.ID, Seats: all})
+	return true, ah.lookLater(ctx, newcomer{Conn: c.ID, Seats: all})
 }
 
-func (d *Dialect) lookLater(ctx context.Context, n newcomer) error {
+func (ah *attacher) lookLater(ctx context.Context, n newcomer) error {
 	body, err := json.Marshal(n)
 	if err != nil {
 		return fmt.Errorf("failed to encode a newcomer: %w", err)
 	}
-	return d.core.Jobs.Schedule(ctx, d, jobSeat, body, d.core.Now().Add(seatLook))
+	return ah.core.Jobs.Schedule(ctx, ah, jobSeat, body, ah.core.Now().Add(seatLook))
 }
 
 // lookForSeat gives a newcomer a seat that has become free, or after seatPatience one that is
 // still silent. When none is silent any more it is refused.
-func (d *Dialect) lookForSeat(ctx context.Context, n newcomer) error {
-	c, err := d.core.Conns.Load(ctx, n.Conn)
+func (ah *attacher) lookForSeat(ctx context.Context, n newcomer) error {
+	c, err := ah.core.Conns.Load(ctx, n.Conn)
 	if err != nil || c == nil {
 		return err // it has left
 	}
 	p, _ := privateOf(c)
-	full, err := d.addViewer(ctx, c, p, seat{})
+	full, err := ah.addViewer(ctx, c, p, seat{})
 	if err != nil {
 		return err
 	}
 	if full != "" {
-		silent, err := d.silentSeats(ctx, p, n.Seats)
+		silent, err := ah.silentSeats(ctx, p, n.Seats)
 		if err != nil {
 			return err
 		}
 		if n.Looks++; len(silent) > 0 && time.Duration(n.Looks)*seatLook < seatPatience {
-			return d.lookLater(ctx, n)
+			return ah.lookLater(ctx, n)
 		}
 		for _, old := range silent {
-			if full, err = d.addViewer(ctx, c, p, old); err != nil {
+			if full, err = ah.addViewer(ctx, c, p, old); err != nil {
 				return err
 			}
 			if full == "" {
@@ -99,12 +99,12 @@ func (d *Dialect) lookForSeat(ctx context.Context, n newcomer) error {
 			}
 		}
 	}
-	return d.seated(ctx, c, p, full)
+	return ah.seated(ctx, c, p, full)
 }
 
 // askSeats asks the viewers of a user.
-func (d *Dialect) askSeats(ctx context.Context, p private) (all []seat, _ error) {
-	r, _, err := d.change(ctx, p.group, func(r *roster) (changed bool) {
+func (ah *attacher) askSeats(ctx context.Context, p private) (all []seat, _ error) {
+	r, _, err := ah.rosters.change(ctx, p.group, func(r *roster) (changed bool) {
 		for i := range r.Viewers {
 			if v := &r.Viewers[i]; v.Sub == p.sub && v.Asked == "" {
 				v.Asked, changed = r.version, true
@@ -123,9 +123,9 @@ func (d *Dialect) askSeats(ctx context.Context, p private) (all []seat, _ error)
 			continue
 		}
 		wg.Go(func() {
-			last, failed := d.askSeat(ctx, v.Conn)
+			last, failed := ah.askSeat(ctx, v.Conn)
 			if errors.Is(failed, gateway.ErrGone) {
-				failed = d.lost(ctx, p.group, v.Conn)
+				failed = ah.settler.lost(ctx, p.group, v.Conn)
 			} else if failed == nil {
 				mu.Lock()
 				defer mu.Unlock()
@@ -134,7 +134,7 @@ func (d *Dialect) askSeats(ctx context.Context, p private) (all []seat, _ error)
 			}
 			// Who cannot be asked is not silent.
 			if failed != nil {
-				d.core.Log.WarnContext(ctx, "a viewer could not be asked whether it is there", "error", failed)
+				ah.core.Log.WarnContext(ctx, "a viewer could not be asked whether it is there", "error", failed)
 			}
 		})
 	}
@@ -143,10 +143,10 @@ func (d *Dialect) askSeats(ctx context.Context, p private) (all []seat, _ error)
 }
 
 // askSeat asks one and returns when it has said its last word, nil if that cannot be known.
-func (d *Dialect) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, error) {
+func (ah *attacher) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()
-	before, err := d.core.Front.Stat(ctx, c)
+	before, err := ah.core.Front.Stat(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (d *Dialect) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, erro
 	if err != nil {
 		return nil, err
 	}
-	outcome, err := d.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true, Mark: 1})
+	outcome, err := ah.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: true, Mark: 1})
 	if err != nil || outcome != gateway.Pending {
 		return nil, err
 	}
@@ -163,8 +163,8 @@ func (d *Dialect) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, erro
 
 // silentSeats are those of the viewers that have said nothing since they were asked, those
 // that came first in front.
-func (d *Dialect) silentSeats(ctx context.Context, p private, all []seat) (silent []seat, _ error) {
-	r, err := d.look(ctx, p.group)
+func (ah *attacher) silentSeats(ctx context.Context, p private, all []seat) (silent []seat, _ error) {
+	r, err := ah.rosters.look(ctx, p.group)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func (d *Dialect) silentSeats(ctx context.Context, p private, all []seat) (silen
 			continue
 		}
 		if last := all[n].Last; last != nil {
-			now, err := d.core.Front.Stat(ctx, v.Conn)
+			now, err := ah.core.Front.Stat(ctx, v.Conn)
 			if err == nil && !now.LastActiveAt.Equal(*last) {
 				continue
 			}
@@ -189,8 +189,8 @@ func (d *Dialect) silentSeats(ctx context.Context, p private, all []seat) (silen
 }
 
 // heard notes that a viewer that was asked whether it is there has said something.
-func (d *Dialect) heard(ctx context.Context, r *roster, c gateway.Conn) error {
-	_, _, err := d.change(ctx, r.group, func(r *roster) bool {
+func (ah *attacher) heard(ctx context.Context, r *roster, c gateway.Conn) error {
+	_, _, err := ah.rosters.change(ctx, r.group, func(r *roster) bool {
 		v := r.byConn(c)
 		if v == nil || v.Asked == "" {
 			return false
@@ -202,7 +202,7 @@ func (d *Dialect) heard(ctx context.Context, r *roster, c gateway.Conn) error {
 }
 
 // full reports whether there is no seat for one more viewer of a user.
-func (d *Dialect) full(r *roster, sub string) bool {
-	l := d.lim()
+func (ah *attacher) full(r *roster, sub string) bool {
+	l := ah.lim()
 	return int64(len(r.Viewers)) >= l.MaxViewers || l.MaxViewersPerSub > 0 && r.viewersOf(sub) >= l.MaxViewersPerSub
 }

@@ -52,6 +52,12 @@ const (
 	settleWait = leaseTime + time.Second
 )
 
+// settler takes peers out of a roster, and tells all peers what the roster says.
+type settler struct {
+	*base
+	rosters *rosterStore
+}
+
 // settled reports whether there is no lease, and nothing to post or to close now.
 func (r *roster) settled(now time.Time) bool {
 	if r.Lease != nil || len(r.Replaced)+len(r.Silent) > 0 {
@@ -129,21 +135,21 @@ func (e *postError) Unwrap() error { return e.err }
 
 // settle returns when all peers were told what was in the roster when it was called. A
 // *postError means that this has failed for some.
-func (d *Dialect) settle(ctx context.Context, group string) error {
+func (st *settler) settle(ctx context.Context, group string) error {
 	// Within one process the lock does what the lease does between processes.
-	release, err := d.core.Members.Lock(ctx, group, "")
+	release, err := st.core.Members.Lock(ctx, group, "")
 	if err != nil {
 		return err
 	}
 	defer release()
-	deadline := d.core.Now().Add(settleWait)
+	deadline := st.core.Now().Add(settleWait)
 	for pause := 5 * time.Millisecond; ; {
-		r, free, err := d.takeLease(ctx, group)
+		r, free, err := st.takeLease(ctx, group)
 		if err != nil || r == nil {
 			return err
 		}
 		if !free {
-			if !d.core.Now().Before(deadline) {
+			if !st.core.Now().Before(deadline) {
 				return fmt.Errorf("failed to bring the peers of a boat up to date: %w", table.ErrBusy)
 			}
 			if err := backoff.Sleep(ctx, pause); err != nil {
@@ -152,8 +158,8 @@ func (d *Dialect) settle(ctx context.Context, group string) error {
 			pause = min(2*pause, 250*time.Millisecond)
 			continue
 		}
-		announced := d.tell(ctx, r)
-		if err := d.returnLease(ctx, r, announced); err != nil {
+		announced := st.tell(ctx, r)
+		if err := st.returnLease(ctx, r, announced); err != nil {
 			return err
 		}
 		if announced.failed != nil {
@@ -164,16 +170,16 @@ func (d *Dialect) settle(ctx context.Context, group string) error {
 
 // takeLease takes the lease. It returns nil if there is nothing to post, and false if
 // another handler has the lease.
-func (d *Dialect) takeLease(ctx context.Context, group string) (*roster, bool, error) {
+func (st *settler) takeLease(ctx context.Context, group string) (*roster, bool, error) {
 	free := false
-	r, _, err := d.change(ctx, group, func(r *roster) bool {
-		now := d.core.Now()
+	r, _, err := st.rosters.change(ctx, group, func(r *roster) bool {
+		now := st.core.Now()
 		free = r.Lease == nil || now.UnixMilli() >= r.Lease.Until || r.Lease.Until > now.Add(2*leaseTime).UnixMilli()
 		if r.settled(now) || r.empty() || !free {
 			return false
 		}
 		r.endLease()
-		r.Lease = &lease{ID: d.core.NewID(), Until: now.Add(leaseTime).UnixMilli()}
+		r.Lease = &lease{ID: st.core.NewID(), Until: now.Add(leaseTime).UnixMilli()}
 		for i := range r.Viewers {
 			v := &r.Viewers[i]
 			if r.Boat != nil && !slices.Contains(r.Told, v.Tag) {
@@ -185,7 +191,7 @@ func (d *Dialect) takeLease(ctx context.Context, group string) (*roster, bool, e
 		}
 		return true
 	})
-	if err != nil || r.settled(d.core.Now()) || r.empty() {
+	if err != nil || r.settled(st.core.Now()) || r.empty() {
 		return nil, false, err
 	}
 	return r, free, nil
@@ -219,13 +225,13 @@ func (r *roster) addTold(tags []tag) {
 }
 
 // returnLease writes what was posted into the roster, and ends the lease.
-func (d *Dialect) returnLease(ctx context.Context, lent *roster, n *announcements) error {
+func (st *settler) returnLease(ctx context.Context, lent *roster, n *announcements) error {
 	for _, c := range lent.conns() {
 		if slices.Contains(n.gone, c) && !slices.Contains(lent.Replaced, c) {
-			d.core.Runtime.EndLost(ctx, c)
+			st.core.Runtime.EndLost(ctx, c)
 		}
 	}
-	_, _, err := d.change(ctx, lent.group, func(r *roster) bool {
+	_, _, err := st.rosters.change(ctx, lent.group, func(r *roster) bool {
 		for _, c := range n.gone {
 			r.remove(c)
 		}
@@ -251,7 +257,7 @@ func (d *Dialect) returnLease(ctx context.Context, lent *roster, n *announcement
 					v.markUncertain()
 				}
 			} else if sometimes.True(n.failedTo(v.Conn), "aelos: a post to a viewer may have arrived") {
-				v.NotBefore = d.core.Now().Add(retryAfter).UnixMilli()
+				v.NotBefore = st.core.Now().Add(retryAfter).UnixMilli()
 				v.markUncertain()
 			}
 		}
@@ -263,7 +269,7 @@ func (d *Dialect) returnLease(ctx context.Context, lent *roster, n *announcement
 		case n.boat == "":
 		case r.Boat != nil && r.Boat.Conn == n.boat:
 			over := slices.DeleteFunc(r.Told, func(t tag) bool { return slices.Contains(n.tags, t) })
-			r.keep(over, d.core.Now())
+			r.keep(over, st.core.Now())
 			r.Boat.Welcome, r.Boat.Listed, r.Told = true, true, n.tags
 		default:
 			// The boat has another connection by now, or none: its next one is told of these.
@@ -297,31 +303,31 @@ func (n *announcements) markUncertain(r *roster) bool {
 
 // settleOthers is settle for a handler that waits for no connection: a job tries again
 // what fails.
-func (d *Dialect) settleOthers(ctx context.Context, group string) error {
-	return d.settleFor(ctx, group, "")
+func (st *settler) settleOthers(ctx context.Context, group string) error {
+	return st.settleFor(ctx, group, "")
 }
 
 // settleFor is settle for a handler that waits for the posts to one connection: only a
 // failure there is an error, a job tries the rest again. It does so too if both have failed:
 // the handler may not run again, and the job of before has perhaps looked already.
-func (d *Dialect) settleFor(ctx context.Context, group string, self gateway.Conn) error {
-	return d.retryOthers(ctx, group, self, d.settle(ctx, group))
+func (st *settler) settleFor(ctx context.Context, group string, self gateway.Conn) error {
+	return st.retryOthers(ctx, group, self, st.settle(ctx, group))
 }
 
 // settleJob is the try after a handler has failed or died. It closes a boat that still takes no
 // posts: all others wait for each try, and every change of the roster would add a job that never ends.
-func (d *Dialect) settleJob(ctx context.Context, group string) error {
-	err := d.settle(ctx, group)
+func (st *settler) settleJob(ctx context.Context, group string) error {
+	err := st.settle(ctx, group)
 	if failed, ok := errors.AsType[*postError](err); ok {
-		r, unread := d.look(ctx, group)
+		r, unread := st.rosters.look(ctx, group)
 		if unread == nil && r.Boat != nil && slices.Contains(failed.conns, r.Boat.Conn) {
-			_ = d.core.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job sees to either outcome
+			_ = st.core.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job sees to either outcome
 		}
 	}
-	return d.retryOthers(ctx, group, "", err)
+	return st.retryOthers(ctx, group, "", err)
 }
 
-func (d *Dialect) retryOthers(ctx context.Context, group string, self gateway.Conn, err error) error {
+func (st *settler) retryOthers(ctx context.Context, group string, self gateway.Conn, err error) error {
 	var failed *postError
 	if !errors.As(err, &failed) {
 		return err
@@ -329,14 +335,14 @@ func (d *Dialect) retryOthers(ctx context.Context, group string, self gateway.Co
 	others := slices.ContainsFunc(failed.conns, func(c gateway.Conn) bool { return c != self })
 	if slices.Contains(failed.conns, self) {
 		if others {
-			err = errors.Join(err, d.settleLater(ctx, group, d.core.Now().Add(retryAfter+time.Second)))
+			err = errors.Join(err, st.settleLater(ctx, group, st.core.Now().Add(retryAfter+time.Second)))
 		}
 		return err
 	}
-	d.core.Log.WarnContext(ctx, "some peers could not be told, trying again", "error", failed.err)
-	return d.settleLater(ctx, group, d.core.Now().Add(retryAfter+time.Second))
+	st.core.Log.WarnContext(ctx, "some peers could not be told, trying again", "error", failed.err)
+	return st.settleLater(ctx, group, st.core.Now().Add(retryAfter+time.Second))
 }
 
-func (d *Dialect) settleLater(ctx context.Context, group string, at time.Time) error {
-	return d.core.Jobs.Schedule(ctx, d, jobSettle, []byte(group), at)
+func (st *settler) settleLater(ctx context.Context, group string, at time.Time) error {
+	return st.core.Jobs.Schedule(ctx, st, jobSettle, []byte(group), at)
 }

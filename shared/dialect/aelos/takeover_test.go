@@ -14,7 +14,7 @@ func TestBoatIsBackBeforeItWasMissed(t *testing.T) {
 		boat, v := w.boat(2), w.viewer(2)
 		v.want(welcome2, online)
 		leaves := func(r *roster) bool { return r.remove(boat.id) } // the handler dies then
-		if _, _, err := w.nodes[0].d.change(context.Background(), groupOf("org", "boat"), leaves); err != nil {
+		if _, _, err := w.nodes[0].d.rosters.change(context.Background(), groupOf("org", "boat"), leaves); err != nil {
 			t.Fatal(err)
 		}
 		w.boat(2)

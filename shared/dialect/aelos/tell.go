@@ -62,39 +62,39 @@ func (n *announcements) noteWelcomes(r *roster) (changed bool) {
 // tell posts what the roster says is to be posted. First it closes replaced connections
 // and welcomes new viewers, because the boat may send to a viewer as soon as it knows the
 // tag. Then it posts to all others at the same time, so that none waits for a slow one.
-func (d *Dialect) tell(ctx context.Context, r *roster) *announcements {
+func (st *settler) tell(ctx context.Context, r *roster) *announcements {
 	n := &announcements{viewers: make(map[gateway.Conn]said)}
 	known := r.welcomed()
-	if d.leaseEnding(r) {
+	if st.leaseEnding(r) {
 		return n
 	}
 	var wg sync.WaitGroup
 	for _, c := range r.Replaced {
-		wg.Go(func() { d.closeOld(ctx, c, gateway.CloseReplaced, replacedText, n) })
+		wg.Go(func() { st.closeOld(ctx, c, gateway.CloseReplaced, replacedText, n) })
 	}
 	for _, c := range r.Silent {
-		wg.Go(func() { d.closeOld(ctx, c, gateway.CloseGoingAway, lostText, n) })
+		wg.Go(func() { st.closeOld(ctx, c, gateway.CloseGoingAway, lostText, n) })
 	}
-	d.tellViewers(ctx, r, n, func(v *viewer) bool { return v.Said == saidNothing })
+	st.tellViewers(ctx, r, n, func(v *viewer) bool { return v.Said == saidNothing })
 	wg.Wait()
 	for i := range r.Viewers {
 		if v := &r.Viewers[i]; v.Said == saidNothing && slices.Contains(n.welcomed, v.Conn) {
 			known = append(known, v.Tag)
 		}
 	}
-	if d.leaseEnding(r) {
+	if st.leaseEnding(r) {
 		return n
 	}
 	if r.Boat != nil {
-		wg.Go(func() { d.tellBoat(ctx, r, n, known) })
+		wg.Go(func() { st.tellBoat(ctx, r, n, known) })
 	}
-	d.tellViewers(ctx, r, n, func(v *viewer) bool { return v.Said != saidNothing })
+	st.tellViewers(ctx, r, n, func(v *viewer) bool { return v.Said != saidNothing })
 	wg.Wait()
 	return n
 }
 
 // tellViewers posts to the viewers that are due and that which selects, all at once.
-func (d *Dialect) tellViewers(ctx context.Context, r *roster, n *announcements, which func(*viewer) bool) {
+func (st *settler) tellViewers(ctx context.Context, r *roster, n *announcements, which func(*viewer) bool) {
 	var wg sync.WaitGroup
 	for i := range r.Viewers {
 		v := &r.Viewers[i]
@@ -102,7 +102,7 @@ func (d *Dialect) tellViewers(ctx context.Context, r *roster, n *announcements, 
 			continue
 		}
 		wg.Go(func() {
-			err := d.tellViewer(ctx, v, r.status(), n)
+			err := st.tellViewer(ctx, v, r.status(), n)
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			if err != nil {
@@ -116,10 +116,10 @@ func (d *Dialect) tellViewers(ctx context.Context, r *roster, n *announcements, 
 }
 
 // closeOld closes a connection that has no place any more.
-func (d *Dialect) closeOld(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string, n *announcements) {
+func (st *settler) closeOld(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string, n *announcements) {
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()
-	err := d.close(ctx, c, code, reason)
+	err := st.close(ctx, c, code, reason)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil {
@@ -130,20 +130,20 @@ func (d *Dialect) closeOld(ctx context.Context, c gateway.Conn, code gateway.Clo
 }
 
 // leaseEnding reports whether the lease may end during the next posts.
-func (d *Dialect) leaseEnding(r *roster) bool {
-	return d.core.Now().Add(leaseMargin).UnixMilli() >= r.Lease.Until
+func (st *settler) leaseEnding(r *roster) bool {
+	return st.core.Now().Add(leaseMargin).UnixMilli() >= r.Lease.Until
 }
 
 // tellPost is post within postTime.
-func (d *Dialect) tellPost(ctx context.Context, c gateway.Conn, v any) error {
+func (st *settler) tellPost(ctx context.Context, c gateway.Conn, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()
-	return d.post(ctx, c, v)
+	return st.post(ctx, c, v)
 }
 
 // welcome posts the first frame to a connection.
-func (d *Dialect) welcome(ctx context.Context, c gateway.Conn, proto int, n *announcements) error {
-	if err := d.tellPost(ctx, c, welcomeFrame{T: typeWelcome, Proto: proto}); err != nil {
+func (st *settler) welcome(ctx context.Context, c gateway.Conn, proto int, n *announcements) error {
+	if err := st.tellPost(ctx, c, welcomeFrame{T: typeWelcome, Proto: proto}); err != nil {
 		return err
 	}
 	n.mu.Lock()
@@ -154,27 +154,27 @@ func (d *Dialect) welcome(ctx context.Context, c gateway.Conn, proto int, n *ann
 
 // tellViewer posts what a viewer is to know. One that may have heard of an earlier connection of
 // the boat hears that it was away, because a viewer shakes hands at the word that it is back.
-func (d *Dialect) tellViewer(ctx context.Context, v *viewer, now said, n *announcements) (err error) {
+func (st *settler) tellViewer(ctx context.Context, v *viewer, now said, n *announcements) (err error) {
 	switch {
 	case v.Said == saidNothing:
-		err = d.welcome(ctx, v.Conn, v.Proto, n)
+		err = st.welcome(ctx, v.Conn, v.Proto, n)
 	case v.Said == saidUncertain && now == saidOnline:
-		err = d.tellPost(ctx, v.Conn, boatStatusFrame{T: typeBoatStatus})
+		err = st.tellPost(ctx, v.Conn, boatStatusFrame{T: typeBoatStatus})
 	}
 	if err != nil {
 		return err
 	}
-	return d.tellPost(ctx, v.Conn, boatStatusFrame{T: typeBoatStatus, Online: now == saidOnline})
+	return st.tellPost(ctx, v.Conn, boatStatusFrame{T: typeBoatStatus, Online: now == saidOnline})
 }
 
-func (d *Dialect) tellBoat(ctx context.Context, r *roster, n *announcements, known []tag) {
+func (st *settler) tellBoat(ctx context.Context, r *roster, n *announcements, known []tag) {
 	attach, detach := r.deltas(known)
 	var err error
 	if !r.Boat.Welcome {
-		err = d.welcome(ctx, r.Boat.Conn, r.Boat.Proto, n)
+		err = st.welcome(ctx, r.Boat.Conn, r.Boat.Proto, n)
 	}
 	if err == nil && (!r.Boat.Listed || len(attach) > 0 || len(detach) > 0) {
-		err = d.tellPost(ctx, r.Boat.Conn, viewersFrame{
+		err = st.tellPost(ctx, r.Boat.Conn, viewersFrame{
 			T: typeViewers, Count: len(known), Attach: tagStrings(attach), Detach: tagStrings(detach),
 		})
 	}

@@ -40,10 +40,17 @@ type admission struct {
 	expires time.Time
 }
 
+// tokenChecker verifies admission tokens.
+type tokenChecker struct {
+	*base
+	secrets    func(context.Context) ([]string, error)
+	controller Controller
+}
+
 // admit checks a token for a role (section 6). errRefused means that the token does not
 // admit; any other error, that it could not be checked. It comes from an address.
-func (d *Dialect) admit(ctx context.Context, from netip.Addr, role, token string) (admission, error) {
-	keys, err := d.keys(ctx)
+func (tc *tokenChecker) admit(ctx context.Context, from netip.Addr, role, token string) (admission, error) {
+	keys, err := tc.keys(ctx)
 	if err != nil {
 		return admission{}, err
 	}
@@ -54,12 +61,12 @@ func (d *Dialect) admit(ctx context.Context, from netip.Addr, role, token string
 	parser := jwt.NewParser(
 		jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}),
 		jwt.WithExpirationRequired(),
-		jwt.WithLeeway(d.lim().Leeway),
-		jwt.WithTimeFunc(d.core.Now),
+		jwt.WithLeeway(tc.lim().Leeway),
+		jwt.WithTimeFunc(tc.core.Now),
 		jwt.WithStrictDecoding(),
 	)
 	var bad error
-	ok, err := d.core.Throttle.Do(ctx, from, nil, func() {
+	ok, err := tc.core.Throttle.Do(ctx, from, nil, func() {
 		_, bad = parser.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) { return keys, wellFormed(t) })
 	})
 	switch {
@@ -70,12 +77,12 @@ func (d *Dialect) admit(ctx context.Context, from netip.Addr, role, token string
 	case bad != nil:
 		return admission{}, errRefused
 	}
-	return d.admissionOf(role, claims)
+	return tc.admissionOf(role, claims)
 }
 
 // keys are the secrets that are long enough.
-func (d *Dialect) keys(ctx context.Context) (jwt.VerificationKeySet, error) {
-	secrets, err := d.secrets(ctx)
+func (tc *tokenChecker) keys(ctx context.Context) (jwt.VerificationKeySet, error) {
+	secrets, err := tc.secrets(ctx)
 	if err == nil {
 		err = CheckAnySecret(secrets)
 	}
@@ -112,7 +119,7 @@ func CheckSecrets(secrets []string) error {
 }
 
 // admissionOf reads the claims of a token that is signed and has not expired.
-func (d *Dialect) admissionOf(role string, claims jwt.MapClaims) (admission, error) {
+func (tc *tokenChecker) admissionOf(role string, claims jwt.MapClaims) (admission, error) {
 	sub, org := id(claims, "sub"), id(claims, "org")
 	exp, ok := claims["exp"].(float64)
 	if sub == "" || org == "" || id(claims, "role") != role || !ok || exp <= 0 || exp >= maxExpiry {
@@ -123,7 +130,7 @@ func (d *Dialect) admissionOf(role string, claims jwt.MapClaims) (admission, err
 		return admission{}, errRefused
 	}
 	a := admission{expires: time.Unix(int64(exp), 0), org: org}
-	if life := d.lim().MaxTokenLife; life > 0 && a.expires.After(d.core.Now().Add(life+d.lim().Leeway)) {
+	if life := tc.lim().MaxTokenLife; life > 0 && a.expires.After(tc.core.Now().Add(life+tc.lim().Leeway)) {
 		return admission{}, errRefused
 	}
 	_, named := claims["boat"]
@@ -140,7 +147,7 @@ func (d *Dialect) admissionOf(role string, claims jwt.MapClaims) (admission, err
 			return admission{}, errRefused
 		}
 		a.group = groupOf(org, boat)
-		a.ctl = d.controller.match(claims)
+		a.ctl = tc.controller.match(claims)
 	default:
 		return admission{}, errRefused
 	}

@@ -207,8 +207,8 @@ func TestSecrets(t *testing.T) {
 	} {
 		story(t, func(w *world) {
 			d := w.nodes[0].d
-			d.secrets = func(context.Context) ([]string, error) { return tt.secrets, tt.err }
-			_, err := d.admit(context.Background(), netip.Addr{}, roleBoat, mint(t, long, boatClaims("o", "b")))
+			d.attacher.tokens.secrets = func(context.Context) ([]string, error) { return tt.secrets, tt.err }
+			_, err := d.attacher.tokens.admit(context.Background(), netip.Addr{}, roleBoat, mint(t, long, boatClaims("o", "b")))
 			ok := errors.Is(err, tt.want)
 			if tt.want == errAny {
 				ok = err != nil && !errors.Is(err, errRefused)
@@ -240,7 +240,7 @@ func TestTokensOfOneAddress(t *testing.T) {
 		admitted := make(chan error, 1)
 		go func() {
 			token := mint(t, secretA, boatClaims("o", "b"))
-			_, err := w.nodes[0].d.admit(context.Background(), netip.MustParseAddr("192.0.2.3"), roleBoat, token)
+			_, err := w.nodes[0].d.attacher.tokens.admit(context.Background(), netip.MustParseAddr("192.0.2.3"), roleBoat, token)
 			admitted <- err
 		}()
 		synctest.Wait()
@@ -341,7 +341,7 @@ func FuzzToken(f *testing.F) {
 	core := relay.New(relay.Options{Now: time.Now, Random: rand.Reader})
 	d := New(core, Options{Limits: DefaultLimits(), Secrets: func(context.Context) ([]string, error) { return []string{secretA}, nil }})
 	f.Fuzz(func(t *testing.T, role, header, payload string) {
-		a, err := d.admit(context.Background(), netip.Addr{}, role, forge(t, secretA, header, payload))
+		a, err := d.attacher.tokens.admit(context.Background(), netip.Addr{}, role, forge(t, secretA, header, payload))
 		if err != nil {
 			if !errors.Is(err, errRefused) || a != (admission{}) {
 				t.Errorf("%+v, %v", a, err)

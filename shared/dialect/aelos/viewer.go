@@ -11,59 +11,59 @@ import (
 )
 
 // fromViewer handles a frame of a viewer.
-func (d *Dialect) fromViewer(ctx context.Context, c *core.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
-	r, err := d.afterWelcome(ctx, r, c.ID)
+func (ro *router) fromViewer(ctx context.Context, c *core.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
+	r, err := ro.afterWelcome(ctx, r, c.ID)
 	if err != nil {
 		return kindUnexpected, err
 	}
 	v := r.byConn(c.ID)
 	if v == nil {
-		return kindUnexpected, d.close(ctx, c.ID, gateway.CloseGoingAway, lostText)
+		return kindUnexpected, ro.close(ctx, c.ID, gateway.CloseGoingAway, lostText)
 	}
 	if v.Asked != "" {
-		if err := d.heard(ctx, r, c.ID); err != nil {
+		if err := ro.attacher.heard(ctx, r, c.ID); err != nil {
 			return kindUnexpected, err
 		}
 	}
 	if e.Text {
-		return d.viewerControl(ctx, c, p, r, e.Data, v.Asked != "")
+		return ro.viewerControl(ctx, c, p, r, e.Data, v.Asked != "")
 	}
 	kind := kindOf(e.Data, false)
 	switch kind {
 	case kindUndecodable:
-		if !d.within(rateFrames, string(c.ID), d.lim().ViewerFrames) {
-			return kind, d.tooMany(ctx, c)
+		if !ro.limiter.within(rateFrames, string(c.ID), ro.lim().ViewerFrames) {
+			return kind, ro.respond.tooMany(ctx, c)
 		}
-		d.drop(dropUndecodable)
+		ro.drop(dropUndecodable)
 		return kind, nil
 	case kindSnapshot, kindResult:
-		return d.wrongLeg(ctx, c)
+		return ro.respond.wrongLeg(ctx, c)
 	}
 	if p.proto < 2 {
-		return d.wrongLeg(ctx, c) // version 1 has no commands
+		return ro.respond.wrongLeg(ctx, c) // version 1 has no commands
 	}
-	if !d.within(rateCommands, string(c.ID), closeFactor*d.lim().Commands) {
-		return kind, d.tooMany(ctx, c)
+	if !ro.limiter.within(rateCommands, string(c.ID), closeFactor*ro.lim().Commands) {
+		return kind, ro.respond.tooMany(ctx, c)
 	}
-	ok, err := d.core.Conns.TakeMessageOf(ctx, c, d.lim().Commands)
+	ok, err := ro.core.Conns.TakeMessageOf(ctx, c, ro.lim().Commands)
 	switch {
 	case err != nil:
 		return kind, err
 	case !ok:
-		return kind, d.refuseCommand(ctx, c, kind, dropRate)
+		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
 	case !p.ctl && kind == kindCommand:
-		return kind, d.refuseCommand(ctx, c, kind, dropRole)
-	case !d.rates.Take(counted{rateBytes, p.group + p.sub}, d.core.Now(), int64(len(e.Data)), d.commandBytes()):
-		return kind, d.refuseCommand(ctx, c, kind, dropRate)
+		return kind, ro.refuseCommand(ctx, c, kind, dropRole)
+	case !ro.limiter.rates.Take(counted{rateBytes, p.group + p.sub}, ro.core.Now(), int64(len(e.Data)), ro.commandBytes()):
+		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
 	}
-	if ok, err := d.spend(ctx, r, kind, len(e.Data)); err != nil {
+	if ok, err := ro.spend(ctx, r, kind, len(e.Data)); err != nil {
 		return kind, err
 	} else if !ok {
-		return kind, d.refuseCommand(ctx, c, kind, dropRate)
+		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
 	}
-	reason, err := d.toBoat(ctx, r, c, 2, func(b gateway.Conn, t tag) error {
+	reason, err := ro.toBoat(ctx, r, c, 2, func(b gateway.Conn, t tag) error {
 		return withTag(t, e.Data, func(out []byte) error {
-			_, err := d.core.Front.Post(ctx, b, gateway.Message{Data: out})
+			_, err := ro.core.Front.Post(ctx, b, gateway.Message{Data: out})
 			return err
 		})
 	})
@@ -71,22 +71,22 @@ func (d *Dialect) fromViewer(ctx context.Context, c *core.Conn, p private, r *ro
 		return kind, err
 	}
 	if reason != "" {
-		return kind, d.refuseCommand(ctx, c, kind, reason)
+		return kind, ro.refuseCommand(ctx, c, kind, reason)
 	}
-	d.core.Observer.Message(core.ClassLive, core.Delivered)
+	ro.core.Observer.Message(core.ClassLive, core.Delivered)
 	return kind, nil
 }
 
 // afterWelcome is the roster once a viewer has its welcome. A job may have given it its seat, so its
 // frames can come earlier. No answer may overtake the welcome, and the boat does not know it before.
-func (d *Dialect) afterWelcome(ctx context.Context, r *roster, c gateway.Conn) (*roster, error) {
+func (ro *router) afterWelcome(ctx context.Context, r *roster, c gateway.Conn) (*roster, error) {
 	early := func() bool { v := r.byConn(c); return v != nil && v.Said == saidNothing }
 	if !early() {
 		return r, nil
 	}
-	err := d.settleFor(ctx, r.group, c)
+	err := ro.settler.settleFor(ctx, r.group, c)
 	if err == nil {
-		r, err = d.look(ctx, r.group)
+		r, err = ro.rosters.look(ctx, r.group)
 	}
 	if err == nil && early() {
 		err = errViewerWaits
@@ -96,8 +96,8 @@ func (d *Dialect) afterWelcome(ctx context.Context, r *roster, c gateway.Conn) (
 
 // commandBytes is how many bytes of commands a user may send per minute: at least one
 // frame of the largest size.
-func (d *Dialect) commandBytes() int64 {
-	l := d.lim()
+func (ro *router) commandBytes() int64 {
+	l := ro.lim()
 	if l.CommandBytes == 0 {
 		return 0
 	}
@@ -110,8 +110,8 @@ const closeFactor = 10
 
 // refuseCommand counts a command that does not reach the boat, and answers with a result:
 // the viewer must not believe that it was carried out. An identify has no answer.
-func (d *Dialect) refuseCommand(ctx context.Context, c *core.Conn, kind, reason string) error {
-	d.drop(reason)
+func (ro *router) refuseCommand(ctx context.Context, c *core.Conn, kind, reason string) error {
+	ro.drop(reason)
 	if kind != kindCommand {
 		return nil
 	}
@@ -126,56 +126,56 @@ func (d *Dialect) refuseCommand(ctx context.Context, c *core.Conn, kind, reason 
 	case dropTooLarge:
 		res.Message = "the command is too large for the boat's connection"
 	}
-	return d.reply(ctx, c, res)
+	return ro.respond.reply(ctx, c, res)
 }
 
 // viewerControl handles a control frame. asked says that the relay has asked for a pong, which
 // counts for no rate then.
-func (d *Dialect) viewerControl(ctx context.Context, c *core.Conn, p private, r *roster, data []byte, asked bool) (string, error) {
+func (ro *router) viewerControl(ctx context.Context, c *core.Conn, p private, r *roster, data []byte, asked bool) (string, error) {
 	m, err := parseControl(data)
-	within := asked && m.t == typePong || d.within(rateFrames, string(c.ID), d.lim().ViewerFrames)
+	within := asked && m.t == typePong || ro.limiter.within(rateFrames, string(c.ID), ro.lim().ViewerFrames)
 	if err != nil {
-		return d.unreadable(ctx, c)
+		return ro.respond.unreadable(ctx, c)
 	}
 	switch m.t {
 	case typeHs1, typePing, typePong:
 		if !within {
-			return m.t, d.tooMany(ctx, c)
+			return m.t, ro.respond.tooMany(ctx, c)
 		}
 	default:
-		return d.wrongLeg(ctx, c)
+		return ro.respond.wrongLeg(ctx, c)
 	}
 	switch m.t {
 	case typeHs1:
-		if d.largeHandshake(data) {
-			return m.t, d.tooLargeHandshake(ctx, c)
+		if ro.respond.largeHandshake(data) {
+			return m.t, ro.respond.tooLargeHandshake(ctx, c)
 		}
-		return m.t, d.hs1(ctx, c, p, r, m)
+		return m.t, ro.hs1(ctx, c, p, r, m)
 	case typePing:
-		return m.t, d.pong(ctx, c)
+		return m.t, ro.respond.pong(ctx, c)
 	}
 	return m.t, nil
 }
 
 // hs1 forwards the beginning of a handshake to the boat, with the tag from the roster.
-func (d *Dialect) hs1(ctx context.Context, c *core.Conn, p private, r *roster, m control) error {
-	if r.Boat != nil && !d.takeHandshake(p) {
-		d.drop(dropRate)
-		return d.reply(ctx, c, errorFrame{T: typeError, Code: codeLimit, Msg: "too many handshakes with this boat"})
+func (ro *router) hs1(ctx context.Context, c *core.Conn, p private, r *roster, m control) error {
+	if r.Boat != nil && !ro.limiter.takeHandshake(p) {
+		ro.drop(dropRate)
+		return ro.respond.reply(ctx, c, errorFrame{T: typeError, Code: codeLimit, Msg: "too many handshakes with this boat"})
 	}
-	reason, err := d.toBoat(ctx, r, c, 1, func(b gateway.Conn, t tag) error {
-		return d.post(ctx, b, hs1Frame{T: typeHs1, VS: t.String(), E: json.RawMessage(m.e)})
+	reason, err := ro.toBoat(ctx, r, c, 1, func(b gateway.Conn, t tag) error {
+		return ro.post(ctx, b, hs1Frame{T: typeHs1, VS: t.String(), E: json.RawMessage(m.e)})
 	})
 	if err != nil || reason == "" {
 		return err
 	}
-	return d.reply(ctx, c, errorFrame{T: typeError, Code: codeBoatOffline, Msg: "the boat cannot be reached"})
+	return ro.respond.reply(ctx, c, errorFrame{T: typeError, Code: codeBoatOffline, Msg: "the boat cannot be reached"})
 }
 
 // toBoat posts a frame of a viewer to the boat, if the boat speaks at least version
 // proto. A reason other than "" says why the frame did not reach the boat.
-func (d *Dialect) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int, post func(gateway.Conn, tag) error) (reason string, _ error) {
-	for range d.core.Retry.Attempts(ctx) {
+func (ro *router) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int, post func(gateway.Conn, tag) error) (reason string, _ error) {
+	for range ro.core.Retry.Attempts(ctx) {
 		v := r.byConn(c.ID)
 		switch {
 		case v == nil || r.Boat == nil:
@@ -193,15 +193,15 @@ func (d *Dialect) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int
 				return "", err
 			}
 			// Lost, or replaced since the roster was read.
-			err = d.lost(ctx, r.group, r.Boat.Conn)
+			err = ro.settler.lost(ctx, r.group, r.Boat.Conn)
 		} else {
 			// The boat must know the tag before it gets frames with it.
-			err = d.settleFor(ctx, r.group, r.Boat.Conn)
+			err = ro.settler.settleFor(ctx, r.group, r.Boat.Conn)
 		}
 		if err != nil {
 			return "", err
 		}
-		if r, err = d.look(ctx, r.group); err != nil {
+		if r, err = ro.rosters.look(ctx, r.group); err != nil {
 			return "", err
 		}
 	}

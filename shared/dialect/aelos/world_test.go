@@ -121,7 +121,7 @@ func (w *world) next() int {
 
 func (w *world) roster(org, boat string) *roster {
 	w.t.Helper()
-	r, err := w.nodes[0].d.load(context.Background(), groupOf(org, boat))
+	r, err := w.nodes[0].d.rosters.load(context.Background(), groupOf(org, boat))
 	if err != nil {
 		w.t.Fatal(err)
 	}

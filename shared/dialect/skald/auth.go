@@ -13,12 +13,23 @@ import (
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
 	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
 
+// authenticator checks an Auth frame, and joins its connection to a member.
+type authenticator struct {
+	*base
+	mail   *mailbox.Mailbox
+	pairer *pairer
+	lists  *clientLists
+	quota  *clientQuota
+	verify func(pub, msg, signature []byte) bool
+}
+
 // auth checks an Auth and admits the peer in its role. It reports whether the
 // peer is admitted as a member.
-func (d *Dialect) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth) (bool, error) {
+func (au *authenticator) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth) (bool, error) {
 	var role string
 	var pub []byte
 	switch r := a.GetRole().(type) {
@@ -29,33 +40,33 @@ func (d *Dialect) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth) (bool
 	case *skaldpb.Auth_Pairing:
 		role, pub = rolePairing, r.Pairing.GetClientEd25519Pub()
 	default:
-		return false, d.refuse(ctx, c, "", codeBadRequest, "Auth has no role")
+		return false, au.refuse(ctx, c, "", codeBadRequest, "Auth has no role")
 	}
 	if len(pub) != keySize {
-		return false, d.refuse(ctx, c, role, codeBadRequest, "a public key has 32 bytes")
+		return false, au.refuse(ctx, c, role, codeBadRequest, "a public key has 32 bytes")
 	}
 	if len(a.GetSignature()) != signatureSize {
-		return false, d.refuse(ctx, c, role, codeBadRequest, "a signature has 64 bytes")
+		return false, au.refuse(ctx, c, role, codeBadRequest, "a signature has 64 bytes")
 	}
 	// The signature comes before any other logic.
 	var valid bool
-	known := func() (string, error) { return d.Known(ctx, groupOf(claimedNamespace(a)), hex.EncodeToString(pub)) }
-	ok, err := d.core.Throttle.Do(ctx, d.core.Conns.Address(c.ID), known, func() { valid = d.verify(pub, challengeText(c.Private), a.GetSignature()) })
+	known := func() (string, error) { return au.known(ctx, groupOf(claimedNamespace(a)), hex.EncodeToString(pub)) }
+	ok, err := au.core.Throttle.Do(ctx, au.core.Conns.Address(c.ID), known, func() { valid = au.verify(pub, challengeText(c.Private), a.GetSignature()) })
 	switch {
 	case err != nil:
 		return false, err
 	case !ok:
-		return false, d.refuse(ctx, c, role, codeRateLimited, "too many signatures of this address are being checked")
+		return false, au.refuse(ctx, c, role, codeRateLimited, "too many signatures of this address are being checked")
 	case !valid:
-		return false, d.refuse(ctx, c, role, codeInvalidSignature, "the signature of the challenge is not valid")
+		return false, au.refuse(ctx, c, role, codeInvalidSignature, "the signature of the challenge is not valid")
 	}
 	switch role {
 	case roleAgent:
-		return d.authAgent(ctx, c, a)
+		return au.authAgent(ctx, c, a)
 	case roleClient:
-		return d.authClient(ctx, c, a)
+		return au.authClient(ctx, c, a)
 	default:
-		return false, d.authPairing(ctx, c, a.GetPairing())
+		return false, au.pairer.authPairing(ctx, c, a.GetPairing())
 	}
 }
 
@@ -69,110 +80,110 @@ func claimedNamespace(a *skaldpb.Auth) []byte {
 
 // authAgent admits the owner of a namespace, which is created here if it does
 // not exist (section 4.1).
-func (d *Dialect) authAgent(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
+func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
 	pub := auth.GetAgent().GetAgentEd25519Pub()
 	namespace := namespaceID(pub)
 	group, key := groupOf(namespace), hex.EncodeToString(pub)
-	release, err := d.core.Members.Lock(ctx, group, key)
+	release, err := au.core.Members.Lock(ctx, group, key)
 	if err != nil {
 		return false, err
 	}
 	defer release()
-	for range d.core.attempts(ctx) {
-		root, err := d.core.Members.Root(ctx, group)
+	for range au.core.attempts(ctx) {
+		root, err := au.core.Members.Root(ctx, group)
 		if err != nil {
 			return false, err
 		}
 		if root != nil {
-			if root, err = d.dropExpired(ctx, root); err != nil {
+			if root, err = au.dropExpired(ctx, root); err != nil {
 				return false, err
 			}
 		}
 		if root != nil && root.Suspended {
-			return false, d.refuse(ctx, c, roleAgent, codeRateLimited, suspendedText)
+			return false, au.refuse(ctx, c, roleAgent, codeRateLimited, suspendedText)
 		}
 		if root != nil && unfinished(root) {
 			// What this connection declares comes after it.
-			if err := d.settle(ctx, root); err != nil {
+			if err := au.lists.settle(ctx, root); err != nil {
 				return false, err
 			}
 			continue
 		}
 		isNew := root == nil
 		if isNew {
-			may, err := d.core.Admission.AllowNewGroup(ctx, group, d.core.Conns.Address(c.ID))
+			may, err := au.core.Admission.AllowNewGroup(ctx, group, au.core.Conns.Address(c.ID))
 			if err != nil {
 				return false, err
 			}
 			if !may {
-				return false, d.refuse(ctx, c, roleAgent, codeRateLimited, notAdmitted)
+				return false, au.refuse(ctx, c, roleAgent, codeRateLimited, notAdmitted)
 			}
 		}
-		if isNew && !d.core.Storage.AllowNewOn(c) {
-			return false, d.refuse(ctx, c, roleAgent, codeRateLimited, noRoom)
+		if isNew && !au.core.Storage.AllowNewOn(c) {
+			return false, au.refuse(ctx, c, roleAgent, codeRateLimited, noRoom)
 		}
 		if isNew {
-			root, err = d.createNamespace(ctx, group, key)
+			root, err = au.createNamespace(ctx, group, key)
 			if sometimes.True(errors.Is(err, table.ErrCondition), "skald: another handler created the namespace") {
 				continue
 			}
 			if limit.IsFull(err) {
-				return false, d.refuse(ctx, c, roleAgent, codeRateLimited, noRoom)
+				return false, au.refuse(ctx, c, roleAgent, codeRateLimited, noRoom)
 			}
 			if err != nil {
 				return false, err
 			}
-			d.core.Storage.CreatedOn(group, c)
+			au.core.Storage.CreatedOn(group, c)
 		}
 		if root.Key != key {
-			return false, d.refuse(ctx, c, roleAgent, codeNotFound, "the namespace belongs to another key")
+			return false, au.refuse(ctx, c, roleAgent, codeNotFound, "the namespace belongs to another key")
 		}
-		joined, err := d.core.Sessions.Join(ctx, c, core.Joining{Member: root, Acknowledges: auth.GetAcks()})
+		joined, err := au.core.Sessions.Join(ctx, c, core.Joining{Member: root, Acknowledges: auth.GetAcks()})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an agent changed during its join") {
 			continue
 		}
 		if sometimes.True(errors.Is(err, core.ErrReplaced), "skald: the Auth of a replaced agent comes again") {
-			return false, d.close(ctx, c, gateway.CloseReplaced, "replaced by a newer connection")
+			return false, au.close(ctx, c, gateway.CloseReplaced, "replaced by a newer connection")
 		}
 		if err != nil {
 			return false, err
 		}
 		if isNew {
-			d.core.Log.InfoContext(ctx, "namespace created", "namespace", core.ShortGroup(group))
+			au.core.Log.InfoContext(ctx, "namespace created", "namespace", core.ShortGroup(group))
 		}
-		return true, d.welcome(ctx, c, auth, root, joined)
+		return true, au.welcome(ctx, c, auth, root, joined)
 	}
 	return false, fmt.Errorf("failed to admit an agent: %w", table.ErrBusy)
 }
 
 // dropExpired deletes a namespace whose time is over, whether or not the sweeper
 // has been there. It returns the root that is in force, nil if there is none.
-func (d *Dialect) dropExpired(ctx context.Context, root *core.Member) (*core.Member, error) {
-	expired, _, err := d.core.Groups.Expired(ctx, root, d.lim().NamespaceTTL)
+func (au *authenticator) dropExpired(ctx context.Context, root *core.Member) (*core.Member, error) {
+	expired, _, err := au.core.Groups.Expired(ctx, root, au.lim().NamespaceTTL)
 	if err != nil || !expired {
 		return root, err
 	}
-	if _, err := d.core.Groups.DeleteIdle(ctx, root); err != nil {
+	if _, err := au.core.Groups.DeleteIdle(ctx, root); err != nil {
 		return nil, err
 	}
-	return d.core.Members.Root(ctx, root.Group)
+	return au.core.Members.Root(ctx, root.Group)
 }
 
-func (d *Dialect) createNamespace(ctx context.Context, group, key string) (*core.Member, error) {
+func (au *authenticator) createNamespace(ctx context.Context, group, key string) (*core.Member, error) {
 	// The deletion of an earlier namespace of this key may have been interrupted.
-	if err := d.core.Groups.Clean(ctx, group); err != nil {
+	if err := au.core.Groups.Clean(ctx, group); err != nil {
 		return nil, err
 	}
-	generation := d.core.NewID()
-	err := d.core.Table.Transact(ctx, []table.Op{
-		d.core.Members.CreateOp(group, key, core.NewMember{Generation: generation, Role: roleAgent}, table.IfAbsent()),
-		d.core.Members.RootOp(group, generation, key),
-		core.DueOp(d.core.Now().Add(max(d.lim().NamespaceTTL, time.Minute)), group),
+	generation := au.core.NewID()
+	err := au.core.Table.Transact(ctx, []table.Op{
+		au.core.Members.CreateOp(group, key, core.NewMember{Generation: generation, Role: roleAgent}, table.IfAbsent()),
+		au.core.Members.RootOp(group, generation, key),
+		core.DueOp(au.core.Now().Add(max(au.lim().NamespaceTTL, time.Minute)), group),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a namespace: %w", err)
 	}
-	m, err := d.core.Members.Get(ctx, group, key)
+	m, err := au.core.Members.Get(ctx, group, key)
 	if err == nil && m == nil {
 		return nil, table.ErrCondition
 	}
@@ -180,68 +191,68 @@ func (d *Dialect) createNamespace(ctx context.Context, group, key string) (*core
 }
 
 // authClient admits an authorised client (section 4.3).
-func (d *Dialect) authClient(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
+func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *skaldpb.Auth) (bool, error) {
 	a := auth.GetClient()
 	if len(a.GetNamespaceId()) != keySize {
-		return false, d.refuse(ctx, c, roleClient, codeBadRequest, "a namespace id has 32 bytes")
+		return false, au.refuse(ctx, c, roleClient, codeBadRequest, "a namespace id has 32 bytes")
 	}
 	if !validDevice(a.GetDeviceToken(), a.GetPlatform()) {
-		return false, d.refuse(ctx, c, roleClient, codeBadRequest, "platform or device token is not valid")
+		return false, au.refuse(ctx, c, roleClient, codeBadRequest, "platform or device token is not valid")
 	}
 	group, key := groupOf(a.GetNamespaceId()), hex.EncodeToString(a.GetClientEd25519Pub())
-	root, err := d.namespace(ctx, group)
+	root, err := au.namespace(ctx, group)
 	if err != nil {
 		return false, err
 	}
 	if root == nil {
-		return false, d.refuse(ctx, c, roleClient, codeNotFound, "there is no such namespace")
+		return false, au.refuse(ctx, c, roleClient, codeNotFound, "there is no such namespace")
 	}
 	if root.Suspended {
-		return false, d.refuse(ctx, c, roleClient, codeRateLimited, suspendedText)
+		return false, au.refuse(ctx, c, roleClient, codeRateLimited, suspendedText)
 	}
-	if err := d.settleFor(ctx, root, key); err != nil {
+	if err := au.lists.settleFor(ctx, root, key); err != nil {
 		return false, err
 	}
-	release, err := d.core.Members.Lock(ctx, group, key)
+	release, err := au.core.Members.Lock(ctx, group, key)
 	if err != nil {
 		return false, err
 	}
 	defer release()
-	for range d.core.attempts(ctx) {
-		m, err := d.core.Members.Get(ctx, group, key)
+	for range au.core.attempts(ctx) {
+		m, err := au.core.Members.Get(ctx, group, key)
 		if err != nil {
 			return false, err
 		}
 		if !isAuthorised(root, m) {
-			return false, d.refuse(ctx, c, roleClient, codeUnauthorized, "the client is not authorised")
+			return false, au.refuse(ctx, c, roleClient, codeUnauthorized, "the client is not authorised")
 		}
-		joined, err := d.joinClient(ctx, c, core.Joining{
+		joined, err := au.quota.joinClient(ctx, c, core.Joining{
 			Member: m,
 			Conds:  []table.Cond{core.IfState(stateAuthorised)},
-			Change: d.endpoint(a),
+			Change: au.endpoint(a),
 
 			Acknowledges: auth.GetAcks(),
 		})
 		if over, ok := errors.AsType[*quota.Error](err); ok {
-			return false, d.refuse(ctx, c, roleClient, codeRateLimited, over.Error())
+			return false, au.refuse(ctx, c, roleClient, codeRateLimited, over.Error())
 		}
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed during its join") {
 			continue
 		}
 		if sometimes.True(errors.Is(err, core.ErrReplaced), "skald: the Auth of a replaced client comes again") {
-			return false, d.close(ctx, c, gateway.CloseReplaced, "replaced by a newer connection")
+			return false, au.close(ctx, c, gateway.CloseReplaced, "replaced by a newer connection")
 		}
 		if err != nil {
 			return false, err
 		}
-		return true, d.welcome(ctx, c, auth, m, joined)
+		return true, au.welcome(ctx, c, auth, m, joined)
 	}
 	return false, fmt.Errorf("failed to admit a client: %w", table.ErrBusy)
 }
 
 // namespace reads the agent's member of a namespace, nil if there is none or it has
 // expired.
-func (d *Dialect) namespace(ctx context.Context, group string) (*core.Member, error) {
+func (d *base) namespace(ctx context.Context, group string) (*core.Member, error) {
 	root, err := d.core.Members.Root(ctx, group)
 	if err != nil || root == nil {
 		return nil, err
@@ -257,32 +268,32 @@ func (d *Dialect) namespace(ctx context.Context, group string) (*core.Member, er
 // the agent the clients that are still pending, then the mailbox; then it opens the
 // connection to new traffic. The challenge is forgotten last: an Auth that is delivered
 // again after a crash before that is handled again, a later one is ignored.
-func (d *Dialect) welcome(ctx context.Context, c *core.Conn, auth *skaldpb.Auth, self *core.Member, joined core.Joined) error {
-	d.core.Observer.Authenticated(d.Name(), c.Role, "ok")
+func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldpb.Auth, self *core.Member, joined core.Joined) error {
+	au.core.Observer.Authenticated(au.Name(), c.Role, "ok")
 	ok := authOk(claimedNamespace(auth))
 	ok.GetAuthOk().Acks = c.Acknowledges()
-	if err := d.answerWebPush(ctx, auth, ok.GetAuthOk()); err != nil {
+	if err := au.answerWebPush(ctx, auth, ok.GetAuthOk()); err != nil {
 		return err
 	}
-	if err := d.reply(ctx, c, ok); err != nil {
+	if err := au.reply(ctx, c, ok); err != nil {
 		return err
 	}
 	if c.Role == roleAgent {
-		if err := d.resendPaired(ctx, c, self); err != nil {
+		if err := au.pairer.resendPaired(ctx, c, self); err != nil {
 			return err
 		}
 	}
 	if joined.First {
-		if err := d.core.Sessions.Announce(ctx, c.Group, c.Member); err != nil {
+		if err := au.core.Sessions.Announce(ctx, c.Group, c.Member); err != nil {
 			return err
 		}
 	}
-	if err := d.Drain(ctx, c); err != nil {
+	if err := au.mail.Drain(ctx, c); err != nil {
 		return err
 	}
 	c.Private, c.Admitted = nil, true
 	c.Done()
-	return d.core.Conns.Save(ctx, c)
+	return au.core.Conns.Save(ctx, c)
 }
 
 func authOk(namespace []byte) *skaldpb.RelayFrame {
@@ -293,15 +304,15 @@ func authOk(namespace []byte) *skaldpb.RelayFrame {
 
 // endpoint is the change of a client's push endpoint. A phone may connect before it has its
 // token, which is then empty: what is stored stays.
-func (d *Dialect) endpoint(a interface {
+func (au *authenticator) endpoint(a interface {
 	GetDeviceToken() string
 	GetPlatform() skaldpb.Platform
 }) core.MemberChange {
-	token, platform := d.usableToken(a.GetDeviceToken()), int64(a.GetPlatform())
+	token, platform := au.usableToken(a.GetDeviceToken()), int64(a.GetPlatform())
 	if token == "" {
 		return core.MemberChange{}
 	}
-	return core.MemberChange{Token: &token, TokenAt: d.core.Now(), Platform: &platform}
+	return core.MemberChange{Token: &token, TokenAt: au.core.Now(), Platform: &platform}
 }
 
 func validDevice(token string, p skaldpb.Platform) bool {

@@ -16,51 +16,57 @@ import (
 	"blindpost/shared/table"
 )
 
+// clientLists applies an agent's list of authorised clients.
+type clientLists struct {
+	*base
+	step int // see Options.Step
+}
+
 // authorize replaces the list of authorised clients (section 5). Pending clients on
 // the list become authorised. Authorised clients that are not on it are revoked: one
 // transaction deletes them with their device tokens, then their connections are closed
 // and their mailboxes purged. AuthorizeOk is sent after that. What does not fit into one
 // transaction is noted first, see keepList.
-func (d *Dialect) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Authorize) error {
+func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Authorize) error {
 	wanted := make(map[string]bool, len(a.GetClients()))
 	for _, pub := range a.GetClients() {
 		if len(pub) != keySize {
-			return d.fail(ctx, c, codeBadRequest, "a public key has 32 bytes")
+			return cl.fail(ctx, c, codeBadRequest, "a public key has 32 bytes")
 		}
 		wanted[hex.EncodeToString(pub)] = true
 	}
-	for range d.core.attempts(ctx) {
-		self, err := d.core.Members.Self(ctx, c)
+	for range cl.core.attempts(ctx) {
+		self, err := cl.core.Members.Self(ctx, c)
 		if err != nil || self == nil || self.Conn != c.ID {
 			return err // replaced: an old list must not override a newer one
 		}
 		if unfinished(self) { // an earlier list, or this one
-			if err := d.finishList(ctx, self); err != nil {
+			if err := cl.finishList(ctx, self); err != nil {
 				return err
 			}
 			continue
 		}
-		members, err := d.core.Members.List(ctx, c.Group, self.Generation)
+		members, err := cl.core.Members.List(ctx, c.Group, self.Generation)
 		if err != nil {
 			return err
 		}
 		if slices.ContainsFunc(members, pairedAgain) {
 			// The others hear that they are gone before the list lets them in: now that is true.
-			finished, err := d.core.Groups.FinishRemovals(ctx, c.Group)
-			if err := errors.Join(err, d.core.Groups.AnnounceRemovals(ctx, finished)); err != nil {
+			finished, err := cl.core.Groups.FinishRemovals(ctx, c.Group)
+			if err := errors.Join(err, cl.core.Groups.AnnounceRemovals(ctx, finished)); err != nil {
 				return err
 			}
 		}
 		plan := planAuthorize(members, wanted)
-		fits := plan.operations() < d.step
+		fits := plan.operations() < cl.step
 		if fits {
-			err = d.apply(ctx, listGuard(c, self), plan)
+			err = cl.apply(ctx, listGuard(c, self), plan)
 		} else {
-			err = d.keepList(ctx, c, self, plan)
+			err = cl.keepList(ctx, c, self, plan)
 		}
 		if limit.IsFull(err) { // and to revoke makes room
-			plan.cut(d.step)
-			err = d.apply(ctx, listGuard(c, self), plan)
+			plan.cut(cl.step)
+			err = cl.apply(ctx, listGuard(c, self), plan)
 		}
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during Authorize") || err == nil && !fits {
 			continue
@@ -69,15 +75,15 @@ func (d *Dialect) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Author
 			return fmt.Errorf("failed to authorise: %w", err)
 		}
 		// This also finishes the removals of an earlier Authorize that was interrupted.
-		finished, err := d.core.Groups.FinishRemovals(ctx, c.Group)
+		finished, err := cl.core.Groups.FinishRemovals(ctx, c.Group)
 		if err != nil {
 			return err
 		}
-		replied := d.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthorizeOk{
+		replied := cl.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthorizeOk{
 			AuthorizeOk: &skaldpb.AuthorizeOk{Authorized: uint32(len(plan.stay))},
 		}})
 		// The others are told although the answer has failed: not every front comes again.
-		return errors.Join(replied, d.core.Groups.AnnounceRemovals(ctx, finished.Without(core.PurgeRepaired)))
+		return errors.Join(replied, cl.core.Groups.AnnounceRemovals(ctx, finished.Without(core.PurgeRepaired)))
 	}
 	return fmt.Errorf("failed to authorise: %w", table.ErrBusy)
 }
@@ -133,7 +139,7 @@ func (p *authorizePlan) cut(step int) bool {
 }
 
 // apply writes a plan in one transaction, together with an operation on the agent.
-func (d *Dialect) apply(ctx context.Context, agent table.Op, p authorizePlan) error {
+func (cl *clientLists) apply(ctx context.Context, agent table.Op, p authorizePlan) error {
 	if p.operations() == 0 && agent.Action == table.Check {
 		return nil
 	}
@@ -150,15 +156,15 @@ func (d *Dialect) apply(ctx context.Context, agent table.Op, p authorizePlan) er
 		ops = append(ops, core.UpdateOp(m.Group, m.Key, core.MemberChange{State: &state},
 			append(m.IfUnchanged(), core.IfState(statePending))...))
 	}
-	d.core.Runtime.ForgetTokens(ctx, p.revoke...)
-	if err := d.core.Table.Transact(ctx, ops); err != nil {
+	cl.core.Runtime.ForgetTokens(ctx, p.revoke...)
+	if err := cl.core.Table.Transact(ctx, ops); err != nil {
 		return err
 	}
 	for _, m := range p.promote {
-		d.core.LogState(ctx, m.Group, m.Key, stateAuthorised)
+		cl.core.LogState(ctx, m.Group, m.Key, stateAuthorised)
 	}
 	for _, m := range p.revoke {
-		d.core.LogState(ctx, m.Group, m.Key, "revoked")
+		cl.core.LogState(ctx, m.Group, m.Key, "revoked")
 	}
 	return nil
 }

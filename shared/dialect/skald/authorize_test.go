@@ -98,8 +98,8 @@ func TestPairingTTL(t *testing.T) {
 		{odd, 0, time.Second},
 		{odd, 100, time.Second},
 	} {
-		d := &Dialect{}
-		d.SetLimits(c.limits)
+		d := &pairer{base: &base{}}
+		d.limits.Store(&c.limits)
 		if got := d.pairingTTL(c.seconds); got != c.want {
 			t.Errorf("%d seconds become %v, want %v", c.seconds, got, c.want)
 		}

@@ -22,7 +22,7 @@ func TestPairingWindowWhenTheClockIsSetBack(t *testing.T) {
 		time.Minute: true, d.lim().PairingTTLMax - time.Millisecond: true, d.lim().PairingTTLMax: false, 30 * 24 * time.Hour: false,
 	} {
 		now = end.Add(-d.lim().PairingTTLMax + set)
-		if got := d.windowOpen(window); got != open {
+		if got := d.pairer.windowOpen(window); got != open {
 			t.Errorf("set by %v: open %t", set, got)
 		}
 	}

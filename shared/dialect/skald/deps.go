@@ -3,6 +3,7 @@ package skald
 import (
 	"context"
 	"iter"
+	"sync/atomic"
 
 	"blindpost/shared/internal/admission"
 	"blindpost/shared/internal/core"
@@ -37,3 +38,9 @@ func depsOf(r *relay.Relay) deps {
 
 // attempts paces the retries of a conditional write. Few handlers compete for a member.
 func (d deps) attempts(ctx context.Context) iter.Seq[int] { return d.Retry.UpTo(16).Attempts(ctx) }
+
+// base is what all parts of the dialect share.
+type base struct {
+	core   deps
+	limits atomic.Pointer[Limits]
+}

@@ -51,7 +51,7 @@ func peerOffline(pub []byte) *skaldpb.RelayFrame {
 }
 
 // reply answers the frame, or the entry of an envelope, that is being handled.
-func (d *Dialect) reply(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
+func (d *base) reply(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
 	if e := entryOf(ctx, c); e != nil {
 		e.result.Answer = f
 		return nil
@@ -61,7 +61,7 @@ func (d *Dialect) reply(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame
 
 // post sends a frame to the peer of this connection. A connection that is gone is no
 // error: its Disconnect follows.
-func (d *Dialect) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
+func (d *base) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
 	out, err := encode(f)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (d *Dialect) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame)
 }
 
 // fail answers an authenticated peer with an Error. The connection stays.
-func (d *Dialect) fail(ctx context.Context, c *core.Conn, code, message string) error {
+func (d *base) fail(ctx context.Context, c *core.Conn, code, message string) error {
 	return d.reply(ctx, c, errorFrame(code, message))
 }
 
@@ -86,7 +86,7 @@ func errorFrame(code, message string) *skaldpb.RelayFrame {
 }
 
 // refuse answers with an AuthError and closes (section 12).
-func (d *Dialect) refuse(ctx context.Context, c *core.Conn, role, code, message string) error {
+func (d *base) refuse(ctx context.Context, c *core.Conn, role, code, message string) error {
 	d.core.Observer.Authenticated(d.Name(), role, code)
 	err := d.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
 		AuthError: &skaldpb.AuthError{Code: code, Message: message},
@@ -98,6 +98,6 @@ func (d *Dialect) refuse(ctx context.Context, c *core.Conn, role, code, message 
 	return errors.Join(err, d.close(ctx, c, closeCode, code))
 }
 
-func (d *Dialect) close(ctx context.Context, c *core.Conn, code gateway.CloseCode, reason string) error {
+func (d *base) close(ctx context.Context, c *core.Conn, code gateway.CloseCode, reason string) error {
 	return d.core.Conns.Close(ctx, c.ID, code, reason)
 }

@@ -48,7 +48,7 @@ func (d *Dialect) firstFrame(ctx context.Context, c *core.Conn, e gateway.FrameE
 	case f.GetAuth() == nil:
 		return no(codeBadRequest, "the first frame is Auth")
 	}
-	ok, err := d.auth(ctx, c, f.GetAuth())
+	ok, err := d.authenticator.auth(ctx, c, f.GetAuth())
 	res := gateway.FrameResult{}
 	if ok {
 		res.ReadLimit = d.readLimit(c)
@@ -57,7 +57,7 @@ func (d *Dialect) firstFrame(ctx context.Context, c *core.Conn, e gateway.FrameE
 }
 
 // readLimit is the largest frame that an authenticated peer may send.
-func (d *Dialect) readLimit(c *core.Conn) int64 {
+func (d *base) readLimit(c *core.Conn) int64 {
 	if !c.Joined() {
 		return d.lim().MaxFrame // a connection for pairing
 	}
@@ -101,11 +101,11 @@ func (d *Dialect) command(ctx context.Context, c *core.Conn, f *skaldpb.RelayFra
 	case *skaldpb.RelayFrame_PresenceRequest:
 		return "presence_request", d.presenceRequest(ctx, c)
 	case *skaldpb.RelayFrame_Authorize:
-		return "authorize", d.control(ctx, c, d.delayed, func() error { return d.authorize(ctx, c, f.Authorize) })
+		return "authorize", d.control(ctx, c, d.delayed, func() error { return d.lists.authorize(ctx, c, f.Authorize) })
 	case *skaldpb.RelayFrame_PairingStart:
-		return "pairing_start", d.control(ctx, c, d.limited, func() error { return d.pairingStart(ctx, c, f.PairingStart) })
+		return "pairing_start", d.control(ctx, c, d.limited, func() error { return d.pairer.pairingStart(ctx, c, f.PairingStart) })
 	case *skaldpb.RelayFrame_PairingStop:
-		return "pairing_stop", d.control(ctx, c, d.delayed, func() error { return d.pairingStop(ctx, c) })
+		return "pairing_stop", d.control(ctx, c, d.delayed, func() error { return d.pairer.pairingStop(ctx, c) })
 	case *skaldpb.RelayFrame_Auth:
 		if sometimes.True(c.WasDone(), "skald: an accepted Auth comes again") {
 			return "auth", nil // the Auth that was accepted, delivered again

@@ -46,7 +46,7 @@ func isAuthorised(agent, m *core.Member) bool {
 }
 
 // keepList notes the list of a plan. Of its clients, those that pair later are not meant.
-func (d *Dialect) keepList(ctx context.Context, c *core.Conn, agent *core.Member, p authorizePlan) error {
+func (cl *clientLists) keepList(ctx context.Context, c *core.Conn, agent *core.Member, p authorizePlan) error {
 	var list []byte
 	for _, key := range p.stay {
 		raw, err := hex.DecodeString(key)
@@ -56,46 +56,46 @@ func (d *Dialect) keepList(ctx context.Context, c *core.Conn, agent *core.Member
 		list = append(list, raw...)
 	}
 	// The job is sent first: it runs even if we die in between.
-	if err := d.core.Jobs.Schedule(ctx, d, jobList, []byte(c.Group), d.core.Now().Add(listAfter)); err != nil {
+	if err := cl.core.Jobs.Schedule(ctx, cl, jobList, []byte(c.Group), cl.core.Now().Add(listAfter)); err != nil {
 		return err
 	}
-	ch := core.MemberChange{Attrs: map[string]table.Value{attrList: table.Bytes(list), attrListID: table.String(d.core.NewID())}}
-	_, err := d.core.Table.Write(ctx, core.UpdateOp(c.Group, c.Member, ch, append(listGuard(c, agent).Conds, core.IfNoAttr(attrListID))...))
+	ch := core.MemberChange{Attrs: map[string]table.Value{attrList: table.Bytes(list), attrListID: table.String(cl.core.NewID())}}
+	_, err := cl.core.Table.Write(ctx, core.UpdateOp(c.Group, c.Member, ch, append(listGuard(c, agent).Conds, core.IfNoAttr(attrListID))...))
 	return err
 }
 
 // finishList applies what is left of the list that agent was read with. When it returns nil,
 // that is in the table; the removals may be left to do. Other handlers may do the same.
-func (d *Dialect) finishList(ctx context.Context, agent *core.Member) error {
+func (cl *clientLists) finishList(ctx context.Context, agent *core.Member) error {
 	wanted := listed(agent)
 	for {
-		if done, err := d.applyListStep(ctx, agent, wanted); done || err != nil {
+		if done, err := cl.applyListStep(ctx, agent, wanted); done || err != nil {
 			return err
 		}
 	}
 }
 
 // applyListStep applies as much of a list as one transaction holds.
-func (d *Dialect) applyListStep(ctx context.Context, agent *core.Member, wanted map[string]bool) (done bool, _ error) {
-	for range d.core.attempts(ctx) {
-		members, err := d.core.Members.List(ctx, agent.Group, agent.Generation)
+func (cl *clientLists) applyListStep(ctx context.Context, agent *core.Member, wanted map[string]bool) (done bool, _ error) {
+	for range cl.core.attempts(ctx) {
+		members, err := cl.core.Members.List(ctx, agent.Group, agent.Generation)
 		if err != nil {
 			return false, err
 		}
 		plan, guard := planAuthorize(members, wanted), agent.CheckOp(core.IfAttr(attrListID, agent.Attr(attrListID)))
-		last := plan.cut(d.step)
+		last := plan.cut(cl.step)
 		if last {
 			done := core.MemberChange{Attrs: map[string]table.Value{attrList: {}, attrListID: {}}}
 			guard = core.UpdateOp(agent.Group, agent.Key, done, guard.Conds...)
 		}
-		switch err := d.apply(ctx, guard, plan); {
+		switch err := cl.apply(ctx, guard, plan); {
 		case err == nil:
 			return last, nil
 		case !sometimes.True(errors.Is(err, table.ErrCondition), "skald: a member changed during a long list"):
 			return false, fmt.Errorf("failed to apply a list: %w", err)
 		}
 		// Another handler has applied a part of it, or all, or a client has just connected.
-		now, err := d.core.Members.Get(ctx, agent.Group, agent.Key)
+		now, err := cl.core.Members.Get(ctx, agent.Group, agent.Key)
 		if err != nil || now == nil || now.Attr(attrListID).Str() != agent.Attr(attrListID).Str() {
 			return true, err
 		}
@@ -104,25 +104,25 @@ func (d *Dialect) applyListStep(ctx context.Context, agent *core.Member, wanted 
 }
 
 // settle finishes the list that agent was read with, and what follows from it.
-func (d *Dialect) settle(ctx context.Context, agent *core.Member) error {
-	if err := d.finishList(ctx, agent); err != nil {
+func (cl *clientLists) settle(ctx context.Context, agent *core.Member) error {
+	if err := cl.finishList(ctx, agent); err != nil {
 		return err
 	}
-	finished, err := d.core.Groups.FinishRemovals(ctx, agent.Group)
-	return errors.Join(err, d.core.Groups.AnnounceRemovals(ctx, finished))
+	finished, err := cl.core.Groups.FinishRemovals(ctx, agent.Group)
+	return errors.Join(err, cl.core.Groups.AnnounceRemovals(ctx, finished))
 }
 
 // settleFor finishes a list that names a client and has not promoted it yet. That list already
 // shuts others out, so this client must not be refused.
-func (d *Dialect) settleFor(ctx context.Context, agent *core.Member, key string) error {
+func (cl *clientLists) settleFor(ctx context.Context, agent *core.Member, key string) error {
 	if !unfinished(agent) || !listed(agent)[key] {
 		return nil
 	}
-	m, err := d.core.Members.Get(ctx, agent.Group, key)
+	m, err := cl.core.Members.Get(ctx, agent.Group, key)
 	if err != nil || m == nil || m.State != statePending {
 		return err
 	}
-	return d.settle(ctx, agent)
+	return cl.settle(ctx, agent)
 }
 
 // Undone implements core.Resumer, with Resume.
@@ -130,9 +130,13 @@ func (d *Dialect) Undone(m *core.Member) bool { return unfinished(m) }
 
 // Resume finishes the list of a namespace, if one is being applied.
 func (d *Dialect) Resume(ctx context.Context, group string) error {
-	root, err := d.core.Members.Root(ctx, group)
+	return d.lists.resume(ctx, group)
+}
+
+func (cl *clientLists) resume(ctx context.Context, group string) error {
+	root, err := cl.core.Members.Root(ctx, group)
 	if err != nil || root == nil || !unfinished(root) {
 		return err
 	}
-	return d.settle(ctx, root)
+	return cl.settle(ctx, root)
 }

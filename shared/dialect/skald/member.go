@@ -13,6 +13,10 @@ func Group(namespace []byte) string { return groupOf(namespace) }
 // IsMember reports whether a key, in hex, is the agent of a namespace or an authorised
 // client of it.
 func (d *Dialect) IsMember(ctx context.Context, group, key string) (bool, error) {
+	return d.isMember(ctx, group, key)
+}
+
+func (d *base) isMember(ctx context.Context, group, key string) (bool, error) {
 	root, err := d.namespace(ctx, group)
 	if err != nil || root == nil {
 		return false, err
@@ -26,7 +30,11 @@ func (d *Dialect) IsMember(ctx context.Context, group, key string) (bool, error)
 
 // Known is a name for a member of a namespace, "" if a key is none; see limit.Throttle.
 func (d *Dialect) Known(ctx context.Context, group, key string) (string, error) {
-	if ok, err := d.IsMember(ctx, group, key); err != nil || !ok {
+	return d.known(ctx, group, key)
+}
+
+func (d *base) known(ctx context.Context, group, key string) (string, error) {
+	if ok, err := d.isMember(ctx, group, key); err != nil || !ok {
 		return "", err
 	}
 	return group + "/" + key, nil
@@ -41,13 +49,13 @@ type Pipes interface {
 }
 
 // UsePipes is called before the first event.
-func (d *Dialect) UsePipes(p Pipes) { d.pipes = p }
+func (d *Dialect) UsePipes(p Pipes) { d.quota.pipes = p }
 
 // Purge implements core.Keeper.
 func (d *Dialect) Purge(ctx context.Context, m *core.Member, why core.Purge) error {
 	var err error
-	if d.pipes != nil {
-		err = d.pipes.Cut(ctx, m.Group, m.Key)
+	if d.quota.pipes != nil {
+		err = d.quota.pipes.Cut(ctx, m.Group, m.Key)
 	}
 	return errors.Join(err, d.Mailbox.Purge(ctx, m, why))
 }

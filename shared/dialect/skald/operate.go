@@ -61,7 +61,7 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 			return core.ErrUnknown
 		}
 		if unfinished(root) {
-			if err := d.settle(ctx, root); err != nil {
+			if err := d.lists.settle(ctx, root); err != nil {
 				return err
 			}
 			continue
@@ -76,7 +76,7 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 			return fmt.Errorf("an agent cannot be revoked, only suspended or forgotten: %w", core.ErrCannot)
 		}
 		plan := authorizePlan{revoke: []*core.Member{m}}
-		err = d.apply(ctx, d.core.Members.OutliveOp(root, m, core.IfNoAttr(attrListID)), plan)
+		err = d.lists.apply(ctx, d.core.Members.OutliveOp(root, m, core.IfNoAttr(attrListID)), plan)
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed while the operator revoked it") {
 			continue
 		}

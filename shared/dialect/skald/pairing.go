@@ -14,35 +14,44 @@ import (
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
 	"blindpost/shared/internal/quota"
+	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
 
+// pairer opens and closes pairing windows, and registers the clients that pair.
+type pairer struct {
+	*base
+	mail  *mailbox.Mailbox
+	lists *clientLists
+	quota *clientQuota
+}
+
 // pairingStart opens a window. It replaces an open window and its token (section 9.1).
-func (d *Dialect) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.PairingStart) error {
+func (pr *pairer) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.PairingStart) error {
 	if len(p.GetPairingToken()) != tokenSize {
-		return d.fail(ctx, c, codeBadRequest, "a pairing token has 32 bytes")
+		return pr.fail(ctx, c, codeBadRequest, "a pairing token has 32 bytes")
 	}
-	self, err := d.core.Members.Self(ctx, c)
+	self, err := pr.core.Members.Self(ctx, c)
 	if err != nil || self == nil {
 		return err
 	}
-	if !d.core.Storage.AllowNewOn(c) {
-		return d.fail(ctx, c, codeRateLimited, noRoom)
+	if !pr.core.Storage.AllowNewOn(c) {
+		return pr.fail(ctx, c, codeRateLimited, noRoom)
 	}
-	ttl := d.pairingTTL(p.GetTtl())
+	ttl := pr.pairingTTL(p.GetTtl())
 	ready := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingReady{
 		PairingReady: &skaldpb.PairingReady{Ttl: uint32(ttl / time.Second)},
 	}}
-	again, err := d.windowOpenedBy(ctx, c)
+	again, err := pr.windowOpenedBy(ctx, c)
 	if err != nil {
 		return err
 	}
 	if sometimes.True(again, "skald: an earlier run opened the window") {
-		return d.reply(ctx, c, ready)
+		return pr.reply(ctx, c, ready)
 	}
 	hash := sha256.Sum256(p.GetPairingToken())
-	end := d.core.Now().Add(ttl)
-	err = d.core.Table.Transact(ctx, []table.Op{
+	end := pr.core.Now().Add(ttl)
+	err = pr.core.Table.Transact(ctx, []table.Op{
 		core.StillCurrent(c),
 		{
 			Action: table.Put,
@@ -60,22 +69,22 @@ func (d *Dialect) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.Pai
 		return nil // c was replaced: its frames no longer count
 	}
 	if limit.IsFull(err) {
-		return d.fail(ctx, c, codeRateLimited, noRoom)
+		return pr.fail(ctx, c, codeRateLimited, noRoom)
 	}
 	if err != nil {
 		return fmt.Errorf("failed to open a pairing window: %w", err)
 	}
-	return d.reply(ctx, c, ready)
+	return pr.reply(ctx, c, ready)
 }
 
 // windowOpenedBy reports whether the frame that is being handled has opened the window,
 // and is delivered again. The token may have been consumed since, and must not become
 // valid again.
-func (d *Dialect) windowOpenedBy(ctx context.Context, c *core.Conn) (bool, error) {
+func (pr *pairer) windowOpenedBy(ctx context.Context, c *core.Conn) (bool, error) {
 	if c.FrameID() == "" {
 		return false, nil
 	}
-	it, ok, err := d.core.Find(ctx, core.GroupItem(c.Group, windowItem), "a pairing window")
+	it, ok, err := pr.core.Find(ctx, core.GroupItem(c.Group, windowItem), "a pairing window")
 	if err != nil || !ok {
 		return false, err
 	}
@@ -84,8 +93,8 @@ func (d *Dialect) windowOpenedBy(ctx context.Context, c *core.Conn) (bool, error
 
 // pairingTTL clamps the time that the agent asks for: 0 means the default, the rest is
 // kept between one second and the maximum.
-func (d *Dialect) pairingTTL(seconds uint32) time.Duration {
-	l := d.lim()
+func (pr *pairer) pairingTTL(seconds uint32) time.Duration {
+	l := pr.lim()
 	ttl := time.Duration(seconds) * time.Second
 	if seconds == 0 {
 		ttl = l.PairingTTL
@@ -94,8 +103,8 @@ func (d *Dialect) pairingTTL(seconds uint32) time.Duration {
 }
 
 // pairingStop closes the window (section 9.2).
-func (d *Dialect) pairingStop(ctx context.Context, c *core.Conn) error {
-	err := d.core.Table.Transact(ctx, []table.Op{
+func (pr *pairer) pairingStop(ctx context.Context, c *core.Conn) error {
+	err := pr.core.Table.Transact(ctx, []table.Op{
 		core.StillCurrent(c),
 		{Action: table.Delete, Key: core.GroupItem(c.Group, windowItem)},
 	})
@@ -105,97 +114,97 @@ func (d *Dialect) pairingStop(ctx context.Context, c *core.Conn) error {
 	if err != nil {
 		return fmt.Errorf("failed to close a pairing window: %w", err)
 	}
-	return d.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStopOk{
+	return pr.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStopOk{
 		PairingStopOk: &skaldpb.PairingStopOk{},
 	}})
 }
 
 // authPairing registers a client that has the token of an open window (section 4.2).
-func (d *Dialect) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.AuthPairing) error {
+func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.AuthPairing) error {
 	switch {
 	case len(a.GetNamespaceId()) != keySize:
-		return d.refuse(ctx, c, rolePairing, codeBadRequest, "a namespace id has 32 bytes")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a namespace id has 32 bytes")
 	case len(a.GetClientX25519Pub()) != keySize:
-		return d.refuse(ctx, c, rolePairing, codeBadRequest, "a public key has 32 bytes")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a public key has 32 bytes")
 	case len(a.GetPairingToken()) != tokenSize:
-		return d.refuse(ctx, c, rolePairing, codeBadRequest, "a pairing token has 32 bytes")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "a pairing token has 32 bytes")
 	case !validDevice(a.GetDeviceToken(), a.GetPlatform()):
-		return d.refuse(ctx, c, rolePairing, codeBadRequest, "platform or device token is not valid")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "platform or device token is not valid")
 	}
 	group, key := groupOf(a.GetNamespaceId()), hex.EncodeToString(a.GetClientEd25519Pub())
-	root, err := d.namespace(ctx, group)
+	root, err := pr.namespace(ctx, group)
 	if err != nil {
 		return err
 	}
 	if root == nil {
-		return d.refuse(ctx, c, rolePairing, codeNotFound, "there is no such namespace")
+		return pr.refuse(ctx, c, rolePairing, codeNotFound, "there is no such namespace")
 	}
 	if key == root.Key {
-		return d.refuse(ctx, c, rolePairing, codeBadRequest, "the agent cannot pair with itself")
+		return pr.refuse(ctx, c, rolePairing, codeBadRequest, "the agent cannot pair with itself")
 	}
-	release, err := d.core.Members.Lock(ctx, group, key)
+	release, err := pr.core.Members.Lock(ctx, group, key)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if !d.core.Storage.AllowNewOn(c) {
-		return d.refuse(ctx, c, rolePairing, codeRateLimited, noRoom)
+	if !pr.core.Storage.AllowNewOn(c) {
+		return pr.refuse(ctx, c, rolePairing, codeRateLimited, noRoom)
 	}
-	pairing, err := d.register(ctx, c, root, key, a)
+	pairing, err := pr.register(ctx, c, root, key, a)
 	if over, ok := errors.AsType[*quota.Error](err); ok {
-		return d.refuse(ctx, c, rolePairing, codeRateLimited, over.Error())
+		return pr.refuse(ctx, c, rolePairing, codeRateLimited, over.Error())
 	}
 	if limit.IsFull(err) {
-		return d.refuse(ctx, c, rolePairing, codeRateLimited, noRoom)
+		return pr.refuse(ctx, c, rolePairing, codeRateLimited, noRoom)
 	}
 	if err != nil {
 		return err
 	}
 	if pairing == nil {
-		return d.refuse(ctx, c, rolePairing, codePairingClosed, "no pairing window is open for this token")
+		return pr.refuse(ctx, c, rolePairing, codePairingClosed, "no pairing window is open for this token")
 	}
-	d.core.Observer.Authenticated(d.Name(), rolePairing, "ok")
-	d.core.LogState(ctx, group, key, "paired")
-	if err := d.paired(ctx, c, group, pairing, authOk(a.GetNamespaceId())); err != nil {
+	pr.core.Observer.Authenticated(pr.Name(), rolePairing, "ok")
+	pr.core.LogState(ctx, group, key, "paired")
+	if err := pr.paired(ctx, c, group, pairing, authOk(a.GetNamespaceId())); err != nil {
 		return err
 	}
 	if pairing.again && pairing.back {
 		// The earlier run may have said OFFLINE after that, and died before it looked again.
-		if err := d.core.Sessions.Announce(ctx, group, key); err != nil {
+		if err := pr.core.Sessions.Announce(ctx, group, key); err != nil {
 			return err
 		}
 	}
-	if err := d.core.Jobs.Schedule(ctx, d, jobLinger, []byte(c.ID), d.core.Now().Add(pairingLinger)); err != nil {
+	if err := pr.core.Jobs.Schedule(ctx, pr, jobLinger, []byte(c.ID), pr.core.Now().Add(pairingLinger)); err != nil {
 		return err
 	}
 	// Last, as in welcome.
 	c.Private, c.Role = nil, rolePairing
 	c.Done()
-	return d.core.Conns.Save(ctx, c)
+	return pr.core.Conns.Save(ctx, c)
 }
 
 // windowOpen reports whether the time of a pairing window is not over.
-func (d *Dialect) windowOpen(window table.Item) bool {
-	now := d.core.Now()
-	return now.Before(clock.Bounded(time.UnixMilli(window.Attrs[windowEnd].Num()), now, d.lim().PairingTTLMax))
+func (pr *pairer) windowOpen(window table.Item) bool {
+	now := pr.core.Now()
+	return now.Before(clock.Bounded(time.UnixMilli(window.Attrs[windowEnd].Num()), now, pr.lim().PairingTTLMax))
 }
 
 // paired does what follows when a client is registered: nothing more reaches its earlier
 // incarnation, if there was one, and the agent hears of it. It may be called again.
-func (d *Dialect) paired(ctx context.Context, c *core.Conn, group string, p *registered, ok *skaldpb.RelayFrame) error {
+func (pr *pairer) paired(ctx context.Context, c *core.Conn, group string, p *registered, ok *skaldpb.RelayFrame) error {
 	// What fails must not keep the others from hearing: not every front comes again.
 	var told error
 	if p.owed != nil {
-		told = d.PayOwed(ctx, p.owed)
+		told = pr.mail.PayOwed(ctx, p.owed)
 	}
 	if !p.again {
-		return errors.Join(told, d.reply(ctx, c, ok))
+		return errors.Join(told, pr.reply(ctx, c, ok))
 	}
-	finished, err := d.core.Groups.FinishRemovals(ctx, group)
+	finished, err := pr.core.Groups.FinishRemovals(ctx, group)
 	if err == nil {
-		err = d.reply(ctx, c, ok)
+		err = pr.reply(ctx, c, ok)
 	}
-	return errors.Join(told, err, d.core.Groups.AnnounceRemovals(ctx, finished))
+	return errors.Join(told, err, pr.core.Groups.AnnounceRemovals(ctx, finished))
 }
 
 // resendPaired sends an agent that has just connected a ClientPaired for every client that
@@ -203,8 +212,8 @@ func (d *Dialect) paired(ctx context.Context, c *core.Conn, group string, p *reg
 // It also leaves out those that were members before and have paired again, because with each
 // ClientPaired the published agent resets its counters, and its list may include them
 // already: they are told until it is confirmed once (see package mailbox, Owe).
-func (d *Dialect) resendPaired(ctx context.Context, c *core.Conn, agent *core.Member) error {
-	members, err := d.core.Members.List(ctx, c.Group, agent.Generation)
+func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Member) error {
+	members, err := pr.core.Members.List(ctx, c.Group, agent.Generation)
 	if err != nil {
 		return err
 	}
@@ -212,7 +221,7 @@ func (d *Dialect) resendPaired(ctx context.Context, c *core.Conn, agent *core.Me
 		if m.State != statePending || m.Attr(attrAgain).Num() == 1 {
 			continue
 		}
-		if owed, err := d.FindOwed(ctx, agent, m.Attr(attrPaired).Num()); err != nil {
+		if owed, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num()); err != nil {
 			return err
 		} else if owed != nil {
 			continue
@@ -222,7 +231,7 @@ func (d *Dialect) resendPaired(ctx context.Context, c *core.Conn, agent *core.Me
 			continue
 		}
 		f := clientPaired(pub, m.Attr(attrX25519).Raw(), skaldpb.Platform(m.Platform))
-		if err := d.reply(ctx, c, f); err != nil {
+		if err := pr.reply(ctx, c, f); err != nil {
 			return err
 		}
 	}

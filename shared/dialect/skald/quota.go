@@ -7,7 +7,11 @@ import (
 	"blindpost/shared/settings"
 )
 
-// The quotas on members and connections. The mailbox keeps those on messages.
+// clientQuota enforces the quotas on members and connections. The mailbox does those on messages.
+type clientQuota struct {
+	*base
+	pipes Pipes // may be nil
+}
 
 // Use implements core.Operated.
 func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota, _ error) {
@@ -21,7 +25,7 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 			used.Members++
 		}
 	}
-	if used.Connections, err = d.connections(ctx, group); err != nil {
+	if used.Connections, err = d.quota.connections(ctx, group); err != nil {
 		return limit, used, err
 	}
 	limit, err = d.core.Quotas.Of(ctx, group, "")
@@ -30,22 +34,22 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 
 // roomForClient returns a *quota.Error if a namespace may have no further client. Each pairing
 // writes the agent's item on condition that no other has, so the count is exact.
-func (d *Dialect) roomForClient(ctx context.Context, agent *core.Member) error {
-	q, err := d.core.Quotas.Of(ctx, agent.Group, "")
+func (cq *clientQuota) roomForClient(ctx context.Context, agent *core.Member) error {
+	q, err := cq.core.Quotas.Of(ctx, agent.Group, "")
 	if err != nil || q.Members == 0 {
 		return err
 	}
-	members, err := d.core.Members.List(ctx, agent.Group, agent.Generation)
+	members, err := cq.core.Members.List(ctx, agent.Group, agent.Generation)
 	if err == nil && int64(len(members)-1) >= q.Members {
-		return d.core.Quotas.Exceeded(agent.Group, settings.QuotaMembers)
+		return cq.core.Quotas.Exceeded(agent.Group, settings.QuotaMembers)
 	}
 	return err
 }
 
 // joinClient is Join within the quota on connections. A client may always replace its own.
-func (d *Dialect) joinClient(ctx context.Context, c *core.Conn, j core.Joining) (joined core.Joined, err error) {
-	err = d.withinConnections(ctx, j.Member.Group, func() (bool, error) { return !d.core.Members.Online(j.Member), nil }, func() error {
-		joined, err = d.core.Sessions.Join(ctx, c, j)
+func (cq *clientQuota) joinClient(ctx context.Context, c *core.Conn, j core.Joining) (joined core.Joined, err error) {
+	err = cq.withinConnections(ctx, j.Member.Group, func() (bool, error) { return !cq.core.Members.Online(j.Member), nil }, func() error {
+		joined, err = cq.core.Sessions.Join(ctx, c, j)
 		return err
 	})
 	return joined, err
@@ -54,26 +58,26 @@ func (d *Dialect) joinClient(ctx context.Context, c *core.Conn, j core.Joining) 
 // AddPipe calls add within the quota on connections, or returns a *quota.Error. A client's
 // side of a pipe is a connection.
 func (d *Dialect) AddPipe(ctx context.Context, group, key string, add func() error) error {
-	return d.withinConnections(ctx, group, func() (bool, error) {
+	return d.quota.withinConnections(ctx, group, func() (bool, error) {
 		m, err := d.core.Members.Get(ctx, group, key)
 		return m != nil && m.Role == roleClient, err
 	}, add)
 }
 
-func (d *Dialect) withinConnections(ctx context.Context, group string, counts func() (bool, error), add func() error) error {
-	q, err := d.core.Quotas.Of(ctx, group, "")
+func (cq *clientQuota) withinConnections(ctx context.Context, group string, counts func() (bool, error), add func() error) error {
+	q, err := cq.core.Quotas.Of(ctx, group, "")
 	if err != nil {
 		return err
 	}
 	if q.Connections == 0 {
 		return add()
 	}
-	release, err := d.core.Quotas.LockConnections(ctx, q)
+	release, err := cq.core.Quotas.LockConnections(ctx, q)
 	if err != nil {
 		return err
 	}
 	defer release()
-	n, err := d.connections(ctx, group)
+	n, err := cq.connections(ctx, group)
 	if err != nil {
 		return err
 	}
@@ -82,15 +86,15 @@ func (d *Dialect) withinConnections(ctx context.Context, group string, counts fu
 		case err != nil:
 			return err
 		case one:
-			return d.core.Quotas.Exceeded(group, settings.QuotaConnections)
+			return cq.core.Quotas.Exceeded(group, settings.QuotaConnections)
 		}
 	}
 	return add()
 }
 
 // connections counts those of the clients of a namespace.
-func (d *Dialect) connections(ctx context.Context, group string) (n int64, _ error) {
-	members, err := d.core.Members.ListAll(ctx, group)
+func (cq *clientQuota) connections(ctx context.Context, group string) (n int64, _ error) {
+	members, err := cq.core.Members.ListAll(ctx, group)
 	if err != nil {
 		return 0, err
 	}
@@ -98,11 +102,11 @@ func (d *Dialect) connections(ctx context.Context, group string) (n int64, _ err
 		if m.Role != roleClient {
 			continue
 		}
-		if d.core.Members.Online(m) {
+		if cq.core.Members.Online(m) {
 			n++
 		}
-		if d.pipes != nil {
-			sides, err := d.pipes.Open(ctx, group, m.Key)
+		if cq.pipes != nil {
+			sides, err := cq.pipes.Open(ctx, group, m.Key)
 			if err != nil {
 				return 0, err
 			}

@@ -32,14 +32,14 @@ type registered struct {
 //
 // A client that was a member starts over, also if it was authorised: its connection ends, and
 // what waits for it is dropped. That was sealed with counters which both ends forget now.
-func (d *Dialect) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
-	for range d.core.attempts(ctx) {
-		p, err := d.tryRegister(ctx, c, agent, key, a)
+func (pr *pairer) register(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
+	for range pr.core.attempts(ctx) {
+		p, err := pr.tryRegister(ctx, c, agent, key, a)
 		switch {
 		case err == nil:
 			return p, nil
 		case errors.Is(err, errUnfinished):
-			err = d.Resume(ctx, agent.Group)
+			err = pr.lists.resume(ctx, agent.Group)
 		case sometimes.True(errors.Is(err, table.ErrCondition), "skald: a pairing lost a race"):
 			continue
 		}
@@ -57,14 +57,14 @@ func pairedAgain(m *core.Member) bool {
 
 var errUnfinished = errors.New("a list is being applied")
 
-func (d *Dialect) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
+func (pr *pairer) tryRegister(ctx context.Context, c *core.Conn, agent *core.Member, key string, a *skaldpb.AuthPairing) (*registered, error) {
 	// The lock only keeps handlers of this process from failing each other's conditions.
-	unlock, err := d.LockLane(ctx, agent.Group, agent.Key)
+	unlock, err := pr.mail.LockLane(ctx, agent.Group, agent.Key)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	root, err := d.namespace(ctx, agent.Group)
+	root, err := pr.namespace(ctx, agent.Group)
 	if err != nil || root == nil {
 		return nil, err
 	}
@@ -72,36 +72,36 @@ func (d *Dialect) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 		return nil, errUnfinished
 	}
 	window, hash := core.GroupItem(root.Group, windowItem), sha256.Sum256(a.GetPairingToken())
-	it, ok, err := d.core.Find(ctx, window, "a pairing window")
+	it, ok, err := pr.core.Find(ctx, window, "a pairing window")
 	if err != nil {
 		return nil, err
 	}
 	used := it.Attrs[windowUsed].Str()
-	open := ok && it.Attrs[core.AttrGeneration].Str() == root.Generation && d.windowOpen(it)
+	open := ok && it.Attrs[core.AttrGeneration].Str() == root.Generation && pr.windowOpen(it)
 	if !open || (used != "" && used != string(c.ID)) ||
 		subtle.ConstantTimeCompare(it.Attrs[windowHash].Raw(), hash[:]) != 1 {
-		return d.registeredByFrame(ctx, c, root, key)
+		return pr.registeredByFrame(ctx, c, root, key)
 	}
-	m, err := d.core.Members.Get(ctx, root.Group, key)
+	m, err := pr.core.Members.Get(ctx, root.Group, key)
 	if err != nil {
 		return nil, err
 	}
 	if sometimes.True(used != "", "skald: an earlier run used the token") {
-		return d.registeredBefore(ctx, root, m)
+		return pr.registeredBefore(ctx, root, m)
 	}
-	p, ops, err := d.registerOps(root, m, key, c.FrameID(), a)
+	p, ops, err := pr.registerOps(root, m, key, c.FrameID(), a)
 	if err != nil {
 		return nil, err
 	}
 	if !p.again {
-		if err := d.roomForClient(ctx, root); err != nil {
+		if err := pr.quota.roomForClient(ctx, root); err != nil {
 			return nil, err
 		}
 	}
 	if p.again && a.GetDeviceToken() != "" && a.GetDeviceToken() != m.Token {
-		d.core.Runtime.ForgetTokens(ctx, m)
+		pr.core.Runtime.ForgetTokens(ctx, m)
 	}
-	return p, d.core.Table.Transact(ctx, append(ops, table.Op{
+	return p, pr.core.Table.Transact(ctx, append(ops, table.Op{
 		Action: table.Update,
 		Key:    window,
 		Conds: []table.Cond{
@@ -114,36 +114,36 @@ func (d *Dialect) tryRegister(ctx context.Context, c *core.Conn, agent *core.Mem
 
 // registeredByFrame is for a frame that finds no window. An earlier run of it may have registered
 // the client before the window ended; nil if none has.
-func (d *Dialect) registeredByFrame(ctx context.Context, c *core.Conn, agent *core.Member, key string) (*registered, error) {
+func (pr *pairer) registeredByFrame(ctx context.Context, c *core.Conn, agent *core.Member, key string) (*registered, error) {
 	if c.FrameID() == "" {
 		return nil, nil
 	}
-	m, err := d.core.Members.Get(ctx, agent.Group, key)
+	m, err := pr.core.Members.Get(ctx, agent.Group, key)
 	if err != nil || m == nil || m.Generation != agent.Generation ||
 		!sometimes.True(m.Attr(attrBy).Str() == c.FrameID(), "skald: a pairing comes again after its window") {
 		return nil, err
 	}
-	return d.registeredBefore(ctx, agent, m)
+	return pr.registeredBefore(ctx, agent, m)
 }
 
 // registeredBefore is what register has done when the same frame was handled before; m is the
 // client, which may have paired once more since.
-func (d *Dialect) registeredBefore(ctx context.Context, agent, m *core.Member) (*registered, error) {
+func (pr *pairer) registeredBefore(ctx context.Context, agent, m *core.Member) (*registered, error) {
 	if m == nil {
 		return &registered{}, nil
 	}
-	owed, err := d.FindOwed(ctx, agent, m.Attr(attrPaired).Num())
+	owed, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num())
 	return &registered{owed, m.Attr(attrAgain).Num() == 1, m.Epoch > 0}, err
 }
 
 // registerOps makes the operations that record the client, in the place of m if it was a
 // member.
-func (d *Dialect) registerOps(root, m *core.Member, key, frame string, a *skaldpb.AuthPairing) (*registered, []table.Op, error) {
+func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldpb.AuthPairing) (*registered, []table.Op, error) {
 	f, err := encode(clientPaired(a.GetClientEd25519Pub(), a.GetClientX25519Pub(), a.GetPlatform()))
 	if err != nil {
 		return nil, nil, err
 	}
-	owed, ops := d.Owe(root, f)
+	owed, ops := pr.mail.Owe(root, f)
 	ops[0].Conds = append(ops[0].Conds, core.IfNoAttr(attrListID))
 	last := core.MemberChange{Attrs: map[string]table.Value{attrPaired: table.Number(owed.Seq())}}
 	maps.Copy(ops[0].Set, core.UpdateOp(root.Group, root.Key, last).Set) // see listGuard
@@ -152,8 +152,8 @@ func (d *Dialect) registerOps(root, m *core.Member, key, frame string, a *skaldp
 		Generation: root.Generation,
 		Role:       roleClient,
 		State:      statePending,
-		Token:      d.usableToken(a.GetDeviceToken()),
-		TokenAt:    d.core.Now(),
+		Token:      pr.usableToken(a.GetDeviceToken()),
+		TokenAt:    pr.core.Now(),
 		Platform:   int64(a.GetPlatform()),
 		Attrs: map[string]table.Value{
 			attrX25519: table.Bytes(a.GetClientX25519Pub()),
@@ -178,5 +178,5 @@ func (d *Dialect) registerOps(root, m *core.Member, key, frame string, a *skaldp
 			ops = append(ops, core.RemovalOp(m, core.Removal{Code: gateway.ClosePolicy, Reason: "paired again", Rule: core.PurgeRepaired}))
 		}
 	}
-	return p, append(ops, mailbox.FirstFences(d.core.Members.CreateOp(root.Group, key, client, conds...), root, earlier)), nil
+	return p, append(ops, mailbox.FirstFences(pr.core.Members.CreateOp(root.Group, key, client, conds...), root, earlier)), nil
 }

@@ -12,7 +12,6 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"blindpost/shared/base/clock"
@@ -75,16 +74,16 @@ type Options struct {
 	Verify func(pub, msg, signature []byte) bool
 }
 
-// Dialect is the Skald protocol.
+// Dialect is the Skald protocol. It routes frames and jobs to its parts.
 type Dialect struct {
 	*mailbox.Mailbox // what waits for clients and agents
+	*base
 
-	core   deps
-	limits atomic.Pointer[Limits]
-	text   push.Text
-	step   int
-	verify func(pub, msg, signature []byte) bool
-	pipes  Pipes // may be nil
+	authenticator *authenticator
+	pairer        *pairer
+	lists         *clientLists
+	quota         *clientQuota
+	text          push.Text
 }
 
 var (
@@ -101,22 +100,27 @@ var (
 
 // New makes the dialect on a relay. The caller adds it with r.Use.
 func New(r *relay.Relay, o Options) *Dialect {
-	d := &Dialect{core: depsOf(r), text: o.PushText, step: cmp.Or(o.Step, table.MaxTransaction)}
-	if d.verify = o.Verify; d.verify == nil {
-		d.verify = Verify
-	}
-	d.limits.Store(&o.Limits)
+	b := &base{core: depsOf(r)}
+	b.limits.Store(&o.Limits)
+	d := &Dialect{base: b, text: o.PushText}
 	d.Mailbox = mailbox.New(r, d)
+	d.quota = &clientQuota{base: b}
+	d.lists = &clientLists{base: b, step: cmp.Or(o.Step, table.MaxTransaction)}
+	d.pairer = &pairer{base: b, mail: d.Mailbox, lists: d.lists, quota: d.quota}
+	d.authenticator = &authenticator{base: b, mail: d.Mailbox, pairer: d.pairer, lists: d.lists, quota: d.quota, verify: o.Verify}
+	if o.Verify == nil {
+		d.authenticator.verify = Verify
+	}
 	return d
 }
 
 // SetLimits puts new limits in force, at once.
 func (d *Dialect) SetLimits(l Limits) { d.limits.Store(&l) }
 
-func (d *Dialect) lim() *Limits { return d.limits.Load() }
+func (d *base) lim() *Limits { return d.limits.Load() }
 
 // Name is "skald".
-func (d *Dialect) Name() string { return "skald" }
+func (d *base) Name() string { return "skald" }
 
 // Serves reports whether path is the endpoint.
 func (d *Dialect) Serves(path string) bool { return path == Path }

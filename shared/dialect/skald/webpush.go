@@ -24,7 +24,7 @@ const (
 var errWebPushOff = errors.New("this relay sends no Web Push")
 
 // checkToken says why a device token is not stored; nil if it is.
-func (d *Dialect) checkToken(token string) error {
+func (d *base) checkToken(token string) error {
 	switch web := d.core.Waker.WebPush(); {
 	case !push.IsSubscription(token):
 		return nil
@@ -36,7 +36,7 @@ func (d *Dialect) checkToken(token string) error {
 }
 
 // usableToken is a device token, or none if it is a subscription that would never get a push.
-func (d *Dialect) usableToken(token string) string {
+func (d *base) usableToken(token string) string {
 	if d.checkToken(token) != nil {
 		return ""
 	}
@@ -44,14 +44,14 @@ func (d *Dialect) usableToken(token string) string {
 }
 
 // answerWebPush completes the AuthOk for a client that has asked about Web Push.
-func (d *Dialect) answerWebPush(ctx context.Context, a *skaldpb.Auth, ok *skaldpb.AuthOk) (err error) {
+func (au *authenticator) answerWebPush(ctx context.Context, a *skaldpb.Auth, ok *skaldpb.AuthOk) (err error) {
 	if !a.GetWebPush() || a.GetClient() == nil {
 		return nil
 	}
-	if unusable := d.checkToken(a.GetClient().GetDeviceToken()); unusable != nil {
+	if unusable := au.checkToken(a.GetClient().GetDeviceToken()); unusable != nil {
 		ok.WebPushError = unusable.Error()
 	}
-	if web := d.core.Waker.WebPush(); web != nil {
+	if web := au.core.Waker.WebPush(); web != nil {
 		ok.WebPushKey, err = web.PublicKey(ctx)
 	}
 	return err

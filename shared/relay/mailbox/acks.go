@@ -52,19 +52,19 @@ func (m box) lastUnacked() int64 {
 }
 
 // behindLane keeps a frame that bypasses the lane from overtaking what was posted from there.
-func (b *Mailbox) behindLane(m box, f core.Frame) gateway.Message {
+func (po *poster) behindLane(m box, f core.Frame) gateway.Message {
 	if after := m.lastUnacked(); after != 0 && m.Acknowledges() {
-		f = b.numberer.Numbered(f, 0, after)
+		f = po.numberer.Numbered(f, 0, after)
 	}
 	return f.Message(0)
 }
 
-func (b *Mailbox) postNumbered(ctx context.Context, m box, e *entry, after int64) (err error) {
-	msg := b.numberer.Numbered(e.frame, e.seq, after).Message(0)
+func (po *poster) postNumbered(ctx context.Context, m box, e *entry, after int64) (err error) {
+	msg := po.numberer.Numbered(e.frame, e.seq, after).Message(0)
 	if e.stored() {
-		_, err = b.core.Trail.Post(ctx, m.Conn, msg, m.trace(e, trail.Posted))
+		_, err = po.core.Trail.Post(ctx, m.Conn, msg, m.trace(e, trail.Posted))
 	} else {
-		_, err = b.core.Front.Post(ctx, m.Conn, msg)
+		_, err = po.core.Front.Post(ctx, m.Conn, msg)
 	}
 	return err
 }
@@ -87,23 +87,23 @@ func (w *ackWatch) add(e *entry) {
 	}
 }
 
-func (b *Mailbox) watchAck(ctx context.Context, m box, w ackWatch) error {
+func (po *poster) watchAck(ctx context.Context, m box, w ackWatch) error {
 	w.Group, w.Member, w.Conn = m.Group, m.Key, m.Conn
 	body, err := json.Marshal(w)
 	if err != nil {
 		return fmt.Errorf("failed to encode a job: %w", err)
 	}
-	return b.core.Jobs.Schedule(ctx, b.dialect, JobAckTimeout, body, b.core.Now().Add(cmp.Or(w.Waited, b.core.Limits().Silence, firstProbe)))
+	return po.core.Jobs.Schedule(ctx, po.dialect, JobAckTimeout, body, po.core.Now().Add(cmp.Or(w.Waited, po.core.Limits().Silence, firstProbe)))
 }
 
 // postAndWatch posts the entry that was just appended for an open member.
-func (b *Mailbox) postAndWatch(ctx context.Context, m box, e *entry) error {
-	if err := b.postNumbered(ctx, m, e, m.lastUnacked()); err != nil {
+func (po *poster) postAndWatch(ctx context.Context, m box, e *entry) error {
+	if err := po.postNumbered(ctx, m, e, m.lastUnacked()); err != nil {
 		return err
 	}
 	var w ackWatch
 	w.add(e)
-	return b.watchAck(ctx, m, w)
+	return po.watchAck(ctx, m, w)
 }
 
 // AckTimeout runs when the acknowledgement of an entry is due. If it is missing, the member gets a
@@ -113,7 +113,7 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 	if err := json.Unmarshal(j.Body, &w); err != nil {
 		return fmt.Errorf("failed to decode a job of kind %q: %w", j.Kind, err)
 	}
-	m, err := b.find(ctx, w.Group, w.Member)
+	m, err := b.lanes.find(ctx, w.Group, w.Member)
 	switch {
 	case err != nil || m.Member == nil:
 		return err
@@ -135,13 +135,13 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 	if last, err := b.isLastUnacked(ctx, m, w.Last); err != nil || !last {
 		return err // the job of a later entry probes
 	}
-	_, err = b.core.Front.Post(ctx, m.Conn, b.numberer.Numbered(core.Frame{}, 0, w.Last).Message(0))
+	_, err = b.core.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, 0, w.Last).Message(0))
 	if errors.Is(err, gateway.ErrGone) {
 		b.core.Sessions.ReportLost(ctx, m.Member)
 		return nil
 	}
 	// After any other error the next probe is the retry.
-	return b.watchAck(ctx, m, ackWatch{Last: w.Last, Waited: min(2*cmp.Or(w.Waited, firstProbe), lastProbe)})
+	return b.poster.watchAck(ctx, m, ackWatch{Last: w.Last, Waited: min(2*cmp.Or(w.Waited, firstProbe), lastProbe)})
 }
 
 // isLastUnacked reports whether an entry is the last one posted, and is not acknowledged.
@@ -157,7 +157,7 @@ func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, er
 		// A slow drain has not saved its place yet. It may still pause or end at this entry.
 		return b.Holds(ctx, m.Member, seq)
 	}
-	entries, err := b.readLane(ctx, m.Lane, seq-1, 2)
+	entries, err := b.lanes.readLane(ctx, m.Lane, seq-1, 2)
 	return len(entries) == 1 && entries[0].seq == seq, err
 }
 
@@ -172,7 +172,7 @@ func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, e
 func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) error {
 	var marks []uint64
 	for after, limit := int64(0), firstPage; after < through; limit = min(4*limit, paceFrames) {
-		entries, err := b.readLane(ctx, c.Lane(), after, limit)
+		entries, err := b.lanes.readLane(ctx, c.Lane(), after, limit)
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 			}
 		}
 	}
-	if err := b.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
+	if err := b.lanes.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
 		return err
 	}
 	resumes := c.Drain.Paused != 0 && through >= c.Drain.Paused
@@ -207,7 +207,7 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m box, entries 
 		var err error
 		expired := e.conn != "" && e.conn != m.Conn
 		if !expired {
-			err = b.postNumbered(ctx, m, e, c.Drain.Posted)
+			err = b.poster.postNumbered(ctx, m, e, c.Drain.Posted)
 		}
 		if expired || errors.Is(err, gateway.ErrTooLarge) {
 			if failed = b.discard(ctx, m, e); failed != nil {
@@ -232,7 +232,7 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m box, entries 
 	if w.Last == 0 || gone {
 		return gone, failed
 	}
-	return false, errors.Join(failed, b.watchAck(ctx, m, w))
+	return false, errors.Join(failed, b.poster.watchAck(ctx, m, w))
 }
 
 // discard drops an entry that this connection will never get: it is bound to an earlier one, or too
@@ -242,7 +242,7 @@ func (b *Mailbox) discard(ctx context.Context, m box, e *entry) error {
 		if err := b.dropTransient(ctx, m, e); err != nil {
 			return err
 		}
-		return b.confirm(ctx, m.Group, m.Key, m.Lane, []uint64{e.mark()})
+		return b.lanes.confirm(ctx, m.Group, m.Key, m.Lane, []uint64{e.mark()})
 	}
 	err := b.core.Table.Transact(ctx, m.dropOps(e.mark()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a frame that is too large went before it was dropped") {
@@ -251,7 +251,7 @@ func (b *Mailbox) discard(ctx context.Context, m box, e *entry) error {
 	if err != nil {
 		return fmt.Errorf("failed to drop a frame that is too large: %w", err)
 	}
-	b.dropped(ctx, m.Member, tooLargeForFront, 1)
+	b.lanes.dropped(ctx, m.Member, tooLargeForFront, 1)
 	return nil
 }
 
@@ -261,7 +261,7 @@ func (b *Mailbox) skipToTail(ctx context.Context, c *core.Conn, m box) (gone boo
 	if !m.Acknowledges() || m.lastUnacked() <= c.Drain.Posted {
 		return false, nil
 	}
-	_, err := b.core.Front.Post(ctx, m.Conn, b.numberer.Numbered(core.Frame{}, m.tail(), c.Drain.Posted).Message(0))
+	_, err := b.core.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, m.tail(), c.Drain.Posted).Message(0))
 	if errors.Is(err, gateway.ErrGone) {
 		b.core.Sessions.ReportLost(ctx, m.Member)
 		return true, nil

@@ -13,17 +13,17 @@ import (
 )
 
 // confirm deletes confirmed entries from a lane. A second confirmation is harmless.
-func (b *Mailbox) confirm(ctx context.Context, group, key, lane string, marks []uint64) error {
-	_, err := b.takeOut(ctx, trail.Entry{Group: group, To: key, What: trail.Confirmed}, lane, marks)
+func (ls *laneStore) confirm(ctx context.Context, group, key, lane string, marks []uint64) error {
+	_, err := ls.takeOut(ctx, trail.Entry{Group: group, To: key, What: trail.Confirmed}, lane, marks)
 	return err
 }
 
 // takeOut deletes entries from a lane. t names the member, and says to the trail why they go.
 // It returns the marks of those that were gone already.
-func (b *Mailbox) takeOut(ctx context.Context, t trail.Entry, lane string, marks []uint64) (missing []uint64, err error) {
+func (ls *laneStore) takeOut(ctx context.Context, t trail.Entry, lane string, marks []uint64) (missing []uint64, err error) {
 	const chunk = (table.MaxTransaction - 1) / 2 // an entry may be two items
 	for part := range slices.Chunk(marks, chunk) {
-		if missing, err = b.confirmPart(ctx, t, lane, part, missing); err != nil {
+		if missing, err = ls.confirmPart(ctx, t, lane, part, missing); err != nil {
 			return missing, fmt.Errorf("failed to confirm delivery: %w", err)
 		}
 	}
@@ -32,21 +32,21 @@ func (b *Mailbox) takeOut(ctx context.Context, t trail.Entry, lane string, marks
 
 // sent is for stored frames that were posted by a front that confirms nothing. Where handlers
 // run in many processes, a sign of life confirms them; first says that none is looked for yet.
-func (b *Mailbox) sent(ctx context.Context, m box, first bool, marks ...uint64) error {
-	if b.core.Distributed {
-		return b.noteMarks(ctx, m, first, marks)
+func (pn *postNotes) sent(ctx context.Context, m box, first bool, marks ...uint64) error {
+	if pn.core.Distributed {
+		return pn.noteMarks(ctx, m, first, marks)
 	}
-	return b.confirm(ctx, m.Group, m.Key, m.Lane, marks)
+	return pn.lanes.confirm(ctx, m.Group, m.Key, m.Lane, marks)
 }
 
 // letGo makes room in a mailbox that was full when m was read: of the messages that were posted
 // to its connection and wait for a sign of life, the oldest counts as delivered. It reports
 // whether to read the member again. A notice takes no room, and waits on.
-func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
-	if !b.core.Distributed || m.Conn == "" || m.Acknowledges() {
+func (pn *postNotes) letGo(ctx context.Context, m box) (bool, error) {
+	if !pn.core.Distributed || m.Conn == "" || m.Acknowledges() {
 		return false, nil
 	}
-	c, err := b.core.Conns.Load(ctx, m.Conn)
+	c, err := pn.core.Conns.Load(ctx, m.Conn)
 	if err != nil || c == nil {
 		return false, err
 	}
@@ -55,32 +55,32 @@ func (b *Mailbox) letGo(ctx context.Context, m box) (bool, error) {
 	if i < 0 {
 		return false, nil
 	}
-	dropped, err := b.dropFull(ctx, m, marks[i], "unconfirmed_at_cap")
+	dropped, err := pn.lanes.dropFull(ctx, m, marks[i], "unconfirmed_at_cap")
 	if err != nil || !dropped {
 		return true, err
 	}
-	return true, b.forgetMark(ctx, m.Conn, marks[i])
+	return true, pn.forgetMark(ctx, m.Conn, marks[i])
 }
 
 // dropFull drops one stored frame of a mailbox, on condition that it is as full as it was: others
 // make room at the same time. It reports whether the frame is gone.
-func (b *Mailbox) dropFull(ctx context.Context, m box, mark uint64, rule string) (bool, error) {
+func (ls *laneStore) dropFull(ctx context.Context, m box, mark uint64, rule string) (bool, error) {
 	ops := m.dropOps(mark, m.ifCount(attrStored, m.stored()))
-	err := b.core.Table.Transact(ctx, ops)
+	err := ls.core.Table.Transact(ctx, ops)
 	if err == nil {
-		b.dropped(ctx, m.Member, rule, 1)
+		ls.dropped(ctx, m.Member, rule, 1)
 		return true, nil
 	}
 	if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: another handler made room") {
 		return false, fmt.Errorf("failed to make room in a mailbox: %w", err)
 	}
-	_, found, err := b.core.Find(ctx, ops[0].Key, "a frame that was posted")
+	_, found, err := ls.core.Find(ctx, ops[0].Key, "a frame that was posted")
 	return err == nil && !found, err
 }
 
 // confirmPart appends to missing what was gone.
-func (b *Mailbox) confirmPart(ctx context.Context, t trail.Entry, lane string, marks, missing []uint64) ([]uint64, error) {
-	err := b.confirmTogether(ctx, t, lane, marks)
+func (ls *laneStore) confirmPart(ctx context.Context, t trail.Entry, lane string, marks, missing []uint64) ([]uint64, error) {
+	err := ls.confirmTogether(ctx, t, lane, marks)
 	if !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a confirmed entry was gone") {
 		return missing, err
 	}
@@ -88,17 +88,17 @@ func (b *Mailbox) confirmPart(ctx context.Context, t trail.Entry, lane string, m
 		// It is deleted already, or has expired. What has expired must go too: it would
 		// come back if the clock were set back. The counters include it, as they do all
 		// that has expired.
-		return append(missing, marks[0]), b.core.Table.Transact(ctx, deleteOps(lane, marks[0]))
+		return append(missing, marks[0]), ls.core.Table.Transact(ctx, deleteOps(lane, marks[0]))
 	}
 	for i := range marks {
-		if missing, err = b.confirmPart(ctx, t, lane, marks[i:i+1], missing); err != nil {
+		if missing, err = ls.confirmPart(ctx, t, lane, marks[i:i+1], missing); err != nil {
 			break
 		}
 	}
 	return missing, err
 }
 
-func (b *Mailbox) confirmTogether(ctx context.Context, t trail.Entry, lane string, marks []uint64) error {
+func (ls *laneStore) confirmTogether(ctx context.Context, t trail.Entry, lane string, marks []uint64) error {
 	ops := make([]table.Op, 0, len(marks)+1)
 	var stored, transient, owed int64
 	for _, mark := range marks {
@@ -128,14 +128,14 @@ func (b *Mailbox) confirmTogether(ctx context.Context, t trail.Entry, lane strin
 	update := m.WriteOp(nil, m.IfLane())
 	update.Add = add
 	ops = append(ops, update)
-	if err := b.core.Table.Transact(ctx, ops); err != nil {
+	if err := ls.core.Table.Transact(ctx, ops); err != nil {
 		return err
 	}
-	b.core.Observer.Confirmed(int(stored))
+	ls.core.Observer.Confirmed(int(stored))
 	for _, mark := range marks {
 		if mark&(transientMark|owedMark) == 0 {
 			t.Seq = markSeq(mark)
-			b.core.Trail.Add(ctx, t)
+			ls.core.Trail.Add(ctx, t)
 		}
 	}
 	return nil

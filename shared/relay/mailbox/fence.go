@@ -63,9 +63,9 @@ func (m box) mayOvertake(sender *core.Conn) bool {
 // raiseFence notes that the sender speaks from a newer connection than before, and waits for a
 // frame that it may overtake. It happens once per connection and recipient. again says that m has
 // to be read again.
-func (b *Mailbox) raiseFence(ctx context.Context, m box, l *Letter) (again bool, _ error) {
+func (ls *laneStore) raiseFence(ctx context.Context, m box, l *Letter) (again bool, _ error) {
 	set := table.Attrs{fence(l.Sender.Lane()): table.Number(l.Sender.Epoch)}
-	_, err := b.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(l.Sender)))
+	_, err := ls.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(l.Sender)))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a fence changed before it was raised") {
 		return true, nil
 	}
@@ -73,7 +73,7 @@ func (b *Mailbox) raiseFence(ctx context.Context, m box, l *Letter) (again bool,
 		return false, err
 	}
 	// Also after an error: the fence may be written, and then the next run does not wait.
-	return true, errors.Join(err, b.core.Conns.AwaitOverdue(ctx, l.Sender))
+	return true, errors.Join(err, ls.core.Conns.AwaitOverdue(ctx, l.Sender))
 }
 
 // CloseFences has an operation on a member, such as [core.StillCurrent], close the fences of

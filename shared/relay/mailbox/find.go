@@ -33,14 +33,14 @@ func (b *Mailbox) FindUnposted(ctx context.Context, found *core.Member) error {
 		}
 		return b.core.Jobs.ScheduleDrain(ctx, c, time.Time{})
 	}
-	entries, err := b.readAll(ctx, m.Lane)
+	entries, err := b.lanes.readAll(ctx, m.Lane)
 	if err != nil {
 		return err
 	}
 	noted := notesOf(c).marks()
 	for _, e := range entries {
 		if e.conn == "" && e.seq > c.Drain.Posted && e.written.Before(old) && sometimes.True(!slices.Contains(noted, e.mark()), "mailbox: the sweeper finds an unposted frame") {
-			return b.drainAgain(ctx, m)
+			return b.poster.drainAgain(ctx, m)
 		}
 	}
 	return nil

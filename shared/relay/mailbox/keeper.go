@@ -13,7 +13,7 @@ import (
 func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) error {
 	// A replaced connection may still confirm what it got: it is the same device. It
 	// confirms in the lane with which it has joined, not in that of a later incarnation.
-	if err := b.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
+	if err := b.lanes.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
 		return err
 	}
 	if c.Drain.Paused == 0 {
@@ -47,7 +47,7 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 		}
 	case !b.core.Distributed:
 		if b.core.Waker.PushedWhileSilent(m.Conn) != m.tail() {
-			b.wake(ctx, m, m.tail())
+			b.poster.wake(ctx, m, m.tail())
 		}
 	case m.Open() && m.WokenUnheard() == m.tail():
 		// All of it was posted, and the phone was woken for it: it is not woken again and
@@ -65,7 +65,7 @@ func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (pu
 	if m.stored() == 0 {
 		return push.Notification{}, false, nil
 	}
-	e, err := b.waiting(ctx, m, seq)
+	e, err := b.lanes.waiting(ctx, m, seq)
 	if err != nil || e == nil {
 		return push.Notification{}, false, err
 	}
@@ -81,15 +81,15 @@ func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (pu
 
 // waiting returns the stored frame with a number; if that is gone, the oldest that
 // waits, and nil if the mailbox is empty.
-func (b *Mailbox) waiting(ctx context.Context, m box, seq int64) (*entry, error) {
-	it, found, err := b.core.Find(ctx, laneKey(m.Lane, seq), "the frame of a push")
+func (ls *laneStore) waiting(ctx context.Context, m box, seq int64) (*entry, error) {
+	it, found, err := ls.core.Find(ctx, laneKey(m.Lane, seq), "the frame of a push")
 	if err != nil {
 		return nil, err
 	}
 	if found {
 		return entryFrom(it)
 	}
-	entries, err := b.readAll(ctx, m.Lane)
+	entries, err := ls.readAll(ctx, m.Lane)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (b *Mailbox) waiting(ctx context.Context, m box, seq int64) (*entry, error)
 		}
 	}
 	// The frames that the counter counts have expired.
-	_, err = b.recount(ctx, m)
+	_, err = ls.recount(ctx, m)
 	return nil, err
 }
 
@@ -108,7 +108,7 @@ func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean boo
 	m := box{found}
 	if m.Removed {
 		// What is still to be purged is taken off the number of stored frames then.
-		entries, err := b.readAll(ctx, m.Lane)
+		entries, err := b.lanes.readAll(ctx, m.Lane)
 		stored := 0
 		for _, e := range entries {
 			if e.stored() {
@@ -128,18 +128,18 @@ func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean boo
 
 // Purge deletes the mailbox of a member.
 func (b *Mailbox) Purge(ctx context.Context, m *core.Member, why core.Purge) error {
-	n, err := b.purgeLane(ctx, m.Lane)
-	b.dropped(ctx, m, string(why), n)
+	n, err := b.lanes.purgeLane(ctx, m.Lane)
+	b.lanes.dropped(ctx, m, string(why), n)
 	return err
 }
 
 // purgeLane deletes all entries of a lane whose member was deleted, and returns how
 // many stored ones there were.
-func (b *Mailbox) purgeLane(ctx context.Context, lane string) (int, error) {
+func (ls *laneStore) purgeLane(ctx context.Context, lane string) (int, error) {
 	stored := 0
 	q := table.Query{Partition: lanePartition(lane), Limit: table.MaxTransaction}
 	for {
-		p, err := b.core.Table.Query(ctx, q)
+		p, err := ls.core.Table.Query(ctx, q)
 		if err != nil {
 			return stored, fmt.Errorf("failed to read a lane: %w", err)
 		}
@@ -151,7 +151,7 @@ func (b *Mailbox) purgeLane(ctx context.Context, lane string) (int, error) {
 			ops = append(ops, table.Op{Action: table.Delete, Key: it.Key})
 		}
 		if len(ops) > 0 {
-			if err := b.core.Table.Transact(ctx, ops); err != nil {
+			if err := ls.core.Table.Transact(ctx, ops); err != nil {
 				return stored, fmt.Errorf("failed to purge a lane: %w", err)
 			}
 		}

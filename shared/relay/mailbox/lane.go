@@ -5,23 +5,32 @@ import (
 	"errors"
 	"fmt"
 
+	"blindpost/shared/base/keylock"
+	"blindpost/shared/base/memo"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/trail"
 	"blindpost/shared/table"
 )
 
+// laneStore reads and writes the entries of lanes, and their counters in the member items.
+type laneStore struct {
+	core    deps
+	locks   *keylock.Set     // the innermost: a handler that holds one takes no other lock
+	weights memo.Map[weight] // by lane
+}
+
 // append puts an entry into the lane of m under the next number, on condition
 // that lane, tail, connection and fence of m are as they were read.
 // table.ErrCondition means: read again. On success e.seq is set.
-func (b *Mailbox) append(ctx context.Context, m box, e *entry, l *Letter) error {
-	if err := b.core.Table.Transact(ctx, b.appendOps(m, e, l)); err != nil {
+func (ls *laneStore) append(ctx context.Context, m box, e *entry, l *Letter) error {
+	if err := ls.core.Table.Transact(ctx, ls.appendOps(m, e, l)); err != nil {
 		return fmt.Errorf("failed to append to a lane: %w", err)
 	}
 	return nil
 }
 
 // appendOps makes the operations of append, the one on m first. l is nil for a notice.
-func (b *Mailbox) appendOps(m box, e *entry, l *Letter) []table.Op {
+func (ls *laneStore) appendOps(m box, e *entry, l *Letter) []table.Op {
 	e.pair = len(e.frame.Data) > partSize
 	e.seq = m.tail() + 1
 	if e.pair {
@@ -47,7 +56,7 @@ func (b *Mailbox) appendOps(m box, e *entry, l *Letter) []table.Op {
 			update.Set[lastSeq(sender.Lane())] = table.Number(e.seq)
 		}
 	}
-	return append([]table.Op{update}, e.putOps(m.Lane, b.core.Now(), b.core.Limits().MessageTTL)...)
+	return append([]table.Op{update}, e.putOps(m.Lane, ls.core.Now(), ls.core.Limits().MessageTTL)...)
 }
 
 func (m box) ifTail() table.Cond {
@@ -59,10 +68,10 @@ func (m box) ifTail() table.Cond {
 
 // readLane reads entries after a number, at most limit. It returns none only at the end
 // of the lane: it reads on after a page whose entries have all expired.
-func (b *Mailbox) readLane(ctx context.Context, lane string, after int64, limit int) ([]*entry, error) {
+func (ls *laneStore) readLane(ctx context.Context, lane string, after int64, limit int) ([]*entry, error) {
 	q := table.Query{Partition: lanePartition(lane), After: laneSort(after), Limit: limit}
 	for {
-		p, err := b.core.Table.Query(ctx, q)
+		p, err := ls.core.Table.Query(ctx, q)
 		if err != nil {
 			return nil, fmt.Errorf("failed to read a lane: %w", err)
 		}
@@ -72,7 +81,7 @@ func (b *Mailbox) readLane(ctx context.Context, lane string, after int64, limit 
 		}
 		if n := len(p.Items); n > 0 && p.Items[n-1].Attrs[entFirst].Num() == 1 {
 			// The page ends in the middle of a frame.
-			rest, err := b.core.Table.Query(ctx, table.Query{
+			rest, err := ls.core.Table.Query(ctx, table.Query{
 				Partition: q.Partition, After: p.Items[n-1].Key.Sort, Limit: 1,
 			})
 			if err != nil {
@@ -85,8 +94,8 @@ func (b *Mailbox) readLane(ctx context.Context, lane string, after int64, limit 
 }
 
 // readAll reads a whole lane.
-func (b *Mailbox) readAll(ctx context.Context, lane string) ([]*entry, error) {
-	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(lane)})
+func (ls *laneStore) readAll(ctx context.Context, lane string) ([]*entry, error) {
+	items, err := table.QueryAll(ctx, ls.core.Table, table.Query{Partition: lanePartition(lane)})
 	if err != nil {
 		return nil, fmt.Errorf("failed to read a lane: %w", err)
 	}
@@ -98,8 +107,8 @@ func (b *Mailbox) readAll(ctx context.Context, lane string) ([]*entry, error) {
 // cap is reached. They are too low when a clock is set back after a recount, and what had
 // expired is there again. It reports whether to read the member again, because the
 // counters or the member have changed.
-func (b *Mailbox) recount(ctx context.Context, m box) (bool, error) {
-	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(m.Lane)})
+func (ls *laneStore) recount(ctx context.Context, m box) (bool, error) {
+	items, err := table.QueryAll(ctx, ls.core.Table, table.Query{Partition: lanePartition(m.Lane)})
 	if err != nil {
 		return false, fmt.Errorf("failed to recount a lane: %w", err)
 	}
@@ -119,7 +128,7 @@ func (b *Mailbox) recount(ctx context.Context, m box) (bool, error) {
 		return false, nil
 	}
 	set := table.Attrs{attrStored: table.Number(stored), attrTransient: table.Number(transient)}
-	_, err = b.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
+	_, err = ls.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
 		m.ifCount(attrStored, m.stored()), m.ifCount(attrTransient, m.transient())))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a lane changed during a recount") {
 		return true, nil // changed by another handler
@@ -128,7 +137,7 @@ func (b *Mailbox) recount(ctx context.Context, m box) (bool, error) {
 		return false, fmt.Errorf("failed to recount a lane: %w", err)
 	}
 	if stored < m.stored() {
-		b.dropped(ctx, m.Member, trail.Expired, int(m.stored()-stored))
+		ls.dropped(ctx, m.Member, trail.Expired, int(m.stored()-stored))
 	}
 	return true, nil
 }

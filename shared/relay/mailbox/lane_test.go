@@ -32,7 +32,7 @@ func TestLaneOfLargeFrames(t *testing.T) {
 		t.Fatal(err)
 	}
 	member := func() box {
-		m, err := b.find(ctx, group, key)
+		m, err := b.lanes.find(ctx, group, key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,7 @@ func TestLaneOfLargeFrames(t *testing.T) {
 	for i, size := range []int{10, partSize, partSize + 1, 512 << 10, 5, 2 * partSize, 7} {
 		data := bytes.Repeat([]byte{byte(i + 1)}, size)
 		want = append(want, data)
-		if err := b.append(ctx, member(), &entry{frame: relay.Frame{Data: data}, conn: conn, epoch: 1, live: true}, nil); err != nil {
+		if err := b.lanes.append(ctx, member(), &entry{frame: relay.Frame{Data: data}, conn: conn, epoch: 1, live: true}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestLaneOfLargeFrames(t *testing.T) {
 	for limit := 1; limit <= 12; limit++ {
 		var got []*entry
 		for after := int64(0); ; {
-			page, err := b.readLane(ctx, lane, after, limit)
+			page, err := b.lanes.readLane(ctx, lane, after, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -72,7 +72,7 @@ func TestLaneOfLargeFrames(t *testing.T) {
 	if n := member().transient(); n != int64(len(want)) {
 		t.Errorf("the counter says %d, want %d", n, len(want))
 	}
-	all, err := b.readAll(ctx, lane)
+	all, err := b.lanes.readAll(ctx, lane)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestLaneOfLargeFrames(t *testing.T) {
 		marks = append(marks, e.mark())
 	}
 	for range 2 { // the second time there is nothing left to confirm
-		if err := b.confirm(context.WithoutCancel(ctx), group, key, lane, marks); err != nil {
+		if err := b.lanes.confirm(context.WithoutCancel(ctx), group, key, lane, marks); err != nil {
 			t.Fatal(err)
 		}
 	}

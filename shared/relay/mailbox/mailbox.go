@@ -2,10 +2,7 @@ package mailbox
 
 import (
 	"context"
-	"time"
 
-	"blindpost/shared/base/keylock"
-	"blindpost/shared/base/memo"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
 	"blindpost/shared/relay"
@@ -27,14 +24,14 @@ type Dialect interface {
 // Mailbox keeps the mailboxes of the members of one dialect. The dialect embeds it, so
 // that the core finds it there.
 type Mailbox struct {
-	core      deps
-	dialect   Dialect
-	lanes     *keylock.Set        // the innermost: a handler that holds one takes no other lock
-	weights   memo.Map[weight]    // by lane
-	lastPosts memo.Map[time.Time] // by connection; see notePost
+	core    deps
+	dialect Dialect
 
-	numberer   Numberer        // the dialect; nil if none of its peers acknowledges
-	handedOver memo.Map[int64] // the last numbered letter that this process has handed over; see finishCopy
+	// Each part uses only those above it.
+	lanes    *laneStore
+	notes    *postNotes
+	poster   *poster
+	acceptor *acceptor
 }
 
 var (
@@ -47,7 +44,12 @@ var (
 func New(r *relay.Relay, d Dialect) *Mailbox {
 	numberer, _ := d.(Numberer)
 	deps := depsOf(r)
-	return &Mailbox{core: deps, dialect: d, numberer: numberer, lanes: deps.NewLocks()}
+	b := &Mailbox{core: deps, dialect: d}
+	b.lanes = &laneStore{core: deps, locks: deps.NewLocks()}
+	b.notes = &postNotes{core: deps, lanes: b.lanes}
+	b.poster = &poster{core: deps, dialect: d, numberer: numberer, lanes: b.lanes, notes: b.notes}
+	b.acceptor = &acceptor{core: deps, lanes: b.lanes, notes: b.notes, poster: b.poster}
+	return b
 }
 
 // box is a member with what its item says about the mailbox.
@@ -72,7 +74,7 @@ func (m box) ifCount(attr string, n int64) table.Cond {
 }
 
 // find reads the mailbox of a member; its Member is nil if there is none.
-func (b *Mailbox) find(ctx context.Context, group, key string) (box, error) {
-	m, err := b.core.Members.Get(ctx, group, key)
+func (ls *laneStore) find(ctx context.Context, group, key string) (box, error) {
+	m, err := ls.core.Members.Get(ctx, group, key)
 	return box{m}, err
 }

@@ -48,7 +48,7 @@ func TestAlreadyStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := New(relay.New(relay.Options{Table: tab, Random: strings.NewReader("")}), nil)
-	m, err := b.find(t.Context(), "skald/ns", "m")
+	m, err := b.lanes.find(t.Context(), "skald/ns", "m")
 	if err != nil {
 		t.Fatal(err)
 	}

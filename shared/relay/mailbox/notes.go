@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/shared/base/memo"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -34,6 +35,13 @@ type note struct {
 	name  string // its attribute in the record
 	at    time.Time
 	marks []uint64
+}
+
+// postNotes records posts that the front does not confirm.
+type postNotes struct {
+	core      deps
+	lanes     *laneStore
+	lastPosts memo.Map[time.Time] // by connection; see notePost
 }
 
 func newNote(at time.Time, marks []uint64) note {
@@ -103,27 +111,27 @@ func lastPost(c *core.Conn) (last time.Time) {
 
 // noteMarks notes that frames with marks were posted to the connection of m, and sees to it that
 // somebody looks for a sign of life. first says that probably nobody does so yet.
-func (b *Mailbox) noteMarks(ctx context.Context, m box, first bool, marks []uint64) error {
-	n := newNote(b.core.Now(), marks)
+func (pn *postNotes) noteMarks(ctx context.Context, m box, first bool, marks []uint64) error {
+	n := newNote(pn.core.Now(), marks)
 	set := table.Attrs{n.name: n.value()}
 	if !first {
-		before, err := b.core.Conns.Update(ctx, m.Conn, table.Op{Set: set, Conds: []table.Cond{table.IfEqual(recCheck, table.Number(1))}})
+		before, err := pn.core.Conns.Update(ctx, m.Conn, table.Op{Set: set, Conds: []table.Cond{table.IfEqual(recCheck, table.Number(1))}})
 		if err != nil || !sometimes.True(before == nil, "mailbox: no job looks for a sign of life") {
 			return err
 		}
 	}
 	// The job comes first: if we die in between, it finds nothing.
-	if err := b.core.Waker.ScheduleSignCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(signTime), 0); err != nil {
+	if err := pn.core.Waker.ScheduleSignCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(signTime), 0); err != nil {
 		return err
 	}
 	set[recCheck] = table.Number(1)
-	_, err := b.core.Conns.Update(ctx, m.Conn, table.Op{Set: set})
+	_, err := pn.core.Conns.Update(ctx, m.Conn, table.Op{Set: set})
 	return err
 }
 
 // forgetMark takes a mark out of the notes of a connection.
-func (b *Mailbox) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) error {
-	c, err := b.core.Conns.Load(ctx, id)
+func (pn *postNotes) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) error {
+	c, err := pn.core.Conns.Load(ctx, id)
 	if err != nil || c == nil {
 		return err
 	}
@@ -136,7 +144,7 @@ func (b *Mailbox) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) 
 		if n.marks = slices.Delete(n.marks, i, i+1); len(n.marks) > 0 {
 			op = table.Op{Set: table.Attrs{n.name: n.value()}}
 		}
-		_, err := b.core.Conns.Update(ctx, id, op)
+		_, err := pn.core.Conns.Update(ctx, id, op)
 		return err
 	}
 	return nil
@@ -144,18 +152,18 @@ func (b *Mailbox) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) 
 
 // notePost comes before each post to a connection on which something else waits for a sign of
 // life: the post may look like one.
-func (b *Mailbox) notePost(ctx context.Context, id gateway.Conn) error {
-	if !b.core.Distributed {
+func (pn *postNotes) notePost(ctx context.Context, id gateway.Conn) error {
+	if !pn.core.Distributed {
 		return nil
 	}
-	now := b.core.Now()
-	if noteCovers(b.lastPosts.Get(string(id)), now) {
+	now := pn.core.Now()
+	if noteCovers(pn.lastPosts.Get(string(id)), now) {
 		return nil
 	}
-	if _, err := b.core.Conns.Update(ctx, id, table.Op{Set: table.Attrs{recTold: table.Number(now.UnixMilli())}}); err != nil {
+	if _, err := pn.core.Conns.Update(ctx, id, table.Op{Set: table.Attrs{recTold: table.Number(now.UnixMilli())}}); err != nil {
 		return err
 	}
-	b.lastPosts.Put(string(id), now)
+	pn.lastPosts.Put(string(id), now)
 	return nil
 }
 

@@ -46,13 +46,13 @@ func TestNotesComeBackTheOldestFirst(t *testing.T) {
 func TestOneMarkLeavesItsNote(t *testing.T) {
 	n := newNote(fixedTime(), []uint64{1, 2})
 	b, load := withRecord(t, table.Attrs{n.name: n.value()})
-	if err := b.forgetMark(t.Context(), "c", 1); err != nil || !slices.Equal(notesOf(load()).marks(), []uint64{2}) {
+	if err := b.notes.forgetMark(t.Context(), "c", 1); err != nil || !slices.Equal(notesOf(load()).marks(), []uint64{2}) {
 		t.Errorf("after the first: %v, %v", notesOf(load()), err)
 	}
-	if err := b.forgetMark(t.Context(), "c", 2); err != nil || load().Kept(n.name).Kind() != 0 {
+	if err := b.notes.forgetMark(t.Context(), "c", 2); err != nil || load().Kept(n.name).Kind() != 0 {
 		t.Errorf("after the second: %v, %v", load().Kept(n.name), err)
 	}
-	if err := b.forgetMark(t.Context(), "ended", 1); err != nil {
+	if err := b.notes.forgetMark(t.Context(), "ended", 1); err != nil {
 		t.Error(err)
 	}
 }

@@ -12,6 +12,15 @@ import (
 	"blindpost/shared/table"
 )
 
+// poster posts a frame to a connected member, and arranges a drain or a push if it cannot.
+type poster struct {
+	core     deps
+	dialect  Dialect
+	numberer Numberer // the dialect; nil if none of its peers acknowledges
+	lanes    *laneStore
+	notes    *postNotes
+}
+
 // NotifyMember is Notify for a member that was not read yet.
 func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f core.Frame) error {
 	m, err := b.core.Members.Get(ctx, group, key)
@@ -26,71 +35,71 @@ func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f core.Fr
 func (b *Mailbox) Notify(ctx context.Context, to *core.Member, f core.Frame) error {
 	m := box{to}
 	for range b.core.Retry.Attempts(ctx) {
-		again, err := b.notify(ctx, m, f)
+		again, err := b.poster.notify(ctx, m, f)
 		if err != nil || !again {
 			return err
 		}
-		if m, err = b.find(ctx, m.Group, m.Key); err != nil || m.Member == nil {
+		if m, err = b.lanes.find(ctx, m.Group, m.Key); err != nil || m.Member == nil {
 			return err
 		}
 	}
 	return fmt.Errorf("failed to notify a member: %w", table.ErrBusy)
 }
 
-func (b *Mailbox) notify(ctx context.Context, m box, f core.Frame) (again bool, err error) {
-	if m.Conn == "" || b.core.Front.Gone(m.Conn) {
+func (po *poster) notify(ctx context.Context, m box, f core.Frame) (again bool, err error) {
+	if m.Conn == "" || po.core.Front.Gone(m.Conn) {
 		return false, nil
 	}
 	if !m.Open() {
-		err := b.append(ctx, m, &entry{frame: f, conn: m.Conn, epoch: m.Epoch}, nil)
+		err := po.lanes.append(ctx, m, &entry{frame: f, conn: m.Conn, epoch: m.Epoch}, nil)
 		if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a notice lost a race") {
 			return true, nil
 		}
 		return false, err
 	}
-	if err = b.willPost(ctx, m); err == nil {
-		_, err = b.core.Front.Post(ctx, m.Conn, b.behindLane(m, f))
+	if err = po.notes.willPost(ctx, m); err == nil {
+		_, err = po.core.Front.Post(ctx, m.Conn, po.behindLane(m, f))
 	}
 	switch {
 	case err == nil:
 		return false, nil
 	case errors.Is(err, gateway.ErrGone):
-		return b.lostOrReplaced(ctx, m)
+		return po.lostOrReplaced(ctx, m)
 	case errors.Is(err, gateway.ErrTooLarge):
 		return false, fmt.Errorf("failed to notify a member: %w", err)
 	}
 	// The handler that notifies does not come again for one member of many: f waits in
 	// the lane, and is posted from there.
-	return true, b.drainAgain(ctx, m)
+	return true, po.drainAgain(ctx, m)
 }
 
 // willPost comes before each post to an open member, see notePost.
-func (b *Mailbox) willPost(ctx context.Context, m box) error {
+func (pn *postNotes) willPost(ctx context.Context, m box) error {
 	if !m.unconfirmed() || m.Acknowledges() {
 		return nil
 	}
-	return b.notePost(ctx, m.Conn)
+	return pn.notePost(ctx, m.Conn)
 }
 
 // reportLostAgain is for a member that is not online: if its item still has a
 // connection, an earlier try to write that the member leaves has failed.
-func (b *Mailbox) reportLostAgain(ctx context.Context, m box) {
+func (po *poster) reportLostAgain(ctx context.Context, m box) {
 	if m.Conn != "" {
-		b.core.Sessions.ReportLost(ctx, m.Member)
+		po.core.Sessions.ReportLost(ctx, m.Member)
 	}
 }
 
 // lostOrReplaced is called when a post has found the connection of m gone. It reports
 // whether the member has another one by now; otherwise the connection is lost.
-func (b *Mailbox) lostOrReplaced(ctx context.Context, m box) (bool, error) {
-	now, err := b.core.Members.Get(ctx, m.Group, m.Key)
+func (po *poster) lostOrReplaced(ctx context.Context, m box) (bool, error) {
+	now, err := po.core.Members.Get(ctx, m.Group, m.Key)
 	if err != nil {
 		return false, err
 	}
 	if now != nil && now.Conn != "" && now.Conn != m.Conn {
 		return true, nil
 	}
-	b.core.Sessions.ReportLost(ctx, m.Member)
+	po.core.Sessions.ReportLost(ctx, m.Member)
 	return false, nil
 }
 
@@ -99,26 +108,26 @@ const drainAgainAfter = 5 * time.Second
 
 // drainAgain puts a member back to draining after a post has failed, and sends a job
 // that posts its lane.
-func (b *Mailbox) drainAgain(ctx context.Context, m box) error {
-	if err := b.drainSoon(ctx, m); err != nil {
+func (po *poster) drainAgain(ctx context.Context, m box) error {
+	if err := po.drainSoon(ctx, m); err != nil {
 		return err
 	}
-	return b.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
+	return po.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
 }
 
 // drainSoon is drainAgain for a frame that is not in the lane yet. A job at once might find the
 // lane empty, and open the member before it.
-func (b *Mailbox) drainSoon(ctx context.Context, m box) error {
+func (po *poster) drainSoon(ctx context.Context, m box) error {
 	// The job is sent before the write: it runs even if we die in between.
-	if err := b.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, b.core.Now().Add(drainAgainAfter)); err != nil {
+	if err := po.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, po.core.Now().Add(drainAgainAfter)); err != nil {
 		return err
 	}
-	return b.toDraining(ctx, m)
+	return po.toDraining(ctx, m)
 }
 
 // toDraining puts a member back to draining: what comes waits behind what was not posted.
-func (b *Mailbox) toDraining(ctx context.Context, m box) error {
-	_, err := b.core.Table.Write(ctx, m.DrainOp())
+func (po *poster) toDraining(ctx context.Context, m box) error {
+	_, err := po.core.Table.Write(ctx, m.DrainOp())
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a connection went before it drained again") {
 		return fmt.Errorf("failed to put a member back to draining: %w", err)
 	}
@@ -127,8 +136,8 @@ func (b *Mailbox) toDraining(ctx context.Context, m box) error {
 
 // wake asks for a push. A failure is only logged: the frame that the push is for is in
 // the mailbox already.
-func (b *Mailbox) wake(ctx context.Context, m box, seq int64) {
-	if err := b.core.Waker.Push(ctx, m.Group, m.Key, seq); err != nil {
-		b.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
+func (po *poster) wake(ctx context.Context, m box, seq int64) {
+	if err := po.core.Waker.Push(ctx, m.Group, m.Key, seq); err != nil {
+		po.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
 	}
 }

@@ -40,12 +40,12 @@ func (b *Mailbox) Waiting(ctx context.Context, m *core.Member) (core.Waiting, er
 // Drop drops the stored frames that wait for a member now, as the operator wants, and returns how
 // many there were. The caller holds the member.
 func (b *Mailbox) Drop(ctx context.Context, m *core.Member) (int, error) {
-	entries, err := b.readAll(ctx, m.Lane)
+	entries, err := b.lanes.readAll(ctx, m.Lane)
 	if err != nil {
 		return 0, err
 	}
 	n := 0
-	defer func() { b.dropped(ctx, m, string(core.PurgeOperator), n) }()
+	defer func() { b.lanes.dropped(ctx, m, string(core.PurgeOperator), n) }()
 	for _, e := range entries {
 		if !e.stored() {
 			continue

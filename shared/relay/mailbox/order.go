@@ -83,11 +83,11 @@ func (l *Letter) isCopy() bool { return l.Order != nil && l.Order.Stored != 0 }
 
 // mayRefuse reports whether a numbered letter may be refused while a copy from an older connection
 // could still be stored. The fence has to be raised first, or the refusal might not be true.
-func (b *Mailbox) mayRefuse(m box, l *Letter) bool {
+func (ac *acceptor) mayRefuse(m box, l *Letter) bool {
 	if l.Order == nil || m.fenceOf(l.Sender) >= l.Sender.Epoch {
 		return false
 	}
-	limit := b.core.Limits().MailboxCap
+	limit := ac.core.Limits().MailboxCap
 	return limit > 0 && m.stored() >= limit || l.quota.Stored > 0 || l.quota.Messages > 0 || l.quota.Bytes > 0
 }
 
@@ -96,22 +96,22 @@ func handOverKey(m box, l *Letter) string { return m.Lane + " " + l.Sender.Lane(
 // finishCopy hands over the original of a copy, whose handler may have died after it stored it. That
 // can only be the last of its stream. A process does so at most once for a letter, so copies, which
 // are free, cannot multiply pushes.
-func (b *Mailbox) finishCopy(ctx context.Context, m box, l *Letter) error {
+func (ac *acceptor) finishCopy(ctx context.Context, m box, l *Letter) error {
 	seq := m.Kept(lastSeq(l.Sender.Lane())).Num()
-	if l.Order.ID != l.Order.Stored || seq == 0 || b.handedOver.Get(handOverKey(m, l)) == seq {
+	if l.Order.ID != l.Order.Stored || seq == 0 || ac.handedOver.Get(handOverKey(m, l)) == seq {
 		return nil
 	}
-	entries, err := b.readLane(ctx, m.Lane, max(seq-2, 0), 2) // it may take two items
+	entries, err := ac.lanes.readLane(ctx, m.Lane, max(seq-2, 0), 2) // it may take two items
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
 		if e.seq == seq {
-			if _, err := b.handOver(ctx, m, e); err != nil {
+			if _, err := ac.poster.handOver(ctx, m, e); err != nil {
 				return err
 			}
 		}
 	}
-	b.handedOver.Put(handOverKey(m, l), seq)
+	ac.handedOver.Put(handOverKey(m, l), seq)
 	return nil
 }

@@ -21,7 +21,7 @@ type Owed struct {
 // table.ErrCondition; see also [Mailbox.LockLane].
 func (b *Mailbox) Owe(to *core.Member, f core.Frame) (*Owed, []table.Op) {
 	o := &Owed{box{to}, &entry{frame: f, owed: true}}
-	return o, b.appendOps(o.to, o.e, nil)
+	return o, b.lanes.appendOps(o.to, o.e, nil)
 }
 
 // Seq is the number of the notice, by which the dialect finds it again.
@@ -29,7 +29,7 @@ func (o *Owed) Seq() int64 { return o.e.seq }
 
 // PayOwed hands a notice to its member, if that is connected.
 func (b *Mailbox) PayOwed(ctx context.Context, o *Owed) error {
-	_, err := b.handOver(ctx, o.to, o.e)
+	_, err := b.poster.handOver(ctx, o.to, o.e)
 	return err
 }
 
@@ -51,7 +51,7 @@ func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Ow
 
 // LockLane keeps other handlers of this process from appending to the lane of a member.
 func (b *Mailbox) LockLane(ctx context.Context, group, key string) (unlock func(), err error) {
-	lane, err := b.lanes.Lock(ctx, group, key)
+	lane, err := b.lanes.locks.Lock(ctx, group, key)
 	if err != nil {
 		return nil, err
 	}

@@ -29,19 +29,19 @@ func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error {
 	}
 	pace := newPacer(b.core.Now, b.core.DrainFrames)
 	for {
-		m, err := b.find(ctx, c.Group, c.Member)
+		m, err := b.lanes.find(ctx, c.Group, c.Member)
 		if err != nil {
 			return err
 		}
 		if m.Member == nil || m.Conn != c.ID || m.Open() {
 			return nil // c was replaced or lost, the member was removed, or it is done
 		}
-		entries, err := b.readLane(ctx, m.Lane, c.Drain.Posted, pace.room())
+		entries, err := b.lanes.readLane(ctx, m.Lane, c.Drain.Posted, pace.room())
 		if err != nil {
 			return err
 		}
 		if c.Drain.Posted == 0 && m.miscounts(entries) {
-			if again, err := b.recount(ctx, m); err != nil {
+			if again, err := b.lanes.recount(ctx, m); err != nil {
 				return err
 			} else if again {
 				continue
@@ -120,7 +120,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m box, entries 
 		}
 		waits = waits || e.conn == ""
 		if waits && e.conn != "" || len(noted) > 0 {
-			if failed = b.notePost(ctx, m.Conn); failed != nil {
+			if failed = b.notes.notePost(ctx, m.Conn); failed != nil {
 				break
 			}
 		}
@@ -141,7 +141,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m box, entries 
 		}
 	}
 	if len(sent) > 0 {
-		if err := b.sent(ctx, m, false, sent...); err != nil {
+		if err := b.notes.sent(ctx, m, false, sent...); err != nil {
 			return gone, errors.Join(failed, err)
 		}
 	}
@@ -160,13 +160,13 @@ func (b *Mailbox) delivered(ctx context.Context, m box, entries []*entry) error 
 	for i, e := range entries {
 		marks[i] = e.mark()
 	}
-	missing, err := b.takeOut(ctx, trail.Entry{Group: m.Group, To: m.Key, What: trail.Confirmed}, m.Lane, marks)
+	missing, err := b.lanes.takeOut(ctx, trail.Entry{Group: m.Group, To: m.Key, What: trail.Confirmed}, m.Lane, marks)
 	repeated := func(e *entry) bool { return e.conn == m.Conn && !e.live && slices.Contains(missing, e.mark()) }
 	if !slices.ContainsFunc(entries, repeated) {
 		return err
 	}
 	// The entries of a member that has left or was removed are gone too. Others close its connection.
-	now, unread := b.find(ctx, m.Group, m.Key)
+	now, unread := b.lanes.find(ctx, m.Group, m.Key)
 	if unread == nil && (now.Member == nil || now.Conn != m.Conn) {
 		return err
 	}
@@ -180,7 +180,7 @@ func (b *Mailbox) postEntry(ctx context.Context, m box, e *entry) (gone bool, _ 
 	if e.conn != "" && e.conn != m.Conn {
 		return false, gateway.Sent, b.dropTransient(ctx, m, e)
 	}
-	outcome, err := b.postFromLane(ctx, m, e)
+	outcome, err := b.lanes.postFromLane(ctx, m, e)
 	switch {
 	case err == nil:
 		if e.stored() && outcome == gateway.Pending {

@@ -15,12 +15,12 @@ import (
 // withinQuota returns a *quota.Error if a letter may not be stored for a member. The answer is
 // exact for that member's lane, because the append demands the tail as it was read. It is exact for
 // the other lanes if only one process stores.
-func (b *Mailbox) withinQuota(ctx context.Context, to box, l *Letter) error {
+func (ls *laneStore) withinQuota(ctx context.Context, to box, l *Letter) error {
 	size := len(l.Frame.Data)
-	if err := b.core.Quotas.AllowMessage(ctx, l.quota, size); err != nil || l.quota.Stored == 0 {
+	if err := ls.core.Quotas.AllowMessage(ctx, l.quota, size); err != nil || l.quota.Stored == 0 {
 		return err
 	}
-	members, err := b.core.Members.List(ctx, to.Group, to.Generation)
+	members, err := ls.core.Members.List(ctx, to.Group, to.Generation)
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (b *Mailbox) withinQuota(ctx context.Context, to box, l *Letter) error {
 			if m.Key == to.Key {
 				m = to.Member
 			}
-			bytes, err := b.weigh(ctx, box{m}, exact)
+			bytes, err := ls.weigh(ctx, box{m}, exact)
 			if err != nil {
 				return err
 			}
@@ -40,22 +40,22 @@ func (b *Mailbox) withinQuota(ctx context.Context, to box, l *Letter) error {
 			return nil
 		}
 	}
-	return b.core.Quotas.Exceeded(to.Group, settings.QuotaStored)
+	return ls.core.Quotas.Exceeded(to.Group, settings.QuotaStored)
 }
 
 // weigh returns the stored bytes of a member, or more than that unless exact.
-func (b *Mailbox) weigh(ctx context.Context, m box, exact bool) (int64, error) {
+func (ls *laneStore) weigh(ctx context.Context, m box, exact bool) (int64, error) {
 	if m.stored() == 0 {
 		return 0, nil
 	}
 	var w weight
 	if !exact {
-		w = b.weights.Get(m.Lane)
+		w = ls.weights.Get(m.Lane)
 	}
 	if w.tail >= m.tail() {
 		return w.bytes, nil
 	}
-	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(m.Lane), After: laneSort(w.tail)})
+	items, err := table.QueryAll(ctx, ls.core.Table, table.Query{Partition: lanePartition(m.Lane), After: laneSort(w.tail)})
 	if err != nil {
 		return 0, fmt.Errorf("failed to weigh a lane: %w", err)
 	}
@@ -64,6 +64,6 @@ func (b *Mailbox) weigh(ctx context.Context, m box, exact bool) (int64, error) {
 			w.bytes += int64(len(it.Attrs[entFrame].Raw()))
 		}
 	}
-	b.weights.Put(m.Lane, weight{m.tail(), w.bytes})
+	ls.weights.Put(m.Lane, weight{m.tail(), w.bytes})
 	return w.bytes, nil
 }

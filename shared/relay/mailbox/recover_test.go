@@ -189,7 +189,7 @@ func TestRecoveryCountsWhatIsStillToBePurged(t *testing.T) {
 		return m
 	}
 	for range 3 {
-		if err := d.append(ctx, box{member()}, &entry{frame: relay.Frame{Data: []byte("x")}}, nil); err != nil {
+		if err := d.lanes.append(ctx, box{member()}, &entry{frame: relay.Frame{Data: []byte("x")}}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

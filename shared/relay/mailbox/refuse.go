@@ -15,21 +15,21 @@ import (
 // that is open: it would be posted only to the next connection, behind newer frames.
 
 // withdrawUnread is withdraw for a letter whose sender was removed.
-func (b *Mailbox) withdrawUnread(ctx context.Context, l *Letter) error {
-	m, err := b.find(ctx, l.Sender.Group, l.To)
+func (ac *acceptor) withdrawUnread(ctx context.Context, l *Letter) error {
+	m, err := ac.lanes.find(ctx, l.Sender.Group, l.To)
 	if err != nil || m.Member == nil {
 		return err
 	}
-	return b.withdraw(ctx, m, l)
+	return ac.withdraw(ctx, m, l)
 }
 
 // withdraw takes a letter out of the lane of m, if an earlier run has stored it and m is
 // open. If m is not open, the letter is in its place and stays.
-func (b *Mailbox) withdraw(ctx context.Context, m box, l *Letter) error {
+func (ac *acceptor) withdraw(ctx context.Context, m box, l *Letter) error {
 	if l.Sender.EventID() == "" || l.Class == core.ClassLive || m.stored() == 0 {
 		return nil
 	}
-	entries, err := b.readAll(ctx, m.Lane)
+	entries, err := ac.lanes.readAll(ctx, m.Lane)
 	if err != nil {
 		return err
 	}
@@ -40,16 +40,16 @@ func (b *Mailbox) withdraw(ctx context.Context, m box, l *Letter) error {
 		// A recipient that acknowledges holds later frames until it has this one, and the sender of a
 		// numbered letter may have been told that it is accepted.
 		if m.Open() && (m.Acknowledges() || l.Order != nil) {
-			return b.drainAgain(ctx, m)
+			return ac.poster.drainAgain(ctx, m)
 		}
 		if sometimes.True(m.Open(), "mailbox: a refused frame is withdrawn") {
 			t := m.trace(e, trail.Dropped)
 			t.Why = string(core.Stale)
-			_, err := b.takeOut(ctx, t, m.Lane, []uint64{e.mark()})
+			_, err := ac.lanes.takeOut(ctx, t, m.Lane, []uint64{e.mark()})
 			return err
 		}
 		if sometimes.True(m.Conn == "", "mailbox: a refused frame stays and wakes") {
-			b.wake(ctx, m, e.seq) // the earlier run may have died before its push
+			ac.poster.wake(ctx, m, e.seq) // the earlier run may have died before its push
 		}
 	}
 	return nil

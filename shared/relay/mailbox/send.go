@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"blindpost/shared/base/memo"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -16,16 +17,25 @@ import (
 // ErrRemoved says that the sender of a letter is no member any more.
 var ErrRemoved = errors.New("sender was removed")
 
+// acceptor decides whether a letter is stored, posted or refused.
+type acceptor struct {
+	core       deps
+	lanes      *laneStore
+	notes      *postNotes
+	poster     *poster
+	handedOver memo.Map[int64] // the last numbered letter that this process has handed over; see finishCopy
+}
+
 // Send delivers a letter according to its class. The caller holds the sender. The error is a
 // *quota.Error if a quota refuses the letter. A letter with an Order may also end with
 // ErrOutOfOrder, and a copy of one that was stored counts as Stored.
 func (b *Mailbox) Send(ctx context.Context, l *Letter) (core.Result, error) {
-	err := b.readMembers(ctx, l)
+	err := b.acceptor.readMembers(ctx, l)
 	if err != nil {
 		return "", err
 	}
 	if l.self == nil {
-		if err := b.withdrawUnread(ctx, l); err != nil {
+		if err := b.acceptor.withdrawUnread(ctx, l); err != nil {
 			return "", err
 		}
 		return "", ErrRemoved
@@ -35,9 +45,9 @@ func (b *Mailbox) Send(ctx context.Context, l *Letter) (core.Result, error) {
 	}
 	var res core.Result
 	if l.Class == core.ClassLive {
-		res, err = b.sendLive(ctx, l)
+		res, err = b.acceptor.sendLive(ctx, l)
 	} else {
-		res, err = b.sendStored(ctx, l)
+		res, err = b.acceptor.sendStored(ctx, l)
 	}
 	if l.isCopy() {
 		return res, err
@@ -54,25 +64,25 @@ func (b *Mailbox) Send(ctx context.Context, l *Letter) (core.Result, error) {
 // readMembers reads the sender of a letter, and the recipient side by side where a read
 // takes its time. In one process it does not, and the recipient of a stored letter is read
 // under a lock.
-func (b *Mailbox) readMembers(ctx context.Context, l *Letter) (err error) {
-	if !b.core.Distributed {
-		l.self, err = b.core.Members.Self(ctx, l.Sender)
+func (ac *acceptor) readMembers(ctx context.Context, l *Letter) (err error) {
+	if !ac.core.Distributed {
+		l.self, err = ac.core.Members.Self(ctx, l.Sender)
 		return err
 	}
 	var recipient *core.Member
-	l.self, recipient, err = b.core.Members.SelfAnd(ctx, l.Sender, l.To)
+	l.self, recipient, err = ac.core.Members.SelfAnd(ctx, l.Sender, l.To)
 	l.read = &box{recipient}
 	return err
 }
 
 // recipient reads the recipient of a letter; a Result other than "" is final. With
 // Stale it returns the recipient too.
-func (b *Mailbox) recipient(ctx context.Context, l *Letter) (box, core.Result, error) {
+func (ac *acceptor) recipient(ctx context.Context, l *Letter) (box, core.Result, error) {
 	var m box
 	var err error
 	if l.read != nil {
 		m, l.read = *l.read, nil
-	} else if m, err = b.find(ctx, l.Sender.Group, l.To); err != nil {
+	} else if m, err = ac.lanes.find(ctx, l.Sender.Group, l.To); err != nil {
 		return box{}, "", err
 	}
 	if m.Member == nil || m.Generation != l.self.Generation || (l.Admit != nil && !l.Admit(m.Member)) {
@@ -84,49 +94,49 @@ func (b *Mailbox) recipient(ctx context.Context, l *Letter) (box, core.Result, e
 	return m, "", nil
 }
 
-func (b *Mailbox) sendStored(ctx context.Context, l *Letter) (core.Result, error) {
+func (ac *acceptor) sendStored(ctx context.Context, l *Letter) (core.Result, error) {
 	// The lane lock only keeps handlers of this process from failing each other's
 	// conditions. Correctness needs only the conditions.
 	key := l.To
 	if l.quota.Stored > 0 {
 		key = "" // but this quota is exact only if one handler at a time stores for the group
 	}
-	lane, err := b.lanes.Lock(ctx, l.Sender.Group, key)
+	lane, err := ac.lanes.locks.Lock(ctx, l.Sender.Group, key)
 	if err != nil {
 		return "", err
 	}
 	m, e, res, err := func() (box, *entry, core.Result, error) {
 		defer lane.Unlock()
-		return b.store(ctx, l)
+		return ac.store(ctx, l)
 	}()
 	if err != nil || res != "" {
-		b.traceRefusal(ctx, l, res, err)
+		ac.lanes.traceRefusal(ctx, l, res, err)
 		return res, err
 	}
 	if l.isCopy() {
-		return core.Stored, b.finishCopy(ctx, m, l)
+		return core.Stored, ac.finishCopy(ctx, m, l)
 	}
-	if res, err = b.handOver(ctx, m, e); err == nil && l.Order != nil {
-		b.handedOver.Put(handOverKey(m, l), e.seq)
+	if res, err = ac.poster.handOver(ctx, m, e); err == nil && l.Order != nil {
+		ac.handedOver.Put(handOverKey(m, l), e.seq)
 	}
 	return res, err
 }
 
 // handOver does with a frame that is in the lane of m what m, as it was just before, is ready
 // for.
-func (b *Mailbox) handOver(ctx context.Context, m box, e *entry) (core.Result, error) {
+func (po *poster) handOver(ctx context.Context, m box, e *entry) (core.Result, error) {
 	switch {
 	case m.Conn == "":
 		if e.stored() {
-			b.wake(ctx, m, e.seq)
+			po.wake(ctx, m, e.seq)
 		}
 		return core.Stored, nil
-	case !b.core.Members.Online(m.Member):
+	case !po.core.Members.Online(m.Member):
 		// The member leaves after the frame was stored, and that causes the push.
-		b.core.Sessions.ReportLost(ctx, m.Member)
+		po.core.Sessions.ReportLost(ctx, m.Member)
 		return core.Stored, nil
 	case m.Open():
-		return b.postStored(ctx, m, e)
+		return po.postStored(ctx, m, e)
 	default:
 		return core.Queued, nil
 	}
@@ -134,9 +144,9 @@ func (b *Mailbox) handOver(ctx context.Context, m box, e *entry) (core.Result, e
 
 // store puts a letter into the lane of its recipient. It returns the recipient
 // as it was just before, or a Result that is final.
-func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, core.Result, error) {
-	for range b.core.Retry.Attempts(ctx) {
-		m, res, err := b.recipient(ctx, l)
+func (ac *acceptor) store(ctx context.Context, l *Letter) (box, *entry, core.Result, error) {
+	for range ac.core.Retry.Attempts(ctx) {
+		m, res, err := ac.recipient(ctx, l)
 		switch {
 		case err != nil:
 		case res == core.NotFound:
@@ -144,7 +154,7 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, core.Resul
 				res = ""
 			}
 		case res == core.Stale && l.Order == nil: // else its copy from the newer connection counts on it
-			err = b.withdraw(ctx, m, l)
+			err = ac.withdraw(ctx, m, l)
 		case res == "" && l.Order != nil:
 			err = m.checkOrder(l)
 		}
@@ -154,8 +164,8 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, core.Resul
 		if sometimes.True(l.isCopy(), "mailbox: a numbered letter comes again") {
 			return m, nil, "", nil
 		}
-		if b.mayRefuse(m, l) {
-			if _, err := b.raiseFence(ctx, m, l); limit.IsFull(err) {
+		if ac.mayRefuse(m, l) {
+			if _, err := ac.lanes.raiseFence(ctx, m, l); limit.IsFull(err) {
 				return box{}, nil, core.QueueFull, nil
 			} else if err != nil {
 				return box{}, nil, "", err
@@ -165,14 +175,14 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, core.Resul
 		if e := m.alreadyStored(l); sometimes.True(e != nil, "mailbox: an earlier run stored the frame") {
 			return m, e, "", nil
 		}
-		if limit := b.core.Limits().MailboxCap; limit > 0 && m.stored() >= limit {
+		if limit := ac.core.Limits().MailboxCap; limit > 0 && m.stored() >= limit {
 			// What has expired makes room before what was posted has to go.
-			again, err := b.recount(ctx, m)
+			again, err := ac.lanes.recount(ctx, m)
 			if err == nil && !again {
-				again, err = b.letGo(ctx, m)
+				again, err = ac.notes.letGo(ctx, m)
 			}
 			if err == nil && !again {
-				again, err = b.supersede(ctx, m, l)
+				again, err = ac.lanes.supersede(ctx, m, l)
 			}
 			if err != nil {
 				return box{}, nil, "", err
@@ -182,22 +192,22 @@ func (b *Mailbox) store(ctx context.Context, l *Letter) (box, *entry, core.Resul
 			}
 			continue
 		}
-		if err := b.withinQuota(ctx, m, l); err != nil {
+		if err := ac.lanes.withinQuota(ctx, m, l); err != nil {
 			return box{}, nil, "", err
 		}
 		if m.mayOvertake(l.Sender) {
-			if _, err := b.raiseFence(ctx, m, l); err != nil {
+			if _, err := ac.lanes.raiseFence(ctx, m, l); err != nil {
 				return box{}, nil, "", err
 			}
 			continue
 		}
 		e := &entry{frame: l.Frame, sender: l.Sender.Member, expendable: l.Expendable}
-		if err = b.core.Storage.AllowStore(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
-			err = b.append(ctx, m, e, l)
+		if err = ac.core.Storage.AllowStore(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
+			err = ac.lanes.append(ctx, m, e, l)
 		}
 		if err == nil {
-			b.core.Observer.Depth(m.stored() + 1)
-			b.core.Trail.Add(ctx, m.trace(e, trail.Accepted))
+			ac.core.Observer.Depth(m.stored() + 1)
+			ac.core.Trail.Add(ctx, m.trace(e, trail.Accepted))
 			return m, e, "", nil
 		}
 		if limit.IsFull(err) {
@@ -222,64 +232,64 @@ func (m box) alreadyStored(l *Letter) *entry {
 
 // postStored hands a frame that is in the lane to the connection of an open
 // member.
-func (b *Mailbox) postStored(ctx context.Context, m box, e *entry) (core.Result, error) {
+func (po *poster) postStored(ctx context.Context, m box, e *entry) (core.Result, error) {
 	if m.Acknowledges() && e.seq <= m.tail() {
 		// An earlier run stored it, and only a drain finds its predecessor.
-		return core.Queued, b.drainAgain(ctx, m)
+		return core.Queued, po.drainAgain(ctx, m)
 	}
 	var outcome gateway.Outcome
-	err := b.willPost(ctx, m)
+	err := po.notes.willPost(ctx, m)
 	if m.Acknowledges() {
-		err = b.postAndWatch(ctx, m, e)
+		err = po.postAndWatch(ctx, m, e)
 	} else if err == nil {
-		outcome, err = b.postFromLane(ctx, m, e)
+		outcome, err = po.lanes.postFromLane(ctx, m, e)
 	}
 	switch {
 	case err == nil && m.Acknowledges():
 		return core.Delivered, nil
 	case err == nil && outcome == gateway.Sent:
-		return core.Delivered, b.sent(ctx, m, !m.unconfirmed(), e.mark())
+		return core.Delivered, po.notes.sent(ctx, m, !m.unconfirmed(), e.mark())
 	case err == nil:
 		if e.stored() {
-			b.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
+			po.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
 		}
 		return core.Delivered, nil
 	case errors.Is(err, gateway.ErrGone):
 		// When the member leaves, the frame is found and causes a push. Until then nothing
 		// overtakes it, should the front be wrong.
-		if err := b.toDraining(ctx, m); err != nil {
+		if err := po.toDraining(ctx, m); err != nil {
 			return "", err
 		}
-		b.core.Sessions.ReportLost(ctx, m.Member)
+		po.core.Sessions.ReportLost(ctx, m.Member)
 		return core.Stored, nil
 	default:
 		// The frame is in the lane and was not posted. Nothing may overtake it: the
 		// member drains again, and the pump posts the lane in order.
-		if err := b.drainAgain(ctx, m); err != nil {
+		if err := po.drainAgain(ctx, m); err != nil {
 			return "", err
 		}
 		return core.Queued, nil
 	}
 }
 
-func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (core.Result, error) {
-	for range b.core.Retry.Attempts(ctx) {
-		m, res, err := b.recipient(ctx, l)
+func (ac *acceptor) sendLive(ctx context.Context, l *Letter) (core.Result, error) {
+	for range ac.core.Retry.Attempts(ctx) {
+		m, res, err := ac.recipient(ctx, l)
 		if err != nil || res != "" {
 			return res, err
 		}
 		if sometimes.True(m.alreadyStored(l) != nil, "mailbox: an earlier run queued the live frame") {
 			return core.Queued, nil // it waits in the lane, or was posted from there
 		}
-		if !b.core.Members.Online(m.Member) {
-			b.reportLostAgain(ctx, m)
+		if !ac.core.Members.Online(m.Member) {
+			ac.poster.reportLostAgain(ctx, m)
 			return core.PeerOffline, nil
 		}
-		if err := b.core.Quotas.AllowMessage(ctx, l.quota, len(l.Frame.Data)); err != nil {
+		if err := ac.core.Quotas.AllowMessage(ctx, l.quota, len(l.Frame.Data)); err != nil {
 			return "", err
 		}
 		if m.Open() && m.fenceOf(l.Sender) < l.Sender.Epoch || m.mayOvertake(l.Sender) {
-			again, err := b.raiseFence(ctx, m, l)
+			again, err := ac.lanes.raiseFence(ctx, m, l)
 			if err != nil {
 				return "", err
 			}
@@ -288,21 +298,21 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (core.Result, error) 
 			}
 		}
 		if !m.Open() {
-			res, err := b.appendLive(ctx, m, l)
+			res, err := ac.appendLive(ctx, m, l)
 			if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a live frame lost a race") {
 				continue
 			}
 			return res, err
 		}
-		if err := b.willPost(ctx, m); err != nil {
+		if err := ac.notes.willPost(ctx, m); err != nil {
 			return "", err
 		}
-		_, err = b.core.Front.Post(ctx, m.Conn, b.behindLane(m, l.Frame))
+		_, err = ac.core.Front.Post(ctx, m.Conn, ac.poster.behindLane(m, l.Frame))
 		switch {
 		case err == nil:
 			return core.Delivered, nil
 		case errors.Is(err, gateway.ErrGone):
-			again, err := b.lostOrReplaced(ctx, m)
+			again, err := ac.poster.lostOrReplaced(ctx, m)
 			if again {
 				continue
 			}
@@ -311,7 +321,7 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (core.Result, error) 
 			return core.TooLarge, nil
 		}
 		// The recipient may not read. That must not hold up the sender: the frame waits in the lane.
-		if failed := b.drainSoon(ctx, m); failed != nil {
+		if failed := ac.poster.drainSoon(ctx, m); failed != nil {
 			return "", fmt.Errorf("failed to post a live frame: %w", errors.Join(err, failed))
 		}
 	}
@@ -320,15 +330,15 @@ func (b *Mailbox) sendLive(ctx context.Context, l *Letter) (core.Result, error) 
 
 // appendLive puts a live frame into the lane of a member that is draining, behind the
 // frames that wait there.
-func (b *Mailbox) appendLive(ctx context.Context, m box, l *Letter) (core.Result, error) {
+func (ac *acceptor) appendLive(ctx context.Context, m box, l *Letter) (core.Result, error) {
 	size := len(l.Frame.Data)
 	if m.transient() >= maxTransient || (size > large && m.transient() >= maxLarge) || size > 2*partSize {
 		return core.PeerOffline, nil // the recipient is too slow for what waits already
 	}
 	e := &entry{frame: l.Frame, sender: l.Sender.Member, conn: m.Conn, epoch: m.Epoch, live: true}
-	err := b.core.Storage.AllowStore(ctx, l.Sender.Group, l.Sender.ID, size)
+	err := ac.core.Storage.AllowStore(ctx, l.Sender.Group, l.Sender.ID, size)
 	if err == nil {
-		err = b.append(ctx, m, e, l)
+		err = ac.lanes.append(ctx, m, e, l)
 	}
 	if limit.IsFull(err) {
 		return core.PeerOffline, nil

@@ -40,7 +40,7 @@ func (b *Mailbox) HeardFrame(ctx context.Context, c *core.Conn, at time.Time) er
 	if err := b.Heard(ctx, c, at); err != nil || !b.Awaits(c) {
 		return err
 	}
-	return b.notePost(ctx, c.ID)
+	return b.notes.notePost(ctx, c.ID)
 }
 
 // Heard confirms what was posted to a connection long enough before a sign of life. One that
@@ -125,7 +125,7 @@ func (b *Mailbox) askFront(ctx context.Context, c *core.Conn) (*core.Conn, error
 
 // unheard asks for a push for what was posted and is not confirmed, once.
 func (b *Mailbox) unheard(ctx context.Context, c *core.Conn) error {
-	m, err := b.find(ctx, c.Group, c.Member)
+	m, err := b.lanes.find(ctx, c.Group, c.Member)
 	if err != nil || m.Member == nil || m.Conn != c.ID || m.stored() == 0 || m.WokenUnheard() == m.tail() {
 		return err
 	}

@@ -16,32 +16,32 @@ func (m box) trace(e *entry, what string) trail.Entry {
 }
 
 // postFromLane posts an entry to the connection of its member.
-func (b *Mailbox) postFromLane(ctx context.Context, m box, e *entry) (gateway.Outcome, error) {
+func (ls *laneStore) postFromLane(ctx context.Context, m box, e *entry) (gateway.Outcome, error) {
 	if e.stored() {
-		return b.core.Trail.Post(ctx, m.Conn, e.frame.Message(e.mark()), m.trace(e, trail.Posted))
+		return ls.core.Trail.Post(ctx, m.Conn, e.frame.Message(e.mark()), m.trace(e, trail.Posted))
 	}
-	return b.core.Front.Post(ctx, m.Conn, e.frame.Message(e.mark()))
+	return ls.core.Front.Post(ctx, m.Conn, e.frame.Message(e.mark()))
 }
 
 // traceRefusal notes why a letter was not stored. A fault is no refusal.
-func (b *Mailbox) traceRefusal(ctx context.Context, l *Letter, res core.Result, err error) {
+func (ls *laneStore) traceRefusal(ctx context.Context, l *Letter, res core.Result, err error) {
 	why := string(res)
 	if over, ok := errors.AsType[*quota.Error](err); ok {
 		why = over.Name
 	}
 	if why != "" {
-		b.core.Trail.Add(ctx, trail.Entry{Group: l.Sender.Group, From: l.Sender.Member, To: l.To, What: trail.Refused, Why: why, Bytes: len(l.Frame.Data)})
+		ls.core.Trail.Add(ctx, trail.Entry{Group: l.Sender.Group, From: l.Sender.Member, To: l.To, What: trail.Refused, Why: why, Bytes: len(l.Frame.Data)})
 	}
 }
 
 // dropped counts stored frames that a rule has dropped, and notes them in the trail.
-func (b *Mailbox) dropped(ctx context.Context, m *core.Member, rule string, n int) {
-	b.core.Observer.Dropped(core.ClassStored, rule, n)
+func (ls *laneStore) dropped(ctx context.Context, m *core.Member, rule string, n int) {
+	ls.core.Observer.Dropped(core.ClassStored, rule, n)
 	t := trail.Entry{Group: m.Group, To: m.Key, What: trail.Dropped, Why: rule, Count: n}
 	if rule == trail.Expired {
 		t.What, t.Why = trail.Expired, ""
 	}
 	if n > 0 {
-		b.core.Trail.Add(ctx, t)
+		ls.core.Trail.Add(ctx, t)
 	}
 }

@@ -9,7 +9,7 @@ import (
 // dropTransients takes the entries out of the lane of m that are bound to the
 // connection with which m has left, or to an earlier one.
 func (b *Mailbox) dropTransients(ctx context.Context, m box) error {
-	entries, err := b.readAll(ctx, m.Lane)
+	entries, err := b.lanes.readAll(ctx, m.Lane)
 	if err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (b *Mailbox) dropTransients(ctx context.Context, m box) error {
 		}
 		marks = append(marks, e.mark())
 	}
-	return b.confirm(ctx, m.Group, m.Key, m.Lane, marks)
+	return b.lanes.confirm(ctx, m.Group, m.Key, m.Lane, marks)
 }
 
 // dropTransient tells the sender of a live frame that it did not arrive.
