@@ -23,6 +23,7 @@ import (
 
 	"github.com/oklog/ulid/v2"
 
+	"blindpost/internal/protocols"
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/skald"
@@ -147,20 +148,12 @@ func Open(cfg Config) (*Node, error) {
 		cfg.WrapCore(&o)
 	}
 	n.Relay = relay.New(o)
-	n.Skald = skald.New(n.Relay, skald.Options{Limits: cfg.Limits.Skald, PushText: cfg.PushText})
-	n.Relay.Use(n.Skald)
-	n.Relay.Use(pipe.New(n.Relay, n.Skald))
-	n.Agentknock = agentknock.New(n.Relay, agentknock.Options{
-		Limits: cfg.Limits.Agentknock, RemoteIP: remoteIP, Attestation: cfg.Attestation,
+	used := protocols.Use(n.Relay, protocols.Options{
+		Skald:      skald.Options{Limits: cfg.Limits.Skald, PushText: cfg.PushText},
+		Agentknock: agentknock.Options{Limits: cfg.Limits.Agentknock, RemoteIP: remoteIP, Attestation: cfg.Attestation},
+		Aelos:      aelos.Options{Limits: cfg.Limits.Aelos, Secrets: cfg.Aelos.Secrets, Path: cfg.Aelos.Path, Controller: cfg.Aelos.Controller},
 	})
-	n.Relay.Use(n.Agentknock)
-	if cfg.Aelos.Secrets != nil {
-		n.Aelos = aelos.New(n.Relay, aelos.Options{
-			Limits: cfg.Limits.Aelos, Secrets: cfg.Aelos.Secrets,
-			Path: cfg.Aelos.Path, Controller: cfg.Aelos.Controller,
-		})
-		n.Relay.Use(n.Aelos)
-	}
+	n.Skald, n.Agentknock, n.Aelos = used.Skald, used.Agentknock, used.Aelos
 	if cfg.GatewayClients != nil {
 		n.wakes = n.newGateway(cfg)
 	}

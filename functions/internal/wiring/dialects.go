@@ -3,10 +3,10 @@ package wiring
 import (
 	"context"
 
+	"blindpost/internal/protocols"
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/skald"
-	"blindpost/shared/dialect/skald/pipe"
 	"blindpost/shared/push"
 	"blindpost/shared/relay"
 	"blindpost/shared/settings"
@@ -17,35 +17,28 @@ import (
 // cannot read the roots of attestation refuses everything: that is noticed at the
 // deployment, while a device without a valid attestation would not be.
 func (a *App) useDialects(r *relay.Relay) (*agentknock.Dialect, error) {
-	s := skald.New(r, skald.Options{
-		Limits:   skald.LimitsFrom(a.values),
-		PushText: push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
-	})
-	r.Use(s)
-	r.Use(pipe.New(r, s))
 	attestation, err := agentknock.AttestationFrom(a.values)
 	if err != nil {
 		return nil, err
 	}
-	knock := agentknock.New(r, agentknock.Options{
-		Limits: agentknock.LimitsFrom(a.values), RemoteIP: remoteIP, Attestation: attestation,
-	})
-	r.Use(knock)
-	return knock, a.useAelos(r)
-}
-
-// useAelos adds Aelos, if there is a secret for it.
-func (a *App) useAelos(r *relay.Relay) error {
-	read := a.secret(settings.AelosSecretARN, settings.AelosSecretFile)
-	if read == nil {
-		return nil
+	o := protocols.Options{
+		Skald: skald.Options{
+			Limits:   skald.LimitsFrom(a.values),
+			PushText: push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
+		},
+		Agentknock: agentknock.Options{Limits: agentknock.LimitsFrom(a.values), RemoteIP: remoteIP, Attestation: attestation},
 	}
-	controller, err := aelos.ControllerFrom(a.values)
-	secrets := secret.New(secret.Options{Read: read, Check: aelos.CheckAnySecret, Now: a.backend.Now, Log: a.backend.Log})
-	r.Use(aelos.New(r, aelos.Options{
-		Limits: aelos.LimitsFrom(a.values), Secrets: secrets.All, Path: settings.AelosPath.Of(a.values), Controller: controller,
-	}))
-	return err
+	if read := a.secret(settings.AelosSecretARN, settings.AelosSecretFile); read != nil {
+		controller, err := aelos.ControllerFrom(a.values)
+		if err != nil {
+			return nil, err
+		}
+		secrets := secret.New(secret.Options{Read: read, Check: aelos.CheckAnySecret, Now: a.backend.Now, Log: a.backend.Log})
+		o.Aelos = aelos.Options{
+			Limits: aelos.LimitsFrom(a.values), Secrets: secrets.All, Path: settings.AelosPath.Of(a.values), Controller: controller,
+		}
+	}
+	return protocols.Use(r, o).Agentknock, nil
 }
 
 // secret reads a secret from Secrets Manager or else from a file; nil if neither is set.

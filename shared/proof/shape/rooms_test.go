@@ -33,7 +33,7 @@ var floors = [][]string{
 	{"shared/relay"},
 	{"shared/relay/mailbox", "shared/metrics"},
 	{"shared/dialect/skald", "shared/dialect/agentknock", "shared/dialect/aelos", "shared/relay/admin"},
-	{"shared/client/skald", "shared/client/agentknock", "shared/client/aelos"},
+	{"shared/client/skald", "shared/client/agentknock", "shared/client/aelos", "internal/protocols"},
 	{"shared/standalone", "functions"},                                                    // the two ways to run a relay; the functions serve the web app
 	{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer"}, // deprecated import paths
 	{"cmd", "infra", "examples"},
