@@ -44,7 +44,7 @@ type acmeRelay struct {
 	t       *testing.T
 	ca      *mockAuthority
 	dataDir string
-	logged  bytes.Buffer
+	logged  logBuffer
 	metrics *metrics.Metrics
 	stop    func()
 }
@@ -92,8 +92,8 @@ func (r *acmeRelay) leaf() *x509.Certificate {
 
 func (r *acmeRelay) wantOrders(n int) {
 	r.t.Helper()
-	if len(r.ca.orders) != n {
-		r.t.Fatalf("%d orders, want %d:\n%s", len(r.ca.orders), n, &r.logged)
+	if len(r.ca.seen().orders) != n {
+		r.t.Fatalf("%d orders, want %d:\n%s", len(r.ca.seen().orders), n, &r.logged)
 	}
 }
 
@@ -122,8 +122,8 @@ func TestOrdersFollowOneBackOffWhoeverConnects(t *testing.T) {
 				pass(30 * time.Second)
 			}
 			var minutes []int
-			for _, at := range r.ca.failures[relayName] {
-				minutes = append(minutes, int(at.Sub(r.ca.orders[0].at).Minutes()))
+			for _, at := range r.ca.seen().failures[relayName] {
+				minutes = append(minutes, int(at.Sub(r.ca.seen().orders[0].at).Minutes()))
 			}
 			if fmt.Sprint(minutes) != want {
 				t.Errorf("validations failed in the minutes %v, want %s", minutes, want)
@@ -155,7 +155,7 @@ func TestOneCertificateForEachName(t *testing.T) {
 				t.Errorf("%q has a certificate", name)
 			}
 		}
-		if r.ca.reach(relayName, "tls-alpn-01") || r.ca.reach(relayName, "http-01") || r.logged.Len() > 0 {
+		if r.ca.reach(relayName, "tls-alpn-01") || r.ca.reach(relayName, "http-01") || r.logged.String() != "" {
 			t.Errorf("a finished challenge is answered, or clients cause log lines:\n%s", &r.logged)
 		}
 		if !slices.Equal(r.TLS.NextProtos, []string{"http/1.1", "acme-tls/1"}) {
@@ -214,7 +214,7 @@ func TestTimeOfRenewal(t *testing.T) {
 				if next := r.leaf(); next.Equal(first) || !bytes.Equal(next.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo) {
 					t.Error("want a new certificate for the same key")
 				}
-				if got := r.ca.orders[1].replaces; (got == renewalID(t, first)) != tt.replaces {
+				if got := r.ca.seen().orders[1].replaces; (got == renewalID(t, first)) != tt.replaces {
 					t.Errorf("the order replaces %q", got)
 				}
 				r.wantLogged("level=WARN", 0)
@@ -228,8 +228,8 @@ func TestRevocationForKeyCompromise(t *testing.T) {
 		r.start(relayName, false)
 		first := r.leaf()
 		pass(day)
-		if r.ca.infos < 8 || r.ca.infos > 10 {
-			t.Errorf("%d requests for renewal information in a day, with a Retry-After of 3 hours", r.ca.infos)
+		if r.ca.seen().infos < 8 || r.ca.seen().infos > 10 {
+			t.Errorf("%d requests for renewal information in a day, with a Retry-After of 3 hours", r.ca.seen().infos)
 		}
 		r.ca.change(func() { r.ca.window, r.ca.compromised = windowAt(0), first.RawSubjectPublicKeyInfo })
 		pass(3*time.Hour + 10*time.Minute)
@@ -295,8 +295,8 @@ func TestWhatAutocertStoredIsTakenOverAndBack(t *testing.T) {
 			r.stop()
 			back, err := r.autocert().GetCertificate(modern)
 			check(t, err)
-			if !back.Leaf.Equal(r.leaf()) || len(r.ca.accounts) != 1 {
-				t.Errorf("%d accounts; a downgrade gets the renewed certificate: %v", len(r.ca.accounts), back.Leaf.Equal(r.leaf()))
+			if !back.Leaf.Equal(r.leaf()) || len(r.ca.seen().accounts) != 1 {
+				t.Errorf("%d accounts; a downgrade gets the renewed certificate: %v", len(r.ca.seen().accounts), back.Leaf.Equal(r.leaf()))
 			}
 		})
 	}
@@ -325,8 +325,8 @@ func TestDamagedFolder(t *testing.T) {
 		pass(2 * lookEvery)
 		r.start(relayName, false)
 		r.wantOrders(2)
-		if !r.leaf().Equal(second) || len(r.ca.accounts) != 1 {
-			t.Errorf("the certificate was lost, or the account: there are %d", len(r.ca.accounts))
+		if !r.leaf().Equal(second) || len(r.ca.seen().accounts) != 1 {
+			t.Errorf("the certificate was lost, or the account: there are %d", len(r.ca.seen().accounts))
 		}
 	})
 }

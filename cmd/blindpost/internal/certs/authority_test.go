@@ -10,6 +10,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
@@ -36,6 +37,11 @@ type mockAuthority struct {
 	mockBehaviour
 	reach    func(domain, challenge string) bool // whether the relay answers
 	requests int
+	mockRecords
+}
+
+// mockRecords is what the authority has been asked.
+type mockRecords struct {
 	accounts []string // their keys
 	orders   []*mockOrder
 	failures map[string][]time.Time // by domain
@@ -64,7 +70,18 @@ var mockAuthorities atomic.Int32
 
 func newMockAuthority(t *testing.T, b mockBehaviour) *mockAuthority {
 	b.life = cmp.Or(b.life, 90*day)
-	return &mockAuthority{t: t, url: fmt.Sprintf("https://127.0.0.1:1/%d", mockAuthorities.Add(1)), mockBehaviour: b, failures: map[string][]time.Time{}}
+	return &mockAuthority{
+		t: t, url: fmt.Sprintf("https://127.0.0.1:1/%d", mockAuthorities.Add(1)),
+		mockBehaviour: b, mockRecords: mockRecords{failures: map[string][]time.Time{}},
+	}
+}
+
+func (m *mockAuthority) seen() mockRecords {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	records := m.mockRecords
+	records.failures = maps.Clone(records.failures)
+	return records
 }
 
 func (m *mockAuthority) change(f func()) {

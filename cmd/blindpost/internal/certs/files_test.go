@@ -110,7 +110,7 @@ type filePair struct {
 	*Server
 	paths  [2]string
 	clock  *clock
-	logged bytes.Buffer
+	logged logBuffer
 	denied string // a path that cannot be read; root can read any mode
 }
 
