@@ -314,10 +314,10 @@ async function staticHost(t, { phone, service }) {
 }
 
 async function subPath(t, { phone, service }) {
-  const relay = await startRelay(t, "--web-push-hosts", service.host), target = { host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert };
+  const relay = await startRelay(t, "--try", "--web-push-hosts", service.host), target = { host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert };
   const strip = (url) => (url.startsWith("/relay/") ? url.slice("/relay".length) : "/outside");
-  const { server, host } = await listen(t, ({ url }, response) => {
-    request({ ...target, path: strip(url) }, (answer) => answer.pipe(response.writeHead(answer.statusCode, answer.headers))).on("error", () => response.destroy()).end();
+  const { server, host } = await listen(t, ({ url, method }, response) => {
+    request({ ...target, method, path: strip(url) }, (answer) => answer.pipe(response.writeHead(answer.statusCode, answer.headers))).on("error", () => response.destroy()).end();
   });
   server.on("upgrade", ({ url, headers }, client) => {
     const upstream = connect(target), end = () => [client, upstream].forEach((socket) => socket.destroy());
@@ -327,6 +327,11 @@ async function subPath(t, { phone, service }) {
   });
   const laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop");
   await (await ringsAndApproves(phone, laptop, await laptop.invite(), `https://${host}/relay/app/`)).close();
+
+  const demo = await phone.open(`https://${host}/relay/`); // redirected to the demo page
+  await demo.press("#demo");
+  await demo.shows("#log p", "We are paired");
+  await demo.page.close();
 }
 
 async function frozenTab(t, { phone, service }) {

@@ -51,7 +51,7 @@ export class FakeSocket {
    */
   static install(onDial) {
     const sockets = [];
-    globalThis.location = { host: "relay.invalid" };
+    globalThis.location = { href: "https://relay.invalid/try/" };
     globalThis.WebSocket = class extends FakeSocket {
       constructor() {
         super();

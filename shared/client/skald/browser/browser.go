@@ -65,7 +65,8 @@ func (p *Page) Before(next http.Handler) http.Handler {
 		case p.localOnly && !isLocal(r):
 			next.ServeHTTP(w, r)
 		case reads && (r.URL.Path == "/" || r.URL.Path+"/" == Path):
-			http.Redirect(w, r, Path, http.StatusFound)
+			w.Header().Set("Location", Path[1:]) // http.Redirect would make it absolute, and lose a proxy's prefix
+			w.WriteHeader(http.StatusFound)
 		case reads && ours:
 			serveFile(w, r, name)
 		case r.Method == http.MethodPost && ours && name == "pairing":
@@ -111,13 +112,20 @@ func (p *Page) serveCode(w http.ResponseWriter, r *http.Request) {
 			"Behind a proxy, --behind-proxy must name the relay's own address too.", err), http.StatusServiceUnavailable)
 		return
 	}
-	code.RelayURL = "wss://" + r.Host + skald.DefaultPath
+	code.RelayURL = "wss://" + r.Host + forwardedPrefix(r) + skald.DefaultPath
 	line, err := code.Marshal()
 	if err != nil {
 		http.Error(w, "The request names no usable host.", http.StatusBadRequest)
 		return
 	}
 	write(w, "application/json", line)
+}
+
+// forwardedPrefix is the sub-path that a proxy says it has removed. The page does not need it, as it
+// finds the relay by its own address. Only the sender of the request sees it again.
+func forwardedPrefix(r *http.Request) string {
+	prefix := url.URL{Path: strings.TrimSuffix(path.Clean("/"+r.Header.Get("X-Forwarded-Prefix")), "/")}
+	return prefix.EscapedPath()
 }
 
 func write(w http.ResponseWriter, contentType string, content []byte) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -57,6 +58,21 @@ func TestRequestsThatStartNoAgent(t *testing.T) {
 	}
 	if p.agent.story != nil {
 		t.Error("there is an agent")
+	}
+}
+
+func TestPageUnderASubPath(t *testing.T) {
+	s := newStage(t)
+	for _, path := range []string{"/", "/try"} {
+		asked, _ := url.Parse(home + "/relay" + path)
+		to, err := asked.Parse(request(s.page, "GET", home+path, "").Header().Get("Location"))
+		if err != nil || to.String() != home+"/relay/try/" {
+			t.Errorf("%s leads to %v: %v", asked, to, err)
+		}
+	}
+	code, err := skald.ParsePairingQR(request(s.page, "POST", home+"/try/pairing", "X-Forwarded-Prefix: /relay/").Body.Bytes())
+	if err != nil || code.RelayURL != "wss://localhost:8443/relay/v1/ws" {
+		t.Errorf("the code names %q: %v", code.RelayURL, err)
 	}
 }
 

@@ -11,6 +11,9 @@ const ANDROID = 2; // the protocol wants a platform, and this one goes with a su
 const ONLINE = 1;
 const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame without an error
 
+/** @returns {string} The relay that has served this page, below whatever prefix a proxy has added. */
+const pageRelay = () => new URL("../v1/ws", location.href).href.replace(/^https?/, "wss");
+
 // connect authenticates as a client, or pairs if there is a token, and returns the transport. It calls
 // on.admitted with whether acknowledgements are in force; on.message, on.presence, on.error, on.results
 // and on.gatewayError as frames come; and at last on.closed with the code of a refusal, if any, and
@@ -18,7 +21,7 @@ const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame wit
 //
 // By default the relay is the one that has served this page. With webPush, a client names its
 // subscription, if it has one, and webPush gets the relay's key and any objection to the subscription.
-export function connect(session, on, token, { url = `wss://${location.host}/v1/ws`, subscription, webPush } = {}) {
+export function connect(session, on, token, { url = pageRelay(), subscription, webPush } = {}) {
   const role = token
     ? { 3: { 1: session.namespace, 2: session.key, 3: session.exchange, 4: token, 6: ANDROID } }
     : {
