@@ -29,6 +29,9 @@ contents:
     dst: /usr/share/bash-completion/completions/blindpost
   - src: "@build@/blindpost.fish"
     dst: /usr/share/fish/vendor_completions.d/blindpost.fish
+  - src: "@docs@"
+    dst: /usr/share/doc/blindpost
+    type: tree
   - src: "@build@/LICENSE"
     dst: /usr/share/doc/blindpost/copyright
   - src: "@build@/THIRD-PARTY-LICENSES"

@@ -1,0 +1,22 @@
+.PHONY: install uninstall test-install cross
+
+# Exported, so that the script gets paths with spaces or quotes as they are.
+install uninstall: export PREFIX := $(PREFIX)
+install uninstall: export BINDIR := $(BINDIR)
+install uninstall: export DESTDIR := $(DESTDIR)
+install uninstall: export GO := $(GO)
+
+# sudo often has no Go on its PATH. It then installs what `make build` has left.
+install: $(if $(shell command -v $(GO)),build) ## the binary, into BINDIR, PREFIX/bin or GOBIN, below DESTDIR; by default /usr/local/bin for root, and Go's bin folder for others
+	@packaging/install $(BIN)
+
+uninstall: ## remove it, given the same variables
+	@packaging/install --remove
+
+test-install: ## clone the last commit, install it outside the clone and run the demo; the same from the release archive, whose links are checked
+	packaging/test-install
+
+# The AWS SDK is most of the compiler's work, and has no part in what differs between systems.
+CROSS_TAGS ?= noaws
+cross: ## build and vet the binary for Windows and macOS; with AWS too: CROSS_TAGS=
+	GO='$(GO)' packaging/cross '$(CROSS_TAGS)' windows/amd64 darwin/arm64
