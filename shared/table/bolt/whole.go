@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"io/fs"
 	"math"
 	"os"
 	"time"
@@ -30,8 +31,9 @@ func damaged(cause error) error {
 // that ends the process without a word that helps. A file that is missing or empty is fine: it is
 // about to be made.
 func checkWhole(path string, lockTimeout time.Duration) error {
-	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
-		return nil // bbolt says what is wrong, if anything is
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return nil
 	}
 	db, err := openChecked(path, lockTimeout)
 	if err != nil {
