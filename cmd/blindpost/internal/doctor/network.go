@@ -118,19 +118,16 @@ func (d *doctor) checkTLS(ctx context.Context) check {
 		// The other checks go on, not trusting it: more may be wrong.
 		return failed(advice, "%s; %s", detail, problem)
 	}
-	if left := leaf.NotAfter.Sub(d.now()); left < min(certRenewal, leaf.NotAfter.Sub(leaf.NotBefore)/certRenewalPart) {
+	if left := leaf.NotAfter.Sub(d.now()); left < certRenewal && certs.EndsSoon(leaf, d.now()) {
 		return failed("The certificate was not renewed in time: look into the log of what renews it. Clients will refuse the relay when it has ended.",
 			"%s; it ends in %d days", detail, int(left.Hours()/24))
 	}
 	return passed("%s; trusted", detail)
 }
 
-// A certificate should have been renewed when certRenewal is left, or that part of its lifetime if
-// it is less: a healthy certificate for six days is renewed with two days left.
-const (
-	certRenewal     = 3 * 24 * time.Hour
-	certRenewalPart = 6
-)
+// certRenewal is when a certificate should have been renewed, unless its whole life is short: a
+// healthy one for six days is renewed with two days left.
+const certRenewal = 3 * 24 * time.Hour
 
 // distrust says what is wrong with a certificate, "" if nothing is.
 func (d *doctor) distrust(chain []*x509.Certificate) (problem, advice string) {
