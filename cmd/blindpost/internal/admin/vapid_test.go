@@ -26,7 +26,7 @@ func TestTheVAPIDKeyIsCarried(t *testing.T) {
 	keyIn := func(folder string, meanwhile func(*standalone.Node)) []byte {
 		n, err := standalone.Open(standalone.Config{DataDir: folder, Limits: standalone.DefaultLimits(), WebPush: &webpush.Options{}})
 		must(err)
-		key, err := n.Relay.WebPush().PublicKey(t.Context())
+		key, err := webpush.New(n.Database(), webpush.Options{}).PublicKey(t.Context())
 		must(err)
 		meanwhile(n)
 		must(n.Shutdown(t.Context(), 0))
