@@ -38,6 +38,8 @@ type keeper struct {
 	take func(*Conn, Frame)
 	// pause is the first wait before dialling again.
 	pause time.Duration
+	// random returns the jitter, a number in [0, 1).
+	random func() float64
 	// impatient stops the keeper when the relay refuses a connection for any reason.
 	impatient bool
 
@@ -61,6 +63,7 @@ func (k *keeper) start(ctx context.Context) {
 	if k.pause == 0 {
 		k.pause = 50 * time.Millisecond
 	}
+	k.random = rand.Float64
 	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	k.done, k.changed = make(chan struct{}), make(chan struct{})
 	go func() {
@@ -97,7 +100,7 @@ func (k *keeper) keep(ctx context.Context) error {
 		}
 		pause := backoff.After(failures, k.pause, max(k.pause, maxPause))
 		k.mu.Lock()
-		wait := max(pause, k.wait) + rand.N(max(pause/2, 1))
+		wait := max(pause, k.wait) + time.Duration(k.random()*float64(pause/2))
 		k.wait = 0
 		k.mu.Unlock()
 		if backoff.Sleep(ctx, wait) != nil {
@@ -110,13 +113,14 @@ func (k *keeper) keep(ctx context.Context) error {
 func (k *keeper) use(ctx context.Context, c *Conn) error {
 	k.conn.Store(c) // first: what begins from now on is sent on it
 	opened := time.Now()
-	defer context.AfterFunc(ctx, func() {
+	stop := context.AfterFunc(ctx, func() {
 		select {
 		case <-time.After(stopWait):
 			c.Drop()
 		case <-c.Done():
 		}
-	})()
+	})
+	defer stop()
 	defer func() {
 		if time.Since(opened) >= stableAfter {
 			k.worked.Store(true)

@@ -194,7 +194,8 @@ func (p *Pipe) Write(b []byte) (n int, err error) {
 	if p.writeErr != nil || len(b) == 0 {
 		return 0, p.writeErr
 	}
-	defer context.AfterFunc(p.writeBy.ctx, p.socket.abort)()
+	stop := context.AfterFunc(p.writeBy.ctx, p.socket.abort)
+	defer stop()
 	for n < len(b) {
 		part := b[n:min(n+pipeChunk, len(b))]
 		p.sent++

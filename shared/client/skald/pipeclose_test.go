@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsutil"
 )
 
 // A relay without receipts can only show that it has read everything itself.
@@ -51,11 +52,11 @@ func TestPipeCloseConfirmedByAPong(t *testing.T) {
 	go func() {
 		defer far.Close()
 		for {
-			f, err := ws.ReadFrame(far)
-			if err != nil || f.Header.OpCode != ws.OpPing {
+			m, err := wsutil.ReadClientMessage(far, nil)
+			if err != nil || m[0].OpCode != ws.OpPing {
 				return
 			}
-			_ = ws.WriteFrame(far, ws.NewPongFrame(ws.UnmaskFrame(f).Payload))
+			_ = ws.WriteFrame(far, ws.NewPongFrame(m[0].Payload))
 		}
 	}()
 	if err := p.Close(); err != nil {

@@ -3,29 +3,28 @@ package skald
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha1"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/coder/websocket"
 	"github.com/gobwas/ws"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/pipereceipt"
 )
 
-// pipeSocket is the WebSocket of a pipe. It does not use coder/websocket, which ends a connection
-// when a pong or a close frame cannot be written within 5 s, or a close is not answered within 5 s.
-// Under backpressure each of these can take minutes.
+// pipeSocket is the WebSocket of a pipe. Its frames do not go through coder/websocket, which
+// ends a connection when a pong or a close frame cannot be written within 5 s, or a close is not
+// answered within 5 s. Under backpressure each of these can take minutes.
 type pipeSocket struct {
 	transport io.ReadWriteCloser
 	receipts  bool // the relay has them, see pipereceipt
@@ -53,54 +52,48 @@ const (
 	pongReceipt
 )
 
-// dialPipeSocket performs the opening handshake (RFC 6455 section 4.1).
+// dialPipeSocket lets coder/websocket make and check the upgrade, and keeps the transport for itself.
 func dialPipeSocket(ctx context.Context, target string, o DialOptions) (*pipeSocket, error) {
 	client := o.client()
-	if client.Timeout > 0 { // it would also apply to the upgraded connection
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, client.Timeout)
-		defer cancel()
-		client.Timeout = 0
-	}
-	if rest, ok := strings.CutPrefix(target, "ws"); ok {
-		target = "http" + rest
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	up := &pipeUpgrade{RoundTripper: cmp.Or(client.Transport, http.DefaultTransport)}
+	client.Transport = up
+	unused, err := dialWebSocket(ctx, target, DialOptions{HTTPClient: client, Header: o.Header}, websocket.DialOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("failed to make the upgrade request: %w", err)
-	}
-	if o.Header != nil {
-		req.Header = o.Header.Clone()
-	}
-	var nonce [16]byte
-	_, _ = rand.Read(nonce[:]) // never fails
-	key := base64.StdEncoding.EncodeToString(nonce[:])
-	req.Header.Set("Connection", "Upgrade")
-	req.Header.Set("Upgrade", "websocket")
-	req.Header.Set("Sec-WebSocket-Version", "13")
-	req.Header.Set("Sec-WebSocket-Key", key)
-	req.Header.Set(pipereceipt.Header, pipereceipt.Version)
-	res, err := client.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("failed to send the upgrade request: %w", err)
-	}
-	accept := sha1.Sum([]byte(key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
-	transport, upgraded := res.Body.(io.ReadWriteCloser)
-	switch {
-	case res.StatusCode != http.StatusSwitchingProtocols:
-		err = fmt.Errorf("HTTP status %d", res.StatusCode)
-	case !upgraded || !strings.EqualFold(res.Header.Get("Upgrade"), "websocket") || res.Header.Get("Sec-WebSocket-Extensions") != "" ||
-		res.Header.Get("Sec-WebSocket-Accept") != base64.StdEncoding.EncodeToString(accept[:]):
-		err = fmt.Errorf("%w: invalid response to the WebSocket upgrade", ErrProtocol)
-	}
-	if err != nil {
-		_ = res.Body.Close()
+		if up.transport != nil {
+			_ = up.transport.Close()
+		}
 		return nil, err
 	}
+	_ = unused.CloseNow()
 	return &pipeSocket{
-		transport: transport, receipts: res.Header.Get(pipereceipt.Header) == pipereceipt.Version,
-		made: time.Now(), in: bufio.NewReader(transport), writing: make(chan struct{}, 1),
+		transport: up.transport, receipts: up.receipts,
+		made: time.Now(), in: bufio.NewReader(up.transport), writing: make(chan struct{}, 1),
 	}, nil
+}
+
+// pipeUpgrade negotiates receipts, and takes the transport out of the response to an upgrade.
+type pipeUpgrade struct {
+	http.RoundTripper
+	transport io.ReadWriteCloser
+	receipts  bool
+}
+
+// RoundTrip implements http.RoundTripper.
+func (u *pipeUpgrade) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context())
+	req.Header.Set(pipereceipt.Header, pipereceipt.Version)
+	res, err := u.RoundTripper.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	if transport, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
+		u.transport, u.receipts = transport, res.Header.Get(pipereceipt.Header) == pipereceipt.Version
+		res.Body = struct {
+			io.ReadCloser
+			io.Writer
+		}{http.NoBody, io.Discard}
+	}
+	return res, nil
 }
 
 // abort closes the transport, which ends all reads and writes.
