@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"io/fs"
 	"os"
+	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -21,6 +24,43 @@ func TestLinksLeadToEveryPageAndNeverNowhere(t *testing.T) {
 		if files[published(name)] == nil {
 			t.Errorf("no link leads to %s", name)
 		}
+	}
+}
+
+// Messages, comments, scripts and alert rules point to pages too, and the link check does not see those.
+func TestPagesNamedInSourceFilesExist(t *testing.T) {
+	files, err := build(repository)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reference := regexp.MustCompile(`\b(docs/[a-z-]+\.md)(?:#([a-z0-9-]+))?`)
+	found := 0
+	err = fs.WalkDir(repository, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case slices.Contains([]string{".git", ".tools", "bin", "blindpost-data", "cdk.out", "dist", "docs"}, name) && d.IsDir():
+			return fs.SkipDir
+		case !d.Type().IsRegular():
+			return nil
+		case path.Base(name) == "README.md" && files[published(name)] == nil:
+			t.Errorf("no link leads to %s, so its links are not checked", name)
+		}
+		source, err := fs.ReadFile(repository, name)
+		if !bytes.Contains(source, []byte("docs/")) { // much faster than the regular expression
+			return err
+		}
+		for _, m := range reference.FindAllStringSubmatch(string(source), -1) {
+			found++
+			page := files[published(m[1])]
+			if page == nil || m[2] != "" && !bytes.Contains(page, []byte(`id="`+m[2]+`"`)) {
+				t.Errorf("%s points to %s, which does not exist", name, m[0])
+			}
+		}
+		return err
+	})
+	if err != nil || found < 20 {
+		t.Fatalf("%d references found: %v", found, err)
 	}
 }
 
