@@ -101,3 +101,9 @@ func (c *Counters) Take(ctx context.Context, key table.Key, limit int64) (bool, 
 	}
 	return false, fmt.Errorf("count against a rate limit: %w", table.ErrBusy)
 }
+
+// Count returns how many events the current window of the counter at key has had.
+func (c *Counters) Count(ctx context.Context, key table.Key) (int64, error) {
+	counter, _, err := c.env.Find(ctx, key, "a counter")
+	return counter.Attrs[attrCount].Num(), err
+}

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
 	"blindpost/shared/table"
 )
 
@@ -42,13 +43,13 @@ func (d *Dialect) budgets(ip netip.Addr) (all []budget) {
 }
 
 func (d *Dialect) upgrades(b budget) table.Key {
-	return relay.KnownCounter(d.Name(), b.network.String())
+	return limit.KnownCounter(d.Name(), b.network.String())
 }
 
 // credits returns the counter of the credits of the current minute; false if none has begun.
 func (d *Dialect) credits(ctx context.Context, b budget) (table.Key, bool, error) {
 	window, ok, err := d.core.Find(ctx, d.upgrades(b), "the pipe connections of an address")
-	return relay.KnownCounter(d.Name(), b.network.String()+"/"+strconv.FormatInt(window.Expires.Unix(), 10)), ok, err
+	return limit.KnownCounter(d.Name(), b.network.String()+"/"+strconv.FormatInt(window.Expires.Unix(), 10)), ok, err
 }
 
 // allowance is the limit of a budget with its credits.
@@ -57,8 +58,7 @@ func (d *Dialect) allowance(ctx context.Context, b budget) (int64, error) {
 	if err != nil || !ok {
 		return b.limit, err
 	}
-	counter, _, err := d.core.Find(ctx, key, "the pipe credits of an address")
-	earned := counter.Attrs[key.Sort].Num() // a counter's attribute is named like its sort key
+	earned, err := d.core.Counters.Count(ctx, key)
 	if earned/memberFactor >= b.limit {
 		earned = memberFactor * b.limit
 	}
@@ -70,7 +70,7 @@ func (d *Dialect) credit(ctx context.Context, ip netip.Addr) error {
 	for _, b := range d.budgets(ip) {
 		key, ok, err := d.credits(ctx, b)
 		if err == nil && ok {
-			_, err = d.core.CountAt(ctx, key, math.MaxInt64)
+			_, err = d.core.Counters.Take(ctx, key, math.MaxInt64)
 		}
 		if err != nil {
 			return err
@@ -79,28 +79,28 @@ func (d *Dialect) credit(ctx context.Context, ip netip.Addr) error {
 	return nil
 }
 
-// Precheck implements relay.Gatekeeper. The upgrade of a pipe carries nothing to check.
+// Precheck implements core.Gatekeeper. The upgrade of a pipe carries nothing to check.
 func (d *Dialect) Precheck(gateway.ConnectEvent) (gateway.ConnectResult, bool) {
 	return gateway.ConnectResult{}, true
 }
 
-// Known implements relay.Gatekeeper. The core counts at one key only, so an address is counted here
+// Known implements core.Gatekeeper. The core counts at one key only, so an address is counted here
 // where its site has a limit too. An address over its limit does not count against its site.
 func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key, int64, error) {
 	all := d.budgets(e.RemoteIP)
 	for i, b := range all {
-		limit, err := d.allowance(ctx, b)
+		most, err := d.allowance(ctx, b)
 		if err != nil || i == len(all)-1 {
-			return d.upgrades(b), limit, err
+			return d.upgrades(b), most, err
 		}
-		if ok, err := d.core.CountAt(ctx, d.upgrades(b), limit); err != nil || !ok {
-			return d.upgrades(b), limit, err
+		if ok, err := d.core.Counters.Take(ctx, d.upgrades(b), most); err != nil || !ok {
+			return d.upgrades(b), most, err
 		}
 	}
 	return table.Key{}, 0, nil // the core has no limit for this address either
 }
 
-// RateLimited implements relay.Gatekeeper.
+// RateLimited implements core.Gatekeeper.
 func (d *Dialect) RateLimited(after time.Duration) gateway.ConnectResult {
-	return relay.Refuse(http.StatusTooManyRequests, "rate_limited", "too many new connections from this address", after)
+	return core.Refuse(http.StatusTooManyRequests, "rate_limited", "too many new connections from this address", after)
 }

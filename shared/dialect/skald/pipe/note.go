@@ -10,7 +10,7 @@ import (
 
 	"blindpost/shared/dialect/skald/pipewire"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -40,18 +40,18 @@ func (n note) key() table.Key {
 // there until the note replaces it, because Frame may run in another process than Connect.
 const addressMark = 0
 
-func keepAddress(c *relay.Conn, ip netip.Addr) {
+func keepAddress(c *core.Conn, ip netip.Addr) {
 	c.Private = append(append(c.Private, addressMark), gateway.Subscriber(ip).Addr().AsSlice()...)
 }
 
 // addressOf returns what keepAddress has kept; it is invalid if there is none.
-func addressOf(c *relay.Conn) netip.Addr {
+func addressOf(c *core.Conn) netip.Addr {
 	ip, _ := netip.AddrFromSlice(bytes.TrimPrefix(c.Private[pipewire.Size:], []byte{addressMark}))
 	return ip
 }
 
 // noteOf reads the note of a connection from its record, behind the challenge.
-func noteOf(c *relay.Conn) (note, bool) {
+func noteOf(c *core.Conn) (note, bool) {
 	if len(c.Private) <= pipewire.Size || c.Private[pipewire.Size] == addressMark {
 		return note{}, false
 	}
@@ -60,12 +60,12 @@ func noteOf(c *relay.Conn) (note, bool) {
 }
 
 // write makes the note, after the record that says what to drop.
-func (d *Dialect) write(ctx context.Context, c *relay.Conn, n note) error {
+func (d *Dialect) write(ctx context.Context, c *core.Conn, n note) error {
 	c.Private = append(c.Private[:pipewire.Size:pipewire.Size], n.group+"\n"+n.member...)
-	if err := d.core.SaveConn(ctx, c); err != nil {
+	if err := d.core.Conns.Save(ctx, c); err != nil {
 		return err
 	}
-	_, err := d.core.Table().Write(ctx, table.Op{
+	_, err := d.core.Table.Write(ctx, table.Op{
 		Action: table.Put, Key: n.key(), Set: table.Attrs{noteAt: table.Number(d.core.Now().UnixMilli())},
 		Expires: d.core.Now().Add(noteTTL),
 	})
@@ -76,14 +76,14 @@ func (d *Dialect) write(ctx context.Context, c *relay.Conn, n note) error {
 }
 
 func (d *Dialect) drop(ctx context.Context, n note) error {
-	if _, err := d.core.Table().Write(ctx, table.Op{Action: table.Delete, Key: n.key()}); err != nil {
+	if _, err := d.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: n.key()}); err != nil {
 		return fmt.Errorf("failed to drop the note of a pipe: %w", err)
 	}
 	return nil
 }
 
 func (d *Dialect) notes(ctx context.Context, group, member string) ([]note, error) {
-	items, err := table.QueryAll(ctx, d.core.Table(), table.Query{Partition: Partition + group, Prefix: member + "/"})
+	items, err := table.QueryAll(ctx, d.core.Table, table.Query{Partition: Partition + group, Prefix: member + "/"})
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the pipes of a member: %w", err)
 	}

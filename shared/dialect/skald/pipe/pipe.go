@@ -18,6 +18,8 @@ import (
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/pipewire"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
 )
@@ -27,19 +29,19 @@ const maxAuth = 4 << 10
 
 // Dialect is the endpoint for pipes.
 type Dialect struct {
-	core  *relay.Relay
+	core  deps
 	skald *skald.Dialect
 }
 
 var (
-	_ relay.Dialect      = (*Dialect)(nil)
-	_ relay.Disconnecter = (*Dialect)(nil)
-	_ relay.Gatekeeper   = (*Dialect)(nil)
+	_ core.Dialect      = (*Dialect)(nil)
+	_ core.Disconnecter = (*Dialect)(nil)
+	_ core.Gatekeeper   = (*Dialect)(nil)
 )
 
-// New makes the endpoint for the members of a dialect. The caller adds it with core.Use.
-func New(core *relay.Relay, members *skald.Dialect) *Dialect {
-	d := &Dialect{core, members}
+// New makes the endpoint for the members of a dialect. The caller adds it with r.Use.
+func New(r *relay.Relay, members *skald.Dialect) *Dialect {
+	d := &Dialect{depsOf(r), members}
 	members.UsePipes(d)
 	return d
 }
@@ -51,9 +53,9 @@ func (d *Dialect) Name() string { return "skald-pipe" }
 func (d *Dialect) Serves(path string) bool { return path == pipewire.Path }
 
 // Connect sends the challenge, if the front has pipes.
-func (d *Dialect) Connect(_ context.Context, c *relay.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
-	if front, ok := d.core.Front().(gateway.Piper); !ok || !front.Pipes(e.Conn) {
-		return relay.Refuse(http.StatusNotImplemented, "no_pipes", "this front cannot carry pipes", 0), nil
+func (d *Dialect) Connect(_ context.Context, c *core.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
+	if front, ok := d.core.Front.(gateway.Piper); !ok || !front.Pipes(e.Conn) {
+		return core.Refuse(http.StatusNotImplemented, "no_pipes", "this front cannot carry pipes", 0), nil
 	}
 	if !sometimes.True(c.Again(), "pipe: a Connect comes again") {
 		c.Private = make([]byte, pipewire.Size)
@@ -67,19 +69,19 @@ func (d *Dialect) Connect(_ context.Context, c *relay.Conn, e gateway.ConnectEve
 }
 
 // Frame checks an Auth, the only frame of a connection that comes here. It may come again.
-func (d *Dialect) Frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
+func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	result, err := d.auth(ctx, c, e)
-	d.core.Observer().Frame("skald", "pipe_auth", time.Since(start))
+	d.core.Observer.Frame("skald", "pipe_auth", time.Since(start))
 	if err == nil {
-		d.core.Observer().Authenticated("skald", "pipe", result)
+		d.core.Observer.Authenticated("skald", "pipe", result)
 	}
 	return gateway.FrameResult{}, err
 }
 
-func (d *Dialect) auth(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (result string, err error) {
+func (d *Dialect) auth(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (result string, err error) {
 	refuse := func(code gateway.CloseCode, result string) (string, error) {
-		err := d.core.ForceClose(ctx, c.ID, code, result)
+		err := d.core.Conns.ForceClose(ctx, c.ID, code, result)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
 			return "", fmt.Errorf("failed to close: %w", err)
 		}
@@ -98,7 +100,7 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, e gateway.FrameEvent)
 	n := note{group: skald.Group(a.NamespaceID), member: hex.EncodeToString(a.PublicKey), conn: c.ID}
 	var valid bool
 	known := func() (string, error) { return d.skald.Known(ctx, n.group, n.member) }
-	ok, err := d.core.Compute(ctx, d.core.AddressOf(c.ID), known, func() {
+	ok, err := d.core.Throttle.Do(ctx, d.core.Conns.Address(c.ID), known, func() {
 		valid = skald.Verify(a.PublicKey, pipewire.AuthMessage(c.Private[:pipewire.Size], a.ConnectionID), a.Signature)
 	})
 	switch {
@@ -122,7 +124,7 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, e gateway.FrameEvent)
 			ok, err = d.skald.IsMember(ctx, n.group, n.member)
 		}
 	}
-	switch _, over := errors.AsType[*relay.QuotaError](err); {
+	switch _, over := errors.AsType[*quota.Error](err); {
 	case over:
 		return refuse(gateway.CloseTryLater, "rate_limited")
 	case err != nil:
@@ -130,7 +132,7 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, e gateway.FrameEvent)
 	case !ok:
 		return refuse(gateway.ClosePolicy, "unauthorized")
 	}
-	err = d.core.Front().(gateway.Piper).Pipe(ctx, c.ID, gateway.Side{
+	err = d.core.Front.(gateway.Piper).Pipe(ctx, c.ID, gateway.Side{
 		Group: n.group, ID: hex.EncodeToString(a.ConnectionID),
 		Self: hex.EncodeToString(pipewire.Hash(a.PublicKey)), Peer: hex.EncodeToString(a.Dest),
 	})
@@ -145,7 +147,7 @@ func (d *Dialect) auth(ctx context.Context, c *relay.Conn, e gateway.FrameEvent)
 func (d *Dialect) Open(ctx context.Context, group, member string) (open int64, _ error) {
 	notes, err := d.notes(ctx, group, member)
 	for _, n := range notes {
-		if _, err := d.core.Front().Stat(ctx, n.conn); !errors.Is(err, gateway.ErrGone) {
+		if _, err := d.core.Front.Stat(ctx, n.conn); !errors.Is(err, gateway.ErrGone) {
 			open++
 		}
 	}
@@ -164,7 +166,7 @@ func (d *Dialect) Cut(ctx context.Context, group, member string) error {
 	}
 	var errs []error
 	for _, n := range notes {
-		err := d.core.ForceClose(ctx, n.conn, gateway.ClosePolicy, "revoked")
+		err := d.core.Conns.ForceClose(ctx, n.conn, gateway.ClosePolicy, "revoked")
 		if errors.Is(err, gateway.ErrGone) {
 			err = d.drop(ctx, n)
 		}
@@ -174,17 +176,17 @@ func (d *Dialect) Cut(ctx context.Context, group, member string) error {
 }
 
 // Disconnected drops the note.
-func (d *Dialect) Disconnected(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 	if n, ok := noteOf(c); ok {
 		return d.drop(ctx, n)
 	}
 	return nil
 }
 
-// Job implements relay.Dialect. There are none.
+// Job implements core.Dialect. There are none.
 func (d *Dialect) Job(_ context.Context, j queue.Job) error {
 	return fmt.Errorf("job of unknown kind %q", j.Kind)
 }
 
-// SweepGroup implements relay.Dialect. Pipes have no groups of their own.
+// SweepGroup implements core.Dialect. Pipes have no groups of their own.
 func (d *Dialect) SweepGroup(context.Context, string) (time.Time, error) { return time.Time{}, nil }
