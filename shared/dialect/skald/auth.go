@@ -62,6 +62,9 @@ func (au *authenticator) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	}
 	switch role {
 	case roleAgent:
+		if a.GetForget() {
+			return false, au.forgetAgent(ctx, c, pub)
+		}
 		return au.authAgent(ctx, c, a)
 	case roleClient:
 		return au.authClient(ctx, c, a)

@@ -105,7 +105,7 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 
 // ForgetGroup deletes a namespace. Its agent makes a new one when it comes again.
 func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
-	return d.core.Groups.Remove(ctx, group, core.Removal{Code: gateway.ClosePolicy, Reason: "the namespace was deleted", Rule: core.PurgeGroup})
+	return d.core.Groups.Remove(ctx, group, namespaceDeleted)
 }
 
 // Suspension is the close that goes with an Error rate_limited.

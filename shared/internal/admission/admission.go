@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +83,15 @@ func (c *Control) find(ctx context.Context, id string) (table.Item, bool, error)
 
 // Pending lists the latest refused requests, the latest first. One process forgets them when it stops.
 func (c *Control) Pending(ctx context.Context) ([]Request, error) { return c.pending.list(ctx) }
+
+// Withdraw takes an id off the pending list. It writes nothing for an id that is not on it.
+func (c *Control) Withdraw(ctx context.Context, id string) error {
+	all, err := c.pending.list(ctx)
+	if err != nil || !slices.ContainsFunc(all, func(r Request) bool { return r.ID == id }) {
+		return err
+	}
+	return c.pending.remove(ctx, id)
+}
 
 // Admit admits an id from now on. label is the operator's name for it.
 func (c *Control) Admit(ctx context.Context, id, label string) error {

@@ -83,6 +83,7 @@ func TestDoctorOfADeployment(t *testing.T) {
 	if !strings.Contains(r.log.String(), "namespace created") {
 		t.Error("nobody has authenticated")
 	}
+	r.wantNothingKept(t)
 
 	// Without authentication there is no way.
 	if d = consultAWS(t, well, nil, "--ca", a.file, "--no-auth"); !strings.HasSuffix(d.outcomes(checkSkipped), "pairing, stored, live, revocation, burst") {

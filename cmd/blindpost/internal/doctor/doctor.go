@@ -38,8 +38,8 @@ const doctorAbout = `Checks a Skald relay from outside, step by step as an app d
 WebSocket, challenge, authentication, and whether a connection stays that is silent for
 --silence. Says what to do about what is wrong. The exit status is 0 if all is well, else 1.
 
-It authenticates as a new agent, with keys made for this check. The relay makes a namespace
-for it, which expires when it has had no connection for some days.
+It authenticates as a new agent, with keys made for this check, and has the relay delete that
+agent's namespace at the end.
 
 With --aws it looks at a deployment on AWS first, with the credentials of the environment: stack,
 table, functions, queues, quotas, alarms. It changes nothing. Then it checks each address of that
@@ -120,7 +120,7 @@ type checkStatus string
 const (
 	checkOK      checkStatus = "ok"
 	checkFailed  checkStatus = "failed"
-	checkWarning checkStatus = "warning" // matters to some clients; the exit status stays 0
+	checkWarning checkStatus = "warning" // the exit status stays 0
 	checkSkipped checkStatus = "skipped" // after a failed check, or because of a flag
 )
 
@@ -187,6 +187,7 @@ func (d *doctor) examine(ctx context.Context) bool {
 		if d.found.conn != nil {
 			d.found.conn.Close()
 		}
+		d.cleanUp(ctx)
 	}()
 	ok := true
 	for _, step := range []struct {
@@ -245,7 +246,7 @@ func (s *doctorSettings) flags() *flag.FlagSet {
 	f.StringVar(&s.aws, "aws", "", "name of a `stack` in your AWS account, instead of a relay: such as Blindpost; the region is that of AWS_REGION or of the profile")
 	f.BoolVar(&s.insecure, "insecure", false, "accept any certificate, for instance one that a relay has signed itself")
 	f.StringVar(&s.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system")
-	f.BoolVar(&s.noAuth, "no-auth", false, "do not authenticate, so that the relay keeps nothing")
+	f.BoolVar(&s.noAuth, "no-auth", false, "do not authenticate, so that the relay writes nothing")
 	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay: check its credentials for push")
 	f.BoolVar(&s.quick, "quick", false, "skip the wait for a silent connection, like --silence 0")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")

@@ -219,7 +219,7 @@ func TestDoctorOnAWrongPath(t *testing.T) {
 
 func TestDoctorOnARelayThatHasHadEnough(t *testing.T) {
 	a := newTestAuthority(t)
-	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good(); c.Limits.Relay.ConnectionsPerIP = 1 })
+	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good(); c.Limits.Relay.ConnectionsPerIP = 2 })
 	consult(t.Context(), t, "--relay", r.addr, "--ca", a.file).want("", "")
 	consult(t.Context(), t, "--relay", r.addr, "--ca", a.file).want("WebSocket", afterWebSocket, "429", "Wait a minute")
 }

@@ -31,6 +31,8 @@ type findings struct {
 	nonce  []byte // of the challenge
 	// unadmitted says that admission control has refused the new agent, and closed conn.
 	unadmitted bool
+	// agents are those of ours that the relay knows, until cleanUp.
+	agents []*skaldclient.Identity
 }
 
 // broke is a failure after which the later checks make no sense.

@@ -218,7 +218,7 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	ns := id.Namespace()
 	switch {
 	case isNotAdmitted(f.GetAuthError()):
-		d.found.unadmitted = true
+		d.found.unadmitted, d.found.agents = true, append(d.found.agents, id)
 		return passed("the relay accepts the signature in %s; admission control is on, so a new agent needs `blindpost admin admit`", span(d.now().Sub(begin)))
 	case f.GetAuthError() != nil:
 		e := f.GetAuthError()
@@ -229,7 +229,8 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	case !bytes.Equal(f.GetAuthOk().GetNamespaceId(), ns[:]):
 		return d.broke("The relay does not keep to the Skald protocol, version 2.", "the relay has let us in, but into another namespace than ours")
 	}
-	return passed("a new agent gets in, in %s; its namespace ends by itself", span(d.now().Sub(begin)))
+	d.found.agents = append(d.found.agents, id)
+	return passed("a new agent gets in, in %s", span(d.now().Sub(begin)))
 }
 
 // isNotAdmitted reports whether admission control has refused an agent. The protocol has no code of

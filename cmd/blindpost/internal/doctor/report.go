@@ -55,7 +55,7 @@ func (r report) verdict(checks []check, ok bool) string {
 	case !ok:
 		return "Not all is well: see the lines that FAILED, the first one first."
 	case slices.ContainsFunc(checks, func(c check) bool { return c.Status == checkWarning }):
-		return "Nothing has failed, but see the warning: it matters to some clients."
+		return "Nothing has failed, but see the warning."
 	}
 	return r.allWell
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"io"
@@ -16,8 +17,10 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/relay/admin"
 	"blindpost/shared/settings"
 	"blindpost/shared/standalone"
+	"blindpost/shared/table"
 )
 
 func TestDoctorWithAdmissionControl(t *testing.T) {
@@ -29,6 +32,53 @@ func TestDoctorWithAdmissionControl(t *testing.T) {
 		if !strings.Contains(d.out, "admission control is on") {
 			t.Errorf("%s: %s", mode, d.out)
 		}
+		r.wantNothingKept(t)
+	}
+}
+
+// wantNothingKept checks that a relay has no namespace, and nobody who waits for admission.
+func (r *doctorRelay) wantNothingKept(t *testing.T) {
+	t.Helper()
+	err := r.node.Database().Scan(t.Context(), "", func(it table.Item) error {
+		if strings.Contains(it.Key.Partition, "skald/") {
+			t.Errorf("left: %v", it.Key)
+		}
+		return nil
+	})
+	waiting, errWaiting := admin.New(admin.Options{Core: r.node.Relay}).Asking(t.Context())
+	if err != nil || errWaiting != nil || len(waiting) > 0 {
+		t.Errorf("waiting for admission: %v (%v, %v)", waiting, err, errWaiting)
+	}
+}
+
+func TestDoctorLeavesNothingBehind(t *testing.T) {
+	a := newTestAuthority(t)
+	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good() })
+	consult(t.Context(), t, "--relay", r.addr, "--ca", a.file).want("", "")
+	r.wantNothingKept(t)
+
+	// Also after Ctrl-C during the long wait.
+	d, err := newDoctor(doctorSettings{relay: r.addr, ca: a.file, timeout: time.Minute, silence: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	d.each = func(c check) {
+		if c.Name == "round trip" {
+			cancel()
+		}
+	}
+	d.examine(ctx)
+	r.wantNothingKept(t)
+}
+
+func TestDoctorSaysWhatItLeaves(t *testing.T) {
+	a := newTestAuthority(t)
+	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good(); c.Limits.Relay.ConnectionsPerIP = 1 })
+	d := consult(t.Context(), t, "--relay", r.addr, "--ca", a.file, "--quick")
+	if last := d.Checks[len(d.Checks)-1]; d.status != 0 || last.Status != checkWarning || !strings.Contains(last.Advice, "admin forget skald/") {
+		t.Errorf("status %d, %+v", d.status, last)
 	}
 }
 

@@ -35,6 +35,7 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 	defer func() {
 		w.phoneRun.Stop()
 		w.agentRun.Stop()
+		d.cleanUp(ctx)
 	}()
 	well, broken := true, d.found.broken || d.noAuth || d.found.unadmitted
 	for _, step := range []struct {
@@ -87,6 +88,7 @@ func (w *way) pair(ctx context.Context) (detail string, err error) {
 	if err := w.agent.WaitConnected(ctx); err != nil {
 		return "", fmt.Errorf("the agent is not let in: %w", err)
 	}
+	w.found.agents = append(w.found.agents, w.agent.Identity())
 	window, err := w.agent.StartPairing(ctx, 0)
 	if err != nil {
 		return "", err

@@ -787,6 +787,7 @@ type Auth struct {
 	Signature     []byte      `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`                // 64 bytes
 	Acks          bool        `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"`                      // offers acknowledged delivery
 	WebPush       bool        `protobuf:"varint,1001,opt,name=web_push,json=webPush,proto3" json:"web_push,omitempty"` // asks for the key to subscribe with
+	Forget        bool        `protobuf:"varint,1002,opt,name=forget,proto3" json:"forget,omitempty"`                  // an agent asks to delete its namespace, instead of entering it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -872,6 +873,13 @@ func (x *Auth) GetAcks() bool {
 func (x *Auth) GetWebPush() bool {
 	if x != nil {
 		return x.WebPush
+	}
+	return false
+}
+
+func (x *Auth) GetForget() bool {
+	if x != nil {
+		return x.Forget
 	}
 	return false
 }
@@ -1961,14 +1969,15 @@ const file_relay_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12.\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x16.skald.relay.v2.StatusR\x06status\"!\n" +
 	"\tChallenge\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xff\x01\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\x98\x02\n" +
 	"\x04Auth\x121\n" +
 	"\x05agent\x18\x01 \x01(\v2\x19.skald.relay.v2.AuthAgentH\x00R\x05agent\x124\n" +
 	"\x06client\x18\x02 \x01(\v2\x1a.skald.relay.v2.AuthClientH\x00R\x06client\x127\n" +
 	"\apairing\x18\x03 \x01(\v2\x1b.skald.relay.v2.AuthPairingH\x00R\apairing\x12\x1c\n" +
 	"\tsignature\x18\x04 \x01(\fR\tsignature\x12\x13\n" +
 	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12\x1a\n" +
-	"\bweb_push\x18\xe9\a \x01(\bR\awebPushB\x06\n" +
+	"\bweb_push\x18\xe9\a \x01(\bR\awebPush\x12\x17\n" +
+	"\x06forget\x18\xea\a \x01(\bR\x06forgetB\x06\n" +
 	"\x04role\"7\n" +
 	"\tAuthAgent\x12*\n" +
 	"\x11agent_ed25519_pub\x18\x01 \x01(\fR\x0fagentEd25519Pub\"\xb6\x01\n" +

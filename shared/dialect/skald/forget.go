@@ -1,0 +1,44 @@
+package skald
+
+import (
+	"context"
+	"errors"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+)
+
+// codeForgotten answers an Auth with forget. It is our extension, for agents that exist only for a
+// check. The agent gains no power by it: it can revoke all its clients anyway.
+const codeForgotten = "forgotten"
+
+var namespaceDeleted = core.Removal{Code: gateway.ClosePolicy, Reason: "the namespace was deleted", Rule: core.PurgeGroup}
+
+// forgetAgent deletes the namespace of an agent that has proved its key, or its request for
+// admission. What the operator has decided stays: an admission, and a suspension.
+func (au *authenticator) forgetAgent(ctx context.Context, c *core.Conn, pub []byte) error {
+	group := groupOf(namespaceID(pub))
+	root, err := au.core.Members.Root(ctx, group)
+	switch {
+	case err != nil:
+		return err
+	case root == nil:
+		// The root is deleted before the rest, so an interrupted call may have left something.
+		err = errors.Join(au.core.Admission.Withdraw(ctx, group), au.core.Groups.Remove(ctx, group, namespaceDeleted))
+	case root.Suspended:
+		return au.refuse(ctx, c, roleAgent, codeRateLimited, suspendedText)
+	default:
+		if err = au.core.Groups.Remove(ctx, group, namespaceDeleted); err == nil {
+			au.core.Log.InfoContext(ctx, "namespace deleted by its agent", "namespace", core.ShortGroup(group))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	// Not through refuse, which would count a failed authentication.
+	err = au.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
+		AuthError: &skaldpb.AuthError{Code: codeForgotten, Message: "the namespace is deleted"},
+	}})
+	return errors.Join(err, au.close(ctx, c, gateway.CloseNormal, codeForgotten))
+}
