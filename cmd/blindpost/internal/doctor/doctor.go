@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"strings"
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
@@ -59,9 +60,11 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 	var s doctorSettings
 	f := s.flags()
 	err := cli.ParseArgs(f, args)
-	if err == nil && s.relay == "" && f.NArg() == 1 {
+	if err == nil && s.relay == "" && (f.NArg() == 1 || strings.HasPrefix(f.Arg(1), "-")) {
 		s.relay = f.Arg(0)
-	} else if err == nil && f.NArg() > 0 {
+		err = cli.ParseArgs(f, f.Args()[1:])
+	}
+	if err == nil && f.NArg() > 0 {
 		err = fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
 	switch {

@@ -86,7 +86,7 @@ func TestDoctorQuick(t *testing.T) {
 	a := newTestAuthority(t)
 	// A certificate for six days, shortly before it is renewed, is healthy too.
 	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.issue("127.0.0.1", -100*time.Hour, 60*time.Hour) })
-	consult(t.Context(), t, "--relay", "https://"+r.addr+"/", "--ca", a.file, "--quick", "--silence", "1h").want("", "silence")
+	consult(t.Context(), t, "https://"+r.addr+"/", "--ca", a.file, "--quick", "--silence", "1h").want("", "silence")
 }
 
 func TestDoctorUnderASubPath(t *testing.T) {
