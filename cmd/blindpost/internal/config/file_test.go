@@ -45,6 +45,7 @@ func TestMistakesInAFileAreNamed(t *testing.T) {
 		"trail: 5\n\n# comment\n try: true":                ":4: settings file is no YAML: wrong indentation",
 		" trail: 5\ntry: true":                             ":1: settings file is no YAML: wrong indentation",
 		"trail: 5\ntry:true\napp: false":                   `:2: settings file is no YAML: write this line as "name: value"`,
+		"```yaml\ntrail: 5\n```":                           ":1: settings file is no YAML: remove this Markdown code fence",
 		"trail=5":                                          `:1: settings file must be lines "name: value"`,
 		"listen: [::1]:8443":                               ":1: settings file is no YAML: put this value in quotes",
 		`data-dir: "C:\Users\ana"`:                         "use single quotes",
