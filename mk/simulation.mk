@@ -32,7 +32,7 @@ sometimes-report: ## the same verdict on the counts that earlier runs have left 
 	$(GO) test ./shared/relay/... ./shared/dialect/...
 	$(GO) test -tags judges ./shared/proof/reach -count=1 -v -args -report $(abspath $(SOMETIMES))
 
-mutants: ## small changes of core, dialects and tables that no fast test notices; goes on where it stopped; MUTANTS='-only ^relay/ -time 10m'
+mutants: ## small changes of core, dialects and tables that no fast test notices; goes on where it stopped; MUTANTS='-only ^internal/core/ -time 10m'
 	$(GO) run ./shared/proof/mutants $(MUTANTS)
 
 HOSTILE ?= 3000

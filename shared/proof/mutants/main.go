@@ -22,7 +22,7 @@ func main() {
 	budget := flag.Duration("time", 4*time.Hour, "the processor time of all tests; the next run goes on from there")
 	with := flag.String("tests", "", "a regular expression for the tests to try, such as a new one; no cap holds for them")
 	most := flag.Duration("cap", 300*time.Millisecond, "the processor time after which no more tests begin for a mutant")
-	mostInCore := flag.Duration("core-cap", allTests, "the same in relay and relay/mailbox, for a mutant that is not listed as harmless")
+	mostInCore := flag.Duration("core-cap", allTests, "the same in the core and the mailbox, for a mutant that is not listed as harmless")
 	flag.Parse()
 	wanted, tried := must(regexp.Compile(*only)), must(regexp.Compile(*with))
 	reasons := must(readReasons(string(must(os.ReadFile(reasonsFile)))))

@@ -18,7 +18,7 @@ func mutantsOf(src string) (all []*mutant, text string) {
 	files, info := token.NewFileSet(), &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	f := must(parser.ParseFile(files, "p.go", src, 0))
 	must(new(types.Config).Check("p", files, []*ast.File{f}, info))
-	r := rewriter{name: "relay/p.go", file: files.File(f.Pos()), src: []byte(src), info: info, all: &all}
+	r := rewriter{name: "internal/core/p.go", file: files.File(f.Pos()), src: []byte(src), info: info, all: &all}
 	text = r.rewrite(f)
 	return all, text
 }

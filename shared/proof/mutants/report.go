@@ -15,7 +15,9 @@ const reasonsFile = "shared/proof/mutants/survivors.txt"
 
 // strict reports whether a mutant has to be in reasonsFile if it lives.
 func (m *mutant) strict() bool {
-	return slices.Contains([]string{"relay", "relay/mailbox"}, path.Dir(m.file))
+	return slices.Contains([]string{
+		"internal/admission", "internal/core", "internal/limit", "internal/quota", "internal/retry", "internal/trail", "internal/wake", "relay/mailbox",
+	}, path.Dir(m.file))
 }
 
 // readReasons maps the names of mutants to the indented sentence below them.
