@@ -119,3 +119,28 @@ func (c *Control) Label(ctx context.Context, id string) (string, error) {
 	it, _, err := c.find(ctx, id)
 	return it.Attrs[attrLabel].Str(), err
 }
+
+// Entry is an admitted id. At is the zero time if the settings admit it.
+type Entry struct {
+	ID, Label string
+	At        time.Time
+}
+
+// List returns the ids that the settings admit, and then those that the operator has admitted.
+func (c *Control) List(ctx context.Context) (all []Entry, _ error) {
+	for id := range strings.SplitSeq(c.env.Limits().Admission.Admitted, ",") {
+		if id != "" {
+			all = append(all, Entry{ID: id})
+		}
+	}
+	items, err := table.QueryAll(ctx, c.env.Table, table.Query{Partition: Key("").Partition})
+	if err != nil {
+		return nil, fmt.Errorf("list the admitted ids: %w", err)
+	}
+	for _, it := range items {
+		if id := it.Key.Sort; strings.Contains(id, "/") { // not the quota rules or the pending requests
+			all = append(all, Entry{id, it.Attrs[attrLabel].Str(), time.UnixMilli(it.Attrs[attrAdmitted].Num())})
+		}
+	}
+	return all, nil
+}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/parts"
 	"blindpost/shared/relay"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
@@ -20,7 +22,7 @@ import (
 // Options are what an Admin works on. Core and Groups are required.
 type Options struct {
 	Core *relay.Relay
-	// Groups visits the items in which dialects find their groups, see relay.Operated.GroupOf.
+	// Groups visits the items in which dialects find their groups, see core.Operated.GroupOf.
 	Groups func(ctx context.Context, visit func(table.Item) error) error
 	// Snapshot visits all items as they are at one moment, as nearly as that is possible. records
 	// says that those of connections are among them.
@@ -35,6 +37,8 @@ type Options struct {
 	// in it, and it has no records of connections.
 	Stopped bool
 }
+
+func (a *Admin) relay() *parts.Parts { return parts.Of(a.Core) }
 
 // Storage is a database in one file.
 type Storage interface {
@@ -70,7 +74,7 @@ type Request struct {
 	Peer string `json:"peer,omitempty"`
 	// Label is the operator's name for who is admitted, of at most [MaxLabel] characters.
 	Label string `json:"label,omitempty"`
-	// Rules change quotas, see relay.Relay.ChangeQuotas.
+	// Rules change quotas, see quota.Quotas.Change.
 	Rules string `json:"rules,omitempty"`
 	// Addresses asks for the network addresses of connections.
 	Addresses bool `json:"addresses,omitempty"`
@@ -85,8 +89,8 @@ type Done struct {
 }
 
 // groups visits the groups of all dialects.
-func (a *Admin) groups(ctx context.Context, visit func(group string, d relay.Operated) error) error {
-	dialects := a.Core.OperatedDialects()
+func (a *Admin) groups(ctx context.Context, visit func(group string, d core.Operated) error) error {
+	dialects := a.relay().Protocols.AllOperated()
 	return a.Groups(ctx, func(it table.Item) error {
 		for _, d := range dialects {
 			if group, ok := d.GroupOf(it); ok {
@@ -103,7 +107,7 @@ func (a *Admin) Disconnect(ctx context.Context, r Request) (Done, error) {
 	if err != nil {
 		return Done{}, err
 	}
-	n, err := a.Core.ClosePeers(ctx, group, p.ID, gateway.CloseGoingAway, "disconnected by the operator")
+	n, err := a.relay().Groups.ClosePeers(ctx, group, p.ID, gateway.CloseGoingAway, "disconnected by the operator")
 	return Done{ID: group, Peer: p.ID, Count: n}, err
 }
 
@@ -140,7 +144,7 @@ func (a *Admin) suspend(ctx context.Context, r Request, on bool) (Done, error) {
 			done.Count += len(p.Conns)
 		}
 	}
-	return done, a.Core.Suspend(ctx, group, on)
+	return done, a.relay().Groups.Suspend(ctx, group, on)
 }
 
 // Purge drops the messages that wait for a peer, or for all of a group.
@@ -149,7 +153,7 @@ func (a *Admin) Purge(ctx context.Context, r Request) (Done, error) {
 	if err != nil {
 		return Done{}, err
 	}
-	peers := []relay.Peer{p}
+	peers := []core.Peer{p}
 	if p.ID == "" {
 		if peers, err = d.Peers(ctx, group); err != nil {
 			return Done{}, err
@@ -170,7 +174,7 @@ func (a *Admin) Purge(ctx context.Context, r Request) (Done, error) {
 func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
 	// An organisation's name may also be read as that of a boat.
 	if id := settings.NormalizeID(r.ID); settings.IsID(id) && strings.HasPrefix(id, organisationPrefix) {
-		if admitted, err := a.Core.Unadmit(ctx, id); admitted || err != nil {
+		if admitted, err := a.relay().Admission.Unadmit(ctx, id); admitted || err != nil {
 			return Done{ID: id}, err
 		}
 	}
@@ -178,7 +182,7 @@ func (a *Admin) Forget(ctx context.Context, r Request) (Done, error) {
 	if err != nil {
 		return Done{}, err
 	}
-	admitted, err := a.Core.Unadmit(ctx, m.id)
+	admitted, err := a.relay().Admission.Unadmit(ctx, m.id)
 	switch {
 	case m.d != nil:
 		err = errors.Join(err, m.d.ForgetGroup(ctx, m.id))
@@ -197,7 +201,7 @@ type Compacted struct {
 // Compact writes the database file again in its own size. Other writes wait meanwhile.
 func (a *Admin) Compact(ctx context.Context) (c Compacted, err error) {
 	if a.Storage == nil {
-		return c, fmt.Errorf("there is no database file: %w", relay.ErrCannot)
+		return c, fmt.Errorf("there is no database file: %w", core.ErrCannot)
 	}
 	c.Before, c.After, err = a.Storage.Compact(ctx)
 	return c, err

@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/admission"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
-	"blindpost/shared/table"
 )
 
 // Asking is somebody new who was refused.
@@ -28,7 +27,7 @@ type Asking struct {
 // Asking are those who were refused and are waiting to be admitted, the last in front.
 func (a *Admin) Asking(ctx context.Context) ([]Asking, error) {
 	all := []Asking{}
-	asking, err := a.Core.Asking(ctx)
+	asking, err := a.relay().Admission.Pending(ctx)
 	for _, x := range asking {
 		all = append(all, Asking{ID: x.ID, From: x.From, First: stamp(x.First), Last: stamp(x.Last), Times: x.Times})
 	}
@@ -56,11 +55,11 @@ func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
 		return Done{}, err
 	}
 	if r.Label == "" { // quotas hang on the one that it has
-		if r.Label, err = a.Core.Label(ctx, id); err != nil {
+		if r.Label, err = a.relay().Admission.Label(ctx, id); err != nil {
 			return Done{}, err
 		}
 	}
-	return Done{ID: id}, a.Core.Admit(ctx, id, r.Label)
+	return Done{ID: id}, a.relay().Admission.Admit(ctx, id, r.Label)
 }
 
 // toAdmit is the id that the operator means by admit. One who asks goes before a group whose id begins alike. It does
@@ -70,7 +69,7 @@ func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
 	if settings.IsID(id) {
 		return id, nil
 	}
-	asking, err := a.Core.Asking(ctx)
+	asking, err := a.relay().Admission.Pending(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -78,7 +77,7 @@ func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if asking = slices.DeleteFunc(asking, func(x relay.Asking) bool { return !fitsAdmitted(x.ID, id) }); len(asking) > 0 {
+	if asking = slices.DeleteFunc(asking, func(x admission.Request) bool { return !fitsAdmitted(x.ID, id) }); len(asking) > 0 {
 		all = slices.DeleteFunc(all, func(m match) bool { return m.label != typed })
 	}
 	for _, x := range asking {
@@ -106,7 +105,7 @@ func (a *Admin) Admitted(ctx context.Context) ([]Admitted, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = a.groups(ctx, func(group string, _ relay.Operated) error {
+	err = a.groups(ctx, func(group string, _ core.Operated) error {
 		delete(admitted, group)
 		return nil
 	})
@@ -115,34 +114,12 @@ func (a *Admin) Admitted(ctx context.Context) ([]Admitted, error) {
 	return all, err
 }
 
-// The attributes of the item that relay.Relay.Admit stores.
-const (
-	attrLabel    = "l"
-	attrAdmitted = "at" // in Unix milliseconds
-)
-
 // admissions returns all that the settings or the operator have admitted, by id.
 func (a *Admin) admissions(ctx context.Context) (map[string]Admitted, error) {
-	all := map[string]Admitted{}
-	for id := range strings.SplitSeq(a.Core.Limits().Admission.Admitted, ",") {
-		if id != "" {
-			all[id] = Admitted{ID: id}
-		}
+	entries, err := a.relay().Admission.List(ctx)
+	all := make(map[string]Admitted, len(entries))
+	for _, e := range entries {
+		all[e.ID] = Admitted{ID: e.ID, Label: e.Label, At: stamp(e.At)}
 	}
-	for q := (table.Query{Partition: relay.AskingKey.Partition}); ; {
-		page, err := a.Core.Table().Query(ctx, q)
-		if err != nil {
-			return nil, fmt.Errorf("failed to read who was admitted: %w", err)
-		}
-		for _, it := range page.Items {
-			// The quota rules and the list of those who ask are in the same partition.
-			if id := it.Key.Sort; strings.Contains(id, "/") {
-				all[id] = Admitted{ID: id, Label: it.Attrs[attrLabel].Str(), At: stamp(time.UnixMilli(it.Attrs[attrAdmitted].Num()))}
-			}
-		}
-		if !page.More {
-			return all, nil
-		}
-		q.After = page.Next
-	}
+	return all, err
 }

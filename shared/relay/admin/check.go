@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/shared/base/backoff"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
@@ -31,7 +31,7 @@ const (
 // not wrong: the records of connections are in a table of their own, and are read a moment later.
 func (a *Admin) Check(ctx context.Context) (Checked, error) {
 	if a.Snapshot == nil {
-		return Checked{}, fmt.Errorf("the items cannot be read all at once: %w", relay.ErrCannot)
+		return Checked{}, fmt.Errorf("the items cannot be read all at once: %w", core.ErrCannot)
 	}
 	c := Checked{Stopped: a.Stopped}
 	for look := range checkLooks {
@@ -56,9 +56,9 @@ func (a *Admin) Check(ctx context.Context) (Checked, error) {
 
 func (a *Admin) checkOnce(ctx context.Context) (int, []string, error) {
 	items, c := 0, mailbox.NewCheck()
-	var parts []relay.Checker
-	for _, d := range a.Core.OperatedDialects() {
-		if d, ok := d.(relay.Checked); ok {
+	var parts []core.Checker
+	for _, d := range a.relay().Protocols.AllOperated() {
+		if d, ok := d.(core.Checked); ok {
 			parts = append(parts, d.NewChecker())
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
 )
 
@@ -20,8 +20,8 @@ const maxCandidates = 10
 // match is an id that fits what the operator has typed.
 type match struct {
 	id, label string
-	whole     bool           // the whole id was typed, with its protocol
-	d         relay.Operated // nil if the id has no group: it was only admitted, or asks to be
+	whole     bool          // the whole id was typed, with its protocol
+	d         core.Operated // nil if the id has no group: it was only admitted, or asks to be
 }
 
 // namer is a dialect whose groups have names besides their ids.
@@ -62,7 +62,7 @@ func (a *Admin) matches(ctx context.Context, typed string) ([]match, error) {
 	}
 	var all []match
 	id := settings.NormalizeID(typed)
-	err = a.groups(ctx, func(g string, d relay.Operated) error {
+	err = a.groups(ctx, func(g string, d core.Operated) error {
 		m := match{id: g, label: admitted[g].Label, whole: strings.EqualFold(g, id), d: d}
 		delete(admitted, g)
 		n, named := d.(namer)
@@ -126,7 +126,7 @@ func (e noGroupError) Error() string {
 func (noGroupError) Unwrap() error { return ErrNobody }
 
 // find is the group and the peer of a request.
-func (a *Admin) find(ctx context.Context, r Request) (group string, d relay.Operated, peer relay.Peer, _ error) {
+func (a *Admin) find(ctx context.Context, r Request) (group string, d core.Operated, peer core.Peer, _ error) {
 	m, err := a.resolve(ctx, r.ID)
 	if err == nil {
 		peer, err = m.peer(ctx, r.Peer)
@@ -138,19 +138,19 @@ func (a *Admin) find(ctx context.Context, r Request) (group string, d relay.Oper
 }
 
 // peer returns the peer whose id begins as typed; the zero Peer for "". It fails if m has no group.
-func (m match) peer(ctx context.Context, typed string) (relay.Peer, error) {
+func (m match) peer(ctx context.Context, typed string) (core.Peer, error) {
 	if m.d == nil {
-		return relay.Peer{}, noGroupError{m.id}
+		return core.Peer{}, noGroupError{m.id}
 	}
 	if typed == "" {
-		return relay.Peer{}, nil
+		return core.Peer{}, nil
 	}
 	peers, err := m.d.Peers(ctx, m.id)
 	if err != nil {
-		return relay.Peer{}, err
+		return core.Peer{}, err
 	}
 	var all []match
-	byID := map[string]relay.Peer{}
+	byID := map[string]core.Peer{}
 	for _, p := range peers {
 		if p.ID == typed {
 			return p, nil
@@ -173,7 +173,7 @@ type Found struct {
 // Find says whom a request is about, and changes nothing. A command shows that before it destroys something.
 func (a *Admin) Find(ctx context.Context, r Request) (Found, error) {
 	m, err := a.resolve(ctx, r.ID)
-	var p relay.Peer
+	var p core.Peer
 	if err == nil && r.Peer != "" {
 		p, err = m.peer(ctx, r.Peer)
 	}

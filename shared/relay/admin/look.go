@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // Overview is the answer of `blindpost admin overview --json`, and what the status page reads.
@@ -65,7 +65,7 @@ type Totals struct {
 	Oldest       *time.Time `json:"oldest"`        // when the oldest of them has come
 }
 
-func (t *Totals) add(p relay.Peer) {
+func (t *Totals) add(p core.Peer) {
 	t.Connections += len(p.Conns)
 	t.Waiting += p.Stored
 	t.WaitingBytes += p.Bytes
@@ -132,12 +132,12 @@ func (a *Admin) sums(ctx context.Context) ([]Protocol, time.Time, error) {
 	t := &a.totals
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if began := a.Core.Now(); t.at.IsZero() || began.Before(t.at) || began.Sub(t.at) > countShare*t.took {
+	if began := a.relay().Now(); t.at.IsZero() || began.Before(t.at) || began.Sub(t.at) > countShare*t.took {
 		protocols, err := a.count(ctx)
 		if err != nil {
 			return nil, time.Time{}, err
 		}
-		t.protocols, t.at, t.took = protocols, began, a.Core.Now().Sub(began)
+		t.protocols, t.at, t.took = protocols, began, a.relay().Now().Sub(began)
 	}
 	return slices.Clone(t.protocols), t.at.UTC(), nil
 }
@@ -158,14 +158,14 @@ func (a *Admin) Overview(ctx context.Context) (o Overview, err error) {
 	if o.Protocols, o.CountedAt, err = a.sums(ctx); err != nil {
 		return o, err
 	}
-	o.At = a.Core.Now().UTC()
-	asking, err := a.Core.Asking(ctx)
+	o.At = a.relay().Now().UTC()
+	asking, err := a.relay().Admission.Pending(ctx)
 	if err != nil {
 		return o, err
 	}
 	for i := range o.Protocols {
 		p := &o.Protocols[i]
-		p.Admission = a.Core.Limits().Admission.ModeOf(p.Name)
+		p.Admission = a.relay().Limits().Admission.ModeOf(p.Name)
 		for _, x := range asking {
 			if strings.HasPrefix(x.ID, p.Name+"/") {
 				p.Asking++
@@ -189,11 +189,11 @@ func (a *Admin) Overview(ctx context.Context) (o Overview, err error) {
 func (a *Admin) count(ctx context.Context) ([]Protocol, error) {
 	var all []Protocol
 	at := map[string]int{}
-	for _, d := range a.Core.OperatedDialects() {
+	for _, d := range a.relay().Protocols.AllOperated() {
 		at[d.Name()] = len(all)
 		all = append(all, Protocol{Name: d.Name()})
 	}
-	err := a.groups(ctx, func(group string, d relay.Operated) error {
+	err := a.groups(ctx, func(group string, d core.Operated) error {
 		g, err := a.group(ctx, group, d, false)
 		if err != nil {
 			return err
@@ -221,7 +221,7 @@ func (a *Admin) count(ctx context.Context) ([]Protocol, error) {
 // List names all groups.
 func (a *Admin) List(ctx context.Context) ([]Group, error) {
 	all := []Group{}
-	err := a.groups(ctx, func(group string, d relay.Operated) error {
+	err := a.groups(ctx, func(group string, d core.Operated) error {
 		g, err := a.group(ctx, group, d, false)
 		if err != nil {
 			return err
@@ -242,7 +242,7 @@ func (a *Admin) Show(ctx context.Context, r Request) (Group, error) {
 	return a.group(ctx, group, d, r.Addresses)
 }
 
-func (a *Admin) group(ctx context.Context, group string, d relay.Operated, addresses bool) (Group, error) {
+func (a *Admin) group(ctx context.Context, group string, d core.Operated, addresses bool) (Group, error) {
 	g := Group{ID: group, Who: []Peer{}}
 	peers, err := d.Peers(ctx, group)
 	if err != nil {
@@ -255,14 +255,14 @@ func (a *Admin) group(ctx context.Context, group string, d relay.Operated, addre
 		g.Peers++
 		g.Suspended = g.Suspended || p.Suspended
 		for _, id := range p.Conns {
-			c, err := a.Core.LoadConn(ctx, id)
+			c, err := a.relay().Conns.Load(ctx, id)
 			if err != nil {
 				return g, err
 			}
 			if c != nil && (shown.Since == nil || c.At.Before(*shown.Since)) {
 				shown.Since = stamp(c.At)
 			}
-			if ip := a.Core.AddressOf(id); addresses && ip.IsValid() {
+			if ip := a.relay().Conns.Address(id); addresses && ip.IsValid() {
 				shown.Addresses = append(shown.Addresses, ip.String())
 			}
 		}
@@ -274,6 +274,6 @@ func (a *Admin) group(ctx context.Context, group string, d relay.Operated, addre
 	if g.Connections > 0 {
 		g.Seen = nil
 	}
-	g.Label, err = a.Core.Label(ctx, group)
+	g.Label, err = a.relay().Admission.Label(ctx, group)
 	return g, err
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/quota"
 	"blindpost/shared/settings"
 )
 
@@ -36,13 +36,13 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 		return q, ErrRuleFor
 	}
 	if r.Rules != "" {
-		if err := a.Core.ChangeQuotas(ctx, r.Rules); err != nil {
+		if err := a.relay().Quotas.Change(ctx, r.Rules); err != nil {
 			return q, err
 		}
-		a.Core.Log().InfoContext(ctx, "the operator has acted", "act", "quota")
+		a.relay().Log.InfoContext(ctx, "the operator has acted", "act", "quota")
 	}
-	kept, err := a.Core.LoadQuotas(ctx, a.Core.Table())
-	q.Settings, q.Operator = relay.SplitRules(a.Core.Limits().Quota), relay.SplitRules(kept)
+	kept, err := a.relay().Quotas.Load(ctx, a.relay().Table)
+	q.Settings, q.Operator = quota.SplitRules(a.relay().Limits().Quota), quota.SplitRules(kept)
 	if err != nil || r.ID == "" {
 		return q, err
 	}
@@ -55,11 +55,11 @@ func (a *Admin) Quota(ctx context.Context, r Request) (q Quotas, err error) {
 		return q, err
 	}
 	if limit.Label == "" { // a quota has the label only if some rule has one
-		if limit.Label, err = a.Core.Label(ctx, group); err != nil {
+		if limit.Label, err = a.relay().Admission.Label(ctx, group); err != nil {
 			return q, err
 		}
 	}
-	used.Messages, used.Bytes, err = a.Core.SentToday(ctx, group)
+	used.Messages, used.Bytes, err = a.relay().Quotas.SentToday(ctx, group)
 	q.ID, q.Label, q.Use = group, limit.Label, []Use{
 		{settings.QuotaMembers, used.Members, limit.Members},
 		{settings.QuotaConnections, used.Connections, limit.Connections},

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
 )
 
@@ -17,7 +17,7 @@ type Trail struct {
 	Entries []Trace   `json:"entries"`
 }
 
-// Trace is one entry of a trail, see relay.Trace.
+// Trace is one entry of a trail, see trail.Entry.
 type Trace struct {
 	At      time.Time `json:"at"`
 	What    string    `json:"what"`
@@ -40,10 +40,10 @@ func (a *Admin) Trail(ctx context.Context, r Request) (Trail, error) {
 	if err != nil {
 		return Trail{}, err
 	}
-	all, since, err := a.Core.Trail(group)
+	all, since, err := a.relay().Trail.Entries(group)
 	out := Trail{ID: group, Since: since.UTC(), Entries: []Trace{}}
 	for _, t := range all {
-		if t.To == "" || hasPrefixFold(t.To, relay.Short(r.Peer)) {
+		if t.To == "" || hasPrefixFold(t.To, core.Short(r.Peer)) {
 			out.Entries = append(out.Entries, Trace{
 				At: t.At.UTC(), What: t.What, From: t.From, To: t.To, Message: t.Message(), Why: t.Why, Bytes: t.Bytes, Count: t.Count,
 			})
