@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/parts"
 )
 
 // API Gateway reports code 1000 for a connection that the relay has closed. If the network of the
@@ -22,7 +23,7 @@ func TestCloseByTheRelayConfirmsNothing(t *testing.T) {
 		"slow reader":   func(s *stage, phone *line) error { return s.r.CloseSlowReader(ctx, phone.id, errTrouble) },
 		"answer denied": func(s *stage, phone *line) error { return s.r.AnswerDenied(ctx, phone.id) },
 		"forced": func(s *stage, phone *line) error {
-			return s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, "")
+			return parts.Of(s.r).Conns.ForceClose(ctx, phone.id, gateway.CloseInternal, "")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -55,7 +56,7 @@ func TestCloseThatCannotBeRecorded(t *testing.T) {
 		t.Errorf("ClosePeers: %d, %v; closed: %t", n, err, phone.closed)
 	}
 	s.onceBefore(writes(connItem(phone)), fails)
-	if err := s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, ""); err != nil || !phone.closed {
+	if err := parts.Of(s.r).Conns.ForceClose(ctx, phone.id, gateway.CloseInternal, ""); err != nil || !phone.closed {
 		t.Errorf("ForceClose: %v; closed: %t", err, phone.closed)
 	}
 }

@@ -344,8 +344,3 @@ func (r *Relay) CleanGroup(ctx context.Context, group string) error {
 func (r *Relay) SweepMembers(ctx context.Context, group string, ttl time.Duration) (time.Time, error) {
 	return r.p.Groups.SweepMembers(ctx, group, ttl)
 }
-
-// Deprecated: ForceClose is internal to the relay.
-func (r *Relay) ForceClose(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
-	return r.p.Conns.ForceClose(ctx, id, code, reason)
-}

@@ -11,6 +11,7 @@ import (
 
 	"blindpost/shared/dialect/agentknock/attest"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/queue"
 	"blindpost/shared/relay"
 )
@@ -27,7 +28,7 @@ type Options struct {
 
 // Dialect is the Agentknock protocol. Its methods are the entry points that the core calls.
 type Dialect struct {
-	relay *relay.Relay
+	core *deps
 	// limits is the only mutable field, and the parts share it. All other state is in the table.
 	limits atomic.Pointer[Limits]
 
@@ -42,25 +43,26 @@ type Dialect struct {
 }
 
 var (
-	_ relay.Dialect      = (*Dialect)(nil)
-	_ relay.Gatekeeper   = (*Dialect)(nil)
-	_ relay.Disconnecter = (*Dialect)(nil)
-	_ relay.Replacer     = (*Dialect)(nil)
-	_ relay.Keeper       = (*Dialect)(nil)
+	_ core.Dialect      = (*Dialect)(nil)
+	_ core.Gatekeeper   = (*Dialect)(nil)
+	_ core.Disconnecter = (*Dialect)(nil)
+	_ core.Replacer     = (*Dialect)(nil)
+	_ core.Keeper       = (*Dialect)(nil)
 )
 
-// New makes the dialect on a core. The caller adds it with core.Use.
-func New(core *relay.Relay, o Options) *Dialect {
-	d := &Dialect{relay: core}
+// New makes the dialect on a relay. The caller adds it with r.Use.
+func New(r *relay.Relay, o Options) *Dialect {
+	deps := depsOf(r)
+	d := &Dialect{core: deps}
 	limits := &d.limits
 	limits.Store(&o.Limits)
-	d.store = &store{relay: core, limits: limits}
-	d.outbox = &outbox{relay: core, limits: limits, store: d.store, later: d.later}
-	d.exchanges = &exchanges{relay: core, limits: limits, store: d.store, outbox: d.outbox}
-	d.sockets = &sockets{relay: core, limits: limits, store: d.store, later: d.later}
-	d.registry = &registry{relay: core, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, later: d.later}
-	d.frames = &frameHandler{relay: core, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, registry: d.registry}
-	d.api = &httpAPI{relay: core, limits: limits, registry: d.registry, remoteIP: o.RemoteIP, attestation: o.Attestation}
+	d.store = &store{core: deps, limits: limits}
+	d.outbox = &outbox{core: deps, limits: limits, store: d.store, later: d.later}
+	d.exchanges = &exchanges{core: deps, limits: limits, store: d.store, outbox: d.outbox}
+	d.sockets = &sockets{core: deps, limits: limits, store: d.store, later: d.later}
+	d.registry = &registry{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, later: d.later}
+	d.frames = &frameHandler{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, registry: d.registry}
+	d.api = &httpAPI{core: deps, limits: limits, registry: d.registry, remoteIP: o.RemoteIP, attestation: o.Attestation}
 	return d
 }
 
@@ -102,7 +104,7 @@ func (d *Dialect) later(ctx context.Context, kind string, b jobBody, at time.Tim
 	if err != nil {
 		return fmt.Errorf("encode a job of kind %q: %w", kind, err)
 	}
-	return d.relay.Later(ctx, d, kind, body, at)
+	return d.core.Jobs.Schedule(ctx, d, kind, body, at)
 }
 
 // Job runs a job.
@@ -128,8 +130,8 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 }
 
 // Labels are the words of this dialect in metrics.
-func Labels() relay.Labels {
-	return relay.Labels{
+func Labels() core.Labels {
+	return core.Labels{
 		Dialect:  name,
 		Roles:    []string{roleDevice, roleClient, rolePairing},
 		Refusals: []string{"bad_request", "unauthorized", "forbidden", "not_found", "conflict", "too_many_requests"},

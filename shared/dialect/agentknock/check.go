@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -20,11 +20,11 @@ type check struct {
 	payloads  map[table.Key]int64   // their sizes
 }
 
-// NewChecker implements relay.Checked.
-func (d *Dialect) NewChecker() relay.Checker {
+// NewChecker implements core.Checked.
+func (d *Dialect) NewChecker() core.Checker {
 	return &check{
 		// What expires while the items are read may be there in part.
-		now:      d.relay.Now().Add(time.Second),
+		now:      d.core.Now().Add(time.Second),
 		counters: map[table.Key]usage{}, exchanges: map[table.Key]*record{}, entries: map[table.Key]entry{}, payloads: map[table.Key]int64{},
 	}
 }
@@ -49,15 +49,15 @@ func (c *check) Visit(it table.Item) {
 
 // Finish ignores what is left of deleted devices. Its sentences hold no counts, so a fault reads the
 // same while the device is at work.
-func (c *check) Finish(core *relay.Check) {
+func (c *check) Finish(all *core.Check) {
 	devices, faults := map[string]deviceKeys{}, map[string]bool{}
 	fail := func(k table.Key, what string) {
 		if h, ok := devices[k.Partition]; ok {
-			faults[relay.ShortGroup(h.group())+" "+what] = true
+			faults[core.ShortGroup(h.group())+" "+what] = true
 		}
 	}
 	held := map[table.Key][]entry{} // by the item that counts them
-	for _, m := range core.Members() {
+	for _, m := range all.Members() {
 		if h := (deviceKeys{deviceOf(m.Group), m.Generation}); h.group() == m.Group {
 			devices[h.partition()], held[h.key(countersSort)] = h, nil
 		}
@@ -91,6 +91,6 @@ func (c *check) Finish(core *relay.Check) {
 		}
 	}
 	for _, f := range slices.Sorted(maps.Keys(faults)) {
-		core.Failf("%s", f)
+		all.Failf("%s", f)
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // clientFrame handles a client's frame, which the front received at at. The device is locked.
-func (fh *frameHandler) clientFrame(ctx context.Context, c *relay.Conn, s *session, f frame, at time.Time) error {
+func (fh *frameHandler) clientFrame(ctx context.Context, c *core.Conn, s *session, f frame, at time.Time) error {
 	h := s.keys()
 	self, client, err := fh.checkClient(ctx, c, s, f.scope)
 	if err != nil || self == nil {
@@ -68,10 +68,10 @@ func addressFor(s *session, client *clientRecord, request string) string {
 
 // checkClient checks that the device exists and that the client may be connected. If not,
 // it closes the connection and returns nil as the device.
-func (fh *frameHandler) checkClient(ctx context.Context, c *relay.Conn, s *session, sc scope) (*relay.Member, *clientRecord, error) {
+func (fh *frameHandler) checkClient(ctx context.Context, c *core.Conn, s *session, sc scope) (*core.Member, *clientRecord, error) {
 	inactive := &fault{code: codeClientInactive, message: "the pairing is not active"}
 	h := s.keys()
-	m, it, err := fh.relay.MemberAnd(ctx, h.group(), deviceMember, h.clientKey(s.Client))
+	m, it, err := fh.core.Members.GetWith(ctx, h.group(), deviceMember, h.clientKey(s.Client))
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -92,7 +92,7 @@ func (fh *frameHandler) checkClient(ctx context.Context, c *relay.Conn, s *sessi
 }
 
 // replyError answers a refused command, and returns any other error.
-func (fh *frameHandler) replyError(ctx context.Context, c *relay.Conn, s scope, err error) error {
+func (fh *frameHandler) replyError(ctx context.Context, c *core.Conn, s scope, err error) error {
 	var f *fault
 	switch {
 	case errors.Is(err, errOtherAttempt):
@@ -109,12 +109,12 @@ func (fh *frameHandler) replyError(ctx context.Context, c *relay.Conn, s scope, 
 
 // onRequest answers a request. The ack comes before the receipt and the delivery, so
 // that no frame of the device can reach the client before the ack.
-func (fh *frameHandler) onRequest(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+func (fh *frameHandler) onRequest(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, s scope, out outcome) error {
 	if out.verdict == Dead {
 		return fh.outbox.reply(ctx, c, inactiveFrame(s.whole()))
 	}
 	err := fh.outbox.reply(ctx, c, ackFrame(s))
-	if err != nil && fh.relay.Distributed() {
+	if err != nil && fh.core.Distributed {
 		return err // the frame is delivered again, and the ack has to come first
 	}
 	if out.x.Request == Delivered {
@@ -133,7 +133,7 @@ func (fh *frameHandler) onRequest(ctx context.Context, c *relay.Conn, h deviceKe
 // sendWaiting posts what waits in an exchange that its client has published again or
 // resumed on c: the response on c, and the request to the device once more, in case the
 // handler that has accepted it has died before its post.
-func (fh *frameHandler) sendWaiting(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, out outcome) error {
+func (fh *frameHandler) sendWaiting(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, out outcome) error {
 	if out.x.Response == Accepted {
 		return fh.outbox.respondOn(ctx, c.ID, h, out.x, nil)
 	}
@@ -145,10 +145,10 @@ func (fh *frameHandler) sendWaiting(ctx context.Context, c *relay.Conn, h device
 
 // onCompletion answers a completion. Every completion gets an ack, also one that is
 // discarded.
-func (fh *frameHandler) onCompletion(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+func (fh *frameHandler) onCompletion(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, s scope, out outcome) error {
 	err := fh.outbox.reply(ctx, c, ackFrame(s))
 	switch {
-	case out.x == nil || err != nil && fh.relay.Distributed():
+	case out.x == nil || err != nil && fh.core.Distributed:
 		return err
 	case out.x.Completion == Delivered:
 		return errors.Join(err, fh.outbox.reply(ctx, c, receiptFrame(s)))
@@ -161,7 +161,7 @@ func (fh *frameHandler) onCompletion(ctx context.Context, c *relay.Conn, h devic
 }
 
 // onResponseAck sends the device the receipt for its response.
-func (fh *frameHandler) onResponseAck(ctx context.Context, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+func (fh *frameHandler) onResponseAck(ctx context.Context, h deviceKeys, device *core.Member, s scope, out outcome) error {
 	if out.verdict != Changed && !out.again {
 		return nil
 	}
@@ -173,7 +173,7 @@ func (fh *frameHandler) onResponseAck(ctx context.Context, h deviceKeys, device 
 }
 
 // onClientResume answers a resume of a client with the state and what waits for it.
-func (fh *frameHandler) onClientResume(ctx context.Context, c *relay.Conn, h deviceKeys, device *relay.Member, s scope, out outcome) error {
+func (fh *frameHandler) onClientResume(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, s scope, out outcome) error {
 	if out.x == nil || out.verdict == Dead {
 		return fh.outbox.reply(ctx, c, inactiveFrame(s))
 	}
@@ -184,7 +184,7 @@ func (fh *frameHandler) onClientResume(ctx context.Context, c *relay.Conn, h dev
 }
 
 // rejectExpiredAttempt answers a frame of an attempt that has expired, and closes the connection.
-func (fh *frameHandler) rejectExpiredAttempt(ctx context.Context, c *relay.Conn, s scope, m command) error {
+func (fh *frameHandler) rejectExpiredAttempt(ctx context.Context, c *core.Conn, s scope, m command) error {
 	f := (&fault{code: codeClientInactive, message: errAttemptOver.Error()}).frame(s)
 	switch {
 	case m.resume:

@@ -25,7 +25,7 @@ type clientRecord struct {
 	State   string
 	Token   []byte // hashed; nil when revoked
 	Address string
-	// Changed is the id of the frame that has set the state last, see relay.Conn.FrameID.
+	// Changed is the id of the frame that has set the state last, see core.Conn.FrameID.
 	Changed string
 	// Epoch is that of the connection on which that frame came.
 	Epoch int64

@@ -6,12 +6,13 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
 )
 
 // deviceFrame handles a device's frame; the core has locked the device. A frame on a replaced connection
 // is handled and the connection closed, since the replacing handler may have died before closing it.
-func (fh *frameHandler) deviceFrame(ctx context.Context, c *relay.Conn, s *session, f frame) error {
+func (fh *frameHandler) deviceFrame(ctx context.Context, c *core.Conn, s *session, f frame) error {
 	h := s.keys()
 	self, err := fh.store.loadDevice(ctx, h)
 	if err != nil {
@@ -32,7 +33,7 @@ func (fh *frameHandler) deviceFrame(ctx context.Context, c *relay.Conn, s *sessi
 	return fh.dispatchDevice(ctx, c, s, f)
 }
 
-func (fh *frameHandler) dispatchDevice(ctx context.Context, c *relay.Conn, s *session, f frame) (result error) {
+func (fh *frameHandler) dispatchDevice(ctx context.Context, c *core.Conn, s *session, f frame) (result error) {
 	h := s.keys()
 	if f.Type == typeSetClientState {
 		return fh.onSetClientState(ctx, c, h, f)
@@ -84,7 +85,7 @@ func (fh *frameHandler) requestDelivered(ctx context.Context, h deviceKeys, out 
 	x := out.x
 	err := fh.outbox.notifyClient(ctx, x, receiptFrame(x.scope(request)))
 	if x.Completion == Accepted {
-		if fh.relay.Distributed() && !x.Heard { // see repeatAcks
+		if fh.core.Distributed && !x.Heard { // see repeatAcks
 			err = errors.Join(err, fh.outbox.notifyClient(ctx, x, ackFrame(x.scope(completion))))
 		}
 		err = errors.Join(err, fh.outbox.deliver(ctx, h, x, outgoing{scope: x.scope(completion), again: out.again}))
@@ -101,7 +102,7 @@ func (fh *frameHandler) onCompletionAck(ctx context.Context, s scope, out outcom
 }
 
 // onResponse answers a response and posts it to the client.
-func (fh *frameHandler) onResponse(ctx context.Context, c *relay.Conn, h deviceKeys, s scope, out outcome) error {
+func (fh *frameHandler) onResponse(ctx context.Context, c *core.Conn, h deviceKeys, s scope, out outcome) error {
 	var err error
 	if out.taken {
 		err = fh.requestDelivered(ctx, h, out)
@@ -124,7 +125,7 @@ func (fh *frameHandler) onResponse(ctx context.Context, c *relay.Conn, h deviceK
 
 // onDeviceResume answers a resume of a device with the state and what waits for it. While the
 // connection is draining, the drain posts those messages: in order, and all before caught_up.
-func (fh *frameHandler) onDeviceResume(ctx context.Context, c *relay.Conn, h deviceKeys, s scope, out outcome, draining bool) error {
+func (fh *frameHandler) onDeviceResume(ctx context.Context, c *core.Conn, h deviceKeys, s scope, out outcome, draining bool) error {
 	if out.x == nil || out.verdict == Dead {
 		return fh.outbox.reply(ctx, c, inactiveFrame(s))
 	}
@@ -142,7 +143,7 @@ func (fh *frameHandler) onDeviceResume(ctx context.Context, c *relay.Conn, h dev
 			_, err = fh.outbox.postPayload(ctx, c.ID, h, p)
 		}
 		if errors.Is(err, gateway.ErrGone) { // the next connection gets it from the drain
-			fh.relay.ReportLost(ctx, &relay.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
+			fh.core.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
 			return nil
 		}
 	}
@@ -151,12 +152,12 @@ func (fh *frameHandler) onDeviceResume(ctx context.Context, c *relay.Conn, h dev
 
 // onSetClientState handles set_client_state. A repeated frame repeats all side effects, so that it
 // completes a handler that crashed.
-func (fh *frameHandler) onSetClientState(ctx context.Context, c *relay.Conn, h deviceKeys, f frame) error {
+func (fh *frameHandler) onSetClientState(ctx context.Context, c *core.Conn, h deviceKeys, f frame) error {
 	ok, err := fh.registry.setClientState(ctx, h, f.Client, f.State, c.FrameID(), c.Epoch)
-	if sometimes.True(errors.Is(err, relay.ErrReplaced), "agentknock: a replaced device sets a state") {
+	if sometimes.True(errors.Is(err, core.ErrReplaced), "agentknock: a replaced device sets a state") {
 		return nil
 	}
-	if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+	if over, ok := errors.AsType[*quota.Error](err); ok {
 		return fh.outbox.reply(ctx, c, quotaFault(over).frame(scope{}))
 	}
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -20,13 +20,13 @@ import (
 
 // takesMessages reports whether the device's connection gets messages as they come. One
 // that was opened by an earlier version has that in attrTakes.
-func takesMessages(m *relay.Member) bool { return m.Open() || m.Attr(attrTakes).Num() == m.Epoch }
+func takesMessages(m *core.Member) bool { return m.Open() || m.Attr(attrTakes).Num() == m.Epoch }
 
 // greeted reports whether push_registration was posted to the device's connection.
-func greeted(m *relay.Member) bool { return m.Attr(attrGreeted).Num() == m.Epoch }
+func greeted(m *core.Member) bool { return m.Attr(attrGreeted).Num() == m.Epoch }
 
 // Drain greets a device and posts the messages that wait for it.
-func (d *Dialect) Drain(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) Drain(ctx context.Context, c *core.Conn) error {
 	s, err := sessionOf(c)
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (d *Dialect) Drain(ctx context.Context, c *relay.Conn) error {
 // call it. It reports true if the connection is gone. From then on completions and
 // receipts are posted to the device; earlier messages are found by the drain, which reads
 // after greet has written. The device is locked.
-func (ob *outbox) greet(ctx context.Context, c *relay.Conn, s *session) (gone bool, err error) {
+func (ob *outbox) greet(ctx context.Context, c *core.Conn, s *session) (gone bool, err error) {
 	if s.Drain.Greeted {
 		return false, nil
 	}
@@ -50,20 +50,20 @@ func (ob *outbox) greet(ctx context.Context, c *relay.Conn, s *session) (gone bo
 	case err != nil || m == nil:
 		return true, err
 	case m.Conn != c.ID:
-		return true, ob.relay.CloseReplacedLate(ctx, c)
+		return true, ob.core.Conns.CloseReplacedLate(ctx, c)
 	}
-	looked := ob.relay.Now()
-	_, err = ob.relay.Front().Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
-	switch err = ob.relay.Unopened(err, c.ID, c.At, looked); {
+	looked := ob.core.Now()
+	_, err = ob.core.Front.Post(ctx, c.ID, pushFrame(pushState(m)).Message(0))
+	switch err = ob.core.Conns.Unopened(err, c.ID, c.At, looked); {
 	case errors.Is(err, gateway.ErrGone):
-		ob.relay.ReportLost(ctx, m)
+		ob.core.Sessions.ReportLost(ctx, m)
 		return true, nil
 	case err != nil:
 		return false, fmt.Errorf("greet connection %s: %w", c.ID, err)
 	}
-	err = ob.store.updateDevice(ctx, m, relay.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
+	err = ob.store.updateDevice(ctx, m, core.MemberChange{Attrs: map[string]table.Value{attrGreeted: table.Number(m.Epoch)}})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its greeting") {
-		return true, ob.relay.CloseReplacedLate(ctx, c)
+		return true, ob.core.Conns.CloseReplacedLate(ctx, c)
 	}
 	if err != nil {
 		return false, err
@@ -72,16 +72,16 @@ func (ob *outbox) greet(ctx context.Context, c *relay.Conn, s *session) (gone bo
 	return false, ob.saveSession(ctx, c, s)
 }
 
-func (ob *outbox) saveSession(ctx context.Context, c *relay.Conn, s *session) error {
+func (ob *outbox) saveSession(ctx context.Context, c *core.Conn, s *session) error {
 	if err := s.put(c); err != nil {
 		return err
 	}
-	return ob.relay.SaveConn(ctx, c)
+	return ob.core.Conns.Save(ctx, c)
 }
 
 // sendControl posts a control frame to a device, or queues it until the window has room. A connection
 // that is gone is no error: its Disconnect follows.
-func (ob *outbox) sendControl(ctx context.Context, c gateway.Conn, f relay.Frame) error {
+func (ob *outbox) sendControl(ctx context.Context, c gateway.Conn, f core.Frame) error {
 	if err := ob.queueControl(ctx, c, f); !errors.Is(err, gateway.ErrGone) {
 		return err
 	}
@@ -89,7 +89,7 @@ func (ob *outbox) sendControl(ctx context.Context, c gateway.Conn, f relay.Frame
 }
 
 // queueControl is like sendControl, but returns gateway.ErrGone.
-func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f relay.Frame) error {
+func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame) error {
 	var now []string
 	full := false
 	err := ob.updateWindow(ctx, c, func(w *window) bool {
@@ -113,7 +113,7 @@ func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f relay.Fram
 // postControl posts control frames that have their slots, and requeues those that fail.
 func (ob *outbox) postControl(ctx context.Context, c gateway.Conn, frames []string) error {
 	for i, text := range frames {
-		_, err := ob.relay.Front().Post(ctx, c, gateway.Message{Data: []byte(text), Text: true})
+		_, err := ob.core.Front.Post(ctx, c, gateway.Message{Data: []byte(text), Text: true})
 		switch {
 		case errors.Is(err, gateway.ErrGone):
 			return err
@@ -164,7 +164,7 @@ func classOf(address string, late bool) class {
 // device is locked. Slots are reserved before posting, so that a concurrent handler counts them. If a
 // handler dies in between, its messages stay Unsure and a retry posts them in new slots, because the
 // first run may only be slow.
-func (ob *outbox) flush(ctx context.Context, c *relay.Conn, s *session) error {
+func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 	h, known := s.keys(), make(revocations)
 	posted, timer := make(map[scope]bool), c.DrainDue
 	for {
@@ -203,7 +203,7 @@ func (ob *outbox) flush(ctx context.Context, c *relay.Conn, s *session) error {
 		var othersUntil time.Time
 		if done && w.OthersBlocked && !s.Drain.CaughtUp {
 			// Blocked pairings and late messages delay caught_up by controlTimeout at most.
-			if age := ob.relay.Now().Sub(c.At); age >= 0 && age < controlTimeout {
+			if age := ob.core.Now().Sub(c.At); age >= 0 && age < controlTimeout {
 				done, othersUntil = false, c.At.Add(controlTimeout)
 			}
 		}
@@ -223,7 +223,7 @@ func (ob *outbox) flush(ctx context.Context, c *relay.Conn, s *session) error {
 		}
 		switch {
 		case errors.Is(err, gateway.ErrGone):
-			ob.relay.ReportLost(ctx, m)
+			ob.core.Sessions.ReportLost(ctx, m)
 			return nil
 		case err != nil:
 			return err
@@ -243,7 +243,7 @@ func (ob *outbox) flush(ctx context.Context, c *relay.Conn, s *session) error {
 func (ob *outbox) persistLate(ctx context.Context, h deviceKeys, w *window, entries []entry) error {
 	waits := make(map[scope]bool)
 	for _, e := range entries {
-		for _, k := range e.kinds(ob.relay.Now()) {
+		for _, k := range e.kinds(ob.core.Now()) {
 			waits[scope{Request: e.id, Kind: k}] = true
 		}
 	}
@@ -287,7 +287,7 @@ func (ob *outbox) selectBatch(ctx context.Context, h deviceKeys, w *window, entr
 // selectMessages is selectBatch for one exchange. A waiting request and completion go together: only the
 // handler of the request's ack posts a completion alone.
 func (ob *outbox) selectMessages(ctx context.Context, h deviceKeys, w *window, e entry, known revocations, posted map[scope]bool) (messages []outgoing, _ error) {
-	all := e.kinds(ob.relay.Now())
+	all := e.kinds(ob.core.Now())
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -328,9 +328,9 @@ func (ob *outbox) selectMessages(ctx context.Context, h deviceKeys, w *window, e
 }
 
 // postBatch posts messages that have their slots.
-func (ob *outbox) postBatch(ctx context.Context, m *relay.Member, h deviceKeys, batch [][]outgoing, posted map[scope]bool) error {
+func (ob *outbox) postBatch(ctx context.Context, m *core.Member, h deviceKeys, batch [][]outgoing, posted map[scope]bool) error {
 	if len(batch) > 0 {
-		ob.relay.WatchAnswer(ctx, m, answerMark)
+		ob.core.Waker.WatchAnswer(ctx, m, answerMark)
 	}
 	for _, messages := range batch {
 		if err := ob.repeatAcks(ctx, h, messages); err != nil {
@@ -348,7 +348,7 @@ func (ob *outbox) postBatch(ctx context.Context, m *relay.Member, h deviceKeys, 
 
 // deprioritize moves an exchange behind the others, if its message of kind k still waits.
 func (ob *outbox) deprioritize(ctx context.Context, h deviceKeys, id string, k kind) error {
-	return retry("deprioritize an exchange of device "+short(h.device), func() error {
+	return ob.core.retry(ctx, "deprioritize an exchange of device "+short(h.device), func() error {
 		x, err := ob.store.loadExchange(ctx, h, id, false)
 		if err != nil || x == nil || !x.Live() || x.of(k) != Accepted || x.Behind {
 			return err
@@ -361,18 +361,18 @@ func (ob *outbox) deprioritize(ctx context.Context, h deviceKeys, id string, k k
 
 // markCaughtUp posts caught_up and switches the device to live delivery, on condition that no exchange
 // was accepted since u was read. It reports false if one was.
-func (ob *outbox) markCaughtUp(ctx context.Context, c *relay.Conn, s *session, m *relay.Member, u usage) (bool, error) {
+func (ob *outbox) markCaughtUp(ctx context.Context, c *core.Conn, s *session, m *core.Member, u usage) (bool, error) {
 	if !s.Drain.CaughtUp {
 		switch err := ob.queueControl(ctx, c.ID, caughtUpFrame()); {
 		case errors.Is(err, gateway.ErrGone):
-			ob.relay.ReportLost(ctx, m)
+			ob.core.Sessions.ReportLost(ctx, m)
 			return true, nil
 		case err != nil:
 			return true, err
 		}
 		s.Drain.CaughtUp = true
 	}
-	err := ob.relay.Table().Transact(ctx, []table.Op{
+	err := ob.core.Table.Transact(ctx, []table.Op{
 		m.OpenOp(),
 		{
 			Action: table.Check, Key: s.keys().key(countersSort),

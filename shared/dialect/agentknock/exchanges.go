@@ -10,27 +10,25 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
 
 // exchanges applies commands to exchanges, within the limits of their client and device.
 type exchanges struct {
-	relay  *relay.Relay
+	core   *deps
 	limits *atomic.Pointer[Limits]
 	store  *store
 	outbox *outbox
 }
 
-// maxTries bounds how often a change is decided because another handler wrote first.
-// Within one process that does not happen.
-const maxTries = 32
-
 // retry does what try does, again as long as its error is table.ErrCondition, because
 // another handler wrote first.
-func retry(what string, try func() error) error {
-	for range maxTries {
+func (d *deps) retry(ctx context.Context, what string, try func() error) error {
+	for range d.attempts(ctx) {
 		if err := try(); !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a change is tried again") {
 			return err
 		}
@@ -55,7 +53,7 @@ type command struct {
 	// fence is what this try has read in place of the exchange, see writeFence.
 	fence *record
 	// self is the device, for a frame of a client.
-	self *relay.Member
+	self *core.Member
 	// client is the client as it was read with the device, if clientRead says so; it counts
 	// for the first try only.
 	client     *clientRecord
@@ -64,7 +62,7 @@ type command struct {
 	// expireIfPayloadMissing.
 	doubt bool
 	// frame is the id of the frame, by which a second delivery is found, see
-	// relay.Conn.FrameID. device says that the device has sent it.
+	// core.Conn.FrameID. device says that the device has sent it.
 	frame  string
 	device bool
 	// pairing is the attempt of a connection for an initial pairing. If there is no client
@@ -94,14 +92,14 @@ type outcome struct {
 func (ex *exchanges) apply(ctx context.Context, h deviceKeys, m command) (outcome, error) {
 	out, err := ex.applyOrRefuse(ctx, h, m)
 	if no, ok := errors.AsType[*fault](err); ok && m.payload != nil {
-		ex.relay.Trace(ctx, h.trace(m.scope, relay.TrailRefused, no.code, len(m.payload)))
+		ex.core.Trail.Add(ctx, h.trace(m.scope, trail.Refused, no.code, len(m.payload)))
 	}
 	return out, err
 }
 
 func (ex *exchanges) applyOrRefuse(ctx context.Context, h deviceKeys, m command) (outcome, error) {
 	counted := false
-	for n := range maxTries {
+	for n := range ex.core.attempts(ctx) {
 		out, err := ex.tryApply(ctx, h, m)
 		m.clientRead = false
 		m.doubt = n > 2
@@ -115,10 +113,10 @@ func (ex *exchanges) applyOrRefuse(ctx context.Context, h deviceKeys, m command)
 		case sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the exchange"):
 			counted = false
 			continue
-		case relay.NoRoom(err):
+		case limit.IsFull(err):
 			return outcome{}, &fault{codeCapacityExceeded, "the relay has no room", capacityRetry}
 		case errors.Is(err, errStoredQuota):
-			return outcome{}, quotaFault(ex.relay.OverQuota(h.group(), settings.QuotaStored))
+			return outcome{}, quotaFault(ex.core.Quotas.Exceeded(h.group(), settings.QuotaStored))
 		case errors.Is(err, errFull):
 			return outcome{}, &fault{codeCapacityExceeded, "too much is waiting already", capacityRetry}
 		}
@@ -196,7 +194,7 @@ func (ex *exchanges) tryApply(ctx context.Context, h deviceKeys, m command) (out
 		if ex.atCapacity(u, client, 0, bytes) {
 			return outcome{}, errFull
 		}
-		if err := ex.relay.RoomFor(ctx, h.group(), m.conn, int(bytes)); err != nil {
+		if err := ex.core.Storage.AllowStore(ctx, h.group(), m.conn, int(bytes)); err != nil {
 			return outcome{}, err
 		}
 	}
@@ -212,9 +210,9 @@ func (ex *exchanges) dropClosedConn(ctx context.Context, m command, x *record) (
 	if m.conn == "" || slices.Contains(x.Conns, m.conn) || !m.connAt.Before(x.ConnAt) {
 		return m, nil
 	}
-	_, err := ex.relay.Front().Stat(ctx, m.conn)
+	_, err := ex.core.Front.Stat(ctx, m.conn)
 	if errors.Is(err, gateway.ErrGone) {
-		ex.relay.EndLost(ctx, m.conn) // the front may be wrong, and the client would wait for ever
+		ex.core.Runtime.EndLost(ctx, m.conn) // the front may be wrong, and the client would wait for ever
 		m.conn, err = "", nil
 	}
 	return m, err
@@ -243,7 +241,7 @@ func verdictOfUnknown(m command) Verdict {
 // decide returns the outcome of a command and the step to write, nil if there is nothing to
 // write.
 func (ex *exchanges) decide(m command, x *record) (outcome, *step) {
-	now, lim := ex.relay.Now(), ex.limits.Load()
+	now, lim := ex.core.Now(), ex.limits.Load()
 	y := x.next()
 	verdict := Repeated
 	if !m.resume {
@@ -257,7 +255,7 @@ func (ex *exchanges) decide(m command, x *record) (outcome, *step) {
 	elsewhere := m.conn != "" && y.Live() && (len(x.Conns) == 0 || m.conn != x.Conns[0])
 	moved := elsewhere && !slices.Contains(x.Conns, m.conn)
 	if moved {
-		y.associate(m.conn, m.connAt, ex.relay.Front().Gone)
+		y.associate(m.conn, m.connAt, ex.core.Front.Gone)
 	}
 	out.taken = y.Request == Delivered && (x.Request != Delivered || out.again)
 	s := &step{before: x, after: y, kind: m.Kind}
@@ -312,14 +310,14 @@ func (ex *exchanges) begin(ctx context.Context, h deviceKeys, m command, client 
 	if client == nil || (client.State != stateActive && client.State != statePending) {
 		return outcome{}, &fault{code: codeClientInactive, message: "the client is not active"}
 	}
-	if !fresh(m.Request, ex.relay.Now()) {
+	if !fresh(m.Request, ex.core.Now()) {
 		return outcome{}, faultOfID
 	}
 	u, err := ex.checkRates(ctx, h, m, client)
 	if err != nil {
 		return outcome{}, err
 	}
-	size, now := int64(len(m.payload)), ex.relay.Now()
+	size, now := int64(len(m.payload)), ex.core.Now()
 	x := &record{
 		Exchange: Begun(), ID: m.Request, Client: m.Client,
 		Seq: u.Seq + 1, Sizes: map[kind]int64{request: size},
@@ -335,7 +333,7 @@ func (ex *exchanges) begin(ctx context.Context, h deviceKeys, m command, client 
 	if ex.atCapacity(u, client, 1, size) {
 		return outcome{}, errFull
 	}
-	if err := ex.relay.RoomFor(ctx, h.group(), m.conn, int(size)); err != nil {
+	if err := ex.core.Storage.AllowStore(ctx, h.group(), m.conn, int(size)); err != nil {
 		return outcome{}, err
 	}
 	if err := ex.store.commit(ctx, s); err != nil {
@@ -349,7 +347,7 @@ var faultOfID = &fault{code: codeInvalidRequestID, message: "the time in the req
 
 // checkRates checks the rate limits for new exchanges, and returns the device's counters.
 func (ex *exchanges) checkRates(ctx context.Context, h deviceKeys, m command, client *clientRecord) (usage, error) {
-	now, lim := ex.relay.Now(), ex.limits.Load()
+	now, lim := ex.core.Now(), ex.limits.Load()
 	u, err := ex.store.loadUsage(ctx, h)
 	if err != nil {
 		return usage{}, err
@@ -371,7 +369,7 @@ func (ex *exchanges) checkRates(ctx context.Context, h deviceKeys, m command, cl
 // markUsed records the id of a completion that has no request, so that no exchange begins with it later.
 // An id that is too old needs no record, and one far in the future is refused.
 func (ex *exchanges) markUsed(ctx context.Context, h deviceKeys, m command, client *clientRecord, holds []table.Op) (outcome, error) {
-	switch now := ex.relay.Now(); {
+	switch now := ex.core.Now(); {
 	case timeOf(m.Request).Before(now.Add(-maxAge)):
 		return outcome{verdict: Repeated}, nil
 	case timeOf(m.Request).After(now.Add(maxAge)):

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // MaxFrame is the size of the largest frame in bytes, both ways.
@@ -175,10 +175,10 @@ func (f frame) withState(r raw, client string) (frame, error) {
 
 // messageFrame puts a payload into a message, byte for byte. Only a message of an initial
 // pairing to a device has an address.
-func messageFrame(s scope, address string, payload []byte) relay.Frame {
+func messageFrame(s scope, address string, payload []byte) core.Frame {
 	b := appendHead(make([]byte, 0, headSize+len(payload)), typeMessage, s, address)
 	b = append(appendName(b, "payload"), payload...)
-	return relay.Frame{Data: append(b, '}'), Text: true}
+	return core.Frame{Data: append(b, '}'), Text: true}
 }
 
 // headSize is enough for all of a message but its payload.
@@ -198,12 +198,12 @@ func messageSize(s scope, address string) int { return len(messageFrame(s, addre
 
 // encode makes a frame of a value that holds nothing but strings, numbers and booleans,
 // which cannot fail.
-func encode(v any) relay.Frame {
+func encode(v any) core.Frame {
 	b, err := json.Marshal(v)
 	if err != nil {
 		panic("agentknock: a frame of plain values does not encode: " + err.Error())
 	}
-	return relay.Frame{Data: b, Text: true}
+	return core.Frame{Data: b, Text: true}
 }
 
 type bare struct {
@@ -211,16 +211,16 @@ type bare struct {
 	scope
 }
 
-func bareFrame(typ string, s scope) relay.Frame {
-	return relay.Frame{Data: append(appendHead(make([]byte, 0, 128), typ, s, ""), '}'), Text: true}
+func bareFrame(typ string, s scope) core.Frame {
+	return core.Frame{Data: append(appendHead(make([]byte, 0, 128), typ, s, ""), '}'), Text: true}
 }
 
-func ackFrame(s scope) relay.Frame      { return bareFrame(typeAck, s) }
-func receiptFrame(s scope) relay.Frame  { return bareFrame(typeReceipt, s) }
-func inactiveFrame(s scope) relay.Frame { return bareFrame(typeInactive, s) }
-func caughtUpFrame() relay.Frame        { return bareFrame(typeCaughtUp, scope{}) }
+func ackFrame(s scope) core.Frame      { return bareFrame(typeAck, s) }
+func receiptFrame(s scope) core.Frame  { return bareFrame(typeReceipt, s) }
+func inactiveFrame(s scope) core.Frame { return bareFrame(typeInactive, s) }
+func caughtUpFrame() core.Frame        { return bareFrame(typeCaughtUp, scope{}) }
 
-func stateFrame(s scope, x Exchange) relay.Frame {
+func stateFrame(s scope, x Exchange) core.Frame {
 	return encode(struct {
 		bare
 		Exchange   string `json:"exchange"`
@@ -230,14 +230,14 @@ func stateFrame(s scope, x Exchange) relay.Frame {
 	}{bare{typeState, s.whole()}, x.Phase.String(), x.Request.String(), x.Response.String(), x.Completion.String()})
 }
 
-func clientStateFrame(client, state string) relay.Frame {
+func clientStateFrame(client, state string) core.Frame {
 	return encode(struct {
 		bare
 		State string `json:"state"`
 	}{bare{typeClientState, scope{Client: client}}, state})
 }
 
-func pushFrame(state string) relay.Frame {
+func pushFrame(state string) core.Frame {
 	return encode(struct {
 		Type  string `json:"type"`
 		State string `json:"state"`
@@ -264,7 +264,7 @@ type fault struct {
 
 func (f *fault) Error() string { return f.code + ": " + f.message }
 
-func (f *fault) frame(s scope) relay.Frame {
+func (f *fault) frame(s scope) core.Frame {
 	return encode(struct {
 		bare
 		Error      string `json:"error"`

@@ -8,12 +8,12 @@ import (
 
 	"blindpost/shared/base/rate"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // frameHandler turns the frames of clients and devices into commands, and answers them.
 type frameHandler struct {
-	relay     *relay.Relay
+	core      *deps
 	limits    *atomic.Pointer[Limits]
 	store     *store
 	outbox    *outbox
@@ -22,10 +22,10 @@ type frameHandler struct {
 }
 
 // Frame decodes one frame and gives it to its handler.
-func (d *Dialect) Frame(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
+func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (gateway.FrameResult, error) {
 	start := time.Now()
 	kind, err := d.frames.handle(ctx, c, e)
-	d.relay.Observer().Frame(name, kind, time.Since(start))
+	d.core.Observer.Frame(name, kind, time.Since(start))
 	return gateway.FrameResult{}, err
 }
 
@@ -36,12 +36,12 @@ const (
 	kindFlood       = "rate_limited"
 )
 
-func (fh *frameHandler) handle(ctx context.Context, c *relay.Conn, e gateway.FrameEvent) (string, error) {
+func (fh *frameHandler) handle(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, error) {
 	s, err := sessionOf(c)
 	if err != nil {
 		return kindUndecodable, err
 	}
-	ok, err := fh.relay.TakeMessageOf(ctx, c, fh.limits.Load().FramesPerMinute)
+	ok, err := fh.core.Conns.TakeMessageOf(ctx, c, fh.limits.Load().FramesPerMinute)
 	switch {
 	case err != nil:
 		return kindFlood, err
@@ -72,7 +72,7 @@ func (fh *frameHandler) handle(ctx context.Context, c *relay.Conn, e gateway.Fra
 		return f.Type, err
 	}
 	defer release()
-	return f.Type, fh.clientFrame(ctx, c, s, f, cmp.Or(e.At, fh.relay.Now()))
+	return f.Type, fh.clientFrame(ctx, c, s, f, cmp.Or(e.At, fh.core.Now()))
 }
 
 // visible is the scope of an error as the peer may see it: without the ids of other

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
 	"blindpost/shared/table"
 )
 
@@ -27,13 +28,13 @@ var (
 
 // limitGuess counts a guess, and returns how long to wait if there are too many. m is nil for an unknown
 // device.
-func (api *httpAPI) limitGuess(c *call, m *relay.Member, g guesses) (wait time.Duration, err error) {
+func (api *httpAPI) limitGuess(c *call, m *core.Member, g guesses) (wait time.Duration, err error) {
 	wait, err = api.limitIP(c)
 	if err != nil || wait > 0 || m == nil {
 		return wait, err
 	}
 	key := deviceKeys{c.device, m.Generation}.key(g.sort)
-	within, err := api.relay.CountAt(c.Context(), key, g.limit)
+	within, err := api.core.Counters.Take(c.Context(), key, g.limit)
 	if err != nil || within {
 		return 0, err
 	}
@@ -49,23 +50,23 @@ func (api *httpAPI) limitIP(c *call) (wait time.Duration, err error) {
 	if !ip.IsValid() {
 		return 0, nil
 	}
-	within, err := api.relay.TakeAddress(c.Context(), ip)
+	within, err := api.core.Counters.TakeAddress(c.Context(), ip)
 	if err != nil || within {
 		return 0, err
 	}
-	return api.windowLeft(c.Context(), relay.AddressCounter(ip))
+	return api.windowLeft(c.Context(), limit.AddressCounter(ip))
 }
 
 // windowLeft is how long the window of a counter still lasts, at least a second.
 func (api *httpAPI) windowLeft(ctx context.Context, key table.Key) (time.Duration, error) {
-	it, ok, err := api.relay.Find(ctx, key, "how many calls there were")
+	it, ok, err := api.core.Find(ctx, key, "how many calls there were")
 	if err != nil {
 		return 0, err
 	}
 	if !ok {
 		return time.Second, nil // it has just ended
 	}
-	return max(it.Expires.Sub(api.relay.Now()), time.Second), nil
+	return max(it.Expires.Sub(api.core.Now()), time.Second), nil
 }
 
 // pathOf is the path of a call. An escaped slash does not count as one.

@@ -14,12 +14,14 @@ import (
 
 	"blindpost/shared/base/rate"
 	"blindpost/shared/dialect/agentknock/attest"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/admission"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
 )
 
 // httpAPI serves the HTTP endpoints of devices.
 type httpAPI struct {
-	relay       *relay.Relay
+	core        *deps
 	limits      *atomic.Pointer[Limits]
 	registry    *registry
 	remoteIP    func(*http.Request) netip.Addr
@@ -68,7 +70,7 @@ func noRoom() answer {
 type call struct {
 	*http.Request
 	device string
-	member *relay.Member // nil for claim
+	member *core.Member // nil for claim
 	body   bodyMembers
 }
 
@@ -100,7 +102,7 @@ func (d *Dialect) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a, err := d.api.serve(r)
 	if err != nil {
 		if r.Context().Err() == nil {
-			d.relay.Log().ErrorContext(r.Context(), "failed to handle a request", "error", err)
+			d.core.Log.ErrorContext(r.Context(), "failed to handle a request", "error", err)
 		}
 		a = no(http.StatusInternalServerError, "INTERNAL_ERROR", "The relay failed to handle the request.")
 		a.body["retryable"] = true
@@ -198,7 +200,7 @@ func (api *httpAPI) authenticate(c *call) (answer, error) {
 	if !hasToken {
 		return no(refuseToken.status, refuseToken.code, refuseToken.message), nil
 	}
-	m, err := api.relay.GetMember(c.Context(), groupOf(c.device), deviceMember)
+	m, err := api.core.Members.Get(c.Context(), groupOf(c.device), deviceMember)
 	if err != nil {
 		return answer{}, err
 	}
@@ -267,14 +269,14 @@ func (api *httpAPI) serveClaim(c *call) (answer, error) {
 	var refused *unattested
 	switch {
 	case errors.As(err, &refused):
-		api.relay.Log().InfoContext(c.Context(), "claim refused", "device", short(c.device), "reason", refused.Error())
+		api.core.Log.InfoContext(c.Context(), "claim refused", "device", short(c.device), "reason", refused.Error())
 		return no(http.StatusForbidden, refused.code, refused.message()), nil
 	case errors.Is(err, errBusy):
 		return tooMany(capacityRetry), nil
-	case relay.NoRoom(err):
+	case limit.IsFull(err):
 		return noRoom(), nil
 	case errors.Is(err, errNotAdmitted):
-		a := tooMany(relay.AdmitRetry)
+		a := tooMany(admission.RetryAfter)
 		a.body["message"] = "The operator of the relay has not admitted this device yet."
 		return a, nil
 	case errors.Is(err, errOtherToken):
@@ -333,8 +335,8 @@ func (api *httpAPI) servePush(c *call) (answer, error) {
 		return errBody, nil
 	}
 	// It may cause a wake, as the end of a connection does, so it counts as a connection.
-	if limit := api.limits.Load().ConnectionsPerMinute; limit > 0 {
-		if within, err := api.relay.CountAt(c.Context(), relay.KnownCounter(name, c.device), limit); err != nil || !within {
+	if perMinute := api.limits.Load().ConnectionsPerMinute; perMinute > 0 {
+		if within, err := api.core.Counters.Take(c.Context(), limit.KnownCounter(name, c.device), perMinute); err != nil || !within {
 			return tooMany(rate.Length), err
 		}
 	}
@@ -348,7 +350,7 @@ func (api *httpAPI) serveDelete(c *call) (answer, error) {
 	// A suspension ends with its device, which could then claim the same id again.
 	suspended := c.member.Suspended
 	if !suspended {
-		may := func(m *relay.Member) bool { suspended = m.Suspended; return !suspended }
+		may := func(m *core.Member) bool { suspended = m.Suspended; return !suspended }
 		if err := api.registry.delete(c.Context(), c.member, may); err != nil {
 			return answer{}, err
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/oklog/ulid/v2"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // A new exchange is admitted if the time in its id is no older than maxAge and no
@@ -90,4 +90,4 @@ func groupOf(device string) string { return name + "/" + device }
 func deviceOf(group string) string { return strings.TrimPrefix(group, name+"/") }
 
 // short is the id of a device as it may be logged.
-func short(device string) string { return relay.ShortGroup(groupOf(device)) }
+func short(device string) string { return core.ShortGroup(groupOf(device)) }

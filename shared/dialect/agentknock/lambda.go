@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -42,8 +42,8 @@ func ifNoExchange(fence *record) table.Cond {
 
 // writeFence stores a fence for a client's resume of an unknown exchange.
 func (ex *exchanges) writeFence(ctx context.Context, h deviceKeys, m command) error {
-	now := ex.relay.Now()
-	if !ex.relay.Distributed() || timeOf(m.Request).Before(now.Add(-maxAge)) {
+	now := ex.core.Now()
+	if !ex.core.Distributed || timeOf(m.Request).Before(now.Add(-maxAge)) {
 		return nil // frames are handled as they come, or no exchange can begin with this id
 	}
 	x := &record{ID: m.Request, Client: m.Client, Fence: m.at, Conns: []gateway.Conn{m.conn}}
@@ -53,7 +53,7 @@ func (ex *exchanges) writeFence(ctx context.Context, h deviceKeys, m command) er
 	op := table.Op{
 		Action: table.Put, Key: h.exchangeKey(x.ID), Set: x.attrs(), Expires: now.Add(fenceTTL), Conds: []table.Cond{ifNoExchange(m.fence)},
 	}
-	if _, err := ex.relay.Table().Write(ctx, op); err != nil {
+	if _, err := ex.core.Table.Write(ctx, op); err != nil {
 		return fmt.Errorf("write a fence for device %s: %w", short(h.device), err)
 	}
 	return nil
@@ -91,7 +91,7 @@ func (w *window) nextQueued(before []string) string {
 
 // recordPostedAcks records the posted acks whose receipts are still to come.
 func (ob *outbox) recordPostedAcks(ctx context.Context, c gateway.Conn, posted []string) error {
-	if !ob.relay.Distributed() {
+	if !ob.core.Distributed {
 		return nil
 	}
 	var notes []uint32
@@ -113,7 +113,7 @@ func (ob *outbox) recordPostedAcks(ctx context.Context, c gateway.Conn, posted [
 // repeatAcks acks messages to their client again before the device gets them, so that the ack precedes
 // the receipt even if the function that stored them is slow or dead. A duplicate ack is harmless.
 func (ob *outbox) repeatAcks(ctx context.Context, h deviceKeys, messages []outgoing) error {
-	if !ob.relay.Distributed() {
+	if !ob.core.Distributed {
 		return nil
 	}
 	x, err := ob.store.loadExchange(ctx, h, messages[0].Request, false)
@@ -131,8 +131,8 @@ func (ob *outbox) repeatAcks(ctx context.Context, h deviceKeys, messages []outgo
 // reloadDevice returns the device as it is after a client's frame has changed an exchange. In one
 // process the lock has kept it unchanged. On Lambda its drain may have ended meanwhile and missed the
 // change.
-func (ob *outbox) reloadDevice(ctx context.Context, h deviceKeys, before *relay.Member) (*relay.Member, error) {
-	if !ob.relay.Distributed() {
+func (ob *outbox) reloadDevice(ctx context.Context, h deviceKeys, before *core.Member) (*core.Member, error) {
+	if !ob.core.Distributed {
 		return before, nil
 	}
 	return ob.store.loadDevice(ctx, h)

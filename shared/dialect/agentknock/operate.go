@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
 // What an operator can see of a device and its clients, and do to them.
 
-var _ relay.Operated = (*Dialect)(nil)
+var _ core.Operated = (*Dialect)(nil)
 
 const suspendedText = "service suspended"
 
@@ -24,13 +24,13 @@ func (d *Dialect) Suspension() (gateway.CloseCode, string) {
 	return gateway.CloseService, suspendedText
 }
 
-// GroupOf implements relay.Operated.
-func (d *Dialect) GroupOf(it table.Item) (string, bool) { return relay.GroupOf(d, it) }
+// GroupOf implements core.Operated.
+func (d *Dialect) GroupOf(it table.Item) (string, bool) { return core.GroupOf(d, it) }
 
 // Peers are the device and its clients.
-func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error) {
+func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
 	m, h, err := d.store.deviceOfGroup(ctx, group)
-	if errors.Is(err, relay.ErrUnknown) {
+	if errors.Is(err, core.ErrUnknown) {
 		return nil, nil
 	}
 	if err != nil {
@@ -42,7 +42,7 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error)
 	}
 	device := m.Peer()
 	for _, e := range entries {
-		if n := len(e.kinds(d.relay.Now())); n > 0 {
+		if n := len(e.kinds(d.core.Now())); n > 0 {
 			device.Stored, device.Bytes = device.Stored+n, device.Bytes+e.bytes
 			if at := timeOf(e.id); device.Oldest.IsZero() || at.Before(device.Oldest) {
 				device.Oldest = at
@@ -53,18 +53,18 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]relay.Peer, error)
 	if err != nil {
 		return nil, err
 	}
-	items, err := table.QueryAll(ctx, d.relay.Table(), table.Query{Partition: h.partition(), Prefix: clientSort})
+	items, err := table.QueryAll(ctx, d.core.Table, table.Query{Partition: h.partition(), Prefix: clientSort})
 	if err != nil {
 		return nil, fmt.Errorf("list the clients of device %s: %w", short(h.device), err)
 	}
-	peers := []relay.Peer{device}
+	peers := []core.Peer{device}
 	for _, it := range items {
 		client := clientFrom(strings.TrimPrefix(it.Key.Sort, clientSort), it.Attrs)
-		peers = append(peers, relay.Peer{ID: client.ID, Role: roleClient, State: client.State, Conns: conns[client.ID]})
+		peers = append(peers, core.Peer{ID: client.ID, Role: roleClient, State: client.State, Conns: conns[client.ID]})
 		delete(conns, client.ID)
 	}
 	for _, id := range slices.Sorted(maps.Keys(conns)) { // pairings that have sent nothing yet
-		peers = append(peers, relay.Peer{ID: id, Role: rolePairing, Conns: conns[id]})
+		peers = append(peers, core.Peer{ID: id, Role: rolePairing, Conns: conns[id]})
 	}
 	return peers, nil
 }
@@ -76,7 +76,7 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 		return err
 	}
 	if peer == deviceMember {
-		return fmt.Errorf("a device cannot be revoked, only suspended or forgotten: %w", relay.ErrCannot)
+		return fmt.Errorf("a device cannot be revoked, only suspended or forgotten: %w", core.ErrCannot)
 	}
 	release, err := d.store.lockDevice(ctx, h)
 	if err != nil {
@@ -86,7 +86,7 @@ func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
 	if ok, err := d.registry.setClientState(ctx, h, peer, stateRevoked, "", 0); err != nil || ok {
 		return err
 	}
-	return relay.ErrUnknown
+	return core.ErrUnknown
 }
 
 // DropWaiting ends the open exchanges of a client, or of all clients for the device. They count
@@ -114,7 +114,7 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 			}
 		}
 	} else if client, err := d.store.loadClient(ctx, h, peer); err != nil || client == nil {
-		return 0, errors.Join(err, relay.ErrUnknown)
+		return 0, errors.Join(err, core.ErrUnknown)
 	}
 	n := 0
 	for _, id := range clients {
@@ -130,17 +130,17 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 // ForgetGroup deletes a device, as it does itself.
 func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
 	m, _, err := d.store.deviceOfGroup(ctx, group)
-	if errors.Is(err, relay.ErrUnknown) { // an earlier call has died
-		return d.relay.CleanGroup(ctx, group)
+	if errors.Is(err, core.ErrUnknown) { // an earlier call has died
+		return d.core.Groups.Clean(ctx, group)
 	}
 	if err != nil {
 		return err
 	}
-	return d.registry.delete(ctx, m, func(*relay.Member) bool { return true })
+	return d.registry.delete(ctx, m, func(*core.Member) bool { return true })
 }
 
-// Use implements relay.Operated.
-func (d *Dialect) Use(ctx context.Context, group string) (limit, used relay.Quota, _ error) {
+// Use implements core.Operated.
+func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota, _ error) {
 	_, h, err := d.store.deviceOfGroup(ctx, group)
 	if err != nil {
 		return limit, used, err
@@ -152,6 +152,6 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used relay.Quot
 	for id := range clients {
 		used.Connections += int64(len(conns[id]))
 	}
-	limit, err = d.relay.QuotaOf(ctx, group, "")
+	limit, err = d.core.Quotas.Of(ctx, group, "")
 	return limit, used, errors.Join(noClients, noConns, noEntries, err)
 }

@@ -8,23 +8,24 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
 )
 
 // outbox posts frames to peers. It owns the flow-control window of each device connection, and
 // asks for a push when a device is offline.
 type outbox struct {
-	relay  *relay.Relay
+	core   *deps
 	limits *atomic.Pointer[Limits]
 	store  *store
 	later  scheduler
 }
 
 // post sends a frame. A connection that is gone is no error: its Disconnect follows.
-func (ob *outbox) post(ctx context.Context, c gateway.Conn, f relay.Frame) error {
-	_, err := ob.relay.Front().Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
+func (ob *outbox) post(ctx context.Context, c gateway.Conn, f core.Frame) error {
+	_, err := ob.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
 	if errors.Is(err, gateway.ErrGone) {
-		ob.relay.EndLost(ctx, c)
+		ob.core.Runtime.EndLost(ctx, c)
 		return nil
 	}
 	if err != nil {
@@ -34,7 +35,7 @@ func (ob *outbox) post(ctx context.Context, c gateway.Conn, f relay.Frame) error
 }
 
 // reply answers a peer. Answers to a device go through its window.
-func (ob *outbox) reply(ctx context.Context, c *relay.Conn, f relay.Frame) error {
+func (ob *outbox) reply(ctx context.Context, c *core.Conn, f core.Frame) error {
 	if c.Joined() {
 		return ob.sendControl(ctx, c.ID, f)
 	}
@@ -42,7 +43,7 @@ func (ob *outbox) reply(ctx context.Context, c *relay.Conn, f relay.Frame) error
 }
 
 func (ob *outbox) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
-	err := ob.relay.ForceClose(ctx, c, code, reason)
+	err := ob.core.Conns.ForceClose(ctx, c, code, reason)
 	if err != nil && !errors.Is(err, gateway.ErrGone) {
 		return fmt.Errorf("close connection %s: %w", c, err)
 	}
@@ -50,12 +51,12 @@ func (ob *outbox) close(ctx context.Context, c gateway.Conn, code gateway.CloseC
 }
 
 // failAndClose sends a peer an error and closes its connection.
-func (ob *outbox) failAndClose(ctx context.Context, c *relay.Conn, s scope, f *fault, code gateway.CloseCode) error {
+func (ob *outbox) failAndClose(ctx context.Context, c *core.Conn, s scope, f *fault, code gateway.CloseCode) error {
 	return errors.Join(ob.post(ctx, c.ID, f.frame(s)), ob.close(ctx, c.ID, code, f.code))
 }
 
 // rejectFrame refuses a malformed frame and closes the connection.
-func (ob *outbox) rejectFrame(ctx context.Context, c *relay.Conn, s scope, message string) error {
+func (ob *outbox) rejectFrame(ctx context.Context, c *core.Conn, s scope, message string) error {
 	return ob.failAndClose(ctx, c, s, &fault{code: codeInvalidFrame, message: message}, gateway.ClosePolicy)
 }
 
@@ -91,10 +92,10 @@ func (ob *outbox) postPayload(ctx context.Context, c gateway.Conn, h deviceKeys,
 	} else {
 		mark = answerMark
 	}
-	outcome, err := ob.relay.PostTraced(ctx, c, messageFrame(p.scope, p.address, p.payload).Message(mark), h.trace(p.scope, relay.TrailPosted, "", len(p.payload)))
+	outcome, err := ob.core.Trail.Post(ctx, c, messageFrame(p.scope, p.address, p.payload).Message(mark), h.trace(p.scope, trail.Posted, "", len(p.payload)))
 	if errors.Is(err, gateway.ErrTooLarge) {
 		// This front will never carry the message; another one may.
-		ob.relay.Observer().Dropped(relay.ClassLive, "too_large_for_front", 1)
+		ob.core.Observer.Dropped(core.ClassLive, "too_large_for_front", 1)
 		return 0, nil
 	}
 	return outcome, err
@@ -111,7 +112,7 @@ func (ob *outbox) deliver(ctx context.Context, h deviceKeys, x *record, p outgoi
 }
 
 // deliverFrom is deliver for a frame of a client, which has read the device before.
-func (ob *outbox) deliverFrom(ctx context.Context, h deviceKeys, before *relay.Member, x *record, k kind, payload []byte) error {
+func (ob *outbox) deliverFrom(ctx context.Context, h deviceKeys, before *core.Member, x *record, k kind, payload []byte) error {
 	m, err := ob.reloadDevice(ctx, h, before)
 	if err != nil || m == nil {
 		return err
@@ -119,38 +120,38 @@ func (ob *outbox) deliverFrom(ctx context.Context, h deviceKeys, before *relay.M
 	return ob.deliverTo(ctx, h, m, x, outgoing{scope: x.scope(k), payload: payload, again: true})
 }
 
-func (ob *outbox) deliverTo(ctx context.Context, h deviceKeys, m *relay.Member, x *record, p outgoing) error {
-	if m.Conn == "" || ob.relay.Front().Gone(m.Conn) {
-		ob.relay.Observer().Message(relay.ClassStored, relay.Stored)
+func (ob *outbox) deliverTo(ctx context.Context, h deviceKeys, m *core.Member, x *record, p outgoing) error {
+	if m.Conn == "" || ob.core.Front.Gone(m.Conn) {
+		ob.core.Observer.Message(core.ClassStored, core.Stored)
 		return ob.wake(ctx, m)
 	}
-	ob.relay.WatchAnswer(ctx, m, answerMark)
+	ob.core.Waker.WatchAnswer(ctx, m, answerMark)
 	if !greeted(m) || (p.Kind == request && !takesMessages(m)) {
-		ob.relay.Observer().Message(relay.ClassStored, relay.Queued)
+		ob.core.Observer.Message(core.ClassStored, core.Queued)
 		return nil // the drain is running, and will send this message
 	}
 	p.address = x.Address
 	if post, err := ob.reserve(ctx, m.Conn, x, p.Kind, p.again); err != nil || !post {
-		ob.relay.Observer().Message(relay.ClassStored, relay.Queued)
+		ob.core.Observer.Message(core.ClassStored, core.Queued)
 		return err // flush posts it, when there is room
 	}
 	_, err := ob.postPayload(ctx, m.Conn, h, p)
 	switch {
 	case errors.Is(err, gateway.ErrGone):
-		ob.relay.Observer().Message(relay.ClassStored, relay.Stored)
-		ob.relay.ReportLost(ctx, m)
+		ob.core.Observer.Message(core.ClassStored, core.Stored)
+		ob.core.Sessions.ReportLost(ctx, m)
 		return ob.wake(ctx, m)
-	case err != nil && p.retry && ob.relay.CloseSlowReader(ctx, m.Conn, err) == nil:
+	case err != nil && p.retry && ob.core.Sessions.CloseSlowReader(ctx, m.Conn, err) == nil:
 		return ob.wake(ctx, m)
 	case err != nil:
 		return ob.scheduleRedelivery(ctx, h, x, "", err)
 	}
-	ob.relay.Observer().Message(relay.ClassStored, relay.Delivered)
+	ob.core.Observer.Message(core.ClassStored, core.Delivered)
 	return nil
 }
 
 // redeliverRequest posts a request again to a connected device.
-func (ob *outbox) redeliverRequest(ctx context.Context, h deviceKeys, m *relay.Member, x *record) error {
+func (ob *outbox) redeliverRequest(ctx context.Context, h deviceKeys, m *core.Member, x *record) error {
 	if m.Conn == "" || !takesMessages(m) {
 		return nil
 	}
@@ -160,7 +161,7 @@ func (ob *outbox) redeliverRequest(ctx context.Context, h deviceKeys, m *relay.M
 	_, err := ob.postPayload(ctx, m.Conn, h, outgoing{scope: x.scope(request), address: x.Address})
 	switch {
 	case errors.Is(err, gateway.ErrGone):
-		ob.relay.ReportLost(ctx, m)
+		ob.core.Sessions.ReportLost(ctx, m)
 		return nil
 	case err != nil:
 		return ob.scheduleRedelivery(ctx, h, x, "", err)
@@ -189,7 +190,7 @@ func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, h deviceKeys, x
 // retryResponse is that job. After a second failure the client is closed, and resumes on reconnect.
 func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
 	err := ob.postResponse(ctx, c, h, x, payload)
-	if err == nil || ob.relay.CloseSlowReader(ctx, c, err) == nil {
+	if err == nil || ob.core.Sessions.CloseSlowReader(ctx, c, err) == nil {
 		return nil
 	}
 	return ob.scheduleRedelivery(ctx, h, x, c, err)
@@ -198,7 +199,7 @@ func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, h deviceKey
 func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
 	_, err := ob.postPayload(ctx, c, h, outgoing{scope: x.scope(response), payload: payload})
 	if errors.Is(err, gateway.ErrGone) {
-		ob.relay.EndLost(ctx, c)
+		ob.core.Runtime.EndLost(ctx, c)
 		return nil
 	}
 	return err
@@ -206,11 +207,11 @@ func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, h deviceKeys
 
 // notifyClient posts a control frame to the client's connections. One that cannot take it is closed, and
 // the client asks for the state when it reconnects.
-func (ob *outbox) notifyClient(ctx context.Context, x *record, f relay.Frame) error {
+func (ob *outbox) notifyClient(ctx context.Context, x *record, f core.Frame) error {
 	var errs []error
 	for _, c := range x.Conns {
 		if err := ob.post(ctx, c, f); err != nil {
-			errs = append(errs, ob.relay.CloseSlowReader(ctx, c, err))
+			errs = append(errs, ob.core.Sessions.CloseSlowReader(ctx, c, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -222,9 +223,9 @@ const deliverAfter = 2 * time.Second
 // scheduleRedelivery sends a job that posts a message again: to the connection c of the client,
 // or to the device if c is "".
 func (ob *outbox) scheduleRedelivery(ctx context.Context, h deviceKeys, x *record, c gateway.Conn, cause error) error {
-	ob.relay.Log().WarnContext(ctx, "failed to post a message, trying again", "device", short(h.device), "error", cause)
+	ob.core.Log.WarnContext(ctx, "failed to post a message, trying again", "device", short(h.device), "error", cause)
 	b := jobBody{Device: h.device, Generation: h.generation, Client: x.Client, Request: x.ID, Conn: c}
-	return ob.later(ctx, jobDeliver, b, ob.relay.Now().Add(deliverAfter))
+	return ob.later(ctx, jobDeliver, b, ob.core.Now().Add(deliverAfter))
 }
 
 // deliverJob posts the message that waits in an exchange: for the connection of the

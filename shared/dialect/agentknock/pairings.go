@@ -12,7 +12,8 @@ import (
 	"strings"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
 	"blindpost/shared/table"
 )
 
@@ -29,7 +30,7 @@ func networkOf(ip netip.Addr) string {
 	if site := gateway.Site(ip); site.IsValid() {
 		return site.String()
 	}
-	return relay.AddressKey(ip)
+	return limit.AddressKey(ip)
 }
 
 // makeRoom evicts an older pairing if a new one (open is 1) or a further message does not fit. It
@@ -93,7 +94,7 @@ func (ex *exchanges) endPairing(ctx context.Context, h deviceKeys, e entry, how 
 		return err
 	}
 	if err := ex.outbox.notifyClient(ctx, out.x, inactiveFrame(of)); err != nil {
-		ex.relay.Log().WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(h.device), "error", err)
+		ex.core.Log.WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(h.device), "error", err)
 	}
 	return nil
 }
@@ -156,7 +157,7 @@ func (ex *exchanges) attemptConditions(ctx context.Context, h deviceKeys, m comm
 	case a.unwanted(device) != nil:
 		return nil, errAttemptOver
 	}
-	wanted := device.CheckOp(relay.IfAttr(attrPairing, table.Number(1)), relay.IfAttr(attrAddress, table.String(a.Address)))
+	wanted := device.CheckOp(core.IfAttr(attrPairing, table.Number(1)), core.IfAttr(attrAddress, table.String(a.Address)))
 	return []table.Op{wanted, {
 		Action: table.Check, Key: attemptKey(m.Client),
 		Conds: append(h.are(),

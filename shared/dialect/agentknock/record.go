@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -88,7 +88,7 @@ type record struct {
 	// Behind says that the message that waits was late, and comes after the others.
 	Behind bool
 	// ClientFrame and DeviceFrame are the ids of the frames of either side that have changed
-	// it last, see relay.Conn.FrameID. The frames of one connection come in order, so only
+	// it last, see core.Conn.FrameID. The frames of one connection come in order, so only
 	// the last one can be delivered again.
 	ClientFrame, DeviceFrame string
 	// Deadline is when a live exchange expires; Ended is when it was settled or expired.
@@ -351,7 +351,7 @@ func (x *record) associate(c gateway.Conn, at time.Time, gone func(gateway.Conn)
 // remind reports whether the message that the device has not acked is to be posted again,
 // and notes that it was. That happens once per message and connection of the device:
 // otherwise a client could cause any number of posts.
-func (x *record) remind(device *relay.Member) bool {
+func (x *record) remind(device *core.Member) bool {
 	if device == nil || device.Conn == "" || !x.Live() {
 		return false
 	}

@@ -10,14 +10,15 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/push"
-	"blindpost/shared/relay"
 	"blindpost/shared/table"
 )
 
 // registry owns the life cycle of devices, addresses and clients, and decides who may connect.
 type registry struct {
-	relay     *relay.Relay
+	core      *deps
 	limits    *atomic.Pointer[Limits]
 	store     *store
 	outbox    *outbox
@@ -38,32 +39,32 @@ const lookEvery = 24 * time.Hour
 // SweepGroup deletes a device that was claimed and has never connected: anybody can claim.
 func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, error) {
 	ttl := d.limits.Load().ClaimTTL
-	m, err := d.relay.GetMember(ctx, group, deviceMember)
+	m, err := d.core.Members.Get(ctx, group, deviceMember)
 	if err != nil {
 		return time.Time{}, err
 	}
-	unused := func(m *relay.Member) bool { return m.Epoch == 0 }
+	unused := func(m *core.Member) bool { return m.Epoch == 0 }
 	over := false
 	if m != nil && ttl > 0 && unused(m) {
-		if over, _, err = d.relay.Absent(ctx, m.Seen, ttl); err != nil {
+		if over, _, err = d.core.Uptime.Absent(ctx, m.Seen, ttl); err != nil {
 			return time.Time{}, err
 		}
 	}
 	if !over {
-		return d.relay.SweepMembers(ctx, group, 0)
+		return d.core.Groups.SweepMembers(ctx, group, 0)
 	}
 	if err := d.registry.delete(ctx, m, unused); err != nil {
 		return time.Time{}, err
 	}
-	return d.relay.Now().Add(lookEvery), nil
+	return d.core.Now().Add(lookEvery), nil
 }
 
 // claim creates a device for the caller at from, or succeeds if it exists with the same token. It calls
 // admit before it writes a new device.
 func (rg *registry) claim(ctx context.Context, device string, token []byte, from netip.Addr, admit func() error) error {
 	group := groupOf(device)
-	return retry("claim device "+short(device), func() error {
-		m, err := rg.relay.GetMember(ctx, group, deviceMember)
+	return rg.core.retry(ctx, "claim device "+short(device), func() error {
+		m, err := rg.core.Members.Get(ctx, group, deviceMember)
 		if err != nil {
 			return err
 		}
@@ -73,39 +74,39 @@ func (rg *registry) claim(ctx context.Context, device string, token []byte, from
 			}
 			return nil
 		}
-		may, err := rg.relay.MayBegin(ctx, group, from)
+		may, err := rg.core.Admission.AllowNewGroup(ctx, group, from)
 		if err != nil {
 			return err
 		}
 		if !may {
 			return errNotAdmitted
 		}
-		if !rg.relay.RoomForNew(from) {
+		if !rg.core.Storage.AllowNew(from) {
 			return table.ErrFull
 		}
 		if err := admit(); err != nil {
 			return err
 		}
 		// The deletion of an earlier generation may have been interrupted.
-		if err := rg.relay.CleanGroup(ctx, group); err != nil {
+		if err := rg.core.Groups.Clean(ctx, group); err != nil {
 			return err
 		}
-		h := deviceKeys{device, rg.relay.NewID()}
-		member := relay.NewMember{
+		h := deviceKeys{device, rg.core.NewID()}
+		member := core.NewMember{
 			Generation: h.generation, Role: roleDevice,
 			Attrs: map[string]table.Value{attrToken: table.Bytes(token), attrPairing: table.Number(1)},
 		}
-		err = rg.relay.Table().Transact(ctx, []table.Op{
-			rg.relay.CreateOp(group, deviceMember, member, table.IfAbsent()),
-			rg.relay.RootOp(group, h.generation, deviceMember),
-			relay.DueOp(rg.relay.Now().Add(lookEvery), group),
+		err = rg.core.Table.Transact(ctx, []table.Op{
+			rg.core.Members.CreateOp(group, deviceMember, member, table.IfAbsent()),
+			rg.core.Members.RootOp(group, h.generation, deviceMember),
+			core.DueOp(rg.core.Now().Add(lookEvery), group),
 			{Action: table.Put, Key: h.key(countersSort), Set: usage{}.attrs()},
 		})
 		if err != nil {
 			return fmt.Errorf("claim device %s: %w", short(device), err)
 		}
-		rg.relay.Began(group, from)
-		rg.relay.Log().InfoContext(ctx, "device claimed", "device", short(device))
+		rg.core.Storage.Created(group, from)
+		rg.core.Log.InfoContext(ctx, "device claimed", "device", short(device))
 		return nil
 	})
 }
@@ -132,7 +133,7 @@ func keysFrom(a table.Attrs) deviceKeys {
 // lookUpAddress reads which device has an address, whether or not the device was deleted since;
 // false if none has had it.
 func (rg *registry) lookUpAddress(ctx context.Context, address string) (deviceKeys, bool, error) {
-	it, ok, err := rg.relay.Find(ctx, addressKey(address), "an address")
+	it, ok, err := rg.core.Find(ctx, addressKey(address), "an address")
 	if err != nil || !ok {
 		return deviceKeys{}, false, err
 	}
@@ -140,9 +141,9 @@ func (rg *registry) lookUpAddress(ctx context.Context, address string) (deviceKe
 }
 
 // setAddress assigns an address to a device and releases its previous one.
-func (rg *registry) setAddress(ctx context.Context, m *relay.Member, address string) error {
+func (rg *registry) setAddress(ctx context.Context, m *core.Member, address string) error {
 	self := deviceKeys{deviceOf(m.Group), m.Generation}
-	err := rg.retryDevice(ctx, "set the address", m, func(m *relay.Member) error {
+	err := rg.retryDevice(ctx, "set the address", m, func(m *core.Member) error {
 		before := m.Attr(attrAddress).Str()
 		holder, taken, err := rg.lookUpAddress(ctx, address)
 		if err != nil {
@@ -164,18 +165,18 @@ func (rg *registry) setAddress(ctx context.Context, m *relay.Member, address str
 			}
 			conds = holder.are()
 		}
-		change := relay.MemberChange{Attrs: map[string]table.Value{attrAddress: table.String(address)}}
+		change := core.MemberChange{Attrs: map[string]table.Value{attrAddress: table.String(address)}}
 		// On condition that the address of the device is as it was read: of two changes at
 		// once the second reads again, and gives up the address of the first.
 		unchanged := append(m.IfUnchanged(), ifAttr(m, attrAddress))
 		ops := []table.Op{
 			{Action: table.Put, Key: addressKey(address), Set: self.attrs(), Conds: conds},
-			relay.UpdateOp(m.Group, m.Key, change, unchanged...),
+			core.UpdateOp(m.Group, m.Key, change, unchanged...),
 		}
 		if before != "" && before != address {
 			ops = append(ops, table.Op{Action: table.Delete, Key: addressKey(before)})
 		}
-		if err := rg.relay.Table().Transact(ctx, ops); err != nil {
+		if err := rg.core.Table.Transact(ctx, ops); err != nil {
 			return fmt.Errorf("set the address of device %s: %w", short(self.device), err)
 		}
 		return nil
@@ -187,17 +188,17 @@ func (rg *registry) setAddress(ctx context.Context, m *relay.Member, address str
 }
 
 // ifAttr holds as long as an attribute of the dialect is as it was read.
-func ifAttr(m *relay.Member, attr string) table.Cond {
+func ifAttr(m *core.Member, attr string) table.Cond {
 	if v := m.Attr(attr); v.Kind() != 0 {
-		return relay.IfAttr(attr, v)
+		return core.IfAttr(attr, v)
 	}
-	return relay.IfNoAttr(attr)
+	return core.IfNoAttr(attr)
 }
 
 // retryDevice is like retry, and reads the device again before each further attempt.
-func (rg *registry) retryDevice(ctx context.Context, what string, m *relay.Member, try func(*relay.Member) error) error {
+func (rg *registry) retryDevice(ctx context.Context, what string, m *core.Member, try func(*core.Member) error) error {
 	self := deviceKeys{deviceOf(m.Group), m.Generation}
-	return retry(what+" of device "+short(self.device), func() error {
+	return rg.core.retry(ctx, what+" of device "+short(self.device), func() error {
 		err := try(m)
 		if !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during a request") {
 			return err
@@ -215,13 +216,13 @@ func (rg *registry) retryDevice(ctx context.Context, what string, m *relay.Membe
 }
 
 // update updates a device's member, and retries on conflict.
-func (rg *registry) update(ctx context.Context, m *relay.Member, ch relay.MemberChange) error {
-	return rg.retryDevice(ctx, "update the member", m, func(m *relay.Member) error { return rg.store.updateDevice(ctx, m, ch) })
+func (rg *registry) update(ctx context.Context, m *core.Member, ch core.MemberChange) error {
+	return rg.retryDevice(ctx, "update the member", m, func(m *core.Member) error { return rg.store.updateDevice(ctx, m, ch) })
 }
 
-func (rg *registry) setPairing(ctx context.Context, m *relay.Member, enabled bool) error {
+func (rg *registry) setPairing(ctx context.Context, m *core.Member, enabled bool) error {
 	v := table.Number(int64(number(enabled)))
-	err := rg.update(ctx, m, relay.MemberChange{Attrs: map[string]table.Value{attrPairing: v}})
+	err := rg.update(ctx, m, core.MemberChange{Attrs: map[string]table.Value{attrPairing: v}})
 	if err != nil || enabled {
 		return err
 	}
@@ -232,7 +233,7 @@ func (rg *registry) setPairing(ctx context.Context, m *relay.Member, enabled boo
 // purge deletes the rest. A job runs purge again in case this handler dies, and a new
 // claim of the id deletes what is still stored. If the device has changed and may no longer be
 // deleted, nothing is.
-func (rg *registry) delete(ctx context.Context, m *relay.Member, may func(*relay.Member) bool) error {
+func (rg *registry) delete(ctx context.Context, m *core.Member, may func(*core.Member) bool) error {
 	h := deviceKeys{deviceOf(m.Group), m.Generation}
 	release, err := rg.store.lockDevice(ctx, h)
 	if err != nil {
@@ -240,22 +241,22 @@ func (rg *registry) delete(ctx context.Context, m *relay.Member, may func(*relay
 	}
 	defer release()
 	b := jobBody{Device: h.device, Generation: h.generation}
-	if err := rg.later(ctx, jobPurge, b, rg.relay.Now().Add(purgeAfter)); err != nil {
+	if err := rg.later(ctx, jobPurge, b, rg.core.Now().Add(purgeAfter)); err != nil {
 		return err
 	}
 	stays := false
-	err = retry("delete device "+short(h.device), func() error {
+	err = rg.core.retry(ctx, "delete device "+short(h.device), func() error {
 		m, err := rg.store.loadDevice(ctx, h)
 		stays = m != nil && !may(m)
 		if err != nil || m == nil || stays {
 			return err
 		}
-		ops := relay.RemoveOps(m, relay.Removal{Code: gateway.CloseNormal, Reason: "the device was deleted"})
+		ops := core.RemoveOps(m, core.Removal{Code: gateway.CloseNormal, Reason: "the device was deleted"})
 		if address := m.Attr(attrAddress).Str(); address != "" {
 			ops[0].Conds = append(ops[0].Conds, ifAttr(m, attrAddress))
 			ops = append(ops, table.Op{Action: table.Delete, Key: addressKey(address)})
 		}
-		if err := rg.relay.Table().Transact(ctx, ops); err != nil {
+		if err := rg.core.Table.Transact(ctx, ops); err != nil {
 			return fmt.Errorf("delete device %s: %w", short(h.device), err)
 		}
 		return nil
@@ -267,8 +268,8 @@ func (rg *registry) delete(ctx context.Context, m *relay.Member, may func(*relay
 	if err := rg.purge(ctx, h); err != nil && !errors.Is(err, gateway.ErrNotOpen) {
 		return err
 	}
-	rg.relay.Trace(ctx, relay.Trace{Group: h.group(), What: relay.TrailDropped, Why: "device_deleted"})
-	rg.relay.Log().InfoContext(ctx, "device deleted", "device", short(h.device))
+	rg.core.Trail.Add(ctx, trail.Entry{Group: h.group(), What: trail.Dropped, Why: "device_deleted"})
+	rg.core.Log.InfoContext(ctx, "device deleted", "device", short(h.device))
 	return nil
 }
 
@@ -279,12 +280,12 @@ const purgeAfter = 30 * time.Second
 // purge closes the connections of a deleted device and deletes what is stored. The error is
 // gateway.ErrNotOpen if all is done but for connections that are not open yet.
 func (rg *registry) purge(ctx context.Context, h deviceKeys) error {
-	finished, err := rg.relay.FinishRemovals(ctx, h.group())
+	finished, err := rg.core.Groups.FinishRemovals(ctx, h.group())
 	closed := rg.sockets.closeAll(ctx, h, "", gateway.CloseRevoked, "the device was deleted")
 	err = errors.Join(
 		err,
-		rg.relay.AnnounceRemovals(ctx, finished),
-		rg.relay.CleanGroup(ctx, h.group()),
+		rg.core.Groups.AnnounceRemovals(ctx, finished),
+		rg.core.Groups.Clean(ctx, h.group()),
 		rg.store.purgeStored(ctx, h),
 	)
 	if err != nil && errors.Is(closed, gateway.ErrNotOpen) {
@@ -302,27 +303,27 @@ func (rg *registry) purgeJob(ctx context.Context, b jobBody) error {
 }
 
 // Purge deletes what is stored for one generation of a device.
-func (d *Dialect) Purge(ctx context.Context, m *relay.Member, _ relay.Purge) error {
+func (d *Dialect) Purge(ctx context.Context, m *core.Member, _ core.Purge) error {
 	return d.store.purgeStored(ctx, deviceKeys{deviceOf(m.Group), m.Generation})
 }
 
 // setPush registers a push address. An offline device is woken for what waits: the wake for that
 // had no address, or an old one. The device is locked, so that no message comes in between.
-func (rg *registry) setPush(ctx context.Context, m *relay.Member, fid string) error {
+func (rg *registry) setPush(ctx context.Context, m *core.Member, fid string) error {
 	h := deviceKeys{deviceOf(m.Group), m.Generation}
 	release, err := rg.store.lockDevice(ctx, h)
 	if err != nil {
 		return err
 	}
 	defer release()
-	err = rg.update(ctx, m, relay.MemberChange{
-		Token: &fid, TokenAt: rg.relay.Now(), Platform: new(int64(push.Android)),
+	err = rg.update(ctx, m, core.MemberChange{
+		Token: &fid, TokenAt: rg.core.Now(), Platform: new(int64(push.Android)),
 		Attrs: map[string]table.Value{attrPush: table.String(pushRegistered)},
 	})
 	if err != nil {
 		return err
 	}
-	if m, err = rg.store.loadDevice(ctx, h); err != nil || m == nil || rg.relay.Online(m) {
+	if m, err = rg.store.loadDevice(ctx, h); err != nil || m == nil || rg.core.Members.Online(m) {
 		return err
 	}
 	return rg.outbox.wakeForWaiting(ctx, m)

@@ -10,7 +10,9 @@ import (
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/quota"
 	"blindpost/shared/table"
 )
 
@@ -25,7 +27,7 @@ func (r refusal) result() gateway.ConnectResult {
 	if r.code == codeCapacityExceeded {
 		after = capacityRetry
 	}
-	return relay.Refuse(r.status, r.code, r.message, after)
+	return core.Refuse(r.status, r.code, r.message, after)
 }
 
 const noRoomText = "The relay has no room for anything new."
@@ -52,7 +54,7 @@ func (d *Dialect) Precheck(e gateway.ConnectEvent) (gateway.ConnectResult, bool)
 		return refuseID.result(), false
 	}
 	if _, ok := bearer(e.Header.Values("Authorization")); !ok {
-		d.relay.Observer().Authenticated(name, r.role, "unauthorized")
+		d.core.Observer.Authenticated(name, r.role, "unauthorized")
 		return refuseToken.result(), false
 	}
 	return gateway.ConnectResult{}, true
@@ -67,7 +69,7 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 	if !ok || r.role == rolePairing {
 		return table.Key{}, 0, nil
 	}
-	m, err := d.relay.GetMember(ctx, groupOf(r.first), deviceMember)
+	m, err := d.core.Members.Get(ctx, groupOf(r.first), deviceMember)
 	if err != nil || m == nil {
 		return table.Key{}, 0, err
 	}
@@ -82,16 +84,16 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 	if !sameToken(want, token) {
 		return table.Key{}, 0, nil
 	}
-	return relay.KnownCounter(name, who), d.limits.Load().ConnectionsPerMinute, nil
+	return limit.KnownCounter(name, who), d.limits.Load().ConnectionsPerMinute, nil
 }
 
 // RateLimited is the answer to an address that opens too many connections.
 func (d *Dialect) RateLimited(after time.Duration) gateway.ConnectResult {
-	return relay.Refuse(http.StatusTooManyRequests, codeRateLimited, "Too many connections.", after)
+	return core.Refuse(http.StatusTooManyRequests, codeRateLimited, "Too many connections.", after)
 }
 
 // Connect decides about an upgrade.
-func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
+func (d *Dialect) Connect(ctx context.Context, c *core.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	r, _ := routeOf(e.Path)
 	token, ok := bearer(e.Header.Values("Authorization"))
 	if !ok || !r.valid() {
@@ -112,10 +114,10 @@ func (d *Dialect) Connect(ctx context.Context, c *relay.Conn, e gateway.ConnectE
 		return gateway.ConnectResult{}, err
 	}
 	if no != nil {
-		d.relay.Observer().Authenticated(name, r.role, resultOf(no.status))
+		d.core.Observer.Authenticated(name, r.role, resultOf(no.status))
 		return no.result(), nil
 	}
-	d.relay.Observer().Authenticated(name, r.role, "ok")
+	d.core.Observer.Authenticated(name, r.role, "ok")
 	return gateway.ConnectResult{ReadLimit: MaxFrame}, nil
 }
 
@@ -125,8 +127,8 @@ func resultOf(status int) string {
 }
 
 // admitClient admits an enrolled client.
-func (rg *registry) admitClient(ctx context.Context, c *relay.Conn, r route, token []byte) (*refusal, error) {
-	m, err := rg.relay.GetMember(ctx, groupOf(r.first), deviceMember)
+func (rg *registry) admitClient(ctx context.Context, c *core.Conn, r route, token []byte) (*refusal, error) {
+	m, err := rg.core.Members.Get(ctx, groupOf(r.first), deviceMember)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +156,7 @@ func (rg *registry) admitClient(ctx context.Context, c *relay.Conn, r route, tok
 
 // registerConn lists a client's connection and then reads the client again. A suspension writes the
 // client and then reads the list, so at least one of the two sees the other's write.
-func (rg *registry) registerConn(ctx context.Context, c *relay.Conn, s *session, check func(*clientRecord) *refusal) (*refusal, error) {
+func (rg *registry) registerConn(ctx context.Context, c *core.Conn, s *session, check func(*clientRecord) *refusal) (*refusal, error) {
 	look := func() (*refusal, error) {
 		client, err := rg.store.loadClient(ctx, s.keys(), s.Client)
 		if err != nil {
@@ -181,21 +183,21 @@ func (rg *registry) registerConn(ctx context.Context, c *relay.Conn, s *session,
 	if err != nil || no != nil {
 		return no, errors.Join(err, rg.sockets.remove(ctx, c, s))
 	}
-	rg.relay.Observer().Joined(name, s.role())
-	rg.relay.LogCame(ctx, s.keys().group(), s.Client, s.role(), false)
+	rg.core.Observer.Joined(name, s.role())
+	rg.core.LogConnected(ctx, s.keys().group(), s.Client, s.role(), false)
 	return nil, nil
 }
 
 // admitPairing admits an attempt to pair, or one that was admitted before.
-func (rg *registry) admitPairing(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent, r route, token []byte) (no *refusal, err error) {
-	err = retry("admit the pairing attempt of connection "+string(c.ID), func() error {
+func (rg *registry) admitPairing(ctx context.Context, c *core.Conn, e gateway.ConnectEvent, r route, token []byte) (no *refusal, err error) {
+	err = rg.core.retry(ctx, "admit the pairing attempt of connection "+string(c.ID), func() error {
 		no, err = rg.tryPairing(ctx, c, e, r, token)
 		return err
 	})
 	return no, err
 }
 
-func (rg *registry) tryPairing(ctx context.Context, c *relay.Conn, e gateway.ConnectEvent, r route, token []byte) (*refusal, error) {
+func (rg *registry) tryPairing(ctx context.Context, c *core.Conn, e gateway.ConnectEvent, r route, token []byte) (*refusal, error) {
 	h, a, err := rg.store.loadAttempt(ctx, r.second)
 	if err != nil {
 		return nil, err
@@ -240,13 +242,13 @@ func (rg *registry) tryPairing(ctx context.Context, c *relay.Conn, e gateway.Con
 		}
 	}
 	if !known {
-		if client == nil && !fresh(r.second, rg.relay.Now()) {
+		if client == nil && !fresh(r.second, rg.core.Now()) {
 			return &refuseRequestID, nil
 		}
-		if !rg.relay.RoomForNewOn(c) {
+		if !rg.core.Storage.AllowNewOn(c) {
 			return &refuseRoom, nil
 		}
-		if err := rg.saveAttempt(ctx, h, r.second, a); relay.NoRoom(err) {
+		if err := rg.saveAttempt(ctx, h, r.second, a); limit.IsFull(err) {
 			return &refuseRoom, nil
 		} else if err != nil {
 			return nil, err
@@ -258,7 +260,7 @@ func (rg *registry) tryPairing(ctx context.Context, c *relay.Conn, e gateway.Con
 
 // unwanted refuses an attempt without a client, if the device takes no pairings where it has
 // come from.
-func (a *attempt) unwanted(device *relay.Member) *refusal {
+func (a *attempt) unwanted(device *core.Member) *refusal {
 	switch {
 	case device.Attr(attrPairing).Num() == 0:
 		return &refusePairing
@@ -292,9 +294,9 @@ func attemptKey(request string) table.Key {
 func (rg *registry) saveAttempt(ctx context.Context, h deviceKeys, request string, a *attempt) error {
 	set := h.attrs()
 	set[attemptAddress], set[attemptToken] = table.String(a.Address), table.Bytes(a.Token)
-	_, err := rg.relay.Table().Write(ctx, table.Op{
+	_, err := rg.core.Table.Write(ctx, table.Op{
 		Action: table.Put, Key: attemptKey(request), Conds: []table.Cond{table.IfAbsent()}, Set: set,
-		Expires: rg.relay.Now().Add(rg.limits.Load().PairingTTL),
+		Expires: rg.core.Now().Add(rg.limits.Load().PairingTTL),
 	})
 	if err != nil {
 		return fmt.Errorf("store a pairing attempt for device %s: %w", short(h.device), err)
@@ -304,15 +306,15 @@ func (rg *registry) saveAttempt(ctx context.Context, h deviceKeys, request strin
 
 // admitDevice admits a device. Its connection replaces the one before, and a job sends
 // the messages that wait for it.
-func (rg *registry) admitDevice(ctx context.Context, c *relay.Conn, r route, token []byte) (*refusal, error) {
+func (rg *registry) admitDevice(ctx context.Context, c *core.Conn, r route, token []byte) (*refusal, error) {
 	group := groupOf(r.first)
-	release, err := rg.relay.Hold(ctx, group, deviceMember)
+	release, err := rg.core.Members.Lock(ctx, group, deviceMember)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	for range maxTries {
-		m, err := rg.relay.GetMember(ctx, group, deviceMember)
+	for range rg.core.attempts(ctx) {
+		m, err := rg.core.Members.Get(ctx, group, deviceMember)
 		if err != nil {
 			return nil, err
 		}
@@ -330,7 +332,7 @@ func (rg *registry) admitDevice(ctx context.Context, c *relay.Conn, r route, tok
 			return nil, err
 		}
 		c.Admitted = true
-		_, err = rg.relay.Join(ctx, c, relay.Joining{Member: m})
+		_, err = rg.core.Sessions.Join(ctx, c, core.Joining{Member: m})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a device changed during its join") {
 			continue
 		}
@@ -338,14 +340,14 @@ func (rg *registry) admitDevice(ctx context.Context, c *relay.Conn, r route, tok
 			return nil, err
 		}
 		// If this fails, so does the upgrade, and the device connects again.
-		return nil, rg.relay.DrainLater(ctx, c, time.Time{})
+		return nil, rg.core.Jobs.ScheduleDrain(ctx, c, time.Time{})
 	}
 	return nil, fmt.Errorf("admit device %s: %w", short(r.first), table.ErrBusy)
 }
 
 // quotaRefusal turns a refusal by a quota into that of an upgrade, and leaves all else as it is.
 func quotaRefusal(no *refusal, err error) (*refusal, error) {
-	if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+	if over, ok := errors.AsType[*quota.Error](err); ok {
 		return &refusal{http.StatusTooManyRequests, codeCapacityExceeded, over.Error()}, nil
 	}
 	return no, err

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -27,7 +27,7 @@ func (rg *registry) setClientState(ctx context.Context, h deviceKeys, client, st
 	if err != nil || !ok {
 		return false, err
 	}
-	rg.relay.LogState(ctx, h.group(), client, state)
+	rg.core.LogState(ctx, h.group(), client, state)
 	if state == stateRevoked {
 		if _, err := rg.exchanges.endExchanges(ctx, h, client); err != nil {
 			return false, err
@@ -38,15 +38,15 @@ func (rg *registry) setClientState(ctx context.Context, h deviceKeys, client, st
 
 // writeState stores a client's state. It reports false if the transition is not allowed, and true for a
 // redelivered frame. An older connection can only revoke what a newer one has set: any other change
-// returns relay.ErrReplaced.
+// returns core.ErrReplaced.
 func (rg *registry) writeState(ctx context.Context, h deviceKeys, id, state, frameID string, epoch int64) (allowed bool, err error) {
-	err = retry("set the state of a client of device "+short(h.device), func() error {
+	err = rg.core.retry(ctx, "set the state of a client of device "+short(h.device), func() error {
 		client, err := rg.store.loadClient(ctx, h, id)
 		if err != nil || client == nil {
 			return err
 		}
 		if epoch < client.Epoch && state != stateRevoked {
-			return relay.ErrReplaced
+			return core.ErrReplaced
 		}
 		if frameID != "" && sometimes.True(client.Changed == frameID, "agentknock: an earlier run changed the client") {
 			allowed = client.State == state
@@ -76,7 +76,7 @@ func (rg *registry) writeState(ctx context.Context, h deviceKeys, id, state, fra
 		if state == stateRevoked {
 			op.Remove = []string{clientToken}
 		}
-		if _, err := rg.relay.Table().Write(ctx, op); err != nil {
+		if _, err := rg.core.Table.Write(ctx, op); err != nil {
 			return fmt.Errorf("set the state of a client of device %s: %w", short(h.device), err)
 		}
 		allowed = true

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 )
 
 // session is what the dialect keeps in the record of a connection.
@@ -54,7 +54,7 @@ func (s *session) role() string {
 }
 
 // put puts the session into the record of its connection.
-func (s *session) put(c *relay.Conn) error {
+func (s *session) put(c *core.Conn) error {
 	b, err := json.Marshal(s)
 	if err != nil {
 		return fmt.Errorf("encode the session of connection %s", c.ID)
@@ -64,7 +64,7 @@ func (s *session) put(c *relay.Conn) error {
 }
 
 // sessionOf runs for every frame, so it reads without reflection.
-func sessionOf(c *relay.Conn) (*session, error) {
+func sessionOf(c *core.Conn) (*session, error) {
 	var s session
 	if !s.decode(&scanner{b: c.Private}) {
 		return nil, fmt.Errorf("malformed session of connection %s", c.ID)

@@ -8,14 +8,14 @@ import (
 	"sync/atomic"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
 
 // sockets owns the list of client connections, by which they are counted and closed.
 type sockets struct {
-	relay  *relay.Relay
+	core   *deps
 	limits *atomic.Pointer[Limits]
 	store  *store
 	later  scheduler
@@ -23,19 +23,19 @@ type sockets struct {
 
 func (h deviceKeys) sockets() string { return SocketPartition + h.device + "/" + h.generation }
 
-func socketKey(s *session, c *relay.Conn) table.Key {
+func socketKey(s *session, c *core.Conn) table.Key {
 	return table.Key{Partition: s.keys().sockets(), Sort: s.Client + "/" + string(c.ID)}
 }
 
-func (sk *sockets) add(ctx context.Context, c *relay.Conn, s *session) error {
+func (sk *sockets) add(ctx context.Context, c *core.Conn, s *session) error {
 	op := table.Op{
 		Action: table.Put, Key: socketKey(s, c),
 		Set: table.Attrs{socketClient: table.String(s.Client), socketConn: table.String(string(c.ID)), socketAt: table.Number(c.At.UnixMilli())},
 	}
-	if ttl := sk.relay.ConnRecordTTL(); ttl > 0 {
+	if ttl := sk.core.ConnRecordTTL; ttl > 0 {
 		op.Expires = c.At.Add(ttl)
 	}
-	if _, err := sk.relay.Table().Write(ctx, op); err != nil {
+	if _, err := sk.core.Table.Write(ctx, op); err != nil {
 		return fmt.Errorf("list connection %s: %w", c.ID, err)
 	}
 	return nil
@@ -46,14 +46,14 @@ const spareConnections = 4
 
 // overLimit reports whether a client has more connections than it can use. Callers add theirs first, so
 // that concurrent upgrades cannot exceed the limit. Closed connections are removed.
-func (sk *sockets) overLimit(ctx context.Context, c *relay.Conn, s *session) (bool, error) {
+func (sk *sockets) overLimit(ctx context.Context, c *core.Conn, s *session) (bool, error) {
 	limit := int(sk.limits.Load().ClientOpenExchanges)
 	if limit == 0 {
 		return false, nil
 	}
 	limit += spareConnections
 	q := table.Query{Partition: s.keys().sockets(), Prefix: s.Client + "/", Limit: limit + 1}
-	items, err := table.QueryAll(ctx, sk.relay.Table(), q)
+	items, err := table.QueryAll(ctx, sk.core.Table, q)
 	if err != nil {
 		return false, fmt.Errorf("count the client connections of device %s: %w", short(s.Device), err)
 	}
@@ -61,16 +61,16 @@ func (sk *sockets) overLimit(ctx context.Context, c *relay.Conn, s *session) (bo
 }
 
 // moreSocketsThan reports whether more than limit of the listed connections are still open.
-func (sk *sockets) moreSocketsThan(ctx context.Context, c *relay.Conn, items []table.Item, limit int64) (bool, error) {
+func (sk *sockets) moreSocketsThan(ctx context.Context, c *core.Conn, items []table.Item, limit int64) (bool, error) {
 	there := int64(len(items))
 	for i := 0; i < len(items) && there > limit; i++ {
-		id, looked := gateway.Conn(items[i].Attrs[socketConn].Str()), sk.relay.Now()
-		_, err := sk.relay.Front().Stat(ctx, id)
-		err = sk.relay.Unopened(err, id, timeFrom(items[i].Attrs[socketAt]), looked)
+		id, looked := gateway.Conn(items[i].Attrs[socketConn].Str()), sk.core.Now()
+		_, err := sk.core.Front.Stat(ctx, id)
+		err = sk.core.Conns.Unopened(err, id, timeFrom(items[i].Attrs[socketAt]), looked)
 		if !errors.Is(err, gateway.ErrGone) || id == c.ID {
 			continue
 		}
-		if _, err := sk.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: items[i].Key}); err != nil {
+		if _, err := sk.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: items[i].Key}); err != nil {
 			return false, fmt.Errorf("unlist connection %s: %w", id, err)
 		}
 		there--
@@ -78,8 +78,8 @@ func (sk *sockets) moreSocketsThan(ctx context.Context, c *relay.Conn, items []t
 	return there > limit, nil
 }
 
-func (sk *sockets) remove(ctx context.Context, c *relay.Conn, s *session) error {
-	if _, err := sk.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: socketKey(s, c)}); err != nil {
+func (sk *sockets) remove(ctx context.Context, c *core.Conn, s *session) error {
+	if _, err := sk.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: socketKey(s, c)}); err != nil {
 		return fmt.Errorf("unlist connection %s: %w", c.ID, err)
 	}
 	return nil
@@ -92,14 +92,14 @@ func (sk *sockets) closeAll(ctx context.Context, h deviceKeys, client string, co
 	if client != "" {
 		q.Prefix = client + "/"
 	}
-	items, err := table.QueryAll(ctx, sk.relay.Table(), q)
+	items, err := table.QueryAll(ctx, sk.core.Table, q)
 	if err != nil {
 		return fmt.Errorf("list the client connections of device %s: %w", short(h.device), err)
 	}
 	var errs []error
 	for _, it := range items {
-		id, looked := gateway.Conn(it.Attrs[socketConn].Str()), sk.relay.Now()
-		err := sk.relay.Unopened(sk.relay.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
+		id, looked := gateway.Conn(it.Attrs[socketConn].Str()), sk.core.Now()
+		err := sk.core.Conns.Unopened(sk.core.Conns.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
 			errs = append(errs, fmt.Errorf("close connection %s: %w", id, err))
 		}
@@ -112,7 +112,7 @@ func (sk *sockets) closeAll(ctx context.Context, h deviceKeys, client string, co
 func (sk *sockets) evict(ctx context.Context, b jobBody, state string) error {
 	err := sk.closeForState(ctx, b, state)
 	if errors.Is(err, gateway.ErrNotOpen) {
-		return sk.later(ctx, jobEvict, b, sk.relay.Now())
+		return sk.later(ctx, jobEvict, b, sk.core.Now())
 	}
 	return err
 }
@@ -147,13 +147,13 @@ func closeCodeOf(state string) (gateway.CloseCode, bool) {
 
 // Disconnected takes the connection of a client off the list, and forgets what is outstanding on
 // that of a device, for which the core has called MemberLeft before.
-func (d *Dialect) Disconnected(ctx context.Context, c *relay.Conn) error {
+func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 	s, err := sessionOf(c)
 	if err != nil {
 		return err
 	}
 	if s.role() == roleDevice {
-		if _, err := d.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: windowKey(c.ID)}); err != nil {
+		if _, err := d.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: windowKey(c.ID)}); err != nil {
 			return fmt.Errorf("delete the window of connection %s: %w", c.ID, err)
 		}
 		return nil
@@ -161,14 +161,14 @@ func (d *Dialect) Disconnected(ctx context.Context, c *relay.Conn) error {
 	if err := d.sockets.remove(ctx, c, s); err != nil {
 		return err
 	}
-	d.relay.Observer().Left(name, s.role())
-	d.relay.LogGone(ctx, c, s.keys().group(), s.Client, s.role())
+	d.core.Observer.Left(name, s.role())
+	d.core.LogDisconnected(ctx, c, s.keys().group(), s.Client, s.role())
 	return nil
 }
 
 // byClient are the listed connections, by client.
 func (sk *sockets) byClient(ctx context.Context, h deviceKeys) (map[string][]gateway.Conn, error) {
-	items, err := table.QueryAll(ctx, sk.relay.Table(), table.Query{Partition: h.sockets()})
+	items, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: h.sockets()})
 	if err != nil {
 		return nil, fmt.Errorf("list the client connections of device %s: %w", short(h.device), err)
 	}
@@ -180,17 +180,17 @@ func (sk *sockets) byClient(ctx context.Context, h deviceKeys) (map[string][]gat
 	return conns, nil
 }
 
-// addWithinQuota adds a connection to the list, or returns a *relay.QuotaError.
-func (sk *sockets) addWithinQuota(ctx context.Context, c *relay.Conn, s *session) error {
+// addWithinQuota adds a connection to the list, or returns a *quota.Error.
+func (sk *sockets) addWithinQuota(ctx context.Context, c *core.Conn, s *session) error {
 	h := s.keys()
-	q, err := sk.relay.QuotaOf(ctx, h.group(), "")
+	q, err := sk.core.Quotas.Of(ctx, h.group(), "")
 	if err != nil {
 		return err
 	}
 	if q.Connections == 0 || s.Pairing != nil {
 		return sk.add(ctx, c, s)
 	}
-	release, err := sk.relay.HoldConnections(ctx, q)
+	release, err := sk.core.Quotas.LockConnections(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (sk *sockets) addWithinQuota(ctx context.Context, c *relay.Conn, s *session
 	if err != nil {
 		return err
 	}
-	others, err := table.QueryAll(ctx, sk.relay.Table(), table.Query{Partition: h.sockets()})
+	others, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: h.sockets()})
 	if err != nil {
 		return fmt.Errorf("count the connections of device %s: %w", short(h.device), err)
 	}
@@ -210,7 +210,7 @@ func (sk *sockets) addWithinQuota(ctx context.Context, c *relay.Conn, s *session
 	case err != nil:
 		return err
 	case many:
-		return sk.relay.OverQuota(q.Group, settings.QuotaConnections)
+		return sk.core.Quotas.Exceeded(q.Group, settings.QuotaConnections)
 	}
 	return sk.add(ctx, c, s)
 }

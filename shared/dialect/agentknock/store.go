@@ -9,36 +9,36 @@ import (
 	"sync/atomic"
 
 	"blindpost/shared/base/sometimes"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
 // store reads and writes the items of a device: its member, clients, counters, exchanges and
 // payloads. It posts nothing.
 type store struct {
-	relay  *relay.Relay
+	core   *deps
 	limits *atomic.Pointer[Limits]
 }
 
 // lockDevice locks the device's member, so that its handlers in this process run one at a time.
 func (st *store) lockDevice(ctx context.Context, h deviceKeys) (release func(), err error) {
-	return st.relay.Hold(ctx, h.group(), deviceMember)
+	return st.core.Members.Lock(ctx, h.group(), deviceMember)
 }
 
 // loadDevice reads the member of one generation of a device, nil if that was deleted.
-func (st *store) loadDevice(ctx context.Context, h deviceKeys) (*relay.Member, error) {
-	m, err := st.relay.GetMember(ctx, h.group(), deviceMember)
+func (st *store) loadDevice(ctx context.Context, h deviceKeys) (*core.Member, error) {
+	m, err := st.core.Members.Get(ctx, h.group(), deviceMember)
 	if err != nil || m == nil || m.Generation != h.generation {
 		return nil, err
 	}
 	return m, nil
 }
 
-// deviceOfGroup reads the device of a group. The error is relay.ErrUnknown if there is none.
-func (st *store) deviceOfGroup(ctx context.Context, group string) (*relay.Member, deviceKeys, error) {
-	m, err := st.relay.GetMember(ctx, group, deviceMember)
+// deviceOfGroup reads the device of a group. The error is core.ErrUnknown if there is none.
+func (st *store) deviceOfGroup(ctx context.Context, group string) (*core.Member, deviceKeys, error) {
+	m, err := st.core.Members.Get(ctx, group, deviceMember)
 	if err == nil && m == nil {
-		err = relay.ErrUnknown
+		err = core.ErrUnknown
 	}
 	if err != nil {
 		return nil, deviceKeys{}, err
@@ -47,14 +47,14 @@ func (st *store) deviceOfGroup(ctx context.Context, group string) (*relay.Member
 }
 
 // updateDevice updates the device's member, on condition that it is unchanged since it was read.
-func (st *store) updateDevice(ctx context.Context, m *relay.Member, ch relay.MemberChange) error {
-	_, err := st.relay.Table().Write(ctx, relay.UpdateOp(m.Group, m.Key, ch, m.IfUnchanged()...))
+func (st *store) updateDevice(ctx context.Context, m *core.Member, ch core.MemberChange) error {
+	_, err := st.core.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, ch, m.IfUnchanged()...))
 	return err
 }
 
 // loadClient reads a client, nil if there is none.
 func (st *store) loadClient(ctx context.Context, h deviceKeys, id string) (*clientRecord, error) {
-	it, ok, err := st.relay.Find(ctx, h.clientKey(id), "a client")
+	it, ok, err := st.core.Find(ctx, h.clientKey(id), "a client")
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (st *store) loadClient(ctx context.Context, h deviceKeys, id string) (*clie
 
 // enrolledClients are the ids of the clients that are active or suspended.
 func (st *store) enrolledClients(ctx context.Context, h deviceKeys) (map[string]bool, error) {
-	items, err := table.QueryAll(ctx, st.relay.Table(), table.Query{Partition: h.partition(), Prefix: clientSort})
+	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: h.partition(), Prefix: clientSort})
 	if err != nil {
 		return nil, fmt.Errorf("count the clients of device %s: %w", short(h.device), err)
 	}
@@ -78,7 +78,7 @@ func (st *store) enrolledClients(ctx context.Context, h deviceKeys) (map[string]
 
 // loadUsage reads the counters of a device. They exist as long as the device.
 func (st *store) loadUsage(ctx context.Context, h deviceKeys) (usage, error) {
-	it, ok, err := st.relay.Find(ctx, h.key(countersSort), "the counters of a device")
+	it, ok, err := st.core.Find(ctx, h.key(countersSort), "the counters of a device")
 	if err != nil {
 		return usage{}, err
 	}
@@ -89,7 +89,7 @@ func (st *store) loadUsage(ctx context.Context, h deviceKeys) (usage, error) {
 }
 
 func (st *store) loadAttempt(ctx context.Context, request string) (deviceKeys, *attempt, error) {
-	it, ok, err := st.relay.Find(ctx, attemptKey(request), "a pairing attempt")
+	it, ok, err := st.core.Find(ctx, attemptKey(request), "a pairing attempt")
 	if err != nil || !ok {
 		return deviceKeys{}, nil, err
 	}
@@ -99,12 +99,12 @@ func (st *store) loadAttempt(ctx context.Context, request string) (deviceKeys, *
 
 // loadExchange reads an exchange as it is now, nil if there is none.
 func (st *store) loadExchange(ctx context.Context, h deviceKeys, id string, revoked bool) (*record, error) {
-	it, ok, err := st.relay.Find(ctx, h.exchangeKey(id), "an exchange")
+	it, ok, err := st.core.Find(ctx, h.exchangeKey(id), "an exchange")
 	if err != nil || !ok {
 		return nil, err
 	}
 	x := recordFrom(id, it.Attrs)
-	x.age(st.relay.Now(), revoked, st.limits.Load())
+	x.age(st.core.Now(), revoked, st.limits.Load())
 	return x, nil
 }
 
@@ -121,7 +121,7 @@ func (st *store) expireIfPayloadMissing(ctx context.Context, h deviceKeys, x *re
 		}
 		if !ok {
 			x.Exchange, _ = x.Next(End)
-			x.Ended, x.stale, x.counted = st.relay.Now(), true, false
+			x.Ended, x.stale, x.counted = st.core.Now(), true, false
 		}
 	}
 	return nil
@@ -129,7 +129,7 @@ func (st *store) expireIfPayloadMissing(ctx context.Context, h deviceKeys, x *re
 
 // loadPayload reads an undelivered payload; false if there is none.
 func (st *store) loadPayload(ctx context.Context, h deviceKeys, id string, k kind) ([]byte, bool, error) {
-	it, ok, err := st.relay.Find(ctx, h.payloadKey(id, k), "a payload")
+	it, ok, err := st.core.Find(ctx, h.payloadKey(id, k), "a payload")
 	if err != nil || !ok {
 		return nil, false, err
 	}
@@ -138,11 +138,11 @@ func (st *store) loadPayload(ctx context.Context, h deviceKeys, id string, k kin
 
 // listOpen reads all exchanges of a device that are live, oldest first.
 func (st *store) listOpen(ctx context.Context, h deviceKeys) ([]entry, error) {
-	items, err := table.QueryAll(ctx, st.relay.Table(), table.Query{Partition: h.partition(), Prefix: openSort})
+	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: h.partition(), Prefix: openSort})
 	if err != nil {
 		return nil, fmt.Errorf("list the open exchanges of device %s: %w", short(h.device), err)
 	}
-	now := st.relay.Now()
+	now := st.core.Now()
 	out := make([]entry, 0, len(items))
 	for _, it := range items {
 		if e := entryFrom(it); e.live(now) {
@@ -154,7 +154,7 @@ func (st *store) listOpen(ctx context.Context, h deviceKeys) ([]entry, error) {
 
 // shouldSkip reports whether an exchange has no message to post, or its client was revoked.
 func (st *store) shouldSkip(ctx context.Context, h deviceKeys, known revocations, e entry) (bool, error) {
-	if !e.waits(st.relay.Now()) {
+	if !e.waits(st.core.Now()) {
 		return true, nil
 	}
 	revoked, ok := known[e.client]
@@ -213,7 +213,7 @@ func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (ri
 	if was.Open == is.Open && was.Bytes == is.Bytes {
 		return true, nil
 	}
-	_, err := st.relay.Table().Write(ctx, table.Op{
+	_, err := st.core.Table.Write(ctx, table.Op{
 		Action: table.Update, Key: key, Conds: was.unchanged(),
 		Set: table.Attrs{attrOpen: table.Number(is.Open), attrBytes: table.Number(is.Bytes)},
 	})
@@ -226,12 +226,12 @@ func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (ri
 func (st *store) purgeStored(ctx context.Context, h deviceKeys) error {
 	q := table.Query{Partition: h.partition()}
 	for {
-		p, err := st.relay.Table().Query(ctx, q)
+		p, err := st.core.Table.Query(ctx, q)
 		if err != nil {
 			return fmt.Errorf("list the items of device %s: %w", short(h.device), err)
 		}
 		for _, it := range p.Items {
-			if _, err := st.relay.Table().Write(ctx, table.Op{Action: table.Delete, Key: it.Key}); err != nil {
+			if _, err := st.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: it.Key}); err != nil {
 				return fmt.Errorf("delete an item of device %s: %w", short(h.device), err)
 			}
 		}

@@ -7,7 +7,9 @@ import (
 	"maps"
 	"time"
 
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
+	"blindpost/shared/internal/trail"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
@@ -29,7 +31,7 @@ type step struct {
 	kind    kind
 	payload []byte
 	// quota is that of the device, if there is a payload.
-	quota relay.Quota
+	quota core.Quota
 }
 
 // next makes the record that follows x.
@@ -72,11 +74,11 @@ func (st *store) commit(ctx context.Context, s *step) error {
 	ops = s.appendPayloadOps(ops)
 	ops = append(ops, st.counterOps(s)...)
 	ops = append(ops, s.attempt...)
-	if err := st.relay.Table().Transact(ctx, ops); err != nil {
+	if err := st.core.Table.Transact(ctx, ops); err != nil {
 		return fmt.Errorf("write an exchange of device %s: %w", short(s.device), err)
 	}
 	st.traceStep(ctx, s)
-	st.relay.Sent(ctx, s.quota, len(s.payload))
+	st.core.Quotas.CountMessage(ctx, s.quota, len(s.payload))
 	return nil
 }
 
@@ -152,10 +154,10 @@ func (st *store) counterOps(s *step) []table.Op {
 	}
 	if u := s.begins; u != nil {
 		device.Conds = append(device.Conds, table.IfEqual(attrSeq, table.Number(u.Seq)))
-		u.setBegan(&device, st.relay.Now(), lim.DeviceExchangesPerMinute)
+		u.setBegan(&device, st.core.Now(), lim.DeviceExchangesPerMinute)
 		device.Set[attrSeq] = table.Number(u.Seq + 1)
 		began := *u
-		began.begin(st.relay.Now(), 0)
+		began.begin(st.core.Now(), 0)
 		if s.pairs() {
 			began.Pairings.take(s.after.Address, s.after.Network, 0)
 		}
@@ -170,19 +172,19 @@ func (st *store) counterOps(s *step) []table.Op {
 	case c.isNew:
 		fresh := *c
 		fresh.Open, fresh.Bytes = open, bytes
-		fresh.begin(st.relay.Now(), 0)
+		fresh.begin(st.core.Now(), 0)
 		return []table.Op{device, {
-			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: st.relay.Now().Add(st.pendingTTL()),
+			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: st.core.Now().Add(st.pendingTTL()),
 			Conds: []table.Cond{table.IfAbsent()},
 		}}
 	}
 	client := growOp(s.clientKey(c.ID), open, bytes, lim.ClientOpenExchanges, lim.ClientStoredBytes)
 	client.Conds = append(client.Conds, c.ifState())
 	if s.begins != nil {
-		c.setBegan(&client, st.relay.Now(), lim.ClientExchangesPerMinute)
+		c.setBegan(&client, st.core.Now(), lim.ClientExchangesPerMinute)
 	}
 	if c.State == statePending {
-		client.Expires = st.relay.Now().Add(st.pendingTTL())
+		client.Expires = st.core.Now().Add(st.pendingTTL())
 	}
 	return []table.Op{device, client}
 }
@@ -199,7 +201,7 @@ func (st *store) keepOps(s *step) []table.Op {
 	}
 	return []table.Op{{
 		Action: table.Update, Key: s.clientKey(c.ID), Conds: []table.Cond{c.ifState()},
-		Expires: st.relay.Now().Add(st.pendingTTL()),
+		Expires: st.core.Now().Add(st.pendingTTL()),
 	}}
 }
 
@@ -239,8 +241,8 @@ func (u usage) setBegan(op *table.Op, now time.Time, limit int64) {
 }
 
 // trace is the entry of the trail for a message. An id begins with its time, so its end names it.
-func (h deviceKeys) trace(s scope, what, why string, size int) relay.Trace {
-	t := relay.Trace{
+func (h deviceKeys) trace(s scope, what, why string, size int) trail.Entry {
+	t := trail.Entry{
 		Group: h.group(), From: s.Client, To: deviceMember, What: what, Why: why,
 		ID: s.Request[max(len(s.Request)-6, 0):], Bytes: size,
 	}
@@ -260,11 +262,11 @@ func (st *store) traceStep(ctx context.Context, s *step) {
 	for _, k := range kinds {
 		if s.before != nil && s.before.has(k) && !s.after.has(k) {
 			what, why := s.fate(k)
-			st.relay.Trace(ctx, s.trace(s.after.scope(k), what, why, int(s.before.Sizes[k])))
+			st.core.Trail.Add(ctx, s.trace(s.after.scope(k), what, why, int(s.before.Sizes[k])))
 		}
 	}
 	if s.payload != nil {
-		st.relay.Trace(ctx, s.trace(s.after.scope(s.kind), relay.TrailAccepted, "", len(s.payload)))
+		st.core.Trail.Add(ctx, s.trace(s.after.scope(s.kind), trail.Accepted, "", len(s.payload)))
 	}
 }
 
@@ -272,17 +274,17 @@ func (st *store) traceStep(ctx context.Context, s *step) {
 func (s *step) fate(k kind) (what, why string) {
 	switch {
 	case s.after.of(k) == Delivered:
-		return relay.TrailConfirmed, ""
+		return trail.Confirmed, ""
 	case s.before.stale && s.before.counted:
-		return relay.TrailDropped, string(relay.PurgeRemoved)
+		return trail.Dropped, string(core.PurgeRemoved)
 	case s.before.stale:
-		return relay.TrailExpired, ""
+		return trail.Expired, ""
 	case s.after.Live():
-		return relay.TrailDropped, "completed"
+		return trail.Dropped, "completed"
 	case s.pairs():
-		return relay.TrailDropped, "pairing_ended"
+		return trail.Dropped, "pairing_ended"
 	}
-	return relay.TrailDropped, string(relay.PurgeOperator)
+	return trail.Dropped, string(core.PurgeOperator)
 }
 
 // pendingTTL is how long a client that was never accepted is kept after the last activity
@@ -296,21 +298,21 @@ func (st *store) pendingTTL() time.Duration {
 // of the device. So a pairing is no member and no connection, its messages do not count for the day,
 // and it stores only while the device uses less than half of its stored bytes.
 
-// checkClientQuota returns a *relay.QuotaError if a device may enrol no further client.
+// checkClientQuota returns a *quota.Error if a device may enrol no further client.
 func (st *store) checkClientQuota(ctx context.Context, h deviceKeys) error {
-	q, err := st.relay.QuotaOf(ctx, h.group(), "")
+	q, err := st.core.Quotas.Of(ctx, h.group(), "")
 	if err != nil || q.Members == 0 {
 		return err
 	}
 	clients, err := st.enrolledClients(ctx, h)
 	if err == nil && int64(len(clients)) >= q.Members {
-		return st.relay.OverQuota(q.Group, settings.QuotaMembers)
+		return st.core.Quotas.Exceeded(q.Group, settings.QuotaMembers)
 	}
 	return err
 }
 
 // quotaFault is the error frame for a refusal by a quota.
-func quotaFault(over *relay.QuotaError) *fault {
+func quotaFault(over *quota.Error) *fault {
 	if over.After > 0 {
 		return &fault{codeRateLimited, over.Error(), over.After}
 	}
@@ -323,7 +325,7 @@ var errStoredQuota = fmt.Errorf("by a quota: %w", errFull)
 // checkQuota checks a step that accepts a message, and sets its quota. The daily quota refuses only
 // requests, so that an exchange that has begun can end.
 func (st *store) checkQuota(ctx context.Context, s *step) (err error) {
-	if s.quota, err = st.relay.QuotaOf(ctx, s.group(), ""); err != nil {
+	if s.quota, err = st.core.Quotas.Of(ctx, s.group(), ""); err != nil {
 		return err
 	}
 	if s.pairs() {
@@ -333,8 +335,8 @@ func (st *store) checkQuota(ctx context.Context, s *step) (err error) {
 		}
 	}
 	if s.kind == request {
-		err := st.relay.MaySend(ctx, s.quota, len(s.payload))
-		if over, ok := errors.AsType[*relay.QuotaError](err); ok {
+		err := st.core.Quotas.AllowMessage(ctx, s.quota, len(s.payload))
+		if over, ok := errors.AsType[*quota.Error](err); ok {
 			return quotaFault(over)
 		}
 		if err != nil {

@@ -3,8 +3,8 @@ package agentknock
 import (
 	"context"
 
+	"blindpost/shared/internal/core"
 	"blindpost/shared/push"
-	"blindpost/shared/relay"
 )
 
 // A device that is offline when a message arrives for it gets a push, which is a wake. The
@@ -19,12 +19,12 @@ const (
 
 // wake asks for a push. A failure is only logged: the message that the push is for is
 // stored.
-func (ob *outbox) wake(ctx context.Context, m *relay.Member) error {
+func (ob *outbox) wake(ctx context.Context, m *core.Member) error {
 	if m.Token == "" {
 		return nil
 	}
-	if err := ob.relay.WakeInTurn(ctx, m); err != nil {
-		ob.relay.Log().WarnContext(ctx, "failed to ask for a push", "error", err)
+	if err := ob.core.Waker.PushPaced(ctx, m); err != nil {
+		ob.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
 	}
 	return nil
 }
@@ -32,7 +32,7 @@ func (ob *outbox) wake(ctx context.Context, m *relay.Member) error {
 // wakeOffline is wake for a device that is offline.
 func (ob *outbox) wakeOffline(ctx context.Context, h deviceKeys) error {
 	m, err := ob.store.loadDevice(ctx, h)
-	if err != nil || m == nil || ob.relay.Online(m) {
+	if err != nil || m == nil || ob.core.Members.Online(m) {
 		return err
 	}
 	return ob.wake(ctx, m)
@@ -41,14 +41,14 @@ func (ob *outbox) wakeOffline(ctx context.Context, h deviceKeys) error {
 // MemberLeft asks for a push if messages wait for a device that has left: those that were
 // posted to it may not have arrived, and its drain may not have been complete. A device that was
 // woken because its connection was silent knows already.
-func (d *Dialect) MemberLeft(ctx context.Context, m *relay.Member) error {
-	if d.relay.WokenInSilence(m.Conn) != 0 {
+func (d *Dialect) MemberLeft(ctx context.Context, m *core.Member) error {
+	if d.core.Waker.PushedWhileSilent(m.Conn) != 0 {
 		return nil
 	}
 	return d.outbox.wakeForWaiting(ctx, m)
 }
 
-func (ob *outbox) wakeForWaiting(ctx context.Context, m *relay.Member) error {
+func (ob *outbox) wakeForWaiting(ctx context.Context, m *core.Member) error {
 	waits, err := ob.store.hasPending(ctx, deviceKeys{deviceOf(m.Group), m.Generation})
 	if err != nil || !waits {
 		return err
@@ -57,7 +57,7 @@ func (ob *outbox) wakeForWaiting(ctx context.Context, m *relay.Member) error {
 }
 
 // Push makes the push, if messages wait.
-func (d *Dialect) Push(ctx context.Context, m *relay.Member, _ int64) (push.Notification, bool, error) {
+func (d *Dialect) Push(ctx context.Context, m *core.Member, _ int64) (push.Notification, bool, error) {
 	waits, err := d.store.hasPending(ctx, deviceKeys{deviceOf(m.Group), m.Generation})
 	if err != nil || !waits {
 		return push.Notification{}, false, err
@@ -69,7 +69,7 @@ func (d *Dialect) Push(ctx context.Context, m *relay.Member, _ int64) (push.Noti
 
 // pushState is the state of the push registration. The core takes away a token that the
 // provider refuses for good.
-func pushState(m *relay.Member) string {
+func pushState(m *core.Member) string {
 	switch s := m.Attr(attrPush).Str(); {
 	case s == "":
 		return pushMissing
@@ -82,9 +82,9 @@ func pushState(m *relay.Member) string {
 
 // Recovered asks for a push after the process before has crashed: the jobs in its memory
 // are lost.
-func (d *Dialect) Recovered(ctx context.Context, m *relay.Member, unclean bool) (relay.Recovered, error) {
+func (d *Dialect) Recovered(ctx context.Context, m *core.Member, unclean bool) (core.Recovered, error) {
 	if m.Removed || m.Token == "" || !unclean && m.Conn == "" {
-		return relay.Recovered{}, nil
+		return core.Recovered{}, nil
 	}
-	return relay.Recovered{Woken: true}, d.relay.WakeAgain(ctx, m, 0)
+	return core.Recovered{Woken: true}, d.core.Waker.PushAfterCrash(ctx, m, 0)
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"blindpost/shared/gateway"
-	"blindpost/shared/relay"
+	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
 
@@ -102,11 +102,11 @@ func windowKey(c gateway.Conn) table.Key {
 
 // loadWindow reads the window of a connection. A new one starts with push_registration.
 func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, error) {
-	it, ok, err := ob.relay.Find(ctx, windowKey(c), "what is outstanding")
+	it, ok, err := ob.core.Find(ctx, windowKey(c), "what is outstanding")
 	if err != nil {
 		return nil, err
 	}
-	w := &window{conn: c, shared: ob.relay.Distributed(), limit: ob.limits.Load().DeviceOutstanding, now: ob.relay.Now().UnixMilli()}
+	w := &window{conn: c, shared: ob.core.Distributed, limit: ob.limits.Load().DeviceOutstanding, now: ob.core.Now().UnixMilli()}
 	if !ok {
 		w.Frames = []outstanding{{At: w.now}}
 		return w, nil
@@ -134,10 +134,10 @@ func (ob *outbox) saveWindow(ctx context.Context, w *window, must bool) error {
 	if w.version != 0 {
 		op.Conds = []table.Cond{table.IfEqual(windowVersion, table.Number(w.version))}
 	}
-	if ttl := ob.relay.ConnRecordTTL(); ttl > 0 {
-		op.Expires = ob.relay.Now().Add(ttl)
+	if ttl := ob.core.ConnRecordTTL; ttl > 0 {
+		op.Expires = ob.core.Now().Add(ttl)
 	}
-	if _, err := ob.relay.Table().Write(ctx, op); err != nil {
+	if _, err := ob.core.Table.Write(ctx, op); err != nil {
 		return fmt.Errorf("save the window of connection %s: %w", w.conn, err)
 	}
 	w.version, w.read = w.version+1, body
@@ -146,7 +146,7 @@ func (ob *outbox) saveWindow(ctx context.Context, w *window, must bool) error {
 
 // updateWindow applies change to a window and retries on conflict. change returns true to force a write.
 func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (must bool)) error {
-	return retry("update the window", func() error {
+	return ob.core.retry(ctx, "update the window", func() error {
 		w, err := ob.loadWindow(ctx, c)
 		if err != nil {
 			return err
@@ -357,5 +357,5 @@ func (ob *outbox) scheduleFlush(ctx context.Context, w *window, also time.Time) 
 		return nil
 	}
 	w.Timer = max(at, w.now)
-	return ob.relay.DrainLater(ctx, &relay.Conn{ID: w.conn}, time.UnixMilli(w.Timer))
+	return ob.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: w.conn}, time.UnixMilli(w.Timer))
 }
