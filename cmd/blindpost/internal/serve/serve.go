@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -45,7 +44,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		return 0
 	}
 	if err != nil {
-		fmt.Fprintf(e.Stderr, "blindpost: %v\n", err)
+		cli.PrintError(e, "", err)
 		return 2
 	}
 	log := config.NewLog(e.Stderr, v)
@@ -56,7 +55,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	}
 	if err := run(); err != nil {
 		if config.Interactive(e.Stderr, v) != nil {
-			fmt.Fprintf(e.Stderr, "blindpost: %v\n", err)
+			cli.PrintError(e, "", err)
 		} else {
 			log.Error("stopped", "error", err)
 		}
