@@ -5,7 +5,6 @@ import (
 	"math"
 	"math/bits"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
@@ -47,8 +46,16 @@ func sumOf(values ...any) (s sum) {
 // deep reads private fields too. So a new cache in the relay is part of the state without a
 // change here.
 type deep struct {
-	above []reflect.Value // the pointers that have led here
-	locks sum             // they are summed apart: a handler cannot copy anything from them
+	// seen has the sum behind each visited pointer, 0 while it is being read. The parts of the relay
+	// share one another, so following every path would take exponential time.
+	seen  map[pointer]sum
+	order []pointer // the keys of seen, oldest first
+	locks sum       // they are summed apart: a handler cannot copy anything from them
+}
+
+type pointer struct {
+	to reflect.Type
+	at uintptr
 }
 
 func (d *deep) sum(v reflect.Value) (s sum) {
@@ -78,7 +85,13 @@ func (d *deep) sum(v reflect.Value) (s sum) {
 		}
 	case k == reflect.Map:
 		for it := v.MapRange(); it.Next(); {
+			n := len(d.order)
 			s += d.sum(it.Key()).and(d.sum(it.Value()))
+			// Entries come in random order, so none may depend on what another has visited.
+			for _, p := range d.order[n:] {
+				delete(d.seen, p)
+			}
+			d.order = d.order[:n]
 		}
 	case k == reflect.Struct && v.Type() != reflect.TypeFor[sync.Mutex]():
 		for i := range v.NumField() {
@@ -100,11 +113,15 @@ func (d *deep) pointer(v reflect.Value) sum {
 		d.locks = d.locks.and(d.sum(v.Elem()))
 		return 0
 	}
-	if slices.ContainsFunc(d.above, v.Equal) {
-		return 0
+	p := pointer{v.Type(), v.Pointer()}
+	if s, ok := d.seen[p]; ok {
+		return s
 	}
-	d.above = append(d.above, v)
-	s := d.sum(v.Elem())
-	d.above = d.above[:len(d.above)-1]
-	return s.and(1)
+	if d.seen == nil {
+		d.seen = map[pointer]sum{}
+	}
+	d.seen[p], d.order = 0, append(d.order, p)
+	s := d.sum(v.Elem()).and(1)
+	d.seen[p] = s
+	return s
 }
