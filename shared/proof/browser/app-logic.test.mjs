@@ -56,6 +56,12 @@ test("a code is used only for the app's own relay", async () => {
   const link = `https://relay.example/x/app/#pair=${Buffer.from(code(home)).toString("base64url")}&name=my%20laptop`;
   assert.equal(home, "wss://relay.example/x/v1/ws");
   assert.equal((await readInvitation(` ${link.slice(0, 80)}\n${link.slice(80)}\n`, home, [])).name, "my laptop");
+  for (const [bare, name] of [[link, "my laptop"], [code(home), ""]]) {
+    for (const pasted of [`"${bare}"`, `${bare}.`, `Code: <${bare}>`, bare.replace(/.{50}/g, "> $&\r\n"), bare.replaceAll('"', "”")]) {
+      const read = await readInvitation(pasted, home, []);
+      assert.deepEqual([read.code, read.name], [code(home), name]);
+    }
+  }
   assert.equal((await readInvitation(code("wss://localhost:8443"), home, [])).relay, home);
   assert.equal((await readInvitation(code("wss://relay.example"), home, [])).relay, "wss://relay.example/v1/ws");
   assert.equal((await readInvitation(code(`${home}?p=/v1/ws`), home, [{ agent: "another", relay: home }])).relay, `${home}?p=/v1/ws`);

@@ -27,11 +27,23 @@ async function keyPair(seed, curve, use) {
   return { secret: await load(false), public: Uint8Array.from(raw, (c) => c.charCodeAt(0)) };
 }
 
+/**
+ * Cuts a pairing code or link out of pasted text, which may be wrapped, quoted or end a sentence.
+ * @param {string} pasted
+ * @returns {string}
+ */
+export function unpaste(pasted) {
+  const joined = pasted.replace(/^[> ]+/gm, "").replace(/[\s\p{Cf}]/gu, "");
+  const open = joined.indexOf("{"), fragment = joined.indexOf("#pair=");
+  if (open < 0 || (fragment >= 0 && fragment < open)) return joined.replace(/[.,;:!?"'`”“’»)\]>*]+$/, "").replaceAll("&amp;", "&");
+  return joined.slice(open, Math.max(open, joined.lastIndexOf("}")) + 1).replace(/[“”„]/g, '"');
+}
+
 // readCode checks the line that an agent shows. Its keys stay hexadecimal.
 export async function readCode(line) {
   let code;
   try {
-    code = JSON.parse(line.replace(/[\r\n]/g, "")); // a terminal may have broken the line
+    code = JSON.parse(unpaste(line));
   } catch {
     throw new Error("This is not a whole pairing line. Copy it from { to }.");
   }

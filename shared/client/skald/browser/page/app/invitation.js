@@ -1,7 +1,7 @@
 // Reads a pairing link or a bare pairing code, and decides whether this app can use it.
 
 import { text } from "../bytes.js";
-import { readCode } from "../seal.js";
+import { readCode, unpaste } from "../seal.js";
 
 /**
  * @typedef {object} Invitation
@@ -39,8 +39,8 @@ export function homeRelay(configured, page) {
  * @returns {{code: string, name: string}}
  */
 function unwrap(input) {
-  if (input.startsWith("{")) return { code: input.replace(/[\r\n]/g, ""), name: "" };
-  const fragment = new URLSearchParams(input.replace(/\s/g, "").split("#")[1]), packed = fragment.get("pair");
+  if (input.startsWith("{")) return { code: input, name: "" };
+  const fragment = new URLSearchParams(input.split("#")[1]), packed = fragment.get("pair");
   if (!packed) throw new Error("This is not a pairing link. Copy the whole link that “blindpost pair” shows.");
   try {
     const code = text(Uint8Array.from(atob(packed.replaceAll("-", "+").replaceAll("_", "/")), (c) => c.charCodeAt(0)));
@@ -59,7 +59,7 @@ function unwrap(input) {
  * @throws {Error} With words for a person.
  */
 export async function readInvitation(input, home, paired) {
-  const { code, name } = unwrap(input.trim());
+  const { code, name } = unwrap(unpaste(input));
   const { agent } = await readCode(code), { relay_url: address, namespace_id: namespace } = JSON.parse(code);
   const known = paired.find((pairing) => pairing.agent === agent);
   if (known) throw new Error(`This computer is already paired, as “${known.name}”. To pair it again, unpair it in Settings first.`);
