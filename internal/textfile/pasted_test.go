@@ -115,3 +115,17 @@ func FuzzChecksumLine(f *testing.F) {
 		}
 	})
 }
+
+func TestAnErrorNamesTheFileButNoContentInItsPlace(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"key.pem", "/Music/" + strings.Repeat("a", 80), "{a}/b#c?d@e"} {
+		if _, err := Read(name, MaxPasted); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+	for _, name := range []string{`{"relay_url":"wss://a.example","pairing_token":"hunter2"}`, `'{ "private_key": "hunter2" }'`, "https://a.example/app/#hunter2"} {
+		if _, err := Read(name, MaxPasted); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+}

@@ -18,13 +18,16 @@ var ErrTooLarge = errors.New("file is too large")
 
 // Read returns the content of a file of at most limit bytes, converted by [Decode]. The
 // file may be a pipe, and its name is read by [Path]. Every error is an [*fs.PathError], so
-// it names the file, and its Err is the cause without the name.
+// it names the file, as [Redact] shows it, and its Err is the cause without the name.
 func Read(path string, limit int64) ([]byte, error) {
 	expanded, err := Path(path)
 	if err != nil {
-		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+		return nil, &fs.PathError{Op: "open", Path: Redact(path), Err: err}
 	}
 	f, err := os.Open(expanded)
+	if named, ok := errors.AsType[*fs.PathError](err); ok {
+		named.Path = Redact(named.Path)
+	}
 	if err != nil {
 		return nil, err
 	}

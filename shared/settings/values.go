@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/agnivade/levenshtein"
+
+	"blindpost/internal/textfile"
 )
 
 // Values are the settings of one reader: what was set, and the defaults.
@@ -133,10 +135,11 @@ func (g given) quote(s *Setting) string {
 	if s.Secret {
 		return g.place
 	}
-	if utf8.RuneCountInString(g.text) > maxQuoted {
-		return fmt.Sprintf("%s %.*q...", g.place, maxQuoted, g.text)
+	text := textfile.Redact(g.text)
+	if utf8.RuneCountInString(text) > maxQuoted {
+		return fmt.Sprintf("%s %.*q...", g.place, maxQuoted, text)
 	}
-	return fmt.Sprintf("%s %q", g.place, g.text)
+	return fmt.Sprintf("%s %q", g.place, text)
 }
 
 // maxQuoted is how many characters of a value an error shows.
@@ -181,7 +184,7 @@ func (v Values) Wrong(n Named, format string, args ...any) error {
 	if g, ok := v.given[n.It()]; ok {
 		place = g.quote(n.It())
 	}
-	return fmt.Errorf(place+": "+format, args...)
+	return fmt.Errorf(strings.ReplaceAll(place, "%", "%%")+": "+format, args...)
 }
 
 // Told are the settings that were set here and that reader reads, by their names: what a program must pass on to it.

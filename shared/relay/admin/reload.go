@@ -15,6 +15,9 @@ type Reloaded struct {
 	NeedRestart []string `json:"need_restart"`
 	// Failed says what was not applied, and why, in a sentence each.
 	Failed []string `json:"failed"`
+	// Warnings says what was applied, but perhaps not as it was meant. [Admin.ReloadSettings]
+	// adds the warnings that are logged to a [Warnings] with the context of the reload.
+	Warnings []string `json:"warnings"`
 }
 
 // Change is a setting with its old and its new value, as text. Either is "" if it is empty.
@@ -32,10 +35,15 @@ func (a *Admin) ReloadSettings(ctx context.Context) (Reloaded, error) {
 	if a.Reload == nil {
 		return Reloaded{}, ErrNoReload
 	}
-	r, err := a.Reload(ctx)
+	var logged kept
+	r, err := a.Reload(context.WithValue(ctx, keptKey{}, &logged))
+	warnings := append([]string{}, r.Warnings...)
+	for _, w := range logged.all() {
+		warnings = append(warnings, w.Text)
+	}
 	// In JSON an empty list is [], not null.
 	return Reloaded{
 		Changed: append([]Change{}, r.Changed...), Reread: append([]string{}, r.Reread...),
-		NeedRestart: append([]string{}, r.NeedRestart...), Failed: append([]string{}, r.Failed...),
+		NeedRestart: append([]string{}, r.NeedRestart...), Failed: append([]string{}, r.Failed...), Warnings: warnings,
 	}, err
 }

@@ -24,15 +24,27 @@ type kept struct {
 	last []Warning
 }
 
+// keptKey is the key of a *kept in a context. It also gets the warnings that are logged with that context.
+type keptKey struct{}
+
+func (k *kept) add(w Warning) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.last = append(k.last, w)
+	k.last = slices.Delete(k.last, 0, max(0, len(k.last)-keptWarnings))
+}
+
+func (k *kept) all() []Warning {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return append([]Warning{}, k.last...)
+}
+
 // NewWarnings remembers warnings that h gets too.
 func NewWarnings(h slog.Handler) *Warnings { return &Warnings{Handler: h, kept: &kept{}} }
 
 // Last are the warnings, the newest last.
-func (w *Warnings) Last() []Warning {
-	w.kept.mu.Lock()
-	defer w.kept.mu.Unlock()
-	return append([]Warning{}, w.kept.last...)
-}
+func (w *Warnings) Last() []Warning { return w.kept.all() }
 
 // Enabled implements slog.Handler: warnings are remembered whatever is logged.
 func (w *Warnings) Enabled(ctx context.Context, l slog.Level) bool {
@@ -52,10 +64,11 @@ func (w *Warnings) Handle(ctx context.Context, r slog.Record) error {
 			say(a)
 		}
 		r.Attrs(say)
-		w.kept.mu.Lock()
-		w.kept.last = append(w.kept.last, Warning{At: r.Time.UTC(), Level: strings.ToLower(r.Level.String()), Text: text.String()})
-		w.kept.last = slices.Delete(w.kept.last, 0, max(0, len(w.kept.last)-keptWarnings))
-		w.kept.mu.Unlock()
+		warning := Warning{At: r.Time.UTC(), Level: strings.ToLower(r.Level.String()), Text: text.String()}
+		w.kept.add(warning)
+		if own, ok := ctx.Value(keptKey{}).(*kept); ok {
+			own.add(warning)
+		}
 	}
 	if !w.Handler.Enabled(ctx, r.Level) {
 		return nil

@@ -1,7 +1,10 @@
 package secret
 
 import (
+	"regexp"
 	"strings"
+	"sync"
+	"unicode"
 
 	"blindpost/internal/textfile"
 )
@@ -21,14 +24,24 @@ func splitValues(text string) ([]string, error) {
 	return values, nil
 }
 
+// assignment matches a line of a .env file, and commaList tokens with commas between or behind them.
+var (
+	assignment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Z][A-Z0-9_]+=[^=]`) })
+	commaList  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w+/=-]{16,},[\w+/=,-]*$`) })
+)
+
 // doubt says how a value may have been meant otherwise than it is taken; "" if it is plain.
 // Such a value is still taken, as the other side may have read the same file.
 func doubt(value string) string {
 	switch {
 	case strings.HasPrefix(value, "#"):
 		return "it begins with #; to comment it out, put a space behind the #"
-	case textfile.Unquote(value) != value:
+	case textfile.Unquote(value) != value || strings.ContainsFunc(value, unicode.IsControl):
 		return "the quotes or invisible characters around it are a part of it"
+	case assignment().MatchString(value):
+		return "the NAME= in front is a part of it; the file must hold the value alone"
+	case commaList().MatchString(value):
+		return "its comma is a part of it; separate values by white space"
 	}
 	return ""
 }

@@ -61,7 +61,9 @@ func TestReload(t *testing.T) {
 	answers <- admin.Reloaded{}
 	r.want(0, "Nothing has changed", "reload")
 	answers <- admin.Reloaded{}
-	r.want(0, `{ "changed": [], "reread": [], "need_restart": [], "failed": [] }`, "reload", "--json")
+	r.want(0, `{ "changed": [], "reread": [], "need_restart": [], "failed": [], "warnings": [] }`, "reload", "--json")
+	answers <- admin.Reloaded{Warnings: []string{"admission is open"}}
+	r.want(0, "warning admission is open", "reload")
 	answers <- admin.Reloaded{Changed: []admin.Change{{Setting: "quota", To: "members=5"}}, Reread: []string{"tls-cert"}, NeedRestart: []string{"listen"}}
 	r.want(0, "changed quota: (none) -> members=5 new content tls-cert needs a restart listen", "reload")
 	for _, flag := range []string{"--json=false", "--json"} {

@@ -39,6 +39,9 @@ func tellReloaded(call adminCall, r admin.Reloaded) error {
 	for _, name := range r.NeedRestart {
 		rows = append(rows, []string{"needs a restart", name})
 	}
+	for _, text := range r.Warnings {
+		rows = append(rows, []string{"warning", text})
+	}
 	if len(rows) == 0 && len(r.Failed) == 0 {
 		call.say("Nothing has changed.")
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"blindpost/cmd/blindpost/internal/dial"
-	"blindpost/internal/textfile"
 	"blindpost/shared/settings"
+	"blindpost/shared/settings/secret"
 )
 
 // acmeCertificates has one certificate for each domain. Only maintain talks to the authority, so
@@ -109,11 +109,11 @@ func acmeBinding(v settings.Values) (*acme.EAB, error) {
 	if id == "" {
 		return nil, nil
 	}
-	text, err := textfile.Read(settings.ACMEKeyFile.Of(v), textfile.MaxSecret)
+	text, err := secret.File(settings.ACMEKeyFile.Of(v))(context.Background())
 	if err != nil {
 		return nil, v.Wrong(settings.ACMEKeyFile, "%w", err)
 	}
-	key := strings.NewReplacer("+", "-", "/", "_", "\n", "").Replace(strings.TrimRight(strings.TrimSpace(string(text)), "="))
+	key := strings.NewReplacer("+", "-", "/", "_", "\n", "").Replace(strings.TrimRight(strings.TrimSpace(text), "="))
 	if _, err := base64.RawURLEncoding.DecodeString(key); err != nil || key == "" {
 		return nil, v.Wrong(settings.ACMEKeyFile, "it must hold the key of %s in base64, and nothing else", settings.ACMEKeyID)
 	}

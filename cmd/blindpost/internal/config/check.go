@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"slices"
@@ -69,6 +70,20 @@ func Warn(v settings.Values, log *slog.Logger) {
 	}
 	for _, u := range unusedSettings(v) {
 		log.Warn("setting has no effect", "setting", u.setting.Name, "needs", u.needs.Name)
+	}
+	warnOfEntries(context.Background(), v, log)
+}
+
+// warnOfEntries logs the entries of lists that seem to hold a part of YAML: the dash of
+// "-family:members=3", or a comment below "admitted: |". They are not refused, because labels
+// and organisations may have such names.
+func warnOfEntries(ctx context.Context, v settings.Values, log *slog.Logger) {
+	for _, list := range []settings.Key[[]string]{settings.Quota, settings.Admitted} {
+		entries := list.Of(v)
+		if i := slices.IndexFunc(entries, func(e string) bool { return strings.IndexAny(e, "-#") == 0 || strings.Contains(e, " # ") }); i >= 0 {
+			log.WarnContext(ctx, "a dash or # is taken as a part of a name; in a YAML list, a space follows the dash, and comments do not work below | or >",
+				"setting", list.Name, "entry", entries[i])
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ func readFile(v *settings.Values, name string) error {
 func loadFile(v *settings.Values, name string) (blank bool, _ error) {
 	data, err := textfile.Read(name, textfile.MaxSettings)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, fmt.Errorf("there is no settings file %s: `blindpost settings` prints one", name)
+		return false, fmt.Errorf("there is no settings file %s: `blindpost settings` prints one", textfile.Redact(name))
 	}
 	if err != nil {
 		return false, fmt.Errorf("failed to read the settings file: %w", err)

@@ -73,7 +73,7 @@ func (r *Reloader) Reload(ctx context.Context) admin.Reloaded {
 	defer r.mu.Unlock()
 	done := admin.Reloaded{Changed: []admin.Change{}, Reread: []string{}, NeedRestart: []string{}, Failed: []string{}}
 	r.reloadFiles(ctx, &done)
-	if err := r.reloadSettings(&done); err != nil {
+	if err := r.reloadSettings(ctx, &done); err != nil {
 		r.log.Error("settings not reloaded, the old ones hold", "error", err)
 		done.Failed = append(done.Failed, "the old settings hold: "+err.Error())
 	}
@@ -112,7 +112,7 @@ func (r *Reloader) reloadFiles(ctx context.Context, done *admin.Reloaded) {
 	}
 }
 
-func (r *Reloader) reloadSettings(done *admin.Reloaded) error {
+func (r *Reloader) reloadSettings(ctx context.Context, done *admin.Reloaded) error {
 	fresh, err := r.parse()
 	if errors.Is(err, errBlankFile) && len(r.current.Differences(fresh)) == 0 {
 		return nil // as it has been
@@ -141,8 +141,9 @@ func (r *Reloader) reloadSettings(done *admin.Reloaded) error {
 	}
 	r.apply(next)
 	if opened := openedProtocols(r.current, next); len(opened) > 0 {
-		r.log.Warn("admission is open now: anybody may use this relay", "protocols", opened)
+		r.log.WarnContext(ctx, "admission is open now: anybody may use this relay", "protocols", opened)
 	}
+	warnOfEntries(ctx, next, r.log)
 	r.current = next
 	return nil
 }

@@ -185,14 +185,14 @@ func TestReloadSaysWhatChanged(t *testing.T) {
 	if err := os.WriteFile(roots, []byte("other roots"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const want = "{[{admission ask,aelos=list aelos=list} {admitted 22 entries, among them aelos/old 21 entries} {message-ttl 7d 1 h}] [] [acme-roots listen] []}"
+	const want = "{[{admission ask,aelos=list aelos=list} {admitted 22 entries, among them aelos/old 21 entries} {message-ttl 7d 1 h}] [] [acme-roots listen] [] []}"
 	if got := fmt.Sprint(r.Reload(t.Context())); got != want {
 		t.Errorf("got %s", got)
 	}
 	if !strings.Contains(log.String(), `level=WARN msg="admission is open now: anybody may use this relay" protocols="[skald agentknock]"`) {
 		t.Errorf("log:\n%s", &log)
 	}
-	if got := fmt.Sprint(front.Reload(t.Context())); got != "{[] [] [acme-roots admission admitted listen message-ttl] []}" {
+	if got := fmt.Sprint(front.Reload(t.Context())); got != "{[] [] [acme-roots admission admitted listen message-ttl] [] []}" {
 		t.Errorf("where nothing is applied: %s", got)
 	}
 }
