@@ -7,7 +7,7 @@ install uninstall: export DESTDIR := $(DESTDIR)
 install uninstall: export GO := $(GO)
 
 # sudo often has no Go on its PATH. It then installs what `make build` has left.
-install: $(if $(shell command -v $(GO)),build) ## the binary, into BINDIR, PREFIX/bin or GOBIN, below DESTDIR; by default /usr/local/bin for root, and Go's bin folder for others
+install: $(if $(shell command -v $(GO)),build) ## install the binary into Go's bin folder, as root into /usr/local/bin; or set BINDIR, PREFIX, DESTDIR
 	@packaging/install $(BIN)
 
 uninstall: ## remove it, given the same variables

@@ -261,7 +261,7 @@ func TestDoctorFindsAProxyThatCuts(t *testing.T) {
 		defer from.Close()
 		b := make([]byte, 4096)
 		for {
-			_ = from.SetReadDeadline(time.Now().Add(500 * time.Millisecond))
+			_ = from.SetReadDeadline(time.Now().Add(3 * time.Second)) // longer than a busy machine stalls a handshake
 			n, err := from.Read(b)
 			if _, werr := to.Write(b[:n]); err != nil || werr != nil {
 				return
