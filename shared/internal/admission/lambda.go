@@ -16,6 +16,7 @@ import (
 var PendingKey = Key("asking")
 
 // The item is bounded in size and in writes: one per id and hour, and a few a minute for all ids.
+// Both limits are read off the list itself, so a request that was withdrawn no longer counts.
 const (
 	maxStored       = 50
 	writesPerMinute = 5

@@ -82,8 +82,8 @@ const (
 	recEnvelope      = "en" // the number of the last envelope that is known to be handled
 )
 
-// recOptional are those of the record that it does not always have. Those of the keeper
-// are not among them: any handler may write these.
+// recOptional are the attributes that Conns.Save removes on Lambda if the Conn lacks them. The
+// keeper's are not among them, because other handlers write those concurrently.
 var recOptional = []string{
 	recGroup, recMember, recEpoch, recRole, recLane, recAdmitted, recPrivate, recMessagesStart, recMessages,
 	recControlStart, recControl, recCounted, recPredecessor, recDone, recLeft, recDrained, recDrainPaused, recAcks,

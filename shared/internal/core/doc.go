@@ -1,5 +1,6 @@
 // Package core is the part of the relay that knows neither a wire protocol nor AWS. A protocol
-// (package dialect/...) owns identities, frames and its own rules, and calls the core.
+// (package dialect/...; its interface is [Dialect]) owns identities, frames and its own rules, and
+// calls the core. It gets the parts below from package parts.
 //
 // # Parts
 //

@@ -20,7 +20,7 @@ import (
 
 // Env is what all parts of a relay share. relay.Options documents the fields.
 type Env struct {
-	// Set once, before New.
+	// Set once, before New, which wraps Observer to log refusals.
 	Table         table.Table
 	Front         gateway.Front
 	Log           *slog.Logger

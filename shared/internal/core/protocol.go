@@ -101,8 +101,8 @@ type Confirmer interface {
 	Heard(ctx context.Context, c *Conn, at time.Time) error
 	// HeardFrame is called before a frame is handled, which may be answered.
 	HeardFrame(ctx context.Context, c *Conn, at time.Time) error
-	// LookForSign is called for a check that package wake has scheduled, with what that was given, unless the member
-	// has left. It may be called again.
+	// LookForSign runs a check that Waker.ScheduleSignCheck has scheduled, unless the member has
+	// left. waited is the argument of that call. It may be called again.
 	LookForSign(ctx context.Context, c *Conn, waited time.Duration) error
 }
 

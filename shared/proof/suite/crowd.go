@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 )
 
-// Computer is a relay that computes in turns, see relay.Compute.
+// Computer is a relay that computes in turns, see limit.Throttle.
 type Computer interface {
 	Compute(ctx context.Context, ip netip.Addr, known func() (string, error), work func()) (bool, error)
 }

@@ -1,4 +1,4 @@
-// Package mailbox keeps frames for the members of a dialect, above the core (package relay).
+// Package mailbox keeps frames for the members of a dialect, above package core.
 // Each member has a lane: its mailbox, an ordered list of frames under a cap.
 //
 // Like the core it decides by the member item, which also holds the last number given out
