@@ -20,9 +20,8 @@ func TestConformanceIngress(t *testing.T) {
 	conformance.Run(t, func(t *testing.T, o conformance.Settings) conformance.Target { return target(t, o, true) })
 }
 
-// maxQueued is the largest frame in bytes that fits into a message of a queue, which may
-// have 256 KiB, as base64 and with what is around it. (SQS has taken a megabyte since
-// 2025; the stand-in keeps to what every queue takes.)
+// maxQueued is the largest frame in bytes that the suites send through the queue. As base64
+// and with its event it fits into 256 KiB, well within the 1 MiB that SQS takes.
 const maxQueued = 190_000
 
 func target(t *testing.T, o conformance.Settings, ingress bool) conformance.Target {

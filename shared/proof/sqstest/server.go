@@ -183,7 +183,7 @@ func (q *fifoOrNot) check(in *awssqs.SendMessageInput) error {
 	switch {
 	case in.MessageBody == nil || *in.MessageBody == "":
 		return errors.New("MissingParameter: MessageBody")
-	case len(*in.MessageBody) > 256<<10:
+	case len(*in.MessageBody) > 1<<20:
 		return errors.New("InvalidParameterValue: one or more parameters are invalid: message too long")
 	case strings.ContainsFunc(*in.MessageBody, func(r rune) bool {
 		return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xFFFE || r == 0xFFFF
