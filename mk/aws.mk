@@ -16,26 +16,26 @@ test-functions-short test-aws-short: SHORT := -short
 test-functions-short: test-functions
 test-aws-short: test-aws
 
-test-functions: ## the conformance suites through the functions, over stand-ins of the AWS services
+test-functions: ## the conformance suites through the functions, over emulators of the AWS services
 	$(GO) test -tags aws -count=1 -timeout 20m -parallel 4 $(SHORT) ./functions/internal/wiring
 
 RIE := github.com/aws/aws-lambda-runtime-interface-emulator/cmd/aws-lambda-rie@v0.0.0-20261030222936-bef5c4ba774d
-test-aws: ## the compiled functions behind `serve --lambda`, over stand-ins of AWS: the conformance suites, faults, order, cold start; needs cargo
+test-aws: ## the compiled functions behind `serve --lambda`, over emulators of AWS: the conformance suites, faults, order, cold start; needs cargo
 	./.ci/standins/dynamo install
 	@test -x .tools/aws-lambda-rie || GOBIN=$(CURDIR)/.tools $(GO) install $(RIE)
 	$(GO) test -tags aws -count=1 -timeout 25m -parallel 4 $(SHORT) ./shared/proof/localaws
 
-try-aws: build ## the functions and stand-ins of AWS on this machine, for `bin/blindpost serve --lambda http://127.0.0.1:3001`; needs cargo
+try-aws: build ## the functions and emulators of AWS on this machine, for `bin/blindpost serve --lambda http://127.0.0.1:3001`; needs cargo
 	./.ci/standins/dynamo install
 	$(GO) run ./.ci/standins/aws
 
-test-dynamo: ## the storage suite and the simulation against a stand-in of DynamoDB; needs cargo
+test-dynamo: ## the storage suite and the simulation against an emulator of DynamoDB; needs cargo
 	./.ci/standins/dynamo install
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 ./shared/table/dynamo/...
 	./.ci/standins/dynamo run $(GO) test -tags aws -count=1 -timeout 20m ./shared/proof/skald/sim -run OverDynamo -v
 
 # DynamoDB Local counts the units of a transaction twice: shared/proof/README.md.
-test-standins: ## the suites of table, queue and push, and the Skald suite of the compiled functions, against stand-ins that are not ours: DynamoDB Local, ElasticMQ, moto; needs a JDK, Maven and Python 3
+test-standins: ## the suites of table, queue and push, and the Skald suite of the compiled functions, against third-party emulators: DynamoDB Local, ElasticMQ, moto; needs a JDK, Maven and Python 3
 	./.ci/standins/others run $(MAKE) --no-print-directory test-others
 test-others:
 	$(GO) test -tags aws -count=1 -timeout 45m -skip '^TestMeterAgreesWithDynamoDB$$' ./shared/table/dynamo

@@ -13,7 +13,7 @@ test-browser: build ## the phone in the browser, with pictures in bin/screenshot
 	node --test-reporter=spec shared/proof/browser/phone.test.mjs $(BROWSERS)
 
 PUSH_VENV := $(CURDIR)/.tools/push/venv
-test-push: ## the same pushes by published libraries (aioapns, firebase-admin) and by us, to stand-ins of APNs and FCM; needs Python 3
+test-push: ## the same pushes by published libraries (aioapns, firebase-admin) and by us, to mocks of APNs and FCM; needs Python 3
 	@test -x $(PUSH_VENV)/bin/python || python3 -m venv $(PUSH_VENV)
 	@$(PUSH_VENV)/bin/python -m pip install -q --disable-pip-version-check aioapns==4.0 firebase-admin==7.7.0
 	$(GO) test -tags libraries ./shared/proof/wake -run '^TestPublishedLibraries$$' -count=1 -v -args -python $(PUSH_VENV)/bin/python

@@ -45,7 +45,7 @@ HISTORIES := SEED=$(SEED) GOGC=400 $(GO) test -tags judges ./shared/proof/histor
 PROCESSES ?= 200
 BUBBLES ?= 10000
 OLDER ?= $(shell git describe --tags --abbrev=0 HEAD~ 2>/dev/null || echo HEAD~10)
-histories: ## the judge from outside: histories with PROCESSES and in BUBBLES, or the plan of SEED=n so often; upgrades come from the commit OLDER; needs Linux
+histories: ## the black-box checker: histories with PROCESSES and in BUBBLES, or the plan of SEED=n so often; upgrades come from the commit OLDER; needs Linux
 	@test "$$(uname)" = Linux || { echo 'the histories with processes need Linux'; exit 1; }
 	@rm -rf bin/.older && mkdir -p bin/.older
 	git archive $(OLDER) | tar -x -C bin/.older

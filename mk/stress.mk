@@ -12,7 +12,7 @@ chaos-short:
 	$(GO) test ./shared/proof/chaos -run '^TestChaos$$' -count=1 -timeout 10m -v -chaos -short
 
 STRANGERS ?= 10m
-strangers: ## all floods of strangers at once for STRANGERS, against a relay in a small place, while households live on it; as root it has a disk and a cgroup of its own
+strangers: ## all floods of unknown clients at once for STRANGERS, against a relay with few resources and regular traffic; as root it has a disk and a cgroup of its own
 	$(GO) test -tags strangers ./shared/proof/strangers -run '^Test(Strangers|GreedyClient)$$' -count=1 -timeout 30m -v -strangers $(STRANGERS)
 
 strangers-short:

@@ -107,7 +107,7 @@ func New(o Options) *Metrics {
 	m.slowReaders = counter(r, "slow_readers_total", "Connections closed because their peer read too slowly.")
 	m.sendBuffers = gauge(r, "send_buffer_bytes", "Bytes that wait to be written, over all connections.")
 	m.frontLimits = counters(r, "front_limited_total", "What a limit of the front has refused or ended.", []string{"limit"}, frontLimits)
-	m.refused = counters(r, "connects_refused_total", "What the relay refused, by its reason: upgrades, newcomers at a door, use over a quota.", []string{"dialect", "reason"}, d.dialects, refusals)
+	m.refused = counters(r, "connects_refused_total", "What the relay refused, by its reason: upgrades, newcomers without admission, use over a quota.", []string{"dialect", "reason"}, d.dialects, refusals)
 	m.authenticated = counters(r, "authentications_total", "Attempts to authenticate.", []string{"dialect", "role", "result"}, d.dialects, d.roles, d.results)
 
 	m.traffic = newTraffic(r, d.dialects)

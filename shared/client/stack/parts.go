@@ -130,12 +130,12 @@ func (d *Deployment) source(ctx context.Context, function string) (*lambdatypes.
 
 func (d *Deployment) checkDeadLetters(ctx context.Context) Finding {
 	advices := map[string]string{
-		"IngressDeadLettersUrl": "Read the log of functions/message and mend the cause; then throw them away (`aws sqs purge-queue`): their connections are gone.",
-		"JobsDeadLettersUrl":    "Read the log of functions/sweeper and mend the cause; then move them back (`aws sqs start-message-move-task`).",
+		"IngressDeadLettersUrl": "Read the log of functions/message and fix the cause; then throw them away (`aws sqs purge-queue`): their connections are gone.",
+		"JobsDeadLettersUrl":    "Read the log of functions/sweeper and fix the cause; then move them back (`aws sqs start-message-move-task`).",
 	}
 	if d.outputs["JobsDeadLettersUrl"] == "" {
 		advices = map[string]string{
-			"IngressDeadLettersUrl": "Read the log of functions/message and mend the cause; then move them back (`aws sqs start-message-move-task`): jobs may be among them.",
+			"IngressDeadLettersUrl": "Read the log of functions/message and fix the cause; then move them back (`aws sqs start-message-move-task`): jobs may be among them.",
 		}
 	}
 	for output, advice := range advices {

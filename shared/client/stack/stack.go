@@ -127,7 +127,7 @@ func (d *Deployment) checkStack(ctx context.Context) Finding {
 	case strings.HasSuffix(status, "_IN_PROGRESS"):
 		return failed("Wait until the deployment is over, and look again.", "it is being changed: %s", status)
 	case s.StackStatus != types.StackStatusCreateComplete && s.StackStatus != types.StackStatusUpdateComplete:
-		return failed("Read the first failure in the events of the stack (`aws cloudformation describe-stack-events`), mend it, and deploy again.", "it is in the state %s", status)
+		return failed("Read the first failure in the events of the stack (`aws cloudformation describe-stack-events`), fix it, and deploy again.", "it is in the state %s", status)
 	}
 	return ok("%s, %d resources", s.StackStatus, len(d.resources))
 }

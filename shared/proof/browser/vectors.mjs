@@ -38,7 +38,7 @@ export async function checkVectors(page) {
   }, known, bomb);
   for (const [name, value] of answers) assert.equal(value, known[name], name);
   assert.deepEqual(refusals, [
-    "the agent has not sealed it", "its nonce is not the agent's", "its date is more than seven days away",
+    "the agent has not encrypted it", "its nonce is not the agent's", "its date is more than seven days away",
     "it is too large", "the frame is cut",
   ]);
 }

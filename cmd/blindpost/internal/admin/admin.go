@@ -21,11 +21,12 @@ import (
 	"blindpost/shared/settings"
 )
 
-const adminAbout = `Looks at a running relay, and acts on it. The relay is the one that uses the data folder of these
-settings (--data-dir, BLINDPOST_DATA_DIR, or the file of --config) on this machine; only its user may
-ask it. An ID is that of a namespace, a device or a boat, a unique beginning of it, or a label that
-only one of them has. A PEER is an id or a unique beginning of it.
-With --aws the relay is a stack on AWS, and the command uses your credentials for AWS.`
+const adminAbout = `Inspects and manages the relay that runs on this machine, through a socket in its data directory
+(--data-dir, BLINDPOST_DATA_DIR, or the file of --config). Only the relay's user and root can open it.
+With --aws it manages a stack on AWS instead, with your AWS credentials.
+
+ID names a namespace, device or boat by its id, a unique prefix or a unique label.
+PEER names one of its members by its id or a unique prefix.`
 
 // adminCommand is one of the commands of `blindpost admin`.
 type adminCommand struct {
@@ -55,23 +56,23 @@ type adminFlags struct {
 
 func adminCommands() []adminCommand {
 	return []adminCommand{
-		{"overview", "", "how the relay is, in numbers, and who waits to be admitted", "", adminOverview},
-		{"list", "", "who is here or admitted; with --asking, who waits to be admitted", "", adminList},
-		{"show", "ID", "who is in one of them, and what waits", "", ask(tellGroup)},
-		{"trail", "ID [PEER]", "what has happened to its stored messages in the last day", "", ask(tellTrail)},
-		{"admit", "ID", "let in somebody new who asks, or is to come (--admission)", "", ask(tellDone(""))},
-		{"quota", "[ID]", "the rules of quotas, or how much one of them uses; --set changes rules", "", ask(tellQuotas)},
-		{"disconnect", "ID [PEER]", "close connections; clients come again by themselves", "", ask(tellDone("connections closed"))},
-		{"revoke", "ID PEER", "shut one client out for good", "It must pair again to come back.", ask(tellDone("connections closed"))},
-		{"suspend", "ID", "refuse all of one until resume (Agentknock: close 4004)", "", ask(tellDone("connections closed"))},
-		{"resume", "ID", "let it come again", "", ask(tellDone(""))},
-		{"purge", "ID [PEER]", "drop the messages that wait", "They are lost, and nobody is told.", ask(tellDone("messages dropped"))},
-		{"forget", "ID", "delete it with all that is kept for it", "Its clients have to pair again.", ask(tellDone(""))},
-		{"reload", "", "read the settings and their files again, and say what has changed", "", adminReload},
-		{"check", "", "look whether what is stored agrees, also while stopped; changes nothing", "", adminCheck},
-		{"backup", "FILE", "copy the database as it is now, and read the copy back", "", adminBackup},
-		{"restore", "FILE", "begin a data folder that has no database with a backup", "", adminRestore},
-		{"compact", "", "give the free space of the database back; writes wait meanwhile", "", ask(tellCompact)},
+		{"overview", "", "show totals, pending admissions and recent warnings", "", adminOverview},
+		{"list", "", "list namespaces, devices, boats and admitted ids", "", adminList},
+		{"show", "ID", "show its members and waiting messages", "", ask(tellGroup)},
+		{"trail", "ID [PEER]", "show its delivery log of the last day", "", ask(tellTrail)},
+		{"admit", "ID", "admit a newcomer (see --admission of serve), or set a label", "", ask(tellDone(""))},
+		{"quota", "[ID]", "show the quota rules, or the usage of ID; --set changes rules", "", ask(tellQuotas)},
+		{"disconnect", "ID [PEER]", "close connections; clients reconnect", "", ask(tellDone("connections closed"))},
+		{"revoke", "ID PEER", "revoke a client", "It must pair again to come back.", ask(tellDone("connections closed"))},
+		{"suspend", "ID", "close and refuse its connections until resume (Agentknock: close 4004)", "", ask(tellDone("connections closed"))},
+		{"resume", "ID", "lift a suspension", "", ask(tellDone(""))},
+		{"purge", "ID [PEER]", "drop waiting messages", "They are lost, and nobody is told.", ask(tellDone("messages dropped"))},
+		{"forget", "ID", "delete it with all its data", "Its clients have to pair again.", ask(tellDone(""))},
+		{"reload", "", "reload the settings and their files, and report the changes", "", adminReload},
+		{"check", "", "check the stored data for consistency, also while stopped; changes nothing", "", adminCheck},
+		{"backup", "FILE", "write a snapshot of the database, and verify it", "", adminBackup},
+		{"restore", "FILE", "restore a backup into a data directory that has no database", "", adminRestore},
+		{"compact", "", "shrink the database file; writes wait meanwhile", "", ask(tellCompact)},
 	}
 }
 
@@ -239,13 +240,13 @@ func (call adminCall) do(ctx context.Context, operation string, answer any) erro
 
 func (call *adminCall) flags() *flag.FlagSet {
 	f := cli.NewFlags("admin")
-	f.BoolVar(&call.json, "json", false, "answer with JSON, for programs")
-	f.BoolVar(&call.yes, "yes", false, "do not ask before something is destroyed")
-	f.BoolVar(&call.addresses, "addresses", false, "with show: the network addresses of connections too")
-	f.BoolVar(&call.asking, "asking", false, "with list: those that were refused and wait to be admitted")
-	f.BoolVar(&call.admitted, "admitted", false, "with list: only those that are admitted and have not connected")
+	f.BoolVar(&call.json, "json", false, "print JSON")
+	f.BoolVar(&call.yes, "yes", false, "skip the confirmation of revoke, purge and forget")
+	f.BoolVar(&call.addresses, "addresses", false, "with show: include the IP addresses of connections")
+	f.BoolVar(&call.asking, "asking", false, "with list: newcomers that wait for admission")
+	f.BoolVar(&call.admitted, "admitted", false, "with list: only admitted ids that have not connected")
 	f.StringVar(&call.request.Label, "label", "", fmt.Sprintf("with admit: your `name` for it, of at most %d characters", admin.MaxLabel))
-	f.StringVar(&call.request.Rules, "set", "", "with quota: `rules` such as members=5,LABEL:stored-bytes=4MiB; members= takes one back")
+	f.StringVar(&call.request.Rules, "set", "", "with quota: `rules` such as members=5,LABEL:stored-bytes=4MiB; members= removes that rule")
 	f.StringVar(&call.config, "config", "", "YAML `file` with the settings of the relay")
 	f.StringVar(&call.dataDir, "data-dir", "", "`folder` of the relay's data")
 	f.StringVar(&call.stack, "aws", "", "name of a `stack` on AWS, instead of a relay on this machine")

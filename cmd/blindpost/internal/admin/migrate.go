@@ -16,10 +16,9 @@ import (
 	"blindpost/shared/table/move"
 )
 
-const migrateAbout = `Copies the data of a relay from its data folder into a table of DynamoDB, or the other way, with
-your credentials for AWS. Stop both relays first. The target has to be unused; the source stays.
-At the end both sides are read again and compared. You can run it again: it copies what is missing,
-and refuses a target that was used since.`
+const migrateAbout = `Copies a relay's data from its data directory into a DynamoDB table, or back, with your AWS
+credentials, and verifies the copy. Stop both relays first. The target must be unused; the source
+is kept. A second run resumes an interrupted copy, and refuses a target that was used since.`
 
 // RunMigrate is `blindpost migrate`.
 func RunMigrate(ctx context.Context, e cli.Env, args []string) int {
@@ -72,8 +71,8 @@ type migrateSettings struct {
 
 func (s *migrateSettings) flags() *flag.FlagSet {
 	f := cli.NewFlags("migrate")
-	f.StringVar(&s.to, "to-table", "", "`name` of the table that gets the data: the output TableName of a stack")
-	f.StringVar(&s.from, "from-table", "", "`name` of the table that has the data")
+	f.StringVar(&s.to, "to-table", "", "`name` of the target table: the stack's output TableName")
+	f.StringVar(&s.from, "from-table", "", "`name` of the source table")
 	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay")
 	f.StringVar(&s.dataDir, "data-dir", "", "`folder` of the relay's data")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")

@@ -46,7 +46,7 @@ func newAsk(e cli.Env) *askCommand {
 		c.request.Choices = append(c.request.Choices, strings.ToValidUTF8(s, "\uFFFD"))
 		return nil
 	})
-	c.BoolVar(&c.request.FreeText, "text", false, "ask for an answer in words")
+	c.BoolVar(&c.request.FreeText, "text", false, "ask for a free-text answer")
 	c.DurationVar(&c.timeout, "timeout", 10*time.Minute, "`time` to wait for an answer")
 	c.BoolVar(&c.json, "json", false, "print the outcome as one line of JSON")
 	return c

@@ -34,7 +34,7 @@ type command struct {
 
 func newCommand(e cli.Env, name, usage, about string) *command {
 	c := &command{FlagSet: cli.NewFlags(name), env: e, usage: usage, about: about}
-	c.StringVar(&c.state, "state", e.StateFile("ask"), "`file` with this computer's identity and its phones; keep it to yourself")
+	c.StringVar(&c.state, "state", e.StateFile("ask"), "`file` with this computer's identity and its phones; it holds private keys")
 	return c
 }
 

@@ -24,7 +24,7 @@ type daemonCommand struct {
 
 func newDaemon(e cli.Env) *daemonCommand {
 	c := &daemonCommand{command: newCommand(e, "daemon", "[flags] [status|stop]", daemonAbout)}
-	c.DurationVar(&c.idle, "idle", 10*time.Minute, "`time` without a call after which it ends; 0 is never")
+	c.DurationVar(&c.idle, "idle", 10*time.Minute, "idle `time` after which it exits; 0 is never")
 	c.BoolVar(&c.json, "json", false, "with status or stop: print one line of JSON")
 	return c
 }

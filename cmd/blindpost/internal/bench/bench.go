@@ -151,11 +151,11 @@ func printBenchJSON(w io.Writer, m benchMachine, s benchSettings, r bench.Report
 // flags writes what changes the measurement to d and only, which parseBench merges with the choice of --short.
 func (s *benchSettings) flags(d *bench.Config, only *cli.ListValue) *flag.FlagSet {
 	f := cli.NewFlags("bench")
-	f.BoolVar(&s.short, "short", false, "take about a minute, with smaller crowds and databases")
+	f.BoolVar(&s.short, "short", false, "take about a minute, with fewer connections and smaller databases")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of a table")
 	f.Var(only, "only", "`parts` to run, separated by commas: "+strings.Join(bench.Parts(), ", ")+"; live, auth, idle and aelos name all parts of a kind")
-	f.StringVar(&s.dir, "dir", "", "`folder` for the database of the relay; it should be on the disk that is to be measured (default: one for temporary files that is not in memory)")
-	f.StringVar(&s.profile, "profile", "", "`folder` for processor and memory profiles of the relay, one each per measurement")
+	f.StringVar(&s.dir, "dir", "", "`folder` for the database of the relay; it should be on the disk that is to be measured (default: a temporary folder that is not in memory)")
+	f.StringVar(&s.profile, "profile", "", "`folder` for CPU and memory profiles of the relay, one each per measurement")
 	f.StringVar(&s.relay.path, "relay", "", "`file` of another blindpost binary to measure; its sweep is left out")
 	f.Func("env", "`NAME=VALUE` for the environment of the relay alone, such as GOMEMLIMIT=64MiB; may be repeated", func(v string) error {
 		if !strings.Contains(v, "=") {

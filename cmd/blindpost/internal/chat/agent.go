@@ -214,7 +214,7 @@ func (a *agentChat) who(key skaldclient.PublicKey) string {
 	case key == a.agent.Identity().PublicKey():
 		return "you"
 	case n == 0:
-		return "a stranger (" + shownKey(key) + ")"
+		return "an unknown client (" + shownKey(key) + ")"
 	case a.names[key] != "":
 		return fmt.Sprintf("client %d (%s)", n, a.names[key])
 	default:

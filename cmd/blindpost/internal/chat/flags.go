@@ -39,11 +39,11 @@ type chatFlags struct {
 func newChatFlags(e cli.Env, command, about, relay, relayUsage string) *chatFlags {
 	f := &chatFlags{FlagSet: cli.NewFlags(command), about: about}
 	f.text(&f.relay, "relay", relay, relayUsage)
-	f.yes(&f.insecure, "insecure", "accept any certificate of the relay, for instance the one that a relay on this computer has signed itself")
+	f.yes(&f.insecure, "insecure", "accept any certificate of the relay, such as a self-signed one")
 	f.text(&f.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
-	f.text(&f.state, "state", e.StateFile(command), "`file` with identity, peers and counters; keep it to yourself")
-	f.yes(&f.stay, "stay", "go on when the input ends; without it, the end of the input ends the command")
-	f.DurationVar(&f.connectTimeout, "connect-timeout", time.Minute, "`time` that lines wait for an unreachable relay once the input has ended or is held up; 0 is for ever")
+	f.text(&f.state, "state", e.StateFile(command), "`file` with identity, peers and counters; it holds private keys")
+	f.yes(&f.stay, "stay", "keep running after the end of the input")
+	f.DurationVar(&f.connectTimeout, "connect-timeout", time.Minute, "`time` that lines wait for an unreachable relay once the input has ended or is held up; 0 is no limit")
 	f.names = append(f.names, "connect-timeout")
 	return f
 }

@@ -47,11 +47,11 @@ func (s sealer) seal(text string) json.RawMessage {
 func (s sealer) open(payload json.RawMessage) (string, error) {
 	var v sealed
 	if err := json.Unmarshal(payload, &v); err != nil || len(v.Nonce) != s.aead.NonceSize() {
-		return "", errors.New("it is not sealed")
+		return "", errors.New("it is not encrypted")
 	}
 	text, err := s.aead.Open(nil, v.Nonce, v.Text, nil)
 	if err != nil {
-		return "", errors.New("the seal is broken")
+		return "", errors.New("it fails authentication")
 	}
 	return string(text), nil
 }

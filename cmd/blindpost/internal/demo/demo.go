@@ -20,8 +20,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-const demoAbout = `Start a relay on a free port, let peers pair and talk through it, and check on the
-way what the relay promises. It takes seconds, needs nothing, and leaves nothing
+const demoAbout = `Start a relay on a free port, let peers pair and talk through it, and check the
+relay's guarantees. It takes seconds, needs nothing, and leaves nothing
 behind.`
 
 // demoStories are the demos by dialect.
@@ -67,7 +67,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 			"  --dialect NAME\n      protocol to speak: %s (default skald)\n"+
 			"  --verbose\n      show what the relay logs\n"+
 			"  --json\n      print the checks as one JSON object; the story goes to standard error\n"+
-			"  --keep\n      keep the relay's folder, to look into\n", demoAbout, demoDialects())
+			"  --keep\n      keep the relay's data directory\n", demoAbout, demoDialects())
 		return 0
 	case err == nil && f.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", f.Arg(0))

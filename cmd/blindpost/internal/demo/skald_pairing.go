@@ -41,7 +41,7 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 	if err != nil {
 		return d.check(err, "the agent opens a pairing window")
 	}
-	_ = d.check(d.wrongToken(ctx, code), "a stranger who guesses the token is turned away")
+	_ = d.check(d.wrongToken(ctx, code), "an unknown client that guesses the token is refused")
 	if err := d.check(d.scan(ctx, d.ana, code), "Ana's phone scans the code, and the agent hears of it"); err != nil {
 		return err
 	}

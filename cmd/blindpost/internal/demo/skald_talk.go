@@ -90,7 +90,7 @@ func (d *skaldDemo) presence(ctx context.Context) error {
 		want := map[skaldclient.PublicKey]bool{d.agentKey(): true, d.ana.key(): true, d.ben.key(): true}
 		for _, key := range online {
 			if !want[key] {
-				return errors.New("it names a stranger, or one twice")
+				return errors.New("it names an unknown key, or one twice")
 			}
 			delete(want, key)
 		}

@@ -35,21 +35,21 @@ type doctorSettings struct {
 	proxies  httpproxy.Config // from the environment
 }
 
-const doctorAbout = `Checks a Skald relay from outside, step by step as an app does: name, TCP, TLS, HTTP,
-WebSocket, challenge, authentication, and whether a connection stays that is silent for
---silence. Says what to do about what is wrong. The exit status is 0 if all is well, else 1.
+const doctorAbout = `Checks a Skald relay from outside, step by step as an app does: DNS, TCP, TLS, HTTP,
+WebSocket, challenge, authentication, and whether an idle connection survives --silence.
+It suggests a fix for each failure. The exit status is 0 if all checks pass, else 1.
 
 It authenticates as a new agent, with keys made for this check, and has the relay delete that
 agent's namespace at the end.
 
 With --aws it looks at a deployment on AWS first, with the credentials of the environment: stack,
 table, functions, queues, quotas, alarms. It changes nothing. Then it checks each address of that
-stack, and sends frames along the whole way with two new identities: pair, store, drain, revoke.
+stack, and tests it end to end with two new identities: pair, store, drain, revoke.
 Last it sends a burst of 50 unacknowledged messages, and reports how many the front reorders or
 loses. On API Gateway that is a warning, which leaves the exit status 0.
 
 With the settings of the relay (--config, and the BLINDPOST_ variables) it also asks the push
-providers whether they take the relay's credentials. It sends no push. Without --relay it does
+providers whether they accept the relay's credentials. It sends no push. Without --relay it does
 only that.
 
 It connects through the proxy in HTTPS_PROXY, unless the relay is on this computer or in NO_PROXY.`
@@ -246,15 +246,15 @@ func (d *doctor) address() string { return net.JoinHostPort(d.url.Hostname(), d.
 func (s *doctorSettings) flags() *flag.FlagSet {
 	f := cli.NewFlags("doctor")
 	f.StringVar(&s.relay, "relay", "", "`URL` of the relay, such as "+dial.DefaultRelay+"; a host alone is enough")
-	f.StringVar(&s.aws, "aws", "", "name of a `stack` in your AWS account, instead of a relay: such as Blindpost; the region is that of AWS_REGION or of the profile")
-	f.BoolVar(&s.insecure, "insecure", false, "accept any certificate, for instance one that a relay has signed itself")
+	f.StringVar(&s.aws, "aws", "", "name of a `stack` in your AWS account, such as Blindpost, instead of a relay; the region is that of AWS_REGION or of the profile")
+	f.BoolVar(&s.insecure, "insecure", false, "accept any certificate, such as a self-signed one")
 	f.StringVar(&s.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system")
 	f.BoolVar(&s.noAuth, "no-auth", false, "do not authenticate, so that the relay writes nothing")
-	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay: check its credentials for push")
-	f.BoolVar(&s.quick, "quick", false, "skip the wait for a silent connection, like --silence 0")
+	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay: check its push credentials")
+	f.BoolVar(&s.quick, "quick", false, "skip the idle check, like --silence 0")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")
-	f.DurationVar(&s.timeout, "timeout", 10*time.Second, "`time` that one step may take")
-	f.DurationVar(&s.silence, "silence", 35*time.Second, "`time` that a silent connection has to stay: longer than the relay's --ping-interval; 0 leaves this check out")
+	f.DurationVar(&s.timeout, "timeout", 10*time.Second, "`time` limit of each step")
+	f.DurationVar(&s.silence, "silence", 35*time.Second, "`time` that an idle connection must survive: longer than the relay's --ping-interval; 0 skips this check")
 	return f
 }
 

@@ -26,7 +26,7 @@ as flags after two dashes:
   blindpost push test --platform android --token-file phone.token -- --push-fcm-account-file account.json
 
 The token of the phone is read from a file, or from the input with --token-file -, so that it
-is in no list of processes. An Agentknock device has a Firebase installation id (--agentknock).`
+does not show in the process list. An Agentknock device has a Firebase installation id (--agentknock).`
 
 // pushSettings are the flags of `blindpost push test`.
 type pushSettings struct {
@@ -165,11 +165,11 @@ func (s *pushSettings) flags(platform, namespace *string) *flag.FlagSet {
 	f := cli.NewFlags("push test")
 	f.StringVar(platform, "platform", "", "`PLATFORM` of the phone: ios or android")
 	f.StringVar(&s.tokenFile, "token-file", "", "`file` with the push token of the phone, or - for the input")
-	f.StringVar(namespace, "namespace", "", "Skald `namespace` for which the phone is woken, 64 hexadecimal digits; by default all zeros, of which the app knows nothing")
+	f.StringVar(namespace, "namespace", "", "Skald `namespace` for which the phone is woken, 64 hexadecimal digits; by default all zeros, which the app does not know")
 	f.BoolVar(&s.agentknock, "agentknock", false, "the phone is an Agentknock device, and the token is its Firebase installation id")
 	f.StringVar(&s.config, "config", "", "YAML `file` with the settings of the relay")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of lines")
-	f.DurationVar(&s.timeout, "timeout", 30*time.Second, "`time` that it may take")
+	f.DurationVar(&s.timeout, "timeout", 30*time.Second, "`time` limit of the push")
 	return f
 }
 

@@ -108,7 +108,7 @@ func (p *Page) serveCode(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	code, err := p.agent.code(ctx)
 	if err != nil {
-		http.Error(w, fmt.Sprintf("The demo agent cannot use this relay (%v). A door (--admission) must admit it like any agent. "+
+		http.Error(w, fmt.Sprintf("The demo agent cannot use this relay (%v). With --admission it must be admitted like any agent. "+
 			"Behind a proxy, --behind-proxy must name the relay's own address too.", err), http.StatusServiceUnavailable)
 		return
 	}

@@ -89,7 +89,7 @@ export async function session(seed, agent, agentExchange) {
       const view = new DataView(nonce.slice().buffer);
       if (nonce.length !== 12 || view.getUint32(0) !== FROM_AGENT) throw new Error("its nonce is not the agent's");
       const framed = await bytes(subtle.decrypt(gcm(nonce, agent, signing.public), key, ciphertext)).catch(() => {
-        throw new Error("the agent has not sealed it");
+        throw new Error("the agent has not encrypted it");
       });
       return { counter: view.getBigUint64(4), framed };
     },
