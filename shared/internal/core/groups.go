@@ -92,7 +92,7 @@ func (g *Groups) Remove(ctx context.Context, group string, why Removal) error {
 		return err
 	}
 	for root != nil { // nil if an earlier call has died
-		removed, err := g.removeNext(ctx, root, why)
+		removed, err := g.removeSome(ctx, root, why)
 		if err != nil {
 			return fmt.Errorf("remove group %s: %w", ShortGroup(group), err)
 		}
@@ -103,21 +103,31 @@ func (g *Groups) Remove(ctx context.Context, group string, why Removal) error {
 	return g.Clean(ctx, group)
 }
 
-// removeNext removes one member of a group, and reports false if none is left.
-func (g *Groups) removeNext(ctx context.Context, root *Member, why Removal) (bool, error) {
+// removeSome removes the members of a group up to the first that has changed since it was read, and
+// reports false if none is left.
+func (g *Groups) removeSome(ctx context.Context, root *Member, why Removal) (bool, error) {
 	for range g.env.Retry.Attempts(ctx) {
 		members, err := g.members.List(ctx, root.Group, root.Generation)
 		if err != nil || len(members) == 0 {
 			return false, err
 		}
-		next := members[0]
-		if next.Key == root.Key && len(members) > 1 {
-			next = members[1]
+		if len(members) > 1 {
+			members = slices.DeleteFunc(members, func(m *Member) bool { return m.Key == root.Key })
 		}
-		g.runtime.ForgetTokens(ctx, next)
-		err = g.env.Table.Transact(ctx, RemoveOps(next, why, next.IfUnchanged()...))
-		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed while its group was removed") {
-			return true, err
+		removed := false
+		for _, m := range members {
+			g.runtime.ForgetTokens(ctx, m)
+			err := g.env.Table.Transact(ctx, RemoveOps(m, why, m.IfUnchanged()...))
+			if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed while its group was removed") {
+				break
+			}
+			if err != nil {
+				return false, err
+			}
+			removed = true
+		}
+		if removed {
+			return true, nil
 		}
 	}
 	return false, table.ErrBusy

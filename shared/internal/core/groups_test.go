@@ -1,0 +1,42 @@
+package core
+
+import (
+	"context"
+	"strconv"
+	"testing"
+	"time"
+
+	"blindpost/shared/table"
+	"blindpost/shared/table/mem"
+)
+
+// queriedTable counts the items that queries return.
+type queriedTable struct {
+	table.Table
+	items int
+}
+
+func (q *queriedTable) Query(ctx context.Context, query table.Query) (table.Page, error) {
+	p, err := q.Table.Query(ctx, query)
+	q.items += len(p.Items)
+	return p, err
+}
+
+// An agent can fill its own namespace and then delete it, and DynamoDB charges for what is read.
+func TestRemovalOfAGroupReadsEachMemberAFewTimes(t *testing.T) {
+	const members = 200
+	tbl := &queriedTable{Table: mem.New(func() time.Time { return noon })}
+	c, ctx := bare(&Env{Table: tbl}, Limits{}), t.Context()
+	tbl.Write(ctx, c.Members.RootOp("d/g", "gen", "0"))
+	for i := range members {
+		op := c.Members.CreateOp("d/g", strconv.Itoa(i), NewMember{Generation: "gen"})
+		op.Set[attrLane] = table.String(strconv.Itoa(i))
+		tbl.Write(ctx, op)
+	}
+	same(t, "error", c.Groups.Remove(ctx, "d/g", Removal{Rule: PurgeGroup}), nil)
+	if tbl.items > 4*members {
+		t.Errorf("%d items were read to remove %d members", tbl.items, members)
+	}
+	left, _ := table.QueryAll(ctx, tbl, table.Query{Partition: groupPartition("d/g")})
+	same(t, "items left", len(left), 0)
+}
