@@ -9,57 +9,102 @@ import (
 )
 
 // Types that configure and observe a relay.
+
 type (
+	// Admission says who may create a group.
 	Admission = core.Admission
-	Class     = core.Class
-	Labels    = core.Labels
-	Limits    = core.Limits
-	Observer  = core.Observer
-	Recovery  = core.Recovery
-	Result    = core.Result
-	Space     = limit.Space
+	// Class is how a frame is delivered.
+	Class = core.Class
+	// Labels are the words that a dialect tells an Observer.
+	Labels = core.Labels
+	// Limits of the core.
+	Limits = core.Limits
+	// Observer counts what happens.
+	Observer = core.Observer
+	// Recovery finishes what the previous process on the same storage has left undone.
+	Recovery = core.Recovery
+	// Result is what has become of a message.
+	Result = core.Result
+	// Space tracks who uses the capacity of a table with a maximum size.
+	Space = limit.Space
 )
 
-// Dialect is a wire protocol. The other interfaces are optional ones that it may implement.
+// A wire protocol, and the optional interfaces that it may implement.
+
 type (
-	Dialect      = core.Dialect
-	Addresser    = core.Addresser
-	Announcer    = core.Announcer
-	Checked      = core.Checked
-	Checker      = core.Checker
-	Confirmer    = core.Confirmer
+	// Dialect is one wire protocol on top of the core.
+	Dialect = core.Dialect
+	// Addresser is a Dialect whose messages go to one member each.
+	Addresser = core.Addresser
+	// Announcer is a Dialect whose members hear of each other's presence.
+	Announcer = core.Announcer
+	// Checked is a Dialect with items of its own that must agree.
+	Checked = core.Checked
+	// Checker is the part of a dialect in one check.
+	Checker = core.Checker
+	// Confirmer is a Keeper that posts frames with marks, and lets go of them when the peer has got them.
+	Confirmer = core.Confirmer
+	// Disconnecter is a Dialect that has something to do when a connection ends.
 	Disconnecter = core.Disconnecter
-	Finder       = core.Finder
-	Forgetter    = core.Forgetter
-	Gatekeeper   = core.Gatekeeper
-	Keeper       = core.Keeper
-	Lifetimer    = core.Lifetimer
-	Operated     = core.Operated
-	Replacer     = core.Replacer
-	Resumer      = core.Resumer
+	// Finder is a Keeper that finds what waits for a connected member and what nobody posts any more.
+	Finder = core.Finder
+	// Forgetter is a Dialect whose members remember something about the others of their group.
+	Forgetter = core.Forgetter
+	// Gatekeeper is a Dialect with its own answers to upgrades that the core refuses before it calls Connect.
+	Gatekeeper = core.Gatekeeper
+	// Keeper is a Dialect that keeps frames for its members until they are confirmed.
+	Keeper = core.Keeper
+	// Lifetimer is a Dialect whose groups do not all live equally long without a connection.
+	Lifetimer = core.Lifetimer
+	// Operated is a Dialect that supports the commands of package admin.
+	Operated = core.Operated
+	// Replacer is a Dialect that says with which code its replaced connections are closed.
+	Replacer = core.Replacer
+	// Resumer is a Dialect that a crash may stop in the middle of something about a whole group.
+	Resumer = core.Resumer
 )
 
 // Types that protocols and the operator's commands work with.
+
 type (
-	Asking       = admission.Request
-	Check        = core.Check
-	Conn         = core.Conn
-	Drain        = core.Drain
-	Frame        = core.Frame
-	Joined       = core.Joined
-	Joining      = core.Joining
-	Member       = core.Member
+	// Asking is an id that was refused.
+	Asking = admission.Request
+	// Check verifies that the stored groups, members and connections are consistent.
+	Check = core.Check
+	// Conn is the record of one connection.
+	Conn = core.Conn
+	// Drain is how far the frames that wait for a member are posted to its connection.
+	Drain = core.Drain
+	// Frame is one encoded message of a dialect.
+	Frame = core.Frame
+	// Joined is the outcome of a join.
+	Joined = core.Joined
+	// Joining says which member joins with a connection, and on which conditions.
+	Joining = core.Joining
+	// Member is the item that decides about delivery to one member of a group.
+	Member = core.Member
+	// MemberChange is what a dialect may change of a member.
 	MemberChange = core.MemberChange
-	NewMember    = core.NewMember
-	Peer         = core.Peer
-	Purge        = core.Purge
-	Quota        = core.Quota
-	QuotaError   = quota.Error
-	Recovered    = core.Recovered
-	Removal      = core.Removal
-	Removals     = core.Removals
-	Trace        = trail.Entry
-	Waiting      = core.Waiting
+	// NewMember describes a member that is to be created.
+	NewMember = core.NewMember
+	// Peer is a member of a group as the operator sees it.
+	Peer = core.Peer
+	// Purge is why a Keeper deletes what it keeps for a member, as it is counted.
+	Purge = core.Purge
+	// Quota is how much one group may use; 0 is no limit.
+	Quota = core.Quota
+	// QuotaError is a refusal by a quota.
+	QuotaError = quota.Error
+	// Recovered is what a Keeper has found for a member.
+	Recovered = core.Recovered
+	// Removal is why a member is removed.
+	Removal = core.Removal
+	// Removals are the removals that FinishRemovals has finished.
+	Removals = core.Removals
+	// Trace is one event of the delivery log.
+	Trace = trail.Entry
+	// Waiting describes the stored messages for a peer.
+	Waiting = core.Waiting
 )
 
 // The values of Class and Result.

@@ -14,52 +14,83 @@ import (
 
 // Forwarders to package core, for programs written against earlier releases. They keep working.
 
-// Deprecated: NewCheck is internal to the relay.
+// NewCheck begins a check.
+//
+// Deprecated: It is internal to the relay.
 func NewCheck() *Check { return core.NewCheck() }
 
-// Deprecated: DueOp is internal to the relay.
+// DueOp makes the operation that schedules the sweep of a group.
+//
+// Deprecated: It is internal to the relay.
 func DueOp(at time.Time, group string) table.Op { return core.DueOp(at, group) }
 
-// Deprecated: GroupItem is internal to the relay.
+// GroupItem is the key of a protocol's own item in the partition of a group.
+//
+// Deprecated: It is internal to the relay.
 func GroupItem(group, name string) table.Key { return core.GroupItem(group, name) }
 
-// Deprecated: IfAttr is internal to the relay.
+// IfAttr holds as long as an attribute of the dialect has this value.
+//
+// Deprecated: It is internal to the relay.
 func IfAttr(name string, v table.Value) table.Cond { return core.IfAttr(name, v) }
 
-// Deprecated: IfNoAttr is internal to the relay.
+// IfNoAttr holds as long as the dialect has set no such attribute.
+//
+// Deprecated: It is internal to the relay.
 func IfNoAttr(name string) table.Cond { return core.IfNoAttr(name) }
 
-// Deprecated: IfState is internal to the relay.
+// IfState holds as long as the dialect's state is this one.
+//
+// Deprecated: It is internal to the relay.
 func IfState(state string) table.Cond { return core.IfState(state) }
 
-// Deprecated: StillCurrent is internal to the relay.
+// StillCurrent makes an operation that lets its transaction succeed only while c is the current connection
+// of its member.
+//
+// Deprecated: It is internal to the relay.
 func StillCurrent(c *Conn) table.Op { return core.StillCurrent(c) }
 
-// Deprecated: UpdateOp is internal to the relay.
+// UpdateOp makes the operation that changes the dialect's part of a member.
+//
+// Deprecated: It is internal to the relay.
 func UpdateOp(group, key string, ch MemberChange, conds ...table.Cond) table.Op {
 	return core.UpdateOp(group, key, ch, conds...)
 }
 
-// Deprecated: GroupOf is internal to the relay.
+// GroupOf implements Operated.GroupOf for a protocol whose groups have a root.
+//
+// Deprecated: It is internal to the relay.
 func GroupOf(d Dialect, it table.Item) (string, bool) { return core.GroupOf(d, it) }
 
-// Deprecated: ShortGroup is internal to the relay.
+// ShortGroup is a group as it may be logged.
+//
+// Deprecated: It is internal to the relay.
 func ShortGroup(group string) string { return core.ShortGroup(group) }
 
-// Deprecated: Short is internal to the relay.
+// Short is a key as it may be logged.
+//
+// Deprecated: It is internal to the relay.
 func Short(key string) string { return core.Short(key) }
 
-// Deprecated: Refuse is internal to the relay.
+// Refuse makes the answer that refuses an upgrade.
+//
+// Deprecated: It is internal to the relay.
 func Refuse(status int, code, message string, retryAfter time.Duration) gateway.ConnectResult {
 	return core.Refuse(status, code, message, retryAfter)
 }
 
-// Deprecated: RemoveOps is internal to the relay.
+// RemoveOps makes the two operations of a transaction that remove m, on condition that its connection is
+// the one that was read.
+//
+// Deprecated: It is internal to the relay.
 func RemoveOps(m *Member, why Removal, conds ...table.Cond) []table.Op {
 	return core.RemoveOps(m, why, conds...)
 }
 
-// Deprecated: RemovalOp is internal to the relay.
+// RemovalOp is the second of RemoveOps, for a transaction that replaces m by a new incarnation on the same
+// condition.
+//
+// Deprecated: It is internal to the relay.
 func RemovalOp(m *Member, why Removal) table.Op { return core.RemovalOp(m, why) }
 
 // Deprecated: StandBack is internal to the relay.

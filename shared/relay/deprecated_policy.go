@@ -13,19 +13,29 @@ import (
 
 // Forwarders to the packages beside core, for programs written against earlier releases.
 
-// Deprecated: SplitRules is internal to the relay.
+// SplitRules splits a comma-separated list of rules.
+//
+// Deprecated: It is internal to the relay.
 func SplitRules(list string) []string { return quota.SplitRules(list) }
 
-// Deprecated: AddressKey is internal to the relay.
+// AddressKey names the counter of an address.
+//
+// Deprecated: It is internal to the relay.
 func AddressKey(ip netip.Addr) string { return limit.AddressKey(ip) }
 
-// Deprecated: AddressCounter is internal to the relay.
+// AddressCounter is the key of the counter of an address.
+//
+// Deprecated: It is internal to the relay.
 func AddressCounter(ip netip.Addr) table.Key { return limit.AddressCounter(ip) }
 
-// Deprecated: KnownCounter is internal to the relay.
+// KnownCounter is the key of the counter of a peer that has shown a token to a protocol.
+//
+// Deprecated: It is internal to the relay.
 func KnownCounter(dialect, who string) table.Key { return limit.KnownCounter(dialect, who) }
 
-// Deprecated: NoRoom is internal to the relay.
+// NoRoom reports whether err says that the table, or a group's share of it, is full.
+//
+// Deprecated: It is internal to the relay.
 func NoRoom(err error) bool { return limit.IsFull(err) }
 
 // Deprecated: Asking is internal to the relay.

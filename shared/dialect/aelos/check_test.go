@@ -49,11 +49,14 @@ func TestOperatorsNames(t *testing.T) {
 		if may, err := core.MayBegin(ctx, orgID("acme-evil"), netip.Addr{}); may || err != nil {
 			w.t.Fatal(may, err)
 		}
+		if done, err := a.Admit(ctx, admin.Request{ID: "acme"}); err == nil {
+			w.t.Errorf("%+v is admitted", done)
+		}
 		if done, err := a.Admit(ctx, admin.Request{ID: "aelos/acme"}); err != nil || done.ID != "aelos/acme" {
 			w.t.Errorf("%+v is admitted, %v", done, err)
 		}
-		if done, err := a.Admit(ctx, admin.Request{ID: "acme"}); err == nil {
-			w.t.Errorf("%+v is admitted", done)
+		if done, err := a.Admit(ctx, admin.Request{ID: "acme"}); err != nil || done.ID != "aelos/acme" {
+			w.t.Errorf("the name of an admitted organisation admits %+v, %v", done, err)
 		}
 	})
 }
