@@ -2,6 +2,13 @@ module blindpost
 
 go 1.26.0
 
+// Build output, which may change while another command walks ./...
+ignore (
+	./bin
+	./cdk.out
+	./dist
+)
+
 require (
 	filippo.io/edwards25519 v1.2.0
 	github.com/agnivade/levenshtein v1.2.2
