@@ -30,7 +30,16 @@ func (s *stage) measure() usage {
 	s.t.Helper()
 	time.Sleep(1100 * time.Millisecond) // timers of a second
 	s.relay.get("/debug/pprof/heap?gc=1")
-	s.relay.get("/debug/pprof/heap?gc=1") // what pools hold survives the first
+	// What pools hold survives the first collection. The text profile ends with figures from just after
+	// the second. The metrics would include the garbage of the profile, which grows with its samples.
+	profile := s.relay.get("/debug/pprof/heap?gc=1&debug=1")
+	stat := func(name string) (v float64) {
+		_, rest, _ := strings.Cut(string(profile), "\n# "+name+" = ")
+		if _, err := fmt.Sscan(rest, &v); err != nil {
+			s.t.Fatalf("the heap profile has no %s: %v", name, err)
+		}
+		return v
+	}
 	m := s.relay.scrape()
 	info, err := os.Stat(filepath.Join(s.relay.data, "blindpost.db"))
 	if err != nil {
@@ -38,7 +47,7 @@ func (s *stage) measure() usage {
 	}
 	n, stacks := s.relay.goroutines()
 	return usage{
-		heap: m.one(s.t, "go_memstats_heap_alloc_bytes"), objects: m.one(s.t, "go_memstats_heap_objects"),
+		heap: stat("HeapAlloc"), objects: stat("HeapObjects"),
 		resident:   m.one(s.t, "process_resident_memory_bytes"),
 		goroutines: n, stacks: stacks, fds: m.one(s.t, "process_open_fds"), file: float64(info.Size()),
 		connections: m.one(s.t, "blindpost_connects_accepted_total"),
