@@ -8,8 +8,10 @@ bench: build ## measure throughput, latency and memory of the relay
 bench-short: build
 	$(BIN) bench --short
 
-bench-peers: build ## the relay beside mosquitto, nats-server and bare Go programs, in 90 seconds; needs Linux, and Debian if mosquitto is not there
-	./.ci/bench peers
+PEERS_ROUNDS ?= 3
+PEERS_ONLY ?=
+bench-peers: build ## ratios to nats-server, Centrifugo, mosquitto and bare Go, in five minutes; needs Linux, and Debian if mosquitto is not there
+	./.ci/bench peers $(PEERS_ROUNDS) '$(PEERS_ONLY)'
 
 bench-compare: ## two results of `blindpost bench --json`, BEFORE and AFTER; fails for what became worse by more than a tenth
 	@$(GO) run ./shared/proof/bench/compare $(BEFORE) $(AFTER)

@@ -36,5 +36,6 @@
 // are that of Agentknock, aelos.go and aelos_run.go that of Aelos, each with the peers of
 // its test suite. wave.go, restart.go, scale.go and sweep.go are the parts with crowds, and
 // clone.go makes their databases. run.go runs them,
-// report.go is the result.
+// report.go is the result. paired.go and broker.go put the same load on a relay and on other
+// servers; only the program in peers calls them, so the binary does not contain them.
 package bench

@@ -18,6 +18,9 @@ const (
 	pairInFlight0 = 4
 )
 
+// pairWindow is how many messages each of n pairs has in flight.
+func pairWindow(n int) int { return min(max(inFlight/n, pairInFlight0), pairInFlight) }
+
 // pair sends live messages from an agent to its client.
 type pair struct {
 	// set once
@@ -156,7 +159,7 @@ func openLive(f *fleet, n, size int) (*liveRun, error) {
 		}
 		r.pairs[i] = &pair{
 			agent: h.agentConn, client: c, clock: r.clock, looping: &r.looping, recordFrom: &r.recordFrom,
-			window: min(max(inFlight/n, pairInFlight0), pairInFlight),
+			window: pairWindow(n),
 			letter: l, reader: reader{from: h.agent.PublicKey(), size: size},
 		}
 		return nil

@@ -52,7 +52,7 @@ func serveBare(kind, port, pem string) error {
 	serve := authenticate
 	switch kind {
 	case "keep":
-		k, err := newKeeper(pem + ".db")
+		k, err := newKeeper("bare.db")
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"maps"
 	"net"
 	"sync/atomic"
 	"time"
@@ -18,9 +17,6 @@ import (
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/proof/bench"
 )
-
-// sizes are those with which Blindpost is measured.
-var sizes = bench.Short()
 
 // with starts a broker, connects n clients and calls do. It returns what the server has used more
 // since before they came.
@@ -57,11 +53,6 @@ func (b broker) dial(ctx context.Context, t bench.Target, n int) (net.Conn, erro
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	_ = raw.SetDeadline(time.Now().Add(time.Minute))
-	if b.greeting != nil {
-		if err := b.greeting(raw); err != nil {
-			return nil, err
-		}
-	}
 	c := raw
 	if t.TLS != nil {
 		c = tls.Client(raw, t.TLS)
@@ -69,14 +60,12 @@ func (b broker) dial(ctx context.Context, t bench.Target, n int) (net.Conn, erro
 	return c, b.enter(c, n)
 }
 
-func (p place) idle(ctx context.Context, b broker, plain bool, r bench.Report) error {
-	u, err := p.with(ctx, b, plain, sizes.Idle, func(*server, []net.Conn) error { return backoff.Sleep(ctx, 6*calm) })
-	key := bench.IdleTLS.Resident
-	if plain {
-		key = bench.IdlePlain.Resident
+// idle measures the memory of idle connections.
+func (b broker) idle(plain bool, key bench.Key) measurement {
+	return func(ctx context.Context, p place) (bench.Report, error) {
+		u, err := p.with(ctx, b, plain, sizes.Idle, func(*server, []net.Conn) error { return backoff.Sleep(ctx, 6*calm) })
+		return bench.Report{key: float64(u.Resident) / float64(sizes.Idle)}, err
 	}
-	r[key] = float64(u.Resident) / float64(sizes.Idle)
-	return err
 }
 
 // end is a client under load.
@@ -85,21 +74,23 @@ type end struct {
 	in *bufio.Reader
 }
 
-// work is what a pair does until a time; n is the number of its second client. It returns how often
-// it has done it, when nothing is under way any more.
-type work func(from, to end, n int, until time.Time) (int, error)
+// work is what a pair does until a time. It returns how often it has done it, when nothing is under
+// way any more.
+type work func(from, to end, until time.Time) (int, error)
 
-func (p place) traffic(ctx context.Context, b broker, r bench.Report) error {
-	run := func(key bench.Key, pairs int, w work) error {
-		_, err := p.with(ctx, b, false, 2*pairs, func(s *server, conns []net.Conn) error {
+// bareTraffic measures the CPU time that a kind of bare program needs for the work of some pairs.
+func bareTraffic(kind string, key bench.Key, pairs int, w work) measurement {
+	return func(ctx context.Context, p place) (bench.Report, error) {
+		r := bench.Report{}
+		_, err := p.with(ctx, broker{bare(kind), forwarder.enter}, false, 2*pairs, func(s *server, conns []net.Conn) error {
 			var done atomic.Int64
 			at := func(n int) end { return end{conns[n], bufio.NewReaderSize(conns[n], 16<<10)} }
 			u, err := s.during(func() error {
 				var g errgroup.Group
-				until := time.Now().Add(measure)
+				until := time.Now().Add(sizes.Measure)
 				for n := 1; n < len(conns); n += 2 {
 					g.Go(func() error {
-						times, err := w(at(n-1), at(n), n, until)
+						times, err := w(at(n-1), at(n), until)
 						done.Add(int64(times))
 						return err
 					})
@@ -109,45 +100,36 @@ func (p place) traffic(ctx context.Context, b broker, r bench.Report) error {
 			r[key] = float64(u.CPU.Microseconds()) / float64(done.Load())
 			return err
 		})
-		return err
+		return r, err
 	}
-	// The first is the load of `blindpost bench`: 64 messages under way, sent 16 at a time.
-	err := errors.Join(run(bench.LiveFew.CPU, sizes.FewPairs, b.stream(4, 16)), run(lonely, sizes.FewPairs, b.stream(1, 1)))
-	if err != nil || b.name != forwarder.name {
-		return err
-	}
-	err = run(sockets, sizes.Askers, exchanges)
-	b.command = bare("keep")
-	return errors.Join(err, run(bench.Exchanges.CPU, sizes.Askers, exchanges))
 }
 
-// stream keeps some batches of messages under way.
-func (b broker) stream(batches, each int) work {
-	return func(from, to end, n int, until time.Time) (done int, _ error) {
-		sent, arrives := b.message(n, make([]byte, sizes.MessageBytes))
-		batch := bytes.Repeat(sent, each)
-		for open := 0; ; open-- {
-			for ; open < batches && time.Now().Before(until); open++ {
-				if _, err := from.Write(batch); err != nil {
-					return 0, err
-				}
+// stream is the live load of 64 pairs: 64 messages under way, sent 16 at a time.
+func stream(from, to end, until time.Time) (done int, _ error) {
+	const batches, each = 4, 16
+	message := frame(0, make([]byte, sizes.MessageBytes))
+	batch := bytes.Repeat(message, each)
+	for open := 0; ; open-- {
+		for ; open < batches && time.Now().Before(until); open++ {
+			if _, err := from.Write(batch); err != nil {
+				return 0, err
 			}
-			if open == 0 {
-				return done, nil
+		}
+		if open == 0 {
+			return done, nil
+		}
+		for range each {
+			if err := expect(to.in, message); err != nil {
+				return 0, err
 			}
-			for range each {
-				if err := expect(to.in, arrives); err != nil {
-					return 0, err
-				}
-				done++
-			}
+			done++
 		}
 	}
 }
 
 // exchanges has the frames of Agentknock. Three messages are each acknowledged by the server and
 // by their recipient. So the server reads six frames and writes nine.
-func exchanges(client, device end, _ int, until time.Time) (done int, err error) {
+func exchanges(client, device end, until time.Time) (done int, err error) {
 	message := frame(acknowledged, make([]byte, len(ack)+sizes.MessageBytes))
 	turn := func(e end, reads, writes [][]byte) {
 		for _, f := range reads {
@@ -169,15 +151,4 @@ func exchanges(client, device end, _ int, until time.Time) (done int, err error)
 		turn(client, [][]byte{ack, ack}, nil)
 	}
 	return done, err
-}
-
-// authFloors runs the generator of `blindpost bench` against the bare program.
-func (p place) authFloors(ctx context.Context, r bench.Report) error {
-	cfg := sizes
-	cfg.Only, cfg.Measure = []string{"auth"}, measure
-	floors, err := bench.Run(ctx, cfg, func(ctx context.Context, plain bool, _ string) (bench.Relay, error) {
-		return p.start(ctx, bare("auth"), plain)
-	})
-	maps.Copy(r, floors)
-	return err
 }

@@ -54,10 +54,11 @@ func passOnFileLimit() error {
 	return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &l)
 }
 
-// command is the command line of a server on a port of 127.0.0.1. Without p.pem it has no TLS.
+// command is the command line of a server on a port of 127.0.0.1. p.dir is empty and its own.
+// Without p.pem it has no TLS.
 type command func(p place, port string) ([]string, error)
 
-// server is a process that is measured. It is a bench.Relay without a database.
+// server is a process that is measured. It is a bench.Relay that cannot be restarted.
 type server struct {
 	cmd     *exec.Cmd
 	target  bench.Target
@@ -65,9 +66,17 @@ type server struct {
 }
 
 func (p place) start(ctx context.Context, c command, plain bool) (*server, error) {
-	addr, release, err := port.Hold()
+	addr, releasePort, err := port.Hold()
 	if err != nil {
 		return nil, err
+	}
+	if p.dir, err = os.MkdirTemp(p.dir, "server-"); err != nil {
+		releasePort()
+		return nil, err
+	}
+	release := func() {
+		releasePort()
+		_ = os.RemoveAll(p.dir) // the whole place is removed at the end
 	}
 	s := &server{target: bench.Target{Addr: addr, Host: "localhost"}, release: release}
 	if plain {
@@ -80,7 +89,9 @@ func (p place) start(ctx context.Context, c command, plain bool) (*server, error
 	args, err := c(p, number)
 	if err == nil {
 		s.cmd = exec.CommandContext(ctx, args[0], args[1:]...)
-		s.cmd.Stderr = &said
+		s.cmd.Stdout, s.cmd.Stderr = &said, &said
+		// Variables and a .env file would override the configuration, with its address and usage reporting.
+		s.cmd.Dir, s.cmd.Env = p.dir, []string{"LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH")}
 		err = s.cmd.Start()
 	}
 	if err != nil {
@@ -89,7 +100,9 @@ func (p place) start(ctx context.Context, c command, plain bool) (*server, error
 	}
 	for try := 0; try < 500 && backoff.Sleep(ctx, 20*time.Millisecond) == nil; try++ {
 		if c, err := net.Dial("tcp", addr); err == nil {
-			return s, c.Close()
+			_ = c.Close()
+			_ = backoff.Sleep(ctx, 100*time.Millisecond) // the rest of its start is not to be measured
+			return s, nil
 		}
 	}
 	err = s.Stop()

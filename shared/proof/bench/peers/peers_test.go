@@ -1,0 +1,108 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"blindpost/shared/proof/bench"
+)
+
+func TestMedian(t *testing.T) {
+	for want, values := range map[float64][]float64{7: {7}, 2: {9, 1, 2}, 2.5: {3, 100, 1, 2}} {
+		before := slices.Clone(values)
+		if got := median(values); got != want || !slices.Equal(values, before) {
+			t.Errorf("median(%v) = %v and leaves %v, want %v", before, got, values, want)
+		}
+	}
+}
+
+func TestRoundsAlternateAndRatiosArePaired(t *testing.T) {
+	var order string
+	server := func(name string, figures ...float64) measurement {
+		return func(context.Context, place) (bench.Report, error) {
+			order += name
+			return bench.Report{"cpu": figures[strings.Count(order, name)-1]}, nil
+		}
+	}
+	c := comparison{"load", []row{{"cpu", "CPU"}}, server("a", 10, 20, 90), []contender{{"other", server("b", 5, 40, 30)}}}
+	lines, err := c.run(t.Context(), place{}, 3, io.Discard)
+	if err != nil || order != "abbaab" {
+		t.Fatalf("the order is %q, with the error %v", order, err)
+	}
+	var out strings.Builder
+	if err := printTable(&out, lines); err != nil {
+		t.Fatal(err)
+	}
+	// The ratio of the medians would be 0.67.
+	if got, want := strings.Join(strings.Fields(out.String()), " "), "CPU 20.0 other 30.0 2.00 0.50 to 3.00"; !strings.HasSuffix(got, want) {
+		t.Errorf("the table is %q, want it to end with %q", got, want)
+	}
+}
+
+func TestMissingFigureIsAnError(t *testing.T) {
+	nothing := func(context.Context, place) (bench.Report, error) { return bench.Report{}, nil }
+	c := comparison{"load", []row{{"cpu", "CPU"}}, nothing, nil}
+	if _, err := c.run(t.Context(), place{}, 1, io.Discard); err == nil {
+		t.Error("a measurement without its figure has passed")
+	}
+}
+
+func TestPublish(t *testing.T) {
+	for want, b := range map[string]*bench.Broker{
+		"PUB to.3 2\r\nhi\r\n":                    nats,
+		"PUB box.3 inbox.2 2\r\nhi\r\n":           jetStream,
+		"\x0b\x08\x07\x3a\x07\x0a\x013\x12\x02hi": centrifugo,
+	} {
+		if got := b.Publish(2, 3, []byte("hi")); string(got) != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestSplit(t *testing.T) {
+	for _, c := range []struct {
+		broker  *bench.Broker
+		stream  string
+		kind    bench.EventKind
+		payload string
+	}{
+		{nats, "INFO {\"port\":1} \r\n", bench.Ignored, ""},
+		{nats, "PING\r\n", bench.Ignored, ""},
+		{nats, "PONG\r\n", bench.Answer, ""},
+		{nats, "MSG to.1 1 6\r\nPING\r\n\r\n", bench.Delivery, "PING\r\n"},
+		{jetStream, "MSG box.1 1 $JS.ACK.boxes.1 2\r\nhi\r\n", bench.Delivery, "hi"},
+		{jetStream, "MSG inbox.0 2 9\r\n{\"seq\":1}\r\n", bench.Answer, ""},
+		{centrifugo, "\x00", bench.Ignored, ""},
+		{centrifugo, "\x04\x08\x07\x42\x00", bench.Answer, ""},
+		{centrifugo, "\x0b\x22\x09\x12\x013\x22\x04\x22\x02hi", bench.Delivery, "hi"},
+	} {
+		e, size, err := c.broker.Split([]byte(c.stream + c.stream))
+		if err != nil || size != len(c.stream) || e.Kind != c.kind || string(e.Payload) != c.payload {
+			t.Errorf("%q gives %v of %d bytes, %v", c.stream, e, size, err)
+		}
+		for n := range len(c.stream) {
+			if _, size, err := c.broker.Split([]byte(c.stream[:n])); size != 0 || err != nil {
+				t.Errorf("the incomplete %q gives %d bytes, %v", c.stream[:n], size, err)
+			}
+		}
+	}
+}
+
+func TestRefusalsAreErrors(t *testing.T) {
+	for stream, b := range map[string]*bench.Broker{
+		"-ERR 'Slow Consumer'\r\n":               nats,
+		"MSG to.1 1 -1\r\n":                      nats,
+		"MSG inbox.0 2 12\r\n{\"error\":{}}\r\n": jetStream,
+		"\x06\x08\x07\x12\x02\x08\x67":           centrifugo, // permission denied
+		"\x04\x22\x02\x3a\x00":                   centrifugo, // unsubscribed
+	} {
+		if _, _, err := b.Split([]byte(stream)); err == nil {
+			t.Errorf("%q is no error", stream)
+		}
+	}
+}
