@@ -2,8 +2,11 @@ package agentknock
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"iter"
 
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/admission"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
@@ -12,6 +15,7 @@ import (
 	"blindpost/shared/internal/trail"
 	"blindpost/shared/internal/wake"
 	"blindpost/shared/relay"
+	"blindpost/shared/table"
 )
 
 // deps are the parts of the relay that this package uses.
@@ -40,3 +44,14 @@ func depsOf(r *relay.Relay) *deps {
 
 // attempts paces the retries of a conditional write.
 func (d *deps) attempts(ctx context.Context) iter.Seq[int] { return d.Retry.UpTo(32).Attempts(ctx) }
+
+// retry does what try does, again as long as its error is table.ErrCondition, because
+// another handler wrote first.
+func (d *deps) retry(ctx context.Context, what string, try func() error) error {
+	for range d.attempts(ctx) {
+		if err := try(); !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a change is tried again") {
+			return err
+		}
+	}
+	return fmt.Errorf("%s: %w", what, table.ErrBusy)
+}
