@@ -233,21 +233,6 @@ func (r *openRequest) refusal(phones []Peer) (err error) {
 	return err
 }
 
-// outageLocked returns an error if a call that began then has waited long enough for a connection.
-func (in *Inbox) outageLocked(began time.Time) error {
-	if in.downSince.IsZero() || min(time.Since(began), time.Since(in.downSince)) < in.cfg.ConnectTimeout {
-		return nil
-	}
-	return in.notConnectedLocked()
-}
-
-func (in *Inbox) notConnectedLocked() error {
-	if in.downCause == nil {
-		return ErrNotConnected
-	}
-	return fmt.Errorf("%w: %w", ErrNotConnected, in.downCause)
-}
-
 // change changes the state, and has publish look at it.
 func (in *Inbox) change(f func()) {
 	in.mu.Lock()
@@ -288,96 +273,6 @@ func (in *Inbox) settleLocked(r *openRequest, a Answer, err error) {
 	}
 	r.result, r.err = a, err
 	close(r.done)
-}
-
-// Connect waits for a connection, at most ConnectTimeout. It cuts short a wait between two attempts. Its
-// error has the cause of the last failure.
-func (in *Inbox) Connect(ctx context.Context) error {
-	ctx, done := in.untilOutage(ctx)
-	defer done()
-	in.agent.retryIfDown()
-	if in.agent.WaitConnected(ctx) == nil {
-		return nil
-	}
-	if cause := context.Cause(ctx); !errors.Is(cause, context.DeadlineExceeded) {
-		return cause
-	}
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	return in.notConnectedLocked()
-}
-
-// untilOutage returns a context that also ends with Run, and after ConnectTimeout without a connection.
-func (in *Inbox) untilOutage(ctx context.Context) (_ context.Context, done func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
-		for began := time.Now(); ctx.Err() == nil; {
-			select {
-			case <-ctx.Done():
-			case <-in.stopped.Done():
-				cancel(context.Cause(in.stopped))
-			case <-tick.C:
-				in.mu.Lock()
-				if err := in.outageLocked(began); err != nil {
-					cancel(err)
-				}
-				in.mu.Unlock()
-			}
-		}
-	})
-	return ctx, func() {
-		cancel(nil)
-		watcher.Wait()
-	}
-}
-
-// NotifyError says that the relay has not accepted a notification for one phone.
-type NotifyError struct {
-	Phone PublicKey
-	Err   error // as of [Receipt.Wait]
-}
-
-func (e *NotifyError) Error() string { return fmt.Sprintf("not accepted for %v: %v", e.Phone, e.Err) }
-func (e *NotifyError) Unwrap() error { return e.Err }
-
-// Notify sends a notification to all phones. It returns nil only if the relay has accepted it for each
-// of them. Once it was sent, the error joins a [NotifyError] for each phone that may miss it; with a relay
-// that does not acknowledge, these wrap [ErrUnconfirmed]. An empty title is the Label.
-func (in *Inbox) Notify(ctx context.Context, n Notification) error {
-	setDefault(&n.Title, in.cfg.Label)
-	p, err := in.agent.NewPayload(KindNotification, n)
-	if err != nil {
-		return err
-	}
-	if len(p.Body) > maxListSize { // it would go compressed, which not every phone reads
-		return fmt.Errorf("%w: the notification takes %d bytes, at most %d", ErrTooLarge, len(p.Body), maxListSize)
-	}
-	phones := in.Phones()
-	if len(phones) == 0 {
-		return ErrNoPhone
-	}
-	// Not held while there is no connection: it would ring long after it was reported as failed.
-	if err := in.Connect(ctx); err != nil {
-		return err
-	}
-	ctx, done := in.untilOutage(ctx)
-	defer done()
-	receipts, errs := make([]*Receipt, len(phones)), make([]error, len(phones))
-	for i, phone := range phones {
-		receipts[i], errs[i] = in.agent.Submit(ctx, phone.Key, p, Expendable)
-	}
-	for i, r := range receipts {
-		if r != nil {
-			errs[i] = r.Wait(ctx)
-		}
-		if errs[i] != nil {
-			errs[i] = &NotifyError{Phone: phones[i].Key, Err: errs[i]}
-		}
-	}
-	return errors.Join(errs...)
 }
 
 func (in *Inbox) handle(ctx context.Context, e Event) {
