@@ -16,12 +16,28 @@ import (
 )
 
 // dice decides what goes wrong, and counts.
-type dice struct{ thrown, hit atomic.Int64 }
+type dice struct {
+	thrown, hit atomic.Int64
+	suspended   atomic.Bool
+}
 
-// oneIn is true once in n times.
+// sparedDelivery is the delivery of a message that meets no fault. SQS counts a delivery for all of
+// a batch, so a run of bad luck would otherwise reach pauses of minutes, and close the sender's
+// connection. TestPoison covers a frame that keeps failing.
+const sparedDelivery = 4
+
+// failCalls sets the faults of function calls, and suspends all faults while a message is spared.
+func (d *dice) failCalls(f *front, fault func(name string) localaws.Fault) {
+	f.Lambda.Fail(func(name string, _ []byte) localaws.Fault {
+		d.suspended.Store(max(f.Queues.MostReceives(f.Ingress), f.Queues.MostReceives(f.Jobs)) >= sparedDelivery)
+		return fault(name)
+	})
+}
+
+// oneIn is true once in n times on average, and at the nth time if it has never been.
 func (d *dice) oneIn(n int) bool {
-	d.thrown.Add(1)
-	if rand.IntN(n) != 0 {
+	overdue := d.thrown.Add(1) >= int64(n) && d.hit.Load() == 0
+	if d.suspended.Load() || !overdue && rand.IntN(n) != 0 {
 		return false
 	}
 	d.hit.Add(1)
@@ -53,7 +69,7 @@ func TestFaults(t *testing.T) {
 			})
 		},
 		"functions killed in the middle": func(f *front, d *dice) {
-			f.Lambda.Fail(func(name string, _ []byte) localaws.Fault {
+			d.failCalls(f, func(name string) localaws.Fault {
 				if (name == "Message" || name == "Sweeper") && d.oneIn(4) {
 					return localaws.Fault{Kill: time.Duration(rand.IntN(40)) * time.Millisecond}
 				}
@@ -61,7 +77,7 @@ func TestFaults(t *testing.T) {
 			})
 		},
 		"functions that are throttled": func(f *front, d *dice) {
-			f.Lambda.Fail(func(string, []byte) localaws.Fault { return localaws.Fault{Throttle: d.oneIn(4), Kill: -1} })
+			d.failCalls(f, func(string) localaws.Fault { return localaws.Fault{Throttle: d.oneIn(4), Kill: -1} })
 		},
 		"queues that do not answer": func(f *front, d *dice) {
 			f.FailQueues(func(string) bool { return d.oneIn(4) })
@@ -75,6 +91,7 @@ func TestFaults(t *testing.T) {
 			h, agent := f.household()
 			const letters = 60
 			d := &dice{}
+			d.failCalls(f, func(string) localaws.Fault { return localaws.Sound })
 			disturb(f, d)
 			phone := h.dialPhonePatiently()
 			for n := range letters / 2 {

@@ -115,6 +115,16 @@ func (s *Server) Len(url string) int {
 	return len(s.queues[url].messages)
 }
 
+// MostReceives is the highest receive count among the messages that are in the queue.
+func (s *Server) MostReceives(url string) (most int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range s.queues[url].messages {
+		most = max(most, m.receives)
+	}
+	return most
+}
+
 // Bodies lists the messages that are in the queue.
 func (s *Server) Bodies(url string) []string {
 	s.mu.Lock()
