@@ -134,9 +134,8 @@ func TestConnectionsThatFail(t *testing.T) {
 			}
 			if tt.offline {
 				agent.barrier()
-				if len(f.Pushes()) == 0 {
-					t.Error("the phone was not woken")
-				}
+				// The function that drains the mailbox may be another than the one that answered.
+				suite.Eventually(t, patience, "a push to the phone", func() bool { return len(f.Pushes()) > 0 })
 				phone = h.dialPhone() // another connection
 			}
 			// A call that was given up may have got through.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"blindpost/shared/dialect/aelos"
 	aelosconformance "blindpost/shared/proof/aelos/conformance"
@@ -28,7 +29,7 @@ func TestConformanceAelos(t *testing.T) {
 		}
 		env := append(o.Environment(), "BLINDPOST_AELOS_SECRET_FILE="+secret, "BLINDPOST_AELOS_CLOCK_LEEWAY=0s")
 		// Through the functions a flood takes longer than a reader may stand still.
-		args := []string{"--write-timeout", "60s"}
+		args := []string{"--write-timeout", max(o.WriteTimeout, time.Minute).String()}
 		if o.PingInterval != 0 {
 			args = append(args, "--ping-interval", o.PingInterval.String())
 		}

@@ -31,6 +31,7 @@ type Settings struct {
 	Plenty       bool
 	PingInterval time.Duration // default 15 s
 	IdleTimeout  time.Duration // default 45 s; both are set or none
+	WriteTimeout time.Duration // default 10 s
 }
 
 // Target is a running relay.
@@ -85,6 +86,9 @@ var roomy = Settings{Plenty: true}
 
 // brisk makes the times of the liveness sweep short enough to wait for.
 var brisk = Settings{Plenty: true, PingInterval: 200 * time.Millisecond, IdleTimeout: 3 * time.Second}
+
+// patient keeps a peer that reads nothing for as long as a flood may take on a slow relay.
+var patient = Settings{Plenty: true, PingInterval: 15 * time.Second, IdleTimeout: time.Hour, WriteTimeout: time.Hour}
 
 // Run runs the suite. open starts a relay with empty data and stops it with t.Cleanup.
 func Run(t *testing.T, open func(t *testing.T, o Settings) Target) {

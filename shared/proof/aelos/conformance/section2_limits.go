@@ -20,7 +20,7 @@ var section2 = []story{
 	{Name: "Section2_PayloadOfTheBoat", Tell: section2Boat},
 	{Name: "Section2_PayloadOfAViewer", Tell: section2Viewer},
 	{Name: "Section2_EightViewers", Tell: section2Eight},
-	{Name: "Section2_EightViewersInARace", Tell: section2Race},
+	{Name: "Section2_EightViewersInARace", Tell: section2Race, Alone: true}, // twenty dials within the hello timeout
 	{Name: "Section2_LivenessSweep", Tell: section2Sweep, Own: &brisk, Needs: pings},
 }
 

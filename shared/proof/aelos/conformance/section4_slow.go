@@ -8,7 +8,7 @@ import (
 )
 
 var section4Slow = []story{
-	{Name: "Section4_SlowViewerLosesSnapshots", Tell: slowViewer, Needs: droppable},
+	{Name: "Section4_SlowViewerLosesSnapshots", Tell: slowViewer, Own: &patient, Needs: droppable},
 	{Name: "Section4_SlowBoatLosesNoCommandInSilence", Tell: slowBoat, Needs: droppable},
 }
 

@@ -172,7 +172,7 @@ func tokensGood(t *testing.T, r *relay) {
 func tokensExpire(t *testing.T, r *relay) {
 	b := r.boat(t)
 	ship := b.dialAlone()
-	const life = 3 * time.Second // times are whole seconds
+	const life = 6 * time.Second // up to a second less, as times are whole seconds; all must be connected by then
 	v := b.hello("viewer", 2, "viewer", wire.ViewerClaims(b.org, "v", b.id, time.Now().Add(life)))
 	v.wantWelcome(2)
 	v.wantStatus(true)

@@ -63,12 +63,14 @@ func aelosLimits(o conformance.Settings) standalone.Limits {
 }
 
 func openAelosInProcess(t *testing.T, o conformance.Settings) conformance.Target {
-	target := oursAelos(rig.InProcess(t, standalone.Config{
+	cfg := standalone.Config{
 		Limits: aelosLimits(o),
 		Aelos: standalone.Aelos{
 			Secrets: func(context.Context) ([]string, error) { return []string{aelosSecret}, nil },
 		},
-	}))
+	}
+	cfg.Transport.WriteTimeout = o.WriteTimeout
+	target := oursAelos(rig.InProcess(t, cfg))
 	target.Lacks = []string{"Vanish_AnEndThatIsNeverTold", "Kill_EverybodyComesBack"}
 	return target
 }
@@ -92,6 +94,9 @@ func openAelosBinary(t *testing.T, binary string, o conformance.Settings) confor
 	}
 	if o.PingInterval != 0 {
 		flags = append(flags, "--aelos-ping-interval", o.PingInterval.String(), "--aelos-idle-timeout", o.IdleTimeout.String())
+	}
+	if o.WriteTimeout != 0 {
+		flags = append(flags, "--write-timeout", o.WriteTimeout.String())
 	}
 	r := rig.Binary(t, binary, flags...)
 	target := oursAelos(r)

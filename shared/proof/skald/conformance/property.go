@@ -202,30 +202,38 @@ func propertyQuick(t *testing.T, r *relay) {
 	}
 	// The last connection stays. Give the clean-up of the old ones time to do
 	// wrong: it may come late, but the state may not change by it.
+	time.Sleep(600 * time.Millisecond)
+	p.wantNothing()
 	for _, watching := range []*peer{w, agent} {
-		online := true
-		for until := time.Now().Add(300 * time.Millisecond); time.Now().Before(until); {
-			e, err := watching.next(50 * time.Millisecond)
-			if err != nil {
-				continue
-			}
-			event := e.frame.GetPresenceEvent()
-			if !bytes.Equal(event.GetPubkey(), ph.key) {
-				watching.instead("news of "+ph.name, e.frame)
-			}
-			if now := event.GetStatus() == skaldpb.Status_STATUS_ONLINE; now == online {
-				t.Errorf("%s hears twice that online=%v", watching.name, now)
-			}
-			online = !online
-		}
-		if !online {
-			t.Errorf("%s believes that %s is offline", watching.name, ph.name)
-		}
-		watching.wantPresence(h.agent, ph.identity, watcher.identity)
+		watching.wantAlternation(ph.identity, h.agent, ph.identity, watcher.identity)
 	}
 	m := r.parcel("still there")
 	agent.send(m.to(ph.key))
 	p.wantMessage(h.agent, m)
+}
+
+// wantAlternation wants OFFLINE and ONLINE of one member in turns, ending with ONLINE, and a
+// list of exactly those who are online. Events wait in a queue on some relays, so the list may
+// overtake them.
+func (p *peer) wantAlternation(id *identity, all ...*identity) {
+	p.t.Helper()
+	p.send(framePresenceRequest())
+	for online, listed := true, false; !online || !listed; {
+		f := p.want("PresenceList, and ONLINE as the last news of " + id.name)
+		if list := f.GetPresenceList(); list != nil {
+			p.wantListed(list.GetOnline(), all)
+			listed = true
+			continue
+		}
+		event := f.GetPresenceEvent()
+		if !bytes.Equal(event.GetPubkey(), id.key) {
+			p.instead("news of "+id.name, f)
+		}
+		if now := event.GetStatus() == skaldpb.Status_STATUS_ONLINE; now == online {
+			p.t.Fatalf("%s hears twice that online=%v", p.name, now)
+		}
+		online = !online
+	}
 }
 
 // Property 5: what is sent after AuthorizeOk does not reach a revoked client,

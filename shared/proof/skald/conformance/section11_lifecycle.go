@@ -42,7 +42,9 @@ func section11Deleted(t *testing.T, r *relay) {
 	leaving.wantNothing()
 	leaving.close()
 
-	time.Sleep(time.Second + grain)
+	// The TTL begins when the relay has handled the close. No peer can ask for that without
+	// keeping the namespace alive.
+	time.Sleep(leeway + time.Second + grain)
 	both[0].authenticate().wantRefusal("not_found")
 	h.newPhone().dialPairing(token).wantRefusal("not_found")
 	again := h.dialAgent()

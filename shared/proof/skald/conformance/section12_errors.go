@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"testing"
-	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
 )
@@ -12,7 +11,7 @@ import (
 // text tells a secret is checked of every error that any peer gets
 // ([relay.faultOf]).
 var section12 = []story{
-	{Name: "Section12_challenge_timeout", Own: &Settings{ChallengeTimeout: 500 * time.Millisecond},
+	{Name: "Section12_challenge_timeout", Own: &Settings{ChallengeTimeout: leeway},
 		Tell: func(t *testing.T, r *relay) { r.stranger(t).wantRefusal("challenge_timeout") }},
 	{Name: "Section12_invalid_signature", Tell: func(t *testing.T, r *relay) {
 		p := r.stranger(t)

@@ -14,7 +14,7 @@ var section4 = []story{
 	{Name: "Section4_RelaySpeaksFirst", Tell: section4First},
 	{Name: "Section4_OnlyAuthBeforeAuthOk", Tell: section4OnlyAuth},
 	{Name: "Section4_ChallengeExpires", Tell: section4Timeout,
-		Own: &Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty, ChallengeTimeout: time.Second}},
+		Own: &Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty, ChallengeTimeout: leeway}},
 	{Name: "Section4_SignatureBelongsToThisChallenge", Tell: section4OtherChallenge},
 	{Name: "Section4_SignatureCoversTheDomain", Tell: section4Domain},
 	{Name: "Section4_SignatureComesBeforeEverythingElse", Tell: section4SignatureFirst},
@@ -61,7 +61,7 @@ func section4Timeout(t *testing.T, r *relay) {
 	since := time.Now()
 	p := r.stranger(t)
 	p.wantRefusal("challenge_timeout")
-	if took := time.Since(since); took < time.Second*9/10 {
+	if took := time.Since(since); took < leeway-100*time.Millisecond {
 		t.Errorf("the challenge expired after %v", took)
 	}
 	agent.wantNothing()

@@ -13,7 +13,7 @@ var section6Mailbox = []story{
 	{Name: "Section6_3_UnconfirmedComesAgain", Tell: section63Unconfirmed},
 	{Name: "Section6_3_SleepingAndWaking", Tell: section63Again},
 	{Name: "Section6_3_QueueTTL", Tell: section63TTL,
-		Own: &Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty, QueueTTL: time.Second}},
+		Own: &Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty, QueueTTL: leeway}},
 	{Name: "Section6_3_EachHasItsOwnQueue", Tell: section63Own},
 }
 
@@ -151,7 +151,7 @@ func section63TTL(t *testing.T, r *relay) {
 		agent.send(m.to(ph.key))
 	}
 	agent.wantNothing()
-	time.Sleep(time.Second + grain)
+	time.Sleep(leeway + grain)
 	fresh := r.parcels(3)
 	for _, m := range fresh {
 		agent.send(m.to(ph.key))

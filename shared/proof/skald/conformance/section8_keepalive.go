@@ -7,7 +7,7 @@ import (
 
 // brisk makes the times of section 8 short enough to wait for.
 var brisk = Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty,
-	PingInterval: 200 * time.Millisecond, IdleTimeout: 1500 * time.Millisecond}
+	PingInterval: 200 * time.Millisecond, IdleTimeout: leeway}
 
 var section8 = []story{
 	{Name: "Section8_PingsAndIdleTimeout", Tell: section8Idle, Own: &brisk, Needs: pings},
@@ -27,7 +27,7 @@ func section8Idle(t *testing.T, r *relay) {
 	quiet.wantOnline(all[1].identity)
 
 	deaf.wantEnd()
-	if took := time.Since(since); took < brisk.IdleTimeout*9/10 {
+	if took := time.Since(since); took < brisk.IdleTimeout-150*time.Millisecond {
 		t.Errorf("closed after %v", took)
 	}
 	agent.wantOffline(all[1].identity)

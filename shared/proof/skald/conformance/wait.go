@@ -11,6 +11,10 @@ import (
 // them as such.
 const grain = 1100 * time.Millisecond
 
+// leeway is the time for a few round trips, with a cold start of a function on a busy machine.
+// A timeout or TTL that a story has to beat is no shorter.
+const leeway = 5 * time.Second
+
 // eventually waits for something that no peer is told about.
 func eventually(t *testing.T, what string, happened func() bool) {
 	t.Helper()

@@ -161,7 +161,12 @@ func (p *peer) wantStatus(id *identity, status skaldpb.Status) {
 // wantPresence asks who is there and wants exactly these.
 func (p *peer) wantPresence(ids ...*identity) {
 	p.t.Helper()
-	online := p.list()
+	p.wantListed(p.list(), ids)
+}
+
+// wantListed wants the keys of a PresenceList to be exactly those of ids.
+func (p *peer) wantListed(online [][]byte, ids []*identity) {
+	p.t.Helper()
 	var want [][]byte
 	var names []string
 	for _, id := range ids {
