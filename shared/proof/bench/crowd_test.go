@@ -60,3 +60,11 @@ func TestCompareTakesMedians(t *testing.T) {
 		t.Errorf("got %v", r)
 	}
 }
+
+func TestPipeThatCarriesLessThanAMebibyte(t *testing.T) {
+	r := Report{}
+	r.pipe(lap{took: time.Second, cpu: time.Millisecond}, 256<<10)
+	if r[PipeRate] != 0.25 || r[PipeCPU] != 4000 {
+		t.Errorf("got %v", r)
+	}
+}

@@ -89,8 +89,7 @@ func (s *partRun) pipes() error {
 	if err != nil {
 		return err
 	}
-	s.out[PipeRate] = l.perSecond(n) / (1 << 20)
-	s.out.cpuPer(PipeCPU, l, n>>20)
+	s.out.pipe(l, n)
 	bare, stop, err := s.fleet.bareProxy()
 	if err != nil {
 		return err
@@ -101,6 +100,14 @@ func (s *partRun) pipes() error {
 	}
 	s.out[ProxyRate] = l.perSecond(n) / (1 << 20)
 	return s.amongPipes(households)
+}
+
+// pipe notes the rate and the processor time of n bytes through one pipe.
+func (r Report) pipe(l lap, n uint64) {
+	r[PipeRate] = l.perSecond(n) / (1 << 20)
+	if l.cpu > 0 && n > 0 {
+		r[PipeCPU] = float64(l.cpu.Microseconds()) / (float64(n) / (1 << 20))
+	}
 }
 
 // flow has a stream flow, and ends it.
@@ -165,6 +172,11 @@ func (s *partRun) amongPipes(households []*household) error {
 	h, err := live.latency(s.relay, s.name+"-others", pipeOthers, 1, s.cfg.Warmup, s.cfg.Measure)
 	if err != nil {
 		return err
+	}
+	if total() == before { // a busy machine has held up all pipes
+		if _, err := s.fleet.count(s.cfg.Measure, total); err != nil {
+			return err
+		}
 	}
 	l := watch.stop()
 	s.out[PipesRate] = l.perSecond(total()-before) / (1 << 20)
