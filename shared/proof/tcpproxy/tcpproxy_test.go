@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"blindpost/shared/proof/port"
 )
 
 // patience is how long a test waits for what has to come.
@@ -231,13 +233,7 @@ func TestServerThatBreaks(t *testing.T) {
 
 // A target that is away, as a relay is while it starts again.
 func TestNoServer(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	_ = l.Close()
-	x := New(t, address)
+	x := New(t, port.Reserve(t))
 	for range 2 {
 		c, err := net.Dial("tcp", x.Address())
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -273,7 +274,9 @@ func TestFileShrinksInUse(t *testing.T) {
 }
 
 // A process that waits for the lock of a file must not get the one that was replaced.
-func TestFileThatWasReplaced(t *testing.T) {
+func TestFileThatWasReplaced(t *testing.T) { synctest.Test(t, fileThatWasReplaced) }
+
+func fileThatWasReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.db")
 	tbl := openWith(t, path, Options{})
 	opened := make(chan error, 1)
@@ -284,7 +287,7 @@ func TestFileThatWasReplaced(t *testing.T) {
 		}
 		opened <- err
 	}()
-	time.Sleep(200 * time.Millisecond) // it has opened the file and waits
+	synctest.Wait() // it has opened the file and waits
 	if err := os.WriteFile(path+".other", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

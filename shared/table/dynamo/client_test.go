@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -20,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"blindpost/shared/proof/port"
 	"blindpost/shared/table"
 )
 
@@ -148,17 +148,11 @@ func TestThrottlingOnTheWire(t *testing.T) {
 }
 
 func TestUnreachable(t *testing.T) {
-	// A port that was free a moment ago; nothing listens on it.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	endpoint := "http://" + l.Addr().String()
-	l.Close()
+	endpoint := "http://" + port.Reserve(t) // nothing listens there
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
 	tbl := New(newClient(endpoint, &http.Client{Transport: transport}), Options{Table: "T", Rand: func() uint64 { return 0 }})
-	_, err = tbl.Write(t.Context(), addOne)
+	_, err := tbl.Write(t.Context(), addOne)
 	wantError(t, err, table.ErrBusy)
 }
 

@@ -24,6 +24,7 @@ import (
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/port"
 	"blindpost/shared/standalone"
 )
 
@@ -167,14 +168,17 @@ func TestDoctorJudgesCertificates(t *testing.T) {
 	}
 }
 
+// timeoutFor is short only if the expected diagnosis is a timeout.
+func timeoutFor(said []string) string {
+	if strings.Contains(said[0], " within") {
+		return "2s"
+	}
+	return "1m"
+}
+
 func TestDoctorOnWhatIsNoRelay(t *testing.T) {
 	a := newTestAuthority(t)
 	hello := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "<html>") })
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed.Close()
 	answer := func(status int, body string) string {
 		return startServer(t, a.good(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/healthz" {
@@ -191,7 +195,7 @@ func TestDoctorOnWhatIsNoRelay(t *testing.T) {
 		failed, skipped string
 		said            []string
 	}{
-		{"a closed port", closed.Addr().String(), "TCP", afterTCP, []string{"refuses", "blindpost serve"}},
+		{"a closed port", port.Reserve(t), "TCP", afterTCP, []string{"refuses", "blindpost serve"}},
 		{"plain HTTP", startServer(t, nil, hello), "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS", "Something else than TLS"}},
 		{"plain HTTP, asked for", "ws://" + startServer(t, nil, hello), "TLS, WebSocket", afterWebSocket, []string{"ws://", "Use wss://"}},
 		{"silence", silent, "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS within", "says nothing"}},
@@ -205,7 +209,7 @@ func TestDoctorOnWhatIsNoRelay(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel() // some wait for the timeout
-			consult(t.Context(), t, "--relay", c.relay, "--ca", a.file, "--timeout", "2s").want(c.failed, c.skipped, c.said...)
+			consult(t.Context(), t, "--relay", c.relay, "--ca", a.file, "--timeout", timeoutFor(c.said)).want(c.failed, c.skipped, c.said...)
 		})
 	}
 }
@@ -324,7 +328,7 @@ func TestDoctorListensToTheRelay(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel() // some wait for the timeout
 			relay := startScript(t, a, c.follow)
-			consult(t.Context(), t, "--relay", relay, "--ca", a.file, "--timeout", "2s").want(c.failed, c.skipped, c.said...)
+			consult(t.Context(), t, "--relay", relay, "--ca", a.file, "--timeout", timeoutFor(c.said)).want(c.failed, c.skipped, c.said...)
 		})
 	}
 	t.Run("answers no ping", func(t *testing.T) {

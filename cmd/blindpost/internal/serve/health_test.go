@@ -10,7 +10,6 @@ import (
 	"errors"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/proof/port"
 )
 
 // TestHealth asks a relay whether it is ready, with TLS and behind a proxy, and a port where
@@ -25,14 +25,7 @@ import (
 func TestHealth(t *testing.T) {
 	for name, more := range map[string][]string{"self-signed": nil, "behind a proxy": {"--behind-proxy", "192.0.2.0/24"}} {
 		t.Run(name, func(t *testing.T) {
-			free, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			args := append([]string{"--listen", free.Addr().String(), "--metrics-listen", "off", "--data-dir", t.TempDir(), "--shutdown-spread", "0s"}, more...)
-			if err := free.Close(); err != nil {
-				t.Fatal(err)
-			}
+			args := append([]string{"--listen", port.Reserve(t), "--metrics-listen", "off", "--data-dir", t.TempDir(), "--shutdown-spread", "0s"}, more...)
 			var out bytes.Buffer
 			if status := RunHealth(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, args); status != 1 || !strings.Contains(out.String(), "is not ready: ") {
 				t.Errorf("nothing listens, and it says %d, %s", status, &out)
