@@ -29,7 +29,8 @@ type Options struct {
 // Dialect is the Agentknock protocol. Its methods are the entry points that the core calls.
 type Dialect struct {
 	core *deps
-	// limits is the only mutable field, and the parts share it. All other state is in the table.
+	// limits is the only mutable field, and the parts share it. All other state is in the table or
+	// the runtime's memory.
 	limits atomic.Pointer[Limits]
 
 	// Each part uses only parts above it.
@@ -57,7 +58,7 @@ func New(r *relay.Relay, o Options) *Dialect {
 	limits := &d.limits
 	limits.Store(&o.Limits)
 	d.store = &store{core: deps, limits: limits}
-	d.outbox = &outbox{core: deps, limits: limits, store: d.store, later: d.later}
+	d.outbox = &outbox{core: deps, limits: limits, store: d.store, windows: newWindowStore(deps), later: d.later}
 	d.exchanges = &exchanges{core: deps, limits: limits, store: d.store, outbox: d.outbox}
 	d.sockets = &sockets{core: deps, limits: limits, store: d.store, later: d.later}
 	d.registry = &registry{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, later: d.later}

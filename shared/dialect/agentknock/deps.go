@@ -25,6 +25,7 @@ type deps struct {
 	Members   *core.Members
 	Conns     *core.Conns
 	Runtime   core.Runtime
+	Memory    *core.Memory
 	Sessions  *core.Sessions
 	Uptime    *core.Uptime
 	Groups    *core.Groups
@@ -39,7 +40,7 @@ type deps struct {
 
 func depsOf(r *relay.Relay) *deps {
 	p := parts.Of(r)
-	return &deps{p.Env, p.Jobs, p.Members, p.Conns, p.Runtime, p.Sessions, p.Uptime, p.Groups, p.Waker, p.Quotas, p.Admission, p.Counters, p.Throttle, p.Storage, p.Trail}
+	return &deps{p.Env, p.Jobs, p.Members, p.Conns, p.Runtime, p.Memory, p.Sessions, p.Uptime, p.Groups, p.Waker, p.Quotas, p.Admission, p.Counters, p.Throttle, p.Storage, p.Trail}
 }
 
 // attempts paces the retries of a conditional write.

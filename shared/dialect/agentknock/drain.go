@@ -211,7 +211,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 			return err
 		}
 		// A timer's job always writes, so that a sender that has not yet stored the timer fails.
-		if err := ob.saveWindow(ctx, w, timer != 0); sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the window") {
+		if err := ob.windows.save(ctx, w, timer != 0); sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: another handler wrote the window") {
 			continue
 		} else if err != nil {
 			return err

@@ -15,10 +15,11 @@ import (
 // outbox posts frames to peers. It owns the flow-control window of each device connection, and
 // asks for a push when a device is offline.
 type outbox struct {
-	core   *deps
-	limits *atomic.Pointer[Limits]
-	store  *store
-	later  scheduler
+	core    *deps
+	limits  *atomic.Pointer[Limits]
+	store   *store
+	windows windowStore
+	later   scheduler
 }
 
 // post sends a frame. A connection that is gone is no error: its Disconnect follows.

@@ -153,10 +153,7 @@ func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 		return err
 	}
 	if s.role() == roleDevice {
-		if _, err := d.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: windowKey(c.ID)}); err != nil {
-			return fmt.Errorf("delete the window of connection %s: %w", c.ID, err)
-		}
-		return nil
+		return d.outbox.windows.forget(ctx, c.ID)
 	}
 	if err := d.sockets.remove(ctx, c, s); err != nil {
 		return err

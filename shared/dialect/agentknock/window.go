@@ -1,16 +1,13 @@
 package agentknock
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
-	"blindpost/shared/table"
 )
 
 // Flow control. The app buffers a fixed number of unhandled frames and disconnects on overflow. Its
@@ -59,8 +56,7 @@ type outstanding struct {
 
 func (o *outstanding) is(id string, k kind) bool { return o.ID == id && o.Kind == k }
 
-// window is the flow-control state of one device connection. In one process the device's lock guards
-// it; on Lambda, its version.
+// window is the flow-control state of one device connection. Its JSON tags define the stored form.
 type window struct {
 	// Frames are in the order in which they were posted.
 	Frames []outstanding `json:"f,omitempty"`
@@ -81,82 +77,15 @@ type window struct {
 	ProbeEnd int64 `json:"q,omitempty"`
 
 	// Not stored; set by loadWindow.
-	conn    gateway.Conn
-	shared  bool  // handlers in other processes post too
-	limit   int64 // 0: none
-	now     int64
-	version int64
-	read    []byte // as it was stored
-}
+	conn   gateway.Conn
+	shared bool  // handlers in other processes post too
+	limit  int64 // 0: none
+	now    int64
 
-// windowVersion and windowBody are the attributes of a window.
-const (
-	windowVersion = "v"
-	windowBody    = "b"
-)
-
-// A window dies with its connection, as the list of connections does.
-func windowKey(c gateway.Conn) table.Key {
-	return table.Key{Partition: SocketPartition + "w/" + string(c), Sort: "w"}
-}
-
-// loadWindow reads the window of a connection. A new one starts with push_registration.
-func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, error) {
-	it, ok, err := ob.core.Find(ctx, windowKey(c), "what is outstanding")
-	if err != nil {
-		return nil, err
-	}
-	w := &window{conn: c, shared: ob.core.Distributed, limit: ob.limits.Load().DeviceOutstanding, now: ob.core.Now().UnixMilli()}
-	if !ok {
-		w.Frames = []outstanding{{At: w.now}}
-		return w, nil
-	}
-	body := it.Attrs[windowBody].Raw()
-	if !w.decode(body) {
-		return nil, fmt.Errorf("malformed window of connection %s", c)
-	}
-	w.version, w.read = it.Attrs[windowVersion].Num(), body
-	w.age()
-	return w, nil
-}
-
-// saveWindow writes a window if it has changed or must is set. table.ErrCondition reports a concurrent
-// write.
-func (ob *outbox) saveWindow(ctx context.Context, w *window, must bool) error {
-	body := w.encode()
-	if !must && bytes.Equal(body, w.read) {
-		return nil
-	}
-	op := table.Op{
-		Action: table.Put, Key: windowKey(w.conn), Conds: []table.Cond{table.IfAbsent()},
-		Set: table.Attrs{windowVersion: table.Number(w.version + 1), windowBody: table.Bytes(body)},
-	}
-	if w.version != 0 {
-		op.Conds = []table.Cond{table.IfEqual(windowVersion, table.Number(w.version))}
-	}
-	if ttl := ob.core.ConnRecordTTL; ttl > 0 {
-		op.Expires = ob.core.Now().Add(ttl)
-	}
-	if _, err := ob.core.Table.Write(ctx, op); err != nil {
-		return fmt.Errorf("save the window of connection %s: %w", w.conn, err)
-	}
-	w.version, w.read = w.version+1, body
-	return nil
-}
-
-// updateWindow applies change to a window and retries on conflict. change returns true to force a write.
-func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (must bool)) error {
-	return ob.core.retry(ctx, "update the window", func() error {
-		w, err := ob.loadWindow(ctx, c)
-		if err != nil {
-			return err
-		}
-		must := change(w)
-		if err := ob.scheduleFlush(ctx, w, time.Time{}); err != nil {
-			return err
-		}
-		return ob.saveWindow(ctx, w, must)
-	})
+	// What the windowStore has loaded.
+	original any    // in memory
+	version  int64  // in the table
+	read     []byte // in the table
 }
 
 // age applies timeouts. A time in the future, after the clock was set back, counts as now.

@@ -85,11 +85,11 @@ func runExchanges(t testing.TB, functions bool, more func() bool) map[string]flo
 	}
 }
 
-// The work includes a recount every 64 exchanges. Functions also count frames in the table, note
-// the ack of a response, and read the device again after a frame of a client, see reloadDevice.
+// The work includes a recount every 64 exchanges. Functions also keep the window and count frames in
+// the table, and read the device again after a frame of a client, see reloadDevice.
 func TestWorkOfAnExchange(t *testing.T) {
 	for functions, most := range map[bool]map[string]float64{
-		false: {"reads": 34.2, "writes": 6.1, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},
+		false: {"reads": 27.2, "writes": 0.1, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},
 		true:  {"reads": 38.2, "writes": 8, "transactions": 6, "items": 24, "expiries": 11, "posts": 9},
 	} {
 		n := 0

@@ -35,6 +35,7 @@ type Core struct {
 	Members   *Members
 	Conns     *Conns
 	Runtime   Runtime
+	Memory    *Memory // nil on Lambda
 	Sessions  *Sessions
 	Uptime    *Uptime
 	Groups    *Groups
@@ -50,6 +51,7 @@ func New(env *Env, o Options) Core {
 	conns := &Conns{env: env, protocols: protocols, members: members, reserve: o.Reserve}
 
 	var rt Runtime
+	var memory *Memory
 	if env.Distributed {
 		env.Retry.Jitter = env.Jitter
 		state := newLambdaConns(env)
@@ -57,7 +59,7 @@ func New(env *Env, o Options) Core {
 		rt = newLambda(conns, state, jobs)
 	} else {
 		conns.state = newLocalConns(env)
-		rt = local{conns}
+		rt, memory = local{conns}, &Memory{}
 	}
 
 	presence := &presence{protocols: protocols, members: members}
@@ -74,5 +76,5 @@ func New(env *Env, o Options) Core {
 	jobs.Handle(jobEnd, sessions.endJob)
 	jobs.Handle(jobDrain, sessions.drainJob)
 	jobs.Handle(jobSuspended, groups.suspendedJob)
-	return Core{env, protocols, jobs, members, conns, rt, sessions, uptime, groups}
+	return Core{env, protocols, jobs, members, conns, rt, memory, sessions, uptime, groups}
 }

@@ -11,7 +11,8 @@
 //   - [Jobs]: sends jobs, and maps a kind of job to its handler.
 //   - [Members]: member items and their locks.
 //   - [Conns]: connection records and their rate limits. Nothing else closes a connection.
-//   - [Runtime]: what differs between one process (local.go) and Lambda (lambda*.go).
+//   - [Runtime]: what differs between one process (local.go) and Lambda (lambda*.go). One process also
+//     has a [Memory].
 //   - [Sessions]: connect, join, leave, replace and presence.
 //   - [Uptime]: when the relay itself was down, which does not count towards an expiry.
 //   - [Groups]: removal, suspension, expiry, the sweep and crash recovery.

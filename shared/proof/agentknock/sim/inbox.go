@@ -108,7 +108,7 @@ func (w *world) checkFlowing() {
 		if l.client != nil || l.torn || !k.Open() || !k.Attached() || k.MayBeStranded() || l.record.Forgotten(w.e, 0) {
 			continue
 		}
-		it, ok := w.e.Peek(table.Key{Partition: windowPartition + string(k.ID), Sort: "w"})
+		body, ok := w.peekWindow(k.ID)
 		if !ok {
 			continue
 		}
@@ -118,11 +118,21 @@ func (w *world) checkFlowing() {
 			Rest  bool     `json:"r"`
 			Timer int64    `json:"j"`
 		}
-		body := it.Attrs["b"].Raw()
 		err := json.Unmarshal(body, &window)
 		blocked := len(window.Owed) > 0 || window.Waits || window.Rest
 		if err != nil || blocked && w.e.Now().Sub(time.UnixMilli(window.Timer)) > 10*time.Minute {
 			w.e.Violate(propLost, "frames wait for room on %v, and nothing goes on: %s", k, body)
 		}
 	}
+}
+
+// peekWindow returns the window of a connection as JSON; false if there is none.
+func (w *world) peekWindow(c gateway.Conn) ([]byte, bool) {
+	if w.memory == nil {
+		it, ok := w.e.Peek(table.Key{Partition: windowPartition + string(c), Sort: "w"})
+		return it.Attrs["b"].Raw(), ok
+	}
+	window := w.memory.Load(c)
+	body, _ := json.Marshal(window) // the caller reports what is no JSON
+	return body, window != nil
 }

@@ -13,6 +13,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/parts"
 	"blindpost/shared/proof/agentknock/internal/android"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/push"
@@ -45,6 +47,7 @@ type world struct {
 	plan    plan
 	limits  agentknock.Limits
 	made    []*agentknock.Dialect
+	memory  *core.Memory // of the current process; nil for functions
 	devices []*device
 	clients []*client
 	serial  int
@@ -105,12 +108,12 @@ func newWorld(e *engine.Engine) *world {
 	return w
 }
 
-func (w *world) Dialect(core *relay.Relay, _ push.Sender) relay.Dialect {
+func (w *world) Dialect(r *relay.Relay, _ push.Sender) relay.Dialect {
 	if w.e.Plan.Jumps { // elsewhere a device is woken for each message, so that a push that is missing shows
-		core.SetLimits(relay.Limits{WakeInterval: 30 * time.Second})
+		r.SetLimits(relay.Limits{WakeInterval: 30 * time.Second})
 	}
-	d := agentknock.New(core, agentknock.Options{Limits: w.limits})
-	w.made = append(w.made, d)
+	d := agentknock.New(r, agentknock.Options{Limits: w.limits})
+	w.made, w.memory = append(w.made, d), parts.Of(r).Memory
 	return d
 }
 

@@ -1,0 +1,149 @@
+package agentknock
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/table"
+)
+
+// windowStore keeps the windows of device connections.
+type windowStore interface {
+	// load returns a window that the caller may change, nil if there is none.
+	load(ctx context.Context, c gateway.Conn) (*window, error)
+	// save stores a window, which the caller must not use afterwards. It may skip an unchanged one
+	// unless must is set. table.ErrCondition reports a concurrent save.
+	save(ctx context.Context, w *window, must bool) error
+	forget(ctx context.Context, c gateway.Conn) error
+}
+
+// newWindowStore uses the runtime's memory if it has one.
+func newWindowStore(d *deps) windowStore {
+	if d.Memory != nil {
+		return memoryWindows{d.Memory}
+	}
+	return tableWindows{d.Env}
+}
+
+// loadWindow reads the window of a connection. A new one starts with push_registration.
+func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, error) {
+	w, err := ob.windows.load(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	now := ob.core.Now().UnixMilli()
+	if w == nil {
+		w = &window{Frames: []outstanding{{At: now}}}
+	}
+	w.conn, w.shared, w.limit, w.now = c, ob.core.Distributed, ob.limits.Load().DeviceOutstanding, now
+	w.age()
+	return w, nil
+}
+
+// updateWindow applies change to a window and retries on conflict. change returns true to force a write.
+func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (must bool)) error {
+	return ob.core.retry(ctx, "update the window", func() error {
+		w, err := ob.loadWindow(ctx, c)
+		if err != nil {
+			return err
+		}
+		must := change(w)
+		if err := ob.scheduleFlush(ctx, w, time.Time{}); err != nil {
+			return err
+		}
+		return ob.windows.save(ctx, w, must)
+	})
+}
+
+// memoryWindows keeps windows decoded. Handlers change a copy, so one that fails leaves no trace.
+type memoryWindows struct{ memory *core.Memory }
+
+func (m memoryWindows) load(_ context.Context, c gateway.Conn) (*window, error) {
+	stored, ok := m.memory.Load(c).(*window)
+	if !ok {
+		return nil, nil
+	}
+	w := *stored
+	w.Frames = append(make([]outstanding, 0, len(w.Frames)+1), w.Frames...) // most changes add one
+	w.Queued, w.PostedAcks = slices.Clone(w.Queued), slices.Clone(w.PostedAcks)
+	w.original = stored
+	return &w, nil
+}
+
+func (m memoryWindows) save(_ context.Context, w *window, _ bool) error {
+	original := w.original
+	w.original = nil // or each window would keep all earlier ones alive
+	if !m.memory.CompareAndSwap(w.conn, original, w) {
+		return fmt.Errorf("save the window of connection %s: %w", w.conn, table.ErrCondition)
+	}
+	return nil
+}
+
+func (m memoryWindows) forget(_ context.Context, c gateway.Conn) error {
+	m.memory.Delete(c)
+	return nil
+}
+
+// tableWindows keeps windows as JSON in items, which functions of two versions share during a
+// deployment.
+type tableWindows struct{ env *core.Env }
+
+// windowVersion and windowBody are the attributes of a window.
+const (
+	windowVersion = "v"
+	windowBody    = "b"
+)
+
+// A window dies with its connection, as the list of connections does.
+func windowKey(c gateway.Conn) table.Key {
+	return table.Key{Partition: SocketPartition + "w/" + string(c), Sort: "w"}
+}
+
+func (t tableWindows) load(ctx context.Context, c gateway.Conn) (*window, error) {
+	it, ok, err := t.env.Find(ctx, windowKey(c), "what is outstanding")
+	if err != nil || !ok {
+		return nil, err
+	}
+	w := &window{version: it.Attrs[windowVersion].Num(), read: it.Attrs[windowBody].Raw()}
+	if json.Unmarshal(w.read, w) != nil {
+		return nil, fmt.Errorf("malformed window of connection %s", c)
+	}
+	return w, nil
+}
+
+func (t tableWindows) save(ctx context.Context, w *window, must bool) error {
+	body, err := json.Marshal(w)
+	if err != nil {
+		return fmt.Errorf("encode the window of connection %s: %w", w.conn, err)
+	}
+	if !must && bytes.Equal(body, w.read) {
+		return nil
+	}
+	op := table.Op{
+		Action: table.Put, Key: windowKey(w.conn), Conds: []table.Cond{table.IfAbsent()},
+		Set: table.Attrs{windowVersion: table.Number(w.version + 1), windowBody: table.Bytes(body)},
+	}
+	if w.version != 0 {
+		op.Conds = []table.Cond{table.IfEqual(windowVersion, table.Number(w.version))}
+	}
+	if ttl := t.env.ConnRecordTTL; ttl > 0 {
+		op.Expires = t.env.Now().Add(ttl)
+	}
+	if _, err := t.env.Table.Write(ctx, op); err != nil {
+		return fmt.Errorf("save the window of connection %s: %w", w.conn, err)
+	}
+	return nil
+}
+
+func (t tableWindows) forget(ctx context.Context, c gateway.Conn) error {
+	if _, err := t.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: windowKey(c)}); err != nil {
+		return fmt.Errorf("delete the window of connection %s: %w", c, err)
+	}
+	return nil
+}
