@@ -78,7 +78,11 @@ func (q *Queue) promote(now time.Duration) {
 // delayed one.
 func (q *Queue) schedule(now time.Duration) {
 	for want := min(q.max, q.busy+q.runnable.len()); q.workers < want; q.workers++ {
-		go q.work()
+		select {
+		case q.call <- struct{}{}:
+		default:
+			go q.workAndLinger()
+		}
 	}
 	if len(q.delayed) == 0 {
 		if q.armedFor != idle {
@@ -110,7 +114,28 @@ func (q *Queue) tick() {
 	q.schedule(now)
 }
 
-// work is a worker: it runs jobs until there are none.
+// workAndLinger is the goroutine of a worker.
+func (q *Queue) workAndLinger() {
+	q.work()
+	if q.linger <= 0 {
+		return
+	}
+	timer := time.NewTimer(q.linger)
+	defer timer.Stop()
+	for {
+		select {
+		case <-q.call:
+			q.work()
+			timer.Reset(q.linger)
+		case <-timer.C:
+			return
+		case <-q.ctx.Done():
+			return
+		}
+	}
+}
+
+// work runs jobs until there are none.
 func (q *Queue) work() {
 	retired := false
 	defer func() {
