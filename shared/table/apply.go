@@ -1,7 +1,6 @@
 package table
 
 import (
-	"bytes"
 	"errors"
 	"math"
 	"time"
@@ -14,12 +13,10 @@ func (v Value) Equal(w Value) bool {
 		return false
 	}
 	switch v.kind {
-	case KindString:
-		return v.str == w.str
+	case KindString, KindBytes:
+		return v.data == w.data
 	case KindNumber:
 		return v.num == w.num
-	case KindBytes:
-		return bytes.Equal(v.raw, w.raw)
 	default:
 		return false
 	}
@@ -46,7 +43,7 @@ func (v *Value) size() int {
 	if v.kind == KindNumber {
 		return numberSize
 	}
-	return len(v.str) + len(v.raw)
+	return len(v.data)
 }
 
 // Apply returns the item after op: nil if there is none. Old is the stored item, nil if
