@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { createHash, X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { binary, inspect, launch, start, until } from "./rig.mjs";
@@ -21,6 +22,8 @@ if (!process.env.APP_TEST_CERT) {
 }
 export const tls = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
 process.env.SSL_CERT_FILE = certFile; // for the relay's posts to the push service
+// Chromium caches nothing from a server whose certificate error it merely ignores, so it is given the key to trust.
+const keyHash = createHash("sha256").update(new X509Certificate(tls.cert).publicKey.export({ type: "spki", format: "der" })).digest("base64");
 
 /**
  * @param {TestContext} t
@@ -81,7 +84,7 @@ export async function startPhone(t, name, service) {
   const browser = await launch(name, {
     defaultViewport: { width: 375, height: 553 },
     extraPrefsFirefox: service.firefoxPreferences,
-    args: ["--ignore-certificate-errors", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+    args: [`--ignore-certificate-errors-spki-list=${keyHash}`, "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
   });
   t.after(() => browser.close());
 

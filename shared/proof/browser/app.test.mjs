@@ -5,13 +5,11 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createServer, request } from "node:https";
 import { extname } from "node:path";
 import { test } from "node:test";
-import { connect } from "node:tls";
+import { listen, proxy } from "./app-proxy.mjs";
 import { computer, relayAt, startPhone, startRelay, tls, work } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { binary, until } from "./rig.mjs";
@@ -257,13 +255,6 @@ async function pairings(t, { phone }) {
   await tab.close();
 }
 
-async function listen(t, handler) {
-  const server = createServer(tls, handler).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  t.after(() => server.close().closeAllConnections());
-  return { server, host: `127.0.0.1:${server.address().port}` };
-}
-
 async function ringsAndApproves(phone, laptop, pairing, app, prepare) {
   await phone.permit(app, "granted");
   let tab = await phone.open(pairing.link, prepare);
@@ -300,7 +291,7 @@ async function staticHost(t, { phone, service }) {
   const types = { ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml", ".json": "application/json" };
   let refused = 0;
   const { host } = await listen(t, async ({ url }, response) => {
-    if (url === "/outbox.js" && refused++ === 0) return response.writeHead(503).end(); // as a throttled function does
+    if (url.endsWith("/outbox.js") && refused++ === 0) return response.writeHead(503).end(); // as a throttled function does
     const content = url === "/framing" ? '<iframe src="/"></iframe>' : await readFile(site + url.replace(/\/$/, "/index.html")).catch(() => null);
     response.writeHead(content ? 200 : 404, { "Content-Type": types[extname(url)] ?? "text/html" }).end(content);
   });
@@ -314,17 +305,7 @@ async function staticHost(t, { phone, service }) {
 }
 
 async function subPath(t, { phone, service }) {
-  const relay = await startRelay(t, "--try", "--web-push-hosts", service.host), target = { host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert };
-  const strip = (url) => (url.startsWith("/relay/") ? url.slice("/relay".length) : "/outside");
-  const { server, host } = await listen(t, ({ url, method }, response) => {
-    request({ ...target, method, path: strip(url) }, (answer) => answer.pipe(response.writeHead(answer.statusCode, answer.headers))).on("error", () => response.destroy()).end();
-  });
-  server.on("upgrade", ({ url, headers }, client) => {
-    const upstream = connect(target), end = () => [client, upstream].forEach((socket) => socket.destroy());
-    upstream.write(`GET ${strip(url)} HTTP/1.1\r\n${Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`);
-    client.on("error", end).pipe(upstream).on("error", end).pipe(client);
-    t.after(end);
-  });
+  const { host } = await proxy(t, await startRelay(t, "--try", "--web-push-hosts", service.host));
   const laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop");
   await (await ringsAndApproves(phone, laptop, await laptop.invite(), `https://${host}/relay/app/`)).close();
 
@@ -332,6 +313,48 @@ async function subPath(t, { phone, service }) {
   await demo.press("#demo");
   await demo.shows("#log p", "We are paired");
   await demo.page.close();
+}
+
+async function upgrade(t, { phone, service }) {
+  const RELEASE = /release-[0-9a-f]{24}\//g;
+  // At first the app has no release folder, and its worker does not use the cache.
+  let edit = (_, body) => body.replaceAll(RELEASE, "").replace('updateViaCache: "imports"', 'updateViaCache: "none"');
+  const { host, requested } = await proxy(t, await startRelay(t, "--web-push-hosts", service.host), (path, body) => edit(path, body));
+  const app = `https://${host}/relay/app/`, laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop");
+  const identity = (tab) => tab.page.evaluate(async () => {
+    const { scope, active, pushManager } = await navigator.serviceWorker.ready;
+    return [(await indexedDB.databases()).map(({ name }) => name), scope, active.scriptURL, JSON.stringify(await pushManager.getSubscription())];
+  });
+  const checkWorker = async (tab) => {
+    await until(() => tab.page.evaluate(async () => (await navigator.serviceWorker.ready).updateViaCache), (mode) => mode === "imports");
+    await tab.page.evaluate(async () => void await (await navigator.serviceWorker.ready).update());
+  };
+  let tab = await ringsAndApproves(phone, laptop, await laptop.invite(), app);
+  const before = await identity(tab);
+  assert.deepEqual(before.slice(0, 3), [["blindpost-app:/relay/app/"], app, `${app}sw.js`]);
+  assert.doesNotMatch(requested.join(), RELEASE);
+  await tab.close();
+
+  // The first page names a release that the relay does not have, and the second such a style sheet.
+  const gone = `release-${"0".repeat(24)}/`, stale = [RELEASE, /release-[0-9a-f]{24}\/(?=app\/style)/];
+  edit = (path, body) => (path === "/app/" && stale.length > 0 ? body.replace(stale.shift(), gone) : body);
+  tab = await phone.open(app);
+  await until(() => tab.texts(".badge").catch(() => []), (badges) => badges.includes("Approved")); // the page reloads itself
+  assert.deepEqual(stale, []);
+  assert.equal(await tab.page.evaluate(() => performance.getEntriesByType("resource").some(({ name }) => name.includes("0".repeat(24)))), false);
+  await checkWorker(tab);
+  await tab.close();
+
+  requested.length = 0;
+  const ask = laptop.run("ask", "Still paired?");
+  await phone.notified(app, "laptop asks: Still paired?");
+  tab = await phone.open(app);
+  await tab.press(".yes");
+  assert.equal(await ask.status(), 0);
+  await checkWorker(tab);
+  assert.deepEqual(await identity(tab), before);
+  assert.deepEqual(new Set(requested.filter((path) => /\.(js|css)$/.test(path))), new Set(["/app/sw.js"]), "a repeated start fetches no module");
+  await tab.close();
 }
 
 async function frozenTab(t, { phone, service }) {
@@ -413,6 +436,7 @@ for (const name of process.argv.slice(2)) {
     await run("several computers and windows", pairings);
     await run("a frozen tab loses nothing, and blocks no other", frozenTab);
     await run("under a proxy's sub-path", subPath);
+    await run("a pairing outlives an upgrade, and the next start comes from the cache", upgrade);
     await run("an iPhone copies the link, and a camera scans it", iPhoneAndCamera);
   });
 }

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"html"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -23,6 +25,10 @@ const AppPath = "/app/"
 const appPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; manifest-src 'self'; " +
 	"worker-src 'self'; connect-src %s; base-uri 'none'; form-action 'none'; " +
 	"require-trusted-types-for 'script'; trusted-types worker"
+
+// releasePrefix starts the name of the folder that holds the modules and styles. A hash of them all
+// follows, so a page cannot mix two releases. page/app/store.js knows the form of that name.
+const releasePrefix = "release-"
 
 // policyHost matches the hosts that a Content-Security-Policy can name. IPv6 addresses are not among them.
 var policyHost = regexp.MustCompile(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*(:[0-9]+)?$`)
@@ -41,7 +47,7 @@ func App(o AppOptions) http.Handler {
 	all, policy, err := buildApp(o)
 	if err != nil {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
+			http.Error(uncachedErrors{w}, err.Error(), http.StatusInternalServerError)
 		})
 	}
 	etags := make(map[string]string, len(all))
@@ -49,6 +55,7 @@ func App(o AppOptions) http.Handler {
 		etags[name] = fmt.Sprintf(`"%.12x"`, sha256.Sum256(append([]byte(policy), content...)))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w = uncachedErrors{w}
 		h := w.Header()
 		name, below := strings.CutPrefix(r.URL.Path, AppPath)
 		if name == "" {
@@ -70,11 +77,34 @@ func App(o AppOptions) http.Handler {
 			h.Set("Cross-Origin-Resource-Policy", "same-origin")
 			h.Set("X-Content-Type-Options", "nosniff")
 			h.Set("Referrer-Policy", "no-referrer")
-			h.Set("Cache-Control", "no-cache") // modules of two releases must not be mixed
+			h.Set("Cache-Control", cacheControl(name))
 			h.Set("ETag", etags[name])
 			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(all[name]))
 		}
 	})
+}
+
+// cacheControl returns the Cache-Control header for a file of the app.
+func cacheControl(name string) string {
+	switch {
+	case strings.HasPrefix(name, releasePrefix), name == "start-1.js":
+		return "max-age=31536000, immutable"
+	case name == "manifest.json", name == "icon.svg":
+		return "max-age=86400" // no code, and installed apps and notifications need their URLs to stay
+	default:
+		return "no-cache"
+	}
+}
+
+// uncachedErrors forbids caching an error, including those of [http.ServeContent]. During an
+// upgrade, a file that one process does not have may come from the next.
+type uncachedErrors struct{ http.ResponseWriter }
+
+func (w uncachedErrors) WriteHeader(status int) {
+	if status >= http.StatusBadRequest {
+		w.Header().Set("Cache-Control", "no-store")
+	}
+	w.ResponseWriter.WriteHeader(status)
 }
 
 // AppFiles returns the files of the web app by their slash-separated paths, for a static host.
@@ -97,16 +127,35 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 		}
 		switch name := strings.TrimPrefix(file, "page/"); name {
 		case "index.html", "screen.js", "style.css": // only the demo page uses these
-		case "app/index.html", "app/manifest.json":
+		case "app/index.html", "app/manifest.json", "app/start-1.js":
 			all[path.Base(name)], err = files.ReadFile(file)
 		default:
 			all[name], err = files.ReadFile(file)
 		}
 		return err
 	})
-	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay), "{{icon}}", touchIcon())
+	release := addRelease(all)
+	all["sw.js"] = bytes.ReplaceAll(all["sw.js"], []byte(` from "./`), []byte(` from "./`+release))
+	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay), "{{icon}}", touchIcon(), "{{release}}", release)
 	all["index.html"] = []byte(fill.Replace(string(all["index.html"])))
 	return all, policy, err
+}
+
+// addRelease copies the modules and styles into a folder that is named after their content, and
+// returns that name with a slash. The originals stay for pages and workers that still name them.
+func addRelease(all map[string][]byte) string {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+		return slices.Contains([]string{"index.html", "sw.js", "start-1.js", "manifest.json", "icon.svg"}, name)
+	})
+	var sums []byte
+	for _, name := range names {
+		sums = fmt.Appendf(sums, "%x %s\n", sha256.Sum256(all[name]), name)
+	}
+	release := fmt.Sprintf("%s%.12x/", releasePrefix, sha256.Sum256(sums))
+	for _, name := range names {
+		all[release+name] = all[name]
+	}
+	return release
 }
 
 // relaySource returns the Content-Security-Policy source that allows the relay and nothing else.

@@ -74,7 +74,7 @@ func TestAppFilesAreTextAndComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	links := regexp.MustCompile(`(?:from |src=|href=|"src": )"([^":]+\.[a-z]+)"`)
+	links := regexp.MustCompile(`(?:from |src=|href=|"boot" content=|"src": )"([^":]+\.[a-z]+)"`)
 	for name, content := range all {
 		if !utf8.Valid(content) || types[path.Ext(name)] == "" {
 			t.Errorf("%s is not text of a known type", name)

@@ -1,5 +1,7 @@
 // The web app's service worker. It shows a notification for every push, because browsers end the
 // subscription of one that does not. It caches nothing: the app is of no use without the network.
+//
+// app.go points the imports to the release's folder, so this script changes whenever one of them does.
 
 import { GENERIC, noticeFor } from "./app/notice.js";
 import { Store } from "./app/store.js";

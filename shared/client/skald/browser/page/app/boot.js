@@ -10,16 +10,10 @@ const BATCHES = [
   ["../pairing.js", "../phone.js", "./computer.js", "./scanner.js"],
   ["./home.js", "./settings.js", "./main.js"],
 ];
-const PAUSES = [1000, 3000, 8000]; // milliseconds before each new attempt
-const FAILURES = "blindpost-failed-loads";
 
-try {
-  for (const batch of BATCHES) await Promise.all(batch.map((module) => import(module)));
-  sessionStorage.removeItem(FAILURES);
-} catch {
-  // A page remembers a failed import, so only a reload tries again. It keeps a pairing link.
-  const failures = Number(sessionStorage.getItem(FAILURES)), pause = PAUSES[failures];
-  sessionStorage.setItem(FAILURES, String(pause ? failures + 1 : 0));
-  document.getElementById("starting")?.replaceChildren(`The app has not loaded completely. ${pause ? "Trying again…" : "Check the network, and open it again."}`);
-  if (pause) setTimeout(() => location.reload(), pause);
-}
+// Without its styles the app would not mark what is suspicious in a request. start-1.js tries again.
+const hasStyles = () => getComputedStyle(document.documentElement).getPropertyValue("--ink") !== "";
+if (!hasStyles() && document.readyState !== "complete") await new Promise((resolve) => addEventListener("load", resolve));
+if (!hasStyles()) throw new Error("the style sheet has not loaded");
+
+for (const batch of BATCHES) await Promise.all(batch.map((module) => import(module)));

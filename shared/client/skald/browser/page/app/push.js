@@ -2,6 +2,7 @@
 
 import { hex } from "../bytes.js";
 import { mustInstall } from "./device.js";
+import { APP_URL } from "./store.js";
 
 /**
  * @typedef {object} PushStatus
@@ -12,9 +13,10 @@ import { mustInstall } from "./device.js";
 
 /** @returns {Promise<ServiceWorkerRegistration>} */
 async function register() {
-  const url = new URL("../sw.js", import.meta.url).href;
+  const url = `${APP_URL}sw.js`;
   const policy = Reflect.get(globalThis, "trustedTypes")?.createPolicy("worker", { createScriptURL: () => url });
-  const registration = await navigator.serviceWorker.register(policy?.createScriptURL("") ?? url, { type: "module", updateViaCache: "none" });
+  // An update check may take the imports from the cache, because sw.js names them by their release.
+  const registration = await navigator.serviceWorker.register(policy?.createScriptURL("") ?? url, { type: "module", updateViaCache: "imports" });
   const worker = registration.installing ?? registration.waiting;
   while (!registration.active) {
     if (!worker || worker.state === "redundant") throw new Error("it has failed to install");

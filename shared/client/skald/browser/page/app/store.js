@@ -8,8 +8,11 @@
 
 const PAIRINGS = "pairings", META = "meta", OWNER = "owner";
 
+/** The folder of index.html and sw.js. It leaves out the release's folder, so that keys outlive an upgrade. */
+export const APP_URL = new URL("..", import.meta.url).href.replace(/\/release-[0-9a-f]{24}\/$/, "/");
+
 /** One origin may serve several relays under different paths. */
-export const STORE_NAME = `blindpost-app:${new URL("..", import.meta.url).pathname}`;
+export const STORE_NAME = `blindpost-app:${new URL(APP_URL).pathname}`;
 
 export class Store {
   #db;

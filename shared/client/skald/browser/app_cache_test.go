@@ -1,0 +1,118 @@
+package browser
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// releaseFolder is the form that page/app/store.js removes from its own URL to find the keys.
+var releaseFolder = regexp.MustCompile(`release-[0-9a-f]{24}/`)
+
+func appFiles(t *testing.T) (all map[string][]byte, release string) {
+	t.Helper()
+	all, err := AppFiles(AppOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if release = string(releaseFolder.Find(all["index.html"])); release == "" {
+		t.Fatal("index.html names no release")
+	}
+	return all, release
+}
+
+func TestAppCacheHeaders(t *testing.T) {
+	const forever, day = "max-age=31536000, immutable", "max-age=86400"
+	_, release := appFiles(t)
+	app := App(AppOptions{})
+	for name, want := range map[string]string{
+		"": "no-cache", "index.html": "no-cache", "sw.js": "no-cache", "seal.js": "no-cache", "app/boot.js": "no-cache",
+		"manifest.json": day, "icon.svg": day,
+		"start-1.js": forever, release + "seal.js": forever, release + "app/boot.js": forever, release + "app/style.css": forever,
+	} {
+		first := fetch(app, "GET", AppPath+name, "")
+		again := fetch(app, "GET", AppPath+name, first.Header().Get("ETag"))
+		for status, w := range map[int]*httptest.ResponseRecorder{200: first, 304: again} {
+			if got := w.Header().Get("Cache-Control"); w.Code != status || got != want {
+				t.Errorf("%q: status %d with %q, want %d with %q", name, w.Code, got, status, want)
+			}
+		}
+	}
+}
+
+func TestAppErrorsAreNotCached(t *testing.T) {
+	_, release := appFiles(t)
+	for _, c := range []struct {
+		relay, method, name, header, value string
+		want                               int
+	}{
+		{method: "GET", name: "release-" + strings.Repeat("0", 24) + "/seal.js", want: 404},
+		{method: "GET", name: release, want: 404},
+		{method: "GET", name: release + "index.html", want: 404},
+		{method: "GET", name: release + "sw.js", want: 404},
+		{method: "POST", name: release + "seal.js", want: 405},
+		{method: "GET", name: release + "seal.js", header: "If-Match", value: `"other"`, want: 412},
+		{method: "GET", name: release + "seal.js", header: "Range", value: "bytes=9999999-", want: 416},
+		{relay: "no URL", method: "GET", name: release + "seal.js", want: 500},
+	} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, AppPath+c.name, nil)
+		r.Header.Set(c.header, c.value)
+		App(AppOptions{Relay: c.relay}).ServeHTTP(w, r)
+		if got := w.Result().Header.Get("Cache-Control"); w.Code != c.want || got != "no-store" {
+			t.Errorf("%+v: status %d with %q", c, w.Code, got)
+		}
+	}
+}
+
+func TestAppLoadsCodeFromOneRelease(t *testing.T) {
+	all, release := appFiles(t)
+	code := regexp.MustCompile(`"(?:\./)?([^" ]+\.(?:js|css))"`)
+	for _, name := range []string{"index.html", "sw.js"} {
+		links := code.FindAllSubmatch(all[name], -1)
+		if len(links) < 2 {
+			t.Errorf("%s has %d links to code", name, len(links))
+		}
+		for _, link := range links {
+			if target := string(link[1]); !strings.HasPrefix(target, release) && target != "start-1.js" {
+				t.Errorf("%s loads %s from outside the release", name, target)
+			}
+		}
+	}
+	for name, content := range all {
+		if original, ok := strings.CutPrefix(name, release); ok && !bytes.Equal(content, all[original]) {
+			t.Errorf("%s differs from %s", name, original)
+		}
+	}
+	if !bytes.Contains(all["app/store.js"], []byte(strings.TrimSuffix(releaseFolder.String(), "/"))) {
+		t.Error("store.js does not know the release's folder, so phones would lose their keys")
+	}
+}
+
+func TestReleaseChangesWithEachOfItsFiles(t *testing.T) {
+	all, release := appFiles(t)
+	originals := maps.Clone(all)
+	maps.DeleteFunc(originals, func(name string, _ []byte) bool { return strings.HasPrefix(name, release) })
+	if got := addRelease(maps.Clone(originals)); got != release {
+		t.Errorf("the same files are both %s and %s", release, got)
+	}
+	for name, content := range originals {
+		changed := maps.Clone(originals)
+		changed[name] = append(bytes.Clone(content), '\n')
+		if isNew, inRelease := addRelease(changed) != release, all[release+name] != nil; isNew != inRelease {
+			t.Errorf("%s: in the release %t, but a change makes a new one %t", name, inRelease, isNew)
+		}
+	}
+}
+
+func TestStartScriptNeverChanges(t *testing.T) {
+	all, _ := appFiles(t)
+	script := bytes.ReplaceAll(all["start-1.js"], []byte("\r"), nil) // Git on Windows may add them
+	if sum := fmt.Sprintf("%.12x", sha256.Sum256(script)); sum != "e3e4c9d0d1b9bbf63ece98e3" {
+		t.Errorf("start-1.js has the hash %s, but browsers keep the old one: add start-2.js instead", sum)
+	}
+}

@@ -1,0 +1,50 @@
+// HTTPS servers between the phone and the relay, for the tests of the web app.
+
+import { once } from "node:events";
+import { createServer, request } from "node:https";
+import { text } from "node:stream/consumers";
+import { connect } from "node:tls";
+import { tls } from "./app-rig.mjs";
+
+/** @import { RequestListener } from "node:http" */
+/** @import { TestContext } from "node:test" */
+
+/**
+ * @param {TestContext} t
+ * @param {RequestListener} handler
+ */
+export async function listen(t, handler) {
+  const server = createServer(tls, handler).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close().closeAllConnections());
+  return { server, host: `127.0.0.1:${server.address().port}` };
+}
+
+/**
+ * Serves the relay below /relay/, and records the paths that browsers ask for.
+ * @param {TestContext} t
+ * @param {{host: string}} relay
+ * @param {(path: string, body: string) => string} [edit] Changes the body of a response.
+ */
+export async function proxy(t, relay, edit = (_, body) => body) {
+  const target = { host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert }, requested = [];
+  const strip = (url) => (url.startsWith("/relay/") ? url.slice("/relay".length) : "/outside");
+  const { server, host } = await listen(t, async ({ url, method }, response) => {
+    const path = strip(url);
+    requested.push(path);
+    try {
+      const [answer] = await once(request({ ...target, method, path }).end(), "response"), body = edit(path, await text(answer));
+      delete answer.headers["content-length"];
+      response.writeHead(answer.statusCode, answer.headers).end(body);
+    } catch {
+      response.destroy();
+    }
+  });
+  server.on("upgrade", ({ url, headers }, client) => {
+    const upstream = connect(target), end = () => [client, upstream].forEach((socket) => socket.destroy());
+    upstream.write(`GET ${strip(url)} HTTP/1.1\r\n${Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`);
+    client.on("error", end).pipe(upstream).on("error", end).pipe(client);
+    t.after(end);
+  });
+  return { host, requested };
+}
