@@ -123,7 +123,13 @@ func (s *sandbox) call(id string, payload []byte, killAfter time.Duration) Resul
 	}
 	if killAfter >= 0 {
 		t := time.AfterFunc(killAfter, s.kill)
-		defer t.Stop()
+		defer func() {
+			// The answer may beat the signal. The next call must not get a dying process.
+			if !t.Stop() || killAfter == 0 {
+				s.kill()
+				<-s.dead
+			}
+		}()
 	}
 	end := time.NewTimer(s.f.Timeout)
 	defer end.Stop()
