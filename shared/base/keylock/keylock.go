@@ -53,30 +53,48 @@ func (h Held) Unlock() {
 
 // Lock waits for the lock of a name, which has two parts, as long as ctx lasts.
 func (l *Set) Lock(ctx context.Context, a, b string) (Held, error) {
-	k := &l.set[l.hash(a, b)%uint64(len(l.set))]
+	n := l.Named(a, b)
+	if err := n.Lock(ctx); err != nil {
+		return Held{}, err
+	}
+	return Held{n.k}, nil
+}
+
+// Named is the lock of one name, for a caller that takes it often.
+type Named struct{ k *lock }
+
+// Named finds the lock of a name.
+func (l *Set) Named(a, b string) Named { return Named{&l.set[l.hash(a, b)%uint64(len(l.set))]} }
+
+// Unlock lets the next one have the lock.
+func (n Named) Unlock() { Held{n.k}.Unlock() }
+
+// Lock waits for the lock as long as ctx lasts.
+func (n Named) Lock(ctx context.Context) error {
+	k := n.k
 	k.mu.Lock()
 	if !k.held {
 		k.held = true
 		k.mu.Unlock()
-		return Held{k}, nil
+		return nil
 	}
 	turn := make(chan struct{})
 	k.waiting = append(k.waiting, turn)
 	k.mu.Unlock()
 	select {
 	case <-turn:
-		return Held{k}, nil
+		return nil
 	case <-ctx.Done():
 	}
 	k.mu.Lock()
 	if i := slices.Index(k.waiting, turn); i >= 0 {
 		k.waiting = slices.Delete(k.waiting, i, i+1)
 		k.mu.Unlock()
-		return Held{}, ctx.Err()
+		return ctx.Err()
 	}
 	k.mu.Unlock()
-	Held{k}.Unlock() // it came too late
-	return Held{}, ctx.Err()
+	n.Unlock() // it came too late
+	return ctx.Err()
 }
 
 // hash is FNV-1a over the seed and both parts of a name.

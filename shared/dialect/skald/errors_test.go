@@ -49,6 +49,10 @@ func newDesk(t *testing.T) *desk { return newDeskOver(t, nil, 0) }
 // newDeskOver makes one with a table in between, and with processes that share only that. A step
 // of a long list takes so many operations.
 func newDeskOver(t *testing.T, between func(table.Table) table.Table, step int) *desk {
+	return newDeskOf(t, between, between != nil, step)
+}
+
+func newDeskOf(t *testing.T, between func(table.Table) table.Table, distributed bool, step int) *desk {
 	d := &desk{
 		t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 		got: map[gateway.Conn][]*skaldpb.RelayFrame{}, end: map[gateway.Conn]gateway.CloseCode{},
@@ -57,10 +61,13 @@ func newDeskOver(t *testing.T, between func(table.Table) table.Table, step int) 
 	var tbl table.Table = mem.New(now)
 	ttl := time.Duration(0)
 	if between != nil {
-		tbl, ttl = between(tbl), 3*time.Hour
+		tbl = between(tbl)
+	}
+	if distributed {
+		ttl = 3 * time.Hour
 	}
 	d.r = relay.New(relay.Options{
-		Distributed: between != nil, ConnRecordTTL: ttl,
+		Distributed: distributed, ConnRecordTTL: ttl,
 		Table: tbl, Queue: noQueue{}, Front: d, Pusher: noPush{}, Log: slog.New(slog.DiscardHandler),
 		Now: now, Random: rand.Reader, NewID: func() string { d.n++; return fmt.Sprint("id", d.n) },
 		Limits: relay.Limits{MailboxCap: 3, MessageTTL: time.Hour, MessagesPerMinute: 10, ControlPerMinute: 10},

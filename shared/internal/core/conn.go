@@ -66,6 +66,7 @@ type Conn struct {
 	pause      time.Duration
 	stale      bool // the record comes from the cache, and must not be saved; see lambda_cache.go
 	prefetched *prefetchedMembers
+	sender     *sender // see local_cache.go
 }
 
 // prefetchedMembers are the items of the sender of a message and of its recipient.

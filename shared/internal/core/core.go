@@ -58,8 +58,9 @@ func New(env *Env, o Options) Core {
 		conns.state = state
 		rt = newLambda(conns, state, jobs)
 	} else {
-		conns.state = newLocalConns(env)
-		rt, memory = local{conns}, &Memory{}
+		state := newLocalConns(env)
+		conns.state = state
+		rt, memory = local{conns, &state.senders}, &Memory{}
 	}
 
 	presence := &presence{protocols: protocols, members: members}

@@ -13,7 +13,10 @@ import (
 )
 
 // local is the Runtime of one process.
-type local struct{ conns *Conns }
+type local struct {
+	conns   *Conns
+	senders *senderCache
+}
 
 // The front reports no end of a connection that never opened, and no sweeper looks for one. ctx is
 // cancelled if the peer has given up.
@@ -23,7 +26,21 @@ func (l local) connectFailed(ctx context.Context, h gateway.Handler, e gateway.C
 }
 
 func (l local) lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn, func(), error) {
-	return l.lock(ctx, e.Conn, (*Conn).admitted)
+	if s := l.senders.get(e.Conn); s != nil {
+		c, unlock, err := s.lockAndLoad(ctx, l.conns.env)
+		if c != nil {
+			c.predecessor = "" // as in lock
+		}
+		if c != nil || err != nil {
+			return c, unlock, err
+		}
+		l.senders.forget(e.Conn)
+	}
+	c, unlock, err := l.lock(ctx, e.Conn, (*Conn).admitted)
+	if c != nil && c.admitted() && l.conns.env.ConnRecordTTL == 0 && l.conns.env.stamp(connKey(c.ID)).Current() {
+		l.senders.put(c.ID, newSender(l.conns.members, c))
+	}
+	return c, unlock, err
 }
 
 func (l local) lockForEnd(ctx context.Context, id gateway.Conn) (*Conn, func(), error) {
@@ -70,8 +87,9 @@ func (local) findUnposted(context.Context, *Member) error                 { retu
 
 // localConns is the connState of one process: rate limits and addresses are in memory only.
 type localConns struct {
-	env   *Env
-	rates rate.Memory[connBudget]
+	env     *Env
+	rates   rate.Memory[connBudget]
+	senders senderCache
 
 	mu        sync.Mutex
 	addresses map[gateway.Conn]netip.Addr
@@ -96,6 +114,7 @@ func (l *localConns) opened(id gateway.Conn, ip netip.Addr) {
 }
 
 func (l *localConns) forget(id gateway.Conn) {
+	l.senders.forget(id)
 	l.rates.Forget(connBudget{id, messageBudget}, connBudget{id, controlBudget})
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,7 +22,7 @@ const root = "../../.."
 var floors = [][]string{
 	{"internal/textfile"},
 	{"internal/pemfile"},
-	{"shared/base", "shared/internal/dirmode", "shared/internal/gatewayerror", "shared/internal/pipereceipt", "shared/internal/recent", "shared/settings", "shared/client/stack"},
+	{"shared/base", "shared/internal/dirmode", "shared/internal/gatewayerror", "shared/internal/pipereceipt", "shared/internal/recent", "shared/internal/version", "shared/settings", "shared/client/stack"},
 	{"shared/table", "shared/queue"},
 	{"shared/push", "shared/gateway"},
 	{"shared/internal/retry"},

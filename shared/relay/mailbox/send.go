@@ -66,7 +66,7 @@ func (b *Mailbox) Send(ctx context.Context, l *Letter) (core.Result, error) {
 // under a lock.
 func (ac *acceptor) readMembers(ctx context.Context, l *Letter) (err error) {
 	if !ac.core.Distributed {
-		l.self, err = ac.core.Members.Self(ctx, l.Sender)
+		l.self, err = ac.core.Members.SelfFor(ctx, l.Sender)
 		return err
 	}
 	var recipient *core.Member
@@ -80,9 +80,15 @@ func (ac *acceptor) readMembers(ctx context.Context, l *Letter) (err error) {
 func (ac *acceptor) recipient(ctx context.Context, l *Letter) (box, core.Result, error) {
 	var m box
 	var err error
-	if l.read != nil {
+	switch {
+	case l.read != nil:
 		m, l.read = *l.read, nil
-	} else if m, err = ac.lanes.find(ctx, l.Sender.Group, l.To); err != nil {
+	case l.Class == core.ClassLive:
+		m.Member, err = ac.core.Members.GetFor(ctx, l.Sender, l.To)
+	default: // storing changes the item, so keeping it gains nothing
+		m, err = ac.lanes.find(ctx, l.Sender.Group, l.To)
+	}
+	if err != nil {
 		return box{}, "", err
 	}
 	if m.Member == nil || m.Generation != l.self.Generation || (l.Admit != nil && !l.Admit(m.Member)) {

@@ -4,6 +4,8 @@ import (
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
+
+	"blindpost/shared/internal/version"
 )
 
 // cache holds encoded items that were read with Get, so that reading one again needs no
@@ -27,6 +29,8 @@ type cache struct {
 	seed   maphash.Seed
 	admit  uint32 // cacheAdmit, but for tests
 	shards [cacheShards]cacheShard
+
+	versions version.Counters // a key is bumped under the lock of its shard; see stamp
 }
 
 const (
@@ -126,6 +130,7 @@ func (c *cache) block(key []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.generation++
+	c.versions.Bump(string(key))
 	entry := s.entries[string(key)]
 	if !entry.blocked {
 		entry.blocked = true

@@ -15,6 +15,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"blindpost/shared/internal/version"
 	"blindpost/shared/table"
 )
 
@@ -36,6 +37,8 @@ type Table struct {
 	order   btree.Set[string] // the keys of items
 	scratch []byte
 	sweeper sweeper
+
+	versions version.Counters // bumped under mu, so the read after a stamp waits for the change
 }
 
 // New makes an empty table that takes the time from now.
@@ -81,6 +84,11 @@ func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 		return table.Item{}, table.ErrNotFound
 	}
 	return it, nil
+}
+
+// Stamp lets the relay keep an item that it has read until the item is written.
+func (t *Table) Stamp(partition, sort string) version.Stamp {
+	return t.versions.Stamp(storageKey(table.Key{Partition: partition, Sort: sort}))
 }
 
 // Query implements table.Table.
@@ -220,6 +228,7 @@ func (t *Table) store(key, enc string) {
 		t.remove(key)
 		return
 	}
+	t.versions.Bump(key)
 	before := len(t.items)
 	t.items[key] = enc
 	if len(t.items) > before {
@@ -228,6 +237,7 @@ func (t *Table) store(key, enc string) {
 }
 
 func (t *Table) remove(key string) {
+	t.versions.Bump(key)
 	before := len(t.items)
 	delete(t.items, key)
 	if len(t.items) < before {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"blindpost/shared/internal/version"
 	"blindpost/shared/table"
 )
 
@@ -50,6 +51,11 @@ func (t *Table) table(partition string) table.Table {
 // Get implements table.Table.
 func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 	return t.table(k.Partition).Get(ctx, k)
+}
+
+// Stamp lets the relay keep an item that it has read until the item is written.
+func (t *Table) Stamp(partition, sort string) version.Stamp {
+	return version.Of(t.table(partition), partition, sort)
 }
 
 // Query implements table.Table.

@@ -1,0 +1,176 @@
+package skald_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/parts"
+	"blindpost/shared/table"
+	"blindpost/shared/table/mem"
+)
+
+// countedReads is a table with stamps.
+type countedReads struct {
+	*mem.Table
+	gets int
+}
+
+func (c *countedReads) Get(ctx context.Context, k table.Key) (table.Item, error) {
+	c.gets++
+	return c.Table.Get(ctx, k)
+}
+
+// pair makes a phone pending, on a new connection.
+func (d *desk) pair(w *who) {
+	d.now = d.now.Add(time.Minute) // new budgets
+	d.openWindow()
+	d.call(w)
+	d.send(w, d.auth(w, 2, d.token))
+}
+
+// live sends a live message, and describes what each connection gets for it.
+func (d *desk) live(from, to *who) string {
+	d.t.Helper()
+	d.now = d.now.Add(time.Minute) // new budgets
+	got, end := d.got, maps.Clone(d.end)
+	d.got = map[gateway.Conn][]*skaldpb.RelayFrame{}
+	defer func() { d.got = got }()
+	data := marshal(message(to.pub, 9, true))
+	d.event(from, gateway.FrameEvent{Data: data})
+	if !bytes.Equal(data, marshal(message(to.pub, 9, true))) {
+		d.t.Error("the handler has not restored the frame")
+	}
+	names := map[gateway.Conn]string{d.agent.conn: "agent", d.phone.conn: "phone", from.conn: "sender"}
+	var effects []string
+	for conn, frames := range d.got {
+		for _, f := range frames {
+			what := f.GetError().GetCode()
+			switch {
+			case f.GetPeerOffline() != nil:
+				what = "peer_offline"
+			case bytes.Equal(f.GetMessage().GetPeer(), from.pub):
+				what = "message"
+			}
+			effects = append(effects, names[conn]+": "+what)
+		}
+	}
+	if end[from.conn] != d.end[from.conn] {
+		effects = append(effects, fmt.Sprint("sender: closed with ", int(d.end[from.conn])))
+	}
+	slices.Sort(effects)
+	return strings.Join(effects, ", ")
+}
+
+// The desk keeps taking frames and posts on a connection that the relay has closed, as a front may
+// for a moment. So only the items decide here.
+func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector may drop the cache
+	must := func(err error) {
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	reconnect := func(d *desk) {
+		d.call(d.phone)
+		d.send(d.phone, d.auth(d.phone, 1, nil))
+	}
+	for name, c := range map[string]struct {
+		change func(d *desk, group string)
+		// The results of a message to the phone, and of one from the connection that it had before.
+		toPhone, fromPhone string
+	}{
+		"nothing": {func(*desk, string) {}, "phone: message", "agent: message"},
+		"revocation by the agent": {
+			func(d *desk, _ string) { d.send(d.agent, authorize()) }, "sender: not_found", "sender: unauthorized",
+		},
+		"revocation by the operator": {func(d *desk, group string) {
+			operated, _ := parts.Of(d.r).Protocols.Operated(group)
+			must(operated.Revoke(t.Context(), group, hex.EncodeToString(d.phone.pub)))
+		}, "sender: not_found", "sender: unauthorized"},
+		"revocation and a new pairing": {func(d *desk, _ string) {
+			d.send(d.agent, authorize())
+			d.pair(d.phone)
+			d.send(d.agent, authorize(d.phone.pub))
+		}, "sender: peer_offline", "sender: unauthorized"},
+		"replaced connection": {func(d *desk, _ string) { reconnect(d) }, "phone: message", "agent: message"},
+		"replaced connection that has sent": {func(d *desk, _ string) {
+			reconnect(d)
+			d.live(d.phone, d.agent)
+		}, "phone: message", ""},
+		"disconnect": {func(d *desk, _ string) {
+			must(d.r.Disconnect(t.Context(), gateway.DisconnectEvent{Conn: d.phone.conn, Code: gateway.CloseNormal}))
+		}, "sender: peer_offline", "sender: closed with 1011"},
+		"suspension": {func(d *desk, group string) {
+			must(parts.Of(d.r).Groups.Suspend(t.Context(), group, true))
+			if d.end[d.agent.conn] == 0 || d.end[d.phone.conn] == 0 {
+				t.Error("a connection is still open")
+			}
+			must(d.r.Disconnect(t.Context(), gateway.DisconnectEvent{Conn: d.phone.conn, Code: d.end[d.phone.conn]}))
+		}, "sender: peer_offline", ""},
+		"deleted namespace": {func(d *desk, group string) {
+			operated, _ := parts.Of(d.r).Protocols.Operated(group)
+			must(operated.ForgetGroup(t.Context(), group))
+		}, "sender: unauthorized", "sender: unauthorized"},
+	} {
+		for _, cached := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, ", cached ", cached), func(t *testing.T) {
+				reads := new(countedReads)
+				d := newDeskOf(t, func(under table.Table) table.Table {
+					if reads.Table = under.(*mem.Table); cached {
+						return reads
+					}
+					return struct{ table.Table }{reads}
+				}, false, 0)
+				for range 4 {
+					reads.gets = 0
+					d.live(d.agent, d.phone)
+					d.live(d.phone, d.agent)
+				}
+				if (reads.gets == 0) != cached {
+					t.Fatalf("two messages read %d items", reads.gets)
+				}
+				before := *d.phone
+				c.change(d, skald.Group(d.namespace()))
+				if got := d.live(d.agent, d.phone); got != c.toPhone {
+					t.Errorf("to the phone: got %q, want %q", got, c.toPhone)
+				}
+				if got := d.live(&before, d.agent); got != c.fromPhone {
+					t.Errorf("from the phone: got %q, want %q", got, c.fromPhone)
+				}
+			})
+		}
+	}
+}
+
+func TestLiveMessagesReachEachOfManyRecipients(t *testing.T) {
+	d := newDesk(t)
+	var phones []*who
+	var keys [][]byte
+	for range 9 { // more than a sender keeps
+		p := d.newPeer()
+		d.pair(p)
+		phones, keys = append(phones, p), append(keys, p.pub)
+	}
+	d.send(d.agent, authorize(keys...))
+	for _, p := range phones {
+		d.call(p)
+		d.send(p, d.auth(p, 1, nil))
+	}
+	for i := range 5 * len(phones) {
+		d.phone = phones[i%len(phones)]
+		if got := d.live(d.agent, d.phone); got != "phone: message" {
+			t.Fatalf("message %d: %q", i, got)
+		}
+	}
+}

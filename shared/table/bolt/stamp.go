@@ -1,0 +1,26 @@
+package bolt
+
+import (
+	"blindpost/shared/internal/version"
+	"blindpost/shared/table"
+)
+
+// Stamp lets the relay keep an item that it has read until the item is written.
+func (t *Table) Stamp(partition, sort string) version.Stamp {
+	var buf [256]byte
+	return t.cache.stamp(appendStorageKey(buf[:0], table.Key{Partition: partition, Sort: sort}))
+}
+
+// stamp is never current for a blocked key: its commit may become visible at any moment.
+func (c *cache) stamp(key []byte) version.Stamp {
+	if c == nil {
+		return version.Stamp{}
+	}
+	s := c.shard(key)
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.entries[string(key)].blocked {
+		return version.Stamp{}
+	}
+	return c.versions.Stamp(string(key))
+}
