@@ -76,6 +76,9 @@ func (d *Dialect) nextFrame(ctx context.Context, c *core.Conn, e gateway.FrameEv
 	if e.Text {
 		return "text", nil // ignored: the transport is binary
 	}
+	if peer := canonicalLive(e.Data); peer != nil && c.Joined() && int64(len(e.Data)) <= d.lim().MaxLiveFrame {
+		return "message", d.forward(ctx, c, e.Data, peer)
+	}
 	var f skaldpb.RelayFrame
 	if proto.Unmarshal(e.Data, &f) != nil {
 		return "undecodable", d.reject(ctx, c, "the frame cannot be decoded")

@@ -55,6 +55,11 @@ func (d *Dialect) message(ctx context.Context, c *core.Conn, f *skaldpb.RelayFra
 	default:
 		err = d.route(ctx, c, f, class, e)
 	}
+	return d.answerOverBudget(ctx, c, class, e, err)
+}
+
+// answerOverBudget turns errOverBudget into an answer to the sender, and returns any other error.
+func (d *Dialect) answerOverBudget(ctx context.Context, c *core.Conn, class core.Class, e *entry, err error) error {
 	if !errors.Is(err, errOverBudget) {
 		return err
 	}
@@ -102,13 +107,13 @@ func (d *Dialect) route(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame
 	if err != nil {
 		return err
 	}
-	letter := &mailbox.Letter{
-		Sender: c,
-		To:     string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])),
-		Class:  class,
-		Frame:  frame,
-		Admit:  mayReceive,
-	}
+	return d.deliver(ctx, &mailbox.Letter{Sender: c, Class: class, Frame: frame}, peer, e)
+}
+
+// deliver addresses a letter to peer, sends it, and tells its sender if it was refused.
+func (d *Dialect) deliver(ctx context.Context, letter *mailbox.Letter, peer [keySize]byte, e *entry) error {
+	c := letter.Sender
+	letter.To, letter.Admit = string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])), mayReceive
 	if e != nil {
 		letter.Order, letter.Expendable = e.order, e.expendable
 	}
