@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"blindpost/shared/base/clock"
+	"blindpost/shared/base/memo"
 	"blindpost/shared/base/rate"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
@@ -24,10 +25,20 @@ const Partition = "ip/"
 const attrCount = "n"
 
 // Counters are fixed-window rate limits in the table, so all processes share them.
-type Counters struct{ env *core.Env }
+type Counters struct {
+	env *core.Env
+	// ends are those of the windows that this process has seen. They only choose which write is tried
+	// first, because DynamoDB charges for a failed one too.
+	ends memo.Map[time.Time]
+}
+
+// maxEnds is small: the addresses that matter are those that come often.
+const maxEnds = 1024
 
 // NewCounters makes Counters.
-func NewCounters(env *core.Env) *Counters { return &Counters{env} }
+func NewCounters(env *core.Env) *Counters {
+	return &Counters{env: env, ends: memo.Map[time.Time]{Max: maxEnds}}
+}
 
 // AddressKey names the counter of an address; see [gateway.Subscriber].
 func AddressKey(ip netip.Addr) string {
@@ -64,42 +75,55 @@ func (c *Counters) TakeAddress(ctx context.Context, ip netip.Addr) (bool, error)
 // Take counts one event in the item at key, and reports whether it is within the limit. The window
 // is the life of the item: it begins with the first event and lasts a minute.
 func (c *Counters) Take(ctx context.Context, key table.Key, limit int64) (bool, error) {
+	mayBeRunning := c.env.Now().Before(c.ends.Get(key.Partition))
 	for range c.env.Retry.Attempts(ctx) {
+		if !mayBeRunning {
+			err := c.begin(ctx, key)
+			if err == nil {
+				return true, nil
+			}
+			if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: another handler began the window") {
+				return false, fmt.Errorf("count against a rate limit: %w", err)
+			}
+		}
+		mayBeRunning = false
 		old, err := c.env.Table.Write(ctx, table.Op{
 			Action: table.Update, Key: key,
 			Conds: []table.Cond{table.IfExists()},
 			Add:   map[string]int64{attrCount: 1},
 		})
-		if err == nil && old.Attrs[attrCount].Num() < limit {
-			return true, nil
-		}
 		if err == nil {
+			c.ends.Put(key.Partition, old.Expires)
+			if old.Attrs[attrCount].Num() < limit {
+				return true, nil
+			}
 			// The table may round the end up by a second. A later end predates a clock that was set back.
 			now := c.env.Now()
 			if clock.Bounded(old.Expires, now, rate.Length+2*time.Second).After(now) {
 				return false, nil
 			}
-			if _, err = c.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: key}); err == nil {
-				continue
-			}
+			_, err = c.env.Table.Write(ctx, table.Op{Action: table.Delete, Key: key})
 		}
-		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a window has not begun") {
-			return false, fmt.Errorf("count against a rate limit: %w", err)
-		}
-		_, err = c.env.Table.Write(ctx, table.Op{
-			Action: table.Put, Key: key,
-			Conds:   []table.Cond{table.IfAbsent()},
-			Set:     table.Attrs{attrCount: table.Number(1)},
-			Expires: c.env.Now().Add(rate.Length),
-		})
-		if err == nil {
-			return true, nil
-		}
-		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: another handler began the window") {
+		if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a window has ended") {
 			return false, fmt.Errorf("count against a rate limit: %w", err)
 		}
 	}
 	return false, fmt.Errorf("count against a rate limit: %w", table.ErrBusy)
+}
+
+// begin starts a window with its first event.
+func (c *Counters) begin(ctx context.Context, key table.Key) error {
+	end := c.env.Now().Add(rate.Length)
+	_, err := c.env.Table.Write(ctx, table.Op{
+		Action: table.Put, Key: key,
+		Conds:   []table.Cond{table.IfAbsent()},
+		Set:     table.Attrs{attrCount: table.Number(1)},
+		Expires: end,
+	})
+	if err == nil {
+		c.ends.Put(key.Partition, end)
+	}
+	return err
 }
 
 // Count returns how many events the current window of the counter at key has had.
