@@ -102,7 +102,7 @@ func (a *App) adapterOptions(r *relay.Relay, front gateway.Front) apigw.Options 
 		Handler: r, Front: front, Queue: a.queue, Log: a.backend.Log, Now: a.backend.Now,
 		Fronts: settings.Fronts.Of(a.values), Callback: settings.APICallbackURL.Of(a.values),
 		DefaultPath: settings.DefaultPath.Of(a.values), PathParameter: settings.PathParameter.Of(a.values),
-		MaxFrame: a.maxFrame(),
+		MaxFrame: a.maxFrame(), QueueDeduplicates: settings.IngressQueueURL.Of(a.values) != "",
 		FirstWanted: func(ctx context.Context, id gateway.Conn) (bool, error) {
 			c, err := r.LoadConn(ctx, id)
 			return c != nil && !c.Joined(), err

@@ -462,6 +462,7 @@ func TestFirstWords(t *testing.T) {
 		want    []string
 		fails   bool
 		unasked bool // FirstWanted says no
+		fifo    bool
 	}{
 		{name: "open already", want: []string{"/wA=", "hi"}},
 		{name: "opens soon", answers: many(3), want: []string{"/wA=", "/wA=", "/wA=", "/wA=", "hi"}},
@@ -473,13 +474,15 @@ func TestFirstWords(t *testing.T) {
 		{name: "closes in between", answers: append([]error{nil}, many(100)...), age: 40 * time.Second, want: []string{"/wA=", "hi"}},
 		{name: "cannot be posted to", answers: []error{busy}, want: []string{"/wA="}, fails: true},
 		{name: "not wanted any more", unasked: true},
+		{name: "the only job does not ask", unasked: true, fifo: true, attempt: 1, want: []string{"/wA=", "hi"}},
+		{name: "its retry asks", unasked: true, fifo: true, attempt: 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				j := firstJob(t, time.Now().Add(-tt.age))
 				j.Attempt = tt.attempt
 				s := &script{answers: tt.answers}
-				a := apigw.New(apigw.Options{Front: frontOver(s, nil), FirstWanted: func(_ context.Context, c gateway.Conn) (bool, error) {
+				a := apigw.New(apigw.Options{Front: frontOver(s, nil), QueueDeduplicates: tt.fifo, FirstWanted: func(_ context.Context, c gateway.Conn) (bool, error) {
 					return !tt.unasked && c == someConn, nil
 				}})
 				next := errors.New("it went to the next handler")
