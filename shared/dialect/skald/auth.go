@@ -203,7 +203,7 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 		return false, au.refuse(ctx, c, roleClient, codeBadRequest, "platform or device token is not valid")
 	}
 	group, key := groupOf(a.GetNamespaceId()), hex.EncodeToString(a.GetClientEd25519Pub())
-	root, err := au.namespace(ctx, group)
+	root, m, err := au.namespaceAndClient(ctx, group, key)
 	if err != nil {
 		return false, err
 	}
@@ -222,9 +222,10 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 	}
 	defer release()
 	for range au.core.attempts(ctx) {
-		m, err := au.core.Members.Get(ctx, group, key)
-		if err != nil {
-			return false, err
+		if !isAuthorised(root, m) { // not read yet, or before settleFor
+			if m, err = au.core.Members.Get(ctx, group, key); err != nil {
+				return false, err
+			}
 		}
 		if !isAuthorised(root, m) {
 			return false, au.refuse(ctx, c, roleClient, codeUnauthorized, "the client is not authorised")
@@ -240,6 +241,7 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 			return false, au.refuse(ctx, c, roleClient, codeRateLimited, over.Error())
 		}
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed during its join") {
+			m = nil
 			continue
 		}
 		if sometimes.True(errors.Is(err, core.ErrReplaced), "skald: the Auth of a replaced client comes again") {
@@ -257,8 +259,36 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 // expired.
 func (d *base) namespace(ctx context.Context, group string) (*core.Member, error) {
 	root, err := d.core.Members.Root(ctx, group)
-	if err != nil || root == nil {
+	if err != nil {
 		return nil, err
+	}
+	return d.unexpired(ctx, root)
+}
+
+// namespaceAndClient is namespace. It also returns a client if that takes no further read.
+func (d *base) namespaceAndClient(ctx context.Context, group, key string) (root, client *core.Member, _ error) {
+	members, err := d.core.Runtime.ListSmall(ctx, group)
+	if err != nil {
+		return nil, nil, err
+	}
+	if members == nil {
+		root, err = d.namespace(ctx, group)
+		return root, nil, err
+	}
+	for _, m := range members {
+		if m.Role == roleAgent {
+			root = m
+		} else if m.Key == key {
+			client = m
+		}
+	}
+	root, err = d.unexpired(ctx, root)
+	return root, client, err
+}
+
+func (d *base) unexpired(ctx context.Context, root *core.Member) (*core.Member, error) {
+	if root == nil {
+		return nil, nil
 	}
 	expired, _, err := d.core.Groups.Expired(ctx, root, d.lim().NamespaceTTL)
 	if err != nil || expired {
@@ -286,12 +316,14 @@ func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldp
 			return err
 		}
 	}
+	var current *core.Member
 	if joined.First {
-		if err := au.core.Sessions.Announce(ctx, c.Group, c.Member); err != nil {
+		var err error
+		if current, err = au.core.Sessions.AnnounceJoined(ctx, c); err != nil {
 			return err
 		}
 	}
-	if err := au.mail.Drain(ctx, c); err != nil {
+	if err := au.mail.DrainFrom(ctx, c, current); err != nil {
 		return err
 	}
 	c.Private, c.Admitted = nil, true

@@ -56,6 +56,7 @@ type bench struct {
 	tb   testing.TB
 	r    *relay.Relay
 	next atomic.Int64
+	acks bool // of the agents that connect from now on
 }
 
 func newBench(tb testing.TB) *bench {
@@ -78,7 +79,7 @@ func newBenchOver(tb testing.TB, o relay.Options) *bench {
 		Distributed: o.Distributed, ConnRecordTTL: o.ConnRecordTTL,
 		Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: time.Now, Random: rand.Reader,
 		NewID:  func() string { return fmt.Sprint("id", b.next.Add(1)) },
-		Limits: relay.Limits{MessageTTL: time.Hour, MessagesPerMinute: o.Limits.MessagesPerMinute},
+		Limits: relay.Limits{MessageTTL: time.Hour, MessagesPerMinute: o.Limits.MessagesPerMinute, ControlPerMinute: o.Limits.ControlPerMinute},
 	})
 	b.r.Use(skald.New(b.r, skald.Options{Limits: skald.DefaultLimits()}))
 	return b
@@ -125,6 +126,7 @@ func (b *bench) agent(seed int64) (gateway.Conn, ed25519.PublicKey) {
 	b.frame(id, marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: &skaldpb.Auth{
 		Role:      &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: pub}},
 		Signature: ed25519.Sign(key, msg),
+		Acks:      b.acks,
 	}}}))
 	return id, pub
 }

@@ -2,6 +2,7 @@ package skald
 
 import (
 	"context"
+	"encoding/hex"
 	"math"
 	"slices"
 	"time"
@@ -33,6 +34,26 @@ func (d *Dialect) Numbered(f core.Frame, number, after int64) core.Frame {
 	tail := &skaldpb.RelayFrame{Delivery: &skaldpb.Delivery{Number: uint64(number), After: uint64(after)}}
 	data, _ := proto.MarshalOptions{}.MarshalAppend(slices.Clip(f.Data), tail) // two numbers cannot fail
 	return core.Frame{Data: data}
+}
+
+var _ core.EnvelopeAddresser = (*Dialect)(nil)
+
+// EnvelopeRecipient implements core.EnvelopeAddresser for an envelope of one live message, whose late
+// copy does no harm. That of a stored message or a command has to be recognised, and an
+// acknowledgement needs the state of the drain.
+func (d *Dialect) EnvelopeRecipient(e gateway.FrameEvent) string {
+	var f skaldpb.RelayFrame
+	if e.Oversize || e.Text || proto.Unmarshal(e.Data, &f) != nil || f.GetFrame() != nil || f.GetAck() != 0 {
+		return ""
+	}
+	entries := f.GetEnvelope().GetEntries()
+	if len(entries) != 1 || envelopeFault(f.GetEnvelope()) != "" {
+		return ""
+	}
+	if m := entries[0].GetFrame().GetMessage(); m.GetLive() && len(m.GetPeer()) == keySize {
+		return hex.EncodeToString(m.GetPeer())
+	}
+	return ""
 }
 
 // entry is the entry of an envelope that is being handled. It travels in the context, so that the

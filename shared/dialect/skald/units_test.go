@@ -9,6 +9,7 @@ import (
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
+	"blindpost/shared/internal/parts"
 	"blindpost/shared/proof/meter"
 	"blindpost/shared/relay"
 	"blindpost/shared/table/mem"
@@ -49,21 +50,73 @@ func TestWhatFramesCostOnAWS(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := first
-	cost("to connect and authenticate", "8 get, 3 query, 1 put, 4 update, 11 read and 5 write units", func() { id, _ = s.agent(1) })
+	cost("to connect and authenticate", "6 get, 3 query, 1 put, 4 update, 9 read and 5 write units", func() { id, _ = s.agent(1) })
 	s.frame(id, message(pub, true))
-	cost("eight live messages", "17 get, 1 update, 17 read and 1 write units", func() {
+	cost("eight live messages", "3 get, 7 query, 1 update, 10 read and 1 write units", func() {
 		for range 8 {
 			s.frame(id, message(pub, true))
 		}
 	})
-	cost("eight stored messages to somebody who is there", "23 get, 10 update, 8 transact, 23 read and 42 write units", func() {
+	cost("eight stored messages to somebody who is there", "19 get, 2 query, 10 update, 8 transact, 21 read and 42 write units", func() {
 		for range 8 {
 			s.frame(id, message(pub, false))
 		}
 	})
-	cost("a disconnect", "3 get, 1 query, 1 update, 1 delete, 4 read and 2 write units", func() {
+	cost("a disconnect", "2 get, 1 query, 1 update, 1 delete, 3 read and 2 write units", func() {
 		if err := s.r.Disconnect(t.Context(), gateway.DisconnectEvent{Conn: id}); err != nil {
 			t.Fatal(err)
 		}
 	})
+
+	s.acks = true
+	id, pub = s.agent(2)
+	var number uint64
+	eightEnvelopes := func() {
+		for range 8 {
+			number++
+			s.frame(id, liveEnvelope(number, pub))
+		}
+	}
+	eightEnvelopes()
+	cost("eight live messages in envelopes", "3 get, 7 query, 1 update, 10 read and 1 write units", eightEnvelopes)
+	core := parts.Of(s.r)
+	c, err := core.Conns.Load(t.Context(), id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := range 20 {
+		op := core.Members.CreateOp(c.Group, fmt.Sprint(n), relay.NewMember{Role: "client"})
+		if _, err := tbl.Write(t.Context(), op); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cost("the same in a large namespace", "17 get, 1 query, 1 update, 18 read and 1 write units", eightEnvelopes)
+}
+
+func liveEnvelope(number uint64, to ed25519.PublicKey) []byte {
+	m := &skaldpb.Message{Ciphertext: make([]byte, 256), Nonce: make([]byte, 12), Peer: to, Live: true}
+	entry := &skaldpb.Entry{Frame: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: m}}}
+	return marshal(&skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: number, Entries: []*skaldpb.Entry{entry}}})
+}
+
+// The refusal counts against a limit in the connection's record, so the cached record will not do.
+func TestBadEnvelopeIsRefusedWithACachedRecord(t *testing.T) {
+	for name, c := range map[string]struct {
+		acks   bool
+		number uint64
+	}{"of a peer that has not offered acks": {false, 1}, "without a number": {true, 0}} {
+		t.Run(name, func(t *testing.T) {
+			front := &sink{outcome: gateway.Sent}
+			s := newBenchOver(t, relay.Options{Table: mem.New(time.Now), Front: front, Distributed: true, Limits: relay.Limits{ControlPerMinute: 10}})
+			s.acks = c.acks
+			id, pub := s.agent(1)
+			before := front.posts.Load()
+			for range 3 {
+				s.frame(id, liveEnvelope(c.number, pub))
+			}
+			if n := front.posts.Load() - before; n != 3 {
+				t.Errorf("%d answers to three frames", n)
+			}
+		})
+	}
 }

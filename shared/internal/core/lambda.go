@@ -28,12 +28,13 @@ type lambda struct {
 	state     *lambdaConns
 
 	records memo.Map[*Conn] // see lambda_cache.go
+	large   memo.Map[bool]  // by group; see lambda_small.go
 }
 
 func newLambda(conns *Conns, state *lambdaConns, jobs *Jobs) *lambda {
 	return &lambda{
 		env: conns.env, protocols: conns.protocols, jobs: jobs, members: conns.members, conns: conns, state: state,
-		records: memo.Map[*Conn]{Max: maxCachedRecords},
+		records: memo.Map[*Conn]{Max: maxCachedRecords}, large: memo.Map[bool]{Max: maxCachedRecords},
 	}
 }
 

@@ -57,24 +57,31 @@ func (l *lambda) cachedRoute(e gateway.FrameEvent) (_ *Conn, _ Addresser, to str
 		return nil, nil, ""
 	}
 	d := l.protocols.named(c.Dialect).Addresser
-	return c, d, d.Recipient(e)
+	to = d.Recipient(e)
+	if envelopes, ok := d.(EnvelopeAddresser); ok && c.acks && to == "" {
+		to = envelopes.EnvelopeRecipient(e)
+	}
+	return c, d, to
 }
 
 // prefetch reads what a message on a cached connection needs. It returns nil if the connection is no
 // longer admitted.
 func (l *lambda) prefetch(ctx context.Context, d Addresser, c *Conn, to string) (*Conn, error) {
 	keys := []table.Key{memberKey(c.Group, c.Member), memberKey(c.Group, to)}
+	var items []table.Item
+	var err error
 	if l.AwaitsSign(c) || l.state.savesNextMessage(c) {
-		keys = append(keys, connKey(c.ID))
+		items, err = table.GetMany(ctx, l.env.Table, append(keys, connKey(c.ID))...)
+	} else {
+		items, err = l.getMembers(ctx, c.Group, keys...)
 	}
-	items, err := table.GetMany(ctx, l.env.Table, keys...)
 	if err != nil {
 		return nil, fmt.Errorf("read member %s and its recipient: %w", memberName(c.Group, c.Member), err)
 	}
 	if len(items) > 2 {
 		c = connFrom(c.ID, items[2])
 		l.state.restore(c)
-	} else if self := memberFrom(c.Group, items[0]); self.Conn != c.ID || !self.Open() || d.Unconfirmed(self) {
+	} else if self := memberFrom(c.Group, items[0]); self.Conn != c.ID || !self.Open() || !c.acks && d.Unconfirmed(self) {
 		c, err = l.conns.Load(ctx, c.ID)
 	}
 	if err != nil || c == nil || !c.admitted() {

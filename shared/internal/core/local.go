@@ -69,6 +69,9 @@ func (l local) closeWithoutRecord(ctx context.Context, b JobBody) error {
 	return l.conns.CloseUnknown(ctx, b.Conn)
 }
 
+// Single reads come from a cache, and a query does not.
+func (local) ListSmall(context.Context, string) ([]*Member, error) { return nil, nil }
+
 // The rest makes up for redelivery, API Gateway and SNS, which one process does not have.
 
 func (local) AwaitsSign(*Conn) bool                                       { return false }

@@ -84,11 +84,23 @@ func (ms *Members) ListAll(ctx context.Context, group string) ([]*Member, error)
 	if err != nil {
 		return nil, fmt.Errorf("list members of %s: %w", ShortGroup(group), err)
 	}
+	return membersFrom(group, items), nil
+}
+
+func membersFrom(group string, items []table.Item) []*Member {
 	out := make([]*Member, 0, len(items))
 	for _, it := range items {
 		out = append(out, memberFrom(group, it))
 	}
-	return out, nil
+	return out
+}
+
+// named returns the member of a list that has a key; nil if there is none.
+func named(members []*Member, key string) *Member {
+	if i := slices.IndexFunc(members, func(m *Member) bool { return m.Key == key }); i >= 0 {
+		return members[i]
+	}
+	return nil
 }
 
 // List is ListAll for one generation.

@@ -18,30 +18,42 @@ type presence struct {
 // has heard nothing). It then reads the member again and repeats until nothing has changed, so that
 // the last announcement is true.
 func (p *presence) announce(ctx context.Context, group, key string, heard *Member) error {
+	_, err := p.announceAndRead(ctx, group, key, heard)
+	return err
+}
+
+// announceAndRead is announce, and returns the member as it was read last; nil if there is none, or
+// it was not read.
+func (p *presence) announceAndRead(ctx context.Context, group, key string, heard *Member) (*Member, error) {
 	d := p.protocols.Of(group).Announcer
 	if d == nil {
-		return nil
+		return nil, nil
 	}
+	// The first round almost always broadcasts, so it takes the member from the list of recipients.
+	all, err := p.members.ListAll(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	m := named(all, key)
 	for range retry.MaxAttempts { // no pause: the group has wrong information meanwhile
-		m, err := p.members.Get(ctx, group, key)
-		if err != nil {
-			return err
-		}
 		switch {
 		case m == nil && (heard == nil || heard.Conn == ""):
-			return nil
+			return nil, nil
 		case m == nil: // removed since it was announced as online
 			m = heard
 			m.Conn = ""
 		case heard != nil && (m.Conn != "") == (heard.Conn != ""):
-			return nil
+			return m, nil
 		}
-		if err := p.broadcast(ctx, d, m); err != nil {
-			return err
+		if err := p.broadcast(ctx, d, m, all); err != nil {
+			return nil, err
 		}
-		heard = m
+		heard, all = m, nil
+		if m, err = p.members.Get(ctx, group, key); err != nil {
+			return nil, err
+		}
 	}
-	return nil
+	return m, nil
 }
 
 // announceRemoved is announce for the removed member of c, which the group may believe to be online.
@@ -71,18 +83,20 @@ func (p *presence) correct(ctx context.Context, c *Conn) error {
 	return p.announce(ctx, c.Group, c.Member, nil)
 }
 
-func (p *presence) broadcast(ctx context.Context, d Announcer, m *Member) error {
+// broadcast tells the other members about m. It reads them if members is nil.
+func (p *presence) broadcast(ctx context.Context, d Announcer, m *Member, members []*Member) (err error) {
 	f, ok := d.Presence(m.Key, m.Conn != "")
 	if !ok {
 		return nil
 	}
-	members, err := p.members.List(ctx, m.Group, m.Generation)
-	if err != nil {
-		return err
+	if members == nil {
+		if members, err = p.members.ListAll(ctx, m.Group); err != nil {
+			return err
+		}
 	}
 	var errs []error // one failure must not keep the rest from being told
 	for _, other := range members {
-		if other.Key == m.Key || other.Conn == "" {
+		if other.Key == m.Key || other.Conn == "" || other.Generation != m.Generation {
 			continue
 		}
 		if err := d.Notify(ctx, other, f); err != nil {

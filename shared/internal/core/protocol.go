@@ -178,3 +178,10 @@ type Addresser interface {
 	// Unconfirmed reports whether anything is stored for a member that a sign of life may confirm.
 	Unconfirmed(m *Member) bool
 }
+
+// EnvelopeAddresser is an Addresser whose peers may acknowledge, and then send messages in envelopes.
+type EnvelopeAddresser interface {
+	// EnvelopeRecipient is Recipient for such a peer's envelope. Its handler may find a
+	// [Conn.LastEnvelope] that is too low.
+	EnvelopeRecipient(e gateway.FrameEvent) string
+}

@@ -27,6 +27,9 @@ type Runtime interface {
 	// ForgetTokens is called before members are removed, so that a push service that stores their
 	// tokens, as SNS does, deletes them.
 	ForgetTokens(ctx context.Context, ms ...*Member)
+	// ListSmall is [Members.ListAll] where one query is cheaper than reading a few members one by one.
+	// Otherwise it returns nil.
+	ListSmall(ctx context.Context, group string) ([]*Member, error)
 
 	// earlierConnect returns the record that an earlier delivery of a Connect has saved, or nil.
 	earlierConnect(ctx context.Context, id gateway.Conn) (*Conn, error)

@@ -86,6 +86,12 @@ func (s *Sessions) Announce(ctx context.Context, group, key string) error {
 	return s.presence.announce(ctx, group, key, nil)
 }
 
+// AnnounceJoined is Announce for the member of c. It returns the member as it was afterwards, which
+// saves the keeper a read; nil if that is not known.
+func (s *Sessions) AnnounceJoined(ctx context.Context, c *Conn) (*Member, error) {
+	return s.presence.announceAndRead(ctx, c.Group, c.Member, nil)
+}
+
 // drainAttempts is the number of failed drains after which a connection is closed, so that its peer
 // reconnects.
 const drainAttempts = 5

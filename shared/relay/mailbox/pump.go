@@ -20,7 +20,10 @@ const tooLargeForFront = "too_large_for_front"
 // open. It pauses when the pacer says so, and goes on when the peer has confirmed, or in a
 // job. The caller holds the member. For a connection that has just joined, it has posted
 // all that must come before.
-func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error {
+func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error { return b.DrainFrom(ctx, c, nil) }
+
+// DrainFrom is Drain for a caller that has just read the member of c. It reads it if current is nil.
+func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Member) error {
 	if c.Drain.Paused != 0 {
 		c.Drain.Paused = 0
 		if err := b.core.Conns.SaveDrain(ctx, c); err != nil {
@@ -28,10 +31,12 @@ func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error {
 		}
 	}
 	pace := newPacer(b.core.Now, b.core.DrainFrames)
-	for {
-		m, err := b.lanes.find(ctx, c.Group, c.Member)
-		if err != nil {
-			return err
+	for m := (box{current}); ; m.Member = nil {
+		var err error
+		if m.Member == nil {
+			if m, err = b.lanes.find(ctx, c.Group, c.Member); err != nil {
+				return err
+			}
 		}
 		if m.Member == nil || m.Conn != c.ID || m.Open() {
 			return nil // c was replaced or lost, the member was removed, or it is done
@@ -66,6 +71,11 @@ func (b *Mailbox) Drain(ctx context.Context, c *core.Conn) error {
 		}
 		if paused, err := b.pause(ctx, c, pace); err != nil || paused {
 			return err
+		}
+		if c.Drain.Posted == m.tail() { // the condition of the write finds what has come since
+			if done, err := b.turnOpen(ctx, m); err != nil || done {
+				return err
+			}
 		}
 	}
 }

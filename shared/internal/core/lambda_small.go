@@ -1,0 +1,63 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"blindpost/shared/table"
+)
+
+// DynamoDB charges a read unit for each item that is read alone, but for each 4 KB of a query. The
+// members of a household fit into one, so a query for all costs less than reading two.
+const (
+	readUnit = 4 << 10
+	// smallGroup bounds what a query reads in vain, also for a stranger who knows the name of a group.
+	smallGroup = 8
+)
+
+// querySmall reads the member items of a group, and reports false if the group is not small. A process
+// remembers that, so a large group costs it one query.
+func (l *lambda) querySmall(ctx context.Context, group string) (_ []table.Item, ok bool, _ error) {
+	if l.large.Get(group) {
+		return nil, false, nil
+	}
+	p, err := l.env.Table.Query(ctx, table.Query{Partition: groupPartition(group), Prefix: memberSort, Limit: smallGroup})
+	if err != nil {
+		return nil, false, fmt.Errorf("list members of %s: %w", ShortGroup(group), err)
+	}
+	size := 0
+	for _, it := range p.Items {
+		size += table.Size(it.Key, it.Attrs)
+	}
+	if p.More || size > readUnit {
+		l.large.Put(group, true)
+	}
+	return p.Items, !p.More, nil
+}
+
+func (l *lambda) ListSmall(ctx context.Context, group string) ([]*Member, error) {
+	items, ok, err := l.querySmall(ctx, group)
+	if !ok {
+		return nil, err
+	}
+	return membersFrom(group, items), nil
+}
+
+// getMembers is [table.GetMany] for member items of one group.
+func (l *lambda) getMembers(ctx context.Context, group string, keys ...table.Key) ([]table.Item, error) {
+	all, ok, err := l.querySmall(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return table.GetMany(ctx, l.env.Table, keys...)
+	}
+	items := make([]table.Item, len(keys))
+	for i, key := range keys {
+		if at := slices.IndexFunc(all, func(it table.Item) bool { return it.Key == key }); at >= 0 {
+			items[i] = all[at]
+		}
+	}
+	return items, nil
+}
