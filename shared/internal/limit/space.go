@@ -25,10 +25,13 @@ type Space struct {
 	seed maphash.Seed
 	room func() (used, usable int64) // nil until Measure
 
-	mu   sync.Mutex
-	held map[uint64]holding // by the hash of what ownerOf names
-	from map[netip.Prefix]*origin
-	near bool // "nearly full" has been logged
+	mu sync.Mutex
+	// held has the bytes of each group, by the hash of what ownerOf names. It has no pointers, so
+	// the collector does not read it.
+	held    map[uint64]int64
+	origins map[uint64]*origin // of the groups in held whose origin is known
+	from    map[netip.Prefix]*origin
+	near    bool // "nearly full" has been logged
 }
 
 // holding is what a group holds.
@@ -55,7 +58,7 @@ const (
 func NewSpace(log *slog.Logger) *Space {
 	return &Space{
 		log: log, seed: maphash.MakeSeed(),
-		held: map[uint64]holding{}, from: map[netip.Prefix]*origin{},
+		held: map[uint64]int64{}, origins: map[uint64]*origin{}, from: map[netip.Prefix]*origin{},
 	}
 }
 
@@ -92,16 +95,16 @@ func (s *Space) Account(partition string, delta int64) {
 	id := s.hash(partition)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := s.held[id]
-	h.bytes += delta
+	h := holding{s.held[id] + delta, s.origins[id]}
 	if h.from != nil {
 		h.from.bytes += delta
 	}
 	if h.bytes > 0 {
-		s.held[id] = h
+		s.held[id] = h.bytes
 		return
 	}
 	delete(s.held, id)
+	delete(s.origins, id)
 	if h.from != nil {
 		h.from.bytes -= h.bytes
 		if h.from.groups--; h.from.groups == 0 {
@@ -156,7 +159,7 @@ func (s *Space) began(group string, at netip.Prefix) {
 
 // beganLocked returns what a group holds, and makes its origin known if it was not.
 func (s *Space) beganLocked(id uint64, at netip.Prefix) holding {
-	h := s.held[id]
+	h := holding{s.held[id], s.origins[id]}
 	if h.from != nil || h.bytes == 0 || !at.IsValid() {
 		return h
 	}
@@ -167,6 +170,6 @@ func (s *Space) beganLocked(id uint64, at netip.Prefix) holding {
 	}
 	h.from.groups++
 	h.from.bytes += h.bytes
-	s.held[id] = h
+	s.origins[id] = h.from
 	return h
 }

@@ -58,7 +58,7 @@ func TestSpaceForgets(t *testing.T) {
 	for i := range 100 {
 		s.Account(fmt.Sprint(core.GroupPrefix, "skald/", i), -15)
 	}
-	if len(s.held) != 0 || len(s.from) != 0 {
+	if len(s.held)+len(s.origins) != 0 || len(s.from) != 0 {
 		t.Errorf("of nothing it knows %d groups and %d addresses", len(s.held), len(s.from))
 	}
 	// Two addresses of one IPv6 site are one.

@@ -29,8 +29,9 @@ const (
 // also where nobody can ask for a profile.
 var stopHeapSamples = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
 
-// startPercent is GOGC during the start, which decodes every member and keeps few.
-const startPercent = 300
+// startPercent is GOGC during the start, which decodes every member and keeps few. With a million
+// namespaces the peak is 143 MB, and 195 MB at 300.
+const startPercent = 200
 
 // starting keeps the relays of one process from restoring each other's setting.
 var starting sync.Mutex
