@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -149,6 +150,31 @@ func TestChangesTakeEffectAtTheNextLiveMessage(t *testing.T) {
 					t.Errorf("from the phone: got %q, want %q", got, c.fromPhone)
 				}
 			})
+		}
+	}
+}
+
+// One process keeps the number of the last envelope in memory, apart from the cache and the record.
+func TestRepeatedEnvelopeIsIgnored(t *testing.T) {
+	d := newDesk(t)
+	d.call(d.phone)
+	d.send(d.phone, with(d.auth(d.phone, 1, nil), func(a *skaldpb.Auth) { a.Acks = true }))
+	arrives := func(number uint64) bool {
+		before := len(d.got[d.agent.conn])
+		d.send(d.phone, &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{
+			Number: number, Entries: []*skaldpb.Entry{{Frame: message(d.agent.pub, 9, true)}},
+		}})
+		return len(d.got[d.agent.conn]) > before
+	}
+	for number := uint64(1); number <= 4; number++ {
+		if !arrives(number) {
+			t.Fatalf("envelope %d does not arrive", number)
+		}
+		if number%2 == 0 {
+			runtime.GC() // drops the cache
+		}
+		if arrives(number) || arrives(1) {
+			t.Fatalf("a copy arrives after envelope %d", number)
 		}
 	}
 }

@@ -79,8 +79,8 @@ func (cs *Conns) SaveDone(ctx context.Context, c *Conn) error {
 }
 
 // EnvelopeHandled records the number of an envelope, so that copies of it and older ones can be
-// ignored. Unless durable is set, Lambda keeps the number in memory only, because a write for each
-// live message would double its cost.
+// ignored. Unless durable is set, the number stays in the memory of this process, because on Lambda a
+// write for each live message would double its cost.
 func (cs *Conns) EnvelopeHandled(ctx context.Context, c *Conn, number int64, durable bool) error {
 	c.envelope = number
 	if !durable && cs.state.cacheEnvelope(c.ID, number) {

@@ -29,6 +29,7 @@ func (l local) lockForFrame(ctx context.Context, e gateway.FrameEvent) (*Conn, f
 	if s := l.senders.get(e.Conn); s != nil {
 		c, unlock, err := s.lockAndLoad(ctx, l.conns.env)
 		if c != nil {
+			l.conns.state.restore(c)
 			c.predecessor = "" // as in lock
 		}
 		if c != nil || err != nil {
@@ -88,7 +89,8 @@ func (local) recheckEnded(context.Context, JobBody) error                 { retu
 func (local) nextSweep(_ string, at time.Time) time.Time                  { return at }
 func (local) findUnposted(context.Context, *Member) error                 { return nil }
 
-// localConns is the connState of one process: rate limits and addresses are in memory only.
+// localConns is the connState of one process: rate limits, addresses and the numbers of envelopes are
+// in memory only.
 type localConns struct {
 	env     *Env
 	rates   rate.Memory[connBudget]
@@ -96,6 +98,7 @@ type localConns struct {
 
 	mu        sync.Mutex
 	addresses map[gateway.Conn]netip.Addr
+	envelopes map[gateway.Conn]int64 // see Conn.LastEnvelope
 }
 
 type connBudget struct {
@@ -104,7 +107,7 @@ type connBudget struct {
 }
 
 func newLocalConns(env *Env) *localConns {
-	return &localConns{env: env, addresses: map[gateway.Conn]netip.Addr{}}
+	return &localConns{env: env, addresses: map[gateway.Conn]netip.Addr{}, envelopes: map[gateway.Conn]int64{}}
 }
 
 func (l *localConns) opened(id gateway.Conn, ip netip.Addr) {
@@ -122,12 +125,30 @@ func (l *localConns) forget(id gateway.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.addresses, id)
+	delete(l.envelopes, id)
 }
 
 func (l *localConns) address(id gateway.Conn) netip.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.addresses[id]
+}
+
+// A write of the record for each envelope would also have the next frame read it again.
+func (l *localConns) cacheEnvelope(id gateway.Conn, number int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.envelopes[id] = number
+	return true
+}
+
+func (l *localConns) restore(c *Conn) {
+	if !c.acks {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.envelope = max(c.envelope, l.envelopes[c.ID])
 }
 
 // Our own front reports every end, and waits for a Connect without a time limit.
@@ -143,8 +164,6 @@ func (l *localConns) budgetIn(c *Conn, b budget) time.Duration {
 
 // Records are cheap to write here, and the front reports the close code that we have sent.
 
-func (*localConns) restore(*Conn)                                           {}
 func (*localConns) saveOp(put table.Op) table.Op                            { return put }
 func (*localConns) saved(gateway.Conn)                                      {}
-func (*localConns) cacheEnvelope(gateway.Conn, int64) bool                  { return false }
 func (*localConns) recordClose(context.Context, *Conns, gateway.Conn) error { return nil }
