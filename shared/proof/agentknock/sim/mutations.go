@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -224,14 +225,22 @@ func connectionMutations() []engine.Mutation {
 // drainJob is the kind of the job in which a device is sent what waits for it.
 const drainJob = "pump"
 
-// onWindow replaces text in what is read of what is outstanding on connections of devices.
+// onWindow replaces text in the JSON of the windows of devices: in the item that a function reads, and
+// in the memory of one process when a handler reads the device, which it does before it uses the window.
 func onWindow(old, by string) func(*engine.Engine, table.Table) table.Table {
-	return func(_ *engine.Engine, next table.Table) table.Table {
+	replace := func(body []byte) []byte { return bytes.ReplaceAll(body, []byte(old), []byte(by)) }
+	return func(e *engine.Engine, next table.Table) table.Table {
 		return &engine.MutantTable{Table: next, OnGet: func(_ context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
-			if err == nil && strings.HasPrefix(k.Partition, windowPartition) {
-				body := bytes.ReplaceAll(it.Attrs["b"].Raw(), []byte(old), []byte(by))
+			switch w, simulated := e.World().(*world); {
+			case err != nil:
+			case strings.HasPrefix(k.Partition, windowPartition):
 				it.Attrs = maps.Clone(it.Attrs)
-				it.Attrs["b"] = table.Bytes(body)
+				it.Attrs["b"] = table.Bytes(replace(it.Attrs["b"].Raw()))
+			case simulated && w.memory != nil && k.Sort == memberSort:
+				c := gateway.Conn(it.Attrs["conn"].Str())
+				if body, ok := w.peekWindow(c); ok {
+					err = json.Unmarshal(replace(body), w.memory.Load(c))
+				}
 			}
 			return it, err
 		}}
