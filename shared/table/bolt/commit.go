@@ -3,7 +3,6 @@ package bolt
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -24,13 +23,8 @@ const (
 func (t *Table) run() {
 	defer close(t.done)
 	var pending []*request
-	busy := false
 	for {
 		if len(pending) == 0 {
-			if busy {
-				gather(t.queued, runtime.Gosched)
-				busy = false
-			}
 			var open bool
 			if pending, open = t.takeQueue(); !open {
 				break
@@ -47,41 +41,13 @@ func (t *Table) run() {
 		}
 		n := batchLength(pending)
 		t.commitBatch(pending[:n])
-		pending, busy = pending[n:], n >= busyBatch
+		pending = pending[n:]
 	}
 	t.scrubAtEnd()
 	t.ended.Store(true)
 	if err := t.db.Close(); err != nil {
 		t.closeErr = fmt.Errorf("failed to close the table: %w", err)
 	}
-}
-
-const (
-	// busyBatch is the number of requests in a commit from which the next one is gathered.
-	busyBatch = 8
-	// gatherTurns is how often the writer yields for one commit at most.
-	gatherTurns = 4
-)
-
-// gather lets handlers that are ready to run add their requests, as long as the queue grows. A larger
-// batch shares more pages, which saves 5 to 10 % of a busy relay's CPU time. It never sleeps, so it
-// delays no commit while a processor is idle.
-func gather(queued func() int, yield func()) {
-	last := 0
-	for range gatherTurns {
-		n := queued()
-		if n == last || n >= maxBatchWrites {
-			return
-		}
-		last = n
-		yield()
-	}
-}
-
-func (t *Table) queued() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.queue)
 }
 
 // takeQueue takes the whole queue; open is false when the table is closed and the queue
