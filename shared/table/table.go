@@ -104,7 +104,7 @@ const emptyNotNil = 1
 // view returns b as a string without a copy. The string changes with b, so it must not leave this
 // package.
 func view(b []byte) string {
-	return unsafe.String(unsafe.SliceData(b), len(b)) //nolint:gosec // see above
+	return unsafe.String(unsafe.SliceData(b), len(b))
 }
 
 // Kind returns the kind, 0 for the zero Value (an absent attribute).
@@ -134,7 +134,7 @@ func (v Value) Raw() []byte {
 	case v.num == emptyNotNil:
 		return []byte{}
 	}
-	return unsafe.Slice(unsafe.StringData(v.data), len(v.data)) //nolint:gosec // Bytes made it of a slice
+	return unsafe.Slice(unsafe.StringData(v.data), len(v.data)) // Bytes made it of a slice
 }
 
 // Attrs are the attributes of an item. Names are non-empty and valid UTF-8, at
