@@ -118,7 +118,7 @@ func Open(cfg Config) (*Node, error) {
 		return n.runJob(ctx, j)
 	}
 	n.pushes.own = local.New(local.Options{
-		Handler: runPush, Workers: pushWorkers, Linger: pushLinger, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
+		Handler: runPush, Workers: pushWorkers, Now: cfg.Now, Log: cfg.Log, Observer: n.pushes,
 	})
 	o := relay.Options{
 		Table:  n.tables(cfg),

@@ -109,9 +109,6 @@ func sweepTable(ctx context.Context, t interface {
 // second, or in many seconds.
 const pushWorkers = 256
 
-// pushLinger keeps the workers from one commit's pushes to those of the next.
-const pushLinger = 200 * time.Millisecond
-
 // pushes is the queue of the relay. Pushes have a queue of their own, so that no job waits
 // for a provider. It counts the pushes that are neither done nor dead: they are only in
 // memory, so a shutdown that leaves some is not clean.

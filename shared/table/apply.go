@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"time"
@@ -13,10 +14,12 @@ func (v Value) Equal(w Value) bool {
 		return false
 	}
 	switch v.kind {
-	case KindString, KindBytes:
-		return v.data == w.data
+	case KindString:
+		return v.str == w.str
 	case KindNumber:
 		return v.num == w.num
+	case KindBytes:
+		return bytes.Equal(v.raw, w.raw)
 	default:
 		return false
 	}
@@ -43,7 +46,7 @@ func (v *Value) size() int {
 	if v.kind == KindNumber {
 		return numberSize
 	}
-	return len(v.data)
+	return len(v.str) + len(v.raw)
 }
 
 // Apply returns the item after op: nil if there is none. Old is the stored item, nil if

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -40,8 +39,8 @@ func AppendItem(dst []byte, attrs Attrs, expires time.Time) []byte {
 func appendFields(dst []byte, sorted fields, expires time.Time) []byte {
 	text, raw := 0, 0
 	for i := range sorted {
-		text += len(sorted[i].name) + len(sorted[i].v.Str())
-		raw += len(sorted[i].v.Raw())
+		text += len(sorted[i].name) + len(sorted[i].v.str)
+		raw += len(sorted[i].v.raw)
 	}
 	dst = slices.Grow(dst, 16+8*len(sorted)+text+raw)
 	dst = append(dst, encodingVersion)
@@ -58,18 +57,20 @@ func appendFields(dst []byte, sorted fields, expires time.Time) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(sorted[i].name)))
 		dst = append(dst, byte(v.kind))
 		switch v.kind {
-		case KindString, KindBytes:
-			dst = binary.AppendUvarint(dst, uint64(len(v.data)))
+		case KindString:
+			dst = binary.AppendUvarint(dst, uint64(len(v.str)))
+		case KindBytes:
+			dst = binary.AppendUvarint(dst, uint64(len(v.raw)))
 		default:
 			dst = binary.AppendUvarint(dst, uint64(v.num)<<1^uint64(v.num>>63))
 		}
 	}
 	for i := range sorted {
 		dst = append(dst, sorted[i].name...)
-		dst = append(dst, sorted[i].v.Str()...)
+		dst = append(dst, sorted[i].v.str...)
 	}
 	for i := range sorted {
-		dst = append(dst, sorted[i].v.Raw()...)
+		dst = append(dst, sorted[i].v.raw...)
 	}
 	return dst
 }
@@ -110,106 +111,78 @@ func decode[T string | []byte](k Key, b T) (Item, error) {
 	if err != nil {
 		return Item{}, err
 	}
-	var r fieldReader
-	if !r.open(viewOf(b)) {
-		return Item{}, errCorrupt
+	var few fewFields
+	f, err := decodeFields(b, few[:0])
+	if err != nil {
+		return Item{}, err
 	}
-	if _, borrowed := any(b).([]byte); borrowed {
-		r.text = strings.Clone(r.text)
-	}
-	raw := make([]byte, len(r.raw)) // the caller may change it
-	copy(raw, r.raw)
-	r.raw = view(raw)
-	attrs := make(Attrs, r.count)
-	for range r.count {
-		if !r.next() {
-			return Item{}, errCorrupt
-		}
-		attrs[r.name] = r.v
-	}
-	if !r.atEnd() {
-		return Item{}, errCorrupt
-	}
-	return Item{Key: k, Attrs: attrs, Expires: expires}, nil
+	return Item{Key: k, Attrs: f.attrs(), Expires: expires}, nil
 }
 
-// borrowFields decodes what follows the expiry. The fields share the memory of b, so they must not
-// reach a caller of this package.
-func borrowFields(b string, room fields) (fields, error) {
-	var r fieldReader
-	if !r.open(b) {
-		return nil, errCorrupt
-	}
-	for range r.count {
-		if !r.next() {
-			return nil, errCorrupt
-		}
-		room = append(room, r.field)
-	}
-	if !r.atEnd() {
-		return nil, errCorrupt
-	}
-	return room, nil
-}
-
-func viewOf[T string | []byte](b T) string {
-	if raw, ok := any(b).([]byte); ok {
-		return view(raw)
-	}
-	return string(b)
-}
-
-// fieldReader reads the attributes of an encoding. Its methods report whether that is well-formed.
-type fieldReader struct {
-	field // the one read last
-
-	count             int
-	header, text, raw string // what is left of each part
-}
-
-func (r *fieldReader) open(b string) bool {
+// decodeFields decodes what follows the expiry.
+func decodeFields[T string | []byte](b T, room fields) (fields, error) {
 	_, pos := uvarint(b, 1)
 	count, pos := uvarint(b, pos)
 	textLen, pos := uvarint(b, pos)
 	rawLen, pos := uvarint(b, pos)
 	// Lengths are compared one by one, as their sum could wrap around.
 	if pos < 0 || textLen > uint64(len(b)-pos) || rawLen > uint64(len(b)-pos)-textLen {
-		return false
+		return nil, errCorrupt
 	}
+	textAt := len(b) - int(textLen) - int(rawLen)
 	rawAt := len(b) - int(rawLen)
-	textAt := rawAt - int(textLen)
-	r.count, r.header, r.text, r.raw = int(count), b[pos:textAt], b[textAt:rawAt], b[rawAt:]
-	return count <= uint64(len(r.header))/attrHeader
-}
+	if count > uint64(textAt-pos)/attrHeader {
+		return nil, errCorrupt
+	}
 
-func (r *fieldReader) next() bool {
-	nameLen, pos := uvarint(r.header, 0)
-	if pos < 0 || pos >= len(r.header) || nameLen > uint64(len(r.text)) {
-		return false
+	header := b[:textAt]
+	text := string(b[textAt:rawAt])
+	raw := make([]byte, rawLen)
+	copy(raw, b[rawAt:])
+	last := ""
+	for range count {
+		var nameLen, n uint64
+		nameLen, pos = uvarint(header, pos)
+		if pos < 0 || pos >= len(header) || nameLen > uint64(len(text)) {
+			return nil, errCorrupt
+		}
+		kind := Kind(header[pos])
+		n, pos = uvarint(header, pos+1)
+		if pos < 0 {
+			return nil, errCorrupt
+		}
+		name := text[:nameLen]
+		text = text[nameLen:]
+		if name <= last { // also refuses an empty name
+			return nil, errCorrupt
+		}
+		last = name
+		switch kind {
+		case KindString:
+			if n > uint64(len(text)) {
+				return nil, errCorrupt
+			}
+			room = append(room, field{name, Value{kind: KindString, str: text[:n]}})
+			text = text[n:]
+		case KindBytes:
+			if n > uint64(len(raw)) {
+				return nil, errCorrupt
+			}
+			// Without spare capacity: appending to one value must not reach
+			// into the next.
+			room = append(room, field{name, Value{kind: KindBytes, raw: raw[:n:n]}})
+			raw = raw[n:]
+		case KindNumber:
+			room = append(room, field{name, Value{kind: KindNumber, num: int64(n>>1) ^ -int64(n&1)}})
+		default:
+			return nil, errCorrupt
+		}
 	}
-	kind := Kind(r.header[pos])
-	n, pos := uvarint(r.header, pos+1)
-	name := r.text[:nameLen]
-	if pos < 0 || name <= r.name { // also refuses an empty name
-		return false
+	if pos != len(header) || len(text) > 0 || len(raw) > 0 {
+		return nil, errCorrupt
 	}
-	r.name, r.header, r.text = name, r.header[pos:], r.text[nameLen:]
-	switch {
-	case kind == KindNumber:
-		r.v = Number(int64(n>>1) ^ -int64(n&1))
-	case kind == KindString && n <= uint64(len(r.text)):
-		r.v, r.text = String(r.text[:n]), r.text[n:]
-	case kind == KindBytes && n == 0:
-		r.v = Bytes([]byte{})
-	case kind == KindBytes && n <= uint64(len(r.raw)):
-		r.v, r.raw = Value{kind: KindBytes, data: r.raw[:n]}, r.raw[n:]
-	default:
-		return false
-	}
-	return true
+	return room, nil
 }
-
-func (r *fieldReader) atEnd() bool { return r.header == "" && r.text == "" && r.raw == "" }
 
 // uvarint reads a varint at pos and returns the position behind it, or -1 if there is
 // none. For a pos of -1 it returns -1, so that several reads need only one check.

@@ -35,12 +35,8 @@ func ApplyEncoded[T string | []byte](p *Prepared, old T, now time.Time, scratch 
 		}
 		return p.put, nil
 	}
-	stored := viewOf(old)
-	if cap(scratch) > 0 {
-		stored = string(old) // scratch may be the memory of old
-	}
 	var few fewFields
-	was, err := checked(p, stored, now, few[:0])
+	was, err := checked(p, old, now, few[:0])
 	if err != nil {
 		return nil, err
 	}
@@ -57,17 +53,17 @@ func CheckEncoded[T string | []byte](p *Prepared, old T, now time.Time) error {
 		return nil
 	}
 	var few fewFields
-	_, err := checked(p, viewOf(old), now, few[:0])
+	_, err := checked(p, old, now, few[:0])
 	return err
 }
 
 // checked decodes as much of the stored item as the operation needs, and evaluates the conditions.
-func checked(p *Prepared, old string, now time.Time, room fields) (was state, err error) {
+func checked[T string | []byte](p *Prepared, old T, now time.Time, room fields) (was state, err error) {
 	was = state{exists: len(old) > 0 && !Expired(old, now), fields: room}
 	if was.exists {
 		was.expires, err = DecodeExpires(old)
 		if err == nil && (p.op.Action == Update || looksInside(p.op.Conds)) {
-			was.fields, err = borrowFields(old, room)
+			was.fields, err = decodeFields(old, room)
 		}
 		if err != nil {
 			return state{}, err

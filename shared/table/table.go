@@ -44,7 +44,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-	"unsafe"
 )
 
 // Limits that hold for every implementation (those of DynamoDB).
@@ -78,64 +77,31 @@ const (
 // less.
 type Value struct {
 	kind Kind
+	str  string
 	num  int64
-	// data is the string, or the memory of the bytes. A slice beside it would make every map of
-	// attributes half as large again, and these maps are most of the relay's garbage.
-	data string
+	raw  []byte
 }
 
 // String makes a string value. A string that is stored must be valid UTF-8.
-func String(s string) Value { return Value{kind: KindString, data: s} }
+func String(s string) Value { return Value{kind: KindString, str: s} }
 
 // Number makes an integer value.
 func Number(n int64) Value { return Value{kind: KindNumber, num: n} }
 
 // Bytes makes a bytes value. It keeps b.
-func Bytes(b []byte) Value {
-	if len(b) == 0 && b != nil {
-		return Value{kind: KindBytes, num: emptyNotNil}
-	}
-	return Value{kind: KindBytes, data: view(b)}
-}
-
-// emptyNotNil is the num of bytes that are empty but not nil, which a string cannot tell.
-const emptyNotNil = 1
-
-// view returns b as a string without a copy. The string changes with b, so it must not leave this
-// package.
-func view(b []byte) string {
-	return unsafe.String(unsafe.SliceData(b), len(b))
-}
+func Bytes(b []byte) Value { return Value{kind: KindBytes, raw: b} }
 
 // Kind returns the kind, 0 for the zero Value (an absent attribute).
 func (v Value) Kind() Kind { return v.kind }
 
 // Str returns the string, or "" for another kind.
-func (v Value) Str() string {
-	if v.kind != KindString {
-		return ""
-	}
-	return v.data
-}
+func (v Value) Str() string { return v.str }
 
 // Num returns the number, or 0 for another kind.
-func (v Value) Num() int64 {
-	if v.kind != KindNumber {
-		return 0
-	}
-	return v.num
-}
+func (v Value) Num() int64 { return v.num }
 
 // Raw returns the bytes, or nil for another kind.
-func (v Value) Raw() []byte {
-	switch {
-	case v.kind != KindBytes:
-		return nil
-	case v.num == emptyNotNil:
-		return []byte{}
-	}
-	return unsafe.Slice(unsafe.StringData(v.data), len(v.data)) // Bytes made it of a slice
-}
+func (v Value) Raw() []byte { return v.raw }
 
 // Attrs are the attributes of an item. Names are non-empty and valid UTF-8, at
 // most MaxName bytes.

@@ -181,7 +181,7 @@ func validateAttr(name string, v Value) error {
 	case KindNumber, KindBytes:
 		return nil
 	case KindString:
-		if !utf8.ValidString(v.data) {
+		if !utf8.ValidString(v.str) {
 			return invalid("string value is not valid UTF-8")
 		}
 		return nil

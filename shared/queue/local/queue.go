@@ -64,9 +64,6 @@ type Options struct {
 	// Workers is the largest number of jobs that run at once; 0 means
 	// DefaultWorkers.
 	Workers int
-	// Linger is how long a worker without a job waits for one before it ends. A new
-	// goroutine has to grow its stack, which costs a third as much as a short job.
-	Linger time.Duration
 	// MaxAttempts is how often a job is tried before it is put aside; 0 means
 	// DefaultMaxAttempts.
 	MaxAttempts int
@@ -87,7 +84,7 @@ type Stats struct {
 	Delayed int // jobs whose time has not come, retries included
 	Waiting int // due jobs that wait for a worker or for their group
 	Running int // jobs in a handler
-	Workers int // goroutines, without those that linger
+	Workers int // goroutines
 	Dead    uint64
 }
 
@@ -96,7 +93,6 @@ type Queue struct {
 	// Set once.
 	handler queue.Handler
 	max     int // workers
-	linger  time.Duration
 	tries   int32
 	backoff func(int) time.Duration
 	clock   func() time.Time
@@ -105,7 +101,6 @@ type Queue struct {
 	ctx     context.Context // of the handlers
 	cancel  context.CancelFunc
 	drained chan struct{} // closed when nothing is left after Close
-	call    chan struct{} // unbuffered; lingering workers receive
 
 	mu       sync.Mutex
 	seq      uint64
@@ -119,7 +114,7 @@ type Queue struct {
 	// tries; the value holds the jobs behind it, nil for none.
 	lanes    map[string]*fifo[entry]
 	behind   int // jobs in all lanes
-	workers  int // goroutines, without those that linger
+	workers  int // goroutines
 	busy     int // of them in a handler
 	dead     uint64
 	closed   bool
@@ -141,8 +136,6 @@ func New(o Options) *Queue {
 	q := &Queue{
 		handler:  o.Handler,
 		max:      o.Workers,
-		linger:   o.Linger,
-		call:     make(chan struct{}),
 		tries:    int32(min(o.MaxAttempts, math.MaxInt32)),
 		backoff:  o.Backoff,
 		clock:    o.Now,

@@ -78,11 +78,7 @@ func (q *Queue) promote(now time.Duration) {
 // delayed one.
 func (q *Queue) schedule(now time.Duration) {
 	for want := min(q.max, q.busy+q.runnable.len()); q.workers < want; q.workers++ {
-		select {
-		case q.call <- struct{}{}:
-		default:
-			go q.workAndLinger()
-		}
+		go q.work()
 	}
 	if len(q.delayed) == 0 {
 		if q.armedFor != idle {
@@ -114,28 +110,7 @@ func (q *Queue) tick() {
 	q.schedule(now)
 }
 
-// workAndLinger is the goroutine of a worker.
-func (q *Queue) workAndLinger() {
-	q.work()
-	if q.linger <= 0 {
-		return
-	}
-	timer := time.NewTimer(q.linger)
-	defer timer.Stop()
-	for {
-		select {
-		case <-q.call:
-			q.work()
-			timer.Reset(q.linger)
-		case <-timer.C:
-			return
-		case <-q.ctx.Done():
-			return
-		}
-	}
-}
-
-// work runs jobs until there are none.
+// work is a worker: it runs jobs until there are none.
 func (q *Queue) work() {
 	retired := false
 	defer func() {

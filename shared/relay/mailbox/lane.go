@@ -36,8 +36,7 @@ func (ls *laneStore) appendOps(m box, e *entry, l *Letter) []table.Op {
 	if e.pair {
 		e.seq++
 	}
-	conds := append(make([]table.Cond, 0, 5), m.IfConnState()...)
-	update := m.WriteOp(table.Attrs{attrTail: table.Number(e.seq)}, append(conds, m.IfLane(), m.ifTail())...)
+	update := m.WriteOp(table.Attrs{attrTail: table.Number(e.seq)}, append(m.IfConnState(), m.IfLane(), m.ifTail())...)
 	switch {
 	case e.conn != "":
 		update.Add = map[string]int64{attrTransient: 1}

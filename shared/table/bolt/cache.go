@@ -164,26 +164,20 @@ func (c *cache) settle(key string, enc []byte) {
 
 func (s *cacheShard) set(key, enc string) {
 	size := len(key) + len(enc) + cacheOverhead
-	if s.size+size > s.max {
-		s.evictFor(size)
+	// The random order of the map chooses which entries are evicted.
+	for victim, entry := range s.entries {
+		if s.size+size <= s.max {
+			break
+		}
+		if !entry.blocked {
+			s.remove(victim)
+		}
 	}
 	if s.size+size > s.max && len(s.entries) > 0 {
 		return // all blocked
 	}
 	s.entries[key] = cacheEntry{enc: enc}
 	s.size += size
-}
-
-// evictFor makes room. The random order of the map chooses the entries.
-func (s *cacheShard) evictFor(size int) {
-	for victim, entry := range s.entries {
-		if !entry.blocked {
-			s.remove(victim)
-		}
-		if s.size+size <= s.max {
-			return
-		}
-	}
 }
 
 func (s *cacheShard) remove(key string) {
