@@ -3,6 +3,9 @@ package metrics
 import "blindpost/shared/internal/version"
 
 // Stamp lets the relay keep an item that it has read until the item is written.
-func (t *Table) Stamp(partition, sort string) version.Stamp {
+func (t *Table) Stamp(asked any, partition, sort string) version.Stamp {
+	if asked != t {
+		return version.Stamp{}
+	}
 	return version.Of(t.under, partition, sort)
 }

@@ -17,6 +17,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/parts"
+	"blindpost/shared/internal/version"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
 )
@@ -30,6 +31,10 @@ type countedReads struct {
 func (c *countedReads) Get(ctx context.Context, k table.Key) (table.Item, error) {
 	c.gets++
 	return c.Table.Get(ctx, k)
+}
+
+func (c *countedReads) Stamp(_ any, partition, sort string) version.Stamp {
+	return version.Of(c.Table, partition, sort)
 }
 
 // pair makes a phone pending, on a new connection.

@@ -39,13 +39,15 @@ func (s Stamp) Current() bool { return s.counter != nil && s.counter.Load() == s
 
 // Source is a table that gives out stamps.
 type Source interface {
-	Stamp(partition, sort string) Stamp
+	// Stamp returns the zero Stamp unless asked is the receiver itself. A type that embeds a Source
+	// inherits this method, but may keep its items under other keys, or elsewhere.
+	Stamp(asked any, partition, sort string) Stamp
 }
 
 // Of returns the stamp of an item, or the zero Stamp if the table is no Source.
 func Of(table any, partition, sort string) Stamp {
 	if s, ok := table.(Source); ok {
-		return s.Stamp(partition, sort)
+		return s.Stamp(table, partition, sort)
 	}
 	return Stamp{}
 }

@@ -90,8 +90,20 @@ func TestItemIsUnchangedWhileItsStampIsCurrent(t *testing.T) {
 
 // A wrapper may answer reads by itself, or share its table with other processes.
 func TestUnknownTableHasNoCurrentStamp(t *testing.T) {
-	wrapped := struct{ table.Table }{mem.New(time.Now)}
-	if version.Of(route.New(wrapped, nil, wrapped), "p", "s").Current() {
-		t.Error("the stamp is current")
+	under := mem.New(time.Now)
+	file, err := bolt.Open(filepath.Join(t.TempDir(), "relay.db"), bolt.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = file.Close(t.Context()) }()
+	for _, wrapped := range []table.Table{
+		struct{ table.Table }{under},
+		struct{ *mem.Table }{under},
+		struct{ *bolt.Table }{file},
+		struct{ *route.Table }{route.New(under, nil, under)},
+	} {
+		if version.Of(wrapped, "p", "s").Current() || version.Of(route.New(wrapped, nil, wrapped), "p", "s").Current() {
+			t.Errorf("the stamp of %T is current", wrapped)
+		}
 	}
 }

@@ -6,7 +6,10 @@ import (
 )
 
 // Stamp lets the relay keep an item that it has read until the item is written.
-func (t *Table) Stamp(partition, sort string) version.Stamp {
+func (t *Table) Stamp(asked any, partition, sort string) version.Stamp {
+	if asked != t {
+		return version.Stamp{}
+	}
 	var buf [256]byte
 	return t.cache.stamp(appendStorageKey(buf[:0], table.Key{Partition: partition, Sort: sort}))
 }

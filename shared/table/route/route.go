@@ -54,7 +54,10 @@ func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 }
 
 // Stamp lets the relay keep an item that it has read until the item is written.
-func (t *Table) Stamp(partition, sort string) version.Stamp {
+func (t *Table) Stamp(asked any, partition, sort string) version.Stamp {
+	if asked != t {
+		return version.Stamp{}
+	}
 	return version.Of(t.table(partition), partition, sort)
 }
 
