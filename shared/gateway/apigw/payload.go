@@ -1,6 +1,7 @@
 package apigw
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"strings"
@@ -28,7 +29,7 @@ func encode(m gateway.Message) ([]byte, error) {
 		if !utf8.Valid(m.Data) {
 			return nil, errNotUTF8
 		}
-		return m.Data, nil
+		return bytes.Clone(m.Data), nil // net/http may still read it after an early answer
 	}
 	out := make([]byte, encoding.EncodedLen(len(m.Data)))
 	encoding.Encode(out, m.Data)

@@ -97,7 +97,8 @@ func (c *Client) Post(ctx context.Context, id string, m gateway.Message) (gatewa
 	if m.Droppable {
 		header.Set(DroppableHeader, "true")
 	}
-	status, _, err := c.do(ctx, request{method: http.MethodPost, id: id, header: header, body: m.Data})
+	// net/http may still read the body after an early answer, when the caller reuses m.Data.
+	status, _, err := c.do(ctx, request{method: http.MethodPost, id: id, header: header, body: bytes.Clone(m.Data)})
 	switch {
 	case err != nil:
 		return 0, err
