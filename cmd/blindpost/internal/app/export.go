@@ -108,16 +108,28 @@ func write(dir string, files map[string][]byte) error {
 			}
 		}
 	}
-	for name, content := range files {
-		file := filepath.Join(dir, filepath.FromSlash(name))
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil { //nolint:gosec // a web server has to read it
-			return err
-		}
-		if err := os.WriteFile(file, content, 0o644); err != nil {
+	// The folder may be served meanwhile, so the files that name a release come after it.
+	last := []string{"sw.js", "index.html"}
+	byTurn := func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) }
+	for _, name := range slices.SortedFunc(maps.Keys(files), byTurn) {
+		if err := replace(filepath.Join(dir, filepath.FromSlash(name)), files[name]); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// replace never shows a part of the content, which a browser could cache for a year.
+func replace(file string, content []byte) error {
+	dir, name := filepath.Split(file)
+	if err := os.MkdirAll(filepath.Clean(dir), 0o755); err != nil { //nolint:gosec // a web server has to read it
+		return err
+	}
+	partial := filepath.Join(dir, "."+name+".new")
+	if err := os.WriteFile(partial, content, 0o644); err != nil {
+		return err
+	}
+	return os.Rename(partial, file)
 }
 
 func isExport(dir string) bool {

@@ -29,6 +29,20 @@ func TestExportReplacesAnEarlierOne(t *testing.T) {
 	}
 }
 
+func TestFailedExportLeavesTheEarlierPage(t *testing.T) {
+	dir := t.TempDir()
+	const earlier = `<meta name="relay" content="wss://old.example">`
+	for name, content := range map[string]string{"index.html": earlier, "app": "in the way of a folder"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	status, output := run(t, "export", dir, "--relay", "wss://new.example")
+	if page, _ := os.ReadFile(filepath.Join(dir, "index.html")); status != 1 || string(page) != earlier {
+		t.Errorf("status %d: %s; the page has %d bytes", status, output, len(page))
+	}
+}
+
 func TestExportReportsAsJSON(t *testing.T) {
 	dir := t.TempDir()
 	status, output := run(t, "export", dir, "--relay", "wss://a/v1/ws", "--json")
