@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/relay/mailbox"
 )
 
-// Decoding and encoding a live message took a fifth of its CPU time. Nearly all come in the encoding
+// Decoding and encoding are a large share of a live message's CPU time. Nearly all come in the encoding
 // that we would write ourselves, so those are forwarded as they are, with the sender in place of the
 // recipient. Any other frame is decoded.
 

@@ -15,7 +15,7 @@ import (
 )
 
 // A message needs three items: the record of its connection, its sender and its recipient. Reading
-// them took two fifths of the CPU time of a live message. So one process keeps them for the
+// them would be the largest cost of a live message. So one process keeps them for the
 // connections that send, each with a version.Stamp, and reads one again when the table has written it.
 // Nothing in the core has to invalidate anything, and over a table without stamps nothing is kept.
 
