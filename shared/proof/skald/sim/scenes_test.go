@@ -38,12 +38,24 @@ func TestScenes(t *testing.T) {
 		}},
 	} {
 		o.Mutation = &engine.Mutation{Table: func(_ *engine.Engine, next table.Table) table.Table {
-			return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, _ table.Key, it table.Item, err error) (table.Item, error) {
+			hide := func(ctx context.Context, items ...table.Item) {
 				if k := lineOf(engine.TaskOf(ctx)); k != nil {
-					c.hide(k, it.Attrs)
+					for _, it := range items {
+						c.hide(k, it.Attrs)
+					}
 				}
-				return it, err
-			}}
+			}
+			return &engine.MutantTable{
+				Table: next,
+				OnGet: func(ctx context.Context, _ table.Key, it table.Item, err error) (table.Item, error) {
+					hide(ctx, it)
+					return it, err
+				},
+				OnQuery: func(ctx context.Context, _ table.Query, p table.Page) table.Page {
+					hide(ctx, p.Items...)
+					return p
+				},
+			}
 		}}
 		if f := engine.Run(t, o).Failure; f == nil || !strings.Contains(f.Detail, c.want) {
 			t.Errorf("%s: the failure is %v, want one with %q", c.name, f, c.want)
