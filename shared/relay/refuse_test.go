@@ -52,6 +52,21 @@ func TestStoredMessageOfARevokedSenderThatComesAgain(t *testing.T) {
 	}
 }
 
+// A queue may also repeat a frame whose handler has finished. Its message was posted in its place,
+// and has to stay until the recipient gives a sign of life.
+func TestPostedMessageOfARevokedSenderThatComesAgain(t *testing.T) {
+	s := begin(t, distributed)
+	agent, phone, pairing := s.household()
+	s.disconnect(pairing)
+	said := message(actors[0].pub, []byte("said once"), false)
+	s.handled("the message", s.deliver(phone, said, "said"))
+	s.handled("the revocation", s.deliver(agent, authorize(), "revocation"))
+	s.handled("the message again", s.deliver(phone, said, "said"))
+	if n := s.stored(t, 0); n != 1 {
+		t.Errorf("%d messages wait for the agent's sign of life, want the posted one", n)
+	}
+}
+
 // A numbered message may have been accepted, so its copy takes nothing back.
 func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
 	s := begin(t, distributed)

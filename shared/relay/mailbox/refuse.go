@@ -3,6 +3,7 @@ package mailbox
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/core"
@@ -23,8 +24,8 @@ func (ac *acceptor) withdrawUnread(ctx context.Context, l *Letter) error {
 	return ac.withdraw(ctx, m, l)
 }
 
-// withdraw takes a letter out of the lane of m, if an earlier run has stored it and m is
-// open. If m is not open, the letter is in its place and stays.
+// withdraw takes a letter out of the lane of m, if an earlier run has stored it without posting
+// it and m is open. If m is not open, the letter is in its place and stays.
 func (ac *acceptor) withdraw(ctx context.Context, m box, l *Letter) error {
 	if l.Sender.EventID() == "" || l.Class == core.ClassLive || m.stored() == 0 {
 		return nil
@@ -42,6 +43,11 @@ func (ac *acceptor) withdraw(ctx context.Context, m box, l *Letter) error {
 		if m.Open() && (m.Acknowledges() || l.Order != nil) {
 			return ac.poster.drainAgain(ctx, m)
 		}
+		if m.Open() {
+			if stays, err := ac.staysInPlace(ctx, m, e); err != nil || stays {
+				return err
+			}
+		}
 		if sometimes.True(m.Open(), "mailbox: a refused frame is withdrawn") {
 			t := m.trace(e, trail.Dropped)
 			t.Why = string(core.Stale)
@@ -53,4 +59,14 @@ func (ac *acceptor) withdraw(ctx context.Context, m box, l *Letter) error {
 		}
 	}
 	return nil
+}
+
+// staysInPlace reports whether an entry of an open member was posted and waits for a sign of life, or
+// the connection has ended since m was read. Either way no newer frame has overtaken it.
+func (ac *acceptor) staysInPlace(ctx context.Context, m box, e *entry) (bool, error) {
+	c, err := ac.core.Conns.Load(ctx, m.Conn)
+	if err != nil {
+		return false, err
+	}
+	return c == nil || slices.Contains(notesOf(c).marks(), e.mark()), nil
 }
