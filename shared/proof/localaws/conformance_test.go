@@ -4,6 +4,7 @@ package localaws_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"blindpost/shared/proof/localaws"
@@ -35,7 +36,13 @@ func target(t *testing.T, o conformance.Settings, ingress bool) conformance.Targ
 	flag("idle-timeout", o.IdleTimeout, o.IdleTimeout != 0)
 	flag("max-frame", o.MaxFrame, o.MaxFrame != 0)
 	flag("max-live-frame", o.MaxLiveFrame, o.MaxLiveFrame != 0)
-	f := open(t, plan{ingress: ingress, args: args, stack: localaws.Options{Env: o.Environment()}})
+	stack := localaws.Options{Env: o.Environment()}
+	if strings.HasSuffix(t.Name(), "/Section10_MessagesPerConnection") {
+		// The story wants the exact limit. That holds while no other process takes over, which chance
+		// would decide; TestShortcut_RateLimit in shared/relay covers a takeover.
+		stack.Processes = 1
+	}
+	f := open(t, plan{ingress: ingress, args: args, stack: stack})
 	c := conformance.Target{
 		URL: f.url(), TLS: f.TLS(),
 		Pings: true, CloseCodes: true, OwnAddresses: true,
