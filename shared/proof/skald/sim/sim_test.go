@@ -10,7 +10,7 @@ func TestMain(m *testing.M) { engine.Main(m) }
 
 var suite = engine.Suite{
 	World: World, Dialect: "skald", Seeds: 1000, File: 100, Again: 60, Kept: kept,
-	Mutations: Mutations(), Budget: 3000,
+	Mutations: Mutations(), Budget: 10_000, // the rarest shows in about one schedule of 1,200
 	// Each bound is at least twice the measured rate.
 	Excuses: map[string]int{
 		excuseAtCap: 45, excuseClock: 2, excuseNoJob: 2, excuseStale: 25, excuseClosed: 55, excusePastEnd: 50, excuseOvertake: 2, excuseGap: 2,
