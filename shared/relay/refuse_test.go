@@ -86,8 +86,31 @@ func TestCopyOfAnAcceptedMessageOfARevokedSender(t *testing.T) {
 	}
 }
 
-// The same when the sender has sent from a newer connection: the refused message does not
-// arrive later, after newer messages.
+// The sender was told that its message is refused, so the copy on its old connection must not be
+// stored once the recipient is authorised.
+func TestLateCopyOfAMessageToAPendingPhone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := begin(t, distributed)
+		s.household()
+		entry := &skaldpb.Entry{Frame: message(actors[2].pub, []byte("too early"), false), Id: 1}
+		said := &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: 1, Stream: 1, Entries: []*skaldpb.Entry{entry}}}
+		old := s.comesAcking(0)
+		agent := s.comesAcking(0)
+		s.handled("the message", s.deliver(agent, said, "new"))
+		results := agent.got[len(agent.got)-1].GetResults().GetResults()
+		if len(results) != 1 || results[0].GetAnswer().GetError().GetCode() != "not_found" {
+			t.Fatalf("the results are %v", results)
+		}
+		s.handled("the list", s.deliver(agent, authorize(actors[1].pub, actors[2].pub), "list"))
+		s.handled("the late copy", s.deliver(old, said, "old"))
+		if n := s.stored(t, 2); n != 0 {
+			t.Errorf("%d messages wait", n)
+		}
+	})
+}
+
+// A message that is refused because its sender has sent from a newer connection does not arrive
+// later, after newer messages.
 func TestStoredMessageOfAnOldConnectionThatComesAgain(t *testing.T) {
 	reach.Want(t, "mailbox: a refused frame is withdrawn")
 	synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
 )
 
 // Order is the place of a stored letter among those that its sender has numbered. The item of the
@@ -84,11 +85,26 @@ func (l *Letter) isCopy() bool { return l.Order != nil && l.Order.Stored != 0 }
 // mayRefuse reports whether a numbered letter may be refused while a copy from an older connection
 // could still be stored. The fence has to be raised first, or the refusal might not be true.
 func (ac *acceptor) mayRefuse(m box, l *Letter) bool {
-	if l.Order == nil || m.fenceOf(l.Sender) >= l.Sender.Epoch {
+	if !m.takesOlderCopy(l) {
 		return false
 	}
-	limit := ac.core.Limits().MailboxCap
-	return limit > 0 && m.stored() >= limit || l.quota.Stored > 0 || l.quota.Messages > 0 || l.quota.Bytes > 0
+	most := ac.core.Limits().MailboxCap
+	return most > 0 && m.stored() >= most || l.quota.Stored > 0 || l.quota.Messages > 0 || l.quota.Bytes > 0
+}
+
+// takesOlderCopy reports whether the fence of m lets a copy of a numbered letter from an older
+// connection pass.
+func (m box) takesOlderCopy(l *Letter) bool {
+	return l.Order != nil && m.fenceOf(l.Sender) < l.Sender.Epoch
+}
+
+// fenceBeforeRefusal raises the fence. A Result other than "" is final; else m has to be read again.
+func (ac *acceptor) fenceBeforeRefusal(ctx context.Context, m box, l *Letter) (core.Result, error) {
+	_, err := ac.lanes.raiseFence(ctx, m, l)
+	if limit.IsFull(err) {
+		return core.QueueFull, nil
+	}
+	return "", err
 }
 
 func handOverKey(m box, l *Letter) string { return m.Lane + " " + l.Sender.Lane() }

@@ -75,8 +75,8 @@ func (ac *acceptor) readMembers(ctx context.Context, l *Letter) (err error) {
 	return err
 }
 
-// recipient reads the recipient of a letter; a Result other than "" is final. With
-// Stale it returns the recipient too.
+// recipient reads the recipient of a letter; a Result other than "" is final. With Stale it
+// returns the recipient too, and with NotFound one that is not admitted yet.
 func (ac *acceptor) recipient(ctx context.Context, l *Letter) (box, core.Result, error) {
 	var m box
 	var err error
@@ -91,8 +91,11 @@ func (ac *acceptor) recipient(ctx context.Context, l *Letter) (box, core.Result,
 	if err != nil {
 		return box{}, "", err
 	}
-	if m.Member == nil || m.Generation != l.self.Generation || (l.Admit != nil && !l.Admit(m.Member)) {
+	if m.Member == nil || m.Generation != l.self.Generation {
 		return box{}, core.NotFound, nil
+	}
+	if l.Admit != nil && !l.Admit(m.Member) {
+		return m, core.NotFound, nil
 	}
 	if m.fenceOf(l.Sender) > l.Sender.Epoch {
 		return m, core.Stale, nil
@@ -153,6 +156,12 @@ func (po *poster) handOver(ctx context.Context, m box, e *entry) (core.Result, e
 func (ac *acceptor) store(ctx context.Context, l *Letter) (box, *entry, core.Result, error) {
 	for range ac.core.Retry.Attempts(ctx) {
 		m, res, err := ac.recipient(ctx, l)
+		if res == core.NotFound && m.Member != nil && m.takesOlderCopy(l) { // it may be admitted before that comes
+			if res, err := ac.fenceBeforeRefusal(ctx, m, l); err != nil || res != "" {
+				return box{}, nil, res, err
+			}
+			continue
+		}
 		switch {
 		case err != nil:
 		case res == core.NotFound:
@@ -171,10 +180,8 @@ func (ac *acceptor) store(ctx context.Context, l *Letter) (box, *entry, core.Res
 			return m, nil, "", nil
 		}
 		if ac.mayRefuse(m, l) {
-			if _, err := ac.lanes.raiseFence(ctx, m, l); limit.IsFull(err) {
-				return box{}, nil, core.QueueFull, nil
-			} else if err != nil {
-				return box{}, nil, "", err
+			if res, err := ac.fenceBeforeRefusal(ctx, m, l); err != nil || res != "" {
+				return box{}, nil, res, err
 			}
 			continue
 		}

@@ -38,6 +38,7 @@ var kept = []uint64{
 	1798195663106680,    // the model: the clock is set back between the end of a connection and the note of it
 	1798196257105471,    // the model: it sent its last probes from a revoked phone, whose Authorize had failed before the close
 	1798287183866,       // a finished frame comes again after its sender was revoked, and is withdrawn
+	1798287187224,       // a message to a pending phone is refused, and its late copy is stored after the Authorize
 	1800725129023472,    // a late frame of a replaced connection reaches a phone that has paired again
 	1872727509742072,    // the model: a month passes by the clock between a list and the close of those that it revokes
 	2103231121053389,    // two jobs drain one connection at once, and the slower one posts an old ONLINE last
