@@ -82,3 +82,20 @@ func TestAConnectionEndsWhileItsAcknowledgementIsOverdue(t *testing.T) {
 		t.Errorf("%d pushes are asked for, want that of the connection's end", n)
 	}
 }
+
+// The timeouts of two messages run at once, and that of the older one writes last.
+func TestOverdueNumberOnlyGrows(t *testing.T) {
+	s := begin(t, distributed, func(o *relay.Options) { o.Limits.Silence = 10 * time.Second })
+	agent, phone := s.bothOnline()
+	s.disconnect(phone)
+	s.comesAcking(1)
+	s.says(agent, 1, "one")
+	s.says(agent, 1, "two")
+	read := s.member(t, 1)
+	for _, seq := range []int64{2, 1} {
+		s.handled("a timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), read, seq))
+	}
+	if n := s.member(t, 1).AckOverdue(); n != 2 {
+		t.Errorf("message %d is overdue, want 2", n)
+	}
+}

@@ -96,14 +96,25 @@ func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64) e
 	if m.Token == "" || w.env.Limits().Silence == 0 {
 		return nil
 	}
-	if m.AckOverdue() < seq {
-		_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrAckOverdue: table.Number(seq)}, m.IfLane(), m.IfConn()))
-		if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a connection ended while its acknowledgement was overdue") {
-			return nil // its end causes the push
+	// The jobs of several frames may run at once, and the number must only grow. This takes two writes at
+	// most, because the second fails only for a higher number or another connection.
+	for m.AckOverdue() < seq {
+		lower := table.IfLess(core.AttrAckOverdue, seq)
+		if m.AckOverdue() == 0 {
+			lower = table.IfNone(core.AttrAckOverdue)
 		}
-		if err != nil {
+		_, err := w.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrAckOverdue: table.Number(seq)}, m.IfLane(), m.IfConn(), lower))
+		if err == nil {
+			break
+		}
+		if !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a connection ended while its acknowledgement was overdue") {
 			return fmt.Errorf("record an overdue acknowledgement of %s: %w", m.Name(), err)
 		}
+		now, err := w.members.Get(ctx, m.Group, m.Key)
+		if err != nil || now == nil || now.Lane != m.Lane || now.Conn != m.Conn {
+			return err // the end of the connection causes the push
+		}
+		m = now
 	}
 	return w.Push(ctx, m.Group, m.Key, seq)
 }
