@@ -30,7 +30,7 @@ const (
 var stopHeapSamples = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
 
 // startPercent is GOGC during the start, which decodes every member and keeps few. With a million
-// namespaces the peak is 143 MB, and 195 MB at 300.
+// namespaces the peak is about 150 MB, and a third more at 300.
 const startPercent = 200
 
 // starting keeps the relays of one process from restoring each other's setting.
