@@ -123,6 +123,113 @@ func (Platform) EnumDescriptor() ([]byte, []int) {
 	return file_relay_proto_rawDescGZIP(), []int{1}
 }
 
+type Urgency int32
+
+const (
+	Urgency_URGENCY_UNSPECIFIED Urgency = 0 // pushed like any stored message
+	Urgency_URGENCY_NONE        Urgency = 1 // no push for this message, nor for its missing acknowledgement
+	Urgency_URGENCY_LOW         Urgency = 2 // a push that need not wake a sleeping device
+)
+
+// Enum value maps for Urgency.
+var (
+	Urgency_name = map[int32]string{
+		0: "URGENCY_UNSPECIFIED",
+		1: "URGENCY_NONE",
+		2: "URGENCY_LOW",
+	}
+	Urgency_value = map[string]int32{
+		"URGENCY_UNSPECIFIED": 0,
+		"URGENCY_NONE":        1,
+		"URGENCY_LOW":         2,
+	}
+)
+
+func (x Urgency) Enum() *Urgency {
+	p := new(Urgency)
+	*p = x
+	return p
+}
+
+func (x Urgency) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Urgency) Descriptor() protoreflect.EnumDescriptor {
+	return file_relay_proto_enumTypes[2].Descriptor()
+}
+
+func (Urgency) Type() protoreflect.EnumType {
+	return &file_relay_proto_enumTypes[2]
+}
+
+func (x Urgency) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Urgency.Descriptor instead.
+func (Urgency) EnumDescriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{2}
+}
+
+type PushState int32
+
+const (
+	PushState_PUSH_STATE_UNSPECIFIED PushState = 0
+	PushState_PUSH_STATE_READY       PushState = 1
+	PushState_PUSH_STATE_NO_TOKEN    PushState = 2
+	PushState_PUSH_STATE_NO_PROVIDER PushState = 3 // this relay cannot push to that kind of token
+	PushState_PUSH_STATE_GONE        PushState = 4 // the provider has declared the token dead
+	PushState_PUSH_STATE_FAILING     PushState = 5 // the last attempt failed
+)
+
+// Enum value maps for PushState.
+var (
+	PushState_name = map[int32]string{
+		0: "PUSH_STATE_UNSPECIFIED",
+		1: "PUSH_STATE_READY",
+		2: "PUSH_STATE_NO_TOKEN",
+		3: "PUSH_STATE_NO_PROVIDER",
+		4: "PUSH_STATE_GONE",
+		5: "PUSH_STATE_FAILING",
+	}
+	PushState_value = map[string]int32{
+		"PUSH_STATE_UNSPECIFIED": 0,
+		"PUSH_STATE_READY":       1,
+		"PUSH_STATE_NO_TOKEN":    2,
+		"PUSH_STATE_NO_PROVIDER": 3,
+		"PUSH_STATE_GONE":        4,
+		"PUSH_STATE_FAILING":     5,
+	}
+)
+
+func (x PushState) Enum() *PushState {
+	p := new(PushState)
+	*p = x
+	return p
+}
+
+func (x PushState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PushState) Descriptor() protoreflect.EnumDescriptor {
+	return file_relay_proto_enumTypes[3].Descriptor()
+}
+
+func (PushState) Type() protoreflect.EnumType {
+	return &file_relay_proto_enumTypes[3]
+}
+
+func (x PushState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PushState.Descriptor instead.
+func (PushState) EnumDescriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{3}
+}
+
 type RelayFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -145,11 +252,12 @@ type RelayFrame struct {
 	//	*RelayFrame_PresenceEvent
 	//	*RelayFrame_Error
 	Frame         isRelayFrame_Frame `protobuf_oneof:"frame"`
-	Envelope      *Envelope          `protobuf:"bytes,1000,opt,name=envelope,proto3" json:"envelope,omitempty"`                 // to the relay
-	Ack           uint64             `protobuf:"varint,1001,opt,name=ack,proto3" json:"ack,omitempty"`                          // to the relay, alone or beside an envelope: the last delivery handled
-	Results       *Results           `protobuf:"bytes,1002,opt,name=results,proto3" json:"results,omitempty"`                   // from the relay
-	Delivery      *Delivery          `protobuf:"bytes,1003,opt,name=delivery,proto3" json:"delivery,omitempty"`                 // from the relay, alone or beside a frame
-	PushTest      *PushTest          `protobuf:"bytes,1004,opt,name=push_test,json=pushTest,proto3" json:"push_test,omitempty"` // a command in an envelope, and its answer
+	Envelope      *Envelope          `protobuf:"bytes,1000,opt,name=envelope,proto3" json:"envelope,omitempty"`                             // to the relay
+	Ack           uint64             `protobuf:"varint,1001,opt,name=ack,proto3" json:"ack,omitempty"`                                      // to the relay, alone or beside an envelope: the last delivery handled
+	Results       *Results           `protobuf:"bytes,1002,opt,name=results,proto3" json:"results,omitempty"`                               // from the relay
+	Delivery      *Delivery          `protobuf:"bytes,1003,opt,name=delivery,proto3" json:"delivery,omitempty"`                             // from the relay, alone or beside a frame
+	PushTest      *PushTest          `protobuf:"bytes,1004,opt,name=push_test,json=pushTest,proto3" json:"push_test,omitempty"`             // a command in an envelope, and its answer
+	ClientStates  *ClientStates      `protobuf:"bytes,1005,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"` // a command in an envelope (empty), its answer, and unasked as a report
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,6 +483,13 @@ func (x *RelayFrame) GetDelivery() *Delivery {
 func (x *RelayFrame) GetPushTest() *PushTest {
 	if x != nil {
 		return x.PushTest
+	}
+	return nil
+}
+
+func (x *RelayFrame) GetClientStates() *ClientStates {
+	if x != nil {
+		return x.ClientStates
 	}
 	return nil
 }
@@ -784,10 +899,11 @@ type Auth struct {
 	//	*Auth_Client
 	//	*Auth_Pairing
 	Role          isAuth_Role `protobuf_oneof:"role"`
-	Signature     []byte      `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`                // 64 bytes
-	Acks          bool        `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"`                      // offers acknowledged delivery
-	WebPush       bool        `protobuf:"varint,1001,opt,name=web_push,json=webPush,proto3" json:"web_push,omitempty"` // asks for the key to subscribe with
-	Forget        bool        `protobuf:"varint,1002,opt,name=forget,proto3" json:"forget,omitempty"`                  // an agent asks to delete its namespace, instead of entering it
+	Signature     []byte      `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`                               // 64 bytes
+	Acks          bool        `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"`                                     // offers acknowledged delivery
+	WebPush       bool        `protobuf:"varint,1001,opt,name=web_push,json=webPush,proto3" json:"web_push,omitempty"`                // asks for the key to subscribe with
+	Forget        bool        `protobuf:"varint,1002,opt,name=forget,proto3" json:"forget,omitempty"`                                 // an agent asks to delete its namespace, instead of entering it
+	ClientStates  bool        `protobuf:"varint,1003,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"` // an agent asks to be told its clients' push states
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -880,6 +996,13 @@ func (x *Auth) GetWebPush() bool {
 func (x *Auth) GetForget() bool {
 	if x != nil {
 		return x.Forget
+	}
+	return false
+}
+
+func (x *Auth) GetClientStates() bool {
+	if x != nil {
+		return x.ClientStates
 	}
 	return false
 }
@@ -1108,6 +1231,9 @@ type AuthOk struct {
 	Acks          bool                   `protobuf:"varint,1000,opt,name=acks,proto3" json:"acks,omitempty"`                                      // acknowledged delivery is in force
 	WebPushKey    []byte                 `protobuf:"bytes,1001,opt,name=web_push_key,json=webPushKey,proto3" json:"web_push_key,omitempty"`       // the VAPID public key, 65 bytes; none if Web Push is off
 	WebPushError  string                 `protobuf:"bytes,1002,opt,name=web_push_error,json=webPushError,proto3" json:"web_push_error,omitempty"` // why the subscription in the Auth is not used
+	WebPushGone   bool                   `protobuf:"varint,1003,opt,name=web_push_gone,json=webPushGone,proto3" json:"web_push_gone,omitempty"`   // the push service has declared the subscription in the Auth dead
+	MessageLimit  uint32                 `protobuf:"varint,1004,opt,name=message_limit,json=messageLimit,proto3" json:"message_limit,omitempty"`  // with acks: messages a minute on this connection; 0 = not said, the largest value = no limit
+	ClientStates  bool                   `protobuf:"varint,1005,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"`  // the relay has the ClientStates command and reports
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1168,6 +1294,27 @@ func (x *AuthOk) GetWebPushError() string {
 		return x.WebPushError
 	}
 	return ""
+}
+
+func (x *AuthOk) GetWebPushGone() bool {
+	if x != nil {
+		return x.WebPushGone
+	}
+	return false
+}
+
+func (x *AuthOk) GetMessageLimit() uint32 {
+	if x != nil {
+		return x.MessageLimit
+	}
+	return 0
+}
+
+func (x *AuthOk) GetClientStates() bool {
+	if x != nil {
+		return x.ClientStates
+	}
+	return false
 }
 
 type AuthError struct {
@@ -1654,10 +1801,14 @@ func (x *Envelope) GetEntries() []*Entry {
 
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Frame         *RelayFrame            `protobuf:"bytes,1,opt,name=frame,proto3" json:"frame,omitempty"`            // a Message or a command
-	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`                 // of a stored message: grows within the stream, and stays when sent again
-	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`           // the id of the previous message to this recipient, if that has no result yet
-	Expendable    bool                   `protobuf:"varint,4,opt,name=expendable,proto3" json:"expendable,omitempty"` // in a full mailbox it replaces, and may be replaced by, another one like it
+	Frame         *RelayFrame            `protobuf:"bytes,1,opt,name=frame,proto3" json:"frame,omitempty"`                              // a Message or a command
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`                                   // of a stored message: grows within the stream, and stays when sent again
+	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`                             // the id of the previous message to this recipient, if that has no result yet
+	Expendable    bool                   `protobuf:"varint,4,opt,name=expendable,proto3" json:"expendable,omitempty"`                   // in a full mailbox it replaces, and may be replaced by, another one like it
+	TtlSeconds    uint32                 `protobuf:"varint,5,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"` // how long a push for it is of use; 0 = as long as the message, which stays deliverable
+	Transient     bool                   `protobuf:"varint,6,opt,name=transient,proto3" json:"transient,omitempty"`                     // its sender can tell the recipient again, so it leaves a full mailbox early
+	Topic         uint64                 `protobuf:"fixed64,7,opt,name=topic,proto3" json:"topic,omitempty"`                            // opaque; 0 = none. A later message of this sender with the same topic replaces it
+	Urgency       Urgency                `protobuf:"varint,8,opt,name=urgency,proto3,enum=skald.relay.v2.Urgency" json:"urgency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1718,6 +1869,34 @@ func (x *Entry) GetExpendable() bool {
 		return x.Expendable
 	}
 	return false
+}
+
+func (x *Entry) GetTtlSeconds() uint32 {
+	if x != nil {
+		return x.TtlSeconds
+	}
+	return 0
+}
+
+func (x *Entry) GetTransient() bool {
+	if x != nil {
+		return x.Transient
+	}
+	return false
+}
+
+func (x *Entry) GetTopic() uint64 {
+	if x != nil {
+		return x.Topic
+	}
+	return 0
+}
+
+func (x *Entry) GetUrgency() Urgency {
+	if x != nil {
+		return x.Urgency
+	}
+	return Urgency_URGENCY_UNSPECIFIED
 }
 
 type Results struct {
@@ -1920,12 +2099,156 @@ func (*PushTest) Descriptor() ([]byte, []int) {
 	return file_relay_proto_rawDescGZIP(), []int{26}
 }
 
+// Whether an agent's clients can be reached.
+type ClientStates struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Clients       []*ClientState         `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`
+	NowMs         uint64                 `protobuf:"varint,2,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`             // the relay's clock
+	AfterPush     bool                   `protobuf:"varint,3,opt,name=after_push,json=afterPush,proto3" json:"after_push,omitempty"` // a report that follows an attempt to push
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientStates) Reset() {
+	*x = ClientStates{}
+	mi := &file_relay_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientStates) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientStates) ProtoMessage() {}
+
+func (x *ClientStates) ProtoReflect() protoreflect.Message {
+	mi := &file_relay_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientStates.ProtoReflect.Descriptor instead.
+func (*ClientStates) Descriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ClientStates) GetClients() []*ClientState {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *ClientStates) GetNowMs() uint64 {
+	if x != nil {
+		return x.NowMs
+	}
+	return 0
+}
+
+func (x *ClientStates) GetAfterPush() bool {
+	if x != nil {
+		return x.AfterPush
+	}
+	return false
+}
+
+type ClientState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Online        bool                   `protobuf:"varint,2,opt,name=online,proto3" json:"online,omitempty"`
+	LastContactMs uint64                 `protobuf:"varint,3,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"`
+	Push          PushState              `protobuf:"varint,4,opt,name=push,proto3,enum=skald.relay.v2.PushState" json:"push,omitempty"`
+	FailedAtMs    uint64                 `protobuf:"varint,5,opt,name=failed_at_ms,json=failedAtMs,proto3" json:"failed_at_ms,omitempty"` // when a push last failed; it stays after a recovery
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`                              // the provider's reason for that failure
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientState) Reset() {
+	*x = ClientState{}
+	mi := &file_relay_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientState) ProtoMessage() {}
+
+func (x *ClientState) ProtoReflect() protoreflect.Message {
+	mi := &file_relay_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientState.ProtoReflect.Descriptor instead.
+func (*ClientState) Descriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ClientState) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *ClientState) GetOnline() bool {
+	if x != nil {
+		return x.Online
+	}
+	return false
+}
+
+func (x *ClientState) GetLastContactMs() uint64 {
+	if x != nil {
+		return x.LastContactMs
+	}
+	return 0
+}
+
+func (x *ClientState) GetPush() PushState {
+	if x != nil {
+		return x.Push
+	}
+	return PushState_PUSH_STATE_UNSPECIFIED
+}
+
+func (x *ClientState) GetFailedAtMs() uint64 {
+	if x != nil {
+		return x.FailedAtMs
+	}
+	return 0
+}
+
+func (x *ClientState) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 var File_relay_proto protoreflect.FileDescriptor
 
 const file_relay_proto_rawDesc = "" +
 	"\n" +
-	"\vrelay.proto\x12\x0eskald.relay.v2\"\xbc\n" +
-	"\n" +
+	"\vrelay.proto\x12\x0eskald.relay.v2\"\x80\v\n" +
 	"\n" +
 	"RelayFrame\x129\n" +
 	"\tchallenge\x18\x01 \x01(\v2\x19.skald.relay.v2.ChallengeH\x00R\tchallenge\x12*\n" +
@@ -1951,7 +2274,8 @@ const file_relay_proto_rawDesc = "" +
 	"\x03ack\x18\xe9\a \x01(\x04R\x03ack\x122\n" +
 	"\aresults\x18\xea\a \x01(\v2\x17.skald.relay.v2.ResultsR\aresults\x125\n" +
 	"\bdelivery\x18\xeb\a \x01(\v2\x18.skald.relay.v2.DeliveryR\bdelivery\x126\n" +
-	"\tpush_test\x18\xec\a \x01(\v2\x18.skald.relay.v2.PushTestR\bpushTestB\a\n" +
+	"\tpush_test\x18\xec\a \x01(\v2\x18.skald.relay.v2.PushTestR\bpushTest\x12B\n" +
+	"\rclient_states\x18\xed\a \x01(\v2\x1c.skald.relay.v2.ClientStatesR\fclientStatesB\a\n" +
 	"\x05frameJ\x04\b\x12\x10\x13J\x04\b\x13\x10\x14\"g\n" +
 	"\aMessage\x12\x1e\n" +
 	"\n" +
@@ -1969,7 +2293,7 @@ const file_relay_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12.\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x16.skald.relay.v2.StatusR\x06status\"!\n" +
 	"\tChallenge\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\x98\x02\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xbe\x02\n" +
 	"\x04Auth\x121\n" +
 	"\x05agent\x18\x01 \x01(\v2\x19.skald.relay.v2.AuthAgentH\x00R\x05agent\x124\n" +
 	"\x06client\x18\x02 \x01(\v2\x1a.skald.relay.v2.AuthClientH\x00R\x06client\x127\n" +
@@ -1977,7 +2301,8 @@ const file_relay_proto_rawDesc = "" +
 	"\tsignature\x18\x04 \x01(\fR\tsignature\x12\x13\n" +
 	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12\x1a\n" +
 	"\bweb_push\x18\xe9\a \x01(\bR\awebPush\x12\x17\n" +
-	"\x06forget\x18\xea\a \x01(\bR\x06forgetB\x06\n" +
+	"\x06forget\x18\xea\a \x01(\bR\x06forget\x12$\n" +
+	"\rclient_states\x18\xeb\a \x01(\bR\fclientStatesB\x06\n" +
 	"\x04role\"7\n" +
 	"\tAuthAgent\x12*\n" +
 	"\x11agent_ed25519_pub\x18\x01 \x01(\fR\x0fagentEd25519Pub\"\xb6\x01\n" +
@@ -1993,13 +2318,16 @@ const file_relay_proto_rawDesc = "" +
 	"\x11client_x25519_pub\x18\x03 \x01(\fR\x0fclientX25519Pub\x12#\n" +
 	"\rpairing_token\x18\x04 \x01(\fR\fpairingToken\x12!\n" +
 	"\fdevice_token\x18\x05 \x01(\tR\vdeviceToken\x124\n" +
-	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"\x8a\x01\n" +
+	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"\xfb\x01\n" +
 	"\x06AuthOk\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\fR\vnamespaceId\x12\x13\n" +
 	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12!\n" +
 	"\fweb_push_key\x18\xe9\a \x01(\fR\n" +
 	"webPushKey\x12%\n" +
-	"\x0eweb_push_error\x18\xea\a \x01(\tR\fwebPushError\"9\n" +
+	"\x0eweb_push_error\x18\xea\a \x01(\tR\fwebPushError\x12#\n" +
+	"\rweb_push_gone\x18\xeb\a \x01(\bR\vwebPushGone\x12$\n" +
+	"\rmessage_limit\x18\xec\a \x01(\rR\fmessageLimit\x12$\n" +
+	"\rclient_states\x18\xed\a \x01(\bR\fclientStates\"9\n" +
 	"\tAuthError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"%\n" +
@@ -2026,14 +2354,19 @@ const file_relay_proto_rawDesc = "" +
 	"\bEnvelope\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\x06R\x06stream\x12/\n" +
-	"\aentries\x18\x03 \x03(\v2\x15.skald.relay.v2.EntryR\aentries\"\x7f\n" +
+	"\aentries\x18\x03 \x03(\v2\x15.skald.relay.v2.EntryR\aentries\"\x87\x02\n" +
 	"\x05Entry\x120\n" +
 	"\x05frame\x18\x01 \x01(\v2\x1a.skald.relay.v2.RelayFrameR\x05frame\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x1e\n" +
 	"\n" +
 	"expendable\x18\x04 \x01(\bR\n" +
-	"expendable\"W\n" +
+	"expendable\x12\x1f\n" +
+	"\vttl_seconds\x18\x05 \x01(\rR\n" +
+	"ttlSeconds\x12\x1c\n" +
+	"\ttransient\x18\x06 \x01(\bR\ttransient\x12\x14\n" +
+	"\x05topic\x18\a \x01(\x06R\x05topic\x121\n" +
+	"\aurgency\x18\b \x01(\x0e2\x17.skald.relay.v2.UrgencyR\aurgency\"W\n" +
 	"\aResults\x12\x1a\n" +
 	"\benvelope\x18\x01 \x01(\x04R\benvelope\x120\n" +
 	"\aresults\x18\x02 \x03(\v2\x16.skald.relay.v2.ResultR\aresults\"x\n" +
@@ -2045,7 +2378,20 @@ const file_relay_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\"\n" +
 	"\n" +
-	"\bPushTest*G\n" +
+	"\bPushTest\"{\n" +
+	"\fClientStates\x125\n" +
+	"\aclients\x18\x01 \x03(\v2\x1b.skald.relay.v2.ClientStateR\aclients\x12\x15\n" +
+	"\x06now_ms\x18\x02 \x01(\x04R\x05nowMs\x12\x1d\n" +
+	"\n" +
+	"after_push\x18\x03 \x01(\bR\tafterPush\"\xc8\x01\n" +
+	"\vClientState\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
+	"\x06online\x18\x02 \x01(\bR\x06online\x12&\n" +
+	"\x0flast_contact_ms\x18\x03 \x01(\x04R\rlastContactMs\x12-\n" +
+	"\x04push\x18\x04 \x01(\x0e2\x19.skald.relay.v2.PushStateR\x04push\x12 \n" +
+	"\ffailed_at_ms\x18\x05 \x01(\x04R\n" +
+	"failedAtMs\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason*G\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATUS_ONLINE\x10\x01\x12\x12\n" +
@@ -2053,7 +2399,18 @@ const file_relay_proto_rawDesc = "" +
 	"\bPlatform\x12\x18\n" +
 	"\x14PLATFORM_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPLATFORM_IOS\x10\x01\x12\x14\n" +
-	"\x10PLATFORM_ANDROID\x10\x02b\x06proto3"
+	"\x10PLATFORM_ANDROID\x10\x02*E\n" +
+	"\aUrgency\x12\x17\n" +
+	"\x13URGENCY_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fURGENCY_NONE\x10\x01\x12\x0f\n" +
+	"\vURGENCY_LOW\x10\x02*\x9f\x01\n" +
+	"\tPushState\x12\x1a\n" +
+	"\x16PUSH_STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10PUSH_STATE_READY\x10\x01\x12\x17\n" +
+	"\x13PUSH_STATE_NO_TOKEN\x10\x02\x12\x1a\n" +
+	"\x16PUSH_STATE_NO_PROVIDER\x10\x03\x12\x13\n" +
+	"\x0fPUSH_STATE_GONE\x10\x04\x12\x16\n" +
+	"\x12PUSH_STATE_FAILING\x10\x05b\x06proto3"
 
 var (
 	file_relay_proto_rawDescOnce sync.Once
@@ -2067,77 +2424,85 @@ func file_relay_proto_rawDescGZIP() []byte {
 	return file_relay_proto_rawDescData
 }
 
-var file_relay_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_relay_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_relay_proto_goTypes = []any{
 	(Status)(0),             // 0: skald.relay.v2.Status
 	(Platform)(0),           // 1: skald.relay.v2.Platform
-	(*RelayFrame)(nil),      // 2: skald.relay.v2.RelayFrame
-	(*Message)(nil),         // 3: skald.relay.v2.Message
-	(*PeerOffline)(nil),     // 4: skald.relay.v2.PeerOffline
-	(*PresenceRequest)(nil), // 5: skald.relay.v2.PresenceRequest
-	(*PresenceList)(nil),    // 6: skald.relay.v2.PresenceList
-	(*PresenceEvent)(nil),   // 7: skald.relay.v2.PresenceEvent
-	(*Challenge)(nil),       // 8: skald.relay.v2.Challenge
-	(*Auth)(nil),            // 9: skald.relay.v2.Auth
-	(*AuthAgent)(nil),       // 10: skald.relay.v2.AuthAgent
-	(*AuthClient)(nil),      // 11: skald.relay.v2.AuthClient
-	(*AuthPairing)(nil),     // 12: skald.relay.v2.AuthPairing
-	(*AuthOk)(nil),          // 13: skald.relay.v2.AuthOk
-	(*AuthError)(nil),       // 14: skald.relay.v2.AuthError
-	(*Authorize)(nil),       // 15: skald.relay.v2.Authorize
-	(*AuthorizeOk)(nil),     // 16: skald.relay.v2.AuthorizeOk
-	(*PairingStart)(nil),    // 17: skald.relay.v2.PairingStart
-	(*PairingReady)(nil),    // 18: skald.relay.v2.PairingReady
-	(*PairingStop)(nil),     // 19: skald.relay.v2.PairingStop
-	(*PairingStopOk)(nil),   // 20: skald.relay.v2.PairingStopOk
-	(*ClientPaired)(nil),    // 21: skald.relay.v2.ClientPaired
-	(*Error)(nil),           // 22: skald.relay.v2.Error
-	(*Envelope)(nil),        // 23: skald.relay.v2.Envelope
-	(*Entry)(nil),           // 24: skald.relay.v2.Entry
-	(*Results)(nil),         // 25: skald.relay.v2.Results
-	(*Result)(nil),          // 26: skald.relay.v2.Result
-	(*Delivery)(nil),        // 27: skald.relay.v2.Delivery
-	(*PushTest)(nil),        // 28: skald.relay.v2.PushTest
+	(Urgency)(0),            // 2: skald.relay.v2.Urgency
+	(PushState)(0),          // 3: skald.relay.v2.PushState
+	(*RelayFrame)(nil),      // 4: skald.relay.v2.RelayFrame
+	(*Message)(nil),         // 5: skald.relay.v2.Message
+	(*PeerOffline)(nil),     // 6: skald.relay.v2.PeerOffline
+	(*PresenceRequest)(nil), // 7: skald.relay.v2.PresenceRequest
+	(*PresenceList)(nil),    // 8: skald.relay.v2.PresenceList
+	(*PresenceEvent)(nil),   // 9: skald.relay.v2.PresenceEvent
+	(*Challenge)(nil),       // 10: skald.relay.v2.Challenge
+	(*Auth)(nil),            // 11: skald.relay.v2.Auth
+	(*AuthAgent)(nil),       // 12: skald.relay.v2.AuthAgent
+	(*AuthClient)(nil),      // 13: skald.relay.v2.AuthClient
+	(*AuthPairing)(nil),     // 14: skald.relay.v2.AuthPairing
+	(*AuthOk)(nil),          // 15: skald.relay.v2.AuthOk
+	(*AuthError)(nil),       // 16: skald.relay.v2.AuthError
+	(*Authorize)(nil),       // 17: skald.relay.v2.Authorize
+	(*AuthorizeOk)(nil),     // 18: skald.relay.v2.AuthorizeOk
+	(*PairingStart)(nil),    // 19: skald.relay.v2.PairingStart
+	(*PairingReady)(nil),    // 20: skald.relay.v2.PairingReady
+	(*PairingStop)(nil),     // 21: skald.relay.v2.PairingStop
+	(*PairingStopOk)(nil),   // 22: skald.relay.v2.PairingStopOk
+	(*ClientPaired)(nil),    // 23: skald.relay.v2.ClientPaired
+	(*Error)(nil),           // 24: skald.relay.v2.Error
+	(*Envelope)(nil),        // 25: skald.relay.v2.Envelope
+	(*Entry)(nil),           // 26: skald.relay.v2.Entry
+	(*Results)(nil),         // 27: skald.relay.v2.Results
+	(*Result)(nil),          // 28: skald.relay.v2.Result
+	(*Delivery)(nil),        // 29: skald.relay.v2.Delivery
+	(*PushTest)(nil),        // 30: skald.relay.v2.PushTest
+	(*ClientStates)(nil),    // 31: skald.relay.v2.ClientStates
+	(*ClientState)(nil),     // 32: skald.relay.v2.ClientState
 }
 var file_relay_proto_depIdxs = []int32{
-	8,  // 0: skald.relay.v2.RelayFrame.challenge:type_name -> skald.relay.v2.Challenge
-	9,  // 1: skald.relay.v2.RelayFrame.auth:type_name -> skald.relay.v2.Auth
-	13, // 2: skald.relay.v2.RelayFrame.auth_ok:type_name -> skald.relay.v2.AuthOk
-	14, // 3: skald.relay.v2.RelayFrame.auth_error:type_name -> skald.relay.v2.AuthError
-	15, // 4: skald.relay.v2.RelayFrame.authorize:type_name -> skald.relay.v2.Authorize
-	16, // 5: skald.relay.v2.RelayFrame.authorize_ok:type_name -> skald.relay.v2.AuthorizeOk
-	17, // 6: skald.relay.v2.RelayFrame.pairing_start:type_name -> skald.relay.v2.PairingStart
-	18, // 7: skald.relay.v2.RelayFrame.pairing_ready:type_name -> skald.relay.v2.PairingReady
-	19, // 8: skald.relay.v2.RelayFrame.pairing_stop:type_name -> skald.relay.v2.PairingStop
-	20, // 9: skald.relay.v2.RelayFrame.pairing_stop_ok:type_name -> skald.relay.v2.PairingStopOk
-	21, // 10: skald.relay.v2.RelayFrame.client_paired:type_name -> skald.relay.v2.ClientPaired
-	3,  // 11: skald.relay.v2.RelayFrame.message:type_name -> skald.relay.v2.Message
-	4,  // 12: skald.relay.v2.RelayFrame.peer_offline:type_name -> skald.relay.v2.PeerOffline
-	5,  // 13: skald.relay.v2.RelayFrame.presence_request:type_name -> skald.relay.v2.PresenceRequest
-	6,  // 14: skald.relay.v2.RelayFrame.presence_list:type_name -> skald.relay.v2.PresenceList
-	7,  // 15: skald.relay.v2.RelayFrame.presence_event:type_name -> skald.relay.v2.PresenceEvent
-	22, // 16: skald.relay.v2.RelayFrame.error:type_name -> skald.relay.v2.Error
-	23, // 17: skald.relay.v2.RelayFrame.envelope:type_name -> skald.relay.v2.Envelope
-	25, // 18: skald.relay.v2.RelayFrame.results:type_name -> skald.relay.v2.Results
-	27, // 19: skald.relay.v2.RelayFrame.delivery:type_name -> skald.relay.v2.Delivery
-	28, // 20: skald.relay.v2.RelayFrame.push_test:type_name -> skald.relay.v2.PushTest
-	0,  // 21: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
-	10, // 22: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
-	11, // 23: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
-	12, // 24: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
-	1,  // 25: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
-	1,  // 26: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
-	1,  // 27: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
-	24, // 28: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
-	2,  // 29: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
-	26, // 30: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
-	2,  // 31: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	10, // 0: skald.relay.v2.RelayFrame.challenge:type_name -> skald.relay.v2.Challenge
+	11, // 1: skald.relay.v2.RelayFrame.auth:type_name -> skald.relay.v2.Auth
+	15, // 2: skald.relay.v2.RelayFrame.auth_ok:type_name -> skald.relay.v2.AuthOk
+	16, // 3: skald.relay.v2.RelayFrame.auth_error:type_name -> skald.relay.v2.AuthError
+	17, // 4: skald.relay.v2.RelayFrame.authorize:type_name -> skald.relay.v2.Authorize
+	18, // 5: skald.relay.v2.RelayFrame.authorize_ok:type_name -> skald.relay.v2.AuthorizeOk
+	19, // 6: skald.relay.v2.RelayFrame.pairing_start:type_name -> skald.relay.v2.PairingStart
+	20, // 7: skald.relay.v2.RelayFrame.pairing_ready:type_name -> skald.relay.v2.PairingReady
+	21, // 8: skald.relay.v2.RelayFrame.pairing_stop:type_name -> skald.relay.v2.PairingStop
+	22, // 9: skald.relay.v2.RelayFrame.pairing_stop_ok:type_name -> skald.relay.v2.PairingStopOk
+	23, // 10: skald.relay.v2.RelayFrame.client_paired:type_name -> skald.relay.v2.ClientPaired
+	5,  // 11: skald.relay.v2.RelayFrame.message:type_name -> skald.relay.v2.Message
+	6,  // 12: skald.relay.v2.RelayFrame.peer_offline:type_name -> skald.relay.v2.PeerOffline
+	7,  // 13: skald.relay.v2.RelayFrame.presence_request:type_name -> skald.relay.v2.PresenceRequest
+	8,  // 14: skald.relay.v2.RelayFrame.presence_list:type_name -> skald.relay.v2.PresenceList
+	9,  // 15: skald.relay.v2.RelayFrame.presence_event:type_name -> skald.relay.v2.PresenceEvent
+	24, // 16: skald.relay.v2.RelayFrame.error:type_name -> skald.relay.v2.Error
+	25, // 17: skald.relay.v2.RelayFrame.envelope:type_name -> skald.relay.v2.Envelope
+	27, // 18: skald.relay.v2.RelayFrame.results:type_name -> skald.relay.v2.Results
+	29, // 19: skald.relay.v2.RelayFrame.delivery:type_name -> skald.relay.v2.Delivery
+	30, // 20: skald.relay.v2.RelayFrame.push_test:type_name -> skald.relay.v2.PushTest
+	31, // 21: skald.relay.v2.RelayFrame.client_states:type_name -> skald.relay.v2.ClientStates
+	0,  // 22: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
+	12, // 23: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
+	13, // 24: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
+	14, // 25: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
+	1,  // 26: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
+	1,  // 27: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
+	1,  // 28: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
+	26, // 29: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
+	4,  // 30: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
+	2,  // 31: skald.relay.v2.Entry.urgency:type_name -> skald.relay.v2.Urgency
+	28, // 32: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
+	4,  // 33: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
+	32, // 34: skald.relay.v2.ClientStates.clients:type_name -> skald.relay.v2.ClientState
+	3,  // 35: skald.relay.v2.ClientState.push:type_name -> skald.relay.v2.PushState
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_relay_proto_init() }
@@ -2174,8 +2539,8 @@ func file_relay_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_relay_proto_rawDesc), len(file_relay_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   27,
+			NumEnums:      4,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
