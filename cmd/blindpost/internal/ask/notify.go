@@ -8,7 +8,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/shared/client/skald"
+	"blindpost/internal/inbox"
 )
 
 const notifyAbout = `Send a notification to the paired phones.
@@ -43,7 +43,7 @@ func RunNotify(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return c.fail(statusMisuse, err)
 	}
-	call := askd.Call{Op: askd.OpNotify, Notification: skald.Notification{Title: c.title, Body: text}, Deadline: time.Now().Add(c.timeout)}
+	call := askd.Call{Op: askd.OpNotify, Notification: inbox.Notification{Title: c.title, Body: text}, Deadline: time.Now().Add(c.timeout)}
 	if _, err := c.do(ctx, call); err != nil {
 		return c.fail(failureStatus(ctx, err), err)
 	}

@@ -14,6 +14,8 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
 )
 
@@ -30,6 +32,7 @@ const (
 	OpPair   Op = "pair"
 	OpPhones Op = "phones"
 	OpRemove Op = "remove"
+	OpCheck  Op = "check" // asks the relay whether the phones would ring
 	OpStatus Op = "status"
 	OpStop   Op = "stop"
 )
@@ -41,16 +44,47 @@ type Call struct {
 	Op       Op
 	Deadline time.Time `json:",omitzero"`
 
+	// OpAsk has a Request or a Card. A Card is never cut.
 	Request      skald.Request      `json:",omitzero"`
-	Notification skald.Notification `json:",omitzero"`
+	Card         *card.Card         `json:",omitempty"`
+	Notification inbox.Notification `json:",omitzero"`
+
+	// Phones names the chosen phones; none means all. The next two are as in [inbox.Options].
+	Phones         []string      `json:",omitempty"`
+	ConnectTimeout time.Duration `json:",omitempty"`
+	RequirePush    bool          `json:",omitempty"`
+	// Confirm says that a Verdict with an Outcome follows the answer. [Place.Do] sets it if there is Decide.
+	Confirm bool `json:",omitempty"`
+
+	// Warn is called by [Place.Do] for each warning, when it comes.
+	Warn func(Warning) `json:"-"`
+	// Decide is called by [Place.Do] with the answer, and returns what the phone is told about it.
+	Decide func(Reply) inbox.Outcome `json:"-"`
+
 	// Name is the phone to remove, or the name for the one that pairs.
 	Name string `json:",omitempty"`
 	// Settings replace the stored ones if OpPair reaches the relay with them.
 	Settings Settings `json:",omitzero"`
 }
 
-// Verdict is the second line of OpPair, in answer to Reply.Pairing.
-type Verdict struct{ Allow bool }
+// Verdict is a later line of a caller.
+type Verdict struct {
+	// Allow answers Reply.Pairing.
+	Allow bool
+	// Outcome follows the answer to a call with Confirm.
+	Outcome inbox.Outcome `json:",omitempty"`
+	// AtTerminal withdraws a request because it was answered at the computer. [Place.Do] sends it when the
+	// cause of its context is [inbox.ErrAtTerminal].
+	AtTerminal bool `json:",omitempty"`
+}
+
+// Warning says why a phone may not ring. The commands print it as it is with --json.
+type Warning struct {
+	Problem inbox.Problem `json:"problem"`
+	Phone   string        `json:"phone,omitempty"`
+	// Text names the phone, the cause and the next step.
+	Text string `json:"text"`
+}
 
 // Reply is a line of the background process. The first one of a call is empty, and comes before the call has
 // any effect: without it a caller may try again.
@@ -59,7 +93,12 @@ type Reply struct {
 	// Done marks the last line of a call that has succeeded.
 	Done bool `json:",omitempty"`
 
-	Answer *skald.Answer `json:",omitempty"`
+	// Warning is a line of its own, before the last one.
+	Warning *Warning `json:",omitempty"`
+
+	// Response is the whole answer, and Answer the part of it that every release knows.
+	Answer   *skald.Answer  `json:",omitempty"`
+	Response *card.Response `json:",omitempty"`
 	// Phone has answered, paired or was removed.
 	Phone  string  `json:",omitempty"`
 	Phones []Phone `json:",omitempty"`
@@ -69,6 +108,8 @@ type Reply struct {
 	Pairing *Pairing  `json:",omitempty"`
 
 	Status *Status `json:",omitempty"`
+	// Check is the result of OpCheck, beside Phones.
+	Check *inbox.Status `json:",omitempty"`
 }
 
 // Phone is a paired phone.
@@ -96,6 +137,8 @@ type Failure struct {
 	Text string
 	// TimedOut says that a request was sent and not answered in time; TooLarge that it does not fit.
 	TimedOut, TooLarge bool
+	// Unknown says that the message may still arrive; CannotShow that the phones got a notice instead of the card.
+	Unknown, CannotShow bool `json:",omitempty"`
 }
 
 func (f *Failure) Error() string { return f.Text }

@@ -1,0 +1,170 @@
+package inbox
+
+import (
+	"encoding/json"
+	"errors"
+	"time"
+
+	"blindpost/internal/card"
+)
+
+// Key is the public key of a phone.
+type Key = [32]byte
+
+// Errors of a call. Package skald exports the first five.
+var (
+	ErrNoPhone      = errors.New("no phone is paired")
+	ErrUnanswered   = errors.New("no answer")
+	ErrInboxFull    = errors.New("other open requests fill the phone's list")
+	ErrTooLarge     = errors.New("too large")
+	ErrNotConnected = errors.New("not connected")
+
+	// ErrCannotShow says that no phone understands a card. They were sent a notice.
+	ErrCannotShow = errors.New("no phone can show this request")
+	// ErrCannotRing is the result of a call with RequirePush that has met a warning.
+	ErrCannotRing = errors.New("a phone cannot ring")
+	// ErrUnknown marks a failure after which the message may still arrive.
+	ErrUnknown = errors.New("it may still arrive")
+	// ErrAtTerminal is the cause with which a caller withdraws a request that was answered at the computer.
+	ErrAtTerminal = errors.New("answered at the computer")
+)
+
+// Options are what requests and notifications have in common.
+type Options struct {
+	// Phones are the chosen ones, and only their answers count. None means all.
+	Phones []Key
+	// ConnectTimeout is how long the call waits for a connection while the relay does not have its message.
+	// Zero is the default of the inbox.
+	ConnectTimeout time.Duration
+	// RequirePush makes it a failure if a phone is offline and cannot ring, or is unknown to the relay.
+	RequirePush bool
+	// Warn is called once for each warning, in the goroutine of the call.
+	Warn func(Warning)
+}
+
+// Request is a question to the phones.
+type Request struct {
+	Options
+	Card card.Card
+	// CutDetail allows cutting the end of the card's last block. Otherwise a card that is too large is refused.
+	CutDetail bool
+	// Confirm holds back the acknowledgement of the answer until the caller has said what it did.
+	Confirm bool
+}
+
+// Answer is the response that has settled a request.
+type Answer struct {
+	card.Response
+	From Key
+	// Cut says that the phone has not seen all of the last block.
+	Cut bool
+	// Request is the id of the request.
+	Request string
+}
+
+// Outcome is what an answer did.
+type Outcome string
+
+// The outcomes; docs/cards.md explains them.
+const (
+	Taken   Outcome = "taken"
+	Passed  Outcome = "passed"
+	Late    Outcome = "late"
+	Refused Outcome = "refused"
+)
+
+// Priorities of a notification. Normal is the empty one.
+const (
+	PriorityLow  = "low"
+	PriorityHigh = "high"
+)
+
+// MaxNotification bounds a notification as JSON, in bytes.
+const MaxNotification = 64_500
+
+// Notification is a text that needs no answer.
+type Notification struct {
+	Title string `json:"title"`
+	Body  string `json:"body"`
+	// Source names the sender within the computer.
+	Source   string `json:"source,omitempty"`
+	Priority string `json:"priority,omitempty"`
+	URL      string `json:"url,omitempty"`
+	// Replace is a key: the notification replaces earlier ones that have the same.
+	Replace string `json:"replace,omitempty"`
+}
+
+// Problem is the reason for a warning. The values appear in the output of --json.
+type Problem string
+
+// The problems. With the first five a phone does not ring.
+const (
+	UnknownToRelay   Problem = "unknown_to_relay"
+	NoSubscription   Problem = "no_subscription"
+	NoProvider       Problem = "no_provider"
+	SubscriptionGone Problem = "subscription_gone"
+	PushFailing      Problem = "push_failing"
+	// PushUnknown says that the relay does not report push states. Only a call with RequirePush meets it.
+	PushUnknown Problem = "push_unknown"
+	// CannotShow says that a phone got a notice instead of the card.
+	CannotShow Problem = "cannot_show"
+	// PhoneClock and ComputerClock say that a clock is far off.
+	PhoneClock    Problem = "phone_clock"
+	ComputerClock Problem = "computer_clock"
+	// Delayed says that the relay does not have the message yet, for lack of a connection or of budget.
+	Delayed Problem = "delayed"
+	// Unsaved says that the state cannot be saved.
+	Unsaved Problem = "state_unsaved"
+)
+
+// Warning tells a caller why a phone may not ring, while the call goes on.
+type Warning struct {
+	Problem Problem
+	// Phone is zero for a problem of the computer.
+	Phone Key
+	// Reason is the provider's or the system's, if there is one. It is foreign text.
+	Reason string
+	// Offset is how far a clock is ahead.
+	Offset time.Duration
+}
+
+// PhoneState is what the relay says about a phone.
+type PhoneState struct {
+	Key         Key
+	Online      bool
+	LastContact time.Time
+	// Push is empty if the phone can be pushed to, and otherwise one of the first six problems.
+	Push Problem
+	// FailedAt and Reason describe the last push that failed, also after a later one has succeeded.
+	FailedAt time.Time
+	Reason   string
+}
+
+// PhoneStatus is all that is known about a phone.
+type PhoneStatus struct {
+	PhoneState
+	Features []string
+	// ClockOffset is how far the phone's clock was ahead of this computer's when it last connected.
+	ClockOffset time.Duration
+}
+
+// Status answers whether the phones would ring.
+type Status struct {
+	// ClockOffset is how far this computer's clock is ahead of the relay's; zero if the relay does not say.
+	ClockOffset time.Duration
+	// Unsaved is why the state cannot be saved, if that is so.
+	Unsaved string
+	Phones  []PhoneStatus
+}
+
+// Payload is a decrypted message of a phone.
+type Payload struct {
+	From Key
+	Kind string
+	ID   string
+	// Time is when the phone made it, by its own clock.
+	Time time.Time
+	Live bool
+	// Body is a JSON object.
+	Body json.RawMessage
+}
