@@ -20,9 +20,7 @@ import (
 
 // newPackages are importable packages that no release has offered yet. Each is a promise for good,
 // so a package that is not meant for users goes under internal/ instead.
-var newPackages = []string{
-	"shared/push/webpush", // a push.Sender, like apns and fcm
-}
+var newPackages []string
 
 func TestCompatAPI(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release, old tree) {

@@ -170,18 +170,26 @@ func chatBreaks(t *testing.T, steps []versions) []string {
 	})
 }
 
-// chat is a running `blindpost agent` or `blindpost client`.
+// chat is a running `blindpost agent`, `client` or `pair`.
 type chat struct {
 	*process
 	keys *os.File
 }
 
 func startChat(t testing.TB, s *site, binary, role, dir string, flags ...string) chat {
+	return converse(t, binary, dir, append(s.chatArgs(role, dir), flags...)...)
+}
+
+func (s *site) chatArgs(role, dir string) []string {
+	return []string{role, "--relay", "wss://" + s.address + "/v1/ws", "--ca", s.cert.Cert, "--state", filepath.Join(dir, role+".json")}
+}
+
+// converse starts a command into which the test can type.
+func converse(t testing.TB, binary, dir string, args ...string) chat {
 	input, keys, err := os.Pipe()
 	check(err)
 	defer input.Close()
 	t.Cleanup(func() { keys.Close() })
-	args := append([]string{role, "--relay", "wss://" + s.address + "/v1/ws", "--ca", s.cert.Cert, "--state", filepath.Join(dir, role+".json")}, flags...)
 	return chat{launch(t, &rig.Process{Binary: binary, Args: args, Env: isolated(dir), Command: func(args ...string) *exec.Cmd {
 		cmd := exec.Command(binary, args...)
 		cmd.Stdin = input

@@ -95,8 +95,13 @@ func (j recordedJob) fields() (fields map[string]json.RawMessage) {
 func jobKinds(tr tree) (kinds []string) {
 	for path, code := range tr.sources("shared") {
 		prefix := ""
-		if protocol := captures(`^shared/dialect/(\w+)/`, path); protocol != nil {
+		switch protocol := captures(`^shared/dialect/(\w+)/`, path); {
+		case filepath.Base(path) == "retired_jobs.go":
+			continue // only earlier releases send these, and their recordings have them
+		case protocol != nil:
 			prefix = protocol[0] + "."
+		case strings.HasPrefix(path, "shared/relay/mailbox/"):
+			prefix = "skald." // the mailbox schedules its jobs through the protocol that uses it
 		}
 		for _, kind := range captures(`(?m)^(?:\t|const )[jJ]ob[A-Z]\w* += "([a-z.]+)"`, code) {
 			kinds = append(kinds, prefix+kind)

@@ -81,15 +81,31 @@ func (o outcome) String() string {
 
 // execute runs a program in the folder dir until it ends.
 func execute(dir string, env []string, program string, args ...string) outcome {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
-	defer cancel()
+	return begin(context.Background(), dir, env, "", program, args...).outcome()
+}
+
+// running is a program whose outcome is yet to come.
+type running struct {
+	*exec.Cmd
+	outcome func() outcome // waits for the end
+}
+
+// begin starts a program with all of its standard input. It is killed when ctx ends.
+func begin(ctx context.Context, dir string, env []string, input, program string, args ...string) running {
+	ctx, cancel := context.WithTimeout(ctx, 3*patience)
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, isolated(dir, env...), &stdout, &stderr
-	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
-		panic(err)
+	if input != "" {
+		cmd.Stdin = strings.NewReader(input)
 	}
-	return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
+	r := running{cmd, sync.OnceValue(func() outcome {
+		defer cancel()
+		_ = cmd.Wait() // the exit status says it
+		return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
+	})}
+	check(cmd.Start())
+	return r
 }
 
 // process is a running program with its output.
@@ -125,7 +141,8 @@ func (p *process) await(text string) (string, error) {
 			}
 		}
 		if ended || time.Now().After(deadline) {
-			return "", fmt.Errorf("%s does not print %q:\n%s", p.Binary, text, p.log)
+			log := p.log.String()
+			return "", fmt.Errorf("%s does not print %q:\n%s", p.Binary, text, log[max(0, len(log)-1000):])
 		}
 	}
 }

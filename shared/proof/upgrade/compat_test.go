@@ -22,6 +22,7 @@ import (
 var releases = []release{
 	{commit: "6d87cb1", stackChanged: true, packages: []string{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer", "shared/standalone"}},
 	{commit: "4ea5228"},
+	{commit: "5df036dc", asks: true},
 }
 
 type release struct {
@@ -30,6 +31,8 @@ type release struct {
 	packages []string
 	// stackChanged says that a later release has changed its stack in ways that cannot be undone.
 	stackChanged bool
+	// asks says that it has `blindpost ask` and the commands around it.
+	asks bool
 }
 
 // tree is a checkout of this project: a release, or the working tree.

@@ -1,0 +1,158 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// eachAskingRelease runs a parallel subtest with the binary of each release that has `blindpost ask`.
+func eachAskingRelease(t *testing.T, test func(t *testing.T, old, now string)) {
+	t.Parallel()
+	for _, r := range releases {
+		if r.asks {
+			t.Run(r.commit, func(t *testing.T) {
+				t.Parallel()
+				test(t, r.checkout(t).binary(t), current.binary(t))
+			})
+		}
+	}
+}
+
+// computer is the home folder of a user of `blindpost ask`, with the state in its default place.
+type computer struct {
+	testing.TB
+	site   *site
+	home   string
+	binary string // of the commands
+}
+
+// computerBreaks runs a scenario beside a relay. The relay does not limit the rate, so that no scenario waits for it.
+func computerBreaks(t *testing.T, relay, commands string, scenario func(*computer)) []string {
+	c := &computer{site: newSite(t), home: t.TempDir(), binary: commands}
+	t.Cleanup(func() { execute(c.home, nil, c.binary, "daemon", "stop") })
+	return breaksOf(t, func(t testing.TB) {
+		c.TB = t
+		c.serve(relay)
+		scenario(c)
+	})
+}
+
+func (c *computer) serve(relay string) { check(c.site.serve(c, relay, "--messages-per-minute", "0")) }
+
+func (c *computer) start(args ...string) running { return c.pipe("", args...) }
+
+func (c *computer) pipe(input string, args ...string) running {
+	return begin(c.Context(), c.home, nil, input, c.binary, args...)
+}
+
+// install points the `blindpost` in PATH at the binary of the commands, as a package manager does, and returns
+// that PATH.
+func (c *computer) install() []string {
+	bin := filepath.Join(c.home, "bin")
+	check(os.RemoveAll(bin))
+	check(os.Mkdir(bin, 0o700))
+	check(os.Symlink(c.binary, filepath.Join(bin, "blindpost")))
+	return []string{"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
+}
+
+// want checks the exit status and all of the standard output.
+func (c *computer) want(r running, status int, stdout string) {
+	c.wantMatch(r, status, "^"+regexp.QuoteMeta(stdout)+"$")
+}
+
+func (c *computer) wantMatch(r running, status int, pattern string) {
+	if o := r.outcome(); o.status != status || !regexp.MustCompile(pattern).MatchString(o.stdout) {
+		c.Errorf("%.80q: prints %.400q with %s; want %q with %d", r.Args[1:], o.stdout, o, pattern, status)
+	}
+}
+
+// wantJSON checks the exit status, and that the output is one line with all that is in want.
+func (c *computer) wantJSON(r running, status int, want string) {
+	var got, wanted any
+	check(json.Unmarshal([]byte(want), &wanted))
+	o := r.outcome()
+	if o.status != status || !oneLine.MatchString(o.stdout) || json.Unmarshal([]byte(o.stdout), &got) != nil || !includes(got, wanted) {
+		c.Errorf("%.80q: prints %.400q with %s; want %s with %d", r.Args[1:], o.stdout, o, want, status)
+	}
+}
+
+var oneLine = regexp.MustCompile(`^.+\n$`)
+
+// includes compares JSON values. An object may have more members than want, "?" stands for any text, -1 for any
+// number, and null for a member that is absent.
+func includes(got, want any) bool {
+	switch want := want.(type) {
+	case map[string]any:
+		object, ok := got.(map[string]any)
+		for name, member := range want {
+			ok = ok && includes(object[name], member)
+		}
+		return ok
+	case []any:
+		list, ok := got.([]any)
+		return ok && slices.EqualFunc(list, want, includes)
+	}
+	return got == want || (want == "?" || want == -1.0) && reflect.TypeOf(got) == reflect.TypeOf(want)
+}
+
+// daemon is the process id of the background process.
+func (c *computer) daemon() int {
+	var status struct{ PID int }
+	check(json.Unmarshal([]byte(c.start("daemon", "status", "--json").outcome().stdout), &status))
+	return status.PID
+}
+
+// handset is `blindpost client` in the role of a phone.
+type handset struct {
+	chat
+	dir string // has its state
+}
+
+// firstPairing are the flags of `pair` that a state remembers.
+func (c *computer) firstPairing() []string {
+	return []string{"--relay", "wss://" + c.site.address + "/v1/ws", "--ca", c.site.cert.Cert, "--computer", "desk"}
+}
+
+// pair lets in a phone whose digits are those that `pair` shows, and returns it connected.
+func (c *computer) pair(binary, name string, flags ...string) handset {
+	pair := converse(c, c.binary, c.home, append([]string{"pair", "--name", name}, flags...)...)
+	p := handset{dir: c.TempDir()}
+	p.chat = startChat(c, c.site, binary, "client", p.dir, "--pair", pair.expect("https://"+c.site.address+"/app/#"))
+	pair.expect(captures(`(\d{5}(?: \d{5}){5})`, p.expect("  digits  "))[0])
+	pair.expect("y or n?")
+	pair.enter("y")
+	pair.expect("Paired with " + name + ".")
+	check(pair.wait())
+	p.quit() // it would find out only at its next attempt, after seconds
+	return c.wake(p, binary)
+}
+
+// wake starts a phone again, and returns before it has connected.
+func (c *computer) wake(p handset, binary string) handset {
+	return handset{startChat(c, c.site, binary, "client", p.dir), p.dir}
+}
+
+// reply waits for a request to be listed with all its lines, and answers it.
+func (p handset) reply(command, title string, lines ...string) {
+	p.expect("- " + title)
+	for _, line := range lines {
+		p.expect(line)
+	}
+	p.enter(command)
+	p.expect(fmt.Sprintf("The agent has taken your answer to %q.", title))
+}
+
+// permissionRequest is what a coding agent writes to its hook.
+func permissionRequest(command string) string {
+	return fmt.Sprintf(`{"hook_event_name":"PermissionRequest","cwd":"/srv/shop","tool_name":"Bash","tool_input":{"command":%q}}`, command)
+}
+
+const allowed = `{"hookSpecificOutput":{"decision":{"behavior":"allow"},"hookEventName":"PermissionRequest"}}`
