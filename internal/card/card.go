@@ -35,7 +35,7 @@ type Card struct {
 	// Cut says that the end of the last block is missing.
 	Cut bool `json:"cut,omitempty"`
 
-	// Yes and No label the buttons of an approval, and Options are further ways to say yes.
+	// Yes and No label the buttons of an approval or a form. Options are further ways to say yes to an approval.
 	Yes     string   `json:"yes,omitempty"`
 	No      string   `json:"no,omitempty"`
 	Options []Option `json:"options,omitempty"`

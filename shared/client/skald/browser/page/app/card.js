@@ -5,37 +5,31 @@
 //   then its end, have been on the screen.
 // - A card that has just appeared or moved ignores taps, which were aimed at something else.
 
+import { BLOCKS, bodyOf, CARDS, headingOf } from "./cards/index.js";
 import { button, foreignText, h, setText } from "./dom.js";
 
+/** @import { Body, Response } from "./cards/index.js" */
 /** @import { Computer } from "./computer.js" */
-/** @import { Answer, Field, Request } from "./requests.js" */
+/** @import { Request } from "./requests.js" */
 
 const SETTLE_TIME = 700; // milliseconds
-const TYPES = { approval: "Approval", question: "Question", confirmation: "Confirmation", input: "Input" };
-
-/** @param {Field} field */
-function fieldElement({ label, text, code }) {
-  if (!code) return h("p", { className: "prose" }, foreignText(text));
-  // Numbers tell a line break from a line that only wraps.
-  const lines = text.split("\n"), numbered = lines.length > 1;
-  const block = h("div", { className: numbered ? "code numbered" : "code" });
-  for (const line of lines) block.append(h("div", {}, foreignText(line, true)));
-  return h("div", { className: "field" }, h("p", { className: "label" }, foreignText(label, true), numbered && ` · ${lines.length} lines`), block);
-}
+const LONG_TITLE = 160; // characters; a longer title is set like prose
 
 /**
  * @param {Request} request
+ * @param {Body} body
  * @param {HTMLElement[]} parts Where its text is drawn.
  * @returns {string[]}
  */
-function cautions(request, parts) {
+function cautions(request, body, parts) {
   /** @type {(selector: string) => number} */
   const count = (selector) => parts.flatMap((part) => [...part.querySelectorAll(selector)]).filter((mark) => mark.textContent !== "TAB").length;
   const hidden = count("mark.hidden");
   return [
-    request.cut && "Cut: the computer did not send all of this request.",
+    body.type === "unknown" && "This version of the app cannot show all of this request. Answer it at the computer.",
+    body.cut && "Cut: the computer did not send all of this request.",
     hidden > 0 && `${hidden} invisible ${hidden === 1 ? "character is" : "characters are"} shown by name.`,
-    count("mark.foreign") > 0 && "Underlined characters are not ASCII.",
+    count("mark.foreign") > 0 && "Characters on yellow are not ASCII.",
     request.rounded && "A very large number is not shown exactly.",
   ].filter((words) => typeof words === "string");
 }
@@ -70,16 +64,23 @@ export class Card {
     this.#computer = computer;
     this.#request = request;
     const head = h("div", { className: "head" }, h("span", { className: "from" }, foreignText(computer.state.name)), this.#clock);
+    const body = bodyOf(request), type = CARDS[body.type], heading = headingOf(body);
+    const tool = body.tool !== "ask" && body.tool && !heading.includes(body.tool) ? body.tool : "";
+    const origin = [body.source, tool].flatMap((name) => (name ? [" · ", foreignText(name)] : []));
     this.#body = h("div", { className: "body" },
-      h("p", { className: "kind" }, TYPES[request.type], request.source && " · ", request.source && foreignText(request.source)),
-      h("h2", {}, request.title ? foreignText(request.title) : "(no text)"),
-      ...request.fields.map(fieldElement));
-    const controls = this.#controls();
-    const warnings = cautions(request, [head, this.#body, ...controls]);
+      h("p", { className: "kind" }, type.name, ...origin),
+      h("h2", { className: heading.length > LONG_TITLE ? "long" : "" }, heading ? foreignText(heading) : "(no text)"));
+    for (const block of body.blocks ?? []) this.#body.append(BLOCKS[block.type].draw(block));
+    const moved = () => {
+      this.unsettle();
+      this.refresh();
+    };
+    const controls = type.controls(body, { send: (response) => this.#send(response), more: this.#more, moved });
+    const warnings = cautions(request, body, [head, this.#body, ...controls]);
     this.#footer.append(...(warnings.length > 0 ? [h("p", { className: "caution" }, warnings.join(" "))] : []), this.#note, ...controls);
     // Buttons stay in view. Fields and lists of choices could cover the text, so they follow it.
-    this.#footer.classList.toggle("sticky", request.type === "approval" || request.type === "confirmation");
-    this.element = h("article", { className: `card request ${request.type}` }, head, this.#body, this.#footer);
+    this.#footer.classList.toggle("sticky", this.#footer.contains(this.#more));
+    this.element = h("article", { className: `card request ${body.type}` }, head, this.#body, this.#footer);
     this.unsettle();
   }
 
@@ -99,8 +100,8 @@ export class Card {
   }
 
   refresh() {
-    const { expires } = this.#request, left = expires - Date.now(), { status } = this.#computer;
-    setText(this.#clock, expires ? timeLeft(Math.max(left, 0)) : "");
+    const left = this.#computer.timeLeft(this.#request), { status } = this.#computer;
+    setText(this.#clock, left < Infinity ? timeLeft(Math.max(left, 0)) : "");
     this.#clock.classList.toggle("soon", left < 30000);
     setText(this.#note, status === "alone" ? "The computer is offline. It may no longer be waiting." : "");
 
@@ -133,7 +134,7 @@ export class Card {
     this.refresh();
   }
 
-  /** @param {Answer} answer */
+  /** @param {Response} answer */
   async #send(answer) {
     const needsReading = answer.yes && this.#more.isConnected;
     if (!this.#isReady() || (needsReading && !this.#read)) return;
@@ -141,41 +142,5 @@ export class Card {
     this.refresh();
     await this.#computer.answer(this.#request, answer);
     this.#busy = false;
-  }
-
-  /** @returns {HTMLElement[]} */
-  #controls() {
-    const { type, choices = [], choicesOnly, fieldName = "", sensitive } = this.#request;
-    /** @type {(...children: HTMLElement[]) => HTMLElement} */
-    const row = (...children) => h("div", { className: "row" }, ...children);
-    /** @type {(label: string, text?: () => string) => HTMLElement} */
-    const no = (label, text) => button(label, "answer no", () => this.#send({ yes: false, text: text?.() }));
-    /** @type {(label: string) => HTMLElement} */
-    const yes = (label) => button(label, "answer yes primary", () => this.#send({ yes: true }));
-
-    if (type === "confirmation") return [row(no("Decline"), yes("Confirm"), this.#more)];
-    if (type === "approval") {
-      const reason = h("input", { className: "reason", ariaLabel: "Reason for rejecting", placeholder: "Reason for rejecting", maxLength: 1000, hidden: true });
-      const explain = button("Reject with a reason…", "quiet explain", () => {
-        explain.hidden = true;
-        reason.hidden = false;
-        reason.focus();
-        this.unsettle();
-        this.refresh();
-      });
-      return [reason, row(no("Reject", () => reason.value.trim()), yes("Approve"), this.#more), explain];
-    }
-
-    const input = h("input", { type: sensitive ? "password" : "text", required: true, maxLength: 8000, autocomplete: "off", spellcheck: !sensitive });
-    const send = h("button", { className: "answer send primary" }, "Send");
-    const label = type === "input" ? foreignText(fieldName) : choices.length > 0 ? "Or write an answer" : "Your answer";
-    const form = h("form", {
-      onsubmit: (event) => {
-        event.preventDefault();
-        void this.#send({ yes: true, text: input.value });
-      },
-    }, h("label", {}, label, input), type === "input" ? row(no("Decline"), send) : send);
-    const offered = choices.map((text) => h("button", { type: "button", className: "answer choice", onclick: () => this.#send({ yes: true, text }) }, foreignText(text)));
-    return choicesOnly && choices.length > 0 ? offered : [...offered, form];
   }
 }

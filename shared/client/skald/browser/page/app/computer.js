@@ -133,6 +133,14 @@ export class Computer {
     return (this.state.requests ?? []).filter((request) => !answered.has(request.key) && !isExpired(request, now));
   }
 
+  /**
+   * @param {Request} request
+   * @returns {number} In milliseconds; Infinity without a deadline.
+   */
+  timeLeft({ expires }) {
+    return expires ? expires - Date.now() : Infinity;
+  }
+
   start() {
     return this.#phone.start();
   }

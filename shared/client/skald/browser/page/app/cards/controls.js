@@ -1,0 +1,115 @@
+// The controls with which each type of card is answered. Class "answer" marks those that send.
+
+import { button, foreignText, h } from "../dom.js";
+import { codeText } from "./code.js";
+
+/** @import { Body, Context, Option, Question } from "./index.js" */
+
+const MAX_ANSWER = 8000; // characters
+
+/** @type {(...children: HTMLElement[]) => HTMLElement} */
+const row = (...children) => h("div", { className: "row" }, ...children);
+
+/** @type {(label: string, className: string, onclick: () => unknown) => HTMLElement} */
+const answerButton = (label, className, onclick) => h("button", { type: "button", className: `answer ${className}`, onclick }, foreignText(label));
+
+/** @type {(submit: () => void, ...children: HTMLElement[]) => HTMLElement} */
+const formOf = (submit, ...children) => h("form", {
+  onsubmit: (event) => {
+    event.preventDefault();
+    submit();
+  },
+}, ...children);
+
+/** @type {(body: Body, context: Context) => HTMLElement[]} */
+export function approval({ yes = "Approve", no = "Reject", options = [] }, { send, more, moved }) {
+  const words = no === "Reject" ? ["Reject with a reason…", "Reason for rejecting"] : ["Add a comment…", `Comment for “${no}”`];
+  const reason = h("input", { className: "reason", ariaLabel: words[1], placeholder: words[1], maxLength: MAX_ANSWER, hidden: true });
+  const explain = button(words[0], "quiet explain", () => {
+    explain.hidden = true;
+    reason.hidden = false;
+    reason.focus();
+    moved();
+  });
+  // An option grants more than this one request, so it takes a second tap, with its terms in view.
+  const offers = h("div", { className: "offers", hidden: true }, ...options.map(({ id, label, detail = "" }) =>
+    h("button", { type: "button", className: "answer choice option", onclick: () => send({ yes: true, option: id }) },
+      foreignText(label), ...detail.split("\n").map((line) => h("small", {}, codeText(line))))));
+  const reveal = h("button", {
+    type: "button",
+    className: "quiet reveal",
+    onclick: () => {
+      reveal.hidden = true;
+      offers.hidden = false;
+      offers.parentElement?.classList.remove("sticky"); // it could cover the text
+      offers.scrollIntoView({ block: "nearest" });
+      moved();
+    },
+  }, options.length === 1 ? foreignText(options[0].label) : "More options", "…");
+  return [
+    reason,
+    row(answerButton(no, "no", () => send({ yes: false, text: reason.value.trim() })), answerButton(yes, "yes primary", () => send({ yes: true })), more),
+    h("div", { className: "links" }, explain, options.length > 0 && reveal),
+    offers,
+  ];
+}
+
+/** @type {(body: Body, context: Context) => HTMLElement[]} */
+export const confirmation = (_, { send, more }) =>
+  [row(answerButton("Decline", "no", () => send({ yes: false })), answerButton("Confirm", "yes primary", () => send({ yes: true })), more)];
+
+/** @type {(body: Body, context: Context) => HTMLElement[]} */
+export const refusal = (_, { send }) => [answerButton("Reject", "no", () => send({ yes: false }))];
+
+/** @type {(body: Body, context: Context) => HTMLElement[]} */
+export function question({ choices = [], free_text: freeText }, { send }) {
+  const offered = choices.map((text) => answerButton(text, "choice", () => send({ yes: true, text })));
+  if (!freeText) return offered;
+  const field = h("input", { type: "text", required: true, maxLength: MAX_ANSWER, autocomplete: "off" });
+  return [...offered, formOf(() => send({ yes: true, text: field.value }),
+    h("label", {}, choices.length > 0 ? "Or write an answer" : "Your answer", field), h("button", { className: "answer send primary" }, "Send"))];
+}
+
+/** @type {(body: Body, context: Context) => HTMLElement[]} */
+export function input({ fieldName = "", sensitive }, { send }) {
+  const field = h("input", { type: sensitive ? "password" : "text", required: true, maxLength: MAX_ANSWER, autocomplete: "off", spellcheck: !sensitive });
+  return [formOf(() => send({ yes: true, text: field.value }), h("label", {}, foreignText(fieldName), field),
+    row(answerButton("Decline", "no", () => send({ yes: false })), h("button", { className: "answer send primary" }, "Send")))];
+}
+
+/**
+ * @param {Question} question
+ * @param {number} index
+ * @returns {{element: HTMLElement, answers: () => string[]}}
+ */
+function formQuestion({ header, text, options = [], multiple, free_text: freeText }, index) {
+  const own = h("textarea", { rows: options.length > 0 ? 1 : 3, maxLength: MAX_ANSWER, ariaLabel: "Your own answer", placeholder: options.length > 0 ? "Or write an answer" : "" });
+  const boxes = options.map(() => h("input", { type: multiple ? "checkbox" : "radio", name: `question-${index}` }));
+  if (!multiple) {
+    own.oninput = () => boxes.forEach((box) => (box.checked = false));
+    for (const box of boxes) box.onchange = () => (own.value = "");
+  }
+  /** @type {(option: Option, i: number) => HTMLElement} */
+  const pick = ({ label, detail }, i) => h("label", { className: "pick" }, boxes[i], h("span", {}, foreignText(label), detail ? h("small", {}, foreignText(detail)) : false));
+  const legend = h("legend", {}, header ? h("small", {}, foreignText(header)) : false, foreignText(text), multiple && h("small", {}, "Choose one or more."));
+  return {
+    element: h("fieldset", {}, legend, ...options.map(pick), freeText && own),
+    answers() {
+      const picked = options.filter((_, i) => boxes[i].checked).map(({ label }) => label), written = own.value.trim();
+      return written ? [...(multiple ? picked : []), written] : picked;
+    },
+  };
+}
+
+/** @type {(body: Body, context: Context) => HTMLElement[]} */
+export function form({ questions = [], yes = "Send", no = "Decline" }, { send }) {
+  const parts = questions.map(formQuestion);
+  const submit = () => {
+    const answers = parts.map((part) => part.answers()), missing = answers.findIndex((each) => each.length === 0);
+    parts.forEach(({ element }, i) => element.classList.toggle("missing", answers[i].length === 0));
+    if (missing < 0) send({ yes: true, answers });
+    else parts[missing].element.scrollIntoView({ block: "nearest" });
+  };
+  return [formOf(submit, ...parts.map(({ element }) => element),
+    row(answerButton(no, "no", () => send({ yes: false })), h("button", { className: "answer send primary" }, foreignText(yes))))];
+}

@@ -1,0 +1,106 @@
+// The types of cards and blocks that the app can draw; docs/cards.md specifies them. A new type is
+// one entry in CARDS or BLOCKS.
+
+import { foreignText, h } from "../dom.js";
+import { drawCode, labelled } from "./code.js";
+import * as controls from "./controls.js";
+import { drawDiff, OPS } from "./diff.js";
+import { drawMarkdown } from "./markdown.js";
+import { boolean, list, object, string } from "./shape.js";
+
+/** @import { Request } from "../requests.js" */
+/** @import { Shape } from "./shape.js" */
+
+/**
+ * @typedef {{op: string, parts: string[]}} Line
+ * @typedef {{type: string, label?: string, text?: string, lines?: Line[], computed?: boolean}} Block
+ * @typedef {{id?: string, label: string, detail?: string}} Option
+ * @typedef {{header?: string, text: string, options?: Option[], multiple?: boolean, free_text?: boolean}} Question
+ * @typedef {{yes: boolean, text?: string, option?: string, answers?: string[][]}} Response
+ *
+ * @typedef {object} Body A card, or one of Skald's requests in the same form.
+ * @property {string} type
+ * @property {string} title
+ * @property {string} [source]
+ * @property {string} [tool]
+ * @property {Block[]} [blocks]
+ * @property {boolean} [cut]
+ * @property {string} [yes]
+ * @property {string} [no]
+ * @property {Option[]} [options]
+ * @property {string[]} [choices]
+ * @property {boolean} [free_text]
+ * @property {Question[]} [questions]
+ * @property {string} [fieldName] Only in Skald's requests, like the next one.
+ * @property {boolean} [sensitive]
+ *
+ * @typedef {object} Context What a card offers to its controls.
+ * @property {(response: Response) => unknown} send
+ * @property {HTMLElement} more The button "Read on". Controls that include it stay in view, and their yes waits until all is read.
+ * @property {() => void} moved Says that the controls have moved.
+ *
+ * @typedef {object} CardType
+ * @property {string} name
+ * @property {Record<string, Shape>} [members] Beside those of every card. A type without them never arrives as a card.
+ * @property {(body: Body, context: Context) => HTMLElement[]} controls
+ */
+
+const option = object({ id: string, label: string, detail: string }, "label");
+const question = object({ header: string, text: string, options: list(option), multiple: boolean, free_text: boolean }, "text");
+const line = object({ op: (op) => string(op) && Object.hasOwn(OPS, op), parts: list(string) }, "op", "parts");
+
+/** @type {Record<string, CardType>} */
+export const CARDS = {
+  approval: { name: "Approval", members: { yes: string, no: string, options: list(option) }, controls: controls.approval },
+  question: { name: "Question", members: { choices: list(string), free_text: boolean }, controls: controls.question },
+  form: { name: "Question", members: { yes: string, no: string, questions: list(question) }, controls: controls.form },
+  confirmation: { name: "Confirmation", controls: controls.confirmation },
+  input: { name: "Input", controls: controls.input },
+  unknown: { name: "Request", controls: controls.refusal },
+};
+
+/** @type {Record<string, {members: Record<string, Shape>, draw: (block: Block) => HTMLElement}>} */
+export const BLOCKS = {
+  text: { members: { text: string }, draw: ({ label, text = "" }) => labelled(label, "", h("p", { className: "prose" }, foreignText(text))) },
+  code: { members: { text: string }, draw: drawCode },
+  markdown: { members: { text: string }, draw: drawMarkdown },
+  diff: { members: { lines: list(line), computed: boolean }, draw: drawDiff },
+};
+
+/** The features that a phone names for these types. */
+export const FEATURES = [
+  ...Object.keys(CARDS).filter((type) => CARDS[type].members).map((type) => `card.${type}`),
+  ...Object.keys(BLOCKS).map((type) => `block.${type}`),
+];
+
+/** @type {(table: Record<string, {members?: Record<string, Shape>}>, common: Record<string, Shape>, ...required: string[]) => Shape} */
+const oneOf = (table, common, ...required) => (value) => {
+  const members = string(value?.type) && Object.hasOwn(table, value.type) && table[value.type].members;
+  return Boolean(members) && object({ type: string, ...common, ...members }, ...required)(value);
+};
+
+const isCard = oneOf(CARDS, { title: string, source: string, tool: string, cut: boolean, blocks: list(oneOf(BLOCKS, { label: string })) }, "title");
+
+/**
+ * @param {Request & {card?: any}} request
+ * @returns {Body} Of the type "unknown" if any part of the card could not be drawn.
+ */
+export function bodyOf(request) {
+  const { card, type, title, source, fields, cut, choices = [], choicesOnly, fieldName, sensitive } = request;
+  if (card !== undefined) return isCard(card) ? card : { type: "unknown", title: string(card?.title) ? card.title : "" };
+  const blocks = fields.map(({ label, text, code }) => (code ? { type: "code", label, text } : { type: "text", text }));
+  return { type, title, source, blocks, cut, choices, free_text: !choicesOnly || choices.length === 0, fieldName, sensitive };
+}
+
+/**
+ * A title such as "Bash: make te…" serves notifications and the history. On the card it would
+ * repeat the command.
+ * @param {Body} body
+ * @returns {string}
+ */
+export function headingOf({ title, tool, blocks: [first] = [] }) {
+  const start = `${tool}: `;
+  const repeats = tool && title.startsWith(start) && first?.type === "code" && first.label === "command" &&
+    first.text?.startsWith(title.slice(start.length).replace(/…$/, ""));
+  return repeats ? `Run with ${tool}` : title;
+}
