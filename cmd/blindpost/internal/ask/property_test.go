@@ -200,7 +200,20 @@ func TestAskExitsZeroOnlyAfterAYesToThatRequest(t *testing.T) {
 			if pid == 0 || syscall.Kill(pid, syscall.SIGKILL) != nil {
 				t.Fatalf("seed %d: process %d cannot be killed", seed, pid)
 			}
-			if status := k.wait(); status != statusFailed && (status != 0 || k.decision == "") {
+			var again skald.Approval
+			phones[0].await("the end of the call, or its new card", func() bool {
+				for _, again = range phones[0].list.Approvals {
+					if again.Detail == k.card.Detail && again.RequestID != k.card.RequestID {
+						return true
+					}
+				}
+				return k.ended()
+			})
+			if !k.ended() {
+				phones[0].wantAck(phones[0].decide(k.card, skald.DecisionApproved, ""), false)
+				phones[0].decide(again, skald.DecisionRejected, "")
+				k.ends(statusRejected)
+			} else if status := k.wait(); status != 0 || k.decision == "" {
 				t.Errorf("seed %d: status %d after the background process was killed: %v", seed, status, k)
 			}
 			k.decision = skald.DecisionApproved

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/terminal"
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
 	"blindpost/shared/base/backoff"
 )
 
@@ -22,10 +21,25 @@ const (
 	pollEvery    = 2 * time.Millisecond
 	// replyGrace is how long after a call's deadline the background process has to say so.
 	replyGrace = 5 * time.Second
+	// lastLineWait is how long an interrupted caller waits to hear what became of its call.
+	lastLineWait = time.Second
+
+	// maxRepeats bounds how often a call is repeated in a row, because each new card rings. A call that has
+	// lasted for steady counts from zero again.
+	maxRepeats = 3
+	steady     = 5 * time.Minute
+	// maxTurns is maxRepeats for a displaced call that is not a request, and so only waits for its turn.
+	maxTurns = 40
 )
+
+// Repeated is the problem of a warning that a call is made again, through a new background process.
+const Repeated inbox.Problem = "repeated"
 
 // ErrNotRunning is the result of OpStatus and OpStop if there is no background process.
 var ErrNotRunning = errors.New("no background process is running")
+
+// errEnded is the end of a connection without a last line: the process was killed.
+var errEnded = &Failure{Text: "the background process has ended", Again: true, Unknown: true}
 
 // Conn is a call in progress.
 type Conn struct {
@@ -33,23 +47,109 @@ type Conn struct {
 	conn    net.Conn
 	decoder *json.Decoder
 	release func() bool
+	// older says that the call was made in the first protocol.
+	older bool
 }
 
-// Do makes a call that has one reply.
+// Do makes a call that has one result. If the background process ends under it, other than by OpStop, Do
+// repeats it through a new one.
+//
+// When ctx ends, the error wraps its cause, and a [*Failure] with Unknown if a notification may still arrive.
+// A notification that the relay has accepted by then is a success; an answer that comes then does not count.
 func (p Place) Do(ctx context.Context, environ []string, call Call) (Reply, error) {
+	call.Confirm = call.Decide != nil
+	unknown := false
+	for repeats := 0; ; repeats++ {
+		began := time.Now()
+		r, err := p.once(ctx, environ, call)
+		if time.Since(began) > steady {
+			repeats = 0
+		}
+		f, _ := errors.AsType[*Failure](err)
+		pause, again := call.repeat(f, repeats)
+		if again && ctx.Err() == nil {
+			if call.Op == OpAsk {
+				call.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card"})
+			} else if call.Op == OpNotify && f.Unknown && !unknown {
+				unknown = true
+				call.warn(Warning{Problem: Repeated, Text: f.Text + "; the notification is sent again, and may arrive twice"})
+			}
+			if backoff.Sleep(ctx, pause) == nil {
+				continue
+			}
+			f, err = nil, context.Cause(ctx)
+		}
+		if unknown && err != nil && (f == nil || !f.Unknown) {
+			err = mayStillArrive(err)
+		}
+		return r, err
+	}
+}
+
+// repeat reports whether a call that has failed is made again, and after what pause.
+func (call Call) repeat(f *Failure, repeats int) (pause time.Duration, again bool) {
+	if f == nil || !f.Again || call.Op == OpRemove || call.Op == OpStatus || call.Op == OpStop {
+		return 0, false
+	}
+	limit := maxRepeats
+	switch {
+	case f.Displaced && call.Op == OpAsk:
+		pause = 2 * time.Second << repeats // long enough for the other copy to finish a notification
+	case f.Displaced:
+		limit, pause = maxTurns, 500*time.Millisecond<<min(repeats, 4)
+	}
+	pause = pause/2 + rand.N(pause+1) //nolint:gosec // it only spreads the copies out
+	return pause, repeats < limit && (call.Deadline.IsZero() || time.Until(call.Deadline) > pause)
+}
+
+func (call Call) warn(w Warning) {
+	if call.Warn != nil {
+		call.Warn(w)
+	}
+}
+
+func mayStillArrive(err error) error {
+	return fmt.Errorf("%w; %w", err, &Failure{Text: "the notification may still arrive", Unknown: true})
+}
+
+// once makes a call through one background process.
+func (p Place) once(ctx context.Context, environ []string, call Call) (Reply, error) {
 	c, err := p.Open(ctx, environ, call)
-	if err != nil {
+	if errors.Is(err, ErrOlderProcess) {
+		return Reply{}, p.noticeInstead(ctx, environ, call)
+	} else if err != nil {
 		return Reply{}, err
 	}
 	defer c.Close()
-	r, err := c.Next()
-	if err == nil && !r.Done {
+	r, err := c.last(call)
+	f := r.Failure
+	switch {
+	case ctx.Err() != nil && call.Op == OpNotify && (err != nil || f != nil && f.Unknown):
+		return Reply{}, mayStillArrive(context.Cause(ctx))
+	case ctx.Err() != nil && (call.Op == OpAsk || !r.Done):
+		return Reply{}, context.Cause(ctx)
+	case err != nil && call.Op == OpNotify && !errors.Is(err, errEnded):
+		return Reply{}, mayStillArrive(err)
+	case err != nil:
+		return Reply{}, err
+	case f != nil && f.TooLarge && c.older && call.Op == OpAsk:
+		return Reply{}, p.noticeInstead(ctx, environ, call)
+	case f != nil:
+		return Reply{}, f
+	case !r.Done:
 		return Reply{}, errors.New("the background process has given an unexpected reply")
 	}
-	if err == nil && call.Op == OpStop {
-		_, _ = c.Next() // the connection ends when the state is free
+	if a := r.Answer; a != nil && r.Response == nil {
+		question := call.Request.IsQuestion() || call.Card != nil && call.Card.Type == card.Question
+		r.Response = &card.Response{Yes: a.Approved || question, Text: a.Text}
 	}
-	return r, err
+	if call.Confirm {
+		_ = c.Send(Verdict{Outcome: call.Decide(r)}) // only the phone's receipt depends on it
+	}
+	if call.Op == OpStop {
+		_, _ = c.read() // the connection ends when the state is free
+	}
+	return r, nil
 }
 
 // Open begins a call, and starts the background process with this environment if it has to. The call ends
@@ -76,43 +176,64 @@ func (p Place) Open(ctx context.Context, environ []string, call Call) (*Conn, er
 	starting, cancel := context.WithDeadlineCause(ctx, limit,
 		errors.New("the background process does not answer; see "+p.logFile()))
 	defer cancel()
-	for {
+	call.Protocol, call.Build = protocolVersion, build()
+	for next := call; ; {
 		conn, err := p.dial()
 		switch {
-		case errors.Is(err, errLongPath):
-		case err != nil && !starts:
+		case err == nil || errors.Is(err, errLongPath):
+		case !starts:
 			err = ErrNotRunning
-		case err != nil:
+		default:
+			next = call
 			conn, err = p.start(starting, environ)
 		}
 		if err != nil {
 			return nil, err
 		}
-		c := &Conn{ctx: ctx, conn: conn, decoder: json.NewDecoder(conn)}
-		c.release = context.AfterFunc(ctx, func() { _ = conn.Close() })
-		if c.begin(call, limit) == nil {
+		c := &Conn{ctx: ctx, conn: conn, decoder: json.NewDecoder(conn), older: next.Protocol == firstProtocol}
+		served, err := c.begin(next, limit)
+		if err == nil && (served > firstProtocol || c.older || !starts) {
 			return c, nil
 		}
-		c.Close() // the process is ending, and has done nothing for this call
-		if backoff.Sleep(starting, pollEvery) != nil {
+		c.Close()
+		if err == nil { // it refuses this protocol, without any effect
+			if next, err = call.inFirstProtocol(); err != nil {
+				return nil, err
+			}
+		} else if backoff.Sleep(starting, pollEvery) != nil { // the process is ending, and has done nothing for this call
 			return nil, context.Cause(starting)
 		}
 	}
 }
 
-func (c *Conn) begin(call Call, limit time.Time) error {
-	call.Protocol, call.Build = protocolVersion, build()
+// begin sends the call, and returns the Protocol of the first reply.
+func (c *Conn) begin(call Call, limit time.Time) (int, error) {
+	c.release = context.AfterFunc(c.ctx, func() { _ = c.conn.Close() })
 	if err := errors.Join(c.conn.SetDeadline(limit), c.Send(call)); err != nil {
-		return err
+		return 0, err
 	}
-	if err := c.decoder.Decode(new(Reply)); err != nil {
-		return err
+	var first Reply
+	if err := c.decoder.Decode(&first); err != nil {
+		return 0, err
 	}
 	if limit = call.Deadline; !limit.IsZero() {
 		limit = limit.Add(replyGrace)
 	}
-	_ = c.conn.SetDeadline(limit) // the call is taken: a broken connection must not repeat it
-	return nil
+	_ = c.conn.SetDeadline(limit) // the call is taken, so Open must not repeat it
+	c.release()
+	c.release = context.AfterFunc(c.ctx, c.withdraw)
+	return first.Protocol, nil
+}
+
+// withdraw cancels the call, and leaves a moment for its last line.
+func (c *Conn) withdraw() {
+	_ = c.conn.SetDeadline(time.Now().Add(lastLineWait))
+	if errors.Is(context.Cause(c.ctx), inbox.ErrAtTerminal) {
+		_ = c.Send(Verdict{AtTerminal: true})
+	}
+	if half, ok := c.conn.(*net.UnixConn); !ok || half.CloseWrite() != nil {
+		_ = c.conn.Close()
+	}
 }
 
 // Send writes a line.
@@ -120,91 +241,40 @@ func (c *Conn) Send(v any) error { return json.NewEncoder(c.conn).Encode(v) }
 
 // Next reads a reply. A failure is returned as the error, a [*Failure].
 func (c *Conn) Next() (Reply, error) {
+	r, err := c.read()
+	switch {
+	case c.ctx.Err() != nil && !r.Done:
+		return Reply{}, context.Cause(c.ctx)
+	case r.Failure != nil:
+		return Reply{}, r.Failure
+	}
+	return r, err
+}
+
+// last passes on the warnings, and returns the line after them.
+func (c *Conn) last(call Call) (Reply, error) {
+	for {
+		r, err := c.read()
+		if err != nil || r.Warning == nil {
+			return r, err
+		}
+		call.warn(*r.Warning)
+	}
+}
+
+func (c *Conn) read() (Reply, error) {
 	var r Reply
 	switch err := c.decoder.Decode(&r); {
-	case err == nil && r.Failure != nil:
-		return Reply{}, r.Failure
 	case err == nil:
 		return r, nil
-	case c.ctx.Err() != nil:
-		return Reply{}, context.Cause(c.ctx)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return Reply{}, errors.New("the background process does not answer")
 	}
-	return Reply{}, errors.New("the background process has ended")
+	return Reply{}, errEnded
 }
 
 // Close ends the call.
 func (c *Conn) Close() {
 	c.release()
 	_ = c.conn.Close()
-}
-
-// start connects to a new background process. Of callers that come at once, the one with the lock starts it.
-func (p Place) start(ctx context.Context, environ []string) (net.Conn, error) {
-	lock, err := os.OpenFile(filepath.Join(p.runDir(), "start.lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("failed to start the background process: %w", err)
-	}
-	defer lock.Close()
-	var exited <-chan error
-	for locked := false; ; {
-		if !locked {
-			if locked, err = tryLock(lock); err != nil {
-				return nil, fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
-			}
-		}
-		if conn, err := p.dial(); err == nil {
-			return conn, nil
-		}
-		if locked && exited == nil {
-			if exited, err = p.spawn(environ); err != nil {
-				return nil, fmt.Errorf("failed to start the background process: %w", err)
-			}
-		}
-		select {
-		case err := <-exited:
-			if conn, err := p.dial(); err == nil { // another one was faster
-				return conn, nil
-			}
-			if err != nil {
-				return nil, p.whyEnded(err)
-			}
-			exited = nil // it was stopped at once
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(pollEvery):
-		}
-	}
-}
-
-func (p Place) spawn(environ []string) (<-chan error, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	log, err := os.OpenFile(p.logFile(), os.O_CREATE|os.O_WRONLY|os.O_TRUNC|os.O_APPEND, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()
-	cmd := exec.Command(self, "daemon", "--state", p.state) //nolint:gosec // this program, and no shell
-	// In the root, so that it keeps no directory of its starter busy.
-	cmd.Env, cmd.Dir, cmd.Stderr = environ, filepath.VolumeName(p.state)+string(filepath.Separator), log
-	detach(cmd)
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	return exited, nil
-}
-
-func (p Place) whyEnded(exit error) error {
-	log, _ := os.ReadFile(p.logFile())
-	why := terminal.Sanitize(strings.TrimPrefix(string(log), "blindpost daemon: "))
-	if why == "" {
-		why = exit.Error()
-	}
-	return errors.New("the background process could not start: " + why)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func (s *server) dispatch(ctx context.Context, c caller, call Call) (Reply, error) {
-	if call.Protocol != protocolVersion {
+	if call.Protocol != protocolVersion && call.Protocol != firstProtocol {
 		return Reply{}, errors.New("the background process of another version has open requests: try again when they have ended, or run `blindpost daemon stop`")
 	}
 	if !call.Deadline.IsZero() {

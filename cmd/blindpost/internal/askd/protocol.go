@@ -20,7 +20,7 @@ import (
 )
 
 // protocolVersion changes when two builds would misread each other's calls. Stop and Status work across versions.
-const protocolVersion = 1
+const protocolVersion = 2
 
 // Op is what a call wants.
 type Op string
@@ -86,9 +86,12 @@ type Warning struct {
 	Text string `json:"text"`
 }
 
-// Reply is a line of the background process. The first one of a call is empty, and comes before the call has
-// any effect: without it a caller may try again.
+// Reply is a line of the background process. The first one of a call has only Protocol, and comes before the call
+// has any effect: without it a caller may try again.
 type Reply struct {
+	// Protocol is the newest that the process serves. One that serves only the first does not say so.
+	Protocol int `json:",omitempty"`
+
 	Failure *Failure `json:",omitempty"`
 	// Done marks the last line of a call that has succeeded.
 	Done bool `json:",omitempty"`
@@ -139,6 +142,9 @@ type Failure struct {
 	TimedOut, TooLarge bool
 	// Unknown says that the message may still arrive; CannotShow that the phones got a notice instead of the card.
 	Unknown, CannotShow bool `json:",omitempty"`
+	// Again says that the process has ended under the call, and that another may serve it. Displaced says that
+	// the reason is a copy of the state, which has taken the connection.
+	Again, Displaced bool `json:",omitempty"`
 }
 
 func (f *Failure) Error() string { return f.Text }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"blindpost/internal/inbox"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )
@@ -163,14 +164,17 @@ func (s *server) serve(conn net.Conn) {
 		return
 	}
 	defer s.end()
-	c.reply(Reply{})
+	c.reply(Reply{Protocol: protocolVersion})
 
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(s.ctx)
+	defer cancel(nil)
 	_ = conn.SetReadDeadline(time.Time{})
 	s.tasks.Go(func() {
-		defer cancel() // the caller has ended, or was killed
+		defer cancel(nil) // the caller has ended, or was killed
 		for v := (Verdict{}); decoder.Decode(&v) == nil; v = (Verdict{}) {
+			if v.AtTerminal {
+				cancel(inbox.ErrAtTerminal)
+			}
 			select {
 			case c.verdicts <- v:
 			default:

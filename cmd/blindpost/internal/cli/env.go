@@ -40,3 +40,18 @@ func (e Env) StateFile(command string) string {
 	}
 	return filepath.Join(dir, "blindpost", command+".json")
 }
+
+// The variables that supply the output of `blindpost export`: the value itself, or a file with it.
+const (
+	SecretVariable     = "BLINDPOST_SECRET"
+	SecretFileVariable = "BLINDPOST_SECRET_FILE"
+)
+
+// ChildEnviron is the environment for a program that a command starts: all but the secret. It is never nil, for
+// which package exec would pass on everything.
+func (e Env) ChildEnviron() []string {
+	return slices.DeleteFunc(append([]string{}, e.Environ...), func(kv string) bool {
+		name, _, _ := strings.Cut(kv, "=")
+		return strings.EqualFold(name, SecretVariable) || strings.EqualFold(name, SecretFileVariable) // Windows ignores the case
+	})
+}
