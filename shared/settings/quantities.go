@@ -1,12 +1,15 @@
 package settings
 
 import (
+	"errors"
 	"log/slog"
 	"math"
 	"math/big"
 	"strconv"
 	"strings"
 	"time"
+
+	"blindpost/internal/textfile"
 )
 
 func readSwitch(s string) (on, ok bool) {
@@ -67,6 +70,15 @@ var timeUnits = map[string]string{
 	"m": "m", "min": "m", "mins": "m", "minute": "m", "minutes": "m",
 	"h": "h", "hr": "h", "hrs": "h", "hour": "h", "hours": "h",
 	"d": "d", "day": "d", "days": "d", "w": "w", "week": "w", "weeks": "w",
+}
+
+// ParseDuration reads a time as the settings do, such as 90s, 1h30m or 7d. The error says what it must be.
+func ParseDuration(text string) (time.Duration, error) {
+	d, ok := readDuration(textfile.Unquote(text))
+	if !ok {
+		return 0, errors.New("it must be " + duration.want)
+	}
+	return d, nil
 }
 
 // readDuration reads numbers with units, from the longest unit to the shortest: 90s, 1h30m,

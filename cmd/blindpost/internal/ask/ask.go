@@ -2,18 +2,15 @@ package ask
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/shared/client/skald"
 )
@@ -116,31 +113,6 @@ func (c *askCommand) read(ctx context.Context, args []string) (err error) {
 	return nil
 }
 
-var errLongInput = errors.New("standard input is too long")
-
-// readAll reads standard input, at most limit bytes. A signal ends the wait.
-func readAll(ctx context.Context, r io.Reader, limit int) ([]byte, error) {
-	var content []byte
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		content, err = io.ReadAll(io.LimitReader(r, int64(limit)+1))
-		done <- err
-	}()
-	select {
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	case err := <-done:
-		if err != nil {
-			return nil, fmt.Errorf("failed to read standard input: %w", err)
-		}
-	}
-	if len(content) > limit {
-		return nil, fmt.Errorf("%w: over %d MiB", errLongInput, limit>>20)
-	}
-	return content, nil
-}
-
 func (c *askCommand) failed(status int, err error) int {
 	if c.json && !errors.Is(err, flag.ErrHelp) {
 		_ = printJSON(c.env.Stdout, outcome{Status: failureNames[status], Error: err.Error()}) // the status says it too
@@ -168,9 +140,4 @@ func (c *askCommand) print(o outcome) error {
 	}
 	_, err := fmt.Fprintln(c.env.Stdout, answer)
 	return err
-}
-
-// printJSON prints one line in which every character that could act on a terminal is an escape.
-func printJSON(w io.Writer, v any) error {
-	return json.NewEncoder(escape.JSON(w)).Encode(v)
 }

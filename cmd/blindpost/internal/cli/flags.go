@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/internal/textfile"
@@ -41,8 +42,16 @@ func ParseOnlyFlags(f *flag.FlagSet, args []string) error {
 	return err
 }
 
-// ParseArgs reads arguments. The error about an unknown flag names the nearest one.
+// ParseArgs reads arguments. The error about an unknown flag names the nearest one. Flags for a
+// [time.Duration] take what settings take, such as 1d.
 func ParseArgs(f *flag.FlagSet, args []string) error {
+	f.VisitAll(func(fl *flag.Flag) {
+		if g, ok := fl.Value.(flag.Getter); ok {
+			if _, ok := g.Get().(time.Duration); ok {
+				fl.Value = durationValue{g}
+			}
+		}
+	})
 	err := f.Parse(args)
 	if err == nil {
 		return expandPaths(f)
@@ -56,6 +65,19 @@ func ParseArgs(f *flag.FlagSet, args []string) error {
 		return fmt.Errorf("--%s: it needs a value, as in --%s=VALUE", name, name)
 	}
 	return err
+}
+
+// durationValue wraps the value of [flag.FlagSet.DurationVar].
+type durationValue struct{ flag.Value }
+
+func (v durationValue) Set(text string) error {
+	d, err := time.ParseDuration(text) // also a negative one, which its command explains better
+	if err != nil {
+		if d, err = settings.ParseDuration(text); err != nil {
+			return err
+		}
+	}
+	return v.Value.Set(d.String())
 }
 
 // expandPaths passes the flags whose help calls their value a `file` or a `folder` through

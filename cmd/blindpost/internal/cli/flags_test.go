@@ -3,6 +3,7 @@ package cli
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestPathFlagsAreExpanded(t *testing.T) {
@@ -13,6 +14,21 @@ func TestPathFlagsAreExpanded(t *testing.T) {
 		t.Errorf("%q, %q, %q: %v", *file, *folder, *text, err)
 	}
 	if err := ParseArgs(f, []string{"--state=$HOME/s.json"}); err == nil || !strings.HasPrefix(err.Error(), "--state: variables") {
+		t.Error(err)
+	}
+}
+
+func TestDurationFlagsTakeWhatSettingsTake(t *testing.T) {
+	f := NewFlags("test")
+	wait := f.Duration("wait", time.Minute, "`time`")
+	for text, want := range map[string]time.Duration{
+		"1d": 24 * time.Hour, "2 weeks": 336 * time.Hour, "1d12h": 36 * time.Hour, "5 min\r": 5 * time.Minute, "0": 0, "-1s": -time.Second,
+	} {
+		if err := ParseArgs(f, []string{"--wait", text}); err != nil || *wait != want {
+			t.Errorf("%q is %v: %v", text, *wait, err)
+		}
+	}
+	if err := ParseArgs(f, []string{"--wait=30"}); err == nil || !strings.Contains(err.Error(), "a time with its unit") {
 		t.Error(err)
 	}
 }
