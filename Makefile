@@ -35,8 +35,8 @@ run: build ## start the relay, with its data in ./blindpost-data and a phone at 
 demo: build ## show a relay, an agent and two phones at work, with over 30 checks
 	$(BIN) demo
 
-build: ## build bin/blindpost
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/blindpost
+build: ## build bin/blindpost, with the Lambda functions inside it
+	GO='$(GO)' packaging/build $(BIN) -ldflags '$(LDFLAGS)'
 
 # What `make test` leaves to test-slow and test-mutations.
 SLOW_TESTS := Test(Aelos|Agentknock)?ConformanceBinary|TestPipeGibibyte

@@ -130,6 +130,8 @@ func (r *relay) newLoggingRole() awsapigateway.CfnAccount {
 	account := awsapigateway.NewCfnAccount(r.Stack, str("ApiAccount"), &awsapigateway.CfnAccountProps{
 		CloudWatchRoleArn: r.loggingRole.RoleArn(),
 	})
+	// In an account that never had an API, CloudFormation can set the role only after one exists.
+	account.Node().AddDependency(r.api.Node().DefaultChild())
 	account.ApplyRemovalPolicy(awscdk.RemovalPolicy_RETAIN_ON_UPDATE_OR_DELETE, nil)
 	return account
 }

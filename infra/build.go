@@ -16,6 +16,9 @@ import (
 type artifacts struct {
 	function func(name string) awslambda.Code
 	front    string // folder with all that the machine of the binary front needs
+	// bundled says that one program holds all functions, and that the stack can have no other
+	// asset: see plainTemplate.
+	bundled bool
 }
 
 // built are the artifacts that build has made below root.

@@ -107,6 +107,9 @@ func (s *settings) checkPathParameter(c *complaints) {
 
 func (s *settings) checkAlarms(c *complaints) {
 	email, topic := declared.AlarmEmail.Of(s.Values) != "", declared.AlarmTopicARN.Of(s.Values) != ""
+	if !isDefault(s, declared.Budget) && !s.IsSet(declared.BudgetEmail) {
+		c.add("blindpost:budget is of no use without blindpost:budget-email")
+	}
 	if email && topic {
 		c.add("blindpost:alarm-email and blindpost:alarm-topic-arn exclude each other")
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"blindpost/internal/awsstack"
 	declared "blindpost/shared/settings"
 )
 
@@ -40,6 +41,9 @@ func readContext(context any) (*settings, error) {
 			s.warn(name, why)
 			continue
 		}
+		if known, err := v.Lookup(name); err == nil {
+			s.named = append(s.named, known.Name)
+		}
 		text, err := contextText(all[key])
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", key, err))
@@ -56,6 +60,7 @@ func readContext(context any) (*settings, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+	s.Values = awsstack.Effective(v)
 	s.warnOfDefaults()
 	if err := s.readAttestation(); err != nil {
 		return nil, err

@@ -44,14 +44,14 @@ var sizesOf = map[string]size{
 	"sweeper":    {256, gateway.MaxHandlerTime.Seconds()},
 }
 
-func (r *relay) newFunctions(code func(function string) awslambda.Code) {
+func (r *relay) newFunctions(code artifacts) {
 	r.functions = map[string]*function{}
 	for _, name := range functionNames {
-		r.functions[name] = r.newFunction(name, code(name))
+		r.functions[name] = r.newFunction(name, code)
 	}
 }
 
-func (r *relay) newFunction(name string, code awslambda.Code) *function {
+func (r *relay) newFunction(name string, code artifacts) *function {
 	id := strings.ToUpper(name[:1]) + name[1:]
 	log := r.newLogGroup(r.Stack, id+"Log")
 	role := r.newRole(name, id, log)
@@ -67,7 +67,7 @@ func (r *relay) newFunction(name string, code awslambda.Code) *function {
 	}
 	props := &awslambda.FunctionProps{
 		Description:  str("Blindpost: functions/" + name),
-		Code:         code,
+		Code:         code.function(name),
 		Handler:      str("bootstrap"),
 		Runtime:      awslambda.Runtime_PROVIDED_AL2023(),
 		Architecture: architecture,
@@ -81,6 +81,9 @@ func (r *relay) newFunction(name string, code awslambda.Code) *function {
 		LoggingFormat:         awslambda.LoggingFormat_JSON,
 		SystemLogLevelV2:      awslambda.SystemLogLevel_WARN,
 		ApplicationLogLevelV2: awslambda.ApplicationLogLevel_TRACE,
+	}
+	if code.bundled {
+		props.Handler = str(name)
 	}
 	if n := r.chosen(declared.Reserved, name); n != 0 {
 		props.ReservedConcurrentExecutions = jsii.Number(n)

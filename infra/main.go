@@ -11,6 +11,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 
@@ -38,6 +39,11 @@ func run() error {
 	// Not as annotations: `cdk synth --strict` fails on those.
 	for _, warning := range settings.warnings {
 		fmt.Fprintln(os.Stderr, "blindpost: warning:", warning)
+	}
+	if app.Node().TryGetContext(str(deployingKey)) != nil {
+		if err := settings.checkDeployed(context.Background()); err != nil {
+			return err
+		}
 	}
 	if err := build(".", settings.goarch(), declared.BinaryFront.Of(settings.Values)); err != nil {
 		return err

@@ -72,6 +72,9 @@ var everything = map[string]any{
 	"blindpost:alarms":                                 "all",
 	"blindpost:dashboard":                              true,
 	"blindpost:alarm-email":                            "someone@example.org",
+	"blindpost:personal":                               true,
+	"blindpost:budget":                                 7.0,
+	"blindpost:budget-email":                           "payer@example.org",
 	"blindpost:sns-ios-arn":                            "arn:aws:sns:eu-central-1:123456789012:app/APNS/skald.ios",
 	"blindpost:sns-android-arn":                        "arn:aws:sns:eu-central-1:123456789012:app/GCM/skald",
 	"blindpost:push-title":                             "Title",
@@ -169,7 +172,7 @@ func synth(t *testing.T, name string, context map[string]any) *synthesis {
 	if err := copyPackaging("..", front); err != nil {
 		t.Fatal(err)
 	}
-	stack := newStack(app, s, artifacts{func(string) awslambda.Code { return awslambda.Code_FromAsset(&code, nil) }, front})
+	stack := newStack(app, s, artifacts{function: func(string) awslambda.Code { return awslambda.Code_FromAsset(&code, nil) }, front: front})
 	awscdk.Aspects_Of(app).Add(nagChecks(), nil)
 	b, err := json.Marshal(assertions.Template_FromStack(stack, nil).ToJSON())
 	if err != nil {

@@ -18,6 +18,7 @@ type settings struct {
 	attestation      attest.Demand
 	attestationRoots []byte // PEM, nil for none
 
+	named    []string // the settings that the context has, also those that are empty
 	warnings []string // about keys that are accepted and have no effect
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/aws/constructs-go/constructs/v10"
 	"github.com/aws/jsii-runtime-go"
 
+	"blindpost/internal/awsstack"
 	declared "blindpost/shared/settings"
 )
 
@@ -63,7 +64,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 		r.frontSecret = newFrontSecret(stack)
 		r.output("FrontSecretArn", "ARN of the secret that the functions send to binary fronts", *r.frontSecret.SecretArn())
 	}
-	r.newFunctions(code.function)
+	r.newFunctions(code)
 	r.newEvents()
 	r.newRoutes()
 	r.newStage()
@@ -83,6 +84,11 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	if declared.Dashboard.Of(s.Values) {
 		r.newDashboard()
 	}
+	if s.IsSet(declared.BudgetEmail) {
+		r.newBudget()
+	}
+	r.output("WorstCase", "what a flood can cost", awsstack.WorstCase(s.Values))
+	stack.AddMetadata(str(awsstack.RecordKey), map[string]any{"Settings": awsstack.Chosen(s.Values)})
 	r.output("CallbackUrl", "where the functions post to connections", r.callbackURL())
 	for _, name := range invoked {
 		r.output(strings.ToUpper(name[:1])+name[1:]+"Function", "name of functions/"+name+", for blindpost serve --lambda", *r.functions[name].FunctionName())
@@ -92,7 +98,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	if s.jobsQueue() {
 		r.output("JobsDeadLettersUrl", "jobs that could not be done", *r.queues.jobsDead.QueueUrl())
 	}
-	if declared.DeletionProtection.Of(s.Values) {
+	if declared.DeletionProtection.Of(s.Values) && !code.bundled {
 		r.newProtection(own)
 	}
 	r.suppressFindings()

@@ -20,6 +20,7 @@ import (
 	"blindpost/cmd/blindpost/internal/config"
 	"blindpost/cmd/blindpost/internal/cost"
 	"blindpost/cmd/blindpost/internal/demo"
+	"blindpost/cmd/blindpost/internal/deploy"
 	"blindpost/cmd/blindpost/internal/doctor"
 	"blindpost/cmd/blindpost/internal/push"
 	"blindpost/cmd/blindpost/internal/serve"
@@ -45,6 +46,7 @@ func commands() cli.Table {
 		{Name: "app", Summary: "export the web app for a static host", Run: app.Run, Flags: app.Flags, Subcommands: app.Subcommands()},
 		{Name: "admin", Summary: "inspect, manage and back up a relay", Run: admin.Run, Flags: admin.Flags, Subcommands: admin.Subcommands()},
 		{Name: "migrate", Summary: "move a stopped relay between its file and DynamoDB", Run: admin.RunMigrate, Flags: admin.MigrateFlags},
+		{Name: "aws", Summary: "deploy a personal relay to AWS, show it or remove it", Run: deploy.Run, Flags: deploy.Flags, Subcommands: deploy.Subcommands()},
 		{Name: "doctor", Summary: "check a relay from outside", Run: doctor.Run, Flags: doctor.Flags},
 		{Name: "push", Summary: "send a test push, and explain the provider's answer", Run: push.Run, Flags: push.Flags, Subcommands: push.Subcommands()},
 		{Name: "bench", Summary: "benchmark a relay", Run: bench.Run, Flags: bench.Flags},

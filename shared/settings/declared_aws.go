@@ -19,6 +19,7 @@ var (
 	AccessLog           = declare(keeping, boolean, "access-log", "true", "a line for each connect, frame and disconnect, without paths, queries and addresses")
 	APILoggingRole      = declare(keeping, boolean, "api-logging-role", "true", "set API Gateway's CloudWatch role, which all APIs of a region share: false if the region has one. It outlives the stack, unless the first deployment fails")
 
+	Personal      = declare(loads, boolean, "personal", "false", "use the defaults of `blindpost aws deploy`, which limit what a flood can cost: throttle-rate 20, throttle-burst 200, admission ask")
 	ThrottleRate  = declare(loads, count, "throttle-rate", "500", "connects, frames and disconnects a second, for the whole relay; the HTTP endpoints take that many requests besides", within("1", "10000"))
 	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "burst size of throttle-rate", within("1", "5000"))
 	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "give jobs their own queue, run by functions/sweeper. It costs $0.26 a month and pays from about 40 households. Alarms, the dashboard and native pushes without SNS imply it")
@@ -40,6 +41,8 @@ var (
 	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 10 metrics, at $1.00 a month where these are not the 10 that are free in an account; all: 13 on 15, with edge 14 on 16. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
 	Dashboard     = declare(alarms, boolean, "dashboard", "false", "make a dashboard, at $3.00 a month where it is not one of the 3 that are free in an account")
 	AlarmEmail    = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "alarm-email", "", "address that alarms are sent to; AWS first sends a confirmation mail")
+	BudgetEmail   = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "budget-email", "", "address that AWS Budgets writes to when the costs of the whole account exceed budget")
+	Budget        = declare(alarms, count, "budget", "5", "US dollars a month above which budget-email gets a mail; nothing is stopped", within("1", "1000000"))
 	AlarmTopicARN = declare(alarms, shaped("ARN of a topic", `arn:[a-z-]+:sns:[a-z0-9-]+:\d{12}:[A-Za-z0-9_-]+`), "alarm-topic-arn", "", "existing topic to which alarms are sent, instead of alarm-email. Its policy must allow cloudwatch.amazonaws.com to publish")
 
 	Fronts        = declare(binaryFront, fronts, "fronts", "", "callback URLs of binary fronts outside the stack; the functions call only listed fronts and API Gateway", readBy(Handlers|Stack))

@@ -37,7 +37,7 @@ func (d *Deployment) checkTable(ctx context.Context) Finding {
 		return failed("aws dynamodb update-time-to-live --table-name "+name+" --time-to-live-specification Enabled=true,AttributeName=ttl", "%s forgets nothing: its time to live is off", name)
 	case wanted && !deref(t.DeletionProtectionEnabled):
 		return failed("aws dynamodb update-table --table-name "+name+" --deletion-protection-enabled", "%s can be deleted: its protection is off", name)
-	case !wanted:
+	case !deref(t.DeletionProtectionEnabled):
 		return ok("%s is there; its protection was not asked for", name)
 	}
 	return ok("%s is there, and cannot be deleted", name)

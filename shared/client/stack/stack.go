@@ -50,6 +50,7 @@ var Needed = []string{"Url", "ApiUrl", "CallbackUrl", "ConnectFunction", "Messag
 // Resources are those that are looked at by name, by their kind.
 var Resources = map[string][]string{
 	"AWS::Lambda::Function": functions, "AWS::SQS::Queue": {"Ingress", "Jobs"}, "Custom::AWS": {"Protect"},
+	"AWS::IAM::Role": {"FrameRole"}, "AWS::Logs::LogGroup": {"AccessLog"},
 }
 
 // Deployment is a stack while it is looked at.
@@ -71,6 +72,9 @@ func New(c Clients, name string) *Deployment {
 
 // Output is an output of the stack, "" if it has none by this name; known after Examine.
 func (d *Deployment) Output(name string) string { return d.outputs[name] }
+
+// Resource is the name in AWS of a resource that infra/ calls name, "" if the stack has none; known after Examine.
+func (d *Deployment) Resource(name string) string { return d.resources[name].id }
 
 // Examine looks at everything, reports each finding as it comes, and says whether nothing
 // has failed. Each check may take limit.

@@ -17,15 +17,22 @@ type deployment interface {
 	Examine(ctx context.Context, limit time.Duration, report func(stack.Finding)) bool
 	Addresses() []string
 	Output(name string) string
+	Resource(name string) string
 }
 
 // openDeployment is replaced by tests: they have no account.
-var openDeployment = func(ctx context.Context, name string) (deployment, error) {
-	clients, err := stack.Connect(ctx, "")
+var openDeployment = func(ctx context.Context, name, region string) (deployment, error) {
+	clients, err := stack.Connect(ctx, region)
 	if err != nil {
 		return nil, err
 	}
 	return stack.New(clients, name), nil
+}
+
+// CheckStack does what `blindpost doctor --aws NAME --quick` does, and reports whether all is well. It allows for
+// functions that start for the first time.
+func CheckStack(ctx context.Context, e cli.Env, name, region string) bool {
+	return runDoctorAWS(ctx, e, doctorSettings{aws: name, region: region, timeout: wayLimit, proxies: proxySettings(e)}) == 0
 }
 
 // runDoctorAWS checks a deployment.
@@ -41,7 +48,7 @@ func runDoctorAWS(ctx context.Context, e cli.Env, s doctorSettings) int {
 // examineAWS looks at a stack, then at each of its addresses from outside, and
 // sends frames along the whole way there. It returns all checks.
 func examineAWS(ctx context.Context, s doctorSettings, each func(check)) (checks []check, ok bool, err error) {
-	d, err := openDeployment(ctx, s.aws)
+	d, err := openDeployment(ctx, s.aws, s.region)
 	if err != nil {
 		return nil, false, err
 	}
@@ -62,6 +69,7 @@ func examineAWS(ctx context.Context, s doctorSettings, each func(check)) (checks
 		note(check{Name: "address", Status: checkOK, Detail: terminal.SanitizeLine(address)})
 		outside.each = note
 		outside.apiGateway = address != d.Output("BinaryUrl")
+		outside.frameRole, outside.accessLog = d.Resource("FrameRole"), d.Resource("AccessLog")
 		ok = outside.examine(ctx) && ok
 		ok = outside.examineWay(ctx) && ok
 	}

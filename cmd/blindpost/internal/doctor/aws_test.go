@@ -35,6 +35,8 @@ func (d *deployed) Examine(_ context.Context, _ time.Duration, report func(stack
 
 func (d *deployed) Addresses() []string { return d.addresses }
 
+func (d *deployed) Resource(name string) string { return "Blindpost-" + name + "-1A2B" }
+
 func (d *deployed) Output(name string) string {
 	return map[string]string{"HttpUrl": d.http, "BinaryUrl": d.binary}[name]
 }
@@ -44,7 +46,7 @@ func consultAWS(t *testing.T, d *deployed, err error, args ...string) *diagnosis
 	t.Helper()
 	real := openDeployment
 	t.Cleanup(func() { openDeployment = real })
-	openDeployment = func(_ context.Context, name string) (deployment, error) {
+	openDeployment = func(_ context.Context, name, _ string) (deployment, error) {
 		if name != "Relay" {
 			t.Errorf("it asks for the stack %q", name)
 		}
@@ -117,7 +119,7 @@ func TestDoctorWithoutAnAccount(t *testing.T) {
 	var said strings.Builder
 	real := openDeployment
 	t.Cleanup(func() { openDeployment = real })
-	openDeployment = func(context.Context, string) (deployment, error) { return nil, errors.New("no AWS region is set") }
+	openDeployment = func(context.Context, string, string) (deployment, error) { return nil, errors.New("no AWS region is set") }
 	e := cli.Env{Stdout: &strings.Builder{}, Stderr: &said}
 	if status := Run(t.Context(), e, []string{"--aws", "Relay"}); status != 1 || !strings.Contains(said.String(), "no AWS region is set") {
 		t.Errorf("status %d: %s", status, said.String())

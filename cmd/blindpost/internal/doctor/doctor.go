@@ -24,6 +24,7 @@ import (
 type doctorSettings struct {
 	relay    string
 	aws      string // name of a stack
+	region   string // of that stack; "" is that of the environment
 	insecure bool
 	ca       string
 	noAuth   bool
@@ -159,6 +160,8 @@ type doctor struct {
 
 	// apiGateway says that the address is known to lead to API Gateway, whatever its host name.
 	apiGateway bool
+	// frameRole and accessLog are the names of the stack's resources, if they are known.
+	frameRole, accessLog string
 
 	checks []check
 	found  findings

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,7 +54,7 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	if resp.StatusCode == http.StatusOK {
 		return passed("%s answers 200 in %s", terminal.SanitizeLine(page), span(d.found.dateAt.Sub(begin)))
 	}
-	if d.apiGateway || strings.HasSuffix(d.url.Hostname(), ".amazonaws.com") {
+	if d.onAPIGateway() {
 		return skipped("Amazon's API Gateway has no health page")
 	}
 	advice := "If all that follows is well, apps can use the relay, but monitoring cannot. A proxy in front of it may not pass /healthz on."
@@ -61,6 +62,18 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 		advice = asAboveTLS
 	}
 	return failed(advice, "%s answers %s instead of 200", terminal.SanitizeLine(page), httpAnswer(resp))
+}
+
+func (d *doctor) onAPIGateway() bool {
+	return d.apiGateway || strings.HasSuffix(d.url.Hostname(), ".amazonaws.com")
+}
+
+// firstFrameAdvice says where the first frame can be lost on AWS. The challenge has arrived by then, so the functions
+// and the queue work, which leaves the route.
+func (d *doctor) firstFrameAdvice() string {
+	return fmt.Sprintf("The frame has probably not reached the queue. API Gateway's route $default sends it to SQS with the role %s. "+
+		"Look for events MESSAGE in the access log %s: if \"back\" is 403, the role may not send; if it is 400, SQS has refused the request; "+
+		"if it is 200, read the log of functions/message.", cmp.Or(d.frameRole, "FrameRole"), cmp.Or(d.accessLog, "AccessLog"))
 }
 
 const healthPath = "/healthz"
@@ -210,10 +223,14 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	}
 	f, err := d.found.conn.Receive(ctx)
 	if err != nil {
-		if isTimeout(err) {
-			return d.broke("Its database may be stuck: is its disk full? Look into its log.", "no answer within %v", d.timeout)
+		stuck, ended := "Its database may be stuck: is its disk full? Look into its log.", "The log of the relay may say more."
+		if d.onAPIGateway() {
+			stuck, ended = d.firstFrameAdvice(), d.firstFrameAdvice()
 		}
-		return d.broke("The log of the relay may say more.", "the connection has ended: %s", terminal.SanitizeLine(err.Error()))
+		if isTimeout(err) {
+			return d.broke(stuck, "no answer within %v", d.timeout)
+		}
+		return d.broke(ended, "the connection has ended: %s", terminal.SanitizeLine(err.Error()))
 	}
 	ns := id.Namespace()
 	switch {

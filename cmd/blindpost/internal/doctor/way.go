@@ -38,6 +38,10 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 		d.cleanUp(ctx)
 	}()
 	well, broken := true, d.found.broken || d.noAuth || d.found.unadmitted
+	why := becauseOfAbove
+	if d.found.unadmitted && !d.found.broken {
+		why = "admission is closed to the new agent that this check needs"
+	}
 	for _, step := range []struct {
 		name, advice string
 		run          func(context.Context) (string, error)
@@ -47,7 +51,7 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 		{"live", "Read the log of functions/message: may it post to connections?", w.live},
 		{"revocation", "Read the log of functions/message: may it close connections?", w.revoke},
 	} {
-		c := skipped(becauseOfAbove)
+		c := skipped(why)
 		if !broken {
 			limit, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
 			detail, err := step.run(limit)
@@ -60,7 +64,7 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 		c.Name = step.name
 		d.note(c)
 	}
-	c := skipped(becauseOfAbove)
+	c := skipped(why)
 	if !broken {
 		c = d.checkBurst(ctx)
 	}

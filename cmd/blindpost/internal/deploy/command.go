@@ -1,0 +1,141 @@
+// Package deploy is `blindpost aws`, which creates, updates, shows and removes a personal relay on AWS. It needs no
+// toolchain: the binary carries the template and the functions.
+package deploy
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/shared/settings"
+)
+
+// Options say what to deploy. What they leave out stays as the stack has it.
+type Options struct {
+	Stack       string   // "" is Blindpost
+	Region      string   // "" is that of the environment or the profile
+	Admit       []string // ids to admit besides those that the stack admits already
+	BudgetEmail string
+	Settings    []string // each is name=value; an empty value is the default
+	// Confirm is called once the plan is printed, before anything is changed. If it is nil, the answer is yes.
+	Confirm func(question string) (bool, error)
+}
+
+// Result says where the relay is.
+type Result struct{ RelayURL, AppURL string }
+
+// ErrDeclined says that Confirm has answered no.
+var ErrDeclined = errors.New("nothing was changed")
+
+// Subcommands are the operations of `blindpost aws`.
+func Subcommands() []cli.Subcommand {
+	return []cli.Subcommand{
+		{Name: "deploy", Summary: "create or update the stack, and check it"},
+		{Name: "status", Summary: "show the stack's state, addresses and settings"},
+		{Name: "destroy", Summary: "remove the stack"},
+	}
+}
+
+const about = `Runs a personal relay on AWS, with the credentials of the environment or of AWS_PROFILE.
+It admits only the computers that you name, and is throttled to limit what a flood can cost.
+An update keeps every setting that it does not name. Deploy and destroy say what they will do,
+and ask first. They leave a stack of the CDK alone.`
+
+// request is a parsed command line.
+type request struct {
+	Options
+	operation   string
+	yes         bool
+	deleteTable bool
+}
+
+// Flags are the flags of `blindpost aws`.
+func Flags() *flag.FlagSet { return new(request).flags() }
+
+func (r *request) flags() *flag.FlagSet {
+	f := cli.NewFlags("aws")
+	f.StringVar(&r.Stack, "stack", settings.StackName.Default, "`name` of the stack")
+	f.StringVar(&r.Region, "region", "", "AWS `region`, instead of that of AWS_REGION or the profile")
+	f.Var((*cli.ListValue)(&r.Admit), "admit", "deploy: also admit the computer with this `id`")
+	f.StringVar(&r.BudgetEmail, "budget-email", "", "deploy: `address` that gets a mail when the account's costs exceed the setting budget")
+	f.Func("set", "deploy: change a setting, written as `name=value`; an empty value is the default; can be repeated", func(s string) error {
+		r.Settings = append(r.Settings, s)
+		return nil
+	})
+	f.BoolVar(&r.deleteTable, "delete-table", false, "destroy: also delete the stack's table, with all pairings and stored messages")
+	f.BoolVar(&r.yes, "yes", false, "do not ask for confirmation")
+	return f
+}
+
+// onlyFor are the flags that belong to one operation.
+var onlyFor = map[string]string{"admit": "deploy", "budget-email": "deploy", "set": "deploy", "delete-table": "destroy"}
+
+// parse takes flags before and after the operation.
+func parse(args []string, help io.Writer) (r request, err error) {
+	f := r.flags()
+	if err = cli.ParseArgs(f, args); err == nil && f.NArg() > 0 {
+		r.operation = f.Arg(0)
+		err = cli.ParseOnlyFlags(f, f.Args()[1:])
+	}
+	if errors.Is(err, flag.ErrHelp) {
+		fmt.Fprintf(help, "Usage: blindpost aws deploy|status|destroy [flags]\n\n%s\n\n", about)
+		cli.HelpFlags(help, f)
+	}
+	if err != nil {
+		return r, err
+	}
+	if !slices.ContainsFunc(Subcommands(), func(s cli.Subcommand) bool { return s.Name == r.operation }) {
+		return r, errors.New("say what to do: deploy, status or destroy")
+	}
+	f.Visit(func(given *flag.Flag) {
+		if only := onlyFor[given.Name]; only != "" && only != r.operation {
+			err = fmt.Errorf("--%s belongs to `blindpost aws %s`", given.Name, only)
+		}
+	})
+	return r, err
+}
+
+// Run is `blindpost aws`.
+func Run(ctx context.Context, e cli.Env, args []string) int {
+	r, err := parse(args, e.Stdout)
+	if err == nil {
+		err = r.validate()
+	}
+	if err != nil {
+		return cli.UsageStatus(e, "aws", err)
+	}
+	if !r.yes {
+		r.Confirm = func(question string) (bool, error) { return confirm(ctx, e, question) }
+	}
+	if err := r.run(ctx, e); err != nil {
+		return cli.Fail(e, "aws "+r.operation, err)
+	}
+	return 0
+}
+
+// confirm asks on standard input. Only y and yes are a yes.
+func confirm(ctx context.Context, e cli.Env, question string) (bool, error) {
+	fmt.Fprintf(e.Stdout, "%s [y/N] ", question)
+	var answer string
+	read := make(chan error, 1)
+	go func() {
+		_, err := fmt.Fscanln(e.Stdin, &answer)
+		read <- err
+	}()
+	select {
+	case <-ctx.Done():
+		fmt.Fprintln(e.Stdout)
+		return false, nil
+	case err := <-read:
+		if errors.Is(err, io.EOF) {
+			fmt.Fprintln(e.Stdout)
+			return false, errors.New("there is no answer on standard input: pass --yes to go on without one")
+		}
+		return err == nil && slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)), nil
+	}
+}

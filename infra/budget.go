@@ -1,0 +1,31 @@
+//go:build cdk
+
+package main
+
+import (
+	"github.com/aws/aws-cdk-go/awscdk/v2/awsbudgets"
+	"github.com/aws/jsii-runtime-go"
+
+	declared "blindpost/shared/settings"
+)
+
+// newBudget watches the whole account: a budget for one stack needs cost allocation tags, which only the payer can
+// activate. Credits are left out, because those of a new account would hide a flood until they are spent.
+func (r *relay) newBudget() {
+	awsbudgets.NewCfnBudget(r.Stack, str("Budget"), &awsbudgets.CfnBudgetProps{
+		Budget: &awsbudgets.CfnBudget_BudgetDataProperty{
+			BudgetType:  str("COST"),
+			TimeUnit:    str("MONTHLY"),
+			BudgetLimit: &awsbudgets.CfnBudget_SpendProperty{Amount: jsii.Number(declared.Budget.Of(r.Values)), Unit: str("USD")},
+			CostTypes:   &awsbudgets.CfnBudget_CostTypesProperty{IncludeCredit: jsii.Bool(false)},
+		},
+		NotificationsWithSubscribers: []any{&awsbudgets.CfnBudget_NotificationWithSubscribersProperty{
+			Notification: &awsbudgets.CfnBudget_NotificationProperty{
+				NotificationType: str("ACTUAL"), ComparisonOperator: str("GREATER_THAN"), Threshold: jsii.Number(100), ThresholdType: str("PERCENTAGE"),
+			},
+			Subscribers: []any{&awsbudgets.CfnBudget_SubscriberProperty{
+				SubscriptionType: str("EMAIL"), Address: str(declared.BudgetEmail.Of(r.Values)),
+			}},
+		}},
+	})
+}

@@ -1,0 +1,143 @@
+//go:build cdk
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"maps"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-cdk-go/awscdk/v2"
+	"github.com/aws/aws-cdk-go/awscdk/v2/assertions"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awss3"
+	"github.com/aws/jsii-runtime-go"
+
+	"blindpost/internal/awsstack"
+)
+
+var update = flag.Bool("update", false, "write the template of `blindpost aws deploy`")
+
+const plainFile = "../internal/awsstack/template.json"
+
+var sampleCode = awsstack.Code{Bucket: "code-bucket", Key: "code.zip", Architecture: "arm64"}
+
+// plainTemplate is the personal stack in a form that needs no bootstrap: the code is in a bucket that exists, and the
+// custom resource, which would be a second asset, is left to the command.
+func plainTemplate(t *testing.T, chosen map[string]string) map[string]any {
+	t.Helper()
+	context := map[string]any{contextKey("personal"): true}
+	maps.Copy(context, flagsOfCDK(t))
+	for name, value := range chosen {
+		context[contextKey(name)] = value
+	}
+	app := awscdk.NewApp(&awscdk.AppProps{
+		Context: &context, Outdir: jsii.String(t.TempDir()), AnalyticsReporting: jsii.Bool(false),
+		DefaultStackSynthesizer: awscdk.NewDefaultStackSynthesizer(&awscdk.DefaultStackSynthesizerProps{GenerateBootstrapVersionRule: jsii.Bool(false)}),
+	})
+	s, err := readContext(context)
+	if err != nil {
+		t.Fatal(err)
+	}
+	elsewhere := awscdk.NewStack(app, str("Elsewhere"), nil)
+	bucket := awss3.Bucket_FromBucketName(elsewhere, str("Code"), str(sampleCode.Bucket))
+	stack := newStack(app, s, artifacts{bundled: true, function: func(string) awslambda.Code {
+		return awslambda.Code_FromBucketV2(bucket, str(sampleCode.Key), nil)
+	}})
+	template := *assertions.Template_FromStack(stack, nil).ToJSON()
+	for _, r := range template["Resources"].(map[string]any) {
+		delete(r.(map[string]any), "Metadata")
+	}
+	delete(template["Outputs"].(map[string]any), "UsageStep2") // it speaks of the CDK
+	delete(template, "Metadata")
+	return template
+}
+
+func indented(t *testing.T, v any) []byte {
+	t.Helper()
+	b, err := json.MarshalIndent(v, "", " ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append(b, '\n')
+}
+
+func TestPlainTemplateIsCurrent(t *testing.T) {
+	want := indented(t, plainTemplate(t, map[string]string{"budget-email": "you@example.org"}))
+	if *update {
+		if err := os.WriteFile(plainFile, want, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if have, err := os.ReadFile(plainFile); err != nil || !bytes.Equal(have, want) {
+		t.Errorf("%s is not what the CDK app makes (%v): run make template", plainFile, err)
+	}
+}
+
+// The command applies settings to the generated template itself. The result has to be what the CDK app makes of them.
+func TestRenderAgreesWithTheApp(t *testing.T) {
+	all := map[string]string{"table-name": "Restored"}
+	for _, name := range awsstack.Settable() {
+		if value, ok := everything[contextKey(name)]; ok {
+			all[name], _ = contextText(value)
+		}
+		if all[name] == "" {
+			t.Errorf("there is no sample value of %s", name)
+		}
+	}
+	for name, chosen := range map[string]map[string]string{"none": {}, "all": all} {
+		v, err := awsstack.Parse(chosen)
+		if err != nil {
+			t.Fatal(err)
+		}
+		rendered, err := awsstack.Render(v, sampleCode)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got map[string]any
+		if err := json.Unmarshal([]byte(rendered), &got); err != nil {
+			t.Fatal(err)
+		}
+		delete(got, "Metadata")
+		have, want := strings.Split(string(indented(t, got)), "\n"), strings.Split(string(indented(t, plainTemplate(t, chosen))), "\n")
+		for i := range min(len(have), len(want)) {
+			if have[i] != want[i] {
+				t.Fatalf("with %s of the settings, the command makes\n%s\nand the app\n%s", name,
+					strings.Join(have[max(0, i-8):i+1], "\n"), strings.Join(want[max(0, i-8):i+1], "\n"))
+			}
+		}
+	}
+}
+
+func TestPersonalStack(t *testing.T) {
+	tm := synth(t, "personal", map[string]any{"blindpost:personal": true, "blindpost:budget-email": "you@example.org"}).template
+	tm.get(t, "Stage", "AWS::ApiGatewayV2::Stage").want(t, map[string]string{
+		"DefaultRouteSettings.ThrottlingRateLimit": "20", "DefaultRouteSettings.ThrottlingBurstLimit": "200",
+	})
+	tm.get(t, "Message", "AWS::Lambda::Function").want(t, map[string]string{"Environment.Variables.BLINDPOST_ADMISSION": "ask"})
+	tm.get(t, "Budget", "AWS::Budgets::Budget").want(t, map[string]string{
+		"Budget.BudgetLimit.Amount": "5", "NotificationsWithSubscribers.0.Subscribers.0.Address": "you@example.org",
+	})
+	record := awsstack.RecordOf(tm.text)
+	if want := map[string]string{"personal": "true", "budget-email": "you@example.org"}; record.ByCommand || !maps.Equal(record.Settings, want) {
+		t.Errorf("the template records %+v, want the settings %v", record, want)
+	}
+	if before := needs(t, tm)[longID(t, tm, "ApiAccount")]; !before[longID(t, tm, "Api")] {
+		t.Error("the logging role may be set before the account has an API")
+	}
+}
+
+func TestDeployedSettingsMustBeNamed(t *testing.T) {
+	deployed := map[string]string{"admission": "ask", "table-name": "Restored", "push-wake-interval": "45s", "retired": "1"}
+	err := readKeys(t, map[string]string{"agentknock-wake-interval": "45s"}).checkNamed(deployed)
+	if want := "\n" + `  "blindpost:admission": "ask",` + "\n" + `  "blindpost:table-name": "Restored"` + "\n"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want a refusal with %s", err, want)
+	}
+	if err := readKeys(t, map[string]string{"admission": "open", "table-name": "", "push-wake-interval": "1s"}).checkNamed(deployed); err != nil {
+		t.Errorf("changes that were asked for are refused: %v", err)
+	}
+}

@@ -1,0 +1,70 @@
+package awsstack
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
+	"github.com/aws/smithy-go"
+
+	"blindpost/shared/settings"
+)
+
+// RecordKey is where the Metadata of a template has the Record.
+const RecordKey = "Blindpost"
+
+// Record says how a stack was deployed. It is part of the template, so it lasts as long as the stack, and a rollback
+// restores it.
+type Record struct {
+	ByCommand bool              // `blindpost aws deploy` has made the stack, not the CDK
+	Settings  map[string]string // see Chosen
+}
+
+// Deployed reads the record of a stack.
+func Deployed(ctx context.Context, stacks *cloudformation.Client, name string) (r Record, exists bool, err error) {
+	out, err := stacks.GetTemplate(ctx, &cloudformation.GetTemplateInput{StackName: &name})
+	if IsMissing(err) {
+		return r, false, nil
+	}
+	if err != nil {
+		return r, false, fmt.Errorf("failed to read the template of the stack %s: %w", name, err)
+	}
+	return RecordOf(aws.ToString(out.TemplateBody)), true, nil
+}
+
+// IsMissing reports whether CloudFormation has said that there is no such stack. It has no error code for that.
+func IsMissing(err error) bool {
+	e, ok := errors.AsType[smithy.APIError](err)
+	return ok && e.ErrorCode() == "ValidationError" && strings.Contains(e.ErrorMessage(), "does not exist")
+}
+
+// RecordOf returns the record in a template. Templates of earlier releases have none, and yield the settings whose loss would
+// hurt most: who is admitted, and the table. Any other template yields nothing.
+func RecordOf(template string) Record {
+	var t object
+	if json.Unmarshal([]byte(template), &t) != nil {
+		return Record{}
+	}
+	r := Record{Settings: map[string]string{}}
+	if written := at(t, "Metadata", RecordKey); written != nil {
+		r.ByCommand = written["ByCommand"] == true
+		for name, value := range at(written, "Settings") {
+			r.Settings[name] = fmt.Sprint(value)
+		}
+		return r
+	}
+	variables := at(t, "Resources", "Message", "Properties", "Environment", "Variables")
+	for name, told := range map[string]settings.Named{
+		settings.Admission.Name: settings.Admission, settings.Admitted.Name: settings.Admitted, settings.Quota.Name: settings.Quota,
+		settings.TableInUse.Name: settings.Table, // the stack's own table is a Ref
+	} {
+		if text, _ := variables[told.It().Variable()].(string); text != "" && text != told.It().Default {
+			r.Settings[name] = text
+		}
+	}
+	return r
+}

@@ -1,0 +1,123 @@
+// Package awsstack is what the two ways of deploying to AWS share: the defaults of a personal relay, the cost of a flood,
+// and the record of a stack's settings in its template. It also holds the template of `blindpost aws deploy`, which
+// `make template` generates from the CDK app in infra/.
+package awsstack
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"blindpost/functions"
+	"blindpost/shared/settings"
+)
+
+// defaults are those that the setting personal selects, or none.
+func defaults(personal bool) settings.Values {
+	v := settings.For(settings.Stack, settings.Line)
+	if personal {
+		err := errors.Join(
+			v.Set("", settings.Line, settings.ThrottleRate.Name, "20"),
+			v.Set("", settings.Line, settings.ThrottleBurst.Name, "200"),
+			v.Set("", settings.Line, settings.Admission.Name, settings.AdmissionAsk),
+		)
+		if err != nil {
+			panic(err)
+		}
+	}
+	return v
+}
+
+// Effective adds the defaults of a personal relay to a stack's settings, if they ask for that.
+func Effective(v settings.Values) settings.Values {
+	if !settings.Personal.Of(v) {
+		return v
+	}
+	return v.Under(defaults(true).Under(v)) // the outer one keeps how v spells names in errors
+}
+
+// Chosen are those of a stack's effective settings that would change if they were left out.
+func Chosen(v settings.Values) map[string]string {
+	changed := v.Differences(defaults(settings.Personal.Of(v)))
+	chosen := v.Told(settings.Stack)
+	maps.DeleteFunc(chosen, func(name, _ string) bool { return !slices.Contains(changed, name) })
+	return chosen
+}
+
+// Settable names the settings that [Render] can apply. The others add resources or permissions, and need the CDK.
+func Settable() []string {
+	var names []string
+	for _, s := range []settings.Named{
+		settings.Admission, settings.Admitted, settings.Quota, settings.MailboxCap, settings.MessageTTL, settings.NamespaceTTL,
+		settings.PairedNamespaceTTL, settings.MessagesPerMinute, settings.ControlPerMinute, settings.ConnectionsPerIP,
+		settings.LogLevel, settings.WebPushHosts, settings.WebPushSubject,
+		settings.ThrottleRate, settings.ThrottleBurst, settings.Budget, settings.BudgetEmail, settings.TableInUse, settings.APILoggingRole,
+	} {
+		names = append(names, s.It().Name)
+	}
+	return names
+}
+
+// Parse returns the effective settings of a personal relay. An empty value is the default.
+func Parse(chosen map[string]string) (settings.Values, error) {
+	v := settings.For(settings.Stack, settings.Line)
+	errs := []error{v.Set("", settings.Line, settings.Personal.Name, "true")}
+	for _, name := range slices.Sorted(maps.Keys(chosen)) {
+		_, err := v.Lookup(name)
+		switch {
+		case err != nil:
+			errs = append(errs, fmt.Errorf("%s: %w", name, err))
+		case !slices.Contains(Settable(), name):
+			errs = append(errs, fmt.Errorf("%s: it needs the CDK (docs/aws.md). This command takes %s", name, strings.Join(Settable(), ", ")))
+		case chosen[name] != "":
+			errs = append(errs, v.Set("", settings.Line, name, chosen[name]))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return v, err
+	}
+	v = Effective(v)
+	return v, checkFunctions(v)
+}
+
+// checkFunctions runs the check that the functions run when they start.
+func checkFunctions(v settings.Values) error {
+	told := v.Told(settings.Functions)
+	told[settings.Table.Name] = "table"
+	told[settings.IngressQueueURL.Name] = "https://sqs.us-east-1.amazonaws.com/123456789012/ingress.fifo"
+	theirs := settings.For(settings.Functions, settings.Line)
+	for name, text := range told {
+		if err := theirs.Set("", settings.Line, name, text); err != nil {
+			return err
+		}
+	}
+	return functions.Check(theirs.WithoutDefaults(), settings.Message)
+}
+
+// What a flood costs, in US dollars. A frame is paid for in API Gateway, SQS, Lambda, DynamoDB and the logs even if the
+// relay refuses it. One of 128 KB counts as four messages of API Gateway and as several requests of SQS.
+const (
+	perSmallFrame = 5e-6
+	perLargeFrame = 10e-6
+	appFlood      = 100 // a month at the app's fixed throttle, with the transfer of its largest file
+	monthSeconds  = 30 * 24 * 3600
+)
+
+// WorstCase says what a flood can cost with these effective settings.
+func WorstCase(v settings.Values) string {
+	rate := settings.ThrottleRate.Of(v)
+	frames := float64(rate) * monthSeconds
+	if settings.Edge.Of(v) {
+		frames *= 2 // the HTTP endpoints have the same throttle
+	}
+	tens := func(usd float64) float64 { return 10 * math.Ceil(usd/10) }
+	text := fmt.Sprintf("A flood at the throttle of %d frames a second would cost about %.0f USD a month, and at worst %.0f USD. Closed admission does not lower that.",
+		rate, tens(frames*perSmallFrame), tens(frames*perLargeFrame+appFlood))
+	if settings.BinaryFront.Of(v) || v.IsSet(settings.Fronts) {
+		text += " The throttle does not apply to a binary front."
+	}
+	return text
+}
