@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -89,6 +90,9 @@ func TestDeclarationsFitTheCode(t *testing.T) {
 	}
 }
 
+// deployCommand is in the binary, but reads the settings of a stack, as the CDK app does.
+const deployCommand = "cmd/blindpost/internal/deploy"
+
 // A setting is used where it is declared to be read: by the binary, by the functions or what both are made of, by the
 // stack. A reader that is not declared panics, see Key.Of.
 func TestEverySettingIsBound(t *testing.T) {
@@ -96,6 +100,9 @@ func TestEverySettingIsBound(t *testing.T) {
 	used := map[string]map[string]bool{}
 	for _, part := range []string{"cmd/blindpost", "functions", "infra", "shared"} {
 		used[part] = uses(t, filepath.Join("../..", part))
+	}
+	for _, part := range []string{"internal/awsstack", deployCommand} {
+		maps.Copy(used["infra"], uses(t, filepath.Join("../..", part)))
 	}
 	for _, s := range settings.All(settings.AllReaders) {
 		goName := goNames[s.Name]
@@ -161,6 +168,9 @@ func declared(t *testing.T) map[string]string {
 func uses(t *testing.T, dir string) map[string]bool {
 	used := map[string]bool{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if path != dir && strings.HasSuffix(filepath.ToSlash(path), deployCommand) {
+			return fs.SkipDir
+		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
