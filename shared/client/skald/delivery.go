@@ -59,8 +59,9 @@ func (l *link) deliver(f *skaldpb.RelayFrame) error {
 	return nil
 }
 
-// next takes the frame whose turn it is, nil if there is none. Of two with the same predecessor the
-// one without a number was posted first: otherwise it would name the other.
+// next takes the frame whose turn it is, nil if there is none. A frame without a number was posted
+// before each one whose number is above its predecessor. So it goes before such a frame, even if the
+// predecessor has left the mailbox and will never come.
 func (d *deliveries) next() *skaldpb.RelayFrame {
 	first := -1
 	for i, f := range d.early {
@@ -73,6 +74,12 @@ func (d *deliveries) next() *skaldpb.RelayFrame {
 	}
 	if first < 0 {
 		return nil
+	}
+	below := d.early[first].GetDelivery().GetNumber()
+	for i, f := range d.early {
+		if held := f.GetDelivery(); held.GetNumber() == 0 && held.GetAfter() < below {
+			first, below = i, held.GetAfter()
+		}
 	}
 	f := d.early[first]
 	d.early, d.bytes = slices.Delete(d.early, first, first+1), d.bytes-sizeOf(f)

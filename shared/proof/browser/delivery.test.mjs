@@ -85,6 +85,13 @@ test("a burst is handled in order and acknowledged once, and a copy is only ackn
   assert.ok(s.socket.open);
 });
 
+test("a live message goes before later ones when its predecessor has left the mailbox", async (t) => {
+  const s = await connected(t);
+  await s.post(delivered(2, 0, 3), delivered(1, 0, 2));
+  await s.post(delivered(3, 4, 0));
+  assert.deepEqual([s.handled, s.sent()], [[1, 2, 3], ["ack 4"]]);
+});
+
 test("a gap that stays for ten seconds ends the connection", async (t) => {
   const s = await connected(t);
   await s.post(delivered(1, 1, 0), delivered(3, 3, 2));

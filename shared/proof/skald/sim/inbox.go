@@ -53,6 +53,13 @@ func (k *line) gotDelivery(f *skaldpb.RelayFrame) {
 		if i < 0 {
 			break
 		}
+		// Live frames that were posted before it go first, even if their predecessor will never come.
+		below := k.behindGap[i].GetDelivery().GetNumber()
+		for j, held := range k.behindGap {
+			if d := held.GetDelivery(); d.GetNumber() == 0 && d.GetAfter() < below {
+				i, below = j, d.GetAfter()
+			}
+		}
 		f := k.behindGap[i]
 		k.behindGap = slices.Delete(k.behindGap, i, i+1)
 		n := f.GetDelivery().GetNumber()

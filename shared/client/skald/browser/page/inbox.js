@@ -62,7 +62,9 @@ export class Inbox {
   async #run() {
     this.#running = true;
     while (this.#waiting.length > 0 && this.#waiting[0].after <= this.#last) {
-      const [{ number, frame }] = this.#waiting.splice(0, 1);
+      // A live frame whose predecessor has left the mailbox still goes before the frames behind that.
+      const earlier = this.#waiting.findIndex((held) => held.number === 0 && held.after < this.#waiting[0].number);
+      const [{ number, frame }] = this.#waiting.splice(Math.max(earlier, 0), 1);
       const isCopy = number !== 0 && number <= this.#last;
       if (frame.kind !== 0 && !isCopy) await this.#handle(frame);
       if (number > this.#last) {
