@@ -94,6 +94,7 @@ func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame
 	full := false
 	err := ob.updateWindow(ctx, c, func(w *window) bool {
 		frame := string(f.Data)
+		w.Pipelines = w.Pipelines || isAnswer(frame) && slices.ContainsFunc(w.Queued, isAnswer)
 		w.Queued = append(w.Queued, frame)
 		now, full = w.take(), len(w.Queued) > maxQueued
 		if isAnswer(frame) {

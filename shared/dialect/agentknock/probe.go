@@ -13,9 +13,10 @@ import (
 // not come: the older app keeps sending.
 //
 // So an answer that finds the window full is a probe. If no further operation arrives while it is
-// held back, the device is waiting for it, and the earlier answers are released. A burst that ends or
-// stalls exactly at the probe is misjudged, which costs at most one more window: the default is half
-// of the app's buffer.
+// held back, the device is waiting for it, and the earlier answers are released. If one does arrive,
+// the device is the older app, and its connection gets no more probes. Until then, a burst that ends
+// or stalls exactly at the probe is misjudged, which costs at most one more window: the default is
+// half of the app's buffer.
 
 const (
 	// minProbeTime is the least time for which a probe is held back.
@@ -30,11 +31,11 @@ func isAnswer(frame string) bool {
 	return !strings.HasPrefix(frame, receiptPrefix) && !strings.HasPrefix(frame, `{"type":"`+typeCaughtUp+`"`)
 }
 
-// startProbe is called for each new answer. It starts a probe if that answer is the only one that
-// waits, and else cancels the probe.
+// startProbe is called for each new answer. It starts a probe if that answer waits and the device has
+// never sent without waiting, and else cancels the probe.
 func (w *window) startProbe() {
 	w.ProbeEnd = 0
-	if i := slices.IndexFunc(w.Queued, isAnswer); i < 0 || i != len(w.Queued)-1 {
+	if w.Pipelines || !slices.ContainsFunc(w.Queued, isAnswer) {
 		return
 	}
 	answers, first := int64(0), w.now

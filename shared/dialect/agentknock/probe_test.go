@@ -65,6 +65,18 @@ func TestProbe(t *testing.T) {
 			p.wants("then", peer.State, peer.State)
 		})
 	})
+	t.Run("a device that has once sent without waiting gets no probe", func(t *testing.T) {
+		inBothModes(t, func(t *testing.T, functions bool) {
+			p, id := start(t, functions)
+			p.resumes(id, window)
+			p.now = p.now.Add(controlTimeout)
+			p.resumes(id, 1) // the answers that were held fill the new window, so this one waits alone
+			p.later(controlTimeout - time.Second)
+			p.wants("while they count", slices.Repeat([]string{peer.State}, window)...)
+			p.later(time.Second)
+			p.wants("then", peer.State)
+		})
+	})
 	t.Run("an ack that makes room ends it", func(t *testing.T) {
 		inBothModes(t, func(t *testing.T, functions bool) {
 			p := newPhone(t, functions)

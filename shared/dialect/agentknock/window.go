@@ -75,6 +75,8 @@ type window struct {
 	PostedAcks []uint32 `json:"k,omitempty"`
 	// ProbeEnd is when the running probe ends, in Unix milliseconds; see probe.go.
 	ProbeEnd int64 `json:"q,omitempty"`
+	// Pipelines is set once the device has sent an operation while it waited for an answer; see probe.go.
+	Pipelines bool `json:"s,omitempty"`
 
 	// Not stored; set by loadWindow.
 	conn   gateway.Conn

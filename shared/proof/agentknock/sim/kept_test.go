@@ -15,6 +15,7 @@ var kept = []uint64{
 	7007099,         // an exchange came back without its payload when the clock was set back
 	3234746033,      // a resume was answered with inactive while its request was being stored
 	760,             // a resume before the drain posted a request, and caught_up overtook its completion
+	6318114850,      // a device that had sent operations without waiting got a probe, and a second window
 
 	// In these the model was wrong.
 	50192,               // a resume had looked before the call that ended its pairing
