@@ -40,6 +40,7 @@ func commands() cli.Table {
 		{Name: "ask", Summary: "ask the phone for an approval or an answer", Run: ask.RunAsk, Flags: ask.AskFlags},
 		{Name: "notify", Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
 		{Name: "hook", Summary: "let the phone answer the permission prompts of Claude Code and Codex", Run: ask.RunHook, Flags: ask.HookFlags},
+		{Name: "export", Summary: "print a paired state as one secret, for CI or a container", Run: ask.RunExport, Flags: ask.ExportFlags},
 		{Name: "daemon", Summary: "show, stop or run the background process of ask", Run: ask.RunDaemon, Flags: ask.DaemonFlags, Subcommands: ask.DaemonSubcommands()},
 		{Name: "agent", Summary: "run a Skald agent: pair a client and chat with it", Run: chat.RunAgent, Flags: chat.AgentFlags},
 		{Name: "client", Summary: "run a Skald client: pair with an agent and chat with it", Run: chat.RunClient, Flags: chat.ClientFlags},

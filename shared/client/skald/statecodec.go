@@ -165,3 +165,7 @@ func decodeState(b []byte) (State, error) {
 	}
 	return s, nil
 }
+
+// ParseState reads the content of a state file, for a program that gets it as a secret and keeps it in a
+// [MemoryStore]. The package comment says what copies of a state cannot promise.
+func ParseState(content []byte) (State, error) { return decodeState(content) }

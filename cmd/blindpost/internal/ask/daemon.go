@@ -58,6 +58,9 @@ func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 	}
 	place, err := askd.Find(c.state)
 	if err == nil {
+		place, err = place.Chosen(e)
+	}
+	if err == nil {
 		err = place.Serve(ctx, c.idle)
 	}
 	if err != nil {

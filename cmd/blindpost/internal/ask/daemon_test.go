@@ -87,7 +87,16 @@ func TestTheBackgroundProcessEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	daemon.ends(0)
+	eventually(t, "the new process", func() bool { return c.calls() == 1 })
+	c.stopDaemon()
 	ask.ends(statusFailed, "stopped")
+
+	daemon = c.start("daemon", "--idle=0")
+	eventually(t, "its start", func() bool { return c.daemon() != 0 })
+	if err := os.RemoveAll(c.state() + ".run"); err != nil {
+		t.Fatal(err)
+	}
+	daemon.ends(0) // although it was idle
 
 	if err := os.WriteFile(c.state(), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)

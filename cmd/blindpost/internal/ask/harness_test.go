@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,7 +40,8 @@ func TestMain(m *testing.M) {
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	os.Exit(cli.Table{
 		{Name: "pair", Run: RunPair}, {Name: "phones", Run: RunPhones}, {Name: "ask", Run: RunAsk}, {Name: "notify", Run: RunNotify},
-		{Name: "hook", Run: RunHook}, {Name: "daemon", Run: RunDaemon}, {Name: "client", Run: chat.RunClient},
+		{Name: "hook", Run: RunHook}, {Name: "daemon", Run: RunDaemon},
+		{Name: "export", Run: RunExport}, {Name: "client", Run: chat.RunClient},
 	}.Run(ctx, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Environ: os.Environ()}, os.Args[1:]))
 }
 
@@ -66,6 +68,8 @@ type computer struct {
 	url    string
 	binary string
 	config string // XDG_CONFIG_HOME
+	// variables are added to the environment of its commands.
+	variables []string
 }
 
 func newComputer(t *testing.T) *computer {
@@ -105,7 +109,7 @@ func (c *computer) start(args ...string) *process { return c.launch(exec.Command
 func (c *computer) launch(cmd *exec.Cmd) *process {
 	c.t.Helper()
 	p := &process{t: c.t, cmd: cmd, done: make(chan struct{})}
-	cmd.Env = append(os.Environ(), asBlindpost, "XDG_CONFIG_HOME="+c.config)
+	cmd.Env = c.env().Environ
 	// Pipes: Wait does not return while a background process has inherited one.
 	p.stdin, cmd.Stdout, cmd.Stderr = must(cmd.StdinPipe()), &p.stdout, &p.stderr
 	if err := cmd.Start(); err != nil {
@@ -350,7 +354,15 @@ func (p *phone) wantAck(id string, want bool) {
 
 // env is for a command that runs in this process.
 func (c *computer) env() cli.Env {
-	return cli.Env{Stdout: io.Discard, Stderr: c.t.Output(), Environ: append(os.Environ(), asBlindpost, "XDG_CONFIG_HOME="+c.config)}
+	environ := slices.Concat(os.Environ(), []string{asBlindpost, "XDG_CONFIG_HOME=" + c.config}, c.variables)
+	return cli.Env{Stdout: io.Discard, Stderr: c.t.Output(), Environ: environ}
+}
+
+// with is the same computer, for commands with more variables.
+func (c *computer) with(variables ...string) *computer {
+	other := *c
+	other.variables = slices.Concat(c.variables, variables)
+	return &other
 }
 
 // unlimitedRelay takes any number of messages a minute.

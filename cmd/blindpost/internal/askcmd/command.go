@@ -62,8 +62,8 @@ func (c *Command) ParseSplit(args []string) (words, literal []string, err error)
 		return nil, nil, err
 	case err != nil:
 		return nil, nil, err
-	case c.State == "":
-		return nil, nil, errors.New("there is no place for the state: name one with --state FILE")
+	case c.State == "" && (c.Given("state") || !c.Env.HasSecret()):
+		return nil, nil, errors.New("there is no place for the state: set HOME, or name one with --state FILE")
 	case len(args) > 0:
 		literal = args[1:]
 	}

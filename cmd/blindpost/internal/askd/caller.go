@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net"
 	"os"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/internal/card"
 	"blindpost/internal/inbox"
 	"blindpost/shared/base/backoff"
@@ -57,6 +59,10 @@ type Conn struct {
 // When ctx ends, the error wraps its cause, and a [*Failure] with Unknown if a notification may still arrive.
 // A notification that the relay has accepted by then is a success; an answer that comes then does not count.
 func (p Place) Do(ctx context.Context, environ []string, call Call) (Reply, error) {
+	p, err := p.Chosen(cli.Env{Environ: environ}) // once, because the secret's file may be a pipe
+	if err != nil {
+		return Reply{}, err
+	}
 	call.Confirm = call.Decide != nil
 	unknown := false
 	for repeats := 0; ; repeats++ {
@@ -156,12 +162,16 @@ func (p Place) once(ctx context.Context, environ []string, call Call) (Reply, er
 // with ctx.
 func (p Place) Open(ctx context.Context, environ []string, call Call) (*Conn, error) {
 	starts := call.Op != OpStatus && call.Op != OpStop
-	if starts && call.Op != OpPair {
-		if s, err := p.Settings(); err != nil {
-			return nil, err
-		} else if s.Relay == "" {
-			return nil, ErrNotPaired
-		}
+	p, err := p.Chosen(cli.Env{Environ: environ})
+	switch {
+	case err != nil:
+	case p.secret != nil && (call.Op == OpPair || call.Op == OpRemove):
+		err = fmt.Errorf("the phones of %v cannot be changed here: change the state that was exported, with --state, and export it again", p)
+	case starts && call.Op != OpPair:
+		_, err = p.paired(environ)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if _, err := os.Lstat(p.runDir()); err != nil && !starts {
 		return nil, ErrNotRunning
@@ -176,11 +186,12 @@ func (p Place) Open(ctx context.Context, environ []string, call Call) (*Conn, er
 	starting, cancel := context.WithDeadlineCause(ctx, limit,
 		errors.New("the background process does not answer; see "+p.logFile()))
 	defer cancel()
-	call.Protocol, call.Build = protocolVersion, build()
+	call.Protocol, call.Build, call.Network = protocolVersion, build(), new(networkOf(environ))
 	for next := call; ; {
 		conn, err := p.dial()
 		switch {
 		case err == nil || errors.Is(err, errLongPath):
+		case errors.Is(err, fs.ErrPermission):
 		case !starts:
 			err = ErrNotRunning
 		default:
@@ -188,7 +199,7 @@ func (p Place) Open(ctx context.Context, environ []string, call Call) (*Conn, er
 			conn, err = p.start(starting, environ)
 		}
 		if err != nil {
-			return nil, err
+			return nil, p.explainDenied(err)
 		}
 		c := &Conn{ctx: ctx, conn: conn, decoder: json.NewDecoder(conn), older: next.Protocol == firstProtocol}
 		served, err := c.begin(next, limit)

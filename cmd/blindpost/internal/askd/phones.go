@@ -40,8 +40,10 @@ func (s *server) named(key skald.PublicKey) bool {
 func (s *server) name(key skald.PublicKey) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return cmp.Or(s.config.Names[key], "phone-"+key.Hex()[:8])
+	return s.config.name(key)
 }
+
+func (c config) name(key skald.PublicKey) string { return cmp.Or(c.Names[key], "phone-"+key.Hex()[:8]) }
 
 // nameByHello names a phone that has no name yet. A phone can neither rename itself nor take another's name.
 func (s *server) nameByHello(inbox *skald.Inbox, key skald.PublicKey, d skald.DeviceInfo) {

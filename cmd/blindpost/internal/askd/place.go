@@ -13,10 +13,15 @@ import (
 // STATE.run with the socket, the lock for starting and the log.
 type Place struct {
 	state string // absolute and without links, so that all names of a state lead to one process
+	// secret takes the place of both files. The state is then only a name for the directory.
+	secret *secret
 }
 
-// Find returns the place of a state file, which need not exist.
+// Find returns the place of a state file, which need not exist. Without a name, only a secret can supply a state.
 func Find(state string) (Place, error) {
+	if state == "" {
+		return Place{}, nil
+	}
 	path, err := filepath.Abs(state)
 	if err != nil {
 		return Place{}, fmt.Errorf("failed to find the state: %w", err)
@@ -24,14 +29,14 @@ func Find(state string) (Place, error) {
 	resolved, err := filepath.EvalSymlinks(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return Place{path}, nil
+		return Place{state: path}, nil
 	case err != nil:
 		return Place{}, fmt.Errorf("failed to find the state: %w", err)
 	}
 	if info, err := os.Stat(resolved); err == nil && info.IsDir() {
 		return Place{}, fmt.Errorf("the state %s is a directory, not a file", path)
 	}
-	return Place{resolved}, nil
+	return Place{state: resolved}, nil
 }
 
 func (p Place) runDir() string  { return p.state + ".run" }
@@ -45,10 +50,13 @@ const maxSocketPath = 103
 
 // prepare makes the run directory. Callers check it too: whoever listens there can say "approved".
 func (p Place) prepare() error {
-	if err := os.MkdirAll(p.runDir(), 0o700); err != nil {
-		return fmt.Errorf("failed to make a directory for the background process: %w", err)
+	if err := p.checkOwners(os.Geteuid()); err != nil { // first: a directory of root's would lock the owner out
+		return err
 	}
-	return checkPrivate(p.runDir())
+	if err := os.MkdirAll(p.runDir(), 0o700); err != nil {
+		return p.explainDenied(fmt.Errorf("failed to make a directory for the background process: %w", err))
+	}
+	return checkPrivate(p.runDir(), os.Geteuid())
 }
 
 // withSocketPath calls f with a path of the socket that fits into sun_path: if need be, through a link that

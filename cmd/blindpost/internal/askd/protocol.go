@@ -43,6 +43,8 @@ type Call struct {
 	Build    string
 	Op       Op
 	Deadline time.Time `json:",omitzero"`
+	// Network is the caller's, and nil in the first protocol.
+	Network *Network `json:",omitempty"`
 
 	// OpAsk has a Request or a Card. A Card is never cut.
 	Request      skald.Request      `json:",omitzero"`

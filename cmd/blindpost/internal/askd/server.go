@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"sync"
@@ -28,16 +29,32 @@ const (
 // MaxText bounds the texts of a call together, in bytes.
 const MaxText = 4 << 20
 
-var errStopped = &Failure{Text: "the background process was stopped"}
+// Why the process ends, as its open calls are told.
+var (
+	errStopped   = &Failure{Text: "the background process was stopped"}
+	errSignalled = &Failure{Text: "the background process was ended by a signal", Again: true}
+	errDisplaced = &Failure{Text: "another copy of this state has connected to the relay, which allows one connection for each identity",
+		Again: true, Displaced: true}
+)
+
+// stateStore is the state, held for as long as the process runs.
+type stateStore interface {
+	skald.Store
+	io.Closer
+}
 
 type server struct {
 	place Place
 	build string
 	idle  time.Duration
-	store *skald.FileStore
+	store stateStore
 	ctx   context.Context
 	stop  context.CancelCauseFunc
 	tasks sync.WaitGroup
+
+	routes *routes
+	// callsChanged wakes watch.
+	callsChanged chan struct{}
 
 	mu       sync.Mutex
 	config   config
@@ -52,14 +69,15 @@ type server struct {
 }
 
 // Serve is the background process. It ends with ctx, when it has been idle for so long (0 is never), when it is
-// told to, and when its socket is removed.
+// told to, when its socket is removed, and when its state is replaced by another.
 func (p Place) Serve(ctx context.Context, idle time.Duration) error {
-	s := &server{place: p, build: build(), idle: idle, until: time.Now().Add(idle)}
+	s := &server{place: p, build: build(), idle: idle, until: time.Now().Add(idle),
+		routes: newRoutes(networkOf(os.Environ())), callsChanged: make(chan struct{}, 1)}
 	err := p.prepare()
 	if err != nil {
 		return err
 	}
-	if s.store, err = p.claim(ctx); err != nil {
+	if s.store, err = s.hold(ctx); err != nil {
 		return err
 	}
 	defer func() {
@@ -74,7 +92,7 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	s.ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.tasks.Wait()
 	defer s.stop(errStopped)
-	release := context.AfterFunc(ctx, func() { s.stop(errStopped) })
+	release := context.AfterFunc(ctx, func() { s.stop(errSignalled) })
 	defer release()
 	if s.config.Relay != "" {
 		if s.session, err = s.connect(s.config.Settings); err != nil {
@@ -85,8 +103,9 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("failed to listen on %s: %w", p.socket(), err)
 	}
+	socket, _ := os.Lstat(p.socket()) // if it is gone already, watch sees that
 	s.tasks.Go(func() {
-		s.watch()
+		s.watch(socket)
 		_ = l.Close()
 	})
 	for s.ctx.Err() == nil {
@@ -96,7 +115,18 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 			_ = backoff.Sleep(s.ctx, 100*time.Millisecond) // out of descriptors, most likely
 		}
 	}
+	if f := failure(context.Cause(s.ctx)); f != errStopped && f != errSignalled {
+		slog.Warn("the background process ends", "reason", f.Text)
+	}
 	return nil
+}
+
+func (s *server) hold(ctx context.Context) (stateStore, error) {
+	if s.place.secret != nil {
+		return s.place.claimSecret(ctx)
+	}
+	file, err := s.place.claim(ctx)
+	return &heldState{path: s.place.state, file: file, lost: func() { s.stop(errStateChanged) }}, err
 }
 
 // claim opens the state. It waits for a predecessor that no longer listens.
@@ -119,22 +149,6 @@ func (p Place) claim(ctx context.Context) (*skald.FileStore, error) {
 			return nil, err
 		}
 	}
-}
-
-// watch returns when the process is to end. It stops one that is idle, or that no caller can reach.
-func (s *server) watch() {
-	own, err := os.Lstat(s.place.socket())
-	for err == nil && backoff.Sleep(s.ctx, min(time.Second, max(s.idle, time.Second/10))) == nil {
-		if now, err := os.Lstat(s.place.socket()); err != nil || !os.SameFile(own, now) {
-			break
-		}
-		s.mu.Lock()
-		if s.calls == 0 && s.idle > 0 && time.Now().Round(0).After(s.until) {
-			s.stop(errStopped)
-		}
-		s.mu.Unlock()
-	}
-	s.stop(errStopped)
 }
 
 // caller is the connection of one call.
@@ -164,6 +178,10 @@ func (s *server) serve(conn net.Conn) {
 		return
 	}
 	defer s.end()
+	if call.Network != nil {
+		s.route(*call.Network)
+		defer s.routes.leave(*call.Network)
+	}
 	c.reply(Reply{Protocol: protocolVersion})
 
 	ctx, cancel := context.WithCancelCause(s.ctx)
@@ -182,13 +200,37 @@ func (s *server) serve(conn net.Conn) {
 		}
 	})
 	r, err := s.dispatch(ctx, c, call)
+	if errors.Is(err, skald.ErrReplaced) {
+		s.stop(errDisplaced)
+	}
 	if err != nil && s.ctx.Err() != nil {
-		err = context.Cause(s.ctx)
+		err = s.ended(call, err)
 	}
 	if r.Done = err == nil; err != nil {
 		r = Reply{Failure: failure(err)}
 	}
 	c.reply(r)
+}
+
+// route makes the process use a caller's network settings. A connection that other calls use stays.
+func (s *server) route(n Network) {
+	differs := s.routes.enter(n)
+	s.mu.Lock()
+	session, alone := s.session, s.calls == 1
+	s.mu.Unlock()
+	if differs && alone && session != nil {
+		session.inbox.Agent().Reconnect()
+	}
+}
+
+// ended is the failure of a call that the end of the process has cut short.
+func (s *server) ended(call Call, err error) *Failure {
+	f := *failure(context.Cause(s.ctx))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// Of several phones, one may have the notification already.
+	f.Unknown = call.Op == OpNotify && (failure(err).Unknown || len(s.config.Names) > 1)
+	return &f
 }
 
 // control answers the calls that are about the process itself, and do not keep it alive.
@@ -207,6 +249,7 @@ func (s *server) control(c caller, op Op) {
 
 // begin counts a call, unless the process is ending. After an upgrade it ends as soon as that cuts no call short.
 func (s *server) begin(call Call) bool {
+	s.checkFiles()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.outdated = s.outdated || call.Build != s.build; s.outdated && s.calls == 0 {
@@ -216,6 +259,7 @@ func (s *server) begin(call Call) bool {
 		return false
 	}
 	s.calls++
+	offer(s.callsChanged, struct{}{})
 	return true
 }
 
@@ -223,6 +267,7 @@ func (s *server) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stayLocked(time.Now().Add(s.idle))
+	offer(s.callsChanged, struct{}{})
 	if s.calls--; s.calls == 0 && s.outdated {
 		s.stop(errStopped)
 	}

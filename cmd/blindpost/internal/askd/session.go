@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 
 	"blindpost/shared/client/skald"
 )
@@ -23,6 +24,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+	dial = skald.DialOptions{HTTPClient: &http.Client{Transport: router{s.routes, dial.TLSConfig}}}
 	n := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16), attempts: make(chan error, 1)}
 	n.inbox, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
 		URL: settings.Relay, PublicURL: settings.PublicURL,
@@ -39,7 +41,9 @@ func (s *server) connect(settings Settings) (*session, error) {
 	}
 	s.tasks.Go(func() {
 		defer close(ended)
-		if err := n.inbox.Run(ctx); err != nil {
+		if err := n.inbox.Run(ctx); errors.Is(err, skald.ErrReplaced) {
+			s.stop(errDisplaced)
+		} else if err != nil {
 			s.stop(err) // the next caller starts afresh
 		}
 	})
@@ -65,7 +69,7 @@ func (s *server) handle(n *session, e skald.Event) {
 	}
 }
 
-// offer sends to a channel that only a pairing reads.
+// offer sends to a channel unless it is full.
 func offer[T any](c chan<- T, v T) {
 	select {
 	case c <- v:

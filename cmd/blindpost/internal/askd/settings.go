@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 
 	"blindpost/internal/textfile"
 	"blindpost/shared/client/skald"
@@ -53,6 +54,12 @@ func (p Place) Settings() (Settings, error) {
 
 func (p Place) loadConfig() (config, error) {
 	var c config
+	if p.secret != nil {
+		return p.secret.Config, nil
+	}
+	if err := p.checkOwners(os.Geteuid()); err != nil {
+		return c, err
+	}
 	doc, err := textfile.Read(p.configFile(), textfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -77,7 +84,17 @@ func (p Place) checkNotEmptied() error {
 	return nil
 }
 
+// hasPhones reports whether the state file has a paired phone.
+func (p Place) hasPhones() bool {
+	doc, _ := textfile.Read(p.state, textfile.MaxState)
+	state, _ := skald.ParseState(doc)
+	return slices.ContainsFunc(state.Peers, func(peer skald.PeerState) bool { return peer.Status == skald.StatusAuthorized })
+}
+
 func (p Place) saveConfig(c config) error {
+	if p.secret != nil {
+		return nil
+	}
 	doc, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/terminal"
 )
 
@@ -64,7 +65,11 @@ func (p Place) spawn(environ []string) (<-chan error, error) {
 	defer log.Close()
 	cmd := exec.Command(self, "daemon", "--state", p.state) //nolint:gosec // this program, and no shell
 	// In the root, so that it keeps no directory of its starter busy.
-	cmd.Env, cmd.Dir, cmd.Stderr = environ, filepath.VolumeName(p.state)+string(filepath.Separator), log
+	cmd.Env, cmd.Dir, cmd.Stderr = cli.Env{Environ: environ}.ChildEnviron(), filepath.VolumeName(p.state)+string(filepath.Separator), log
+	if p.secret != nil { // through a pipe, because the environment of a process can be read for as long as it runs
+		cmd.Args = []string{self, "daemon", "--idle", secretIdle.String()}
+		cmd.Env, cmd.Stdin = append(cmd.Env, cli.SecretFileVariable+"="+fromStdin), strings.NewReader(p.secret.value)
+	}
 	detach(cmd)
 	if err := cmd.Start(); err != nil {
 		return nil, err

@@ -11,7 +11,9 @@ import (
 
 // checkPrivate does not read access lists. The directory inherits that of the state's, which by default is in
 // the user's profile.
-func checkPrivate(string) error { return nil }
+func checkPrivate(string, int) error { return nil }
+
+func (Place) checkOwners(int) error { return nil }
 
 // tryLock locks a file until it is closed, unless another process has.
 func tryLock(f *os.File) (bool, error) {

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -28,24 +26,19 @@ func (e Env) Variable(name string) string {
 	return ""
 }
 
-// StateFile is where a command keeps its state by default; "" if the system does
-// not say where a user's settings are.
-func (e Env) StateFile(command string) string {
-	dir := e.Variable("XDG_CONFIG_HOME")
-	if !filepath.IsAbs(dir) {
-		var err error
-		if dir, err = os.UserConfigDir(); err != nil {
-			return ""
-		}
-	}
-	return filepath.Join(dir, "blindpost", command+".json")
-}
-
 // The variables that supply the output of `blindpost export`: the value itself, or a file with it.
 const (
 	SecretVariable     = "BLINDPOST_SECRET"
 	SecretFileVariable = "BLINDPOST_SECRET_FILE"
 )
+
+// HasSecret reports whether the environment supplies a secret.
+func (e Env) HasSecret() bool {
+	return e.Variable(SecretVariable) != "" || e.Variable(SecretFileVariable) != ""
+}
+
+// SecretIsEmpty reports a variable without a value, which is what CI systems make of a secret that they withhold.
+func (e Env) SecretIsEmpty() bool { return slices.Contains(e.Environ, SecretVariable+"=") }
 
 // ChildEnviron is the environment for a program that a command starts: all but the secret. It is never nil, for
 // which package exec would pass on everything.

@@ -87,7 +87,7 @@ func readSettings(args, environ []string, out io.Writer) (settings.Values, error
 // combine lays the flags over the environment, and both over the settings file. blank says that there is an empty one.
 func combine(flags []given, environ []string) (v settings.Values, blank bool, err error) {
 	above := settings.For(settings.Binary, settings.Line) // what wins over the file
-	err = errors.Join(above.SetEnviron(environ), setFlags(above, flags))
+	err = errors.Join(above.SetEnviron(cli.Env{Environ: environ}.ChildEnviron()), setFlags(above, flags))
 	v = settings.For(settings.Binary, settings.Line)
 	if name := settings.Config.Of(above); name != "" {
 		var fileErr error

@@ -1,0 +1,229 @@
+//go:build unix
+
+package ask
+
+import (
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"blindpost/shared/client/skald"
+)
+
+func ok(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// calls is the number of open calls.
+func (c *computer) calls() int {
+	var status struct {
+		Calls int `json:"open_calls"`
+	}
+	p := c.start("daemon", "status", "--json")
+	p.wait()
+	_ = json.Unmarshal(p.stdout.Bytes(), &status) // a process that ends just now gives no output
+	return status.Calls
+}
+
+// nextCard waits for the card with which a request was asked again.
+func (p *phone) nextCard(old skald.Approval) (found skald.Approval) {
+	p.t.Helper()
+	p.await("a new card for "+old.Summary, func() bool {
+		for _, found = range p.list.Approvals {
+			if found.Summary == old.Summary && found.RequestID != old.RequestID {
+				return true
+			}
+		}
+		return false
+	})
+	return found
+}
+
+// copies waits for a notification, and counts how often it has come.
+func (p *phone) copies(body string) (n int) {
+	p.t.Helper()
+	p.await("the notification "+body, func() bool {
+		for _, note := range p.notes {
+			if note.Body == body {
+				n++
+			}
+		}
+		return n > 0
+	})
+	return n
+}
+
+// tunnel is an HTTPS proxy that leads every name to the relay.
+type tunnel struct {
+	variable string
+	opened   atomic.Int32
+	// era changes when the network does. The connections of earlier ones carry nothing and never end.
+	era atomic.Int32
+}
+
+// viaTunnel gives the relay a name that only a tunnel knows. Go uses no proxy for a loopback address.
+func (c *computer) viaTunnel() *tunnel {
+	n := c.newTunnel()
+	c.url, c.variables = "wss://relay.invalid/v1/ws", append(c.variables, n.variable, "NO_PROXY=", "no_proxy=")
+	return n
+}
+
+func (c *computer) newTunnel() *tunnel {
+	n := &tunnel{}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		up, err := net.Dial("tcp", c.relay.Address)
+		if err != nil {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		defer up.Close()
+		down, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			return
+		}
+		defer down.Close()
+		era := n.era.Load()
+		n.opened.Add(1)
+		_, _ = io.WriteString(down, "HTTP/1.1 200 OK\r\n\r\n")
+		pass := func(to, from net.Conn) {
+			for b := make([]byte, 32<<10); ; {
+				size, err := from.Read(b)
+				if n.era.Load() == era {
+					if _, _ = to.Write(b[:size]); err != nil {
+						_ = to.Close()
+					}
+				}
+				if err != nil {
+					return
+				}
+			}
+		}
+		go pass(down, up)
+		pass(up, down)
+	}))
+	c.t.Cleanup(server.Close)
+	n.variable = "HTTPS_PROXY=" + server.URL
+	return n
+}
+
+// brokenProxy returns the variable for a proxy that refuses, or that never answers.
+func brokenProxy(t *testing.T, hangs bool) string {
+	end := make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if hangs {
+			<-end
+		}
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	t.Cleanup(server.Close)
+	t.Cleanup(sync.OnceFunc(func() { close(end) }))
+	return "HTTPS_PROXY=" + server.URL
+}
+
+func TestCallersAskAgainAfterAKill(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	p := c.pair("phone")
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		ask := c.start("ask", signal.String())
+		old := p.card(signal.String())
+		ok(t, syscall.Kill(c.runningDaemon(), signal))
+		again := p.nextCard(old)
+		p.wantAck(p.decide(old, skald.DecisionApproved, ""), false)
+		p.decide(again, skald.DecisionRejected, "")
+		ask.ends(1)
+	}
+}
+
+func (c *computer) runningDaemon() int {
+	c.t.Helper()
+	pid := c.daemon()
+	if pid == 0 {
+		c.t.Fatal("no background process is running")
+	}
+	return pid
+}
+
+func TestTheStateChangesUnderTheBackgroundProcess(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	first := c.pair("first")
+	put := func(path string, content []byte) {
+		ok(t, os.WriteFile(path+".copy", content, 0o600))
+		ok(t, os.Rename(path+".copy", path))
+	}
+	backup, settings := must(os.ReadFile(c.state())), must(os.ReadFile(c.state()+".conf"))
+	put(c.state(), backup)
+	ask := c.start("ask", "Replaced before and meanwhile")
+	card := first.card("Replaced")
+	put(c.state(), backup)
+	first.decide(card, skald.DecisionApproved, "")
+	ask.ends(0)
+
+	c.pair("second")
+	put(c.state(), backup)
+	if listed := c.start("phones").ends(0, "first").stdout.String(); strings.Contains(listed, "second") {
+		t.Errorf("the restored state is not used: %s", listed)
+	}
+	put(c.state()+".conf", []byte(strings.ReplaceAll(string(settings), `"first"`, `"renamed"`)))
+	c.start("phones").ends(0, "renamed")
+
+	ask = c.start("ask", "Removed meanwhile")
+	card = first.card("Removed")
+	ok(t, os.Remove(c.state()))
+	first.decide(card, skald.DecisionApproved, "")
+	ask.ends(statusFailed, c.state()+" is missing")
+
+	put(c.state(), backup)
+	ok(t, os.Remove(c.state()+".conf"))
+	c.start("notify", "Where to?").ends(statusFailed, c.state()+".conf is missing")
+}
+
+func TestTheCallersProxyIsUsed(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	home := c.viaTunnel()
+	p := c.pair("phone")
+	office := c.newTunnel()
+	c.with(office.variable).start("notify", "From the office").ends(0)
+	if office.opened.Load() == 0 {
+		t.Error("the first caller's proxy was used")
+	}
+	for _, hangs := range []bool{false, true} {
+		c.stopDaemon()
+		stuck := c.with(brokenProxy(t, hangs)).start("ask", "--timeout=1h", "Behind a broken proxy")
+		eventually(t, "the call", func() bool { return c.calls() == 1 })
+		c.with(home.variable).start("notify", "While a call is open").ends(0)
+		p.approve("Behind a broken proxy")
+		stuck.ends(0)
+		p.cards(0)
+	}
+}
+
+func TestTheCallersCertificatesAreUsed(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	cert := c.behind(&liar{})
+	p, trusting := c.newPhone("phone", ""), c.with("SSL_CERT_FILE="+cert.Cert)
+	pair := trusting.start("pair", "--relay", c.url, "--yes")
+	p.scan(pair)
+	p.wake()
+	pair.ends(0)
+	c.stopDaemon()
+	doubting := c.start("ask", "--timeout=1h", "Without the certificate")
+	eventually(t, "the call", func() bool { return c.calls() == 1 })
+	trusting.start("notify", "With it").ends(0)
+	p.approve("Without the certificate")
+	doubting.ends(0)
+}
