@@ -188,6 +188,10 @@ func jsonShape(text string) (shape []string) {
 		switch v := v.(type) {
 		case map[string]any:
 			for name, field := range v {
+				// Which series of a metric exist depends on timing. TestCompatMetrics has their names and labels.
+				if path == ".series" && (strings.Contains(name, "{") || strings.HasPrefix(name, "job")) {
+					name = "*"
+				}
 				walk(path+"."+name, field)
 			}
 		case []any:

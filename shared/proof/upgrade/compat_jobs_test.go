@@ -103,7 +103,7 @@ func jobKinds(tr tree) (kinds []string) {
 		case strings.HasPrefix(path, "shared/relay/mailbox/"):
 			prefix = "skald." // the mailbox schedules its jobs through the protocol that uses it
 		}
-		for _, kind := range captures(`(?m)^(?:\t|const )[jJ]ob[A-Z]\w* += "([a-z.]+)"`, code) {
+		for _, kind := range captures(`(?m)^(?:\t|const )[jJ]ob[A-Z]\w* += "([a-z._]+)"`, code) {
 			kinds = append(kinds, prefix+kind)
 		}
 	}
