@@ -8,9 +8,9 @@ import (
 	"time"
 
 	knock "blindpost/shared/client/agentknock"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/agentknock"
-	"blindpost/shared/dialect/skald"
+	dialect "blindpost/shared/dialect/skald"
 	"blindpost/shared/metrics"
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/relay"
@@ -25,14 +25,14 @@ func TestFramesAreCountedByDialect(t *testing.T) {
 		}
 	}
 	ctx := t.Context()
-	m := metrics.New(metrics.Options{Dialects: []relay.Labels{skald.Labels(), agentknock.Labels()}})
+	m := metrics.New(metrics.Options{Dialects: []relay.Labels{dialect.Labels(), agentknock.Labels()}})
 	r := rig.InProcess(t, standalone.Config{Limits: standalone.DefaultLimits(), Metrics: m})
 
-	agent, err := skaldclient.Dial(ctx, "wss://"+r.Address, skaldclient.DialOptions{TLSConfig: r.TLS()})
+	agent, err := skald.Dial(ctx, "wss://"+r.Address, skald.DialOptions{TLSConfig: r.TLS()})
 	must(err)
-	id, err := skaldclient.NewIdentity(skaldclient.Seed{1})
+	id, err := skald.NewIdentity(skald.Seed{1})
 	must(err)
-	_, err = agent.Authenticate(ctx, skaldclient.AgentAuth(id))
+	_, err = agent.Authenticate(ctx, skald.AgentAuth(id))
 	must(err)
 	agent.Close()
 

@@ -6,37 +6,37 @@ import (
 	"log"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // An agent that pairs one phone, answers what it asks, and stays connected.
 func Example_agent() {
 	ctx := context.Background()
-	store, err := skaldclient.OpenFileStore("/var/lib/skald/agent.json")
+	store, err := skald.OpenFileStore("/var/lib/skald/agent.json")
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer store.Close()
 
-	var agent *skaldclient.Agent
-	agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
+	var agent *skald.Agent
+	agent, err = skald.NewAgent(skald.AgentConfig{
 		URL: "wss://relay.example",
-		Policy: func(_ context.Context, r skaldclient.PairingRequest) skaldclient.Decision {
+		Policy: func(_ context.Context, r skald.PairingRequest) skald.Decision {
 			var answer string
 			fmt.Printf("Does the phone show %s? ", r.Fingerprint)
 			if _, err := fmt.Scanln(&answer); err != nil || answer != "yes" {
-				return skaldclient.Deny
+				return skald.Deny
 			}
-			return skaldclient.Allow(r.Fingerprint)
+			return skald.Allow(r.Fingerprint)
 		},
-		Config: skaldclient.Config{
+		Config: skald.Config{
 			Store: store,
-			OnEvent: func(ctx context.Context, e skaldclient.Event) {
-				m, ok := e.(skaldclient.Message)
-				if !ok || m.Payload.Kind != skaldclient.KindInboxRequest {
+			OnEvent: func(ctx context.Context, e skald.Event) {
+				m, ok := e.(skald.Message)
+				if !ok || m.Payload.Kind != skald.KindInboxRequest {
 					return
 				}
-				update, err := agent.NewPayload(skaldclient.KindInboxUpdate, map[string]any{"badge": 0})
+				update, err := agent.NewPayload(skald.KindInboxUpdate, map[string]any{"badge": 0})
 				if err == nil {
 					err = agent.Send(ctx, m.From, update, true)
 				}
@@ -73,24 +73,24 @@ func Example_agent() {
 // A phone without the rest of the library: one connection, one message.
 func Example_conn() {
 	ctx := context.Background()
-	agent, err := skaldclient.NewIdentity(skaldclient.Seed{1})
+	agent, err := skald.NewIdentity(skald.Seed{1})
 	if err != nil {
 		log.Fatal(err)
 	}
-	phone, err := skaldclient.NewIdentity(skaldclient.Seed{2})
+	phone, err := skald.NewIdentity(skald.Seed{2})
 	if err != nil {
 		log.Fatal(err)
 	}
-	session, err := skaldclient.NewSession(phone, skaldclient.RoleClient, agent.PublicKey(), agent.ExchangeKey())
+	session, err := skald.NewSession(phone, skald.RoleClient, agent.PublicKey(), agent.ExchangeKey())
 	if err != nil {
 		log.Fatal(err)
 	}
-	conn, err := skaldclient.Dial(ctx, "wss://relay.example", skaldclient.DialOptions{})
+	conn, err := skald.Dial(ctx, "wss://relay.example", skald.DialOptions{})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer conn.Close()
-	auth := skaldclient.ClientAuth(phone, agent.Namespace(), "", skaldclient.PlatformAndroid)
+	auth := skald.ClientAuth(phone, agent.Namespace(), "", skald.PlatformAndroid)
 	if _, err := conn.Authenticate(ctx, auth); err != nil {
 		log.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func Example_conn() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if err := conn.Send(ctx, skaldclient.MessageFrame(agent.PublicKey(), sealed, false)); err != nil {
+	if err := conn.Send(ctx, skald.MessageFrame(agent.PublicKey(), sealed, false)); err != nil {
 		log.Fatal(err)
 	}
 }

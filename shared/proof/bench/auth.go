@@ -7,24 +7,24 @@ import (
 	"slices"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // agents makes identities, each of which owns a namespace as an agent.
-func (f *fleet) agents(n int) ([]*skaldclient.Identity, error) {
-	ids := make([]*skaldclient.Identity, n)
+func (f *fleet) agents(n int) ([]*skald.Identity, error) {
+	ids := make([]*skald.Identity, n)
 	err := f.each(n, openers, func(i int) (err error) {
-		ids[i], err = skaldclient.GenerateIdentity(rand.Reader)
+		ids[i], err = skald.GenerateIdentity(rand.Reader)
 		return err
 	})
 	return ids, err
 }
 
 // enterAll connects all agents, each to its own target.
-func (f *fleet) enterAll(ids []*skaldclient.Identity, at []Target) ([]*conn, error) {
+func (f *fleet) enterAll(ids []*skald.Identity, at []Target) ([]*conn, error) {
 	conns := make([]*conn, len(ids))
 	err := f.each(len(ids), rush, func(i int) (err error) {
-		conns[i], err = f.enterAt(&at[i], skaldclient.AgentAuth(ids[i]))
+		conns[i], err = f.enterAt(&at[i], skald.AgentAuth(ids[i]))
 		return err
 	})
 	return conns, err

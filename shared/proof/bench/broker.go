@@ -9,7 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // Broker is the WebSocket protocol of another server, as far as [Live] and [Durable] need it.
@@ -155,7 +155,7 @@ func (b *Broker) letter(n, size int) (*letter, error) {
 	if at < 0 {
 		return nil, errors.New("the protocol does not carry a payload unchanged")
 	}
-	return &letter{frame: frame, ciphertext: frame[at : at+size], nonce: make([]byte, skaldclient.NonceSize)}, nil
+	return &letter{frame: frame, ciphertext: frame[at : at+size], nonce: make([]byte, skald.NonceSize)}, nil
 }
 
 // openLive is the function of that name for a broker.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"blindpost/shared/base/backoff"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 const (
@@ -63,11 +63,11 @@ func (f *fleet) end() {
 }
 
 // enter opens a connection and authenticates.
-func (f *fleet) enter(auth skaldclient.AuthFunc) (*conn, error) {
+func (f *fleet) enter(auth skald.AuthFunc) (*conn, error) {
 	return f.enterAt(&f.target, auth)
 }
 
-func (f *fleet) enterAt(t *Target, auth skaldclient.AuthFunc) (*conn, error) {
+func (f *fleet) enterAt(t *Target, auth skald.AuthFunc) (*conn, error) {
 	c, err := f.dialAt(t, skaldPath)
 	if err != nil {
 		return nil, err

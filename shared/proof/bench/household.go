@@ -5,14 +5,14 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
 // household is an agent with one client, paired with it over the relay. Each has a
 // namespace and keys that nobody else has.
 type household struct {
-	agent, client *skaldclient.Identity
+	agent, client *skald.Identity
 	deviceToken   string
 	agentConn     *conn
 }
@@ -22,13 +22,13 @@ type household struct {
 func (f *fleet) pairUp() (*household, error) {
 	h := &household{}
 	var err error
-	if h.agent, err = skaldclient.GenerateIdentity(rand.Reader); err != nil {
+	if h.agent, err = skald.GenerateIdentity(rand.Reader); err != nil {
 		return nil, err
 	}
-	if h.client, err = skaldclient.GenerateIdentity(rand.Reader); err != nil {
+	if h.client, err = skald.GenerateIdentity(rand.Reader); err != nil {
 		return nil, err
 	}
-	var token skaldclient.PairingToken
+	var token skald.PairingToken
 	var device [32]byte
 	for _, b := range [][]byte{token[:], device[:]} {
 		if _, err := rand.Read(b); err != nil {
@@ -36,7 +36,7 @@ func (f *fleet) pairUp() (*household, error) {
 		}
 	}
 	h.deviceToken = hex.EncodeToString(device[:]) // a phone that can be woken, as phones can
-	if h.agentConn, err = f.enter(skaldclient.AgentAuth(h.agent)); err != nil {
+	if h.agentConn, err = f.enter(skald.AgentAuth(h.agent)); err != nil {
 		return nil, err
 	}
 	h.agentConn.within(callTime)
@@ -47,7 +47,7 @@ func (f *fleet) pairUp() (*household, error) {
 	return h, nil
 }
 
-func (f *fleet) authorise(h *household, token skaldclient.PairingToken) error {
+func (f *fleet) authorise(h *household, token skald.PairingToken) error {
 	a := h.agentConn
 	err := a.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
 		PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: 60},
@@ -58,7 +58,7 @@ func (f *fleet) authorise(h *household, token skaldclient.PairingToken) error {
 	if _, err := a.await("PairingReady", func(f *skaldpb.RelayFrame) bool { return f.GetPairingReady() != nil }); err != nil {
 		return err
 	}
-	c, err := f.enter(skaldclient.PairingAuth(h.client, h.agent.Namespace(), token, h.deviceToken, skaldclient.PlatformIOS))
+	c, err := f.enter(skald.PairingAuth(h.client, h.agent.Namespace(), token, h.deviceToken, skald.PlatformIOS))
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (f *fleet) authorise(h *household, token skaldclient.PairingToken) error {
 
 // enterClient connects the client.
 func (f *fleet) enterClient(h *household) (*conn, error) {
-	return f.enter(skaldclient.ClientAuth(h.client, h.agent.Namespace(), h.deviceToken, skaldclient.PlatformIOS))
+	return f.enter(skald.ClientAuth(h.client, h.agent.Namespace(), h.deviceToken, skald.PlatformIOS))
 }
 
 // pairUpAll makes n households.

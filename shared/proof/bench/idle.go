@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // idleResult is memory per idle connection, in bytes.
@@ -57,7 +57,7 @@ func (f *fleet) enterIdle(n int) error {
 		return err
 	}
 	return f.each(n, openers, func(i int) error {
-		c, err := f.enter(skaldclient.AgentAuth(ids[i]))
+		c, err := f.enter(skald.AgentAuth(ids[i]))
 		if err == nil {
 			f.watch("idle agent", c)
 		}

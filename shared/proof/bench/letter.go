@@ -10,7 +10,7 @@ import (
 	"github.com/gobwas/ws"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // stampSize is what a message carries at the start of its ciphertext, which is
@@ -27,7 +27,7 @@ type letter struct {
 }
 
 // newLetter makes messages whose ciphertext has size bytes.
-func newLetter(to skaldclient.PublicKey, size int, live bool, d skaldclient.Direction) (*letter, error) {
+func newLetter(to skald.PublicKey, size int, live bool, d skald.Direction) (*letter, error) {
 	if size < stampSize {
 		return nil, fmt.Errorf("a message needs %d bytes at least", stampSize)
 	}
@@ -35,7 +35,7 @@ func newLetter(to skaldclient.PublicKey, size int, live bool, d skaldclient.Dire
 	if _, err := rand.Read(ciphertext); err != nil {
 		return nil, fmt.Errorf("failed to draw a message: %w", err)
 	}
-	frame, err := skaldclient.EncodeMessage(to, skaldclient.Sealed{Nonce: skaldclient.Nonce(d, 0), Ciphertext: ciphertext}, live)
+	frame, err := skald.EncodeMessage(to, skald.Sealed{Nonce: skald.Nonce(d, 0), Ciphertext: ciphertext}, live)
 	if err != nil {
 		return nil, err
 	}
@@ -109,12 +109,12 @@ func parseMessage(frame []byte) (m message, ok bool) {
 			m.peer = v
 		}
 	}
-	return m, len(m.ciphertext) >= stampSize && len(m.nonce) == skaldclient.NonceSize && len(m.peer) == skaldclient.KeySize
+	return m, len(m.ciphertext) >= stampSize && len(m.nonce) == skald.NonceSize && len(m.peer) == skald.KeySize
 }
 
 // reader checks that the messages of one sender come complete and in order.
 type reader struct {
-	from skaldclient.PublicKey
+	from skald.PublicKey
 	size int
 	seq  uint64 // of the last message
 }
@@ -122,7 +122,7 @@ type reader struct {
 // take accepts the next message.
 func (r *reader) take(m message) error {
 	switch {
-	case skaldclient.PublicKey(m.peer) != r.from:
+	case skald.PublicKey(m.peer) != r.from:
 		return errors.New("a message names another sender")
 	case len(m.ciphertext) != r.size:
 		return fmt.Errorf("a message has come with %d bytes instead of %d", len(m.ciphertext), r.size)

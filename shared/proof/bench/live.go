@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 const (
@@ -153,7 +153,7 @@ func openLive(f *fleet, n, size int) (*liveRun, error) {
 			return err
 		}
 		c.within(0)
-		l, err := newLetter(h.client.PublicKey(), size, true, skaldclient.AgentToClient)
+		l, err := newLetter(h.client.PublicKey(), size, true, skald.AgentToClient)
 		if err != nil {
 			return err
 		}

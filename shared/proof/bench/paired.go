@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -87,7 +87,7 @@ func openDurable(f *fleet, n, size int) (durableRun, error) {
 	err = f.each(n, openers, func(i int) (err error) {
 		b := r.boxes[i]
 		f.leave(b.agentConn)
-		b.agentConn, err = f.enter(offerAcks(skaldclient.AgentAuth(b.agent)))
+		b.agentConn, err = f.enter(offerAcks(skald.AgentAuth(b.agent)))
 		return err
 	})
 	return durableRun{
@@ -101,7 +101,7 @@ func openDurable(f *fleet, n, size int) (durableRun, error) {
 	}, err
 }
 
-func offerAcks(auth skaldclient.AuthFunc) skaldclient.AuthFunc {
+func offerAcks(auth skald.AuthFunc) skald.AuthFunc {
 	return func(nonce []byte) (*skaldpb.RelayFrame, error) {
 		f, err := auth(nonce)
 		if err == nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/gobwas/ws"
 	"google.golang.org/protobuf/proto"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -27,9 +27,9 @@ func decode(b []byte) (*skaldpb.RelayFrame, error) {
 	}
 	switch v := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_AuthError:
-		return nil, &skaldclient.RelayError{Code: v.AuthError.GetCode(), Message: v.AuthError.GetMessage(), Auth: true}
+		return nil, &skald.RelayError{Code: v.AuthError.GetCode(), Message: v.AuthError.GetMessage(), Auth: true}
 	case *skaldpb.RelayFrame_Error:
-		return nil, &skaldclient.RelayError{Code: v.Error.GetCode(), Message: v.Error.GetMessage()}
+		return nil, &skald.RelayError{Code: v.Error.GetCode(), Message: v.Error.GetMessage()}
 	}
 	return f, nil
 }
@@ -56,7 +56,7 @@ func (c *conn) await(what string, is func(*skaldpb.RelayFrame) bool) (*skaldpb.R
 }
 
 // authenticate answers the challenge.
-func (c *conn) authenticate(auth skaldclient.AuthFunc) error {
+func (c *conn) authenticate(auth skald.AuthFunc) error {
 	f, err := c.await("challenge", func(f *skaldpb.RelayFrame) bool { return f.GetChallenge() != nil })
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/pipewire"
 )
 
@@ -205,7 +205,7 @@ func (f *fleet) pipe(h *household) (*stream, error) {
 	return s, nil
 }
 
-func (f *fleet) enterPipe(h *household, self, peer *skaldclient.Identity, id []byte) (*conn, error) {
+func (f *fleet) enterPipe(h *household, self, peer *skald.Identity, id []byte) (*conn, error) {
 	c, err := f.dial(pipewire.Path)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/standalone"
 )
@@ -85,7 +85,7 @@ func (s *partRun) restart() (err error) {
 	defer func() { err = errors.Join(err, relay.Stop()) }()
 	r.fleet = newFleet(s.fleet.ctx, relay.Target())
 	defer r.fleet.end()
-	if _, err := r.fleet.enter(skaldclient.AgentAuth(r.boxes[0].agent)); err != nil {
+	if _, err := r.fleet.enter(skald.AgentAuth(r.boxes[0].agent)); err != nil {
 		return err
 	}
 	took := time.Since(began)

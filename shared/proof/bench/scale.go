@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // scale compares two relays. The same real households use both, and the second has many more
@@ -67,7 +67,7 @@ type side struct {
 // visit connects an agent, stores a message, and leaves.
 func (d side) visit(b *mailbox) (connect, store time.Duration, _ error) {
 	began := time.Now()
-	c, err := d.fleet.enter(skaldclient.AgentAuth(b.agent))
+	c, err := d.fleet.enter(skald.AgentAuth(b.agent))
 	if err != nil {
 		return 0, 0, err
 	}

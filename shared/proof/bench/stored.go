@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 const (
@@ -39,7 +39,7 @@ func openStored(f *fleet, n, size int) (*storedRun, error) {
 	}
 	r := &storedRun{fleet: f, size: size}
 	for _, h := range households {
-		l, err := newLetter(h.client.PublicKey(), size, false, skaldclient.AgentToClient)
+		l, err := newLetter(h.client.PublicKey(), size, false, skald.AgentToClient)
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/gobwas/ws"
 	"google.golang.org/protobuf/proto"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/wire"
 )
@@ -172,13 +172,13 @@ func TestCheckAnswer(t *testing.T) {
 	}
 }
 
-func newTestLetter(t *testing.T, size int) (*letter, skaldclient.PublicKey) {
+func newTestLetter(t *testing.T, size int) (*letter, skald.PublicKey) {
 	t.Helper()
-	id, err := skaldclient.GenerateIdentity(rand.Reader)
+	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := newLetter(id.PublicKey(), size, true, skaldclient.AgentToClient)
+	l, err := newLetter(id.PublicKey(), size, true, skald.AgentToClient)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,8 +205,8 @@ func TestLettersAreMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := f.GetMessage()
-		direction, counter, err := skaldclient.ParseNonce(m.GetNonce())
-		if err != nil || direction != skaldclient.AgentToClient || counter != i || !m.GetLive() ||
+		direction, counter, err := skald.ParseNonce(m.GetNonce())
+		if err != nil || direction != skald.AgentToClient || counter != i || !m.GetLive() ||
 			!bytes.Equal(m.GetPeer(), to[:]) || binary.BigEndian.Uint64(m.GetCiphertext()) != i || len(m.GetCiphertext()) != 300 {
 			t.Fatalf("message %d: direction %d, counter %d, live %v, %d bytes, %v", i, direction, counter, m.GetLive(), len(m.GetCiphertext()), err)
 		}
@@ -218,7 +218,7 @@ func TestLettersAreMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := newLetter(to, stampSize-1, true, skaldclient.AgentToClient); err == nil {
+	if _, err := newLetter(to, stampSize-1, true, skald.AgentToClient); err == nil {
 		t.Error("a message has no room for its stamp and was made")
 	}
 }
@@ -238,7 +238,7 @@ func TestReaderNoticesWhatGoesWrong(t *testing.T) {
 		name   string
 		frames [][]byte
 		change func(message) message
-		from   skaldclient.PublicKey
+		from   skald.PublicKey
 		size   int
 		want   string
 	}{
@@ -246,7 +246,7 @@ func TestReaderNoticesWhatGoesWrong(t *testing.T) {
 		{"lost", [][]byte{one, three}, same, to, 64, "message 3 has come after message 1"},
 		{"twice", [][]byte{one, one}, same, to, 64, "message 1 has come after message 1"},
 		{"overtaken", [][]byte{two, one}, same, to, 64, "message 2 has come after message 0"},
-		{"another sender", [][]byte{one}, same, skaldclient.PublicKey{1}, 64, "another sender"},
+		{"another sender", [][]byte{one}, same, skald.PublicKey{1}, 64, "another sender"},
 		{"cut", [][]byte{one}, same, to, 65, "64 bytes instead of 65"},
 		{"nonce", [][]byte{one}, func(m message) message { m.nonce = make([]byte, 12); return m }, to, 64, "another nonce"},
 	} {
@@ -293,7 +293,7 @@ func TestDecodeMakesErrorsOfErrorFrames(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = decode(b)
-		var refused *skaldclient.RelayError
+		var refused *skald.RelayError
 		if !errors.As(err, &refused) || refused.Code != c.code || refused.Auth != c.auth {
 			t.Errorf("%s: got %v", c.code, err)
 		}

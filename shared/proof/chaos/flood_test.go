@@ -12,7 +12,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 )
@@ -160,11 +160,11 @@ func (f *flood) upgrade(ctx context.Context) {
 	f.accepted.Add(1)
 	victim, liar := f.s.people.newAgent(), f.s.people.newAgent()
 	err = f.s.handshake(w, func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		a, err := skaldclient.AgentAuth(victim.Identity)(nonce)
+		a, err := skald.AgentAuth(victim.Identity)(nonce)
 		if err != nil {
 			return nil, err
 		}
-		b, err := skaldclient.AgentAuth(liar.Identity)(nonce)
+		b, err := skald.AgentAuth(liar.Identity)(nonce)
 		if err != nil {
 			return nil, err
 		}

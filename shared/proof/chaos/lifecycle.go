@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // lifecycle is an agent whose phones come and go: each round it pairs a new
@@ -87,7 +87,7 @@ func (h *lifecycle) visit(ctx context.Context, phone *member) error {
 func (h *lifecycle) round(ctx context.Context) bool {
 	phone := h.s.know(h.s.people.newPhone(h.agent))
 	wasRevoked := false
-	var token skaldclient.PairingToken
+	var token skald.PairingToken
 	steps := []func(agent *peer) error{
 		func(agent *peer) (err error) {
 			token, err = h.s.pair(ctx, agent, phone, way{})
@@ -157,7 +157,7 @@ func (h *lifecycle) refused(ctx context.Context, phone *member) error {
 }
 
 // usedUp makes sure that a token that has paired a phone pairs no other.
-func (h *lifecycle) usedUp(ctx context.Context, token skaldclient.PairingToken) error {
+func (h *lifecycle) usedUp(ctx context.Context, token skald.PairingToken) error {
 	stranger := h.s.people.newPhone(h.agent)
 	err := h.s.introduce(ctx, stranger, token, way{})
 	var refusal *authError

@@ -9,16 +9,16 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/suite"
 )
 
 // member is an agent or a phone.
 type member struct {
-	*skaldclient.Identity
+	*skald.Identity
 	id     uint32 // names it in letters
 	name   string
-	ns     skaldclient.NamespaceID
+	ns     skald.NamespaceID
 	agent  bool
 	device string // push token
 }
@@ -39,7 +39,7 @@ type people struct {
 }
 
 func (p *people) member(what string) *member {
-	id, err := skaldclient.GenerateIdentity(rand.Reader)
+	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		panic(fmt.Sprintf("chaos: %v", err)) // crypto/rand does not fail
 	}
@@ -73,23 +73,23 @@ func (p *people) newPhone(agent *member) *member {
 }
 
 // newToken makes a pairing token.
-func (p *people) newToken() (token skaldclient.PairingToken) {
+func (p *people) newToken() (token skald.PairingToken) {
 	_, _ = rand.Read(token[:])
 	p.secrets.Add("a pairing token", token[:])
 	return token
 }
 
 // auth is how a member says who it is.
-func (m *member) auth() skaldclient.AuthFunc {
+func (m *member) auth() skald.AuthFunc {
 	if m.agent {
-		return skaldclient.AgentAuth(m.Identity)
+		return skald.AgentAuth(m.Identity)
 	}
-	return skaldclient.ClientAuth(m.Identity, m.ns, m.device, skaldclient.PlatformIOS)
+	return skald.ClientAuth(m.Identity, m.ns, m.device, skald.PlatformIOS)
 }
 
 // introduce is how a phone asks to be paired.
-func (m *member) introduce(token skaldclient.PairingToken) skaldclient.AuthFunc {
-	return skaldclient.PairingAuth(m.Identity, m.ns, token, m.device, skaldclient.PlatformIOS)
+func (m *member) introduce(token skald.PairingToken) skald.AuthFunc {
+	return skald.PairingAuth(m.Identity, m.ns, token, m.device, skald.PlatformIOS)
 }
 
 // ownAddress gives each member a loopback address of its own, so that limits per

@@ -11,7 +11,7 @@ import (
 	"github.com/gobwas/ws"
 	"google.golang.org/protobuf/proto"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -59,7 +59,7 @@ var errSilent = errors.New("the relay does not answer")
 var lines atomic.Uint32
 
 // handshake takes the challenge and answers it.
-func (s *stage) handshake(w *wire, auth skaldclient.AuthFunc) error {
+func (s *stage) handshake(w *wire, auth skald.AuthFunc) error {
 	if err := w.nc.SetReadDeadline(time.Now().Add(patience)); err != nil {
 		return fmt.Errorf("failed to begin: %w", err)
 	}

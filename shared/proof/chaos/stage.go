@@ -13,7 +13,7 @@ import (
 	"github.com/gobwas/ws"
 	"google.golang.org/protobuf/proto"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/suite"
 )
@@ -34,7 +34,7 @@ type stage struct {
 	unconfirmed atomic.Int64
 
 	mu    sync.Mutex
-	byKey map[skaldclient.PublicKey]*member
+	byKey map[skald.PublicKey]*member
 	byID  map[uint32]*member
 }
 
@@ -48,12 +48,12 @@ func (s *stage) know(m *member) *member {
 
 // who finds a member by its key.
 func (s *stage) who(key []byte) *member {
-	if len(key) != skaldclient.KeySize {
+	if len(key) != skald.KeySize {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.byKey[skaldclient.PublicKey(key)]
+	return s.byKey[skald.PublicKey(key)]
 }
 
 // encode makes the frame of a letter.
@@ -137,7 +137,7 @@ func (s *stage) each(n int, do func(i int) error) error {
 
 // pair introduces a phone to its agent, with a token of its own. It is pending
 // afterwards.
-func (s *stage) pair(ctx context.Context, agent *peer, ph *member, v way) (skaldclient.PairingToken, error) {
+func (s *stage) pair(ctx context.Context, agent *peer, ph *member, v way) (skald.PairingToken, error) {
 	token := s.people.newToken()
 	ttl := cmp.Or(s.window, 60)
 	_, err := agent.request(
@@ -160,7 +160,7 @@ func (s *stage) pair(ctx context.Context, agent *peer, ph *member, v way) (skald
 }
 
 // introduce lets a phone ask to be paired.
-func (s *stage) introduce(ctx context.Context, ph *member, token skaldclient.PairingToken, v way) error {
+func (s *stage) introduce(ctx context.Context, ph *member, token skald.PairingToken, v way) error {
 	w, err := dialWire(ctx, s.relay.address, s.relay.tls, v)
 	if err != nil {
 		return err
@@ -227,6 +227,6 @@ func (s *stage) wantAudit() totals {
 }
 
 func (s *stage) init() {
-	s.byKey = make(map[skaldclient.PublicKey]*member)
+	s.byKey = make(map[skald.PublicKey]*member)
 	s.byID = make(map[uint32]*member)
 }

@@ -20,7 +20,7 @@ import (
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"google.golang.org/protobuf/proto"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway/apigw/record"
 	"blindpost/shared/proof/apigwtest"
@@ -139,11 +139,11 @@ func TestAPIGateway(t *testing.T) {
 	if challenge == nil {
 		t.Fatal("the first word is no challenge")
 	}
-	id, err := skaldclient.GenerateIdentity(rand.Reader)
+	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	auth, err := skaldclient.AgentAuth(id)(challenge.GetNonce())
+	auth, err := skald.AgentAuth(id)(challenge.GetNonce())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/localaws"
 	"blindpost/shared/proof/rig"
@@ -99,7 +99,7 @@ func TestAdminOverTheTable(t *testing.T) {
 
 	f.admin("1 connections closed", "suspend", id)
 	agent.wantClosed()
-	if _, err := f.dial(skaldclient.AgentAuth(h.agent)); err == nil {
+	if _, err := f.dial(skald.AgentAuth(h.agent)); err == nil {
 		t.Error("a suspended agent came in")
 	}
 	f.admin("done", "resume", id)
@@ -114,18 +114,18 @@ func TestAdminOverTheTable(t *testing.T) {
 func TestAdminOpensADoor(t *testing.T) {
 	t.Parallel()
 	f := open(t, plan{stack: localaws.Options{Env: []string{"BLINDPOST_ADMISSION=ask", "BLINDPOST_QUOTA=members=0"}}})
-	agent, err := skaldclient.GenerateIdentity(rand.Reader)
+	agent, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.dial(skaldclient.AgentAuth(agent)); err == nil {
+	if _, err := f.dial(skald.AgentAuth(agent)); err == nil {
 		t.Fatal("a newcomer came in")
 	}
 	id := agent.Namespace().Hex()
 	f.admin(id, "list", "--asking")
 	f.operate(1, "the source is empty", "migrate", "--data-dir", rig.DataDir(t), "--from-table", f.Table)
 	f.admin("done", "admit", id[:8])
-	f.mustDial(skaldclient.AgentAuth(agent))
+	f.mustDial(skald.AgentAuth(agent))
 	f.admin("members=77", "quota", "--set", "members=77")
 	f.admin(`"limit": 77`, "quota", id, "--json")
 }
@@ -137,7 +137,7 @@ func TestMigrate(t *testing.T) {
 	const letters = 24
 	binary := filepath.Join(binaries, "blindpost")
 	first, aws := &front{t: t, Relay: rig.Binary(t, binary)}, open(t, plan{stack: localaws.Options{SweepEvery: time.Hour}})
-	h, agent := first.householdWith("", skaldclient.PlatformAndroid) // no push is under way at a move
+	h, agent := first.householdWith("", skald.PlatformAndroid) // no push is under way at a move
 	for n := 1; n < letters; n++ {
 		l := h.letter(n)
 		l.GetMessage().Ciphertext = append(l.GetMessage().Ciphertext, make([]byte, 60<<10)...)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -23,23 +23,23 @@ const patience = 90 * time.Second
 type household struct {
 	t     *testing.T
 	f     *front
-	agent *skaldclient.Identity
-	phone *skaldclient.Identity
+	agent *skald.Identity
+	phone *skald.Identity
 	// token and platform are what the phone is woken by.
 	token    string
-	platform skaldclient.Platform
+	platform skald.Platform
 }
 
 // member is one connection of one of them.
 type member struct {
 	t *testing.T
-	*skaldclient.Conn
+	*skald.Conn
 }
 
-func (f *front) dial(auth skaldclient.AuthFunc) (*member, error) {
+func (f *front) dial(auth skald.AuthFunc) (*member, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	c, err := skaldclient.Dial(ctx, f.url(), skaldclient.DialOptions{TLSConfig: f.TLS()})
+	c, err := skald.Dial(ctx, f.url(), skald.DialOptions{TLSConfig: f.TLS()})
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (f *front) dial(auth skaldclient.AuthFunc) (*member, error) {
 	return &member{f.t, c}, nil
 }
 
-func (f *front) mustDial(auth skaldclient.AuthFunc) *member {
+func (f *front) mustDial(auth skald.AuthFunc) *member {
 	f.t.Helper()
 	m, err := f.dial(auth)
 	if err != nil {
@@ -63,25 +63,25 @@ func (f *front) mustDial(auth skaldclient.AuthFunc) *member {
 // household pairs an agent and a phone. The agent stays connected.
 func (f *front) household() (*household, *member) {
 	f.t.Helper()
-	return f.householdWith("device-token-of-the-phone", skaldclient.PlatformAndroid)
+	return f.householdWith("device-token-of-the-phone", skald.PlatformAndroid)
 }
 
-func (f *front) householdWith(deviceToken string, platform skaldclient.Platform) (*household, *member) {
+func (f *front) householdWith(deviceToken string, platform skald.Platform) (*household, *member) {
 	f.t.Helper()
 	h := &household{t: f.t, f: f, token: deviceToken, platform: platform}
-	for _, id := range []**skaldclient.Identity{&h.agent, &h.phone} {
+	for _, id := range []**skald.Identity{&h.agent, &h.phone} {
 		var err error
-		if *id, err = skaldclient.GenerateIdentity(rand.Reader); err != nil {
+		if *id, err = skald.GenerateIdentity(rand.Reader); err != nil {
 			f.t.Fatal(err)
 		}
 	}
-	agent := f.mustDial(skaldclient.AgentAuth(h.agent))
-	var token skaldclient.PairingToken
+	agent := f.mustDial(skald.AgentAuth(h.agent))
+	var token skald.PairingToken
 	_, _ = rand.Read(token[:]) // never fails
 	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
 		PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: 300}}})
 	agent.await("PairingReady", func(f *skaldpb.RelayFrame) bool { return f.GetPairingReady() != nil })
-	f.mustDial(skaldclient.PairingAuth(h.phone, h.agent.Namespace(), token, h.token, h.platform)).Close()
+	f.mustDial(skald.PairingAuth(h.phone, h.agent.Namespace(), token, h.token, h.platform)).Close()
 	agent.await("ClientPaired", func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil })
 	key := h.phone.PublicKey()
 	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{key[:]}}}})
@@ -89,10 +89,10 @@ func (f *front) householdWith(deviceToken string, platform skaldclient.Platform)
 	return h, agent
 }
 
-func (h *household) dialAgent() *member { return h.f.mustDial(skaldclient.AgentAuth(h.agent)) }
+func (h *household) dialAgent() *member { return h.f.mustDial(skald.AgentAuth(h.agent)) }
 
-func (h *household) phoneAuth() skaldclient.AuthFunc {
-	return skaldclient.ClientAuth(h.phone, h.agent.Namespace(), h.token, h.platform)
+func (h *household) phoneAuth() skald.AuthFunc {
+	return skald.ClientAuth(h.phone, h.agent.Namespace(), h.token, h.platform)
 }
 
 func (h *household) dialPhone() *member { return h.f.mustDial(h.phoneAuth()) }
@@ -141,10 +141,10 @@ func (m *member) barrier() {
 }
 
 // letter is the message with a number.
-func letter(to skaldclient.PublicKey, n int) *skaldpb.RelayFrame {
-	s := skaldclient.Sealed{Ciphertext: fmt.Appendf(nil, "letter %d of a test that is not secret, padded as if it were", n)}
+func letter(to skald.PublicKey, n int) *skaldpb.RelayFrame {
+	s := skald.Sealed{Ciphertext: fmt.Appendf(nil, "letter %d of a test that is not secret, padded as if it were", n)}
 	_, _ = rand.Read(s.Nonce[:]) // never fails
-	return skaldclient.MessageFrame(to, s, false)
+	return skald.MessageFrame(to, s, false)
 }
 
 func (h *household) letter(n int) *skaldpb.RelayFrame { return letter(h.phone.PublicKey(), n) }

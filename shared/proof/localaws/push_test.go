@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/localaws"
 	"blindpost/shared/proof/pushtest"
 	"blindpost/shared/proof/suite"
@@ -69,13 +69,13 @@ func TestDirectPush(t *testing.T) {
 	p.apple.Install(ios)
 	for _, tt := range []struct {
 		token    string
-		platform skaldclient.Platform
+		platform skald.Platform
 		inject   func(func() pushtest.Fault)
 		sent     func() []pushtest.Sent
 		content  string
 	}{
-		{android, skaldclient.PlatformAndroid, p.google.Inject, p.google.Sent, `"c":"`},
-		{ios, skaldclient.PlatformIOS, p.apple.Inject, p.apple.Sent, `"mutable-content":1`},
+		{android, skald.PlatformAndroid, p.google.Inject, p.google.Sent, `"c":"`},
+		{ios, skald.PlatformIOS, p.apple.Inject, p.apple.Sent, `"mutable-content":1`},
 	} {
 		var refused atomic.Bool
 		tt.inject(func() pushtest.Fault { refused.Store(true); return pushtest.Fault{Status: 503} })

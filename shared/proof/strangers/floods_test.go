@@ -15,7 +15,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"blindpost/shared/client/aelos"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // floods are all of them. A stranger of "filler" or "pairings" stores what it can; the others hold
@@ -250,10 +250,10 @@ func (s *stranger) aelos(ctx context.Context, role string, claims aelos.Claims, 
 }
 
 // skald dials with the library.
-func (s *stranger) skald(ctx context.Context) (*skaldclient.Conn, error) {
+func (s *stranger) skald(ctx context.Context) (*skald.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	return skaldclient.Dial(ctx, "wss://"+s.relay.address, skaldclient.DialOptions{
+	return skald.Dial(ctx, "wss://"+s.relay.address, skald.DialOptions{
 		HTTPClient: &http.Client{Transport: &http.Transport{
 			TLSClientConfig: s.relay.tls.Clone(), DisableKeepAlives: true,
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.relay.dial(ctx, s.from) },

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // home is an agent with two phones, at an address of its own. One phone stays and gets live
@@ -22,7 +22,7 @@ import (
 type home struct {
 	relay *relay
 	from  net.IP
-	agent *skaldclient.Agent
+	agent *skald.Agent
 	stays *phone
 	goes  *phone
 
@@ -37,8 +37,8 @@ type home struct {
 
 // phone is a real client.
 type phone struct {
-	*skaldclient.Client
-	key     skaldclient.PublicKey
+	*skald.Client
+	key     skald.PublicKey
 	next    int // the number that comes next
 	took    latencies
 	running sync.WaitGroup
@@ -85,10 +85,10 @@ func settle(t *testing.T, r *relay, n int) []*home {
 	return homes
 }
 
-func (h *home) config(on func(context.Context, skaldclient.Event)) skaldclient.Config {
-	return skaldclient.Config{
-		Store: new(skaldclient.MemoryStore), OnEvent: on,
-		Dial: skaldclient.DialOptions{
+func (h *home) config(on func(context.Context, skald.Event)) skald.Config {
+	return skald.Config{
+		Store: new(skald.MemoryStore), OnEvent: on,
+		Dial: skald.DialOptions{
 			TLSConfig:   h.relay.tls.Clone(),
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return h.relay.dial(ctx, h.from) },
 		},
@@ -98,7 +98,7 @@ func (h *home) config(on func(context.Context, skaldclient.Event)) skaldclient.C
 func (h *home) begin(t *testing.T) error {
 	url := "wss://" + h.relay.address
 	var err error
-	h.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{Config: h.config(h.heard("the agent", nil)), URL: url, Policy: skaldclient.TrustRelay})
+	h.agent, err = skald.NewAgent(skald.AgentConfig{Config: h.config(h.heard("the agent", nil)), URL: url, Policy: skald.TrustRelay})
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (h *home) begin(t *testing.T) error {
 
 func (h *home) pair(ctx context.Context, name, url string) (*phone, error) {
 	p := &phone{}
-	c, err := skaldclient.NewClient(skaldclient.ClientConfig{Config: h.config(h.heard(name, p)), URL: url})
+	c, err := skald.NewClient(skald.ClientConfig{Config: h.config(h.heard(name, p)), URL: url})
 	if err != nil {
 		return nil, err
 	}
@@ -152,18 +152,18 @@ func (p *phone) stop() {
 
 // refused reports whether the relay has answered an attempt to connect with a refusal.
 func refused(err error) bool {
-	var relay *skaldclient.RelayError
+	var relay *skald.RelayError
 	return errors.As(err, &relay) || strings.Contains(err.Error(), "status code")
 }
 
 // heard judges what happens to a member of the household.
-func (h *home) heard(who string, p *phone) func(context.Context, skaldclient.Event) {
+func (h *home) heard(who string, p *phone) func(context.Context, skald.Event) {
 	paired := false
-	return func(_ context.Context, e skaldclient.Event) {
+	return func(_ context.Context, e skald.Event) {
 		switch e := e.(type) {
-		case skaldclient.Connected:
+		case skald.Connected:
 			paired = true
-		case skaldclient.Disconnected:
+		case skald.Disconnected:
 			switch {
 			case e.Err == nil || !paired: // until the agent has let it in, it tries
 			case e.WasConnected || e.Final || refused(e.Err):
@@ -173,22 +173,22 @@ func (h *home) heard(who string, p *phone) func(context.Context, skaldclient.Eve
 				h.retries++
 				h.mu.Unlock()
 			}
-		case skaldclient.Fault:
+		case skald.Fault:
 			h.blame("%s is refused: %v", who, e.Err)
-		case skaldclient.Dropped:
-			if errors.Is(e.Err, skaldclient.ErrReplay) && p == h.goes {
+		case skald.Dropped:
+			if errors.Is(e.Err, skald.ErrReplay) && p == h.goes {
 				return // it went before it had said that it has it
 			}
 			h.blame("%s cannot take a message: %v", who, e.Err)
-		case skaldclient.PeerOffline:
+		case skald.PeerOffline:
 			h.blame("%s hears that a phone is offline that is not", who)
-		case skaldclient.Message:
+		case skald.Message:
 			h.took(who, p, e)
 		}
 	}
 }
 
-func (h *home) took(who string, p *phone, m skaldclient.Message) {
+func (h *home) took(who string, p *phone, m skald.Message) {
 	var l letter
 	if err := json.Unmarshal(m.Payload.Body, &l); err != nil || p == nil {
 		h.blame("%s gets something else: %v", who, err)
@@ -208,7 +208,7 @@ func (h *home) took(who string, p *phone, m skaldclient.Message) {
 }
 
 func (h *home) send(ctx context.Context, to *phone, n int, live bool) {
-	p, err := h.agent.NewPayload(skaldclient.KindNotification, letter{N: n, At: int64(time.Since(processBegan))})
+	p, err := h.agent.NewPayload(skald.KindNotification, letter{N: n, At: int64(time.Since(processBegan))})
 	if err == nil {
 		err = h.agent.Send(ctx, to.key, p, live)
 	}

@@ -18,13 +18,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/shared/client/agentknock"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/wire"
 )
 
-func newIdentity() *skaldclient.Identity {
-	id, err := skaldclient.GenerateIdentity(rand.Reader)
+func newIdentity() *skald.Identity {
+	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		panic(err) // crypto/rand does not fail
 	}
@@ -33,7 +33,7 @@ func newIdentity() *skaldclient.Identity {
 
 // wrongAuth signs for somebody else.
 func wrongAuth(nonce []byte) (*skaldpb.RelayFrame, error) {
-	f, err := skaldclient.AgentAuth(newIdentity())(nonce)
+	f, err := skald.AgentAuth(newIdentity())(nonce)
 	if err == nil {
 		key := newIdentity().PublicKey()
 		f.GetAuth().GetAgent().AgentEd25519Pub = key[:]
@@ -48,7 +48,7 @@ func authenticate(c *tls.Conn, br *bufio.Reader) error {
 	if err != nil {
 		return err
 	}
-	reply, err := skaldclient.AgentAuth(newIdentity())(f.GetChallenge().GetNonce())
+	reply, err := skald.AgentAuth(newIdentity())(f.GetChallenge().GetNonce())
 	if err != nil {
 		return err
 	}
@@ -77,15 +77,15 @@ func readFrame(br *bufio.Reader) (*skaldpb.RelayFrame, error) {
 
 // family is a stranger's agent with a phone that is away.
 type family struct {
-	agent *skaldclient.Conn
-	self  *skaldclient.Identity
-	phone *skaldclient.Identity
+	agent *skald.Conn
+	self  *skald.Identity
+	phone *skald.Identity
 }
 
 var errRefused = errors.New("refused")
 
 // await reads until a frame fits. An error of the relay is one.
-func await(ctx context.Context, c *skaldclient.Conn, fits func(*skaldpb.RelayFrame) bool) error {
+func await(ctx context.Context, c *skald.Conn, fits func(*skaldpb.RelayFrame) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	for {
@@ -116,10 +116,10 @@ func (s *stranger) newFamily(ctx context.Context) (*family, error) {
 }
 
 func (s *stranger) pair(ctx context.Context, f *family) error {
-	if _, err := f.agent.Authenticate(ctx, skaldclient.AgentAuth(f.self)); err != nil {
+	if _, err := f.agent.Authenticate(ctx, skald.AgentAuth(f.self)); err != nil {
 		return err
 	}
-	var token skaldclient.PairingToken
+	var token skald.PairingToken
 	_, _ = rand.Read(token[:])
 	start := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: 60}}}
 	if err := f.agent.Send(ctx, start); err != nil {
@@ -133,7 +133,7 @@ func (s *stranger) pair(ctx context.Context, f *family) error {
 		return err
 	}
 	defer phone.Close()
-	if _, err := phone.Authenticate(ctx, skaldclient.PairingAuth(f.phone, f.self.Namespace(), token, "", skaldclient.PlatformIOS)); err != nil {
+	if _, err := phone.Authenticate(ctx, skald.PairingAuth(f.phone, f.self.Namespace(), token, "", skald.PlatformIOS)); err != nil {
 		return err
 	}
 	if err := await(ctx, f.agent, func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil }); err != nil {
@@ -193,7 +193,7 @@ func deaf(ctx context.Context, s *stranger) error {
 		return err
 	}
 	defer phone.Abort()
-	if _, err := phone.Authenticate(ctx, skaldclient.ClientAuth(f.phone, f.self.Namespace(), "", skaldclient.PlatformIOS)); err != nil {
+	if _, err := phone.Authenticate(ctx, skald.ClientAuth(f.phone, f.self.Namespace(), "", skald.PlatformIOS)); err != nil {
 		return err
 	}
 	for pause(ctx, time.Second) {
@@ -211,7 +211,7 @@ func lists(ctx context.Context, s *stranger) error {
 		return err
 	}
 	defer c.Abort()
-	if _, err := c.Authenticate(ctx, skaldclient.AgentAuth(newIdentity())); err != nil {
+	if _, err := c.Authenticate(ctx, skald.AgentAuth(newIdentity())); err != nil {
 		return err
 	}
 	for pause(ctx, time.Second) {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	skald "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	knock "blindpost/shared/client/agentknock"
-	skald "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 

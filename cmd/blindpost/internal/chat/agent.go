@@ -10,7 +10,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 const agentAbout = `Be a Skald agent: the computer that phones pair with. Shows a QR code for a Skald
@@ -21,7 +21,7 @@ clients. The relay carries the messages and cannot read them.`
 // screen expires.
 type agentChat struct {
 	*talk
-	agent *skaldclient.Agent
+	agent *skald.Agent
 	relay string
 	// allowAll lets in every client with a valid pairing code, without asking the person.
 	allowAll bool
@@ -29,16 +29,16 @@ type agentChat struct {
 	// asked are the questions that are open. The first one is on the screen.
 	asked []question
 	// names are what the clients call their devices, fit to print.
-	names map[skaldclient.PublicKey]string
+	names map[skald.PublicKey]string
 	// cards are the approval cards with the digits that clients have yet to answer.
-	cards map[skaldclient.PublicKey]*card
+	cards map[skald.PublicKey]*card
 	// to is the client that gets the typed lines; zero for all clients.
-	to skaldclient.PublicKey
+	to skald.PublicKey
 }
 
 // question is a client that waits for a yes or no.
 type question struct {
-	skaldclient.PairingRequest
+	skald.PairingRequest
 	shown time.Time // when the person was last asked
 	// changed says that the relay has reported other keys since the client is in question.
 	changed bool
@@ -47,7 +47,7 @@ type question struct {
 var _ party = (*agentChat)(nil)
 
 func newAgentChat() *agentChat {
-	return &agentChat{names: make(map[skaldclient.PublicKey]string), cards: make(map[skaldclient.PublicKey]*card)}
+	return &agentChat{names: make(map[skald.PublicKey]string), cards: make(map[skald.PublicKey]*card)}
 }
 
 // RunAgent is `blindpost agent`.
@@ -67,12 +67,12 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return chatFailed(s, err)
 	}
-	store, err := skaldclient.OpenFileStore(f.state)
+	store, err := skald.OpenFileStore(f.state)
 	if err != nil {
 		return chatFailed(s, err)
 	}
 	defer func() { _ = store.Close() }()
-	a.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
+	a.agent, err = skald.NewAgent(skald.AgentConfig{
 		Config:    a.config(store, options),
 		URL:       f.relay,
 		PublicURL: f.publicURL,
@@ -118,16 +118,16 @@ func (a *agentChat) connected(ctx context.Context) {
 }
 
 // event handles messages and pairing.
-func (a *agentChat) event(ctx context.Context, e skaldclient.Event) {
+func (a *agentChat) event(ctx context.Context, e skald.Event) {
 	switch e := e.(type) {
-	case skaldclient.PairingRequested:
+	case skald.PairingRequested:
 		a.paired(ctx, e.PairingRequest)
-	case skaldclient.Declared:
+	case skald.Declared:
 		if e.Known < e.Clients {
 			a.screen.Warn("The relay has forgotten %s: it forgets a namespace without a connection for a week. They have to pair again: /pair.",
 				terminal.Plural(e.Clients-e.Known, "client"))
 		}
-	case skaldclient.Message:
+	case skald.Message:
 		a.message(ctx, e)
 	}
 }
@@ -135,8 +135,8 @@ func (a *agentChat) event(ctx context.Context, e skaldclient.Event) {
 // say sends a line to all clients, or to the one that /to has chosen.
 func (a *agentChat) say(ctx context.Context, text string, live bool) {
 	to := a.allowed()
-	if a.to != (skaldclient.PublicKey{}) {
-		to = slices.DeleteFunc(to, func(p skaldclient.Peer) bool { return p.Key != a.to })
+	if a.to != (skald.PublicKey{}) {
+		to = slices.DeleteFunc(to, func(p skald.Peer) bool { return p.Key != a.to })
 	}
 	if len(to) == 0 {
 		a.fail("No client is paired, so this is not sent. /pair shows a pairing code.")
@@ -147,33 +147,33 @@ func (a *agentChat) say(ctx context.Context, text string, live bool) {
 }
 
 // sayTo sends a line to one client, as a notification.
-func (a *agentChat) sayTo(ctx context.Context, to skaldclient.PublicKey, text string, live bool) {
-	a.send(ctx, to, a.who(to), skaldclient.KindNotification, skaldclient.Notification{Title: "Blindpost", Body: unslash(text)}, live)
+func (a *agentChat) sayTo(ctx context.Context, to skald.PublicKey, text string, live bool) {
+	a.send(ctx, to, a.who(to), skald.KindNotification, skald.Notification{Title: "Blindpost", Body: unslash(text)}, live)
 }
 
 // message shows a message, and answers the questions that apps ask by themselves.
-func (a *agentChat) message(ctx context.Context, m skaldclient.Message) {
-	if !slices.ContainsFunc(a.allowed(), func(p skaldclient.Peer) bool { return p.Key == m.From }) {
+func (a *agentChat) message(ctx context.Context, m skald.Message) {
+	if !slices.ContainsFunc(a.allowed(), func(p skald.Peer) bool { return p.Key == m.From }) {
 		return // its sender was revoked while it waited for the screen
 	}
 	from := a.who(m.From)
 	switch m.Payload.Kind {
-	case skaldclient.KindAck:
-	case skaldclient.KindHello:
-		var h skaldclient.Hello
+	case skald.KindAck:
+	case skald.KindHello:
+		var h skald.Hello
 		if m.Payload.Decode(&h) == nil {
 			a.rename(m.From, terminal.SanitizeLine(h.Device.Name))
 			if c := a.cards[m.From]; c != nil && !c.announced && showsDigits(h.Device) {
 				delete(a.cards, m.From)
 			}
 		}
-	case skaldclient.KindApprovalResponse:
+	case skald.KindApprovalResponse:
 		if !a.cardAnswered(ctx, m) {
 			a.received(m, from, payloadText(m.Payload))
 		}
-	case skaldclient.KindInboxRequest:
+	case skald.KindInboxRequest:
 		a.sendInbox(ctx, m.From)
-	case skaldclient.KindLogout:
+	case skald.KindLogout:
 		a.screen.Note("%s has logged out.", terminal.Capital(from))
 		a.revokeKey(ctx, m.From)
 	default:
@@ -185,7 +185,7 @@ func (a *agentChat) message(ctx context.Context, m skaldclient.Message) {
 const maxName = 40
 
 // rename notes what a client calls itself.
-func (a *agentChat) rename(key skaldclient.PublicKey, name string) {
+func (a *agentChat) rename(key skald.PublicKey, name string) {
 	if r := []rune(name); len(r) > maxName {
 		name = string(r[:maxName]) + "…"
 	}
@@ -197,19 +197,19 @@ func (a *agentChat) rename(key skaldclient.PublicKey, name string) {
 }
 
 // allowed are the clients that may take part.
-func (a *agentChat) allowed() []skaldclient.Peer {
-	return slices.DeleteFunc(a.agent.Peers(), func(p skaldclient.Peer) bool {
-		return p.Status != skaldclient.StatusAuthorized
+func (a *agentChat) allowed() []skald.Peer {
+	return slices.DeleteFunc(a.agent.Peers(), func(p skald.Peer) bool {
+		return p.Status != skald.StatusAuthorized
 	})
 }
 
 // number is the number of a client in commands. Clients are numbered in the order of
 // their first pairing, and keep their number.
-func (a *agentChat) number(key skaldclient.PublicKey) int {
-	return 1 + slices.IndexFunc(a.agent.Peers(), func(p skaldclient.Peer) bool { return p.Key == key })
+func (a *agentChat) number(key skald.PublicKey) int {
+	return 1 + slices.IndexFunc(a.agent.Peers(), func(p skald.Peer) bool { return p.Key == key })
 }
 
-func (a *agentChat) who(key skaldclient.PublicKey) string {
+func (a *agentChat) who(key skald.PublicKey) string {
 	switch n := a.number(key); {
 	case key == a.agent.Identity().PublicKey():
 		return "you"

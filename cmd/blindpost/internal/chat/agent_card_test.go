@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // app behaves as the open iOS app does: it asks for its inbox after each connection, ignores
 // notifications, and drops a list that lacks a required member.
 type app struct {
 	t       *testing.T
-	client  *skaldclient.Client
-	updates chan skaldclient.Payload
+	client  *skald.Client
+	updates chan skald.Payload
 }
 
 type approval struct {
@@ -28,24 +28,24 @@ type approval struct {
 // pairApp pairs an app, which the person lets in. It returns the digits that the agent has shown.
 func (h *household) pairApp(agent *process, platform string) (a *app, shown string) {
 	t := h.t
-	qr, err := skaldclient.ParsePairingQR([]byte(agent.expect(`{"v":1,`)))
+	qr, err := skald.ParsePairingQR([]byte(agent.expect(`{"v":1,`)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	a = &app{t: t, updates: make(chan skaldclient.Payload, 16)}
-	store, err := skaldclient.OpenFileStore(h.dir + "/app.json")
+	a = &app{t: t, updates: make(chan skald.Payload, 16)}
+	store, err := skald.OpenFileStore(h.dir + "/app.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.client, err = skaldclient.NewClient(skaldclient.ClientConfig{Config: skaldclient.Config{
-		Store: store, Dial: skaldclient.DialOptions{TLSConfig: h.tls()}, DisableAcks: true,
-		OnEvent: func(_ context.Context, e skaldclient.Event) {
+	a.client, err = skald.NewClient(skald.ClientConfig{Config: skald.Config{
+		Store: store, Dial: skald.DialOptions{TLSConfig: h.tls()}, DisableAcks: true,
+		OnEvent: func(_ context.Context, e skald.Event) {
 			switch e := e.(type) {
-			case skaldclient.Connected:
-				a.send(skaldclient.KindHello, skaldclient.Hello{Device: skaldclient.DeviceInfo{Platform: platform, Name: "app"}}, false)
-				a.send(skaldclient.KindInboxRequest, struct{}{}, true)
-			case skaldclient.Message:
-				if e.Payload.Kind == skaldclient.KindInboxUpdate {
+			case skald.Connected:
+				a.send(skald.KindHello, skald.Hello{Device: skald.DeviceInfo{Platform: platform, Name: "app"}}, false)
+				a.send(skald.KindInboxRequest, struct{}{}, true)
+			case skald.Message:
+				if e.Payload.Kind == skald.KindInboxUpdate {
 					a.updates <- e.Payload
 				}
 			}
@@ -67,7 +67,7 @@ func (h *household) pairApp(agent *process, platform string) (a *app, shown stri
 	return a, shown
 }
 
-func (a *app) send(kind skaldclient.Kind, body any, live bool) {
+func (a *app) send(kind skald.Kind, body any, live bool) {
 	p, err := a.client.NewPayload(kind, body)
 	if err == nil {
 		err = a.client.Send(a.t.Context(), p, live)
@@ -78,7 +78,7 @@ func (a *app) send(kind skaldclient.Kind, body any, live bool) {
 }
 
 func (a *app) decide(id, decision string) {
-	a.send(skaldclient.KindApprovalResponse, map[string]string{"request_id": id, "decision": decision}, false)
+	a.send(skald.KindApprovalResponse, map[string]string{"request_id": id, "decision": decision}, false)
 }
 
 // cards waits for the next list, which must have n approvals.

@@ -11,7 +11,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 func (a *agentChat) ownCommands() []chatCommand {
@@ -58,15 +58,15 @@ func (a *agentChat) tick(context.Context) {
 }
 
 // paired handles a client that has come through a pairing window.
-func (a *agentChat) paired(ctx context.Context, r skaldclient.PairingRequest) {
+func (a *agentChat) paired(ctx context.Context, r skald.PairingRequest) {
 	key := r.Peer.Key
 	if r.Expected {
 		a.alarm = nil // the code on the screen was used
 	}
 	switch {
-	case r.Peer.Status == skaldclient.StatusAuthorized:
+	case r.Peer.Status == skald.StatusAuthorized:
 		a.screen.Note("%s has paired again.", terminal.Capital(a.who(key)))
-	case a.allowAll && skaldclient.TrustRelay(ctx, r) == skaldclient.AllowUncompared:
+	case a.allowAll && skald.TrustRelay(ctx, r) == skald.AllowUncompared:
 		a.allow(ctx, key, a.agent.ApproveUncompared)
 	case a.question(key) < 0:
 		a.asked = append(a.asked, question{PairingRequest: r})
@@ -82,13 +82,13 @@ func (a *agentChat) paired(ctx context.Context, r skaldclient.PairingRequest) {
 }
 
 // question returns the place of the question about a client, or -1.
-func (a *agentChat) question(key skaldclient.PublicKey) int {
+func (a *agentChat) question(key skald.PublicKey) int {
 	return slices.IndexFunc(a.asked, func(q question) bool { return q.Peer.Key == key })
 }
 
 // reported notes the keys that the relay reports of a client while its question is open. If
 // they are others, nobody knows with which ones the person compares: a yes is not enough then.
-func (a *agentChat) reported(key skaldclient.PublicKey, f skaldclient.Fingerprint) {
+func (a *agentChat) reported(key skald.PublicKey, f skald.Fingerprint) {
 	i := a.question(key)
 	if i < 0 || a.asked[i].Fingerprint == f {
 		return
@@ -116,7 +116,7 @@ func (a *agentChat) ask() {
 	if !q.Expected {
 		a.screen.Warn("Careful: no pairing code of yours is open for this client now.")
 	}
-	if q.Former == skaldclient.StatusRevoked || q.Former == skaldclient.StatusDenied {
+	if q.Former == skald.StatusRevoked || q.Former == skald.StatusDenied {
 		a.screen.Warn("Careful: client %d was %s before.", n, statusWords[q.Former])
 	}
 	a.screen.Print("Client %d wants in. Compare these digits with those that it shows:\n\n    %s\n\nAre they the same: y or n?", n, q.Fingerprint)
@@ -156,15 +156,15 @@ func (a *agentChat) answer(ctx context.Context, l line) bool {
 }
 
 // decided takes a client off the list of questions.
-func (a *agentChat) decided(key skaldclient.PublicKey) {
+func (a *agentChat) decided(key skald.PublicKey) {
 	a.asked = slices.DeleteFunc(a.asked, func(q question) bool { return q.Peer.Key == key })
 }
 
 // allowCompared lets in a client whose digits the person has seen and called the same.
 func (a *agentChat) allowCompared(ctx context.Context, q question) {
-	a.allow(ctx, q.Peer.Key, func(ctx context.Context, key skaldclient.PublicKey) error {
+	a.allow(ctx, q.Peer.Key, func(ctx context.Context, key skald.PublicKey) error {
 		err := a.agent.Approve(ctx, key, q.Fingerprint)
-		if !errors.Is(err, skaldclient.ErrFingerprint) {
+		if !errors.Is(err, skald.ErrFingerprint) {
 			a.openCard(key)
 		}
 		return err
@@ -172,11 +172,11 @@ func (a *agentChat) allowCompared(ctx context.Context, q question) {
 }
 
 // allow lets a client in, and asks the next question.
-func (a *agentChat) allow(ctx context.Context, key skaldclient.PublicKey, approve func(context.Context, skaldclient.PublicKey) error) {
+func (a *agentChat) allow(ctx context.Context, key skald.PublicKey, approve func(context.Context, skald.PublicKey) error) {
 	ctx, cancel := context.WithTimeout(ctx, askRelay)
 	defer cancel()
 	err := approve(ctx, key)
-	if errors.Is(err, skaldclient.ErrFingerprint) {
+	if errors.Is(err, skald.ErrFingerprint) {
 		// The report of the other keys is still on its way to us.
 		f, _ := a.agent.Fingerprint(key)
 		a.reported(key, f)
@@ -190,7 +190,7 @@ func (a *agentChat) allow(ctx context.Context, key skaldclient.PublicKey, approv
 }
 
 // deny turns a client away, and asks the next question.
-func (a *agentChat) deny(ctx context.Context, key skaldclient.PublicKey) {
+func (a *agentChat) deny(ctx context.Context, key skald.PublicKey) {
 	a.decided(key)
 	defer a.ask()
 	ctx, cancel := context.WithTimeout(ctx, askRelay)
@@ -215,7 +215,7 @@ func (a *agentChat) allowCommand(ctx context.Context, rest string) {
 	i := a.question(p.Key)
 	switch {
 	case !ok:
-	case p.Status == skaldclient.StatusAuthorized:
+	case p.Status == skald.StatusAuthorized:
 		a.screen.Warn("%s is in already.", terminal.Capital(a.who(p.Key)))
 	case i == 0 && !a.asked[0].changed:
 		a.allowCompared(ctx, a.asked[0])
@@ -226,7 +226,7 @@ func (a *agentChat) allowCommand(ctx context.Context, rest string) {
 	default:
 		// Its digits were not shown yet, or long ago.
 		f, _ := a.agent.Fingerprint(p.Key)
-		r := skaldclient.PairingRequest{Peer: p, Fingerprint: f, Former: p.Status}
+		r := skald.PairingRequest{Peer: p, Fingerprint: f, Former: p.Status}
 		a.asked = slices.Insert(a.asked, 0, question{PairingRequest: r})
 		a.ask()
 	}
@@ -244,7 +244,7 @@ func (a *agentChat) forget(_ context.Context, rest string) {
 	p, ok := a.client(rest)
 	switch {
 	case !ok:
-	case p.Status == skaldclient.StatusAuthorized:
+	case p.Status == skald.StatusAuthorized:
 		a.screen.Warn("%s has permission: /revoke it first.", terminal.Capital(a.who(p.Key)))
 	default:
 		name := terminal.Capital(a.who(p.Key))
@@ -259,20 +259,20 @@ func (a *agentChat) forget(_ context.Context, rest string) {
 }
 
 func (a *agentChat) denyCommand(ctx context.Context, rest string) {
-	if key, ok := a.clientThatIs(rest, skaldclient.StatusPending, "does not wait for an answer"); ok {
+	if key, ok := a.clientThatIs(rest, skald.StatusPending, "does not wait for an answer"); ok {
 		a.deny(ctx, key)
 	}
 }
 
 func (a *agentChat) revoke(ctx context.Context, rest string) {
-	if key, ok := a.clientThatIs(rest, skaldclient.StatusAuthorized, "has no permission"); ok {
+	if key, ok := a.clientThatIs(rest, skald.StatusAuthorized, "has no permission"); ok {
 		a.revokeKey(ctx, key)
 	}
 }
 
 // clientThatIs finds a client for a command that only one status allows. Otherwise it
 // says what is wrong.
-func (a *agentChat) clientThatIs(rest string, status skaldclient.Status, wrong string) (skaldclient.PublicKey, bool) {
+func (a *agentChat) clientThatIs(rest string, status skald.Status, wrong string) (skald.PublicKey, bool) {
 	p, ok := a.client(rest)
 	if ok && p.Status != status {
 		a.screen.Warn("%s %s: it is %s.", terminal.Capital(a.who(p.Key)), wrong, statusWords[p.Status])
@@ -281,10 +281,10 @@ func (a *agentChat) clientThatIs(rest string, status skaldclient.Status, wrong s
 	return p.Key, ok
 }
 
-func (a *agentChat) revokeKey(ctx context.Context, key skaldclient.PublicKey) {
+func (a *agentChat) revokeKey(ctx context.Context, key skald.PublicKey) {
 	delete(a.cards, key)
 	if a.to == key {
-		a.to = skaldclient.PublicKey{}
+		a.to = skald.PublicKey{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, askRelay)
 	defer cancel()
@@ -294,12 +294,12 @@ func (a *agentChat) revokeKey(ctx context.Context, key skaldclient.PublicKey) {
 }
 
 // client finds a client by its number, and warns if there is none.
-func (a *agentChat) client(number string) (skaldclient.Peer, bool) {
+func (a *agentChat) client(number string) (skald.Peer, bool) {
 	peers := a.agent.Peers()
 	n, err := strconv.Atoi(number)
 	if err != nil || n < 1 || n > len(peers) {
 		a.mistake("Which client? Give its number: /clients lists them.")
-		return skaldclient.Peer{}, false
+		return skald.Peer{}, false
 	}
 	return peers[n-1], true
 }
@@ -308,14 +308,14 @@ func (a *agentChat) client(number string) (skaldclient.Peer, bool) {
 func (a *agentChat) sendTo(ctx context.Context, rest string) {
 	number, text, _ := strings.Cut(rest, " ")
 	if number == "all" {
-		a.to = skaldclient.PublicKey{}
+		a.to = skald.PublicKey{}
 		a.screen.Note("What you type goes to all clients.")
 		return
 	}
 	p, ok := a.client(number)
 	switch {
 	case !ok:
-	case p.Status != skaldclient.StatusAuthorized:
+	case p.Status != skald.StatusAuthorized:
 		a.fail("%s gets nothing: it is %s.", terminal.Capital(a.who(p.Key)), statusWords[p.Status])
 	case text == "":
 		a.to = p.Key
@@ -325,11 +325,11 @@ func (a *agentChat) sendTo(ctx context.Context, rest string) {
 	}
 }
 
-var statusWords = map[skaldclient.Status]string{
-	skaldclient.StatusPending:    "waiting for your yes",
-	skaldclient.StatusAuthorized: "allowed",
-	skaldclient.StatusDenied:     "turned away",
-	skaldclient.StatusRevoked:    "revoked",
+var statusWords = map[skald.Status]string{
+	skald.StatusPending:    "waiting for your yes",
+	skald.StatusAuthorized: "allowed",
+	skald.StatusDenied:     "turned away",
+	skald.StatusRevoked:    "revoked",
 }
 
 func (a *agentChat) listClients(context.Context, string) {
@@ -341,7 +341,7 @@ func (a *agentChat) listClients(context.Context, string) {
 	var b strings.Builder
 	for i, p := range peers {
 		status := statusWords[p.Status]
-		if p.Status == skaldclient.StatusAuthorized && a.online[p.Key] {
+		if p.Status == skald.StatusAuthorized && a.online[p.Key] {
 			status += ", online"
 		}
 		fmt.Fprintf(&b, "%3d  key %s  %-22s paired %s  %s\n", i+1, shownKey(p.Key), status,

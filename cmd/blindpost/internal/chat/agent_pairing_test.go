@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // asking is an agent's chat without a relay, with clients that wait to be let in.
@@ -15,21 +15,21 @@ type asking struct {
 	*agentChat
 	t       *testing.T
 	printed bytes.Buffer
-	clients []skaldclient.PublicKey
+	clients []skald.PublicKey
 }
 
 func newAsking(t *testing.T, clients int) *asking {
 	k := &asking{t: t, agentChat: newAgentChat()}
-	state := skaldclient.State{Role: skaldclient.RoleAgent, Seed: skaldclient.Seed{1}}
+	state := skald.State{Role: skald.RoleAgent, Seed: skald.Seed{1}}
 	for i := range clients {
-		key := skaldclient.PublicKey{byte(i + 1)}
+		key := skald.PublicKey{byte(i + 1)}
 		k.clients = append(k.clients, key)
-		state.Peers = append(state.Peers, skaldclient.PeerState{Peer: skaldclient.Peer{
-			Key: key, Exchange: skaldclient.ExchangeKey{byte(i + 1)}, Status: skaldclient.StatusPending}})
+		state.Peers = append(state.Peers, skald.PeerState{Peer: skald.Peer{
+			Key: key, Exchange: skald.ExchangeKey{byte(i + 1)}, Status: skald.StatusPending}})
 	}
 	var err error
-	k.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
-		URL: "wss://relay.test", Config: skaldclient.Config{Store: skaldclient.NewMemoryStore(state)},
+	k.agent, err = skald.NewAgent(skald.AgentConfig{
+		URL: "wss://relay.test", Config: skald.Config{Store: skald.NewMemoryStore(state)},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func newAsking(t *testing.T, clients int) *asking {
 func (k *asking) reports(n int) {
 	p := k.agent.Peers()[n-1]
 	f, _ := k.agent.Fingerprint(p.Key)
-	k.paired(k.t.Context(), skaldclient.PairingRequest{Peer: p, Fingerprint: f, Expected: true})
+	k.paired(k.t.Context(), skald.PairingRequest{Peer: p, Fingerprint: f, Expected: true})
 }
 
 // types enters a line and returns what is printed then.
@@ -57,9 +57,9 @@ func (k *asking) typed(text string, at time.Time) string {
 }
 
 // status is the status of client n.
-func (k *asking) status(n int) skaldclient.Status { return k.agent.Peers()[n-1].Status }
+func (k *asking) status(n int) skald.Status { return k.agent.Peers()[n-1].Status }
 
-func (k *asking) want(n int, want skaldclient.Status) {
+func (k *asking) want(n int, want skald.Status) {
 	k.t.Helper()
 	if got := k.status(n); got != want {
 		k.t.Errorf("client %d is %s, want %s; printed:\n%s", n, got, want, k.printed.String())
@@ -81,26 +81,26 @@ func TestYesIsForTheQuestionOnTheScreen(t *testing.T) {
 	if text := k.types("y"); !strings.Contains(text, "Client 2 wants in. Compare") {
 		t.Errorf("the next question is not asked: %s", text)
 	}
-	k.want(1, skaldclient.StatusAuthorized)
-	k.want(2, skaldclient.StatusPending)
+	k.want(1, skald.StatusAuthorized)
+	k.want(2, skald.StatusPending)
 
 	t.Log("A second yes was typed before the second question was there.")
 	if text := k.typed("y", before); !strings.Contains(text, "does not count") || !digits.MatchString(text) {
 		t.Errorf("got %s", text)
 	}
-	k.want(2, skaldclient.StatusPending)
+	k.want(2, skald.StatusPending)
 
 	t.Log("Another one is asked first, and then the second again.")
 	if text := k.types("/allow 3"); !strings.Contains(text, "Client 3 wants in. Compare") {
 		t.Errorf("got %s", text)
 	}
-	k.want(3, skaldclient.StatusPending)
+	k.want(3, skald.StatusPending)
 	if text := k.types("/deny 3"); !strings.Contains(text, "Client 2 wants in. Compare") {
 		t.Errorf("got %s", text)
 	}
 	k.types("YES")
-	k.want(2, skaldclient.StatusAuthorized)
-	k.want(3, skaldclient.StatusDenied)
+	k.want(2, skald.StatusAuthorized)
+	k.want(3, skald.StatusDenied)
 }
 
 // Keys that have changed before the report of them was seen are noticed with the yes.
@@ -110,17 +110,17 @@ func TestYesForKeysThatHaveChanged(t *testing.T) {
 	f, _ := k.agent.Fingerprint(p.Key)
 	before := f
 	before[0]++
-	k.paired(t.Context(), skaldclient.PairingRequest{Peer: p, Fingerprint: before, Expected: true})
+	k.paired(t.Context(), skald.PairingRequest{Peer: p, Fingerprint: before, Expected: true})
 	if text := k.types("y"); !strings.Contains(text, "other keys for client 1") || digits.MatchString(text) {
 		t.Errorf("got %s", text)
 	}
 	k.reports(1) // now the report comes
 	for _, answer := range []string{"y", "/allow 1", before.String(), f.String()[:5]} {
 		k.types(answer)
-		k.want(1, skaldclient.StatusPending)
+		k.want(1, skald.StatusPending)
 	}
 	k.types(f.String())
-	k.want(1, skaldclient.StatusAuthorized)
+	k.want(1, skald.StatusAuthorized)
 }
 
 // What was meant as an answer goes to no client.
@@ -134,10 +134,10 @@ func TestAnswersAreNotChat(t *testing.T) {
 			t.Errorf("%q: %s, and %q waits", text, got, k.held)
 		}
 	}
-	k.want(2, skaldclient.StatusPending)
+	k.want(2, skald.StatusPending)
 	f, _ := k.agent.Fingerprint(k.clients[1])
 	k.types(f.String())
-	k.want(2, skaldclient.StatusAuthorized)
+	k.want(2, skald.StatusAuthorized)
 }
 
 // A line that waited for the connection is no answer to what is asked when it comes.
@@ -149,7 +149,7 @@ func TestHeldLinesAreNoAnswers(t *testing.T) {
 	}
 	k.types("/allow 1")
 	k.talk.connected(t.Context())
-	k.want(1, skaldclient.StatusPending)
+	k.want(1, skald.StatusPending)
 }
 
 // A message may wait for its turn on the screen while its sender is revoked.
@@ -157,13 +157,13 @@ func TestNothingIsShownOfARevokedClient(t *testing.T) {
 	k := newAsking(t, 1)
 	k.reports(1)
 	k.types("y")
-	p, err := k.agent.NewPayload(skaldclient.KindNotification, skaldclient.Notification{Body: "open the door"})
+	p, err := k.agent.NewPayload(skald.KindNotification, skald.Notification{Body: "open the door"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	shown := func() bool {
 		k.printed.Reset()
-		k.message(t.Context(), skaldclient.Message{From: k.clients[0], Payload: p})
+		k.message(t.Context(), skald.Message{From: k.clients[0], Payload: p})
 		return strings.Contains(k.printed.String(), "open the door")
 	}
 	if !shown() {

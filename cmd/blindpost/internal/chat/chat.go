@@ -11,18 +11,18 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // session is an agent or a client of the library.
 type session interface {
 	// Run connects and stays connected until ctx ends.
 	Run(ctx context.Context) error
-	Presence(ctx context.Context) ([]skaldclient.PublicKey, error)
+	Presence(ctx context.Context) ([]skald.PublicKey, error)
 	Acknowledged() bool
-	NewPayload(kind skaldclient.Kind, body any) (skaldclient.Payload, error)
-	Send(ctx context.Context, to skaldclient.PublicKey, p skaldclient.Payload, live bool) error
-	Submit(ctx context.Context, to skaldclient.PublicKey, p skaldclient.Payload, options ...skaldclient.SubmitOption) (*skaldclient.Receipt, error)
+	NewPayload(kind skald.Kind, body any) (skald.Payload, error)
+	Send(ctx context.Context, to skald.PublicKey, p skald.Payload, live bool) error
+	Submit(ctx context.Context, to skald.PublicKey, p skald.Payload, options ...skald.SubmitOption) (*skald.Receipt, error)
 }
 
 // party is the part of a chat in which an agent and a client differ. talk calls its
@@ -32,7 +32,7 @@ type party interface {
 	connected(ctx context.Context)
 	// event handles messages, and the events that talk does not handle itself. A
 	// change of presence comes here after the person was told.
-	event(ctx context.Context, e skaldclient.Event)
+	event(ctx context.Context, e skald.Event)
 	// refused tells the person about an attempt that failed, if it knows better than
 	// talk why, and reports whether it did.
 	refused(err error) bool
@@ -41,7 +41,7 @@ type party interface {
 	// answer takes a line if a question is open.
 	answer(ctx context.Context, l line) bool
 	// who names a member.
-	who(key skaldclient.PublicKey) string
+	who(key skald.PublicKey) string
 	// tick runs when the alarm of talk goes off.
 	tick(ctx context.Context)
 	// ended says why the session has given up.
@@ -71,7 +71,7 @@ type talk struct {
 	commands       []chatCommand
 
 	// The library's handler sends to events, and returns when it has received from handled.
-	events  chan skaldclient.Event
+	events  chan skald.Event
 	handled chan struct{}
 	// alarm is when to call the party's tick, once; nil for never.
 	alarm <-chan time.Time
@@ -82,7 +82,7 @@ type talk struct {
 	plain bool
 	// awaitsPermission says that the relay is there, and the agent has yet to let this client in.
 	awaitsPermission bool
-	online           map[skaldclient.PublicKey]bool
+	online           map[skald.PublicKey]bool
 	// failure is what was last said about a failed attempt.
 	failure string
 	// tried says that an attempt to connect has come to an end, good or bad.
@@ -120,9 +120,9 @@ func newTalk(ctx context.Context, e cli.Env, f *chatFlags) *talk {
 		input:          readLines(ctx, e.Stdin),
 		stay:           f.stay,
 		connectTimeout: f.connectTimeout,
-		events:         make(chan skaldclient.Event),
+		events:         make(chan skald.Event),
 		handled:        make(chan struct{}),
-		online:         make(map[skaldclient.PublicKey]bool),
+		online:         make(map[skald.PublicKey]bool),
 	}
 	_, _, t.typed = terminal.Size(e.Stdin)
 	if _, _, shown := terminal.Size(e.Stdout); !shown { // a wrapper would hide a terminal from the screen
@@ -139,13 +139,13 @@ func newTalk(ctx context.Context, e cli.Env, f *chatFlags) *talk {
 }
 
 // config is what the library needs to feed this chat.
-func (t *talk) config(store skaldclient.Store, dial skaldclient.DialOptions) skaldclient.Config {
-	return skaldclient.Config{Store: store, Dial: dial, OnEvent: t.onEvent, AtLeastOnce: true}
+func (t *talk) config(store skald.Store, dial skald.DialOptions) skald.Config {
+	return skald.Config{Store: store, Dial: dial, OnEvent: t.onEvent, AtLeastOnce: true}
 }
 
 // onEvent returns when the loop has handled the event, so a message is acknowledged only after it
 // was written. The loop takes events until the session has ended.
-func (t *talk) onEvent(_ context.Context, e skaldclient.Event) {
+func (t *talk) onEvent(_ context.Context, e skald.Event) {
 	t.events <- e
 	<-t.handled
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/standalone"
 )
 
@@ -31,7 +31,7 @@ func (h *household) flags(state string) []string {
 
 func (h *household) agent(more ...string) *process {
 	h.t.Helper()
-	return start(h.t, "agent", RunAgent, append(append(h.flags("agent.json"), "--relay", h.relay.url(skaldclient.DefaultPath)), more...)...)
+	return start(h.t, "agent", RunAgent, append(append(h.flags("agent.json"), "--relay", h.relay.url(skald.DefaultPath)), more...)...)
 }
 
 func (h *household) client(name string, more ...string) *process {
@@ -277,20 +277,20 @@ func TestChatThatCannotBegin(t *testing.T) {
 	noFile.expect("Not paired: ")
 	noFile.ends(1)
 
-	untrusted := start(t, "agent", RunAgent, "--relay", h.relay.url(skaldclient.DefaultPath), "--state", filepath.Join(h.dir, "untrusted.json"))
+	untrusted := start(t, "agent", RunAgent, "--relay", h.relay.url(skald.DefaultPath), "--state", filepath.Join(h.dir, "untrusted.json"))
 	untrusted.expect("certificate is not trusted")
 	untrusted.stop()
 	untrusted.ends(0)
 
 	t.Log("The end of the input does not hide that there is no connection.")
 	other := filepath.Join(h.dir, "other.json")
-	silent := start(t, "agent", RunAgent, "--relay", h.relay.url(skaldclient.DefaultPath), "--state", other)
+	silent := start(t, "agent", RunAgent, "--relay", h.relay.url(skald.DefaultPath), "--state", other)
 	silent.hangUp()
 	silent.expect("certificate is not trusted")
 	silent.expect("there was no connection")
 	silent.ends(1)
 
-	insecure := start(t, "agent", RunAgent, "--insecure", "--relay", h.relay.url(skaldclient.DefaultPath), "--state", filepath.Join(h.dir, "insecure.json"))
+	insecure := start(t, "agent", RunAgent, "--insecure", "--relay", h.relay.url(skald.DefaultPath), "--state", filepath.Join(h.dir, "insecure.json"))
 	insecure.expect("Careful, --insecure")
 	insecure.expect("Connected.")
 }

@@ -10,7 +10,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 const clientAbout = `Be a Skald client, as a phone is: pair with an agent by its pairing code, chat with
@@ -27,7 +27,7 @@ const (
 // unless the library decides that.
 type clientChat struct {
 	*talk
-	client *skaldclient.Client
+	client *skald.Client
 	relay  string // "" for the one of the pairing code
 	name   string // of this device
 
@@ -49,13 +49,13 @@ type clientChat struct {
 var _ party = (*clientChat)(nil)
 
 // clientSession gives a client the methods of an agent. Its only recipient is the agent.
-type clientSession struct{ *skaldclient.Client }
+type clientSession struct{ *skald.Client }
 
-func (c clientSession) Send(ctx context.Context, _ skaldclient.PublicKey, p skaldclient.Payload, live bool) error {
+func (c clientSession) Send(ctx context.Context, _ skald.PublicKey, p skald.Payload, live bool) error {
 	return c.Client.Send(ctx, p, live)
 }
 
-func (c clientSession) Submit(ctx context.Context, _ skaldclient.PublicKey, p skaldclient.Payload, options ...skaldclient.SubmitOption) (*skaldclient.Receipt, error) {
+func (c clientSession) Submit(ctx context.Context, _ skald.PublicKey, p skald.Payload, options ...skald.SubmitOption) (*skald.Receipt, error) {
 	return c.Client.Submit(ctx, p, options...)
 }
 
@@ -77,12 +77,12 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return chatFailed(s, err)
 	}
-	store, err := skaldclient.OpenFileStore(f.state)
+	store, err := skald.OpenFileStore(f.state)
 	if err != nil {
 		return chatFailed(s, err)
 	}
 	defer func() { _ = store.Close() }()
-	c.client, err = skaldclient.NewClient(skaldclient.ClientConfig{
+	c.client, err = skald.NewClient(skald.ClientConfig{
 		Config: c.config(store, options),
 		URL:    f.relay,
 	})
@@ -104,7 +104,7 @@ func RunClient(ctx context.Context, e cli.Env, args []string) int {
 // refused handles the refusal of a client that the agent has not allowed yet. That is
 // no failure: the client waits for a person.
 func (c *clientChat) refused(err error) bool {
-	if !skaldclient.IsCode(err, skaldclient.CodeUnauthorized) {
+	if !skald.IsCode(err, skald.CodeUnauthorized) {
 		return false
 	}
 	if !c.knocking {
@@ -158,7 +158,7 @@ func (c *clientChat) connected(ctx context.Context) {
 // introduce tells the agent the name of this client. An agent does not keep names over
 // a restart.
 func (c *clientChat) introduce(ctx context.Context) {
-	p, err := c.client.NewPayload(skaldclient.KindHello, skaldclient.Hello{Device: skaldclient.DeviceInfo{
+	p, err := c.client.NewPayload(skald.KindHello, skald.Hello{Device: skald.DeviceInfo{
 		Platform:   "android", // Skald has no name for a terminal
 		Model:      clientModel,
 		AppVersion: cli.BuildInfo().Version,
@@ -169,24 +169,24 @@ func (c *clientChat) introduce(ctx context.Context) {
 	}
 	if err == nil {
 		c.paired, c.sent = false, true
-	} else if !errors.Is(err, skaldclient.ErrNotConnected) {
+	} else if !errors.Is(err, skald.ErrNotConnected) {
 		c.screen.Warn("The agent was not told the name of this client: %s.", dial.Explain(err))
 	}
 }
 
 // event shows messages.
-func (c *clientChat) event(ctx context.Context, e skaldclient.Event) {
+func (c *clientChat) event(ctx context.Context, e skald.Event) {
 	switch e := e.(type) {
-	case skaldclient.PresenceChange:
+	case skald.PresenceChange:
 		if agent, _ := c.client.Agent(); e.Online && e.Peer == agent.Key {
 			c.introduce(ctx)
 			c.askForList(ctx)
 		}
-	case skaldclient.Message:
+	case skald.Message:
 		switch e.Payload.Kind {
-		case skaldclient.KindAck:
+		case skald.KindAck:
 			c.acked(e.Payload)
-		case skaldclient.KindInboxUpdate:
+		case skald.KindInboxUpdate:
 			c.listed(ctx, e)
 		default:
 			c.received(e, c.who(e.From), payloadText(e.Payload))
@@ -206,7 +206,7 @@ func (c *clientChat) say(ctx context.Context, text string, live bool) {
 
 func (c *clientChat) answer(context.Context, line) bool { return false }
 
-func (c *clientChat) who(key skaldclient.PublicKey) string {
+func (c *clientChat) who(key skald.PublicKey) string {
 	agent, _ := c.client.Agent()
 	switch key {
 	case agent.Key:
@@ -218,7 +218,7 @@ func (c *clientChat) who(key skaldclient.PublicKey) string {
 }
 
 func (c *clientChat) ended(err error) {
-	if errors.Is(err, skaldclient.ErrRevoked) {
+	if errors.Is(err, skald.ErrRevoked) {
 		c.screen.Warn("The agent has taken back its permission, or the relay has forgotten this client after a week without a connection. To pair again: blindpost client --pair CODE")
 	} else {
 		c.screen.Warn("Stopped: %s.", dial.Explain(err))

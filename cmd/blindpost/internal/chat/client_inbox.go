@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 const (
@@ -21,8 +21,8 @@ const (
 
 // openRequest is an item of the agent's list.
 type openRequest struct {
-	skaldclient.InboxItem
-	response skaldclient.Kind
+	skald.InboxItem
+	response skald.Kind
 	title    string
 	more     []string // lines below the title
 	// choices are the only answers that count, if there are any.
@@ -34,13 +34,13 @@ type openRequest struct {
 func (r openRequest) expired() bool { return r.ExpiresAt != 0 && time.Now().UnixMilli() >= r.ExpiresAt }
 
 // requestsOf returns the items of a list that have not expired, newest first.
-func requestsOf(u skaldclient.InboxUpdate) (all []openRequest) {
+func requestsOf(u skald.InboxUpdate) (all []openRequest) {
 	for _, a := range u.Approvals {
-		all = append(all, openRequest{InboxItem: a.InboxItem, response: skaldclient.KindApprovalResponse,
+		all = append(all, openRequest{InboxItem: a.InboxItem, response: skald.KindApprovalResponse,
 			title: a.Summary, more: []string{string(a.Arguments), a.Detail}})
 	}
 	for _, c := range u.Clarifications {
-		r := openRequest{InboxItem: c.InboxItem, response: skaldclient.KindClarificationResponse, title: c.Question, more: []string{c.Context}}
+		r := openRequest{InboxItem: c.InboxItem, response: skald.KindClarificationResponse, title: c.Question, more: []string{c.Context}}
 		if len(c.SuggestedAnswers) > 0 {
 			r.more = append(r.more, fmt.Sprintf("answers: %q", c.SuggestedAnswers))
 		}
@@ -50,7 +50,7 @@ func requestsOf(u skaldclient.InboxUpdate) (all []openRequest) {
 		all = append(all, r)
 	}
 	for _, e := range u.Elicitations {
-		all = append(all, openRequest{InboxItem: e.InboxItem, response: skaldclient.KindElicitationResponse, title: e.Message, field: e.FieldName})
+		all = append(all, openRequest{InboxItem: e.InboxItem, response: skald.KindElicitationResponse, title: e.Message, field: e.FieldName})
 	}
 	slices.SortStableFunc(all, func(a, b openRequest) int { return cmp.Compare(b.CreatedAt, a.CreatedAt) })
 	return slices.DeleteFunc(all, openRequest.expired)
@@ -84,14 +84,14 @@ func (c *clientChat) ownCommands() []chatCommand {
 
 // askForList asks an agent that is online what is open. If this fails, the next connection asks again.
 func (c *clientChat) askForList(ctx context.Context) {
-	if p, err := c.client.NewPayload(skaldclient.KindInboxRequest, nil); err == nil {
+	if p, err := c.client.NewPayload(skald.KindInboxRequest, nil); err == nil {
 		_ = c.client.Send(ctx, p, true)
 	}
 }
 
 // listed takes a new list, and shows it unless it is the same as before.
-func (c *clientChat) listed(ctx context.Context, m skaldclient.Message) {
-	var u skaldclient.InboxUpdate
+func (c *clientChat) listed(ctx context.Context, m skald.Message) {
+	var u skald.InboxUpdate
 	if m.Payload.Decode(&u) != nil {
 		c.received(m, c.who(m.From), payloadText(m.Payload))
 		return
@@ -118,7 +118,7 @@ func (c *clientChat) stopWaitingForList(ctx context.Context) {
 // sentResponse is a response whose ack has not come.
 type sentResponse struct {
 	id, requestID, title string
-	kind                 skaldclient.Kind
+	kind                 skald.Kind
 }
 
 func (c *clientChat) respond(ctx context.Context, verb, text string) {
@@ -153,7 +153,7 @@ func (c *clientChat) respond(ctx context.Context, verb, text string) {
 
 // body is the response that a command makes, or nil and why there is none.
 func (r openRequest) body(verb, text string) (body any, wrong string) {
-	question := r.response == skaldclient.KindClarificationResponse
+	question := r.response == skald.KindClarificationResponse
 	wantsText := question || r.field != ""
 	switch {
 	case verb == "approve" && wantsText, verb == "reject" && question:
@@ -167,15 +167,15 @@ func (r openRequest) body(verb, text string) (body any, wrong string) {
 	case len(r.choices) > 0 && !slices.Contains(r.choices, text):
 		return nil, fmt.Sprintf("the answer is one of %q", r.choices)
 	case question:
-		return skaldclient.ClarificationResponse{RequestID: r.RequestID, Answer: text}, ""
-	case r.response == skaldclient.KindApprovalResponse && verb == "approve":
-		return skaldclient.ApprovalResponse{RequestID: r.RequestID, Decision: skaldclient.DecisionApproved}, ""
-	case r.response == skaldclient.KindApprovalResponse:
-		return skaldclient.ApprovalResponse{RequestID: r.RequestID, Decision: skaldclient.DecisionRejected, Reason: text}, ""
+		return skald.ClarificationResponse{RequestID: r.RequestID, Answer: text}, ""
+	case r.response == skald.KindApprovalResponse && verb == "approve":
+		return skald.ApprovalResponse{RequestID: r.RequestID, Decision: skald.DecisionApproved}, ""
+	case r.response == skald.KindApprovalResponse:
+		return skald.ApprovalResponse{RequestID: r.RequestID, Decision: skald.DecisionRejected, Reason: text}, ""
 	case verb == "reject":
-		return skaldclient.ElicitationResponse{RequestID: r.RequestID, Action: skaldclient.ActionDecline}, ""
+		return skald.ElicitationResponse{RequestID: r.RequestID, Action: skald.ActionDecline}, ""
 	}
-	accept := skaldclient.ElicitationResponse{RequestID: r.RequestID, Action: skaldclient.ActionAccept}
+	accept := skald.ElicitationResponse{RequestID: r.RequestID, Action: skald.ActionAccept}
 	if wantsText {
 		accept.Content = map[string]string{r.field: text}
 	}
@@ -183,7 +183,7 @@ func (r openRequest) body(verb, text string) (body any, wrong string) {
 }
 
 // acked says what has become of a response. An ack that does not tell is left alone.
-func (c *clientChat) acked(p skaldclient.Payload) {
+func (c *clientChat) acked(p skald.Payload) {
 	var ack struct {
 		RefID    string `json:"ref_id"`
 		Accepted *bool  `json:"accepted"`

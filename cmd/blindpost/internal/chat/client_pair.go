@@ -10,7 +10,7 @@ import (
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/internal/textfile"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // maxCodeLines bounds over how many lines a pasted pairing code may be broken.
@@ -52,21 +52,21 @@ func (c *clientChat) pair(ctx context.Context, given string) (status int, ok boo
 }
 
 // readCode reads a pairing code from an argument, or from the file it names.
-func readCode(given string) (skaldclient.PairingQR, error) {
+func readCode(given string) (skald.PairingQR, error) {
 	name, isFile := strings.CutPrefix(given, "@")
 	if !isFile {
 		return parseCode(given)
 	}
 	doc, err := textfile.Read(name, textfile.MaxPasted)
 	if err != nil {
-		return skaldclient.PairingQR{}, fmt.Errorf("failed to read pairing code: %w", err)
+		return skald.PairingQR{}, fmt.Errorf("failed to read pairing code: %w", err)
 	}
 	return parseCode(string(doc))
 }
 
 // parseCode reads a pairing code, or a link with one.
-func parseCode(text string) (skaldclient.PairingQR, error) {
-	qr, _, err := skaldclient.ParsePairingLink(text)
+func parseCode(text string) (skald.PairingQR, error) {
+	qr, _, err := skald.ParsePairingLink(text)
 	return qr, err
 }
 
@@ -75,7 +75,7 @@ var errNoCode = errors.New("no pairing code was entered")
 
 // enteredCode waits for a pairing code to be entered. It may come in several
 // lines: that is how some terminals copy a long one. An empty line ends one that is cut.
-func (c *clientChat) enteredCode(ctx context.Context) (skaldclient.PairingQR, error) {
+func (c *clientChat) enteredCode(ctx context.Context) (skald.PairingQR, error) {
 	var code strings.Builder
 	for n, width := 0, 0; ; {
 		var l line
@@ -83,10 +83,10 @@ func (c *clientChat) enteredCode(ctx context.Context) (skaldclient.PairingQR, er
 		select {
 		case l, more = <-c.input:
 		case <-ctx.Done():
-			return skaldclient.PairingQR{}, errNoCode
+			return skald.PairingQR{}, errNoCode
 		}
 		if !more {
-			return skaldclient.PairingQR{}, errNoCode
+			return skald.PairingQR{}, errNoCode
 		}
 		c.screen.Entered()
 		text := strings.TrimSpace(l.text)
@@ -95,7 +95,7 @@ func (c *clientChat) enteredCode(ctx context.Context) (skaldclient.PairingQR, er
 			c.screen.Ready()
 			continue
 		case n == 0 && (text == "/quit" || text == "/exit"):
-			return skaldclient.PairingQR{}, errNoCode
+			return skald.PairingQR{}, errNoCode
 		}
 		n++
 		code.WriteString(text + "\n")
@@ -136,11 +136,11 @@ func (c *clientChat) skipRestOfPaste(width int) {
 }
 
 // pairWith pairs by a code, which the relay accepts once.
-func (c *clientChat) pairWith(ctx context.Context, qr skaldclient.PairingQR) error {
+func (c *clientChat) pairWith(ctx context.Context, qr skald.PairingQR) error {
 	switch err := c.client.Pair(ctx, qr); {
 	case err == nil:
 		c.screen.Note("Paired.")
-	case errors.Is(err, skaldclient.ErrUnconfirmed) && ctx.Err() == nil:
+	case errors.Is(err, skald.ErrUnconfirmed) && ctx.Err() == nil:
 		c.unsure = true
 		c.screen.Warn("Not sure yet whether the pairing has worked: the relay's answer is missing. If the agent does not report this client, pair again with a new code: blindpost client --pair CODE")
 	default:

@@ -12,11 +12,11 @@ import (
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/internal/textfile"
 	"blindpost/internal/textfile/textfiletest"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
-func somePairingCode(t *testing.T) (qr skaldclient.PairingQR, code, link string) {
-	qr = skaldclient.PairingQR{RelayURL: "wss://relay.example/v1/ws", Namespace: skaldclient.NamespaceOf(skaldclient.PublicKey{})}
+func somePairingCode(t *testing.T) (qr skald.PairingQR, code, link string) {
+	qr = skald.PairingQR{RelayURL: "wss://relay.example/v1/ws", Namespace: skald.NamespaceOf(skald.PublicKey{})}
 	doc, err := qr.Marshal()
 	if err == nil {
 		link, err = qr.Link("https://relay.example/app/", "the computer of Ana")

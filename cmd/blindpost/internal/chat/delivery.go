@@ -7,7 +7,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // No more input is read while this much waits for a connection or a result. Both bounds are below
@@ -43,8 +43,8 @@ type delivery struct {
 
 // submitted is a stored message without a result.
 type submitted struct {
-	receipt *skaldclient.Receipt
-	to      skaldclient.PublicKey
+	receipt *skald.Receipt
+	to      skald.PublicKey
 	name    string // of the recipient, within a sentence
 	size    int
 }
@@ -104,7 +104,7 @@ func (t *talk) release(ctx context.Context) {
 }
 
 // send sends a line of the input to one peer, which is called name. It returns the payload's id, "" if it was not sent.
-func (t *talk) send(ctx context.Context, to skaldclient.PublicKey, name string, kind skaldclient.Kind, body any, live bool) string {
+func (t *talk) send(ctx context.Context, to skald.PublicKey, name string, kind skald.Kind, body any, live bool) string {
 	p, err := t.session.NewPayload(kind, body)
 	switch {
 	case err != nil:
@@ -113,7 +113,7 @@ func (t *talk) send(ctx context.Context, to skaldclient.PublicKey, name string, 
 			t.sent, t.untracked, t.sentLive = true, true, true
 		}
 	default:
-		var r *skaldclient.Receipt
+		var r *skald.Receipt
 		if r, err = t.session.Submit(ctx, to, p); err == nil {
 			t.pending, t.bytes = append(t.pending, submitted{r, to, name, len(p.Body)}), t.bytes+len(p.Body)
 			t.untracked = t.untracked || t.plain
@@ -129,7 +129,7 @@ func (t *talk) send(ctx context.Context, to skaldclient.PublicKey, name string, 
 // settle reports the result of the oldest pending message, without waiting for it.
 func (t *talk) settle() {
 	m := t.pending[0]
-	err := skaldclient.ErrNotConnected // unless the session has answered before its end
+	err := skald.ErrNotConnected // unless the session has answered before its end
 	if t.hasResult() {
 		err = m.receipt.Wait(context.Background())
 	}
@@ -140,15 +140,15 @@ func (t *talk) settle() {
 		if away {
 			t.screen.Note("%s is away: the relay keeps this, encrypted.", terminal.Capital(m.name))
 		}
-	case errors.Is(err, skaldclient.ErrUnconfirmed):
+	case errors.Is(err, skald.ErrUnconfirmed):
 		t.unconfirmed++
 		t.sent, t.untracked = true, true
 		if away {
 			t.screen.Note("%s is away: sent, unconfirmed.", terminal.Capital(m.name))
 		}
-	case errors.Is(err, skaldclient.ErrNotConnected):
+	case errors.Is(err, skald.ErrNotConnected):
 		t.unanswered++
-	case errors.Is(err, skaldclient.ErrUnknownPeer):
+	case errors.Is(err, skald.ErrUnknownPeer):
 		t.fail("Not delivered to %s: it was revoked first.", m.name)
 	default:
 		t.fail("Not sent to %s: %s.", m.name, dial.Explain(err))
@@ -157,14 +157,14 @@ func (t *talk) settle() {
 
 // fault reports an error that names no message. It counts if it may be that of a line.
 func (t *talk) fault(err error) {
-	_, refusal := errors.AsType[*skaldclient.RelayError](err)
-	if t.untracked && (refusal || errors.Is(err, skaldclient.ErrUnconfirmed) || errors.Is(err, skaldclient.ErrNotConnected)) {
+	_, refusal := errors.AsType[*skald.RelayError](err)
+	if t.untracked && (refusal || errors.Is(err, skald.ErrUnconfirmed) || errors.Is(err, skald.ErrNotConnected)) {
 		t.failed++
 	}
 	t.screen.Warn("%s.", terminal.Capital(dial.Explain(err)))
 }
 
-func (t *talk) throttle(e skaldclient.Throttled) {
+func (t *talk) throttle(e skald.Throttled) {
 	if time.Since(t.throttled) > throttleQuiet {
 		t.screen.Note("The relay limits messages per minute. The rest waits here, and goes on in %v.", max(e.RetryIn.Round(time.Second), time.Second))
 	}

@@ -18,7 +18,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/relay"
 	"blindpost/shared/standalone"
@@ -65,7 +65,7 @@ func (h *household) changed(name string, change func(*cli.Env), more ...string) 
 	if name == "agent" {
 		run = RunAgent
 	}
-	args := append(h.flags(name+".json"), "--relay", h.relay.url(skaldclient.DefaultPath))
+	args := append(h.flags(name+".json"), "--relay", h.relay.url(skald.DefaultPath))
 	return start(h.t, name, func(ctx context.Context, e cli.Env, args []string) int {
 		change(&e)
 		return run(ctx, e, args)

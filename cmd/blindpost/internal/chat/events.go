@@ -9,17 +9,17 @@ import (
 
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // event handles what happens to the connection.
-func (t *talk) event(ctx context.Context, e skaldclient.Event) {
+func (t *talk) event(ctx context.Context, e skald.Event) {
 	switch e := e.(type) {
-	case skaldclient.Connected:
+	case skald.Connected:
 		t.connected(ctx)
-	case skaldclient.Disconnected:
+	case skald.Disconnected:
 		t.disconnected(e)
-	case skaldclient.PresenceChange:
+	case skald.PresenceChange:
 		// The same news may come twice.
 		if was, known := t.online[e.Peer]; known && was == e.Online {
 			return
@@ -31,23 +31,23 @@ func (t *talk) event(ctx context.Context, e skaldclient.Event) {
 			t.screen.Note("%s is away.", terminal.Capital(t.party.who(e.Peer)))
 		}
 		t.party.event(ctx, e)
-	case skaldclient.PeerOffline:
+	case skald.PeerOffline:
 		if !t.sentLive { // a list or the request for one, which is repeated when the peer is back
-			t.event(ctx, skaldclient.PresenceChange{Peer: e.Peer})
+			t.event(ctx, skald.PresenceChange{Peer: e.Peer})
 			return
 		}
 		t.notePresence(e.Peer, false)
 		t.screen.Warn("Not delivered: %s is not online. (Without /live it would wait at the relay.)", t.party.who(e.Peer))
-	case skaldclient.Fault:
+	case skald.Fault:
 		t.fault(e.Err)
-	case skaldclient.Throttled:
+	case skald.Throttled:
 		t.throttle(e)
-	case skaldclient.Dropped:
-		if errors.Is(e.Err, skaldclient.ErrReplay) {
+	case skald.Dropped:
+		if errors.Is(e.Err, skald.ErrReplay) {
 			return // a relay repeats a message whose acknowledgement was lost
 		}
 		t.screen.Warn("A message from %s was refused: %s.", t.party.who(e.From), dial.Explain(e.Err))
-	case skaldclient.SealedMessage:
+	case skald.SealedMessage:
 		t.screen.Note("A message from %s came that cannot be read here.", t.party.who(e.From))
 	default:
 		t.party.event(ctx, e)
@@ -68,7 +68,7 @@ func (t *talk) connected(ctx context.Context) {
 	t.release(ctx)
 }
 
-func (t *talk) disconnected(e skaldclient.Disconnected) {
+func (t *talk) disconnected(e skald.Disconnected) {
 	for t.hasResult() { // while it is still known who was away
 		t.settle()
 	}
@@ -109,7 +109,7 @@ func (t *talk) learnPresence(ctx context.Context) {
 const maxOnline = 1000
 
 // notePresence remembers who is online.
-func (t *talk) notePresence(key skaldclient.PublicKey, online bool) {
+func (t *talk) notePresence(key skald.PublicKey, online bool) {
 	if _, known := t.online[key]; known || len(t.online) < maxOnline {
 		t.online[key] = online
 	}
@@ -133,7 +133,7 @@ func (t *talk) listOnline(ctx context.Context, _ string) {
 }
 
 // received shows a message.
-func (t *talk) received(m skaldclient.Message, from, text string) {
+func (t *talk) received(m skald.Message, from, text string) {
 	at := m.Payload.Time().Local()
 	stamp := at.Format("15:04")
 	if time.Since(at) > 12*time.Hour {
@@ -148,6 +148,6 @@ func (t *talk) received(m skaldclient.Message, from, text string) {
 
 // shownKey is how a key is named, in groups of four digits. What people compare is the
 // fingerprint.
-func shownKey(k skaldclient.PublicKey) string {
+func shownKey(k skald.PublicKey) string {
 	return fmt.Sprintf("%x %x %x %x", k[0:2], k[2:4], k[4:6], k[6:8])
 }

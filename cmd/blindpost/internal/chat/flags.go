@@ -15,7 +15,7 @@ import (
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // chatFlags are the flags that agent and client share.
@@ -94,13 +94,13 @@ func (f *chatFlags) help(w io.Writer) {
 
 // dial says how to reach the relay. It warns if the certificate
 // is not checked.
-func (f *chatFlags) dial(s *terminal.Screen) (skaldclient.DialOptions, error) {
+func (f *chatFlags) dial(s *terminal.Screen) (skald.DialOptions, error) {
 	if strings.HasPrefix(f.relay, "ws://") {
-		return skaldclient.DialOptions{}, errors.New("a relay is reached over TLS only: --relay begins with wss:// or https://, not ws:// or http://")
+		return skald.DialOptions{}, errors.New("a relay is reached over TLS only: --relay begins with wss:// or https://, not ws:// or http://")
 	}
 	roots, err := dial.CertPool(f.ca)
 	if err != nil {
-		return skaldclient.DialOptions{}, err
+		return skald.DialOptions{}, err
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
 	if f.insecure {
@@ -108,7 +108,7 @@ func (f *chatFlags) dial(s *terminal.Screen) (skaldclient.DialOptions, error) {
 		c.InsecureSkipVerify = true
 		s.Warn("Careful, --insecure: anybody could pretend to be the relay. Messages stay unreadable for them, but they would see who talks and could hold messages back.")
 	}
-	return skaldclient.DialOptions{TLSConfig: c}, nil
+	return skald.DialOptions{TLSConfig: c}, nil
 }
 
 // onThisComputer reports whether a relay URL works on this computer only.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/seeds"
 	"blindpost/shared/proof/skald/hostile"
 )
@@ -36,7 +36,7 @@ func newHostileHousehold(t *testing.T, seed uint64) *hostileHousehold {
 		marker:    marker,
 	}
 	server := httptest.NewTLSServer(h.lies)
-	h.url = "wss" + strings.TrimPrefix(server.URL, "https") + skaldclient.DefaultPath
+	h.url = "wss" + strings.TrimPrefix(server.URL, "https") + skald.DefaultPath
 	h.ca = filepath.Join(t.TempDir(), "relay.crt")
 	if err := os.WriteFile(h.ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func bothDigits(agent, phone *process) (here, there string) {
 func (h *hostileHousehold) join(agent, phone *process) (same bool) {
 	h.t.Helper()
 	code := agent.expect(`{"v":1,`)
-	qr, err := skaldclient.ParsePairingQR([]byte(code))
+	qr, err := skald.ParsePairingQR([]byte(code))
 	if err != nil {
 		h.t.Fatal(err)
 	}

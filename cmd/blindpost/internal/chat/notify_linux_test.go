@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/relay"
 )
 
@@ -21,7 +21,7 @@ func TestNotifyExample(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	h.limit(func(l *relay.Limits) { l.MailboxCap = 3 })
-	url, plain, state := h.relay.url(skaldclient.DefaultPath), h.proxy(withoutAcks), filepath.Join(h.dir, "agent.json")
+	url, plain, state := h.relay.url(skald.DefaultPath), h.proxy(withoutAcks), filepath.Join(h.dir, "agent.json")
 	for _, c := range []struct {
 		args        []string
 		input, want string

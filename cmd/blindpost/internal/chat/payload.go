@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"strings"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // kindChat is a line that a client has typed. Skald has no kind for that: its
 // clients answer, they do not chat. A real Skald agent ignores kinds that it
 // does not know.
-const kindChat skaldclient.Kind = "chat"
+const kindChat skald.Kind = "chat"
 
 // chatText is the body of kindChat.
 type chatText struct {
@@ -23,7 +23,7 @@ type chatText struct {
 const clientModel = "blindpost client"
 
 // showsDigits reports whether a device is one of ours, which show the digits when they pair.
-func showsDigits(d skaldclient.DeviceInfo) bool { return d.Platform == "web" || d.Model == clientModel }
+func showsDigits(d skald.DeviceInfo) bool { return d.Platform == "web" || d.Model == clientModel }
 
 // unslash removes the first of two slashes, which marks a line that is no command.
 func unslash(text string) string {
@@ -34,20 +34,20 @@ func unslash(text string) string {
 }
 
 // payloadText is the text to show for a payload: JSON if its kind is not known here.
-func payloadText(p skaldclient.Payload) string {
+func payloadText(p skald.Payload) string {
 	switch p.Kind {
 	case kindChat:
 		var c chatText
 		if p.Decode(&c) == nil && c.Text != "" {
 			return c.Text
 		}
-	case skaldclient.KindNotification:
-		var n skaldclient.Notification
+	case skald.KindNotification:
+		var n skald.Notification
 		if p.Decode(&n) == nil && n.Body != "" {
 			return n.Body
 		}
-	case skaldclient.KindInboxUpdate:
-		var u skaldclient.InboxUpdate
+	case skald.KindInboxUpdate:
+		var u skald.InboxUpdate
 		if p.Decode(&u) == nil {
 			return listText(requestsOf(u))
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/coder/websocket"
 	"google.golang.org/protobuf/proto"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -64,7 +64,7 @@ func (h *household) proxy(filter func(*skaldpb.RelayFrame) verdict) string {
 	s.TLS = &tls.Config{Certificates: h.relay.config.Transport.TLS.Certificates}
 	s.StartTLS()
 	h.t.Cleanup(s.Close)
-	return "wss" + strings.TrimPrefix(s.URL, "https") + skaldclient.DefaultPath
+	return "wss" + strings.TrimPrefix(s.URL, "https") + skald.DefaultPath
 }
 
 // withoutAcks makes the relay look like one that lacks acknowledged delivery.

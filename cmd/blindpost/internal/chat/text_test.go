@@ -15,7 +15,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 )
 
@@ -84,11 +84,11 @@ func TestCutCommand(t *testing.T) {
 
 func TestEveryRelayErrorHasWords(t *testing.T) {
 	for _, code := range []string{
-		skaldclient.CodeChallengeTimeout, skaldclient.CodeInvalidSignature, skaldclient.CodeUnauthorized,
-		skaldclient.CodeNotFound, skaldclient.CodePairingClosed, skaldclient.CodeRateLimited,
-		skaldclient.CodePayloadTooLarge, skaldclient.CodeQueueFull, skaldclient.CodeBadRequest,
+		skald.CodeChallengeTimeout, skald.CodeInvalidSignature, skald.CodeUnauthorized,
+		skald.CodeNotFound, skald.CodePairingClosed, skald.CodeRateLimited,
+		skald.CodePayloadTooLarge, skald.CodeQueueFull, skald.CodeBadRequest,
 	} {
-		words := dial.Explain(fmt.Errorf("wrapped: %w", &skaldclient.RelayError{Code: code, Message: "from the relay"}))
+		words := dial.Explain(fmt.Errorf("wrapped: %w", &skald.RelayError{Code: code, Message: "from the relay"}))
 		if !strings.Contains(words, ` (the relay says "from the relay")`) || strings.Contains(words, code) {
 			t.Errorf("%s is explained as %q", code, words)
 		}
@@ -100,13 +100,13 @@ func TestExplain(t *testing.T) {
 		err  error
 		want string
 	}{
-		{&skaldclient.RelayError{Code: "new_code", Message: "\x1b[31mred"}, `relay error: "new_code"`},
-		{&skaldclient.RelayError{Code: skaldclient.CodeRateLimited, Message: "\x1b[2J\nBye.\u202e"}, `"\x1b[2J\nBye.\u202e"`},
+		{&skald.RelayError{Code: "new_code", Message: "\x1b[31mred"}, `relay error: "new_code"`},
+		{&skald.RelayError{Code: skald.CodeRateLimited, Message: "\x1b[2J\nBye.\u202e"}, `"\x1b[2J\nBye.\u202e"`},
 		{fmt.Errorf("dial: %w", syscall.ECONNREFUSED), "nothing listens"},
-		{fmt.Errorf("x: %w", skaldclient.ErrReplaced), "only one can be connected"},
-		{&skaldclient.CloseError{Code: gateway.CloseGoingAway}, "shutting down"},
-		{&skaldclient.CloseError{Code: gateway.ClosePolicy, Reason: "rev\x07oked"}, "rev\uFFFDoked"},
-		{&skaldclient.CloseError{Code: gateway.CloseInternal}, "ended the connection"},
+		{fmt.Errorf("x: %w", skald.ErrReplaced), "only one can be connected"},
+		{&skald.CloseError{Code: gateway.CloseGoingAway}, "shutting down"},
+		{&skald.CloseError{Code: gateway.ClosePolicy, Reason: "rev\x07oked"}, "rev\uFFFDoked"},
+		{&skald.CloseError{Code: gateway.CloseInternal}, "ended the connection"},
 		{errors.New("plain \x1b[1m"), "plain \uFFFD[1m"},
 	} {
 		got := dial.Explain(c.err)
@@ -117,19 +117,19 @@ func TestExplain(t *testing.T) {
 }
 
 func TestPayloadText(t *testing.T) {
-	payload := func(kind skaldclient.Kind, body string) skaldclient.Payload {
-		return skaldclient.Payload{Kind: kind, Body: []byte(body)}
+	payload := func(kind skald.Kind, body string) skald.Payload {
+		return skald.Payload{Kind: kind, Body: []byte(body)}
 	}
 	for _, c := range []struct {
-		p    skaldclient.Payload
+		p    skald.Payload
 		want string
 	}{
 		{payload(kindChat, `{"text":"hi"}`), "hi"},
 		{payload(kindChat, `{"text":7}`), `[chat] {"text":7}`},
 		{payload(kindChat, ``), "[chat]"},
-		{payload(skaldclient.KindNotification, `{"title":"Skald","body":"done"}`), "done"},
-		{payload(skaldclient.KindInboxUpdate, `{"badge":0,"approvals":[],"clarifications":[],"elicitations":[]}`), "[the agent has no open questions]"},
-		{payload(skaldclient.KindInboxUpdate, `{"badge":2,"approvals":[{"summary":"pay?"}],"clarifications":[{"question":"now?"}]}`),
+		{payload(skald.KindNotification, `{"title":"Skald","body":"done"}`), "done"},
+		{payload(skald.KindInboxUpdate, `{"badge":0,"approvals":[],"clarifications":[],"elicitations":[]}`), "[the agent has no open questions]"},
+		{payload(skald.KindInboxUpdate, `{"badge":2,"approvals":[{"summary":"pay?"}],"clarifications":[{"question":"now?"}]}`),
 			"[the agent's open questions: 2; /approve, /reject and /answer are for the newest, listed first]\n- pay?\n- now?"},
 		{payload("approval_response", `{"decision": "approved"}`), `[approval_response] {"decision":"approved"}`},
 	} {

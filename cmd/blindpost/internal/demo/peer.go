@@ -7,37 +7,37 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/driver"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // demoBackoff is short, so that the demo is.
-var demoBackoff = skaldclient.Backoff{Min: 50 * time.Millisecond, Max: time.Second, Jitter: 0.25}
+var demoBackoff = skald.Backoff{Min: 50 * time.Millisecond, Max: time.Second, Jitter: 0.25}
 
 // demoPhone is a phone with its network.
 type demoPhone struct {
 	name   string
 	token  string // for pushes
-	client *skaldclient.Client
+	client *skald.Client
 	events *driver.Events
 	net    *network
 	run    *driver.Run
 }
 
-func newDemoPhone(name string, r *demoRelay, dial skaldclient.DialOptions) (*demoPhone, error) {
+func newDemoPhone(name string, r *demoRelay, dial skald.DialOptions) (*demoPhone, error) {
 	n, err := newNetwork(r.addr)
 	if err != nil {
 		return nil, err
 	}
 	p := &demoPhone{name: name, token: "push-token-of-" + name, events: driver.NewEvents(), net: n}
 	dial.DialContext = n.dial
-	p.client, err = skaldclient.NewClient(skaldclient.ClientConfig{
-		Config: skaldclient.Config{
-			Store:   &skaldclient.MemoryStore{},
+	p.client, err = skald.NewClient(skald.ClientConfig{
+		Config: skald.Config{
+			Store:   &skald.MemoryStore{},
 			OnEvent: p.events.Take,
 			Dial:    dial,
 			Backoff: demoBackoff,
 		},
-		Platform:    skaldclient.PlatformAndroid,
+		Platform:    skald.PlatformAndroid,
 		DeviceToken: p.token,
 	})
 	if err != nil {
@@ -46,12 +46,12 @@ func newDemoPhone(name string, r *demoRelay, dial skaldclient.DialOptions) (*dem
 	return p, nil
 }
 
-func (p *demoPhone) key() skaldclient.PublicKey { return p.client.Identity().PublicKey() }
+func (p *demoPhone) key() skald.PublicKey { return p.client.Identity().PublicKey() }
 
 // online opens the app: the phone connects, and waits until it is.
 func (p *demoPhone) online(ctx context.Context) error {
 	p.run = driver.Start(p.client.Run)
-	_, err := driver.Await[skaldclient.Connected](ctx, p.events, "a connection of "+p.name, nil)
+	_, err := driver.Await[skald.Connected](ctx, p.events, "a connection of "+p.name, nil)
 	return err
 }
 
@@ -71,8 +71,8 @@ func (p *demoPhone) close() error {
 }
 
 // readMessage waits for the next message and compares it with what was sent.
-func readMessage(ctx context.Context, q *driver.Events, from skaldclient.PublicKey, want skaldclient.Payload) (skaldclient.Message, error) {
-	m, err := driver.Await[skaldclient.Message](ctx, q, "the message", nil)
+func readMessage(ctx context.Context, q *driver.Events, from skald.PublicKey, want skald.Payload) (skald.Message, error) {
+	m, err := driver.Await[skald.Message](ctx, q, "the message", nil)
 	switch {
 	case err != nil:
 		return m, err

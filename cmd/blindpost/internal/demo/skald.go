@@ -5,15 +5,15 @@ import (
 	"errors"
 
 	"blindpost/cmd/blindpost/internal/driver"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // skaldDemo is the story of an agent, two phones and their relay.
 type skaldDemo struct {
 	*demoStory
 
-	dial     skaldclient.DialOptions
-	agent    *skaldclient.Agent
+	dial     skald.DialOptions
+	agent    *skald.Agent
 	heard    *driver.Events // by the agent
 	agentRun *driver.Run
 	ana, ben *demoPhone
@@ -46,12 +46,12 @@ func (d *skaldDemo) play(ctx context.Context) {
 func (d *skaldDemo) openRelay(ctx context.Context) error {
 	d.chapter("A relay",
 		"A phone and a computer at home cannot reach each other directly, so both dial out to a relay. Here is one, in this process, with a database file of its own.")
-	if err := d.startRelay(ctx, skaldclient.DefaultPath); err != nil {
+	if err := d.startRelay(ctx, skald.DefaultPath); err != nil {
 		return err
 	}
-	d.dial = skaldclient.DialOptions{TLSConfig: d.relay.trusted()}
+	d.dial = skald.DialOptions{TLSConfig: d.relay.trusted()}
 	_ = d.check(d.within(ctx, func(ctx context.Context) error {
-		c, err := skaldclient.Dial(ctx, "ws://"+d.relay.addr, skaldclient.DialOptions{})
+		c, err := skald.Dial(ctx, "ws://"+d.relay.addr, skald.DialOptions{})
 		if err == nil {
 			c.Abort()
 			return errors.New("it took the connection")
@@ -62,21 +62,21 @@ func (d *skaldDemo) openRelay(ctx context.Context) error {
 }
 
 // say makes a message that only its reader may ever see.
-func (d *skaldDemo) say(kind skaldclient.Kind, text string, body any) (skaldclient.Payload, error) {
+func (d *skaldDemo) say(kind skald.Kind, text string, body any) (skald.Payload, error) {
 	d.texts = append(d.texts, text)
 	return d.agent.NewPayload(kind, body)
 }
 
 // notify makes a notification.
-func (d *skaldDemo) notify(text string) (skaldclient.Payload, error) {
-	return d.say(skaldclient.KindNotification, text, struct {
+func (d *skaldDemo) notify(text string) (skald.Payload, error) {
+	return d.say(skald.KindNotification, text, struct {
 		Title string `json:"title"`
 		Body  string `json:"body"`
 	}{"Skald", text})
 }
 
 // tellPhone sends a stored message from the agent to a phone.
-func (d *skaldDemo) tellPhone(ctx context.Context, p *demoPhone, text string) (skaldclient.Payload, error) {
+func (d *skaldDemo) tellPhone(ctx context.Context, p *demoPhone, text string) (skald.Payload, error) {
 	payload, err := d.notify(text)
 	if err != nil {
 		return payload, err
@@ -96,7 +96,7 @@ func (d *skaldDemo) reaches(ctx context.Context, p *demoPhone, text string) erro
 
 // settled waits until the relay has handled all that the agent has sent, and
 // returns who is online then: one connection's frames are handled in order.
-func (d *skaldDemo) settled(ctx context.Context) ([]skaldclient.PublicKey, error) {
+func (d *skaldDemo) settled(ctx context.Context) ([]skald.PublicKey, error) {
 	online, err := d.agent.Presence(ctx)
 	if err == nil {
 		err = d.agent.Flush(ctx) // the events of what the relay said before were taken, too
@@ -105,7 +105,7 @@ func (d *skaldDemo) settled(ctx context.Context) ([]skaldclient.PublicKey, error
 }
 
 // agentKey is the agent's name on the wire.
-func (d *skaldDemo) agentKey() skaldclient.PublicKey { return d.agent.Identity().PublicKey() }
+func (d *skaldDemo) agentKey() skald.PublicKey { return d.agent.Identity().PublicKey() }
 
 // close ends what still runs.
 func (d *skaldDemo) close(ctx context.Context) {

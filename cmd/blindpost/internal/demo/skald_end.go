@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"blindpost/cmd/blindpost/internal/driver"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 )
 
@@ -20,11 +20,11 @@ func (d *skaldDemo) revokeBen(ctx context.Context) error {
 		return err
 	}
 	_ = d.check(d.within(ctx, func(ctx context.Context) error {
-		e, err := driver.Await(ctx, d.ben.events, "the end of the connection", func(e skaldclient.Disconnected) bool { return e.WasConnected && e.Err != nil })
+		e, err := driver.Await(ctx, d.ben.events, "the end of the connection", func(e skald.Disconnected) bool { return e.WasConnected && e.Err != nil })
 		if err != nil {
 			return err
 		}
-		var closed *skaldclient.CloseError
+		var closed *skald.CloseError
 		if !errors.As(e.Err, &closed) || closed.Code != gateway.ClosePolicy {
 			return fmt.Errorf("it ended otherwise: %w", e.Err)
 		}
@@ -36,15 +36,15 @@ func (d *skaldDemo) revokeBen(ctx context.Context) error {
 		case <-ctx.Done():
 			return errors.New("it still tries")
 		}
-		return driver.RefusedWith(d.ben.run.Err, skaldclient.CodeUnauthorized)
+		return driver.RefusedWith(d.ben.run.Err, skald.CodeUnauthorized)
 	}), "it tries to come back and is refused")
 	_ = d.check(d.within(ctx, func(ctx context.Context) error {
-		sealed := skaldclient.Sealed{Ciphertext: bytes.Repeat([]byte{0x5e}, 64)}
+		sealed := skald.Sealed{Ciphertext: bytes.Repeat([]byte{0x5e}, 64)}
 		if err := d.agent.SendSealed(ctx, d.ben.key(), sealed, false); err != nil {
 			return err
 		}
-		_, err := driver.Await(ctx, d.heard, "the relay's answer", func(e skaldclient.Fault) bool {
-			return skaldclient.IsCode(e.Err, skaldclient.CodeNotFound)
+		_, err := driver.Await(ctx, d.heard, "the relay's answer", func(e skald.Fault) bool {
+			return skald.IsCode(e.Err, skald.CodeNotFound)
 		})
 		return err
 	}), "the relay takes no message for it any more")
@@ -85,7 +85,7 @@ func (d *skaldDemo) search(ctx context.Context) error {
 	if err := errors.Join(d.ana.close(), d.ben.close()); err != nil {
 		return d.check(err, "the phones go home")
 	}
-	afterLift := slices.DeleteFunc(d.ana.events.Complaints(), func(err error) bool { return d.repeats && errors.Is(err, skaldclient.ErrReplay) })
+	afterLift := slices.DeleteFunc(d.ana.events.Complaints(), func(err error) bool { return d.repeats && errors.Is(err, skald.ErrReplay) })
 	complaints := slices.Concat(d.heard.Complaints(), afterLift, d.ben.events.Complaints())
 	_ = d.check(errors.Join(complaints...), "no message has come twice, unreadable, or for another peer")
 	everything, howMuch, err := d.written(ctx)

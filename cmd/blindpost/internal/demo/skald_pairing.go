@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"blindpost/cmd/blindpost/internal/driver"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // pairAna brings in the agent and the first phone.
@@ -15,14 +15,14 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 		"An agent dials the relay and proves with a signature who it is. Then it shows a QR code: the relay's address, its own public keys, and a token that lets one phone in. (No need to scan it: two simulated phones are at hand.)")
 	d.heard = driver.NewEvents()
 	var err error
-	d.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{
-		Config: skaldclient.Config{
-			Store:   &skaldclient.MemoryStore{},
+	d.agent, err = skald.NewAgent(skald.AgentConfig{
+		Config: skald.Config{
+			Store:   &skald.MemoryStore{},
 			OnEvent: d.heard.Take,
 			Dial:    d.dial,
 			Backoff: demoBackoff,
 		},
-		URL: d.relay.url(skaldclient.DefaultPath),
+		URL: d.relay.url(skald.DefaultPath),
 	})
 	if err != nil {
 		return d.check(err, "the agent is made")
@@ -46,7 +46,7 @@ func (d *skaldDemo) pairAna(ctx context.Context) error {
 		return err
 	}
 	_ = d.check(d.within(ctx, func(ctx context.Context) error {
-		return driver.RefusedWith(d.ben.client.Pair(ctx, code), skaldclient.CodePairingClosed)
+		return driver.RefusedWith(d.ben.client.Pair(ctx, code), skald.CodePairingClosed)
 	}),
 		"Ben's phone scans the same code: the token has done its work, so it stays outside")
 	_ = d.check(d.knock(ctx, d.ana), "Ana's phone wants to connect: not before the agent agrees")
@@ -74,8 +74,8 @@ func (d *skaldDemo) bringIn(ctx context.Context, p *demoPhone) error {
 
 // openWindow has the agent show a pairing code, and returns what a phone reads
 // from it.
-func (d *skaldDemo) openWindow(ctx context.Context, draw bool) (skaldclient.PairingQR, error) {
-	var p skaldclient.Pairing
+func (d *skaldDemo) openWindow(ctx context.Context, draw bool) (skald.PairingQR, error) {
+	var p skald.Pairing
 	err := d.within(ctx, func(ctx context.Context) (err error) {
 		p, err = d.agent.StartPairing(ctx, 0)
 		return err
@@ -91,13 +91,13 @@ func (d *skaldDemo) openWindow(ctx context.Context, draw bool) (skaldclient.Pair
 	if draw {
 		d.screen.ShowQR(string(doc))
 	}
-	return skaldclient.ParsePairingQR(doc)
+	return skald.ParsePairingQR(doc)
 }
 
 // wrongToken tries a code with another token.
-func (d *skaldDemo) wrongToken(ctx context.Context, code skaldclient.PairingQR) error {
-	stranger, err := skaldclient.NewClient(skaldclient.ClientConfig{
-		Config: skaldclient.Config{Store: &skaldclient.MemoryStore{}, Dial: d.dial},
+func (d *skaldDemo) wrongToken(ctx context.Context, code skald.PairingQR) error {
+	stranger, err := skald.NewClient(skald.ClientConfig{
+		Config: skald.Config{Store: &skald.MemoryStore{}, Dial: d.dial},
 	})
 	if err != nil {
 		return err
@@ -106,17 +106,17 @@ func (d *skaldDemo) wrongToken(ctx context.Context, code skaldclient.PairingQR) 
 		code.Token[i] ^= 0xff
 	}
 	return d.within(ctx, func(ctx context.Context) error {
-		return driver.RefusedWith(stranger.Pair(ctx, code), skaldclient.CodePairingClosed)
+		return driver.RefusedWith(stranger.Pair(ctx, code), skald.CodePairingClosed)
 	})
 }
 
 // scan pairs a phone, and waits until the agent was told.
-func (d *skaldDemo) scan(ctx context.Context, p *demoPhone, code skaldclient.PairingQR) error {
+func (d *skaldDemo) scan(ctx context.Context, p *demoPhone, code skald.PairingQR) error {
 	return d.within(ctx, func(ctx context.Context) error {
 		if err := p.client.Pair(ctx, code); err != nil {
 			return err
 		}
-		r, err := driver.Await(ctx, d.heard, "the relay's word to the agent", func(r skaldclient.PairingRequested) bool {
+		r, err := driver.Await(ctx, d.heard, "the relay's word to the agent", func(r skald.PairingRequested) bool {
 			return r.Peer.Key == p.key()
 		})
 		switch {
@@ -134,14 +134,14 @@ func (d *skaldDemo) scan(ctx context.Context, p *demoPhone, code skaldclient.Pai
 // knock tries to connect as a client that is not allowed.
 func (d *skaldDemo) knock(ctx context.Context, p *demoPhone) error {
 	return d.within(ctx, func(ctx context.Context) error {
-		c, err := skaldclient.Dial(ctx, d.relay.url(skaldclient.DefaultPath), d.dial)
+		c, err := skald.Dial(ctx, d.relay.url(skald.DefaultPath), d.dial)
 		if err != nil {
 			return err
 		}
 		defer c.Abort()
-		auth := skaldclient.ClientAuth(p.client.Identity(), d.agent.Identity().Namespace(), "", skaldclient.PlatformAndroid)
+		auth := skald.ClientAuth(p.client.Identity(), d.agent.Identity().Namespace(), "", skald.PlatformAndroid)
 		_, err = c.Authenticate(ctx, auth)
-		return driver.RefusedWith(err, skaldclient.CodeUnauthorized)
+		return driver.RefusedWith(err, skald.CodeUnauthorized)
 	})
 }
 
@@ -150,8 +150,8 @@ func (d *skaldDemo) knock(ctx context.Context, p *demoPhone) error {
 func (d *skaldDemo) otherKeys(ctx context.Context, p *demoPhone) error {
 	return d.within(ctx, func(ctx context.Context) error {
 		agent, phone := d.agent.Identity(), p.client.Identity()
-		other := skaldclient.FingerprintOf(agent.PublicKey(), agent.ExchangeKey(), phone.PublicKey(), agent.ExchangeKey())
-		if err := d.agent.Approve(ctx, p.key(), other); !errors.Is(err, skaldclient.ErrFingerprint) {
+		other := skald.FingerprintOf(agent.PublicKey(), agent.ExchangeKey(), phone.PublicKey(), agent.ExchangeKey())
+		if err := d.agent.Approve(ctx, p.key(), other); !errors.Is(err, skald.ErrFingerprint) {
 			return fmt.Errorf("want a refusal, got: %w", err)
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/driver"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // streamProxy is what the published agent calls a pipe that leads to its web page.
@@ -59,7 +59,7 @@ func (d *skaldDemo) pipe(ctx context.Context) error {
 // servePipe is what an agent does: it accepts one pipe and joins it to the server at addr.
 func (d *skaldDemo) servePipe(ctx context.Context, addr string) error {
 	return d.within(ctx, func(ctx context.Context) error {
-		e, err := driver.Await(ctx, d.heard, "a pipe", func(e skaldclient.PipeInvited) bool { return e.StreamType == streamProxy })
+		e, err := driver.Await(ctx, d.heard, "a pipe", func(e skald.PipeInvited) bool { return e.StreamType == streamProxy })
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"blindpost/cmd/blindpost/internal/driver"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // waiting are the messages for a phone that sleeps.
@@ -31,7 +31,7 @@ func (d *skaldDemo) sleep(ctx context.Context) error {
 		if err := d.agent.Send(ctx, d.ben.key(), p, true); err != nil {
 			return err
 		}
-		_, err = driver.Await(ctx, d.heard, "the relay's answer", func(e skaldclient.PeerOffline) bool { return e.Peer == d.ben.key() })
+		_, err = driver.Await(ctx, d.heard, "the relay's answer", func(e skald.PeerOffline) bool { return e.Peer == d.ben.key() })
 		return err
 	}), "a live message to Ben comes back: he is not there")
 	return nil
@@ -39,7 +39,7 @@ func (d *skaldDemo) sleep(ctx context.Context) error {
 
 // wake leaves five messages for Ben and lets him come back.
 func (d *skaldDemo) wake(ctx context.Context) error {
-	var sent []skaldclient.Payload
+	var sent []skald.Payload
 	err := d.within(ctx, func(ctx context.Context) error {
 		for _, text := range waiting {
 			p, err := d.tellPhone(ctx, d.ben, text)
@@ -77,7 +77,7 @@ func (d *skaldDemo) wake(ctx context.Context) error {
 
 // collect reads messages and checks their order: by content, and by the counter
 // that the sender has sealed into each.
-func (d *skaldDemo) collect(ctx context.Context, sent []skaldclient.Payload) error {
+func (d *skaldDemo) collect(ctx context.Context, sent []skald.Payload) error {
 	if len(sent) != len(waiting) {
 		return errors.New("they were not all sent")
 	}
@@ -100,7 +100,7 @@ func (d *skaldDemo) lift(ctx context.Context) error {
 	d.chapter("A phone in a lift",
 		"Ana's network vanishes: no goodbye, the connection just stops carrying anything. The relay cannot know, and neither can the agent.")
 	d.ana.net.vanish()
-	var sent skaldclient.Payload
+	var sent skald.Payload
 	_ = d.check(d.within(ctx, func(ctx context.Context) error {
 		var err error
 		if sent, err = d.tellPhone(ctx, d.ana, "the lift is stuck on the third floor"); err != nil {

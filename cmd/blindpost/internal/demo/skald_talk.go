@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"blindpost/cmd/blindpost/internal/driver"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // talk sends messages both ways. Their bodies are as in the apps.
@@ -14,7 +14,7 @@ func (d *skaldDemo) talk(ctx context.Context) error {
 	d.chapter("Messages",
 		"The agent asks Ana for permission, she answers. Both are encrypted on one end and decrypted on the other; the relay gets ciphertext and an address.")
 	const question, answer = "Send 240 EUR to Acme for invoice 1234?", "approved, but take the business account"
-	ask, err := d.say(skaldclient.KindInboxUpdate, question, map[string]any{
+	ask, err := d.say(skald.KindInboxUpdate, question, map[string]any{
 		"badge":          1,
 		"approvals":      []map[string]string{{"request_id": "appr_1", "tool_name": "pay", "agent_label": "Skald", "summary": question}},
 		"clarifications": []string{},
@@ -32,7 +32,7 @@ func (d *skaldDemo) talk(ctx context.Context) error {
 	if d.check(err, "Ana reads: %q", question) != nil {
 		return err
 	}
-	reply, err := d.say(skaldclient.KindApprovalResponse, answer, map[string]string{"request_id": "appr_1", "decision": "approved", "reason": answer})
+	reply, err := d.say(skald.KindApprovalResponse, answer, map[string]string{"request_id": "appr_1", "decision": "approved", "reason": answer})
 	if err == nil {
 		err = d.within(ctx, func(ctx context.Context) error {
 			if err := d.ana.client.Send(ctx, reply, false); err != nil {
@@ -50,11 +50,11 @@ func (d *skaldDemo) talk(ctx context.Context) error {
 // liveRound is a question and its answer on the live channel.
 func (d *skaldDemo) liveRound(ctx context.Context) error {
 	const secret = "nothing waits for you, Ben"
-	question, err := d.ben.client.NewPayload(skaldclient.KindInboxRequest, nil)
+	question, err := d.ben.client.NewPayload(skald.KindInboxRequest, nil)
 	if err != nil {
 		return err
 	}
-	answer, err := d.say(skaldclient.KindInboxUpdate, secret, map[string]any{
+	answer, err := d.say(skald.KindInboxUpdate, secret, map[string]any{
 		"badge": 0, "approvals": []string{}, "clarifications": []string{}, "elicitations": []string{}, "note": secret,
 	})
 	if err != nil {
@@ -87,7 +87,7 @@ func (d *skaldDemo) presence(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		want := map[skaldclient.PublicKey]bool{d.agentKey(): true, d.ana.key(): true, d.ben.key(): true}
+		want := map[skald.PublicKey]bool{d.agentKey(): true, d.ana.key(): true, d.ben.key(): true}
 		for _, key := range online {
 			if !want[key] {
 				return errors.New("it names an unknown key, or one twice")
@@ -113,7 +113,7 @@ func (d *skaldDemo) presence(ctx context.Context) error {
 
 // awaitPresence waits for the news that a phone came or went.
 func (d *skaldDemo) awaitPresence(ctx context.Context, events *driver.Events, p *demoPhone, online bool) error {
-	_, err := driver.Await(ctx, events, "the news about "+p.name, func(e skaldclient.PresenceChange) bool {
+	_, err := driver.Await(ctx, events, "the news about "+p.name, func(e skald.PresenceChange) bool {
 		return e.Peer == p.key() && e.Online == online
 	})
 	return err

@@ -12,21 +12,21 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 )
 
 // relayWords explain the error codes of the relay to a person.
 var relayWords = map[string]string{
-	skaldclient.CodeChallengeTimeout: "the relay waited too long for our answer",
-	skaldclient.CodeInvalidSignature: "the relay does not accept our signature: the state file may be damaged",
-	skaldclient.CodeUnauthorized:     "the agent has not allowed this client",
-	skaldclient.CodeNotFound:         "the relay does not know the recipient, or this namespace",
-	skaldclient.CodePairingClosed:    "the pairing code was used before, has expired, or was replaced by a newer one",
-	skaldclient.CodeRateLimited:      "refused for now",
-	skaldclient.CodePayloadTooLarge:  "the message is larger than the relay takes",
-	skaldclient.CodeQueueFull:        "the recipient's mailbox at the relay is full, so the message was not taken; there is room again when the recipient has connected",
-	skaldclient.CodeBadRequest:       "the relay cannot make sense of what we sent",
+	skald.CodeChallengeTimeout: "the relay waited too long for our answer",
+	skald.CodeInvalidSignature: "the relay does not accept our signature: the state file may be damaged",
+	skald.CodeUnauthorized:     "the agent has not allowed this client",
+	skald.CodeNotFound:         "the relay does not know the recipient, or this namespace",
+	skald.CodePairingClosed:    "the pairing code was used before, has expired, or was replaced by a newer one",
+	skald.CodeRateLimited:      "refused for now",
+	skald.CodePayloadTooLarge:  "the message is larger than the relay takes",
+	skald.CodeQueueFull:        "the recipient's mailbox at the relay is full, so the message was not taken; there is room again when the recipient has connected",
+	skald.CodeBadRequest:       "the relay cannot make sense of what we sent",
 }
 
 // errorWords do the same for errors of the client library.
@@ -34,21 +34,21 @@ var errorWords = []struct {
 	err   error
 	words string
 }{
-	{skaldclient.ErrReplaced, "this identity has connected from somewhere else: only one can be connected"},
-	{skaldclient.ErrLocked, "another process is using this state file: end it, or give this one another with --state"},
-	{skaldclient.ErrKeyChanged, "the other side shows a key that differs from the one known for it"},
-	{skaldclient.ErrFingerprint, "the digits belong to other keys than those that the relay has reported for it"},
-	{skaldclient.ErrUnexpectedClient, "the relay reports a client that no pairing code was open for; it was not let in and not kept"},
-	{skaldclient.ErrStale, "its date is more than a week off: the relay may have held it back"},
-	{skaldclient.ErrUnknownPeer, "there is no allowed client like that"},
-	{skaldclient.ErrOpen, "it does not decrypt: it was changed on the way, or is not meant for us"},
-	{skaldclient.ErrFraming, "its content has an unknown form"},
-	{skaldclient.ErrPayload, "its content has an unknown form"},
-	{skaldclient.ErrTooLarge, "it is too long: at most 65,000 bytes wait at the relay, 524,000 go live"},
-	{skaldclient.ErrUnconfirmed, "a message was sent, and the relay has not said what became of it"},
-	{skaldclient.ErrSilent, "the relay does not answer any more"},
-	{skaldclient.ErrNotConnected, "there is no connection to the relay now"},
-	{skaldclient.ErrNotPaired, "this client is not paired with an agent"},
+	{skald.ErrReplaced, "this identity has connected from somewhere else: only one can be connected"},
+	{skald.ErrLocked, "another process is using this state file: end it, or give this one another with --state"},
+	{skald.ErrKeyChanged, "the other side shows a key that differs from the one known for it"},
+	{skald.ErrFingerprint, "the digits belong to other keys than those that the relay has reported for it"},
+	{skald.ErrUnexpectedClient, "the relay reports a client that no pairing code was open for; it was not let in and not kept"},
+	{skald.ErrStale, "its date is more than a week off: the relay may have held it back"},
+	{skald.ErrUnknownPeer, "there is no allowed client like that"},
+	{skald.ErrOpen, "it does not decrypt: it was changed on the way, or is not meant for us"},
+	{skald.ErrFraming, "its content has an unknown form"},
+	{skald.ErrPayload, "its content has an unknown form"},
+	{skald.ErrTooLarge, "it is too long: at most 65,000 bytes wait at the relay, 524,000 go live"},
+	{skald.ErrUnconfirmed, "a message was sent, and the relay has not said what became of it"},
+	{skald.ErrSilent, "the relay does not answer any more"},
+	{skald.ErrNotConnected, "there is no connection to the relay now"},
+	{skald.ErrNotPaired, "this client is not paired with an agent"},
 	{context.DeadlineExceeded, "it took too long"},
 	{syscall.ECONNREFUSED, "nothing listens at this address (`blindpost serve` starts a relay)"},
 	{syscall.ECONNRESET, "the connection was cut"},
@@ -59,7 +59,7 @@ var errorWords = []struct {
 // Explain says in plain words what an error means. An unknown error it repeats,
 // made fit to print.
 func Explain(err error) string {
-	var relay *skaldclient.RelayError
+	var relay *skald.RelayError
 	if errors.As(err, &relay) {
 		if words, ok := relayWords[relay.Code]; ok {
 			// One code has many causes, and only the relay's text tells them apart.
@@ -74,7 +74,7 @@ func Explain(err error) string {
 			return e.words
 		}
 	}
-	var closed *skaldclient.CloseError
+	var closed *skald.CloseError
 	if errors.As(err, &closed) {
 		return closeWords(closed)
 	}
@@ -111,7 +111,7 @@ func certificateWords(err error) string {
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-func closeWords(c *skaldclient.CloseError) string {
+func closeWords(c *skald.CloseError) string {
 	switch c.Code {
 	case gateway.CloseGoingAway:
 		return "the relay is shutting down"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"blindpost/internal/textfile"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // RelayURL returns the WebSocket URL of a relay from the way a person has written it. Every
@@ -56,8 +56,8 @@ func endpointPath(u *url.URL, fromBrowser bool) string {
 	path := strings.TrimRight(u.Path, "/")
 	switch {
 	case path == "":
-		return skaldclient.DefaultPath
-	case strings.HasSuffix(path, skaldclient.DefaultPath):
+		return skald.DefaultPath
+	case strings.HasSuffix(path, skald.DefaultPath):
 		return path
 	case strings.Contains(u.Host, ".execute-api."): // API Gateway takes its stage and no path behind it
 		return path
@@ -66,10 +66,10 @@ func endpointPath(u *url.URL, fromBrowser bool) string {
 	}
 	for _, page := range []string{"/app", "/try"} {
 		if base, ok := strings.CutSuffix(path, page); ok {
-			return base + skaldclient.DefaultPath
+			return base + skald.DefaultPath
 		}
 	}
-	return path + skaldclient.DefaultPath
+	return path + skald.DefaultPath
 }
 
 // NormalizeRelay replaces the value of a flag by its [RelayURL], unless it is empty.

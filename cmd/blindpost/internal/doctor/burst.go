@@ -12,7 +12,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/driver"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -60,12 +60,12 @@ func (d *doctor) burst(ctx context.Context) (*burstResult, error) {
 		return nil, fmt.Errorf("failed to pair for the burst: %w", err)
 	}
 	agent, phone := w.agent.Identity(), w.phone.Identity()
-	receiver, err := d.dialPlain(setup, skaldclient.ClientAuth(phone, agent.Namespace(), "", skaldclient.PlatformAndroid))
+	receiver, err := d.dialPlain(setup, skald.ClientAuth(phone, agent.Namespace(), "", skald.PlatformAndroid))
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect the receiver: %w", err)
 	}
 	defer receiver.Close()
-	sender, err := d.dialPlain(setup, skaldclient.AgentAuth(agent))
+	sender, err := d.dialPlain(setup, skald.AgentAuth(agent))
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect the sender: %w", err)
 	}
@@ -85,8 +85,8 @@ func (d *doctor) burst(ctx context.Context) (*burstResult, error) {
 }
 
 // dialPlain opens an authenticated connection that does not ask for acknowledged delivery.
-func (d *doctor) dialPlain(ctx context.Context, auth skaldclient.AuthFunc) (*skaldclient.Conn, error) {
-	conn, err := skaldclient.Dial(ctx, d.url.String(), skaldclient.DialOptions{HTTPClient: d.client()})
+func (d *doctor) dialPlain(ctx context.Context, auth skald.AuthFunc) (*skald.Conn, error) {
+	conn, err := skald.Dial(ctx, d.url.String(), skald.DialOptions{HTTPClient: d.client()})
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (d *doctor) dialPlain(ctx context.Context, auth skaldclient.AuthFunc) (*ska
 }
 
 // collect reads both connections until each message is accounted for, or nothing has come for quiet.
-func (r *burstResult) collect(ctx context.Context, quiet time.Duration, conns ...*skaldclient.Conn) error {
+func (r *burstResult) collect(ctx context.Context, quiet time.Duration, conns ...*skald.Conn) error {
 	type reception struct {
 		frame *skaldpb.RelayFrame
 		err   error
@@ -137,11 +137,11 @@ func (r *burstResult) collect(ctx context.Context, quiet time.Duration, conns ..
 // count takes what Receive has returned. An error ends the measurement.
 func (r *burstResult) count(f *skaldpb.RelayFrame, err error) error {
 	switch {
-	case errors.Is(err, skaldclient.ErrProtocol):
+	case errors.Is(err, skald.ErrProtocol):
 		r.refused++ // API Gateway's errors are JSON
 	case err != nil:
 		return fmt.Errorf("a connection has ended after %d of %d messages: %w", r.arrived, burstSize, err)
-	case f.GetError().GetCode() == skaldclient.CodeRateLimited:
+	case f.GetError().GetCode() == skald.CodeRateLimited:
 		r.limited++
 	case f.GetError() != nil:
 		return fmt.Errorf("the relay has refused a message: %s: %s", f.GetError().GetCode(), f.GetError().GetMessage())

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -45,24 +45,24 @@ func (d *doctor) cleanUp(ctx context.Context) {
 }
 
 // forget uses a new connection, as a check may have lost the first.
-func (d *doctor) forget(ctx context.Context, agent *skaldclient.Identity) error {
-	conn, err := skaldclient.Dial(ctx, d.url.String(), skaldclient.DialOptions{HTTPClient: d.client()})
+func (d *doctor) forget(ctx context.Context, agent *skald.Identity) error {
+	conn, err := skald.Dial(ctx, d.url.String(), skald.DialOptions{HTTPClient: d.client()})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	_, err = conn.Authenticate(ctx, func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := skaldclient.AgentAuth(agent)(nonce)
+		f, err := skald.AgentAuth(agent)(nonce)
 		if err == nil {
 			f.GetAuth().Forget = true
 		}
 		return f, err
 	})
-	refusal, refused := errors.AsType[*skaldclient.RelayError](err)
+	refusal, refused := errors.AsType[*skald.RelayError](err)
 	switch {
 	case refused && refusal.Code == codeForgotten:
 		return nil
-	case err == nil, refused && d.found.unadmitted && refusal.Code == skaldclient.CodeRateLimited:
+	case err == nil, refused && d.found.unadmitted && refusal.Code == skald.CodeRateLimited:
 		return errors.New("it does not know the request to forget one; is it an older version?")
 	}
 	return err

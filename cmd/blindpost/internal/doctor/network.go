@@ -17,7 +17,7 @@ import (
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // findings are what earlier checks leave to later ones.
@@ -27,12 +27,12 @@ type findings struct {
 	roots  *x509.CertPool // nil is the system's
 	date   string         // Date header of the relay
 	dateAt time.Time      // when it came
-	conn   *skaldclient.Conn
+	conn   *skald.Conn
 	nonce  []byte // of the challenge
 	// unadmitted says that admission control has refused the new agent, and closed conn.
 	unadmitted bool
 	// agents are those of ours that the relay knows, until cleanUp.
-	agents []*skaldclient.Identity
+	agents []*skald.Identity
 }
 
 // broke is a failure after which the later checks make no sense.

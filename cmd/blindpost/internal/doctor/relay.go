@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
@@ -25,7 +25,7 @@ const answerMost = 4 << 10
 // checkHTTP asks for the health page, and notes the relay's clock.
 func (d *doctor) checkHTTP(ctx context.Context) check {
 	// A proxy that puts a prefix before the endpoint puts it before the health page too.
-	prefix, below := strings.CutSuffix(d.url.Path, skaldclient.DefaultPath)
+	prefix, below := strings.CutSuffix(d.url.Path, skald.DefaultPath)
 	page := healthPath
 	if below {
 		page = prefix + healthPath
@@ -139,7 +139,7 @@ func (d *doctor) checkUpgrade(ctx context.Context) check {
 	keeper := &refusalKeeper{next: client.Transport}
 	client.Transport = keeper
 	begin := d.now()
-	conn, err := skaldclient.Dial(ctx, d.url.String(), skaldclient.DialOptions{HTTPClient: client})
+	conn, err := skald.Dial(ctx, d.url.String(), skald.DialOptions{HTTPClient: client})
 	path := terminal.SanitizeLine(d.url.Path)
 	switch {
 	case err == nil:
@@ -162,8 +162,8 @@ func (d *doctor) upgradeAdvice(status int) string {
 	}
 	switch status {
 	case http.StatusNotFound:
-		if !strings.HasSuffix(d.url.Path, skaldclient.DefaultPath) {
-			return "There is nothing at this path. Relays are at " + skaldclient.DefaultPath + ": leave the path out, or add that to a proxy's sub-path."
+		if !strings.HasSuffix(d.url.Path, skald.DefaultPath) {
+			return "There is nothing at this path. Relays are at " + skald.DefaultPath + ": leave the path out, or add that to a proxy's sub-path."
 		}
 		return "There is no relay at this path. Is this the right host? Does a proxy in front of the relay pass this path on?"
 	case http.StatusForbidden:
@@ -187,14 +187,14 @@ func (d *doctor) checkChallenge(ctx context.Context) check {
 	switch {
 	case isTimeout(err):
 		return d.broke(notSkald+" If it is: the relay may be stuck, restart it.", "the relay says nothing within %v; it should speak first", d.timeout)
-	case errors.Is(err, skaldclient.ErrProtocol):
+	case errors.Is(err, skald.ErrProtocol):
 		return d.broke(notSkald, "the first message is not of the Skald protocol")
 	case err != nil:
 		return d.broke("The log of the relay may say more.", "the connection has ended: %s", terminal.SanitizeLine(err.Error()))
 	case f.GetChallenge() == nil:
 		return d.broke(notSkald, "the first message is no challenge")
-	case len(f.GetChallenge().GetNonce()) != skaldclient.KeySize:
-		return d.broke(notSkald, "the challenge has %d bytes instead of %d", len(f.GetChallenge().GetNonce()), skaldclient.KeySize)
+	case len(f.GetChallenge().GetNonce()) != skald.KeySize:
+		return d.broke(notSkald, "the challenge has %d bytes instead of %d", len(f.GetChallenge().GetNonce()), skald.KeySize)
 	}
 	d.found.nonce = f.GetChallenge().GetNonce()
 	what := ""
@@ -209,12 +209,12 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	if d.noAuth {
 		return skipped("because of --no-auth")
 	}
-	id, err := skaldclient.GenerateIdentity(d.rand)
+	id, err := skald.GenerateIdentity(d.rand)
 	if err != nil {
 		return d.broke("This computer gives no random numbers.", "no keys: %s", plainError(err))
 	}
 	begin := d.now()
-	reply, err := skaldclient.AgentAuth(id)(d.found.nonce)
+	reply, err := skald.AgentAuth(id)(d.found.nonce)
 	if err == nil {
 		err = d.found.conn.Send(ctx, reply)
 	}
@@ -253,7 +253,7 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 // isNotAdmitted reports whether admission control has refused an agent. The protocol has no code of
 // its own for that, so the message decides.
 func isNotAdmitted(e *skaldpb.AuthError) bool {
-	return e.GetCode() == skaldclient.CodeRateLimited && strings.Contains(e.GetMessage(), "has not admitted")
+	return e.GetCode() == skald.CodeRateLimited && strings.Contains(e.GetMessage(), "has not admitted")
 }
 
 // pings is how many round trips are measured.

@@ -10,7 +10,7 @@ import (
 
 	"blindpost/cmd/blindpost/internal/driver"
 	"blindpost/cmd/blindpost/internal/terminal"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // wayLimit is what one step of the way may take at least: on AWS the first call of a function
@@ -21,8 +21,8 @@ const wayLimit = 30 * time.Second
 // pairs and then revokes.
 type way struct {
 	*doctor
-	agent      *skaldclient.Agent
-	phone      *skaldclient.Client
+	agent      *skald.Agent
+	phone      *skald.Client
 	heard, got *driver.Events
 	agentRun   *driver.Run
 	phoneRun   *driver.Run
@@ -73,19 +73,19 @@ func (d *doctor) examineWay(ctx context.Context) bool {
 	return well && c.Status != checkFailed
 }
 
-func (w *way) config(events *driver.Events) skaldclient.Config {
-	return skaldclient.Config{
-		Store: &skaldclient.MemoryStore{}, OnEvent: events.Take, Rand: w.rand,
-		Dial: skaldclient.DialOptions{HTTPClient: w.client()}, RequestTimeout: wayLimit,
+func (w *way) config(events *driver.Events) skald.Config {
+	return skald.Config{
+		Store: &skald.MemoryStore{}, OnEvent: events.Take, Rand: w.rand,
+		Dial: skald.DialOptions{HTTPClient: w.client()}, RequestTimeout: wayLimit,
 	}
 }
 
 func (w *way) pair(ctx context.Context) (detail string, err error) {
 	begin := w.now()
-	if w.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{Config: w.config(w.heard), URL: w.url.String()}); err != nil {
+	if w.agent, err = skald.NewAgent(skald.AgentConfig{Config: w.config(w.heard), URL: w.url.String()}); err != nil {
 		return "", err
 	}
-	if w.phone, err = skaldclient.NewClient(skaldclient.ClientConfig{Config: w.config(w.got), URL: w.url.String()}); err != nil {
+	if w.phone, err = skald.NewClient(skald.ClientConfig{Config: w.config(w.got), URL: w.url.String()}); err != nil {
 		return "", err
 	}
 	w.agentRun = driver.Start(w.agent.Run)
@@ -101,7 +101,7 @@ func (w *way) pair(ctx context.Context) (detail string, err error) {
 		return "", err
 	}
 	key := w.phone.Identity().PublicKey()
-	if _, err := driver.Await(ctx, w.heard, "the relay's word to the agent", func(r skaldclient.PairingRequested) bool { return r.Peer.Key == key }); err != nil {
+	if _, err := driver.Await(ctx, w.heard, "the relay's word to the agent", func(r skald.PairingRequested) bool { return r.Peer.Key == key }); err != nil {
 		return "", err
 	}
 	digits, _ := w.phone.Fingerprint()
@@ -115,9 +115,9 @@ func (w *way) pair(ctx context.Context) (detail string, err error) {
 const wayStored = 3
 
 func (w *way) store(ctx context.Context) (string, error) {
-	var receipts [wayStored]*skaldclient.Receipt
+	var receipts [wayStored]*skald.Receipt
 	for i := range receipts {
-		p, err := w.agent.NewPayload(skaldclient.KindNotification, map[string]any{"n": i})
+		p, err := w.agent.NewPayload(skald.KindNotification, map[string]any{"n": i})
 		if err == nil {
 			receipts[i], err = w.agent.Submit(ctx, w.phone.Identity().PublicKey(), p)
 		}
@@ -126,7 +126,7 @@ func (w *way) store(ctx context.Context) (string, error) {
 		}
 	}
 	for i, r := range receipts {
-		if err := r.Wait(ctx); err != nil && !errors.Is(err, skaldclient.ErrUnconfirmed) {
+		if err := r.Wait(ctx); err != nil && !errors.Is(err, skald.ErrUnconfirmed) {
 			return "", fmt.Errorf("message %d of %d was not accepted: %w", i+1, wayStored, err)
 		}
 	}
@@ -138,7 +138,7 @@ func (w *way) store(ctx context.Context) (string, error) {
 	begin := w.now()
 	w.phoneRun = driver.Start(w.phone.Run)
 	for i := range wayStored {
-		m, err := driver.Await[skaldclient.Message](ctx, w.got, fmt.Sprintf("message %d of %d", i+1, wayStored), nil)
+		m, err := driver.Await[skald.Message](ctx, w.got, fmt.Sprintf("message %d of %d", i+1, wayStored), nil)
 		if err != nil {
 			return "", err
 		}
@@ -155,12 +155,12 @@ func (w *way) live(ctx context.Context) (string, error) {
 		return "", err
 	}
 	begin := w.now()
-	p, err := w.phone.NewPayload(skaldclient.KindInboxRequest, nil)
+	p, err := w.phone.NewPayload(skald.KindInboxRequest, nil)
 	if err == nil {
 		err = w.phone.Send(ctx, p, true)
 	}
 	if err == nil {
-		_, err = driver.Await[skaldclient.Message](ctx, w.heard, "the client's message", nil)
+		_, err = driver.Await[skald.Message](ctx, w.heard, "the client's message", nil)
 	}
 	return "a message from the client to the agent took " + span(w.now().Sub(begin)), err
 }
@@ -175,7 +175,7 @@ func (w *way) revoke(ctx context.Context) (string, error) {
 	case <-ctx.Done():
 		return "", errors.New("the revoked client is still connected, or still tries")
 	}
-	if err := driver.RefusedWith(w.phoneRun.Err, skaldclient.CodeUnauthorized); err != nil {
+	if err := driver.RefusedWith(w.phoneRun.Err, skald.CodeUnauthorized); err != nil {
 		return "", err
 	}
 	return "the client was cut off, and is not let in again, " + span(w.now().Sub(begin)) + " after its revocation", nil

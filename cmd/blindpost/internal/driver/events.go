@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // Events are the events of a peer that were not looked at yet, in order.
@@ -70,7 +70,7 @@ func Await[E any](ctx context.Context, q *Events, what string, fits func(E) bool
 }
 
 // Take is an OnEvent function.
-func (q *Events) Take(_ context.Context, e skaldclient.Event) { q.Put(e) }
+func (q *Events) Take(_ context.Context, e skald.Event) { q.Put(e) }
 
 // Complaints returns what should not have happened: messages that were refused
 // and errors that no check has waited for.
@@ -78,9 +78,9 @@ func (q *Events) Complaints() []error {
 	var all []error
 	for _, e := range q.Left() {
 		switch e := e.(type) {
-		case skaldclient.Dropped:
+		case skald.Dropped:
 			all = append(all, fmt.Errorf("a message was refused: %w", e.Err))
-		case skaldclient.Fault:
+		case skald.Fault:
 			all = append(all, e.Err)
 		}
 	}

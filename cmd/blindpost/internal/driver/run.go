@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 )
 
 // Run is an agent or phone that is at work.
@@ -42,7 +42,7 @@ func RefusedWith(err error, code string) error {
 	switch {
 	case err == nil:
 		return errors.New("it was let in")
-	case !skaldclient.IsCode(err, code):
+	case !skald.IsCode(err, code):
 		return fmt.Errorf("it was refused otherwise: %w", err)
 	}
 	return nil

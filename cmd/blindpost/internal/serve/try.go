@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"blindpost/cmd/blindpost/internal/config"
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/client/skald/browser"
 	"blindpost/shared/gateway"
 	"blindpost/shared/settings"
@@ -45,7 +45,7 @@ func tryPage(ctx context.Context, v settings.Values, listening net.Addr) func(ht
 	return browser.New(ctx, browser.Options{
 		URL:       publicURL(v, listening),
 		LocalOnly: !v.IsSet(settings.Try),
-		Dial: skaldclient.DialOptions{
+		Dial: skald.DialOptions{
 			TLSConfig: anyCertificate,
 			Header:    http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {own.Addr().String()}},
 			DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/standalone"
 )
 
 // end is the library's agent or client, with what it has received.
 type end struct {
 	w     *world
-	store skaldclient.MemoryStore
+	store skald.MemoryStore
 	stop  func()
 
 	mu     sync.Mutex
@@ -27,21 +27,21 @@ type end struct {
 	hold chan struct{}
 }
 
-func (e *end) config(dial skaldclient.DialOptions) skaldclient.Config {
-	return skaldclient.Config{Store: &e.store, Dial: dial, AtLeastOnce: true, OnEvent: func(_ context.Context, ev skaldclient.Event) {
-		if _, ok := ev.(skaldclient.Message); ok && e.hold != nil {
+func (e *end) config(dial skald.DialOptions) skald.Config {
+	return skald.Config{Store: &e.store, Dial: dial, AtLeastOnce: true, OnEvent: func(_ context.Context, ev skald.Event) {
+		if _, ok := ev.(skald.Message); ok && e.hold != nil {
 			<-e.hold
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		switch ev := ev.(type) {
-		case skaldclient.Message:
+		case skald.Message:
 			var body struct{ Name string }
 			if err := json.Unmarshal(ev.Payload.Body, &body); err != nil {
 				e.w.T.Error(err)
 			}
 			e.ids = append(e.ids, body.Name)
-		case skaldclient.Fault:
+		case skald.Fault:
 			e.faults = append(e.faults, ev.Err)
 		}
 	}}
@@ -90,42 +90,42 @@ func (w *world) within(d time.Duration) context.Context {
 }
 
 type libAgent struct {
-	*skaldclient.Agent
+	*skald.Agent
 	*end
-	dial skaldclient.DialOptions
+	dial skald.DialOptions
 }
 
 type libPhone struct {
-	*skaldclient.Client
+	*skald.Client
 	*end
-	key skaldclient.PublicKey
+	key skald.PublicKey
 }
 
-func (w *world) binary() skaldclient.DialOptions {
-	return skaldclient.DialOptions{DialContext: w.dialRelay, Header: overTLS}
+func (w *world) binary() skald.DialOptions {
+	return skald.DialOptions{DialContext: w.dialRelay, Header: overTLS}
 }
 
-func (p *lossy) text() skaldclient.DialOptions { return skaldclient.DialOptions{DialContext: p.dial} }
+func (p *lossy) text() skald.DialOptions { return skald.DialOptions{DialContext: p.dial} }
 
-func (w *world) libAgent(dial skaldclient.DialOptions, change ...func(*skaldclient.Config)) libAgent {
+func (w *world) libAgent(dial skald.DialOptions, change ...func(*skald.Config)) libAgent {
 	e := &end{w: w}
-	cfg := skaldclient.AgentConfig{Config: e.config(dial), URL: "ws://localhost", Policy: skaldclient.TrustRelay}
+	cfg := skald.AgentConfig{Config: e.config(dial), URL: "ws://localhost", Policy: skald.TrustRelay}
 	for _, f := range change {
 		f(&cfg.Config)
 	}
-	a, err := skaldclient.NewAgent(cfg)
+	a, err := skald.NewAgent(cfg)
 	w.must(err)
 	e.run(a.Run, a.WaitConnected)
 	return libAgent{a, e, dial}
 }
 
 func (a libAgent) newPhone(e *end) libPhone {
-	c, err := skaldclient.NewClient(skaldclient.ClientConfig{Config: e.config(a.dial)})
+	c, err := skald.NewClient(skald.ClientConfig{Config: e.config(a.dial)})
 	a.w.must(err)
 	return libPhone{c, e, c.Identity().PublicKey()}
 }
 
-func (a libAgent) window() skaldclient.PairingQR {
+func (a libAgent) window() skald.PairingQR {
 	window, err := a.StartPairing(a.w.within(time.Minute), 0)
 	a.w.must(err)
 	return window.QR
@@ -141,12 +141,12 @@ func (a libAgent) phone() libPhone {
 
 func (p libPhone) wake() { p.run(p.Run, p.WaitConnected) }
 
-func note(id string) skaldclient.Payload {
-	return skaldclient.Payload{Kind: skaldclient.KindNotification, Body: fmt.Appendf(nil, `{"name":%q}`, id)}
+func note(id string) skald.Payload {
+	return skald.Payload{Kind: skald.KindNotification, Body: fmt.Appendf(nil, `{"name":%q}`, id)}
 }
 
 // submit sends n stored messages and returns their ids and receipts.
-func (a libAgent) submit(to libPhone, prefix string, n int) (ids []string, receipts []*skaldclient.Receipt) {
+func (a libAgent) submit(to libPhone, prefix string, n int) (ids []string, receipts []*skald.Receipt) {
 	for i := range n {
 		ids = append(ids, fmt.Sprint(prefix, i))
 		r, err := a.Submit(a.w.within(time.Hour), to.key, note(ids[i]))
@@ -156,7 +156,7 @@ func (a libAgent) submit(to libPhone, prefix string, n int) (ids []string, recei
 	return ids, receipts
 }
 
-func (w *world) wantAccepted(receipts []*skaldclient.Receipt) {
+func (w *world) wantAccepted(receipts []*skald.Receipt) {
 	w.T.Helper()
 	ctx := w.within(time.Hour)
 	for _, r := range receipts {
@@ -176,7 +176,7 @@ func TestLibraryThroughALossyProxy(t *testing.T) {
 				phones := []libPhone{agent.phone(), agent.phone()}
 				phones[0].wake()
 				proxy.faults.Store(&faults{drop: 5, refuse: 10, repeat: 15, late: 10, cut: 4})
-				sent, receipts := [2][]string{}, map[string]*skaldclient.Receipt{}
+				sent, receipts := [2][]string{}, map[string]*skald.Receipt{}
 				for round := range 30 {
 					if round == 15 {
 						phones[1].wake()
@@ -187,7 +187,7 @@ func TestLibraryThroughALossyProxy(t *testing.T) {
 						receipts[id] = rs[j]
 					}
 					live := fmt.Sprint(round, ".live")
-					if err := agent.Send(w.within(time.Hour), phones[i].key, note(live), true); err != nil && !errors.Is(err, skaldclient.ErrNotConnected) {
+					if err := agent.Send(w.within(time.Hour), phones[i].key, note(live), true); err != nil && !errors.Is(err, skald.ErrNotConnected) {
 						t.Fatal(err)
 					}
 					sent[i] = append(append(sent[i], ids...), live)
@@ -206,7 +206,7 @@ func TestLibraryThroughALossyProxy(t *testing.T) {
 						err := receipts[id].Wait(w.within(time.Second))
 						if err == nil {
 							accepted++
-						} else if !skaldclient.IsCode(err, skaldclient.CodeQueueFull) {
+						} else if !skald.IsCode(err, skald.CodeQueueFull) {
 							t.Fatalf("%s: %v", id, err)
 						}
 						return err != nil
@@ -253,7 +253,7 @@ func TestOnePhoneHoldsUpNoOtherAndNoRevocation(t *testing.T) {
 		_, receipts := agent.submit(other, "", 1)
 		w.must(receipts[0].Wait(w.within(time.Minute))) // with the next budget
 		w.must(agent.Revoke(w.within(time.Second), busy.key))
-		if err := backlog[len(backlog)-1].Wait(w.within(time.Second)); !errors.Is(err, skaldclient.ErrUnknownPeer) {
+		if err := backlog[len(backlog)-1].Wait(w.within(time.Second)); !errors.Is(err, skald.ErrUnknownPeer) {
 			t.Errorf("the last message to the revoked phone: %v", err)
 		}
 	})
@@ -268,7 +268,7 @@ func TestSendReportsARefusalAsAFault(t *testing.T) {
 		}
 		_, err := agent.Presence(t.Context())
 		w.must(errors.Join(err, agent.Flush(t.Context())))
-		if len(agent.faults) != 2 || !skaldclient.IsCode(agent.faults[1], skaldclient.CodeQueueFull) {
+		if len(agent.faults) != 2 || !skald.IsCode(agent.faults[1], skald.CodeQueueFull) {
 			t.Errorf("faults: %v", agent.faults)
 		}
 	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
@@ -318,11 +318,11 @@ func TestAtLeastOnceSurvivesACrashInTheHandler(t *testing.T) {
 
 func TestReceiptsWithoutAcknowledgements(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		agent := w.libAgent(w.binary(), func(c *skaldclient.Config) { c.DisableAcks = true })
+		agent := w.libAgent(w.binary(), func(c *skald.Config) { c.DisableAcks = true })
 		phone := agent.phone()
 		phone.wake()
 		ids, receipts := agent.submit(phone, "", 2)
-		if err := receipts[1].Wait(t.Context()); !errors.Is(err, skaldclient.ErrUnconfirmed) || agent.Acknowledged() || !phone.Acknowledged() {
+		if err := receipts[1].Wait(t.Context()); !errors.Is(err, skald.ErrUnconfirmed) || agent.Acknowledged() || !phone.Acknowledged() {
 			t.Errorf("the receipt says %v", err)
 		}
 		phone.wantIDs(ids)
@@ -338,7 +338,7 @@ func TestAReceiptFailsWhenRunEndsFirst(t *testing.T) {
 		_, receipts := agent.submit(phone, "", 1)
 		w.must(agent.Send(t.Context(), phone.key, note("sent"), false))
 		agent.stop()
-		if err := receipts[0].Wait(t.Context()); !errors.Is(err, skaldclient.ErrNotConnected) || len(agent.faults) != 1 {
+		if err := receipts[0].Wait(t.Context()); !errors.Is(err, skald.ErrNotConnected) || len(agent.faults) != 1 {
 			t.Errorf("the receipt says %v, and the faults are %v", err, agent.faults)
 		}
 	})
@@ -358,7 +358,7 @@ func TestPairingThroughAGatewayThatRefuses(t *testing.T) {
 
 		phone = agent.newPhone(&end{w: w})
 		proxy.loseNext.Store(1) // the relay pairs it, and the phone hears an error
-		if err := phone.Pair(w.within(time.Minute), agent.window()); !errors.Is(err, skaldclient.ErrUnconfirmed) {
+		if err := phone.Pair(w.within(time.Minute), agent.window()); !errors.Is(err, skald.ErrUnconfirmed) {
 			t.Fatalf("Pair: %v", err)
 		}
 		phone.wake()

@@ -3,7 +3,7 @@ package stories
 import (
 	"testing"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/relay/admin"
@@ -13,7 +13,7 @@ import (
 func (m *member) askToForget(change func(*skaldpb.Auth)) string {
 	p := m.dial()
 	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := skaldclient.AgentAuth(m.Identity)(nonce)
+		f, err := skald.AgentAuth(m.Identity)(nonce)
 		f.GetAuth().Forget = true
 		change(f.GetAuth())
 		return f, err

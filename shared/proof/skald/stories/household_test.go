@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"testing"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 )
 
 // member is the agent or a phone of a household.
 type member struct {
-	*skaldclient.Identity
+	*skald.Identity
 	h        *household
 	name     string
 	key      []byte
@@ -25,7 +25,7 @@ type member struct {
 // household is a namespace: an agent and its phones.
 type household struct {
 	w      *world
-	ns     skaldclient.NamespaceID
+	ns     skald.NamespaceID
 	agent  *member
 	phones []*member
 }
@@ -51,7 +51,7 @@ func (w *world) householdWith(n int) (*household, *peer) {
 
 func (h *household) member(name string) *member {
 	h.w.T.Helper()
-	id, err := skaldclient.GenerateIdentity(rand.Reader)
+	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		h.w.T.Fatal(err)
 	}
@@ -83,9 +83,9 @@ func (m *member) authenticate(l ...line) *peer {
 	m.h.w.T.Helper()
 	p := m.dial(l...)
 	if m == m.h.agent {
-		p.answer(skaldclient.AgentAuth(m.Identity))
+		p.answer(skald.AgentAuth(m.Identity))
 	} else {
-		p.answer(skaldclient.ClientAuth(m.Identity, m.h.ns, m.token, m.platform))
+		p.answer(skald.ClientAuth(m.Identity, m.h.ns, m.token, m.platform))
 	}
 	return p
 }
@@ -99,17 +99,17 @@ func (m *member) connect(l ...line) *peer {
 }
 
 // dialPairing connects with a pairing token.
-func (m *member) dialPairing(token skaldclient.PairingToken) *peer {
+func (m *member) dialPairing(token skald.PairingToken) *peer {
 	m.h.w.T.Helper()
 	p := m.dial()
-	p.answer(skaldclient.PairingAuth(m.Identity, m.h.ns, token, m.token, m.platform))
+	p.answer(skald.PairingAuth(m.Identity, m.h.ns, token, m.token, m.platform))
 	return p
 }
 
 // openWindow opens a pairing window and returns its token.
-func (h *household) openWindow(agent *peer, ttl, want uint32) skaldclient.PairingToken {
+func (h *household) openWindow(agent *peer, ttl, want uint32) skald.PairingToken {
 	h.w.T.Helper()
-	token := skaldclient.PairingToken(random(32))
+	token := skald.PairingToken(random(32))
 	h.w.Secrets.Add("a token", token[:])
 	agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
 		PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: ttl}}})

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/bubble"
 	"blindpost/shared/standalone"
 )
@@ -80,8 +80,8 @@ func (n *tcpLike) dial(context.Context, string, string) (net.Conn, error) {
 }
 
 // options dial from the address n.ip, through a proxy.
-func (n *tcpLike) options() skaldclient.DialOptions {
-	return skaldclient.DialOptions{DialContext: n.dial, Header: http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {n.ip}}}
+func (n *tcpLike) options() skald.DialOptions {
+	return skald.DialOptions{DialContext: n.dial, Header: http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {n.ip}}}
 }
 
 // pipeEndsIn are two ends of the library behind one address.
@@ -91,7 +91,7 @@ func pipeEndsIn(t *testing.T, w *bubble.World, ip string) (*pipeEnds, *tcpLike) 
 }
 
 // upload writes size bytes and closes. The channel has the errors of both.
-func upload(p *skaldclient.Pipe, size int) (sent []byte, done <-chan error) {
+func upload(p *skald.Pipe, size int) (sent []byte, done <-chan error) {
 	sent = make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{2}).Read(sent)
 	result := make(chan error, 1)
@@ -144,20 +144,20 @@ func TestPipeDeliversItsTail(t *testing.T) {
 // The buffers take all that is written here, so only Close can report the loss.
 func TestPipeCloseReportsALostTail(t *testing.T) {
 	for name, c := range map[string]struct {
-		before func(n *tcpLike, writer, reader *skaldclient.Pipe)
-		during func(n *tcpLike, writer, reader *skaldclient.Pipe)
+		before func(n *tcpLike, writer, reader *skald.Pipe)
+		during func(n *tcpLike, writer, reader *skald.Pipe)
 		want   error
 		within time.Duration
 	}{
 		"the peer never reads":   {within: 3 * time.Minute},
-		"the peer closes before": {before: func(_ *tcpLike, _, r *skaldclient.Pipe) { _ = r.Close() }},
-		"the peer closes during": {during: func(_ *tcpLike, _, r *skaldclient.Pipe) { _ = r.Close() }},
-		"the network is gone":    {before: func(n *tcpLike, _, _ *skaldclient.Pipe) { n.silent.Store(true) }, within: 3 * time.Minute},
-		"Close is interrupted":   {during: func(_ *tcpLike, w, _ *skaldclient.Pipe) { _ = w.SetWriteDeadline(time.Now()) }},
-		"the write deadline passes": {want: os.ErrDeadlineExceeded, within: time.Minute, before: func(_ *tcpLike, w, _ *skaldclient.Pipe) {
+		"the peer closes before": {before: func(_ *tcpLike, _, r *skald.Pipe) { _ = r.Close() }},
+		"the peer closes during": {during: func(_ *tcpLike, _, r *skald.Pipe) { _ = r.Close() }},
+		"the network is gone":    {before: func(n *tcpLike, _, _ *skald.Pipe) { n.silent.Store(true) }, within: 3 * time.Minute},
+		"Close is interrupted":   {during: func(_ *tcpLike, w, _ *skald.Pipe) { _ = w.SetWriteDeadline(time.Now()) }},
+		"the write deadline passes": {want: os.ErrDeadlineExceeded, within: time.Minute, before: func(_ *tcpLike, w, _ *skald.Pipe) {
 			_ = w.SetWriteDeadline(time.Now().Add(time.Minute))
 		}},
-		"the relay shuts down": {during: func(n *tcpLike, _, _ *skaldclient.Pipe) { n.w.Shutdown(0) }, within: 10 * time.Second},
+		"the relay shuts down": {during: func(n *tcpLike, _, _ *skald.Pipe) { n.w.Shutdown(0) }, within: 10 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.In(t, func(t *testing.T, w *bubble.World) {
@@ -192,10 +192,10 @@ func TestPipeCloseAfterAnExchange(t *testing.T) {
 	bubble.In(t, func(t *testing.T, w *bubble.World) {
 		e, _ := pipeEndsIn(t, w, w.NewIP())
 		start := time.Now()
-		for _, closeBoth := range []func(a, b *skaldclient.Pipe) error{
-			func(a, b *skaldclient.Pipe) error { return errors.Join(a.Close(), b.Close(), a.Close()) },
-			func(a, b *skaldclient.Pipe) error { return errors.Join(b.Close(), a.Close()) },
-			func(a, b *skaldclient.Pipe) error {
+		for _, closeBoth := range []func(a, b *skald.Pipe) error{
+			func(a, b *skald.Pipe) error { return errors.Join(a.Close(), b.Close(), a.Close()) },
+			func(a, b *skald.Pipe) error { return errors.Join(b.Close(), a.Close()) },
+			func(a, b *skald.Pipe) error {
 				done := make(chan error)
 				go func() { done <- a.Close() }()
 				return errors.Join(b.Close(), <-done)
@@ -238,7 +238,7 @@ func TestPipeSurvivesAPingDuringABlockedWrite(t *testing.T) {
 }
 
 // carry sends a byte through a pipe.
-func carry(from, to *skaldclient.Pipe) error {
+func carry(from, to *skald.Pipe) error {
 	if _, err := from.Write([]byte("x")); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
@@ -22,45 +22,45 @@ import (
 type pipeEnds struct {
 	t       *testing.T
 	relay   *rig.Relay
-	agent   *skaldclient.Agent
-	client  *skaldclient.Client
-	invited chan skaldclient.PipeInvited // to the agent
-	asked   chan skaldclient.PipeInvited // to the client
+	agent   *skald.Agent
+	client  *skald.Client
+	invited chan skald.PipeInvited // to the agent
+	asked   chan skald.PipeInvited // to the client
 }
 
 func newPipeEnds(t *testing.T, quota ...string) *pipeEnds {
 	limits := standalone.DefaultLimits()
 	limits.Relay.Quota = strings.Join(quota, ",")
 	relay := rig.InProcess(t, standalone.Config{Limits: limits})
-	e := pairPipeEnds(t, "wss://"+relay.Address, skaldclient.DialOptions{TLSConfig: &tls.Config{RootCAs: relay.Roots}})
+	e := pairPipeEnds(t, "wss://"+relay.Address, skald.DialOptions{TLSConfig: &tls.Config{RootCAs: relay.Roots}})
 	e.relay = relay
 	return e
 }
 
-func pairPipeEnds(t *testing.T, url string, dial skaldclient.DialOptions) *pipeEnds {
-	e := &pipeEnds{t: t, invited: make(chan skaldclient.PipeInvited, 8), asked: make(chan skaldclient.PipeInvited, 8)}
-	paired := make(chan skaldclient.PublicKey, 1)
-	on := func(invited chan skaldclient.PipeInvited) func(context.Context, skaldclient.Event) {
-		return func(_ context.Context, ev skaldclient.Event) {
+func pairPipeEnds(t *testing.T, url string, dial skald.DialOptions) *pipeEnds {
+	e := &pipeEnds{t: t, invited: make(chan skald.PipeInvited, 8), asked: make(chan skald.PipeInvited, 8)}
+	paired := make(chan skald.PublicKey, 1)
+	on := func(invited chan skald.PipeInvited) func(context.Context, skald.Event) {
+		return func(_ context.Context, ev skald.Event) {
 			switch ev := ev.(type) {
-			case skaldclient.PairingRequested:
+			case skald.PairingRequested:
 				paired <- ev.Peer.Key
-			case skaldclient.PipeInvited:
+			case skald.PipeInvited:
 				invited <- ev
-			case skaldclient.Dropped:
+			case skald.Dropped:
 				t.Errorf("dropped: %v", ev.Err)
 			}
 		}
 	}
 	var err error
-	e.agent, err = skaldclient.NewAgent(skaldclient.AgentConfig{URL: url, Config: skaldclient.Config{
-		Store: &skaldclient.MemoryStore{}, Dial: dial, OnEvent: on(e.invited),
+	e.agent, err = skald.NewAgent(skald.AgentConfig{URL: url, Config: skald.Config{
+		Store: &skald.MemoryStore{}, Dial: dial, OnEvent: on(e.invited),
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.client, err = skaldclient.NewClient(skaldclient.ClientConfig{Platform: skaldclient.PlatformIOS, Config: skaldclient.Config{
-		Store: &skaldclient.MemoryStore{}, Dial: dial, OnEvent: on(e.asked),
+	e.client, err = skald.NewClient(skald.ClientConfig{Platform: skald.PlatformIOS, Config: skald.Config{
+		Store: &skald.MemoryStore{}, Dial: dial, OnEvent: on(e.asked),
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func pairPipeEnds(t *testing.T, url string, dial skaldclient.DialOptions) *pipeE
 }
 
 // open opens a pipe from the client to the agent.
-func (e *pipeEnds) open() (agent, client *skaldclient.Pipe) {
+func (e *pipeEnds) open() (agent, client *skald.Pipe) {
 	e.t.Helper()
 	ctx, cancel := context.WithTimeout(e.t.Context(), 20*time.Second)
 	defer cancel()
@@ -113,7 +113,7 @@ func (e *pipeEnds) open() (agent, client *skaldclient.Pipe) {
 		e.t.Fatal(err)
 	}
 	e.t.Cleanup(func() {
-		for _, p := range []*skaldclient.Pipe{agent, client} {
+		for _, p := range []*skald.Pipe{agent, client} {
 			_ = p.SetDeadline(time.Now()) // Close would wait for a side that was refused
 			_ = p.Close()
 		}
@@ -128,7 +128,7 @@ func TestPipeOfTheLibrary(t *testing.T) {
 	a, b := e.open()
 	secret := bytes.Repeat([]byte("what only the two ends can read. "), 10_000)
 	var both sync.WaitGroup
-	for _, way := range [][2]*skaldclient.Pipe{{a, b}, {b, a}} {
+	for _, way := range [][2]*skald.Pipe{{a, b}, {b, a}} {
 		both.Go(func() {
 			if n, err := way[0].Write(secret); n != len(secret) || err != nil {
 				t.Errorf("wrote %d, %v", n, err)
@@ -167,11 +167,11 @@ func TestPipeRejected(t *testing.T) {
 	if err := e.client.RejectPipe(t.Context(), <-e.asked, "busy"); err != nil {
 		t.Error(err)
 	}
-	if err := <-done; !errors.Is(err, skaldclient.ErrPipeRejected) || !strings.Contains(err.Error(), `"busy"`) {
+	if err := <-done; !errors.Is(err, skald.ErrPipeRejected) || !strings.Contains(err.Error(), `"busy"`) {
 		t.Errorf("got %v", err)
 	}
 	tooMany := map[string]string{"long": strings.Repeat("x", 8<<10)}
-	if _, err := e.agent.OpenPipe(t.Context(), e.client.Identity().PublicKey(), "test", tooMany); !errors.Is(err, skaldclient.ErrTooLarge) {
+	if _, err := e.agent.OpenPipe(t.Context(), e.client.Identity().PublicKey(), "test", tooMany); !errors.Is(err, skald.ErrTooLarge) {
 		t.Errorf("headers that no peer takes: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -212,7 +212,7 @@ func TestPipeGibibyte(t *testing.T) {
 // A client's side of a pipe is one of the connections of its namespace. The agent's is not.
 func TestPipeCountsForTheQuota(t *testing.T) {
 	e := newPipeEnds(t, "connections=2")
-	carries := func(agent, client *skaldclient.Pipe) error {
+	carries := func(agent, client *skald.Pipe) error {
 		_, _ = agent.Write([]byte("x"))
 		_, err := client.Read(make([]byte, 1))
 		return err

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/bubble"
 	"blindpost/shared/relay/admin"
@@ -86,7 +86,7 @@ func TestQuota_Connections(t *testing.T) {
 		auths, phones := map[*peer]*skaldpb.RelayFrame{}, map[*peer]*member{}
 		for _, m := range h.phones {
 			p := m.dial()
-			auth, err := skaldclient.ClientAuth(m.Identity, h.ns, m.token, m.platform)(p.nonce)
+			auth, err := skald.ClientAuth(m.Identity, h.ns, m.token, m.platform)(p.nonce)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/suite"
 	"blindpost/shared/standalone"
@@ -24,11 +24,11 @@ func TestSection10_SignaturesOfOneAddress(t *testing.T) {
 		stranger := w.household().agent.authenticate(line{from: flood})
 		stranger.wantRefusal("rate_limited")
 		stranger.wantEnd(gateway.ClosePolicy)
-		token := skaldclient.PairingToken(random(32))
+		token := skald.PairingToken(random(32))
 		w.Secrets.Add("a token", token[:])
 		pairing := w.dial("a phone that pairs", line{from: flood})
 		phone := h.phone()
-		pairing.answer(skaldclient.PairingAuth(phone.Identity, h.ns, token, phone.token, phone.platform))
+		pairing.answer(skald.PairingAuth(phone.Identity, h.ns, token, phone.token, phone.platform))
 		pairing.wantRefusal("rate_limited")
 
 		elsewhere := w.household().agent.authenticate()

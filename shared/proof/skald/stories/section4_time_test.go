@@ -6,7 +6,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/gateway"
 )
 
@@ -18,14 +18,14 @@ func TestSection4_ChallengeTimeout(t *testing.T) {
 		dialed := time.Now()
 
 		w.Sleep(29900 * time.Millisecond)
-		onTime.answer(skaldclient.AgentAuth(h.agent.Identity))
+		onTime.answer(skald.AgentAuth(h.agent.Identity))
 		onTime.wantAuthOk(h)
 		silent.wantNothing()
 
 		// Not in time, at the very moment: whether the relay looks at its clock or
 		// at the frame first, the answer is the same.
 		time.Sleep(100 * time.Millisecond)
-		if f, err := skaldclient.AgentAuth(h.agent.Identity)(late.nonce); err != nil {
+		if f, err := skald.AgentAuth(h.agent.Identity)(late.nonce); err != nil {
 			t.Fatal(err)
 		} else if err := late.trySend(f); err != nil {
 			t.Log("closed before the frame was read: ", err)

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
-	"blindpost/shared/dialect/skald"
+	"blindpost/shared/client/skald"
+	dialect "blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/bubble"
 	"blindpost/shared/push"
@@ -68,7 +68,7 @@ func (m *member) subscribe(host string) {
 func (m *member) connectBrowser() (*acking, *skaldpb.AuthOk) {
 	p := m.dial()
 	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := skaldclient.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)(nonce)
+		f, err := skald.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)(nonce)
 		f.GetAuth().Acks, f.GetAuth().WebPush = true, true
 		return f, err
 	})
@@ -197,12 +197,12 @@ func TestHowLongAnUnusedPairingLives(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		acks   bool
-		limits skald.Limits
+		limits dialect.Limits
 		days   time.Duration
 	}{
-		"our agent":                 {true, skald.DefaultLimits(), 90},
-		"a published agent":         {false, skald.DefaultLimits(), 7},
-		"an explicit namespace-ttl": {true, skald.LimitsFrom(explicit), 7},
+		"our agent":                 {true, dialect.DefaultLimits(), 90},
+		"a published agent":         {false, dialect.DefaultLimits(), 7},
+		"an explicit namespace-ttl": {true, dialect.LimitsFrom(explicit), 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
@@ -212,7 +212,7 @@ func TestHowLongAnUnusedPairingLives(t *testing.T) {
 					h.agent.connectAcking().close()
 				}
 				exists := func() bool {
-					ok, err := w.Node.Skald.IsMember(t.Context(), skald.Group(h.ns[:]), fmt.Sprintf("%x", h.phones[0].key))
+					ok, err := w.Node.Skald.IsMember(t.Context(), dialect.Group(h.ns[:]), fmt.Sprintf("%x", h.phones[0].key))
 					w.must(err)
 					return ok
 				}
