@@ -30,7 +30,7 @@ linters:
 
   settings:
     depguard:
-      # The rules of the house: who may import whom.
+      # Who may import whom. shared/proof/shape/layers_test.go has the order of all packages.
       rules:
         aws:
           list-mode: lax

@@ -1,6 +1,6 @@
 package metrics
 
-import "blindpost/shared/internal/version"
+import "blindpost/internal/version"
 
 // Stamp lets the relay keep an item that it has read until the item is written.
 func (t *Table) Stamp(asked any, partition, sort string) version.Stamp {

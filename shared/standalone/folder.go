@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"blindpost/shared/internal/dirmode"
+	"blindpost/internal/dirmode"
 )
 
 // makeFolder makes the data folder, readable by its owner only, or restricts the one that is there.

@@ -23,7 +23,6 @@ import (
 
 	"github.com/oklog/ulid/v2"
 
-	"blindpost/internal/protocols"
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/skald"
@@ -148,12 +147,7 @@ func Open(cfg Config) (*Node, error) {
 		cfg.WrapCore(&o)
 	}
 	n.Relay = relay.New(o)
-	used := protocols.Use(n.Relay, protocols.Options{
-		Skald:      skald.Options{Limits: cfg.Limits.Skald, PushText: cfg.PushText},
-		Agentknock: agentknock.Options{Limits: cfg.Limits.Agentknock, RemoteIP: remoteIP, Attestation: cfg.Attestation},
-		Aelos:      aelos.Options{Limits: cfg.Limits.Aelos, Secrets: cfg.Aelos.Secrets, Path: cfg.Aelos.Path, Controller: cfg.Aelos.Controller},
-	})
-	n.Skald, n.Agentknock, n.Aelos = used.Skald, used.Agentknock, used.Aelos
+	n.useProtocols(cfg)
 	if cfg.GatewayClients != nil {
 		n.wakes = n.newGateway(cfg)
 	}
@@ -331,3 +325,16 @@ func (i *ids) conn() gateway.Conn {
 }
 
 func (i *ids) item() string { return i.boot + "." + strconv.FormatUint(i.next.Add(1), 36) }
+
+// useProtocols adds the wire protocols to the relay. Aelos is off without secrets.
+func (n *Node) useProtocols(cfg Config) {
+	n.Skald = skald.New(n.Relay, skald.Options{Limits: cfg.Limits.Skald, PushText: cfg.PushText})
+	n.Relay.Use(n.Skald)
+	n.Relay.Use(pipe.New(n.Relay, n.Skald))
+	n.Agentknock = agentknock.New(n.Relay, agentknock.Options{Limits: cfg.Limits.Agentknock, RemoteIP: remoteIP, Attestation: cfg.Attestation})
+	n.Relay.Use(n.Agentknock)
+	if a := cfg.Aelos; a.Secrets != nil {
+		n.Aelos = aelos.New(n.Relay, aelos.Options{Limits: cfg.Limits.Aelos, Secrets: a.Secrets, Path: a.Path, Controller: a.Controller})
+		n.Relay.Use(n.Aelos)
+	}
+}

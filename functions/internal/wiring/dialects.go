@@ -3,10 +3,10 @@ package wiring
 import (
 	"context"
 
-	"blindpost/internal/protocols"
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/skald"
+	"blindpost/shared/dialect/skald/pipe"
 	"blindpost/shared/push"
 	"blindpost/shared/relay"
 	"blindpost/shared/settings"
@@ -21,24 +21,25 @@ func (a *App) useDialects(r *relay.Relay) (*agentknock.Dialect, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := protocols.Options{
-		Skald: skald.Options{
-			Limits:   skald.LimitsFrom(a.values),
-			PushText: push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
-		},
-		Agentknock: agentknock.Options{Limits: agentknock.LimitsFrom(a.values), RemoteIP: remoteIP, Attestation: attestation},
-	}
+	messages := skald.New(r, skald.Options{
+		Limits:   skald.LimitsFrom(a.values),
+		PushText: push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
+	})
+	r.Use(messages)
+	r.Use(pipe.New(r, messages))
+	knock := agentknock.New(r, agentknock.Options{Limits: agentknock.LimitsFrom(a.values), RemoteIP: remoteIP, Attestation: attestation})
+	r.Use(knock)
 	if read := a.secret(settings.AelosSecretARN, settings.AelosSecretFile); read != nil {
 		controller, err := aelos.ControllerFrom(a.values)
 		if err != nil {
 			return nil, err
 		}
 		secrets := secret.New(secret.Options{Read: read, Check: aelos.CheckAnySecret, Now: a.backend.Now, Log: a.backend.Log})
-		o.Aelos = aelos.Options{
+		r.Use(aelos.New(r, aelos.Options{
 			Limits: aelos.LimitsFrom(a.values), Secrets: secrets.All, Path: settings.AelosPath.Of(a.values), Controller: controller,
-		}
+		}))
 	}
-	return protocols.Use(r, o).Agentknock, nil
+	return knock, nil
 }
 
 // secret reads a secret from Secrets Manager or else from a file; nil if neither is set.

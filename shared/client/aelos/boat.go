@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"blindpost/shared/internal/recent"
+	"blindpost/internal/recent"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"blindpost/shared/internal/gatewayerror"
+	"blindpost/internal/gatewayerror"
 )
 
 // Control is a control frame (section 3), one of the types below.

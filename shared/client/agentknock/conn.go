@@ -10,9 +10,9 @@ import (
 
 	"github.com/coder/websocket"
 
+	"blindpost/internal/gatewayerror"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/base/textframes"
-	"blindpost/shared/internal/gatewayerror"
 )
 
 // ErrOverflow says that a peer has hung up because its inbox was full.

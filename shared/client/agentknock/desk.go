@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/shared/internal/recent"
+	"blindpost/internal/recent"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"blindpost/shared/internal/dirmode"
+	"blindpost/internal/dirmode"
 )
 
 // claimTries bounds how often a claim begins again because the holder has just replaced

@@ -9,8 +9,8 @@ import (
 	"net"
 	"time"
 
+	"blindpost/internal/pipereceipt"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/pipereceipt"
 )
 
 const (

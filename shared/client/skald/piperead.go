@@ -8,8 +8,8 @@ import (
 	"net"
 	"time"
 
+	"blindpost/internal/pipereceipt"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/pipereceipt"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"github.com/coder/websocket"
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/pipereceipt"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/pipereceipt"
 )
 
 // pipeSocket is the WebSocket of a pipe. Its frames do not go through coder/websocket, which

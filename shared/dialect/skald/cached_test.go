@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/version"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/parts"
-	"blindpost/shared/internal/version"
 	"blindpost/shared/table"
 	"blindpost/shared/table/mem"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/internal/pipereceipt"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/pipereceipt"
 )
 
 // restTime is how long the rest of a body may take after its request was answered.

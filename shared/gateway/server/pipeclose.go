@@ -7,8 +7,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/pipereceipt"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/pipereceipt"
 )
 
 // When a side of a pipe closes, megabytes of its data may still be in the socket buffers on the way

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"blindpost/internal/pipereceipt"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/pipereceipt"
 )
 
 // tailStory has a pipe from a to b, in which b has read one message and has not confirmed it. Only a

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"weak"
 
+	"blindpost/internal/version"
 	"blindpost/shared/base/keylock"
 	"blindpost/shared/gateway"
-	"blindpost/shared/internal/version"
 	"blindpost/shared/table"
 )
 

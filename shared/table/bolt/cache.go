@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"blindpost/shared/internal/version"
+	"blindpost/internal/version"
 )
 
 // cache holds encoded items that were read with Get, so that reading one again needs no

@@ -1,7 +1,7 @@
 package bolt
 
 import (
-	"blindpost/shared/internal/version"
+	"blindpost/internal/version"
 	"blindpost/shared/table"
 )
 

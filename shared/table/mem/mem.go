@@ -15,7 +15,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"blindpost/shared/internal/version"
+	"blindpost/internal/version"
 	"blindpost/shared/table"
 )
 

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"blindpost/shared/internal/version"
+	"blindpost/internal/version"
 	"blindpost/shared/table"
 )
 

@@ -1,5 +1,5 @@
-// Package shape has only tests: that the house keeps its shape. Linters see who imports
-// whom with some build tags; these tests read every file.
+// Package shape has only tests of the structure of the tree. Linters see who imports whom with
+// some build tags; these tests read every file.
 package shape
 
 import (
@@ -16,13 +16,11 @@ import (
 
 const root = "../../.."
 
-// floors are the rooms of the product from the ground up. A room may import those on
-// floors below its own, and none beside it. A folder belongs to the room with the longest
-// name.
-var floors = [][]string{
-	{"internal/textfile"},
-	{"internal/pemfile"},
-	{"shared/base", "shared/internal/dirmode", "shared/internal/gatewayerror", "shared/internal/pipereceipt", "shared/internal/recent", "shared/internal/version", "shared/settings", "shared/client/stack"},
+// layers lists the groups of packages from the bottom up. A group may import those of lower layers,
+// and none beside it. A package belongs to the group with the longest matching path.
+var layers = [][]string{
+	{"internal"}, // helpers and models that import nothing else of this module
+	{"shared/base", "shared/settings", "shared/client/stack"},
 	{"shared/table", "shared/queue"},
 	{"shared/push", "shared/gateway"},
 	{"shared/internal/retry"},
@@ -33,24 +31,24 @@ var floors = [][]string{
 	{"shared/relay"},
 	{"shared/relay/mailbox", "shared/metrics"},
 	{"shared/dialect/skald", "shared/dialect/agentknock", "shared/dialect/aelos", "shared/relay/admin"},
-	{"shared/client/skald", "shared/client/agentknock", "shared/client/aelos", "internal/protocols"},
+	{"shared/client/skald", "shared/client/agentknock", "shared/client/aelos"},
 	{"shared/standalone", "functions"},                                                    // the two ways to run a relay; the functions serve the web app
 	{"shared/skaldclient", "shared/dialect/agentknock/peer", "shared/dialect/aelos/peer"}, // deprecated import paths
+	{"internal/awsstack"}, // the only place from which both cmd and infra can import it without making it public
 	{"cmd", "infra", "examples"},
 }
 
 const proof = "shared/proof"
 
-// mayProve are the files of the product that import what shows that it is right: two
-// commands of the binary measure and price.
+// mayProve lists the test infrastructure that the commands bench and cost may import.
 var mayProve = map[string][]string{
 	"cmd/blindpost/internal/bench/": {proof + "/bench", proof + "/port"},
 	"cmd/blindpost/internal/cost/":  {proof + "/cost"},
 }
 
-func TestRoomsImportOnlyThoseBelow(t *testing.T) {
+func TestImportsPointDown(t *testing.T) {
 	module := modulePath(t)
-	files, arrows := 0, 0
+	files, imports := 0, 0
 	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -70,7 +68,7 @@ func TestRoomsImportOnlyThoseBelow(t *testing.T) {
 		for _, i := range f.Imports {
 			target, _ := strconv.Unquote(i.Path.Value)
 			if target, ok := strings.CutPrefix(target, module+"/"); ok {
-				arrows++
+				imports++
 				if why := wrong(name, target); why != "" {
 					t.Errorf("%s imports %s: %s", name, target, why)
 				}
@@ -81,8 +79,8 @@ func TestRoomsImportOnlyThoseBelow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if files < 300 || arrows < 500 {
-		t.Errorf("%d files and %d imports were seen: not the whole house", files, arrows)
+	if files < 300 || imports < 500 {
+		t.Errorf("%d files and %d imports were seen: not the whole tree", files, imports)
 	}
 }
 
@@ -97,31 +95,31 @@ func wrong(file, target string) string {
 				return ""
 			}
 		}
-		return "the product needs nothing of what shows that it is right"
+		return "the product does not import test infrastructure"
 	}
-	from, fromFloor := roomOf(file)
-	to, toFloor := roomOf(target)
+	from, fromLayer := groupOf(file)
+	to, toLayer := groupOf(target)
 	switch {
 	case from == "" || to == "":
-		return "one of them belongs to no room: name it in the table"
-	case from == to || toFloor < fromFloor:
+		return "one of them belongs to no group: add it to layers"
+	case from == to || toLayer < fromLayer:
 		return ""
-	case toFloor == fromFloor:
+	case toLayer == fromLayer:
 		return from + " and " + to + " are side by side, and know nothing of each other"
 	}
 	return to + " is above " + from
 }
 
-// roomOf is the room that a file or a package belongs to, and its floor.
-func roomOf(path string) (room string, floor int) {
-	for i, rooms := range floors {
-		for _, r := range rooms {
-			if (path == r || strings.HasPrefix(path, r+"/")) && len(r) > len(room) {
-				room, floor = r, i
+// groupOf is the group that a file or a package belongs to, and its layer.
+func groupOf(path string) (group string, layer int) {
+	for i, groups := range layers {
+		for _, r := range groups {
+			if (path == r || strings.HasPrefix(path, r+"/")) && len(r) > len(group) {
+				group, layer = r, i
 			}
 		}
 	}
-	return room, floor
+	return group, layer
 }
 
 func modulePath(t *testing.T) string {
@@ -159,6 +157,10 @@ func TestWhatIsWrong(t *testing.T) {
 		{"cmd/blindpost/internal/cost/cost.go", "shared/proof/bench", true},
 		{"cmd/blindpost/internal/serve/serve.go", "shared/proof/cost", true},
 		{"shared/proof/rig/rig.go", "shared/standalone", false},
+		{"internal/inbox/machine.go", "internal/card", false},
+		{"internal/inbox/machine.go", "shared/base/clock", true},
+		{"shared/standalone/standalone.go", "internal/awsstack", true},
+		{"shared/table/bolt/cache.go", "shared/internal/retry", true},
 		{"shared/new/new.go", "shared/relay", true},
 	} {
 		if got := wrong(c.file, c.target); (got != "") != c.wrong {

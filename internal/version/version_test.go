@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/shared/internal/version"
+	"blindpost/internal/version"
 	"blindpost/shared/metrics"
 	"blindpost/shared/table"
 	"blindpost/shared/table/bolt"
