@@ -44,8 +44,8 @@ func (c Cause) String() string {
 	return "unknown"
 }
 
-// Failure is an error of a Sender, other than ErrTokenGone and ErrNotConfigured. It has
-// no word of a token or a payload.
+// Failure is an error of a Sender. It has no word of a token or a payload. An error that matches
+// ErrTokenGone may hold one too, for its Reason.
 type Failure struct {
 	Cause Cause
 	// Provider is who refused, and Reason the provider's own word for it.
@@ -54,6 +54,8 @@ type Failure struct {
 	Advice string
 	// After is the time before which the push must not be sent again.
 	After time.Duration
+	// MaybeSent says that the request went out and got no answer, so a retry may ring twice.
+	MaybeSent bool
 }
 
 // Error implements error.

@@ -106,6 +106,8 @@ type Notification struct {
 	// Collapse, if set, makes a provider that holds several pushes with this value for a
 	// phone keep only the newest. It has at most 64 bytes.
 	Collapse string
+	// LowUrgency lets a Web Push service hold the push while the device saves power.
+	LowUrgency bool
 }
 
 // Sender sends notifications to the providers. It is safe for concurrent use.
@@ -153,6 +155,9 @@ func (b ByPlatform) Forget(ctx context.Context, p Platform, token string) error 
 	}
 	return nil
 }
+
+// Has reports whether a platform has a sender.
+func (b ByPlatform) Has(p Platform) bool { return b[p] != nil }
 
 // WakesOnly reports whether the sender of a platform sends no content.
 func (b ByPlatform) WakesOnly(p Platform) bool { return WakesOnly(b[p], p) }

@@ -60,9 +60,10 @@ func (s boundedWebPush) Send(ctx context.Context, n push.Notification) error {
 	defer cancel()
 	err := s.WebSender.Send(short, n)
 	if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
+		cause, _ := errors.AsType[*push.Failure](err)
 		return &push.Failure{
 			Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer within " + sharedQueuePush.String(),
-			Advice: "if that goes on, set jobs-queue, with which a push may take longer",
+			Advice: "if that goes on, set jobs-queue, with which a push may take longer", MaybeSent: cause != nil && cause.MaybeSent,
 		}
 	}
 	return err

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +31,13 @@ const (
 	// tokenLife is well below the limit of 24 hours, for clocks that differ.
 	tokenLife = 12 * time.Hour
 )
+
+// IsLocalSubject reports whether a VAPID subject lies under .local. Apple answers BadJwtToken to
+// that, while the other push services take it.
+func IsLocalSubject(subject string) bool {
+	u, err := url.Parse(strings.Replace(strings.ToLower(subject), "mailto:", "mailto://", 1))
+	return err == nil && strings.HasSuffix(strings.TrimSuffix(u.Hostname(), "."), ".local")
+}
 
 type vapid struct {
 	table   table.Table

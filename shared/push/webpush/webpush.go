@@ -19,8 +19,11 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/netip"
+	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"blindpost/shared/push"
@@ -35,8 +38,6 @@ const (
 	connsPerHost = 16
 	// defaultTTL is for a notification without one; maxTTL is the most that Google keeps a push.
 	defaultTTL, maxTTL = 24 * time.Hour, 28 * 24 * time.Hour
-	// rejectedPause spaces the retries of a push that will hardly be taken another time.
-	rejectedPause = time.Hour
 )
 
 // Options are the settings of a Sender. The zero value is ready for use.
@@ -136,45 +137,39 @@ func (s *Sender) Send(ctx context.Context, n push.Notification) error {
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, sub.endpoint, bytes.NewReader(body))
+	var written atomic.Bool
+	trace := &httptrace.ClientTrace{WroteRequest: func(info httptrace.WroteRequestInfo) { written.Store(info.Err == nil) }}
+	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodPost, sub.endpoint, bytes.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("%w: %w", push.ErrNotConfigured, errEndpoint) // err quotes the URL
 	}
-	req.Header = http.Header{
-		"Authorization":    {authorization},
-		"Content-Encoding": {"aes128gcm"},
-		"Content-Type":     {"application/octet-stream"},
-		"Ttl":              {strconv.Itoa(int(min(cmp.Or(n.TTL, defaultTTL), maxTTL).Seconds()))},
-		"Urgency":          {"high"},
-	}
-	if n.Collapse != "" {
-		sum := sha256.Sum256([]byte(n.Collapse)) // a topic has at most 32 characters, and the push service reads it
-		req.Header.Set("Topic", base64.RawURLEncoding.EncodeToString(sum[:24]))
-	}
+	req.Header = header(n, sub)
+	req.Header.Set("Authorization", authorization)
 	res, err := s.client.Do(req)
 	if err != nil {
-		return unanswered(ctx, err)
+		return unanswered(ctx, err, written.Load())
 	}
 	defer res.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 4<<10)) // so that the connection is used again
-	return s.outcome(res)
+	answer, _ := io.ReadAll(io.LimitReader(res.Body, 4<<10)) // the status counts without it
+	return s.outcome(res, answer)
 }
 
-func (s *Sender) outcome(res *http.Response) error {
-	f := &push.Failure{Provider: provider, Reason: "status " + strconv.Itoa(res.StatusCode)}
-	switch code := res.StatusCode; {
-	case code/100 == 2:
-		return nil
-	case code == http.StatusNotFound || code == http.StatusGone:
-		return push.ErrTokenGone
-	case code == http.StatusTooManyRequests || code/100 == 5:
-		f.Cause, f.After = push.Unavailable, push.RetryAfter(res.Header, s.o.Now(), 0)
-	case code == http.StatusRequestEntityTooLarge:
-		f.Cause = push.Invalid
-	default:
-		// One client's subscription says nothing about the others, so this never counts as refused.
-		f.Cause, f.After = push.Suspended, rejectedPause
-		f.Advice = "the subscription may be for another VAPID key, which opening the app repairs; else check this machine's clock and web-push-subject"
+func header(n push.Notification, sub *subscription) http.Header {
+	// Rounded up, because Microsoft refuses a TTL of 0.
+	ttl := (min(cmp.Or(n.TTL, defaultTTL), maxTTL) + time.Second - 1) / time.Second
+	h := http.Header{
+		"Content-Encoding": {"aes128gcm"},
+		"Content-Type":     {"application/octet-stream"},
+		"Ttl":              {strconv.FormatInt(int64(ttl), 10)},
+		"Urgency":          {"high"},
 	}
-	return f
+	if n.LowUrgency {
+		h.Set("Urgency", "low")
+	}
+	// Google passes 20 collapsible messages, and then one in three minutes.
+	if n.Collapse != "" && !slices.Contains(googleHosts, sub.host) {
+		sum := sha256.Sum256([]byte(n.Collapse)) // a topic has at most 32 characters, and the push service reads it
+		h.Set("Topic", base64.RawURLEncoding.EncodeToString(sum[:24]))
+	}
+	return h
 }

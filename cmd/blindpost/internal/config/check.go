@@ -11,6 +11,7 @@ import (
 	"blindpost/shared/dialect/aelos"
 	"blindpost/shared/dialect/agentknock"
 	"blindpost/shared/dialect/skald"
+	"blindpost/shared/push/webpush"
 	"blindpost/shared/settings"
 )
 
@@ -70,6 +71,9 @@ func Warn(v settings.Values, log *slog.Logger) {
 	}
 	for _, u := range unusedSettings(v) {
 		log.Warn("setting has no effect", "setting", u.setting.Name, "needs", u.needs.Name)
+	}
+	if settings.WebPush.Of(v) && webpush.IsLocalSubject(settings.WebPushSubject.Of(v)) {
+		log.Warn("Apple refuses a contact under .local, so iPhones get no push; name a public address", "setting", settings.WebPushSubject.Name)
 	}
 	warnOfEntries(context.Background(), v, log)
 }

@@ -40,6 +40,7 @@ func TestSettingsCheck(t *testing.T) {
 	}{
 		{"", 0, []string{"no settings file was read"}},
 		{"--config good.yaml", 0, []string{"files of config, aelos-secret-file.", "warning: setting has no effect; setting=callback-listen"}},
+		{"--web-push-subject mailto:me@pi.local", 0, []string{"warning: Apple refuses a contact under .local"}},
 		{"--config empty", 0, []string{"warning: the settings file is empty"}},
 		{"--data-dir ~/relay", 0, []string{"warning: a path is not expanded"}},
 		{"--config bad.yaml", 1, []string{"error: bad.yaml:1: mailbox-cup", "error: bad.yaml:2: try"}},
