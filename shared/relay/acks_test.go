@@ -77,7 +77,7 @@ func TestAConnectionEndsWhileItsAcknowledgementIsOverdue(t *testing.T) {
 	limits := s.r.Limits()
 	limits.Silence = 10 * time.Second
 	s.r.SetLimits(limits)
-	s.handled("the timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), m, 1))
+	s.handled("the timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), m, 1, nil))
 	if n := pushes(); n != 1 {
 		t.Errorf("%d pushes are asked for, want that of the connection's end", n)
 	}
@@ -93,7 +93,7 @@ func TestOverdueNumberOnlyGrows(t *testing.T) {
 	s.says(agent, 1, "two")
 	read := s.member(t, 1)
 	for _, seq := range []int64{2, 1} {
-		s.handled("a timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), read, seq))
+		s.handled("a timeout", parts.Of(s.r).Waker.PushForUnacked(t.Context(), read, seq, nil))
 	}
 	if n := s.member(t, 1).AckOverdue(); n != 2 {
 		t.Errorf("message %d is overdue, want 2", n)

@@ -2,6 +2,7 @@ package wiring_test
 
 import (
 	"crypto/ecdh"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/base64"
@@ -33,24 +34,11 @@ func TestWebPushWithOneQueue(t *testing.T) {
 		w.WriteHeader(http.StatusCreated)
 	}))
 	t.Cleanup(service.Close)
-	h := openForCallers(t, false, "BLINDPOST_WEB_PUSH_HOSTS="+service.Listener.Addr().String())
-	h.mu.Lock()
-	h.roots = x509.NewCertPool()
-	h.roots.AddCert(service.Certificate())
-	h.mu.Unlock()
-
-	browserKey, err := ecdh.P256().GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := base64.RawURLEncoding.EncodeToString
+	h := openWithService(t, service)
 	agentKey, phoneKey := newKey(t), newKey(t)
 	agent := h.agent(agentKey)
 	h.pair(agent, phoneKey)
-	phone := h.call(phoneKey, &skaldpb.Auth{WebPush: true, Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
-		NamespaceId: namespaceOf(agentKey), ClientEd25519Pub: public(phoneKey), Platform: skaldpb.Platform_PLATFORM_ANDROID,
-		DeviceToken: fmt.Sprintf(`{"endpoint":"%s/send","keys":{"p256dh":%q,"auth":%q}}`, service.URL, text(browserKey.PublicKey().Bytes()), text(make([]byte, 16))),
-	}}})
+	phone := h.call(phoneKey, browserAuth(t, service, agentKey, phoneKey))
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
 	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
@@ -63,7 +51,7 @@ func TestWebPushWithOneQueue(t *testing.T) {
 	}
 
 	h.eventually("the second attempt", func() bool { return authorization.Load() != nil })
-	if got := authorization.Load().(string); !strings.HasSuffix(got, ", k="+text(phone.ok.GetWebPushKey())) {
+	if got := authorization.Load().(string); !strings.HasSuffix(got, ", k="+base64.RawURLEncoding.EncodeToString(phone.ok.GetWebPushKey())) {
 		t.Error("the push is signed with another key than the browser was given")
 	}
 	if log := string(h.log.Bytes()); !strings.Contains(log, "no answer within 3s") || strings.Contains(log, "message failed") {
@@ -71,5 +59,60 @@ func TestWebPushWithOneQueue(t *testing.T) {
 	}
 	if len(h.sns.pushes()) > 0 {
 		t.Error("a subscription has gone to SNS")
+	}
+}
+
+func openWithService(t *testing.T, service *httptest.Server) *stack {
+	h := openForCallers(t, false, "BLINDPOST_WEB_PUSH_HOSTS="+service.Listener.Addr().String())
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.roots = x509.NewCertPool()
+	h.roots.AddCert(service.Certificate())
+	return h
+}
+
+func browserAuth(t *testing.T, service *httptest.Server, agent, phone ed25519.PrivateKey) *skaldpb.Auth {
+	key, err := ecdh.P256().GenerateKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := base64.RawURLEncoding.EncodeToString
+	return &skaldpb.Auth{WebPush: true, Role: &skaldpb.Auth_Client{Client: &skaldpb.AuthClient{
+		NamespaceId: namespaceOf(agent), ClientEd25519Pub: public(phone), Platform: skaldpb.Platform_PLATFORM_ANDROID,
+		DeviceToken: fmt.Sprintf(`{"endpoint":"%s/send","keys":{"p256dh":%q,"auth":%q}}`, service.URL, text(key.PublicKey().Bytes()), text(make([]byte, 16))),
+	}}}
+}
+
+func TestADeadSubscriptionIsReported(t *testing.T) {
+	var urgency atomic.Value
+	service := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		urgency.Store(r.Header.Get("Urgency"))
+		w.WriteHeader(http.StatusGone)
+	}))
+	t.Cleanup(service.Close)
+	h := openWithService(t, service)
+	agentKey, phoneKey := newKey(t), newKey(t)
+	agent := h.agent(agentKey)
+	h.pair(agent, phoneKey)
+	auth := browserAuth(t, service, agentKey, phoneKey)
+	phone := h.call(phoneKey, auth)
+	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_ONLINE)
+	_ = phone.ws.Close(websocket.StatusNormalClosure, "")
+	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)
+
+	agent = h.call(agentKey, &skaldpb.Auth{Acks: true, ClientStates: true, Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{AgentEd25519Pub: public(agentKey)}}})
+	agent.send(&skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: 1, Stream: 1, Entries: []*skaldpb.Entry{{
+		Id: 1, TtlSeconds: 600, Topic: 1 << 63, Urgency: skaldpb.Urgency_URGENCY_LOW,
+		Frame: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{Ciphertext: []byte("x"), Nonce: make([]byte, 12), Peer: public(phoneKey)}}},
+	}}}})
+	var report *skaldpb.ClientStates
+	for report == nil {
+		report = agent.read().GetClientStates()
+	}
+	if s := report.GetClients()[0]; s.GetPush() != skaldpb.PushState_PUSH_STATE_GONE || s.GetReason() != "status 410" || urgency.Load() != "low" {
+		t.Errorf("the report is %v, after a push of the urgency %v", report, urgency.Load())
+	}
+	if ok := h.call(phoneKey, auth).ok; !ok.GetWebPushGone() {
+		t.Errorf("AuthOk has %v", ok)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"blindpost/shared/base/sometimes"
@@ -141,7 +142,7 @@ func (au *authenticator) authAgent(ctx context.Context, c *core.Conn, auth *skal
 		if root.Key != key {
 			return false, au.refuse(ctx, c, roleAgent, codeNotFound, "the namespace belongs to another key")
 		}
-		joined, err := au.core.Sessions.Join(ctx, c, core.Joining{Member: root, Acknowledges: auth.GetAcks()})
+		joined, err := au.core.Sessions.Join(ctx, c, core.Joining{Member: root, Change: askForReports(root, auth), Acknowledges: auth.GetAcks()})
 		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an agent changed during its join") {
 			continue
 		}
@@ -233,7 +234,7 @@ func (au *authenticator) authClient(ctx context.Context, c *core.Conn, auth *ska
 		joined, err := au.quota.joinClient(ctx, c, core.Joining{
 			Member: m,
 			Conds:  []table.Cond{core.IfState(stateAuthorised)},
-			Change: au.endpoint(a),
+			Change: au.endpoint(m, a),
 
 			Acknowledges: auth.GetAcks(),
 		})
@@ -266,13 +267,21 @@ func (d *base) namespace(ctx context.Context, group string) (*core.Member, error
 }
 
 // namespaceAndClient is namespace. It also returns a client if that takes no further read.
-func (d *base) namespaceAndClient(ctx context.Context, group, key string) (root, client *core.Member, _ error) {
+func (d *base) namespaceAndClient(ctx context.Context, group, key string) (root, client *core.Member, err error) {
+	if root, client, err = d.agentAndClient(ctx, group, key); err == nil {
+		root, err = d.unexpired(ctx, root)
+	}
+	return root, client, err
+}
+
+// agentAndClient is namespaceAndClient without the check for expiry.
+func (d *base) agentAndClient(ctx context.Context, group, key string) (root, client *core.Member, _ error) {
 	members, err := d.core.Runtime.ListSmall(ctx, group)
 	if err != nil {
 		return nil, nil, err
 	}
 	if members == nil {
-		root, err = d.namespace(ctx, group)
+		root, err = d.core.Members.Root(ctx, group)
 		return root, nil, err
 	}
 	for _, m := range members {
@@ -282,8 +291,7 @@ func (d *base) namespaceAndClient(ctx context.Context, group, key string) (root,
 			client = m
 		}
 	}
-	root, err = d.unexpired(ctx, root)
-	return root, client, err
+	return root, client, nil
 }
 
 func (d *base) unexpired(ctx context.Context, root *core.Member) (*core.Member, error) {
@@ -304,8 +312,10 @@ func (d *base) unexpired(ctx context.Context, root *core.Member) (*core.Member, 
 func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldpb.Auth, self *core.Member, joined core.Joined) error {
 	au.core.Observer.Authenticated(au.Name(), c.Role, "ok")
 	ok := authOk(claimedNamespace(auth))
-	ok.GetAuthOk().Acks = c.Acknowledges()
-	if err := au.answerWebPush(ctx, auth, ok.GetAuthOk()); err != nil {
+	if answer := ok.GetAuthOk(); c.Acknowledges() {
+		answer.Acks, answer.MessageLimit, answer.ClientStates = true, au.messageLimit(), wantsClientStates(auth)
+	}
+	if err := au.answerWebPush(ctx, auth, self, ok.GetAuthOk()); err != nil {
 		return err
 	}
 	if err := au.reply(ctx, c, ok); err != nil {
@@ -331,6 +341,14 @@ func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldp
 	return au.core.Conns.Save(ctx, c)
 }
 
+// messageLimit is AuthOk.message_limit.
+func (d *base) messageLimit() uint32 {
+	if limit := d.core.Limits().MessagesPerMinute; limit > 0 && limit < math.MaxUint32 {
+		return uint32(limit)
+	}
+	return math.MaxUint32
+}
+
 func authOk(namespace []byte) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{
 		AuthOk: &skaldpb.AuthOk{NamespaceId: namespace},
@@ -339,11 +357,8 @@ func authOk(namespace []byte) *skaldpb.RelayFrame {
 
 // endpoint is the change of a client's push endpoint. A phone may connect before it has its
 // token, which is then empty: what is stored stays.
-func (au *authenticator) endpoint(a interface {
-	GetDeviceToken() string
-	GetPlatform() skaldpb.Platform
-}) core.MemberChange {
-	token, platform := au.usableToken(a.GetDeviceToken()), int64(a.GetPlatform())
+func (au *authenticator) endpoint(m *core.Member, a *skaldpb.AuthClient) core.MemberChange {
+	token, platform := au.usableToken(m, a.GetDeviceToken()), int64(a.GetPlatform())
 	if token == "" {
 		return core.MemberChange{}
 	}

@@ -16,7 +16,7 @@ import (
 	"blindpost/shared/relay/mailbox"
 )
 
-// The relay's side of acknowledged delivery, which docs/protocols.md specifies.
+// The relay's side of acknowledged delivery, which docs/skald-extension.md specifies.
 
 const (
 	maxEntries = 64
@@ -60,9 +60,10 @@ func (d *Dialect) EnvelopeRecipient(e gateway.FrameEvent) string {
 // handlers of the base protocol serve both: what they reply becomes its result.
 type entry struct {
 	result skaldpb.Result
-	// order and expendable are set for a stored message.
+	// order, expendable and hints are set for a stored message.
 	order      *mailbox.Order
 	expendable bool
+	hints      mailbox.Hints
 	// closed says that the handler has closed the connection.
 	closed bool
 }
@@ -164,6 +165,9 @@ func (d *Dialect) handleEntry(ctx context.Context, c *core.Conn, b *batch, in *s
 		if f.GetPushTest() != nil {
 			return d.limited(ctx, c, func() error { return d.pushTest(ctx, c) })
 		}
+		if f.GetClientStates() != nil {
+			return d.limited(ctx, c, func() error { return d.clientStates(ctx, c) })
+		}
 		b.decisive = b.decisive || f.GetPresenceRequest() == nil
 		_, err := d.command(ctx, c, f, size)
 		if r.Answer == nil {
@@ -180,7 +184,7 @@ func (d *Dialect) handleEntry(ctx context.Context, c *core.Conn, b *batch, in *s
 			return nil
 		}
 		e.order = &mailbox.Order{Stream: b.stream, ID: in.GetId(), After: in.GetAfter()}
-		e.expendable = in.GetExpendable()
+		e.expendable, e.hints = in.GetExpendable(), hintsOf(in)
 	}
 	if over := b.overBudget; over != nil {
 		r.Answer, r.Retry, r.RetryAfterMs = over.Answer, true, over.RetryAfterMs
@@ -200,6 +204,17 @@ func (d *Dialect) handleEntry(ctx context.Context, c *core.Conn, b *batch, in *s
 		b.decisive = true
 	}
 	return err
+}
+
+func hintsOf(in *skaldpb.Entry) mailbox.Hints {
+	h := mailbox.Hints{PushTTL: time.Duration(in.GetTtlSeconds()) * time.Second, Repeatable: in.GetTransient(), Topic: in.GetTopic()}
+	switch in.GetUrgency() {
+	case skaldpb.Urgency_URGENCY_NONE:
+		h.Urgency = mailbox.UrgencyNone
+	case skaldpb.Urgency_URGENCY_LOW:
+		h.Urgency = mailbox.UrgencyLow
+	}
+	return h
 }
 
 // tooFast answers a frame that is over a per-minute limit, which has a new budget after wait.

@@ -101,9 +101,7 @@ func (d *Dialect) route(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame
 	if m.Peer, err = hex.AppendDecode(m.Peer[:0], []byte(c.Member)); err != nil { // the authenticated sender
 		return err
 	}
-	f.ProtoReflect().SetUnknown(nil) // a later version may know them as frames of the relay
-	f.Envelope, f.Ack, f.Results, f.Delivery, f.PushTest = nil, 0, nil, nil, nil
-	frame, err := encode(f)
+	frame, err := encode(&skaldpb.RelayFrame{Frame: f.GetFrame()}) // what lies beside it could pass for the relay's word
 	if err != nil {
 		return err
 	}
@@ -115,7 +113,7 @@ func (d *Dialect) deliver(ctx context.Context, letter *mailbox.Letter, peer [key
 	c := letter.Sender
 	letter.To, letter.Admit = string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])), mayReceive
 	if e != nil {
-		letter.Order, letter.Expendable = e.order, e.expendable
+		letter.Order, letter.Expendable, letter.Hints = e.order, e.expendable, e.hints
 	}
 	result, err := d.Send(ctx, letter)
 	if e != nil && (errors.Is(err, mailbox.ErrOutOfOrder) || err == nil && result == core.Stale) {

@@ -12,6 +12,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/wake"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
@@ -152,7 +153,7 @@ func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldp
 		Generation: root.Generation,
 		Role:       roleClient,
 		State:      statePending,
-		Token:      pr.usableToken(a.GetDeviceToken()),
+		Token:      pr.usableToken(m, a.GetDeviceToken()),
 		TokenAt:    pr.core.Now(),
 		Platform:   int64(a.GetPlatform()),
 		Attrs: map[string]table.Value{
@@ -178,5 +179,9 @@ func (pr *pairer) registerOps(root, m *core.Member, key, frame string, a *skaldp
 			ops = append(ops, core.RemovalOp(m, core.Removal{Code: gateway.ClosePolicy, Reason: "paired again", Rule: core.PurgeRepaired}))
 		}
 	}
-	return p, append(ops, mailbox.FirstFences(pr.core.Members.CreateOp(root.Group, key, client, conds...), root, earlier)), nil
+	create := pr.core.Members.CreateOp(root.Group, key, client, conds...)
+	if m != nil {
+		wake.KeepStatus(create, m)
+	}
+	return p, append(ops, mailbox.FirstFences(create, root, earlier)), nil
 }

@@ -3,15 +3,17 @@ package skald
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
+	"blindpost/shared/internal/wake"
 	"blindpost/shared/push"
 )
 
-// What a browser needs for Web Push; docs/protocols.md specifies it.
+// What a browser needs for Web Push; docs/skald-extension.md specifies it.
 
 const (
 	codePushFailed = "push_failed"
@@ -21,35 +23,42 @@ const (
 	testTimeout = 4 * time.Second
 )
 
-var errWebPushOff = errors.New("this relay sends no Web Push")
+var (
+	errWebPushOff       = errors.New("this relay sends no Web Push")
+	errSubscriptionGone = errors.New("the push service has ended this subscription")
+)
 
-// checkToken says why a device token is not stored; nil if it is.
-func (d *base) checkToken(token string) error {
-	switch web := d.core.Waker.WebPush(); {
+// checkToken says why a device token is not stored for m, which is nil for a new client; nil if it is stored.
+func (d *base) checkToken(m *core.Member, token string) error {
+	web := d.core.Waker.WebPush()
+	switch {
 	case !push.IsSubscription(token):
 		return nil
 	case web == nil:
 		return errWebPushOff
-	default:
-		return web.CheckSubscription(token)
+	case m != nil:
+		if reason, dead := wake.DeadSubscription(m, token); dead {
+			return fmt.Errorf("%w: %s", errSubscriptionGone, reason)
+		}
 	}
+	return web.CheckSubscription(token)
 }
 
 // usableToken is a device token, or none if it is a subscription that would never get a push.
-func (d *base) usableToken(token string) string {
-	if d.checkToken(token) != nil {
+func (d *base) usableToken(m *core.Member, token string) string {
+	if d.checkToken(m, token) != nil {
 		return ""
 	}
 	return token
 }
 
 // answerWebPush completes the AuthOk for a client that has asked about Web Push.
-func (au *authenticator) answerWebPush(ctx context.Context, a *skaldpb.Auth, ok *skaldpb.AuthOk) (err error) {
+func (au *authenticator) answerWebPush(ctx context.Context, a *skaldpb.Auth, self *core.Member, ok *skaldpb.AuthOk) (err error) {
 	if !a.GetWebPush() || a.GetClient() == nil {
 		return nil
 	}
-	if unusable := au.checkToken(a.GetClient().GetDeviceToken()); unusable != nil {
-		ok.WebPushError = unusable.Error()
+	if unusable := au.checkToken(self, a.GetClient().GetDeviceToken()); unusable != nil {
+		ok.WebPushError, ok.WebPushGone = unusable.Error(), errors.Is(unusable, errSubscriptionGone)
 	}
 	if web := au.core.Waker.WebPush(); web != nil {
 		ok.WebPushKey, err = web.PublicKey(ctx)

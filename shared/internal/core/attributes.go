@@ -37,6 +37,7 @@ const (
 	AttrWakePending       = "ww"  // 1 while the job of that wake waits for its time
 	AttrPushedUnconfirmed = "uw"  // see Member.WokenUnheard
 	AttrAckOverdue        = "ao"  // see Member.AckOverdue
+	AttrPushFailure       = "px"  // the last failure of a push, and the hash of the token that it was for
 )
 
 // Attributes of a removal item.

@@ -31,8 +31,8 @@ func JobKinds() []string {
 	return []string{JobPush, jobLost, jobEnd, JobSilent, JobForget, jobSuspended, jobDrain}
 }
 
-// JobBody is the body of the core's jobs. It holds no content, and a token only if the member that
-// had it is deleted.
+// JobBody is the body of the core's jobs. It holds ciphertext only in Message, and a token only if
+// the member that had it is deleted.
 type JobBody struct {
 	Group  string       `json:"g,omitempty"`
 	Member string       `json:"m,omitempty"`
@@ -41,6 +41,10 @@ type JobBody struct {
 	// Paced marks a wake that has already waited for the wake interval.
 	Paced bool `json:"w,omitempty"`
 	Tries int  `json:"n,omitempty"`
+	// Unanswered counts the tries that may have reached the phone.
+	Unanswered int `json:"r,omitempty"`
+	// Message is set in the push job of a message whose sender has given hints.
+	Message *MessagePush `json:"e,omitempty"`
 	// Due is the time that the job was scheduled for, in Unix milliseconds.
 	Due int64 `json:"u,omitempty"`
 	// Wait is the time since the previous check for a sign of life.
@@ -50,6 +54,18 @@ type JobBody struct {
 	// Dialect and At are those of Conn, if it may not be open yet.
 	Dialect string    `json:"d,omitempty"`
 	At      time.Time `json:"a,omitzero"`
+}
+
+// MessagePush is all that the push for one stored message is made of. It travels in the job, because
+// a full mailbox may evict the message before the job runs.
+type MessagePush struct {
+	// Lane is that of the recipient, which has another one after it has paired again.
+	Lane string `json:"l"`
+	// Frame is empty if the message is too large for a push.
+	Frame []byte `json:"f,omitempty"`
+	// Until is when a push is of no more use, in Unix milliseconds.
+	Until      int64 `json:"u"`
+	LowUrgency bool  `json:"o,omitempty"`
 }
 
 // JobHandler runs a job of the core. attempt counts its deliveries from 1.

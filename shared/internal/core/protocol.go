@@ -165,8 +165,37 @@ type Forgetter interface {
 
 // AckKeeper is a Keeper whose members may acknowledge frames themselves.
 type AckKeeper interface {
-	// Holds reports whether the frame with a number is still stored for a member.
-	Holds(ctx context.Context, m *Member, seq int64) (bool, error)
+	// Unacknowledged reports whether a member has neither acknowledged nor confirmed the stored frame
+	// with a number. That frame may have been evicted.
+	Unacknowledged(ctx context.Context, m *Member, seq int64) (bool, error)
+	// PushMessage is [Keeper.Push] for exactly one message; false if that needs no push any more.
+	PushMessage(ctx context.Context, m *Member, seq int64, p *MessagePush) (push.Notification, bool, error)
+}
+
+// PushState says whether a member can be pushed to.
+type PushState uint8
+
+// The states. Their numbers are stored.
+const (
+	PushReady      PushState = iota + 1
+	PushNoToken              // the member has named no token
+	PushNoProvider           // the relay cannot push to that kind of token
+	PushGone                 // the provider has declared the token dead
+	PushFailing              // the last attempt has failed
+)
+
+// PushStatus is the state of a member's token, and its last failure. The failure stays after a recovery.
+type PushStatus struct {
+	State    PushState
+	FailedAt time.Time // zero if no push to this token has failed
+	Reason   string    // holds no part of the token
+}
+
+// PushReporter is a Dialect whose members may be told what became of a push to another.
+type PushReporter interface {
+	// ReportPush is called after each attempt to push to m, and when there was nothing to push with.
+	// online says that m is connected and answers. A report that fails is not repeated.
+	ReportPush(ctx context.Context, m *Member, online bool, s PushStatus) error
 }
 
 // Addresser is a Dialect whose messages go to one member each. On Lambda that saves a round trip;

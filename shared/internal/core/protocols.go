@@ -13,6 +13,7 @@ type Protocol struct {
 	Disconnecter Disconnecter
 	Keeper       Keeper
 	AckKeeper    AckKeeper
+	PushReporter PushReporter
 	Confirmer    Confirmer
 	Finder       Finder
 	Lifetimer    Lifetimer
@@ -37,6 +38,7 @@ func (ps *Protocols) Add(d Dialect) {
 	p := &Protocol{Dialect: d, name: d.Name(), replacedCode: gateway.CloseReplaced}
 	p.Gatekeeper, _ = d.(Gatekeeper)
 	p.Disconnecter, _ = d.(Disconnecter)
+	p.PushReporter, _ = d.(PushReporter)
 	p.Confirmer, _ = d.(Confirmer)
 	p.Lifetimer, _ = d.(Lifetimer)
 	p.Resumer, _ = d.(Resumer)

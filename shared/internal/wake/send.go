@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"blindpost/shared/base/backoff"
-	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/trail"
 	"blindpost/shared/push"
-	"blindpost/shared/table"
 )
 
 const (
@@ -24,6 +22,14 @@ const (
 	invalidRetry = time.Hour
 	// contentTries is how often a push with content is tried before it becomes a wake.
 	contentTries = 3
+	// The push of a message with hints keeps its content for hintedTries, with pauses of at most
+	// hintedRetry. So it outlasts an outage of a minute and follows its end within 12 s.
+	hintedTries = 12
+	hintedRetry = 8 * time.Second
+	// maxUnanswered bounds the tries that may each have rung. The last waits for unansweredRetry, by
+	// when the HTTP client has replaced a dead connection.
+	maxUnanswered   = 3
+	unansweredRetry = time.Minute
 )
 
 func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
@@ -34,32 +40,55 @@ func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 	if err := w.clearPending(ctx, m, b.Due); err != nil {
 		return err
 	}
-	keeper := w.protocols.Of(b.Group).Keeper
-	if keeper == nil || m.Token == "" || w.liveness.isDuplicate(m, b) {
+	p := w.protocols.Of(b.Group)
+	if p.Keeper == nil || m.Token == "" && p.PushReporter == nil || w.liveness.isDuplicate(m, b) {
 		return nil
 	}
-	if reachable, err := w.reachable(ctx, m); err != nil || reachable {
+	if reachable, err := w.Reachable(ctx, m); err != nil || reachable {
 		return err
 	}
-	n, stored, err := keeper.Push(ctx, m, b.Seq)
-	if err != nil || !stored {
+	if m.Token == "" {
+		if b.Tries == 0 {
+			w.report(ctx, m, false, w.Status(m))
+		}
+		return nil
+	}
+	n, wanted, err := notification(ctx, p, m, b)
+	if err != nil || !wanted {
 		return err
 	}
 	n.TokenAt = m.TokenAt
-	if b.Tries >= contentTries || push.WakesOnly(w.senderOf(n), n.Platform) {
+	if b.Tries >= triesWithContent(b) || push.WakesOnly(w.senderOf(n), n.Platform) {
 		if n, err = n.AsWake(); err != nil {
 			return err
 		}
 	}
 	if n.Kind == push.Wake && !b.Paced {
+		if b.Message != nil {
+			b.Message, b.Seq = nil, 0 // the wake stands for later messages too, so it outlives this one
+		}
 		return w.paceLocked(ctx, b)
 	}
 	return w.sendOrRetry(ctx, m, n, b)
 }
 
-// reachable reports whether a member is connected and answers. It asks the front too, because a
+func notification(ctx context.Context, p *core.Protocol, m *core.Member, b core.JobBody) (push.Notification, bool, error) {
+	if b.Message != nil && p.AckKeeper != nil {
+		return p.AckKeeper.PushMessage(ctx, m, b.Seq, b.Message)
+	}
+	return p.Keeper.Push(ctx, m, b.Seq)
+}
+
+func triesWithContent(b core.JobBody) int {
+	if b.Message != nil {
+		return hintedTries
+	}
+	return contentTries
+}
+
+// Reachable reports whether a member is connected and answers. It asks the front too, because a
 // Disconnect may come late or never.
-func (w *Waker) reachable(ctx context.Context, m *core.Member) (bool, error) {
+func (w *Waker) Reachable(ctx context.Context, m *core.Member) (bool, error) {
 	if !w.members.Online(m) {
 		return false, nil
 	}
@@ -75,7 +104,7 @@ func (w *Waker) reachable(ctx context.Context, m *core.Member) (bool, error) {
 	if keeper == nil || m.AckOverdue() == 0 {
 		return true, nil
 	}
-	unacked, err := keeper.Holds(ctx, m, m.AckOverdue())
+	unacked, err := keeper.Unacknowledged(ctx, m, m.AckOverdue())
 	return !unacked, err
 }
 
@@ -98,47 +127,67 @@ func (w *Waker) send(ctx context.Context, m *core.Member, n push.Notification) e
 }
 
 func (w *Waker) sendOrRetry(ctx context.Context, m *core.Member, n push.Notification, b core.JobBody) error {
-	err := w.send(ctx, m, n)
-	switch {
-	case err == nil:
+	outcome := w.send(ctx, m, n)
+	if outcome == nil {
 		w.liveness.pushed(ctx, m, b)
-		return nil
-	case ctx.Err() != nil:
+	} else if ctx.Err() != nil {
+		return outcome
+	}
+	if err := w.conclude(ctx, m, false, outcome); err != nil || outcome == nil || errors.Is(outcome, push.ErrTokenGone) {
 		return err
-	case errors.Is(err, push.ErrTokenGone):
-		return w.deleteToken(ctx, m)
 	}
-	w.logFailure(ctx, n, err)
-	if errors.Is(err, push.ErrNotConfigured) {
+	w.logFailure(ctx, n, outcome)
+	b, wait, again := nextTry(b, n.Kind, outcome)
+	if !again {
 		return nil
 	}
-	b.Tries++
-	wait := max(push.AfterOf(err), backoff.After(b.Tries, firstRetry, lastRetry))
-	if f, ok := errors.AsType[*push.Failure](err); ok && f.Cause == push.Invalid {
-		if n.Kind == push.Wake {
-			wait = max(wait, invalidRetry)
-		}
-		b.Tries = max(b.Tries, contentTries) // a wake is smaller
-	}
-	b.Paced = n.Kind == push.Wake
 	return w.jobs.Send(ctx, core.JobPush, b, w.env.Now().Add(wait+w.env.Jitter(wait/2)))
 }
 
-// PushNow tries a push to a member once, for at most limit. The error is meant for that member.
+// nextTry returns the job that follows a failed push and the pause before it; false if none follows.
+func nextTry(b core.JobBody, kind push.Kind, err error) (_ core.JobBody, wait time.Duration, again bool) {
+	if errors.Is(err, push.ErrNotConfigured) {
+		return b, 0, false
+	}
+	b.Tries++
+	b.Paced = kind == push.Wake
+	longest := lastRetry
+	if b.Message != nil {
+		longest = hintedRetry
+	}
+	wait = max(push.AfterOf(err), backoff.After(b.Tries, firstRetry, longest))
+	switch f, ok := errors.AsType[*push.Failure](err); {
+	case ok && f.Cause == push.Invalid:
+		if kind == push.Wake {
+			wait = max(wait, invalidRetry)
+		}
+		b.Tries = max(b.Tries, triesWithContent(b)) // a wake is smaller
+	case ok && f.MaybeSent:
+		if b.Unanswered++; b.Unanswered == maxUnanswered-1 {
+			wait = max(wait, unansweredRetry)
+		}
+	}
+	return b, wait, b.Unanswered < maxUnanswered
+}
+
+// PushNow tries a push to a connected member once, for at most limit. The error is meant for that member.
 func (w *Waker) PushNow(ctx context.Context, m *core.Member, n push.Notification, limit time.Duration) error {
 	short, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := w.send(short, m, n)
-	switch f, failed := errors.AsType[*push.Failure](err); {
+	f, failed := errors.AsType[*push.Failure](err)
+	if err != nil && !failed && short.Err() != nil {
+		f, failed = &push.Failure{Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer in time"}, true
+		err = f
+	}
+	_ = w.conclude(ctx, m, true, err) // else the next push deletes a dead token
+	switch {
 	case err == nil || errors.Is(err, push.ErrNotConfigured):
 		return err
+	case errors.Is(err, push.ErrTokenGone):
+		return push.ErrTokenGone
 	case failed:
 		return errors.New(f.Provider + ": " + f.Reason)
-	case errors.Is(err, push.ErrTokenGone):
-		_ = w.deleteToken(ctx, m) // else the next push does
-		return push.ErrTokenGone
-	case short.Err() != nil:
-		return errors.New("the push service has not answered in time")
 	}
 	w.logFailure(ctx, n, err)
 	return errors.New("the relay has failed; its log says why")
@@ -156,17 +205,6 @@ func (w *Waker) logFailure(ctx context.Context, n push.Notification, err error) 
 	if w.logged.Now(n.Platform, result, w.env.Now()) {
 		w.env.Log.LogAttrs(ctx, level, text, slog.String("platform", n.Platform.String()), slog.String("result", result), slog.Any("error", err))
 	}
-}
-
-// deleteToken deletes a token that the provider refuses for good, unless the member has a new one.
-func (w *Waker) deleteToken(ctx context.Context, m *core.Member) error {
-	op := m.WriteOp(nil, table.IfEqual(core.AttrToken, table.String(m.Token)))
-	op.Remove = []string{core.AttrToken}
-	_, err := w.env.Table.Write(ctx, op)
-	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a refused token was replaced") {
-		return fmt.Errorf("delete the push token of %s: %w", m.Name(), err)
-	}
-	return nil
 }
 
 // forgetJob deletes a token at the push service, unless its member has it after all: it was not

@@ -5,7 +5,10 @@
 //   - Each attempt reads the current state. A member that is connected and answers, or for which
 //     nothing is stored any more, gets no push.
 //   - A failed push is retried with back-off for as long as something is stored. After a few failures
-//     a push with content becomes a wake, so that the end of an outage causes no storm.
+//     a push with content becomes a wake, so that the end of an outage causes no storm. A push that
+//     went out and got no answer may have rung, so it is repeated only twice.
+//   - The outcome of each attempt goes to the protocol's [core.PushReporter]. It is written to the
+//     member item only if it differs from the last.
 //   - The job of a wake is sent before its time is written, so a crash in between causes a duplicate
 //     and never a loss.
 package wake
@@ -90,10 +93,15 @@ func (w *Waker) Push(ctx context.Context, group, key string, seq int64) error {
 	return w.jobs.Send(ctx, core.JobPush, core.JobBody{Group: group, Member: key, Seq: seq}, time.Time{})
 }
 
-// PushForUnacked asks for a push to a connected member that has not acknowledged a stored frame in
+// PushMessage is Push for a message whose sender may have given hints; p is nil if it has not.
+func (w *Waker) PushMessage(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) error {
+	return w.jobs.Send(ctx, core.JobPush, core.JobBody{Group: m.Group, Member: m.Key, Seq: seq, Message: p}, time.Time{})
+}
+
+// PushForUnacked is PushMessage for a connected member that has not acknowledged a stored frame in
 // time. Until it does, it gets pushes as if it were offline.
-func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64) error {
-	if m.Token == "" || w.env.Limits().Silence == 0 {
+func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) error {
+	if w.env.Limits().Silence == 0 {
 		return nil
 	}
 	// The jobs of several frames may run at once, and the number must only grow. This takes two writes at
@@ -111,12 +119,15 @@ func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64) e
 			return fmt.Errorf("record an overdue acknowledgement of %s: %w", m.Name(), err)
 		}
 		now, err := w.members.Get(ctx, m.Group, m.Key)
-		if err != nil || now == nil || now.Lane != m.Lane || now.Conn != m.Conn {
-			return err // the end of the connection causes the push
+		if err != nil || now == nil || now.Lane != m.Lane || now.Conn == "" && now.AckOverdue() < seq {
+			return err // the end of the connection causes the pushes above the overdue number
+		}
+		if now.Conn != m.Conn {
+			break
 		}
 		m = now
 	}
-	return w.Push(ctx, m.Group, m.Key, seq)
+	return w.PushMessage(ctx, m, seq, p)
 }
 
 // PushForUnconfirmed asks for a push to a member whose connection, present or last, has given no sign

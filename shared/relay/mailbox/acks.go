@@ -1,18 +1,14 @@
 package mailbox
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/trail"
-	"blindpost/shared/queue"
 	"blindpost/shared/table"
 )
 
@@ -27,18 +23,9 @@ type Numberer interface {
 	Numbered(f core.Frame, number, after int64) core.Frame
 }
 
-// JobAckTimeout is the kind of job that the dialect passes to [Mailbox.AckTimeout].
-const JobAckTimeout = "ack_timeout"
-
-const (
-	// firstProbe is when a missing acknowledgement is asked for if the operator wants no push for it.
-	firstProbe = 10 * time.Second
-	// lastProbe bounds the doubling pause between probes.
-	lastProbe = 10 * time.Minute
-	// firstPage is how many entries a search from the oldest reads first: most need one or two, and
-	// DynamoDB charges for the payloads that a query reads.
-	firstPage = 8
-)
+// firstPage is how many entries a search from the oldest reads first: most need one or two, and
+// DynamoDB charges for the payloads that a query reads.
+const firstPage = 8
 
 var _ core.AckKeeper = (*Mailbox)(nil)
 
@@ -67,104 +54,6 @@ func (po *poster) postNumbered(ctx context.Context, m box, e *entry, after int64
 		_, err = po.core.Front.Post(ctx, m.Conn, msg)
 	}
 	return err
-}
-
-// ackWatch is the body of a JobAckTimeout.
-type ackWatch struct {
-	Group  string       `json:"g"`
-	Member string       `json:"m"`
-	Conn   gateway.Conn `json:"c"`
-	// Last is the last entry that was posted, Stored the last one that a push is due for.
-	Last   int64 `json:"l"`
-	Stored int64 `json:"s,omitempty"`
-	// Waited is the pause before this job, if another came before it.
-	Waited time.Duration `json:"w,omitempty"`
-}
-
-func (w *ackWatch) add(e *entry) {
-	if w.Last = e.seq; e.stored() {
-		w.Stored = e.seq
-	}
-}
-
-func (po *poster) watchAck(ctx context.Context, m box, w ackWatch) error {
-	w.Group, w.Member, w.Conn = m.Group, m.Key, m.Conn
-	body, err := json.Marshal(w)
-	if err != nil {
-		return fmt.Errorf("failed to encode a job: %w", err)
-	}
-	return po.core.Jobs.Schedule(ctx, po.dialect, JobAckTimeout, body, po.core.Now().Add(cmp.Or(w.Waited, po.core.Limits().Silence, firstProbe)))
-}
-
-// postAndWatch posts the entry that was just appended for an open member.
-func (po *poster) postAndWatch(ctx context.Context, m box, e *entry) error {
-	if err := po.postNumbered(ctx, m, e, m.lastUnacked()); err != nil {
-		return err
-	}
-	var w ackWatch
-	w.add(e)
-	return po.watchAck(ctx, m, w)
-}
-
-// AckTimeout runs when the acknowledgement of an entry is due. If it is missing, the member gets a
-// push, and a probe: the acknowledgement may have been lost, or the entry never posted.
-func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
-	var w ackWatch
-	if err := json.Unmarshal(j.Body, &w); err != nil {
-		return fmt.Errorf("failed to decode a job of kind %q: %w", j.Kind, err)
-	}
-	m, err := b.lanes.find(ctx, w.Group, w.Member)
-	switch {
-	case err != nil || m.Member == nil:
-		return err
-	case m.Conn != w.Conn && w.Stored != 0 && m.AckOverdue() == w.Stored:
-		// An earlier run noted the push, which MemberLeft has relied on, and may have died before it.
-		return b.core.Waker.Push(ctx, m.Group, m.Key, w.Stored)
-	case m.Conn != w.Conn || m.Open() && m.lastUnacked() == 0:
-		return nil
-	}
-	if w.Stored != 0 {
-		held, err := b.Holds(ctx, m.Member, w.Stored)
-		if err == nil && held {
-			err = b.core.Waker.PushForUnacked(ctx, m.Member, w.Stored)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if last, err := b.isLastUnacked(ctx, m, w.Last); err != nil || !last {
-		return err // the job of a later entry probes
-	}
-	_, err = b.core.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, 0, w.Last).Message(0))
-	if errors.Is(err, gateway.ErrGone) {
-		b.core.Sessions.ReportLost(ctx, m.Member)
-		return nil
-	}
-	// After any other error the next probe is the retry.
-	return b.poster.watchAck(ctx, m, ackWatch{Last: w.Last, Waited: min(2*cmp.Or(w.Waited, firstProbe), lastProbe)})
-}
-
-// isLastUnacked reports whether an entry is the last one posted, and is not acknowledged.
-func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, error) {
-	if !m.Open() {
-		c, err := b.core.Conns.Load(ctx, m.Conn)
-		if err != nil || c == nil || c.Drain.Posted > seq {
-			return false, err
-		}
-		if c.Drain.Paused == seq {
-			return true, nil
-		}
-		// A slow drain has not saved its place yet. It may still pause or end at this entry.
-		return b.Holds(ctx, m.Member, seq)
-	}
-	entries, err := b.lanes.readLane(ctx, m.Lane, seq-1, 2)
-	return len(entries) == 1 && entries[0].seq == seq, err
-}
-
-// Holds implements [core.AckKeeper].
-func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, error) {
-	_, found, err := b.core.Find(ctx, laneKey(m.Lane, seq), "a frame that was posted")
-	return found, err
 }
 
 // Acknowledge deletes the entries up to a number from the lane of a connection, and resumes a drain
@@ -224,7 +113,9 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m box, entries 
 			break
 		}
 		c.Drain.Posted = e.seq
-		w.add(e)
+		if w.Last = e.seq; e.wantsPush(b.core.Now()) {
+			w.Stored, w.Message = e.seq, e.messagePush(m)
+		}
 		if pace.postedForAck(e.seq, len(e.frame.Data)); pace.full {
 			break
 		}

@@ -9,6 +9,7 @@ const (
 	attrStored    = "n"    // how many stored frames are in the lane, expired ones included
 	attrTransient = "tn"   // how many transient entries are in the lane
 	attrOwed      = "on"   // how many notices are in the lane
+	attrConfirmed = "cf"   // the number of the stored frame that was confirmed last
 
 	attrFence     = "f." // prefix of the fences, before the lane of a sender
 	attrLastFrame = "i." // prefix of the id of the last frame that a sender has put into the lane, or of its Order
@@ -33,6 +34,11 @@ const (
 	entLive       = "l"  // 1 if the sender is told when the entry is dropped
 	entOwed       = "o"  // 1 in a notice that is owed
 	entExpendable = "x"  // 1 in a stored frame that is expendable
+	entPushTTL    = "pt" // Hints.PushTTL in milliseconds
+	entRepeatable = "r"  // 1 for Hints.Repeatable
+	entTopic      = "tp" // Hints.Topic
+	entUrgency    = "u"  // Hints.Urgency
+	entDeferred   = "d"  // see entry.deferred
 	entFirst      = "p1" // 1 in the first half of a frame that takes two items
 	entSecond     = "p2" // 1 in the second half
 )

@@ -100,7 +100,7 @@ func (ls *laneStore) confirmPart(ctx context.Context, t trail.Entry, lane string
 
 func (ls *laneStore) confirmTogether(ctx context.Context, t trail.Entry, lane string, marks []uint64) error {
 	ops := make([]table.Op, 0, len(marks)+1)
-	var stored, transient, owed int64
+	var stored, transient, owed, last int64
 	for _, mark := range marks {
 		switch {
 		case mark&transientMark != 0:
@@ -109,6 +109,7 @@ func (ls *laneStore) confirmTogether(ctx context.Context, t trail.Entry, lane st
 			owed++
 		default:
 			stored++
+			last = max(last, markSeq(mark))
 		}
 		del := deleteOps(lane, mark)
 		del[0].Conds = []table.Cond{table.IfExists()}
@@ -127,6 +128,9 @@ func (ls *laneStore) confirmTogether(ctx context.Context, t trail.Entry, lane st
 	m := &core.Member{Group: t.Group, Key: t.To, Lane: lane}
 	update := m.WriteOp(nil, m.IfLane())
 	update.Add = add
+	if last != 0 && t.What == trail.Confirmed {
+		update.Set = table.Attrs{attrConfirmed: table.Number(last)}
+	}
 	ops = append(ops, update)
 	if err := ls.core.Table.Transact(ctx, ops); err != nil {
 		return err

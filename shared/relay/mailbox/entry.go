@@ -50,11 +50,15 @@ type entry struct {
 	owed bool
 	// expendable: see Letter.
 	expendable bool
+	hints      Hints
+	// deferred is the epoch of the recipient if it was connected and acknowledging when the entry was
+	// stored, else 0. The push for such an entry waits until the acknowledgement fails to come.
+	deferred int64
 	// pair says that the frame is in two items, of which seq is the second.
 	pair bool
 	// first says, in a Check only, that it is the first half of such a frame.
 	first bool
-	// written and expires are when an entry that was read was written and is dropped.
+	// written and expires are when a stored entry was written and is dropped.
 	written, expires time.Time
 }
 
@@ -130,6 +134,13 @@ func (e *entry) putOp(lane string, seq int64, data []byte, part string, now time
 	if e.expendable {
 		set[entExpendable] = table.Number(1)
 	}
+	setNonZero(set, entPushTTL, e.hints.PushTTL.Milliseconds())
+	setNonZero(set, entTopic, int64(e.hints.Topic))
+	setNonZero(set, entUrgency, int64(e.hints.Urgency))
+	setNonZero(set, entDeferred, e.deferred)
+	if e.hints.Repeatable {
+		set[entRepeatable] = table.Number(1)
+	}
 	op := table.Op{
 		Action:  table.Put,
 		Key:     laneKey(lane, seq),
@@ -141,6 +152,12 @@ func (e *entry) putOp(lane string, seq int64, data []byte, part string, now time
 		set[entOwed], op.Expires = table.Number(1), time.Time{}
 	}
 	return op
+}
+
+func setNonZero(set table.Attrs, name string, n int64) {
+	if n != 0 {
+		set[name] = table.Number(n)
+	}
 }
 
 func entryFrom(it table.Item) (*entry, error) {
@@ -158,6 +175,13 @@ func entryFrom(it table.Item) (*entry, error) {
 		owed:   it.Attrs[entOwed].Num() == 1,
 
 		expendable: it.Attrs[entExpendable].Num() == 1,
+		deferred:   it.Attrs[entDeferred].Num(),
+		hints: Hints{
+			PushTTL:    time.Duration(it.Attrs[entPushTTL].Num()) * time.Millisecond,
+			Repeatable: it.Attrs[entRepeatable].Num() == 1,
+			Topic:      uint64(it.Attrs[entTopic].Num()),
+			Urgency:    Urgency(it.Attrs[entUrgency].Num()),
+		},
 
 		written: time.UnixMilli(it.Attrs[entAt].Num()),
 		expires: it.Expires,

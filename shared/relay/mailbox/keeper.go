@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"blindpost/shared/internal/core"
-	"blindpost/shared/push"
 	"blindpost/shared/table"
 )
 
@@ -42,12 +41,10 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 	switch {
 	case m.stored() == 0:
 	case m.Acknowledges():
-		if m.AckOverdue() != m.tail() { // else the push was sent while it was connected
-			return b.core.Waker.Push(ctx, m.Group, m.Key, m.tail())
-		}
+		return b.pushUnacknowledged(ctx, m)
 	case !b.core.Distributed:
 		if b.core.Waker.PushedWhileSilent(m.Conn) != m.tail() {
-			b.poster.wake(ctx, m, m.tail())
+			b.poster.logPushError(ctx, b.core.Waker.Push(ctx, m.Group, m.Key, m.tail()))
 		}
 	case m.Open() && m.WokenUnheard() == m.tail():
 		// All of it was posted, and the phone was woken for it: it is not woken again and
@@ -56,51 +53,6 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 		return b.core.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
 	}
 	return nil
-}
-
-// Push makes the push for the frame with a number; if that is gone and another one waits,
-// a wake.
-func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (push.Notification, bool, error) {
-	m := box{offline}
-	if m.stored() == 0 {
-		return push.Notification{}, false, nil
-	}
-	e, err := b.lanes.waiting(ctx, m, seq)
-	if err != nil || e == nil {
-		return push.Notification{}, false, err
-	}
-	n, ok := b.dialect.Wake(m.Member, e.frame)
-	if left := e.expires.Sub(b.core.Now()); left > 0 {
-		n.TTL = min(n.TTL, left)
-	}
-	if ok && e.seq != seq {
-		n, err = n.AsWake() // a push with the content of that frame was asked for already
-	}
-	return n, ok, err
-}
-
-// waiting returns the stored frame with a number; if that is gone, the oldest that
-// waits, and nil if the mailbox is empty.
-func (ls *laneStore) waiting(ctx context.Context, m box, seq int64) (*entry, error) {
-	it, found, err := ls.core.Find(ctx, laneKey(m.Lane, seq), "the frame of a push")
-	if err != nil {
-		return nil, err
-	}
-	if found {
-		return entryFrom(it)
-	}
-	entries, err := ls.readAll(ctx, m.Lane)
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range entries {
-		if e.stored() {
-			return e, nil
-		}
-	}
-	// The frames that the counter counts have expired.
-	_, err = ls.recount(ctx, m)
-	return nil, err
 }
 
 // Recovered counts what waits for a member, and asks for a push that may be lost.

@@ -95,11 +95,28 @@ func (ls *laneStore) readLane(ctx context.Context, lane string, after int64, lim
 
 // readAll reads a whole lane.
 func (ls *laneStore) readAll(ctx context.Context, lane string) ([]*entry, error) {
-	items, err := table.QueryAll(ctx, ls.core.Table, table.Query{Partition: lanePartition(lane)})
+	return ls.readAfter(ctx, lane, 0)
+}
+
+// readAfter reads all entries after a number.
+func (ls *laneStore) readAfter(ctx context.Context, lane string, after int64) ([]*entry, error) {
+	items, err := ls.readItems(ctx, lane, after)
+	if err != nil {
+		return nil, err
+	}
+	return entriesFrom(items)
+}
+
+func (ls *laneStore) readItems(ctx context.Context, lane string, after int64) ([]table.Item, error) {
+	q := table.Query{Partition: lanePartition(lane)}
+	if after != 0 {
+		q.After = laneSort(after)
+	}
+	items, err := table.QueryAll(ctx, ls.core.Table, q)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read a lane: %w", err)
 	}
-	return entriesFrom(items)
+	return items, nil
 }
 
 // recount sets the counters of a lane to the number of entries that are there. The
@@ -108,10 +125,15 @@ func (ls *laneStore) readAll(ctx context.Context, lane string) ([]*entry, error)
 // expired is there again. It reports whether to read the member again, because the
 // counters or the member have changed.
 func (ls *laneStore) recount(ctx context.Context, m box) (bool, error) {
-	items, err := table.QueryAll(ctx, ls.core.Table, table.Query{Partition: lanePartition(m.Lane)})
+	items, err := ls.readItems(ctx, m.Lane, 0)
 	if err != nil {
-		return false, fmt.Errorf("failed to recount a lane: %w", err)
+		return false, err
 	}
+	return ls.setCounts(ctx, m, items)
+}
+
+// setCounts is recount for a caller that has read all items of the lane after m.
+func (ls *laneStore) setCounts(ctx context.Context, m box, items []table.Item) (bool, error) {
 	var stored, transient int64
 	for _, it := range items {
 		if it.Attrs[entFirst].Num() == 1 {
@@ -128,7 +150,7 @@ func (ls *laneStore) recount(ctx context.Context, m box) (bool, error) {
 		return false, nil
 	}
 	set := table.Attrs{attrStored: table.Number(stored), attrTransient: table.Number(transient)}
-	_, err = ls.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
+	_, err := ls.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifTail(),
 		m.ifCount(attrStored, m.stored()), m.ifCount(attrTransient, m.transient())))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a lane changed during a recount") {
 		return true, nil // changed by another handler

@@ -1,6 +1,10 @@
 package mailbox
 
-import "blindpost/shared/internal/core"
+import (
+	"time"
+
+	"blindpost/shared/internal/core"
+)
 
 // Letter is a frame for one member.
 type Letter struct {
@@ -18,9 +22,33 @@ type Letter struct {
 	Order *Order
 	// Expendable lets a stored letter take the place of its sender's oldest expendable one in a full mailbox.
 	Expendable bool
+	// Hints are for a stored letter.
+	Hints Hints
 
 	self  *core.Member // who sends
 	quota core.Quota
 	// read is the recipient as it was read together with the sender, for the first try.
 	read *box
 }
+
+// Hints are what a sender says about a stored message, so that the relay can push and evict sensibly
+// without reading it. The zero value says nothing.
+type Hints struct {
+	// PushTTL is how long a push is of use; 0 is as long as the message is stored.
+	PushTTL time.Duration
+	// Repeatable says that the sender can tell the recipient again, so a full mailbox may evict the message.
+	Repeatable bool
+	// Topic, if not 0, lets a full mailbox evict the message once its sender has stored another with that topic.
+	Topic   uint64
+	Urgency Urgency
+}
+
+// Urgency says how a message is pushed.
+type Urgency uint8
+
+// The urgencies. Their numbers are stored.
+const (
+	UrgencyHigh Urgency = iota
+	UrgencyNone         // no push
+	UrgencyLow
+)

@@ -133,11 +133,3 @@ func (po *poster) toDraining(ctx context.Context, m box) error {
 	}
 	return nil
 }
-
-// wake asks for a push. A failure is only logged: the frame that the push is for is in
-// the mailbox already.
-func (po *poster) wake(ctx context.Context, m box, seq int64) {
-	if err := po.core.Waker.Push(ctx, m.Group, m.Key, seq); err != nil {
-		po.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
-	}
-}

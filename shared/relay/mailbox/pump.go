@@ -193,7 +193,7 @@ func (b *Mailbox) postEntry(ctx context.Context, m box, e *entry) (gone bool, _ 
 	outcome, err := b.lanes.postFromLane(ctx, m, e)
 	switch {
 	case err == nil:
-		if e.stored() && outcome == gateway.Pending {
+		if outcome == gateway.Pending && e.wantsPush(b.core.Now()) {
 			b.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
 		}
 		return false, outcome, nil

@@ -55,7 +55,7 @@ func (ac *acceptor) withdraw(ctx context.Context, m box, l *Letter) error {
 			return err
 		}
 		if sometimes.True(m.Conn == "", "mailbox: a refused frame stays and wakes") {
-			ac.poster.wake(ctx, m, e.seq) // the earlier run may have died before its push
+			ac.poster.push(ctx, m, e) // the earlier run may have died before its push
 		}
 	}
 	return nil

@@ -133,12 +133,15 @@ func (ac *acceptor) sendStored(ctx context.Context, l *Letter) (core.Result, err
 
 // handOver does with a frame that is in the lane of m what m, as it was just before, is ready
 // for.
-func (po *poster) handOver(ctx context.Context, m box, e *entry) (core.Result, error) {
+func (po *poster) handOver(ctx context.Context, m box, e *entry) (res core.Result, err error) {
+	defer func() {
+		if err == nil && res != core.Delivered && m.Acknowledges() {
+			po.watchUnposted(ctx, m, e)
+		}
+	}()
 	switch {
 	case m.Conn == "":
-		if e.stored() {
-			po.wake(ctx, m, e.seq)
-		}
+		po.push(ctx, m, e)
 		return core.Stored, nil
 	case !po.core.Members.Online(m.Member):
 		// The member leaves after the frame was stored, and that causes the push.
@@ -189,14 +192,7 @@ func (ac *acceptor) store(ctx context.Context, l *Letter) (box, *entry, core.Res
 			return m, e, "", nil
 		}
 		if limit := ac.core.Limits().MailboxCap; limit > 0 && m.stored() >= limit {
-			// What has expired makes room before what was posted has to go.
-			again, err := ac.lanes.recount(ctx, m)
-			if err == nil && !again {
-				again, err = ac.notes.letGo(ctx, m)
-			}
-			if err == nil && !again {
-				again, err = ac.lanes.supersede(ctx, m, l)
-			}
+			again, err := ac.makeRoom(ctx, m, l)
 			if err != nil {
 				return box{}, nil, "", err
 			}
@@ -214,7 +210,7 @@ func (ac *acceptor) store(ctx context.Context, l *Letter) (box, *entry, core.Res
 			}
 			continue
 		}
-		e := &entry{frame: l.Frame, sender: l.Sender.Member, expendable: l.Expendable}
+		e := ac.newEntry(m, l)
 		if err = ac.core.Storage.AllowStore(ctx, l.Sender.Group, l.Sender.ID, len(l.Frame.Data)); err == nil {
 			err = ac.lanes.append(ctx, m, e, l)
 		}
@@ -231,6 +227,19 @@ func (ac *acceptor) store(ctx context.Context, l *Letter) (box, *entry, core.Res
 		}
 	}
 	return box{}, nil, "", fmt.Errorf("failed to store a frame: %w", table.ErrBusy)
+}
+
+// newEntry makes the entry that stores l for m.
+func (ac *acceptor) newEntry(m box, l *Letter) *entry {
+	now := ac.core.Now()
+	e := &entry{
+		frame: l.Frame, sender: l.Sender.Member, expendable: l.Expendable, hints: l.Hints,
+		written: now, expires: now.Add(ac.core.Limits().MessageTTL),
+	}
+	if m.Acknowledges() {
+		e.deferred = m.Epoch
+	}
+	return e
 }
 
 // alreadyStored returns the entry of a letter that an earlier run has stored: the front
@@ -263,7 +272,7 @@ func (po *poster) postStored(ctx context.Context, m box, e *entry) (core.Result,
 	case err == nil && outcome == gateway.Sent:
 		return core.Delivered, po.notes.sent(ctx, m, !m.unconfirmed(), e.mark())
 	case err == nil:
-		if e.stored() {
+		if e.wantsPush(po.core.Now()) {
 			po.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
 		}
 		return core.Delivered, nil

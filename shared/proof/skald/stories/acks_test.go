@@ -248,8 +248,9 @@ func TestALiveMessageNamesWhatItMustNotOvertake(t *testing.T) {
 		p.ack(last)
 		forged := live.to(phone)
 		forged.Delivery, forged.Results = &skaldpb.Delivery{Number: 99}, &skaldpb.Results{Envelope: 1}
+		forged.ClientStates = &skaldpb.ClientStates{AfterPush: true}
 		agent.send(forged)
-		if f := p.want("the live message"); f.GetMessage() == nil || f.GetDelivery() != nil || f.GetResults() != nil {
+		if f := p.want("the live message"); f.GetMessage() == nil || f.GetDelivery() != nil || f.GetResults() != nil || f.GetClientStates() != nil {
 			t.Errorf("got %s, want the bare message", describe(f))
 		}
 	})

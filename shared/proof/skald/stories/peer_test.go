@@ -193,7 +193,7 @@ func (p *peer) read() {
 			}
 		default:
 			f := new(skaldpb.RelayFrame)
-			if h.OpCode != ws.OpBinary || proto.Unmarshal(payload, f) != nil || f.GetFrame() == nil && f.GetResults() == nil && f.GetDelivery() == nil {
+			if h.OpCode != ws.OpBinary || proto.Unmarshal(payload, f) != nil || f.GetFrame() == nil && f.GetResults() == nil && f.GetDelivery() == nil && f.GetClientStates() == nil {
 				p.w.T.Errorf("%s got a message that is no frame: opcode %#x, %d bytes", p.name, h.OpCode, len(payload))
 			}
 			p.mu.Lock()

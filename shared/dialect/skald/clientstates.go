@@ -1,0 +1,97 @@
+package skald
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/table"
+)
+
+// How an agent learns whether its clients can be reached; docs/skald-extension.md specifies it.
+
+var _ core.PushReporter = (*Dialect)(nil)
+
+func wantsClientStates(a *skaldpb.Auth) bool {
+	return a.GetClientStates() && a.GetAcks() && a.GetAgent() != nil
+}
+
+// askForReports is the change of an agent that joins. It names the epoch of the new connection, so it
+// ends with that connection, also if the next one joins through a release that does not know it.
+func askForReports(agent *core.Member, a *skaldpb.Auth) core.MemberChange {
+	if !wantsClientStates(a) {
+		return core.MemberChange{}
+	}
+	return core.MemberChange{Attrs: map[string]table.Value{attrReports: table.Number(agent.Epoch + 1)}}
+}
+
+// clientStates answers with the state of every authorised client.
+func (d *Dialect) clientStates(ctx context.Context, c *core.Conn) error {
+	if c.Role != roleAgent {
+		return d.fail(ctx, c, codeBadRequest, "this frame is for the agent")
+	}
+	members, err := d.core.Members.ListAll(ctx, c.Group)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(members, func(m *core.Member) bool { return m.Lane == c.Lane() })
+	if i < 0 {
+		return d.cutOff(ctx, c)
+	}
+	states := &skaldpb.ClientStates{NowMs: uint64(d.core.Now().UnixMilli())}
+	for _, m := range members {
+		if !isAuthorised(members[i], m) {
+			continue
+		}
+		online, err := d.core.Waker.Reachable(ctx, m)
+		if err != nil {
+			return err
+		}
+		states.Clients = append(states.Clients, d.clientState(m, online, d.core.Waker.Status(m)))
+	}
+	return d.reply(ctx, c, &skaldpb.RelayFrame{ClientStates: states})
+}
+
+// ReportPush implements core.PushReporter. The report bypasses the agent's mailbox, so it goes only to
+// an open connection: one that still drains may not have got its AuthOk.
+func (d *Dialect) ReportPush(ctx context.Context, m *core.Member, online bool, s core.PushStatus) error {
+	if m.Role != roleClient {
+		return nil
+	}
+	agent, _, err := d.agentAndClient(ctx, m.Group, m.Key)
+	if err != nil || agent == nil || !agent.Open() || agent.Attr(attrReports).Num() != agent.Epoch || !isAuthorised(agent, m) {
+		return err
+	}
+	f, err := encode(&skaldpb.RelayFrame{ClientStates: &skaldpb.ClientStates{
+		Clients: []*skaldpb.ClientState{d.clientState(m, online, s)}, NowMs: uint64(d.core.Now().UnixMilli()), AfterPush: true,
+	}})
+	if err == nil {
+		_, err = d.core.Front.Post(ctx, agent.Conn, gateway.Message{Data: f.Data, Droppable: true})
+	}
+	return err
+}
+
+func (d *Dialect) clientState(m *core.Member, online bool, s core.PushStatus) *skaldpb.ClientState {
+	key, _ := hex.DecodeString(m.Key) // the dialect has encoded it
+	contact := m.Seen
+	if m.Conn != "" {
+		contact = d.core.Now()
+	}
+	state := &skaldpb.ClientState{Key: key, Online: online, LastContactMs: uint64(contact.UnixMilli()), Push: pushStates[s.State], Reason: s.Reason}
+	if !s.FailedAt.IsZero() {
+		state.FailedAtMs = uint64(s.FailedAt.UnixMilli())
+	}
+	return state
+}
+
+// pushStates has room for every stored number: one of a later release is unspecified.
+var pushStates = [256]skaldpb.PushState{
+	core.PushReady:      skaldpb.PushState_PUSH_STATE_READY,
+	core.PushNoToken:    skaldpb.PushState_PUSH_STATE_NO_TOKEN,
+	core.PushNoProvider: skaldpb.PushState_PUSH_STATE_NO_PROVIDER,
+	core.PushGone:       skaldpb.PushState_PUSH_STATE_GONE,
+	core.PushFailing:    skaldpb.PushState_PUSH_STATE_FAILING,
+}

@@ -1,0 +1,167 @@
+package wake
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/push"
+	"blindpost/shared/table"
+)
+
+// failureRecord is the value of core.AttrPushFailure. It counts only for the token with its hash, so a
+// new token resets the state without a write.
+type failureRecord struct {
+	core.PushStatus
+	tokenHash string
+}
+
+func hashToken(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return base64.RawURLEncoding.EncodeToString(sum[:12])
+}
+
+func (r failureRecord) value() table.Value {
+	return table.String(fmt.Sprintf("%d %d %s %s", r.State, r.FailedAt.UnixMilli(), r.tokenHash, r.Reason))
+}
+
+// failureOf returns the zero record if a member has none.
+func failureOf(m *core.Member) failureRecord {
+	fields := strings.SplitN(m.Kept(core.AttrPushFailure).Str(), " ", 4)
+	if len(fields) < 4 {
+		return failureRecord{}
+	}
+	state, _ := strconv.ParseUint(fields[0], 10, 8)
+	at, _ := strconv.ParseInt(fields[1], 10, 64)
+	return failureRecord{core.PushStatus{State: core.PushState(state), FailedAt: time.UnixMilli(at), Reason: fields[3]}, fields[2]}
+}
+
+// DeadSubscription reports whether a push service has declared a subscription of a member dead, and why.
+// A browser goes on offering such a subscription. The tokens of native apps can become valid again.
+func DeadSubscription(m *core.Member, token string) (reason string, dead bool) {
+	r := failureOf(m)
+	return r.Reason, r.State == core.PushGone && push.IsSubscription(token) && r.tokenHash == hashToken(token)
+}
+
+// KeepStatus has the operation that creates a member anew keep the push status of the earlier one.
+func KeepStatus(create table.Op, earlier *core.Member) {
+	if v := earlier.Kept(core.AttrPushFailure); v.Kind() != 0 {
+		create.Set[core.AttrPushFailure] = v
+	}
+}
+
+// Status says whether a member can be pushed to. It reads nothing.
+func (w *Waker) Status(m *core.Member) core.PushStatus {
+	r := failureOf(m)
+	if m.Token == "" {
+		if r.State == core.PushGone {
+			return r.PushStatus
+		}
+		return core.PushStatus{State: core.PushNoToken}
+	}
+	s := core.PushStatus{State: core.PushReady}
+	if r.tokenHash == hashToken(m.Token) {
+		if s = r.PushStatus; s.State == core.PushGone {
+			s.State = core.PushReady // the phone has named it again
+		}
+	}
+	if !w.hasProvider(m) {
+		s.State = core.PushNoProvider
+	}
+	return s
+}
+
+func (w *Waker) hasProvider(m *core.Member) bool {
+	if push.IsSubscription(m.Token) {
+		return w.web != nil && w.web.CheckSubscription(m.Token) == nil
+	}
+	senders, ok := w.sender.(interface{ Has(push.Platform) bool })
+	return !ok || senders.Has(push.Platform(m.Platform))
+}
+
+// statusAfter is the status of a member after an attempt that has ended with err.
+func (w *Waker) statusAfter(m *core.Member, err error) core.PushStatus {
+	s := w.Status(m)
+	switch {
+	case !w.hasProvider(m): // it follows from the settings, and ends with them
+		return s
+	case err == nil:
+		s.State = core.PushReady
+		return s
+	}
+	s = core.PushStatus{State: core.PushFailing, FailedAt: w.env.Now(), Reason: "the relay has failed; its log says why"}
+	switch {
+	case errors.Is(err, push.ErrTokenGone):
+		s.State, s.Reason = core.PushGone, push.ErrTokenGone.Error()
+	case errors.Is(err, push.ErrNotConfigured):
+		s.State, s.Reason = core.PushNoProvider, push.ErrNotConfigured.Error()
+	}
+	if f, ok := errors.AsType[*push.Failure](err); ok {
+		s.Reason = f.Reason
+	}
+	return s
+}
+
+// conclude records and reports the outcome of an attempt. It fails only if a dead token could not be
+// deleted: for the rest, a second push would be worse than a stale status.
+func (w *Waker) conclude(ctx context.Context, m *core.Member, online bool, outcome error) error {
+	before, after := w.Status(m), w.statusAfter(m, outcome)
+	changed := after.State != before.State || after.Reason != before.Reason
+	gone := after.State == core.PushGone
+	if gone || changed && w.protocols.Of(m.Group).PushReporter != nil {
+		current, err := w.saveStatus(ctx, m, after)
+		switch {
+		case err != nil && gone:
+			return err
+		case err != nil:
+			w.env.Log.WarnContext(ctx, "failed to record the outcome of a push", "error", err)
+		case !current:
+			w.reportCurrent(ctx, m, online)
+			return nil
+		}
+	}
+	w.report(ctx, m, online, after)
+	return nil
+}
+
+// saveStatus writes the status of a member's token, and deletes a token that is gone. It reports false
+// if the member has that token no longer.
+func (w *Waker) saveStatus(ctx context.Context, m *core.Member, s core.PushStatus) (bool, error) {
+	record := failureRecord{s, hashToken(m.Token)}
+	op := m.WriteOp(table.Attrs{core.AttrPushFailure: record.value()}, table.IfEqual(core.AttrToken, table.String(m.Token)))
+	if s.State == core.PushGone {
+		op.Remove = []string{core.AttrToken}
+	}
+	_, err := w.env.Table.Write(ctx, op)
+	if sometimes.True(errors.Is(err, table.ErrCondition), "relay: a refused token was replaced") {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("record the push status of %s: %w", m.Name(), err)
+	}
+	return true, nil
+}
+
+// reportCurrent reports on a member whose token was replaced or deleted during an attempt.
+func (w *Waker) reportCurrent(ctx context.Context, m *core.Member, online bool) {
+	if now, err := w.members.Get(ctx, m.Group, m.Key); err == nil && now != nil {
+		w.report(ctx, now, online, w.Status(now))
+	}
+}
+
+func (w *Waker) report(ctx context.Context, m *core.Member, online bool, s core.PushStatus) {
+	reporter := w.protocols.Of(m.Group).PushReporter
+	if reporter == nil {
+		return
+	}
+	if err := reporter.ReportPush(ctx, m, online, s); err != nil {
+		w.env.Log.DebugContext(ctx, "failed to report a push", "error", err)
+	}
+}

@@ -1,0 +1,229 @@
+package stories
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/bubble"
+	"blindpost/shared/push"
+	"blindpost/shared/standalone"
+)
+
+const (
+	ready   = skaldpb.PushState_PUSH_STATE_READY
+	noToken = skaldpb.PushState_PUSH_STATE_NO_TOKEN
+	gone    = skaldpb.PushState_PUSH_STATE_GONE
+	failing = skaldpb.PushState_PUSH_STATE_FAILING
+)
+
+// connectAsking connects the agent, which asks for the states of its clients.
+func (h *household) connectAsking() (*acking, *skaldpb.AuthOk) {
+	p := h.agent.dial()
+	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
+		f, err := skaldclient.AgentAuth(h.agent.Identity)(nonce)
+		f.GetAuth().Acks, f.GetAuth().ClientStates = true, true
+		return f, err
+	})
+	return &acking{peer: p}, p.want("AuthOk").GetAuthOk()
+}
+
+func statesCommand() *skaldpb.Entry {
+	return &skaldpb.Entry{Frame: &skaldpb.RelayFrame{ClientStates: &skaldpb.ClientStates{}}}
+}
+
+// stateOf asks for the states, and returns that of a phone; nil if the relay does not know it.
+func (a *acking) stateOf(phone *member) *skaldpb.ClientState {
+	a.w.T.Helper()
+	states := a.exchange(a.wrap(statesCommand()), "ok")[0].GetAnswer().GetClientStates()
+	if states.GetNowMs() != uint64(time.Now().UnixMilli()) || states.GetAfterPush() {
+		a.w.T.Errorf("the answer is %v", states)
+	}
+	for _, s := range states.GetClients() {
+		if bytes.Equal(s.GetKey(), phone.key) {
+			return s
+		}
+	}
+	return nil
+}
+
+// sendForReport stores a message and returns the report on its push, which may overtake the result.
+func (a *acking) sendForReport(phone *member) (state *skaldpb.ClientState) {
+	a.w.T.Helper()
+	a.send(a.wrap(stored(phone, a.w.parcel(50), a.envelopes+1, 0)))
+	for next := a.next(); next != nil; next = a.next() {
+		if next.frame.GetClientStates() != nil {
+			state = a.reportIn(next.frame, phone)
+		}
+	}
+	return state
+}
+
+func (a *acking) reportIn(f *skaldpb.RelayFrame, phone *member) *skaldpb.ClientState {
+	a.w.T.Helper()
+	r := f.GetClientStates()
+	if !r.GetAfterPush() || len(r.GetClients()) != 1 || !bytes.Equal(r.GetClients()[0].GetKey(), phone.key) || f.GetDelivery() != nil {
+		a.w.T.Fatalf("got %s, want a report", describe(f))
+	}
+	return r.GetClients()[0]
+}
+
+func (w *world) wantState(s *skaldpb.ClientState, state skaldpb.PushState, reason string) {
+	w.T.Helper()
+	if s.GetPush() != state || s.GetReason() != reason || (s.GetFailedAtMs() != 0) != (reason != "") {
+		w.T.Fatalf("the state is %v, want %v with the reason %q", s, state, reason)
+	}
+}
+
+func TestClientStatesNameEveryAuthorisedClient(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, plain := w.householdWith(2)
+		awake, asleep, mute, pending := h.phones[0], h.phones[1], h.phone(), h.phone()
+		mute.token = ""
+		h.pair(plain, mute)
+		pending.dialPairing(h.openWindow(plain, 0, 300)).wantAuthOk(h)
+		plain.wantPaired(pending)
+		asleep.connect().close()
+		left := time.Now()
+		p := awake.connectAcking()
+		w.Sleep(time.Minute)
+		agent, ok := h.connectAsking()
+		agent.wantPaired(pending)
+		if !ok.GetClientStates() || ok.GetMessageLimit() != 1 {
+			t.Errorf("AuthOk has %v", ok)
+		}
+		// The command spends nothing of the one message that the limit allows.
+		if s := agent.stateOf(awake); !s.GetOnline() || s.GetLastContactMs() != uint64(time.Now().UnixMilli()) {
+			t.Errorf("the connected phone has %v", s)
+		}
+		if s := agent.stateOf(asleep); s.GetOnline() || s.GetLastContactMs() != uint64(left.UnixMilli()) {
+			t.Errorf("the sleeping phone has %v", s)
+		}
+		if s := agent.stateOf(pending); s != nil {
+			t.Errorf("the pending phone has %v", s)
+		}
+		w.wantState(agent.stateOf(asleep), ready, "")
+		w.wantState(agent.stateOf(mute), noToken, "")
+		w.wantState(agent.sendForReport(mute), noToken, "")
+		p.exchange(p.wrap(statesCommand()), "bad_request")
+	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 1 })
+}
+
+func TestAFailureIsReportedAndOutlivesTheRecovery(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.Loud = true
+		h, _ := w.householdWith(1)
+		agent, _ := h.connectAsking()
+		phone := h.phones[0]
+		w.wantState(agent.sendForReport(phone), ready, "")
+		w.Pushes.FailNext(&push.Failure{Cause: push.Suspended, Provider: "APNs", Reason: "BadJwtToken", After: time.Minute})
+		w.wantState(agent.sendForReport(phone), failing, "BadJwtToken")
+		w.wantState(agent.stateOf(phone), failing, "BadJwtToken")
+		w.Sleep(2 * time.Minute)
+		w.wantState(agent.reportIn(agent.want("the report on the retry"), phone), ready, "BadJwtToken")
+
+		w.Restart()
+		agent, _ = h.connectAsking()
+		w.wantState(agent.stateOf(phone), ready, "BadJwtToken")
+		phone.token += "-new"
+		phone.connect().close()
+		w.wantState(agent.stateOf(phone), ready, "")
+	})
+}
+
+func TestAnAgentThatDoesNotAskGetsNoReports(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, _ := w.householdWith(1)
+		if _, ok := h.connectAsking(); ok.GetMessageLimit() != math.MaxUint32 {
+			t.Errorf("without a limit AuthOk has %v", ok)
+		}
+		if s := h.agent.connectAcking().sendForReport(h.phones[0]); s != nil {
+			t.Errorf("the next connection gets %v", s)
+		}
+		if ok := h.agent.authenticate().want("AuthOk").GetAuthOk(); ok.GetMessageLimit() != 0 || ok.GetClientStates() {
+			t.Errorf("a published agent gets %v", ok)
+		}
+	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 0 })
+}
+
+func TestARelayWithoutAProviderSaysSoBeforeAnyPush(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.Loud = true
+		h, _ := w.householdWith(1)
+		agent, _ := h.connectAsking()
+		w.wantState(agent.stateOf(h.phones[0]), skaldpb.PushState_PUSH_STATE_NO_PROVIDER, "")
+		w.wantState(agent.sendForReport(h.phones[0]), skaldpb.PushState_PUSH_STATE_NO_PROVIDER, "")
+	}, func(c *standalone.Config) { c.Pusher = push.ByPlatform{} })
+}
+
+func TestASilentPhoneIsNotOnline(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, plain := w.householdWith(0)
+		phone := h.phone()
+		phone.token = ""
+		h.pair(plain, phone)
+		phone.connectAcking()
+		agent, _ := h.connectAsking()
+		if s := agent.sendForReport(phone); s != nil {
+			t.Errorf("before the acknowledgement is due: %v", s)
+		}
+		w.Sleep(10 * time.Second)
+		for _, s := range []*skaldpb.ClientState{agent.reportIn(agent.want("a report"), phone), agent.stateOf(phone)} {
+			if w.wantState(s, noToken, ""); s.GetOnline() {
+				t.Errorf("the state is %v", s)
+			}
+		}
+	})
+}
+
+func TestADeadSubscriptionIsNotStoredAgain(t *testing.T) {
+	web := &bubble.Provider{}
+	inBubble(t, func(t *testing.T, w *world) {
+		h, _ := w.householdWith(1)
+		phone := h.phones[0]
+		offer := func(wantGone bool) {
+			t.Helper()
+			p, ok := phone.connectBrowser()
+			if ok.GetWebPushGone() != wantGone || strings.Contains(ok.GetWebPushError(), "status 410") != wantGone {
+				t.Fatalf("AuthOk has %v", ok)
+			}
+			p.close()
+		}
+		phone.subscribe("push.example")
+		offer(false)
+		agent, _ := h.connectAsking()
+		web.FailNext(fmt.Errorf("%w: %w", push.ErrTokenGone, &push.Failure{Provider: "Web Push", Reason: "status 410"}))
+		w.wantState(agent.sendForReport(phone), gone, "status 410")
+		offer(true)
+		w.wantState(agent.sendForReport(phone), gone, "status 410")
+
+		h.phones = nil
+		h.pair(h.agent.connect(), phone) // with the dead subscription
+		offer(true)
+		if got := web.Take(); len(got) != 1 {
+			t.Errorf("%d pushes to a dead subscription", len(got))
+		}
+		phone.subscribe("push.example")
+		offer(false)
+		agent, _ = h.connectAsking()
+		agent.envelopes = 10 // its ids go on
+		w.wantState(agent.sendForReport(phone), ready, "")
+	}, recordingWeb(web))
+}
+
+// Apple and Google accept a token again when the app is installed again.
+func TestANativeTokenMayComeBack(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, _ := w.householdWith(1)
+		agent, _ := h.connectAsking()
+		w.Pushes.FailNext(push.ErrTokenGone)
+		w.wantState(agent.sendForReport(h.phones[0]), gone, "push token is gone")
+		h.phones[0].connect().close()
+		w.wantState(agent.sendForReport(h.phones[0]), ready, "push token is gone")
+	})
+}

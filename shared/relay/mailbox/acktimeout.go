@@ -1,0 +1,181 @@
+package mailbox
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/queue"
+)
+
+// A message for a member that is connected and acknowledges gets its push only if the acknowledgement
+// fails to come. Exactly one of these asks for it, unless they race:
+//
+//   - the sender's handler, if an earlier message is overdue already;
+//   - the message's own timeout job, which also raises the member's overdue number;
+//   - the end of the connection, for the messages above that number.
+
+// JobAckTimeout is the kind of job that the dialect passes to [Mailbox.AckTimeout].
+const JobAckTimeout = "ack_timeout"
+
+const (
+	// firstProbe is when a missing acknowledgement is asked for if the operator wants no push for it.
+	firstProbe = 10 * time.Second
+	// lastProbe bounds the doubling pause between probes.
+	lastProbe = 10 * time.Minute
+)
+
+// ackWatch is the body of a JobAckTimeout.
+type ackWatch struct {
+	Group  string       `json:"g"`
+	Member string       `json:"m"`
+	Conn   gateway.Conn `json:"c"`
+	// Last is the last entry that was posted, 0 if none was.
+	Last int64 `json:"l"`
+	// Stored is the entry that a push is due for, 0 for none, and Message is what its push job carries.
+	Stored  int64             `json:"s,omitempty"`
+	Message *core.MessagePush `json:"e,omitempty"`
+	// Epoch is that of Conn if the push was deferred for it. It is 0 for a backlog, whose push is a reminder.
+	Epoch int64 `json:"p,omitempty"`
+	// Waited is the pause before this job, if another came before it.
+	Waited time.Duration `json:"w,omitempty"`
+}
+
+func (po *poster) watchAck(ctx context.Context, m box, w ackWatch) error {
+	w.Group, w.Member, w.Conn = m.Group, m.Key, m.Conn
+	body, err := json.Marshal(w)
+	if err != nil {
+		return fmt.Errorf("failed to encode a job: %w", err)
+	}
+	return po.core.Jobs.Schedule(ctx, po.dialect, JobAckTimeout, body, po.core.Now().Add(cmp.Or(w.Waited, po.core.Limits().Silence, firstProbe)))
+}
+
+// postAndWatch posts the entry that was just appended for an open member.
+func (po *poster) postAndWatch(ctx context.Context, m box, e *entry) error {
+	if err := po.postNumbered(ctx, m, e, m.lastUnacked()); err != nil {
+		return err
+	}
+	w := po.deferPush(ctx, m, e)
+	w.Last = e.seq
+	return po.watchAck(ctx, m, w)
+}
+
+// watchUnposted sees to the push of an entry that waits behind a backlog, or for a lost connection.
+func (po *poster) watchUnposted(ctx context.Context, m box, e *entry) {
+	if w := po.deferPush(ctx, m, e); w.Stored != 0 {
+		po.logPushError(ctx, po.watchAck(ctx, m, w))
+	}
+}
+
+// deferPush returns the watch that causes the push of a new entry. For a member that is known to be
+// silent it asks for the push at once instead.
+func (po *poster) deferPush(ctx context.Context, m box, e *entry) ackWatch {
+	if !e.wantsPush(po.core.Now()) {
+		return ackWatch{}
+	}
+	p := e.messagePush(m)
+	if m.AckOverdue() != 0 && m.awaitsConfirmation(m.AckOverdue()) && po.core.Waker.PushForUnacked(ctx, m.Member, e.seq, p) == nil {
+		return ackWatch{}
+	}
+	return ackWatch{Stored: e.seq, Message: p, Epoch: m.Epoch}
+}
+
+// AckTimeout runs when the acknowledgement of an entry is due. If it is missing, the member gets a
+// push, and a probe: the acknowledgement may have been lost, or the entry never posted.
+func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
+	var w ackWatch
+	if err := json.Unmarshal(j.Body, &w); err != nil {
+		return fmt.Errorf("failed to decode a job of kind %q: %w", j.Kind, err)
+	}
+	m, err := b.lanes.find(ctx, w.Group, w.Member)
+	if err != nil || m.Member == nil {
+		return err
+	}
+	if err := b.pushIfUnacknowledged(ctx, m, w); err != nil {
+		return err
+	}
+	if m.Conn != w.Conn || w.Last == 0 || m.Open() && m.lastUnacked() == 0 {
+		return nil
+	}
+	return b.probe(ctx, m, w)
+}
+
+func (b *Mailbox) pushIfUnacknowledged(ctx context.Context, m box, w ackWatch) error {
+	// The end of a connection leaves out the pushes up to the overdue number. Their jobs may not have
+	// run yet, or may have died after they raised it.
+	skippedAtEnd := w.Stored <= m.AckOverdue()
+	if w.Stored == 0 || m.Conn != w.Conn && w.Epoch == 0 && !skippedAtEnd {
+		return nil
+	}
+	if waits, err := b.Unacknowledged(ctx, m.Member, w.Stored); err != nil || !waits {
+		return err
+	}
+	if m.Acknowledges() { // on the same connection, or on one that has replaced it
+		return b.core.Waker.PushForUnacked(ctx, m.Member, w.Stored, w.Message)
+	}
+	if m.Epoch == w.Epoch && !skippedAtEnd {
+		// The end has asked for the push, unless the entry was evicted before.
+		if held, err := b.Holds(ctx, m.Member, w.Stored); err != nil || held {
+			return err
+		}
+	}
+	return b.core.Waker.PushMessage(ctx, m.Member, w.Stored, w.Message)
+}
+
+// probe asks the peer for the acknowledgement of w.Last, and schedules the next probe.
+func (b *Mailbox) probe(ctx context.Context, m box, w ackWatch) error {
+	if last, err := b.isLastUnacked(ctx, m, w.Last); err != nil || !last {
+		return err // the job of a later entry probes
+	}
+	_, err := b.core.Front.Post(ctx, m.Conn, b.poster.numberer.Numbered(core.Frame{}, 0, w.Last).Message(0))
+	if errors.Is(err, gateway.ErrGone) {
+		b.core.Sessions.ReportLost(ctx, m.Member)
+		return nil
+	}
+	// After any other error the next probe is the retry.
+	return b.poster.watchAck(ctx, m, ackWatch{Last: w.Last, Waited: min(2*cmp.Or(w.Waited, firstProbe), lastProbe)})
+}
+
+// isLastUnacked reports whether an entry is the last one posted, and is not acknowledged.
+func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, error) {
+	if !m.Open() {
+		c, err := b.core.Conns.Load(ctx, m.Conn)
+		if err != nil || c == nil || c.Drain.Posted > seq {
+			return false, err
+		}
+		if c.Drain.Paused == seq {
+			return true, nil
+		}
+		// A slow drain has not saved its place yet. It may still pause or end at this entry.
+		return b.Holds(ctx, m.Member, seq)
+	}
+	entries, err := b.lanes.readLane(ctx, m.Lane, seq-1, 2)
+	return len(entries) == 1 && entries[0].seq == seq, err
+}
+
+// Holds reports whether the frame with a number is still stored for a member.
+func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, error) {
+	_, found, err := b.core.Find(ctx, laneKey(m.Lane, seq), "a frame that was posted")
+	return found, err
+}
+
+// Unacknowledged implements [core.AckKeeper].
+func (b *Mailbox) Unacknowledged(ctx context.Context, member *core.Member, seq int64) (bool, error) {
+	switch m := (box{member}); {
+	case m.stored() == 0:
+		return false, nil
+	case m.awaitsConfirmation(seq):
+		return true, nil
+	}
+	return b.Holds(ctx, member, seq) // pongs and later activity may confirm out of order
+}
+
+// awaitsConfirmation reports, without a read, that m has confirmed nothing from a number on.
+func (m box) awaitsConfirmation(seq int64) bool {
+	return m.stored() > 0 && m.Kept(attrConfirmed).Num() < seq
+}

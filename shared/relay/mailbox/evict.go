@@ -1,0 +1,57 @@
+package mailbox
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// superseded is the rule under which a stored frame is evicted for a newer one of its sender.
+const superseded = "superseded"
+
+// makeRoom frees a place in a full mailbox. It reports false if there is none to free; otherwise the
+// member has to be read again.
+func (ac *acceptor) makeRoom(ctx context.Context, m box, l *Letter) (bool, error) {
+	items, err := ac.lanes.readItems(ctx, m.Lane, 0)
+	if err != nil {
+		return false, err
+	}
+	// The counter includes what has outlived the message TTL.
+	if changed, err := ac.lanes.setCounts(ctx, m, items); err != nil || changed {
+		return changed, err
+	}
+	if freed, err := ac.notes.letGo(ctx, m); err != nil || freed {
+		return freed, err
+	}
+	entries, err := entriesFrom(items)
+	if err != nil {
+		return false, err
+	}
+	e := evictionCandidate(entries, l, ac.core.Now())
+	if e == nil {
+		return false, nil
+	}
+	_, err = ac.lanes.dropFull(ctx, m, e.mark(), superseded)
+	return true, err
+}
+
+// evictionCandidate picks the entry that gives way to l, nil if none does. A sender evicts only its own
+// messages: the oldest of the first class below that has any.
+func evictionCandidate(entries []*entry, l *Letter, now time.Time) *entry {
+	own := slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return !e.stored() || e.sender != l.Sender.Member })
+	newest := map[uint64]*entry{} // by topic
+	for _, e := range own {
+		newest[e.hints.Topic] = e
+	}
+	newest[l.Hints.Topic] = nil
+	expired := func(e *entry) bool { return (e.expendable || e.hints.Repeatable) && e.pushExpired(now) }
+	replaced := func(e *entry) bool { return e.hints.Topic != 0 && newest[e.hints.Topic] != e }
+	repeatable := func(e *entry) bool { return e.hints.Repeatable }
+	expendable := func(e *entry) bool { return e.expendable && (l.Expendable || l.Hints.Repeatable) }
+	for _, class := range []func(*entry) bool{expired, replaced, repeatable, expendable} {
+		if i := slices.IndexFunc(own, class); i >= 0 {
+			return own[i]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package mailbox
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/push"
+)
+
+// pushExpired reports whether the time that the sender has given the push of an entry is over.
+func (e *entry) pushExpired(now time.Time) bool {
+	return e.hints.PushTTL > 0 && !now.Before(e.pushDeadline())
+}
+
+// pushDeadline is when a push for a stored entry is of no more use.
+func (e *entry) pushDeadline() time.Time {
+	if own := e.written.Add(e.hints.PushTTL); e.hints.PushTTL > 0 && own.Before(e.expires) {
+		return own
+	}
+	return e.expires
+}
+
+func (e *entry) wantsPush(now time.Time) bool {
+	return e.stored() && e.hints.Urgency != UrgencyNone && !e.pushExpired(now)
+}
+
+// messagePush is what the push job of an entry carries. It is nil for an entry without hints, which
+// is evicted last, so its job can read it from the lane.
+func (e *entry) messagePush(m box) *core.MessagePush {
+	if e.hints == (Hints{}) {
+		return nil
+	}
+	p := &core.MessagePush{Lane: m.Lane, Until: e.pushDeadline().UnixMilli(), LowUrgency: e.hints.Urgency == UrgencyLow}
+	if len(e.frame.Data) <= push.MaxPayload {
+		p.Frame = e.frame.Data
+	}
+	return p
+}
+
+// push asks for the push of an entry, if it wants one.
+func (po *poster) push(ctx context.Context, m box, e *entry) {
+	if e.wantsPush(po.core.Now()) {
+		po.logPushError(ctx, po.core.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)))
+	}
+}
+
+// logPushError is for a push that could not be asked for. Its message is stored already, so the
+// handler must not fail.
+func (po *poster) logPushError(ctx context.Context, err error) {
+	if err != nil {
+		po.core.Log.WarnContext(ctx, "failed to ask for a push", "error", err)
+	}
+}
+
+// pushUnacknowledged asks for the pushes that were deferred for the connection with which m has left.
+// If there are none, the newest message that it has left unacknowledged gets one as a reminder. Entries
+// up to the overdue number have had theirs.
+func (b *Mailbox) pushUnacknowledged(ctx context.Context, m box) error {
+	if m.AckOverdue() == m.tail() {
+		return nil
+	}
+	entries, err := b.lanes.readAfter(ctx, m.Lane, m.AckOverdue())
+	if err != nil {
+		return err
+	}
+	now := b.core.Now()
+	entries = slices.DeleteFunc(entries, func(e *entry) bool { return e.seq > m.tail() || !e.wantsPush(now) })
+	for i, e := range entries {
+		// Entries are deferred from the start of a connection on, so the last one is deferred if any is.
+		if e.deferred == m.Epoch || i == len(entries)-1 {
+			if err := b.core.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// PushMessage implements [core.AckKeeper].
+func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) (push.Notification, bool, error) {
+	left := time.UnixMilli(p.Until).Sub(b.core.Now())
+	if left <= 0 || p.Lane != m.Lane {
+		return push.Notification{}, false, nil
+	}
+	if waits, err := b.Unacknowledged(ctx, m, seq); err != nil || !waits {
+		return push.Notification{}, false, err
+	}
+	n, ok := b.dialect.Wake(m, core.Frame{Data: p.Frame})
+	n.TTL, n.LowUrgency = min(n.TTL, left), p.LowUrgency
+	return n, ok, nil
+}
+
+// Push makes the push for the frame with a number. If that is gone or wants none, it makes a wake for
+// another one that waits.
+func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (push.Notification, bool, error) {
+	m := box{offline}
+	if m.stored() == 0 {
+		return push.Notification{}, false, nil
+	}
+	e, err := b.lanes.entryForPush(ctx, m, seq)
+	if err != nil || e == nil {
+		return push.Notification{}, false, err
+	}
+	n, ok := b.dialect.Wake(m.Member, e.frame)
+	if left := e.pushDeadline().Sub(b.core.Now()); left > 0 {
+		n.TTL = min(n.TTL, left)
+	}
+	if ok && e.seq != seq {
+		n, err = n.AsWake() // a push with the content of that frame was asked for already
+	} else {
+		n.LowUrgency = e.hints.Urgency == UrgencyLow && n.Kind == push.Content
+	}
+	return n, ok, err
+}
+
+// entryForPush returns the entry with a number if it wants a push. Otherwise it returns the one whose
+// push is of use the longest, nil if none wants one.
+func (ls *laneStore) entryForPush(ctx context.Context, m box, seq int64) (*entry, error) {
+	now := ls.core.Now()
+	it, found, err := ls.core.Find(ctx, laneKey(m.Lane, seq), "the frame of a push")
+	if err != nil {
+		return nil, err
+	}
+	if found {
+		if e, err := entryFrom(it); err != nil || e.wantsPush(now) {
+			return e, err
+		}
+	}
+	entries, err := ls.readAll(ctx, m.Lane)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(entries, (*entry).stored) {
+		// The frames that the counter counts have expired.
+		_, err = ls.recount(ctx, m)
+		return nil, err
+	}
+	var longest *entry
+	for _, e := range entries {
+		if e.wantsPush(now) && (longest == nil || e.pushDeadline().After(longest.pushDeadline())) {
+			longest = e
+		}
+	}
+	return longest, nil
+}
