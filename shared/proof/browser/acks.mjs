@@ -1,27 +1,39 @@
-// Acknowledged delivery between a real browser, the binary and `blindpost agent`. phone.test.mjs
+// Acknowledged delivery between a real browser, the binary and an agent. phone.test.mjs
 // runs these, each with a relay of its own.
 
 import assert from "node:assert/strict";
 import { renderers, signal } from "./renderers.mjs";
-import { launch, open, start, until } from "./rig.mjs";
+import { launch, open, until } from "./rig.mjs";
+import { scriptedAgent } from "./scripted-agent.mjs";
 
 /** @import { TestContext } from "node:test" */
 
 const numbered = (words, count) => Array.from({ length: count }, (_, i) => `${words} ${i + 1}.`);
 
+export async function pasteCode(tab, code) {
+  await tab.fill("#link", code);
+  await tab.press("#paste button");
+}
+
 async function pairWithAgent(t, s, tab) {
-  const agent = start(t, "agent", "--insecure", "--relay", await s.relay.says(/"url":"([^"]+)"/), "--state", `${s.dir}/agent`);
-  await tab.fill("#line", await agent.says(/\{"v":1.*\}/));
-  await tab.press("#own button");
-  agent.type(await agent.says(/\d{5}(?: \d{5}){5}/));
-  await agent.says(/is called "Browser"/);
-  await tab.shows("#status", "Connected.");
-  return agent;
+  const agent = await scriptedAgent(t, await s.relay.says(/"url":"([^"]+)"/));
+  await pasteCode(tab, agent.code);
+  await tab.press("#pair");
+  await agent.next("hello");
+  return {
+    ...agent,
+    type: (body) => agent.send("notification", { body }),
+    /** The first is on top, and each has its text as its only answer. */
+    ask: (questions) => agent.send("inbox_update", {
+      clarifications: questions.map((question, i) => ({ request_id: question, created_at: 1000 - i, question, suggested_answers: [question], choices_only: true })),
+    }),
+    answers: () => agent.received.filter(({ kind }) => kind === "clarification_response").map(({ answer }) => answer),
+  };
 }
 
 async function say(tab, words) {
-  await tab.fill("#words", words);
-  await tab.press("#chat button");
+  await until(() => tab.texts(".choice"), ([first]) => first === words);
+  await tab.press("#requests > :first-child .choice");
 }
 
 /**
@@ -36,7 +48,7 @@ export async function stoppedRenderer(t, s, name) {
   t.after(() => (signal(stopped, "SIGKILL"), browser.close()));
   const first = await open(browser, s.url), agent = await pairWithAgent(t, s, first);
   agent.type("before");
-  await first.shows("#log p", "before");
+  await first.shows("#activity .text", "before");
   await s.has({ waiting: 0 });
 
   stopped = renderers(browser.process().pid);
@@ -49,13 +61,11 @@ export async function stoppedRenderer(t, s, name) {
   assert.deepEqual([during.connections, during.waiting >= lines.length], [2, true], "a pong confirms nothing");
   await s.has({ connections: 1 });
 
-  // The first tab holds the phone's lock for as long as it lives, so this one starts only if it was killed.
   // Chromium may give the first new tab its spare renderer, which was killed too, and that tab never opens.
   const second = await open(browser, s.url).catch((error) => (error.name === "TimeoutError" ? open(browser, s.url) : Promise.reject(error)));
-  await second.shows("#status", "Connected.");
   agent.type("after");
-  await second.shows("#log p", "after");
-  assert.deepEqual(await second.texts("#log p"), ["before", ...lines, "after"]);
+  await second.shows("#activity .text", "after");
+  assert.deepEqual(await second.notifications(), ["before", ...lines, "after"]);
   await s.has({ waiting: 0 });
 }
 
@@ -101,14 +111,15 @@ export async function faultyGateway(t, s) {
   await tab.page.evaluate(badGateway);
   const agent = await pairWithAgent(t, s, tab);
   const up = numbered("up", 12), down = numbered("down", 12);
+  agent.ask(up);
   down.forEach(agent.type);
   for (const words of up) await say(tab, words);
-  await until(() => tab.texts(".mine .note"), (notes) => notes.filter((note) => note === "accepted by the relay").length === up.length);
-  await agent.says(/up 12\./);
-  await tab.shows("#log p", down.at(-1));
+  await until(() => tab.texts(".badge"), (badges) => badges.filter((badge) => badge === "Sent").length === up.length);
+  await until(agent.answers, (answers) => answers.includes(up.at(-1)));
+  await tab.shows("#activity .text", down.at(-1));
   await s.has({ waiting: 0 });
-  assert.deepEqual(agent.output().match(/up \d+\./g), up);
-  assert.deepEqual(await tab.texts(".message:not(.mine) p"), down);
+  assert.deepEqual(agent.answers(), up);
+  assert.deepEqual(await tab.notifications(), down);
   const faults = await tab.page.evaluate(() => globalThis.faults);
   assert.ok(Object.values(faults).every((count) => count > 0), JSON.stringify(faults));
   await tab.close();
@@ -120,21 +131,26 @@ export async function faultyGateway(t, s) {
  */
 export async function fullMailbox(t, s) {
   const tab = await s.open(), agent = await pairWithAgent(t, s, tab);
+  const questions = numbered("waits", 4);
+  agent.ask(questions);
+  await tab.shows(".choice", questions[0]);
   await s.has({ waiting: 0 });
-  await agent.kill();
-  await tab.shows("#status", "the agent is away");
-  for (const words of numbered("waits", 5)) await say(tab, words);
-  const notes = await until(() => tab.texts(".mine .note"), (all) => all.length === 5 && !all.includes("sending"));
-  assert.deepEqual(notes.map((note) => note.split(":")[0]), [...Array(3).fill("accepted by the relay"), ...Array(2).fill("refused (queue_full")]);
+  agent.hangUp();
+  await tab.shows(".request .note", "The computer is offline");
+  for (const words of questions) await say(tab, words);
+  const badges = await until(() => tab.texts(".badge"), (all) => all.length === 4 && !all.includes("Sending…"));
+  assert.deepEqual(badges, ["Not sent", "Sent", "Sent", "Sent"]);
+  await tab.shows("#activity .note", "queue_full");
+  assert.deepEqual(await tab.texts(".choice"), [questions[3]], "the card of the refused answer is back");
   await tab.close();
 }
 
-// Runs in the page. It sets Auth.acks, the last byte of that frame, to false. The relay then answers
-// like one that skips the field.
+// Runs in the page. It sets Auth.acks, which comes before the last field of that frame, to false. The relay
+// then answers like one that skips the field.
 function withoutOffer() {
   globalThis.WebSocket = class extends WebSocket {
     send(frame) {
-      super.send(frame[0] === 0x12 && frame.slice(-3).join() === "192,62,1" ? frame.with(-1, 0) : frame);
+      super.send(frame[0] === 0x12 && frame.slice(-6, -3).join() === "192,62,1" ? frame.with(-4, 0) : frame);
     }
   };
 }
@@ -147,9 +163,10 @@ export async function plainRelay(t, s) {
   const tab = await s.open();
   await tab.page.evaluate(withoutOffer);
   const agent = await pairWithAgent(t, s, tab);
+  agent.ask(["from the page"]);
   await say(tab, "from the page");
-  await agent.says(/from the page/);
-  await tab.shows(".mine .note", "sent, unconfirmed");
+  await agent.next("clarification_response");
+  await tab.shows(".badge", "Sent");
 
   // The page is loaded again before it has opened what the relay takes for delivered.
   const backlog = numbered("late", 5);
@@ -158,7 +175,7 @@ export async function plainRelay(t, s) {
   await until(() => tab.page.evaluate(() => localStorage.length), (n) => n >= 5);
   await s.has({ waiting: 0 });
   await tab.page.reload();
-  await tab.shows("#log p", backlog.at(-1));
-  assert.deepEqual(await tab.texts("#log p"), ["from the page", ...backlog]);
+  await tab.shows("#activity .text", backlog.at(-1));
+  assert.deepEqual(await tab.notifications(), backlog);
   await tab.close();
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { changeFor, fateOf } from "../../client/skald/browser/page/app/computer.js";
+import { changeFor, fateOf } from "../../client/skald/browser/page/app/record.js";
 import { homeRelay, readInvitation, uniqueName } from "../../client/skald/browser/page/app/invitation.js";
 import { readRequests } from "../../client/skald/browser/page/app/requests.js";
 import { cut, runs, visible } from "../../client/skald/browser/page/app/text.js";

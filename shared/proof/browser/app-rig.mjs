@@ -158,7 +158,7 @@ function tabOf(page, errors, pictures) {
     /** Whether a finger reaches the element without scrolling. */
     inReach: (selector) => page.$eval(selector, (e) => {
       const box = e.getBoundingClientRect();
-      return box.top >= 0 && box.bottom <= innerHeight && document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) === e;
+      return box.top >= 0 && box.bottom <= innerHeight && e.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
     }),
     inspect: (screen) => pictures && inspect(page, `${pictures}-${screen}`),
     /** Taps Pair, and says yes at the computer if the digits match. */

@@ -310,8 +310,8 @@ async function subPath(t, { phone, service }) {
   await (await ringsAndApproves(phone, laptop, await laptop.invite(), `https://${host}/relay/app/`)).close();
 
   const demo = await phone.open(`https://${host}/relay/`); // redirected to the demo page
-  await demo.press("#demo");
-  await demo.shows("#log p", "We are paired");
+  await demo.press("#pair-demo");
+  await demo.shows("#activity .text", "We are paired");
   await demo.page.close();
 }
 

@@ -6,7 +6,6 @@ import { createCipheriv, generateKeyPairSync, randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { hex, join, unhex } from "../../client/skald/browser/page/bytes.js";
-import { statusNote } from "../../client/skald/browser/page/held.js";
 import { Phone } from "../../client/skald/browser/page/phone.js";
 import { derive } from "../../client/skald/browser/page/seal.js";
 import { FakeSocket, fakeClock, frames, results } from "./fakes.mjs";
@@ -21,6 +20,8 @@ const released = () => ({
   seed: hex(randomBytes(32)), agent: hex(AGENT), exchange: hex(EXCHANGE), sent: "5", seen: "0", admitted: true,
   log: [{ n: 1, at: 1, mine: true, text: "old" }], approvals: [], others: 0,
 });
+
+const ROLE = { hello: {}, link() {}, online: () => ({}), changeFor: (payload, logged) => logged({ text: payload.body }), stale: () => ({}) };
 
 // WebCrypto works in other threads, so a test cannot count turns. The bound keeps a broken one from hanging.
 async function until(holds) {
@@ -43,7 +44,8 @@ function stage(t, record = released()) {
       return s.sockets.at(-1);
     },
     sent: (kind) => s.socket.sent.map((frame) => frame[kind]).filter(Boolean),
-    log: () => s.record.log.map((entry) => [entry.text, statusNote(entry)].filter(Boolean).join(": ")),
+    log: () => s.record.log.map((entry) => [entry.text, entry.status, entry.refusal].filter(Boolean).join(": ")),
+    say: (text) => s.phone.submit(() => ({ kind: "chat", body: { text }, shown: text })),
     async open() {
       s.phone = new Phone({
         load: async () => structuredClone(s.record),
@@ -55,7 +57,7 @@ function stage(t, record = released()) {
         held: () => [],
         hold: () => s.aside++,
         release() {},
-      }, { draw() {}, warn: (words) => s.warnings.push(words) });
+      }, { draw() {}, warn: (words) => s.warnings.push(words) }, ROLE);
       await s.phone.start();
     },
     async challenge() {
@@ -120,7 +122,7 @@ test("undecryptable, stale and replayed messages are acknowledged, one behind a 
     await until(() => s.sent("ack").at(-1) === i + 1);
   }
   await s.advance(10000);
-  assert.deepEqual([s.sent("ack"), s.socket.open, s.log(), s.warnings.length], [[1, 2, 3, 4, 5], false, ["old", "one"], 2]);
+  assert.deepEqual([s.sent("ack"), s.socket.open, s.log(), s.warnings.length], [[1, 2, 3, 4, 5], false, ["old", "one"], 1]);
 });
 
 test("after a commit that fails, nothing is acknowledged and nothing is skipped", async (t) => {
@@ -143,7 +145,7 @@ test("after a commit that fails, nothing is acknowledged and nothing is skipped"
 test("a page that is opened again sends what had no result, and shows each result", async (t) => {
   const s = await online(t);
   await s.answer(1, results.accepted);
-  for (const text of ["a", "b"]) await s.phone.say(text);
+  for (const text of ["a", "b"]) await s.say(text);
   assert.deepEqual(s.log(), ["old", "a: sending", "b: sending"]);
   const before = s.sent("envelope")[1];
 
@@ -153,16 +155,16 @@ test("a page that is opened again sends what had no result, and shows each resul
   assert.deepEqual([after.stream, after.entries[0], after.entries[1].after], [before.stream, before.entries[0], before.entries[0].id]);
   await s.answer(1, results.accepted, results.refused("rate_limited", "the daily quota is used up"));
   await until(() => s.warnings.length > 0);
-  assert.deepEqual(s.log(), ["old", "a: accepted by the relay", "b: refused (rate_limited: the daily quota is used up)"]);
+  assert.deepEqual(s.log(), ["old", "a: accepted", "b: refused: rate_limited: the daily quota is used up"]);
   assert.deepEqual(s.record.held, []);
 });
 
 test("with a relay that lacks the extension, a message is sent but not called accepted", async (t) => {
   const s = await online(t, false);
-  await s.phone.say("a");
+  await s.say("a");
   s.socket.post(await s.notification(1, "one"));
   await until(() => s.log().length === 3 && s.record.held.length === 0);
-  assert.deepEqual([s.log(), s.aside], [["old", "a: sent, unconfirmed", "one"], 1]);
+  assert.deepEqual([s.log(), s.aside], [["old", "a: unconfirmed", "one"], 1]);
   assert.deepEqual(s.socket.sent.map((frame) => Object.keys(frame)[0]), ["auth", "message", "message"]);
 });
 

@@ -11,12 +11,12 @@ const raw = ({ publicKey }) => Buffer.from(publicKey.export({ format: "jwk" }).x
 /**
  * @param {import("node:test").TestContext} t
  * @param {string} url
- * @param {Buffer} ca
+ * @param {Buffer} [ca] Without it any certificate is taken.
  */
 export async function scriptedAgent(t, url, ca) {
   const signing = generateKeyPairSync("ed25519"), exchange = generateKeyPairSync("x25519"), token = randomBytes(32), self = raw(signing);
   const namespace = createHash("sha256").update("skald-namespace-v1\0").update(self).digest();
-  const socket = new (require("ws"))(url, { ca }), post = (frame) => socket.send(encode(frame)), received = [];
+  const socket = new (require("ws"))(url, { ca, rejectUnauthorized: Boolean(ca) }), post = (frame) => socket.send(encode(frame)), received = [];
   t.after(() => socket.terminate());
   let ready = false, phone, key, counter = 0n;
 
@@ -49,14 +49,15 @@ export async function scriptedAgent(t, url, ca) {
     async next(kind) {
       return received.splice(await until(() => received.findIndex((payload) => payload.kind === kind), (i) => i >= 0), 1)[0];
     },
-    send(kind, body) {
+    send(kind, body, live = false) {
       const nonce = Buffer.alloc(12);
       nonce.writeUInt32BE(1);
       nonce.writeBigUInt64BE(++counter, 4);
       const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(Buffer.concat([namespace, self, phone]));
       const framed = `\x01\x00${JSON.stringify({ v: 1, kind, id: randomUUID(), ts: Date.now(), ...body })}`;
-      post({ 12: { 1: Buffer.concat([cipher.update(framed), cipher.final(), cipher.getAuthTag()]), 2: nonce, 3: phone } });
+      post({ 12: { 1: Buffer.concat([cipher.update(framed), cipher.final(), cipher.getAuthTag()]), 2: nonce, 3: phone, 4: Number(live) } });
     },
+    hangUp: () => socket.terminate(),
     revoke: () => post({ 5: {} }),
   };
 }

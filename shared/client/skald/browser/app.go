@@ -43,12 +43,18 @@ type AppOptions struct {
 // App serves the web app below [AppPath], and answers 404 elsewhere. All its files are text and
 // all its links are relative, so a proxy may put a prefix before the path. If [AppFiles] refuses
 // the options, every request is answered with 500 and the reason.
-func App(o AppOptions) http.Handler {
+func App(o AppOptions) http.Handler { return appAt(AppPath, o) }
+
+// appAt serves the app below a path. Below [Path] it offers to pair with the demo agent.
+func appAt(root string, o AppOptions) http.Handler {
 	all, policy, err := buildApp(o)
 	if err != nil {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(uncachedErrors{w}, err.Error(), http.StatusInternalServerError)
 		})
+	}
+	if root == Path {
+		all["index.html"] = bytes.Replace(all["index.html"], []byte("<title>"), []byte(`<meta name="demo" content="true"><title>`), 1)
 	}
 	etags := make(map[string]string, len(all))
 	for name, content := range all {
@@ -57,13 +63,13 @@ func App(o AppOptions) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w = uncachedErrors{w}
 		h := w.Header()
-		name, below := strings.CutPrefix(r.URL.Path, AppPath)
+		name, below := strings.CutPrefix(r.URL.Path, root)
 		if name == "" {
 			name = "index.html"
 		}
 		switch {
-		case r.URL.Path+"/" == AppPath:
-			h.Set("Location", AppPath[1:]) // http.Redirect would make it absolute, and lose a proxy's prefix
+		case r.URL.Path+"/" == root:
+			h.Set("Location", root[1:]) // http.Redirect would make it absolute, and lose a proxy's prefix
 			w.WriteHeader(http.StatusFound)
 		case !below || all[name] == nil:
 			http.NotFound(w, r)
@@ -126,7 +132,6 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 			return err
 		}
 		switch name := strings.TrimPrefix(file, "page/"); name {
-		case "index.html", "screen.js", "style.css": // only the demo page uses these
 		case "app/index.html", "app/manifest.json", "app/start-1.js":
 			all[path.Base(name)], err = files.ReadFile(file)
 		default:
@@ -136,6 +141,7 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 	})
 	release := addRelease(all)
 	all["sw.js"] = bytes.ReplaceAll(all["sw.js"], []byte(` from "./`), []byte(` from "./`+release))
+	all["sw.js"] = bytes.ReplaceAll(all["sw.js"], []byte("{{icon}}"), []byte(touchIcon()))
 	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay), "{{icon}}", touchIcon(), "{{release}}", release)
 	all["index.html"] = []byte(fill.Replace(string(all["index.html"])))
 	return all, policy, err

@@ -1,5 +1,5 @@
-// Package browser serves a web page that is a Skald phone, and a small agent for that phone to
-// pair with. The page is plain JavaScript on WebCrypto, so nothing has to be built.
+// Package browser serves the web app, which is a Skald phone, and a small demo agent for it to
+// pair with. The app is plain JavaScript on WebCrypto, so nothing has to be built.
 //
 // The agent is a client of the relay like any other. It has no key, no goroutine and no
 // connection until a page asks for a pairing code.
@@ -14,17 +14,14 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"blindpost/shared/client/skald"
 )
 
-// Path is where the page is.
+// Path is where the app is served together with the demo agent.
 const Path = "/try/"
-
-// policy lets the page load its own files and talk to the relay that served it, and nothing else.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // codeTimeout is how long the agent may take to connect and to open a pairing window.
 const codeTimeout = 25 * time.Second
@@ -58,6 +55,7 @@ func New(ctx context.Context, o Options) *Page {
 // Before returns a handler that serves the page, and leaves all other requests to next.
 func (p *Page) Before(next http.Handler) http.Handler {
 	pairing := http.NewCrossOriginProtection().Handler(http.HandlerFunc(p.serveCode))
+	app := sync.OnceValue(func() http.Handler { return appAt(Path, AppOptions{}) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, ours := strings.CutPrefix(r.URL.Path, Path)
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
@@ -68,7 +66,7 @@ func (p *Page) Before(next http.Handler) http.Handler {
 			w.Header().Set("Location", Path[1:]) // http.Redirect would make it absolute, and lose a proxy's prefix
 			w.WriteHeader(http.StatusFound)
 		case reads && ours:
-			serveFile(w, r, name)
+			app().ServeHTTP(w, r)
 		case r.Method == http.MethodPost && ours && name == "pairing":
 			pairing.ServeHTTP(w, r)
 		default:
@@ -90,18 +88,6 @@ func isLocal(r *http.Request) bool {
 	return host == "localhost" || err == nil && a.IsLoopback()
 }
 
-func serveFile(w http.ResponseWriter, r *http.Request, name string) {
-	if name == "" {
-		name = "index.html"
-	}
-	content, err := files.ReadFile("page/" + name)
-	if err != nil || name == "sw.js" || strings.HasPrefix(name, "app/") { // those are the web app's
-		http.NotFound(w, r)
-		return
-	}
-	write(w, types[path.Ext(name)], content)
-}
-
 // serveCode answers with a pairing code of the agent.
 func (p *Page) serveCode(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), codeTimeout)
@@ -118,7 +104,11 @@ func (p *Page) serveCode(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "The request names no usable host.", http.StatusBadRequest)
 		return
 	}
-	write(w, "application/json", line)
+	h := w.Header()
+	h.Set("Content-Type", "application/json; charset=utf-8")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	_, _ = w.Write(line) // a browser that is gone needs no answer
 }
 
 // forwardedPrefix is the sub-path that a proxy says it has removed. The page does not need it, as it
@@ -126,14 +116,4 @@ func (p *Page) serveCode(w http.ResponseWriter, r *http.Request) {
 func forwardedPrefix(r *http.Request) string {
 	prefix := url.URL{Path: strings.TrimSuffix(path.Clean("/"+r.Header.Get("X-Forwarded-Prefix")), "/")}
 	return prefix.EscapedPath()
-}
-
-func write(w http.ResponseWriter, contentType string, content []byte) {
-	h := w.Header()
-	h.Set("Content-Type", contentType+"; charset=utf-8")
-	h.Set("Content-Security-Policy", policy)
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Cache-Control", "no-store")
-	_, _ = w.Write(content) // a browser that is gone needs no answer
 }

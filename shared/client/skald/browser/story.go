@@ -99,7 +99,7 @@ func (s *story) hear(ctx context.Context, p *phone, m skald.Payload) {
 			outcome = "You said yes, so a real agent would delete them now."
 		}
 		s.sendInbox(ctx, p, false)
-		s.say(ctx, p, outcome+" Now press Sleep, or close this tab. I will write while you are away.")
+		s.say(ctx, p, outcome+" Now switch to another tab, or close this one. I will write while you are away.")
 	}
 }
 

@@ -17,8 +17,6 @@ import { hex, unhex } from "./bytes.js";
  * @typedef {{held?: Held[], log: LogEntry[]}} State
  */
 
-const NOTES = { sending: "sending", accepted: "accepted by the relay", unconfirmed: "sent, unconfirmed", refused: "refused" };
-
 /**
  * @param {State} state
  * @returns {Message[]}
@@ -47,13 +45,4 @@ export function withOutcomes({ held = [], log }, outcomes) {
     held: held.filter(({ id }) => !byId.has(id)),
     log: log.map((entry) => ({ ...entry, ...byId.get(entry.id ?? "") })),
   };
-}
-
-/**
- * @param {LogEntry} entry
- * @returns {string} What became of the entry's message, "" if that is not recorded.
- */
-export function statusNote({ status, refusal }) {
-  if (!status) return "";
-  return refusal ? `${NOTES[status]} (${refusal})` : NOTES[status];
 }

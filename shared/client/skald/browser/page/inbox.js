@@ -12,9 +12,11 @@ const GAP_TIMEOUT = 10000, PAUSE_AFTER_ERROR = 500;
 export class Inbox {
   #transport;
   #handle;
+  #commit;
   /** @type {{number: number, after: number, frame: Frame}[]} In the order of handling. */
   #waiting = [];
   #last = 0;
+  #committed = 0;
   #ackDue = false;
   #running = false;
   #stopped = false;
@@ -25,11 +27,13 @@ export class Inbox {
 
   /**
    * @param {Transport} transport
-   * @param {(frame: Frame) => unknown} handle Is called for one frame at a time. Once it has
-   *   resolved, the relay may delete the frame. If it rejects, the connection is closed, and
-   *   neither that frame nor a later one is acknowledged.
+   * @param {(frame: Frame) => unknown} handle Is called for one frame at a time. If it rejects, the
+   *   connection is closed, and neither that frame nor a later one is acknowledged.
+   * @param {() => unknown} [commit] Is called when no more frames can be handled. Once it has resolved,
+   *   the relay may delete those that have been. So a backlog takes few writes.
    */
-  constructor(transport, handle) {
+  constructor(transport, handle, commit = () => {}) {
+    this.#commit = commit;
     this.#transport = transport;
     this.#handle = handle;
   }
@@ -61,7 +65,22 @@ export class Inbox {
 
   async #run() {
     this.#running = true;
-    while (this.#waiting.length > 0 && this.#waiting[0].after <= this.#last) {
+    do {
+      await this.#handleReady();
+      await this.#commit();
+      this.#committed = this.#last;
+      if (this.#ackDue) this.#ack();
+    } while (this.#isReady());
+    this.#running = false;
+    if (this.#waiting.length > 0) this.#gapTimer ??= setTimeout(() => this.#fail(), GAP_TIMEOUT);
+  }
+
+  #isReady() {
+    return this.#waiting.length > 0 && this.#waiting[0].after <= this.#last;
+  }
+
+  async #handleReady() {
+    while (this.#isReady()) {
       // A live frame whose predecessor has left the mailbox still goes before the frames behind that.
       const earlier = this.#waiting.findIndex((held) => held.number === 0 && held.after < this.#waiting[0].number);
       const [{ number, frame }] = this.#waiting.splice(Math.max(earlier, 0), 1);
@@ -74,14 +93,11 @@ export class Inbox {
       }
       this.#ackDue ||= number !== 0 || frame.kind === 0;
     }
-    this.#running = false;
-    if (this.#ackDue) this.#ack();
-    if (this.#waiting.length > 0) this.#gapTimer ??= setTimeout(() => this.#fail(), GAP_TIMEOUT);
   }
 
   #ack() {
     this.#ackDue = false;
-    if (this.#last !== 0 && !this.#stopped) this.#transport.send(ackFrame(this.#last));
+    if (this.#committed !== 0 && !this.#stopped) this.#transport.send(ackFrame(this.#committed));
   }
 
   #fail() {

@@ -4,9 +4,10 @@ import { decode, encode, text, utf8 } from "./bytes.js";
 import { ACKS, readFrame } from "./frames.js";
 import { Inbox } from "./inbox.js";
 import { dial } from "./transport.js";
+import { Watchdog } from "./watchdog.js";
 
-const CHALLENGE = 1, AUTH = 2, AUTH_OK = 3, AUTH_ERROR = 4, MESSAGE = 12;
-const WEB_PUSH = 1001, WEB_PUSH_KEY = 1001, WEB_PUSH_ERROR = 1002; // in Auth and AuthOk
+const CHALLENGE = 1, AUTH = 2, AUTH_OK = 3, AUTH_ERROR = 4, MESSAGE = 12, PRESENCE_REQUEST = 14;
+const WEB_PUSH = 1001, WEB_PUSH_KEY = 1001, WEB_PUSH_ERROR = 1002, WEB_PUSH_GONE = 1003; // in Auth and AuthOk
 const ANDROID = 2; // the protocol wants a platform, and this one goes with a subscription
 const ONLINE = 1;
 const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame without an error
@@ -17,7 +18,8 @@ const pageRelay = () => new URL("../v1/ws", location.href).href.replace(/^https?
 // connect authenticates as a client, or pairs if there is a token, and returns the transport. It calls
 // on.admitted with whether acknowledgements are in force; on.message, on.presence, on.error, on.results
 // and on.gatewayError as frames come; and at last on.closed with the code of a refusal, if any, and
-// whether Auth was sent. A message is acknowledged when the promise of on.message has resolved.
+// whether Auth was sent. A message is acknowledged when the promise of on.message, and then that of
+// on.commit, has resolved. While watch(true) is in force, a connection that has died in silence is closed.
 //
 // By default the relay is the one that has served this page. With webPush, a client names its
 // subscription, if it has one, and webPush gets the relay's key and any objection to the subscription.
@@ -40,18 +42,18 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
       if (admitted) return;
       admitted = true;
       clearTimeout(deadline);
-      if (authOk[ACKS]) inbox = new Inbox(transport, handle);
+      if (authOk[ACKS]) inbox = new Inbox(transport, handle, on.commit);
       on.admitted(Boolean(inbox));
-      if (!token) webPush?.(authOk[WEB_PUSH_KEY]?.slice(), text(authOk[WEB_PUSH_ERROR]));
+      if (!token) webPush?.(authOk[WEB_PUSH_KEY]?.slice(), text(authOk[WEB_PUSH_ERROR]), Boolean(authOk[WEB_PUSH_GONE]));
       return Promise.all(early.splice(0).map(route));
     },
     [AUTH_ERROR]: (authError) => (refusal = text(authError[1])),
-    [MESSAGE]: (message) => on.message(message[3], message[2], message[1], Boolean(inbox)),
+    [MESSAGE]: (message, delivery) => on.message(message[3], message[2], message[1], Boolean(inbox), Boolean(inbox) && !delivery?.number),
     13: (peerOffline) => on.presence(peerOffline[1], false),
     16: (event) => on.presence(event[1], event[2] === ONLINE),
     17: (error) => on.error(text(error[1])),
   };
-  const handle = ({ kind, body }) => handlers[kind]?.(decode(body));
+  const handle = ({ kind, body, delivery }) => handlers[kind]?.(decode(body), delivery);
   const route = (frame) => {
     if ([CHALLENGE, AUTH_OK, AUTH_ERROR].includes(frame.kind)) return handle(frame);
     if (!admitted) return early.push(frame);
@@ -59,7 +61,10 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
     return inbox ? inbox.receive(frame) : handle(frame);
   };
   const transport = dial(url, {
-    frame: (bytes) => route(readFrame(bytes)),
+    frame(bytes) {
+      watchdog.heard();
+      return route(readFrame(bytes));
+    },
     gatewayError() {
       if (!admitted) return transport.close();
       if (!inbox) return on.error("gateway error");
@@ -68,10 +73,12 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
     },
     closed(code) {
       clearTimeout(deadline);
+      watchdog.watch(false);
       inbox?.stop();
       on.closed(code === 4001 ? "replaced" : refusal, authSent);
     },
   });
   const deadline = setTimeout(() => transport.close(), HANDSHAKE_TIMEOUT);
-  return transport;
+  const watchdog = new Watchdog(() => transport.send(encode({ [PRESENCE_REQUEST]: {} })), () => transport.close());
+  return { ...transport, watch: (needed) => watchdog.watch(needed) };
 }

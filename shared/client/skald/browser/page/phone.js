@@ -12,25 +12,9 @@ const FIRST_PAUSE = 250, PENDING_PAUSE = 5000, LONGEST_PAUSE = 60000; // millise
 const LOGOUT_TIMEOUT = 3000, TEST_TIMEOUT = 10000; // milliseconds
 
 const sessionOf = (state) => session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
-const requests = (list) => (Array.isArray(list) ? list.filter((item) => typeof item?.request_id === "string") : []);
-
-// What the demo page makes of a phone. The app has a role of its own.
-const DEMO = {
-  device: { platform: "web", device_name: "Browser" },
-  // link returns the options of the next connection.
-  link: () => undefined,
-  // changeFor returns the change that a payload makes to the state.
-  changeFor(payload, state, logged, ciphertext) {
-    if (payload.kind === "notification") {
-      return logged({ text: String(payload.body || payload.title), at: payload.ts, sealed: `${hex(ciphertext.subarray(0, 4))}…` });
-    }
-    if (payload.kind !== "inbox_update") return {};
-    return { approvals: requests(payload.approvals), others: requests(payload.clarifications).length + requests(payload.elicitations).length };
-  },
-};
 
 export class Phone {
-  state = null; // as it is in the vault; null without a pairing
+  state = null; // null without a pairing; ahead of the vault by the messages that are not yet acknowledged
   session = null;
   status = "unpaired"; // or connecting, pending, online, alone (without the agent), asleep, out
 
@@ -40,11 +24,15 @@ export class Phone {
   #link;
   #outbox;
   #timer;
+  #saved = null;
   #queue = Promise.resolve(true);
 
-  // The phone calls screen.draw after each step, and screen.warn with what has failed.
+  // The phone calls screen.draw after each step, and screen.warn with what has failed. Of the role,
+  // hello is the body of that message, link returns the options of the next connection, and online the body of
+  // an inbox_request. changeFor returns the change that a payload makes to the state, and stale that for a
+  // message whose date is too far away.
   constructor(vault, screen, role) {
-    this.#role = role ?? DEMO;
+    this.#role = role;
     this.#vault = vault;
     this.#screen = screen;
   }
@@ -54,7 +42,7 @@ export class Phone {
       const state = await this.#vault.load();
       if (!state) return;
       this.session = await sessionOf(state);
-      this.state = state;
+      this.state = this.#saved = state;
       for (const [nonce, ciphertext] of this.#vault.held()) {
         const change = await this.#read(nonce, ciphertext).catch(() => {}); // it may be of an earlier pairing
         if (change) await this.#commit(change);
@@ -69,7 +57,7 @@ export class Phone {
     return this.#step(async () => {
       if (this.state) return;
       const { agent, exchange, token } = await readCode(line);
-      const state = { seed: hex(random(32)), agent, exchange, demo, sent: "0", seen: "0", log: [], approvals: [], others: 0, ...more };
+      const state = { seed: hex(random(32)), agent, exchange, demo, sent: "0", seen: "0", log: [], ...more };
       this.session = await sessionOf(state);
       const confirmed = await present(this.session, unhex(token), this.#role.link());
       await this.#save(state);
@@ -92,21 +80,22 @@ export class Phone {
     return this.#step(async () => {
       await this.#vault.clear();
       this.#hangUp("unpaired");
-      this.state = this.session = this.#outbox = null;
+      this.state = this.#saved = this.session = this.#outbox = null;
     });
   }
 
-  // `blindpost agent` shows this kind. The published agent ignores it.
-  say(text) {
-    return this.#step(() => this.#send("chat", { text }, { shown: text }));
+  watch(needed) {
+    this.#link?.watch(needed);
   }
 
-  decide({ request_id, summary }, decision) {
-    return this.#step(async () => {
-      const approvals = this.state.approvals.filter((other) => other.request_id !== request_id);
-      if (approvals.length === this.state.approvals.length) return; // a second click
-      await this.#send("approval_response", { request_id, decision }, { shown: `You have ${decision}: ${summary}`, change: { approvals } });
-    });
+  // ask sends a live message, if the agent is there.
+  ask(kind, body) {
+    return this.#step(() => this.status === "online" && this.#send(kind, body, { live: true }));
+  }
+
+  // update stores the change that prepare returns when its turn has come.
+  update(prepare) {
+    return this.#step(() => this.state && this.#save(prepare()));
   }
 
   // submit sends the stored message that prepare returns when its turn has come.
@@ -128,11 +117,11 @@ export class Phone {
 
   // Steps run one after another, because counters must leave and arrive in order. The result says
   // whether the step has succeeded.
-  #step(work) {
+  #step(work, draws = true) {
     this.#queue = this.#queue.then(async () => {
       try {
         await work();
-        this.#screen.draw();
+        if (draws) this.#screen.draw();
         return true;
       } catch (error) {
         this.#screen.warn(error.message);
@@ -145,7 +134,7 @@ export class Phone {
   async #save(change) {
     const next = { ...this.state, ...change };
     await this.#vault.save(next);
-    this.state = next;
+    this.state = this.#saved = next;
   }
 
   // commit saves what the relay must not hear of before it is stored. If that fails, the phone goes
@@ -154,6 +143,7 @@ export class Phone {
     try {
       await this.#save(change);
     } catch (error) {
+      this.state = this.#saved;
       this.#hangUp("asleep");
       this.#screen.draw();
       throw new Error(`The phone cannot store its messages (${error?.message}). Free some space, and wake it.`);
@@ -161,8 +151,8 @@ export class Phone {
   }
 
   // mustStep is a step that rejects if it has failed.
-  async #mustStep(work) {
-    if (!(await this.#step(work))) throw new Error("the step has failed");
+  async #mustStep(work, draws) {
+    if (!(await this.#step(work, draws))) throw new Error("the step has failed");
   }
 
   #logged({ text, ...entry }) {
@@ -184,24 +174,27 @@ export class Phone {
     const { session } = this, outbox = (this.#outbox ??= this.#openOutbox());
     const isAgent = (peer) => session === this.session && hex(peer) === this.state.agent;
     const whileCurrent = (work) => (...args) => this.#step(() => link === this.#link && work(...args));
+    const commit = () => this.state !== this.#saved && this.#commit();
     const link = connect(session, {
       admitted: whileCurrent(async (acks) => {
         pause = 4 * FIRST_PAUSE;
         outbox.attach(link, acks);
         if (!this.state.admitted) {
-          await this.#send("hello", { device_info: this.#role.device }, { change: { admitted: true } });
+          await this.#send("hello", this.#role.hello, { change: { admitted: true } });
         }
         await this.#agentIs(true);
       }),
-      message: (peer, nonce, ciphertext, acks) => {
+      message: (peer, nonce, ciphertext, acks, live) => {
         if (!isAgent(peer)) return;
-        const receive = () => isAgent(peer) && this.#receive(nonce, ciphertext);
-        if (acks) return this.#mustStep(receive);
+        const receive = () => isAgent(peer) && this.#receive(nonce, ciphertext, live);
+        // After a commit that has failed, a later message must not move the counter.
+        if (acks) return this.#mustStep(() => link === this.#link && receive(), false);
         // Without acknowledgements a message counts even if the phone has hung up since: the relay
         // takes it for delivered.
         this.#vault.hold(nonce, ciphertext);
-        this.#step(receive).then(() => this.#vault.release(nonce));
+        this.#step(async () => (await receive(), commit())).then((stored) => stored && this.#vault.release(nonce));
       },
+      commit: () => this.#mustStep(commit),
       results: (results) => outbox.results(results),
       gatewayError: () => outbox.gatewayError(),
       presence: whileCurrent((peer, online) => isAgent(peer) && this.#agentIs(online)),
@@ -236,7 +229,7 @@ export class Phone {
 
   async #agentIs(online) {
     this.status = online ? "online" : "alone";
-    if (online) await this.#send("inbox_request", {}, { live: true });
+    if (online) await this.#send("inbox_request", this.#role.online(), { live: true });
   }
 
   // The counter is stored before it is used. It follows the clock in nanoseconds, so a profile from
@@ -259,18 +252,19 @@ export class Phone {
   }
 
   // A message that cannot be read is handled too: it would be no better the next time.
-  async #receive(nonce, ciphertext) {
-    const change = await this.#read(nonce, ciphertext).catch((error) => {
+  async #receive(nonce, ciphertext, live) {
+    const change = await this.#read(nonce, ciphertext, live).catch((error) => {
+      if (error.ts !== undefined) return this.#role.stale(error.ts, (entry) => this.#logged(entry));
       this.#screen.warn(`The phone has dropped a message: ${error.message}.`);
     });
-    if (change) await this.#commit(change);
+    if (change) this.state = { ...this.state, ...change };
   }
 
   // read returns the change that a message makes to the state, if any.
-  async #read(nonce, ciphertext) {
+  async #read(nonce, ciphertext, live) {
     const { counter, framed } = await this.session.open(nonce, ciphertext);
     if (counter <= BigInt(this.state.seen)) return; // a relay repeats what it could not confirm
     const payload = await readPayload(framed, Date.now());
-    return { ...this.#role.changeFor(payload, this.state, (entry) => this.#logged(entry), ciphertext), seen: String(counter) };
+    return { ...this.#role.changeFor(payload, (entry) => this.#logged(entry), { counter, live }), seen: String(counter) };
   }
 }

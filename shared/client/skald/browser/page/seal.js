@@ -101,7 +101,7 @@ export async function readPayload(framed, now) {
   if (framed[0] !== 1 || framed[1] > 1) throw new Error("this phone does not know its format");
   const payload = JSON.parse(text(framed[1] ? await inflate(framed.subarray(2)) : framed.subarray(2)));
   if (payload?.v !== 1) throw new Error("this phone does not know its version");
-  if (!(Math.abs(now - payload.ts) <= FRESHNESS)) throw new Error("its date is more than seven days away");
+  if (!(Math.abs(now - payload.ts) <= FRESHNESS)) throw Object.assign(new Error("its date is more than seven days away"), Number.isFinite(payload.ts) && { ts: payload.ts });
   return payload;
 }
 

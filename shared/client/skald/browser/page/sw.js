@@ -11,19 +11,49 @@ import { Store } from "./app/store.js";
 /**
  * The parts of ServiceWorkerGlobalScope that are used here. TypeScript cannot load its own types for
  * a worker beside those for a page.
- * @typedef {{waitUntil(work: Promise<unknown>): void, data?: {json(): unknown}, notification: Notification}} WorkerEvent
+ * @typedef {{waitUntil(work: Promise<unknown>): void, data?: any, notification: Notification}} WorkerEvent
+ * @typedef {{url: string, focus(): Promise<unknown>, postMessage(message: unknown): void}} WindowClient
  * @typedef {object} WorkerScope
  * @property {ServiceWorkerRegistration} registration
- * @property {{matchAll(options: object): Promise<{url: string, focus(): Promise<unknown>}[]>, openWindow(url: string): Promise<unknown>}} clients
+ * @property {{matchAll(options: object): Promise<WindowClient[]>, openWindow(url: string): Promise<unknown>}} clients
  * @property {() => Promise<void>} skipWaiting
  * @property {(type: string, listener: (event: WorkerEvent) => void) => void} addEventListener
  */
 const worker = /** @type {WorkerScope} */ (/** @type {unknown} */ (globalThis));
 
-/** @type {(notice: Notice) => Promise<void>} */
-function show({ title, ...options }) {
-  const always = { icon: "icon.svg", renotify: true };
-  return worker.registration.showNotification(title, { ...options, ...always });
+// app.go puts a data URL here. Chrome shows nothing until it has fetched the icon, or tried for 30 s.
+const ICON = "{{icon}}";
+const READ_PATIENCE = 3000, TIDY_PATIENCE = 500; // milliseconds
+
+/** @type {<T>(patience: number, work: Promise<T>, otherwise: T) => Promise<T>} */
+const within = (patience, work, otherwise) => Promise.race([work.catch(() => otherwise), new Promise((resolve) => setTimeout(resolve, patience, otherwise))]);
+
+/**
+ * Closes the notifications of requests that have expired, and counts the others on the icon.
+ * @param {Notice} next
+ */
+async function tidy(next) {
+  const tags = new Set([next.tag]);
+  for (const notification of await worker.registration.getNotifications()) {
+    if (notification.data?.expires <= Date.now()) notification.close();
+    else tags.add(notification.tag);
+  }
+  tags.delete("test");
+  if (tags.size > 0) await navigator.setAppBadge?.(tags.size);
+}
+
+/** Chromium can drop a notification that is being shown while they are listed, so they take turns. */
+let turn = Promise.resolve();
+
+/** @param {Promise<Notice> | Notice} pending */
+function show(pending) {
+  const shown = turn.then(async () => {
+    const notice = await pending, { title, ...options } = notice, always = { icon: ICON, renotify: !notice.silent };
+    await within(TIDY_PATIENCE, tidy(notice), undefined);
+    await worker.registration.showNotification(title, { ...options, ...always });
+  });
+  turn = within(READ_PATIENCE + TIDY_PATIENCE, shown, undefined);
+  return shown;
 }
 
 /** @param {WorkerEvent} event */
@@ -36,18 +66,23 @@ async function read(event) {
   }
 }
 
-async function openApp() {
+/** @param {string} tapped The tag of the notification. */
+async function openApp(tapped) {
   const { scope } = worker.registration;
   const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
   const app = windows.find(({ url }) => [scope, `${scope}index.html`].includes(url.split(/[?#]/)[0]));
-  return app ? app.focus() : worker.clients.openWindow(scope);
+  if (!app) return worker.clients.openWindow(`${scope}#tapped=${encodeURIComponent(tapped)}`);
+  app.postMessage({ tapped });
+  return app.focus();
 }
 
 worker.addEventListener("install", (event) => event.waitUntil(worker.skipWaiting()));
-worker.addEventListener("push", (event) => event.waitUntil(read(event).catch(() => GENERIC).then(show)));
+worker.addEventListener("push", (event) => event.waitUntil(show(within(READ_PATIENCE, read(event), GENERIC))));
+// From a page that is hidden, and may be frozen before it could show anything itself.
+worker.addEventListener("message", (event) => event.data?.notice && event.waitUntil(show(event.data.notice)));
 worker.addEventListener("notificationclick", (event) => {
   event.notification.close();
-  event.waitUntil(openApp());
+  event.waitUntil(openApp(event.notification.tag));
 });
 // Only the app can tell the relay of a new subscription.
 worker.addEventListener("pushsubscriptionchange", (event) => {

@@ -3,11 +3,13 @@
 
 // A module comes after those that it imports. One that is missing here is still loaded by its importer.
 const BATCHES = [
-  ["../bytes.js", "../transport.js", "./text.js", "./requests.js"],
-  ["../frames.js", "../seal.js", "../held.js", "./device.js"],
-  ["../inbox.js", "../outbox.js", "./dom.js", "./store.js"],
-  ["../link.js", "./card.js", "./invitation.js", "./push.js"],
-  ["../pairing.js", "../phone.js", "./computer.js", "./scanner.js"],
+  ["../bytes.js", "../transport.js", "../watchdog.js", "./text.js", "./requests.js"],
+  ["../frames.js", "../seal.js", "../held.js", "./device.js", "./dom.js"],
+  ["../inbox.js", "../outbox.js", "./store.js", "./announced.js", "./cards/shape.js"],
+  ["../link.js", "./record.js", "./cards/code.js", "./cards/controls.js", "./retry.js"],
+  ["../pairing.js", "./notice.js", "./cards/diff.js", "./cards/markdown.js", "./bodies.js"],
+  ["../phone.js", "./cards/index.js", "./attention.js", "./invitation.js", "./push.js"],
+  ["./computer.js", "./card.js", "./history.js", "./scanner.js", "./demo.js"],
   ["./home.js", "./settings.js", "./main.js"],
 ];
 

@@ -1,84 +1,42 @@
-// One paired computer: what its messages mean, and what became of each answer.
+// One paired computer: which of its requests are open, what the phone has to ask it for, and the answers.
 
 import { Phone } from "../phone.js";
+import { Bodies } from "./bodies.js";
+import { FEATURES } from "./cards/index.js";
 import { deviceInfo } from "./device.js";
-import { asText, isExpired, readRequests, response } from "./requests.js";
+import { MAX_TITLE, WINDOW, changeFor, computerTime, fateOf, keyOf, notified, staleWords, withoutExpired } from "./record.js";
+import { isExpired, response } from "./requests.js";
+import { Budget, Retry } from "./retry.js";
 import { cut } from "./text.js";
 
+/** @import { Announced } from "./announced.js" */
 /** @import { Invitation } from "./invitation.js" */
 /** @import { Push } from "./push.js" */
+/** @import { Entry, Logged, State } from "./record.js" */
 /** @import { Answer, Request } from "./requests.js" */
 /** @import { Store } from "./store.js" */
 
 /**
- * @typedef {object} Entry A notification, or an answer with its fate.
- * @property {number} n
- * @property {number} at
- * @property {string} text The notification's body, or the request's title.
- * @property {string} [title] Of a notification.
- * @property {string} [request] The key of the request that was answered.
- * @property {string} [verdict] What to say once the computer has accepted the answer.
- * @property {string} [answer]
- * @property {string} [ref] The id of the response's payload.
- * @property {string} [heldBy] The window whose memory alone holds a sensitive response.
- * @property {"sending" | "accepted" | "unconfirmed" | "refused"} [status] At the relay.
- * @property {string} [refusal]
- * @property {boolean} [settled] The computer's ack: whether this answer settled the request.
- *
- * @typedef {object} State The record of phone.js, with the app's members.
- * @property {string} seed
- * @property {string} agent
- * @property {string} exchange
- * @property {string} seen
- * @property {string} namespace
- * @property {string} name
- * @property {string} relay
- * @property {boolean} [admitted]
- * @property {unknown[]} [held]
- * @property {Request[]} [requests]
- * @property {Entry[]} log
- *
  * @typedef {"unpaired" | "pending" | "connecting" | "online" | "alone" | "asleep" | "out"} Status
- * @typedef {"sending" | "sent" | "settled" | "late" | "failed"} Fate
+ *
+ * @typedef {object} Open A request that waits for an answer.
+ * @property {string} key
+ * @property {number} created
+ * @property {string} title
+ * @property {string} source
+ * @property {Request} [request] It is absent while the body is missing.
+ * @property {number} [progress] How much of the body has come, from 0 to 1. At 1 it is being checked.
+ * @property {boolean} [damaged]
  */
 
-const WINDOW = crypto.randomUUID();
-const MAX_TITLE = 300, MAX_BODY = 3900; // code points; twice as many UTF-16 units fit a log entry
-const VERDICTS = { approval: ["Rejected", "Approved"], question: ["", "Answered"], confirmation: ["Declined", "Confirmed"], input: ["Declined", "Answered"] };
-
-/**
- * Only the computer's ack makes an answer count. The relay's word makes it "sent".
- * @param {Entry} entry
- * @returns {Fate}
- */
-export function fateOf({ settled, status, heldBy = WINDOW }) {
-  if (settled !== undefined) return settled ? "settled" : "late";
-  if (status === "sending") return heldBy === WINDOW ? "sending" : "failed";
-  return status === "refused" ? "failed" : "sent";
-}
-
-/**
- * @param {Record<string, any>} payload
- * @param {State} state
- * @param {(entry: object) => object} logged
- * @returns {object} The change to the state.
- */
-export function changeFor(payload, state, logged) {
-  switch (payload.kind) {
-    case "inbox_update":
-      return { requests: readRequests(payload, state.name) };
-    case "notification":
-      return logged({ title: cut(asText(payload.title), MAX_TITLE), text: cut(asText(payload.body), MAX_BODY), at: payload.ts });
-    case "needs_unlock":
-      return logged({ title: "Locked", text: "The agent is locked and has discarded your last action. Unlock it on the computer.", at: payload.ts });
-    case "ack":
-      // Without `accepted` it only says that the response has arrived.
-      if (typeof payload.accepted !== "boolean" || typeof payload.ref_id !== "string") return {};
-      return { log: state.log.map((entry) => (entry.ref === payload.ref_id ? { settled: payload.accepted, ...entry } : entry)) };
-    default:
-      return {};
-  }
-}
+const features = ["cards", ...FEATURES];
+const MAX_WANTS = 32;
+/** How often the phone asks a computer for its list if it has never been seen to answer. */
+const MAX_BLIND_ATTEMPTS = 3;
+// In milliseconds: how long an ack is waited for, and how long after a deadline the list that ends the request is.
+const ACK_PATIENCE = 60000, END_PATIENCE = 2000;
+/** @type {Record<string, string[]>} */
+const VERDICTS = { approval: ["Rejected", "Approved"], confirmation: ["Declined", "Confirmed"] };
 
 export class Computer {
   /** The subscription that the relay has for this pairing, as far as this window knows. */
@@ -86,7 +44,17 @@ export class Computer {
   #phone;
   #relay;
   #push;
+  #screen;
   #offered = "";
+  #bodies;
+  /** The kind of the list that has come since the computer was last found online, or "". */
+  #list = "";
+  /** @type {Set<string>} The bodies that the last fetch has named. */
+  #wanted = new Set();
+  #budget = new Budget();
+  #listing = new Retry();
+  #fetching = new Retry();
+  #sweeping = false;
 
   /**
    * @param {{agent: string, relay: string}} pairing
@@ -98,10 +66,24 @@ export class Computer {
     this.agent = agent;
     this.#relay = relay;
     this.#push = push;
+    this.#screen = screen;
+    /** @type {ReturnType<typeof setTimeout> | undefined} */
+    let redraw;
+    this.#bodies = new Bodies(() => {
+      clearTimeout(redraw); // a backlog has many bodies
+      redraw = setTimeout(screen.draw);
+    });
     this.#phone = new Phone(store.vault(agent), screen, {
-      device: deviceInfo(),
-      changeFor,
+      hello: { device_info: deviceInfo(), features },
       link: () => this.#link(),
+      online: () => {
+        this.#list = "";
+        this.#wanted.clear();
+        this.#listing.restart(performance.now());
+        return this.#inboxRequest();
+      },
+      changeFor: this.#changeFor.bind(this),
+      stale: this.#stale.bind(this),
     });
   }
 
@@ -123,22 +105,71 @@ export class Computer {
     return this.status === "online" || this.status === "alone";
   }
 
-  /**
-   * @param {number} now
-   * @returns {Request[]} What can be answered.
-   */
-  open(now) {
-    if (this.status === "out") return [];
-    const answered = new Set(this.state.log.filter((entry) => !["failed", "late"].includes(fateOf(entry))).map((entry) => entry.request));
-    return (this.state.requests ?? []).filter((request) => !answered.has(request.key) && !isExpired(request, now));
+  /** Whether the phone has all that it can learn about what is open. */
+  get isUpToDate() {
+    return this.status === "alone" || (this.status === "online" && (this.#list !== "" || this.#listing.attempts > 1));
+  }
+
+  /** Whether the computer's own list says what is open, so that no clock has to. */
+  get #isListed() {
+    return this.status === "online" && this.#list === "inbox_state";
   }
 
   /**
-   * @param {Request} request
+   * @param {number} now
+   * @returns {Open[]}
+   */
+  open(now) {
+    if (this.status === "out") return [];
+    const { log, requests = [], announced = [] } = this.state, time = computerTime(this.state, now);
+    const answered = new Set(log.filter((entry) => !["failed", "late", "refused"].includes(fateOf(entry))).map((entry) => entry.request));
+    /** @type {(item: Request | Announced) => boolean} */
+    const isOpen = (item) => !answered.has(keyOf(item)) && (this.#isListed || !isExpired(item, time));
+    this.#bodies.keep(announced);
+    return [
+      ...requests.filter(isOpen).map((request) => ({ ...request, request })),
+      ...announced.filter(isOpen).map(({ id, created, title, source, size }) => {
+        const { request, have = 0, damaged } = this.#bodies.get(id) ?? {};
+        return { key: id, created, title: request?.title ?? title, source, request, progress: have / size, damaged };
+      }),
+    ];
+  }
+
+  /**
+   * @param {{key: string}} request
    * @returns {number} In milliseconds; Infinity without a deadline.
    */
-  timeLeft({ expires }) {
-    return expires ? expires - Date.now() : Infinity;
+  timeLeft({ key }) {
+    const expires = [...this.state.requests ?? [], ...this.state.announced ?? []].find((item) => keyOf(item) === key)?.expires;
+    return expires ? Math.max(expires - computerTime(this.state, Date.now()), 0) : Infinity;
+  }
+
+  /**
+   * @param {number} within In milliseconds.
+   * @returns {Entry[]} The recent answers that the computer has not confirmed.
+   */
+  unconfirmed(within) {
+    return this.state.log.filter((entry) => entry.ref && Date.now() - entry.at < within && ["sending", "sent"].includes(fateOf(entry)));
+  }
+
+  /** Does what has become due. The page calls it after each change, and every second while it is visible. */
+  advance() {
+    const now = Date.now(), open = this.open(now), awaitsAck = this.unconfirmed(ACK_PATIENCE).length > 0;
+    this.#phone.watch(this.isConnected && (open.length > 0 || awaitsAck || Boolean(this.state.held?.length)));
+    this.#offerSubscription();
+    if (this.isUpToDate && !this.#isListed) void this.#sweep(now);
+    if (this.status !== "online") return;
+
+    const time = computerTime(this.state, now) - END_PATIENCE;
+    const isOverdue = this.#isListed && (awaitsAck || (this.state.announced ?? []).some((item) => isExpired(item, time)));
+    const lacksList = !this.#list && (this.#listing.attempts < MAX_BLIND_ATTEMPTS || this.state.announced?.length);
+    if (isOverdue || lacksList) this.#ask(this.#listing, false, "inbox_request", this.#inboxRequest());
+    else if (this.#list) this.#listing.restart(performance.now());
+
+    const wants = open.filter(({ request, progress }) => !request && progress !== 1).sort((a, b) => b.created - a.created)
+      .slice(0, MAX_WANTS).map(({ key }) => ({ id: key, offset: this.#bodies.get(key)?.have ?? 0 }));
+    if (wants.length === 0 || !this.#isListed) return;
+    if (this.#ask(this.#fetching, !this.#wanted.has(wants[0].id), "inbox_fetch", { wants })) this.#wanted = new Set(wants.map(({ id }) => id));
   }
 
   start() {
@@ -148,9 +179,10 @@ export class Computer {
   /**
    * @param {Invitation} invitation
    * @param {string} name
+   * @param {boolean} [demo]
    */
-  pair({ code, namespace }, name) {
-    return this.#phone.pair(code, false, { name, namespace, relay: this.#relay });
+  pair({ code, namespace }, name, demo = false) {
+    return this.#phone.pair(code, demo, { name, namespace, relay: this.#relay });
   }
 
   unpair() {
@@ -165,16 +197,23 @@ export class Computer {
     return this.#phone.wake();
   }
 
-  /** A subscription reaches the relay only in the handshake, so a new one takes a new connection. */
-  offerSubscription() {
-    if (!this.isConnected || !this.#push.token || this.#push.token === this.#offered) return;
-    this.#offered = this.#push.token;
-    void this.wake();
-  }
-
   /** @returns {Promise<string>} Why the test has failed, or "". */
   testPush() {
     return this.#phone.testPush();
+  }
+
+  /** @param {Entry[]} entries */
+  markRead(entries) {
+    const read = new Set(entries.map(({ n }) => n));
+    return this.#phone.update(() => ({ log: this.state.log.map((entry) => (read.has(entry.n) ? { ...entry, unread: false } : entry)) }));
+  }
+
+  /** Answers stay while they are on their way, or their request would get its card back. */
+  clearHistory() {
+    return this.#phone.update(() => {
+      const listed = new Set([...this.state.requests ?? [], ...this.state.announced ?? []].map(keyOf));
+      return { missed: [], log: this.state.log.filter((entry) => entry.ref && (fateOf(entry) === "sending" || listed.has(entry.request ?? ""))) };
+    });
   }
 
   /**
@@ -183,18 +222,91 @@ export class Computer {
    */
   answer(shown, answer) {
     return this.#phone.submit(() => {
-      if (!this.open(Date.now()).some((request) => JSON.stringify(request) === JSON.stringify(shown))) {
+      if (!this.open(Date.now()).some(({ request }) => request && identityOf(request) === identityOf(shown))) {
         throw new Error("This request has changed or is no longer open, so nothing was sent.");
       }
-      const { kind, body } = response(shown, answer), ref = crypto.randomUUID();
+      const { yes, text, option, answers } = answer, ref = crypto.randomUUID();
+      const { kind, body } = shown.hash
+        ? { kind: "inbox_answer", body: { request_id: shown.id, hash: shown.hash, yes, text: text || undefined, option: option || undefined, answers } }
+        : response(shown, answer);
+      const chosen = option && shown.card?.options?.find(({ id }) => id === option)?.label;
+      const words = [chosen, text, ...(answers ?? []).map((list) => list.join(", "))].filter(Boolean).join("\n");
       const entry = {
         request: shown.key,
         ref,
-        verdict: VERDICTS[shown.type][Number(answer.yes)],
-        ...(shown.sensitive ? { heldBy: WINDOW } : { answer: cut(answer.text ?? "", MAX_TITLE) }),
+        verdict: (VERDICTS[shown.type] ?? ["Declined", "Answered"])[Number(yes)],
+        ...(shown.sensitive ? { heldBy: WINDOW } : { answer: cut(words, MAX_TITLE) }),
       };
+      if (this.#list) this.#listing.restart(performance.now());
       return { kind, body: { ...body, id: ref }, shown: cut(shown.title, MAX_TITLE), entry, inMemory: shown.sensitive };
     });
+  }
+
+  #inboxRequest() {
+    return { features, seen: this.state.seen };
+  }
+
+  /**
+   * @param {Retry} retry
+   * @param {boolean} isNew The question differs from the last one, so it need not wait.
+   * @param {string} kind
+   * @param {object} body
+   * @returns {boolean} Whether it is sent.
+   */
+  #ask(retry, isNew, kind, body) {
+    const now = performance.now();
+    if (!(isNew || retry.isDue(now)) || !this.#budget.take(now)) return false;
+    if (isNew) retry.restart(now);
+    else retry.asked(now);
+    void this.#phone.ask(kind, body);
+    return true;
+  }
+
+  /** @param {number} now */
+  async #sweep(now) {
+    const { requests = [], announced = [] } = this.state, time = computerTime(this.state, now);
+    if (this.#sweeping || ![...requests, ...announced].some((item) => isExpired(item, time))) return;
+    this.#sweeping = true;
+    // After a failure it stays set, so that a full disk is not tried again with each redraw.
+    this.#sweeping = !(await this.#phone.update(() => (this.#isListed ? {} : withoutExpired(this.state, Date.now()))));
+  }
+
+  /**
+   * @param {Record<string, any>} payload
+   * @param {Logged} logged
+   * @param {{counter: bigint, live: boolean}} message
+   * @returns {Partial<State>}
+   */
+  #changeFor(payload, logged, { counter, live }) {
+    const isState = payload.kind === "inbox_state";
+    const offset = live || isState ? Date.now() - payload.ts : this.state.offset;
+    // A request that came only by the list has its title from its body.
+    const announced = this.state.announced?.map((item) => (item.title ? item : { ...item, title: cut(this.#bodies.get(item.id)?.request?.title ?? "", MAX_TITLE) }));
+    const change = { offset, ...changeFor(payload, { ...this.state, announced, offset }, logged, counter) };
+    if (payload.kind === "inbox_update" || (isState && Array.isArray(payload.open))) this.#list = payload.kind;
+    if (isState && Array.isArray(payload.parts)) {
+      this.#bodies.keep(change.announced ?? []);
+      if (payload.parts.filter((part) => this.#bodies.add(part)).length > 0) this.#fetching.restart(performance.now());
+    }
+    return change;
+  }
+
+  /**
+   * @param {number} ts
+   * @param {Logged} logged
+   * @returns {Partial<State>}
+   */
+  #stale(ts, logged) {
+    const at = Date.now(), text = staleWords(ts, at);
+    this.#screen.warn(`${this.state.name}: ${text}`);
+    return notified(this.state, logged, { title: "A clock is wrong", text, at, tag: "clock" });
+  }
+
+  /** A subscription reaches the relay only in the handshake, so a new one takes a new connection. */
+  #offerSubscription() {
+    if (!this.isConnected || !this.#push.token || this.#push.token === this.#offered) return;
+    this.#offered = this.#push.token;
+    void this.wake();
   }
 
   #link() {
@@ -202,11 +314,14 @@ export class Computer {
     return {
       url: this.#relay,
       subscription: token,
-      /** @type {(key: Uint8Array<ArrayBuffer> | undefined, refusal: string) => void} */
-      webPush: (key, refusal) => {
-        this.registered = key && !refusal ? token : "";
-        void this.#push.relayHas(key, token === this.#push.token ? refusal : "");
+      /** @type {(key: Uint8Array<ArrayBuffer> | undefined, refusal: string, gone: boolean) => void} */
+      webPush: (key, refusal, gone) => {
+        this.registered = key && !refusal && !gone ? token : "";
+        void this.#push.relayHas(key, token === this.#push.token && !gone ? refusal : "", gone ? token : "");
       },
     };
   }
 }
+
+/** @type {(request: Request) => string} It changes with anything that a card shows. */
+export const identityOf = (request) => (request.hash ? `${request.key} ${request.hash}` : JSON.stringify(request));

@@ -1,6 +1,6 @@
 // Building blocks of the screens. What a computer sends becomes text nodes here, and never markup.
 
-import { runs } from "./text.js";
+import { plain, runs } from "./text.js";
 
 /** @typedef {Node | string | false | undefined} Child */
 
@@ -52,6 +52,9 @@ export function foreignText(text, isCode = false) {
   for (const run of runs(text, isCode)) element.append(run.kind === "plain" ? run.text : h("mark", { className: run.kind }, run.text));
   return element;
 }
+
+/** @type {(text: string) => HTMLElement} The text of a plain notification. */
+export const plainText = (text) => h("bdi", {}, plain(text));
 
 /**
  * Makes the children of an element follow items. A child whose key stays keeps its focus and input.

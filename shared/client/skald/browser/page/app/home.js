@@ -1,56 +1,23 @@
 // The first screen: open requests, then pairings that wait, then what has happened.
 
 import { Card } from "./card.js";
-import { fateOf } from "./computer.js";
-import { $, button, follow, foreignText, h } from "./dom.js";
+import { identityOf } from "./computer.js";
+import { $, button, follow, foreignText, h, setText } from "./dom.js";
+import { describeEnd, drawHistory } from "./history.js";
+import { requestTag } from "./notice.js";
 
-/** @import { Computer, Entry } from "./computer.js" */
-
-const MAX_ACTIVITY = 100;
+/** @import { Attention } from "./attention.js" */
+/** @import { Computer, Open } from "./computer.js" */
 
 /** @type {WeakMap<Element, Card>} */
 const cardOf = new WeakMap();
+/** The request that the page has scrolled to. */
+let revealed = "";
+/** The tapped request, once it has had its card. */
+let found = "";
 
 /** @returns {Card[]} */
 export const cards = () => [...$("requests").children].flatMap((element) => cardOf.get(element) ?? []);
-
-/**
- * @param {Entry} entry
- * @returns {{label: string, note: string, tone: string}}
- */
-function describe(entry) {
-  switch (fateOf(entry)) {
-    case "settled":
-      return { label: entry.verdict ?? "", note: "", tone: ["Rejected", "Declined"].includes(entry.verdict ?? "") ? "bad" : "good" };
-    case "late":
-      return { label: "Too late", note: "The request was no longer open. Your answer had no effect.", tone: "warn" };
-    case "failed":
-      return { label: "Not sent", note: entry.refusal ? `The relay refused it (${entry.refusal}).` : "The app was closed before the relay confirmed it.", tone: "warn" };
-    case "sending":
-      return { label: "Sending…", note: "Keep the app open until the relay has your answer.", tone: "" };
-    default:
-      return { label: "Sent", note: "The computer has not confirmed your answer.", tone: "" };
-  }
-}
-
-/** @param {number} at */
-function when(at) {
-  const date = new Date(at), today = date.toDateString() === new Date().toDateString();
-  return date.toLocaleString([], { hour: "numeric", minute: "2-digit", ...(!today && { month: "short", day: "numeric" }) });
-}
-
-/** @param {{computer: Computer, entry: Entry}} item */
-function activityElement({ computer: { state }, entry }) {
-  const fate = entry.ref ? describe(entry) : undefined;
-  return h("li", {},
-    h("p", { className: "meta" },
-      h("span", {}, foreignText(state.name), ` · ${when(entry.at)}`),
-      fate && h("span", { className: `badge ${fate.tone}` }, fate.label)),
-    entry.title && entry.title !== state.name ? h("p", { className: "title" }, foreignText(entry.title)) : undefined,
-    h("p", { className: "text" }, foreignText(entry.text)),
-    entry.answer ? h("p", { className: "reply" }, foreignText(entry.answer)) : undefined,
-    fate?.note ? h("p", { className: "note" }, fate.note) : undefined);
-}
 
 /** @type {(digits: string) => HTMLElement} */
 export const digitsElement = (digits) => h("p", { className: "digits" }, ...digits.split(" ").flatMap((group) => [h("span", {}, group), " "]));
@@ -76,29 +43,68 @@ function pairingElement(computer, unpair) {
 }
 
 /**
- * @param {Computer[]} computers
- * @param {(computer: Computer) => void} unpair
- * @returns {number} How many requests are open.
+ * @param {Computer} computer
+ * @param {Open} open
+ * @returns {string} Why a request has no card.
  */
-export function drawHome(computers, unpair) {
-  const now = Date.now();
-  const open = computers.flatMap((computer) => computer.open(now).map((request) => ({ computer, request })))
-    .sort((a, b) => b.request.created - a.request.created);
-  follow($("requests"), open, ({ computer, request }) => computer.agent + JSON.stringify(request), ({ computer, request }) => {
+function obstacle({ status }, { progress = 0, damaged }) {
+  if (status === "alone") return "The computer is offline, so the request cannot be loaded. It may no longer be waiting.";
+  if (status !== "online") return "It will be loaded when the app is connected.";
+  return damaged ? "The request has arrived damaged. Loading it again…" : `Loading the request… ${Math.floor(progress * 100)}%`;
+}
+
+/** @param {{computer: Computer, open: Open}} item */
+function requestElement({ computer, open: { request, title } }) {
+  if (request) {
     const card = new Card(computer, request);
     cardOf.set(card.element, card);
     return card.element;
+  }
+  return h("section", { className: "card loading" },
+    h("p", {}, foreignText(computer.state.name), " asks"), title && h("h2", {}, foreignText(title)), h("p", { className: "note obstacle" }));
+}
+
+/**
+ * @param {Computer[]} computers
+ * @param {string} tapped The tag of a request that is not open.
+ * @returns {string} What to say in its place, so that no other card is taken for it.
+ */
+function absence(computers, tapped) {
+  const computer = computers.find(({ state }) => tapped.startsWith(requestTag(state, "")));
+  if (!computer) return "";
+  const { state } = computer, key = tapped.slice(requestTag(state, "").length), missed = state.missed?.find((other) => other.key === key);
+  if (state.log.some((entry) => entry.request === key)) return found === tapped ? "" : "You have already answered the request that you tapped.";
+  if (missed) return `The request that you tapped is no longer open (${describeEnd(missed.why).label.toLowerCase()}).`;
+  return computer.isUpToDate ? "The request that you tapped is no longer open." : "Looking for the request that you tapped…";
+}
+
+/**
+ * @param {Computer[]} computers
+ * @param {Attention} attention
+ * @param {(computer: Computer) => void} unpair
+ * @returns {number} How many requests are open.
+ */
+export function drawHome(computers, attention, unpair) {
+  const now = Date.now(), { tapped } = attention;
+  const all = computers.flatMap((computer) => computer.open(now).map((open) => ({
+    computer, open, isTapped: requestTag(computer.state, open.key) === tapped,
+  }))).sort((a, b) => Number(b.isTapped) - Number(a.isTapped) || b.open.created - a.open.created);
+  const shown = all.filter(({ open }) => open.request || open.progress !== 1);
+  follow($("requests"), shown, ({ computer, open }) => computer.agent + (open.request ? identityOf(open.request) : open.key), requestElement);
+  shown.forEach(({ computer, open }, i) => {
+    const note = !open.request && $("requests").children[i].querySelector(".obstacle");
+    if (note) setText(note, obstacle(computer, open));
   });
+  const absent = all[0]?.isTapped ? "" : absence(computers, tapped);
+  setText($("absent"), absent);
+  $("absent").hidden = !absent;
+  if (tapped !== revealed && (absent || all[0]?.isTapped)) scrollTo(0, 0);
+  revealed = tapped;
+  if (all[0]?.isTapped || !tapped) found = tapped;
 
   const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out");
   follow($("pairings"), unusable, ({ agent, status }) => agent + (status === "out"), (computer) => pairingElement(computer, unpair));
-
-  const activity = computers.flatMap((computer) => computer.state.log.map((entry) => ({ computer, entry })).reverse())
-    .sort((a, b) => b.entry.at - a.entry.at).slice(0, MAX_ACTIVITY);
-  follow($("activity"), activity, ({ computer, entry }) => [computer.agent, entry.n, fateOf(entry), when(entry.at)].join(), activityElement);
-  $("history").hidden = activity.length === 0;
-  // Without a connection the app does not know that nothing is waiting.
-  const usable = computers.filter((computer) => !unusable.includes(computer));
-  $("idle").hidden = open.length > 0 || unusable.length > 0 || !usable.every((computer) => computer.isConnected);
-  return open.length;
+  $("idle").hidden = all.length > 0 || unusable.length > 0 || !computers.every((computer) => computer.isUpToDate);
+  drawHistory(computers, attention);
+  return all.length;
 }

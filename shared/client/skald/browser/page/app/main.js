@@ -1,8 +1,11 @@
 // Starts the app, and connects the screens with the computers.
 
+import { Attention } from "./attention.js";
 import { Computer } from "./computer.js";
+import { DEMO_NAME, adoptOldRecord, demoCode } from "./demo.js";
 import { mustInstall } from "./device.js";
 import { $, foreignText, setText } from "./dom.js";
+import { showOlder } from "./history.js";
 import { cards, drawHome } from "./home.js";
 import { homeRelay, readInvitation, uniqueName } from "./invitation.js";
 import { Push } from "./push.js";
@@ -14,11 +17,12 @@ import { visible } from "./text.js";
 /** @import { Invitation } from "./invitation.js" */
 /** @typedef {"starting" | "home" | "settings" | "add" | "scanning" | "confirm" | "install" | "elsewhere"} View */
 
-// In milliseconds. The first lets the ack of a last answer arrive.
-const HANG_UP_DELAY = 1500, SUBSCRIPTION_PATIENCE = 1000;
+const SUBSCRIPTION_PATIENCE = 1000; // milliseconds
 
 const relay = homeRelay(document.querySelector("meta[name=relay]")?.getAttribute("content") ?? "", location.href);
+const isDemo = document.querySelector("meta[name=demo]") !== null;
 const push = new Push(changed);
+const attention = new Attention(push);
 /** @type {Computer[]} */
 let computers = [];
 /** @type {Store} */
@@ -33,9 +37,12 @@ let warning = "";
 const screen = { draw: changed, warn };
 const pushStatus = () => push.status(computers.filter(({ state, status }) => state.admitted && status !== "out").map((c) => c.registered));
 
-// The subscription may be ready before a connection is, or after.
 function changed() {
-  computers.forEach((computer) => computer.offerSubscription());
+  computers = computers.filter((computer) => computer.state);
+  if (view !== "elsewhere") {
+    computers.forEach((computer) => computer.advance());
+    attention.update(computers);
+  }
   draw();
 }
 
@@ -64,6 +71,8 @@ function draw() {
   }
   $("to-settings").hidden = view !== "home";
   $("back").hidden = !["settings", "scanning", "confirm"].includes(view) && !(["add", "install"].includes(view) && computers.length > 0);
+  $("demo").hidden = !isDemo || computers.some(({ state }) => state.demo);
+  $("demo-gone").hidden = !computers.some(({ state, status }) => state.demo && status === "alone");
   $("copy-step").hidden = !link;
   $("alert").hidden = !warning || view === "elsewhere";
   setText($("warning"), warning);
@@ -71,7 +80,7 @@ function draw() {
   const away = computers.filter(({ status }) => status === "connecting" || status === "asleep");
   setText($("connection"), away.length === 0 || view === "elsewhere" ? "" : away.some(({ status }) => status === "asleep") ? "Not connected" : "Connecting…");
   $("reconnect").hidden = !away.some(({ status }) => status === "asleep");
-  const open = drawHome(computers, unpair);
+  const open = drawHome(computers, attention, unpair);
   drawSettings(computers, pushStatus(), unpair);
   document.title = open > 0 ? `(${open}) Blindpost` : "Blindpost";
 
@@ -109,11 +118,18 @@ async function offer(input) {
   show("confirm");
 }
 
-async function pair() {
+async function pairWithDemo() {
+  invitation = await readInvitation(await demoCode(relay), relay, computers.map(({ state }) => state));
+  $("name", HTMLInputElement).value = DEMO_NAME;
+  await pair(true);
+}
+
+/** @param {boolean} [demo] */
+async function pair(demo = false) {
   if (!invitation) return;
   const computer = new Computer(invitation, store, push, screen), form = $("pairing", HTMLFieldSetElement);
   form.disabled = true;
-  const paired = await computer.pair(invitation, uniqueName($("name", HTMLInputElement).value, computers.map(({ state }) => state.name)));
+  const paired = await computer.pair(invitation, uniqueName($("name", HTMLInputElement).value, computers.map(({ state }) => state.name)), demo);
   form.disabled = false;
   if (!paired) return;
   invitation = undefined;
@@ -154,16 +170,28 @@ function yieldToOtherWindow() {
   computers.forEach((computer) => computer.sleep());
 }
 
-// A frozen page keeps its socket, and the relay would wait for its silence before it pushes. So a
-// hidden page hangs up, and a page that comes back distrusts the socket that it has.
+/** @param {string} tag Of a notification. */
+function tapped(tag) {
+  attention.tapped = tag;
+  $("search", HTMLInputElement).value = "";
+  cards().forEach((card) => card.unsettle());
+  if (view === "settings") show("home");
+  else draw();
+}
+
+// A hidden page hangs up; see attention.js. One that comes back distrusts the socket that it has.
 async function visibilityChanged() {
   if (document.hidden) {
-    await new Promise((resolve) => setTimeout(resolve, HANG_UP_DELAY));
-    if (!document.hidden || pushStatus().state !== "on") return;
-    return computers.filter(({ state, isConnected }) => isConnected && !state.held?.length).forEach((computer) => computer.sleep());
+    if (view !== "elsewhere") attention.left(computers);
+    return changed();
   }
+  attention.opened();
   cards().forEach((card) => card.unsettle());
-  if (!(await store.isOwner().catch(() => false))) return location.reload();
+  if (!(await store.isOwner().catch(() => false))) {
+    if (attention.tapped) history.replaceState(null, "", `#tapped=${encodeURIComponent(attention.tapped)}`);
+    return location.reload();
+  }
+  if (document.hidden) return;
   reconnect();
   if (view === "settings") show("home"); // a notification may have brought the app back
   void push.closeNotifications();
@@ -182,6 +210,19 @@ function listen() {
     reconnect: act(reconnect),
     "use-here": () => location.reload(),
     "unpair-no": () => $("unpair", HTMLDialogElement).close(),
+    "pair-demo": act(async () => {
+      const start = $("pair-demo", HTMLButtonElement);
+      start.disabled = true;
+      await pairWithDemo().finally(() => (start.disabled = false));
+    }),
+    older: act(() => (showOlder(), draw())),
+    clear: () => $("clearing", HTMLDialogElement).showModal(),
+    "clear-no": () => $("clearing", HTMLDialogElement).close(),
+    "clear-yes": act(() => {
+      $("clearing", HTMLDialogElement).close();
+      $("search", HTMLInputElement).value = "";
+      return Promise.all(computers.map((computer) => computer.clearHistory()));
+    }),
     "push-remedy": remedy,
     "hint-remedy": remedy,
     test: act(testPush),
@@ -206,6 +247,7 @@ function listen() {
     $("link", HTMLTextAreaElement).value = "";
   });
   $("confirm").onsubmit = act(pair);
+  $("search").oninput = draw;
 
   addEventListener("hashchange", () => {
     if (view === "elsewhere") return location.reload();
@@ -215,12 +257,15 @@ function listen() {
   addEventListener("online", () => view !== "elsewhere" && !document.hidden && reconnect());
   for (const type of ["scroll", "resize"]) addEventListener(type, () => cards().forEach((card) => card.refresh()), { passive: true });
   document.addEventListener("visibilitychange", visibilityChanged);
-  setInterval(() => document.hidden || draw(), 1000);
+  for (const type of ["pointerdown", "keydown", "wheel"]) addEventListener(type, () => view === "home" && attention.touched(computers), { passive: true });
+  setInterval(() => document.hidden || changed(), 1000);
 }
 
 async function start() {
   // A static host may send no frame-ancestors, and a page that frames this one could steer a tap.
   if (top !== self) throw new Error("it does not run inside another page");
+  attention.tapped = new URLSearchParams(location.hash.slice(1)).get("tapped") ?? "";
+  if (navigator.serviceWorker) navigator.serviceWorker.onmessage = ({ data }) => typeof data?.tapped === "string" && tapped(data.tapped);
   const input = takeLink();
   addEventListener("beforeinstallprompt", (event) => {
     event.preventDefault();
@@ -231,6 +276,8 @@ async function start() {
     };
   });
   await crypto.subtle.generateKey("Ed25519", false, ["sign"]); // fails in a browser that is too old
+  // A tab that loads hidden would take messages that nobody sees, and take over from the window in use.
+  while (document.hidden) await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
   store = await Store.open();
   await store.claim();
   // Chromium runs this handler even in a frozen tab. A transaction begun there would never end, and
@@ -239,14 +286,18 @@ async function start() {
   windows.onmessage = ({ data }) => data >= claimedAt && yieldToOtherWindow();
   windows.postMessage(claimedAt);
 
+  if (isDemo) await adoptOldRecord(store, relay).catch((error) => warn(error.message));
   await Promise.race([push.start(), new Promise((resolve) => setTimeout(resolve, SUBSCRIPTION_PATIENCE))]);
   const stored = (await store.all()).map((state) => new Computer(state, store, push, screen));
   await Promise.all(stored.map((computer) => computer.start()));
-  computers = stored;
+  computers = stored.filter((computer) => computer.state);
+  attention.restore(computers);
+  attention.opened();
   if (view === "elsewhere") yieldToOtherWindow();
   listen();
   setText($("relay"), relay);
   show("home");
+  changed();
   if (input) await act(() => offer(input))();
   if (!document.hidden) void push.closeNotifications();
   $("scan").hidden = !(await canScan());

@@ -4,6 +4,8 @@ import { hex } from "../bytes.js";
 import { mustInstall } from "./device.js";
 import { APP_URL } from "./store.js";
 
+/** @import { Notice } from "./notice.js" */
+
 /**
  * @typedef {object} PushStatus
  * @property {"on" | "off" | "waiting"} state
@@ -11,10 +13,16 @@ import { APP_URL } from "./store.js";
  * @property {"allow" | "renew"} [remedy]
  */
 
+/** In milliseconds. After these, each connection and each tap on "Try again" makes another attempt. */
+const INSTALL_PAUSES = [2000, 10000, 30000];
+
+/** @type {{createScriptURL(input: string): string} | undefined} The page's policy allows creating it once. */
+let policy;
+
 /** @returns {Promise<ServiceWorkerRegistration>} */
 async function register() {
   const url = `${APP_URL}sw.js`;
-  const policy = Reflect.get(globalThis, "trustedTypes")?.createPolicy("worker", { createScriptURL: () => url });
+  policy ??= Reflect.get(globalThis, "trustedTypes")?.createPolicy("worker", { createScriptURL: () => url });
   // An update check may take the imports from the cache, because sw.js names them by their release.
   const registration = await navigator.serviceWorker.register(policy?.createScriptURL("") ?? url, { type: "module", updateViaCache: "imports" });
   const worker = registration.installing ?? registration.waiting;
@@ -39,6 +47,9 @@ export class Push {
   #key;
   #failure = "";
   #refusal = "";
+  /** The subscription that the push service has declared dead. */
+  #dead = "";
+  #installs = 0;
   #queue = Promise.resolve();
 
   /** @param {() => void} changed */
@@ -49,12 +60,7 @@ export class Push {
   /** Finds the subscription of an earlier start, so that the first connection can name it. */
   async start() {
     if (!this.#supported) return;
-    this.#registration = register();
-    this.#registration.catch((error) => {
-      this.#supported = false;
-      this.#failure = `The service worker cannot run (${reason(error)}). It needs a certificate that this device trusts, and no private window.`;
-      this.#changed();
-    });
+    void this.#install();
     const subscription = await (await this.#existing())?.pushManager.getSubscription().catch(() => null);
     if (subscription) this.token ||= JSON.stringify(subscription);
   }
@@ -62,8 +68,10 @@ export class Push {
   /**
    * @param {Uint8Array<ArrayBuffer> | undefined} key
    * @param {string} refusal Why the relay will not use the current subscription.
+   * @param {string} dead The subscription that was offered, if its push service has declared it dead.
    */
-  relayHas(key, refusal) {
+  relayHas(key, refusal, dead) {
+    this.#dead = dead || this.#dead;
     this.#key = key ?? null;
     this.#refusal = refusal;
     return this.sync();
@@ -76,7 +84,7 @@ export class Push {
   }
 
   /**
-   * Subscribes if there is no subscription, or it has lapsed, or it is for another key.
+   * Subscribes if there is no subscription, or it has lapsed or is dead, or it is for another key.
    * @param {boolean} [anew] Replaces even one that looks good: only the push service knows.
    */
   sync(anew = false) {
@@ -84,6 +92,11 @@ export class Push {
       this.token = "";
       this.#failure ||= `The browser could not subscribe to its push service (${reason(error)}).`;
     }).then(this.#changed));
+  }
+
+  /** @param {Notice} notice What a push would have shown. */
+  async announce(notice) {
+    if (this.#supported && Notification.permission === "granted") (await this.#existing())?.active?.postMessage({ notice });
   }
 
   /** The open app shows all that these announce. */
@@ -100,7 +113,8 @@ export class Push {
     /** @type {(words: string, remedy?: PushStatus["remedy"]) => PushStatus} */
     const off = (words, remedy) => ({ state: "off", words, remedy });
     if (mustInstall()) return off("On an iPhone or iPad, only an app on the Home Screen gets notifications.");
-    if (!this.#supported) return off(this.#failure || "This browser has no Web Push. Requests show only while the app is open.");
+    if (!this.#supported) return off("This browser has no Web Push. Requests show only while the app is open.");
+    if (!this.#registration && this.#failure) return off(this.#failure, "renew");
     if (this.#key === null) return off("This relay has Web Push turned off. Requests show only while the app is open.");
     if (Notification.permission === "denied") return off("Notifications are blocked. Allow them for this app in the settings of your browser or phone.");
     if (registered.length === 0) return { state: "waiting", words: "Pair a computer first." };
@@ -111,25 +125,39 @@ export class Push {
     return { state: "waiting", words: "Telling the relay where to send them…" };
   }
 
+  /** An installation fails for good reasons, such as a certificate, but also for one lost request. */
+  #install() {
+    if (this.#registration) return this.#registration;
+    this.#registration = register();
+    this.#registration.then(() => (this.#failure = ""), (error) => {
+      this.#registration = undefined;
+      this.#failure = `The service worker cannot run (${reason(error)}). It needs a certificate that this device trusts, and no private window.`;
+      if (this.#installs < INSTALL_PAUSES.length) setTimeout(() => this.sync(), INSTALL_PAUSES[this.#installs++]);
+      this.#changed();
+    });
+    return this.#registration;
+  }
+
   async #existing() {
     if (this.#supported) return navigator.serviceWorker.getRegistration().catch(() => undefined);
   }
 
   /** @param {boolean} anew */
   async #subscribe(anew) {
-    const key = this.#key;
-    if (!this.#supported || !this.#registration || !key || Notification.permission !== "granted") return;
+    if (!this.#supported) return;
+    const pushManager = (await this.#install().catch(() => undefined))?.pushManager, key = this.#key;
+    if (!pushManager || !key || Notification.permission !== "granted") return;
     this.#failure = "";
-    const { pushManager } = await this.#registration;
     let subscription = await pushManager.getSubscription();
     if (subscription) {
       const itsKey = new Uint8Array(subscription.options.applicationServerKey ?? new ArrayBuffer(0));
-      if (anew || hex(itsKey) !== hex(key) || (subscription.expirationTime ?? Infinity) <= Date.now()) {
+      if (anew || JSON.stringify(subscription) === this.#dead || hex(itsKey) !== hex(key) || (subscription.expirationTime ?? Infinity) <= Date.now()) {
         await subscription.unsubscribe();
         subscription = null;
       }
     }
     const token = JSON.stringify(subscription ?? await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key }));
+    if (token === this.#dead) throw new Error("it offers only a subscription that has ended");
     if (token !== this.token) this.#refusal = "";
     this.token = token;
   }

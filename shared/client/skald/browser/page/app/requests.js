@@ -7,7 +7,7 @@
  * @property {boolean} code
  *
  * @typedef {object} Request
- * @property {"approval" | "question" | "confirmation" | "input"} type
+ * @property {"approval" | "question" | "confirmation" | "input" | "form"} type
  * @property {string} id
  * @property {string} key Tells requests of one computer apart. The published agent uses an id in
  *   several lists, and again after a restart.
@@ -22,10 +22,14 @@
  * @property {boolean} [choicesOnly]
  * @property {string} [fieldName]
  * @property {boolean} [sensitive]
+ * @property {import("./cards/index.js").Body} [card] The body of an announced request.
+ * @property {string} [hash] Of that body.
  *
  * @typedef {object} Answer
  * @property {boolean} yes False rejects or declines.
  * @property {string} [text] The answer, the value, or the reason for a rejection.
+ * @property {string} [option]
+ * @property {string[][]} [answers]
  */
 
 /**
@@ -106,7 +110,7 @@ export function readRequests(update, computer) {
   }).sort((a, b) => b.created - a.created);
 }
 
-/** @type {(request: Request, now: number) => boolean} */
+/** @type {(request: {expires: number}, now: number) => boolean} */
 export const isExpired = ({ expires }, now) => expires !== 0 && expires <= now;
 
 /**

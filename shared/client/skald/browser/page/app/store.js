@@ -4,7 +4,9 @@
 // frozen tab keeps it. So the newest window writes a fencing token, and every write checks that
 // token in its own transaction. A counter is stored before it is used, so an older window is mute.
 
-/** @import { State } from "./computer.js" */
+import { hex, unhex } from "../bytes.js";
+
+/** @import { State } from "./record.js" */
 
 const PAIRINGS = "pairings", META = "meta", OWNER = "owner";
 
@@ -56,22 +58,53 @@ export class Store {
    * @param {string} agent
    */
   vault(agent) {
+    // The ends of long notifications are written once, beside the record, and not with each message.
+    const rests = IDBKeyRange.bound([agent], [agent, []]), arrived = `${STORE_NAME}:${agent}:`;
+    /** @type {Set<string | undefined>} */
+    let stored = new Set();
     return {
-      load: () => this.#transact("readonly", (t) => t.objectStore(PAIRINGS).get(agent)),
-      save: (/** @type {State} */ state) => this.#write((pairings) => pairings.put(state, agent)),
-      clear: () => this.#write((pairings) => pairings.delete(agent)),
-      // With acknowledgements the relay keeps a message until it is stored, so none is put aside.
-      hold() {},
-      release() {},
-      held: () => [],
+      /** @returns {Promise<State | undefined>} */
+      load: async () => {
+        /** @type {State | undefined} */
+        const state = await this.#transact("readonly", (t) => t.objectStore(PAIRINGS).get(agent));
+        const texts = new Map(await this.#transact("readonly", (t) => t.objectStore(META).getAll(rests)));
+        stored = new Set(texts.keys());
+        return state && { ...state, log: state.log.map((entry) => (entry.restKey ? { ...entry, rest: texts.get(entry.restKey) } : entry)) };
+      },
+      save: async (/** @type {State} */ state) => {
+        const texts = new Map(state.log.filter(({ rest }) => rest).map(({ restKey, rest }) => [restKey, rest]));
+        await this.#write((t) => {
+          t.objectStore(PAIRINGS).put({ ...state, log: state.log.map((entry) => (entry.rest ? { ...entry, rest: undefined } : entry)) }, agent);
+          for (const key of stored) if (!texts.has(key)) t.objectStore(META).delete([agent, String(key)]);
+          for (const [key, text] of texts) if (!stored.has(key)) t.objectStore(META).put([key, text], [agent, String(key)]);
+        });
+        stored = new Set(texts.keys());
+      },
+      clear: () => this.#write((t) => {
+        t.objectStore(PAIRINGS).delete(agent);
+        t.objectStore(META).delete(rests);
+      }),
+
+      // The browser answers pings at once, and a relay without acknowledgements then forgets the message.
+      // So its messages wait for their turn in localStorage, which writes at once. They are still sealed.
+      /** @type {(nonce: Uint8Array, ciphertext: Uint8Array) => void} */
+      hold(nonce, ciphertext) {
+        try {
+          localStorage.setItem(arrived + hex(nonce), hex(ciphertext));
+        } catch { /* without room it waits in memory alone */ }
+      },
+      release: (/** @type {Uint8Array} */ nonce) => localStorage.removeItem(arrived + hex(nonce)),
+      // Nonces count up, so this is the order in which they were sent.
+      held: () => Object.keys(localStorage).filter((name) => name.startsWith(arrived)).sort()
+        .map((name) => [unhex(name.slice(arrived.length)), unhex(localStorage.getItem(name))]),
     };
   }
 
-  /** @param {(pairings: IDBObjectStore) => void} change */
+  /** @param {(transaction: IDBTransaction) => void} change */
   #write(change) {
     return this.#transact("readwrite", (t) => {
       const owner = t.objectStore(META).get(OWNER);
-      owner.onsuccess = () => (owner.result === this.#token ? change(t.objectStore(PAIRINGS)) : t.abort());
+      owner.onsuccess = () => (owner.result === this.#token ? change(t) : t.abort());
       return owner;
     });
   }

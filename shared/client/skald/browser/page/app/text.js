@@ -14,6 +14,9 @@ const HIDDEN = String.raw`(?![\n ])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u
 const IN_EMOJI = String.raw`(?<=\p{Extended_Pictographic})\ufe0f|(?<=\p{Extended_Pictographic}[\ufe0f\p{Emoji_Modifier}]?)\u200d(?=\p{Extended_Pictographic})`;
 const IN_PROSE = new RegExp(`(?!${IN_EMOJI})(?<hidden>${HIDDEN})`, "gu");
 const IN_CODE = new RegExp(String.raw`(?<hidden>${HIDDEN})|(?:(?!${HIDDEN})\P{ASCII})+`, "gu");
+// A notification asks for no decision, so it hides nothing that matters. What is named in it would
+// garble the text: controls, overrides of direction, halves of characters, and towers of marks.
+const IN_PLAIN = /(?![\n\t]|\r\n)[\p{Cc}\p{Cs}\u202a-\u202e]|(?<=\p{M}{8})\p{M}/gu;
 
 /** @type {Record<string, string>} */
 const NAMES = { "\0": "NUL", "\b": "BS", "\t": "TAB", "\r": "CR", "\x1b": "ESC", "\x7f": "DEL" };
@@ -47,6 +50,13 @@ export function runs(text, isCode = false) {
 export function visible(text) {
   return runs(text).map((run) => (run.kind === "hidden" ? `⟨${run.text}⟩` : run.text)).join("");
 }
+
+/**
+ * For the text of a plain notification.
+ * @param {string} text
+ * @returns {string}
+ */
+export const plain = (text) => text.replace(IN_PLAIN, (found) => `⟨${nameOf(found)}⟩`).replaceAll("\r\n", "\n");
 
 /**
  * @param {string} text

@@ -1,0 +1,207 @@
+// The stored record of a pairing, and what each payload of the computer changes in it.
+
+import { readAnnounced } from "./announced.js";
+import { asText, isExpired, readRequests } from "./requests.js";
+import { cut } from "./text.js";
+
+/** @import { Announced } from "./announced.js" */
+/** @import { Request } from "./requests.js" */
+
+/**
+ * @typedef {object} Entry A notification, or an answer with its fate.
+ * @property {number} n
+ * @property {number} at
+ * @property {string} text The notification's body, or the request's title.
+ * @property {string} [rest] The rest of a long body. The store keeps it outside the record, under `restKey`.
+ * @property {string} [restKey]
+ * @property {string} [title] This and the next five are a notification's.
+ * @property {string} [source]
+ * @property {string} [priority]
+ * @property {string} [url]
+ * @property {string} [tag] A later notification with the same tag replaces it.
+ * @property {boolean} [unread]
+ * @property {string} [request] The key of the request that was answered.
+ * @property {string} [verdict] What to say once the computer has accepted the answer.
+ * @property {string} [answer]
+ * @property {string} [ref] The id of the response's payload.
+ * @property {string} [heldBy] The window whose memory alone holds a sensitive response.
+ * @property {"sending" | "accepted" | "unconfirmed" | "refused"} [status] At the relay.
+ * @property {string} [refusal]
+ * @property {boolean} [settled] Skald's ack: whether this answer settled the request.
+ * @property {string} [outcome] The ack of an inbox_answer.
+ *
+ * @typedef {object} Missed A request that has ended without this phone's answer.
+ * @property {string} key
+ * @property {number} at
+ * @property {string} text
+ * @property {string} source
+ * @property {string} why As in `ended`, or "" if the phone was not told.
+ *
+ * @typedef {object} State The record of phone.js, with the app's members.
+ * @property {string} seed
+ * @property {string} agent
+ * @property {string} exchange
+ * @property {string} seen
+ * @property {string} namespace
+ * @property {string} name
+ * @property {string} relay
+ * @property {boolean} [admitted]
+ * @property {boolean} [demo]
+ * @property {unknown[]} [held]
+ * @property {Request[]} [requests] From Skald's inbox_update.
+ * @property {Announced[]} [announced]
+ * @property {Missed[]} [missed] They are not in the log, so that they push no notification out of it.
+ * @property {number} [offset] How many milliseconds the phone's clock was ahead at the last live message.
+ * @property {Entry[]} log
+ *
+ * @typedef {"sending" | "sent" | "settled" | "passed" | "late" | "refused" | "failed"} Fate
+ * @typedef {(entry: object) => {log: Entry[]}} Logged Adds an entry to the log.
+ */
+
+export const WINDOW = crypto.randomUUID();
+export const MAX_TITLE = 300; // code points
+const MAX_MISSED = 50;
+/** How much of a notification is in the record, in UTF-16 units. */
+const IN_RECORD = 1000;
+
+/** @type {Map<unknown, Fate>} */
+const OUTCOMES = new Map([["taken", "settled"], ["passed", "passed"], ["late", "late"], ["refused", "refused"]]);
+
+/** @type {(list: unknown) => any[]} */
+const listOf = (list) => (Array.isArray(list) ? list : []);
+
+/**
+ * Only the computer's ack makes an answer count. The relay's word makes it "sent".
+ * @param {Entry} entry
+ * @returns {Fate}
+ */
+export function fateOf({ outcome, settled, status, heldBy = WINDOW }) {
+  if (outcome) return OUTCOMES.get(outcome) ?? "sent";
+  if (settled !== undefined) return settled ? "settled" : "late";
+  if (status === "sending") return heldBy === WINDOW ? "sending" : "failed";
+  return status === "refused" ? "failed" : "sent";
+}
+
+/** @type {(state: State, now: number) => number} What the computer's clock shows, as far as the phone knows. */
+export const computerTime = ({ offset = 0 }, now) => now - offset;
+
+/** @type {(request: Request | Announced) => string} */
+export const keyOf = (request) => ("key" in request ? request.key : request.id);
+
+/** @type {(payload: Record<string, any>, counter: bigint) => string} */
+export const tagOf = ({ replace }, counter) => (asText(replace) ? `replace:${asText(replace)}` : String(counter));
+
+/**
+ * Replaces the lists of requests. Those that leave them without an answer from here are missed.
+ * @param {State} state
+ * @param {{requests: Request[], announced: Announced[]}} lists
+ * @param {number} time By the computer's clock.
+ * @param {any[]} [ended]
+ * @returns {Partial<State>}
+ */
+function relisted(state, lists, time, ended = []) {
+  const open = new Set([...lists.requests, ...lists.announced].map(keyOf)), answered = new Set(state.log.map((entry) => entry.request));
+  // Skald's list does not say why a request has left it.
+  const gone = [...(state.requests ?? []).filter((request) => isExpired(request, time)), ...state.announced ?? []]
+    .filter((request) => !open.has(keyOf(request)) && !answered.has(keyOf(request)))
+    .map((request) => ({
+      key: keyOf(request),
+      at: request.created + (state.offset ?? 0),
+      text: cut(request.title, MAX_TITLE),
+      source: cut(request.source, MAX_TITLE),
+      why: asText(ended.find((end) => end?.id === keyOf(request))?.why) || (isExpired(request, time) ? "expired" : ""),
+    }));
+  const kept = (state.missed ?? []).filter(({ key }) => !open.has(key) && !gone.some((other) => other.key === key));
+  return { ...lists, missed: [...kept, ...gone].slice(-MAX_MISSED) };
+}
+
+/**
+ * For the time in which the computer sends no list. A later list brings back what is open after all.
+ * @param {State} state
+ * @param {number} now
+ * @returns {Partial<State>}
+ */
+export function withoutExpired(state, now) {
+  const time = computerTime(state, now), { requests = [], announced = [] } = state;
+  return relisted(state, { requests: requests.filter((r) => !isExpired(r, time)), announced: announced.filter((r) => !isExpired(r, time)) }, time);
+}
+
+/**
+ * @param {State} state
+ * @param {Logged} logged
+ * @param {{title: string, text: string, at: number, tag: string}} entry
+ * @returns {Partial<State>}
+ */
+export function notified(state, logged, { text, ...entry }) {
+  const end = IN_RECORD - Number(/[\ud800-\udbff]/.test(text[IN_RECORD - 1] ?? ""));
+  const rest = text.length > end && { rest: text.slice(end), restKey: crypto.randomUUID() };
+  const added = logged({ ...entry, text: text.slice(0, end), ...rest, unread: true }).log;
+  const earlier = state.log.filter(({ tag }) => tag !== entry.tag);
+  return { log: earlier.length < state.log.length ? [...earlier, ...added.slice(-1)] : added };
+}
+
+/**
+ * @param {Record<string, any>} payload An inbox_state.
+ * @param {State} state
+ * @returns {Partial<State>}
+ */
+function afterState({ ts, open, ended, acks }, state) {
+  const outcomes = new Map(listOf(acks).filter((ack) => typeof ack?.ref_id === "string").map((ack) => [ack.ref_id, asText(ack.outcome)]));
+  const log = state.log.map((entry) => (outcomes.has(entry.ref) && !entry.outcome ? { ...entry, outcome: outcomes.get(entry.ref) } : entry));
+  const known = new Map((state.announced ?? []).map((item) => [item.id, item]));
+  const lists = Array.isArray(open)
+    ? { requests: [], announced: readAnnounced(open, ts).map((item) => (known.get(item.id)?.hash === item.hash ? { ...item, ...known.get(item.id), expires: item.expires } : item)) }
+    : { requests: state.requests ?? [], announced: [...known.values()].filter(({ id }) => !listOf(ended).some((end) => end?.id === id)) };
+  return { log, ...relisted(state, lists, ts, listOf(ended)) };
+}
+
+/**
+ * @param {Record<string, any>} payload
+ * @param {State} state
+ * @param {Logged} logged
+ * @param {bigint} [counter]
+ * @returns {Partial<State>} The change to the state.
+ */
+export function changeFor(payload, state, logged, counter = 0n) {
+  const { kind, ts } = payload;
+  // The offset varies a little, and must not reorder notifications.
+  const at = Math.min(Math.max(ts + (state.offset ?? 0), state.log.findLast(({ tag }) => tag)?.at ?? 0), Date.now());
+  switch (kind) {
+    case "inbox_update":
+      return relisted(state, { requests: readRequests(payload, state.name), announced: [] }, ts);
+    case "inbox_new": {
+      const time = computerTime(state, Date.now());
+      // The body of a stale announcement would only make each write of a backlog slower.
+      const added = readAnnounced(payload.requests, ts).map((item) => (isExpired(item, time) ? { ...item, body: undefined } : item));
+      return { announced: [...(state.announced ?? []).filter(({ id }) => !added.some((item) => item.id === id)), ...added] };
+    }
+    case "inbox_state":
+      return afterState(payload, state);
+    case "notification": {
+      const [title, source, priority, url] = [payload.title, payload.source, payload.priority, payload.url].map(asText);
+      const entry = { title: cut(title, MAX_TITLE), source: cut(source, MAX_TITLE), priority, url, at, tag: tagOf(payload, counter) };
+      // A title that is too long for its place is repeated whole in the text.
+      return notified(state, logged, { ...entry, text: (entry.title === title ? "" : `${title}\n`) + asText(payload.body) });
+    }
+    case "needs_unlock":
+      return logged({ title: "Locked", text: "The agent is locked and has discarded your last action. Unlock it on the computer.", at });
+    case "ack":
+      // Without `accepted` it only says that the response has arrived.
+      if (typeof payload.accepted !== "boolean" || typeof payload.ref_id !== "string") return {};
+      return { log: state.log.map((entry) => (entry.ref === payload.ref_id ? { settled: payload.accepted, ...entry } : entry)) };
+    default:
+      return {};
+  }
+}
+
+/**
+ * @param {number} ts The date of a message that the seven-day rule has dropped.
+ * @param {number} now
+ * @returns {string}
+ */
+export function staleWords(ts, now) {
+  /** @type {(time: number) => string} */
+  const date = (time) => new Date(time).toLocaleString([], { dateStyle: "medium", timeStyle: "short" });
+  return `A message was dropped because the computer's clock dated it ${date(ts)}, and this phone's clock says ${date(now)}. ` +
+    "They must be within seven days of each other. Check the date on both.";
+}
