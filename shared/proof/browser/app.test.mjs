@@ -171,7 +171,7 @@ async function whatYouSee(t, { phone }) {
   agent.send("ack", { ref_id: "another", accepted: true });
   agent.send("notification", { title: "Coder", body: "After the acks" });
   await tab.shows("#activity .text", "After the acks");
-  await until(() => tab.texts(".badge"), (badges) => badges.join() === "Sent");
+  await until(() => tab.texts(".badge"), (badges) => badges.join() === "Sent,Missed");
   agent.send("ack", { ref_id: response.id, accepted: false });
   await tab.shows(".badge", "Too late");
 
