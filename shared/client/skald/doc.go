@@ -31,7 +31,7 @@
 //
 // # Delivery
 //
-// [Agent] and [Client] offer acknowledged delivery, an extension of Skald that docs/protocols.md
+// [Agent] and [Client] offer acknowledged delivery, an extension of Skald that docs/skald-extension.md
 // specifies. With a relay that has it, a stored message is held in memory and sent again, in order,
 // until the relay has accepted or refused it: across lost frames, the per-minute limit and
 // reconnects. [Agent.Submit] returns a [Receipt] with that result. Send does not wait for it: nil

@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// Limits of the extension, see "Acknowledged delivery" in docs/protocols.md.
+// Limits of the extension, see docs/skald-extension.md.
 const (
 	maxEntries   = 64
 	maxEnvelope  = 24 << 10

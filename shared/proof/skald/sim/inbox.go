@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// The receiving side of a peer with acknowledged delivery, by the four rules of docs/protocols.md.
+// The receiving side of a peer with acknowledged delivery, by the four rules of docs/skald-extension.md.
 
 // gotAcked is such a peer that reads a frame. The order of two posts is not promised either.
 func (k *line) gotAcked(f *skaldpb.RelayFrame) {
