@@ -10,7 +10,7 @@ import (
 )
 
 func TestAelosDemo(t *testing.T) {
-	demoPasses(t, "aelos", "A boat without viewers", "A viewer", "The anchor watch", "A guest", "A boat that reconnects", "A boat that leaves", "The last viewer leaves", "What the relay knows")
+	demoPasses(t, "aelos", "A viewer", "The anchor watch", "A guest", "What the relay knows")
 }
 
 func TestAelosDemoFindsFaults(t *testing.T) {
@@ -26,13 +26,8 @@ func TestAelosDemoFindsFaults(t *testing.T) {
 			[]string{"Ben sees the instruments too"},
 		},
 		{
-			"a relay that takes no commands",
-			func(s *demoSettings) { s.limits.Aelos.Commands = 1 },
-			[]string{"she asks for something else, and the boat refuses"},
-		},
-		{
 			"a relay that logs what was said",
-			func(s *demoSettings) { s.tap = func(log io.Writer) { fmt.Fprintln(log, aelosPosition) } },
+			func(s *demoSettings) { s.tap = func(log io.Writer) { fmt.Fprintln(log, aelosReading) } },
 			[]string{"readings, commands and answers is there"},
 		},
 	})

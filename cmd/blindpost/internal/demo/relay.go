@@ -69,7 +69,7 @@ func startDemoRelay(dir string, settings demoSettings, show func(line string)) (
 	if r.sender, err = fcm.New(fcm.Options{Account: r.pushes.account, URL: r.pushes.url, RootCAs: r.roots}); err != nil {
 		return nil, err
 	}
-	if err := r.open("127.0.0.1:0", settings.limits); err != nil {
+	if err := r.open(settings.limits); err != nil {
 		return nil, err
 	}
 	if settings.tap != nil {
@@ -78,8 +78,8 @@ func startDemoRelay(dir string, settings demoSettings, show func(line string)) (
 	return r, nil
 }
 
-// open starts the relay on an address.
-func (r *demoRelay) open(address string, limits standalone.Limits) error {
+// open starts the relay on a free port.
+func (r *demoRelay) open(limits standalone.Limits) error {
 	node, err := standalone.Open(standalone.Config{
 		DataDir:   r.dir,
 		Limits:    limits,
@@ -92,7 +92,7 @@ func (r *demoRelay) open(address string, limits standalone.Limits) error {
 	if err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", address)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return errors.Join(fmt.Errorf("failed to listen: %w", err), node.Shutdown(context.Background(), 0))
 	}
@@ -119,14 +119,6 @@ func (r *demoRelay) healthy(ctx context.Context) error {
 // stop ends the relay and leaves its log beside its database.
 func (r *demoRelay) stop(ctx context.Context) error {
 	return errors.Join(r.end(ctx), r.pushes.stop(ctx), os.WriteFile(filepath.Join(r.dir, demoLogFile), r.log.bytes(), 0o600))
-}
-
-// reopen stops the relay and starts it again, with the same files and address.
-func (r *demoRelay) reopen(ctx context.Context, limits standalone.Limits) error {
-	if err := r.end(ctx); err != nil {
-		return err
-	}
-	return r.open(r.addr, limits)
 }
 
 // files returns all that the relay has on disk.

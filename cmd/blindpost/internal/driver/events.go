@@ -27,13 +27,6 @@ func (q *Events) Put(e any) {
 	q.changed = make(chan struct{})
 }
 
-// Forget drops the events that were not looked at.
-func (q *Events) Forget() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.waiting = nil
-}
-
 // Left are the events that were not looked at.
 func (q *Events) Left() []any {
 	q.mu.Lock()
