@@ -1,5 +1,7 @@
 // Package attesttest makes key attestations as Android devices do, for tests: a maker
 // of devices with a root of its own, and chains that are good or wrong in one way.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package attesttest
 
 import (

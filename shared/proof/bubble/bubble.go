@@ -1,6 +1,8 @@
 // Package bubble runs a whole relay in a synctest bubble. Its peers dial it over pipes;
 // time passes only when nobody has anything to do, and what is due at a moment has
 // happened when Settle returns.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package bubble
 
 import (

@@ -35,4 +35,6 @@
 // is package tcpproxy. wire.go is a minimal WebSocket client, peer.go one connection of
 // a member, member.go who there is, party.go a member that talks through all
 // faults, probe.go one that measures. The scenarios are the tests.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package chaos

@@ -7,4 +7,6 @@
 // deployed without settings, no free tier is taken off, and what is there once (the
 // polling of the queues, the clock, alarms, the dashboard) is told apart from what
 // each household adds. Taxes and support plans are not in it.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package cost

@@ -21,6 +21,8 @@
 // condition, the meter reads it, which another writer may change in between. Those
 // reads are not counted, but would be paid for: where the table is table/dynamo, its
 // OnConsumed tells more for less.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package meter
 
 import (

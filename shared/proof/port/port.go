@@ -1,5 +1,7 @@
 // Package port holds loopback addresses for processes that the caller starts, which listen there
 // again and again.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package port
 
 // Hold returns an address with a port that the system has chosen. Until it is released the

@@ -1,6 +1,8 @@
 // Package pushtest has stand-ins of the push providers: APNs, and FCM with Google's token
 // server. They speak what the real ones speak, over TLS and HTTP/2, check what those
 // check, and keep what they are sent. Faults can be injected into their answers.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package pushtest
 
 import (

@@ -3,6 +3,8 @@
 // contract does: a job may come late and may come twice, so nothing here counts
 // runs exactly, and an order is judged by the first time that each job came
 // to its end.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package queuetest
 
 import (

@@ -1,6 +1,8 @@
 // Package reach counts how often the statements of package sometimes are true, and which writes
 // lose their answer. Its tests check that no rare branch lacks a statement, and report the counts.
 // See ../README.md.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package reach
 
 import (

@@ -17,4 +17,6 @@
 //     done something.
 //   - Whether it passes does not depend on how fast the machine is. The latency of live messages
 //     is printed, and judged by whoever reads it.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package strangers

@@ -9,6 +9,8 @@
 // comes to need more, are noticed, and a list that has grown old is as well. What is
 // left out is no subtest, but one line of the log. A story that skips itself has
 // failed.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package suite
 
 import (

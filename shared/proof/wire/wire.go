@@ -1,5 +1,7 @@
 // Package wire reads WebSocket frames as they come, for peers of a test that see what
 // a library would hide.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package wire
 
 import (

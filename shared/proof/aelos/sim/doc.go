@@ -15,4 +15,6 @@
 //
 // roster.go and the mutations are the only files that know how the dialect lays out its
 // item.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package sim

@@ -15,6 +15,8 @@
 // resumes an exchange that has never been, and the answer, inactive, has to be the
 // next frame it gets ([end.settle]). Repeated frames are normal in this protocol, so
 // one that a story has seen on a connection is read over when it comes again.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package conformance
 
 import (

@@ -16,4 +16,6 @@
 //
 // store.go and the mutations are the only files that know how the dialect lays out
 // its items.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package sim

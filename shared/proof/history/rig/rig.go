@@ -1,4 +1,6 @@
 // Package rig starts the relays that package history judges, and does the faults to them.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package rig
 
 import (

@@ -3,6 +3,8 @@
 // Package mutating is what the rewritten code calls. MUTANT is the number of the mutant that is on.
 // MUTANT_REACHED is a file for the numbers of those that would have changed something. MUTANT_LIMIT
 // is the processor time after which the process ends.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package mutating
 
 import (

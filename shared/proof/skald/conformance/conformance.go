@@ -14,6 +14,8 @@
 // anything asks for the presence list, and the answer has to be the next frame
 // it gets ([peer.wantNothing]). The same round trip tells a sender that what it
 // sent before was handled, which for a stored message means: is stored.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
 package conformance
 
 import (
