@@ -53,7 +53,7 @@ var Try = declare(trying, boolean, "try", "", "serve the demo page at /try/; by 
 var (
 	TLSCert           = declare(certificates, file, "tls-cert", "", "PEM certificate chain; reloaded when it changes")
 	TLSKey            = declare(certificates, file, "tls-key", "", "PEM private key")
-	ACMEDomains       = declare(certificates, domains, "acme-domain", "", "get certificates by ACME (Let's Encrypt); the CA must reach port 443, or acme-http-listen on port 80")
+	ACMEDomains       = declare(certificates, domains, "acme-domain", "", "get certificates by ACME (Let's Encrypt) for these names or IP addresses; the CA must reach port 443, or acme-http-listen on port 80")
 	ACMEEmail         = declare(authorities, text, "acme-email", "", "contact address of the ACME account", common)
 	ACMEEmailFallback = declare(authorities, text, "acme-email-fallback", "", "used if acme-email is empty and this is a mail address, otherwise ignored; compose.yaml passes $MAIL here")
 	ACMEDirectory     = declare(authorities, link, "acme-directory", "https://acme-v02.api.letsencrypt.org/directory", "directory URL of the ACME CA")

@@ -75,7 +75,7 @@ var (
 		return s, len(s) <= 253 && domainName(s)
 	}}
 	domainName = matches(`(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?`)
-	domains    = listOf("DOMAINS", "host names such as relay.example.org, neither addresses nor wildcards, separated by commas", domain.read)
+	domains    = listOf("DOMAINS", "host names such as relay.example.org or IP addresses, without wildcards, separated by commas", readHost)
 	hostPorts  = listOf("HOSTS", "hosts such as ntfy.example.org or 10.0.0.5:8443, separated by commas", func(s string) (string, bool) {
 		s = strings.ToLower(s)
 		u, err := url.Parse("https://" + s)
@@ -89,6 +89,14 @@ var (
 	})
 	networks = listOf("ADDRESSES", "addresses or CIDRs such as 10.0.0.0/8, separated by commas", readNetwork)
 )
+
+// readHost reads a host name, or an IP address in its canonical form, which is what ACME demands.
+func readHost(s string) (string, bool) {
+	if a, err := netip.ParseAddr(s); err == nil {
+		return a.Unmap().String(), a.Zone() == "" && !a.IsUnspecified() && !a.IsMulticast()
+	}
+	return domain.read(s)
+}
 
 func textOf(unit, want string, fits func(string) bool) kind[string] {
 	return kind[string]{unit: unit, want: want, read: func(s string) (string, bool) { return s, fits(s) }}

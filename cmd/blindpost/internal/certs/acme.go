@@ -6,9 +6,12 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/mail"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,9 +42,10 @@ type acmeCertificates struct {
 	answer atomic.Pointer[challengeAnswer] // nil unless a validation is in progress
 }
 
-// domain is a name and its certificate.
+// domain is a name or an IP address, and its certificate.
 type domain struct {
 	name    string
+	ip      netip.Addr // zero for a name
 	cert    atomic.Pointer[tls.Certificate]
 	settled chan struct{} // closed when the first attempt at a certificate has ended
 
@@ -82,6 +86,7 @@ func newACME(v settings.Values, now func() time.Time, log *slog.Logger) (*acmeCe
 	for _, name := range settings.ACMEDomains.Of(v) {
 		if a.find(name) == nil {
 			d := &domain{name: name, settled: make(chan struct{})}
+			d.ip, _ = netip.ParseAddr(name)
 			// An error is logged by maintain, which reads the file again before it orders.
 			if cert, err := a.store.load(name); err == nil {
 				d.cert.Store(cert)
@@ -120,19 +125,60 @@ func acmeBinding(v settings.Values) (*acme.EAB, error) {
 	return &acme.EAB{KeyID: id, MACKey: key}, nil
 }
 
-// find returns the domain of a host name, or nil.
+// find returns the domain of a host name, or nil. An address is also found by its reverse name, which is what
+// TLS-ALPN-01 asks for (RFC 8738).
 func (a *acmeCertificates) find(host string) *domain {
+	host = strings.TrimSuffix(host, ".")
 	for _, d := range a.domains {
-		if strings.EqualFold(d.name, strings.TrimSuffix(host, ".")) {
+		if strings.EqualFold(d.name, host) || d.ip.IsValid() && strings.EqualFold(reverseName(d.ip), host) {
 			return d
 		}
 	}
 	return nil
 }
 
+// reverseName is the name of an address under in-addr.arpa or ip6.arpa.
+func reverseName(ip netip.Addr) string {
+	var name strings.Builder
+	for _, b := range slices.Backward(ip.AsSlice()) {
+		if ip.Is4() {
+			fmt.Fprintf(&name, "%d.", b)
+		} else {
+			fmt.Fprintf(&name, "%x.%x.", b&0xf, b>>4)
+		}
+	}
+	if ip.Is4() {
+		return name.String() + "in-addr.arpa"
+	}
+	return name.String() + "ip6.arpa"
+}
+
+// findUnnamed returns the domain for a client that sends no server name, as all do that dial an address, or nil.
+// Behind NAT the connection's local address is none of ours, and only its family tells what was dialled.
+func (a *acmeCertificates) findUnnamed(conn net.Conn) (best *domain) {
+	var local netip.Addr
+	if conn != nil {
+		at, _ := netip.ParseAddrPort(conn.LocalAddr().String())
+		local = at.Addr().Unmap()
+	}
+	for _, d := range a.domains {
+		switch {
+		case !d.ip.IsValid():
+		case d.ip == local:
+			return d
+		case best == nil, best.ip.Is4() != local.Is4() && d.ip.Is4() == local.Is4():
+			best = d
+		}
+	}
+	return best
+}
+
 // GetCertificate is the certificate for a client, whatever kind of key the client prefers.
 func (a *acmeCertificates) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	d := a.find(hello.ServerName)
+	if hello.ServerName == "" {
+		d = a.findUnnamed(hello.Conn)
+	}
 	if d == nil {
 		return nil, errNotOurs
 	}

@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -25,6 +26,8 @@ const (
 	orderTimeout = 5 * time.Minute
 	pollInterval = time.Second
 	maxResponse  = 1 << 20 // bytes
+
+	addressProfile = "shortlived"
 )
 
 // errValidation marks the failures that authorities count against a domain.
@@ -73,7 +76,10 @@ func (a *acmeCertificates) order(ctx context.Context, s *session, d *domain) (*t
 	if err != nil {
 		return nil, err
 	}
-	request := acme.Order{Identifiers: []acme.Identifier{{Type: "dns", Value: d.name}}, Replaces: d.renewalID}
+	request, err := s.orderFor(ctx, d)
+	if err != nil {
+		return nil, err
+	}
 	order, err := s.NewOrder(ctx, account, request)
 	if p := (acme.Problem{}); request.Replaces != "" && errors.As(err, &p) && s.retryAfter == 0 && p.Type != acme.ProblemTypeRateLimited {
 		// The certificate may be of another account, or an unfinished order has replaced it already.
@@ -98,6 +104,26 @@ func (a *acmeCertificates) order(ctx context.Context, s *session, d *domain) (*t
 		}
 	}
 	return finalize(ctx, s, account, order, d)
+}
+
+// orderFor returns the order for a domain. Let's Encrypt certifies an address only under the profile
+// shortlived, and an authority that does not list that profile must not be asked for it.
+func (s *session) orderFor(ctx context.Context, d *domain) (acme.Order, error) {
+	order := acme.Order{Identifiers: []acme.Identifier{{Type: "dns", Value: d.name}}, Replaces: d.renewalID}
+	if !d.ip.IsValid() {
+		return order, nil
+	}
+	order.Identifiers[0].Type = "ip"
+	directory, err := s.GetDirectory(ctx)
+	if err != nil {
+		return order, fmt.Errorf("failed to read the directory: %w", err)
+	}
+	if directory.Meta != nil {
+		if _, offered := directory.Meta.Profiles[addressProfile]; offered {
+			order.Profile = addressProfile
+		}
+	}
+	return order, nil
 }
 
 // account registers the account key. An authority that knows the key returns its account.
@@ -172,7 +198,9 @@ func finalize(ctx context.Context, s *session, account acme.Account, order acme.
 		return nil, err
 	}
 	request := &x509.CertificateRequest{DNSNames: []string{d.name}}
-	if len(d.name) <= 64 { // the limit of a common name
+	if d.ip.IsValid() {
+		request = &x509.CertificateRequest{IPAddresses: []net.IP{d.ip.AsSlice()}}
+	} else if len(d.name) <= 64 { // the limit of a common name
 		request.Subject.CommonName = d.name
 	}
 	csr, err := x509.CreateCertificateRequest(rand.Reader, request, key)

@@ -41,10 +41,15 @@ func acmeFolder(directory string) string {
 	}, u.Host+strings.TrimSuffix(u.Path, "/"))
 }
 
+// path is where a file of the store is. Windows allows no colon in a name, and an IPv6 address has some.
+func (s acmeStore) path(file string) string {
+	return filepath.Join(string(s), strings.ReplaceAll(file, ":", "_"))
+}
+
 // load returns the certificate of a domain. If autocert stored only its RSA certificate, that is
 // used until it is due.
 func (s acmeStore) load(domain string) (*tls.Certificate, error) {
-	name := filepath.Join(string(s), domain)
+	name := s.path(domain)
 	f, err := pemfile.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		name += "+rsa"
@@ -76,7 +81,7 @@ func (s acmeStore) save(file string, key crypto.PrivateKey, chain [][]byte) erro
 	if err := os.MkdirAll(string(s), 0o700); err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(string(s), file), text, 0o600)
+	return writeFile(s.path(file), text, 0o600)
 }
 
 // accountKey returns the key of the account, and makes one if there is none. A key that cannot be

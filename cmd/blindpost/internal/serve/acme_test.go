@@ -70,6 +70,12 @@ type authority struct {
 // newAuthority starts one. Without alpn it asks for TLS-ALPN-01 where nothing listens.
 func newAuthority(t *testing.T, alpn bool) *authority {
 	t.Helper()
+	return newAuthorityWith(t, alpn, nil)
+}
+
+// newAuthorityWith is newAuthority with profiles. For an order that names none, pebble picks one at random.
+func newAuthorityWith(t *testing.T, alpn bool, profiles map[string]any) *authority {
+	t.Helper()
 	dir := t.TempDir()
 	a := &authority{roots: filepath.Join(dir, "cert.pem")}
 	key := filepath.Join(dir, "key.pem")
@@ -85,7 +91,7 @@ func newAuthority(t *testing.T, alpn bool) *authority {
 		asked = port.Reserve(t)
 	}
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
-		"listenAddress": listens, "managementListenAddress": a.management,
+		"listenAddress": listens, "managementListenAddress": a.management, "profiles": profiles,
 		"certificate": a.roots, "privateKey": key, "httpPort": portOf(t, a.http01), "tlsPort": portOf(t, asked),
 		"externalAccountBindingRequired": true, "externalAccountMACKeys": map[string]string{"kid-1": goodBinding},
 	}})
@@ -284,6 +290,36 @@ func TestAuthority(t *testing.T) {
 			t.Errorf("the certificate is issued by %s", got)
 		}
 	})
+	for challenge, alpn := range map[string]bool{"TLS-ALPN-01": true, "HTTP-01": false} {
+		t.Run("an IP address beside a name, by "+challenge, func(t *testing.T) {
+			profiles := map[string]any{"shortlived": map[string]any{"validityPeriod": 160 * 3600}}
+			for i := range 20 { // so that an order without a profile hardly gets the right one by chance
+				profiles[fmt.Sprint("long", i)] = map[string]any{"validityPeriod": 90 * 24 * 3600}
+			}
+			a, dir := newAuthorityWith(t, alpn, profiles), t.TempDir()
+			flags := []string{"--acme-domain", "127.0.0.1"}
+			if !alpn {
+				flags = append(flags, "--acme-http-listen", a.http01)
+			}
+			for range 2 { // the second start has only the folder
+				log, stop := a.serves(t, dir, goodBinding, flags...)
+				defer stop()
+				waitForCertificates(t, log, 2)
+				leaf, err := a.leaf("") // a client that dials an address sends no name
+				if err != nil {
+					t.Fatal(err)
+				}
+				if lifetime := leaf.NotAfter.Sub(leaf.NotBefore); leaf.VerifyHostname("127.0.0.1") != nil || lifetime > 160*time.Hour {
+					t.Errorf("the certificate is for %v %v, and lasts %v", leaf.DNSNames, leaf.IPAddresses, lifetime)
+				}
+				if leaf, err := a.leaf("relay.example"); err != nil || leaf.VerifyHostname("relay.example") != nil {
+					t.Errorf("no certificate for the name: %v", err)
+				}
+				stop()
+				a.kill()
+			}
+		})
+	}
 	t.Run("clients start no order", func(t *testing.T) {
 		a := newAuthority(t, false)
 		log, stop := a.serves(t, t.TempDir(), goodBinding)
