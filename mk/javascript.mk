@@ -27,13 +27,20 @@ lint-javascript: ## ESLint, and tsc --checkJs for what is no test; needs Node 20
 
 test-browser: test-page
 test-page: ## the ordering and resending of the phone in the browser, in Node alone; needs Node 20.19 or later
-	node --test --test-reporter=dot $(filter-out %/phone.test.mjs %/app.test.mjs,$(wildcard shared/proof/browser/*.test.mjs))
+	node --test --test-reporter=dot $(filter-out %/phone.test.mjs %/app.test.mjs %/pairing.test.mjs,$(wildcard shared/proof/browser/*.test.mjs))
 
 .PHONY: test-app test-app-aws
 test-browser: test-app
 test-app: build ## the web app and Web Push against the binary, with pictures in bin/screenshots; needs what test-browser does, and openssl
 	./.ci/node $(BROWSERS)
 	node --test-reporter=spec shared/proof/browser/app.test.mjs $(BROWSERS)
+
+.PHONY: test-pairing
+test-browser: test-pairing
+test-pairing: build ## pairing from a picture of a terminal, read by ZBar, and the app's checks in Chromium; needs what test-app does, and xterm and Xvfb
+	./.ci/node chromium
+	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
+	node --test-reporter=spec shared/proof/browser/pairing.test.mjs
 
 test-app-aws: ## the web app in Firefox against the compiled functions behind `serve --lambda`; needs what test-browser and test-aws do
 	./.ci/node firefox-esr

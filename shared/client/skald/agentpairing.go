@@ -28,6 +28,16 @@ type Pairing struct {
 // rounded up to seconds; 0 means the default of 5 minutes, more than 10 minutes is an
 // error. It replaces an open window, whose code becomes invalid.
 func (a *Agent) StartPairing(ctx context.Context, ttl time.Duration) (Pairing, error) {
+	return a.startPairing(ctx, ttl, false)
+}
+
+// StartShortPairing is [Agent.StartPairing] for a code that also has a [PairingQR.ShortLink]. Its
+// token has 128 random bits instead of 256.
+func (a *Agent) StartShortPairing(ctx context.Context, ttl time.Duration) (Pairing, error) {
+	return a.startPairing(ctx, ttl, true)
+}
+
+func (a *Agent) startPairing(ctx context.Context, ttl time.Duration, short bool) (Pairing, error) {
 	if ttl == 0 {
 		ttl = DefaultPairingTTL
 	}
@@ -43,6 +53,9 @@ func (a *Agent) StartPairing(ctx context.Context, ttl time.Duration) (Pairing, e
 	}
 	if _, err := io.ReadFull(a.rand, qr.Token[:]); err != nil {
 		return Pairing{}, fmt.Errorf("failed to draw a pairing token: %w", err)
+	}
+	if short {
+		qr.Token = qr.Token.withDerivedHalf()
 	}
 	var expires time.Time
 	err := a.inPairing(ctx, func(l *link) error {

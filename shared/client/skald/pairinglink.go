@@ -32,6 +32,9 @@ func ParsePairingLink(link string) (q PairingQR, computer string, err error) {
 		q, err = ParsePairingQR([]byte(link))
 		return q, "", err
 	}
+	if strings.HasPrefix("#"+fragment, shortMarker) {
+		return PairingQR{}, "", errors.New("failed to read pairing link: only the web app reads the link in the QR code; take the printed one")
+	}
 	values, err := url.ParseQuery(fragment)
 	if err != nil || len(values["pair"]) != 1 || strings.Contains(fragment, "#pair=") {
 		return PairingQR{}, "", errors.New("failed to read pairing link: it needs one code, behind #pair=")

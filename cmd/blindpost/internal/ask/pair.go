@@ -11,6 +11,8 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -19,21 +21,25 @@ import (
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/dial"
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/shared/client/skald"
 )
 
 const pairAbout = `Pair a phone with this computer, for ask, notify and hook: scan the code, then compare
-the digits. The relay and how to trust it are stored, so the other commands, and the
-next pair, need no flags.`
+the digits. The relay, how to trust it and the app's address are stored, so the other
+commands, and the next pair, need no flags. In a terminal it offers to let the new phone
+replace one that was paired before.`
 
 type pairCommand struct {
 	*command
-	screen           *terminal.Screen
-	flags            askd.Settings // but for CA
-	ca, name, appURL string
-	code, yes        bool
-	// stopQR ends the wait for a window that is wide enough.
+	screen             *terminal.Screen
+	flags              askd.Settings // but for CA
+	ca, name, replace  string
+	code, yes, printID bool
+	// typed has the lines of standard input; nil while nothing reads it.
+	typed <-chan typedLine
+	// stopQR ends the wait for a window that is large enough.
 	stopQR func()
 }
 
@@ -45,7 +51,9 @@ func newPair(e cli.Env) *pairCommand {
 	c.BoolVar(&c.flags.Insecure, "insecure", false, "accept any certificate of the relay, until --insecure=false or --ca is given")
 	c.StringVar(&c.flags.Computer, "computer", "", "`name` of this computer on the phone (default: the stored one, at first the host name)")
 	c.StringVar(&c.name, "name", "", "`name` of the phone (default: what it calls itself)")
-	c.StringVar(&c.appURL, "app-url", "", "`url` of the web app, if it is not the relay's /app/")
+	c.StringVar(&c.replace, "replace", "", "`name` of a paired phone that the new one replaces, for example after it has lost its storage")
+	c.StringVar(&c.flags.AppURL, "app-url", "", "`url` of the web app (default: the stored one, at first the relay's /app/; empty returns to that)")
+	c.BoolVar(&c.printID, "print-id", false, "print the id under which a relay admits this computer, and do not pair")
 	c.BoolVar(&c.code, "code", false, "show Skald's JSON code instead of the link, for a Skald app")
 	c.BoolVar(&c.yes, "yes", false, "let the phone in without comparing the digits; this trusts the relay with the keys")
 	return c
@@ -84,14 +92,14 @@ func (c *pairCommand) check() error {
 	if err := errors.Join(dial.NormalizeRelay("relay", &c.flags.Relay), dial.NormalizeRelay("public-url", &c.flags.PublicURL)); err != nil {
 		return err
 	}
-	if !c.given("app-url") {
+	if c.flags.AppURL == "" {
 		return nil
 	}
 	if c.code {
 		return errors.New("--code shows no link, so it takes no --app-url")
 	}
-	u, err := url.Parse(c.appURL)
-	if err != nil || u.Host == "" || strings.Contains(c.appURL, "#") || u.Scheme != "https" && (u.Scheme != "http" || !dial.IsLoopback(u.Hostname())) {
+	u, err := url.Parse(c.flags.AppURL)
+	if err != nil || u.Host == "" || strings.Contains(c.flags.AppURL, "#") || u.Scheme != "https" && (u.Scheme != "http" || !dial.IsLoopback(u.Hostname())) {
 		return errors.New("--app-url begins with https:// and has no #")
 	}
 	return nil
@@ -107,6 +115,9 @@ func (c *pairCommand) settings(s askd.Settings) (askd.Settings, error) {
 	}
 	if c.given("public-url") {
 		s.PublicURL = c.flags.PublicURL
+	}
+	if c.given("app-url") {
+		s.AppURL = c.flags.AppURL
 	}
 	host, _ := os.Hostname()
 	s.Computer = cmp.Or(c.flags.Computer, s.Computer, host, "computer")
@@ -126,15 +137,16 @@ func sameRelay(a, b string) bool {
 	return dial.NormalizeRelay("relay", &a) == nil && dial.NormalizeRelay("relay", &b) == nil && a == b
 }
 
-// appOf is where a relay serves the app.
-func appOf(relay string) string {
-	base, _, _ := strings.Cut(strings.TrimPrefix(relay, "ws"), "?")
-	return "http" + strings.TrimSuffix(strings.TrimSuffix(base, "/"), skald.DefaultPath) + "/app/"
-}
-
 func (c *pairCommand) pair(ctx context.Context) error {
 	place, err := askd.Find(c.state)
 	if err != nil {
+		return err
+	}
+	if c.printID {
+		id, err := place.ID(ctx)
+		if err == nil {
+			c.screen.Print("%s", id)
+		}
 		return err
 	}
 	s, err := place.Settings()
@@ -144,33 +156,43 @@ func (c *pairCommand) pair(ctx context.Context) error {
 	if s, err = c.settings(s); err != nil {
 		return err
 	}
-	conn, err := place.Open(ctx, c.env.Environ, askd.Call{Op: askd.OpPair, Settings: s, Name: c.name})
+	if err := c.checkReplaced(ctx); err != nil {
+		return err
+	}
+	// A script is never asked about a replacement, because it would not answer.
+	_, _, attended := terminal.Size(c.env.Stdin)
+	call := askd.Call{Op: askd.OpPair, Settings: s, Name: c.name, Replacing: c.replace != "" || attended && !c.yes}
+	conn, err := place.Open(ctx, c.env.Environ, call)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	var typed <-chan typedLine
 	if !c.yes {
-		typed = readLines(ctx, c.env.Stdin)
+		c.typed = readLines(ctx, c.env.Stdin)
 	}
+	return explainRefusal(ctx, place, c.converse(ctx, conn, s))
+}
+
+// converse shows and answers the replies of the background process, up to the last.
+func (c *pairCommand) converse(ctx context.Context, conn *askd.Conn, s askd.Settings) error {
+	var replaced string
 	for {
 		r, err := conn.Next()
 		c.stopQR()
 		switch {
 		case err != nil:
 		case r.Done:
-			c.screen.Print("Paired with %s.", r.Phone)
-			c.screen.Note("Try it: blindpost ask \"Does this reach you?\"")
-			if c.code {
-				c.screen.Note("If your phone shows that card, its keys are right. If not, remove it at once with `blindpost phones remove`.")
-			}
-			return nil
+			return c.report(r.Phone, replaced)
 		case r.Pairing != nil:
-			err = conn.Send(askd.Verdict{Allow: c.compare(ctx, *r.Pairing, typed)})
+			err = conn.Send(askd.Verdict{Allow: c.compare(ctx, *r.Pairing)})
+		case len(r.Phones) > 0:
+			replaced = c.chooseReplaced(ctx, r.Phone, r.Phones)
+			err = conn.Send(askd.Verdict{Replace: replaced})
 		default:
-			err = c.show(r, s)
+			err = c.show(ctx, r, s)
 		}
 		if ctx.Err() != nil {
+			c.stopQR()
 			return context.Cause(ctx)
 		}
 		if err != nil {
@@ -179,36 +201,97 @@ func (c *pairCommand) pair(ctx context.Context) error {
 	}
 }
 
-func (c *pairCommand) show(r askd.Reply, s askd.Settings) error {
-	qr, err := skald.ParsePairingQR([]byte(r.Code))
-	if err != nil {
-		return err
+func (c *pairCommand) report(phone, replaced string) error {
+	c.screen.Print("Paired with %s.", phone)
+	if replaced != "" {
+		c.screen.Note("The earlier pairing of %s is removed.", replaced)
+	} else if c.replace != "" {
+		return fmt.Errorf("%s was not replaced: see `blindpost phones`", c.replace)
 	}
-	text, hint := r.Code, "Scan this with a Skald app, or paste this line there:"
-	if !c.code {
-		if text, err = qr.Link(cmp.Or(c.appURL, appOf(qr.RelayURL)), s.Computer); err != nil {
-			return err
-		}
-		hint = "Scan this with the phone's camera, or open this link there:"
-	}
-	c.stopQR = c.screen.ShowQROnceItFits(text)
-	c.screen.Note("%s\n", hint)
-	c.screen.Print("%s", text)
-	c.screen.Note("\nIt lets one phone in, until %s.", r.Expires.Local().Format("15:04"))
-	if u, err := url.Parse(qr.RelayURL); err == nil && dial.IsLoopback(u.Hostname()) {
-		c.screen.Warn("A relay on localhost cannot ring a phone: only a browser on this computer reaches it. Give --relay wss://NAME, or --public-url.")
-	}
-	if s.PublicURL == "" && (s.CA != "" || s.Insecure) {
-		c.screen.Warn("A relay with a self-signed certificate cannot ring a phone: browsers allow push only with a certificate that the phone trusts.")
-	}
-	if s.Insecure {
-		c.screen.Warn("Careful, --insecure is stored: anybody could pretend to be the relay, see who talks and hold requests back.")
+	c.screen.Note("Try it: blindpost ask \"Does this reach you?\"")
+	if c.code {
+		c.screen.Note("If your phone shows that card, its keys are right. If not, remove it at once with `blindpost phones remove`.")
 	}
 	return nil
 }
 
+// explainRefusal says how to be admitted. Skald has one error code for that and for rate limits.
+func explainRefusal(ctx context.Context, place askd.Place, err error) error {
+	if err == nil || !strings.Contains(err.Error(), dial.Explain(&skald.RelayError{Code: skald.CodeRateLimited})) {
+		return err
+	}
+	id, idErr := place.ID(ctx)
+	if idErr != nil {
+		return err
+	}
+	return fmt.Errorf("%w\nIf the relay admits only known computers, run one of these where it is managed, and try again:\n"+
+		"blindpost admin admit %[2]s\nblindpost aws deploy --admit %[2]s", err, id)
+}
+
+// checkReplaced refuses an unknown name for --replace before a code is shown.
+func (c *pairCommand) checkReplaced(ctx context.Context) error {
+	if c.replace == "" {
+		return nil
+	}
+	r, err := c.do(ctx, askd.Call{Op: askd.OpPhones, Deadline: time.Now().Add(30 * time.Second)})
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(r.Phones, func(p askd.Phone) bool { return p.Name == c.replace }) {
+		return fmt.Errorf("--replace: no phone is called %q: `blindpost phones` lists them", c.replace)
+	}
+	if c.name == c.replace { // the new phone takes that name over
+		c.name = ""
+	}
+	return nil
+}
+
+// chooseReplaced returns the name of the phone that a new one replaces, or "".
+func (c *pairCommand) chooseReplaced(ctx context.Context, phone string, others []askd.Phone) string {
+	if c.replace != "" {
+		if slices.ContainsFunc(others, func(p askd.Phone) bool { return p.Name == c.replace }) {
+			return c.replace
+		}
+		return ""
+	}
+	asked := time.Now()
+	c.screen.Print("%s is in. If it was paired before and has lost its storage, it can replace its old entry:\n", escape.Line(phone))
+	for i, p := range others {
+		c.screen.Print("  %d  %s, paired %s", i+1, escape.Line(p.Name), p.PairedAt.Local().Format("2006-01-02 15:04"))
+	}
+	c.screen.Print("\nType the number of the entry to replace, or press Enter to keep all.")
+	for {
+		text, ok := c.answer(ctx, asked, "")
+		if !ok || text == "" {
+			return ""
+		}
+		if n, err := strconv.Atoi(text); err == nil && n >= 1 && n <= len(others) {
+			return others[n-1].Name
+		}
+		c.screen.Warn("Type a number from the list, or press Enter to keep all.")
+	}
+}
+
+// answer returns the next line that was typed after a question was asked, in lower case and without spaces.
+// It warns with early, unless that is empty, of each line from before.
+func (c *pairCommand) answer(ctx context.Context, asked time.Time, early string) (text string, ok bool) {
+	for {
+		select {
+		case l, more := <-c.typed:
+			if !more || !l.at.Before(asked) {
+				return strings.ToLower(strings.Join(strings.Fields(l.text), "")), more
+			}
+			if early != "" {
+				c.screen.Warn("%s", early)
+			}
+		case <-ctx.Done():
+			return "", false
+		}
+	}
+}
+
 // compare reports whether the phone may come in.
-func (c *pairCommand) compare(ctx context.Context, p askd.Pairing, typed <-chan typedLine) bool {
+func (c *pairCommand) compare(ctx context.Context, p askd.Pairing) bool {
 	if c.yes && p.Former == "" {
 		return true
 	}
@@ -216,7 +299,7 @@ func (c *pairCommand) compare(ctx context.Context, p askd.Pairing, typed <-chan 
 		c.screen.Warn("Careful: this phone was removed or turned away before, so its digits have to be compared.")
 	}
 	if c.yes {
-		typed = readLines(ctx, c.env.Stdin)
+		c.typed = readLines(ctx, c.env.Stdin)
 	}
 	if c.code {
 		c.screen.Note("A Skald app shows no digits: let it in, and check its keys with a first request.")
@@ -224,19 +307,12 @@ func (c *pairCommand) compare(ctx context.Context, p askd.Pairing, typed <-chan 
 	asked := time.Now()
 	c.screen.Print("A phone wants in. Compare these digits with those that it shows:\n\n    %s\n\nAre they the same: y or n?", p.Digits)
 	for {
-		var l typedLine
-		var more bool
-		select {
-		case l, more = <-typed:
-		case <-ctx.Done():
+		switch text, more := c.answer(ctx, asked, "What was typed before the question does not count: y or n?"); {
+		case ctx.Err() != nil:
 			return false
-		}
-		switch text := strings.ToLower(strings.Join(strings.Fields(l.text), "")); {
 		case !more:
 			c.screen.Warn("The input has ended without an answer. --yes pairs without comparing.")
 			return false
-		case l.at.Before(asked):
-			c.screen.Warn("What was typed before the question does not count: y or n?")
 		case text == "y" || text == "yes" || text == strings.ReplaceAll(p.Digits, " ", ""):
 			return true
 		case text == "n" || text == "no":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"blindpost/shared/client/skald"
@@ -22,12 +23,15 @@ func (s *server) pair(ctx context.Context, c caller, call Call) (Reply, error) {
 		return Reply{}, errors.New("another `blindpost pair` is waiting for a phone: end it first")
 	}
 	defer s.setPairing(false)
+	if err := s.keepAppURL(call.Settings); err != nil {
+		return Reply{}, err
+	}
 	n, err := s.sessionFor(ctx, call.Settings)
 	if err != nil {
 		return Reply{}, err
 	}
 	if _, taken := s.byName(n.inbox, call.Name); taken && call.Name != "" {
-		return Reply{}, fmt.Errorf("a phone is called %q already: choose another name, or remove that phone", call.Name)
+		return Reply{}, fmt.Errorf("a phone is called %q already: choose another name, or give --replace instead of --name", call.Name)
 	}
 	for len(n.pairings) > 0 {
 		<-n.pairings
@@ -48,7 +52,48 @@ func (s *server) pair(ctx context.Context, c caller, call Call) (Reply, error) {
 		}
 		break
 	}
-	return Reply{Phone: s.name(key)}, nil
+	if call.Replacing {
+		err = s.offerReplacement(ctx, c, n.inbox, key, call.Name == "")
+	}
+	return Reply{Phone: s.name(key)}, err
+}
+
+// keepAppURL stores the app's address if nothing else differs. That needs no new connection, so it also works
+// while requests are open.
+func (s *server) keepAppURL(settings Settings) error {
+	s.mu.Lock()
+	stored := s.config.Settings
+	s.mu.Unlock()
+	changed := stored.AppURL != settings.AppURL
+	if stored.AppURL = settings.AppURL; !changed || stored != settings {
+		return nil
+	}
+	return s.changeConfig(func(c *config) { c.Settings = settings })
+}
+
+// offerReplacement removes the phone that the caller names as the predecessor of a new one. A phone that has
+// lost its storage has new keys, so only a person can tell that it is the same.
+func (s *server) offerReplacement(ctx context.Context, c caller, inbox *skald.Inbox, key skald.PublicKey, takeName bool) error {
+	others := slices.DeleteFunc(s.phones(inbox), func(p Phone) bool { return p.Key == key })
+	if len(others) == 0 {
+		return nil
+	}
+	c.reply(Reply{Phone: s.name(key), Phones: others})
+	var old string
+	select {
+	case v := <-c.verdicts:
+		old = v.Replace
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if !slices.ContainsFunc(others, func(p Phone) bool { return p.Name == old }) {
+		return nil
+	}
+	_, err := s.remove(ctx, inbox, old)
+	if _, still := s.byName(inbox, old); still || !takeName {
+		return err
+	}
+	return errors.Join(err, s.changeConfig(func(c *config) { c.Names[key] = old }))
 }
 
 // setPairing reports whether it has changed anything.
@@ -63,7 +108,7 @@ func (s *server) setPairing(to bool) bool {
 // admit shows a code and returns the phone that has come in with it.
 func (s *server) admit(ctx context.Context, c caller, n *session, name string) (key skald.PublicKey, err error) {
 	agent := n.inbox.Agent()
-	window, err := agent.StartPairing(ctx, 0)
+	window, err := agent.StartShortPairing(ctx, 0)
 	if err != nil {
 		return key, err
 	}

@@ -67,12 +67,16 @@ type Call struct {
 	Name string `json:",omitempty"`
 	// Settings replace the stored ones if OpPair reaches the relay with them.
 	Settings Settings `json:",omitzero"`
+	// Replacing makes OpPair list the other phones once the new one is in, and wait for another Verdict.
+	Replacing bool `json:",omitempty"`
 }
 
 // Verdict is a later line of a caller.
 type Verdict struct {
 	// Allow answers Reply.Pairing.
 	Allow bool
+	// Replace answers the Reply.Phones of OpPair with the phone that the new one replaces, if any.
+	Replace string `json:",omitempty"`
 	// Outcome follows the answer to a call with Confirm.
 	Outcome inbox.Outcome `json:",omitempty"`
 	// AtTerminal withdraws a request because it was answered at the computer. [Place.Do] sends it when the

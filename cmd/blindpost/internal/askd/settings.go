@@ -22,9 +22,17 @@ type Settings struct {
 	CA       string `json:"ca,omitempty"`
 	Insecure bool   `json:"insecure,omitempty"`
 	Computer string `json:"computer"`
+	// AppURL is where the web app is, if not at the relay's /app/.
+	AppURL string `json:"app_url,omitempty"`
 }
 
 func (s Settings) dial() (skald.DialOptions, error) {
+	c, err := s.TLS()
+	return skald.DialOptions{TLSConfig: c}, err
+}
+
+// TLS says which certificates of the relay are trusted.
+func (s Settings) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.Insecure} //nolint:gosec // the user has given --insecure
 	if s.CA != "" {
 		var err error
@@ -32,10 +40,10 @@ func (s Settings) dial() (skald.DialOptions, error) {
 			c.RootCAs = x509.NewCertPool()
 		}
 		if !c.RootCAs.AppendCertsFromPEM([]byte(s.CA)) {
-			return skald.DialOptions{}, errors.New("the stored CA holds no certificate: give it again with `blindpost pair --ca FILE`")
+			return nil, errors.New("the stored CA holds no certificate: give it again with `blindpost pair --ca FILE`")
 		}
 	}
-	return skald.DialOptions{TLSConfig: c}, nil
+	return c, nil
 }
 
 // config is the file beside the state. Only the process that holds the state writes it.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"rsc.io/qr"
+	"rsc.io/qr/coding"
 )
 
 // A QR code is drawn with half blocks: one character is two modules, one above
@@ -19,7 +20,7 @@ var qrBlocks = map[[2]bool]string{
 }
 
 // Light border around a code, in modules. The standard asks for four; phones
-// read two, which is what lets a pairing code fit into 80 columns.
+// read two, which is what lets a pairing code fit into 80 columns and 24 lines.
 const (
 	qrBorder       = 4
 	qrNarrowBorder = 2
@@ -34,25 +35,60 @@ const (
 
 var errQRTooWide = errors.New("the terminal is too narrow")
 
+// minDigitRun is the length from which digits at the end of a text are worth a segment of their own.
+const minDigitRun = 16
+
+// encodeQR makes the smallest code for a text. Package qr uses one mode for all of it, so the digits at the
+// end of a short pairing link would take 8 bits each instead of 3.3.
+func encodeQR(text string) (*qr.Code, error) {
+	segments := []coding.Encoding{coding.String(text)}
+	if head := strings.TrimRight(text, "0123456789"); head != "" && len(text)-len(head) >= minDigitRun {
+		segments = []coding.Encoding{coding.String(head), coding.Num(text[len(head):])}
+	}
+	for v := coding.Version(coding.MinVersion); v <= coding.MaxVersion; v++ {
+		bits := 0
+		for _, segment := range segments {
+			bits += segment.Bits(v)
+		}
+		if bits > 8*v.DataBytes(coding.L) {
+			continue
+		}
+		plan, err := coding.NewPlan(v, coding.L, 0)
+		if err != nil {
+			return nil, fmt.Errorf("failed to make a QR code: %w", err)
+		}
+		code, err := plan.Encode(segments...)
+		if err != nil {
+			return nil, fmt.Errorf("failed to make a QR code: %w", err)
+		}
+		return &qr.Code{Bitmap: code.Bitmap, Size: code.Size, Stride: code.Stride, Scale: 8}, nil
+	}
+	return nil, errors.New("failed to make a QR code: the text is too long")
+}
+
 // drawQR draws text as a QR code of at most width columns, a line of the screen
-// each. With ansi it sets its own colours. Without, it draws the light modules,
+// each. It narrows the border to stay within height lines, if that is not 0, but may exceed them.
+// With ansi it sets its own colours. Without, it draws the light modules,
 // for the dark background that most terminals have; on a light one the code is
 // inverted, which most phones read as well.
-func drawQR(text string, width int, ansi bool) ([]string, error) {
-	code, err := qr.Encode(text, qr.L)
+func drawQR(text string, width, height int, ansi bool) ([]string, error) {
+	code, err := encodeQR(text)
 	if err != nil {
-		return nil, fmt.Errorf("failed to make a QR code: %w", err)
+		return nil, err
 	}
-	border := qrBorder
-	if code.Size+2*border > width {
-		border = qrNarrowBorder
+	side, top := qrBorder, qrBorder
+	if code.Size+2*side > width {
+		side, top = qrNarrowBorder, qrNarrowBorder
 	}
-	if need := code.Size + 2*border; need > width {
+	if need := code.Size + 2*side; need > width {
 		return nil, fmt.Errorf("%w: the code takes %d columns, there are %d", errQRTooWide, need, width)
 	}
+	if height > 0 && code.Size+2*top > 2*height {
+		top = qrNarrowBorder
+	}
 	var lines []string
-	for y := -border; y < code.Size+border; y += 2 {
-		lines = append(lines, qrLine(code, y, border, ansi))
+	for y := -top; y < code.Size+top; y += 2 {
+		lines = append(lines, qrLine(code, y, side, ansi))
 	}
 	return lines, nil
 }

@@ -58,7 +58,7 @@ func TestDrawQR(t *testing.T) {
 		{"without colours", 200, false, qrBorder},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			lines, err := drawQR(pairingCode, c.width, c.ansi)
+			lines, err := drawQR(pairingCode, c.width, 0, c.ansi)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -82,16 +82,16 @@ func TestDrawQR(t *testing.T) {
 }
 
 func TestPairingCodeFitsIntoEightyColumns(t *testing.T) {
-	if _, err := drawQR(pairingCode, 80, true); err != nil {
+	if _, err := drawQR(pairingCode, 80, 0, true); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestDrawQRSaysWhyNot(t *testing.T) {
-	if _, err := drawQR(pairingCode, 60, true); !errors.Is(err, errQRTooWide) {
+	if _, err := drawQR(pairingCode, 60, 0, true); !errors.Is(err, errQRTooWide) {
 		t.Errorf("60 columns: %v", err)
 	}
-	if _, err := drawQR(strings.Repeat("x", 4000), 1000, true); err == nil {
+	if _, err := drawQR(strings.Repeat("x", 4000), 1000, 0, true); err == nil {
 		t.Error("4000 bytes became a QR code")
 	}
 }

@@ -1,18 +1,15 @@
 package terminal
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/escape"
-	"blindpost/shared/base/backoff"
 )
 
 // Screen writes what a person reads. Answers and messages go to standard output,
@@ -66,7 +63,7 @@ func NewScreen(e cli.Env, prompt string) *Screen {
 		width, height, _ := Size(e.Stdout)
 		return width, height
 	}
-	s.ansi = e.Variable("TERM") != "dumb"
+	s.ansi = e.Variable("TERM") != "dumb" && enableEscapes(e.Stdout)
 	s.color = s.ansi && e.Variable("NO_COLOR") == ""
 	if _, _, typed := Size(e.Stdin); typed && s.ansi {
 		s.Prompt = prompt
@@ -155,7 +152,7 @@ func (s *Screen) ShowQR(text string) {
 		s.Note("(The QR code is left out: this is not a terminal.)")
 		return
 	}
-	lines, err := drawQR(text, s.Width, s.ansi)
+	lines, err := drawQR(text, s.Width, s.height, s.ansi)
 	switch {
 	case errors.Is(err, errQRTooWide):
 		s.Note("(The QR code is left out: %v. Make the window wider and type /pair, or take the text below.)", err)
@@ -164,45 +161,8 @@ func (s *Screen) ShowQR(text string) {
 		s.Note("(The QR code is left out: %v.)", err)
 		return
 	}
-	s.printQR(lines, s.height)
-}
-
-func (s *Screen) printQR(lines []string, height int) {
 	s.Print("\n%s\n", strings.Join(lines, "\n"))
-	if height > 0 && height < len(lines) {
-		s.Note("(The QR code takes %d lines, the window has %d: make it higher, or take the text below.)", len(lines), height)
-	}
-}
-
-// resizePoll is how often ShowQROnceItFits looks at the window.
-const resizePoll = 200 * time.Millisecond
-
-// ShowQROnceItFits is ShowQR for a code that may need more than 80 columns. If the window is too narrow, the code
-// is drawn as soon as it is wide enough, unless stop was called.
-func (s *Screen) ShowQROnceItFits(text string) (stop func()) {
-	_, err := drawQR(text, s.Width, s.ansi)
-	if !s.draws || !errors.Is(err, errQRTooWide) {
-		s.ShowQR(text)
-		return func() {}
-	}
-	s.Warn("For the QR code, make the window larger or the font smaller, and it appears: %v.", err)
-	ctx, cancel := context.WithCancel(context.Background())
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		for tried := s.Width; backoff.Sleep(ctx, resizePoll) == nil; {
-			width, height := s.size()
-			if width == tried {
-				continue
-			}
-			tried = width
-			if lines, err := drawQR(text, width, s.ansi); err == nil {
-				s.printQR(lines, height)
-				return
-			}
-		}
-	})
-	return func() {
-		cancel()
-		watcher.Wait()
+	if s.height > 0 && s.height < len(lines) {
+		s.Note("(The QR code takes %d lines, the window has %d: make it higher, or take the text below.)", len(lines), s.height)
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 )
@@ -70,20 +68,4 @@ func TestQRDoesNotFit(t *testing.T) {
 			t.Errorf("%d columns, %d lines: %s", tt.width, tt.height, &out)
 		}
 	}
-}
-
-func TestAWideCodeAppearsWhenTheWindowHasGrown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		link := strings.Repeat("x", 560)
-		for grown, want := range map[int]bool{82: false, 120: true} {
-			var out, notes strings.Builder
-			s := &Screen{out: &out, err: &notes, Width: 80, draws: true, size: func() (int, int) { return grown, 60 }}
-			stop := s.ShowQROnceItFits(link)
-			time.Sleep(time.Second)
-			stop()
-			if drawn := strings.Contains(out.String(), "█"); drawn != want || !strings.Contains(notes.String(), "make the window larger") {
-				t.Errorf("%d columns: drawn %v, and it says %q", grown, drawn, &notes)
-			}
-		}
-	})
 }

@@ -3,6 +3,7 @@ package browser
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"html"
@@ -40,9 +41,9 @@ type AppOptions struct {
 	Relay string
 }
 
-// App serves the web app below [AppPath], and answers 404 elsewhere. All its files are text and
-// all its links are relative, so a proxy may put a prefix before the path. If [AppFiles] refuses
-// the options, every request is answered with 500 and the reason.
+// App serves the web app below [AppPath], and answers 404 elsewhere. All its links are relative,
+// so a proxy may put a prefix before the path. If [AppFiles] refuses the options,
+// every request is answered with 500 and the reason.
 func App(o AppOptions) http.Handler { return appAt(AppPath, o) }
 
 // appAt serves the app below a path. Below [Path] it offers to pair with the demo agent.
@@ -77,7 +78,7 @@ func appAt(root string, o AppOptions) http.Handler {
 			h.Set("Allow", "GET, HEAD")
 			http.Error(w, "method not allowed", http.StatusMethodNotAllowed)
 		default:
-			h.Set("Content-Type", types[path.Ext(name)]+"; charset=utf-8")
+			h.Set("Content-Type", contentType(name))
 			h.Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
 			h.Set("Cross-Origin-Opener-Policy", "same-origin")
 			h.Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -90,12 +91,23 @@ func appAt(root string, o AppOptions) http.Handler {
 	})
 }
 
+// isIcon reports whether a file is icon.svg or one of the PNG files that show the same drawing. iOS and Android
+// take no SVG for the Home Screen or a notification.
+func isIcon(name string) bool { return name == "icon.svg" || path.Ext(name) == ".png" }
+
+func contentType(name string) string {
+	if path.Ext(name) == ".png" {
+		return "image/png"
+	}
+	return types[path.Ext(name)] + "; charset=utf-8"
+}
+
 // cacheControl returns the Cache-Control header for a file of the app.
 func cacheControl(name string) string {
 	switch {
 	case strings.HasPrefix(name, releasePrefix), name == "start-1.js":
 		return "max-age=31536000, immutable"
-	case name == "manifest.json", name == "icon.svg":
+	case name == "manifest.json", isIcon(name):
 		return "max-age=86400" // no code, and installed apps and notifications need their URLs to stay
 	default:
 		return "no-cache"
@@ -141,8 +153,10 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 	})
 	release := addRelease(all)
 	all["sw.js"] = bytes.ReplaceAll(all["sw.js"], []byte(` from "./`), []byte(` from "./`+release))
-	all["sw.js"] = bytes.ReplaceAll(all["sw.js"], []byte("{{icon}}"), []byte(touchIcon()))
-	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay), "{{icon}}", touchIcon(), "{{release}}", release)
+	for mark, icon := range map[string]string{"{{icon}}": "icon-192.png", "{{badge}}": "badge.png"} {
+		all["sw.js"] = bytes.ReplaceAll(all["sw.js"], []byte(mark), []byte("data:image/png;base64,"+base64.StdEncoding.EncodeToString(all[icon])))
+	}
+	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay), "{{release}}", release)
 	all["index.html"] = []byte(fill.Replace(string(all["index.html"])))
 	return all, policy, err
 }
@@ -151,7 +165,7 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 // returns that name with a slash. The originals stay for pages and workers that still name them.
 func addRelease(all map[string][]byte) string {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
-		return slices.Contains([]string{"index.html", "sw.js", "start-1.js", "manifest.json", "icon.svg"}, name)
+		return slices.Contains([]string{"index.html", "sw.js", "start-1.js", "manifest.json"}, name) || isIcon(name)
 	})
 	var sums []byte
 	for _, name := range names {

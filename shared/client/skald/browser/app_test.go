@@ -68,14 +68,17 @@ func TestAppRefusesRelaysThatNoPolicyCanName(t *testing.T) {
 	}
 }
 
-// API Gateway passes text without further setup, and a static host has only what AppFiles returns.
-func TestAppFilesAreTextAndComplete(t *testing.T) {
+// A static host has only what AppFiles returns.
+func TestAppFilesAreComplete(t *testing.T) {
 	all, err := AppFiles(AppOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	links := regexp.MustCompile(`(?:from |src=|href=|"boot" content=|"src": )"([^":]+\.[a-z]+)"`)
 	for name, content := range all {
+		if path.Ext(name) == ".png" {
+			continue
+		}
 		if !utf8.Valid(content) || types[path.Ext(name)] == "" {
 			t.Errorf("%s is not text of a known type", name)
 		}

@@ -21,8 +21,8 @@ import { Store } from "./app/store.js";
  */
 const worker = /** @type {WorkerScope} */ (/** @type {unknown} */ (globalThis));
 
-// app.go puts a data URL here. Chrome shows nothing until it has fetched the icon, or tried for 30 s.
-const ICON = "{{icon}}";
+// app.go puts data URLs here. Chrome shows nothing until it has fetched the icon, or tried for 30 s.
+const ICON = "{{icon}}", BADGE = "{{badge}}";
 const READ_PATIENCE = 3000, TIDY_PATIENCE = 500; // milliseconds
 
 /** @type {<T>(patience: number, work: Promise<T>, otherwise: T) => Promise<T>} */
@@ -48,7 +48,7 @@ let turn = Promise.resolve();
 /** @param {Promise<Notice> | Notice} pending */
 function show(pending) {
   const shown = turn.then(async () => {
-    const notice = await pending, { title, ...options } = notice, always = { icon: ICON, renotify: !notice.silent };
+    const notice = await pending, { title, ...options } = notice, always = { icon: ICON, badge: BADGE, renotify: !notice.silent };
     await within(TIDY_PATIENCE, tidy(notice), undefined);
     await worker.registration.showNotification(title, { ...options, ...always });
   });

@@ -10,7 +10,7 @@ const BATCHES = [
   ["../pairing.js", "./notice.js", "./cards/diff.js", "./cards/markdown.js", "./bodies.js"],
   ["../phone.js", "./cards/index.js", "./attention.js", "./invitation.js", "./push.js"],
   ["./computer.js", "./card.js", "./history.js", "./scanner.js", "./demo.js"],
-  ["./home.js", "./settings.js", "./main.js"],
+  ["./home.js", "./readiness.js", "./settings.js", "./main.js"],
 ];
 
 // Without its styles the app would not mark what is suspicious in a request. start-1.js tries again.

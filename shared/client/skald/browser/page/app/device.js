@@ -2,7 +2,12 @@
 
 // An iPad calls itself a Macintosh.
 const isIPad = () => /iPad/.test(navigator.userAgent) || (/Macintosh/.test(navigator.userAgent) && navigator.maxTouchPoints > 1);
-const isIOS = () => /iPhone/.test(navigator.userAgent) || isIPad();
+
+/** @returns {boolean} */
+export const isIOS = () => /iPhone/.test(navigator.userAgent) || isIPad();
+
+/** @returns {boolean} */
+export const isAndroid = () => /Android/.test(navigator.userAgent);
 
 /** @returns {boolean} */
 export const isInstalled = () => Reflect.get(navigator, "standalone") === true || matchMedia("(display-mode: standalone)").matches;
@@ -16,6 +21,6 @@ export const mustInstall = () => isIOS() && !isInstalled();
 /** @returns {{platform: string, device_name: string}} The device_info of a hello. */
 export function deviceInfo() {
   if (isIOS()) return { platform: "ios", device_name: isIPad() ? "iPad" : "iPhone" };
-  if (/Android/.test(navigator.userAgent)) return { platform: "android", device_name: "Android" };
+  if (isAndroid()) return { platform: "android", device_name: "Android" };
   return { platform: "web", device_name: "Browser" };
 }

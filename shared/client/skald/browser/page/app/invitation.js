@@ -1,6 +1,6 @@
 // Reads a pairing link or a bare pairing code, and decides whether this app can use it.
 
-import { text } from "../bytes.js";
+import { hex, join, text, utf8 } from "../bytes.js";
 import { readCode, unpaste } from "../seal.js";
 
 /**
@@ -51,15 +51,48 @@ function unwrap(input) {
   }
 }
 
+/** @param {Uint8Array<ArrayBuffer>} bytes */
+const sha256 = async (bytes) => new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
+
+/**
+ * Reads the link in a small QR code, which PairingQR.ShortLink in Go makes and describes.
+ * @param {string} link
+ * @param {string} relay The link names none: it is for the relay of the app that it leads to.
+ * @param {string} page The URL of this app.
+ * @returns {Promise<{code: string, name: string}>}
+ */
+async function unwrapShort(link, relay, page) {
+  const [address, digits] = link.slice(Math.max(0, link.search(/https?:\/\//))).split("#p=");
+  const damaged = new Error("This pairing link is cut or damaged. Scan it again.");
+  if (!URL.canParse(address) || !/^\d{190,900}$/.test(digits)) throw damaged;
+  const [its, ours] = [address, page].map((url) => new URL(".", url).href);
+  if (its !== ours) throw new Error(`This code is for the app at ${its}, and this is ${ours}. Open that one.`);
+  const number = BigInt(digits).toString(16);
+  const packed = Uint8Array.from((number.length % 2 ? `0${number}` : number).match(/../g) ?? [], (byte) => parseInt(byte, 16));
+  if (packed.length < 82 || packed[0] !== 1 || (await sha256(packed.slice(0, -1)))[0] !== packed.at(-1)) throw damaged;
+  const agent = packed.slice(1, 33), secret = packed.slice(65, 81);
+  const code = {
+    v: 1,
+    relay_url: relay,
+    namespace_id: hex(await sha256(join(utf8("skald-namespace-v1\0"), agent))),
+    agent_ed25519_pub: hex(agent),
+    agent_x25519_pub: hex(packed.slice(33, 65)),
+    pairing_token: hex(secret) + hex((await sha256(join(utf8("blindpost-pairing-token-v1\0"), secret))).slice(0, 16)),
+  };
+  return { code: JSON.stringify(code), name: new TextDecoder().decode(packed.slice(81, -1)) };
+}
+
 /**
  * @param {string} input
  * @param {string} home From homeRelay. The Content-Security-Policy allows no other origin.
  * @param {{agent: string, name: string, relay: string}[]} paired
+ * @param {string} [page] The URL of this app.
  * @returns {Promise<Invitation>}
  * @throws {Error} With words for a person.
  */
-export async function readInvitation(input, home, paired) {
-  const { code, name } = unwrap(unpaste(input));
+export async function readInvitation(input, home, paired, page = globalThis.location?.href) {
+  const bare = unpaste(input), isShort = !bare.startsWith("{") && bare.includes("#p=");
+  const { code, name } = isShort ? await unwrapShort(bare, paired[0]?.relay ?? home, page) : unwrap(bare);
   const { agent } = await readCode(code), { relay_url: address, namespace_id: namespace } = JSON.parse(code);
   const known = paired.find((pairing) => pairing.agent === agent);
   if (known) throw new Error(`This computer is already paired, as “${known.name}”. To pair it again, unpair it in Settings first.`);

@@ -9,6 +9,7 @@ import { showOlder } from "./history.js";
 import { cards, drawHome } from "./home.js";
 import { homeRelay, readInvitation, uniqueName } from "./invitation.js";
 import { Push } from "./push.js";
+import { advise, obstacle, prepareAdvice } from "./readiness.js";
 import { canScan, scan } from "./scanner.js";
 import { drawSettings } from "./settings.js";
 import { STORE_NAME, Store } from "./store.js";
@@ -115,6 +116,7 @@ async function offer(input) {
   }
   $("name", HTMLInputElement).value = uniqueName(visible(invitation.name), computers.map(({ state }) => state.name));
   setText($("its-relay"), new URL(invitation.relay).host);
+  advise(input);
   show("confirm");
 }
 
@@ -162,7 +164,7 @@ function takeLink() {
   const { href, hash } = location;
   if (!hash) return "";
   history.replaceState(null, "", location.pathname + location.search);
-  return hash.includes("pair=") ? href : "";
+  return /pair=|^#p=/.test(hash) ? href : "";
 }
 
 function yieldToOtherWindow() {
@@ -235,6 +237,7 @@ function listen() {
       await navigator.clipboard.writeText(link);
       setText($("copy"), "Copied");
     }),
+    "from-clipboard": act(async () => offer(await navigator.clipboard.readText())),
     scan: act(async () => {
       show("scanning");
       const found = await scan($("camera", HTMLVideoElement), () => view === "scanning" && !document.hidden).finally(() => view === "scanning" && show("add"));
@@ -266,16 +269,11 @@ async function start() {
   if (top !== self) throw new Error("it does not run inside another page");
   attention.tapped = new URLSearchParams(location.hash.slice(1)).get("tapped") ?? "";
   if (navigator.serviceWorker) navigator.serviceWorker.onmessage = ({ data }) => typeof data?.tapped === "string" && tapped(data.tapped);
+  prepareAdvice();
+  // The link stays in the address bar until here, for a reload or for another browser.
+  const unfit = await obstacle();
+  if (unfit) return setText($("starting"), unfit);
   const input = takeLink();
-  addEventListener("beforeinstallprompt", (event) => {
-    event.preventDefault();
-    $("install").hidden = false;
-    $("install").onclick = () => {
-      $("install").hidden = true;
-      Reflect.get(event, "prompt").call(event);
-    };
-  });
-  await crypto.subtle.generateKey("Ed25519", false, ["sign"]); // fails in a browser that is too old
   // A tab that loads hidden would take messages that nobody sees, and take over from the window in use.
   while (document.hidden) await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
   store = await Store.open();

@@ -1,0 +1,28 @@
+package skald
+
+import (
+	"crypto/rand"
+	"strings"
+	"testing"
+)
+
+// shared/proof/browser/pairing.test.mjs has the web app pair with a short link.
+func TestShortLink(t *testing.T) {
+	id, err := GenerateIdentity(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := PairingQR{RelayURL: "wss://relay.example/v1/ws", Namespace: id.Namespace(), AgentKey: id.PublicKey(), AgentExchange: id.ExchangeKey(), Token: PairingToken{1, 2, 3}}
+	if _, err := q.ShortLink("https://relay.example/app/", ""); err == nil {
+		t.Error("there is a short link that leaves out half of a token")
+	}
+	q.Token = q.Token.withDerivedHalf()
+	link, err := q.ShortLink("https://relay.example/app/", "")
+	digits, ok := strings.CutPrefix(link, "https://relay.example/app/#p=")
+	if err != nil || !ok || len(digits) != 196 || strings.Trim(digits, "0123456789") != "" {
+		t.Errorf("%s, %v", link, err)
+	}
+	if _, _, err := ParsePairingLink(link); err == nil || !strings.Contains(err.Error(), "take the printed one") {
+		t.Errorf("parsing it: %v", err)
+	}
+}
