@@ -24,6 +24,7 @@ import (
 	"blindpost/cmd/blindpost/internal/doctor"
 	"blindpost/cmd/blindpost/internal/push"
 	"blindpost/cmd/blindpost/internal/serve"
+	"blindpost/cmd/blindpost/internal/setup"
 )
 
 // version is set by release builds: -ldflags "-X main.version=v1.2.3".
@@ -32,6 +33,7 @@ var version string
 // commands is the command table. A new row appears in the help, the shell completion and the manual page.
 func commands() cli.Table {
 	return cli.Table{
+		{Name: "setup", Summary: "set up a relay and a phone, step by step", Run: setup.Run, Flags: setup.Flags},
 		{Name: "serve", Summary: "run the relay", Run: serve.Run, Flags: config.Flags},
 		{Name: "health", Summary: "check that the relay on this machine is ready", Run: serve.RunHealth, Flags: serve.HealthFlags},
 		{Name: "demo", Summary: "run a relay and its clients, and check the guarantees", Run: demo.Run, Flags: demo.Flags},
