@@ -75,7 +75,7 @@ func (s *Screen) drawWhole(texts []string, caption string, width, height int) bo
 		if err != nil || height > 0 && len(lines) >= height {
 			continue
 		}
-		columns := utf8.RuneCountInString(strings.TrimSuffix(strings.TrimPrefix(lines[0], qrInk), qrReset))
+		columns := utf8.RuneCountInString(strings.TrimSuffix(strings.TrimPrefix(lines[0], qrInk), qrReset)) // it is all border
 		if room := width - columns - 3; room >= minCaptionWidth {
 			for i, words := range strings.Split(fold(caption, min(room, 40)), "\n") {
 				if i+1 < len(lines) && utf8.RuneCountInString(words) <= room {

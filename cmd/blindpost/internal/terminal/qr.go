@@ -9,14 +9,18 @@ import (
 	"rsc.io/qr/coding"
 )
 
-// A QR code is drawn with half blocks: one character is two modules, one above
-// the other, which makes the modules square in most fonts. The key says whether the upper
-// and the lower one are dark.
-var qrBlocks = map[[2]bool]string{
-	{true, true}:   "█",
-	{true, false}:  "▀",
-	{false, true}:  "▄",
-	{false, false}: " ",
+// qrBlock returns the character whose upper and lower half are filled as given. One character is two
+// modules, one above the other, which makes the modules square in most fonts.
+func qrBlock(upper, lower bool) string {
+	switch {
+	case upper && lower:
+		return "█"
+	case upper:
+		return "▀"
+	case lower:
+		return "▄"
+	}
+	return " "
 }
 
 // Light border around a code, in modules. The standard asks for four; phones
@@ -29,8 +33,9 @@ const (
 // Black on white of the fixed part of the 256 colours, which no theme changes:
 // so a code is dark on light on every terminal, as scanners want it.
 const (
-	qrInk   = "\x1b[38;5;16;48;5;231m"
-	qrReset = "\x1b[0m"
+	qrInk        = "\x1b[38;5;16;48;5;231m"
+	qrInverseInk = "\x1b[38;5;231;48;5;16m"
+	qrReset      = "\x1b[0m"
 )
 
 var errQRTooWide = errors.New("the terminal is too narrow")
@@ -95,13 +100,27 @@ func drawQR(text string, width, height int, ansi bool) ([]string, error) {
 
 // qrLine draws the module rows y and y+1. A row below the code, which an odd
 // height leaves over, is part of the border.
+//
+// With ansi the upper module is the cell's background, and only a lower one that differs is a glyph. In many
+// fonts a block does not fill its cell, and the stripes that this leaves between the lines defeat scanners.
 func qrLine(code *qr.Code, y, border int, ansi bool) string {
 	var b strings.Builder
-	if ansi {
-		b.WriteString(qrInk)
-	}
+	var ink string
 	for x := -border; x < code.Size+border; x++ {
-		b.WriteString(qrBlocks[[2]bool{code.Black(x, y) == ansi, code.Black(x, y+1) == ansi}])
+		upper, lower := code.Black(x, y), code.Black(x, y+1)
+		if !ansi {
+			b.WriteString(qrBlock(!upper, !lower))
+			continue
+		}
+		next := qrInk
+		if upper {
+			next = qrInverseInk
+		}
+		if next != ink {
+			ink = next
+			b.WriteString(ink)
+		}
+		b.WriteString(qrBlock(false, lower != upper))
 	}
 	if ansi {
 		b.WriteString(qrReset)

@@ -20,21 +20,25 @@ func modules(t *testing.T, lines []string, ansi bool) [][]bool {
 	var rows [][]bool
 	for _, l := range lines {
 		if ansi {
-			rest, ok := strings.CutPrefix(l, qrInk)
-			rest, ok2 := strings.CutSuffix(rest, qrReset)
-			if !ok || !ok2 {
+			rest, ok := strings.CutSuffix(l, qrReset)
+			if !ok || !strings.HasPrefix(l, qrInk) {
 				t.Fatalf("a line does not set its colours and take them back: %q", l)
 			}
-			l = rest
+			l = strings.NewReplacer(qrInk, "L", qrInverseInk, "D").Replace(rest)
 		}
 		var upper, lower []bool
+		darkGround := true
 		for _, r := range l {
 			i := slices.Index([]rune(" ▀▄█"), r)
-			if i < 0 {
+			switch {
+			case r == 'L' || r == 'D':
+				darkGround = r == 'D'
+			case i < 0, ansi && i&1 != 0:
 				t.Fatalf("a line has %q in it", r)
+			default:
+				upper = append(upper, (i&1 != 0) != darkGround)
+				lower = append(lower, (i&2 != 0) != darkGround)
 			}
-			upper = append(upper, (i&1 != 0) == ansi)
-			lower = append(lower, (i&2 != 0) == ansi)
 		}
 		rows = append(rows, upper, lower)
 	}
