@@ -1,6 +1,7 @@
 package textfile
 
 import (
+	"fmt"
 	"strings"
 	"unicode"
 )
@@ -26,3 +27,16 @@ func IsBlank(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, 
 
 // WithoutBlanks returns a value that was wrapped or grouped as one word.
 func WithoutBlanks(value string) string { return strings.Join(strings.FieldsFunc(value, IsBlank), "") }
+
+// Invisible describes the first character of a pasted id that cannot be seen, or that only looks like a space. It
+// returns "" if there is none. A joiner behind a letter of another script belongs to the word.
+func Invisible(id string) string {
+	runes := []rune(id)
+	for i, r := range runes {
+		joins := unicode.Is(unicode.Join_Control, r) && i > 0 && runes[i-1] > unicode.MaxLatin1
+		if r > unicode.MaxASCII && IsBlank(r) && !joins {
+			return fmt.Sprintf("character %d is the invisible %U", i+1, r)
+		}
+	}
+	return ""
+}

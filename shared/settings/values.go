@@ -124,6 +124,9 @@ func (v Values) Set(file string, spell Spelling, name, text string) error {
 		if s.List {
 			g.text = cmp.Or(s.badEntry(s.cleaned(text)), text)
 		}
+		if where := textfile.Invisible(g.text); where != "" {
+			err = fmt.Errorf("%w (%s)", err, where)
+		}
 		return fmt.Errorf("%s: %w", g.quote(s), err)
 	}
 	g.text = s.cleaned(text)

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/internal/admission"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
@@ -66,7 +67,8 @@ func (a *Admin) Admit(ctx context.Context, r Request) (Done, error) {
 // not go before a label: anybody can ask with an id that begins like a label, and would be admitted in its place.
 func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
 	id := settings.NormalizeID(typed)
-	if settings.IsID(id) {
+	// With an invisible character it has to be an id that the relay has seen.
+	if settings.IsID(id) && textfile.Invisible(id) == "" {
 		return id, nil
 	}
 	asking, err := a.relay().Admission.Pending(ctx)
@@ -85,7 +87,7 @@ func (a *Admin) toAdmit(ctx context.Context, typed string) (string, error) {
 	}
 	m, err := only(all)
 	if errors.Is(err, ErrNobody) {
-		err = ErrForm
+		err = pointOut(ErrForm, typed)
 	}
 	return m.id, err
 }

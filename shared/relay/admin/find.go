@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"blindpost/internal/textfile"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
 )
@@ -110,7 +111,18 @@ func (a *Admin) resolve(ctx context.Context, typed string) (match, error) {
 	if err != nil {
 		return match{}, err
 	}
+	if len(all) == 0 {
+		return match{}, pointOut(ErrNobody, typed)
+	}
 	return only(all)
+}
+
+// pointOut adds to the error about an id that it has an invisible character, if it has.
+func pointOut(err error, typed string) error {
+	if where := textfile.Invisible(typed); where != "" {
+		return fmt.Errorf("%s, so type the id instead of pasting it: %w", where, err)
+	}
+	return err
 }
 
 // noGroupError is the ErrNobody of an id that is admitted.

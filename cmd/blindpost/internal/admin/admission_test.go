@@ -11,6 +11,15 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
+func TestAnInvisibleCharacterInAnIDIsPointedOut(t *testing.T) {
+	r := startRelay(t, nil, "admission=ask")
+	r.want(1, "character 9 is the invisible U+00AD", "admit", "aelos/ma\u00adrina")
+	r.want(1, "character 71 is the invisible U+200B", "admit", skaldID("ab")+"\u200b")
+	r.want(0, "done", "admit", "aelos/کشتی\u200cها")
+	r.want(0, "done", "admit", "aelos/marina")
+	r.want(1, "the invisible U+2060", "forget", "aelos/\u2060marina", "--yes")
+}
+
 func TestAdmittedBeforeTheyConnect(t *testing.T) {
 	ana, listed, device := skaldID("ab"), skaldID("cd"), "agentknock/01ARZ3NDEKTSV4RRFFQ69G5FAV"
 	r := startRelay(t, nil, "admission=ask", "admitted="+listed)

@@ -79,14 +79,18 @@ func Warn(v settings.Values, log *slog.Logger) {
 }
 
 // warnOfEntries logs the entries of lists that seem to hold a part of YAML: the dash of
-// "-family:members=3", or a comment below "admitted: |". They are not refused, because labels
-// and organisations may have such names.
+// "-family:members=3", or a comment below "admitted: |"; or an invisible character. They are not
+// refused, because labels and organisations may have such names.
 func warnOfEntries(ctx context.Context, v settings.Values, log *slog.Logger) {
 	for _, list := range []settings.Key[[]string]{settings.Quota, settings.Admitted} {
 		entries := list.Of(v)
 		if i := slices.IndexFunc(entries, func(e string) bool { return strings.IndexAny(e, "-#") == 0 || strings.Contains(e, " # ") }); i >= 0 {
 			log.WarnContext(ctx, "a dash or # is taken as a part of a name; in a YAML list, a space follows the dash, and comments do not work below | or >",
 				"setting", list.Name, "entry", entries[i])
+		}
+		if i := slices.IndexFunc(entries, func(e string) bool { return textfile.Invisible(e) != "" }); i >= 0 {
+			log.WarnContext(ctx, "an invisible character is taken as a part of a name; type the name instead of pasting it",
+				"setting", list.Name, "entry", entries[i], "where", textfile.Invisible(entries[i]))
 		}
 	}
 }

@@ -42,6 +42,8 @@ func TestSettingsCheck(t *testing.T) {
 		{"--config good.yaml", 0, []string{"files of config, aelos-secret-file.", "warning: setting has no effect; setting=callback-listen"}},
 		{"--web-push-subject mailto:me@pi.local", 0, []string{"warning: Apple refuses a contact under .local"}},
 		{"--config empty", 0, []string{"warning: the settings file is empty"}},
+		{"--admitted aelos/ma\u00adrina", 0, []string{"warning: an invisible character", "character 9 is the invisible U+00AD"}},
+		{"--admitted skald/ab\u200b" + strings.Repeat("0", 62), 1, []string{"character 9 is the invisible U+200B"}},
 		{"--data-dir ~/relay", 0, []string{"warning: a path is not expanded"}},
 		{"--config bad.yaml", 1, []string{"error: bad.yaml:1: mailbox-cup", "error: bad.yaml:2: try"}},
 		{"--config missing.yaml", 1, []string{"no settings file missing.yaml"}},
