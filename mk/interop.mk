@@ -1,5 +1,5 @@
 # The relay against software that is not ours.
-.PHONY: test-python test-javascript test-browser test-push test-acme autobahn
+.PHONY: test-python test-javascript test-browser test-push test-acme test-ntfy autobahn
 
 test-python: build ## the Python examples against the binary; needs Python 3.9 or later
 	./.ci/python
@@ -22,6 +22,9 @@ PEBBLE := github.com/letsencrypt/pebble/v2/cmd
 test-acme: ## certificates by ACME from pebble, the authority for tests of Let's Encrypt, installed into .tools
 	@test -x .tools/pebble -a -x .tools/pebble-challtestsrv || GOBIN=$(CURDIR)/.tools $(GO) install $(PEBBLE)/pebble@v2.10.3 $(PEBBLE)/pebble-challtestsrv@v2.10.3
 	$(GO) test -tags pebble ./cmd/blindpost/internal/serve -run '^TestAuthority$$' -count=1 -v -args -pebble $(CURDIR)/.tools
+
+test-ntfy: ## the ntfy CLI, Apprise, aiontfy and curl publish through the bridge; needs Linux and micromamba
+	GO=$(GO) ./.ci/ntfy
 
 # The Autobahn suite itself needs Python 2.7. kosoku runs its case files.
 autobahn: ## the cases of the Autobahn suite against the WebSocket front; needs Python 3.10 or later

@@ -17,6 +17,8 @@ contents:
     dst: /usr/bin/blindpost
   - src: "@build@/blindpost.service"
     dst: /usr/lib/systemd/system/blindpost.service
+  - src: "@build@/blindpost-bridge@.service"
+    dst: /usr/lib/systemd/system/blindpost-bridge@.service
   - src: "@build@/sysusers.conf"
     dst: /usr/lib/sysusers.d/blindpost.conf
   - src: "@build@/blindpost.yaml"

@@ -15,6 +15,7 @@ import (
 	"blindpost/cmd/blindpost/internal/app"
 	"blindpost/cmd/blindpost/internal/ask"
 	"blindpost/cmd/blindpost/internal/bench"
+	"blindpost/cmd/blindpost/internal/bridge"
 	"blindpost/cmd/blindpost/internal/chat"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/config"
@@ -23,6 +24,7 @@ import (
 	"blindpost/cmd/blindpost/internal/deploy"
 	"blindpost/cmd/blindpost/internal/doctor"
 	"blindpost/cmd/blindpost/internal/push"
+	"blindpost/cmd/blindpost/internal/run"
 	"blindpost/cmd/blindpost/internal/serve"
 	"blindpost/cmd/blindpost/internal/setup"
 )
@@ -41,6 +43,8 @@ func commands() cli.Table {
 		{Name: "phones", Summary: "list the paired phones, or remove one", Run: ask.RunPhones, Flags: ask.PhonesFlags, Subcommands: ask.PhonesSubcommands()},
 		{Name: "ask", Summary: "ask the phone for an approval or an answer", Run: ask.RunAsk, Flags: ask.AskFlags},
 		{Name: "notify", Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
+		{Name: "run", Summary: "run a command, and report its result to the phone", Run: run.Run, Flags: run.Flags},
+		{Name: "bridge", Summary: "pass on the notifications of programs that publish to ntfy", Run: bridge.Run, Flags: bridge.Flags},
 		{Name: "hook", Summary: "let the phone answer the permission prompts of Claude Code and Codex", Run: ask.RunHook, Flags: ask.HookFlags},
 		{Name: "export", Summary: "print a paired state as one secret, for CI or a container", Run: ask.RunExport, Flags: ask.ExportFlags},
 		{Name: "daemon", Summary: "show, stop or run the background process of ask", Run: ask.RunDaemon, Flags: ask.DaemonFlags, Subcommands: ask.DaemonSubcommands()},

@@ -27,14 +27,9 @@ const (
 // comment may be in Latin-1, and a secret may be random bytes. Decode does not modify data,
 // but may return it.
 func Decode(data []byte) ([]byte, error) {
-	if isUTF32(data) {
-		return nil, fmt.Errorf("the text is UTF-32: %w", ErrEncoding)
-	}
-	if order := utf16Order(data); order != nil {
-		var err error
-		if data, err = fromUTF16(data, order); err != nil {
-			return nil, err
-		}
+	data, err := ToUTF8(data)
+	if err != nil {
+		return nil, err
 	}
 	data = replace(replace(data, "\r\n", "\n"), "\r", "\n")
 	// Windows PowerShell's >> appends UTF-16 to a file of any encoding.
@@ -42,6 +37,17 @@ func Decode(data []byte) ([]byte, error) {
 		return nil, fmt.Errorf("line %d has a NUL byte, so the file is binary or partly UTF-16: %w", lastLine(data[:i]), ErrEncoding)
 	}
 	return dropMarks(data), nil
+}
+
+// ToUTF8 is the first step of [Decode]: it converts UTF-16, refuses UTF-32, and returns anything else as it is.
+func ToUTF8(data []byte) ([]byte, error) {
+	if isUTF32(data) {
+		return nil, fmt.Errorf("the text is UTF-32: %w", ErrEncoding)
+	}
+	if order := utf16Order(data); order != nil {
+		return fromUTF16(data, order)
+	}
+	return data, nil
 }
 
 func isUTF32(data []byte) bool {

@@ -73,7 +73,6 @@ func TestMisuseIsNeverAYes(t *testing.T) {
 		c.start(append([]string{"ask"}, args...)...).ends(statusMisuse)
 		c.start(append([]string{"notify"}, args...)...).ends(statusMisuse)
 	}
-	c.start("notify", strings.Repeat("x", 70_000)).ends(statusMisuse, "too large")
 	c.start("ask", "-h").ends(statusMisuse, "exits 0 for ANY answer")
 }
 

@@ -4,11 +4,6 @@ package ask
 
 import (
 	"context"
-	"errors"
-	"flag"
-	"fmt"
-	"slices"
-	"strings"
 
 	"blindpost/cmd/blindpost/internal/askcmd"
 	"blindpost/cmd/blindpost/internal/askd"
@@ -45,24 +40,6 @@ func (c *command) parseFlags(args []string) error {
 	return c.ParseFlags(args)
 }
 
-// parseText is parse for a command with one text.
-func (c *command) parseText(args []string) (string, error) {
-	words, err := c.parse(args)
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-		return "", err
-	case err != nil && !slices.Contains(args, "--"):
-		return "", fmt.Errorf("%w (a text that begins with a dash goes behind --)", err)
-	case err != nil:
-		return "", err
-	case len(words) > 1:
-		return "", fmt.Errorf("it takes one text, not %d: put it in quotes", len(words))
-	case len(words) == 0 || strings.TrimSpace(words[0]) == "":
-		return "", errors.New("the text is missing or empty")
-	}
-	return words[0], nil
-}
-
 func (c *command) given(name string) bool          { return c.Given(name) }
 func (c *command) fail(status int, err error) int  { return c.Fail(status, err) }
 func (c *command) misuse(err error) int            { return c.Misuse(err) }
@@ -76,16 +53,4 @@ var (
 	printJSON    = askcmd.PrintJSON
 )
 
-// failureStatus is the exit status of ask and notify for the error of a call.
-func failureStatus(ctx context.Context, err error) int {
-	f := new(askd.Failure)
-	switch errors.As(err, &f); {
-	case ctx.Err() != nil:
-		return statusInterrupted
-	case f.TimedOut:
-		return statusTimedOut
-	case f.TooLarge:
-		return statusMisuse
-	}
-	return statusFailed
-}
+const maxTimeout = askcmd.MaxAnswerTime
