@@ -68,7 +68,8 @@ func TestMisuseIsNeverAYes(t *testing.T) {
 		{}, {""}, {" \n"}, {"-h"}, {"--help"}, {"-help"}, {"--"}, {"--", ""}, {"-rf /"}, {"--json"}, {"--text"}, {"--version"}, {"one", "two"},
 		{"text", "-h"}, {"--timeout=0", "text"}, {"text", "--timeout", "-1s"}, {"text", "--timeout"}, {"--state=", "text"},
 		{"--choice", "--detail", "more"}, {"--choice=a", "--choice=a", "text"}, {"--choice=", "--choice=a", "text"},
-		{"--text", strings.Repeat("x", 70_000)},
+		{"--phone=", "text"}, {"--connect-timeout=0", "text"}, {"--url=javascript:alert(1)", "text"}, {"--priority=5", "text"},
+		{"-", "--detail", "-"}, {"--text", strings.Repeat("x", 70_000)},
 	} {
 		c.start(append([]string{"ask"}, args...)...).ends(statusMisuse)
 		c.start(append([]string{"notify"}, args...)...).ends(statusMisuse)

@@ -87,6 +87,9 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 
 func (c *command) token() (string, error) {
 	if c.tokenFile == "" {
+		if c.State == "" {
+			return "", errors.New("there is no place for a token: name one with --token-file FILE")
+		}
 		c.tokenFile = filepath.Join(filepath.Dir(c.State), "bridge.token")
 		if err := makeToken(c.tokenFile); err != nil {
 			return "", fmt.Errorf("failed to make a token (or name one with --token-file): %w", err)
