@@ -1,2 +1,24 @@
 // Package inbox is the logic of asking and notifying phones. It has no network and no keys.
+//
+// [Machine] is a state machine that reads no clock: calls, payloads, connection events and the time go in, and
+// [Machine.Step] says what to send. [Service] runs it for concurrent callers over a [Transport], which package skald
+// provides. docs/cards.md specifies the payloads.
+//
+// A call has one target for each phone that it is for. A target passes through these states:
+//
+//	queued -> submitted -> stored -> reached
+//	              |           |
+//	              v           v
+//	           refused      warned (the phone cannot ring)
+//
+// Only one stored message for each phone is with the transport at a time. Everything else waits here, so a question
+// can overtake notifications, and a call that ends takes back what it has not sent.
+//
+// The package promises:
+//
+//   - A yes counts only if it comes in time, from a chosen phone that is still paired, and for a card of which that
+//     phone was sent everything but a detail that is marked as cut. Machine.judge decides it.
+//   - A phone rings, or the caller gets a [Warning] or an error.
+//   - After a failure nothing more is sent for the call. If its message may still arrive, the error wraps [ErrUnknown].
+//   - An acknowledgement says what an answer did.
 package inbox

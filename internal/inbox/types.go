@@ -3,6 +3,7 @@ package inbox
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"blindpost/internal/card"
@@ -17,7 +18,7 @@ var (
 	ErrUnanswered   = errors.New("no answer")
 	ErrInboxFull    = errors.New("other open requests fill the phone's list")
 	ErrTooLarge     = errors.New("too large")
-	ErrNotConnected = errors.New("not connected")
+	ErrNotConnected = errors.New("not connected to the relay")
 
 	// ErrCannotShow says that no phone understands a card. They were sent a notice.
 	ErrCannotShow = errors.New("no phone can show this request")
@@ -25,9 +26,39 @@ var (
 	ErrCannotRing = errors.New("a phone cannot ring")
 	// ErrUnknown marks a failure after which the message may still arrive.
 	ErrUnknown = errors.New("it may still arrive")
+	// ErrUnsaved says that the state cannot be saved, so that no request is asked.
+	ErrUnsaved = errors.New("the state cannot be saved")
+	// ErrCancelled is in the [Result] of a message that was taken back.
+	ErrCancelled = errors.New("it was taken back")
+	// ErrStopped is the result of the calls that were open when the inbox was told to stop.
+	ErrStopped = errors.New("the inbox has stopped")
 	// ErrAtTerminal is the cause with which a caller withdraws a request that was answered at the computer.
 	ErrAtTerminal = errors.New("answered at the computer")
 )
+
+// PhoneError says that the relay has not accepted a notification for one phone.
+type PhoneError struct {
+	Phone Key
+	Err   error
+}
+
+func (e *PhoneError) Error() string {
+	return fmt.Sprintf("not accepted for %x: %v", e.Phone[:4], e.Err)
+}
+
+func (e *PhoneError) Unwrap() error { return e.Err }
+
+// PhoneErrors returns those that the error of a notification joins.
+func PhoneErrors(err error) (all []*PhoneError) {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, part := range joined.Unwrap() {
+			if e, ok := errors.AsType[*PhoneError](part); ok {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
+}
 
 // Options are what requests and notifications have in common.
 type Options struct {
@@ -104,8 +135,10 @@ const (
 	NoProvider       Problem = "no_provider"
 	SubscriptionGone Problem = "subscription_gone"
 	PushFailing      Problem = "push_failing"
-	// PushUnknown says that the relay does not report push states. Only a call with RequirePush meets it.
+	// PushUnknown says that the relay has not said whether it could push.
 	PushUnknown Problem = "push_unknown"
+	// NotAccepted says that the relay has refused the message for a phone, over a quota for example.
+	NotAccepted Problem = "not_accepted"
 	// CannotShow says that a phone got a notice instead of the card.
 	CannotShow Problem = "cannot_show"
 	// PhoneClock and ComputerClock say that a clock is far off.
@@ -167,4 +200,58 @@ type Payload struct {
 	Live bool
 	// Body is a JSON object.
 	Body json.RawMessage
+}
+
+// Message is a payload for one phone.
+type Message struct {
+	To   Key
+	Kind string
+	Body any
+	Live bool
+
+	// The rest tells the relay how to keep a stored message; docs/skald-extension.md explains the fields.
+	TTL       time.Duration
+	Transient bool
+	// Topic is the Replace key of a notification. The transport hashes it with a secret.
+	Topic   string
+	Urgency Urgency
+
+	// targets are what the message delivers.
+	targets   []*target
+	cancelled bool
+}
+
+// Urgency says how a stored message is pushed.
+type Urgency int
+
+// The urgencies.
+const (
+	UrgencyNormal Urgency = iota
+	UrgencyNone
+	UrgencyLow
+)
+
+// Result is what has become of a stored message.
+type Result struct {
+	// Err is nil if the relay has accepted it.
+	Err error
+	// Unknown says that the relay may have it in spite of Err. Unacknowledged says why: this relay never tells.
+	Unknown, Unacknowledged bool
+	// NotFound says that the relay does not know the phone.
+	NotFound bool
+}
+
+// Link describes a connection to the relay.
+type Link struct {
+	// MessageLimit is how many messages the relay takes in a minute; 0 if it has not said.
+	MessageLimit int
+	// Reports says that the relay tells the states of phones.
+	Reports bool
+}
+
+// Report is what the relay says about phones.
+type Report struct {
+	Phones []PhoneState
+	// Clock is the relay's time.
+	Clock time.Time
 }

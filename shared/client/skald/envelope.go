@@ -13,7 +13,7 @@ import (
 const (
 	maxEntries   = 64
 	maxEnvelope  = 24 << 10
-	entryMargin  = 32 // what an entry adds to its frame, at most
+	entryMargin  = 56 // what an entry adds to its frame, at most
 	headerMargin = 48 // what the envelope and an acknowledgement add, at most
 )
 
@@ -86,8 +86,11 @@ func (b *outbox) fillLocked(f *flight, paused bool, reserved int) {
 			}
 			e := &skaldpb.Entry{Frame: o.frame}
 			if !o.live() {
-				o.inFlight, e.Id, e.After = true, o.id, after
-				e.Expendable = o.receipt != nil && o.receipt.expendable
+				o.inFlight, o.written, e.Id, e.After = true, true, o.id, after
+			}
+			if o.receipt != nil {
+				h := o.receipt.hints
+				e.Expendable, e.Transient, e.TtlSeconds, e.Topic, e.Urgency = h.expendable, h.transient, h.ttlSeconds, h.topic, h.urgency
 			}
 			f.add(o, e)
 			f.size += o.size + entryMargin

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
+	"blindpost/internal/inbox"
 	"blindpost/shared/gateway"
 )
 
@@ -25,7 +27,7 @@ const (
 // errors.Is.
 var (
 	// ErrNotConnected says that there is no authenticated connection now.
-	ErrNotConnected = errors.New("not connected to the relay")
+	ErrNotConnected = inbox.ErrNotConnected
 	// ErrUnconfirmed says that something was sent, and that the relay has not said what became of it.
 	ErrUnconfirmed = errors.New("sent, but not confirmed by the relay")
 	// ErrRunning says that Run (or Pair) is already running.
@@ -61,7 +63,7 @@ var (
 	// ErrPayload says that a payload is not what the protocol describes.
 	ErrPayload = errors.New("malformed payload")
 	// ErrTooLarge says that something is over a limit of the protocol.
-	ErrTooLarge = errors.New("too large")
+	ErrTooLarge = inbox.ErrTooLarge
 	// ErrProtocol says that the relay broke the protocol.
 	ErrProtocol = errors.New("relay broke the protocol")
 	// ErrPipeRejected says that the peer does not want a pipe.
@@ -79,6 +81,16 @@ var (
 	// ErrLocked says that another process uses the state file.
 	ErrLocked = errors.New("state file is in use by another process")
 )
+
+// staleError is [ErrStale] for a payload. A live one was not held back, so its date shows its sender's clock.
+type staleError struct {
+	dated time.Time
+	live  bool
+}
+
+func (e *staleError) Error() string { return ErrStale.Error() }
+
+func (e *staleError) Unwrap() error { return ErrStale }
 
 // Limits of a [RelayError], in bytes.
 const (

@@ -99,12 +99,12 @@ type frameCarrier interface {
 	Send(ctx context.Context, f *skaldpb.RelayFrame) error
 }
 
-// offeringAcks adds the offer of acknowledged delivery to an Auth.
-func offeringAcks(auth AuthFunc) AuthFunc {
+// offeringAcks adds the offer of acknowledged delivery to an Auth, and with reports the wish for clients' states.
+func offeringAcks(auth AuthFunc, reports bool) AuthFunc {
 	return func(nonce []byte) (*skaldpb.RelayFrame, error) {
 		f, err := auth(nonce)
 		if err == nil {
-			f.GetAuth().Acks = true
+			f.GetAuth().Acks, f.GetAuth().ClientStates = true, reports
 		}
 		return f, err
 	}
@@ -114,6 +114,9 @@ func offeringAcks(auth AuthFunc) AuthFunc {
 type admission struct {
 	ns   NamespaceID
 	acks bool
+	// reports says that the relay tells the states of clients; messageLimit is 0 if it does not name its limit.
+	reports      bool
+	messageLimit uint32
 }
 
 // handshake answers the relay's challenge and returns how the relay has
@@ -151,7 +154,8 @@ func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (a admission,
 	if err != nil {
 		return a, true, fmt.Errorf("%w: namespace: %w", ErrProtocol, err)
 	}
-	return admission{id, f.GetAuthOk().GetAcks()}, true, nil
+	ok := f.GetAuthOk()
+	return admission{id, ok.GetAcks(), ok.GetAcks() && ok.GetClientStates(), ok.GetMessageLimit()}, true, nil
 }
 
 // refusal returns the error in an error frame. Before admission the relay may use either

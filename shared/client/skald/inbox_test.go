@@ -127,7 +127,7 @@ func TestTwentyRequestsStayWithinTheRateLimit(t *testing.T) {
 				calls = append(calls, in.ask(t, Request{Text: fmt.Sprint(i)}, time.Hour))
 				time.Sleep(gap)
 			}
-			time.Sleep(2 * listEvery)
+			time.Sleep(6 * time.Second)
 			list := lastList(t, phone)
 			if list.Badge != 20 || list.Approvals[0].Summary != "19" {
 				t.Fatalf("%d cards, the first is %q", list.Badge, list.Approvals[0].Summary)
@@ -185,36 +185,6 @@ func TestRequestsWaitForRoomInTheList(t *testing.T) {
 	})
 }
 
-func TestACardIsWholeOrMarked(t *testing.T) {
-	seed := seeds.First(t)
-	rng := rand.New(rand.NewPCG(seed, 0))
-	text := func(limit int) string {
-		return "." + strings.Repeat([]string{"a", "é", "\x00", "😀\n", "\u2028"}[rng.IntN(5)], rng.IntN(limit))
-	}
-	for range 100 {
-		r := Request{Text: text(200), Detail: text(30_000), FreeText: rng.IntN(2) == 0}
-		c, err := newCard(r, InboxItem{}, "desk")
-		if err != nil || c.size > MaxRequestSize {
-			t.Fatalf("seed %d: %d bytes, %v", seed, c.size, err)
-		}
-		var shown string
-		var cut bool
-		if r.FreeText {
-			shown, cut = c.clarification.Question+c.clarification.Context, c.clarification.Cut
-		} else {
-			shown, cut = c.approval.Summary+c.approval.Detail, c.approval.Cut
-		}
-		whole := strings.Contains(shown, r.Text) && strings.HasSuffix(shown, r.Detail)
-		if whole == cut || cut != strings.Contains(shown, "\n[CUT: ") || strings.ContainsRune(shown, '\uFFFD') {
-			t.Fatalf("seed %d: whole %v, cut %v", seed, whole, cut)
-		}
-		r.Whole = true
-		if _, err := newCard(r, InboxItem{}, "desk"); errors.Is(err, ErrTooLarge) != cut {
-			t.Fatalf("seed %d: cut %v, and with Whole: %v", seed, cut, err)
-		}
-	}
-}
-
 func TestAnEmptyListHasNoNull(t *testing.T) {
 	doc, err := encodeJSON(InboxUpdate{})
 	if want := `{"badge":0,"approvals":[],"clarifications":[],"elicitations":[]}`; string(doc) != want {
@@ -238,7 +208,7 @@ func TestAnAckIsRepeated(t *testing.T) {
 		yes := respond(t, phone, id, DecisionApproved)
 		time.Sleep(55 * time.Second)
 		r.misbehave(hooks{})
-		time.Sleep(livePause)
+		time.Sleep(10 * time.Second)
 		want := ResponseAck{RefID: yes.ID, Accepted: true}
 		if acks := bodiesOf[ResponseAck](t, phone, KindAck); len(acks) != 1 || acks[0] != want {
 			t.Fatalf("after the rate limit: %v", acks)
@@ -251,20 +221,6 @@ func TestAnAckIsRepeated(t *testing.T) {
 			t.Errorf("for a copy and for a second yes: %v", acks)
 		}
 	})
-}
-
-func TestARefusedRequestFails(t *testing.T) {
-	in := &Inbox{agent: &Agent{member: &member{ledger: newLedger(nil, State{Peers: []PeerState{
-		{Peer: Peer{Key: PublicKey{1}, Status: StatusAuthorized}}, {Peer: Peer{Key: PublicKey{2}, Status: StatusAuthorized}},
-	}}, nil)}}, phones: map[PublicKey]*phoneView{}}
-	r := &openRequest{refused: map[PublicKey]error{}, done: make(chan struct{})}
-	in.listed = []*openRequest{r}
-	for i, open := range []int{1, 0} {
-		in.storedResult(update{to: PublicKey{byte(i + 1)}, rings: []*openRequest{r}}, &RelayError{Code: CodeQueueFull})
-		if len(in.listed) != open || IsCode(r.err, CodeQueueFull) != (open == 0) {
-			t.Errorf("refused for %d of 2 phones: %d open, %v", i+1, len(in.listed), r.err)
-		}
-	}
 }
 
 // The relay holds back, repeats, reflects and misattributes. Callers give up, the inbox restarts, and a phone

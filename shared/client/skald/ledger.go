@@ -33,6 +33,9 @@ const (
 	leap     = 1 << 32
 )
 
+// staleBlock is how far counters may fall behind the clock in a ledger with byClock.
+const staleBlock = uint64(time.Second)
+
 // maxCounter is the highest counter: published ends keep counters as signed numbers.
 const maxCounter = math.MaxInt64
 
@@ -56,14 +59,16 @@ func slotOf(t time.Time) uint64 {
 	return uint64(t.UnixNano()) >> slotBits
 }
 
-// ledger is the state in memory, always equal to the stored one: each change is saved
-// before it takes effect.
+// ledger is the state in memory. Each change is saved before it takes effect; byClock has the one exception.
 type ledger struct {
 	store Store
 	rand  io.Reader
 	now   func() time.Time // tests turn it back
 	// ready is the end of the slot in which the state was loaded; zero if it is new.
 	ready time.Time
+	// byClock keeps send counters within staleBlock of the clock, so that they pass those of a copy that has run
+	// meanwhile. Counters then also go on in memory if they cannot be saved: that is the same as a restored copy.
+	byClock bool
 
 	mu    sync.Mutex
 	state State
@@ -74,6 +79,8 @@ type ledger struct {
 	used map[PublicKey]uint64
 	// ahead holds received counters that are not stored yet; see reserve.
 	ahead map[PublicKey]*ahead
+	// unsaved is why counters are in memory only.
+	unsaved error
 }
 
 func newLedger(store Store, s State, rand io.Reader) *ledger {
@@ -140,8 +147,61 @@ func (l *ledger) updateLocked(change func(*State) error) error {
 	if err := l.store.Save(next); err != nil {
 		return fmt.Errorf("failed to save state: %w", err)
 	}
-	l.state = next
+	l.state, l.unsaved = next, nil
 	return nil
+}
+
+// countLocked is updateLocked for a change of counters. safe says that it need not outlive the process.
+func (l *ledger) countLocked(safe bool, change func(*State)) error {
+	err := l.updateLocked(func(s *State) error {
+		change(s)
+		return nil
+	})
+	if err == nil || !l.byClock || !safe {
+		return err
+	}
+	change(&l.state)
+	l.unsaved = err
+	return nil
+}
+
+// prepare reserves counters for all authorised peers, and returns why the state cannot be saved.
+func (l *ledger) prepare() error {
+	for _, p := range l.view().Peers {
+		if p.Status != StatusAuthorized {
+			continue
+		}
+		if _, err := l.nextSend(p.Key); err != nil && !errors.Is(err, ErrUnknownPeer) {
+			return err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.unsaved == nil {
+		return nil
+	}
+	return l.updateLocked(func(*State) error { return nil })
+}
+
+// endBlocks makes the next counters follow the clock again. A copy of the state may have used higher ones than ours
+// while we were not connected.
+func (l *ledger) endBlocks() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.state.Peers {
+		if slotOf(l.now())<<slotBits > p.SendReserved {
+			l.used[p.Key] = p.SendReserved
+		}
+	}
+}
+
+// skipPast continues above a counter that a peer says it has seen from us.
+func (l *ledger) skipPast(key PublicKey, seen uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if seen < maxClock*uint64(time.Second) {
+		l.used[key] = max(l.used[key], seen)
+	}
 }
 
 // nextSend returns the next counter for a message to this peer. The counter is reserved in
@@ -160,7 +220,8 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 		return 0, ErrUnknownPeer
 	}
 	next := l.used[key] + 1
-	if next > p.SendReserved || dated && slotOf(l.now())<<slotBits > next {
+	clock := slotOf(l.now()) << slotBits
+	if next > p.SendReserved || dated && clock > next || l.byClock && clock > next+staleBlock {
 		var err error
 		if next, err = l.blockStart(key, next); err != nil {
 			return 0, err
@@ -168,11 +229,9 @@ func (l *ledger) next(key PublicKey, dated bool) (uint64, error) {
 		if next > maxCounter-reserveBlock {
 			return 0, errors.New("failed to count: counters are used up")
 		}
-		err = l.updateLocked(func(s *State) error {
-			s.peer(key).SendReserved = next + reserveBlock - 1
-			return nil
-		})
-		if err != nil {
+		// A block within the clock's slot is below all that a later process reserves, also if it was not saved.
+		inSlot := clock > 0 && (next+reserveBlock)>>slotBits == clock>>slotBits
+		if err := l.countLocked(inSlot, func(s *State) { s.peer(key).SendReserved = next + reserveBlock - 1 }); err != nil {
 			return 0, err
 		}
 	}
@@ -211,10 +270,10 @@ func (l *ledger) accept(key PublicKey, counter uint64, ts int64) error {
 	if err := p.checkReplay(counter, ts); err != nil {
 		return err
 	}
-	return l.updateLocked(func(s *State) error {
+	// An inbox takes a repeated message without harm: the id of a request never comes again.
+	return l.countLocked(true, func(s *State) {
 		p := s.peer(key)
 		p.ReceiveSeen, p.NewestTS = counter, max(p.NewestTS, ts)
-		return nil
 	})
 }
 

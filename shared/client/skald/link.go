@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"blindpost/shared/base/backoff"
@@ -47,6 +48,8 @@ type link struct {
 
 	// requestSlot is a lock, held by the request that waits for its answer.
 	requestSlot chan struct{}
+	// unconfirmed counts the bytes that were written and may not have left: no pong or result has followed them.
+	unconfirmed atomic.Int64
 
 	mu      sync.Mutex
 	ended   bool
@@ -120,6 +123,9 @@ func (l *link) flush() error {
 	for box := &l.m.outbox; ; {
 		box.mu.Lock()
 		o := box.oldestLocked()
+		if o != nil {
+			o.written = true
+		}
 		box.mu.Unlock()
 		if o == nil {
 			return nil
@@ -170,7 +176,10 @@ func (l *link) readLoop() {
 		}
 		switch {
 		case l.sender != nil && f.GetResults() != nil:
+			l.unconfirmed.Store(0)
 			l.sender.results(f.GetResults())
+		case l.m.onReport != nil && f.GetClientStates().GetAfterPush():
+			l.q.push(task(func() { l.m.onReport(f.GetClientStates()) }), sizeOf(f))
 		case l.sender != nil && f.GetDelivery() != nil:
 			err = l.deliver(f)
 		default:
@@ -229,6 +238,7 @@ func (l *link) protocolFault(err error) error {
 func (l *link) write(frame []byte) error {
 	ctx, cancel := context.WithTimeout(l.ctx, l.m.cfg.WriteTimeout)
 	defer cancel()
+	l.unconfirmed.Add(int64(len(frame)))
 	err := l.w.write(ctx, frame)
 	if err == nil || errors.Is(err, ErrTooLarge) {
 		return err
@@ -265,50 +275,4 @@ func (l *link) writeMessage(f *skaldpb.RelayFrame) error {
 	l.sent++
 	l.mu.Unlock()
 	return l.write(frame)
-}
-
-// keepAlive ends a connection whose relay has vanished. A relay pings every 30 s; API
-// Gateway never does, but answers pings.
-func (l *link) keepAlive() {
-	for {
-		rest := l.m.cfg.KeepAlive - l.w.idle()
-		stalls, stalled := l.q.stalled()
-		if rest <= 0 && stalled {
-			// The reader waits for OnEvent, so silence does not mean that the relay is gone.
-			rest = l.m.cfg.KeepAlive
-		}
-		if rest > 0 {
-			if backoff.Sleep(l.ctx, rest) != nil {
-				return
-			}
-			continue
-		}
-		err := l.ping()
-		if l.ctx.Err() != nil {
-			return
-		}
-		if again, _ := l.q.stalled(); err != nil && again == stalls {
-			l.fail(fmt.Errorf("%w: no pong within %v", ErrSilent, l.m.cfg.PongTimeout))
-			return
-		}
-	}
-}
-
-// wasStopped says that a wait that was to end after limit has taken much longer: this process
-// was stopped, and there may be an answer that nobody has read.
-func wasStopped(began time.Time, limit time.Duration) bool {
-	return time.Since(began) >= limit+limit/10
-}
-
-// ping waits for a pong, again if this process was stopped meanwhile.
-func (l *link) ping() error {
-	for limit := l.m.cfg.PongTimeout; ; {
-		began := time.Now()
-		ctx, cancel := context.WithTimeout(l.ctx, limit)
-		err := l.w.ping(ctx)
-		cancel()
-		if err == nil || l.ctx.Err() != nil || !wasStopped(began, limit) {
-			return err
-		}
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -47,6 +48,11 @@ type member struct {
 	writeSlot chan struct{}
 	// retryNow holds one if the next wait between attempts must be skipped.
 	retryNow chan struct{}
+	// hurry says that somebody waits for the connection; hurried holds one if keepAlive must look again.
+	hurry   atomic.Bool
+	hurried chan struct{}
+	// onReport gets the relay's reports of pushes, in the order of the events. It is set before Run, or never.
+	onReport func(*skaldpb.ClientStates)
 	// tasks are goroutines that outlive a link, but not Run.
 	tasks sync.WaitGroup
 
@@ -57,6 +63,7 @@ type member struct {
 	running  bool
 	queue    *eventQueue // nil unless Run is at work
 	link     *link
+	admitted admission                     // of the last link
 	invites  map[[KeySize]byte]*pipeInvite // of ours, that wait for an answer
 	sessions map[PublicKey]*Session
 }
@@ -73,6 +80,7 @@ func newMember(cfg Config, own Role) (*member, error) {
 		rand:      &lockedRand{r: cfg.Rand},
 		writeSlot: make(chan struct{}, 1),
 		retryNow:  make(chan struct{}, 1),
+		hurried:   make(chan struct{}, 1),
 		invites:   make(map[[KeySize]byte]*pipeInvite),
 		sessions:  make(map[PublicKey]*Session),
 	}
@@ -174,14 +182,14 @@ func (m *member) Flush(ctx context.Context) error {
 func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	failures := 0
 	for {
-		connected, lasted, err := m.connect(ctx, q)
+		connected, lasted, err := m.connect(ctx, q, failures)
 		if ctx.Err() != nil {
-			m.giveUp(q)
+			m.giveUp(q, context.Cause(ctx))
 			q.push(Disconnected{WasConnected: connected, Final: true}, 0)
 			return nil
 		}
 		if final := m.role.verdict(err); final != nil {
-			m.giveUp(q)
+			m.giveUp(q, final)
 			q.push(Disconnected{Err: final, WasConnected: connected, Final: true}, 0)
 			return final
 		}
@@ -190,6 +198,9 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 		}
 		failures++
 		delay := m.cfg.Backoff.Delay(failures, m.rand.fraction())
+		if m.hurry.Load() {
+			delay = min(delay, hurriedRetry)
+		}
 		q.push(Disconnected{Err: err, WasConnected: connected, RetryIn: delay}, 0)
 		if m.pause(ctx, delay) {
 			failures = 0
@@ -198,8 +209,11 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 }
 
 // giveUp reports the messages that are still held when Run ends.
-func (m *member) giveUp(q *eventQueue) {
+func (m *member) giveUp(q *eventQueue, cause error) {
 	err := fmt.Errorf("%w: Run ended before the relay had answered", ErrNotConnected)
+	if errors.Is(cause, ErrReplaced) {
+		err = fmt.Errorf("%w: %w", ErrNotConnected, cause)
+	}
 	if n := m.outbox.drop(err, func(*outgoing) bool { return true }); n > 0 {
 		q.push(Fault{Err: fmt.Errorf("%d of the messages: %w", n, err)}, 0)
 	}
@@ -217,12 +231,18 @@ func (m *member) pause(ctx context.Context, d time.Duration) bool {
 }
 
 // connect opens one connection and serves it until its end.
-func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, lasted time.Duration, err error) {
+func (m *member) connect(ctx context.Context, q *eventQueue, failures int) (connected bool, lasted time.Duration, err error) {
 	auth := m.role.auth()
 	if !m.cfg.DisableAcks {
-		auth = offeringAcks(auth)
+		auth = offeringAcks(auth, m.onReport != nil)
 	}
-	w, admitted, _, err := m.dial(ctx, m.role.relayURL(), auth)
+	limit := m.cfg.DialTimeout + handshakeTimeout
+	if m.hurry.Load() && failures%4 != 3 {
+		limit = hurriedAttempt
+	}
+	attempt, cancel := context.WithTimeout(ctx, limit)
+	w, admitted, _, err := m.dial(attempt, m.role.relayURL(), auth)
+	cancel()
 	if err != nil {
 		return false, 0, err
 	}
@@ -243,6 +263,10 @@ func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, la
 		return false, 0, context.Cause(l.ctx)
 	}
 	since := time.Now()
+	m.ledger.endBlocks()
+	m.mu.Lock()
+	m.admitted = admitted
+	m.mu.Unlock()
 	m.setLink(l)
 	q.push(Connected{Namespace: ns}, 0)
 	err = l.serve(ctx)
@@ -273,6 +297,12 @@ func (m *member) setLink(l *link) {
 	defer m.mu.Unlock()
 	m.link = l
 	m.mu.notify()
+}
+
+func (m *member) lastAdmission() admission {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.admitted
 }
 
 // dropLink removes a link that is about to end.

@@ -65,7 +65,7 @@ const textFrameMargin = 128 + entryMargin + headerMargin
 
 // submit is send for a stored message whose result the caller wants.
 func (m *member) submit(ctx context.Context, to PublicKey, p Payload, options []SubmitOption) (*Receipt, error) {
-	r := &Receipt{m: m, expendable: slices.Contains(options, Expendable), done: make(chan struct{})}
+	r := m.newReceipt(entryHints{expendable: slices.Contains(options, Expendable)})
 	if err := m.send(ctx, to, p, false, r); err != nil {
 		return nil, err
 	}
@@ -151,6 +151,9 @@ func (m *member) transmitNow(to PublicKey, live bool, r *Receipt, seal func() (S
 	if err := m.outbox.add(o, m.rand); err != nil {
 		return err
 	}
+	if r != nil {
+		r.message = o
+	}
 	if l != nil {
 		_ = l.flush() // if it fails, the message goes with the next connection
 	}
@@ -226,7 +229,7 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 	if err != nil {
 		return drop(err)
 	}
-	payload, size, invalid := m.freshPayload(framed)
+	payload, size, invalid := m.freshPayload(framed, msg.GetLive())
 	// The peer has sealed it, so its counter is used, even if its content is invalid.
 	var commit func() error
 	if m.cfg.AtLeastOnce {
@@ -268,7 +271,7 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 }
 
 // freshPayload returns the payload of a decrypted message and its size; none with an error.
-func (m *member) freshPayload(framed []byte) (Payload, int, error) {
+func (m *member) freshPayload(framed []byte, live bool) (Payload, int, error) {
 	plaintext, err := Unframe(framed)
 	if err != nil {
 		return Payload{}, 0, err
@@ -278,7 +281,7 @@ func (m *member) freshPayload(framed []byte) (Payload, int, error) {
 		return Payload{}, 0, err
 	}
 	if !payload.within(m.cfg.Freshness, time.Now()) {
-		return Payload{}, 0, ErrStale
+		return Payload{}, 0, &staleError{dated: payload.Time(), live: live}
 	}
 	return payload, len(plaintext), nil
 }

@@ -47,6 +47,8 @@ type outgoing struct {
 	receipt *Receipt // nil after Send
 	// inFlight says that it is in an envelope whose results count.
 	inFlight bool
+	// written says that it has left, and that the relay has not said that this had no effect.
+	written bool
 }
 
 func (o *outgoing) live() bool { return o.frame.GetMessage().GetLive() }
@@ -109,7 +111,7 @@ func (b *outbox) settleLocked(o *outgoing, err error) {
 		b.ring = slices.DeleteFunc(b.ring, func(r *sendQueue) bool { return r == q })
 	}
 	if r := o.receipt; r != nil {
-		r.err = err
+		r.err, r.written = err, o.written
 		close(r.done)
 	}
 	b.mu.notify()
@@ -119,6 +121,17 @@ func (b *outbox) settle(o *outgoing, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.settleLocked(o, err)
+}
+
+// takeBack removes a message, but one that has left only with evenIfWritten. It reports whether the message is gone.
+func (b *outbox) takeBack(o *outgoing, err error, evenIfWritten bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if o.written && !evenIfWritten {
+		return false
+	}
+	b.settleLocked(o, err)
+	return true
 }
 
 // drop settles the messages that match, and returns how many of them had no receipt.

@@ -3,6 +3,8 @@ package skald
 import (
 	"context"
 	"fmt"
+
+	"blindpost/shared/dialect/skald/skaldpb"
 )
 
 // SubmitOption changes how the relay keeps a message.
@@ -15,10 +17,25 @@ const Expendable SubmitOption = 1
 
 // Receipt is the result of one stored message, see [Agent.Submit]. It is safe for concurrent use.
 type Receipt struct {
-	m          *member
-	expendable bool
-	done       chan struct{}
-	err        error // set before done is closed
+	m       *member
+	hints   entryHints
+	message *outgoing
+	done    chan struct{}
+	// These are set before done is closed. written says that the relay may have seen the message.
+	err     error
+	written bool
+}
+
+// entryHints tell the relay how to keep and push a stored message.
+type entryHints struct {
+	expendable, transient bool
+	ttlSeconds            uint32
+	topic                 uint64
+	urgency               skaldpb.Urgency
+}
+
+func (m *member) newReceipt(h entryHints) *Receipt {
+	return &Receipt{m: m, hints: h, done: make(chan struct{})}
 }
 
 // Done is closed when the result is known.

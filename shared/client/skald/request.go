@@ -16,6 +16,7 @@ const (
 	replyPairingReady
 	replyPairingStopOk
 	replyPresenceList
+	replyClientStates
 )
 
 // replyOf returns 0 for a frame that answers no request.
@@ -29,6 +30,9 @@ func replyOf(f *skaldpb.RelayFrame) reply {
 		return replyPairingStopOk
 	case *skaldpb.RelayFrame_PresenceList:
 		return replyPresenceList
+	}
+	if f.GetClientStates() != nil {
+		return replyClientStates
 	}
 	return 0
 }

@@ -292,7 +292,7 @@ func (s *sender) answeredLocked(r *skaldpb.Result) {
 
 func (s *sender) resultLocked(o *outgoing, sent *skaldpb.Entry, r *skaldpb.Result, now time.Time) {
 	if r.GetRetry() && !o.live() {
-		o.inFlight = false
+		o.inFlight, o.written = false, false
 		pause := time.Duration(r.GetRetryAfterMs()) * time.Millisecond
 		if pause == 0 && sent.GetAfter() != 0 || now.Before(s.pausedUntil) {
 			return // it came behind one that was not stored

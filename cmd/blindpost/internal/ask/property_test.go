@@ -127,7 +127,7 @@ func TestARelayWithoutAcknowledgements(t *testing.T) {
 	c := newComputer(t)
 	c.behind(&liar{noAcks: true})
 	p := c.pair("phone")
-	c.start("notify", "Perhaps").ends(statusFailed, "not accepted for phone", "lacks acknowledged delivery")
+	c.start("notify", "Perhaps").ends(statusFailed, "not confirmed for phone", "lacks acknowledged delivery")
 	ask := c.start("ask", "Works all the same?")
 	p.approve("Works all the same?")
 	ask.ends(0)

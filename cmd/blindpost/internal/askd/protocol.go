@@ -119,6 +119,9 @@ type Reply struct {
 	Status *Status `json:",omitempty"`
 	// Check is the result of OpCheck, beside Phones.
 	Check *inbox.Status `json:",omitempty"`
+
+	// after runs when the last line is sent, with a context that ends with the caller.
+	after func(context.Context)
 }
 
 // Phone is a paired phone.
@@ -163,6 +166,14 @@ func failure(err error) *Failure {
 	switch {
 	case errors.As(err, &f):
 		return f
+	case errors.Is(err, inbox.ErrUnknown):
+		known := *failure(errors.Unwrap(err))
+		known.Unknown = true
+		return &known
+	case errors.Is(err, inbox.ErrCannotShow):
+		return &Failure{Text: err.Error(), CannotShow: true, TooLarge: errors.Is(err, skald.ErrTooLarge)}
+	case errors.Is(err, inbox.ErrUnsaved):
+		return &Failure{Text: err.Error()}
 	case errors.Is(err, skald.ErrNoPhone):
 		return ErrNotPaired
 	case errors.Is(err, skald.ErrUnanswered):

@@ -209,7 +209,9 @@ func (s *server) serve(conn net.Conn) {
 	if r.Done = err == nil; err != nil {
 		r = Reply{Failure: failure(err)}
 	}
-	c.reply(r)
+	if c.reply(r); r.after != nil {
+		r.after(ctx)
+	}
 }
 
 // route makes the process use a caller's network settings. A connection that other calls use stays.

@@ -33,6 +33,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.rememberFeatures(n.inbox)
 	ctx, cancel := context.WithCancel(s.ctx)
 	ended := make(chan struct{})
 	n.stop = func() {

@@ -50,6 +50,8 @@ func (s Settings) TLS() (*tls.Config, error) {
 type config struct {
 	Settings
 	Names map[skald.PublicKey]string `json:"phones,omitempty"`
+	// Features is what each phone has last said that it understands.
+	Features map[skald.PublicKey][]string `json:"features,omitempty"`
 }
 
 func (p Place) configFile() string { return p.state + ".conf" }

@@ -1,0 +1,139 @@
+package inbox
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"blindpost/internal/card"
+)
+
+const (
+	// livePause is how long live messages rest after the relay has refused or lost one. The relay does not say
+	// which, so the acknowledgements that are not older than that are sent again, at most ackTries times.
+	livePause = 10 * time.Second
+	ackTries  = 8
+	// maxAcks is how many answers of a phone are remembered, so that a copy gets the same acknowledgement.
+	maxAcks = 256
+	// confirmWait is how long a caller may take to say what an answer did.
+	confirmWait = 10 * time.Second
+)
+
+// ack is what an answer did.
+type ack struct {
+	ref, request string
+	// outcome is empty until the caller has confirmed, at the latest at confirmBy.
+	outcome   Outcome
+	confirmBy time.Time
+
+	due   bool
+	sent  time.Time
+	tries int
+}
+
+func (a *ack) ready() bool { return a.due && a.outcome != "" }
+
+// answer is a response in any of the kinds that phones send.
+type answer struct {
+	card.Response
+	RequestID string `json:"request_id"`
+	Hash      string `json:"hash"`
+	// plainFor is the type of card that one of Skald's responses is for. It is empty for an inbox_answer.
+	plainFor card.Type
+	// malformed says that it names a request but no decision.
+	malformed bool
+}
+
+func (m *Machine) answered(now time.Time, p *phone, in Payload) {
+	if i := slices.IndexFunc(p.acks, func(a *ack) bool { return a.ref == in.ID }); i >= 0 {
+		p.acks[i].due = true
+		return
+	}
+	var a answer
+	if in.Kind == kindAnswer {
+		a.malformed = json.Unmarshal(in.Body, &a) != nil
+	} else {
+		a = readPlainResponse(in)
+	}
+	k := &ack{ref: in.ID, request: a.RequestID, outcome: Late, due: true}
+	p.acks = append(p.acks[max(0, len(p.acks)-maxAcks+1):], k)
+	i := slices.IndexFunc(m.calls, func(c *Call) bool { return c.request != nil && c.request.id == a.RequestID })
+	if i < 0 {
+		return
+	}
+	c := m.calls[i]
+	if k.outcome = m.judge(now, c, p, a); k.outcome != Taken {
+		return
+	}
+	c.Answer = Answer{Response: a.Response, From: p.key, Cut: c.request.card.Cut, Request: c.request.id}
+	if a.plainFor != "" {
+		c.Answer.Cut = c.request.plain.cut
+	}
+	if c.request.confirm {
+		k.outcome, k.confirmBy = "", now.Add(confirmWait)
+	}
+	m.endRequest(now, c, whyAnswered, nil)
+}
+
+// judge decides whether an answer settles a request. Nothing else does.
+func (m *Machine) judge(now time.Time, c *Call, p *phone, a answer) Outcome {
+	if m.stopped != nil || c.cancelled != nil || c.expired(now) {
+		return Late
+	}
+	r := c.request
+	sawAll := func(t *target) bool {
+		if a.plainFor != "" {
+			return t.shownPlain && a.plainFor == r.card.Type
+		}
+		return t.form == formCard && a.Hash == r.hash && t.bodySent == len(r.body)
+	}
+	if a.malformed || !r.card.Accepts(a.Response) || !c.any(func(t *target) bool { return t.phone == p && sawAll(t) }) {
+		return Refused
+	}
+	return Taken
+}
+
+// Confirm says what the answer to a request with Confirm did. Any other outcome than Taken and Late counts as Passed.
+func (m *Machine) Confirm(a Answer, outcome Outcome) {
+	if outcome != Taken && outcome != Late {
+		outcome = Passed
+	}
+	if p := m.phone(a.From); p != nil {
+		for _, k := range p.acks {
+			if k.request == a.Request && k.outcome == "" {
+				k.outcome = outcome
+			}
+		}
+	}
+}
+
+// expireAcks stops waiting for callers that have not confirmed.
+func (m *Machine) expireAcks(now time.Time) {
+	for _, p := range m.phones {
+		for _, a := range p.acks {
+			if a.outcome == "" && (m.stopped != nil || m.due(now, a.confirmBy)) {
+				a.outcome = Passed
+			}
+		}
+	}
+}
+
+// repeatLive makes the live messages due again that may be lost.
+func (p *phone) repeatLive(now time.Time) {
+	p.needsList = p.needsList || p.answered
+	p.listChanged = p.listChanged || p.listWasLive
+	for _, a := range p.acks {
+		a.due = a.due || a.tries < ackTries && now.Sub(a.sent) <= livePause
+	}
+}
+
+// takeAcks returns at most n acknowledgements that are due.
+func (p *phone) takeAcks(now time.Time, n int) (acks []*ack) {
+	for _, a := range p.acks {
+		if a.ready() && len(acks) < n {
+			a.due, a.sent, a.tries = false, now, a.tries+1
+			acks = append(acks, a)
+		}
+	}
+	return acks
+}

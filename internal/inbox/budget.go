@@ -1,0 +1,64 @@
+package inbox
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// skaldLimit is the protocol's limit of messages in a minute, for a relay that does not name its own.
+	skaldLimit = 60
+	// unlimited is the limit from which messages are not counted.
+	unlimited = 6000
+	// window is the relay's minute, and a second for messages that the network has delayed.
+	window = 61 * time.Second
+	// turn is how often each phone can be sent a message at worst, as long as half of the limit suffices for that.
+	turn = 6 * time.Second
+	// listBurst is how many announcements and lists may leave at once.
+	listBurst = 12
+)
+
+// budget keeps the messages of one connection within the relay's limit.
+//
+// The relay counts in fixed windows whose start is unknown, so no 61 seconds may hold more than the limit. A burst
+// could use that up and silence the next question for a minute. So a message may leave only if a steady trickle of
+// further messages, one for each phone in every turn, would still fit behind it.
+type budget struct {
+	limit int
+	sent  []time.Time // within the window, oldest first
+	// listsFull is when the token bucket for announcements and lists is full again. It refills at two thirds of the
+	// limit, so that a burst of requests shares messages and leaves room for their answers.
+	listsFull time.Time
+}
+
+func newBudget(limit int) budget { return budget{limit: cmp.Or(limit, skaldLimit)} }
+
+// next returns when a message may leave that keeps the given share of the limit free for more urgent ones.
+func (b *budget) next(phones int, share float64) (at time.Time) {
+	perSecond := min(float64(phones)/turn.Seconds(), float64(b.limit)/2/window.Seconds())
+	for i, sent := range b.sent {
+		room := float64(b.limit)*(1-share) - float64(len(b.sent)-i+1)
+		at = latest(at, sent.Add(window-time.Duration(max(room, 0)/perSecond*float64(time.Second))))
+	}
+	return at
+}
+
+// nextList returns when an announcement or list may leave that keeps so many tokens for others.
+func (b *budget) nextList(phones, reserve int) time.Time {
+	return b.listsFull.Add(-time.Duration(max(listBurst, 2*phones)-1-reserve) * b.listInterval())
+}
+
+func (b *budget) listInterval() time.Duration { return 3 * time.Minute / 2 / time.Duration(b.limit) }
+
+func (b *budget) spend(now time.Time, list bool) {
+	if b.limit >= unlimited {
+		return
+	}
+	b.sent = append(slices.DeleteFunc(b.sent, func(t time.Time) bool { return now.Sub(t) >= window }), now)
+	if list {
+		b.listsFull = latest(b.listsFull, now).Add(b.listInterval())
+	}
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

@@ -1,0 +1,218 @@
+package inbox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+)
+
+// Call is a request, a notification, or a wait for the relay. The machine writes the exported fields.
+type Call struct {
+	Done     bool
+	Err      error
+	Answer   Answer
+	Warnings []Warning
+
+	options Options
+	began   time.Time
+	// deadline is by the wall clock, which goes on while the computer sleeps; zero is never.
+	deadline time.Time
+	targets  []*target
+
+	// A call has at most one of these three.
+	request *request
+	note    *note
+	check   bool
+
+	// cancelled is why the caller has given up, and when.
+	cancelled   error
+	cancelledAt time.Time
+}
+
+// target is a call's way to one phone.
+type target struct {
+	call  *Call
+	phone *phone
+
+	// message is nil until it has gone to the transport, and result until the transport has said what became of it.
+	message *Message
+	result  *Result
+	// checkAt is when to ask the relay about the push, if no report has come. settled says that no more is to be
+	// learned about it.
+	checkAt time.Time
+	settled bool
+
+	// previewed says that the relay has a long notification. The fields above are then about its preview.
+	previewed bool
+
+	// The rest is for requests.
+	form form
+	// listed says that it has room in the phone's list.
+	listed bool
+	// shownPlain says that the phone was sent the plain form; bodySent is how much of the body, from its start.
+	shownPlain bool
+	bodySent   int
+}
+
+// stored reports whether the relay has the message, or may have it and never tells.
+func (t *target) stored() bool {
+	return t.result != nil && (t.result.Err == nil || t.result.Unacknowledged)
+}
+
+func (t *target) refused() bool { return t.result != nil && !t.stored() }
+
+func (t *target) inFlight() bool { return t.message != nil && t.result == nil }
+
+func (c *Call) chooses(key Key) bool {
+	return len(c.options.Phones) == 0 || slices.Contains(c.options.Phones, key)
+}
+
+func (c *Call) expired(now time.Time) bool { return !c.deadline.IsZero() && !now.Before(c.deadline) }
+
+func (c *Call) any(is func(*target) bool) bool { return slices.ContainsFunc(c.targets, is) }
+
+func (c *Call) all(is func(*target) bool) bool {
+	return !c.any(func(t *target) bool { return !is(t) })
+}
+
+// targetsOf yields a phone's targets, oldest first.
+func (m *Machine) targetsOf(p *phone) iter.Seq[*target] {
+	return func(yield func(*target) bool) {
+		for _, c := range m.calls {
+			for _, t := range c.targets {
+				if t.phone == p && !yield(t) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (m *Machine) begin(now, deadline time.Time, c *Call) *Call {
+	c.began, c.deadline = now, deadline.Round(0)
+	c.options.ConnectTimeout = cmp.Or(c.options.ConnectTimeout, m.cfg.ConnectTimeout)
+	m.calls = append(m.calls, c)
+	if c.request != nil || c.note != nil {
+		for _, p := range m.phones {
+			if c.chooses(p.key) {
+				m.addTarget(c, p)
+			}
+		}
+	}
+	return c
+}
+
+func (m *Machine) addTarget(c *Call, p *phone) {
+	t := &target{call: c, phone: p}
+	if c.request != nil {
+		t.form = m.formFor(c.request, p)
+	}
+	c.targets = append(c.targets, t)
+}
+
+// Connect begins a call that ends when there is a connection.
+func (m *Machine) Connect(now, deadline time.Time) *Call { return m.begin(now, deadline, &Call{}) }
+
+// Check begins a call that ends when the relay has made a new report, if it makes any.
+func (m *Machine) Check(now, deadline time.Time, connectTimeout time.Duration) *Call {
+	return m.begin(now, deadline, &Call{check: true, options: Options{ConnectTimeout: connectTimeout}})
+}
+
+// Cancel says that the caller has given up. From then on no answer counts.
+func (m *Machine) Cancel(now time.Time, c *Call, cause error) {
+	if c.cancelled == nil {
+		c.cancelled, c.cancelledAt = cause, now
+	}
+}
+
+// review ends a call that is over, and otherwise gives it its warnings.
+func (m *Machine) review(now time.Time, c *Call) {
+	switch {
+	case m.stopped != nil:
+		m.Cancel(now, c, m.stopped)
+	case !c.deadline.IsZero() && m.due(now, c.deadline):
+		m.Cancel(now, c, context.DeadlineExceeded)
+	}
+	switch {
+	case c.request == nil && c.note == nil:
+		m.reviewConnect(now, c)
+	case len(c.targets) == 0:
+		m.end(c, cmp.Or(m.stopped, ErrNoPhone))
+	case c.request != nil:
+		m.reviewRequest(now, c)
+	default:
+		m.reviewNote(now, c)
+	}
+}
+
+func (m *Machine) reviewConnect(now time.Time, c *Call) {
+	switch {
+	case m.stopped != nil:
+		m.end(c, m.stopped)
+	case m.connected && !(c.check && m.link.Reports):
+		m.end(c, nil)
+	case c.cancelled != nil:
+		m.end(c, m.unsent(c))
+	case m.outage(now, c):
+		m.end(c, m.notConnected())
+	}
+}
+
+// outage reports whether a call has waited long enough for a connection.
+func (m *Machine) outage(now time.Time, c *Call) bool {
+	return !m.connected && m.due(now, latest(c.began, m.downSince).Add(c.options.ConnectTimeout))
+}
+
+func (m *Machine) notConnected() error {
+	if m.downCause == nil {
+		return ErrNotConnected
+	}
+	return fmt.Errorf("%w: %w", ErrNotConnected, m.downCause)
+}
+
+// unsent is the error of a cancelled call whose message the relay does not have.
+func (m *Machine) unsent(c *Call) error {
+	switch {
+	case !errors.Is(c.cancelled, context.DeadlineExceeded):
+		return c.cancelled
+	case !m.connected:
+		return m.notConnected()
+	}
+	return fmt.Errorf("the relay is slow or limits the rate: %w", c.cancelled)
+}
+
+// end removes a call, and takes back the messages that no other call needs.
+func (m *Machine) end(c *Call, err error) {
+	c.Done, c.Err = true, err
+	m.calls = slices.DeleteFunc(m.calls, func(other *Call) bool { return other == c })
+	m.out.Changed = append(m.out.Changed, c)
+	m.takeBack(c)
+}
+
+func (m *Machine) takeBack(c *Call) {
+	needed := func(t *target) bool { return !t.call.Done && t.call.cancelled == nil }
+	for _, t := range c.targets {
+		if msg := t.message; t.inFlight() && !msg.cancelled && !slices.ContainsFunc(msg.targets, needed) {
+			msg.cancelled = true
+			m.out.Cancel = append(m.out.Cancel, msg)
+		}
+	}
+}
+
+// Stored gives the result of a stored message.
+func (m *Machine) Stored(now time.Time, msg *Message, r Result) {
+	p := m.phone(msg.To)
+	if p != nil && p.storing == msg {
+		p.storing = nil
+	}
+	for _, t := range msg.targets {
+		t.result, t.checkAt = &r, now.Add(t.call.reportWait())
+		if t.call.note != nil && r.Err == nil {
+			m.notified(t, msg)
+		}
+	}
+}

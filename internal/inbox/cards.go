@@ -1,0 +1,172 @@
+package inbox
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The payloads of docs/cards.md.
+const (
+	featureCards = "cards"
+
+	kindNew     = "inbox_new"
+	kindState   = "inbox_state"
+	kindPreview = "preview"
+	kindFetch   = "inbox_fetch"
+	kindAnswer  = "inbox_answer"
+
+	whyExpired   = "expired"
+	whyWithdrawn = "withdrawn"
+	whyAnswered  = "answered"
+	whyTerminal  = "terminal"
+)
+
+const (
+	// maxPushed is the largest body of a payload that every push service carries, in bytes. Mozilla's refuses more
+	// than about 3,000 bytes for Android, and a push holds the ciphertext as base64 beside keys and a generic text.
+	maxPushed = 1750
+	// maxLive is the largest body of a live payload, in bytes. API Gateway takes 128 KiB, as base64.
+	maxLive = 90_000
+
+	// With these three, a list and its acknowledgements leave a third of maxLive for bodies.
+	maxOpen    = 256
+	maxEnded   = 128
+	acksAtOnce = 64
+
+	// In characters. With escapes of six bytes each, one request still fits into a push.
+	maxTitle, maxSource = 160, 80
+)
+
+// head names a request and its body.
+type head struct {
+	ID        string `json:"id"`
+	Hash      string `json:"hash"`
+	Size      int    `json:"size"`
+	CreatedAt int64  `json:"created_at"`
+	LeftMS    int64  `json:"left_ms,omitempty"`
+
+	Title  string `json:"title,omitempty"`
+	Source string `json:"source,omitempty"`
+	Body   string `json:"body,omitempty"`
+}
+
+type announcement struct {
+	Requests []head `json:"requests"`
+	More     int    `json:"more,omitempty"`
+}
+
+type state struct {
+	// Open is nil if the list is not sent, and empty if nothing is open.
+	Open  []head    `json:"open,omitzero"`
+	Ended []ended   `json:"ended,omitempty"`
+	Acks  []cardAck `json:"acks,omitempty"`
+	Parts []part    `json:"parts,omitempty"`
+}
+
+type ended struct {
+	ID  string `json:"id"`
+	Why string `json:"why"`
+}
+
+type cardAck struct {
+	RefID   string  `json:"ref_id"`
+	Outcome Outcome `json:"outcome"`
+}
+
+type want struct {
+	ID     string `json:"id"`
+	Offset int    `json:"offset"`
+}
+
+type part struct {
+	want
+	Data []byte `json:"data"`
+}
+
+func headOf(now time.Time, c *Call) head {
+	r := c.request
+	h := head{ID: r.id, Hash: r.hash, Size: len(r.body), CreatedAt: r.created.UnixMilli()}
+	if !c.deadline.IsZero() {
+		h.LeftMS = max(c.deadline.Sub(now).Milliseconds(), 1)
+	}
+	return h
+}
+
+// announce names the newest of a phone's new requests, as many as fit into a push, and adds the bodies that still fit.
+func announce(now time.Time, p *phone, targets []*target) announcement {
+	targets = slices.Clone(targets)
+	slices.Reverse(targets)
+	a := announcement{More: len(targets)}
+	for _, t := range targets {
+		h := headOf(now, t.call)
+		h.Title, h.Source = shorten(t.call.request.card.Title, maxTitle), shorten(t.call.request.card.Source, maxSource)
+		longer := announcement{Requests: append(a.Requests, h), More: a.More - 1}
+		if len(a.Requests) > 0 && len(encode(longer)) > maxPushed {
+			p.needsList = true // the others reach a connected phone with the list
+			break
+		}
+		a = longer
+	}
+	for i := range a.Requests {
+		body := targets[i].call.request.body
+		if len(body) > maxPushed {
+			continue
+		}
+		if a.Requests[i].Body = string(body); len(encode(a)) > maxPushed {
+			a.Requests[i].Body = ""
+		} else {
+			targets[i].bodySent = len(body)
+		}
+	}
+	return a
+}
+
+// notice is what a phone gets instead of requests that it cannot show.
+func (m *Machine) notice(targets []*target) Notification {
+	text := "A request that this app cannot show: " + shorten(targets[len(targets)-1].call.request.card.Title, maxSummary)
+	if len(targets) > 1 {
+		text += fmt.Sprintf(" (and %d more)", len(targets)-1)
+	}
+	return Notification{Title: m.cfg.Label, Body: text + "\nAnswer it at the computer. A newer Blindpost app can show such requests."}
+}
+
+// wanted returns the target of a body that a phone may fetch from that offset, or nil.
+func (m *Machine) wanted(p *phone, w want) *target {
+	for t := range m.targetsOf(p) {
+		if r := t.call.request; r != nil && r.id == w.ID && t.form == formCard && w.Offset >= 0 && w.Offset < len(r.body) {
+			return t
+		}
+	}
+	return nil
+}
+
+// cardState puts all that a phone is owed into one message, as far as it fits.
+func (m *Machine) cardState(now time.Time, p *phone) (s state) {
+	if p.needsList || p.listChanged {
+		s.Open, s.Ended = []head{}, p.ended
+		for _, t := range m.listSent(p, true) {
+			s.Open = append(s.Open, headOf(now, t.call))
+		}
+	}
+	for _, a := range p.takeAcks(now, acksAtOnce) {
+		s.Acks = append(s.Acks, cardAck{RefID: a.ref, Outcome: a.outcome})
+	}
+	const partOverhead = 100 // its id, its offset and the padding
+	for room := maxLive - len(encode(s)); len(p.wants) > 0 && room > 2*partOverhead; {
+		w := &p.wants[0]
+		t := m.wanted(p, *w)
+		if t == nil {
+			p.wants = p.wants[1:]
+			continue
+		}
+		rest := t.call.request.body[w.Offset:]
+		data := rest[:min(len(rest), (room-partOverhead)/4*3)]
+		s.Parts = append(s.Parts, part{*w, data})
+		if w.Offset <= t.bodySent {
+			t.bodySent = max(t.bodySent, w.Offset+len(data))
+		}
+		w.Offset, room = w.Offset+len(data), room-partOverhead-len(data)/3*4
+	}
+	return s
+}

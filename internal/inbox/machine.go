@@ -1,0 +1,289 @@
+package inbox
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Config configures a [Machine].
+type Config struct {
+	// Label names this computer on the cards.
+	Label string
+	// ConnectTimeout is the default of [Options].
+	ConnectTimeout time.Duration
+}
+
+// Machine is the state of an inbox. It is not safe for concurrent use. After any of its other methods, call Step.
+type Machine struct {
+	cfg    Config
+	phones []*phone
+	calls  []*Call // the open ones, oldest first
+	out    Output  // what the next Step returns
+
+	connected bool
+	link      Link
+	// downSince is when the connection ended; downCause is why it, or the last attempt, did.
+	downSince time.Time
+	downCause error
+	budget    budget
+	// livePaused is the end of the pause after the relay has refused or lost a live message.
+	livePaused time.Time
+	query      query
+	// clockOffset is how far our clock is ahead of the relay's.
+	clockOffset time.Duration
+	stopped     error
+}
+
+// phone is what the machine knows of one phone, and what it owes it.
+type phone struct {
+	key      Key
+	features []string
+	// clockOffset is how far its clock was ahead in its last live message.
+	clockOffset time.Duration
+
+	// offline is false as long as nothing is known, so that withdrawals are at least tried.
+	offline bool
+	// state is the relay's last word. It is fresh until the phone or this computer connects again.
+	state PhoneState
+	fresh bool
+
+	// storing is the stored message that has no result yet.
+	storing *Message
+	// preview is due behind a notification that was too long for a push.
+	preview *Message
+	// lastServed is when it was last sent a message, so that phones take turns. repliedLast does the same for
+	// replies and announcements.
+	lastServed  time.Time
+	repliedLast bool
+
+	// needsList says that it has asked for the list, or lacks a request; answered, that its last list was for that.
+	needsList, answered bool
+	// listChanged says that a request has left its list; listWasLive, that its last list can have been lost.
+	listChanged, listWasLive bool
+	ended                    []ended
+	wants                    []want
+	acks                     []*ack
+}
+
+// Output is what a [Machine] wants done.
+type Output struct {
+	// Send is sent in this order. For each stored message, call Stored.
+	Send []*Message
+	// Cancel has stored messages to take back. Stored is still called for them.
+	Cancel []*Message
+	// Query asks for a call of Queried, with the relay's report on all phones.
+	Query bool
+	// Revoke has the phones that have logged out.
+	Revoke []Key
+	// Features has the phones whose features have changed.
+	Features map[Key][]string
+	// Seen has the highest counters of ours that phones have seen.
+	Seen map[Key]uint64
+	// Changed has the calls that have ended or have new warnings.
+	Changed []*Call
+	// Busy says that calls are open, so that a dead connection has to be noticed soon.
+	Busy bool
+	// Next is when to call Step again; zero if only after another method.
+	Next time.Time
+}
+
+// NewMachine makes a machine that has no connection and no phones.
+func NewMachine(cfg Config, now time.Time) *Machine {
+	return &Machine{cfg: cfg, downSince: now, budget: newBudget(0)}
+}
+
+func (m *Machine) phone(key Key) *phone {
+	if i := slices.IndexFunc(m.phones, func(p *phone) bool { return p.key == key }); i >= 0 {
+		return m.phones[i]
+	}
+	return nil
+}
+
+// SetPhones says which phones are paired. A new one is asked the open requests too.
+func (m *Machine) SetPhones(keys []Key) {
+	removed := func(p *phone) bool { return !slices.Contains(keys, p.key) }
+	if slices.ContainsFunc(m.phones, removed) {
+		m.phones = slices.DeleteFunc(m.phones, removed)
+		for _, c := range m.calls {
+			c.targets = slices.DeleteFunc(c.targets, func(t *target) bool { return removed(t.phone) })
+		}
+	}
+	for _, key := range keys {
+		if m.phone(key) != nil {
+			continue
+		}
+		p := &phone{key: key}
+		m.phones = append(m.phones, p)
+		for _, c := range m.calls {
+			if c.request != nil && c.chooses(key) {
+				m.addTarget(c, p)
+			}
+		}
+	}
+}
+
+// SetFeatures says what a phone understands, for example from an earlier run.
+func (m *Machine) SetFeatures(key Key, features []string) (changed bool) {
+	p := m.phone(key)
+	if p == nil || slices.Equal(p.features, features) {
+		return false
+	}
+	p.features = features
+	for t := range m.targetsOf(p) {
+		if t.call.request != nil {
+			t.form, t.listed = m.formFor(t.call.request, p), false
+		}
+	}
+	return true
+}
+
+// Connected says that the relay has admitted us.
+func (m *Machine) Connected(now time.Time, link Link) {
+	m.connected, m.link, m.budget, m.query = true, link, newBudget(link.MessageLimit), query{}
+	m.livePaused = time.Time{}
+	for _, p := range m.phones {
+		p.offline, p.fresh = false, false
+		p.repeatLive(now)
+	}
+}
+
+// Disconnected says that a connection, or an attempt, has ended.
+func (m *Machine) Disconnected(now time.Time, cause error) {
+	if m.connected {
+		m.connected, m.downSince = false, now
+	}
+	m.downCause = cause
+}
+
+// Presence says that a phone has come or gone, or that a live message has not found it.
+func (m *Machine) Presence(now time.Time, key Key, online bool) {
+	if p := m.phone(key); p != nil {
+		// It may have brought another subscription.
+		p.offline, p.fresh = !online, false
+		if !online {
+			p.wants = nil
+			p.repeatLive(now)
+		}
+	}
+}
+
+// LiveLost says that the relay has refused or lost a live message. It does not say which.
+func (m *Machine) LiveLost(now time.Time) {
+	m.livePaused = now.Add(livePause)
+	for _, p := range m.phones {
+		p.repeatLive(now)
+	}
+}
+
+// Stale says that a live message of a phone was dropped for its date.
+func (m *Machine) Stale(now time.Time, key Key, dated time.Time) {
+	if p := m.phone(key); p != nil {
+		p.clockOffset = dated.Sub(now)
+	}
+}
+
+// Receive handles a payload. It ignores those of phones that are not paired, and kinds that it does not know.
+func (m *Machine) Receive(now time.Time, in Payload) {
+	p := m.phone(in.From)
+	if p == nil {
+		return
+	}
+	if p.offline = false; in.Live {
+		p.clockOffset = in.Time.Sub(now)
+	}
+	switch in.Kind {
+	case kindHello:
+		m.introduced(p, in)
+	case kindInboxRequest:
+		m.introduced(p, in)
+		p.needsList = true
+		if p.has(featureCards) {
+			for _, a := range p.acks[max(0, len(p.acks)-acksAtOnce):] {
+				a.due = true
+			}
+		}
+	case kindFetch:
+		var f struct {
+			Wants []want `json:"wants"`
+		}
+		if json.Unmarshal(in.Body, &f) == nil && p.has(featureCards) {
+			p.wants = f.Wants[:min(len(f.Wants), maxOpen)]
+		}
+	case kindAnswer, kindApprovalResponse, kindClarificationResponse, kindElicitationResponse:
+		m.answered(now, p, in)
+	case kindLogout:
+		m.out.Revoke = append(m.out.Revoke, p.key)
+	}
+}
+
+// Bounds of the features that are kept for a phone.
+const maxFeatures, maxFeatureName = 64, 64
+
+func (m *Machine) introduced(p *phone, in Payload) {
+	var said struct {
+		Features []string `json:"features"`
+		Seen     string   `json:"seen"`
+	}
+	_ = json.Unmarshal(in.Body, &said) // what cannot be read was not named
+	features := slices.DeleteFunc(said.Features, func(f string) bool { return len(f) > maxFeatureName })
+	if m.SetFeatures(p.key, features[:min(len(features), maxFeatures)]) {
+		put(&m.out.Features, p.key, p.features)
+	}
+	if seen, err := strconv.ParseUint(said.Seen, 10, 64); err == nil {
+		put(&m.out.Seen, p.key, seen)
+	}
+}
+
+func put[V any](m *map[Key]V, key Key, v V) {
+	if *m == nil {
+		*m = map[Key]V{}
+	}
+	(*m)[key] = v
+}
+
+func (p *phone) has(features ...string) bool {
+	return !slices.ContainsFunc(features, func(f string) bool { return !slices.Contains(p.features, f) })
+}
+
+// Stop ends all calls, and refuses later ones. The next Step sends the last withdrawals, whatever the budget.
+func (m *Machine) Stop(cause error) { m.stopped = cmp.Or(m.stopped, cause) }
+
+// tick is how often open calls look at the time. Timers stand still while a computer sleeps, and deadlines do not.
+const tick = 2 * time.Second
+
+// Step ends the calls that are over, and returns all that is to be done now.
+func (m *Machine) Step(now time.Time) Output {
+	for _, c := range slices.Clone(m.calls) {
+		m.review(now, c)
+	}
+	m.admit()
+	m.expireAcks(now)
+	if m.connected {
+		m.schedule(now)
+		m.scheduleQuery(now)
+	}
+	if m.out.Busy = len(m.calls) > 0; m.out.Busy {
+		m.wakeAt(now.Add(tick))
+	}
+	out := m.out
+	m.out = Output{}
+	return out
+}
+
+// due reports whether a time has come, and otherwise asks for a Step then.
+func (m *Machine) due(now, at time.Time) bool {
+	if at.After(now) {
+		m.wakeAt(at)
+		return false
+	}
+	return true
+}
+
+func (m *Machine) wakeAt(at time.Time) {
+	if m.out.Next.IsZero() || at.Before(m.out.Next) {
+		m.out.Next = at
+	}
+}

@@ -1,0 +1,156 @@
+package inbox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// cancelWait is how long a cancelled notification waits to hear whether it had left.
+const cancelWait = 500 * time.Millisecond
+
+// note is a notification in the forms in which phones get it.
+type note struct {
+	Notification
+	// plain has the other members in its text, for phones that would skip them.
+	plain Notification
+	// long says that it does not fit into a push.
+	long bool
+}
+
+// Notify begins a notification. An empty title is the Label.
+func (m *Machine) Notify(now, deadline time.Time, n Notification, options Options) (*Call, error) {
+	n.Title = cmp.Or(n.Title, m.cfg.Label)
+	// A larger one would go compressed, which not every phone reads.
+	size := len(encode(n))
+	switch url := strings.ToLower(n.URL); {
+	case size > MaxNotification:
+		return nil, fmt.Errorf("%w: the notification takes %d bytes, at most %d", ErrTooLarge, size, MaxNotification)
+	case url != "" && !strings.HasPrefix(url, "https://") && !strings.HasPrefix(url, "http://"):
+		return nil, errors.New("the link of a notification begins with https:// or http://")
+	}
+	plain := Notification{Title: n.Title, Body: n.Body}
+	if n.Source != "" {
+		plain.Title += " · " + n.Source
+	}
+	if n.URL != "" {
+		plain.Body += "\n" + n.URL
+	}
+	return m.begin(now, deadline, &Call{options: options, note: &note{Notification: n, plain: plain, long: size > maxPushed}}), nil
+}
+
+// nextNotification sends a phone its oldest notification, or the oldest of high priority.
+func (m *Machine) nextNotification(now time.Time, p *phone) *Message {
+	var next *target
+	for t := range m.targetsOf(p) {
+		n := t.call.note
+		if n != nil && t.message == nil && !t.previewed && t.call.cancelled == nil &&
+			(next == nil || n.Priority == PriorityHigh && next.call.note.Priority != PriorityHigh) {
+			next = t
+		}
+	}
+	// A preview completes a notification that has left, so it may use the share that others keep free.
+	if msg := p.preview; msg != nil {
+		if !m.take(now, 0, false, time.Time{}) {
+			return nil
+		}
+		p.preview = nil
+		return msg
+	}
+	if next == nil || !m.take(now, shareKeptByNotifications, false, time.Time{}) {
+		return nil
+	}
+	n := next.call.note
+	msg := &Message{Kind: kindNotification, Body: n.plain, Topic: n.Replace, Urgency: n.urgency(), targets: []*target{next}}
+	if p.has(featureCards) {
+		// A relay without reports pushes every message, and a preview would ring a second time.
+		if msg.Body = n.Notification; n.long && m.link.Reports {
+			msg.Urgency = UrgencyNone
+		}
+	}
+	return msg
+}
+
+func (n *note) urgency() Urgency {
+	if n.Priority == PriorityLow {
+		return UrgencyLow
+	}
+	return UrgencyNormal
+}
+
+// notified follows a notification that the relay has accepted without a push with the preview that rings for it.
+func (m *Machine) notified(t *target, msg *Message) {
+	if msg.Urgency != UrgencyNone {
+		return
+	}
+	n := t.call.note
+	t.phone.preview = &Message{Kind: kindPreview, Body: n.preview(), Transient: true, Urgency: n.urgency(), targets: []*target{t}}
+	t.message, t.result, t.previewed = nil, nil, true
+}
+
+// preview is as much of a notification as fits into a push.
+func (n *note) preview() Notification {
+	p := Notification{Title: shorten(n.Title, maxSource), Source: shorten(n.Source, maxSource), Priority: n.Priority, Replace: n.Replace}
+	if len(encode(p)) > maxPushed*3/4 {
+		p.Replace = ""
+	}
+	for length := 500; ; length /= 2 {
+		if p.Body = shorten(n.Body, length); len(encode(p)) <= maxPushed || length < 2 {
+			return p
+		}
+	}
+}
+
+func (m *Machine) reviewNote(now time.Time, c *Call) {
+	answered := c.all(func(t *target) bool { return t.result != nil })
+	if !answered && m.outage(now, c) {
+		m.Cancel(now, c, m.notConnected())
+	}
+	if c.cancelled != nil {
+		m.takeBack(c)
+		if m.stopped != nil || !c.any((*target).inFlight) || m.due(now, c.cancelledAt.Add(cancelWait)) {
+			m.endNote(c)
+		}
+		return
+	}
+	_ = m.warn(now, c) // with RequirePush too it is sent, so that no alarm is lost
+	if answered && c.all(func(t *target) bool { return m.pushKnown(now, t) }) {
+		m.endNote(c)
+	}
+}
+
+func (m *Machine) endNote(c *Call) {
+	var errs []error
+	left := false
+	for _, t := range c.targets {
+		var err error
+		switch r := t.result; {
+		case t.previewed && (r == nil || r.Err != nil):
+			m.addWarning(c, Warning{Problem: Delayed, Phone: t.phone.key})
+			left = true
+			continue
+		case r != nil && r.Err == nil:
+			left = true
+			continue
+		case r != nil && !errors.Is(r.Err, ErrCancelled):
+			if err, left = r.Err, true; r.Unknown {
+				err = unknown{err}
+			}
+		case t.inFlight() || r != nil && r.Unknown:
+			err, left = unknown{m.unsent(c)}, true
+		default:
+			err = m.unsent(c)
+		}
+		errs = append(errs, &PhoneError{Phone: t.phone.key, Err: err})
+	}
+	switch {
+	case !left:
+		m.end(c, m.unsent(c))
+	case len(errs) > 0:
+		m.end(c, errors.Join(errs...))
+	default:
+		m.end(c, c.requirePush())
+	}
+}

@@ -1,0 +1,192 @@
+package inbox
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sort"
+	"strings"
+	"time"
+
+	"blindpost/internal/card"
+)
+
+// Skald's own payloads, for phones without the feature cards. Package skald exports types for their bodies.
+const (
+	kindInboxUpdate           = "inbox_update"
+	kindNotification          = "notification"
+	kindAck                   = "ack"
+	kindHello                 = "hello"
+	kindInboxRequest          = "inbox_request"
+	kindApprovalResponse      = "approval_response"
+	kindClarificationResponse = "clarification_response"
+	kindElicitationResponse   = "elicitation_response"
+	kindLogout                = "logout"
+)
+
+const (
+	// maxPlain bounds one item as JSON, in bytes. Two of this size leave room in the list for dozens of ordinary ones.
+	maxPlain = 24_000
+	// maxSummary is how many characters of its title an approval has as its summary.
+	maxSummary = 120
+	// maxListSize bounds the items of a list. The rest of a stored message is for its other members and the framing.
+	maxListSize = MaxNotification
+	// plainClockSlack is how far a phone's clock may be ahead before expiry dates are moved for it.
+	plainClockSlack = 5 * time.Second
+)
+
+// plainItem is a request as an item of an inbox_update.
+type plainItem struct {
+	item
+	cut  bool
+	size int // in a list, with its comma
+	// err says why the request cannot be an item.
+	err error
+}
+
+// item is an approval or a clarification.
+type item struct {
+	RequestID string `json:"request_id"`
+	CreatedAt int64  `json:"created_at"`
+	ExpiresAt int64  `json:"expires_at,omitempty"`
+	Cut       bool   `json:"cut,omitempty"`
+	Label     string `json:"agent_label"`
+
+	Tool      string            `json:"tool_name,omitempty"`
+	Summary   string            `json:"summary,omitempty"`
+	Detail    string            `json:"detail,omitempty"`
+	Arguments map[string]string `json:"arguments,omitempty"`
+
+	Question    string   `json:"question,omitempty"`
+	Context     string   `json:"context,omitempty"`
+	Suggested   []string `json:"suggested_answers,omitempty"`
+	ChoicesOnly bool     `json:"choices_only,omitempty"`
+}
+
+// plainList has no null: the published app drops an update with one.
+type plainList struct {
+	Badge          int    `json:"badge"`
+	Approvals      []item `json:"approvals"`
+	Clarifications []item `json:"clarifications"`
+	Elicitations   []item `json:"elicitations"`
+}
+
+func newPlainItem(r *request, label string) *plainItem {
+	c := r.whole
+	if c.Source != "" {
+		label += " · " + c.Source
+	}
+	// The expiry is set for each phone; this one is as long as any.
+	p := &plainItem{item: item{RequestID: r.id, CreatedAt: r.created.UnixMilli(), ExpiresAt: r.created.UnixMilli(), Label: label}}
+	var parts []string
+	detail := &p.Detail
+	switch c.Type {
+	case card.Approval:
+		if p.Tool, p.Summary = cmp.Or(c.Tool, "ask"), shorten(c.Title, maxSummary); p.Summary != c.Title {
+			parts = append(parts, c.Title+"\n")
+		}
+	case card.Question:
+		p.Question, p.Suggested, p.ChoicesOnly, detail = c.Title, c.Choices, !c.FreeText, &p.Context
+	default:
+		return &plainItem{err: errors.New("this type of card is not in Skald")}
+	}
+	cuttable := 0
+	for i, b := range c.Blocks {
+		if c.Type == card.Approval && b.Type == card.Code && b.Label == card.CommandLabel && p.Arguments == nil {
+			p.Arguments = map[string]string{card.CommandLabel: b.Text}
+			continue
+		}
+		if parts = append(parts, plainBlock(b)); r.cutDetail && i == len(c.Blocks)-1 {
+			cuttable = len(parts[len(parts)-1])
+		}
+	}
+	text := strings.Join(parts, "\n")
+	if len(parts) == 1 && p.Summary != "" && p.Summary != c.Title {
+		text = c.Title
+	}
+	fits := func(text string) bool {
+		*detail = text
+		p.size = len(encode(p.item)) + 1
+		return p.size <= maxPlain
+	}
+	if fits(text) {
+		return p
+	}
+	tooLarge := fmt.Errorf("%w: the request takes %d bytes, and this phone's app shows at most %d", ErrTooLarge, p.size, maxPlain)
+	p.Cut, p.cut = true, true
+	keep := len(text) - cuttable
+	// A search, because escapes make the size of a text in JSON up to six times its length.
+	over := sort.Search(min(cuttable, maxPlain), func(n int) bool { return !fits(cutAt(text, keep+n)) })
+	if over == 0 || !fits(cutAt(text, keep+over-1)) {
+		return &plainItem{err: tooLarge}
+	}
+	return p
+}
+
+// plainBlock indents the lines below a label, so that none of them looks like another block.
+func plainBlock(b card.Block) string {
+	text := b.Content()
+	switch {
+	case b.Label == "":
+		return text
+	case !strings.Contains(text, "\n"):
+		return b.Label + ": " + text
+	}
+	return b.Label + ":\n  " + strings.ReplaceAll(text, "\n", "\n  ")
+}
+
+func (m *Machine) plainList(p *phone, live bool) plainList {
+	list := plainList{Approvals: []item{}, Clarifications: []item{}, Elicitations: []item{}}
+	for _, t := range m.listSent(p, live) {
+		c := t.call
+		it := c.request.plain.item
+		// These phones hide a card by their own clock.
+		if it.ExpiresAt = 0; !c.deadline.IsZero() {
+			it.ExpiresAt = c.deadline.UnixMilli()
+			if p.clockOffset > plainClockSlack {
+				it.ExpiresAt += p.clockOffset.Milliseconds()
+			}
+		}
+		if c.request.card.Type == card.Approval {
+			list.Approvals = append(list.Approvals, it)
+		} else {
+			list.Clarifications = append(list.Clarifications, it)
+		}
+		list.Badge++
+		t.shownPlain = true
+	}
+	return list
+}
+
+type plainAck struct {
+	RefID string `json:"ref_id"`
+	// Accepted is absent if it is not known whether the answer decided.
+	Accepted *bool `json:"accepted,omitempty"`
+}
+
+func plainAckOf(a *ack) plainAck {
+	if a.outcome == Passed {
+		return plainAck{RefID: a.ref}
+	}
+	return plainAck{RefID: a.ref, Accepted: new(a.outcome == Taken)}
+}
+
+func readPlainResponse(in Payload) answer {
+	var r struct {
+		RequestID string `json:"request_id"`
+		Decision  string `json:"decision"`
+		Reason    string `json:"reason"`
+		Answer    string `json:"answer"`
+	}
+	err := json.Unmarshal(in.Body, &r)
+	a := answer{RequestID: r.RequestID, malformed: true}
+	switch in.Kind {
+	case kindApprovalResponse:
+		a.plainFor, a.Yes, a.Text = card.Approval, r.Decision == "approved", r.Reason
+		a.malformed = err != nil || !a.Yes && r.Decision != "rejected"
+	case kindClarificationResponse:
+		a.plainFor, a.Yes, a.Text, a.malformed = card.Question, true, r.Answer, err != nil
+	}
+	return a
+}

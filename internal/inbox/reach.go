@@ -1,0 +1,192 @@
+package inbox
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	// delayedAfter is how long the relay may lack a message before its caller is warned.
+	delayedAfter = 10 * time.Second
+	// farOff is the offset from which a clock is named. It does no harm below seven days, when payloads are dropped.
+	farOff = time.Hour
+	// queryEvery keeps queries within a third of the relay's limit for commands.
+	queryEvery = 3 * time.Second
+	// queryWait is how long a notification waits for the answer to a query.
+	queryWait = 4 * time.Second
+)
+
+// query is the state of asking the relay about all phones.
+type query struct {
+	sent    time.Time
+	pending bool
+}
+
+// reportWait is how long a report of the push is awaited before the relay is asked.
+func (c *Call) reportWait() time.Duration {
+	switch {
+	case c.request != nil:
+		return 11 * time.Second // a relay pushes to a phone that seems connected after 10 s of silence
+	case c.options.RequirePush:
+		return 8 * time.Second
+	}
+	return 2 * time.Second
+}
+
+// scheduleQuery asks the relay if a call needs to know more than reports have told.
+func (m *Machine) scheduleQuery(now time.Time) {
+	if !m.link.Reports || m.query.pending || m.stopped != nil {
+		return
+	}
+	needed := slices.ContainsFunc(m.calls, func(c *Call) bool {
+		return c.check || c.any(func(t *target) bool {
+			return !t.settled && (!t.phone.fresh || t.stored() && m.due(now, t.checkAt))
+		})
+	})
+	if needed && m.due(now, m.query.sent.Add(queryEvery)) {
+		m.query, m.out.Query = query{sent: now, pending: true}, true
+	}
+}
+
+// Queried gives the answer to a query.
+func (m *Machine) Queried(now time.Time, r Report, err error) {
+	asked := m.query
+	if m.query.pending = false; err != nil || !asked.pending {
+		return
+	}
+	if !r.Clock.IsZero() {
+		m.clockOffset = now.Sub(r.Clock)
+	}
+	for _, p := range m.phones {
+		p.learn(PhoneState{Key: p.key, Push: UnknownToRelay})
+		if i := slices.IndexFunc(r.Phones, func(s PhoneState) bool { return s.Key == p.key }); i >= 0 {
+			p.learn(r.Phones[i])
+		}
+		for t := range m.targetsOf(p) {
+			if !t.settled && t.stored() && !asked.sent.Before(t.checkAt) {
+				// A phone that is still connected has taken the message, unless its push has failed since.
+				m.settle(t, !p.state.Online || p.state.FailedAt.Add(m.clockOffset).After(t.call.began))
+			}
+		}
+	}
+	for _, c := range slices.Clone(m.calls) {
+		if c.check && !asked.sent.Before(c.began) {
+			m.end(c, nil)
+		}
+	}
+}
+
+// Pushed gives the report that follows an attempt to push.
+func (m *Machine) Pushed(r Report) {
+	for _, s := range r.Phones {
+		p := m.phone(s.Key)
+		if p == nil {
+			continue
+		}
+		p.learn(s)
+		// A report does not name its message. A failure counts for all that have left. A success counts for the oldest,
+		// so that the failure of a later push still finds its call.
+		var oldest *Message
+		for t := range m.targetsOf(p) {
+			if t.message == nil || t.settled || t.refused() {
+				continue
+			}
+			if oldest = cmp.Or(oldest, t.message); s.Push != "" || t.message == oldest {
+				m.settle(t, true)
+			}
+		}
+	}
+}
+
+func (p *phone) learn(s PhoneState) { p.state, p.fresh, p.offline = s, true, !s.Online }
+
+// settle ends the watch over a target's push. needed says that the phone depends on it.
+func (m *Machine) settle(t *target, needed bool) {
+	t.settled = true
+	if s := t.phone.state; needed && s.Push != "" {
+		m.addWarning(t.call, Warning{Problem: s.Push, Phone: s.Key, Reason: s.Reason})
+	}
+}
+
+// pushKnown reports whether a notification has learned all that is worth waiting for about a target's push.
+func (m *Machine) pushKnown(now time.Time, t *target) bool {
+	p := t.phone
+	if t.settled || !t.stored() || !m.link.Reports || p.fresh && p.state.Online {
+		return true
+	}
+	if !m.due(now, t.checkAt.Add(queryWait)) {
+		return false
+	}
+	m.addWarning(t.call, Warning{Problem: PushUnknown, Phone: p.key})
+	return true
+}
+
+// warn gives a call the warnings that hold for it now. The error is for a call that requires a push.
+func (m *Machine) warn(now time.Time, c *Call) error {
+	if m.clockOffset.Abs() >= farOff {
+		m.addWarning(c, Warning{Problem: ComputerClock, Offset: m.clockOffset})
+	}
+	for _, t := range c.targets {
+		p := t.phone
+		warn := func(problem Problem, reason string) {
+			m.addWarning(c, Warning{Problem: problem, Phone: p.key, Reason: reason})
+		}
+		switch {
+		case t.refused() && t.result.NotFound:
+			warn(UnknownToRelay, "")
+		case t.refused():
+			warn(NotAccepted, t.result.Err.Error())
+		case !t.stored() && m.due(now, c.began.Add(delayedAfter)):
+			warn(Delayed, "")
+		}
+		switch {
+		case m.connected && !m.link.Reports && c.options.RequirePush:
+			warn(PushUnknown, "")
+		case !t.settled && p.fresh && !p.state.Online && p.state.Push != "" && p.state.Push != PushFailing:
+			m.settle(t, true) // no attempt can succeed, whereas the next one after a failure may
+		}
+		if c.request != nil && t.form == formNotice {
+			warn(CannotShow, "")
+		}
+		// If both are off by the same, it is this computer's clock that is wrong.
+		if p.clockOffset.Abs() >= farOff && (p.clockOffset+m.clockOffset).Abs() >= farOff {
+			m.addWarning(c, Warning{Problem: PhoneClock, Phone: p.key, Offset: p.clockOffset})
+		}
+	}
+	return c.requirePush()
+}
+
+func (m *Machine) addWarning(c *Call, w Warning) {
+	if !slices.ContainsFunc(c.Warnings, func(old Warning) bool { return old.Problem == w.Problem && old.Phone == w.Phone }) {
+		c.Warnings = append(c.Warnings, w)
+		m.out.Changed = append(m.out.Changed, c)
+	}
+}
+
+// Silences reports whether a phone with this problem does not ring, or may not.
+func (p Problem) Silences() bool {
+	return slices.Contains([]Problem{UnknownToRelay, NoSubscription, NoProvider, SubscriptionGone, PushFailing, PushUnknown, NotAccepted}, p)
+}
+
+func (c *Call) requirePush() error {
+	if i := slices.IndexFunc(c.Warnings, func(w Warning) bool { return w.Problem.Silences() }); i >= 0 && c.options.RequirePush {
+		return fmt.Errorf("%w (%s)", ErrCannotRing, c.Warnings[i].Problem)
+	}
+	return nil
+}
+
+// Status returns what is known. After a call of Check it is current.
+func (m *Machine) Status() Status {
+	s := Status{ClockOffset: m.clockOffset}
+	for _, p := range m.phones {
+		state := p.state
+		if !m.link.Reports {
+			state = PhoneState{Push: PushUnknown}
+		}
+		state.Key = p.key
+		s.Phones = append(s.Phones, PhoneStatus{PhoneState: state, Features: p.features, ClockOffset: p.clockOffset})
+	}
+	return s
+}

@@ -1,0 +1,147 @@
+package inbox
+
+import (
+	"slices"
+	"time"
+)
+
+// The shares of the relay's limit that a class of messages leaves free. Announcements and replies leave none.
+const (
+	shareKeptByWithdrawals   = 0.1
+	shareKeptByNotifications = 1.0 / 6
+)
+
+// schedule sends what the budget allows: first announcements and replies, then withdrawals, then notifications.
+// Within each class the phone that has waited longest goes first.
+func (m *Machine) schedule(now time.Time) {
+	for _, next := range []func(time.Time, *phone) *Message{m.nextUrgent, m.nextWithdrawal, m.nextNotification} {
+		for sent := true; sent; {
+			sent = false
+			for _, p := range slices.SortedStableFunc(slices.Values(m.phones), func(a, b *phone) int { return a.lastServed.Compare(b.lastServed) }) {
+				// A later message would wait in the transport, where it could not be brought up to date.
+				if p.storing != nil && m.stopped == nil {
+					continue
+				}
+				if msg := next(now, p); msg != nil {
+					m.send(now, p, msg)
+					sent = true
+				}
+			}
+		}
+	}
+}
+
+func (m *Machine) send(now time.Time, p *phone, msg *Message) {
+	msg.To, p.lastServed = p.key, now
+	if !msg.Live {
+		p.storing = msg
+	}
+	for _, t := range msg.targets {
+		t.message = msg
+	}
+	m.out.Send = append(m.out.Send, msg)
+}
+
+// take spends the budget for one message, if it may leave now. list says that it is an announcement or a withdrawal.
+func (m *Machine) take(now time.Time, share float64, list bool, notBefore time.Time) bool {
+	if m.stopped == nil && !m.due(now, latest(notBefore, m.budget.next(len(m.phones), share))) {
+		return false
+	}
+	m.budget.spend(now, list)
+	return true
+}
+
+func (m *Machine) nextUrgent(now time.Time, p *phone) *Message {
+	order := []func(time.Time, *phone) *Message{m.nextReply, m.nextAnnouncement}
+	if p.repliedLast {
+		slices.Reverse(order)
+	}
+	for _, next := range order {
+		if msg := next(now, p); msg != nil {
+			p.repliedLast = msg.Live
+			return msg
+		}
+	}
+	return nil
+}
+
+// nextAnnouncement rings a phone for its new requests.
+func (m *Machine) nextAnnouncement(now time.Time, p *phone) *Message {
+	var shown, notices []*target
+	for t := range m.targetsOf(p) {
+		switch {
+		case t.call.request == nil || t.message != nil:
+		case t.form == formNotice:
+			notices = append(notices, t)
+		case t.listed:
+			shown = append(shown, t)
+		}
+	}
+	if len(shown)+len(notices) == 0 || !m.take(now, 0, true, m.budget.nextList(len(m.phones), 0)) {
+		return nil
+	}
+	msg := &Message{Transient: true, targets: shown}
+	switch {
+	case len(shown) == 0:
+		msg.Kind, msg.Body, msg.targets = kindNotification, m.notice(notices), notices
+	case p.has(featureCards):
+		msg.Kind, msg.Body = kindNew, announce(now, p, shown)
+	default:
+		msg.Kind, msg.Body = kindInboxUpdate, m.plainList(p, false)
+	}
+	msg.TTL = lifetime(now, msg.targets)
+	return msg
+}
+
+// lifetime is how long the last of some requests stays open; 0 if one has no deadline.
+func lifetime(now time.Time, targets []*target) (longest time.Duration) {
+	for _, t := range targets {
+		if t.call.deadline.IsZero() {
+			return 0
+		}
+		longest = max(longest, t.call.deadline.Sub(now))
+	}
+	return longest
+}
+
+// nextReply sends a connected phone what it waits for: acknowledgements, the list, and bodies.
+func (m *Machine) nextReply(now time.Time, p *phone) *Message {
+	p.wants = slices.DeleteFunc(p.wants, func(w want) bool { return m.wanted(p, w) == nil })
+	acks := slices.ContainsFunc(p.acks, (*ack).ready)
+	if p.offline || !acks && !p.needsList && len(p.wants) == 0 || !m.take(now, 0, false, m.livePaused) {
+		return nil
+	}
+	if acks && !p.has(featureCards) {
+		return &Message{Live: true, Kind: kindAck, Body: plainAckOf(p.takeAcks(now, 1)[0])}
+	}
+	return m.liveState(now, p)
+}
+
+// nextWithdrawal tells a connected phone that requests have ended. It is live, so that it wakes nobody.
+func (m *Machine) nextWithdrawal(now time.Time, p *phone) *Message {
+	if p.offline || !p.listChanged ||
+		!m.take(now, shareKeptByWithdrawals, true, latest(m.livePaused, m.budget.nextList(len(m.phones), len(m.phones)))) {
+		return nil
+	}
+	return m.liveState(now, p)
+}
+
+func (m *Machine) liveState(now time.Time, p *phone) *Message {
+	if p.has(featureCards) {
+		return &Message{Live: true, Kind: kindState, Body: m.cardState(now, p)}
+	}
+	return &Message{Live: true, Kind: kindInboxUpdate, Body: m.plainList(p, true)}
+}
+
+// listSent notes that a phone is sent its whole list, and returns the requests of it, newest first.
+func (m *Machine) listSent(p *phone, live bool) (list []*target) {
+	p.answered, p.listWasLive = live && p.needsList, live
+	p.needsList, p.listChanged, p.ended = false, false, nil
+	for t := range m.targetsOf(p) {
+		if t.listed {
+			list = append(list, t)
+		}
+	}
+	slices.Reverse(list)
+	return list
+}

@@ -1,0 +1,294 @@
+package inbox
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// Transport is the agent that carries the messages of an inbox. It is safe for concurrent use.
+type Transport interface {
+	// Phones returns the paired phones.
+	Phones() []Key
+	// NewID returns a random UUID.
+	NewID() (string, error)
+	// Prepare readies the counters and the connection for a call. It fails if the state cannot be saved.
+	Prepare(ctx context.Context) error
+	// Send writes a live message, or drops it.
+	Send(ctx context.Context, m *Message)
+	// Submit takes a stored message, and returns the function that waits for its result. When ctx ends, the message
+	// is taken back, and the result is [ErrCancelled].
+	Submit(ctx context.Context, m *Message) (wait func() Result)
+	// Query asks the relay about all phones.
+	Query(ctx context.Context) (Report, error)
+	// Revoke removes a phone.
+	Revoke(ctx context.Context, phone Key)
+	// SkipCounters continues above a counter that a phone has seen.
+	SkipCounters(phone Key, seen uint64)
+	// SetBusy says whether calls are open.
+	SetBusy(busy bool)
+}
+
+// lastWords is how long a service that stops tries to send its withdrawals.
+const lastWords = time.Second
+
+// Service runs a [Machine] for concurrent callers, on the clock of package time.
+type Service struct {
+	transport Transport
+	// sending ends when Run returns.
+	sending     context.Context
+	stopSending context.CancelFunc
+	wake        chan struct{} // holds one if Run must look again
+
+	mu      sync.Mutex
+	machine *Machine
+	timer   *time.Timer
+	// jobs is the I/O that Run has yet to do, in order.
+	jobs       []func(*sync.WaitGroup)
+	cancels    map[*Message]context.CancelFunc
+	callers    map[*Call]caller
+	onFeatures func(Key, []string)
+}
+
+// caller is the goroutine that waits for a call.
+type caller struct {
+	ctx     context.Context
+	changed chan struct{} // holds one if the call has ended or has new warnings
+}
+
+// NewService makes a service. Calls wait until Run is running.
+func NewService(cfg Config, t Transport) *Service {
+	s := &Service{transport: t, wake: make(chan struct{}, 1), machine: NewMachine(cfg, time.Now()),
+		cancels: map[*Message]context.CancelFunc{}, callers: map[*Call]caller{}}
+	s.sending, s.stopSending = context.WithCancel(context.Background())
+	s.timer = time.AfterFunc(time.Hour, func() { s.Update(func(*Machine, time.Time) {}) })
+	s.timer.Stop()
+	return s
+}
+
+// Update gives the machine an event.
+func (s *Service) Update(event func(m *Machine, now time.Time)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	// Both come first, so that no answer counts that waited in a queue while its phone was removed or its caller left.
+	s.machine.SetPhones(s.transport.Phones())
+	for c, caller := range s.callers {
+		if caller.ctx.Err() != nil {
+			s.machine.Cancel(now, c, context.Cause(caller.ctx))
+		}
+	}
+	event(s.machine, now)
+	s.applyLocked(s.machine.Step(now), now)
+}
+
+func (s *Service) applyLocked(out Output, now time.Time) {
+	for key, seen := range out.Seen {
+		s.transport.SkipCounters(key, seen)
+	}
+	for _, msg := range out.Send {
+		s.sendLocked(msg)
+	}
+	for _, msg := range out.Cancel {
+		if cancel := s.cancels[msg]; cancel != nil {
+			cancel()
+		}
+	}
+	if out.Query {
+		s.inBackgroundLocked(func() {
+			r, err := s.transport.Query(s.sending)
+			s.Update(func(m *Machine, now time.Time) { m.Queried(now, r, err) })
+		})
+	}
+	for _, key := range out.Revoke {
+		s.inBackgroundLocked(func() { s.transport.Revoke(s.sending, key) })
+	}
+	for key, features := range out.Features {
+		if save := s.onFeatures; save != nil {
+			s.jobs = append(s.jobs, func(*sync.WaitGroup) { save(key, features) })
+		}
+	}
+	for _, c := range out.Changed {
+		signal(s.callers[c].changed)
+	}
+	s.transport.SetBusy(out.Busy)
+	if s.timer.Stop(); !out.Next.IsZero() && s.machine.stopped == nil {
+		s.timer.Reset(out.Next.Sub(now))
+	}
+	if len(s.jobs) > 0 {
+		signal(s.wake)
+	}
+}
+
+func (s *Service) sendLocked(msg *Message) {
+	if msg.Live {
+		s.jobs = append(s.jobs, func(*sync.WaitGroup) { s.transport.Send(s.sending, msg) })
+		return
+	}
+	ctx, cancel := context.WithCancel(s.sending)
+	s.cancels[msg] = cancel
+	s.jobs = append(s.jobs, func(tasks *sync.WaitGroup) {
+		wait := s.transport.Submit(ctx, msg)
+		tasks.Go(func() {
+			defer cancel()
+			r := wait()
+			s.Update(func(m *Machine, now time.Time) {
+				delete(s.cancels, msg)
+				m.Stored(now, msg, r)
+			})
+		})
+	})
+}
+
+func (s *Service) inBackgroundLocked(f func()) {
+	s.jobs = append(s.jobs, func(tasks *sync.WaitGroup) { tasks.Go(f) })
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Run does the I/O until ctx ends. Then the open calls fail with its cause, and their requests are withdrawn. It alone
+// sends, so that messages leave in the order in which the machine has made them.
+func (s *Service) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer s.stopSending()
+	stopped := make(chan *time.Timer, 1)
+	context.AfterFunc(ctx, func() {
+		s.Update(func(m *Machine, _ time.Time) { m.Stop(context.Cause(ctx)) })
+		stopped <- time.AfterFunc(lastWords, s.stopSending)
+	})
+	for {
+		select {
+		case <-s.wake:
+			s.work(&tasks)
+		case limit := <-stopped:
+			s.work(&tasks)
+			limit.Stop()
+			return
+		}
+	}
+}
+
+func (s *Service) work(tasks *sync.WaitGroup) {
+	s.mu.Lock()
+	jobs := s.jobs
+	s.jobs = nil
+	s.mu.Unlock()
+	for _, job := range jobs {
+		job(tasks)
+	}
+}
+
+// Remember sets the features that phones have named in earlier runs, and has save called for each change.
+func (s *Service) Remember(features map[Key][]string, save func(Key, []string)) {
+	s.Update(func(m *Machine, _ time.Time) {
+		s.onFeatures = save
+		for key, f := range features {
+			m.SetFeatures(key, f)
+		}
+	})
+}
+
+// Ask puts a request to the phones and returns the first answer. The deadline of ctx is the request's. When ctx ends,
+// the request is withdrawn, and if it was sent, the error is [ErrUnanswered] and wraps the cause of ctx.
+func (s *Service) Ask(ctx context.Context, r Request) (Answer, error) {
+	id, err := s.transport.NewID()
+	if err != nil {
+		return Answer{}, err
+	}
+	if err := s.transport.Prepare(ctx); err != nil {
+		return Answer{}, fmt.Errorf("%w: %w", ErrUnsaved, err)
+	}
+	return s.call(ctx, r.Warn, func(m *Machine, now, deadline time.Time) (*Call, error) { return m.Ask(now, deadline, id, r) })
+}
+
+// Confirm says what an answer did, see [Request].
+func (s *Service) Confirm(a Answer, outcome Outcome) {
+	s.Update(func(m *Machine, _ time.Time) { m.Confirm(a, outcome) })
+}
+
+// Notify returns nil only if the relay has accepted a notification for each phone. If it has left for any, the error
+// joins a [PhoneError] for each phone that may miss it.
+func (s *Service) Notify(ctx context.Context, n Notification, o Options) error {
+	if err := s.transport.Prepare(ctx); err != nil && o.Warn != nil {
+		o.Warn(Warning{Problem: Unsaved, Reason: err.Error()}) // "disk full" is what people need to be told
+	}
+	_, err := s.call(ctx, o.Warn, func(m *Machine, now, deadline time.Time) (*Call, error) { return m.Notify(now, deadline, n, o) })
+	return err
+}
+
+// Connect waits for a connection, at most ConnectTimeout. Its error has the cause of the last failure.
+func (s *Service) Connect(ctx context.Context) error {
+	_, err := s.call(ctx, nil, func(m *Machine, now, deadline time.Time) (*Call, error) { return m.Connect(now, deadline), nil })
+	return err
+}
+
+// Check asks the relay whether the phones would ring.
+func (s *Service) Check(ctx context.Context, connectTimeout time.Duration) (status Status, _ error) {
+	unsaved := s.transport.Prepare(ctx)
+	_, err := s.call(ctx, nil, func(m *Machine, now, deadline time.Time) (*Call, error) {
+		return m.Check(now, deadline, connectTimeout), nil
+	})
+	if err != nil {
+		return Status{}, err
+	}
+	if s.Update(func(m *Machine, _ time.Time) { status = m.Status() }); unsaved != nil {
+		status.Unsaved = unsaved.Error()
+	}
+	return status, nil
+}
+
+func (s *Service) call(ctx context.Context, warn func(Warning), begin func(m *Machine, now, deadline time.Time) (*Call, error)) (Answer, error) {
+	if ctx.Err() != nil {
+		return Answer{}, context.Cause(ctx)
+	}
+	var c *Call
+	var err error
+	deadline, _ := ctx.Deadline()
+	changed := make(chan struct{}, 1)
+	s.Update(func(m *Machine, now time.Time) {
+		if c, err = begin(m, now, deadline); err == nil {
+			s.callers[c] = caller{ctx, changed}
+		}
+	})
+	if err != nil {
+		return Answer{}, err
+	}
+	for told, cancelled := 0, ctx.Done(); ; {
+		select {
+		case <-changed:
+		case <-cancelled:
+			cancelled = nil
+			s.Update(func(*Machine, time.Time) {})
+		}
+		s.mu.Lock()
+		seen := *c
+		if seen.Done {
+			delete(s.callers, c)
+		}
+		s.mu.Unlock()
+		for ; warn != nil && told < len(seen.Warnings); told++ {
+			warn(seen.Warnings[told])
+		}
+		if seen.Done {
+			return seen.Answer, seen.Err
+		}
+	}
+}
+
+// Holder is embedded in skald.Inbox, so that the packages of this module reach its service without making that public.
+type Holder struct{ s *Service }
+
+// Hold makes a Holder.
+func Hold(s *Service) Holder { return Holder{s} }
+
+func (h Holder) service() *Service { return h.s }
+
+// Of returns the service of a *skald.Inbox.
+func Of(in interface{ service() *Service }) *Service { return in.service() }

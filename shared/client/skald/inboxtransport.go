@@ -1,0 +1,166 @@
+package skald
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"math"
+	"time"
+
+	"blindpost/internal/inbox"
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// handle gives the inbox an event of its agent.
+func (in *Inbox) handle(e Event) {
+	inbox.Of(in).Update(func(m *inbox.Machine, now time.Time) {
+		switch e := e.(type) {
+		case Connected:
+			a := in.agent.lastAdmission()
+			m.Connected(now, inbox.Link{MessageLimit: int(min(a.messageLimit, math.MaxInt32)), Reports: a.reports})
+		case Disconnected:
+			m.Disconnected(now, e.Err)
+		case PresenceChange:
+			m.Presence(now, e.Peer, e.Online)
+		case PeerOffline:
+			m.Presence(now, e.Peer, false)
+		case Fault:
+			if IsCode(e.Err, CodeRateLimited) || errors.Is(e.Err, ErrUnconfirmed) {
+				m.LiveLost(now)
+			}
+		case Dropped:
+			if stale, ok := errors.AsType[*staleError](e.Err); ok && stale.live {
+				m.Stale(now, e.From, stale.dated)
+			}
+		case Message:
+			p := e.Payload
+			m.Receive(now, inbox.Payload{From: e.From, Kind: string(p.Kind), ID: p.ID, Time: p.Time(), Live: e.Live, Body: p.Body})
+		}
+	})
+}
+
+func (in *Inbox) pushed(states *skaldpb.ClientStates) {
+	inbox.Of(in).Update(func(m *inbox.Machine, _ time.Time) { m.Pushed(readReport(states)) })
+}
+
+var pushProblems = map[skaldpb.PushState]inbox.Problem{
+	skaldpb.PushState_PUSH_STATE_READY:       "",
+	skaldpb.PushState_PUSH_STATE_NO_TOKEN:    inbox.NoSubscription,
+	skaldpb.PushState_PUSH_STATE_NO_PROVIDER: inbox.NoProvider,
+	skaldpb.PushState_PUSH_STATE_GONE:        inbox.SubscriptionGone,
+	skaldpb.PushState_PUSH_STATE_FAILING:     inbox.PushFailing,
+}
+
+func readReport(states *skaldpb.ClientStates) inbox.Report {
+	date := func(ms uint64) time.Time {
+		if ms == 0 || ms > maxClock*1000 {
+			return time.Time{}
+		}
+		return time.UnixMilli(int64(ms))
+	}
+	r := inbox.Report{Clock: date(states.GetNowMs())}
+	for _, c := range states.GetClients() {
+		key, err := ParsePublicKey(c.GetKey())
+		if err != nil {
+			continue
+		}
+		problem, known := pushProblems[c.GetPush()]
+		if !known {
+			problem = inbox.PushUnknown
+		}
+		r.Phones = append(r.Phones, inbox.PhoneState{Key: key, Online: c.GetOnline(), LastContact: date(c.GetLastContactMs()),
+			Push: problem, FailedAt: date(c.GetFailedAtMs()), Reason: newRelayError("", c.GetReason(), false).Message})
+	}
+	return r
+}
+
+// transport lets an inbox use an agent.
+type transport struct{ a *Agent }
+
+var _ inbox.Transport = transport{}
+
+func (t transport) Phones() (keys []inbox.Key) {
+	for _, p := range t.a.authorized() {
+		keys = append(keys, p.Key)
+	}
+	return keys
+}
+
+func (t transport) NewID() (string, error) { return NewUUID(t.a.rand) }
+
+func (t transport) Prepare(ctx context.Context) error {
+	t.a.retryIfDown()
+	if _ = t.a.ledger.awaitSlot(ctx); ctx.Err() != nil {
+		return nil //nolint:nilerr // the call itself reports that
+	}
+	return t.a.ledger.prepare()
+}
+
+func (t transport) Send(ctx context.Context, m *inbox.Message) {
+	if p, err := t.a.NewPayload(Kind(m.Kind), m.Body); err == nil {
+		_ = t.a.Send(ctx, m.To, p, true) // the inbox repeats it after a reconnect
+	}
+}
+
+// lastResultWait is how long a message that is taken back on its way waits for its result.
+const lastResultWait = 300 * time.Millisecond
+
+func (t transport) Submit(ctx context.Context, m *inbox.Message) func() inbox.Result {
+	r := t.a.newReceipt(t.hints(m))
+	p, err := t.a.NewPayload(Kind(m.Kind), m.Body)
+	if err == nil && ctx.Err() == nil {
+		err = t.a.send(ctx, m.To, p, false, r)
+	}
+	return func() inbox.Result {
+		switch {
+		case err != nil && ctx.Err() == nil:
+			return inbox.Result{Err: err}
+		case err != nil || r.message == nil:
+			return inbox.Result{Err: inbox.ErrCancelled}
+		}
+		if r.Wait(ctx) != nil && !t.a.outbox.takeBack(r.message, inbox.ErrCancelled, false) {
+			select {
+			case <-r.done:
+			case <-time.After(lastResultWait):
+				t.a.outbox.takeBack(r.message, inbox.ErrCancelled, true)
+			}
+		}
+		_, refused := errors.AsType[*RelayError](r.err)
+		return inbox.Result{Err: r.err, Unknown: r.err != nil && !refused && r.written,
+			Unacknowledged: errors.Is(r.err, ErrUnconfirmed), NotFound: IsCode(r.err, CodeNotFound)}
+	}
+}
+
+func (t transport) hints(m *inbox.Message) entryHints {
+	h := entryHints{expendable: true, transient: m.Transient, urgency: map[inbox.Urgency]skaldpb.Urgency{
+		inbox.UrgencyNone: skaldpb.Urgency_URGENCY_NONE, inbox.UrgencyLow: skaldpb.Urgency_URGENCY_LOW}[m.Urgency]}
+	if m.TTL > 0 {
+		h.ttlSeconds = uint32(min((m.TTL+time.Second-1)/time.Second, math.MaxUint32))
+	}
+	if m.Topic != "" {
+		// Keyed, so that the relay cannot guess the key of a notification from its topic.
+		seed := t.a.id.Seed()
+		mac := hmac.New(sha256.New, seed[:])
+		mac.Write([]byte("blindpost topic\x00" + m.Topic))
+		h.topic = binary.BigEndian.Uint64(mac.Sum(nil)) | 1
+	}
+	return h
+}
+
+func (t transport) Query(ctx context.Context) (inbox.Report, error) {
+	l := t.a.current()
+	if l == nil {
+		return inbox.Report{}, ErrNotConnected
+	}
+	f, err := l.ask(ctx, &skaldpb.RelayFrame{ClientStates: &skaldpb.ClientStates{}}, replyClientStates)
+	return readReport(f.GetClientStates()), err
+}
+
+// Revoke ignores errors: the decision is stored first, and declared again with each connection.
+func (t transport) Revoke(ctx context.Context, phone inbox.Key) { _ = t.a.Revoke(ctx, phone) }
+
+func (t transport) SkipCounters(phone inbox.Key, seen uint64) { t.a.ledger.skipPast(phone, seen) }
+
+func (t transport) SetBusy(busy bool) { t.a.setHurry(busy) }
