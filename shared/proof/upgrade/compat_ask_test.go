@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 // Scripts get the same output and exit status from pair, phones, ask, notify, hook, daemon and client. The
@@ -196,6 +197,49 @@ func (c *computer) answersBesideOpenRequest(p handset, commands string) {
 	if c.daemon() == before {
 		c.Error("the background process of the other version goes on without open requests")
 	}
+}
+
+// A text that a background process or phone of the release would cut gets no yes, whichever of them is old.
+func TestCompatAskLongText(t *testing.T) {
+	eachAskingRelease(t, func(t *testing.T, old, now string) {
+		for name, v := range map[string]struct{ commands, daemon, phone string }{
+			"old daemon": {now, old, now}, "old phone": {now, now, old}, "old commands and phone": {old, now, old},
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				wantNone(t, longTextBreaks(t, now, v.commands, v.daemon, v.phone, "8s"))
+			})
+		}
+	})
+}
+
+// 5df036dc by itself has the fault.
+func TestCompatAskLongTextPlanted(t *testing.T) {
+	t.Parallel()
+	old := release{commit: "5df036dc"}.checkout(t).binary(t)
+	wantBreaks(t, longTextBreaks(t, old, old, old, old, "1m"), "has not shown its end")
+}
+
+func longTextBreaks(t *testing.T, relay, commands, daemon, phone, timeout string) []string {
+	return computerBreaks(t, relay, daemon, func(c *computer) {
+		p := c.pair(phone, "pocket", c.firstPairing()...)
+		c.start("ask", "--text", "Still there?") // keeps the background process, and takes no /approve
+		p.expect("- Still there?")
+		c.binary = commands
+		ask, ended := c.start("ask", "--timeout", timeout, strings.Repeat("echo harmless; ", 1800)+"rm -rf /srv"), make(chan outcome, 1)
+		go func() { ended <- ask.outcome() }()
+		for {
+			select {
+			case <-time.After(200 * time.Millisecond):
+				p.enter("/approve")
+			case o := <-ended:
+				if o.status == 0 && !strings.Contains(p.log.String(), "rm -rf /srv") {
+					c.Error("a text is approved although the phone has not shown its end")
+				}
+				return
+			}
+		}
+	})
 }
 
 // What a release has stored goes on working after an upgrade: STATE, STATE.conf, the state of `blindpost client`,
