@@ -6,10 +6,11 @@ import (
 	"io"
 	"os/exec"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"blindpost/internal/transcript"
 )
 
 // patience bounds each wait. Only a test that fails waits that long.
@@ -23,20 +24,17 @@ type process struct {
 	stdin io.WriteCloser
 	done  chan struct{} // closed when it has exited and its output is complete
 
-	mu      sync.Mutex
-	printed strings.Builder
-	changed chan struct{} // has a value after a write
-
-	seen int // offset in printed up to which expect has read
+	printed transcript.Log
+	seen    int // offset in printed up to which expect has read
 }
 
 // start runs a program with no other variables than env. At the end of the test it is killed
 // with all its children.
 func start(t *testing.T, name string, env []string, program string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, name: name, cmd: exec.Command(program, args...), done: make(chan struct{}), changed: make(chan struct{}, 1)}
+	p := &process{t: t, name: name, cmd: exec.Command(program, args...), done: make(chan struct{})}
 	p.cmd.Env = append([]string{}, env...)
-	p.cmd.Stdout, p.cmd.Stderr = p, p
+	p.cmd.Stdout, p.cmd.Stderr = &p.printed, &p.printed
 	// Pdeathsig ends it also when the test is interrupted and runs no cleanup.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	p.cmd.WaitDelay = time.Second
@@ -62,21 +60,7 @@ func start(t *testing.T, name string, env []string, program string, args ...stri
 	return p
 }
 
-func (p *process) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	select {
-	case p.changed <- struct{}{}:
-	default:
-	}
-	return p.printed.Write(b)
-}
-
-func (p *process) output() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.printed.String()
-}
+func (p *process) output() string { return p.printed.String() }
 
 func (p *process) enter(text string) {
 	p.t.Helper()
@@ -90,28 +74,12 @@ func (p *process) closeInput() { _ = p.stdin.Close() }
 // expect waits for the next line that contains text, and returns it.
 func (p *process) expect(text string) string {
 	p.t.Helper()
-	timeout := time.After(patience)
-	for exited := false; ; {
-		for line := range strings.Lines(p.output()[p.seen:]) {
-			if !strings.HasSuffix(line, "\n") {
-				break
-			}
-			p.seen += len(line)
-			if strings.Contains(line, text) {
-				return strings.TrimSpace(line)
-			}
-		}
-		if exited {
-			p.t.Fatalf("%s has ended (%v) without printing %q", p.name, p.cmd.ProcessState, text)
-		}
-		select {
-		case <-p.changed:
-		case <-p.done:
-			exited = true
-		case <-timeout:
-			p.t.Fatalf("%s has not printed %q within %v", p.name, text, patience)
-		}
+	line, next, err := p.printed.Await(text, p.seen, p.done, patience)
+	if err != nil {
+		p.t.Fatalf("%s: %v", p.name, err)
 	}
+	p.seen = next
+	return strings.TrimSpace(line)
 }
 
 func (p *process) expectExit(status int) {

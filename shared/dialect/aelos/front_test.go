@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -187,21 +186,4 @@ func (w *world) wantDropped(reason string, n int) {
 	if got := w.count.n["dropped "+reason]; got != n {
 		w.t.Errorf("dropped as %s: %d, want %d (%v)", reason, got, n, slices.Sorted(maps.Keys(w.count.n)))
 	}
-}
-
-type book struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (b *book) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *book) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"blindpost/internal/transcript"
 	"blindpost/shared/gateway"
 	"blindpost/shared/push"
 	"blindpost/shared/queue"
@@ -37,7 +38,7 @@ type world struct {
 	jobs  *local.Queue
 	front *front
 	nodes []*node
-	log   *book
+	log   *transcript.Log
 	count *counts
 
 	mu  sync.Mutex
@@ -69,7 +70,7 @@ func story(t *testing.T, tell func(w *world), change ...func(*worldOptions)) {
 		for _, f := range change {
 			f(&o)
 		}
-		w := &world{t: t, front: &front{conns: map[gateway.Conn]*line{}, pongs: o.pongs}, log: &book{}, count: &counts{n: map[string]int{}}}
+		w := &world{t: t, front: &front{conns: map[gateway.Conn]*line{}, pongs: o.pongs}, log: &transcript.Log{}, count: &counts{n: map[string]int{}}}
 		w.table = &flaky{Table: mem.New(time.Now)}
 		w.jobs = local.New(local.Options{Handler: func(ctx context.Context, j queue.Job) error {
 			if o.idle {

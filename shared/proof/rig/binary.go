@@ -1,9 +1,6 @@
 package rig
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/json"
 	"os"
 	"testing"
 	"time"
@@ -31,7 +28,9 @@ func (r *Relay) Run(t *testing.T, p *Process) {
 		if _, err := p.Start(); err != nil {
 			t.Fatal(err)
 		}
-		r.serving(t, p, from)
+		if _, _, err := r.Log.Await(`"msg":"serving"`, from, p.Ended(), 30*time.Second); err != nil {
+			t.Fatalf("the relay does not serve: %v\n%s", err, r.Log)
+		}
 	}
 	r.stop = func(t *testing.T) {
 		t.Helper()
@@ -42,25 +41,4 @@ func (r *Relay) Run(t *testing.T, p *Process) {
 	r.kill = func() { _ = p.End(os.Kill) }
 	r.start(t)
 	t.Cleanup(func() { r.stop(t) })
-}
-
-// serving waits until the log says, after its first bytes, that the relay serves.
-func (r *Relay) serving(t *testing.T, p *Process, from int) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		for lines := bufio.NewScanner(bytes.NewReader(r.Log.Bytes()[from:])); lines.Scan(); {
-			var line struct{ Msg string }
-			if json.Unmarshal(lines.Bytes(), &line) == nil && line.Msg == "serving" {
-				return
-			}
-		}
-		select {
-		case <-p.Ended():
-			t.Fatalf("the relay has ended: %v\n%s", p.Err(), r.Log.Bytes())
-		default:
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the relay does not serve:\n%s", r.Log.Bytes())
-		}
-	}
 }

@@ -5,14 +5,14 @@
 package rig
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
+
+	"blindpost/internal/transcript"
 )
 
 // Relay is a relay that runs until the test ends.
@@ -68,33 +68,4 @@ func (r *Relay) Stored(t *testing.T) (all []byte) {
 }
 
 // Log keeps what a relay logs.
-type Log struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-// Write implements io.Writer.
-func (l *Log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
-
-// Bytes returns a copy.
-func (l *Log) Bytes() []byte {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return bytes.Clone(l.buf.Bytes())
-}
-
-// String is the same as text.
-func (l *Log) String() string { return string(l.Bytes()) }
-
-// Take returns what was logged since it was called last, and forgets it.
-func (l *Log) Take() []byte {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	b := bytes.Clone(l.buf.Bytes())
-	l.buf.Reset()
-	return b
-}
+type Log = transcript.Log

@@ -61,15 +61,8 @@ func open(t *testing.T, binary string) *relay {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.End(os.Kill) })
-	for deadline := time.Now().Add(settleWithin); !bytes.Contains(r.log.Bytes(), []byte(`"msg":"serving"`)); time.Sleep(20 * time.Millisecond) {
-		select {
-		case <-r.Ended():
-			t.Fatalf("the relay has ended: %v\n%s", r.Err(), r.lastLog())
-		default:
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the relay does not serve\n%s", r.lastLog())
-		}
+	if _, _, err := r.log.Await(`"msg":"serving"`, 0, r.Ended(), settleWithin); err != nil {
+		t.Fatalf("the relay does not serve: %v\n%s", err, r.lastLog())
 	}
 	return r
 }

@@ -125,26 +125,13 @@ func launch(t testing.TB, p *rig.Process) *process {
 
 // await returns the next whole line of the output that contains text.
 func (p *process) await(text string) (string, error) {
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
-		ended := false
-		select {
-		case <-p.Ended():
-			ended = true
-		default:
-		}
-		for line := range strings.Lines(p.log.String()[p.seen:]) {
-			if !strings.HasSuffix(line, "\n") {
-				break
-			}
-			if p.seen += len(line); strings.Contains(line, text) {
-				return strings.TrimSpace(line), nil
-			}
-		}
-		if ended || time.Now().After(deadline) {
-			log := p.log.String()
-			return "", fmt.Errorf("%s does not print %q:\n%s", p.Binary, text, log[max(0, len(log)-1000):])
-		}
+	line, next, err := p.log.Await(text, p.seen, p.Ended(), patience)
+	if err != nil {
+		log := p.log.String()
+		return "", fmt.Errorf("%s does not print %q:\n%s", p.Binary, text, log[max(0, len(log)-1000):])
 	}
+	p.seen = next
+	return strings.TrimSpace(line), nil
 }
 
 // site is the address, certificate and data folder that relays of several versions take in turn.

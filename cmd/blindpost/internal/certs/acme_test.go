@@ -21,6 +21,7 @@ import (
 	xacme "golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
 
+	"blindpost/internal/transcript"
 	"blindpost/shared/metrics"
 )
 
@@ -44,7 +45,7 @@ type acmeRelay struct {
 	t       *testing.T
 	ca      *mockAuthority
 	dataDir string
-	logged  logBuffer
+	logged  transcript.Log
 	metrics *metrics.Metrics
 	stop    func()
 }
@@ -144,7 +145,7 @@ func TestOrdersFollowOneBackOffWhoeverConnects(t *testing.T) {
 func TestOneCertificateForEachName(t *testing.T) {
 	testACME(t, mockBehaviour{blocked: []string{"tls-alpn-01"}}, func(t *testing.T, r *acmeRelay) {
 		r.start("Relay.example,relay.example", true)
-		r.logged.Reset()
+		r.logged.Take()
 		cert, err := r.TLS.GetCertificate(rsaOnly("RELAY.example."))
 		check(t, err)
 		if _, ok := cert.PrivateKey.(*ecdsa.PrivateKey); !ok || !cert.Leaf.Equal(r.leaf()) {

@@ -13,6 +13,7 @@ import (
 	"blindpost/internal/pemfile"
 	"blindpost/internal/textfile"
 	"blindpost/internal/textfile/textfiletest"
+	"blindpost/internal/transcript"
 )
 
 // writePair writes a new certificate for a name, with a time in the past that
@@ -110,7 +111,7 @@ type filePair struct {
 	*Server
 	paths  [2]string
 	clock  *clock
-	logged logBuffer
+	logged transcript.Log
 	denied string // a path that cannot be read; root can read any mode
 }
 

@@ -22,8 +22,7 @@ func TestCertificateThatEnds(t *testing.T) {
 		var said []string
 		for range 13 {
 			synctest.Wait()
-			text := out.String()
-			out.Reset()
+			text := string(out.Take())
 			said = append(said, fmt.Sprint(strings.Count(text, "ends soon"), strings.Count(text, "has ended")))
 			if text != "" && !strings.Contains(text, "tls-cert") {
 				t.Errorf("it does not say what to do: %s", text)

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/transcript"
 )
 
 // patience is how long a test waits for an output. Only tests that fail wait so long.
@@ -20,7 +20,7 @@ type process struct {
 	t    *testing.T
 	name string
 	keys io.WriteCloser
-	out  *transcript
+	out  *output
 	stop context.CancelFunc
 	done chan struct{}
 	code int
@@ -33,7 +33,7 @@ func start(t *testing.T, name string, run func(context.Context, cli.Env, []strin
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{
 		t: t, name: name, keys: keys, stop: cancel,
-		out:  &transcript{changed: make(chan struct{})},
+		out:  &output{},
 		done: make(chan struct{}),
 	}
 	go func() {
@@ -65,23 +65,12 @@ func (p *process) enter(text string) {
 // returns the line it is in.
 func (p *process) expect(text string) string {
 	p.t.Helper()
-	timeout := time.After(patience)
-	for {
-		line, found, changed := p.out.find(text)
-		if found {
-			return line
-		}
-		select {
-		case <-changed:
-		case <-p.done:
-			if line, found, _ := p.out.find(text); found {
-				return line
-			}
-			p.t.Fatalf("%s has ended with %d and did not print %q", p.name, p.code, text)
-		case <-timeout:
-			p.t.Fatalf("%s does not print %q", p.name, text)
-		}
+	line, next, err := p.out.Await(text, p.out.seen, p.done, patience)
+	if err != nil {
+		p.t.Fatalf("%s: %v", p.name, err)
 	}
+	p.out.seen = next
+	return line
 }
 
 // hasPrinted is expect for a text that may have been printed before.
@@ -116,51 +105,16 @@ func (p *process) printed(times int, text string) {
 // hangUp ends the input.
 func (p *process) hangUp() { _ = p.keys.Close() }
 
-// transcript is all that a process has printed.
-type transcript struct {
-	mu      sync.Mutex
-	text    string
-	seen    int // up to where expect has looked
-	changed chan struct{}
+// output is all that a process has printed.
+type output struct {
+	transcript.Log
+	seen int // up to where expect has looked
 }
 
-func (w *transcript) Write(b []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.text += string(b)
-	close(w.changed)
-	w.changed = make(chan struct{})
-	return len(b), nil
-}
-
-func (w *transcript) all() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.text
-}
+func (o *output) all() string { return o.String() }
 
 // rewind sets up to where expect has looked, and returns where that was.
-func (w *transcript) rewind(to int) (from int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	from, w.seen = w.seen, to
+func (o *output) rewind(to int) (from int) {
+	from, o.seen = o.seen, to
 	return from
-}
-
-// find looks for a text in whole lines.
-func (w *transcript) find(text string) (line string, found bool, changed <-chan struct{}) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	i := strings.Index(w.text[w.seen:], text)
-	if i < 0 {
-		return "", false, w.changed
-	}
-	i += w.seen
-	end := strings.IndexByte(w.text[i:], '\n')
-	if end < 0 {
-		return "", false, w.changed
-	}
-	begin := strings.LastIndexByte(w.text[:i], '\n') + 1
-	w.seen = i + len(text)
-	return w.text[begin : i+end], true, nil
 }

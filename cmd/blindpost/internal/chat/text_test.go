@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -160,5 +159,3 @@ func TestOnThisComputer(t *testing.T) {
 		}
 	}
 }
-
-var _ io.Writer = (*transcript)(nil)

@@ -87,12 +87,8 @@ func (p *process) start() {
 		p.t.Fatal(err)
 	}
 	p.pid = cmd.Process.Pid
-	for from := time.Now(); !p.ended() && time.Since(from) < 2*time.Minute; time.Sleep(50 * time.Millisecond) {
-		if bytes.Contains(p.log.Bytes(), []byte(`"serving"`)) {
-			return
-		}
-	}
-	p.must(errors.New("the relay does not start"))
+	_, _, err = p.log.Await(`"serving"`, 0, p.run.Ended(), 2*time.Minute)
+	p.must(err)
 }
 
 func (p *process) ended() bool {
