@@ -1,0 +1,61 @@
+//go:build unix && libraries
+
+package ask
+
+import (
+	"flag"
+	"net"
+	"os"
+	"strings"
+	"testing"
+
+	"blindpost/internal/inbox"
+)
+
+var ntfyTools = flag.String("ntfy-tools", "", "the `folder` with ntfy, apprise, and a python that has aiontfy")
+
+const aiontfy = `
+import asyncio, os
+from aiontfy import Message, Ntfy
+async def main():
+    async with Ntfy("http://127.0.0.1:2586", token=os.environ["token"]) as ntfy:
+        sent = await ntfy.publish(Message(topic="home", title="Tür", message="is open", priority=4, tags=["warning"]))
+        print(sent.topic, sent.message)
+asyncio.run(main())`
+
+// TestClientsOfNtfy is run by `make test-ntfy`.
+func TestClientsOfNtfy(t *testing.T) {
+	for _, i := range must(net.Interfaces()) {
+		if i.Flags&net.FlagUp != 0 && i.Flags&net.FlagLoopback == 0 {
+			t.Fatalf("these clients may dial a public host, so they run only where there is no interface like %s", i.Name)
+		}
+	}
+	c := newComputer(t)
+	app := c.pairApp("phone")
+	type n = inbox.Notification
+	publish := func(script string, want n) *process {
+		t.Helper()
+		p := c.shell("export no_proxy=127.0.0.1 PATH=" + *ntfyTools + ":$PATH\n" + script).ends(0)
+		if got := app.nextNotification(); got != want {
+			t.Errorf("the phone has %.300q, want %.300q: %v", got, want, p)
+		}
+		return p
+	}
+	publish(recipe(t, "Programs that speak ntfy")+"kill $!; wait", n{Source: "nas", Title: "Disk", Body: "95% full", Priority: "high"})
+
+	bridge, _, token := c.bridge("--listen=127.0.0.1:2586")
+	c = c.with("token="+token, "topic=http://127.0.0.1:2586/nas")
+	publish(`ntfy publish --token $token --title "Größe 💾" --priority urgent --tags skull,db1 --click https://example.org/ $topic "two
+lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags: db1", Priority: "high", URL: "https://example.org/"}).prints(`"event":"message"`)
+	publish(`echo log | ntfy publish --user any:$token --priority min --sequence-id copy --file - $topic`, n{Source: "nas", Title: "desk", Body: "log", Priority: "low", Replace: "nas/copy"})
+	c.shell(*ntfyTools+`/ntfy publish --token $token --delay 1h $topic later`).ends(1, "does not support delays")
+	c.shell(*ntfyTools+`/ntfy publish $topic forged`).ends(1, "unauthorized")
+
+	publish(recipe(t, "Apprise"), n{Source: "nas", Title: "Backup", Body: "It took 4 minutes", Priority: "low"})
+	long := strings.Repeat("é", 7000) // Apprise sends this as a file
+	publish(`apprise -b `+long+` "ntfy://any:$token@127.0.0.1:2586/nas?mode=private"`, n{Source: "nas", Title: "desk", Body: long})
+
+	publish("python -c '"+aiontfy+"'", n{Source: "home", Title: "⚠️ Tür", Body: "is open", Priority: "high"}).wantStdout("home is open\n")
+	ok(t, bridge.cmd.Process.Signal(os.Interrupt))
+	t.Log(&bridge.ends(0).stderr)
+}
