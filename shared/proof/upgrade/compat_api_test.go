@@ -154,7 +154,13 @@ func undoMoves(old, now api, compared *types.Package) (restore func()) {
 	// The compared package comes first, in case two old types have become one.
 	for _, path := range slices.Concat([]string{compared.Path()}, slices.Sorted(maps.Keys(old.reached))) {
 		before, p := old.reached[path], now.reached[path]
-		if before == nil || p == nil {
+		if before == nil {
+			continue
+		}
+		if p == nil {
+			for _, moved := range movedInternalTypes(before, now) {
+				rename(moved, before, moved.Name())
+			}
 			continue
 		}
 		for _, name := range before.Scope().Names() {
@@ -186,6 +192,23 @@ func undoMoves(old, now api, compared *types.Package) (restore func()) {
 	}
 }
 
+// movedInternalTypes are the types of an internal package that now has another internal path. They need no alias,
+// because no other module can name them.
+func movedInternalTypes(before *types.Package, now api) (moved []*types.TypeName) {
+	_, name, internal := strings.Cut(before.Path(), "/internal/")
+	for path, p := range now.reached {
+		if !internal || !strings.HasSuffix(path, "/internal/"+name) {
+			continue
+		}
+		for _, name := range before.Scope().Names() {
+			if o, ok := p.Scope().Lookup(name).(*types.TypeName); ok && !o.IsAlias() {
+				moved = append(moved, o)
+			}
+		}
+	}
+	return moved
+}
+
 // mentions reports whether an old package knew a type under its present name already. That name has
 // to stay when another old type has become an alias of it.
 func mentions(old *types.Package, o *types.TypeName) bool {
@@ -209,6 +232,9 @@ func TestCompatAPIPlanted(t *testing.T) {
 			func Func(Moved) {}
 			func Removed() {}`,
 		"b/b.go": `package b; import "example.org/m/a"; func Use(a.Moved) {}; func Changed(a.Moved) {}`,
+		"c/c.go": `package c; import "example.org/m/c/internal/leaf"; func Get() (_ leaf.A) { return }; func Other() (_ leaf.A) { return }`,
+
+		"c/internal/leaf/leaf.go": "package leaf; type A int",
 	})
 	now := writeTree(t, map[string]string{
 		"go.mod":         mod,
@@ -223,8 +249,11 @@ func TestCompatAPIPlanted(t *testing.T) {
 			type Iface interface{ A(); B() }
 			func Func(Moved) {}`,
 		"b/b.go": `package b; import "example.org/m/a"; func Use(a.Moved) {}; func Changed(a.Thinned) {}`,
+		"c/c.go": `package c; import "example.org/m/internal/leaf"; func Get() (_ leaf.A) { return }; func Other() (_ leaf.B) { return }`,
+
+		"internal/leaf/leaf.go": "package leaf; type A int; type B string",
 	})
 	wantBreaks(t, apiBreaks(t, loadAPI(t, old, nil), loadAPI(t, now, nil)),
-		"gone: the package is gone", "a: Removed: removed", "Thinned.Field: removed", "a: Iface.B: added", "b: Changed: changed")
+		"gone: the package is gone", "a: Removed: removed", "Thinned.Field: removed", "a: Iface.B: added", "b: Changed: changed", "c: Other: changed")
 	wantBreaks(t, unlisted(importable(t, now), importable(t, old)), "extra is a new importable package")
 }
