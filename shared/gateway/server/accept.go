@@ -123,7 +123,7 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 		return
 	}
 	entered := s.gate.enter(0)
-	if entered == full && s.crowd.yield(from.ip) {
+	if entered == full && s.connLimiter.evictWebSocket(from.ip) {
 		entered = s.gate.enter(spare) // the one that yields has not left yet
 	}
 	switch entered {
@@ -138,10 +138,10 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 	if s.o.FramesOf != nil {
 		c.frames = s.o.FramesOf(pathOf(r))
 	}
-	here := placeIn(r.Context())
+	here := slotIn(r.Context())
 	if !here.upgrade(c, from.ip) {
 		s.gate.leave()
-		s.refuse(w, refuseCrowd)
+		s.refuse(w, refusePerIP)
 		return
 	}
 	opened := false

@@ -269,7 +269,7 @@ func TestMaxConns(t *testing.T) {
 		t.Errorf("%d connects", n)
 	}
 	a.goAway(1000)
-	// The place is free when Disconnect has returned, a moment later.
+	// The slot is free when Disconnect has returned, a moment later.
 	rec.WaitDisconnect(t, rec.WaitConnects(t, 2)[0])
 	for start := time.Now(); ; {
 		res, _ := ask(t, addr, upgradeRequest)

@@ -21,19 +21,19 @@ func (s *Server) check() error {
 		return fmt.Errorf("connections do not add up: %d registered, %d through the gate, %d tended, %d in the wheel",
 			registered, inside, tended, inSlots)
 	}
-	return s.crowd.check()
+	return s.connLimiter.check()
 }
 
-func (c *crowd) check() error {
+func (c *connLimiter) check() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	places, sites := 0, 0
-	for at, near := range c.near {
-		places += len(near.places)
-		webs := 0
-		for i, p := range near.places {
-			if p.web != nil {
-				webs++
+	sockets, sites := 0, 0
+	for at, subscriber := range c.subscribers {
+		sockets += len(subscriber.sockets)
+		webSockets := 0
+		for i, p := range subscriber.sockets {
+			if p.webSocket != nil {
+				webSockets++
 			}
 			if p.index != i || p.at != at || p.gone {
 				return fmt.Errorf("a place of %s is not where it should be", at)
@@ -42,15 +42,15 @@ func (c *crowd) check() error {
 				sites++
 			}
 		}
-		if webs != near.webs {
-			return fmt.Errorf("%s has %d WebSockets and counts %d", at, webs, near.webs)
+		if webSockets != subscriber.webSockets {
+			return fmt.Errorf("%s has %d WebSockets and counts %d", at, webSockets, subscriber.webSockets)
 		}
 	}
 	for _, n := range c.sites {
 		sites -= n
 	}
-	if places != c.n || sites != 0 {
-		return fmt.Errorf("sockets do not add up: %d places, %d counted, %d sites too many", places, c.n, sites)
+	if sockets != c.n || sites != 0 {
+		return fmt.Errorf("sockets do not add up: %d places, %d counted, %d sites too many", sockets, c.n, sites)
 	}
 	return nil
 }

@@ -27,10 +27,10 @@ const (
 // loop at the moment, see park.go.
 type conn struct {
 	// set once, before the connection is shared
-	srv  *Server
-	id   gateway.Conn
-	end  *end  // nil unless the connection becomes a side of a pipe; set by accept
-	pace *pace // set by accept
+	srv            *Server
+	id             gateway.Conn
+	end            *end            // nil unless the connection becomes a side of a pipe; set by accept
+	keepAliveTimes *keepAliveTimes // set by accept
 
 	frames FrameObserver // set once, before the connection is shared
 
@@ -42,8 +42,8 @@ type conn struct {
 	// not wait.
 	waiting atomic.Int64
 
-	owes atomic.Int64 // as queued
-	shed atomic.Bool  // it is being cut because it owes too much
+	unsent atomic.Int64 // as queued
+	shed   atomic.Bool  // it is being cut because too much waits for it
 
 	// owned by the read goroutine
 	in input
@@ -57,22 +57,22 @@ type conn struct {
 	nextPing time.Duration
 
 	// guarded by mu
-	mu        sync.Mutex
-	stateVal  atomic.Uint32 // written under mu, read by all
-	nc        net.Conn      // set once by start, safe to read after that
-	parks     *socket       // as nc; nil if the read loop never parks
-	writing   bool          // a write goroutine runs
-	peerDone  bool          // the peer's close frame has come
-	out       *block        // whole frames that wait for the write goroutine
-	answer    int           // bytes of the HTTP answer at the start of out
-	queued    int           // bytes in out and held
-	owing     bool          // it is among the debtors
-	held      int           // bytes that the write goroutine has, until it or a pong says that they are written
-	lastPing  uint64        // the ping at the end of out, 0 for none
-	heldPing  uint64        // the ping at the end of the held bytes, 0 for none
-	lastChunk bool          // the last chunk of what is held is being written
-	drained   chan struct{} // closed when the write goroutine ends, if someone waits
-	cutTimer  *time.Timer   // runs while closing
+	mu         sync.Mutex
+	stateVal   atomic.Uint32 // written under mu, read by all
+	nc         net.Conn      // set once by start, safe to read after that
+	parks      *socket       // as nc; nil if the read loop never parks
+	writing    bool          // a write goroutine runs
+	peerDone   bool          // the peer's close frame has come
+	out        *block        // whole frames that wait for the write goroutine
+	answer     int           // bytes of the HTTP answer at the start of out
+	queued     int           // bytes in out and held
+	backlogged bool          // it is among the backlogged connections
+	held       int           // bytes that the write goroutine has, until it or a pong says that they are written
+	lastPing   uint64        // the ping at the end of out, 0 for none
+	heldPing   uint64        // the ping at the end of the held bytes, 0 for none
+	lastChunk  bool          // the last chunk of what is held is being written
+	drained    chan struct{} // closed when the write goroutine ends, if someone waits
+	cutTimer   *time.Timer   // runs while closing
 	// closeWait bounds the flush before a close frame, and the wait for an answer
 	closeWait time.Duration
 	cause     cause // the first reason for the end
@@ -115,7 +115,7 @@ func (c *conn) accept(res gateway.ConnectResult, answer []byte) {
 	if res.ReadLimit > 0 {
 		c.in.limit = res.ReadLimit
 	}
-	c.pace = c.srv.pace.with(res)
+	c.keepAliveTimes = c.srv.keepAliveTimes.with(res)
 	if res.Pipe {
 		c.end = newEnd(c.srv)
 	}

@@ -40,6 +40,7 @@
 // accept.go decides on requests, proxy.go on the client's address and whether it
 // came over TLS. conn.go opens and closes a connection, read.go and frame.go read,
 // write.go and cork.go write, confirm.go keeps the marks, keepalive.go pings.
-// park.go parks the read loop, poll_linux.go wakes it, crew.go lends goroutines.
+// park.go parks the read loop, poll_linux.go wakes it, workerpool.go lends goroutines.
+// connlimit.go and evict.go limit the connections, sendbudget.go the unsent bytes of all together.
 // pipe.go joins the sides of a pipe, splice.go copies between them, pipeclose.go delivers the tail.
 package server

@@ -279,7 +279,7 @@ func TestIdleConnectionHoldsNothing(t *testing.T) {
 	})
 }
 
-// TestThousandIdleConnections is a crowd: pinged, posted to, and sent home.
+// TestThousandIdleConnections pings them, posts to them and closes them.
 func TestThousandIdleConnections(t *testing.T) {
 	const n = 1000
 	rec := gatewaytest.NewRecorder()

@@ -32,36 +32,36 @@ func newWheel(s *Server) *wheel {
 	return &wheel{srv: s}
 }
 
-// pace is how long a peer may be silent. All connections share one but for those whose
+// keepAliveTimes is how long a peer may be silent. All connections share one but for those whose
 // handler wants another.
-type pace struct {
+type keepAliveTimes struct {
 	pingEvery, idleAfter time.Duration
 }
 
-func (p *pace) with(r gateway.ConnectResult) *pace {
+func (p *keepAliveTimes) with(r gateway.ConnectResult) *keepAliveTimes {
 	if r.PingEvery == 0 && r.IdleAfter == 0 {
 		return p
 	}
 	orDefault(&r.PingEvery, p.pingEvery)
 	orDefault(&r.IdleAfter, p.idleAfter)
-	return &pace{r.PingEvery, r.IdleAfter}
+	return &keepAliveTimes{r.PingEvery, r.IdleAfter}
 }
 
 // add starts the pings and idle checks of a connection.
 func (w *wheel) add(c *conn) {
 	now := w.srv.now()
-	c.nextPing = now + c.pace.pingEvery
+	c.nextPing = now + c.keepAliveTimes.pingEvery
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stop == nil {
 		w.stop = make(chan struct{})
 		w.current = int64(now / tick)
-		w.srv.pulse.beat(now)
+		w.srv.suspendDetector.beat(now)
 		go w.run(w.stop)
 	}
 	c.wheeled = true
 	w.n++
-	due := min(c.nextPing, now+c.pace.idleAfter)
+	due := min(c.nextPing, now+c.keepAliveTimes.idleAfter)
 	if c.end != nil {
 		due = min(due, now+w.srv.o.Pipes.HalfOpen)
 	}
@@ -81,7 +81,7 @@ func (w *wheel) remove(c *conn) {
 	if w.n == 0 {
 		close(w.stop)
 		w.stop = nil
-		w.srv.pulse.rest()
+		w.srv.suspendDetector.rest()
 	}
 }
 
@@ -136,7 +136,7 @@ func (w *wheel) advance(stop chan struct{}) {
 	defer w.mu.Unlock()
 	now := w.srv.now()
 	if w.stop == stop {
-		w.srv.pulse.beat(now)
+		w.srv.suspendDetector.beat(now)
 	}
 	target := int64(now / tick)
 	w.current = max(w.current, target-slots)
@@ -167,7 +167,7 @@ func (c *conn) keepAlive(now time.Duration) time.Duration {
 		silentSince = max(silentSince, time.Duration(c.end.taken.Load()))
 	}
 	silentSince = c.srv.running(silentSince)
-	if now-silentSince >= c.pace.idleAfter {
+	if now-silentSince >= c.keepAliveTimes.idleAfter {
 		c.closeSilent()
 	}
 	switch {
@@ -176,9 +176,9 @@ func (c *conn) keepAlive(now time.Duration) time.Duration {
 		c.nextPing = c.pingSide(now)
 	default:
 		c.control(ws.OpPing, nil)
-		c.nextPing = now + c.pace.pingEvery
+		c.nextPing = now + c.keepAliveTimes.pingEvery
 	}
-	due := min(c.nextPing, silentSince+c.pace.idleAfter)
+	due := min(c.nextPing, silentSince+c.keepAliveTimes.idleAfter)
 	if c.end != nil {
 		if at, waits := c.end.sideDue(c); waits && now >= at {
 			_ = c.close(gateway.ClosePolicy, "not admitted in time")

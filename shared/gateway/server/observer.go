@@ -55,7 +55,7 @@ const (
 	LimitPings        = "pings"          // a peer that sends too many frames that carry nothing
 	LimitSockets      = "sockets"        // a socket when there are as many as there may be
 	LimitSocketsPerIP = "sockets_per_ip" // a socket of an address that has as many as it may
-	LimitUnsent       = "unsent"         // the largest debtor, when all together have too much unsent
+	LimitUnsent       = "unsent"         // the slowest reader, when all together have too much unsent
 	LimitHandshakes   = "handshakes"     // a TLS handshake of an address that has as many under way as it may
 )
 

@@ -28,7 +28,7 @@ type Transport struct {
 
 	// MaxConns caps the WebSockets, and with a few more all sockets from accept on; 0 is no cap.
 	// MaxConnsPerIP caps all sockets of one address (IPv6: one /64; a /48 has four times that);
-	// 0 is no cap. See crowd.
+	// 0 is no cap. See connLimiter.
 	MaxConns      int
 	MaxConnsPerIP int
 	// HandshakesPerIP caps the TLS handshakes of one address that compute or wait at a time;
@@ -38,7 +38,7 @@ type Transport struct {
 	// default that of send-buffer. It is also the limit of one message.
 	MaxBuffered int
 	// MaxUnsent bounds what waits to be written to all connections together, with what the
-	// kernel holds for slow readers; 0 is no bound. See debts.
+	// kernel holds for slow readers; 0 is no bound. See sendBudget.
 	MaxUnsent int64
 	// WriteTimeout is how long a peer may take to read any 64 KiB of what is
 	// sent to it; default that of write-timeout.

@@ -30,10 +30,10 @@ const (
 
 // parking is the part of a socket that the poller sets up.
 type parking struct {
-	raw  syscall.RawConn
-	crew *crew
-	fd   int32 // only a key in the poller: after Close it may name another socket
-	loop atomic.Int32
+	raw        syscall.RawConn
+	workerPool *workerPool
+	fd         int32 // only a key in the poller: after Close it may name another socket
+	loop       atomic.Int32
 	// noWait makes Read return errSilent instead of waiting. Owned by the read loop.
 	noWait bool
 }
@@ -52,7 +52,7 @@ func (c *conn) spawn(loop func(*conn)) {
 		go loop(c)
 		return
 	}
-	c.parks.crew.do(loop, c)
+	c.parks.workerPool.do(loop, c)
 }
 
 // fillOrPark reads the first bytes of a frame. After errSilent the connection is parked, and the

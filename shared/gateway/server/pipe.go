@@ -181,7 +181,7 @@ func (ps *pipes) run(p *pipe) {
 	ps.mu.Unlock()
 	code, reason := why.close()
 	if who != nil {
-		code, reason = who.farewell()
+		code, reason = who.closeForOtherSide()
 	}
 	for _, c := range []*conn{p.first, second} {
 		switch {
@@ -248,10 +248,10 @@ func (e PipeEnd) close() (gateway.CloseCode, string) {
 	return gateway.CloseGoingAway, "idle"
 }
 
-// farewell is how the other side hears that c has ended. 1000 says that c has closed by itself
+// closeForOtherSide is how the other side hears that c has ended. 1000 says that c has closed by itself
 // after a whole message, so that all of it has come.
 // Everything else is 1001: there may have been more.
-func (c *conn) farewell() (gateway.CloseCode, string) {
+func (c *conn) closeForOtherSide() (gateway.CloseCode, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch w := c.cause; {

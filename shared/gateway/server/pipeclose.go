@@ -186,7 +186,7 @@ func (c *conn) joined() *conn {
 // tells it that the relay is still there. Any other is pinged only when it is silent. It may have
 // closed its socket with data still unsent, which the reset that answers a ping would discard.
 func (c *conn) pingSide(now time.Duration) time.Duration {
-	every := c.pace.pingEvery
+	every := c.keepAliveTimes.pingEvery
 	if !c.end.receipts {
 		since := time.Duration(c.waiting.Load())
 		if since == 0 { // the read goroutine is passing data on

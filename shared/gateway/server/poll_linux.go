@@ -14,14 +14,14 @@ import (
 
 // poller wakes parked connections. A socket is added to its epoll once, edge-triggered, and the
 // kernel takes it out when it is closed: parking and waking change nothing there. The epoll, its
-// goroutine and the crew exist only while there are connections.
+// goroutine and the worker pool exist only while there are connections.
 type poller struct {
-	mu    sync.Mutex
-	epoll *os.File // nil while n is 0
-	fd    int      // of epoll
-	crew  *crew
-	n     int
-	conns []*conn // by descriptor
+	mu         sync.Mutex
+	epoll      *os.File // nil while n is 0
+	fd         int      // of epoll
+	workerPool *workerPool
+	n          int
+	conns      []*conn // by descriptor
 }
 
 // add sets c.parks if the socket can be watched. Otherwise the connection keeps its goroutine.
@@ -50,7 +50,7 @@ func (p *poller) add(c *conn, s *socket) {
 		for len(p.conns) <= int(fd) {
 			p.conns = append(p.conns, nil)
 		}
-		s.raw, s.crew, s.fd = raw, p.crew, int32(fd)
+		s.raw, s.workerPool, s.fd = raw, p.workerPool, int32(fd)
 		c.parks, p.conns[fd] = s, c
 	})
 }
@@ -73,16 +73,16 @@ func (p *poller) leaveLocked() {
 		return
 	}
 	_ = p.epoll.SetReadDeadline(time.Unix(1, 0)) // ends run; Close would wait for it
-	p.crew.end()
-	p.epoll, p.crew, p.conns = nil, nil, nil
+	p.workerPool.end()
+	p.epoll, p.workerPool, p.conns = nil, nil, nil
 }
 
 // tidy ends the workers that have nothing to do.
 func (p *poller) tidy() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.crew != nil {
-		p.crew.dismiss()
+	if p.workerPool != nil {
+		p.workerPool.trimIdle()
 	}
 }
 
@@ -103,7 +103,7 @@ func (p *poller) openLocked() error {
 	if err != nil {
 		return errors.Join(err, epoll.Close())
 	}
-	p.epoll, p.fd, p.crew = epoll, fd, &crew{}
+	p.epoll, p.fd, p.workerPool = epoll, fd, &workerPool{}
 	go func() {
 		defer epoll.Close()
 		p.run(raw)

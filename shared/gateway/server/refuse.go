@@ -23,7 +23,7 @@ var (
 	refuseVersion   = refusal{http.StatusUpgradeRequired, "bad_handshake", "WebSocket version 13 is needed."}
 	refuseHandshake = refusal{http.StatusBadRequest, "bad_handshake", "The WebSocket handshake is malformed."}
 	refuseFull      = refusal{http.StatusServiceUnavailable, "too_many_connections", "The relay is full, try again later."}
-	refuseCrowd     = refusal{http.StatusServiceUnavailable, "too_many_connections", "There are too many connections from this address, try again later."}
+	refusePerIP     = refusal{http.StatusServiceUnavailable, "too_many_connections", "There are too many connections from this address, try again later."}
 	refuseShutdown  = refusal{http.StatusServiceUnavailable, "shutting_down", "The relay is shutting down, try again."}
 	refuseInternal  = refusal{http.StatusInternalServerError, "internal", "The relay failed to handle the request."}
 )

@@ -28,17 +28,17 @@ type Server struct {
 	cancel context.CancelFunc
 
 	// safe for concurrent use
-	conns       *registry
-	silentProxy sync.Once
-	cuts        cuts
-	gate        *gate
-	crowd       *crowd
-	debts       *debts
-	wheel       *wheel
-	poller      poller
-	pulse       pulse
-	pace        *pace
-	pipes       *pipes
+	conns           *registry
+	silentProxy     sync.Once
+	cutDetector     cutDetector
+	gate            *gate
+	connLimiter     *connLimiter
+	sendBudget      *sendBudget
+	wheel           *wheel
+	poller          poller
+	suspendDetector suspendDetector
+	keepAliveTimes  *keepAliveTimes
+	pipes           *pipes
 }
 
 var (
@@ -55,19 +55,19 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{o: o, base: time.Now().Add(-time.Second), conns: newRegistry(), gate: newGate(o.MaxConns), pace: &pace{o.PingEvery, o.IdleAfter}}
+	s := &Server{o: o, base: time.Now().Add(-time.Second), conns: newRegistry(), gate: newGate(o.MaxConns), keepAliveTimes: &keepAliveTimes{o.PingEvery, o.IdleAfter}}
 	s.clock = func() time.Duration { return time.Since(s.base) }
-	s.wheel, s.pipes, s.crowd = newWheel(s), newPipes(s), newCrowd(&s.o)
-	s.debts = newDebts(s)
+	s.wheel, s.pipes, s.connLimiter = newWheel(s), newPipes(s), newConnLimiter(&s.o)
+	s.sendBudget = newSendBudget(s)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: o.HandshakeTimeout, // also bounds the TLS handshake
 		ReadTimeout:       3 * o.HandshakeTimeout,
 		WriteTimeout:      3 * o.HandshakeTimeout,
-		IdleTimeout:       2 * proxyKeepAlive, // the crowd ends idle connections earlier
-		ConnContext:       s.crowd.connContext,
-		ConnState:         s.crowd.connState,
+		IdleTimeout:       2 * proxyKeepAlive, // the connection limiter ends idle connections earlier
+		ConnContext:       s.connLimiter.connContext,
+		ConnState:         s.connLimiter.connState,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          newHTTPLog(o.Logger),
 		Protocols:         new(http.Protocols),
@@ -111,7 +111,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
 	defer l.Close()
-	counted := crowdListener{l, s.crowd}
+	counted := limitListener{l, s.connLimiter}
 	var err error
 	if s.o.TLS != nil {
 		err = s.http.ServeTLS(corkListener{counted}, "", "")

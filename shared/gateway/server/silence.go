@@ -10,13 +10,13 @@ import (
 // again and again. It shows in ends without a close frame, all after the same silence.
 
 const (
-	cutsTold   = 8 // ends that have to agree before it is said; by chance they never do
+	cutsToWarn = 8 // ends that have to agree before it is said; by chance they never do
 	cutSpread  = time.Second
 	cutAtLeast = 3 * time.Second
 )
 
-// cuts compares the ends of connections that came without a close frame.
-type cuts struct {
+// cutDetector compares the ends of connections that came without a close frame.
+type cutDetector struct {
 	mu      sync.Mutex
 	silence time.Duration // of the first of those that agree
 	n       int
@@ -25,7 +25,7 @@ type cuts struct {
 }
 
 // note takes such an end, and reports true once: when it is sure.
-func (x *cuts) note(silence, now time.Duration) bool {
+func (x *cutDetector) note(silence, now time.Duration) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.said || silence < cutAtLeast || x.n > 0 && now-x.last < cutSpread {
@@ -36,7 +36,7 @@ func (x *cuts) note(silence, now time.Duration) bool {
 	}
 	x.n++
 	x.last = now
-	x.said = x.n == cutsTold
+	x.said = x.n == cutsToWarn
 	return x.said
 }
 
@@ -44,7 +44,7 @@ func (x *cuts) note(silence, now time.Duration) bool {
 func (s *Server) noteCut(c *conn) {
 	now := s.now()
 	silence := now - time.Duration(c.lastRead.Load())
-	if silence >= s.o.PingEvery || !s.cuts.note(silence, now) {
+	if silence >= s.o.PingEvery || !s.cutDetector.note(silence, now) {
 		return
 	}
 	s.o.Logger.Warn("connections end without a close, all after the same silence: something on the way, such as a proxy or a load balancer, cuts them. "+

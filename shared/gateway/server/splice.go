@@ -115,9 +115,9 @@ func (c *conn) pass(to *conn, op ws.OpCode, fin bool, part []byte) bool {
 		return false
 	}
 	part = withHeader(part, op, fin)
-	to.owe(len(part)) // to the budget of all slow readers
+	to.addQueued(len(part)) // to the budget of all slow readers
 	err := to.writePart(part, fin)
-	to.owe(-len(part))
+	to.addQueued(-len(part))
 	if err != nil {
 		return false
 	}
@@ -129,7 +129,7 @@ func (c *conn) pass(to *conn, op ws.OpCode, fin bool, part []byte) bool {
 	return c.state() == stateOpen
 }
 
-func (c *conn) owe(n int) {
+func (c *conn) addQueued(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.addQueuedLocked(n)

@@ -54,7 +54,7 @@ func TestPaceOfAHandler(t *testing.T) {
 		var want gateway.ConnectResult
 		rec.OnConnect = func(context.Context, gateway.ConnectEvent) (gateway.ConnectResult, error) { return want, nil }
 		_, dial := bubble(t, rec)
-		pace := func(want ...time.Duration) {
+		keepAliveTimes := func(want ...time.Duration) {
 			t.Helper()
 			p, start := dial(), time.Now()
 			for i, at := range want {
@@ -68,11 +68,11 @@ func TestPaceOfAHandler(t *testing.T) {
 			p.wantEOF()
 		}
 		const s = time.Second
-		pace(30*s, 60*s, 90*s, 120*s)
+		keepAliveTimes(30*s, 60*s, 90*s, 120*s)
 		want = gateway.ConnectResult{PingEvery: 15 * s, IdleAfter: 45 * s}
-		pace(15*s, 30*s, 45*s)
+		keepAliveTimes(15*s, 30*s, 45*s)
 		want = gateway.ConnectResult{IdleAfter: 70 * s}
-		pace(30*s, 60*s, 70*s)
+		keepAliveTimes(30*s, 60*s, 70*s)
 	})
 }
 

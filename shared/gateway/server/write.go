@@ -43,7 +43,7 @@ func (s *Server) droppable() int { return min(maxDroppable, s.o.MaxBuffered/2) }
 // post queues a message and starts the write goroutine if none runs.
 func (c *conn) post(m gateway.Message) (gateway.Outcome, error) {
 	out, err := c.queue(m)
-	c.srv.debts.settle()
+	c.srv.sendBudget.enforce()
 	return out, err
 }
 
@@ -115,7 +115,7 @@ func (c *conn) appendLocked(op ws.OpCode, payload []byte) {
 
 func (c *conn) addQueuedLocked(n int) {
 	c.queued += n
-	c.srv.debts.changed(c, n)
+	c.srv.sendBudget.changed(c, n)
 	c.srv.o.Observer.Buffered(n)
 }
 

@@ -8,20 +8,20 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// debts is the budget of what the server has taken for all peers together and not sent. Each
-// slow reader is bounded by itself, but enough of them would fill any memory. When the budget
-// is used up, whoever owes most is closed, and its memory is free at once.
+// sendBudget bounds the bytes that are queued for all peers together and not yet sent. Each slow
+// reader is bounded by itself, but enough of them would fill any memory. When the budget is used up,
+// the connection with the most unsent bytes is closed, which frees its memory at once.
 //
-// The kernel holds a part that nobody can see: it is bounded for each socket, and counted for
-// each debtor in full.
-type debts struct {
+// The kernel's send buffers cannot be measured. They are bounded for each socket, and counted in full
+// for each backlogged connection.
+type sendBudget struct {
 	s      *Server
 	budget int64 // 0 is none
 
 	total atomic.Int64
 
-	mu      sync.Mutex
-	debtors map[*conn]struct{} // those with more than one chunk waiting
+	mu         sync.Mutex
+	backlogged map[*conn]struct{} // those with more than one chunk waiting
 }
 
 const (
@@ -31,8 +31,8 @@ const (
 	kernelShare  = 2 * socketBuffer
 )
 
-func newDebts(s *Server) *debts {
-	return &debts{s: s, budget: s.o.MaxUnsent, debtors: map[*conn]struct{}{}}
+func newSendBudget(s *Server) *sendBudget {
+	return &sendBudget{s: s, budget: s.o.MaxUnsent, backlogged: map[*conn]struct{}{}}
 }
 
 // boundKernel bounds what the kernel holds for a socket.
@@ -43,17 +43,17 @@ func boundKernel(nc net.Conn) {
 }
 
 // changed notes how many bytes wait for a connection, whose lock is held.
-func (d *debts) changed(c *conn, n int) {
-	c.owes.Add(int64(n))
+func (d *sendBudget) changed(c *conn, n int) {
+	c.unsent.Add(int64(n))
 	change := int64(n)
-	if owing := c.queued > writeChunk; owing != c.owing {
-		c.owing = owing
+	if backlogged := c.queued > writeChunk; backlogged != c.backlogged {
+		c.backlogged = backlogged
 		d.mu.Lock()
-		if owing {
-			d.debtors[c] = struct{}{}
+		if backlogged {
+			d.backlogged[c] = struct{}{}
 			change += kernelShare
 		} else {
-			delete(d.debtors, c)
+			delete(d.backlogged, c)
 			change -= kernelShare
 		}
 		d.mu.Unlock()
@@ -61,9 +61,9 @@ func (d *debts) changed(c *conn, n int) {
 	d.total.Add(change)
 }
 
-// settle closes the largest debtors until the rest is within the budget. The caller holds no
+// enforce closes the slowest readers until the rest is within the budget. The caller holds no
 // lock of a connection.
-func (d *debts) settle() {
+func (d *sendBudget) enforce() {
 	over := d.total.Load() - d.budget
 	if d.budget == 0 || over <= 0 {
 		return
@@ -74,8 +74,8 @@ func (d *debts) settle() {
 		return
 	}
 	var most *conn
-	for c := range d.debtors {
-		if !c.shed.Load() && (most == nil || c.owes.Load() > most.owes.Load()) {
+	for c := range d.backlogged {
+		if !c.shed.Load() && (most == nil || c.unsent.Load() > most.unsent.Load()) {
 			most = c
 		}
 	}
@@ -84,15 +84,15 @@ func (d *debts) settle() {
 	}
 	d.mu.Unlock()
 	if most == nil {
-		return // what is over is being written off
+		return // the connections that hold the excess are being cut
 	}
 	d.s.o.Observer.Limited(LimitUnsent)
-	most.writeOff()
-	d.settle()
+	most.dropSlowReader()
+	d.enforce()
 }
 
-// writeOff cuts the connection of a slow reader. What the kernel holds for it goes as well.
-func (c *conn) writeOff() {
+// dropSlowReader cuts the connection of a slow reader. What the kernel holds for it goes as well.
+func (c *conn) dropSlowReader() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.state() == stateDead {

@@ -84,9 +84,9 @@ func (s *street) wantUpgrade(from string, want int) net.Conn {
 }
 
 func (s *street) sockets() int {
-	s.srv.crowd.mu.Lock()
-	defer s.srv.crowd.mu.Unlock()
-	return s.srv.crowd.n
+	s.srv.connLimiter.mu.Lock()
+	defer s.srv.connLimiter.mu.Unlock()
+	return s.srv.connLimiter.n
 }
 
 // One address opens sockets without end. It gets what it may have, whatever they speak, and

@@ -12,7 +12,7 @@ import (
 
 // Slow readers, each within its own bound, together have more unsent than the server may have:
 // the one with the most goes, and no other.
-func TestLargestDebtorGoesFirst(t *testing.T) {
+func TestSlowestReaderGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec, obs := gatewaytest.NewRecorder(), &counting{}
 		const budget = 4 << 20
@@ -24,8 +24,8 @@ func TestLargestDebtorGoesFirst(t *testing.T) {
 		ids := rec.WaitConnects(t, readers)
 		post := func(i, n int) error {
 			_, err := s.Post(t.Context(), ids[i], gateway.Message{Data: []byte(repeat(n))})
-			if owed := s.debts.total.Load(); owed > budget {
-				t.Errorf("%d bytes are unsent", owed)
+			if unsent := s.sendBudget.total.Load(); unsent > budget {
+				t.Errorf("%d bytes are unsent", unsent)
 			}
 			return err
 		}
@@ -40,7 +40,7 @@ func TestLargestDebtorGoesFirst(t *testing.T) {
 		if n := obs.limits()[LimitUnsent]; n != 0 {
 			t.Fatalf("%d are closed within the budget", n)
 		}
-		for range 5 { // the first one takes what is left, and still owes less than the last
+		for range 5 { // the first one takes what is left, and still has less unsent than the last
 			_ = post(0, 95<<10)
 		}
 		synctest.Wait()
@@ -59,8 +59,8 @@ func TestLargestDebtorGoesFirst(t *testing.T) {
 			t.Errorf("the one with the most: %v", err)
 		}
 		time.Sleep(time.Minute)
-		if owed := s.debts.total.Load(); owed != 0 || len(s.debts.debtors) != 0 {
-			t.Errorf("%d bytes of %d debtors are left when all are gone", owed, len(s.debts.debtors))
+		if unsent := s.sendBudget.total.Load(); unsent != 0 || len(s.sendBudget.backlogged) != 0 {
+			t.Errorf("%d bytes of %d connections are left when all are gone", unsent, len(s.sendBudget.backlogged))
 		}
 	})
 }

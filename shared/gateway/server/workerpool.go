@@ -2,12 +2,12 @@ package server
 
 import "sync"
 
-// crew runs the read and write loops of the connections that park. A new goroutine for each
+// workerPool runs the read and write loops of the connections that park. A new goroutine for each
 // run would grow its stack each time, which costs more than most messages do.
 //
-// The crew has no limit, and no task waits for the end of another: while tasks are queued, one
+// The worker pool has no limit, and no task waits for the end of another: while tasks are queued, one
 // worker is always on its way to them. So there are about as many workers as blocked tasks.
-type crew struct {
+type workerPool struct {
 	mu     sync.Mutex
 	tasks  []task // tasks[next:] are queued
 	next   int
@@ -22,14 +22,14 @@ type task struct {
 }
 
 // do queues a task. It never waits, and the caller may hold any lock.
-func (w *crew) do(run func(*conn), c *conn) {
+func (w *workerPool) do(run func(*conn), c *conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.tasks = append(w.tasks, task{run, c})
 	w.callLocked()
 }
 
-func (w *crew) callLocked() {
+func (w *workerPool) callLocked() {
 	if w.called || len(w.tasks) == 0 {
 		return
 	}
@@ -43,7 +43,7 @@ func (w *crew) callLocked() {
 	w.idle = w.idle[:last]
 }
 
-func (w *crew) takeLocked() task {
+func (w *workerPool) takeLocked() task {
 	t := w.tasks[w.next]
 	if w.next++; 2*w.next >= len(w.tasks) {
 		n := copy(w.tasks, w.tasks[w.next:])
@@ -53,7 +53,7 @@ func (w *crew) takeLocked() task {
 	return t
 }
 
-func (w *crew) work() {
+func (w *workerPool) work() {
 	call := make(chan bool, 1)
 	for called := true; called; called = <-call {
 		w.mu.Lock()
@@ -74,8 +74,8 @@ func (w *crew) work() {
 	}
 }
 
-// dismiss ends the idle workers, so that a burst leaves no stacks behind.
-func (w *crew) dismiss() {
+// trimIdle ends the idle workers, so that a burst leaves no stacks behind.
+func (w *workerPool) trimIdle() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, call := range w.idle {
@@ -88,9 +88,9 @@ func (w *crew) dismiss() {
 }
 
 // end ends each worker as soon as it is idle.
-func (w *crew) end() {
+func (w *workerPool) end() {
 	w.mu.Lock()
 	w.ended = true
 	w.mu.Unlock()
-	w.dismiss()
+	w.trimIdle()
 }

@@ -7,10 +7,10 @@ import (
 )
 
 // The bubble fails the test if a worker outlives it.
-func TestCrewRunsTasksBehindBlockedOnes(t *testing.T) {
+func TestWorkerPoolRunsTasksBehindBlockedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 100
-		var w crew
+		var w workerPool
 		round := func(meanwhile func()) {
 			t.Helper()
 			var begun atomic.Int32
@@ -26,12 +26,12 @@ func TestCrewRunsTasksBehindBlockedOnes(t *testing.T) {
 			close(release)
 			synctest.Wait()
 		}
-		round(w.dismiss)
+		round(w.trimIdle)
 		round(func() {})
 		if len(w.idle) != n {
 			t.Errorf("%d workers after two rounds of %d tasks", len(w.idle), n)
 		}
-		w.dismiss()
+		w.trimIdle()
 		round(w.end)
 	})
 }

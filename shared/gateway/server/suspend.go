@@ -12,23 +12,23 @@ import (
 // maxPause is longer than the wheel of a busy server takes between two ticks.
 const maxPause = 3 * tick
 
-// pulse notices that the server was stopped. The wheel beats it, as long as there are
+// suspendDetector notices that the server was stopped. The wheel beats it, as long as there are
 // connections.
-type pulse struct {
+type suspendDetector struct {
 	last    atomic.Int64 // 0: nobody beats it
 	resumed atomic.Int64
 }
 
-func (p *pulse) beat(now time.Duration) {
+func (p *suspendDetector) beat(now time.Duration) {
 	p.resumed.Store(int64(p.resumedAt(now)))
 	p.last.Store(int64(now))
 }
 
-func (p *pulse) rest() { p.last.Store(0) }
+func (p *suspendDetector) rest() { p.last.Store(0) }
 
 // resumedAt is when the server has gone on after it was stopped for the last time. Who asks
 // may be faster than the wheel.
-func (p *pulse) resumedAt(now time.Duration) time.Duration {
+func (p *suspendDetector) resumedAt(now time.Duration) time.Duration {
 	if last := time.Duration(p.last.Load()); last != 0 && now-last > maxPause {
 		return now
 	}
@@ -37,5 +37,5 @@ func (p *pulse) resumedAt(now time.Duration) time.Duration {
 
 // running is since when a state that began at a time has lasted without a stop of the server.
 func (s *Server) running(since time.Duration) time.Duration {
-	return max(since, s.pulse.resumedAt(s.now()))
+	return max(since, s.suspendDetector.resumedAt(s.now()))
 }

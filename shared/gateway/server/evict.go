@@ -1,0 +1,67 @@
+package server
+
+import (
+	"net/netip"
+
+	"blindpost/shared/gateway"
+)
+
+const (
+	// reserved is how many WebSockets of a household go before those of unknown clients.
+	reserved = 16
+	// maxReserves bounds the addresses that are remembered.
+	maxReserves = 1 << 16
+)
+
+// Reserve keeps slots for an address until the process ends. When the server is full, its first
+// WebSockets do not yield to unknown clients, and unknown clients yield to them.
+func (s *Server) Reserve(ip netip.Addr) {
+	c, at := s.connLimiter, gateway.Subscriber(ip)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !ip.IsValid() || c.reserves[at] > 0 {
+		return
+	}
+	for other := range c.reserves {
+		if len(c.reserves) < maxReserves {
+			break
+		}
+		delete(c.reserves, other)
+	}
+	c.reserves[at] = reserved
+}
+
+// evictWebSocket cuts a WebSocket to make room for one of ip, and reports whether it did.
+func (c *connLimiter) evictWebSocket(ip netip.Addr) bool {
+	webSocket := c.evictionCandidate(gateway.Subscriber(ip))
+	if webSocket == nil {
+		return false
+	}
+	c.o.Observer.Limited(LimitSockets)
+	webSocket.fail(gateway.CloseTryLater, "the relay is full")
+	return true
+}
+
+// evictionCandidate is the newest WebSocket of the address with the most above its reserve, if that has at
+// least two more than the newcomer's; otherwise nil.
+func (c *connLimiter) evictionCandidate(newcomer netip.Prefix) *conn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	most := 2 - c.reserves[newcomer]
+	if subscriber := c.subscribers[newcomer]; subscriber != nil {
+		most += subscriber.webSockets
+	}
+	var sockets []*socketSlot
+	for from, subscriber := range c.subscribers {
+		if n := subscriber.webSockets - c.reserves[from]; subscriber.webSockets > 0 && n >= most {
+			most, sockets = n+1, subscriber.sockets
+		}
+	}
+	newest := &socketSlot{}
+	for _, p := range sockets {
+		if p.webSocket != nil && p.number > newest.number {
+			newest = p
+		}
+	}
+	return newest.webSocket
+}
