@@ -4,12 +4,12 @@
 //
 // # Parts
 //
-// Each type owns one kind of state, and uses only those listed before it:
+// Each type has one responsibility, and uses only those listed before it:
 //
 //   - [Env]: the table, front, clock, log, ids and limits that all share.
 //   - [Protocols]: the registered protocols, with their optional interfaces resolved.
 //   - [Jobs]: sends jobs, and maps a kind of job to its handler.
-//   - [Members]: member items and their locks.
+//   - [Members]: reads, creates and locks member items.
 //   - [Conns]: connection records and their rate limits. Nothing else closes a connection.
 //   - [Runtime]: what differs between one process (local.go) and Lambda (lambda*.go). One process also
 //     has a [Memory].
@@ -32,6 +32,10 @@
 // decision is one conditional write, on DynamoDB as on bbolt, and two handlers cannot disagree. A
 // member that has just connected is draining: its keeper posts the backlog in order, and then
 // sets it to open on condition that nothing was added meanwhile.
+//
+// The item therefore has several writers, each with attributes of its own: [Sessions] writes the
+// connection and the epoch, [Groups] the suspension and the removal, the keeper its counters and fences,
+// package wake the push state, and the protocol the token and its own attributes.
 //
 // Within one process the frames of a member are also handled one at a time ([Members.Lock]). That
 // closes the window between reading the member item and posting a live message, which no condition
