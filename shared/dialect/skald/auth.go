@@ -318,7 +318,7 @@ func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldp
 	if err := au.answerWebPush(ctx, auth, self, ok.GetAuthOk()); err != nil {
 		return err
 	}
-	if err := au.reply(ctx, c, ok); err != nil {
+	if err := au.post(ctx, c, ok); err != nil {
 		return err
 	}
 	if c.Role == roleAgent {

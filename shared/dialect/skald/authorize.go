@@ -27,34 +27,34 @@ type clientLists struct {
 // transaction deletes them with their device tokens, then their connections are closed
 // and their mailboxes purged. AuthorizeOk is sent after that. What does not fit into one
 // transaction is noted first, see keepList.
-func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Authorize) error {
+func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.Authorize) (outcome, error) {
 	wanted := make(map[string]bool, len(a.GetClients()))
 	for _, pub := range a.GetClients() {
 		if len(pub) != keySize {
-			return cl.fail(ctx, c, codeBadRequest, "a public key has 32 bytes")
+			return failure(codeBadRequest, "a public key has 32 bytes"), nil
 		}
 		wanted[hex.EncodeToString(pub)] = true
 	}
 	for range cl.core.attempts(ctx) {
 		self, err := cl.core.Members.Self(ctx, c)
 		if err != nil || self == nil || self.Conn != c.ID {
-			return err // replaced: an old list must not override a newer one
+			return outcome{}, err // replaced: an old list must not override a newer one
 		}
 		if unfinished(self) { // an earlier list, or this one
 			if err := cl.finishList(ctx, self); err != nil {
-				return err
+				return outcome{}, err
 			}
 			continue
 		}
 		members, err := cl.core.Members.List(ctx, c.Group, self.Generation)
 		if err != nil {
-			return err
+			return outcome{}, err
 		}
 		if slices.ContainsFunc(members, pairedAgain) {
 			// The others hear that they are gone before the list lets them in: now that is true.
 			finished, err := cl.core.Groups.FinishRemovals(ctx, c.Group)
 			if err := errors.Join(err, cl.core.Groups.AnnounceRemovals(ctx, finished)); err != nil {
-				return err
+				return outcome{}, err
 			}
 		}
 		plan := planAuthorize(members, wanted)
@@ -72,20 +72,19 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("failed to authorise: %w", err)
+			return outcome{}, fmt.Errorf("failed to authorise: %w", err)
 		}
 		// This also finishes the removals of an earlier Authorize that was interrupted.
 		finished, err := cl.core.Groups.FinishRemovals(ctx, c.Group)
 		if err != nil {
-			return err
+			return outcome{}, err
 		}
-		replied := cl.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthorizeOk{
+		removals := finished.Without(core.PurgeRepaired)
+		return outcome{removals: &removals, answer: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthorizeOk{
 			AuthorizeOk: &skaldpb.AuthorizeOk{Authorized: uint32(len(plan.stay))},
-		}})
-		// The others are told although the answer has failed: not every front comes again.
-		return errors.Join(replied, cl.core.Groups.AnnounceRemovals(ctx, finished.Without(core.PurgeRepaired)))
+		}}}, nil
 	}
-	return fmt.Errorf("failed to authorise: %w", table.ErrBusy)
+	return outcome{}, fmt.Errorf("failed to authorise: %w", table.ErrBusy)
 }
 
 // listGuard holds while c is the connection of the agent, and no client has paired since the agent

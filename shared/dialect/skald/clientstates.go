@@ -29,17 +29,17 @@ func askForReports(agent *core.Member, a *skaldpb.Auth) core.MemberChange {
 }
 
 // clientStates answers with the state of every authorised client.
-func (d *Dialect) clientStates(ctx context.Context, c *core.Conn) error {
+func (d *Dialect) clientStates(ctx context.Context, c *core.Conn) (outcome, error) {
 	if c.Role != roleAgent {
-		return d.fail(ctx, c, codeBadRequest, "this frame is for the agent")
+		return failure(codeBadRequest, "this frame is for the agent"), nil
 	}
 	members, err := d.core.Members.ListAll(ctx, c.Group)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	i := slices.IndexFunc(members, func(m *core.Member) bool { return m.Lane == c.Lane() })
 	if i < 0 {
-		return d.cutOff(ctx, c)
+		return outcome{senderRemoved: true}, nil
 	}
 	states := &skaldpb.ClientStates{NowMs: uint64(d.core.Now().UnixMilli())}
 	for _, m := range members {
@@ -48,11 +48,11 @@ func (d *Dialect) clientStates(ctx context.Context, c *core.Conn) error {
 		}
 		online, err := d.core.Waker.Reachable(ctx, m)
 		if err != nil {
-			return err
+			return outcome{}, err
 		}
 		states.Clients = append(states.Clients, d.clientState(m, online, d.core.Waker.Status(m)))
 	}
-	return d.reply(ctx, c, &skaldpb.RelayFrame{ClientStates: states})
+	return outcome{answer: &skaldpb.RelayFrame{ClientStates: states}}, nil
 }
 
 // ReportPush implements core.PushReporter. The report bypasses the agent's mailbox, so it goes only to

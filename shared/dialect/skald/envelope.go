@@ -56,49 +56,27 @@ func (d *Dialect) EnvelopeRecipient(e gateway.FrameEvent) string {
 	return ""
 }
 
-// entry is the entry of an envelope that is being handled. It travels in the context, so that the
-// handlers of the base protocol serve both: what they reply becomes its result.
-type entry struct {
-	result skaldpb.Result
-	// order, expendable and hints are set for a stored message.
-	order      *mailbox.Order
-	expendable bool
-	hints      mailbox.Hints
-	// closed says that the handler has closed the connection.
-	closed bool
-}
-
-type entryKey struct{}
-
-// entryOf returns nil for a plain frame.
-func entryOf(ctx context.Context, c *core.Conn) *entry {
-	if !c.Acknowledges() {
-		return nil
-	}
-	e, _ := ctx.Value(entryKey{}).(*entry)
-	return e
-}
-
 // ackedFrame handles a frame with an acknowledgement, an envelope or both.
-func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, eventID string) (kind string, _ error) {
-	if kind = "ack"; f.GetEnvelope() != nil {
+func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, eventID string) (kind string, o outcome, err error) {
+	env := f.GetEnvelope()
+	if kind = "ack"; env != nil {
 		kind = "envelope"
 	}
 	if ack := f.GetAck(); ack != 0 {
-		if err := d.Acknowledge(ctx, c, int64(min(ack, math.MaxInt64))); err != nil {
-			return kind, err
-		}
+		err = d.Acknowledge(ctx, c, int64(min(ack, math.MaxInt64)))
 	}
-	if f.GetEnvelope() == nil {
-		return kind, nil
+	if err != nil || env == nil {
+		return kind, o, err
 	}
-	return kind, d.envelope(ctx, c, f.GetEnvelope(), eventID)
+	if fault := envelopeFault(env); fault != "" {
+		o, err = d.reject(ctx, c, fault)
+		return kind, o, err
+	}
+	return kind, o, d.envelope(ctx, c, env, eventID)
 }
 
+// envelope handles the entries of an envelope in order, and posts their results.
 func (d *Dialect) envelope(ctx context.Context, c *core.Conn, env *skaldpb.Envelope, eventID string) error {
-	if fault := envelopeFault(env); fault != "" {
-		return d.reject(ctx, c, fault)
-	}
 	number := int64(env.GetNumber())
 	if sometimes.True(number <= c.LastEnvelope(), "skald: an envelope comes again or late") {
 		return nil
@@ -107,11 +85,18 @@ func (d *Dialect) envelope(ctx context.Context, c *core.Conn, env *skaldpb.Envel
 	results := &skaldpb.Results{Envelope: env.GetNumber()}
 	for i, in := range env.GetEntries() {
 		c.BeginEntry(eventID, i)
-		e := new(entry)
-		if err := d.handleEntry(context.WithValue(ctx, entryKey{}, e), c, &b, in, e); err != nil || e.closed {
+		handle := d.commandEntry
+		if in.GetFrame().GetMessage() != nil {
+			handle = d.messageEntry
+		}
+		o, err := handle(ctx, c, &b, in)
+		if err == nil {
+			err = d.afterAnswer(ctx, c, o)
+		}
+		if err != nil || o.senderRemoved {
 			return err
 		}
-		results.Results = append(results.Results, &e.result)
+		results.Results = append(results.Results, o.result())
 	}
 	// Before the answer: once the sender knows it, no older copy may contradict it.
 	if b.decisive {
@@ -150,64 +135,66 @@ type batch struct {
 	// decisive says that an entry was a command or was refused, which only the number of the
 	// envelope records.
 	decisive bool
-	// overBudget is the result of a message that met the rate limit, and stored the last id that a
+	// overBudget is the outcome of a message that met the rate limit, and stored the last id that a
 	// copy has found stored, by recipient. Both answer later entries without a read, so that
 	// an envelope that costs its sender no budget costs us little.
-	overBudget *skaldpb.Result
+	overBudget outcome
 	stored     map[string]uint64
 }
 
-func (d *Dialect) handleEntry(ctx context.Context, c *core.Conn, b *batch, in *skaldpb.Entry, e *entry) error {
-	f, r := in.GetFrame(), &e.result
-	size := int64(proto.Size(f))
-	m := f.GetMessage()
-	if m == nil {
-		if f.GetPushTest() != nil {
-			return d.limited(ctx, c, func() error { return d.pushTest(ctx, c) })
-		}
-		if f.GetClientStates() != nil {
-			return d.limited(ctx, c, func() error { return d.clientStates(ctx, c) })
-		}
-		b.decisive = b.decisive || f.GetPresenceRequest() == nil
-		_, err := d.command(ctx, c, f, size)
-		if r.Answer == nil {
-			r.Retry = true // the connection was replaced
-		}
-		return err
+func (d *Dialect) commandEntry(ctx context.Context, c *core.Conn, b *batch, in *skaldpb.Entry) (outcome, error) {
+	f := in.GetFrame()
+	switch {
+	case f.GetPushTest() != nil:
+		return d.limited(ctx, c, func() (outcome, error) { return d.pushTest(ctx, c) })
+	case f.GetClientStates() != nil:
+		return d.limited(ctx, c, func() (outcome, error) { return d.clientStates(ctx, c) })
 	}
-	to := string(m.GetPeer())
-	if !m.GetLive() {
+	b.decisive = b.decisive || f.GetPresenceRequest() == nil
+	kind, o, err := d.command(ctx, c, f, int64(proto.Size(f)))
+	if kind == kindRelayOnly {
+		return d.reject(ctx, c, "this frame is the relay's")
+	}
+	if o.answer == nil {
+		o.retry = true // the connection was replaced
+	}
+	return o, err
+}
+
+func (d *Dialect) messageEntry(ctx context.Context, c *core.Conn, b *batch, in *skaldpb.Entry) (outcome, error) {
+	f, msg := in.GetFrame(), &mailbox.Message{}
+	to := string(f.GetMessage().GetPeer())
+	if !f.GetMessage().GetLive() {
 		if in.GetId() == 0 {
 			return d.reject(ctx, c, "a stored message has an id")
 		}
 		if in.GetId() < b.stored[to] {
-			return nil
+			return outcome{}, nil
 		}
-		e.order = &mailbox.Order{Stream: b.stream, ID: in.GetId(), After: in.GetAfter()}
-		e.expendable, e.hints = in.GetExpendable(), hintsOf(in)
+		msg.Order = &mailbox.Order{Stream: b.stream, ID: in.GetId(), After: in.GetAfter()}
+		msg.Expendable, msg.Hints = in.GetExpendable(), hintsOf(in)
 	}
-	if over := b.overBudget; over != nil {
-		r.Answer, r.Retry, r.RetryAfterMs = over.Answer, true, over.RetryAfterMs
-		return nil
+	if b.overBudget.retry {
+		return b.overBudget, nil
 	}
-	err := d.message(ctx, c, f, size)
+	o, err := d.message(ctx, c, f, int64(proto.Size(f)), msg)
 	switch {
-	case r.RetryAfterMs != 0:
-		b.overBudget = r
-	case e.order == nil:
-	case e.order.Stored != 0:
+	case o.retryAfter != 0:
+		b.overBudget = o
+	case msg.Order == nil:
+	case msg.Order.Stored != 0:
 		if b.stored == nil {
 			b.stored = map[string]uint64{}
 		}
-		b.stored[to] = e.order.Stored
-	case r.Answer != nil && !r.Retry:
+		b.stored[to] = msg.Order.Stored
+	case o.answer != nil && !o.retry:
 		b.decisive = true
 	}
-	return err
+	return o, err
 }
 
 func hintsOf(in *skaldpb.Entry) mailbox.Hints {
-	h := mailbox.Hints{PushTTL: time.Duration(in.GetTtlSeconds()) * time.Second, Repeatable: in.GetTransient(), Topic: in.GetTopic()}
+	h := mailbox.Hints{PushTTL: time.Duration(in.GetTtlSeconds()) * time.Second, Transient: in.GetTransient(), Topic: in.GetTopic()}
 	switch in.GetUrgency() {
 	case skaldpb.Urgency_URGENCY_NONE:
 		h.Urgency = mailbox.UrgencyNone
@@ -215,23 +202,4 @@ func hintsOf(in *skaldpb.Entry) mailbox.Hints {
 		h.Urgency = mailbox.UrgencyLow
 	}
 	return h
-}
-
-// tooFast answers a frame that is over a per-minute limit, which has a new budget after wait.
-func (d *Dialect) tooFast(ctx context.Context, c *core.Conn, wait time.Duration, message string) error {
-	if e := entryOf(ctx, c); e != nil {
-		e.result.Retry, e.result.RetryAfterMs = true, uint32(max(wait, 0).Milliseconds())+1
-	}
-	return d.fail(ctx, c, codeRateLimited, message)
-}
-
-// cutOff closes the connection of a member that was removed.
-func (d *Dialect) cutOff(ctx context.Context, c *core.Conn) error {
-	if e := entryOf(ctx, c); e != nil {
-		e.closed = true
-	}
-	if err := d.post(ctx, c, errorFrame(codeUnauthorized, "the client is not authorised")); err != nil {
-		return err
-	}
-	return d.close(ctx, c, gateway.ClosePolicy, codeUnauthorized)
 }

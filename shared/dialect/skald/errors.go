@@ -50,15 +50,6 @@ func peerOffline(pub []byte) *skaldpb.RelayFrame {
 	}}
 }
 
-// reply answers the frame, or the entry of an envelope, that is being handled.
-func (d *base) reply(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
-	if e := entryOf(ctx, c); e != nil {
-		e.result.Answer = f
-		return nil
-	}
-	return d.post(ctx, c, f)
-}
-
 // post sends a frame to the peer of this connection. A connection that is gone is no
 // error: its Disconnect follows.
 func (d *base) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
@@ -76,11 +67,6 @@ func (d *base) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) er
 	return nil
 }
 
-// fail answers an authenticated peer with an Error. The connection stays.
-func (d *base) fail(ctx context.Context, c *core.Conn, code, message string) error {
-	return d.reply(ctx, c, errorFrame(code, message))
-}
-
 func errorFrame(code, message string) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Error{Error: &skaldpb.Error{Code: code, Message: message}}}
 }
@@ -88,7 +74,7 @@ func errorFrame(code, message string) *skaldpb.RelayFrame {
 // refuse answers with an AuthError and closes (section 12).
 func (d *base) refuse(ctx context.Context, c *core.Conn, role, code, message string) error {
 	d.core.Observer.Authenticated(d.Name(), role, code)
-	err := d.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
+	err := d.post(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
 		AuthError: &skaldpb.AuthError{Code: code, Message: message},
 	}})
 	closeCode := gateway.ClosePolicy

@@ -37,7 +37,7 @@ func (au *authenticator) forgetAgent(ctx context.Context, c *core.Conn, pub []by
 		return err
 	}
 	// Not through refuse, which would count a failed authentication.
-	err = au.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
+	err = au.post(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{
 		AuthError: &skaldpb.AuthError{Code: codeForgotten, Message: "the namespace is deleted"},
 	}})
 	return errors.Join(err, au.close(ctx, c, gateway.CloseNormal, codeForgotten))

@@ -10,6 +10,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/mailbox"
 )
 
 // Frame decodes one frame and gives it to its handler.
@@ -24,7 +25,10 @@ func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 	if c.Private != nil {
 		return d.firstFrame(ctx, c, e)
 	}
-	kind, err := d.nextFrame(ctx, c, e)
+	kind, o, err := d.nextFrame(ctx, c, e)
+	if err == nil {
+		err = d.respond(ctx, c, o)
+	}
 	// Every result has the limit, because the settings may have changed.
 	return kind, gateway.FrameResult{ReadLimit: d.readLimit(c)}, err
 }
@@ -69,74 +73,122 @@ func (d *base) readLimit(c *core.Conn) int64 {
 }
 
 // nextFrame handles a frame of an authenticated peer (section 13).
-func (d *Dialect) nextFrame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, error) {
+func (d *Dialect) nextFrame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (kind string, o outcome, err error) {
 	if e.Oversize {
-		return "oversize", d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than allowed")
+		return "oversize", failure(codePayloadTooLarge, "the frame is larger than allowed"), nil
 	}
 	if e.Text {
-		return "text", nil // ignored: the transport is binary
-	}
-	if peer := canonicalLive(e.Data); peer != nil && c.Joined() && int64(len(e.Data)) <= d.lim().MaxLiveFrame {
-		return "message", d.forward(ctx, c, e.Data, peer)
-	}
-	var f skaldpb.RelayFrame
-	if proto.Unmarshal(e.Data, &f) != nil {
-		return "undecodable", d.reject(ctx, c, "the frame cannot be decoded")
+		return "text", outcome{}, nil // ignored: the transport is binary
 	}
 	size := int64(len(e.Data))
+	if peer := canonicalLive(e.Data); peer != nil && c.Joined() && size <= d.lim().MaxLiveFrame {
+		o, err = d.forward(ctx, c, e.Data, peer)
+		return "message", o, err
+	}
+	var f skaldpb.RelayFrame
 	switch {
+	case proto.Unmarshal(e.Data, &f) != nil:
+		o, err = d.reject(ctx, c, "the frame cannot be decoded")
+		return "undecodable", o, err
 	case f.GetMessage() != nil:
-		return "message", d.message(ctx, c, &f, size)
+		o, err = d.message(ctx, c, &f, size, &mailbox.Message{})
+		return "message", o, err
 	case c.Acknowledges() && f.GetFrame() == nil && (f.GetAck() != 0 || f.GetEnvelope() != nil):
 		return d.ackedFrame(ctx, c, &f, e.ID)
 	case c.Acknowledges() && f.GetAuth() != nil:
-		return "auth", nil // a proxy has repeated it
+		return "auth", outcome{}, nil // a proxy has repeated it
+	case c.Role == roleAgent && isControl(&f) && size <= d.lim().MaxFrame:
+		return commandKind(&f), outcome{}, d.controlOnce(ctx, c, &f)
 	}
 	return d.command(ctx, c, &f, size)
 }
 
-// command handles a frame that is no message.
-func (d *Dialect) command(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64) (kind string, _ error) {
-	if size > d.lim().MaxFrame {
-		return "oversize", d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than allowed")
-	}
-	switch f := f.GetFrame().(type) {
+// kindRelayOnly is the kind of a frame that only the relay may send.
+const kindRelayOnly = "relay_only"
+
+// commandKind names a frame that is no message, for the metrics.
+func commandKind(f *skaldpb.RelayFrame) string {
+	switch f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_PresenceRequest:
-		return "presence_request", d.presenceRequest(ctx, c)
+		return "presence_request"
 	case *skaldpb.RelayFrame_Authorize:
-		return "authorize", d.control(ctx, c, d.delayed, func() error { return d.lists.authorize(ctx, c, f.Authorize) })
+		return "authorize"
 	case *skaldpb.RelayFrame_PairingStart:
-		return "pairing_start", d.control(ctx, c, d.limited, func() error { return d.pairer.pairingStart(ctx, c, f.PairingStart) })
+		return "pairing_start"
 	case *skaldpb.RelayFrame_PairingStop:
-		return "pairing_stop", d.control(ctx, c, d.delayed, func() error { return d.pairer.pairingStop(ctx, c) })
+		return "pairing_stop"
 	case *skaldpb.RelayFrame_Auth:
-		if sometimes.True(c.WasDone(), "skald: an accepted Auth comes again") {
-			return "auth", nil // the Auth that was accepted, delivered again
-		}
-		return "auth", d.reject(ctx, c, "the connection is authenticated already")
+		return "auth"
 	case nil:
-		return "empty", d.reject(ctx, c, "the frame is empty")
-	default:
-		if entryOf(ctx, c) != nil {
-			return "relay_only", d.reject(ctx, c, "this frame is the relay's")
-		}
-		return "relay_only", nil // only the relay may send it: ignored
+		return "empty"
 	}
+	return kindRelayOnly
+}
+
+// command handles a frame that is no message. It ignores one that only the relay may send.
+func (d *Dialect) command(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64) (kind string, o outcome, err error) {
+	switch {
+	case size > d.lim().MaxFrame:
+		return "oversize", failure(codePayloadTooLarge, "the frame is larger than allowed"), nil
+	case f.GetPresenceRequest() != nil:
+		o, err = d.presenceRequest(ctx, c)
+	case isControl(f):
+		o, err = d.control(ctx, c, f)
+	case f.GetAuth() != nil && !sometimes.True(c.WasDone(), "skald: an accepted Auth comes again"):
+		o, err = d.reject(ctx, c, "the connection is authenticated already")
+	case f.GetFrame() == nil:
+		o, err = d.reject(ctx, c, "the frame is empty")
+	}
+	return commandKind(f), o, err
+}
+
+// isControl reports whether a frame is one of those that only the agent may send.
+func isControl(f *skaldpb.RelayFrame) bool {
+	return f.GetAuthorize() != nil || f.GetPairingStart() != nil || f.GetPairingStop() != nil
+}
+
+func (d *Dialect) control(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) (outcome, error) {
+	switch {
+	case c.Role != roleAgent:
+		return d.reject(ctx, c, "this frame is for the agent")
+	case f.GetAuthorize() != nil:
+		return d.delayed(ctx, c, func() (outcome, error) { return d.lists.authorize(ctx, c, f.GetAuthorize()) })
+	case f.GetPairingStart() != nil:
+		return d.limited(ctx, c, func() (outcome, error) { return d.pairer.pairingStart(ctx, c, f.GetPairingStart()) })
+	}
+	return d.delayed(ctx, c, func() (outcome, error) { return d.pairer.pairingStop(ctx, c) })
+}
+
+// controlOnce handles and answers a plain control frame, unless it was handled before: an old list would
+// revoke clients on a newer one, and an old token would be valid again. In an envelope, the envelope's
+// number prevents that.
+func (d *Dialect) controlOnce(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) error {
+	if sometimes.True(c.WasDone(), "skald: a control frame comes again") {
+		return nil
+	}
+	o, err := d.control(ctx, c, f)
+	if err == nil {
+		err = d.respond(ctx, c, o)
+	}
+	if err != nil || o.retry {
+		return err
+	}
+	return d.core.Conns.SaveDone(ctx, c) // after the answer, so that a crash cannot lose that
 }
 
 // reject answers a frame that cannot be handled with bad_request, within the rate limit
 // of frames that are no messages.
-func (d *Dialect) reject(ctx context.Context, c *core.Conn, message string) error {
-	return d.limited(ctx, c, func() error { return d.fail(ctx, c, codeBadRequest, message) })
+func (d *Dialect) reject(ctx context.Context, c *core.Conn, message string) (outcome, error) {
+	return d.limited(ctx, c, func() (outcome, error) { return failure(codeBadRequest, message), nil })
 }
 
-func (d *Dialect) limited(ctx context.Context, c *core.Conn, handle func() error) error {
+func (d *Dialect) limited(ctx context.Context, c *core.Conn, handle func() (outcome, error)) (outcome, error) {
 	ok, err := d.core.Conns.TakeControl(ctx, c)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	if !ok {
-		return d.tooFast(ctx, c, d.core.Conns.ControlBudgetIn(c), "too many frames on this connection")
+		return tooFast(d.core.Conns.ControlBudgetIn(c), "too many frames on this connection"), nil
 	}
 	return handle()
 }
@@ -146,34 +198,13 @@ const authorizePause = time.Second
 
 // delayed is limited for a frame that is never refused: over the limit, the frames behind it
 // wait. An agent only logs an Error, and believes that its list is in force.
-func (d *Dialect) delayed(ctx context.Context, c *core.Conn, handle func() error) error {
+func (d *Dialect) delayed(ctx context.Context, c *core.Conn, handle func() (outcome, error)) (outcome, error) {
 	ok, err := d.core.Conns.TakeControl(ctx, c)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	if !ok {
 		c.Pause(authorizePause)
 	}
 	return handle()
-}
-
-// control runs the handler of a frame that only the agent may send, within the rate
-// limit of frames that are no messages. A frame that was handled is not handled again:
-// an old list would revoke clients on a newer one, and an old token would be valid again.
-func (d *Dialect) control(ctx context.Context, c *core.Conn, within func(context.Context, *core.Conn, func() error) error, handle func() error) error {
-	if c.Role != roleAgent {
-		return d.reject(ctx, c, "this frame is for the agent")
-	}
-	if entryOf(ctx, c) != nil {
-		return within(ctx, c, handle) // the number of its envelope keeps it from coming again
-	}
-	if sometimes.True(c.WasDone(), "skald: a control frame comes again") {
-		return nil
-	}
-	return within(ctx, c, func() error {
-		if err := handle(); err != nil {
-			return err
-		}
-		return d.core.Conns.SaveDone(ctx, c)
-	})
 }

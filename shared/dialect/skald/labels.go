@@ -13,7 +13,7 @@ func Labels() core.Labels {
 		Refusals: []string{codeChallengeTimeout, codeInvalidSignature, codeUnauthorized, codeNotFound,
 			codePairingClosed, codeRateLimited, codePayloadTooLarge, codeBadRequest},
 		Frames: []string{"auth", "authorize", "pairing_start", "pairing_stop", "message", "presence_request", "pipe_auth",
-			"relay_only", "text", "oversize", "undecodable", "empty", "envelope", "ack"},
+			kindRelayOnly, "text", "oversize", "undecodable", "empty", "envelope", "ack"},
 		Drops: []string{codeRateLimited, "too_large"},
 		Jobs:  []string{jobTimeout, jobLinger, jobList, mailbox.JobAckTimeout},
 	}

@@ -51,14 +51,15 @@ func cutField(b []byte, tag byte) (value, rest []byte) {
 }
 
 // forward is message for a frame in which canonicalLive has found peer.
-func (d *Dialect) forward(ctx context.Context, c *core.Conn, frame []byte, peer *[keySize]byte) error {
+func (d *Dialect) forward(ctx context.Context, c *core.Conn, frame []byte, peer *[keySize]byte) (outcome, error) {
+	msg := &mailbox.Message{Sender: c, Class: core.ClassLive, Frame: core.Frame{Data: frame}}
 	if err := d.charge(ctx, c); err != nil {
-		return d.answerOverBudget(ctx, c, core.ClassLive, nil, err)
+		return d.outcomeOf(msg, err)
 	}
 	recipient := *peer
 	defer func() { *peer = recipient }() // the frame is the front's
 	if _, err := hex.Decode(peer[:], append(make([]byte, 0, 2*keySize), c.Member...)); err != nil {
-		return err
+		return outcome{}, err
 	}
-	return d.deliver(ctx, &mailbox.Letter{Sender: c, Class: core.ClassLive, Frame: core.Frame{Data: frame}}, recipient, nil)
+	return d.deliver(ctx, msg, recipient)
 }

@@ -27,46 +27,50 @@ func (d *Dialect) Recipient(e gateway.FrameEvent) string {
 // errOverBudget says that a message is over the per-minute limit.
 var errOverBudget = errors.New("too many messages on this connection")
 
-// message routes a message to its recipient (section 6).
-func (d *Dialect) message(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64) error {
+// message routes a message to its recipient (section 6). msg has what its envelope says about it, if it
+// came in one; the rest is filled in here.
+func (d *Dialect) message(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, size int64, msg *mailbox.Message) (outcome, error) {
 	m := f.GetMessage()
 	if !c.Joined() {
 		return d.reject(ctx, c, "this connection was for pairing")
 	}
-	class, limit := core.ClassStored, d.lim().MaxFrame
-	if m.GetLive() {
-		class, limit = core.ClassLive, d.lim().MaxLiveFrame
+	limit := d.lim().MaxFrame
+	if msg.Sender, msg.Class = c, core.ClassStored; m.GetLive() {
+		msg.Class, limit = core.ClassLive, d.lim().MaxLiveFrame
 	}
 	code, fault := messageFault(m, size, limit)
-	var err error
-	e := entryOf(ctx, c)
-	if e != nil && e.order != nil && code == "" {
-		e.order.Charge = func() error { return d.charge(ctx, c) } // the mailbox knows whether it is a copy
-	} else {
-		err = d.charge(ctx, c)
+	if msg.Order != nil && code == "" {
+		msg.Order.Charge = func() error { return d.charge(ctx, c) } // the mailbox knows whether it is a copy
+	} else if err := d.charge(ctx, c); err != nil {
+		return d.outcomeOf(msg, err)
 	}
-	switch {
-	case err != nil:
-	case code != "":
-		if code == codePayloadTooLarge {
-			d.core.Observer.Dropped(class, "too_large", 1)
-		}
-		return d.fail(ctx, c, code, fault)
-	default:
-		err = d.route(ctx, c, f, class, e)
+	if code == codePayloadTooLarge {
+		d.core.Observer.Dropped(msg.Class, "too_large", 1)
 	}
-	return d.answerOverBudget(ctx, c, class, e, err)
+	if code != "" {
+		return failure(code, fault), nil
+	}
+	return d.route(ctx, f, msg)
 }
 
-// answerOverBudget turns errOverBudget into an answer to the sender, and returns any other error.
-func (d *Dialect) answerOverBudget(ctx context.Context, c *core.Conn, class core.Class, e *entry, err error) error {
-	if !errors.Is(err, errOverBudget) {
-		return err
+// outcomeOf turns an error that refuses a message into its outcome, and returns any other error.
+func (d *Dialect) outcomeOf(msg *mailbox.Message, err error) (outcome, error) {
+	switch over, isQuota := errors.AsType[*quota.Error](err); {
+	case errors.Is(err, errOverBudget):
+		if msg.Order == nil { // else it is sent again
+			d.core.Observer.Dropped(msg.Class, codeRateLimited, 1)
+		}
+		return tooFast(d.core.Conns.MessageBudgetIn(msg.Sender), errOverBudget.Error()), nil
+	case errors.Is(err, mailbox.ErrOutOfOrder):
+		return outcome{retry: true}, nil
+	case errors.Is(err, mailbox.ErrRemoved):
+		return outcome{senderRemoved: true}, nil
+	case isQuota && over.After > 0:
+		return failure(codeRateLimited, over.Error()), nil
+	case isQuota:
+		return failure(codeQueueFull, over.Error()), nil
 	}
-	if e == nil || class == core.ClassLive { // else it is sent again
-		d.core.Observer.Dropped(class, codeRateLimited, 1)
-	}
-	return d.tooFast(ctx, c, d.core.Conns.MessageBudgetIn(c), errOverBudget.Error())
+	return outcome{}, err
 }
 
 // charge takes a message from the budget of a connection, or returns errOverBudget.
@@ -95,55 +99,39 @@ func messageFault(m *skaldpb.Message, size, limit int64) (code, text string) {
 
 // route hands a message to its recipient. It encodes the frame again: the bytes of the sender could
 // hold more than our decoder has kept, such as a second peer for a decoder that takes the first.
-func (d *Dialect) route(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, class core.Class, e *entry) (err error) {
+func (d *Dialect) route(ctx context.Context, f *skaldpb.RelayFrame, msg *mailbox.Message) (_ outcome, err error) {
 	m := f.GetMessage()
 	peer := [keySize]byte(m.GetPeer())
-	if m.Peer, err = hex.AppendDecode(m.Peer[:0], []byte(c.Member)); err != nil { // the authenticated sender
-		return err
+	if m.Peer, err = hex.AppendDecode(m.Peer[:0], []byte(msg.Sender.Member)); err != nil { // the authenticated sender
+		return outcome{}, err
 	}
-	frame, err := encode(&skaldpb.RelayFrame{Frame: f.GetFrame()}) // what lies beside it could pass for the relay's word
-	if err != nil {
-		return err
+	// Only the message is passed on: what lies beside it could pass for the relay's word.
+	if msg.Frame, err = encode(&skaldpb.RelayFrame{Frame: f.GetFrame()}); err != nil {
+		return outcome{}, err
 	}
-	return d.deliver(ctx, &mailbox.Letter{Sender: c, Class: class, Frame: frame}, peer, e)
+	return d.deliver(ctx, msg, peer)
 }
 
-// deliver addresses a letter to peer, sends it, and tells its sender if it was refused.
-func (d *Dialect) deliver(ctx context.Context, letter *mailbox.Letter, peer [keySize]byte, e *entry) error {
-	c := letter.Sender
-	letter.To, letter.Admit = string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])), mayReceive
-	if e != nil {
-		letter.Order, letter.Expendable, letter.Hints = e.order, e.expendable, e.hints
-	}
-	result, err := d.Send(ctx, letter)
-	if e != nil && (errors.Is(err, mailbox.ErrOutOfOrder) || err == nil && result == core.Stale) {
-		e.result.Retry = true
-		return nil
-	}
-	if over, ok := errors.AsType[*quota.Error](err); ok {
-		code := codeQueueFull
-		if over.After > 0 {
-			code = codeRateLimited
-		}
-		return d.fail(ctx, c, code, over.Error())
-	}
-	if errors.Is(err, mailbox.ErrRemoved) {
-		return d.cutOff(ctx, c)
-	}
+// deliver addresses a message to peer and sends it.
+func (d *Dialect) deliver(ctx context.Context, msg *mailbox.Message, peer [keySize]byte) (outcome, error) {
+	msg.To, msg.Admit = string(hex.AppendEncode(make([]byte, 0, 2*keySize), peer[:])), mayReceive
+	result, err := d.Send(ctx, msg)
 	if err != nil {
-		return err
+		return d.outcomeOf(msg, err)
 	}
 	switch result {
+	case core.Stale:
+		return outcome{retry: true}, nil
 	case core.PeerOffline:
-		return d.reply(ctx, c, peerOffline(bytes.Clone(peer[:])))
+		return outcome{answer: peerOffline(bytes.Clone(peer[:]))}, nil
 	case core.QueueFull:
-		return d.fail(ctx, c, codeQueueFull, "the mailbox of the recipient is full")
+		return failure(codeQueueFull, "the mailbox of the recipient is full"), nil
 	case core.NotFound:
-		return d.fail(ctx, c, codeNotFound, "there is no such recipient in this namespace")
+		return failure(codeNotFound, "there is no such recipient in this namespace"), nil
 	case core.TooLarge:
-		return d.fail(ctx, c, codePayloadTooLarge, "the frame is larger than the recipient's connection carries")
+		return failure(codePayloadTooLarge, "the frame is larger than the recipient's connection carries"), nil
 	}
-	return nil
+	return outcome{}, nil
 }
 
 // mayReceive reports whether messages may go to a member: to the agent, or to an
@@ -154,27 +142,27 @@ func mayReceive(m *core.Member) bool {
 
 // presenceRequest answers with the connected members, the requester included
 // (section 7).
-func (d *Dialect) presenceRequest(ctx context.Context, c *core.Conn) error {
+func (d *Dialect) presenceRequest(ctx context.Context, c *core.Conn) (outcome, error) {
 	if !c.Joined() {
 		return d.reject(ctx, c, "this connection was for pairing")
 	}
 	ok, err := d.core.Conns.TakeMessage(ctx, c)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	if !ok {
-		return d.tooFast(ctx, c, d.core.Conns.MessageBudgetIn(c), errOverBudget.Error())
+		return tooFast(d.core.Conns.MessageBudgetIn(c), errOverBudget.Error()), nil
 	}
 	self, err := d.core.Members.Self(ctx, c)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	if self == nil {
-		return d.cutOff(ctx, c)
+		return outcome{senderRemoved: true}, nil
 	}
 	members, err := d.core.Members.List(ctx, c.Group, self.Generation)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	list := &skaldpb.PresenceList{}
 	for _, m := range members {
@@ -187,5 +175,5 @@ func (d *Dialect) presenceRequest(ctx context.Context, c *core.Conn) error {
 		}
 		list.Online = append(list.Online, pub)
 	}
-	return d.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceList{PresenceList: list}})
+	return outcome{answer: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceList{PresenceList: list}}}, nil
 }

@@ -27,16 +27,16 @@ type pairer struct {
 }
 
 // pairingStart opens a window. It replaces an open window and its token (section 9.1).
-func (pr *pairer) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.PairingStart) error {
+func (pr *pairer) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.PairingStart) (outcome, error) {
 	if len(p.GetPairingToken()) != tokenSize {
-		return pr.fail(ctx, c, codeBadRequest, "a pairing token has 32 bytes")
+		return failure(codeBadRequest, "a pairing token has 32 bytes"), nil
 	}
 	self, err := pr.core.Members.Self(ctx, c)
 	if err != nil || self == nil {
-		return err
+		return outcome{}, err
 	}
 	if !pr.core.Storage.AllowNewOn(c) {
-		return pr.fail(ctx, c, codeRateLimited, noRoom)
+		return failure(codeRateLimited, noRoom), nil
 	}
 	ttl := pr.pairingTTL(p.GetTtl())
 	ready := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingReady{
@@ -44,10 +44,10 @@ func (pr *pairer) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.Pai
 	}}
 	again, err := pr.windowOpenedBy(ctx, c)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	if sometimes.True(again, "skald: an earlier run opened the window") {
-		return pr.reply(ctx, c, ready)
+		return outcome{answer: ready}, nil
 	}
 	hash := sha256.Sum256(p.GetPairingToken())
 	end := pr.core.Now().Add(ttl)
@@ -66,15 +66,15 @@ func (pr *pairer) pairingStart(ctx context.Context, c *core.Conn, p *skaldpb.Pai
 		},
 	})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a replaced agent opens a window") {
-		return nil // c was replaced: its frames no longer count
+		return outcome{}, nil // c was replaced: its frames no longer count
 	}
 	if limit.IsFull(err) {
-		return pr.fail(ctx, c, codeRateLimited, noRoom)
+		return failure(codeRateLimited, noRoom), nil
 	}
 	if err != nil {
-		return fmt.Errorf("failed to open a pairing window: %w", err)
+		return outcome{}, fmt.Errorf("failed to open a pairing window: %w", err)
 	}
-	return pr.reply(ctx, c, ready)
+	return outcome{answer: ready}, nil
 }
 
 // windowOpenedBy reports whether the frame that is being handled has opened the window,
@@ -103,20 +103,20 @@ func (pr *pairer) pairingTTL(seconds uint32) time.Duration {
 }
 
 // pairingStop closes the window (section 9.2).
-func (pr *pairer) pairingStop(ctx context.Context, c *core.Conn) error {
+func (pr *pairer) pairingStop(ctx context.Context, c *core.Conn) (outcome, error) {
 	err := pr.core.Table.Transact(ctx, []table.Op{
 		core.StillCurrent(c),
 		{Action: table.Delete, Key: core.GroupItem(c.Group, windowItem)},
 	})
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: a replaced agent closes a window") {
-		return nil // c was replaced: its frames no longer count
+		return outcome{}, nil // c was replaced: its frames no longer count
 	}
 	if err != nil {
-		return fmt.Errorf("failed to close a pairing window: %w", err)
+		return outcome{}, fmt.Errorf("failed to close a pairing window: %w", err)
 	}
-	return pr.reply(ctx, c, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStopOk{
+	return outcome{answer: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStopOk{
 		PairingStopOk: &skaldpb.PairingStopOk{},
-	}})
+	}}}, nil
 }
 
 // authPairing registers a client that has the token of an open window (section 4.2).
@@ -198,11 +198,11 @@ func (pr *pairer) paired(ctx context.Context, c *core.Conn, group string, p *reg
 		told = pr.mail.PayOwed(ctx, p.owed)
 	}
 	if !p.again {
-		return errors.Join(told, pr.reply(ctx, c, ok))
+		return errors.Join(told, pr.post(ctx, c, ok))
 	}
 	finished, err := pr.core.Groups.FinishRemovals(ctx, group)
 	if err == nil {
-		err = pr.reply(ctx, c, ok)
+		err = pr.post(ctx, c, ok)
 	}
 	return errors.Join(told, err, pr.core.Groups.AnnounceRemovals(ctx, finished))
 }
@@ -231,7 +231,7 @@ func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Me
 			continue
 		}
 		f := clientPaired(pub, m.Attr(attrX25519).Raw(), skaldpb.Platform(m.Platform))
-		if err := pr.reply(ctx, c, f); err != nil {
+		if err := pr.post(ctx, c, f); err != nil {
 			return err
 		}
 	}

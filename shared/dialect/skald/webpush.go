@@ -67,33 +67,33 @@ func (au *authenticator) answerWebPush(ctx context.Context, a *skaldpb.Auth, sel
 }
 
 // pushTest pushes to the caller's own subscription, and answers what the push service has said.
-func (d *Dialect) pushTest(ctx context.Context, c *core.Conn) error {
+func (d *Dialect) pushTest(ctx context.Context, c *core.Conn) (outcome, error) {
 	self, err := d.core.Members.Self(ctx, c)
 	switch {
 	case err != nil:
-		return err
+		return outcome{}, err
 	case self == nil:
-		return d.cutOff(ctx, c)
+		return outcome{senderRemoved: true}, nil
 	case !push.IsSubscription(self.Token):
-		return d.fail(ctx, c, codePushFailed, "the relay has no subscription of this client")
+		return failure(codePushFailed, "the relay has no subscription of this client"), nil
 	}
 	within, err := d.core.Counters.Take(ctx, limit.KnownCounter(d.Name(), "test/"+c.Lane()), testsPerMinute)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	if !within {
-		return d.fail(ctx, c, codeRateLimited, "too many test pushes")
+		return failure(codeRateLimited, "too many test pushes"), nil
 	}
 	namespace, err := namespaceOf(c.Group)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	n := push.Notification{Token: self.Token, Platform: push.Web, Kind: push.Wake, TTL: time.Minute}
 	if n.Payload, err = push.WebTest([keySize]byte(namespace), d.text); err != nil {
-		return err
+		return outcome{}, err
 	}
 	if err := d.core.Waker.PushNow(ctx, self, n, testTimeout); err != nil {
-		return d.fail(ctx, c, codePushFailed, err.Error())
+		return failure(codePushFailed, err.Error()), nil
 	}
-	return d.reply(ctx, c, &skaldpb.RelayFrame{PushTest: &skaldpb.PushTest{}})
+	return outcome{answer: &skaldpb.RelayFrame{PushTest: &skaldpb.PushTest{}}}, nil
 }

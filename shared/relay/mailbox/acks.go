@@ -12,9 +12,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// Delivery to a member that acknowledges. Each entry of its lane is posted with its number and the
+// Delivery to a member that acknowledges. Each entry of its queue is posted with its number and the
 // number of the one before, so the peer can restore their order and see a gap. Entries are posted
-// without a mark and without a note: only Acknowledge deletes them.
+// without a mark and without a post record: only Acknowledge deletes them.
 
 // Numberer is a Dialect whose peers may acknowledge.
 type Numberer interface {
@@ -31,37 +31,37 @@ var _ core.AckKeeper = (*Mailbox)(nil)
 
 // lastUnacked is the number that the next frame for an open member comes after, 0 if the peer has
 // acknowledged everything.
-func (m box) lastUnacked() int64 {
-	if m.unconfirmed() || m.transient() > 0 {
+func (m recipient) lastUnacked() int64 {
+	if m.unconfirmed() || m.ephemeral() > 0 {
 		return m.tail()
 	}
 	return 0
 }
 
-// behindLane keeps a frame that bypasses the lane from overtaking what was posted from there.
-func (po *poster) behindLane(m box, f core.Frame) gateway.Message {
+// behindQueue keeps a frame that bypasses the queue from overtaking what was posted from there.
+func (po *poster) behindQueue(m recipient, f core.Frame) gateway.Message {
 	if after := m.lastUnacked(); after != 0 && m.Acknowledges() {
 		f = po.numberer.Numbered(f, 0, after)
 	}
 	return f.Message(0)
 }
 
-func (po *poster) postNumbered(ctx context.Context, m box, e *entry, after int64) (err error) {
+func (po *poster) postNumbered(ctx context.Context, m recipient, e *entry, after int64) (err error) {
 	msg := po.numberer.Numbered(e.frame, e.seq, after).Message(0)
 	if e.stored() {
-		_, err = po.core.Trail.Post(ctx, m.Conn, msg, m.trace(e, trail.Posted))
+		_, err = po.core.Trail.Post(ctx, m.Conn, msg, m.logEntry(e, trail.Posted))
 	} else {
 		_, err = po.core.Front.Post(ctx, m.Conn, msg)
 	}
 	return err
 }
 
-// Acknowledge deletes the entries up to a number from the lane of a connection, and resumes a drain
+// Acknowledge deletes the entries up to a number from the queue of a connection, and resumes a drain
 // that waits for them. The caller holds the member.
 func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) error {
 	var marks []uint64
 	for after, limit := int64(0), firstPage; after < through; limit = min(4*limit, paceFrames) {
-		entries, err := b.lanes.readLane(ctx, c.Lane(), after, limit)
+		entries, err := b.queues.readPage(ctx, c.Lane(), after, limit)
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 			}
 		}
 	}
-	if err := b.lanes.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
+	if err := b.queues.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
 		return err
 	}
 	resumes := c.Drain.Paused != 0 && through >= c.Drain.Paused
@@ -87,7 +87,7 @@ func (b *Mailbox) Acknowledge(ctx context.Context, c *core.Conn, through int64) 
 }
 
 // postForAcks is postEntries for a member that acknowledges.
-func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m box, entries []*entry, pace *pacer) (gone bool, failed error) {
+func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m recipient, entries []*entry, pace *pacer) (gone bool, failed error) {
 	var w ackWatch
 	for _, e := range entries {
 		if gone = e.epoch > c.Epoch; gone || !pace.fits(len(e.frame.Data)) {
@@ -109,7 +109,7 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m box, entries 
 			break
 		}
 		if err != nil {
-			failed = fmt.Errorf("failed to post from a lane: %w", err)
+			failed = fmt.Errorf("failed to post from a queue: %w", err)
 			break
 		}
 		c.Drain.Posted = e.seq
@@ -128,12 +128,12 @@ func (b *Mailbox) postForAcks(ctx context.Context, c *core.Conn, m box, entries 
 
 // discard drops an entry that this connection will never get: it is bound to an earlier one, or too
 // large for the front. It cannot stay, because the next acknowledgement would cover it.
-func (b *Mailbox) discard(ctx context.Context, m box, e *entry) error {
+func (b *Mailbox) discard(ctx context.Context, m recipient, e *entry) error {
 	if !e.stored() {
-		if err := b.dropTransient(ctx, m, e); err != nil {
+		if err := b.dropEphemeral(ctx, m, e); err != nil {
 			return err
 		}
-		return b.lanes.confirm(ctx, m.Group, m.Key, m.Lane, []uint64{e.mark()})
+		return b.queues.confirm(ctx, m.Group, m.Key, m.Lane, []uint64{e.mark()})
 	}
 	err := b.core.Table.Transact(ctx, m.dropOps(e.mark()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a frame that is too large went before it was dropped") {
@@ -142,13 +142,13 @@ func (b *Mailbox) discard(ctx context.Context, m box, e *entry) error {
 	if err != nil {
 		return fmt.Errorf("failed to drop a frame that is too large: %w", err)
 	}
-	b.lanes.dropped(ctx, m.Member, tooLargeForFront, 1)
+	b.queues.dropped(ctx, m.Member, tooLargeForFront, 1)
 	return nil
 }
 
 // skipToTail ends a drain whose last entries are gone. Senders name the tail as the predecessor of
 // their frames, so the peer has to be told that it will not come. gone says that the connection is.
-func (b *Mailbox) skipToTail(ctx context.Context, c *core.Conn, m box) (gone bool, _ error) {
+func (b *Mailbox) skipToTail(ctx context.Context, c *core.Conn, m recipient) (gone bool, _ error) {
 	if !m.Acknowledges() || m.lastUnacked() <= c.Drain.Posted {
 		return false, nil
 	}
@@ -158,7 +158,7 @@ func (b *Mailbox) skipToTail(ctx context.Context, c *core.Conn, m box) (gone boo
 		return true, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("failed to post the end of a lane: %w", err)
+		return false, fmt.Errorf("failed to post the end of a queue: %w", err)
 	}
 	return false, nil
 }

@@ -46,7 +46,7 @@ type ackWatch struct {
 	Waited time.Duration `json:"w,omitempty"`
 }
 
-func (po *poster) watchAck(ctx context.Context, m box, w ackWatch) error {
+func (po *poster) watchAck(ctx context.Context, m recipient, w ackWatch) error {
 	w.Group, w.Member, w.Conn = m.Group, m.Key, m.Conn
 	body, err := json.Marshal(w)
 	if err != nil {
@@ -56,7 +56,7 @@ func (po *poster) watchAck(ctx context.Context, m box, w ackWatch) error {
 }
 
 // postAndWatch posts the entry that was just appended for an open member.
-func (po *poster) postAndWatch(ctx context.Context, m box, e *entry) error {
+func (po *poster) postAndWatch(ctx context.Context, m recipient, e *entry) error {
 	if err := po.postNumbered(ctx, m, e, m.lastUnacked()); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (po *poster) postAndWatch(ctx context.Context, m box, e *entry) error {
 }
 
 // watchUnposted sees to the push of an entry that waits behind a backlog, or for a lost connection.
-func (po *poster) watchUnposted(ctx context.Context, m box, e *entry) {
+func (po *poster) watchUnposted(ctx context.Context, m recipient, e *entry) {
 	if w := po.deferPush(ctx, m, e); w.Stored != 0 {
 		po.logPushError(ctx, po.watchAck(ctx, m, w))
 	}
@@ -74,7 +74,7 @@ func (po *poster) watchUnposted(ctx context.Context, m box, e *entry) {
 
 // deferPush returns the watch that causes the push of a new entry. For a member that is known to be
 // silent it asks for the push at once instead.
-func (po *poster) deferPush(ctx context.Context, m box, e *entry) ackWatch {
+func (po *poster) deferPush(ctx context.Context, m recipient, e *entry) ackWatch {
 	if !e.wantsPush(po.core.Now()) {
 		return ackWatch{}
 	}
@@ -92,7 +92,7 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 	if err := json.Unmarshal(j.Body, &w); err != nil {
 		return fmt.Errorf("failed to decode a job of kind %q: %w", j.Kind, err)
 	}
-	m, err := b.lanes.find(ctx, w.Group, w.Member)
+	m, err := b.queues.find(ctx, w.Group, w.Member)
 	if err != nil || m.Member == nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (b *Mailbox) AckTimeout(ctx context.Context, j queue.Job) error {
 	return b.probe(ctx, m, w)
 }
 
-func (b *Mailbox) pushIfUnacknowledged(ctx context.Context, m box, w ackWatch) error {
+func (b *Mailbox) pushIfUnacknowledged(ctx context.Context, m recipient, w ackWatch) error {
 	// The end of a connection leaves out the pushes up to the overdue number. Their jobs may not have
 	// run yet, or may have died after they raised it.
 	skippedAtEnd := w.Stored <= m.AckOverdue()
@@ -128,7 +128,7 @@ func (b *Mailbox) pushIfUnacknowledged(ctx context.Context, m box, w ackWatch) e
 }
 
 // probe asks the peer for the acknowledgement of w.Last, and schedules the next probe.
-func (b *Mailbox) probe(ctx context.Context, m box, w ackWatch) error {
+func (b *Mailbox) probe(ctx context.Context, m recipient, w ackWatch) error {
 	if last, err := b.isLastUnacked(ctx, m, w.Last); err != nil || !last {
 		return err // the job of a later entry probes
 	}
@@ -142,7 +142,7 @@ func (b *Mailbox) probe(ctx context.Context, m box, w ackWatch) error {
 }
 
 // isLastUnacked reports whether an entry is the last one posted, and is not acknowledged.
-func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, error) {
+func (b *Mailbox) isLastUnacked(ctx context.Context, m recipient, seq int64) (bool, error) {
 	if !m.Open() {
 		c, err := b.core.Conns.Load(ctx, m.Conn)
 		if err != nil || c == nil || c.Drain.Posted > seq {
@@ -154,19 +154,19 @@ func (b *Mailbox) isLastUnacked(ctx context.Context, m box, seq int64) (bool, er
 		// A slow drain has not saved its place yet. It may still pause or end at this entry.
 		return b.Holds(ctx, m.Member, seq)
 	}
-	entries, err := b.lanes.readLane(ctx, m.Lane, seq-1, 2)
+	entries, err := b.queues.readPage(ctx, m.Lane, seq-1, 2)
 	return len(entries) == 1 && entries[0].seq == seq, err
 }
 
 // Holds reports whether the frame with a number is still stored for a member.
 func (b *Mailbox) Holds(ctx context.Context, m *core.Member, seq int64) (bool, error) {
-	_, found, err := b.core.Find(ctx, laneKey(m.Lane, seq), "a frame that was posted")
+	_, found, err := b.core.Find(ctx, entryKey(m.Lane, seq), "a frame that was posted")
 	return found, err
 }
 
 // Unacknowledged implements [core.AckKeeper].
 func (b *Mailbox) Unacknowledged(ctx context.Context, member *core.Member, seq int64) (bool, error) {
-	switch m := (box{member}); {
+	switch m := (recipient{member}); {
 	case m.stored() == 0:
 		return false, nil
 	case m.awaitsConfirmation(seq):
@@ -176,6 +176,6 @@ func (b *Mailbox) Unacknowledged(ctx context.Context, member *core.Member, seq i
 }
 
 // awaitsConfirmation reports, without a read, that m has confirmed nothing from a number on.
-func (m box) awaitsConfirmation(seq int64) bool {
+func (m recipient) awaitsConfirmation(seq int64) bool {
 	return m.stored() > 0 && m.Kept(attrConfirmed).Num() < seq
 }

@@ -1,23 +1,63 @@
-// Package mailbox keeps frames for the members of a dialect, above package core.
-// Each member has a lane: its mailbox, an ordered list of frames under a cap.
+// Package mailbox stores messages for the members of a protocol and delivers them in order. It lies
+// above package core, and knows no wire format. docs/guarantees.md lists what it promises.
 //
-// Like the core it decides by the member item, which also holds the last number given out
-// in the lane, the number of stored frames, and the fences of the senders:
+// # The queue and the member item
 //
-//   - append puts a frame into the lane under the next number, in one
-//     transaction with the member item and on condition that the connection is
-//     what the sender saw. It is exact about the cap and leaves no holes.
-//   - While a member is draining, others only append. Drain posts the lane in order and
-//     turns the member open on condition that nothing was appended since it looked. From
-//     then on senders append, then post.
-//   - So a frame for a member that is not open goes through its lane, whatever it
-//     is: a live message or a presence event waits there as a transient entry,
-//     bound to that connection and deleted when it ends. Nothing overtakes.
-//   - A frame leaves the lane only when it is confirmed, one by one, so a confirmed
-//     frame never takes an unconfirmed one with it. Where the front confirms nothing, a
-//     sign of life of the connection does; see signs.go. For a member that acknowledges, only
-//     its acknowledgement does; see acks.go.
-//   - The item of a recipient holds the highest epoch that each sender has sent with, its
-//     fence. A frame from an older connection is refused, because it would arrive after
-//     newer messages.
+// Each member has a queue: entries in the table under growing numbers, of which at most
+// Limits.MailboxCap are stored messages. Member.Lane is the id of that queue. The member's own item
+// holds the last number given out, the counters, and the highest epoch with which each sender has
+// written, which is that sender's fence.
+//
+// Every append is one transaction with the member item, on condition that the item is as it was read.
+// So the cap is exact, the numbers have no gaps, and a frame of a replaced connection cannot follow
+// one of its successor. Locks only keep the handlers of one process from failing each other's conditions.
+//
+// # The states of a stored message
+//
+//	         Send
+//	           |
+//	refused <--+--> duplicate
+//	           |
+//	           v      the recipient is open, or drains
+//	        queued ------------------------------------> posted ----------> delivered
+//	         |  ^                                         |  |   confirmed
+//	         |  +------- the connection ends first -------+  |
+//	         |                                               |
+//	         +------------------> dropped <------------------+
+//
+// [Mailbox.Send] accepts a message by the steps in store.go, and it is durable from then on. What
+// follows depends on the recipient (dispatch.go):
+//
+//   - For one that is offline the message stays queued, and a push is asked for (push.go).
+//   - One that has just connected is draining. [Mailbox.Drain] posts its queue oldest first while
+//     senders only append, and then makes it open, on condition that nothing was appended meanwhile
+//     (drain.go).
+//   - To one that is open, the sender posts the message itself. If that fails, the recipient goes back
+//     to draining, so that nothing overtakes.
+//
+// A posted message stays in the queue until it is confirmed, which deletes it (confirm.go). Exactly one
+// kind of evidence counts on a connection:
+//
+//   - the peer's acknowledgement, if it has negotiated those (acks.go, acktimeout.go);
+//   - else, in the binary, the pong to a later ping ([Mailbox.Confirmed]);
+//   - else, on AWS, later activity of the connection (activity.go, postlog.go).
+//
+// If that evidence is late, the recipient gets a push. If the connection ends first, the next one gets
+// the message again (lifecycle.go). A message is dropped only by a named rule: it expires, its recipient
+// is removed, the operator purges it, a front cannot carry it, or a full mailbox evicts it (evict.go).
+//
+// # Other entries
+//
+// A live message or a presence event is posted directly to an open member (live.go, notify.go). For a
+// member that is draining it waits in the queue as an ephemeral entry, so that it overtakes nothing. Such
+// an entry is bound to one connection and is deleted when that ends (ephemeral.go).
+//
+// A notice is a frame of the relay itself that a member must get. It is delivered like a stored message,
+// but neither expires nor counts against the cap (notice.go).
+//
+// # Crashes
+//
+// A handler may die between any two steps and run again. The member item holds the id of each sender's
+// last message, written with that message. So a second run, or a sender's copy, finds the entry and only
+// dispatches it (order.go, withdraw.go). The sweeper finds what no run comes back for (sweep.go).
 package mailbox

@@ -12,52 +12,52 @@ import (
 )
 
 const (
-	// maxTransient bounds the live frames that wait in the lane of a member that
+	// maxEphemeral bounds the live frames that wait in the queue of a member that
 	// is draining, maxLarge the number of them that are larger than large bytes.
-	maxTransient = 64
+	maxEphemeral = 64
 	maxLarge     = 8
-	large        = 64 << 10
+	largeFrame   = 64 << 10
 	// partSize is how much of a frame one item holds (table.MaxItemSize, less what
 	// goes with it); a live frame may take two.
 	partSize = 390 << 10
-	// transientTTL is when a transient entry expires at the latest. It is only a
+	// ephemeralTTL is when an ephemeral entry expires at the latest. It is only a
 	// safety net: the entry is deleted when the connection it is bound to ends. A slow
 	// phone may need an hour for a long mailbox.
-	transientTTL = 24 * time.Hour
+	ephemeralTTL = 24 * time.Hour
 
-	// transientMark is set in the mark of a transient entry: its confirmation
-	// lowers another counter. pairMark is set in the mark of an entry that takes
-	// two numbers, its own and the one before. owedMark is set in the mark of a notice that is
-	// owed, which no counter counts.
-	transientMark = 1 << 62
-	pairMark      = 1 << 61
-	owedMark      = 1 << 60
+	// ephemeralMark is set in the mark of an ephemeral entry: its confirmation
+	// lowers another counter. splitMark is set in the mark of an entry that takes
+	// two numbers, its own and the one before. noticeMark is set in the mark of a notice,
+	// which no counter counts.
+	ephemeralMark = 1 << 62
+	splitMark     = 1 << 61
+	noticeMark    = 1 << 60
 )
 
-// entry is one frame in a lane.
+// entry is one frame in a queue.
 type entry struct {
 	seq    int64
 	frame  core.Frame
 	sender string
-	// conn is the connection a transient entry is bound to, "" for a stored one,
+	// conn is the connection an ephemeral entry is bound to, "" for a stored one,
 	// and epoch the epoch of that connection.
 	conn  gateway.Conn
 	epoch int64
-	// live says that the sender is told if the transient entry is dropped.
+	// live says that the sender is told if the ephemeral entry is dropped.
 	live bool
-	// owed says that it is a notice of the relay itself, which waits until it is confirmed,
+	// notice says that it is a notice of the relay itself, which waits until it is confirmed,
 	// however long, and counts against no cap.
-	owed bool
-	// expendable: see Letter.
+	notice bool
+	// expendable: see Message.
 	expendable bool
 	hints      Hints
 	// deferred is the epoch of the recipient if it was connected and acknowledging when the entry was
 	// stored, else 0. The push for such an entry waits until the acknowledgement fails to come.
 	deferred int64
-	// pair says that the frame is in two items, of which seq is the second.
-	pair bool
-	// first says, in a Check only, that it is the first half of such a frame.
-	first bool
+	// split says that the frame is in two items, of which seq is the second.
+	split bool
+	// firstHalf says, in a Check only, that it is the first half of such a frame.
+	firstHalf bool
 	// written and expires are when a stored entry was written and is dropped.
 	written, expires time.Time
 }
@@ -65,53 +65,53 @@ type entry struct {
 func (e *entry) mark() uint64 {
 	mark := uint64(e.seq)
 	if e.conn != "" {
-		mark |= transientMark
+		mark |= ephemeralMark
 	}
-	if e.pair {
-		mark |= pairMark
+	if e.split {
+		mark |= splitMark
 	}
-	if e.owed {
-		mark |= owedMark
+	if e.notice {
+		mark |= noticeMark
 	}
 	return mark
 }
 
-// weight says that the stored frames of a lane up to a number have at most so many bytes.
-type weight struct{ tail, bytes int64 }
+// sizeBound says that the stored frames of a queue up to a number have at most so many bytes.
+type sizeBound struct{ tail, bytes int64 }
 
 // markSeq is the number of the entry that a mark was made from.
-func markSeq(mark uint64) int64 { return int64(mark &^ (transientMark | pairMark | owedMark)) }
+func markSeq(mark uint64) int64 { return int64(mark &^ (ephemeralMark | splitMark | noticeMark)) }
 
-func lanePartition(lane string) string { return "l/" + lane }
+func queuePartition(queueID string) string { return "l/" + queueID }
 
-func laneSort(seq int64) string { return fmt.Sprintf("%016x", seq) }
+func entrySort(seq int64) string { return fmt.Sprintf("%016x", seq) }
 
-// isStored reports whether an item in a lane is counted as a stored frame. (Of the two items
+// isStored reports whether an item in a queue is counted as a stored frame. (Of the two items
 // of a large frame both are.)
 func isStored(it table.Item) bool {
 	_, bound := it.Attrs[entConn]
-	return !bound && it.Attrs[entOwed].Num() == 0
+	return !bound && it.Attrs[entNotice].Num() == 0
 }
 
-func (e *entry) stored() bool { return e.conn == "" && !e.owed }
+func (e *entry) stored() bool { return e.conn == "" && !e.notice }
 
-func laneKey(lane string, seq int64) table.Key {
-	return table.Key{Partition: lanePartition(lane), Sort: laneSort(seq)}
+func entryKey(queueID string, seq int64) table.Key {
+	return table.Key{Partition: queuePartition(queueID), Sort: entrySort(seq)}
 }
 
 // putOps makes the operations that write an entry: one, or two for a frame that
 // does not fit into one item.
-func (e *entry) putOps(lane string, now time.Time, ttl time.Duration) []table.Op {
-	if !e.pair {
-		return []table.Op{e.putOp(lane, e.seq, e.frame.Data, "", now, ttl)}
+func (e *entry) putOps(queueID string, now time.Time, ttl time.Duration) []table.Op {
+	if !e.split {
+		return []table.Op{e.putOp(queueID, e.seq, e.frame.Data, "", now, ttl)}
 	}
 	return []table.Op{
-		e.putOp(lane, e.seq-1, e.frame.Data[:partSize], entFirst, now, ttl),
-		e.putOp(lane, e.seq, e.frame.Data[partSize:], entSecond, now, ttl),
+		e.putOp(queueID, e.seq-1, e.frame.Data[:partSize], entFirst, now, ttl),
+		e.putOp(queueID, e.seq, e.frame.Data[partSize:], entSecond, now, ttl),
 	}
 }
 
-func (e *entry) putOp(lane string, seq int64, data []byte, part string, now time.Time, ttl time.Duration) table.Op {
+func (e *entry) putOp(queueID string, seq int64, data []byte, part string, now time.Time, ttl time.Duration) table.Op {
 	set := table.Attrs{
 		entFrame:  table.Bytes(data),
 		entSender: table.String(e.sender),
@@ -126,7 +126,7 @@ func (e *entry) putOp(lane string, seq int64, data []byte, part string, now time
 	if e.conn != "" {
 		set[entConn] = table.String(string(e.conn))
 		set[entEpoch] = table.Number(e.epoch)
-		ttl = transientTTL
+		ttl = ephemeralTTL
 	}
 	if e.live {
 		set[entLive] = table.Number(1)
@@ -138,18 +138,18 @@ func (e *entry) putOp(lane string, seq int64, data []byte, part string, now time
 	setNonZero(set, entTopic, int64(e.hints.Topic))
 	setNonZero(set, entUrgency, int64(e.hints.Urgency))
 	setNonZero(set, entDeferred, e.deferred)
-	if e.hints.Repeatable {
-		set[entRepeatable] = table.Number(1)
+	if e.hints.Transient {
+		set[entTransient] = table.Number(1)
 	}
 	op := table.Op{
 		Action:  table.Put,
-		Key:     laneKey(lane, seq),
+		Key:     entryKey(queueID, seq),
 		Conds:   []table.Cond{table.IfAbsent()},
 		Set:     set,
 		Expires: now.Add(ttl),
 	}
-	if e.owed {
-		set[entOwed], op.Expires = table.Number(1), time.Time{}
+	if e.notice {
+		set[entNotice], op.Expires = table.Number(1), time.Time{}
 	}
 	return op
 }
@@ -163,7 +163,7 @@ func setNonZero(set table.Attrs, name string, n int64) {
 func entryFrom(it table.Item) (*entry, error) {
 	seq, err := strconv.ParseInt(it.Key.Sort, 16, 64)
 	if err != nil {
-		return nil, errors.New("lane holds an entry without a number")
+		return nil, errors.New("a queue holds an entry without a number")
 	}
 	return &entry{
 		seq:    seq,
@@ -172,15 +172,15 @@ func entryFrom(it table.Item) (*entry, error) {
 		conn:   gateway.Conn(it.Attrs[entConn].Str()),
 		epoch:  it.Attrs[entEpoch].Num(),
 		live:   it.Attrs[entLive].Num() == 1,
-		owed:   it.Attrs[entOwed].Num() == 1,
+		notice: it.Attrs[entNotice].Num() == 1,
 
 		expendable: it.Attrs[entExpendable].Num() == 1,
 		deferred:   it.Attrs[entDeferred].Num(),
 		hints: Hints{
-			PushTTL:    time.Duration(it.Attrs[entPushTTL].Num()) * time.Millisecond,
-			Repeatable: it.Attrs[entRepeatable].Num() == 1,
-			Topic:      uint64(it.Attrs[entTopic].Num()),
-			Urgency:    Urgency(it.Attrs[entUrgency].Num()),
+			PushTTL:   time.Duration(it.Attrs[entPushTTL].Num()) * time.Millisecond,
+			Transient: it.Attrs[entTransient].Num() == 1,
+			Topic:     uint64(it.Attrs[entTopic].Num()),
+			Urgency:   Urgency(it.Attrs[entUrgency].Num()),
 		},
 
 		written: time.UnixMilli(it.Attrs[entAt].Num()),
@@ -206,7 +206,7 @@ func entriesFrom(items []table.Item) ([]*entry, error) {
 			if first == nil || first.seq != e.seq-1 {
 				continue
 			}
-			e.pair = true
+			e.split = true
 			e.frame.Data = append(first.frame.Data, e.frame.Data...)
 		}
 		first = nil

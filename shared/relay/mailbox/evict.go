@@ -11,44 +11,44 @@ const superseded = "superseded"
 
 // makeRoom frees a place in a full mailbox. It reports false if there is none to free; otherwise the
 // member has to be read again.
-func (ac *acceptor) makeRoom(ctx context.Context, m box, l *Letter) (bool, error) {
-	items, err := ac.lanes.readItems(ctx, m.Lane, 0)
+func (ac *acceptor) makeRoom(ctx context.Context, m recipient, msg *Message) (bool, error) {
+	items, err := ac.queues.readItems(ctx, m.Lane, 0)
 	if err != nil {
 		return false, err
 	}
 	// The counter includes what has outlived the message TTL.
-	if changed, err := ac.lanes.setCounts(ctx, m, items); err != nil || changed {
+	if changed, err := ac.queues.setCounts(ctx, m, items); err != nil || changed {
 		return changed, err
 	}
-	if freed, err := ac.notes.letGo(ctx, m); err != nil || freed {
+	if freed, err := ac.postLog.evictUnconfirmed(ctx, m); err != nil || freed {
 		return freed, err
 	}
 	entries, err := entriesFrom(items)
 	if err != nil {
 		return false, err
 	}
-	e := evictionCandidate(entries, l, ac.core.Now())
+	e := evictionCandidate(entries, msg, ac.core.Now())
 	if e == nil {
 		return false, nil
 	}
-	_, err = ac.lanes.dropFull(ctx, m, e.mark(), superseded)
+	_, err = ac.queues.evict(ctx, m, e.mark(), superseded)
 	return true, err
 }
 
-// evictionCandidate picks the entry that gives way to l, nil if none does. A sender evicts only its own
+// evictionCandidate picks the entry that gives way to msg, nil if none does. A sender evicts only its own
 // messages: the oldest of the first class below that has any.
-func evictionCandidate(entries []*entry, l *Letter, now time.Time) *entry {
-	own := slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return !e.stored() || e.sender != l.Sender.Member })
+func evictionCandidate(entries []*entry, msg *Message, now time.Time) *entry {
+	own := slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return !e.stored() || e.sender != msg.Sender.Member })
 	newest := map[uint64]*entry{} // by topic
 	for _, e := range own {
 		newest[e.hints.Topic] = e
 	}
-	newest[l.Hints.Topic] = nil
-	expired := func(e *entry) bool { return (e.expendable || e.hints.Repeatable) && e.pushExpired(now) }
+	newest[msg.Hints.Topic] = nil
+	expired := func(e *entry) bool { return (e.expendable || e.hints.Transient) && e.pushExpired(now) }
 	replaced := func(e *entry) bool { return e.hints.Topic != 0 && newest[e.hints.Topic] != e }
-	repeatable := func(e *entry) bool { return e.hints.Repeatable }
-	expendable := func(e *entry) bool { return e.expendable && (l.Expendable || l.Hints.Repeatable) }
-	for _, class := range []func(*entry) bool{expired, replaced, repeatable, expendable} {
+	transient := func(e *entry) bool { return e.hints.Transient }
+	expendable := func(e *entry) bool { return e.expendable && (msg.Expendable || msg.Hints.Transient) }
+	for _, class := range []func(*entry) bool{expired, replaced, transient, expendable} {
 		if i := slices.IndexFunc(own, class); i >= 0 {
 			return own[i]
 		}

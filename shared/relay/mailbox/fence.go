@@ -13,31 +13,31 @@ import (
 )
 
 // fence names the attribute that holds the highest epoch a sender has spoken
-// with. A sender is named by its lane: a new incarnation of it has another lane,
+// with. A sender is named by its queue: a new incarnation of it has another queue,
 // and its epochs start at one again.
-func fence(senderLane string) string { return attrFence + senderLane }
+func fence(senderID string) string { return attrFence + senderID }
 
 // fenceClosed is a fence above every epoch.
 const fenceClosed = math.MaxInt64
 
 // lastFrame and lastSeq name the attributes that hold the last frame a sender
-// has put into the lane, and its number there: if a front delivers the frame
+// has put into the queue, and its number there: if a front delivers the frame
 // again, it is not stored again. They are written only where a front may do so.
-func lastFrame(senderLane string) string { return attrLastFrame + senderLane }
-func lastSeq(senderLane string) string   { return attrLastSeq + senderLane }
+func lastFrame(senderID string) string { return attrLastFrame + senderID }
+func lastSeq(senderID string) string   { return attrLastSeq + senderID }
 
 // fenceOf is the highest epoch that a sender has spoken with.
-func (m box) fenceOf(sender *core.Conn) int64 { return m.Kept(fence(sender.Lane())).Num() }
+func (m recipient) fenceOf(sender *core.Conn) int64 { return m.Kept(fence(sender.Lane())).Num() }
 
-// fences are those of all senders, by their lanes.
-func (m box) fences() map[string]int64 {
+// fences are those of all senders, by their queues.
+func (m recipient) fences() map[string]int64 {
 	all := map[string]int64{}
-	m.EachKept(attrFence, func(lane string, v table.Value) { all[lane] = v.Num() })
+	m.EachKept(attrFence, func(queueID string, v table.Value) { all[queueID] = v.Num() })
 	return all
 }
 
 // ifFence holds as long as the fence of a sender is what was read.
-func (m box) ifFence(sender *core.Conn) table.Cond {
+func (m recipient) ifFence(sender *core.Conn) table.Cond {
 	name := fence(sender.Lane())
 	if v := m.Kept(name); v.Kind() != 0 {
 		return table.IfEqual(name, v)
@@ -45,35 +45,35 @@ func (m box) ifFence(sender *core.Conn) table.Cond {
 	return table.IfNone(name)
 }
 
-// lastOf is the number of a frame, if it is the last that a sender has put into the lane,
+// lastOf is the number of a frame, if it is the last that a sender has put into the queue,
 // and 0 otherwise.
-func (m box) lastOf(senderLane, id string) int64 {
-	if id == "" || m.Kept(lastFrame(senderLane)).Str() != id {
+func (m recipient) lastOf(senderID, id string) int64 {
+	if id == "" || m.Kept(lastFrame(senderID)).Str() != id {
 		return 0
 	}
-	return m.Kept(lastSeq(senderLane)).Num()
+	return m.Kept(lastSeq(senderID)).Num()
 }
 
 // mayOvertake reports that a frame of an older connection of the sender may have passed the fence
 // and still be on its way. Without a fence none has: the first frame writes one.
-func (m box) mayOvertake(sender *core.Conn) bool {
+func (m recipient) mayOvertake(sender *core.Conn) bool {
 	return sender.OutOfTurn() && m.fenceOf(sender) > 0 && m.fenceOf(sender) < sender.Epoch
 }
 
 // raiseFence notes that the sender speaks from a newer connection than before, and waits for a
 // frame that it may overtake. It happens once per connection and recipient. again says that m has
 // to be read again.
-func (ls *laneStore) raiseFence(ctx context.Context, m box, l *Letter) (again bool, _ error) {
-	set := table.Attrs{fence(l.Sender.Lane()): table.Number(l.Sender.Epoch)}
-	_, err := ls.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(l.Sender)))
+func (qs *queueStore) raiseFence(ctx context.Context, m recipient, msg *Message) (again bool, _ error) {
+	set := table.Attrs{fence(msg.Sender.Lane()): table.Number(msg.Sender.Epoch)}
+	_, err := qs.core.Table.Write(ctx, m.WriteOp(set, m.IfLane(), m.ifFence(msg.Sender)))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a fence changed before it was raised") {
 		return true, nil
 	}
-	if !m.mayOvertake(l.Sender) {
+	if !m.mayOvertake(msg.Sender) {
 		return false, err
 	}
 	// Also after an error: the fence may be written, and then the next run does not wait.
-	return true, errors.Join(err, ls.core.Conns.AwaitOverdue(ctx, l.Sender))
+	return true, errors.Join(err, qs.core.Conns.AwaitOverdue(ctx, msg.Sender))
 }
 
 // CloseFences has an operation on a member, such as [core.StillCurrent], close the fences of
@@ -98,11 +98,11 @@ func CloseFences(op table.Op, removed ...*core.Member) table.Op {
 // they have sent was meant for an earlier incarnation, which may have got younger frames.
 func FirstFences(op table.Op, root, earlier *core.Member) table.Op {
 	if earlier != nil {
-		for lane, epoch := range (box{earlier}).fences() {
-			op.Set[fence(lane)] = table.Number(epoch)
-			// A copy of a numbered letter stays a copy. Its number in the old lane is not kept.
-			if last := earlier.Kept(lastFrame(lane)); isOrder(last.Str()) {
-				op.Set[lastFrame(lane)] = last
+		for queueID, epoch := range (recipient{earlier}).fences() {
+			op.Set[fence(queueID)] = table.Number(epoch)
+			// A copy of a numbered message stays a copy. Its number in the old queue is not kept.
+			if last := earlier.Kept(lastFrame(queueID)); isOrder(last.Str()) {
+				op.Set[lastFrame(queueID)] = last
 			}
 		}
 	}

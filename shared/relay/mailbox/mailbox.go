@@ -28,8 +28,8 @@ type Mailbox struct {
 	dialect Dialect
 
 	// Each part uses only those above it.
-	lanes    *laneStore
-	notes    *postNotes
+	queues   *queueStore
+	postLog  *postLog
 	poster   *poster
 	acceptor *acceptor
 }
@@ -45,28 +45,28 @@ func New(r *relay.Relay, d Dialect) *Mailbox {
 	numberer, _ := d.(Numberer)
 	deps := depsOf(r)
 	b := &Mailbox{core: deps, dialect: d}
-	b.lanes = &laneStore{core: deps, locks: deps.NewLocks()}
-	b.notes = &postNotes{core: deps, lanes: b.lanes}
-	b.poster = &poster{core: deps, dialect: d, numberer: numberer, lanes: b.lanes, notes: b.notes}
-	b.acceptor = &acceptor{core: deps, lanes: b.lanes, notes: b.notes, poster: b.poster}
+	b.queues = &queueStore{core: deps, locks: deps.NewLocks()}
+	b.postLog = &postLog{core: deps, queues: b.queues}
+	b.poster = &poster{core: deps, dialect: d, numberer: numberer, queues: b.queues, postLog: b.postLog}
+	b.acceptor = &acceptor{core: deps, queues: b.queues, postLog: b.postLog, poster: b.poster}
 	return b
 }
 
-// box is a member with what its item says about the mailbox.
-type box struct{ *core.Member }
+// recipient is a member with what its item says about the mailbox.
+type recipient struct{ *core.Member }
 
-// tail is the last number given out in the lane.
-func (m box) tail() int64 { return m.Kept(attrTail).Num() }
+// tail is the last number given out in the queue.
+func (m recipient) tail() int64 { return m.Kept(attrTail).Num() }
 
-// stored and transient are how many frames of either class are in the lane.
-func (m box) stored() int64    { return m.Kept(attrStored).Num() }
-func (m box) transient() int64 { return m.Kept(attrTransient).Num() }
+// stored and ephemeral are how many frames of either class are in the queue.
+func (m recipient) stored() int64    { return m.Kept(attrStored).Num() }
+func (m recipient) ephemeral() int64 { return m.Kept(attrEphemeral).Num() }
 
-// unconfirmed reports whether anything is in the lane that its member has not confirmed.
-func (m box) unconfirmed() bool { return m.stored() > 0 || m.Kept(attrOwed).Num() > 0 }
+// unconfirmed reports whether anything is in the queue that its member has not confirmed.
+func (m recipient) unconfirmed() bool { return m.stored() > 0 || m.Kept(attrNotices).Num() > 0 }
 
 // ifCount is the condition that a counter is as it was read.
-func (m box) ifCount(attr string, n int64) table.Cond {
+func (m recipient) ifCount(attr string, n int64) table.Cond {
 	if m.Kept(attr).Kind() == 0 {
 		return table.IfNone(attr)
 	}
@@ -74,7 +74,7 @@ func (m box) ifCount(attr string, n int64) table.Cond {
 }
 
 // find reads the mailbox of a member; its Member is nil if there is none.
-func (ls *laneStore) find(ctx context.Context, group, key string) (box, error) {
-	m, err := ls.core.Members.Get(ctx, group, key)
-	return box{m}, err
+func (qs *queueStore) find(ctx context.Context, group, key string) (recipient, error) {
+	m, err := qs.core.Members.Get(ctx, group, key)
+	return recipient{m}, err
 }

@@ -10,25 +10,25 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// The names of attributes that contain a lane must differ from those of other senders and
+// The names of attributes that contain a queue must differ from those of other senders and
 // from those of the member itself.
 func TestNamesOfSenderAttributes(t *testing.T) {
 	r := relay.New(relay.Options{Now: fixedTime, NewID: func() string { return "lane" }, Random: strings.NewReader("")})
 	own := r.CreateOp("skald/ns", "key", relay.NewMember{
 		Generation: "g", Role: "r", State: "s", Token: "t", Platform: 1, Attrs: map[string]table.Value{"a": table.Number(1)},
 	}).Set
-	for _, name := range []string{"conn", "cs", "seen", "left", "prev", attrTail, attrStored, attrTransient} {
+	for _, name := range []string{"conn", "cs", "seen", "left", "prev", attrTail, attrStored, attrEphemeral} {
 		own[name] = table.Number(1)
 	}
 	seen := map[string]string{}
-	for _, lane := range []string{"01JABC.1", "01JABC.2", "a", "x", "n", "conn"} {
-		for what, name := range map[string]string{"fence": fence(lane), "frame": lastFrame(lane), "number": lastSeq(lane)} {
+	for _, queueID := range []string{"01JABC.1", "01JABC.2", "a", "x", "n", "conn"} {
+		for what, name := range map[string]string{"fence": fence(queueID), "frame": lastFrame(queueID), "number": lastSeq(queueID)} {
 			if before, ok := seen[name]; ok {
-				t.Errorf("%s of %s has the name of %s", what, lane, before)
+				t.Errorf("%s of %s has the name of %s", what, queueID, before)
 			}
-			seen[name] = what + " of " + lane
+			seen[name] = what + " of " + queueID
 			if _, ok := own[name]; ok || strings.HasPrefix(name, "x.") {
-				t.Errorf("%s of %s has the name %s of the member's own", what, lane, name)
+				t.Errorf("%s of %s has the name %s of the member's own", what, queueID, name)
 			}
 			if len(name) > table.MaxName {
 				t.Errorf("the name %s is too long", name)
@@ -37,7 +37,7 @@ func TestNamesOfSenderAttributes(t *testing.T) {
 	}
 }
 
-// A frame that comes again is known by its id and its sender's lane.
+// A frame that comes again is known by its id and its sender's queue.
 func TestAlreadyStored(t *testing.T) {
 	tab := mem.New(fixedTime)
 	_, err := tab.Write(t.Context(), table.Op{Action: table.Put, Key: memberKey("m"), Set: table.Attrs{
@@ -48,14 +48,14 @@ func TestAlreadyStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := New(relay.New(relay.Options{Table: tab, Random: strings.NewReader("")}), nil)
-	m, err := b.lanes.find(t.Context(), "skald/ns", "m")
+	m, err := b.queues.find(t.Context(), "skald/ns", "m")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name        string
-		lane, frame string
-		want        int64 // 0: not stored
+		name           string
+		queueID, frame string
+		want           int64 // 0: not stored
 	}{
 		{"the last frame of its sender", "lane-a", "frame-7", 41},
 		{"another frame of this sender", "lane-a", "frame-9", 0},
@@ -64,13 +64,13 @@ func TestAlreadyStored(t *testing.T) {
 		{"a front that never delivers twice", "lane-a", "", 0},
 		{"the same, and nothing stored", "lane-c", "", 0},
 	} {
-		if seq := m.lastOf(c.lane, c.frame); seq != c.want {
+		if seq := m.lastOf(c.queueID, c.frame); seq != c.want {
 			t.Errorf("%s: taken for number %d, want %d", c.name, seq, c.want)
 		}
 	}
 }
 
-// Numbers of a lane sort as strings, and a mark tells both kinds apart.
+// Numbers of a queue sort as strings, and a mark tells both kinds apart.
 func TestLaneNumbers(t *testing.T) {
 	numbers := []int64{1, 2, 9, 10, 15, 16, 255, 256, 1 << 31, 1 << 40, 1<<60 - 1}
 	for i, n := range numbers {
@@ -80,7 +80,7 @@ func TestLaneNumbers(t *testing.T) {
 		if err != nil || back.seq != n || back.mark() != uint64(n) {
 			t.Errorf("number %d comes back as %+v, %v", n, back, err)
 		}
-		if i > 0 && laneSort(numbers[i-1]) >= laneSort(n) {
+		if i > 0 && entrySort(numbers[i-1]) >= entrySort(n) {
 			t.Errorf("%d does not sort before %d", numbers[i-1], n)
 		}
 		bound := &entry{seq: n, conn: "c", epoch: 3, live: true}
@@ -89,10 +89,10 @@ func TestLaneNumbers(t *testing.T) {
 		if err != nil || back.conn != "c" || back.epoch != 3 || !back.live || back.mark() == uint64(n) || markSeq(back.mark()) != n {
 			t.Errorf("transient number %d comes back as %+v, %v", n, back, err)
 		}
-		owed := &entry{seq: n, owed: true}
-		op = owed.putOps("lane", fixedTime(), time.Hour)[0]
+		notice := &entry{seq: n, notice: true}
+		op = notice.putOps("lane", fixedTime(), time.Hour)[0]
 		back, err = entryFrom(table.Item{Key: op.Key, Attrs: op.Set})
-		if err != nil || !back.owed || back.stored() || !op.Expires.IsZero() || back.mark() == uint64(n) || markSeq(back.mark()) != n {
+		if err != nil || !back.notice || back.stored() || !op.Expires.IsZero() || back.mark() == uint64(n) || markSeq(back.mark()) != n {
 			t.Errorf("the notice with number %d comes back as %+v, %v, expires %v", n, back, err, op.Expires)
 		}
 	}

@@ -17,8 +17,8 @@ type poster struct {
 	core     deps
 	dialect  Dialect
 	numberer Numberer // the dialect; nil if none of its peers acknowledges
-	lanes    *laneStore
-	notes    *postNotes
+	queues   *queueStore
+	postLog  *postLog
 }
 
 // NotifyMember is Notify for a member that was not read yet.
@@ -31,34 +31,34 @@ func (b *Mailbox) NotifyMember(ctx context.Context, group, key string, f core.Fr
 }
 
 // Notify sends a frame of the relay itself to a member that is connected, behind the
-// frames that wait in its lane; a member that is not connected gets nothing.
+// frames that wait in its queue; a member that is not connected gets nothing.
 func (b *Mailbox) Notify(ctx context.Context, to *core.Member, f core.Frame) error {
-	m := box{to}
+	m := recipient{to}
 	for range b.core.Retry.Attempts(ctx) {
 		again, err := b.poster.notify(ctx, m, f)
 		if err != nil || !again {
 			return err
 		}
-		if m, err = b.lanes.find(ctx, m.Group, m.Key); err != nil || m.Member == nil {
+		if m, err = b.queues.find(ctx, m.Group, m.Key); err != nil || m.Member == nil {
 			return err
 		}
 	}
 	return fmt.Errorf("failed to notify a member: %w", table.ErrBusy)
 }
 
-func (po *poster) notify(ctx context.Context, m box, f core.Frame) (again bool, err error) {
+func (po *poster) notify(ctx context.Context, m recipient, f core.Frame) (again bool, err error) {
 	if m.Conn == "" || po.core.Front.Gone(m.Conn) {
 		return false, nil
 	}
 	if !m.Open() {
-		err := po.lanes.append(ctx, m, &entry{frame: f, conn: m.Conn, epoch: m.Epoch}, nil)
+		err := po.queues.append(ctx, m, &entry{frame: f, conn: m.Conn, epoch: m.Epoch}, nil)
 		if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a notice lost a race") {
 			return true, nil
 		}
 		return false, err
 	}
-	if err = po.notes.willPost(ctx, m); err == nil {
-		_, err = po.core.Front.Post(ctx, m.Conn, po.behindLane(m, f))
+	if err = po.postLog.beforePost(ctx, m); err == nil {
+		_, err = po.core.Front.Post(ctx, m.Conn, po.behindQueue(m, f))
 	}
 	switch {
 	case err == nil:
@@ -69,21 +69,21 @@ func (po *poster) notify(ctx context.Context, m box, f core.Frame) (again bool, 
 		return false, fmt.Errorf("failed to notify a member: %w", err)
 	}
 	// The handler that notifies does not come again for one member of many: f waits in
-	// the lane, and is posted from there.
+	// the queue, and is posted from there.
 	return true, po.drainAgain(ctx, m)
 }
 
-// willPost comes before each post to an open member, see notePost.
-func (pn *postNotes) willPost(ctx context.Context, m box) error {
+// beforePost comes before each post to an open member, see recordOwnPost.
+func (pl *postLog) beforePost(ctx context.Context, m recipient) error {
 	if !m.unconfirmed() || m.Acknowledges() {
 		return nil
 	}
-	return pn.notePost(ctx, m.Conn)
+	return pl.recordOwnPost(ctx, m.Conn)
 }
 
 // reportLostAgain is for a member that is not online: if its item still has a
 // connection, an earlier try to write that the member leaves has failed.
-func (po *poster) reportLostAgain(ctx context.Context, m box) {
+func (po *poster) reportLostAgain(ctx context.Context, m recipient) {
 	if m.Conn != "" {
 		po.core.Sessions.ReportLost(ctx, m.Member)
 	}
@@ -91,7 +91,7 @@ func (po *poster) reportLostAgain(ctx context.Context, m box) {
 
 // lostOrReplaced is called when a post has found the connection of m gone. It reports
 // whether the member has another one by now; otherwise the connection is lost.
-func (po *poster) lostOrReplaced(ctx context.Context, m box) (bool, error) {
+func (po *poster) lostOrReplaced(ctx context.Context, m recipient) (bool, error) {
 	now, err := po.core.Members.Get(ctx, m.Group, m.Key)
 	if err != nil {
 		return false, err
@@ -103,21 +103,21 @@ func (po *poster) lostOrReplaced(ctx context.Context, m box) (bool, error) {
 	return false, nil
 }
 
-// drainAgainAfter is when a lane is drained again at the latest after a post has failed.
+// drainAgainAfter is when a queue is drained again at the latest after a post has failed.
 const drainAgainAfter = 5 * time.Second
 
 // drainAgain puts a member back to draining after a post has failed, and sends a job
-// that posts its lane.
-func (po *poster) drainAgain(ctx context.Context, m box) error {
+// that posts its queue.
+func (po *poster) drainAgain(ctx context.Context, m recipient) error {
 	if err := po.drainSoon(ctx, m); err != nil {
 		return err
 	}
 	return po.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, time.Time{})
 }
 
-// drainSoon is drainAgain for a frame that is not in the lane yet. A job at once might find the
-// lane empty, and open the member before it.
-func (po *poster) drainSoon(ctx context.Context, m box) error {
+// drainSoon is drainAgain for a frame that is not in the queue yet. A job at once might find the
+// queue empty, and open the member before it.
+func (po *poster) drainSoon(ctx context.Context, m recipient) error {
 	// The job is sent before the write: it runs even if we die in between.
 	if err := po.core.Jobs.ScheduleDrain(ctx, &core.Conn{ID: m.Conn}, po.core.Now().Add(drainAgainAfter)); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (po *poster) drainSoon(ctx context.Context, m box) error {
 }
 
 // toDraining puts a member back to draining: what comes waits behind what was not posted.
-func (po *poster) toDraining(ctx context.Context, m box) error {
+func (po *poster) toDraining(ctx context.Context, m recipient) error {
 	_, err := po.core.Table.Write(ctx, m.DrainOp())
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a connection went before it drained again") {
 		return fmt.Errorf("failed to put a member back to draining: %w", err)

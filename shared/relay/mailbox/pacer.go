@@ -32,9 +32,9 @@ type pacer struct {
 
 type load struct{ frames, bytes int }
 
-func (l *load) add(size int) { l.frames, l.bytes = l.frames+1, l.bytes+size }
+func (v *load) add(size int) { v.frames, v.bytes = v.frames+1, v.bytes+size }
 
-func (p *pacer) fills(l load) bool { return l.frames >= p.most || l.bytes >= paceBytes }
+func (p *pacer) fills(v load) bool { return v.frames >= p.most || v.bytes >= paceBytes }
 
 // newPacer makes the pacer of a drain that begins now; 0 frames is the default.
 func newPacer(now func() time.Time, frames int) *pacer {

@@ -27,8 +27,8 @@ func (e *entry) wantsPush(now time.Time) bool {
 }
 
 // messagePush is what the push job of an entry carries. It is nil for an entry without hints, which
-// is evicted last, so its job can read it from the lane.
-func (e *entry) messagePush(m box) *core.MessagePush {
+// is evicted last, so its job can read it from the queue.
+func (e *entry) messagePush(m recipient) *core.MessagePush {
 	if e.hints == (Hints{}) {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (e *entry) messagePush(m box) *core.MessagePush {
 }
 
 // push asks for the push of an entry, if it wants one.
-func (po *poster) push(ctx context.Context, m box, e *entry) {
+func (po *poster) push(ctx context.Context, m recipient, e *entry) {
 	if e.wantsPush(po.core.Now()) {
 		po.logPushError(ctx, po.core.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m)))
 	}
@@ -57,11 +57,11 @@ func (po *poster) logPushError(ctx context.Context, err error) {
 // pushUnacknowledged asks for the pushes that were deferred for the connection with which m has left.
 // If there are none, the newest message that it has left unacknowledged gets one as a reminder. Entries
 // up to the overdue number have had theirs.
-func (b *Mailbox) pushUnacknowledged(ctx context.Context, m box) error {
+func (b *Mailbox) pushUnacknowledged(ctx context.Context, m recipient) error {
 	if m.AckOverdue() == m.tail() {
 		return nil
 	}
-	entries, err := b.lanes.readAfter(ctx, m.Lane, m.AckOverdue())
+	entries, err := b.queues.readAfter(ctx, m.Lane, m.AckOverdue())
 	if err != nil {
 		return err
 	}
@@ -95,11 +95,11 @@ func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p 
 // Push makes the push for the frame with a number. If that is gone or wants none, it makes a wake for
 // another one that waits.
 func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (push.Notification, bool, error) {
-	m := box{offline}
+	m := recipient{offline}
 	if m.stored() == 0 {
 		return push.Notification{}, false, nil
 	}
-	e, err := b.lanes.entryForPush(ctx, m, seq)
+	e, err := b.queues.entryForPush(ctx, m, seq)
 	if err != nil || e == nil {
 		return push.Notification{}, false, err
 	}
@@ -117,9 +117,9 @@ func (b *Mailbox) Push(ctx context.Context, offline *core.Member, seq int64) (pu
 
 // entryForPush returns the entry with a number if it wants a push. Otherwise it returns the one whose
 // push is of use the longest, nil if none wants one.
-func (ls *laneStore) entryForPush(ctx context.Context, m box, seq int64) (*entry, error) {
-	now := ls.core.Now()
-	it, found, err := ls.core.Find(ctx, laneKey(m.Lane, seq), "the frame of a push")
+func (qs *queueStore) entryForPush(ctx context.Context, m recipient, seq int64) (*entry, error) {
+	now := qs.core.Now()
+	it, found, err := qs.core.Find(ctx, entryKey(m.Lane, seq), "the frame of a push")
 	if err != nil {
 		return nil, err
 	}
@@ -128,13 +128,13 @@ func (ls *laneStore) entryForPush(ctx context.Context, m box, seq int64) (*entry
 			return e, err
 		}
 	}
-	entries, err := ls.readAll(ctx, m.Lane)
+	entries, err := qs.readAll(ctx, m.Lane)
 	if err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(entries, (*entry).stored) {
 		// The frames that the counter counts have expired.
-		_, err = ls.recount(ctx, m)
+		_, err = qs.recount(ctx, m)
 		return nil, err
 	}
 	var longest *entry

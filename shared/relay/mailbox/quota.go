@@ -9,18 +9,18 @@ import (
 )
 
 // No item counts the stored bytes of a group, so nothing is written for that quota. A process
-// remembers an upper bound for each lane and reads only the entries that are new to it. It reads the
-// whole lanes before it refuses a letter.
+// remembers an upper bound for each queue and reads only the entries that are new to it. It reads the
+// whole queues before it refuses a message.
 
-// withinQuota returns a *quota.Error if a letter may not be stored for a member. The answer is
-// exact for that member's lane, because the append demands the tail as it was read. It is exact for
-// the other lanes if only one process stores.
-func (ls *laneStore) withinQuota(ctx context.Context, to box, l *Letter) error {
-	size := len(l.Frame.Data)
-	if err := ls.core.Quotas.AllowMessage(ctx, l.quota, size); err != nil || l.quota.Stored == 0 {
+// withinQuota returns a *quota.Error if a message may not be stored for a member. The answer is
+// exact for that member's queue, because the append demands the tail as it was read. It is exact for
+// the other queues if only one process stores.
+func (qs *queueStore) withinQuota(ctx context.Context, to recipient, msg *Message) error {
+	size := len(msg.Frame.Data)
+	if err := qs.core.Quotas.AllowMessage(ctx, msg.quota, size); err != nil || msg.quota.Stored == 0 {
 		return err
 	}
-	members, err := ls.core.Members.List(ctx, to.Group, to.Generation)
+	members, err := qs.core.Members.List(ctx, to.Group, to.Generation)
 	if err != nil {
 		return err
 	}
@@ -30,40 +30,40 @@ func (ls *laneStore) withinQuota(ctx context.Context, to box, l *Letter) error {
 			if m.Key == to.Key {
 				m = to.Member
 			}
-			bytes, err := ls.weigh(ctx, box{m}, exact)
+			bytes, err := qs.storedBytes(ctx, recipient{m}, exact)
 			if err != nil {
 				return err
 			}
 			sum += bytes
 		}
-		if sum <= l.quota.Stored {
+		if sum <= msg.quota.Stored {
 			return nil
 		}
 	}
-	return ls.core.Quotas.Exceeded(to.Group, settings.QuotaStored)
+	return qs.core.Quotas.Exceeded(to.Group, settings.QuotaStored)
 }
 
-// weigh returns the stored bytes of a member, or more than that unless exact.
-func (ls *laneStore) weigh(ctx context.Context, m box, exact bool) (int64, error) {
+// storedBytes returns the stored bytes of a member, or more than that unless exact.
+func (qs *queueStore) storedBytes(ctx context.Context, m recipient, exact bool) (int64, error) {
 	if m.stored() == 0 {
 		return 0, nil
 	}
-	var w weight
+	var w sizeBound
 	if !exact {
-		w = ls.weights.Get(m.Lane)
+		w = qs.sizeBounds.Get(m.Lane)
 	}
 	if w.tail >= m.tail() {
 		return w.bytes, nil
 	}
-	items, err := table.QueryAll(ctx, ls.core.Table, table.Query{Partition: lanePartition(m.Lane), After: laneSort(w.tail)})
+	items, err := table.QueryAll(ctx, qs.core.Table, table.Query{Partition: queuePartition(m.Lane), After: entrySort(w.tail)})
 	if err != nil {
-		return 0, fmt.Errorf("failed to weigh a lane: %w", err)
+		return 0, fmt.Errorf("failed to measure a queue: %w", err)
 	}
 	for _, it := range items {
 		if isStored(it) {
 			w.bytes += int64(len(it.Attrs[entFrame].Raw()))
 		}
 	}
-	ls.weights.Put(m.Lane, weight{m.tail(), w.bytes})
+	qs.sizeBounds.Put(m.Lane, sizeBound{m.tail(), w.bytes})
 	return w.bytes, nil
 }

@@ -39,7 +39,7 @@ func newDialect(r *relay.Relay) dialect {
 // jobList keeps jobs.
 type jobList []queue.Job
 
-func (l *jobList) Send(_ context.Context, j queue.Job) error { *l = append(*l, j); return nil }
+func (msg *jobList) Send(_ context.Context, j queue.Job) error { *msg = append(*msg, j); return nil }
 
 // Of many members, more than fit into one transaction, each with a connection is offline
 // afterwards, each with a stored message gets a push where it should, and nothing else
@@ -127,7 +127,7 @@ func TestRecovery(t *testing.T) {
 					if strings.HasPrefix(kind, "connected") {
 						seen = now
 					}
-					if m.Conn != "" || m.Open() || !m.Seen.Equal(seen) || (box{m}).tail() != 9 {
+					if m.Conn != "" || m.Open() || !m.Seen.Equal(seen) || (recipient{m}).tail() != 9 {
 						t.Fatalf("%s is %+v", kind, m)
 					}
 				}
@@ -189,7 +189,7 @@ func TestRecoveryCountsWhatIsStillToBePurged(t *testing.T) {
 		return m
 	}
 	for range 3 {
-		if err := d.lanes.append(ctx, box{member()}, &entry{frame: relay.Frame{Data: []byte("x")}}, nil); err != nil {
+		if err := d.queues.append(ctx, recipient{member()}, &entry{frame: relay.Frame{Data: []byte("x")}}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// dropTransients takes the entries out of the lane of m that are bound to the
+// dropAllEphemeral takes the entries out of the queue of m that are bound to the
 // connection with which m has left, or to an earlier one.
-func (b *Mailbox) dropTransients(ctx context.Context, m box) error {
-	entries, err := b.lanes.readAll(ctx, m.Lane)
+func (b *Mailbox) dropAllEphemeral(ctx context.Context, m recipient) error {
+	entries, err := b.queues.readAll(ctx, m.Lane)
 	if err != nil {
 		return err
 	}
@@ -18,16 +18,16 @@ func (b *Mailbox) dropTransients(ctx context.Context, m box) error {
 		if e.conn == "" || e.epoch > m.Epoch {
 			continue
 		}
-		if err := b.dropTransient(ctx, m, e); err != nil {
+		if err := b.dropEphemeral(ctx, m, e); err != nil {
 			return err
 		}
 		marks = append(marks, e.mark())
 	}
-	return b.lanes.confirm(ctx, m.Group, m.Key, m.Lane, marks)
+	return b.queues.confirm(ctx, m.Group, m.Key, m.Lane, marks)
 }
 
-// dropTransient tells the sender of a live frame that it did not arrive.
-func (b *Mailbox) dropTransient(ctx context.Context, m box, e *entry) error {
+// dropEphemeral tells the sender of a live frame that it did not arrive.
+func (b *Mailbox) dropEphemeral(ctx context.Context, m recipient, e *entry) error {
 	if !e.live {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 // tooLargeForFront is the rule under which a frame is counted that the recipient's front cannot carry.
 const tooLargeForFront = "too_large_for_front"
 
-// Drain posts the lane of a member in order until it is empty, and then turns the member
+// Drain posts the queue of a member in order until it is empty, and then turns the member
 // open. It pauses when the pacer says so, and goes on when the peer has confirmed, or in a
 // job. The caller holds the member. For a connection that has just joined, it has posted
 // all that must come before.
@@ -31,22 +31,22 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 		}
 	}
 	pace := newPacer(b.core.Now, b.core.DrainFrames)
-	for m := (box{current}); ; m.Member = nil {
+	for m := (recipient{current}); ; m.Member = nil {
 		var err error
 		if m.Member == nil {
-			if m, err = b.lanes.find(ctx, c.Group, c.Member); err != nil {
+			if m, err = b.queues.find(ctx, c.Group, c.Member); err != nil {
 				return err
 			}
 		}
 		if m.Member == nil || m.Conn != c.ID || m.Open() {
 			return nil // c was replaced or lost, the member was removed, or it is done
 		}
-		entries, err := b.lanes.readLane(ctx, m.Lane, c.Drain.Posted, pace.room())
+		entries, err := b.queues.readPage(ctx, m.Lane, c.Drain.Posted, pace.room())
 		if err != nil {
 			return err
 		}
 		if c.Drain.Posted == 0 && m.miscounts(entries) {
-			if again, err := b.lanes.recount(ctx, m); err != nil {
+			if again, err := b.queues.recount(ctx, m); err != nil {
 				return err
 			} else if again {
 				continue
@@ -56,7 +56,7 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 			if gone, err := b.skipToTail(ctx, c, m); err != nil || gone {
 				return err
 			}
-			done, err := b.turnOpen(ctx, m)
+			done, err := b.markOpen(ctx, m)
 			if err != nil || done {
 				return err
 			}
@@ -73,7 +73,7 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 			return err
 		}
 		if c.Drain.Posted == m.tail() { // the condition of the write finds what has come since
-			if done, err := b.turnOpen(ctx, m); err != nil || done {
+			if done, err := b.markOpen(ctx, m); err != nil || done {
 				return err
 			}
 		}
@@ -81,23 +81,23 @@ func (b *Mailbox) DrainFrom(ctx context.Context, c *core.Conn, current *core.Mem
 }
 
 // miscounts reports whether the counters of m are seen to be wrong by the first entries of
-// its lane: it is empty, as its frames have expired, or there are more, see recount.
-func (m box) miscounts(first []*entry) bool {
-	var stored, transient int64
+// its queue: it is empty, as its frames have expired, or there are more, see recount.
+func (m recipient) miscounts(first []*entry) bool {
+	var stored, ephemeral int64
 	for _, e := range first {
 		switch {
 		case e.stored():
 			stored++
-		case !e.owed:
-			transient++
+		case !e.notice:
+			ephemeral++
 		}
 	}
-	return stored > m.stored() || transient > m.transient() || len(first) == 0 && m.stored()+m.transient() > 0
+	return stored > m.stored() || ephemeral > m.ephemeral() || len(first) == 0 && m.stored()+m.ephemeral() > 0
 }
 
-// turnOpen ends the draining of a member whose lane has no more entries, on condition that
+// markOpen ends the draining of a member whose queue has no more entries, on condition that
 // nothing was appended since it was read. It reports false if something was.
-func (b *Mailbox) turnOpen(ctx context.Context, m box) (bool, error) {
+func (b *Mailbox) markOpen(ctx context.Context, m recipient) (bool, error) {
 	_, err := b.core.Table.Write(ctx, m.OpenOp(m.ifTail()))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a member changed before it turned open") {
 		return false, nil
@@ -109,15 +109,15 @@ func (b *Mailbox) turnOpen(ctx context.Context, m box) (bool, error) {
 }
 
 // postEntries posts entries until the pacer pauses, and sees to those that the front will not
-// confirm: transient ones count as delivered, the others wait for a sign of life. gone says that
+// confirm: ephemeral ones count as delivered, the others wait for activity. gone says that
 // nothing more is to be posted to c.
-func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m box, entries []*entry, pace *pacer) (gone bool, _ error) {
+func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m recipient, entries []*entry, pace *pacer) (gone bool, _ error) {
 	var sent []uint64
 	var drop []*entry
 	var failed error
-	waits, noted := m.unconfirmed(), notesOf(c).marks()
+	waits, recorded := m.unconfirmed(), postRecordsOf(c).marks()
 	for _, e := range entries {
-		if slices.Contains(noted, e.mark()) {
+		if slices.Contains(recorded, e.mark()) {
 			c.Drain.Posted = e.seq
 			continue // it was posted when m was open
 		}
@@ -129,8 +129,8 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m box, entries 
 			break
 		}
 		waits = waits || e.conn == ""
-		if waits && e.conn != "" || len(noted) > 0 {
-			if failed = b.notes.notePost(ctx, m.Conn); failed != nil {
+		if waits && e.conn != "" || len(recorded) > 0 {
+			if failed = b.postLog.recordOwnPost(ctx, m.Conn); failed != nil {
 				break
 			}
 		}
@@ -151,7 +151,7 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m box, entries 
 		}
 	}
 	if len(sent) > 0 {
-		if err := b.notes.sent(ctx, m, false, sent...); err != nil {
+		if err := b.postLog.recordSent(ctx, m, false, sent...); err != nil {
 			return gone, errors.Join(failed, err)
 		}
 	}
@@ -161,22 +161,22 @@ func (b *Mailbox) postEntries(ctx context.Context, c *core.Conn, m box, entries 
 	return gone, errors.Join(failed, b.delivered(ctx, m, drop))
 }
 
-// delivered deletes transient entries that were posted, or dropped. Where no FIFO queue orders the
+// delivered deletes ephemeral entries that were posted, or dropped. Where no FIFO queue orders the
 // jobs of a connection, two may drain it at once. Then the second to delete finds an entry gone, and
 // either may have posted it after younger ones. A repeated message does no harm, but an old notice
 // of presence would stay the last word. So the peer has to connect again, and ask.
-func (b *Mailbox) delivered(ctx context.Context, m box, entries []*entry) error {
+func (b *Mailbox) delivered(ctx context.Context, m recipient, entries []*entry) error {
 	marks := make([]uint64, len(entries))
 	for i, e := range entries {
 		marks[i] = e.mark()
 	}
-	missing, err := b.lanes.takeOut(ctx, trail.Entry{Group: m.Group, To: m.Key, What: trail.Confirmed}, m.Lane, marks)
+	missing, err := b.queues.remove(ctx, trail.Entry{Group: m.Group, To: m.Key, What: trail.Confirmed}, m.Lane, marks)
 	repeated := func(e *entry) bool { return e.conn == m.Conn && !e.live && slices.Contains(missing, e.mark()) }
 	if !slices.ContainsFunc(entries, repeated) {
 		return err
 	}
 	// The entries of a member that has left or was removed are gone too. Others close its connection.
-	now, unread := b.lanes.find(ctx, m.Group, m.Key)
+	now, unread := b.queues.find(ctx, m.Group, m.Key)
 	if unread == nil && (now.Member == nil || now.Conn != m.Conn) {
 		return err
 	}
@@ -184,13 +184,13 @@ func (b *Mailbox) delivered(ctx context.Context, m box, entries []*entry) error 
 	return errors.Join(err, b.core.Conns.Close(ctx, m.Conn, gateway.CloseGoingAway, "presence may be out of date"))
 }
 
-// postEntry posts one entry. It drops a transient entry of an earlier connection
+// postEntry posts one entry. It drops an ephemeral entry of an earlier connection
 // instead, and tells the sender.
-func (b *Mailbox) postEntry(ctx context.Context, m box, e *entry) (gone bool, _ gateway.Outcome, _ error) {
+func (b *Mailbox) postEntry(ctx context.Context, m recipient, e *entry) (gone bool, _ gateway.Outcome, _ error) {
 	if e.conn != "" && e.conn != m.Conn {
-		return false, gateway.Sent, b.dropTransient(ctx, m, e)
+		return false, gateway.Sent, b.dropEphemeral(ctx, m, e)
 	}
-	outcome, err := b.lanes.postFromLane(ctx, m, e)
+	outcome, err := b.queues.postQueued(ctx, m, e)
 	switch {
 	case err == nil:
 		if outcome == gateway.Pending && e.wantsPush(b.core.Now()) {
@@ -202,10 +202,10 @@ func (b *Mailbox) postEntry(ctx context.Context, m box, e *entry) (gone bool, _ 
 		return true, 0, nil
 	case errors.Is(err, gateway.ErrTooLarge):
 		// This front will never carry the frame, and the frames behind it must not
-		// wait. It stays in the lane for a front that can carry it.
+		// wait. It stays in the queue for a front that can carry it.
 		b.core.Observer.Dropped(core.ClassStored, tooLargeForFront, 1)
 		return false, 0, nil
 	default:
-		return false, 0, fmt.Errorf("failed to post from a lane: %w", err)
+		return false, 0, fmt.Errorf("failed to post from a queue: %w", err)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// Letter is a frame for one member.
-type Letter struct {
-	// Sender is the connection that the letter comes from.
+// Message is a frame for one member.
+type Message struct {
+	// Sender is the connection that the message comes from.
 	Sender *core.Conn
 	// To is the member key of the recipient, in the group of the sender.
 	To    string
@@ -18,26 +18,29 @@ type Letter struct {
 	// Admit, if set, decides whether the recipient may be sent to; false gives
 	// NotFound.
 	Admit func(*core.Member) bool
-	// Order is set for a stored letter that its sender may send again.
+	// Order is set for a stored message that its sender may send again.
 	Order *Order
-	// Expendable lets a stored letter take the place of its sender's oldest expendable one in a full mailbox.
+	// Expendable lets a stored message take the place of its sender's oldest expendable one in a full mailbox.
 	Expendable bool
-	// Hints are for a stored letter.
+	// Hints are for a stored message.
 	Hints Hints
 
-	self  *core.Member // who sends
-	quota core.Quota
-	// read is the recipient as it was read together with the sender, for the first try.
-	read *box
+	senderItem *core.Member
+	quota      core.Quota
+	// prefetched is the recipient as it was read together with the sender, for the first try.
+	prefetched *recipient
 }
+
+// Letter is the name under which Message was first released.
+type Letter = Message
 
 // Hints are what a sender says about a stored message, so that the relay can push and evict sensibly
 // without reading it. The zero value says nothing.
 type Hints struct {
 	// PushTTL is how long a push is of use; 0 is as long as the message is stored.
 	PushTTL time.Duration
-	// Repeatable says that the sender can tell the recipient again, so a full mailbox may evict the message.
-	Repeatable bool
+	// Transient says that the sender can tell the recipient again, so a full mailbox may evict the message.
+	Transient bool
 	// Topic, if not 0, lets a full mailbox evict the message once its sender has stored another with that topic.
 	Topic   uint64
 	Urgency Urgency

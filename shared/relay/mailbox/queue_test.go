@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// TestLaneOfLargeFrames puts frames of all sizes into the lane of a member that is
+// TestLaneOfLargeFrames puts frames of all sizes into the queue of a member that is
 // draining and reads them back, in pages that end anywhere.
 func TestLaneOfLargeFrames(t *testing.T) {
 	ctx := t.Context()
@@ -31,8 +31,8 @@ func TestLaneOfLargeFrames(t *testing.T) {
 	if _, err := tbl.Write(ctx, create); err != nil {
 		t.Fatal(err)
 	}
-	member := func() box {
-		m, err := b.lanes.find(ctx, group, key)
+	member := func() recipient {
+		m, err := b.queues.find(ctx, group, key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,15 +42,15 @@ func TestLaneOfLargeFrames(t *testing.T) {
 	for i, size := range []int{10, partSize, partSize + 1, 512 << 10, 5, 2 * partSize, 7} {
 		data := bytes.Repeat([]byte{byte(i + 1)}, size)
 		want = append(want, data)
-		if err := b.lanes.append(ctx, member(), &entry{frame: relay.Frame{Data: data}, conn: conn, epoch: 1, live: true}, nil); err != nil {
+		if err := b.queues.append(ctx, member(), &entry{frame: relay.Frame{Data: data}, conn: conn, epoch: 1, live: true}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	lane := member().Lane
+	queueID := member().Lane
 	for limit := 1; limit <= 12; limit++ {
 		var got []*entry
 		for after := int64(0); ; {
-			page, err := b.lanes.readLane(ctx, lane, after, limit)
+			page, err := b.queues.readPage(ctx, queueID, after, limit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -69,10 +69,10 @@ func TestLaneOfLargeFrames(t *testing.T) {
 			}
 		}
 	}
-	if n := member().transient(); n != int64(len(want)) {
+	if n := member().ephemeral(); n != int64(len(want)) {
 		t.Errorf("the counter says %d, want %d", n, len(want))
 	}
-	all, err := b.lanes.readAll(ctx, lane)
+	all, err := b.queues.readAll(ctx, queueID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,14 +81,14 @@ func TestLaneOfLargeFrames(t *testing.T) {
 		marks = append(marks, e.mark())
 	}
 	for range 2 { // the second time there is nothing left to confirm
-		if err := b.lanes.confirm(context.WithoutCancel(ctx), group, key, lane, marks); err != nil {
+		if err := b.queues.confirm(context.WithoutCancel(ctx), group, key, queueID, marks); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if left, err := table.QueryAll(ctx, tbl, table.Query{Partition: lanePartition(lane)}); err != nil || len(left) != 0 {
+	if left, err := table.QueryAll(ctx, tbl, table.Query{Partition: queuePartition(queueID)}); err != nil || len(left) != 0 {
 		t.Errorf("%d items are left in the lane, error %v", len(left), err)
 	}
-	if n := member().transient(); n != 0 {
+	if n := member().ephemeral(); n != 0 {
 		t.Errorf("the counter says %d after all was confirmed", n)
 	}
 }

@@ -14,12 +14,12 @@ import (
 // Waiting is what is stored for a member.
 func (b *Mailbox) Waiting(ctx context.Context, m *core.Member) (core.Waiting, error) {
 	var w core.Waiting
-	if (box{m}).stored() == 0 {
+	if (recipient{m}).stored() == 0 {
 		return w, nil
 	}
-	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: lanePartition(m.Lane)})
+	items, err := table.QueryAll(ctx, b.core.Table, table.Query{Partition: queuePartition(m.Lane)})
 	if err != nil {
-		return w, fmt.Errorf("failed to read a lane: %w", err)
+		return w, fmt.Errorf("failed to read a queue: %w", err)
 	}
 	for _, it := range items {
 		if !isStored(it) {
@@ -40,17 +40,17 @@ func (b *Mailbox) Waiting(ctx context.Context, m *core.Member) (core.Waiting, er
 // Drop drops the stored frames that wait for a member now, as the operator wants, and returns how
 // many there were. The caller holds the member.
 func (b *Mailbox) Drop(ctx context.Context, m *core.Member) (int, error) {
-	entries, err := b.lanes.readAll(ctx, m.Lane)
+	entries, err := b.queues.readAll(ctx, m.Lane)
 	if err != nil {
 		return 0, err
 	}
 	n := 0
-	defer func() { b.lanes.dropped(ctx, m, string(core.PurgeOperator), n) }()
+	defer func() { b.queues.dropped(ctx, m, string(core.PurgeOperator), n) }()
 	for _, e := range entries {
 		if !e.stored() {
 			continue
 		}
-		err := b.core.Table.Transact(ctx, box{m}.dropOps(e.mark()))
+		err := b.core.Table.Transact(ctx, recipient{m}.dropOps(e.mark()))
 		switch {
 		case err == nil:
 			n++

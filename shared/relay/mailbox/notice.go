@@ -7,11 +7,11 @@ import (
 	"blindpost/shared/table"
 )
 
-// Owed is a notice of the relay itself that a member must get. It waits in the lane of the
+// Owed is a notice of the relay itself that a member must get. It waits in the queue of the
 // member, in its place, and each connection gets it until one has confirmed it. It does not
 // expire, and counts against no cap.
 type Owed struct {
-	to box
+	to recipient
 	e  *entry
 }
 
@@ -20,8 +20,8 @@ type Owed struct {
 // If another frame came since the member was read, the transaction fails with
 // table.ErrCondition; see also [Mailbox.LockLane].
 func (b *Mailbox) Owe(to *core.Member, f core.Frame) (*Owed, []table.Op) {
-	o := &Owed{box{to}, &entry{frame: f, owed: true}}
-	return o, b.lanes.appendOps(o.to, o.e, nil)
+	o := &Owed{recipient{to}, &entry{frame: f, notice: true}}
+	return o, b.queues.appendOps(o.to, o.e, nil)
 }
 
 // Seq is the number of the notice, by which the dialect finds it again.
@@ -29,7 +29,7 @@ func (o *Owed) Seq() int64 { return o.e.seq }
 
 // PayOwed hands a notice to its member, if that is connected.
 func (b *Mailbox) PayOwed(ctx context.Context, o *Owed) error {
-	_, err := b.poster.handOver(ctx, o.to, o.e)
+	_, err := b.poster.dispatch(ctx, o.to, o.e)
 	return err
 }
 
@@ -38,22 +38,22 @@ func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Ow
 	if seq == 0 {
 		return nil, nil
 	}
-	it, found, err := b.core.Find(ctx, laneKey(to.Lane, seq), "a notice")
+	it, found, err := b.core.Find(ctx, entryKey(to.Lane, seq), "a notice")
 	if err != nil || !found {
 		return nil, err
 	}
 	e, err := entryFrom(it)
-	if err != nil || !e.owed {
+	if err != nil || !e.notice {
 		return nil, err
 	}
-	return &Owed{box{to}, e}, nil
+	return &Owed{recipient{to}, e}, nil
 }
 
-// LockLane keeps other handlers of this process from appending to the lane of a member.
+// LockLane keeps other handlers of this process from appending to the queue of a member.
 func (b *Mailbox) LockLane(ctx context.Context, group, key string) (unlock func(), err error) {
-	lane, err := b.lanes.locks.Lock(ctx, group, key)
+	held, err := b.queues.locks.Lock(ctx, group, key)
 	if err != nil {
 		return nil, err
 	}
-	return lane.Unlock, nil
+	return held.Unlock, nil
 }

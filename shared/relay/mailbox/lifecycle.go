@@ -11,8 +11,8 @@ import (
 // Confirmed takes frames that the peer has received out of its mailbox.
 func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) error {
 	// A replaced connection may still confirm what it got: it is the same device. It
-	// confirms in the lane with which it has joined, not in that of a later incarnation.
-	if err := b.lanes.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
+	// confirms in the queue with which it has joined, not in that of a later incarnation.
+	if err := b.queues.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
 		return err
 	}
 	if c.Drain.Paused == 0 {
@@ -27,17 +27,17 @@ func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) e
 }
 
 // Unconfirmed reports whether a member has anything to confirm.
-func (b *Mailbox) Unconfirmed(m *core.Member) bool { return box{m}.unconfirmed() }
+func (b *Mailbox) Unconfirmed(m *core.Member) bool { return recipient{m}.unconfirmed() }
 
 // MemberLeft drops what was meant for the connection, and asks for a push if frames wait.
 func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
-	m := box{left}
-	if m.transient() > 0 {
-		if err := b.dropTransients(ctx, m); err != nil {
+	m := recipient{left}
+	if m.ephemeral() > 0 {
+		if err := b.dropAllEphemeral(ctx, m); err != nil {
 			return err
 		}
 	}
-	// Frames that were posted and never confirmed are still in the lane.
+	// Frames that were posted and never confirmed are still in the queue.
 	switch {
 	case m.stored() == 0:
 	case m.Acknowledges():
@@ -48,7 +48,7 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 		}
 	case m.Open() && m.WokenUnheard() == m.tail():
 		// All of it was posted, and the phone was woken for it: it is not woken again and
-		// again because it gives no sign of life.
+		// again because it shows no activity.
 	default:
 		return b.core.Waker.PushForUnconfirmed(ctx, m.Member, m.tail())
 	}
@@ -57,10 +57,10 @@ func (b *Mailbox) MemberLeft(ctx context.Context, left *core.Member) error {
 
 // Recovered counts what waits for a member, and asks for a push that may be lost.
 func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean bool) (core.Recovered, error) {
-	m := box{found}
+	m := recipient{found}
 	if m.Removed {
 		// What is still to be purged is taken off the number of stored frames then.
-		entries, err := b.lanes.readAll(ctx, m.Lane)
+		entries, err := b.queues.readAll(ctx, m.Lane)
 		stored := 0
 		for _, e := range entries {
 			if e.stored() {
@@ -80,20 +80,20 @@ func (b *Mailbox) Recovered(ctx context.Context, found *core.Member, unclean boo
 
 // Purge deletes the mailbox of a member.
 func (b *Mailbox) Purge(ctx context.Context, m *core.Member, why core.Purge) error {
-	n, err := b.lanes.purgeLane(ctx, m.Lane)
-	b.lanes.dropped(ctx, m, string(why), n)
+	n, err := b.queues.purgeQueue(ctx, m.Lane)
+	b.queues.dropped(ctx, m, string(why), n)
 	return err
 }
 
-// purgeLane deletes all entries of a lane whose member was deleted, and returns how
+// purgeQueue deletes all entries of a queue whose member was deleted, and returns how
 // many stored ones there were.
-func (ls *laneStore) purgeLane(ctx context.Context, lane string) (int, error) {
+func (qs *queueStore) purgeQueue(ctx context.Context, queueID string) (int, error) {
 	stored := 0
-	q := table.Query{Partition: lanePartition(lane), Limit: table.MaxTransaction}
+	q := table.Query{Partition: queuePartition(queueID), Limit: table.MaxTransaction}
 	for {
-		p, err := ls.core.Table.Query(ctx, q)
+		p, err := qs.core.Table.Query(ctx, q)
 		if err != nil {
-			return stored, fmt.Errorf("failed to read a lane: %w", err)
+			return stored, fmt.Errorf("failed to read a queue: %w", err)
 		}
 		ops := make([]table.Op, 0, len(p.Items))
 		for _, it := range p.Items {
@@ -103,8 +103,8 @@ func (ls *laneStore) purgeLane(ctx context.Context, lane string) (int, error) {
 			ops = append(ops, table.Op{Action: table.Delete, Key: it.Key})
 		}
 		if len(ops) > 0 {
-			if err := ls.core.Table.Transact(ctx, ops); err != nil {
-				return stored, fmt.Errorf("failed to purge a lane: %w", err)
+			if err := qs.core.Table.Transact(ctx, ops); err != nil {
+				return stored, fmt.Errorf("failed to purge a queue: %w", err)
 			}
 		}
 		if !p.More {

@@ -31,39 +31,39 @@ func withRecord(t *testing.T, set table.Attrs) (_ *Mailbox, load func() *relay.C
 }
 
 func TestNotesComeBackTheOldestFirst(t *testing.T) {
-	set := table.Attrs{recNote + "other": table.String("of-another-version")}
+	set := table.Attrs{recPosted + "other": table.String("of-another-version")}
 	var want []uint64
 	for i := range 20 {
-		n := newNote(fixedTime().Add(time.Duration(i)*time.Second), []uint64{uint64(100 - i)})
+		n := newPostRecord(fixedTime().Add(time.Duration(i)*time.Second), []uint64{uint64(100 - i)})
 		set[n.name], want = n.value(), append(want, n.marks...)
 	}
 	_, load := withRecord(t, set)
-	if got := notesOf(load()); len(got) != len(want) || !slices.Equal(got.marks(), want) {
+	if got := postRecordsOf(load()); len(got) != len(want) || !slices.Equal(got.marks(), want) {
 		t.Errorf("%d notes with the marks %v, want %v", len(got), got.marks(), want)
 	}
 }
 
 func TestOneMarkLeavesItsNote(t *testing.T) {
-	n := newNote(fixedTime(), []uint64{1, 2})
+	n := newPostRecord(fixedTime(), []uint64{1, 2})
 	b, load := withRecord(t, table.Attrs{n.name: n.value()})
-	if err := b.notes.forgetMark(t.Context(), "c", 1); err != nil || !slices.Equal(notesOf(load()).marks(), []uint64{2}) {
-		t.Errorf("after the first: %v, %v", notesOf(load()), err)
+	if err := b.postLog.forgetMark(t.Context(), "c", 1); err != nil || !slices.Equal(postRecordsOf(load()).marks(), []uint64{2}) {
+		t.Errorf("after the first: %v, %v", postRecordsOf(load()), err)
 	}
-	if err := b.notes.forgetMark(t.Context(), "c", 2); err != nil || load().Kept(n.name).Kind() != 0 {
+	if err := b.postLog.forgetMark(t.Context(), "c", 2); err != nil || load().Kept(n.name).Kind() != 0 {
 		t.Errorf("after the second: %v, %v", load().Kept(n.name), err)
 	}
-	if err := b.notes.forgetMark(t.Context(), "ended", 1); err != nil {
+	if err := b.postLog.forgetMark(t.Context(), "ended", 1); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestNoteOfAPostCoversItsTime(t *testing.T) {
 	at := fixedTime()
-	if !noteCovers(at, at.Add(toldEvery-1)) || noteCovers(at, at.Add(toldEvery)) || noteCovers(time.Time{}, at) {
+	if !recordCovers(at, at.Add(ownPostInterval-1)) || recordCovers(at, at.Add(ownPostInterval)) || recordCovers(time.Time{}, at) {
 		t.Error("the process relies on its note for another time")
 	}
-	_, load := withRecord(t, table.Attrs{recTold: table.Number(at.UnixMilli())})
-	if got := lastPost(load()); !got.Equal(at.Add(toldEvery)) {
+	_, load := withRecord(t, table.Attrs{recOwnPost: table.Number(at.UnixMilli())})
+	if got := lastPost(load()); !got.Equal(at.Add(ownPostInterval)) {
 		t.Errorf("the last post is at %v", got)
 	}
 }

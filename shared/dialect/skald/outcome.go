@@ -1,0 +1,60 @@
+package skald
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+)
+
+// outcome is what the handler of a message or a command returns. For a plain frame its answer is posted,
+// and for the entry of an envelope it becomes the result. The zero value accepts without an answer.
+type outcome struct {
+	answer *skaldpb.RelayFrame
+	// retry says that the frame has had no effect and may be sent again. retryAfter is not 0 if it has met
+	// a per-minute limit.
+	retry      bool
+	retryAfter time.Duration
+	// senderRemoved says that the sender is no member any more, so its connection has to end.
+	senderRemoved bool
+	// removals are announced to the group after the answer.
+	removals *core.Removals
+}
+
+// failure answers an authenticated peer with an Error. The connection stays.
+func failure(code, message string) outcome { return outcome{answer: errorFrame(code, message)} }
+
+// tooFast answers a frame that is over a per-minute limit, which has a new budget after wait.
+func tooFast(wait time.Duration, message string) outcome {
+	return outcome{answer: errorFrame(codeRateLimited, message), retry: true, retryAfter: max(wait, 0) + time.Millisecond}
+}
+
+func (o outcome) result() *skaldpb.Result {
+	return &skaldpb.Result{Answer: o.answer, Retry: o.retry, RetryAfterMs: uint32(o.retryAfter.Milliseconds())}
+}
+
+// respond posts the answer to a plain frame, and does what follows it.
+func (d *Dialect) respond(ctx context.Context, c *core.Conn, o outcome) error {
+	if o.answer == nil {
+		return d.afterAnswer(ctx, c, o)
+	}
+	// The others are told although the answer has failed: not every front comes again.
+	return errors.Join(d.post(ctx, c, o.answer), d.afterAnswer(ctx, c, o))
+}
+
+// afterAnswer does what an outcome asks for besides its answer.
+func (d *Dialect) afterAnswer(ctx context.Context, c *core.Conn, o outcome) error {
+	switch {
+	case o.removals != nil:
+		return d.core.Groups.AnnounceRemovals(ctx, *o.removals)
+	case o.senderRemoved:
+		if err := d.post(ctx, c, errorFrame(codeUnauthorized, "the client is not authorised")); err != nil {
+			return err
+		}
+		return d.close(ctx, c, gateway.ClosePolicy, codeUnauthorized)
+	}
+	return nil
+}

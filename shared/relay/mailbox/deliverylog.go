@@ -1,0 +1,47 @@
+package mailbox
+
+import (
+	"context"
+	"errors"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
+	"blindpost/shared/internal/trail"
+)
+
+// logEntry is the entry of the delivery log for a stored frame.
+func (m recipient) logEntry(e *entry, what string) trail.Entry {
+	return trail.Entry{Group: m.Group, From: e.sender, To: m.Key, What: what, Seq: e.seq, Bytes: len(e.frame.Data)}
+}
+
+// postQueued posts an entry to the connection of its member.
+func (qs *queueStore) postQueued(ctx context.Context, m recipient, e *entry) (gateway.Outcome, error) {
+	if e.stored() {
+		return qs.core.Trail.Post(ctx, m.Conn, e.frame.Message(e.mark()), m.logEntry(e, trail.Posted))
+	}
+	return qs.core.Front.Post(ctx, m.Conn, e.frame.Message(e.mark()))
+}
+
+// logRefusal notes why a message was not stored. A fault is no refusal.
+func (qs *queueStore) logRefusal(ctx context.Context, msg *Message, res core.Result, err error) {
+	why := string(res)
+	if over, ok := errors.AsType[*quota.Error](err); ok {
+		why = over.Name
+	}
+	if why != "" {
+		qs.core.Trail.Add(ctx, trail.Entry{Group: msg.Sender.Group, From: msg.Sender.Member, To: msg.To, What: trail.Refused, Why: why, Bytes: len(msg.Frame.Data)})
+	}
+}
+
+// dropped counts stored frames that a rule has dropped, and notes them in the delivery log.
+func (qs *queueStore) dropped(ctx context.Context, m *core.Member, rule string, n int) {
+	qs.core.Observer.Dropped(core.ClassStored, rule, n)
+	t := trail.Entry{Group: m.Group, To: m.Key, What: trail.Dropped, Why: rule, Count: n}
+	if rule == trail.Expired {
+		t.What, t.Why = trail.Expired, ""
+	}
+	if n > 0 {
+		qs.core.Trail.Add(ctx, t)
+	}
+}

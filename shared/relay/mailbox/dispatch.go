@@ -1,0 +1,72 @@
+package mailbox
+
+import (
+	"context"
+	"errors"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+)
+
+// dispatch starts the delivery of an entry that has been appended for m: a post, a push, or nothing
+// if a drain will find it. m is the recipient as it was just before the append.
+func (po *poster) dispatch(ctx context.Context, m recipient, e *entry) (res core.Result, err error) {
+	switch {
+	case m.Conn == "":
+		po.push(ctx, m, e)
+		return core.Stored, nil
+	case !po.core.Members.Online(m.Member):
+		// The member leaves after the frame was stored, and that causes the push.
+		po.core.Sessions.ReportLost(ctx, m.Member)
+		res = core.Stored
+	case m.Open():
+		res, err = po.postStored(ctx, m, e)
+	default:
+		res = core.Queued
+	}
+	if err == nil && res != core.Delivered && m.Acknowledges() {
+		po.watchUnposted(ctx, m, e)
+	}
+	return res, err
+}
+
+// postStored posts a new entry to the connection of an open member.
+func (po *poster) postStored(ctx context.Context, m recipient, e *entry) (core.Result, error) {
+	if m.Acknowledges() && e.seq <= m.tail() {
+		// An earlier run stored it, and only a drain finds its predecessor.
+		return core.Queued, po.drainAgain(ctx, m)
+	}
+	var outcome gateway.Outcome
+	err := po.postLog.beforePost(ctx, m)
+	if m.Acknowledges() {
+		err = po.postAndWatch(ctx, m, e)
+	} else if err == nil {
+		outcome, err = po.queues.postQueued(ctx, m, e)
+	}
+	switch {
+	case err == nil && m.Acknowledges():
+		return core.Delivered, nil
+	case err == nil && outcome == gateway.Sent:
+		return core.Delivered, po.postLog.recordSent(ctx, m, !m.unconfirmed(), e.mark())
+	case err == nil:
+		if e.wantsPush(po.core.Now()) {
+			po.core.Waker.WatchAnswer(ctx, m.Member, e.seq)
+		}
+		return core.Delivered, nil
+	case errors.Is(err, gateway.ErrGone):
+		// When the member leaves, the frame is found and causes a push. Until then nothing
+		// overtakes it, should the front be wrong.
+		if err := po.toDraining(ctx, m); err != nil {
+			return "", err
+		}
+		po.core.Sessions.ReportLost(ctx, m.Member)
+		return core.Stored, nil
+	default:
+		// The frame is in the queue and was not posted. Nothing may overtake it: the
+		// member drains again, and that posts the queue in order.
+		if err := po.drainAgain(ctx, m); err != nil {
+			return "", err
+		}
+		return core.Queued, nil
+	}
+}

@@ -1,0 +1,91 @@
+package mailbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/table"
+)
+
+// sendLive posts a live message to an open recipient, and queues it for one that is draining.
+func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, error) {
+	for range ac.core.Retry.Attempts(ctx) {
+		m, res, err := ac.readRecipient(ctx, msg)
+		if err != nil || res != "" {
+			return res, err
+		}
+		if sometimes.True(m.alreadyStored(msg) != nil, "mailbox: an earlier run queued the live frame") {
+			return core.Queued, nil // it waits in the queue, or was posted from there
+		}
+		if !ac.core.Members.Online(m.Member) {
+			ac.poster.reportLostAgain(ctx, m)
+			return core.PeerOffline, nil
+		}
+		if err := ac.core.Quotas.AllowMessage(ctx, msg.quota, len(msg.Frame.Data)); err != nil {
+			return "", err
+		}
+		if m.Open() && m.fenceOf(msg.Sender) < msg.Sender.Epoch || m.mayOvertake(msg.Sender) {
+			again, err := ac.queues.raiseFence(ctx, m, msg)
+			if err != nil {
+				return "", err
+			}
+			if again {
+				continue
+			}
+		}
+		if !m.Open() {
+			res, err := ac.appendLive(ctx, m, msg)
+			if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: a live frame lost a race") {
+				continue
+			}
+			return res, err
+		}
+		if err := ac.postLog.beforePost(ctx, m); err != nil {
+			return "", err
+		}
+		_, err = ac.core.Front.Post(ctx, m.Conn, ac.poster.behindQueue(m, msg.Frame))
+		switch {
+		case err == nil:
+			return core.Delivered, nil
+		case errors.Is(err, gateway.ErrGone):
+			again, err := ac.poster.lostOrReplaced(ctx, m)
+			if again {
+				continue
+			}
+			return core.PeerOffline, err
+		case errors.Is(err, gateway.ErrTooLarge):
+			return core.TooLarge, nil
+		}
+		// The recipient may not read. That must not hold up the sender: the frame waits in the queue.
+		if failed := ac.poster.drainSoon(ctx, m); failed != nil {
+			return "", fmt.Errorf("failed to post a live frame: %w", errors.Join(err, failed))
+		}
+	}
+	return "", fmt.Errorf("failed to deliver a live frame: %w", table.ErrBusy)
+}
+
+// appendLive puts a live frame into the queue of a member that is draining, behind the
+// frames that wait there.
+func (ac *acceptor) appendLive(ctx context.Context, m recipient, msg *Message) (core.Result, error) {
+	size := len(msg.Frame.Data)
+	if m.ephemeral() >= maxEphemeral || (size > largeFrame && m.ephemeral() >= maxLarge) || size > 2*partSize {
+		return core.PeerOffline, nil // the recipient is too slow for what waits already
+	}
+	e := &entry{frame: msg.Frame, sender: msg.Sender.Member, conn: m.Conn, epoch: m.Epoch, live: true}
+	err := ac.core.Storage.AllowStore(ctx, msg.Sender.Group, msg.Sender.ID, size)
+	if err == nil {
+		err = ac.queues.append(ctx, m, e, msg)
+	}
+	if limit.IsFull(err) {
+		return core.PeerOffline, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	return core.Queued, nil
+}

@@ -1,0 +1,170 @@
+package mailbox
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"blindpost/shared/base/memo"
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/table"
+)
+
+const (
+	// maxTransit is how long a frame may take from the front to a peer whose network works. Earlier
+	// activity of the peer does not show that it has got the frame.
+	maxTransit = 2 * time.Second
+	// activityTimeout is how long the peer has to show activity before it gets a push.
+	activityTimeout = 2 * time.Minute
+	// ownPostMargin covers posts that are not recorded: those of handlers that had read the member
+	// before anything was to be confirmed.
+	ownPostMargin = gateway.MaxHandlerTime
+	// ownPostInterval is how often a process records that it is about to post.
+	ownPostInterval = 15 * time.Second
+)
+
+// postRecord is what was posted to a connection at one time.
+type postRecord struct {
+	name  string // its attribute in the record
+	at    time.Time
+	marks []uint64
+}
+
+// postLog records deliveries on fronts without acknowledgements, until later activity confirms them;
+// see activity.go.
+type postLog struct {
+	core      deps
+	queues    *queueStore
+	lastPosts memo.Map[time.Time] // by connection; see recordOwnPost
+}
+
+func newPostRecord(at time.Time, marks []uint64) postRecord {
+	return postRecord{recPosted + strconv.FormatUint(marks[0], 36), at, marks}
+}
+
+func (n postRecord) value() table.Value {
+	words := []string{strconv.FormatInt(n.at.UnixMilli(), 36)}
+	for _, mark := range n.marks {
+		words = append(words, strconv.FormatUint(mark, 36))
+	}
+	return table.String(strings.Join(words, " "))
+}
+
+// postRecords are those of one connection, the oldest first.
+type postRecords []postRecord
+
+func postRecordsOf(c *core.Conn) (all postRecords) {
+	c.EachKept(recPosted, func(name string, v table.Value) {
+		n := postRecord{name: recPosted + name}
+		for i, word := range strings.Fields(v.Str()) {
+			num, err := strconv.ParseUint(word, 36, 64)
+			switch {
+			case err != nil: // of another version
+			case i == 0:
+				n.at = time.UnixMilli(int64(num))
+			default:
+				n.marks = append(n.marks, num)
+			}
+		}
+		if len(n.marks) > 0 {
+			all = append(all, n)
+		}
+	})
+	slices.SortFunc(all, func(a, b postRecord) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.marks[0], b.marks[0])) })
+	return all
+}
+
+func (all postRecords) marks() (marks []uint64) {
+	for _, n := range all {
+		marks = append(marks, n.marks...)
+	}
+	return marks
+}
+
+// age is how long the oldest has waited; there is one. A time that lies ahead was written by a
+// clock that was wrong: nobody knows how long ago that was.
+func (all postRecords) age(now time.Time) time.Duration {
+	if at := all[0].at; !at.After(now.Add(time.Second)) {
+		return now.Sub(at)
+	}
+	return activityTimeout
+}
+
+// lastPost is a time after all that we have posted to a connection and recorded.
+func lastPost(c *core.Conn) (last time.Time) {
+	if v := c.Kept(recOwnPost); v.Kind() != 0 {
+		last = time.UnixMilli(v.Num()).Add(ownPostInterval)
+	}
+	for _, n := range postRecordsOf(c) {
+		if n.at.After(last) {
+			last = n.at
+		}
+	}
+	return last
+}
+
+// record writes that frames with marks were posted to the connection of m, and sees to it that
+// somebody looks for activity. first says that probably nobody does so yet.
+func (pl *postLog) record(ctx context.Context, m recipient, first bool, marks []uint64) error {
+	n := newPostRecord(pl.core.Now(), marks)
+	set := table.Attrs{n.name: n.value()}
+	if !first {
+		before, err := pl.core.Conns.Update(ctx, m.Conn, table.Op{Set: set, Conds: []table.Cond{table.IfEqual(recCheckScheduled, table.Number(1))}})
+		if err != nil || !sometimes.True(before == nil, "mailbox: no job looks for activity") {
+			return err
+		}
+	}
+	// The job comes first: if we die in between, it finds nothing.
+	if err := pl.core.Waker.ScheduleSignCheck(ctx, &core.Conn{ID: m.Conn, Group: m.Group, Member: m.Key}, n.at.Add(activityTimeout), 0); err != nil {
+		return err
+	}
+	set[recCheckScheduled] = table.Number(1)
+	_, err := pl.core.Conns.Update(ctx, m.Conn, table.Op{Set: set})
+	return err
+}
+
+// forgetMark takes a mark out of the post records of a connection.
+func (pl *postLog) forgetMark(ctx context.Context, id gateway.Conn, mark uint64) error {
+	c, err := pl.core.Conns.Load(ctx, id)
+	if err != nil || c == nil {
+		return err
+	}
+	for _, n := range postRecordsOf(c) {
+		i := slices.Index(n.marks, mark)
+		if i < 0 {
+			continue
+		}
+		op := table.Op{Remove: []string{n.name}}
+		if n.marks = slices.Delete(n.marks, i, i+1); len(n.marks) > 0 {
+			op = table.Op{Set: table.Attrs{n.name: n.value()}}
+		}
+		_, err := pl.core.Conns.Update(ctx, id, op)
+		return err
+	}
+	return nil
+}
+
+// recordOwnPost comes before each post to a connection on which something else waits for
+// activity, because the post may look like that.
+func (pl *postLog) recordOwnPost(ctx context.Context, id gateway.Conn) error {
+	if !pl.core.Distributed {
+		return nil
+	}
+	now := pl.core.Now()
+	if recordCovers(pl.lastPosts.Get(string(id)), now) {
+		return nil
+	}
+	if _, err := pl.core.Conns.Update(ctx, id, table.Op{Set: table.Attrs{recOwnPost: table.Number(now.UnixMilli())}}); err != nil {
+		return err
+	}
+	pl.lastPosts.Put(string(id), now)
+	return nil
+}
+
+// recordCovers reports whether the record of a post at one time also stands for a post now.
+func recordCovers(recorded, now time.Time) bool { return now.Sub(recorded).Abs() < ownPostInterval }
