@@ -1,8 +1,15 @@
 # Releases, and the relay as operators install it.
-.PHONY: release test-packages test-same image test-container test-proxies test-monitoring module test-module
+.PHONY: release publish lint-workflows test-packages test-same image test-container test-proxies test-monitoring module test-module
 
 release: ## archives, .deb, .rpm, their sums, licences and parts, in dist/: TARGETS='linux/amd64 darwin/arm64' for some
 	./packaging/release $(TARGETS)
+
+publish: ## upload dist/ as the GitHub release of the tag TAG; needs gh
+	./packaging/publish '$(TAG)'
+
+lint-workflows: ## check the release workflow with actionlint, which is installed into .tools
+	@test -x .tools/actionlint || GOBIN=$(CURDIR)/.tools $(GO) install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+	.tools/actionlint .github/workflows/*.yml
 
 test-packages: ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; needs Node, and root on Debian
 	./.ci/node chromium
