@@ -21,9 +21,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestCounts(t *testing.T) {
 	idle := Day(t, 0, maxAge)
 	one := Day(t, 1, maxAge)
+	prompts := promptsDay(t).Minus(idle)
 	got := cost.Counts{
 		Date: time.Now().UTC().Format(time.DateOnly), Day: day(), Assumed: assumed(),
-		Idle: idle, Household: one.Minus(idle),
+		Idle: idle, Household: one.Minus(idle), Prompts: &prompts,
 	}
 	if t.Failed() {
 		return

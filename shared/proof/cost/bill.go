@@ -1,6 +1,7 @@
 package cost
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,6 +47,22 @@ func Sum(lines []Line) float64 {
 // list lacks a price, or the counts name a function or a queue that is not in the
 // stack.
 func NewBill(c Counts, p Prices, households int) (Bill, error) {
+	return newBill(c, p, households, appStarts)
+}
+
+// PromptsADay is how many prompts of a coding agent the household of Counts.Prompts answers.
+const PromptsADay = 200
+
+// NewPromptsBill is [NewBill] for households that open the web app for each of their prompts.
+func NewPromptsBill(c Counts, p Prices, households int) (Bill, error) {
+	if c.Prompts == nil {
+		return Bill{}, errors.New("failed to make a bill: the counts have no day of prompts")
+	}
+	c.Household = *c.Prompts
+	return newBill(c, p, households, PromptsADay)
+}
+
+func newBill(c Counts, p Prices, households int, appStarts float64) (Bill, error) {
 	if households < 1 {
 		return Bill{}, fmt.Errorf("failed to make a bill: %d households", households)
 	}
@@ -63,7 +80,7 @@ func NewBill(c Counts, p Prices, households int) (Bill, error) {
 	}
 	w := &writer{prices: p.Prices, counts: c, households: float64(households)}
 	b := Bill{Households: households}
-	b.Lines = append(w.relay(), w.web()...)
+	b.Lines = append(w.relay(), w.web(appStarts)...)
 	b.Total = Sum(b.Lines)
 	b.Watching = []Line{
 		w.line("CloudWatch alarms", "alarm", alarmMetrics),

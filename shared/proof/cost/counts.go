@@ -22,6 +22,8 @@ type Counts struct {
 	// Idle is what a day costs without any household, Household what each one adds.
 	Idle      Use `json:"idle_day"`
 	Household Use `json:"household_day"`
+	// Prompts is what a household adds instead that only answers [PromptsADay] prompts; nil in older counts.
+	Prompts *Use `json:"prompts_day,omitempty"`
 }
 
 // Use is what the stack uses in a day, in the units that AWS charges for.
@@ -117,7 +119,11 @@ func ParseCounts(data []byte) (Counts, error) {
 // Flat are all numbers by their path, such as "household_day.api.messages_in".
 func (c Counts) Flat() map[string]float64 {
 	out := make(map[string]float64)
-	for name, u := range map[string]Use{"idle_day": c.Idle, "household_day": c.Household} {
+	days := map[string]Use{"idle_day": c.Idle, "household_day": c.Household}
+	if c.Prompts != nil {
+		days["prompts_day"] = *c.Prompts
+	}
+	for name, u := range days {
 		for path, v := range u.flat() {
 			out[name+"."+path] = v
 		}

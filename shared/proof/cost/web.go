@@ -27,9 +27,9 @@ func Estimated() []string {
 }
 
 // web is what the web app and Web Push add. Push services charge nothing.
-func (w *writer) web() []Line {
+func (w *writer) web(starts float64) []Line {
 	uncached := daysAMonth * w.households * appUncachedStarts
-	cached := daysAMonth * w.households * (appStarts - appUncachedStarts)
+	cached := daysAMonth * w.households * (starts - appUncachedStarts)
 	requests := uncached*appUncachedRequests + cached*appCachedRequests
 	pushes := w.month(func(u Use) float64 { return u.Push.Publishes })
 	return []Line{

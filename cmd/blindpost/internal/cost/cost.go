@@ -78,23 +78,32 @@ func printCost(w io.Writer, s costSettings) error {
 		return err
 	}
 	var bills []cost.Bill
+	prompts := map[string]float64{}
 	for _, n := range s.households {
 		b, err := cost.NewBill(counts, prices, n)
 		if err != nil {
 			return err
 		}
 		bills = append(bills, b)
+		if counts.Prompts != nil {
+			if b, err = cost.NewPromptsBill(counts, prices, n); err != nil {
+				return err
+			}
+			prompts[strconv.Itoa(n)] = b.Total
+		}
 	}
 	if s.json {
-		return printCostJSON(w, counts, prices, bills)
+		return printCostJSON(w, counts, prices, bills, prompts)
 	}
-	return printCostTable(w, counts, prices, bills)
+	return printCostTable(w, counts, prices, bills, prompts)
 }
 
 // costObject is what --json prints.
 type costObject struct {
 	// Monthly are the totals by number of households, without Watching.
 	Monthly map[string]float64 `json:"monthly_usd"`
+	// Prompts are those totals for households that answer prompts instead.
+	Prompts map[string]float64 `json:"prompts_monthly_usd,omitempty"`
 	// Watching is what alarms and dashboard cost, for any number of households.
 	Watching float64 `json:"alarms_and_dashboard_usd"`
 	// Front is what the binary front costs, for any number of households.
@@ -105,8 +114,8 @@ type costObject struct {
 	Bills   []cost.Bill `json:"bills"`
 }
 
-func printCostJSON(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill) error {
-	o := costObject{Monthly: map[string]float64{}, Counted: c.Date, Prices: p.Date, Region: p.Region, Bills: bills}
+func printCostJSON(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill, prompts map[string]float64) error {
+	o := costObject{Monthly: map[string]float64{}, Prompts: prompts, Counted: c.Date, Prices: p.Date, Region: p.Region, Bills: bills}
 	for _, b := range bills {
 		o.Monthly[strconv.Itoa(b.Households)] = b.Total
 		o.Watching = cost.Sum(b.Watching)

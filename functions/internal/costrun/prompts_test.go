@@ -1,0 +1,85 @@
+package costrun
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	sk "blindpost/shared/client/skald"
+	"blindpost/shared/proof/cost"
+)
+
+// The sizes of a prompt's messages, before they are encrypted.
+const (
+	promptTitleBytes = 500
+	promptBodyBytes  = 3000
+	promptReplyBytes = 300 // of the fetch, the answer and its acknowledgement
+	pushReportBytes  = 200
+
+	betweenPrompts = 4 * time.Minute
+)
+
+// promptsDay runs the day of a household whose phones take turns to answer prompts, and returns what it took.
+func promptsDay(t *testing.T) (use cost.Use) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, maxAge, nil)
+		h := s.newHousehold(0, nil)
+		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + besideClock)))
+		begin, before := time.Now(), s.read()
+		for n := range cost.PromptsADay {
+			time.Sleep(time.Until(begin.Add(firstSession + time.Duration(n)*betweenPrompts)))
+			h.prompt(h.phones[n%phones])
+		}
+		time.Sleep(time.Until(begin.Add(24 * time.Hour)))
+		use = s.read().since(before)
+		// The last prompt still waits for the phone that did not answer it.
+		stored, live := int64((phones+1)*cost.PromptsADay-1), int64(4*cost.PromptsADay)
+		if h.stored.Load() != stored || h.live.Load() < live*99/100 || use.Push.Publishes < phones*cost.PromptsADay {
+			t.Errorf("%d of %d stored and %d of %d live messages have come, after %v pushes", h.stored.Load(), stored, h.live.Load(), live, use.Push.Publishes)
+		}
+		h.end()
+		time.Sleep(time.Minute)
+		if worst := s.log.worst(); worst != "" {
+			t.Errorf("logged: %s", worst)
+		}
+	})
+	// Only an inbox asks for a report after each push, so the run has none. Each is two reads and a post.
+	pushes := use.Push.Publishes
+	use.Push.Requests = 0 // Web Push has no endpoints to ask for
+	return use.Plus(cost.Use{
+		API:       cost.API{Out: pushes, BytesOut: pushes * pushReportBytes},
+		Table:     cost.Table{ReadUnits: 2 * pushes},
+		Functions: map[string]cost.Function{"message": {Milliseconds: pushes * float64((2*readTime + postTime).Milliseconds())}},
+	})
+}
+
+// prompt rings all phones. One of them opens, gets the list, fetches the text, answers, and hears that its answer counts.
+func (h *household) prompt(phone *sk.Client) {
+	for _, p := range h.phones {
+		h.tell(p, promptTitleBytes, false)
+	}
+	time.Sleep(20 * time.Second)
+	ctx, closeApp := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- phone.Run(ctx) }()
+	early, give := context.WithTimeout(ctx, h.patience)
+	if err := phone.WaitConnected(early); err != nil {
+		h.t.Errorf("a phone does not connect: %v", err)
+	}
+	give()
+	for _, step := range []func(){
+		func() { h.tell(phone, promptTitleBytes, true) },
+		func() { h.ask(phone, promptReplyBytes, true) },
+		func() { h.tell(phone, promptBodyBytes, true) },
+		func() { h.ask(phone, promptReplyBytes, false) },
+		func() { h.tell(phone, promptReplyBytes, true) },
+	} {
+		step()
+		time.Sleep(3 * time.Second)
+	}
+	closeApp()
+	if err := <-ended; err != nil {
+		h.t.Errorf("a phone ended: %v", err)
+	}
+}
