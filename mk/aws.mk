@@ -42,21 +42,21 @@ test-others:
 	$(GO) test -tags others -count=1 -timeout 10m -run 'Over(ElasticMQ|Moto)$$' ./shared/queue/sqs ./shared/push/sns
 	$(GO) test -tags aws -count=1 -timeout 45m -parallel 4 -short -v -run '^TestConformance$$' ./shared/proof/localaws
 
-test-sam: build ## the functions in the containers of `sam local start-lambda`: the doctor, the demo, the Skald suite; needs what test-infra needs, cargo, and root on Debian
-	./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/demo
+test-sam: build ## the functions in the containers of `sam local start-lambda`: the doctor, the demo, the Skald suite; needs Node, Python 3, cargo, and root on Debian
+	SAM_BASE_IMAGE=debian-systemd ./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/demo
 
-try-sam: build ## the same functions in their containers, until Ctrl-C; it says how to start the front
+try-sam: build ## the same functions in their containers, until Ctrl-C; needs your Docker, Node, Python 3 and cargo
 	$(GO) build -o bin/standins ./.ci/standins/aws
-	./.ci/docker .ci/sam bin/standins -sam
+	./.ci/sam bin/standins -sam
 
 grow: ## a busy hour of 1 and of 100 households under AWS's quotas, and what a model says of more; GROW=-keep writes the tables of functions/internal/costrun/README.md
 	GOGC=400 $(GO) test -tags grow ./functions/internal/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)
 
 # The app reads the deployed stack, so that no setting reverts unasked. It needs the profile too.
 PROFILE = $(patsubst --profile=%,AWS_PROFILE=%,$(filter --profile=%,$(subst --profile ,--profile=,$(strip $(ARGS)))))
-CDK ?= npx aws-cdk@2
+DEPLOY_WITH ?= npx aws-cdk@2
 deploy: ## deploy to AWS with the CDK; settings in ARGS='-c blindpost:personal=true', see docs/aws.md
-	$(PROFILE) $(CDK) deploy -c blindpost-deploying=true $(ARGS)
+	$(PROFILE) $(DEPLOY_WITH) deploy -c blindpost-deploying=true $(ARGS)
 
 template: ## generate the template of `blindpost aws deploy` from the CDK app; needs Node
 	$(GO) test -tags cdk -count=1 ./infra -run '^TestPlainTemplateIsCurrent$$' -args -update

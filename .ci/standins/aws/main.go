@@ -59,7 +59,7 @@ func run(ctx context.Context) error {
 			return err
 		}
 		o.Fronts = "http://" + o.SAM.Host + callbackPort
-		front += " --callback-listen " + o.SAM.Host + callbackPort + " --callback-url " + o.Fronts
+		front += " --callback-listen " + o.SAM.Listen + callbackPort + " --callback-url " + o.Fronts
 	} else {
 		o.Binaries, o.LambdaAddress, o.Fronts = filepath.Join(root, "bin", "functions-here"), lambdaAddress, "http://127.0.0.1"+callbackPort
 		fmt.Fprintln(os.Stderr, "building the functions ...")
@@ -72,11 +72,11 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer stack.Close()
-	fmt.Printf("The functions run. In another terminal:\n\n"+
-		"  %s\n\n"+
-		"or, with the frames by way of the ingress queue:\n\n"+
-		"  %s --lambda-ingress %s\n\n"+
-		"Ctrl-C ends it.\n", front, front, stack.IngressURL)
+	fmt.Printf("The functions run. In another terminal:\n\n  %s\n\n", front)
+	if o.SAM == nil || o.SAM.Host == o.SAM.Listen { // otherwise only containers reach the queue's URL
+		fmt.Printf("or, with the frames by way of the ingress queue:\n\n  %s --lambda-ingress %s\n\n", front, stack.IngressURL)
+	}
+	fmt.Println("Ctrl-C ends it.")
 	<-ctx.Done()
 	return nil
 }

@@ -24,9 +24,11 @@ import (
 
 // SAM is `sam local start-lambda` on the template and the image that .ci/sam has made.
 type SAM struct {
-	// Host is the address of this machine as containers see it. The stand-ins listen there,
-	// and so must the callback listener of a front.
+	// Host is this machine as containers see it.
 	Host string
+	// Listen is the address that Host leads to. The emulators listen there, and so must the
+	// callback listener of a front.
+	Listen string
 
 	root, address string
 	process       rig.Process
@@ -42,12 +44,13 @@ const (
 func NewSAM(root, address string) (*SAM, error) {
 	bridge, err := net.InterfaceByName("docker0")
 	if err != nil {
-		return nil, fmt.Errorf("failed to find Docker's bridge (make test-sam and make try-sam start a daemon): %w", err)
+		// Docker Desktop has its bridge in a virtual machine, and forwards this name to loopback.
+		return &SAM{Host: "host.docker.internal", Listen: "127.0.0.1", root: root, address: address}, nil //nolint:nilerr // see above
 	}
 	addresses, err := bridge.Addrs()
 	for _, a := range addresses {
 		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil {
-			return &SAM{Host: n.IP.String(), root: root, address: address}, nil
+			return &SAM{Host: n.IP.String(), Listen: n.IP.String(), root: root, address: address}, nil
 		}
 	}
 	return nil, errors.Join(errors.New("failed to find the address of Docker's bridge"), err)
@@ -56,7 +59,7 @@ func NewSAM(root, address string) (*SAM, error) {
 // anyPort is an address for a stand-in that the functions reach.
 func (o Options) anyPort() string {
 	if o.SAM != nil {
-		return o.SAM.Host + ":0"
+		return o.SAM.Listen + ":0"
 	}
 	return "127.0.0.1:0"
 }
@@ -117,12 +120,21 @@ func (h *Stack) startSAM() error {
 	return nil
 }
 
+// idleEvents are valid events that leave a function nothing to do: a request that is no upgrade, empty
+// batches, and the end of a connection that never was.
+var idleEvents = map[string]string{
+	"Connect":    `{"rawPath": "/v1/ws", "requestContext": {"http": {"method": "GET", "path": "/v1/ws"}}}`,
+	"Message":    `{"Records": []}`,
+	"Sweeper":    `{"Records": []}`,
+	"Disconnect": `{"requestContext": {"eventType": "DISCONNECT", "connectionId": "warmUpWarmUpAAA=", "domainName": "api.invalid", "stage": "prod"}}`,
+}
+
 // warm starts the container of a function, which takes longer than a client waits. Only a
-// function that has accepted its settings can say that this is no event.
+// function that has accepted its settings can answer.
 func (s *SAM) warm(ctx context.Context, name string) error {
 	for {
-		res, err := s.invoke(ctx, name, []byte(`"warm up"`))
-		if err == nil && !bytes.Contains(res.Payload, []byte("failed to decode the event")) {
+		res, err := s.invoke(ctx, name, []byte(idleEvents[name]))
+		if err == nil && (res.Error != "" || !json.Valid(res.Payload) || bytes.Contains(res.Payload, []byte(`"errorType"`))) {
 			return fmt.Errorf("it answers %q", res.Payload)
 		}
 		if dial := new(net.OpError); !errors.As(err, &dial) || ctx.Err() != nil {

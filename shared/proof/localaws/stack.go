@@ -272,6 +272,9 @@ func (h *Stack) serve(handler http.Handler) (string, error) {
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
 	h.servers = append(h.servers, s)
 	go func() { _ = s.Serve(l) }()
+	if h.o.SAM != nil {
+		return fmt.Sprintf("http://%s:%d", h.o.SAM.Host, l.Addr().(*net.TCPAddr).Port), nil
+	}
 	return "http://" + l.Addr().String(), nil
 }
 
