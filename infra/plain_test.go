@@ -43,7 +43,7 @@ func plainTemplate(t *testing.T, chosen map[string]string) map[string]any {
 	if err != nil {
 		t.Fatal(err)
 	}
-	elsewhere := awscdk.NewStack(app, str("Elsewhere"), nil)
+	elsewhere := awscdk.NewStack(nil, nil, nil)
 	bucket := awss3.Bucket_FromBucketName(elsewhere, str("Code"), str(sampleCode.Bucket))
 	stack := newStack(app, s, artifacts{bundled: true, function: func(string) awslambda.Code {
 		return awslambda.Code_FromBucketV2(bucket, str(sampleCode.Key), nil)

@@ -87,7 +87,7 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	if s.IsSet(declared.BudgetEmail) {
 		r.newBudget()
 	}
-	r.output("WorstCase", "what a flood can cost", awsstack.WorstCase(s.Values))
+	r.output("FloodCost", "what a flood can cost", awsstack.WorstCase(s.Values))
 	stack.AddMetadata(str(awsstack.RecordKey), map[string]any{"Settings": awsstack.Chosen(s.Values)})
 	r.output("CallbackUrl", "where the functions post to connections", r.callbackURL())
 	for _, name := range invoked {

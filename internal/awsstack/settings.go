@@ -113,7 +113,7 @@ func WorstCase(v settings.Values) string {
 	if settings.Edge.Of(v) {
 		frames *= 2 // the HTTP endpoints have the same throttle
 	}
-	tens := func(usd float64) float64 { return 10 * math.Ceil(usd/10) }
+	tens := func(usd float64) float64 { return 10 * math.Round(usd/10) }
 	text := fmt.Sprintf("A flood at the throttle of %d frames a second would cost about %.0f USD a month, and at worst %.0f USD. Closed admission does not lower that.",
 		rate, tens(frames*perSmallFrame), tens(frames*perLargeFrame+appFlood))
 	if settings.BinaryFront.Of(v) || v.IsSet(settings.Fronts) {

@@ -55,7 +55,7 @@ func Render(v settings.Values, code Code) (string, error) {
 			replaceTable(t, id, name)
 		}
 	}
-	at(t, "Outputs", "WorstCase")["Value"] = WorstCase(v)
+	at(t, "Outputs", "FloodCost")["Value"] = WorstCase(v)
 	t["Metadata"] = object{RecordKey: Record{ByCommand: true, Settings: Chosen(v)}}
 	b, err := json.Marshal(t)
 	return string(b), err

@@ -15,7 +15,7 @@ import (
 
 // webApp fetches each file of the app through the API that the output AppUrl names, and nothing else through it.
 func webApp(t *testing.T, e *emulator, outputs map[string]string) {
-	app, err := url.Parse(outputs["AppUrl"])
+	app, err := url.Parse(outputs["OriginalAppUrl"])
 	must(t, err)
 	api, _, _ := strings.Cut(app.Host, ".")
 	get := func(path string) (status int, policy string, body []byte) {
@@ -28,10 +28,10 @@ func webApp(t *testing.T, e *emulator, outputs map[string]string) {
 		must(t, err)
 		return res.StatusCode, res.Header.Get("Content-Security-Policy"), body
 	}
-	files, err := browser.AppFiles(browser.AppOptions{Relay: outputs["ApiUrl"]})
+	files, err := browser.AppFiles(browser.AppOptions{Relay: outputs["OriginalApiUrl"]})
 	must(t, err)
 	files[""] = files["index.html"]
-	allowed := "connect-src " + strings.TrimSuffix(outputs["ApiUrl"], "/prod") + ";"
+	allowed := "connect-src " + strings.TrimSuffix(outputs["OriginalApiUrl"], "/prod") + ";"
 	for name, want := range files {
 		if status, policy, body := get(app.Path + name); status != http.StatusOK || !bytes.Equal(body, want) || !strings.Contains(policy, allowed) {
 			t.Errorf("%q: status %d, %d of %d bytes, policy %q", name, status, len(body), len(want), policy)

@@ -1,7 +1,7 @@
 //go:build others && linux
 
-// Package deploytest deploys the synthesized template into ministack, a third-party emulator of
-// AWS, and uses the relay there with the real commands. `make test-deploy` runs it.
+// Package deploytest deploys the relay into ministack, a third-party emulator of AWS, with the CDK's
+// command and with a release archive, and uses it there with the real commands. `make test-deploy` runs it.
 package deploytest
 
 import (
@@ -19,17 +19,12 @@ import (
 
 var (
 	python    = flag.String("python", "", "a Python that has ministack")
-	blindpost = flag.String("blindpost", "", "the binary under test")
+	cdk       = flag.String("cdk", "", "the CDK's command")
+	blindpost = flag.String("blindpost", "", "the binary of an unpacked release archive")
 )
 
 // burst fills a mailbox of the default size.
 const burst = 200
-
-// stackSettings are all that differs from a deployment without settings.
-var stackSettings = map[string]any{
-	"blindpost:deletion-protection": false, // ministack's Node runtime cannot run the custom resource
-	"blindpost:messages-per-minute": 120,   // the agent waits for the limit once; at the default, three minutes
-}
 
 func TestMain(m *testing.M) {
 	if os.Getenv(bridgeTemplate) != "" {
@@ -39,21 +34,16 @@ func TestMain(m *testing.M) {
 }
 
 func TestDeployment(t *testing.T) {
-	if *python == "" || *blindpost == "" {
-		t.Fatal("-python and -blindpost are required: run make test-deploy")
+	if *python == "" || *cdk == "" || *blindpost == "" {
+		t.Fatal("-python, -cdk and -blindpost are required: run make test-deploy")
 	}
-	assembly := synthesize(t, stackSettings)
 	e := startEmulator(t)
-	front := startFront(t, e)
-	outputs := e.deploy(t, assembly, front)
-
-	t.Run("web app", func(t *testing.T) { webApp(t, e, outputs) })
-	t.Run("stored messages", func(t *testing.T) { storedMessages(t, outputs["Url"], front.ca) })
-	t.Run("doctor", func(t *testing.T) { doctor(t, e, front.ca) })
-	if n := e.queueLength(t, outputs["IngressDeadLettersUrl"]); n != "0" {
-		t.Errorf("the dead-letter queue has %s messages", n)
+	for name, test := range map[string]func(*testing.T, *emulator){"CDK": withCDK, "setup": withSetup, "failures": failures} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, e)
+		})
 	}
-	e.deleteStack(t)
 }
 
 // storedMessages pairs a client, fills its mailbox while it is offline, reads it, and revokes the client.
@@ -113,10 +103,10 @@ func storedMessages(t *testing.T, url, ca string) {
 	}
 }
 
-// doctor runs `blindpost doctor --aws`. It must fail the checks that ministack cannot pass, and no others.
-func doctor(t *testing.T, e *emulator, ca string) {
-	p := start(t, "doctor", e.clientEnvironment(), *blindpost, "doctor", "--aws", stackName, "--ca", ca, "--silence", "0", "--timeout", "60s", "--json")
-	p.expectExit(1)
+// doctor runs `blindpost doctor --aws` on a stack with open admission.
+func (c *computer) doctor(stack string) {
+	t := c.t
+	p := c.run(0, "doctor", "--aws", stack, "--silence", "0", "--timeout", "60s", "--json")
 	var report struct {
 		Checks []struct{ Name, Status, Detail string }
 	}
@@ -125,12 +115,7 @@ func doctor(t *testing.T, e *emulator, ca string) {
 	}
 	status := map[string]string{}
 	for _, c := range report.Checks {
-		t.Logf("%-8s %-15s %s", c.Status, c.Name, c.Detail)
 		status[c.Name] = c.Status
-		// ministack ignores the table's TimeToLiveSpecification.
-		if expected := strings.HasSuffix(c.Detail, "its time to live is off"); c.Status == "failed" && !expected {
-			t.Errorf("%s has failed: %s", c.Name, c.Detail)
-		}
 	}
 	for _, name := range []string{"stack", "functions", "authentication", "pairing", "stored", "live", "revocation", "burst"} {
 		if status[name] != "ok" {

@@ -82,6 +82,17 @@ func (p *process) expect(text string) string {
 	return strings.TrimSpace(line)
 }
 
+// printedAll checks the output of a process that has ended, whatever its line breaks.
+func (p *process) printedAll(texts ...string) {
+	p.t.Helper()
+	out := strings.Join(strings.Fields(p.output()), " ")
+	for _, text := range texts {
+		if !strings.Contains(out, text) {
+			p.t.Errorf("%s has not printed %q", p.name, text)
+		}
+	}
+}
+
 func (p *process) expectExit(status int) {
 	p.t.Helper()
 	select {

@@ -8,65 +8,20 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 )
 
 const (
-	root      = "../../.."
-	stackName = "Blindpost"
-	bridgeKey = "bridge.zip"
+	root         = "../../.."
+	bridgeBucket = "bridge"
+	bridgeKey    = "bridge.zip"
 )
 
 // object is a JSON object of a template.
 type object = map[string]any
 
-// assembly is what the CDK app has written.
-type assembly struct {
-	template object
-	packages map[string]string // zip files by their key in the bucket of assets
-}
-
-// synthesize runs the app of cdk.json as the CDK's command does, for the processor of this machine.
-func synthesize(t *testing.T, settings object) assembly {
-	t.Helper()
-	var project struct {
-		App     string
-		Context object
-	}
-	readJSON(t, filepath.Join(root, "cdk.json"), &project)
-	maps.Copy(project.Context, settings)
-	project.Context["blindpost:architecture"] = map[string]string{"amd64": "x86_64", "arm64": "arm64"}[runtime.GOARCH]
-	out := t.TempDir()
-	words := strings.Fields(project.App)
-	app := exec.CommandContext(t.Context(), words[0], words[1:]...)
-	app.Dir = root
-	app.Env = append(os.Environ(), "CDK_OUTDIR="+out, "CDK_CONTEXT_JSON="+encode(t, project.Context))
-	if said, err := app.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", project.App, err, said)
-	}
-
-	a := assembly{packages: map[string]string{}}
-	readJSON(t, filepath.Join(out, stackName+".template.json"), &a.template)
-	var assets struct {
-		Files map[string]struct {
-			Source       struct{ Path, Packaging string }
-			Destinations map[string]struct{ ObjectKey string }
-		}
-	}
-	readJSON(t, filepath.Join(out, stackName+".assets.json"), &assets)
-	for _, f := range assets.Files {
-		for _, to := range f.Destinations {
-			if f.Source.Packaging == "zip" {
-				a.packages[to.ObjectKey] = functionPackage(t, filepath.Join(out, f.Source.Path, "bootstrap"))
-			}
-		}
-	}
-	return a
-}
+type template object
 
 // functionPackage is a zip file with one program.
 func functionPackage(t *testing.T, program string) string {
@@ -86,13 +41,16 @@ func functionPackage(t *testing.T, program string) string {
 }
 
 // adapt makes the changes that ministack forces. infra/README.md lists each of them.
-func (a assembly) adapt(t *testing.T, endpoint, url string) {
+func (a template) adapt(t *testing.T, endpoint, front string) {
 	t.Helper()
-	resources := at(a.template, "Resources")
+	resources := at(object(a), "Resources")
 	api, _ := a.only(t, "AWS::ApiGatewayV2::Api", "Api")
 
 	// It serves plain HTTP, which these policies deny.
 	maps.DeleteFunc(resources, func(_ string, r any) bool { return at(r)["Type"] == "AWS::SQS::QueuePolicy" })
+
+	// Its CloudFormation has no budgets.
+	delete(resources, "Budget")
 
 	// Its APIs have paths instead of host names.
 	for _, r := range resources {
@@ -101,7 +59,16 @@ func (a assembly) adapt(t *testing.T, endpoint, url string) {
 				object{"Fn::Sub": endpoint + apiPath("${"+api+"}") + "/prod"}
 		}
 	}
-	at(a.template, "Outputs", "Url")["Value"] = object{"Fn::Sub": url + apiPath("${"+api+"}") + "/prod"}
+	app, _ := a.only(t, "AWS::ApiGatewayV2::Api", "App")
+	relayURL := "wss://" + front + apiPath("${"+api+"}") + "/prod"
+	appURL := "https://" + front + apiPath("${"+app+"}") + "/$default/app/"
+	outputs := at(object(a), "Outputs")
+	for name, value := range map[string]string{
+		"Url": relayURL, "ApiUrl": relayURL, "AppUrl": appURL, "UsageStep1": "blindpost pair --relay " + relayURL + " --app-url " + appURL,
+	} {
+		outputs["Original"+name] = outputs[name]
+		outputs[name] = object{"Value": object{"Fn::Sub": value}}
+	}
 
 	// It authorizes ChangeMessageVisibilityBatch by that name; AWS uses ChangeMessageVisibility.
 	_, role := a.only(t, "AWS::IAM::Role", "MessageRole")
@@ -118,18 +85,15 @@ func (a assembly) adapt(t *testing.T, endpoint, url string) {
 }
 
 // addBridge puts a function in the place of the SQS integration, with the same request template, queue and role.
-func (a assembly) addBridge(t *testing.T) {
+func (a template) addBridge(t *testing.T) {
 	t.Helper()
 	_, integration := a.only(t, "AWS::ApiGatewayV2::Integration", "ApidefaultRoute")
 	roleID, role := a.only(t, "AWS::IAM::Role", "FrameRole")
 	at(at(role, "AssumeRolePolicyDocument")["Statement"].([]any)[0], "Principal")["Service"] = "lambda.amazonaws.com"
 	_, model := a.only(t, "AWS::Lambda::Function", "Disconnect")
-	self, err := os.Executable()
-	must(t, err)
-	a.packages[bridgeKey] = functionPackage(t, self)
-	at(a.template, "Resources")["Bridge"] = object{"Type": "AWS::Lambda::Function", "Properties": object{
+	at(object(a), "Resources")["Bridge"] = object{"Type": "AWS::Lambda::Function", "Properties": object{
 		"Runtime": model["Runtime"], "Handler": model["Handler"], "Architectures": model["Architectures"], "Timeout": 29,
-		"Code": object{"S3Bucket": assetBucket, "S3Key": bridgeKey},
+		"Code": object{"S3Bucket": bridgeBucket, "S3Key": bridgeKey},
 		"Role": object{"Fn::GetAtt": []string{roleID, "Arn"}},
 		"Environment": object{"Variables": object{
 			bridgeTemplate: at(integration, "RequestTemplates")[integration["TemplateSelectionExpression"].(string)],
@@ -142,10 +106,10 @@ func (a assembly) addBridge(t *testing.T) {
 }
 
 // only finds the one resource of a type whose logical id begins with prefix.
-func (a assembly) only(t *testing.T, kind, prefix string) (id string, properties object) {
+func (a template) only(t *testing.T, kind, prefix string) (id string, properties object) {
 	t.Helper()
 	var found []string
-	for id, r := range at(a.template, "Resources") {
+	for id, r := range at(object(a), "Resources") {
 		if at(r)["Type"] == kind && strings.HasPrefix(id, prefix) {
 			found = append(found, id)
 		}
@@ -153,7 +117,7 @@ func (a assembly) only(t *testing.T, kind, prefix string) (id string, properties
 	if len(found) != 1 {
 		t.Fatalf("want one %s named %s*, found %v", kind, prefix, found)
 	}
-	return found[0], at(a.template, "Resources", found[0], "Properties")
+	return found[0], at(object(a), "Resources", found[0], "Properties")
 }
 
 // at is the object at a path, or nil.
@@ -163,13 +127,6 @@ func at(v any, path ...string) object {
 		o, _ = o[key].(object)
 	}
 	return o
-}
-
-func readJSON(t *testing.T, name string, v any) {
-	t.Helper()
-	b, err := os.ReadFile(name)
-	must(t, err)
-	must(t, json.Unmarshal(b, v))
 }
 
 func encode(t *testing.T, v any) string {

@@ -61,7 +61,7 @@ func (r *request) flags() *flag.FlagSet {
 	f := cli.NewFlags("aws")
 	f.StringVar(&r.Stack, "stack", settings.StackName.Default, "`name` of the stack")
 	f.StringVar(&r.Region, "region", "", "AWS `region`, instead of that of AWS_REGION or the profile")
-	f.Var((*cli.ListValue)(&r.Admit), "admit", "deploy: also admit the computer with this `id`")
+	f.Var((*cli.ListValue)(&r.Admit), "admit", "deploy: also admit the computer with this `id`; a new stack admits this computer if you name none")
 	f.StringVar(&r.BudgetEmail, "budget-email", "", "deploy: `address` that gets a mail when the account's costs exceed the setting budget")
 	f.Func("set", "deploy: change a setting, written as `name=value`; an empty value is the default; can be repeated", func(s string) error {
 		r.Settings = append(r.Settings, s)

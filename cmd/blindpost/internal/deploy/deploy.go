@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/doctor"
 	"blindpost/internal/awsstack"
@@ -59,6 +60,9 @@ func (t *target) deploy(ctx context.Context, o Options, code functionCode) (*dep
 		}
 	}
 	v, err := o.over(old)
+	if err == nil && before == nil && len(settings.Admitted.Of(v)) == 0 {
+		v, err = t.admitThisComputer(ctx, o, old)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +98,20 @@ func (t *target) deploy(ctx context.Context, o Options, code functionCode) (*dep
 		return nil, err
 	}
 	return t.finish(ctx, code)
+}
+
+// admitThisComputer keeps a new relay from being closed to everybody.
+func (t *target) admitThisComputer(ctx context.Context, o Options, old map[string]string) (settings.Values, error) {
+	var id string
+	place, err := askd.Find(t.env.StateFile("ask"))
+	if err == nil {
+		id, err = place.ID(ctx)
+	}
+	if err != nil {
+		return settings.Values{}, fmt.Errorf("failed to find the id of this computer; name one with --admit: %w", err)
+	}
+	o.Admit = []string{id}
+	return o.over(old)
 }
 
 // finish protects the table last. A table that was created with protection would be in the way of a rollback.

@@ -111,7 +111,9 @@ func (t *target) eventsUntil(ctx context.Context, id string, old func(types.Stac
 	return events, nil
 }
 
-func ofStack(e types.StackEvent) bool { return aws.ToString(e.ResourceType) == "AWS::CloudFormation::Stack" }
+func ofStack(e types.StackEvent) bool {
+	return aws.ToString(e.ResourceType) == "AWS::CloudFormation::Stack"
+}
 
 // causes names the resources that have failed, without those that were only cancelled because of them.
 func causes(events []types.StackEvent) (lines []string) {

@@ -35,7 +35,7 @@ func (t *target) status(ctx context.Context) error {
 	if lines := changes(nil, d.Settings); lines != nil {
 		t.printf("Settings:\n%s\n", strings.Join(lines, "\n"))
 	}
-	if worst := d.output("WorstCase"); worst != "" {
+	if worst := d.output("FloodCost"); worst != "" {
 		t.paragraph("%s", worst)
 	}
 	switch {

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gobwas/ws"
+
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/client/stack"
 	"blindpost/shared/standalone"
@@ -127,6 +129,26 @@ func TestDoctorWithoutAnAccount(t *testing.T) {
 	for _, args := range [][]string{{"--aws", "Relay", "--relay", "x"}, {"--aws", "Relay", "--config", "x"}} {
 		if status := Run(t.Context(), e, args); status == 0 {
 			t.Errorf("%v is taken", args)
+		}
+	}
+}
+
+// When its integration fails, API Gateway sends an error of its own or nothing at all.
+func TestFramesDoNotReachTheQueue(t *testing.T) {
+	for _, answer := range []string{"", `{"message":"Internal server error","connectionId":"a=","requestId":"b="}`} {
+		a := newTestAuthority(t)
+		address := startScript(t, a, func(s *script) {
+			s.sayText(challengeFrame(32))
+			if _, ok := s.hear(true); ok && answer != "" {
+				s.sayBytes(ws.OpText, []byte(answer))
+			}
+			s.deaf()
+		})
+		d := consultAWS(t, &deployed{addresses: []string{"wss://" + address}}, nil, "--ca", a.file, "--timeout", "3s")
+		for _, want := range []string{"$default", "Blindpost-FrameRole-1A2B", "Blindpost-AccessLog-1A2B"} {
+			if d.outcomes(checkFailed) != "authentication" || !strings.Contains(d.out, want) || strings.Contains(d.out, "disk") {
+				t.Errorf("after %q the advice lacks %s:\n%s", answer, want, d.out)
+			}
 		}
 	}
 }

@@ -1,0 +1,175 @@
+//go:build !noaws
+
+package deploy
+
+import (
+	"archive/zip"
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/awsstack"
+)
+
+var one, two = "skald/" + strings.Repeat("a1", 32), "skald/" + strings.Repeat("b2", 32)
+
+// The settings go through the template, as they do between two deployments.
+func TestUpdateKeepsWhatItDoesNotName(t *testing.T) {
+	var deployed map[string]string
+	for _, step := range []struct {
+		options Options
+		want    map[string]string
+	}{
+		{Options{Admit: []string{one}, Settings: []string{"table-name=Restored"}}, map[string]string{"admitted": one, "table-name": "Restored"}},
+		{Options{}, map[string]string{"admitted": one, "table-name": "Restored"}},
+		{Options{Admit: []string{strings.ToUpper(two), one}}, map[string]string{"admitted": one + "," + two, "table-name": "Restored"}},
+		{Options{Settings: []string{"admitted=", "table-name=", "admission=open"}}, map[string]string{"admission": "open"}},
+		{Options{BudgetEmail: "a@example.org"}, map[string]string{"admission": "open", "budget-email": "a@example.org"}},
+		{Options{Settings: []string{"admission=", "budget-email="}}, map[string]string{}},
+	} {
+		v, err := step.options.over(deployed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		template, err := awsstack.Render(v, awsstack.Code{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !json.Valid([]byte(template)) || len(template) > 51_200 {
+			t.Errorf("CloudFormation does not take this template of %d bytes in a request", len(template))
+		}
+		record := awsstack.RecordOf(template)
+		deployed, step.want["personal"] = record.Settings, "true"
+		if !record.ByCommand || !maps.Equal(deployed, step.want) {
+			t.Fatalf("after %+v the stack has %+v, want %v", step.options, record, step.want)
+		}
+		if closed := strings.Contains(template, `"BLINDPOST_ADMISSION":"ask"`); closed != (step.want["admission"] == "") {
+			t.Errorf("after %+v admission is closed: %v", step.options, closed)
+		}
+	}
+}
+
+func TestRecordOfOtherStacks(t *testing.T) {
+	const released = `{"Resources": {"Message": {"Properties": {"Environment": {"Variables": {%s}}}}}}`
+	for template, want := range map[string]map[string]string{
+		fmt.Sprintf(released, `"BLINDPOST_ADMISSION": "ask", "BLINDPOST_TABLE": "Restored"`):        {"admission": "ask", "table-name": "Restored"},
+		fmt.Sprintf(released, `"BLINDPOST_ADMISSION": "open", "BLINDPOST_TABLE": {"Ref": "Table"}`): nil,
+		"Resources:\n  Bucket: {}": nil,
+	} {
+		if got := awsstack.RecordOf(template); got.ByCommand || !maps.Equal(got.Settings, want) {
+			t.Errorf("%s: got %+v, want %v", template, got, want)
+		}
+	}
+}
+
+func TestWrongUsage(t *testing.T) {
+	for args, want := range map[string]string{
+		"":                               "say what to do",
+		"deploy now":                     "unexpected argument",
+		"status --set budget=1":          "--set belongs to `blindpost aws deploy`",
+		"deploy --delete-table":          "--delete-table belongs to",
+		"deploy --set budget":            "name=value",
+		"deploy --set edge=true":         "needs the CDK",
+		"deploy --set admision=ask":      "the nearest is admission",
+		"deploy --set throttle-rate=0":   "from 1 to 10000",
+		"deploy --admit 3fa9":            "64 hexadecimal digits",
+		"deploy --budget-email nobody":   "mail address",
+		"--stack my_relay destroy --yes": "--stack: it must be a stack name",
+	} {
+		var errs strings.Builder
+		if status := Run(t.Context(), cli.Env{Stdout: io.Discard, Stderr: &errs}, strings.Fields(args)); status != 2 || !strings.Contains(errs.String(), want) {
+			t.Errorf("%s: status %d, %s", args, status, &errs)
+		}
+	}
+}
+
+func TestConfirm(t *testing.T) {
+	for input, want := range map[string]bool{"y\n": true, "YES\r\n": true, "\n": false, "n\n": false, "yes or no\n": false} {
+		if got, err := confirm(t.Context(), cli.Env{Stdin: strings.NewReader(input), Stdout: io.Discard}, "?"); got != want || err != nil {
+			t.Errorf("%q: %v, %v", input, got, err)
+		}
+	}
+}
+
+func TestPack(t *testing.T) {
+	compress := func(program string) string {
+		var b strings.Builder
+		w := gzip.NewWriter(&b)
+		_, _ = io.WriteString(w, program)
+		_ = w.Close()
+		return b.String()
+	}
+	header := "\x7fELF" + strings.Repeat("\x00", 14)
+	code, err := pack(compress(header + "\xb7\x00"))
+	if err != nil || code.Architecture != "arm64" {
+		t.Fatalf("%+v, %v", code.Code, err)
+	}
+	archive, err := zip.NewReader(bytes.NewReader(code.zip), int64(len(code.zip)))
+	if err != nil || archive.File[0].Name != "bootstrap" || archive.File[0].Mode() != 0o755 {
+		t.Errorf("Lambda cannot run this: %v", err)
+	}
+	for compressed, want := range map[string]string{"": "make install", compress(header + "\xf3\x00"): "Lambda does not have", "text": "failed to unpack"} {
+		if _, err := pack(compressed); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+// CloudFormation may still show the status of the last change when a new one begins, pages its events, and reports
+// cancelled resources as failed.
+func TestWatcherNamesTheCause(t *testing.T) {
+	event := func(id, kind, status, reason string) string {
+		return fmt.Sprintf("<member><EventId>%[1]s%[3]s</EventId><LogicalResourceId>%[1]s</LogicalResourceId><ResourceType>%[2]s</ResourceType>"+
+			"<ResourceStatus>%[3]s</ResourceStatus><ResourceStatusReason>%[4]s</ResourceStatusReason></member>", id, kind, status, reason)
+	}
+	const stack = "AWS::CloudFormation::Stack"
+	history := []string{event("Old", "AWS::SQS::Queue", "UPDATE_FAILED", "long ago"), event("Relay", stack, "UPDATE_COMPLETE", "")}
+	steps := []struct{ status, event string }{
+		{"UPDATE_COMPLETE", ""},
+		{"UPDATE_IN_PROGRESS", event("Relay", stack, "UPDATE_IN_PROGRESS", "")},
+		{"UPDATE_IN_PROGRESS", event("Stage", "AWS::ApiGatewayV2::Stage", "UPDATE_FAILED", "no logging role")},
+		{"UPDATE_IN_PROGRESS", event("Message", "AWS::Lambda::Function", "UPDATE_FAILED", "Resource update cancelled")},
+		{"UPDATE_ROLLBACK_COMPLETE", event("Relay", stack, "UPDATE_ROLLBACK_COMPLETE", "")},
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		action, result := r.FormValue("Action"), ""
+		if action == "DescribeStacks" {
+			result = "<Stacks><member><StackStatus>" + steps[0].status + "</StackStatus></member></Stacks>"
+			if steps[0].event != "" {
+				history = append(history, steps[0].event)
+			}
+			steps = steps[1:]
+		} else {
+			next := len(history) - 1
+			_, _ = fmt.Sscan(r.FormValue("NextToken"), &next)
+			result = fmt.Sprintf("<StackEvents>%s</StackEvents><NextToken>%d</NextToken>", history[next], next-1)
+		}
+		fmt.Fprintf(w, "<%[1]sResponse><%[1]sResult>%[2]s</%[1]sResult></%[1]sResponse>", action, result)
+	}))
+	defer server.Close()
+	var out strings.Builder
+	place := &target{env: cli.Env{Stdout: &out}, stacks: cloudformation.New(cloudformation.Options{Region: "eu-west-1", BaseEndpoint: aws.String(server.URL)})}
+	w, err := place.watch(t.Context(), "id")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "the stack has ended in UPDATE_ROLLBACK_COMPLETE:\n  Stage (AWS::ApiGatewayV2::Stage): no logging role"
+	if err := w.expect(t.Context(), types.StackStatusUpdateComplete); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+	if strings.Count(out.String(), "\n") != 4 || strings.Contains(out.String(), "Old") {
+		t.Errorf("want the four events of this change, got\n%s", &out)
+	}
+}

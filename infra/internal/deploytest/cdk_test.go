@@ -1,0 +1,97 @@
+//go:build others && linux
+
+package deploytest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// withCDK follows the manual's way for the CDK, with the CDK's own command.
+func withCDK(t *testing.T, e *emulator) {
+	const stack = "WithCDK"
+	c, p := newComputer(t, e), newPhone(t, e)
+	env := append(e.clientEnvironment(e.adapter), toolEnvironment(t, c.home)...)
+	out := t.TempDir()
+	tool := func(status int, program string, args ...string) *process {
+		t.Helper()
+		run := start(t, filepath.Base(program)+" "+strings.Join(args, " "), env, program, args...)
+		run.closeInput()
+		run.expectExit(status)
+		return run
+	}
+	deploy := func(status int, settings ...string) *process {
+		t.Helper()
+		args := "--require-approval never --no-notices --output " + out
+		for _, s := range append(settings,
+			"stack-name="+stack, "architecture="+map[string]string{"amd64": "x86_64", "arm64": "arm64"}[runtime.GOARCH],
+			"deletion-protection=false", // ministack's Node runtime cannot run the custom resource
+		) {
+			args += " -c blindpost:" + s
+		}
+		return tool(status, "make", "-C", root, "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args)
+	}
+	id := strings.TrimSpace(c.run(0, "pair", "--print-id").output())
+	lasting := filepath.Join(c.home, ".cdk.json")
+	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:admitted": id, "blindpost:web-push-hosts": p.pushHost()}}))
+	must(t, os.WriteFile(lasting, kept, 0o600))
+
+	tool(0, *cdk, "bootstrap", "aws://000000000000/"+region, "--no-notices")
+	// The policy of the bootstrap's bucket denies plain HTTP, which ministack serves.
+	_, err := s3.NewFromConfig(e.config).DeleteBucketPolicy(t.Context(), &s3.DeleteBucketPolicyInput{Bucket: aws.String("cdk-hnb659fds-assets-000000000000-" + region)})
+	must(t, err)
+	deploy(0).printedAll("FloodCost = A flood at the throttle of 20 frames a second")
+	outputs := e.outputs(t, stack)
+	pair := c.start(append(strings.Fields(outputs["UsageStep1"])[1:], "--yes")...)
+	p.scan(pair)
+	pair.expectExit(0)
+	c.ask(p, "Before the update?")
+	webApp(t, e, outputs)
+
+	for _, operation := range []string{"deploy", "destroy"} {
+		c.run(1, "aws", operation, "--stack", stack, "--yes").printedAll("was not deployed by this command")
+	}
+	must(t, os.Remove(lasting))
+	deploy(2).printedAll("would revert", `"blindpost:personal": "true"`, id)
+	must(t, os.WriteFile(lasting, kept, 0o600))
+
+	// With this limit the agent of storedMessages waits once; at the default, three minutes.
+	deploy(0, "admission=open", "admitted=", "messages-per-minute=120")
+	c.ask(p, "After the update?")
+	storedMessages(t, outputs["Url"], e.ca)
+	c.doctor(stack)
+	if n := e.queueLength(t, outputs["IngressDeadLettersUrl"]); n != "0" {
+		t.Errorf("the dead-letter queue has %s messages", n)
+	}
+
+	c.run(0, "daemon", "stop")
+	tool(0, *cdk, "destroy", "--force", "--no-notices", "--app", out)
+	if e.outputs(t, stack) != nil {
+		t.Error("the stack is still there")
+	}
+}
+
+// toolEnvironment lets Go and Node run in another home, with the caches of this one and without downloads.
+func toolEnvironment(t *testing.T, home string) []string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	env := []string{
+		"HOME=" + home, "PATH=" + os.Getenv("PATH"), "XDG_CACHE_HOME=" + cache, "GOPROXY=off",
+		"CDK_DISABLE_CLI_TELEMETRY=true", "JSII_SILENCE_WARNING_END_OF_LIFE_NODE_VERSION=20,22",
+		"AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED=true",
+	}
+	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
+		value, err := exec.Command("go", "env", name).Output()
+		must(t, err)
+		env = append(env, name+"="+strings.TrimSpace(string(value)))
+	}
+	return env
+}
