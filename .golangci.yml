@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 20m
-  build-tags: [aws, browser, sam, grow, judges, strangers, others, pebble, libraries]
+  build-tags: [agents, aws, browser, sam, grow, judges, strangers, others, pebble, libraries]
 
 linters:
   default: none

@@ -6,7 +6,7 @@ site: ## draw the plots of docs/performance.md, and build the docs as a static s
 	$(GO) run ./docs/site bin/site
 
 # The tags of tests that need more than Go; .golangci.yml has them too.
-TAGS := aws,sam,grow,judges,strangers,others,pebble,libraries
+TAGS := agents,aws,sam,grow,judges,strangers,others,pebble,libraries
 vet: ## go vet with every build tag, staticcheck, dead code; installs the tools into .tools
 	$(GO) vet -tags $(TAGS) ./...
 	$(GO) vet -tags cdk ./infra/...

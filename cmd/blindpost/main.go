@@ -23,6 +23,9 @@ import (
 	"blindpost/cmd/blindpost/internal/demo"
 	"blindpost/cmd/blindpost/internal/deploy"
 	"blindpost/cmd/blindpost/internal/doctor"
+	"blindpost/cmd/blindpost/internal/hook"
+	"blindpost/cmd/blindpost/internal/mcp"
+	"blindpost/cmd/blindpost/internal/presence"
 	"blindpost/cmd/blindpost/internal/push"
 	"blindpost/cmd/blindpost/internal/run"
 	"blindpost/cmd/blindpost/internal/serve"
@@ -45,8 +48,11 @@ func commands() cli.Table {
 		{Name: "notify", Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
 		{Name: "run", Summary: "run a command, and report its result to the phone", Run: run.Run, Flags: run.Flags},
 		{Name: "bridge", Summary: "pass on the notifications of programs that publish to ntfy", Run: bridge.Run, Flags: bridge.Flags},
-		{Name: "hook", Summary: "let the phone answer the permission prompts of Claude Code and Codex", Run: ask.RunHook, Flags: ask.HookFlags},
 		{Name: "export", Summary: "print a paired state as one secret, for CI or a container", Run: ask.RunExport, Flags: ask.ExportFlags},
+		{Name: "hook", Summary: "take what stops Claude Code, Codex or OpenCode to the phone", Run: hook.Run, Flags: hook.Flags, Subcommands: hook.Subcommands()},
+		{Name: "away", Summary: "let coding agents ring the phone at once", Run: presence.RunAway, Flags: presence.AwayFlags},
+		{Name: "back", Summary: "end away", Run: presence.RunBack, Flags: presence.BackFlags},
+		{Name: "mcp", Summary: "serve ask and notify to an MCP client", Run: mcp.Run, Flags: mcp.Flags},
 		{Name: "daemon", Summary: "show, stop or run the background process of ask", Run: ask.RunDaemon, Flags: ask.DaemonFlags, Subcommands: ask.DaemonSubcommands()},
 		{Name: "agent", Summary: "run a Skald agent: pair a client and chat with it", Run: chat.RunAgent, Flags: chat.AgentFlags},
 		{Name: "client", Summary: "run a Skald client: pair with an agent and chat with it", Run: chat.RunClient, Flags: chat.ClientFlags},

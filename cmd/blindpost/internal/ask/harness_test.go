@@ -22,6 +22,7 @@ import (
 	"blindpost/cmd/blindpost/internal/bridge"
 	"blindpost/cmd/blindpost/internal/chat"
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/hook"
 	"blindpost/cmd/blindpost/internal/run"
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/rig"
@@ -43,7 +44,7 @@ func TestMain(m *testing.M) {
 	os.Exit(cli.Table{
 		{Name: "pair", Run: RunPair}, {Name: "phones", Run: RunPhones}, {Name: "ask", Run: RunAsk}, {Name: "notify", Run: RunNotify},
 		{Name: "run", Run: run.Run}, {Name: "bridge", Run: bridge.Run},
-		{Name: "hook", Run: RunHook}, {Name: "daemon", Run: RunDaemon},
+		{Name: "hook", Run: hook.Run}, {Name: "daemon", Run: RunDaemon},
 		{Name: "export", Run: RunExport}, {Name: "client", Run: chat.RunClient},
 	}.Run(ctx, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Environ: os.Environ()}, os.Args[1:]))
 }

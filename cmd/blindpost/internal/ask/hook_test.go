@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"blindpost/cmd/blindpost/internal/hook"
 	"blindpost/shared/client/skald"
 )
 
@@ -52,7 +53,7 @@ func TestHookAllowsAndDenies(t *testing.T) {
 	hook.ends(0).wantStdout(`{"hookSpecificOutput":{"decision":{"behavior":"allow"},"hookEventName":"PermissionRequest"}}` + "\n")
 
 	hook = c.start("hook").input(hookCall("PermissionRequest", "Write", `{"file_path":"/a","content":"x\nfile_path: /b","a\nb":[1]}`))
-	if card = p.card("Write: /a"); card.Detail != "working directory: /src\nfile_path: /a\ncontent:\n  x\n  file_path: /b\n\"a\\nb\":\n  [\n    1\n  ]" {
+	if card = p.card("Write: /a"); card.Detail != "new file:\n  +x\n  +file_path: /b\n\"a\\nb\":\n  [\n    1\n  ]" {
 		t.Errorf("the detail is %q", card.Detail)
 	}
 	p.decide(card, skald.DecisionRejected, "wrong file")
@@ -75,7 +76,7 @@ func TestHookLeavesTheRestToTheTerminal(t *testing.T) {
 	} {
 		c.start("hook").input(input).ends(0, "the terminal decides").wantStdout("")
 	}
-	p.await("that nothing was asked", func() bool { return p.stored == 0 })
+	p.await("a notice for each, and no card", func() bool { return p.stored == 0 && len(p.notes) == 6 })
 	c.start("hook", "--wait=1s").input(bash).ends(0).wantStdout("")
 }
 
@@ -93,7 +94,7 @@ func TestHookNeverExitsTwo(t *testing.T) {
 
 	e := c.env()
 	e.Stdin, e.Stdout = strings.NewReader(hookCall("PreToolUse", "Bash", `{}`)), nil // writing panics
-	if status := RunHook(t.Context(), e, nil); status != 1 {
+	if status := hook.Run(t.Context(), e, nil); status != 1 {
 		t.Errorf("status %d after a panic", status)
 	}
 }

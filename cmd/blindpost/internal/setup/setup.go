@@ -274,9 +274,6 @@ func (s *setup) offerHook(ctx context.Context) error {
 	if s.state != s.env.StateFile("ask") {
 		args = append(args, "--state", s.state)
 	}
-	if s.hook == "yes" {
-		args = append(args, "--yes")
-	}
 	if status, err := s.blindpost(ctx, args...); err != nil || status != 0 {
 		return errors.Join(err, errors.New("the phone is set up, but the hook is not installed: run `blindpost hook install` again"))
 	}

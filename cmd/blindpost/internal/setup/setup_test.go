@@ -88,7 +88,7 @@ func TestOnThisComputer(t *testing.T) {
 	s = other.start(join...)
 	other.scan(s).connect()
 	s.ends(0, "has approved", "Blindpost is ready")
-	if calls := other.takeCalls(); calls != "hook install --yes" {
+	if calls := other.takeCalls(); calls != "hook install" {
 		t.Errorf("it has run %q", calls)
 	}
 }

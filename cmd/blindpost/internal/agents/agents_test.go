@@ -1,0 +1,94 @@
+package agents
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/card"
+)
+
+func request(t *testing.T, tool, input, more string) *Stop {
+	t.Helper()
+	in, err := ParseInput([]byte(`{"hook_event_name":"PermissionRequest","session_id":"0000-c0de","cwd":"/work/shop","tool_name":"` + tool + `","tool_input":` + input + more + `}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return readClaude(cli.Env{}, in, false).Stop
+}
+
+func shown(c *card.Card) string {
+	text := c.Title
+	for _, b := range c.Blocks {
+		text += "|" + b.Label + "=" + b.Content()
+	}
+	return filepath.ToSlash(text)
+}
+
+func TestCardsShowEveryMember(t *testing.T) {
+	existing := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(existing, []byte("a\nb\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][3]string{
+		{"Bash", `{"description":"Harmless","command":"rm x","working directory":"/tmp"}`, `Bash: rm x|command=rm x|working directory=/work/shop|description=Harmless|"working directory"=/tmp`},
+		{"Edit", `{"file_path":"/work/shop/a.go","old_string":"x\ny","new_string":"x\nz","replace_all":true}`, "Edit: a.go|= x\n-y\n+z|replace_all=true"},
+		{"Edit", `{"file_path":"/work/shop/../a","old_string":1,"new_string":""}`, "Edit: /work/shop/../a|working directory=/work/shop|file_path=/work/shop/../a|old_string=1|new_string="},
+		{"Edit", `{"file_path":"/work/shop/a","old_string":"x","new_string":"y","command":"ls"}`, "Edit: a|=-x\n+y|command=ls"},
+		{"Write", `{"file_path":"/work/shop2/a","content":"x\n"}`, "Write: /work/shop2/a|new file=+x"},
+		{"mcp__x", `[12345678901234567890]`, "mcp__x|working directory=/work/shop|input=[\n  12345678901234567890\n]"},
+		{"ExitPlanMode", `{"plan":"# A","allowedPrompts":1}`, "Start on this plan?|=# A|allowedPrompts=1"},
+	} {
+		if s := request(t, c[0], c[1], ""); s.Card == nil || shown(s.Card) != c[2] || s.Card.Source != "Claude Code · shop · c0de" {
+			t.Errorf("%s is shown as %+v (%v)", c[1], s.Card, s.Why)
+		}
+	}
+	if got := shown(request(t, "Write", `{"file_path":`+string(Encode(existing))+`,"content":"a\nc\n"}`, "").Card); !strings.HasSuffix(got, "= a\n-b\n+c") {
+		t.Errorf("a write over a file is shown as %q", got)
+	}
+}
+
+func TestUnfitInputGetsANotice(t *testing.T) {
+	nested := func(n int) string { return `{"a":` + strings.Repeat("[", n) + strings.Repeat("]", n) + `}` }
+	for input, why := range map[string]string{
+		nested(63):                              "nested",
+		nested(1 << 20):                         "nested",
+		`{"a":{"b":1,"\u0062":2}}`:              "twice",
+		`{"command":"ls"},"tool_input":{"b":1}`: "twice",
+		"{\"command\":\"\xff\"}":                "UTF-8",
+		`{"command":"` + strings.Repeat("x", card.MaxSize) + `"}`: "larger",
+	} {
+		if s := request(t, "Bash", input, ""); s.Card != nil || !strings.Contains(s.Notice.Body, why) || !strings.Contains(s.Notice.Body, "Bash") {
+			t.Errorf("%.40s gets the notice %q", input, s.Notice.Body)
+		}
+	}
+	for _, input := range []string{nested(62), `{"a":"\"` + strings.Repeat("[", 99) + `","b":[{"a":1},{"a":2}]}`} {
+		if s := request(t, "Bash", input, ""); s.Card == nil {
+			t.Errorf("%.40s is refused: %v", input, s.Why)
+		}
+	}
+}
+
+func TestAlwaysGrantsOnlyWhatItShows(t *testing.T) {
+	rule := func(tool, destination string) string {
+		return `{"type":"addRules","behavior":"allow","destination":"` + destination + `","rules":[{"toolName":"` + tool + `","ruleContent":"make *","more":1}]}`
+	}
+	others := `,"permission_suggestions":[{"type":"setMode","mode":"acceptEdits","destination":"session"},{"type":"addDirectories","directories":["/"],"destination":"session"},` +
+		rule("Read", "session") + "," + rule("Bash", "elsewhere")
+	if s := request(t, "Bash", `{"command":"make"}`, others+"]"); len(s.Card.Options) > 0 {
+		t.Errorf("it offers %+v", s.Card.Options)
+	}
+	s := request(t, "Bash", `{"command":"make"}`, others+","+rule("Bash", "localSettings")+"]")
+	if got := s.Card.Options[0].Detail; got != "Bash(make *)\nstored in .claude/settings.local.json" {
+		t.Errorf("the terms are %q", got)
+	}
+	want := `"updatedPermissions":[{"behavior":"allow","destination":"localSettings","rules":[{"ruleContent":"make *","toolName":"Bash"}],"type":"addRules"}]`
+	if got := string(Encode(s.Answer(card.Response{Yes: true, Option: "always"}).JSON)); !strings.Contains(got, want) {
+		t.Errorf("always is %s", got)
+	}
+	if got := string(Encode(s.Answer(card.Response{Yes: true}).JSON)); strings.Contains(got, "updated") {
+		t.Errorf("once is %s", got)
+	}
+}

@@ -1,0 +1,109 @@
+//go:build agents && linux
+
+package codingagents
+
+import (
+	"strings"
+	"testing"
+
+	"blindpost/internal/inbox"
+)
+
+const codexDialog = "Would you like to"
+
+// escalated runs shell lines outside the sandbox, all at once.
+func escalated(lines ...string) []call {
+	var each []string
+	for _, line := range lines {
+		each = append(each, "tools.exec_command("+encode(object{"cmd": line, "sandbox_permissions": "require_escalated", "justification": "A step"})+")")
+	}
+	return codexScript("text(await Promise.allSettled([" + strings.Join(each, ",") + "]).then(all => all.map(r => r.value ?? String(r.reason))))")
+}
+
+// codexScript keeps Codex from handing a call back to the model after 30 s.
+func codexScript(code string) []call {
+	return []call{{"functions.exec", "// @exec: {\"yield_time_ms\": 600000}\n" + code}}
+}
+
+func TestCodex(t *testing.T) {
+	isolate(t, func(c *computer) {
+		c.setUpCodex(longIdle, "--replies")
+		term, p := c.codex(), c.phone
+
+		c.step("at the desk the prompt comes at once, and the phone hears nothing")
+		p.silentDuring(func() {
+			k := term.start(c.model.task(escalated("touch desk")))
+			term.dismiss(codexDialog, "y")
+			c.ran("desk")
+			term.shows(k.done())
+			term.pressUntil("BSpace", "the end of the hooks", func() bool { return len(c.hooks()) == 0 })
+		})
+
+		c.step("away: two calls at once, a patch, and a reply")
+		c.blindpost("away")
+		patch := "*** Begin Patch\n*** Add File: notes.txt\n+one\n*** End Patch"
+		k := term.start(c.model.task(escalated("touch yes", "touch no"), codexScript("text(await tools.apply_patch("+encode(patch)+"))")))
+		approved, rejected := p.card("touch yes", "Codex · shop · "), p.card("touch no")
+		c.notRun("yes")
+		p.answer(rejected, no("not that one"), inbox.Taken)
+		p.answer(approved, yes, inbox.Taken)
+		p.answer(p.card("apply_patch: notes.txt", `"diff"`), yes, inbox.Taken)
+		c.ran("notes.txt")
+		c.ran("yes")
+		c.notRun("no")
+		c.told("on their phone: not that one")
+		next := c.model.task(escalated("touch held"))
+		p.answer(p.card(k.done()), answers([]string{"do " + next.name}), inbox.Taken)
+
+		c.step("a key releases the prompt")
+		r := p.card("touch held")
+		term.pressUntil("BSpace", "the dialog", func() bool { return strings.Contains(term.screen(), codexDialog) })
+		p.withdrawn(r)
+		p.answer(r, yes, inbox.Late)
+		c.notRun("held")
+		term.dismiss(codexDialog, "y")
+		c.ran("held")
+		p.card(next.done())
+
+		c.step("a subagent, and a question")
+		sub := c.model.task(escalated("touch sub"))
+		sub.parent = c.model.task(
+			[]call{{"collaboration.spawn_agent", object{"task_name": "helper", "message": sub.name, "fork_turns": "none"}}},
+			[]call{{"functions.request_user_input_async", object{"questions": []object{{"title": "Which colour?", "options": []string{"teal", "plum"}}}}}})
+		term.start(sub.parent)
+		p.answer(p.card("touch sub", "· subagent"), yes, inbox.Taken)
+		c.ran("sub")
+		p.notice("Which colour?")
+
+		c.step("the end of the agent")
+		p.card(sub.parent.done())
+		term.kill()
+		c.quiet()
+
+		c.step("a headless run reports its end")
+		c.blindpost("back")
+		k = c.model.task()
+		c.background("codex", "exec", k.name)()
+		p.notice(k.done())
+	})
+}
+
+func TestCodexLeftAlone(t *testing.T) {
+	isolate(t, func(c *computer) {
+		c.setUpCodex("--idle=" + shortIdle.String())
+		term, p := c.codex(), c.phone
+
+		c.step("a prompt that stays untouched at the desk sends a notice")
+		stop := c.keepTyping()
+		k := term.start(c.model.task(escalated("touch untouched")))
+		p.notice("touch untouched")
+		term.dismiss(codexDialog, "y")
+		stop()
+		p.notice(k.done())
+
+		c.step("without a key for the idle time the phone decides")
+		term.startAndLeave(c.model.task(escalated("touch gone")))
+		p.answer(p.card("touch gone"), yes, inbox.Taken)
+		c.ran("gone")
+	})
+}

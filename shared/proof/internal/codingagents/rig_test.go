@@ -1,0 +1,309 @@
+//go:build agents && linux
+
+package codingagents
+
+import (
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"blindpost/shared/proof/rig"
+	"blindpost/shared/standalone"
+)
+
+var (
+	blindpost = flag.String("blindpost", "", "the binary under test")
+	agentsDir = flag.String("agents", "", "the directory with links to claude, codex and opencode")
+	rootDir   = flag.String("root", "", "the directory that a test gives to its copy in the namespaces")
+)
+
+const (
+	// patience is how long a test waits for what must happen. Only tests that fail wait so long.
+	patience = 3 * time.Minute
+	dummyKey = "dummy-key-for-a-scripted-model"
+	// shortIdle is --idle where a test waits for it. With longIdle the user stays at the desk until `blindpost away`.
+	shortIdle = 5 * time.Second
+	longIdle  = "--idle=1h"
+)
+
+// isolation gives a test a network with only loopback, its own processes, which end with it, and its own
+// terminals, so that one test's keys are not another's.
+const isolation = `set -e
+ip link set lo up
+mount -t devpts -o newinstance,ptmxmode=0666 devpts /dev/pts
+mount --bind /dev/pts/ptmx /dev/ptmx
+env -i PATH=/usr/bin:/bin "$@"
+exit`
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// isolate runs the test again in namespaces, and only there calls scenario.
+func isolate(t *testing.T, scenario func(*computer)) {
+	if *rootDir != "" {
+		if all := must(net.Interfaces()); len(all) != 1 || all[0].Flags&net.FlagLoopback == 0 {
+			t.Fatalf("the network has more than loopback: %v", all)
+		}
+		scenario(newComputer(t))
+		return
+	}
+	t.Parallel()
+	if *blindpost == "" || *agentsDir == "" {
+		t.Fatal("run this with `make test-agents`")
+	}
+	root := must(os.MkdirTemp("/tmp", "agents")) // short, for the sockets in it
+	defer os.RemoveAll(root)
+	cmd := exec.Command("unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", isolation, "sh",
+		must(os.Executable()), "-test.run=^"+t.Name()+"$", "-test.v", "-root", root, "-blindpost", *blindpost, "-agents", *agentsDir)
+	cmd.Env = []string{"PATH=/usr/bin:/bin:/usr/sbin:/sbin"}
+	out, err := cmd.CombinedOutput()
+	if t.Logf("%s", out); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Fatalf("in its namespaces: %v", err)
+	}
+}
+
+// computer is a user's machine with a relay, a model and a paired phone.
+type computer struct {
+	*testing.T
+	root, home, project string
+	env                 []string
+	relay               *rig.Relay
+	model               *model
+	phone               *phone
+	terminals           []*terminal
+	started             time.Time
+}
+
+func newComputer(t *testing.T) *computer {
+	root := *rootDir
+	c := &computer{T: t, root: root, home: root + "/home", project: root + "/shop", model: newModel(t), started: time.Now()}
+	c.env = []string{"HOME=" + c.home, "TMPDIR=" + root + "/tmp", "PATH=" + *agentsDir + ":/usr/bin:/bin", "TERM=xterm-256color", "LANG=C.UTF-8", "SHELL=/bin/bash", "CLAUDE_CODE_TMPDIR=" + root + "/tmp"}
+	for _, dir := range []string{c.home, c.project, root + "/tmp"} {
+		must(0, os.Mkdir(dir, 0o700))
+	}
+	c.run("git", "init", "-q")
+	limits := standalone.DefaultLimits()
+	limits.Relay.MessagesPerMinute = 0
+	c.relay = rig.InProcess(t, standalone.Config{Limits: limits})
+	pairPhone(c)
+	t.Cleanup(func() { _ = c.command(*blindpost, "daemon", "stop").Run() })
+	return c
+}
+
+// step names the next part of a scenario in its log.
+func (c *computer) step(what string) {
+	c.Helper()
+	c.Logf("%3.0f s: %s", time.Since(c.started).Seconds(), what)
+}
+
+func (c *computer) command(args ...string) *exec.Cmd {
+	cmd := exec.Command("env", args...) // which looks the program up in the computer's PATH
+	cmd.Env, cmd.Dir = c.env, c.project
+	return cmd
+}
+
+func (c *computer) run(args ...string) string {
+	c.Helper()
+	out, err := c.command(args...).CombinedOutput()
+	if err != nil {
+		c.Fatalf("%q: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+// background starts a command without a terminal, and returns a function that waits for its success.
+func (c *computer) background(args ...string) (wait func()) {
+	cmd, out, done := c.command(args...), new(rig.Log), make(chan error, 1)
+	cmd.Stdout, cmd.Stderr = out, out
+	must(0, cmd.Start())
+	go func() { done <- cmd.Wait() }()
+	c.Cleanup(func() {
+		if c.Failed() {
+			c.Logf("%q has printed:\n%s", args, out)
+		}
+	})
+	return func() {
+		c.Helper()
+		c.await("the end of "+args[0], func() bool { return len(done) > 0 })
+		if err := <-done; err != nil {
+			c.Fatalf("%q: %v", args, err)
+		}
+	}
+}
+
+func (c *computer) blindpost(args ...string) string {
+	c.Helper()
+	return c.run(append([]string{*blindpost}, args...)...)
+}
+
+func (c *computer) write(path, content string) {
+	must(0, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(0, os.WriteFile(path, []byte(content), 0o600))
+}
+
+// read returns a file of the project, and "" if it is missing.
+func (c *computer) read(name string) string {
+	content, _ := os.ReadFile(filepath.Join(c.project, name))
+	return string(content)
+}
+
+func (c *computer) exists(name string) bool {
+	_, err := os.Stat(filepath.Join(c.project, name))
+	return err == nil
+}
+
+// ran waits for the file that a call makes.
+func (c *computer) ran(name string) {
+	c.Helper()
+	c.await("the file "+name, func() bool { return c.exists(name) })
+}
+
+func (c *computer) notRun(name string) {
+	c.Helper()
+	if c.exists(name) {
+		c.fail("the call that makes %s has run", name)
+	}
+}
+
+func (c *computer) told(text string) {
+	c.Helper()
+	c.await("the model to be told "+text, func() bool { return c.model.heard(text) })
+}
+
+// hooks returns the command lines of the hooks that are running.
+func (c *computer) hooks() (lines []string) {
+	for _, path := range must(filepath.Glob("/proc/[0-9]*/cmdline")) {
+		if line, _ := os.ReadFile(path); strings.HasPrefix(string(line), *blindpost+"\x00hook\x00") {
+			lines = append(lines, strings.ReplaceAll(string(line), "\x00", " "))
+		}
+	}
+	return lines
+}
+
+// quiet waits until no hook runs and no card is open.
+func (c *computer) quiet() {
+	c.Helper()
+	c.await("the end of all hooks and cards", func() bool { return len(c.hooks()) == 0 && len(c.phone.cards()) == 0 })
+}
+
+func (c *computer) await(what string, holds func() bool) {
+	c.Helper()
+	for deadline := time.Now().Add(patience); !holds(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			c.fail("waited in vain for %s", what)
+		}
+	}
+}
+
+func (c *computer) fail(format string, args ...any) {
+	c.Helper()
+	for _, term := range c.terminals {
+		c.Logf("terminal %s:\n%s", term.name, term.screen())
+	}
+	c.Logf("hooks: %q\nphone: %v", c.hooks(), c.phone)
+	c.Fatalf(format, args...)
+}
+
+// tmux returns a command for this computer's own server. The default socket is shared with the whole machine.
+func (c *computer) tmux(args ...string) []string {
+	return append([]string{"tmux", "-S", c.root + "/tmux", "-f", "/dev/null"}, args...)
+}
+
+// terminal is an agent in a session of tmux.
+type terminal struct {
+	*computer
+	name string
+}
+
+func (c *computer) open(args ...string) *terminal {
+	term := &terminal{c, fmt.Sprint("t", len(c.terminals))}
+	c.terminals = append(c.terminals, term)
+	c.run(append(c.tmux("new-session", "-d", "-s", term.name, "-x", "120", "-y", "50", "env"), args...)...)
+	return term
+}
+
+func (t *terminal) screen() string {
+	out, _ := t.command(t.tmux("capture-pane", "-p", "-t", t.name)...).CombinedOutput()
+	return strings.TrimSpace(string(out))
+}
+
+func (t *terminal) shows(text string) {
+	t.Helper()
+	t.await("the terminal to show "+text, func() bool { time.Sleep(100 * time.Millisecond); return strings.Contains(t.screen(), text) })
+}
+
+func (t *terminal) press(key string) { t.run(t.tmux("send-keys", "-t", t.name, key)...) }
+
+// pressUntil repeats a key until it has an effect: agents ignore keys that come right after a dialog or a text.
+func (t *terminal) pressUntil(key, what string, holds func() bool) {
+	t.Helper()
+	next := time.Now().Add(600 * time.Millisecond)
+	t.await(what, func() bool {
+		if holds() {
+			return true
+		}
+		if time.Now().After(next) {
+			t.press(key)
+			next = time.Now().Add(3 * time.Second)
+		}
+		return false
+	})
+}
+
+// dismiss presses a key until a text has left the screen.
+func (t *terminal) dismiss(text, key string) {
+	t.Helper()
+	t.shows(text)
+	t.pressUntil(key, "the end of the dialog "+text, func() bool { return !strings.Contains(t.screen(), text) })
+}
+
+// start types the name of a task.
+func (t *terminal) start(k *task) *task {
+	t.Helper()
+	t.press("do " + k.name)
+	t.shows("do " + k.name)
+	t.pressUntil("Enter", "the start of "+k.name, func() bool { return t.model.heard("do " + k.name) })
+	return k
+}
+
+// kill ends the agent without letting it clean up.
+func (t *terminal) kill() {
+	t.run("sh", "-c", "kill -9 "+t.run(t.tmux("display-message", "-p", "-t", t.name, "#{pane_pid}")...))
+}
+
+// keepTyping types into another terminal until stop is called.
+func (c *computer) keepTyping() (stop func()) {
+	other, done := c.open("cat"), make(chan struct{})
+	var typing sync.WaitGroup
+	typing.Go(func() {
+		for {
+			_ = c.command(c.tmux("send-keys", "-t", other.name, "Enter")...).Run()
+			select {
+			case <-done:
+				return
+			case <-time.After(500 * time.Millisecond):
+			}
+		}
+	})
+	return func() { close(done); typing.Wait() }
+}
+
+// startAndLeave starts a task whose first call comes when no key has been pressed for shortIdle.
+func (t *terminal) startAndLeave(k *task) {
+	t.Helper()
+	k.gate = make(chan struct{})
+	t.start(k)
+	time.Sleep(shortIdle + 8*time.Second) // Linux knows the time of a key only to 8 s
+	close(k.gate)
+}
