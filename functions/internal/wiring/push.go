@@ -40,6 +40,9 @@ func (a *App) webPush(t table.Table) push.WebSender {
 	if o == nil {
 		return nil
 	}
+	if webpush.IsLocalSubject(o.Subject) {
+		a.backend.Log.Warn("Apple refuses a contact under .local, so iPhones get no push; name a public address", "setting", settings.WebPushSubject.Name)
+	}
 	o.Now, o.RootCAs, o.Idle = a.backend.Now, a.backend.RootCAs, pushIdleTimeout
 	sender := webpush.New(t, *o)
 	if settings.JobsQueueURL.Of(a.values) == "" {

@@ -136,6 +136,23 @@ func TestAFailureIsReportedAndOutlivesTheRecovery(t *testing.T) {
 	})
 }
 
+func TestAnUnchangedFailureIsReportedButNotWritten(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.Loud = true
+		h, _ := w.householdWith(1)
+		agent, _ := h.connectAsking()
+		w.Pushes.Answer(func(push.Notification) error {
+			return &push.Failure{Cause: push.Suspended, Provider: "APNs", Reason: "BadJwtToken", After: time.Hour}
+		})
+		first := agent.sendForReport(h.phones[0]).GetFailedAtMs()
+		w.Sleep(time.Second)
+		second, stored := agent.sendForReport(h.phones[0]).GetFailedAtMs(), agent.stateOf(h.phones[0]).GetFailedAtMs()
+		if second != first+1000 || stored != first {
+			t.Errorf("the reports name %d and %d, the table %d", first, second, stored)
+		}
+	})
+}
+
 func TestAnAgentThatDoesNotAskGetsNoReports(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, _ := w.householdWith(1)
