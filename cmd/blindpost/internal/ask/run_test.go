@@ -75,7 +75,8 @@ func TestRunPassesOnSignals(t *testing.T) {
 		return p
 	}
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGUSR1} {
-		p := start(`trap 'kill $!; echo cleaned; exit 9' INT TERM USR1; sleep 600 & echo ready; wait`)
+		// By KILL, because a shell that has just forked still has the trap, and would swallow TERM.
+		p := start(`trap 'kill -KILL $!; echo cleaned; exit 9' INT TERM USR1; sleep 600 & echo ready; wait`)
 		ok(t, p.cmd.Process.Signal(s))
 		p.ends(9, "cleaned")
 		app.wantReport(`high|Failed: job|Exit status 9 .*cleaned`)

@@ -16,8 +16,10 @@ import (
 const (
 	// MaxAnswerTime is the longest wait for an answer: how long a relay keeps a message.
 	MaxAnswerTime = skald.Freshness
-	// AnswerTime and NotifyTime are the usual waits for an answer, and for the relay to accept a notification.
-	AnswerTime, NotifyTime = 10 * time.Minute, 2 * time.Minute
+	// AnswerTime is the usual wait for an answer.
+	AnswerTime = 10 * time.Minute
+	// NotifyTime is the usual wait for the relay to accept a notification.
+	NotifyTime = 2 * time.Minute
 )
 
 // ProblemEncoding is the problem of a warning about a text that may have been decoded wrongly.

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/readable"
 )
@@ -38,6 +40,13 @@ func (t *transcript) Write(p []byte) (int, error) {
 	return t.stream.Write(p)
 }
 
+func (t *transcript) text() (text, doubt string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	text, doubt, _ = t.stream.Text()
+	return text, doubt
+}
+
 // execute runs the command until it ends, and passes on its output and the signals.
 func execute(child *exec.Cmd, e cli.Env, signals <-chan os.Signal) result {
 	r := result{output: new(transcript)}
@@ -54,15 +63,15 @@ func execute(child *exec.Cmd, e cli.Env, signals <-chan os.Signal) result {
 		}
 		readEnds, writeEnds = append(readEnds, readEnd), append(writeEnds, writeEnd)
 	}
-	copyErrors := make([]error, len(outputs))
-	var copying sync.WaitGroup
+	var copying errgroup.Group
 	for i, readEnd := range readEnds {
-		copying.Go(func() {
+		copying.Go(func() error {
 			// If our reader has gone, closing the pipe tells the command so.
 			defer readEnd.Close()
 			if err := copyOutput(outputs[i], r.output, readEnd); !errors.Is(err, syscall.EPIPE) {
-				copyErrors[i] = err
+				return err
 			}
+			return nil
 		})
 	}
 
@@ -79,9 +88,7 @@ func execute(child *exec.Cmd, e cli.Env, signals <-chan os.Signal) result {
 	for _, readEnd := range readEnds {
 		_ = readEnd.SetReadDeadline(time.Now()) // without deadlines, the copy goes on until the pipe is closed
 	}
-	copying.Wait()
-
-	switch lost := errors.Join(copyErrors...); {
+	switch lost := awaitOutput(&copying, signals); {
 	case errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist):
 		r.status, r.err = statusNotFound, startError(child, err)
 	case err != nil:
@@ -93,6 +100,26 @@ func execute(child *exec.Cmd, e cli.Env, signals <-chan os.Signal) result {
 		}
 	}
 	return r
+}
+
+// awaitOutput waits until the output of an ended command has been read, which a pager may put off for ever. A signal
+// shortens the wait to a few seconds, and not to none: it may be the one that has ended the command.
+func awaitOutput(copying *errgroup.Group, signals <-chan os.Signal) error {
+	done := make(chan error, 1)
+	go func() { done <- copying.Wait() }()
+	var giveUp <-chan time.Time
+	for {
+		select {
+		case err := <-done:
+			return err
+		case s := <-signals:
+			if giveUp == nil && s != syscall.SIGPIPE {
+				giveUp = time.After(3 * time.Second)
+			}
+		case <-giveUp:
+			return errors.New("its reader has stalled")
+		}
+	}
 }
 
 func startError(child *exec.Cmd, err error) error {

@@ -35,7 +35,7 @@ func (r result) notification(name string) (n inbox.Notification, doubt string) {
 	if r.err != nil {
 		n.Body += "\n" + readable.Cut(strings.ToValidUTF8(r.err.Error(), "\ufffd"), lastBytes, " … ")
 	}
-	output, doubt, _ := r.output.stream.Text()
+	output, doubt := r.output.text()
 	lines := strings.Split(strings.TrimRightFunc(output, unicode.IsSpace), "\n")
 	output = strings.Join(lines[max(0, len(lines)-lastLines):], "\n")
 	switch {

@@ -135,7 +135,8 @@ func (c *command) approval(ctx context.Context) error {
 		{Type: card.Code, Label: card.CommandLabel, Text: commandLine(c.argv)},
 		{Type: card.Code, Label: "directory", Text: quote(directory)},
 	}}
-	defer keepDescriptors()()
+	restore := keepDescriptors()
+	defer restore()
 	switch r, err := c.Do(ctx, call); {
 	case err != nil:
 		return err

@@ -1,0 +1,26 @@
+package run
+
+import (
+	"os"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+func TestOnlyASignalEndsTheWaitForASlowReader(t *testing.T) {
+	for s, givesUp := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGPIPE: false} {
+		synctest.Test(t, func(t *testing.T) {
+			var copying errgroup.Group
+			copying.Go(func() error { time.Sleep(time.Hour); return nil })
+			signals := make(chan os.Signal, 1)
+			signals <- s
+			if err := awaitOutput(&copying, signals); (err != nil) != givesUp {
+				t.Errorf("after %v: %v", s, err)
+			}
+			time.Sleep(time.Hour)
+		})
+	}
+}
