@@ -18,7 +18,7 @@ import (
 
 const (
 	// appProbeTimeout is how long the code waits for the app's page. It allows for a cold start of Lambda.
-	appProbeTimeout = 5 * time.Second
+	appProbeTimeout = 10 * time.Second
 	maxAppPage      = 256 << 10 // bytes
 	// minShortName is the least number of characters to which a code cuts the computer's name.
 	minShortName = 4

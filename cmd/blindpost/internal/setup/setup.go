@@ -274,9 +274,15 @@ func (s *setup) offerHook(ctx context.Context) error {
 	if s.state != s.env.StateFile("ask") {
 		args = append(args, "--state", s.state)
 	}
-	if status, err := s.blindpost(ctx, args...); err != nil || status != 0 {
-		return errors.Join(err, errors.New("the phone is set up, but the hook is not installed: run `blindpost hook install` again"))
+	status, err := s.blindpost(ctx, args...)
+	if err != nil || status == 0 {
+		return err
 	}
+	const failure = "the phone is set up, but the hook is not installed; `blindpost hook install` tries again"
+	if s.hook == "yes" {
+		return errors.New(failure)
+	}
+	s.screen.Warn("%s.", terminal.Capital(failure))
 	return nil
 }
 
