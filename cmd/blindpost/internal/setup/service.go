@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
 )
 
 const (
@@ -31,6 +33,12 @@ type service struct {
 	start func(ctx context.Context, restart bool) error
 	log   string // the command that shows it
 	note  string // what the user should know about when it runs
+}
+
+// serviceHeader names the version, so that the first run after an upgrade restarts the relay. An XML comment
+// cannot hold two hyphens in a row.
+func serviceHeader() string {
+	return serviceMark + " " + strings.ReplaceAll(cli.BuildInfo().String(), "--", "-")
 }
 
 func (s *setup) serviceFor(goos string, local localRelay) (service, error) {
@@ -83,7 +91,7 @@ func (s *setup) systemdService(home string, command []string) service {
 	}
 	return service{
 		file: filepath.Join(s.folder("XDG_CONFIG_HOME", filepath.Join(home, ".config")), "systemd", "user", systemdUnit),
-		content: "# " + serviceMark + `
+		content: "# " + serviceHeader() + `
 [Unit]
 Description=Blindpost relay
 
@@ -124,7 +132,7 @@ func (s *setup) launchdService(home string, command []string) service {
 	return service{
 		file: file,
 		content: `<?xml version="1.0" encoding="UTF-8"?>
-<!-- ` + serviceMark + ` -->
+<!-- ` + serviceHeader() + ` -->
 <plist version="1.0">
 <dict>
   <key>Label</key><string>` + launchdLabel + `</string>
