@@ -32,7 +32,7 @@ func (p Place) createIdentity(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer store.Close()
+	defer func() { _ = store.Close() }()
 	if _, err := store.Load(); !errors.Is(err, skald.ErrNoState) {
 		return err
 	}

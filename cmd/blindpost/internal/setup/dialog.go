@@ -71,10 +71,11 @@ func (s *setup) ask(ctx context.Context, question, flag string) (string, error) 
 func readLine(r io.Reader) (string, error) {
 	var line []byte
 	for b := make([]byte, 1); len(line) < maxAnswer; line = append(line, b[0]) {
-		if _, err := io.ReadFull(r, b); err != nil && len(line) == 0 {
-			return "", err
-		} else if err != nil || b[0] == '\n' {
+		switch _, err := io.ReadFull(r, b); {
+		case errors.Is(err, io.EOF) && len(line) > 0, err == nil && b[0] == '\n':
 			return string(line), nil
+		case err != nil:
+			return "", err
 		}
 	}
 	return "", errors.New("the line is too long")
