@@ -21,6 +21,7 @@ clients. The relay carries the messages and cannot read them.`
 // screen expires.
 type agentChat struct {
 	*talk
+	inbox *skald.Inbox
 	agent *skald.Agent
 	relay string
 	// allowAll lets in every client with a valid pairing code, without asking the person.
@@ -30,8 +31,10 @@ type agentChat struct {
 	asked []question
 	// names are what the clients call their devices, fit to print.
 	names map[skald.PublicKey]string
-	// cards are the approval cards with the digits that clients have yet to answer.
-	cards map[skald.PublicKey]*card
+	// unconfirmed are new clients that get a card with the digits, unless they say that they have shown them.
+	unconfirmed map[skald.PublicKey]bool
+	// cards withdraws the cards that clients have yet to answer.
+	cards map[skald.PublicKey]context.CancelFunc
 	// to is the client that gets the typed lines; zero for all clients.
 	to skald.PublicKey
 }
@@ -47,7 +50,8 @@ type question struct {
 var _ party = (*agentChat)(nil)
 
 func newAgentChat() *agentChat {
-	return &agentChat{names: make(map[skald.PublicKey]string), cards: make(map[skald.PublicKey]*card)}
+	return &agentChat{names: map[skald.PublicKey]string{}, unconfirmed: map[skald.PublicKey]bool{},
+		cards: map[skald.PublicKey]context.CancelFunc{}}
 }
 
 // RunAgent is `blindpost agent`.
@@ -72,15 +76,16 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 		return chatFailed(s, err)
 	}
 	defer func() { _ = store.Close() }()
-	a.agent, err = skald.NewAgent(skald.AgentConfig{
+	a.inbox, err = skald.NewInbox(skald.InboxConfig{Label: "Blindpost", AgentConfig: skald.AgentConfig{
 		Config:    a.config(store, options),
 		URL:       f.relay,
 		PublicURL: f.publicURL,
-	})
+	}})
 	if err != nil {
 		return chatFailed(s, err)
 	}
-	a.session = a.agent
+	a.agent = a.inbox.Agent()
+	a.session = inboxSession{a.agent, a.inbox}
 	s.Note("Blindpost agent\n  relay      %s\n  namespace  %s\n  state      %s", f.relay, a.agent.Identity().Namespace().Hex(), f.state)
 	if n := len(a.allowed()); n > 0 {
 		s.Note("  paired     with %s", terminal.Plural(n, "client"))
@@ -88,6 +93,14 @@ func RunAgent(ctx context.Context, e cli.Env, args []string) int {
 	s.Note("/help lists what you can type.")
 	return a.loop(ctx)
 }
+
+// inboxSession is an agent that its inbox runs.
+type inboxSession struct {
+	*skald.Agent
+	inbox *skald.Inbox
+}
+
+func (s inboxSession) Run(ctx context.Context) error { return s.inbox.Run(ctx) }
 
 // chatFailed ends a command that could not begin.
 func chatFailed(s *terminal.Screen, err error) int {
@@ -151,8 +164,13 @@ func (a *agentChat) sayTo(ctx context.Context, to skald.PublicKey, text string, 
 	a.send(ctx, to, a.who(to), skald.KindNotification, skald.Notification{Title: "Blindpost", Body: unslash(text)}, live)
 }
 
-// message shows a message, and answers the questions that apps ask by themselves.
+// message shows a message. The inbox has seen it, and answers the questions that apps ask by themselves.
 func (a *agentChat) message(ctx context.Context, m skald.Message) {
+	if m.Payload.Kind == skald.KindLogout { // the inbox may have revoked its sender already
+		a.screen.Note("%s has logged out.", terminal.Capital(a.who(m.From)))
+		a.revokeKey(ctx, m.From)
+		return
+	}
 	if !slices.ContainsFunc(a.allowed(), func(p skald.Peer) bool { return p.Key == m.From }) {
 		return // its sender was revoked while it waited for the screen
 	}
@@ -163,19 +181,15 @@ func (a *agentChat) message(ctx context.Context, m skald.Message) {
 		var h skald.Hello
 		if m.Payload.Decode(&h) == nil {
 			a.rename(m.From, terminal.SanitizeLine(h.Device.Name))
-			if c := a.cards[m.From]; c != nil && !c.announced && showsDigits(h.Device) {
-				delete(a.cards, m.From)
+			if showsDigits(h.Device) {
+				delete(a.unconfirmed, m.From)
 			}
 		}
-	case skald.KindApprovalResponse:
-		if !a.cardAnswered(ctx, m) {
-			a.received(m, from, payloadText(m.Payload))
-		}
 	case skald.KindInboxRequest:
-		a.sendInbox(ctx, m.From)
-	case skald.KindLogout:
-		a.screen.Note("%s has logged out.", terminal.Capital(from))
-		a.revokeKey(ctx, m.From)
+		if a.unconfirmed[m.From] {
+			a.showCard(ctx, m.From)
+		}
+	case skald.KindApprovalResponse, "inbox_answer", "inbox_fetch": // about a card
 	default:
 		a.received(m, from, payloadText(m.Payload))
 	}

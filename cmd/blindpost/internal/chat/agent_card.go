@@ -2,12 +2,11 @@ package chat
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
-	"time"
 
 	"blindpost/cmd/blindpost/internal/dial"
 	"blindpost/cmd/blindpost/internal/terminal"
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
 )
 
@@ -15,80 +14,57 @@ import (
 // the digits in an approval card. A relay that has put in a key of its own can read the card and answer
 // it, but cannot encrypt it for the phone: the proof is the card on the phone, not the answer.
 
-// openCard puts a card into a client's inbox, which an app asks for after each connection.
-func (a *agentChat) openCard(key skald.PublicKey) {
-	f, _ := a.agent.Fingerprint(key)
-	a.cards[key] = &card{item: skald.Approval{
-		// An answer may wait for days, so no id may come twice.
-		InboxItem:  skald.InboxItem{RequestID: rand.Text(), CreatedAt: time.Now().UnixMilli()},
-		ToolName:   "Confirm pairing",
-		AgentLabel: "Blindpost",
-		Summary:    "Does your computer show these digits? " + f.String(),
-	}}
-}
-
-// card is an approval card that the client has not answered.
-type card struct {
-	item skald.Approval
-	// announced says that the person was told to look for it.
-	announced bool
-}
-
 // confirm shows the card again.
 func (a *agentChat) confirm(ctx context.Context, rest string) {
 	key, ok := a.clientThatIs(rest, skald.StatusAuthorized, "has no permission")
 	if !ok {
 		return
 	}
-	a.openCard(key)
-	if a.online[key] {
-		a.sendInbox(ctx, key)
-	} else {
+	if a.showCard(ctx, key); !a.online[key] {
 		a.screen.Note("%s gets the card when its app is opened.", terminal.Capital(a.who(key)))
 	}
 }
 
-// sendInbox sends an app the agent's open questions: its card, or none.
-func (a *agentChat) sendInbox(ctx context.Context, to skald.PublicKey) {
-	var list skald.InboxUpdate
-	c := a.cards[to]
-	if c != nil {
-		list.Badge, list.Approvals = 1, []skald.Approval{c.item}
-	}
-	p, err := a.agent.NewPayload(skald.KindInboxUpdate, list)
-	if err == nil {
-		err = a.agent.Send(ctx, to, p, true)
-	}
-	switch {
-	case errors.Is(err, skald.ErrNotConnected): // the app asks again when the agent is back
-	case err != nil:
-		a.screen.Warn("No answer to %s: %s.", a.who(to), dial.Explain(err))
-	case c != nil && !c.announced:
-		c.announced = true
-		f, _ := a.agent.Fingerprint(to)
-		a.screen.Print("%s should now show an approval card with these digits:\n\n    %s\n\nIf it does, approve it there. If not: /revoke %d.",
-			terminal.Capital(a.who(to)), f, a.number(to))
-	}
+// showCard asks a client whether it shows the digits, in place of an earlier card.
+func (a *agentChat) showCard(ctx context.Context, key skald.PublicKey) {
+	a.dropCard(key)
+	f, _ := a.agent.Fingerprint(key)
+	asking, withdraw := context.WithCancel(ctx)
+	a.cards[key] = withdraw
+	a.screen.Print("%s should now show an approval card with these digits:\n\n    %s\n\nIf it does, approve it there. If not: /revoke %d.",
+		terminal.Capital(a.who(key)), f, a.number(key))
+	go func() {
+		answer, err := inbox.Of(a.inbox).Ask(asking, inbox.Request{
+			Card:    card.Card{Type: card.Approval, Tool: "Confirm pairing", Title: "Does your computer show these digits? " + f.String()},
+			Options: inbox.Options{Phones: []inbox.Key{key}, ConnectTimeout: skald.Freshness},
+		})
+		select {
+		case a.tasks <- func() { a.cardAnswered(ctx, asking, key, answer.Yes, err) }:
+		case <-asking.Done():
+		}
+	}()
 }
 
-// cardAnswered handles the answer to a card, and reports whether the message was one.
-func (a *agentChat) cardAnswered(ctx context.Context, m skald.Message) bool {
-	var r skald.ApprovalResponse
-	c := a.cards[m.From]
-	if c == nil || m.Payload.Decode(&r) != nil || r.RequestID != c.item.RequestID {
-		return false
+func (a *agentChat) dropCard(key skald.PublicKey) {
+	if withdraw := a.cards[key]; withdraw != nil {
+		withdraw()
 	}
-	name := terminal.Capital(a.who(m.From))
-	switch r.Decision {
-	case skald.DecisionApproved:
-		delete(a.cards, m.From)
-		a.screen.Note("%s has approved the card. If that was not you, on the phone: /revoke %d.", name, a.number(m.From))
-		a.sendInbox(ctx, m.From)
-	case skald.DecisionRejected:
-		a.screen.Warn("%s has rejected the card with the digits.", name)
-		a.revokeKey(ctx, m.From)
+	delete(a.cards, key)
+	delete(a.unconfirmed, key)
+}
+
+func (a *agentChat) cardAnswered(ctx, asking context.Context, key skald.PublicKey, approved bool, err error) {
+	if asking.Err() != nil || a.leaving {
+		return
+	}
+	a.dropCard(key)
+	switch name := terminal.Capital(a.who(key)); {
+	case err != nil:
+		a.screen.Warn("No card for %s: %s.", a.who(key), dial.Explain(err))
+	case approved:
+		a.screen.Note("%s has approved the card. If that was not you, on the phone: /revoke %d.", name, a.number(key))
 	default:
-		return false
+		a.screen.Warn("%s has rejected the card with the digits.", name)
+		a.revokeKey(ctx, key)
 	}
-	return true
 }

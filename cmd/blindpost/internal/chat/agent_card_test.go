@@ -81,8 +81,18 @@ func (a *app) decide(id, decision string) {
 	a.send(skald.KindApprovalResponse, map[string]string{"request_id": id, "decision": decision}, false)
 }
 
-// cards waits for the next list, which must have n approvals.
-func (a *app) cards(n int) []approval {
+// card waits for a list with one approval that is not the given one.
+func (a *app) card(not approval) approval {
+	a.t.Helper()
+	for {
+		if list := a.list(); len(list) == 1 && list[0] != not {
+			return list[0]
+		}
+	}
+}
+
+// list waits for the next list.
+func (a *app) list() []approval {
 	a.t.Helper()
 	var list struct {
 		Badge          *int       `json:"badge"`
@@ -97,8 +107,8 @@ func (a *app) cards(n int) []approval {
 	case <-time.After(patience):
 		a.t.Fatal("the app gets no list")
 	}
-	if list.Badge == nil || *list.Badge != n || list.Approvals == nil || len(list.Approvals) != n || list.Clarifications == nil {
-		a.t.Fatalf("the list is %+v, want %d approvals", list, n)
+	if list.Badge == nil || *list.Badge != len(list.Approvals) || list.Approvals == nil || list.Clarifications == nil {
+		a.t.Fatalf("the app drops the list %+v", list)
 	}
 	for _, c := range list.Approvals {
 		if c.RequestID == "" || c.CreatedAt == 0 || c.ToolName == "" || c.AgentLabel == "" || len(c.Summary) > 120 {
@@ -113,7 +123,7 @@ func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 	h := newHousehold(t)
 	agent := h.agent()
 	phone, shown := h.pairApp(agent, "ios")
-	first := phone.cards(1)[0]
+	first := phone.card(approval{})
 	if shown == "" || !strings.Contains(first.Summary, shown) {
 		t.Errorf("the card says %q, the agent %q", first.Summary, shown)
 	}
@@ -121,11 +131,13 @@ func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 	agent.expect(shown)
 	phone.decide(first.RequestID, "approved")
 	agent.expect("has approved the card")
-	phone.cards(0)
+	for len(phone.list()) > 0 {
+		t.Log("The card is still there.")
+	}
 
 	t.Log("An old answer does not settle a new card, and a rejected card revokes.")
 	agent.enter("/confirm 1")
-	second := phone.cards(1)[0]
+	second := phone.card(first)
 	phone.decide(first.RequestID, "approved")
 	phone.decide(second.RequestID, "rejected")
 	agent.expect("has rejected the card")
@@ -137,6 +149,12 @@ func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 func TestBrowserGetsNoCard(t *testing.T) {
 	t.Parallel()
 	h := newHousehold(t)
-	page, _ := h.pairApp(h.agent(), "web")
-	page.cards(0)
+	agent := h.agent()
+	page, _ := h.pairApp(agent, "web")
+	if list := page.list(); len(list) > 0 {
+		t.Errorf("the page gets %+v", list)
+	}
+	page.send(kindChat, chatText{Text: "behind the request for the list"}, false)
+	agent.expect("behind the request for the list")
+	agent.printed(0, "should now show")
 }

@@ -165,7 +165,7 @@ func (a *agentChat) allowCompared(ctx context.Context, q question) {
 	a.allow(ctx, q.Peer.Key, func(ctx context.Context, key skald.PublicKey) error {
 		err := a.agent.Approve(ctx, key, q.Fingerprint)
 		if !errors.Is(err, skald.ErrFingerprint) {
-			a.openCard(key)
+			a.unconfirmed[key] = true
 		}
 		return err
 	})
@@ -282,7 +282,7 @@ func (a *agentChat) clientThatIs(rest string, status skald.Status, wrong string)
 }
 
 func (a *agentChat) revokeKey(ctx context.Context, key skald.PublicKey) {
-	delete(a.cards, key)
+	a.dropCard(key)
 	if a.to == key {
 		a.to = skald.PublicKey{}
 	}

@@ -73,6 +73,8 @@ type talk struct {
 	// The library's handler sends to events, and returns when it has received from handled.
 	events  chan skald.Event
 	handled chan struct{}
+	// tasks brings the loop what other goroutines have found.
+	tasks chan func()
 	// alarm is when to call the party's tick, once; nil for never.
 	alarm <-chan time.Time
 	// linked says that there is a connection, as far as the events tell;
@@ -122,6 +124,7 @@ func newTalk(ctx context.Context, e cli.Env, f *chatFlags) *talk {
 		connectTimeout: f.connectTimeout,
 		events:         make(chan skald.Event),
 		handled:        make(chan struct{}),
+		tasks:          make(chan func()),
 		online:         make(map[skald.PublicKey]bool),
 	}
 	_, _, t.typed = terminal.Size(e.Stdin)
@@ -189,6 +192,8 @@ func (t *talk) loop(ctx context.Context) int {
 			t.handled <- struct{}{}
 		case <-t.nextResult():
 			t.settle()
+		case task := <-t.tasks:
+			task()
 		case <-t.alarm:
 			t.alarm = nil
 			t.party.tick(ctx)

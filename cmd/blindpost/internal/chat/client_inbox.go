@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/escape"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/shared/client/skald"
 )
@@ -101,7 +102,7 @@ func (c *clientChat) listed(ctx context.Context, m skald.Message) {
 		return slices.ContainsFunc(c.unacked, func(a sentResponse) bool { return a.requestID == r.RequestID && a.kind == r.response })
 	})
 	if text := listText(c.open); text != before {
-		c.received(m, c.who(m.From), text)
+		c.show(m, c.who(m.From), escape.Lines(text)) // whole, because /approve is for all of it
 	}
 	if m.Live { // a stored one may be out of date
 		c.stopWaitingForList(ctx)

@@ -134,6 +134,11 @@ func (t *talk) listOnline(ctx context.Context, _ string) {
 
 // received shows a message.
 func (t *talk) received(m skald.Message, from, text string) {
+	t.show(m, from, terminal.Sanitize(text))
+}
+
+// show prints a text that is fit for the terminal.
+func (t *talk) show(m skald.Message, from, text string) {
 	at := m.Payload.Time().Local()
 	stamp := at.Format("15:04")
 	if time.Since(at) > 12*time.Hour {
@@ -143,7 +148,7 @@ func (t *talk) received(m skald.Message, from, text string) {
 	if m.Live {
 		name += " (live)"
 	}
-	t.screen.Print("%s %s: %s", stamp, name, terminal.Sanitize(text))
+	t.screen.Print("%s %s: %s", stamp, name, text)
 }
 
 // shownKey is how a key is named, in groups of four digits. What people compare is the
