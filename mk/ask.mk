@@ -1,6 +1,7 @@
 ROUNDS ?= 30
+PROMPTS ?= 300
 
 .PHONY: bench-ask
 bench: bench-ask
-bench-ask: ## the time from starting `blindpost ask` to the push service's request, ROUNDS times with and without the background process
-	$(GO) test ./cmd/blindpost/internal/ask -run '^TestAskToPush$$' -count=1 -v -args -rounds $(ROUNDS)
+bench-ask: ## the time from starting `blindpost ask` to the push service's request, ROUNDS times with and without the background process, and for PROMPTS of 3 kB, one every 2 s
+	$(GO) test ./cmd/blindpost/internal/ask -run '^Test(AskToPush|PromptsToPush)$$' -count=1 -timeout 0 -v -args -rounds $(ROUNDS) -prompts $(PROMPTS)

@@ -1,7 +1,6 @@
 package inbox
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -86,16 +85,17 @@ func (m *Machine) Pushed(r Report) {
 			continue
 		}
 		p.learn(s)
-		// A report does not name its message. A failure counts for all that have left. A success counts for the oldest,
-		// so that the failure of a later push still finds its call.
-		var oldest *Message
+		// A report does not name its message. A failure counts for all that have left. A success may be that of
+		// another message, so it ends the wait of one notification, and a request still asks the relay later.
+		first := true
 		for t := range m.targetsOf(p) {
 			if t.message == nil || t.settled || t.refused() {
 				continue
 			}
-			if oldest = cmp.Or(oldest, t.message); s.Push != "" || t.message == oldest {
+			if s.Push != "" || first && t.call.note != nil && t.message.Urgency != UrgencyNone {
 				m.settle(t, true)
 			}
+			first = first && t.call.note == nil
 		}
 	}
 }

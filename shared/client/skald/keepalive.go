@@ -13,9 +13,8 @@ const (
 	hurriedPongTimeout = 4 * time.Second
 	// hurriedRetry keeps the attempts within a relay's 30 connections a minute.
 	hurriedRetry = 3 * time.Second
-	// hurriedAttempt bounds an attempt, which may have begun on a network that is gone. Every fourth gets the
-	// usual time, which a slow network needs.
-	hurriedAttempt = 8 * time.Second
+	// hurriedAttempt bounds the dial and the handshake, which may have begun on a network that is gone.
+	hurriedAttempt = 10 * time.Second
 	// slowUplink is the rate, in bytes a second, at which frames that are ahead of a ping are assumed to leave.
 	slowUplink = 16 << 10
 )
@@ -30,14 +29,19 @@ func (m *member) setHurry(on bool) {
 	}
 }
 
+// patience returns the time that applies now.
+func (m *member) patience(usual, hurried time.Duration) time.Duration {
+	if m.hurry.Load() {
+		return min(usual, hurried)
+	}
+	return usual
+}
+
 // keepAlive ends a connection whose relay has vanished. A relay pings every 30 s; API
 // Gateway never does, but answers pings.
 func (l *link) keepAlive() {
 	for {
-		silence, limit := l.m.cfg.KeepAlive, l.m.cfg.PongTimeout
-		if l.m.hurry.Load() {
-			silence, limit = min(silence, hurriedKeepAlive), min(limit, hurriedPongTimeout)
-		}
+		silence, limit := l.m.patience(l.m.cfg.KeepAlive, hurriedKeepAlive), l.m.patience(l.m.cfg.PongTimeout, hurriedPongTimeout)
 		rest := silence - l.w.idle()
 		stalls, stalled := l.q.stalled()
 		if rest <= 0 && stalled {

@@ -182,7 +182,7 @@ func (m *member) Flush(ctx context.Context) error {
 func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 	failures := 0
 	for {
-		connected, lasted, err := m.connect(ctx, q, failures)
+		connected, lasted, err := m.connect(ctx, q)
 		if ctx.Err() != nil {
 			m.giveUp(q, context.Cause(ctx))
 			q.push(Disconnected{WasConnected: connected, Final: true}, 0)
@@ -197,10 +197,7 @@ func (m *member) keepConnected(ctx context.Context, q *eventQueue) error {
 			failures = 0
 		}
 		failures++
-		delay := m.cfg.Backoff.Delay(failures, m.rand.fraction())
-		if m.hurry.Load() {
-			delay = min(delay, hurriedRetry)
-		}
+		delay := m.patience(m.cfg.Backoff.Delay(failures, m.rand.fraction()), hurriedRetry)
 		q.push(Disconnected{Err: err, WasConnected: connected, RetryIn: delay}, 0)
 		if m.pause(ctx, delay) {
 			failures = 0
@@ -231,18 +228,12 @@ func (m *member) pause(ctx context.Context, d time.Duration) bool {
 }
 
 // connect opens one connection and serves it until its end.
-func (m *member) connect(ctx context.Context, q *eventQueue, failures int) (connected bool, lasted time.Duration, err error) {
+func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, lasted time.Duration, err error) {
 	auth := m.role.auth()
 	if !m.cfg.DisableAcks {
 		auth = offeringAcks(auth, m.onReport != nil)
 	}
-	limit := m.cfg.DialTimeout + handshakeTimeout
-	if m.hurry.Load() && failures%4 != 3 {
-		limit = hurriedAttempt
-	}
-	attempt, cancel := context.WithTimeout(ctx, limit)
-	w, admitted, _, err := m.dial(attempt, m.role.relayURL(), auth)
-	cancel()
+	w, admitted, _, err := m.dial(ctx, m.role.relayURL(), auth)
 	if err != nil {
 		return false, 0, err
 	}
@@ -278,12 +269,12 @@ func (m *member) connect(ctx context.Context, q *eventQueue, failures int) (conn
 
 // dial opens a connection and authenticates. answered is as in handshake.
 func (m *member) dial(ctx context.Context, relayURL string, auth AuthFunc) (w *wire, a admission, answered bool, err error) {
-	dialCtx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
+	dialCtx, cancel := context.WithTimeout(ctx, m.patience(m.cfg.DialTimeout, hurriedAttempt))
 	defer cancel()
 	if w, err = dialWire(dialCtx, relayURL, m.cfg.Dial); err != nil {
 		return nil, a, false, err
 	}
-	authCtx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	authCtx, cancel := context.WithTimeout(ctx, m.patience(handshakeTimeout, hurriedAttempt))
 	defer cancel()
 	if a, answered, err = handshake(authCtx, w, auth); err != nil {
 		w.abort()

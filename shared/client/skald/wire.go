@@ -140,6 +140,9 @@ func dialWire(ctx context.Context, relayURL string, o DialOptions) (*wire, error
 func dialWebSocket(ctx context.Context, target string, o DialOptions, d websocket.DialOptions) (*websocket.Conn, error) {
 	d.HTTPClient, d.HTTPHeader = o.client(), o.Header
 	ws, resp, err := websocket.Dial(ctx, target, &d)
+	if ctx.Err() != nil {
+		d.HTTPClient.CloseIdleConnections() // net/http goes on dialling for a request that has given up
+	}
 	if err != nil && resp != nil && resp.StatusCode != http.StatusSwitchingProtocols {
 		return nil, fmt.Errorf("HTTP status %d", resp.StatusCode)
 	}

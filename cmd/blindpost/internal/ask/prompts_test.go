@@ -1,0 +1,118 @@
+//go:build unix
+
+package ask
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/ecdh"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/shared/client/skald"
+	"blindpost/shared/proof/rig"
+)
+
+var prompts = flag.Int("prompts", 2, "how many prompts TestPromptsToPush asks")
+
+// subscription is a Web Push subscription at a service on loopback.
+type subscription struct {
+	token  string
+	key    *ecdh.PrivateKey
+	pushes chan pushed
+}
+
+type pushed struct {
+	at   time.Time
+	body []byte
+}
+
+// subscribedComputer runs the built binary, as relay and as commands.
+func subscribedComputer(t *testing.T, room int, flags ...string) (*computer, subscription) {
+	cert, s := rig.NewCertificate(t), subscription{key: must(ecdh.P256().GenerateKey(rand.Reader)), pushes: make(chan pushed, room)}
+	service := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		at := time.Now()
+		body, _ := io.ReadAll(r.Body)
+		select {
+		case s.pushes <- pushed{at, body}:
+		default:
+		}
+		w.WriteHeader(http.StatusCreated)
+	}))
+	service.TLS = &tls.Config{Certificates: []tls.Certificate{cert.Pair}}
+	service.StartTLS()
+	t.Cleanup(service.Close)
+
+	t.Setenv("SSL_CERT_FILE", cert.Cert)
+	binary := rig.Build(t)
+	c := computerAt(t, rig.Binary(t, binary, append(flags, "--web-push-hosts", service.Listener.Addr().String())...))
+	c.binary = binary
+	encode := base64.RawURLEncoding.EncodeToString
+	s.token = fmt.Sprintf(`{"endpoint":"%s/push","keys":{"p256dh":%q,"auth":%q}}`, service.URL, encode(s.key.PublicKey().Bytes()), encode(make([]byte, 16)))
+	return c, s
+}
+
+// text decrypts a push as a browser does (RFC 8291), and the message in it as the service worker does.
+func (s subscription) text(p pushed, phone *skald.Client) string {
+	salt, sender, record := p.body[:16], p.body[21:86], p.body[86:]
+	secret := must(s.key.ECDH(must(ecdh.P256().NewPublicKey(sender))))
+	ikm := must(hkdf.Key(sha256.New, secret, make([]byte, 16), "WebPush: info\x00"+string(s.key.PublicKey().Bytes())+string(sender), 32))
+	aead := must(cipher.NewGCM(must(aes.NewCipher(must(hkdf.Key(sha256.New, ikm, salt, "Content-Encoding: aes128gcm\x00", 16))))))
+	doc := must(aead.Open(nil, must(hkdf.Key(sha256.New, ikm, salt, "Content-Encoding: nonce\x00", 12)), record, nil))
+	var message struct {
+		N string
+		C []byte
+	}
+	if json.NewDecoder(strings.NewReader(string(doc))).Decode(&message) != nil || message.C == nil {
+		return ""
+	}
+	agent, _ := phone.Agent()
+	session := must(skald.NewSession(phone.Identity(), skald.RoleClient, agent.Key, agent.Exchange))
+	_, plaintext, _ := session.Open(must(hex.DecodeString(message.N)), message.C)
+	return string(plaintext)
+}
+
+// TestPromptsToPush asks a sleeping phone as a coding agent does, through a relay with the default limits. Each prompt
+// stays open. It fails if a push lacks its title, and never for a time. `make bench-ask` prints its figures.
+func TestPromptsToPush(t *testing.T) {
+	c, s := subscribedComputer(t, *prompts)
+	a := c.pairApp("phone")
+	a.client.SetDeviceToken(s.token)
+	a.sleep()
+	a.wake()
+	a.sleep()
+
+	var times []time.Duration
+	next := time.Now()
+	for i := range *prompts {
+		time.Sleep(time.Until(next))
+		next = next.Add(2 * time.Second)
+		title, began := fmt.Sprintf("Edit file %d?", i), time.Now()
+		ask := c.start("ask", "--timeout", "1m", "--detail", strings.Repeat("a changed line\n", 200), title)
+		select {
+		case p := <-s.pushes:
+			if times = append(times, p.at.Sub(began).Round(100*time.Microsecond)); !strings.Contains(s.text(p, a.client), title) || len(p.body) > 3000 {
+				t.Errorf("the push for %q has %d bytes, and says %q", title, len(p.body), s.text(p, a.client))
+			}
+		case <-time.After(patience):
+			t.Fatalf("no push came: %v", ask)
+		}
+	}
+	slices.Sort(times)
+	fmt.Fprintf(t.Output(), "%d prompts of 3 kB, one every 2 s, to a sleeping phone: median %v, p99 %v (aim 1s), slowest %v\n",
+		len(times), times[len(times)/2], times[(len(times)*99+99)/100-1], times[len(times)-1])
+}

@@ -1,0 +1,244 @@
+package inbox_test
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
+	"blindpost/internal/inbox/inboxtest"
+	"blindpost/shared/proof/seeds"
+)
+
+// scenario is a connected computer with an open web app and an open Skald app.
+func scenario(t *testing.T) (w *world, app, plain *device) {
+	w = newWorld(1, t.Fatalf)
+	app, plain = w.addPhone(true), w.addPhone(false)
+	w.connect()
+	w.setPage(app, visible)
+	w.setPage(plain, visible)
+	w.run(time.Second)
+	return w, app, plain
+}
+
+func (w *world) asked(p inbox.PlainRequest, o inbox.Options) *call {
+	c := w.ask(p, time.Minute, o)
+	w.run(2 * time.Second)
+	return c
+}
+
+func (w *world) approve(d *device, i int) string {
+	id := w.fromPhone(d, d.cards.Cards()[i].Answer(card.Response{Yes: true}))
+	w.run(time.Second)
+	return id
+}
+
+func problems(c *call) (all []inbox.Problem) {
+	for _, w := range c.Warnings {
+		all = append(all, w.Problem)
+	}
+	return all
+}
+
+func TestAYesAfterTheDeadlineIsLateWhenTheComputerHasSlept(t *testing.T) {
+	w, app, _ := scenario(t)
+	c := w.asked(inbox.PlainRequest{Text: "Deploy?"}, inbox.Options{})
+	w.sleep(time.Hour)
+	id := w.approve(app, 0)
+	w.run(time.Hour + time.Minute)
+	if !errors.Is(c.Err, inbox.ErrUnanswered) || app.cards.Outcome(id) != "late" {
+		t.Errorf("the call has ended with %v, and the phone was told %q", c.Err, app.cards.Outcome(id))
+	}
+}
+
+func TestOnlyAChosenPhoneIsAskedAndCounts(t *testing.T) {
+	w, app, plain := scenario(t)
+	c := w.asked(inbox.PlainRequest{Text: "Deploy?"}, inbox.Options{Phones: []inbox.Key{app.key}})
+	w.approvePlain(plain, c.id)
+	if w.run(time.Second); c.Done || len(plain.list) > 0 {
+		t.Fatalf("done: %v; the other phone has %v", c.Done, plain.list)
+	}
+	if w.approve(app, 0); !c.Answer.Yes {
+		t.Errorf("%+v, %v", c.Answer, c.Err)
+	}
+}
+
+func TestANotificationFailsForTheSecondPhone(t *testing.T) {
+	w, _, plain := scenario(t)
+	plain.refusing = true
+	c := w.notify(10, time.Minute, inbox.Options{})
+	w.run(time.Second)
+	if all := inbox.PhoneErrors(c.Err); len(all) != 1 || all[0].Phone != plain.key || !errors.Is(c.Err, errRefused) {
+		t.Errorf("it has ended with %v", c.Err)
+	}
+}
+
+func TestARequestFailsOnlyIfItIsRefusedForAllPhones(t *testing.T) {
+	w, app, plain := scenario(t)
+	app.refusing = true
+	one := w.asked(inbox.PlainRequest{Text: "one"}, inbox.Options{})
+	plain.refusing = true
+	both := w.asked(inbox.PlainRequest{Text: "both"}, inbox.Options{})
+	if one.Done || !slices.Equal(problems(one), []inbox.Problem{inbox.NotAccepted}) || !errors.Is(both.Err, errRefused) {
+		t.Errorf("for one phone: %v, %v; for both: %v", one.Err, one.Warnings, both.Err)
+	}
+}
+
+func TestAPhoneThatCannotShowARequestGetsANotice(t *testing.T) {
+	w, app, plain := scenario(t)
+	text := strings.Repeat("x", 27_000) + " rm -rf"
+	c := w.asked(inbox.PlainRequest{Text: text}, inbox.Options{})
+	w.approvePlain(plain, c.id)
+	if w.run(time.Second); c.Done || len(plain.list) > 0 || !slices.Equal(problems(c), []inbox.Problem{inbox.CannotShow}) {
+		t.Fatalf("done: %v, with %v; the Skald app has %d cards", c.Done, c.Warnings, len(plain.list))
+	}
+	if shown := app.cards.Cards()[0].Card; shown.Title != text || shown.Cut {
+		t.Errorf("the web app shows %d bytes", len(shown.Title))
+	}
+	alone := w.asked(inbox.PlainRequest{Text: text}, inbox.Options{Phones: []inbox.Key{plain.key}})
+	if !errors.Is(alone.Err, inbox.ErrCannotShow) || !errors.Is(alone.Err, inbox.ErrTooLarge) {
+		t.Errorf("without a phone that can show it: %v", alone.Err)
+	}
+
+	t.Log("A web app of today does not know the card of tomorrow.")
+	w.m.SetFeatures(app.key, []string{"cards", "card.approval"})
+	form := w.askCard(inbox.Request{Card: card.Card{Type: card.Form, Title: "Which?"}}, time.Minute)
+	if w.run(2 * time.Second); !errors.Is(form.Err, inbox.ErrCannotShow) || errors.Is(form.Err, inbox.ErrTooLarge) {
+		t.Errorf("a form: %v", form.Err)
+	}
+}
+
+func TestAYesNeedsTheWholeBody(t *testing.T) {
+	w, app, _ := scenario(t)
+	w.setPage(app, closed)
+	c := w.asked(inbox.PlainRequest{Text: strings.Repeat("x", 5000)}, inbox.Options{})
+	hash := string(app.mailbox[0].body)
+	_, hash, _ = strings.Cut(hash, `"hash":"`)
+	w.fromPhone(app, inboxtest.Request{ID: c.id, Hash: hash[:43]}.Answer(card.Response{Yes: true}))
+	if w.run(time.Second); c.Done {
+		t.Errorf("a yes to the announcement has settled it: %+v", c.Answer)
+	}
+}
+
+func TestACardIsWholeOrMarked(t *testing.T) {
+	seed := seeds.First(t)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	text := func(limit int) string {
+		return "." + strings.Repeat([]string{"a", "é", "\x00", "😀\n", "\u2028"}[rng.IntN(5)], rng.IntN(limit))
+	}
+	for range 30 {
+		w, app, plain := scenario(t)
+		p := inbox.PlainRequest{Text: text(200), Detail: text([]int{8000, 30_000, 150_000}[rng.IntN(3)])}
+		c := w.asked(p, inbox.Options{})
+		w.run(30 * time.Second)
+		shown, item := app.cards.Cards()[0].Card, plain.list[0]
+		for _, s := range []struct {
+			text string
+			cut  bool
+		}{{shown.Title + shown.Blocks[0].Text, shown.Cut}, {item.Summary + item.Detail, item.Cut}} {
+			whole := strings.HasSuffix(s.text, p.Detail)
+			if !strings.Contains(s.text, p.Text) || whole == s.cut || s.cut != strings.Contains(s.text, "\n[CUT: ") || strings.ContainsRune(s.text, '\uFFFD') {
+				t.Fatalf("seed %d: whole %v, cut %v", seed, whole, s.cut)
+			}
+		}
+		if shown.Cut != (len(p.Text)+len(p.Detail) > card.MaxSize) {
+			t.Fatalf("seed %d: %d bytes, cut %v", seed, len(p.Text)+len(p.Detail), shown.Cut)
+		}
+		w.approvePlain(plain, c.id)
+		if w.run(time.Second); !c.Answer.Yes || c.Answer.Cut != item.Cut {
+			t.Fatalf("seed %d: the phone's card is cut: %v; the answer is %+v", seed, item.Cut, c.Answer)
+		}
+		p.Whole = true
+		if _, err := w.m.Ask(w.now, time.Time{}, "whole", must(inbox.FromPlain(p))); errors.Is(err, inbox.ErrTooLarge) != shown.Cut {
+			t.Fatalf("seed %d: cut %v, and with Whole: %v", seed, shown.Cut, err)
+		}
+	}
+}
+
+func TestATextIsNeverCut(t *testing.T) {
+	w, _, _ := scenario(t)
+	r := must(inbox.FromPlain(inbox.PlainRequest{Text: strings.Repeat("x", card.MaxSize+1), Detail: "detail"}))
+	if _, err := w.m.Ask(w.now, time.Time{}, "id", r); !errors.Is(err, inbox.ErrTooLarge) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestThePhoneIsToldWhatItsAnswerDid(t *testing.T) {
+	for said, want := range map[inbox.Outcome]string{inbox.Taken: "taken", inbox.Late: "late", inbox.Passed: "passed", "nothing": "passed"} {
+		w, app, _ := scenario(t)
+		c := w.askCard(inbox.Request{Card: card.Card{Type: card.Approval, Title: "Run?"}, Confirm: true}, time.Minute)
+		w.run(time.Second)
+		id := w.approve(app, 0)
+		if early := app.cards.Outcome(id); early != "" || !c.Answer.Yes {
+			t.Fatalf("before the caller has spoken: %q, %+v", early, c.Answer)
+		}
+		if said != "nothing" {
+			w.computer(func() { w.m.Confirm(c.Answer, said) })
+		}
+		if w.run(time.Minute); app.cards.Outcome(id) != want {
+			t.Errorf("the caller has said %s, and the phone hears %q", said, app.cards.Outcome(id))
+		}
+	}
+}
+
+func TestThePhoneIsToldWhyARequestHasEnded(t *testing.T) {
+	w, app, _ := scenario(t)
+	for want, cause := range map[string]error{"withdrawn": context.Canceled, "terminal": inbox.ErrAtTerminal, "expired": nil} {
+		c := w.asked(inbox.PlainRequest{Text: "Run?"}, inbox.Options{})
+		if cause != nil {
+			w.computer(func() { w.m.Cancel(w.now, c.Call, cause) })
+		}
+		if w.run(time.Minute); app.cards.Ended(c.id) != want || len(app.cards.Cards()) > 0 {
+			t.Errorf("want %s, got %q", want, app.cards.Ended(c.id))
+		}
+	}
+}
+
+func TestRequirePush(t *testing.T) {
+	w, app, plain := scenario(t)
+	required := inbox.Options{RequirePush: true, Phones: []inbox.Key{app.key}}
+	w.setPage(app, closed)
+	good := w.notify(5000, time.Minute, required)
+	if w.run(2 * time.Second); !good.Done || good.Err != nil || good.rung[app].IsZero() {
+		t.Fatalf("with a subscription: done %v, %v", good.Done, good.Err)
+	}
+	app.subscribed = false
+	first := w.notify(10, time.Minute, required)
+	w.run(2 * time.Second)
+	second := w.asked(inbox.PlainRequest{Text: "Run?"}, required)
+	if !errors.Is(first.Err, inbox.ErrCannotRing) || !first.stored[app] || !errors.Is(second.Err, inbox.ErrCannotRing) || second.stored[app] {
+		t.Errorf("without one: %v, stored %v; %v, stored %v", first.Err, first.stored[app], second.Err, second.stored[app])
+	}
+	plain.subscribed = false
+	online := w.notify(10, time.Minute, inbox.Options{RequirePush: true, Phones: []inbox.Key{plain.key}})
+	if w.run(time.Second); !online.Done || online.Err != nil {
+		t.Errorf("a connected phone needs no push: done %v, %v", online.Done, online.Err)
+	}
+
+	w.reports = false
+	w.outage(0)
+	w.run(time.Minute)
+	if c := w.asked(inbox.PlainRequest{Text: "Run?"}, required); !errors.Is(c.Err, inbox.ErrCannotRing) {
+		t.Errorf("with a relay that does not report: %v", c.Err)
+	}
+}
+
+func TestAClockThatIsFarOffIsNamed(t *testing.T) {
+	w, app, plain := scenario(t)
+	plain.clock = 90 * time.Second
+	w.requestList(plain)
+	w.computer(func() { w.m.Stale(w.now, app.key, w.now.AddDate(0, 0, -8)) })
+	w.run(time.Second)
+	c := w.asked(inbox.PlainRequest{Text: "Run?"}, inbox.Options{})
+	if want := []inbox.Warning{{Problem: inbox.PhoneClock, Phone: app.key, Offset: -8 * 24 * time.Hour}}; !slices.Equal(c.Warnings, want) {
+		t.Errorf("the warnings are %+v", c.Warnings)
+	}
+	if !w.shows(plain, c) {
+		t.Error("a Skald app whose clock is 90 s ahead hides a card of 60 s")
+	}
+}

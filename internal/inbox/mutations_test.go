@@ -1,0 +1,54 @@
+package inbox_test
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestMutations plants one bug at a time, in a copy of the file, and expects the named test to fail.
+func TestMutations(t *testing.T) {
+	const askd = "../../cmd/blindpost/internal/askd/"
+	for _, m := range []struct{ name, file, good, bad, test string }{
+		{"a yes after the deadline when the computer has slept", "answer.go", " || c.expired(now) {", " {", "TestSimulation"},
+		{"a removed phone's queued answer", "service.go", "s.machine.SetPhones(s.transport.Phones())\n", "defer func() { s.machine.SetPhones(s.transport.Phones()) }()\n", "TestAQueuedAnswer"},
+		{"notify ignores a second phone's refusal", "notify.go", "case len(errs) > 0:", "case len(errs) == len(c.targets):", "TestSimulation"},
+		{"another user's socket directory", askd + "place.go", "return checkPrivate(p.runDir(), os.Geteuid())", "return nil", "TestACallerDoesNotTrustAnotherUsersSocket"},
+		{"a yes for another body", "answer.go", "a.Hash == r.hash && ", "", "TestSimulation"},
+		{"a yes from a phone that got a notice", "answer.go", "t.shownPlain && ", "", "TestSimulation"},
+		{"notifications use up the budget", "budget.go", "max(room, 0)/perSecond*float64(time.Second)", "max(room, 0)/perSecond*float64(time.Hour)", "TestSimulation"},
+		{"the budget is exceeded", "budget.go", "window = 61 * time.Second", "window = 30 * time.Second", "TestSimulation"},
+		{"a dead subscription is kept quiet", "reach.go", `needed && s.Push != ""`, `needed && s.Push == "other"`, "TestSimulation"},
+		{"a lost report is not made up for", "reach.go", "t.stored() && m.due(now, t.checkAt))", "t.stored() && false)", "TestSimulation"},
+		{"an announcement outgrows its push", "cards.go", "len(encode(a)) > maxPushed", "false", "TestSimulation"},
+		{"a wrong clock hides a card", "plain.go", "p.clockOffset > plainClockSlack", "false", "TestSimulation"},
+		{"an unknown result is called a failure", "notify.go", "unknown{m.unsent(c)}, true", "m.unsent(c), true", "TestSimulation"},
+	} {
+		t.Run(m.name, func(t *testing.T) {
+			source := string(must(os.ReadFile(m.file)))
+			if strings.Count(source, m.good) != 1 {
+				t.Fatalf("%s does not have %q once", m.file, m.good)
+			}
+			dir := t.TempDir()
+			mutant, overlay := filepath.Join(dir, "mutant.go"), filepath.Join(dir, "overlay.json")
+			for file, content := range map[string][]byte{
+				mutant:  []byte(strings.Replace(source, m.good, m.bad, 1)),
+				overlay: must(json.Marshal(map[string]any{"Replace": map[string]string{must(filepath.Abs(m.file)): mutant}})),
+			} {
+				if err := os.WriteFile(file, content, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-overlay", overlay, "-run", "^"+m.test+"$", "./"+filepath.Dir(m.file))
+			cmd.Env = append(os.Environ(), "START=1", "SEED=", "SEEDS=1000")
+			out, _ := cmd.CombinedOutput()
+			if !strings.Contains(string(out), "--- FAIL: "+m.test) || strings.Contains(string(out), "too tame") {
+				t.Fatalf("%s has not found it:\n%s", m.test, out)
+			}
+			t.Logf("%.400s", out)
+		})
+	}
+}
