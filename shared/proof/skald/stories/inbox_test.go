@@ -46,7 +46,14 @@ func (d *disk) Save(s skald.State) error {
 
 type networkConn struct {
 	net.Conn
-	dead func() bool
+	dead  func() bool
+	open  context.Context
+	close context.CancelFunc
+}
+
+func (c networkConn) Close() error {
+	c.close()
+	return c.Conn.Close()
 }
 
 func (c networkConn) Write(b []byte) (int, error) {
@@ -62,10 +69,9 @@ func (c networkConn) Read(b []byte) (int, error) {
 		switch {
 		case !c.dead():
 			return n, err
-		case strings.Contains(fmt.Sprint(err), "closed pipe"): // by this side
+		case err != nil: // not even the end arrives
+			<-c.open.Done()
 			return 0, err
-		case err != nil:
-			time.Sleep(time.Second)
 		}
 	}
 }
@@ -81,7 +87,8 @@ func (w *world) desk(dial skald.DialOptions, store *skald.MemoryStore) *desk {
 			return nil, ctx.Err()
 		}
 		c, err := dial.DialContext(ctx, network, address)
-		return networkConn{c, func() bool { return d.network.Load() != on }}, err
+		open, closed := context.WithCancel(context.Background())
+		return networkConn{c, func() bool { return d.network.Load() != on }, open, closed}, err
 	}
 	var err error
 	d.Inbox, err = skald.NewInbox(skald.InboxConfig{Label: "desk", AgentConfig: skald.AgentConfig{
