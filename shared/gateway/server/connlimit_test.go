@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"blindpost/internal/transcript"
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/gatewaytest"
 )
@@ -194,7 +195,7 @@ func TestClientsBehindAProxy(t *testing.T) {
 
 // A trusted proxy that does not say where its clients are is worth a line, and one only.
 func TestProxyWithoutForwardedFor(t *testing.T) {
-	var out lockedBuffer
+	var out transcript.Log
 	addr := serve(t, newServer(t, gatewaytest.NewRecorder(), func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&out, nil)) }))
 	ask(t, addr, upgradeWith("X-Forwarded-For: 203.0.113.1"))
 	ask(t, addr, askHealth) // a check of the proxy itself

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"log/slog"
@@ -15,27 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/transcript"
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/gatewaytest"
 )
-
-// lockedBuffer is a log that can be read while it is written.
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lockedBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lockedBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
 
 // counting counts what an Observer hears.
 type counting struct {
@@ -104,7 +86,7 @@ func (c *counting) Confirmed(n int, d time.Duration) {
 
 func TestPanics(t *testing.T) {
 	const secret = "the content of a message"
-	var log lockedBuffer
+	var log transcript.Log
 	obs := &counting{ended: make(chan struct{}, 10)}
 	rec := gatewaytest.NewRecorder()
 	var at atomic.Value // where to panic

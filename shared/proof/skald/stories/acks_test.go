@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/standalone"
 )
@@ -18,9 +18,9 @@ type acking struct {
 
 func (m *member) connectAcking() *acking {
 	m.h.w.T.Helper()
-	auth := skaldclient.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)
+	auth := skald.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)
 	if m == m.h.agent {
-		auth = skaldclient.AgentAuth(m.Identity)
+		auth = skald.AgentAuth(m.Identity)
 	}
 	p := m.dial()
 	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
@@ -169,7 +169,7 @@ func TestARefusalIsFinal(t *testing.T) {
 func TestAnOldCommandHasNoEffect(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, agent := w.ackingHousehold(1)
-		phone, token := h.phones[0], skaldclient.PairingToken(random(32))
+		phone, token := h.phones[0], skald.PairingToken(random(32))
 		oldList := agent.wrap(authorizeEntry(phone))
 		agent.exchange(oldList, "ok")
 		agent.exchange(agent.wrap(authorizeEntry()), "ok")

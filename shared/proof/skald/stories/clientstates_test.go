@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	skaldclient "blindpost/shared/client/skald"
+	"blindpost/shared/client/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/bubble"
 	"blindpost/shared/push"
@@ -26,7 +26,7 @@ const (
 func (h *household) connectAsking() (*acking, *skaldpb.AuthOk) {
 	p := h.agent.dial()
 	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
-		f, err := skaldclient.AgentAuth(h.agent.Identity)(nonce)
+		f, err := skald.AgentAuth(h.agent.Identity)(nonce)
 		f.GetAuth().Acks, f.GetAuth().ClientStates = true, true
 		return f, err
 	})
