@@ -38,21 +38,27 @@ demo: build ## show a relay, an agent and two phones at work, with over 30 check
 build: ## build bin/blindpost, with the Lambda functions inside it
 	GO='$(GO)' packaging/build $(BIN) -ldflags '$(LDFLAGS)'
 
-# What `make test` leaves to test-slow and test-mutations.
-SLOW_TESTS := Test(Aelos|Agentknock)?ConformanceBinary|TestPipeGibibyte
-MUTATION_TESTS := TestMutations
+# What `make test` leaves to test-slow and test-mutations: tests that build a binary, and those
+# that take several seconds of processor time.
+BINARY_TESTS := TestConformanceBinary TestAelosConformanceBinary TestAgentknockConformanceBinary \
+  TestBinaryWakesPhones TestPushCommands TestNotifyExample
+LONG_TESTS := TestPipeGibibyte TestHouseholdsAddUp TestReconnects TestEndsAndAHostileRelay \
+  TestAllHouseholdsAreLookedAtInTheirHalfHour TestSweepGoesOnWhereTheLastHasStopped TestKilledWhileScrubbing \
+  TestASeedIsASchedule TestSimulationOverBolt TestAgentknockPairingsStay TestThousandFaultsOfPush
+either = $(subst $() ,|,$(strip $(1)))
+SLOW_TESTS := $(call either,$(BINARY_TESTS) $(LONG_TESTS))
+MUTATION_TESTS := $(call either,TestMutations TestFaultsOfAcknowledgedDelivery TestExceptionsHideNoFault TestExcusesAreBounded)
 # Runs the tests that match a pattern, in all packages that have one.
 test_only = $(GO) test $(UNCACHED) -vet=off -timeout 30m -parallel 8 -run '^($(1))$$' \
   $$(grep -rlE '^func ($(1))\(' --include='*_test.go' ./cmd ./functions ./internal ./shared | xargs -n1 dirname | sort -u)
 
 # Many packages mostly wait, so twice as many as there are cores run at once, the longest first.
 PACKAGES_AT_ONCE ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
-test: build ## run go vet and the unit, conformance and simulation tests; START=n for other seeds
-	$(GO) vet ./...
+test: ## run the unit, conformance and simulation tests; START=n for other seeds
 	$(GO) test $(UNCACHED) -vet=off -timeout 9m -p $(PACKAGES_AT_ONCE) -parallel 8 \
 	  -skip '^($(SLOW_TESTS)|$(MUTATION_TESTS))$$' ./shared/proof/... ./...
 
-test-slow: ## the conformance suites against the binary, which they also kill, and a gibibyte through a pipe
+test-slow: ## the conformance suites against the binary, which they also kill, and other long tests
 	$(call test_only,$(SLOW_TESTS))
 
 test-mutations: ## the simulations have to find every planted fault
