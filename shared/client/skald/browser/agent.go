@@ -19,10 +19,11 @@ type lazyAgent struct {
 	dial skald.DialOptions
 
 	mu    sync.Mutex
-	story *story
+	store skald.MemoryStore
+	story story
 	// run ends with the reason why the agent rests; nil before its first start.
 	run context.Context
-	// rest makes the running agent stop. It changes only while no agent runs.
+	// rest makes the running agent stop. Like the story's inbox, it changes only while no agent runs.
 	rest context.CancelCauseFunc
 }
 
@@ -47,26 +48,25 @@ func (l *lazyAgent) code(ctx context.Context) (skald.PairingQR, error) {
 func (l *lazyAgent) start() (*skald.Agent, context.Context, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.story == nil {
-		agent, err := skald.NewAgent(skald.AgentConfig{
-			URL:    l.url,
-			Config: skald.Config{Store: &skald.MemoryStore{}, Dial: l.dial, OnEvent: l.event},
-		})
-		if err != nil {
-			return nil, nil, err
-		}
-		l.story = &story{agent: agent}
+	if l.run != nil && l.run.Err() == nil {
+		return l.story.inbox.Agent(), l.run, nil
 	}
-	if l.run == nil || l.run.Err() != nil {
-		running, rest := context.WithCancelCause(l.life)
-		run, ended := context.WithCancelCause(context.Background())
-		l.run, l.rest = run, rest
-		go func() {
-			rest(l.story.agent.Run(running))
-			ended(context.Cause(running))
-		}()
+	// An inbox runs only once. The store carries the keys and the phones to the next.
+	in, err := skald.NewInbox(skald.InboxConfig{Label: "Demo agent", AgentConfig: skald.AgentConfig{
+		URL:    l.url,
+		Config: skald.Config{Store: &l.store, Dial: l.dial, OnEvent: l.event},
+	}})
+	if err != nil {
+		return nil, nil, err
 	}
-	return l.story.agent, l.run, nil
+	running, rest := context.WithCancelCause(l.life)
+	run, ended := context.WithCancelCause(context.Background())
+	l.run, l.rest, l.story.inbox, l.story.run = run, rest, in, running
+	go func() {
+		rest(in.Run(running))
+		ended(context.Cause(running))
+	}()
+	return in.Agent(), run, nil
 }
 
 func (l *lazyAgent) event(ctx context.Context, e skald.Event) {

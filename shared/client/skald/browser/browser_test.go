@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -56,7 +57,7 @@ func TestRequestsThatStartNoAgent(t *testing.T) {
 			t.Errorf("%+v: status %d with %v", c, w.Code, w.Header())
 		}
 	}
-	if p.agent.story != nil {
+	if p.agent.run != nil {
 		t.Error("there is an agent")
 	}
 }
@@ -120,7 +121,7 @@ type visitor struct {
 	ended  chan error
 }
 
-// visit pairs a phone, which stays connected and has got its first request.
+// visit pairs a phone, which stays connected and has been greeted.
 func (s *stage) visit() visitor {
 	s.Helper()
 	code, err := skald.ParsePairingQR(s.code().Body.Bytes())
@@ -135,23 +136,26 @@ func (s *stage) visit() visitor {
 	go func() { v.ended <- v.client.Run(s.ctx) }()
 	digits, _ := v.client.Fingerprint()
 	v.hears(digits.String())
-	v.hears(`"request_id":"1"`)
 	return v
 }
 
-// hears wants the next message to hold a text.
-func (v visitor) hears(want string) {
+// asked returns the id of the first request.
+func (v visitor) asked() string {
+	v.Helper()
+	v.says(skald.KindHello, "{}")
+	return regexp.MustCompile(`"request_id":"([^"]+)"`).FindStringSubmatch(v.hears("delete 3 old backups"))[1]
+}
+
+// hears returns the next message that holds a text.
+func (v visitor) hears(want string) string {
 	v.Helper()
 	for {
 		select {
 		case <-v.ctx.Done():
 			v.Fatalf("no message with %s", want)
 		case e := <-v.events:
-			if m, ok := e.(skald.Message); ok {
-				if !strings.Contains(string(m.Payload.Body), want) {
-					v.Fatalf("the message is %s, without %s", m.Payload.Body, want)
-				}
-				return
+			if m, ok := e.(skald.Message); ok && strings.Contains(string(m.Payload.Body), want) {
+				return string(m.Payload.Body)
 			}
 		}
 	}
@@ -169,16 +173,21 @@ func (v visitor) isRevoked() {
 	}
 }
 
-func TestOnlyTheFirstAnswerToTheOpenRequestCounts(t *testing.T) {
-	v := newStage(t).visit()
-	const answer = `{"request_id":"%d","decision":"%s"}`
-	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, 2, "approved"))
-	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, 1, "rejected"))
-	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, 1, "approved"))
-	v.says(skald.KindInboxRequest, "{}")
-	v.says(skald.KindInboxRequest, "{}")
-	for _, want := range []string{`"badge":0`, "You said no", `"badge":0`, `"badge":0`} {
-		v.hears(want)
+func TestOnlyAVisitorsFirstAnswerToItsOwnRequestCounts(t *testing.T) {
+	s := newStage(t)
+	v, other := s.visit(), s.visit()
+	own, foreign := v.asked(), other.asked()
+	const answer = `{"request_id":"%s","decision":"%s"}`
+	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, foreign, "approved"))
+	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, own, "rejected"))
+	v.says(skald.KindApprovalResponse, fmt.Sprintf(answer, own, "approved"))
+	// The agent hears one phone in order, but the two in any.
+	v.hears(`"accepted":false`)
+	other.says(skald.KindApprovalResponse, fmt.Sprintf(answer, foreign, "rejected"))
+	for _, each := range []visitor{v, other} {
+		if said := each.hears("You said"); !strings.Contains(said, "You said no") {
+			t.Errorf("the agent says %s", said)
+		}
 	}
 	v.says(skald.KindLogout, "{}")
 	v.isRevoked()
@@ -191,7 +200,7 @@ func TestOnePhoneTooManyRevokesTheOldest(t *testing.T) {
 		s.visit()
 	}
 	first.isRevoked()
-	if n := len(s.page.agent.story.agent.Peers()); n != maxPhones {
+	if n := len(s.page.agent.story.inbox.Agent().Peers()); n != maxPhones {
 		t.Errorf("the agent knows %d phones", n)
 	}
 }
