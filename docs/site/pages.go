@@ -55,11 +55,13 @@ func published(name string) string {
 	switch {
 	case name == home:
 		return "index.html"
-	case path.Ext(name) == ".svg":
+	case isPicture(name):
 		return name
 	}
 	return strings.TrimSuffix(name, ".md") + ".html"
 }
+
+func isPicture(name string) bool { return path.Ext(name) == ".svg" || path.Ext(name) == ".png" }
 
 func (s site) add(name string) error {
 	if _, seen := s.files[published(name)]; seen {
@@ -113,7 +115,7 @@ func (s site) source(name string) ([]byte, error) {
 		return list, nil
 	}
 	content, err := fs.ReadFile(s.tree, name)
-	if ext := path.Ext(name); err != nil || ext == ".md" || ext == ".svg" {
+	if err != nil || path.Ext(name) == ".md" || isPicture(name) {
 		return content, err
 	}
 	return fmt.Appendf(nil, "# %s\n\n~~~~~~\n%s\n~~~~~~\n", name, content), nil
