@@ -8,13 +8,13 @@ test-compat: ## this tree against the releases, see docs/compatibility.md; COMPA
 
 .PHONY: test-upgrade
 COMMITS ?= $(patsubst %.db.gz,%,$(notdir $(wildcard shared/proof/upgrade/testdata/*.db.gz)))
-test-upgrade: ## the binaries of old COMMITS write a file, refuse it after its upgrade, and go on with the kept copy; needs the history of git
+test-upgrade: $(addprefix bin/old/,$(COMMITS)) ## the binaries of old COMMITS write a file, refuse it after its upgrade, and go on with the kept copy; needs the history of git
 	@set -e; for c in $(COMMITS); do \
-	  old=$(CURDIR)/bin/old/$$c; \
-	  if ! test -x $$old; then \
-	    mkdir -p $$old.src; git archive $$c | tar -xC $$old.src; \
-	    $(GO) build -C $$old.src -tags noaws -buildvcs=false -ldflags '-s -w' -o $$old ./cmd/blindpost; rm -r $$old.src; \
-	  fi; \
-	  $(GO) test -tags judges ./shared/proof/upgrade -run '^TestOldBinary$$' -count=1 -v -args -binary $$old; \
+	  $(GO) test -tags judges ./shared/proof/upgrade -run '^TestOldBinary$$' -count=1 -v -args -binary $(CURDIR)/bin/old/$$c; \
 	done
 	$(GO) test ./shared/proof/upgrade -count=1
+
+bin/old/%:
+	mkdir -p $@.src && git archive $* | tar -xC $@.src
+	$(GO) build -C $@.src -tags noaws -buildvcs=false -ldflags '-s -w' -o $(CURDIR)/$@ ./cmd/blindpost
+	rm -r $@.src

@@ -42,6 +42,19 @@ test-pairing: build ## pairing from a picture of a terminal, read by ZBar, and t
 	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
 	node --test-reporter=spec shared/proof/browser/pairing.test.mjs
 
+.PHONY: test-rings test-webkit pictures
+test-rings: build bin/old/5df036dc ## situations in which a request could fail to ring, and the app of the last release, in Chromium; needs what test-app does, and the history of git
+	./.ci/node chromium
+	node --test-reporter=spec shared/proof/browser/rings.mjs
+
+test-webkit: build ## the web app in WebKitGTK; needs Node 20, openssl, and root on Debian if WebKit is not there
+	./.ci/node WebKitWebDriver:webkit2gtk-driver xvfb-run:xvfb xauth dbus-run-session:dbus
+	xvfb-run --auto-servernum dbus-run-session node --test-reporter=spec shared/proof/browser/webkit.mjs
+
+pictures: build ## take the manual's pictures in docs/pictures from the real app; needs what test-app does
+	./.ci/node chromium
+	node shared/proof/browser/pictures.mjs
+
 test-app-aws: ## the web app in Firefox against the compiled functions behind `serve --lambda`; needs what test-browser and test-aws do
 	./.ci/node firefox-esr
 	./.ci/standins/dynamo install

@@ -23,17 +23,17 @@ export async function listen(t, handler) {
 /**
  * Serves the relay below /relay/, and records the paths that browsers ask for.
  * @param {TestContext} t
- * @param {{host: string}} relay
+ * @param {{host: string}} relay Its host may change.
  * @param {(path: string, body: string) => string} [edit] Changes the body of a response.
  */
 export async function proxy(t, relay, edit = (_, body) => body) {
-  const target = { host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert }, requested = [];
+  const target = () => ({ host: "127.0.0.1", port: relay.host.split(":")[1], ca: tls.cert }), requested = [];
   const strip = (url) => (url.startsWith("/relay/") ? url.slice("/relay".length) : "/outside");
   const { server, host } = await listen(t, async ({ url, method }, response) => {
     const path = strip(url);
     requested.push(path);
     try {
-      const [answer] = await once(request({ ...target, method, path }).end(), "response"), body = edit(path, await text(answer));
+      const [answer] = await once(request({ ...target(), method, path }).end(), "response"), body = edit(path, await text(answer));
       delete answer.headers["content-length"];
       response.writeHead(answer.statusCode, answer.headers).end(body);
     } catch {
@@ -41,7 +41,7 @@ export async function proxy(t, relay, edit = (_, body) => body) {
     }
   });
   server.on("upgrade", ({ url, headers }, client) => {
-    const upstream = connect(target), end = () => [client, upstream].forEach((socket) => socket.destroy());
+    const upstream = connect(target()), end = () => [client, upstream].forEach((socket) => socket.destroy());
     upstream.write(`GET ${strip(url)} HTTP/1.1\r\n${Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`);
     client.on("error", end).pipe(upstream).on("error", end).pipe(client);
     t.after(end);

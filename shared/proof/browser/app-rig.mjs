@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { createHash, X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { binary, inspect, launch, start, until } from "./rig.mjs";
+import { binary, inspect, launch, start, startProgram, until } from "./rig.mjs";
 
 /** @import { TestContext } from "node:test" */
 
@@ -29,10 +29,17 @@ const keyHash = createHash("sha256").update(new X509Certificate(tls.cert).public
  * @param {TestContext} t
  * @param {string[]} flags
  */
-export async function startRelay(t, ...flags) {
-  const relay = start(t, "serve", "--listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", mkdtempSync(`${work}/`), "--tls-cert", certFile,
+export const startRelay = (t, ...flags) => startRelayOf(binary, t, ...flags);
+
+/**
+ * @param {string} program
+ * @param {TestContext} t
+ * @param {string[]} flags
+ */
+export async function startRelayOf(program, t, ...flags) {
+  const relay = startProgram(program, t, "serve", "--listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", mkdtempSync(`${work}/`), "--tls-cert", certFile,
     "--tls-key", keyFile, "--log-level", "debug", "--connections-per-ip", "0", ...flags);
-  return { ...relayAt(await relay.says(/"address":"([^"]+)"/)), output: relay.output };
+  return { ...relayAt(await relay.says(/"address":"([^"]+)"/)), output: relay.output, kill: relay.kill };
 }
 
 /** @param {string} host */
@@ -111,6 +118,26 @@ export async function startPhone(t, name, service) {
   return {
     isFirefox,
     push,
+    notifications,
+    /** Hides a tab, as the lock screen does. */
+    async lock(tab) {
+      await observer.bringToFront();
+      await until(() => tab.page.evaluate(() => document.hidden), Boolean);
+    },
+    /** Chromium only. Its headless mode has no notification to click, so the worker is handed the event. */
+    async taps(app) {
+      const worker = await (await browser.waitForTarget((target) => target.url() === `${app}sw.js`, { timeout: PATIENCE })).worker();
+      await worker.evaluate(async () => void (globalThis.shown = await globalThis.registration.getNotifications()));
+      return {
+        /** @returns {Promise<string>} The address of the window that the worker wants to open, if any. */
+        tap: (body) => worker.evaluate((words) => new Promise((resolve) => {
+          const event = new globalThis.NotificationEvent("notificationclick", { notification: globalThis.shown.find((each) => each.body === words) });
+          globalThis.clients.openWindow = async (url) => resolve(url);
+          event.waitUntil = (work) => work.catch(() => {}).then(() => resolve("")); // focus needs a real click
+          globalThis.dispatchEvent(event);
+        }), body),
+      };
+    },
     notified: (app, words) => until(async () => ({ shown: await notifications(app), faults: service.faults }), ({ shown }) => shown.includes(words)),
     /** Firefox has the permission from its preferences. */
     permit: (app, state) => isFirefox || browser.defaultBrowserContext().setPermission(new URL(app).origin, { permission: { name: "notifications" }, state }),

@@ -2,31 +2,18 @@
 // before it tells the relay, and what it tells the person.
 
 import assert from "node:assert/strict";
-import { createCipheriv, generateKeyPairSync, randomBytes } from "node:crypto";
 import { test } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
-import { hex, join, unhex } from "../../client/skald/browser/page/bytes.js";
+import { hex } from "../../client/skald/browser/page/bytes.js";
 import { Phone } from "../../client/skald/browser/page/phone.js";
-import { derive } from "../../client/skald/browser/page/seal.js";
+import { AGENT, EXCHANGE, agentEnd, pairedRecord, until } from "./fake-agent.mjs";
 import { FakeSocket, fakeClock, frames, results } from "./fakes.mjs";
 
 const { subtle } = crypto;
-const AGENT = new Uint8Array(32).fill(1);
-const exchange = generateKeyPairSync("x25519");
-const EXCHANGE = Buffer.from(exchange.publicKey.export({ format: "jwk" }).x, "base64url");
 
 // A record as release 4ea5228 stored it.
-const released = () => ({
-  seed: hex(randomBytes(32)), agent: hex(AGENT), exchange: hex(EXCHANGE), sent: "5", seen: "0", admitted: true,
-  log: [{ n: 1, at: 1, mine: true, text: "old" }], approvals: [], others: 0,
-});
+const released = () => ({ ...pairedRecord(), log: [{ n: 1, at: 1, mine: true, text: "old" }], approvals: [], others: 0 });
 
 const ROLE = { hello: {}, link() {}, online: () => ({}), changeFor: (payload, logged) => logged({ text: payload.body }), stale: () => ({}) };
-
-// WebCrypto works in other threads, so a test cannot count turns. The bound keeps a broken one from hanging.
-async function until(holds) {
-  for (const end = Date.now() + 60000; !holds(); await turn()) assert.ok(Date.now() < end, `never: ${holds}`);
-}
 
 /**
  * @param {import("node:test").TestContext} t
@@ -75,14 +62,7 @@ function stage(t, record = released()) {
       s.socket.post(frames.results(number, ...all));
     },
     async notification(counter, body, ts = Date.now()) {
-      const { session } = s.phone;
-      const secret = await subtle.importKey("jwk", exchange.privateKey.export({ format: "jwk" }), "X25519", false, ["deriveBits"]);
-      const theirs = await subtle.importKey("raw", session.exchange, "X25519", true, []);
-      const key = await derive(await subtle.deriveBits({ name: "X25519", public: theirs }, secret, 256), "skald-session-v1", "aes-256-gcm");
-      const nonce = unhex(`00000001${counter.toString(16).padStart(16, "0")}`);
-      const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(join(session.namespace, AGENT, session.key));
-      const plain = `\x01\x00${JSON.stringify({ v: 1, kind: "notification", ts, body })}`;
-      return frames.message(AGENT, { nonce, ciphertext: join(cipher.update(plain), cipher.final(), cipher.getAuthTag()) });
+      return frames.message(AGENT, (await agentEnd(s.record)).seal(counter, { v: 1, kind: "notification", ts, body }));
     },
     deliver: (frame, number) => s.socket.post({ ...frame, ...frames.delivery(number, number - 1) }),
   };

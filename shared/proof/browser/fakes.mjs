@@ -97,7 +97,8 @@ function readMessage(frame) {
 
 /** @param {Uint8Array} bytes */
 function readSent(bytes) {
-  const { 2: auth, 12: message, 1000: envelope, 1001: ack } = decode(bytes);
+  const { 2: auth, 12: message, 14: probe, 1000: envelope, 1001: ack } = decode(bytes);
+  if (probe) return { probe: true };
   if (auth) {
     const { 2: client, 3: pairing, 1000: acks } = decode(auth);
     return { auth: { role: pairing ? "pairing" : "client", key: decode(pairing ?? client)[2], acks: Boolean(acks) } };

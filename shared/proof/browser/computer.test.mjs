@@ -1,0 +1,265 @@
+// The phone's side of docs/cards.md in Node, against a relay and a computer that the test plays.
+
+import assert from "node:assert/strict";
+import { createHash, randomUUID } from "node:crypto";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { Computer } from "../../client/skald/browser/page/app/computer.js";
+import { noticeFor } from "../../client/skald/browser/page/app/notice.js";
+import { fateOf } from "../../client/skald/browser/page/app/record.js";
+import { plain } from "../../client/skald/browser/page/app/text.js";
+import { hex } from "../../client/skald/browser/page/bytes.js";
+import { AGENT, agentEnd, pairedRecord, until } from "./fake-agent.mjs";
+import { FakeSocket, fakeClock, frames, results } from "./fakes.mjs";
+
+if (!globalThis.navigator) globalThis.navigator = { userAgent: "" };
+const DAY = 86400e3;
+
+/** A request as the computer lists it, and its body. */
+function request(title, { text = "", ...more } = {}) {
+  const body = JSON.stringify({ type: "approval", title, blocks: [{ type: "code", text }] }), bytes = Buffer.from(body);
+  const item = { id: randomUUID(), hash: createHash("sha256").update(bytes).digest("base64url"), size: bytes.length, created_at: 1, ...more };
+  return { item, inline: { ...item, title, body }, part: (from, to) => ({ id: item.id, offset: from, data: bytes.subarray(from, to).toString("base64") }) };
+}
+
+/** @param {number} [skew] How far the phone's clock is ahead of the computer's. */
+async function stage(t, { skew = 0, record = {} } = {}) {
+  const clock = fakeClock(t);
+  let now = 1.8e12, counter = 0, delivered = 0;
+  t.mock.method(Date, "now", () => now);
+  t.mock.method(performance, "now", () => now - 1.8e12);
+  const s = { record: { ...pairedRecord(), name: "laptop", namespace: "ab", ...record }, writes: 0, heard: [], warnings: [], online: true, alive: true, dead: [] };
+  const agent = await agentEnd(s.record);
+  const sockets = FakeSocket.install((socket) => {
+    delivered = 0;
+    socket.onsent = ({ envelope, probe }) => s.alive && queueMicrotask(() => {
+      if (probe) socket.post({ 15: {} });
+      if (!envelope) return;
+      s.heard.push(...envelope.entries.map(agent.open));
+      socket.post(frames.results(envelope.number, ...envelope.entries.map(({ live }) => (live && !s.online ? results.offline : results.accepted))));
+    });
+  });
+  const vault = { load: async () => s.record, save: async (state) => void (s.writes++, s.record = structuredClone(state)), held: () => [] };
+  const push = { token: "subscription", relayHas: (_key, _refusal, dead) => s.dead.push(dead) };
+  const computer = new Computer({ agent: hex(AGENT), relay: "wss://relay.invalid" }, { vault: () => vault }, push, {
+    draw: () => computer.state && computer.advance(),
+    warn: (words) => s.warnings.push(words),
+  });
+  // The phone's steps run in turn, so one that is asked for now ends after all that are waiting.
+  const idle = async () => {
+    for (let i = 0; i < 3; i++) await turn().then(() => computer.markRead([]));
+  };
+  const seal = (kind, body) => agent.seal(++counter, { v: 1, kind, ts: now - skew, ...body });
+  return Object.assign(s, {
+    computer, sockets, seal,
+    async connect(authOk = {}) {
+      await (computer.state ? computer.wake() : computer.start());
+      sockets.at(-1).post(frames.challenge);
+      await until(() => sockets.at(-1).sent.length > 0);
+      sockets.at(-1).post({ 3: { 1000: 1, ...authOk } });
+      await idle();
+    },
+    post(kind, body, live = kind === "inbox_state") {
+      const after = delivered;
+      sockets.at(-1).post({ ...frames.message(AGENT, seal(kind, body)), ...frames.delivery(live ? 0 : ++delivered, after) });
+    },
+    async send(kind, body, live) {
+      s.post(kind, body, live);
+      await until(() => s.record.seen === String(counter));
+      await idle();
+      await until(() => s.open().every(({ request, progress }) => request || progress !== 1));
+    },
+    async pass(seconds) {
+      for (let i = 0; i < seconds; i++) {
+        now += 1000;
+        await clock.advance(1000);
+        computer.advance();
+        await idle();
+      }
+    },
+    async answer(answer) {
+      await computer.answer(s.open()[0].request, answer);
+      await idle();
+      return s.take("inbox_answer")[0];
+    },
+    open: () => computer.open(now),
+    cards: () => s.open().flatMap(({ request }) => request?.title ?? []),
+    take: (kind) => s.heard.splice(0).filter((payload) => payload.kind === kind),
+    missed: () => s.record.missed.map(({ text, why }) => `${text}: ${why}`),
+    notice(kind, body) {
+      const { nonce, ciphertext } = seal(kind, body);
+      return noticeFor({ ns: "ab", n: hex(nonce), c: Buffer.from(ciphertext).toString("base64") }, [s.record], now);
+    },
+  });
+}
+
+async function listed(t, options) {
+  const s = await stage(t, options);
+  await s.connect();
+  await s.send("inbox_state", { open: [] });
+  s.heard.length = 0;
+  return s;
+}
+
+test("the phone names its features and the counter that it has seen, and asks again for a lost list", async (t) => {
+  const s = await stage(t, { record: { admitted: false } });
+  await s.connect();
+  const [hello, asked] = s.heard.splice(0);
+  assert.ok(["cards", "card.approval", "block.code"].every((feature) => hello.features.includes(feature)));
+  assert.deepEqual([asked.kind, asked.features, asked.seen, s.computer.isUpToDate], ["inbox_request", hello.features, "0", false]);
+  await s.send("notification", { body: "one" });
+  await s.pass(3);
+  assert.deepEqual(s.take("inbox_request").map(({ seen }) => seen), ["1"]);
+  await s.send("inbox_state", { open: [] });
+  await s.pass(120);
+  assert.deepEqual([s.heard, s.sockets[0].sent.filter(({ probe }) => probe)], [[], []], "an idle phone sends nothing");
+});
+
+test("a body is fetched in parts, again after a loss, and shown only with its hash", async (t) => {
+  const s = await listed(t), big = request("Big", { text: "x".repeat(30000) }), wanted = () => s.take("inbox_fetch").map(({ wants }) => wants[0].offset);
+  await s.send("inbox_new", { requests: [{ ...big.item, title: "Big" }] });
+  assert.deepEqual(wanted(), [0]);
+  await s.send("inbox_state", { parts: [big.part(0, 10000), big.part(20000), null, { ...big.part(0, 1), data: "%" }] });
+  await s.pass(3);
+  assert.deepEqual([wanted(), s.cards()], [[10000], []]);
+  await s.send("inbox_state", { parts: [{ ...big.part(0, big.item.size - 10000), offset: 10000 }] });
+  await s.pass(3);
+  assert.deepEqual([wanted(), s.cards(), s.open()[0].damaged], [[0], [], true]);
+  await s.send("inbox_state", { parts: [big.part(0, 20000), big.part(10000)] });
+  assert.equal(s.open()[0].request.card.blocks[0].text.length, 30000);
+  assert.ok(JSON.stringify(s.record).length < 2000, "the body is not in the record");
+});
+
+test("an inline body with another hash is no card", async (t) => {
+  const s = await listed(t), honest = request("Honest");
+  await s.send("inbox_new", { requests: [{ ...honest.inline, body: request("Forged").inline.body }] });
+  await s.pass(1);
+  assert.deepEqual([s.cards(), s.take("inbox_fetch").length], [[], 1]);
+});
+
+test("a computer that sends no bodies costs well under 60 messages a minute", async (t) => {
+  const s = await listed(t);
+  for (let i = 0; i < 60; i++) {
+    await s.send("inbox_new", { requests: [request(`${i}`, { created_at: i, left_ms: 1 }).item] });
+    await s.pass(1);
+  }
+  assert.ok(s.heard.length > 10 && s.heard.length <= 25, `${s.heard.length}`);
+});
+
+test("an answer names the hash, and only the computer's ack says what it did", async (t) => {
+  for (const [outcome, fate, cards] of [["taken", "settled", 0], ["passed", "passed", 0], ["late", "late", 0], ["refused", "refused", 1], ["new", "sent", 0]]) {
+    await t.test(outcome, async (t) => {
+      const s = await listed(t), one = request("One");
+      await s.send("inbox_new", { requests: [one.inline] });
+      const sent = await s.answer({ yes: true, option: "always" });
+      assert.deepEqual([sent.request_id, sent.hash, sent.yes, sent.option], [one.item.id, one.item.hash, true, "always"]);
+      await s.send("inbox_state", { acks: [{ ref_id: "another", outcome: "taken" }] });
+      await s.pass(3);
+      assert.deepEqual([fateOf(s.record.log[0]), s.cards(), s.take("inbox_request").length], ["sent", [], 1]);
+      await s.send("inbox_state", { open: cards ? [one.item] : [], acks: [{ ref_id: sent.id, outcome }] });
+      assert.deepEqual([fateOf(s.record.log[0]), s.cards().length, s.missed()], [fate, cards, []]);
+    });
+  }
+});
+
+test("no clock hides a card, and stale announcements show none", async (t) => {
+  for (const skew of [90e3, -90e3, 6 * DAY]) {
+    await t.test(`${skew} ms`, async (t) => {
+      const s = await listed(t, { skew }), open = request("Open", { left_ms: 60e3 });
+      await s.connect();
+      await s.send("notification", { body: "BACKUP FAILED" });
+      for (let i = 0; i < 200; i++) s.post("inbox_new", { ts: Date.now() - skew - 61e3, requests: [request("Stale", { left_ms: 60e3 }).inline] });
+      const { writes } = s;
+      await s.send("inbox_new", { requests: [open.inline] });
+      assert.ok(s.writes - writes < 10, "a backlog takes few writes");
+      assert.deepEqual([s.open().length, s.cards(), s.computer.timeLeft(s.open()[0])], [1, ["Open"], 60e3]);
+      const before = s.open()[0].request;
+      await s.send("inbox_state", { open: [{ ...open.item, left_ms: 1000 }] });
+      await s.pass(2);
+      assert.ok(s.open()[0].request === before, "only the computer ends it");
+      assert.deepEqual([new Set(s.missed()), s.record.log.map(({ text }) => text)], [new Set(["Stale: expired"]), ["BACKUP FAILED"]]);
+    });
+  }
+});
+
+test("the list brings back what a wrong offset has hidden", async (t) => {
+  const s = await stage(t, { skew: 90e3 }), one = request("One", { left_ms: 60e3 });
+  s.online = false;
+  await s.connect();
+  await s.send("inbox_new", { requests: [one.inline] });
+  assert.deepEqual([s.computer.status, s.open(), s.missed()], ["alone", [], ["One: expired"]]);
+  s.online = true;
+  await s.connect();
+  await s.send("inbox_state", { open: [one.item], parts: [one.part(0)] });
+  assert.deepEqual([s.cards(), s.missed()], [["One"], []]);
+});
+
+test("the history says why a request has ended", async (t) => {
+  const s = await listed(t), all = ["withdrawn", "terminal", "untold"].map((title) => request(title));
+  await s.send("inbox_new", { requests: all.map(({ inline }) => inline) });
+  await s.send("inbox_state", { ended: [{ id: all[0].item.id, why: "withdrawn" }] });
+  assert.deepEqual(s.cards(), ["terminal", "untold"]);
+  await s.send("inbox_state", { open: [], ended: [{ id: all[1].item.id, why: "terminal" }] });
+  assert.deepEqual(s.missed(), ["withdrawn: withdrawn", "terminal: terminal", "untold: "]);
+});
+
+test("Skald's list and ours replace each other, and a live one sets the offset", async (t) => {
+  const s = await listed(t, { skew: 90e3, record: { offset: undefined } }), card = request("Card");
+  await s.send("inbox_new", { requests: [card.inline] });
+  await s.send("inbox_update", { ts: Date.now() - 200e3, approvals: [{ request_id: "1", summary: "Skald", expires_at: Date.now() - 190e3 }] }, true);
+  assert.deepEqual(s.cards(), ["Skald"]);
+  await s.send("inbox_state", { open: [card.item], parts: [card.part(0)] });
+  assert.deepEqual(s.cards(), ["Card"]);
+});
+
+test("a silent connection is closed within 10 s, but only while something is open", async (t) => {
+  const s = await listed(t);
+  await s.send("inbox_new", { requests: [request("One").inline] });
+  await s.pass(60);
+  assert.ok(s.sockets[0].open && s.sockets[0].sent.filter(({ probe }) => probe).length <= 18);
+  s.alive = false;
+  await s.pass(10);
+  assert.deepEqual([s.sockets[0].open, s.sockets.length], [false, 2]);
+});
+
+test("a dead subscription does not count as registered", async (t) => {
+  const s = await stage(t);
+  await s.connect({ 1001: new Uint8Array(65), 1003: 1 });
+  assert.deepEqual([s.computer.registered, s.dead], ["", ["subscription"]]);
+});
+
+test("a drop for its date is reported once on the page, and in a notification", async (t) => {
+  const s = await stage(t, { skew: 8 * DAY }), names = /computer's clock dated it .*2027.* this phone's clock says .*2027/;
+  await s.connect();
+  for (const body of ["one", "two"]) s.post("notification", { body });
+  await until(() => s.sockets[0].sent.some(({ ack }) => ack === 2));
+  assert.equal(s.record.log.length, 1);
+  for (const words of [s.warnings[0], s.record.log[0].text, (await s.notice("notification", { body: "three" })).body]) assert.match(words, names);
+});
+
+test("a push shows its title whatever the clock says", async (t) => {
+  const s = await stage(t, { skew: DAY }), one = request("Deploy?", { left_ms: 60e3 });
+  const notice = await s.notice("inbox_new", { requests: [one.inline] });
+  assert.deepEqual(notice, { title: "laptop asks", body: "Deploy?", tag: `request:ab:${one.item.id}`, data: { expires: Date.now() + 60e3 } });
+  assert.equal((await s.notice("inbox_new", { requests: [one.inline, request("Newer", { created_at: 2 }).inline], more: 3 })).title, "laptop asks (+4 more)");
+  assert.equal((await s.notice("inbox_update", { approvals: [{ request_id: "1", summary: "Old", expires_at: 1 }] })).body, "Old");
+  const progress = await s.notice("notification", { body: "50%", source: "ci", priority: "low", replace: "build" });
+  const preview = await s.notice("preview", { body: "Failed", priority: "high", replace: "build" });
+  assert.deepEqual([progress.title, progress.silent, preview.body, preview.requireInteraction, preview.tag], ["laptop · ci", true, "Failed", true, progress.tag]);
+});
+
+test("notifications replace each other, are kept whole, and can be cleared", async (t) => {
+  const s = await listed(t), long = `x${"😀".repeat(15000)}`;
+  for (const body of [{ body: "10%", replace: "build" }, { body: long }, { body: "90%", replace: "build" }]) await s.send("notification", body);
+  await s.send("preview", { body: "ignored" });
+  assert.deepEqual(s.record.log.map(({ text, rest = "", unread }) => [text + rest, text.isWellFormed(), unread]), [[long, true, true], ["90%", true, true]]);
+  await s.send("inbox_new", { requests: [request("One").inline] });
+  await s.answer({ yes: true });
+  await s.computer.clearHistory();
+  assert.deepEqual([s.record.log.map(({ text }) => text), s.cards()], [["One"], []]);
+});
+
+test("a plain notification names only what would garble it", () => {
+  for (const text of ["a\tb\u00a0c\u202fd\u3000e", "می\u200cخواهم क्\u200dष", "\u200fשלום\u200e", "🏴\u{e0067}\u{e0062}\u{e007f} 1\ufe0f\u20e3"]) assert.equal(plain(text), text);
+  assert.equal(plain("a\r\nb\rc\x1b\u202e\ud800"), "a\nb⟨CR⟩c⟨ESC⟩⟨U+202E⟩⟨U+D800⟩");
+});

@@ -1,0 +1,295 @@
+// Stories in which a request could fail to ring, or to be shown.
+// They run in Chromium. APP_TEST_ONLY is a regular expression that selects them by their titles.
+
+import assert from "node:assert/strict";
+import { mkdtempSync } from "node:fs";
+import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { proxy } from "./app-proxy.mjs";
+import { computer, startPhone, startRelay, startRelayOf, tls, work } from "./app-rig.mjs";
+import { pushService } from "./push-service.mjs";
+import { root, until } from "./rig.mjs";
+
+/** The binary of the last release. `make test-rings` builds it from the history. */
+const RELEASED = `${root}bin/old/5df036dc`;
+
+/** A paired phone whose app is open, with notifications on. */
+async function paired(t, { phone, service }, prepare) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host, "--messages-per-minute", "0");
+  const laptop = computer(t, relay.url, "laptop"), pairing = await laptop.invite();
+  await phone.permit(relay.app, "granted");
+  const tab = await phone.open(pairing.link, prepare);
+  await tab.pair(pairing);
+  await tab.pushIsOn();
+  await tab.press("#back");
+  return { app: relay.app, laptop, tab };
+}
+
+const notify = async (laptop, ...args) => assert.equal(await laptop.run("notify", ...args).status(), 0);
+
+async function approve(tab, ask) {
+  await tab.press("#requests > :first-child .yes");
+  assert.equal(await ask.status(), 0, ask.output());
+}
+
+async function deadSubscription(t, stage) {
+  const { phone, service } = stage, { app, laptop, tab } = await paired(t, stage);
+  await tab.close();
+  service.forget(); // the browser still has the subscription
+  await until(async () => {
+    const lost = laptop.run("notify", "Into the void", "--json");
+    await lost.status();
+    return lost.output();
+  }, (output) => output.includes("subscription_gone"));
+  const again = await phone.open(app);
+  await again.pushIsOn();
+  await again.close();
+  await notify(laptop, "Rings again");
+  await phone.notified(app, "laptop: Rings again");
+}
+
+/** Runs in the page. */
+function countSockets() {
+  globalThis.sockets = [];
+  globalThis.WebSocket = class extends WebSocket {
+    constructor(url) {
+      super(url);
+      globalThis.sockets.push(this);
+    }
+  };
+}
+
+async function hiddenPage(t, stage) {
+  const { phone } = stage, { app, laptop, tab } = await paired(t, stage, countSockets);
+  const openSockets = () => tab.page.evaluate(() => globalThis.sockets.filter(({ readyState }) => readyState < 2).length);
+  await phone.lock(tab);
+  await pause(500);
+  let ask = laptop.run("ask", "Just after locking?");
+  await phone.notified(app, "laptop asks: Just after locking?");
+  assert.equal(await openSockets(), 0);
+  await tab.page.bringToFront();
+  await approve(tab, ask);
+
+  // The page has acknowledged these, so no push comes for them.
+  const touched = laptop.run("ask", "Seen?");
+  await tab.shows(".request h2", "Seen?");
+  await tab.page.keyboard.press("Shift");
+  ask = laptop.run("ask", "Just before locking?");
+  await tab.shows(".request h2", "Just before locking?");
+  await phone.lock(tab);
+  await phone.notified(app, "laptop asks: Just before locking?");
+  assert.ok(!(await phone.notifications(app)).includes("laptop asks: Seen?"));
+  for (const each of [touched, ask]) each.interrupt();
+
+  await tab.page.reload();
+  ask = laptop.run("ask", "Loaded hidden?");
+  await phone.notified(app, "laptop asks: Loaded hidden?");
+  assert.equal(await tab.page.evaluate(() => globalThis.sockets.length), 0);
+  await tab.page.bringToFront();
+  await until(() => tab.texts(".request h2"), (titles) => titles.join() === "Loaded hidden?");
+  await approve(tab, ask);
+  await tab.close();
+}
+
+async function tappedCard(t, stage) {
+  const { phone } = stage, { app, laptop, tab } = await paired(t, stage), asks = {};
+  await phone.lock(tab);
+  for (const title of ["Oldest?", "Older?", "Withdrawn?", "Newest?"]) {
+    asks[title] = laptop.run("ask", title);
+    await phone.notified(app, `laptop asks: ${title}`);
+  }
+  const taps = await phone.taps(app), titles = (on) => on.texts(".request h2");
+  asks["Withdrawn?"].interrupt();
+  await asks["Withdrawn?"].status();
+  await taps.tap("Older?");
+  await tab.page.bringToFront();
+  await until(() => titles(tab), (all) => all.join() === "Older?,Newest?,Oldest?");
+  await approve(tab, asks["Older?"]);
+  await taps.tap("Withdrawn?");
+  await tab.shows("#absent", "no longer open");
+  await tab.close();
+
+  const opened = await phone.open(await until(() => taps.tap("Oldest?"), Boolean));
+  await until(() => titles(opened), (all) => all.join() === "Oldest?,Newest?");
+  await approve(opened, asks["Oldest?"]);
+  await opened.close();
+}
+
+/** Runs in the page. */
+function wrongClock() {
+  const { now } = Date;
+  globalThis.skew = 90e3;
+  Date.now = () => now() + globalThis.skew;
+}
+
+async function clocks(t, stage) {
+  const { phone } = stage, { app, laptop, tab } = await paired(t, stage, wrongClock);
+  await phone.lock(tab);
+  const ask = laptop.run("ask", "In time?", "--timeout", "85s");
+  await phone.notified(app, "laptop asks: In time?");
+  await tab.page.bringToFront();
+  await approve(tab, ask);
+  await phone.lock(tab);
+  const missed = laptop.run("ask", "Missed?", "--timeout", "5s");
+  await missed.status();
+  await tab.page.bringToFront();
+  await tab.shows(".missed", "Missed?");
+  await tab.page.evaluate(() => void (globalThis.skew = 8 * 86400e3));
+  await notify(laptop, "Too far away");
+  await tab.shows("#warning", "this phone's clock says");
+  await tab.close();
+}
+
+/** Runs in the page. */
+function watchStart() {
+  const { put } = IDBObjectStore.prototype, { send } = WebSocket.prototype, seen = (globalThis.seen = { writes: 0, idle: false });
+  IDBObjectStore.prototype.put = function (...args) {
+    seen.writes++;
+    return put.apply(this, args);
+  };
+  WebSocket.prototype.send = function (data) {
+    seen.connected ??= performance.now();
+    send.call(this, data);
+  };
+  new MutationObserver(() => {
+    if (document.querySelector(".request")) seen.card ??= performance.now();
+    if (!seen.card) seen.idle ||= document.getElementById("idle")?.checkVisibility() === true;
+  }).observe(document, { subtree: true, childList: true, attributes: true });
+  navigator.setAppBadge = async (count) => void (seen.badge = count);
+}
+
+async function backlog(t, stage) {
+  const { phone } = stage, { app, laptop, tab: first } = await paired(t, stage);
+  await first.close();
+  stage.service.forget(); // 199 notifications on the screen would only slow the browser down
+  for (let i = 1; i <= 198; i += 6) await Promise.all([0, 1, 2, 3, 4, 5].map((j) => notify(laptop, `Job ${i + j} done`)));
+  await notify(laptop, "Job 199 done");
+  const behind = laptop.run("ask", "Behind them all?");
+  await behind.says(/\S/); // the warning that the phone cannot ring
+  const tab = await phone.open(app, watchStart);
+  await tab.shows(".request h2", "Behind them all?");
+  await tab.shows("#unread", "199 new");
+  const seen = await until(() => tab.page.evaluate(() => globalThis.seen), ({ badge }) => badge === 200);
+  t.diagnostic(`the card came ${Math.round(seen.card - seen.connected)} ms after Auth, and the record was written ${seen.writes} times`);
+  assert.equal(seen.idle, false, "it has not said that nothing is waiting");
+  await approve(tab, behind);
+
+  await tab.page.type("#search", "JOB 42");
+  await until(() => tab.texts("#activity .text"), (all) => all.toSorted().join() === "Job 142 done,Job 42 done");
+  await until(() => tab.page.evaluate(() => globalThis.seen.badge), (badge) => badge === 0);
+  await tab.press("#clear");
+  await tab.press("#clear-yes");
+  await until(() => tab.texts("#activity .text"), (all) => !all.join().includes("Job"));
+  await tab.close();
+}
+
+async function longTexts(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const lines = (size) => `${Array.from({ length: size / 20 }, (_, i) => `line ${i}: nothing to see here`).join("\n").slice(0, size - 9)}\nrm -rf ~`;
+  for (const size of [27000, 256 << 10]) {
+    const ask = laptop.run("ask", "-");
+    ask.input(lines(size));
+    await tab.shows(".request", "rm -rf ~");
+    assert.ok((await tab.texts(".request h2"))[0] === lines(size), "the text is whole");
+    assert.deepEqual([await tab.texts(".caution"), await tab.texts(".yes")], [[], []]);
+    await tab.page.evaluate(() => scrollTo(0, 0));
+    await tab.shows(".more", "Read on");
+    await until(() => tab.page.$eval(".request .body", (body) => (body.scrollIntoView(false), scrollBy(0, 300), !body.closest(".unread"))), Boolean);
+    await approve(tab, ask);
+    await tab.lacks(".request");
+  }
+
+  const long = laptop.run("notify", "-", "--url", "https://ci.example/run/7", "--priority", "high");
+  long.input(lines(55000));
+  assert.equal(await long.status(), 0);
+  await tab.shows(".link", "Open ci.example");
+  await tab.page.reload();
+  await tab.press(".all");
+  assert.ok((await tab.texts("#activity .text")).includes(lines(55000)), "the notification is whole");
+  assert.ok(await tab.page.evaluate(async () => JSON.stringify(await (await (await import("./app/store.js")).Store.open()).all()).length) < 10000);
+  await tab.close();
+}
+
+async function failedWorker(t, { phone, service }) {
+  let failures = 0;
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const { host, requested } = await proxy(t, relay, (path, body) => (path.endsWith("/sw.js") && failures++ === 0 ? "throw 0" : body));
+  const app = `https://${host}/relay/app/`, pairing = await computer(t, `wss://${host}/relay/v1/ws`, "desk").invite();
+  await phone.permit(app, "granted");
+  const tab = await phone.open(pairing.link);
+  await tab.pair(pairing);
+  await tab.pushIsOn();
+  assert.ok(failures > 1);
+  await tab.page.close();
+  requested.length = 0;
+  await phone.push(app, "{}");
+  await phone.notified(app, "Blindpost: Something is waiting for you. Open the app to see it.");
+  assert.deepEqual(requested.filter((path) => /\.(png|svg)$/.test(path)), [], "a notification waits for no icon");
+}
+
+async function lastRelease(t, { phone, service }) {
+  const flags = ["--try", "--web-push-hosts", service.host, "--data-dir", mkdtempSync(`${work}/`)];
+  const old = await startRelayOf(RELEASED, t, ...flags), upstream = { host: old.host }, { host } = await proxy(t, upstream);
+  const app = `https://${host}/relay/app/`, laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop"), pairing = await laptop.invite();
+  const demo = await phone.open(`https://${host}/relay/try/`);
+  await demo.press("#demo");
+  await demo.shows("#log p", "We are paired");
+  const [digits] = await demo.texts("#digits");
+  await demo.page.close();
+
+  await phone.permit(app, "granted");
+  let tab = await phone.open(pairing.link);
+  await tab.pair(pairing);
+  await tab.pushIsOn();
+  await tab.press("#back");
+  await approve(tab, laptop.run("ask", "With the old app?"));
+  await tab.shows(".badge", "Approved");
+  await notify(laptop, "Kept");
+  await tab.shows("#activity .text", "Kept");
+  await tab.close();
+  const across = laptop.run("ask", "Across the upgrade?");
+  await phone.notified(app, "laptop asks: Across the upgrade?");
+  tab = await phone.open(app);
+  await tab.shows(".request h2", "Across the upgrade?");
+  await tab.close();
+
+  await old.kill();
+  upstream.host = (await startRelay(t, ...flags)).host;
+  tab = await phone.open(app);
+  await tab.shows("#search", "");
+  assert.deepEqual([await tab.texts("#activity .text"), await tab.texts(".badge")], [["Kept", "With the old app?"], ["Approved"]]);
+  await tab.shows(".request h2", "Across the upgrade?");
+  await approve(tab, across);
+  await until(() => tab.page.evaluate(async () => {
+    const registration = await (await navigator.serviceWorker.ready).update();
+    return !registration.installing && !registration.waiting;
+  }), Boolean);
+  await tab.close();
+  laptop.run("ask", "With the new worker?");
+  await phone.notified(app, "laptop asks: With the new worker?");
+
+  tab = await phone.open(`https://${host}/relay/try/`);
+  await tab.shows("#activity .text", `My digits are ${digits}`);
+  assert.equal(await tab.page.$eval("#computers .digits", (e) => e.textContent.trim()), digits);
+  await tab.close();
+}
+
+const STORIES = {
+  "a subscription that the push service has ended is replaced": deadSubscription,
+  "a hidden page rings": hiddenPage,
+  "a tap opens the card that was tapped": tappedCard,
+  "no clock hides a card": clocks,
+  "a request behind 199 notifications": backlog,
+  "long texts are shown whole": longTexts,
+  "a worker that has failed to install is tried again": failedWorker,
+  "the app of the last release works, and its records open": lastRelease,
+};
+
+await test("chromium", async (t) => {
+  const service = await pushService(tls);
+  t.after(service.close);
+  const phone = await startPhone(t, "chromium", service);
+  for (const [title, story] of Object.entries(STORIES)) {
+    if (new RegExp(process.env.APP_TEST_ONLY ?? "").test(title)) await t.test(title, (t) => story(t, { phone, service }));
+  }
+});
