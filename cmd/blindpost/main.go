@@ -48,6 +48,7 @@ func commands() cli.Table {
 		{Name: "notify", Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
 		{Name: "run", Summary: "run a command, and report its result to the phone", Run: run.Run, Flags: run.Flags},
 		{Name: "bridge", Summary: "pass on the notifications of programs that publish to ntfy", Run: bridge.Run, Flags: bridge.Flags},
+		{Name: "status", Summary: "say whether the phones would ring, and what to do if not", Run: ask.RunStatus, Flags: ask.StatusFlags},
 		{Name: "export", Summary: "print a paired state as one secret, for CI or a container", Run: ask.RunExport, Flags: ask.ExportFlags},
 		{Name: "hook", Summary: "take what stops Claude Code, Codex or OpenCode to the phone", Run: hook.Run, Flags: hook.Flags, Subcommands: hook.Subcommands()},
 		{Name: "away", Summary: "let coding agents ring the phone at once", Run: presence.RunAway, Flags: presence.AwayFlags},

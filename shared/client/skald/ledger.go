@@ -184,8 +184,11 @@ func (l *ledger) prepare() error {
 }
 
 // endBlocks makes the next counters follow the clock again. A copy of the state may have used higher ones than ours
-// while we were not connected.
-func (l *ledger) endBlocks() {
+// while we were not connected, even in this very slot, so with byClock it waits for the next.
+func (l *ledger) endBlocks(ctx context.Context) {
+	if l.byClock {
+		_ = backoff.Sleep(ctx, time.Duration(1<<slotBits-l.now().UnixNano()&(1<<slotBits-1)))
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range l.state.Peers {

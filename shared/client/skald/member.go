@@ -254,7 +254,7 @@ func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, la
 		return false, 0, context.Cause(l.ctx)
 	}
 	since := time.Now()
-	m.ledger.endBlocks()
+	m.ledger.endBlocks(ctx)
 	m.mu.Lock()
 	m.admitted = admitted
 	m.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/askcmd"
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/terminal"
@@ -17,13 +18,13 @@ They start it by themselves, so nobody has to. "status" exits 0 if it runs, else
 "stop" ends it: open requests are withdrawn, and their callers exit 4.`
 
 type daemonCommand struct {
-	*command
+	*askcmd.Command
 	idle time.Duration
 	json bool
 }
 
 func newDaemon(e cli.Env) *daemonCommand {
-	c := &daemonCommand{command: newCommand(e, "daemon", "[flags] [status|stop]", daemonAbout)}
+	c := &daemonCommand{Command: askcmd.New(e, "daemon", "[flags] [status|stop]", daemonAbout)}
 	c.DurationVar(&c.idle, "idle", 10*time.Minute, "idle `time` after which it exits; 0 is never")
 	c.BoolVar(&c.json, "json", false, "with status or stop: print one line of JSON")
 	return c
@@ -43,20 +44,20 @@ func DaemonSubcommands() []cli.Subcommand {
 // RunDaemon is `blindpost daemon`.
 func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 	c := newDaemon(e)
-	words, err := c.parse(args)
+	words, err := c.ParseWords(args)
 	switch {
 	case err != nil:
-		return c.misuse(err)
+		return c.Misuse(err)
 	case c.idle < 0:
-		return c.misuse(errors.New("--idle is negative"))
+		return c.Misuse(errors.New("--idle is negative"))
 	case len(words) == 1 && (words[0] == "status" || words[0] == "stop"):
 		return c.control(ctx, askd.Op(words[0]))
 	case len(words) > 0:
-		return c.misuse(errors.New("it takes nothing, status or stop"))
+		return c.Misuse(errors.New("it takes nothing, status or stop"))
 	case c.json:
-		return c.misuse(errors.New("--json needs status or stop"))
+		return c.Misuse(errors.New("--json needs status or stop"))
 	}
-	place, err := askd.Find(c.state)
+	place, err := askd.Find(c.State)
 	if err == nil {
 		place, err = place.Chosen(e)
 	}
@@ -64,29 +65,29 @@ func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 		err = place.Serve(ctx, c.idle)
 	}
 	if err != nil {
-		return c.fail(1, err)
+		return c.Fail(1, err)
 	}
 	return 0
 }
 
 func (c *daemonCommand) control(ctx context.Context, op askd.Op) int {
-	r, err := c.do(ctx, askd.Call{Op: op, Deadline: time.Now().Add(15 * time.Second)})
+	r, err := c.Do(ctx, askd.Call{Op: op, Deadline: time.Now().Add(15 * time.Second)})
 	if c.json && (err == nil || errors.Is(err, askd.ErrNotRunning)) {
 		state := map[string]any{"running": false}
 		if op == askd.OpStatus && err == nil {
 			state = map[string]any{"running": true, "pid": r.Status.PID, "open_calls": r.Status.Calls}
 		}
-		if err := printJSON(c.env.Stdout, state); err != nil {
-			return c.fail(1, err)
+		if err := askcmd.PrintJSON(c.Env.Stdout, state); err != nil {
+			return c.Fail(1, err)
 		}
 	}
 	switch {
 	case op == askd.OpStop && (err == nil || errors.Is(err, askd.ErrNotRunning)):
 		return 0
 	case err != nil:
-		return c.fail(1, err)
+		return c.Fail(1, err)
 	case !c.json:
-		fmt.Fprintf(c.env.Stdout, "process %d, %s\n", r.Status.PID, terminal.Plural(r.Status.Calls, "open call"))
+		fmt.Fprintf(c.Env.Stdout, "process %d, %s\n", r.Status.PID, terminal.Plural(r.Status.Calls, "open call"))
 	}
 	return 0
 }

@@ -87,6 +87,7 @@ func TestTheBackgroundProcessEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	daemon.ends(0)
+	ask.prints("socket of the background process was removed; asking again")
 	eventually(t, "the new process", func() bool { return c.calls() == 1 })
 	c.stopDaemon()
 	ask.ends(statusFailed, "stopped")

@@ -86,3 +86,35 @@ func TestWhatIsNoSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestRunnersThatShareASecretTakeTurns(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	p := c.pair("phone")
+	secret := "BLINDPOST_SECRET=" + c.export()
+	var jobs []*process
+	for i := range 8 {
+		jobs = append(jobs, c.runner(secret).start("notify", fmt.Sprint("Job ", i)))
+	}
+	for _, job := range jobs {
+		job.ends(0)
+	}
+	for i, job := range jobs {
+		if n := p.copies(fmt.Sprint("Job ", i)); n > 1 && !strings.Contains(job.stderr.String(), "twice") {
+			t.Errorf("it came %d times, without a warning: %v", n, job)
+		}
+	}
+}
+
+func TestADisplacedAskAsksAgain(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	p := c.pair("phone")
+	secret := "BLINDPOST_SECRET=" + c.export()
+	ask := c.runner(secret).start("ask", "Deploy?")
+	old := p.card("Deploy?")
+	c.runner(secret).start("notify", "Another job").ends(0)
+	ask.prints("another copy of this state")
+	p.decide(p.nextCard(old), skald.DecisionApproved, "")
+	ask.ends(0)
+}

@@ -1,27 +1,39 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 	"text/tabwriter"
 	"time"
 
+	"blindpost/cmd/blindpost/internal/askcmd"
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/escape"
+	"blindpost/internal/inbox"
 )
 
-const phonesAbout = `List the paired phones, or revoke one: it gets nothing more, and its answers no longer count.`
+const phonesAbout = `List the paired phones with their last contact and push state, or revoke one: it gets
+nothing more, and its answers no longer count.`
+
+const (
+	callTimeout = 30 * time.Second
+	// listWait is how long the list waits for the relay, without which it only lacks two columns.
+	listWait       = 2 * time.Second
+	startAllowance = 3 * time.Second
+)
 
 type phonesCommand struct {
-	*command
+	*askcmd.Command
 	json bool
 }
 
 func newPhones(e cli.Env) *phonesCommand {
-	c := &phonesCommand{command: newCommand(e, "phones", "[flags] [remove NAME]", phonesAbout)}
+	c := &phonesCommand{Command: askcmd.New(e, "phones", "[flags] [remove NAME]", phonesAbout)}
 	c.BoolVar(&c.json, "json", false, "print the phones, or the name of the removed one, as one line of JSON")
 	return c
 }
@@ -37,54 +49,133 @@ func PhonesSubcommands() []cli.Subcommand {
 // RunPhones is `blindpost phones`.
 func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	c := newPhones(e)
-	words, err := c.parse(args)
-	call := askd.Call{Op: askd.OpPhones, Deadline: time.Now().Add(30 * time.Second)}
+	words, err := c.ParseWords(args)
 	switch {
 	case err != nil:
-		return c.misuse(err)
+		return c.Misuse(err)
+	case len(words) == 0:
+		err = c.list(ctx)
 	case len(words) == 2 && words[0] == "remove":
-		call.Op, call.Name = askd.OpRemove, words[1]
-	case len(words) > 0:
-		return c.misuse(errors.New("it takes nothing, or `remove NAME`; put a name with spaces in quotes"))
-	}
-	r, err := c.do(ctx, call)
-	switch {
-	case call.Op == askd.OpPhones && (err == nil || errors.Is(err, askd.ErrNotPaired)):
-		err = c.list(r.Phones)
-	case err == nil && c.json:
-		err = printJSON(e.Stdout, map[string]string{"removed": r.Phone})
-	case err == nil:
-		fmt.Fprintf(e.Stdout, "Removed %s.\n", escape.Line(r.Phone))
+		err = c.remove(ctx, words[1])
+	default:
+		return c.Misuse(errors.New("it takes nothing, or `remove NAME`; put a name with spaces in quotes"))
 	}
 	if err != nil {
-		return c.fail(1, err)
+		return c.Fail(1, err)
 	}
 	return 0
 }
 
-// listedPhone is a phone in the output of --json.
-type listedPhone struct {
-	Name     string    `json:"name"`
-	Key      string    `json:"key"`
-	PairedAt time.Time `json:"paired_at"`
+func (c *phonesCommand) remove(ctx context.Context, name string) error {
+	r, err := c.Do(ctx, askd.Call{Op: askd.OpRemove, Name: name, Deadline: time.Now().Add(callTimeout)})
+	switch {
+	case err != nil:
+		return err
+	case c.json:
+		return askcmd.PrintJSON(c.Env.Stdout, map[string]string{"removed": r.Phone})
+	}
+	fmt.Fprintf(c.Env.Stdout, "Removed %s.\n", escape.Line(r.Phone))
+	return nil
 }
 
-func (c *phonesCommand) list(phones []askd.Phone) error {
+func (c *phonesCommand) list(ctx context.Context) error {
+	place, err := askd.Find(c.State)
+	if err == nil {
+		place, err = place.Chosen(c.Env)
+	}
+	if err != nil {
+		return err
+	}
+	r, _, err := checkPhones(ctx, place, c.Env, listWait)
+	phones := listPhones(r)
+	switch {
+	case err != nil && !errors.Is(err, askd.ErrNotPaired) && !errors.Is(err, askd.ErrIncomplete):
+		return err
+	case err != nil && !c.json || errors.Is(err, askd.ErrIncomplete):
+		c.Note("%v", err)
+	case len(phones) == 0 && !c.json:
+		c.Note("%v", askd.ErrNotPaired)
+	}
 	if c.json {
-		all := []listedPhone{}
-		for _, p := range phones {
-			all = append(all, listedPhone{p.Name, p.Key.Hex(), p.PairedAt.UTC()})
+		return askcmd.PrintJSON(c.Env.Stdout, phones)
+	}
+	w := tabwriter.NewWriter(c.Env.Stdout, 0, 0, 2, ' ', 0)
+	for i, p := range phones {
+		if i == 0 {
+			fmt.Fprintln(w, "NAME\tPAIRED\tKEY\tLAST CONTACT\tPUSH")
 		}
-		return printJSON(c.env.Stdout, all)
-	}
-	if len(phones) == 0 {
-		c.note("%v", askd.ErrNotPaired)
-		return nil
-	}
-	w := tabwriter.NewWriter(c.env.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tPAIRED\tKEY")
-	for _, p := range phones {
-		fmt.Fprintf(w, "%s\t%s\t%.12s\n", escape.Line(p.Name), p.PairedAt.Local().Format("2006-01-02 15:04"), p.Key.Hex())
+		fmt.Fprintf(w, "%s\t%s\t%.12s\t%s\t%s\n", escape.Line(p.Name), localTime(p.PairedAt), p.Key, p.contactWords(), p.pushWords())
 	}
 	return w.Flush()
 }
+
+// checkPhones returns the phones with what the relay says about them. If only that part is missing, unchecked
+// says why.
+func checkPhones(ctx context.Context, place askd.Place, e cli.Env, wait time.Duration) (r askd.Reply, unchecked, err error) {
+	// The process may have to start first, which the wait for the relay does not include.
+	r, unchecked = place.Do(ctx, e.Environ, askd.Call{Op: askd.OpCheck, ConnectTimeout: wait, Deadline: time.Now().Add(wait + startAllowance)})
+	if unchecked != nil {
+		r, err = place.Do(ctx, e.Environ, askd.Call{Op: askd.OpPhones, Deadline: time.Now().Add(callTimeout)})
+	}
+	return r, unchecked, err
+}
+
+func stateOf(r askd.Reply, phone askd.Phone) inbox.PhoneStatus {
+	if r.Check != nil {
+		for _, p := range r.Check.Phones {
+			if p.Key == phone.Key {
+				return p
+			}
+		}
+	}
+	return inbox.PhoneStatus{PhoneState: inbox.PhoneState{Push: inbox.PushUnknown}}
+}
+
+// pushWorks is the push state of a phone without a problem.
+const pushWorks = "ok"
+
+// listedPhone is a phone in the output of --json.
+type listedPhone struct {
+	Name        string    `json:"name"`
+	Key         string    `json:"key"`
+	PairedAt    time.Time `json:"paired_at"`
+	Online      bool      `json:"online"`
+	LastContact time.Time `json:"last_contact,omitzero"`
+	// Push is pushWorks or an [inbox.Problem]. The last failure is listed also after a later push has succeeded.
+	Push         string    `json:"push"`
+	PushFailedAt time.Time `json:"push_failed_at,omitzero"`
+	PushReason   string    `json:"push_reason,omitempty"`
+}
+
+func listPhones(r askd.Reply) []listedPhone {
+	all := []listedPhone{}
+	for _, p := range r.Phones {
+		s := stateOf(r, p)
+		all = append(all, listedPhone{Name: p.Name, Key: p.Key.Hex(), PairedAt: p.PairedAt.UTC(), Online: s.Online, LastContact: s.LastContact.UTC(),
+			Push: cmp.Or(string(s.Push), pushWorks), PushFailedAt: s.FailedAt.UTC(), PushReason: s.Reason})
+	}
+	return all
+}
+
+func (p listedPhone) pushWords() string {
+	return strings.ReplaceAll(strings.TrimPrefix(p.Push, "push_"), "_", " ")
+}
+
+func (p listedPhone) contactWords() string {
+	switch {
+	case p.Online:
+		return "now"
+	case p.LastContact.IsZero():
+		return "unknown"
+	}
+	return localTime(p.LastContact)
+}
+
+func (p listedPhone) failureWords() string {
+	if p.PushFailedAt.IsZero() {
+		return ""
+	}
+	return ", last failed push " + strings.TrimSuffix(localTime(p.PushFailedAt)+" ("+p.PushReason+")", " ()")
+}
+
+func localTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }

@@ -142,7 +142,7 @@ func TestCallersAskAgainAfterAKill(t *testing.T) {
 		again := p.nextCard(old)
 		p.wantAck(p.decide(old, skald.DecisionApproved, ""), false)
 		p.decide(again, skald.DecisionRejected, "")
-		ask.ends(1)
+		ask.ends(1, "asking again")
 	}
 }
 
@@ -153,6 +153,21 @@ func (c *computer) runningDaemon() int {
 		c.t.Fatal("no background process is running")
 	}
 	return pid
+}
+
+func TestANotificationIsNotRepeatedInSilence(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	network := c.viaTunnel()
+	p := c.pair("phone")
+	c.stopDaemon()
+	stuck := c.with(brokenProxy(t, true)).start("notify", "--timeout=1h", "Stuck")
+	eventually(t, "the call", func() bool { return c.calls() == 1 })
+	ok(t, syscall.Kill(c.runningDaemon(), syscall.SIGKILL))
+	stuck.prints("may arrive twice")
+	c.with(network.variable).start("notify", "With a way out").ends(0)
+	stuck.ends(0)
+	p.copies("Stuck")
 }
 
 func TestTheStateChangesUnderTheBackgroundProcess(t *testing.T) {

@@ -10,6 +10,9 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 )
 
+// ErrIncomplete says that only one of a state's two files is there.
+var ErrIncomplete = errors.New("the state is incomplete")
+
 // String names the state for a person: its file, or the variable that supplies it.
 func (p Place) String() string {
 	if p.secret != nil {
@@ -32,10 +35,10 @@ func (p Place) paired(environ []string) (config, error) {
 	_, err = os.Lstat(p.state)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && len(c.Names) > 0:
-		return c, fmt.Errorf("the state file %s is missing, although phones were paired: put a copy of it back, or run `blindpost pair`", p.state)
+		return c, fmt.Errorf("%w: %s is missing, although phones were paired; put a copy of it back, or run `blindpost pair`", ErrIncomplete, p.state)
 	case c.Relay == "" && p.hasPhones():
-		return c, fmt.Errorf("%s is missing or names no relay, although phones are paired: copy it along with the state, "+
-			"or give the relay again with `blindpost pair --relay URL`", p.configFile())
+		return c, fmt.Errorf("%w: %s is missing or names no relay; copy it along with the state, "+
+			"or give the relay again with `blindpost pair --relay URL`", ErrIncomplete, p.configFile())
 	case missing || c.Relay == "":
 		return c, p.notPaired(environ)
 	}
