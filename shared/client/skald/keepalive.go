@@ -51,6 +51,7 @@ func (l *link) keepAlive() {
 		if rest > 0 {
 			select {
 			case <-time.After(rest):
+			case <-l.w.pinged: // the process is awake anyway, and the timer would wake it once more
 			case <-l.m.hurried:
 			case <-l.ctx.Done():
 				return

@@ -110,6 +110,8 @@ type wire struct {
 	text     atomic.Bool
 	made     time.Time
 	lastRead atomic.Int64 // time since made of the last message, ping or pong
+	// pinged holds one if a ping has come.
+	pinged chan struct{}
 }
 
 var _ frameCarrier = (*wire)(nil)
@@ -122,12 +124,12 @@ func dialWire(ctx context.Context, relayURL string, o DialOptions) (*wire, error
 	if err != nil {
 		return nil, fmt.Errorf("failed to dial relay: %w", err)
 	}
-	w := &wire{made: time.Now()}
+	w := &wire{made: time.Now(), pinged: make(chan struct{}, 1)}
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) { w.transport = info.Conn },
 	})
 	w.ws, err = dialWebSocket(ctx, target, o, websocket.DialOptions{
-		OnPingReceived: func(context.Context, []byte) bool { w.touch(); return true },
+		OnPingReceived: func(context.Context, []byte) bool { w.gotPing(); return true },
 		OnPongReceived: func(context.Context, []byte) { w.touch() },
 	})
 	if err != nil {
@@ -150,6 +152,14 @@ func dialWebSocket(ctx context.Context, target string, o DialOptions, d websocke
 }
 
 func (w *wire) touch() { w.lastRead.Store(int64(time.Since(w.made))) }
+
+func (w *wire) gotPing() {
+	w.touch()
+	select {
+	case w.pinged <- struct{}{}:
+	default:
+	}
+}
 
 // idle returns how long the relay has been silent.
 func (w *wire) idle() time.Duration { return time.Since(w.made) - time.Duration(w.lastRead.Load()) }

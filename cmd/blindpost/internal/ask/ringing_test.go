@@ -35,8 +35,13 @@ func withPushService(t *testing.T, status *atomic.Int32) (_ *computer, subscript
 	c := computerAt(t, rig.InProcess(t, standalone.Config{Limits: standalone.DefaultLimits(), WebPush: &webpush.Options{
 		Subject: "mailto:operator@example.org", Hosts: []string{service.Listener.Addr().String()}, RootCAs: cert.Roots}}))
 	encode := base64.RawURLEncoding.EncodeToString
-	return c, fmt.Sprintf(`{"endpoint":"%s/push","keys":{"p256dh":%q,"auth":%q}}`, service.URL,
+	return c.withFreshHome(), fmt.Sprintf(`{"endpoint":"%s/push","keys":{"p256dh":%q,"auth":%q}}`, service.URL,
 		encode(must(ecdh.P256().GenerateKey(rand.Reader)).PublicKey().Bytes()), encode(make([]byte, 16)))
+}
+
+// withFreshHome keeps the commands away from the settings of this machine's coding agents.
+func (c *computer) withFreshHome() *computer {
+	return c.with("HOME="+c.t.TempDir(), "CLAUDE_CONFIG_DIR=", "CODEX_HOME=")
 }
 
 // status checks that the exit status agrees with the report.
@@ -86,8 +91,12 @@ func TestADeadSubscriptionIsReported(t *testing.T) {
 
 func TestStatusWithoutAPhoneOrARelay(t *testing.T) {
 	t.Parallel()
-	c := newComputer(t)
-	c.start("status").ends(1, "Nothing would ring.", "blindpost pair", c.state())
+	c := newComputer(t).withFreshHome()
+	c.start("status").ends(1, "Nothing would ring.", "blindpost pair", c.state(), "blindpost hook install")
+	settings := filepath.Join(c.env().Variable("HOME"), ".claude", "settings.json")
+	ok(t, os.Mkdir(filepath.Dir(settings), 0o700))
+	ok(t, os.WriteFile(settings, []byte(`{"hooks":{"PermissionRequest":[{"hooks":[{"type":"command","command":"blindpost hook"}]}]}}`), 0o600))
+	c.start("status").ends(1, "Claude Code, in "+settings)
 	c.pair("phone")
 	eventually(t, "the open app", func() bool { return c.status().Rings })
 	c.start("status").ends(0, "only while the app stays open")

@@ -14,6 +14,8 @@ import (
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/escape"
+	"blindpost/cmd/blindpost/internal/hook"
+	"blindpost/cmd/blindpost/internal/presence"
 	"blindpost/cmd/blindpost/internal/terminal"
 	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
@@ -57,10 +59,12 @@ type statusReport struct {
 	Relay     string `json:"relay,omitempty"`
 	Connected bool   `json:"connected"`
 	// ClockAhead is how far this computer's clock is ahead of the relay's, if the relay says.
-	ClockAhead *int64         `json:"clock_ahead_seconds,omitempty"`
-	Process    *processReport `json:"background_process,omitempty"`
-	Phones     []listedPhone  `json:"phones"`
-	Problems   []askd.Warning `json:"problems"`
+	ClockAhead *int64              `json:"clock_ahead_seconds,omitempty"`
+	Process    *processReport      `json:"background_process,omitempty"`
+	Phones     []listedPhone       `json:"phones"`
+	Hooks      []hook.Installation `json:"hooks"`
+	Presence   string              `json:"presence,omitempty"`
+	Problems   []askd.Warning      `json:"problems"`
 }
 
 type processReport struct {
@@ -78,7 +82,8 @@ func RunStatus(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return c.Misuse(err)
 	}
-	r := statusReport{State: c.State, Phones: []listedPhone{}, Problems: []askd.Warning{}}
+	r := statusReport{State: c.State, Phones: []listedPhone{}, Problems: []askd.Warning{},
+		Hooks: append([]hook.Installation{}, hook.Installed(e)...), Presence: presence.Describe(c.State)}
 	if err := c.examine(ctx, &r); errors.Is(err, askd.ErrNotPaired) {
 		r.Problems = append(r.Problems, askd.Warning{Problem: problemNoPhone, Text: err.Error()})
 	} else if err != nil {
@@ -182,6 +187,15 @@ func (r *statusReport) print(out io.Writer) error {
 	}
 	for _, p := range r.Phones {
 		row("Phone", "%s: push %s, last contact %s%s", p.Name, p.pushWords(), p.contactWords(), p.failureWords())
+	}
+	for _, h := range r.Hooks {
+		row("Hook", "%v", h)
+	}
+	if len(r.Hooks) == 0 {
+		row("Hook", "none; `blindpost hook install` sets up coding agents")
+	}
+	if r.Presence != "" {
+		row("Presence", "%s", r.Presence)
 	}
 	_ = w.Flush() // it writes to memory
 	fmt.Fprintf(&text, "\n%s\n", r.verdict())

@@ -3,6 +3,7 @@ package askd
 import (
 	"maps"
 	"os"
+	"runtime/debug"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -25,6 +26,8 @@ func (s *server) watch(socket os.FileInfo) {
 			changes, missed = w.Events, w.Errors
 		}
 	}
+	var gc collector
+	defer gc.pause(false)
 	for s.ctx.Err() == nil {
 		if now, err := os.Lstat(s.place.socket()); err != nil || !os.SameFile(socket, now) {
 			s.stop(errUnreachable)
@@ -41,6 +44,7 @@ func (s *server) watch(socket os.FileInfo) {
 			due = time.After(rest)
 		}
 		s.mu.Unlock()
+		gc.pause(!busy)
 		select {
 		case <-due:
 			s.checkFiles()
@@ -50,6 +54,29 @@ func (s *server) watch(socket os.FileInfo) {
 		case <-s.ctx.Done():
 		}
 	}
+}
+
+// idleHeap is the memory at which garbage is collected also while no call is open, in bytes.
+const idleHeap = 64 << 20
+
+// collector has the runtime's settings while they are replaced.
+type collector struct {
+	paused  bool
+	percent int
+	limit   int64
+}
+
+// pause turns off the collection that the runtime forces every two minutes, which would be most of an idle
+// process's wake-ups.
+func (c *collector) pause(on bool) {
+	switch {
+	case on && !c.paused:
+		c.limit, c.percent = debug.SetMemoryLimit(idleHeap), debug.SetGCPercent(-1)
+	case !on && c.paused:
+		debug.SetGCPercent(c.percent)
+		debug.SetMemoryLimit(c.limit)
+	}
+	c.paused = on
 }
 
 // checkFiles stops the process if the state or the settings are no longer those that it works with.
