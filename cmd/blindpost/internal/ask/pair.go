@@ -17,6 +17,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"blindpost/cmd/blindpost/internal/askcmd"
 	"blindpost/cmd/blindpost/internal/askd"
 	"blindpost/cmd/blindpost/internal/certs"
 	"blindpost/cmd/blindpost/internal/cli"
@@ -32,7 +33,7 @@ commands, and the next pair, need no flags. In a terminal it offers to let the n
 replace one that was paired before.`
 
 type pairCommand struct {
-	*command
+	*askcmd.Command
 	screen             *terminal.Screen
 	flags              askd.Settings // but for CA
 	ca, name, replace  string
@@ -44,7 +45,7 @@ type pairCommand struct {
 }
 
 func newPair(e cli.Env) *pairCommand {
-	c := &pairCommand{command: newCommand(e, "pair", "[flags]", pairAbout), stopQR: func() {}}
+	c := &pairCommand{Command: askcmd.New(e, "pair", "[flags]", pairAbout), stopQR: func() {}}
 	c.StringVar(&c.flags.Relay, "relay", "", "`url` of the relay (default: the stored one, at first "+dial.DefaultRelay+")")
 	c.StringVar(&c.flags.PublicURL, "public-url", "", "`url` under which phones reach the relay (default: as --relay)")
 	c.StringVar(&c.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
@@ -65,28 +66,28 @@ func PairFlags() *flag.FlagSet { return newPair(cli.Env{}).FlagSet }
 // RunPair is `blindpost pair`.
 func RunPair(ctx context.Context, e cli.Env, args []string) int {
 	c := newPair(e)
-	if err := c.parseFlags(args); err != nil {
-		return c.misuse(err)
+	if err := c.ParseFlags(args); err != nil {
+		return c.Misuse(err)
 	}
 	if err := c.check(); err != nil {
-		return c.misuse(err)
+		return c.Misuse(err)
 	}
 	c.screen = terminal.NewScreen(e, "")
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if err := c.pair(ctx); err != nil {
-		return c.fail(1, err)
+		return c.Fail(1, err)
 	}
 	return 0
 }
 
 func (c *pairCommand) check() error {
 	for flag, name := range map[string]string{"name": c.name, "computer": c.flags.Computer} {
-		if c.given(flag) && (name == "" || name != terminal.SanitizeLine(name) || utf8.RuneCountInString(name) > askd.MaxName) {
+		if c.Given(flag) && (name == "" || name != terminal.SanitizeLine(name) || utf8.RuneCountInString(name) > askd.MaxName) {
 			return fmt.Errorf("--%s is one line of 1 to %d printable characters", flag, askd.MaxName)
 		}
 	}
-	if c.given("relay") && c.flags.Relay == "" {
+	if c.Given("relay") && c.flags.Relay == "" {
 		return errors.New("--relay is empty")
 	}
 	if err := errors.Join(dial.NormalizeRelay("relay", &c.flags.Relay), dial.NormalizeRelay("public-url", &c.flags.PublicURL)); err != nil {
@@ -110,13 +111,13 @@ func (c *pairCommand) settings(s askd.Settings) (askd.Settings, error) {
 	if relay := cmp.Or(c.flags.Relay, s.Relay, dial.DefaultRelay); !sameRelay(relay, s.Relay) {
 		s = askd.Settings{Relay: relay, Computer: s.Computer}
 	}
-	if c.given("ca") || c.given("insecure") {
+	if c.Given("ca") || c.Given("insecure") {
 		s.CA, s.Insecure = "", c.flags.Insecure
 	}
-	if c.given("public-url") {
+	if c.Given("public-url") {
 		s.PublicURL = c.flags.PublicURL
 	}
-	if c.given("app-url") {
+	if c.Given("app-url") {
 		s.AppURL = c.flags.AppURL
 	}
 	host, _ := os.Hostname()
@@ -138,7 +139,7 @@ func sameRelay(a, b string) bool {
 }
 
 func (c *pairCommand) pair(ctx context.Context) error {
-	place, err := askd.Find(c.state)
+	place, err := askd.Find(c.State)
 	if err != nil {
 		return err
 	}
@@ -160,15 +161,15 @@ func (c *pairCommand) pair(ctx context.Context) error {
 		return err
 	}
 	// A script is never asked about a replacement, because it would not answer.
-	_, _, attended := terminal.Size(c.env.Stdin)
+	_, _, attended := terminal.Size(c.Env.Stdin)
 	call := askd.Call{Op: askd.OpPair, Settings: s, Name: c.name, Replacing: c.replace != "" || attended && !c.yes}
-	conn, err := place.Open(ctx, c.env.Environ, call)
+	conn, err := place.Open(ctx, c.Env.Environ, call)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	if !c.yes {
-		c.typed = readLines(ctx, c.env.Stdin)
+		c.typed = readLines(ctx, c.Env.Stdin)
 	}
 	return explainRefusal(ctx, place, c.converse(ctx, conn, s))
 }
@@ -233,7 +234,7 @@ func (c *pairCommand) checkReplaced(ctx context.Context) error {
 	if c.replace == "" {
 		return nil
 	}
-	r, err := c.do(ctx, askd.Call{Op: askd.OpPhones, Deadline: time.Now().Add(30 * time.Second)})
+	r, err := c.Do(ctx, askd.Call{Op: askd.OpPhones, Deadline: time.Now().Add(30 * time.Second)})
 	if err != nil {
 		return err
 	}
@@ -299,7 +300,7 @@ func (c *pairCommand) compare(ctx context.Context, p askd.Pairing) bool {
 		c.screen.Warn("Careful: this phone was removed or turned away before, so its digits have to be compared.")
 	}
 	if c.yes {
-		c.typed = readLines(ctx, c.env.Stdin)
+		c.typed = readLines(ctx, c.Env.Stdin)
 	}
 	if c.code {
 		c.screen.Note("A Skald app shows no digits: let it in, and check its keys with a first request.")
