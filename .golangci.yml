@@ -40,6 +40,8 @@ linters:
             - "!**/shared/queue/sqs/**"
             - "!**/shared/push/sns/**"
             - "!**/shared/client/stack/**"
+            - "!**/internal/awsstack/**"
+            - "!**/cmd/blindpost/internal/deploy/**"
             - "!**/shared/gateway/apigw/**"
             - "!**/shared/gateway/remote/invoke/**"
             - "!**/shared/proof/localaws/**"

@@ -51,7 +51,7 @@ func RecordOf(template string) Record {
 	}
 	r := Record{Settings: map[string]string{}}
 	if written := at(t, "Metadata", RecordKey); written != nil {
-		r.ByCommand = written["ByCommand"] == true
+		r.ByCommand, _ = written["ByCommand"].(bool)
 		for name, value := range at(written, "Settings") {
 			r.Settings[name] = fmt.Sprint(value)
 		}

@@ -144,7 +144,8 @@ func TestWatcherNamesTheCause(t *testing.T) {
 		{"UPDATE_ROLLBACK_COMPLETE", event("Relay", stack, "UPDATE_ROLLBACK_COMPLETE", "")},
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		action, result := r.FormValue("Action"), ""
+		action := r.FormValue("Action")
+		var result string
 		if action == "DescribeStacks" {
 			result = "<Stacks><member><StackStatus>" + steps[0].status + "</StackStatus></member></Stacks>"
 			if steps[0].event != "" {

@@ -58,9 +58,9 @@ func changes(before, after map[string]string) (lines []string) {
 	maps.Copy(all, after)
 	delete(all, settings.Personal.Name)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		switch was, now := before[name], after[name]; {
-		case was == now:
-		case was == "":
+		switch was, now := before[name], after[name]; was {
+		case now:
+		case "":
 			lines = append(lines, fmt.Sprintf("  %s: %s", name, now))
 		default:
 			lines = append(lines, fmt.Sprintf("  %s: %s (was %s)", name, cmp.Or(now, "the default"), was))

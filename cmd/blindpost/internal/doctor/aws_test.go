@@ -121,7 +121,9 @@ func TestDoctorWithoutAnAccount(t *testing.T) {
 	var said strings.Builder
 	real := openDeployment
 	t.Cleanup(func() { openDeployment = real })
-	openDeployment = func(context.Context, string, string) (deployment, error) { return nil, errors.New("no AWS region is set") }
+	openDeployment = func(context.Context, string, string) (deployment, error) {
+		return nil, errors.New("no AWS region is set")
+	}
 	e := cli.Env{Stdout: &strings.Builder{}, Stderr: &said}
 	if status := Run(t.Context(), e, []string{"--aws", "Relay"}); status != 1 || !strings.Contains(said.String(), "no AWS region is set") {
 		t.Errorf("status %d: %s", status, said.String())
