@@ -15,7 +15,7 @@ const RELEASED = `${root}bin/old/5df036dc`;
 
 /** A paired phone whose app is open, with notifications on. */
 async function paired(t, { phone, service }, prepare) {
-  const relay = await startRelay(t, "--web-push-hosts", service.host, "--messages-per-minute", "0");
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
   const laptop = computer(t, relay.url, "laptop"), pairing = await laptop.invite();
   await phone.permit(relay.app, "granted");
   const tab = await phone.open(pairing.link, prepare);
@@ -66,7 +66,7 @@ async function hiddenPage(t, stage) {
   await pause(500);
   let ask = laptop.run("ask", "Just after locking?");
   await phone.notified(app, "laptop asks: Just after locking?");
-  assert.equal(await openSockets(), 0);
+  await until(openSockets, (count) => count === 0);
   await tab.page.bringToFront();
   await approve(tab, ask);
 
@@ -88,6 +88,22 @@ async function hiddenPage(t, stage) {
   await tab.page.bringToFront();
   await until(() => tab.texts(".request h2"), (titles) => titles.join() === "Loaded hidden?");
   await approve(tab, ask);
+  await tab.close();
+}
+
+async function staleNotification(t, stage) {
+  const { phone } = stage, { app, laptop, tab } = await paired(t, stage);
+  await phone.lock(tab);
+  const ask = laptop.run("ask", "Soon stale?", "--timeout", "10s");
+  await phone.notified(app, "laptop asks: Soon stale?");
+  await ask.status();
+  await until(async () => {
+    await notify(laptop, "Any later push");
+    await pause(2500); // the worker does not tidy within a burst
+    return tab.page.evaluate(async () => (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body }) => body));
+  }, (bodies) => bodies.length > 0 && !bodies.includes("Soon stale?"));
+  await tab.page.bringToFront();
+  await tab.shows(".missed", "Soon stale?");
   await tab.close();
 }
 
@@ -129,11 +145,6 @@ async function clocks(t, stage) {
   await phone.notified(app, "laptop asks: In time?");
   await tab.page.bringToFront();
   await approve(tab, ask);
-  await phone.lock(tab);
-  const missed = laptop.run("ask", "Missed?", "--timeout", "5s");
-  await missed.status();
-  await tab.page.bringToFront();
-  await tab.shows(".missed", "Missed?");
   await tab.page.evaluate(() => void (globalThis.skew = 8 * 86400e3));
   await notify(laptop, "Too far away");
   await tab.shows("#warning", "this phone's clock says");
@@ -158,10 +169,12 @@ function watchStart() {
   navigator.setAppBadge = async (count) => void (seen.badge = count);
 }
 
-async function backlog(t, stage) {
-  const { phone } = stage, { app, laptop, tab: first } = await paired(t, stage);
+async function backlog(t, { phone }) {
+  const { app, url } = await startRelay(t, "--web-push=false", "--messages-per-minute", "0");
+  const laptop = computer(t, url, "laptop"), pairing = await laptop.invite(), first = await phone.open(pairing.link);
+  await first.pair(pairing);
+  await first.shows("#idle", "Nothing is waiting");
   await first.close();
-  stage.service.forget(); // 199 notifications on the screen would only slow the browser down
   for (let i = 1; i <= 198; i += 6) await Promise.all([0, 1, 2, 3, 4, 5].map((j) => notify(laptop, `Job ${i + j} done`)));
   await notify(laptop, "Job 199 done");
   const behind = laptop.run("ask", "Behind them all?");
@@ -203,6 +216,7 @@ async function longTexts(t, stage) {
   long.input(lines(55000));
   assert.equal(await long.status(), 0);
   await tab.shows(".link", "Open ci.example");
+  await tab.inspect("notification");
   await tab.page.reload();
   await tab.press(".all");
   assert.ok((await tab.texts("#activity .text")).includes(lines(55000)), "the notification is whole");
@@ -277,6 +291,7 @@ async function lastRelease(t, { phone, service }) {
 const STORIES = {
   "a subscription that the push service has ended is replaced": deadSubscription,
   "a hidden page rings": hiddenPage,
+  "an expired request loses its notification, and is listed as missed": staleNotification,
   "a tap opens the card that was tapped": tappedCard,
   "no clock hides a card": clocks,
   "a request behind 199 notifications": backlog,

@@ -23,26 +23,30 @@ const worker = /** @type {WorkerScope} */ (/** @type {unknown} */ (globalThis));
 
 // app.go puts data URLs here. Chrome shows nothing until it has fetched the icon, or tried for 30 s.
 const ICON = "{{icon}}", BADGE = "{{badge}}";
-const READ_PATIENCE = 3000, TIDY_PATIENCE = 500; // milliseconds
+const READ_PATIENCE = 3000, TIDY_PATIENCE = 500, DISPLAY_TIME = 2000; // milliseconds
 
 /** @type {<T>(patience: number, work: Promise<T>, otherwise: T) => Promise<T>} */
 const within = (patience, work, otherwise) => Promise.race([work.catch(() => otherwise), new Promise((resolve) => setTimeout(resolve, patience, otherwise))]);
+
+/** @type {Set<string>} The notifications on the screen, as far as this worker knows. */
+let tags = new Set();
+let shownAt = -Infinity;
 
 /**
  * Closes the notifications of requests that have expired, and counts the others on the icon.
  * @param {Notice} next
  */
 async function tidy(next) {
-  const tags = new Set([next.tag]);
-  for (const notification of await worker.registration.getNotifications()) {
-    if (notification.data?.expires <= Date.now()) notification.close();
-    else tags.add(notification.tag);
+  // Listing makes Chromium forget a notification that is not yet on the screen, and a tap on it is then lost.
+  if (performance.now() - shownAt > DISPLAY_TIME) {
+    const all = await worker.registration.getNotifications(), expired = all.filter(({ data }) => data?.expires <= Date.now());
+    expired.forEach((notification) => notification.close());
+    tags = new Set(all.filter((notification) => !expired.includes(notification)).map(({ tag }) => tag));
   }
-  tags.delete("test");
+  tags.add(next.tag).delete("test");
   if (tags.size > 0) await navigator.setAppBadge?.(tags.size);
 }
 
-/** Chromium can drop a notification that is being shown while they are listed, so they take turns. */
 let turn = Promise.resolve();
 
 /** @param {Promise<Notice> | Notice} pending */
@@ -51,6 +55,7 @@ function show(pending) {
     const notice = await pending, { title, ...options } = notice, always = { icon: ICON, badge: BADGE, renotify: !notice.silent };
     await within(TIDY_PATIENCE, tidy(notice), undefined);
     await worker.registration.showNotification(title, { ...options, ...always });
+    shownAt = performance.now();
   });
   turn = within(READ_PATIENCE + TIDY_PATIENCE, shown, undefined);
   return shown;

@@ -51,14 +51,11 @@ function describe(entry) {
   }
 }
 
-/**
- * @param {number} at
- * @param {string} today
- */
-function when(at, today) {
-  const date = new Date(at);
-  return date.toLocaleString([], { hour: "numeric", minute: "2-digit", ...(date.toDateString() !== today && { month: "short", day: "numeric" }) });
-}
+const TIME = new Intl.DateTimeFormat([], { hour: "numeric", minute: "2-digit" });
+const DATE = new Intl.DateTimeFormat([], { hour: "numeric", minute: "2-digit", month: "short", day: "numeric" });
+
+/** @type {(at: number) => string} */
+const when = (at) => (new Date(at).toDateString() === new Date().toDateString() ? TIME : DATE).format(at);
 
 /** @param {string} [address] */
 function linkElement(address = "") {
@@ -75,7 +72,7 @@ function linkElement(address = "") {
  */
 function metaElement({ state }, { at, source }, badge) {
   return h("p", { className: "meta" },
-    h("span", {}, foreignText(state.name), source && " · ", source && foreignText(source), ` · ${when(at, new Date().toDateString())}`),
+    h("span", {}, foreignText(state.name), source && " · ", source && foreignText(source), ` · ${when(at)}`),
     badge && h("span", { className: `badge ${badge.tone ?? ""}` }, badge.label));
 }
 

@@ -106,7 +106,7 @@ function relisted(state, lists, time, ended = []) {
     .filter((request) => !open.has(keyOf(request)) && !answered.has(keyOf(request)))
     .map((request) => ({
       key: keyOf(request),
-      at: request.created + (state.offset ?? 0),
+      at: Math.min(Math.max(request.created + (state.offset ?? 0), 0), Date.now()),
       text: cut(request.title, MAX_TITLE),
       source: cut(request.source, MAX_TITLE),
       why: asText(ended.find((end) => end?.id === keyOf(request))?.why) || (isExpired(request, time) ? "expired" : ""),
