@@ -202,8 +202,9 @@ func TestClientAnswers(t *testing.T) {
 	pair.ends(0)
 	client.prints("The agent is online")
 
-	older := c.start("ask", "Older?")
+	older := c.start("ask", "Older?", "--detail", strings.Repeat("x", 20_000)+" and its end")
 	client.prints("- Older")
+	client.prints("and its end")
 	newer := c.start("ask", "Newer?", "--choice=red", "--choice=green")
 	client.prints("- Newer")
 	client.enter("/approve")

@@ -151,7 +151,8 @@ func (t router) RoundTrip(req *http.Request) (*http.Response, error) {
 		if len(left) == 1 {
 			slow.Stop()
 		}
-		resp, err := left[0].transport(t.tls).RoundTrip(req.WithContext(ctx))
+		transport := left[0].transport(t.tls)
+		resp, err := transport.RoundTrip(req.WithContext(ctx))
 		slow.Stop()
 		if err == nil {
 			t.routes.mu.Lock()
@@ -159,6 +160,7 @@ func (t router) RoundTrip(req *http.Request) (*http.Response, error) {
 			t.routes.mu.Unlock()
 			return resp, nil
 		}
+		transport.CloseIdleConnections() // net/http goes on dialling for a request that has given up
 		if !errors.Is(context.Cause(ctx), context.Canceled) {
 			failed[left[0]] = err
 		}
