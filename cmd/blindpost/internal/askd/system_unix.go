@@ -24,6 +24,8 @@ func checkPrivate(dir string, uid int) error {
 		return err
 	case !info.IsDir():
 		return fmt.Errorf("%s is a link or a file, %s: move it away", dir, why)
+	case owner(info) == 0 && uid != 0: // an earlier release under sudo has made it
+		return fmt.Errorf("%s belongs to root: run `sudo chown -R %s` on it", dir, cli.UserName(uid))
 	case owner(info) != uid:
 		return fmt.Errorf("%s belongs to %s, %s: run this as that user, or give another --state", dir, cli.UserName(owner(info)), why)
 	case info.Mode().Perm()&0o077 != 0:

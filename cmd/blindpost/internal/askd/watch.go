@@ -1,6 +1,7 @@
 package askd
 
 import (
+	"log/slog"
 	"maps"
 	"os"
 	"runtime/debug"
@@ -21,7 +22,7 @@ func (s *server) watch(socket os.FileInfo) {
 	var changes <-chan fsnotify.Event
 	var missed <-chan error
 	if w, err := fsnotify.NewWatcher(); err == nil {
-		defer w.Close()
+		defer func() { _ = w.Close() }()
 		if w.Add(s.place.runDir()) == nil {
 			changes, missed = w.Events, w.Errors
 		}
@@ -49,7 +50,8 @@ func (s *server) watch(socket os.FileInfo) {
 		case <-due:
 			s.checkFiles()
 		case <-changes:
-		case <-missed:
+		case err := <-missed:
+			slog.Debug("changes in the directory may have been missed", "error", err)
 		case <-s.callsChanged:
 		case <-s.ctx.Done():
 		}
