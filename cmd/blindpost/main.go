@@ -4,12 +4,11 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
-
-	// The roots of Mozilla, for where the system has none: a container from scratch.
-	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"blindpost/cmd/blindpost/internal/admin"
 	"blindpost/cmd/blindpost/internal/app"
@@ -74,6 +73,9 @@ func commands() cli.Table {
 
 func main() {
 	cli.LinkedVersion = version
+	if needsFallbackRoots(runtime.GOOS, os.Getenv, rootFiles) {
+		x509.SetFallbackRoots(fallbackRoots())
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	e := cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Environ: os.Environ()}
 	status := commands().Run(ctx, e, os.Args[1:])

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // block is one PEM block, or the place of a damaged one. encoding/pem is not used to find them:
@@ -21,7 +22,9 @@ type block struct {
 func (b block) isKey() bool { return strings.HasSuffix(b.label, "PRIVATE KEY") }
 
 // marker matches BEGIN and END markers, also those whose dashes an editor has changed.
-var marker = regexp.MustCompile(`([-‐‑–—]{1,5} ?)(BEGIN|END)\b ?([A-Z0-9 ]{0,40})([-‐‑–—]{0,5})`)
+var marker = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`([-‐‑–—]{1,5} ?)(BEGIN|END)\b ?([A-Z0-9 ]{0,40})([-‐‑–—]{0,5})`)
+})
 
 // scanner collects blocks line by line.
 type scanner struct {
@@ -54,7 +57,7 @@ func scan(text string) []block {
 func (s *scanner) scanLine(line string, number int) {
 	const dashes = "-----"
 	from := 0
-	for _, m := range marker.FindAllStringSubmatchIndex(line, -1) {
+	for _, m := range marker().FindAllStringSubmatchIndex(line, -1) {
 		before, word, label, after := line[m[2]:m[3]], line[m[4]:m[5]], strings.TrimSpace(line[m[6]:m[7]]), line[m[8]:m[9]]
 		if before != dashes && !strings.HasSuffix(label, "CERTIFICATE") && !strings.HasSuffix(label, "PRIVATE KEY") {
 			continue // a heading such as "-- BEGIN ROOTS --"

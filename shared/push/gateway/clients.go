@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"blindpost/internal/textfile"
 )
@@ -23,7 +24,9 @@ type client struct {
 // minToken is the length of the shortest bearer token.
 const minToken = 20
 
-var clientName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+var clientName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+})
 
 // SplitClients returns the words of a file of clients, checked as by [CheckClients]. A # at
 // the start of a line, or behind the three words of a client, begins a comment. An error
@@ -68,7 +71,7 @@ func clients(words []string, place func(int) string) ([]client, error) {
 		quota, err := strconv.ParseInt(one[2], 10, 64)
 		wrong := ""
 		switch {
-		case !clientName.MatchString(name) || names[name]:
+		case !clientName().MatchString(name) || names[name]:
 			wrong = "its name must be letters, digits, dots and dashes, and its own; a comment begins with #"
 		case len(token) < minToken:
 			wrong = fmt.Sprintf("its token must have %d characters or more", minToken)
