@@ -64,6 +64,7 @@ func (c *conn) pingLocked() {
 	binary.BigEndian.PutUint64(payload[:], m.seq)
 	c.appendLocked(ws.OpPing, payload[:])
 	c.lastPing = m.seq
+	c.srv.wheel.wake()
 }
 
 // unanswered is since when the peer leaves a ping behind marked messages unanswered and has

@@ -2,6 +2,7 @@ package server
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -12,6 +13,9 @@ import (
 const (
 	tick  = time.Second
 	slots = 256
+	// An idle server with at most fewConns connections ticks only every slowTicks, which spares the battery of a laptop.
+	fewConns  = 64
+	slowTicks = 5
 )
 
 // wheel is a timing wheel: it visits every connection when a ping or the idle check
@@ -21,6 +25,9 @@ const (
 type wheel struct {
 	srv *Server
 
+	slow  atomic.Bool   // the goroutine may be skipping ticks
+	woken chan struct{} // makes it tick at once
+
 	mu      sync.Mutex
 	stop    chan struct{} // ends the goroutine that runs; nil if none does
 	n       int
@@ -29,7 +36,7 @@ type wheel struct {
 }
 
 func newWheel(s *Server) *wheel {
-	return &wheel{srv: s}
+	return &wheel{srv: s, woken: make(chan struct{}, 1)}
 }
 
 // keepAliveTimes is how long a peer may be silent. All connections share one but for those whose
@@ -56,7 +63,7 @@ func (w *wheel) add(c *conn) {
 	if w.stop == nil {
 		w.stop = make(chan struct{})
 		w.current = int64(now / tick)
-		w.srv.suspendDetector.beat(now)
+		w.srv.suspendDetector.beat(now, tick)
 		go w.run(w.stop)
 	}
 	c.wheeled = true
@@ -66,6 +73,17 @@ func (w *wheel) add(c *conn) {
 		due = min(due, now+w.srv.o.Pipes.HalfOpen)
 	}
 	w.insertLocked(c, due)
+	w.wake()
+}
+
+// wake ends a pause of several ticks. It takes no lock.
+func (w *wheel) wake() {
+	if w.slow.Load() {
+		select {
+		case w.woken <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // remove stops them. It ignores a connection that was never added.
@@ -117,15 +135,74 @@ func (w *wheel) unlinkLocked(c *conn) {
 func (w *wheel) run(stop chan struct{}) {
 	t := time.NewTicker(tick)
 	defer t.Stop()
-	for {
+	for pause := tick; ; {
+		next := tick
 		select {
 		case <-t.C:
 			w.srv.poller.tidy()
 			w.advance(stop)
+			next = w.nextPause(stop)
+		case <-w.woken:
+			w.slow.Store(false)
+			w.advance(stop)
 		case <-stop:
 			return
 		}
+		if next != pause {
+			pause = next
+			t.Reset(pause)
+		}
 	}
+}
+
+// nextPause is the time until the next tick. It is longer than one tick only while nothing is due, and while it
+// would harm no connection that the suspend detector misses a stop within the pause.
+func (w *wheel) nextPause(stop chan struct{}) time.Duration {
+	w.slow.Store(true) // before the connections are looked at, so that no call of wake is missed
+	conns, ticks := w.idleTicks()
+	now := w.srv.now()
+	for _, c := range conns {
+		if c.hasDeadline(now) {
+			ticks = 1
+		}
+	}
+	pause := time.Duration(ticks) * tick
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stop == stop {
+		w.slow.Store(ticks > 1)
+		w.srv.suspendDetector.beat(now, pause)
+	}
+	return pause
+}
+
+// idleTicks returns all connections and the number of ticks until the first is due, or 1 if there are many.
+func (w *wheel) idleTicks() (conns []*conn, ticks int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.n > fewConns {
+		return nil, 1
+	}
+	for _, c := range &w.heads {
+		for ; c != nil; c = c.next {
+			conns = append(conns, c)
+		}
+	}
+	for ticks = 1; ticks < slowTicks && w.heads[(w.current+ticks)%slots] == nil; {
+		ticks++
+	}
+	return conns, ticks
+}
+
+// hasDeadline reports whether the connection is a pipe, owes a confirmation, or is close to its idle timeout.
+func (c *conn) hasDeadline(now time.Duration) bool {
+	since := time.Duration(c.waiting.Load())
+	if c.end != nil || since != 0 && since+c.keepAliveTimes.idleAfter-now < 3*slowTicks*tick {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.marks.unanswered) > 0
 }
 
 // advance visits the slots of all ticks that have passed; after a pause of the
@@ -136,7 +213,7 @@ func (w *wheel) advance(stop chan struct{}) {
 	defer w.mu.Unlock()
 	now := w.srv.now()
 	if w.stop == stop {
-		w.srv.suspendDetector.beat(now)
+		w.srv.suspendDetector.beat(now, tick)
 	}
 	target := int64(now / tick)
 	w.current = max(w.current, target-slots)

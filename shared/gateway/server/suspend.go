@@ -9,27 +9,27 @@ import (
 // machine. What the peers have sent meanwhile is read only then. So no silence begins
 // before the last resume: each peer is asked again, and has all the time to answer.
 
-// maxPause is longer than the wheel of a busy server takes between two ticks.
-const maxPause = 3 * tick
+// maxDelay is more than a tick of a busy server's wheel is late.
+const maxDelay = 2 * tick
 
 // suspendDetector notices that the server was stopped. The wheel beats it, as long as there are
 // connections.
 type suspendDetector struct {
-	last    atomic.Int64 // 0: nobody beats it
+	due     atomic.Int64 // of the next beat; 0: nobody beats it
 	resumed atomic.Int64
 }
 
-func (p *suspendDetector) beat(now time.Duration) {
+func (p *suspendDetector) beat(now, pause time.Duration) {
 	p.resumed.Store(int64(p.resumedAt(now)))
-	p.last.Store(int64(now))
+	p.due.Store(int64(now + pause))
 }
 
-func (p *suspendDetector) rest() { p.last.Store(0) }
+func (p *suspendDetector) rest() { p.due.Store(0) }
 
 // resumedAt is when the server has gone on after it was stopped for the last time. Who asks
 // may be faster than the wheel.
 func (p *suspendDetector) resumedAt(now time.Duration) time.Duration {
-	if last := time.Duration(p.last.Load()); last != 0 && now-last > maxPause {
+	if due := time.Duration(p.due.Load()); due != 0 && now-due > maxDelay {
 		return now
 	}
 	return time.Duration(p.resumed.Load())

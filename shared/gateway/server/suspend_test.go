@@ -112,3 +112,33 @@ func TestStoppedPipe(t *testing.T) {
 		}
 	})
 }
+
+// TestIdleServerTicksSlowly: the wheel skips ticks only while no confirmation is owed, so a short stop still counts then.
+func TestIdleServerTicksSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rec := gatewaytest.NewRecorder()
+		s, dial := bubble(t, rec)
+		sleepOn := sleeper(s)
+		p := dial()
+		id := rec.WaitConnects(t, 1)[0]
+		ticks := map[int64]bool{}
+		for range 21 {
+			time.Sleep(tick)
+			synctest.Wait()
+			ticks[s.suspendDetector.due.Load()] = true
+		}
+		if len(ticks) > 5 {
+			t.Errorf("%d ticks in 21 idle seconds", len(ticks))
+		}
+		if _, err := s.Post(t.Context(), id, gateway.Message{Data: []byte("x"), Mark: 1}); err != nil {
+			t.Fatal(err)
+		}
+		p.want(ws.OpBinary, "x")
+		p.wantPing()
+		time.Sleep(tick)
+		sleepOn(4 * time.Second)
+		if stat, err := s.Stat(t.Context(), id); err != nil || !stat.Unanswered.Equal(s.at(s.now())) {
+			t.Errorf("after a stop of 4 s the peer is silent for %v: %v", s.at(s.now()).Sub(stat.Unanswered), err)
+		}
+	})
+}

@@ -17,6 +17,9 @@ import (
 
 const (
 	memoryEvery = time.Second
+	// memoryIdleEvery replaces it after memoryGap looks in a row that found less than memoryIdle new bytes.
+	memoryIdleEvery = 20 * time.Second
+	memoryIdle      = 128 << 10
 	// memoryGap is the least number of looks between two times that memory is given back.
 	memoryGap = 10
 	// memoryWorth is how much must have been allocated since the last time,
@@ -85,18 +88,30 @@ type memoryKeeper struct {
 	last  memoryUse // at the last look
 	freed uint64    // allocs when memory was last given back
 	rest  int       // looks left before memory may be given back again
+	idle  int       // looks in a row that found the relay idle
 }
 
 // look takes the next reading and reports whether now is the moment.
 func (k *memoryKeeper) look(use memoryUse) bool {
 	worth := max(memoryWorth, use.live/memoryWorthPart)
 	calm := use.cycles == k.last.cycles && use.allocs-k.last.allocs < worth
+	if k.idle++; use.allocs-k.last.allocs >= memoryIdle {
+		k.idle = 0
+	}
 	k.last = use
 	if k.rest > 0 {
 		k.rest--
 		return false
 	}
 	return calm && use.allocs-k.freed >= worth
+}
+
+// pause is the time until the next look.
+func (k *memoryKeeper) pause() time.Duration {
+	if k.idle > memoryGap {
+		return memoryIdleEvery
+	}
+	return memoryEvery
 }
 
 // done notes that memory was given back.
@@ -108,13 +123,11 @@ func (k *memoryKeeper) done(use memoryUse) {
 // lies outside the heap.
 func keepMemoryLow(ctx context.Context, release func()) {
 	var k memoryKeeper
-	tick := time.NewTicker(memoryEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(k.pause()):
 		}
 		if k.look(readMemoryUse()) {
 			release()

@@ -62,3 +62,20 @@ func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 		t.Errorf("gave memory back again after %d looks, want %d", looks, memoryGap)
 	}
 }
+
+func TestMemoryKeeperLooksRarelyWhileIdle(t *testing.T) {
+	var k memoryKeeper
+	var use memoryUse
+	for range memoryGap + 1 {
+		if k.pause() != memoryEvery {
+			t.Fatalf("it slows down after %d looks", k.idle)
+		}
+		use.allocs += 1000
+		k.look(use)
+	}
+	idle := k.pause()
+	use.allocs += memoryWorth
+	if k.look(use); idle != memoryIdleEvery || k.pause() != memoryEvery {
+		t.Errorf("it pauses for %v while idle, and for %v after a burst", idle, k.pause())
+	}
+}
