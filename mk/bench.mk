@@ -10,7 +10,7 @@ bench-short: build
 
 PEERS_ROUNDS ?= 3
 PEERS_ONLY ?=
-bench-peers: build ## ratios to nats-server, Centrifugo, mosquitto and bare Go, in five minutes; needs Linux, and Debian if mosquitto is not there
+bench-peers: build ## ratios to the last release, ntfy, nats-server, Centrifugo, mosquitto and bare Go, in a quarter of an hour; needs Debian, micromamba, Node 20 and the history of git
 	./.ci/bench peers $(PEERS_ROUNDS) '$(PEERS_ONLY)'
 
 bench-compare: ## two results of `blindpost bench --json`, BEFORE and AFTER; fails for what became worse by more than a tenth

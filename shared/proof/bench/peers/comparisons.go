@@ -5,6 +5,10 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
 	"time"
 
 	"blindpost/shared/proof/bench"
@@ -22,55 +26,116 @@ const (
 	mailboxCap = "200"
 	// storedPerSender stays below mailboxCap, so that every message can be read back.
 	storedPerSender = 24
+	// slowPerSender takes JetStream some seconds on a slow disk.
+	slowPerSender = 6
 )
 
-// comparisons are the rows of the table. binary is Blindpost.
-func comparisons(binary string) []comparison {
-	ours := relay(binary)
+// release is the commit that this tree is compared with.
+const release = "5df036dc"
+
+// comparisons are the rows of the table. binary is Blindpost, and released is that of the release.
+func comparisons(binary, released string) []comparison {
+	// of measures both binaries in the same way, and the peers.
+	of := func(name string, rows []row, measure func(command) measurement, peers ...contender) comparison {
+		return comparison{name: name, rows: rows, ours: measure(relay(binary)), peers: append(peers, contender{release, measure(relay(released))})}
+	}
+	ofPart := func(name, text string, key bench.Key, peers ...contender) comparison {
+		return of(name, []row{{key, text}}, func(c command) measurement { return part(c, name) }, peers...)
+	}
 	live := func(name, text string, pairs int, keys bench.LiveKeys, more ...contender) comparison {
 		on := func(c command, b *bench.Broker) measurement {
 			return against(c, func(ctx context.Context, s *server) (bench.Report, error) {
 				return bench.Live(ctx, sizes, s, b, pairs, keys)
 			})
 		}
-		return comparison{name, []row{{keys.CPU, text}}, on(ours, nil), append([]contender{
+		return of(name, []row{{keys.CPU, text}}, func(c command) measurement { return on(c, nil) }, append([]contender{
 			{"nats-server", on(natsServer(false), nats)}, {"Centrifugo", on(centrifugoServer, centrifugo)},
-		}, more...)}
-	}
-	durable := func(c command, b *bench.Broker) measurement {
-		return against(c, func(ctx context.Context, s *server) (bench.Report, error) {
-			return bench.Durable(ctx, sizes, s, b, storedPerSender)
-		})
+		}, more...)...)
 	}
 	auth := func(name, text string, keys bench.AuthKeys) comparison {
-		return comparison{name, []row{{keys.CPU, text}}, part(ours, name), []contender{{"bare Go", part(bare("auth"), name)}}}
+		return ofPart(name, text, keys.CPU, contender{"bare Go", part(bare("auth"), name)})
 	}
 	idle := func(name, text string, plain bool, key bench.Key) comparison {
-		return comparison{name, []row{{key, text}}, part(ours, name), []contender{
-			{"mosquitto", mosquitto.idle(plain, key)}, {"bare Go", forwarder.idle(plain, key)},
-		}}
+		return ofPart(name, text, key, contender{"mosquitto", mosquitto.idle(plain, key)}, contender{"bare Go", forwarder.idle(plain, key)})
 	}
-	return []comparison{
+	return append(userComparisons(binary, released),
 		live("live-few", "live, 64 pairs, 64 in flight, CPU us", sizes.FewPairs, bench.LiveFew,
 			contender{"bare Go", bareTraffic("forward", bench.LiveFew.CPU, sizes.FewPairs, stream)}),
 		live("live-many", "live, 1,000 pairs, 4 in flight, CPU us", sizes.ManyPairs, bench.LiveMany),
-		{
-			"stored",
-			[]row{{bench.StoredRate, "durable, 512 senders, messages/s"}, {bench.StoredCPU, "durable, 512 senders, CPU us"}},
-			durable(ours, nil),
-			[]contender{{"JetStream", durable(natsServer(true), jetStream)}},
+		of("stored-fast", []row{{bench.StoredRate, "durable, 512 senders, messages/s"}, {bench.StoredCPU, "durable, 512 senders, CPU us"}},
+			func(c command) measurement { return pushing(c, storedPerSender) },
+			contender{"JetStream", durable(natsServer(true), jetStream, storedPerSender)}),
+		comparison{
+			name: "stored-slow", rows: []row{{bench.StoredRate, slowDiskRow}},
+			ours:  pushing(onSlowDisk(relay(binary)), slowPerSender),
+			peers: []contender{{"JetStream", durable(onSlowDisk(natsServer(true)), jetStream, slowPerSender)}},
 		},
 		auth("auth-plain", "authentication, plain, CPU us", bench.AuthPlain),
 		auth("auth-tls", "authentication, TLS, CPU us", bench.AuthTLS),
 		auth("auth-resumed", "authentication, TLS resumed, CPU us", bench.AuthResumed),
-		{
-			"exchanges",
-			[]row{{bench.Exchanges.CPU, "Agentknock exchange, CPU us"}},
-			part(ours, "exchanges"),
-			[]contender{{"bare Go", bareTraffic("keep", bench.Exchanges.CPU, sizes.Askers, exchanges)}},
-		},
+		ofPart("exchanges", "Agentknock exchange, CPU us", bench.Exchanges.CPU,
+			contender{"bare Go", bareTraffic("keep", bench.Exchanges.CPU, sizes.Askers, exchanges)}),
 		idle("idle-tls", "idle connection, TLS, resident bytes", false, bench.IdleTLS.Resident),
 		idle("idle-plain", "idle connection, plain, resident bytes", true, bench.IdlePlain.Resident),
+	)
+}
+
+const slowDiskRow = "durable, fsync of 2 ms, messages/s"
+
+// goal returns the range in which the ratio of a line should lie, and false if it has none.
+func (l line) goal() (least, most float64, ok bool) {
+	most, ok = map[[2]string]float64{
+		{string(startCPU), "ntfy"}: 0.5, {string(hookCPU), "version"}: 1.2,
+		{string(daemonWakeUps), release}: 0.1, {string(relayWakeUps), release}: 0.4,
+		{string(askToPush), "none open"}: 1.5, {string(appStart), "none unread"}: 1.5,
+		{string(asksTime), release}: 1, {string(asksMemory), release}: 1,
+	}[[2]string{string(l.key), l.peer}]
+	switch {
+	case ok:
+		return 0, most, true
+	case l.text == slowDiskRow:
+		return 10, math.Inf(1), true
+	case l.key == bench.StoredRate:
+		return 0.9, math.Inf(1), l.peer == release
+	}
+	return 0, 1.1, l.peer == release
+}
+
+func durable(c command, b *bench.Broker, perSender int) measurement {
+	return against(c, func(ctx context.Context, s *server) (bench.Report, error) {
+		return bench.Durable(ctx, sizes, s, b, perSender)
+	})
+}
+
+// pushing is the durable load on a relay that sends its pushes to a mock.
+func pushing(relay command, perSender int) measurement {
+	return func(ctx context.Context, p place) (bench.Report, error) {
+		service, err := p.newPushService()
+		if err != nil {
+			return nil, err
+		}
+		defer service.Close()
+		r, err := durable(service.receives(relay), nil, perSender)(ctx, p)
+		fmt.Fprintf(os.Stderr, "%d pushes for %d phones\n", service.count.Load(), sizes.Senders)
+		if err == nil && service.count.Load() < int64(sizes.Senders) {
+			err = errors.New("not every phone has got a push")
+		}
+		return r, err
+	}
+}
+
+// onSlowDisk delays each fsync of a server by 2 ms, as the disk of a small server does. No other system call is traced,
+// and with -D the server stays the process that was started.
+func onSlowDisk(c command) command {
+	return func(p place, port string) ([]string, error) {
+		args, err := c(p, port)
+		if err != nil {
+			return nil, err
+		}
+		args[0], err = exec.LookPath(args[0]) // strace gets no PATH
+		return append([]string{
+			"strace", "-D", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:delay_exit=2000",
+		}, args...), err
 	}
 }
 

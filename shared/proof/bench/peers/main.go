@@ -1,12 +1,12 @@
 //go:build unix
 
-// Peers compares Blindpost with nats-server, Centrifugo, mosquitto and bare Go programs, in rounds in
-// which they take turns. The bare programs do only what no relay can leave out, so they show what this
-// machine can do at all.
+// Peers compares Blindpost with its last release, ntfy, nats-server, Centrifugo, mosquitto and bare Go
+// programs, in rounds in which they take turns. The bare programs do only what no relay can leave out,
+// so they show what this machine can do at all.
 //
-//	peers [-rounds N] [-only PREFIX] BLINDPOST
+//	peers [-rounds N] [-only PREFIX,...] BLINDPOST RELEASE
 //
-// nats-server, centrifugo and mosquitto must be on the PATH. It needs Linux. `make bench-peers` runs it.
+// The peers, strace, node and chromium must be on the PATH. It needs Linux. `make bench-peers` runs it.
 package main
 
 import (
@@ -26,12 +26,12 @@ import (
 
 func main() {
 	rounds := flag.Int("rounds", 3, "how often each server is measured")
-	only := flag.String("only", "", "run the comparisons whose names begin with this `prefix`")
+	only := flag.String("only", "", "run the comparisons whose names begin with one of these `prefixes`")
 	flag.Parse()
-	err := errors.New("usage: peers [-rounds N] [-only PREFIX] BLINDPOST")
+	err := errors.New("usage: peers [-rounds N] [-only PREFIX,...] BLINDPOST RELEASE")
 	switch args := flag.Args(); {
-	case len(args) == 1 && *rounds > 0:
-		err = run(args[0], *only, *rounds)
+	case len(args) == 2 && *rounds > 0:
+		err = run(args[0], args[1], *only, *rounds)
 	case len(args) == 3: // see bare
 		err = serveBare(args[0], args[1], args[2])
 	}
@@ -41,17 +41,20 @@ func main() {
 	}
 }
 
-func run(binary, only string, rounds int) error {
+func run(binary, released, only string, rounds int) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	debug.SetGCPercent(400)
 	binary, err := filepath.Abs(binary)
-	if err != nil {
+	released, errReleased := filepath.Abs(released)
+	if err := errors.Join(err, errReleased); err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(comparisons(binary), func(c comparison) bool { return !strings.HasPrefix(c.name, only) })
+	chosen := slices.DeleteFunc(comparisons(binary, released), func(c comparison) bool {
+		return !slices.ContainsFunc(strings.Split(only, ","), func(prefix string) bool { return strings.HasPrefix(c.name, prefix) })
+	})
 	if len(chosen) == 0 {
-		return fmt.Errorf("no comparison begins with %q; try live, stored, auth, exchanges or idle", only)
+		return fmt.Errorf("no comparison begins with %q; try start, hook, wake-ups, push, app, asks, live, stored, auth, exchanges or idle", only)
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(binary), "peers-") // on a disk, as /tmp may not be
 	if err != nil {
@@ -80,10 +83,11 @@ func run(binary, only string, rounds int) error {
 }
 
 const notes = `
-Figures are medians of %d rounds. A ratio is Blindpost / peer within one round. CPU is the server's.
+Figures are medians of %d rounds. A ratio is Blindpost / peer within one round. CPU is the server's or the command's.
 A write of 4 KiB with its fsync waits %d us (median). A commit of Blindpost has two.
 
 As they are set up here:
+ntfy         prints its help for the start; its subscriber and its server idle without TLS
 nats-server  authenticates nobody, checks no permission, stores nothing and does not name the sender
 JetStream    is nats-server with one stream and an fsync for each message; it detects no duplicate
 Centrifugo   authenticates nobody and stores nothing; unlike the others it answers each live message

@@ -29,7 +29,7 @@ func TestRoundsAlternateAndRatiosArePaired(t *testing.T) {
 			return bench.Report{"cpu": figures[strings.Count(order, name)-1]}, nil
 		}
 	}
-	c := comparison{"load", []row{{"cpu", "CPU"}}, server("a", 10, 20, 90), []contender{{"other", server("b", 5, 40, 30)}}}
+	c := comparison{"load", []row{{"cpu", "CPU"}}, server("a", 10, 20, 90), []contender{{"other", server("b", 5, 40, 30)}}, false}
 	lines, err := c.run(t.Context(), place{}, 3, io.Discard)
 	if err != nil || order != "abbaab" {
 		t.Fatalf("the order is %q, with the error %v", order, err)
@@ -44,9 +44,23 @@ func TestRoundsAlternateAndRatiosArePaired(t *testing.T) {
 	}
 }
 
+func TestVerdicts(t *testing.T) {
+	for want, l := range map[string]line{
+		"at most 0.5":         {row{key: startCPU}, "ntfy", []float64{1}, []float64{3}},
+		"at most 1.1, missed": {row{key: bench.StoredCPU}, release, []float64{6}, []float64{5}},
+		"at least 0.9":        {row{key: bench.StoredRate}, release, []float64{6}, []float64{5}},
+		"at least 10, missed": {row{bench.StoredRate, slowDiskRow}, "JetStream", []float64{9}, []float64{1}},
+		"":                    {row{key: bench.StoredCPU}, "JetStream", []float64{9}, []float64{1}},
+	} {
+		if got := l.verdict(); got != want {
+			t.Errorf("%v: got %q, want %q", l, got, want)
+		}
+	}
+}
+
 func TestMissingFigureIsAnError(t *testing.T) {
 	nothing := func(context.Context, place) (bench.Report, error) { return bench.Report{}, nil }
-	c := comparison{"load", []row{{"cpu", "CPU"}}, nothing, nil}
+	c := comparison{"load", []row{{"cpu", "CPU"}}, nothing, nil, false}
 	if _, err := c.run(t.Context(), place{}, 1, io.Discard); err == nil {
 		t.Error("a measurement without its figure has passed")
 	}

@@ -12,6 +12,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"blindpost/shared/proof/bench"
 )
 
@@ -35,11 +37,14 @@ type comparison struct {
 	rows  []row
 	ours  measurement
 	peers []contender
+	// idle means that nothing is loaded, so that all measurements can run at the same time.
+	idle bool
 }
 
 // line is a row for one peer, with a figure of each side for each round.
 type line struct {
-	text, peer   string
+	row
+	peer         string
 	ours, theirs []float64
 }
 
@@ -50,28 +55,41 @@ func (c comparison) run(ctx context.Context, p place, rounds int, progress io.Wr
 	figures := make([]map[bench.Key][]float64, len(all))
 	for i := range figures {
 		figures[i] = map[bench.Key][]float64{}
+		for _, row := range c.rows {
+			figures[i][row.key] = make([]float64, rounds)
+		}
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	if !c.idle {
+		g.SetLimit(1)
 	}
 	for round := range rounds {
 		for turn := range all {
-			i, began := (round+turn)%len(all), time.Now()
-			r, err := all[i].measure(ctx, p)
-			if err != nil {
-				return nil, fmt.Errorf("failed to measure %s of %s: %w", c.name, all[i].name, err)
-			}
-			for _, row := range c.rows {
-				v := r[row.key]
-				if !(v > 0) || math.IsInf(v, 0) {
-					return nil, fmt.Errorf("%s has no figure for %q", all[i].name, row.text)
+			g.Go(func() error {
+				i, began := (round+turn)%len(all), time.Now()
+				r, err := all[i].measure(ctx, p)
+				if err != nil {
+					return fmt.Errorf("failed to measure %s of %s: %w", c.name, all[i].name, err)
 				}
-				figures[i][row.key] = append(figures[i][row.key], v)
-				fmt.Fprintf(progress, "round %d, %s: %s %s (%.1f s)\n", round+1, row.text, all[i].name, figure(v), time.Since(began).Seconds())
-			}
+				for _, row := range c.rows {
+					v := r[row.key]
+					if !(v > 0) || math.IsInf(v, 0) {
+						return fmt.Errorf("%s has no figure for %q", all[i].name, row.text)
+					}
+					figures[i][row.key][round] = v
+					fmt.Fprintf(progress, "round %d, %s: %s %s (%.1f s)\n", round+1, row.text, all[i].name, figure(v), time.Since(began).Seconds())
+				}
+				return nil
+			})
 		}
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
 	}
 	var lines []line
 	for _, row := range c.rows {
 		for i, peer := range c.peers {
-			lines = append(lines, line{row.text, peer.name, figures[0][row.key], figures[i+1][row.key]})
+			lines = append(lines, line{row, peer.name, figures[0][row.key], figures[i+1][row.key]})
 		}
 	}
 	return lines, nil
@@ -98,13 +116,28 @@ func figure(v float64) string {
 	return strconv.FormatFloat(v, 'f', 0, 64)
 }
 
+func (l line) verdict() string {
+	least, most, ok := l.goal()
+	if !ok {
+		return ""
+	}
+	text := fmt.Sprint("at most ", most)
+	if least > 0 {
+		text = fmt.Sprint("at least ", least)
+	}
+	if r := median(l.ratios()); r < least || r > most {
+		text += ", missed"
+	}
+	return text
+}
+
 func printTable(w io.Writer, lines []line) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "work\tBlindpost\tpeer\t\tratio\tspread")
+	fmt.Fprintln(t, "work\tBlindpost\tpeer\t\tratio\tspread\tgoal")
 	for _, l := range lines {
 		r := l.ratios()
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%.2f\t%.2f to %.2f\n",
-			l.text, figure(median(l.ours)), l.peer, figure(median(l.theirs)), median(r), slices.Min(r), slices.Max(r))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%.2f\t%.2f to %.2f\t%s\n",
+			l.text, figure(median(l.ours)), l.peer, figure(median(l.theirs)), median(r), slices.Min(r), slices.Max(r), l.verdict())
 	}
 	return t.Flush()
 }

@@ -38,7 +38,10 @@ func newPlace(dir string) (place, error) {
 	if err != nil {
 		return p, err
 	}
-	t := &x509.Certificate{Subject: pkix.Name{CommonName: "localhost"}, NotBefore: time.Now(), NotAfter: time.Now().Add(time.Hour)}
+	t := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore: time.Now(), NotAfter: time.Now().Add(24 * time.Hour),
+	}
 	cert, errCert := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	private, errKey := x509.MarshalPKCS8PrivateKey(key)
 	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...)
@@ -91,7 +94,7 @@ func (p place) start(ctx context.Context, c command, plain bool) (*server, error
 		s.cmd = exec.CommandContext(ctx, args[0], args[1:]...)
 		s.cmd.Stdout, s.cmd.Stderr = &said, &said
 		// Variables and a .env file would override the configuration, with its address and usage reporting.
-		s.cmd.Dir, s.cmd.Env = p.dir, []string{"LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH")}
+		s.cmd.Dir, s.cmd.Env = p.dir, []string{"LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH"), "SSL_CERT_FILE=" + p.pem}
 		err = s.cmd.Start()
 	}
 	if err != nil {

@@ -1,0 +1,177 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"blindpost/shared/base/backoff"
+	"blindpost/shared/proof/bench"
+)
+
+// The figures of what a user meets at a computer or a phone.
+const (
+	startCPU      bench.Key = "start_cpu_ms"
+	hookCPU       bench.Key = "hook_cpu_ms"
+	relayWakeUps  bench.Key = "relay_wake_ups_per_min"
+	daemonWakeUps bench.Key = "daemon_wake_ups_per_min"
+	askToPush     bench.Key = "ask_to_push_ms"
+	appStart      bench.Key = "app_start_ms"
+	asksTime      bench.Key = "asks_s"
+	asksMemory    bench.Key = "asks_daemon_mb"
+)
+
+// toolEvent is what Claude Code gives the hook after each tool call.
+const toolEvent = `{"hook_event_name":"PostToolUse","session_id":"1","cwd":"/","tool_name":"Bash","tool_input":{"command":"ls"},"tool_response":{"stdout":"a"}}`
+
+// userComparisons are the rows about the commands and the app.
+func userComparisons(binary, released string) []comparison {
+	return []comparison{
+		{name: "start", rows: []row{{startCPU, "start of a command, CPU ms"}}, ours: commandCPU(startCPU, "", binary, "version"), peers: []contender{
+			{"ntfy", offline(commandCPU(startCPU, "", "ntfy", "--help"))}, {release, commandCPU(startCPU, "", released, "version")},
+		}},
+		{
+			name: "hook", rows: []row{{hookCPU, "hook event that needs no phone, CPU ms"}},
+			ours:  commandCPU(hookCPU, toolEvent, binary, "hook", "--agent", "claude"),
+			peers: []contender{{"version", commandCPU(hookCPU, "", binary, "version")}},
+		},
+		{
+			name: "wake-ups", idle: true, ours: wakeUps(binary), peers: []contender{{"ntfy", offline(ntfyWakeUps)}, {release, wakeUps(released)}},
+			rows: []row{{daemonWakeUps, "idle background process, wake-ups/min"}, {relayWakeUps, "idle relay, wake-ups/min"}},
+		},
+		{
+			name: "push", rows: []row{{askToPush, "ask to push, 20 requests of 3 kB open, ms"}},
+			ours: timeToPush(binary, 20), peers: []contender{{"none open", timeToPush(binary, 0)}},
+		},
+		{
+			name: "app", rows: []row{{appStart, "app start to a card, 199 unread, ms"}},
+			ours: offline(timeToCard(binary, 199)), peers: []contender{{"none unread", offline(timeToCard(binary, 0))}},
+		},
+		{
+			name: "asks", rows: []row{{asksTime, "200 asks to 10 phones, s"}, {asksMemory, "200 asks to 10 phones, peak MB"}},
+			ours: manyAsks(binary, 200, 10), peers: []contender{{release, manyAsks(released, 200, 10)}},
+		},
+	}
+}
+
+// offline guards a program that dials a public host by default.
+func offline(m measurement) measurement {
+	return func(ctx context.Context, p place) (bench.Report, error) {
+		all, err := net.Interfaces()
+		if err != nil || slices.ContainsFunc(all, func(i net.Interface) bool { return i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp }) {
+			return nil, errors.Join(errors.New("this runs only where there is nothing but loopback, as in `make bench-peers`"), err)
+		}
+		return m(ctx, p)
+	}
+}
+
+// inHome returns a command that knows no settings but those in home.
+func inHome(ctx context.Context, home string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir, cmd.Env = home, []string{"HOME=" + home}
+	return cmd
+}
+
+// commandCPU measures the median CPU time of a command. It must leave no file, as a background process would.
+func commandCPU(key bench.Key, input string, args ...string) measurement {
+	return func(ctx context.Context, p place) (bench.Report, error) {
+		home, err := os.MkdirTemp(p.dir, "home-")
+		if err != nil {
+			return nil, err
+		}
+		times := make([]float64, 41)
+		for i := range times {
+			cmd := inHome(ctx, home, args...)
+			cmd.Stdin = strings.NewReader(input)
+			if said, err := cmd.CombinedOutput(); err != nil {
+				return nil, fmt.Errorf("%w: %.2000s", err, said)
+			}
+			times[i] = milliseconds(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime())
+		}
+		return bench.Report{key: median(times)}, os.Remove(home)
+	}
+}
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
+
+// countWakeUps counts how often the threads of a relay and of its one client go to sleep in a minute.
+func countWakeUps(ctx context.Context, relay, client int) (bench.Report, error) {
+	r := bench.Report{}
+	for _, step := range []struct {
+		wait time.Duration
+		sign float64
+	}{{30 * time.Second, -1}, {time.Minute, 1}} { // the first wait lets them settle
+		if err := backoff.Sleep(ctx, step.wait); err != nil {
+			return nil, err
+		}
+		for key, pid := range map[bench.Key]int{relayWakeUps: relay, daemonWakeUps: client} {
+			threads, err := procfs.AllThreads(pid)
+			if err != nil {
+				return nil, err
+			}
+			for _, thread := range threads {
+				status, err := thread.NewStatus()
+				if err != nil {
+					return nil, err
+				}
+				r[key] += step.sign * float64(status.VoluntaryCtxtSwitches)
+			}
+		}
+	}
+	return r, nil
+}
+
+func wakeUps(binary string) measurement {
+	return atComputer(binary, 1, func(ctx context.Context, c *computer) (bench.Report, error) {
+		c.phones[0].sleep()
+		pid, err := c.daemon(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return countWakeUps(ctx, c.relay.cmd.Process.Pid, pid)
+	})
+}
+
+func ntfyWakeUps(ctx context.Context, p place) (bench.Report, error) {
+	s, err := p.start(ctx, func(_ place, port string) ([]string, error) {
+		return []string{"ntfy", "serve", "--listen-http", "127.0.0.1:" + port, "--log-level", "warn"}, nil
+	}, true)
+	if err != nil {
+		return nil, err
+	}
+	client := inHome(ctx, p.dir, "ntfy", "subscribe", "http://"+s.target.Addr+"/idle")
+	if err := client.Start(); err != nil {
+		return nil, errors.Join(err, s.Stop())
+	}
+	r, err := countWakeUps(ctx, s.cmd.Process.Pid, client.Process.Pid)
+	err = errors.Join(err, client.Process.Kill(), s.Stop())
+	_ = client.Wait() // it was killed
+	return r, err
+}
+
+// timeToCard runs the app in Chromium. It needs the repository as its working directory.
+func timeToCard(binary string, unread int) measurement {
+	return func(ctx context.Context, _ place) (bench.Report, error) {
+		cmd := exec.CommandContext(ctx, "node", "shared/proof/browser/start-time.mjs", fmt.Sprint(unread))
+		cmd.Env = append(os.Environ(), "APP_TEST_BINARY="+binary)
+		said, err := cmd.CombinedOutput()
+		var ms float64
+		if _, figure, _ := strings.Cut(string(said), "milliseconds to the card:"); err == nil {
+			_, err = fmt.Sscan(figure, &ms)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w: %.2000s", err, said)
+		}
+		return bench.Report{appStart: ms}, nil
+	}
+}
