@@ -3,3 +3,9 @@ test-agents: build ## the hook and the MCP server under the real Claude Code, Co
 	./.ci/agents
 	$(GO) test -tags agents -count=1 -timeout 20m -parallel 3 -run '^Test$(AGENT)' ./shared/proof/internal/codingagents \
 	  -args -blindpost $(CURDIR)/$(BIN) -agents $(CURDIR)/.tools/agents/bin
+
+.PHONY: test-cards
+test-browser: test-cards
+test-cards: build ## the cards of coding agents in Chromium, with pictures in bin/screenshots; needs what test-app does
+	./.ci/node chromium
+	node --test-reporter=spec shared/proof/browser/agent-cards.mjs

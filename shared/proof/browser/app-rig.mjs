@@ -57,6 +57,7 @@ export function computer(t, relay, name) {
   const run = (command, ...args) => start(t, command, ...state, ...args);
   return {
     run,
+    state,
     async invite(...flags) {
       const pairing = run("pair", "--relay", relay, "--ca", certFile, "--computer", name, ...flags);
       return { ...pairing, link: await pairing.says(/^(https:\S+#pair=\S+)\n/m) };

@@ -166,13 +166,16 @@ func (o origin) turn(title, message string, reply func(text string) Output) Even
 	}
 	s := &Stop{Key: o.key("turn"), Turn: true, Notice: inbox.Notification{Title: title, Body: shorten(message, maxNotice), Source: o.source()}}
 	if reply != nil {
-		firstLine, _, _ := strings.Cut(strings.TrimSpace(message), "\n")
+		firstLine, rest, _ := strings.Cut(strings.TrimSpace(message), "\n")
 		s.Card = &card.Card{
 			Type: card.Form, Title: title + ": " + shorten(firstLine, maxSubject), Source: o.source(), No: "Dismiss",
 			Questions: []card.Field{{Text: "Next instruction", FreeText: true}},
 		}
-		if s.Card.Title != title+": "+strings.TrimSpace(message) {
-			s.Card.Title, s.Card.Blocks = title, []card.Block{{Type: card.Markdown, Text: message}}
+		if !strings.HasSuffix(s.Card.Title, firstLine) || strings.HasPrefix(firstLine, "```") {
+			rest = message
+		}
+		if rest = strings.TrimLeft(rest, "\n"); rest != "" {
+			s.Card.Blocks = []card.Block{{Type: card.Markdown, Text: shorten(rest, card.MaxSize/8)}}
 		}
 		s.Answer = func(r card.Response) Output {
 			if !r.Yes {

@@ -37,7 +37,7 @@ function cautions(request, body, parts) {
 /** @param {number} milliseconds */
 function timeLeft(milliseconds) {
   const seconds = Math.ceil(milliseconds / 1000), minutes = Math.floor(seconds / 60);
-  if (minutes >= 120) return `${Math.floor(minutes / 60)} h left`;
+  if (minutes >= 120) return `${Math.round(minutes / 60)} h left`;
   return minutes >= 2 ? `${minutes} min left` : `${seconds} s left`;
 }
 

@@ -80,9 +80,10 @@ export function input({ fieldName = "", sensitive }, { send }) {
 /**
  * @param {Question} question
  * @param {number} index
+ * @param {string} title The card's. A question that it already states is not repeated.
  * @returns {{element: HTMLElement, answers: () => string[]}}
  */
-function formQuestion({ header, text, options = [], multiple, free_text: freeText }, index) {
+function formQuestion({ header, text, options = [], multiple, free_text: freeText }, index, title) {
   const own = h("textarea", { rows: options.length > 0 ? 1 : 3, maxLength: MAX_ANSWER, ariaLabel: "Your own answer", placeholder: options.length > 0 ? "Or write an answer" : "" });
   const boxes = options.map(() => h("input", { type: multiple ? "checkbox" : "radio", name: `question-${index}` }));
   if (!multiple) {
@@ -91,7 +92,7 @@ function formQuestion({ header, text, options = [], multiple, free_text: freeTex
   }
   /** @type {(option: Option, i: number) => HTMLElement} */
   const pick = ({ label, detail }, i) => h("label", { className: "pick" }, boxes[i], h("span", {}, foreignText(label), detail ? h("small", {}, foreignText(detail)) : false));
-  const legend = h("legend", {}, header ? h("small", {}, foreignText(header)) : false, foreignText(text), multiple && h("small", {}, "Choose one or more."));
+  const legend = h("legend", {}, header ? h("small", {}, foreignText(header)) : false, text !== title && foreignText(text), multiple && h("small", {}, "Choose one or more."));
   return {
     element: h("fieldset", {}, legend, ...options.map(pick), freeText && own),
     answers() {
@@ -102,8 +103,8 @@ function formQuestion({ header, text, options = [], multiple, free_text: freeTex
 }
 
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
-export function form({ questions = [], yes = "Send", no = "Decline" }, { send }) {
-  const parts = questions.map(formQuestion);
+export function form({ title, questions = [], yes = "Send", no = "Decline" }, { send }) {
+  const parts = questions.map((each, i) => formQuestion(each, i, questions.length === 1 ? title : ""));
   const submit = () => {
     const answers = parts.map((part) => part.answers()), missing = answers.findIndex((each) => each.length === 0);
     parts.forEach(({ element }, i) => element.classList.toggle("missing", answers[i].length === 0));

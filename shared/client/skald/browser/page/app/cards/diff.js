@@ -1,4 +1,4 @@
-// A diff. Signs, strokes and underlines say the same as its colours.
+// A diff. Signs and underlines say the same as its colours.
 
 import { button, h } from "../dom.js";
 import { codeText, labelled } from "./code.js";
