@@ -90,6 +90,16 @@ type Stop struct {
 	Card *card.Card
 	// Answer returns what passes a response to the agent.
 	Answer func(card.Response) Output
+	// Dial, if set, tries to reach a server of the agent, through which the hook need not hold back the prompt.
+	Dial func(context.Context) (Server, error)
+}
+
+// Server shows one prompt to the terminal and to its other clients alike.
+type Server interface {
+	// Prompt waits for the prompt, which comes when the hook has ended. Of equal ones it takes the first that it
+	// can claim. answered reports whether anybody has answered it.
+	Prompt(ctx context.Context, claim func(id string) bool) (_ *Stop, answered func() bool, _ error)
+	Close()
 }
 
 // Output is how a hook answers. The zero value says nothing.

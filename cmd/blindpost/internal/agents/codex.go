@@ -16,7 +16,7 @@ import (
 func codex() Agent {
 	return Agent{
 		ID: "codex", Name: "Codex", Read: readCodex, Locate: locateCodex,
-		File:    func(e cli.Env) string { return filepath.Join(configDir(e, "CODEX_HOME", ".codex"), "hooks.json") },
+		File:    func(e cli.Env) string { return filepath.Join(codexDir(e), "hooks.json") },
 		Remains: "Start Codex and trust the hooks when it asks, or with /hooks. Until then they do not run.",
 		Hooks: func(bool) []Hook {
 			return []Hook{
@@ -29,15 +29,21 @@ func codex() Agent {
 	}
 }
 
+func codexDir(e cli.Env) string { return configDir(e, "CODEX_HOME", ".codex") }
+
 // codexQuestion is the tool with which Codex asks. No hook can answer it, and only PreToolUse announces it.
 const codexQuestion = "request_user_input"
 
-func readCodex(_ cli.Env, in Input, replies bool) Event {
+func readCodex(e cli.Env, in Input, replies bool) Event {
 	o := hookOrigin("Codex", in)
 	var event Event
 	switch tool := in.Text("tool_name"); {
 	case in.Event() == PermissionRequest:
 		event.Stop = permission(o, in)
+		// The server does not repeat a patch for a new client, and cannot give a subagent the reason for a no.
+		if tool == "Bash" && o.subagent == "" {
+			event.Stop.Dial = func(ctx context.Context) (Server, error) { return dialCodex(ctx, codexDir(e), o, in) }
+		}
 	case in.Event() == "PreToolUse" && tool == codexQuestion:
 		event.Stop = o.waiting(callOf(in), questionsText(toolInput(in)))
 	case in.Event() == "PreToolUse" && tool == codexQuestion+"_async":

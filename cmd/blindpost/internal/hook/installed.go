@@ -57,7 +57,36 @@ func (c *command) installed(ctx context.Context) error {
 	if err != nil {
 		return c.undecided(err)
 	}
-	return c.serve(ctx, stop, handOver{Seat: seat, Marker: marker, Input: doc})
+	h := handOver{Seat: seat, Marker: marker, Input: doc}
+	if server := dial(ctx, stop, seat); server != nil {
+		if server.Close(); c.handOver(h) == nil {
+			return nil
+		}
+	}
+	return c.serve(ctx, stop, h, c.watch(h), nil)
+}
+
+func (c *command) watch(h handOver) *presence.Watch {
+	return presence.Start(presence.Dir(c.State), c.idle, h.Seat.Processes)
+}
+
+// dial returns the agent's server, or nil if the hook has to do without.
+func dial(ctx context.Context, stop *agents.Stop, seat agents.Seat) agents.Server {
+	if stop.Dial == nil || seat.Headless {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, noticeWait)
+	defer cancel()
+	server, _ := stop.Dial(ctx)
+	return server
+}
+
+// awaitPrompt returns nil if the prompt does not come: a reviewer may have decided, or the server has changed.
+func awaitPrompt(ctx context.Context, server agents.Server, marker string) (stop *agents.Stop, answered func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, margin)
+	defer cancel()
+	stop, answered, _ = server.Prompt(ctx, func(id string) bool { return claim(marker, id) })
+	return stop, answered
 }
 
 // handOverWord is the argument of a process that goes on waiting after a hook has let the agent go.
@@ -103,11 +132,25 @@ func (c *command) takeOver(ctx context.Context) error {
 	if stop.Holds = false; !stop.Turn {
 		stop.Card = nil // only the hook could answer the prompt
 	}
-	return c.serve(ctx, stop, h)
+	watch := c.watch(h)
+	if server := dial(ctx, stop, h.Seat); server != nil {
+		defer server.Close()
+		if shared, answered := awaitPrompt(ctx, server, h.Marker); shared != nil {
+			return c.serve(ctx, shared, h, watch, answered)
+		}
+	}
+	if isRemoved(h.Marker) {
+		return nil
+	}
+	return c.serve(ctx, stop, h, watch, nil)
 }
 
-// serve sees a stop through, and removes its marker unless another process takes over.
-func (c *command) serve(ctx context.Context, stop *agents.Stop, h handOver) error {
+// serve sees a stop through, and removes its marker unless another process takes over. If there is answered, it
+// says when the stop is over, and not the marker.
+func (c *command) serve(ctx context.Context, stop *agents.Stop, h handOver, watch desk, answered func() bool) error {
+	if answered == nil {
+		answered = func() bool { return isRemoved(h.Marker) }
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	verdict := make(chan string, 1)
@@ -122,9 +165,8 @@ func (c *command) serve(ctx context.Context, stop *agents.Stop, h handOver) erro
 	deadline, woken := time.Now().Add(c.wait), false
 	w := &waiter{
 		stop: stop, headless: h.Seat.Headless, idle: c.idle, prompting: h.Seat.Prompting,
-		desk:    presence.Start(presence.Dir(c.State), c.idle, h.Seat.Processes),
-		removed: func() bool { return isRemoved(h.Marker) },
-		notify:  func(ctx context.Context) error { return c.notify(ctx, stop, c.wait) },
+		desk: watch, removed: answered,
+		notify: func(ctx context.Context) error { return c.notify(ctx, stop, c.wait) },
 	}
 	w.ask = func(ctx context.Context) error {
 		return c.ask(ctx, stop, deadline, func(out agents.Output) inbox.Outcome {

@@ -40,6 +40,13 @@ func newMarker(dir string, k agents.Key) (path string, _ error) {
 	return path, os.WriteFile(path, nil, 0o600)
 }
 
+// claim reports whether the hook of a marker is the first to ask for an id. The claim ends with the call.
+func claim(marker, id string) bool {
+	scope := marker[:strings.LastIndexByte(marker, '-')] // the marker's name without its random end
+	f, err := os.OpenFile(fmt.Sprintf("%s-%.8x", scope, sha256.Sum256([]byte(id))), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	return err == nil && f.Close() == nil
+}
+
 func isRemoved(marker string) bool {
 	_, err := os.Lstat(marker)
 	return errors.Is(err, fs.ErrNotExist)

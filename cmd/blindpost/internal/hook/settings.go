@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"unicode"
 
 	"blindpost/cmd/blindpost/internal/agents"
 )
@@ -118,29 +117,7 @@ func with(o agents.Object, name string, value json.RawMessage) agents.Object {
 
 // ownCommand returns the words of a shell line that runs this hook and nothing else, or nil.
 func ownCommand(line string) []string {
-	var words []string
-	var quote rune
-	word, escaped := "", false
-	for _, r := range line + " " {
-		switch {
-		case escaped:
-			word, escaped = word+string(r), false
-		case r == quote:
-			quote = 0
-		case quote != 0:
-			word += string(r)
-		case r == '\'' || r == '"':
-			quote = r
-		case r == '\\' && runtime.GOOS != "windows":
-			escaped = true
-		case strings.ContainsRune(";&|<>\n", r):
-			return nil
-		case !unicode.IsSpace(r):
-			word += string(r)
-		case word != "":
-			words, word = append(words, word), ""
-		}
-	}
+	words := agents.ShellWords(line)
 	if len(words) < 2 || words[1] != "hook" {
 		return nil
 	}

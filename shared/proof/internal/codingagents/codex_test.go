@@ -39,24 +39,38 @@ func TestCodex(t *testing.T) {
 			term.pressUntil("BSpace", "the end of the hooks", func() bool { return len(c.hooks()) == 0 })
 		})
 
-		c.step("away: two calls at once, a patch, and a reply")
+		c.step("away: two calls at once, allow always, a patch, and a reply")
 		c.blindpost("away")
-		patch := "*** Begin Patch\n*** Add File: notes.txt\n+one\n*** End Patch"
-		k := term.start(c.model.task(escalated("touch yes", "touch no"), codexScript("text(await tools.apply_patch("+encode(patch)+"))")))
+		patch := func(file string) []call {
+			return codexScript("text(await tools.apply_patch(" + encode("*** Begin Patch\n*** Add File: "+file+"\n+one\n*** End Patch") + "))")
+		}
+		k := term.start(c.model.task(escalated(`touch yes && echo 'a b' "$HOME"`, "touch no"), escalated("touch always"), escalated("touch always again"), patch("notes.txt")))
 		approved, rejected := p.card("touch yes", "Codex · shop · "), p.card("touch no")
+		term.shows(codexDialog)
 		c.notRun("yes")
 		p.answer(rejected, no("not that one"), inbox.Taken)
 		p.answer(approved, yes, inbox.Taken)
+		p.answer(p.card("touch always", "commands that start with"), always, inbox.Taken)
+		c.ran("again")
+		if rules := c.run("sh", "-c", "cat ~/.codex/rules/*"); !strings.Contains(rules, `"always"`) {
+			c.fail("the stored rules are %s", rules)
+		}
 		p.answer(p.card("apply_patch: notes.txt", `"diff"`), yes, inbox.Taken)
 		c.ran("notes.txt")
 		c.ran("yes")
 		c.notRun("no")
 		c.told("on their phone: not that one")
-		next := c.model.task(escalated("touch held"))
+		next := c.model.task(escalated("touch shared"), patch("held"))
 		p.answer(p.card(k.done()), answers([]string{"do " + next.name}), inbox.Taken)
 
-		c.step("a key releases the prompt")
-		r := p.card("touch held")
+		c.step("an answer at the terminal withdraws the card")
+		r := p.card("touch shared")
+		term.dismiss(codexDialog+" run", "y")
+		p.withdrawn(r)
+		c.ran("shared")
+
+		c.step("a key releases the prompt for a patch")
+		r = p.card("apply_patch: held")
 		term.pressUntil("BSpace", "the dialog", func() bool { return strings.Contains(term.screen(), codexDialog) })
 		p.withdrawn(r)
 		p.answer(r, yes, inbox.Late)
@@ -93,9 +107,16 @@ func TestCodexLeftAlone(t *testing.T) {
 		c.setUpCodex("--idle=" + shortIdle.String())
 		term, p := c.codex(), c.phone
 
-		c.step("a prompt that stays untouched at the desk sends a notice")
+		c.step("a prompt that stays untouched at the desk rings")
 		stop := c.keepTyping()
-		k := term.start(c.model.task(escalated("touch untouched")))
+		k := term.start(c.model.task(escalated("touch shared")))
+		p.answer(p.card("touch shared"), yes, inbox.Taken)
+		c.ran("shared")
+		term.shows(k.done())
+
+		c.step("without the app server it sends a notice")
+		c.run("sh", "-c", "rm ~/.codex/app-server-control/*.sock")
+		k = term.start(c.model.task(escalated("touch untouched")))
 		p.notice("touch untouched")
 		term.dismiss(codexDialog, "y")
 		stop()

@@ -255,7 +255,7 @@ func (t *terminal) pressUntil(key, what string, holds func() bool) {
 		}
 		if time.Now().After(next) {
 			t.press(key)
-			next = time.Now().Add(3 * time.Second)
+			next = time.Now().Add(6 * time.Second)
 		}
 		return false
 	})
