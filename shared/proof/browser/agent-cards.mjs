@@ -116,7 +116,7 @@ await test("cards of coding agents", async (t) => {
   await t.test("a write of 250 kB is all there", async () => {
     const content = Array.from({ length: 6000 }, (_, i) => `\tprices[${i}] = lookUp("item", ${i}) // cents\n`).join("").slice(0, 250000);
     const press = await show("", { tool_name: "Write", tool_input: { file_path: "/srv/shop/prices.go", content } });
-    assert.equal(await tab.page.$$eval(".diff .added", (lines) => lines.map((line) => line.textContent.slice(1)).join("\n")), content);
+    assert.equal(await tab.page.evaluate(() => [...document.querySelectorAll(".diff .added")].map((line) => line.textContent.slice(1)).join("\n")), content);
     await until(() => tab.page.evaluate(() => (document.querySelector(".request").scrollIntoView(false), document.querySelector(".unread") === null)), Boolean);
     assert.equal(decision(await press(".yes")).behavior, "allow");
   });

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { test } from "node:test";
+import { EDIT, hook } from "./agent-hook.mjs";
 import { computer, startPhone, startRelay, tls } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
 import { root } from "./rig.mjs";
@@ -11,6 +12,11 @@ import { root } from "./rig.mjs";
 const SCENES = {
   async card({ laptop, tab }) {
     laptop.run("ask", "Deploy 4f2a to production?", "--detail", "3 commits since 91c0\nMigrations: none", "--timeout", "10m");
+    await tab.ready(".yes");
+    return bottomOf(tab, ".request");
+  },
+  async edit({ laptop, tab, t }) {
+    hook(t, laptop, EDIT);
     await tab.ready(".yes");
     return bottomOf(tab, ".request");
   },
@@ -43,7 +49,7 @@ await test("pictures", async (t) => {
       await tab.press("#back");
       await tab.page.setViewport({ width: 375, height: 812 });
       await tab.page.evaluate(() => void (document.documentElement.style.colorScheme = "light"));
-      const height = await scene({ laptop, tab });
+      const height = await scene({ laptop, tab, t });
       await tab.page.screenshot({ path: `${root}docs/pictures/${name}.png`, clip: { x: 0, y: 0, width: 375, height }, captureBeyondViewport: false });
       await tab.close();
     });

@@ -47,7 +47,8 @@ func readCodex(e cli.Env, in Input, replies bool) Event {
 	case in.Event() == "PreToolUse" && tool == codexQuestion:
 		event.Stop = o.waiting(callOf(in), questionsText(toolInput(in)))
 	case in.Event() == "PreToolUse" && tool == codexQuestion+"_async":
-		event.Stop = o.waiting("question", questionsText(toolInput(in))) // this call ends before the answer
+		event.Stop = o.waiting(callOf(in), questionsText(toolInput(in)))
+		event.Stop.Key.Agent = "question" // it outlasts its call and the turn
 	case in.Event() == "Stop" && replies:
 		event = o.turn("Finished", in.Text("last_assistant_message"), func(text string) Output {
 			return Output{Run: func(ctx context.Context, seat Seat) error { return queueInCodex(ctx, seat, o.session, text) }}

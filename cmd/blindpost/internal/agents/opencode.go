@@ -5,7 +5,6 @@ import (
 	_ "embed" // for the plugin
 	"encoding/json"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -20,11 +19,8 @@ var openCodePlugin []byte
 func openCode() Agent {
 	return Agent{
 		ID: "opencode", Name: "OpenCode", Read: readOpenCode,
-		Locate: func(_ cli.Env, _ Input, _, ancestry presence.Processes) Seat {
-			if len(ancestry) == 0 {
-				return Seat{}
-			}
-			return Seat{Processes: ancestry[:1], Headless: slices.Contains(ancestry[0].Args, "run")}
+		Locate: func(_ cli.Env, in Input, _, ancestry presence.Processes) Seat {
+			return Seat{Processes: ancestry[:min(len(ancestry), 1)], Headless: string(in.Get("headless")) == "true"}
 		},
 		File: func(e cli.Env) string {
 			return filepath.Join(configDir(e, "XDG_CONFIG_HOME", ".config"), "opencode", "plugins", "blindpost.js")

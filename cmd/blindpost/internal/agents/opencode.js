@@ -4,7 +4,7 @@
 // a call to OpenCode's server. A second line to it ends it: "taken" or "late" after that call, or
 // "terminal" if the prompt was answered here.
 
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { createInterface } from "node:readline";
 
 const BLINDPOST = ["blindpost"];
@@ -25,13 +25,20 @@ export const Blindpost = async ({ client, directory }) => {
 
   /** @type {(id: string, name: string, event: any) => void} */
   function start(id, name, event) {
+    const headless = process.argv.includes("run");
+    const input = `${JSON.stringify({ ...event, hook_event_name: name, cwd: directory, root: rootOf(event.sessionID), headless })}\n`;
+    if (headless) {
+      // `opencode run` rejects prompts by itself, and exits at the end of the turn without waiting for plugins.
+      if (name.startsWith("session.")) spawnSync(BLINDPOST[0], BLINDPOST.slice(1), { input });
+      return;
+    }
     const child = spawn(BLINDPOST[0], BLINDPOST.slice(1), { stdio: ["pipe", "pipe", "ignore"] });
     const stop = { session: event.sessionID, end: (/** @type {string} */ word) => void child.stdin.end(`${word}\n`) };
     const take = () => waiting.get(id) === stop && waiting.delete(id);
     waiting.set(id, stop);
     // A hook that fails leaves the prompt to the terminal.
     child.on("error", take).on("close", take).stdin.on("error", take);
-    child.stdin.write(`${JSON.stringify({ ...event, hook_event_name: name, cwd: directory, root: rootOf(event.sessionID) })}\n`);
+    child.stdin.write(input);
     createInterface({ input: child.stdout }).once("line", async (line) => {
       if (!take()) return;
       const { path, body } = JSON.parse(line);

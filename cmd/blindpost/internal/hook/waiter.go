@@ -15,8 +15,6 @@ const (
 	lookEvery = 250 * time.Millisecond
 	// idleEvery is how often it asks for the idle time, which on macOS starts a program.
 	idleEvery = time.Second
-	// dialogDelay is how long an agent may take to say that it shows a prompt.
-	dialogDelay = 5 * time.Second
 )
 
 // desk is a [blindpost/cmd/blindpost/internal/presence.Watch].
@@ -94,7 +92,7 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 				why = inbox.ErrAtTerminal
 			}
 		case <-tick.C:
-			if why = w.over(); why == nil && w.stop.Holds && (!w.desk.Key().IsZero() || !w.away()) {
+			if why = w.over(); why == nil && w.stop.Holds && !w.headless && (!w.desk.Key().IsZero() || !w.away()) {
 				why = errLetGo
 			}
 		}
@@ -140,7 +138,8 @@ func (w *waiter) due() bool {
 		w.lookAtIdle()
 		return w.isIdle
 	}
-	return true
+	is, known := w.prompting()
+	return is || !known || w.desk.Key().IsZero() // else a key has answered it before it was ever seen
 }
 
 // noticed reports whether a key has made a notice needless.
@@ -167,7 +166,7 @@ func (w *waiter) over() error {
 	switch is, known := w.prompting(); {
 	case is:
 		w.sawPrompt.Store(true)
-	case known && (w.sawPrompt.Load() || !w.desk.Key().IsZero() && time.Since(w.started) > dialogDelay):
+	case known && w.sawPrompt.Load():
 		return inbox.ErrAtTerminal
 	}
 	return nil

@@ -100,6 +100,7 @@ func TestWhenThePhoneRings(t *testing.T) {
 		"held, at the desk":               {held, scene{}, "0 lets go"},
 		"held, and presence is not known": {held, scene{away: true, unknown: true}, "0 lets go"},
 		"held until a key":                {held, scene{forced: true, key: 70}, "0 card, 70 withdrawn, 70 lets go"},
+		"held in a headless run":          {held, scene{headless: true, key: 2, answer: 9}, "0 card, 9 taken, 9 ends"},
 		"held beside an equal call":       {held, scene{away: true, removed: 2, answer: 9}, "0 card, 9 taken, 9 ends"},
 		"let go, and untouched":           {notice, scene{}, "30 notice, 30 ends"},
 		"let go, and touched":             {notice, scene{key: 3}, "3 ends"},

@@ -170,8 +170,8 @@ func TestClaudeLeftAlone(t *testing.T) {
 		c.step("a headless run rings at once, and calls both tools of the MCP server")
 		k := c.model.task([]call{bash("touch headless")},
 			[]call{{"mcp__phone__notify", object{"message": "Half way"}}, {"mcp__phone__ask", object{"question": "Which port?", "choices": []string{"80", "443"}}}})
-		servers := encode(object{"mcpServers": object{"phone": object{"command": *blindpost, "args": []string{"mcp"}}}})
-		wait := c.background("ENABLE_TOOL_SEARCH=false", "claude", "--permission-mode", "default", "--mcp-config", servers, "--allowedTools", "mcp__phone", "-p", k.name)
+		c.run("claude", "mcp", "add", "phone", "--", *blindpost, "mcp")
+		wait := c.background("ENABLE_TOOL_SEARCH=false", "claude", "--permission-mode", "default", "--allowedTools", "mcp__phone", "-p", k.name)
 		p.answer(p.card("touch headless"), yes, inbox.Taken)
 		p.notice("Half way")
 		r := yes
