@@ -242,3 +242,21 @@ func TestAClockThatIsFarOffIsNamed(t *testing.T) {
 		t.Error("a Skald app whose clock is 90 s ahead hides a card of 60 s")
 	}
 }
+
+func TestChecksAreAnsweredAtOnceUntilTheyWouldMeetTheLimit(t *testing.T) {
+	w, _, _ := scenario(t)
+	began, quick := w.now, 0
+	for done := 0; done < 40; done++ {
+		var c *inbox.Call
+		w.computer(func() { c = w.m.Check(w.now, time.Time{}, 0) })
+		if w.run(100 * time.Millisecond); c.Done {
+			quick++
+		}
+		for !c.Done {
+			w.run(100 * time.Millisecond)
+		}
+	}
+	if took := w.now.Sub(began); quick < 10 || took < time.Minute {
+		t.Errorf("40 checks took %v, and %d were answered at once", took, quick)
+	}
+}

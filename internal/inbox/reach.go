@@ -13,6 +13,8 @@ const (
 	farOff = time.Hour
 	// queryEvery keeps queries within a third of the relay's limit for commands.
 	queryEvery = 3 * time.Second
+	// checkBurst is how many queries may go ahead of that pace for checks, for which a person waits.
+	checkBurst = 10
 	// queryWait is how long a notification waits for the answer to a query.
 	queryWait = 4 * time.Second
 )
@@ -21,6 +23,8 @@ const (
 type query struct {
 	sent    time.Time
 	pending bool
+	// next is when the next one is due at the usual pace.
+	next time.Time
 }
 
 // reportWait is how long a report of the push is awaited before the relay is asked.
@@ -44,8 +48,12 @@ func (m *Machine) scheduleQuery(now time.Time) {
 			return !t.settled && (!t.phone.fresh || t.stored() && m.due(now, t.checkAt))
 		})
 	})
-	if needed && m.due(now, m.query.sent.Add(queryEvery)) {
-		m.query, m.out.Query = query{sent: now, pending: true}, true
+	at := m.query.sent.Add(queryEvery)
+	if slices.ContainsFunc(m.calls, func(c *Call) bool { return c.check }) {
+		at = m.query.next.Add(-checkBurst * queryEvery)
+	}
+	if needed && m.due(now, at) {
+		m.query, m.out.Query = query{sent: now, pending: true, next: latest(m.query.next, now).Add(queryEvery)}, true
 	}
 }
 
