@@ -120,7 +120,7 @@ func (m *Machine) expireAcks(now time.Time) {
 
 // repeatLive makes the live messages due again that may be lost.
 func (p *phone) repeatLive(now time.Time) {
-	p.needsList = p.needsList || p.answered
+	p.needsList = p.needsList || p.listWasNeeded
 	p.listChanged = p.listChanged || p.listWasLive
 	for _, a := range p.acks {
 		a.due = a.due || a.tries < ackTries && now.Sub(a.sent) <= livePause

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Call is a request, a notification, or a wait for the relay. The machine writes the exported fields.
+// Call is a request, a notification, or a wait for a connection or a report. The machine writes the exported fields.
 type Call struct {
 	Done     bool
 	Err      error
@@ -194,7 +194,8 @@ func (m *Machine) end(c *Call, err error) {
 }
 
 func (m *Machine) takeBack(c *Call) {
-	needed := func(t *target) bool { return !t.call.Done && t.call.cancelled == nil }
+	// A preview stays, because its notification has left and would otherwise never ring.
+	needed := func(t *target) bool { return t.previewed || !t.call.Done && t.call.cancelled == nil }
 	for _, t := range c.targets {
 		if msg := t.message; t.inFlight() && !msg.cancelled && !slices.ContainsFunc(msg.targets, needed) {
 			msg.cancelled = true

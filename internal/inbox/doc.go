@@ -4,15 +4,21 @@
 // [Machine.Step] says what to send. [Service] runs it for concurrent callers over a [Transport], which package skald
 // provides. docs/cards.md specifies the payloads.
 //
-// A call has one target for each phone that it is for. A target passes through these states:
+// A [Call] has one target for each phone that it is for. A target passes through these states:
 //
-//	queued -> submitted -> stored -> reached
-//	              |           |
-//	              v           v
-//	           refused      warned (the phone cannot ring)
+//	waiting -> in flight -> stored -> settled
+//	               |
+//	               v
+//	            refused
+//
+// It is in flight while the transport has its message, and stored once the relay has. It is settled when the relay has
+// said whether the phone could be pushed to; if not, the call gets a warning.
 //
 // Only one stored message for each phone is with the transport at a time. Everything else waits here, so a question
 // can overtake notifications, and a call that ends takes back what it has not sent.
+//
+// request.go and notify.go begin and end the two kinds of calls. schedule.go chooses the next message within the limit of
+// budget.go. cards.go makes the payloads for our web app, and plain.go those for phones that speak only Skald.
 //
 // The package promises:
 //

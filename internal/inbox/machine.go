@@ -59,8 +59,8 @@ type phone struct {
 	lastServed  time.Time
 	repliedLast bool
 
-	// needsList says that it has asked for the list, or lacks a request; answered, that its last list was for that.
-	needsList, answered bool
+	// needsList says that it has asked for the list, or lacks a request; listWasNeeded, that its last list was for that.
+	needsList, listWasNeeded bool
 	// listChanged says that a request has left its list; listWasLive, that its last list can have been lost.
 	listChanged, listWasLive bool
 	ended                    []ended

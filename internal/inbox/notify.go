@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -41,16 +42,27 @@ func (m *Machine) Notify(now, deadline time.Time, n Notification, options Option
 	return m.begin(now, deadline, &Call{options: options, note: &note{Notification: n, plain: plain, long: size > maxPushed}}), nil
 }
 
-// nextNotification sends a phone its oldest notification, or the oldest of high priority.
-func (m *Machine) nextNotification(now time.Time, p *phone) *Message {
-	var next *target
+// nextNote returns a phone's oldest waiting notification, or the oldest of high priority.
+func (m *Machine) nextNote(p *phone) *target {
+	var waiting []*target
 	for t := range m.targetsOf(p) {
-		n := t.call.note
-		if n != nil && t.message == nil && !t.previewed && t.call.cancelled == nil &&
-			(next == nil || n.Priority == PriorityHigh && next.call.note.Priority != PriorityHigh) {
-			next = t
+		if t.call.note != nil && t.message == nil && !t.previewed && t.call.cancelled == nil {
+			waiting = append(waiting, t)
 		}
 	}
+	if len(waiting) == 0 {
+		return nil
+	}
+	i := max(0, slices.IndexFunc(waiting, func(t *target) bool { return t.call.note.Priority == PriorityHigh }))
+	// Those with one key keep their order, or old progress would replace the alarm that has overtaken it.
+	if key := waiting[i].call.note.Replace; key != "" {
+		i = slices.IndexFunc(waiting, func(t *target) bool { return t.call.note.Replace == key })
+	}
+	return waiting[i]
+}
+
+// nextNotification sends a phone the preview that is due, or its next notification.
+func (m *Machine) nextNotification(now time.Time, p *phone) *Message {
 	// A preview completes a notification that has left, so it may use the share that others keep free.
 	if msg := p.preview; msg != nil {
 		if !m.take(now, 0, false, time.Time{}) {
@@ -59,6 +71,7 @@ func (m *Machine) nextNotification(now time.Time, p *phone) *Message {
 		p.preview = nil
 		return msg
 	}
+	next := m.nextNote(p)
 	if next == nil || !m.take(now, shareKeptByNotifications, false, time.Time{}) {
 		return nil
 	}
@@ -121,17 +134,29 @@ func (m *Machine) reviewNote(now time.Time, c *Call) {
 	}
 }
 
+// warnOfOpenPush is for a notification that the relay has, but whose call ends before all is known about its push.
+func (m *Machine) warnOfOpenPush(t *target) {
+	c, p := t.call, t.phone
+	if t.refused() { // its preview
+		m.addWarning(c, t.refusal())
+		return
+	}
+	if t.result == nil {
+		m.addWarning(c, Warning{Problem: Delayed, Phone: p.key})
+	}
+	if c.options.RequirePush && !t.settled && !p.knownOnline() {
+		m.addWarning(c, Warning{Problem: PushUnknown, Phone: p.key})
+	}
+}
+
 func (m *Machine) endNote(c *Call) {
 	var errs []error
 	left := false
 	for _, t := range c.targets {
 		var err error
 		switch r := t.result; {
-		case t.previewed && (r == nil || r.Err != nil):
-			m.addWarning(c, Warning{Problem: Delayed, Phone: t.phone.key})
-			left = true
-			continue
-		case r != nil && r.Err == nil:
+		case t.previewed || r != nil && r.Err == nil:
+			m.warnOfOpenPush(t)
 			left = true
 			continue
 		case r != nil && !errors.Is(r.Err, ErrCancelled):

@@ -110,6 +110,8 @@ func (m *Machine) Pushed(r Report) {
 
 func (p *phone) learn(s PhoneState) { p.state, p.fresh, p.offline = s, true, !s.Online }
 
+func (p *phone) knownOnline() bool { return p.fresh && p.state.Online }
+
 // settle ends the watch over a target's push. needed says that the phone depends on it.
 func (m *Machine) settle(t *target, needed bool) {
 	t.settled = true
@@ -121,7 +123,7 @@ func (m *Machine) settle(t *target, needed bool) {
 // pushKnown reports whether a notification has learned all that is worth waiting for about a target's push.
 func (m *Machine) pushKnown(now time.Time, t *target) bool {
 	p := t.phone
-	if t.settled || !t.stored() || !m.link.Reports || p.fresh && p.state.Online {
+	if t.settled || !t.stored() || !m.link.Reports || p.knownOnline() {
 		return true
 	}
 	if !m.due(now, t.checkAt.Add(queryWait)) {
@@ -138,25 +140,21 @@ func (m *Machine) warn(now time.Time, c *Call) error {
 	}
 	for _, t := range c.targets {
 		p := t.phone
-		warn := func(problem Problem, reason string) {
-			m.addWarning(c, Warning{Problem: problem, Phone: p.key, Reason: reason})
-		}
+		warn := func(problem Problem) { m.addWarning(c, Warning{Problem: problem, Phone: p.key}) }
 		switch {
-		case t.refused() && t.result.NotFound:
-			warn(UnknownToRelay, "")
 		case t.refused():
-			warn(NotAccepted, t.result.Err.Error())
+			m.addWarning(c, t.refusal())
 		case !t.stored() && m.due(now, c.began.Add(delayedAfter)):
-			warn(Delayed, "")
+			warn(Delayed)
 		}
 		switch {
 		case m.connected && !m.link.Reports && c.options.RequirePush:
-			warn(PushUnknown, "")
+			warn(PushUnknown)
 		case !t.settled && p.fresh && !p.state.Online && p.state.Push != "" && p.state.Push != PushFailing:
 			m.settle(t, true) // no attempt can succeed, whereas the next one after a failure may
 		}
 		if c.request != nil && t.form == formNotice {
-			warn(CannotShow, "")
+			warn(CannotShow)
 		}
 		// If both are off by the same, it is this computer's clock that is wrong.
 		if p.clockOffset.Abs() >= farOff && (p.clockOffset+m.clockOffset).Abs() >= farOff {
@@ -164,6 +162,14 @@ func (m *Machine) warn(now time.Time, c *Call) error {
 		}
 	}
 	return c.requirePush()
+}
+
+// refusal is the warning for a target that is refused.
+func (t *target) refusal() Warning {
+	if t.result.NotFound {
+		return Warning{Problem: UnknownToRelay, Phone: t.phone.key}
+	}
+	return Warning{Problem: NotAccepted, Phone: t.phone.key, Reason: t.result.Err.Error()}
 }
 
 func (m *Machine) addWarning(c *Call, w Warning) {

@@ -197,7 +197,9 @@ func (m *Machine) reviewRequest(now time.Time, c *Call) {
 		err = ErrInboxFull
 	case c.cancelled != nil:
 		err = m.unsent(c)
-	case !sent && c.all((*target).refused):
+	case c.all(func(t *target) bool { return t.refused() || !shows(t) && t.stored() }) && c.any(shows):
+		err = c.targets[slices.IndexFunc(c.targets, shows)].result.Err
+	case c.all((*target).refused):
 		err = c.targets[0].result.Err
 	case !c.any(shows) && c.all(func(t *target) bool { return t.result != nil }):
 		err = c.request.cannotShow()
@@ -209,7 +211,7 @@ func (m *Machine) reviewRequest(now time.Time, c *Call) {
 	if err == nil {
 		return
 	}
-	if !sent && c.any((*target).inFlight) {
+	if !sent && c.any(func(t *target) bool { return t.inFlight() || t.refused() && t.result.Unknown }) {
 		err = unknown{err}
 	}
 	m.endRequest(now, c, whyWithdrawn, err)

@@ -135,7 +135,7 @@ func (m *Machine) liveState(now time.Time, p *phone) *Message {
 
 // listSent notes that a phone is sent its whole list, and returns the requests of it, newest first.
 func (m *Machine) listSent(p *phone, live bool) (list []*target) {
-	p.answered, p.listWasLive = live && p.needsList, live
+	p.listWasNeeded, p.listWasLive = live && p.needsList, live
 	p.needsList, p.listChanged, p.ended = false, false, nil
 	for t := range m.targetsOf(p) {
 		if t.listed {

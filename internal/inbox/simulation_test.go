@@ -308,7 +308,7 @@ func (w *world) checkEnd(c *call, total *tally) {
 			total.unknown++
 		case (err == nil) != c.stored[d]:
 			w.fail("notification %s has ended with %v, and the relay has it for phone %d: %v", c.id, c.Err, d.key[0], c.stored[d])
-		case c.Err == nil && c.options.RequirePush && !rung && !c.cancelled && w.closedAllAlong(d, c):
+		case c.Err == nil && c.options.RequirePush && !rung && w.closedAllAlong(d, c):
 			w.fail("notification %s required a push, and has not rung on phone %d", c.id, d.key[0])
 		}
 	}

@@ -128,7 +128,7 @@ type Notification struct {
 // Problem is the reason for a warning. The values appear in the output of --json.
 type Problem string
 
-// The problems. With the first five a phone does not ring.
+// The problems. [Problem.Silences] says with which of them a phone may not ring.
 const (
 	UnknownToRelay   Problem = "unknown_to_relay"
 	NoSubscription   Problem = "no_subscription"
@@ -166,7 +166,7 @@ type PhoneState struct {
 	Key         Key
 	Online      bool
 	LastContact time.Time
-	// Push is empty if the phone can be pushed to, and otherwise one of the first six problems.
+	// Push is empty if the phone can be pushed to, and otherwise a problem from UnknownToRelay to PushUnknown.
 	Push Problem
 	// FailedAt and Reason describe the last push that failed, also after a later one has succeeded.
 	FailedAt time.Time

@@ -26,7 +26,7 @@ func Describe(w inbox.Warning, phone string) string {
 	case inbox.PushFailing:
 		return fmt.Sprintf("%s may not ring, because the last push to it failed%s: send a test notification from the app's settings, and see the relay's log", phone, reason)
 	case inbox.PushUnknown:
-		return fmt.Sprintf("the relay has not said whether %s rings: a relay of an older version needs an upgrade for that", phone)
+		return fmt.Sprintf("the relay has not said in time whether %s rings: allow a longer --timeout, or upgrade a relay of an older version", phone)
 	case inbox.NotAccepted:
 		return fmt.Sprintf("the relay has refused it for %s%s", phone, reason)
 	case inbox.CannotShow:

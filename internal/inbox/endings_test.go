@@ -1,0 +1,75 @@
+package inbox_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
+)
+
+func TestAnAlarmDoesNotOvertakeTheProgressThatItReplaces(t *testing.T) {
+	w, app, _ := scenario(t)
+	w.setPage(app, closed)
+	for _, n := range []inbox.Notification{
+		{Body: "on its way"},
+		{Body: "other"},
+		{Body: "60%", Replace: "backup", Priority: inbox.PriorityLow},
+		{Body: "FAILED", Replace: "backup", Priority: inbox.PriorityHigh},
+	} {
+		w.computer(func() {
+			must(w.m.Notify(w.now, w.now.Add(time.Minute), n, inbox.Options{Phones: []inbox.Key{app.key}}))
+		})
+	}
+	w.run(time.Minute)
+	var got []string
+	for _, h := range app.mailbox {
+		got = append(got, h.Body.(inbox.Notification).Body)
+	}
+	if want := []string{"on its way", "60%", "FAILED", "other"}; !slices.Equal(got, want) {
+		t.Errorf("the phone gets %q, want %q", got, want)
+	}
+}
+
+func TestRequirePushFailsIfTheTimeEndsBeforeTheReport(t *testing.T) {
+	for _, size := range []int{10, 5000} {
+		w, app, _ := scenario(t)
+		w.setPage(app, closed)
+		app.subscribed = false
+		c := w.notify(size, 2*latency+time.Millisecond, inbox.Options{RequirePush: true, Phones: []inbox.Key{app.key}})
+		if w.run(time.Minute); !c.stored[app] || !errors.Is(c.Err, inbox.ErrCannotRing) {
+			t.Errorf("%d bytes: stored %v, and it has ended with %v", size, c.stored[app], c.Err)
+		}
+	}
+}
+
+func TestALongNotificationThatHasSucceededRingsAfterAnOutage(t *testing.T) {
+	w, app, _ := scenario(t)
+	w.setPage(app, closed)
+	c := w.notify(5000, time.Minute, inbox.Options{Phones: []inbox.Key{app.key}})
+	w.run(2 * latency) // the relay has the text, and the preview has just left
+	w.outage(30 * time.Second)
+	if w.run(2 * time.Minute); !c.Done || c.Err != nil || c.rung[app].IsZero() {
+		t.Errorf("done %v with %v; rung at %v", c.Done, c.Err, c.rung[app])
+	}
+}
+
+func TestARequestFailsIfItIsRefusedForAllPhonesThatCanShowIt(t *testing.T) {
+	w, app, _ := scenario(t)
+	app.refusing = true
+	c := w.askCard(inbox.Request{Card: card.Card{Type: card.Form, Title: "Which?"}}, time.Hour)
+	if w.run(time.Second); !errors.Is(c.Err, errRefused) {
+		t.Errorf("done %v with %v", c.Done, c.Err)
+	}
+}
+
+func TestARequestWhoseAnnouncementMayHaveArrivedSaysSo(t *testing.T) {
+	w, app, _ := scenario(t)
+	c := w.ask(inbox.PlainRequest{Text: "Run?"}, time.Minute, inbox.Options{Phones: []inbox.Key{app.key}})
+	w.computer(func() { w.settle(w.held[0], inbox.Result{Err: errNoNetwork, Unknown: true}) })
+	if !errors.Is(c.Err, errNoNetwork) || !errors.Is(c.Err, inbox.ErrUnknown) {
+		t.Errorf("it has ended with %v; unknown: %v", c.Err, errors.Is(c.Err, inbox.ErrUnknown))
+	}
+}
