@@ -60,6 +60,9 @@ type Topics interface {
 	GetTopicAttributes(context.Context, *sns.GetTopicAttributesInput, ...func(*sns.Options)) (*sns.GetTopicAttributesOutput, error)
 }
 
+// ErrNoRegion says that neither the environment nor the profile names a region.
+var ErrNoRegion = errors.New("no AWS region is set: give AWS_REGION, or a profile that has one")
+
 // Config is the usual configuration of AWS: environment, profile, role.
 func Config(ctx context.Context, region string) (aws.Config, error) {
 	var options []func(*config.LoadOptions) error
@@ -71,7 +74,7 @@ func Config(ctx context.Context, region string) (aws.Config, error) {
 		return cfg, fmt.Errorf("failed to load the AWS configuration: %w", err)
 	}
 	if cfg.Region == "" {
-		return cfg, errors.New("no AWS region is set: give AWS_REGION, or a profile that has one")
+		return cfg, ErrNoRegion
 	}
 	return cfg, nil
 }

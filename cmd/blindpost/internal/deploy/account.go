@@ -58,6 +58,9 @@ type target struct {
 
 func connect(ctx context.Context, e cli.Env, o Options) (*target, error) {
 	cfg, err := stack.Config(ctx, o.Region)
+	if errors.Is(err, stack.ErrNoRegion) {
+		return nil, fmt.Errorf("%w, or pass --region", err)
+	}
 	if err != nil {
 		return nil, err
 	}
