@@ -73,3 +73,12 @@ func TestARequestWhoseAnnouncementMayHaveArrivedSaysSo(t *testing.T) {
 		t.Errorf("it has ended with %v; unknown: %v", c.Err, errors.Is(c.Err, inbox.ErrUnknown))
 	}
 }
+
+func TestALostConnectionIsNotCalledARefusal(t *testing.T) {
+	w, app, _ := scenario(t)
+	c := w.notify(10, time.Minute, inbox.Options{Phones: []inbox.Key{app.key}})
+	w.computer(func() { w.settle(w.held[0], inbox.Result{Err: inbox.ErrNotConnected, Unknown: true}) })
+	if !errors.Is(c.Err, inbox.ErrUnknown) || len(c.Warnings) > 0 {
+		t.Errorf("it has ended with %v, and the warnings %+v", c.Err, c.Warnings)
+	}
+}

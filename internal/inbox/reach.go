@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -142,6 +143,8 @@ func (m *Machine) warn(now time.Time, c *Call) error {
 		p := t.phone
 		warn := func(problem Problem) { m.addWarning(c, Warning{Problem: problem, Phone: p.key}) }
 		switch {
+		case t.refused() && c.note != nil && errors.Is(t.result.Err, ErrNotConnected):
+			// The relay has refused nothing. The call's error names the cause, and its caller may send it again.
 		case t.refused():
 			m.addWarning(c, t.refusal())
 		case !t.stored() && m.due(now, c.began.Add(delayedAfter)):
