@@ -194,7 +194,7 @@ func (c *computer) answersBesideOpenRequest(p handset, commands string) {
 	c.want(open, 0, "")
 	c.want(c.start("notify", "Replaced."), 0, "")
 	p.expect("agent: Replaced.")
-	if c.daemon() == before {
+	if !eventually(func() bool { return c.daemon() != before }) {
 		c.Error("the background process of the other version goes on without open requests")
 	}
 }

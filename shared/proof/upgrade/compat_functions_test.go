@@ -122,15 +122,6 @@ func dynamoBreaks(t *testing.T, old tree, plant func(*deployment)) []string {
 	})
 }
 
-func eventually(done func() bool) bool {
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return false
-		}
-	}
-	return true
-}
-
 func problems(log *rig.Log) string {
 	lines := slices.DeleteFunc(strings.Split(log.String(), "\n"), func(line string) bool {
 		return strings.Contains(line, `"DEBUG"`) || strings.Contains(line, `"INFO"`) || strings.Contains(line, `"_aws"`)

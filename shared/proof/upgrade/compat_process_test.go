@@ -134,6 +134,15 @@ func (p *process) await(text string) (string, error) {
 	return strings.TrimSpace(line), nil
 }
 
+func eventually(done func() bool) bool {
+	for deadline := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
 // site is the address, certificate and data folder that relays of several versions take in turn.
 type site struct {
 	address, metrics, dir string
