@@ -82,7 +82,7 @@ func (c *computer) answers(p handset) {
 	c.want(ask, 0, "us\n")
 
 	hook := c.pipe(permissionRequest("make clean"), "hook")
-	p.reply("/approve", "Bash: make clean", "/srv/shop")
+	p.replyToHook("/approve", "Bash: make clean", "/srv/shop")
 	c.wantJSON(hook, 0, allowed)
 
 	c.want(c.start("notify", "--title", "Backup", "It has finished."), 0, "")
@@ -108,7 +108,7 @@ func (c *computer) answersInJSON(p handset) {
 	c.wantJSON(ask, 0, `{"status":"approved","cut":true}`)
 
 	hook := c.pipe(permissionRequest("git push"), "hook")
-	p.reply("/reject wrong branch", "Bash: git push")
+	p.replyToHook("/reject wrong branch", "Bash: git push")
 	c.wantJSON(hook, 0, `{"hookSpecificOutput":{"hookEventName":"PermissionRequest","decision":{"behavior":"deny","message":"?"}}}`)
 	c.wantMatch(hook, 0, "wrong branch")
 }
@@ -280,7 +280,7 @@ func stateBreaks(t *testing.T, old, now string, plant func(*computer)) []string 
 		p.expect("agent: Sent before.")
 		p.expect("agent: Sent after.")
 		asked := begin(c.Context(), "/", c.install(), permissionRequest("make"), "sh", "-c", hook)
-		p.reply("/approve", "Bash: make")
+		p.replyToHook("/approve", "Bash: make")
 		c.wantJSON(asked, 0, allowed)
 
 		c.wake(removed, now).expect("The agent has taken back its permission")

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -142,12 +143,19 @@ func (c *computer) wake(p handset, binary string) handset {
 
 // reply waits for a request to be listed with all its lines, and answers it.
 func (p handset) reply(command, title string, lines ...string) {
+	p.replyToHook(command, title, lines...)
+	p.expect(fmt.Sprintf("The agent has taken your answer to %q.", title))
+}
+
+// replyToHook does not wait to hear that the answer was taken. The release said so even if the prompt had been
+// answered at the terminal, which a hook cannot know.
+func (p handset) replyToHook(command, title string, lines ...string) {
 	p.expect("- " + title)
 	for _, line := range lines {
 		p.expect(line)
 	}
 	p.enter(command)
-	p.expect(fmt.Sprintf("The agent has taken your answer to %q.", title))
+	p.expect(fmt.Sprintf("Sending %s for %q.", strings.Fields(command)[0], title))
 }
 
 // permissionRequest is what a coding agent writes to its hook.
