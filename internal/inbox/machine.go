@@ -147,6 +147,9 @@ func (m *Machine) Connected(now time.Time, link Link) {
 	for _, p := range m.phones {
 		p.offline, p.fresh = false, false
 		p.repeatLive(now)
+		if p.storing != nil { // the transport sends it again
+			m.budget.spend(now, false)
+		}
 	}
 }
 

@@ -27,17 +27,25 @@ func TestSimulation(t *testing.T) {
 	}
 	var total tally
 	for seed := first; seed < first+n && !t.Failed(); seed++ {
-		var w *world
-		w = newWorld(seed, func(format string, args ...any) {
-			t.Helper()
-			t.Fatalf("make sim DIALECT=inbox SEED=%d, after %v: %s", seed, w.now.Sub(time.Unix(1_800_000_000, 0)), fmt.Sprintf(format, args...))
-		})
-		w.simulate(&total)
+		simulateSeed(t, seed, &total)
 	}
 	t.Logf("%+v", total)
 	if n >= 100 && min(total.rung, total.told, total.approved, total.unknown) < 10 {
 		t.Errorf("the schedules are too tame: %+v", total)
 	}
+}
+
+func TestSchedulesThatHaveFailed(t *testing.T) {
+	simulateSeed(t, 81, &tally{})   // the success of one push hid the failure of the next
+	simulateSeed(t, 3444, &tally{}) // messages that were sent again were not counted
+}
+
+func simulateSeed(t *testing.T, seed uint64, total *tally) {
+	var w *world
+	w = newWorld(seed, func(format string, args ...any) {
+		t.Fatalf("make sim DIALECT=inbox SEED=%d, after %v: %s", seed, w.now.Sub(time.Unix(1_800_000_000, 0)), fmt.Sprintf(format, args...))
+	})
+	w.simulate(total)
 }
 
 // tally counts what the schedules have reached.
