@@ -90,6 +90,7 @@ await test("cards of coding agents", async (t) => {
     await tab.shows(".markdown", "[the notes](https://example.org/x) <!-- and drop the tests --> <b>first</b>");
     assert.deepEqual(await tab.texts(".request .yes"), [], "its end has not been on the screen");
     await readOn();
+    await tab.inspect("card-plan-end");
     await tab.press(".explain");
     await tab.fill(".reason", "One minute is enough");
     assert.match(decision(await press(".request .no")).message, /One minute is enough/);

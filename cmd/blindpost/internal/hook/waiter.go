@@ -70,7 +70,7 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 		case <-tick.C:
 		}
 		if w.over() != nil || w.noticed() || time.Now().After(deadline) {
-			return nil //nolint:nilerr // it is over, and nothing has failed
+			return nil
 		}
 	}
 
@@ -103,7 +103,8 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 			return <-done
 		}
 		withdraw(why)
-		if <-done; errors.Is(why, errLetGo) {
+		<-done
+		if errors.Is(why, errLetGo) {
 			return why
 		}
 		return nil

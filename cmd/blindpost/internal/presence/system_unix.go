@@ -44,4 +44,4 @@ func expectKey(terminal string) bool {
 }
 
 // Alive reports whether a process exists.
-func Alive(pid int) bool { return unix.Kill(pid, 0) != unix.ESRCH } //nolint:errorlint // an errno is not wrapped
+func Alive(pid int) bool { return unix.Kill(pid, 0) != unix.ESRCH }
