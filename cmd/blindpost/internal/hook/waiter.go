@@ -80,13 +80,17 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 	}
 	call, withdraw := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer withdraw(nil)
-	done := make(chan error, 1)
-	go func() { done <- ring(call) }()
+	var result error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		result = ring(call)
+	}()
 	for {
 		var why error
 		select {
-		case err := <-done:
-			return err
+		case <-done:
+			return result
 		case <-ctx.Done():
 			if why = w.over(); why == nil {
 				why = inbox.ErrAtTerminal
@@ -100,7 +104,8 @@ func (w *waiter) run(ctx context.Context, deadline time.Time) error {
 			continue
 		}
 		if w.settled.Swap(true) {
-			return <-done
+			<-done
+			return result
 		}
 		withdraw(why)
 		<-done
