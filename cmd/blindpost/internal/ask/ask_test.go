@@ -216,6 +216,11 @@ func TestClientAnswers(t *testing.T) {
 	client.enter("/reject not today")
 	older.ends(1, "not today")
 	client.prints(`has taken your answer to "Older\?"`)
+	hook := c.start("hook").input(hookCall("PermissionRequest", "Bash", `{"command":"make"}`))
+	client.prints("- Bash: make")
+	client.enter("/approve")
+	hook.ends(0, "allow")
+	client.prints("does not say whether it decided")
 	client.input("").ends(1) // two lines were not understood
 
 	ask := c.start("ask", "From a pipe?")

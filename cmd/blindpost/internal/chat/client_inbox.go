@@ -183,22 +183,26 @@ func (r openRequest) body(verb, text string) (body any, wrong string) {
 	return accept, ""
 }
 
-// acked says what has become of a response. An ack that does not tell is left alone.
+// acked says what has become of a response.
 func (c *clientChat) acked(p skald.Payload) {
 	var ack struct {
 		RefID    string `json:"ref_id"`
 		Accepted *bool  `json:"accepted"`
 	}
-	if p.Decode(&ack) != nil || ack.Accepted == nil {
+	if p.Decode(&ack) != nil {
 		return
 	}
 	i := slices.IndexFunc(c.unacked, func(r sentResponse) bool { return r.id == ack.RefID })
 	if i < 0 {
 		return
 	}
-	if *ack.Accepted {
+	switch {
+	case ack.Accepted == nil:
+		c.screen.Note("The agent has your answer to %q, and does not say whether it decided.", c.unacked[i].title)
+		return // a later ack may
+	case *ack.Accepted:
 		c.screen.Note("The agent has taken your answer to %q.", c.unacked[i].title)
-	} else {
+	default:
 		c.fail("Too late: %q was answered or withdrawn before.", c.unacked[i].title)
 	}
 	c.unacked = slices.Delete(c.unacked, i, i+1)
