@@ -109,7 +109,7 @@ func (c *command) run(ctx context.Context, args []string) error {
 	case len(words) == 1 && words[0] == handOverWord:
 		return c.takeOver(ctx)
 	case len(words) > 0:
-		return fmt.Errorf("unexpected argument %q", words[0])
+		return fmt.Errorf("unexpected argument %q: it takes install or uninstall, and `blindpost status` lists the hooks", words[0])
 	case c.printConfig:
 		return c.config()
 	case c.agent == "":

@@ -127,6 +127,27 @@ func TestInstallLeavesWhatItCannotRead(t *testing.T) {
 	}
 }
 
+func TestInstallNamesTheLineOfASyntaxError(t *testing.T) {
+	for content, line := range map[string]string{
+		"// mine\n{}":               "line 1",
+		"\ufeff{\n\"a\": 1,\n}\n":   "line 3",
+		"{\n\"a\": \"unclosed\n}\n": "line 2",
+		"{\n\"a\": 1\n":             "line 2",
+	} {
+		h := newHome(t)
+		h.write(".claude/settings.json", content)
+		if out := h.hook(1, "", "install"); !strings.Contains(out, line+" is not valid JSON") {
+			t.Errorf("for %q it says %q", content, out)
+		}
+	}
+}
+
+func TestAWrongWordGetsTheRightOnes(t *testing.T) {
+	if out := newHome(t).hook(1, "", "status"); !strings.Contains(out, "uninstall") || !strings.Contains(out, "`blindpost status`") {
+		t.Errorf("it says %q", out)
+	}
+}
+
 func TestInstallThePlugin(t *testing.T) {
 	h, plugin := newHome(t), ".config/opencode/plugins/blindpost.js"
 	h.hook(1, "", "install")

@@ -28,7 +28,7 @@ func editHooks(doc []byte, add agents.Object) (edited []byte, removed [][]string
 	}
 	root, err := agents.ParseObject(text)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, withLine(err, text)
 	}
 	var events agents.Object
 	if value := root.Get("hooks"); value != nil {
@@ -68,6 +68,16 @@ func editHooks(doc []byte, add agents.Object) (edited []byte, removed [][]string
 		edited = bytes.ReplaceAll(edited, []byte("\n"), []byte("\r\n"))
 	}
 	return edited, removed, err
+}
+
+// withLine adds the place to a syntax error, because the user has to repair the file by hand.
+func withLine(err error, text []byte) error {
+	var syntax *json.SyntaxError
+	if !errors.As(err, &syntax) {
+		return err
+	}
+	before := text[:max(syntax.Offset-1, 0)] // the offset counts the wrong byte
+	return fmt.Errorf("line %d is not valid JSON: %w", 1+bytes.Count(before, []byte("\n")), err)
 }
 
 func editGroups(list, add json.RawMessage) (kept []json.RawMessage, removed [][]string, _ error) {
