@@ -86,7 +86,7 @@ func (c *phonesCommand) list(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r, _, err := checkPhones(ctx, place, c.Env, listWait)
+	r, unchecked, err := checkPhones(ctx, place, c.Env, listWait)
 	phones := listPhones(r)
 	switch {
 	case err != nil && !errors.Is(err, askd.ErrNotPaired) && !errors.Is(err, askd.ErrIncomplete):
@@ -95,6 +95,8 @@ func (c *phonesCommand) list(ctx context.Context) error {
 		c.Note("%v", err)
 	case len(phones) == 0 && !c.json:
 		c.Note("%v", askd.ErrNotPaired)
+	case unchecked != nil && !c.json:
+		c.Note("the last two columns are unknown: %v", unchecked)
 	}
 	if c.json {
 		return askcmd.PrintJSON(c.Env.Stdout, phones)

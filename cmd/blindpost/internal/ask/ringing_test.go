@@ -92,17 +92,24 @@ func TestADeadSubscriptionIsReported(t *testing.T) {
 func TestStatusWithoutAPhoneOrARelay(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t).withFreshHome()
-	c.start("status").ends(1, "Nothing would ring.", "blindpost pair", c.state(), "blindpost hook install")
+	c.start("status").ends(1, "Nothing would ring.", "blindpost pair", "blindpost setup", c.state(), "blindpost hook install")
 	settings := filepath.Join(c.env().Variable("HOME"), ".claude", "settings.json")
 	ok(t, os.Mkdir(filepath.Dir(settings), 0o700))
 	ok(t, os.WriteFile(settings, []byte(`{"hooks":{"PermissionRequest":[{"hooks":[{"type":"command","command":"blindpost hook"}]}]}}`), 0o600))
 	c.start("status").ends(1, "Claude Code, in "+settings)
 	c.pair("phone")
 	eventually(t, "the open app", func() bool { return c.status().Rings })
-	c.start("status").ends(0, "only while the app stays open")
+	c.start("status").ends(0, "phone: no push subscription", "only while the app stays open")
 	c.relay.Stop(t)
 	c.start("status", "--timeout=1s").ends(1, "phone: push unknown", "It is not known")
-	c.start("phones").ends(0, "phone", "unknown")
+	c.start("phones").ends(0, "phone", "unknown", "the last two columns are unknown")
+}
+
+func TestAFailedPushLeavesTheVerdictOpen(t *testing.T) {
+	r := statusReport{Phones: []listedPhone{{Push: string(inbox.PushFailing)}}}
+	if got := r.verdict(); got != "It is not known whether a request would ring." {
+		t.Errorf("the verdict is %q", got)
+	}
 }
 
 func TestStatusNamesTheWrongClock(t *testing.T) {

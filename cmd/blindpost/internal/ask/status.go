@@ -186,7 +186,11 @@ func (r *statusReport) print(out io.Writer) error {
 		row("Background process", "process %d, %s", r.Process.PID, terminal.Plural(r.Process.Calls, "open call"))
 	}
 	for _, p := range r.Phones {
-		row("Phone", "%s: push %s, last contact %s%s", p.Name, p.pushWords(), p.contactWords(), p.failureWords())
+		push := "push " + p.pushWords()
+		if p.Push == string(inbox.NoSubscription) || p.Push == string(inbox.NoProvider) {
+			push = strings.Replace(p.pushWords(), "no ", "no push ", 1)
+		}
+		row("Phone", "%s: %s, last contact %s%s", p.Name, push, p.contactWords(), p.failureWords())
 	}
 	for _, h := range r.Hooks {
 		row("Hook", "%v", h)
@@ -209,7 +213,9 @@ func (r *statusReport) print(out io.Writer) error {
 func (r *statusReport) verdict() string {
 	pushed, unknown := false, false
 	for _, p := range r.Phones {
-		pushed, unknown = pushed || p.Push == pushWorks, unknown || p.Push == string(inbox.PushUnknown)
+		pushed = pushed || p.Push == pushWorks
+		// After a failure the next push may well succeed.
+		unknown = unknown || p.Push == string(inbox.PushUnknown) || p.Push == string(inbox.PushFailing)
 	}
 	switch {
 	case r.Rings && pushed:

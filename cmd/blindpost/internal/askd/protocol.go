@@ -159,7 +159,7 @@ type Failure struct {
 func (f *Failure) Error() string { return f.Text }
 
 // ErrNotPaired says that there is no phone to ask.
-var ErrNotPaired = &Failure{Text: "no phone is paired: run `blindpost pair`"}
+var ErrNotPaired = &Failure{Text: "no phone is paired: run `blindpost pair`, or `blindpost setup` if you have no relay yet"}
 
 func failure(err error) *Failure {
 	var f *Failure
