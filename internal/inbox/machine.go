@@ -18,6 +18,9 @@ type Config struct {
 
 // Machine is the state of an inbox. It is not safe for concurrent use. After any of its other methods, call Step.
 type Machine struct {
+	// congested is set by the [Service] while too many live messages wait for the transport.
+	congested bool
+
 	cfg    Config
 	phones []*phone
 	calls  []*Call // the open ones, oldest first

@@ -108,7 +108,7 @@ func lifetime(now time.Time, targets []*target) (longest time.Duration) {
 func (m *Machine) nextReply(now time.Time, p *phone) *Message {
 	p.wants = slices.DeleteFunc(p.wants, func(w want) bool { return m.wanted(p, w) == nil })
 	acks := slices.ContainsFunc(p.acks, (*ack).ready)
-	if p.offline || !acks && !p.needsList && len(p.wants) == 0 || !m.take(now, 0, false, m.livePaused) {
+	if p.offline || m.holdsLive() || !acks && !p.needsList && len(p.wants) == 0 || !m.take(now, 0, false, m.livePaused) {
 		return nil
 	}
 	if acks && !p.has(featureCards) {
@@ -119,12 +119,16 @@ func (m *Machine) nextReply(now time.Time, p *phone) *Message {
 
 // nextWithdrawal tells a connected phone that requests have ended. It is live, so that it wakes nobody.
 func (m *Machine) nextWithdrawal(now time.Time, p *phone) *Message {
-	if p.offline || !p.listChanged ||
+	if p.offline || m.holdsLive() || !p.listChanged ||
 		!m.take(now, shareKeptByWithdrawals, true, latest(m.livePaused, m.budget.nextList(len(m.phones), len(m.phones)))) {
 		return nil
 	}
 	return m.liveState(now, p)
 }
+
+// holdsLive reports whether live messages wait until the transport has caught up. Changes then merge into one list for
+// each phone, instead of queueing a list each.
+func (m *Machine) holdsLive() bool { return m.congested && m.stopped == nil }
 
 func (m *Machine) liveState(now time.Time, p *phone) *Message {
 	if p.has(featureCards) {

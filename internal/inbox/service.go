@@ -33,6 +33,9 @@ type Transport interface {
 // lastWords is how long a service that stops tries to send its withdrawals.
 const lastWords = time.Second
 
+// maxQueuedLive is how many live messages may wait for the transport before the machine holds back the next.
+const maxQueuedLive = 8
+
 // Service runs a [Machine] for concurrent callers, on the clock of package time.
 type Service struct {
 	transport Transport
@@ -46,6 +49,7 @@ type Service struct {
 	timer   *time.Timer
 	// jobs is the I/O that Run has yet to do, in order.
 	jobs       []func(*sync.WaitGroup)
+	queuedLive int // of the jobs
 	cancels    map[*Message]context.CancelFunc
 	callers    map[*Call]caller
 	onFeatures func(Key, []string)
@@ -123,7 +127,13 @@ func (s *Service) applyLocked(out Output, now time.Time) {
 
 func (s *Service) sendLocked(msg *Message) {
 	if msg.Live {
-		s.jobs = append(s.jobs, func(*sync.WaitGroup) { s.transport.Send(s.sending, msg) })
+		if s.queuedLive++; s.queuedLive >= maxQueuedLive {
+			s.machine.congested = true
+		}
+		s.jobs = append(s.jobs, func(*sync.WaitGroup) {
+			s.transport.Send(s.sending, msg)
+			s.liveSent()
+		})
 		return
 	}
 	ctx, cancel := context.WithCancel(s.sending)
@@ -139,6 +149,16 @@ func (s *Service) sendLocked(msg *Message) {
 			})
 		})
 	})
+}
+
+func (s *Service) liveSent() {
+	s.mu.Lock()
+	s.queuedLive--
+	caughtUp := s.queuedLive == 0 && s.machine.congested
+	s.mu.Unlock()
+	if caughtUp {
+		s.Update(func(m *Machine, _ time.Time) { m.congested = s.queuedLive >= maxQueuedLive })
+	}
 }
 
 func (s *Service) inBackgroundLocked(f func()) {

@@ -63,3 +63,35 @@ func TestAQueuedAnswer(t *testing.T) {
 		})
 	}
 }
+
+// slow is a transport whose live messages wait until it is released.
+type slow struct {
+	accepting
+	release chan struct{}
+	sent    atomic.Int64
+}
+
+func (s *slow) Send(context.Context, *inbox.Message) {
+	<-s.release
+	s.sent.Add(1)
+}
+
+func TestListsMergeBehindASlowTransport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		transport := &slow{release: make(chan struct{})}
+		s := inbox.NewService(inbox.Config{}, transport)
+		go s.Run(t.Context())
+		s.Update(func(m *inbox.Machine, now time.Time) { m.Connected(now, inbox.Link{MessageLimit: 1 << 30}) })
+		for range 100 {
+			s.Update(func(m *inbox.Machine, now time.Time) {
+				m.Receive(now, inbox.Payload{From: inbox.Key{1}, Kind: "inbox_request", Time: now, Live: true, Body: []byte(`{}`)})
+			})
+			time.Sleep(time.Second)
+		}
+		close(transport.release)
+		synctest.Wait()
+		if n := transport.sent.Load(); n != 9 {
+			t.Errorf("%d lists were sent, want the 8 that were queued and one for all later requests", n)
+		}
+	})
+}

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/askcmd"
@@ -41,6 +44,9 @@ func DaemonSubcommands() []cli.Subcommand {
 	}
 }
 
+// daemonGCPercent keeps the peak of memory low. The heap is a few megabytes, so a collection costs little.
+const daemonGCPercent = 33
+
 // RunDaemon is `blindpost daemon`.
 func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 	c := newDaemon(e)
@@ -62,6 +68,11 @@ func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 		place, err = place.Chosen(e)
 	}
 	if err == nil {
+		// The process mostly waits. With one processor, no second thread wakes up to look for work.
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+		if os.Getenv("GOGC") == "" {
+			defer debug.SetGCPercent(debug.SetGCPercent(daemonGCPercent))
+		}
 		err = place.Serve(ctx, c.idle)
 	}
 	if err != nil {
