@@ -110,7 +110,7 @@ func countWakeUps(ctx context.Context, relay, client int) (bench.Report, error) 
 	for _, step := range []struct {
 		wait time.Duration
 		sign float64
-	}{{30 * time.Second, -1}, {time.Minute, 1}} { // the first wait lets them settle
+	}{{30 * time.Second, -1}, {2 * time.Minute, 1}} { // they settle, and then Go forces one garbage collection
 		if err := backoff.Sleep(ctx, step.wait); err != nil {
 			return nil, err
 		}
@@ -124,7 +124,7 @@ func countWakeUps(ctx context.Context, relay, client int) (bench.Report, error) 
 				if err != nil {
 					return nil, err
 				}
-				r[key] += step.sign * float64(status.VoluntaryCtxtSwitches)
+				r[key] += step.sign * float64(status.VoluntaryCtxtSwitches) / 2
 			}
 		}
 	}

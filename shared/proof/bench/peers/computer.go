@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdh"
 	"crypto/rand"
@@ -114,7 +115,7 @@ func (c *computer) pair(ctx context.Context) error {
 	var running sync.WaitGroup
 	running.Go(func() { _ = p.client.Run(awake) }) // a phone that fails gets no list
 	p.sleep, c.phones = func() { cancel(); running.Wait() }, append(c.phones, p)
-	return p.await(ctx, 0)
+	return p.awaitList(ctx)
 }
 
 // phone takes cards as the web app does, and Skald's lists from a release that has no cards.
@@ -157,17 +158,17 @@ func (p *phone) send(ctx context.Context, r inboxtest.Payload) error {
 	return p.client.Send(ctx, payload, r.Live)
 }
 
-// await returns when the phone knows of n open requests.
-func (p *phone) await(ctx context.Context, n int) error {
+// awaitList returns when the computer knows what the phone can show.
+func (p *phone) awaitList(ctx context.Context) error {
 	for {
 		p.mu.Lock()
-		known := p.listed && max(p.list.Badge, len(p.cards.Cards())) >= n
+		known := p.listed
 		p.mu.Unlock()
 		if known {
 			return nil
 		}
 		if err := backoff.Sleep(ctx, 20*time.Millisecond); err != nil {
-			return fmt.Errorf("a phone does not get %d requests: %w", n, err)
+			return fmt.Errorf("a phone gets no list: %w", err)
 		}
 	}
 }
@@ -230,7 +231,7 @@ func timeToPush(binary string, open int) measurement {
 	})
 }
 
-// manyAsks starts all asks at once. When every phone shows them all, one phone approves them. The time is that until
+// manyAsks starts all asks at once. When all are open, one phone approves them. The time is that until
 // the last has ended, and the memory is the peak of the background process.
 func manyAsks(binary string, asks, phones int) measurement {
 	return atComputer(binary, phones, func(ctx context.Context, c *computer) (bench.Report, error) {
@@ -246,10 +247,11 @@ func manyAsks(binary string, asks, phones int) measurement {
 		}
 		var user errgroup.Group
 		user.Go(func() error {
-			for _, p := range c.phones {
-				if err := p.await(asking, asks); err != nil {
+			for said := []byte{}; !bytes.Contains(said, fmt.Appendf(nil, " %d open calls", asks)); {
+				if err := backoff.Sleep(asking, 250*time.Millisecond); err != nil {
 					return err
 				}
+				said, _ = c.command(asking, "daemon", "status").Output() // the next try may succeed
 			}
 			return c.phones[0].approveAll(asking)
 		})
