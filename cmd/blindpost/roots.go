@@ -31,9 +31,10 @@ func needsFallbackRoots(system string, getenv func(string) string, files []strin
 		files = []string{file}
 	}
 	for _, file := range files {
-		if f, err := os.Open(file); err == nil { //nolint:gosec // the user names the file
-			defer f.Close()
-			return !beginsWithCertificate(f)
+		if f, err := os.Open(file); err == nil {
+			found := beginsWithCertificate(f)
+			_ = f.Close()
+			return !found
 		}
 	}
 	return true
