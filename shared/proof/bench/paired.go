@@ -41,6 +41,12 @@ type durableRun struct {
 	check func() error
 }
 
+// Pusher is a relay whose pushes can be observed.
+type Pusher interface {
+	// AwaitPushes returns when the relay has sent all that it is going to.
+	AwaitPushes(ctx context.Context) error
+}
+
 // Durable measures [StoredRate] and [StoredCPU] with senders that each wait for the acknowledgement
 // of one message before they send the next. It sends a fixed number, so that servers of different
 // speed end with the same amount of data. The server is a broker, or a relay if b is nil.
@@ -74,6 +80,12 @@ func Durable(ctx context.Context, cfg Config, server Relay, b *Broker, perSender
 	}
 	l, n := watch.stop(), uint64(cfg.Senders*perSender)
 	out := Report{StoredRate: l.perSecond(n)}
+	if p, ok := server.(Pusher); ok {
+		if err := p.AwaitPushes(ctx); err != nil {
+			return nil, err
+		}
+		l = watch.stop() // the sender does not wait for a push, but the relay pays for it
+	}
 	out.cpuPer(StoredCPU, l, n)
 	return out, r.check()
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"time"
 
+	"blindpost/shared/base/backoff"
 	"blindpost/shared/proof/bench"
 )
 
@@ -115,12 +116,31 @@ func pushing(relay command, perSender int) measurement {
 			return nil, err
 		}
 		defer service.Close()
-		r, err := durable(service.receives(relay), nil, perSender)(ctx, p)
-		fmt.Fprintf(os.Stderr, "%d pushes for %d phones\n", service.count.Load(), sizes.Senders)
-		if err == nil && service.count.Load() < int64(sizes.Senders) {
-			err = errors.New("not every phone has got a push")
+		return against(service.receives(relay), func(ctx context.Context, s *server) (bench.Report, error) {
+			return bench.Durable(ctx, sizes, pusher{s, service}, nil, perSender)
+		})(ctx, p)
+	}
+}
+
+type pusher struct {
+	*server
+	service *pushService
+}
+
+// AwaitPushes waits until there was a push for each phone, and then none for a second.
+func (p pusher) AwaitPushes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for before := int64(0); ; {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return fmt.Errorf("only %d pushes have come: %w", before, err)
 		}
-		return r, err
+		count := p.service.count.Load()
+		if count == before && count >= int64(sizes.Senders) {
+			fmt.Fprintln(os.Stderr, count, "pushes were sent")
+			return nil
+		}
+		before = count
 	}
 }
 
