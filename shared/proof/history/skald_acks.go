@@ -9,13 +9,15 @@ import (
 
 // The peer's side of acknowledged delivery, as docs/skald-extension.md specifies it.
 
-// The fields of the extension: fAcks in Auth and AuthOk, the others in RelayFrame.
+// The fields of the extension: fAcks in Auth and AuthOk, fMessageLimit in AuthOk, the others in RelayFrame.
 const (
 	fAcks     protowire.Number = 1000
 	fEnvelope protowire.Number = 1000
 	fAck      protowire.Number = 1001
 	fResults  protowire.Number = 1002
 	fDelivery protowire.Number = 1003
+
+	fMessageLimit protowire.Number = 1004
 )
 
 const (

@@ -53,6 +53,9 @@ func parseProto(b []byte) (p proto) {
 		if kind == fAuthOk && at == fAcks {
 			at = 0 // which no field has
 		}
+		if kind == fAuthOk && at == fMessageLimit && p.numbers[0] == 1 { // only with acknowledged delivery
+			at = 2
+		}
 		if tag < 0 || int(at) >= len(p.bytes) {
 			return proto{}
 		}
