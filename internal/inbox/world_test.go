@@ -225,7 +225,7 @@ func (w *world) outage(d time.Duration) {
 	if !w.alive {
 		return
 	}
-	w.alive, w.workingSince = false, w.now.Add(d)
+	w.alive, w.workingSince = false, latest(w.now.Add(d), w.awake)
 	w.epoch++
 	noticed := latest(w.now, w.awake).Add(w.between(4*time.Second, 7*time.Second))
 	w.at(noticed, func() {
