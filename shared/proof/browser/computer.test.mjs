@@ -39,7 +39,7 @@ async function stage(t, { skew = 0, record = {} } = {}) {
       socket.post(frames.results(envelope.number, ...envelope.entries.map(({ live }) => (live && !s.online ? results.offline : results.accepted))));
     });
   });
-  const vault = { load: async () => s.record, save: async (state) => void (s.writes++, s.record = structuredClone(state)), held: () => [] };
+  const vault = { load: async () => s.record, save: async (state) => void (s.writes++, s.record = structuredClone(state)), held: () => [], clear: async () => {} };
   const push = { token: "subscription", relayHas: (_key, _refusal, dead) => s.dead.push(dead) };
   const computer = new Computer({ agent: hex(AGENT), relay: "wss://relay.invalid" }, { vault: () => vault }, push, {
     draw: () => computer.state && computer.advance(),
@@ -262,4 +262,13 @@ test("notifications replace each other, are kept whole, and can be cleared", asy
 test("a plain notification names only what would garble it", () => {
   for (const text of ["a\tb\u00a0c\u202fd\u3000e", "می\u200cخواهم क्\u200dष", "\u200fשלום\u200e", "🏴\u{e0067}\u{e0062}\u{e007f} 1\ufe0f\u20e3"]) assert.equal(plain(text), text);
   assert.equal(plain("a\r\nb\rc\x1b\u202e\ud800"), "a\nb⟨CR⟩c⟨ESC⟩⟨U+202E⟩⟨U+D800⟩");
+});
+
+test("a card's timer may fire after its computer was unpaired", async (t) => {
+  const s = await stage(t);
+  await s.connect();
+  await s.send("inbox_new", { requests: [request("Open", { left_ms: 60e3 }).inline] });
+  const [open] = s.open();
+  await s.computer.unpair();
+  assert.equal(s.computer.timeLeft(open), Infinity);
 });

@@ -80,6 +80,8 @@ func playKill(t *testing.T, u *run) {
 func (s *stage) wantEmptyMailboxes(c *crowd, households []*household) {
 	s.t.Helper()
 	s.eventually("everything is confirmed", func() bool { return s.unconfirmed.Load() == 0 })
+	// Messages whose senders were never told that they were accepted are not waited for above, and may still be draining.
+	s.eventually("the mailboxes are drained", func() bool { return s.relay.peek().one(s.t, "blindpost_mailbox_messages") == 0 })
 	c.dismiss()
 	before, _ := s.book.audit()
 	for _, h := range households {

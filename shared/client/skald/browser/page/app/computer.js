@@ -140,7 +140,8 @@ export class Computer {
    * @returns {number} In milliseconds; Infinity without a deadline.
    */
   timeLeft({ key }) {
-    const expires = [...this.state.requests ?? [], ...this.state.announced ?? []].find((item) => keyOf(item) === key)?.expires;
+    // The timer of a card can outlive the pairing, and with it the state.
+    const expires = [...this.state?.requests ?? [], ...this.state?.announced ?? []].find((item) => keyOf(item) === key)?.expires;
     return expires ? Math.max(expires - computerTime(this.state, Date.now()), 0) : Infinity;
   }
 
