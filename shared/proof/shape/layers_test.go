@@ -38,6 +38,9 @@ var layers = [][]string{
 	{"cmd", "infra", "examples"},
 }
 
+// buildOutput has copies of source files, in unpacked archives for example.
+var buildOutput = []string{"bin", "dist"}
+
 const proof = "shared/proof"
 
 // mayProve lists the test infrastructure that the commands bench and cost may import.
@@ -55,7 +58,7 @@ func TestImportsPointDown(t *testing.T) {
 		}
 		name := filepath.ToSlash(strings.TrimPrefix(path, root+"/"))
 		switch {
-		case e.IsDir() && (strings.HasPrefix(e.Name(), ".") && path != root || e.Name() == "testdata" || e.Name() == "cdk.out"):
+		case e.IsDir() && (strings.HasPrefix(e.Name(), ".") && path != root || e.Name() == "testdata" || slices.Contains(buildOutput, name) || e.Name() == "cdk.out"):
 			return fs.SkipDir
 		case e.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil
