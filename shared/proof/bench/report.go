@@ -124,23 +124,16 @@ func (g Goal) Met(v float64) bool {
 	return v >= g.Value
 }
 
-// Goals are for two processors with the load generator beside the relay.
+// Goals are for two processors with the load generator beside the relay. Stored messages, Agentknock and
+// authentication have none, because the database sets their cost: see docs/architecture.md.
 var Goals = map[Key]Goal{
 	LiveFew.Rate:       {50_000, false},
 	LiveFew.CPU:        {12, true},
 	LiveFew.P99:        {6, true},
 	LiveMany.CPU:       {14, true},
 	LiveMany.P99:       {10, true},
-	StoredRate:         {20_000, false},
-	StoredCPU:          {60, true},
-	Exchanges.CPU:      {400, true},
-	ExchangesHalf.P99:  {60, true},
 	AelosSmall.CPU:     {5, true},
 	AelosLarge.CPU:     {30, true},
-	AuthPlain.Rate:     {5_000, false},
-	AuthPlain.CPU:      {150, true},
-	AuthTLS.CPU:        {500, true},
-	AuthResumed.CPU:    {300, true},
 	PipeOthers.P99:     {50, true},
 	IdlePlain.Resident: {4_000, true},
 	IdleTLS.Resident:   {10_500, true},

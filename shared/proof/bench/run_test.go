@@ -406,7 +406,7 @@ func TestGoals(t *testing.T) {
 			t.Errorf("%s of %v: met is %v", c.key, c.v, got)
 		}
 	}
-	if len(Goals) != 24 {
+	if len(Goals) != 16 {
 		t.Errorf("%d goals", len(Goals))
 	}
 }

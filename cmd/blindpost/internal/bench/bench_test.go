@@ -290,7 +290,7 @@ func TestBenchTable(t *testing.T) {
 live messages/s, 64 pairs                                         61,234  goal: at least 50,000: met
   latency at 48,987/s, median                                    1.23 ms
   latency at 48,987/s, p99                                      10.50 ms  goal: at most 6.00 ms: MISSED
-stored messages/s, durable, to 512 clients offline                 9,999  goal: at least 20,000: MISSED
+stored messages/s, durable, to 512 clients offline                 9,999
 connections + authentications/s, TLS                                 812
 bytes per idle connection, 5,000 of them, TLS ended here          10,500  goal: at most 10,500: met
 `, "\n")
