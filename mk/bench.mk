@@ -11,7 +11,7 @@ bench-short: build
 PEERS_ROUNDS ?= 3
 PEERS_ONLY ?=
 bench-peers: build ## ratios to the last release, ntfy, nats-server, Centrifugo, mosquitto and bare Go, in a quarter of an hour; needs Debian, micromamba, Node 20 and the history of git
-	./.ci/bench peers $(PEERS_ROUNDS) '$(PEERS_ONLY)'
+	./.ci/bench peers '$(PEERS_ROUNDS)' '$(PEERS_ONLY)'
 
 bench-compare: ## two results of `blindpost bench --json`, BEFORE and AFTER; fails for what became worse by more than a tenth
 	@$(GO) run ./shared/proof/bench/compare $(BEFORE) $(AFTER)

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -159,11 +160,26 @@ func ntfyWakeUps(ctx context.Context, p place) (bench.Report, error) {
 	return r, err
 }
 
+// interruptible returns a command that gets a Ctrl-C when ctx ends, with its children. Chromium has a process
+// group of its own, so it would outlive a script that is killed before it can close the browser.
+func interruptible(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+	cmd.WaitDelay = 10 * time.Second
+	return cmd
+}
+
 // timeToCard runs the app in Chromium. It needs the repository as its working directory.
 func timeToCard(binary string, unread int) measurement {
 	return func(ctx context.Context, _ place) (bench.Report, error) {
-		cmd := exec.CommandContext(ctx, "node", "shared/proof/browser/start-time.mjs", fmt.Sprint(unread))
-		cmd.Env = append(os.Environ(), "APP_TEST_BINARY="+binary)
+		temp, err := os.MkdirTemp("", "peers-") // for the profile, which an interrupted browser leaves
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(temp)
+		cmd := interruptible(ctx, "node", "shared/proof/browser/start-time.mjs", fmt.Sprint(unread))
+		cmd.Env = append(os.Environ(), "APP_TEST_BINARY="+binary, "TMPDIR="+temp)
 		said, err := cmd.CombinedOutput()
 		var ms float64
 		if _, figure, _ := strings.Cut(string(said), "milliseconds to the card:"); err == nil {

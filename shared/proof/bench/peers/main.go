@@ -30,7 +30,9 @@ func main() {
 	flag.Parse()
 	err := errors.New("usage: peers [-rounds N] [-only PREFIX,...] BLINDPOST RELEASE")
 	switch args := flag.Args(); {
-	case len(args) == 2 && *rounds > 0:
+	case *rounds < 1:
+		err = fmt.Errorf("the number of rounds is %d, and must be at least 1", *rounds)
+	case len(args) == 2:
 		err = run(args[0], args[1], *only, *rounds)
 	case len(args) == 3: // see bare
 		err = serveBare(args[0], args[1], args[2])
@@ -50,11 +52,9 @@ func run(binary, released, only string, rounds int) error {
 	if err := errors.Join(err, errReleased); err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(comparisons(binary, released), func(c comparison) bool {
-		return !slices.ContainsFunc(strings.Split(only, ","), func(prefix string) bool { return strings.HasPrefix(c.name, prefix) })
-	})
-	if len(chosen) == 0 {
-		return fmt.Errorf("no comparison begins with %q; try start, hook, wake-ups, push, app, asks, live, stored, auth, exchanges or idle", only)
+	chosen, err := choose(comparisons(binary, released), only)
+	if err != nil {
+		return err
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(binary), "peers-") // on a disk, as /tmp may not be
 	if err != nil {
@@ -82,11 +82,35 @@ func run(binary, released, only string, rounds int) error {
 	return err
 }
 
+// choose returns the comparisons whose names begin with one of the prefixes in only.
+func choose(all []comparison, only string) ([]comparison, error) {
+	prefixes := strings.Fields(strings.ReplaceAll(only, ",", " "))
+	if len(prefixes) == 0 {
+		return all, nil
+	}
+	for _, prefix := range prefixes {
+		if !slices.ContainsFunc(all, func(c comparison) bool { return strings.HasPrefix(c.name, prefix) }) {
+			return nil, fmt.Errorf("no comparison begins with %q; there are %s", prefix, strings.Join(names(all), ", "))
+		}
+	}
+	return slices.DeleteFunc(all, func(c comparison) bool {
+		return !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(c.name, prefix) })
+	}), nil
+}
+
+func names(all []comparison) (names []string) {
+	for _, c := range all {
+		names = append(names, c.name)
+	}
+	return names
+}
+
 const notes = `
 Figures are medians of %d rounds. A ratio is Blindpost / peer within one round. CPU is the server's or the command's.
 A write of 4 KiB with its fsync waits %d us (median). A commit of Blindpost has two.
 
 As they are set up here:
+` + release + `     is the commit of Blindpost's last release
 ntfy         prints its help for the start; its subscriber and its server idle without TLS
 nats-server  authenticates nobody, checks no permission, stores nothing and does not name the sender
 JetStream    is nats-server with one stream and an fsync for each message; it detects no duplicate

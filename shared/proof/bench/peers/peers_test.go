@@ -3,8 +3,12 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"io"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
 	"testing"
@@ -64,6 +68,41 @@ func TestMissingFigureIsAnError(t *testing.T) {
 	if _, err := c.run(t.Context(), place{}, 1, io.Discard); err == nil {
 		t.Error("a measurement without its figure has passed")
 	}
+}
+
+func TestChoose(t *testing.T) {
+	for only, want := range map[string]string{"live,hook": "hook live-few live-many", "live, hook,": "hook live-few live-many", "stored-slow": "stored-slow"} {
+		chosen, err := choose(comparisons("new", "old"), only)
+		if got := strings.Join(names(chosen), " "); err != nil || got != want {
+			t.Errorf("%q chooses %q, %v; want %q", only, got, err, want)
+		}
+	}
+	if chosen, err := choose(comparisons("new", "old"), ""); err != nil || len(chosen) != len(comparisons("new", "old")) {
+		t.Errorf("no prefix chooses %v, %v", names(chosen), err)
+	}
+	for _, only := range []string{"stroed", "live,stroed"} {
+		if _, err := choose(comparisons("new", "old"), only); err == nil || !strings.Contains(err.Error(), `"stroed"`) || !strings.Contains(err.Error(), "stored-fast") {
+			t.Errorf("%q gives the error %v", only, err)
+		}
+	}
+}
+
+func TestInterruptedScriptCleansUp(t *testing.T) {
+	// As in run. Otherwise the script inherits an ignored SIGINT if the tests are a background job.
+	ctx, cancel := signal.NotifyContext(t.Context(), os.Interrupt)
+	defer cancel()
+	cmd := interruptible(ctx, "sh", "-c", "trap 'echo cleaned; exit' INT; echo ready; while :; do :; done")
+	out, err := cmd.StdoutPipe()
+	if err := errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	lines := bufio.NewScanner(out)
+	lines.Scan()
+	cancel()
+	if lines.Scan(); lines.Text() != "cleaned" {
+		t.Error("the script was ended before it could clean up")
+	}
+	_ = cmd.Wait() // it was interrupted
 }
 
 func TestPublish(t *testing.T) {
