@@ -23,7 +23,7 @@ var plots = []struct {
 		{"live, 64 pairs", "Live messages, 64 pairs"},
 		{"live, 1,000 pairs", "Live messages, 1,000 pairs"},
 		{"stored on disk", "Stored messages, to 512 sleeping phones"},
-		{"delivered from disk", "Stored messages, delivered and confirmed"},
+		{"delivered from disk", "Delivering those messages, with confirmation"},
 	}},
 }
 
