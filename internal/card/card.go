@@ -39,6 +39,8 @@ type Card struct {
 	Yes     string   `json:"yes,omitempty"`
 	No      string   `json:"no,omitempty"`
 	Options []Option `json:"options,omitempty"`
+	// Approvals is how many different phones must say yes to an approval. It is zero if one is enough.
+	Approvals int `json:"approvals,omitempty"`
 
 	// Choices are the answers to a question. With FreeText they are suggestions.
 	Choices  []string `json:"choices,omitempty"`
@@ -117,15 +119,25 @@ func (c Card) Check() error {
 		return fmt.Errorf("there is no card of the type %q", c.Type)
 	case strings.TrimSpace(c.Title) == "":
 		return errors.New("the request has no text")
+	case c.Approvals < 0 || c.Approvals == 1:
+		return errors.New("the number of approvals must be at least 2, or absent")
+	case c.IsGuarded() && (c.Type != Approval || len(c.Options) > 0):
+		return errors.New("only an approval without options can need more than a plain yes")
 	}
 	return nil
 }
+
+// IsGuarded reports whether the card needs more than a plain yes from one phone.
+func (c Card) IsGuarded() bool { return c.Approvals > 0 }
 
 // Needs returns the features that a phone must have named to be shown the card.
 func (c Card) Needs() []string {
 	needs := []string{"card." + string(c.Type)}
 	for _, b := range c.Blocks {
 		needs = append(needs, "block."+string(b.Type))
+	}
+	if c.Approvals > 0 {
+		needs = append(needs, "approvals")
 	}
 	slices.Sort(needs)
 	return slices.Compact(needs)

@@ -66,7 +66,11 @@ func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 	}
 	c := m.calls[i]
 	k.outcome = m.outcomeOf(now, c, p, a)
-	if k.outcome != Taken {
+	if k.outcome != Taken && k.outcome != Counted {
+		return
+	}
+	c.targetOf(p).approved = a.Yes
+	if k.outcome == Counted {
 		return
 	}
 	c.Answer = Answer{Response: a.Response, From: p.key, Cut: c.request.card.Cut, Request: c.request.id}
@@ -94,6 +98,9 @@ func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) Outcome 
 	}
 	if a.malformed || !r.card.Accepts(a.Response) || !c.any(func(t *target) bool { return t.phone == p && sawAll(t) }) {
 		return Refused
+	}
+	if a.Yes && c.approvals(func(t *target) bool { return t.phone == p }) < r.needed() {
+		return Counted
 	}
 	return Taken
 }

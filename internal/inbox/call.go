@@ -63,6 +63,8 @@ type target struct {
 	bodySent   int
 	// reminder is the message with which the request has rung again.
 	reminder *Message
+	// opened says that a person has opened the request on this phone, and approved that its yes counts.
+	opened, approved bool
 }
 
 // stored reports whether the relay has the message, or may have it and never tells.
@@ -93,6 +95,14 @@ func (c *Call) any(is func(*target) bool) bool { return slices.ContainsFunc(c.ta
 
 func (c *Call) all(is func(*target) bool) bool {
 	return !c.any(func(t *target) bool { return !is(t) })
+}
+
+// targetOf returns nil if the call is not for the phone.
+func (c *Call) targetOf(p *phone) *target {
+	if i := slices.IndexFunc(c.targets, func(t *target) bool { return t.phone == p }); i >= 0 {
+		return c.targets[i]
+	}
+	return nil
 }
 
 // targetsOf yields a phone's targets, oldest first.

@@ -25,6 +25,7 @@
 //
 //   - A yes counts only if it comes in time, from a chosen phone that is still paired, and for a card of which that
 //     phone was sent everything but a detail that is marked as cut. Machine.outcomeOf decides it.
+//   - A card that needs several approvals is approved only when that many phones have such a yes at the same time.
 //   - A phone rings, or the caller gets a [Warning] or an error.
 //   - After a failure nothing more is sent for the call. If its message may still arrive, the error wraps [ErrUnknown].
 //   - A notification that was accepted reaches a phone with the feature "notes" once, or that phone counts it as lost.

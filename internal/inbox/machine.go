@@ -270,7 +270,7 @@ func (m *Machine) Receive(now time.Time, in Payload) {
 			m.setMuted(p, said.Muted)
 		}
 	case kindOpened:
-		m.receiveOpened(in)
+		m.receiveOpened(p, in)
 	case kindReceived:
 		m.receiveReceipt(p, in)
 	case kindLogout:

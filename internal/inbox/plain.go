@@ -74,6 +74,9 @@ type plainList struct {
 
 func newPlainItem(r *request, label string) *plainItem {
 	c := r.whole
+	if c.IsGuarded() {
+		return &plainItem{err: errors.New("a Skald app can give only a plain yes")}
+	}
 	if c.Source != "" {
 		label += " · " + c.Source
 	}

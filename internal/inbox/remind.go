@@ -65,8 +65,9 @@ func (m *Machine) expireReminders(now time.Time) {
 	m.dropReminders(func(r *reminder) bool { return m.dueOrSchedule(now, r.next.Add(MaxQueuedAge)) })
 }
 
-// receiveOpened ends the reminders of what a person has opened, for all phones.
-func (m *Machine) receiveOpened(in Payload) {
+// receiveOpened ends the reminders of what a person has opened, for all phones. A request that needs several
+// approvals still rings on the others.
+func (m *Machine) receiveOpened(p *phone, in Payload) {
 	var opened struct {
 		Requests []string `json:"requests"`
 		Notes    []string `json:"notes"`
@@ -75,7 +76,10 @@ func (m *Machine) receiveOpened(in Payload) {
 	m.dropReminders(func(r *reminder) bool { return slices.Contains(opened.Notes, r.note.ID) })
 	for _, c := range m.calls {
 		if c.request != nil && slices.Contains(opened.Requests, c.request.id) {
-			c.request.opened = true
+			c.request.opened = c.request.needed() == 1
+			if t := c.targetOf(p); t != nil {
+				t.opened = true
+			}
 		}
 		if c.note != nil && slices.Contains(opened.Notes, c.note.id) {
 			c.note.opened = true
@@ -108,7 +112,10 @@ func (m *Machine) nextReminder(now time.Time, p *phone) *Message {
 // willRemind reports whether a request is going to ring again on a phone, unless somebody opens it first.
 func (t *target) willRemind() bool {
 	c := t.call
-	if c.request == nil || c.request.opened || t.reminder != nil {
+	if c.request == nil || t.reminder != nil {
+		return false
+	}
+	if c.request.opened || t.opened || t.approved {
 		return false
 	}
 	outlastsWait := c.deadline.IsZero() || c.deadline.Sub(c.began) > remindAfter

@@ -29,7 +29,7 @@ type request struct {
 	hash        string
 	// plain is made when the first phone needs it.
 	plain *plainItem
-	// opened says that a person has opened the request on some phone.
+	// opened says that a person has opened the request on some phone, whose yes would be enough.
 	opened bool
 }
 
@@ -90,7 +90,11 @@ func (m *Machine) Ask(now, deadline time.Time, id string, req Request) (*Call, e
 	}
 	sum := sha256.Sum256(r.body)
 	r.hash = base64.RawURLEncoding.EncodeToString(sum[:])
-	return m.begin(now, deadline, &Call{options: req.Options, request: r}), nil
+	c := &Call{options: req.Options, request: r}
+	if err := m.checkApprovals(c); err != nil {
+		return nil, err
+	}
+	return m.begin(now, deadline, c), nil
 }
 
 // fit returns a card within [card.MaxSize]. Only the last block is ever cut.
@@ -205,6 +209,8 @@ func (m *Machine) reviewRequest(now time.Time, c *Call) {
 		err = ErrInboxFull
 	case c.cancelled != nil:
 		err = m.unsent(c)
+	case c.isUnapprovable():
+		err = m.unapprovable(c)
 	case c.all(cannotAnswer) && c.any(shows):
 		err = c.targets[slices.IndexFunc(c.targets, shows)].result.Err
 	case c.all((*target).refused):
@@ -253,6 +259,7 @@ func (m *Machine) endRequest(now time.Time, c *Call, why string, err error) {
 			p.ended = append(p.ended[max(0, len(p.ended)-maxEnded+1):], ended{ID: c.request.id, Why: why})
 		}
 	}
+	c.endApprovals(err)
 	if m.cfg.Shared {
 		m.finished = append(m.finished[max(0, len(m.finished)-maxAcks+1):], c.request.id)
 	}

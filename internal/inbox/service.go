@@ -227,8 +227,8 @@ func (s *Service) Remember(features map[Key][]string, save func(Key, []string)) 
 	})
 }
 
-// Ask puts a request to the phones and returns the first answer. The deadline of ctx is the request's. When ctx ends,
-// the request is withdrawn, and if it was sent, the error is [ErrUnanswered] and wraps the cause of ctx.
+// Ask puts a request to the phones and returns the answer that settles it. The deadline of ctx is the request's. When ctx
+// ends, the request is withdrawn, and if it was sent, the error is [ErrUnanswered] and wraps the cause of ctx.
 func (s *Service) Ask(ctx context.Context, r Request) (Answer, error) {
 	id, err := s.transport.NewID()
 	if err != nil {

@@ -30,7 +30,7 @@ func TestSimulation(t *testing.T) {
 		simulateSeed(t, seed, &total)
 	}
 	t.Logf("%+v", total)
-	if n >= 100 && min(total.rung, total.told, total.approved, total.unknown, total.lost, total.copies) < 10 {
+	if n >= 100 && min(total.rung, total.told, total.approved, total.unknown, total.lost, total.copies, total.seconded, total.lapsed, total.overruled) < 10 {
 		t.Errorf("the schedules are too tame: %+v", total)
 	}
 }
@@ -50,10 +50,12 @@ func simulateSeed(t *testing.T, seed uint64, total *tally) {
 	w.simulate(total)
 	w = newWorld(seed, fail)
 	w.simulateOutbox(total)
+	w = newWorld(seed, fail)
+	w.simulateApprovals(total)
 }
 
 // tally counts what the schedules have reached.
-type tally struct{ rung, told, approved, unknown, lost, copies int }
+type tally struct{ rung, told, approved, unknown, lost, copies, seconded, lapsed, overruled int }
 
 func (w *world) simulate(total *tally) {
 	w.lossy = w.rng.IntN(2) == 0

@@ -107,6 +107,8 @@ type Answer struct {
 	Cut bool
 	// Request is the id of the request.
 	Request string
+	// Approvers are the phones whose yes has counted. They are also set for a request that has failed.
+	Approvers []Key
 }
 
 // Outcome is what an answer did.
@@ -119,6 +121,11 @@ const (
 	Late    Outcome = "late"
 	Refused Outcome = "refused"
 	Unknown Outcome = "unknown"
+
+	// Counted is a yes that waits for others. When the request ends, it becomes Taken, Overruled or Lapsed.
+	Counted   Outcome = "counted"
+	Overruled Outcome = "overruled"
+	Lapsed    Outcome = "lapsed"
 )
 
 // Priorities of a notification. Normal is the empty one.

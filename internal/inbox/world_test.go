@@ -60,6 +60,9 @@ type world struct {
 	disk    []byte
 	unsaved bool
 	runs    int
+
+	// received, if set, is called after each stored payload of a phone, with the calls that were open before it.
+	received func(in inbox.Payload, open []*call)
 }
 
 type held struct {
@@ -101,6 +104,7 @@ type device struct {
 	key      inbox.Key
 	cards    *inboxtest.Phone // nil for one that speaks only Skald
 	notes    bool             // it has inboxtest.NoteFeatures
+	features []string         // if they are neither of the above
 	list     []plainItem
 	clock    time.Duration
 	page     page
@@ -495,7 +499,9 @@ func (w *world) setPage(d *device, p page) {
 }
 
 func (w *world) requestList(d *device) {
-	if d.notes {
+	if d.features != nil {
+		w.fromPhone(d, inboxtest.ConnectedWith(d.features))
+	} else if d.notes {
 		w.fromPhone(d, d.cards.ConnectedWithNotes())
 	} else if d.cards != nil {
 		w.fromPhone(d, inboxtest.Connected())
@@ -523,6 +529,9 @@ func (w *world) flush(d *device) {
 			d.outbox = slices.DeleteFunc(d.outbox, func(p inbox.Payload) bool { return p.ID == in.ID })
 			open := slices.DeleteFunc(slices.Clone(w.calls), func(c *call) bool { return c.Done })
 			w.m.Receive(w.now, in)
+			if w.received != nil {
+				w.received(in, open)
+			}
 			for _, c := range open {
 				if c.Done {
 					w.settledBy(c, d, in)

@@ -14,6 +14,9 @@ import (
 // Features are those of a web app that shows cards.
 var Features = []string{"cards", "card.approval", "card.question", "card.form", "block.text", "block.code", "block.markdown", "block.diff"}
 
+// GuardFeatures are those of a web app that also shows cards which need more than a plain yes.
+var GuardFeatures = append(slices.Clone(NoteFeatures), "approvals")
+
 // Payload is what the phone wants sent to the computer.
 type Payload struct {
 	Kind string
@@ -51,8 +54,11 @@ type Phone struct {
 }
 
 // Connected returns what the phone sends when it or the computer has connected.
-func Connected() Payload {
-	return Payload{Kind: "inbox_request", Body: map[string]any{"features": Features}, Live: true}
+func Connected() Payload { return ConnectedWith(Features) }
+
+// ConnectedWith is [Connected] for a phone with other features.
+func ConnectedWith(features []string) Payload {
+	return Payload{Kind: "inbox_request", Body: map[string]any{"features": features}, Live: true}
 }
 
 // Receive handles a payload, and returns the fetch or the receipt that is due, if any.

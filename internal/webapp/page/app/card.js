@@ -98,6 +98,7 @@ export class Card {
     const warnings = cautions(request, body, [this.#body, ...controls]);
     this.#footer.append(h("p", { className: "subject" }, foreignText(excerpt(body.title) || "(no text)", titleMode(body))));
     if (warnings.length > 0) this.#footer.append(h("p", { className: "caution" }, warnings.join(" ")));
+    if (body.approvals) this.#footer.append(h("p", { className: "note terms" }, `It needs a yes from ${body.approvals} phones. One no ends it.`));
     this.#footer.append(this.#note, ...controls);
     if (!request.sensitive) keepDraft(computer, request.key, this.#footer);
     this.name = CARDS[body.type].name;

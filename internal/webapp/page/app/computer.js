@@ -326,6 +326,30 @@ export class Computer {
     });
   }
 
+  /**
+   * @param {string} key
+   * @returns {Entry | undefined} This phone's latest answer to a request, if that is a yes which waits for other phones.
+   */
+  waitingYes(key) {
+    const entry = this.state.log.findLast((each) => each.request === key && fateOf(each) !== "failed");
+    return entry && this.status !== "out" && fateOf(entry) === "waiting" ? entry : undefined;
+  }
+
+  /**
+   * Says no to a request for which this phone's yes waits.
+   * @param {string} key
+   */
+  rejectInstead(key) {
+    return this.#phone.submit(() => {
+      const yes = this.waitingYes(key);
+      const hash = this.state.announced?.find(({ id }) => id === key)?.hash;
+      if (!yes || !hash) throw new Error("This request is no longer open, so nothing was sent.");
+      const ref = crypto.randomUUID();
+      const entry = { request: key, ref, yes: false, source: yes.source, verdict: "Rejected" };
+      return { kind: "inbox_answer", body: { request_id: key, hash, yes: false, id: ref }, shown: yes.text, entry };
+    });
+  }
+
   #inboxRequest() {
     const { seen, muted = [] } = this.state;
     return { features, seen, ...(muted.length > 0 && { muted }), ...(this.lost > 0 && { lost: this.lost }) };

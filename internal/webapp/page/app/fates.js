@@ -14,6 +14,12 @@ const ENDS = new Map([
   ["terminal", { label: "Answered at the computer" }],
 ]);
 
+/** @type {Map<unknown, Badge>} How a request has ended after this phone's yes, which was not enough alone. */
+const OUTLIVED = new Map([
+  ["overruled", { label: "Rejected", note: "A no has ended the request.", tone: "warn" }],
+  ["lapsed", { label: "Not approved", note: "The request ended before enough phones had said yes.", tone: "warn" }],
+]);
+
 /** @type {(why: string) => Badge} */
 export const describeEnd = (why) => ENDS.get(why) ?? { label: "Ended" };
 
@@ -26,6 +32,10 @@ export function describeAnswer(entry) {
   switch (fateOf(entry)) {
     case "settled":
       return { label: verdict, tone: saidYes(entry) ? "good" : "bad" };
+    case "waiting":
+      return { label: "Waiting for another phone", note: "It counts, but the request needs more than that." };
+    case "outlived":
+      return OUTLIVED.get(entry.outcome) ?? { label: "Ended", note: "The computer has not said whether enough phones did.", tone: "warn" };
     case "passed":
       return { label: "Passed on", note: "The program that asked has your answer. An answer at the computer may have come first." };
     case "late":

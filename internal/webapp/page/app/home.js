@@ -59,14 +59,14 @@ function pairingElement(computer, unpair) {
 
 /**
  * @param {Waiting} item
- * @param {(item: Waiting) => void} show
+ * @param {(computer: Computer, key: string) => void} show
  */
 function requestRow(item, show) {
   const { request } = item.open;
   // A screen reader would read the row again with each second of the countdown.
   const clock = h("span", { className: "clock", ariaHidden: "true" });
   const kind = h("span", { className: "note" }, request ? CARDS[bodyOf(request).type].name : "Not loaded yet", clock);
-  return h("li", {}, h("button", { type: "button", className: "entry waiting", onclick: () => show(item) },
+  return h("li", {}, h("button", { type: "button", className: "entry waiting", onclick: () => show(item.computer, item.open.key) },
     h("span", { className: "dot" }, spoken("New: ")), h("span", { className: "lines" }, titleOf(item.open), kind), icon("forward")));
 }
 
@@ -93,9 +93,17 @@ const unsentElement = ({ computer, entry }) => h("div", { className: "banner uns
     "” has not been sent yet. Keep the app open until it is."));
 
 /**
+ * @param {{computer: Computer, entry: Entry}} answer
+ * @param {(computer: Computer, key: string) => void} show
+ */
+const countedElement = ({ computer, entry }, show) => h("div", { className: "banner counted" },
+  h("p", {}, h("b", {}, foreignText(computer.state.name)), ": You said yes to “", foreignText(excerpt(entry.text)), "”. It waits for another phone."),
+  button("Show", "quiet", () => show(computer, entry.request ?? "")));
+
+/**
  * @param {Computer[]} computers
  * @param {Waiting[]} waiting
- * @param {{showRequest: (item: Waiting) => void, unpair: (computer: Computer) => void}} actions
+ * @param {{showRequest: (computer: Computer, key: string) => void, unpair: (computer: Computer) => void}} actions
  */
 export function drawHome(computers, waiting, { showRequest, unpair }) {
   follow($("requests"), [...Map.groupBy(waiting, groupOf)], ([group]) => group,
@@ -107,10 +115,13 @@ export function drawHome(computers, waiting, { showRequest, unpair }) {
   const unsent = computers.filter(({ status }) => status !== "out")
     .flatMap((computer) => computer.state.log.filter((entry) => entry.ref && fateOf(entry) === "sending").map((entry) => ({ computer, entry })));
   follow($("unsent"), unsent, ({ entry }) => entry.ref ?? "", unsentElement);
+  const counted = computers.flatMap((computer) => computer.state.log
+    .filter((entry) => fateOf(entry) === "waiting" && entry === computer.waitingYes(entry.request ?? "")).map((entry) => ({ computer, entry })));
+  follow($("counted"), counted, ({ entry }) => entry.ref ?? "", (answer) => countedElement(answer, showRequest));
 
   const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out");
   follow($("pairings"), unusable, ({ agent, status }) => agent + (status === "out"), (computer) => pairingElement(computer, unpair));
   follow($("losses"), computers.filter(({ lost }) => lost > 0), ({ agent, lossWords }) => agent + lossWords, lossElement);
-  $("idle").hidden = waiting.length > 0 || unusable.length > 0 || !computers.every((computer) => computer.isUpToDate);
+  $("idle").hidden = waiting.length + counted.length + unusable.length > 0 || !computers.every((computer) => computer.isUpToDate);
   $("idle").classList.toggle("first-use", computers.every(({ state }) => state.log.length === 0));
 }

@@ -72,7 +72,7 @@ import { cut } from "./text.js";
  * @property {number} [dropped] How many have left the log unread.
  * @property {Recent} [recent]
  *
- * @typedef {"sending" | "sent" | "settled" | "passed" | "late" | "refused" | "failed"} Fate
+ * @typedef {"sending" | "sent" | "settled" | "passed" | "late" | "refused" | "failed" | "waiting" | "outlived"} Fate
  * @typedef {(entry: object) => {log: Entry[]}} Logged Adds an entry to the log.
  */
 
@@ -80,7 +80,12 @@ export const WINDOW = crypto.randomUUID();
 const MAX_MISSED = 50;
 
 /** @type {Map<unknown, Fate>} */
-const OUTCOMES = new Map([["taken", "settled"], ["passed", "passed"], ["late", "late"], ["refused", "refused"]]);
+const OUTCOMES = new Map([
+  ["taken", "settled"], ["passed", "passed"], ["late", "late"], ["refused", "refused"],
+  ["counted", "waiting"], ["overruled", "outlived"], ["lapsed", "outlived"], ["untold", "outlived"],
+]);
+/** The outcomes that a later ack replaces. "untold" is the app's own, for a counted yes whose request has left the list. */
+const PROVISIONAL = [undefined, "", "counted", "untold"];
 
 /** @type {(list: unknown) => any[]} */
 const listOf = (list) => (Array.isArray(list) ? list : []);
@@ -131,7 +136,8 @@ function relisted(state, lists, time, ended = []) {
       why: asText(ended.find((end) => end?.id === keyOf(request))?.why) || (isExpired(request, time) ? "expired" : ""),
     }));
   const kept = (state.missed ?? []).filter(({ key }) => !open.has(key) && !gone.some((other) => other.key === key));
-  return { ...lists, missed: [...kept, ...gone].slice(-MAX_MISSED) };
+  const log = state.log.map((entry) => (fateOf(entry) === "waiting" && !open.has(entry.request ?? "") ? { ...entry, outcome: "untold" } : entry));
+  return { ...lists, log, missed: [...kept, ...gone].slice(-MAX_MISSED) };
 }
 
 /**
@@ -170,12 +176,12 @@ function afterAnnouncement({ requests, ts }, state) {
  */
 function afterState({ ts, open, ended, acks, numbered }, state) {
   const outcomes = new Map(listOf(acks).filter((ack) => typeof ack?.ref_id === "string").map((ack) => [ack.ref_id, asText(ack.outcome)]));
-  const log = state.log.map((entry) => (outcomes.has(entry.ref) && !entry.outcome ? { ...entry, outcome: outcomes.get(entry.ref) } : entry));
+  const log = state.log.map((entry) => (outcomes.has(entry.ref) && PROVISIONAL.includes(entry.outcome) ? { ...entry, outcome: outcomes.get(entry.ref) } : entry));
   const known = new Map((state.announced ?? []).map((item) => [item.id, item]));
   const lists = Array.isArray(open)
     ? { requests: [], announced: readAnnounced(open, ts).map((item) => (known.get(item.id)?.hash === item.hash ? { ...item, ...known.get(item.id), expires: item.expires } : item)) }
     : { requests: state.requests ?? [], announced: [...known.values()].filter(({ id }) => !listOf(ended).some((end) => end?.id === id)) };
-  return { log, ...relisted(state, lists, ts, listOf(ended)), ...counted(state, numbered, false) };
+  return { ...relisted({ ...state, log }, lists, ts, listOf(ended)), ...counted(state, numbered, false) };
 }
 
 /**

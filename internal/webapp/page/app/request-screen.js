@@ -6,7 +6,7 @@ import { identityOf } from "./computer.js";
 import { $, follow, foreignText, h, icon, setText } from "./dom.js";
 import { decisionOf, describeAnswer, describeEnd } from "./fates.js";
 import { originOf, titleOf } from "./home.js";
-import { answeredKeys, saidYes } from "./record.js";
+import { answeredKeys, fateOf, saidYes } from "./record.js";
 import { excerpt } from "./text.js";
 
 /** @import { Computer, Open } from "./computer.js" */
@@ -41,7 +41,8 @@ function outcomeOf(computer, key, open) {
   if (answer) {
     const fate = describeAnswer(answer);
     const note = [decisionOf(answer), fate.note].join(" ").trim();
-    const symbol = saidYes(answer) ? "yes" : "no";
+    const said = saidYes(answer) ? "yes" : "no";
+    const symbol = fateOf(answer) === "waiting" ? "clock" : said;
     return { ...fate, title: answer.text, note, symbol: fate.tone === "warn" ? "warning" : symbol };
   }
   const gone = "This request is no longer open.";
@@ -106,6 +107,7 @@ export class RequestScreen {
     const fate = lost && describeAnswer(lost);
     setText($("returned"), fate ? `${fate.label}. ${fate.note}` : "");
     if (!request) this.#drawOutcome(outcomeOf(computer, key, own?.open), own ? [] : waiting);
+    $("reject-instead").hidden = !computer.waitingYes(key);
     if (!isNew) return;
     scrollTo(0, 0);
     (this.card?.element.querySelector("h2") ?? $("outcome-label")).focus({ preventScroll: true });
@@ -129,6 +131,6 @@ export class RequestScreen {
     setText($("next-heading"), others.length > 1 ? `Next of ${others.length}` : "Next");
     $("done").classList.toggle("primary", !this.next);
     // These buttons appear where Approve has just been.
-    for (const id of ["next", "done"]) $(id).ariaDisabled = String(!this.isSettled());
+    for (const id of ["next", "done", "reject-instead"]) $(id).ariaDisabled = String(!this.isSettled());
   }
 }

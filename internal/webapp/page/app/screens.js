@@ -258,7 +258,7 @@ export class Screens {
     const isSource = this.#navigation.route.source !== undefined;
     if (this.view === "history") this.#history?.draw(computer && isSource ? [computer] : app.computers);
     if (this.view !== "home") return;
-    drawHome(app.computers, waiting, { showRequest: (item) => this.#showRequest(item.computer, item.open.key), unpair });
+    drawHome(app.computers, waiting, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
     drawSources(app.computers, this.#showsAllSources, (source) => this.#showSource(source));
   }
 
@@ -319,6 +319,7 @@ export class Screens {
     this.onClick("dismiss", () => {});
     this.onClick("reconnect", () => reconnect(app.computers, app.attention.tapped));
     this.onClick("done", () => this.#request.isSettled() && this.go(HOME));
+    this.onClick("reject-instead", () => this.#request.isSettled() && this.#computer?.rejectInstead(this.#navigation.route.key ?? ""));
     this.onClick("next", () => {
       const { next } = this.#request;
       if (next && this.#request.isSettled()) this.#showRequest(next.computer, next.open.key);

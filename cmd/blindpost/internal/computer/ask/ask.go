@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -37,6 +38,7 @@ func newAsk(e cli.Env) *askCommand {
 		return nil
 	})
 	c.BoolVar(&q.FreeText, "text", false, "ask for a free-text answer")
+	c.ApprovalFlags()
 	return c
 }
 
@@ -54,6 +56,9 @@ func RunAsk(ctx context.Context, e cli.Env, args []string) int {
 		return c.failed(failureStatus(ctx, err), err)
 	}
 	o := outcome{Status: string(answer.Decision), Phone: answer.Phone, Cut: answer.Cut}
+	if c.Given("approvals") {
+		o.ApprovedBy = answer.Approvers
+	}
 	if answer.Decision == daemon.Answered {
 		o.Answer = &answer.Text
 	} else {
@@ -75,6 +80,8 @@ func (c *askCommand) read(ctx context.Context, args []string) error {
 	switch {
 	case err != nil:
 		return err
+	case c.ApprovalFlag() != "" && (q.FreeText || len(q.Choices) > 0):
+		return fmt.Errorf("%s is for an approval, so it must not be combined with --choice or --text", c.ApprovalFlag())
 	case len(q.Choices) == 1 && !q.FreeText:
 		// Also what `ask "$text" --detail more` becomes if $text is "--choice".
 		return errors.New("one --choice is no choice: give two, or add --text")
@@ -106,7 +113,7 @@ func (c *askCommand) print(o outcome) error {
 		if o.Reason != "" {
 			o.Reason = ": " + terminal.Sanitize(o.Reason)
 		}
-		c.Note("%s on %s%s", o.Status, o.Phone, o.Reason)
+		c.Note("%s on %s%s", o.Status, cmp.Or(strings.Join(o.ApprovedBy, ", "), o.Phone), o.Reason)
 		return nil
 	}
 	answer := *o.Answer

@@ -52,14 +52,15 @@ func (s *sender) parseText(args []string) (text string, fromInput bool, _ error)
 
 // outcome is what --json prints.
 type outcome struct {
-	Status   string           `json:"status"`
-	Answer   *string          `json:"answer,omitempty"`
-	Reason   string           `json:"reason,omitempty"`
-	Phone    string           `json:"phone,omitempty"`
-	Cut      bool             `json:"cut,omitempty"`
-	Error    string           `json:"error,omitempty"`
-	Unknown  bool             `json:"unknown,omitempty"`
-	Warnings []daemon.Warning `json:"warnings,omitempty"`
+	Status     string           `json:"status"`
+	Answer     *string          `json:"answer,omitempty"`
+	Reason     string           `json:"reason,omitempty"`
+	Phone      string           `json:"phone,omitempty"`
+	ApprovedBy []string         `json:"approved_by,omitempty"`
+	Cut        bool             `json:"cut,omitempty"`
+	Error      string           `json:"error,omitempty"`
+	Unknown    bool             `json:"unknown,omitempty"`
+	Warnings   []daemon.Warning `json:"warnings,omitempty"`
 }
 
 func (s *sender) printOutcome(o outcome) error {

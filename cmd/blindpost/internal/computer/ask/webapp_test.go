@@ -15,15 +15,18 @@ import (
 // webApp is a phone that speaks cards, as the web app does.
 type webApp struct {
 	*phone
-	state inboxtest.Phone
+	state    inboxtest.Phone
+	features []string
 	// These are guarded by the phone's mutex.
 	known bool // the computer has its features
 	read  int  // how many notifications the test has seen
 }
 
-func (c *computer) pairApp(name string) *webApp {
+func (c *computer) pairApp(name string) *webApp { return c.pairAppWith(name, inboxtest.NoteFeatures) }
+
+func (c *computer) pairAppWith(name string, features []string) *webApp {
 	c.t.Helper()
-	a := &webApp{phone: &phone{t: c.t, name: name, sleep: func() {}}}
+	a := &webApp{features: features, phone: &phone{t: c.t, name: name, sleep: func() {}}}
 	a.client = must(skald.NewClient(skald.ClientConfig{URL: "wss://" + c.relay.Address, Platform: skald.PlatformAndroid, Config: skald.Config{
 		Store: &skald.MemoryStore{}, Dial: skald.DialOptions{TLSConfig: c.relay.TLS()}, OnEvent: a.handle,
 	}}))
@@ -37,7 +40,9 @@ func (a *webApp) handle(ctx context.Context, e skald.Event) {
 	var replies []inboxtest.Payload
 	switch e := e.(type) {
 	case skald.Connected, skald.PresenceChange:
-		replies = append(replies, a.state.ConnectedWithNotes())
+		request := a.state.ConnectedWithNotes()
+		request.Body.(map[string]any)["features"] = a.features
+		replies = append(replies, request)
 	case skald.Message:
 		replies = must(a.state.Receive(string(e.Payload.Kind), e.Payload.Body))
 		a.keep(e.Payload)

@@ -51,13 +51,15 @@ type Answer struct {
 	Text string
 	// Phone is the name of the phone that has answered.
 	Phone string
+	// Approvers names all phones that have said yes, if the request is approved.
+	Approvers []string
 	// Cut says that the phone has shown only the beginning of the detail, marked as cut.
 	Cut bool
 	// Response also has the chosen option, and the answers to a form.
 	Response card.Response
 }
 
-// Ask shows a question on the phones, and waits for the first answer. Its errors match [ErrInvalid], [ErrTooLarge],
+// Ask shows a question on the phones, and waits for an answer. Its errors match [ErrInvalid], [ErrTooLarge],
 // [ErrCannotShow], [ErrTimeout], [ErrNotPaired] and [ErrUnknown]. An answer that comes after ctx has ended does not count.
 func (c Client) Ask(ctx context.Context, q Question, o Options) (Answer, error) {
 	q, err := q.cleaned(o.Warn)
@@ -73,7 +75,7 @@ func (c Client) Ask(ctx context.Context, q Question, o Options) (Answer, error) 
 		r.Card.Source = q.Source
 		return c.AskCard(ctx, r.Card, o, nil)
 	}
-	call := o.call(opAsk, AnswerTime)
+	call := o.askCall()
 	call.Request = plain
 	// The background process makes the whole card. The detail does not change which answers fit.
 	plain.Detail = ""
@@ -92,9 +94,18 @@ func (c Client) AskCard(ctx context.Context, shown card.Card, o Options, deliver
 	if err := shown.Check(); err != nil {
 		return Answer{}, invalid(err.Error())
 	}
-	call := o.call(opAsk, AnswerTime)
+	call := o.askCall()
 	call.Card = &shown
 	return c.ask(ctx, call, shown, deliver)
+}
+
+// askCall leaves out what a plain yes satisfies, so that an older process can serve such a call.
+func (o Options) askCall() wireCall {
+	call := o.call(opAsk, AnswerTime)
+	if o.Approvals > 1 {
+		call.Approvals = o.Approvals
+	}
+	return call
 }
 
 func (c Client) ask(ctx context.Context, call wireCall, shown card.Card, deliver func(Answer) inbox.Outcome) (Answer, error) {
@@ -134,6 +145,10 @@ func answerTo(shown card.Card, r wireReply) (Answer, error) {
 		answer.Decision = Rejected
 	case shown.Type == card.Approval:
 		answer.Decision = Approved
+		answer.Approvers = r.Approvers
+		if r.Approvers == nil { // an older process names only the phone that has decided
+			answer.Approvers = []string{r.Phone}
+		}
 	}
 	return answer, nil
 }

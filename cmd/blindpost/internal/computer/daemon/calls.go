@@ -81,17 +81,19 @@ func (s *server) ask(ctx context.Context, c caller, in *skald.Inbox, call wireCa
 		return wireReply{}, err
 	}
 	r.Confirm = call.Confirm
+	r.Card.Approvals = max(r.Card.Approvals, call.Approvals)
 	a, err := inbox.Of(in).Ask(ctx, r)
-	if errors.Is(err, skald.ErrUnanswered) || (err == nil && len(in.Phones()) > 1) {
+	hasOthers := len(in.Phones()) > 1 && (err == nil || len(a.Approvers) > 0)
+	if errors.Is(err, skald.ErrUnanswered) || hasOthers {
 		// A phone that slept has the card until its expiry, and must find somebody who says that it is gone.
 		s.mu.Lock()
 		s.stayLocked(call.Deadline)
 		s.mu.Unlock()
 	}
 	if err != nil {
-		return wireReply{}, err
+		return wireReply{}, s.askFailure(err, a.Approvers, r.Card.Approvals)
 	}
-	reply := wireReply{Response: &a.Response, Phone: s.name(a.From),
+	reply := wireReply{Response: &a.Response, Phone: s.name(a.From), Approvers: s.names(a.Approvers),
 		Answer: &skald.Answer{Approved: a.Yes && r.Card.Type == card.Approval, Text: a.Text, From: a.From, Cut: a.Cut}}
 	if call.Confirm {
 		reply.after = func(ctx context.Context) { inbox.Of(in).Confirm(a, c.outcome(ctx)) }

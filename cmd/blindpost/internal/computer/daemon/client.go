@@ -63,6 +63,9 @@ type Options struct {
 	Queue bool
 	// Repeat, unless it is zero, is the time after which a notification rings again until a phone has opened it.
 	Repeat time.Duration
+
+	// Approvals is how many different phones must say yes to a request. Zero means one.
+	Approvals int
 }
 
 func (o Options) call(op operation, defaultTimeout time.Duration) wireCall {

@@ -74,6 +74,8 @@ type Failure struct {
 	Unavailable, OutboxFull bool `json:",omitempty"`
 	// Refused says that nothing listens at the relay's address.
 	Refused, NotAdmitted bool `json:",omitempty"`
+	// Invalid says that the call itself is wrong.
+	Invalid bool `json:",omitempty"`
 	// Again says that the process has ended under the call, and that another may serve it. Displaced says that
 	// the reason is a copy of the state, which has taken the connection.
 	Again, Displaced bool `json:",omitempty"`
@@ -84,6 +86,8 @@ func (f *Failure) Error() string { return f.Text }
 // Is reports whether the failure is of the kind that target names.
 func (f *Failure) Is(target error) bool {
 	switch target {
+	case ErrInvalid:
+		return f.Invalid
 	case ErrTimeout:
 		return f.TimedOut
 	case ErrTooLarge:

@@ -51,6 +51,9 @@ type wireCall struct {
 	Card         *card.Card         `json:",omitempty"`
 	Notification inbox.Notification `json:",omitzero"`
 
+	// Approvals is as in [card.Card], for either form of opAsk.
+	Approvals int `json:",omitempty"`
+
 	// Phones names the chosen phones; none means all. The next five are as in [inbox.Options].
 	Phones         []string      `json:",omitempty"`
 	ConnectTimeout time.Duration `json:",omitempty"`
@@ -124,6 +127,8 @@ type wireReply struct {
 	// Response is the whole answer, and Answer the part of it that every release knows.
 	Answer   *skald.Answer  `json:",omitempty"`
 	Response *card.Response `json:",omitempty"`
+	// Approvers names the phones that have said yes.
+	Approvers []string `json:",omitempty"`
 	// Phone has answered, paired or was removed.
 	Phone  string  `json:",omitempty"`
 	Phones []Phone `json:",omitempty"`

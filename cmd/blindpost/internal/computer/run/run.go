@@ -52,6 +52,7 @@ func newCommand(e cli.Env) *command {
 	c.Lookup("require-push").Usage = "with --ask, fail if a phone is offline and cannot ring"
 	c.QueueFlag()
 	c.BoolVar(&c.ask, "ask", false, "run the command only after a yes")
+	c.ApprovalFlags()
 	c.StringVar(&c.on, "on", "always", "`when` to report: failure or always")
 	c.StringVar(&c.title, "title", "", "`name` of the job (default: the program's name)")
 	c.SourceFlag(&c.source)
@@ -125,6 +126,8 @@ func (c *command) read(args []string) error {
 		return errors.New("--on must be failure or always")
 	case !c.ask && c.Given("timeout"):
 		return errors.New("--timeout is for --ask; to limit the command, run it with timeout(1)")
+	case !c.ask && c.ApprovalFlag() != "":
+		return fmt.Errorf("%s must be combined with --ask", c.ApprovalFlag())
 	case !c.ask && c.Given("require-push"):
 		return errors.New("--require-push is for --ask, because a report that fails leaves the command's exit status as it is")
 	}

@@ -5,7 +5,7 @@ import { drawCode, drawProse } from "./code.js";
 import * as controls from "./controls.js";
 import { drawDiff, OPS } from "./diff.js";
 import { drawMarkdown } from "./markdown.js";
-import { boolean, list, object, string } from "./shape.js";
+import { boolean, integer, list, object, string } from "./shape.js";
 
 /** @import { Request } from "../requests.js" */
 /** @import { Shape } from "./shape.js" */
@@ -27,6 +27,7 @@ import { boolean, list, object, string } from "./shape.js";
  * @property {string} [yes]
  * @property {string} [no]
  * @property {Option[]} [options]
+ * @property {number} [approvals]
  * @property {string[]} [choices]
  * @property {boolean} [free_text]
  * @property {Question[]} [questions]
@@ -51,7 +52,7 @@ const line = object({ op: (op) => string(op) && Object.hasOwn(OPS, op), parts: l
 
 /** @type {Record<string, CardType>} */
 export const CARDS = {
-  approval: { name: "Approval", members: { yes: string, no: string, options: list(option) }, controls: controls.approval },
+  approval: { name: "Approval", members: { yes: string, no: string, options: list(option), approvals: integer }, controls: controls.approval },
   question: { name: "Question", members: { choices: list(string), free_text: boolean }, controls: controls.question },
   form: { name: "Question", members: { yes: string, no: string, questions: list(question) }, controls: controls.form },
   confirmation: { name: "Confirmation", controls: controls.confirmation },
@@ -67,10 +68,11 @@ export const BLOCKS = {
   diff: { members: { lines: list(line), computed: boolean }, draw: drawDiff },
 };
 
-/** The features that a phone names for these types. */
+/** The features that a phone names for these types, and for the members that not every release knows. */
 export const FEATURES = [
   ...Object.keys(CARDS).filter((type) => CARDS[type].members).map((type) => `card.${type}`),
   ...Object.keys(BLOCKS).map((type) => `block.${type}`),
+  "approvals",
 ];
 
 /** @type {(table: Record<string, {members?: Record<string, Shape>}>, common: Record<string, Shape>, ...required: string[]) => Shape} */

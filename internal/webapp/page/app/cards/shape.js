@@ -8,6 +8,9 @@ export const string = (value) => typeof value === "string";
 /** @type {Shape} */
 export const boolean = (value) => typeof value === "boolean";
 
+/** @type {Shape} */
+export const integer = (value) => Number.isSafeInteger(value);
+
 /** @type {(item: Shape) => Shape} */
 export const list = (item) => (value) => Array.isArray(value) && value.every(item);
 

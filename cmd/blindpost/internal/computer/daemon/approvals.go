@@ -1,0 +1,49 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"blindpost/internal/inbox"
+)
+
+func (s *server) names(keys []inbox.Key) (names []string) {
+	for _, key := range keys {
+		names = append(names, s.name(key))
+	}
+	return names
+}
+
+// askFailure words the errors of a request that name phones. approvers are those that had said yes.
+func (s *server) askFailure(err error, approvers []inbox.Key, needed int) error {
+	if e, ok := errors.AsType[*inbox.UnapprovableError](err); ok {
+		texts := []string{e.Error()}
+		for _, w := range e.Obstacles {
+			texts = append(texts, s.describeObstacle(w))
+		}
+		return &Failure{Text: strings.Join(texts, "; ")}
+	}
+	if errors.Is(err, inbox.ErrTooFewPhones) {
+		return &Failure{Text: err.Error() + "; `blindpost phones` lists the paired ones", Invalid: true}
+	}
+	if errors.Is(err, inbox.ErrUnanswered) && len(approvers) > 0 {
+		f := *failure(err)
+		f.Text = fmt.Sprintf("only %d of %d approvals in time, on %s", len(approvers), needed, strings.Join(s.names(approvers), ", "))
+		return &f
+	}
+	return err
+}
+
+// describeObstacle says why a phone cannot approve a request that has failed for that reason.
+func (s *server) describeObstacle(w inbox.Warning) string {
+	name := s.name(w.Phone)
+	if w.Problem != inbox.CannotShow {
+		return s.place.Describe(w, name)
+	}
+	text := fmt.Sprintf("%s needs the current web app for this: if it has an older one, open that once", name)
+	if s.place.secret != nil {
+		text += " while the exported state is in use, and export that again"
+	}
+	return text
+}

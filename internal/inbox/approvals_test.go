@@ -1,0 +1,70 @@
+package inbox_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
+	"blindpost/internal/inbox/inboxtest"
+)
+
+// guardScenario is a connected computer with two open web apps of today.
+func guardScenario(t *testing.T) (w *world, ann, bob *device) {
+	w = newWorld(1, t.Fatalf)
+	ann, bob = w.addGuardPhone(), w.addGuardPhone()
+	w.connect()
+	w.setPage(ann, visible)
+	w.setPage(bob, visible)
+	w.run(time.Second)
+	return w, ann, bob
+}
+
+var needsTwo = inbox.Request{Card: card.Card{Type: card.Approval, Title: "Drop the table?", Approvals: 2}}
+
+func TestARequestEndsWhenTooFewPhonesAreLeft(t *testing.T) {
+	w, ann, bob := guardScenario(t)
+	c := w.askCard(needsTwo, time.Hour)
+	w.run(time.Second)
+	yes := w.approve(ann, 0)
+	bob.removed = true
+	w.computer(w.setPhones)
+	w.run(time.Second)
+	if _, ok := errors.AsType[*inbox.UnapprovableError](c.Err); !ok || ann.cards.Outcome(yes) != "lapsed" {
+		t.Errorf("it has ended with %v, and the phone is told %q", c.Err, ann.cards.Outcome(yes))
+	}
+}
+
+func TestARequestFailsIfItIsRefusedForAPhoneThatItNeeds(t *testing.T) {
+	w, _, bob := guardScenario(t)
+	bob.refusing = true
+	c := w.askCard(needsTwo, time.Hour)
+	if w.run(time.Second); !errors.Is(c.Err, errRefused) || !slices.Equal(problems(c), []inbox.Problem{inbox.NotAccepted}) {
+		t.Errorf("it has ended with %v and %v", c.Err, c.Warnings)
+	}
+}
+
+func TestOlderAppsAreNotAskedForOneOfSeveralApprovals(t *testing.T) {
+	w, _, _ := scenario(t)
+	c := w.askCard(needsTwo, time.Hour)
+	w.run(time.Second)
+	e, ok := errors.AsType[*inbox.UnapprovableError](c.Err)
+	if !ok || len(e.Obstacles) != 2 || len(c.rung) > 0 {
+		t.Errorf("it has ended with %+v, and has rung on %d phones", c.Err, len(c.rung))
+	}
+}
+
+func TestTheSecondPhoneRingsAgainAlthoughTheFirstHasAnswered(t *testing.T) {
+	w, ann, bob := guardScenario(t)
+	w.setPage(bob, closed)
+	c := w.askCard(needsTwo, time.Hour)
+	w.run(time.Second)
+	w.fromPhone(ann, inboxtest.Opened(c.id))
+	w.approve(ann, 0)
+	w.setPage(ann, closed)
+	if w.run(10 * time.Minute); ann.pushes != 0 || bob.pushes != 2 {
+		t.Errorf("the first phone has %d pushes, and the second %d", ann.pushes, bob.pushes)
+	}
+}

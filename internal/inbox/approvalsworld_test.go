@@ -1,0 +1,204 @@
+package inbox_test
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
+	"blindpost/internal/inbox/inboxtest"
+)
+
+// vote is an answer that a phone has sent.
+type vote struct {
+	call *call
+	from *device
+	yes  bool
+	// wellFormed is false for an answer that must never count.
+	wellFormed bool
+	// delivered says that the computer has got it, and stands that it counts by the model.
+	delivered, stands bool
+}
+
+// election is the model of requests that need more than a plain yes. It decides by itself which answers count, and
+// compares that with the machine after each one.
+type election struct {
+	*world
+	total *tally
+	votes map[string]*vote
+}
+
+// addGuardPhone adds a web app that knows of approvals.
+func (w *world) addGuardPhone() *device {
+	d := w.addPhone(true)
+	d.features = inboxtest.GuardFeatures
+	w.m.SetFeatures(d.key, d.features)
+	return d
+}
+
+func (w *world) simulateApprovals(total *tally) {
+	e := &election{world: w, total: total, votes: map[string]*vote{}}
+	w.received = e.check
+	for range 2 + w.rng.IntN(3) {
+		if kind := w.rng.IntN(8); kind < 2 {
+			w.addPhone(kind == 1)
+		} else {
+			w.addGuardPhone()
+		}
+	}
+	w.connect()
+	for end := w.now.Add(3 * time.Minute); w.now.Before(end); w.run(w.between(0, 3*time.Second)) {
+		e.act(w.phones[w.rng.IntN(len(w.phones))])
+	}
+	w.run(3 * time.Minute)
+	for _, d := range w.phones {
+		w.setPage(d, closed)
+		w.setPage(d, visible)
+	}
+	w.run(time.Minute)
+	for id, v := range e.votes {
+		e.checkOutcome(id, v)
+	}
+}
+
+func (e *election) act(d *device) {
+	n := e.rng.IntN(100)
+	if e.now.Before(e.awake) && n < 30 {
+		return
+	}
+	switch {
+	case n < 14:
+		e.ask()
+	case n < 16 && len(e.calls) > 0:
+		e.giveUp(e.calls[len(e.calls)-1])
+	case n < 17 && d != e.phones[0]:
+		d.removed = true
+		e.computer(e.setPhones)
+	case n < 30:
+		e.setPage(d, visible)
+	case n < 34:
+		e.setPage(d, page(e.rng.IntN(3)))
+	case n < 36:
+		e.outage(e.between(0, 20*time.Second))
+	case n < 37:
+		e.sleep(e.between(5*time.Second, 40*time.Second))
+	default:
+		e.vote(d)
+	}
+}
+
+func (e *election) ask() {
+	r := inbox.Request{Card: card.Card{Type: card.Approval, Title: "Drop the table?", Approvals: []int{2, 2, 3}[e.rng.IntN(3)]}}
+	r.ConnectTimeout = time.Hour
+	if e.rng.IntN(3) == 0 {
+		for range 3 { // a phone may be named twice
+			r.Phones = append(r.Phones, e.phones[e.rng.IntN(len(e.phones))].key)
+		}
+	}
+	c := e.newCall(e.between(10*time.Second, 2*time.Minute), r.Options)
+	c.card = &r.Card
+	c.text = r.Card.Title
+	chosen := 0
+	for _, d := range e.phones {
+		if c.isFor(d) {
+			chosen++
+		}
+	}
+	var err error
+	c.Call, err = e.m.Ask(e.now, c.deadline, c.id, r)
+	if errors.Is(err, inbox.ErrTooFewPhones) != (chosen > 0 && chosen < r.Card.Approvals) {
+		e.fail("asking %d phones for %d approvals: %v", chosen, r.Card.Approvals, err)
+	}
+	if err == nil {
+		e.calls = append(e.calls, c)
+		e.computer(func() {})
+	}
+}
+
+// vote has a phone answer a card, perhaps again, or misbehave.
+func (e *election) vote(d *device) {
+	if d.page != visible || len(e.calls) == 0 {
+		return
+	}
+	if d.features == nil {
+		c := e.calls[len(e.calls)-1]
+		e.votes[e.approvePlain(d, c.id)] = &vote{call: c, from: d, yes: true}
+		return
+	}
+	cards := d.cards.Cards()
+	if len(cards) == 0 {
+		return
+	}
+	r := cards[e.rng.IntN(len(cards))]
+	v := &vote{from: d, yes: e.rng.IntN(8) > 0, wellFormed: true}
+	v.call = e.calls[slices.IndexFunc(e.calls, func(c *call) bool { return c.id == r.ID })]
+	if e.rng.IntN(10) == 0 {
+		r.Hash = "of another body"
+		v.wellFormed = false
+	}
+	e.votes[e.fromPhone(d, r.Answer(card.Response{Yes: v.yes}))] = v
+}
+
+// approvers returns the phones whose yes to a call stands.
+func (e *election) approvers(c *call) (keys []inbox.Key) {
+	for _, d := range e.phones {
+		for _, v := range e.votes {
+			if v.call == c && v.from == d && v.yes && v.stands && !d.removed {
+				keys = append(keys, d.key)
+				break
+			}
+		}
+	}
+	return keys
+}
+
+// check compares the machine with the model after a stored payload. open are the calls that were open before it.
+func (e *election) check(in inbox.Payload, open []*call) {
+	v := e.votes[in.ID]
+	isCopy := v.delivered
+	v.delivered = true
+	c := v.call
+	if isCopy || !slices.Contains(open, c) {
+		return
+	}
+	v.stands = v.wellFormed && c.isFor(v.from) && !c.cancelled && e.now.Before(c.deadline)
+	approvers := e.approvers(c)
+	settles := v.stands && (!v.yes || len(approvers) >= max(c.card.Approvals, 1))
+	if c.Done != settles {
+		e.fail("%s needs %d approvals and has %d; after %+v it is done: %v", c.id, c.card.Approvals, len(approvers), *v, c.Done)
+	}
+	if settles && (c.Answer.Yes != v.yes || (v.yes && !slices.Equal(c.Answer.Approvers, approvers))) {
+		e.fail("%s has ended with %+v after %+v", c.id, c.Answer, *v)
+	}
+	if settles && v.yes {
+		e.total.seconded++
+	}
+}
+
+// checkOutcome checks what a phone has been told in the end.
+func (e *election) checkOutcome(id string, v *vote) {
+	c := v.call
+	if v.from.removed || v.from.features == nil {
+		if v.from.outcomes[id] {
+			e.fail("a phone that cannot approve %s is told that it has", c.id)
+		}
+		return
+	}
+	var want []string
+	switch {
+	case !v.stands:
+		want = []string{"late", "refused"}
+	case c.Err != nil:
+		want = []string{"lapsed"}
+		e.total.lapsed++
+	case c.Answer.Yes != v.yes:
+		want = []string{"overruled"}
+		e.total.overruled++
+	default:
+		want = []string{"taken"}
+	}
+	if got := v.from.cards.Outcome(id); !slices.Contains(want, got) {
+		e.fail("%s has ended with %+v and %v, and the phone of %+v is told %q", c.id, c.Answer.Response, c.Err, *v, got)
+	}
+}
