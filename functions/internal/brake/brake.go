@@ -40,6 +40,8 @@ type Brake struct {
 
 	// idle is set once a brake that is off has found nothing to release. Turning it on starts a new process.
 	idle atomic.Bool
+	// closed says that the last run has left the APIs closed.
+	closed atomic.Bool
 }
 
 const day = 24 * time.Hour
@@ -58,11 +60,15 @@ func (b *Brake) Run(ctx context.Context) error {
 		return nil
 	}
 	err = b.advance(ctx, &it)
+	b.closed.Store(!it.until.IsZero())
 	if errors.Is(err, table.ErrCondition) {
 		return nil // the owner has released the brake meanwhile; the next run starts from there
 	}
 	return errors.Join(err, b.noteFailure(ctx, &it, err))
 }
+
+// Closed reports whether the last run of this process has left the APIs closed.
+func (b *Brake) Closed() bool { return b.closed.Load() }
 
 func (b *Brake) advance(ctx context.Context, it *item) error {
 	now := b.Now()

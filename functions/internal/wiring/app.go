@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"blindpost/functions/internal/brake"
 	"blindpost/shared/gateway"
@@ -27,6 +28,8 @@ type App struct {
 	jobs    *sqs.Consumer
 	webApp  func() http.Handler
 	brake   func(context.Context) (*brake.Brake, error)
+	// braked says that the brake keeps everybody from connecting.
+	braked atomic.Bool
 }
 
 // core is the relay with its adapter.

@@ -46,5 +46,7 @@ func (a *App) runBrake(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.Run(ctx)
+	err = b.Run(ctx)
+	a.braked.Store(b.Closed())
+	return err
 }

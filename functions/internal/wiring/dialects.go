@@ -22,8 +22,9 @@ func (a *App) useDialects(r *relay.Relay) (*agentknock.Dialect, error) {
 		return nil, err
 	}
 	messages := skald.New(r, skald.Options{
-		Limits:   skald.LimitsFrom(a.values),
-		PushText: push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
+		Limits:      skald.LimitsFrom(a.values),
+		PushText:    push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
+		Unreachable: a.braked.Load,
 	})
 	r.Use(messages)
 	r.Use(pipe.New(r, messages))

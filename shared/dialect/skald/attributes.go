@@ -12,6 +12,7 @@ const (
 	attrList    = "list"    // of the agent: the keys of the clients that stay or become authorised, see list.go
 	attrListID  = "list.id" // names the list
 	attrReports = "reports" // of the agent: the epoch of its last connection that has asked for reports of pushes
+	attrAlarms  = "alarms"  // of the agent: 1 once it has set an alarm
 )
 
 // The pairing window of a namespace is one item. It expires when the window ends,
@@ -22,4 +23,30 @@ const (
 	windowUsed  = "u"   // the connection that has consumed the token
 	windowEnd   = "end" // Unix milliseconds
 	windowFrame = "by"  // the frame that has opened the window, see core.Conn.FrameID
+)
+
+// Each alarm is an item of its namespace; see alarmitem.go.
+const (
+	alarmItem     = "alarm/" // and its id in hex
+	alarmRevision = "rev"    // changes with each write
+	alarmLabel    = "l"
+	alarmDelay    = "d"     // seconds
+	alarmSetAt    = "at"    // Unix milliseconds, as are the next two
+	alarmSilent   = "since" // see skaldpb.Alarm.SilentSinceMs
+	alarmFiredAt  = "fired"
+	alarmEntry    = "due" // the sort key of its entry in the schedule; none once it has fired
+	alarmCopy     = "c."  // and a client's lane: the frame for that client
+	alarmStored   = "s."  // and a client's lane: the number of that frame in the mailbox, until its delivery has begun
+)
+
+// The alarm clock and the schedule share one partition; see alarmclock.go.
+const (
+	alarmPartition = "alarms"
+	clockItem      = "clock"
+	clockUp        = "up"   // how long the relay has been up, in milliseconds
+	clockBack      = "back" // clockUp at the end of the last outage
+	clockAt        = "at"   // the last tick, in Unix milliseconds
+	entryPrefix    = "due/" // and clockUp at which an alarm is due, and a revision
+	entryGroup     = "g"
+	entryAlarm     = "a" // the id in hex
 )

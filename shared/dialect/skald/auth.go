@@ -314,6 +314,7 @@ func (au *authenticator) welcome(ctx context.Context, c *core.Conn, auth *skaldp
 	ok := authOk(claimedNamespace(auth))
 	if answer := ok.GetAuthOk(); c.Acknowledges() {
 		answer.Acks, answer.MessageLimit, answer.ClientStates = true, au.messageLimit(), wantsClientStates(auth)
+		answer.Alarms = auth.GetAlarms() && c.Role == roleAgent
 	}
 	if err := au.answerWebPush(ctx, auth, self, ok.GetAuthOk()); err != nil {
 		return err

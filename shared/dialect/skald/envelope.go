@@ -149,6 +149,9 @@ func (d *Dialect) commandEntry(ctx context.Context, c *core.Conn, b *batch, in *
 		return d.limited(ctx, c, func() (outcome, error) { return d.pushTest(ctx, c) })
 	case f.GetClientStates() != nil:
 		return d.limited(ctx, c, func() (outcome, error) { return d.clientStates(ctx, c) })
+	case f.GetAlarmCommand() != nil:
+		b.decisive = true
+		return d.limited(ctx, c, func() (outcome, error) { return d.alarmCommand(ctx, c, f.GetAlarmCommand()) })
 	}
 	b.decisive = b.decisive || f.GetPresenceRequest() == nil
 	kind, o, err := d.command(ctx, c, f, int64(proto.Size(f)))

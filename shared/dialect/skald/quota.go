@@ -25,6 +25,11 @@ func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota
 			used.Members++
 		}
 	}
+	kept, err := d.alarms.list(ctx, group)
+	if err != nil {
+		return limit, used, err
+	}
+	used.Stored += sizeOf(kept)
 	if used.Connections, err = d.quota.connections(ctx, group); err != nil {
 		return limit, used, err
 	}

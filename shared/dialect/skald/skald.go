@@ -72,6 +72,9 @@ type Options struct {
 	Step int
 	// Verify checks a signature; nil is [Verify]. The simulation remembers its answers.
 	Verify func(pub, msg, signature []byte) bool
+	// Unreachable, if set, reports whether peers cannot connect although the relay is swept. That time does
+	// not count towards alarms.
+	Unreachable func() bool
 }
 
 // Dialect is the Skald protocol. It routes frames and jobs to its parts.
@@ -83,19 +86,22 @@ type Dialect struct {
 	pairer        *pairer
 	lists         *clientLists
 	quota         *clientQuota
+	alarms        *alarms
 	text          push.Text
 }
 
 var (
-	_ mailbox.Dialect = (*Dialect)(nil)
-	_ core.Keeper     = (*Dialect)(nil)
-	_ core.Confirmer  = (*Dialect)(nil)
-	_ core.Finder     = (*Dialect)(nil)
-	_ core.Announcer  = (*Dialect)(nil)
-	_ core.Addresser  = (*Dialect)(nil)
-	_ core.Forgetter  = (*Dialect)(nil)
-	_ core.Lifetimer  = (*Dialect)(nil)
-	_ core.Resumer    = (*Dialect)(nil)
+	_ mailbox.Dialect  = (*Dialect)(nil)
+	_ core.Keeper      = (*Dialect)(nil)
+	_ core.Confirmer   = (*Dialect)(nil)
+	_ core.Finder      = (*Dialect)(nil)
+	_ core.Announcer   = (*Dialect)(nil)
+	_ core.Addresser   = (*Dialect)(nil)
+	_ core.Forgetter   = (*Dialect)(nil)
+	_ core.Lifetimer   = (*Dialect)(nil)
+	_ core.Retainer    = (*Dialect)(nil)
+	_ mailbox.Reserver = (*Dialect)(nil)
+	_ core.Resumer     = (*Dialect)(nil)
 )
 
 // New makes the dialect on a relay. The caller adds it with r.Use.
@@ -105,6 +111,7 @@ func New(r *relay.Relay, o Options) *Dialect {
 	d := &Dialect{base: b, text: o.PushText}
 	d.Mailbox = mailbox.New(r, d)
 	d.quota = &clientQuota{base: b}
+	d.alarms = &alarms{base: b, mail: d.Mailbox, unreachable: o.Unreachable}
 	d.lists = &clientLists{base: b, step: cmp.Or(o.Step, table.MaxTransaction)}
 	d.pairer = &pairer{base: b, mail: d.Mailbox, lists: d.lists, quota: d.quota}
 	d.authenticator = &authenticator{base: b, mail: d.Mailbox, pairer: d.pairer, lists: d.lists, quota: d.quota, verify: o.Verify}
@@ -125,8 +132,12 @@ func (d *base) Name() string { return "skald" }
 // Serves reports whether path is the endpoint.
 func (d *Dialect) Serves(path string) bool { return path == Path }
 
-// SweepGroup deletes a namespace at the end of its life without connections (section 11).
+// SweepGroup deletes a namespace at the end of its life without connections (section 11), or
+// fires the alarms that are due.
 func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, error) {
+	if group == alarmGroup {
+		return alwaysDue, d.alarms.sweep(ctx)
+	}
 	return d.core.Groups.SweepMembers(ctx, group, d.lim().NamespaceTTL)
 }
 

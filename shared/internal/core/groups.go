@@ -54,6 +54,11 @@ func (g *Groups) Expired(ctx context.Context, root *Member, ttl time.Duration) (
 		return false, time.Time{}, err
 	}
 	var last time.Time
+	if d := g.protocols.Of(root.Group).Retainer; d != nil {
+		if last, err = d.LastUse(ctx, root); err != nil {
+			return false, time.Time{}, err
+		}
+	}
 	for _, m := range members {
 		if m.Conn != "" {
 			return false, now.Add(ttl), nil

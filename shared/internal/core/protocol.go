@@ -137,6 +137,13 @@ type Lifetimer interface {
 	Lifetime(root *Member, usual time.Duration) time.Duration
 }
 
+// Retainer is a Dialect whose groups may be in use although nobody connects.
+type Retainer interface {
+	// LastUse is when the group of a root was last in use that way: now if it still is, and the zero time if never.
+	// The group's lifetime counts from then at the earliest.
+	LastUse(ctx context.Context, root *Member) (time.Time, error)
+}
+
 // Resumer is a Dialect that a crash may stop in the middle of something about a whole group.
 type Resumer interface {
 	// Undone reports whether that may be so, by a member of the group as it was found after the

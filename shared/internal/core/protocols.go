@@ -17,6 +17,7 @@ type Protocol struct {
 	Confirmer    Confirmer
 	Finder       Finder
 	Lifetimer    Lifetimer
+	Retainer     Retainer
 	Resumer      Resumer
 	Announcer    Announcer
 	Forgetter    Forgetter
@@ -41,6 +42,7 @@ func (ps *Protocols) Add(d Dialect) {
 	p.PushReporter, _ = d.(PushReporter)
 	p.Confirmer, _ = d.(Confirmer)
 	p.Lifetimer, _ = d.(Lifetimer)
+	p.Retainer, _ = d.(Retainer)
 	p.Resumer, _ = d.(Resumer)
 	p.Announcer, _ = d.(Announcer)
 	p.Forgetter, _ = d.(Forgetter)

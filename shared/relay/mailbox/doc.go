@@ -55,6 +55,8 @@
 // A notice is a frame of the relay itself that a member must get. It is delivered like a stored message,
 // but neither expires nor counts against the cap (notice.go).
 //
+// A deposit is a stored message that the dialect has kept for later, and stores without its sender (deposit.go).
+//
 // # Crashes
 //
 // A handler may die between any two steps and run again. The member item holds the id of each sender's

@@ -46,6 +46,7 @@ func New(r *relay.Relay, d Dialect) *Mailbox {
 	deps := depsOf(r)
 	b := &Mailbox{core: deps, dialect: d}
 	b.queues = &queueStore{core: deps, locks: deps.NewLocks()}
+	b.queues.reserver, _ = d.(Reserver)
 	b.postLog = &postLog{core: deps, queues: b.queues}
 	b.poster = &poster{core: deps, dialect: d, numberer: numberer, queues: b.queues, postLog: b.postLog}
 	b.acceptor = &acceptor{core: deps, queues: b.queues, postLog: b.postLog, poster: b.poster}

@@ -17,6 +17,7 @@ type queueStore struct {
 	core       deps
 	locks      *keylock.Set        // the innermost: a handler that holds one takes no other lock
 	sizeBounds memo.Map[sizeBound] // by queue
+	reserver   Reserver            // may be nil
 }
 
 // append puts an entry into the queue of m under the next number, on condition
@@ -29,7 +30,7 @@ func (qs *queueStore) append(ctx context.Context, m recipient, e *entry, msg *Me
 	return nil
 }
 
-// appendOps makes the operations of append, the one on m first. msg is nil for a notice.
+// appendOps makes the operations of append, the one on m first. msg is nil for a notice or a deposit.
 func (qs *queueStore) appendOps(m recipient, e *entry, msg *Message) []table.Op {
 	e.split = len(e.frame.Data) > partSize
 	e.seq = m.tail() + 1

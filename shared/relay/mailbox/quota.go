@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"blindpost/shared/internal/core"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 )
@@ -24,8 +25,12 @@ func (qs *queueStore) withinQuota(ctx context.Context, to recipient, msg *Messag
 	if err != nil {
 		return err
 	}
+	reserved, err := qs.reservedBytes(ctx, members)
+	if err != nil {
+		return err
+	}
 	for _, exact := range []bool{false, true} {
-		sum := int64(size)
+		sum := int64(size) + reserved
 		for _, m := range members {
 			if m.Key == to.Key {
 				m = to.Member
@@ -41,6 +46,21 @@ func (qs *queueStore) withinQuota(ctx context.Context, to recipient, msg *Messag
 		}
 	}
 	return qs.core.Quotas.Exceeded(to.Group, settings.QuotaStored)
+}
+
+// reservedBytes returns what the dialect keeps for members outside their queues.
+func (qs *queueStore) reservedBytes(ctx context.Context, members []*core.Member) (sum int64, _ error) {
+	if qs.reserver == nil {
+		return 0, nil
+	}
+	for _, m := range members {
+		bytes, err := qs.reserver.Reserved(ctx, m)
+		if err != nil {
+			return 0, err
+		}
+		sum += bytes
+	}
+	return sum, nil
 }
 
 // storedBytes returns the stored bytes of a member, or more than that unless exact.

@@ -307,6 +307,8 @@ type RelayFrame struct {
 	Delivery      *Delivery          `protobuf:"bytes,1003,opt,name=delivery,proto3" json:"delivery,omitempty"`                             // from the relay, alone or beside a frame
 	PushTest      *PushTest          `protobuf:"bytes,1004,opt,name=push_test,json=pushTest,proto3" json:"push_test,omitempty"`             // a command in an envelope, and its answer
 	ClientStates  *ClientStates      `protobuf:"bytes,1005,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"` // a command in an envelope (empty), its answer, and unasked as a report
+	AlarmCommand  *AlarmCommand      `protobuf:"bytes,1006,opt,name=alarm_command,json=alarmCommand,proto3" json:"alarm_command,omitempty"` // a command in an envelope
+	Alarms        *Alarms            `protobuf:"bytes,1007,opt,name=alarms,proto3" json:"alarms,omitempty"`                                 // its answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -539,6 +541,20 @@ func (x *RelayFrame) GetPushTest() *PushTest {
 func (x *RelayFrame) GetClientStates() *ClientStates {
 	if x != nil {
 		return x.ClientStates
+	}
+	return nil
+}
+
+func (x *RelayFrame) GetAlarmCommand() *AlarmCommand {
+	if x != nil {
+		return x.AlarmCommand
+	}
+	return nil
+}
+
+func (x *RelayFrame) GetAlarms() *Alarms {
+	if x != nil {
+		return x.Alarms
 	}
 	return nil
 }
@@ -953,6 +969,7 @@ type Auth struct {
 	WebPush       bool        `protobuf:"varint,1001,opt,name=web_push,json=webPush,proto3" json:"web_push,omitempty"`                // asks for the key to subscribe with
 	Forget        bool        `protobuf:"varint,1002,opt,name=forget,proto3" json:"forget,omitempty"`                                 // an agent asks to delete its namespace, instead of entering it
 	ClientStates  bool        `protobuf:"varint,1003,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"` // an agent asks to be told its clients' push states
+	Alarms        bool        `protobuf:"varint,1004,opt,name=alarms,proto3" json:"alarms,omitempty"`                                 // an agent asks whether the relay keeps alarms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1052,6 +1069,13 @@ func (x *Auth) GetForget() bool {
 func (x *Auth) GetClientStates() bool {
 	if x != nil {
 		return x.ClientStates
+	}
+	return false
+}
+
+func (x *Auth) GetAlarms() bool {
+	if x != nil {
+		return x.Alarms
 	}
 	return false
 }
@@ -1283,6 +1307,7 @@ type AuthOk struct {
 	WebPushGone   bool                   `protobuf:"varint,1003,opt,name=web_push_gone,json=webPushGone,proto3" json:"web_push_gone,omitempty"`   // the push service has declared the subscription in the Auth dead
 	MessageLimit  uint32                 `protobuf:"varint,1004,opt,name=message_limit,json=messageLimit,proto3" json:"message_limit,omitempty"`  // with acks: messages a minute on this connection; 0 = not said, the largest value = no limit
 	ClientStates  bool                   `protobuf:"varint,1005,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"`  // the relay has the ClientStates command and reports
+	Alarms        bool                   `protobuf:"varint,1006,opt,name=alarms,proto3" json:"alarms,omitempty"`                                  // the relay has the AlarmCommand
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1362,6 +1387,13 @@ func (x *AuthOk) GetMessageLimit() uint32 {
 func (x *AuthOk) GetClientStates() bool {
 	if x != nil {
 		return x.ClientStates
+	}
+	return false
+}
+
+func (x *AuthOk) GetAlarms() bool {
+	if x != nil {
+		return x.Alarms
 	}
 	return false
 }
@@ -2301,11 +2333,210 @@ func (x *ClientState) GetReason() string {
 	return ""
 }
 
+// Without set and cancel it lists the alarms of the namespace.
+type AlarmCommand struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Set           *Alarm                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"`
+	Cancel        []byte                 `protobuf:"bytes,2,opt,name=cancel,proto3" json:"cancel,omitempty"` // an id
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlarmCommand) Reset() {
+	*x = AlarmCommand{}
+	mi := &file_relay_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlarmCommand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlarmCommand) ProtoMessage() {}
+
+func (x *AlarmCommand) ProtoReflect() protoreflect.Message {
+	mi := &file_relay_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlarmCommand.ProtoReflect.Descriptor instead.
+func (*AlarmCommand) Descriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *AlarmCommand) GetSet() *Alarm {
+	if x != nil {
+		return x.Set
+	}
+	return nil
+}
+
+func (x *AlarmCommand) GetCancel() []byte {
+	if x != nil {
+		return x.Cancel
+	}
+	return nil
+}
+
+type Alarms struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Alarms        []*Alarm               `protobuf:"bytes,1,rep,name=alarms,proto3" json:"alarms,omitempty"`         // all of them for a list, the one that was set, or none
+	Recipients    *ClientStates          `protobuf:"bytes,2,opt,name=recipients,proto3" json:"recipients,omitempty"` // the relay's clock, and the clients for which these have a copy
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Alarms) Reset() {
+	*x = Alarms{}
+	mi := &file_relay_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Alarms) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Alarms) ProtoMessage() {}
+
+func (x *Alarms) ProtoReflect() protoreflect.Message {
+	mi := &file_relay_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Alarms.ProtoReflect.Descriptor instead.
+func (*Alarms) Descriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Alarms) GetAlarms() []*Alarm {
+	if x != nil {
+		return x.Alarms
+	}
+	return nil
+}
+
+func (x *Alarms) GetRecipients() *ClientStates {
+	if x != nil {
+		return x.Recipients
+	}
+	return nil
+}
+
+// Messages that the relay stores for their recipients unless the agent replaces them in time.
+type Alarm struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Id           []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 16 bytes
+	DelaySeconds uint32                 `protobuf:"varint,2,opt,name=delay_seconds,json=delaySeconds,proto3" json:"delay_seconds,omitempty"`
+	Label        []byte                 `protobuf:"bytes,3,opt,name=label,proto3" json:"label,omitempty"`   // opaque, for the agent itself; it differs in each check-in
+	Copies       []*Message             `protobuf:"bytes,4,rep,name=copies,proto3" json:"copies,omitempty"` // one for each recipient; from the relay they have only the peer
+	// From the relay: set_at_ms of the check-in whose delay has passed, until the agent sends that value back.
+	SilentSinceMs uint64 `protobuf:"varint,5,opt,name=silent_since_ms,json=silentSinceMs,proto3" json:"silent_since_ms,omitempty"`
+	SetAtMs       uint64 `protobuf:"varint,6,opt,name=set_at_ms,json=setAtMs,proto3" json:"set_at_ms,omitempty"` // from the relay
+	Waiting       bool   `protobuf:"varint,7,opt,name=waiting,proto3" json:"waiting,omitempty"`                  // from the relay: it has not fired since it was set
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Alarm) Reset() {
+	*x = Alarm{}
+	mi := &file_relay_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Alarm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Alarm) ProtoMessage() {}
+
+func (x *Alarm) ProtoReflect() protoreflect.Message {
+	mi := &file_relay_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
+func (*Alarm) Descriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *Alarm) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *Alarm) GetDelaySeconds() uint32 {
+	if x != nil {
+		return x.DelaySeconds
+	}
+	return 0
+}
+
+func (x *Alarm) GetLabel() []byte {
+	if x != nil {
+		return x.Label
+	}
+	return nil
+}
+
+func (x *Alarm) GetCopies() []*Message {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *Alarm) GetSilentSinceMs() uint64 {
+	if x != nil {
+		return x.SilentSinceMs
+	}
+	return 0
+}
+
+func (x *Alarm) GetSetAtMs() uint64 {
+	if x != nil {
+		return x.SetAtMs
+	}
+	return 0
+}
+
+func (x *Alarm) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
 var File_relay_proto protoreflect.FileDescriptor
 
 const file_relay_proto_rawDesc = "" +
 	"\n" +
-	"\vrelay.proto\x12\x0eskald.relay.v2\"\x80\v\n" +
+	"\vrelay.proto\x12\x0eskald.relay.v2\"\xf5\v\n" +
 	"\n" +
 	"RelayFrame\x129\n" +
 	"\tchallenge\x18\x01 \x01(\v2\x19.skald.relay.v2.ChallengeH\x00R\tchallenge\x12*\n" +
@@ -2332,7 +2563,9 @@ const file_relay_proto_rawDesc = "" +
 	"\aresults\x18\xea\a \x01(\v2\x17.skald.relay.v2.ResultsR\aresults\x125\n" +
 	"\bdelivery\x18\xeb\a \x01(\v2\x18.skald.relay.v2.DeliveryR\bdelivery\x126\n" +
 	"\tpush_test\x18\xec\a \x01(\v2\x18.skald.relay.v2.PushTestR\bpushTest\x12B\n" +
-	"\rclient_states\x18\xed\a \x01(\v2\x1c.skald.relay.v2.ClientStatesR\fclientStatesB\a\n" +
+	"\rclient_states\x18\xed\a \x01(\v2\x1c.skald.relay.v2.ClientStatesR\fclientStates\x12B\n" +
+	"\ralarm_command\x18\xee\a \x01(\v2\x1c.skald.relay.v2.AlarmCommandR\falarmCommand\x12/\n" +
+	"\x06alarms\x18\xef\a \x01(\v2\x16.skald.relay.v2.AlarmsR\x06alarmsB\a\n" +
 	"\x05frameJ\x04\b\x12\x10\x13J\x04\b\x13\x10\x14\"g\n" +
 	"\aMessage\x12\x1e\n" +
 	"\n" +
@@ -2350,7 +2583,7 @@ const file_relay_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12.\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x16.skald.relay.v2.StatusR\x06status\"!\n" +
 	"\tChallenge\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xbe\x02\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xd7\x02\n" +
 	"\x04Auth\x121\n" +
 	"\x05agent\x18\x01 \x01(\v2\x19.skald.relay.v2.AuthAgentH\x00R\x05agent\x124\n" +
 	"\x06client\x18\x02 \x01(\v2\x1a.skald.relay.v2.AuthClientH\x00R\x06client\x127\n" +
@@ -2359,7 +2592,8 @@ const file_relay_proto_rawDesc = "" +
 	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12\x1a\n" +
 	"\bweb_push\x18\xe9\a \x01(\bR\awebPush\x12\x17\n" +
 	"\x06forget\x18\xea\a \x01(\bR\x06forget\x12$\n" +
-	"\rclient_states\x18\xeb\a \x01(\bR\fclientStatesB\x06\n" +
+	"\rclient_states\x18\xeb\a \x01(\bR\fclientStates\x12\x17\n" +
+	"\x06alarms\x18\xec\a \x01(\bR\x06alarmsB\x06\n" +
 	"\x04role\"7\n" +
 	"\tAuthAgent\x12*\n" +
 	"\x11agent_ed25519_pub\x18\x01 \x01(\fR\x0fagentEd25519Pub\"\xb6\x01\n" +
@@ -2375,7 +2609,7 @@ const file_relay_proto_rawDesc = "" +
 	"\x11client_x25519_pub\x18\x03 \x01(\fR\x0fclientX25519Pub\x12#\n" +
 	"\rpairing_token\x18\x04 \x01(\fR\fpairingToken\x12!\n" +
 	"\fdevice_token\x18\x05 \x01(\tR\vdeviceToken\x124\n" +
-	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"\xfb\x01\n" +
+	"\bplatform\x18\x06 \x01(\x0e2\x18.skald.relay.v2.PlatformR\bplatform\"\x94\x02\n" +
 	"\x06AuthOk\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\fR\vnamespaceId\x12\x13\n" +
 	"\x04acks\x18\xe8\a \x01(\bR\x04acks\x12!\n" +
@@ -2384,7 +2618,8 @@ const file_relay_proto_rawDesc = "" +
 	"\x0eweb_push_error\x18\xea\a \x01(\tR\fwebPushError\x12#\n" +
 	"\rweb_push_gone\x18\xeb\a \x01(\bR\vwebPushGone\x12$\n" +
 	"\rmessage_limit\x18\xec\a \x01(\rR\fmessageLimit\x12$\n" +
-	"\rclient_states\x18\xed\a \x01(\bR\fclientStates\"9\n" +
+	"\rclient_states\x18\xed\a \x01(\bR\fclientStates\x12\x17\n" +
+	"\x06alarms\x18\xee\a \x01(\bR\x06alarms\"9\n" +
 	"\tAuthError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"%\n" +
@@ -2449,7 +2684,23 @@ const file_relay_proto_rawDesc = "" +
 	"\x04push\x18\x04 \x01(\x0e2\x19.skald.relay.v2.PushStateR\x04push\x12 \n" +
 	"\ffailed_at_ms\x18\x05 \x01(\x04R\n" +
 	"failedAtMs\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason*G\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"O\n" +
+	"\fAlarmCommand\x12'\n" +
+	"\x03set\x18\x01 \x01(\v2\x15.skald.relay.v2.AlarmR\x03set\x12\x16\n" +
+	"\x06cancel\x18\x02 \x01(\fR\x06cancel\"u\n" +
+	"\x06Alarms\x12-\n" +
+	"\x06alarms\x18\x01 \x03(\v2\x15.skald.relay.v2.AlarmR\x06alarms\x12<\n" +
+	"\n" +
+	"recipients\x18\x02 \x01(\v2\x1c.skald.relay.v2.ClientStatesR\n" +
+	"recipients\"\xe1\x01\n" +
+	"\x05Alarm\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12#\n" +
+	"\rdelay_seconds\x18\x02 \x01(\rR\fdelaySeconds\x12\x14\n" +
+	"\x05label\x18\x03 \x01(\fR\x05label\x12/\n" +
+	"\x06copies\x18\x04 \x03(\v2\x17.skald.relay.v2.MessageR\x06copies\x12&\n" +
+	"\x0fsilent_since_ms\x18\x05 \x01(\x04R\rsilentSinceMs\x12\x1a\n" +
+	"\tset_at_ms\x18\x06 \x01(\x04R\asetAtMs\x12\x18\n" +
+	"\awaiting\x18\a \x01(\bR\awaiting*G\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATUS_ONLINE\x10\x01\x12\x12\n" +
@@ -2487,7 +2738,7 @@ func file_relay_proto_rawDescGZIP() []byte {
 }
 
 var file_relay_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_relay_proto_goTypes = []any{
 	(Status)(0),             // 0: skald.relay.v2.Status
 	(Platform)(0),           // 1: skald.relay.v2.Platform
@@ -2523,6 +2774,9 @@ var file_relay_proto_goTypes = []any{
 	(*PushTest)(nil),        // 31: skald.relay.v2.PushTest
 	(*ClientStates)(nil),    // 32: skald.relay.v2.ClientStates
 	(*ClientState)(nil),     // 33: skald.relay.v2.ClientState
+	(*AlarmCommand)(nil),    // 34: skald.relay.v2.AlarmCommand
+	(*Alarms)(nil),          // 35: skald.relay.v2.Alarms
+	(*Alarm)(nil),           // 36: skald.relay.v2.Alarm
 }
 var file_relay_proto_depIdxs = []int32{
 	11, // 0: skald.relay.v2.RelayFrame.challenge:type_name -> skald.relay.v2.Challenge
@@ -2547,26 +2801,32 @@ var file_relay_proto_depIdxs = []int32{
 	30, // 19: skald.relay.v2.RelayFrame.delivery:type_name -> skald.relay.v2.Delivery
 	31, // 20: skald.relay.v2.RelayFrame.push_test:type_name -> skald.relay.v2.PushTest
 	32, // 21: skald.relay.v2.RelayFrame.client_states:type_name -> skald.relay.v2.ClientStates
-	0,  // 22: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
-	13, // 23: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
-	14, // 24: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
-	15, // 25: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
-	1,  // 26: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
-	1,  // 27: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
-	1,  // 28: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
-	27, // 29: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
-	5,  // 30: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
-	3,  // 31: skald.relay.v2.Entry.urgency:type_name -> skald.relay.v2.Urgency
-	2,  // 32: skald.relay.v2.Entry.priority:type_name -> skald.relay.v2.Priority
-	29, // 33: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
-	5,  // 34: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
-	33, // 35: skald.relay.v2.ClientStates.clients:type_name -> skald.relay.v2.ClientState
-	4,  // 36: skald.relay.v2.ClientState.push:type_name -> skald.relay.v2.PushState
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	34, // 22: skald.relay.v2.RelayFrame.alarm_command:type_name -> skald.relay.v2.AlarmCommand
+	35, // 23: skald.relay.v2.RelayFrame.alarms:type_name -> skald.relay.v2.Alarms
+	0,  // 24: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
+	13, // 25: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
+	14, // 26: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
+	15, // 27: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
+	1,  // 28: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
+	1,  // 29: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
+	1,  // 30: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
+	27, // 31: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
+	5,  // 32: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
+	3,  // 33: skald.relay.v2.Entry.urgency:type_name -> skald.relay.v2.Urgency
+	2,  // 34: skald.relay.v2.Entry.priority:type_name -> skald.relay.v2.Priority
+	29, // 35: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
+	5,  // 36: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
+	33, // 37: skald.relay.v2.ClientStates.clients:type_name -> skald.relay.v2.ClientState
+	4,  // 38: skald.relay.v2.ClientState.push:type_name -> skald.relay.v2.PushState
+	36, // 39: skald.relay.v2.AlarmCommand.set:type_name -> skald.relay.v2.Alarm
+	36, // 40: skald.relay.v2.Alarms.alarms:type_name -> skald.relay.v2.Alarm
+	32, // 41: skald.relay.v2.Alarms.recipients:type_name -> skald.relay.v2.ClientStates
+	6,  // 42: skald.relay.v2.Alarm.copies:type_name -> skald.relay.v2.Message
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_relay_proto_init() }
@@ -2604,7 +2864,7 @@ func file_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_relay_proto_rawDesc), len(file_relay_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   29,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,108 @@
+package skald
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/table"
+)
+
+// alarmClock measures how long the relay has been up, and the delays of alarms count on it. Each sweep advances it by
+// the time since the last one, unless that looks like an outage or a clock that was set. So neither makes an alarm
+// early, and a clock that is set back does not hold one up. It stands still while no alarm waits.
+type alarmClock struct {
+	// up is the reading, and back the reading at the end of the last outage.
+	up, back time.Duration
+	// at is the time of the last tick.
+	at time.Time
+}
+
+const (
+	// maxTick is the most that a tick advances the clock. Sweeps are a minute apart.
+	maxTick = 90 * time.Second
+	// outageGap is the time between two sweeps from which the relay counts as having been down.
+	outageGap = 150 * time.Second
+	// maxGrace is how long an agent has to check in after an outage, if the delay is not shorter.
+	maxGrace = 15 * time.Minute
+)
+
+// The sweeper finds the alarms through an entry for alarmGroup that is always due. The first alarm creates it, so a
+// relay without alarms reads nothing for them.
+const alarmGroup = "skald/alarms"
+
+var (
+	alwaysDue = time.Unix(0, 0)
+	clockKey  = table.Key{Partition: alarmPartition, Sort: clockItem}
+)
+
+func entrySort(due time.Duration) string {
+	return fmt.Sprintf("%s%016d", entryPrefix, due.Milliseconds())
+}
+
+func clockFrom(it table.Item) alarmClock {
+	return alarmClock{
+		up:   time.Duration(it.Attrs[clockUp].Num()) * time.Millisecond,
+		back: time.Duration(it.Attrs[clockBack].Num()) * time.Millisecond,
+		at:   time.UnixMilli(it.Attrs[clockAt].Num()),
+	}
+}
+
+func (c alarmClock) putOp(cond table.Cond) table.Op {
+	return table.Op{Action: table.Put, Key: clockKey, Conds: []table.Cond{cond}, Set: table.Attrs{
+		clockUp:   table.Number(c.up.Milliseconds()),
+		clockBack: table.Number(c.back.Milliseconds()),
+		clockAt:   table.Number(c.at.UnixMilli()),
+	}}
+}
+
+// after is the reading at which a delay that begins now has surely passed. The next tick may cover time before now.
+func (c alarmClock) after(delay time.Duration) time.Duration { return c.up + maxTick + delay }
+
+// inGrace reports whether the last outage is too recent for an alarm with this delay to fire.
+func (c alarmClock) inGrace(delay time.Duration) bool { return c.up-c.back < min(delay, maxGrace) }
+
+func (c alarmClock) advanced(now time.Time) alarmClock {
+	now = now.Truncate(time.Millisecond) // as it is stored
+	gap := now.Sub(c.at)
+	c.at = now
+	if gap < 0 || gap > outageGap {
+		c.back = c.up // a clock that was set back may hide an outage
+		return c
+	}
+	c.up += min(gap, maxTick)
+	return c
+}
+
+// readClock reads the alarm clock, and creates it for the relay's first alarm.
+func (al *alarms) readClock(ctx context.Context) (alarmClock, error) {
+	it, found, err := al.core.Find(ctx, clockKey, "the alarm clock")
+	if err != nil || found {
+		return clockFrom(it), err
+	}
+	first := alarmClock{at: al.core.Now()}
+	return first, al.core.Table.Transact(ctx, []table.Op{first.putOp(table.IfAbsent()), core.DueOp(alwaysDue, alarmGroup)})
+}
+
+// tick advances the alarm clock, and reports whether any alarm may be due.
+func (al *alarms) tick(ctx context.Context) (_ alarmClock, due bool, _ error) {
+	// The clock sorts before the schedule, so one query reads it and the first entry.
+	items, err := table.QueryAll(ctx, al.core.Table, table.Query{Partition: alarmPartition, Limit: 2})
+	if err != nil {
+		return alarmClock{}, false, fmt.Errorf("failed to read the alarm clock: %w", err)
+	}
+	if len(items) < 2 {
+		return alarmClock{}, false, nil
+	}
+	clock := clockFrom(items[0]).advanced(al.core.Now())
+	_, err = al.core.Table.Write(ctx, clock.putOp(table.IfEqual(clockAt, items[0].Attrs[clockAt])))
+	if errors.Is(err, table.ErrCondition) {
+		return clock, false, nil // another sweeper has ticked, and fires what is due
+	}
+	if err != nil {
+		return clock, false, fmt.Errorf("failed to advance the alarm clock: %w", err)
+	}
+	return clock, items[1].Key.Sort < entrySort(clock.up), nil
+}

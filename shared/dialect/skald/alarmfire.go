@@ -1,0 +1,156 @@
+package skald
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/relay/mailbox"
+	"blindpost/shared/table"
+)
+
+const (
+	// fireTime is the share of a sweep that alarms may take. The rest of them stay due.
+	fireTime = 30 * time.Second
+	// holdTime is how long an alarm is put off that cannot be delivered now.
+	holdTime = 5 * time.Minute
+)
+
+// sweep fires the alarms that are due, the oldest first. One that fails stays due, and does not hold up the others.
+func (al *alarms) sweep(ctx context.Context) error {
+	if al.unreachable != nil && al.unreachable() {
+		return nil // the missing ticks make it an outage
+	}
+	clock, due, err := al.tick(ctx)
+	if err != nil || !due {
+		return err
+	}
+	began := time.Now()
+	var failed error
+	q := table.Query{Partition: alarmPartition, After: clockItem, Before: entrySort(clock.up), Limit: 100}
+	for {
+		page, err := al.core.Table.Query(ctx, q)
+		if err != nil {
+			return fmt.Errorf("failed to read the alarms that are due: %w", err)
+		}
+		for _, entry := range page.Items {
+			if ctx.Err() != nil || time.Since(began) > fireTime {
+				return errors.Join(failed, ctx.Err())
+			}
+			if err := al.fire(ctx, clock, entry); err != nil {
+				failed = fmt.Errorf("failed to fire an alarm of %s: %w", core.ShortGroup(entry.Attrs[entryGroup].Str()), err)
+			}
+		}
+		if !page.More {
+			return failed
+		}
+		q.After = page.Next
+	}
+}
+
+// firing is one sweep's work on one alarm.
+type firing struct {
+	clock alarmClock
+	entry table.Item
+	// handled has the lanes of the clients whose delivery has begun, or whose mailbox is full.
+	handled map[string]bool
+}
+
+// fire stores the copies of an alarm one by one. Each transaction that stores a copy also takes it out of the alarm, so
+// no crash makes it fire twice. The entry in the schedule goes last, and until then the next sweep continues.
+func (al *alarms) fire(ctx context.Context, clock alarmClock, entry table.Item) error {
+	f := firing{clock: clock, entry: entry, handled: map[string]bool{}}
+	for range maxAlarmCopies + 16 { // a step for each copy, and some for lost races
+		done, err := al.fireStep(ctx, f)
+		if errors.Is(err, table.ErrCondition) {
+			continue
+		}
+		if err != nil || done {
+			return err
+		}
+	}
+	return table.ErrBusy
+}
+
+func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
+	a, err := al.find(ctx, f.entry.Attrs[entryGroup].Str(), f.entry.Attrs[entryAlarm].Str())
+	if err != nil {
+		return false, err
+	}
+	if a.attrs[alarmEntry].Str() != f.entry.Key.Sort { // it was replaced just now, or has gone with its namespace
+		_, err := al.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: f.entry.Key})
+		return true, err
+	}
+	if f.clock.inGrace(a.delay()) {
+		return true, nil
+	}
+	members, err := al.core.Members.List(ctx, a.group, a.attrs[core.AttrGeneration].Str())
+	if err != nil {
+		return false, err
+	}
+	i := slices.IndexFunc(members, func(m *core.Member) bool { return m.Role == roleAgent })
+	if i < 0 { // the namespace is being deleted
+		return true, al.endFiring(ctx, a)
+	}
+	agent := members[i]
+	if agent.Suspended { // it cannot check in
+		return true, al.hold(ctx, a, f.clock.after(maxGrace), nil)
+	}
+	hasFullMailbox := false
+	for _, m := range members {
+		stored := a.attrs[alarmStored+m.Lane].Num()
+		switch {
+		case f.handled[m.Lane]:
+			hasFullMailbox = hasFullMailbox || a.copyFor(m) != nil
+		case stored != 0:
+			f.handled[m.Lane] = true
+			return false, al.mail.Redispatch(ctx, m, stored)
+		case a.copyFor(m) != nil:
+			err := al.deposit(ctx, a, agent, m)
+			if errors.Is(err, mailbox.ErrNoRoom) || limit.IsFull(err) {
+				err = nil
+			}
+			f.handled[m.Lane] = err == nil
+			return false, err
+		}
+	}
+	if hasFullMailbox {
+		return true, al.hold(ctx, a, f.clock.up+holdTime, a.names(alarmStored))
+	}
+	return true, al.endFiring(ctx, a)
+}
+
+func (al *alarms) deposit(ctx context.Context, a alarm, agent, client *core.Member) error {
+	return al.mail.Deposit(ctx, agent, client, core.Frame{Data: a.copyFor(client)}, func(seq int64) table.Op {
+		op := al.write(a, table.Update)
+		op.Set[alarmStored+client.Lane] = table.Number(seq)
+		op.Set[alarmSilent] = a.attrs[alarmSetAt]
+		op.Remove = []string{alarmCopy + client.Lane}
+		return op
+	})
+}
+
+// hold moves an alarm to a later time of the alarm clock, and removes attributes.
+func (al *alarms) hold(ctx context.Context, a alarm, until time.Duration, remove []string) error {
+	op := al.write(a, table.Update)
+	op.Remove = remove
+	entry := a.schedule(op, until)
+	return al.core.Table.Transact(ctx, append(a.unschedule(), op, entry))
+}
+
+// endFiring leaves of an alarm what its agent is told when it is back.
+func (al *alarms) endFiring(ctx context.Context, a alarm) error {
+	op := al.write(a, table.Update)
+	op.Set[alarmSilent] = a.attrs[alarmSetAt]
+	op.Set[alarmFiredAt] = table.Number(al.core.Now().UnixMilli())
+	op.Remove = slices.Concat([]string{alarmEntry}, a.names(alarmStored), a.names(alarmCopy))
+	if err := al.core.Table.Transact(ctx, append(a.unschedule(), op)); err != nil {
+		return err
+	}
+	al.core.Log.InfoContext(ctx, "an alarm has fired", "namespace", core.ShortGroup(a.group))
+	return nil
+}

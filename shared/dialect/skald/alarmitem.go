@@ -1,0 +1,174 @@
+package skald
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/relay/mailbox"
+	"blindpost/shared/table"
+)
+
+// alarms keeps the messages that an agent leaves for the case that it falls silent; docs/skald-extension.md specifies
+// them. alarmcommand.go sets them, alarmclock.go measures their delay, and alarmfire.go delivers them.
+//
+// Each write of an alarm is on condition of its revision, and changes its entry in the schedule in the same
+// transaction. So a check-in and the sweeper cannot both win.
+type alarms struct {
+	*base
+	mail        *mailbox.Mailbox
+	unreachable func() bool // may be nil
+}
+
+// alarm is the item of one alarm. Its attributes are nil if there is none.
+type alarm struct {
+	group, id string // id is in hex
+	attrs     table.Attrs
+}
+
+func (a alarm) key() table.Key { return core.GroupItem(a.group, alarmItem+a.id) }
+
+func (a alarm) exists() bool { return a.attrs != nil }
+
+func (a alarm) waits() bool { return a.attrs[alarmEntry].Str() != "" }
+
+func (a alarm) delay() time.Duration { return time.Duration(a.attrs[alarmDelay].Num()) * time.Second }
+
+// copyFor returns the frame that waits for a client, nil if there is none. It is kept under the client's lane, so a
+// client that has paired again does not get it.
+func (a alarm) copyFor(client *core.Member) []byte { return a.attrs[alarmCopy+client.Lane].Raw() }
+
+// names returns the names of the attributes with a prefix, in order.
+func (a alarm) names(prefix string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.attrs)), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+}
+
+func (a alarm) size() (bytes int64) {
+	for _, v := range a.attrs {
+		bytes += int64(len(v.Raw()))
+	}
+	return bytes
+}
+
+func sizeOf(all []alarm) (bytes int64) {
+	for _, a := range all {
+		bytes += a.size()
+	}
+	return bytes
+}
+
+// op makes an operation that holds while the alarm is as it was read.
+func (a alarm) op(action table.Action) table.Op {
+	unchanged := table.IfAbsent()
+	if a.exists() {
+		unchanged = table.IfEqual(alarmRevision, a.attrs[alarmRevision])
+	}
+	return table.Op{Action: action, Key: a.key(), Conds: []table.Cond{unchanged}}
+}
+
+// unschedule makes the operations that delete the alarm's entry in the schedule, if it has one.
+func (a alarm) unschedule() []table.Op {
+	if !a.waits() {
+		return nil
+	}
+	return []table.Op{{Action: table.Delete, Key: table.Key{Partition: alarmPartition, Sort: a.attrs[alarmEntry].Str()}}}
+}
+
+// schedule makes the operation that enters the alarm for a time of the alarm clock, and names that entry in write.
+func (a alarm) schedule(write table.Op, due time.Duration) table.Op {
+	sort := entrySort(due) + "/" + write.Set[alarmRevision].Str()
+	write.Set[alarmEntry] = table.String(sort)
+	return table.Op{
+		Action: table.Put,
+		Key:    table.Key{Partition: alarmPartition, Sort: sort},
+		Set:    table.Attrs{entryGroup: table.String(a.group), entryAlarm: table.String(a.id)},
+	}
+}
+
+// write makes a Put or an Update of an alarm as it was read, with a new revision.
+func (al *alarms) write(a alarm, action table.Action) table.Op {
+	op := a.op(action)
+	op.Set = table.Attrs{alarmRevision: table.String(al.core.NewID())}
+	return op
+}
+
+func (al *alarms) find(ctx context.Context, group, id string) (alarm, error) {
+	a := alarm{group: group, id: id}
+	it, _, err := al.core.Find(ctx, a.key(), "an alarm")
+	a.attrs = it.Attrs
+	return a, err
+}
+
+func (al *alarms) list(ctx context.Context, group string) ([]alarm, error) {
+	prefix := alarm{group: group}.key()
+	items, err := table.QueryAll(ctx, al.core.Table, table.Query{Partition: prefix.Partition, Prefix: prefix.Sort})
+	if err != nil {
+		return nil, fmt.Errorf("failed to list the alarms of %s: %w", core.ShortGroup(group), err)
+	}
+	all := make([]alarm, len(items))
+	for i, it := range items {
+		all[i] = alarm{group: group, id: strings.TrimPrefix(it.Key.Sort, prefix.Sort), attrs: it.Attrs}
+	}
+	return all, nil
+}
+
+// listOf is list for a member. It reads nothing unless that is an agent which has ever set an alarm.
+func (al *alarms) listOf(ctx context.Context, m *core.Member) ([]alarm, error) {
+	if m.Attr(attrAlarms).Num() == 0 {
+		return nil, nil
+	}
+	return al.list(ctx, m.Group)
+}
+
+// dropCopies deletes what waits for a client that was removed.
+func (al *alarms) dropCopies(ctx context.Context, removed *core.Member) error {
+	all, err := al.list(ctx, removed.Group)
+	if err != nil {
+		return err
+	}
+	for _, a := range all {
+		if a.copyFor(removed) == nil {
+			continue
+		}
+		// No later write can bring the copy back, so any revision will do.
+		op := al.write(a, table.Update)
+		op.Conds = []table.Cond{table.IfExists()}
+		op.Remove = []string{alarmCopy + removed.Lane}
+		if _, err := al.core.Table.Write(ctx, op); err != nil && !errors.Is(err, table.ErrCondition) {
+			return fmt.Errorf("failed to delete the copy of an alarm: %w", err)
+		}
+	}
+	return nil
+}
+
+// Reserved implements mailbox.Reserver.
+func (d *Dialect) Reserved(ctx context.Context, sender *core.Member) (int64, error) {
+	all, err := d.alarms.listOf(ctx, sender)
+	return sizeOf(all), err
+}
+
+// LastUse implements core.Retainer. A namespace outlives its last alarm, whose message is then in the mailbox.
+func (d *Dialect) LastUse(ctx context.Context, agent *core.Member) (last time.Time, _ error) {
+	all, err := d.alarms.listOf(ctx, agent)
+	for _, a := range all {
+		if a.waits() {
+			return d.core.Now(), nil
+		}
+		if fired := time.UnixMilli(a.attrs[alarmFiredAt].Num()); fired.After(last) {
+			last = fired
+		}
+	}
+	return last, err
+}
+
+// decodeHex is for keys and ids that the dialect has encoded itself.
+func decodeHex(text string) []byte {
+	raw, _ := hex.DecodeString(text)
+	return raw
+}

@@ -1,0 +1,71 @@
+package mailbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/trail"
+	"blindpost/shared/table"
+)
+
+// ErrNoRoom says that a mailbox is full, and that nothing in it gives way.
+var ErrNoRoom = errors.New("the mailbox is full")
+
+// Reserver is a Dialect that keeps frames outside the mailboxes, to deposit them later.
+type Reserver interface {
+	// Reserved returns the bytes that are kept for a sender. They count against the quota on stored bytes.
+	Reserved(ctx context.Context, sender *core.Member) (int64, error)
+}
+
+// Deposit stores a frame that the relay has kept for a sender, who need not be connected, and starts its delivery.
+// The frame is expendable and of high priority. No quota refuses it, because it was counted while it was kept.
+//
+// mark makes an operation for the same transaction, which records that the frame is stored under seq. After
+// table.ErrCondition the caller reads again. A caller that finds its mark after any other error calls [Mailbox.Redispatch].
+func (b *Mailbox) Deposit(ctx context.Context, sender, to *core.Member, f core.Frame, mark func(seq int64) table.Op) error {
+	m := recipient{to}
+	msg := &Message{Sender: &core.Conn{Group: sender.Group, Member: sender.Key}, Frame: f, Expendable: true, Hints: Hints{Priority: PriorityHigh}}
+	if b.acceptor.isFull(m) {
+		changed, err := b.acceptor.makeRoom(ctx, m, msg)
+		switch {
+		case err != nil:
+			return err
+		case changed:
+			return table.ErrCondition
+		}
+		return ErrNoRoom
+	}
+	e := b.acceptor.newEntry(m, msg)
+	ops := b.queues.appendOps(m, e, nil)
+	if err := b.core.Table.Transact(ctx, append(ops, mark(e.seq))); err != nil {
+		return fmt.Errorf("failed to deposit a frame: %w", err)
+	}
+	b.core.Observer.Message(core.ClassStored, core.Stored)
+	b.core.Observer.Depth(m.stored() + 1)
+	b.core.Trail.Add(ctx, m.logEntry(e, trail.Accepted))
+	return b.dispatchDeposit(ctx, m, e)
+}
+
+// Redispatch starts the delivery of a deposited frame again, unless it has left the mailbox.
+func (b *Mailbox) Redispatch(ctx context.Context, to *core.Member, seq int64) error {
+	it, found, err := b.core.Find(ctx, entryKey(to.Lane, seq), "a deposited frame")
+	if err != nil || !found {
+		return err
+	}
+	e, err := entryFrom(it)
+	if err != nil {
+		return err
+	}
+	return b.dispatchDeposit(ctx, recipient{to}, e)
+}
+
+// dispatchDeposit is dispatch, but fails if the push cannot be asked for: no sender would notice that it is missing.
+func (b *Mailbox) dispatchDeposit(ctx context.Context, m recipient, e *entry) error {
+	if m.Conn == "" {
+		return b.core.Waker.PushMessage(ctx, m.Member, e.seq, e.messagePush(m))
+	}
+	_, err := b.poster.dispatch(ctx, m, e)
+	return err
+}
