@@ -5,7 +5,7 @@ import { heldMessages, withMessage, withOutcomes } from "./held.js";
 import { connect } from "./link.js";
 import { Outbox } from "./outbox.js";
 import { present } from "./pairing.js";
-import { readCode, readPayload, session } from "./seal.js";
+import { readCode, readPayload, readUndated, session } from "./seal.js";
 
 const MAX_LOG = 200, MAX_TEXT = 8000;
 const FIRST_PAUSE = 250, PENDING_PAUSE = 5000, LONGEST_PAUSE = 60000; // milliseconds between attempts
@@ -30,9 +30,10 @@ export class Phone {
   // The phone calls screen.draw after each step, and screen.warn with what has failed. Of the role,
   // hello is the body of that message, link returns the options of the next connection, and online the body of
   // an inbox_request. changeFor returns the change that a payload makes to the state, and stale that for a
-  // message whose date is too far away. Three are optional: late is changeFor for a counter that is not above
+  // message whose date is too far away. Four are optional: late is changeFor for a counter that is not above
   // the highest one, and returns nothing for a copy; bounded returns the change that shortens a log; fetch
-  // returns the body of an inbox_fetch that goes with the inbox_request, if any.
+  // returns the body of an inbox_fetch that goes with the inbox_request, if any; alarm is changeFor for an
+  // alarm, which has no counter and may be of any age.
   constructor(vault, screen, role) {
     this.#role = role;
     this.#vault = vault;
@@ -269,7 +270,8 @@ export class Phone {
 
   // read returns the change that a message makes to the state, if any.
   async #read(nonce, ciphertext, live) {
-    const { counter, framed } = await this.session.open(nonce, ciphertext);
+    const { counter, framed, isAlarm } = await this.session.open(nonce, ciphertext);
+    if (isAlarm) return this.#role.alarm?.(await readUndated(framed));
     if (counter <= BigInt(this.state.seen)) { // a relay repeats what it could not confirm
       const payload = await readPayload(framed, Date.now()).catch(() => {});
       return payload && this.#role.late?.(payload, (entry) => this.#logged(entry), counter);

@@ -3,6 +3,7 @@
 import { hex, join, text, unhex, utf8 } from "./bytes.js";
 
 const FROM_AGENT = 1, FROM_PHONE = 2;
+const ALARM = 0xa1; // the first byte of an alarm's nonce, which has no counter
 const MAX_PLAINTEXT = 4 << 20; // zlib expands up to a thousandfold
 const FRESHNESS = 7 * 24 * 3600 * 1000; // as long as a relay keeps a message
 
@@ -65,8 +66,8 @@ export async function session(seed, agent, agentExchange) {
   const namespace = await namespaceOf(agent);
   const theirs = await subtle.importKey("raw", agentExchange, "X25519", true, []);
   const shared = await subtle.deriveBits({ name: "X25519", public: theirs }, exchange.secret, 256);
-  const raw = await derive(shared, "skald-session-v1", "aes-256-gcm");
-  const key = await subtle.importKey("raw", raw, "AES-GCM", false, ["encrypt", "decrypt"]);
+  const keyFor = async (salt) => subtle.importKey("raw", await derive(shared, salt, "aes-256-gcm"), "AES-GCM", false, ["encrypt", "decrypt"]);
+  const key = await keyFor("skald-session-v1");
   const gcm = (iv, from, to) => ({ name: "AES-GCM", iv, additionalData: join(namespace, from, to) });
   const sum = await hash("blindpost-skald-fingerprint-v1", namespace, agentExchange, signing.public, exchange.public);
   const group = (digits) => String(parseInt(digits, 16) % 100000).padStart(5, "0");
@@ -87,20 +88,29 @@ export async function session(seed, agent, agentExchange) {
 
     async open(nonce, ciphertext) {
       const view = new DataView(nonce.slice().buffer);
-      if (nonce.length !== 12 || view.getUint32(0) !== FROM_AGENT) throw new Error("its nonce is not the agent's");
-      const framed = await bytes(subtle.decrypt(gcm(nonce, agent, signing.public), key, ciphertext)).catch(() => {
+      const isAlarm = nonce[0] === ALARM;
+      if (nonce.length !== 12 || (!isAlarm && view.getUint32(0) !== FROM_AGENT)) throw new Error("its nonce is not the agent's");
+      const itsKey = isAlarm ? await keyFor("blindpost-alarm-v1") : key;
+      const framed = await bytes(subtle.decrypt(gcm(nonce, agent, signing.public), itsKey, ciphertext)).catch(() => {
         throw new Error("the agent has not encrypted it");
       });
+      if (isAlarm) return { counter: 0n, framed, isAlarm };
       return { counter: view.getBigUint64(4), framed };
     },
   };
 }
 
-// readPayload reads what open has returned.
-export async function readPayload(framed, now) {
+// readUndated reads what open has returned, whatever its date.
+export async function readUndated(framed) {
   if (framed[0] !== 1 || framed[1] > 1) throw new Error("this phone does not know its format");
   const payload = JSON.parse(text(framed[1] ? await inflate(framed.subarray(2)) : framed.subarray(2)));
   if (payload?.v !== 1) throw new Error("this phone does not know its version");
+  return payload;
+}
+
+// readPayload is readUndated for a message that must be recent.
+export async function readPayload(framed, now) {
+  const payload = await readUndated(framed);
   if (!(Math.abs(now - payload.ts) <= FRESHNESS)) throw Object.assign(new Error("its date is more than seven days away"), Number.isFinite(payload.ts) && { ts: payload.ts });
   return payload;
 }

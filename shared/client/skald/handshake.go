@@ -99,12 +99,13 @@ type frameCarrier interface {
 	Send(ctx context.Context, f *skaldpb.RelayFrame) error
 }
 
-// offeringAcks adds the offer of acknowledged delivery to an Auth, and with reports the wish for clients' states.
+// offeringAcks adds the offer of acknowledged delivery to an Auth, and with reports the wish for clients' states and alarms.
 func offeringAcks(auth AuthFunc, reports bool) AuthFunc {
 	return func(nonce []byte) (*skaldpb.RelayFrame, error) {
 		f, err := auth(nonce)
 		if err == nil {
 			f.GetAuth().Acks, f.GetAuth().ClientStates = true, reports
+			f.GetAuth().Alarms = reports
 		}
 		return f, err
 	}
@@ -117,6 +118,7 @@ type admission struct {
 	// reports says that the relay tells the states of clients; messageLimit is 0 if it does not name its limit.
 	reports      bool
 	messageLimit uint32
+	alarms       bool
 }
 
 // handshake answers the relay's challenge and returns how the relay has
@@ -155,7 +157,13 @@ func handshake(ctx context.Context, c frameCarrier, auth AuthFunc) (a admission,
 		return a, true, fmt.Errorf("%w: namespace: %w", ErrProtocol, err)
 	}
 	ok := f.GetAuthOk()
-	return admission{id, ok.GetAcks(), ok.GetAcks() && ok.GetClientStates(), ok.GetMessageLimit()}, true, nil
+	return admission{
+		ns:           id,
+		acks:         ok.GetAcks(),
+		reports:      ok.GetAcks() && ok.GetClientStates(),
+		messageLimit: ok.GetMessageLimit(),
+		alarms:       ok.GetAcks() && ok.GetAlarms(),
+	}, true, nil
 }
 
 // refusal returns the error in an error frame. Before admission the relay may use either

@@ -17,6 +17,7 @@ const (
 	replyPairingStopOk
 	replyPresenceList
 	replyClientStates
+	replyAlarms
 )
 
 // replyOf returns 0 for a frame that answers no request.
@@ -33,6 +34,9 @@ func replyOf(f *skaldpb.RelayFrame) reply {
 	}
 	if f.GetClientStates() != nil {
 		return replyClientStates
+	}
+	if f.GetAlarms() != nil {
+		return replyAlarms
 	}
 	return 0
 }

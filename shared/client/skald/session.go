@@ -40,17 +40,9 @@ func NewSession(id *Identity, role Role, peer PublicKey, peerExchange ExchangeKe
 	if err != nil {
 		return nil, err
 	}
-	key, err := derive(secret, sessionSalt, sessionInfo)
+	aead, err := deriveAEAD(secret, sessionSalt, sessionInfo)
 	if err != nil {
 		return nil, err
-	}
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, fmt.Errorf("failed to make cipher: %w", err)
-	}
-	aead, err := cipher.NewGCM(block)
-	if err != nil {
-		return nil, fmt.Errorf("failed to make cipher: %w", err)
 	}
 	s := &Session{aead: aead}
 	var ns NamespaceID
@@ -65,6 +57,23 @@ func NewSession(id *Identity, role Role, peer PublicKey, peerExchange ExchangeKe
 	s.sendAAD = AAD(ns, id.PublicKey(), peer)
 	s.receiveAAD = AAD(ns, peer, id.PublicKey())
 	return s, nil
+}
+
+// deriveAEAD makes AES-256-GCM with a key that is derived from a secret.
+func deriveAEAD(secret []byte, salt, info string) (cipher.AEAD, error) {
+	key, err := derive(secret, salt, info)
+	if err != nil {
+		return nil, err
+	}
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, fmt.Errorf("failed to make cipher: %w", err)
+	}
+	aead, err := cipher.NewGCM(block)
+	if err != nil {
+		return nil, fmt.Errorf("failed to make cipher: %w", err)
+	}
+	return aead, nil
 }
 
 // Seal frames (see [Frame]) and encrypts plaintext. Counters start at 1.

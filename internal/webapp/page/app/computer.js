@@ -1,6 +1,7 @@
 // One paired computer: which of its requests are open, what the phone has to ask it for, and the answers.
 
 import { Phone } from "../phone.js";
+import { afterAlarm } from "./alarm.js";
 import { Bodies } from "./bodies.js";
 import { FEATURES } from "./cards/index.js";
 import { deviceInfo } from "./device.js";
@@ -36,7 +37,7 @@ import { cut } from "./text.js";
  * @property {number} reminders How often the computer has rung again while it was not opened.
  */
 
-const features = ["cards", "notes", "reminders", "unordered", ...FEATURES];
+const features = ["alarms", "cards", "notes", "reminders", "unordered", ...FEATURES];
 const MAX_WANTS = 32;
 const MAX_RECEIPTS = 200;
 /** How often the phone asks a computer for its list if it has never been seen to answer. */
@@ -104,6 +105,7 @@ export class Computer {
       fetch: this.#firstFetch.bind(this),
       changeFor: this.#changeFor.bind(this),
       late: this.#late.bind(this),
+      alarm: (/** @type {Record<string, any>} */ payload) => afterAlarm(payload, this.state, Date.now()),
       stale: this.#stale.bind(this),
       bounded: (/** @type {Entry[]} */ log) => bounded(this.state, log),
     });

@@ -2,7 +2,8 @@
 // the same message when the app opens.
 
 import { unhex } from "../bytes.js";
-import { readPayload, session } from "../seal.js";
+import { readPayload, readUndated, session } from "../seal.js";
+import { asNotification } from "./alarm.js";
 import { readAnnounced } from "./announced.js";
 import { withoutMarkers } from "./cards/markdown-parser.js";
 import { isSilenced } from "./mute.js";
@@ -203,7 +204,8 @@ export async function noticeFor(push, pairings, now) {
   if (!push.c) return genericNotice(state);
 
   const keys = await session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
-  const { counter, framed } = await keys.open(unhex(push.n), Uint8Array.from(atob(push.c), (c) => c.charCodeAt(0)));
+  const { counter, framed, isAlarm } = await keys.open(unhex(push.n), Uint8Array.from(atob(push.c), (c) => c.charCodeAt(0)));
+  if (isAlarm) return notesNotice(state, asNotification(await readUndated(framed), state, now), counter, now);
   let payload;
   try {
     payload = await readPayload(framed, now);

@@ -21,8 +21,8 @@ import (
 )
 
 const statusAbout = `Say whether a request would ring: show the relay, the clock, the background process,
-each phone, the outbox and the installed hooks, with the next step for each fault. It
-sends the phones nothing but what waits in the outbox.
+each phone, the outbox, the alarms and the installed hooks, with the next step for each
+fault. It sends the phones nothing but what waits in the outbox.
 
 Exit status: 0 a phone would ring or has the app open, 1 none is known to, 2 misuse.`
 
@@ -63,6 +63,7 @@ type statusReport struct {
 	Process    *processReport      `json:"background_process,omitempty"`
 	Phones     []listedPhone       `json:"phones"`
 	Outbox     *outboxReport       `json:"outbox,omitempty"`
+	Alarms     []listedAlarm       `json:"alarms,omitempty"`
 	Hooks      []hook.Installation `json:"hooks"`
 	Presence   string              `json:"presence,omitempty"`
 	Problems   []daemon.Warning    `json:"problems"`
@@ -137,6 +138,7 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 		return unchecked
 	}
 	r.assess(place, reply)
+	r.addAlarms(ctx, client, c.timeout)
 	if len(r.Phones) == 0 {
 		return daemon.ErrNotPaired
 	}
@@ -205,6 +207,9 @@ func (r *statusReport) print(out io.Writer) error {
 	}
 	if r.Outbox != nil {
 		row("Outbox", "%v%s", r.Outbox, r.outboxReason())
+	}
+	for _, a := range r.Alarms {
+		row("Alarm", "%v", a)
 	}
 	for _, h := range r.Hooks {
 		row("Hook", "%v", h)

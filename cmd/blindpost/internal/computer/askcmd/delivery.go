@@ -22,6 +22,13 @@ type Delivery struct {
 
 // DeliveryFlags adds --phone, --timeout, --connect-timeout and --require-push.
 func (c *Command) DeliveryFlags(timeout time.Duration, timeoutUsage string) *Delivery {
+	d := c.WaitFlags(timeout, timeoutUsage)
+	c.BoolVar(&d.options.RequirePush, "require-push", false, "fail if a phone is offline and cannot ring")
+	return d
+}
+
+// WaitFlags is DeliveryFlags without --require-push.
+func (c *Command) WaitFlags(timeout time.Duration, timeoutUsage string) *Delivery {
 	d := &Delivery{command: c}
 	o := &d.options
 	o.Warn = d.Warn
@@ -29,7 +36,6 @@ func (c *Command) DeliveryFlags(timeout time.Duration, timeoutUsage string) *Del
 	c.DurationVar(&o.Timeout, "timeout", timeout, timeoutUsage)
 	c.DurationVar(&o.ConnectTimeout, "connect-timeout", 0, "`time` to wait for the network; without this flag, all of --timeout if that is given, and otherwise 10s")
 	c.Lookup("connect-timeout").DefValue = ""
-	c.BoolVar(&o.RequirePush, "require-push", false, "fail if a phone is offline and cannot ring")
 	return d
 }
 

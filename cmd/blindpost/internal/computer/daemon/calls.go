@@ -38,6 +38,8 @@ func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireRep
 	case opCheck:
 		status, err := inbox.Of(in).Check(ctx, call.ConnectTimeout)
 		return wireReply{Phones: s.phones(in), Check: &status, Outbox: s.outbox(in)}, err
+	case opAlarms:
+		return s.alarms(ctx, c, in, call)
 	case opPhones:
 		return wireReply{Phones: s.phones(in), Outbox: s.outbox(in)}, nil
 	case opRemove:

@@ -31,6 +31,8 @@ var (
 	ErrUnavailable = errors.New("the relay is unavailable")
 	// ErrOutboxFull says that nothing in the outbox gives way to a notification of this priority.
 	ErrOutboxFull = inbox.ErrOutboxFull
+	// ErrNoAlarms says that the relay or the background process is of a version without alarms.
+	ErrNoAlarms = errors.New("alarms need a later version")
 	// ErrNotPaired says that there is no phone to reach.
 	ErrNotPaired = errors.New("no phone is paired: run `blindpost pair`, or `blindpost setup` if you have no relay yet")
 	// ErrNotRunning is the result of [Client.Status] if there is no background process.
@@ -72,6 +74,7 @@ type Failure struct {
 	Unknown, CannotShow     bool `json:",omitempty"`
 	NotPaired, RateLimited  bool `json:",omitempty"`
 	Unavailable, OutboxFull bool `json:",omitempty"`
+	NoAlarms                bool `json:",omitempty"`
 	// Refused says that nothing listens at the relay's address.
 	Refused, NotAdmitted bool `json:",omitempty"`
 	// Invalid says that the call itself is wrong.
@@ -100,6 +103,8 @@ func (f *Failure) Is(target error) bool {
 		return f.Unavailable
 	case ErrOutboxFull:
 		return f.OutboxFull
+	case ErrNoAlarms:
+		return f.NoAlarms
 	case ErrNotPaired:
 		return f.NotPaired
 	case ErrRateLimited:

@@ -33,6 +33,7 @@ const (
 	opPhones operation = "phones"
 	opRemove operation = "remove"
 	opCheck  operation = "check" // asks the relay whether the phones would ring
+	opAlarms operation = "alarms"
 	opStatus operation = "status"
 	opStop   operation = "stop"
 )
@@ -50,6 +51,7 @@ type wireCall struct {
 	Request      skald.Request      `json:",omitzero"`
 	Card         *card.Card         `json:",omitempty"`
 	Notification inbox.Notification `json:",omitzero"`
+	Alarms       *wireAlarms        `json:",omitempty"`
 
 	// Approvals is as in [card.Card], for either form of opAsk.
 	Approvals int `json:",omitempty"`
@@ -145,6 +147,8 @@ type wireReply struct {
 	Outbox *Outbox `json:",omitempty"`
 	// Queued says that a notification is durable in the outbox, and that the relay may not have it yet.
 	Queued bool `json:",omitempty"`
+	// Alarms is the result of opAlarms.
+	Alarms []Alarm `json:",omitempty"`
 
 	// after runs when the last line is sent, with a context that ends with the caller.
 	after func(context.Context)

@@ -65,6 +65,7 @@ type server struct {
 	outboxErr  error
 	// hasQueued says that a caller has queued a notification.
 	hasQueued atomic.Bool
+	checkIns  checkIns
 
 	mu       sync.Mutex
 	config   config
@@ -313,7 +314,7 @@ func (s *server) begin(call wireCall) bool {
 
 func (s *server) end() {
 	// Nobody would start a successor for the outbox. The next caller does.
-	hasWork := s.outboxHasWork()
+	hasWork := s.hasWork()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stayLocked(time.Now().Add(s.idle))
@@ -323,6 +324,9 @@ func (s *server) end() {
 		s.stop(errStopped)
 	}
 }
+
+// hasWork reports whether the process has something to send for callers that have left.
+func (s *server) hasWork() bool { return s.outboxHasWork() || s.checkIns.pending() }
 
 func (s *server) stayLocked(until time.Time) {
 	if until.After(s.until) {

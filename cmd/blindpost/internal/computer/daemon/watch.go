@@ -35,7 +35,7 @@ func (s *server) watch(socket os.FileInfo) {
 			s.stop(errUnreachable)
 		}
 		var due <-chan time.Time
-		hasWork := s.outboxHasWork()
+		hasWork := s.hasWork()
 		s.mu.Lock()
 		busy := s.calls > 0 || hasWork
 		rest := s.until.Sub(time.Now().Round(0))

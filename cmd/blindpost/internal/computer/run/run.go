@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -26,6 +27,7 @@ import (
 const about = `Run a command, and report its result, its time and its last lines to the paired phones.
 Its input, output, signals and exit status pass through.
 With --ask it runs only after a phone has approved this command line.
+With --expect the phones also ring if the job does not start again in time.
 
 Exit status: that of the command, also if the report fails. Otherwise 125 not approved or
 misuse, 126 it cannot be executed, 127 it was not found.`
@@ -43,6 +45,7 @@ type command struct {
 	ask       bool
 	on, title string
 	source    string
+	expect    time.Duration
 	argv      []string
 }
 
@@ -56,6 +59,7 @@ func newCommand(e cli.Env) *command {
 	c.StringVar(&c.on, "on", "always", "`when` to report: failure or always")
 	c.StringVar(&c.title, "title", "", "`name` of the job (default: the program's name)")
 	c.SourceFlag(&c.source)
+	c.WithinFlag(&c.expect, "expect", "`time` within which the job with this --title must start again, such as 25h or 8d")
 	return c
 }
 
@@ -79,6 +83,9 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	}
 	child.Env = e.ChildEnviron()
 	child.Stdin = e.Stdin
+	if c.expect != 0 {
+		c.checkIn(ctx)
+	}
 	if c.ask && child.Err == nil {
 		if err := c.approval(ctx); err != nil {
 			return c.Fail(statusNotRun, fmt.Errorf("not run: %w", err))
@@ -134,7 +141,7 @@ func (c *command) read(args []string) error {
 	title, doubt := readable.Decode([]byte(c.title))
 	c.WarnEncoding("--title", doubt)
 	c.title = readable.Verbatim(title)
-	return c.CheckForAnswer()
+	return cmp.Or(c.checkExpect(), c.CheckForAnswer())
 }
 
 // name is what titles call the job. It has no arguments, which may hold a password, because a locked phone shows titles.

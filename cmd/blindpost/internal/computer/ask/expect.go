@@ -1,0 +1,191 @@
+package ask
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/escape"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/cmd/blindpost/internal/computer/askcmd"
+	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/internal/inbox"
+)
+
+const expectAbout = `Check in: the phones ring, and show TEXT, unless NAME checks in again in time.
+The relay keeps the alarm, so it rings also if this computer is dead. It rings
+once, up to four minutes late, and the next check-in says that NAME is back.
+
+Exit status: 0 the relay has done it, 2 misuse, 4 it has failed, 130 interrupted.`
+
+type expectCommand struct {
+	*sender
+	checkIn      inbox.CheckIn
+	list, cancel bool
+}
+
+func newExpect(e cli.Env) *expectCommand {
+	c := &expectCommand{sender: &sender{Command: askcmd.New(e, "expect", "NAME --within TIME [flags] [TEXT] | --list | --cancel NAME", expectAbout)}}
+	c.Delivery = c.WaitFlags(time.Minute, "`time` to wait for a relay that is slow")
+	c.WithinFlag(&c.checkIn.Within, "within", "`time` until the next check-in is overdue, such as 15m, 25h or 8d")
+	c.SourceFlag(&c.checkIn.Source)
+	c.BoolVar(&c.list, "list", false, "list the alarms of this computer")
+	c.BoolVar(&c.cancel, "cancel", false, "delete the alarm NAME")
+	c.BoolVar(&c.json, "json", false, "print the outcome as one line of JSON")
+	return c
+}
+
+// ExpectFlags are the flags of `blindpost expect`.
+func ExpectFlags() *flag.FlagSet { return newExpect(cli.Env{}).FlagSet }
+
+// RunExpect is `blindpost expect`.
+func RunExpect(ctx context.Context, e cli.Env, args []string) int {
+	c := newExpect(e)
+	if err := c.read(args); errors.Is(err, flag.ErrHelp) {
+		return 0
+	} else if err != nil {
+		return c.misused(ctx, err)
+	}
+	run := c.sendCheckIn
+	if c.list {
+		run = c.printList
+	} else if c.cancel {
+		run = c.sendCancel
+	}
+	if err := run(ctx); err != nil {
+		return c.failed(failureStatus(ctx, err), err)
+	}
+	return 0
+}
+
+func (c *expectCommand) read(args []string) error {
+	words, err := c.ParseWords(args)
+	if err := cmp.Or(err, c.Check()); err != nil {
+		return err
+	}
+	manages := c.list || c.cancel
+	switch {
+	case c.list && (c.cancel || len(words) > 0):
+		return errors.New("--list takes neither a name nor --cancel")
+	case manages && (c.Given("within") || c.Given("source") || c.Given("phone")):
+		return errors.New("--within, --source and --phone are for a check-in, and not for --list or --cancel")
+	case c.list:
+		return nil
+	case len(words) == 0:
+		return errors.New("the name of the alarm is missing")
+	case c.cancel && len(words) > 1:
+		return errors.New("--cancel takes one name: put it in quotes")
+	case len(words) > 2:
+		return fmt.Errorf("it takes a name and one text, not %d arguments: put the text in quotes", len(words))
+	case !c.cancel && c.checkIn.Within == 0:
+		return errors.New("--within must say when the next check-in is overdue, such as --within 15m")
+	}
+	c.checkIn.Name = words[0]
+	c.checkIn.Text = strings.Join(words[1:], "")
+	return nil
+}
+
+// sendCheckIn prints nothing if all is well, because cron mails any output.
+func (c *expectCommand) sendCheckIn(ctx context.Context) error {
+	kept, err := c.Client().CheckIn(ctx, c.checkIn, c.Options())
+	if err != nil || !c.json {
+		return err
+	}
+	status := "accepted"
+	if kept.Silence.ID != 0 {
+		status = "back"
+	}
+	return c.printOutcome(outcome{Status: status})
+}
+
+func (c *expectCommand) sendCancel(ctx context.Context) error {
+	if err := c.Client().CancelAlarm(ctx, c.checkIn.Name, c.Options()); err != nil || !c.json {
+		return err
+	}
+	return c.printOutcome(outcome{Status: "cancelled"})
+}
+
+func (c *expectCommand) printList(ctx context.Context) error {
+	kept, err := c.Client().Alarms(ctx, c.Options())
+	if err != nil {
+		return err
+	}
+	all := listAlarms(kept)
+	if c.json {
+		return askcmd.PrintJSON(c.Env.Stdout, map[string]any{"alarms": all})
+	}
+	if len(all) == 0 {
+		c.Note("this computer has no alarms")
+	}
+	for _, a := range all {
+		if _, err := fmt.Fprintln(c.Env.Stdout, terminal.Fit(c.Env.Stdout, escape.Line(a.String()))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listedAlarm is an alarm in the output of expect and status.
+type listedAlarm struct {
+	Name      string    `json:"name"`
+	Within    int64     `json:"within_seconds"`
+	LastHeard time.Time `json:"last_heard"`
+	Rung      bool      `json:"rung"`
+	Phones    []string  `json:"phones"`
+}
+
+func listAlarms(kept []daemon.Alarm) []listedAlarm {
+	all := []listedAlarm{}
+	for _, a := range kept {
+		all = append(all, listedAlarm{
+			Name:      a.Name,
+			Within:    int64(a.Within / time.Second),
+			LastHeard: a.LastHeard.UTC().Round(time.Second),
+			Rung:      a.Rung,
+			Phones:    append([]string{}, a.PhoneNames...),
+		})
+	}
+	return all
+}
+
+func (a listedAlarm) String() string {
+	heard := a.Name + ": last heard " + localTime(a.LastHeard)
+	switch {
+	case a.Rung:
+		return heard + ", has rung"
+	case len(a.Phones) == 0:
+		return heard + ", rings no phone"
+	}
+	within := inbox.ShortDuration(time.Duration(a.Within) * time.Second)
+	return fmt.Sprintf("%s, rings %s after %s of silence", heard, terminal.Enumerate(a.Phones, "and"), within)
+}
+
+// The problems of alarms that status names.
+const (
+	problemSilent       inbox.Problem = "alarm_rung"
+	problemAlarmNoPhone inbox.Problem = "alarm_without_phone"
+)
+
+// addAlarms lists the alarms in the output of status.
+func (r *statusReport) addAlarms(ctx context.Context, client daemon.Client, timeout time.Duration) {
+	add := func(problem inbox.Problem, format string, args ...any) {
+		r.Problems = append(r.Problems, daemon.Warning{Problem: problem, Text: fmt.Sprintf(format, args...)})
+	}
+	kept, err := client.Alarms(ctx, daemon.Options{Timeout: timeout})
+	if err != nil && !errors.Is(err, daemon.ErrNoAlarms) {
+		add(problemCheckFailed, "failed to list the alarms: %v", err)
+	}
+	r.Alarms = listAlarms(kept)
+	for _, a := range r.Alarms {
+		if a.Rung {
+			add(problemSilent, "%q is silent since %s: if it is no longer needed, delete it with `blindpost expect --cancel`", a.Name, localTime(a.LastHeard))
+		} else if len(a.Phones) == 0 {
+			add(problemAlarmNoPhone, "the phones of the alarm %q were removed: its next check-in reaches the present ones", a.Name)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/internal/inbox"
+)
+
+// The bounds of an alarm's name and text, in bytes. With them it fits into a push.
+const (
+	maxAlarmName = 200
+	maxAlarmText = 800
+)
+
+// alarmTime is the default bound of a call about alarms.
+const alarmTime = time.Minute
+
+// wireAlarms is the member of an opAlarms, by which an older process refuses the call. Empty, it lists the alarms.
+type wireAlarms struct {
+	CheckIn *inbox.CheckIn `json:",omitempty"`
+	Cancel  string         `json:",omitempty"`
+}
+
+// Alarm is an alarm that the relay keeps.
+type Alarm struct {
+	inbox.Alarm
+	// PhoneNames names the Phones.
+	PhoneNames []string
+}
+
+// CheckAlarmName returns an [ErrInvalid] if no alarm can have a name.
+func CheckAlarmName(name string) error {
+	isOneLine := utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
+	if strings.TrimSpace(name) == "" || !isOneLine || len(name) > maxAlarmName {
+		return invalid(fmt.Sprintf("the name of an alarm must be one line of 1 to %d bytes in UTF-8", maxAlarmName))
+	}
+	return nil
+}
+
+// CheckIn replaces an alarm, whose delay begins now. If the relay is unavailable, the error says that the background
+// process keeps trying. The result has a Silence if the last alarm had rung.
+func (c Client) CheckIn(ctx context.Context, in inbox.CheckIn, o Options) (Alarm, error) {
+	if err := CheckAlarmName(in.Name); err != nil {
+		return Alarm{}, err
+	}
+	in.Name = strings.TrimSpace(in.Name)
+	in.Text = strings.TrimSpace(readable.Screen(decode("the text", in.Text, o.Warn)))
+	in.At = time.Now()
+	if len(in.Text) > maxAlarmText {
+		return Alarm{}, invalid(fmt.Sprintf("the text of an alarm must be at most %d bytes, so that it fits into a push", maxAlarmText))
+	}
+	kept, err := c.alarmCall(ctx, wireAlarms{CheckIn: &in}, o)
+	if err != nil {
+		return Alarm{}, err
+	}
+	if len(kept) != 1 {
+		return Alarm{}, errUnexpectedReply
+	}
+	return kept[0], nil
+}
+
+// CancelAlarm deletes an alarm. It is an error if there is none of that name.
+func (c Client) CancelAlarm(ctx context.Context, name string, o Options) error {
+	if err := CheckAlarmName(name); err != nil {
+		return err
+	}
+	_, err := c.alarmCall(ctx, wireAlarms{Cancel: strings.TrimSpace(name)}, o)
+	return err
+}
+
+// Alarms lists the alarms that the relay keeps for this computer. If the relay or the background process is too old
+// to have any, the error matches [ErrNoAlarms].
+func (c Client) Alarms(ctx context.Context, o Options) ([]Alarm, error) {
+	return c.alarmCall(ctx, wireAlarms{}, o)
+}
+
+func (c Client) alarmCall(ctx context.Context, what wireAlarms, o Options) ([]Alarm, error) {
+	call := o.call(opAlarms, max(alarmTime, o.ConnectTimeout))
+	call.Alarms = &what
+	r, err := c.do(ctx, call)
+	if errors.Is(err, ErrOlderProcess) {
+		return nil, &Failure{Text: err.Error(), NoAlarms: true}
+	}
+	return r.Alarms, err
+}

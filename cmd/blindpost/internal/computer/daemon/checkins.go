@@ -1,0 +1,193 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/internal/inbox"
+	"blindpost/shared/base/backoff"
+	"blindpost/shared/client/skald"
+)
+
+// checkInPause is the time between two attempts of a check-in that the relay has not taken.
+const checkInPause = 10 * time.Second
+
+// checkIns tracks the latest call for each alarm. A check-in that has failed for lack of the relay is tried again until
+// a later call replaces it. Otherwise an outage at the moment of a nightly job would cause a false alarm.
+type checkIns struct {
+	mu     sync.Mutex
+	latest map[string]*alarmTurn // by name
+}
+
+// alarmTurn is one call for an alarm.
+type alarmTurn struct {
+	// stop is set while the check-in is tried again, and returns when that has ended.
+	stop func()
+}
+
+// begin makes a call the latest for its alarm, and reports whether that has ended the attempts of an earlier one.
+func (c *checkIns) begin(name string) (_ *alarmTurn, stopped bool) {
+	turn := new(alarmTurn)
+	c.mu.Lock()
+	if c.latest == nil {
+		c.latest = map[string]*alarmTurn{}
+	}
+	earlier := c.latest[name]
+	c.latest[name] = turn
+	c.mu.Unlock()
+	if earlier == nil || earlier.stop == nil {
+		return turn, false
+	}
+	earlier.stop()
+	return turn, true
+}
+
+func (c *checkIns) end(name string, turn *alarmTurn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest[name] == turn {
+		delete(c.latest, name)
+	}
+}
+
+// keep lets a call go on in the background, unless a later one has come.
+func (c *checkIns) keep(name string, turn *alarmTurn, stop func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest[name] != turn {
+		return false
+	}
+	turn.stop = stop
+	return true
+}
+
+// pending reports whether a check-in is under way, which keeps the process alive.
+func (c *checkIns) pending() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.latest) > 0
+}
+
+func (s *server) alarms(ctx context.Context, c caller, in *skald.Inbox, call wireCall) (wireReply, error) {
+	o, err := s.options(c, in, call)
+	if err != nil {
+		return wireReply{}, err
+	}
+	var all []inbox.Alarm
+	switch {
+	case call.Alarms == nil:
+		return wireReply{}, errors.New("the call does not say what to do with alarms")
+	case call.Alarms.CheckIn != nil:
+		all = make([]inbox.Alarm, 1)
+		all[0], err = s.checkIn(ctx, in, *call.Alarms.CheckIn, o)
+	case call.Alarms.Cancel != "":
+		err = s.cancelAlarm(ctx, in, call.Alarms.Cancel, o)
+	default:
+		all, err = inbox.Of(in).Alarms(ctx, o)
+	}
+	if err != nil {
+		return wireReply{}, s.alarmFailure(err)
+	}
+	var r wireReply
+	for _, a := range all {
+		named := Alarm{Alarm: a}
+		for _, key := range a.Phones {
+			named.PhoneNames = append(named.PhoneNames, s.name(key))
+		}
+		r.Alarms = append(r.Alarms, named)
+	}
+	return r, nil
+}
+
+func (s *server) cancelAlarm(ctx context.Context, in *skald.Inbox, name string, o inbox.Options) error {
+	turn, wasPending := s.checkIns.begin(name)
+	defer s.checkIns.end(name, turn)
+	err := inbox.Of(in).CancelAlarm(ctx, name, o)
+	switch {
+	case !errors.Is(err, inbox.ErrNoAlarm):
+		return err
+	case wasPending: // it had not reached the relay yet
+		return nil
+	}
+	return &Failure{Text: fmt.Sprintf("no alarm is called %q: `blindpost expect --list` lists them", name)}
+}
+
+func (s *server) checkIn(ctx context.Context, in *skald.Inbox, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
+	turn, _ := s.checkIns.begin(c.Name)
+	kept, err := inbox.Of(in).CheckIn(ctx, c, o)
+	if !isTransient(err) || errors.Is(err, skald.ErrReplaced) {
+		s.checkIns.end(c.Name, turn)
+		return kept, err
+	}
+	background, cancel := context.WithCancel(s.ctx)
+	ended := make(chan struct{})
+	stop := func() {
+		cancel()
+		<-ended
+	}
+	if !s.checkIns.keep(c.Name, turn, stop) {
+		cancel()
+		return kept, err
+	}
+	s.tasks.Go(func() {
+		defer close(ended)
+		defer cancel()
+		defer s.checkIns.end(c.Name, turn)
+		s.retryCheckIn(background, c, o.Phones)
+	})
+	f := *failure(err)
+	f.Text += "; the background process sends the check-in as soon as it can"
+	f.Unknown = true
+	return kept, &f
+}
+
+func isTransient(err error) bool {
+	if err == nil {
+		return false
+	}
+	f := failure(err)
+	return f.Unavailable || f.RateLimited
+}
+
+// retryCheckIn gives up when the check-in's own time is over, because it then says nothing about the present.
+func (s *server) retryCheckIn(ctx context.Context, c inbox.CheckIn, phones []inbox.Key) {
+	for backoff.Sleep(ctx, checkInPause) == nil && c.Left(time.Now()) > 0 {
+		in, err := s.inbox()
+		// Without a connection it makes no call, which would hurry the attempts to connect for hours.
+		if err != nil || !in.Agent().Acknowledged() {
+			continue
+		}
+		_, err = inbox.Of(in).CheckIn(ctx, c, inbox.Options{Phones: phones})
+		if isTransient(err) {
+			continue
+		}
+		if err != nil && ctx.Err() == nil {
+			slog.Warn("a check-in has failed", "error", s.alarmFailure(err))
+		}
+		return
+	}
+}
+
+func (s *server) alarmFailure(err error) error {
+	if errors.Is(err, inbox.ErrRelayLacksAlarms) {
+		return &Failure{Text: err.Error(), NoAlarms: true}
+	}
+	var names []string
+	for _, e := range inbox.PhoneErrors(err) {
+		names = append(names, s.name(e.Phone))
+	}
+	if len(names) == 0 {
+		return err
+	}
+	next := "open the web app there and try again"
+	if s.place.secret != nil {
+		next = "open the web app there while the exported state is connected, and export it again"
+	}
+	return &Failure{Text: fmt.Sprintf("the app on %s cannot show alarms, so none was set: %s, or choose other phones with --phone",
+		terminal.Enumerate(names, "and"), next)}
+}

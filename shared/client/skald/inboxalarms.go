@@ -1,0 +1,211 @@
+package skald
+
+import (
+	"context"
+	"crypto/cipher"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"blindpost/internal/inbox"
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// An alarm may be delivered weeks after later messages, so it cannot take a counter. It has a key of its own, and a
+// random nonce whose first byte tells it from the nonces of Skald. docs/cards.md specifies it.
+const (
+	alarmSalt           = "blindpost-alarm-v1"
+	alarmNonceMark      = 0xa1
+	alarmIDSize         = 16
+	kindAlarm      Kind = "alarm"
+)
+
+var _ inbox.AlarmTransport = transport{}
+
+// alarmLabel is what the computer leaves at the relay for itself, so that it needs no state to list its alarms.
+type alarmLabel struct {
+	Name     string `json:"name"`
+	WithinMs int64  `json:"within_ms"`
+}
+
+func (t transport) SetAlarm(ctx context.Context, a inbox.NewAlarm) (inbox.Alarm, inbox.Report, error) {
+	set, err := t.sealAlarm(a)
+	if err != nil {
+		return inbox.Alarm{}, inbox.Report{}, err
+	}
+	answer, err := t.alarmCommand(ctx, &skaldpb.AlarmCommand{Set: set})
+	if err != nil {
+		return inbox.Alarm{}, inbox.Report{}, err
+	}
+	kept, err := t.openAlarms(answer)
+	if err == nil && (len(kept) != 1 || kept[0].Name != a.Name) {
+		err = fmt.Errorf("%w: the answer is about another alarm", ErrProtocol)
+	}
+	if err != nil {
+		return inbox.Alarm{}, inbox.Report{}, err
+	}
+	return kept[0], readReport(answer.GetRecipients()), nil
+}
+
+func (t transport) CancelAlarm(ctx context.Context, name string) error {
+	id, err := t.a.id.alarmID(name)
+	if err == nil {
+		_, err = t.alarmCommand(ctx, &skaldpb.AlarmCommand{Cancel: id})
+	}
+	return err
+}
+
+func (t transport) Alarms(ctx context.Context) ([]inbox.Alarm, error) {
+	answer, err := t.alarmCommand(ctx, &skaldpb.AlarmCommand{})
+	if err != nil {
+		return nil, err
+	}
+	return t.openAlarms(answer)
+}
+
+func (t transport) alarmCommand(ctx context.Context, command *skaldpb.AlarmCommand) (*skaldpb.Alarms, error) {
+	l := t.a.current()
+	if l == nil {
+		return nil, ErrNotConnected
+	}
+	if l.sender == nil || !t.a.lastAdmission().alarms {
+		return nil, inbox.ErrRelayLacksAlarms
+	}
+	f, err := l.ask(ctx, &skaldpb.RelayFrame{AlarmCommand: command}, replyAlarms)
+	return f.GetAlarms(), err
+}
+
+// alarmID is keyed, so that the relay cannot guess the name from it.
+func (id *Identity) alarmID(name string) ([]byte, error) {
+	key, err := derive(id.seed[:], alarmSalt, "id\x00"+name)
+	if err != nil {
+		return nil, err
+	}
+	return key[:alarmIDSize], nil
+}
+
+func (id *Identity) labelCipher() (cipher.AEAD, error) {
+	return deriveAEAD(id.seed[:], alarmSalt, "label")
+}
+
+func (t transport) sealAlarm(a inbox.NewAlarm) (*skaldpb.Alarm, error) {
+	id, err := t.a.id.alarmID(a.Name)
+	if err != nil {
+		return nil, err
+	}
+	set := &skaldpb.Alarm{Id: id, DelaySeconds: uint32((a.Delay + time.Second - 1) / time.Second), SilentSinceMs: a.Ended}
+	if set.Label, err = t.sealLabel(id, alarmLabel{Name: a.Name, WithinMs: a.Within.Milliseconds()}); err != nil {
+		return nil, err
+	}
+	p, err := NewPayload(t.a.rand, a.At, kindAlarm, a.Body)
+	if err != nil {
+		return nil, err
+	}
+	plaintext, err := p.Marshal()
+	if err != nil {
+		return nil, err
+	}
+	for _, phone := range a.Phones {
+		sealed, err := t.sealAlarmCopy(phone, plaintext)
+		if err != nil {
+			return nil, err
+		}
+		set.Copies = append(set.Copies, MessageFrame(phone, sealed, false).GetMessage())
+	}
+	return set, nil
+}
+
+func (t transport) alarmNonce() (nonce [NonceSize]byte, _ error) {
+	nonce[0] = alarmNonceMark
+	if _, err := io.ReadFull(t.a.rand, nonce[1:]); err != nil {
+		return nonce, fmt.Errorf("failed to draw a nonce: %w", err)
+	}
+	return nonce, nil
+}
+
+func (t transport) sealAlarmCopy(phone PublicKey, plaintext []byte) (Sealed, error) {
+	peer, ok := t.a.ledger.peer(phone)
+	if !ok || peer.Status != StatusAuthorized {
+		return Sealed{}, fmt.Errorf("%w: %v", ErrUnknownPeer, phone)
+	}
+	secret, err := t.a.id.sharedSecret(peer.Exchange)
+	if err != nil {
+		return Sealed{}, err
+	}
+	aead, err := deriveAEAD(secret, alarmSalt, sessionInfo)
+	if err != nil {
+		return Sealed{}, err
+	}
+	nonce, err := t.alarmNonce()
+	if err != nil {
+		return Sealed{}, err
+	}
+	framed := append([]byte{framingVersion, compressionNone}, plaintext...)
+	aad := AAD(t.a.id.Namespace(), t.a.id.PublicKey(), phone)
+	return Sealed{Nonce: nonce, Ciphertext: aead.Seal(nil, nonce[:], framed, aad[:])}, nil
+}
+
+// sealLabel returns the nonce and the ciphertext.
+func (t transport) sealLabel(id []byte, label alarmLabel) ([]byte, error) {
+	aead, err := t.a.id.labelCipher()
+	if err != nil {
+		return nil, err
+	}
+	plaintext, err := encodeJSON(label)
+	if err != nil {
+		return nil, err
+	}
+	nonce, err := t.alarmNonce()
+	if err != nil {
+		return nil, err
+	}
+	return aead.Seal(nonce[:], nonce[:], plaintext, id), nil
+}
+
+func openLabel(aead cipher.AEAD, a *skaldpb.Alarm) (label alarmLabel, ok bool) {
+	sealed := a.GetLabel()
+	if len(sealed) < NonceSize {
+		return label, false
+	}
+	plaintext, err := aead.Open(nil, sealed[:NonceSize], sealed[NonceSize:], a.GetId())
+	if err == nil {
+		err = json.Unmarshal(plaintext, &label)
+	}
+	return label, err == nil
+}
+
+func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
+	aead, err := t.a.id.labelCipher()
+	if err != nil {
+		return nil, err
+	}
+	// The relay's times count only as distances from its own clock.
+	ago := func(ms uint64) time.Duration {
+		now := time.UnixMilli(int64(answer.GetRecipients().GetNowMs()))
+		return max(now.Sub(time.UnixMilli(int64(ms))), 0)
+	}
+	var all []inbox.Alarm
+	for _, a := range answer.GetAlarms() {
+		label, ok := openLabel(aead, a)
+		if !ok {
+			return nil, fmt.Errorf("%w: it lists an alarm that this computer has not set", ErrProtocol)
+		}
+		kept := inbox.Alarm{
+			Name:      label.Name,
+			Within:    time.Duration(label.WithinMs) * time.Millisecond,
+			LastHeard: time.Now().Add(-ago(a.GetSetAtMs())),
+			Rung:      !a.GetWaiting(),
+		}
+		if since := a.GetSilentSinceMs(); since != 0 {
+			kept.Silence = inbox.Silence{ID: since, Length: ago(since)}
+		}
+		for _, m := range a.GetCopies() {
+			if key, err := ParsePublicKey(m.GetPeer()); err == nil {
+				kept.Phones = append(kept.Phones, key)
+			}
+		}
+		all = append(all, kept)
+	}
+	return all, nil
+}
