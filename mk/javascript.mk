@@ -41,6 +41,12 @@ test-screens: build ## the app's inbox, requests and history at a phone's size i
 	./.ci/node chromium
 	node --test-reporter=spec shared/proof/browser/screens.mjs
 
+.PHONY: test-approvals
+test-browser: test-approvals
+test-approvals: build bin/old/b1686414 ## passkeys and several approvals in Chromium, with a virtual authenticator; needs what test-rings does
+	./.ci/node chromium
+	node --test-reporter=spec shared/proof/browser/approvals.mjs
+
 .PHONY: test-pairing
 test-browser: test-pairing
 test-pairing: build ## pairing from a picture of a terminal, read by ZBar, and the app's checks in Chromium; needs what test-app does, and xterm and Xvfb

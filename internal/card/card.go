@@ -21,6 +21,8 @@ const (
 	Approval Type = "approval"
 	Question Type = "question"
 	Form     Type = "form"
+	// Passkey asks the phone to make a passkey.
+	Passkey Type = "passkey"
 )
 
 // Card is all that a phone shows of a request. An answer is bound to the hash of its JSON.
@@ -41,6 +43,8 @@ type Card struct {
 	Options []Option `json:"options,omitempty"`
 	// Approvals is how many different phones must say yes to an approval. It is zero if one is enough.
 	Approvals int `json:"approvals,omitempty"`
+	// Verify says that a yes to an approval must be signed with the phone's passkey.
+	Verify bool `json:"verify,omitempty"`
 
 	// Choices are the answers to a question. With FreeText they are suggestions.
 	Choices  []string `json:"choices,omitempty"`
@@ -91,6 +95,7 @@ var types = map[Type]func(Card, Response) bool{
 	Form: func(c Card, r Response) bool {
 		return !r.Yes || slices.EqualFunc(c.Questions, r.Answers, Field.accepts)
 	},
+	Passkey: func(_ Card, r Response) bool { return r.Option == "" },
 }
 
 func (f Field) accepts(answers []string) bool {
@@ -128,7 +133,7 @@ func (c Card) Check() error {
 }
 
 // IsGuarded reports whether the card needs more than a plain yes from one phone.
-func (c Card) IsGuarded() bool { return c.Approvals > 0 }
+func (c Card) IsGuarded() bool { return c.Approvals > 0 || c.Verify }
 
 // Needs returns the features that a phone must have named to be shown the card.
 func (c Card) Needs() []string {
@@ -138,6 +143,9 @@ func (c Card) Needs() []string {
 	}
 	if c.Approvals > 0 {
 		needs = append(needs, "approvals")
+	}
+	if c.Verify {
+		needs = append(needs, "verify")
 	}
 	slices.Sort(needs)
 	return slices.Compact(needs)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"blindpost/internal/card"
+	"blindpost/internal/passkey"
 )
 
 const (
@@ -38,6 +39,9 @@ type answer struct {
 	card.Response
 	RequestID string `json:"request_id"`
 	Hash      string `json:"hash"`
+	// Assertion signs a yes, and Credential answers an enrolment.
+	Assertion  *passkey.Assertion  `json:"assertion"`
+	Credential *passkey.Credential `json:"credential"`
 	// plainFor is the type of card that one of Skald's responses is for. It is empty for an inbox_answer.
 	plainFor card.Type
 	// malformed says that the answer names a request but no decision.
@@ -65,7 +69,11 @@ func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 		return
 	}
 	c := m.calls[i]
-	k.outcome = m.outcomeOf(now, c, p, a)
+	v := m.outcomeOf(now, c, p, a)
+	k.outcome = v.outcome
+	if v.unverified != nil {
+		m.addWarning(c, Warning{Problem: Unverified, Phone: p.key, Reason: v.unverified.Error()})
+	}
 	if k.outcome != Taken && k.outcome != Counted {
 		return
 	}
@@ -73,21 +81,33 @@ func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 	if k.outcome == Counted {
 		return
 	}
-	c.Answer = Answer{Response: a.Response, From: p.key, Cut: c.request.card.Cut, Request: c.request.id}
+	c.Answer = Answer{Response: a.Response, From: p.key, Cut: c.request.card.Cut, Request: c.request.id, Passkey: v.enrolled}
 	if a.plainFor != "" {
 		c.Answer.Cut = c.request.plain.cut
 	}
 	if c.request.confirm {
 		k.outcome = ""
 		k.confirmBy = now.Add(confirmWait)
+		if v.enrolled != nil { // a person compares digits first
+			k.confirmBy = latest(k.confirmBy, c.deadline)
+		}
 	}
 	m.endRequest(now, c, whyAnswered, nil)
 }
 
+// verdict is what outcomeOf has decided about an answer.
+type verdict struct {
+	outcome Outcome
+	// unverified says what is wrong with the passkey's part of a yes that is refused.
+	unverified error
+	// enrolled is the new passkey in a yes to an enrolment.
+	enrolled *passkey.Key
+}
+
 // outcomeOf decides whether an answer settles a request. Nothing else does.
-func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) Outcome {
+func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) verdict {
 	if m.stopped != nil || c.cancelled != nil || c.expired(now) {
-		return Late
+		return verdict{outcome: Late}
 	}
 	r := c.request
 	sawAll := func(t *target) bool {
@@ -97,12 +117,16 @@ func (m *Machine) outcomeOf(now time.Time, c *Call, p *phone, a answer) Outcome 
 		return t.form == formCard && a.Hash == r.hash && t.bodySent == len(r.body)
 	}
 	if a.malformed || !r.card.Accepts(a.Response) || !c.any(func(t *target) bool { return t.phone == p && sawAll(t) }) {
-		return Refused
+		return verdict{outcome: Refused}
+	}
+	enrolled, err := r.checkPasskey(p, a)
+	if err != nil {
+		return verdict{outcome: Refused, unverified: err}
 	}
 	if a.Yes && c.approvals(func(t *target) bool { return t.phone == p }) < r.needed() {
-		return Counted
+		return verdict{outcome: Counted}
 	}
-	return Taken
+	return verdict{outcome: Taken, enrolled: enrolled}
 }
 
 // Confirm says what the answer to a request with Confirm did. Any other outcome than Taken and Late counts as Passed.

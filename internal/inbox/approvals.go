@@ -45,19 +45,31 @@ func (m *Machine) checkApprovals(c *Call) error {
 }
 
 // approvals counts the yeses that a request would have if the chosen targets said yes too.
-func (c *Call) approvals(chosen func(*target) bool) (count int) {
+func (c *Call) approvals(chosen func(*target) bool) int {
+	voters := map[string]bool{}
 	for _, t := range c.targets {
 		if t.approved || chosen(t) {
-			count++
+			voters[t.voter()] = true
 		}
 	}
-	return count
+	return len(voters)
+}
+
+// voter identifies who a yes counts for. Phones that share a passkey count once.
+func (t *target) voter() string {
+	if t.call.request.card.Verify && t.phone.passkey != nil {
+		return string(t.phone.passkey.PublicKey)
+	}
+	return string(t.phone.key[:])
 }
 
 // obstacle returns why a phone cannot say yes to a request, or "". It does not cover a failed delivery.
 func (t *target) obstacle() Problem {
-	if t.form == formNotice {
+	switch {
+	case t.form == formNotice:
 		return CannotShow
+	case t.call.request.card.Verify && t.phone.passkey == nil:
+		return NoPasskey
 	}
 	return ""
 }

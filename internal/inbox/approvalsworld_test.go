@@ -8,6 +8,8 @@ import (
 	"blindpost/internal/card"
 	"blindpost/internal/inbox"
 	"blindpost/internal/inbox/inboxtest"
+	"blindpost/internal/passkey"
+	"blindpost/internal/passkey/passkeytest"
 )
 
 // vote is an answer that a phone has sent.
@@ -17,6 +19,8 @@ type vote struct {
 	yes  bool
 	// wellFormed is false for an answer that must never count.
 	wellFormed bool
+	// signer has signed it without a fault, if anything has.
+	signer *passkeytest.Authenticator
 	// delivered says that the computer has got it, and stands that it counts by the model.
 	delivered, stands bool
 }
@@ -27,9 +31,11 @@ type election struct {
 	*world
 	total *tally
 	votes map[string]*vote
+	// pinned has the phones' passkeys.
+	pinned map[*device]*passkeytest.Authenticator
 }
 
-// addGuardPhone adds a web app that knows of approvals.
+// addGuardPhone adds a web app that knows of approvals and passkeys.
 func (w *world) addGuardPhone() *device {
 	d := w.addPhone(true)
 	d.features = inboxtest.GuardFeatures
@@ -38,13 +44,13 @@ func (w *world) addGuardPhone() *device {
 }
 
 func (w *world) simulateApprovals(total *tally) {
-	e := &election{world: w, total: total, votes: map[string]*vote{}}
+	e := &election{world: w, total: total, votes: map[string]*vote{}, pinned: map[*device]*passkeytest.Authenticator{}}
 	w.received = e.check
 	for range 2 + w.rng.IntN(3) {
 		if kind := w.rng.IntN(8); kind < 2 {
 			w.addPhone(kind == 1)
 		} else {
-			w.addGuardPhone()
+			e.pin(w.addGuardPhone())
 		}
 	}
 	w.connect()
@@ -75,6 +81,8 @@ func (e *election) act(d *device) {
 	case n < 17 && d != e.phones[0]:
 		d.removed = true
 		e.computer(e.setPhones)
+	case n < 20 && d.features != nil && !d.removed:
+		e.pin(d)
 	case n < 30:
 		e.setPage(d, visible)
 	case n < 34:
@@ -88,8 +96,33 @@ func (e *election) act(d *device) {
 	}
 }
 
+// pin gives a phone a new passkey, another phone's, or none.
+func (e *election) pin(d *device) {
+	before := e.pinned[d]
+	switch e.rng.IntN(6) {
+	case 0:
+		e.pinned[d] = nil
+	case 1:
+		e.pinned[d] = e.pinned[e.phones[e.rng.IntN(len(e.phones))]]
+	default:
+		e.pinned[d] = new(passkeytest.New())
+	}
+	for _, v := range e.votes {
+		isOpen := !v.call.Done && v.call.card.Verify
+		if isOpen && v.from == d && before != e.pinned[d] {
+			v.stands = false
+		}
+	}
+	var key *passkey.Key
+	if e.pinned[d] != nil {
+		key = e.pinned[d].Key()
+	}
+	e.computer(func() { e.m.SetPasskey(d.key, key) })
+}
+
 func (e *election) ask() {
-	r := inbox.Request{Card: card.Card{Type: card.Approval, Title: "Drop the table?", Approvals: []int{2, 2, 3}[e.rng.IntN(3)]}}
+	r := inbox.Request{Card: card.Card{Type: card.Approval, Title: "Drop the table?", Approvals: []int{0, 2, 2, 2, 3}[e.rng.IntN(5)]}}
+	r.Card.Verify = r.Card.Approvals == 0 || e.rng.IntN(2) == 0
 	r.ConnectTimeout = time.Hour
 	if e.rng.IntN(3) == 0 {
 		for range 3 { // a phone may be named twice
@@ -137,7 +170,41 @@ func (e *election) vote(d *device) {
 		r.Hash = "of another body"
 		v.wellFormed = false
 	}
-	e.votes[e.fromPhone(d, r.Answer(card.Response{Yes: v.yes}))] = v
+	answer := r.Answer(card.Response{Yes: v.yes})
+	if v.yes && r.Card.Verify {
+		answer = r.Signed(e.sign(v, r))
+	}
+	e.votes[e.fromPhone(d, answer)] = v
+}
+
+// sign returns the assertion for a yes. Only a faultless one sets the vote's signer.
+func (e *election) sign(v *vote, r inboxtest.Request) *passkey.Assertion {
+	signer := e.pinned[v.from]
+	if signer == nil || e.rng.IntN(10) == 0 {
+		signer = e.pinned[e.phones[e.rng.IntN(len(e.phones))]]
+	}
+	if signer == nil {
+		return nil
+	}
+	yes := card.Response{Yes: true}
+	switch e.rng.IntN(16) {
+	case 0:
+		return nil
+	case 1, 2:
+		faulty := *signer
+		passkeytest.Faults[e.rng.IntN(len(passkeytest.Faults))].Plant(&faulty)
+		return faulty.Get(r.Challenge(yes))
+	case 3:
+		return signer.Get(r.Challenge(card.Response{}))
+	case 4: // a replay: all cards with the same terms have the same hash
+		r.ID = "an earlier request"
+		return signer.Get(r.Challenge(yes))
+	case 5:
+		r.Hash = "of a body that was shown instead"
+		return signer.Get(r.Challenge(yes))
+	}
+	v.signer = signer
+	return signer.Get(r.Challenge(yes))
 }
 
 // approvers returns the phones whose yes to a call stands.
@@ -163,16 +230,30 @@ func (e *election) check(in inbox.Payload, open []*call) {
 		return
 	}
 	v.stands = v.wellFormed && c.isFor(v.from) && !c.cancelled && e.now.Before(c.deadline)
+	if v.yes && c.card.Verify {
+		v.stands = v.stands && v.signer != nil && v.signer == e.pinned[v.from]
+	}
 	approvers := e.approvers(c)
-	settles := v.stands && (!v.yes || len(approvers) >= max(c.card.Approvals, 1))
+	voters := map[any]bool{}
+	for _, key := range approvers {
+		if c.card.Verify {
+			voters[e.pinned[e.device(key)]] = true
+		} else {
+			voters[key] = true
+		}
+	}
+	settles := v.stands && (!v.yes || len(voters) >= max(c.card.Approvals, 1))
 	if c.Done != settles {
-		e.fail("%s needs %d approvals and has %d; after %+v it is done: %v", c.id, c.card.Approvals, len(approvers), *v, c.Done)
+		e.fail("%s needs %d approvals and has %d; after %+v it is done: %v", c.id, c.card.Approvals, len(voters), *v, c.Done)
 	}
 	if settles && (c.Answer.Yes != v.yes || (v.yes && !slices.Equal(c.Answer.Approvers, approvers))) {
 		e.fail("%s has ended with %+v after %+v", c.id, c.Answer, *v)
 	}
-	if settles && v.yes {
+	if settles && v.yes && len(voters) > 1 {
 		e.total.seconded++
+	}
+	if settles && v.yes && c.card.Verify {
+		e.total.verified++
 	}
 }
 

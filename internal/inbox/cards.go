@@ -68,6 +68,8 @@ type state struct {
 	Parts []part    `json:"parts,omitempty"`
 	// Numbered is the highest number of the phone's notifications.
 	Numbered numbered `json:"numbered,omitzero"`
+	// Passkey comes with the list. It is the id of the phone's passkey.
+	Passkey []byte `json:"passkey,omitempty"`
 }
 
 type ended struct {
@@ -164,6 +166,9 @@ func (m *Machine) cardState(now time.Time, p *phone) (s state) {
 	if p.needsList || p.listChanged {
 		s.Open = []head{}
 		s.Ended = p.ended
+		if p.passkey != nil {
+			s.Passkey = p.passkey.ID
+		}
 		if p.number > 0 {
 			s.Numbered = numbered{Series: m.series, Number: p.number}
 		}

@@ -20,12 +20,14 @@
 // request.go and notify.go begin and end the two kinds of calls, and outbox.go keeps notifications that have no caller.
 // schedule.go chooses the next message within the limit of budget.go. cards.go, notes.go and remind.go make the payloads
 // for our web app, and plain.go those for phones that speak only Skald. snapshot.go is what outlasts a restart.
+// approvals.go and passkeys.go have the rules for requests that need more than a plain yes.
 //
 // The package promises:
 //
 //   - A yes counts only if it comes in time, from a chosen phone that is still paired, and for a card of which that
 //     phone was sent everything but a detail that is marked as cut. Machine.outcomeOf decides it.
 //   - A card that needs several approvals is approved only when that many phones have such a yes at the same time.
+//   - A yes to a card with Verify counts only while the passkey that has signed it is the one pinned for its phone.
 //   - A phone rings, or the caller gets a [Warning] or an error.
 //   - After a failure nothing more is sent for the call. If its message may still arrive, the error wraps [ErrUnknown].
 //   - A notification that was accepted reaches a phone with the feature "notes" once, or that phone counts it as lost.

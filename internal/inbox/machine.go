@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"blindpost/internal/passkey"
 )
 
 // Config configures a [Machine].
@@ -57,6 +59,8 @@ type Machine struct {
 type phone struct {
 	key      Key
 	features []string
+	// passkey is nil unless one is pinned.
+	passkey *passkey.Key
 	// clockOffset is how far its clock was ahead in its last live message.
 	clockOffset time.Duration
 

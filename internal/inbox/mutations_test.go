@@ -12,6 +12,7 @@ import (
 // TestMutations plants one bug at a time, in a copy of the file, and expects the named test to fail.
 func TestMutations(t *testing.T) {
 	const daemon = "../../cmd/blindpost/internal/computer/daemon/"
+	const webauthn = "../passkey/passkey.go"
 	for _, m := range []struct{ name, file, good, bad, test string }{
 		{"a yes after the deadline when the computer has slept", "answer.go", " || c.expired(now) {", " {", "TestSimulation"},
 		{"a removed phone's queued answer", "service.go", "s.machine.SetPhones(s.transport.Phones())\n", "defer func() { s.machine.SetPhones(s.transport.Phones()) }()\n", "TestAQueuedAnswer"},
@@ -20,7 +21,13 @@ func TestMutations(t *testing.T) {
 		{"a yes for another body", "answer.go", "a.Hash == r.hash && ", "", "TestSimulation"},
 		{"a yes from a phone that got a notice", "answer.go", "t.shownPlain && ", "", "TestSimulation"},
 		{"one approval too few", "answer.go", "< r.needed() {", "< r.needed()-1 {", "TestSimulation"},
-		{"a repeated yes counts twice", "approvals.go", "if t.approved || chosen(t) {", "if t.approved && chosen(t) {\ncount++\n}\nif t.approved || chosen(t) {", "TestSimulation"},
+		{"a repeated yes counts twice", "answer.go", "if a.Yes && c.approvals(", "if a.Yes && !c.targetOf(p).approved && c.approvals(", "TestSimulation"},
+		{"a shared passkey counts twice", "approvals.go", "return string(t.phone.passkey.PublicKey)", "return string(t.phone.key[:])", "TestSimulation"},
+		{"a yes without a passkey", "passkeys.go", `return nil, errors.New("this phone has no passkey")`, "return nil, errors.Join()", "TestSimulation"},
+		{"a replaced passkey's yes stays", "passkeys.go", "t.approved = false", "", "TestSimulation"},
+		{"a signature is not checked", webauthn, "!verifies(digest[:], a.Signature)", "verifies(digest[:], nil)", "TestSimulation"},
+		{"a challenge is not checked", webauthn, "client.Challenge != base64.RawURLEncoding.EncodeToString(challenge)", `base64.RawURLEncoding.EncodeToString(challenge) == ""`, "TestSimulation"},
+		{"presence passes for verification", webauthn, "required = userPresent | userVerified", "required = userPresent", "TestSimulation"},
 		{"a no waits for another phone", "answer.go", "if a.Yes && c.approvals(", "if c.approvals(", "TestSimulation"},
 		{"the yes of a removed phone stays", "machine.go", "{ return removed(t.phone) }", "{ return removed(t.phone) && !t.approved }", "TestSimulation"},
 		{"a Skald app gives one of several approvals", "plain.go", "if c.IsGuarded() {", "if false {", "TestSimulation"},
@@ -53,7 +60,11 @@ func TestMutations(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-overlay", overlay, "-run", "^"+m.test+"$", "./"+filepath.Dir(m.file))
+			tested := "./" + filepath.Dir(m.file)
+			if m.test == "TestSimulation" {
+				tested = "."
+			}
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-overlay", overlay, "-run", "^"+m.test+"$", tested)
 			cmd.Env = append(os.Environ(), "START=1", "SEED=", "SEEDS=1000")
 			out, _ := cmd.CombinedOutput()
 			if !strings.Contains(string(out), "--- FAIL: "+m.test) || strings.Contains(string(out), "too tame") {

@@ -227,8 +227,8 @@ func (m *Machine) warn(now time.Time, c *Call) error {
 		if c.options.Repeat > 0 && !p.has(featureNotes, featureReminders) {
 			warn(CannotRepeat)
 		}
-		if c.request != nil && t.form == formNotice {
-			warn(CannotShow)
+		if c.request != nil && t.obstacle() != "" {
+			warn(t.obstacle())
 		}
 		if m.cfg.Shared && m.clockOffset.Abs() >= sharedClockSlack && !p.has(featureUnordered) {
 			m.addWarning(c, Warning{Problem: SharedClock, Phone: p.key, Offset: m.clockOffset})

@@ -30,7 +30,7 @@ func TestSimulation(t *testing.T) {
 		simulateSeed(t, seed, &total)
 	}
 	t.Logf("%+v", total)
-	if n >= 100 && min(total.rung, total.told, total.approved, total.unknown, total.lost, total.copies, total.seconded, total.lapsed, total.overruled) < 10 {
+	if n >= 100 && min(total.rung, total.told, total.approved, total.unknown, total.lost, total.copies, total.seconded, total.lapsed, total.overruled, total.verified) < 10 {
 		t.Errorf("the schedules are too tame: %+v", total)
 	}
 }
@@ -55,7 +55,7 @@ func simulateSeed(t *testing.T, seed uint64, total *tally) {
 }
 
 // tally counts what the schedules have reached.
-type tally struct{ rung, told, approved, unknown, lost, copies, seconded, lapsed, overruled int }
+type tally struct{ rung, told, approved, unknown, lost, copies, seconded, lapsed, overruled, verified int }
 
 func (w *world) simulate(total *tally) {
 	w.lossy = w.rng.IntN(2) == 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"blindpost/internal/card"
+	"blindpost/internal/passkey"
 )
 
 // Key is the public key of a phone.
@@ -109,6 +110,8 @@ type Answer struct {
 	Request string
 	// Approvers are the phones whose yes has counted. They are also set for a request that has failed.
 	Approvers []Key
+	// Passkey is the one that the phone has made for a card of the type [card.Passkey]. Nothing has pinned it yet.
+	Passkey *passkey.Key
 }
 
 // Outcome is what an answer did.
@@ -174,6 +177,9 @@ const (
 	NotAccepted Problem = "not_accepted"
 	// CannotShow says that a phone got a notice instead of the card.
 	CannotShow Problem = "cannot_show"
+	// NoPasskey says that a phone can only reject a request, and Unverified that its yes lacked a valid proof.
+	NoPasskey  Problem = "no_passkey"
+	Unverified Problem = "unverified"
 	// PhoneClock and ComputerClock say that a clock is far off.
 	PhoneClock    Problem = "phone_clock"
 	ComputerClock Problem = "computer_clock"

@@ -13,6 +13,9 @@ import { scriptedAgent } from "./scripted-agent.mjs";
 
 const PATIENCE = 120000; // milliseconds; it only keeps a broken test from hanging
 
+/** A name under which Chromium reaches 127.0.0.1, for what an IP address cannot do. */
+export const HOST_NAME = "relay.blindpost.test";
+
 export const work = mkdtempSync(`${tmpdir()}/bp-`);
 process.on("exit", () => rmSync(work, { recursive: true, force: true }));
 
@@ -124,7 +127,7 @@ export async function startPhone(t, name, service) {
   const browser = await launch(name, {
     defaultViewport: { width: 375, height: 553 },
     extraPrefsFirefox: service.firefoxPreferences,
-    args: [`--ignore-certificate-errors-spki-list=${keyHash}`, "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+    args: [`--ignore-certificate-errors-spki-list=${keyHash}`, `--host-resolver-rules=MAP ${HOST_NAME} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`],
   });
   t.after(() => browser.close());
 

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { describeAnswer } from "../../../internal/webapp/page/app/fates.js";
 import { fateOf } from "../../../internal/webapp/page/app/record.js";
 import { plain } from "../../../internal/webapp/page/app/text.js";
 import { until } from "./fake-agent.mjs";
@@ -194,4 +195,19 @@ test("a card's timer may fire after its computer was unpaired", async (t) => {
   const [open] = s.open();
   await s.computer.unpair();
   assert.equal(s.computer.timeLeft(open), Infinity);
+});
+
+test("a counted yes waits only while its request is listed, and a later ack says how that has ended", async (t) => {
+  const s = await listed(t);
+  const one = request("One");
+  await s.send("inbox_new", { requests: [one.inline] });
+  const sent = await s.answer({ yes: true });
+  const label = () => describeAnswer(s.record.log[0]).label;
+  await s.send("inbox_state", { open: [one.item], acks: [{ ref_id: sent.id, outcome: "counted" }] });
+  assert.deepEqual([label(), s.cards()], ["Waiting for another phone", []]);
+  await s.send("inbox_state", { open: [] }); // a new process knows nothing of it
+  assert.deepEqual([label(), s.computer.waitingYes(one.item.id), s.missed()], ["Ended", undefined, []]);
+  await s.send("inbox_state", { acks: [{ ref_id: sent.id, outcome: "taken" }] });
+  await s.send("inbox_state", { acks: [{ ref_id: sent.id, outcome: "counted" }] });
+  assert.equal(label(), "Approved");
 });

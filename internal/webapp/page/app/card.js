@@ -9,13 +9,14 @@
 import { BLOCKS, bodyOf, CARDS, headingOf, titleMode } from "./cards/index.js";
 import { button, contentTop, foreignText, h, part, setText } from "./dom.js";
 import { keepDraft } from "./drafts.js";
+import { passkeyObstacle, usesPasskey, withPasskey } from "./passkeys.js";
 import { tapRun } from "./taps.js";
 import { excerpt } from "./text.js";
 import { countdown, SOON } from "./times.js";
 
 /** @import { Body, Response } from "./cards/index.js" */
 /** @import { Computer } from "./computer.js" */
-/** @import { Request } from "./requests.js" */
+/** @import { Answer, Request } from "./requests.js" */
 
 export const SETTLE_TIME = 700; // milliseconds
 const LONG_TITLE = 160; // characters; a longer title is set like prose
@@ -45,6 +46,10 @@ function cautions(request, body, parts) {
   ].filter((words) => typeof words === "string");
 }
 
+/** @type {(body: Body) => string} What a yes takes beyond a tap. */
+const termsOf = ({ verify, approvals }) =>
+  [verify && "A yes needs your passkey.", approvals && `${approvals} phones must say yes. One no ends it.`].filter(Boolean).join(" ");
+
 /**
  * @param {string} name Of the computer.
  * @param {Body} body
@@ -65,11 +70,15 @@ function drawBody(name, body, clock) {
 export class Card {
   #computer;
   #request;
+  #content;
   #body;
   #footer = h("div", { className: "actions", tabIndex: -1 });
   // A screen reader does not announce the changes of a timer.
   #clock = h("span", { className: "clock", role: "timer" });
   #note = h("p", { className: "note" });
+  #problem = h("p", { className: "caution problem", role: "alert" });
+  /** Why the last use of a passkey has failed. */
+  #failure = "";
   #more = button("Read on ↓", "primary more", () => this.#readOn());
   #skip = button("Skip to the end", "quiet skip", () => this.#skipToEnd());
   #sawStart = false;
@@ -89,6 +98,7 @@ export class Card {
     this.#computer = computer;
     this.#request = request;
     const body = bodyOf(request);
+    this.#content = body;
     const moved = () => {
       this.unsettle();
       this.refresh();
@@ -98,7 +108,8 @@ export class Card {
     const warnings = cautions(request, body, [this.#body, ...controls]);
     this.#footer.append(h("p", { className: "subject" }, foreignText(excerpt(body.title) || "(no text)", titleMode(body))));
     if (warnings.length > 0) this.#footer.append(h("p", { className: "caution" }, warnings.join(" ")));
-    if (body.approvals) this.#footer.append(h("p", { className: "note terms" }, `It needs a yes from ${body.approvals} phones. One no ends it.`));
+    if (termsOf(body)) this.#footer.append(h("p", { className: "note terms" }, termsOf(body)));
+    if (usesPasskey(body)) this.#footer.append(this.#problem);
     this.#footer.append(this.#note, ...controls);
     if (!request.sensitive) keepDraft(computer, request.key, this.#footer);
     this.name = CARDS[body.type].name;
@@ -129,11 +140,14 @@ export class Card {
     setText(this.#clock, countdown(left));
     this.#clock.classList.toggle("soon", left < SOON);
     setText(this.#note, this.#computer.status === "alone" ? "The computer is offline. It may no longer be waiting." : "");
+    const obstacle = passkeyObstacle(this.#computer.state ?? {}, this.#content);
+    setText(this.#problem, obstacle || this.#failure);
     this.#arrange();
     this.#trackReading();
     for (const control of this.#footer.querySelectorAll(".answer")) {
       const isUnderFinger = tapRun.covers(control.getBoundingClientRect(), performance.now());
-      control.ariaDisabled = String(!this.#isReady() || isUnderFinger);
+      const isImpossible = obstacle !== "" && control.matches(".yes");
+      control.ariaDisabled = String(!this.#isReady() || isUnderFinger || isImpossible);
     }
   }
 
@@ -228,9 +242,28 @@ export class Card {
   async #send(answer) {
     const needsReading = answer.yes && this.#more.isConnected;
     if (!this.#isReady() || (needsReading && !this.#read)) return;
+    const needsPasskey = answer.yes && usesPasskey(this.#content);
+    if (needsPasskey && passkeyObstacle(this.#computer.state, this.#content)) return;
     this.#busy = true;
+    this.#failure = "";
     this.refresh();
-    await this.#computer.answer(this.#request, answer);
+    const complete = needsPasskey ? await this.#prove(answer) : answer;
+    if (complete) await this.#computer.answer(this.#request, complete);
     this.#busy = false;
+  }
+
+  /**
+   * @param {Response} answer
+   * @returns {Promise<Answer | undefined>} Nothing if the passkey has failed. The card then says why.
+   */
+  async #prove(answer) {
+    try {
+      return await withPasskey(this.#computer.state, this.#request, answer);
+    } catch (error) {
+      this.#failure = /** @type {Error} */ (error).message;
+      this.unsettle();
+      this.refresh();
+      return undefined;
+    }
   }
 }

@@ -49,7 +49,7 @@ const CONNECT_PATIENCE = 3000;
 const TOO_OLD = "A message was dropped because it is older than the last 512, and its counter is lower. " +
   "Either a job with an exported secret has a slow clock, or the relay has repeated an old message.";
 /** @type {Record<string, string[]>} */
-const VERDICTS = { approval: ["Rejected", "Approved"], confirmation: ["Declined", "Confirmed"] };
+const VERDICTS = { approval: ["Rejected", "Approved"], confirmation: ["Declined", "Confirmed"], passkey: ["Declined", "Passkey added"] };
 
 export class Computer {
   /** The subscription that the relay has for this pairing, as far as this window knows. */
@@ -320,11 +320,12 @@ export class Computer {
         yes,
         source: cut(shown.source, MAX_TITLE),
         ...keepShown(shown),
+        ...(answer.digits && { digits: answer.digits }),
         verdict: (VERDICTS[shown.type] ?? ["Declined", "Answered"])[Number(yes)],
         ...(shown.sensitive ? { heldBy: WINDOW } : { answer: cut(words, MAX_TITLE) }),
       };
       if (this.#list) this.#listing.restart(performance.now());
-      return { kind, body: { ...body, id: ref }, shown: cut(shown.title, MAX_TITLE), entry, inMemory: shown.sensitive };
+      return { kind, body: { ...body, ...answer.proof, id: ref }, shown: cut(shown.title, MAX_TITLE), entry, inMemory: shown.sensitive };
     });
   }
 

@@ -20,6 +20,13 @@ const OUTLIVED = new Map([
   ["lapsed", { label: "Not approved", note: "The request ended before enough phones had said yes.", tone: "warn" }],
 ]);
 
+/** @type {Map<string, Badge>} The fates that mean something else for a new passkey. */
+const ENROLMENTS = new Map([
+  ["sent", { label: "Compare the digits", note: "If the computer shows the same digits, say yes there." }],
+  ["late", { label: "Passkey not added", note: "The computer has not confirmed it. You can delete it from your password manager.", tone: "warn" }],
+  ["passed", { label: "Not confirmed", note: "The computer has not said whether it has added the passkey.", tone: "warn" }],
+]);
+
 /** @type {(why: string) => Badge} */
 export const describeEnd = (why) => ENDS.get(why) ?? { label: "Ended" };
 
@@ -29,11 +36,13 @@ export const describeEnd = (why) => ENDS.get(why) ?? { label: "Ended" };
  */
 export function describeAnswer(entry) {
   const { verdict = "", refusal } = entry;
+  const enrolment = entry.digits && ENROLMENTS.get(fateOf(entry));
+  if (enrolment) return enrolment;
   switch (fateOf(entry)) {
     case "settled":
       return { label: verdict, tone: saidYes(entry) ? "good" : "bad" };
     case "waiting":
-      return { label: "Waiting for another phone", note: "It counts, but the request needs more than that." };
+      return { label: "Waiting for another phone", note: "It counts, and the request needs more approvals." };
     case "outlived":
       return OUTLIVED.get(entry.outcome) ?? { label: "Ended", note: "The computer has not said whether enough phones did.", tone: "warn" };
     case "passed":
@@ -41,7 +50,7 @@ export function describeAnswer(entry) {
     case "late":
       return { label: "Too late", note: "The request was no longer open. Your answer had no effect.", tone: "warn" };
     case "refused":
-      return { label: "Not counted", note: "The computer has refused this answer: it does not fit the request, or this phone was not asked.", tone: "warn" };
+      return { label: "Not counted", note: "The computer has refused this answer: it does not fit the request, its passkey is not accepted, or this phone was not asked.", tone: "warn" };
     case "failed":
       return { label: "Not sent", note: refusal ? `The relay refused it (${refusal}).` : "The app was closed before the relay confirmed it.", tone: "warn" };
     case "sending":
@@ -52,13 +61,16 @@ export function describeAnswer(entry) {
   }
 }
 
+/** @type {(entry: Entry) => boolean} Whether the person still has to compare the digits of a new passkey. */
+export const awaitsDigits = (entry) => Boolean(entry.digits) && fateOf(entry) === "sent";
+
 /**
  * The badge of an answer that has decided says this already, and the other badges do not.
  * @param {Entry} entry
  * @returns {string}
  */
 export function decisionOf(entry) {
-  if (fateOf(entry) === "settled") return "";
+  if (fateOf(entry) === "settled" || entry.digits) return "";
   if (!saidYes(entry)) return "You said no.";
   return entry.verdict === "Answered" ? "You answered." : "You said yes.";
 }

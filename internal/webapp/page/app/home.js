@@ -4,6 +4,7 @@
 
 import { bodyOf, CARDS, titleMode } from "./cards/index.js";
 import { $, button, follow, foreignText, h, icon, part, setText, spoken } from "./dom.js";
+import { awaitsDigits } from "./fates.js";
 import { fateOf } from "./record.js";
 import { excerpt } from "./text.js";
 import { countdown, SOON } from "./times.js";
@@ -12,6 +13,9 @@ import { countdown, SOON } from "./times.js";
 /** @import { Entry } from "./record.js" */
 
 /** @typedef {{computer: Computer, open: Open}} Waiting An open request. */
+
+/** In milliseconds: how long a computer waits for the confirmation of a passkey. */
+const ENROLMENT_TIME = 600000;
 
 /** @type {(item: Waiting) => string} */
 const groupOf = ({ computer, open }) => `${computer.agent} ${open.source}`;
@@ -93,12 +97,25 @@ const unsentElement = ({ computer, entry }) => h("div", { className: "banner uns
     "” has not been sent yet. Keep the app open until it is."));
 
 /**
+ * @param {Computer} computer
+ * @param {Entry} entry
+ * @returns {boolean} Whether it is an answer that waits for another phone, or for a confirmation at the computer.
+ */
+function isUndecided(computer, entry) {
+  if (awaitsDigits(entry)) return Date.now() - entry.at < ENROLMENT_TIME;
+  return fateOf(entry) === "waiting" && entry === computer.waitingYes(entry.request ?? "");
+}
+
+/**
  * @param {{computer: Computer, entry: Entry}} answer
  * @param {(computer: Computer, key: string) => void} show
  */
-const countedElement = ({ computer, entry }, show) => h("div", { className: "banner counted" },
-  h("p", {}, h("b", {}, foreignText(computer.state.name)), ": You said yes to “", foreignText(excerpt(entry.text)), "”. It waits for another phone."),
-  button("Show", "quiet", () => show(computer, entry.request ?? "")));
+function undecidedElement({ computer, entry }, show) {
+  const words = entry.digits ? ["Compare the digits of the new passkey."] : ["You said yes to “", foreignText(excerpt(entry.text)), "”. It waits for another phone."];
+  return h("div", { className: "banner undecided" },
+    h("p", {}, h("b", {}, foreignText(computer.state.name)), ": ", ...words),
+    button("Show", "quiet", () => show(computer, entry.request ?? "")));
+}
 
 /**
  * @param {Computer[]} computers
@@ -115,13 +132,12 @@ export function drawHome(computers, waiting, { showRequest, unpair }) {
   const unsent = computers.filter(({ status }) => status !== "out")
     .flatMap((computer) => computer.state.log.filter((entry) => entry.ref && fateOf(entry) === "sending").map((entry) => ({ computer, entry })));
   follow($("unsent"), unsent, ({ entry }) => entry.ref ?? "", unsentElement);
-  const counted = computers.flatMap((computer) => computer.state.log
-    .filter((entry) => fateOf(entry) === "waiting" && entry === computer.waitingYes(entry.request ?? "")).map((entry) => ({ computer, entry })));
-  follow($("counted"), counted, ({ entry }) => entry.ref ?? "", (answer) => countedElement(answer, showRequest));
+  const undecided = computers.flatMap((computer) => computer.state.log.filter((entry) => isUndecided(computer, entry)).map((entry) => ({ computer, entry })));
+  follow($("undecided"), undecided, ({ entry }) => entry.ref ?? "", (answer) => undecidedElement(answer, showRequest));
 
   const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out");
   follow($("pairings"), unusable, ({ agent, status }) => agent + (status === "out"), (computer) => pairingElement(computer, unpair));
   follow($("losses"), computers.filter(({ lost }) => lost > 0), ({ agent, lossWords }) => agent + lossWords, lossElement);
-  $("idle").hidden = waiting.length + counted.length + unusable.length > 0 || !computers.every((computer) => computer.isUpToDate);
+  $("idle").hidden = waiting.length + undecided.length + unusable.length > 0 || !computers.every((computer) => computer.isUpToDate);
   $("idle").classList.toggle("first-use", computers.every(({ state }) => state.log.length === 0));
 }

@@ -33,6 +33,7 @@ import { cut } from "./text.js";
  * @property {string} [request] The key of the request that was answered.
  * @property {string} [verdict] What to say once the computer has accepted the answer.
  * @property {string} [answer]
+ * @property {string} [digits] Of the passkey that the answer enrols.
  * @property {string} [ref] The id of the response's payload.
  * @property {string} [heldBy] The window whose memory alone holds a sensitive response.
  * @property {"sending" | "accepted" | "unconfirmed" | "refused"} [status] At the relay.
@@ -71,6 +72,7 @@ import { cut } from "./text.js";
  * @property {number} [missing] How many notifications have not arrived.
  * @property {number} [dropped] How many have left the log unread.
  * @property {Recent} [recent]
+ * @property {string} [passkey] The id of the passkey that the computer has pinned for this phone, in base64.
  *
  * @typedef {"sending" | "sent" | "settled" | "passed" | "late" | "refused" | "failed" | "waiting" | "outlived"} Fate
  * @typedef {(entry: object) => {log: Entry[]}} Logged Adds an entry to the log.
@@ -174,14 +176,15 @@ function afterAnnouncement({ requests, ts }, state) {
  * @param {State} state
  * @returns {Partial<State>}
  */
-function afterState({ ts, open, ended, acks, numbered }, state) {
+function afterState({ ts, open, ended, acks, numbered, passkey }, state) {
   const outcomes = new Map(listOf(acks).filter((ack) => typeof ack?.ref_id === "string").map((ack) => [ack.ref_id, asText(ack.outcome)]));
   const log = state.log.map((entry) => (outcomes.has(entry.ref) && PROVISIONAL.includes(entry.outcome) ? { ...entry, outcome: outcomes.get(entry.ref) } : entry));
   const known = new Map((state.announced ?? []).map((item) => [item.id, item]));
   const lists = Array.isArray(open)
     ? { requests: [], announced: readAnnounced(open, ts).map((item) => (known.get(item.id)?.hash === item.hash ? { ...item, ...known.get(item.id), expires: item.expires } : item)) }
     : { requests: state.requests ?? [], announced: [...known.values()].filter(({ id }) => !listOf(ended).some((end) => end?.id === id)) };
-  return { ...relisted({ ...state, log }, lists, ts, listOf(ended)), ...counted(state, numbered, false) };
+  const pinned = Array.isArray(open) && (passkey || state.passkey) && { passkey: asText(passkey) };
+  return { ...pinned, ...relisted({ ...state, log }, lists, ts, listOf(ended)), ...counted(state, numbered, false) };
 }
 
 /**

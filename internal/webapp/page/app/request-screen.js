@@ -4,8 +4,8 @@
 import { Card, SETTLE_TIME } from "./card.js";
 import { identityOf } from "./computer.js";
 import { $, follow, foreignText, h, icon, setText } from "./dom.js";
-import { decisionOf, describeAnswer, describeEnd } from "./fates.js";
-import { originOf, titleOf } from "./home.js";
+import { awaitsDigits, decisionOf, describeAnswer, describeEnd } from "./fates.js";
+import { digitsElement, originOf, titleOf } from "./home.js";
 import { answeredKeys, fateOf, saidYes } from "./record.js";
 import { excerpt } from "./text.js";
 
@@ -13,7 +13,7 @@ import { excerpt } from "./text.js";
 /** @import { Badge } from "./fates.js" */
 /** @import { Waiting } from "./home.js" */
 
-/** @typedef {Badge & {title?: string, symbol: string}} Outcome */
+/** @typedef {Badge & {title?: string, symbol: string, digits?: string}} Outcome */
 
 /**
  * @param {Computer} computer
@@ -42,8 +42,9 @@ function outcomeOf(computer, key, open) {
     const fate = describeAnswer(answer);
     const note = [decisionOf(answer), fate.note].join(" ").trim();
     const said = saidYes(answer) ? "yes" : "no";
-    const symbol = fateOf(answer) === "waiting" ? "clock" : said;
-    return { ...fate, title: answer.text, note, symbol: fate.tone === "warn" ? "warning" : symbol };
+    const digits = awaitsDigits(answer) ? answer.digits : undefined;
+    const symbol = fateOf(answer) === "waiting" || digits ? "clock" : said;
+    return { ...fate, title: answer.digits ? "" : answer.text, note, digits, symbol: fate.tone === "warn" ? "warning" : symbol };
   }
   const gone = "This request is no longer open.";
   const missed = computer.state.missed?.find((other) => other.key === key);
@@ -117,11 +118,13 @@ export class RequestScreen {
    * @param {Outcome} outcome
    * @param {Waiting[]} others
    */
-  #drawOutcome({ label, title = "", note = "", tone, symbol }, others) {
+  #drawOutcome({ label, title = "", note = "", tone, symbol, digits }, others) {
     $("outcome").dataset.tone = tone ?? "";
     follow($("outcome-symbol"), [symbol], String, icon);
     setText($("outcome-label"), label);
     follow($("outcome-title"), [title], String, (text) => foreignText(excerpt(text)));
+    follow($("outcome-digits"), digits ? [digits] : [], String, digitsElement);
+    $("outcome-digits").hidden = !digits;
     setText($("outcome-note"), note);
 
     this.next = others[0];

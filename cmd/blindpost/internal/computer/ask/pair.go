@@ -1,15 +1,12 @@
 package ask
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -188,7 +185,7 @@ func (c *pairCommand) chooseReplaced(ctx context.Context, phone string, others [
 	}
 	c.screen.Print("\nType the number of the entry to replace, or press Enter to keep all.")
 	for {
-		text, ok := c.answer(ctx, asked, "")
+		text, ok := dialogue{c.screen, c.typed}.answer(ctx, asked, "")
 		if !ok || text == "" {
 			return ""
 		}
@@ -196,24 +193,6 @@ func (c *pairCommand) chooseReplaced(ctx context.Context, phone string, others [
 			return others[n-1].Name
 		}
 		c.screen.Warn("Type a number from the list, or press Enter to keep all.")
-	}
-}
-
-// answer returns the next line that was typed after a question was asked, in lower case and without spaces.
-// It warns with early, unless that is empty, of each line from before.
-func (c *pairCommand) answer(ctx context.Context, asked time.Time, early string) (text string, ok bool) {
-	for {
-		select {
-		case l, more := <-c.typed:
-			if !more || !l.at.Before(asked) {
-				return strings.ToLower(strings.Join(strings.Fields(l.text), "")), more
-			}
-			if early != "" {
-				c.screen.Warn("%s", early)
-			}
-		case <-ctx.Done():
-			return "", false
-		}
 	}
 }
 
@@ -231,41 +210,6 @@ func (c *pairCommand) compare(ctx context.Context, p daemon.Pairing) bool {
 	if c.code {
 		c.screen.Note("A Skald app shows no digits: let it in, and check its keys with a first request.")
 	}
-	asked := time.Now()
-	c.screen.Print("A phone wants in. Compare these digits with those that it shows:\n\n    %s\n\nAre they the same: y or n?", p.Digits)
-	for {
-		switch text, more := c.answer(ctx, asked, "What was typed before the question does not count: y or n?"); {
-		case ctx.Err() != nil:
-			return false
-		case !more:
-			c.screen.Warn("The input has ended without an answer. --yes pairs without comparing.")
-			return false
-		case text == "y" || text == "yes" || text == strings.ReplaceAll(p.Digits, " ", ""):
-			return true
-		case text == "n" || text == "no":
-			return false
-		default:
-			c.screen.Warn("Are the digits the same: y or n?")
-		}
-	}
-}
-
-type typedLine struct {
-	text string
-	at   time.Time
-}
-
-// maxTypedAhead bounds the lines that wait for the question. More end the input, so that `yes` answers nothing.
-const maxTypedAhead = 64
-
-// readLines reads from the start, so that it knows which lines came before the question.
-func readLines(ctx context.Context, r io.Reader) <-chan typedLine {
-	lines := make(chan typedLine, maxTypedAhead)
-	go func() {
-		defer close(lines)
-		for s := bufio.NewScanner(r); s.Scan() && ctx.Err() == nil && len(lines) < cap(lines); {
-			lines <- typedLine{s.Text(), time.Now()}
-		}
-	}()
-	return lines
+	return dialogue{c.screen, c.typed}.compareDigits(ctx, "A phone wants in.", p.Digits,
+		"The input has ended without an answer. --yes pairs without comparing.")
 }

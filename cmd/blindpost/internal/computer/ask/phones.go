@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -18,7 +19,8 @@ import (
 )
 
 const phonesAbout = `List the paired phones with their last contact and push state, or revoke one: it gets
-nothing more, and its answers no longer count.`
+nothing more, and its answers no longer count. add-passkey has a phone make the passkey
+that ask --verify needs, and pins it after you have compared digits.`
 
 // listWait is how long the list waits for the relay, without which it only lacks two columns.
 const listWait = 2 * time.Second
@@ -29,8 +31,8 @@ type phonesCommand struct {
 }
 
 func newPhones(e cli.Env) *phonesCommand {
-	c := &phonesCommand{Command: askcmd.New(e, "phones", "[flags] [remove NAME]", phonesAbout)}
-	c.BoolVar(&c.json, "json", false, "print the phones, or the name of the removed one, as one line of JSON")
+	c := &phonesCommand{Command: askcmd.New(e, "phones", "[flags] [remove NAME | add-passkey NAME | remove-passkey NAME]", phonesAbout)}
+	c.BoolVar(&c.json, "json", false, "print the phones, or the name of the changed one, as one line of JSON")
 	return c
 }
 
@@ -39,7 +41,11 @@ func PhonesFlags() *flag.FlagSet { return newPhones(cli.Env{}).FlagSet }
 
 // PhonesSubcommands are the words that may follow `blindpost phones`.
 func PhonesSubcommands() []cli.Subcommand {
-	return []cli.Subcommand{{Name: "remove", Args: "NAME", Summary: "revoke a phone"}}
+	return []cli.Subcommand{
+		{Name: "remove", Args: "NAME", Summary: "revoke a phone"},
+		{Name: "add-passkey", Args: "NAME", Summary: "enrol or replace a phone's passkey, for ask --verify"},
+		{Name: "remove-passkey", Args: "NAME", Summary: "remove a phone's passkey"},
+	}
 }
 
 // RunPhones is `blindpost phones`.
@@ -53,8 +59,12 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 		err = c.list(ctx)
 	case len(words) == 2 && words[0] == "remove":
 		err = c.remove(ctx, words[1])
+	case len(words) == 2 && words[0] == "add-passkey":
+		err = c.addPasskey(ctx, words[1])
+	case len(words) == 2 && words[0] == "remove-passkey":
+		err = c.removePasskey(ctx, words[1])
 	default:
-		return c.Misuse(errors.New("it takes nothing, or `remove NAME`; put a name with spaces in quotes"))
+		return c.Misuse(errors.New("it takes nothing, `remove NAME`, `add-passkey NAME` or `remove-passkey NAME`; put a name with spaces in quotes"))
 	}
 	if err != nil {
 		return c.Fail(1, err)
@@ -85,17 +95,30 @@ func (c *phonesCommand) list(ctx context.Context) error {
 	case len(phones) == 0 && !c.json:
 		c.Note("%v", daemon.ErrNotPaired)
 	case unchecked != nil && !c.json:
-		c.Note("the last two columns are unknown: %v", unchecked)
+		c.Note("the last contact and the push state are unknown: %v", unchecked)
 	}
 	if c.json {
 		return askcmd.PrintJSON(c.Env.Stdout, phones)
 	}
+	return c.printTable(phones)
+}
+
+// printTable has a column for passkeys only if a phone has one.
+func (c *phonesCommand) printTable(phones []listedPhone) error {
+	hasPasskeys := slices.ContainsFunc(phones, func(p listedPhone) bool { return p.Passkey != nil })
 	w := tabwriter.NewWriter(c.Env.Stdout, 0, 0, 2, ' ', 0)
+	printRow := func(columns, passkey string) {
+		if hasPasskeys {
+			columns += "\t" + passkey
+		}
+		fmt.Fprintln(w, columns)
+	}
 	for i, p := range phones {
 		if i == 0 {
-			fmt.Fprintln(w, "NAME\tPAIRED\tKEY\tLAST CONTACT\tPUSH")
+			printRow("NAME\tPAIRED\tKEY\tLAST CONTACT\tPUSH", "PASSKEY")
 		}
-		fmt.Fprintf(w, "%s\t%s\t%.12s\t%s\t%s\n", escape.Line(p.Name), localTime(p.PairedAt), p.Key, p.contactWords(), p.pushWords())
+		columns := fmt.Sprintf("%s\t%s\t%.12s\t%s\t%s", escape.Line(p.Name), localTime(p.PairedAt), p.Key, p.contactWords(), p.pushWords())
+		printRow(columns, p.passkeyWords())
 	}
 	return w.Flush()
 }
@@ -135,6 +158,8 @@ type listedPhone struct {
 	Push         string    `json:"push"`
 	PushFailedAt time.Time `json:"push_failed_at,omitzero"`
 	PushReason   string    `json:"push_reason,omitempty"`
+
+	Passkey *listedPasskey `json:"passkey,omitempty"`
 }
 
 func listPhones(r daemon.Report) []listedPhone {
@@ -142,7 +167,7 @@ func listPhones(r daemon.Report) []listedPhone {
 	for _, p := range r.Phones {
 		s := stateOf(r, p)
 		all = append(all, listedPhone{Name: p.Name, Key: p.Key.Hex(), PairedAt: p.PairedAt.UTC(), Online: s.Online, LastContact: s.LastContact.UTC(),
-			Push: cmp.Or(string(s.Push), pushWorks), PushFailedAt: s.FailedAt.UTC(), PushReason: s.Reason})
+			Push: cmp.Or(string(s.Push), pushWorks), PushFailedAt: s.FailedAt.UTC(), PushReason: s.Reason, Passkey: listPasskey(p.Passkey)})
 	}
 	return all
 }

@@ -102,7 +102,7 @@ func TestStatusWithoutAPhoneOrARelay(t *testing.T) {
 	c.start("status").ends(0, "phone: no push subscription", "only while the app stays open")
 	c.relay.Stop(t)
 	c.start("status", "--timeout=1s").ends(1, "phone: push unknown", "It is not known")
-	c.start("phones").ends(0, "phone", "unknown", "the last two columns are unknown")
+	c.start("phones").ends(0, "phone", "unknown", "the last contact and the push state are unknown")
 }
 
 func TestAFailedPushLeavesTheVerdictOpen(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// ApprovalFlags adds --approvals.
+// ApprovalFlags adds --approvals and --verify.
 func (d *Delivery) ApprovalFlags() {
 	d.command.Func("approvals", "`number` of different phones that must say yes; one no ends the request (default 1)", func(value string) error {
 		n, err := strconv.Atoi(value)
@@ -15,12 +15,16 @@ func (d *Delivery) ApprovalFlags() {
 		d.options.Approvals = n
 		return nil
 	})
+	d.command.BoolVar(&d.options.Verify, "verify", false, "count a yes only if the phone's passkey signs it; see phones add-passkey")
 }
 
 // ApprovalFlag returns the name of a flag of [Delivery.ApprovalFlags] that was given, or "".
 func (d *Delivery) ApprovalFlag() string {
-	if d.options.Approvals > 0 {
+	switch {
+	case d.options.Approvals > 0:
 		return "--approvals"
+	case d.options.Verify:
+		return "--verify"
 	}
 	return ""
 }

@@ -102,6 +102,7 @@ func (c Client) AskCard(ctx context.Context, shown card.Card, o Options, deliver
 // askCall leaves out what a plain yes satisfies, so that an older process can serve such a call.
 func (o Options) askCall() wireCall {
 	call := o.call(opAsk, AnswerTime)
+	call.Verify = o.Verify
 	if o.Approvals > 1 {
 		call.Approvals = o.Approvals
 	}

@@ -44,6 +44,10 @@ func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireRep
 		return wireReply{Phones: s.phones(in), Outbox: s.outbox(in)}, nil
 	case opRemove:
 		return s.remove(ctx, in, call.Name)
+	case opAddPasskey:
+		return s.addPasskey(ctx, c, in, call)
+	case opRemovePasskey:
+		return wireReply{}, s.removePasskey(in, call.PasskeyOf)
 	}
 	return wireReply{}, fmt.Errorf("the background process does not know the call %q", call.Op)
 }
@@ -84,6 +88,7 @@ func (s *server) ask(ctx context.Context, c caller, in *skald.Inbox, call wireCa
 	}
 	r.Confirm = call.Confirm
 	r.Card.Approvals = max(r.Card.Approvals, call.Approvals)
+	r.Card.Verify = r.Card.Verify || call.Verify
 	a, err := inbox.Of(in).Ask(ctx, r)
 	hasOthers := len(in.Phones()) > 1 && (err == nil || len(a.Approvers) > 0)
 	if errors.Is(err, skald.ErrUnanswered) || hasOthers {

@@ -66,6 +66,8 @@ type Options struct {
 
 	// Approvals is how many different phones must say yes to a request. Zero means one.
 	Approvals int
+	// Verify counts a yes only if the phone's passkey has signed it.
+	Verify bool
 }
 
 func (o Options) call(op operation, defaultTimeout time.Duration) wireCall {

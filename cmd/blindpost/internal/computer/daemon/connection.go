@@ -100,7 +100,7 @@ func (c Client) placeFor(call wireCall) (Place, error) {
 		return p, err
 	}
 	switch {
-	case p.secret != nil && (call.Op == opPair || call.Op == opRemove):
+	case p.secret != nil && call.changesPhones():
 		return p, fmt.Errorf("the phones of %v cannot be changed here: change the state that was exported, with --state, and export it again", p)
 	case !call.startsProcess():
 		if _, err := os.Lstat(p.runDir()); err != nil {

@@ -142,6 +142,10 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 		if err := c.confirm(ctx, r); err != nil {
 			return key, err
 		}
+		// A phone that has logged out has left its passkey in the settings.
+		if err := s.pin(n.inbox, key, nil); err != nil {
+			return key, err
+		}
 	}
 	if name != "" { // first, because the hello may come at once
 		if err := s.changeConfig(func(c *config) { c.Names[key] = name }); err != nil {

@@ -67,7 +67,7 @@ func (s *server) nameByHello(inbox *skald.Inbox, key skald.PublicKey, d skald.De
 
 func (s *server) phones(inbox *skald.Inbox) (phones []Phone) {
 	for _, p := range inbox.Phones() {
-		phones = append(phones, Phone{Name: s.name(p.Key), Key: p.Key, PairedAt: p.PairedAt})
+		phones = append(phones, Phone{Name: s.name(p.Key), Key: p.Key, PairedAt: p.PairedAt, Passkey: s.passkey(p.Key)})
 	}
 	return phones
 }
@@ -88,6 +88,9 @@ func (s *server) remove(ctx context.Context, inbox *skald.Inbox, name string) (w
 	}
 	err := inbox.Agent().Revoke(ctx, p.Key)
 	if _, still := s.byName(inbox, name); still {
+		return wireReply{}, err
+	}
+	if err := s.pin(inbox, p.Key, nil); err != nil {
 		return wireReply{}, err
 	}
 	if err := s.changeConfig(func(c *config) { delete(c.Names, p.Key) }); err != nil {

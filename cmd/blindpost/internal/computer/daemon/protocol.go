@@ -36,6 +36,9 @@ const (
 	opAlarms operation = "alarms"
 	opStatus operation = "status"
 	opStop   operation = "stop"
+
+	opAddPasskey    operation = "add-passkey"
+	opRemovePasskey operation = "remove-passkey"
 )
 
 // wireCall is the caller's first line.
@@ -53,8 +56,11 @@ type wireCall struct {
 	Notification inbox.Notification `json:",omitzero"`
 	Alarms       *wireAlarms        `json:",omitempty"`
 
-	// Approvals is as in [card.Card], for either form of opAsk.
-	Approvals int `json:",omitempty"`
+	// Approvals and Verify are as in [card.Card], for either form of opAsk.
+	Approvals int  `json:",omitempty"`
+	Verify    bool `json:",omitempty"`
+	// PasskeyOf names the phone whose passkey is added or removed.
+	PasskeyOf string `json:",omitempty"`
 
 	// Phones names the chosen phones; none means all. The next five are as in [inbox.Options].
 	Phones         []string      `json:",omitempty"`
@@ -86,6 +92,11 @@ type wireCall struct {
 // startsProcess reports whether a background process is started for the call if none runs.
 func (call wireCall) startsProcess() bool { return call.Op != opStatus && call.Op != opStop }
 
+// changesPhones reports whether the call changes what the state holds about a phone.
+func (call wireCall) changesPhones() bool {
+	return call.Op == opPair || call.Op == opRemove || call.PasskeyOf != ""
+}
+
 func (call wireCall) warn(w Warning) {
 	if call.warnings != nil {
 		call.warnings(w)
@@ -94,7 +105,7 @@ func (call wireCall) warn(w Warning) {
 
 // wireVerdict is a later line of a caller.
 type wireVerdict struct {
-	// Allow answers wireReply.Pairing.
+	// Allow answers wireReply.Pairing and wireReply.Enrolment.
 	Allow bool
 	// Replace answers the wireReply.Phones of opPair with the phone that the new one replaces, if any.
 	Replace string `json:",omitempty"`
@@ -139,6 +150,8 @@ type wireReply struct {
 	Expires time.Time `json:",omitzero"`
 	Pairing *Pairing  `json:",omitempty"`
 
+	Enrolment *Enrolment `json:",omitempty"`
+
 	Status *Status `json:",omitempty"`
 	// Check is the result of opCheck, beside Phones.
 	Check *inbox.Status `json:",omitempty"`
@@ -159,6 +172,7 @@ type Phone struct {
 	Name     string
 	Key      skald.PublicKey
 	PairedAt time.Time
+	Passkey  *Passkey `json:",omitempty"`
 }
 
 // Pairing is a phone that has used the code, and waits for a wireVerdict.

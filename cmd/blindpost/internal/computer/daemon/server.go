@@ -67,6 +67,9 @@ type server struct {
 	hasQueued atomic.Bool
 	checkIns  checkIns
 
+	// passkeysMu is held while a passkey changes, so that the inbox and the settings see the changes in one order.
+	passkeysMu sync.Mutex
+
 	mu       sync.Mutex
 	config   config
 	session  *session // nil before the first pairing

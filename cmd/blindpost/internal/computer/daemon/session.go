@@ -35,6 +35,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 		return nil, err
 	}
 	s.rememberFeatures(n.inbox)
+	s.loadPasskeys(n.inbox)
 	s.keepOutbox(n.inbox, "")
 	ctx, cancel := context.WithCancel(s.ctx)
 	ended := make(chan struct{})

@@ -53,6 +53,8 @@ type config struct {
 	Names map[skald.PublicKey]string `json:"phones,omitempty"`
 	// Features is what each phone has last said that it understands.
 	Features map[skald.PublicKey][]string `json:"features,omitempty"`
+	// Passkeys has the pinned ones. An older process drops them when it writes the file, and requests with Verify then fail.
+	Passkeys map[skald.PublicKey]*Passkey `json:"passkeys,omitempty"`
 	// RefusedBy is the relay that has not admitted this computer at its last attempt to pair.
 	RefusedBy string `json:"refused_by,omitempty"`
 }

@@ -31,6 +31,9 @@ func decode(input, text string, warn func(Warning)) string {
 
 // Describe words a warning: the cause, and the next step. phone is the name of the phone that it is about.
 func (p Place) Describe(w inbox.Warning, phone string) string {
+	if w.Problem == inbox.NoPasskey || w.Problem == inbox.Unverified {
+		return p.describePasskey(w, phone)
+	}
 	if w.Problem != inbox.UnknownToRelay {
 		return describe(w, phone)
 	}

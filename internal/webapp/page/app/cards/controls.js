@@ -58,11 +58,14 @@ export function approval({ yes = "Approve", no = "Reject", options = [] }, { sen
   ];
 }
 
-/** @type {(body: Body, context: Context) => HTMLElement[]} */
-export const confirmation = (_, { send, more, skip }) => [
-  row(answerButton("Decline", "no", () => send({ yes: false })), answerButton("Confirm", "yes primary", () => send({ yes: true })), more),
+/** @type {(yes: string) => (body: Body, context: Context) => HTMLElement[]} */
+const yesOrDecline = (yes) => (_, { send, more, skip }) => [
+  row(answerButton("Decline", "no", () => send({ yes: false })), answerButton(yes, "yes primary", () => send({ yes: true })), more),
   h("div", { className: "links" }, skip),
 ];
+
+export const confirmation = yesOrDecline("Confirm");
+export const passkey = yesOrDecline("Add passkey");
 
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
 export const refusal = (_, { send }) => [answerButton("Reject", "no", () => send({ yes: false }))];

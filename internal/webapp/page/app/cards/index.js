@@ -28,6 +28,7 @@ import { boolean, integer, list, object, string } from "./shape.js";
  * @property {string} [no]
  * @property {Option[]} [options]
  * @property {number} [approvals]
+ * @property {boolean} [verify]
  * @property {string[]} [choices]
  * @property {boolean} [free_text]
  * @property {Question[]} [questions]
@@ -52,9 +53,10 @@ const line = object({ op: (op) => string(op) && Object.hasOwn(OPS, op), parts: l
 
 /** @type {Record<string, CardType>} */
 export const CARDS = {
-  approval: { name: "Approval", members: { yes: string, no: string, options: list(option), approvals: integer }, controls: controls.approval },
+  approval: { name: "Approval", members: { yes: string, no: string, options: list(option), approvals: integer, verify: boolean }, controls: controls.approval },
   question: { name: "Question", members: { choices: list(string), free_text: boolean }, controls: controls.question },
   form: { name: "Question", members: { yes: string, no: string, questions: list(question) }, controls: controls.form },
+  passkey: { name: "Passkey", members: {}, controls: controls.passkey },
   confirmation: { name: "Confirmation", controls: controls.confirmation },
   input: { name: "Input", controls: controls.input },
   unknown: { name: "Request", controls: controls.refusal },
@@ -73,6 +75,7 @@ export const FEATURES = [
   ...Object.keys(CARDS).filter((type) => CARDS[type].members).map((type) => `card.${type}`),
   ...Object.keys(BLOCKS).map((type) => `block.${type}`),
   "approvals",
+  "verify",
 ];
 
 /** @type {(table: Record<string, {members?: Record<string, Shape>}>, common: Record<string, Shape>, ...required: string[]) => Shape} */
