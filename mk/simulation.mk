@@ -4,7 +4,7 @@
 SEEDS ?= 100000
 DIALECT ?= skald
 # START=n repeats a run. TABLE=bolt runs it over a file, TABLE=dynamo (Skald only) over an emulator of DynamoDB.
-sim: ## simulate SEEDS new schedules, or replay SEED=n; DIALECT=skald|agentknock|aelos|inbox
+sim: ## simulate SEEDS new schedules, or replay SEED=n; DIALECT=skald|agentknock|aelos|inbox|alarm
 	@echo '$(if $(SEED),seed $(SEED),seeds from $(START) on, again with: make sim START=$(START) SEEDS=$(SEEDS) DIALECT=$(DIALECT) TABLE=$(TABLE))'
 	@SEED=$(SEED) SEEDS=$(SEEDS) TABLE=$(TABLE) \
 	  $(GO) test $(if $(filter dynamo,$(TABLE)),-tags aws) $(if $(filter inbox,$(DIALECT)),./internal/inbox,./shared/proof/$(DIALECT)/sim) -run '^TestSimulation$$' -count=1 -timeout 0 -v

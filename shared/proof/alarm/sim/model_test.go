@@ -1,0 +1,246 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/engine"
+	"blindpost/shared/push"
+	"blindpost/shared/relay"
+	"blindpost/shared/table"
+)
+
+// The model measures with the bubble's clock, which nobody sets. It knows of the relay's items only where a mailbox
+// keeps its frames, and where the alarms are.
+const (
+	alarmItems = "x/alarm/"
+	messageTTL = 7 * 24 * time.Hour
+	// A clock that is set ahead by no more than smallJump cannot be told from a late sweep, and gains at most maxGain.
+	smallJump = 150 * time.Second
+	maxGain   = 90 * time.Second
+)
+
+type model struct {
+	alarms  [2]alarm
+	copies  map[string]*alarmCopy // by ciphertext
+	outages []outage
+	// skews are all distances that the relay's clock has had from the bubble's, and gains the times of small jumps.
+	skews []time.Duration
+	gains []time.Time
+	// revoking says that the agent has asked to revoke the second phone, and revoked that it has the answer.
+	revoking, revoked bool
+}
+
+type outage struct {
+	end    time.Time
+	length time.Duration
+}
+
+type alarm struct {
+	commands []*command
+	// told is the last silence that the relay has reported.
+	told uint64
+}
+
+// command is a check-in if it has copies, and else a cancellation or a revocation.
+type command struct {
+	frame   *skaldpb.RelayFrame
+	name    int
+	delay   time.Duration
+	copies  []*alarmCopy
+	revokes bool
+
+	sentAt   time.Time
+	answered bool
+	// settled says that the agent needs no report of this check-in's silence any more.
+	settled bool
+}
+
+type alarmCopy struct {
+	text    string
+	command *command
+	phone   *peer
+	stored  bool
+	// rung says that the phone has got the copy, or a push since it was stored.
+	rung bool
+}
+
+func (w *world) sent(c *command) {
+	c.sentAt = time.Now()
+	if c.revokes {
+		w.revoking = true
+		return
+	}
+	a := &w.alarms[c.name]
+	a.commands = append(a.commands, c)
+	if c.copies == nil {
+		a.settle()
+	}
+}
+
+func (a *alarm) settle() {
+	for _, c := range a.commands {
+		c.settled = c.settled || c.copies == nil || c != a.commands[len(a.commands)-1] || c.fired()
+	}
+}
+
+func (c *command) fired() bool {
+	return slices.ContainsFunc(c.copies, func(cp *alarmCopy) bool { return cp.stored })
+}
+
+func (w *world) answered(r *skaldpb.Result) {
+	c := w.asked
+	w.asked = nil
+	if r.GetRetry() {
+		return
+	}
+	if e := r.GetAnswer().GetError(); e != nil {
+		w.e.Violate("answered", "a command is refused: %v", e)
+		return
+	}
+	c.answered = true
+	if c.revokes {
+		w.revoked = true
+	}
+	if w.revoked {
+		w.wantNoCopyFor(w.phones[1])
+	}
+	if c.copies != nil {
+		w.checkReport(&w.alarms[c.name], c, r.GetAnswer().GetAlarms().GetAlarms()[0].GetSilentSinceMs())
+	}
+}
+
+// checkReport demands that the answer to a check-in reports an earlier silence, until the agent has heard of it.
+func (w *world) checkReport(a *alarm, c *command, silentSince uint64) {
+	if silentSince != 0 {
+		a.told = silentSince
+		a.settle()
+	}
+	for _, earlier := range a.commands {
+		if earlier != c && earlier.fired() && !earlier.settled {
+			w.e.Violate("back", "%q has rung, and the next check-in is not told", earlier.copies[0].text)
+		}
+	}
+}
+
+func (w *world) wantNoCopyFor(p *peer) {
+	for _, it := range w.e.PeekAll(relay.GroupPrefix+w.Groups()[0], alarmItems) {
+		for _, v := range it.Attrs {
+			if bytes.Contains(v.Raw(), []byte("for "+p.name)) {
+				w.e.Violate("revoked", "the relay keeps a copy for %s", p.name)
+			}
+		}
+	}
+}
+
+func (w *world) Wrote(_ *engine.Task, ops []table.Op) {
+	for _, o := range ops {
+		if o.Action != table.Put || !strings.HasPrefix(o.Key.Partition, "l/") {
+			continue
+		}
+		for _, v := range o.Set {
+			var f skaldpb.RelayFrame
+			if proto.Unmarshal(v.Raw(), &f) == nil && f.GetMessage() != nil {
+				w.stored(w.copies[string(f.GetMessage().GetCiphertext())])
+			}
+		}
+	}
+}
+
+func (w *world) stored(cp *alarmCopy) {
+	c := cp.command
+	all := w.alarms[c.name].commands
+	later := all[slices.Index(all, c)+1:]
+	switch {
+	case cp.stored:
+		w.e.Violate("once", "%q is stored again", cp.text)
+	case slices.ContainsFunc(later, func(l *command) bool { return l.answered }):
+		w.e.Violate("replaced", "%q is stored after a later command was answered", cp.text)
+	case w.revoked && cp.phone == w.phones[1]:
+		w.e.Violate("revoked", "%q is stored after the revocation", cp.text)
+	case !c.fired() && time.Now().Before(w.earliest(c)):
+		w.e.Violate("early", "%q is stored %v early", cp.text, time.Until(w.earliest(c)))
+	}
+	cp.stored = true
+}
+
+// earliest is when a check-in may fire. Its delay begins again after an outage, because it is shorter than the grace.
+func (w *world) earliest(c *command) time.Time {
+	from := c.sentAt
+	for _, o := range w.outages {
+		// A clock that is set back by the length of an outage hides it.
+		if o.end.After(from) && !w.e.SetBack() {
+			from = o.end
+		}
+	}
+	due := from.Add(c.delay)
+	for _, at := range w.gains {
+		if at.After(c.sentAt.Add(-smallJump)) {
+			due = due.Add(-maxGain)
+		}
+	}
+	return due
+}
+
+func (w *world) ClockSet(time.Time) {
+	skew := w.e.Now().Sub(time.Now())
+	if slices.ContainsFunc(w.skews, func(s time.Duration) bool { return skew > s && skew-s <= smallJump }) {
+		w.gains = append(w.gains, time.Now())
+	}
+	w.skews = append(w.skews, skew)
+}
+
+func (w *world) received(m *skaldpb.Message) {
+	if cp := w.copies[string(m.GetCiphertext())]; cp != nil {
+		cp.rung = true
+	}
+}
+
+// Pushed counts any push, because the binary replaces those that a crash has lost by one.
+func (w *world) Pushed(_ *engine.Task, n push.Notification) {
+	for _, cp := range w.copies {
+		cp.rung = cp.rung || (cp.stored && cp.phone.name == n.Token)
+	}
+}
+
+// owed returns the copies of the check-ins that the relay has accepted, and that nothing has replaced.
+func (w *world) owed() (all []*alarmCopy) {
+	for _, a := range w.alarms {
+		if len(a.commands) == 0 || !a.commands[len(a.commands)-1].answered {
+			continue
+		}
+		for _, cp := range a.commands[len(a.commands)-1].copies {
+			if !w.revoking || cp.phone != w.phones[1] {
+				all = append(all, cp)
+			}
+		}
+	}
+	return all
+}
+
+func (w *world) wantAllStored() {
+	for _, cp := range w.owed() {
+		if !cp.stored {
+			w.e.Violate("lost", "%q has not fired in time", cp.text)
+		}
+	}
+}
+
+func (w *world) wantAllRung() {
+	for _, cp := range w.owed() {
+		if !cp.rung && !w.e.Leapt(messageTTL) { // which expires the message
+			w.e.Violate("rings", "%q is stored, and its phone has neither got it nor a push", cp.text)
+		}
+	}
+}
+
+func (w *world) Text(where, text string) {
+	if strings.Contains(text, "check-in ") || strings.Contains(text, "alarm number") {
+		w.e.Violate("secret", "%s shows an alarm: %s", where, text)
+	}
+}

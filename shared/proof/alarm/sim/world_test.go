@@ -1,0 +1,166 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/proof/engine"
+	"blindpost/shared/push"
+	"blindpost/shared/relay"
+)
+
+// world has one namespace with two phones, of which the second may be revoked.
+type world struct {
+	e      *engine.Engine
+	agent  *peer
+	phones []*peer
+	// asked is the command that the agent waits for on its present connection.
+	asked *command
+	model
+}
+
+func newWorld(e *engine.Engine) engine.World {
+	e.Plan.Faults.Refuse = 0 // a phone without a token cannot ring
+	e.Plan.Jumps = e.Plan.Jumps || e.Seed%3 == 0
+	if e.Seed%2 == 0 { // the faults are for the sweeps of passAMinute
+		e.Plan.Aim = "call"
+		e.Plan.Most *= 5
+	}
+	w := &world{e: e, agent: newPeer("agent"), phones: []*peer{newPeer("phone0"), newPeer("phone1")}}
+	w.copies = map[string]*alarmCopy{}
+	w.skews = []time.Duration{0}
+	return w
+}
+
+func (w *world) Dialect(r *relay.Relay, _ push.Sender) relay.Dialect {
+	r.SetLimits(relay.Limits{MailboxCap: 200, Silence: 10 * time.Second, MessageTTL: messageTTL})
+	limits := skald.DefaultLimits()
+	limits.NamespaceTTL = 0
+	return skald.New(r, skald.Options{Limits: limits, Verify: func(_, _, _ []byte) bool { return true }})
+}
+
+func (w *world) Volatile() []string { return nil }
+
+func (w *world) Groups() []string { return []string{skald.Group(w.namespace())} }
+
+func (w *world) Begin() {
+	w.e.Quickly(func() {
+		w.dial(w.agent)
+		w.e.Rest(0)
+		for _, p := range w.phones {
+			w.agent.command(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: pairingToken}}})
+			w.e.Rest(0)
+			p.pairing = true
+			w.dial(p)
+			w.e.Rest(0)
+			p.pairing = false
+			p.socket.HangUp()
+		}
+		w.agent.command(authorize(w.phones))
+		w.e.Rest(0)
+	})
+}
+
+func (w *world) Acts(add func(weight int, do func())) {
+	if w.e.Quiet() {
+		add(30, w.passAMinute)
+	}
+	for _, p := range append([]*peer{w.agent}, w.phones...) {
+		add(1, func() { w.dial(p) })
+		if p.connected() {
+			add(min(w.e.Plan.Churn, 1), p.socket.HangUp)
+			add(min(w.e.Plan.Churn, 1), p.socket.Lose)
+		}
+	}
+	switch {
+	case !w.agent.connected():
+		add(5, func() { w.dial(w.agent) })
+	case !w.agent.ready:
+	case w.asked != nil:
+		add(1, func() { w.agent.command(w.asked.frame) })
+	case w.e.Step < w.e.Plan.Steps/2 || w.e.Seed%4 != 0: // otherwise it falls silent, so that its last alarms fire under faults
+		add(3, w.sendAnyCommand)
+	}
+}
+
+func (w *world) sendAnyCommand() {
+	name := w.e.Rand.IntN(len(w.alarms))
+	switch n := w.e.Rand.IntN(12); n {
+	case 0:
+		w.ask(&command{frame: authorize(w.phones[:1]), revokes: true})
+	case 1:
+		w.ask(&command{name: name, frame: &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{Cancel: alarmID(name)}}})
+	default:
+		w.checkIn(name, time.Duration(60+w.e.Rand.IntN(120))*time.Second)
+	}
+}
+
+func alarmID(name int) []byte { return fmt.Appendf(nil, "alarm number %3d", name) }
+
+func (w *world) checkIn(name int, delay time.Duration) {
+	c := &command{name: name, delay: delay}
+	label := fmt.Sprintf("check-in %d of %d", len(w.alarms[name].commands), name)
+	set := &skaldpb.Alarm{Id: alarmID(name), DelaySeconds: uint32(delay / time.Second), Label: []byte(label), SilentSinceMs: w.alarms[name].told}
+	for _, p := range w.phones {
+		text := label + " for " + p.name
+		w.copies[text] = &alarmCopy{text: text, command: c, phone: p}
+		c.copies = append(c.copies, w.copies[text])
+		set.Copies = append(set.Copies, &skaldpb.Message{Peer: p.key, Nonce: make([]byte, 12), Ciphertext: []byte(text)})
+	}
+	c.frame = &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{Set: set}}
+	w.ask(c)
+}
+
+func (w *world) ask(c *command) {
+	w.sent(c)
+	w.asked = c
+	w.agent.command(c.frame)
+}
+
+// Pass implements engine.Passer. No sweep runs meanwhile, so a long time is an outage.
+func (w *world) Pass() time.Duration {
+	if !w.e.Chance(300) {
+		return time.Minute
+	}
+	length := time.Duration(3+w.e.Rand.IntN(20)) * time.Minute
+	w.outages = append(w.outages, outage{end: time.Now().Add(length), length: length})
+	return length
+}
+
+// passAMinute sweeps at once. The engine adds a second sweep, as a schedule on AWS may.
+func (w *world) passAMinute() {
+	w.e.Pass(time.Minute)
+	w.e.Call("sweep", func(ctx context.Context, in engine.Instance) (any, error) { return nil, in.Relay.Sweep(ctx) }, func(*engine.Task) {})
+}
+
+// Finish lets the longest delay and the promised lateness pass without a check-in, and then checks in once more.
+func (w *world) Finish() {
+	w.e.Settle()
+	for range 3 + 4 {
+		w.passAMinute()
+		w.e.Rest(0)
+	}
+	w.wantAllStored()
+	w.e.Settle()
+	w.e.Rest(10 * time.Minute) // pushes are tried again
+	w.wantAllRung()
+	w.dial(w.agent)
+	w.e.Rest(time.Minute)
+	for name := range w.alarms {
+		w.checkIn(name, time.Hour)
+		w.e.Rest(time.Second)
+		if w.asked != nil {
+			w.e.Violate("answered", "a check-in has no answer although the faults have stopped")
+		}
+	}
+}
+
+func (w *world) Posted(*engine.Task, *engine.Socket, gateway.Message, bool) {}
+
+func (w *world) TaskEnded(*engine.Task) {}
+
+func (w *world) Crashed() {}
