@@ -22,9 +22,10 @@ func TestCounts(t *testing.T) {
 	idle := Day(t, 0, maxAge)
 	one := Day(t, 1, maxAge)
 	prompts := promptsDay(t).Minus(idle)
+	checkIns := checkInsDay(t).Minus(idle)
 	got := cost.Counts{
 		Date: time.Now().UTC().Format(time.DateOnly), Day: day(), Assumed: assumed(),
-		Idle: idle, Household: one.Minus(idle), Prompts: &prompts,
+		Idle: idle, Household: one.Minus(idle), Prompts: &prompts, CheckIns: &checkIns,
 	}
 	if t.Failed() {
 		return

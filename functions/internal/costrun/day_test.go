@@ -117,6 +117,7 @@ func dayOf(t *testing.T, households int, connectionAge time.Duration, b build) (
 type household struct {
 	t      *testing.T
 	agent  *sk.Agent
+	config sk.AgentConfig
 	phones []*sk.Client
 	ended  chan error
 	stop   context.CancelFunc
@@ -144,7 +145,8 @@ func (s *stage) newHousehold(n int, hear func() func(context.Context, sk.Event))
 	}
 	url := s.api.URL() + "/" + apigwtest.Stage
 	var err error
-	h.agent, err = sk.NewAgent(sk.AgentConfig{Config: config(), URL: url, Policy: sk.TrustRelay})
+	h.config = sk.AgentConfig{Config: config(), URL: url, Policy: sk.TrustRelay}
+	h.agent, err = sk.NewAgent(h.config)
 	if err != nil {
 		s.t.Fatal(err)
 	}

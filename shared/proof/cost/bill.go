@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Line is one line of a bill.
@@ -60,6 +61,24 @@ func NewPromptsBill(c Counts, p Prices, households int) (Bill, error) {
 	}
 	c.Household = *c.Prompts
 	return newBill(c, p, households, PromptsADay)
+}
+
+// CheckInEvery is how often the computer of Counts.CheckIns runs `blindpost expect`.
+const CheckInEvery = 5 * time.Minute
+
+// CheckInsCost is what one such computer adds to the bill of a month.
+func CheckInsCost(c Counts, p Prices) (float64, error) {
+	if c.CheckIns == nil {
+		return 0, errors.New("failed to make a bill: the counts have no day of check-ins")
+	}
+	c.Household = *c.CheckIns
+	with, err := newBill(c, p, 1, 0)
+	if err != nil {
+		return 0, err
+	}
+	c.Household = Use{}
+	without, err := newBill(c, p, 1, 0)
+	return with.Total - without.Total, err
 }
 
 func newBill(c Counts, p Prices, households int, appStarts float64) (Bill, error) {

@@ -24,6 +24,8 @@ type Counts struct {
 	Household Use `json:"household_day"`
 	// Prompts is what a household adds instead that only answers [PromptsADay] prompts; nil in older counts.
 	Prompts *Use `json:"prompts_day,omitempty"`
+	// CheckIns is what a computer adds that only checks in, every [CheckInEvery]; nil in older counts.
+	CheckIns *Use `json:"check_ins_day,omitempty"`
 }
 
 // Use is what the stack uses in a day, in the units that AWS charges for.
@@ -122,6 +124,9 @@ func (c Counts) Flat() map[string]float64 {
 	days := map[string]Use{"idle_day": c.Idle, "household_day": c.Household}
 	if c.Prompts != nil {
 		days["prompts_day"] = *c.Prompts
+	}
+	if c.CheckIns != nil {
+		days["check_ins_day"] = *c.CheckIns
 	}
 	for name, u := range days {
 		for path, v := range u.flat() {

@@ -92,10 +92,22 @@ func printCost(w io.Writer, s costSettings) error {
 			prompts[strconv.Itoa(n)] = b.Total
 		}
 	}
-	if s.json {
-		return printCostJSON(w, counts, prices, bills, prompts)
+	other := otherUses{prompts: prompts}
+	if counts.CheckIns != nil {
+		if other.checkIns, err = cost.CheckInsCost(counts, prices); err != nil {
+			return err
+		}
 	}
-	return printCostTable(w, counts, prices, bills, prompts)
+	if s.json {
+		return printCostJSON(w, counts, prices, bills, other)
+	}
+	return printCostTable(w, counts, prices, bills, other)
+}
+
+// otherUses are the prices of what differs from the usual household; see costObject. Older counts have none.
+type otherUses struct {
+	prompts  map[string]float64
+	checkIns float64
 }
 
 // costObject is what --json prints.
@@ -104,6 +116,8 @@ type costObject struct {
 	Monthly map[string]float64 `json:"monthly_usd"`
 	// Prompts are those totals for households that answer prompts instead.
 	Prompts map[string]float64 `json:"prompts_monthly_usd,omitempty"`
+	// CheckIns is what a computer adds that checks in every five minutes.
+	CheckIns float64 `json:"check_ins_monthly_usd,omitempty"`
 	// Watching is what alarms and dashboard cost, for any number of households.
 	Watching float64 `json:"alarms_and_dashboard_usd"`
 	// Front is what the binary front costs, for any number of households.
@@ -114,8 +128,8 @@ type costObject struct {
 	Bills   []cost.Bill `json:"bills"`
 }
 
-func printCostJSON(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill, prompts map[string]float64) error {
-	o := costObject{Monthly: map[string]float64{}, Prompts: prompts, Counted: c.Date, Prices: p.Date, Region: p.Region, Bills: bills}
+func printCostJSON(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill, other otherUses) error {
+	o := costObject{Monthly: map[string]float64{}, Prompts: other.prompts, CheckIns: other.checkIns, Counted: c.Date, Prices: p.Date, Region: p.Region, Bills: bills}
 	for _, b := range bills {
 		o.Monthly[strconv.Itoa(b.Households)] = b.Total
 		o.Watching = cost.Sum(b.Watching)

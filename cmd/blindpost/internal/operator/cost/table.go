@@ -13,7 +13,7 @@ import (
 )
 
 // printCostTable prints a column for each bill.
-func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill, prompts map[string]float64) error {
+func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill, other otherUses) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "What the relay costs a month on AWS, in US dollars: %s, prices of %s, without any free\ntier, taxes or discounts. Counted on %s in a run of all functions over a day in which each\nhousehold has\n", p.Region, p.Date, c.Date)
 	for _, line := range c.Day {
@@ -41,11 +41,14 @@ func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill
 	lines(func(bill cost.Bill) []cost.Line { return bill.Lines })
 	row("in all", func(bill cost.Bill) string { return dollars(bill.Total) })
 	row("each", func(bill cost.Bill) string { return dollars(bill.Each()) })
-	if len(prompts) > 0 {
+	if len(other.prompts) > 0 {
 		row("", func(cost.Bill) string { return "" })
 		row(fmt.Sprintf("or each with %d prompts a day", cost.PromptsADay), func(bill cost.Bill) string {
-			return dollars(prompts[strconv.Itoa(bill.Households)] / float64(bill.Households))
+			return dollars(other.prompts[strconv.Itoa(bill.Households)] / float64(bill.Households))
 		})
+	}
+	if other.checkIns != 0 {
+		row(fmt.Sprintf("a check-in every %.0f minutes adds", cost.CheckInEvery.Minutes()), func(cost.Bill) string { return dollars(other.checkIns) })
 	}
 	row("", func(cost.Bill) string { return "" })
 	row("optional:", func(cost.Bill) string { return "" })

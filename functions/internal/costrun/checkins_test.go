@@ -1,0 +1,75 @@
+package costrun
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"blindpost/internal/inbox"
+	sk "blindpost/shared/client/skald"
+	"blindpost/shared/proof/cost"
+)
+
+var checkIn = inbox.CheckIn{Name: "nas", Within: 15 * time.Minute, Text: "The NAS is silent"}
+
+// asInbox replaces the household's agent by the inbox of a background process, whose phones can show alarms.
+func (h *household) asInbox() (_ *inbox.Service, stop func()) {
+	h.end()
+	in, err := sk.NewInbox(sk.InboxConfig{AgentConfig: h.config})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	features := map[inbox.Key][]string{}
+	for _, p := range in.Phones() {
+		features[p.Key] = []string{"alarms"}
+	}
+	inbox.Of(in).Remember(features, nil)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = in.Run(ctx) }) // the check-ins would fail too
+	return inbox.Of(in), func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func (h *household) checkIn(in *inbox.Service) {
+	c := checkIn
+	c.At = time.Now()
+	if kept, err := in.CheckIn(context.Background(), c, inbox.Options{}); err != nil || kept.Silence.ID != 0 {
+		h.t.Errorf("the check-in has found %+v: %v", kept, err)
+	}
+}
+
+// checkInsDay runs the day of a computer that does nothing but check in, and returns what it took. Then the computer
+// dies, and its phones must ring.
+func checkInsDay(t *testing.T) (use cost.Use) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, maxAge, nil)
+		h := s.newHousehold(0, nil)
+		in, stop := h.asInbox()
+		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(2*time.Hour + besideClock)))
+		begin := time.Now()
+		before := s.read()
+		for at := begin; at.Before(begin.Add(24 * time.Hour)); at = at.Add(cost.CheckInEvery) {
+			h.checkIn(in)
+			time.Sleep(time.Until(at.Add(cost.CheckInEvery)))
+		}
+		use = s.read().since(before)
+		stop()
+		time.Sleep(checkIn.Within - cost.CheckInEvery)
+		early := s.read().since(before).Push.Publishes
+		time.Sleep(4 * time.Minute)
+		inTime := s.read().since(before).Push.Publishes
+		time.Sleep(time.Hour)
+		if all := s.read().since(before).Push.Publishes; early != 0 || inTime != phones || all != phones {
+			t.Errorf("%v pushes within the delay, %v four minutes later, and %v in all", early, inTime, all)
+		}
+		if worst := s.log.worst(); worst != "" {
+			t.Errorf("logged: %s", worst)
+		}
+	})
+	return use
+}
