@@ -79,11 +79,20 @@ func (c alarmClock) advanced(now time.Time) alarmClock {
 // readClock reads the alarm clock, and creates it for the relay's first alarm.
 func (al *alarms) readClock(ctx context.Context) (alarmClock, error) {
 	it, found, err := al.core.Find(ctx, clockKey, "the alarm clock")
-	if err != nil || found {
-		return clockFrom(it), err
+	if err != nil {
+		return alarmClock{}, err
 	}
-	first := alarmClock{at: al.core.Now()}
-	return first, al.core.Table.Transact(ctx, []table.Op{first.putOp(table.IfAbsent()), core.DueOp(alwaysDue, alarmGroup)})
+	sweeperEntry := core.DueOp(alwaysDue, alarmGroup)
+	if !found {
+		first := alarmClock{at: al.core.Now()}
+		return first, al.core.Table.Transact(ctx, []table.Op{first.putOp(table.IfAbsent()), sweeperEntry})
+	}
+	clock := clockFrom(it)
+	// The sweeper of an older release deletes the entry, as it may during a deployment, and the clock then stands still.
+	if al.core.Now().Sub(clock.at).Abs() > outageGap {
+		_, err = al.core.Table.Write(ctx, sweeperEntry)
+	}
+	return clock, err
 }
 
 // tick advances the alarm clock, and reports whether any alarm may be due.
