@@ -2,6 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { EDIT, hook } from "./agent-hook.mjs";
 import { paired, startPhone, tls } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
@@ -19,6 +20,15 @@ const SCENES = {
     hook(t, laptop, EDIT);
     await tab.openRequest("Edit");
     await take("edit", 425, ".yes");
+  },
+  async alarm(_t, { laptop, relay, tab }, take) {
+    const checkIn = () => laptop.run("expect", "nas", "--within", "1m", "The NAS is silent").status();
+    await checkIn();
+    while (!relay.output().includes("an alarm has fired")) await pause(1000);
+    await checkIn();
+    await tab.openSource("laptop");
+    await tab.shows("#activity", "Back: nas");
+    await take("alarm", 415, "#mute");
   },
   async week(t, scene, take) {
     const { tab } = scene;
