@@ -115,16 +115,11 @@ func (s *Service) CheckIn(ctx context.Context, c CheckIn, o Options) (kept Alarm
 	}
 	warnOfSilentPhones(next.Phones, report, o)
 	result := kept
-	if result.Silence.ID == 0 {
-		return result, nil
+	// The relay remembers a silence until it hears that the phones were told, so a crash leaves that to the next check-in.
+	if result.Silence.ID != 0 && s.tellBack(ctx, c, result, o) {
+		next.Ended = result.Silence.ID
+		_ = s.withAlarms(ctx, o, set) // if it fails, the phones drop the next check-in's copy of the notification
 	}
-	// The relay remembers the silence until this has worked, so a crash in between leaves it to the next check-in.
-	if err := s.tellBack(ctx, c, result, o); err != nil {
-		o.warn(Warning{Problem: NotToldBack, Reason: err.Error()})
-		return result, nil
-	}
-	next.Ended = result.Silence.ID
-	_ = s.withAlarms(ctx, o, set) // if it fails, the phones drop the next check-in's copy of the notification
 	return result, nil
 }
 
@@ -175,10 +170,15 @@ func warnOfSilentPhones(phones []Key, r Report, o Options) {
 	}
 }
 
-func (s *Service) tellBack(ctx context.Context, c CheckIn, a Alarm, o Options) error {
+// tellBack notifies the phones that a silence is over, and reports whether the relay has accepted that.
+func (s *Service) tellBack(ctx context.Context, c CheckIn, a Alarm, o Options) bool {
 	id := sha256.Sum256(fmt.Appendf(nil, "%d %s", a.Silence.ID, c.Name))
 	n := Notification{Title: "Back: " + c.Name, Body: "It was silent for " + ShortDuration(a.Silence.Length.Round(time.Minute)) + ".", Source: c.Source}
-	return s.Notify(ctx, n, Options{Phones: a.Phones, ConnectTimeout: o.ConnectTimeout, ID: fmt.Sprintf("%x", id[:12])})
+	err := s.Notify(ctx, n, Options{Phones: a.Phones, ConnectTimeout: o.ConnectTimeout, ID: fmt.Sprintf("%x", id[:12])})
+	if err != nil {
+		o.warn(Warning{Problem: NotToldBack, Reason: err.Error()})
+	}
+	return err == nil
 }
 
 // CancelAlarm deletes an alarm, or returns [ErrNoAlarm].

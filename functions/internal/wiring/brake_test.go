@@ -74,9 +74,26 @@ func TestSweeperBrakes(t *testing.T) {
 		}
 	}
 
-	if _, err := app.Invoke(t.Context(), wiring.Sweeper, readEvent(t, scheduled)); err != nil {
+	// An alarm waits, whose clock must stand still while nobody can check in.
+	clock := table.Key{Partition: "alarms", Sort: "clock"}
+	err = items.Transact(t.Context(), []table.Op{
+		{Action: table.Put, Key: clock, Set: table.Attrs{"at": table.Number(sampleTime.Add(-time.Minute).UnixMilli())}},
+		{Action: table.Put, Key: table.Key{Partition: "alarms", Sort: "due/9"}},
+		{Action: table.Put, Key: table.Key{Partition: "due", Sort: "000000000000/skald/alarms"}, Set: table.Attrs{"g": table.String("skald/alarms")}},
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
+	sweep := func(wantClock time.Duration) {
+		t.Helper()
+		if _, err := app.Invoke(t.Context(), wiring.Sweeper, readEvent(t, scheduled)); err != nil {
+			t.Fatal(err)
+		}
+		if it, err := items.Get(t.Context(), clock); err != nil || it.Attrs["up"].Num() != wantClock.Milliseconds() {
+			t.Errorf("the alarm clock is %v, want %v: %v", it.Attrs["up"].Num(), wantClock, err)
+		}
+	}
+	sweep(0)
 	want("0", "0")
 	b, err := app.Brake(t.Context())
 	if err == nil {
@@ -86,4 +103,5 @@ func TestSweeperBrakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("7", "5")
+	sweep(time.Minute)
 }

@@ -22,13 +22,16 @@ export async function agentEnd({ seed }) {
   const phone = await session(unhex(seed), AGENT, EXCHANGE);
   const secret = await subtle.importKey("jwk", exchange.privateKey.export({ format: "jwk" }), "X25519", false, ["deriveBits"]);
   const theirs = await subtle.importKey("raw", phone.exchange, "X25519", true, []);
-  const key = await derive(await subtle.deriveBits({ name: "X25519", public: theirs }, secret, 256), "skald-session-v1", "aes-256-gcm");
+  const shared = await subtle.deriveBits({ name: "X25519", public: theirs }, secret, 256);
+  const key = await derive(shared, "skald-session-v1", "aes-256-gcm");
+  const alarmKey = await derive(shared, "blindpost-alarm-v1", "aes-256-gcm");
+  const sealWith = (itsKey, nonce, payload) => {
+    const cipher = createCipheriv("aes-256-gcm", itsKey, nonce).setAAD(join(phone.namespace, AGENT, phone.key));
+    return { nonce, ciphertext: join(cipher.update(`\x01\x00${JSON.stringify(payload)}`), cipher.final(), cipher.getAuthTag()) };
+  };
   return {
-    seal(counter, payload) {
-      const nonce = unhex(`00000001${counter.toString(16).padStart(16, "0")}`);
-      const cipher = createCipheriv("aes-256-gcm", key, nonce).setAAD(join(phone.namespace, AGENT, phone.key));
-      return { nonce, ciphertext: join(cipher.update(`\x01\x00${JSON.stringify(payload)}`), cipher.final(), cipher.getAuthTag()) };
-    },
+    seal: (counter, payload) => sealWith(key, unhex(`00000001${counter.toString(16).padStart(16, "0")}`), payload),
+    sealAlarm: (payload) => sealWith(alarmKey, join([0xa1], randomBytes(11)), payload),
     open({ nonce, ciphertext }) {
       const cipher = createDecipheriv("aes-256-gcm", key, nonce).setAAD(join(phone.namespace, phone.key, AGENT)).setAuthTag(ciphertext.subarray(-16));
       return JSON.parse(Buffer.concat([cipher.update(ciphertext.subarray(0, -16)), cipher.final()]).subarray(2));

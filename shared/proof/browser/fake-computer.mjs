@@ -46,7 +46,7 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
   };
   const seal = (kind, body, number = ++counter) => agent.seal(number, { v: 1, kind, ts: now - skew, ...body });
   return Object.assign(s, {
-    computer, sockets, seal,
+    computer, sockets, seal, sealAlarm: agent.sealAlarm,
     async connect(authOk = {}) {
       await (computer.state ? computer.wake() : computer.start());
       sockets.at(-1).post(frames.challenge);
@@ -65,10 +65,13 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
       await until(() => s.open().every(({ request, progress }) => request || progress !== 1));
     },
     /** Delivers a stored message with a counter of the test's choice, and waits until the phone has acknowledged it. */
-    async sendAt(number, kind, body) {
+    sendAt(number, kind, body) {
       counter = Math.max(counter, number);
+      return s.deliver(seal(kind, body, number));
+    },
+    async deliver(sealed) {
       const after = delivered;
-      sockets.at(-1).post({ ...frames.message(AGENT, seal(kind, body, number)), ...frames.delivery(++delivered, after) });
+      sockets.at(-1).post({ ...frames.message(AGENT, sealed), ...frames.delivery(++delivered, after) });
       await until(() => sockets.at(-1).sent.some(({ ack }) => ack === delivered));
     },
     async pass(seconds) {
@@ -88,10 +91,8 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
     cards: () => s.open().flatMap(({ request }) => request?.title ?? []),
     take: (kind) => s.heard.splice(0).filter((payload) => payload.kind === kind),
     missed: () => s.record.missed.map(({ text, why }) => `${text}: ${why}`),
-    notice(kind, body, number) {
-      const { nonce, ciphertext } = seal(kind, body, number);
-      return noticeFor({ ns: "ab", n: hex(nonce), c: Buffer.from(ciphertext).toString("base64") }, [s.record], now);
-    },
+    notice: (kind, body, number) => s.noticeOf(seal(kind, body, number)),
+    noticeOf: ({ nonce, ciphertext }) => noticeFor({ ns: "ab", n: hex(nonce), c: Buffer.from(ciphertext).toString("base64") }, [s.record], now),
   });
 }
 

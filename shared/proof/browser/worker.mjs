@@ -2,6 +2,7 @@
 // APP_TEST_ONLY is a regular expression that selects them by their browsers and titles.
 
 import { test } from "node:test";
+import { fallSilent } from "./alarm-scenario.mjs";
 import { startPhone, tls } from "./app-rig.mjs";
 import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurst, urgentStays } from "./notification-stories.mjs";
 import { pushService } from "./push-service.mjs";
@@ -27,13 +28,19 @@ const STORIES = {
   },
 };
 
+const ALARM = "silence rings, and the next check-in says that it is over";
+const isChosen = (name, title) => new RegExp(process.env.APP_TEST_ONLY ?? "").test(`${name}: ${title}`);
+
 for (const [name, all] of Object.entries(STORIES)) {
-  const stories = Object.entries(all).filter(([title]) => new RegExp(process.env.APP_TEST_ONLY ?? "").test(`${name}: ${title}`));
-  if (stories.length === 0) continue;
+  const stories = Object.entries(all).filter(([title]) => isChosen(name, title));
+  const hasAlarm = name === "chromium" && isChosen(name, ALARM);
+  if (stories.length === 0 && !hasAlarm) continue;
   await test(name, async (t) => {
     const service = await pushService(tls);
     t.after(service.close);
     const phone = await startPhone(t, name, service);
+    const awaitAlarm = hasAlarm && await fallSilent(t, { phone, service });
     for (const [title, story] of stories) await t.test(title, (t) => story(t, { phone, service }));
+    if (awaitAlarm) await t.test(ALARM, awaitAlarm);
   });
 }

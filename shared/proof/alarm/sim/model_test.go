@@ -188,7 +188,7 @@ func (w *world) earliest(c *command) time.Time {
 }
 
 func (w *world) ClockSet(time.Time) {
-	skew := w.e.Now().Sub(time.Now())
+	skew := time.Until(w.e.Now())
 	if slices.ContainsFunc(w.skews, func(s time.Duration) bool { return skew > s && skew-s <= smallJump }) {
 		w.gains = append(w.gains, time.Now())
 	}

@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	os.Exit(cli.Table{
 		{Name: "pair", Run: RunPair}, {Name: "phones", Run: RunPhones}, {Name: "ask", Run: RunAsk}, {Name: "notify", Run: RunNotify},
 		{Name: "run", Run: run.Run}, {Name: "bridge", Run: bridge.Run}, {Name: "mcp", Run: mcp.Run},
-		{Name: "hook", Run: hook.Run}, {Name: "daemon", Run: RunDaemon},
+		{Name: "hook", Run: hook.Run}, {Name: "daemon", Run: RunDaemon}, {Name: "expect", Run: RunExpect},
 		{Name: "export", Run: RunExport}, {Name: "status", Run: RunStatus}, {Name: "client", Run: chat.RunClient},
 	}.Run(ctx, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Environ: os.Environ()}, os.Args[1:]))
 }

@@ -1,0 +1,117 @@
+//go:build unix
+
+package ask
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/internal/inbox/inboxtest"
+	"blindpost/shared/standalone"
+)
+
+func (c *computer) pairAlarmApp(name string) *webApp {
+	return c.pairAppWith(name, append([]string{"alarms"}, inboxtest.NoteFeatures...))
+}
+
+func (c *computer) alarms() []listedAlarm {
+	c.t.Helper()
+	p := c.start("expect", "--list", "--json").ends(0)
+	var list struct{ Alarms []listedAlarm }
+	if err := json.Unmarshal([]byte(p.stdout.String()), &list); err != nil || list.Alarms == nil {
+		c.t.Fatalf("%v: %v", err, p)
+	}
+	return list.Alarms
+}
+
+func TestExpectSetsListsAndCancels(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	c.pairAlarmApp("pocket")
+	var five []*process
+	for range 5 {
+		five = append(five, c.start("expect", "the-nas", "--within", "15m", "The NAS is silent"))
+	}
+	for _, p := range five {
+		p.ends(0, "pocket cannot ring").wantStdout("")
+	}
+	c.start("run", "--expect", "8d", "--title", "Weekly scrub", "--on", "failure", "--", "true").ends(0)
+
+	// The relay alone keeps them.
+	c.stopDaemon()
+	c.relay.Stop(t)
+	c.relay.Restart(t)
+	all := c.alarms()
+	if len(all) != 2 || all[0].Name != "Weekly scrub" || all[0].Within != 8*24*3600 || all[1].Rung || time.Since(all[1].LastHeard) > time.Hour {
+		t.Errorf("the list is %+v", all)
+	}
+	c.start("expect", "--list").ends(0, "the-nas: last heard ", "rings pocket after 15m of silence")
+	c.start("status").prints(`Alarm +Weekly scrub: last heard`)
+	c.start("expect", "--cancel", "the-nas", "--json").ends(0).wantStdout(`{"status":"cancelled"}` + "\n")
+	c.start("expect", "--cancel", "the-nas").ends(statusFailed, `no alarm is called "the-nas"`)
+	if all := c.alarms(); len(all) != 1 {
+		t.Errorf("the list is %+v", all)
+	}
+	known := string(must(os.ReadFile(filepath.Join(c.relay.Dir, standalone.DatabaseFile)))) + c.relay.Log.String()
+	for _, text := range []string{"the-nas", "NAS is silent", "Weekly scrub"} {
+		if strings.Contains(known, text) {
+			t.Errorf("the relay knows %q", text)
+		}
+	}
+}
+
+func TestExpectNamesAPhoneThatCannotShowAlarms(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	c.pairAlarmApp("new")
+	c.pairApp("old")
+	c.start("expect", "nas", "--within", "1h").ends(statusFailed, "the app on old cannot show alarms", "--phone")
+	if all := c.alarms(); len(all) != 0 {
+		t.Errorf("the list is %+v", all)
+	}
+	c.start("expect", "nas", "--within", "1h", "--phone", "new").ends(0)
+	c.start("phones", "remove", "new").ends(0)
+	c.start("status").prints(`the phones of the alarm "nas" were removed`)
+}
+
+func TestACheckInOutlastsAnOutage(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	c.pairAlarmApp("pocket")
+	c.relay.Stop(t)
+	c.start("run", "--expect", "25h", "--title", "backup", "--on", "failure", "--", "sh", "-c", "echo ran; exit 3").prints("(?s)ran.*failed to check in")
+	for _, name := range []string{"kept", "dropped"} {
+		c.start("expect", name, "--within", "1h", "--connect-timeout", "100ms").ends(statusFailed, "as soon as it can")
+	}
+	c.relay.Restart(t)
+	c.start("expect", "--cancel", "dropped", "--timeout", "1m").ends(0)
+	eventually(t, "the check-ins", func() bool {
+		time.Sleep(time.Second) // the relay limits the rate of lists
+		return len(c.alarms()) >= 2
+	})
+	if all := c.alarms(); len(all) != 2 || all[0].Name != "backup" || all[1].Name != "kept" {
+		t.Errorf("the list is %+v", all)
+	}
+}
+
+func TestExpectRefusesMisuse(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	for want, args := range map[string][]string{
+		"name of the alarm is missing": {"--within", "1h"},
+		"--within must say":            {"nas"},
+		"from 1m to 35d":               {"nas", "--within", "36d"},
+		"put the text in quotes":       {"nas", "--within", "1h", "is", "silent"},
+		"one line of 1 to 200 bytes":   {"", "--within", "1h"},
+		"at most 800 bytes":            {"nas", "--within", "1h", strings.Repeat("x", 801)},
+		"neither a name nor --cancel":  {"--list", "nas"},
+		"are for a check-in":           {"--cancel", "nas", "--within", "1h"},
+	} {
+		c.start(append([]string{"expect"}, args...)...).ends(statusMisuse, want)
+	}
+	c.start("run", "--expect", "1h", "--", "true").ends(125, "--expect must have a --title")
+}
