@@ -9,6 +9,7 @@ import (
 	"blindpost/internal/card"
 	"blindpost/internal/inbox"
 	"blindpost/internal/inbox/inboxtest"
+	"blindpost/internal/passkey/passkeytest"
 )
 
 // guardScenario is a connected computer with two open web apps of today.
@@ -66,5 +67,17 @@ func TestTheSecondPhoneRingsAgainAlthoughTheFirstHasAnswered(t *testing.T) {
 	w.setPage(ann, closed)
 	if w.run(10 * time.Minute); ann.pushes != 0 || bob.pushes != 2 {
 		t.Errorf("the first phone has %d pushes, and the second %d", ann.pushes, bob.pushes)
+	}
+}
+
+func TestThePhoneWithThePasskeyRingsAgainAlthoughAnotherHasOpenedTheRequest(t *testing.T) {
+	w, ann, bob := guardScenario(t)
+	w.m.SetPasskey(bob.key, passkeytest.New().Key())
+	w.setPage(bob, closed)
+	c := w.askCard(inbox.Request{Card: card.Card{Type: card.Approval, Title: "Drop the table?", Verify: true}}, time.Hour)
+	w.run(time.Second)
+	w.fromPhone(ann, inboxtest.Opened(c.id))
+	if w.run(10 * time.Minute); bob.pushes != 2 {
+		t.Errorf("it has %d pushes", bob.pushes)
 	}
 }

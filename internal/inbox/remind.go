@@ -65,8 +65,7 @@ func (m *Machine) expireReminders(now time.Time) {
 	m.dropReminders(func(r *reminder) bool { return m.dueOrSchedule(now, r.next.Add(MaxQueuedAge)) })
 }
 
-// receiveOpened ends the reminders of what a person has opened, for all phones. A request that needs several
-// approvals still rings on the others.
+// receiveOpened ends the reminders of what a person has opened, for all phones.
 func (m *Machine) receiveOpened(p *phone, in Payload) {
 	var opened struct {
 		Requests []string `json:"requests"`
@@ -76,14 +75,23 @@ func (m *Machine) receiveOpened(p *phone, in Payload) {
 	m.dropReminders(func(r *reminder) bool { return slices.Contains(opened.Notes, r.note.ID) })
 	for _, c := range m.calls {
 		if c.request != nil && slices.Contains(opened.Requests, c.request.id) {
-			c.request.opened = c.request.needed() == 1
-			if t := c.targetOf(p); t != nil {
-				t.opened = true
-			}
+			c.openedOn(p)
 		}
 		if c.note != nil && slices.Contains(opened.Notes, c.note.id) {
 			c.note.opened = true
 		}
+	}
+}
+
+// openedOn ends the reminder of a request on one phone, and on the others too if that phone's yes would be enough.
+func (c *Call) openedOn(p *phone) {
+	t := c.targetOf(p)
+	if t == nil {
+		return
+	}
+	t.opened = true
+	if c.request.needed() == 1 && t.obstacle() != NoPasskey {
+		c.request.opened = true
 	}
 }
 
