@@ -21,8 +21,10 @@ const (
 	featureAlarms = "alarms"
 	// featureWait is how long a phone whose app is open may take to name its features after the computer has connected.
 	featureWait = 3 * time.Second
-	// maxAlarmAttempts bounds the connections on which one command is tried.
-	maxAlarmAttempts = 3
+	// A command whose connection has ended is tried again, after a pause that doubles. The machine hears of that end a
+	// moment later, and until then takes the connection for open.
+	maxAlarmAttempts = 8
+	firstAlarmPause  = 20 * time.Millisecond
 )
 
 // Errors of the calls about alarms.
@@ -115,10 +117,18 @@ func (s *Service) CheckIn(ctx context.Context, c CheckIn, o Options) (kept Alarm
 	}
 	warnOfSilentPhones(next.Phones, report, o)
 	result := kept
-	// The relay remembers a silence until it hears that the phones were told, so a crash leaves that to the next check-in.
-	if result.Silence.ID != 0 && s.tellBack(ctx, c, result, o) {
-		next.Ended = result.Silence.ID
-		_ = s.withAlarms(ctx, o, set) // if it fails, the phones drop the next check-in's copy of the notification
+	if result.Silence.ID == 0 {
+		return result, nil
+	}
+	if last, _ := s.endedSilence.Swap(c.Name, result.Silence.ID); last == result.Silence.ID {
+		result.Silence = Silence{} // a concurrent check-in tells the phones
+		return result, nil
+	}
+	// The relay remembers a silence until it hears that the phones were told. After a crash or a failure the next
+	// check-in tells them, and they drop a copy.
+	next.Ended = result.Silence.ID
+	if !s.tellBack(ctx, c, result, o) || s.withAlarms(ctx, o, set) != nil {
+		s.endedSilence.Delete(c.Name)
 	}
 	return result, nil
 }
@@ -205,7 +215,7 @@ func (s *Service) Alarms(ctx context.Context, o Options) (all []Alarm, _ error) 
 }
 
 // withAlarms runs a command once there is a connection, and again if that ends under it.
-func (s *Service) withAlarms(ctx context.Context, o Options, command func(AlarmTransport) error) (err error) {
+func (s *Service) withAlarms(ctx context.Context, o Options, command func(AlarmTransport) error) error {
 	t, ok := s.transport.(AlarmTransport)
 	if !ok {
 		return ErrRelayLacksAlarms
@@ -213,16 +223,20 @@ func (s *Service) withAlarms(ctx context.Context, o Options, command func(AlarmT
 	connect := func(m *Machine, now, deadline time.Time) (*Call, error) {
 		return m.begin(now, deadline, &Call{options: Options{ConnectTimeout: o.ConnectTimeout}}), nil
 	}
-	for range maxAlarmAttempts {
+	for attempt := 0; ; attempt++ {
 		_ = s.transport.Prepare(ctx) // an alarm uses no counter, so it does not need the state to be saved
 		if _, err := s.call(ctx, nil, connect); err != nil {
 			return err
 		}
-		if err = command(t); !errors.Is(err, ErrNotConnected) {
-			break
+		err := command(t)
+		if !errors.Is(err, ErrNotConnected) || attempt == maxAlarmAttempts-1 {
+			return err
+		}
+		select {
+		case <-time.After(firstAlarmPause << attempt):
+		case <-ctx.Done():
 		}
 	}
-	return err
 }
 
 // ShortDuration writes a time in the form that --within reads, such as 15m, 25h or 8d12h.

@@ -44,6 +44,8 @@ type Service struct {
 	sending     context.Context
 	stopSending context.CancelFunc
 	wake        chan struct{} // holds one if Run must look again
+	// endedSilence has, by the name of an alarm, the last Silence.ID whose end a check-in has undertaken to report.
+	endedSilence sync.Map
 
 	mu      sync.Mutex
 	machine *Machine

@@ -191,10 +191,13 @@ func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 		if !ok {
 			return nil, fmt.Errorf("%w: it lists an alarm that this computer has not set", ErrProtocol)
 		}
+		within := time.Duration(label.WithinMs) * time.Millisecond
+		// A check-in that was held up has a delay that is shorter by that time.
+		heldUp := max(within-time.Duration(a.GetDelaySeconds())*time.Second, 0)
 		kept := inbox.Alarm{
 			Name:      label.Name,
-			Within:    time.Duration(label.WithinMs) * time.Millisecond,
-			LastHeard: time.Now().Add(-ago(a.GetSetAtMs())),
+			Within:    within,
+			LastHeard: time.Now().Add(-ago(a.GetSetAtMs()) - heldUp),
 			Rung:      !a.GetWaiting(),
 		}
 		if since := a.GetSilentSinceMs(); since != 0 {

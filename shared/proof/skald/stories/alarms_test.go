@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -259,23 +261,34 @@ func TestAlarm_TheNextCheckInSaysOnceThatItIsBack(t *testing.T) {
 		app := d.app()
 		service := inbox.Of(d.Inbox)
 		service.Remember(map[inbox.Key][]string{d.Phones()[0].Key: append([]string{"alarms"}, inboxtest.NoteFeatures...)}, nil)
-		checkIn := func() inbox.Alarm {
-			kept, err := service.CheckIn(w.within(time.Minute), inbox.CheckIn{Name: "nas", Within: time.Hour, Text: "Is it on?", At: time.Now()}, inbox.Options{})
-			w.must(err)
-			return kept
+		var backs atomic.Int64
+		checkIn := func(at time.Time) {
+			kept, err := service.CheckIn(t.Context(), inbox.CheckIn{Name: "nas", Within: time.Hour, Text: "Is it on?", At: at}, inbox.Options{})
+			if err != nil {
+				t.Error(err)
+			}
+			if kept.Silence.ID != 0 {
+				backs.Add(1)
+			}
 		}
-		checkIn()
-		w.wantRingAfter(time.Hour)
+		checkIn(time.Now().Add(-20 * time.Minute)) // an outage has held it up
+		w.wantRingAfter(40 * time.Minute)
 		w.Sleep(time.Hour)
 		all, err := service.Alarms(w.within(time.Minute), inbox.Options{})
 		if err != nil || len(all) != 1 || all[0].Name != "nas" || !all[0].Rung || time.Since(all[0].LastHeard).Round(time.Minute) != 124*time.Minute {
 			t.Fatalf("the list is %+v: %v", all, err)
 		}
-		if first, second := checkIn(), checkIn(); first.Silence.ID == 0 || second.Silence.ID != 0 {
-			t.Errorf("the check-ins have found %+v, and then %+v", first.Silence, second.Silence)
+		var five sync.WaitGroup
+		for range 5 {
+			five.Go(func() { checkIn(time.Now()) })
+		}
+		five.Wait()
+		checkIn(time.Now())
+		if backs.Load() != 1 {
+			t.Errorf("%d check-ins have ended the silence", backs.Load())
 		}
 		app.wake()
-		if got := app.read(); !slices.Equal(got, []string{"It was silent for 2h4m."}) {
+		if got := app.read(); !slices.Equal(got, []string{"It was silent for 1h44m."}) {
 			t.Errorf("the phone has %q", got)
 		}
 	})

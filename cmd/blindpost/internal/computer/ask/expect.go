@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,10 +65,14 @@ func RunExpect(ctx context.Context, e cli.Env, args []string) int {
 }
 
 func (c *expectCommand) read(args []string) error {
-	words, err := c.ParseWords(args)
+	words, literal, err := c.ParseSplit(args)
 	if err := cmp.Or(err, c.Check()); err != nil {
 		return err
 	}
+	if slices.Contains(words, "-") {
+		return errors.New("it does not read standard input, so the name and the text must be arguments")
+	}
+	words = append(words, literal...)
 	manages := c.list || c.cancel
 	switch {
 	case c.list && (c.cancel || len(words) > 0):
@@ -168,6 +173,7 @@ func (a listedAlarm) String() string {
 // The problems of alarms that status names.
 const (
 	problemSilent       inbox.Problem = "alarm_rung"
+	problemCheckInWaits inbox.Problem = "check_in_waits"
 	problemAlarmNoPhone inbox.Problem = "alarm_without_phone"
 )
 

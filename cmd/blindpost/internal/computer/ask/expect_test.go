@@ -4,13 +4,16 @@ package ask
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"blindpost/internal/card"
 	"blindpost/internal/inbox/inboxtest"
+	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
 
@@ -64,6 +67,45 @@ func TestExpectSetsListsAndCancels(t *testing.T) {
 	}
 }
 
+// The background process connects again for a caller with other network settings, as between cron and a shell.
+func TestExpectWaitsForAConnectionWithItsOwnSettings(t *testing.T) {
+	t.Parallel()
+	limits := standalone.DefaultLimits()
+	limits.Relay.ConnectionsPerIP = 0
+	c := computerAt(t, rig.InProcess(t, standalone.Config{Limits: limits}))
+	c.pairAlarmApp("pocket")
+	for i := range 10 {
+		c.with(fmt.Sprintf("NO_PROXY=%d.example", i)).start("expect", "nas", "--within", "1h").ends(0)
+	}
+}
+
+func TestExpectNamesTheLimitOfAlarms(t *testing.T) {
+	t.Parallel()
+	limits := standalone.DefaultLimits()
+	limits.Relay.ControlPerMinute = 0
+	c := computerAt(t, rig.InProcess(t, standalone.Config{Limits: limits}))
+	c.pairAlarmApp("pocket")
+	for i := range 50 {
+		c.start("expect", fmt.Sprint("job ", i), "--within", "1h").ends(0)
+	}
+	p := c.start("expect", "one more", "--within", "1h").ends(statusFailed, "at most 50 alarms", "--cancel")
+	if strings.Contains(p.stderr.String(), "mailbox") {
+		t.Errorf("it blames a mailbox: %v", p)
+	}
+}
+
+func TestAJobThatIsNotApprovedDoesNotCheckIn(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	app := c.pairAlarmApp("pocket")
+	run := c.start("run", "--ask", "--expect", "1h", "--title", "gate", "--", "true")
+	app.respond(app.request("Run gate"), card.Response{})
+	run.ends(125)
+	if all := c.alarms(); len(all) != 0 {
+		t.Errorf("the list is %+v", all)
+	}
+}
+
 func TestExpectNamesAPhoneThatCannotShowAlarms(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
@@ -87,6 +129,7 @@ func TestACheckInOutlastsAnOutage(t *testing.T) {
 	for _, name := range []string{"kept", "dropped"} {
 		c.start("expect", name, "--within", "1h", "--connect-timeout", "100ms").ends(statusFailed, "as soon as it can")
 	}
+	c.start("status", "--timeout", "200ms").prints(`the check-in of "kept" has not reached the relay yet`)
 	c.relay.Restart(t)
 	c.start("expect", "--cancel", "dropped", "--timeout", "1m").ends(0)
 	eventually(t, "the check-ins", func() bool {
@@ -108,6 +151,7 @@ func TestExpectRefusesMisuse(t *testing.T) {
 		"put the text in quotes":       {"nas", "--within", "1h", "is", "silent"},
 		"one line of 1 to 200 bytes":   {"", "--within", "1h"},
 		"at most 800 bytes":            {"nas", "--within", "1h", strings.Repeat("x", 801)},
+		"does not read standard input": {"nas", "--within", "1h", "-"},
 		"neither a name nor --cancel":  {"--list", "nas"},
 		"are for a check-in":           {"--cancel", "nas", "--within", "1h"},
 	} {

@@ -40,6 +40,9 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 	if o.Fault != "" {
 		add(problemOutboxFault, "", o.Fault)
 	}
+	for _, name := range o.CheckIns {
+		add(problemCheckInWaits, "", fmt.Sprintf("the check-in of %q has not reached the relay yet, and is tried again", name))
+	}
 	if o.Refusal != "" {
 		add(inbox.NotAccepted, "", "the relay has refused queued notifications, which are tried again: "+terminal.SanitizeLine(o.Refusal))
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -71,6 +72,19 @@ func (c *checkIns) pending() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.latest) > 0
+}
+
+// retrying returns the names of the alarms whose check-ins are tried in the background.
+func (c *checkIns) retrying() (names []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, turn := range c.latest {
+		if turn.stop != nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 func (s *server) alarms(ctx context.Context, c caller, in *skald.Inbox, call wireCall) (wireReply, error) {
@@ -176,6 +190,11 @@ func (s *server) retryCheckIn(ctx context.Context, c inbox.CheckIn, phones []inb
 func (s *server) alarmFailure(err error) error {
 	if errors.Is(err, inbox.ErrRelayLacksAlarms) {
 		return &Failure{Text: err.Error(), NoAlarms: true}
+	}
+	// The usual words for these codes are about mailboxes and messages.
+	if e, ok := errors.AsType[*skald.RelayError](err); ok && (e.Code == skald.CodeQueueFull || e.Code == skald.CodePayloadTooLarge) {
+		return &Failure{Text: fmt.Sprintf("the relay has refused the alarm (%s): `blindpost expect --list` shows the alarms, and --cancel deletes one",
+			terminal.SanitizeLine(e.Message))}
 	}
 	var names []string
 	for _, e := range inbox.PhoneErrors(err) {

@@ -136,10 +136,12 @@ type Outbox struct {
 	inbox.OutboxStatus
 	// Fault, if it is not empty, says what is wrong with the file, and what to do.
 	Fault string `json:",omitempty"`
+	// CheckIns names the alarms whose check-ins wait for the relay.
+	CheckIns []string `json:",omitempty"`
 }
 
 func (s *server) outbox(in *skald.Inbox) *Outbox {
-	o := &Outbox{OutboxStatus: inbox.Of(in).Outbox()}
+	o := &Outbox{OutboxStatus: inbox.Of(in).Outbox(), CheckIns: s.checkIns.retrying()}
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
 	damaged := s.outboxFile + damagedSuffix

@@ -83,13 +83,13 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	}
 	child.Env = e.ChildEnviron()
 	child.Stdin = e.Stdin
-	if c.expect != 0 {
-		c.checkIn(ctx)
-	}
 	if c.ask && child.Err == nil {
 		if err := c.approval(ctx); err != nil {
 			return c.Fail(statusNotRun, fmt.Errorf("not run: %w", err))
 		}
+	}
+	if c.expect != 0 {
+		c.checkIn(ctx)
 	}
 
 	signals := make(chan os.Signal, 16)
