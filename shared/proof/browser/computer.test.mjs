@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { describeAnswer } from "../../../internal/webapp/page/app/fates.js";
+import { describeAnswer, describeLateNo } from "../../../internal/webapp/page/app/fates.js";
 import { fateOf } from "../../../internal/webapp/page/app/record.js";
 import { plain } from "../../../internal/webapp/page/app/text.js";
 import { until } from "./fake-agent.mjs";
@@ -210,4 +210,28 @@ test("a counted yes waits only while its request is listed, and a later ack says
   await s.send("inbox_state", { acks: [{ ref_id: sent.id, outcome: "taken" }] });
   await s.send("inbox_state", { acks: [{ ref_id: sent.id, outcome: "counted" }] });
   assert.equal(label(), "Approved");
+});
+
+test("a no that comes too late says that the earlier yes has counted", async (t) => {
+  const s = await listed(t);
+  const one = request("One");
+  await s.send("inbox_new", { requests: [one.inline] });
+  const yes = await s.answer({ yes: true });
+  await s.send("inbox_state", { open: [one.item], acks: [{ ref_id: yes.id, outcome: "counted" }] });
+  await s.computer.rejectInstead(one.item.id);
+  assert.equal(describeLateNo(s.record.log), undefined);
+  await s.send("inbox_state", { open: [], acks: [{ ref_id: yes.id, outcome: "taken" }, { ref_id: s.record.log[1].ref, outcome: "late" }] });
+  assert.equal(describeLateNo(s.record.log).label, "Approved before your no");
+});
+
+test("without a connection, a counted yes stops waiting when its request expires", async (t) => {
+  const s = await listed(t);
+  const one = request("One", { left_ms: 5000 });
+  await s.send("inbox_new", { requests: [one.inline] });
+  const yes = await s.answer({ yes: true });
+  await s.send("inbox_state", { open: [one.item], acks: [{ ref_id: yes.id, outcome: "counted" }] });
+  await s.computer.sleep();
+  assert.ok(s.computer.waitingYes(one.item.id));
+  await s.pass(6);
+  assert.equal(s.computer.waitingYes(one.item.id), undefined);
 });

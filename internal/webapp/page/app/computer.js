@@ -335,7 +335,8 @@ export class Computer {
    */
   waitingYes(key) {
     const entry = this.state.log.findLast((each) => each.request === key && fateOf(each) !== "failed");
-    return entry && this.status !== "out" && fateOf(entry) === "waiting" ? entry : undefined;
+    const isOpen = this.status !== "out" && (this.#isListed || this.timeLeft({ key }) > 0);
+    return entry && isOpen && fateOf(entry) === "waiting" ? entry : undefined;
   }
 
   /**

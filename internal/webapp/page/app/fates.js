@@ -61,6 +61,17 @@ export function describeAnswer(entry) {
   }
 }
 
+/**
+ * @param {Entry[]} answers This phone's to one request, oldest first.
+ * @returns {Badge | undefined} For a no that came too late to take back a yes, which must not read as if nothing had happened.
+ */
+export function describeLateNo(answers) {
+  const last = answers.at(-1);
+  if (!last || saidYes(last) || fateOf(last) !== "late") return undefined;
+  if (!answers.some((entry) => saidYes(entry) && fateOf(entry) === "settled")) return undefined;
+  return { label: "Approved before your no", note: "It came too late. The request was approved with your earlier yes.", tone: "warn" };
+}
+
 /** @type {(entry: Entry) => boolean} Whether the person still has to compare the digits of a new passkey. */
 export const awaitsDigits = (entry) => Boolean(entry.digits) && fateOf(entry) === "sent";
 

@@ -4,7 +4,7 @@
 import { Card, SETTLE_TIME } from "./card.js";
 import { identityOf } from "./computer.js";
 import { $, follow, foreignText, h, icon, setText } from "./dom.js";
-import { awaitsDigits, decisionOf, describeAnswer, describeEnd } from "./fates.js";
+import { awaitsDigits, decisionOf, describeAnswer, describeEnd, describeLateNo } from "./fates.js";
 import { digitsElement, originOf, titleOf } from "./home.js";
 import { answeredKeys, fateOf, saidYes } from "./record.js";
 import { excerpt } from "./text.js";
@@ -39,7 +39,7 @@ function outcomeOf(computer, key, open) {
   if (open) return { label: `${computer.state.name} asks`, title: open.title, note: obstacle(computer, open), symbol: "clock" };
   const answer = answerTo(computer, key);
   if (answer) {
-    const fate = describeAnswer(answer);
+    const fate = describeLateNo(computer.state.log.filter((entry) => entry.request === key)) ?? describeAnswer(answer);
     const note = [decisionOf(answer), fate.note].join(" ").trim();
     const said = saidYes(answer) ? "yes" : "no";
     const digits = awaitsDigits(answer) ? answer.digits : undefined;

@@ -41,9 +41,9 @@ func (c *phonesCommand) addPasskey(ctx context.Context, name string) error {
 	}
 	d := dialogue{screen: terminal.NewScreen(env, ""), typed: readLines(ctx, c.Env.Stdin)}
 	shownName := escape.Line(name)
-	d.screen.Note("Open the app on %s, and tap \"Add passkey\".", shownName)
+	asked := func() { d.screen.Note("Open the app on %s, and tap \"Add passkey\".", shownName) }
 	warn := func(w daemon.Warning) { c.Note("warning: %s", w.Text) }
-	err := c.Client().AddPasskey(ctx, name, warn, func(ctx context.Context, e daemon.Enrolment) bool {
+	err := c.Client().AddPasskey(ctx, name, warn, asked, func(ctx context.Context, e daemon.Enrolment) bool {
 		if e.Replaces {
 			d.screen.Warn("This replaces the passkey that %s has now.", shownName)
 		}

@@ -74,6 +74,9 @@ var failureNames = map[int]string{statusMisuse: "misuse", statusTimedOut: "timeo
 func (s *sender) failed(status int, err error) int {
 	if s.json && !errors.Is(err, flag.ErrHelp) {
 		o := outcome{Status: failureNames[status], Error: err.Error(), Unknown: errors.Is(err, daemon.ErrUnknown)}
+		if f, ok := errors.AsType[*daemon.Failure](err); ok {
+			o.ApprovedBy = f.Approvers
+		}
 		_ = s.printOutcome(o) // the status says it too
 	}
 	return s.Fail(status, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/internal/inbox"
 )
 
@@ -29,7 +30,8 @@ func (s *server) askFailure(err error, approvers []inbox.Key, needed int) error 
 	}
 	if errors.Is(err, inbox.ErrUnanswered) && len(approvers) > 0 {
 		f := *failure(err)
-		f.Text = fmt.Sprintf("only %d of %d approvals in time, on %s", len(approvers), needed, strings.Join(s.names(approvers), ", "))
+		f.Approvers = s.names(approvers)
+		f.Text = fmt.Sprintf("only %s said yes in time, and %d phones must", terminal.Enumerate(f.Approvers, "and"), needed)
 		return &f
 	}
 	return err

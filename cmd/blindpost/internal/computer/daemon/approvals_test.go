@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"blindpost/internal/inbox"
@@ -14,7 +15,7 @@ func TestATimeoutNamesThePhonesThatHaveApproved(t *testing.T) {
 	s := &server{config: config{Names: map[skald.PublicKey]string{{1}: "ann"}}}
 	timedOut := fmt.Errorf("%w: %w", inbox.ErrUnanswered, context.DeadlineExceeded)
 	err := s.askFailure(timedOut, []inbox.Key{{1}}, 2)
-	if !errors.Is(err, ErrTimeout) || err.Error() != "only 1 of 2 approvals in time, on ann" {
+	if !errors.Is(err, ErrTimeout) || err.Error() != "only ann said yes in time, and 2 phones must" || !slices.Equal(failure(err).Approvers, []string{"ann"}) {
 		t.Errorf("%v; a timeout: %v", err, errors.Is(err, ErrTimeout))
 	}
 }

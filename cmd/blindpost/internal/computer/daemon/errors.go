@@ -77,6 +77,8 @@ type Failure struct {
 	NoAlarms                bool `json:",omitempty"`
 	// Refused says that nothing listens at the relay's address.
 	Refused, NotAdmitted bool `json:",omitempty"`
+	// Approvers names the phones that had said yes to a request that has timed out.
+	Approvers []string `json:",omitempty"`
 	// Invalid says that the call itself is wrong.
 	Invalid bool `json:",omitempty"`
 	// Again says that the process has ended under the call, and that another may serve it. Displaced says that

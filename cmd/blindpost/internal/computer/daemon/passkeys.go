@@ -38,8 +38,9 @@ var enrolmentCard = card.Card{Type: card.Passkey, Title: "Add a passkey?", Block
 		"Add one only if you have just run the command for it. You will compare digits with that computer.",
 }}}
 
-// AddPasskey has a phone make a passkey, and pins it if confirm says so. The context of confirm ends with the call.
-func (c Client) AddPasskey(ctx context.Context, phone string, warn func(Warning), confirm func(context.Context, Enrolment) bool) error {
+// AddPasskey has a phone make a passkey, and pins it if confirm says so. It calls asked when nothing stands
+// in the way of asking the phone. The context of confirm ends with the call.
+func (c Client) AddPasskey(ctx context.Context, phone string, warn func(Warning), asked func(), confirm func(context.Context, Enrolment) bool) error {
 	call := Options{Phones: []string{phone}, Warn: warn}.call(opAddPasskey, AnswerTime)
 	call.PasskeyOf = phone
 	conn, err := c.open(ctx, call)
@@ -56,6 +57,8 @@ func (c Client) AddPasskey(ctx context.Context, phone string, warn func(Warning)
 			return nil
 		case r.Warning != nil:
 			call.warn(*r.Warning)
+		case r.Phone != "":
+			asked()
 		case r.Enrolment != nil:
 			asking, cancel := context.WithDeadline(ctx, call.Deadline)
 			_ = conn.send(wireVerdict{Allow: confirm(asking, *r.Enrolment)}) // the next line says what has happened
@@ -75,9 +78,13 @@ func (s *server) addPasskey(ctx context.Context, c caller, in *skald.Inbox, call
 	if err != nil {
 		return wireReply{}, err
 	}
-	if err := s.checkAppHost(); err != nil {
+	s.mu.Lock()
+	settings := s.config.Settings
+	s.mu.Unlock()
+	if err := settings.checkAppHost(); err != nil {
 		return wireReply{}, err
 	}
+	c.reply(wireReply{Phone: call.PasskeyOf})
 	a, err := inbox.Of(in).Ask(ctx, inbox.Request{Options: options, Card: enrolmentCard, Confirm: true})
 	if err != nil {
 		return wireReply{}, err
@@ -99,11 +106,8 @@ func (s *server) addPasskey(ctx context.Context, c caller, in *skald.Inbox, call
 }
 
 // checkAppHost refuses an enrolment that the phone's browser would refuse, before the phone rings.
-func (s *server) checkAppHost() error {
-	s.mu.Lock()
-	settings := s.config.Settings
-	s.mu.Unlock()
-	app, err := url.Parse(cmp.Or(settings.AppURL, settings.PublicURL, settings.Relay))
+func (s Settings) checkAppHost() error {
+	app, err := url.Parse(cmp.Or(s.AppURL, s.PublicURL, s.Relay))
 	if err != nil {
 		return fmt.Errorf("failed to read the app's address: %w", err)
 	}
@@ -201,6 +205,10 @@ func (s *server) loadPasskeys(in *skald.Inbox) {
 func (p Place) describePasskey(w inbox.Warning, phone string) string {
 	if w.Problem == inbox.Unverified {
 		return fmt.Sprintf("a yes from %s was refused: %s", phone, terminal.SanitizeLine(w.Reason))
+	}
+	settings, _ := p.Settings() // the process would not run without them
+	if err := settings.checkAppHost(); err != nil {
+		return fmt.Sprintf("%s has no passkey, so it can only reject: %v", phone, err)
 	}
 	if p.secret != nil {
 		return fmt.Sprintf("%s has no passkey, so it can only reject: add one in the state that was exported, and export that again", phone)
