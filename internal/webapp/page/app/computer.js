@@ -2,16 +2,17 @@
 
 import { Phone } from "../phone.js";
 import { afterAlarm } from "./alarm.js";
+import { answerMessage, retraction } from "./answers.js";
 import { Bodies } from "./bodies.js";
 import { FEATURES } from "./cards/index.js";
 import { deviceInfo } from "./device.js";
-import { bounded, keepShown } from "./kept.js";
+import { bounded } from "./kept.js";
 import { lossWords, lostCount, withoutLosses } from "./losses.js";
 import { isMuted, withMute } from "./mute.js";
 import { MAX_TITLE, isCopy, notified, receiptsOf } from "./notes.js";
-import { WINDOW, answeredKeys, changeFor, computerTime, fateOf, keyOf, staleWords, withoutExpired } from "./record.js";
+import { answeredKeys, changeFor, computerTime, fateOf, keyOf, staleWords, withoutExpired } from "./record.js";
 import { noveltyOf, remembered } from "./replay.js";
-import { isExpired, response } from "./requests.js";
+import { isExpired } from "./requests.js";
 import { Budget, Retry } from "./retry.js";
 import { cut } from "./text.js";
 
@@ -48,8 +49,6 @@ const ACK_PATIENCE = 60000, END_PATIENCE = 2000;
 const CONNECT_PATIENCE = 3000;
 const TOO_OLD = "A message was dropped because it is older than the last 512, and its counter is lower. " +
   "Either a job with an exported secret has a slow clock, or the relay has repeated an old message.";
-/** @type {Record<string, string[]>} */
-const VERDICTS = { approval: ["Rejected", "Approved"], confirmation: ["Declined", "Confirmed"], passkey: ["Declined", "Passkey added"] };
 
 export class Computer {
   /** The subscription that the relay has for this pairing, as far as this window knows. */
@@ -308,24 +307,8 @@ export class Computer {
       if (!this.open(Date.now()).some(({ request }) => request && identityOf(request) === identityOf(shown))) {
         throw new Error("This request has changed or is no longer open, so nothing was sent.");
       }
-      const { yes, text, option, answers } = answer, ref = crypto.randomUUID();
-      const { kind, body } = shown.hash
-        ? { kind: "inbox_answer", body: { request_id: shown.id, hash: shown.hash, yes, text: text || undefined, option: option || undefined, answers } }
-        : response(shown, answer);
-      const chosen = option && shown.card?.options?.find(({ id }) => id === option)?.label;
-      const words = [chosen, text, ...(answers ?? []).map((list) => list.join(", "))].filter(Boolean).join("\n");
-      const entry = {
-        request: shown.key,
-        ref,
-        yes,
-        source: cut(shown.source, MAX_TITLE),
-        ...keepShown(shown),
-        ...(answer.digits && { digits: answer.digits }),
-        verdict: (VERDICTS[shown.type] ?? ["Declined", "Answered"])[Number(yes)],
-        ...(shown.sensitive ? { heldBy: WINDOW } : { answer: cut(words, MAX_TITLE) }),
-      };
       if (this.#list) this.#listing.restart(performance.now());
-      return { kind, body: { ...body, ...answer.proof, id: ref }, shown: cut(shown.title, MAX_TITLE), entry, inMemory: shown.sensitive };
+      return answerMessage(shown, answer);
     });
   }
 
@@ -348,9 +331,7 @@ export class Computer {
       const yes = this.waitingYes(key);
       const hash = this.state.announced?.find(({ id }) => id === key)?.hash;
       if (!yes || !hash) throw new Error("This request is no longer open, so nothing was sent.");
-      const ref = crypto.randomUUID();
-      const entry = { request: key, ref, yes: false, source: yes.source, verdict: "Rejected" };
-      return { kind: "inbox_answer", body: { request_id: key, hash, yes: false, id: ref }, shown: yes.text, entry };
+      return retraction(yes, hash);
     });
   }
 
