@@ -21,9 +21,9 @@ explore-check: ## that the reductions of that search lose nothing, and a table o
 	$(EXPLORER) -run '^Test(Reductions|Mutations)$$' -timeout 0 -form long
 
 SOMETIMES ?= bin/sometimes
-sometimes: ## SEEDS schedules of the three simulations together; fails for a rare branch that none of them has reached
+sometimes: ## SEEDS schedules of the three protocols together, and a third of that of alarms; fails for a rare branch that none of them has reached
 	rm -rf bin/sometimes
-	@for d in skald agentknock aelos; do \
+	@for d in skald agentknock aelos alarm; do \
 	  $(MAKE) --no-print-directory sim DIALECT=$$d SEEDS=$$((($(SEEDS)+2)/3)) SOMETIMES=$(abspath $(SOMETIMES)) || exit 1; \
 	done
 	@$(MAKE) --no-print-directory sometimes-report

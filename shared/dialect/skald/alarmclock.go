@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
@@ -107,7 +108,7 @@ func (al *alarms) tick(ctx context.Context) (_ alarmClock, due bool, _ error) {
 	}
 	clock := clockFrom(items[0]).advanced(al.core.Now())
 	_, err = al.core.Table.Write(ctx, clock.putOp(table.IfEqual(clockAt, items[0].Attrs[clockAt])))
-	if errors.Is(err, table.ErrCondition) {
+	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: another sweeper has advanced the alarm clock") {
 		return clock, false, nil // another sweeper has ticked, and fires what is due
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
@@ -42,7 +43,7 @@ func (d *Dialect) alarmCommand(ctx context.Context, c *core.Conn, command *skald
 		o, err := d.tryAlarmCommand(ctx, c, command)
 		over, isQuota := errors.AsType[*quota.Error](err)
 		switch {
-		case errors.Is(err, table.ErrCondition):
+		case sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm or a member changed during its command"):
 			continue
 		case isQuota:
 			return failure(codeQueueFull, over.Error()), nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/internal/limit"
 	"blindpost/shared/relay/mailbox"
@@ -66,7 +67,7 @@ func (al *alarms) fire(ctx context.Context, clock alarmClock, entry table.Item) 
 	f := firing{clock: clock, entry: entry, handled: map[string]bool{}}
 	for range maxAlarmCopies + 16 { // a step for each copy, and some for lost races
 		done, err := al.fireStep(ctx, f)
-		if errors.Is(err, table.ErrCondition) {
+		if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm or a mailbox changed while it fired") {
 			continue
 		}
 		if err != nil || done {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/shared/base/sometimes"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
@@ -140,7 +141,7 @@ func (al *alarms) dropCopies(ctx context.Context, removed *core.Member) error {
 		op := al.write(a, table.Update)
 		op.Conds = []table.Cond{table.IfExists()}
 		op.Remove = []string{alarmCopy + removed.Lane}
-		if _, err := al.core.Table.Write(ctx, op); err != nil && !errors.Is(err, table.ErrCondition) {
+		if _, err := al.core.Table.Write(ctx, op); err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm went before its copy was deleted") {
 			return fmt.Errorf("failed to delete the copy of an alarm: %w", err)
 		}
 	}

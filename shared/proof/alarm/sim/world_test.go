@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"time"
 
@@ -20,6 +21,8 @@ type world struct {
 	phones []*peer
 	// asked is the command that the agent waits for on its present connection.
 	asked *command
+	// suspended is the operator's last wish.
+	suspended, everSuspended bool
 	model
 }
 
@@ -29,6 +32,10 @@ func newWorld(e *engine.Engine) engine.World {
 	if e.Seed%2 == 0 { // the faults are for the sweeps of passAMinute
 		e.Plan.Aim = "call"
 		e.Plan.Most *= 5
+	}
+	if e.Seed%5 == 0 && e.Plan.Mode == engine.Functions { // answers of the table are lost often
+		e.Plan.Faults.Ambiguous = 100
+		e.Plan.Most = 100
 	}
 	w := &world{e: e, agent: newPeer("agent"), phones: []*peer{newPeer("phone0"), newPeer("phone1")}}
 	w.copies = map[string]*alarmCopy{}
@@ -76,6 +83,9 @@ func (w *world) Acts(add func(weight int, do func())) {
 			add(min(w.e.Plan.Churn, 1), p.socket.Lose)
 		}
 	}
+	if w.e.Seed%7 == 0 {
+		add(1, w.operate)
+	}
 	switch {
 	case !w.agent.connected():
 		add(5, func() { w.dial(w.agent) })
@@ -85,6 +95,31 @@ func (w *world) Acts(add func(weight int, do func())) {
 	case w.e.Step < w.e.Plan.Steps/2 || w.e.Seed%4 != 0: // otherwise it falls silent, so that its last alarms fire under faults
 		add(3, w.sendAnyCommand)
 	}
+}
+
+// operate is the operator, who races with the agent and the sweeps.
+func (w *world) operate() {
+	if w.suspended || w.e.Chance(500) {
+		w.suspend(!w.suspended)
+		return
+	}
+	w.revoking = true
+	w.e.Call("revoke", func(ctx context.Context, in engine.Instance) (any, error) {
+		return nil, in.Dialect.(relay.Operated).Revoke(ctx, w.Groups()[0], hex.EncodeToString(w.phones[1].key))
+	}, func(t *engine.Task) {
+		if !t.Killed && t.Err == nil {
+			w.revoked = true
+			w.wantNoCopyFor(w.phones[1])
+		}
+	})
+}
+
+func (w *world) suspend(on bool) {
+	w.suspended = on
+	w.everSuspended = true
+	w.e.Call("suspend", func(ctx context.Context, in engine.Instance) (any, error) {
+		return nil, in.Relay.Suspend(ctx, w.Groups()[0], on)
+	}, nil)
 }
 
 func (w *world) sendAnyCommand() {
@@ -140,7 +175,13 @@ func (w *world) passAMinute() {
 // Finish lets the longest delay and the promised lateness pass without a check-in, and then checks in once more.
 func (w *world) Finish() {
 	w.e.Settle()
-	for range 3 + 4 {
+	minutes := 3 + 4
+	if w.everSuspended {
+		w.suspend(false)
+		w.e.Rest(0)
+		minutes += 15 // the agent's time to check in
+	}
+	for range minutes {
 		w.passAMinute()
 		w.e.Rest(0)
 	}
