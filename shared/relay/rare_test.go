@@ -13,6 +13,7 @@ import (
 	"blindpost/shared/gateway"
 	"blindpost/shared/proof/reach"
 	"blindpost/shared/relay"
+	"blindpost/shared/table"
 )
 
 // These tests reach what the simulations reach seldom or never.
@@ -160,6 +161,20 @@ func TestLongListLosesItsAnswer(t *testing.T) {
 	want(t, "the failure is reported", errors.Is(list(), errTrouble), true)
 	h.handled("the second run", list())
 	want(t, "members", len(okOf(h.r.AllMembers(h.ctx, group))), 3)
+}
+
+func TestAlarmCancelledDuringARevocationStaysCancelled(t *testing.T) {
+	reach.Want(t, "skald: an alarm went before its copy was deleted")
+	h := newHome(t)
+	alarm := relay.GroupItem(group, "alarm/00")
+	okOf(h.table.Write(h.ctx, table.Op{Action: table.Put, Key: alarm, Set: table.Attrs{"c." + h.member(t, 1).Lane: table.Bytes([]byte("a copy"))}}))
+	h.rival(writes(alarm), func() error {
+		_, err := h.table.Write(h.ctx, table.Op{Action: table.Delete, Key: alarm})
+		return err
+	})
+	h.handled("the revocation", h.sends(h.agent, authorize(actors[2].pub))())
+	_, err := h.table.Get(h.ctx, alarm)
+	want(t, "the alarm is gone", errors.Is(err, table.ErrNotFound), true)
 }
 
 func TestAdmissionThatNeverJoinedClosesNobody(t *testing.T) {

@@ -34,6 +34,7 @@ type model struct {
 	gains []time.Time
 	// revoking says that the agent has asked to revoke the second phone, and revoked that it has the answer.
 	revoking, revoked bool
+	forgotten         bool
 }
 
 type outage struct {
@@ -138,7 +139,10 @@ func (w *world) wantNoCopyFor(p *peer) {
 	}
 }
 
-func (w *world) Wrote(_ *engine.Task, ops []table.Op) {
+func (w *world) Wrote(t *engine.Task, ops []table.Op) {
+	if w.forgotten && ops[0].Key.Sort == "clock" {
+		t.LoseAnswer() // of the write that deletes an entry
+	}
 	for _, o := range ops {
 		if o.Action != table.Put || !strings.HasPrefix(o.Key.Partition, "l/") {
 			continue
@@ -161,7 +165,7 @@ func (w *world) stored(cp *alarmCopy) {
 		w.e.Violate("once", "%q is stored again", cp.text)
 	case slices.ContainsFunc(later, func(l *command) bool { return l.answered }):
 		w.e.Violate("replaced", "%q is stored after a later command was answered", cp.text)
-	case w.revoked && cp.phone == w.phones[1]:
+	case w.forgotten || (w.revoked && cp.phone == w.phones[1]):
 		w.e.Violate("revoked", "%q is stored after the revocation", cp.text)
 	case !c.fired() && time.Now().Before(w.earliest(c)):
 		w.e.Violate("early", "%q is stored %v early", cp.text, time.Until(w.earliest(c)))

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { engine.Main(m) }
 
-var suite = engine.Suite{World: newWorld, Dialect: "alarm", Seeds: 300, File: 20, Again: 20, Mutations: mutations, Budget: 20_000}
+var suite = engine.Suite{World: newWorld, Dialect: "alarm", Seeds: 300, File: 20, Again: 20, Mutations: mutations, Budget: 5000}
 
 func TestSimulation(t *testing.T) { suite.Simulate(t) }
 

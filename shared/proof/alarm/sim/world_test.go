@@ -33,7 +33,7 @@ func newWorld(e *engine.Engine) engine.World {
 		e.Plan.Aim = "call"
 		e.Plan.Most *= 5
 	}
-	if e.Seed%5 == 0 && e.Plan.Mode == engine.Functions { // answers of the table are lost often
+	if (e.Seed%5 == 0 || hasOperator(e)) && e.Plan.Mode == engine.Functions { // answers of the table are lost often
 		e.Plan.Faults.Ambiguous = 100
 		e.Plan.Most = 100
 	}
@@ -83,19 +83,21 @@ func (w *world) Acts(add func(weight int, do func())) {
 			add(min(w.e.Plan.Churn, 1), p.socket.Lose)
 		}
 	}
-	if w.e.Seed%7 == 0 {
+	if hasOperator(w.e) {
 		add(1, w.operate)
 	}
 	switch {
 	case !w.agent.connected():
-		add(5, func() { w.dial(w.agent) })
+		add(20, func() { w.dial(w.agent) })
 	case !w.agent.ready:
 	case w.asked != nil:
 		add(1, func() { w.agent.command(w.asked.frame) })
 	case w.e.Step < w.e.Plan.Steps/2 || w.e.Seed%4 != 0: // otherwise it falls silent, so that its last alarms fire under faults
-		add(3, w.sendAnyCommand)
+		add(12, w.sendAnyCommand)
 	}
 }
+
+func hasOperator(e *engine.Engine) bool { return e.Seed%7 < 2 }
 
 // operate is the operator, who races with the agent and the sweeps.
 func (w *world) operate() {
@@ -127,14 +129,18 @@ func (w *world) sendAnyCommand() {
 	switch n := w.e.Rand.IntN(12); n {
 	case 0:
 		w.ask(&command{frame: authorize(w.phones[:1]), revokes: true})
-	case 1:
-		w.ask(&command{name: name, frame: &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{Cancel: alarmID(name)}}})
+	case 1, 2, 3:
+		w.cancel(name)
 	default:
 		w.checkIn(name, time.Duration(60+w.e.Rand.IntN(120))*time.Second)
 	}
 }
 
 func alarmID(name int) []byte { return fmt.Appendf(nil, "alarm number %3d", name) }
+
+func (w *world) cancel(name int) {
+	w.ask(&command{name: name, frame: &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{Cancel: alarmID(name)}}})
+}
 
 func (w *world) checkIn(name int, delay time.Duration) {
 	c := &command{name: name, delay: delay}
@@ -192,11 +198,30 @@ func (w *world) Finish() {
 	w.dial(w.agent)
 	w.e.Rest(time.Minute)
 	for name := range w.alarms {
-		w.checkIn(name, time.Hour)
+		w.checkIn(name, 2*time.Minute)
 		w.e.Rest(time.Second)
 		if w.asked != nil {
 			w.e.Violate("answered", "a check-in has no answer although the faults have stopped")
 		}
+	}
+	if w.e.Seed%8 == 0 {
+		w.forget()
+	}
+}
+
+// forget deletes the namespace while its alarms wait. None may fire, and their entries must leave the schedule.
+func (w *world) forget() {
+	w.e.Call("forget", func(ctx context.Context, in engine.Instance) (any, error) {
+		return nil, in.Dialect.(relay.Operated).ForgetGroup(ctx, w.Groups()[0])
+	}, nil)
+	w.e.Rest(0)
+	w.forgotten = true
+	for range 2 + 4 {
+		w.passAMinute()
+		w.e.Rest(0)
+	}
+	if left := w.e.PeekAll("alarms", "due/"); len(left) > 0 {
+		w.e.Violate("nothing left", "%v stays after the namespace", left[0].Key)
 	}
 }
 
