@@ -10,7 +10,7 @@ import (
 // A relay, a background process or a phone of a release refuses a check-in and is named as the cause. The job of
 // `run --expect` runs all the same, and `status` finds no fault in that.
 func TestCompatAskAlarms(t *testing.T) {
-	eachUpgrade(t, asks, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, lacksGuards, func(t *testing.T, _ release, old, now string) {
 		for name, v := range map[string]struct{ relay, daemon, phone, says string }{
 			"old relay":  {old, now, now, "the relay is of an older version"},
 			"old daemon": {now, old, now, "the background process is of an older version"},

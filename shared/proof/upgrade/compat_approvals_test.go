@@ -19,7 +19,7 @@ var guardedCalls = map[string]int{
 // A background process or a phone of a release refuses --approvals, --verify and an enrolment. It never asks for a
 // plain yes instead.
 func TestCompatAskApprovals(t *testing.T) {
-	eachUpgrade(t, asks, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, lacksGuards, func(t *testing.T, _ release, old, now string) {
 		for name, v := range map[string]struct{ daemon, phone, says string }{
 			"old daemon": {old, now, "older version"}, "old phone": {now, old, "web app"},
 		} {

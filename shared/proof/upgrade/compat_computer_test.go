@@ -17,6 +17,8 @@ import (
 func asks(r release) bool   { return r.asks }
 func setsUp(r release) bool { return r.setsUp }
 
+func lacksGuards(r release) bool { return r.asks && !r.guards }
+
 // eachUpgrade runs a parallel subtest with the binary of each release that has a feature.
 func eachUpgrade(t *testing.T, has func(release) bool, test func(t *testing.T, r release, old, now string)) {
 	t.Parallel()

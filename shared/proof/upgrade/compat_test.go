@@ -24,6 +24,7 @@ var releases = []release{
 	{commit: "4ea5228", version: "v0.1.0"},
 	{commit: "5df036dc", version: "v0.2.0", asks: true, allMixes: true},
 	{commit: "b1686414", version: "v0.3.0", asks: true, setsUp: true},
+	{commit: "153931de", version: "v0.4.0", asks: true, setsUp: true, guards: true},
 }
 
 type release struct {
@@ -39,6 +40,8 @@ type release struct {
 	// setsUp says that it has `blindpost setup` and the commands that came with it: run, bridge, status, export,
 	// away, back, hook install, mcp and aws.
 	setsUp bool
+	// guards says that it has the outbox, alarms, passkeys and several approvals.
+	guards bool
 	// allMixes runs it in every mix of old and new parts, instead of a selection.
 	allMixes bool
 }
