@@ -38,6 +38,9 @@ var (
 // NotToldBack says that an alarm had rung, and that the phones may not have been told that the silence is over.
 const NotToldBack Problem = "not_told_back"
 
+// NotToldCancelled says that a cancelled alarm had rung, and that the phones may still show it.
+const NotToldCancelled Problem = "not_told_cancelled"
+
 // CheckIn says that something is alive, and what the phones show unless it says so again in time.
 type CheckIn struct {
 	// Name identifies the alarm among those of this computer.
@@ -95,14 +98,27 @@ type AlarmTransport interface {
 // alarmBody is the payload that docs/cards.md specifies.
 type alarmBody struct {
 	Notification
-	WithinMs int64 `json:"within_ms"`
+	Name     string `json:"alarm"`
+	WithinMs int64  `json:"within_ms"`
 }
+
+// alarmEnd is what a notification adds to say that an alarm which has rung is over.
+type alarmEnd struct {
+	Alarm string `json:"alarm,omitempty"`
+	End   string `json:"alarm_end,omitempty"`
+}
+
+// The values of alarmEnd.End.
+const (
+	alarmBack      = "back"
+	alarmCancelled = "cancelled"
+)
 
 // CheckIn replaces an alarm. If the last one has rung, it tells the phones that the silence is over, and the result has
 // that Silence. Of the options it takes Phones, ConnectTimeout and Warn.
 func (s *Service) CheckIn(ctx context.Context, c CheckIn, o Options) (kept Alarm, _ error) {
 	n := Notification{Title: "Silent: " + c.Name, Body: c.Text, Source: c.Source, Priority: PriorityHigh}
-	next := NewAlarm{CheckIn: c, Body: alarmBody{n, c.Within.Milliseconds()}}
+	next := NewAlarm{CheckIn: c, Body: alarmBody{Notification: n, Name: c.Name, WithinMs: c.Within.Milliseconds()}}
 	var report Report
 	set := func(t AlarmTransport) (err error) {
 		if next.Phones, err = s.alarmPhones(ctx, t, o); err != nil {
@@ -184,24 +200,52 @@ func warnOfSilentPhones(phones []Key, r Report, o Options) {
 func (s *Service) tellBack(ctx context.Context, c CheckIn, a Alarm, o Options) bool {
 	id := sha256.Sum256(fmt.Appendf(nil, "%d %s", a.Silence.ID, c.Name))
 	n := Notification{Title: "Back: " + c.Name, Body: "It was silent for " + ShortDuration(a.Silence.Length.Round(time.Minute)) + ".", Source: c.Source}
-	err := s.Notify(ctx, n, Options{Phones: a.Phones, ConnectTimeout: o.ConnectTimeout, ID: fmt.Sprintf("%x", id[:12])})
+	end := alarmEnd{Alarm: c.Name, End: alarmBack}
+	err := s.Notify(ctx, n, Options{Phones: a.Phones, ConnectTimeout: o.ConnectTimeout, ID: fmt.Sprintf("%x", id[:12]), alarmEnd: end})
 	if err != nil {
 		o.warn(Warning{Problem: NotToldBack, Reason: err.Error()})
 	}
 	return err == nil
 }
 
-// CancelAlarm deletes an alarm, or returns [ErrNoAlarm].
+// tellCancelled has the phones remove an alarm that has rung. The relay does not say which of them it has reached, so
+// all are told, without a push.
+func (s *Service) tellCancelled(ctx context.Context, name string, o Options) {
+	tell := Options{ConnectTimeout: o.ConnectTimeout, alarmEnd: alarmEnd{Alarm: name, End: alarmCancelled}}
+	s.Update(func(m *Machine, _ time.Time) {
+		for _, p := range m.phones {
+			if p.has(featureAlarms) {
+				tell.Phones = append(tell.Phones, p.key)
+			}
+		}
+	})
+	if len(tell.Phones) == 0 {
+		return
+	}
+	n := Notification{Title: "Cancelled: " + name, Body: "The alarm is not set any more."}
+	if err := s.Notify(ctx, n, tell); err != nil {
+		o.warn(Warning{Problem: NotToldCancelled, Reason: err.Error()})
+	}
+}
+
+// CancelAlarm deletes an alarm, or returns [ErrNoAlarm]. If it has rung, the phones stop showing it.
 func (s *Service) CancelAlarm(ctx context.Context, name string, o Options) error {
 	// The relay answers a repeated command like the first, so only the list can say that the name is wrong.
 	all, err := s.Alarms(ctx, o)
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(all, func(a Alarm) bool { return a.Name == name }) {
+	i := slices.IndexFunc(all, func(a Alarm) bool { return a.Name == name })
+	if i < 0 {
 		return ErrNoAlarm
 	}
-	return s.withAlarms(ctx, o, func(t AlarmTransport) error { return t.CancelAlarm(ctx, name) })
+	if err := s.withAlarms(ctx, o, func(t AlarmTransport) error { return t.CancelAlarm(ctx, name) }); err != nil {
+		return err
+	}
+	if all[i].Silence.ID != 0 {
+		s.tellCancelled(ctx, name, o)
+	}
+	return nil
 }
 
 // Alarms lists the alarms that the relay keeps, by name.

@@ -40,6 +40,7 @@ type sentNote struct {
 	CreatedAt int64  `json:"created_at,omitempty"`
 	ID        string `json:"note_id,omitempty"`
 	numbered
+	alarmEnd
 	Remind  bool `json:"remind,omitempty"`
 	Receipt bool `json:"receipt,omitempty"`
 	// More and Mixed describe the rest of a batch, in its preview.
@@ -215,6 +216,7 @@ func (m *Machine) noteFor(now time.Time, t *target) sentNote {
 		n.numbered = numbered{Series: m.series, Number: t.number}
 		n.Remind = c.options.Repeat > 0 && p.has(featureReminders)
 		n.Receipt = c.options.RequirePush
+		n.alarmEnd = c.options.alarmEnd
 		return n
 	}
 	if c.options.Queue {
@@ -335,6 +337,9 @@ func muteKey(source string) string {
 // isMuted reports whether a notification goes to its phone without a push. One whose caller insists on a ring never does.
 func (t *target) isMuted() bool {
 	c := t.call
+	if c.options.alarmEnd.End == alarmCancelled {
+		return true
+	}
 	insists := c.note.Priority == PriorityHigh || c.options.RequirePush || c.options.Repeat > 0
 	return !insists && slices.Contains(t.phone.muted, muteKey(c.note.Source))
 }

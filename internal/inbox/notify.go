@@ -27,6 +27,9 @@ func (m *Machine) Notify(now, deadline time.Time, n Notification, options Option
 	case options.Repeat != 0 && (options.Repeat < MinRepeat || options.Repeat > MaxRepeat):
 		return nil, fmt.Errorf("the time between two rings must be from %v to %v", MinRepeat, MaxRepeat)
 	}
+	if options.alarmEnd.End != "" {
+		size += len(encode(options.alarmEnd))
+	}
 	m.notes++
 	id := cmp.Or(options.ID, m.cfg.RunID+"."+strconv.Itoa(m.notes))
 	c := &Call{options: options, note: &note{Notification: n, id: id, size: size}}

@@ -82,6 +82,8 @@ type Options struct {
 	Queue bool
 	// Repeat, unless it is zero, is the time after which the notification rings again until a phone has opened it.
 	Repeat time.Duration
+
+	alarmEnd alarmEnd
 }
 
 func (o Options) warn(w Warning) {

@@ -84,6 +84,8 @@ func describe(w inbox.Warning, phone string) string {
 		return fmt.Sprintf("%s rings only once, because only the current web app says what was opened: if it has an older one, open that once", phone)
 	case inbox.NotToldBack:
 		return fmt.Sprintf("the alarm had rung, and the phones may not know that the silence is over%s: the next check-in tells them", reason)
+	case inbox.NotToldCancelled:
+		return fmt.Sprintf("the alarm is cancelled, but the phones may still show that it has rung%s: dismiss it there", reason)
 	case inbox.Unsaved:
 		return fmt.Sprintf("the state cannot be saved%s: notifications are still sent, but `ask` fails until it can", reason)
 	}
