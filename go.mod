@@ -64,6 +64,8 @@ require (
 	rsc.io/qr v0.2.0
 )
 
+require github.com/rogpeppe/go-internal v1.16.0
+
 require (
 	github.com/fsnotify/fsnotify v1.10.1
 	github.com/google/jsonschema-go v0.4.3 // indirect

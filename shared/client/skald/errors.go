@@ -166,3 +166,12 @@ func refusedWith(err error) string {
 	}
 	return ""
 }
+
+// alarmError is the [ErrOpen] of an alarm, which has a key of its own and which only the web app shows.
+type alarmError struct{ sealed Sealed }
+
+func (e *alarmError) Error() string { return ErrOpen.Error() + ": it has the nonce of an alarm" }
+func (e *alarmError) Unwrap() error { return ErrOpen }
+
+// SealedAlarm lets a receiver open the alarm itself.
+func (e *alarmError) SealedAlarm() Sealed { return e.sealed }

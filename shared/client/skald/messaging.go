@@ -224,6 +224,9 @@ func (m *member) receive(l *link, msg *skaldpb.Message) error {
 	if err != nil {
 		return drop(err)
 	}
+	if nonce := msg.GetNonce(); len(nonce) == NonceSize && nonce[0] == alarmNonceMark {
+		return drop(&alarmError{Sealed{Nonce: [NonceSize]byte(nonce), Ciphertext: msg.GetCiphertext()}})
+	}
 	counter, framed, err := session.openFramed(msg.GetNonce(), msg.GetCiphertext())
 	if err != nil {
 		return drop(err)

@@ -43,6 +43,9 @@ var buildOutput = []string{"bin", "dist"}
 
 const proof = "shared/proof"
 
+// harness is test infrastructure too. It is outside proof so that cmd and infra can import it although it is internal.
+const harness = "internal/harness"
+
 // mayProve lists the test infrastructure that the commands bench and cost may import.
 var mayProve = map[string][]string{
 	"cmd/blindpost/internal/try/bench/":     {proof + "/bench", proof + "/port"},
@@ -89,10 +92,10 @@ func TestImportsPointDown(t *testing.T) {
 
 // wrong says what is wrong with a file that imports a package; "" if nothing is.
 func wrong(file, target string) string {
-	if strings.HasPrefix(file, proof+"/") {
+	if strings.HasPrefix(file, proof+"/") || strings.HasPrefix(file, harness+"/") {
 		return ""
 	}
-	if strings.HasPrefix(target, proof+"/") {
+	if strings.HasPrefix(target, proof+"/") || target == harness {
 		for prefix, allowed := range mayProve {
 			if strings.HasPrefix(file, prefix) && slices.Contains(allowed, target) {
 				return ""
@@ -161,6 +164,8 @@ func TestWhatIsWrong(t *testing.T) {
 		{"cmd/blindpost/internal/operator/serve/serve.go", "shared/proof/cost", true},
 		{"shared/proof/rig/rig.go", "shared/standalone", false},
 		{"internal/inbox/machine.go", "internal/card", false},
+		{"internal/harness/phone.go", "shared/proof/rig", false},
+		{"cmd/blindpost/main.go", "internal/harness", true},
 		{"internal/inbox/machine.go", "shared/base/clock", true},
 		{"shared/standalone/standalone.go", "internal/awsstack", true},
 		{"shared/table/bolt/cache.go", "shared/internal/retry", true},

@@ -1,0 +1,90 @@
+// Package harness tests the commands from outside. It has one launcher ([Process]), one phone ([Phone]), and the
+// commands that scripts have besides those of github.com/rogpeppe/go-internal/testscript. Only tests and benchmarks
+// import it.
+//
+// # Scripts
+//
+// A script begins on a computer with an empty home, no relay and no phone. Its blindpost is the one under test. Each
+// command that waits gives up after [Patience]. Scripts of releases use these commands too, so their meaning must not
+// change.
+//
+// Programs:
+//
+//	exits STATUS PROGRAM ARGS...        exec, with an exact exit status
+//	json WANT                           stdout is one line of JSON that includes WANT; see [Includes]
+//	keep VARIABLE [PATTERN]             store stdout in a variable, or the last group of its match
+//	until PATTERN PROGRAM ARGS...       repeat a program until its output matches
+//	start NAME [<FILE] PROGRAM ARGS...  start a program; without FILE its input stays open
+//	await NAME PATTERN                  wait for its next match, whose last group becomes stdout
+//	type NAME [LINE]                    give it a line of input, or without one the end of its input
+//	signal NAME INT|TERM|KILL           send it a signal
+//	ends NAME STATUS                    wait for its end; its output becomes stdout and stderr
+//	computer NAME                       go on at another computer; the first is called desk
+//	crash                               kill this computer's background process
+//
+// Relays. The first one sets $RELAY (its URL), $RELAY_DATA (its folder), $RELAY_LOG and $CA. Another has a name, as in
+// "relay @other stop", and sets $OTHER, $OTHER_DATA and $OTHER_LOG.
+//
+//	relay [FLAGS OF serve]              start a relay, without limits for each address
+//	relay -clock [-unlimited]           start one whose time the script controls; -unlimited lifts the rate limits
+//	relay pass DURATION                 advance its clock, with a sweep for each minute
+//	relay stop | kill | start           end it in good order, kill it, or start it again
+//	push STATUS                         let the push service answer with this HTTP status from now on
+//
+// Phones. A TITLE is the beginning of a request's title, and a command waits until the phone shows that request.
+//
+//	phone NAME pair [OPTIONS] [-- FLAGS OF pair]   pair a new phone with this computer, and connect it
+//	phone NAME scan PROGRAM [OPTIONS]              let a new phone use the link that a started program prints next
+//	phone NAME sleep | wake                        disconnect or connect
+//	phone NAME shows TITLE [TEXT...]               the request has these texts; its card becomes stdout
+//	phone NAME approve TITLE
+//	phone NAME reject TITLE [REASON]
+//	phone NAME answer TITLE TEXT
+//	phone NAME respond TITLE JSON                  any response of docs/cards.md
+//	phone NAME enrol TITLE [OWNER]                 a yes with this phone's passkey, or OWNER's; its digits become stdout
+//	phone NAME sign TITLE [OWNER]                  a yes that this passkey has signed
+//	phone NAME hears OUTCOME                       wait for this outcome of the phone's last answer
+//	phone NAME empty                               wait until the phone shows no request
+//	phone NAME notified [TEXT]                     the next notification or alarm has TEXT; its JSON becomes stdout
+//	! phone NAME notified                          none has come that the script has not read
+//	phone NAME lost COUNT                          wait until the phone counts so many notifications as lost
+//	phone NAME pushed                              wait for the next push to this phone
+//
+// The OPTIONS are -list for a Skald app, -without=FEATURE,FEATURE for an older web app, and -no-push.
+//
+// The condition [before:VERSION] holds if a part under test is of an older release.
+package harness
+
+import (
+	"testing"
+	"time"
+)
+
+// Patience bounds each wait. Only a test that fails waits so long.
+const Patience = 2 * time.Minute
+
+// Eventually waits until a condition holds.
+func Eventually(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	if !poll(Patience, holds) {
+		t.Fatalf("waited in vain for %s", what)
+	}
+}
+
+func poll(patience time.Duration, holds func() bool) bool {
+	deadline := time.Now().Add(patience)
+	for pause := time.Millisecond; !holds(); pause = min(2*pause, 20*time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(pause)
+	}
+	return true
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+}

@@ -1,0 +1,85 @@
+package harness
+
+import (
+	"crypto/ecdh"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// PushService is a mock of a browser's push service.
+type PushService struct {
+	// Host is the value of web-push-hosts that allows it.
+	Host string
+
+	t      testing.TB
+	mu     sync.Mutex
+	status int
+	unseen map[string]int // pushes that Await has not returned for, by phone
+}
+
+// NewPushService starts one on loopback that accepts every push.
+func NewPushService(t testing.TB, cert tls.Certificate) *PushService {
+	s := &PushService{t: t, status: http.StatusCreated, unseen: map[string]int{}}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(s.receive))
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	s.Host = server.Listener.Addr().String()
+	return s
+}
+
+func (s *PushService) receive(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return // the relay was stopped
+	}
+	isSigned := strings.HasPrefix(r.Header.Get("Authorization"), "vapid ")
+	if !isSigned || r.Header.Get("Content-Encoding") != "aes128gcm" || len(body) == 0 {
+		s.t.Errorf("this is no Web Push: %d bytes with %v", len(body), r.Header)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unseen[strings.TrimPrefix(r.URL.Path, "/")]++
+	w.WriteHeader(s.status)
+}
+
+// Subscribe returns the push token of a phone.
+func (s *PushService) Subscribe(phone string) string {
+	s.t.Helper()
+	key, err := ecdh.P256().GenerateKey(rand.Reader)
+	check(s.t, err)
+	encode := base64.RawURLEncoding.EncodeToString
+	return fmt.Sprintf(`{"endpoint":"https://%s/%s","keys":{"p256dh":%q,"auth":%q}}`,
+		s.Host, url.PathEscape(phone), encode(key.PublicKey().Bytes()), encode([]byte(rand.Text()[:16])))
+}
+
+// Answer sets the HTTP status for later pushes.
+func (s *PushService) Answer(status int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status = status
+}
+
+// Await waits until a phone has had a push since the last call.
+func (s *PushService) Await(phone string) {
+	s.t.Helper()
+	Eventually(s.t, "a push to "+phone, func() bool { return s.Take(phone) > 0 })
+}
+
+// Take returns how many pushes a phone has had since the last call.
+func (s *PushService) Take(phone string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.unseen[phone]
+	delete(s.unseen, phone)
+	return n
+}

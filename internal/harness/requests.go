@@ -1,0 +1,152 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"blindpost/internal/card"
+	"blindpost/internal/inbox/inboxtest"
+	"blindpost/internal/passkey/passkeytest"
+	"blindpost/shared/client/skald"
+)
+
+// Yes is a plain approval.
+var Yes = card.Response{Yes: true}
+
+// Request is an open request. One from Skald's list has no hash, its item as the body, and a card that is made of that.
+type Request = inboxtest.Request
+
+// Requests returns the open requests that the phone can show.
+func (p *Phone) Requests() []Request {
+	all := p.cards.Cards()
+	list := p.List()
+	for _, a := range list.Approvals {
+		all = append(all, listed(a.RequestID, a, card.Card{Type: card.Approval, Title: a.Summary}))
+	}
+	for _, c := range list.Clarifications {
+		all = append(all, listed(c.RequestID, c, card.Card{Type: card.Question, Title: c.Question}))
+	}
+	return all
+}
+
+func listed(id string, item any, c card.Card) Request {
+	body, _ := json.Marshal(item) // it was JSON before
+	return Request{ID: id, Body: string(body), Card: &c}
+}
+
+// List returns the last list that has come in Skald's form.
+func (p *Phone) List() skald.InboxUpdate {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.list
+}
+
+// AwaitCount waits until the phone shows so many requests.
+func (p *Phone) AwaitCount(n int) (shown []Request) {
+	p.t.Helper()
+	p.eventually(fmt.Sprint(n, " requests"), func() bool {
+		shown = p.Requests()
+		return len(shown) == n
+	})
+	return shown
+}
+
+// Request waits for a request whose title begins so, and which the phone's last answer has not settled.
+func (p *Phone) Request(title string) Request {
+	p.t.Helper()
+	return p.RequestWhere(title, func(r Request) bool { return strings.HasPrefix(r.Card.Title, title) && !p.hasSettled(r) })
+}
+
+// RequestWhere waits for a request that fits.
+func (p *Phone) RequestWhere(what string, fits func(Request) bool) Request {
+	p.t.Helper()
+	var shown []Request
+	i := -1
+	p.eventually(fmt.Sprintf("the request %q", what), func() bool {
+		shown = p.Requests()
+		i = slices.IndexFunc(shown, fits)
+		return i >= 0
+	})
+	return shown[i]
+}
+
+// hasSettled keeps a request that is about to leave the list apart from the next one with the same title.
+func (p *Phone) hasSettled(r Request) bool {
+	p.mu.Lock()
+	answer, answered := p.answers[r.ID]
+	p.mu.Unlock()
+	return answered && !slices.Contains([]string{"counted", "refused", "rejected"}, p.Outcome(answer))
+}
+
+// Approve says yes to the request with this title, and returns the id of the answer.
+func (p *Phone) Approve(title string) string {
+	p.t.Helper()
+	return p.Respond(p.Request(title), Yes)
+}
+
+// Respond returns the id of the answer.
+func (p *Phone) Respond(r Request, response card.Response) string {
+	p.t.Helper()
+	if r.Hash != "" {
+		return p.answer(r, r.Answer(response))
+	}
+	if r.Card.Type == card.Question {
+		body := skald.ClarificationResponse{RequestID: r.ID, Answer: response.Text}
+		return p.answer(r, inboxtest.Payload{Kind: string(skald.KindClarificationResponse), Body: body})
+	}
+	body := skald.ApprovalResponse{RequestID: r.ID, Decision: skald.DecisionRejected, Reason: response.Text}
+	if response.Yes {
+		body.Decision = skald.DecisionApproved
+	}
+	return p.answer(r, inboxtest.Payload{Kind: string(skald.KindApprovalResponse), Body: body})
+}
+
+// Enrol answers a request for a passkey, and returns the id of the answer.
+func (p *Phone) Enrol(r Request, key passkeytest.Authenticator) string {
+	p.t.Helper()
+	return p.answer(r, r.Enrolled(key.Create(r.Challenge(Yes))))
+}
+
+// Sign says yes with a passkey, and returns the id of the answer.
+func (p *Phone) Sign(r Request, key passkeytest.Authenticator) string {
+	p.t.Helper()
+	return p.answer(r, r.Signed(key.Get(r.Challenge(Yes))))
+}
+
+func (p *Phone) answer(r Request, out inboxtest.Payload) string {
+	p.t.Helper()
+	id, _ := p.submit(out)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.answers[r.ID] = id
+	return id
+}
+
+// Outcome returns what the computer has said about an answer, or "". Skald's acknowledgement gives "accepted" or "rejected".
+func (p *Phone) Outcome(answer string) string {
+	p.mu.Lock()
+	accepted, acknowledged := p.accepted[answer]
+	p.mu.Unlock()
+	switch {
+	case !acknowledged:
+		return p.cards.Outcome(answer)
+	case accepted:
+		return "accepted"
+	}
+	return "rejected"
+}
+
+// Hears waits for one of these outcomes of an answer. It fails at any other but "counted", which another one follows.
+func (p *Phone) Hears(answer string, want ...string) {
+	p.t.Helper()
+	var got string
+	p.eventually(fmt.Sprint("the outcome ", want), func() bool {
+		got = p.Outcome(answer)
+		return slices.Contains(want, got) || (got != "" && got != "counted")
+	})
+	if !slices.Contains(want, got) {
+		p.t.Fatalf("the outcome of the answer is %s, want %s", got, want)
+	}
+}

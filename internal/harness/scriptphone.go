@@ -1,0 +1,206 @@
+package harness
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"blindpost/internal/card"
+	"blindpost/internal/passkey/passkeytest"
+)
+
+// scriptPhone is a [Phone], or with Versions.Phone a client.
+type scriptPhone struct {
+	*Phone
+	client     *client
+	lastAnswer string
+}
+
+func (w *world) phone(args []string) {
+	name, verb := args[0], args[1]
+	args = args[2:]
+	if w.negated && verb != "notified" {
+		w.Fatalf("only notified can be negated")
+	}
+	switch verb {
+	case "pair":
+		w.pair(name, args)
+	case "scan":
+		command := w.process(w.argument(args, 0))
+		p, _ := w.newPhone(name, args[1:])
+		p.Scan(command)
+	default:
+		if p := w.knownPhone(name); p.client != nil {
+			p.client.act(verb, args)
+		} else {
+			w.act(p, verb, args)
+		}
+	}
+}
+
+func (w *world) knownPhone(name string) *scriptPhone {
+	p := w.phones[name]
+	if p == nil {
+		w.Fatalf("there is no phone %s", name)
+	}
+	return p
+}
+
+func (w *world) argument(args []string, i int) string {
+	if i >= len(args) {
+		w.Fatalf("an argument is missing: see the documentation of package harness")
+	}
+	return args[i]
+}
+
+// newPhone also returns the arguments behind the options.
+func (w *world) newPhone(name string, args []string) (*Phone, []string) {
+	o := PhoneOptions{Name: name, TLS: &tls.Config{RootCAs: w.cert.Roots}}
+	flags := flag.NewFlagSet("phone", flag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	flags.BoolVar(&o.List, "list", false, "")
+	without := flags.String("without", "", "")
+	noPush := flags.Bool("no-push", false, "")
+	check(w, flags.Parse(args))
+	o.Without = strings.Split(*without, ",")
+	if !*noPush {
+		o.Subscription = w.pushes.Subscribe(name)
+	}
+	p := NewPhone(w, o)
+	w.phones[name] = &scriptPhone{Phone: p}
+	return p, flags.Args()
+}
+
+func (w *world) pair(name string, args []string) {
+	p, flags := w.newPhone(name, args)
+	pair := []string{w.versions.Daemon, "pair", "--yes", "--name", name, "--computer", w.ts.Getenv("COMPUTER")}
+	if !slices.Contains(flags, "--relay") {
+		pair = append(pair, "--relay", w.ts.Getenv("RELAY"), "--ca", w.cert.Cert)
+	}
+	command := Start(w, w.command(append(pair, flags...)...))
+	if w.versions.Phone == "" {
+		p.Pair(command)
+	} else {
+		w.phones[name].client = w.pairClient(name, command)
+	}
+	if w.versions.Daemon != w.versions.Command && w.holder == nil {
+		w.holdDaemon(name)
+	}
+	w.print(command.Stdout.String())
+	_, _ = w.ts.Stderr().Write(command.Stderr.Bytes())
+}
+
+// holdDaemon opens a request, because a command replaces a background process of another version that has none.
+func (w *world) holdDaemon(phone string) {
+	const title = "Does the background process stay?"
+	w.holder = Start(w, w.command(w.versions.Daemon, "ask", title))
+	w.phone([]string{phone, "shows", title})
+	w.Cleanup(func() {
+		if w.holder.Ended() {
+			w.Errorf("the background process was not kept by %v", w.holder)
+		}
+	})
+}
+
+func (w *world) act(p *scriptPhone, verb string, args []string) {
+	if response, ok := w.response(verb, args); ok {
+		p.lastAnswer = p.Respond(p.Request(args[0]), response)
+		return
+	}
+	switch verb {
+	case "sleep":
+		p.Sleep()
+	case "wake":
+		p.Wake()
+	case "shows":
+		w.shows(p.Request(w.argument(args, 0)), args[1:])
+	case "enrol":
+		key := w.passkey(p, args)
+		p.lastAnswer = p.Enrol(p.Request(args[0]), key)
+		w.print(key.Key().Digits() + "\n")
+	case "sign":
+		key := w.passkey(p, args)
+		p.lastAnswer = p.Sign(p.Request(args[0]), key)
+	case "hears":
+		p.Hears(p.lastAnswer, w.argument(args, 0))
+	case "empty":
+		p.AwaitCount(0)
+	case "notified":
+		w.notified(p, strings.Join(args, " "))
+	case "lost":
+		want := w.number(w.argument(args, 0))
+		p.eventually(fmt.Sprint(want, " lost notifications"), func() bool { return p.Lost() == want })
+	case "pushed":
+		w.pushes.Await(p.options.Name)
+	default:
+		w.Fatalf("a phone cannot %s", verb)
+	}
+}
+
+// response reads a verb that answers the request whose title is its first argument.
+func (w *world) response(verb string, args []string) (r card.Response, ok bool) {
+	switch verb {
+	case "approve":
+		r.Yes = true
+	case "reject":
+		r.Text = strings.Join(args[min(1, len(args)):], " ")
+	case "answer":
+		r.Yes = true
+		r.Text = w.argument(args, 1)
+	case "respond":
+		check(w, json.Unmarshal([]byte(w.argument(args, 1)), &r))
+	default:
+		return r, false
+	}
+	w.argument(args, 0)
+	return r, true
+}
+
+func (w *world) passkey(p *scriptPhone, args []string) passkeytest.Authenticator {
+	w.argument(args, 0)
+	if len(args) > 1 {
+		p = w.knownPhone(args[1])
+	}
+	return p.Passkey
+}
+
+func (w *world) shows(r Request, texts []string) {
+	w.print(r.Body + "\n")
+	for _, text := range texts {
+		if !hasText(r.Body, text) {
+			w.Fatalf("the request lacks %q", text)
+		}
+	}
+}
+
+func (w *world) notified(p *scriptPhone, text string) {
+	if w.negated {
+		if unread := p.unread(); len(unread) > 0 {
+			w.Fatalf("the phone has the notification %.1000s", unread[0].JSON)
+		}
+		return
+	}
+	n := p.NextNote()
+	w.print(n.JSON + "\n")
+	if !hasText(n.JSON, text) {
+		w.Fatalf("the notification lacks %q", text)
+	}
+}
+
+// hasText reports whether a string in a JSON document contains a text.
+func hasText(document, text string) bool {
+	decoder := json.NewDecoder(strings.NewReader(document))
+	for {
+		token, err := decoder.Token()
+		if err != nil {
+			return false
+		}
+		if s, ok := token.(string); ok && strings.Contains(s, text) {
+			return true
+		}
+	}
+}
