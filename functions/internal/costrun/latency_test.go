@@ -29,7 +29,7 @@ type waits struct {
 	card time.Duration // from the app's dial until it has the text of a long card
 }
 
-// docs/aws-cost.md has the figures that this test logs.
+// docs/performance.md has the figures that this test logs.
 func TestFastWhenCold(t *testing.T) {
 	untuned := measureWaits(t, build{timed: true, memory: smallMemory, lazy: true, cold: true})
 	notWarm := measureWaits(t, build{timed: true, memory: tunedMemory, cold: true})

@@ -23,7 +23,7 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// alarmLateness is how long after its delay an alarm has fired, by docs/alarms.md.
+// alarmLateness is how long after its delay an alarm has fired, by docs/alarms-reference.md.
 const alarmLateness = 4 * time.Minute
 
 func newAlarm(name int, delay time.Duration, m parcel, phones ...*member) *skaldpb.Alarm {

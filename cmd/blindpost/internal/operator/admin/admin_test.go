@@ -82,7 +82,7 @@ func TestAdminCommands(t *testing.T) {
 	hardRestores(t, backup)
 }
 
-// The JSON of overview has every name that docs/operations.md describes, and the document describes each.
+// The JSON of overview has every name that docs/relay-reference.md describes, and the document describes each.
 func TestOverviewIsDescribed(t *testing.T) {
 	_, ask := operated(t)
 	status, out, _ := ask("", "overview", "--json")
@@ -90,7 +90,7 @@ func TestOverviewIsDescribed(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &o); err != nil || status != 0 {
 		t.Fatal(err, out)
 	}
-	f, err := os.Open("../../../../../docs/operations.md")
+	f, err := os.Open("../../../../../docs/relay-reference.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestOverviewIsDescribed(t *testing.T) {
 			for name, inner := range v {
 				at := strings.TrimPrefix(path+"."+name, ".")
 				if names++; !strings.Contains(string(text), "`"+at+"`") {
-					t.Errorf("docs/operations.md does not say what `%s` is", at)
+					t.Errorf("docs/relay-reference.md does not say what `%s` is", at)
 				}
 				if at != "series" {
 					look(inner, at)
