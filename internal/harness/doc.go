@@ -22,6 +22,11 @@
 //	computer NAME                       go on at another computer; the first is called desk
 //	crash                               kill this computer's background process
 //
+// HTTP, to loopback only. The client trusts $CA and follows no redirect. The answer's body becomes stdout, and its
+// headers become stderr.
+//
+//	http STATUS METHOD URL ['NAME: VALUE'...] [=TEXT | <FILE]   one request, with an exact status
+//
 // Relays. The first one sets $RELAY (its URL), $RELAY_DATA (its folder), $RELAY_LOG and $CA. Another has a name, as in
 // "relay @other stop", and sets $OTHER, $OTHER_DATA and $OTHER_LOG.
 //

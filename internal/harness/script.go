@@ -87,6 +87,7 @@ var scriptCommands = map[string]struct {
 	"ends":     {2, (*world).ends},
 	"computer": {1, (*world).computer},
 	"crash":    {0, (*world).crash},
+	"http":     {3, (*world).http},
 	"relay":    {0, (*world).relay},
 	"push":     {1, (*world).push},
 	"phone":    {2, (*world).phone},
