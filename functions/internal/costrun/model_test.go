@@ -25,7 +25,17 @@ const (
 	lookEvery  = 30 * time.Minute
 	lookWrites = 2
 	publishes  = 300 // a second, of SNS
+	// A check-in moves an entry of one partition: two writes in a transaction, which counts double.
+	checkInWrites = 4
+	// A sweep fires alarms for so long, and two sweeps are within the four minutes that an alarm may be late.
+	fireTime     = 30 * time.Second
+	timelySweeps = 2
+	// alarmRequests fire an alarm: for each phone two reads, a transaction and a job, and three more to end it.
+	alarmRequests = 4*phones + 3
 )
+
+// alarmsPerSweep is bounded by the processor of a sweeper with the default memory.
+func alarmsPerSweep() float64 { return float64(fireTime / (alarmRequests * requestTime)) }
 
 // atPeak turns a count of a household's day into a rate at the peak. Nearly all of a day happens
 // while phones are open.
@@ -89,6 +99,8 @@ func (m model) limits(a account) []limit {
 		{"write units of the table", "DynamoDB's quota", tableUnits, atPeak(m.day.Table.WriteUnits)},
 		{"pushes by SNS", "its quota, or push directly", publishes, atPeak(m.day.Push.Publishes)},
 		{"writes of the partition `due`", "nothing", partitionWrites, lookWrites / lookEvery.Seconds()},
+		{"alarms that are due together", "the sweeper's memory", timelySweeps * alarmsPerSweep(), 1},
+		{"writes of the partition `alarms`", "nothing", partitionWrites, checkInWrites / cost.CheckInEvery.Seconds()},
 	}
 	slices.SortStableFunc(all, func(a, b limit) int { return cmp.Compare(a.households(), b.households()) })
 	return all

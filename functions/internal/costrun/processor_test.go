@@ -30,10 +30,12 @@ const (
 // processor spends the time that a process computes for its requests. nil spends none.
 type processor struct {
 	memory int // MB
+	shared bool
 
 	mu       sync.Mutex
 	hasRoots bool
 	lastUsed map[service]time.Time
+	freeAt   time.Time
 }
 
 func scaled(d time.Duration, memory int) time.Duration {
@@ -51,8 +53,20 @@ func (p *processor) loadRoots() {
 
 func (p *processor) request(to service) {
 	if p != nil {
-		time.Sleep(scaled(p.work(to), p.memory))
+		time.Sleep(p.queue(scaled(p.work(to), p.memory)))
 	}
+}
+
+// queue adds to the time of some work the wait for a shared processor.
+func (p *processor) queue(work time.Duration) time.Duration {
+	if !p.shared {
+		return work
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	wait := max(0, time.Until(p.freeAt))
+	p.freeAt = time.Now().Add(wait + work)
+	return wait + work
 }
 
 func (p *processor) work(to service) time.Duration {

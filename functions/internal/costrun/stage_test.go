@@ -54,6 +54,8 @@ type build struct {
 	// timed adds the delays that AWS does not charge for, and has connect and message compute as with so many MB of memory.
 	timed  bool
 	memory int
+	// sharedProcessor has the concurrent requests of a timed process compute one after the other.
+	sharedProcessor bool
 }
 
 // stage is the stack in one process and in the time of a bubble, with meters on all
@@ -228,7 +230,7 @@ func (s *stage) take(f wiring.Function) (_ process, cold bool) {
 	s.made++
 	l := &life{killer: &s.killer}
 	if s.build.timed {
-		l.processor = &processor{memory: s.build.memory, lastUsed: map[service]time.Time{}}
+		l.processor = &processor{memory: s.build.memory, shared: s.build.sharedProcessor, lastUsed: map[service]time.Time{}}
 	}
 	return process{app: wiring.New(s.config, s.backend(s.made, l)), life: l}, true
 }

@@ -3,7 +3,6 @@ package skald
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -14,44 +13,8 @@ import (
 	"blindpost/shared/table"
 )
 
-const (
-	// fireTime is the share of a sweep that alarms may take. The rest of them stay due.
-	fireTime = 30 * time.Second
-	// holdTime is how long an alarm is put off that cannot be delivered now.
-	holdTime = 5 * time.Minute
-)
-
-// sweep fires the alarms that are due, the oldest first. One that fails stays due, and does not hold up the others.
-func (al *alarms) sweep(ctx context.Context) error {
-	if al.unreachable != nil && al.unreachable() {
-		return nil // the missing ticks make it an outage
-	}
-	clock, due, err := al.tick(ctx)
-	if err != nil || !due {
-		return err
-	}
-	began := time.Now()
-	var failed error
-	q := table.Query{Partition: alarmPartition, After: clockItem, Before: entrySort(clock.up), Limit: 100}
-	for {
-		page, err := al.core.Table.Query(ctx, q)
-		if err != nil {
-			return fmt.Errorf("failed to read the alarms that are due: %w", err)
-		}
-		for _, entry := range page.Items {
-			if ctx.Err() != nil || time.Since(began) > fireTime {
-				return errors.Join(failed, ctx.Err())
-			}
-			if err := al.fire(ctx, clock, entry); err != nil {
-				failed = fmt.Errorf("failed to fire an alarm of %s: %w", core.ShortGroup(entry.Attrs[entryGroup].Str()), err)
-			}
-		}
-		if !page.More {
-			return failed
-		}
-		q.After = page.Next
-	}
-}
+// holdTime is how long an alarm is put off that cannot be delivered now.
+const holdTime = 5 * time.Minute
 
 // firing is one sweep's work on one alarm.
 type firing struct {

@@ -17,7 +17,8 @@ import (
 )
 
 // alarms keeps the messages that an agent leaves for the case that it falls silent; docs/skald-extension.md specifies
-// them. alarmcommand.go sets them, alarmclock.go measures their delay, and alarmfire.go delivers them.
+// them. alarmcommand.go sets them, alarmclock.go measures their delay, alarmsweep.go finds those that are due, and
+// alarmfire.go delivers them.
 //
 // Each write of an alarm is on condition of its revision, and changes its entry in the schedule in the same
 // transaction. So a check-in and the sweeper cannot both win.

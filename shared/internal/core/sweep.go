@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"blindpost/shared/base/panics"
 	"blindpost/shared/gateway"
 	"blindpost/shared/table"
 )
@@ -38,26 +37,12 @@ const (
 // groups exist. A group that fails stays due and does not hold up the others. So does the rest when
 // the deadline of ctx nears.
 func (g *Groups) Sweep(ctx context.Context) error {
-	var (
-		running sync.WaitGroup
-		report  sweepReport
-	)
-	slots := make(chan struct{}, g.sweepAtOnce)
+	var report sweepReport
+	pool := NewPool(g.env, g.sweepAtOnce)
 	err := g.eachDue(ctx, func(it table.Item) {
-		if g.sweepAtOnce == 1 {
-			report.add(it, g.sweepGroup(ctx, it))
-			return
-		}
-		slots <- struct{}{}
-		running.Go(func() {
-			var err error
-			defer func() { report.add(it, err); <-slots }()
-			// The caller cannot recover a panic of this goroutine.
-			defer panics.Recover(&err, func(v any) { panics.Log(ctx, g.env.Log, "sweep panicked", v) })
-			err = g.sweepGroup(ctx, it)
-		})
+		pool.Go(ctx, func() error { return g.sweepGroup(ctx, it) }, func(err error) { report.add(it, err) })
 	})
-	running.Wait()
+	pool.Wait()
 	return report.join(err)
 }
 

@@ -293,3 +293,20 @@ func TestAlarm_TheNextCheckInSaysOnceThatItIsBack(t *testing.T) {
 		}
 	})
 }
+
+// Each household has all the alarms that it may have, and they are more than a sweep reads at a time.
+func TestAlarm_ManyFireInOneSweep(t *testing.T) {
+	const households, each = 17, 50
+	inBubble(t, func(_ *testing.T, w *world) {
+		for range households {
+			h, agent := w.ackingHousehold(1)
+			for name := range each {
+				agent.setAlarm(newAlarm(name, time.Minute, w.parcel(10), h.phones[0]), "ok")
+			}
+			agent.close()
+		}
+		w.Sleep(3 * time.Minute)
+		w.wantPushCount(households * each)
+		w.WantAgrees()
+	})
+}

@@ -1,0 +1,102 @@
+package skald
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"blindpost/shared/internal/core"
+	"blindpost/shared/table"
+)
+
+const (
+	// fireTime is the share of a sweep that alarms may take. The rest of them stay due.
+	fireTime = 30 * time.Second
+	// fireAtOnce is how many namespaces have their alarms fired at a time. An alarm takes some 130 ms on AWS, so these
+	// use a quarter of the writes that the partition of the schedule allows.
+	fireAtOnce = 16
+	// firePage is how many entries of the schedule are read at a time: those of fireAtOnce namespaces at least.
+	firePage = fireAtOnce * maxAlarms
+)
+
+// sweep fires the alarms that are due, the oldest first. One that fails stays due, and does not hold up the others.
+func (al *alarms) sweep(ctx context.Context) error {
+	if al.unreachable != nil && al.unreachable() {
+		return nil // the missing ticks make it an outage
+	}
+	clock, due, err := al.tick(ctx)
+	if err != nil || !due {
+		return err
+	}
+	s := &alarmSweep{alarms: al, clock: clock, began: time.Now()}
+	q := table.Query{Partition: alarmPartition, After: clockItem, Before: entrySort(clock.up), Limit: firePage}
+	for !s.isOver(ctx) {
+		page, err := al.core.Table.Query(ctx, q)
+		if err != nil {
+			return fmt.Errorf("failed to read the alarms that are due: %w", err)
+		}
+		s.fireAll(ctx, page.Items)
+		if !page.More {
+			break
+		}
+		q.After = page.Next
+	}
+	return errors.Join(s.failed, ctx.Err())
+}
+
+// alarmSweep is one sweep's work on the alarms that are due.
+type alarmSweep struct {
+	*alarms
+	clock alarmClock
+	began time.Time
+
+	mu     sync.Mutex
+	failed error // the last failure
+}
+
+func (s *alarmSweep) isOver(ctx context.Context) bool {
+	return ctx.Err() != nil || time.Since(s.began) > fireTime
+}
+
+// fireAll fires the alarms of different namespaces concurrently. Those of one namespace write to the same mailboxes,
+// and would fail each other's conditions.
+func (s *alarmSweep) fireAll(ctx context.Context, entries []table.Item) {
+	var groups []string
+	byGroup := map[string][]table.Item{}
+	for _, entry := range entries {
+		group := entry.Attrs[entryGroup].Str()
+		if byGroup[group] == nil {
+			groups = append(groups, group)
+		}
+		byGroup[group] = append(byGroup[group], entry)
+	}
+	pool := core.NewPool(s.core.Env, min(fireAtOnce, len(groups)))
+	for _, group := range groups {
+		pool.Go(ctx, func() error { return s.fireInOrder(ctx, byGroup[group]) }, func(err error) { s.report(group, err) })
+	}
+	pool.Wait()
+}
+
+// fireInOrder returns the last failure.
+func (s *alarmSweep) fireInOrder(ctx context.Context, entries []table.Item) (failed error) {
+	for _, entry := range entries {
+		if s.isOver(ctx) {
+			break
+		}
+		if err := s.fire(ctx, s.clock, entry); err != nil {
+			failed = err
+		}
+	}
+	return failed
+}
+
+func (s *alarmSweep) report(group string, err error) {
+	if err == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failed = fmt.Errorf("failed to fire an alarm of %s: %w", core.ShortGroup(group), err)
+}
