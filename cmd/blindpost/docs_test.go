@@ -40,12 +40,8 @@ func mentions(t *testing.T) (lines, inText []mention) {
 	for _, path := range append(top, below...) {
 		name := strings.TrimPrefix(filepath.ToSlash(path), treeRoot+"/")
 		page := readInTree(t, name)
-		for _, block := range codeBlock.FindAllStringSubmatch(page, -1) {
-			for line := range strings.Lines(strings.ReplaceAll(block[2], "\\\n", "")) {
-				if words := strings.Fields(shellComment.ReplaceAllString(line, "")); len(words) > 0 && slices.Contains([]string{"sh", "bash"}, block[1]) {
-					lines = append(lines, mention{name, strings.Join(words, " ")})
-				}
-			}
+		for _, line := range shellLines(page) {
+			lines = append(lines, mention{name, line})
 		}
 		for _, code := range codeSpan.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
 			inText = append(inText, mention{name, strings.Join(strings.Fields(code[1]), " ")})
@@ -57,21 +53,59 @@ func mentions(t *testing.T) (lines, inText []mention) {
 	return lines, inText
 }
 
-func TestEachCommandInTheDocsIsAccountedFor(t *testing.T) {
-	lines, _ := mentions(t)
-	left := slices.Clone(lines)
-	for _, row := range regexp.MustCompile("(?m)^\\| (`.*`) \\| .+ \\|$").FindAllStringSubmatch(readInTree(t, commandList), -1) {
-		for _, pattern := range codeSpan.FindAllStringSubmatch(row[1], -1) {
-			re := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern[1]), `\*`, ".*") + "$")
-			matches := func(m mention) bool { return re.MatchString(m.text) }
-			if !slices.ContainsFunc(lines, matches) {
-				t.Errorf("%s lists %s, which no page has", commandList, pattern[0])
+// shellLines are the commands in the shell blocks of a page, without comments and with single spaces.
+func shellLines(page string) (lines []string) {
+	for _, block := range codeBlock.FindAllStringSubmatch(page, -1) {
+		if block[1] != "sh" && block[1] != "bash" {
+			continue
+		}
+		for line := range strings.Lines(strings.ReplaceAll(block[2], "\\\n", "")) {
+			if words := strings.Fields(shellComment.ReplaceAllString(line, "")); len(words) > 0 {
+				lines = append(lines, strings.Join(words, " "))
 			}
-			left = slices.DeleteFunc(left, matches)
 		}
 	}
-	for _, m := range left {
-		t.Errorf("%s has `%s`: say in %s which test runs it, or why none does", m.page, m.text, commandList)
+	return lines
+}
+
+// commandPattern is a command in commandList, where * stands for any text.
+type commandPattern struct {
+	text string
+	re   *regexp.Regexp
+}
+
+func patternsIn(list string) (patterns []commandPattern) {
+	for _, row := range regexp.MustCompile("(?m)^\\| (`.*`) \\| .+ \\|$").FindAllStringSubmatch(list, -1) {
+		for _, code := range codeSpan.FindAllStringSubmatch(row[1], -1) {
+			re := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(code[1]), `\*`, ".*") + "$")
+			patterns = append(patterns, commandPattern{code[1], re})
+		}
+	}
+	return patterns
+}
+
+func matchesAny(patterns []commandPattern, line string) bool {
+	return slices.ContainsFunc(patterns, func(p commandPattern) bool { return p.re.MatchString(line) })
+}
+
+// guideSection is the end of commandList, which alone excuses an example of the user guide from a script.
+func guideSection(t *testing.T) string {
+	_, section, _ := strings.Cut(readInTree(t, commandList), "\n## In the user guide\n")
+	return section
+}
+
+func TestEachCommandInTheDocsIsAccountedFor(t *testing.T) {
+	lines, _ := mentions(t)
+	patterns := patternsIn(readInTree(t, commandList))
+	for _, p := range patterns {
+		if !slices.ContainsFunc(lines, func(m mention) bool { return p.re.MatchString(m.text) }) {
+			t.Errorf("%s lists `%s`, which no page has", commandList, p.text)
+		}
+	}
+	for _, m := range lines {
+		if !slices.Contains(guidePages, m.page) && !matchesAny(patterns, m.text) {
+			t.Errorf("%s has `%s`: say in %s which test runs it, or why none does", m.page, m.text, commandList)
+		}
 	}
 }
 
