@@ -42,7 +42,8 @@ const (
 	formNotice      // a notification that says that there is a request
 )
 
-// PlainRequest has the fields of skald.Request, which documents them.
+// PlainRequest is a request as text. skald.Request is its public form, and documents the fields. It crosses the socket
+// of the background process as JSON.
 type PlainRequest struct {
 	Text, Detail  string
 	Whole         bool
@@ -51,10 +52,13 @@ type PlainRequest struct {
 	FreeText      bool
 }
 
+// IsQuestion reports whether the answer is a text, and not a yes or no.
+func (p PlainRequest) IsQuestion() bool { return p.FreeText || len(p.Choices) > 0 }
+
 // FromPlain makes the card for a text.
 func FromPlain(p PlainRequest) (Request, error) {
 	c := card.Card{Type: card.Approval, Title: p.Text, Tool: p.Tool}
-	question := p.FreeText || len(p.Choices) > 0
+	question := p.IsQuestion()
 	if question {
 		c = card.Card{Type: card.Question, Title: p.Text, Choices: slices.Clone(p.Choices), FreeText: p.FreeText}
 	}
@@ -238,7 +242,9 @@ func (r *request) cannotShow() error {
 	return ErrCannotShow
 }
 
-// unknown adds [ErrUnknown] to an error, and leaves its text alone.
+// MarkUnknown makes an error match [ErrUnknown], and leaves its text alone.
+func MarkUnknown(err error) error { return unknown{err} }
+
 type unknown struct{ error }
 
 func (u unknown) Unwrap() error { return u.error }

@@ -42,8 +42,9 @@ type InboxConfig struct {
 // OnEvent may then get a message again after a restart.
 type Inbox struct {
 	holder
-	agent *Agent
-	ran   atomic.Bool
+	service *inbox.Service
+	agent   *Agent
+	ran     atomic.Bool
 }
 
 type holder = inbox.Holder
@@ -65,8 +66,9 @@ func NewInbox(cfg InboxConfig) (*Inbox, error) {
 		return nil, err
 	}
 	in.agent.ledger.byClock, in.agent.onReport = true, in.pushed
-	in.holder = inbox.Hold(inbox.NewService(
-		inbox.Config{Label: cfg.Label, ConnectTimeout: cmp.Or(cfg.ConnectTimeout, 10*time.Second), Shared: cfg.SharedIdentity}, transport{in.agent}))
+	in.service = inbox.NewService(
+		inbox.Config{Label: cfg.Label, ConnectTimeout: cmp.Or(cfg.ConnectTimeout, 10*time.Second), Shared: cfg.SharedIdentity}, transport{in.agent})
+	in.holder = inbox.Hold(in.service)
 	return in, nil
 }
 
@@ -95,7 +97,7 @@ func (in *Inbox) Run(ctx context.Context) error {
 	defer service.Wait()
 	service.Go(func() {
 		defer stopAgent()
-		inbox.Of(in).Run(serving)
+		in.service.Run(serving)
 	})
 	err := in.agent.Run(agentCtx)
 	stop(cmp.Or(err, inbox.ErrStopped))
@@ -106,7 +108,7 @@ func (in *Inbox) Run(ctx context.Context) error {
 // error has the cause of the last failure.
 func (in *Inbox) Connect(ctx context.Context) error {
 	in.agent.retryIfDown()
-	return inbox.Of(in).Connect(ctx)
+	return in.service.Connect(ctx)
 }
 
 // Ask puts a request to all phones and returns the first answer. The deadline of ctx is the request's
@@ -122,7 +124,7 @@ func (in *Inbox) Ask(ctx context.Context, req Request) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	a, err := inbox.Of(in).Ask(ctx, r)
+	a, err := in.service.Ask(ctx, r)
 	return Answer{Approved: a.Yes && !req.IsQuestion(), Text: a.Text, From: a.From, Cut: a.Cut}, err
 }
 
@@ -141,7 +143,7 @@ func (e *NotifyError) Unwrap() error { return e.Err }
 // [ErrUnconfirmed] if the notification may still arrive, as it always may with a relay that does not acknowledge.
 // Otherwise it never will: what has not left when ctx ends is not sent. An empty title is the Label.
 func (in *Inbox) Notify(ctx context.Context, n Notification) error {
-	err := inbox.Of(in).Notify(ctx, inbox.Notification{Title: n.Title, Body: n.Body}, inbox.Options{})
+	err := in.service.Notify(ctx, inbox.Notification{Title: n.Title, Body: n.Body}, inbox.Options{})
 	var errs []error
 	for _, e := range inbox.PhoneErrors(err) {
 		if errors.Is(e.Err, inbox.ErrUnknown) && !errors.Is(e.Err, ErrUnconfirmed) {

@@ -15,7 +15,7 @@ import (
 
 // handle gives the inbox an event of its agent.
 func (in *Inbox) handle(e Event) {
-	inbox.Of(in).Update(func(m *inbox.Machine, now time.Time) {
+	in.service.Update(func(m *inbox.Machine, now time.Time) {
 		switch e := e.(type) {
 		case Connected:
 			a := in.agent.lastAdmission()
@@ -42,7 +42,7 @@ func (in *Inbox) handle(e Event) {
 }
 
 func (in *Inbox) pushed(states *skaldpb.ClientStates) {
-	inbox.Of(in).Update(func(m *inbox.Machine, now time.Time) { m.Pushed(now, readReport(states)) })
+	in.service.Update(func(m *inbox.Machine, now time.Time) { m.Pushed(now, readReport(states)) })
 }
 
 var pushProblems = map[skaldpb.PushState]inbox.Problem{

@@ -12,6 +12,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/internal/inbox"
 )
 
 const askAbout = `Ask the paired phones for an approval, and wait for the first answer.
@@ -25,7 +26,7 @@ Put -- before a TEXT that comes from a variable.`
 
 type askCommand struct {
 	*sender
-	question daemon.Question
+	question inbox.PlainRequest
 }
 
 func newAsk(e cli.Env) *askCommand {

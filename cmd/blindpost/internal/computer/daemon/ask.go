@@ -20,18 +20,6 @@ const (
 	MaxAnswerTime = skald.Freshness
 )
 
-// Question is a request as a program writes it. Its texts may be in any common encoding.
-type Question struct {
-	Text, Detail string
-	// Choices are the possible answers, or suggestions if FreeText is set. Without either, it asks for an approval.
-	Choices  []string
-	FreeText bool
-	// Source names who asks, within this computer.
-	Source string
-	// Whole refuses a Detail that is too long, instead of cutting its end. A question with a Source is always whole.
-	Whole bool
-}
-
 // Decision is what an answer means.
 type Decision string
 
@@ -46,44 +34,48 @@ const (
 
 // Answer is the response that has settled a request. Its texts are as the phone has sent them.
 type Answer struct {
+	// Response has the answer to a question or the reason for a decision in its Text.
+	card.Response
 	Decision Decision
-	// Text is the answer to a question, or the reason for a decision.
-	Text string
 	// Phone is the name of the phone that has answered.
 	Phone string
 	// Approvers names all phones that have said yes, if the request is approved.
 	Approvers []string
 	// Cut says that the phone has shown only the beginning of the detail, marked as cut.
 	Cut bool
-	// Response also has the chosen option, and the answers to a form.
-	Response card.Response
 }
 
-// Ask shows a question on the phones, and waits for an answer. Its errors match [ErrInvalid], [ErrTooLarge],
-// [ErrCannotShow], [ErrTimeout], [ErrNotPaired] and [ErrUnknown]. An answer that comes after ctx has ended does not count.
-func (c Client) Ask(ctx context.Context, q Question, o Options) (Answer, error) {
-	q, err := q.cleaned(o.Warn)
+// Ask shows a question on the phones, and waits for an answer. Its texts may be in any common encoding. Its errors match
+// [ErrInvalid], [ErrTooLarge], [ErrCannotShow], [ErrTimeout], [ErrNotPaired] and [ErrUnknown]. An answer that comes
+// after ctx has ended does not count.
+func (c Client) Ask(ctx context.Context, q inbox.PlainRequest, o Options) (Answer, error) {
+	q, err := cleaned(q, o.Warn)
 	if err != nil {
 		return Answer{}, err
 	}
-	plain := skald.Request{Text: q.Text, Detail: q.Detail, Whole: q.Whole, Choices: q.Choices, FreeText: q.FreeText}
-	if q.Source != "" {
-		r, err := inbox.FromPlain(inbox.PlainRequest(plain))
-		if err != nil {
-			return Answer{}, err
-		}
-		r.Card.Source = q.Source
-		return c.AskCard(ctx, r.Card, o, nil)
-	}
 	call := o.askCall()
-	call.Request = plain
+	call.Request = q
 	// The background process makes the whole card. The detail does not change which answers fit.
-	plain.Detail = ""
-	r, err := inbox.FromPlain(inbox.PlainRequest(plain))
+	q.Detail = ""
+	r, err := inbox.FromPlain(q)
 	if err != nil {
 		return Answer{}, err
 	}
 	return c.ask(ctx, call, r.Card, nil)
+}
+
+// AskAs is [Client.Ask] for a question that names who asks, within this computer. Its detail is never cut.
+func (c Client) AskAs(ctx context.Context, source string, q inbox.PlainRequest, o Options) (Answer, error) {
+	q, err := cleaned(q, o.Warn)
+	if err != nil {
+		return Answer{}, err
+	}
+	r, err := inbox.FromPlain(q)
+	if err != nil {
+		return Answer{}, err
+	}
+	r.Card.Source = source
+	return c.AskCard(ctx, r.Card, o, nil)
 }
 
 // AskCard is [Client.Ask] for a card, which is shown exactly as it is and never cut.
@@ -140,7 +132,7 @@ func answerTo(shown card.Card, r wireReply) (Answer, error) {
 	if !shown.Accepts(response) {
 		return Answer{}, errors.New("the background process has given an answer that the request does not offer")
 	}
-	answer := Answer{Decision: Answered, Text: response.Text, Phone: r.Phone, Cut: r.Answer.Cut, Response: response}
+	answer := Answer{Response: response, Decision: Answered, Phone: r.Phone, Cut: r.Answer.Cut}
 	switch {
 	case !response.Yes:
 		answer.Decision = Rejected
@@ -155,7 +147,7 @@ func answerTo(shown card.Card, r wireReply) (Answer, error) {
 }
 
 // cleaned returns the question as the phone shows it.
-func (q Question) cleaned(warn func(Warning)) (Question, error) {
+func cleaned(q inbox.PlainRequest, warn func(Warning)) (inbox.PlainRequest, error) {
 	q.Text = readable.Verbatim(decode("the text", q.Text, warn))
 	if strings.TrimSpace(q.Text) == "" {
 		return q, invalid("the text is empty")

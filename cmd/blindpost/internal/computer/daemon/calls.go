@@ -8,7 +8,6 @@ import (
 	"maps"
 	"strings"
 
-	"blindpost/internal/card"
 	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
 )
@@ -25,37 +24,37 @@ func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireRep
 	if call.Op == opPair {
 		return s.pair(ctx, c, call)
 	}
-	in, err := s.inbox()
+	n, err := s.currentSession()
 	if err != nil {
 		return wireReply{}, err
 	}
-	s.keepOutbox(in, call.OutboxDir)
+	s.keepOutbox(n, call.OutboxDir)
 	switch call.Op {
 	case opAsk:
-		return s.ask(ctx, c, in, call)
+		return s.ask(ctx, c, n, call)
 	case opNotify:
-		return s.notify(ctx, c, in, call)
+		return s.notify(ctx, c, n, call)
 	case opCheck:
-		status, err := inbox.Of(in).Check(ctx, call.ConnectTimeout)
-		return wireReply{Phones: s.phones(in), Check: &status, Outbox: s.outbox(in)}, err
+		status, err := n.inbox.Check(ctx, call.ConnectTimeout)
+		return wireReply{Phones: s.phones(n), Check: &status, Outbox: s.outbox(n)}, err
 	case opAlarms:
-		return s.alarms(ctx, c, in, call)
+		return s.alarms(ctx, c, n, call)
 	case opPhones:
-		return wireReply{Phones: s.phones(in), Outbox: s.outbox(in)}, nil
+		return wireReply{Phones: s.phones(n), Outbox: s.outbox(n)}, nil
 	case opRemove:
-		return s.remove(ctx, in, call.Name)
+		return s.remove(ctx, n, call.Name)
 	case opAddPasskey:
-		return s.addPasskey(ctx, c, in, call)
+		return s.addPasskey(ctx, c, n, call)
 	case opRemovePasskey:
-		return wireReply{}, s.removePasskey(in, call.PasskeyOf)
+		return wireReply{}, s.removePasskey(n, call.PasskeyOf)
 	}
 	return wireReply{}, fmt.Errorf("the background process does not know the call %q", call.Op)
 }
 
-func (s *server) options(c caller, in *skald.Inbox, call wireCall) (inbox.Options, error) {
+func (s *server) options(c caller, n *session, call wireCall) (inbox.Options, error) {
 	o := inbox.Options{ConnectTimeout: call.ConnectTimeout, RequirePush: call.RequirePush, Repeat: call.Repeat, ID: call.NoteID}
 	for _, name := range call.Phones {
-		p, ok := s.byName(in, name)
+		p, ok := s.byName(n, name)
 		if !ok {
 			return o, fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 		}
@@ -74,23 +73,23 @@ func (s *server) options(c caller, in *skald.Inbox, call wireCall) (inbox.Option
 	return o, nil
 }
 
-func (s *server) ask(ctx context.Context, c caller, in *skald.Inbox, call wireCall) (wireReply, error) {
-	r, err := inbox.FromPlain(inbox.PlainRequest(call.Request))
+func (s *server) ask(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
+	r, err := inbox.FromPlain(call.Request)
 	if call.Card != nil {
 		r = inbox.Request{Card: *call.Card}
 	}
 	if err != nil {
 		return wireReply{}, err
 	}
-	r.Options, err = s.options(c, in, call)
+	r.Options, err = s.options(c, n, call)
 	if err != nil {
 		return wireReply{}, err
 	}
 	r.Confirm = call.Confirm
 	r.Card.Approvals = max(r.Card.Approvals, call.Approvals)
 	r.Card.Verify = r.Card.Verify || call.Verify
-	a, err := inbox.Of(in).Ask(ctx, r)
-	hasOthers := len(in.Phones()) > 1 && (err == nil || len(a.Approvers) > 0)
+	a, err := n.inbox.Ask(ctx, r)
+	hasOthers := len(n.skald.Phones()) > 1 && (err == nil || len(a.Approvers) > 0)
 	if errors.Is(err, skald.ErrUnanswered) || hasOthers {
 		// A phone that slept has the card until its expiry, and must find somebody who says that it is gone.
 		s.mu.Lock()
@@ -100,10 +99,9 @@ func (s *server) ask(ctx context.Context, c caller, in *skald.Inbox, call wireCa
 	if err != nil {
 		return wireReply{}, s.askFailure(err, a.Approvers, r.Card.Approvals)
 	}
-	reply := wireReply{Response: &a.Response, Phone: s.name(a.From), Approvers: s.names(a.Approvers),
-		Answer: &skald.Answer{Approved: a.Yes && r.Card.Type == card.Approval, Text: a.Text, From: a.From, Cut: a.Cut}}
+	reply := wireReply{Response: &a.Response, Answer: firstAnswer(r.Card, a), Phone: s.name(a.From), Approvers: s.names(a.Approvers)}
 	if call.Confirm {
-		reply.after = func(ctx context.Context) { inbox.Of(in).Confirm(a, c.outcome(ctx)) }
+		reply.after = func(ctx context.Context) { n.inbox.Confirm(a, c.outcome(ctx)) }
 	}
 	return reply, nil
 }
@@ -125,19 +123,19 @@ func (c caller) outcome(ctx context.Context) inbox.Outcome {
 	return v.Outcome
 }
 
-func (s *server) notify(ctx context.Context, c caller, in *skald.Inbox, call wireCall) (wireReply, error) {
-	options, err := s.options(c, in, call)
+func (s *server) notify(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
+	options, err := s.options(c, n, call)
 	if err != nil {
 		return wireReply{}, err
 	}
 	var r wireReply
 	if call.Queue {
-		r.Queued, err = inbox.Of(in).Queue(ctx, call.Notification, options)
+		r.Queued, err = n.inbox.Queue(ctx, call.Notification, options)
 		if r.Queued {
-			s.awaitFirstSending(ctx, in)
+			s.awaitFirstSending(ctx, n)
 		}
 	} else {
-		err = inbox.Of(in).Notify(ctx, call.Notification, options)
+		err = n.inbox.Notify(ctx, call.Notification, options)
 	}
 	if errors.Is(err, skald.ErrReplaced) {
 		s.stop(errDisplaced)
@@ -171,14 +169,14 @@ func (s *server) notifyFailure(err error) error {
 
 // rememberFeatures keeps what the phones understand in the settings, so that the first request of the next process
 // reaches a sleeping phone in the right form.
-func (s *server) rememberFeatures(in *skald.Inbox) {
+func (s *server) rememberFeatures(n *session) {
 	known := map[inbox.Key][]string{}
 	s.mu.Lock()
 	for key, features := range s.config.Features {
 		known[key] = features
 	}
 	s.mu.Unlock()
-	inbox.Of(in).Remember(known, func(key inbox.Key, features []string) {
+	n.inbox.Remember(known, func(key inbox.Key, features []string) {
 		err := s.changeConfig(func(c *config) {
 			all := map[skald.PublicKey][]string{}
 			maps.Copy(all, c.Features)

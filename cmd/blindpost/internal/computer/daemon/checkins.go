@@ -87,8 +87,8 @@ func (c *checkIns) retrying() (names []string) {
 	return names
 }
 
-func (s *server) alarms(ctx context.Context, c caller, in *skald.Inbox, call wireCall) (wireReply, error) {
-	o, err := s.options(c, in, call)
+func (s *server) alarms(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
+	o, err := s.options(c, n, call)
 	if err != nil {
 		return wireReply{}, err
 	}
@@ -98,11 +98,11 @@ func (s *server) alarms(ctx context.Context, c caller, in *skald.Inbox, call wir
 		return wireReply{}, errors.New("the call does not say what to do with alarms")
 	case call.Alarms.CheckIn != nil:
 		all = make([]inbox.Alarm, 1)
-		all[0], err = s.checkIn(ctx, in, *call.Alarms.CheckIn, o)
+		all[0], err = s.checkIn(ctx, n, *call.Alarms.CheckIn, o)
 	case call.Alarms.Cancel != "":
-		err = s.cancelAlarm(ctx, in, call.Alarms.Cancel, o)
+		err = s.cancelAlarm(ctx, n, call.Alarms.Cancel, o)
 	default:
-		all, err = inbox.Of(in).Alarms(ctx, o)
+		all, err = n.inbox.Alarms(ctx, o)
 	}
 	if err != nil {
 		return wireReply{}, s.alarmFailure(err)
@@ -118,10 +118,10 @@ func (s *server) alarms(ctx context.Context, c caller, in *skald.Inbox, call wir
 	return r, nil
 }
 
-func (s *server) cancelAlarm(ctx context.Context, in *skald.Inbox, name string, o inbox.Options) error {
+func (s *server) cancelAlarm(ctx context.Context, n *session, name string, o inbox.Options) error {
 	turn, wasPending := s.checkIns.begin(name)
 	defer s.checkIns.end(name, turn)
-	err := inbox.Of(in).CancelAlarm(ctx, name, o)
+	err := n.inbox.CancelAlarm(ctx, name, o)
 	switch {
 	case !errors.Is(err, inbox.ErrNoAlarm):
 		return err
@@ -131,9 +131,9 @@ func (s *server) cancelAlarm(ctx context.Context, in *skald.Inbox, name string, 
 	return &Failure{Text: fmt.Sprintf("no alarm is called %q: `blindpost expect --list` lists them", name)}
 }
 
-func (s *server) checkIn(ctx context.Context, in *skald.Inbox, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
+func (s *server) checkIn(ctx context.Context, n *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
 	turn, _ := s.checkIns.begin(c.Name)
-	kept, err := inbox.Of(in).CheckIn(ctx, c, o)
+	kept, err := n.inbox.CheckIn(ctx, c, o)
 	if !isTransient(err) || errors.Is(err, skald.ErrReplaced) {
 		s.checkIns.end(c.Name, turn)
 		return kept, err
@@ -171,12 +171,12 @@ func isTransient(err error) bool {
 // retryCheckIn gives up when the check-in's own time is over, because it then says nothing about the present.
 func (s *server) retryCheckIn(ctx context.Context, c inbox.CheckIn, phones []inbox.Key) {
 	for backoff.Sleep(ctx, checkInPause) == nil && c.Left(time.Now()) > 0 {
-		in, err := s.inbox()
+		n, err := s.currentSession()
 		// Without a connection it makes no call, which would hurry the attempts to connect for hours.
-		if err != nil || !in.Agent().Acknowledged() {
+		if err != nil || !n.skald.Agent().Acknowledged() {
 			continue
 		}
-		_, err = inbox.Of(in).CheckIn(ctx, c, inbox.Options{Phones: phones})
+		_, err = n.inbox.CheckIn(ctx, c, inbox.Options{Phones: phones})
 		if isTransient(err) {
 			continue
 		}

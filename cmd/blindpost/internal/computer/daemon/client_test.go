@@ -227,7 +227,7 @@ func TestAnOlderProcessGetsOnlyWhatItUnderstands(t *testing.T) {
 	if r := (<-served).Request; r.Text != "Run?" || r.Command != "ls" || r.Detail != "agent\n\nwhy:\nto look" || r.Tool != "Bash" || !r.Whole {
 		t.Errorf("the card became %+v", r)
 	}
-	check(t, do(wireCall{Op: opAsk, Request: skald.Request{Text: strings.Repeat("x", 27_000)}}))
+	check(t, do(wireCall{Op: opAsk, Request: inbox.PlainRequest{Text: strings.Repeat("x", 27_000)}}))
 	if !(<-served).Request.Whole {
 		t.Error("a long text may be cut")
 	}

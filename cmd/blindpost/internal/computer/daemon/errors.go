@@ -51,13 +51,6 @@ func (e invalid) Error() string { return string(e) }
 
 func (invalid) Is(target error) bool { return target == ErrInvalid }
 
-// unconfirmed marks an error with [ErrUnknown], and leaves its text alone.
-type unconfirmed struct{ error }
-
-func (e unconfirmed) Unwrap() error { return e.error }
-
-func (unconfirmed) Is(target error) bool { return target == ErrUnknown }
-
 // sayIfUnknown adds the words of [ErrUnknown] to an error that is marked with it.
 func sayIfUnknown(err error) error {
 	if errors.Is(err, ErrUnknown) {

@@ -85,8 +85,8 @@ func (call wireCall) inFirstProtocol() (wireCall, error) {
 }
 
 // plainRequest shows all of a card as text. The further ways to say yes are not offered.
-func plainRequest(c card.Card) (_ skald.Request, ok bool) {
-	r := skald.Request{Text: c.Title, Detail: c.Source, Tool: c.Tool, Choices: c.Choices, FreeText: c.FreeText, Whole: true}
+func plainRequest(c card.Card) (_ inbox.PlainRequest, ok bool) {
+	r := inbox.PlainRequest{Text: c.Title, Detail: c.Source, Tool: c.Tool, Choices: c.Choices, FreeText: c.FreeText, Whole: true}
 	for _, b := range c.Blocks {
 		switch {
 		case b.Label == card.CommandLabel && c.Type == card.Approval && r.Command == "":
@@ -103,6 +103,11 @@ func plainRequest(c card.Card) (_ skald.Request, ok bool) {
 		plainType = card.Question
 	}
 	return r, !needsCard && c.Type == plainType
+}
+
+// firstAnswer is the part of an answer that every release reads.
+func firstAnswer(shown card.Card, a inbox.Answer) *skald.Answer {
+	return &skald.Answer{Approved: a.Yes && shown.Type == card.Approval, Text: a.Text, From: a.From, Cut: a.Cut}
 }
 
 func paragraphs(texts ...string) (joined string) {

@@ -78,14 +78,14 @@ func writeOutbox(path string, s inbox.Snapshot) error {
 }
 
 // keepOutbox makes an inbox continue from the file of the outbox, if there is a place for one and it has not yet.
-func (s *server) keepOutbox(in *skald.Inbox, dir string) {
+func (s *server) keepOutbox(n *session, dir string) {
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
 	path := s.place.outboxPath(dir)
-	if path == "" || s.outboxOf == in {
+	if path == "" || s.outboxOf == n {
 		return
 	}
-	s.outboxOf = in
+	s.outboxOf = n
 	s.outboxFile = path
 	last, err := readOutbox(path)
 	if errors.Is(err, errDamagedOutbox) {
@@ -97,7 +97,7 @@ func (s *server) keepOutbox(in *skald.Inbox, dir string) {
 	if err != nil { // the file may hold notifications, so nothing replaces it
 		write = func(inbox.Snapshot) error { return err }
 	}
-	inbox.Of(in).Keep(last, write)
+	n.inbox.Keep(last, write)
 }
 
 // firstSendingWait bounds [server.awaitFirstSending].
@@ -106,13 +106,13 @@ const firstSendingWait = 3 * time.Second
 // awaitFirstSending holds back the reply to the first queued notification of a process until it has left. That caller
 // has probably started the process, and systemd or a container may end both together. The notification would then wait
 // for the next command, although the relay can be reached.
-func (s *server) awaitFirstSending(ctx context.Context, in *skald.Inbox) {
+func (s *server) awaitFirstSending(ctx context.Context, n *session) {
 	if s.hasQueued.Swap(true) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstSendingWait)
 	defer cancel()
-	for inbox.Of(in).Outbox().Waiting > 0 {
+	for n.inbox.Outbox().Waiting > 0 {
 		if backoff.Sleep(ctx, 10*time.Millisecond) != nil {
 			return
 		}
@@ -127,7 +127,7 @@ func (s *server) outboxHasWork() bool {
 	if current == nil {
 		return false
 	}
-	status := inbox.Of(current.inbox).Outbox()
+	status := current.inbox.Outbox()
 	return status.Waiting > 0 || status.Repeating > 0
 }
 
@@ -140,8 +140,8 @@ type Outbox struct {
 	CheckIns []string `json:",omitempty"`
 }
 
-func (s *server) outbox(in *skald.Inbox) *Outbox {
-	o := &Outbox{OutboxStatus: inbox.Of(in).Outbox(), CheckIns: s.checkIns.retrying()}
+func (s *server) outbox(n *session) *Outbox {
+	o := &Outbox{OutboxStatus: n.inbox.Outbox(), CheckIns: s.checkIns.retrying()}
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
 	damaged := s.outboxFile + damagedSuffix

@@ -30,7 +30,7 @@ func (s *server) pair(ctx context.Context, c caller, call wireCall) (wireReply, 
 	if err != nil || call.ConnectOnly {
 		return wireReply{}, err
 	}
-	if _, taken := s.byName(n.inbox, call.Name); taken && call.Name != "" {
+	if _, taken := s.byName(n, call.Name); taken && call.Name != "" {
 		return wireReply{}, fmt.Errorf("a phone is called %q already: choose another name, or give --replace instead of --name", call.Name)
 	}
 	for len(n.pairings) > 0 {
@@ -53,7 +53,7 @@ func (s *server) pair(ctx context.Context, c caller, call wireCall) (wireReply, 
 		break
 	}
 	if call.Replacing {
-		err = s.offerReplacement(ctx, c, n.inbox, key, call.Name == "")
+		err = s.offerReplacement(ctx, c, n, key, call.Name == "")
 	}
 	return wireReply{Phone: s.name(key)}, err
 }
@@ -74,8 +74,8 @@ func (s *server) keepAppURL(settings Settings) error {
 
 // offerReplacement removes the phone that the caller names as the predecessor of a new one. A phone that has
 // lost its storage has new keys, so only a person can tell that it is the same.
-func (s *server) offerReplacement(ctx context.Context, c caller, inbox *skald.Inbox, key skald.PublicKey, takeName bool) error {
-	others := slices.DeleteFunc(s.phones(inbox), func(p Phone) bool { return p.Key == key })
+func (s *server) offerReplacement(ctx context.Context, c caller, n *session, key skald.PublicKey, takeName bool) error {
+	others := slices.DeleteFunc(s.phones(n), func(p Phone) bool { return p.Key == key })
 	if len(others) == 0 {
 		return nil
 	}
@@ -90,8 +90,8 @@ func (s *server) offerReplacement(ctx context.Context, c caller, inbox *skald.In
 	if !slices.ContainsFunc(others, func(p Phone) bool { return p.Name == old }) {
 		return nil
 	}
-	_, err := s.remove(ctx, inbox, old)
-	if _, still := s.byName(inbox, old); still || !takeName {
+	_, err := s.remove(ctx, n, old)
+	if _, still := s.byName(n, old); still || !takeName {
 		return err
 	}
 	return errors.Join(err, s.changeConfig(func(c *config) { c.Names[key] = old }))
@@ -108,7 +108,7 @@ func (s *server) setPairing(to bool) bool {
 
 // admit shows a code and returns the phone that has come in with it.
 func (s *server) admit(ctx context.Context, c caller, n *session, name string) (key skald.PublicKey, err error) {
-	agent := n.inbox.Agent()
+	agent := n.skald.Agent()
 	window, err := agent.StartShortPairing(ctx, 0)
 	if err != nil {
 		return key, err
@@ -143,7 +143,7 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 			return key, err
 		}
 		// A phone that has logged out has left its passkey in the settings.
-		if err := s.pin(n.inbox, key, nil); err != nil {
+		if err := s.pin(n, key, nil); err != nil {
 			return key, err
 		}
 	}

@@ -73,8 +73,8 @@ func (c Client) RemovePasskey(ctx context.Context, phone string) error {
 	return err
 }
 
-func (s *server) addPasskey(ctx context.Context, c caller, in *skald.Inbox, call wireCall) (wireReply, error) {
-	options, err := s.options(c, in, call)
+func (s *server) addPasskey(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
+	options, err := s.options(c, n, call)
 	if err != nil {
 		return wireReply{}, err
 	}
@@ -85,23 +85,23 @@ func (s *server) addPasskey(ctx context.Context, c caller, in *skald.Inbox, call
 		return wireReply{}, err
 	}
 	c.reply(wireReply{Phone: call.PasskeyOf})
-	a, err := inbox.Of(in).Ask(ctx, inbox.Request{Options: options, Card: enrolmentCard, Confirm: true})
+	a, err := n.inbox.Ask(ctx, inbox.Request{Options: options, Card: enrolmentCard, Confirm: true})
 	if err != nil {
 		return wireReply{}, err
 	}
 	if !a.Yes {
-		inbox.Of(in).Confirm(a, inbox.Taken)
+		n.inbox.Confirm(a, inbox.Taken)
 		return wireReply{}, fmt.Errorf("declined on %s", call.PasskeyOf)
 	}
 	err = c.confirmPasskey(ctx, Enrolment{Digits: a.Passkey.Digits(), Origin: a.Passkey.Origin, Replaces: s.passkey(a.From) != nil})
 	if err == nil {
-		err = s.pin(in, a.From, &Passkey{Key: *a.Passkey, AddedAt: time.Now().UTC().Truncate(time.Second)})
+		err = s.pin(n, a.From, &Passkey{Key: *a.Passkey, AddedAt: time.Now().UTC().Truncate(time.Second)})
 	}
 	if err != nil {
-		inbox.Of(in).Confirm(a, inbox.Late)
+		n.inbox.Confirm(a, inbox.Late)
 		return wireReply{}, err
 	}
-	inbox.Of(in).Confirm(a, inbox.Taken)
+	n.inbox.Confirm(a, inbox.Taken)
 	return wireReply{}, nil
 }
 
@@ -130,15 +130,15 @@ func (c caller) confirmPasskey(ctx context.Context, e Enrolment) error {
 	return errors.New("the digits were not confirmed, so the passkey is not added")
 }
 
-func (s *server) removePasskey(in *skald.Inbox, name string) error {
-	p, ok := s.byName(in, name)
+func (s *server) removePasskey(n *session, name string) error {
+	p, ok := s.byName(n, name)
 	switch {
 	case !ok:
 		return fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 	case p.Passkey == nil:
 		return fmt.Errorf("%s has no passkey", name)
 	}
-	return s.pin(in, p.Key, nil)
+	return s.pin(n, p.Key, nil)
 }
 
 // passkey returns nil for a phone that has none.
@@ -149,14 +149,14 @@ func (s *server) passkey(phone skald.PublicKey) *Passkey {
 }
 
 // pin stores a phone's passkey, or removes it if pinned is nil, and then tells the inbox.
-func (s *server) pin(in *skald.Inbox, phone skald.PublicKey, pinned *Passkey) error {
+func (s *server) pin(n *session, phone skald.PublicKey, pinned *Passkey) error {
 	s.passkeysMu.Lock()
 	defer s.passkeysMu.Unlock()
 	if pinned == nil && s.passkey(phone) == nil {
 		return nil
 	}
 	if pinned != nil {
-		if err := s.checkOwner(in, phone, pinned.Key); err != nil {
+		if err := s.checkOwner(n, phone, pinned.Key); err != nil {
 			return err
 		}
 	}
@@ -167,14 +167,14 @@ func (s *server) pin(in *skald.Inbox, phone skald.PublicKey, pinned *Passkey) er
 		maps.DeleteFunc(all, func(_ skald.PublicKey, p *Passkey) bool { return p == nil })
 		c.Passkeys = all
 	})
-	s.loadPasskeys(in)
+	s.loadPasskeys(n)
 	return err
 }
 
 // checkOwner refuses a passkey whose phone has been removed meanwhile, or that another phone has too.
-func (s *server) checkOwner(in *skald.Inbox, phone skald.PublicKey, key passkey.Key) error {
+func (s *server) checkOwner(n *session, phone skald.PublicKey, key passkey.Key) error {
 	isPaired := false
-	for _, p := range s.phones(in) {
+	for _, p := range s.phones(n) {
 		if p.Key == phone {
 			isPaired = true
 		} else if p.Passkey != nil && bytes.Equal(p.Passkey.PublicKey, key.PublicKey) {
@@ -188,9 +188,9 @@ func (s *server) checkOwner(in *skald.Inbox, phone skald.PublicKey, key passkey.
 }
 
 // loadPasskeys gives the inbox the passkeys of the settings.
-func (s *server) loadPasskeys(in *skald.Inbox) {
-	phones := s.phones(in)
-	inbox.Of(in).Update(func(m *inbox.Machine, _ time.Time) {
+func (s *server) loadPasskeys(n *session) {
+	phones := s.phones(n)
+	n.inbox.Update(func(m *inbox.Machine, _ time.Time) {
 		for _, p := range phones {
 			if p.Passkey == nil {
 				m.SetPasskey(p.Key, nil)

@@ -47,33 +47,33 @@ func (s *server) name(key skald.PublicKey) string {
 func (c config) name(key skald.PublicKey) string { return cmp.Or(c.Names[key], "phone-"+key.Hex()[:8]) }
 
 // nameByHello names a phone that has no name yet. A phone can neither rename itself nor take another's name.
-func (s *server) nameByHello(inbox *skald.Inbox, key skald.PublicKey, d skald.DeviceInfo) {
+func (s *server) nameByHello(n *session, key skald.PublicKey, d skald.DeviceInfo) {
 	if s.named(key) {
 		return
 	}
 	own := []rune(cmp.Or(terminal.SanitizeLine(d.Name), terminal.SanitizeLine(d.Model), "phone"))
 	base := strings.TrimSpace(string(own[:min(len(own), MaxName)]))
 	name := base
-	for n := 2; ; n++ {
-		if p, taken := s.byName(inbox, name); !taken || p.Key == key {
+	for suffix := 2; ; suffix++ {
+		if p, taken := s.byName(n, name); !taken || p.Key == key {
 			break
 		}
-		name = fmt.Sprintf("%s %d", base, n)
+		name = fmt.Sprintf("%s %d", base, suffix)
 	}
 	if err := s.changeConfig(func(c *config) { c.Names[key] = name }); err != nil {
 		slog.Warn("a phone stays without a name", "error", err)
 	}
 }
 
-func (s *server) phones(inbox *skald.Inbox) (phones []Phone) {
-	for _, p := range inbox.Phones() {
+func (s *server) phones(n *session) (phones []Phone) {
+	for _, p := range n.skald.Phones() {
 		phones = append(phones, Phone{Name: s.name(p.Key), Key: p.Key, PairedAt: p.PairedAt, Passkey: s.passkey(p.Key)})
 	}
 	return phones
 }
 
-func (s *server) byName(inbox *skald.Inbox, name string) (Phone, bool) {
-	phones := s.phones(inbox)
+func (s *server) byName(n *session, name string) (Phone, bool) {
+	phones := s.phones(n)
 	if i := slices.IndexFunc(phones, func(p Phone) bool { return p.Name == name }); i >= 0 {
 		return phones[i], true
 	}
@@ -81,24 +81,24 @@ func (s *server) byName(inbox *skald.Inbox, name string) (Phone, bool) {
 }
 
 // remove revokes a phone here at once, and then waits for the relay to confirm it.
-func (s *server) remove(ctx context.Context, inbox *skald.Inbox, name string) (wireReply, error) {
-	p, ok := s.byName(inbox, name)
+func (s *server) remove(ctx context.Context, n *session, name string) (wireReply, error) {
+	p, ok := s.byName(n, name)
 	if !ok {
 		return wireReply{}, fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 	}
-	err := inbox.Agent().Revoke(ctx, p.Key)
-	if _, still := s.byName(inbox, name); still {
+	err := n.skald.Agent().Revoke(ctx, p.Key)
+	if _, still := s.byName(n, name); still {
 		return wireReply{}, err
 	}
-	if err := s.pin(inbox, p.Key, nil); err != nil {
+	if err := s.pin(n, p.Key, nil); err != nil {
 		return wireReply{}, err
 	}
 	if err := s.changeConfig(func(c *config) { delete(c.Names, p.Key) }); err != nil {
 		return wireReply{}, err
 	}
 	if err != nil {
-		if err = inbox.Connect(ctx); err == nil {
-			err = inbox.Agent().Revoke(ctx, p.Key)
+		if err = n.skald.Connect(ctx); err == nil {
+			err = n.skald.Agent().Revoke(ctx, p.Key)
 		}
 	}
 	if err != nil {

@@ -51,7 +51,7 @@ type wireCall struct {
 	Network *Network `json:",omitempty"`
 
 	// opAsk has a Request or a Card. A Card is never cut.
-	Request      skald.Request      `json:",omitzero"`
+	Request      inbox.PlainRequest `json:",omitzero"`
 	Card         *card.Card         `json:",omitempty"`
 	Notification inbox.Notification `json:",omitzero"`
 	Alarms       *wireAlarms        `json:",omitempty"`

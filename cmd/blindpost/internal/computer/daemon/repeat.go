@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"blindpost/internal/inbox"
 	"blindpost/shared/base/backoff"
 )
 
@@ -44,7 +45,7 @@ func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
 			err = context.Cause(ctx)
 		}
 		if mayHaveLeft && err != nil {
-			err = unconfirmed{err}
+			err = inbox.MarkUnknown(err)
 		}
 		return r, err
 	}
@@ -88,11 +89,11 @@ func (c Client) attempt(ctx context.Context, call wireCall) (wireReply, error) {
 	outcomeUnknown := call.Op == opNotify && (err != nil || errors.Is(failed, ErrUnknown))
 	switch {
 	case interrupted && outcomeUnknown:
-		return wireReply{}, unconfirmed{context.Cause(ctx)}
+		return wireReply{}, inbox.MarkUnknown(context.Cause(ctx))
 	case interrupted && (call.Op == opAsk || !r.Done):
 		return wireReply{}, context.Cause(ctx)
 	case err != nil && outcomeUnknown:
-		return wireReply{}, unconfirmed{err}
+		return wireReply{}, inbox.MarkUnknown(err)
 	case err != nil:
 		return wireReply{}, err
 	case errors.Is(failed, ErrTooLarge) && call.Op == opAsk && conn.protocol == firstProtocol:

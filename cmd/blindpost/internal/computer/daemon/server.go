@@ -58,9 +58,9 @@ type server struct {
 	// callsChanged wakes watch.
 	callsChanged chan struct{}
 
-	// outboxMu guards the inbox that has the file of the outbox, that file, and why it cannot be used.
+	// outboxMu guards the session that has the file of the outbox, that file, and why it cannot be used.
 	outboxMu   sync.Mutex
-	outboxOf   *skald.Inbox
+	outboxOf   *session
 	outboxFile string
 	outboxErr  error
 	// hasQueued says that a caller has queued a notification.
@@ -268,7 +268,7 @@ func (s *server) route(n Network) {
 	alone := s.calls == 1
 	s.mu.Unlock()
 	if differs && alone && session != nil {
-		session.inbox.Agent().Reconnect()
+		session.skald.Agent().Reconnect()
 	}
 }
 

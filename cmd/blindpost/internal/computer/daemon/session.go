@@ -6,12 +6,16 @@ import (
 	"errors"
 	"net/http"
 
+	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
 )
 
 // session is a running inbox, for one set of settings.
 type session struct {
-	inbox    *skald.Inbox
+	// inbox takes the calls. skald runs it, and has its connection and its phones.
+	inbox *inbox.Service
+	skald *skald.Inbox
+
 	stop     func() // returns when the state is unused
 	pairings chan skald.PairingRequest
 	hellos   chan skald.PublicKey
@@ -26,7 +30,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 	}
 	dial = skald.DialOptions{HTTPClient: &http.Client{Transport: ownRelayFirst{settings.Relay, router{s.routes, dial.TLSConfig}}}}
 	n := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16), attempts: make(chan error, 1)}
-	n.inbox, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
+	n.skald, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
 		SharedIdentity: s.place.secret != nil,
 		URL:            settings.Relay, PublicURL: settings.PublicURL,
 		Config: skald.Config{Store: s.store, Dial: dial, OnEvent: func(_ context.Context, e skald.Event) { s.handle(n, e) }},
@@ -34,9 +38,10 @@ func (s *server) connect(settings Settings) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.rememberFeatures(n.inbox)
-	s.loadPasskeys(n.inbox)
-	s.keepOutbox(n.inbox, "")
+	n.inbox = inbox.Of(n.skald)
+	s.rememberFeatures(n)
+	s.loadPasskeys(n)
+	s.keepOutbox(n, "")
 	ctx, cancel := context.WithCancel(s.ctx)
 	ended := make(chan struct{})
 	n.stop = func() {
@@ -45,7 +50,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 	}
 	s.tasks.Go(func() {
 		defer close(ended)
-		if err := n.inbox.Run(ctx); errors.Is(err, skald.ErrReplaced) {
+		if err := n.skald.Run(ctx); errors.Is(err, skald.ErrReplaced) {
 			s.stop(errDisplaced)
 		} else if err != nil {
 			s.stop(err) // the next caller starts afresh
@@ -67,7 +72,7 @@ func (s *server) handle(n *session, e skald.Event) {
 	case skald.Message:
 		var h skald.Hello
 		if e.Payload.Kind == skald.KindHello && e.Payload.Decode(&h) == nil {
-			s.nameByHello(n.inbox, e.From, h.Device)
+			s.nameByHello(n, e.From, h.Device)
 			offer(n.hellos, e.From)
 		}
 	}
@@ -81,7 +86,7 @@ func offer[T any](c chan<- T, v T) {
 	}
 }
 
-func (s *server) inbox() (*skald.Inbox, error) {
+func (s *server) currentSession() (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -90,7 +95,7 @@ func (s *server) inbox() (*skald.Inbox, error) {
 	case s.session == nil:
 		return nil, ErrNotPaired
 	}
-	return s.session.inbox, nil
+	return s.session, nil
 }
 
 // sessionFor returns a connected session with these settings. New ones are kept only if they reach the relay.
@@ -104,7 +109,7 @@ func (s *server) sessionFor(ctx context.Context, settings Settings) (*session, e
 	s.switching = !same && alone
 	s.mu.Unlock()
 	if same {
-		return old, old.inbox.Connect(ctx)
+		return old, old.skald.Connect(ctx)
 	}
 	if !alone {
 		return nil, errors.New("the settings cannot change while requests are open")
@@ -117,7 +122,7 @@ func (s *server) sessionFor(ctx context.Context, settings Settings) (*session, e
 		s.switching = false
 	}()
 	if old != nil {
-		if settings.Relay != stored.Relay && len(old.inbox.Phones()) > 0 {
+		if settings.Relay != stored.Relay && len(old.skald.Phones()) > 0 {
 			return nil, &Failure{Text: "the paired phones use " + stored.Relay + ": remove them first (`blindpost phones`), or keep them with `blindpost move`"}
 		}
 		old.stop()
@@ -155,7 +160,7 @@ func (s *server) adopt(ctx context.Context, n *session, settings Settings) error
 		})
 	}
 	f := unreachable(attempt)
-	if f.NotAdmitted && len(n.inbox.Phones()) == 0 {
+	if f.NotAdmitted && len(n.skald.Phones()) == 0 {
 		_ = s.changeConfig(func(c *config) { c.RefusedBy = settings.Relay }) // it only improves later messages
 	}
 	return f

@@ -89,8 +89,8 @@ func (s server) ask(ctx context.Context, req *sdk.CallToolRequest, q question) (
 	if token := req.Params.GetProgressToken(); token != nil {
 		go reportProgress(ctx, req.Session, token)
 	}
-	asked := daemon.Question{Text: q.Question, Detail: q.Detail, Choices: q.Choices, FreeText: !q.Approval, Source: source(req)}
-	given, err := s.Client().Ask(ctx, asked, daemon.Options{
+	asked := inbox.PlainRequest{Text: q.Question, Detail: q.Detail, Choices: q.Choices, FreeText: !q.Approval}
+	given, err := s.Client().AskAs(ctx, source(req), asked, daemon.Options{
 		Timeout: time.Duration(q.Timeout) * time.Second,
 		Warn:    func(w daemon.Warning) { a.Warnings = append(a.Warnings, w.Text) },
 	})
