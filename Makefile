@@ -1,7 +1,7 @@
 # Blindpost. `make help` lists the main targets; the others are in mk/. Every target installs
 # what it needs. `make run`, `make demo` and `make test` need nothing but Go.
 
-GO      ?= go
+export GO ?= go
 BIN     := bin/blindpost
 VERSION ?= $(shell packaging/version)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(shell packaging/commit)
@@ -36,7 +36,7 @@ demo: build ## show a relay, an agent and two phones at work, with over 30 check
 	$(BIN) demo
 
 build: ## build bin/blindpost, with the Lambda functions inside it
-	GO='$(GO)' packaging/build $(BIN) -ldflags '$(LDFLAGS)'
+	packaging/build $(BIN) -ldflags '$(LDFLAGS)'
 
 # What `make test` leaves to test-slow and test-mutations: tests that build a binary, and those
 # that take several seconds of processor time.

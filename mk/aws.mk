@@ -22,7 +22,7 @@ test-functions: ## the conformance suites through the functions, over emulators 
 RIE := github.com/aws/aws-lambda-runtime-interface-emulator/cmd/aws-lambda-rie@v0.0.0-20261030222936-bef5c4ba774d
 test-aws: ## the compiled functions behind `serve --lambda`, over emulators of AWS: the conformance suites, faults, order, cold start; needs cargo
 	./.ci/standins/dynamo install
-	@test -x .tools/aws-lambda-rie || GOBIN=$(CURDIR)/.tools $(GO) install $(RIE)
+	@.ci/tool go $(RIE)
 	$(GO) test -tags aws -count=1 -timeout 25m -parallel 4 $(SHORT) ./shared/proof/localaws
 
 try-aws: build ## the functions and emulators of AWS on this machine, for `bin/blindpost serve --lambda http://127.0.0.1:3001`; needs cargo

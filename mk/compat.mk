@@ -3,7 +3,7 @@ COMPAT ?=
 
 .PHONY: test-compat
 test-compat: ## this tree against the releases, see docs/compatibility.md; COMPAT=API for one part; needs the history of git, Node and cargo
-	@test -x .tools/apidiff || GOBIN=$(CURDIR)/.tools $(GO) install $(APIDIFF)
+	@.ci/tool go $(APIDIFF)
 	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' -count=1 -timeout 20m
 
 .PHONY: test-upgrade
@@ -15,6 +15,4 @@ test-upgrade: $(addprefix bin/old/,$(COMMITS)) ## the binaries of old COMMITS wr
 	$(GO) test ./shared/proof/upgrade -count=1
 
 bin/old/%:
-	mkdir -p $@.src && git archive $* | tar -xC $@.src
-	$(GO) build -C $@.src -tags noaws -buildvcs=false -ldflags '-s -w' -o $(CURDIR)/$@ ./cmd/blindpost
-	rm -r $@.src
+	.ci/release $@ $* -tags noaws

@@ -13,17 +13,14 @@ deploy: ## deploy to AWS with the CDK, and verify the relay; settings in ARGS='-
 	$(PROFILE) $(DEPLOY_WITH) deploy -c blindpost-deploying=true $(if $(call option,outputs-file),,--outputs-file $(OUTPUTS)) $(ARGS)
 	@$(PROFILE) infra/verify bin/deploy/blindpost $(OUTPUTS)
 
-MINISTACK_VERSION := 1.5.33
-MINISTACK := $(CURDIR)/.tools/ministack-$(MINISTACK_VERSION)
+MINISTACK := $(CURDIR)/.tools/ministack
 UNPACKED := $(CURDIR)/bin/deploy-test
 
 test-deploy: ## deploy into ministack, an AWS emulator, with the CDK and from a release archive, with and without faults; needs Linux, Node, Python 3.10 or later, and root or user namespaces
-	@test -f $(MINISTACK)/installed-2 || { python3 -m venv $(MINISTACK) && \
-	  $(MINISTACK)/bin/python -m pip install -q --disable-pip-version-check ministack==$(MINISTACK_VERSION) airspeed==0.7.1 cbor2==6.3.0 && \
-	  touch $(MINISTACK)/installed-2; }
+	@.ci/tool venv ministack ministack==1.5.33 airspeed==0.7.1 cbor2==6.3.0
 	./.ci/infra install cdk
 	$(GO) build -tags cdk -o /dev/null ./infra
 	RELEASE_FOLDER=$(UNPACKED) ARCHIVES_ONLY=1 ./packaging/release linux/$$($(GO) env GOHOSTARCH) >/dev/null
 	tar -C $(UNPACKED) --strip-components 1 -xzf $(UNPACKED)/*.tar.gz
 	$(GO) test -tags others -count=1 -timeout 25m -parallel 5 -v ./infra/internal/deploytest -args \
-	  -python $(MINISTACK)/bin/python -cdk $(CURDIR)/.tools/infra/node_modules/.bin/cdk -blindpost $(UNPACKED)/blindpost
+	  -python $(MINISTACK)/bin/python -cdk $(CURDIR)/.tools/cdk/node_modules/.bin/cdk -blindpost $(UNPACKED)/blindpost

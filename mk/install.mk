@@ -4,7 +4,6 @@
 install uninstall: export PREFIX := $(PREFIX)
 install uninstall: export BINDIR := $(BINDIR)
 install uninstall: export DESTDIR := $(DESTDIR)
-install uninstall: export GO := $(GO)
 
 # sudo often has no Go on its PATH. It then installs what `make build` has left.
 install: $(if $(shell command -v $(GO)),build) ## install the binary into Go's bin folder, as root into /usr/local/bin; or set BINDIR, PREFIX, DESTDIR
@@ -19,7 +18,7 @@ test-install: ## clone the last commit, install it outside the clone and run the
 # The AWS SDK is most of the compiler's work, and has no part in what differs between systems.
 CROSS_TAGS ?= noaws
 cross: ## build and vet the binary for Windows and macOS; with AWS too: CROSS_TAGS=
-	GO='$(GO)' packaging/cross '$(CROSS_TAGS)' windows/amd64 darwin/arm64
+	packaging/cross '$(CROSS_TAGS)' windows/amd64 darwin/arm64
 
 .PHONY: test-wine test-tailscale
 test-wine: build ## the Windows binary under Wine: pair, ask, notify, run, hook and doctor; needs root on Debian for amd64

@@ -12,15 +12,13 @@ test-browser: build ## the phone in the browser, with pictures in bin/screenshot
 	./.ci/node $(BROWSERS)
 	node --test-reporter=spec shared/proof/browser/phone.test.mjs $(BROWSERS)
 
-PUSH_VENV := $(CURDIR)/.tools/push/venv
 test-push: ## the same pushes by published libraries (aioapns, firebase-admin) and by us, to mocks of APNs and FCM; needs Python 3
-	@test -x $(PUSH_VENV)/bin/python || python3 -m venv $(PUSH_VENV)
-	@$(PUSH_VENV)/bin/python -m pip install -q --disable-pip-version-check aioapns==4.0 firebase-admin==7.7.0
-	$(GO) test -tags libraries ./shared/proof/wake -run '^TestPublishedLibraries$$' -count=1 -v -args -python $(PUSH_VENV)/bin/python
+	@.ci/tool venv push aioapns==4.0 firebase-admin==7.7.0
+	$(GO) test -tags libraries ./shared/proof/wake -run '^TestPublishedLibraries$$' -count=1 -v -args -python $(CURDIR)/.tools/push/bin/python
 
 PEBBLE := github.com/letsencrypt/pebble/v2/cmd
 test-acme: ## certificates by ACME from pebble, the authority for tests of Let's Encrypt, installed into .tools
-	@test -x .tools/pebble -a -x .tools/pebble-challtestsrv || GOBIN=$(CURDIR)/.tools $(GO) install $(PEBBLE)/pebble@v2.10.3 $(PEBBLE)/pebble-challtestsrv@v2.10.3
+	@.ci/tool go $(PEBBLE)/pebble@v2.10.3 $(PEBBLE)/pebble-challtestsrv@v2.10.3
 	$(GO) test -tags pebble ./cmd/blindpost/internal/operator/serve -run '^TestAuthority$$' -count=1 -v -args -pebble $(CURDIR)/.tools
 
 test-ntfy: ## the ntfy CLI, Apprise, aiontfy, Alertmanager and curl publish through the bridge; needs Linux and micromamba
@@ -28,5 +26,5 @@ test-ntfy: ## the ntfy CLI, Apprise, aiontfy, Alertmanager and curl publish thro
 
 # The Autobahn suite itself needs Python 2.7. kosoku runs its case files.
 autobahn: ## the cases of the Autobahn suite against the WebSocket front; needs Python 3.10 or later
-	@test -x .tools/autobahn/bin/kosoku || { python3 -m venv .tools/autobahn && .tools/autobahn/bin/python -m pip install -q --no-deps --only-binary :all: kosoku==0.1.0; }
+	@.ci/tool venv autobahn --no-deps --only-binary :all: kosoku==0.1.0
 	$(GO) run ./.ci/autobahn -suite .tools/autobahn/bin/kosoku

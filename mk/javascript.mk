@@ -14,8 +14,7 @@ JS_SOURCE = $(filter-out shared/proof/% %.test.js %.test.mjs %.test.cjs,$(JS_CHE
 # in which the unchecked ones are marked, and from which the tools' packages can be imported.
 .PHONY: lint-javascript test-page
 lint-javascript: ## ESLint, and tsc --checkJs for what is no test; needs Node 20 or later
-	@[ "$$(cat $(JS_TOOLS)/installed 2>/dev/null)" = "$(JS_LINTERS)" ] || { mkdir -p $(JS_TOOLS) && cd $(JS_TOOLS) && \
-	  npm install --prefix . --save-exact --ignore-scripts --no-audit --no-fund $(JS_LINTERS) && echo "$(JS_LINTERS)" >installed; }
+	@.ci/tool npm javascript-lint $(JS_LINTERS)
 	@set -e; copy=$$(mktemp -d); trap 'rm -rf "$$copy"' EXIT; \
 	  tar cf - $(JS_FILES) | tar xf - -C "$$copy"; \
 	  for f in $(wildcard $(JS_UNCHECKED)); do { echo '// @ts-nocheck'; cat $$f; } >"$$copy/$$f"; done; \

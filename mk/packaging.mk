@@ -8,7 +8,7 @@ publish: ## upload dist/ as the GitHub release of the tag TAG; needs gh
 	./packaging/publish '$(TAG)'
 
 lint-workflows: ## check the release workflow with actionlint, which is installed into .tools
-	@test -x .tools/actionlint || GOBIN=$(CURDIR)/.tools $(GO) install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+	@.ci/tool go github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 	.tools/actionlint .github/workflows/*.yml
 
 test-packages: ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; needs Node, and root on Debian

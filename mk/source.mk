@@ -11,15 +11,15 @@ vet: ## go vet with every build tag, staticcheck, dead code; installs the tools 
 	$(GO) vet ./...
 	$(GO) vet -tags $(TAGS) ./...
 	$(GO) vet -tags cdk ./infra/...
-	@test -x .tools/staticcheck || GOBIN=$(CURDIR)/.tools $(GO) install honnef.co/go/tools/cmd/staticcheck@v0.8.2
+	@.ci/tool go honnef.co/go/tools/cmd/staticcheck@v0.8.2
 	.tools/staticcheck -tags $(TAGS) ./...
-	@test -x .tools/deadcode || GOBIN=$(CURDIR)/.tools $(GO) install golang.org/x/tools/cmd/deadcode@v0.52.0
+	@.ci/tool go golang.org/x/tools/cmd/deadcode@v0.52.0
 	@# Go compiles an example without output and never runs it.
 	@dead=$$(.tools/deadcode -test -tags $(TAGS) ./...) || exit 1; \
 	  if printf '%s\n' "$$dead" | grep -v ': unreachable func: Example_' | grep .; then exit 1; fi
 
 lint: ## run golangci-lint, which is installed into .tools
-	@test -x .tools/golangci-lint || GOBIN=$(CURDIR)/.tools $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+	@.ci/tool go github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 	.tools/golangci-lint run ./...
 	.tools/golangci-lint run --build-tags cdk ./infra/...
 
@@ -28,5 +28,5 @@ settings: ## write docs/settings.md and docs/commands.md from the declarations
 	$(GO) test ./cmd/blindpost -run '^TestCommandsPage$$' -count=1 -args -write
 
 generate: settings ## write those pages and the protobuf code; needs protoc
-	@test -x .tools/protoc-gen-go || GOBIN=$(CURDIR)/.tools $(GO) install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
+	@.ci/tool go google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 	PATH="$(CURDIR)/.tools:$$PATH" $(GO) generate ./shared/...

@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 )
 
@@ -51,7 +50,8 @@ type tree struct{ name, dir string }
 
 var (
 	current = tree{"current", must(filepath.Abs("../../.."))}
-	// cache keeps the releases and what is built from them. The dot hides it from tests that walk the tree.
+	// cache holds what each run makes anew. The dot hides it from tests that walk the tree.
+	// What is kept has a path below it too, which keptPath translates.
 	cache = filepath.Join(current.dir, "bin", ".compat")
 )
 
@@ -64,52 +64,6 @@ func eachRelease(t *testing.T, test func(t *testing.T, r release, old tree)) {
 			test(t, r, r.checkout(t))
 		})
 	}
-}
-
-func (r release) checkout(t *testing.T) tree {
-	t.Helper()
-	dir := filepath.Join(cache, r.commit, "src")
-	return tree{r.commit, produce(t, dir, true, func(to string) error {
-		archive := to + ".tar"
-		defer os.Remove(archive)
-		if _, err := current.run("git", "archive", "-o", archive, r.commit); err != nil {
-			return fmt.Errorf("the release is not in the history of git (a shallow clone needs `git fetch --unshallow`): %w", err)
-		}
-		if err := os.Mkdir(to, 0o700); err != nil {
-			return err
-		}
-		_, err := current.run("tar", "-xf", archive, "-C", to)
-		return err
-	})}
-}
-
-var produced sync.Map // by path: a func() error that runs once
-
-func produce(t *testing.T, path string, keep bool, write func(to string) error) string {
-	t.Helper()
-	if _, err := produceOnce(path, keep, write); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-// produceOnce makes a file or folder once per run, or once for all runs if keep is set. What an
-// interrupted run has left half done is never taken for complete.
-func produceOnce(path string, keep bool, write func(to string) error) (string, error) {
-	once, _ := produced.LoadOrStore(path, sync.OnceValue(func() error {
-		if _, err := os.Stat(path); err == nil && keep {
-			return nil
-		}
-		partial := path + ".partial"
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.RemoveAll(partial), os.RemoveAll(path)); err != nil {
-			return err
-		}
-		if err := write(partial); err != nil {
-			return err
-		}
-		return os.Rename(partial, path)
-	}))
-	return path, once.(func() error)()
 }
 
 // run returns the standard output of a program that has to succeed.
