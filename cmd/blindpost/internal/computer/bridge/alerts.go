@@ -4,77 +4,159 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
+	"strconv"
 	"strings"
+
+	"blindpost/internal/rawjson"
 )
 
 // alertTemplates are the values of ?template= that the bridge knows. Both programs send Alertmanager's webhook.
 var alertTemplates = []string{"alertmanager", "grafana"}
 
+const (
+	resolved = "resolved"
+	// maxNames is how many names of alerts a title has.
+	maxNames = 3
+	// maxLabels is how many labels describe an alert without annotations.
+	maxLabels = 1000
+)
+
+var errNoWebhook = refuse(codeJSON, "with this template the body must be the JSON of Alertmanager's or Grafana's webhook")
+
 // webhook is the body of Alertmanager's and Grafana's webhooks.
 type webhook struct {
-	Status    string  `json:"status"`
-	Alerts    []alert `json:"alerts"`
-	Truncated int     `json:"truncatedAlerts"`
+	status string
+	// alerts is JSON, because only one alert at a time is decoded.
+	alerts    string
+	truncated int
 	// Grafana adds a text of its own, which is all that its older alerting sends.
-	Title   string `json:"title"`
-	Message string `json:"message"`
-	RuleURL string `json:"ruleUrl"`
+	title, message, ruleURL string
+}
+
+func readWebhook(body string) (hook webhook) {
+	for name, value := range rawjson.Members(body) {
+		switch strings.ToLower(name) {
+		case "status":
+			hook.status = rawjson.Text(value)
+		case "alerts":
+			hook.alerts = value
+		case "truncatedalerts":
+			hook.truncated, _ = strconv.Atoi(value) // without a number nothing is missing
+		case "title":
+			hook.title = rawjson.Text(value)
+		case "message":
+			hook.message = rawjson.Text(value)
+		case "ruleurl":
+			hook.ruleURL = rawjson.Text(value)
+		}
+	}
+	return hook
 }
 
 type alert struct {
-	Status       string            `json:"status"`
-	Labels       map[string]string `json:"labels"`
-	Annotations  map[string]string `json:"annotations"`
-	GeneratorURL string            `json:"generatorURL"`
+	status, generatorURL string
+	// labels and annotations are JSON.
+	labels, annotations string
 }
 
-const resolved = "resolved"
+func readAlert(object string) (a alert) {
+	for name, value := range rawjson.Members(object) {
+		switch strings.ToLower(name) {
+		case "status":
+			a.status = rawjson.Text(value)
+		case "labels":
+			a.labels = value
+		case "annotations":
+			a.annotations = value
+		case "generatorurl":
+			a.generatorURL = rawjson.Text(value)
+		}
+	}
+	return a
+}
+
+// textOf returns a member that is a string, or "".
+func textOf(object, wanted string) (text string) {
+	for name, value := range rawjson.Members(object) {
+		if name == wanted {
+			text = value
+		}
+	}
+	return rawjson.Text(text)
+}
+
+// digest is what a message says about the alerts of a webhook.
+type digest struct {
+	count int
+	// names has one more than maxNames, if there are more.
+	names    []string
+	critical bool
+	link     string
+	text     strings.Builder
+}
+
+func (d *digest) add(a alert, groupStatus string) {
+	if d.count == 0 {
+		d.link = a.generatorURL
+	} else {
+		d.text.WriteString("\n\n")
+	}
+	d.count++
+	d.text.WriteString(a.text(groupStatus))
+	name := cmp.Or(textOf(a.labels, "alertname"), "alert")
+	if len(d.names) <= maxNames && !slices.Contains(d.names, name) {
+		d.names = append(d.names, name)
+	}
+	if a.status != resolved && strings.EqualFold(textOf(a.labels, "severity"), "critical") {
+		d.critical = true
+	}
+}
 
 // readAlerts makes the message of a webhook. A title, priority or link of the request itself wins.
 func (p parameters) readAlerts(body string) *refusal {
-	var hook webhook
-	if json.Unmarshal([]byte(body), &hook) != nil || (len(hook.Alerts) == 0 && hook.Title == "" && hook.Message == "") {
-		return refuse(codeJSON, "with this template the body must be the JSON of Alertmanager's or Grafana's webhook")
+	if !json.Valid([]byte(body)) {
+		return errNoWebhook
 	}
-	if len(hook.Alerts) == 0 {
-		p["title"] = cmp.Or(p["title"], hook.Title)
-		p["message"] = cmp.Or(hook.Message, hook.Title)
-		p["click"] = cmp.Or(p["click"], hook.RuleURL)
+	hook := readWebhook(body)
+	var d digest
+	for object := range rawjson.Elements(hook.alerts) {
+		if object[0] != '{' && object != "null" {
+			return errNoWebhook
+		}
+		d.add(readAlert(object), hook.status)
+	}
+	switch {
+	case d.count == 0 && hook.title == "" && hook.message == "":
+		return errNoWebhook
+	case d.count == 0:
+		p["title"] = cmp.Or(p["title"], hook.title)
+		p["message"] = cmp.Or(hook.message, hook.title)
+		p["click"] = cmp.Or(p["click"], hook.ruleURL)
 		return nil
 	}
-	var names, texts []string
-	for _, a := range hook.Alerts {
-		name := cmp.Or(a.Labels["alertname"], "alert")
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-		if a.Status != resolved && strings.EqualFold(a.Labels["severity"], "critical") {
-			p["priority"] = cmp.Or(p["priority"], "high")
-		}
-		texts = append(texts, a.text(hook.Status))
+	if d.critical {
+		p["priority"] = cmp.Or(p["priority"], "high")
 	}
-	if hook.Truncated > 0 {
-		texts = append(texts, fmt.Sprintf("And %d more.", hook.Truncated))
+	if hook.truncated > 0 {
+		fmt.Fprintf(&d.text, "\n\nAnd %d more.", hook.truncated)
 	}
-	p["title"] = cmp.Or(p["title"], hook.title(names))
-	p["message"] = strings.Join(texts, "\n\n")
-	p["click"] = cmp.Or(p["click"], hook.Alerts[0].GeneratorURL)
+	p["title"] = cmp.Or(p["title"], d.title(hook))
+	p["message"] = d.text.String()
+	p["click"] = cmp.Or(p["click"], d.link)
 	return nil
 }
 
-func (hook webhook) title(names []string) string {
+func (d *digest) title(hook webhook) string {
 	title := "Firing: "
-	if hook.Status == resolved {
+	if hook.status == resolved {
 		title = "Resolved: "
 	}
-	const maxNames = 3
-	title += strings.Join(names[:min(len(names), maxNames)], ", ")
-	if len(names) > maxNames {
+	title += strings.Join(d.names[:min(len(d.names), maxNames)], ", ")
+	if len(d.names) > maxNames {
 		title += ", …"
 	}
-	if count := len(hook.Alerts) + hook.Truncated; count > 1 {
+	if count := d.count + hook.truncated; count > 1 {
 		title += fmt.Sprintf(" (%d alerts)", count)
 	}
 	return title
@@ -84,20 +166,39 @@ func (hook webhook) title(names []string) string {
 func (a alert) text(groupStatus string) string {
 	var lines []string
 	for _, name := range []string{"summary", "description", "message"} {
-		if text := strings.TrimSpace(a.Annotations[name]); text != "" && !slices.Contains(lines, text) {
+		if text := strings.TrimSpace(textOf(a.annotations, name)); text != "" && !slices.Contains(lines, text) {
 			lines = append(lines, text)
 		}
 	}
-	instance := a.Labels["instance"]
+	instance := textOf(a.labels, "instance")
 	if len(lines) == 0 {
-		for _, name := range slices.Sorted(maps.Keys(a.Labels)) {
-			lines = append(lines, name+": "+a.Labels[name])
-		}
+		lines = a.labelLines()
 	} else if !strings.Contains(strings.Join(lines, "\n"), instance) {
 		lines = append(lines, "On "+instance)
 	}
-	if a.Status == resolved && groupStatus != resolved {
+	if a.status == resolved && groupStatus != resolved {
 		return "Resolved: " + strings.Join(lines, "\n")
 	}
 	return strings.Join(lines, "\n")
+}
+
+func (a alert) labelLines() (lines []string) {
+	type label struct{ name, value string }
+	var labels []label
+	more := 0
+	for name, value := range rawjson.Members(a.labels) {
+		if len(labels) < maxLabels {
+			labels = append(labels, label{name, rawjson.Text(value)})
+		} else {
+			more++
+		}
+	}
+	slices.SortFunc(labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
+	for _, l := range labels {
+		lines = append(lines, l.name+": "+l.value)
+	}
+	if more > 0 {
+		lines = append(lines, fmt.Sprintf("And %d more labels.", more))
+	}
+	return lines
 }

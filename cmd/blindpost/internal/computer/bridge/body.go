@@ -2,10 +2,14 @@ package bridge
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
 )
@@ -13,65 +17,137 @@ import (
 const (
 	// maxJSONBytes bounds a body that has to be parsed, and therefore held whole.
 	maxJSONBytes = 8 << 20
-	// maxBodyBytes is how much of any other body is read. What a sender adds beyond that is left out.
-	maxBodyBytes = 256 << 20
-	// sniffBytes is how much of a body decides whether it is text.
-	sniffBytes = 64 << 10
+	// startBytes is how much of a body decides whether it is text. A shorter body never waits for its turn.
+	startBytes = 64 << 10
+	// textBytes is how much a [readable.Stream] holds of a text of any length.
+	textBytes = 4 << 20
+	// budgetBytes is how much the longer bodies hold together. It leaves room for the largest beside a slow one.
+	budgetBytes = 2 * maxJSONBytes
+	// stepBytes is how much of a body must come within requestTime.
+	stepBytes = 1 << 20
 )
 
-var errIncomplete = refuse(http.StatusBadRequest*100, "the body is incomplete")
+var (
+	errIncomplete = refuse(http.StatusBadRequest*100, "the body is incomplete")
+	errLongJSON   = refuse(codeTooLarge, fmt.Sprintf("JSON must have at most %d MiB; send a longer text as the body of POST /TOPIC", maxJSONBytes>>20))
+)
 
-// readWhole returns a body that is JSON.
-func (m *message) readWhole(body io.Reader) (string, *refusal) {
-	data, err := io.ReadAll(io.LimitReader(body, maxJSONBytes+1))
+// budget bounds the memory that all requests take for their bodies.
+type budget struct {
+	bytes *semaphore.Weighted
+	// parsing is held while a long body is parsed, which takes several times its size but never waits for a sender.
+	parsing sync.Mutex
+}
+
+func newBudget() *budget { return &budget{bytes: semaphore.NewWeighted(budgetBytes)} }
+
+// body reads the body of one request within the budget, and moves the connection's deadlines as it does.
+type body struct {
+	request    *http.Request
+	connection *http.ResponseController
+	budget     *budget
+	// held and isParsing say what it has taken of the budget.
+	held      int64
+	isParsing bool
+	// inStep counts the bytes since the deadlines were set.
+	inStep int
+}
+
+func (b *body) Read(p []byte) (int, error) {
+	if b.inStep >= stepBytes {
+		b.beginStep()
+	}
+	n, err := b.request.Body.Read(p)
+	b.inStep += n
+	return n, err
+}
+
+func (b *body) beginStep() {
+	b.inStep = 0
+	b.setDeadlines(time.Now().Add(requestTime), time.Now().Add(2*requestTime))
+}
+
+// setDeadlines can only fail on a connection that has ended, which the next read reports.
+func (b *body) setDeadlines(read, write time.Time) {
+	_ = b.connection.SetReadDeadline(read)
+	_ = b.connection.SetWriteDeadline(write)
+}
+
+func (b *body) readStart() ([]byte, error) { return io.ReadAll(io.LimitReader(b, startBytes)) }
+
+// awaitTurn waits until the budget has room for the body, of which at most so many bytes are held. The wait does not
+// end with the request's context, because a complete request counts although its sender has hung up.
+func (b *body) awaitTurn(most int64) {
+	b.held = most
+	if length := b.request.ContentLength; length > 0 {
+		b.held = min(most, length)
+	}
+	b.setDeadlines(time.Time{}, time.Time{})
+	_ = b.budget.bytes.Acquire(context.Background(), b.held) // it fails only with its context
+	b.beginStep()
+}
+
+func (b *body) beginParsing() {
+	b.budget.parsing.Lock()
+	b.isParsing = true
+}
+
+// release gives back what the body has taken of the budget.
+func (b *body) release() {
+	if b.isParsing {
+		b.budget.parsing.Unlock()
+	}
+	b.budget.bytes.Release(b.held)
+	b.isParsing = false
+	b.held = 0
+}
+
+// discard reads the rest, because many senders look at the answer only when they have written everything.
+func (b *body) discard() {
+	b.release()
+	_, _ = io.Copy(io.Discard, b)
+}
+
+// readText returns the ends of a body of any length, whose start has been read.
+func (b *body) readText(start []byte) (*readable.Stream, error) {
+	stream := new(readable.Stream)
+	_, _ = stream.Write(start) // it takes everything
+	if len(start) < startBytes {
+		return stream, nil
+	}
+	b.awaitTurn(textBytes)
+	if _, err := io.Copy(stream, b); err != nil {
+		return nil, err
+	}
+	b.beginParsing()
+	return stream, nil
+}
+
+// readJSON returns the whole body.
+func (b *body) readJSON() ([]byte, *refusal) {
+	if b.request.ContentLength > maxJSONBytes {
+		if b.request.Header.Get("Expect") == "" { // otherwise the sender waits to be asked for the body
+			b.discard()
+		}
+		return nil, errLongJSON
+	}
+	start, err := b.readStart()
+	if err != nil {
+		return nil, errIncomplete
+	}
+	if len(start) < startBytes {
+		return start, nil
+	}
+	b.awaitTurn(maxJSONBytes)
+	data := bytes.NewBuffer(make([]byte, 0, b.held+2*bytes.MinRead)) // with this room to spare it never grows
+	n, err := data.ReadFrom(io.LimitReader(io.MultiReader(bytes.NewReader(start), b), maxJSONBytes+1))
 	switch {
 	case err != nil:
-		return "", errIncomplete
-	case len(data) > maxJSONBytes:
-		return "", refuse(codeTooLarge, fmt.Sprintf("JSON must have at most %d MiB; send a longer text as the body of POST /TOPIC", maxJSONBytes>>20))
+		return nil, errIncomplete
+	case n > maxJSONBytes:
+		b.discard()
+		return nil, errLongJSON
 	}
-	return m.decode(data), nil
-}
-
-// readBody takes the body as the message. A file counts too if it is text and there is no other message: that is
-// how Apprise sends a long one. Any other file is left out, and never costs the words that come with it.
-func (m *message) readBody(p parameters, body io.Reader) *refusal {
-	body = io.LimitReader(body, maxBodyBytes)
-	start, err := io.ReadAll(io.LimitReader(body, sniffBytes))
-	if err != nil {
-		return errIncomplete
-	}
-	if len(start) == 0 {
-		return nil
-	}
-	isFile := p["filename"] != "" && p["attach"] == ""
-	isBinary := readable.IsBinary(start)
-	switch {
-	case isBinary && p["message"] == "" && p["title"] == "":
-		return refuse(codeAttachment, "the bridge does not support files, and this request has no text")
-	case isBinary, isFile && p["message"] != "":
-		// A sender reads the answer only when it has written everything. If it breaks off, its words still count.
-		_, _ = io.Copy(io.Discard, body)
-		m.leaveOutFile(start)
-		return nil
-	}
-	var stream readable.Stream
-	if _, err := io.Copy(&stream, io.MultiReader(bytes.NewReader(start), body)); err != nil {
-		return errIncomplete
-	}
-	text, reason, _ := stream.Text()
-	m.noteEncoding(reason)
-	text = strings.TrimSpace(text)
-	if text != "" {
-		p["message"] = text
-	}
-	return nil
-}
-
-func (m *message) leaveOutFile(start []byte) {
-	m.leftOut = append(m.leftOut, "its file")
-	m.missing = "A file"
-	if strings.HasPrefix(http.DetectContentType(start), "image/") {
-		m.missing = "A picture"
-	}
+	b.beginParsing()
+	return data.Bytes(), nil
 }

@@ -155,6 +155,17 @@ func (c *command) token() (string, error) {
 	return readToken(c.tokenFile)
 }
 
+func newServer(h *handler) *http.Server {
+	return &http.Server{
+		Handler:           h,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ReadHeaderTimeout: headerTime,
+		IdleTimeout:       idleTime,
+		ReadTimeout:       requestTime,
+		WriteTimeout:      2 * requestTime,
+	}
+}
+
 // serve runs until ctx ends, and then lets the open requests finish.
 func (c *command) serve(ctx context.Context, token string) error {
 	listener, err := net.Listen("tcp", c.listen)
@@ -171,12 +182,8 @@ func (c *command) serve(ctx context.Context, token string) error {
 	go c.resumeOutbox(ctx)
 	handler := newHandler(token, c.perMinute, c.notify, c.Note)
 	handler.ready = func(ctx context.Context) error { return c.client().CheckReady(ctx, c.phones, connectTime) }
-	server := &http.Server{
-		Handler:        handler,
-		MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTime, IdleTimeout: idleTime,
-		ReadTimeout: requestTime, WriteTimeout: 2 * requestTime,
-		ErrorLog: log.New(c.Env.Stderr, c.Name()+": ", 0),
-	}
+	server := newServer(handler)
+	server.ErrorLog = log.New(c.Env.Stderr, c.Name()+": ", 0)
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(netutil.LimitListener(listener, maxConnections)) }()
 	select {

@@ -28,6 +28,7 @@ type notifier func(context.Context, inbox.Notification, daemon.Options) (daemon.
 type handler struct {
 	token   string
 	limiter *rate.Limiter
+	budget  *budget
 	send    notifier
 	// ready returns why nothing can be delivered.
 	ready func(context.Context) error
@@ -42,7 +43,7 @@ func newHandler(token string, perMinute int, send notifier, logf func(string, ..
 	if perMinute > 0 {
 		limiter = rate.NewLimiter(rate.Limit(perMinute)/60, perMinute)
 	}
-	return &handler{token: token, limiter: limiter, send: send, logf: logf, logUnauthorized: rate.Sometimes{Interval: time.Minute}}
+	return &handler{token: token, limiter: limiter, budget: newBudget(), send: send, logf: logf, logUnauthorized: rate.Sometimes{Interval: time.Minute}}
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +90,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	if refused != nil {
 		return nil, refused
 	}
-	m, refused := parse(target, r.Header, query, r.Body)
+	m, refused := h.read(w, r, target, query)
 	if refused == nil {
 		// A complete request counts although its sender has hung up, as sensors do.
 		refused = h.publish(context.WithoutCancel(r.Context()), w.Header(), m)
@@ -101,6 +102,13 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	m.Time = time.Now().Unix()
 	m.Event = "message"
 	return m, nil
+}
+
+// read parses a request to publish. The budget is free again before the message waits for the relay.
+func (h *handler) read(w http.ResponseWriter, r *http.Request, t target, query url.Values) (*message, *refusal) {
+	content := &body{request: r, connection: http.NewResponseController(w), budget: h.budget}
+	defer content.release()
+	return parse(t, r.Header, query, content)
 }
 
 // target is what the path of a request says. Without a topic, the body is JSON.

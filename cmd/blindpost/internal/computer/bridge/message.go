@@ -3,6 +3,7 @@ package bridge
 import (
 	"cmp"
 	"strings"
+	"sync"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/inbox"
@@ -47,7 +48,7 @@ func (m *message) notification() inbox.Notification {
 	}
 	var marks, words []string
 	for _, tag := range m.Tags {
-		if e := emoji(tag); e != "" {
+		if e := emojiOf()[tag]; e != "" {
 			marks = append(marks, e)
 		} else {
 			words = append(words, tag)
@@ -77,11 +78,11 @@ const emojiTags = ` +1=👍 -1=👎 bell=🔔 cd=💿 computer=💻 exclamation=
  red_circle=🔴 rocket=🚀 rotating_light=🚨 skull=💀 tada=🎉 test_tube=🧪 triangular_flag_on_post=🚩 warning=⚠️
  white_check_mark=✅ x=❌ yellow_circle=🟡`
 
-func emoji(tag string) string {
+var emojiOf = sync.OnceValue(func() map[string]string {
+	all := map[string]string{}
 	for entry := range strings.FieldsSeq(emojiTags) {
-		if name, e, _ := strings.Cut(entry, "="); name == tag {
-			return e
-		}
+		name, emoji, _ := strings.Cut(entry, "=")
+		all[name] = emoji
 	}
-	return ""
-}
+	return all
+})

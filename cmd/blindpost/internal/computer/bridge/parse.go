@@ -3,7 +3,6 @@ package bridge
 import (
 	"cmp"
 	"encoding/json"
-	"io"
 	"mime"
 	"net/http"
 	"net/url"
@@ -12,6 +11,8 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/internal/inbox"
+	"blindpost/internal/rawjson"
 )
 
 // spellings has a line for each parameter: its name, which also counts with "x-" before it, and its aliases.
@@ -42,7 +43,7 @@ type parameters map[string]string
 
 // parse reads a request to publish. What the bridge cannot do is refused if the message depends on it, and
 // otherwise left out.
-func parse(t target, header http.Header, query url.Values, body io.Reader) (*message, *refusal) {
+func parse(t target, header http.Header, query url.Values, body *body) (*message, *refusal) {
 	m := new(message)
 	p := m.readParameters(header, query)
 	p["topic"] = t.topic
@@ -59,12 +60,11 @@ func parse(t target, header http.Header, query url.Values, body io.Reader) (*mes
 		return nil, refused
 	}
 	m.Priority = priority
-	m.Topic = p["topic"]
-	m.SequenceID = p["sequence-id"]
-	m.Title = p["title"]
+	m.Topic = kept(p["topic"], "")
+	m.SequenceID = kept(p["sequence-id"], "")
 	m.Text = p["message"]
 	m.markdown = p.on("markdown") || strings.HasPrefix(header.Get("Content-Type"), "text/markdown")
-	for tag := range strings.SplitSeq(p["tags"], ",") {
+	for tag := range strings.SplitSeq(kept(p["tags"], ",…,"), ",") {
 		tag = strings.TrimSpace(tag)
 		if tag != "" {
 			m.Tags = append(m.Tags, tag)
@@ -75,19 +75,34 @@ func parse(t target, header http.Header, query url.Values, body io.Reader) (*mes
 	if m.missing == "" {
 		m.Text = cmp.Or(m.Text, "triggered")
 	}
+	m.Title = kept(p["title"], " … ")
+	m.Text = kept(m.Text, readable.CutMark)
 	return m, nil
 }
 
+// keptBytes is more than a notification holds, so that the text is cut again, and the receipt says so.
+const keptBytes = inbox.MaxNotification + 2000
+
+// kept returns as much of a text as a phone could show. It is a copy, so that a message which waits for the relay does
+// not hold on to a large body.
+func kept(text, mark string) string {
+	if len(text) > keptBytes {
+		text = readable.Cut(readable.Screen(text), keptBytes, mark)
+	}
+	return strings.Clone(text)
+}
+
 // readContent reads the body in the form that the request's path and template call for.
-func (m *message) readContent(p parameters, body io.Reader) *refusal {
+func (m *message) readContent(p parameters, body *body) *refusal {
 	isAlert := slices.Contains(alertTemplates, strings.ToLower(p["template"]))
 	if p["topic"] != "" && !isAlert {
 		return m.readBody(p, body)
 	}
-	doc, refused := m.readWhole(body)
+	data, refused := body.readJSON()
 	if refused != nil {
 		return refused
 	}
+	doc := m.decode(data)
 	if isAlert {
 		p["template"] = ""
 		return p.readAlerts(doc)
@@ -98,14 +113,17 @@ func (m *message) readContent(p parameters, body io.Reader) *refusal {
 // readLink takes the link of a click, or else that of the first view action.
 func (m *message) readLink(p parameters) {
 	link := p["click"]
-	actions := readActions(p["actions"])
-	view := slices.IndexFunc(actions, func(a action) bool { return strings.EqualFold(a.Action, "view") })
-	linksToView := link == "" && view >= 0
-	if linksToView {
-		link = actions[view].URL
-		m.Text = cmp.Or(m.Text, actions[view].Label)
+	linksToView := false
+	count := 0
+	for a := range readActions(p["actions"]) {
+		count++
+		if link == "" && !linksToView && strings.EqualFold(a.Action, "view") {
+			linksToView = true
+			link = a.URL
+			m.Text = cmp.Or(m.Text, a.Label)
+		}
 	}
-	if p.on("actions") && (!linksToView || len(actions) > 1) {
+	if p.on("actions") && (!linksToView || count > 1) {
 		m.leftOut = append(m.leftOut, "its actions")
 	}
 	if link == "" {
@@ -174,36 +192,49 @@ func headerValue(header http.Header, name string) string {
 // readJSON lets the members of a JSON body replace the parameters. Programs differ in the types that they send, so
 // a number or a string counts for either.
 func (p parameters) readJSON(body string) *refusal {
-	var members map[string]any
-	decoder := json.NewDecoder(strings.NewReader(body))
-	decoder.UseNumber()
-	if !json.Valid([]byte(body)) || decoder.Decode(&members) != nil {
+	isObject := strings.HasPrefix(body, "{") || body == "null"
+	if !isObject || !json.Valid([]byte(body)) {
 		return refuse(codeJSON, "a request to / has a JSON object as its body; send plain text to /TOPIC")
 	}
-	for member, value := range members {
+	members := map[string]string{}
+	for member, value := range rawjson.Members(body) {
 		name := strings.ReplaceAll(strings.ToLower(member), "_", "-")
 		if _, known := p[name]; known {
-			p[name] = cmp.Or(strings.TrimSpace(readable.Screen(jsonText(value))), p[name])
+			members[name] = value
 		}
+	}
+	for name, value := range members {
+		p[name] = cmp.Or(strings.TrimSpace(readable.Screen(jsonText(value))), p[name])
 	}
 	return nil
 }
 
-func jsonText(value any) string {
-	switch v := value.(type) {
-	case nil:
-		return ""
-	case string:
-		return v
-	case []any:
-		items := make([]string, len(v))
-		for i, item := range v {
-			items[i] = jsonText(item)
-		}
-		return strings.Join(items, ",")
+// jsonText returns a string as it is, an array as its elements with commas between them, and an object as JSON.
+func jsonText(value string) string {
+	if value[0] == '"' {
+		return rawjson.Text(value)
 	}
-	text, _ := json.Marshal(value) // it came from JSON
-	return string(text)
+	var text strings.Builder
+	text.Grow(len(value))
+	openObjects := 0
+	for token := range rawjson.Tokens(value) {
+		switch {
+		case token == "{":
+			openObjects++
+		case token == "}":
+			openObjects--
+		case openObjects > 0 && strings.Contains(token, `\u`):
+			plain, _ := json.Marshal(rawjson.Text(token)) // Python escapes every letter that is not ASCII
+			token = string(plain)
+		case openObjects > 0:
+		case token == "[" || token == "]" || token == "null":
+			continue
+		case token[0] == '"':
+			token = rawjson.Text(token)
+		}
+		text.WriteString(token)
+	}
+	return text.String()
 }
 
 // on reports whether a parameter is set, to anything but a way to say no.

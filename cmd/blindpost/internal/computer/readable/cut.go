@@ -40,7 +40,7 @@ func Fit(n inbox.Notification) (_ inbox.Notification, cut bool) {
 
 // Cut replaces the middle of a text by a mark, if it takes more than size bytes as a JSON string.
 func Cut(text string, size int, mark string) string {
-	if jsonSize(text) <= size {
+	if len(text) <= size && jsonSize(text) <= size {
 		return text
 	}
 	half := (size - jsonSize(mark)) / 2

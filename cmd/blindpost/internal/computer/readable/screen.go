@@ -2,6 +2,7 @@ package readable
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,20 +26,18 @@ func Screen(text string) string {
 	if !strings.ContainsAny(text, "\n\x1b") {
 		text = strings.ReplaceAll(text, "\r", "\n")
 	}
-	s := screen{lines: [][]rune{nil}}
+	s := screen{lines: [][]byte{nil}}
+	s.past.Grow(len(text))
 	for text != "" {
 		r, size := utf8.DecodeRuneInString(text)
 		switch r {
 		case '\a':
 		case '\b':
-			s.column = max(0, s.column-1)
+			s.moveLeft(1)
 		case '\r':
 			s.moveTo(s.row)
 		case '\n':
-			if s.row == len(s.lines)-1 {
-				s.lines = append(s.lines, nil)
-			}
-			s.moveTo(s.row + 1)
+			s.lineFeed()
 		case '\x1b':
 			if m := escapeSequence().FindStringSubmatch(text); m != nil {
 				s.control(m[1], m[2])
@@ -51,41 +50,84 @@ func Screen(text string) string {
 		}
 		text = text[size:]
 	}
-	lines := make([]string, len(s.lines))
-	for i, l := range s.lines {
-		lines[i] = string(l)
-	}
-	return strings.Join(lines, "\n")
+	s.moveTo(s.row)
+	s.scroll(len(s.lines))
+	return strings.TrimSuffix(s.past.String(), "\n")
 }
+
+// screenHeight is how many lines the cursor can go up at least. No terminal is higher.
+const screenHeight = 1000
 
 // screen is as much of a terminal as progress bars use. It never clears more than the line that is being rewritten,
 // because an error above the cursor is what the reader wants to see.
 type screen struct {
-	lines       [][]rune
-	row, column int
+	// past has the lines that have scrolled out of the cursor's reach.
+	past  strings.Builder
+	lines [][]byte
+	row   int
+	// ahead has the characters to the right of the cursor, the nearest last. lines[row] ends at the cursor.
+	ahead []byte
 	// returned says that the cursor went to the start of the line, so that the next character begins a new version.
+	// Until then the line stays whole.
 	returned bool
 }
 
+func (s *screen) scroll(count int) {
+	for _, line := range s.lines[:count] {
+		s.past.Write(line)
+		s.past.WriteByte('\n')
+	}
+	s.lines = slices.Delete(s.lines, 0, count)
+	s.row -= count
+}
+
+func (s *screen) lineFeed() {
+	if s.row == len(s.lines)-1 {
+		s.lines = append(s.lines, nil)
+	}
+	s.moveTo(s.row + 1)
+	if s.row == 2*screenHeight {
+		s.scroll(screenHeight)
+	}
+}
+
 func (s *screen) moveTo(row int) {
+	for len(s.ahead) > 0 {
+		s.lines[s.row] = utf8.AppendRune(s.lines[s.row], pop(&s.ahead))
+	}
 	s.row = min(max(row, 0), len(s.lines)-1)
-	s.column = 0
 	s.returned = true
 }
 
+func (s *screen) atStart() bool { return s.returned || len(s.lines[s.row]) == 0 }
+
+func (s *screen) moveLeft(count int) {
+	for ; count > 0 && !s.atStart(); count-- {
+		s.ahead = utf8.AppendRune(s.ahead, pop(&s.lines[s.row]))
+	}
+}
+
+// pop removes the last character of a text, if it has one.
+func pop(text *[]byte) rune {
+	r, size := utf8.DecodeLastRune(*text)
+	*text = (*text)[:len(*text)-size]
+	return r
+}
+
 func (s *screen) put(r rune) {
-	line := s.lines[s.row]
 	if s.returned {
-		line = line[:0]
+		s.eraseAhead()
 		s.returned = false
 	}
-	if s.column < len(line) {
-		line[s.column] = r
-	} else {
-		line = append(line, r)
+	pop(&s.ahead)
+	s.lines[s.row] = utf8.AppendRune(s.lines[s.row], r)
+}
+
+func (s *screen) eraseAhead() {
+	s.ahead = s.ahead[:0]
+	if s.returned {
+		s.lines[s.row] = s.lines[s.row][:0]
 	}
-	s.lines[s.row] = line
-	s.column++
 }
 
 // control applies a control sequence.
@@ -101,8 +143,8 @@ func (s *screen) control(parameter, final string) {
 	case "B", "E":
 		s.moveTo(s.row + count)
 	case "D":
-		s.column -= count
-		if s.column <= 0 {
+		s.moveLeft(count)
+		if s.atStart() {
 			s.moveTo(s.row)
 		}
 	case "G":
@@ -113,6 +155,6 @@ func (s *screen) control(parameter, final string) {
 		if n > 0 {
 			s.moveTo(s.row)
 		}
-		s.lines[s.row] = s.lines[s.row][:s.column]
+		s.eraseAhead()
 	}
 }

@@ -1,0 +1,50 @@
+package bridge
+
+import (
+	"net/http"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/computer/readable"
+)
+
+// readBody takes the body as the message. A file counts too if it is text and there is no other message: that is
+// how Apprise sends a long one. Any other file is left out, and never costs the words that come with it.
+func (m *message) readBody(p parameters, body *body) *refusal {
+	start, err := body.readStart()
+	if err != nil {
+		return errIncomplete
+	}
+	if len(start) == 0 {
+		return nil
+	}
+	isFile := p["filename"] != "" && p["attach"] == ""
+	isBinary := readable.IsBinary(start)
+	switch {
+	case isBinary && p["message"] == "" && p["title"] == "":
+		body.discard()
+		return refuse(codeAttachment, "the bridge does not support files, and this request has no text")
+	case isBinary, isFile && p["message"] != "":
+		body.discard() // if the sender breaks off, its words still count
+		m.leaveOutFile(start)
+		return nil
+	}
+	stream, err := body.readText(start)
+	if err != nil {
+		return errIncomplete
+	}
+	text, reason, _ := stream.Text()
+	m.noteEncoding(reason)
+	text = strings.TrimSpace(text)
+	if text != "" {
+		p["message"] = text
+	}
+	return nil
+}
+
+func (m *message) leaveOutFile(start []byte) {
+	m.leftOut = append(m.leftOut, "its file")
+	m.missing = "A file"
+	if strings.HasPrefix(http.DetectContentType(start), "image/") {
+		m.missing = "A picture"
+	}
+}

@@ -1,0 +1,20 @@
+// Package alloctest lets tests bound memory by the bytes that are allocated, which do not depend on the garbage
+// collector or on load. The count is that of the whole process, so such a test must not be parallel.
+package alloctest
+
+import (
+	"runtime"
+	"testing"
+)
+
+// AtMost fails the test if f allocates more than limit bytes.
+func AtMost(t testing.TB, limit int, f func()) {
+	t.Helper()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(limit) {
+		t.Errorf("it has allocated %d bytes, and may allocate %d", got, limit)
+	}
+}
