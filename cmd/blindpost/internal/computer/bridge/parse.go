@@ -71,6 +71,9 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 		}
 	}
 	m.readLink(p)
+	if refused := m.readAttachment(p); refused != nil {
+		return nil, refused
+	}
 	m.leaveOutExtras(p)
 	if m.missing == "" {
 		m.Text = cmp.Or(m.Text, "triggered")
@@ -135,15 +138,31 @@ func (m *message) readLink(p parameters) {
 	}
 }
 
-func (m *message) leaveOutExtras(p parameters) {
-	if p["attach"] != "" {
-		m.missing = "An attachment"
+// readAttachment makes the URL of an attachment the link, unless there is another.
+func (m *message) readAttachment(p parameters) *refusal {
+	if p["attach"] == "" {
+		return nil
 	}
+	hasWords := p["message"] != "" || p["title"] != ""
+	link, err := readable.Link(p["attach"])
+	switch {
+	case err == nil && m.Click == "":
+		m.Click = link
+		m.Text = cmp.Or(m.Text, p["filename"], "An attachment")
+	case !hasWords:
+		return refuse(codeAttachment, "the bridge shows attachments only as the one link of a message, and this request has no text")
+	case link != m.Click || err != nil:
+		m.missing = "An attachment"
+		m.leftOut = append(m.leftOut, "its attachment")
+	}
+	return nil
+}
+
+func (m *message) leaveOutExtras(p parameters) {
 	for _, extra := range []struct {
 		wanted bool
 		name   string
 	}{
-		{p["attach"] != "", "its attachment"},
 		{p.on("email"), "the e-mail"},
 		{p.on("call"), "the phone call"},
 		{p["icon"] != "", "its icon"},
@@ -255,8 +274,6 @@ func (p parameters) check() *refusal {
 		return unsupported("templates other than alertmanager and grafana: send the finished text")
 	case p.on("unifiedpush") || p["poll-id"] != "":
 		return unsupported("UnifiedPush and poll requests")
-	case hasNoWords && p["attach"] != "":
-		return refuse(codeAttachment, "the bridge does not support attachments, and this request has no text")
 	case hasNoWords && p.on("actions"):
 		return unsupported("actions, and this request has no text")
 	}
