@@ -48,12 +48,13 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		return s.Misuse(err)
 	}
 	tools := sdk.NewServer(&sdk.Implementation{Name: "blindpost", Version: cli.BuildInfo().Version}, nil)
+	tools.AddReceivingMiddleware(limitArguments)
 	// Neither tool changes anything, and a client that asked for permission first would defeat their purpose.
 	harmless := &sdk.ToolAnnotations{ReadOnlyHint: true}
 	sdk.AddTool(tools, &sdk.Tool{Name: "ask", Annotations: harmless, Description: "Ask the user a question on their phone, and wait for the answer. " +
 		"Use it when you need a decision and they may be away from the computer."}, s.ask)
 	sdk.AddTool(tools, &sdk.Tool{Name: "notify", Annotations: harmless, Description: "Send the user a notification on their phone. It waits for no answer."}, s.notify)
-	if err := tools.Run(ctx, &sdk.IOTransport{Reader: io.NopCloser(e.Stdin), Writer: nopCloser{e.Stdout}}); err != nil && ctx.Err() == nil {
+	if err := tools.Run(ctx, &sdk.IOTransport{Reader: io.NopCloser(newPrunedInput(e.Stdin)), Writer: nopCloser{e.Stdout}}); err != nil && ctx.Err() == nil {
 		return s.Fail(1, err)
 	}
 	return 0
