@@ -26,17 +26,26 @@ func Unquote(value string) string {
 func IsBlank(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
 
 // WithoutBlanks returns a value that was wrapped or grouped as one word.
-func WithoutBlanks(value string) string { return strings.Join(strings.FieldsFunc(value, IsBlank), "") }
+func WithoutBlanks(value string) string {
+	var word strings.Builder
+	for part := range strings.FieldsFuncSeq(value, IsBlank) {
+		word.WriteString(part)
+	}
+	return word.String()
+}
 
 // Invisible describes the first character of a pasted id that cannot be seen, or that only looks like a space. It
 // returns "" if there is none. A joiner behind a letter of another script belongs to the word.
 func Invisible(id string) string {
-	runes := []rune(id)
-	for i, r := range runes {
-		joins := unicode.Is(unicode.Join_Control, r) && i > 0 && runes[i-1] > unicode.MaxLatin1
+	var previous rune
+	position := 0
+	for _, r := range id {
+		position++
+		joins := unicode.Is(unicode.Join_Control, r) && previous > unicode.MaxLatin1
 		if r > unicode.MaxASCII && IsBlank(r) && !joins {
-			return fmt.Sprintf("character %d is the invisible %U", i+1, r)
+			return fmt.Sprintf("character %d is the invisible %U", position, r)
 		}
+		previous = r
 	}
 	return ""
 }

@@ -92,7 +92,10 @@ func readDuration(s string) (time.Duration, bool) {
 	for s != "" {
 		rest := strings.TrimLeft(s, digits)
 		number := s[:len(s)-len(rest)]
-		end := strings.IndexAny(rest+"0", digits)
+		end := strings.IndexAny(rest, digits)
+		if end < 0 {
+			end = len(rest)
+		}
 		word := strings.TrimSpace(rest[:end])
 		unit := timeUnits[strings.ToLower(word)]
 		if number == "" || unit == "" || word == "M" { // which is a month to some programs

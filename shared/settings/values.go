@@ -91,7 +91,11 @@ func (v Values) lookup(name string, spell Spelling) (*Setting, error) {
 // Unknown is the error about an unknown name. It names the nearest of names.
 func Unknown(thing, name string, names []string, spell Spelling) error {
 	nearest, least := "", len(name)/3+2
+	length := utf8.RuneCountInString(name)
 	for _, known := range names {
+		if length-len(known) >= least { // the distance is no less, and takes long to compute for a long name
+			continue
+		}
 		if d := levenshtein.ComputeDistance(name, known); d < least {
 			nearest, least = known, d
 		}

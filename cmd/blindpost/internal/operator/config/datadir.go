@@ -53,7 +53,7 @@ func readDataDir(v *settings.Values, file string) error {
 		return readFile(v, file) // says what is wrong with the file as a whole
 	}
 	keepDataDir(*v, root, map[*yaml.Node]bool{})
-	return setMap(v, file, root, map[*yaml.Node]bool{})
+	return setRoot(v, file, root)
 }
 
 // keepDataDir removes all other settings from a map, and from the maps that it merges.
@@ -68,7 +68,8 @@ func keepDataDir(v settings.Values, m *yaml.Node, visited map[*yaml.Node]bool) {
 		if key == "<<" || meansDataDir(v, key) {
 			kept = append(kept, pair...)
 		}
-		if key == "<<" && value.Kind == yaml.SequenceNode {
+		if key == "<<" && value.Kind == yaml.SequenceNode && !visited[value] {
+			visited[value] = true
 			for _, merged := range value.Content {
 				keepDataDir(v, resolve(merged), visited)
 			}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -37,41 +36,70 @@ func loadFile(v *settings.Values, name string) (blank bool, _ error) {
 }
 
 func setFile(v *settings.Values, name string, data []byte) error {
+	if err := checkDense(name, data); err != nil {
+		return err
+	}
 	root, err := onlyDocument(name, data)
 	if root == nil {
 		return err
 	}
+	return setRoot(v, name, root)
+}
+
+func setRoot(v *settings.Values, name string, root *yaml.Node) error {
 	if root.Kind == yaml.SequenceNode {
 		return fmt.Errorf("%s:%d: a list begins here: write the settings as lines \"name: value\", without a dash", name, root.Line)
 	}
 	if root.Kind != yaml.MappingNode {
 		return fmt.Errorf("%s:%d: settings file must be lines \"name: value\", with a space behind the colon", name, root.Line)
 	}
-	return setMap(v, name, root, map[*yaml.Node]bool{})
+	r := fileReader{name: name, values: v, visited: map[*yaml.Node]bool{}}
+	r.setMap(root)
+	if r.hasStopped() {
+		r.errs = append(r.errs, fmt.Errorf("%s: the rest is not checked", name))
+	}
+	return errors.Join(r.errs...)
+}
+
+const (
+	// maxMistakes is how many mistakes of a file are named.
+	maxMistakes = 50
+	// maxExpanded bounds the values of a file, in bytes. Only aliases can make them longer than the file.
+	maxExpanded = 2 * textfile.MaxSettings
+)
+
+// fileReader sets the values of one settings file.
+type fileReader struct {
+	name   string
+	values *settings.Values
+	// visited has the maps and lists of maps that were read. Each is read once, which also ends cycles.
+	visited  map[*yaml.Node]bool
+	expanded int
+	errs     []error
+}
+
+func (r *fileReader) hasStopped() bool {
+	return len(r.errs) >= maxMistakes || r.expanded > maxExpanded
 }
 
 // setMap sets what a map says, and what the maps that it merges with "<<" say. As YAML defines it, a key of the map itself
-// wins over a merged one, and an earlier merged map over a later one. Each map is read once, which also ends cycles.
-func setMap(v *settings.Values, name string, m *yaml.Node, visited map[*yaml.Node]bool) error {
-	if visited[m] {
-		return nil
+// wins over a merged one, and an earlier merged map over a later one.
+func (r *fileReader) setMap(m *yaml.Node) {
+	if r.visited[m] {
+		return
 	}
-	visited[m] = true
-	var errs []error
+	r.visited[m] = true
 	var merged []*yaml.Node
 	seen := map[*settings.Setting]int{}
 	own := settings.For(settings.Binary, settings.Line)
-	for i := 0; i+1 < len(m.Content); i += 2 {
+	for i := 0; i+1 < len(m.Content) && !r.hasStopped(); i += 2 {
 		key, value := resolve(m.Content[i]), resolve(m.Content[i+1])
-		if key.Value == "<<" && value.Kind == yaml.SequenceNode {
-			merged = append(merged, value.Content...)
-			continue
-		} else if key.Value == "<<" {
+		if key.Value == "<<" {
 			merged = append(merged, value)
 			continue
 		}
-		place := fmt.Sprintf("%s:%d: ", name, m.Content[i].Line)
-		s, err := v.Lookup(key.Value)
+		place := fmt.Sprintf("%s:%d: ", r.name, m.Content[i].Line)
+		s, err := r.values.Lookup(key.Value)
 		var text string
 		switch {
 		case err != nil:
@@ -81,23 +109,52 @@ func setMap(v *settings.Values, name string, m *yaml.Node, visited map[*yaml.Nod
 			err = errors.New("a settings file cannot name another")
 		default:
 			seen[s] = m.Content[i].Line
-			text, err = fileText(s, value)
+			text, err = r.text(s, value)
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s%s: %w", place, key.Value, err))
+			r.errs = append(r.errs, fmt.Errorf("%s%.200s: %w", place, key.Value, err))
 		} else if err := own.Set(place, settings.Line, key.Value, text); err != nil {
-			errs = append(errs, cmp.Or(badEntry(name, key.Value, value), err))
+			r.errs = append(r.errs, cmp.Or(badEntry(r.name, key.Value, value), err))
 		}
 	}
-	*v = own.Under(*v)
-	for _, other := range merged {
-		if resolve(other).Kind != yaml.MappingNode {
-			errs = append(errs, fmt.Errorf("%s:%d: <<: it must be a map or a list of maps", name, other.Line))
-		} else {
-			errs = append(errs, setMap(v, name, resolve(other), visited))
+	*r.values = own.Under(*r.values)
+	for _, value := range merged {
+		r.merge(value)
+	}
+}
+
+// merge reads the value of a "<<".
+func (r *fileReader) merge(value *yaml.Node) {
+	others := []*yaml.Node{value}
+	if value.Kind == yaml.SequenceNode {
+		if r.visited[value] {
+			return
+		}
+		r.visited[value] = true
+		others = value.Content
+	}
+	for _, other := range others {
+		switch {
+		case r.hasStopped():
+			return
+		case resolve(other).Kind == yaml.MappingNode:
+			r.setMap(resolve(other))
+		default:
+			r.errs = append(r.errs, fmt.Errorf("%s:%d: <<: it must be a map or a list of maps", r.name, other.Line))
 		}
 	}
-	return errors.Join(errs...)
+}
+
+// text is [fileText] within maxExpanded.
+func (r *fileReader) text(s *settings.Setting, value *yaml.Node) (string, error) {
+	r.expanded += len(value.Value)
+	for _, entry := range value.Content {
+		r.expanded += len(resolve(entry).Value) + len(",")
+	}
+	if r.expanded > maxExpanded {
+		return "", fmt.Errorf("with their aliases written out, the values have more than %d MiB", maxExpanded>>20)
+	}
+	return fileText(s, value)
 }
 
 // badEntry is the error about the first entry of a YAML list that is wrong by itself, with the line of that entry.
@@ -119,6 +176,8 @@ func resolve(n *yaml.Node) *yaml.Node {
 	return n
 }
 
+var errSecondDocument = errors.New("a second document begins here: a settings file has one")
+
 // onlyDocument is the first document of a file; nil if it is empty. Only empty documents may follow, as after a trailing "---".
 func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
 	d := yaml.NewDecoder(bytes.NewReader(data))
@@ -132,17 +191,27 @@ func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil && !utf8.Valid(data):
-			line := slices.IndexFunc(bytes.Split(data, []byte("\n")), func(line []byte) bool { return !utf8.Valid(line) })
-			return nil, fmt.Errorf("%s:%d: this line is in another encoding: %w", name, line+1, textfile.ErrEncoding)
+			return nil, fmt.Errorf("%s:%d: this line is in another encoding: %w", name, firstInvalidLine(data), textfile.ErrEncoding)
 		case err != nil:
 			return nil, fmt.Errorf("%s: settings file is no YAML: %w", name, err)
 		case len(document.Content) == 0 || document.Content[0].Tag == "!!null":
 		case first:
 			root = document.Content[0]
 		default:
-			return nil, fmt.Errorf("%s:%d: a second document begins here: a settings file has one", name, document.Line)
+			return nil, fmt.Errorf("%s:%d: %w", name, document.Line, errSecondDocument)
 		}
 	}
+}
+
+// firstInvalidLine is the number of the first line that is not UTF-8.
+func firstInvalidLine(data []byte) (number int) {
+	for line := range bytes.Lines(data) {
+		number++
+		if !utf8.Valid(line) {
+			break
+		}
+	}
+	return number
 }
 
 // fileText is a value as it is written, or a list of values with commas between them.

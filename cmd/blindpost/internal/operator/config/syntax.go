@@ -1,8 +1,8 @@
 package config
 
 import (
+	"bytes"
 	"regexp"
-	"strings"
 )
 
 // mistakes are the usual ways in which a line of a settings file is no YAML. The parser's own message speaks of tokens
@@ -24,15 +24,26 @@ var mistakes = []struct {
 // likelyCause looks for a usual mistake in the line where the parser has stopped, and in the two settings or entries
 // before it. Without one it returns that line and "".
 func likelyCause(data []byte, stopped int) (line int, cause string) {
-	lines := strings.SplitN(string(data), "\n", stopped+1)
-	for i, left := min(stopped, len(lines))-1, 3; i >= 0 && left > 0; i-- {
-		if text := strings.TrimSpace(lines[i]); text == "" || text[0] == '#' {
-			continue
+	type numbered struct {
+		number int
+		text   []byte
+	}
+	var recent [3]numbered // the latest first
+	number := 0
+	for text := range bytes.SplitSeq(data, []byte("\n")) {
+		number++
+		if number > stopped {
+			break
 		}
-		left--
+		if bare := bytes.TrimSpace(text); len(bare) > 0 && bare[0] != '#' {
+			copy(recent[1:], recent[:])
+			recent[0] = numbered{number, text}
+		}
+	}
+	for _, l := range recent {
 		for _, m := range mistakes {
-			if m.line.MatchString(lines[i]) {
-				return i + 1, m.cause
+			if m.line.Match(l.text) {
+				return l.number, m.cause
 			}
 		}
 	}
