@@ -1,4 +1,4 @@
-// Package atomicfile replaces files in one step.
+// Package atomicfile writes files in one step, and removes what a killed writer has left behind.
 package atomicfile
 
 import (
@@ -11,25 +11,62 @@ import (
 // Write replaces a file, or a link of that name. A reader gets the old content or the new one, also after a crash.
 // The file gets exactly this mode, whatever the umask is. Its directory must exist.
 func Write(name string, content []byte, mode fs.FileMode) error {
+	Sweep(filepath.Dir(name))
+	return write(name, content, mode, os.Rename)
+}
+
+// Create is [Write] for a file that must not be replaced, so that processes that start together all use the first
+// one. If the name is taken, the error matches [fs.ErrExist].
+func Create(name string, content []byte, mode fs.FileMode) error {
+	Sweep(filepath.Dir(name))
+	if err := checkFree(name); err != nil {
+		return err
+	}
+	return write(name, content, mode, func(temporary, name string) error {
+		if os.Link(temporary, name) == nil {
+			return os.Remove(temporary)
+		}
+		if err := checkFree(name); err != nil {
+			return err
+		}
+		return os.Rename(temporary, name) // the file system has no links
+	})
+}
+
+func checkFree(name string) error {
+	_, err := os.Lstat(name)
+	switch {
+	case err == nil:
+		return &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	}
+	return err
+}
+
+// write fills a temporary file, and has move give it its name.
+func write(name string, content []byte, mode fs.FileMode, move func(temporary, name string) error) error {
 	dir := filepath.Dir(name)
-	f, err := os.CreateTemp(dir, ".blindpost-*")
+	f, err := createTemporary(dir)
 	if err != nil {
 		return err
 	}
+	defer func() { _ = f.Close() }() // Sync has reported what Close could
 	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
+	err = errors.Join(err, f.Chmod(mode), f.Sync(), readyToMove(f))
 	if err == nil {
-		err = os.Rename(f.Name(), name)
+		err = move(f.Name(), name)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	syncDirectory(dir)
+	SyncDirectory(dir)
 	return nil
 }
 
-// syncDirectory makes a rename durable. It ignores errors, because Windows and some file systems cannot do it.
-func syncDirectory(dir string) {
+// SyncDirectory makes a new name in a directory durable. It ignores errors, because Windows and some file systems
+// cannot do it.
+func SyncDirectory(dir string) {
 	if d, err := os.Open(dir); err == nil {
 		_ = d.Sync()
 		_ = d.Close()

@@ -1,9 +1,13 @@
 package atomicfile
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
+	"sync"
 	"testing"
 )
 
@@ -29,6 +33,54 @@ func TestWriteReplacesAndLeavesNothingElse(t *testing.T) {
 		t.Error("a directory was replaced")
 	}
 	if entries, _ := os.ReadDir(dir); len(entries) != 2 {
+		t.Errorf("the directory has %v", entries)
+	}
+}
+
+func TestOfConcurrentCreatorsOneWins(t *testing.T) {
+	dir := t.TempDir()
+	name := filepath.Join(dir, "token")
+	winners := make(chan string, 8)
+	var creators sync.WaitGroup
+	for i := range cap(winners) {
+		creators.Go(func() {
+			content := strconv.Itoa(i)
+			if err := Create(name, []byte(content), 0o600); err == nil {
+				winners <- content
+			} else if !errors.Is(err, fs.ErrExist) {
+				t.Error(err)
+			}
+		})
+	}
+	creators.Wait()
+	got, _ := os.ReadFile(name)
+	if len(winners) != 1 || <-winners != string(got) {
+		t.Errorf("the file has %q, which is not the content of the only winner", got)
+	}
+	if entries, _ := os.ReadDir(dir); len(entries) != 1 {
+		t.Errorf("the directory has %v", entries)
+	}
+}
+
+func TestSweepsDoNotDisturbWriters(t *testing.T) {
+	dir := t.TempDir()
+	var writers sync.WaitGroup
+	for i := range 4 {
+		writers.Go(func() {
+			for range 10 {
+				if err := Write(filepath.Join(dir, strconv.Itoa(i)), []byte("content"), 0o600); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+		writers.Go(func() {
+			for range 200 {
+				Sweep(dir)
+			}
+		})
+	}
+	writers.Wait()
+	if entries, _ := os.ReadDir(dir); len(entries) != 4 {
 		t.Errorf("the directory has %v", entries)
 	}
 }

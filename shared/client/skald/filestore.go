@@ -14,6 +14,9 @@ import (
 
 const maxStateFile = textfile.MaxState
 
+// nextSuffix ends the name under which a save writes.
+const nextSuffix = ".new"
+
 // FileStore keeps a [State] in one file, which only its owner may use. A save
 // writes a second file beside it, syncs it, renames it over the first and syncs
 // the directory, so that a crash leaves the old state or the new one.
@@ -53,6 +56,7 @@ func OpenFileStore(path string) (*FileStore, error) {
 	if err != nil {
 		return nil, err
 	}
+	_ = os.Remove(resolved + nextSuffix) // a crash may have left this copy of the keys
 	return &FileStore{
 		path:    resolved,
 		existed: missing == nil,
@@ -154,7 +158,7 @@ func (f *FileStore) replace(content []byte) error {
 	if err := checkHeld(f.held, f.path); err != nil {
 		return err
 	}
-	temp := f.path + ".new"
+	temp := f.path + nextSuffix
 	// A crash may have left the file. It is removed, not truncated, so that the new file
 	// has our mode and is not a link.
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"blindpost/internal/atomicfile"
 	"blindpost/internal/textfile"
 )
 
@@ -52,23 +53,10 @@ func unnamed(err error) error {
 // EnsureFile makes a file with a random secret of 128 bits, which only its owner may
 // read, unless there is a file of that name. It reports whether it made one.
 func EnsureFile(name string) (bool, error) {
-	if _, err := os.Stat(name); err == nil {
-		return false, nil
-	}
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return false, fmt.Errorf("failed to make a secret: %w", err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*") // with mode 0600
-	if err != nil {
-		return false, fmt.Errorf("failed to make a secret: %w", err)
-	}
-	_, err = f.WriteString(rand.Text() + "\n")
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		// A link, not a rename, which would replace the file of another process that has
-		// started at the same time: both then use the first file.
-		err = os.Link(f.Name(), name)
-	}
-	err = errors.Join(err, os.Remove(f.Name()))
+	err := atomicfile.Create(name, []byte(rand.Text()+"\n"), 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return false, nil
 	}

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"blindpost/internal/atomicfile"
 	"blindpost/internal/textfile"
 )
 
@@ -23,24 +24,12 @@ const minToken = 16
 // makeToken writes a new token, unless the file exists. It has the form of ntfy's, by which clients tell a token
 // from a password.
 func makeToken(path string) error {
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".token")
-	if err != nil {
+	token := fmt.Sprintf("tk_%.29s\n", strings.ToLower(rand.Text()+rand.Text()))
+	if err := atomicfile.Create(path, []byte(token), 0o600); !errors.Is(err, fs.ErrExist) {
 		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = fmt.Fprintf(f, "tk_%.29s\n", strings.ToLower(rand.Text()+rand.Text()))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	// A link never replaces the token of a bridge that has started at the same moment.
-	if err := os.Link(f.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
-		return os.Rename(f.Name(), path) // the file system has no links
 	}
 	return nil
 }

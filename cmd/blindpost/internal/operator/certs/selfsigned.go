@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"blindpost/internal/atomicfile"
 	"blindpost/internal/pemfile"
 	"blindpost/internal/textfile"
 )
@@ -213,25 +214,9 @@ func EncodePEM(kind string, der []byte) []byte {
 
 // writeFile replaces a file in one step: a reader gets the old content or the
 // new one, also after a crash.
-func writeFile(name string, data []byte, mode fs.FileMode) (err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("failed to write %s: %w", filepath.Base(name), err)
-		}
-	}()
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*") // mode 0600
-	if err != nil {
-		return err
+func writeFile(name string, data []byte, mode fs.FileMode) error {
+	if err := atomicfile.Write(name, data, mode); err != nil {
+		return fmt.Errorf("failed to write %s: %w", filepath.Base(name), err)
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
-		}
-	}()
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
-	if err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
+	return nil
 }

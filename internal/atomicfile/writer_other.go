@@ -1,0 +1,31 @@
+//go:build !unix
+
+package atomicfile
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
+// Windows renames no open file, so a lock would end too early. The pid in the name stands in for it.
+
+func claim(*os.File) bool { return true }
+
+func readyToMove(f *os.File) error { return f.Close() }
+
+// probeWriter does not call a process that it finds active, because its pid may have been used again. Windows
+// refuses to remove a file that is open.
+func probeWriter(_ string, pid int) (_ writerState, release func()) {
+	p, err := os.FindProcess(pid)
+	switch {
+	case err == nil:
+		return writerUnknown, func() { _ = p.Release() }
+	case errors.Is(err, fs.ErrPermission):
+		return writerUnknown, func() {}
+	}
+	return writerGone, func() {}
+}
+
+// isOwn leaves the decision to the directory's access list.
+func isOwn(fs.FileInfo) bool { return true }
