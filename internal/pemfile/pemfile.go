@@ -116,10 +116,10 @@ func (f *File) certificateBlocks() ([]block, error) {
 	for _, b := range f.blocks {
 		switch {
 		case b.isKey():
-		case b.damage != nil && len(f.blocks) == 1:
-			return nil, f.errorf(b.line, "there is no certificate to read: the only block %w", b.damage)
-		case b.damage != nil: // also with another label, which may be what is left of CERTIFICATE
-			return nil, f.errorf(b.line, "a %s %w", b.noun(), b.damage)
+		case b.damage != "" && len(f.blocks) == 1:
+			return nil, f.errorf(b.line, "there is no certificate to read: %w", damageError{"the only block", b.damage})
+		case b.damage != "": // also with another label, which may be what is left of CERTIFICATE
+			return nil, f.errorf(b.line, "%w", damageError{"a " + b.noun(), b.damage})
 		case b.label == "PKCS7" || b.label == "CMS":
 			return nil, f.errorf(b.line, "these certificates are packed as PKCS #7: unpack them with `openssl pkcs7 -print_certs`")
 		case b.isCertificate():
@@ -149,8 +149,8 @@ func (f *File) PrivateKey() (crypto.Signer, error) {
 		return nil, f.errorf(b.line, "the private key is encrypted with a passphrase: write a decrypted copy with `openssl pkey -in FILE -out NEW`")
 	case b.label == "OPENSSH PRIVATE KEY":
 		return nil, f.errorf(b.line, "this is an SSH key")
-	case b.damage != nil:
-		return nil, f.errorf(b.line, "the private key %w", b.damage)
+	case b.damage != "":
+		return nil, f.errorf(b.line, "%w", damageError{"the private key", b.damage})
 	}
 	// Tools disagree about labels, so each form is tried. The parsers' errors could quote the key.
 	if key, err := x509.ParsePKCS8PrivateKey(b.der); err == nil {

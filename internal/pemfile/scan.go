@@ -2,7 +2,6 @@ package pemfile
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -15,8 +14,8 @@ type block struct {
 	label     string // such as CERTIFICATE
 	line      int    // of its BEGIN marker
 	der       []byte
-	encrypted bool  // by a Proc-Type header
-	damage    error // why there is no der
+	encrypted bool   // by a Proc-Type header
+	damage    string // why there is no der, as the predicate of a [damageError]
 }
 
 func (b block) isKey() bool { return strings.HasSuffix(b.label, "PRIVATE KEY") }
@@ -25,6 +24,11 @@ func (b block) isKey() bool { return strings.HasSuffix(b.label, "PRIVATE KEY") }
 var marker = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`([-‐‑–—]{1,5} ?)(BEGIN|END)\b ?([A-Z0-9 ]{0,40})([-‐‑–—]{0,5})`)
 })
+
+// damageError says what is wrong with a block.
+type damageError struct{ subject, damage string }
+
+func (e damageError) Error() string { return e.subject + " " + e.damage }
 
 // scanner collects blocks line by line.
 type scanner struct {
@@ -69,7 +73,7 @@ func (s *scanner) scanLine(line string, number int) {
 			s.open, s.disabled = &block{label: label, line: number}, false
 		}
 		if s.open != nil && (before != dashes || after != dashes) {
-			s.open.damage = fmt.Errorf("is not whole: its %s marker must have five plain dashes on each side", word)
+			s.open.damage = fmt.Sprintf("is not whole: its %s marker must have five plain dashes on each side", word)
 		}
 		if word == "END" {
 			s.end(label, number)
@@ -98,16 +102,16 @@ func (s *scanner) end(label string, number int) {
 		s.disabled = false
 		return
 	case b == nil:
-		b = &block{label: label, line: number, damage: errors.New("is not whole: it ends here and has no BEGIN marker")}
-	case b.damage != nil:
+		b = &block{label: label, line: number, damage: "is not whole: it ends here and has no BEGIN marker"}
+	case b.damage != "":
 	case label != b.label:
-		b.damage = fmt.Errorf("is not whole: the END marker in line %d is that of another kind of block", number)
+		b.damage = fmt.Sprintf("is not whole: the END marker in line %d is that of another kind of block", number)
 	case strings.Contains(body, `\n`):
-		b.damage = errors.New(`has \n in place of line breaks, as in JSON: save it with real line breaks`)
+		b.damage = `has \n in place of line breaks, as in JSON: save it with real line breaks`
 	default:
 		der, err := base64.StdEncoding.DecodeString(body)
 		if err != nil || len(der) == 0 {
-			b.damage = fmt.Errorf("is damaged: the text from here to line %d is not base64", number)
+			b.damage = fmt.Sprintf("is damaged: the text from here to line %d is not base64", number)
 		}
 		b.der = der
 	}
@@ -117,7 +121,7 @@ func (s *scanner) end(label string, number int) {
 // abandon records that the open block, if there is one, has no END marker.
 func (s *scanner) abandon() {
 	if s.open != nil {
-		s.open.damage = errors.New("is not whole: it has no END marker")
+		s.open.damage = "is not whole: it has no END marker"
 		s.add(*s.open)
 	}
 }

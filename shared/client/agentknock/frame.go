@@ -3,7 +3,6 @@ package agentknock
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -105,19 +104,24 @@ func (f Frame) String() string {
 	return s
 }
 
+// malformedError says how a frame or an answer departs from the specification.
+type malformedError struct{ subject, fault string }
+
+func (e malformedError) Error() string { return e.subject + " " + e.fault }
+
 // members splits a JSON object. It accepts values nested as deep as those of the suite,
 // which encoding/json refuses to decode at once.
-func members(data []byte) (map[string]json.RawMessage, error) {
+func members(subject string, data []byte) (map[string]json.RawMessage, error) {
 	m := make(map[string]json.RawMessage)
 	if json.Unmarshal(data, &m) == nil {
 		if m == nil {
-			return nil, errors.New("is null")
+			return nil, malformedError{subject, "is null"}
 		}
 		return m, nil
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return nil, errors.New("is no JSON object")
+		return nil, malformedError{subject, "is no JSON object"}
 	}
 	for d.More() {
 		t, err := d.Token()
@@ -127,15 +131,15 @@ func members(data []byte) (map[string]json.RawMessage, error) {
 			err = d.Decode(&value)
 		}
 		if err != nil || !ok {
-			return nil, errors.New("is no JSON object")
+			return nil, malformedError{subject, "is no JSON object"}
 		}
 		m[name] = value
 	}
 	if _, err := d.Token(); err != nil {
-		return nil, errors.New("is no JSON object")
+		return nil, malformedError{subject, "is no JSON object"}
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, errors.New("goes on after its end")
+		return nil, malformedError{subject, "goes on after its end"}
 	}
 	return m, nil
 }
@@ -143,9 +147,9 @@ func members(data []byte) (map[string]json.RawMessage, error) {
 // Decode reads a frame that the relay sent to a peer of that role. Its error names what the
 // specification does not allow.
 func Decode(data []byte, to Role) (Frame, error) {
-	m, err := members(data)
+	m, err := members("frame", data)
 	if err != nil {
-		return Frame{}, fmt.Errorf("frame %w", err)
+		return Frame{}, err
 	}
 	r := reader{members: m}
 	f := Frame{Type: r.text("type", true)}
@@ -154,8 +158,8 @@ func Decode(data []byte, to Role) (Frame, error) {
 		return f, fmt.Errorf("the relay must not send a %q to a %s", f.Type, to)
 	}
 	rule.read(&r, &f)
-	if r.fault != nil {
-		return f, fmt.Errorf("%s frame %w", f.Type, r.fault)
+	if r.fault != "" {
+		return f, malformedError{f.Type + " frame", r.fault}
 	}
 	return f, rule.check(f)
 }
@@ -163,12 +167,12 @@ func Decode(data []byte, to Role) (Frame, error) {
 // reader reads the members of an object and keeps the first fault.
 type reader struct {
 	members map[string]json.RawMessage
-	fault   error
+	fault   string
 }
 
 func (r *reader) failed(format string, args ...any) {
-	if r.fault == nil {
-		r.fault = fmt.Errorf(format, args...)
+	if r.fault == "" {
+		r.fault = fmt.Sprintf(format, args...)
 	}
 }
 

@@ -96,14 +96,14 @@ func (e *Refusal) Final() bool {
 // newRefusal reads the response. One that is no error of the protocol is only in Body.
 func newRefusal(resp *http.Response, body []byte) *Refusal {
 	e := &Refusal{Status: resp.StatusCode, Header: resp.Header, Body: body}
-	if m, err := members(body); err == nil {
+	if m, err := members("the answer", body); err == nil {
 		r := reader{members: m}
 		e.Code, e.Text = r.text("error", true), r.text("message", true)
 		if m["retryable"] != nil {
 			e.Retryable = r.flag("retryable")
 		}
 		e.RetryAfter = r.milliseconds("retry_after_ms")
-		if r.fault != nil {
+		if r.fault != "" {
 			e.Code = ""
 		}
 	}
@@ -193,9 +193,5 @@ func (r *Relay) post(ctx context.Context, path, token string, in any) (map[strin
 	if kind := resp.Header.Get("Content-Type"); !strings.HasPrefix(kind, "application/json") {
 		return nil, fmt.Errorf("the answer is called %q", kind)
 	}
-	m, err := members(answer)
-	if err != nil {
-		return nil, fmt.Errorf("the answer %w", err)
-	}
-	return m, nil
+	return members("the answer", answer)
 }

@@ -60,9 +60,9 @@ func fetchApp(ctx context.Context, s doctorSettings, address string) (files int,
 	}}
 	defer client.CloseIdleConnections()
 
-	page, err := fetchAppFile(ctx, client, base)
+	page, err := fetchAppFile(ctx, client, base, address)
 	if err != nil {
-		return 0, fmt.Errorf("%s %w", address, err)
+		return 0, err
 	}
 	names := []string{"sw.js"}
 	for _, match := range appReference.FindAllStringSubmatch(page, appFilesMost) {
@@ -74,34 +74,34 @@ func fetchApp(ctx context.Context, s doctorSettings, address string) (files int,
 		return 0, errors.New(address + " answers with a page that is not the app")
 	}
 	for _, name := range names {
-		if _, err := fetchAppFile(ctx, client, base.ResolveReference(&url.URL{Path: name})); err != nil {
-			return 0, fmt.Errorf("the app's file %s %w", name, err)
+		if _, err := fetchAppFile(ctx, client, base.ResolveReference(&url.URL{Path: name}), "the app's file "+name); err != nil {
+			return 0, err
 		}
 	}
 	return len(names), nil
 }
 
-// fetchAppFile returns an error that continues a sentence about the file.
-func fetchAppFile(ctx context.Context, client *http.Client, u *url.URL) (string, error) {
+// fetchAppFile calls the file by name in its errors.
+func fetchAppFile(ctx context.Context, client *http.Client, u *url.URL, name string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return "", fmt.Errorf("cannot be requested: %w", err)
+		return "", fmt.Errorf("%s cannot be requested: %w", name, err)
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return "", errors.New("does not answer: " + plainError(err))
+		return "", errors.New(name + " does not answer: " + plainError(err))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return "", errors.New("answers " + httpAnswer(resp))
+		return "", errors.New(name + " answers " + httpAnswer(resp))
 	}
 	got, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	if want := appTypes[path.Ext(u.Path)]; !strings.Contains(got, want) {
-		return "", fmt.Errorf("has the type %q instead of %s", got, want)
+		return "", fmt.Errorf("%s has the type %q instead of %s", name, got, want)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, appFileMost))
 	if err != nil {
-		return "", errors.New("breaks off: " + plainError(err))
+		return "", errors.New(name + " breaks off: " + plainError(err))
 	}
 	return string(body), nil
 }
