@@ -114,7 +114,7 @@ func (c Client) ask(ctx context.Context, call wireCall, shown card.Card, deliver
 	}
 	r, err := c.do(ctx, call)
 	if err != nil {
-		return Answer{}, sayIfUnknown(err)
+		return Answer{}, err
 	}
 	return answerTo(shown, r)
 }

@@ -102,18 +102,71 @@ func TestOnlyAnApprovalIsAYes(t *testing.T) {
 	}
 }
 
-func TestARepeatedNotificationStaysUnknown(t *testing.T) {
+// sendingCalls makes each call that has an effect on a phone.
+func sendingCalls(ctx context.Context, c Client) map[string]func() error {
+	return map[string]func() error{
+		"ask": func() error {
+			_, err := c.AskCard(ctx, approval, Options{}, nil)
+			return err
+		},
+		"notify": func() error {
+			_, err := c.Notify(ctx, inbox.Notification{Body: "alarm"}, Options{})
+			return err
+		},
+		"check in": func() error {
+			_, err := c.CheckIn(ctx, inbox.CheckIn{Name: "backup"}, Options{})
+			return err
+		},
+		"cancel": func() error { return c.CancelAlarm(ctx, "backup", Options{}) },
+	}
+}
+
+func TestARepeatedCallStaysUnknown(t *testing.T) {
+	p := newPlace(t)
+	attempts := 0
+	serveLines(t, p, func(wireCall) []wireReply {
+		attempts++
+		if attempts%2 == 1 {
+			return []wireReply{hello} // the process is killed
+		}
+		return []wireReply{hello, {Failure: &Failure{Text: "the relay cannot be reached"}}}
+	})
+	for name, call := range sendingCalls(t.Context(), p.client(nil)) {
+		if err := call(); !errors.Is(err, ErrUnknown) || err.Error() != "the relay cannot be reached; it may still arrive" {
+			t.Errorf("%s: the error is %v", name, err)
+		}
+	}
+	if _, err := p.client(nil).Alarms(t.Context(), Options{}); err == nil || errors.Is(err, ErrUnknown) {
+		t.Errorf("a call that sends nothing has the error %v", err)
+	}
+}
+
+func TestACallGivesUpAtTheFourthKill(t *testing.T) {
+	p := newPlace(t)
+	var attempts atomic.Int32
+	serveLines(t, p, func(wireCall) []wireReply {
+		attempts.Add(1)
+		return []wireReply{hello}
+	})
+	for name, call := range sendingCalls(t.Context(), p.client(nil)) {
+		err := call()
+		if made := attempts.Swap(0); made != 4 || err == nil || err.Error() != "the background process has ended; it may still arrive" {
+			t.Errorf("%s: after %d attempts the error is %v", name, made, err)
+		}
+	}
+}
+
+func TestARequestThatHasExpiredIsNotInDoubt(t *testing.T) {
 	p := newPlace(t)
 	attempts := 0
 	serveLines(t, p, func(wireCall) []wireReply {
 		attempts++
 		if attempts == 1 {
-			return []wireReply{hello} // the process is killed
+			return []wireReply{hello}
 		}
-		return []wireReply{hello, {Failure: &Failure{Text: "the relay cannot be reached"}}}
+		return []wireReply{hello, {Failure: &Failure{Text: ErrTimeout.Error(), TimedOut: true}}}
 	})
-	_, err := p.client(nil).Notify(t.Context(), inbox.Notification{Body: "alarm"}, Options{})
-	if !errors.Is(err, ErrUnknown) || err.Error() != "the relay cannot be reached; it may still arrive" {
+	if _, err := p.client(nil).AskCard(t.Context(), approval, Options{}, nil); !errors.Is(err, ErrTimeout) || errors.Is(err, ErrUnknown) {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -48,11 +48,12 @@ func (c Client) Notify(ctx context.Context, n inbox.Notification, o Options) (Re
 	if errors.Is(err, ErrOlderProcess) && call.Queue {
 		call.warn(Warning{Problem: inbox.NotQueued, Text: describe(inbox.Warning{Problem: inbox.NotQueued, Reason: "the background process is of an older version"}, "")})
 		call.Queue = false
+		call.mayHaveLeft = errors.Is(err, ErrUnknown)
 		call.ConnectTimeout = time.Until(call.Deadline)
 		r, err = c.do(ctx, call)
 	}
 	if err != nil {
-		return Receipt{}, sayIfUnknown(err)
+		return Receipt{}, err
 	}
 	receipt.Queued = r.Queued
 	return receipt, nil

@@ -52,7 +52,7 @@ func (c Client) AddPasskey(ctx context.Context, phone string, warn func(Warning)
 		r, err := conn.next()
 		switch {
 		case err != nil:
-			return err
+			return sayIfUnknown(err)
 		case r.Done:
 			return nil
 		case r.Warning != nil:

@@ -76,6 +76,8 @@ type wireCall struct {
 
 	// warnings, if set, is called for each warning when it comes.
 	warnings func(Warning)
+	// mayHaveLeft says that the message of an earlier attempt may still arrive.
+	mayHaveLeft bool
 	// confirm is set together with Confirm. It takes the answer, and returns what the phone is told about it.
 	confirm func(wireReply) inbox.Outcome
 

@@ -20,10 +20,9 @@ const (
 )
 
 // do makes a call that has one result. If the background process ends under the call, other than by opStop, do
-// repeats the call through a new process. When ctx ends, the error wraps its cause.
+// repeats the call through a new process. When ctx ends, the error wraps its cause. If the message of any attempt may
+// still arrive, the error says so and matches [ErrUnknown].
 func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
-	// mayHaveLeft says that an earlier attempt may have delivered the notification.
-	mayHaveLeft := false
 	for repeats := 0; ; repeats++ {
 		began := time.Now()
 		r, err := c.attempt(ctx, call)
@@ -31,24 +30,50 @@ func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
 			repeats = 0
 		}
 		f, _ := errors.AsType[*Failure](err)
+		firstDoubt := !call.mayHaveLeft && call.isLeftInDoubtBy(f)
+		call.mayHaveLeft = call.mayHaveLeft || firstDoubt
 		pause, again := call.nextAttempt(f, repeats)
-		if again && ctx.Err() == nil {
-			if call.Op == opAsk {
-				call.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card"})
-			} else if call.Op == opNotify && f.Unknown && !mayHaveLeft {
-				mayHaveLeft = true
-				call.warn(Warning{Problem: Repeated, Text: f.Text + "; the notification is sent again, and may arrive twice"})
-			}
-			if backoff.Sleep(ctx, pause) == nil {
-				continue
-			}
-			err = context.Cause(ctx)
+		if !again || ctx.Err() != nil {
+			return r, call.withDoubt(err)
 		}
-		if mayHaveLeft && err != nil {
-			err = inbox.MarkUnknown(err)
+		if call.Op == opAsk {
+			call.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card"})
+		} else if call.Op == opNotify && firstDoubt {
+			call.warn(Warning{Problem: Repeated, Text: f.Text + "; the notification is sent again, and may arrive twice"})
 		}
-		return r, err
+		if backoff.Sleep(ctx, pause) != nil {
+			return r, call.withDoubt(context.Cause(ctx))
+		}
 	}
+}
+
+// sends reports whether the call gives the relay something that has an effect on a phone.
+func (call wireCall) sends() bool {
+	changesAlarm := call.Alarms != nil && *call.Alarms != wireAlarms{}
+	return call.Op == opAsk || call.Op == opNotify || changesAlarm
+}
+
+// isLeftInDoubtBy reports whether a process has ended under the call when its message may have left. Only for a
+// notification does every release say whether that is so.
+func (call wireCall) isLeftInDoubtBy(f *Failure) bool {
+	if f == nil || !f.Again || !call.sends() {
+		return false
+	}
+	return f.Unknown || call.Op != opNotify
+}
+
+// withDoubt completes the error of a call whose message may still arrive.
+func (call wireCall) withDoubt(err error) error {
+	f, isFailure := errors.AsType[*Failure](err)
+	saysSo := isFailure && f.Unknown && !f.Again && call.Op == opAlarms // the process keeps trying
+	hasExpired := errors.Is(err, ErrTimeout)                            // so have the cards of earlier attempts
+	if err == nil || !call.sends() || saysSo || hasExpired {
+		return err
+	}
+	if call.mayHaveLeft {
+		err = inbox.MarkUnknown(err)
+	}
+	return sayIfUnknown(err)
 }
 
 // nextAttempt reports whether a call that has failed is made again, and after what pause.
@@ -86,7 +111,7 @@ func (c Client) attempt(ctx context.Context, call wireCall) (wireReply, error) {
 		failed = r.Failure
 	}
 	interrupted := ctx.Err() != nil
-	outcomeUnknown := call.Op == opNotify && (err != nil || errors.Is(failed, ErrUnknown))
+	outcomeUnknown := call.sends() && (err != nil || errors.Is(failed, ErrUnknown))
 	switch {
 	case interrupted && outcomeUnknown:
 		return wireReply{}, inbox.MarkUnknown(context.Cause(ctx))

@@ -278,7 +278,7 @@ func (s *server) ended(call wireCall, err error) *Failure {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Of several phones, one may have the notification already.
-	f.Unknown = call.Op == opNotify && (failure(err).Unknown || len(s.config.Names) > 1)
+	f.Unknown = failure(err).Unknown || (call.Op == opNotify && len(s.config.Names) > 1)
 	return &f
 }
 
