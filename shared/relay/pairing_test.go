@@ -2,9 +2,11 @@ package relay_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
+	"blindpost/shared/proof/reach"
 	"blindpost/shared/relay"
 )
 
@@ -120,4 +122,39 @@ func TestLateFrameOfAPhoneIsRefusedAfterAPairing(t *testing.T) {
 	s.handled("the late frame", s.deliver(old, message(actors[2].pub, []byte("one"), false), ""))
 	s.says(phone, 2, "three")
 	wantHeard(t, s.comes(2), "three")
+}
+
+// The Auth of a phone fails after its AuthOk, and comes again when the phone has paired anew. What its
+// connection has sent meanwhile belongs to the earlier pairing, and that connection replaces none of the new one.
+func TestAuthThatComesAgainAfterAPairing(t *testing.T) {
+	reach.Want(t, "relay: an earlier run joined an earlier incarnation")
+	for _, isBack := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) { authAgainAfterAPairing(t, isBack) })
+	}
+}
+
+func authAgainAfterAPairing(t *testing.T, isBack bool) {
+	h := newHome(t)
+	h.disconnect(h.phone)
+	old := h.connect()
+	auth := h.sends(old, actors[1].auth(1, old.nonce, nil))
+	h.onceBefore(func(relay.Step) bool { return len(old.got) > 0 && old.got[len(old.got)-1].GetAuthOk() != nil }, fails)
+	if auth() == nil {
+		t.Fatal("the Auth has not failed")
+	}
+	h.frame(h.agent, marshal(pairingStart(pairingToken(9), 300)), false)
+	l := h.connect()
+	h.frame(l, marshal(actors[1].auth(2, l.nonce, pairingToken(9))), false)
+	h.frame(h.agent, marshal(authorize(actors[1].pub)), false)
+	var current gateway.Conn
+	if isBack {
+		current = h.comes(1).id
+	}
+
+	h.handled("the Auth", auth())
+	if m := h.member(t, 1); m.Conn != current {
+		t.Errorf("the connection of the phone is %q, want %q", m.Conn, current)
+	}
+	h.handled("the late frame", h.deliver(old, message(actors[0].pub, []byte("late"), false), "late"))
+	wantHeard(t, h.agent)
 }

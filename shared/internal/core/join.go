@@ -33,7 +33,7 @@ type Joined struct {
 }
 
 // ErrReplaced is the answer of Join to a redelivered authentication, if the connection has joined
-// before and was replaced since.
+// before and was replaced since, or its member was.
 var ErrReplaced = errors.New("connection has been replaced")
 
 // Join makes c the connection of a member, in the state draining, and closes its previous one.
@@ -42,6 +42,10 @@ var ErrReplaced = errors.New("connection has been replaced")
 func (s *Sessions) Join(ctx context.Context, c *Conn, j Joining) (Joined, error) {
 	m := j.Member
 	if sometimes.True(c.Epoch != 0 && m.Conn != c.ID && m.Epoch >= c.Epoch, "relay: an earlier run joined and was replaced") {
+		return Joined{}, ErrReplaced
+	}
+	// The frames that wait behind this one were sent by the earlier incarnation, and must not count for the new one.
+	if sometimes.True(c.Joined() && c.lane != m.Lane, "relay: an earlier run joined an earlier incarnation") {
 		return Joined{}, ErrReplaced
 	}
 	op := j.op(c.ID)
