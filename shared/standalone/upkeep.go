@@ -16,6 +16,8 @@ import (
 
 const (
 	sweepEvery = time.Minute
+	// firstSweepAfter is short, because a relay that is restarted again and again has to sweep too.
+	firstSweepAfter = 5 * time.Second
 	// sweepBatch is how many expired items one transaction removes.
 	sweepBatch = 1000
 	// recoverAtOnce transactions keep the writer busy while the recovery reads on.
@@ -75,15 +77,17 @@ func (n *Node) markClean(ctx context.Context) error {
 }
 
 // sweep removes expired groups and items, and overwrites what was deleted in the database
-// file, once a minute.
+// file, soon after the start and once a minute.
 func (n *Node) sweep(ctx context.Context) {
 	defer close(n.swept)
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
+	first := time.After(firstSweepAfter)
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-first:
 		case <-tick.C:
 		}
 		if err := n.sweepOnce(ctx); err != nil && ctx.Err() == nil {

@@ -65,11 +65,12 @@ func (c alarmClock) after(delay time.Duration) time.Duration { return c.up + max
 // inGrace reports whether the last outage is too recent for an alarm with this delay to fire.
 func (c alarmClock) inGrace(delay time.Duration) bool { return c.up-c.back < min(delay, maxGrace) }
 
-func (c alarmClock) advanced(now time.Time) alarmClock {
+// advanced is the clock after a tick. A gap above longestGap is an outage.
+func (c alarmClock) advanced(now time.Time, longestGap time.Duration) alarmClock {
 	now = now.Truncate(time.Millisecond) // as it is stored
 	gap := now.Sub(c.at)
 	c.at = now
-	if gap < 0 || gap > outageGap {
+	if gap < 0 || gap > longestGap {
 		c.back = c.up // a clock that was set back may hide an outage
 		return c
 	}
@@ -96,23 +97,36 @@ func (al *alarms) readClock(ctx context.Context) (alarmClock, error) {
 	return clock, err
 }
 
-// tick advances the alarm clock, and reports whether any alarm may be due.
-func (al *alarms) tick(ctx context.Context) (_ alarmClock, due bool, _ error) {
+// tick advances the alarm clock. It returns the sort key below which entries are due, or "" if none is.
+//
+// The binary's first sweep comes soon after its start, when agents have not had time to connect again. So it fires only
+// what was due before, and its gap, which lacks the minute between two sweeps, is an outage sooner.
+func (al *alarms) tick(ctx context.Context) (_ alarmClock, dueBefore string, _ error) {
+	isFirst := !al.ticked.Swap(true) && !al.core.Distributed
 	// The clock sorts before the schedule, so one query reads it and the first entry.
 	items, err := table.QueryAll(ctx, al.core.Table, table.Query{Partition: alarmPartition, Limit: 2})
 	if err != nil {
-		return alarmClock{}, false, fmt.Errorf("failed to read the alarm clock: %w", err)
+		return alarmClock{}, "", fmt.Errorf("failed to read the alarm clock: %w", err)
 	}
 	if len(items) < 2 {
-		return alarmClock{}, false, nil
+		return alarmClock{}, "", nil
 	}
-	clock := clockFrom(items[0]).advanced(al.core.Now())
+	last := clockFrom(items[0])
+	clock := last.advanced(al.core.Now(), outageGap)
+	dueBefore = entrySort(clock.up)
+	if isFirst {
+		clock = last.advanced(al.core.Now(), maxTick)
+		dueBefore = entrySort(last.up)
+	}
 	_, err = al.core.Table.Write(ctx, clock.putOp(table.IfEqual(clockAt, items[0].Attrs[clockAt])))
 	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: another sweeper has advanced the alarm clock") {
-		return clock, false, nil // another sweeper has ticked, and fires what is due
+		return clock, "", nil // another sweeper has ticked, and fires what is due
 	}
 	if err != nil {
-		return clock, false, fmt.Errorf("failed to advance the alarm clock: %w", err)
+		return clock, "", fmt.Errorf("failed to advance the alarm clock: %w", err)
 	}
-	return clock, items[1].Key.Sort < entrySort(clock.up), nil
+	if items[1].Key.Sort >= dueBefore {
+		return clock, "", nil
+	}
+	return clock, dueBefore, nil
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"blindpost/shared/base/sometimes"
@@ -26,6 +27,7 @@ type alarms struct {
 	*base
 	mail        *mailbox.Mailbox
 	unreachable func() bool // may be nil
+	ticked      atomic.Bool // in this process
 }
 
 // alarm is the item of one alarm. Its attributes are nil if there is none.

@@ -26,12 +26,12 @@ func (al *alarms) sweep(ctx context.Context) error {
 	if al.unreachable != nil && al.unreachable() {
 		return nil // the missing ticks make it an outage
 	}
-	clock, due, err := al.tick(ctx)
-	if err != nil || !due {
+	clock, dueBefore, err := al.tick(ctx)
+	if err != nil || dueBefore == "" {
 		return err
 	}
 	s := &alarmSweep{alarms: al, clock: clock, began: time.Now()}
-	q := table.Query{Partition: alarmPartition, After: clockItem, Before: entrySort(clock.up), Limit: firePage}
+	q := table.Query{Partition: alarmPartition, After: clockItem, Before: dueBefore, Limit: firePage}
 	for !s.isOver(ctx) {
 		page, err := al.core.Table.Query(ctx, q)
 		if err != nil {
