@@ -39,13 +39,16 @@
 // Phones. A TITLE is the beginning of a request's title, and a command waits until the phone shows that request.
 //
 //	phone NAME pair [OPTIONS] [-- FLAGS OF pair]   pair a new phone with this computer, and connect it
-//	phone NAME scan PROGRAM [OPTIONS]              let a new phone use the link that a started program prints next
+//	phone NAME scan PROGRAM [OPTIONS]              let a phone use the link that a started program prints next
+//	phone NAME digits                              the digits of its pairing become stdout
 //	phone NAME sleep | wake                        disconnect or connect
 //	phone NAME shows TITLE [TEXT...]               the request has these texts; its card becomes stdout
 //	phone NAME approve TITLE
 //	phone NAME reject TITLE [REASON]
 //	phone NAME answer TITLE TEXT
 //	phone NAME respond TITLE JSON                  any response of docs/cards.md
+//	phone NAME again approve|reject|answer [TEXT]  answer the request that any phone has shown or answered last
+//	phone NAME send KIND JSON                      any stored message, which counts as the phone's last answer
 //	phone NAME enrol TITLE [OWNER]                 a yes with this phone's passkey, or OWNER's; its digits become stdout
 //	phone NAME sign TITLE [OWNER]                  a yes that this passkey has signed
 //	phone NAME hears OUTCOME                       wait for this outcome of the phone's last answer

@@ -237,6 +237,8 @@ func (p *Process) WantStdout(want string) {
 	}
 }
 
+var spaces = regexp.MustCompile(`(?: [+]?)+`)
+
 func compileWrapped(pattern string) *regexp.Regexp {
-	return regexp.MustCompile(strings.ReplaceAll(pattern, " ", `\s+`))
+	return regexp.MustCompile(spaces.ReplaceAllLiteralString(pattern, `\s+`))
 }

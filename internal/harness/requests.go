@@ -12,8 +12,11 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// Yes is a plain approval.
-var Yes = card.Response{Yes: true}
+// The plain answers to an approval.
+var (
+	Yes = card.Response{Yes: true}
+	No  = card.Response{}
+)
 
 // Request is an open request. One from Skald's list has no hash, its item as the body, and a card that is made of that.
 type Request = inboxtest.Request

@@ -110,6 +110,8 @@ type world struct {
 	phones    map[string]*scriptPhone
 	processes map[string]*Process
 	holder    *Process // keeps the background process of Versions.Daemon
+	// lastRequest is the one that a phone has shown or answered last.
+	lastRequest Request
 }
 
 func (w *world) Fatalf(format string, args ...any) { w.ts.Fatalf(format, args...) }

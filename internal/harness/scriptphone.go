@@ -11,6 +11,7 @@ import (
 
 	"blindpost/internal/card"
 	"blindpost/internal/passkey/passkeytest"
+	"blindpost/shared/client/skald"
 )
 
 // scriptPhone is a [Phone], or with Versions.Phone a client.
@@ -31,8 +32,10 @@ func (w *world) phone(args []string) {
 		w.pair(name, args)
 	case "scan":
 		command := w.process(w.argument(args, 0))
-		p, _ := w.newPhone(name, args[1:])
-		p.Scan(command)
+		if w.phones[name] == nil {
+			w.newPhone(name, args[1:])
+		}
+		w.phones[name].Scan(command)
 	default:
 		if p := w.knownPhone(name); p.client != nil {
 			p.client.act(verb, args)
@@ -108,7 +111,8 @@ func (w *world) holdDaemon(phone string) {
 
 func (w *world) act(p *scriptPhone, verb string, args []string) {
 	if response, ok := w.response(verb, args); ok {
-		p.lastAnswer = p.Respond(p.Request(args[0]), response)
+		w.lastRequest = p.Request(args[0])
+		p.lastAnswer = p.Respond(w.lastRequest, response)
 		return
 	}
 	switch verb {
@@ -125,8 +129,19 @@ func (w *world) act(p *scriptPhone, verb string, args []string) {
 	case "sign":
 		key := w.passkey(p, args)
 		p.lastAnswer = p.Sign(p.Request(args[0]), key)
+	case "again":
+		response, ok := w.response(w.argument(args, 0), args)
+		if !ok {
+			w.Fatalf("%s is no answer", args[0])
+		}
+		p.lastAnswer = p.Respond(w.lastRequest, response)
+	case "send":
+		p.lastAnswer = p.Send(skald.Kind(w.argument(args, 0)), json.RawMessage(w.argument(args, 1)))
 	case "hears":
 		p.Hears(p.lastAnswer, w.argument(args, 0))
+	case "digits":
+		digits, _ := p.Client.Fingerprint()
+		w.print(digits.String() + "\n")
 	case "empty":
 		p.AwaitCount(0)
 	case "notified":
@@ -169,6 +184,7 @@ func (w *world) passkey(p *scriptPhone, args []string) passkeytest.Authenticator
 }
 
 func (w *world) shows(r Request, texts []string) {
+	w.lastRequest = r
 	w.print(r.Body + "\n")
 	for _, text := range texts {
 		if !hasText(r.Body, text) {

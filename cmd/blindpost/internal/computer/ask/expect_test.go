@@ -11,21 +11,17 @@ import (
 	"testing"
 	"time"
 
-	"blindpost/internal/card"
-	"blindpost/internal/inbox/inboxtest"
+	"blindpost/internal/harness"
+
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
 
-func (c *computer) pairAlarmApp(name string) *webApp {
-	return c.pairAppWith(name, append([]string{"alarms"}, inboxtest.NoteFeatures...))
-}
-
 func (c *computer) alarms() []listedAlarm {
 	c.t.Helper()
-	p := c.start("expect", "--list", "--json").ends(0)
+	p := c.start("expect", "--list", "--json").Ends(0)
 	var list struct{ Alarms []listedAlarm }
-	if err := json.Unmarshal([]byte(p.stdout.String()), &list); err != nil || list.Alarms == nil {
+	if err := json.Unmarshal([]byte(p.Stdout.String()), &list); err != nil || list.Alarms == nil {
 		c.t.Fatalf("%v: %v", err, p)
 	}
 	return list.Alarms
@@ -34,15 +30,15 @@ func (c *computer) alarms() []listedAlarm {
 func TestExpectSetsListsAndCancels(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	c.pairAlarmApp("pocket")
-	var five []*process
+	c.pair("pocket")
+	var five []*harness.Process
 	for range 5 {
 		five = append(five, c.start("expect", "the-nas", "--within", "15m", "The NAS is silent"))
 	}
 	for _, p := range five {
-		p.ends(0, "pocket cannot ring").wantStdout("")
+		p.Ends(0, "pocket cannot ring").WantStdout("")
 	}
-	c.start("run", "--expect", "8d", "--title", "Weekly scrub", "--on", "failure", "--", "true").ends(0)
+	c.start("run", "--expect", "8d", "--title", "Weekly scrub", "--on", "failure", "--", "true").Ends(0)
 
 	// The relay alone keeps them.
 	c.stopDaemon()
@@ -52,10 +48,10 @@ func TestExpectSetsListsAndCancels(t *testing.T) {
 	if len(all) != 2 || all[0].Name != "Weekly scrub" || all[0].Within != 8*24*3600 || all[1].Rung || time.Since(all[1].LastHeard) > time.Hour {
 		t.Errorf("the list is %+v", all)
 	}
-	c.start("expect", "--list").ends(0, "the-nas: last heard ", "rings pocket after 15m of silence")
-	c.start("status").prints(`Alarm +Weekly scrub: last heard`)
-	c.start("expect", "--cancel", "the-nas", "--json").ends(0).wantStdout(`{"status":"cancelled"}` + "\n")
-	c.start("expect", "--cancel", "the-nas").ends(statusFailed, `no alarm is called "the-nas"`)
+	c.start("expect", "--list").Ends(0, "the-nas: last heard ", "rings pocket after 15m of silence")
+	c.start("status").Prints(`Alarm +Weekly scrub: last heard`)
+	c.start("expect", "--cancel", "the-nas", "--json").Ends(0).WantStdout(`{"status":"cancelled"}` + "\n")
+	c.start("expect", "--cancel", "the-nas").Ends(statusFailed, `no alarm is called "the-nas"`)
 	if all := c.alarms(); len(all) != 1 {
 		t.Errorf("the list is %+v", all)
 	}
@@ -73,9 +69,9 @@ func TestExpectWaitsForAConnectionWithItsOwnSettings(t *testing.T) {
 	limits := standalone.DefaultLimits()
 	limits.Relay.ConnectionsPerIP = 0
 	c := computerAt(t, rig.InProcess(t, standalone.Config{Limits: limits}))
-	c.pairAlarmApp("pocket")
+	c.pair("pocket")
 	for i := range 10 {
-		c.with(fmt.Sprintf("NO_PROXY=%d.example", i)).start("expect", "nas", "--within", "1h").ends(0)
+		c.with(fmt.Sprintf("NO_PROXY=%d.example", i)).start("expect", "nas", "--within", "1h").Ends(0)
 	}
 }
 
@@ -84,12 +80,12 @@ func TestExpectNamesTheLimitOfAlarms(t *testing.T) {
 	limits := standalone.DefaultLimits()
 	limits.Relay.ControlPerMinute = 0
 	c := computerAt(t, rig.InProcess(t, standalone.Config{Limits: limits}))
-	c.pairAlarmApp("pocket")
+	c.pair("pocket")
 	for i := range 50 {
-		c.start("expect", fmt.Sprint("job ", i), "--within", "1h").ends(0)
+		c.start("expect", fmt.Sprint("job ", i), "--within", "1h").Ends(0)
 	}
-	p := c.start("expect", "one more", "--within", "1h").ends(statusFailed, "at most 50 alarms", "--cancel")
-	if strings.Contains(p.stderr.String(), "mailbox") {
+	p := c.start("expect", "one more", "--within", "1h").Ends(statusFailed, "at most 50 alarms", "--cancel")
+	if strings.Contains(p.Stderr.String(), "mailbox") {
 		t.Errorf("it blames a mailbox: %v", p)
 	}
 }
@@ -97,10 +93,10 @@ func TestExpectNamesTheLimitOfAlarms(t *testing.T) {
 func TestAJobThatIsNotApprovedDoesNotCheckIn(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	app := c.pairAlarmApp("pocket")
+	app := c.pair("pocket")
 	run := c.start("run", "--ask", "--expect", "1h", "--title", "gate", "--", "true")
-	app.respond(app.request("Run gate"), card.Response{})
-	run.ends(125)
+	app.Respond(app.Request("Run gate"), harness.No)
+	run.Ends(125)
 	if all := c.alarms(); len(all) != 0 {
 		t.Errorf("the list is %+v", all)
 	}
@@ -109,30 +105,30 @@ func TestAJobThatIsNotApprovedDoesNotCheckIn(t *testing.T) {
 func TestExpectNamesAPhoneThatCannotShowAlarms(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	c.pairAlarmApp("new")
-	c.pairApp("old")
-	c.start("expect", "nas", "--within", "1h").ends(statusFailed, "the app on old cannot show alarms", "--phone")
+	c.pair("new")
+	c.pairWith("old", harness.PhoneOptions{Without: []string{"alarms", "approvals", "verify", "card.passkey"}})
+	c.start("expect", "nas", "--within", "1h").Ends(statusFailed, "the app on old cannot show alarms", "--phone")
 	if all := c.alarms(); len(all) != 0 {
 		t.Errorf("the list is %+v", all)
 	}
-	c.start("expect", "nas", "--within", "1h", "--phone", "new").ends(0)
-	c.start("phones", "remove", "new").ends(0)
-	c.start("status").prints(`the phones of the alarm "nas" were removed`)
+	c.start("expect", "nas", "--within", "1h", "--phone", "new").Ends(0)
+	c.start("phones", "remove", "new").Ends(0)
+	c.start("status").Prints(`the phones of the alarm "nas" were removed`)
 }
 
 func TestACheckInOutlastsAnOutage(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	c.pairAlarmApp("pocket")
+	c.pair("pocket")
 	c.relay.Stop(t)
-	c.start("run", "--expect", "25h", "--title", "backup", "--on", "failure", "--", "sh", "-c", "echo ran; exit 3").prints("(?s)ran.*failed to check in")
+	c.start("run", "--expect", "25h", "--title", "backup", "--on", "failure", "--", "sh", "-c", "echo ran; exit 3").Ends(3, "ran", "failed to check in")
 	for _, name := range []string{"kept", "dropped"} {
-		c.start("expect", name, "--within", "1h", "--connect-timeout", "100ms").ends(statusFailed, "as soon as it can")
+		c.start("expect", name, "--within", "1h", "--connect-timeout", "100ms").Ends(statusFailed, "as soon as it can")
 	}
-	c.start("status", "--timeout", "200ms").prints(`the check-in of "kept" has not reached the relay yet`)
+	c.start("status", "--timeout", "200ms").Prints(`the check-in of "kept" has not reached the relay yet`)
 	c.relay.Restart(t)
-	c.start("expect", "--cancel", "dropped", "--timeout", "1m").ends(0)
-	eventually(t, "the check-ins", func() bool {
+	c.start("expect", "--cancel", "dropped", "--timeout", "1m").Ends(0)
+	harness.Eventually(t, "the check-ins", func() bool {
 		time.Sleep(time.Second) // the relay limits the rate of lists
 		return len(c.alarms()) >= 2
 	})
@@ -155,7 +151,7 @@ func TestExpectRefusesMisuse(t *testing.T) {
 		"neither a name nor --cancel":  {"--list", "nas"},
 		"are for a check-in":           {"--cancel", "nas", "--within", "1h"},
 	} {
-		c.start(append([]string{"expect"}, args...)...).ends(statusMisuse, want)
+		c.start(append([]string{"expect"}, args...)...).Ends(statusMisuse, want)
 	}
-	c.start("run", "--expect", "1h", "--", "true").ends(125, "--expect must have a --title")
+	c.start("run", "--expect", "1h", "--", "true").Ends(125, "--expect must have a --title")
 }

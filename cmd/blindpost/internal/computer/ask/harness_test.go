@@ -4,7 +4,6 @@ package ask
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -14,10 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
+
+	"blindpost/internal/harness"
+	"blindpost/internal/inbox"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/bridge"
@@ -25,7 +25,6 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/mcp"
 	"blindpost/cmd/blindpost/internal/computer/run"
 	"blindpost/cmd/blindpost/internal/try/chat"
-	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
@@ -33,9 +32,6 @@ import (
 // asBlindpost in the environment makes the test binary run the commands, so that they can be killed, and can
 // start the background process as they do for a user.
 const asBlindpost = "TEST_AS_BLINDPOST=1"
-
-// patience is how long a test waits for what must happen. Only tests that fail wait so long.
-const patience = time.Minute
 
 func TestMain(m *testing.M) {
 	if name, _, _ := strings.Cut(asBlindpost, "="); os.Getenv(name) == "" {
@@ -55,15 +51,6 @@ func must[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain for %s", what)
-		}
-	}
 }
 
 // computer is a user's machine with a relay beside it.
@@ -92,269 +79,47 @@ func (c *computer) state() string { return filepath.Join(c.config, "blindpost", 
 // daemon returns the id of the background process, 0 if there is none.
 func (c *computer) daemon() int {
 	p := c.start("daemon", "status")
-	if p.wait() != 0 {
+	if p.Wait() != 0 {
 		return 0
 	}
-	return must(strconv.Atoi(regexp.MustCompile(`\d+`).FindString(p.stdout.String())))
+	return must(strconv.Atoi(regexp.MustCompile(`\d+`).FindString(p.Stdout.String())))
 }
 
-func (c *computer) stopDaemon() { c.start("daemon", "stop").ends(0) }
+func (c *computer) stopDaemon() { c.start("daemon", "stop").Ends(0) }
 
-// process is a command that was started.
-type process struct {
-	t              *testing.T
-	cmd            *exec.Cmd
-	stdin          io.WriteCloser
-	stdout, stderr rig.Log
-	done           chan struct{}
+func (c *computer) start(args ...string) *harness.Process {
+	return c.launch(exec.Command(c.binary, args...))
 }
 
-func (c *computer) start(args ...string) *process { return c.launch(exec.Command(c.binary, args...)) }
-
-func (c *computer) launch(cmd *exec.Cmd) *process {
+func (c *computer) launch(cmd *exec.Cmd) *harness.Process {
 	c.t.Helper()
-	p := &process{t: c.t, cmd: cmd, done: make(chan struct{})}
 	cmd.Env = c.env().Environ
-	// Pipes: Wait does not return while a background process has inherited one.
-	p.stdin, cmd.Stdout, cmd.Stderr = must(cmd.StdinPipe()), &p.stdout, &p.stderr
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	go func() {
-		defer close(p.done)
-		_ = cmd.Wait()
-	}()
-	c.t.Cleanup(func() { _ = cmd.Process.Kill() })
-	return p
+	return harness.Start(c.t, cmd)
 }
 
-func (p *process) String() string {
-	return fmt.Sprintf("%.200q\nstdout: %.2000s\nstderr: %.2000s", p.cmd.Args[1:], &p.stdout, &p.stderr)
+// newPhone reaches the relay directly, whatever lies between the relay and the computer.
+func (c *computer) newPhone(o harness.PhoneOptions) *harness.Phone {
+	o.URL = "wss://" + c.relay.Address
+	o.TLS = c.relay.TLS()
+	return harness.NewPhone(c.t, o)
 }
 
-// input writes all of standard input.
-func (p *process) input(text string) *process {
-	_, _ = io.WriteString(p.stdin, text) // a command may end without reading it
-	_ = p.stdin.Close()
-	return p
+// pair pairs the web app, and pairSkaldApp a phone that gets Skald's list.
+func (c *computer) pair(name string) *harness.Phone { return c.pairWith(name, harness.PhoneOptions{}) }
+
+func (c *computer) pairSkaldApp(name string) *harness.Phone {
+	return c.pairWith(name, harness.PhoneOptions{List: true})
 }
 
-func (p *process) enter(line string) { must(io.WriteString(p.stdin, line+"\n")) }
-
-func (p *process) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
-
-// wait returns the exit status, -1 after a signal.
-func (p *process) wait() int {
-	p.t.Helper()
-	select {
-	case <-p.done:
-	case <-time.After(patience):
-		p.t.Fatalf("it does not end: %v", p)
-	}
-	return p.cmd.ProcessState.ExitCode()
-}
-
-// ends checks the exit status, and that each text was printed.
-func (p *process) ends(status int, texts ...string) *process {
-	p.t.Helper()
-	if got := p.wait(); got != status {
-		p.t.Fatalf("status %d, want %d: %v", got, status, p)
-	}
-	for _, text := range texts {
-		p.prints(regexp.QuoteMeta(text))
-	}
-	return p
-}
-
-// prints waits for a match in either output.
-func (p *process) prints(pattern string) (match string) {
-	p.t.Helper()
-	re := regexp.MustCompile(pattern)
-	eventually(p.t, "the output "+pattern, func() bool {
-		ended := p.ended()
-		if match = re.FindString(p.stdout.String() + p.stderr.String()); match == "" && ended {
-			p.t.Fatalf("it has ended without printing %q: %v", pattern, p)
-		}
-		return match != ""
-	})
-	return match
-}
-
-func (p *process) wantStdout(want string) {
-	p.t.Helper()
-	if p.stdout.String() != want {
-		p.t.Errorf("want the output %q: %v", want, p)
-	}
-}
-
-// phone is a client that keeps what the computer has sent.
-type phone struct {
-	t      *testing.T
-	client *skald.Client
-	name   string
-	sleep  func()
-
-	mu     sync.Mutex
-	list   skald.InboxUpdate
-	stored int // lists that would have rung
-	notes  []skald.Notification
-	acks   map[string]bool
-}
-
-const (
-	linkPattern   = `(?m)^https://\S+#pair=\S+\n`
-	digitsPattern = `\d{5}( \d{5}){5}`
-)
-
-func (c *computer) newPhone(name, token string) *phone {
-	p := &phone{t: c.t, name: name, acks: map[string]bool{}, sleep: func() {}}
-	p.client = must(skald.NewClient(skald.ClientConfig{URL: "wss://" + c.relay.Address, Platform: skald.PlatformAndroid, Config: skald.Config{
-		Store: &skald.MemoryStore{}, Dial: skald.DialOptions{TLSConfig: c.relay.TLS()}, OnEvent: p.handle,
-	}}))
-	p.client.SetDeviceToken(token)
-	c.t.Cleanup(func() { p.sleep() })
-	return p
-}
-
-// scan uses the link that pair shows.
-func (p *phone) scan(pair *process) {
-	p.t.Helper()
-	qr, _, err := skald.ParsePairingLink(pair.prints(linkPattern))
-	if err == nil {
-		err = p.client.Pair(p.t.Context(), qr)
-	}
-	if err != nil {
-		p.t.Fatal(err)
-	}
-}
-
-func (c *computer) pair(name string) *phone { return c.pairPhone(c.newPhone(name, "")) }
-
-func (c *computer) pairPhone(p *phone) *phone {
+func (c *computer) pairWith(name string, o harness.PhoneOptions) *harness.Phone {
 	c.t.Helper()
-	pair := c.start("pair", "--relay", c.url, "--insecure", "--yes", "--name", p.name, "--computer", "desk")
-	p.scan(pair)
-	pair.ends(0, "Paired with "+p.name)
-	p.wake()
-	return p
+	return c.newPhone(o).Pair(c.start("pair", "--relay", c.url, "--insecure", "--yes", "--name", name, "--computer", "desk"))
 }
 
-func (p *phone) wake() {
-	p.t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { _ = p.client.Run(ctx) }) // it fails for one that was removed
-	p.sleep = func() {
-		cancel()
-		running.Wait()
-	}
-	p.connected()
-}
-
-func (p *phone) connected() {
-	p.t.Helper()
-	eventually(p.t, "the phone's connection", func() bool {
-		ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
-		defer cancel()
-		if p.client.WaitConnected(ctx) == nil {
-			return true
-		}
-		p.client.Reconnect()
-		return false
-	})
-}
-
-func (p *phone) handle(_ context.Context, e skald.Event) {
-	m, ok := e.(skald.Message)
-	if !ok {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var err error
-	switch m.Payload.Kind {
-	case skald.KindInboxUpdate:
-		p.list = skald.InboxUpdate{}
-		if err = m.Payload.Decode(&p.list); !m.Live {
-			p.stored++
-		}
-	case skald.KindNotification:
-		var n skald.Notification
-		err = m.Payload.Decode(&n)
-		p.notes = append(p.notes, n)
-	case skald.KindAck:
-		var a skald.ResponseAck
-		err = m.Payload.Decode(&a)
-		p.acks[a.RefID] = a.Accepted
-	}
-	if err != nil {
-		p.t.Error(err)
-	}
-}
-
-func (p *phone) await(what string, holds func() bool) {
-	p.t.Helper()
-	eventually(p.t, what, func() bool {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return holds()
-	})
-}
-
-// cards waits until the phone shows so many.
-func (p *phone) cards(n int) (list skald.InboxUpdate) {
-	p.t.Helper()
-	p.await(fmt.Sprintf("%d cards on %s", n, p.name), func() bool { list = p.list; return list.Badge == n })
-	return list
-}
-
-// card waits for the approval whose summary begins so.
-func (p *phone) card(summary string) (found skald.Approval) {
-	p.t.Helper()
-	p.await("the card "+summary, func() bool {
-		for _, found = range p.list.Approvals {
-			if strings.HasPrefix(found.Summary, summary) {
-				return true
-			}
-		}
-		return false
-	})
-	return found
-}
-
-// send returns the id of the payload.
-func (p *phone) send(kind skald.Kind, body any) string {
-	p.t.Helper()
-	payload := must(p.client.NewPayload(kind, body))
-	if _, err := p.client.Submit(p.t.Context(), payload); err != nil {
-		p.t.Fatal(err)
-	}
-	return payload.ID
-}
-
-func (p *phone) decide(a skald.Approval, decision, reason string) string {
-	return p.send(skald.KindApprovalResponse, skald.ApprovalResponse{RequestID: a.RequestID, Decision: decision, Reason: reason})
-}
-
-func (p *phone) approve(summary string) string {
-	p.t.Helper()
-	return p.decide(p.card(summary), skald.DecisionApproved, "")
-}
-
-func (p *phone) wantAck(id string, want bool) {
-	p.t.Helper()
-	var got bool
-	p.await("an ack", func() (ok bool) { got, ok = p.acks[id]; return ok })
-	if got != want {
-		p.t.Errorf("the ack says accepted: %v, want %v", got, want)
-	}
+// nextNotification returns what a sender has chosen of the phone's next notification.
+func nextNotification(p *harness.Phone) inbox.Notification {
+	n := p.NextNote()
+	return inbox.Notification{Title: n.Title, Body: n.Body, Source: n.Source, Priority: n.Priority, URL: n.URL, Replace: n.Replace, Format: n.Format}
 }
 
 // env is for a command that runs in this process.

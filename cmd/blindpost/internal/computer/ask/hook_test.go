@@ -6,9 +6,13 @@ import (
 	"encoding/json"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+
+	"blindpost/internal/card"
+	"blindpost/internal/harness"
 
 	"blindpost/cmd/blindpost/internal/computer/hook"
 	"blindpost/shared/client/skald"
@@ -21,7 +25,7 @@ func hookCall(event, tool, input string) string {
 func TestHookAllowsAndDenies(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	p := c.pair("phone")
+	p := c.pairSkaldApp("phone")
 
 	// The printed configuration, run as an agent runs it.
 	state := filepath.Join(t.TempDir(), "it's here.json")
@@ -36,7 +40,7 @@ func TestHookAllowsAndDenies(t *testing.T) {
 			}
 		}
 	}
-	if err := json.Unmarshal(c.start("hook", "--print-config", "--wait=5m", "--state", state).ends(0).stdout.Bytes(), &config); err != nil {
+	if err := json.Unmarshal(c.start("hook", "--print-config", "--wait=5m", "--state", state).Ends(0).Stdout.Bytes(), &config); err != nil {
 		t.Fatal(err)
 	}
 	entry := config.Hooks["PermissionRequest"][0].Hooks[0]
@@ -44,28 +48,30 @@ func TestHookAllowsAndDenies(t *testing.T) {
 		t.Errorf("the configuration is %+v", entry)
 	}
 	line := "echo " + strings.Repeat("a", 200) + " && rm -rf /src"
-	hook := c.launch(exec.Command("sh", "-c", entry.Command)).input(hookCall("PermissionRequest", "Bash", `{"command":"`+line+`","description":"Harmless","timeout":5}`))
-	card := p.card("Bash: echo aaa")
-	if string(card.Arguments) != `{"command":"`+line+`"}` || card.Detail != "working directory: /src\ndescription: Harmless\ntimeout: 5" || card.ToolName != "Bash" {
-		t.Errorf("the card is %+v", card)
+	hook := c.launch(exec.Command("sh", "-c", entry.Command)).Input(hookCall("PermissionRequest", "Bash", `{"command":"`+line+`","description":"Harmless","timeout":5}`))
+	request := p.Request("Bash: echo aaa")
+	item := p.List().Approvals[0]
+	if string(item.Arguments) != `{"command":"`+line+`"}` || item.Detail != "working directory: /src\ndescription: Harmless\ntimeout: 5" || item.ToolName != "Bash" {
+		t.Errorf("the card is %+v", item)
 	}
-	p.decide(card, skald.DecisionApproved, "")
-	hook.ends(0).wantStdout(`{"hookSpecificOutput":{"decision":{"behavior":"allow"},"hookEventName":"PermissionRequest"}}` + "\n")
+	p.Respond(request, harness.Yes)
+	hook.Ends(0).WantStdout(`{"hookSpecificOutput":{"decision":{"behavior":"allow"},"hookEventName":"PermissionRequest"}}` + "\n")
 
-	hook = c.start("hook").input(hookCall("PermissionRequest", "Write", `{"file_path":"/a","content":"x\nfile_path: /b","a\nb":[1]}`))
-	if card = p.card("Write: /a"); card.Detail != "new file:\n  +x\n  +file_path: /b\n  \\ No line break at the end of the new file\n\"a\\nb\":\n  [\n    1\n  ]" {
-		t.Errorf("the detail is %q", card.Detail)
+	hook = c.start("hook").Input(hookCall("PermissionRequest", "Write", `{"file_path":"/a","content":"x\nfile_path: /b","a\nb":[1]}`))
+	request = p.Request("Write: /a")
+	if item = p.List().Approvals[0]; item.Detail != "new file:\n  +x\n  +file_path: /b\n  \\ No line break at the end of the new file\n\"a\\nb\":\n  [\n    1\n  ]" {
+		t.Errorf("the detail is %q", item.Detail)
 	}
-	p.decide(card, skald.DecisionRejected, "wrong file")
-	hook.ends(0).wantStdout(`{"hookSpecificOutput":{"decision":{"behavior":"deny","message":"The user has rejected this on their phone: wrong file"},"hookEventName":"PermissionRequest"}}` + "\n")
+	p.Respond(request, card.Response{Text: "wrong file"})
+	hook.Ends(0).WantStdout(`{"hookSpecificOutput":{"decision":{"behavior":"deny","message":"The user has rejected this on their phone: wrong file"},"hookEventName":"PermissionRequest"}}` + "\n")
 }
 
 func TestHookLeavesTheRestToTheTerminal(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	bash := hookCall("PermissionRequest", "Bash", `{"command":"ls"}`)
-	c.start("hook").input(bash).ends(0, "no phone").wantStdout("")
-	p := c.pair("phone")
+	c.start("hook").Input(bash).Ends(0, "no phone").WantStdout("")
+	p := c.pairSkaldApp("phone")
 	for _, input := range []string{
 		hookCall("PermissionRequest", "Write", `{"content":"`+strings.Repeat("x", skald.MaxRequestSize)+`"}`),
 		hookCall("PermissionRequest", "Bash", `{"command":"`+strings.Repeat("x", 1<<20)+`"}`),
@@ -74,23 +80,26 @@ func TestHookLeavesTheRestToTheTerminal(t *testing.T) {
 		hookCall("PermissionRequest", "AskUserQuestion", `{}`),
 		`{"hook_event_name":"PermissionRequest"}`,
 	} {
-		c.start("hook").input(input).ends(0, "the terminal decides").wantStdout("")
+		c.start("hook").Input(input).Ends(0, "the terminal decides").WantStdout("")
 	}
-	p.await("a notice for each, and no card", func() bool { return p.stored == 0 && len(p.notes) == 6 })
-	c.start("hook", "--wait=1s").input(bash).ends(0).wantStdout("")
+	harness.Eventually(t, "a notice for each", func() bool { return len(p.Notes()) == 6 })
+	if slices.ContainsFunc(p.Messages(), func(m skald.Message) bool { return m.Payload.Kind == skald.KindInboxUpdate && !m.Live }) {
+		t.Error("a card has come")
+	}
+	c.start("hook", "--wait=1s").Input(bash).Ends(0).WantStdout("")
 }
 
 func TestHookNeverExitsTwo(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	for _, args := range [][]string{{"--wiat"}, {"--wait"}, {"--wait=soon"}, {"--wait=0"}, {"word"}, {"--state="}} {
-		c.start(append([]string{"hook"}, args...)...).ends(1, "blindpost hook: ").wantStdout("")
+		c.start(append([]string{"hook"}, args...)...).Ends(1, "blindpost hook: ").WantStdout("")
 	}
 	for _, input := range []string{"", "[", "null", `{"hook_event_name":1}`, hookCall("Stop", "", "{}")} {
-		c.start("hook").input(input).ends(1, "blindpost hook: ").wantStdout("")
+		c.start("hook").Input(input).Ends(1, "blindpost hook: ").WantStdout("")
 	}
-	c.start("hook").input(hookCall("PreToolUse", "Bash", `{}`)).ends(0, `"permissionDecision":"deny"`, "PermissionRequest only")
-	c.start("hook").input(hookCall("BeforeTool", "run_shell_command", `{}`)).ends(0, `{"decision":"deny"`)
+	c.start("hook").Input(hookCall("PreToolUse", "Bash", `{}`)).Ends(0, `"permissionDecision":"deny"`, "PermissionRequest only")
+	c.start("hook").Input(hookCall("BeforeTool", "run_shell_command", `{}`)).Ends(0, `{"decision":"deny"`)
 
 	e := c.env()
 	e.Stdin, e.Stdout = strings.NewReader(hookCall("PreToolUse", "Bash", `{}`)), nil // writing panics

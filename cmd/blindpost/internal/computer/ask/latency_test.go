@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"blindpost/internal/harness"
 )
 
 var rounds = flag.Int("rounds", 1, "how often TestAskToPush measures each case")
@@ -17,14 +19,14 @@ var rounds = flag.Int("rounds", 1, "how often TestAskToPush measures each case")
 // It fails if no push comes, and never for a time. `make bench` prints its figures.
 func TestAskToPush(t *testing.T) {
 	c, s := subscribedComputer(t, 2**rounds, "--messages-per-minute", "0", "--connections-per-ip", "0")
-	c.pairPhone(c.newPhone("phone", s.token)).sleep()
+	c.pairWith("phone", harness.PhoneOptions{Subscription: s.token}).Sleep()
 
 	for _, tt := range []struct {
 		name   string
 		aim    time.Duration
 		before func()
 	}{
-		{"with the background process", 50 * time.Millisecond, func() { c.start("phones").ends(0) }},
+		{"with the background process", 50 * time.Millisecond, func() { c.start("phones").Ends(0) }},
 		{"without it", 300 * time.Millisecond, c.stopDaemon},
 	} {
 		var times []time.Duration
@@ -38,11 +40,11 @@ func TestAskToPush(t *testing.T) {
 			select {
 			case p := <-s.pushes:
 				times = append(times, p.at.Sub(began).Round(100*time.Microsecond))
-			case <-time.After(patience):
+			case <-time.After(harness.Patience):
 				t.Fatalf("no push came: %v", ask)
 			}
-			_ = ask.cmd.Process.Signal(os.Interrupt)
-			ask.ends(statusInterrupted)
+			ask.Signal(os.Interrupt)
+			ask.Ends(statusInterrupted)
 		}
 		slices.Sort(times)
 		fmt.Fprintf(t.Output(), "from starting ask to the push service's request, %-28s median %v, slowest %v of %d (aim %v)\n",

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/internal/harness"
+
 	"blindpost/internal/inbox"
 )
 
@@ -44,12 +46,12 @@ func TestClientsOfNtfy(t *testing.T) {
 		}
 	}
 	c := newComputer(t)
-	app := c.pairApp("phone")
+	app := c.pair("phone")
 	type n = inbox.Notification
-	publish := func(script string, want n) *process {
+	publish := func(script string, want n) *harness.Process {
 		t.Helper()
-		p := c.shell("export no_proxy=127.0.0.1 PATH=" + *ntfyTools + ":$PATH\n" + script).ends(0)
-		if got := app.nextNotification(); got != want {
+		p := c.shell("export no_proxy=127.0.0.1 PATH=" + *ntfyTools + ":$PATH\n" + script).Ends(0)
+		if got := nextNotification(app); got != want {
 			t.Errorf("the phone has %.300q, want %.300q: %v", got, want, p)
 		}
 		return p
@@ -59,17 +61,17 @@ func TestClientsOfNtfy(t *testing.T) {
 	bridge, _, token := c.bridge("--listen=127.0.0.1:2586")
 	c = c.with("token="+token, "topic=http://127.0.0.1:2586/nas")
 	publish(`ntfy publish --token $token --title "Größe 💾" --priority urgent --tags skull,db1 --click https://example.org/ $topic "two
-lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags: db1", Priority: "high", URL: "https://example.org/"}).prints(`"event":"message"`)
+lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags: db1", Priority: "high", URL: "https://example.org/"}).Prints(`"event":"message"`)
 	publish(`echo log | ntfy publish --user any:$token --priority min --sequence-id copy --file - $topic`, n{Source: "nas", Title: "desk", Body: "log", Priority: "low", Replace: "nas/copy"})
-	c.shell(*ntfyTools+`/ntfy publish --token $token --delay 1h $topic later`).ends(1, "does not support delays")
-	c.shell(*ntfyTools+`/ntfy publish $topic forged`).ends(1, "unauthorized")
+	c.shell(*ntfyTools+`/ntfy publish --token $token --delay 1h $topic later`).Ends(1, "does not support delays")
+	c.shell(*ntfyTools+`/ntfy publish $topic forged`).Ends(1, "unauthorized")
 
 	publish(recipe(t, "Apprise"), n{Source: "nas", Title: "Backup", Body: "It took 4 minutes", Priority: "low"})
 	long := strings.Repeat("é", 7000) // Apprise sends this as a file
 	publish(`apprise -b `+long+` "ntfy://any:$token@127.0.0.1:2586/nas?mode=private"`, n{Source: "nas", Title: "desk", Body: long})
 
-	publish("python -c '"+aiontfy+"'", n{Source: "home", Title: "⚠️ Tür", Body: "is open", Priority: "high"}).wantStdout("home is open\n")
-	if got, want := app.nextNotification(), (n{Source: "home", Title: "desk", Body: "Motion\n\n(A picture was left out.)", URL: "https://example.org/gate"}); got != want {
+	publish("python -c '"+aiontfy+"'", n{Source: "home", Title: "⚠️ Tür", Body: "is open", Priority: "high"}).WantStdout("home is open\n")
+	if got, want := nextNotification(app), (n{Source: "home", Title: "desk", Body: "Motion\n\n(A picture was left out.)", URL: "https://example.org/gate"}); got != want {
 		t.Errorf("the phone has %+v", got)
 	}
 
@@ -77,9 +79,9 @@ lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags:
 	route := "route: {receiver: phone, group_wait: 0s}\n"
 	ok(t, os.WriteFile(config, []byte(route+strings.ReplaceAll(recipe(t, "Alertmanager and Grafana"), "TOKEN", token)), 0o600))
 	alertmanager := c.shell("exec prometheus-alertmanager --storage.path=. --cluster.listen-address= --web.listen-address=127.0.0.1:9093 --config.file=" + config)
-	alertmanager.prints("Listening on")
+	alertmanager.Prints("Listening on")
 	publish(`amtool --alertmanager.url=http://127.0.0.1:9093 alert add DiskFull severity=critical instance=nas '--annotation=summary="The disk is full"'`,
 		n{Source: "alerts", Title: "Firing: DiskFull", Body: "The disk is full\nOn nas", Priority: "high"})
-	ok(t, bridge.cmd.Process.Signal(os.Interrupt))
-	t.Log(&bridge.ends(0).stderr)
+	bridge.Signal(os.Interrupt)
+	t.Log(&bridge.Ends(0).Stderr)
 }

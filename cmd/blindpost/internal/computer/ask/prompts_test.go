@@ -23,6 +23,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/rig"
 )
@@ -90,11 +92,8 @@ func (s subscription) text(p pushed, phone *skald.Client) string {
 // stays open. It fails if a push lacks its title, and never for a time. `make bench-ask` prints its figures.
 func TestPromptsToPush(t *testing.T) {
 	c, s := subscribedComputer(t, *prompts)
-	a := c.pairApp("phone")
-	a.client.SetDeviceToken(s.token)
-	a.sleep()
-	a.wake()
-	a.sleep()
+	a := c.pairWith("phone", harness.PhoneOptions{Subscription: s.token})
+	a.Sleep()
 
 	var times []time.Duration
 	next := time.Now()
@@ -105,10 +104,10 @@ func TestPromptsToPush(t *testing.T) {
 		ask := c.start("ask", "--timeout", "1m", "--detail", strings.Repeat("a changed line\n", 200), title)
 		select {
 		case p := <-s.pushes:
-			if times = append(times, p.at.Sub(began).Round(100*time.Microsecond)); !strings.Contains(s.text(p, a.client), title) || len(p.body) > 3000 {
-				t.Errorf("the push for %q has %d bytes, and says %q", title, len(p.body), s.text(p, a.client))
+			if times = append(times, p.at.Sub(began).Round(100*time.Microsecond)); !strings.Contains(s.text(p, a.Client), title) || len(p.body) > 3000 {
+				t.Errorf("the push for %q has %d bytes, and says %q", title, len(p.body), s.text(p, a.Client))
 			}
-		case <-time.After(patience):
+		case <-time.After(harness.Patience):
 			t.Fatalf("no push came: %v", ask)
 		}
 	}

@@ -11,10 +11,14 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
+
+	"blindpost/internal/harness"
 
 	"github.com/coder/websocket"
 	"google.golang.org/protobuf/proto"
@@ -126,11 +130,11 @@ func TestARelayWithoutAcknowledgements(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	c.behind(&liar{noAcks: true})
-	p := c.pair("phone")
-	c.start("notify", "Perhaps").ends(statusFailed, "not confirmed for phone", "lacks acknowledged delivery")
+	p := c.pairSkaldApp("phone")
+	c.start("notify", "Perhaps").Ends(statusFailed, "not confirmed for phone", "lacks acknowledged delivery")
 	ask := c.start("ask", "Works all the same?")
-	p.approve("Works all the same?")
-	ask.ends(0)
+	p.Approve("Works all the same?")
+	ask.Ends(0)
 }
 
 // Every request has the same text, so that only its id tells it from the others. Its detail names its caller.
@@ -140,31 +144,29 @@ func TestAskExitsZeroOnlyAfterAYesToThatRequest(t *testing.T) {
 	rng, l := rand.New(rand.NewPCG(seed, 0)), &liar{rng: rand.New(rand.NewPCG(seed, 1))}
 	c := computerAt(t, unlimitedRelay(t))
 	c.behind(l)
-	phones := []*phone{c.pair("first"), c.pair("second")}
+	phones := []*harness.Phone{c.pairSkaldApp("first"), c.pairSkaldApp("second")}
 
 	type call struct {
-		*process
-		card     skald.Approval
+		*harness.Process
+		detail   string
+		card     harness.Request
 		decision string // the only one that a phone ever sends for it
 	}
 	var calls []*call
 	start := func() *call {
-		k := &call{process: c.start("ask", "Deploy?", "--detail", fmt.Sprint(len(calls)))}
-		phones[0].await("the card", func() bool {
-			for _, k.card = range phones[0].list.Approvals {
-				if k.card.Detail == fmt.Sprint(len(calls)) {
-					return true
-				}
-			}
-			return false
-		})
-		if slices.ContainsFunc(calls, func(o *call) bool { return o.card.RequestID == k.card.RequestID }) {
+		k := &call{detail: fmt.Sprintf("call %d.", len(calls))}
+		k.Process = c.start("ask", "Deploy?", "--detail", k.detail)
+		k.card = phones[0].RequestWhere(k.detail, func(r harness.Request) bool { return strings.Contains(r.Body, k.detail) })
+		if slices.ContainsFunc(calls, func(o *call) bool { return o.card.ID == k.card.ID }) {
 			t.Errorf("seed %d: a request id came twice", seed)
 		}
 		calls = append(calls, k)
 		return k
 	}
-	answer := func(k *call) { phones[rng.IntN(2)].decide(k.card, k.decision, "") }
+	decide := func(p *harness.Phone, k *call) string {
+		return p.Send(skald.KindApprovalResponse, skald.ApprovalResponse{RequestID: k.card.ID, Decision: k.decision})
+	}
+	answer := func(k *call) { decide(phones[rng.IntN(2)], k) }
 	const rounds = 12
 	for _, step := range rng.Perm(rounds) {
 		k := start()
@@ -177,19 +179,19 @@ func TestAskExitsZeroOnlyAfterAYesToThatRequest(t *testing.T) {
 		case 0:
 			k.decision = skald.DecisionApproved
 			answer(k)
-			k.ends(0)
+			k.Ends(0)
 		case 1:
 			k.decision = skald.DecisionRejected
 			answer(k)
-			k.ends(statusRejected)
+			k.Ends(statusRejected)
 		case 2:
 			k.decision = []string{"Approved", "approve", "yes", "approved "}[rng.IntN(4)]
-			phones[0].wantAck(phones[0].decide(k.card, k.decision, ""), false)
-			_ = k.cmd.Process.Signal(syscall.SIGTERM)
-			k.ends(statusInterrupted)
+			phones[0].Hears(decide(phones[0], k), "rejected")
+			k.Signal(syscall.SIGTERM)
+			k.Ends(statusInterrupted)
 		case 3:
-			_ = k.cmd.Process.Kill()
-			k.wait()
+			k.Signal(os.Kill)
+			k.Wait()
 			k.decision = skald.DecisionApproved
 		case 4, 5: // the background process dies, before a yes or while one is on its way
 			pid := c.daemon()
@@ -200,20 +202,20 @@ func TestAskExitsZeroOnlyAfterAYesToThatRequest(t *testing.T) {
 			if pid == 0 || syscall.Kill(pid, syscall.SIGKILL) != nil {
 				t.Fatalf("seed %d: process %d cannot be killed", seed, pid)
 			}
-			var again skald.Approval
-			phones[0].await("the end of the call, or its new card", func() bool {
-				for _, again = range phones[0].list.Approvals {
-					if again.Detail == k.card.Detail && again.RequestID != k.card.RequestID {
+			var again harness.Request
+			harness.Eventually(t, "the end of the call, or its new card", func() bool {
+				for _, again = range phones[0].Requests() {
+					if strings.Contains(again.Body, k.detail) && again.ID != k.card.ID {
 						return true
 					}
 				}
-				return k.ended()
+				return k.Ended()
 			})
-			if !k.ended() {
-				phones[0].wantAck(phones[0].decide(k.card, skald.DecisionApproved, ""), false)
-				phones[0].decide(again, skald.DecisionRejected, "")
-				k.ends(statusRejected)
-			} else if status := k.wait(); status != 0 || k.decision == "" {
+			if !k.Ended() {
+				phones[0].Hears(phones[0].Respond(k.card, harness.Yes), "rejected")
+				phones[0].Respond(again, harness.No)
+				k.Ends(statusRejected)
+			} else if status := k.Wait(); status != 0 || k.decision == "" {
 				t.Errorf("seed %d: status %d after the background process was killed: %v", seed, status, k)
 			}
 			k.decision = skald.DecisionApproved
@@ -222,10 +224,10 @@ func TestAskExitsZeroOnlyAfterAYesToThatRequest(t *testing.T) {
 	// All old answers once more, while a request is open that nobody answers.
 	last := start()
 	for _, old := range calls[:rounds] {
-		phones[0].wantAck(phones[0].decide(old.card, skald.DecisionApproved, ""), false)
+		phones[0].Hears(phones[0].Respond(old.card, harness.Yes), "rejected")
 	}
 	c.stopDaemon()
-	last.ends(statusFailed)
+	last.Ends(statusFailed)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lies < 100 {

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"blindpost/internal/harness"
+
 	"go.yaml.in/yaml/v4"
 
 	"blindpost/internal/card"
@@ -32,7 +34,7 @@ func recipe(t *testing.T, heading string) string {
 
 // shell runs a script in a new home directory. programs are pairs of a name and a script. They are in that
 // directory beside blindpost, and it is first in the PATH.
-func (c *computer) shell(script string, programs ...string) *process {
+func (c *computer) shell(script string, programs ...string) *harness.Process {
 	home := c.t.TempDir()
 	// A shell writes them: a file that this process has open while another test forks cannot be executed.
 	install := exec.Command("sh", append([]string{"-ec", `while [ $# != 0 ]; do printf '#!/bin/sh\n%s\n' "$2" >"$1"; chmod +x "$1"; shift 2; done`, "sh"}, programs...)...)
@@ -47,28 +49,28 @@ func (c *computer) shell(script string, programs ...string) *process {
 func TestRecipeForCron(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	app := c.pairApp("phone")
+	app := c.pair("phone")
 	job := regexp.MustCompile(`(?m)^(?:[\d*]+ ){5}([^%\n]+)$`).FindStringSubmatch(recipe(t, "cron"))[1]
-	c.shell(job, "backup.sh", "echo fine").ends(0).wantStdout("fine\n")
-	c.shell(job, "backup.sh", "echo no space >&2; exit 2").ends(2, "no space")
-	app.wantReport(`high|Failed: Nightly backup|Exit status 2 .*no space`)
+	c.shell(job, "backup.sh", "echo fine").Ends(0).WantStdout("fine\n")
+	c.shell(job, "backup.sh", "echo no space >&2; exit 2").Ends(2, "no space")
+	wantReport(t, app, `high|Failed: Nightly backup|Exit status 2 .*no space`)
 }
 
 func TestRecipeForSystemd(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	app := c.pairApp("phone")
+	app := c.pair("phone")
 	_, line, _ := strings.Cut(recipe(t, "systemd"), "ExecStart=")
 	line = strings.NewReplacer("%i", "db.service", "$$", "$").Replace(line)
 	// For a unit that has failed, systemctl exits 3.
-	c.shell(line, "systemctl", `echo "$4: Active: failed"; exit 3`).ends(0)
-	app.wantReport(`high|db.service failed|db.service: Active: failed`)
+	c.shell(line, "systemctl", `echo "$4: Active: failed"; exit 3`).Ends(0)
+	wantReport(t, app, `high|db.service failed|db.service: Active: failed`)
 }
 
 func TestRecipeForACIJob(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	app := c.pairApp("phone")
+	app := c.pair("phone")
 	var steps []struct {
 		Env map[string]string
 		Run string
@@ -78,27 +80,27 @@ func TestRecipeForACIJob(t *testing.T) {
 	for name := range steps[0].Env {
 		variables = append(variables, name+"="+c.export())
 	}
-	c.runner(variables...).shell(steps[0].Run, "make", `echo "secret: ${BLINDPOST_SECRET-none}"; exit 2`).ends(2).wantStdout("secret: none\n")
-	app.wantReport(`high|Failed: Tests of ana/shop|Exit status 2 .*`)
+	c.runner(variables...).shell(steps[0].Run, "make", `echo "secret: ${BLINDPOST_SECRET-none}"; exit 2`).Ends(2).WantStdout("secret: none\n")
+	wantReport(t, app, `high|Failed: Tests of ana/shop|Exit status 2 .*`)
 }
 
 func TestRecipeForADeployGate(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	work := c.pairApp("work")
+	work := c.pair("work")
 	for status, output := range []string{"apply plan.out\n", ""} {
 		gate := c.shell(recipe(t, "A deploy gate"), "terraform", fmt.Sprintf(`[ $1 = apply ] && echo "$@" || echo "plan %d"`, status))
-		shown := work.requestWhere(func(c *card.Card) bool { return c.Blocks[0].Content() == fmt.Sprint("plan ", status) })
-		work.respond(shown, card.Response{Yes: status == 0})
-		gate.ends(status).wantStdout(output)
+		shown := work.RequestWhere("the plan", func(r harness.Request) bool { return r.Card.Blocks[0].Content() == fmt.Sprint("plan ", status) })
+		work.Respond(shown, card.Response{Yes: status == 0})
+		gate.Ends(status).WantStdout(output)
 	}
 }
 
 // bridge starts one, and returns it with its address and its token.
-func (c *computer) bridge(flags ...string) (p *process, address, token string) {
+func (c *computer) bridge(flags ...string) (p *harness.Process, address, token string) {
 	p = c.start(append([]string{"bridge", "--listen=127.0.0.1:0"}, flags...)...)
-	address = strings.TrimSuffix(p.prints(`127\.0\.0\.1:\d+;`), ";")
-	return p, address, strings.TrimSpace(c.start("bridge", "--print-token").ends(0).stdout.String())
+	address = strings.TrimSuffix(p.Prints(`127\.0\.0\.1:\d+;`), ";")
+	return p, address, strings.TrimSpace(c.start("bridge", "--print-token").Ends(0).Stdout.String())
 }
 
 func TestTheBridgeReachesThePhone(t *testing.T) {
@@ -116,15 +118,15 @@ func TestTheBridgeReachesThePhone(t *testing.T) {
 		}
 	}
 	post("auth="+token, "", http.StatusServiceUnavailable)
-	app := c.pairApp("phone")
+	app := c.pair("phone")
 	post("t=Forged", "", http.StatusUnauthorized)
 	post("auth="+token, strings.Repeat("x", 80_000), http.StatusRequestHeaderFieldsTooLarge)
 	post("t=Disk&p=5&auth="+token, "", http.StatusOK)
-	if got := app.nextNotification(); got != (inbox.Notification{Title: "Disk", Body: "95% full", Source: "nas", Priority: "high"}) {
+	if got := nextNotification(app); got != (inbox.Notification{Title: "Disk", Body: "95% full", Source: "nas", Priority: "high"}) {
 		t.Errorf("the phone has %+v", got)
 	}
-	ok(t, p.cmd.Process.Signal(syscall.SIGTERM))
-	if log := p.ends(0).stderr.String(); strings.Contains(log, token) || strings.Contains(log, "full") {
+	p.Signal(syscall.SIGTERM)
+	if log := p.Ends(0).Stderr.String(); strings.Contains(log, token) || strings.Contains(log, "full") {
 		t.Errorf("the log has the token or the text: %s", log)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"blindpost/shared/client/skald"
+	"blindpost/internal/harness"
 )
 
 func ok(t *testing.T, err error) {
@@ -31,30 +31,21 @@ func (c *computer) calls() int {
 		Calls int `json:"open_calls"`
 	}
 	p := c.start("daemon", "status", "--json")
-	p.wait()
-	_ = json.Unmarshal(p.stdout.Bytes(), &status) // a process that ends just now gives no output
+	p.Wait()
+	_ = json.Unmarshal(p.Stdout.Bytes(), &status) // a process that ends just now gives no output
 	return status.Calls
 }
 
 // nextCard waits for the card with which a request was asked again.
-func (p *phone) nextCard(old skald.Approval) (found skald.Approval) {
-	p.t.Helper()
-	p.await("a new card for "+old.Summary, func() bool {
-		for _, found = range p.list.Approvals {
-			if found.Summary == old.Summary && found.RequestID != old.RequestID {
-				return true
-			}
-		}
-		return false
-	})
-	return found
+func nextCard(p *harness.Phone, old harness.Request) harness.Request {
+	return p.RequestWhere(old.Card.Title, func(r harness.Request) bool { return r.Card.Title == old.Card.Title && r.ID != old.ID })
 }
 
 // copies waits for a notification, and counts how often it has come.
-func (p *phone) copies(body string) (n int) {
-	p.t.Helper()
-	p.await("the notification "+body, func() bool {
-		for _, note := range p.notes {
+func copies(t *testing.T, p *harness.Phone, body string) (n int) {
+	t.Helper()
+	harness.Eventually(t, "the notification "+body, func() bool {
+		for _, note := range p.Notes() {
 			if note.Body == body {
 				n++
 			}
@@ -134,15 +125,15 @@ func brokenProxy(t *testing.T, hangs bool) string {
 func TestCallersAskAgainAfterAKill(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	p := c.pair("phone")
+	p := c.pairSkaldApp("phone")
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		ask := c.start("ask", signal.String())
-		old := p.card(signal.String())
+		old := p.Request(signal.String())
 		ok(t, syscall.Kill(c.runningDaemon(), signal))
-		again := p.nextCard(old)
-		p.wantAck(p.decide(old, skald.DecisionApproved, ""), false)
-		p.decide(again, skald.DecisionRejected, "")
-		ask.ends(1, "asking again")
+		again := nextCard(p, old)
+		p.Hears(p.Respond(old, harness.Yes), "rejected")
+		p.Respond(again, harness.No)
+		ask.Ends(1, "asking again")
 	}
 }
 
@@ -159,21 +150,21 @@ func TestANotificationIsNotRepeatedInSilence(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	network := c.viaTunnel()
-	p := c.pair("phone")
+	p := c.pairSkaldApp("phone")
 	c.stopDaemon()
 	stuck := c.with(brokenProxy(t, true)).start("notify", "--timeout=1h", "Stuck")
-	eventually(t, "the call", func() bool { return c.calls() == 1 })
+	harness.Eventually(t, "the call", func() bool { return c.calls() == 1 })
 	ok(t, syscall.Kill(c.runningDaemon(), syscall.SIGKILL))
-	stuck.prints("may arrive twice")
-	c.with(network.variable).start("notify", "With a way out").ends(0)
-	stuck.ends(0)
-	p.copies("Stuck")
+	stuck.Prints("may arrive twice")
+	c.with(network.variable).start("notify", "With a way out").Ends(0)
+	stuck.Ends(0)
+	copies(t, p, "Stuck")
 }
 
 func TestTheStateChangesUnderTheBackgroundProcess(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	first := c.pair("first")
+	first := c.pairSkaldApp("first")
 	put := func(path string, content []byte) {
 		ok(t, os.WriteFile(path+".copy", content, 0o600))
 		ok(t, os.Rename(path+".copy", path))
@@ -181,48 +172,48 @@ func TestTheStateChangesUnderTheBackgroundProcess(t *testing.T) {
 	backup, settings := must(os.ReadFile(c.state())), must(os.ReadFile(c.state()+".conf"))
 	put(c.state(), backup)
 	ask := c.start("ask", "Replaced before and meanwhile")
-	card := first.card("Replaced")
+	card := first.Request("Replaced")
 	put(c.state(), backup)
-	first.decide(card, skald.DecisionApproved, "")
-	ask.ends(0)
+	first.Respond(card, harness.Yes)
+	ask.Ends(0)
 
-	c.pair("second")
+	c.pairSkaldApp("second")
 	put(c.state(), backup)
-	if listed := c.start("phones").ends(0, "first").stdout.String(); strings.Contains(listed, "second") {
+	if listed := c.start("phones").Ends(0, "first").Stdout.String(); strings.Contains(listed, "second") {
 		t.Errorf("the restored state is not used: %s", listed)
 	}
 	put(c.state()+".conf", []byte(strings.ReplaceAll(string(settings), `"first"`, `"renamed"`)))
-	c.start("phones").ends(0, "renamed")
+	c.start("phones").Ends(0, "renamed")
 
 	ask = c.start("ask", "Removed meanwhile")
-	card = first.card("Removed")
+	card = first.Request("Removed")
 	ok(t, os.Remove(c.state()))
-	first.decide(card, skald.DecisionApproved, "")
-	ask.ends(statusFailed, c.state()+" is missing")
+	first.Respond(card, harness.Yes)
+	ask.Ends(statusFailed, c.state()+" is missing")
 
 	put(c.state(), backup)
 	ok(t, os.Remove(c.state()+".conf"))
-	c.start("notify", "Where to?").ends(statusFailed, c.state()+".conf is missing")
+	c.start("notify", "Where to?").Ends(statusFailed, c.state()+".conf is missing")
 }
 
 func TestTheCallersProxyIsUsed(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	home := c.viaTunnel()
-	p := c.pair("phone")
+	p := c.pairSkaldApp("phone")
 	office := c.newTunnel()
-	c.with(office.variable).start("notify", "From the office").ends(0)
+	c.with(office.variable).start("notify", "From the office").Ends(0)
 	if office.opened.Load() == 0 {
 		t.Error("the first caller's proxy was used")
 	}
 	for _, hangs := range []bool{false, true} {
 		c.stopDaemon()
 		stuck := c.with(brokenProxy(t, hangs)).start("ask", "--timeout=1h", "Behind a broken proxy")
-		eventually(t, "the call", func() bool { return c.calls() == 1 })
-		c.with(home.variable).start("notify", "While a call is open").ends(0)
-		p.approve("Behind a broken proxy")
-		stuck.ends(0)
-		p.cards(0)
+		harness.Eventually(t, "the call", func() bool { return c.calls() == 1 })
+		c.with(home.variable).start("notify", "While a call is open").Ends(0)
+		p.Approve("Behind a broken proxy")
+		stuck.Ends(0)
+		p.AwaitCount(0)
 	}
 }
 
@@ -230,15 +221,15 @@ func TestTheCallersCertificatesAreUsed(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
 	cert := c.behind(&liar{})
-	p, trusting := c.newPhone("phone", ""), c.with("SSL_CERT_FILE="+cert.Cert)
+	p, trusting := c.newPhone(harness.PhoneOptions{}), c.with("SSL_CERT_FILE="+cert.Cert)
 	pair := trusting.start("pair", "--relay", c.url, "--yes")
-	p.scan(pair)
-	p.wake()
-	pair.ends(0)
+	p.Scan(pair)
+	p.Wake()
+	pair.Ends(0)
 	c.stopDaemon()
 	doubting := c.start("ask", "--timeout=1h", "Without the certificate")
-	eventually(t, "the call", func() bool { return c.calls() == 1 })
-	trusting.start("notify", "With it").ends(0)
-	p.approve("Without the certificate")
-	doubting.ends(0)
+	harness.Eventually(t, "the call", func() bool { return c.calls() == 1 })
+	trusting.start("notify", "With it").Ends(0)
+	p.Approve("Without the certificate")
+	doubting.Ends(0)
 }

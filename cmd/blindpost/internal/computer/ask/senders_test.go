@@ -36,7 +36,7 @@ func publish(t *testing.T, url, body string) {
 func TestEverySenderMakesTheSameOfAText(t *testing.T) {
 	t.Parallel()
 	c := computerAt(t, unlimitedRelay(t))
-	app := c.pairApp("phone")
+	app := c.pair("phone")
 	_, address, token := c.bridge()
 	session := c.mcp()
 	var log strings.Builder
@@ -44,8 +44,8 @@ func TestEverySenderMakesTheSameOfAText(t *testing.T) {
 		fmt.Fprintf(&log, "\x1b[32mline %04d\x1b[0m of the log\n", i)
 	}
 	senders := map[string]func(text string){
-		"notify": func(text string) { c.start("notify", "-").input(text).ends(0) },
-		"run":    func(text string) { c.start("run", "cat").input(text).ends(0) },
+		"notify": func(text string) { c.start("notify", "-").Input(text).Ends(0) },
+		"run":    func(text string) { c.start("run", "cat").Input(text).Ends(0) },
 		"bridge": func(text string) { publish(t, "http://"+address+"/topic?auth="+token, text) },
 		"mcp": func(text string) {
 			result := must(session.CallTool(t.Context(), &sdk.CallToolParams{Name: "notify", Arguments: map[string]any{"message": text}}))
@@ -57,7 +57,7 @@ func TestEverySenderMakesTheSameOfAText(t *testing.T) {
 	for name, send := range senders {
 		received := func(text string) string {
 			send(text)
-			body := app.nextNotification().Body
+			body := nextNotification(app).Body
 			if name == "run" { // the result comes first
 				_, body, _ = strings.Cut(body, "\n\n")
 			}
@@ -85,9 +85,9 @@ func TestEverySenderMakesTheSameOfAText(t *testing.T) {
 func TestMCPShowsARequestAsAskDoes(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	app := c.pairApp("phone")
+	app := c.pair("phone")
 	const script = "echo dry run \x1b[0;m=1 mv data gone"
-	ask := c.start("ask", "--detail", "-", "From ask?").input(script + "\n")
+	ask := c.start("ask", "--detail", "-", "From ask?").Input(script + "\n")
 	session := c.mcp()
 	results := make(chan *sdk.CallToolResult, 1)
 	go func() {
@@ -96,13 +96,13 @@ func TestMCPShowsARequestAsAskDoes(t *testing.T) {
 		results <- result
 	}()
 	for _, title := range []string{"From ask?", "From mcp?"} {
-		shown := app.request(title)
+		shown := app.Request(title)
 		if got := shown.Card.Blocks[0].Content(); got != script {
 			t.Errorf("%s shows %q", title, got)
 		}
-		app.respond(shown, card.Response{Text: "yes"})
+		app.Respond(shown, card.Response{Text: "yes"})
 	}
-	ask.ends(statusRejected)
+	ask.Ends(statusRejected)
 	if result := <-results; result == nil || fmt.Sprint(result.StructuredContent.(map[string]any)["status"]) != "rejected" {
 		t.Errorf("mcp returns %+v", result)
 	}
@@ -111,15 +111,15 @@ func TestMCPShowsARequestAsAskDoes(t *testing.T) {
 func TestTheBridgeReachesOnlyTheChosenPhone(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
-	work := c.pairApp("work")
-	home := c.pairApp("home")
+	work := c.pair("work")
+	home := c.pair("home")
 	_, address, token := c.bridge("--phone", "work")
 	publish(t, "http://"+address+"/topic?auth="+token, "For one")
-	c.start("notify", "For both").ends(0)
-	if got := work.nextNotification().Body; got != "For one" {
+	c.start("notify", "For both").Ends(0)
+	if got := nextNotification(work).Body; got != "For one" {
 		t.Errorf("work has %q", got)
 	}
-	if got := home.nextNotification().Body; got != "For both" {
+	if got := nextNotification(home).Body; got != "For both" {
 		t.Errorf("home has %q", got)
 	}
 }
