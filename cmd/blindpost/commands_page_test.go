@@ -22,7 +22,7 @@ func renderCommands(t *testing.T) string {
 		name := "`" + c.Name + "`"
 		if c.Flags != nil {
 			help := output(t, c.Name, "--help")
-			if strings.HasPrefix(help, "Usage: blindpost serve ") {
+			if strings.Contains(help, "\nUsage: blindpost serve ") {
 				name = "[" + name + "](settings.md)"
 			} else {
 				name = "[" + name + "](#" + c.Name + ")"

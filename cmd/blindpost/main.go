@@ -44,21 +44,22 @@ const (
 	about   = "About this program"
 )
 
-// commands is the command table. A new row appears in the help, the shell completion and the manual page.
+// commands is the command table. A new row appears in the help, the shell completion and the manual page. Its
+// example and its common flags are in package cli.
 func commands() cli.Table {
 	return cli.Table{
-		{Name: "setup", Group: reach, Summary: "set up a relay and a phone, step by step", Run: setup.Run, Flags: setup.Flags},
-		{Name: "ask", Group: reach, Summary: "ask the phone for an approval or an answer", Run: ask.RunAsk, Flags: ask.AskFlags},
-		{Name: "notify", Group: reach, Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
-		{Name: "run", Group: reach, Summary: "run a command, and report its result to the phone", Run: run.Run, Flags: run.Flags},
-		{Name: "expect", Group: reach, Summary: "check in, so that the phone rings if this computer falls silent", Run: ask.RunExpect, Flags: ask.ExpectFlags},
+		{Name: "setup", Group: reach, Common: true, Summary: "set up a relay and a phone, step by step", Run: setup.Run, Flags: setup.Flags},
+		{Name: "ask", Group: reach, Common: true, Summary: "ask the phone for an approval or an answer", Run: ask.RunAsk, Flags: ask.AskFlags},
+		{Name: "notify", Group: reach, Common: true, Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
+		{Name: "run", Group: reach, Common: true, Summary: "run a command, and report its result to the phone", Run: run.Run, Flags: run.Flags},
+		{Name: "expect", Group: reach, Common: true, Summary: "check in, so that the phone rings if this computer falls silent", Run: ask.RunExpect, Flags: ask.ExpectFlags},
 		{Name: "hook", Group: reach, Summary: hook.Summary(), Run: hook.Run, Flags: hook.Flags, Subcommands: hook.Subcommands()},
 		{Name: "away", Group: reach, Summary: "let coding agents ring the phone at once", Run: presence.RunAway, Flags: presence.AwayFlags},
 		{Name: "back", Group: reach, Summary: "end away", Run: presence.RunBack, Flags: presence.BackFlags},
 		{Name: "bridge", Group: reach, Summary: "pass on the notifications of programs that publish to ntfy", Run: bridge.Run, Flags: bridge.Flags},
 		{Name: "mcp", Group: reach, Summary: "serve ask and notify to an MCP client", Run: mcp.Run, Flags: mcp.Flags},
 
-		{Name: "status", Group: manage, Summary: "say whether the phones would ring, and what to do if not", Run: ask.RunStatus, Flags: ask.StatusFlags},
+		{Name: "status", Group: manage, Common: true, Summary: "say whether the phones would ring, and what to do if not", Run: ask.RunStatus, Flags: ask.StatusFlags},
 		{Name: "pair", Group: manage, Summary: "pair a phone, for ask, notify and hook", Run: ask.RunPair, Flags: ask.PairFlags},
 		{Name: "phones", Group: manage, Summary: "list the paired phones, or remove one", Run: ask.RunPhones, Flags: ask.PhonesFlags, Subcommands: ask.PhonesSubcommands()},
 		{Name: "move", Group: manage, Summary: "give this computer its relay's new address", Run: ask.RunMove, Flags: ask.MoveFlags},

@@ -18,6 +18,7 @@ func TestCompatCommands(t *testing.T) {
 	eachRelease(t, func(t *testing.T, _ release, old tree) {
 		commands := commandsOf(t, old.binary(t))
 		atLeast(t, 8, len(commands), "commands")
+		wantNone(t, missing(commands, commandsOf(t, current.binary(t))))
 		wantNone(t, commandBreaks(t, old.binary(t), current.binary(t), commands))
 	})
 }
@@ -35,11 +36,12 @@ func TestCompatCommandsPlanted(t *testing.T) {
 
 // commandsOf reads the commands in the help of the binary, or of one of its commands.
 func commandsOf(t *testing.T, binary string, command ...string) []string {
-	help := execute(t.TempDir(), nil, binary, append(command, "--help")...).stdout
-	list := help // the binary's own help has only commands, under several headings
+	list := execute(t.TempDir(), nil, binary, append(command, "--help")...).stdout
 	if len(command) > 0 {
-		_, list, _ = strings.Cut(help, "\nCommands:\n")
+		_, list, _ = strings.Cut(list, "\nCommands:\n")
 		list, _, _ = strings.Cut(list, "\n\n")
+	} else if all := execute(t.TempDir(), nil, binary, "--help-all"); all.status == 0 {
+		list = all.stdout // --help has only the common commands, unless a release lacks this flag
 	}
 	return captures(`(?m)^  ([a-z][a-z-]*) `, list)
 }

@@ -6,9 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
-
-	"blindpost/shared/settings"
 )
 
 // RunFunc runs a command with the arguments after its name. It returns the exit status: 0 for success, 1 for a failure,
@@ -20,6 +17,7 @@ type Command struct {
 	Name    string
 	Group   string // the heading in the help; the rows of a group follow each other
 	Summary string
+	Common  bool // the first screen of the help lists it
 	Run     RunFunc
 	// Flags makes the flag set that Run parses; nil for a command without flags.
 	Flags func() *flag.FlagSet
@@ -40,7 +38,7 @@ type Table []Command
 // Run runs the command that args name, and returns its exit status.
 func (t Table) Run(ctx context.Context, e Env, args []string) int {
 	if len(args) == 0 {
-		t.usage(e.Stderr)
+		t.helpCommon(e.Stderr)
 		return 2
 	}
 	if args[0] == "help" && len(args) > 1 {
@@ -49,7 +47,10 @@ func (t Table) Run(ctx context.Context, e Env, args []string) int {
 	name := args[0]
 	switch name {
 	case "help", "-h", "-help", "--help":
-		t.usage(e.Stdout)
+		t.helpCommon(e.Stdout)
+		return 0
+	case "-help-all", "--help-all":
+		t.helpAll(e.Stdout)
 		return 0
 	case "-version", "--version":
 		name = "version"
@@ -59,9 +60,8 @@ func (t Table) Run(ctx context.Context, e Env, args []string) int {
 			return c.Run(ctx, e, args[1:])
 		}
 	}
-	PrintError(e, "", fmt.Errorf("%s: %w", name, settings.Unknown("command", name, t.names(), settings.Line)))
-	fmt.Fprintln(e.Stderr)
-	t.usage(e.Stderr)
+	PrintError(e, "", t.unknown(name))
+	fmt.Fprintln(e.Stderr, "`blindpost --help-all` lists all commands.")
 	return 2
 }
 
@@ -70,17 +70,4 @@ func (t Table) names() (names []string) {
 		names = append(names, c.Name)
 	}
 	return names
-}
-
-func (t Table) usage(w io.Writer) {
-	fmt.Fprint(w, "Blindpost, an end-to-end encrypted relay between computers and their phones.\n\nUsage: blindpost COMMAND [flags]\n")
-	group := ""
-	for _, c := range t {
-		if c.Group != group {
-			group = c.Group
-			fmt.Fprintf(w, "\n%s:\n", group)
-		}
-		fmt.Fprintf(w, "  %-11s %s\n", c.Name, c.Summary)
-	}
-	fmt.Fprint(w, "\n`blindpost COMMAND --help` lists the flags of a command.\n")
 }

@@ -35,9 +35,9 @@ func Completion(table func() Table) RunFunc {
 		case "--help", "-h":
 			out, status = e.Stdout, 0
 		}
+		HelpExample(out, "completion")
 		fmt.Fprint(out, "Usage: blindpost completion bash|zsh|fish\n\n"+
-			"Prints what makes the shell complete commands and flags. In ~/.bashrc or ~/.zshrc:\n\n"+
-			"  source <(blindpost completion bash)\n")
+			"Prints what makes the shell complete commands and flags. Load it in ~/.bashrc or ~/.zshrc.\n")
 		return status
 	}
 }

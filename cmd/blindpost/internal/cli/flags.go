@@ -27,8 +27,7 @@ func NewFlags(command string) *flag.FlagSet {
 func ParseFlags(f *flag.FlagSet, args []string, out io.Writer, about string) error {
 	err := ParseOnlyFlags(f, args)
 	if errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintf(out, "Usage: %s [flags]\n\n%s\n\n", f.Name(), about)
-		HelpFlags(out, f)
+		Help(out, f, "[flags]", about)
 	}
 	return err
 }
@@ -130,20 +129,6 @@ func PrintError(e Env, command string, err error) {
 // HelpFlags prints the flags of a command by their names.
 func HelpFlags(w io.Writer, f *flag.FlagSet) {
 	f.VisitAll(func(fl *flag.Flag) { HelpFlag(w, fl) })
-}
-
-// HelpFlag prints one flag, with its default unless that is empty or false.
-func HelpFlag(w io.Writer, fl *flag.Flag) {
-	placeholder, usage := flag.UnquoteUsage(fl)
-	fmt.Fprintf(w, "  --%s", fl.Name)
-	if placeholder != "" {
-		fmt.Fprintf(w, " %s", strings.ToUpper(placeholder))
-	}
-	fmt.Fprintf(w, "\n      %s", usage)
-	if fl.DefValue != "" && fl.DefValue != "false" {
-		fmt.Fprintf(w, " (default %s)", fl.DefValue)
-	}
-	fmt.Fprintln(w)
 }
 
 // ListValue is a flag with a list: commas separate the items, and a repeated flag

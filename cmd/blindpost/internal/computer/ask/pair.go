@@ -133,7 +133,7 @@ func (c *pairCommand) pair(ctx context.Context) error {
 	phone, err := c.Client().Pair(ctx, request)
 	c.stopQR()
 	if err != nil {
-		return err
+		return c.adviseSetup(place, err)
 	}
 	return c.report(phone, replaced)
 }

@@ -31,7 +31,7 @@ type phonesCommand struct {
 }
 
 func newPhones(e cli.Env) *phonesCommand {
-	c := &phonesCommand{Command: askcmd.New(e, "phones", "[flags] [remove NAME | add-passkey NAME | remove-passkey NAME]", phonesAbout)}
+	c := &phonesCommand{Command: askcmd.New(e, "phones", "[flags] [list | remove NAME | add-passkey NAME | remove-passkey NAME]", phonesAbout)}
 	c.BoolVar(&c.json, "json", false, "print the phones, or the name of the changed one, as one line of JSON")
 	return c
 }
@@ -42,6 +42,7 @@ func PhonesFlags() *flag.FlagSet { return newPhones(cli.Env{}).FlagSet }
 // PhonesSubcommands are the words that may follow `blindpost phones`.
 func PhonesSubcommands() []cli.Subcommand {
 	return []cli.Subcommand{
+		{Name: "list", Summary: "list the paired phones, as it does without a word"},
 		{Name: "remove", Args: "NAME", Summary: "revoke a phone"},
 		{Name: "add-passkey", Args: "NAME", Summary: "enrol or replace a phone's passkey, for ask --verify"},
 		{Name: "remove-passkey", Args: "NAME", Summary: "remove a phone's passkey"},
@@ -55,7 +56,7 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	switch {
 	case err != nil:
 		return c.Misuse(err)
-	case len(words) == 0:
+	case len(words) == 0, len(words) == 1 && words[0] == "list":
 		err = c.list(ctx)
 	case len(words) == 2 && words[0] == "remove":
 		err = c.remove(ctx, words[1])
@@ -64,7 +65,7 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	case len(words) == 2 && words[0] == "remove-passkey":
 		err = c.removePasskey(ctx, words[1])
 	default:
-		return c.Misuse(errors.New("it takes nothing, `remove NAME`, `add-passkey NAME` or `remove-passkey NAME`; put a name with spaces in quotes"))
+		return c.Misuse(errors.New("it takes `list`, `remove NAME`, `add-passkey NAME` or `remove-passkey NAME`; put a name with spaces in quotes"))
 	}
 	if err != nil {
 		return c.Fail(1, err)

@@ -59,8 +59,7 @@ func (c *Command) ParseSplit(args []string) (words, literal []string, err error)
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintf(c.Env.Stdout, "Usage: %s %s\n\n%s\n\n", c.Name(), c.usage, c.about)
-		cli.HelpFlags(c.Env.Stdout, c.FlagSet)
+		cli.Help(c.Env.Stdout, c.FlagSet, c.usage, c.about)
 		return nil, nil, err
 	case err != nil:
 		return nil, nil, err

@@ -197,12 +197,12 @@ func (call *adminCall) take(words []string) (adminCommand, error) {
 }
 
 func helpAdmin(w io.Writer, f *flag.FlagSet) {
-	fmt.Fprintf(w, "Usage: blindpost admin COMMAND [ID [PEER]] [flags]\n\n%s\n\nCommands:\n", adminAbout)
+	var about strings.Builder
+	about.WriteString(adminAbout + "\n\nCommands:")
 	for _, c := range adminCommands() {
-		fmt.Fprintf(w, "  %-20s %s\n", strings.TrimSpace(c.name+" "+c.args), c.summary)
+		fmt.Fprintf(&about, "\n  %-20s %s", strings.TrimSpace(c.name+" "+c.args), c.summary)
 	}
-	fmt.Fprintln(w)
-	cli.HelpFlags(w, f)
+	cli.Help(w, f, "COMMAND [ID [PEER]] [flags]", about.String())
 }
 
 var errNotConfirmed = errors.New("nothing was done; --yes does it without asking")

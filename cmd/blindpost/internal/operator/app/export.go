@@ -22,17 +22,13 @@ import (
 	"blindpost/shared/client/skald/browser"
 )
 
-const usage = `Usage: blindpost app export DIR --relay URL
-
-Writes the web app into DIR, for any static host with HTTPS. The relay then never serves the
+const about = `Writes the web app into DIR, for any static host with HTTPS. The relay then never serves the
 code that holds a phone's keys. The app can connect to that one relay only. Give it an origin
 of its own, because every page of an origin can use those keys. Pair with
 
   blindpost pair --relay URL --app-url https://HOST/PATH/
 
-DIR must be new, empty, or an earlier export, whose files are replaced.
-
-`
+DIR must be new, empty, or an earlier export, whose files are replaced.`
 
 // Flags are the flags of `blindpost app export`.
 func Flags() *flag.FlagSet { return flags(new(string), new(bool)) }
@@ -83,8 +79,7 @@ func parse(args []string, asJSON *bool, help io.Writer) (dir, relay string, err 
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprint(help, usage)
-		cli.HelpFlags(help, f)
+		cli.Help(help, f, "export DIR --relay URL", about)
 		return "", "", err
 	case err != nil:
 		return "", "", err

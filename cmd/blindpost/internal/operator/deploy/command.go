@@ -142,8 +142,7 @@ func parse(args []string, help io.Writer) (r request, err error) {
 		operations = append(operations, s.Name)
 	}
 	if errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintf(help, "Usage: blindpost aws %s [flags]\n\n%s\n\n", strings.Join(operations, "|"), about)
-		cli.HelpFlags(help, f)
+		cli.Help(help, f, strings.Join(operations, "|")+" [flags]", about)
 	}
 	switch {
 	case err != nil:

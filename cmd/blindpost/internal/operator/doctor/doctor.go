@@ -73,8 +73,7 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintf(out, "Usage: blindpost doctor --relay URL [flags]\n\n%s\n\n", doctorAbout)
-		cli.HelpFlags(out, f)
+		cli.Help(out, f, "--relay URL [flags]", doctorAbout)
 		return s, err
 	case err != nil:
 		return s, err

@@ -22,7 +22,6 @@ const pushAbout = `Sends one real wake to a phone, as the relay would with these
 answer. The settings are those of ` + "`blindpost serve`" + `: from --config, from BLINDPOST_ variables, or
 as flags after two dashes:
 
-  blindpost push test --platform ios --token-file phone.token --config blindpost.yaml
   blindpost push test --platform android --token-file phone.token -- --push-fcm-account-file account.json
 
 The token of the phone is read from a file, or from the input with --token-file -, so that it
@@ -54,8 +53,7 @@ func parsePush(args []string, out io.Writer) (pushSettings, error) {
 	s.rest = f.Args()
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintf(out, "Usage: blindpost push test [flags] [-- settings]\n\n%s\n\n", pushAbout)
-		cli.HelpFlags(out, f)
+		cli.Help(out, f, "test [flags] [-- settings]", pushAbout)
 		return s, err
 	case err != nil:
 		return s, err

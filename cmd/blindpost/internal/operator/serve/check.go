@@ -20,17 +20,15 @@ import (
 	"blindpost/shared/standalone"
 )
 
-const settingsUsage = `Usage: blindpost settings > blindpost.yaml
-       blindpost settings check [flags]
+const settingsUsage = `> blindpost.yaml
+       blindpost settings check [flags]`
 
-Prints a settings file for ` + "`blindpost serve --config`" + ` that lists every setting with its default, as
+const settingsAbout = `Prints a settings file for ` + "`blindpost serve --config`" + ` that lists every setting with its default, as
 a comment.
 
 check reads the settings as serve would, from flags, BLINDPOST_ variables and a settings file, and
 then the files that they name. It starts nothing, writes nothing and opens no connection. Run it as
-the relay's user. The exit status is 1 if there is an error.
-
-`
+the relay's user. The exit status is 1 if there is an error.`
 
 // RunSettings is `blindpost settings`.
 func RunSettings(ctx context.Context, e cli.Env, args []string) int {
@@ -47,8 +45,7 @@ func RunSettings(ctx context.Context, e cli.Env, args []string) int {
 }
 
 func helpSettings(out io.Writer) (status int) {
-	fmt.Fprint(out, settingsUsage)
-	cli.HelpFlags(out, SettingsFlags())
+	cli.Help(out, SettingsFlags(), settingsUsage, settingsAbout)
 	return 0
 }
 

@@ -41,7 +41,7 @@ type health struct {
 // the health check of a container that has no other program.
 func RunHealth(ctx context.Context, e cli.Env, args []string) int {
 	own := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--json" || arg == "-json" })
-	v, err := config.Parse(own, e.Stdout)
+	v, err := parseSettings("health", own, e.Stdout)
 	if errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(e.Stdout, "\nhealth takes these settings to find the relay, and also:")
 		cli.HelpFlag(e.Stdout, HealthFlags().Lookup("json"))

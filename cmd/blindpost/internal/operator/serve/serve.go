@@ -40,7 +40,7 @@ const shutdownGrace = 20 * time.Second
 // Run runs the relay until ctx ends.
 func Run(ctx context.Context, e cli.Env, args []string) int {
 	boundLaunchdLog(ctx, e)
-	v, err := config.Parse(args, e.Stdout)
+	v, err := parseSettings("serve", args, e.Stdout)
 	if errors.Is(err, flag.ErrHelp) {
 		return 0
 	}

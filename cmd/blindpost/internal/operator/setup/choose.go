@@ -16,20 +16,20 @@ import (
 // surveyTimeout bounds the wait for systemd and Tailscale before the menu.
 const surveyTimeout = 20 * time.Second
 
-// choice is a row of the first question. It keeps its number where others are left out, since a script may type it.
-type choice struct{ number, on, title, needs string }
+// choice is a row of the first question. Its number is the same on every system, since a script may type it.
+type choice struct {
+	number, on, title, needs string
+	available                bool
+}
 
-// choices returns the places that can work on this system, and the number of the one to recommend.
+// choices returns all places, and the number of the one to recommend.
 func choices(hasAWS, hasServices, hasTailscale bool) (all []choice, recommended string) {
-	if hasAWS {
-		all = append(all, choice{"1", onAWS, "On AWS", "needs credentials; costs about 1 USD a month"})
+	all = []choice{
+		{"1", onAWS, "On AWS", "needs credentials; costs about 1 USD a month", hasAWS},
+		{"2", onComputer, "On this computer", "needs Tailscale here and on the phone; is free", hasServices},
+		{"3", onServer, "On a server", "needs a public IP address or a domain", true},
+		{"4", onRelay, "An existing relay", "needs its address", true},
 	}
-	if hasServices {
-		all = append(all, choice{"2", onComputer, "On this computer", "needs Tailscale here and on the phone; is free"})
-	}
-	all = append(all,
-		choice{"3", onServer, "On a server", "needs a public IP address or a domain"},
-		choice{"4", onRelay, "An existing relay", "needs its address"})
 	switch {
 	case hasServices && hasTailscale:
 		return all, "2"
@@ -51,6 +51,7 @@ func (s *setup) choosePlace(ctx context.Context) error {
 	}
 	all, recommended := s.showChoices(ctx)
 	s.advise(kept, recommended)
+	all = slices.DeleteFunc(all, func(c choice) bool { return !c.available })
 	var numbers []string
 	for _, c := range all {
 		numbers = append(numbers, c.number)
@@ -76,20 +77,25 @@ func (s *setup) showChoices(ctx context.Context) (all []choice, recommended stri
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	noServices := checkServiceManager(runtime.GOOS)
-	var noBus error
 	if noServices == nil && runtime.GOOS == "linux" {
-		noBus = s.findUserBus(ctx)
+		noServices = s.findUserBus(ctx)
 	}
 	_, noTailscale := s.findTailscale(ctx)
-	all, recommended = choices(cli.HasAWS, noServices == nil && noBus == nil, noTailscale == nil)
+	all, recommended = choices(cli.HasAWS, noServices == nil, noTailscale == nil)
 	s.say("The relay carries encrypted messages between this computer and your phone.")
 	s.screen.Print("")
 	for _, c := range all {
+		if !c.available {
+			c.needs = "is not available"
+		}
 		s.screen.Print("  %s  %-18s %s", c.number, c.title, c.needs)
 	}
 	s.screen.Print("")
-	if noBus != nil {
-		s.say("This computer is not offered: %v.", noBus)
+	if !cli.HasAWS {
+		s.say("1 is not available: this program was built without AWS.")
+	}
+	if noServices != nil {
+		s.say("2 is not available: %v.", noServices)
 	}
 	return all, recommended
 }

@@ -20,7 +20,9 @@ func TestChoices(t *testing.T) {
 		all, recommended := choices(c.aws, c.services, c.tailscale)
 		offered := ""
 		for _, row := range all {
-			offered += row.number
+			if row.available {
+				offered += row.number
+			}
 		}
 		if offered != c.offered || recommended != c.recommended {
 			t.Errorf("%+v: it offers %s, and recommends %s", c, offered, recommended)

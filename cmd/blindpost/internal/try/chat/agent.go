@@ -238,8 +238,8 @@ func (a *agentChat) who(key skald.PublicKey) string {
 
 func (a *agentChat) flags(e cli.Env) *chatFlags {
 	f := newChatFlags(e, "agent", agentAbout, dial.DefaultRelay, "`url` of the relay")
-	f.text(&f.publicURL, "public-url", "", "`url` under which the other side reaches the relay, for the pairing code (default: as --relay)")
-	f.yes(&a.allowAll, "yes", "let in every new client that comes with a valid pairing code, without asking; this trusts the relay with the keys")
+	f.StringVar(&f.publicURL, "public-url", "", "`url` under which the other side reaches the relay, for the pairing code (default: as --relay)")
+	f.BoolVar(&a.allowAll, "yes", false, "let in every new client that comes with a valid pairing code, without asking; this trusts the relay with the keys")
 	return f
 }
 

@@ -321,7 +321,7 @@ func TestChatFlags(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			help := start(t, name, run, "--help")
 			help.ends(0)
-			for _, flag := range []string{"--relay", "--insecure", "--ca", "--state", "--stay", "--connect-timeout"} {
+			for _, flag := range []string{"--ca", "--connect-timeout", "--insecure", "--state", "--stay"} {
 				help.expect(flag)
 			}
 			for _, args := range [][]string{{"--nonsense"}, {"extra"}, {"--stay=perhaps"}, {"--connect-timeout=-1s"}} {

@@ -227,9 +227,9 @@ func (c *clientChat) ended(err error) {
 
 func (c *clientChat) flags(e cli.Env, code *string) *chatFlags {
 	f := newChatFlags(e, "client", clientAbout, "", "`url` of the relay, instead of the one in the pairing code")
-	f.text(code, "pair", "", "pairing `code` as the agent shows it, or the link of 'blindpost pair'; @FILE reads it from a file, - from the input. A client that is not paired asks for it by itself")
+	f.StringVar(code, "pair", "", "pairing `code` as the agent shows it, or the link of 'blindpost pair'; @FILE reads it from a file, - from the input. A client that is not paired asks for it by itself")
 	hostname, _ := os.Hostname()
-	f.text(&c.name, "name", cmp.Or(hostname, "blindpost client"), "`name` that the agent sees")
+	f.StringVar(&c.name, "name", cmp.Or(hostname, "blindpost client"), "`name` that the agent sees")
 	return f
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net/url"
 	"strings"
 	"time"
@@ -22,7 +21,6 @@ import (
 type chatFlags struct {
 	*flag.FlagSet
 	about string
-	names []string // in the order of the help
 
 	relay     string
 	publicURL string // of the agent only
@@ -38,24 +36,13 @@ type chatFlags struct {
 // help.
 func newChatFlags(e cli.Env, command, about, relay, relayUsage string) *chatFlags {
 	f := &chatFlags{FlagSet: cli.NewFlags(command), about: about}
-	f.text(&f.relay, "relay", relay, relayUsage)
-	f.yes(&f.insecure, "insecure", "accept any certificate of the relay, such as a self-signed one")
-	f.text(&f.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
-	f.text(&f.state, "state", e.StateFile(command), "`file` with identity, peers and counters; it holds private keys")
-	f.yes(&f.stay, "stay", "keep running after the end of the input")
+	f.StringVar(&f.relay, "relay", relay, relayUsage)
+	f.BoolVar(&f.insecure, "insecure", false, "accept any certificate of the relay, such as a self-signed one")
+	f.StringVar(&f.ca, "ca", "", "PEM `file` with a certificate to trust besides those of the system; `blindpost serve` puts its own into blindpost-data/tls/"+certs.SelfSignedPublic)
+	f.StringVar(&f.state, "state", e.StateFile(command), "`file` with identity, peers and counters; it holds private keys")
+	f.BoolVar(&f.stay, "stay", false, "keep running after the end of the input")
 	f.DurationVar(&f.connectTimeout, "connect-timeout", time.Minute, "`time` that lines wait for an unreachable relay once the input has ended or is held up; 0 is no limit")
-	f.names = append(f.names, "connect-timeout")
 	return f
-}
-
-func (f *chatFlags) text(v *string, name, value, usage string) {
-	f.StringVar(v, name, value, usage)
-	f.names = append(f.names, name)
-}
-
-func (f *chatFlags) yes(v *bool, name, usage string) {
-	f.BoolVar(v, name, false, usage)
-	f.names = append(f.names, name)
 }
 
 // parse reads the arguments. ok is false if the command ends here, with status.
@@ -63,7 +50,7 @@ func (f *chatFlags) parse(e cli.Env, args []string) (status int, ok bool) {
 	err := cli.ParseArgs(f.FlagSet, args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		f.help(e.Stdout)
+		cli.Help(e.Stdout, f.FlagSet, "[flags]", f.about)
 		return 0, false
 	case err == nil && f.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", f.Arg(0))
@@ -83,13 +70,6 @@ func (f *chatFlags) parse(e cli.Env, args []string) (status int, ok bool) {
 
 func (f *chatFlags) normalizeURLs() error {
 	return errors.Join(dial.NormalizeRelay("relay", &f.relay), dial.NormalizeRelay("public-url", &f.publicURL))
-}
-
-func (f *chatFlags) help(w io.Writer) {
-	fmt.Fprintf(w, "Usage: %s [flags]\n\n%s\n\n", f.Name(), f.about)
-	for _, name := range f.names {
-		cli.HelpFlag(w, f.Lookup(name))
-	}
 }
 
 // dial says how to reach the relay. It warns if the certificate

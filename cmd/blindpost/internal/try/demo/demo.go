@@ -63,11 +63,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	err := cli.ParseArgs(f, args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintf(e.Stdout, "Usage: blindpost demo [flags]\n\n%s\n\n"+
-			"  --dialect NAME\n      protocol to speak: %s (default skald)\n"+
-			"  --verbose\n      show what the relay logs\n"+
-			"  --json\n      print the checks as one JSON object; the story goes to standard error\n"+
-			"  --keep\n      keep the relay's data directory\n", demoAbout, demoDialects())
+		cli.Help(e.Stdout, f, "[flags]", demoAbout)
 		return 0
 	case err == nil && f.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", f.Arg(0))
@@ -127,10 +123,10 @@ func playDemo(ctx context.Context, e cli.Env, settings demoSettings) int {
 
 func (s *demoSettings) flags() *flag.FlagSet {
 	f := cli.NewFlags("demo")
-	f.StringVar(&s.dialect, "dialect", s.dialect, "")
-	f.BoolVar(&s.verbose, "verbose", false, "")
-	f.BoolVar(&s.json, "json", false, "")
-	f.BoolVar(&s.keep, "keep", false, "")
+	f.StringVar(&s.dialect, "dialect", s.dialect, "`name` of the protocol to speak: "+demoDialects())
+	f.BoolVar(&s.verbose, "verbose", false, "show what the relay logs")
+	f.BoolVar(&s.json, "json", false, "print the checks as one JSON object; the story goes to standard error")
+	f.BoolVar(&s.keep, "keep", false, "keep the relay's data directory")
 	return f
 }
 

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestFirstScreenFitsATerminal(t *testing.T) {
+	lines := strings.Split(output(t, "--help"), "\n")
+	if len(lines) > 24 {
+		t.Errorf("it has %d lines", len(lines))
+	}
+	for _, line := range lines {
+		if len(line) > 80 {
+			t.Errorf("%d columns: %s", len(line), line)
+		}
+	}
+}
+
+func TestFullHelpListsEveryCommand(t *testing.T) {
+	help := output(t, "--help-all")
+	for _, c := range commands() {
+		if !strings.Contains(help, "\n  "+c.Name+" ") {
+			t.Errorf("it lacks %s", c.Name)
+		}
+	}
+}
+
+func TestHelpBeginsWithAnExample(t *testing.T) {
+	flagName := regexp.MustCompile(` --([a-z][a-z-]*)`)
+	for _, c := range commands() {
+		if c.Name == "manual" { // it prints the manual page, whatever its arguments are
+			continue
+		}
+		example := regexp.MustCompile(`\AExample:\n  .*blindpost ` + c.Name + `\b(.*)\n\nUsage: `).FindStringSubmatch(output(t, c.Name, "--help"))
+		if example == nil {
+			t.Errorf("%s has no example: add one to the introductions of package cli", c.Name)
+			continue
+		}
+		for _, used := range flagName.FindAllStringSubmatch(example[1], -1) {
+			if c.Flags().Lookup(used[1]) == nil {
+				t.Errorf("the example of %s uses%s, which does not exist", c.Name, used[0])
+			}
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/agnivade/levenshtein"
+)
+
+// unknown is the error about a word that is no command.
+func (t Table) unknown(word string) error {
+	if nearest := nearestCommand(word, t.names()); nearest != "" {
+		return fmt.Errorf("%s: there is no such command; the nearest is %s", word, nearest)
+	}
+	return fmt.Errorf("%s: there is no such command", word)
+}
+
+// nearestCommand returns the name of which word is a typing error, or "". It is strict, because users also guess
+// commands, and another word that merely looks alike, such as migrate for upgrade, does something else.
+func nearestCommand(word string, names []string) string {
+	const longName = 6
+	swapped := func(name string) bool { return swapsNeighbours(word, name) }
+	oneEdit := func(name string) bool { return levenshtein.ComputeDistance(word, name) == 1 }
+	twoEdits := func(name string) bool {
+		return len(name) >= longName && levenshtein.ComputeDistance(word, name) == 2 && word[0] == name[0]
+	}
+	for _, resembles := range []func(string) bool{swapped, oneEdit, twoEdits} {
+		if i := slices.IndexFunc(names, resembles); i >= 0 {
+			return names[i]
+		}
+	}
+	return ""
+}
+
+// swapsNeighbours reports whether word is name with two adjacent letters exchanged.
+func swapsNeighbours(word, name string) bool {
+	for i := 1; i < len(name); i++ {
+		if word == name[:i-1]+name[i:i+1]+name[i-1:i]+name[i+1:] {
+			return true
+		}
+	}
+	return false
+}

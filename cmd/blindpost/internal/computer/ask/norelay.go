@@ -1,0 +1,24 @@
+package ask
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+
+	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/computer/daemon"
+)
+
+// adviseSetup adds the next step to the error of a computer that has never had a relay, and has found none on localhost.
+func (c *relayCommand) adviseSetup(place daemon.Place, err error) error {
+	if failure, ok := errors.AsType[*daemon.Failure](err); !ok || !failure.Refused {
+		return err
+	}
+	if u, invalid := url.Parse(c.relay); invalid != nil || !dial.IsLoopback(u.Hostname()) {
+		return err
+	}
+	if stored, unreadable := place.Settings(); unreadable != nil || stored.Relay != "" {
+		return err
+	}
+	return fmt.Errorf("%w\nThis computer has no relay yet. `%s` sets one up, or connects to an existing one", err, c.commandLine("setup"))
+}
