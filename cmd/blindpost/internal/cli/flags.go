@@ -126,11 +126,6 @@ func PrintError(e Env, command string, err error) {
 	fmt.Fprintf(e.Stderr, "%s: %s\n", strings.TrimSpace("blindpost "+command), escape.Lines(err.Error()))
 }
 
-// HelpFlags prints the flags of a command by their names.
-func HelpFlags(w io.Writer, f *flag.FlagSet) {
-	f.VisitAll(func(fl *flag.Flag) { HelpFlag(w, fl) })
-}
-
 // ListValue is a flag with a list: commas separate the items, and a repeated flag
 // appends to it.
 type ListValue []string
