@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"blindpost/internal/card"
+	"blindpost/internal/rawjson"
 )
 
 // withCard gives a prompt its card, unless the input is unfit or the card too large. The notice then says why.
@@ -67,10 +68,32 @@ func (m Member) text() string {
 		return text
 	}
 	var b bytes.Buffer
-	if len(m.Value) > card.MaxSize || json.Indent(&b, m.Value, "", "  ") != nil {
+	if len(m.Value) > card.MaxSize || indentation(m.Value) > maxIndentation*len(m.Value) || json.Indent(&b, m.Value, "", "  ") != nil {
 		return string(m.Value)
 	}
 	return b.String()
+}
+
+// maxIndentation is how many times its size a value may grow by being indented. Only one that is nested far deeper
+// than a phone is wide grows more.
+const maxIndentation = 10
+
+// indentation returns about how many spaces [json.Indent] adds.
+func indentation(value json.RawMessage) (spaces int) {
+	depth := 0
+	for token := range rawjson.Tokens(string(value)) {
+		switch token {
+		case "[", "{":
+			depth++
+		case "]", "}":
+			depth--
+		case ",":
+		default:
+			continue
+		}
+		spaces += 2 * depth
+	}
+	return spaces
 }
 
 // questionsText lists the questions of an input, for a notice.

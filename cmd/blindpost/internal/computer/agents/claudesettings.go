@@ -71,10 +71,13 @@ func lastingRules(o origin, in Input) (updates []object, terms string) {
 	suggestions, _ := in.objects("permission_suggestions")
 	for _, s := range suggestions {
 		suggested, _ := s.objects("rules")
-		place := rulePlace(o, s.Text("destination"))
 		allows := s.Text("type") == "addRules" && s.Text("behavior") == "allow" && len(suggested) > 0
 		forOtherTools := slices.ContainsFunc(suggested, func(rule Object) bool { return rule.Text("toolName") != tool })
-		if !allows || forOtherTools || place == "" {
+		if !allows || forOtherTools {
+			continue
+		}
+		place := rulePlace(o, s.Text("destination"))
+		if place == "" {
 			continue
 		}
 		var rules []object

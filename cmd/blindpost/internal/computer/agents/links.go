@@ -49,7 +49,7 @@ func followLinks(path string, budget *int) string {
 // all of its files alike, and do not count.
 func (o origin) linkTarget(path string) (target string, elsewhere bool) {
 	if !filepath.IsAbs(path) {
-		if !filepath.IsAbs(o.dir) {
+		if !filepath.IsAbs(o.dir) || len(o.dir) > maxPath {
 			return "", false
 		}
 		path = o.dir + separator + path

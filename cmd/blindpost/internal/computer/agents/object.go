@@ -2,11 +2,13 @@ package agents
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"blindpost/internal/rawjson"
 )
 
 // Member is a member of a JSON object.
@@ -20,22 +22,19 @@ type Object []Member
 
 // ParseObject reads a JSON object.
 func ParseObject(doc []byte) (Object, error) {
-	if err := json.Unmarshal(doc, new(json.RawMessage)); err != nil {
-		return nil, err
+	if !json.Valid(doc) {
+		return nil, json.Unmarshal(doc, new(json.RawMessage)) // which says why
 	}
-	d := json.NewDecoder(bytes.NewReader(doc))
-	if t, _ := d.Token(); t != json.Delim('{') {
+	return parseValid(string(bytes.TrimSpace(doc)))
+}
+
+func parseValid(doc string) (Object, error) {
+	if doc[0] != '{' {
 		return nil, errors.New("it must be a JSON object")
 	}
 	o := Object{}
-	for d.More() {
-		var m Member
-		t, err := d.Token()
-		if err := cmp.Or(err, d.Decode(&m.Value)); err != nil {
-			return nil, err
-		}
-		m.Name, _ = t.(string)
-		o = append(o, m)
+	for name, value := range rawjson.Members(doc) {
+		o = append(o, Member{name, json.RawMessage(value)})
 	}
 	return o, nil
 }
@@ -77,12 +76,12 @@ func (o Object) Without(names ...string) Object {
 
 // objects returns a member that is a list of objects.
 func (o Object) objects(name string) (all []Object, ok bool) {
-	var items []json.RawMessage
-	if json.Unmarshal(o.Get(name), &items) != nil {
-		return nil, false
+	list := string(o.Get(name))
+	if !strings.HasPrefix(list, "[") {
+		return nil, list == "null"
 	}
-	for _, item := range items {
-		parsed, err := ParseObject(item)
+	for item := range rawjson.Elements(list) {
+		parsed, err := parseValid(item)
 		if err != nil {
 			return nil, false
 		}

@@ -134,12 +134,19 @@ func openCodeInput(o origin, in Input) Object {
 		return input
 	}
 	// For tools of MCP servers the prompt has no arguments, so the plugin adds those of the call.
+	shown := map[string]json.RawMessage{}
+	for _, m := range input {
+		shown[m.Name] = m.Value
+	}
 	for _, m := range in.object("arguments") {
-		if shown := input.Get(m.Name); shown == nil {
-			input = append(input, m)
-		} else if !bytes.Equal(shown, m.Value) {
-			input = append(input, Member{"arguments." + m.Name, m.Value})
+		if bytes.Equal(shown[m.Name], m.Value) {
+			continue
 		}
+		if shown[m.Name] != nil {
+			m.Name = "arguments." + m.Name
+		}
+		input = append(input, m)
+		shown[m.Name] = m.Value
 	}
 	return input
 }
@@ -161,7 +168,8 @@ func openCodePermission(o origin, in Input) *Prompt {
 	var always []string
 	_ = json.Unmarshal(in.Get("always"), &always) // without them "always" is not offered
 	grantsMore := tool == "external_directory" || tool == "doom_loop"
-	if p.Card != nil && len(always) > 0 && !grantsMore {
+	canBeShown := len(always) > 0 && len(tool) <= card.MaxSize/len(always) // the terms repeat the tool for each
+	if p.Card != nil && canBeShown && !grantsMore {
 		p.Card.Options = allowAlways(tool + "(" + strings.Join(always, ")\n"+tool+"(") + ")\nuntil OpenCode is restarted")
 	}
 	return p

@@ -28,7 +28,11 @@ func newOrigin(agent, session, dir string) origin {
 
 // projectOf returns the root of the Git checkout that holds dir, or else dir.
 func projectOf(dir string) string {
-	for at := dir; filepath.IsAbs(at) && at != filepath.Dir(at); at = filepath.Dir(at) {
+	start := dir
+	if len(dir) > maxPath { // nothing deeper can be looked at
+		start = filepath.Dir(dir[:maxPath])
+	}
+	for at := start; filepath.IsAbs(at) && at != filepath.Dir(at); at = filepath.Dir(at) {
 		if _, err := os.Lstat(filepath.Join(at, ".git")); err == nil {
 			return at
 		}
@@ -63,7 +67,9 @@ func (o origin) turnKey() Key { return o.key("turn") }
 
 // relative shortens a path within the project. One with ".." stays as it is, since it may lead through a link.
 func (o origin) relative(path string) string {
-	rest, inProject := strings.CutPrefix(path, o.project+string(filepath.Separator))
+	rest, hasPrefix := strings.CutPrefix(path, o.project)
+	rest, hasSeparator := strings.CutPrefix(rest, separator)
+	inProject := hasPrefix && hasSeparator
 	if inProject && o.project != "" && filepath.Clean(path) == path {
 		return rest
 	}
