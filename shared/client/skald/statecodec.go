@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -17,7 +18,7 @@ type stateDocument struct {
 	V           int                  `json:"v"`
 	Role        string               `json:"role"`
 	Seed        string               `json:"seed"`
-	Peers       []peerDocument       `json:"peers"`
+	Peers       peerDocuments        `json:"peers"`
 	Window      *windowDocument      `json:"window,omitempty"`
 	PairedAgent *pairedAgentDocument `json:"home,omitempty"`
 }
@@ -35,6 +36,34 @@ type peerDocument struct {
 	PairedTS     int64       `json:"paired_ts,omitempty"`
 	Former       Status      `json:"former,omitempty"`
 	ForgottenAt  int64       `json:"forgotten_at,omitempty"`
+}
+
+// peerDocuments are decoded one at a time, so that a damaged list costs no more than what precedes the damage.
+type peerDocuments []peerDocument
+
+func (all *peerDocuments) UnmarshalJSON(b []byte) error {
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.DisallowUnknownFields()
+	if open, _ := dec.Token(); open != nil && open != json.Delim('[') { // b is valid JSON
+		return errors.New("the peers are no list")
+	}
+	*all = nil
+	seen := map[PublicKey]bool{}
+	for dec.More() {
+		var p peerDocument
+		if err := dec.Decode(&p); err != nil {
+			return err
+		}
+		if seen[p.Key] {
+			return fmt.Errorf("peer %v comes twice", p.Key)
+		}
+		if !p.Status.valid() {
+			return fmt.Errorf("peer %v has no known status", p.Key)
+		}
+		seen[p.Key] = true
+		*all = append(*all, p)
+	}
+	return nil
 }
 
 type windowDocument struct {
@@ -121,12 +150,6 @@ func decodeState(b []byte) (State, error) {
 	}
 	s.Seed = seed
 	for _, p := range d.Peers {
-		if s.peer(p.Key) != nil {
-			return State{}, fmt.Errorf("%w: peer %v comes twice", ErrState, p.Key)
-		}
-		if !p.Status.valid() {
-			return State{}, fmt.Errorf("%w: peer %v has no known status", ErrState, p.Key)
-		}
 		var forgotten time.Time
 		if p.ForgottenAt != 0 {
 			forgotten = time.UnixMilli(p.ForgottenAt)

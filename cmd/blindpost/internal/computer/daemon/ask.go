@@ -3,7 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"strings"
 	"time"
 
@@ -155,11 +155,18 @@ func cleaned(q inbox.PlainRequest, warn func(Warning)) (inbox.PlainRequest, erro
 	q.Detail = readable.Verbatim(decode("the detail", q.Detail, warn))
 	// A choice is only decoded, because the caller compares the answer with it.
 	var choices []string
+	seen := map[string]bool{}
+	size := 0
 	for _, choice := range q.Choices {
 		choice = decode("a choice", choice, warn)
-		if strings.TrimSpace(choice) == "" || slices.Contains(choices, choice) {
+		if strings.TrimSpace(choice) == "" || seen[choice] {
 			return q, invalid("a choice must not be empty or come twice")
 		}
+		size += len(choice)
+		if size > card.MaxSize {
+			return q, &Failure{Text: fmt.Sprintf("%v: the choices must have at most %d bytes together", inbox.ErrTooLarge, card.MaxSize), TooLarge: true}
+		}
+		seen[choice] = true
 		choices = append(choices, choice)
 	}
 	q.Choices = choices

@@ -136,7 +136,7 @@ func readSecret(e cli.Env) (*secret, error) {
 		s.value = string(content)
 		s.source = cli.SecretFileVariable
 	}
-	s.value = strings.Trim(strings.Join(strings.Fields(s.value), ""), `"'`) // as forms and env files leave it
+	s.value = strings.Trim(textfile.WithoutBlanks(s.value), `"'`) // as forms and env files leave it
 	if !s.unpack() {
 		return nil, fmt.Errorf("%s does not hold the whole output of `blindpost export`, which begins with %s", s.source, secretPrefix)
 	}
