@@ -21,6 +21,8 @@ var (
 	ErrCannotShow = errors.New("no phone can show the request")
 	// ErrTimeout says that a request was sent, and not answered in time.
 	ErrTimeout = errors.New("no answer in time")
+	// ErrUnsent says that the time of a call ended while its message waited behind others, although the relay was connected.
+	ErrUnsent = errors.New("not sent in time")
 	// ErrUnknown says that the message of a failed call may still arrive.
 	ErrUnknown = inbox.ErrUnknown
 	// ErrRateLimited is the relay's refusal, both for its rate limits and for a computer that it has not admitted.
@@ -68,6 +70,7 @@ type Failure struct {
 	NotPaired, RateLimited  bool `json:",omitempty"`
 	Unavailable, OutboxFull bool `json:",omitempty"`
 	NoAlarms                bool `json:",omitempty"`
+	Unsent                  bool `json:",omitempty"`
 	// Refused says that nothing listens at the relay's address.
 	Refused, NotAdmitted bool `json:",omitempty"`
 	// Approvers names the phones that had said yes to a request that has timed out.
@@ -88,6 +91,8 @@ func (f *Failure) Is(target error) bool {
 		return f.Invalid
 	case ErrTimeout:
 		return f.TimedOut
+	case ErrUnsent:
+		return f.Unsent
 	case ErrTooLarge:
 		return f.TooLarge
 	case ErrUnknown:
@@ -124,6 +129,8 @@ func failure(err error) *Failure {
 		return &Failure{Text: err.Error(), CannotShow: true, TooLarge: errors.Is(err, skald.ErrTooLarge)}
 	case errors.Is(err, ErrOutboxFull):
 		return &Failure{Text: err.Error() + "; `blindpost status` says why they wait", OutboxFull: true}
+	case errors.Is(err, inbox.ErrInboxFull):
+		return &Failure{Text: dial.Explain(err), Unsent: true}
 	case errors.Is(err, inbox.ErrUnsaved):
 		return &Failure{Text: err.Error()}
 	case errors.Is(err, skald.ErrNoPhone), errors.Is(err, ErrNotPaired):
@@ -140,8 +147,14 @@ func failure(err error) *Failure {
 	if both := parts(err); len(both) == 2 && errors.Is(both[0], skald.ErrNotConnected) {
 		return unreachable(both[1])
 	}
-	unavailable := errors.Is(err, skald.ErrNotConnected) || errors.Is(err, context.DeadlineExceeded)
-	return &Failure{Text: dial.Explain(err), Unavailable: unavailable, RateLimited: skald.IsCode(err, skald.CodeRateLimited)}
+	disconnected := errors.Is(err, skald.ErrNotConnected)
+	late := errors.Is(err, context.DeadlineExceeded)
+	return &Failure{
+		Text:        dial.Explain(err),
+		Unavailable: disconnected || late,
+		Unsent:      late && !disconnected,
+		RateLimited: skald.IsCode(err, skald.CodeRateLimited),
+	}
 }
 
 func unreachable(cause error) *Failure {

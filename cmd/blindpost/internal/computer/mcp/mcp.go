@@ -95,7 +95,10 @@ func (s server) ask(ctx context.Context, req *sdk.CallToolRequest, q question) (
 		Timeout: time.Duration(q.Timeout) * time.Second,
 		Warn:    func(w daemon.Warning) { a.Warnings = append(a.Warnings, w.Text) },
 	})
-	if errors.Is(err, daemon.ErrTimeout) {
+	if errors.Is(err, daemon.ErrUnsent) {
+		a.Warnings = append(a.Warnings, "the phone may never have shown the question, which has waited behind other requests or for a slow relay")
+	}
+	if errors.Is(err, daemon.ErrTimeout) || errors.Is(err, daemon.ErrUnsent) {
 		a.Status = "timeout"
 		return nil, a, nil
 	}
