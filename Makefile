@@ -11,6 +11,8 @@ export CGO_ENABLED ?= 0
 # Binaries name no folder of this machine. Tests are built in the same way, or each package would
 # be compiled twice.
 export GOFLAGS += -trimpath
+# `make vet` runs all checks. The few of `go test` have their own cache, and would analyse every package again.
+GOFLAGS += -vet=off
 
 # START is the first seed of simulations and property tests. It is fixed, so that a run can be
 # repeated; only the searches for new schedules take it from the clock.
@@ -49,13 +51,13 @@ either = $(subst $() ,|,$(strip $(1)))
 SLOW_TESTS := $(call either,$(BINARY_TESTS) $(LONG_TESTS))
 MUTATION_TESTS := $(call either,TestMutations TestFaultsOfAcknowledgedDelivery TestFaultsOfAFullMailbox TestExceptionsHideNoFault TestExcusesAreBounded)
 # Runs the tests that match a pattern, in all packages that have one.
-test_only = $(GO) test $(UNCACHED) -vet=off -timeout 30m -parallel 8 -run '^($(1))$$' \
+test_only = $(GO) test $(UNCACHED) -timeout 30m -parallel 8 -run '^($(1))$$' \
   $$(grep -rlE '^func ($(1))\(' --include='*_test.go' ./cmd ./functions ./internal ./shared | xargs -n1 dirname | sort -u)
 
 # Many packages mostly wait, so twice as many as there are cores run at once, the longest first.
 PACKAGES_AT_ONCE ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 test: ## run the unit, conformance and simulation tests; START=n for other seeds
-	$(GO) test $(UNCACHED) -vet=off -timeout 9m -p $(PACKAGES_AT_ONCE) -parallel 8 \
+	$(GO) test $(UNCACHED) -timeout 9m -p $(PACKAGES_AT_ONCE) -parallel 8 \
 	  -skip '^($(SLOW_TESTS)|$(MUTATION_TESTS))$$' ./shared/proof/... ./...
 
 test-slow: ## the conformance suites against the binary, which they also kill, and other long tests

@@ -1,5 +1,5 @@
 # Real time and real processes: the race detector, faults, floods and fuzzing.
-.PHONY: race chaos chaos-short strangers strangers-short fuzz
+.PHONY: race chaos chaos-short strangers strangers-short fuzz precompile
 
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
@@ -10,7 +10,7 @@ race: export CGO_ENABLED = 1
 race: export GORACE = atexit_sleep_ms=0 log_path="$(RACE_REPORTS)/report"
 race: ## the relay, the commands and the libraries under the race detector; RACE_PACKAGES for some
 	@rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
-	$(GO) test $(UNCACHED) -vet=off -race -short -timeout 25m -skip '^($(call either,TestMutations TestPromptsToPush $(BINARY_TESTS)))$$' $(RACE_PACKAGES); \
+	$(GO) test $(UNCACHED) -race -short -timeout 25m -skip '^($(call either,TestMutations TestPromptsToPush $(BINARY_TESTS)))$$' $(RACE_PACKAGES); \
 	  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
 
 chaos: ## real faults on the real binary, at most five minutes
@@ -29,3 +29,10 @@ strangers-short:
 FUZZTIME ?= 10s
 fuzz: ## run each fuzz target for FUZZTIME
 	./.ci/fuzz $(FUZZTIME)
+
+# CI runs this while other tests wait, because the steps that need these builds can share the cores with nothing,
+# or keep them busy. The flags must be those of the later builds, or Go's cache has nothing for them.
+precompile: functions
+	$(GO) list -tags cdk -export -test ./infra >/dev/null
+	CGO_ENABLED=1 $(GO) list -race -export -test $(RACE_PACKAGES) >/dev/null
+	./.ci/fuzz compile
