@@ -25,6 +25,9 @@ type Values struct {
 type given struct {
 	value       any
 	text, place string
+	// byVariable says that the place is a variable. If that has replaced another value, hides quotes it.
+	byVariable bool
+	hides      string
 }
 
 // For makes the Values of a reader, with nothing set. spell is how this reader writes names.
@@ -123,7 +126,7 @@ func (v Values) Set(file string, spell Spelling, name, text string) error {
 		return nil
 	}
 	value, err := s.Value(text)
-	g := given{value, text, place}
+	g := given{value: value, text: text, place: place, byVariable: file == "" && strings.HasPrefix(place, Prefix)}
 	if err != nil {
 		if s.List {
 			g.text = cmp.Or(s.badEntry(s.cleaned(text)), text)
@@ -216,8 +219,23 @@ func (v Values) WithoutDefaults() Values {
 // Under are these values where above has none.
 func (v Values) Under(above Values) Values {
 	both := Values{v.reader, v.spell, maps.Clone(v.given)}
-	maps.Copy(both.given, above.given)
+	for s, g := range above.given {
+		if below, ok := v.given[s]; ok && g.byVariable && !reflect.DeepEqual(below.value, g.value) {
+			g.hides = below.quote(s)
+		}
+		both.given[s] = g
+	}
 	return both
+}
+
+// Overridden reports whether a variable has replaced another value of a setting in [Values.Under]. It quotes both
+// with their places.
+func (v Values) Overridden(n Named) (variable, replaced string, ok bool) {
+	g := v.given[n.It()]
+	if g.hides == "" {
+		return "", "", false
+	}
+	return g.quote(n.It()), g.hides, true
 }
 
 // Reloaded are these values with those of fresh where a reload changes something.

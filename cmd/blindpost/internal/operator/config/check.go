@@ -68,6 +68,9 @@ func Warn(v settings.Values, log *slog.Logger) {
 			log.Warn("a path is not expanded, because a file or folder of exactly this name is in use; move that to where it was meant to be",
 				"setting", s.Name, "path", path.Of(v))
 		}
+		if variable, line, ok := v.Overridden(s); ok {
+			log.Warn("a variable overrides the settings file", "used", variable, "ignored", line)
+		}
 	}
 	for _, u := range unusedSettings(v) {
 		log.Warn("setting has no effect", "setting", u.setting.Name, "needs", u.needs.Name)
