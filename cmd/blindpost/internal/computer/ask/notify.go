@@ -126,6 +126,10 @@ func (c *notifyCommand) readInput(ctx context.Context) (string, error) {
 	if err := askcmd.CopyInput(ctx, &input, c.Env.Stdin); err != nil {
 		return "", err
 	}
+	if input.IsPicture() {
+		c.WarnEncoding("standard input", "is a picture, which a notification cannot show, so the phone is told that it was left out")
+		return "(A picture was left out.)", nil
+	}
 	text, reason, cut := input.Text()
 	c.WarnEncoding("the text", reason)
 	c.inputCut = cut

@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"net/http"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
@@ -44,7 +43,7 @@ func (m *message) readBody(p parameters, body *body) *refusal {
 func (m *message) leaveOutFile(start []byte) {
 	m.leftOut = append(m.leftOut, "its file")
 	m.missing = "A file"
-	if strings.HasPrefix(http.DetectContentType(start), "image/") {
+	if readable.IsPicture(start) {
 		m.missing = "A picture"
 	}
 }

@@ -6,6 +6,7 @@ package readable
 
 import (
 	"bytes"
+	"net/http"
 	"strings"
 	"unicode/utf8"
 
@@ -52,4 +53,13 @@ func repair(data []byte) (text, doubt string) {
 func IsBinary(data []byte) bool {
 	converted, err := textfile.ToUTF8(data)
 	return err != nil || bytes.IndexByte(converted, 0) >= 0
+}
+
+// IsPicture reports whether data is the beginning of a picture in a common format.
+func IsPicture(data []byte) bool {
+	kind := http.DetectContentType(data)
+	if kind == "image/bmp" { // which any text that begins with "BM" would be; these bytes of its header are reserved
+		return len(data) >= 10 && string(data[6:10]) == "\x00\x00\x00\x00"
+	}
+	return strings.HasPrefix(kind, "image/") && IsBinary(data)
 }
