@@ -46,3 +46,17 @@ func shared(info fs.FileInfo) bool {
 	}
 	return info.Mode()&fs.ModeSticky != 0
 }
+
+// ExcludeGroup takes all access from the group of a file that it may write, if that is a regular file of this user.
+// Reading alone is left, because somebody may have allowed that on purpose.
+func ExcludeGroup(path string) error {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return nil //nolint:nilerr // there is nothing to protect
+	}
+	isOurs := info.Mode().IsRegular() && ownedBy(info, os.Geteuid())
+	if !isOurs || info.Mode()&0o020 == 0 {
+		return nil
+	}
+	return os.Chmod(path, info.Mode().Perm()&^0o070)
+}

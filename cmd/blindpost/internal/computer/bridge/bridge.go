@@ -168,6 +168,13 @@ func newServer(h *handler) *http.Server {
 
 // serve runs until ctx ends, and then lets the open requests finish.
 func (c *command) serve(ctx context.Context, token string) error {
+	var own []string
+	if !c.Given("token-file") {
+		own = append(own, c.tokenFile)
+	}
+	if err := c.Client().WithOutboxIn(c.dir).RepairVolume(own...); err != nil {
+		return err
+	}
 	listener, err := net.Listen("tcp", c.listen)
 	if err != nil {
 		return err

@@ -56,6 +56,11 @@ func (p Place) prepare() error {
 	if err := os.MkdirAll(p.runDir(), 0o700); err != nil {
 		return p.explainDenied(fmt.Errorf("failed to make a directory for the background process: %w", err))
 	}
+	if p.secret != nil {
+		if err := p.reclaimRunDir(); err != nil {
+			return err
+		}
+	}
 	return checkPrivate(p.runDir(), os.Geteuid())
 }
 

@@ -15,6 +15,10 @@ func checkPrivate(string, int) error { return nil }
 
 func (Place) checkOwners(int) error { return nil }
 
+func (Place) checkModes() error { return nil }
+
+func (Place) reclaimRunDir() error { return nil }
+
 // tryLock locks a file until it is closed, unless another process has.
 func tryLock(f *os.File) (bool, error) {
 	err := windows.LockFileEx(windows.Handle(f.Fd()),

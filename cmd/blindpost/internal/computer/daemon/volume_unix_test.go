@@ -1,0 +1,57 @@
+//go:build unix
+
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+)
+
+func secretPlace(t *testing.T, mode os.FileMode) Place {
+	p := Place{state: filepath.Join(t.TempDir(), "s"), secret: new(secret)}
+	check(t, p.prepare())
+	check(t, os.Chmod(p.runDir(), mode))
+	return p
+}
+
+func TestARepairedRunDirKeepsNothingOfTheGroup(t *testing.T) {
+	p := secretPlace(t, 0o770)
+	precious := filepath.Join(t.TempDir(), "precious")
+	check(t, os.WriteFile(precious, nil, 0o600))
+	check(t, os.Symlink(precious, p.logFile()))
+	check(t, os.WriteFile(p.socket(), nil, 0o666))
+	var callers sync.WaitGroup
+	for range 5 {
+		callers.Go(func() {
+			err := p.prepare()
+			if left, _ := os.ReadDir(p.runDir()); err != nil || len(left) > 0 {
+				t.Errorf("%v is left: %v", left, err)
+			}
+		})
+	}
+	callers.Wait()
+	_, err := os.Stat(precious)
+	check(t, err)
+}
+
+func TestWhichRunDirsAreNotRepaired(t *testing.T) {
+	wantError(t, secretPlace(t, 0o777).prepare(), "mode 0700")
+
+	ofState := secretPlace(t, 0o770)
+	ofState.secret = nil
+	wantError(t, ofState.prepare(), "mode 0700")
+
+	synctest.Test(t, func(t *testing.T) {
+		held := secretPlace(t, 0o770)
+		lock, err := os.Create(filepath.Join(held.runDir(), "state.lock"))
+		check(t, err)
+		_, err = tryLock(lock)
+		check(t, err)
+		wantError(t, held.prepare(), "a process still uses it")
+		check(t, lock.Close())
+		check(t, held.prepare())
+	})
+}
