@@ -30,6 +30,8 @@ func (a *oneAlarm) SetAlarm(_ context.Context, next inbox.NewAlarm) (inbox.Alarm
 
 func (*oneAlarm) CancelAlarm(context.Context, string) error { return nil }
 
+func (*oneAlarm) PairedAt(inbox.Key) time.Time { return time.Time{} }
+
 func (a *oneAlarm) Alarms(context.Context) ([]inbox.Alarm, error) {
 	return []inbox.Alarm{{Name: "nas", Silence: a.silence}}, nil
 }

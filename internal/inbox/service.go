@@ -44,8 +44,7 @@ type Service struct {
 	sending     context.Context
 	stopSending context.CancelFunc
 	wake        chan struct{} // holds one if Run must look again
-	// endedSilence has, by the name of an alarm, the last Silence.ID whose end a check-in has undertaken to report.
-	endedSilence sync.Map
+	alarms      alarmState
 
 	mu      sync.Mutex
 	machine *Machine
@@ -70,6 +69,8 @@ func NewService(cfg Config, t Transport) *Service {
 	cfg.RunID = rand.Text()[:16]
 	s := &Service{transport: t, wake: make(chan struct{}, 1), machine: NewMachine(cfg, time.Now()),
 		cancels: map[*Message]context.CancelFunc{}, callers: map[*Call]caller{}}
+	s.alarms.turn = make(chan struct{}, 1)
+	s.alarms.phonesChanged = make(chan struct{}, 1)
 	s.sending, s.stopSending = context.WithCancel(context.Background())
 	s.timer = time.AfterFunc(time.Hour, func() { s.Update(func(*Machine, time.Time) {}) })
 	s.timer.Stop()
@@ -115,9 +116,13 @@ func (s *Service) applyLocked(out Output, now time.Time) {
 		})
 	}
 	for _, key := range out.Revoke {
-		s.inBackgroundLocked(func() { s.transport.Revoke(s.sending, key) })
+		s.inBackgroundLocked(func() {
+			s.transport.Revoke(s.sending, key)
+			s.ReviewAlarms()
+		})
 	}
 	for key, features := range out.Features {
+		s.ReviewAlarms()
 		if save := s.onFeatures; save != nil {
 			s.jobs = append(s.jobs, func(*sync.WaitGroup) { save(key, features) })
 		}

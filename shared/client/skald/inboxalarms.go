@@ -21,12 +21,66 @@ const (
 	kindAlarm      Kind = "alarm"
 )
 
+// maxLabelText is what the relay's 512 bytes leave beside the nonce and the tag of AES-GCM.
+const maxLabelText = 512 - NonceSize - 16
+
 var _ inbox.AlarmTransport = transport{}
 
 // alarmLabel is what the computer leaves at the relay for itself, so that it needs no state to list its alarms.
 type alarmLabel struct {
 	Name     string `json:"name"`
 	WithinMs int64  `json:"within_ms"`
+	AgeMs    int64  `json:"age_ms,omitempty"`
+	// The rest is the [inbox.Audience], with the tags of each list joined.
+	Phones  []byte `json:"phones,omitempty"`
+	LeftOut []byte `json:"left_out,omitempty"`
+	Chosen  bool   `json:"chosen,omitempty"`
+}
+
+func labelOf(a inbox.NewAlarm) alarmLabel {
+	return alarmLabel{
+		Name:     a.Name,
+		WithinMs: a.Within.Milliseconds(),
+		AgeMs:    a.Age.Milliseconds(),
+		Phones:   joinTags(a.Audience.Phones),
+		LeftOut:  joinTags(a.Audience.LeftOut),
+		Chosen:   a.Audience.Chosen,
+	}
+}
+
+func (l alarmLabel) audience() inbox.Audience {
+	return inbox.Audience{Phones: splitTags(l.Phones), LeftOut: splitTags(l.LeftOut), Chosen: l.Chosen}
+}
+
+// encode leaves out the audience if the relay would refuse the label, which takes a long name that needs escapes.
+func (l alarmLabel) encode() ([]byte, error) {
+	plaintext, err := encodeJSON(l)
+	if err != nil || len(plaintext) <= maxLabelText {
+		return plaintext, err
+	}
+	l.Phones = nil
+	l.LeftOut = nil
+	l.Chosen = false
+	return encodeJSON(l)
+}
+
+func joinTags(tags []inbox.Tag) (joined []byte) {
+	for _, tag := range tags {
+		joined = append(joined, tag[:]...)
+	}
+	return joined
+}
+
+func splitTags(joined []byte) (tags []inbox.Tag) {
+	for size := len(inbox.Tag{}); len(joined) >= size; joined = joined[size:] {
+		tags = append(tags, inbox.Tag(joined))
+	}
+	return tags
+}
+
+func (t transport) PairedAt(phone inbox.Key) time.Time {
+	peer, _ := t.a.ledger.peer(phone)
+	return peer.PairedAt
 }
 
 func (t transport) SetAlarm(ctx context.Context, a inbox.NewAlarm) (inbox.Alarm, inbox.Report, error) {
@@ -73,6 +127,9 @@ func (t transport) alarmCommand(ctx context.Context, command *skaldpb.AlarmComma
 		return nil, inbox.ErrRelayLacksAlarms
 	}
 	f, err := l.ask(ctx, &skaldpb.RelayFrame{AlarmCommand: command}, replyAlarms)
+	if IsCode(err, CodeRateLimited) {
+		return nil, fmt.Errorf("%w: %w", inbox.ErrTooFast, err)
+	}
 	return f.GetAlarms(), err
 }
 
@@ -95,10 +152,10 @@ func (t transport) sealAlarm(a inbox.NewAlarm) (*skaldpb.Alarm, error) {
 		return nil, err
 	}
 	set := &skaldpb.Alarm{Id: id, DelaySeconds: uint32((a.Delay + time.Second - 1) / time.Second), SilentSinceMs: a.Ended}
-	if set.Label, err = t.sealLabel(id, alarmLabel{Name: a.Name, WithinMs: a.Within.Milliseconds()}); err != nil {
+	if set.Label, err = t.sealLabel(id, labelOf(a)); err != nil {
 		return nil, err
 	}
-	p, err := NewPayload(t.a.rand, a.At, kindAlarm, a.Body)
+	p, err := NewPayload(t.a.rand, a.At, kindAlarm, a.Body())
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +209,7 @@ func (t transport) sealLabel(id []byte, label alarmLabel) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	plaintext, err := encodeJSON(label)
+	plaintext, err := label.encode()
 	if err != nil {
 		return nil, err
 	}
@@ -192,13 +249,20 @@ func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 			return nil, fmt.Errorf("%w: it lists an alarm that this computer has not set", ErrProtocol)
 		}
 		within := time.Duration(label.WithinMs) * time.Millisecond
+		delay := time.Duration(a.GetDelaySeconds()) * time.Second
+		age := time.Duration(label.AgeMs) * time.Millisecond
 		// A check-in that was held up has a delay that is shorter by that time.
-		heldUp := max(within-time.Duration(a.GetDelaySeconds())*time.Second, 0)
+		heldUp := max(within-delay, age)
+		setAt := time.UnixMilli(int64(a.GetSetAtMs()))
 		kept := inbox.Alarm{
 			Name:      label.Name,
 			Within:    within,
 			LastHeard: time.Now().Add(-ago(a.GetSetAtMs()) - heldUp),
 			Rung:      !a.GetWaiting(),
+			Audience:  label.audience(),
+			Age:       age,
+			SetAt:     setAt,
+			Due:       setAt.Add(delay),
 		}
 		if since := a.GetSilentSinceMs(); since != 0 {
 			kept.Silence = inbox.Silence{ID: since, Length: ago(since)}

@@ -33,7 +33,7 @@ type expectCommand struct {
 func newExpect(e cli.Env) *expectCommand {
 	c := &expectCommand{sender: &sender{Command: askcmd.New(e, "expect", "NAME --within TIME [flags] [TEXT] | --list | --cancel NAME", expectAbout)}}
 	c.Delivery = c.WaitFlags(time.Minute, "`time` to wait for a relay that is slow")
-	c.WithinFlag(&c.checkIn.Within, "within", "`time` until the next check-in is overdue, such as 15m, 25h or 8d")
+	c.WithinFlag(&c.checkIn.Within, "within", "`time` until the next check-in is overdue, such as 15m, 26h or 8d")
 	c.SourceFlag(&c.checkIn.Source)
 	c.BoolVar(&c.list, "list", false, "list the alarms of this computer")
 	c.BoolVar(&c.cancel, "cancel", false, "delete the alarm NAME")
@@ -142,6 +142,8 @@ type listedAlarm struct {
 	LastHeard time.Time `json:"last_heard"`
 	Rung      bool      `json:"rung"`
 	Phones    []string  `json:"phones"`
+	// Missed says why an alarm that has rung has reached nobody.
+	Missed inbox.Miss `json:"missed,omitempty"`
 }
 
 func listAlarms(kept []daemon.Alarm) []listedAlarm {
@@ -153,6 +155,7 @@ func listAlarms(kept []daemon.Alarm) []listedAlarm {
 			LastHeard: a.LastHeard.UTC().Round(time.Second),
 			Rung:      a.Rung,
 			Phones:    append([]string{}, a.PhoneNames...),
+			Missed:    a.Missed,
 		})
 	}
 	return all
@@ -161,6 +164,10 @@ func listAlarms(kept []daemon.Alarm) []listedAlarm {
 func (a listedAlarm) String() string {
 	heard := a.Name + ": last heard " + localTime(a.LastHeard)
 	switch {
+	case a.Missed == inbox.MissNoPhone:
+		return heard + ", is overdue and rings nobody: its phones were removed"
+	case a.Missed == inbox.MissNoPush:
+		return heard + ", is overdue and waits at the relay: its phones cannot ring, and have not opened the app"
 	case a.Rung:
 		return heard + ", has rung"
 	case len(a.Phones) == 0:
@@ -193,5 +200,11 @@ func (r *statusReport) addAlarms(ctx context.Context, client daemon.Client, time
 		} else if len(a.Phones) == 0 {
 			add(problemAlarmNoPhone, "the phones of the alarm %q were removed: its next check-in reaches the present ones", a.Name)
 		}
+	}
+	if len(r.Alarms) == 0 {
+		return
+	}
+	if w, isHere := client.SameComputerWarning(ctx); isHere {
+		r.Problems = append(r.Problems, w)
 	}
 }

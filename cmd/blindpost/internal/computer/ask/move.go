@@ -18,7 +18,8 @@ import (
 
 const moveAbout = `Give this computer its relay's new address, or another relay. It keeps its identity and its
 phones, and changes nothing unless the new address answers. A phone keeps the address that it
-was paired with, so this says which phones have to pair again.`
+was paired with, so this says which phones have to pair again. If it is another relay, this
+names the alarms and cancels them at the old one.`
 
 type moveCommand struct {
 	relayCommand
@@ -68,22 +69,44 @@ func (c *moveCommand) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	report, err := client.Move(ctx, next)
+	moved, err := client.Move(ctx, next)
 	if err != nil {
+		c.reportAlarms(daemon.MovedAlarms{Cancelled: moved.Alarms.Cancelled}, old.Relay)
 		return fmt.Errorf("nothing was moved: %w", err)
 	}
 	c.say("This computer now uses %s.", next.Relay)
+	c.reportAlarms(moved.Alarms, old.Relay)
 	if !c.removePhones {
-		c.reportPhones(report, cmp.Or(old.PublicURL, old.Relay), cmp.Or(next.PublicURL, next.Relay))
+		c.reportPhones(moved.Report, cmp.Or(old.PublicURL, old.Relay), cmp.Or(next.PublicURL, next.Relay))
 		return nil
 	}
-	for _, phone := range report.Phones {
+	for _, phone := range moved.Phones {
 		if _, err := client.Remove(ctx, phone.Name); err != nil {
 			return err
 		}
 		c.say("Removed %s.", phone.Name)
 	}
 	return nil
+}
+
+// reportAlarms says what has become of each alarm.
+func (c *moveCommand) reportAlarms(a daemon.MovedAlarms, oldRelay string) {
+	list := func(format string, names []string, args ...any) {
+		var quoted []string
+		for _, name := range names {
+			quoted = append(quoted, `"`+name+`"`)
+		}
+		if len(names) > 0 {
+			c.say(format+": %s.", append(args, strings.Join(quoted, ", "))...)
+		}
+	}
+	list("These alarms are set at the new address", a.Kept)
+	list("These alarms are not set at the new relay until their next check-in", a.Missing)
+	list("These alarms are cancelled at the old relay", a.Cancelled)
+	list("These alarms may still be set at the old relay, and then ring falsely (%v)", a.Left, a.Err)
+	if a.Err != nil && len(a.Left) == 0 {
+		c.say("%s has not listed its alarms (%v). If that is another relay and runs again, any alarm there rings falsely.", oldRelay, a.Err)
+	}
 }
 
 // reportPhones says which phones have to pair again. before and after are the relay's addresses for phones.

@@ -25,7 +25,9 @@ const alarmTime = time.Minute
 // wireAlarms is the member of an opAlarms, by which an older process refuses the call. Empty, it lists the alarms.
 type wireAlarms struct {
 	CheckIn *inbox.CheckIn `json:",omitempty"`
-	Cancel  string         `json:",omitempty"`
+	// Ensure is a member of its own, because a process of v0.4.0 must refuse it and not take it for a check-in.
+	Ensure *inbox.CheckIn `json:",omitempty"`
+	Cancel string         `json:",omitempty"`
 }
 
 // Alarm is an alarm that the relay keeps.
@@ -47,6 +49,17 @@ func CheckAlarmName(name string) error {
 // CheckIn replaces an alarm, whose delay begins now. If the relay is unavailable, the error says that the background
 // process keeps trying. The result has a Silence if the last alarm had rung.
 func (c Client) CheckIn(ctx context.Context, in inbox.CheckIn, o Options) (Alarm, error) {
+	return c.setAlarm(ctx, &in, wireAlarms{CheckIn: &in}, o)
+}
+
+// EnsureAlarm is [Client.CheckIn] for the start of a job. It leaves an alarm of that name as it is.
+func (c Client) EnsureAlarm(ctx context.Context, in inbox.CheckIn, o Options) error {
+	_, err := c.setAlarm(ctx, &in, wireAlarms{Ensure: &in}, o)
+	return err
+}
+
+// setAlarm cleans the check-in to which a call points, and makes that call.
+func (c Client) setAlarm(ctx context.Context, in *inbox.CheckIn, call wireAlarms, o Options) (Alarm, error) {
 	if err := CheckAlarmName(in.Name); err != nil {
 		return Alarm{}, err
 	}
@@ -56,12 +69,18 @@ func (c Client) CheckIn(ctx context.Context, in inbox.CheckIn, o Options) (Alarm
 	if len(in.Text) > maxAlarmText {
 		return Alarm{}, invalid(fmt.Sprintf("the text of an alarm must be at most %d bytes, so that it fits into a push", maxAlarmText))
 	}
-	kept, err := c.alarmCall(ctx, wireAlarms{CheckIn: &in}, o)
+	kept, err := c.alarmCall(ctx, call, o)
 	if err != nil {
 		return Alarm{}, err
 	}
 	if len(kept) != 1 {
 		return Alarm{}, errUnexpectedReply
+	}
+	// Only the first check-in says it, because cron mails any output.
+	if kept[0].IsNew && o.Warn != nil {
+		if w, isHere := c.SameComputerWarning(ctx); isHere {
+			o.Warn(w)
+		}
 	}
 	return kept[0], nil
 }

@@ -48,6 +48,20 @@ func (c *checkIns) begin(name string) (_ *alarmTurn, stopped bool) {
 	return turn, true
 }
 
+// beginIfIdle is begin for a call that must not replace another. It returns nil if there is one.
+func (c *checkIns) beginIfIdle(name string) *alarmTurn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest[name] != nil {
+		return nil
+	}
+	if c.latest == nil {
+		c.latest = map[string]*alarmTurn{}
+	}
+	c.latest[name] = new(alarmTurn)
+	return c.latest[name]
+}
+
 func (c *checkIns) end(name string, turn *alarmTurn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,10 +113,13 @@ func (s *server) alarms(ctx context.Context, c caller, n *session, call wireCall
 	case call.Alarms.CheckIn != nil:
 		all = make([]inbox.Alarm, 1)
 		all[0], err = s.checkIn(ctx, n, *call.Alarms.CheckIn, o)
+	case call.Alarms.Ensure != nil:
+		all = make([]inbox.Alarm, 1)
+		all[0], err = s.ensureAlarm(ctx, n, *call.Alarms.Ensure, o)
 	case call.Alarms.Cancel != "":
 		err = s.cancelAlarm(ctx, n, call.Alarms.Cancel, o)
 	default:
-		all, err = n.inbox.Alarms(ctx, o)
+		all, err = s.listAlarms(ctx, n, o)
 	}
 	if err != nil {
 		return wireReply{}, s.alarmFailure(err)
@@ -116,6 +133,14 @@ func (s *server) alarms(ctx context.Context, c caller, n *session, call wireCall
 		r.Alarms = append(r.Alarms, named)
 	}
 	return r, nil
+}
+
+// listAlarms does not show an alarm without a phone while that is about to be mended.
+func (s *server) listAlarms(ctx context.Context, n *session, o inbox.Options) ([]inbox.Alarm, error) {
+	if err := s.carryAlarms(ctx, n, o); isTransient(err) {
+		return nil, err
+	}
+	return n.inbox.Alarms(ctx, o)
 }
 
 func (s *server) cancelAlarm(ctx context.Context, n *session, name string, o inbox.Options) error {
@@ -134,9 +159,27 @@ func (s *server) cancelAlarm(ctx context.Context, n *session, name string, o inb
 func (s *server) checkIn(ctx context.Context, n *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
 	turn, _ := s.checkIns.begin(c.Name)
 	kept, err := n.inbox.CheckIn(ctx, c, o)
+	return kept, s.endOrRetry(turn, (*inbox.Service).CheckIn, c, o.Phones, err)
+}
+
+// ensureAlarm leaves an earlier call that waits for the relay in place, because that counts from an earlier time.
+func (s *server) ensureAlarm(ctx context.Context, n *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
+	turn := s.checkIns.beginIfIdle(c.Name)
+	kept, err := n.inbox.EnsureAlarm(ctx, c, o)
+	if turn == nil {
+		return kept, err
+	}
+	return kept, s.endOrRetry(turn, (*inbox.Service).EnsureAlarm, c, o.Phones, err)
+}
+
+// alarmSetter is [inbox.Service.CheckIn] or [inbox.Service.EnsureAlarm].
+type alarmSetter func(*inbox.Service, context.Context, inbox.CheckIn, inbox.Options) (inbox.Alarm, error)
+
+// endOrRetry takes the result of a call's first attempt, and returns the error for its caller.
+func (s *server) endOrRetry(turn *alarmTurn, set alarmSetter, c inbox.CheckIn, phones []inbox.Key, err error) error {
 	if !isTransient(err) || errors.Is(err, skald.ErrReplaced) {
 		s.checkIns.end(c.Name, turn)
-		return kept, err
+		return err
 	}
 	background, cancel := context.WithCancel(s.ctx)
 	ended := make(chan struct{})
@@ -146,18 +189,18 @@ func (s *server) checkIn(ctx context.Context, n *session, c inbox.CheckIn, o inb
 	}
 	if !s.checkIns.keep(c.Name, turn, stop) {
 		cancel()
-		return kept, err
+		return err
 	}
 	s.tasks.Go(func() {
 		defer close(ended)
 		defer cancel()
 		defer s.checkIns.end(c.Name, turn)
-		s.retryCheckIn(background, c, o.Phones)
+		s.retryCheckIn(background, set, c, phones)
 	})
-	f := *failure(err)
+	f := *failure(s.alarmFailure(err))
 	f.Text += "; the background process sends the check-in as soon as it can"
 	f.Unknown = true
-	return kept, &f
+	return &f
 }
 
 func isTransient(err error) bool {
@@ -169,14 +212,14 @@ func isTransient(err error) bool {
 }
 
 // retryCheckIn gives up when the check-in's own time is over, because it then says nothing about the present.
-func (s *server) retryCheckIn(ctx context.Context, c inbox.CheckIn, phones []inbox.Key) {
+func (s *server) retryCheckIn(ctx context.Context, set alarmSetter, c inbox.CheckIn, phones []inbox.Key) {
 	for backoff.Sleep(ctx, checkInPause) == nil && c.Left(time.Now()) > 0 {
 		n, err := s.currentSession()
 		// Without a connection it makes no call, which would hurry the attempts to connect for hours.
 		if err != nil || !n.skald.Agent().Acknowledged() {
 			continue
 		}
-		_, err = n.inbox.CheckIn(ctx, c, inbox.Options{Phones: phones})
+		_, err = set(n.inbox, ctx, c, inbox.Options{Phones: phones})
 		if isTransient(err) {
 			continue
 		}
@@ -191,8 +234,17 @@ func (s *server) alarmFailure(err error) error {
 	if errors.Is(err, inbox.ErrRelayLacksAlarms) {
 		return &Failure{Text: err.Error(), NoAlarms: true}
 	}
+	if errors.Is(err, inbox.ErrTooFast) {
+		return &Failure{Text: "the relay limits the rate, and the call has not had its turn within --timeout", RateLimited: true}
+	}
+	if errors.Is(err, inbox.ErrTooManyPhones) {
+		return &Failure{Text: err.Error() + ": choose some with --phone"}
+	}
 	// The usual words for these codes are about mailboxes and messages.
-	if e, ok := errors.AsType[*skald.RelayError](err); ok && (e.Code == skald.CodeQueueFull || e.Code == skald.CodePayloadTooLarge) {
+	if skald.IsCode(err, skald.CodePayloadTooLarge) {
+		return &Failure{Text: "the alarm is too large for so many phones: shorten its text, or choose fewer with --phone"}
+	}
+	if e, ok := errors.AsType[*skald.RelayError](err); ok && e.Code == skald.CodeQueueFull {
 		return &Failure{Text: fmt.Sprintf("the relay has refused the alarm (%s): `blindpost expect --list` shows the alarms, and --cancel deletes one",
 			terminal.SanitizeLine(e.Message))}
 	}
@@ -205,8 +257,19 @@ func (s *server) alarmFailure(err error) error {
 	}
 	next := "open the web app there and try again"
 	if s.place.secret != nil {
-		next = "open the web app there while the exported state is connected, and export it again"
+		next = exportAfterUpdate
 	}
 	return &Failure{Text: fmt.Sprintf("the app on %s cannot show alarms, so none was set: %s, or choose other phones with --phone",
 		terminal.Enumerate(names, "and"), next)}
+}
+
+// exportAfterUpdate is the next step for a secret whose phone cannot show alarms.
+const exportAfterUpdate = "open the web app there while the exported state is connected, and export it again"
+
+func (p Place) describeCannotShowAlarms(phone string) string {
+	next := "if it has the web app, open that once"
+	if p.secret != nil {
+		next = exportAfterUpdate
+	}
+	return fmt.Sprintf("the app on %s cannot show alarms, so this one rings only the other phones: %s", phone, next)
 }

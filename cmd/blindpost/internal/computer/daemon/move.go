@@ -16,42 +16,52 @@ const (
 	refusalWait = 500 * time.Millisecond
 )
 
-// Move gives the state other settings, and keeps its identity and its phones. It returns what the relay at the new
-// address knows of the phones. If that relay is not reached, the old settings stay.
-func (c Client) Move(ctx context.Context, settings Settings) (Report, error) {
+// Moved is the result of [Client.Move].
+type Moved struct {
+	// Report is what the relay at the new address knows of the phones.
+	Report
+	Alarms MovedAlarms
+}
+
+// Move gives the state other settings, and keeps its identity and its phones. If the relay at the new address is not
+// reached, the old settings stay. If it is another relay, the alarms at the old one are cancelled.
+func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
 	p, err := c.Place()
 	if err != nil {
-		return Report{}, err
+		return Moved{}, err
 	}
 	if p.secret != nil {
-		return Report{}, fmt.Errorf("the secret in %s cannot be changed: move the state that it was exported from, and export it again", p)
+		return Moved{}, fmt.Errorf("the secret in %s cannot be changed: move the state that it was exported from, and export it again", p)
 	}
 	old, err := p.paired(c.environ)
 	if err != nil {
-		return Report{}, err
+		return Moved{}, err
 	}
 	if process, err := c.Status(ctx, controlTimeout); err == nil && process.Calls > 0 {
-		return Report{}, errors.New("the relay cannot change while requests are open: answer them, or run `blindpost daemon stop`")
+		return Moved{}, errors.New("the relay cannot change while requests are open: answer them, or run `blindpost daemon stop`")
 	}
+	move := alarmMove{client: c, place: p, from: old.Settings, to: settings}
+	move.listOld(ctx)
 	if err := c.replaceSettings(ctx, p, settings); err != nil {
-		return Report{}, err
+		return Moved{}, err
 	}
-	report, err := c.checkUnlessRefused(ctx)
+	report, err := unlessRefused(func(wait time.Duration) (Report, error) { return c.Check(ctx, wait) })
 	if err != nil {
-		return Report{}, errors.Join(err, c.replaceSettings(context.WithoutCancel(ctx), p, old.Settings))
+		return Moved{}, errors.Join(err, c.replaceSettings(context.WithoutCancel(ctx), p, old.Settings))
 	}
-	return report, nil
+	alarms, err := move.finish(ctx)
+	return Moved{Report: report, Alarms: alarms}, err
 }
 
-// checkUnlessRefused is [Client.Check] that waits for a slow relay, but not for one that has said no.
-func (c Client) checkUnlessRefused(ctx context.Context) (Report, error) {
-	report, err := c.Check(ctx, refusalWait)
+// unlessRefused makes a call that waits for a slow relay, but not for one that has said no.
+func unlessRefused[T any](call func(wait time.Duration) (T, error)) (T, error) {
+	result, err := call(refusalWait)
 	f, isFailure := errors.AsType[*Failure](err)
-	isRefusal := isFailure && (f.Refused || f.NotAdmitted)
+	isRefusal := isFailure && (f.Refused || f.NotAdmitted || f.NoAlarms)
 	if err == nil || isRefusal {
-		return report, err
+		return result, err
 	}
-	return c.Check(ctx, moveWait)
+	return call(moveWait)
 }
 
 func (c Client) replaceSettings(ctx context.Context, p Place, settings Settings) error {

@@ -52,6 +52,7 @@ func (s *server) pair(ctx context.Context, c caller, call wireCall) (wireReply, 
 		}
 		break
 	}
+	s.carryAlarmsSoon(ctx, n)
 	if call.Replacing {
 		err = s.offerReplacement(ctx, c, n, key, call.Name == "")
 	}
@@ -156,6 +157,9 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 	err = agent.Approve(ctx, key, r.Fingerprint)
 	if errors.Is(err, skald.ErrNotConnected) {
 		err = &Failure{Text: "the phone is allowed here, but the connection broke before the relay had confirmed it; it is told with the next one"}
+	}
+	if r.Peer.Status == skald.StatusAuthorized || r.Former == skald.StatusRevoked {
+		s.phoneHasReturned(n)
 	}
 	return key, err
 }

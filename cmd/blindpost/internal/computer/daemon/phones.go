@@ -90,6 +90,7 @@ func (s *server) remove(ctx context.Context, n *session, name string) (wireReply
 	if _, still := s.byName(n, name); still {
 		return wireReply{}, err
 	}
+	defer s.carryAlarmsSoon(ctx, n)
 	if err := s.pin(n, p.Key, nil); err != nil {
 		return wireReply{}, err
 	}

@@ -48,6 +48,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 		cancel()
 		<-ended
 	}
+	s.tasks.Go(func() { s.followPhones(ctx, n) })
 	s.tasks.Go(func() {
 		defer close(ended)
 		if err := n.skald.Run(ctx); errors.Is(err, skald.ErrReplaced) {
@@ -63,6 +64,7 @@ func (s *server) handle(n *session, e skald.Event) {
 	switch e := e.(type) {
 	case skald.Connected:
 		offer(n.attempts, nil)
+		n.inbox.ReviewAlarms()
 	case skald.Disconnected:
 		offer(n.attempts, cmp.Or[error](e.Err, errStopped))
 	case skald.PairingRequested:

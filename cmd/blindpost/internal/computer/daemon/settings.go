@@ -55,6 +55,8 @@ type config struct {
 	Features map[skald.PublicKey][]string `json:"features,omitempty"`
 	// Passkeys has the pinned ones. An older process drops them when it writes the file, and requests with Verify then fail.
 	Passkeys map[skald.PublicKey]*Passkey `json:"passkeys,omitempty"`
+	// AlarmsCarriedTo is the digest of the phones to which the alarms were last carried over.
+	AlarmsCarriedTo string `json:"alarms_carried_to,omitempty"`
 	// RefusedBy is the relay that has not admitted this computer at its last attempt to pair.
 	RefusedBy string `json:"refused_by,omitempty"`
 }

@@ -34,6 +34,9 @@ func (p Place) Describe(w inbox.Warning, phone string) string {
 	if w.Problem == inbox.NoPasskey || w.Problem == inbox.Unverified {
 		return p.describePasskey(w, phone)
 	}
+	if w.Problem == inbox.CannotShowAlarms {
+		return p.describeCannotShowAlarms(phone)
+	}
 	if w.Problem != inbox.UnknownToRelay {
 		return describe(w, phone)
 	}

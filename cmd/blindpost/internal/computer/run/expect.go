@@ -12,26 +12,56 @@ import (
 // checkInTime bounds how long the command waits for its check-in, which the background process then takes over.
 const checkInTime = 15 * time.Second
 
-// checkExpect returns what is wrong with --expect. The program's name cannot name the alarm: two jobs of one program
-// would then check in for each other.
+// checkExpect returns what is wrong with --expect and --expect-end. The program's name cannot name the alarm: two jobs
+// of one program would then check in for each other.
 func (c *command) checkExpect() error {
 	switch {
-	case c.expect == 0:
+	case c.expect == 0 && c.expectEnd == 0:
 		return nil
-	case c.title == "":
+	case c.expect != 0 && c.expectEnd != 0:
+		return errors.New("--expect must not be combined with --expect-end, which also notices a job that does not start")
+	case c.title == "" && c.expect != 0:
 		return errors.New("--expect must have a --title, which names the alarm")
+	case c.title == "":
+		return errors.New("--expect-end must have a --title, which names the alarm")
 	}
 	return daemon.CheckAlarmName(c.title)
 }
 
-// checkIn says that the job has started. The command runs also if that fails.
-func (c *command) checkIn(ctx context.Context) {
+// expectAtStart checks in for --expect, and sets a missing alarm for --expect-end. The command runs also if that fails.
+func (c *command) expectAtStart(ctx context.Context) {
+	if c.expect == 0 && c.expectEnd == 0 {
+		return
+	}
 	restore := keepDescriptors()
 	defer restore()
-	flags := c.Options()
-	options := daemon.Options{Phones: flags.Phones, Warn: flags.Warn, Timeout: checkInTime}
-	in := inbox.CheckIn{Name: c.title, Within: c.expect, Text: "The job has not started in time.", Source: c.source}
-	if _, err := c.Client().CheckIn(ctx, in, options); err != nil {
+	if c.expect != 0 {
+		c.checkIn(ctx)
+	} else if err := c.client.EnsureAlarm(ctx, c.alarm(), c.alarmOptions()); err != nil {
+		c.Note("warning: failed to set the alarm: %v", err)
+	}
+}
+
+func (c *command) expectAtEnd(ctx context.Context) {
+	if c.expectEnd != 0 {
+		c.checkIn(ctx)
+	}
+}
+
+func (c *command) checkIn(ctx context.Context) {
+	if _, err := c.client.CheckIn(ctx, c.alarm(), c.alarmOptions()); err != nil {
 		c.Note("warning: failed to check in: %v", err)
 	}
+}
+
+func (c *command) alarm() inbox.CheckIn {
+	if c.expect != 0 {
+		return inbox.CheckIn{Name: c.title, Within: c.expect, Text: "The job has not started in time.", Source: c.source}
+	}
+	return inbox.CheckIn{Name: c.title, Within: c.expectEnd, Text: "No run of the job has ended in time.", Source: c.source}
+}
+
+func (c *command) alarmOptions() daemon.Options {
+	flags := c.Options()
+	return daemon.Options{Phones: flags.Phones, Warn: flags.Warn, Timeout: checkInTime}
 }

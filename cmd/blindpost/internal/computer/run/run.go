@@ -27,7 +27,8 @@ import (
 const about = `Run a command, and report its result, its time and its last lines to the paired phones.
 Its input, output, signals and exit status pass through.
 With --ask it runs only after a phone has approved this command line.
-With --expect the phones also ring if the job does not start again in time.
+With --expect-end the phones also ring if no run of the job ends in time. --expect
+checks in at the start instead, so it does not notice a job that hangs or is killed.
 
 Exit status: that of the command, also if the report fails. Otherwise 125 not approved or
 misuse, 126 it cannot be executed, 127 it was not found.`
@@ -42,11 +43,13 @@ const (
 type command struct {
 	*askcmd.Command
 	*askcmd.Delivery
-	ask       bool
-	on, title string
-	source    string
-	expect    time.Duration
-	argv      []string
+	ask               bool
+	on, title         string
+	source            string
+	argv              []string
+	expect, expectEnd time.Duration
+	// client serves all calls, because the file of a secret may be a pipe.
+	client daemon.Client
 }
 
 func newCommand(e cli.Env) *command {
@@ -59,7 +62,8 @@ func newCommand(e cli.Env) *command {
 	c.StringVar(&c.on, "on", "always", "`when` to report: failure or always")
 	c.StringVar(&c.title, "title", "", "`name` of the job (default: the program's name)")
 	c.SourceFlag(&c.source)
-	c.WithinFlag(&c.expect, "expect", "`time` within which the job with this --title must start again, such as 25h or 8d")
+	c.WithinFlag(&c.expect, "expect", "`time` within which the job with this --title must start again, such as 26h or 8d; a run that hangs counts too")
+	c.WithinFlag(&c.expectEnd, "expect-end", "`time` within which a run of the job with this --title must end, such as 26h or 8d")
 	return c
 }
 
@@ -74,6 +78,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	} else if err != nil {
 		return c.Fail(statusNotRun, err)
 	}
+	c.client = c.Client()
 	if e.HasSecret() {
 		hideSecret()
 	}
@@ -88,9 +93,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 			return c.Fail(statusNotRun, fmt.Errorf("not run: %w", err))
 		}
 	}
-	if c.expect != 0 {
-		c.checkIn(ctx)
-	}
+	c.expectAtStart(ctx)
 
 	signals := make(chan os.Signal, 16)
 	catchSignals(signals)
@@ -102,11 +105,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	if r.err != nil {
 		c.Note("%v", r.err)
 	}
-	if r.status != 0 || c.on == "always" {
-		c.report(ctx, r)
-	} else {
-		c.checkSetUp(ctx)
-	}
+	c.afterEnd(ctx, r)
 	if r.signal != 0 {
 		endBy(r.signal)
 	}
@@ -161,7 +160,7 @@ func (c *command) approval(ctx context.Context) error {
 	}}
 	restore := keepDescriptors()
 	defer restore()
-	answer, err := c.Client().AskCard(ctx, request, c.Options(), nil)
+	answer, err := c.client.AskCard(ctx, request, c.Options(), nil)
 	switch {
 	case err != nil:
 		return err
@@ -177,24 +176,33 @@ func (c *command) approval(ctx context.Context) error {
 // checkSetUp says before the first failure that none could be reported. It also resumes the outbox, because after a
 // reboot this may be the only command that runs.
 func (c *command) checkSetUp(ctx context.Context) {
-	client := c.Client()
-	if err := client.CheckSetUp(c.Options().Phones); err != nil {
+	if err := c.client.CheckSetUp(c.Options().Phones); err != nil {
 		c.Note("warning: a failure could not be reported: %v", err)
-	} else if err := client.Resume(ctx); err != nil {
+	} else if err := c.client.Resume(ctx); err != nil {
 		c.Note("warning: failed to resume the outbox: %v", err)
 	}
 }
 
-// report tells the phones, also after a signal that has ended the command. Only a further one stops it.
-func (c *command) report(ctx context.Context, r result) {
+// afterEnd tells the phones, also after a signal that has ended the command. Only a further one stops it.
+func (c *command) afterEnd(ctx context.Context, r result) {
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if r.status != 0 || c.on == "always" {
+		c.report(ctx, r)
+	} else {
+		c.checkSetUp(ctx)
+	}
+	// It comes last, so that the alarm rings if this process is killed before it has reported a failure.
+	c.expectAtEnd(ctx)
+}
+
+func (c *command) report(ctx context.Context, r result) {
 	n, reason := r.notification(c.name(), c.source)
 	c.WarnEncoding("the command's output", reason)
 	options := c.Options()
 	options.Timeout = 0 // --timeout and --require-push are for the request
 	options.RequirePush = false
-	if _, err := c.Client().Notify(ctx, n, options); err != nil {
+	if _, err := c.client.Notify(ctx, n, options); err != nil {
 		c.Note("failed to report the result: %v", askcmd.SuggestQueue(err, options))
 	}
 }

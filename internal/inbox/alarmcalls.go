@@ -1,0 +1,194 @@
+package inbox
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// CheckIn replaces an alarm. If the last one has rung, it tells the phones that the silence is over, and the result has
+// that Silence. Of the options it takes Phones, ConnectTimeout and Warn.
+func (s *Service) CheckIn(ctx context.Context, c CheckIn, o Options) (Alarm, error) {
+	kept, err := s.setAlarm(ctx, NewAlarm{CheckIn: c}, o)
+	if err != nil || kept.Silence.ID == 0 {
+		return kept, err
+	}
+	if last, _ := s.alarms.endedSilence.Swap(c.Name, kept.Silence.ID); last == kept.Silence.ID {
+		kept.Silence = Silence{} // a concurrent check-in tells the phones
+		return kept, nil
+	}
+	// The relay remembers a silence until it hears that the phones were told. After a crash or a failure the next
+	// check-in tells them, and they drop a copy.
+	told := s.tellBack(ctx, c, kept, o)
+	if told {
+		o.Warn = nil
+		_, err = s.setAlarm(ctx, NewAlarm{CheckIn: c, Ended: kept.Silence.ID}, o)
+	}
+	if !told || err != nil {
+		s.alarms.endedSilence.Delete(c.Name)
+	}
+	return kept, nil
+}
+
+// EnsureAlarm is [Service.CheckIn] for the start of a job: it returns an alarm that [Alarm.IsWatching] unchanged.
+func (s *Service) EnsureAlarm(ctx context.Context, c CheckIn, o Options) (Alarm, error) {
+	return s.setAlarm(ctx, NewAlarm{CheckIn: c, unlessWatching: true}, o)
+}
+
+// setAlarm chooses the phones and the delay of an alarm, and leaves it at the relay.
+func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept Alarm, _ error) {
+	// The list comes first, because an old relay serves an old app, and so is the cause to name.
+	if err := s.listAlarmsOnce(ctx, o); err != nil {
+		return Alarm{}, err
+	}
+	s.awaitFeatures(ctx, next.Name, o)
+	var report Report
+	var newlyLacking []Key
+	err := s.withAlarms(ctx, o, func(t AlarmTransport) (err error) {
+		if next.unlessWatching {
+			if _, err := s.listAlarms(ctx, t); err != nil {
+				return err
+			}
+		}
+		last, exists := s.alarms.lookUp(next.Name)
+		if next.unlessWatching && last.IsWatching() {
+			kept = last
+			return nil
+		}
+		choice := choosePhones(s.alarmPhones(t), o.Phones)
+		if err := choice.check(); err != nil {
+			return err
+		}
+		newlyLacking = choice.newlyLacking(last.Audience)
+		next.Phones = choice.able
+		next.Audience = choice.audience
+		next.Delay = max(next.Left(time.Now()), MinWithin)
+		kept, report, err = t.SetAlarm(ctx, next)
+		if err != nil {
+			return err
+		}
+		s.alarms.remember(kept)
+		kept.IsNew = !exists
+		if kept.Silence.ID == uint64(last.SetAt.UnixMilli()) {
+			kept.Silence.Length += last.Age
+		}
+		return nil
+	})
+	if err != nil {
+		return Alarm{}, err
+	}
+	for _, key := range newlyLacking {
+		o.warn(Warning{Problem: CannotShowAlarms, Phone: key})
+	}
+	warnOfSilentPhones(next.Phones, report, o)
+	return kept, nil
+}
+
+// awaitFeatures gives a phone that has just been updated the time to say so, before it causes a warning or an error.
+func (s *Service) awaitFeatures(ctx context.Context, name string, o Options) {
+	t := s.transport.(AlarmTransport) // there has been a list
+	for end := time.Now().Add(featureWait); ctx.Err() == nil && time.Now().Before(end); {
+		choice := choosePhones(s.alarmPhones(t), o.Phones)
+		last, _ := s.alarms.lookUp(name)
+		if len(choice.newlyLacking(last.Audience)) == 0 && !errors.Is(choice.check(), ErrPhoneLacksAlarms) {
+			return
+		}
+		time.Sleep(featureWait / 30)
+	}
+}
+
+// warnOfSilentPhones warns now of each phone that would not ring, because nobody can be told when the alarm fires.
+func warnOfSilentPhones(phones []Key, r Report, o Options) {
+	for _, key := range phones {
+		i := slices.IndexFunc(r.Phones, func(p PhoneState) bool { return p.Key == key })
+		if i < 0 {
+			o.warn(Warning{Problem: UnknownToRelay, Phone: key})
+		} else if p := r.Phones[i]; p.Push != "" {
+			o.warn(Warning{Problem: p.Push, Phone: key, Reason: p.Reason})
+		}
+	}
+}
+
+// tellBack notifies the phones that a silence is over, and reports whether the relay has accepted that.
+func (s *Service) tellBack(ctx context.Context, c CheckIn, a Alarm, o Options) bool {
+	id := sha256.Sum256(fmt.Appendf(nil, "%d %s", a.Silence.ID, c.Name))
+	n := Notification{Title: "Back: " + c.Name, Body: "It was silent for " + ShortDuration(a.Silence.Length.Round(time.Minute)) + ".", Source: c.Source}
+	end := alarmEnd{Alarm: c.Name, End: alarmBack}
+	err := s.Notify(ctx, n, Options{Phones: a.Phones, ConnectTimeout: o.ConnectTimeout, ID: fmt.Sprintf("%x", id[:12]), alarmEnd: end})
+	if err != nil {
+		o.warn(Warning{Problem: NotToldBack, Reason: err.Error()})
+	}
+	return err == nil
+}
+
+// tellCancelled has the phones remove an alarm that has rung. The relay does not say which of them it has reached, so
+// all are told, without a push.
+func (s *Service) tellCancelled(ctx context.Context, name string, o Options) {
+	tell := Options{ConnectTimeout: o.ConnectTimeout, alarmEnd: alarmEnd{Alarm: name, End: alarmCancelled}}
+	s.Update(func(m *Machine, _ time.Time) {
+		for _, p := range m.phones {
+			if p.has(featureAlarms) {
+				tell.Phones = append(tell.Phones, p.key)
+			}
+		}
+	})
+	if len(tell.Phones) == 0 {
+		return
+	}
+	n := Notification{Title: "Cancelled: " + name, Body: "The alarm is not set any more."}
+	if err := s.Notify(ctx, n, tell); err != nil {
+		o.warn(Warning{Problem: NotToldCancelled, Reason: err.Error()})
+	}
+}
+
+// CancelAlarm deletes an alarm, or returns [ErrNoAlarm]. If it has rung, the phones stop showing it.
+func (s *Service) CancelAlarm(ctx context.Context, name string, o Options) error {
+	var last Alarm
+	exists := false
+	err := s.withAlarms(ctx, o, func(t AlarmTransport) error {
+		// The relay answers a repeated command like the first, so only the list can say that the name is wrong.
+		if !exists {
+			if _, err := s.listAlarms(ctx, t); err != nil {
+				return err
+			}
+			last, exists = s.alarms.lookUp(name)
+		}
+		if !exists {
+			return ErrNoAlarm
+		}
+		if err := t.CancelAlarm(ctx, name); err != nil {
+			return err
+		}
+		s.alarms.forget(name)
+		return nil
+	})
+	if err == nil && last.Silence.ID != 0 {
+		s.tellCancelled(ctx, name, o)
+	}
+	return err
+}
+
+// Alarms lists the alarms that the relay keeps, by name.
+func (s *Service) Alarms(ctx context.Context, o Options) (all []Alarm, _ error) {
+	err := s.withAlarms(ctx, o, func(t AlarmTransport) (err error) {
+		all, err = s.listAlarms(ctx, t)
+		if err != nil || !slices.ContainsFunc(all, func(a Alarm) bool { return a.Rung }) {
+			return err
+		}
+		report, err := s.transport.Query(ctx)
+		if err != nil {
+			report = Report{} // it only adds a reason for a miss
+		}
+		phones := s.alarmPhones(t)
+		for i, a := range all {
+			all[i].Missed = a.missed(phones, report)
+		}
+		return nil
+	})
+	slices.SortFunc(all, func(a, b Alarm) int { return strings.Compare(a.Name, b.Name) })
+	return all, err
+}

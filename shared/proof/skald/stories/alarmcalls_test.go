@@ -1,0 +1,45 @@
+package stories
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"blindpost/internal/inbox"
+	"blindpost/shared/client/skald"
+)
+
+// These are 200 commands, and the relay allows 60 in a minute. Each call has the default timeout of `expect`.
+func TestAlarm_CallsWaitForTheirTurn(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d.app()
+		service := inbox.Of(d.Inbox)
+		service.Remember(map[inbox.Key][]string{d.Phones()[0].Key: {"alarms"}}, nil)
+		const startOfProcess = 10 * time.Millisecond
+		began := time.Now()
+		for range 2 {
+			var calls sync.WaitGroup
+			for i := range 50 {
+				time.Sleep(startOfProcess)
+				ctx := w.within(time.Minute)
+				calls.Go(func() {
+					c := inbox.CheckIn{Name: fmt.Sprint(i), Within: time.Hour, At: time.Now()}
+					if _, err := service.CheckIn(ctx, c, inbox.Options{}); err != nil {
+						t.Errorf("check-in %d: %v", i, err)
+					}
+				})
+			}
+			calls.Wait()
+		}
+		for i := range 50 {
+			time.Sleep(startOfProcess)
+			w.must(service.CancelAlarm(w.within(time.Minute), fmt.Sprint(i), inbox.Options{}))
+		}
+		all, err := service.Alarms(w.within(time.Minute), inbox.Options{})
+		if err != nil || len(all) != 0 || time.Since(began) < 3*time.Minute {
+			t.Errorf("after %v the list is %+v: %v", time.Since(began), all, err)
+		}
+	})
+}
