@@ -1,7 +1,8 @@
 // The web app's service worker. It shows a notification for every push, because browsers end the
 // subscription of one that does not. It also starts the page from a cache.
 //
-// app.go links the imports into this script, so it changes whenever one of them does.
+// app.go links the imports into this script, or into a file of the release that it shares with the page. So it
+// changes whenever one of them does.
 
 import { AppCache, isPage } from "./app/cache.js";
 import { GENERIC, UNPAIRED, noticeFor, tappedFragment } from "./app/notice.js";

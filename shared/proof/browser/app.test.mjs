@@ -5,14 +5,14 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { extname } from "node:path";
 import { test } from "node:test";
 import { listen, proxy } from "./app-proxy.mjs";
 import { computer, pairScripted, relayAt, startPhone, startRelay, tls, work } from "./app-rig.mjs";
 import { pushService } from "./push-service.mjs";
-import { binary, until } from "./rig.mjs";
+import { binary, root, until } from "./rig.mjs";
 
 const QUESTION = "Deploy 4f2a to production?";
 
@@ -321,7 +321,8 @@ async function subPath(t, { phone, service }) {
 async function upgrade(t, { phone, service }) {
   const RELEASE = /release-[0-9a-f]{24}\//g;
   // At first the app has no release folder, and its worker does not use the cache.
-  let edit = (_, body) => body.replaceAll(RELEASE, "").replace('updateViaCache: "imports"', 'updateViaCache: "none"');
+  const unlinked = (path, body) => (path === "/app/sw.js" ? readFileSync(`${root}internal/webapp/page/sw.js`, "utf8") : body.replace(/<link rel="modulepreload".*/, ""));
+  let edit = (path, body) => unlinked(path, body).replaceAll(RELEASE, "").replace('updateViaCache: "imports"', 'updateViaCache: "none"');
   const { host, requested } = await proxy(t, await startRelay(t, "--web-push-hosts", service.host), (path, body) => edit(path, body));
   const app = `https://${host}/relay/app/`, laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop");
   const identity = (tab) => tab.page.evaluate(async () => {

@@ -1,4 +1,4 @@
-// The first module of the page. The relay links it and all that it imports into one file; see link.go.
+// The first module of the page. The relay links it and all that it imports into two files; see app.go.
 
 import { followUpgrade } from "./upgrade.js";
 

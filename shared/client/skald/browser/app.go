@@ -32,8 +32,14 @@ const appPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-
 // follows, so a page cannot mix two releases. The app's store.js knows the form of that name.
 const releasePrefix = "release-"
 
-// bootModule is the first module of the page. In the release's folder it has all the others linked into it.
-const bootModule = "app/boot.js"
+const (
+	// bootModule is the first module of the page. In the release's folder it has the page's others linked into it.
+	bootModule = "app/boot.js"
+	// workerModule is the first module of the service worker, and is served with the worker's others linked into it.
+	workerModule = "sw.js"
+	// commonModules is the file in the release's folder with the modules that both of those import.
+	commonModules = "app/common.js"
+)
 
 // policyHost matches the hosts that a Content-Security-Policy can name. IPv6 addresses are not among them.
 var policyHost = regexp.MustCompile(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*(:[0-9]+)?$`)
@@ -97,7 +103,7 @@ func appAt(root string, o AppOptions) http.Handler {
 // policyHeader returns the Content-Security-Policy header for a file of the app. The service worker is bound by
 // that of its own script, and connects only to its origin, from which it fills its cache.
 func policyHeader(name, policy string) string {
-	if name == "sw.js" {
+	if name == workerModule {
 		policy = fmt.Sprintf(appPolicy, "'self'")
 	}
 	return policy + "; frame-ancestors 'none'"
@@ -166,12 +172,8 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	all["sw.js"], err = link(all, "sw.js")
-	if err != nil {
-		return nil, "", err
-	}
 	for mark, icon := range map[string]string{"{{icon}}": "icon-192.png", "{{badge}}": "badge.png"} {
-		all["sw.js"] = bytes.ReplaceAll(all["sw.js"], []byte(mark), []byte("data:image/png;base64,"+base64.StdEncoding.EncodeToString(all[icon])))
+		all[workerModule] = bytes.ReplaceAll(all[workerModule], []byte(mark), []byte("data:image/png;base64,"+base64.StdEncoding.EncodeToString(all[icon])))
 	}
 	fill := strings.NewReplacer("{{policy}}", policy, "{{relay}}", html.EscapeString(o.Relay))
 	all["index.html"] = []byte(fill.Replace(string(all["index.html"])))
@@ -181,13 +183,18 @@ func buildApp(o AppOptions) (all map[string][]byte, policy string, err error) {
 }
 
 // addRelease puts the linked modules and the styles into a folder that is named after them and after index.html,
-// and returns that name with a slash. The originals stay for pages and workers that still name them.
+// and returns that name with a slash. The originals stay for pages and workers that still name them. It also
+// links the service worker, which imports from that folder.
 func addRelease(all map[string][]byte) (string, error) {
-	boot, err := link(all, bootModule)
+	common, err := linkLibrary(all, commonModules, bootModule, workerModule)
 	if err != nil {
 		return "", err
 	}
-	files := map[string][]byte{bootModule: boot}
+	boot, err := link(all, bootModule, common, "./"+path.Base(commonModules))
+	if err != nil {
+		return "", err
+	}
+	files := map[string][]byte{bootModule: boot, commonModules: common.code}
 	for name, content := range all {
 		if path.Ext(name) == ".css" {
 			files[name] = content
@@ -202,7 +209,8 @@ func addRelease(all map[string][]byte) (string, error) {
 	for name, content := range files {
 		all[release+name] = content
 	}
-	return release, nil
+	all[workerModule], err = link(all, workerModule, common, "./"+release+commonModules)
+	return release, err
 }
 
 // relaySource returns the Content-Security-Policy source that allows the relay and nothing else.

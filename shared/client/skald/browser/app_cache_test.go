@@ -82,9 +82,10 @@ func TestAppLoadsCodeFromOneRelease(t *testing.T) {
 			t.Errorf("index.html loads %s from outside the release", target)
 		}
 	}
-	for _, name := range []string{release + bootModule, "sw.js"} {
-		if slices.ContainsFunc(strings.Split(string(all[name]), "\n"), usesModules) {
-			t.Errorf("%s loads more code", name)
+	for name, want := range map[string]string{release + bootModule: "./common.js", "sw.js": "./" + release + commonModules} {
+		lines := strings.Split(string(all[name]), "\n")
+		if !strings.HasSuffix(lines[0], ` from "`+want+`";`) || slices.ContainsFunc(lines[1:], usesModules) {
+			t.Errorf("%s loads other code than %s", name, want)
 		}
 	}
 	if !bytes.Contains(all["app/store.js"], []byte(strings.TrimSuffix(releaseFolder.String(), "/"))) {
@@ -96,6 +97,7 @@ func TestReleaseChangesWithEachOfItsFiles(t *testing.T) {
 	all, release := appFiles(t)
 	originals := maps.Clone(all)
 	maps.DeleteFunc(originals, func(name string, _ []byte) bool { return strings.HasPrefix(name, release) })
+	originals["sw.js"] = []byte(`import "./seal.js";` + "\n")
 	releaseOf := func(files map[string][]byte) string {
 		name, err := addRelease(maps.Clone(files))
 		if err != nil {

@@ -2,8 +2,10 @@ package browser
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -15,14 +17,54 @@ var (
 
 // link joins a module and all that it imports into one module, so that a browser needs one request instead of a
 // round trip for each level of imports. Each imported module becomes a function that returns its exports. That is
-// equivalent only without import cycles and with exports that never change, so link refuses all else.
-func link(sources map[string][]byte, entry string) ([]byte, error) {
-	l := linker{sources: sources, entry: entry, variables: map[string]string{entry: ""}}
+// equivalent only without import cycles and with exports that never change, so link refuses all else. The modules
+// of the library are left out, and imported from its address.
+func link(sources map[string][]byte, entry string, lib library, libAddress string) ([]byte, error) {
+	l := newLinker(sources, entry)
+	maps.Copy(l.variables, lib.variables)
+	if len(lib.variables) > 0 {
+		fmt.Fprintf(&l.out, "import { %s } from %q;\n", lib.exports(), libAddress)
+	}
 	// The entry is written straight to the output, so each of its imports runs where it stands.
 	if _, err := l.translate(entry, &l.out); err != nil {
 		return nil, err
 	}
 	return []byte(l.out.String()), nil
+}
+
+// library is a file with the modules that two entries have in common, so that a browser fetches them once.
+type library struct {
+	code      []byte
+	variables map[string]string
+}
+
+func (lib library) exports() string {
+	return strings.Join(slices.Sorted(maps.Values(lib.variables)), ", ")
+}
+
+// linkLibrary joins the modules that both entries import into a file with that name.
+func linkLibrary(sources map[string][]byte, name, first, second string) (library, error) {
+	var imported []map[string]string
+	for _, entry := range []string{first, second} {
+		l := newLinker(sources, entry)
+		if _, err := l.translate(entry, &l.out); err != nil {
+			return library{}, err
+		}
+		imported = append(imported, l.variables)
+	}
+	l := newLinker(sources, name)
+	for _, module := range slices.Sorted(maps.Keys(imported[0])) {
+		if imported[1][module] == "" {
+			continue
+		}
+		if _, err := l.define(module); err != nil {
+			return library{}, err
+		}
+	}
+	delete(l.variables, name)
+	lib := library{variables: l.variables}
+	lib.code = fmt.Appendf(nil, "%sexport { %s };\n", &l.out, lib.exports())
+	return lib, nil
 }
 
 type linker struct {
@@ -31,6 +73,10 @@ type linker struct {
 	// variables names the variable with each module's exports. It is empty while the module is translated.
 	variables map[string]string
 	out       strings.Builder
+}
+
+func newLinker(sources map[string][]byte, entry string) *linker {
+	return &linker{sources: sources, entry: entry, variables: map[string]string{entry: ""}}
 }
 
 // define writes a module to the output behind those that it imports, and returns the variable with its exports.

@@ -23,7 +23,7 @@ func TestLinkKeepsOrderAndDefinesEachModuleOnce(t *testing.T) {
 		"app/boot.js", "import {\r\n a as b } from \"../a.js\";\r\nfirst(b);\r\nawait import(\"./main.js\");\r\n",
 		"app/main.js", "/**\n * import(\"types\") **/\nimport * as all from \"../a.js\";\n  // why\n/** @type {X} */ (all).a(\"//\");\n",
 		"a.js", "export async function a() {}\nexport const $ = import.meta.url;\n",
-	), "app/boot.js")
+	), "app/boot.js", library{}, "")
 	const want = `// a.js
 const module$1 = (() => {
 async function a() {}
@@ -45,6 +45,22 @@ return {  };
 	}
 }
 
+func TestPageAndWorkerShareTheirModules(t *testing.T) {
+	all, release := appFiles(t)
+	seen := map[string]bool{}
+	for _, name := range []string{release + commonModules, release + bootModule, workerModule} {
+		for _, m := range regexp.MustCompile(`(?m)^// (\S+)\nconst module`).FindAllSubmatch(all[name], -1) {
+			if seen[string(m[1])] {
+				t.Errorf("%s has a second copy of %s", name, m[1])
+			}
+			seen[string(m[1])] = true
+		}
+	}
+	if !seen["seal.js"] {
+		t.Errorf("the files have only the modules %v", seen)
+	}
+}
+
 func TestLinkRefusesWhatItWouldChange(t *testing.T) {
 	for source, want := range map[string]string{
 		`export let a = 1;`:          "must use only",
@@ -55,7 +71,7 @@ func TestLinkRefusesWhatItWouldChange(t *testing.T) {
 		`import "./entry.js";`:       "cycle",
 		`import "./gone.js";`:        "gone.js is missing",
 	} {
-		_, err := link(sourcesOf("entry.js", `import "./a.js";`, "a.js", source, "b.js", ""), "entry.js")
+		_, err := link(sourcesOf("entry.js", `import "./a.js";`, "a.js", source, "b.js", ""), "entry.js", library{}, "")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", source, err)
 		}
@@ -66,7 +82,7 @@ func TestLinkRefusesWhatItWouldChange(t *testing.T) {
 func TestEveryImportedNameIsLinked(t *testing.T) {
 	all, release := appFiles(t)
 	for _, name := range []string{release + bootModule, "sw.js"} {
-		code := string(all[name])
+		code := string(all[release+commonModules]) + string(all[name])
 		exports := map[string]string{}
 		for _, m := range regexp.MustCompile(`(?s)const (module\$\d+) = \(\(\) => \{.*?\nreturn \{([^}]*)\};\n\}\)\(\);\n`).FindAllStringSubmatch(code, -1) {
 			exports[m[1]] = strings.ReplaceAll(m[2], ",", " ")
