@@ -16,6 +16,8 @@ const (
 	ackTries  = 8
 	// maxAcks is how many answers of a phone are remembered, so that a copy gets the same acknowledgement.
 	maxAcks = 256
+	// maxUndecided is how many requests are saved, so that a later process can say that an answer is too late.
+	maxUndecided = 32
 	// confirmWait is how long a caller may take to say what an answer did.
 	confirmWait = 10 * time.Second
 )
@@ -63,8 +65,9 @@ func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 	p.acks = append(p.acks[max(0, len(p.acks)-maxAcks+1):], k)
 	i := slices.IndexFunc(m.calls, func(c *Call) bool { return c.request != nil && c.request.id == a.RequestID })
 	if i < 0 {
-		if m.cfg.Shared && !slices.Contains(m.finished, a.RequestID) {
-			k.outcome = Unknown // another process has asked, and this may be a copy of the answer that it took
+		// Any state may have been copied. If another process has asked, this may be a copy of the answer that it took.
+		if !slices.Contains(m.finished, a.RequestID) && !slices.Contains(m.undecided, a.RequestID) {
+			k.outcome = Unknown
 		}
 		return
 	}

@@ -51,8 +51,10 @@ type Machine struct {
 	series    string
 	reminders []*reminder
 	losses    Losses
-	// finished has the ids of the latest requests that have ended, if the identity is shared.
+	// finished has the ids of the latest requests that have ended in this process.
 	finished []string
+	// undecided has the ids of the latest requests that no phone has decided, also those of earlier processes.
+	undecided []string
 }
 
 // phone holds what the machine knows of one phone, and the messages that are due for it.

@@ -266,8 +266,10 @@ func (m *Machine) endRequest(now time.Time, c *Call, why string, err error) {
 		}
 	}
 	c.endApprovals(err)
-	if m.cfg.Shared {
-		m.finished = append(m.finished[max(0, len(m.finished)-maxAcks+1):], c.request.id)
+	m.finished = append(m.finished[max(0, len(m.finished)-maxAcks+1):], c.request.id)
+	if err != nil && c.any(func(t *target) bool { return t.listed }) {
+		m.undecided = append(m.undecided[max(0, len(m.undecided)-maxUndecided+1):], c.request.id)
+		m.out.Save = true
 	}
 	m.end(c, err)
 }

@@ -14,6 +14,8 @@ type Snapshot struct {
 	Queued    []savedNote           `json:"queued,omitempty"`
 	Reminders []savedReminder       `json:"reminders,omitempty"`
 	Lost      Losses                `json:"lost,omitzero"`
+	// Undecided has the ids of requests to which every answer is too late.
+	Undecided []string `json:"undecided,omitempty"`
 }
 
 // HasWork reports whether anything is left to send.
@@ -49,7 +51,7 @@ func hexKey(key Key) string { return hex.EncodeToString(key[:]) }
 
 // Snapshot returns what has to be saved when [Output] says so. It shares nothing that the machine changes later.
 func (m *Machine) Snapshot(now time.Time) Snapshot {
-	s := Snapshot{Series: m.series, Phones: map[string]savedPhone{}, Lost: m.losses.at(now)}
+	s := Snapshot{Series: m.series, Phones: map[string]savedPhone{}, Lost: m.losses.at(now), Undecided: slices.Clone(m.undecided)}
 	for _, p := range m.phones {
 		s.Phones[hexKey(p.key)] = savedPhone{Number: p.number, Muted: p.muted, Missed: p.missed}
 	}
@@ -83,6 +85,7 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 	}
 	m.series = s.Series
 	m.losses = s.Lost
+	m.undecided = append(slices.Clone(s.Undecided), m.undecided...)
 	phones := map[string]*phone{}
 	for _, p := range m.phones {
 		phones[hexKey(p.key)] = p
