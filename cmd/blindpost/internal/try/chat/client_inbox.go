@@ -65,6 +65,8 @@ func listText(requests []openRequest) string {
 	fmt.Fprintf(&b, "[the agent's open questions: %d; /approve, /reject and /answer are for the newest, listed first]", len(requests))
 	for _, r := range requests {
 		text := strings.Join(slices.DeleteFunc(append([]string{r.title}, r.more...), func(s string) bool { return s == "" }), "\n")
+		// A shell continues a line after a backslash and LF, but not after a backslash and CR LF.
+		text = strings.ReplaceAll(text, "\r", "⟨CR⟩")
 		// Indented, so that no line of a request looks like another request.
 		b.WriteString("\n- " + strings.ReplaceAll(text, "\n", "\n  "))
 	}

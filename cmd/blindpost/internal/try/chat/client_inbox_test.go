@@ -1,0 +1,16 @@
+package chat
+
+import (
+	"strings"
+	"testing"
+
+	"blindpost/cmd/blindpost/internal/cli/escape"
+)
+
+func TestARequestShowsItsCarriageReturns(t *testing.T) {
+	const command = "echo \\\r\nrm x \\\r"
+	shown := escape.Lines(listText([]openRequest{{title: command, more: []string{command}}}))
+	if n := strings.Count(shown, `\⟨CR⟩`); n != 4 {
+		t.Errorf("%d of 4 are marked in:\n%s", n, shown)
+	}
+}
