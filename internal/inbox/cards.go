@@ -70,6 +70,8 @@ type state struct {
 	Numbered numbered `json:"numbered,omitzero"`
 	// Passkey comes with the list. It is the id of the phone's passkey.
 	Passkey []byte `json:"passkey,omitempty"`
+	// Lacks comes with the list too.
+	Lacks []string `json:"lacks,omitempty"`
 }
 
 type ended struct {
@@ -144,7 +146,7 @@ func (m *Machine) notice(targets []*target) Notification {
 	if !slices.ContainsFunc(targets, func(t *target) bool { return !t.call.request.confirm }) {
 		advice = "Answer it at the computer."
 	}
-	return Notification{Title: m.cfg.Label, Body: text + "\n" + advice + " A newer Blindpost app can show such requests."}
+	return Notification{Title: m.cfg.Label, Body: text + "\n" + advice + " To update the app, close it completely and open it again."}
 }
 
 // wanted returns the target of a body that a phone may fetch from that offset, or nil.
@@ -166,6 +168,7 @@ func (m *Machine) cardState(now time.Time, p *phone) (s state) {
 	if p.needsList || p.listChanged {
 		s.Open = []head{}
 		s.Ended = p.ended
+		s.Lacks = p.lacks()
 		if p.passkey != nil {
 			s.Passkey = p.passkey.ID
 		}

@@ -43,7 +43,7 @@ func (s *server) describeObstacle(w inbox.Warning) string {
 	if w.Problem != inbox.CannotShow {
 		return s.place.Describe(w, name)
 	}
-	text := fmt.Sprintf("%s needs the current web app for this: if it has an older one, open that once", name)
+	text := fmt.Sprintf("%s needs the current web app for this: if it has an older one, close it completely and open it again", name)
 	if s.place.secret != nil {
 		text += " while the exported state is in use, and export that again"
 	}

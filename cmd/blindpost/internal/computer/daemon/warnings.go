@@ -71,20 +71,20 @@ func describe(w inbox.Warning, phone string) string {
 	case inbox.NotAccepted:
 		return fmt.Sprintf("the relay has refused it for %s%s", phone, reason)
 	case inbox.CannotShow:
-		return fmt.Sprintf("the app on %s cannot show this request, and gets a notice instead: open the web app there once to update it", phone)
+		return fmt.Sprintf("the app on %s cannot show this request, and gets a notice instead: to update the web app, close it completely and open it again", phone)
 	case inbox.PhoneClock:
 		return fmt.Sprintf("the clock of %s is %s this computer's, and from seven days on they drop each other's messages: set the clock", phone, offset(w.Offset))
 	case inbox.ComputerClock:
 		return fmt.Sprintf("this computer's clock is %s the relay's, and from seven days on phones drop its messages: set the clock", offset(w.Offset))
 	case inbox.SharedClock:
 		return fmt.Sprintf("this computer's clock is %s the relay's, so %s may drop the messages of jobs that share this secret: "+
-			"set the clock, or open the web app there once to update it and export again", offset(w.Offset), phone)
+			"set the clock, or update the web app there (close it completely and open it again) and export again", offset(w.Offset), phone)
 	case inbox.Delayed:
 		return fmt.Sprintf("it has not left for %s yet, for lack of a connection or because of the relay's rate limit", phone)
 	case inbox.NotQueued:
 		return fmt.Sprintf("the notification cannot be queued%s, so this command waits for the relay", cmp.Or(reason, " (an exported secret has no outbox that outlives the job)"))
 	case inbox.CannotRepeat:
-		return fmt.Sprintf("%s rings only once, because only the current web app says what was opened: if it has an older one, open that once", phone)
+		return fmt.Sprintf("%s rings only once, because only the current web app says what was opened: if it has an older one, close it completely and open it again", phone)
 	case inbox.NotToldBack:
 		return fmt.Sprintf("the alarm had rung, and the phones may not know that the silence is over%s: the next check-in tells them", reason)
 	case inbox.NotToldCancelled:

@@ -1,0 +1,15 @@
+package inbox
+
+import "slices"
+
+// usableFeatures are all that this release can make use of in a phone.
+var usableFeatures = []string{
+	featureCards, featureAlarms, featureNotes, featureReminders, featureUnordered, "approvals", "verify",
+	"card.approval", "card.question", "card.form", "card.passkey",
+	"block.text", "block.code", "block.markdown", "block.diff",
+}
+
+// lacks returns the usable features that a phone has not named. The web app then looks for a newer release of itself.
+func (p *phone) lacks() []string {
+	return slices.DeleteFunc(slices.Clone(usableFeatures), func(feature string) bool { return p.has(feature) })
+}
