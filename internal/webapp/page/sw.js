@@ -6,8 +6,9 @@
 
 import { AppCache, isPage } from "./app/cache.js";
 import { GENERIC, UNPAIRED, noticeFor, tappedFragment } from "./app/notice.js";
+import { within } from "./app/patience.js";
 import { Store } from "./app/store.js";
-import { Tray, within } from "./app/tray.js";
+import { Tray } from "./app/tray.js";
 
 /** @import { Notice } from "./app/notice.js" */
 
@@ -99,6 +100,7 @@ function fetched(event) {
 async function received({ data, ports }) {
   // A page that is hidden may be frozen before it could show anything itself.
   if (data?.notice) await show(data.notice);
+  if (data?.refresh) void cache.refresh();
   if (data?.boot) ports[0].postMessage(await cache.isOutdated(data.boot));
 }
 

@@ -4,36 +4,54 @@ import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { startRelay } from "./app-rig.mjs";
 import { until } from "./rig.mjs";
-import { pairedWith } from "./worker-rig.mjs";
+import { notify, pairedWith } from "./worker-rig.mjs";
 
 /** In milliseconds: the shortest delay, and how late it may fire. */
 const DELAY = 60e3, LATENESS = 240e3;
 
-/** Checks in once and lets the computer fall silent. It returns the rest of the story. */
+/** Sets three alarms and lets the computer fall silent. It returns the rest of the story. */
 export async function fallSilent(t, { phone, service }) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
   const { laptop, tab: first } = await pairedWith(t, phone, relay, "laptop");
   await first.close();
-  const checkIn = async () => {
-    const expect = laptop.run("expect", "nas", "--within", "1m", "--json", "The NAS is silent");
+  const checkIn = async (name = "nas") => {
+    const expect = laptop.run("expect", name, "--within", "1m", "--json", `The ${name.toUpperCase()} is silent`);
     assert.equal(await expect.status(), 0, expect.output());
     return JSON.parse(expect.output()).status;
   };
-  assert.equal(await checkIn(), "accepted");
+  for (const name of ["nas", "vpn", "ups"]) assert.equal(await checkIn(name), "accepted");
   const latest = Date.now() + DELAY + LATENESS;
   assert.equal(await laptop.run("daemon", "stop").status(), 0);
 
   return async () => {
-    while (!relay.output().includes("an alarm has fired") && Date.now() < latest) await pause(200);
-    const [shown] = await until(() => phone.notifications(relay.app), (all) => all.length > 0);
-    assert.match(shown, /^laptop: Silent: nas\nThe NAS is silent\nLast heard .*\d{4}/);
+    while ((await phone.notifications(relay.app)).length < 3 && Date.now() < latest) await pause(200);
+    assert.match((await phone.notifications(relay.app)).sort()[0], /^laptop: Silent: nas\nThe NAS is silent\nLast heard .*\d{4}/);
     assert.equal(await checkIn(), "back");
     await until(() => phone.notifications(relay.app), (all) => all.some((text) => text.startsWith("laptop: Back: nas\nIt was silent for")));
-    const tab = await phone.open(relay.app);
-    await tab.shows("#unread", "2 new");
-    await tab.openSource("laptop");
+    await pause(2500); // Chromium must not list a notification that it has only just shown
+    const tab = await phone.open(`${relay.app}icon.svg`);
+    const onScreen = await tab.page.evaluate(async () => (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body }) => body.split("\n")[0]));
+    assert.deepEqual(onScreen.sort(), ["Back: nas", "Silent: ups", "Silent: vpn"]);
+    assert.equal(await laptop.run("expect", "--cancel", "nas").status(), 0);
+
+    await tab.page.goto(relay.app);
+    await tab.shows("#unread", "1 new");
+    await tab.press("#read-all");
+    await notify(laptop, "A routine note");
+    await tab.shows("#sources", "A routine note");
+    assert.deepEqual([(await tab.texts(".alarm .title")).sort(), await tab.texts("#idle, .urgent")], [["Silent: ups", "Silent: vpn"], []]);
+    assert.match((await tab.texts(".silence"))[0], /^For \d+ min$/);
+    for (const width of [390, 320]) {
+      await tab.page.setViewport({ width, height: 600 });
+      await tab.inspect(`alarm-${width}`);
+    }
+    await tab.press(".alarm .entry");
     await tab.shows("#activity", "Last heard");
-    await tab.inspect("alarm");
+    await tab.home();
+    assert.equal(await laptop.run("expect", "--cancel", "vpn").status(), 0);
+    await until(() => tab.texts(".alarm .title"), (all) => all.join() === "Silent: ups");
+    await tab.press(".alarm .dismiss");
+    await tab.shows("#idle", "Nothing is waiting");
     await tab.close();
   };
 }

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
+import { duration } from "../../../internal/webapp/page/app/times.js";
 import { listed } from "./fake-computer.mjs";
 
 const DAY = 86400e3;
@@ -44,4 +45,49 @@ test("the key of alarms opens nothing else, and no other key opens an alarm", as
     await s.deliver(sealed);
   }
   assert.deepEqual([s.record.log, s.warnings.length], [[], 3]);
+});
+
+const rows = (s) => (s.record.alarms ?? []).map(({ name }) => name);
+const unread = (s) => s.record.log.filter((entry) => entry.unread).map(({ title }) => title);
+const end = (name, how) => ({ title: `${how}: ${name}`, body: "", note_id: randomUUID(), alarm: name, alarm_end: how });
+
+test("an alarm keeps one row until it is back, whatever is read or cleared", async (t) => {
+  const s = await listed(t);
+  const first = s.sealAlarm(alarm({ alarm: "nas" }));
+  await s.deliver(first);
+  assert.equal(duration(Date.now() - s.record.alarms[0].heard), "31 days");
+  await s.computer.markRead(s.record.log);
+  await s.computer.clearHistory();
+  await s.send("notification", { title: "Back: nas", body: "A caller has chosen this title.", note_id: "ABCDEFGHIJKLMNOP" });
+  assert.deepEqual(rows(s), ["nas"]);
+  await s.computer.clearHistory();
+  await s.deliver(s.sealAlarm(alarm({ alarm: "nas" })));
+  await s.deliver(s.sealAlarm(alarm({ alarm: "router", title: "Silent: the router" })));
+  assert.deepEqual(rows(s), ["nas", "router"]);
+
+  const back = end("nas", "back");
+  assert.equal((await s.notice("notification", back, 100)).tag, (await s.noticeOf(s.sealAlarm(alarm({ alarm: "nas" })))).tag);
+  await s.send("notification", back);
+  await s.deliver(first);
+  assert.deepEqual([rows(s), unread(s), s.record.log.length], [["router"], ["Silent: the router", "back: nas"], 3]);
+  await s.deliver(s.sealAlarm(alarm({ alarm: "nas" })));
+  await s.send("notification", back);
+  assert.deepEqual(rows(s), ["router", "nas"], "a copy does not end the next silence");
+});
+
+test("the alarm of a computer of v0.4.0 gets a row, and comes back", async (t) => {
+  const s = await listed(t);
+  await s.deliver(s.sealAlarm(alarm()));
+  assert.deepEqual(rows(s), ["nas"]);
+  await s.send("notification", { title: "Back: nas", body: "It was silent for 20m.", note_id: "0123456789abcdef01234567" });
+  assert.deepEqual([rows(s), unread(s)], [[], ["Back: nas"]]);
+});
+
+test("a dismissal or a cancellation removes the row, and a phone that has not rung lists no cancellation", async (t) => {
+  const s = await listed(t);
+  for (const name of ["one", "two"]) await s.deliver(s.sealAlarm(alarm({ alarm: name })));
+  await s.computer.dismissAlarm("one");
+  const notes = [end("two", "cancelled"), end("elsewhere", "cancelled")].map((note, i) => ({ ...note, series: "a", number: i + 1 }));
+  await s.send("notifications", { notes });
+  assert.deepEqual([rows(s), unread(s), s.record.log.slice(2).map(({ title }) => title), s.computer.lost], [[], [], ["cancelled: two"], 0]);
 });

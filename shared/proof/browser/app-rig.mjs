@@ -6,7 +6,7 @@ import { createHash, X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { navigation } from "./navigation.mjs";
-import { binary, inspect, launch, start, startProgram, until } from "./rig.mjs";
+import { binary, inspect, launch, startProgram, until } from "./rig.mjs";
 import { scriptedAgent } from "./scripted-agent.mjs";
 
 /** @import { TestContext } from "node:test" */
@@ -55,11 +55,12 @@ export const relayAt = (host) => ({ host, url: `wss://${host}/v1/ws`, app: `http
  * @param {TestContext} t
  * @param {string} relay
  * @param {string} name
+ * @param {string} [program]
  */
-export function computer(t, relay, name) {
+export function computer(t, relay, name, program = binary) {
   const state = ["--state", `${mkdtempSync(`${work}/`)}/state`];
-  t.after(() => execFileSync(binary, ["daemon", "stop", ...state], { stdio: "pipe" }));
-  const run = (command, ...args) => start(t, command, ...state, ...args);
+  t.after(() => execFileSync(program, ["daemon", "stop", ...state], { stdio: "pipe" }));
+  const run = (command, ...args) => startProgram(program, t, command, ...state, ...args);
   return {
     run,
     state,
@@ -239,6 +240,14 @@ function tabOf(page, errors, pictures) {
       pairing.type("y");
       assert.equal(await pairing.status(), 0, pairing.output());
       await tab.lacks(".pending");
+    },
+    /** Gives Chromium an authenticator with a screen lock, and returns a function that sends it a command. */
+    async addAuthenticator() {
+      const devtools = await page.createCDPSession();
+      await devtools.send("WebAuthn.enable");
+      const options = { protocol: "ctap2", transport: "internal", hasResidentKey: true, hasUserVerification: true, isUserVerified: true };
+      const { authenticatorId } = await devtools.send("WebAuthn.addVirtualAuthenticator", { options });
+      return (method, more) => devtools.send(`WebAuthn.${method}`, { authenticatorId, ...more });
     },
     async pushIsOn() {
       await tab.openSettings();

@@ -10,15 +10,22 @@ const DIGITS = /\d{5}(?: \d{5}){5}/;
 
 /** Runs in the page. It lets the test play changed code, through globalThis.tamper. */
 function wrapCredentials() {
+  let pending;
+  globalThis.isPending = () => pending !== undefined && !pending.signal?.aborted;
   for (const name of ["create", "get"]) {
     const real = navigator.credentials[name].bind(navigator.credentials);
     navigator.credentials[name] = async (options) => {
       globalThis.isInTap = globalThis.event?.type === "click";
       const { tamper } = globalThis;
       globalThis.tamper = undefined;
-      const result = await (tamper?.(options.publicKey) ?? real(options));
-      globalThis.lastResult = result;
-      return result;
+      if (globalThis.isPending()) throw new DOMException("A request is already pending.", "OperationError");
+      pending = options;
+      try {
+        globalThis.lastResult = await (tamper?.(options.publicKey) ?? real(options));
+        return globalThis.lastResult;
+      } finally {
+        if (pending === options) pending = undefined;
+      }
     };
     globalThis.real = { ...globalThis.real, [name]: real };
   }
@@ -29,15 +36,12 @@ async function pairPhone(t, phone, laptop, relay, name) {
   const pairing = await laptop.invite("--name", name, "--public-url", relay.url.replace("127.0.0.1", HOST_NAME));
   const tab = await phone.open(pairing.link, wrapCredentials);
   await tab.pair(pairing);
-  const devtools = await tab.page.createCDPSession();
-  await devtools.send("WebAuthn.enable");
-  const options = { protocol: "ctap2", transport: "internal", hasResidentKey: true, hasUserVerification: true, isUserVerified: true };
-  const { authenticatorId } = await devtools.send("WebAuthn.addVirtualAuthenticator", { options });
+  await tab.addAuthenticator();
   // The computer has the app's features once it has sent a card.
   const ask = laptop.run("ask", "--phone", name, "Ready?");
   await tab.approve("Ready?");
   assert.equal(await ask.status(), 0, ask.output());
-  return { ...tab, name, authenticator: (method, more) => devtools.send(`WebAuthn.${method}`, { authenticatorId, ...more }) };
+  return { ...tab, name };
 }
 
 /** Makes a passkey, and returns the command while it waits for y or n. */
@@ -61,7 +65,10 @@ await test("passkeys and approvals", async (t) => {
 
   await t.test("a yes waits for another phone, also after a reload", async () => {
     const ask = laptop.run("ask", "--json", "--approvals", "2", "Fail over?");
+    await ann.home();
+    await ann.shows(".waiting .term", "2 phones");
     await ann.openRequest("Fail over?");
+    await ann.shows(".request .term", "2 phones");
     await ann.shows(".terms", "2 phones must say yes");
     await ann.press(".yes");
     await ann.shows("#outcome-label", "Waiting for another phone");
@@ -77,6 +84,11 @@ await test("passkeys and approvals", async (t) => {
     assert.equal(await ask.status(), 0);
     assert.deepEqual(JSON.parse(await ask.says(/^\{.*\}$/m)).approved_by, ["ann", "bob"]);
     for (const tab of [ann, bob]) await tab.shows("#outcome-label", "Approved");
+    await ann.home();
+    await ann.shows(".ending", "Approved: “Fail over?”");
+    await ann.inspect("approvals-ending");
+    await ann.press(".ending button");
+    await ann.lacks(".ending");
   });
 
   await t.test("a phone that waits is told how the request has ended", async () => {
@@ -94,6 +106,10 @@ await test("passkeys and approvals", async (t) => {
       await ann.shows("#outcome-label", label);
       await ann.lacks("#reject-instead");
     }
+    await ann.home();
+    assert.deepEqual(await ann.texts(".ending b"), ["Rejected", "Not approved"]);
+    await bob.openHistory();
+    await bob.shows(".missed .term", "2 phones");
   });
 
   await t.test("a passkey is pinned only for the whole host, and after a yes at the computer", async () => {
@@ -114,6 +130,10 @@ await test("passkeys and approvals", async (t) => {
     add.type("y");
     assert.equal(await add.status(), 0, add.output());
     await ann.shows("#outcome-label", "Passkey added");
+    for (const [tab, words] of [[ann, "Passkey enrolled"], [bob, "No passkey"]]) {
+      await tab.openSettings();
+      await tab.shows("#computers .passkey", words);
+    }
 
     // The tests below show that this attempt has left the pinned passkey usable.
     const again = await enrol(laptop, ann);
@@ -137,6 +157,40 @@ await test("passkeys and approvals", async (t) => {
     await ann.press(".yes");
     assert.equal(await ask.status(), 0, ask.output());
     assert.ok(await ann.page.evaluate(() => globalThis.isInTap), "Safari needs the prompt to begin within the tap");
+  });
+
+  await t.test("a prompt that never settles is aborted, and blocks no button", async () => {
+    const ask = (title) => laptop.run("ask", "--verify", title);
+    const hang = () => ann.page.evaluate(() => (globalThis.tamper = () => new Promise((resolve) => (globalThis.settle = resolve))));
+    const prompting = async (title) => {
+      await hang();
+      await ann.approve(title);
+      assert.equal(await ann.page.evaluate(() => globalThis.isPending()), true);
+    };
+    const rejected = ask("Reject it?");
+    await prompting("Reject it?");
+    await ann.press(".request .no");
+    assert.equal(await rejected.status(), 1);
+
+    const withdrawn = ask("Withdraw it?");
+    await prompting("Withdraw it?");
+    withdrawn.interrupt();
+    await ann.shows("#outcome-label", "Withdrawn");
+    assert.equal(await ann.page.evaluate(() => globalThis.isPending()), false);
+
+    // The browser ignores the abort of a card that the person has left, and answers later.
+    const left = ask("Leave it?");
+    await prompting("Leave it?");
+    await ann.home();
+    await ann.page.evaluate(() => globalThis.settle(globalThis.lastResult));
+    await prompting("Leave it?");
+    assert.deepEqual(await ann.texts("#returned"), []);
+    await ann.press(".yes");
+    assert.equal(await left.status(), 0, left.output());
+
+    const again = laptop.run("ask", "--verify", "--detail", "DROP TABLE orders;", "Drop the table?");
+    await ann.approve("Drop the table?");
+    assert.equal(await again.status(), 0, again.output());
   });
 
   const forgeries = {
@@ -174,12 +228,16 @@ await test("passkeys and approvals", async (t) => {
     add.type("y");
     assert.equal(await add.status(), 0, add.output());
     const run = laptop.run("run", "--ask", "--verify", "--approvals", "2", "--on", "failure", "--", "echo", "it has run");
+    await bob.home();
+    await bob.shows(".waiting .terms-list", "Passkey2 phones");
+    await bob.inspect("passkey-row");
     await bob.approve("Run echo?");
     await bob.shows("#outcome-label", "Waiting for another phone");
     await ann.approve("Run echo?");
     await run.says(/it has run/);
     await ann.openHistory();
     await ann.shows(".answered", "Passkey added");
+    await ann.shows(".answered .term", "Passkey");
     await ann.inspect("passkey-history");
     await Promise.all([ann.close(), bob.close()]);
   });
@@ -195,7 +253,7 @@ await test("passkeys and approvals", async (t) => {
     }
     const add = desk.run("phones", "add-passkey", "ann");
     assert.equal(await add.status(), 1);
-    await add.says(/open the web app there once to update it/);
+    await add.says(/close it completely and open it again/);
     await tabs[0].shows("main", "cannot show: Add a passkey?");
   });
 });

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { describeAnswer, describeLateNo } from "../../../internal/webapp/page/app/fates.js";
+import { describeAnswer, describeLateNo, hasNewEnding } from "../../../internal/webapp/page/app/fates.js";
 import { fateOf } from "../../../internal/webapp/page/app/record.js";
 import { plain } from "../../../internal/webapp/page/app/text.js";
 import { until } from "./fake-agent.mjs";
@@ -234,4 +234,28 @@ test("without a connection, a counted yes stops waiting when its request expires
   assert.ok(s.computer.waitingYes(one.item.id));
   await s.pass(6);
   assert.equal(s.computer.waitingYes(one.item.id), undefined);
+});
+
+test("the end of a yes that has waited is news until it is dismissed", async (t) => {
+  const s = await listed(t);
+  const news = () => s.record.log.filter((entry) => hasNewEnding(s.record.log, entry)).map((entry) => `${entry.text}: ${describeAnswer(entry).label}`);
+  const answers = { Alone: ["taken"], Together: ["counted", "taken"], Overruled: ["counted", "overruled"], Asleep: ["lapsed"], Untold: ["counted", undefined] };
+  for (const [title, outcomes] of Object.entries(answers)) {
+    const { inline, item } = request(title);
+    await s.send("inbox_new", { requests: [inline] });
+    const { id } = await s.answer({ yes: true });
+    for (const outcome of outcomes) await s.send("inbox_state", { open: outcome === "counted" ? [item] : [], acks: outcome ? [{ ref_id: id, outcome }] : [] });
+  }
+  assert.deepEqual(news(), ["Together: Approved", "Overruled: Rejected", "Asleep: Not approved", "Untold: Ended"]);
+  await s.computer.dismissEnding(s.record.log[1]);
+  await s.send("inbox_state", { acks: [{ ref_id: s.record.log[1].ref, outcome: "taken" }] });
+  assert.equal(news().length, 3);
+});
+
+test("a feature that the app lacks makes it look for a new release", async (t) => {
+  const s = await listed(t);
+  await s.send("inbox_state", { open: [], lacks: ["alarms"] });
+  assert.equal(s.urged, 0, "the computer had the list of an earlier release");
+  await s.send("inbox_state", { open: [], lacks: ["alarms", "card.future"] });
+  assert.equal(s.urged, 1);
 });

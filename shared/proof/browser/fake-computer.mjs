@@ -23,7 +23,7 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
   let now = 1.8e12, counter = 0, delivered = 0;
   t.mock.method(Date, "now", () => now);
   t.mock.method(performance, "now", () => now - 1.8e12);
-  const s = { record: { ...pairedRecord(), name: "laptop", namespace: "ab", ...record }, writes: 0, heard: [], warnings: [], online: true, alive: true, dead: [] };
+  const s = { record: { ...pairedRecord(), name: "laptop", namespace: "ab", ...record }, writes: 0, heard: [], warnings: [], urged: 0, online: true, alive: true, dead: [] };
   const agent = await agentEnd(s.record);
   const sockets = FakeSocket.install((socket) => {
     delivered = 0;
@@ -39,6 +39,7 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
   const computer = new Computer({ agent: hex(AGENT), relay: "wss://relay.invalid" }, { vault: () => vault }, push, {
     draw: () => computer.state && computer.advance(),
     warn: (words) => s.warnings.push(words),
+    outdated: () => s.urged++,
   });
   // The phone's steps run in turn, so one that is asked for now ends after all that are waiting.
   const idle = async () => {

@@ -6,6 +6,19 @@ import { decode, decodeAll, encode, join } from "../../../internal/webapp/page/b
 /** @import { TestContext } from "node:test" */
 
 /**
+ * Gives Node some of a browser's globals for the time of a test.
+ * @param {TestContext} t
+ * @param {Record<string, unknown>} globals
+ */
+export function replaceGlobals(t, globals) {
+  for (const [name, value] of Object.entries(globals)) {
+    const before = Object.getOwnPropertyDescriptor(globalThis, name);
+    Object.defineProperty(globalThis, name, { value, configurable: true });
+    t.after(() => (before ? Object.defineProperty(globalThis, name, before) : delete globalThis[name]));
+  }
+}
+
+/**
  * Replaces setTimeout for the time of a test.
  * @param {TestContext} t
  * @returns {{advance(ms: number): Promise<void>}} Runs the timers that become due, and after each

@@ -25,6 +25,9 @@ const SCENES = {
     const checkIn = () => laptop.run("expect", "nas", "--within", "1m", "The NAS is silent").status();
     await checkIn();
     while (!relay.output().includes("an alarm has fired")) await pause(1000);
+    await laptop.run("notify", "--source", "backups", "The backup has finished: 41 GB in 12 minutes.").status();
+    await tab.shows("#unread", "1 new");
+    await take("alarm-inbox", 300, ".alarm .dismiss");
     await checkIn();
     await tab.openSource("laptop");
     await tab.shows("#activity", "Back: nas");

@@ -90,8 +90,8 @@ async function fiveRequests(t, stage) {
   await tab.shows("#count", "4 waiting");
   const written = hook(t, laptop, { tool_name: "Write", tool_input: { file_path: "/srv/shop/prices.go", content: lines(2000) } });
   await tab.shows("#count", "5 waiting");
-  await until(() => tab.texts(".waiting .note"), (notes) => notes.filter((note) => note.startsWith("Approval")).length === 5);
-  assert.deepEqual(await tab.texts("#requests .origin"), ["laptop · Claude Code · shop · 7e42", "laptop"]);
+  await until(() => tab.texts(".waiting .note"), (notes) => notes.filter((note) => !note.startsWith("Not loaded")).length === 5);
+  assert.deepEqual(await tab.texts("#requests .origin"), ["Claude Code · shop"]);
   assert.ok(await tab.inReach("#requests > :last-child li:last-child"), "all five are on the first screen");
   await tab.inspect("five");
   for (const open of [tab.openSettings, tab.openHistory, () => tab.openRequest("prices.go")]) {
@@ -206,7 +206,11 @@ async function sources(t, stage) {
   await tab.lacks(".loss");
   assert.notEqual(await tab.page.evaluate(() => document.activeElement.tagName), "BODY", "the focus is not lost");
 
-  await tap(tab, ".source .mute");
+  await tab.lacks(".source .mute");
+  await tab.openSource("disk");
+  await tap(tab, "#mute");
+  await tab.home();
+  await tab.shows(".source .mute", "muted");
   assert.deepEqual((await nas.next("inbox_mute")).muted, ["disk"]);
   send(33, { priority: "high" });
   nas.send("inbox_update", { approvals: [{ request_id: "1", created_at: 1, tool_name: "ask", agent_label: "disk", summary: "Format it?" }] });
@@ -239,11 +243,13 @@ async function buriedUrgent(t, stage) {
   nas.send("notifications", { notes: [{ source: "disk", body: "The pool is degraded", priority: "high" }, ...routine] });
   await tab.shows("#unread", "61 new");
   await tab.shows(".urgent .preview", "The pool is degraded");
+  await tab.lacks("#idle");
   await tab.press(".urgent .entry");
   await tab.shows("#activity li:last-child", "The pool is degraded");
   assert.ok(await tab.inReach("#activity li:last-child .text"));
   await tab.home();
   await tab.lacks(".urgent");
+  await tab.shows("#idle", "Nothing is waiting");
   await tab.close();
 }
 
@@ -267,6 +273,37 @@ async function unsentAnswer(t, { phone, service }) {
   assert.equal(await ask.status(), 0);
   await restarted.lacks("#unsent > *");
   await restarted.close();
+}
+
+async function rowsAtAGlance(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const bash = (session, command) => hook(t, laptop, { session_id: session, tool_name: "Bash", tool_input: { command } });
+  bash("5d1c-7e42", "git push --force-with-lease --no-verify origin main");
+  await tab.shows(".waiting .command", "git push");
+  assert.deepEqual(await tab.texts("#requests .origin"), ["Claude Code · shop"]);
+  assert.doesNotMatch((await tab.texts("#requests")).join(), /laptop|Approval/);
+  bash("5d1c-09af", "npm test -- cart");
+  await tab.shows(".waiting .command", "npm test");
+  assert.deepEqual(await tab.texts("#requests .origin"), ["Claude Code · shop · 09af", "Claude Code · shop · 7e42"]);
+  laptop.run("ask", "Which region?", "--choice", "Europe", "--choice", "Asia");
+  await tab.shows(".waiting .note", "Question");
+  await notify(laptop, "Motion at the gate", "--source", "doorbell");
+  await notify(laptop, "/srv is 98 % full.", "--source", "monitoring", "--priority", "high");
+  await notify(laptop, "41 GB in 12 minutes.", "--source", "backups");
+  await tab.shows("#unread", "3 new");
+  assert.deepEqual(await tab.texts(".source .title"), ["monitoring", "backups", "doorbell"]);
+  for (const width of [390, 320]) {
+    await tab.page.setViewport({ width, height: 780 });
+    assert.deepEqual(await tab.page.$$eval(".flag", (flags) => flags.map((flag) => flag.offsetHeight < 30 && flag.getClientRects().length)), [1, 1, 1]);
+    await tab.inspect(`rows-${width}`);
+  }
+  await tab.openRequest("npm test");
+  await tab.shows(".request .from", "laptop");
+  await tab.press(".request .no");
+  await tab.shows("#outcome-origin", "laptop");
+  await tab.ready("#next");
+  await tab.inspect("rows-outcome");
+  await tab.close();
 }
 
 async function spelling(t, stage) {
@@ -386,6 +423,7 @@ const STORIES = {
   "a source's row leads to the urgent message that it shows": buriedUrgent,
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
   "a single request opens at the start, and Back leads to the inbox": startAndBack,
+  "rows say only what tells them apart, and keep a command's flags whole": rowsAtAGlance,
   "drafts survive a reload": drafts,
   "a loss is shown, and mute hides no request and no high priority": sources,
   "correct spelling is no warning": spelling,

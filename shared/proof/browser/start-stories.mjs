@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
+import { proxy } from "./app-proxy.mjs";
 import { computer, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
 import { root, until } from "./rig.mjs";
@@ -41,13 +42,13 @@ export async function offline(t, { phone, service }) {
 }
 
 /** Runs in the page. The modules of every release are also served outside its folder. */
-const readRecords = async () => {
+export const readRecords = async () => {
   const store = await (await import("./app/store.js")).Store.open();
   return JSON.parse(JSON.stringify(await Promise.all((await store.all()).map(({ agent }) => store.vault(agent).load()))));
 };
 
 /** The app may write until it has closed, so a page that is not the app reads what it has left. */
-async function recordsAtRest(phone, app) {
+export async function recordsAtRest(phone, app) {
   const reader = await phone.open(`${app}icon.svg`);
   const records = await reader.page.evaluate(readRecords);
   await reader.close();
@@ -55,7 +56,7 @@ async function recordsAtRest(phone, app) {
 }
 
 /** Runs in the page. The app's connections fail until the test calls `connect`. */
-function holdConnections() {
+export function holdConnections() {
   let isHeld = true;
   globalThis.WebSocket = new Proxy(WebSocket, { construct: (Real, [url]) => new Real(isHeld ? `${url}/nothing` : url) });
   globalThis.connect = () => {
@@ -200,5 +201,33 @@ export async function cachedUpgrade(t, { phone, service }) {
   tab = await phone.open(pairing.link);
   await until(() => releases().catch(() => []), (all) => all.length === 1 && !all[0].endsWith("0".repeat(24)));
   await tab.pair(pairing);
+  await tab.close();
+}
+
+export async function upgradeInMemory(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  let isOld = true;
+  const { host } = await proxy(t, relay, (path, body) => (path === "/app/" && isOld ? body.replace('content="./release', 'content="././release') : body));
+  const { laptop, tab } = await pairedWith(t, phone, { url: `wss://${host}/relay/v1/ws`, app: `https://${host}/relay/app/` }, "laptop");
+  const runsOld = () => tab.page.evaluate(() => document.querySelector("meta[name=boot]").content.startsWith("././")).catch(() => true);
+  const cachesOld = () => tab.page.evaluate(async () => (await (await caches.match("./"))?.text())?.includes("././"));
+  await until(cachesOld, Boolean);
+  const ask = laptop.run("ask", "Still on the screen?");
+  await tab.openRequest("Still on the screen?");
+  await phone.lock(tab);
+  isOld = false;
+  await tab.page.evaluate(() => {
+    const { now } = Date;
+    Date.now = () => now() + 3600e3;
+  });
+  await tab.page.bringToFront();
+  await until(cachesOld, (isCached) => isCached === false);
+  await pause(4500); // longer than a page rests after a touch
+  assert.equal(await runsOld(), true);
+  await tab.press(".yes");
+  assert.equal(await ask.status(), 0);
+  await tab.press("#done");
+  await until(runsOld, (old) => !old);
+  await tab.shows("#idle", "Nothing is waiting");
   await tab.close();
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryNotice, readTag, requestNotice, tappedTag } from "../../../internal/webapp/page/app/notice.js";
+import { entryNotice, readTag, requestNotice, summaryNotice, tappedTag } from "../../../internal/webapp/page/app/notice.js";
 import { Tray } from "../../../internal/webapp/page/app/tray.js";
 
 const ANDROID = "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Mobile Safari/537.36";
@@ -34,6 +34,7 @@ function screenOf(t, userAgent) {
   };
   return {
     shown,
+    show,
     notify: (text, more) => show(entryNotice(state, { text, at: now, tag: `${++serial}`, ...more })),
     ask: (title, expires = Infinity) => show(requestNotice(state, { key: title, title, source: "", created: now - 5 }, expires)),
     /** The browser stops a worker that has nothing to do. */
@@ -103,3 +104,18 @@ test("on an iPhone the worker closes what is replaced, and a tap navigates to it
   const computer = { state };
   assert.deepEqual(readTag(tappedTag(new URL(asked.navigate).hash), [computer]), { computer, request: "a:b & c?" });
 });
+
+for (const [name, userAgent] of Object.entries({ Android: ANDROID, iPhone: IPHONE })) {
+  test(`${name}: "Back" replaces "Silent", also for several alarms in one batch`, async (t) => {
+    const screen = screenOf(t, userAgent);
+    const bodies = () => [...screen.shown].map(({ body }) => body).sort();
+    const back = (alarm) => ({ text: `Back: ${alarm}`, at: 1, noteId: `back ${alarm}`, alarm, alarmEnd: "back" });
+    for (const alarm of ["a", "b", "c", "d"]) await screen.notify(`Silent: ${alarm}`, { alarm, noteId: alarm, priority: "high" });
+    screen.pass(60);
+    const shown = await screen.show(summaryNotice(state, [back("a")]));
+    assert.deepEqual([bodies(), shown.renotify, shown.requireInteraction], [["Back: a", "Silent: b", "Silent: c", "Silent: d"], true, undefined]);
+    screen.pass(60);
+    await screen.show(summaryNotice(state, [back("b"), back("c")]));
+    assert.deepEqual(bodies(), ["Back: a", "Back: c", "Silent: d"]);
+  });
+}

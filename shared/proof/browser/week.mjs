@@ -47,8 +47,10 @@ export async function fillWeek(t, { relay, laptop, tab }) {
   await send(all.filter((note) => !recent.includes(note)));
   await tab.press("#read-all");
   await tab.lacks("#read-all");
+  await tab.openSource("doorbell");
+  await tab.press("#mute");
+  await tab.home();
   await send(recent);
-  await tab.press('[aria-label="Mute doorbell"]');
 
   const deploy = laptop.run("ask", "Deploy 91c0 to production?", "--detail", "2 commits since 77d3\nMigrations: none");
   await tab.approve("Deploy 91c0");

@@ -6,7 +6,8 @@ import { fallSilent } from "./alarm-scenario.mjs";
 import { startPhone, tls } from "./app-rig.mjs";
 import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurst, urgentStays } from "./notification-stories.mjs";
 import { pushService } from "./push-service.mjs";
-import { cachedUpgrade, offline, roundTrips, upgradeFrom } from "./start-stories.mjs";
+import { fillOldRecord } from "./record-scenario.mjs";
+import { cachedUpgrade, offline, roundTrips, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
 
 const STORIES = {
   chromium: {
@@ -20,6 +21,7 @@ const STORIES = {
     "a record of 5df036dc opens whole": upgradeFrom("5df036dc"),
     "a record of b1686414 opens whole": upgradeFrom("b1686414"),
     "a cached release gives way to the relay's": cachedUpgrade,
+    "an app in memory updates when it comes back, but not under a request": upgradeInMemory,
     "round trips and bytes from a tap to the card": roundTrips,
   },
   "firefox-esr": {
@@ -28,19 +30,27 @@ const STORIES = {
   },
 };
 
-const ALARM = "silence rings, and the next check-in says that it is over";
-const isChosen = (name, title) => new RegExp(process.env.APP_TEST_ONLY ?? "").test(`${name}: ${title}`);
+/** These wait for an alarm. Each begins before the other stories, and returns its rest. */
+const SLOW_STORIES = {
+  chromium: {
+    "silence rings, and has a row until it is back, cancelled or dismissed": fallSilent,
+    "a record of 153931de opens whole, with its alarm and its passkey": fillOldRecord,
+  },
+};
 
-for (const [name, all] of Object.entries(STORIES)) {
-  const stories = Object.entries(all).filter(([title]) => isChosen(name, title));
-  const hasAlarm = name === "chromium" && isChosen(name, ALARM);
-  if (stories.length === 0 && !hasAlarm) continue;
+const chosen = (name, all = {}) => Object.entries(all).filter(([title]) => new RegExp(process.env.APP_TEST_ONLY ?? "").test(`${name}: ${title}`));
+
+for (const name of Object.keys(STORIES)) {
+  const stories = chosen(name, STORIES[name]);
+  const slow = chosen(name, SLOW_STORIES[name]);
+  if (stories.length + slow.length === 0) continue;
   await test(name, async (t) => {
     const service = await pushService(tls);
     t.after(service.close);
     const phone = await startPhone(t, name, service);
-    const awaitAlarm = hasAlarm && await fallSilent(t, { phone, service });
+    const rests = [];
+    for (const [title, begin] of slow) rests.push([title, await begin(t, { phone, service })]);
     for (const [title, story] of stories) await t.test(title, (t) => story(t, { phone, service }));
-    if (awaitAlarm) await t.test(ALARM, awaitAlarm);
+    for (const [title, rest] of rests) await t.test(title, rest);
   });
 }

@@ -14,6 +14,7 @@ import { asText } from "./requests.js";
  * @property {string} [body] If it came with the announcement.
  * @property {boolean} [remind] The computer will ring again unless it hears that the request was opened.
  * @property {number} [reminders] How often it has.
+ * @property {import("./terms.js").Terms} [terms] From its body, for the history.
  */
 
 const MAX_BODY = 4 << 20, MAX_INLINE = 4096; // bytes

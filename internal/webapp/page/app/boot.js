@@ -1,8 +1,8 @@
 // The first module of the page. The relay links it and all that it imports into two files; see app.go.
 
-import { followUpgrade } from "./upgrade.js";
+import { upgrade } from "./upgrade.js";
 
-void followUpgrade();
+void upgrade.start();
 
 // Without its styles the app would not mark what is suspicious in a request. start-1.js tries again.
 const hasStyles = () => getComputedStyle(document.documentElement).getPropertyValue("--ink") !== "";

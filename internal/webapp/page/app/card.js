@@ -10,7 +10,9 @@ import { BLOCKS, bodyOf, CARDS, headingOf, titleMode } from "./cards/index.js";
 import { button, contentTop, foreignText, h, part, setText } from "./dom.js";
 import { keepDraft } from "./drafts.js";
 import { passkeyObstacle, usesPasskey, withPasskey } from "./passkeys.js";
+import { RESTART } from "./patience.js";
 import { tapRun } from "./taps.js";
+import { termsElement } from "./terms.js";
 import { excerpt } from "./text.js";
 import { countdown, SOON } from "./times.js";
 
@@ -38,7 +40,7 @@ function cautions(request, body, parts) {
   const count = (selector) => parts.flatMap((each) => [...each.querySelectorAll(selector)]).filter((mark) => mark.textContent !== "TAB").length;
   const hidden = count("mark.hidden");
   return [
-    body.type === "unknown" && "This version of the app cannot show all of this request. Answer it at the computer.",
+    body.type === "unknown" && `This version of the app cannot show all of this request. Answer at the computer, or update the app: ${RESTART}.`,
     body.cut && "Cut: the computer did not send all of this request.",
     hidden > 0 && `${hidden} invisible ${hidden === 1 ? "character is" : "characters are"} shown by name.`,
     count("mark.foreign") > 0 && "Characters on yellow are not ASCII.",
@@ -62,7 +64,8 @@ function drawBody(name, body, clock) {
   const origin = [body.source, tool].flatMap((each) => (each ? [" · ", foreignText(each, "strict")] : []));
   const element = h("div", { className: "body" },
     h("div", { className: "head" }, h("p", { className: "kind" }, h("span", { className: "from" }, foreignText(name)), ...origin), clock),
-    h("h2", { className: heading.length > LONG_TITLE ? "long" : "", tabIndex: -1 }, heading ? foreignText(heading, titleMode(body)) : "(no text)"));
+    h("h2", { className: heading.length > LONG_TITLE ? "long" : "", tabIndex: -1 }, heading ? foreignText(heading, titleMode(body)) : "(no text)"),
+    termsElement(body));
   for (const block of body.blocks ?? []) element.append(BLOCKS[block.type].draw(block));
   return element;
 }
@@ -79,6 +82,8 @@ export class Card {
   #problem = h("p", { className: "caution problem", role: "alert" });
   /** Why the last use of a passkey has failed. */
   #failure = "";
+  /** @type {AbortController | undefined} Ends the passkey's prompt. No button waits for that, because it may never settle. */
+  #prompt;
   #more = button("Read on ↓", "primary more", () => this.#readOn());
   #skip = button("Skip to the end", "quiet skip", () => this.#skipToEnd());
   #sawStart = false;
@@ -122,6 +127,11 @@ export class Card {
   /** Where the buttons are on the screen. */
   get position() {
     return this.#footer.getBoundingClientRect().bottom;
+  }
+
+  /** The card has left the screen. A prompt that stayed open would make the browser refuse the next one. */
+  close() {
+    this.#prompt?.abort();
   }
 
   /** Ignores taps for a moment. */
@@ -244,22 +254,31 @@ export class Card {
     if (!this.#isReady() || (needsReading && !this.#read)) return;
     const needsPasskey = answer.yes && usesPasskey(this.#content);
     if (needsPasskey && passkeyObstacle(this.#computer.state, this.#content)) return;
-    this.#busy = true;
+    this.#prompt?.abort();
     this.#failure = "";
-    this.refresh();
     const complete = needsPasskey ? await this.#prove(answer) : answer;
-    if (complete) await this.#computer.answer(this.#request, complete);
+    if (!complete) return;
+    this.#busy = true;
+    this.refresh();
+    await this.#computer.answer(this.#request, complete);
     this.#busy = false;
   }
 
   /**
    * @param {Response} answer
-   * @returns {Promise<Answer | undefined>} Nothing if the passkey has failed. The card then says why.
+   * @returns {Promise<Answer | undefined>} Nothing if the prompt was aborted, or has failed. The card says why it has failed.
    */
   async #prove(answer) {
+    this.#prompt = new AbortController();
+    const { signal } = this.#prompt;
+    // A second tap that comes before the prompt has appeared is no new attempt.
+    this.unsettle();
+    this.refresh();
     try {
-      return await withPasskey(this.#computer.state, this.#request, answer);
+      const proven = await withPasskey(this.#computer.state, this.#request, answer, signal);
+      return signal.aborted ? undefined : proven;
     } catch (error) {
+      if (signal.aborted) return undefined;
       this.#failure = /** @type {Error} */ (error).message;
       this.unsettle();
       this.refresh();

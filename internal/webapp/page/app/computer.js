@@ -4,12 +4,12 @@ import { Phone } from "../phone.js";
 import { afterAlarm } from "./alarm.js";
 import { answerMessage, retraction } from "./answers.js";
 import { Bodies } from "./bodies.js";
-import { FEATURES } from "./cards/index.js";
+import { FEATURES, bodyOf } from "./cards/index.js";
 import { deviceInfo } from "./device.js";
 import { bounded } from "./kept.js";
 import { lossWords, lostCount, withoutLosses } from "./losses.js";
 import { isMuted, withMute } from "./mute.js";
-import { MAX_TITLE, isCopy, notified, receiptsOf } from "./notes.js";
+import { MAX_TITLE, isCopy, notified, receiptsOf, withoutAlarm } from "./notes.js";
 import { answeredKeys, changeFor, computerTime, fateOf, keyOf, staleWords, withoutExpired } from "./record.js";
 import { noveltyOf, remembered } from "./replay.js";
 import { isExpired } from "./requests.js";
@@ -25,6 +25,11 @@ import { cut } from "./text.js";
 
 /**
  * @typedef {"unpaired" | "pending" | "connecting" | "online" | "alone" | "asleep" | "out"} Status
+ *
+ * @typedef {object} Screen What a Computer reports to.
+ * @property {() => void} draw
+ * @property {(words: string) => void} warn
+ * @property {() => void} outdated The computer could use a feature that this release lacks.
  *
  * @typedef {object} Open A request that waits for an answer.
  * @property {string} key
@@ -78,7 +83,7 @@ export class Computer {
    * @param {{agent: string, relay: string}} pairing
    * @param {Store} store
    * @param {Push} push
-   * @param {{draw: () => void, warn: (words: string) => void}} screen
+   * @param {Screen} screen
    */
   constructor({ agent, relay }, store, push, screen) {
     this.agent = agent;
@@ -130,6 +135,11 @@ export class Computer {
 
   get isUnreachable() {
     return this.status === "connecting" && performance.now() - this.#connectingSince > CONNECT_PATIENCE;
+  }
+
+  /** Whether an answer is on its way. A sensitive one is only in this window's memory. */
+  get isSending() {
+    return this.status !== "out" && this.state.log.some((entry) => entry.ref && fateOf(entry) === "sending");
   }
 
   /** How many notifications were lost since the person last dismissed that. */
@@ -262,6 +272,16 @@ export class Computer {
       const log = this.state.log.filter((entry) => entry.ref && (fateOf(entry) === "sending" || answeredKeys(entry).some((key) => listed.has(key))));
       return { missed: [], log, ...withoutLosses(this.state) };
     });
+  }
+
+  /** @param {string} name */
+  dismissAlarm(name) {
+    return this.#phone.update(() => withoutAlarm(this.state, name));
+  }
+
+  /** @param {Entry} yes One that has waited for other phones. */
+  dismissEnding({ ref }) {
+    return this.#phone.update(() => ({ log: this.state.log.map((entry) => (entry.ref === ref ? { ...entry, endedAt: undefined } : entry)) }));
   }
 
   dismissLosses() {
@@ -427,8 +447,8 @@ export class Computer {
   #changeFor(payload, logged, { counter, live }) {
     const isState = payload.kind === "inbox_state";
     const offset = live || isState ? Date.now() - payload.ts : this.state.offset;
-    // A request that came only by the list has its title from its body.
-    const announced = this.state.announced?.map((item) => (item.title ? item : { ...item, title: cut(this.#bodies.get(item.id)?.request?.title ?? "", MAX_TITLE) }));
+    const announced = this.state.announced?.map((item) => this.#described(item));
+    if (Array.isArray(payload.lacks) && payload.lacks.some((feature) => !features.includes(feature))) this.#screen.outdated();
     const recent = remembered(this.state, counter, payload);
     const change = { offset, recent, ...changeFor(payload, { ...this.state, announced, offset }, logged, counter) };
     this.#receipts = [...this.#receipts, ...receiptsOf(payload)].slice(-MAX_RECEIPTS);
@@ -438,6 +458,18 @@ export class Computer {
       if (payload.parts.filter((part) => this.#bodies.add(part)).length > 0) this.#fetching.restart(performance.now());
     }
     return change;
+  }
+
+  /**
+   * Adds what the history needs of a request's body. One that came only by the list has no title without it.
+   * @param {Announced} item
+   * @returns {Announced}
+   */
+  #described(item) {
+    const request = this.#bodies.get(item.id)?.request;
+    if (!request || item.terms) return item;
+    const { verify, approvals } = bodyOf(request);
+    return { ...item, title: item.title || cut(request.title, MAX_TITLE), terms: { verify, approvals } };
   }
 
   /**

@@ -6,6 +6,9 @@ import { fateOf, saidYes } from "./record.js";
 
 /** @typedef {{label: string, note?: string, tone?: "good" | "bad" | "warn"}} Badge */
 
+/** In milliseconds: how long the inbox says how a yes that waited has ended. */
+const ENDING_TIME = 86400000;
+
 /** @type {Map<string, Badge>} */
 const ENDS = new Map([
   ["expired", { label: "Missed", tone: "warn" }],
@@ -70,6 +73,16 @@ export function describeLateNo(answers) {
   if (!last || saidYes(last) || fateOf(last) !== "late") return undefined;
   if (!answers.some((entry) => saidYes(entry) && fateOf(entry) === "settled")) return undefined;
   return { label: "Approved before your no", note: "It came too late. The request was approved with your earlier yes.", tone: "warn" };
+}
+
+/**
+ * @param {Entry[]} log
+ * @param {Entry} entry
+ * @returns {boolean} Whether it is a yes that waited for other phones, and whose end the person may not know.
+ */
+export function hasNewEnding(log, { endedAt, request }) {
+  if (endedAt === undefined || Date.now() - endedAt > ENDING_TIME) return false;
+  return !log.some((other) => other.request === request && !saidYes(other) && fateOf(other) === "settled");
 }
 
 /** @type {(entry: Entry) => boolean} Whether the person still has to compare the digits of a new passkey. */

@@ -2,16 +2,18 @@
 // ended without one. With a source, it lists only that source's notifications.
 
 import { entryKey } from "./attention.js";
-import { BLOCKS, bodyOf, titleMode } from "./cards/index.js";
+import { BLOCKS, bodyOf } from "./cards/index.js";
 import { drawMarkdownNotification } from "./cards/markdown.js";
 import { $, button, follow, foreignText, h, icon, linkTo, part, plainText, setText } from "./dom.js";
 import { decisionOf, describeAnswer, describeEnd } from "./fates.js";
-import { originOf } from "./home.js";
 import { shownOf } from "./kept.js";
+import { joinNames, Origins } from "./origins.js";
 import { fateOf, saidYes } from "./record.js";
 import { isNotification } from "./sources.js";
+import { termsElement } from "./terms.js";
 import { visible } from "./text.js";
 import { dayOf, timeOf } from "./times.js";
+import { titleText } from "./titles.js";
 
 /** @import { Block, Body } from "./cards/index.js" */
 /** @import { Computer } from "./computer.js" */
@@ -24,10 +26,11 @@ import { dayOf, timeOf } from "./times.js";
  * @property {string} id
  * @property {number} at
  * @property {Computer} computer
+ * @property {string} [source]
  * @property {Entry} [entry]
  * @property {string} [version] The item is drawn anew when this changes.
  * @property {() => unknown[]} words What a search looks at.
- * @property {() => HTMLElement} make
+ * @property {(names: string[]) => HTMLElement} make It takes the names of its origin.
  */
 
 const PAGE = 50;
@@ -44,21 +47,23 @@ function linkElement(address = "") {
 }
 
 /**
- * @param {(HTMLElement | string)[]} origin
+ * @param {string[]} names
  * @param {number} at
  * @param {Badge | false} badge
  * @param {HTMLElement} [symbol]
  */
-function metaElement(origin, at, badge, symbol) {
+function metaElement(names, at, badge, symbol) {
+  const origin = joinNames(names);
   return h("p", { className: "meta" },
     h("span", {}, ...origin, origin.length > 0 && " · ", h("time", {}, timeOf(at))),
     badge && h("span", { className: `badge ${badge.tone ?? ""}` }, symbol, badge.label));
 }
 
-/** @type {(computer: Computer, missed: Missed) => HTMLElement} */
-const missedElement = (computer, missed) => h("li", { className: "missed" },
-  metaElement(originOf(computer, missed.source), missed.at, describeEnd(missed.why)),
-  h("p", { className: "text" }, missed.text ? foreignText(missed.text) : "A request"));
+/** @type {(names: string[], missed: Missed) => HTMLElement} */
+const missedElement = (names, missed) => h("li", { className: "missed" },
+  metaElement(names, missed.at, describeEnd(missed.why)),
+  h("p", { className: "text" }, missed.text ? foreignText(missed.text) : "A request"),
+  termsElement(missed.terms));
 
 /**
  * Draws a block that may have lost its end. Its counts of lines, also those of folds, would differ from the card's.
@@ -99,16 +104,17 @@ function shownElement(entry, body, isCut) {
   return details;
 }
 
-/** @type {(computer: Computer, entry: Entry) => HTMLElement} */
-function answerElement(computer, entry) {
+/** @type {(names: string[], entry: Entry) => HTMLElement} */
+function answerElement(names, entry) {
   const fate = describeAnswer(entry);
   const shown = shownOf(entry);
   const body = shown && bodyOf(shown.request);
   const decision = decisionOf(entry);
   const symbol = icon(saidYes(entry) ? "yes" : "no");
   return h("li", { className: "answered" },
-    metaElement(originOf(computer, body?.source), entry.at, fate, decision ? undefined : symbol),
-    h("p", { className: "text" }, foreignText(entry.text, titleMode(body))),
+    metaElement(names, entry.at, fate, decision ? undefined : symbol),
+    h("p", { className: "text" }, ...titleText(entry.text, body)),
+    termsElement(body),
     entry.answer ? h("p", { className: "reply" }, foreignText(entry.answer)) : undefined,
     decision ? h("p", { className: "note" }, h("b", { className: "decision" }, decision), ` ${fate.note}`) : undefined,
     shown && body && shownElement(entry, body, shown.cut));
@@ -117,9 +123,9 @@ function answerElement(computer, entry) {
 /**
  * @param {Computer} computer
  * @param {Entry} entry
- * @param {boolean} namesOrigin
+ * @param {string[]} names
  */
-function notificationElement(computer, entry, namesOrigin) {
+function notificationElement(computer, entry, names) {
   const { title, text, rest, priority, format } = entry;
   const draw = format === "markdown" ? drawMarkdownNotification : plainText;
   const body = h("div", { className: "text", tabIndex: -1 }, draw(rest ? `${text}…` : text));
@@ -129,7 +135,7 @@ function notificationElement(computer, entry, namesOrigin) {
     all.remove();
   });
   return h("li", { className: priority === "low" ? "notification low" : "notification" },
-    metaElement(namesOrigin ? originOf(computer, entry.source) : [], entry.at, priority === "high" && { label: "High priority", tone: "bad" }),
+    metaElement(names, entry.at, priority === "high" && { label: "High priority", tone: "bad" }),
     title && title !== computer.state.name ? h("p", { className: "title" }, plainText(title)) : undefined,
     body, Boolean(rest) && all, linkElement(entry.url));
 }
@@ -137,21 +143,20 @@ function notificationElement(computer, entry, namesOrigin) {
 /**
  * @param {Computer} computer
  * @param {Entry} entry
- * @param {boolean} namesOrigin
  * @returns {Item}
  */
-function entryItem(computer, entry, namesOrigin) {
-  const item = { id: entryKey(computer, entry), at: entry.at, computer, entry };
+function entryItem(computer, entry) {
+  const item = { id: entryKey(computer, entry), at: entry.at, computer, source: entry.source, entry };
   const { name } = computer.state;
   if (isNotification(entry)) {
-    return { ...item, words: () => [name, entry.source, entry.title, entry.text + (entry.rest ?? ""), entry.url], make: () => notificationElement(computer, entry, namesOrigin) };
+    return { ...item, words: () => [name, entry.source, entry.title, entry.text + (entry.rest ?? ""), entry.url], make: (names) => notificationElement(computer, entry, names) };
   }
   const words = () => {
     const shown = shownOf(entry);
     const { source, blocks = [] } = shown ? bodyOf(shown.request) : {};
     return [name, source, entry.text, entry.answer, entry.verdict, describeAnswer(entry).label, ...blocks.map(({ text }) => text)];
   };
-  return { ...item, version: `${fateOf(entry)} ${entry.outcome}`, words, make: () => answerElement(computer, entry) };
+  return { ...item, version: `${fateOf(entry)} ${entry.outcome}`, words, make: (names) => answerElement(names, entry) };
 }
 
 /**
@@ -162,17 +167,18 @@ function entryItem(computer, entry, namesOrigin) {
 function itemsOf(computer, source) {
   const { log, missed = [], name } = computer.state;
   if (source !== undefined) {
-    return log.filter((entry) => isNotification(entry) && (entry.source ?? "") === source).map((entry) => entryItem(computer, entry, false));
+    return log.filter((entry) => isNotification(entry) && (entry.source ?? "") === source).map((entry) => entryItem(computer, entry));
   }
   return [
-    ...log.map((entry) => entryItem(computer, entry, true)),
+    ...log.map((entry) => entryItem(computer, entry)),
     ...missed.map((each) => ({
       id: `${computer.agent}:${each.key}`,
       at: each.at,
       computer,
+      source: each.source,
       version: each.why,
       words: () => [name, each.source, each.text, describeEnd(each.why).label],
-      make: () => missedElement(computer, each),
+      make: (/** @type {string[]} */ names) => missedElement(names, each),
     })),
   ];
 }
@@ -224,7 +230,9 @@ export class HistoryScreen {
     this.#found = matching(all, $("search", HTMLInputElement).value);
     const target = this.#found.findIndex(({ id, computer, entry }) => (tag ? computer.agent === agent && entry?.tag === tag : id === item));
     this.#limit = Math.max(this.#limit, target + 1);
-    this.#drawList(this.#found.slice(0, this.#limit));
+    const shown = this.#found.slice(0, this.#limit);
+    const origins = new Origins(computers, shown);
+    this.#drawList(shown, (each) => (source === undefined ? origins.namesOf(each.computer, each.source) : []));
 
     $("tools").hidden = all.length === 0;
     $("clear").hidden = source !== undefined;
@@ -264,12 +272,15 @@ export class HistoryScreen {
     if (item.entry?.unread) this.#mark([item]);
   }
 
-  /** @param {Item[]} items */
-  #drawList(items) {
+  /**
+   * @param {Item[]} items
+   * @param {(item: Item) => string[]} namesOf
+   */
+  #drawList(items, namesOf) {
     this.#drawn.clear();
     follow($("activity"), [...Map.groupBy(items, ({ at }) => dayOf(at))], ([day]) => day,
       ([day]) => h("section", {}, h("h2", { className: "origin" }, day), h("ul", { className: "card list" })),
-      (section, [, ofDay]) => follow(part(section, "ul"), ofDay, ({ id, version }) => `${id} ${version}`, (item) => item.make(),
+      (section, [, ofDay]) => follow(part(section, "ul"), ofDay, (item) => [item.id, item.version, ...namesOf(item)].join(" "), (item) => item.make(namesOf(item)),
         (element, { id }) => {
           element.classList.toggle("new", this.#fresh.has(id));
           this.#drawn.set(id, element);

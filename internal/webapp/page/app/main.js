@@ -5,12 +5,14 @@ import { adoptOldRecord } from "./demo.js";
 import { $, setText } from "./dom.js";
 import { homeRelay } from "./invitation.js";
 import { tappedTag } from "./notice.js";
+import { RESTART } from "./patience.js";
 import { Push } from "./push.js";
 import { obstacle, prepareAdvice } from "./readiness.js";
 import { canScan } from "./scanner.js";
 import { Screens } from "./screens.js";
 import { reconnect, startComputers } from "./startup.js";
 import { STORE_NAME, Store } from "./store.js";
+import { upgrade } from "./upgrade.js";
 
 const push = new Push(changed);
 const attention = new Attention(push);
@@ -26,7 +28,7 @@ const app = {
   attention,
   relay: homeRelay(document.querySelector("meta[name=relay]")?.getAttribute("content") ?? "", location.href),
   isDemo: document.querySelector("meta[name=demo]") !== null,
-  screen: { draw: changed, warn: (words) => screens.warn(words) },
+  screen: { draw: changed, warn: (words) => screens.warn(words), outdated: () => upgrade.urge() },
 };
 const screens = new Screens(app);
 
@@ -90,14 +92,21 @@ async function visibilityChanged() {
   if (document.hidden) return;
   void reconnect(app.computers, attention.tapped);
   screens.resumed();
+  upgrade.advance(false); // the tap on a notification may still be on its way
   void push.closeNotifications();
+}
+
+function tick() {
+  if (document.hidden) return;
+  changed();
+  if (isActive()) upgrade.advance(screens.canReload);
 }
 
 function listen() {
   addEventListener("hashchange", fragmentChanged);
   addEventListener("online", () => isActive() && !document.hidden && reconnect(app.computers, attention.tapped));
   document.addEventListener("visibilitychange", visibilityChanged);
-  setInterval(() => document.hidden || changed(), 1000);
+  setInterval(tick, 1000);
 }
 
 async function start() {
@@ -136,5 +145,7 @@ async function start() {
 }
 
 start().catch((error) => {
-  setText($("starting"), `The app cannot start: ${error.message}. It needs HTTPS, a window of its own, and a browser with Ed25519, X25519 and IndexedDB.`);
+  const needs = "It needs HTTPS, a window of its own, and a browser with Ed25519, X25519 and IndexedDB.";
+  const advice = error.name === "TimeoutError" ? `Its storage is stuck, so ${RESTART}.` : needs;
+  setText($("starting"), `The app cannot start: ${error.message}. ${advice}`);
 });

@@ -19,6 +19,8 @@ import { cut } from "./text.js";
  * @property {"markdown"} [format]
  * @property {string} [noteId] It is the same in a copy.
  * @property {number} [remind] If the computer will ring again: the `ts` of the last time that it rang.
+ * @property {string} [alarm] The name of the alarm that it shows or ends.
+ * @property {string} [alarmEnd] "back" or "cancelled", if it ends it.
  */
 
 export const MAX_TITLE = 300; // code points
@@ -34,6 +36,18 @@ const MAX_IDS = 512;
 function itemsOf(payload) {
   if (payload.kind !== "notifications") return [payload];
   return Array.isArray(payload.notes) ? payload.notes.filter((item) => typeof item === "object" && item !== null) : [];
+}
+
+/**
+ * A computer of v0.4.0 says only in the title which alarm is back. The form of its id tells that notification from one
+ * whose title a caller has chosen.
+ * @param {Record<string, any>} item
+ * @returns {{alarm?: string, alarmEnd?: string}}
+ */
+function alarmOf({ alarm, alarm_end: end, title, note_id: id }) {
+  if (asText(alarm)) return { alarm: cut(asText(alarm), MAX_TITLE), ...(asText(end) && { alarmEnd: asText(end) }) };
+  const name = /^[0-9a-f]{24}$/.test(asText(id)) && /^Back: (.+)/s.exec(asText(title))?.[1];
+  return name ? { alarm: cut(name, MAX_TITLE), alarmEnd: "back" } : {};
 }
 
 /**
@@ -62,6 +76,7 @@ export function readNotes(payload, { offset = 0 }, counter, sentAt) {
       ...(item.format === "markdown" && { format: "markdown" }),
       ...(noteId && { noteId }),
       ...(noteId && item.remind === true && { remind: payload.ts }),
+      ...alarmOf(item),
     };
   });
 }
@@ -85,11 +100,25 @@ function appended(log, { text, ...note }, replaces) {
   const first = beginning(text, IN_RECORD);
   const rest = text.length > first.length && { rest: text.slice(first.length), restKey: crypto.randomUUID() };
   const earlier = replaces ? log.filter(({ tag }) => tag !== note.tag) : log;
-  return [...earlier, { n: (log.at(-1)?.n ?? 0) + 1, ...note, text: first, ...rest, unread: true }];
+  return [...earlier, { n: (log.at(-1)?.n ?? 0) + 1, ...note, text: first, ...rest, unread: note.alarmEnd !== "cancelled" }];
 }
 
 /** @type {(state: State, note: Note) => Partial<State>} Adds a notification that the app itself has written. */
 export const notified = (state, note) => bounded(state, appended(state.log, note, true));
+
+/**
+ * @param {State} state
+ * @param {string} [name]
+ * @returns {Partial<State>} The change when an alarm is over. Its notifications stay in the history, and count as read.
+ */
+export function withoutAlarm({ alarms = [], log }, name) {
+  /** @type {(entry: Entry) => boolean} The app of v0.4.0 has stored only the title. */
+  const showsIt = ({ alarm, alarmEnd, title, priority }) => (alarm ? alarm === name && !alarmEnd : priority === "high" && title === `Silent: ${name}`);
+  return {
+    alarms: alarms.filter((alarm) => alarm.name !== name),
+    log: log.map((entry) => (showsIt(entry) ? { ...entry, unread: false } : entry)),
+  };
+}
 
 /**
  * @param {Entry[]} log
@@ -119,11 +148,14 @@ export function afterNotes(payload, state, counter, sentAt) {
     if (isCopy(next, note)) {
       next.log = reminded(next.log, note, payload.ts);
     } else if (payload.kind !== "preview") {
-      next.log = appended(next.log, note, replaces);
+      // All phones are told of a cancellation, also those on which the alarm has not rung.
+      const concernsPhone = note.alarmEnd !== "cancelled" || next.log.some(({ alarm }) => alarm === note.alarm);
+      if (note.alarmEnd) Object.assign(next, withoutAlarm(next, note.alarm));
+      if (concernsPhone) next.log = appended(next.log, note, replaces);
       if (note.noteId) next.noteIds = [...next.noteIds ?? [], note.noteId].slice(-MAX_IDS);
     }
   }
   if (payload.kind === "preview") return { log: next.log };
   for (const item of itemsOf(payload)) Object.assign(next, counted(next, item, true));
-  return { noteIds: next.noteIds, series: next.series, missing: next.missing, ...bounded(next, next.log) };
+  return { alarms: next.alarms, noteIds: next.noteIds, series: next.series, missing: next.missing, ...bounded(next, next.log) };
 }

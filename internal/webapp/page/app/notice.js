@@ -24,6 +24,7 @@ import { cut, plain, visible } from "./text.js";
  * @property {"routine" | "urgent" | "request"} [rank] tray.js keeps room for the higher ones. The app's own notices have none.
  * @property {number} [count] How many notifications it stands for, if not one.
  * @property {string} [id] It is the same in a copy.
+ * @property {string[]} [ends] The tags of the alarms that are over.
  * @property {boolean} [isReminder] A copy rings again.
  * @property {boolean} [silent]
  * @property {boolean} [requireInteraction]
@@ -51,6 +52,8 @@ export const requestTag = ({ namespace }, key) => `request:${namespace}:${key}`;
 export const entryTag = ({ namespace }, tag) => `entry:${namespace}:${tag}`;
 /** @type {(state: State, source: string) => string} */
 export const sourceTag = ({ namespace }, source) => `source:${namespace}:${source}`;
+/** @type {(state: State, name?: string) => string} A tap on it opens the inbox, which has the alarm's row. */
+const alarmTag = ({ namespace }, name) => `alarm:${namespace}:${name}`;
 /** @type {(state: State, tag: string) => boolean} */
 export const isTagOf = ({ namespace }, tag) => tag.split(":")[1] === namespace;
 
@@ -99,22 +102,24 @@ export function requestNotice(state, { key, title, source, created }, expires, m
  * @returns {Notice}
  */
 export function entryNotice(state, entry, { more = 0, mixed = false } = {}) {
-  const { title, source = "", priority, tag = "", at, noteId, remind } = entry;
+  const { title, source = "", priority, tag = "", at, noteId, remind, alarm } = entry;
   const text = entry.format === "markdown" ? withoutMarkers(entry.text) : entry.text;
   const isUrgent = priority === "high" || remind !== undefined;
   // One that can be replaced needs a tag of its own, so that its successor finds it.
-  const isReplaceable = tag.startsWith("replace:");
+  const isReplaceable = tag.startsWith("replace:") || alarm !== undefined;
   const folds = !isUrgent && (more > 0 || !isReplaceable);
   const foldedTag = mixed ? `computer:${state.namespace}` : sourceTag(state, source);
+  const ownTag = alarm ? alarmTag(state, alarm) : entryTag(state, tag);
   return {
     title: plain([state.name, folds && mixed ? "" : cut(source, MAX_BODY)].filter(Boolean).join(" · ")),
     body: plain(cut([title === state.name ? "" : title, text].filter(Boolean).join("\n"), MAX_BODY)),
-    tag: folds ? foldedTag : entryTag(state, tag),
+    tag: folds ? foldedTag : ownTag,
     rank: isUrgent ? "urgent" : "routine",
     count: more + 1,
     id: noteId ?? (isReplaceable ? "" : tag),
     isReminder: remind !== undefined,
     timestamp: at,
+    ...(entry.alarmEnd && { ends: [ownTag] }),
     ...((priority === "low" || isSilenced(state, entry)) && { silent: true }),
     ...(priority === "high" && { requireInteraction: true }),
   };
@@ -132,7 +137,9 @@ export function summaryNotice(state, entries) {
   /** @type {(entry: Shown) => number} */
   const weight = ({ priority }) => Number(priority === "high") - Number(priority === "low");
   const chosen = all.reduce((best, entry) => (weight(entry) >= weight(best) ? entry : best));
-  return entryNotice(state, chosen, { more: all.length - 1, mixed: all.some(({ source }) => source !== chosen.source) });
+  const notice = entryNotice(state, chosen, { more: all.length - 1, mixed: all.some(({ source }) => source !== chosen.source) });
+  const ends = entries.filter(({ alarmEnd }) => alarmEnd).map(({ alarm }) => alarmTag(state, alarm));
+  return ends.length > 0 ? { ...notice, ends } : notice;
 }
 
 /** @type {(state: State) => Notice} */

@@ -1,5 +1,6 @@
 // The screens that add and remove a computer.
 
+import { copiedLink, copyLink } from "./clipboard.js";
 import { Computer } from "./computer.js";
 import { DEMO_NAME, demoCode } from "./demo.js";
 import { mustInstall } from "./device.js";
@@ -37,12 +38,12 @@ export class PairingScreens {
   listen() {
     const screens = this.#screens;
     screens.onClick("pair-demo", () => this.#pairWithDemo());
-    screens.onClick("from-clipboard", async () => this.offer(await navigator.clipboard.readText()));
+    screens.onClick("from-clipboard", async () => this.offer(await copiedLink()));
     screens.onClick("scan", () => this.#scan());
     screens.onClick("unpair-no", () => $("unpair", HTMLDialogElement).close());
     screens.onClick("copy", async () => {
-      await navigator.clipboard.writeText(this.#link);
-      setText($("copy"), "Copied");
+      const copied = await copyLink(this.#link);
+      setText($("copy"), copied ? "Copied" : "Copying has failed: try again, or copy the link from the computer");
     });
     $("confirm").onsubmit = screens.handler(() => this.#pair());
     $("paste").onsubmit = screens.handler(async () => {

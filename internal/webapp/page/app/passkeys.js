@@ -1,6 +1,7 @@
 // Makes a passkey, and signs a yes with it. docs/cards.md specifies both; only the computer checks them.
 
 import { random, utf8 } from "../bytes.js";
+import { RESTART } from "./patience.js";
 
 /** @import { Body } from "./cards/index.js" */
 /** @import { State } from "./record.js" */
@@ -9,6 +10,7 @@ import { random, utf8 } from "../bytes.js";
 const PROMPT_TIME = 120000; // milliseconds
 /** ES256 and RS256, by their numbers in COSE. */
 const ALGORITHMS = [-7, -257];
+const NO_PUBLIC_KEY = "NoPublicKeyError";
 
 /** @type {(bytes: ArrayBuffer) => string} */
 const base64 = (bytes) => btoa(String.fromCharCode(...new Uint8Array(bytes)));
@@ -34,13 +36,28 @@ async function digitsOf({ id, public_key: publicKey }) {
 }
 
 /**
+ * The extensions of some password managers return a response that lacks these methods, or whose methods throw.
+ * @param {AuthenticatorAttestationResponse} response
+ * @returns {{public_key: string, authenticator_data: string}}
+ */
+function keyOf(response) {
+  try {
+    const publicKey = response.getPublicKey();
+    if (publicKey) return { public_key: base64(publicKey), authenticator_data: base64(response.getAuthenticatorData()) };
+  } catch { /* the advice is the same */ }
+  throw new DOMException("", NO_PUBLIC_KEY);
+}
+
+/**
  * @param {State} state
  * @param {Uint8Array<ArrayBuffer>} challenge
+ * @param {AbortSignal} signal
  * @returns {Promise<Partial<Answer>>}
  */
-async function create({ name }, challenge) {
+async function create({ name }, challenge, signal) {
   const label = `Blindpost: ${name}`;
   const created = await navigator.credentials.create({
+    signal,
     publicKey: {
       challenge,
       rp: { id: location.hostname, name: "Blindpost" },
@@ -52,25 +69,20 @@ async function create({ name }, challenge) {
     },
   });
   const { rawId, response } = /** @type {PublicKeyCredential & {response: AuthenticatorAttestationResponse}} */ (created);
-  const publicKey = response.getPublicKey();
-  if (!publicKey) throw new Error("the browser does not give its public key");
-  const credential = {
-    id: base64(rawId),
-    public_key: base64(publicKey),
-    client_data: base64(response.clientDataJSON),
-    authenticator_data: base64(response.getAuthenticatorData()),
-  };
+  const credential = { id: base64(rawId), client_data: base64(response.clientDataJSON), ...keyOf(response) };
   return { proof: { credential }, digits: await digitsOf(credential) };
 }
 
 /**
  * @param {State} state
  * @param {Uint8Array<ArrayBuffer>} challenge
+ * @param {AbortSignal} signal
  * @returns {Promise<Partial<Answer>>}
  */
-async function sign({ passkey = "" }, challenge) {
+async function sign({ passkey = "" }, challenge, signal) {
   const id = Uint8Array.from(atob(passkey), (c) => c.charCodeAt(0));
   const signed = await navigator.credentials.get({
+    signal,
     publicKey: { challenge, rpId: location.hostname, allowCredentials: [{ type: "public-key", id }], userVerification: "required", timeout: PROMPT_TIME },
   });
   const { response } = /** @type {PublicKeyCredential & {response: AuthenticatorAssertionResponse}} */ (signed);
@@ -98,21 +110,34 @@ export function passkeyObstacle({ passkey }, body) {
 }
 
 /**
+ * @param {Error} error
+ * @param {boolean} isNew
+ * @returns {string}
+ */
+function failureWords({ name, message }, isNew) {
+  if (name === NO_PUBLIC_KEY) {
+    return "This password manager does not give the passkey's public key. Try again, and save the passkey on the phone itself, " +
+      "in Apple Passwords or Google Password Manager. You can delete the one that was just made.";
+  }
+  if (/already pending/i.test(message)) return `The browser is stuck in an earlier prompt. To reset the app, ${RESTART}.`;
+  // To protect privacy, browsers give this one error for most causes.
+  const guess = isNew ? "this phone has no screen lock" : "this phone has lost its passkey";
+  return name === "NotAllowedError" ? `The prompt was cancelled, or ${guess}.` : `The passkey has failed (${message}).`;
+}
+
+/**
  * Adds its proof to a yes. Safari shows the prompt only for a tap, so nothing may be awaited before it.
  * @param {State} state
  * @param {Request} request
  * @param {Answer} answer
+ * @param {AbortSignal} signal Ends the prompt. A browser may ignore it, and settle late or never.
  * @returns {Promise<Answer>} It rejects with words for the person.
  */
-export async function withPasskey(state, request, answer) {
+export async function withPasskey(state, request, answer, signal) {
   const isNew = request.card?.type === "passkey";
   try {
-    return { ...answer, ...await (isNew ? create : sign)(state, challengeOf(request, answer)) };
+    return { ...answer, ...await (isNew ? create : sign)(state, challengeOf(request, answer), signal) };
   } catch (error) {
-    const { name, message } = /** @type {Error} */ (error);
-    // To protect privacy, browsers give this one error for most causes.
-    const guess = isNew ? "this phone has no screen lock" : "this phone has lost its passkey";
-    const why = name === "NotAllowedError" ? `The prompt was cancelled, or ${guess}.` : `The passkey has failed (${message}).`;
-    throw new Error(`Nothing was sent. ${why}`, { cause: error });
+    throw new Error(`Nothing was sent. ${failureWords(/** @type {Error} */ (error), isNew)}`, { cause: error });
   }
 }

@@ -2,6 +2,7 @@
 
 import { hex } from "../bytes.js";
 import { mustInstall } from "./device.js";
+import { inTime, within } from "./patience.js";
 import { APP_URL } from "./store.js";
 
 /** @import { Notice } from "./notice.js" */
@@ -15,6 +16,8 @@ import { APP_URL } from "./store.js";
 
 /** In milliseconds. After these, each connection and each tap on "Try again" makes another attempt. */
 const INSTALL_PAUSES = [2000, 10000, 30000];
+/** In milliseconds: how long one step of the browser may take. */
+const PATIENCE = 30000;
 
 /** @type {{createScriptURL(input: string): string} | undefined} The page's policy allows creating it once. */
 let policy;
@@ -77,11 +80,12 @@ export class Push {
    */
   abandon() {
     this.token = "";
-    this.#queue = this.#queue.then(async () => {
+    const unsubscribe = async () => {
       // On iOS a subscription can outlive its worker, and is found again only through a new one.
       const subscription = await (await this.#registration)?.pushManager.getSubscription();
       await subscription?.unsubscribe();
-    }).catch(() => {}); // the worker tries again with the next push
+    };
+    this.#queue = this.#queue.then(() => within(PATIENCE, unsubscribe(), undefined)); // the worker tries again with the next push
     return this.#queue;
   }
 
@@ -99,7 +103,9 @@ export class Push {
 
   /** Browsers ask only in answer to a tap. */
   async allow() {
-    await Notification.requestPermission();
+    const asked = Notification.requestPermission();
+    // A browser may grant the permission without saying so, and a person may answer late.
+    await inTime(PATIENCE, asked).catch(() => void asked.then(() => this.sync()));
     await this.sync();
   }
 
@@ -148,7 +154,7 @@ export class Push {
   /** An installation fails for good reasons, such as a certificate, but also for one lost request. */
   #install() {
     if (this.#registration) return this.#registration;
-    this.#registration = register();
+    this.#registration = inTime(PATIENCE, register());
     this.#registration.then(() => (this.#failure = ""), (error) => {
       this.#registration = undefined;
       this.#failure = `The service worker cannot run (${reason(error)}). It needs a certificate that this device trusts, and no private window.`;
@@ -168,15 +174,15 @@ export class Push {
     const pushManager = (await this.#install().catch(() => undefined))?.pushManager, key = this.#key;
     if (!pushManager || !key || Notification.permission !== "granted") return;
     this.#failure = "";
-    let subscription = await pushManager.getSubscription();
+    let subscription = await inTime(PATIENCE, pushManager.getSubscription());
     if (subscription) {
       const itsKey = new Uint8Array(subscription.options.applicationServerKey ?? new ArrayBuffer(0));
       if (anew || tokenOf(subscription) === this.#dead || hex(itsKey) !== hex(key) || (subscription.expirationTime ?? Infinity) <= Date.now()) {
-        await subscription.unsubscribe();
+        await inTime(PATIENCE, subscription.unsubscribe());
         subscription = null;
       }
     }
-    const token = tokenOf(subscription ?? await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key }));
+    const token = tokenOf(subscription ?? await inTime(PATIENCE, pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key })));
     if (token === this.#dead) throw new Error("it offers only a subscription that has ended");
     if (token !== this.token) this.#refusal = "";
     this.token = token;

@@ -1,5 +1,6 @@
 // Finds out whether this browser can be a phone, before a pairing code is spent in it.
 
+import { copyLink } from "./clipboard.js";
 import { isAndroid, isInstalled, isIOS } from "./device.js";
 import { $, setText } from "./dom.js";
 
@@ -41,8 +42,7 @@ export function advise(link) {
   $("pair").classList.toggle("primary", rings);
   setText($("copy-out"), "Copy the link");
   $("copy-out").onclick = async () => {
-    // An embedded browser may refuse the clipboard, too.
-    const copied = await navigator.clipboard?.writeText(link).then(() => true, () => false);
+    const copied = await copyLink(link);
     setText($("copy-out"), copied ? "Copied" : "Copying has failed: scan the code with the camera app");
   };
   $("install-advice").hidden = !rings || !isAndroid() || isInstalled();

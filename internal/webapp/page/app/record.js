@@ -6,10 +6,12 @@ import { MAX_TITLE, REMINDER_GAP, afterNotes } from "./notes.js";
 import { announcedKey, asText, isExpired, readRequests } from "./requests.js";
 import { cut } from "./text.js";
 
+/** @import { Alarm } from "./alarm.js" */
 /** @import { Announced } from "./announced.js" */
 /** @import { Series } from "./losses.js" */
 /** @import { Recent } from "./replay.js" */
 /** @import { Request } from "./requests.js" */
+/** @import { Terms } from "./terms.js" */
 
 /**
  * @typedef {object} Entry A notification, or an answer with its fate.
@@ -27,6 +29,8 @@ import { cut } from "./text.js";
  * @property {"markdown"} [format]
  * @property {string} [noteId]
  * @property {number} [remind]
+ * @property {string} [alarm]
+ * @property {string} [alarmEnd]
  * @property {boolean} [unread]
  * @property {number} [reminders] How often the computer has rung again.
  * @property {boolean} [yes]
@@ -40,6 +44,7 @@ import { cut } from "./text.js";
  * @property {string} [refusal]
  * @property {boolean} [settled] Skald's ack: whether this answer settled the request.
  * @property {string} [outcome] The ack of an inbox_answer.
+ * @property {number} [endedAt] When a yes that waited for other phones has ended, until the person dismisses that.
  *
  * @typedef {object} Missed A request that has ended without this phone's answer.
  * @property {string} key
@@ -47,6 +52,7 @@ import { cut } from "./text.js";
  * @property {string} text
  * @property {string} source
  * @property {string} why As in `ended`, or "" if the phone was not told.
+ * @property {Terms} [terms]
  *
  * @typedef {object} State The record of phone.js, with the app's members.
  * @property {string} seed
@@ -66,6 +72,7 @@ import { cut } from "./text.js";
  * @property {Entry[]} log
  * @property {string[]} [openedRequests] The keys of requests that the person has opened on purpose.
  * @property {string[]} [seenRequests] The keys of those whose screen the person has touched.
+ * @property {Alarm[]} [alarms]
  * @property {string[]} [muted]
  * @property {string[]} [noteIds] Of the latest notifications, so that a copy is known after the log was cleared.
  * @property {Series[]} [series]
@@ -117,6 +124,18 @@ export const keyOf = (request) => ("key" in request ? request.key : request.id);
 export const answeredKeys = ({ request }) => (request === undefined ? [] : [request, announcedKey(request)]);
 
 /**
+ * @param {Entry} entry
+ * @param {string} [outcome]
+ * @returns {Entry}
+ */
+function withOutcome(entry, outcome) {
+  const next = { ...entry, outcome };
+  const hasWaited = ["waiting", "outlived"].includes(fateOf(entry));
+  const hasEnded = fateOf(next) === "outlived" || (hasWaited && fateOf(next) === "settled");
+  return hasEnded ? { ...next, endedAt: Date.now() } : next;
+}
+
+/**
  * Replaces the lists of requests. Those that leave them without an answer from here are missed.
  * @param {State} state
  * @param {{requests: Request[], announced: Announced[]}} lists
@@ -136,9 +155,10 @@ function relisted(state, lists, time, ended = []) {
       text: cut(request.title, MAX_TITLE),
       source: cut(request.source, MAX_TITLE),
       why: asText(ended.find((end) => end?.id === keyOf(request))?.why) || (isExpired(request, time) ? "expired" : ""),
+      ...("terms" in request && { terms: request.terms }),
     }));
   const kept = (state.missed ?? []).filter(({ key }) => !open.has(key) && !gone.some((other) => other.key === key));
-  const log = state.log.map((entry) => (fateOf(entry) === "waiting" && !open.has(entry.request ?? "") ? { ...entry, outcome: "untold" } : entry));
+  const log = state.log.map((entry) => (fateOf(entry) === "waiting" && !open.has(entry.request ?? "") ? withOutcome(entry, "untold") : entry));
   return { ...lists, log, missed: [...kept, ...gone].slice(-MAX_MISSED) };
 }
 
@@ -178,7 +198,7 @@ function afterAnnouncement({ requests, ts }, state) {
  */
 function afterState({ ts, open, ended, acks, numbered, passkey }, state) {
   const outcomes = new Map(listOf(acks).filter((ack) => typeof ack?.ref_id === "string").map((ack) => [ack.ref_id, asText(ack.outcome)]));
-  const log = state.log.map((entry) => (outcomes.has(entry.ref) && PROVISIONAL.includes(entry.outcome) ? { ...entry, outcome: outcomes.get(entry.ref) } : entry));
+  const log = state.log.map((entry) => (outcomes.has(entry.ref) && PROVISIONAL.includes(entry.outcome) ? withOutcome(entry, outcomes.get(entry.ref)) : entry));
   const known = new Map((state.announced ?? []).map((item) => [item.id, item]));
   const lists = Array.isArray(open)
     ? { requests: [], announced: readAnnounced(open, ts).map((item) => (known.get(item.id)?.hash === item.hash ? { ...item, ...known.get(item.id), expires: item.expires } : item)) }

@@ -2,12 +2,16 @@
 // the next request on offer. No other card ever takes its place without a tap.
 
 import { Card, SETTLE_TIME } from "./card.js";
+import { bodyOf } from "./cards/index.js";
 import { identityOf } from "./computer.js";
 import { $, follow, foreignText, h, icon, setText } from "./dom.js";
 import { awaitsDigits, decisionOf, describeAnswer, describeEnd, describeLateNo } from "./fates.js";
-import { digitsElement, originOf, titleOf } from "./home.js";
+import { digitsElement } from "./home.js";
+import { joinNames, Origins } from "./origins.js";
 import { answeredKeys, fateOf, saidYes } from "./record.js";
+import { termsElement } from "./terms.js";
 import { excerpt } from "./text.js";
+import { titleOf } from "./titles.js";
 
 /** @import { Computer, Open } from "./computer.js" */
 /** @import { Badge } from "./fates.js" */
@@ -36,7 +40,7 @@ const answerTo = (computer, key) => computer.state.log.findLast((entry) => answe
  * @returns {Outcome} What the screen says while it has no card.
  */
 function outcomeOf(computer, key, open) {
-  if (open) return { label: `${computer.state.name} asks`, title: open.title, note: obstacle(computer, open), symbol: "clock" };
+  if (open) return { label: "Not loaded yet", title: open.title, note: obstacle(computer, open), symbol: "clock" };
   const answer = answerTo(computer, key);
   if (answer) {
     const fate = describeLateNo(computer.state.log.filter((entry) => entry.request === key)) ?? describeAnswer(answer);
@@ -79,6 +83,7 @@ export class RequestScreen {
   /** Removes the card, so that its buttons exist on no other screen. */
   close() {
     this.#showing = "";
+    this.card?.close();
     this.card = undefined;
     $("card").replaceChildren();
   }
@@ -87,8 +92,9 @@ export class RequestScreen {
    * @param {Computer} computer
    * @param {string} key
    * @param {Waiting[]} waiting All open requests.
+   * @param {Computer[]} computers
    */
-  draw(computer, key, waiting) {
+  draw(computer, key, waiting, computers) {
     const own = waiting.find((item) => item.computer === computer && item.open.key === key);
     const request = own?.open.request;
     const showing = [computer.agent, key, request ? identityOf(request) : Boolean(own)].join(" ");
@@ -96,6 +102,7 @@ export class RequestScreen {
     if (isNew) {
       this.#showing = showing;
       this.#shownAt = performance.now();
+      this.card?.close();
       this.card = request && new Card(computer, request);
       $("card").replaceChildren(this.card?.element ?? "");
       setTimeout(this.#redraw, SETTLE_TIME + 20);
@@ -107,18 +114,19 @@ export class RequestScreen {
     const lost = own && answerTo(computer, key);
     const fate = lost && describeAnswer(lost);
     setText($("returned"), fate ? `${fate.label}. ${fate.note}` : "");
-    if (!request) this.#drawOutcome(outcomeOf(computer, key, own?.open), own ? [] : waiting);
+    if (!request) {
+      follow($("outcome-origin"), [computer.state.name], String, foreignText);
+      this.#drawOutcome(outcomeOf(computer, key, own?.open));
+      this.#drawNext(own ? [] : waiting, computers);
+    }
     $("reject-instead").hidden = !computer.waitingYes(key);
     if (!isNew) return;
     scrollTo(0, 0);
     (this.card?.element.querySelector("h2") ?? $("outcome-label")).focus({ preventScroll: true });
   }
 
-  /**
-   * @param {Outcome} outcome
-   * @param {Waiting[]} others
-   */
-  #drawOutcome({ label, title = "", note = "", tone, symbol, digits }, others) {
+  /** @param {Outcome} outcome */
+  #drawOutcome({ label, title = "", note = "", tone, symbol, digits }) {
     $("outcome").dataset.tone = tone ?? "";
     follow($("outcome-symbol"), [symbol], String, icon);
     setText($("outcome-label"), label);
@@ -126,11 +134,20 @@ export class RequestScreen {
     follow($("outcome-digits"), digits ? [digits] : [], String, digitsElement);
     $("outcome-digits").hidden = !digits;
     setText($("outcome-note"), note);
+  }
 
+  /**
+   * @param {Waiting[]} others
+   * @param {Computer[]} computers
+   */
+  #drawNext(others, computers) {
+    const origins = new Origins(computers, others.map(({ computer, open }) => ({ computer, source: open.source })));
+    /** @type {(item: Waiting) => string[]} */
+    const namesOf = ({ computer, open }) => origins.namesOf(computer, open.source);
     this.next = others[0];
     $("up-next").hidden = !this.next;
-    follow($("next-request"), others.slice(0, 1), ({ computer, open }) => [computer.agent, open.key, open.title].join(" "),
-      (item) => h("div", {}, h("p", { className: "note" }, ...originOf(item.computer, item.open.source)), titleOf(item.open)));
+    follow($("next-request"), others.slice(0, 1), (item) => [item.computer.agent, item.open.key, Boolean(item.open.request), ...namesOf(item)].join(" "),
+      (item) => h("div", {}, h("p", { className: "note" }, ...joinNames(namesOf(item))), titleOf(item.open), termsElement(item.open.request && bodyOf(item.open.request))));
     setText($("next-heading"), others.length > 1 ? `Next of ${others.length}` : "Next");
     $("done").classList.toggle("primary", !this.next);
     // These buttons appear where Approve has just been.

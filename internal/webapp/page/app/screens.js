@@ -1,5 +1,6 @@
 // Draws the screen that is open, with the bar above it, and handles what the person does there.
 
+import { drawAlarms } from "./alarm-rows.js";
 import { entryKey } from "./attention.js";
 import { mustInstall } from "./device.js";
 import { $, setText } from "./dom.js";
@@ -8,17 +9,19 @@ import { HistoryScreen } from "./history.js";
 import { drawHome, waitingOn } from "./home.js";
 import { HOME, Navigation } from "./navigation.js";
 import { readTag } from "./notice.js";
+import { Origins } from "./origins.js";
 import { PairingScreens } from "./pairing-screens.js";
 import { RequestScreen } from "./request-screen.js";
 import { announcedKey } from "./requests.js";
 import { drawSettings, listenInSettings } from "./settings.js";
-import { drawSources } from "./sources.js";
+import { drawSources, listSources } from "./sources.js";
 import { reconnect, unreachableWords } from "./startup.js";
 import { guardAnswers } from "./taps.js";
 import { excerpt, visible } from "./text.js";
 
+/** @import { Rung } from "./alarm-rows.js" */
 /** @import { Attention } from "./attention.js" */
-/** @import { Computer } from "./computer.js" */
+/** @import { Computer, Screen } from "./computer.js" */
 /** @import { Waiting } from "./home.js" */
 /** @import { Route } from "./navigation.js" */
 /** @import { Push } from "./push.js" */
@@ -33,7 +36,7 @@ import { excerpt, visible } from "./text.js";
  * @property {Attention} attention
  * @property {string} relay
  * @property {boolean} isDemo
- * @property {{draw: () => void, warn: (words: string) => void}} screen What a Computer reports to.
+ * @property {Screen} screen
  */
 
 /** In milliseconds. A request that comes this soon after the computers' lists still belongs to the start. */
@@ -71,6 +74,14 @@ export class Screens {
     const needsPairing = view === "add" || (isHome && this.#app.computers.length === 0);
     if (needsPairing) return mustInstall() ? "install" : "add";
     return isHome ? "home" : view;
+  }
+
+  /** Whether no request is on the screen, and nothing is being typed, paired or sent. */
+  get canReload() {
+    const isSearching = this.view === "history" && $("search", HTMLInputElement).value !== "";
+    const isBusy = this.#app.computers.some(({ state, isSending }) => !state.admitted || isSending);
+    if (isSearching || isBusy || document.querySelector("dialog[open]")) return false;
+    return ["home", "history", "settings"].includes(this.view);
   }
 
   /** The computer whose request or source is open. */
@@ -253,13 +264,24 @@ export class Screens {
     const unpair = (/** @type {Computer} */ each) => this.pairing.unpair(each);
     this.pairing.draw();
     drawSettings(app, unpair);
-    if (this.view === "request" && computer) this.#request.draw(computer, this.#navigation.route.key ?? "", waiting);
+    if (this.view === "request" && computer) this.#request.draw(computer, this.#navigation.route.key ?? "", waiting, app.computers);
     else this.#request.close();
     const isSource = this.#navigation.route.source !== undefined;
     if (this.view === "history") this.#history?.draw(computer && isSource ? [computer] : app.computers);
     if (this.view !== "home") return;
-    drawHome(app.computers, waiting, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
-    drawSources(app.computers, this.#showsAllSources, (source) => this.#showSource(source));
+    const sources = listSources(app.computers, this.#showsAllSources);
+    const origins = new Origins(app.computers, [
+      ...waiting.map((item) => ({ computer: item.computer, source: item.open.source })),
+      ...sources.shown.map((item) => ({ computer: item.computer, source: item.name })),
+    ]);
+    drawAlarms(app.computers, origins, (rung) => this.#showAlarm(rung));
+    drawHome(app.computers, waiting, origins, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
+    drawSources(sources, origins, (source) => this.#showSource(source));
+  }
+
+  /** @param {Rung} rung */
+  #showAlarm({ computer, alarm }) {
+    this.go({ view: "history", agent: computer.agent, source: alarm.source, entry: `note:${alarm.noteId}` });
   }
 
   /** @param {Source} source Its row shows an unread urgent notification if it has one, however many came after that. */

@@ -62,10 +62,11 @@ export function drawSettings(app, unpair) {
   const push = pushStatus(app);
   follow($("computers"), computers, ({ agent }) => agent, (computer) => h("li", {},
     h("div", { className: "meta" },
-      h("div", {}, h("p", { className: "title" }, foreignText(computer.state.name)), h("p", { className: "note status" })),
+      h("div", {}, h("p", { className: "title" }, foreignText(computer.state.name)), h("p", { className: "note status" }), h("p", { className: "note passkey" })),
       button("Unpair…", "no small", () => unpair(computer))),
     h("details", {}, h("summary", {}, "Pairing digits"), digitsElement(computer.digits))));
   $("computers").querySelectorAll(".status").forEach((element, i) => setText(element, STATUS[computers[i].status]));
+  $("computers").querySelectorAll(".passkey").forEach((element, i) => setText(element, computers[i].state.passkey ? "Passkey enrolled" : "No passkey"));
 
   for (const place of ["push", "hint"]) {
     setText($(`${place}-heading`), HEADINGS[push.state]);

@@ -1,11 +1,12 @@
-// The lower part of the inbox: one row for each source of notifications, with its unread count and its mute.
+// The lower part of the inbox: one row for each source of notifications, with its unread count.
 
 import { withoutMarkers } from "./cards/markdown-parser.js";
 import { $, follow, foreignText, h, icon, part, plainText, setText, spoken } from "./dom.js";
-import { excerpt, visible } from "./text.js";
+import { excerpt } from "./text.js";
 import { briefly } from "./times.js";
 
 /** @import { Computer } from "./computer.js" */
+/** @import { Origins } from "./origins.js" */
 /** @import { Entry } from "./record.js" */
 
 /**
@@ -30,7 +31,9 @@ export const isNotification = (entry) => !entry.ref && !entry.request;
  * @returns {Source[]}
  */
 function sourcesOf(computer) {
-  const groups = Map.groupBy(computer.state.log.filter(isNotification), (entry) => entry.source ?? "");
+  // An alarm has a row of its own.
+  const notifications = computer.state.log.filter((entry) => isNotification(entry) && (!entry.alarm || entry.alarmEnd));
+  const groups = Map.groupBy(notifications, (entry) => entry.source ?? "");
   // A muted source stays in the list without any notification, or it could not be unmuted.
   for (const name of computer.state.muted ?? []) groups.set(name, groups.get(name) ?? []);
   return [...groups].map(([name, entries]) => {
@@ -44,7 +47,7 @@ function sourcesOf(computer) {
 
 /**
  * @param {Source} source
- * @returns {number} Lower ranks come first. Muting does not move a row away from under the finger.
+ * @returns {number} Lower ranks come first.
  */
 function rank({ isUrgent, unread }) {
   if (isUrgent) return 0;
@@ -62,19 +65,17 @@ function previewOf({ state }, { title, text, format }) {
 }
 
 /**
- * @param {Source} source
- * @param {boolean} namesComputer
+ * @param {Computer} computer
+ * @param {[string, string]} names Of the computer and the source.
  */
-function sourceRow(source, namesComputer) {
-  const { computer, name } = source;
+function sourceRow(computer, [origin, name]) {
   const title = h("span", { className: "title" }, foreignText(excerpt(name) || computer.state.name),
-    Boolean(name) && namesComputer && h("span", { className: "note" }, " · ", foreignText(computer.state.name)));
+    Boolean(name && origin) && h("span", { className: "note" }, " · ", foreignText(origin)));
+  const bell = h("span", { className: "mute" }, icon("muted"), spoken(" muted "));
   const lines = h("span", { className: "lines" },
-    h("span", { className: "line" }, title, h("span", { className: "note when" })),
+    h("span", { className: "line" }, title, bell, h("span", { className: "note when" })),
     h("span", { className: "line" }, h("span", { className: "preview clamped" }), h("span", { className: "tally" })));
-  const mute = h("button", { type: "button", className: "symbol mute", ariaLabel: `Mute ${visible(name || computer.state.name)}` }, icon("bell"));
-  mute.onclick = () => computer.setMuted(name, !computer.isMuted(name));
-  return h("li", { className: "source" }, h("button", { type: "button", className: "entry" }, lines), mute);
+  return h("li", { className: "source" }, h("button", { type: "button", className: "entry" }, lines));
 }
 
 /**
@@ -87,7 +88,7 @@ function updateSource(row, source, show) {
   part(row, ".entry").onclick = () => show(source);
   row.classList.toggle("urgent", isUrgent);
   row.classList.toggle("muted", isMuted);
-  part(row, ".mute").ariaPressed = String(isMuted);
+  part(row, ".mute").hidden = !isMuted;
   setText(part(row, ".when"), preview ? briefly(preview.at) : "");
   follow(part(row, ".preview"), [preview], (entry) => `${entry?.n} ${entry?.at}`, (entry) => plainText(entry ? previewOf(computer, entry) : "No notifications"));
   const words = isUrgent ? " unread, with high priority" : " unread";
@@ -97,15 +98,22 @@ function updateSource(row, source, show) {
 /**
  * @param {Computer[]} computers
  * @param {boolean} showsAll
- * @param {(source: Source) => void} show
+ * @returns {{all: Source[], shown: Source[]}} In the order of the inbox.
  */
-export function drawSources(computers, showsAll, show) {
+export function listSources(computers, showsAll) {
   const all = computers.flatMap(sourcesOf).sort((a, b) => rank(a) - rank(b) || b.at - a.at);
   const withNews = all.filter(({ unread }) => unread > 0).length;
-  const shown = showsAll ? all : all.slice(0, withNews + MAX_READ_SOURCES);
-  const namesComputer = computers.length > 1;
-  follow($("sources"), shown, ({ computer, name }) => [computer.agent, namesComputer, name].join(" "),
-    (source) => sourceRow(source, namesComputer), (row, source) => updateSource(row, source, show));
+  return { all, shown: showsAll ? all : all.slice(0, withNews + MAX_READ_SOURCES) };
+}
+
+/**
+ * @param {{all: Source[], shown: Source[]}} sources
+ * @param {Origins} origins
+ * @param {(source: Source) => void} show
+ */
+export function drawSources({ all, shown }, origins, show) {
+  follow($("sources"), shown, ({ computer, name }) => [computer.agent, name, ...origins.namesOf(computer, name)].join(" "),
+    ({ computer, name }) => sourceRow(computer, origins.namesOf(computer, name)), (row, source) => updateSource(row, source, show));
   const unread = all.reduce((sum, source) => sum + source.unread, 0);
   setText($("unread"), unread > 0 ? `${unread} new` : "");
   $("read-all").hidden = unread === 0;

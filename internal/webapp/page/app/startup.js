@@ -3,7 +3,9 @@
 
 import { Computer } from "./computer.js";
 import { isTagOf, readTag, requestTag } from "./notice.js";
+import { within } from "./patience.js";
 
+/** @import { Screen } from "./computer.js" */
 /** @import { Push } from "./push.js" */
 /** @import { Store } from "./store.js" */
 
@@ -12,12 +14,12 @@ const SUBSCRIPTION_PATIENCE = 1000; // milliseconds
 /**
  * @param {Store} store
  * @param {Push} push
- * @param {{draw: () => void, warn: (words: string) => void}} screen
+ * @param {Screen} screen
  * @param {string} tapped
  * @returns {Promise<Computer[]>}
  */
 export async function startComputers(store, push, screen, tapped) {
-  const subscribed = Promise.race([push.start(), new Promise((resolve) => setTimeout(resolve, SUBSCRIPTION_PATIENCE))]);
+  const subscribed = within(SUBSCRIPTION_PATIENCE, push.start(), undefined);
   const states = await store.all();
   await subscribed;
   if (states.length === 0) void push.abandon();

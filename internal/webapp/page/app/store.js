@@ -5,10 +5,14 @@
 // token in its own transaction. A counter is stored before it is used, so an older window is mute.
 
 import { hex, unhex } from "../bytes.js";
+import { inTime } from "./patience.js";
 
 /** @import { State } from "./record.js" */
 
 const PAIRINGS = "pairings", META = "meta", OWNER = "owner";
+// In milliseconds, for each of two attempts. Another window that is frozen can block a claim for a minute.
+const PATIENCE = 15000;
+const CLAIM_PATIENCE = 45000;
 
 /** The folder of index.html and sw.js. It leaves out the release's folder, so that keys outlive an upgrade. */
 export const APP_URL = new URL("..", import.meta.url).href.replace(/\/release-[0-9a-f]{24}\/$/, "/");
@@ -18,12 +22,12 @@ export const STORE_NAME = `blindpost-app:${new URL(APP_URL).pathname}`;
 
 /** @returns {Promise<IDBDatabase>} */
 function openDatabase() {
-  return new Promise((resolve, reject) => {
+  return inTime(PATIENCE, new Promise((resolve, reject) => {
     const request = indexedDB.open(STORE_NAME, 1);
     request.onupgradeneeded = () => [PAIRINGS, META].forEach((name) => request.result.createObjectStore(name));
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error);
-  });
+  }));
 }
 
 export class Store {
@@ -36,7 +40,7 @@ export class Store {
   }
 
   static async open() {
-    return new Store(await openDatabase());
+    return new Store(await openDatabase().catch(openDatabase));
   }
 
   close() {
@@ -50,7 +54,7 @@ export class Store {
 
   /** Makes this window the only one that can write. */
   claim() {
-    return this.#transact("readwrite", (t) => t.objectStore(META).put(this.#token, OWNER));
+    return this.#transact("readwrite", (t) => t.objectStore(META).put(this.#token, OWNER), CLAIM_PATIENCE);
   }
 
   async isOwner() {
@@ -118,15 +122,16 @@ export class Store {
    * @template T
    * @param {IDBTransactionMode} mode
    * @param {(transaction: IDBTransaction) => IDBRequest<T>} work
+   * @param {number} [patience]
    * @returns {Promise<T>}
    */
-  async #transact(mode, work) {
+  async #transact(mode, work, patience = PATIENCE) {
     try {
-      return await this.#attempt(mode, work);
+      return await this.#attempt(mode, work, patience);
     } catch (error) {
-      if (!(error instanceof DOMException) || !["InvalidStateError", "UnknownError"].includes(error.name)) throw error;
+      if (!(error instanceof DOMException) || !["InvalidStateError", "UnknownError", "TimeoutError"].includes(error.name)) throw error;
       this.#db = await openDatabase();
-      return this.#attempt(mode, work);
+      return this.#attempt(mode, work, patience);
     }
   }
 
@@ -134,14 +139,24 @@ export class Store {
    * @template T
    * @param {IDBTransactionMode} mode
    * @param {(transaction: IDBTransaction) => IDBRequest<T>} work
+   * @param {number} patience
    * @returns {Promise<T>}
    */
-  #attempt(mode, work) {
-    return new Promise((resolve, reject) => {
-      const transaction = this.#db.transaction([PAIRINGS, META], mode, { durability: "strict" });
+  async #attempt(mode, work, patience) {
+    const transaction = this.#db.transaction([PAIRINGS, META], mode, { durability: "strict" });
+    /** @type {Promise<T>} */
+    const ended = new Promise((resolve, reject) => {
       const request = work(transaction);
       transaction.oncomplete = () => resolve(request.result);
       transaction.onabort = () => reject(transaction.error ?? new Error("the app is open in another window"));
     });
+    try {
+      return await inTime(patience, ended);
+    } catch (error) {
+      try {
+        transaction.abort(); // a write that is reported as failed must not happen later
+      } catch { /* it has ended */ }
+      throw error;
+    }
   }
 }

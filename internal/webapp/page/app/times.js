@@ -36,6 +36,17 @@ export function briefly(at) {
 
 /**
  * @param {number} milliseconds
+ * @returns {string} In whole minutes, hours or days.
+ */
+export function duration(milliseconds) {
+  const minutes = Math.max(Math.floor(milliseconds / 60000), 1);
+  if (minutes < 120) return `${minutes} min`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} days`;
+}
+
+/**
+ * @param {number} milliseconds
  * @returns {string} "" without a deadline.
  */
 export function countdown(milliseconds) {

@@ -2,6 +2,7 @@
 // computers' here. Nothing has to be closed for that: what finds no room joins one notification for its rank.
 
 import { tappedFragment } from "./notice.js";
+import { within } from "./patience.js";
 
 /** @import { Notice } from "./notice.js" */
 
@@ -28,9 +29,6 @@ const SHOW_PATIENCE = 1000;
 const DISPLAY_TIME = 2000;
 /** After a folded notification has rung, it takes further ones silently for this long. */
 const QUIET_TIME = 30000;
-
-/** @type {<T>(patience: number, work: Promise<T>, otherwise: T) => Promise<T>} */
-export const within = (patience, work, otherwise) => Promise.race([work.catch(() => otherwise), new Promise((resolve) => setTimeout(resolve, patience, otherwise))]);
 
 /** @type {(notification: Notification) => Slot} The worker of an earlier release has stored less. */
 const slotOf = ({ tag, data }) => ({ target: tag, count: 1, lines: [], ids: [], shownAt: 0, rangAt: 0, ...data, tag });
@@ -120,7 +118,8 @@ export class Tray {
    * @param {Notice} notice
    */
   async show(notice) {
-    const listed = await this.#refresh();
+    const ended = (notice.ends ?? []).filter((tag) => tag !== notice.tag);
+    const listed = await this.#refresh(ended);
     const now = Date.now();
     const { slot, title, body, silent } = arrange(notice, this.#slots, now);
     // In WebKit a tag replaces nothing.
@@ -146,16 +145,21 @@ export class Tray {
 
   /**
    * Learns what the person has left on the screen, and closes what has expired or was replaced.
+   * @param {string[]} ended The tags of further ones to close.
    * @returns {Promise<Notification[]>} The others, if they could be listed.
    */
-  async #refresh() {
+  async #refresh(ended) {
     // Listing makes Chromium forget a notification that is not yet on the screen, and a tap on it is then lost.
-    if (this.#isChromium && performance.now() - this.#shownAt < DISPLAY_TIME) return [];
+    const unlistable = this.#isChromium ? this.#shownAt + DISPLAY_TIME - performance.now() : 0;
+    if (unlistable > 0) {
+      if (!ended.some((tag) => this.#slots.has(tag))) return [];
+      await new Promise((resolve) => setTimeout(resolve, unlistable));
+    }
     const all = await within(LIST_PATIENCE, this.#registration.getNotifications(), /** @type {Notification[] | undefined} */ (undefined));
     if (!all) return [];
     // WebKit refuses to close a notification in its first 30 s, so several may have one tag.
     const newest = new Map(all.toSorted((a, b) => slotOf(a).shownAt - slotOf(b).shownAt).map((each) => [each.tag, each]));
-    const current = [...newest.values()].filter((each) => (slotOf(each).expires ?? Infinity) > Date.now());
+    const current = [...newest.values()].filter((each) => !ended.includes(each.tag) && (slotOf(each).expires ?? Infinity) > Date.now());
     all.filter((each) => !current.includes(each)).forEach((each) => each.close());
     this.#slots = new Map(current.map((each) => [each.tag, slotOf(each)]));
     return current;

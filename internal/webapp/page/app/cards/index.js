@@ -98,17 +98,23 @@ export function bodyOf(request) {
 }
 
 /**
+ * @param {Body} body
+ * @returns {boolean} Whether its title is a tool's name and the beginning of its command.
+ */
+export function hasCommandTitle({ title, tool, blocks: [first] = [] }) {
+  const start = `${tool}: `;
+  const isCommand = first?.type === "code" && first.label === "command";
+  if (!tool || !isCommand || !title.startsWith(start)) return false;
+  return first.text?.startsWith(title.slice(start.length).replace(/…$/, "")) === true;
+}
+
+/**
  * A title such as "Bash: make te…" serves notifications and the history. On the card it would
  * repeat the command.
  * @param {Body} body
  * @returns {string}
  */
-export function headingOf({ title, tool, blocks: [first] = [] }) {
-  const start = `${tool}: `;
-  const repeats = tool && title.startsWith(start) && first?.type === "code" && first.label === "command" &&
-    first.text?.startsWith(title.slice(start.length).replace(/…$/, ""));
-  return repeats ? `Run with ${tool}` : title;
-}
+export const headingOf = (body) => (hasCommandTitle(body) ? `Run with ${body.tool}` : body.title);
 
 /**
  * The title of a tool's call has its command or its path.

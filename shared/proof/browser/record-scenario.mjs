@@ -1,0 +1,79 @@
+// The record that the app of 153931de has stored, with a passkey and an alarm, in this app. The alarm takes a minute
+// of the real clock, so worker.mjs runs other stories meanwhile.
+
+import assert from "node:assert/strict";
+import { mkdtempSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { computer, HOST_NAME, startRelay, startRelayOf, work } from "./app-rig.mjs";
+import { network } from "./network.mjs";
+import { root, until } from "./rig.mjs";
+import { holdConnections, readRecords, recordsAtRest } from "./start-stories.mjs";
+import { notify } from "./worker-rig.mjs";
+
+const RELEASE = `${root}bin/old/153931de`;
+/** In milliseconds: the shortest delay of an alarm, and how late it may fire. */
+const ALARM_TIME = 300e3;
+
+/** Fills the record with the released relay, app and commands. It returns the rest of the story. */
+export async function fillOldRecord(t, { phone, service }) {
+  const flags = ["--web-push-hosts", service.host, "--data-dir", mkdtempSync(`${work}/`)];
+  const old = await startRelayOf(RELEASE, t, ...flags);
+  const upstream = { host: old.host };
+  const net = await network(t, upstream);
+  const app = net.app.replace("127.0.0.1", HOST_NAME);
+  const laptop = computer(t, net.url, "laptop", RELEASE);
+  const pairing = await laptop.invite("--name", "ann", "--public-url", net.url.replace("127.0.0.1", HOST_NAME));
+  let tab = await phone.open(pairing.link);
+  await tab.pair(pairing);
+  const authenticator = await tab.addAuthenticator();
+  const ask = laptop.run("ask", "Said no?");
+  await tab.openRequest("Said no?");
+  await tab.press(".request .no");
+  assert.equal(await ask.status(), 1);
+  const add = laptop.run("phones", "add-passkey", "ann");
+  await tab.approve("Add a passkey?");
+  await add.says(/y or n/);
+  add.type("y");
+  assert.equal(await add.status(), 0, add.output());
+  await tab.shows("#outcome-label", "Passkey added");
+  const { credentials: [credential] } = await authenticator("getCredentials");
+  await notify(laptop, `Long: ${"word ".repeat(1000)}end`, "--source", "ci", "--url", "https://ci.example/7");
+  const checkIn = () => laptop.run("expect", "nas", "--within", "1m", "The NAS is silent").status();
+  assert.equal(await checkIn(), 0);
+  const latest = Date.now() + ALARM_TIME;
+  await tab.close();
+
+  return async () => {
+    while (!old.output().includes("an alarm has fired") && Date.now() < latest) await pause(200);
+    const across = laptop.run("ask", "--verify", "Across the upgrade?");
+    tab = await phone.open(app);
+    await until(() => tab.page.evaluate(readRecords), ([{ log, announced, passkey }]) => log.length === 4 && announced.length === 1 && passkey);
+    await tab.close();
+    const [before] = await recordsAtRest(phone, app);
+    assert.deepEqual([before.passkey, before.log[3].title, before.log[3].unread], [credential.credentialId, "Silent: nas", true]);
+
+    await old.kill();
+    upstream.host = (await startRelay(t, ...flags)).host;
+    tab = await phone.open(app, holdConnections);
+    // The old worker starts the old page, which gives way to the relay's.
+    await until(() => tab.page.evaluate(() => Boolean(document.getElementById("alarms")) && document.body.dataset.view).catch(() => ""), (view) => view === "home");
+    const [after] = await tab.page.evaluate(readRecords);
+    assert.deepEqual(after, before);
+    await tab.shows(".urgent", "Silent: nas");
+    await tab.lacks("#idle");
+    await tab.openSettings();
+    await tab.shows("#computers .passkey", "Passkey enrolled");
+
+    await (await tab.addAuthenticator())("addCredential", { credential });
+    await tab.page.evaluate(() => globalThis.connect());
+    await tab.approve("Across the upgrade?");
+    assert.equal(await across.status(), 0, across.output());
+    assert.equal(await checkIn(), 0);
+    await tab.home();
+    await tab.shows("#sources", "Back: nas");
+    await tab.lacks(".urgent");
+    await tab.openHistory();
+    for (const words of ["Said no?", "Rejected", "Passkey added", "Long: word", "Silent: nas", "Last heard"]) await tab.shows("#activity", words);
+    await tab.close();
+  };
+}
