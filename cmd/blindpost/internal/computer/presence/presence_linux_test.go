@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -69,6 +70,21 @@ func TestAKeyRightAfterAnotherIsSeen(t *testing.T) {
 	if !w.Returned() {
 		t.Error("a second key was not seen")
 	}
+}
+
+// The kernel dates input by a clock that lags by up to a tick, so it may still be in the previous period.
+func TestAKeyIsSeenAtTheEndOfTheKernelsPeriod(t *testing.T) {
+	path, press := pseudoterminal(t)
+	press()
+	nextPeriod := time.Now().Truncate(keyResolution).Add(keyResolution)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(nextPeriod))
+		w := watchOnly(t, path, direct, desktopState{})
+		press()
+		if w.Untouched() {
+			t.Error("the key was not seen")
+		}
+	})
 }
 
 func TestWhoseInputItIs(t *testing.T) {

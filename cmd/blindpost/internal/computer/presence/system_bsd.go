@@ -12,6 +12,8 @@ import (
 
 const keyResolution = time.Second
 
+func terminalClock() time.Time { return time.Now() }
+
 // systemInput reads HIDIdleTime of macOS: the nanoseconds since the last key, click or movement.
 func systemInput() time.Time {
 	out, _ := exec.Command("/usr/sbin/ioreg", "-r", "-d", "1", "-c", "IOHIDSystem").Output()

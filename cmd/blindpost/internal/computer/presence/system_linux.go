@@ -13,6 +13,15 @@ import (
 // keyResolution is how coarse the kernel keeps a terminal's access time, so that it does not betray passwords.
 const keyResolution = 8 * time.Second
 
+// terminalClock is the clock by which the kernel dates a terminal's input. It lags behind time.Now by up to a tick.
+func terminalClock() time.Time {
+	var now unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now) != nil {
+		return time.Now()
+	}
+	return time.Unix(now.Unix())
+}
+
 // The major device numbers of terminals.
 const (
 	consoleMajor        = 4

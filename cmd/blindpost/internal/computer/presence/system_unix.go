@@ -36,7 +36,7 @@ func userTerminals() (own []string) {
 // updates that time only once in each period of keyResolution, so expectKey sets it back to the previous period.
 func expectKey(terminal string) bool {
 	accessed, _, ok := terminalTimes(terminal)
-	period := time.Now().Truncate(keyResolution)
+	period := terminalClock().Truncate(keyResolution)
 	if !ok || accessed.Before(period) {
 		return ok
 	}
