@@ -20,6 +20,7 @@
 //	signal NAME INT|TERM|KILL           send it a signal
 //	ends NAME STATUS                    wait for its end; its output becomes stdout and stderr
 //	computer NAME                       go on at another computer; the first is called desk
+//	upgrade                             in the compatibility check, replace the release by today's binary
 //	crash                               kill this computer's background process
 //
 // HTTP, to loopback only. The client trusts $CA and follows no redirect. The answer's body becomes stdout, and its
@@ -33,7 +34,8 @@
 //	relay [FLAGS OF serve]              start a relay, without limits for each address
 //	relay -clock [-unlimited]           start one whose time the script controls; -unlimited lifts the rate limits
 //	relay pass DURATION                 advance its clock, with a sweep for each minute
-//	relay stop | kill | start           end it in good order, kill it, or start it again
+//	relay stop | kill                   end it in good order, or kill it
+//	relay start [FLAGS | -clock]        start it again, with the flags from before unless there are others
 //	push STATUS                         let the push service answer with this HTTP status from now on
 //
 // Phones. A TITLE is the beginning of a request's title, and a command waits until the phone shows that request.
@@ -42,6 +44,7 @@
 //	phone NAME scan PROGRAM [OPTIONS]              let a phone use the link that a started program prints next
 //	phone NAME digits                              the digits of its pairing become stdout
 //	phone NAME sleep | wake                        disconnect or connect
+//	phone NAME revoked                             a sleeping phone connects, and learns that it was removed
 //	phone NAME shows TITLE [TEXT...]               the request has these texts; its card becomes stdout
 //	phone NAME approve TITLE
 //	phone NAME reject TITLE [REASON]

@@ -215,21 +215,22 @@ func (p *Phone) receive(m skald.Message) (replies []inboxtest.Payload, err error
 // Send sends a stored message, and returns its id once the relay has it.
 func (p *Phone) Send(kind skald.Kind, body any) string {
 	p.t.Helper()
-	id, receipt := p.submit(inboxtest.Payload{Kind: string(kind), Body: body})
 	ctx, cancel := context.WithTimeout(p.t.Context(), p.options.Patience)
 	defer cancel()
+	id, receipt, err := p.submit(ctx, inboxtest.Payload{Kind: string(kind), Body: body})
+	check(p.t, err)
 	check(p.t, receipt.Wait(ctx))
 	return id
 }
 
 // submit does not wait, so a phone can also answer while it is offline.
-func (p *Phone) submit(out inboxtest.Payload) (string, *skald.Receipt) {
-	p.t.Helper()
+func (p *Phone) submit(ctx context.Context, out inboxtest.Payload) (id string, _ *skald.Receipt, _ error) {
 	payload, err := p.Client.NewPayload(skald.Kind(out.Kind), out.Body)
-	check(p.t, err)
-	receipt, err := p.Client.Submit(p.t.Context(), payload)
-	check(p.t, err)
-	return payload.ID, receipt
+	if err != nil {
+		return "", nil, err
+	}
+	receipt, err := p.Client.Submit(ctx, payload)
+	return payload.ID, receipt, err
 }
 
 // Messages returns all that the phone has received but alarms.

@@ -186,6 +186,22 @@ func (p *Process) Expect(pattern string) (match string) {
 	return match
 }
 
+// Answer waits for a question, and types a line.
+func (p *Process) Answer(question, line string) {
+	p.t.Helper()
+	p.Expect(question)
+	p.Enter(line)
+}
+
+// Says is [Process.Expect] for several patterns, in their order.
+func (p *Process) Says(patterns ...string) *Process {
+	p.t.Helper()
+	for _, pattern := range patterns {
+		p.Expect(pattern)
+	}
+	return p
+}
+
 // Line is [Process.Expect] for an exact text, and returns its whole line.
 func (p *Process) Line(text string) string {
 	p.t.Helper()

@@ -55,11 +55,16 @@ func (s *PushService) receive(w http.ResponseWriter, r *http.Request) {
 // Subscribe returns the push token of a phone.
 func (s *PushService) Subscribe(phone string) string {
 	s.t.Helper()
+	return Subscription(s.t, "https://"+s.Host+"/"+url.PathEscape(phone))
+}
+
+// Subscription returns a push token for any endpoint.
+func Subscription(t testing.TB, endpoint string) string {
+	t.Helper()
 	key, err := ecdh.P256().GenerateKey(rand.Reader)
-	check(s.t, err)
+	check(t, err)
 	encode := base64.RawURLEncoding.EncodeToString
-	return fmt.Sprintf(`{"endpoint":"https://%s/%s","keys":{"p256dh":%q,"auth":%q}}`,
-		s.Host, url.PathEscape(phone), encode(key.PublicKey().Bytes()), encode([]byte(rand.Text()[:16])))
+	return fmt.Sprintf(`{"endpoint":%q,"keys":{"p256dh":%q,"auth":%q}}`, endpoint, encode(key.PublicKey().Bytes()), encode([]byte(rand.Text()[:16])))
 }
 
 // Answer sets the HTTP status for later pushes.

@@ -1,14 +1,18 @@
 package harness
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"blindpost/internal/card"
 	"blindpost/internal/inbox/inboxtest"
 	"blindpost/internal/passkey/passkeytest"
+	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )
 
@@ -89,21 +93,46 @@ func (p *Phone) Approve(title string) string {
 	return p.Respond(p.Request(title), Yes)
 }
 
+// ApproveAll says yes to each request from now on, until the test ends.
+func (p *Phone) ApproveAll() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		answered := map[string]bool{}
+		for backoff.Sleep(ctx, 20*time.Millisecond) == nil {
+			for _, r := range p.Requests() {
+				if !answered[r.ID] {
+					answered[r.ID] = true
+					_, _, _ = p.submit(ctx, responsePayload(r, Yes)) // the command tells whether it has arrived
+				}
+			}
+		}
+	})
+	p.t.Cleanup(func() {
+		cancel()
+		running.Wait()
+	})
+}
+
 // Respond returns the id of the answer.
 func (p *Phone) Respond(r Request, response card.Response) string {
 	p.t.Helper()
+	return p.answer(r, responsePayload(r, response))
+}
+
+func responsePayload(r Request, response card.Response) inboxtest.Payload {
 	if r.Hash != "" {
-		return p.answer(r, r.Answer(response))
+		return r.Answer(response)
 	}
 	if r.Card.Type == card.Question {
 		body := skald.ClarificationResponse{RequestID: r.ID, Answer: response.Text}
-		return p.answer(r, inboxtest.Payload{Kind: string(skald.KindClarificationResponse), Body: body})
+		return inboxtest.Payload{Kind: string(skald.KindClarificationResponse), Body: body}
 	}
 	body := skald.ApprovalResponse{RequestID: r.ID, Decision: skald.DecisionRejected, Reason: response.Text}
 	if response.Yes {
 		body.Decision = skald.DecisionApproved
 	}
-	return p.answer(r, inboxtest.Payload{Kind: string(skald.KindApprovalResponse), Body: body})
+	return inboxtest.Payload{Kind: string(skald.KindApprovalResponse), Body: body}
 }
 
 // Enrol answers a request for a passkey, and returns the id of the answer.
@@ -120,7 +149,8 @@ func (p *Phone) Sign(r Request, key passkeytest.Authenticator) string {
 
 func (p *Phone) answer(r Request, out inboxtest.Payload) string {
 	p.t.Helper()
-	id, _ := p.submit(out)
+	id, _, err := p.submit(p.t.Context(), out)
+	check(p.t, err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.answers[r.ID] = id

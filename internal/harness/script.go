@@ -26,6 +26,8 @@ type Versions struct {
 	Relay, Daemon string
 	// Phone, if set, plays the phones with `blindpost client`, which can only answer requests and show notifications.
 	Phone string
+	// Upgrade, if set, replaces all of them at the script's command upgrade.
+	Upgrade string
 	// Oldest is the version of the oldest of them, or "" if none is a release.
 	Oldest string
 }
@@ -87,6 +89,7 @@ var scriptCommands = map[string]struct {
 	"ends":     {2, (*world).ends},
 	"computer": {1, (*world).computer},
 	"crash":    {0, (*world).crash},
+	"upgrade":  {0, (*world).upgrade},
 	"http":     {3, (*world).http},
 	"relay":    {0, (*world).relay},
 	"push":     {1, (*world).push},
@@ -159,6 +162,23 @@ func (w *world) moveTo(computer string, setenv func(name, value string)) error {
 }
 
 func (w *world) computer(args []string) { check(w, w.moveTo(args[0], w.ts.Setenv)) }
+
+// upgrade acts as a package manager does: processes that are running stay as they are.
+func (w *world) upgrade([]string) {
+	binary := w.versions.Upgrade
+	if binary == "" {
+		return
+	}
+	w.versions.Command = binary
+	w.versions.Relay = binary
+	w.versions.Daemon = binary
+	if w.versions.Phone != "" {
+		w.versions.Phone = binary
+	}
+	link := filepath.Join(w.env.WorkDir, ".bin", "blindpost")
+	check(w, os.Remove(link))
+	check(w, os.Symlink(binary, link))
+}
 
 // stopDaemons finds the background processes by their sockets, whatever states and secrets the script has used.
 func (w *world) stopDaemons() {

@@ -41,6 +41,11 @@ func (c *client) act(verb string, args []string) {
 		c.quit()
 	case "wake":
 		c.start()
+	case "revoked":
+		c.start()
+		c.Line("The agent has taken back its permission")
+	case "empty":
+		c.Line("[the agent has no open questions]")
 	case "shows":
 		c.shows(c.w.argument(args, 0), args[1:]...)
 	case "approve", "reject", "answer":
@@ -55,7 +60,7 @@ func (c *client) act(verb string, args []string) {
 		}
 		c.Line("The agent has taken your answer")
 	case "notified":
-		c.Line("agent: " + c.w.argument(args, 0))
+		c.Line(c.w.argument(args, 0))
 	default:
 		c.w.Fatalf("blindpost client cannot %s", verb)
 	}

@@ -1,8 +1,10 @@
 package harness
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -120,6 +122,12 @@ func (w *world) act(p *scriptPhone, verb string, args []string) {
 		p.Sleep()
 	case "wake":
 		p.Wake()
+	case "revoked":
+		ctx, cancel := context.WithTimeout(w.Context(), Patience)
+		defer cancel()
+		if err := p.Client.Run(ctx); !errors.Is(err, skald.ErrRevoked) {
+			w.Fatalf("the phone was not told that it is revoked: %v", err)
+		}
 	case "shows":
 		w.shows(p.Request(w.argument(args, 0)), args[1:])
 	case "enrol":

@@ -47,8 +47,11 @@ func (w *world) relay(args []string) {
 		r.stop(os.Interrupt)
 	case slices.Equal(args, []string{"kill"}) && r.node == nil:
 		r.stop(os.Kill)
-	case slices.Equal(args, []string{"start"}):
+	case len(args) > 0 && args[0] == "start":
 		r.stop(os.Interrupt)
+		if len(args) > 1 {
+			r.flags = args[1:]
+		}
 		w.startRelay(r)
 	case len(args) == 2 && args[0] == "pass" && r.node != nil:
 		w.pass(r, args[1])

@@ -153,7 +153,7 @@ func TestCompatOutputPlanted(t *testing.T) {
 // invoke runs command lines one after another, beside a relay of the same binary.
 func invoke(t *testing.T, binary string, lines []string) map[string]outcome {
 	s, silence := newSite(t), ""
-	check(s.serve(t, binary))
+	s.serve(t, binary)
 	s.peers(t).skaldBefore()
 	if strings.Contains(execute(s.dir, nil, binary, "doctor", "--help").stdout, "--silence") {
 		silence = "--silence 0"

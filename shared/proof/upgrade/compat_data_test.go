@@ -5,14 +5,13 @@ package upgrade
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
 
@@ -36,11 +35,11 @@ func databaseBreaks(t *testing.T, old, now string, plant func(*site)) []string {
 	s := newSite(t)
 	return breaksOf(t, func(t testing.TB) {
 		p := s.peers(t)
-		check(s.serve(t, old))
+		s.serve(t, old)
 		p.skaldBefore()
 		p.knockBefore()
-		_ = s.relay.End(os.Kill)
-		check(s.serve(t, now))
+		s.stop(os.Kill)
+		s.serve(t, now)
 		plant(s)
 		p.skaldAfter()
 		p.knockAfter()
@@ -52,21 +51,21 @@ func TestCompatTolerance(t *testing.T) {
 	cases := map[string]func(t testing.TB, s *site, binary string){
 		"a data folder of mode 0777": func(t testing.TB, s *site, binary string) {
 			check(os.Chmod(s.dir, 0o777))
-			check(s.serve(t, binary))
+			s.serve(t, binary)
 		},
 		"a database with a second hard link": func(t testing.TB, s *site, binary string) {
-			check(s.serve(t, binary))
+			s.serve(t, binary)
 			check(os.Link(filepath.Join(s.dir, standalone.DatabaseFile), filepath.Join(s.dir, "link")))
-			check(s.serve(t, binary))
+			s.serve(t, binary)
 		},
 		"a state file in a folder of mode 0777": func(t testing.TB, s *site, binary string) {
-			check(s.serve(t, binary))
+			s.serve(t, binary)
 			dir := t.TempDir()
 			check(os.Chmod(dir, 0o777))
-			startChat(t, s, binary, "agent", dir).expect("Connected.")
+			startChat(t, s, binary, "agent", dir).Line("Connected.")
 		},
 		"--connections-per-ip 0 and 110 sockets of one address": func(t testing.TB, s *site, binary string) {
-			check(s.serve(t, binary))
+			s.serve(t, binary)
 			p := s.peers(t)
 			for range 110 {
 				t.Cleanup(must(skald.Dial(p.ctx, p.relay.URL, skald.DialOptions{TLSConfig: p.relay.TLS})).Abort)
@@ -109,31 +108,31 @@ func TestCompatSkald(t *testing.T) {
 func TestCompatSkaldPlanted(t *testing.T) {
 	t.Parallel()
 	now, forgetful := current.binary(t), planted(t, `rm "$HOME/client.json"; exec </dev/null`)
-	wantBreaks(t, chatBreaks(t, []versions{{now, now, now}, {now, now, forgetful}}), `does not print "agent: waiting 0"`)
+	wantBreaks(t, chatBreaks(t, []versions{{now, now, now}, {now, now, forgetful}}), `without printing "agent: waiting 0"`)
 }
 
 // A relay of 4ea5228 acknowledges nothing: a script is told so, and still learns of a full mailbox.
 func TestCompatSkaldWithoutAcknowledgements(t *testing.T) {
 	t.Parallel()
 	s, dir, now := newSite(t), t.TempDir(), current.binary(t)
-	check(s.serve(t, release{commit: "4ea5228"}.checkout(t).binary(t), "--mailbox-cap", "4"))
+	s.serve(t, release{commit: "4ea5228"}.checkout(t).binary(t), "--mailbox-cap", "4")
 	wantNone(t, breaksOf(t, func(t testing.TB) {
 		a := startChat(t, s, now, "agent", dir, "--yes")
-		c := startChat(t, s, now, "client", dir, "--pair", a.expect(`{"v":1,`))
-		a.expect("is called")
-		c.quit()
-		a.expect("is away.")
-		a.quit()
+		c := startChat(t, s, now, "client", dir, "--pair", a.Line(`{"v":1,`))
+		a.Line("is called")
+		quit(c)
+		a.Line("is away.")
+		quit(a)
 		for _, run := range []struct {
 			says  string
 			fails bool
 		}{{"3 messages sent, unconfirmed", false}, {"mailbox at the relay is full", true}} {
 			a = startChat(t, s, now, "agent", dir)
-			a.enter("1\n2\n3")
-			check(a.keys.Close())
-			a.expect(run.says)
-			if err := a.wait(); (err != nil) != run.fails || strings.Contains(a.log.String(), "keeps this") {
-				t.Errorf("the agent ends with %v after:\n%s", err, a.log)
+			a.Enter("1\n2\n3")
+			a.CloseInput()
+			a.Line(run.says)
+			if status := a.Wait(); (status != 0) != run.fails || strings.Contains(a.Output.String(), "keeps this") {
+				t.Errorf("status %d from %v", status, a)
 			}
 		}
 	}))
@@ -145,70 +144,41 @@ func chatBreaks(t *testing.T, steps []versions) []string {
 	return breaksOf(t, func(t testing.TB) {
 		for i, v := range steps {
 			if i == 0 || v.relay != steps[i-1].relay {
-				check(s.serve(t, v.relay))
+				s.serve(t, v.relay)
 			}
 			a := startChat(t, s, v.agent, "agent", dir, "--yes")
-			var c chat
+			var c *harness.Process
 			if i == 0 {
-				c = startChat(t, s, v.client, "client", dir, "--name", "phone", "--pair", a.expect(`{"v":1,`))
-				a.expect(`is called "phone"`)
+				c = startChat(t, s, v.client, "client", dir, "--name", "phone", "--pair", a.Line(`{"v":1,`))
+				a.Line(`is called "phone"`)
 			} else {
-				a.expect("Connected.")
+				a.Line("Connected.")
 				c = startChat(t, s, v.client, "client", dir, "--name", "phone")
-				c.expect(fmt.Sprint("agent: waiting ", i-1))
+				c.Line(fmt.Sprint("agent: waiting ", i-1))
 			}
-			c.enter(fmt.Sprint("question ", i))
-			a.expect(fmt.Sprint("(phone): question ", i))
-			a.enter(fmt.Sprint("answer ", i))
-			c.expect(fmt.Sprint("agent: answer ", i))
-			c.quit()
-			a.expect("is away.")
-			a.enter(fmt.Sprint("waiting ", i))
-			a.expect("is away: ")
-			a.quit()
+			c.Enter(fmt.Sprint("question ", i))
+			a.Line(fmt.Sprint("(phone): question ", i))
+			a.Enter(fmt.Sprint("answer ", i))
+			c.Line(fmt.Sprint("agent: answer ", i))
+			quit(c)
+			a.Line("is away.")
+			a.Enter(fmt.Sprint("waiting ", i))
+			a.Line("is away: ")
+			quit(a)
 		}
 	})
 }
 
-// chat is a running `blindpost agent`, `client` or `pair`.
-type chat struct {
-	*process
-	keys *os.File
+// startChat starts `blindpost agent` or `client`.
+func startChat(t testing.TB, s *site, binary, role, dir string, flags ...string) *harness.Process {
+	args := []string{role, "--relay", "wss://" + s.address + "/v1/ws", "--ca", s.cert.Cert, "--state", filepath.Join(dir, role+".json")}
+	return harness.StartMerged(t, command(dir, nil, binary, append(args, flags...)...))
 }
 
-func startChat(t testing.TB, s *site, binary, role, dir string, flags ...string) chat {
-	return converse(t, binary, dir, append(s.chatArgs(role, dir), flags...)...)
+func quit(chat *harness.Process) {
+	chat.Enter("/quit")
+	chat.Ends(0, "Bye.")
 }
-
-func (s *site) chatArgs(role, dir string) []string {
-	return []string{role, "--relay", "wss://" + s.address + "/v1/ws", "--ca", s.cert.Cert, "--state", filepath.Join(dir, role+".json")}
-}
-
-// converse starts a command into which the test can type.
-func converse(t testing.TB, binary, dir string, args ...string) chat {
-	input, keys, err := os.Pipe()
-	check(err)
-	defer input.Close()
-	// This runs before the process is killed, so that the pipeline of a planted script ends too.
-	defer t.Cleanup(func() { keys.Close() })
-	return chat{launch(t, &rig.Process{Binary: binary, Args: args, Env: isolated(dir), Command: func(args ...string) *exec.Cmd {
-		cmd := exec.Command(binary, args...)
-		cmd.Stdin = input
-		return cmd
-	}}), keys}
-}
-
-func (c chat) expect(text string) string { return must(c.await(text)) }
-func (c chat) enter(line string)         { must(fmt.Fprintln(c.keys, line)) }
-
-func (c chat) quit() {
-	c.enter("/quit")
-	c.expect("Bye.")
-	check(c.wait())
-}
-
-// wait returns how the command ends by itself: signal 0 does nothing.
-func (c chat) wait() error { return c.End(syscall.Signal(0)) }
 
 // A program with the Agentknock and Aelos clients of a release talks to this relay. Compiled against this
 // tree, it talks to the relay of the release.
@@ -242,7 +212,7 @@ func clientProgram(t *testing.T, old, in tree) string {
 
 func clientBreaks(t *testing.T, program, relay string) []string {
 	s := newSite(t)
-	check(s.serve(t, relay))
+	s.serve(t, relay)
 	if o := execute(t.TempDir(), nil, program, "wss://"+s.address, s.cert.Cert, aelosSecret); o.status != 0 {
 		return []string{fmt.Sprintf("%s with %s: %s", program, relay, o)}
 	}

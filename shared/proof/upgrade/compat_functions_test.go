@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/proof/localaws"
 	"blindpost/shared/proof/port"
 	"blindpost/shared/proof/rig"
@@ -88,7 +90,7 @@ func dynamoBreaks(t *testing.T, old tree, plant func(*deployment)) []string {
 	var p peers
 	if breaks := breaksOf(t, func(t testing.TB) {
 		p = d.peers(t)
-		check(d.serve(t, before, d.flags...))
+		d.serve(t, before, d.flags...)
 		p.skaldBefore()
 		p.knockBefore()
 	}); breaks != nil {
@@ -110,15 +112,39 @@ func dynamoBreaks(t *testing.T, old tree, plant func(*deployment)) []string {
 		pushed := func() bool {
 			return slices.ContainsFunc(d.Pushes(), func(p localaws.Push) bool { return p.Token == pushToken })
 		}
-		if !eventually(func() bool { return pushed() || !pushWaits() }) {
-			t.Fatalf("the queued pushes do not run:\n%s", problems(d.log))
-		}
+		harness.Eventually(t, "the queued pushes to run", func() bool { return pushed() || !pushWaits() })
 		if !pushed() {
-			t.Fatal("the queued pushes are done and none has pushed")
+			t.Fatalf("the queued pushes are done and none has pushed:\n%s", problems(d.log))
 		}
-		check(d.serve(t, after, d.flags...))
+		d.serve(t, after, d.flags...)
 		p.skaldAfter()
 		p.knockAfter()
+	})
+}
+
+// These functions list, renew and cancel an alarm that those of a release have left in DynamoDB.
+func TestCompatDynamoDBAlarms(t *testing.T) {
+	eachUpgrade(t, func(r release) bool { return r.guards }, func(t *testing.T, r release, old, now string) {
+		functions := slices.Collect(maps.Keys(localaws.Names))
+		for _, name := range functions { // built now, so that no connection waits for a compiler
+			current.function(t, name)
+		}
+		d := deploy(t, r.checkout(t))
+		d.update(t, r.checkout(t), functions...)
+		wantNone(t, computerBreaksAt(t, d.site, old, func(c *computer) {
+			d.serve(c, old, d.flags...)
+			c.pair(harness.PhoneOptions{})
+			c.start("expect", "nas", "--within", "1h").Ends(0)
+			c.start("expect", "scrub", "--within", "8d").Ends(0)
+			c.start("daemon", "stop").Ends(0)
+
+			d.update(t, current, functions...)
+			c.binary = now
+			c.wantJSON(c.start("expect", "--list", "--json"), `{"alarms":[{"name":"nas","phones":["pocket"]},{"name":"scrub"}]}`)
+			c.start("expect", "nas", "--within", "2h").Ends(0)
+			c.start("expect", "--cancel", "scrub").Ends(0)
+			c.wantJSON(c.start("expect", "--list", "--json"), `{"alarms":[{"name":"nas","within_seconds":7200}]}`)
+		}))
 	})
 }
 

@@ -56,7 +56,7 @@ func probe(t *testing.T, binary string, paths []string) map[string]int {
 	if slices.ContainsFunc(serveFlags(t, binary), func(f helpFlag) bool { return f.name == "try" }) {
 		flags = append(flags, "--try")
 	}
-	check(s.serve(t, binary, flags...))
+	s.serve(t, binary, flags...)
 	transport := &http.Transport{TLSClientConfig: s.tls()}
 	defer transport.CloseIdleConnections()
 	statuses := map[string]int{}
@@ -138,9 +138,9 @@ func scrapes(t *testing.T, binary string) map[string]string {
 	}
 	all := map[string]string{}
 	callback := port.Reserve(t)
-	check(s.serve(t, binary, "--lambda", refuser().URL, "--callback-listen", callback))
+	s.serve(t, binary, "--lambda", refuser().URL, "--callback-listen", callback)
 	all["at the front of the functions"] = neverAtFront.ReplaceAllString(scrape(), "")
-	check(s.serve(t, binary))
+	s.serve(t, binary)
 	all["at the start"] = scrape()
 	p := s.peers(t)
 	p.skaldBefore()

@@ -20,6 +20,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness"
+
 	knock "blindpost/shared/client/agentknock"
 	"blindpost/shared/proof/port"
 	"blindpost/shared/proof/rig"
@@ -88,68 +90,25 @@ func (o outcome) String() string {
 	return fmt.Sprintf("exit status %d: %.400s", o.status, strings.TrimSpace(o.stderr))
 }
 
-// execute runs a program in the folder dir until it ends.
+// command is a program that runs in the folder dir, which is also its home.
+func command(dir string, env []string, program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(program, args...)
+	cmd.Dir = dir
+	cmd.Env = isolated(dir, env...)
+	return cmd
+}
+
+// execute returns the outcome of a program, for the checks that compare outcomes.
 func execute(dir string, env []string, program string, args ...string) outcome {
-	return begin(context.Background(), dir, env, "", program, args...).outcome()
-}
-
-// running is a program whose outcome is yet to come.
-type running struct {
-	*exec.Cmd
-	outcome func() outcome // waits for the end
-}
-
-// begin starts a program with all of its standard input. It is killed when ctx ends.
-func begin(ctx context.Context, dir string, env []string, input, program string, args ...string) running {
-	ctx, cancel := context.WithTimeout(ctx, 3*patience)
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, isolated(dir, env...), &stdout, &stderr
-	if input != "" {
-		cmd.Stdin = strings.NewReader(input)
-	}
-	r := running{cmd, sync.OnceValue(func() outcome {
-		defer cancel()
-		_ = cmd.Wait() // the exit status says it
-		return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
-	})}
+	cmd := command(dir, env, program, args...)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	check(cmd.Start())
-	return r
-}
-
-// process is a running program with its output.
-type process struct {
-	*rig.Process
-	log  *rig.Log
-	seen int // how much of the output await has passed
-}
-
-func launch(t testing.TB, p *rig.Process) *process {
-	log := &rig.Log{}
-	p.Output = log
-	must(p.Start())
-	t.Cleanup(func() { _ = p.End(os.Kill) })
-	return &process{Process: p, log: log}
-}
-
-// await returns the next whole line of the output that contains text.
-func (p *process) await(text string) (string, error) {
-	line, next, err := p.log.Await(text, p.seen, p.Ended(), patience)
-	if err != nil {
-		log := p.log.String()
-		return "", fmt.Errorf("%s does not print %q:\n%s", p.Binary, text, log[max(0, len(log)-1000):])
-	}
-	p.seen = next
-	return strings.TrimSpace(line), nil
-}
-
-func eventually(done func() bool) bool {
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return false
-		}
-	}
-	return true
+	limit := time.AfterFunc(3*patience, func() { _ = cmd.Process.Kill() })
+	defer limit.Stop()
+	_ = cmd.Wait() // the exit status says it
+	return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 }
 
 // site is the address, certificate and data folder that relays of several versions take in turn.
@@ -157,7 +116,7 @@ type site struct {
 	address, metrics, dir string
 	cert                  rig.Certificate
 	secret                string // file with aelosSecret
-	relay                 *process
+	relay                 *harness.Process
 }
 
 const aelosSecret = "the-secret-that-signs-the-tokens-of-these-tests"
@@ -170,10 +129,8 @@ func newSite(t *testing.T) *site {
 }
 
 // serve stops the relay that runs at the site, and starts another.
-func (s *site) serve(t testing.TB, binary string, flags ...string) error {
-	if s.relay != nil {
-		_ = s.relay.End(os.Interrupt)
-	}
+func (s *site) serve(t testing.TB, binary string, flags ...string) {
+	s.stop(os.Interrupt)
 	args := []string{
 		"serve", "--listen", s.address, "--metrics-listen", s.metrics, "--data-dir", s.dir, "--log-format", "json",
 		"--tls-cert", s.cert.Cert, "--tls-key", s.cert.Key, "--connections-per-ip", "0", "--shutdown-spread", "0s",
@@ -181,9 +138,15 @@ func (s *site) serve(t testing.TB, binary string, flags ...string) error {
 	if !slices.Contains(flags, "--lambda") {
 		args = append(args, "--aelos-secret-file", s.secret)
 	}
-	s.relay = launch(t, &rig.Process{Binary: binary, Args: append(args, flags...), Env: isolated(s.dir)})
-	_, err := s.relay.await(`"msg":"serving"`)
-	return err
+	s.relay = harness.StartMerged(t, command(s.dir, nil, binary, append(args, flags...)...))
+	s.relay.Line(`"msg":"serving"`)
+}
+
+func (s *site) stop(signal os.Signal) {
+	if s.relay != nil {
+		s.relay.Signal(signal)
+		s.relay.Wait()
+	}
 }
 
 func (s *site) tls() *tls.Config { return &tls.Config{RootCAs: s.cert.Roots} }

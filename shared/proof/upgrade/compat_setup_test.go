@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/proof/port"
 )
 
@@ -50,26 +52,25 @@ func setupBreaks(t *testing.T, old, now string, restart func(*desktop)) []string
 		d := newDesktop(c)
 		home := tree{"home", c.home}
 		d.installBinary(old)
-		setup := converse(c, c.binary, c.home, d.setupArgs("--listen", d.listen, "--name", "pocket")...)
-		p := handset{dir: c.TempDir()}
-		p.chat = startChat(c, c.site, old, "client", p.dir, "--pair", setup.expect("https://"+c.site.address+"/app/#"))
-		check(setup.wait())
-		p.quit()
+		p := c.newPhone(harness.PhoneOptions{}).Pair(c.start(d.setupArgs("--listen", d.listen, "--name", "pocket")...))
+		p.Sleep()
 		check(os.WriteFile(filepath.Join(c.home, relaySettings), []byte(home.read(relaySettings)+usersSetting), 0o600))
-		c.require(c.start("notify", "Sent before."), 0)
+		c.start("notify", "Sent before.").Ends(0)
 
 		d.installBinary(now)
 		restart(d)
-		if d.serviceRuns(old) || !eventually(func() bool { return d.serviceRuns(now) }) {
+		if d.serviceRuns(old) {
 			c.Fatalf("the relay was not restarted with the new binary:\n%s", home.read("relay.log"))
 		}
+		harness.Eventually(c, "the new binary's relay", func() bool { return d.serviceRuns(now) })
 		if !strings.Contains(home.read(relaySettings), usersSetting) {
 			c.Error("relay.yaml has lost the user's setting")
 		}
-		c.require(c.start("notify", "--timeout", "1m", "Sent after."), 0)
-		p = c.wake(p, now)
-		p.expect("agent: Sent before.")
-		p.expect("agent: Sent after.")
+		c.start("notify", "--timeout", "1m", "Sent after.").Ends(0)
+		p.Wake()
+		if first, second := p.NextNote(), p.NextNote(); first.Body != "Sent before." || second.Body != "Sent after." {
+			c.Error(p)
+		}
 	})
 }
 
@@ -103,7 +104,7 @@ esac`
 // newDesktop replaces the site's relay with Tailscale's proxy.
 func newDesktop(c *computer) *desktop {
 	d := &desktop{computer: c, bin: c.TempDir(), listen: port.Reserve(c)}
-	_ = c.site.relay.End(os.Kill)
+	c.site.stop(os.Kill)
 	proxy := &http.Server{
 		ErrorLog:  log.New(io.Discard, "", 0), // the doctor leaves in the middle of a handshake
 		TLSConfig: &tls.Config{Certificates: []tls.Certificate{c.site.cert.Pair}},
@@ -145,10 +146,10 @@ func (d *desktop) setupArgs(more ...string) []string {
 	return append([]string{"setup", "--yes", "--on", "this-computer", "--https-port", httpsPort, "--no-test", "--hook", "no"}, more...)
 }
 
-func (d *desktop) setUpAgain() { d.require(d.start(d.setupArgs()...), 0) }
+func (d *desktop) setUpAgain() { d.start(d.setupArgs()...).Ends(0) }
 
 func (d *desktop) reboot() {
-	d.require(d.start("daemon", "stop"), 0)
+	d.start("daemon", "stop").Ends(0)
 	d.systemctl("restart")
 }
 

@@ -134,7 +134,7 @@ func countWakeUps(ctx context.Context, relay, client int) (bench.Report, error) 
 
 func wakeUps(binary string) measurement {
 	return atComputer(binary, 1, func(ctx context.Context, c *computer) (bench.Report, error) {
-		c.phones[0].sleep()
+		c.phones[0].Sleep()
 		pid, err := c.daemon(ctx)
 		if err != nil {
 			return nil, err

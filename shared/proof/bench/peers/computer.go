@@ -5,9 +5,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/ecdh"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -16,16 +13,15 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"testing"
 	"time"
+
+	"blindpost/internal/harness"
 
 	"github.com/prometheus/procfs"
 	"golang.org/x/sync/errgroup"
 
-	"blindpost/internal/card"
-	"blindpost/internal/inbox/inboxtest"
-	"blindpost/internal/transcript"
 	"blindpost/shared/base/backoff"
-	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/bench"
 )
 
@@ -37,12 +33,12 @@ type computer struct {
 	binary, home string
 	relay        *server
 	pushes       *pushService
-	phones       []*phone
+	phones       []*harness.Phone
 }
 
 // atComputer measures something at a new computer whose phones are connected.
 func atComputer(binary string, phones int, measure func(context.Context, *computer) (bench.Report, error)) measurement {
-	return func(ctx context.Context, p place) (_ bench.Report, err error) {
+	return func(ctx context.Context, p place) (report bench.Report, err error) {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		c := &computer{binary: binary}
@@ -60,13 +56,27 @@ func atComputer(binary string, phones int, measure func(context.Context, *comput
 		defer func() {
 			err = errors.Join(err, c.command(context.WithoutCancel(ctx), "daemon", "stop").Run(), c.relay.Stop())
 		}()
-		for range phones {
-			if err := c.pair(ctx); err != nil {
-				return nil, fmt.Errorf("failed to pair: %w", err)
+		failure := harness.Try(ctx, func(t testing.TB) {
+			for range phones {
+				c.pair(t)
 			}
-		}
-		return measure(ctx, c)
+			report, err = measure(ctx, c)
+		})
+		return report, errors.Join(failure, err)
 	}
+}
+
+func (c *computer) pair(t testing.TB) {
+	name := fmt.Sprint("phone", len(c.phones))
+	pair := c.command(t.Context(), "pair", "--relay", "wss://"+c.relay.target.Addr+"/v1/ws", "--insecure", "--yes", "--name", name)
+	p := harness.NewPhone(t, harness.PhoneOptions{TLS: c.relay.target.TLS, Subscription: harness.Subscription(t, c.pushes.URL+"/push/"+name)})
+	pairing := harness.Start(t, pair)
+	p.Scan(pairing)
+	pairing.Ends(0)
+	p.Wake()
+	// A release without cards answers with Skald's list.
+	harness.Eventually(t, "the first list", func() bool { return len(p.Messages()) > 0 })
+	c.phones = append(c.phones, p)
 }
 
 func (c *computer) command(ctx context.Context, args ...string) *exec.Cmd {
@@ -82,127 +92,10 @@ func (c *computer) daemon(ctx context.Context) (int, error) {
 	return strconv.Atoi(string(regexp.MustCompile(`\d+`).Find(said)))
 }
 
-func (c *computer) pair(ctx context.Context) error {
-	url, said := "wss://"+c.relay.target.Addr, &transcript.Log{}
-	cmd := c.command(ctx, "pair", "--relay", url+"/v1/ws", "--insecure", "--yes", "--name", fmt.Sprint("phone", len(c.phones)))
-	cmd.Stdout, cmd.Stderr = said, said
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	link, _, err := said.Await("#pair=", 0, ctx.Done(), time.Minute)
-	if err != nil {
-		return err
-	}
-	code, _, errLink := skald.ParsePairingLink(strings.TrimSpace(link))
-	key, errKey := ecdh.P256().GenerateKey(rand.Reader)
-	p := &phone{answered: map[string]bool{}}
-	p.client, err = skald.NewClient(skald.ClientConfig{URL: url, Platform: skald.PlatformAndroid, Config: skald.Config{
-		Store: &skald.MemoryStore{}, Dial: skald.DialOptions{TLSConfig: c.relay.target.TLS}, OnEvent: p.handle,
-	}})
-	if err := errors.Join(err, errLink, errKey); err != nil {
-		return err
-	}
-	encode := base64.RawURLEncoding.EncodeToString
-	p.client.SetDeviceToken(fmt.Sprintf(`{"endpoint":"%s/push/%d","keys":{"p256dh":%q,"auth":%q}}`,
-		c.pushes.URL, len(c.phones), encode(key.PublicKey().Bytes()), encode(make([]byte, 16))))
-	if err := p.client.Pair(ctx, code); err != nil {
-		return err
-	}
-	if err := cmd.Wait(); err != nil {
-		return fmt.Errorf("%w: %s", err, said)
-	}
-	awake, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() { _ = p.client.Run(awake) }) // a phone that fails gets no list
-	p.sleep, c.phones = func() { cancel(); running.Wait() }, append(c.phones, p)
-	return p.awaitList(ctx)
-}
-
-// phone takes cards as the web app does, and Skald's lists from a release that has no cards.
-type phone struct {
-	client   *skald.Client
-	sleep    func()
-	cards    inboxtest.Phone
-	answered map[string]bool
-
-	mu     sync.Mutex
-	listed bool // it has heard from the computer
-	list   skald.InboxUpdate
-}
-
-func (p *phone) handle(ctx context.Context, e skald.Event) {
-	var replies []inboxtest.Payload
-	switch e := e.(type) {
-	case skald.Connected, skald.PresenceChange:
-		replies = append(replies, inboxtest.Connected())
-	case skald.Message:
-		replies, _ = p.cards.Receive(string(e.Payload.Kind), e.Payload.Body) // a card that is missing fails the measurement
-		var list skald.InboxUpdate
-		isList := e.Payload.Kind == skald.KindInboxUpdate && e.Payload.Decode(&list) == nil
-		if isList || e.Payload.Kind == "inbox_state" {
-			p.mu.Lock()
-			p.listed, p.list = true, list
-			p.mu.Unlock()
-		}
-	}
-	for _, r := range replies {
-		_ = p.send(ctx, r) // the next connection repeats it
-	}
-}
-
-func (p *phone) send(ctx context.Context, r inboxtest.Payload) error {
-	payload, err := p.client.NewPayload(skald.Kind(r.Kind), r.Body)
-	if err != nil {
-		return err
-	}
-	return p.client.Send(ctx, payload, r.Live)
-}
-
-// awaitList returns when the computer knows what the phone can show.
-func (p *phone) awaitList(ctx context.Context) error {
-	for {
-		p.mu.Lock()
-		known := p.listed
-		p.mu.Unlock()
-		if known {
-			return nil
-		}
-		if err := backoff.Sleep(ctx, 20*time.Millisecond); err != nil {
-			return fmt.Errorf("a phone gets no list: %w", err)
-		}
-	}
-}
-
-// approveAll approves each request once, until ctx ends.
-func (p *phone) approveAll(ctx context.Context) error {
-	for backoff.Sleep(ctx, 20*time.Millisecond) == nil {
-		answers := map[string]inboxtest.Payload{}
-		p.mu.Lock()
-		for _, a := range p.list.Approvals {
-			response := skald.ApprovalResponse{RequestID: a.RequestID, Decision: skald.DecisionApproved}
-			answers[a.RequestID] = inboxtest.Payload{Kind: string(skald.KindApprovalResponse), Body: response}
-		}
-		p.mu.Unlock()
-		for _, r := range p.cards.Cards() {
-			answers[r.ID] = r.Answer(card.Response{Yes: true})
-		}
-		for id, answer := range answers {
-			if p.answered[id] {
-				continue
-			}
-			p.answered[id] = true
-			if err := p.send(ctx, answer); err != nil && ctx.Err() == nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // timeToPush measures the median time from starting `ask` to the push service's request, while other requests are open.
 func timeToPush(binary string, open int) measurement {
 	return atComputer(binary, 1, func(ctx context.Context, c *computer) (bench.Report, error) {
-		c.phones[0].sleep()
+		c.phones[0].Sleep()
 		var times []float64
 		for i := range open + 15 {
 			ask, began := c.command(ctx, "ask", "--detail", strings.Repeat("a changed line\n", 200), fmt.Sprintf("Edit file %d?", i)), time.Now()
@@ -253,7 +146,8 @@ func manyAsks(binary string, asks, phones int) measurement {
 				}
 				said, _ = c.command(asking, "daemon", "status").Output() // the next try may succeed
 			}
-			return c.phones[0].approveAll(asking)
+			c.phones[0].ApproveAll()
+			return nil
 		})
 		errAsks := g.Wait()
 		took := time.Since(began)

@@ -3,108 +3,32 @@
 package codingagents
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"blindpost/internal/card"
+	"blindpost/internal/harness"
 	"blindpost/internal/inbox"
-	"blindpost/internal/inbox/inboxtest"
 	"blindpost/shared/client/skald"
-	"blindpost/shared/proof/rig"
 )
 
-// phone is a paired client that speaks cards.
+// phone has the scenarios' questions to the phone. Its failures show the terminals too.
 type phone struct {
-	c      *computer
-	client *skald.Client
-	inbox  inboxtest.Phone
-
-	mu      sync.Mutex
-	rings   int
-	notices []inbox.Notification
+	*harness.Phone
+	c *computer
 }
 
 func pairPhone(c *computer) {
-	p := &phone{c: c}
-	c.phone = p
-	p.client = must(skald.NewClient(skald.ClientConfig{URL: "wss://" + c.relay.Address, Platform: skald.PlatformAndroid, Config: skald.Config{
-		Store: &skald.MemoryStore{}, Dial: skald.DialOptions{TLSConfig: c.relay.TLS()}, OnEvent: p.handle,
-	}}))
-	pair, out := c.command(*blindpost, "pair", "--relay", "wss://"+c.relay.Address+"/v1/ws", "--insecure", "--yes", "--name", "pocket"), new(rig.Log)
-	pair.Stdout, pair.Stderr = out, out
-	must(0, pair.Start())
-	link := regexp.MustCompile(`(?m)^https://\S+#pair=\S+\n`)
-	c.await("the pairing link", func() bool { return link.Match(out.Bytes()) })
-	code, _, err := skald.ParsePairingLink(link.FindString(out.String()))
-	must(0, err)
-	must(0, p.client.Pair(c.Context(), code))
-	must(0, pair.Wait())
-	go func() { _ = p.client.Run(c.Context()) }()
-	// The computer learns that the phone speaks cards only while its background process runs.
-	wait := c.background(*blindpost, "ask", "Hello?")
-	p.answer(p.card("Hello?"), yes, inbox.Taken)
-	wait()
+	c.phone = &phone{harness.NewPhone(c, harness.PhoneOptions{TLS: c.relay.TLS(), Patience: patience}), c}
+	c.phone.Pair(c.start(*blindpost, "pair", "--relay", "wss://"+c.relay.Address+"/v1/ws", "--insecure", "--yes", "--name", "pocket"))
 }
-
-func (p *phone) handle(ctx context.Context, e skald.Event) {
-	m, ok := e.(skald.Message)
-	if !ok {
-		go p.send(ctx, inboxtest.Connected()) // this phone or the computer has connected
-		return
-	}
-	var body json.RawMessage
-	must(0, m.Payload.Decode(&body))
-	for _, reply := range must(p.inbox.Receive(string(m.Payload.Kind), body)) {
-		go p.send(ctx, reply)
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch m.Payload.Kind {
-	case skald.KindInboxUpdate:
-		go p.send(ctx, inboxtest.Connected())
-	case skald.KindNotification:
-		var n inbox.Notification
-		must(0, json.Unmarshal(body, &n))
-		p.notices = append(p.notices, n)
-	}
-	if !m.Live {
-		p.rings++
-	}
-}
-
-// send returns the payload's id. Live payloads may be lost.
-func (p *phone) send(ctx context.Context, out inboxtest.Payload) string {
-	payload := must(p.client.NewPayload(skald.Kind(out.Kind), out.Body))
-	if out.Live {
-		_ = p.client.Send(ctx, payload, true)
-	} else {
-		must(p.client.Submit(ctx, payload))
-	}
-	return payload.ID
-}
-
-func (p *phone) String() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var cards []string
-	for _, r := range p.cards() {
-		cards = append(cards, r.Body)
-	}
-	return fmt.Sprintf("cards %s, notices %+v", cards, p.notices)
-}
-
-func (p *phone) cards() []inboxtest.Request { return p.inbox.Cards() }
 
 // card waits for the card that has all of these texts.
-func (p *phone) card(texts ...string) (found inboxtest.Request) {
+func (p *phone) card(texts ...string) (found harness.Request) {
 	p.c.Helper()
 	p.c.await(fmt.Sprintf("a card with %q", texts), func() bool {
-		return slices.ContainsFunc(p.cards(), func(r inboxtest.Request) bool {
+		return slices.ContainsFunc(p.Requests(), func(r harness.Request) bool {
 			found = r
 			return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(r.Body, text) })
 		})
@@ -122,19 +46,17 @@ func no(reason string) card.Response { return card.Response{Text: reason} }
 func answers(each ...[]string) card.Response { return card.Response{Yes: true, Answers: each} }
 
 // answer waits for the computer to say what the answer did, which has to be one of want.
-func (p *phone) answer(r inboxtest.Request, response card.Response, want ...inbox.Outcome) {
+func (p *phone) answer(r harness.Request, response card.Response, want ...inbox.Outcome) {
 	p.c.Helper()
-	ref := p.send(p.c.Context(), r.Answer(response))
-	p.c.await("the outcome of an answer", func() bool { return p.inbox.Outcome(ref) != "" })
-	if got := inbox.Outcome(p.inbox.Outcome(ref)); !slices.Contains(want, got) {
+	ref := p.Respond(r, response)
+	p.c.await("the outcome of an answer", func() bool { return p.Outcome(ref) != "" })
+	if got := inbox.Outcome(p.Outcome(ref)); !slices.Contains(want, got) {
 		p.c.fail("the answer to %q was %s, want %s", r.Card.Title, got, want)
 	}
 }
 
 func (p *phone) countNotices(text string) (n int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, notice := range p.notices {
+	for _, notice := range p.Notes() {
 		if strings.Contains(notice.Title+"\n"+notice.Body, text) {
 			n++
 		}
@@ -142,15 +64,13 @@ func (p *phone) countNotices(text string) (n int) {
 	return n
 }
 
-func (p *phone) lastNotice(text string) inbox.Notification {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, notice := range slices.Backward(p.notices) {
+func (p *phone) lastNotice(text string) harness.Note {
+	for _, notice := range slices.Backward(p.Notes()) {
 		if strings.Contains(notice.Body, text) {
 			return notice
 		}
 	}
-	return inbox.Notification{}
+	return harness.Note{}
 }
 
 func (p *phone) notice(text string) {
@@ -159,10 +79,10 @@ func (p *phone) notice(text string) {
 }
 
 // withdrawn waits for the end of a card.
-func (p *phone) withdrawn(r inboxtest.Request) {
+func (p *phone) withdrawn(r harness.Request) {
 	p.c.Helper()
 	p.c.await("the end of the card "+r.Card.Title, func() bool {
-		return !slices.ContainsFunc(p.cards(), func(open inboxtest.Request) bool { return open.ID == r.ID })
+		return !slices.ContainsFunc(p.Requests(), func(open harness.Request) bool { return open.ID == r.ID })
 	})
 }
 
@@ -180,9 +100,8 @@ func (p *phone) ringsDuring(want int, do func()) {
 		mark := fmt.Sprint("mark ", p.countNotices("mark "))
 		p.c.blindpost("notify", mark)
 		p.notice(mark)
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return p.rings
+		stored := slices.DeleteFunc(p.Messages(), func(m skald.Message) bool { return m.Live })
+		return len(stored)
 	}
 	before := rings()
 	do()

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/proof/rig"
 	"blindpost/shared/standalone"
 )
@@ -114,34 +116,30 @@ func (c *computer) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-func (c *computer) run(args ...string) string {
-	c.Helper()
-	out, err := c.command(args...).CombinedOutput()
-	if err != nil {
-		c.Fatalf("%q: %v\n%s", args, err, out)
-	}
-	return string(out)
+// start runs a command without a terminal and without input.
+func (c *computer) start(args ...string) *harness.Process {
+	p := harness.StartMerged(c, c.command(args...)).Input("")
+	p.Patience = patience
+	return p
 }
 
-// background starts a command without a terminal, and returns a function that waits for its success and returns
-// its output.
+func (c *computer) run(args ...string) string {
+	c.Helper()
+	return c.start(args...).Ends(0).Output.String()
+}
+
+// background starts a command, and returns a function that waits for its success and returns its output.
 func (c *computer) background(args ...string) (wait func() string) {
-	cmd, out, done := c.command(args...), new(rig.Log), make(chan error, 1)
-	cmd.Stdout, cmd.Stderr = out, out
-	must(0, cmd.Start())
-	go func() { done <- cmd.Wait() }()
+	p := c.start(args...)
 	c.Cleanup(func() {
 		if c.Failed() {
-			c.Logf("%q has printed:\n%s", args, out)
+			c.Log(p)
 		}
 	})
 	return func() string {
 		c.Helper()
-		c.await("the end of "+args[0], func() bool { return len(done) > 0 })
-		if err := <-done; err != nil {
-			c.Fatalf("%q: %v", args, err)
-		}
-		return out.String()
+		c.await("the end of "+args[0], p.Ended)
+		return p.Ends(0).Output.String()
 	}
 }
 
@@ -197,7 +195,7 @@ func (c *computer) hooks() (lines []string) {
 // quiet waits until no hook runs and no card is open.
 func (c *computer) quiet() {
 	c.Helper()
-	c.await("the end of all hooks and cards", func() bool { return len(c.hooks()) == 0 && len(c.phone.cards()) == 0 })
+	c.await("the end of all hooks and cards", func() bool { return len(c.hooks()) == 0 && len(c.phone.Requests()) == 0 })
 }
 
 func (c *computer) await(what string, holds func() bool) {

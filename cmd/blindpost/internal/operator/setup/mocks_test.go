@@ -174,7 +174,7 @@ func (d *systemd) stop() {
 
 // reboot starts the relay only if systemd would without a login.
 func (d *systemd) reboot() {
-	d.m.start("daemon", "stop").ends(0)
+	d.m.start("daemon", "stop").Ends(0)
 	d.m.locked(func() {
 		d.stop()
 		d.reload()

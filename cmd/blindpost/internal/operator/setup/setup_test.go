@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/internal/harness"
+
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/operator/config"
@@ -30,7 +32,7 @@ func (m *machine) serve(address string, flags ...string) {
 	m.t.Cleanup(func() { _ = relay.End(os.Kill) })
 	trust := (&rig.Relay{Roots: m.cert.Roots}).TLS()
 	s := &setup{screen: terminal.NewScreen(cli.Env{Stdout: io.Discard, Stderr: io.Discard}, "")}
-	if err := s.await(m.t.Context(), patience, func(ctx context.Context) error { return probe(ctx, "https://"+address+"/readyz", trust) }); err != nil {
+	if err := s.await(m.t.Context(), harness.Patience, func(ctx context.Context) error { return probe(ctx, "https://"+address+"/readyz", trust) }); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -45,8 +47,8 @@ func TestOnThisComputer(t *testing.T) {
 	flags := []string{"setup", "--on", "this-computer", "--listen", port.Reserve(t), "--https-port", portOf(public)}
 
 	s := m.startInTerminal(flags...)
-	s.answer(`It will: \* write [\s\S]*tailscale serve[\s\S]*Go ahead\?`, "")
-	s.ends(1, "stopped, as you asked")
+	s.Answer(`It will: \* write [\s\S]*tailscale serve[\s\S]*Go ahead\?`, "")
+	s.Ends(1).Says("stopped, as you asked")
 	if calls := m.takeCalls(); calls != "systemctl --user show --property=Version\ntailscale status --json\ntailscale serve status --json" {
 		t.Errorf("without a yes, it has run:\n%s", calls)
 	}
@@ -54,20 +56,20 @@ func TestOnThisComputer(t *testing.T) {
 	m.link("claude")
 	m.link("blindpost")
 	s = m.startInTerminal(flags...)
-	s.answer(`Go ahead\?`, "y")
-	s.answer(`enable-linger[\s\S]*\[Y/n\]`, "")
-	s.expect("now starts at boot")
-	s.answer("phone at hand", "")
+	s.Answer(`Go ahead\?`, "y")
+	s.Answer(`enable-linger[\s\S]*\[Y/n\]`, "")
+	s.Expect("now starts at boot")
+	s.Answer("phone at hand", "")
 	first := m.scan(s)
-	code := s.expect(`(\x1b\[38[\s\S]*\x1b\[0m\r\n)A phone wants in`)
+	code := s.Expect(`(\x1b\[38[\s\S]*\x1b\[0m\r\n)A phone wants in`)
 	if lines := strings.Count(code, "\n"); lines != 23 {
 		t.Errorf("the code has %d lines", lines)
 	}
-	s.answer("y or n", "y")
-	first.connect()
-	s.answer("send it a question", "")
-	s.answer(`has approved[\s\S]*Claude Code[\s\S]*Install it now\?`, "y")
-	s.ends(0, "Blindpost is ready", "setup --relay wss://"+public).fits()
+	s.Answer("y or n", "y")
+	first.Wake()
+	s.Answer("send it a question", "")
+	s.Answer(`has approved[\s\S]*Claude Code[\s\S]*Install it now\?`, "y")
+	fits(t, s.Ends(0).Says("Blindpost is ready", "setup --relay wss://"+public))
 	if calls := m.takeCalls(); !strings.HasSuffix(calls, "\nhook install --headless=off") || !strings.Contains(calls, "enable "+localrelay.SystemdUnit) {
 		t.Errorf("it has run:\n%s", calls)
 	}
@@ -78,7 +80,7 @@ func TestOnThisComputer(t *testing.T) {
 	})
 
 	// A second run finds its relay without the flags, and changes nothing.
-	m.start("setup", "--on", "this-computer", "--yes").ends(0, "Paired already: iPhone", "has approved")
+	m.start("setup", "--on", "this-computer", "--yes").Ends(0).Says("Paired already: iPhone", "has approved")
 	if calls := m.takeCalls(); strings.Contains(calls, "restart") || strings.Contains(calls, "--bg") || strings.Contains(calls, "hook") {
 		t.Errorf("the second run has run:\n%s", calls)
 	}
@@ -86,12 +88,12 @@ func TestOnThisComputer(t *testing.T) {
 	// Another computer is refused, until the printed command has admitted it.
 	other := newMachine(t, m.cert)
 	join := []string{"setup", "--relay", public, "--yes", "--hook", "yes"}
-	admit := other.start(join...).ends(1).omits("All is well", "--no-auth", "--quick").expect(`made the relay:\s+(blindpost admin admit .*)`)
-	other.start("pair", "--print-id").ends(0, "^"+strings.Fields(admit)[3]+"\n$")
-	m.paste(admit).ends(0)
+	admit := other.start(join...).Ends(1).Omits("All is well", "--no-auth", "--quick").Expect(`made the relay:\s+(blindpost admin admit .*)`)
+	other.start("pair", "--print-id").Ends(0).Says("^" + strings.Fields(admit)[3] + "\n$")
+	m.paste(admit).Ends(0)
 	s = other.start(join...)
-	other.scan(s).connect()
-	s.ends(0, "has approved", "Blindpost is ready")
+	other.scan(s).Wake()
+	s.Ends(0).Says("has approved", "Blindpost is ready")
 	if calls := other.takeCalls(); calls != "hook install --headless=off" {
 		t.Errorf("it has run %q", calls)
 	}
@@ -102,27 +104,27 @@ func TestTailscaleIsNotReady(t *testing.T) {
 	m := newMachine(t, rig.NewCertificate(t))
 	public := portOf(port.Reserve(t))
 	flags := []string{"setup", "--on", "this-computer", "--yes", "--listen", port.Reserve(t), "--https-port", public}
-	m.start(flags...).ends(1, "no `systemctl`")
+	m.start(flags...).Ends(1).Says("no `systemctl`")
 	d := m.mockSystemd()
 	m.locked(func() { d.hasBus = false })
-	m.start(flags...).ends(1, "systemd").omits("No medium")
+	m.start(flags...).Ends(1).Says("systemd").Omits("No medium")
 	m.locked(func() { d.hasBus = true })
-	m.start(flags...).ends(1, "Install Tailscale")
+	m.start(flags...).Ends(1).Says("Install Tailscale")
 	n := m.mockTailscale()
 	m.locked(func() { n.state = "NeedsLogin" })
-	m.start(flags...).ends(1, "key has expired: run `tailscale up`")
+	m.start(flags...).Ends(1).Says("key has expired: run `tailscale up`")
 	m.locked(func() { n.state, n.https = "Running", false })
-	m.start(flags[:3]...).ends(2, "give --yes")
-	m.start(flags...).ends(1, "login.tailscale.example", "has changed nothing")
+	m.start(flags[:3]...).Ends(2).Says("give --yes")
+	m.start(flags...).Ends(1).Says("login.tailscale.example", "has changed nothing")
 	m.locked(func() { n.https, n.isOperator = true, false })
-	m.start(flags...).ends(1, "--operator", "Do what it says")
+	m.start(flags...).Ends(1).Says("--operator", "Do what it says")
 	m.locked(func() { n.configure(public, "http://127.0.0.1:3000") })
-	m.start(flags...).ends(1, "already uses port "+public)
+	m.start(flags...).Ends(1).Says("already uses port " + public)
 
 	if err := os.WriteFile(m.unitFile(), []byte("[Service]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m.start(flags...).ends(1, "it is not replaced")
+	m.start(flags...).Ends(1).Says("it is not replaced")
 }
 
 func TestOnAServer(t *testing.T) {
@@ -131,19 +133,19 @@ func TestOnAServer(t *testing.T) {
 	s := m.start("setup", "--address", "https://127.0.0.1/", "--https-port", portOf(address), "--yes")
 	file := filepath.Join(t.TempDir(), "blindpost.yaml")
 	sudo := `sudo() { if [ "$1" = install ]; then /bin/cat >` + file + `; else echo "$*"; fi; }; `
-	m.paste(sudo+s.expect(`not a public address[\s\S]*\n (sudo sh .*)\n\n`)).ends(0, "dpkg -i", "enable blindpost", "restart blindpost")
+	m.paste(sudo+s.Expect(`not a public address[\s\S]*\n (sudo sh .*)\n\n`)).Ends(0).Says("dpkg -i", "enable blindpost", "restart blindpost")
 	v := must(config.ForRelay(cli.Env{}, file, nil))
 	if got := settings.ACMEDomains.Of(v); !slices.Equal(got, []string{"127.0.0.1"}) || settings.Listen.Of(v) != ":"+portOf(address) {
 		t.Errorf("the server gets a certificate for %q, and listens at %s", got, settings.Listen.Of(v))
 	}
 	// The printed settings, but for the certificate: `make test-acme` covers that.
 	m.serve(address, "--config", file, "--acme-domain=", "--acme-http-listen=off")
-	m.scan(s).connect()
-	s.ends(0, "has approved", "no coding agent is installed", "Run that on the server")
-	newMachine(t, m.cert).start("pair", "--relay", address, "--yes").ends(1, `sudo blindpost admin admit skald/\w+ --data-dir /var/lib/blindpost`)
+	m.scan(s).Wake()
+	s.Ends(0).Says("has approved", "no coding agent is installed", "Run that on the server")
+	newMachine(t, m.cert).start("pair", "--relay", address, "--yes").Ends(1).Says(`sudo blindpost admin admit skald/\w+ --data-dir /var/lib/blindpost`)
 
 	for _, place := range [][]string{{"--relay", port.Reserve(t)}, {"--address", "127.0.0.1", "--https-port", portOf(port.Reserve(t))}} {
-		m.start(append([]string{"setup", "--yes"}, place...)...).ends(1, "a computer has one relay")
+		m.start(append([]string{"setup", "--yes"}, place...)...).Ends(1).Says("a computer has one relay")
 	}
 }
 
@@ -152,28 +154,28 @@ func TestAPhoneReplacesItsOldEntry(t *testing.T) {
 	m, address := newMachine(t, rig.NewCertificate(t)), port.Reserve(t)
 	m.serve(address)
 	s := m.startInTerminal("setup", "--no-test", "--hook", "no", "--name", "mine")
-	s.answer(`Recommended is \d[\s\S]*3/4\]`, "2") // there is no systemd here
-	s.answer(`3/4\]`, "4")
-	s.answer(`address\?`, "ftp://x")
-	s.answer(`begins with wss[\s\S]*address\?`, address)
-	s.answer("phone at hand", "")
+	s.Answer(`On this computer is not available[\s\S]*Recommended is \d[\s\S]*3/4\]`, "2") // there is no systemd here
+	s.Answer(`3/4\]`, "4")
+	s.Answer(`address\?`, "ftp://x")
+	s.Answer(`begins with wss[\s\S]*address\?`, address)
+	s.Answer("phone at hand", "")
 	m.scan(s)
-	s.answer("y or n", "y")
-	s.ends(0, "Paired with mine", "Skipped").omits("On this computer").fits()
+	s.Answer("y or n", "y")
+	fits(t, s.Ends(0).Says("Paired with mine", "Skipped"))
 
 	pair := func(choice string) (key string) {
 		s := m.startInTerminal("pair")
 		p := m.scan(s)
-		s.answer("y or n", "y")
-		p.connect()
-		s.answer(`1 mine, paired[\s\S]*Enter to keep all`, "7")
-		s.answer("Type a number", choice)
-		s.ends(0, "Paired with").fits()
-		return p.client.Identity().PublicKey().Hex()
+		s.Answer("y or n", "y")
+		p.Wake()
+		s.Answer(`1 mine, paired[\s\S]*Enter to keep all`, "7")
+		s.Answer("Type a number", choice)
+		fits(t, s.Ends(0).Says("Paired with"))
+		return p.Client.Identity().PublicKey().Hex()
 	}
 	wantMine := func(key string, phones int) {
 		t.Helper()
-		list := m.start("phones", "--json").ends(0).output.String()
+		list := m.start("phones", "--json").Ends(0).Output.String()
 		if !strings.Contains(list, `"name":"mine","key":"`+key) || strings.Count(list, `"key"`) != phones {
 			t.Errorf("want %d phones, and mine with the key %s: %s", phones, key, list)
 		}
@@ -182,20 +184,18 @@ func TestAPhoneReplacesItsOldEntry(t *testing.T) {
 	pair("")
 	wantMine("", 2)
 
-	m.start("pair", "--replace", "yours").ends(1, `no phone is called "yours"`)
+	m.start("pair", "--replace", "yours").Ends(1).Says(`no phone is called "yours"`)
 	s = m.start("pair", "--yes", "--replace", "mine", "--app-url", "https://"+address+"/elsewhere/")
 	p := m.scan(s)
-	p.connect()
-	s.ends(0, "Paired with mine")
-	wantMine(p.client.Identity().PublicKey().Hex(), 2)
+	p.Wake()
+	s.Ends(0).Says("Paired with mine")
+	wantMine(p.Client.Identity().PublicKey().Hex(), 2)
 
 	// The relay and the app's address are stored.
 	s = m.start("setup", "--yes", "--add-phone")
-	s.expect("/elsewhere/#pair=")
-	if err := s.cmd.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
-	s.ends(statusInterrupted, "again to go on")
+	s.Expect("/elsewhere/#pair=")
+	s.Signal(os.Interrupt)
+	s.Ends(statusInterrupted).Says("again to go on")
 }
 
 func TestMisuse(t *testing.T) {
@@ -213,7 +213,7 @@ func TestMisuse(t *testing.T) {
 		"--region x":        "needs --on aws",
 		"--on this-computer --listen 0.0.0.0:123": "loopback",
 	} {
-		m.start(append([]string{"setup"}, strings.Fields(args)...)...).ends(2, want)
+		m.start(append([]string{"setup"}, strings.Fields(args)...)...).Ends(2).Says(want)
 	}
 	for text, want := range map[string]string{
 		"Relay.Example.org": "relay.example.org", "2001:DB8:0::1": "2001:db8::1", "wss://192.0.2.1/v1/ws": "192.0.2.1",

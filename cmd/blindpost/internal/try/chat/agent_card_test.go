@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/client/skald"
 )
 
@@ -26,9 +28,9 @@ type approval struct {
 }
 
 // pairApp pairs an app, which the person lets in. It returns the digits that the agent has shown.
-func (h *household) pairApp(agent *process, platform string) (a *app, shown string) {
+func (h *household) pairApp(agent *harness.Process, platform string) (a *app, shown string) {
 	t := h.t
-	qr, err := skald.ParsePairingQR([]byte(agent.expect(`{"v":1,`)))
+	qr, err := skald.ParsePairingQR([]byte(agent.Line(`{"v":1,`)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,10 +59,10 @@ func (h *household) pairApp(agent *process, platform string) (a *app, shown stri
 	if err != nil {
 		t.Fatal(err)
 	}
-	agent.expect("Compare these digits")
-	shown = digits.FindString(agent.expect("    "))
-	agent.enter("y")
-	agent.expect("is in.")
+	agent.Line("Compare these digits")
+	shown = digits.FindString(agent.Line("    "))
+	agent.Enter("y")
+	agent.Line("is in.")
 	ended := make(chan error)
 	go func() { ended <- a.client.Run(t.Context()) }()
 	t.Cleanup(func() { <-ended; _ = store.Close() })
@@ -104,7 +106,7 @@ func (a *app) list() []approval {
 		if err := p.Decode(&list); err != nil {
 			a.t.Fatal(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(harness.Patience):
 		a.t.Fatal("the app gets no list")
 	}
 	if list.Badge == nil || *list.Badge != len(list.Approvals) || list.Approvals == nil || list.Clarifications == nil {
@@ -127,22 +129,22 @@ func TestSkaldAppIsConfirmedByACard(t *testing.T) {
 	if shown == "" || !strings.Contains(first.Summary, shown) {
 		t.Errorf("the card says %q, the agent %q", first.Summary, shown)
 	}
-	agent.expect("should now show an approval card")
-	agent.expect(shown)
+	agent.Line("should now show an approval card")
+	agent.Line(shown)
 	phone.decide(first.RequestID, "approved")
-	agent.expect("has approved the card")
+	agent.Line("has approved the card")
 	for len(phone.list()) > 0 {
 		t.Log("The card is still there.")
 	}
 
 	t.Log("An old answer does not settle a new card, and a rejected card revokes.")
-	agent.enter("/confirm 1")
+	agent.Enter("/confirm 1")
 	second := phone.card(first)
 	phone.decide(first.RequestID, "approved")
 	phone.decide(second.RequestID, "rejected")
-	agent.expect("has rejected the card")
-	agent.expect("is out")
-	agent.printed(1, "has approved the card")
+	agent.Line("has rejected the card")
+	agent.Line("is out")
+	wantTimes(t, agent, 1, "has approved the card")
 }
 
 // The page has shown the digits while it paired.
@@ -155,6 +157,6 @@ func TestBrowserGetsNoCard(t *testing.T) {
 		t.Errorf("the page gets %+v", list)
 	}
 	page.send(kindChat, chatText{Text: "behind the request for the list"}, false)
-	agent.expect("behind the request for the list")
-	agent.printed(0, "should now show")
+	agent.Line("behind the request for the list")
+	wantTimes(t, agent, 0, "should now show")
 }

@@ -4,8 +4,11 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"blindpost/internal/harness"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/shared/client/skald"
@@ -29,146 +32,146 @@ func (h *household) flags(state string) []string {
 	return []string{"--ca", h.ca, "--state", filepath.Join(h.dir, state)}
 }
 
-func (h *household) agent(more ...string) *process {
+func (h *household) agent(more ...string) *harness.Process {
 	h.t.Helper()
 	return start(h.t, "agent", RunAgent, append(append(h.flags("agent.json"), "--relay", h.relay.url(skald.DefaultPath)), more...)...)
 }
 
-func (h *household) client(name string, more ...string) *process {
+func (h *household) client(name string, more ...string) *harness.Process {
 	h.t.Helper()
 	return start(h.t, name, RunClient, append(append(h.flags(name+".json"), "--name", name), more...)...)
 }
 
 // pair brings a client in, through questions and answers.
-func (h *household) pair(agent, client *process) {
+func (h *household) pair(agent, client *harness.Process) {
 	h.t.Helper()
-	code := agent.expect(`{"v":1,`)
-	client.expect("paste the line")
-	client.enter(code)
-	client.expect("Paired.")
-	agent.expect("wants in")
-	agent.enter("y")
-	agent.expect("is in.")
-	client.expect("Connected.")
-	client.expect("The agent is online.")
+	code := agent.Line(`{"v":1,`)
+	client.Line("paste the line")
+	client.Enter(code)
+	client.Line("Paired.")
+	agent.Line("wants in")
+	agent.Enter("y")
+	agent.Line("is in.")
+	client.Line("Connected.")
+	client.Line("The agent is online.")
 }
 
 func TestChatInBothDirections(t *testing.T) {
 	t.Parallel()
 	h := newHousehold(t)
 	agent := h.agent()
-	agent.expect("namespace  ")
-	agent.expect("Connected.")
+	agent.Line("namespace  ")
+	agent.Line("Connected.")
 	phone := h.client("phone")
 	h.pair(agent, phone)
-	agent.expect(`is called "phone"`)
+	agent.Line(`is called "phone"`)
 
-	agent.enter("the kettle is on")
-	phone.expect("agent: the kettle is on")
-	phone.enter("coming")
-	agent.expect("client 1 (phone): coming")
-	phone.enter("/live on the stairs")
-	agent.expect("client 1 (phone) (live): on the stairs")
-	phone.enter("//bin/sh")
-	agent.expect("client 1 (phone): /bin/sh")
-	phone.enter("/who")
-	if line := phone.expect("Online: "); !strings.Contains(line, "agent") || !strings.Contains(line, "you") {
+	agent.Enter("the kettle is on")
+	phone.Line("agent: the kettle is on")
+	phone.Enter("coming")
+	agent.Line("client 1 (phone): coming")
+	phone.Enter("/live on the stairs")
+	agent.Line("client 1 (phone) (live): on the stairs")
+	phone.Enter("//bin/sh")
+	agent.Line("client 1 (phone): /bin/sh")
+	phone.Enter("/who")
+	if line := phone.Line("Online: "); !strings.Contains(line, "agent") || !strings.Contains(line, "you") {
 		t.Errorf("the phone lists %q", line)
 	}
 
 	t.Log("The phone sleeps; what is sent meanwhile waits for it.")
-	phone.hangUp()
-	phone.ends(0)
-	agent.expect("Client 1 (phone) is away.")
-	agent.enter("/live are you there")
-	agent.expect("Not delivered: client 1 (phone) is not online.")
-	agent.enter("first")
-	agent.expect("the relay keeps this")
-	agent.enter("second")
-	agent.expect("the relay keeps this")
+	phone.CloseInput()
+	phone.Ends(0)
+	agent.Line("Client 1 (phone) is away.")
+	agent.Enter("/live are you there")
+	agent.Line("Not delivered: client 1 (phone) is not online.")
+	agent.Enter("first")
+	agent.Line("the relay keeps this")
+	agent.Enter("second")
+	agent.Line("the relay keeps this")
 	phone = h.client("phone")
-	phone.expect("agent: first")
-	phone.expect("agent: second")
-	agent.expect("Client 1 (phone) is online.")
+	phone.Line("agent: first")
+	phone.Line("agent: second")
+	agent.Line("Client 1 (phone) is online.")
 
 	t.Log("The agent sleeps; the same holds for it.")
-	agent.enter("/quit")
-	agent.expect("Bye.")
-	agent.ends(0)
-	phone.expect("Agent is away.")
-	phone.enter("good night")
-	phone.expect("the relay keeps this")
+	agent.Enter("/quit")
+	agent.Line("Bye.")
+	agent.Ends(0)
+	phone.Line("Agent is away.")
+	phone.Enter("good night")
+	phone.Line("the relay keeps this")
 	agent = h.agent()
-	agent.expect("paired     with 1 client")
-	agent.expect("1 of 1 client online.")
-	agent.expect(": good night")
-	agent.hasPrinted(`Client 1 is called "phone".`)
+	agent.Line("paired     with 1 client")
+	agent.Line("1 of 1 client online.")
+	agent.Line(": good night")
+	agent.Prints(regexp.QuoteMeta(`Client 1 is called "phone".`))
 
 	t.Log("The agent revokes the phone.")
-	agent.enter("/revoke 1")
-	agent.expect("Client 1 (phone) is out")
-	phone.expect("The agent has taken back its permission")
-	phone.ends(1)
-	agent.enter("anybody?")
-	agent.expect("No client is paired, so this is not sent.")
-	agent.enter("/clients")
-	agent.expect("revoked")
+	agent.Enter("/revoke 1")
+	agent.Line("Client 1 (phone) is out")
+	phone.Line("The agent has taken back its permission")
+	phone.Ends(1)
+	agent.Enter("anybody?")
+	agent.Line("No client is paired, so this is not sent.")
+	agent.Enter("/clients")
+	agent.Line("revoked")
 
 	t.Log("It can pair again.")
-	agent.enter("/pair")
-	phone = h.client("phone", "--pair", agent.expect(`{"v":1,`))
-	phone.expect("Paired.")
-	agent.expect("wants in")
-	agent.enter("/allow 1")
-	agent.expect("is in.")
-	phone.expect("Connected.")
-	agent.enter("welcome back")
-	phone.expect("agent: welcome back")
+	agent.Enter("/pair")
+	phone = h.client("phone", "--pair", agent.Line(`{"v":1,`))
+	phone.Line("Paired.")
+	agent.Line("wants in")
+	agent.Enter("/allow 1")
+	agent.Line("is in.")
+	phone.Line("Connected.")
+	agent.Enter("welcome back")
+	phone.Line("agent: welcome back")
 }
 
 func TestChatWithTwoClients(t *testing.T) {
 	t.Parallel()
 	h := newHousehold(t)
 	agent := h.agent("--yes")
-	code := agent.expect(`{"v":1,`)
+	code := agent.Line(`{"v":1,`)
 	one := h.client("one", "--pair", code)
-	agent.expect("is in.")
-	one.expect("Connected.")
+	agent.Line("is in.")
+	one.Line("Connected.")
 
 	t.Log("A code is good for one client.")
 	late := h.client("late", "--pair", code)
-	late.expect("Not paired: the pairing code was used before")
-	late.ends(1)
+	late.Line("Not paired: the pairing code was used before")
+	late.Ends(1)
 
-	agent.enter("/pair")
+	agent.Enter("/pair")
 	two := h.client("two")
-	two.expect("paste the line")
-	two.enter("no code at all")
-	two.expect("Not paired: ")
+	two.Line("paste the line")
+	two.Enter("no code at all")
+	two.Line("Not paired: ")
 	t.Log("A terminal may have broken the line when it was copied.")
-	fresh := agent.expect(`{"v":1,`)
-	two.enter(fresh[:100])
-	two.enter(fresh[100:200])
-	two.enter(fresh[200:])
-	two.expect("Paired.")
-	agent.expect("is in.")
-	two.expect("Connected.")
+	fresh := agent.Line(`{"v":1,`)
+	two.Enter(fresh[:100])
+	two.Enter(fresh[100:200])
+	two.Enter(fresh[200:])
+	two.Line("Paired.")
+	agent.Line("is in.")
+	two.Line("Connected.")
 
-	agent.expect(`is called "two"`)
-	agent.enter("to both")
-	one.expect("agent: to both")
-	two.expect("agent: to both")
-	agent.enter("/to 2 only two")
-	two.expect("agent: only two")
-	agent.enter("/to 1")
-	agent.expect("goes to client 1 (one) only")
-	agent.enter("only one")
-	one.expect("agent: only one")
-	agent.enter("/to all")
-	agent.enter("both again")
-	one.expect("agent: both again")
-	two.expect("agent: both again")
-	if strings.Contains(two.out.all(), "only one") || strings.Contains(one.out.all(), "only two") {
+	agent.Line(`is called "two"`)
+	agent.Enter("to both")
+	one.Line("agent: to both")
+	two.Line("agent: to both")
+	agent.Enter("/to 2 only two")
+	two.Line("agent: only two")
+	agent.Enter("/to 1")
+	agent.Line("goes to client 1 (one) only")
+	agent.Enter("only one")
+	one.Line("agent: only one")
+	agent.Enter("/to all")
+	agent.Enter("both again")
+	one.Line("agent: both again")
+	two.Line("agent: both again")
+	if strings.Contains(two.Output.String(), "only one") || strings.Contains(one.Output.String(), "only two") {
 		t.Error("a message reached a client that it was not for")
 	}
 
@@ -181,8 +184,8 @@ func TestChatWithTwoClients(t *testing.T) {
 		"/live":       "/live TEXT",
 		"/nonsense":   "There is no command /nonsense",
 	} {
-		agent.enter(command)
-		agent.expect(answer)
+		agent.Enter(command)
+		agent.Line(answer)
 	}
 }
 
@@ -190,15 +193,15 @@ func TestAgentTurnsAClientAway(t *testing.T) {
 	t.Parallel()
 	h := newHousehold(t)
 	agent := h.agent()
-	phone := h.client("phone", "--pair", agent.expect(`{"v":1,`))
-	phone.expect("The agent has to let this client in.")
-	agent.expect("wants in")
-	agent.enter("n")
-	agent.expect("Client 1 is turned away.")
-	agent.enter("/clients")
-	agent.expect("turned away")
-	phone.stop()
-	phone.ends(0)
+	phone := h.client("phone", "--pair", agent.Line(`{"v":1,`))
+	phone.Line("The agent has to let this client in.")
+	agent.Line("wants in")
+	agent.Enter("n")
+	agent.Line("Client 1 is turned away.")
+	agent.Enter("/clients")
+	agent.Line("turned away")
+	phone.Signal(os.Interrupt)
+	phone.Ends(0)
 }
 
 func TestChatSurvivesARestartOfTheRelay(t *testing.T) {
@@ -207,92 +210,92 @@ func TestChatSurvivesARestartOfTheRelay(t *testing.T) {
 	agent := h.agent()
 	phone := h.client("phone")
 	h.pair(agent, phone)
-	agent.expect("is called")
+	agent.Line("is called")
 	h.relay.restart(t)
-	phone.expect("Connection lost: the relay is shutting down.")
-	phone.enter("still there?")
-	phone.expect("Connected again.")
-	agent.expect("Connected again.")
-	agent.expect("client 1 (phone): still there?")
+	phone.Line("Connection lost: the relay is shutting down.")
+	phone.Enter("still there?")
+	phone.Line("Connected again.")
+	agent.Line("Connected again.")
+	agent.Line("client 1 (phone): still there?")
 }
 
 func TestChatByPipe(t *testing.T) {
 	t.Parallel()
 	h := newHousehold(t)
 	agent := h.agent("--yes", "--stay")
-	code := agent.expect(`{"v":1,`)
-	agent.hangUp()
+	code := agent.Line(`{"v":1,`)
+	agent.CloseInput()
 
 	t.Log("All input is there before the client has even paired.")
 	pipe := h.client("pipe")
-	pipe.enter(code)
-	pipe.enter("one")
-	pipe.enter("two")
-	pipe.hangUp()
-	pipe.ends(0)
-	agent.expect("client 1 (pipe): one")
-	agent.expect("client 1 (pipe): two")
+	pipe.Enter(code)
+	pipe.Enter("one")
+	pipe.Enter("two")
+	pipe.CloseInput()
+	pipe.Ends(0)
+	agent.Line("client 1 (pipe): one")
+	agent.Line("client 1 (pipe): two")
 
-	agent.stop()
-	agent.ends(0)
+	agent.Signal(os.Interrupt)
+	agent.Ends(0)
 }
 
 func TestChatThatCannotBegin(t *testing.T) {
 	t.Parallel()
 	h := newHousehold(t)
 	agent := h.agent()
-	agent.expect("Connected.")
+	agent.Line("Connected.")
 
 	second := h.agent()
-	second.expect("Another process is using this state file")
-	second.ends(1)
+	second.Line("Another process is using this state file")
+	second.Ends(1)
 
 	shared := filepath.Join(h.dir, "shared.json")
 	if err := os.WriteFile(shared, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	open := h.client("shared")
-	open.expect("has mode 0644, so others may use it; want 0600")
-	open.ends(1)
+	open.Line("has mode 0644, so others may use it; want 0600")
+	open.Ends(1)
 
 	damaged := filepath.Join(h.dir, "damaged.json")
 	if err := os.WriteFile(damaged, []byte(`{"v":1,`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	broken := h.client("damaged")
-	if line := broken.expect("Failed to load state"); !strings.Contains(line, damaged) || !strings.Contains(line, "put a copy of it back") {
+	if line := broken.Line("Failed to load state"); !strings.Contains(line, damaged) || !strings.Contains(line, "put a copy of it back") {
 		t.Errorf("a damaged state: %s", line)
 	}
-	broken.ends(1)
+	broken.Ends(1)
 
 	wrongRole := start(t, "client", RunClient, h.flags("agent.json")...)
-	wrongRole.ends(1)
+	wrongRole.Ends(1)
 
 	unpaired := h.client("unpaired")
-	unpaired.hangUp()
-	unpaired.expect("Not paired.")
-	unpaired.ends(1)
+	unpaired.CloseInput()
+	unpaired.Line("Not paired.")
+	unpaired.Ends(1)
 
 	noFile := h.client("nofile", "--pair", "@"+filepath.Join(h.dir, "none"))
-	noFile.expect("Not paired: ")
-	noFile.ends(1)
+	noFile.Line("Not paired: ")
+	noFile.Ends(1)
 
 	untrusted := start(t, "agent", RunAgent, "--relay", h.relay.url(skald.DefaultPath), "--state", filepath.Join(h.dir, "untrusted.json"))
-	untrusted.expect("certificate is not trusted")
-	untrusted.stop()
-	untrusted.ends(0)
+	untrusted.Line("certificate is not trusted")
+	untrusted.Signal(os.Interrupt)
+	untrusted.Ends(0)
 
 	t.Log("The end of the input does not hide that there is no connection.")
 	other := filepath.Join(h.dir, "other.json")
 	silent := start(t, "agent", RunAgent, "--relay", h.relay.url(skald.DefaultPath), "--state", other)
-	silent.hangUp()
-	silent.expect("certificate is not trusted")
-	silent.expect("there was no connection")
-	silent.ends(1)
+	silent.CloseInput()
+	silent.Line("certificate is not trusted")
+	silent.Line("there was no connection")
+	silent.Ends(1)
 
 	insecure := start(t, "agent", RunAgent, "--insecure", "--relay", h.relay.url(skald.DefaultPath), "--state", filepath.Join(h.dir, "insecure.json"))
-	insecure.expect("Careful, --insecure")
-	insecure.expect("Connected.")
+	insecure.Line("Careful, --insecure")
+	insecure.Line("Connected.")
 }
 
 func TestChatSaysThatAMailboxIsFull(t *testing.T) {
@@ -302,17 +305,17 @@ func TestChatSaysThatAMailboxIsFull(t *testing.T) {
 	limits.Relay.MailboxCap = 1
 	h.relay.node.SetLimits(limits)
 	agent := h.agent("--yes")
-	phone := h.client("phone", "--pair", agent.expect(`{"v":1,`))
-	agent.expect("is called")
-	phone.enter("/quit")
-	agent.expect("is away.")
-	agent.enter("one is kept")
-	agent.expect("the relay keeps this")
-	agent.enter("two is not")
-	agent.expect("Not sent to client 1 (phone): the recipient's mailbox at the relay is full")
-	agent.hangUp()
-	agent.ends(1)
-	agent.printed(1, "the relay keeps this")
+	phone := h.client("phone", "--pair", agent.Line(`{"v":1,`))
+	agent.Line("is called")
+	phone.Enter("/quit")
+	agent.Line("is away.")
+	agent.Enter("one is kept")
+	agent.Line("the relay keeps this")
+	agent.Enter("two is not")
+	agent.Line("Not sent to client 1 (phone): the recipient's mailbox at the relay is full")
+	agent.CloseInput()
+	agent.Ends(1)
+	wantTimes(t, agent, 1, "the relay keeps this")
 }
 
 func TestChatFlags(t *testing.T) {
@@ -320,21 +323,21 @@ func TestChatFlags(t *testing.T) {
 	for name, run := range commands {
 		t.Run(name, func(t *testing.T) {
 			help := start(t, name, run, "--help")
-			help.ends(0)
+			help.Ends(0)
 			for _, flag := range []string{"--ca", "--connect-timeout", "--insecure", "--state", "--stay"} {
-				help.expect(flag)
+				help.Line(flag)
 			}
 			for _, args := range [][]string{{"--nonsense"}, {"extra"}, {"--stay=perhaps"}, {"--connect-timeout=-1s"}} {
 				wrong := start(t, name, run, args...)
-				wrong.ends(2)
-				wrong.expect("--help")
+				wrong.Ends(2)
+				wrong.Line("--help")
 			}
 			badURL := start(t, name, run, "--relay", "ftp://localhost", "--state", filepath.Join(t.TempDir(), "s.json"))
-			badURL.expect("begins with wss:// or https://")
-			badURL.ends(2)
+			badURL.Line("begins with wss:// or https://")
+			badURL.Ends(2)
 			plain := start(t, name, run, "--relay", "ws://localhost:8443/v1/ws", "--state", filepath.Join(t.TempDir(), "s.json"))
-			plain.expect("over TLS only")
-			plain.ends(1)
+			plain.Line("over TLS only")
+			plain.Ends(1)
 		})
 	}
 }

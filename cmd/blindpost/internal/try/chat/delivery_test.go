@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"blindpost/internal/harness"
+
 	"google.golang.org/protobuf/proto"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -43,24 +45,24 @@ func pairedHousehold(t *testing.T) *household {
 	t.Parallel()
 	h := newHousehold(t)
 	agent := h.agent("--yes")
-	code := agent.expect(`{"v":1,`)
+	code := agent.Line(`{"v":1,`)
 	phone := h.client("phone", "--pair", code)
-	agent.expect("is called")
-	phone.hangUp()
-	phone.ends(0)
-	agent.expect("is away.")
-	agent.hangUp()
-	agent.ends(0)
+	agent.Line("is called")
+	phone.CloseInput()
+	phone.Ends(0)
+	agent.Line("is away.")
+	agent.CloseInput()
+	agent.Ends(0)
 	return h
 }
 
 // piped runs "agent" or "phone" with an input that is all there.
-func (h *household) piped(name string, input io.Reader, more ...string) *process {
+func (h *household) piped(name string, input io.Reader, more ...string) *harness.Process {
 	return h.changed(name, func(e *cli.Env) { e.Stdin = input }, more...)
 }
 
 // changed runs "agent" or "phone" with other streams.
-func (h *household) changed(name string, change func(*cli.Env), more ...string) *process {
+func (h *household) changed(name string, change func(*cli.Env), more ...string) *harness.Process {
 	run := RunClient
 	if name == "agent" {
 		run = RunAgent
@@ -81,12 +83,12 @@ func seq(n int) *strings.Reader {
 }
 
 // gets checks that a process shows the lines of seq, once each and in order.
-func (p *process) gets(n int) {
-	p.t.Helper()
-	p.expect(fmt.Sprintf("line-%d.", n))
+func gets(t *testing.T, p *harness.Process, n int) {
+	t.Helper()
+	p.Line(fmt.Sprintf("line-%d.", n))
 	want, _ := io.ReadAll(seq(n))
-	if got := strings.Join(regexp.MustCompile(`line-\d+\.\n`).FindAllString(p.out.all(), -1), ""); got != string(want) {
-		p.t.Errorf("%s does not show %d lines once each and in order", p.name, n)
+	if got := strings.Join(regexp.MustCompile(`line-\d+\.\n`).FindAllString(p.Output.String(), -1), ""); got != string(want) {
+		t.Errorf("want %d lines once each and in order from %v", n, p)
 	}
 }
 
@@ -108,10 +110,10 @@ func TestRateLimitIsWaitedOut(t *testing.T) {
 				return pass
 			})
 			sender := h.piped(from, seq(100), "--relay", url)
-			sender.ends(0)
-			sender.printed(1, "The relay limits messages per minute.")
-			sender.printed(100, "the relay keeps this")
-			h.changed(to, func(*cli.Env) {}).gets(100)
+			sender.Ends(0)
+			wantTimes(t, sender, 1, "The relay limits messages per minute.")
+			wantTimes(t, sender, 100, "the relay keeps this")
+			gets(t, h.changed(to, func(*cli.Env) {}), 100)
 		})
 	}
 }
@@ -121,8 +123,8 @@ func TestLongInputIsReadAsItIsAccepted(t *testing.T) {
 	h := pairedHousehold(t)
 	h.limit(func(l *relay.Limits) { l.MessagesPerMinute, l.MailboxCap = 0, lines })
 	agent := h.piped("agent", seq(lines))
-	agent.ends(0)
-	agent.printed(lines, "the relay keeps this")
+	agent.Ends(0)
+	wantTimes(t, agent, lines, "the relay keeps this")
 }
 
 type countingReader struct {
@@ -143,10 +145,10 @@ func TestUnreachableRelay(t *testing.T) {
 		for lines, held := range map[int]int{3: 3, 50_000: 200} {
 			input := &countingReader{Reader: seq(lines)}
 			p := h.piped(name, input, "--connect-timeout", "50ms")
-			p.expect("Waiting up to 50ms")
-			p.expect("Giving up after 50ms without the relay: ")
-			p.expect(fmt.Sprintf("Not sent, because there was no connection: %d lines.", held))
-			p.ends(1)
+			p.Line("Waiting up to 50ms")
+			p.Line("Giving up after 50ms without the relay: ")
+			p.Line(fmt.Sprintf("Not sent, because there was no connection: %d lines.", held))
+			p.Ends(1)
 			if read := input.read.Load(); read > 32<<10 {
 				t.Errorf("%s has read %d bytes that it cannot send", name, read)
 			}
@@ -166,9 +168,9 @@ func TestRelayThatNeverAnswers(t *testing.T) {
 		return pass
 	})
 	agent := h.piped("agent", seq(2), "--relay", url, "--connect-timeout", "50ms")
-	agent.ends(1)
-	agent.printed(1, "perhaps lost: 2 messages")
-	agent.printed(0, "keeps this")
+	agent.Ends(1)
+	wantTimes(t, agent, 1, "perhaps lost: 2 messages")
+	wantTimes(t, agent, 0, "keeps this")
 }
 
 func TestLinesThatAreNotSentFail(t *testing.T) {
@@ -187,28 +189,28 @@ func TestLinesThatAreNotSentFail(t *testing.T) {
 		{"agent", strings.NewReader("/to 1 hello\n"), "gets nothing"},
 	} {
 		p := h.piped(c.name, c.input)
-		p.expect(c.want)
-		p.ends(1)
+		p.Line(c.want)
+		p.Ends(1)
 	}
 }
 
 func TestPipedQuitWaitsForEarlierLines(t *testing.T) {
 	h := pairedHousehold(t)
 	agent := h.piped("agent", io.MultiReader(seq(3), strings.NewReader("/quit\nnever\n")), "--stay")
-	agent.ends(0)
-	agent.printed(3, "the relay keeps this")
+	agent.Ends(0)
+	wantTimes(t, agent, 3, "the relay keeps this")
 }
 
 func TestPipedLineWhileAQuestionIsOpen(t *testing.T) {
 	t.Parallel()
 	h := newHousehold(t)
 	agent := h.agent()
-	h.client("phone", "--pair", agent.expect(`{"v":1,`))
-	agent.expect("y or n?")
-	agent.enter("the disk is full")
-	agent.expect("sent to nobody")
-	agent.hangUp()
-	agent.ends(1)
+	h.client("phone", "--pair", agent.Line(`{"v":1,`))
+	agent.Line("y or n?")
+	agent.Enter("the disk is full")
+	agent.Line("sent to nobody")
+	agent.CloseInput()
+	agent.Ends(1)
 }
 
 func TestRelayWithoutAcknowledgements(t *testing.T) {
@@ -216,42 +218,42 @@ func TestRelayWithoutAcknowledgements(t *testing.T) {
 	h.limit(func(l *relay.Limits) { l.MailboxCap = 4 })
 	url := h.proxy(withoutAcks)
 	agent := h.piped("agent", seq(3), "--relay", url)
-	agent.expect("3 messages sent, unconfirmed")
-	agent.ends(0)
-	agent.printed(0, "keeps this")
+	agent.Line("3 messages sent, unconfirmed")
+	agent.Ends(0)
+	wantTimes(t, agent, 0, "keeps this")
 
 	agent = h.piped("agent", strings.NewReader("room for this\nnot for this\n"), "--relay", url)
-	agent.expect("mailbox at the relay is full")
-	agent.ends(1)
+	agent.Line("mailbox at the relay is full")
+	agent.Ends(1)
 
 	phone := h.client("phone", "--relay", url)
-	phone.gets(3)
-	phone.enter("thanks")
-	phone.hangUp()
-	phone.expect("1 message sent, unconfirmed")
-	phone.ends(0)
-	phone.printed(0, "keeps")
+	gets(t, phone, 3)
+	phone.Enter("thanks")
+	phone.CloseInput()
+	phone.Line("1 message sent, unconfirmed")
+	phone.Ends(0)
+	wantTimes(t, phone, 0, "keeps")
 }
 
 func TestRelaysReasonIsShown(t *testing.T) {
 	h := pairedHousehold(t)
 	h.limit(func(l *relay.Limits) { l.Admission.Modes, l.Quota = "ask", "messages-per-day=3" })
 	stranger := h.piped("agent", seq(0), h.flags("stranger.json")...)
-	stranger.expect("has not admitted this namespace yet")
-	stranger.ends(1)
+	stranger.Line("has not admitted this namespace yet")
+	stranger.Ends(1)
 
 	agent := h.piped("agent", seq(5))
-	agent.expect("the quota messages-per-day is used up")
-	agent.ends(1)
+	agent.Line("the quota messages-per-day is used up")
+	agent.Ends(1)
 
-	namespace := regexp.MustCompile(`[0-9a-f]{64}`).FindString(agent.out.all())
+	namespace := regexp.MustCompile(`[0-9a-f]{64}`).FindString(agent.Output.String())
 	if err := h.relay.node.Relay.Suspend(t.Context(), "skald/"+namespace, true); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"agent", "phone"} {
 		p := h.piped(name, seq(0))
-		p.expect("has suspended this namespace")
-		p.ends(1)
+		p.Line("has suspended this namespace")
+		p.Ends(1)
 	}
 }
 
@@ -262,27 +264,27 @@ func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 func TestMessageThatWasNotWrittenComesAgain(t *testing.T) {
 	h := pairedHousehold(t)
-	h.piped("agent", seq(3)).ends(0)
+	h.piped("agent", seq(3)).Ends(0)
 	phone := h.changed("phone", func(e *cli.Env) { e.Stdout = fullDisk{} })
-	phone.expect("the output cannot be written")
-	phone.ends(1)
-	h.client("phone").gets(3)
+	phone.Line("the output cannot be written")
+	phone.Ends(1)
+	gets(t, h.client("phone"), 3)
 }
 
 func TestReplayAfterALostAcknowledgementIsNoAlarm(t *testing.T) {
 	h := pairedHousehold(t)
-	h.piped("agent", seq(3)).ends(0)
+	h.piped("agent", seq(3)).Ends(0)
 	phone := h.client("phone", "--relay", h.proxy(func(f *skaldpb.RelayFrame) verdict {
 		if f.Ack = 0; proto.Size(f) == 0 {
 			return drop
 		}
 		return pass
 	}))
-	phone.gets(3)
-	phone.hangUp()
-	phone.ends(0)
+	gets(t, phone, 3)
+	phone.CloseInput()
+	phone.Ends(0)
 
-	h.piped("agent", strings.NewReader("news\n")).ends(0)
+	h.piped("agent", strings.NewReader("news\n")).Ends(0)
 	var delivered atomic.Int64
 	phone = h.client("phone", "--relay", h.proxy(func(f *skaldpb.RelayFrame) verdict {
 		if f.GetMessage() != nil {
@@ -290,12 +292,12 @@ func TestReplayAfterALostAcknowledgementIsNoAlarm(t *testing.T) {
 		}
 		return pass
 	}))
-	phone.expect("agent: news")
+	phone.Line("agent: news")
 	if n := delivered.Load(); n != 4 {
 		t.Errorf("the relay has delivered %d messages, want three replays and a new one", n)
 	}
-	phone.printed(0, "line-")
-	phone.printed(0, "refused")
+	wantTimes(t, phone, 0, "line-")
+	wantTimes(t, phone, 0, "refused")
 }
 
 func TestPairingWhoseAnswerIsLost(t *testing.T) {
@@ -309,10 +311,10 @@ func TestPairingWhoseAnswerIsLost(t *testing.T) {
 		}
 		return v
 	})
-	phone := h.client("phone", "--relay", url, "--pair", agent.expect(`{"v":1,`))
-	phone.expect("Not sure yet")
-	agent.expect("y or n?")
-	agent.enter("y")
-	phone.expect("Paired.")
-	agent.expect(`is called "phone"`)
+	phone := h.client("phone", "--relay", url, "--pair", agent.Line(`{"v":1,`))
+	phone.Line("Not sure yet")
+	agent.Line("y or n?")
+	agent.Enter("y")
+	phone.Line("Paired.")
+	agent.Line(`is called "phone"`)
 }

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/client/skald"
 	"blindpost/shared/proof/seeds"
 	"blindpost/shared/proof/skald/hostile"
@@ -64,7 +66,7 @@ func newHostileHousehold(t *testing.T, seed uint64) *hostileHousehold {
 	return h
 }
 
-func (h *hostileHousehold) begin(name string) *process {
+func (h *hostileHousehold) begin(name string) *harness.Process {
 	if name == "agent" {
 		return start(h.t, name, RunAgent, append(h.flags("agent.json"), "--relay", h.url)...)
 	}
@@ -74,29 +76,29 @@ func (h *hostileHousehold) begin(name string) *process {
 var digits = regexp.MustCompile(`\d{5}( \d{5}){5}`)
 
 // bothDigits waits for what both ends show to be compared.
-func bothDigits(agent, phone *process) (here, there string) {
-	agent.expect("Compare these digits")
-	here = digits.FindString(agent.expect("    "))
-	there = digits.FindString(phone.expect("  digits "))
+func (h *hostileHousehold) bothDigits(agent, phone *harness.Process) (here, there string) {
+	agent.Line("Compare these digits")
+	here = digits.FindString(agent.Line("    "))
+	there = digits.FindString(phone.Line("  digits "))
 	if here == "" || there == "" {
-		agent.t.Fatalf("the digits are %q and %q", here, there)
+		h.t.Fatalf("the digits are %q and %q", here, there)
 	}
 	return here, there
 }
 
 // join pairs the phone. The person says yes only to the same digits.
-func (h *hostileHousehold) join(agent, phone *process) (same bool) {
+func (h *hostileHousehold) join(agent, phone *harness.Process) (same bool) {
 	h.t.Helper()
-	code := agent.expect(`{"v":1,`)
+	code := agent.Line(`{"v":1,`)
 	qr, err := skald.ParsePairingQR([]byte(code))
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	h.lies.Learn(qr)
-	phone.expect("paste the line")
-	phone.enter(code)
-	phone.expect("Paired.")
-	here, there := bothDigits(agent, phone)
+	phone.Line("paste the line")
+	phone.Enter(code)
+	phone.Line("Paired.")
+	here, there := h.bothDigits(agent, phone)
 	return here == there
 }
 
@@ -110,30 +112,30 @@ func TestCommandsShowThatTheRelaySwapsKeys(t *testing.T) {
 	if h.join(agent, phone) {
 		t.Error("both show the same digits")
 	}
-	agent.enter("n")
-	agent.expect("is turned away")
-	phone.stop()
-	phone.ends(0)
+	agent.Enter("n")
+	agent.Line("is turned away")
+	phone.Signal(os.Interrupt)
+	phone.Ends(0)
 
 	t.Log("Without that, they are the same, also for the phone that was turned away.")
 	h.lies.SwapKeys(false)
-	agent.enter("/pair")
-	code := agent.expect(`{"v":1,`)
+	agent.Enter("/pair")
+	code := agent.Line(`{"v":1,`)
 	phone = start(t, "phone", RunClient, append(h.flags("phone.json"), "--pair", code)...)
-	here, there := bothDigits(agent, phone)
+	here, there := h.bothDigits(agent, phone)
 	if there != here {
 		t.Errorf("the digits are %q and %q", there, here)
 	}
-	agent.enter("y")
-	agent.expect("is in.")
-	agent.enter("/digits 1")
-	agent.expect(here)
-	agent.enter("/revoke 1")
-	agent.expect("is out")
-	agent.enter("/forget 1")
-	agent.expect("is forgotten")
-	agent.enter("/clients")
-	agent.expect("No client has paired yet")
+	agent.Enter("y")
+	agent.Line("is in.")
+	agent.Enter("/digits 1")
+	agent.Line(here)
+	agent.Enter("/revoke 1")
+	agent.Line("is out")
+	agent.Enter("/forget 1")
+	agent.Line("is forgotten")
+	agent.Enter("/clients")
+	agent.Line("No client has paired yet")
 }
 
 // A relay that reports the true keys first, and its own while the person compares, gets no yes
@@ -145,18 +147,17 @@ func TestSwapWhileThePersonCompares(t *testing.T) {
 	if !h.join(agent, phone) {
 		t.Fatal("an honest relay, and other digits")
 	}
-	phone.out.rewind(0)
-	there := digits.FindString(phone.expect("  digits "))
+	there := digits.FindString(phone.Prints(` digits .*\n`))
 	h.lies.SwapLater()
-	agent.expect("other keys for client 1")
-	agent.enter("y")
-	agent.expect("not the digits")
-	agent.enter("/allow 1")
-	agent.expect("Type all 30 digits")
-	agent.enter(there)
-	agent.expect("not the digits")
-	agent.enter("n")
-	agent.expect("is turned away")
+	agent.Line("other keys for client 1")
+	agent.Enter("y")
+	agent.Line("not the digits")
+	agent.Enter("/allow 1")
+	agent.Line("Type all 30 digits")
+	agent.Enter(there)
+	agent.Line("not the digits")
+	agent.Enter("n")
+	agent.Line("is turned away")
 }
 
 // The commands talk over a relay that lies. What they show was sent by the other side, and
@@ -173,33 +174,33 @@ func TestCommandsAndAHostileRelay(t *testing.T) {
 
 func talkOverLies(t *testing.T, seed uint64) {
 	h := newHostileHousehold(t, seed)
-	ends := map[string]*process{"agent": h.begin("agent"), "phone": h.begin("phone")}
+	ends := map[string]*harness.Process{"agent": h.begin("agent"), "phone": h.begin("phone")}
 	if !h.join(ends["agent"], ends["phone"]) {
 		t.Fatal("an honest relay, and other digits")
 	}
-	ends["agent"].enter("y")
-	ends["agent"].expect("is in.")
-	ends["phone"].expect("Connected.")
+	ends["agent"].Enter("y")
+	ends["agent"].Line("is in.")
+	ends["phone"].Line("Connected.")
 	for name, other := range map[string]string{"agent": "phone", "phone": "agent"} {
 		line := fmt.Sprintf("%s %s-1000.", h.marker, name)
-		ends[name].enter(line)
-		ends[other].expect(line)
+		ends[name].Enter(line)
+		ends[other].Line(line)
 	}
 	h.lies.SetMalice(0.2)
 	shown := map[string]*strings.Builder{"agent": {}, "phone": {}}
 	for n := range 60 {
 		name := []string{"agent", "phone"}[h.rng.IntN(2)]
 		p := ends[name]
-		select {
-		case <-p.done:
+		if p.Ended() {
 			// It has given up: the relay says that it was replaced or revoked.
-			shown[name].WriteString(p.out.all())
+			shown[name].WriteString(p.Output.String())
 			ends[name] = h.begin(name)
 			continue
-		default:
 		}
 		before := h.lies.Steps()
-		p.enter(fmt.Sprintf("%s %s-%d.", h.marker, name, n))
+		if _, err := fmt.Fprintf(p, "%s %s-%d.\n", h.marker, name, n); err != nil {
+			continue // it has given up just now
+		}
 		for range h.rng.IntN(4) {
 			h.lies.Mischief()
 		}
@@ -207,9 +208,9 @@ func talkOverLies(t *testing.T, seed uint64) {
 	}
 	h.lies.SetMalice(0)
 	for name, p := range ends {
-		p.stop()
-		<-p.done
-		shown[name].WriteString(p.out.all())
+		p.Signal(os.Interrupt)
+		p.Wait()
+		shown[name].WriteString(p.Output.String())
 	}
 	for _, broken := range h.lies.Broken() {
 		t.Error(broken)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/client/skald"
 	"blindpost/shared/relay"
 )
@@ -34,7 +36,7 @@ func TestNotifyExample(t *testing.T) {
 		{[]string{url, state}, "no room\n", "queue_full", 1},
 		{[]string{plain, state}, "no room\n", "queue_full", 1},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 		cmd := exec.CommandContext(ctx, binary, c.args...)
 		cmd.Env, cmd.Stdin = append(os.Environ(), "SSL_CERT_FILE="+h.ca), strings.NewReader(c.input)
 		out, err := cmd.CombinedOutput()
@@ -43,5 +45,5 @@ func TestNotifyExample(t *testing.T) {
 			t.Errorf("notify %q with %q: %v: %s; want status %d and %q", c.args, c.input, err, out, c.status, c.want)
 		}
 	}
-	h.client("phone").gets(3)
+	gets(t, h.client("phone"), 3)
 }

@@ -8,6 +8,8 @@ import (
 	"net"
 	"testing"
 
+	"blindpost/internal/harness"
+
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/proof/port"
 	"blindpost/shared/proof/rig"
@@ -56,7 +58,7 @@ func (r *localRelay) stop(t *testing.T) {
 	if r.node == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
 	defer cancel()
 	if err := errors.Join(r.node.Shutdown(ctx, 0), <-r.served); err != nil {
 		t.Errorf("failed to stop the relay: %v", err)
