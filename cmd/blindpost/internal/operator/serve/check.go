@@ -118,6 +118,7 @@ func (c *checked) checkFiles(ctx context.Context, v settings.Values) error {
 			c.Files = append(c.Files, s.Name)
 		}
 	}
+	c.Warnings = append(c.Warnings, serviceWarnings(v, c.Files)...)
 	return errors.Join(errs...)
 }
 

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -49,7 +50,12 @@ func RunHealth(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return cli.UsageStatus(e, "health", err)
 	}
-	warnings, err := askHealth(ctx, v)
+	var warnings []string
+	if len(own) == 0 && len(v.Told(settings.Binary)) == 0 {
+		warnings, err = askHealthOrInstalled(ctx, e, v, installedSettings)
+	} else {
+		warnings, err = askHealth(ctx, v)
+	}
 	if len(own) < len(args) {
 		h := health{Ready: err == nil, Warnings: append([]string{}, warnings...)}
 		if err != nil {
@@ -66,6 +72,19 @@ func RunHealth(ctx context.Context, e cli.Env, args []string) int {
 		return cli.Fail(e, "health", err)
 	}
 	return 0
+}
+
+// askHealthOrInstalled is askHealth, which goes on to the relay of a settings file if nothing listens at the address of v.
+func askHealthOrInstalled(ctx context.Context, e cli.Env, v settings.Values, file string) ([]string, error) {
+	warnings, err := askHealth(ctx, v)
+	if !dial.Is(err, syscall.ECONNREFUSED) {
+		return warnings, err
+	}
+	installed, found, fileErr := installedRelay(e, v, file)
+	if !found {
+		return nil, errors.Join(err, fileErr)
+	}
+	return askHealth(ctx, installed)
 }
 
 // askHealth returns an error if the relay is not ready, and else what is wrong with its certificates.
