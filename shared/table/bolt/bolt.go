@@ -33,6 +33,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,7 +63,7 @@ type Options struct {
 	Decoded *table.Decoded
 	// Log gets a sentence when something was repaired; nothing is logged if nil.
 	Log *slog.Logger
-	// MaxBytes is the largest size of the file; 0: no limit. See [Table.Room].
+	// MaxBytes is the largest size of the file; 0: no limit. With 32 bits it is at most 1 GiB. See [Table.Room].
 	MaxBytes int64
 	// Account, if set, hears by how many bytes the items of a partition have grown: from Open all
 	// that is there, and then what each commit changes. The writer calls it, so it must not wait.
@@ -133,6 +134,7 @@ func openFile(path string, o Options, names renamer) (*Table, error) {
 	if o.LockTimeout == 0 {
 		o.LockTimeout = defaultLockTimeout
 	}
+	o.MaxBytes = mappable(o.MaxBytes, strconv.IntSize)
 	path, err := ownFile(path, o.Log)
 	if err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)

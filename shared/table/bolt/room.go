@@ -40,6 +40,16 @@ const (
 	growSteps, largestStep = 64, 16 << 20
 )
 
+// mappable lowers a ceiling to what a process with addresses of so many bits can map. bbolt maps the whole
+// file in one piece, and its next size after 1 GiB does not fit among 32-bit addresses.
+func mappable(ceiling int64, bits int) int64 {
+	const most = 1 << 30
+	if bits == 32 && (ceiling == 0 || ceiling > most) {
+		return most
+	}
+	return ceiling
+}
+
 // Room is how many bytes of the file are in use, and how many may be: its ceiling, less what is
 // kept free. What has been deleted is room for what comes. Both are 0 without a ceiling.
 func (t *Table) Room() (used, usable int64) {

@@ -119,3 +119,21 @@ func TestAccount(t *testing.T) {
 		t.Errorf("it was told %v, and what is there is %v", before, held)
 	}
 }
+
+// Half of a free disk, the default ceiling, is more than an int of 32 bits holds.
+func TestCeilingFitsTheAddresses(t *testing.T) {
+	for _, tt := range []struct {
+		bits          int
+		ceiling, want int64
+	}{
+		{32, 0, 1 << 30},
+		{32, 16 << 20, 16 << 20},
+		{32, 4<<30 + 4096, 1 << 30},
+		{64, 0, 0},
+		{64, 64 << 30, 64 << 30},
+	} {
+		if got := mappable(tt.ceiling, tt.bits); got != tt.want {
+			t.Errorf("with %d bits a ceiling of %d becomes %d, want %d", tt.bits, tt.ceiling, got, tt.want)
+		}
+	}
+}
