@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -108,7 +109,7 @@ type NewAlarm struct {
 
 // Body returns that of the payload "alarm".
 func (a NewAlarm) Body() any {
-	n := Notification{Title: "Silent: " + a.Name, Body: a.Text, Source: a.Source, Priority: PriorityHigh}
+	n := Notification{Title: "Silent: " + strings.TrimSpace(a.Name), Body: a.Text, Source: a.Source, Priority: PriorityHigh}
 	return alarmBody{Notification: n, Name: a.Name, WithinMs: a.Within.Milliseconds()}
 }
 

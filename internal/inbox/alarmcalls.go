@@ -54,6 +54,9 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 				return err
 			}
 		}
+		if err := s.checkBridgeHasRoom(ctx, t, next.Name); err != nil {
+			return err
+		}
 		last, exists := s.alarms.lookUp(next.Name)
 		if next.unlessWatching && last.IsWatching() {
 			kept = last
@@ -116,7 +119,7 @@ func warnOfSilentPhones(phones []Key, r Report, o Options) {
 // tellBack notifies the phones that a silence is over, and reports whether the relay has accepted that.
 func (s *Service) tellBack(ctx context.Context, c CheckIn, a Alarm, o Options) bool {
 	id := sha256.Sum256(fmt.Appendf(nil, "%d %s", a.Silence.ID, c.Name))
-	n := Notification{Title: "Back: " + c.Name, Body: "It was silent for " + ShortDuration(a.Silence.Length.Round(time.Minute)) + ".", Source: c.Source}
+	n := Notification{Title: "Back: " + strings.TrimSpace(c.Name), Body: "It was silent for " + ShortDuration(a.Silence.Length.Round(time.Minute)) + ".", Source: c.Source}
 	end := alarmEnd{Alarm: c.Name, End: alarmBack}
 	err := s.Notify(ctx, n, Options{Phones: a.Phones, ConnectTimeout: o.ConnectTimeout, ID: fmt.Sprintf("%x", id[:12]), alarmEnd: end})
 	if err != nil {
@@ -139,7 +142,7 @@ func (s *Service) tellCancelled(ctx context.Context, name string, o Options) {
 	if len(tell.Phones) == 0 {
 		return
 	}
-	n := Notification{Title: "Cancelled: " + name, Body: "The alarm is not set any more."}
+	n := Notification{Title: "Cancelled: " + strings.TrimSpace(name), Body: "The alarm is not set any more."}
 	if err := s.Notify(ctx, n, tell); err != nil {
 		o.warn(Warning{Problem: NotToldCancelled, Reason: err.Error()})
 	}

@@ -150,7 +150,7 @@ func listAlarms(kept []daemon.Alarm) []listedAlarm {
 	all := []listedAlarm{}
 	for _, a := range kept {
 		all = append(all, listedAlarm{
-			Name:      a.Name,
+			Name:      strings.TrimSpace(a.Name),
 			Within:    int64(a.Within / time.Second),
 			LastHeard: a.LastHeard.UTC().Round(time.Second),
 			Rung:      a.Rung,

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"blindpost/internal/harness"
+
+	"blindpost/internal/inbox"
 )
 
 // The relay has its default limits. The inbox's simulation checks the times.
@@ -76,4 +78,35 @@ func TestABridgeWithASecretKeepsItsOutboxInItsVolume(t *testing.T) {
 		t.Errorf("the phone has %+v", got)
 	}
 	second.start("bridge", "--check", "--listen", address).Ends(0)
+}
+
+func TestBridgesTogetherTakeHalfOfTheAlarms(t *testing.T) {
+	t.Parallel()
+	c := computerAt(t, unlimitedRelay(t))
+	c.pair("phone")
+	_, first, token := c.bridge("--rate=100")
+	_, second, _ := c.bridge("--rate=100")
+	send := func(method string, number int) int {
+		url := fmt.Sprintf("http://%s/home/%d?in=1h&auth=%s", []string{first, second}[number%2], number, token)
+		response := must(http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), method, url, nil))))
+		_ = response.Body.Close()
+		return response.StatusCode
+	}
+	statuses := make([]int, inbox.MaxBridged+10)
+	var publishers sync.WaitGroup
+	for i := range statuses {
+		publishers.Go(func() { statuses[i] = send(http.MethodPost, i) })
+	}
+	publishers.Wait()
+	list := c.start("expect", "--list").Ends(0).Stdout.String()
+	if strings.Count(list, "(bridge)") != inbox.MaxBridged || strings.Count(fmt.Sprint(statuses), "200") != inbox.MaxBridged {
+		t.Fatalf("the statuses are %v, and the alarms:\n%s", statuses, list)
+	}
+
+	c.start("expect", "own", "--within=1h").Ends(0)
+	set, refused := slices.Index(statuses, http.StatusOK), slices.Index(statuses, http.StatusTooManyRequests)
+	got := []int{send(http.MethodPost, set), send(http.MethodPost, refused), send(http.MethodDelete, set), send(http.MethodPost, refused)}
+	if !slices.Equal(got, []int{200, 429, 200, 200}) {
+		t.Errorf("a renewal, a new alarm, a delete and a new alarm give %v", got)
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"blindpost/internal/harness"
 
@@ -64,6 +65,10 @@ func TestClientsOfNtfy(t *testing.T) {
 lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags: db1", Priority: "high", URL: "https://example.org/"}).Prints(`"event":"message"`)
 	publish(`echo log | ntfy publish --user any:$token --priority min --sequence-id copy --file - $topic`, n{Source: "nas", Title: "desk", Body: "log", Priority: "low", Replace: "nas/copy"})
 	c.shell(*ntfyTools+`/ntfy publish --token $token --delay 1h $topic later`).Ends(1, "does not support delays")
+	c.shell(*ntfyTools + `/ntfy publish --token $token --delay '2 hours' --sequence-id router $topic silent`).Ends(0)
+	c.shell(`blindpost expect --list`).Ends(0).Prints(`nas/router \(bridge\): last heard .* after 2h of silence`)
+	c.shell(`curl -fsS --noproxy '*' -X DELETE -u :$token $topic/router`).Ends(0).Prints(`"event":"message_delete"`)
+	c.shell(`blindpost expect --list`).Ends(0, "no alarms")
 	c.shell(*ntfyTools+`/ntfy publish $topic forged`).Ends(1, "unauthorized")
 
 	publish(recipe(t, "Apprise"), n{Source: "nas", Title: "Backup", Body: "It took 4 minutes", Priority: "low"})
@@ -75,13 +80,32 @@ lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags:
 		t.Errorf("the phone has %+v", got)
 	}
 
-	config := filepath.Join(t.TempDir(), "alertmanager.yml")
-	route := "route: {receiver: phone, group_wait: 0s}\n"
-	ok(t, os.WriteFile(config, []byte(route+strings.ReplaceAll(recipe(t, "Alertmanager and Grafana"), "TOKEN", token)), 0o600))
-	alertmanager := c.shell("exec prometheus-alertmanager --storage.path=. --cluster.listen-address= --web.listen-address=127.0.0.1:9093 --config.file=" + config)
-	alertmanager.Prints("Listening on")
-	publish(`amtool --alertmanager.url=http://127.0.0.1:9093 alert add DiskFull severity=critical instance=nas '--annotation=summary="The disk is full"'`,
+	startAlertmanager := func(config string) *harness.Process {
+		dir := t.TempDir()
+		ok(t, os.WriteFile(filepath.Join(dir, "config.yml"), []byte(strings.ReplaceAll(config, "TOKEN", token)), 0o600))
+		p := c.shell("cd " + dir + " && exec prometheus-alertmanager --storage.path=. --cluster.listen-address= --web.listen-address=127.0.0.1:9093 --config.file=config.yml")
+		p.Prints("Listening on")
+		return p
+	}
+	const addAlert = "amtool --alertmanager.url=http://127.0.0.1:9093 alert add "
+	alertmanager := startAlertmanager("route: {receiver: phone, group_wait: 0s}\n" + recipe(t, "Alertmanager and Grafana"))
+	publish(addAlert+`DiskFull severity=critical instance=nas '--annotation=summary="The disk is full"'`,
 		n{Source: "alerts", Title: "Firing: DiskFull", Body: "The disk is full\nOn nas", Priority: "high"})
+	alertmanager.Signal(os.Interrupt)
+	alertmanager.Wait()
+
+	// The recipe, with seconds for its minutes. The alert is renewed for as long as it fires.
+	startAlertmanager(strings.ReplaceAll(recipe(t, "Prometheus's Watchdog"), "interval: 1m", "interval: 1s"))
+	c.shell(addAlert + "Watchdog").Ends(0)
+	heard := map[string]bool{}
+	harness.Eventually(t, "two check-ins of Alertmanager", func() bool {
+		time.Sleep(time.Second) // a list counts against the relay's rate limit
+		list := c.shell("blindpost expect --list --json").Ends(0).Stdout.String()
+		if strings.Contains(list, `"name":"alerts/watchdog (bridge)","within_seconds":300`) {
+			heard[list] = true
+		}
+		return len(heard) == 2
+	})
 	bridge.Signal(os.Interrupt)
 	t.Log(&bridge.Ends(0).Stderr)
 }

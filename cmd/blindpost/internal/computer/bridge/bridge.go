@@ -1,7 +1,8 @@
 // Package bridge is `blindpost bridge`: a server on the user's machine that takes the requests of ntfy's publish API
 // (https://docs.ntfy.sh/publish/), and sends them to the paired phones as end-to-end encrypted notifications.
 //
-// Every request needs the token, and all that the token allows is to notify. The log has no topic and no text.
+// Every request needs the token, and all that the token allows is to notify, at once or by an alarm of the bridge's own.
+// The log has no topic and no text.
 package bridge
 
 import (
@@ -125,6 +126,17 @@ func (c *command) notify(ctx context.Context, n inbox.Notification, o daemon.Opt
 	return receipt, askcmd.SuggestQueue(err, o)
 }
 
+// phonesAlarms sets alarms for the phones of --phone.
+type phonesAlarms struct {
+	daemon.Client
+	phones []string
+}
+
+func (a phonesAlarms) CheckInBridged(ctx context.Context, in inbox.CheckIn, o daemon.Options) error {
+	o.Phones = a.phones
+	return a.Client.CheckInBridged(ctx, in, o)
+}
+
 // resumeEvery is how soon the outbox is taken up again after its background process has ended.
 const resumeEvery = time.Minute
 
@@ -188,6 +200,7 @@ func (c *command) serve(ctx context.Context, token string) error {
 	}
 	go c.resumeOutbox(ctx)
 	handler := newHandler(token, c.perMinute, c.notify, c.Note)
+	handler.alarms = phonesAlarms{c.Client(), c.phones}
 	handler.ready = func(ctx context.Context) error { return c.client().CheckReady(ctx, c.phones, connectTime) }
 	server := newServer(handler)
 	server.ErrorLog = log.New(c.Env.Stderr, c.Name()+": ", 0)

@@ -28,6 +28,7 @@ const testToken = "tk_a?a>a?a>a?a>a?a>a" // its base64 differs between the alpha
 type bench struct {
 	*handler
 	sent []inbox.Notification
+	kept keptAlarms
 	log  strings.Builder
 }
 
@@ -38,6 +39,8 @@ func newBench(perMinute int) *bench {
 		b.sent = append(b.sent, n)
 		return receipt, err
 	}, func(format string, args ...any) { fmt.Fprintf(&b.log, format+"\n", args...) })
+	b.kept = keptAlarms{}
+	b.alarms = b.kept
 	return b
 }
 

@@ -23,6 +23,8 @@ func unsupported(what string) *refusal {
 // The codes of ntfy.
 const (
 	codeDelay        = 40004
+	codeShortDelay   = 40005
+	codeLongDelay    = 40006
 	codePriority     = 40007
 	codeTopic        = 40009
 	codeAttachment   = 40014

@@ -26,24 +26,39 @@ const retryAfter = 30
 type notifier func(context.Context, inbox.Notification, daemon.Options) (daemon.Receipt, error)
 
 type handler struct {
-	token   string
-	limiter *rate.Limiter
-	budget  *budget
-	send    notifier
+	token string
+	// Check-ins have a limit of their own, so that a burst of messages causes no false alarm.
+	limiter, alarmLimiter *rate.Limiter
+	budget                *budget
+	send                  notifier
+	alarms                alarmKeeper
 	// ready returns why nothing can be delivered.
 	ready func(context.Context) error
 	logf  func(format string, args ...any)
 	// Anybody on the machine can send requests without the token, so few of them are logged.
 	logUnauthorized rate.Sometimes
+	logCheckIn      rate.Sometimes
 }
 
-// newHandler limits no rate if perMinute is 0.
 func newHandler(token string, perMinute int, send notifier, logf func(string, ...any)) *handler {
-	limiter := rate.NewLimiter(rate.Inf, 0)
-	if perMinute > 0 {
-		limiter = rate.NewLimiter(rate.Limit(perMinute)/60, perMinute)
+	return &handler{
+		token:           token,
+		limiter:         newLimiter(perMinute),
+		alarmLimiter:    newLimiter(perMinute),
+		budget:          newBudget(),
+		send:            send,
+		logf:            logf,
+		logUnauthorized: rate.Sometimes{Interval: time.Minute},
+		logCheckIn:      rate.Sometimes{Interval: time.Hour},
 	}
-	return &handler{token: token, limiter: limiter, budget: newBudget(), send: send, logf: logf, logUnauthorized: rate.Sometimes{Interval: time.Minute}}
+}
+
+// newLimiter limits no rate if perMinute is 0.
+func newLimiter(perMinute int) *rate.Limiter {
+	if perMinute == 0 {
+		return rate.NewLimiter(rate.Inf, 0)
+	}
+	return rate.NewLimiter(rate.Limit(perMinute)/60, perMinute)
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -61,6 +76,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		w.WriteHeader(refused.HTTP)
 		answer = refused
+	}
+	if answer == nil {
+		w.WriteHeader(http.StatusNoContent)
+		return
 	}
 	_ = json.NewEncoder(w).Encode(answer) // the client has gone
 }
@@ -90,19 +109,31 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	if refused != nil {
 		return nil, refused
 	}
+	// A complete request counts although its sender has hung up, as sensors do.
+	ctx := context.WithoutCancel(r.Context())
+	if target.deletes {
+		return h.cancel(ctx, w.Header(), target)
+	}
 	m, refused := h.read(w, r, target, query)
-	if refused == nil {
-		// A complete request counts although its sender has hung up, as sensors do.
-		refused = h.publish(context.WithoutCancel(r.Context()), w.Header(), m)
+	switch {
+	case refused != nil:
+	case m.isResolved: // its source has died, so the alarm is left to ring
+		return nil, nil
+	case m.delay > 0:
+		refused = h.checkIn(ctx, w.Header(), m)
+	default:
+		refused = h.publish(ctx, w.Header(), m)
 	}
 	if refused != nil {
 		return nil, refused
 	}
-	m.ID = rand.Text()[:12]
-	m.Time = time.Now().Unix()
+	m.ID = newID()
+	m.Time = time.Now().Add(m.delay).Unix()
 	m.Event = "message"
 	return m, nil
 }
+
+func newID() string { return rand.Text()[:12] }
 
 // read parses a request to publish. The budget is free again before the message waits for the relay.
 func (h *handler) read(w http.ResponseWriter, r *http.Request, t target, query url.Values) (*message, *refusal) {
@@ -112,18 +143,25 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, t target, query u
 }
 
 // target is what the path of a request says. Without a topic, the body is JSON.
-type target struct{ topic, sequenceID string }
+type target struct {
+	topic, sequenceID string
+	deletes           bool
+}
 
 func route(method, path string) (target, *refusal) {
 	topic, rest, _ := strings.Cut(strings.Trim(path, "/"), "/")
 	writes, reads := method == http.MethodPut || method == http.MethodPost, method == http.MethodGet
 	sends := slices.Contains([]string{"publish", "send", "trigger"}, rest)
+	deleted, hasVerb := strings.CutSuffix(rest, "/delete") // for senders that can only GET
+	deletes := method == http.MethodDelete || (reads && hasVerb)
 	switch {
 	case topic == "v1":
+	case deletes && deleted != "" && !strings.Contains(deleted, "/"):
+		return target{topic: topic, sequenceID: deleted, deletes: true}, nil
 	case writes && rest == "", (reads || writes) && sends:
 		return target{topic: topic}, nil
 	case writes && !strings.Contains(rest, "/"):
-		return target{topic, rest}, nil
+		return target{topic: topic, sequenceID: rest}, nil
 	case reads && slices.Contains([]string{"json", "sse", "raw", "ws"}, rest):
 		return target{}, unsupported("subscribing: only the paired phones can read the messages")
 	case method == http.MethodDelete || slices.ContainsFunc([]string{"/clear", "/read", "/delete"}, func(s string) bool { return strings.HasSuffix(rest, s) }):
@@ -134,17 +172,17 @@ func route(method, path string) (target, *refusal) {
 
 // publish returns nil when the relay has accepted the message for every phone, or the outbox has it.
 func (h *handler) publish(ctx context.Context, header http.Header, m *message) *refusal {
-	if !h.limiter.Allow() {
-		seconds := math.Ceil((1 - h.limiter.Tokens()) / float64(h.limiter.Limit()))
-		header.Set("Retry-After", strconv.Itoa(max(1, int(seconds))))
-		return refuse(codeRate, "limit reached: too many messages")
+	if refused := allow(h.limiter, header); refused != nil {
+		return refused
 	}
 	delayed := false
 	deadline := time.Now().Add(sendTime)
-	receipt, err := h.send(ctx, m.notification(), daemon.Options{Timeout: sendTime, ConnectTimeout: connectTime, Warn: func(w daemon.Warning) {
+	options := h.options()
+	options.Warn = func(w daemon.Warning) {
 		delayed = delayed || w.Problem == inbox.Delayed
-		h.logf("warning: %s", w.Text)
-	}})
+		h.logWarning(w)
+	}
+	receipt, err := h.send(ctx, m.notification(), options)
 	if err == nil {
 		if receipt.Cut {
 			m.leftOut = append(m.leftOut, "the middle of its text")
@@ -157,13 +195,41 @@ func (h *handler) publish(ctx context.Context, header http.Header, m *message) *
 		}
 		return nil
 	}
-	if errors.Is(err, daemon.ErrUnknown) {
+	metRateLimit := delayed && !time.Now().Before(deadline)
+	if metRateLimit && !errors.Is(err, daemon.ErrUnknown) {
+		return limitReached(err, header)
+	}
+	return failed(err, header)
+}
+
+func (h *handler) options() daemon.Options {
+	return daemon.Options{Timeout: sendTime, ConnectTimeout: connectTime, Warn: h.logWarning}
+}
+
+func (h *handler) logWarning(w daemon.Warning) { h.logf("warning: %s", w.Text) }
+
+func allow(limiter *rate.Limiter, header http.Header) *refusal {
+	if limiter.Allow() {
+		return nil
+	}
+	seconds := math.Ceil((1 - limiter.Tokens()) / float64(limiter.Limit()))
+	header.Set("Retry-After", strconv.Itoa(max(1, int(seconds))))
+	return refuse(codeRate, "limit reached: too many messages")
+}
+
+// failed is the answer to an error of the background process.
+func failed(err error, header http.Header) *refusal {
+	switch {
+	case errors.Is(err, daemon.ErrUnknown):
 		return refuse(http.StatusGatewayTimeout*100, err.Error())
+	case errors.Is(err, daemon.ErrOutboxFull), errors.Is(err, daemon.ErrBridgeFull):
+		return limitReached(err, header)
 	}
 	header.Set("Retry-After", strconv.Itoa(retryAfter))
-	metRateLimit := delayed && !time.Now().Before(deadline)
-	if metRateLimit || errors.Is(err, daemon.ErrOutboxFull) {
-		return refuse(codeRate, "limit reached: "+err.Error())
-	}
 	return refuse(http.StatusServiceUnavailable*100, err.Error())
+}
+
+func limitReached(err error, header http.Header) *refusal {
+	header.Set("Retry-After", strconv.Itoa(retryAfter))
+	return refuse(codeRate, "limit reached: "+err.Error())
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 	"sync"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/inbox"
@@ -29,6 +30,9 @@ type message struct {
 	// encodingReason is why [readable.Decode] had to guess.
 	encodingReason string
 	markdown       bool
+	// delay is set for a check-in. isResolved says that it comes from an alert which has stopped firing.
+	delay      time.Duration
+	isResolved bool
 }
 
 // defaultPriority is the middle of ntfy's five.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/inbox"
@@ -49,6 +50,10 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 	p["topic"] = t.topic
 	p["sequence-id"] = cmp.Or(t.sequenceID, p["sequence-id"])
 	p["message"] = strings.ReplaceAll(p["message"], `\n`, "\n") // a header has no line breaks
+	// Alertmanager's own JSON would be no text for an alarm, and its last call is no sign of life.
+	if p.isCheckIn() && p["template"] == "" && strings.HasPrefix(header.Get("User-Agent"), "Alertmanager/") {
+		p["template"] = "alertmanager"
+	}
 	if refused := m.readContent(p, body); refused != nil {
 		return nil, refused
 	}
@@ -58,6 +63,11 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 	priority, refused := readPriority(p["priority"])
 	if refused != nil {
 		return nil, refused
+	}
+	if p.isCheckIn() {
+		if m.delay, refused = readDelay(p["delay"], time.Now()); refused != nil {
+			return nil, refused
+		}
 	}
 	m.Priority = priority
 	m.Topic = kept(p["topic"], "")
@@ -75,7 +85,7 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 		return nil, refused
 	}
 	m.leaveOutExtras(p)
-	if m.missing == "" {
+	if m.missing == "" && m.delay == 0 {
 		m.Text = cmp.Or(m.Text, "triggered")
 	}
 	m.Title = kept(p["title"], " … ")
@@ -106,11 +116,14 @@ func (m *message) readContent(p parameters, body *body) *refusal {
 		return refused
 	}
 	doc := m.decode(data)
-	if isAlert {
-		p["template"] = ""
-		return p.readAlerts(doc)
+	if !isAlert {
+		return p.readJSON(doc)
 	}
-	return p.readJSON(doc)
+	p["template"] = ""
+	if p.isCheckIn() {
+		return m.readWatchdog(p, doc)
+	}
+	return p.readAlerts(doc)
 }
 
 // readLink takes the link of a click, or else that of the first view action.
@@ -268,8 +281,8 @@ func (p parameters) check() *refusal {
 		return refuse(codeTopic, "topic invalid: it has 1 to 64 letters, digits, - and _")
 	case !isName(p["sequence-id"]):
 		return refuse(codeSequenceID, "sequence ID invalid: it has 1 to 64 letters, digits, - and _")
-	case p.on("delay"):
-		return refuse(codeDelay, "the bridge does not support delays")
+	case p.on("delay") && !p.isCheckIn():
+		return refuse(codeDelay, "the bridge does not support delays without a sequence ID; with one, a delay sets an alarm")
 	case p.on("template"):
 		return unsupported("templates other than alertmanager and grafana: send the finished text")
 	case p.on("unifiedpush") || p["poll-id"] != "":

@@ -16,7 +16,7 @@ import (
 // The bounds of an alarm's name and text, in bytes. With them it fits into a push.
 const (
 	maxAlarmName = 200
-	maxAlarmText = 800
+	MaxAlarmText = 800
 )
 
 // alarmTime is the default bound of a call about alarms.
@@ -28,6 +28,8 @@ type wireAlarms struct {
 	// Ensure is a member of its own, because a process of v0.4.0 must refuse it and not take it for a check-in.
 	Ensure *inbox.CheckIn `json:",omitempty"`
 	Cancel string         `json:",omitempty"`
+	// Bridged says that the CheckIn is the bridge's. A process of v0.4.0 must refuse it, because it lacks their limit.
+	Bridged bool `json:",omitempty"`
 }
 
 // Alarm is an alarm that the relay keeps.
@@ -58,16 +60,26 @@ func (c Client) EnsureAlarm(ctx context.Context, in inbox.CheckIn, o Options) er
 	return err
 }
 
+// CheckInBridged is [Client.CheckIn] for the alarms of the bridge, which no other call can set. Its errors also match
+// [ErrBridgeFull].
+func (c Client) CheckInBridged(ctx context.Context, in inbox.CheckIn, o Options) error {
+	_, err := c.setAlarm(ctx, &in, wireAlarms{CheckIn: &in, Bridged: true}, o)
+	return err
+}
+
 // setAlarm cleans the check-in to which a call points, and makes that call.
 func (c Client) setAlarm(ctx context.Context, in *inbox.CheckIn, call wireAlarms, o Options) (Alarm, error) {
 	if err := CheckAlarmName(in.Name); err != nil {
 		return Alarm{}, err
 	}
 	in.Name = strings.TrimSpace(in.Name)
+	if call.Bridged {
+		in.Name = inbox.BridgedName(in.Name)
+	}
 	in.Text = strings.TrimSpace(readable.Screen(decode("the text", in.Text, o.Warn)))
 	in.At = time.Now()
-	if len(in.Text) > maxAlarmText {
-		return Alarm{}, invalid(fmt.Sprintf("the text of an alarm must be at most %d bytes, so that it fits into a push", maxAlarmText))
+	if len(in.Text) > MaxAlarmText {
+		return Alarm{}, invalid(fmt.Sprintf("the text of an alarm must be at most %d bytes, so that it fits into a push", MaxAlarmText))
 	}
 	kept, err := c.alarmCall(ctx, call, o)
 	if err != nil {
@@ -85,12 +97,22 @@ func (c Client) setAlarm(ctx context.Context, in *inbox.CheckIn, call wireAlarms
 	return kept[0], nil
 }
 
-// CancelAlarm deletes an alarm. It is an error if there is none of that name.
+// CancelAlarm deletes an alarm by the name that is shown for it, or returns an [ErrNoSuchAlarm].
 func (c Client) CancelAlarm(ctx context.Context, name string, o Options) error {
 	if err := CheckAlarmName(name); err != nil {
 		return err
 	}
-	_, err := c.alarmCall(ctx, wireAlarms{Cancel: strings.TrimSpace(name)}, o)
+	name = strings.TrimSpace(name)
+	_, err := c.alarmCall(ctx, wireAlarms{Cancel: name}, o)
+	if bridged, ok := inbox.CutBridged(name); ok && errors.Is(err, ErrNoSuchAlarm) {
+		return c.CancelBridged(ctx, bridged, o)
+	}
+	return err
+}
+
+// CancelBridged is [Client.CancelAlarm] for a name that was given to [Client.CheckInBridged]. It reaches no other alarm.
+func (c Client) CancelBridged(ctx context.Context, name string, o Options) error {
+	_, err := c.alarmCall(ctx, wireAlarms{Cancel: inbox.BridgedName(name)}, o)
 	return err
 }
 

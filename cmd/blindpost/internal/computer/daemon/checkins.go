@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -153,7 +154,7 @@ func (s *server) cancelAlarm(ctx context.Context, n *session, name string, o inb
 	case wasPending: // it had not reached the relay yet
 		return nil
 	}
-	return &Failure{Text: fmt.Sprintf("no alarm is called %q: `blindpost expect --list` lists them", name)}
+	return &Failure{Text: fmt.Sprintf("no alarm is called %q: `blindpost expect --list` lists them", strings.TrimSpace(name)), NoSuchAlarm: true}
 }
 
 func (s *server) checkIn(ctx context.Context, n *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
@@ -233,6 +234,9 @@ func (s *server) retryCheckIn(ctx context.Context, set alarmSetter, c inbox.Chec
 func (s *server) alarmFailure(err error) error {
 	if errors.Is(err, inbox.ErrRelayLacksAlarms) {
 		return &Failure{Text: err.Error(), NoAlarms: true}
+	}
+	if errors.Is(err, inbox.ErrBridgeFull) {
+		return &Failure{Text: err.Error() + ": `blindpost expect --list` shows them, and --cancel deletes one", BridgeFull: true}
 	}
 	if errors.Is(err, inbox.ErrTooFast) {
 		return &Failure{Text: "the relay limits the rate, and the call has not had its turn within --timeout", RateLimited: true}

@@ -35,6 +35,10 @@ var (
 	ErrOutboxFull = inbox.ErrOutboxFull
 	// ErrNoAlarms says that the relay or the background process is of a version without alarms.
 	ErrNoAlarms = errors.New("alarms need a later version")
+	// ErrNoSuchAlarm says that no alarm has the name.
+	ErrNoSuchAlarm = inbox.ErrNoAlarm
+	// ErrBridgeFull says that the bridge has all the alarms that it may have.
+	ErrBridgeFull = inbox.ErrBridgeFull
 	// ErrNotPaired says that there is no phone to reach.
 	ErrNotPaired = errors.New("no phone is paired: run `blindpost pair`, or `blindpost setup` if you have no relay yet")
 	// ErrNotRunning is the result of [Client.Status] if there is no background process.
@@ -71,6 +75,7 @@ type Failure struct {
 	Unavailable, OutboxFull bool `json:",omitempty"`
 	NoAlarms                bool `json:",omitempty"`
 	Unsent                  bool `json:",omitempty"`
+	NoSuchAlarm, BridgeFull bool `json:",omitempty"`
 	// Refused says that nothing listens at the relay's address.
 	Refused, NotAdmitted bool `json:",omitempty"`
 	// Approvers names the phones that had said yes to a request that has timed out.
@@ -105,6 +110,10 @@ func (f *Failure) Is(target error) bool {
 		return f.OutboxFull
 	case ErrNoAlarms:
 		return f.NoAlarms
+	case ErrNoSuchAlarm:
+		return f.NoSuchAlarm
+	case ErrBridgeFull:
+		return f.BridgeFull
 	case ErrNotPaired:
 		return f.NotPaired
 	case ErrRateLimited:
