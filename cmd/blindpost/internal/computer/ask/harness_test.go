@@ -135,9 +135,10 @@ func (c *computer) with(variables ...string) *computer {
 	return &other
 }
 
-// unlimitedRelay takes any number of messages a minute.
+// unlimitedRelay takes any number of messages and commands a minute.
 func unlimitedRelay(t *testing.T) *rig.Relay {
 	limits := standalone.DefaultLimits()
 	limits.Relay.MessagesPerMinute = 0
+	limits.Relay.ControlPerMinute = 0
 	return rig.InProcess(t, standalone.Config{Limits: limits})
 }
