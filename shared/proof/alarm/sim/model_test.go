@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/inbox"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/proof/engine"
 	"blindpost/shared/push"
@@ -48,13 +49,20 @@ type alarm struct {
 	told uint64
 }
 
-// command is a check-in if it has copies, and else a cancellation or a revocation.
+// command is a check-in if it has copies, and else a list, a cancellation or a revocation.
 type command struct {
 	frame   *skaldpb.RelayFrame
 	name    int
 	delay   time.Duration
 	copies  []*alarmCopy
 	revokes bool
+	// listed takes the answer to a list.
+	listed func(*skaldpb.Alarms)
+
+	// A check-in is its own origin. An alarm that is carried over has that of the alarm which it replaces.
+	origin      *command
+	within, age time.Duration
+	audience    inbox.Audience
 
 	sentAt   time.Time
 	answered bool
@@ -73,6 +81,9 @@ type alarmCopy struct {
 
 func (w *world) sent(c *command) {
 	c.sentAt = time.Now()
+	if c.listed != nil {
+		return
+	}
 	if c.revokes {
 		w.revoking = true
 		return
@@ -101,10 +112,16 @@ func (w *world) answered(r *skaldpb.Result) {
 		return
 	}
 	if e := r.GetAnswer().GetError(); e != nil {
-		w.e.Violate("answered", "a command is refused: %v", e)
+		isForRevoked := w.revoking && len(c.copies) == 1 && c.copies[0].phone == w.phones[1]
+		if !isForRevoked || e.GetCode() != "not_found" {
+			w.e.Violate("answered", "a command is refused: %v", e)
+		}
 		return
 	}
 	c.answered = true
+	if c.listed != nil {
+		c.listed(r.GetAnswer().GetAlarms())
+	}
 	if c.revokes {
 		w.revoked = true
 	}
@@ -231,6 +248,41 @@ func (w *world) wantAllStored() {
 	for _, cp := range w.owed() {
 		if !cp.stored {
 			w.e.Violate("lost", "%q has not fired in time", cp.text)
+		}
+	}
+}
+
+// lastCheckIn returns the check-in that is in force, whether it was carried over or not. It is nil if there is none, or
+// if that is unknown.
+func (a alarm) lastCheckIn() *command {
+	for _, c := range slices.Backward(a.commands) {
+		if c.origin == c && c.answered {
+			return c
+		}
+		if c.origin == c || c.origin == nil {
+			return nil
+		}
+	}
+	return nil
+}
+
+// hasRung reports whether a check-in has led to a stored message for a phone.
+func (w *world) hasRung(origin *command, p *peer) bool {
+	return slices.ContainsFunc(w.alarms[origin.name].commands, func(c *command) bool {
+		return c.origin == origin && slices.ContainsFunc(c.copies, func(cp *alarmCopy) bool { return cp.stored && cp.phone == p })
+	})
+}
+
+// wantAllFollowed demands that each alarm has rung a phone which is still paired, and none that it had left out.
+func (w *world) wantAllFollowed() {
+	for _, a := range w.alarms {
+		c := a.lastCheckIn()
+		if c == nil || !w.replaced {
+			continue
+		}
+		first := w.hasRung(c, w.phones[0])
+		if first == c.audience.Chosen || (!first && !w.hasRung(c, w.phones[2])) {
+			w.e.Violate("follows", "%q has not rung the right phones after the replacement", c.copies[0].text)
 		}
 	}
 }

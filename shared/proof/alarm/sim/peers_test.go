@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/internal/inbox"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
@@ -30,6 +31,8 @@ func newPeer(name string) *peer {
 	key := sha256.Sum256([]byte(name))
 	return &peer{name: name, key: key[:]}
 }
+
+func (p *peer) tag() inbox.Tag { return inbox.TagOf(inbox.Key(p.key)) }
 
 func (p *peer) connected() bool { return p.socket != nil && p.socket.Attached() }
 

@@ -1,5 +1,6 @@
-// Package sim simulates the alarms of the Skald dialect in package engine. An agent checks in, cancels and revokes, while
-// sweeps crash, the relay is down, and its clock is set. model_test.go has what must hold.
+// Package sim simulates the alarms of the Skald dialect in package engine. An agent checks in, cancels, starts jobs that
+// hang and replaces a phone, while sweeps crash, the relay is down, and its clock is set. model_test.go has what must
+// hold, and computer_test.go lets package inbox decide what the agent does after a list.
 package sim
 
 import (

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"blindpost/internal/inbox"
 	"blindpost/shared/dialect/skald"
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
@@ -14,7 +15,7 @@ import (
 	"blindpost/shared/relay"
 )
 
-// world has one namespace with two phones, of which the second may be revoked.
+// world has one namespace with three phones. The second may be revoked, and the agent uses the third only as its successor.
 type world struct {
 	e      *engine.Engine
 	agent  *peer
@@ -23,6 +24,10 @@ type world struct {
 	asked *command
 	// suspended is the operator's last wish.
 	suspended, everSuspended bool
+	// replaced says that the agent has given the place of the second phone to the third.
+	replaced bool
+	// labels has the check-ins, whose labels the real agent would decrypt.
+	labels map[string]*command
 	model
 }
 
@@ -37,8 +42,9 @@ func newWorld(e *engine.Engine) engine.World {
 		e.Plan.Faults.Ambiguous = 100
 		e.Plan.Most = 100
 	}
-	w := &world{e: e, agent: newPeer("agent"), phones: []*peer{newPeer("phone0"), newPeer("phone1")}}
+	w := &world{e: e, agent: newPeer("agent"), phones: []*peer{newPeer("phone0"), newPeer("phone1"), newPeer("phone2")}}
 	w.copies = map[string]*alarmCopy{}
+	w.labels = map[string]*command{}
 	w.skews = []time.Duration{0}
 	return w
 }
@@ -94,6 +100,8 @@ func (w *world) Acts(add func(weight int, do func())) {
 		add(1, func() { w.agent.command(w.asked.frame) })
 	case w.e.Step < w.e.Plan.Steps/2 || w.e.Seed%4 != 0: // otherwise it falls silent, so that its last alarms fire under faults
 		add(12, w.sendAnyCommand)
+	default:
+		add(2, func() { w.startJob(w.e.Rand.IntN(len(w.alarms))) })
 	}
 }
 
@@ -126,15 +134,21 @@ func (w *world) suspend(on bool) {
 
 func (w *world) sendAnyCommand() {
 	name := w.e.Rand.IntN(len(w.alarms))
-	switch n := w.e.Rand.IntN(12); n {
-	case 0:
-		w.ask(&command{frame: authorize(w.phones[:1]), revokes: true})
-	case 1, 2, 3:
+	switch n := w.e.Rand.IntN(15); {
+	case n == 0 || (n == 1 && !w.replaced):
+		w.replacePhone()
+	case n <= 2 && w.replaced:
+		w.carry(name)
+	case n <= 3:
+		w.startJob(name)
+	case n <= 6:
 		w.cancel(name)
 	default:
-		w.checkIn(name, time.Duration(60+w.e.Rand.IntN(120))*time.Second)
+		w.checkIn(name, w.anyDelay(), w.e.Chance(250))
 	}
 }
+
+func (w *world) anyDelay() time.Duration { return time.Duration(60+w.e.Rand.IntN(120)) * time.Second }
 
 func alarmID(name int) []byte { return fmt.Appendf(nil, "alarm number %3d", name) }
 
@@ -142,11 +156,34 @@ func (w *world) cancel(name int) {
 	w.ask(&command{name: name, frame: &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{Cancel: alarmID(name)}}})
 }
 
-func (w *world) checkIn(name int, delay time.Duration) {
-	c := &command{name: name, delay: delay}
-	label := fmt.Sprintf("check-in %d of %d", len(w.alarms[name].commands), name)
-	set := &skaldpb.Alarm{Id: alarmID(name), DelaySeconds: uint32(delay / time.Second), Label: []byte(label), SilentSinceMs: w.alarms[name].told}
-	for _, p := range w.phones {
+// checkIn is for all phones, or only for the second one or its successor.
+func (w *world) checkIn(name int, delay time.Duration, chosen bool) {
+	c := &command{name: name, delay: delay, within: delay, audience: inbox.Audience{Chosen: chosen}}
+	c.origin = c
+	var phones []*peer
+	for i, p := range w.paired() {
+		if chosen && i == 0 {
+			c.audience.LeftOut = append(c.audience.LeftOut, p.tag())
+			continue
+		}
+		c.audience.Phones = append(c.audience.Phones, p.tag())
+		phones = append(phones, p)
+	}
+	if w.replaced { // as a job with an old secret would
+		phones = append(phones, w.phones[1])
+	}
+	w.set(c, phones)
+}
+
+func (w *world) set(c *command, phones []*peer) {
+	a := w.alarms[c.name]
+	label := fmt.Sprintf("check-in %d of %d", len(a.commands), c.name)
+	w.labels[label] = c
+	set := &skaldpb.Alarm{Id: alarmID(c.name), DelaySeconds: uint32(c.delay / time.Second), Label: []byte(label)}
+	if c.origin == c {
+		set.SilentSinceMs = a.told
+	}
+	for _, p := range phones {
 		text := label + " for " + p.name
 		w.copies[text] = &alarmCopy{text: text, command: c, phone: p}
 		c.copies = append(c.copies, w.copies[text])
@@ -187,18 +224,23 @@ func (w *world) Finish() {
 		w.e.Rest(0)
 		minutes += 15 // the agent's time to check in
 	}
+	if w.replaced {
+		w.finishReplacement()
+	}
 	for range minutes {
 		w.passAMinute()
 		w.e.Rest(0)
+		w.startHangingJobs()
 	}
 	w.wantAllStored()
+	w.wantAllFollowed()
 	w.e.Settle()
 	w.e.Rest(10 * time.Minute) // pushes are tried again
 	w.wantAllRung()
 	w.dial(w.agent)
 	w.e.Rest(time.Minute)
 	for name := range w.alarms {
-		w.checkIn(name, 2*time.Minute)
+		w.checkIn(name, 2*time.Minute, false)
 		w.e.Rest(time.Second)
 		if w.asked != nil {
 			w.e.Violate("answered", "a check-in has no answer although the faults have stopped")

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"blindpost/internal/inbox"
+	"blindpost/shared/dialect/skald/skaldpb"
+)
+
+// paired returns the two phones that the agent uses.
+func (w *world) paired() []*peer {
+	if w.replaced {
+		return []*peer{w.phones[0], w.phones[2]}
+	}
+	return w.phones[:2]
+}
+
+func (w *world) replacePhone() {
+	w.replaced = true
+	w.ask(&command{frame: authorize(w.paired()), revokes: true})
+}
+
+// list calls then with an alarm as package inbox would see it, and with the command that has set it. That is nil if
+// there is no such alarm.
+func (w *world) list(name int, then func(inbox.Alarm, *command)) {
+	listed := func(answer *skaldpb.Alarms) {
+		all := answer.GetAlarms()
+		i := slices.IndexFunc(all, func(a *skaldpb.Alarm) bool { return bytes.Equal(a.GetId(), alarmID(name)) })
+		if i < 0 {
+			then(inbox.Alarm{}, nil)
+			return
+		}
+		c := w.labels[string(all[i].GetLabel())]
+		setAt := time.UnixMilli(int64(all[i].GetSetAtMs()))
+		ago := max(time.UnixMilli(int64(answer.GetRecipients().GetNowMs())).Sub(setAt), 0)
+		a := inbox.Alarm{
+			Within:    c.within,
+			LastHeard: time.Now().Add(-ago - c.age),
+			Rung:      !all[i].GetWaiting(),
+			Silence:   inbox.Silence{ID: all[i].GetSilentSinceMs()},
+			Audience:  c.audience,
+			SetAt:     setAt,
+		}
+		for _, m := range all[i].GetCopies() {
+			a.Phones = append(a.Phones, inbox.Key(m.GetPeer()))
+		}
+		then(a, c)
+	}
+	w.ask(&command{frame: &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{}}, listed: listed})
+}
+
+// startJob is the start of `run --expect-end`, whose job may never end. It must not renew an alarm.
+func (w *world) startJob(name int) {
+	w.list(name, func(a inbox.Alarm, _ *command) {
+		if a.IsWatching() {
+			return
+		}
+		if slices.ContainsFunc(w.owed(), func(cp *alarmCopy) bool { return cp.command.name == name }) {
+			w.e.Violate("hangs", "the start of a job renews the alarm %d", name)
+		}
+		w.checkIn(name, w.anyDelay(), false)
+	})
+}
+
+// startHangingJobs starts each job again whose alarm has yet to ring.
+func (w *world) startHangingJobs() {
+	for _, cp := range w.owed() {
+		if !cp.stored && w.agent.connected() && w.agent.ready && w.asked == nil {
+			w.startJob(cp.command.name)
+			w.e.Rest(0)
+		}
+	}
+}
+
+// carry gives an alarm to the successor of the second phone.
+func (w *world) carry(name int) {
+	var phones []inbox.AlarmPhone
+	for i, p := range w.paired() {
+		phones = append(phones, inbox.AlarmPhone{Key: inbox.Key(p.key), PairedAt: time.Unix(int64(i), 0), Able: true})
+	}
+	// The relay has no conditional set, so an alarm that fires during the two commands may ring a phone again.
+	last := w.alarms[name].lastCheckIn()
+	hasRung := last != nil && slices.ContainsFunc(w.paired(), func(p *peer) bool { return w.hasRung(last, p) })
+	w.list(name, func(a inbox.Alarm, old *command) {
+		next, needed := a.CarriedOver(phones, time.Now())
+		if old == nil || !needed {
+			return
+		}
+		if hasRung {
+			w.e.Violate("once", "%q is carried over although it has rung a paired phone", old.copies[0].text)
+		}
+		delay := (next.Delay + time.Second - 1).Truncate(time.Second)
+		c := &command{name: name, delay: delay, origin: old.origin, within: a.Within, age: next.Age, audience: next.Audience}
+		left := time.Until(c.origin.sentAt.Add(c.origin.delay))
+		if len(w.skews) == 1 && delay < left-time.Second {
+			w.e.Violate("early", "%q is carried over with %v of the %v that were left", old.copies[0].text, delay, left)
+		}
+		w.set(c, slices.DeleteFunc(slices.Clone(w.phones), func(p *peer) bool { return !slices.Contains(next.Phones, inbox.Key(p.key)) }))
+	})
+}
+
+// finishReplacement is what the background process does with its next connection.
+func (w *world) finishReplacement() {
+	w.dial(w.agent)
+	w.e.Rest(time.Second)
+	w.replacePhone()
+	w.e.Rest(time.Second)
+	for name := range w.alarms {
+		w.carry(name)
+		w.e.Rest(time.Second)
+	}
+}
