@@ -84,7 +84,13 @@ type Alarm struct {
 }
 
 // IsWatching reports whether an alarm has rung or will ring, so that the start of a job must leave it alone.
-func (a Alarm) IsWatching() bool { return a.Rung || len(a.Phones) > 0 }
+func (a Alarm) IsWatching() bool { return a.hasFired() || len(a.Phones) > 0 }
+
+// hasFired also holds while the relay is delivering the copies, which a full mailbox or a crash can draw out.
+func (a Alarm) hasFired() bool { return a.Rung || a.wentSilent(a.Silence) }
+
+// wentSilent reports whether a silence has followed this alarm's check-in, and not an earlier one.
+func (a Alarm) wentSilent(s Silence) bool { return s.ID != 0 && s.ID == uint64(a.SetAt.UnixMilli()) }
 
 // Silence is a time without check-ins that was too long.
 type Silence struct {

@@ -76,7 +76,7 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 		}
 		s.alarms.remember(kept)
 		kept.IsNew = !exists
-		if kept.Silence.ID == uint64(last.SetAt.UnixMilli()) {
+		if last.wentSilent(kept.Silence) {
 			kept.Silence.Length += last.Age
 		}
 		return nil

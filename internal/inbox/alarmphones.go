@@ -105,7 +105,7 @@ func (a Alarm) audience(phones []AlarmPhone) Audience {
 			guess.Phones = append(guess.Phones, TagOf(p.Key))
 		case p.PairedAt.After(a.LastHeard):
 			guess.Phones = append(guess.Phones, Tag{})
-		case a.Rung || (len(a.Phones) == 0 && !hasNewer):
+		case a.hasFired() || (len(a.Phones) == 0 && !hasNewer):
 			guess.Phones = append(guess.Phones, TagOf(p.Key))
 		default:
 			guess.LeftOut = append(guess.LeftOut, TagOf(p.Key))
@@ -129,8 +129,7 @@ func (a Audience) paired(phones []AlarmPhone) (keys []Key) {
 func (a Alarm) CarriedOver(phones []AlarmPhone, now time.Time) (_ NewAlarm, needed bool) {
 	audience := a.audience(phones)
 	stay := audience.paired(phones)
-	hasFired := a.Rung || a.Silence.ID == uint64(a.SetAt.UnixMilli()) // the latter while a full mailbox holds up a copy
-	if hasFired && len(stay) > 0 {
+	if a.hasFired() && len(stay) > 0 {
 		return NewAlarm{}, false
 	}
 	// The relay has dropped the copy of a phone that has paired again with its old key.

@@ -135,13 +135,13 @@ func (w *world) suspend(on bool) {
 func (w *world) sendAnyCommand() {
 	name := w.e.Rand.IntN(len(w.alarms))
 	switch n := w.e.Rand.IntN(15); {
-	case n == 0 || (n == 1 && !w.replaced):
+	case n == 0:
 		w.replacePhone()
-	case n <= 2 && w.replaced:
+	case n == 1 && w.replaced:
 		w.carry(name)
-	case n <= 3:
+	case n <= 2:
 		w.startJob(name)
-	case n <= 6:
+	case n <= 5:
 		w.cancel(name)
 	default:
 		w.checkIn(name, w.anyDelay(), w.e.Chance(250))
@@ -224,15 +224,14 @@ func (w *world) Finish() {
 		w.e.Rest(0)
 		minutes += 15 // the agent's time to check in
 	}
-	if w.replaced {
+	if w.replaced || w.e.Seed%5 == 1 {
 		w.finishReplacement()
 	}
-	for range minutes {
-		w.passAMinute()
-		w.e.Rest(0)
-		w.startHangingJobs()
+	w.staySilent(minutes)
+	if !w.replaced && w.e.Seed%5 == 2 { // after the alarms have rung
+		w.finishReplacement()
+		w.staySilent(3 + 4)
 	}
-	w.wantAllStored()
 	w.wantAllFollowed()
 	w.e.Settle()
 	w.e.Rest(10 * time.Minute) // pushes are tried again
@@ -249,6 +248,16 @@ func (w *world) Finish() {
 	if w.e.Seed%8 == 0 {
 		w.forget()
 	}
+}
+
+// staySilent lets so many minutes pass in which no job ends, and demands that all alarms have fired.
+func (w *world) staySilent(minutes int) {
+	for range minutes {
+		w.passAMinute()
+		w.e.Rest(0)
+		w.startHangingJobs()
+	}
+	w.wantAllStored()
 }
 
 // forget deletes the namespace while its alarms wait. None may fire, and their entries must leave the schedule.
