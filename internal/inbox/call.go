@@ -51,6 +51,8 @@ type target struct {
 	previewed bool
 	// number is the place of a notification in the phone's series, and 0 until it has first left.
 	number uint64
+	// isRepeat says that an earlier call has sent the notification with that number.
+	isRepeat bool
 	// wasRefused says that the relay has refused a queued notification, which waits for the phone's retryAt.
 	wasRefused bool
 

@@ -19,7 +19,8 @@
 //
 // request.go and notify.go begin and end the two kinds of calls, and outbox.go keeps notifications that have no caller.
 // schedule.go chooses the next message within the limit of budget.go. cards.go, notes.go and remind.go make the payloads
-// for our web app, and plain.go those for phones that speak only Skald. snapshot.go is what outlasts a restart.
+// for our web app, and plain.go those for phones that speak only Skald. numbers.go numbers notifications.
+// snapshot.go is what outlasts a restart, and change.go the difference between two of them.
 // approvals.go and passkeys.go have the rules for requests that need more than a plain yes. The relay keeps alarms,
 // so the machine knows nothing of them: alarmcalls.go has their calls, alarmturn.go makes those take turns, and
 // alarmphones.go decides which phones an alarm rings.

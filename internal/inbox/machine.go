@@ -98,6 +98,8 @@ type phone struct {
 	// number is the highest that the phone's notifications have used up, and lastNotified when the last of them left.
 	number       uint64
 	lastNotified time.Time
+	// unconfirmed has the numbers that a caller may need again, oldest first.
+	unconfirmed []unconfirmedNumber
 	// muted and missed are what the phone has last said: its muted sources, and how many notifications it has lost.
 	muted  []string
 	missed int
@@ -111,6 +113,8 @@ type phone struct {
 type Output struct {
 	// Save asks for the [Machine.Snapshot] to be written, before anything of Send leaves.
 	Save bool
+	// SaveLater says that the snapshot has a change which can wait for the next Save, or for the end.
+	SaveLater bool
 	// Send is sent in this order. For each stored message, call Stored.
 	Send []*Message
 	// Cancel has stored messages to take back. Stored is still called for them.

@@ -174,7 +174,7 @@ func (m *Machine) noteMessage(now time.Time, p *phone, targets []*target) *Messa
 	var notes, audible []sentNote
 	for _, t := range targets {
 		if t.number == 0 && p.has(featureNotes) {
-			t.number = m.nextNumber(p)
+			m.giveNumber(t)
 		}
 		n := m.noteFor(now, t)
 		notes = append(notes, n)
@@ -291,25 +291,6 @@ func previewOf(notes []sentNote) sentNote {
 		p.Body = shorten(whole.Body, length)
 		if len(encode(p)) <= maxPushed || length < 2 {
 			return p
-		}
-	}
-}
-
-// nextNumber uses up a number of a phone's series.
-func (m *Machine) nextNumber(p *phone) uint64 {
-	p.number++
-	m.out.Save = true
-	return p.number
-}
-
-// returnNumbers takes back the numbers of a message that the relay has certainly not stored. Its callers hear of the
-// failure, so the phone must not count it as a loss. The outbox sends its own again, under the same numbers.
-func (m *Machine) returnNumbers(p *phone, msg *Message) {
-	for _, t := range slices.Backward(msg.targets) {
-		if t.number != 0 && t.number == p.number && !t.call.options.Queue {
-			t.number = 0
-			p.number--
-			m.out.Save = true
 		}
 	}
 }

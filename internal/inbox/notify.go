@@ -119,6 +119,7 @@ func (m *Machine) endNote(c *Call) {
 		switch r := t.result; {
 		case t.previewed || (r != nil && r.Err == nil):
 			m.warnOfOpenPush(t)
+			m.forgetNumber(t)
 			left = true
 			continue
 		case r != nil && !errors.Is(r.Err, ErrCancelled):

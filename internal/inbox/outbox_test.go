@@ -1,6 +1,7 @@
 package inbox_test
 
 import (
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -188,6 +189,54 @@ func TestAFailureThatTheCallerHearsOfIsNoLoss(t *testing.T) {
 	w.run(time.Second)
 	if got := w.open(d); !errors.Is(refused.Err, errRefused) || len(got) != 1 || d.cards.Lost() != 0 {
 		t.Errorf("%v; the phone has %d, and counts %d as lost", refused.Err, len(got), d.cards.Lost())
+	}
+}
+
+// killedOnItsWay has the process killed when a notification has its number, and before the relay has it.
+func (w *world) killedOnItsWay(repeats bool) *call {
+	c := w.notifyWithID(inbox.Options{})
+	c.Done = !repeats
+	w.kill(0)
+	return c
+}
+
+func TestARepeatedNotificationKeepsItsNumber(t *testing.T) {
+	w, d := lockedPhone(t)
+	w.killedOnItsWay(true)
+	w.run(time.Minute)
+	if got := w.open(d); len(got) != 1 || got[0].Number != 1 || d.cards.Lost() != 0 {
+		t.Errorf("the phone has %+v, and counts %d as lost", got, d.cards.Lost())
+	}
+	if saved := string(must(json.Marshal(w.m.Snapshot(w.now)))); strings.Contains(saved, "id0") {
+		t.Errorf("the id is still kept: %s", saved)
+	}
+}
+
+func TestTheNumberOfALostNotificationIsNotUsedAgain(t *testing.T) {
+	w, d := lockedPhone(t)
+	lost := w.killedOnItsWay(false)
+	if saved := string(must(json.Marshal(w.disk))); !strings.Contains(saved, "id0") || strings.Contains(saved, lost.text) {
+		t.Errorf("the disk has %s", saved)
+	}
+	w.notifyWithID(inbox.Options{})
+	w.run(time.Minute)
+	if got := w.open(d); len(got) != 1 || got[0].Number != 2 || d.cards.Lost() != 1 {
+		t.Errorf("the phone has %+v, and counts %d as lost", got, d.cards.Lost())
+	}
+}
+
+func TestARefusedRepeatDoesNotPassItsNumberOn(t *testing.T) {
+	w, d := lockedPhone(t)
+	refused := w.notifyWithID(inbox.Options{})
+	w.run(latency) // the relay has the first copy
+	d.refusing = true
+	w.kill(0)
+	w.run(time.Minute)
+	d.refusing = false
+	w.notifyWithID(inbox.Options{})
+	w.run(time.Minute)
+	if got := w.open(d); refused.Err == nil || len(got) != 2 || got[1].Number != 2 || d.cards.Lost() != 0 {
+		t.Errorf("%v; the phone has %+v, and counts %d as lost", refused.Err, got, d.cards.Lost())
 	}
 }
 

@@ -31,11 +31,21 @@ func (w *world) save(out inbox.Output) {
 	}
 }
 
+// writeDisk stores only the change, so whatever that leaves out is missing after a kill.
 func (w *world) writeDisk() {
-	if w.unsaved {
-		w.disk = must(json.Marshal(w.m.Snapshot(w.now)))
-		w.unsaved = false
+	if !w.unsaved {
+		return
 	}
+	w.unsaved = false
+	change, differs := w.disk.ChangeTo(w.m.Snapshot(w.now))
+	if !differs {
+		return
+	}
+	var read inbox.Change
+	if err := json.Unmarshal(must(json.Marshal(change)), &read); err != nil {
+		w.fail("a change cannot be read: %v", err)
+	}
+	w.disk = w.disk.Apply(read)
 }
 
 // kill ends the process at once. The next one starts from the disk, and has no network for a while.
@@ -58,9 +68,28 @@ func (w *world) kill(down time.Duration) {
 			w.m.SetFeatures(d.key, inboxtest.Features)
 		}
 	}
-	var last inbox.Snapshot
-	_ = json.Unmarshal(w.disk, &last) // there is none at first
-	w.computer(func() { w.m.Restore(w.now, last) })
+	w.computer(func() { w.m.Restore(w.now, w.disk) })
+	for _, c := range w.calls {
+		if c.options.ID != "" && !c.Done {
+			w.notifyAs(c)
+		}
+	}
+}
+
+// notifyWithID is a caller that waits for the relay, and repeats its call after a kill.
+func (w *world) notifyWithID(o inbox.Options) *call {
+	o.ID = fmt.Sprint("id", len(w.calls))
+	o.ConnectTimeout = time.Hour
+	c := w.newCall(time.Hour, o)
+	c.text = fmt.Sprintf("%08d.", len(w.calls))
+	w.calls = append(w.calls, c)
+	w.notifyAs(c)
+	return c
+}
+
+func (w *world) notifyAs(c *call) {
+	c.Call = must(w.m.Notify(w.now, c.deadline, inbox.Notification{Body: c.text}, c.options))
+	w.computer(func() {})
 }
 
 // queue returns nil if the outbox is full. The body of the notification begins with the call's number.
@@ -134,8 +163,12 @@ func (w *world) actOnOutbox() {
 		w.queue(n, inbox.Options{Phones: w.randomOptions(d).Phones})
 	}
 	switch n := w.rng.IntN(100); {
-	case n < 45:
+	case n < 38:
 		queue()
+	case n < 45: // before the relay has it, or before its caller has heard so
+		w.notifyWithID(inbox.Options{Phones: w.randomOptions(d).Phones})
+		w.run(w.between(0, 3*latency))
+		w.kill(w.between(0, 20*time.Second))
 	case n < 48:
 		for range 15 {
 			queue()
@@ -170,7 +203,7 @@ func (w *world) checkShownOrCounted(d *device, total *tally) {
 		case shown[c.text] > 1 || (shown[c.text] > 0 && !c.isFor(d)):
 			w.fail("phone %d shows %s %d times", d.key[0], c.id, shown[c.text])
 		case !c.isFor(d) || shown[c.text] == 1:
-		case replaced:
+		case replaced, c.options.ID != "" && c.Err != nil: // so may one whose caller has heard of a refusal
 			maybeReplaced++
 		case !c.stored[d]:
 			w.fail("%s has never reached the relay for phone %d", c.id, d.key[0])

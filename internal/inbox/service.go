@@ -97,6 +97,9 @@ func (s *Service) applyLocked(out Output, now time.Time) {
 	for key, seen := range out.Seen {
 		s.transport.SkipCounters(key, seen)
 	}
+	if out.SaveLater {
+		s.store.changed = true
+	}
 	if out.Save && s.store.write != nil {
 		s.store.changed = true
 		s.jobs = append(s.jobs, func(*sync.WaitGroup) { _ = s.save() }) // only a caller of Queue depends on it

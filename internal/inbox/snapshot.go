@@ -25,10 +25,12 @@ type savedPhone struct {
 	Number uint64   `json:"number,omitempty"`
 	Muted  []string `json:"muted,omitempty"`
 	Missed int      `json:"missed,omitempty"`
+
+	Unconfirmed []unconfirmedNumber `json:"unconfirmed,omitempty"`
 }
 
 type savedNote struct {
-	Notification Notification  `json:"notification"`
+	Notification Notification  `json:"notification,omitzero"`
 	ID           string        `json:"id"`
 	Created      time.Time     `json:"created"`
 	Repeat       time.Duration `json:"repeat_ns,omitempty"`
@@ -53,7 +55,7 @@ func hexKey(key Key) string { return hex.EncodeToString(key[:]) }
 func (m *Machine) Snapshot(now time.Time) Snapshot {
 	s := Snapshot{Series: m.series, Phones: map[string]savedPhone{}, Lost: m.losses.at(now), Undecided: slices.Clone(m.undecided)}
 	for _, p := range m.phones {
-		s.Phones[hexKey(p.key)] = savedPhone{Number: p.number, Muted: p.muted, Missed: p.missed}
+		s.Phones[hexKey(p.key)] = savedPhone{Number: p.number, Muted: p.muted, Missed: p.missed, Unconfirmed: slices.Clone(p.unconfirmed)}
 	}
 	for _, c := range m.queued() {
 		n := savedNote{Notification: c.note.Notification, ID: c.note.id, Created: c.created(now), Numbers: map[string]uint64{}}
@@ -91,6 +93,7 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 		phones[hexKey(p.key)] = p
 		saved := s.Phones[hexKey(p.key)]
 		p.number = saved.Number
+		p.unconfirmed = slices.Clone(saved.Unconfirmed)
 		p.muted = saved.Muted
 		p.missed = saved.Missed
 	}

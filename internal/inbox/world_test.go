@@ -57,7 +57,7 @@ type world struct {
 	mailboxCap  int
 
 	// disk has the last snapshot that was written, and runs counts the kills.
-	disk    []byte
+	disk    inbox.Snapshot
 	unsaved bool
 	runs    int
 

@@ -1,0 +1,62 @@
+package inbox
+
+import "slices"
+
+// A phone counts each number of its series that never arrives as a lost notification. So a notification keeps its
+// number when it is sent again: a queued one in the outbox, and any other by the id with which its caller repeats it.
+
+// maxUnconfirmed bounds a phone's unconfirmed numbers, some of whose callers never come back. It leaves room for the
+// batch that is on its way.
+const maxUnconfirmed = 2 * maxBatch
+
+// unconfirmedNumber belongs to a notification outside the outbox, which the relay may or may not have.
+type unconfirmedNumber struct {
+	ID     string `json:"id"`
+	Number uint64 `json:"number"`
+}
+
+// giveNumber numbers a notification that is about to leave.
+func (m *Machine) giveNumber(t *target) {
+	c, p := t.call, t.phone
+	if i := slices.IndexFunc(p.unconfirmed, func(u unconfirmedNumber) bool { return u.ID == c.note.id }); i >= 0 {
+		t.number = p.unconfirmed[i].Number
+		t.isRepeat = true
+		return
+	}
+	t.number = m.nextNumber(p)
+	if c.options.ID != "" && !c.options.Queue {
+		kept := p.unconfirmed[max(0, len(p.unconfirmed)-maxUnconfirmed+1):]
+		p.unconfirmed = append(kept, unconfirmedNumber{ID: c.note.id, Number: t.number})
+	}
+}
+
+// nextNumber uses up a number of a phone's series.
+func (m *Machine) nextNumber(p *phone) uint64 {
+	p.number++
+	m.out.Save = true
+	return p.number
+}
+
+// forgetNumber is for a number that no later call will need.
+func (m *Machine) forgetNumber(t *target) {
+	p := t.phone
+	if i := slices.IndexFunc(p.unconfirmed, func(u unconfirmedNumber) bool { return u.ID == t.call.note.id }); i >= 0 {
+		p.unconfirmed = slices.Delete(p.unconfirmed, i, i+1)
+		m.out.SaveLater = true
+	}
+}
+
+// returnNumbers takes back the numbers of a message that the relay has certainly not stored. Its callers hear of the
+// failure, so the phone must not count it as a loss. The outbox sends its own again, under the same numbers. The
+// number of a repeat stays used, because the first copy may have arrived with it.
+func (m *Machine) returnNumbers(p *phone, msg *Message) {
+	for _, t := range slices.Backward(msg.targets) {
+		isLatest := t.number != 0 && t.number == p.number
+		if isLatest && !t.call.options.Queue && !t.isRepeat {
+			m.forgetNumber(t)
+			t.number = 0
+			p.number--
+			m.out.Save = true
+		}
+	}
+}
