@@ -5,7 +5,9 @@ package ask
 import (
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,6 +28,25 @@ func (c *computer) outbox() outboxReport {
 		c.t.Fatalf("%v: %v", err, p)
 	}
 	return *r.Outbox
+}
+
+// savedOutbox is the text of the outbox's files. The journal is read first, because it moves into the other.
+func (c *computer) savedOutbox() string {
+	journal, _ := os.ReadFile(c.state() + ".outbox.journal")
+	snapshot, _ := os.ReadFile(c.state() + ".outbox")
+	return string(snapshot) + string(journal)
+}
+
+// hasOnDisk reports whether any file of the computer holds a text.
+func (c *computer) hasOnDisk(text string) (found bool) {
+	_ = filepath.WalkDir(c.config, func(path string, entry fs.DirEntry, err error) error { // files come and go meanwhile
+		if err == nil && entry.Type().IsRegular() {
+			content, _ := os.ReadFile(path)
+			found = found || strings.Contains(string(content), text)
+		}
+		return nil
+	})
+	return found
 }
 
 func TestQueuedAlarmsOutlastAnOutageAndAReboot(t *testing.T) {
@@ -70,7 +91,7 @@ func TestAQueuedAlarmLeavesBeforeAServiceManagerEndsItsProcess(t *testing.T) {
 	c.stopDaemon()
 	began := time.Now()
 	c.start("notify", "--queue", "Unit failed").Ends(0)
-	file := string(must(os.ReadFile(c.state() + ".outbox")))
+	file := c.savedOutbox()
 	// On a machine that has stalled, the command has given up its wait.
 	if time.Since(began) < 3*time.Second && !strings.Contains(file, `"number":1`) {
 		t.Errorf("it has not left yet: %s", file)
@@ -104,9 +125,11 @@ func TestKillsCauseNoCopiesAndNoLosses(t *testing.T) {
 		var senders []*harness.Process
 		for i := range 5 {
 			want = append(want, fmt.Sprint("alarm ", round, i))
-			senders = append(senders, c.start("notify", "--queue", want[len(want)-1]))
+			senders = append(senders, c.start("notify", fmt.Sprint("--queue=", i%2 == 0), want[len(want)-1]))
 		}
 		senders[0].Ends(0)
+		// Few kills hit a write, so this is what one would have left.
+		ok(t, os.WriteFile(filepath.Join(filepath.Dir(c.state()), fmt.Sprint(".blindpost-1-", round)), []byte(want[0]), 0o600))
 		if pid := c.daemon(); pid != 0 {
 			ok(t, syscall.Kill(pid, syscall.SIGKILL))
 		}
@@ -123,6 +146,27 @@ func TestKillsCauseNoCopiesAndNoLosses(t *testing.T) {
 	slices.Sort(got)
 	if !slices.Equal(got, want) || app.Lost() != 0 {
 		t.Errorf("the phone has %q, and counts %d as lost", got, app.Lost())
+	}
+	harness.Eventually(t, "a disk without the texts", func() bool { return !c.hasOnDisk("alarm ") })
+}
+
+func TestDeletingTheOutboxDiscardsABacklog(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	app := c.pair("phone")
+	c.relay.Stop(t)
+	c.start("notify", "--queue", "--lines", "-").Input("private" + strings.Repeat(".", 2000) + "\nprivate\n").Ends(0)
+	c.stopDaemon()
+	ok(t, os.Remove(c.state()+".outbox"))
+	c.relay.Restart(t)
+	c.start("run", "--queue", "--on", "failure", "--", "true").Ends(0)
+	if c.hasOnDisk("private") {
+		t.Error("a discarded text is still on the disk")
+	}
+	app.AwaitConnection()
+	c.start("notify", "Next").Ends(0)
+	if got := nextNotification(app); got.Body != "Next" || app.Lost() != 0 {
+		t.Errorf("the phone has %+v, and counts %d as lost", got, app.Lost())
 	}
 }
 
@@ -173,7 +217,7 @@ func TestAnOutboxThatCannotBeUsedLosesNothingInSilence(t *testing.T) {
 	app := c.pair("phone")
 	path := c.state() + ".outbox"
 
-	const later = `{"format":2,"queued":"in another form"}`
+	const later = `{"format":3,"queued":"in another form"}`
 	c.stopDaemon()
 	ok(t, os.WriteFile(path, []byte(later), 0o600))
 	if o := printedOutcome(t, c.start("notify", "--queue", "--json", "Direct").Ends(0, "cannot be queued", "later version")); o.Status != "accepted" {

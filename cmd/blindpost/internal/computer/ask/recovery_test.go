@@ -137,6 +137,42 @@ func TestCallersAskAgainAfterAKill(t *testing.T) {
 	}
 }
 
+func TestAnAskThatFailsAfterAKillSaysThatItsCardMayShow(t *testing.T) {
+	t.Parallel()
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		c := newComputer(t)
+		p := c.pair("phone")
+		ask := c.start("ask", "--json", "--connect-timeout=200ms", "Deploy?")
+		p.Request("Deploy?")
+		pid := c.runningDaemon()
+		c.relay.Stop(t)
+		ok(t, syscall.Kill(pid, signal))
+		if o := printedOutcome(t, ask.Ends(statusFailed, "it may still arrive")); !o.Unknown {
+			t.Errorf("after %v the outcome is %+v", signal, o)
+		}
+	}
+}
+
+func TestANotificationKeepsItsNumberAcrossAKill(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	network := c.viaTunnel()
+	p := c.pair("phone")
+	pid := c.runningDaemon()
+	network.era.Add(1)
+	notify := c.start("notify", "--timeout=1h", "Private")
+	harness.Eventually(t, "its number", func() bool { return strings.Contains(c.savedOutbox(), `"number":1`) })
+	if c.hasOnDisk("Private") {
+		t.Error("the text of a notification that is not queued is on the disk")
+	}
+	ok(t, syscall.Kill(pid, syscall.SIGKILL))
+	notify.Ends(0)
+	c.start("notify", "Next").Ends(0)
+	if first, next := p.NextNote(), p.NextNote(); first.Number != 1 || next.Number != 2 || p.Lost() != 0 {
+		t.Errorf("the phone has %s and %s, and counts %d as lost", first.JSON, next.JSON, p.Lost())
+	}
+}
+
 func (c *computer) runningDaemon() int {
 	c.t.Helper()
 	pid := c.daemon()

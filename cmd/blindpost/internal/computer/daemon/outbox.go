@@ -3,34 +3,17 @@ package daemon
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
-	"blindpost/internal/atomicfile"
 	"blindpost/internal/inbox"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )
-
-// outboxFormat changes when a release could not read the file of a later one without losing something.
-const outboxFormat = 1
-
-// damagedSuffix ends the name under which an outbox that cannot be read is kept.
-const damagedSuffix = ".damaged"
-
-// outboxFile is the JSON of STATE.outbox.
-type outboxFile struct {
-	Format int `json:"format"`
-	inbox.Snapshot
-}
-
-var errDamagedOutbox = errors.New("it is damaged")
 
 // outboxPath returns the file of the outbox. That of a secret is in dir, and without one it has none.
 func (p Place) outboxPath(dir string) string {
@@ -46,37 +29,6 @@ func (p Place) outboxPath(dir string) string {
 	return filepath.Join(dir, fmt.Sprintf("secret-%x.outbox", name[:8]))
 }
 
-// readOutbox returns an empty snapshot if there is no file.
-func readOutbox(path string) (inbox.Snapshot, error) {
-	doc, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return inbox.Snapshot{}, nil
-	}
-	if err != nil {
-		return inbox.Snapshot{}, err
-	}
-	var file outboxFile
-	err = json.Unmarshal(doc, &file) // its error is not passed on, because it may quote a text
-	if file.Format > outboxFormat {
-		return inbox.Snapshot{}, fmt.Errorf("%s is of a later version of Blindpost: upgrade, or remove the file", path)
-	}
-	if err != nil || file.Format < 1 {
-		return inbox.Snapshot{}, fmt.Errorf("failed to read %s: %w", path, errDamagedOutbox)
-	}
-	return file.Snapshot, nil
-}
-
-func writeOutbox(path string, s inbox.Snapshot) error {
-	doc, err := json.Marshal(outboxFile{Format: outboxFormat, Snapshot: s})
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // that of a secret may be new
-		return err
-	}
-	return atomicfile.Write(path, append(doc, '\n'), 0o600)
-}
-
 // keepOutbox makes an inbox continue from the file of the outbox, if there is a place for one and it has not yet.
 func (s *server) keepOutbox(n *session, dir string) {
 	s.outboxMu.Lock()
@@ -86,18 +38,17 @@ func (s *server) keepOutbox(n *session, dir string) {
 		return
 	}
 	s.outboxOf = n
-	s.outboxFile = path
-	last, err := readOutbox(path)
-	if errors.Is(err, errDamagedOutbox) {
+	s.outboxPath = path
+	file, wasDamaged, err := openOutbox(path)
+	if wasDamaged {
 		slog.Warn("the outbox is damaged, and a new one begins", "file", path+damagedSuffix)
-		err = os.Rename(path, path+damagedSuffix)
 	}
 	s.outboxErr = err
-	write := func(snapshot inbox.Snapshot) error { return writeOutbox(path, snapshot) }
-	if err != nil { // the file may hold notifications, so nothing replaces it
-		write = func(inbox.Snapshot) error { return err }
+	if err != nil {
+		n.inbox.Keep(inbox.Snapshot{}, func(inbox.Snapshot) error { return err })
+		return
 	}
-	n.inbox.Keep(last, write)
+	n.inbox.Keep(file.saved, file.write)
 }
 
 // firstSendingWait bounds [server.awaitFirstSending].
@@ -144,13 +95,30 @@ func (s *server) outbox(n *session) *Outbox {
 	o := &Outbox{OutboxStatus: n.inbox.Outbox(), CheckIns: s.checkIns.retrying()}
 	s.outboxMu.Lock()
 	defer s.outboxMu.Unlock()
-	damaged := s.outboxFile + damagedSuffix
 	if s.outboxErr != nil {
 		o.Fault = "the outbox cannot be used: " + s.outboxErr.Error()
-	} else if _, err := os.Lstat(damaged); err == nil && s.outboxFile != "" {
-		o.Fault = "the outbox was damaged, so its notifications were not sent: read " + damaged + ", and remove it"
+	} else if s.outboxPath != "" {
+		o.Fault = damageFault(s.outboxPath)
 	}
 	return o
+}
+
+// damageFault names the files of an outbox that were set aside, or is empty.
+func damageFault(path string) string {
+	const lead = "the outbox was damaged, so its notifications were not sent: read "
+	kept := slices.DeleteFunc([]string{path + damagedSuffix, path + journalSuffix + damagedSuffix}, isMissing)
+	switch len(kept) {
+	case 0:
+		return ""
+	case 1:
+		return lead + kept[0] + ", and remove it"
+	}
+	return lead + kept[0] + " and " + kept[1] + ", and remove them"
+}
+
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return err != nil
 }
 
 // WithOutboxIn returns a client whose queued notifications are kept in a directory if its state is a secret, which
@@ -171,9 +139,12 @@ func (c Client) Resume(ctx context.Context) error {
 	if path == "" {
 		return nil
 	}
-	last, err := readOutbox(path)
-	if err != nil || !last.HasWork() {
-		return err
+	// A journal means work, also if its backlog was discarded and only the texts are left to remove.
+	if isMissing(path + journalSuffix) {
+		file := outboxFile{path: path}
+		if err := file.read(); err != nil || !file.saved.HasWork() {
+			return err
+		}
 	}
 	_, err = c.do(ctx, wireCall{Op: opPhones, Deadline: time.Now().Add(controlTimeout)})
 	return err

@@ -61,7 +61,7 @@ type server struct {
 	// outboxMu guards the session that has the file of the outbox, that file, and why it cannot be used.
 	outboxMu   sync.Mutex
 	outboxOf   *session
-	outboxFile string
+	outboxPath string
 	outboxErr  error
 	// hasQueued says that a caller has queued a notification.
 	hasQueued atomic.Bool

@@ -1,0 +1,126 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"blindpost/internal/harness"
+	"blindpost/shared/proof/port"
+)
+
+func hasOutbox(r release) bool { return r.guards }
+
+// A backlog that a release has written arrives whole, and the release leaves today's backlog as it is.
+func TestCompatOutbox(t *testing.T) {
+	eachUpgrade(t, hasOutbox, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+			p := c.pair(harness.PhoneOptions{})
+			c.switchTo(old)
+			c.site.stop(os.Kill)
+			c.start("notify", "--queue", "--lines", "-").Input("Old <1>\nOld <2>\n").Ends(0)
+			c.switchTo(now)
+			c.start("notify", "--queue", "--lines", "-").Input("New 1\nNew 2\n").Ends(0)
+
+			c.switchTo(old)
+			before := c.outboxFiles()
+			c.start("notify", "--queue", "--timeout=100ms", "Not queued").Ends(4, "later version")
+			c.switchTo(now)
+			if after := c.outboxFiles(); after != before {
+				c.Errorf("the release has made\n%s\nof\n%s", after, before)
+			}
+
+			c.site.serve(c, now)
+			p.AwaitConnection()
+			c.start("phones").Ends(0)
+			c.wantNotes(p, "Old <1>", "Old <2>", "New 1", "New 2")
+
+			// Once nothing waits, the release can queue again, and continues the numbers.
+			c.switchTo(old)
+			c.wantJSON(c.start("notify", "--queue", "--json", "After the rollback"), `{"status":"queued"}`)
+			if n := p.NextNote(); n.Body != "After the rollback" || n.Number != 5 {
+				c.Errorf("the phone has %s", n.JSON)
+			}
+		}))
+	})
+}
+
+// The bridge keeps the outbox of a secret beside its token.
+func TestCompatOutboxOfASecret(t *testing.T) {
+	eachUpgrade(t, hasOutbox, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+			p := c.pair(harness.PhoneOptions{})
+			c.switchTo(old)
+			c.site.stop(os.Kill)
+			state := filepath.Join(c.home, ".config", "blindpost", "ask.json")
+			exported := c.startProgram([]string{"XDG_CONFIG_HOME=" + c.TempDir()}, old, "export", "--state", state)
+			secret := strings.TrimSpace(exported.Ends(0).Stdout.String())
+			withSecret := func(binary string) string {
+				script := filepath.Join(c.TempDir(), "blindpost")
+				check(writeScript(script, fmt.Sprintf(`BLINDPOST_SECRET=%s TMPDIR=$HOME exec %q "$@"`, secret, binary)))
+				return script
+			}
+
+			c.switchTo(withSecret(old))
+			c.queueThroughBridge("From the old bridge")
+			c.switchTo(withSecret(now))
+			c.queueThroughBridge("From the new bridge")
+			c.switchTo(c.binary)
+
+			c.site.serve(c, now)
+			p.AwaitConnection()
+			c.start("bridge", "--queue", "--listen", port.Reserve(c))
+			c.wantNotes(p, "From the old bridge", "From the new bridge")
+			c.switchTo(now)
+		}))
+	})
+}
+
+// switchTo stops the background process, and goes on with another binary.
+func (c *computer) switchTo(binary string) {
+	c.start("daemon", "stop").Ends(0)
+	c.binary = binary
+}
+
+func (c *computer) queueThroughBridge(text string) {
+	token := strings.TrimSpace(c.start("bridge", "--print-token").Ends(0).Stdout.String())
+	address := port.Reserve(c)
+	bridge := c.start("bridge", "--queue", "--listen", address)
+	harness.Eventually(c, "a bridge that queues", func() bool {
+		response, err := http.Post("http://"+address+"/alerts?auth="+token, "text/plain", strings.NewReader(text))
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	})
+	bridge.Signal(os.Interrupt)
+	bridge.Wait()
+}
+
+// outboxFiles returns the name and the content of each file of an outbox.
+func (c *computer) outboxFiles() (all string) {
+	paths := must(filepath.Glob(filepath.Join(c.home, ".config", "blindpost", "*.outbox*")))
+	if len(paths) == 0 {
+		c.Fatal("there is no outbox")
+	}
+	for _, path := range paths {
+		content, _ := os.ReadFile(path) // a journal may be gone by now
+		all += fmt.Sprintf("%s: %s\n", filepath.Base(path), content)
+	}
+	return all
+}
+
+// wantNotes checks that a backlog arrives in its order, and then leaves the disk.
+func (c *computer) wantNotes(p *harness.Phone, texts ...string) {
+	for _, text := range texts {
+		if n := p.NextNote(); n.Body != text {
+			c.Errorf("the phone has %s; want %q", n.JSON, text)
+		}
+	}
+	harness.Eventually(c, "an outbox without texts", func() bool { return !strings.Contains(c.outboxFiles(), `"body"`) })
+	if p.Lost() != 0 {
+		c.Errorf("the phone counts %d as lost", p.Lost())
+	}
+}
