@@ -303,7 +303,8 @@ func TestAMoveDoesNotWaitAfterARefusal(t *testing.T) {
 			checks.Add(1)
 			return []wireReply{hello, {Failure: failure}}
 		})
-		if _, err := p.client(nil).checkUnlessRefused(t.Context()); err == nil || int(checks.Load()) != want {
+		checkRelay := func(wait time.Duration) (Report, error) { return p.client(nil).Check(t.Context(), wait) }
+		if _, err := unlessRefused(checkRelay); err == nil || int(checks.Load()) != want {
 			t.Errorf("after %#v it has checked %d times, and returns %v", failure, checks.Load(), err)
 		}
 	}
