@@ -2,7 +2,17 @@
 
 package main
 
-import "testing"
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"blindpost/functions"
+	declared "blindpost/shared/settings"
+)
 
 // forSAM are the settings that .ci/sam needs, and no deployment does.
 var forSAM = map[string]any{"blindpost:sam": true, "blindpost:architecture": "x86_64"}
@@ -17,6 +27,35 @@ func TestTemplateForSAM(t *testing.T) {
 		// Empty is as good as not set, should somebody deploy it.
 		if got := f.value("Environment.Variables.AWS_ENDPOINT_URL_DYNAMODB"); got != "" {
 			t.Errorf("%s has the endpoint %v", name, got)
+		}
+	}
+}
+
+// With sam-offline.json, every function starts, and none has a way to AWS.
+func TestOfflineVariablesForSAM(t *testing.T) {
+	text, err := os.ReadFile("sam-offline.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file struct{ Parameters map[string]string }
+	if err := json.Unmarshal(text, &file); err != nil {
+		t.Fatal(err)
+	}
+	for _, service := range calledServices {
+		if got := file.Parameters["AWS_ENDPOINT_URL_"+service]; !strings.HasPrefix(got, "http://127.0.0.1:") {
+			t.Errorf("%s has the endpoint %q", service, got)
+		}
+	}
+	tm := synth(t, "plain", nil).template
+	for _, name := range functionNames {
+		var environ []string
+		for _, v := range variables(t, tm, name) {
+			variable, value, _ := strings.Cut("BLINDPOST_"+v, "=")
+			environ = append(environ, variable+"="+cmp.Or(file.Parameters[variable], value))
+		}
+		v := declared.For(declared.Functions, declared.Variable)
+		if err := errors.Join(v.SetEnviron(environ), functions.Check(v, readers[name])); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -45,9 +45,11 @@ test-others:
 test-sam: build ## the functions in the containers of `sam local start-lambda`: the doctor, the demo, the Skald suite; needs Node, Python 3, cargo, and root on Debian
 	SAM_BASE_IMAGE=debian-systemd ./.ci/docker .ci/sam $(GO) test -tags sam -count=1 -timeout 45m -parallel 2 -short -v -run '^TestSAM$$' ./cmd/blindpost/internal/try/demo
 
-try-sam: build ## the same functions in their containers, until Ctrl-C; needs your Docker, Node, Python 3 and cargo
-	$(GO) build -o bin/standins ./.ci/standins/aws
-	./.ci/sam bin/standins -sam
+try-sam: ## the same functions in their containers, until Ctrl-C; needs your Docker, Node, Python 3 and cargo
+	@echo '== Building blindpost and the emulators (about 3 minutes the first time)'
+	@$(MAKE) -s build
+	@$(GO) build -o bin/standins ./.ci/standins/aws
+	@./.ci/sam bin/standins -sam
 
 grow: ## a busy hour of 1 and of 100 households under AWS's quotas, and what a model says of more; GROW=-keep writes the tables of functions/internal/costrun/README.md
 	GOGC=400 $(GO) test -tags grow ./functions/internal/costrun -run '^TestGrow' -count=1 -timeout 30m -v -args $(GROW)

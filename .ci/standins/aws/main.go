@@ -23,6 +23,8 @@ const (
 	callbackPort  = ":8444"
 	// wordFile is where `blindpost serve --lambda` looks for it, started from here.
 	wordFile = "blindpost-data/callback-secret"
+	// samLog gets what SAM and its functions write, which would scroll the instructions away.
+	samLog = "bin/sam.log"
 )
 
 var withSAM = flag.Bool("sam", false, "run the functions by sam local start-lambda")
@@ -58,6 +60,13 @@ func run(ctx context.Context) error {
 		if o.SAM, err = localaws.NewSAM(root, lambdaAddress); err != nil {
 			return err
 		}
+		log, err := os.Create(filepath.Join(root, samLog))
+		if err != nil {
+			return err
+		}
+		defer log.Close()
+		o.Log = log
+		fmt.Fprintf(os.Stderr, "== Starting the functions' containers (about 1 minute). SAM and the functions log to %s.\n", samLog)
 		o.Fronts = "http://" + o.SAM.Host + callbackPort
 		front += " --callback-listen " + o.SAM.Listen + callbackPort + " --callback-url " + o.Fronts
 	} else {
@@ -75,6 +84,10 @@ func run(ctx context.Context) error {
 	fmt.Printf("The functions run. In another terminal:\n\n  %s\n\n", front)
 	if o.SAM == nil || o.SAM.Host == o.SAM.Listen { // otherwise only containers reach the queue's URL
 		fmt.Printf("or, with the frames by way of the ingress queue:\n\n  %s --lambda-ingress %s\n\n", front, stack.IngressURL)
+	}
+	if o.SAM != nil {
+		fmt.Printf("To invoke one function with a sample event:\n\n  %s\n\n", localaws.SAMInvoke)
+		fmt.Printf("To follow the log:\n\n  tail -f %s\n\n", samLog)
 	}
 	fmt.Println("Ctrl-C ends it.")
 	<-ctx.Done()

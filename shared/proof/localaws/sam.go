@@ -40,6 +40,11 @@ const (
 	frontSecretARN = "arn:aws:secretsmanager:" + Region + ":" + account + ":secret:front-AbCdEf"
 )
 
+// SAMInvoke is the shell command that invokes one function against the emulators of an open stack.
+const SAMInvoke = `AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local .ci/infra sam local invoke Connect \
+    --event functions/connect/testdata/connect.json --env-vars cdk.out/sam-env.json \
+    --invoke-image ` + samImage + ` --skip-pull-image`
+
 // NewSAM prepares a SAM whose Invoke API listens at address. Open starts it.
 func NewSAM(root, address string) (*SAM, error) {
 	bridge, err := net.InterfaceByName("docker0")
@@ -83,7 +88,10 @@ func (h *Stack) startSAM() error {
 		return err
 	}
 	// Of these, SAM gives each function the variables that the template declares for it.
-	values := map[string]string{"BLINDPOST_API_CALLBACK_URL": "https://api.invalid/prod"}
+	values := map[string]string{
+		"BLINDPOST_API_CALLBACK_URL":               "https://api.invalid/prod",
+		"AWS_ENDPOINT_URL_APIGATEWAYMANAGEMENTAPI": h.url + connectionsPath,
+	}
 	for _, v := range h.Environment {
 		name, value, _ := strings.Cut(v, "=")
 		values[name] = value
@@ -118,6 +126,14 @@ func (h *Stack) startSAM() error {
 		h.Lambda.Add(FunctionSpec{Name: name, Elsewhere: s.invoke})
 	}
 	return nil
+}
+
+// connectionsPath is where API Gateway's @connections is emulated, for the connections of sample events.
+const connectionsPath = "/connections"
+
+// connectionIsGone answers as API Gateway does for a connection that it does not know.
+func connectionIsGone(w http.ResponseWriter, _ *http.Request) {
+	awsError(w, http.StatusGone, "GoneException")
 }
 
 // idleEvents are valid events that leave a function nothing to do: a request that is no upgrade, empty

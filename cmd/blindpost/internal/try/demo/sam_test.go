@@ -4,11 +4,14 @@ package demo
 
 import (
 	"context"
+	"encoding/json"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -28,12 +31,15 @@ func TestSAM(t *testing.T) {
 	t.Run("Doctor", func(t *testing.T) { s.doctor(t, s.front(t)) })
 	t.Run("Demo", func(t *testing.T) { s.demo(t, s.front(t)) })
 	t.Run("DemoIngress", func(t *testing.T) { s.demo(t, s.front(t, "--lambda-ingress", s.IngressURL)) })
+	t.Run("Invoke", func(t *testing.T) { s.invoke(t, localaws.SAMInvoke) })
+	t.Run("InvokeByConfig", func(t *testing.T) { s.invoke(t, plainInvoke) })
 	t.Run("Conformance", func(t *testing.T) { conformance.Run(t, s.target) })
 }
 
 // samStack is the stack that all stories share: SAM takes long to start.
 type samStack struct {
 	*localaws.Stack
+	root   string
 	binary string
 	args   []string // of a front
 	log    *rig.Log
@@ -50,7 +56,7 @@ func openSAM(t *testing.T) *samStack {
 	}
 	root, err := filepath.Abs("../../../../..")
 	must(err)
-	s := &samStack{binary: filepath.Join(root, "bin", "blindpost"), log: &rig.Log{}}
+	s := &samStack{root: root, binary: filepath.Join(root, "bin", "blindpost"), log: &rig.Log{}}
 	t.Cleanup(func() {
 		must(os.WriteFile(filepath.Join(root, "bin", "sam.log"), s.log.Bytes(), 0o600))
 		t.Log("the log of SAM, the functions and the front is in bin/sam.log")
@@ -88,6 +94,24 @@ func (s *samStack) doctor(t *testing.T, front *rig.Relay) {
 	t.Logf("\n%s", out)
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+// plainInvoke takes the template and the variables from samconfig.toml. It names an image only to need no download.
+const plainInvoke = `AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local .tools/infra/venv/bin/python -m samcli local invoke Connect \
+    --event functions/connect/testdata/connect.json --invoke-image blindpost-lambda --skip-pull-image`
+
+// invoke runs a command that sends functions/connect an upgrade, which it can accept only with the table and the queue.
+func (s *samStack) invoke(t *testing.T, command string) {
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", command)
+	cmd.Dir = s.root
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "AWS_") || strings.HasPrefix(v, "BLINDPOST_") })
+	cmd.Env = append(cmd.Env, "SAM_CLI_TELEMETRY=0", "AWS_EC2_METADATA_DISABLED=true")
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	var answer struct{ StatusCode int }
+	if err != nil || json.Unmarshal(out, &answer) != nil || answer.StatusCode != http.StatusOK {
+		t.Errorf("the function answers %q (%v)", out, err)
 	}
 }
 
