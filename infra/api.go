@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsapigatewayv2"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsapigatewayv2integrations"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
+	"github.com/aws/constructs-go/constructs/v10"
 	"github.com/aws/jsii-runtime-go"
 
 	"blindpost/shared/gateway/apigw/record"
@@ -118,7 +119,18 @@ func (r *relay) newStage() {
 	cfn := r.stage.Node().DefaultChild().(awsapigatewayv2.CfnStage)
 	cfn.SetAccessLogSettings(r.accessLogSettings("AccessLog", accessLogFields))
 	if declared.APILoggingRole.Of(s.Values) {
-		r.stage.Node().AddDependency(r.newLoggingRole())
+		r.delayStageAfter(r.newLoggingRole())
+	}
+}
+
+// delayStageAfter gives a new logging role time to come into force, for which AWS names no bound. CloudFormation has no
+// pause, so the event source and the schedule, which are slow to create, go between the role and the stage.
+func (r *relay) delayStageAfter(account awsapigateway.CfnAccount) {
+	r.stage.Node().AddDependency(account)
+	for _, slow := range []constructs.IConstruct{r.ingressSource, r.schedule} {
+		resource := slow.Node().DefaultChild()
+		resource.Node().AddDependency(account)
+		r.stage.Node().AddDependency(resource)
 	}
 }
 

@@ -34,15 +34,12 @@ type function struct {
 	role awsiam.Role
 }
 
-// size is what a function gets, in MB and seconds.
-type size struct{ memory, timeout float64 }
-
-// Lambda allots the processor by memory. Connect and message, for which a person waits, need far less memory than they get.
-var sizesOf = map[string]size{
-	"connect":    {768, 15},
-	"message":    {768, 15},
-	"disconnect": {128, 10},
-	"sweeper":    {256, gateway.MaxHandlerTime.Seconds()},
+// timeouts are in seconds.
+var timeouts = map[string]float64{
+	"connect":    15,
+	"message":    15,
+	"disconnect": 10,
+	"sweeper":    gateway.MaxHandlerTime.Seconds(),
 }
 
 func (r *relay) newFunctions(code artifacts) {
@@ -72,8 +69,8 @@ func (r *relay) newFunction(name string, code artifacts) *function {
 		Handler:      str("bootstrap"),
 		Runtime:      awslambda.Runtime_PROVIDED_AL2023(),
 		Architecture: architecture,
-		MemorySize:   jsii.Number(sizesOf[name].memory),
-		Timeout:      awscdk.Duration_Seconds(jsii.Number(sizesOf[name].timeout)),
+		MemorySize:   jsii.Number(r.chosen(declared.Memory, name)),
+		Timeout:      awscdk.Duration_Seconds(jsii.Number(timeouts[name])),
 		Environment:  &env,
 		Role:         role,
 		LogGroup:     log,
@@ -103,7 +100,7 @@ func (r *relay) newFunction(name string, code artifacts) *function {
 
 // newEvents lets the queues and the schedule call functions.
 func (r *relay) newEvents() {
-	r.newSource("message", "IngressSource", r.queues.ingress)
+	r.ingressSource = r.newSource("message", "IngressSource", r.queues.ingress)
 	if r.jobsQueue() {
 		r.newSource("sweeper", "JobsSource", r.queues.jobs)
 	}
@@ -116,7 +113,7 @@ func (r *relay) newEvents() {
 			MaxEventAge:   awscdk.Duration_Minutes(jsii.Number(1)),
 		}))
 	}
-	awsevents.NewRule(r.Stack, str("Schedule"), &awsevents.RuleProps{
+	r.schedule = awsevents.NewRule(r.Stack, str("Schedule"), &awsevents.RuleProps{
 		Description: str("Blindpost: looks for what no event has cleared away, and keeps the functions warm"),
 		Schedule:    awsevents.Schedule_Rate(awscdk.Duration_Minutes(jsii.Number(1))),
 		Targets:     &targets,
@@ -129,7 +126,7 @@ func (r *relay) newEvents() {
 }
 
 // newSource is the bare event source: the L2 one would widen the role.
-func (r *relay) newSource(name, id string, q awssqs.Queue) {
+func (r *relay) newSource(name, id string, q awssqs.Queue) awslambda.EventSourceMapping {
 	props := &awslambda.EventSourceMappingProps{
 		Target:                  r.functions[name].Function,
 		EventSourceArn:          q.QueueArn(),
@@ -139,5 +136,5 @@ func (r *relay) newSource(name, id string, q awssqs.Queue) {
 	if n := r.chosen(declared.MaxConcurrency, name); n != 0 {
 		props.MaxConcurrency = jsii.Number(n)
 	}
-	awslambda.NewEventSourceMapping(r.Stack, str(id), props)
+	return awslambda.NewEventSourceMapping(r.Stack, str(id), props)
 }

@@ -48,6 +48,7 @@ func (r *relay) newProtection(own awsdynamodb.Table) {
 		Role:                role,
 		LogGroup:            log,
 		InstallLatestAwsSdk: jsii.Bool(false),
+		MemorySize:          jsii.Number(512), // the most that every account allows, whatever the CDK's default
 		Timeout:             awscdk.Duration_Minutes(jsii.Number(2)),
 	})
 	for _, child := range before {

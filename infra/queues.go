@@ -71,7 +71,7 @@ func newQueues(stack awscdk.Stack, forJobs bool) *queues {
 
 // visibility is how long a message stays hidden when the function that reads it does not say.
 func visibility(function string) awscdk.Duration {
-	return awscdk.Duration_Seconds(jsii.Number(visibilityFactor * sizesOf[function].timeout))
+	return awscdk.Duration_Seconds(jsii.Number(visibilityFactor * timeouts[function]))
 }
 
 // newQueue encrypts with the key that SQS owns (free), and refuses plain HTTP.

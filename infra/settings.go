@@ -30,7 +30,7 @@ var retentions = map[string]awslogs.RetentionDays{
 	"150": awslogs.RetentionDays_FIVE_MONTHS, "180": awslogs.RetentionDays_SIX_MONTHS, "365": awslogs.RetentionDays_ONE_YEAR,
 }
 
-// chosen is the number that was set for a function, 0 if none was.
+// chosen is the number that a setting has for a function, 0 if it has none.
 func (s *settings) chosen(keys map[string]declared.Key[int64], function string) int64 {
 	key, ok := keys[function]
 	if !ok {

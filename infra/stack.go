@@ -11,7 +11,9 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsautoscaling"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awscloudfront"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsdynamodb"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awsevents"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsiam"
+	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslogs"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awsroute53"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssecretsmanager"
@@ -34,6 +36,9 @@ type relay struct {
 	app       awsapigatewayv2.HttpApi
 	origin    awssecretsmanager.Secret // nil without the edge
 	functions map[string]*function
+
+	ingressSource awslambda.EventSourceMapping
+	schedule      awsevents.Rule
 
 	stage       awsapigatewayv2.WebSocketStage
 	http        awsapigatewayv2.HttpApi            // nil without the edge

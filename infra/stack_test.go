@@ -88,8 +88,8 @@ func TestQueues(t *testing.T) {
 
 func TestFunctions(t *testing.T) {
 	for name, want := range map[string]map[string]string{
-		"connect":    {"MemorySize": "768", "Timeout": "15", "RecursiveLoop": ""},
-		"message":    {"MemorySize": "768", "Timeout": "15", "RecursiveLoop": "Allow"},
+		"connect":    {"MemorySize": "512", "Timeout": "15", "RecursiveLoop": ""},
+		"message":    {"MemorySize": "512", "Timeout": "15", "RecursiveLoop": "Allow"},
 		"disconnect": {"MemorySize": "128", "Timeout": "10", "RecursiveLoop": ""},
 		"sweeper":    {"MemorySize": "256", "Timeout": "60", "RecursiveLoop": "Allow"},
 	} {
@@ -106,7 +106,8 @@ func TestFunctions(t *testing.T) {
 
 			full := synth(t, "everything", everything).template
 			reserved := map[string]string{"connect": "11", "message": "12", "disconnect": "13", "sweeper": "14"}[name]
-			full.get(t, title(name), "AWS::Lambda::Function").want(t, map[string]string{"ReservedConcurrentExecutions": reserved})
+			memory := map[string]string{"connect": "384", "message": "448", "disconnect": "192", "sweeper": "320"}[name]
+			full.get(t, title(name), "AWS::Lambda::Function").want(t, map[string]string{"ReservedConcurrentExecutions": reserved, "MemorySize": memory})
 			full.get(t, title(name)+"Log", "AWS::Logs::LogGroup").want(t, map[string]string{"RetentionInDays": "30"})
 		})
 	}

@@ -55,6 +55,7 @@ func Settable() []string {
 		settings.LogLevel, settings.WebPushHosts, settings.WebPushSubject,
 		settings.ThrottleRate, settings.ThrottleBurst, settings.Budget, settings.BudgetEmail, settings.TableInUse, settings.APILoggingRole,
 		settings.Brake, settings.BrakeAllowance, settings.FrameFunction,
+		settings.Memory["connect"], settings.Memory["message"], settings.Memory["disconnect"], settings.Memory["sweeper"],
 	} {
 		names = append(names, s.It().Name)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"blindpost/shared/settings"
 )
@@ -43,6 +44,7 @@ func Render(v settings.Values, code Code, target Target) (string, error) {
 		function := at(resources, id, "Properties")
 		function["Code"] = object{"S3Bucket": code.Bucket, "S3Key": code.Key}
 		function["Architectures"] = []any{code.Architecture}
+		function["MemorySize"] = settings.Memory[strings.ToLower(id)].Of(v)
 		for name, text := range v.Told(reader) {
 			at(function, "Environment", "Variables")[settings.Variable(name)] = text
 		}
@@ -67,6 +69,19 @@ func Render(v settings.Values, code Code, target Target) (string, error) {
 	}
 	at(t, "Outputs", "FloodCost")["Value"] = WorstCase(v)
 	t["Metadata"] = object{RecordKey: Record{ByCommand: true, Settings: Chosen(v), Version: target.Version}}
+	b, err := json.Marshal(t)
+	return string(b), err
+}
+
+// WithoutAccessLog returns a rendered template whose stages need no logging role.
+func WithoutAccessLog(template string) (string, error) {
+	var t object
+	if err := json.Unmarshal([]byte(template), &t); err != nil {
+		return "", fmt.Errorf("failed to read the template: %w", err)
+	}
+	for _, stage := range ofType(at(t, "Resources"), "AWS::ApiGatewayV2::Stage") {
+		delete(at(stage, "Properties"), "AccessLogSettings")
+	}
 	b, err := json.Marshal(t)
 	return string(b), err
 }
@@ -146,7 +161,7 @@ func removeLoggingRole(resources object) {
 		delete(resources, role)
 		for _, r := range resources {
 			if before, _ := at(r)["DependsOn"].([]any); slices.Contains(before, any(id)) {
-				delete(at(r), "DependsOn") // the stage waits for nothing else
+				delete(at(r), "DependsOn") // these wait for nothing that they need without the role
 			}
 		}
 	}

@@ -24,10 +24,17 @@ var (
 	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "burst size of throttle-rate", within("1", "5000"), readBy(Sweeper|Stack))
 	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "give jobs their own queue, run by functions/sweeper. It costs $0.26 a month and pays from about 40 households. Alarms, the dashboard and native pushes without SNS imply it")
 
-	Brake          = declare(loads, boolean, "brake", "false", "spending brake: when the requests of a day (UTC) exceed brake-allowance, the APIs refuse everybody until midnight, and budget-email gets a mail", readBy(Sweeper|Stack))
+	Brake          = declare(loads, boolean, "brake", "false", "spending brake: when the requests of a day (UTC) exceed brake-allowance, the APIs refuse everybody until midnight, and budget-email gets a mail. The web app alone is closed once it has used half", readBy(Sweeper|Stack))
 	BrakeAllowance = declare(loads, count, "brake-allowance", "65", "US cents a day, with each request priced at the most that an unknown client can make it cost", within("1", "10000000"), readBy(Sweeper|Stack))
 	FrameFunction  = declare(loads, boolean, "frame-function", "false", "let functions/disconnect put frames into the queue, instead of API Gateway itself. It costs a call for each frame; use it if frames do not arrive")
 
+	// Memory is by function, in MB. No default exceeds 512, because some new accounts refuse more.
+	Memory = map[string]Key[int64]{
+		"connect":    declare(loads, count, "memory-connect", "512", "MB of memory for functions/connect, by which Lambda also allots the processor. Some new accounts refuse more than 512", within("128", "10240")),
+		"message":    declare(loads, count, "memory-message", "512", "MB of memory for functions/message", within("128", "10240")),
+		"disconnect": declare(loads, count, "memory-disconnect", "128", "MB of memory for functions/disconnect", within("128", "10240")),
+		"sweeper":    declare(loads, count, "memory-sweeper", "256", "MB of memory for functions/sweeper; raise it if the sweeps run out of time", within("128", "10240")),
+	}
 	// Reserved and MaxConcurrency are by function; 0 if not set.
 	Reserved = map[string]Key[int64]{
 		"connect":    reserved("connect", "reserved concurrency of functions/connect, which is also its maximum; without it, the function shares that of the account. A new account has 10 in all, and can reserve none"),
@@ -43,7 +50,7 @@ var (
 	SNSIOS     = declare(pushes, platform("APNS|APNS_SANDBOX", "APNS"), "sns-ios-arn", "", "SNS platform application for APNs, which you create outside the stack", readBy(Message|Sweeper|Stack))
 	SNSAndroid = declare(pushes, platform("GCM", "GCM"), "sns-android-arn", "", "SNS platform application for FCM", readBy(Message|Sweeper|Stack))
 
-	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 10 metrics, at $1.00 a month where these are not the 10 that are free in an account; all: 13 on 15, with edge 14 on 16. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
+	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 10 metrics, at $1.00 a month where these are not the 10 that are free in an account; all: 14 on 16, with edge 15 on 17. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
 	Dashboard     = declare(alarms, boolean, "dashboard", "false", "make a dashboard, at $3.00 a month where it is not one of the 3 that are free in an account")
 	AlarmEmail    = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "alarm-email", "", "address that alarms are sent to; AWS first sends a confirmation mail")
 	BudgetEmail   = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "budget-email", "", "address that AWS Budgets writes to when the costs of the whole account exceed budget, and that hears of the brake")

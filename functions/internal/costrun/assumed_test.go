@@ -7,7 +7,7 @@ import "time"
 // All of it is on the cautious side.
 const (
 	initTime = 200 * time.Millisecond // of a new process; charged since August 2025
-	workTime = 10 * time.Millisecond  // processor, at a seventh of one (256 MB); the bill takes it for 768 MB too
+	workTime = 10 * time.Millisecond  // processor, at a seventh of one (256 MB); the bill takes it for 512 MB too
 
 	readTime     = 5 * time.Millisecond  // DynamoDB: GetItem, Query
 	writeTime    = 8 * time.Millisecond  // DynamoDB: one item

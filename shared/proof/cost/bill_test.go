@@ -50,7 +50,7 @@ func TestBill(t *testing.T) {
 			"API Gateway, messages":         n * month * 240 * 1.00e-6,
 			"API Gateway, connections":      n * month * 1440 * 0.25e-6,
 			"Lambda, calls":                 month * (12 + n*102) * 0.20e-6,
-			"Lambda, time":                  month * (4*0.25 + n*(8*0.75+0.08*0.125)) * 13.3334e-6,
+			"Lambda, time":                  month * (4*0.25 + n*(8*0.5+0.08*0.125)) * 13.3334e-6,
 			"DynamoDB, reads":               month * (24 + n*400) * 0.125e-6,
 			"DynamoDB, writes":              n * month * 120 * 0.625e-6,
 			"DynamoDB, storage":             n / 1024 * 0.25,
@@ -65,9 +65,9 @@ func TestBill(t *testing.T) {
 			"Data to the internet":          n * month * (1<<20 + 1000) / (1 << 30) * 0.09,
 			"Web app, API Gateway":          n * month * (2*40 + 18*4) * 1.00e-6,
 			"Web app, Lambda calls":         n * month * (2*40 + 18*4) * 0.20e-6,
-			"Web app, Lambda time":          n * month * (2*40 + 18*4) * 0.06 * 0.75 * 13.3334e-6,
+			"Web app, Lambda time":          n * month * (2*40 + 18*4) * 0.06 * 0.5 * 13.3334e-6,
 			"Web app, data":                 n * month * (2*192 + 18*12) / (1 << 20) * 0.09,
-			"Web Push, Lambda time":         n * month * 4 * 0.5 * 0.75 * 13.3334e-6,
+			"Web Push, Lambda time":         n * month * 4 * 0.5 * 0.5 * 13.3334e-6,
 			"Web Push, data":                n * month * 4 * 6 / (1 << 20) * 0.09,
 		}
 		sum := 0.0

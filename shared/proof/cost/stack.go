@@ -14,7 +14,7 @@ const (
 )
 
 // memoryMB is what the functions get.
-var memoryMB = map[string]float64{"connect": 768, "message": 768, "disconnect": 128, "sweeper": 256}
+var memoryMB = map[string]float64{"connect": 512, "message": 512, "disconnect": 128, "sweeper": 256}
 
 const (
 	daysAMonth  = 365.0 / 12

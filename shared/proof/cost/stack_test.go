@@ -33,12 +33,12 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 		}
 		return out
 	}
+	defaults := settings.Defaults()
 	for name, mb := range memoryMB {
-		if n := numbers("functions.go", `"`+name+`": +\{(\d+), [^}]+\}`); n[0] != mb {
-			t.Errorf("functions/%s has %v MB, not %v", name, n[0], mb)
+		if got := settings.Memory[name].Of(defaults); float64(got) != mb {
+			t.Errorf("functions/%s has %v MB, not %v", name, got, mb)
 		}
 	}
-	defaults := settings.Defaults()
 	if got := settings.Alarms.Help; settings.Alarms.Of(defaults) != "none" || !strings.Contains(got, fmt.Sprintf(" %d metrics", alarmMetrics)) {
 		t.Errorf("a few alarms do not look at %v metrics, or are on by default: %s", alarmMetrics, got)
 	}

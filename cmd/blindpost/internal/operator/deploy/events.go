@@ -88,7 +88,17 @@ func (w *watcher) expect(ctx context.Context, want types.StackStatus) error {
 	if len(w.causes) == 0 {
 		w.causes = []string{aws.ToString(s.StackStatusReason)}
 	}
-	return fmt.Errorf("the stack has ended in %s:\n  %s\n%s", s.StackStatus, strings.Join(w.causes, "\n  "), wayForward(s.StackStatus))
+	return &changeError{status: s.StackStatus, causes: w.causes}
+}
+
+// changeError is a change of a stack that has ended in another status than the wanted one.
+type changeError struct {
+	status types.StackStatus
+	causes []string
+}
+
+func (e *changeError) Error() string {
+	return fmt.Sprintf("the stack has ended in %s:\n  %s\n%s", e.status, strings.Join(e.causes, "\n  "), wayForward(e.status))
 }
 
 func (w *watcher) readNew(ctx context.Context, line *progress) error {
