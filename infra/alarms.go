@@ -37,12 +37,13 @@ var onlyWithAll = map[string]bool{
 // newAlarms makes an alarm for each fault that an operator has to look at.
 func (r *relay) newAlarms() {
 	topic := r.alarmTopic()
-	alarm := func(id string, props *awscloudwatch.AlarmProps) {
+	alarm := func(id string, props *awscloudwatch.AlarmProps) awscloudwatch.Alarm {
 		a := awscloudwatch.NewAlarm(r.Stack, str(id), props)
 		if topic != nil {
 			a.AddAlarmAction(awscloudwatchactions.NewSnsAction(topic))
 			a.AddOkAction(awscloudwatchactions.NewSnsAction(topic))
 		}
+		return a
 	}
 	add := func(id, description string, m awscloudwatch.IMetric, above float64) {
 		if r.alarms() != "all" && onlyWithAll[id] {
@@ -61,8 +62,15 @@ func (r *relay) newAlarms() {
 	for _, name := range functionNames {
 		id := strings.ToUpper(name[:1]) + name[1:]
 		f := r.functions[name]
-		add(id+"Errors", "functions/"+name+" failed; see its log", f.MetricErrors(nil), 0)
+		if name != "sweeper" {
+			add(id+"Errors", "functions/"+name+" failed; see its log", f.MetricErrors(nil), 0)
+		}
 		add(id+"Throttles", "functions/"+name+" was held back: raise its reserved concurrency, or the account's", f.MetricThrottles(nil), 0)
+	}
+	schedule := r.schedule.Node().DefaultChild()
+	alarm("SweeperErrors", r.sweeperAlarm()).Node().AddDependency(schedule)
+	if r.alarms() == "all" {
+		alarm("ScheduleStopped", r.scheduleAlarm())
 	}
 	add("IngressDead", "frames or disconnects could not be handled", visible(r.queues.ingressDead), 0)
 	add("JobsDead", "jobs could not be done", visible(r.queues.jobsDead), 0)
@@ -96,6 +104,36 @@ func (r *relay) newAlarms() {
 			EvaluationPeriods:  jsii.Number(2), // a deployment takes some minutes
 			TreatMissingData:   awscloudwatch.TreatMissingData_BREACHING,
 		})
+	}
+}
+
+// sweeperAlarm treats missing data as a failure, because each run reports its errors, if only as 0, and one is due every minute.
+func (r *relay) sweeperAlarm() *awscloudwatch.AlarmProps {
+	return &awscloudwatch.AlarmProps{
+		AlarmDescription:   str("Blindpost: functions/sweeper failed or does not run; see its log and its schedule"),
+		Metric:             r.functions["sweeper"].MetricErrors(nil),
+		Threshold:          jsii.Number(0),
+		ComparisonOperator: awscloudwatch.ComparisonOperator_GREATER_THAN_THRESHOLD,
+		EvaluationPeriods:  jsii.Number(1),
+		TreatMissingData:   awscloudwatch.TreatMissingData_BREACHING,
+	}
+}
+
+// scheduleAlarm notices a stopped schedule also on a busy relay, whose jobs keep the sweeper's metrics coming.
+func (r *relay) scheduleAlarm() *awscloudwatch.AlarmProps {
+	return &awscloudwatch.AlarmProps{
+		AlarmDescription: str("Blindpost: the schedule does not call functions/sweeper"),
+		Metric: awscloudwatch.NewMetric(&awscloudwatch.MetricProps{
+			Namespace:     str("AWS/Events"),
+			MetricName:    str("Invocations"),
+			DimensionsMap: &map[string]*string{"RuleName": r.schedule.RuleName()},
+			Statistic:     str("Sum"),
+			Period:        fiveMinutes(),
+		}),
+		Threshold:          jsii.Number(1),
+		ComparisonOperator: awscloudwatch.ComparisonOperator_LESS_THAN_THRESHOLD,
+		EvaluationPeriods:  jsii.Number(1),
+		TreatMissingData:   awscloudwatch.TreatMissingData_BREACHING,
 	}
 }
 

@@ -18,6 +18,7 @@ func TestAlarms(t *testing.T) {
 		"HttpErrors":  {"MetricName": "5xx", "Namespace": "AWS/ApiGateway", "Dimensions.0.Value": "${Http}", "Threshold": "0"},
 		"BinaryDown":  {"MetricName": "GroupInServiceInstances", "Namespace": "AWS/AutoScaling", "Dimensions.0.Value": "${BinaryGroup}", "Statistic": "Minimum", "Threshold": "1"},
 	}
+	want["ScheduleStopped"] = map[string]string{"MetricName": "Invocations", "Namespace": "AWS/Events", "Dimensions.0.Value": "${Schedule}", "Threshold": "1"}
 	for _, f := range functionNames {
 		want[title(f)+"Errors"] = map[string]string{"MetricName": "Errors", "Namespace": "AWS/Lambda", "Dimensions.0.Value": "${" + title(f) + "}", "Threshold": "0"}
 		want[title(f)+"Throttles"] = map[string]string{"MetricName": "Throttles", "Namespace": "AWS/Lambda", "Dimensions.0.Value": "${" + title(f) + "}", "Threshold": "0"}
@@ -27,8 +28,12 @@ func TestAlarms(t *testing.T) {
 			a := tm.get(t, id, "AWS::CloudWatch::Alarm")
 			values["TreatMissingData"] = "notBreaching"
 			values["ComparisonOperator"] = "GreaterThanThreshold"
-			if id == "BinaryDown" {
-				values["ComparisonOperator"], values["TreatMissingData"] = "LessThanThreshold", "breaching"
+			switch id {
+			case "BinaryDown", "ScheduleStopped":
+				values["ComparisonOperator"] = "LessThanThreshold"
+				values["TreatMissingData"] = "breaching"
+			case "SweeperErrors":
+				values["TreatMissingData"] = "breaching"
 			}
 			values["AlarmActions"] = `[{"Ref":"` + longID(t, tm, "AlarmTopic") + `"}]`
 			values["OKActions"] = values["AlarmActions"]
@@ -101,7 +106,7 @@ func alarmsOf(tm *template) (alarms, metrics int) {
 
 // CloudWatch charges by metric, and the documentation counts on these numbers.
 func TestAlarmsAndDashboardByChoice(t *testing.T) {
-	for name, want := range map[string][3]int{"plain": {0, 0, 0}, "watched": {8, 10, 1}, "domain": {8, 10, 0}, "no log": {14, 16, 0}, "binary": {0, 0, 0}, "everything": {15, 17, 1}} {
+	for name, want := range map[string][3]int{"plain": {0, 0, 0}, "watched": {8, 10, 1}, "domain": {8, 10, 0}, "no log": {15, 17, 0}, "binary": {0, 0, 0}, "everything": {16, 18, 1}} {
 		tm := synth(t, name, fronts[name]).template
 		alarms, metrics := alarmsOf(tm)
 		got := [3]int{alarms, metrics, len(tm.ofType("AWS::CloudWatch::Dashboard"))}

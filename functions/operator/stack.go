@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -51,6 +52,15 @@ func (s *Stack) Admin(ctx context.Context) (*admin.Admin, error) {
 		return nil, err
 	}
 	return admin.New(admin.Options{Core: core, Groups: s.table.Scan, Snapshot: s.table.Scan}), nil
+}
+
+// LastBeat reads the sweeper's heartbeat, with one dynamodb:GetItem. It is zero if there is none.
+func (s *Stack) LastBeat(ctx context.Context) (time.Time, error) {
+	core, err := s.app.Relay(ctx)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return core.LastBeat(ctx)
 }
 
 // BrakeState is the state of the spending brake.

@@ -73,14 +73,31 @@ const (
 	// The bounds of the time between two counts. The upper one keeps what `aws status` shows recent.
 	minPause = 2 * time.Minute
 	maxPause = time.Hour
+	// reaction is the longest time from a request that exceeds a limit until the throttle holds.
+	reaction = MetricsLag + minPause + schedule + ThrottleLag
 )
 
 // Pause is how long the brake may wait before it counts again, with so many US dollars of the allowance left. Reading
 // metrics every minute would cost more than a household does, so it waits as long as the worst flood needs to spend them.
 func (t Throttle) Pause(left float64) time.Duration {
 	perMinute := t.passes(time.Minute).USD() - t.passes(0).USD()
+	return pause(left, perMinute)
+}
+
+func pause(left, perMinute float64) time.Duration {
 	minutes := min(left/perMinute, maxPause.Minutes())
 	return max(time.Duration(minutes*float64(time.Minute)), minPause)
+}
+
+// AppShare is the part of the daily allowance above which the web app's traffic closes the app's API alone.
+const AppShare = 0.5
+
+// AppPause is [Throttle.Pause] for what is left of the web app's share.
+func AppPause(left float64) time.Duration { return pause(left, 60*AppRate*PerAppRequest) }
+
+// AppMost is the most that the web app costs in a day with the brake: its share, and what passes until its API is closed.
+func AppMost(allowance float64) float64 {
+	return AppShare*allowance + Throttle{}.passes(reaction).AppRequests*PerAppRequest
 }
 
 // Counting is what reading the metrics costs in a month, with so many US dollars of the allowance left all the time.
@@ -95,6 +112,6 @@ func (t Throttle) Counting(left float64) float64 {
 // MonthlyBraked is what a month of the worst flood costs with a daily allowance in US dollars. That flood stays just
 // below the allowance until late each day, and then runs at the throttle until the brake holds.
 func (t Throttle) MonthlyBraked(allowance float64) float64 {
-	overshoot := t.passes(MetricsLag + minPause + schedule + ThrottleLag).USD()
+	overshoot := t.passes(reaction).USD()
 	return min(t.Monthly(), daysAMonth*(allowance+overshoot)) + t.Counting(0)
 }

@@ -140,6 +140,9 @@ func (r *Relay) Job(ctx context.Context, j queue.Job) error { return r.p.Jobs.Ru
 // before Sweep.
 func (r *Relay) Beat(ctx context.Context) error { return r.p.Uptime.Beat(ctx) }
 
+// LastBeat returns when Beat last wrote its record, which it does every five minutes. It is zero if there is none.
+func (r *Relay) LastBeat(ctx context.Context) (time.Time, error) { return r.p.Uptime.LastBeat(ctx) }
+
 // Sweep expires groups and finishes interrupted work, until the deadline of ctx nears.
 func (r *Relay) Sweep(ctx context.Context) error { return r.p.Groups.Sweep(ctx) }
 

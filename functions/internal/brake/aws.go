@@ -109,6 +109,8 @@ func (s stack) Close(ctx context.Context) error {
 	return s.eachStage(func(st stage) error { return s.throttle(ctx, st, 0, 0) })
 }
 
+func (s stack) CloseApp(ctx context.Context) error { return s.throttle(ctx, s.app, 0, 0) }
+
 func (s stack) Open(ctx context.Context) error {
 	return s.eachStage(func(st stage) error { return s.throttle(ctx, st, st.rate, st.burst) })
 }

@@ -1,5 +1,6 @@
 // Package brake is the spending brake of a stack. The sweeper prices the requests that CloudWatch has counted since
 // midnight UTC. Above the daily allowance it throttles the stack's APIs to nothing until the next midnight, and sends a mail.
+// The web app's API is closed alone once it has used half of the allowance, so that requests for static files cannot stop the relay.
 //
 // The decision is stored before the APIs are changed, and each run brings them in line with it. So a run may die
 // anywhere, and a deployment that resets a throttle does so for a minute.
@@ -21,8 +22,10 @@ import (
 type Service interface {
 	// Count returns the requests between two times.
 	Count(ctx context.Context, from, to time.Time) (flood.Traffic, error)
-	// Close throttles all APIs to nothing, and Open gives them their usual throttles. Both can be repeated.
+	// Close throttles all APIs to nothing, and CloseApp that of the web app. Open gives all their usual throttles.
+	// Each can be repeated.
 	Close(ctx context.Context) error
+	CloseApp(ctx context.Context) error
 	Open(ctx context.Context) error
 	// Mail writes to the owner, if the stack has an address.
 	Mail(ctx context.Context, subject, text string) error
@@ -40,7 +43,7 @@ type Brake struct {
 
 	// idle is set once a brake that is off has found nothing to release. Turning it on starts a new process.
 	idle atomic.Bool
-	// closed says that the last run has left the APIs closed.
+	// closed says that the last run has left all APIs closed.
 	closed atomic.Bool
 }
 
@@ -60,14 +63,14 @@ func (b *Brake) Run(ctx context.Context) error {
 		return nil
 	}
 	err = b.advance(ctx, &it)
-	b.closed.Store(!it.until.IsZero())
+	b.closed.Store(it.closed() == allAPIs)
 	if errors.Is(err, table.ErrCondition) {
 		return nil // the owner has released the brake meanwhile; the next run starts from there
 	}
 	return errors.Join(err, b.noteFailure(ctx, &it, err))
 }
 
-// Closed reports whether the last run of this process has left the APIs closed.
+// Closed reports whether the last run of this process has left all APIs closed.
 func (b *Brake) Closed() bool { return b.closed.Load() }
 
 func (b *Brake) advance(ctx context.Context, it *item) error {
@@ -77,26 +80,46 @@ func (b *Brake) advance(ctx context.Context, it *item) error {
 			return err
 		}
 	}
-	if b.On && it.until.IsZero() && b.countIsDue(*it, now) {
+	if b.On && it.closed() != allAPIs && b.countIsDue(*it, now) {
 		if err := b.count(ctx, it, now); err != nil {
 			return err
 		}
 	}
-	if it.until.IsZero() {
+	var closeErr error
+	switch it.closed() {
+	case noAPI:
 		return nil
+	case appAPI:
+		closeErr = b.Service.CloseApp(ctx)
+	case allAPIs:
+		closeErr = b.Service.Close(ctx)
 	}
-	closeErr := b.Service.Close(ctx)
 	return errors.Join(closeErr, b.mail(ctx, it, closeErr))
 }
 
-// holds reports whether the APIs are to be closed. Raising the allowance above what was spent ends that too.
+// dueScope is what has to be closed when so much is spent, in all and by the web app.
+func dueScope(spent, appSpent, allowance float64) scope {
+	switch {
+	case spent > allowance:
+		return allAPIs
+	case appSpent > flood.AppShare*allowance:
+		return appAPI
+	}
+	return noAPI
+}
+
+// holds reports whether what is closed stays so. Raising the allowance above what was spent ends that too.
 func (b *Brake) holds(it item, now time.Time) bool {
-	return b.On && now.Before(it.until) && it.spent > b.Allowance
+	return b.On && now.Before(it.until) && dueScope(it.spent, it.appSpent, b.Allowance) >= it.closed()
 }
 
 func (b *Brake) countIsDue(it item, now time.Time) bool {
+	pause := b.Throttle.Pause(b.Allowance - it.spent)
+	if it.closed() == noAPI {
+		pause = min(pause, flood.AppPause(flood.AppShare*b.Allowance-it.appSpent))
+	}
 	waited := now.Sub(it.countedAt)
-	return waited < 0 || waited >= b.Throttle.Pause(b.Allowance-it.spent)
+	return waited < 0 || waited >= pause
 }
 
 // count prices the day's requests, and engages the brake if they exceed the allowance.
@@ -115,11 +138,14 @@ func (b *Brake) count(ctx context.Context, it *item, now time.Time) error {
 		}
 	}
 	it.countedAt = now
-	it.spent = traffic.USD()
-	if it.spent > b.Allowance {
+	it.appSpent = flood.Traffic{AppRequests: traffic.AppRequests}.USD()
+	// CloudWatch may also count the requests that a throttle refuses. Those for a closed app would then close the relay.
+	it.spent = flood.Traffic{Connects: traffic.Connects, Messages: traffic.Messages}.USD() + min(it.appSpent, flood.AppMost(b.Allowance))
+	if due := dueScope(it.spent, it.appSpent, b.Allowance); due > it.closed() {
 		it.until = midnight.Add(day)
+		it.appOnly = due == appAPI
 		it.mailDue = true
-		b.Log.WarnContext(ctx, "the spending brake engages", "until", it.until.UTC(),
+		b.Log.WarnContext(ctx, "the spending brake engages", "until", it.until.UTC(), "app_only", it.appOnly,
 			"connects", traffic.Connects, "messages", traffic.Messages, "app_requests", traffic.AppRequests)
 	}
 	return b.save(ctx, it)
@@ -131,6 +157,7 @@ func (b *Brake) lift(ctx context.Context, it *item) error {
 	}
 	b.Log.InfoContext(ctx, "the spending brake is released")
 	it.until = time.Time{}
+	it.appOnly = false
 	it.mailDue = false
 	return b.save(ctx, it)
 }
@@ -148,12 +175,17 @@ func (b *Brake) mail(ctx context.Context, it *item, closeErr error) error {
 	if !it.mailDue {
 		return nil
 	}
-	outcome := fmt.Sprintf("The relay and its web app refuse everybody, you included, until %s. Pairings and stored messages are kept.",
-		it.until.UTC().Format(timeLayout))
-	if closeErr != nil {
-		outcome = fmt.Sprintf("The flood may go on, because the brake has %v. It tries again every minute.", closeErr)
+	until := it.until.UTC().Format(timeLayout)
+	subject := "Blindpost: the daily allowance is spent"
+	outcome := fmt.Sprintf("The relay and its web app refuse everybody, you included, until %s. Pairings and stored messages are kept.", until)
+	if it.appOnly {
+		subject = "Blindpost: the web app has spent half of the daily allowance"
+		outcome = fmt.Sprintf("The web app's address refuses everybody until %s, so no new phone can pair. The relay and paired phones go on working.", until)
 	}
-	if err := b.Service.Mail(ctx, "Blindpost: the daily allowance is spent", fmt.Sprintf(mailText, it.spent, b.Allowance, outcome)); err != nil {
+	if closeErr != nil {
+		outcome = fmt.Sprintf("The flood may go on, because the brake could not close the APIs. It tries again every minute.\nThe error was: %v", closeErr)
+	}
+	if err := b.Service.Mail(ctx, subject, fmt.Sprintf(mailText, it.spent, b.Allowance, outcome)); err != nil {
 		return err
 	}
 	it.mailDue = false
@@ -182,9 +214,15 @@ func (b *Brake) State(ctx context.Context) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
+	closed := it.closed()
+	if !it.until.After(it.releasedAt) {
+		closed = noAPI
+	}
 	return State{
 		On:        b.On,
-		Engaged:   !it.until.IsZero() && it.until.After(it.releasedAt),
+		Engaged:   closed == allAPIs,
+		AppClosed: closed == appAPI,
+		AppSpent:  it.appSpent,
 		Until:     it.until,
 		Spent:     it.spent,
 		Allowance: b.Allowance,

@@ -47,6 +47,7 @@ type account struct {
 	set     map[string]throttle
 	inForce map[string]throttle
 	minutes map[time.Time]flood.Traffic
+	refused float64 // requests a minute that the app's throttle refuses, and its metric counts
 	usd     float64
 	reads   int
 	updates int
@@ -98,11 +99,15 @@ func (a *account) applyThrottles() {
 }
 
 // minute lets this share of the throttles pass for a minute, and then runs the sweeper.
-func (a *account) minute(share float64) error {
-	relay := share * 60 * a.inForce["relay/prod"].rate
-	traffic := flood.Traffic{Connects: relay, Messages: relay, AppRequests: share * 60 * a.inForce["app/$default"].rate}
-	a.minutes[a.now] = traffic
+func (a *account) minute(share float64) error { return a.minuteOf(share, share) }
+
+// minuteOf is minute with a share for the relay's throttle, and one for the app's.
+func (a *account) minuteOf(relayShare, appShare float64) error {
+	relay := relayShare * 60 * a.inForce["relay/prod"].rate
+	traffic := flood.Traffic{Connects: relay, Messages: relay, AppRequests: appShare * 60 * a.inForce["app/$default"].rate}
 	a.usd += traffic.USD()
+	traffic.AppRequests += a.refused
+	a.minutes[a.now] = traffic
 	a.now = a.now.Add(time.Minute)
 	a.applyThrottles()
 	return a.brake.Run(a.t.Context())
@@ -110,8 +115,13 @@ func (a *account) minute(share float64) error {
 
 func (a *account) pass(d time.Duration, share float64) {
 	a.t.Helper()
+	a.passOf(d, share, share)
+}
+
+func (a *account) passOf(d time.Duration, relayShare, appShare float64) {
+	a.t.Helper()
 	for range d / time.Minute {
-		if err := a.minute(share); err != nil {
+		if err := a.minuteOf(relayShare, appShare); err != nil {
 			a.t.Fatal(err)
 		}
 	}
@@ -129,7 +139,7 @@ func (a *account) want(closed bool) brake.State {
 		}
 	}
 	state := a.state()
-	if state.Engaged != closed || state.Failure != "" {
+	if state.Engaged != closed || state.AppClosed || state.Failure != "" {
 		a.t.Fatalf("%s: the state is %q", a.now, state)
 	}
 	return state

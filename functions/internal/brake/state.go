@@ -15,14 +15,24 @@ import (
 type State struct {
 	On        bool      // the setting brake
 	Engaged   bool      // the APIs are throttled to nothing
-	Until     time.Time // when an engaged brake releases itself
+	AppClosed bool      // only the web app's API is
+	Until     time.Time // when either ends by itself
 	Spent     float64   // the most that the counted requests have cost, in US dollars
+	AppSpent  float64   // the same for the web app's requests, with those that were refused
 	Allowance float64   // US dollars a day
 	CountedAt time.Time // zero before the first count
 	Failure   string    // why the sweeper's last attempt failed; "" if it did not
 }
 
 const timeLayout = "2006-01-02 15:04 UTC"
+
+// Exceeds reports whether what is closed would stay closed with this allowance.
+func (s State) Exceeds(allowance float64) bool {
+	if s.AppClosed {
+		return dueScope(s.Spent, s.AppSpent, allowance) >= appAPI
+	}
+	return s.Spent > allowance
+}
 
 // String describes the state in one line.
 func (s State) String() string {
@@ -31,6 +41,9 @@ func (s State) String() string {
 	case s.Engaged:
 		text = fmt.Sprintf("engaged until %s: the relay refuses everybody, because requests may have cost %.2f USD and a day allows %.2f",
 			s.Until.UTC().Format(timeLayout), s.Spent, s.Allowance)
+	case s.AppClosed:
+		text = fmt.Sprintf("engaged for the web app until %s, because its requests have used half of the %.2f USD that a day allows. "+
+			"The relay and paired phones work, but no new phone can load the app", s.Until.UTC().Format(timeLayout), s.Allowance)
 	case !s.On:
 		text = "off"
 	case s.CountedAt.IsZero():
@@ -39,7 +52,7 @@ func (s State) String() string {
 		text = fmt.Sprintf("on: at most %.2f of %.2f USD a day used at %s", s.Spent, s.Allowance, s.CountedAt.UTC().Format(timeLayout))
 	}
 	if s.Failure != "" {
-		text += "; the sweeper has " + s.Failure
+		text += ". Its last run ended with an error: " + s.Failure
 	}
 	return text
 }
@@ -54,10 +67,32 @@ type item struct {
 	releasedAt time.Time // the owner's last release; requests before it do not count
 	countedAt  time.Time
 	spent      float64
+	appSpent   float64
 	// until is the end of the throttling. It stays set after that time until the stages have their throttles back.
-	until   time.Time
+	until time.Time
+	// appOnly limits the throttling to the web app. Releases that do not know it open all APIs, as spent is within the allowance.
+	appOnly bool
 	mailDue bool
 	failure string
+}
+
+// scope says which APIs are closed. A greater one includes the lesser.
+type scope int
+
+const (
+	noAPI scope = iota
+	appAPI
+	allAPIs
+)
+
+func (it item) closed() scope {
+	switch {
+	case it.until.IsZero():
+		return noAPI
+	case it.appOnly:
+		return appAPI
+	}
+	return allAPIs
 }
 
 func (b *Brake) load(ctx context.Context) (item, error) {
@@ -74,7 +109,9 @@ func (b *Brake) load(ctx context.Context) (item, error) {
 		releasedAt: timeOf(a["released"]),
 		countedAt:  timeOf(a["counted"]),
 		spent:      float64(a["microdollars"].Num()) / 1e6,
+		appSpent:   float64(a["app_microdollars"].Num()) / 1e6,
 		until:      timeOf(a["until"]),
+		appOnly:    a["app_only"].Num() != 0,
 		mailDue:    a["mail"].Num() != 0,
 		failure:    a["failure"].Str(),
 	}, nil
@@ -87,12 +124,16 @@ func (b *Brake) save(ctx context.Context, it *item) error {
 		unchanged = table.IfEqual("version", table.Number(it.version))
 	}
 	attrs := table.Attrs{
-		"version":      table.Number(it.version + 1),
-		"released":     valueOf(it.releasedAt),
-		"counted":      valueOf(it.countedAt),
-		"microdollars": table.Number(int64(math.Round(it.spent * 1e6))),
-		"until":        valueOf(it.until),
-		"failure":      table.String(it.failure),
+		"version":          table.Number(it.version + 1),
+		"released":         valueOf(it.releasedAt),
+		"counted":          valueOf(it.countedAt),
+		"microdollars":     table.Number(int64(math.Round(it.spent * 1e6))),
+		"app_microdollars": table.Number(int64(math.Round(it.appSpent * 1e6))),
+		"until":            valueOf(it.until),
+		"failure":          table.String(it.failure),
+	}
+	if it.appOnly {
+		attrs["app_only"] = table.Number(1)
 	}
 	if it.mailDue {
 		attrs["mail"] = table.Number(1)

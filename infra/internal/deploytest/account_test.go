@@ -22,6 +22,7 @@ import (
 	watchtypes "github.com/aws/aws-sdk-go-v2/service/cloudwatch/types"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	tabletypes "github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
+	"github.com/aws/aws-sdk-go-v2/service/eventbridge"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -114,34 +115,68 @@ func (e *emulator) recordVersion(t *testing.T, name, version string) {
 	must(t, waiter.Wait(t.Context(), &cloudformation.DescribeStacksInput{StackName: &name}, patience))
 }
 
-// countFlood has CloudWatch report ten million frames for today. It first waits out midnight, at which the brake starts anew.
-func (e *emulator) countFlood(t *testing.T, relayURL string) {
+// countFlood has CloudWatch report so many requests to an API for today. It first waits out midnight, at which the brake starts anew.
+func (e *emulator) countFlood(t *testing.T, apiURL, metric string, requests float64) {
 	t.Helper()
 	if midnight := time.Now().Round(24 * time.Hour); time.Until(midnight) < 4*time.Minute {
 		time.Sleep(time.Until(midnight.Add(3 * time.Minute)))
 	}
-	u, err := url.Parse(relayURL)
+	u, err := url.Parse(apiURL)
 	must(t, err)
 	api, _, _ := strings.Cut(u.Host, ".")
 	_, err = cloudwatch.NewFromConfig(e.config).PutMetricData(t.Context(), &cloudwatch.PutMetricDataInput{
 		Namespace: aws.String("AWS/ApiGateway"),
 		MetricData: []watchtypes.MetricDatum{{
-			MetricName: aws.String("MessageCount"), Value: aws.Float64(1e7), Timestamp: aws.Time(time.Now().Add(-2 * time.Minute)),
+			MetricName: &metric, Value: &requests, Timestamp: aws.Time(time.Now().Add(-2 * time.Minute)),
 			Dimensions: []watchtypes.Dimension{{Name: aws.String("ApiId"), Value: &api}},
 		}},
 	})
 	must(t, err)
 }
 
+// makeCountDue spares the test the minutes that the brake waits between two counts.
+func (e *emulator) makeCountDue(t *testing.T, table string) {
+	t.Helper()
+	_, err := dynamodb.NewFromConfig(e.config).UpdateItem(t.Context(), &dynamodb.UpdateItemInput{
+		TableName: &table,
+		Key: map[string]tabletypes.AttributeValue{
+			"pk": &tabletypes.AttributeValueMemberS{Value: "heartbeat"},
+			"sk": &tabletypes.AttributeValueMemberS{Value: "brake"},
+		},
+		UpdateExpression:    aws.String("REMOVE counted"),
+		ConditionExpression: aws.String("attribute_exists(counted)"),
+	})
+	must(t, err)
+}
+
+// resource returns the name in AWS of a stack's resource.
+func (e *emulator) resource(t *testing.T, stackName, name string) *string {
+	t.Helper()
+	d := stack.New(stack.NewClients(e.config), stackName)
+	_, err := d.Variables(t.Context())
+	must(t, err)
+	return aws.String(d.Resource(name))
+}
+
+// stopSchedule disables the sweeper's schedule until the returned function is called.
+func (e *emulator) stopSchedule(t *testing.T, name string) (restart func()) {
+	t.Helper()
+	client := eventbridge.NewFromConfig(e.config)
+	rule := e.resource(t, name, "Schedule")
+	_, err := client.DisableRule(t.Context(), &eventbridge.DisableRuleInput{Name: rule})
+	must(t, err)
+	return func() {
+		_, err := client.EnableRule(t.Context(), &eventbridge.EnableRuleInput{Name: rule})
+		must(t, err)
+	}
+}
+
 // sweep runs the sweeper as its schedule does.
 func (e *emulator) sweep(t *testing.T, name string) {
 	t.Helper()
-	d := stack.New(stack.NewClients(e.config), name)
-	_, err := d.Variables(t.Context())
-	must(t, err)
 	event, err := os.ReadFile(root + "/functions/sweeper/testdata/schedule.json")
 	must(t, err)
-	out, err := lambda.NewFromConfig(e.config).Invoke(t.Context(), &lambda.InvokeInput{FunctionName: aws.String(d.Resource("Sweeper")), Payload: event})
+	out, err := lambda.NewFromConfig(e.config).Invoke(t.Context(), &lambda.InvokeInput{FunctionName: e.resource(t, name, "Sweeper"), Payload: event})
 	must(t, err)
 	if out.FunctionError != nil {
 		t.Fatalf("the sweeper has failed: %s", out.Payload)

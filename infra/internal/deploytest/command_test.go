@@ -9,12 +9,13 @@ import (
 )
 
 // withSetup goes from the archive to an approval, and on to an update and the removal. Its user has only the published
-// policy, and its region has no budgets in CloudFormation.
+// policy, its account is new, and its region has no budgets in CloudFormation.
 func withSetup(t *testing.T, e *emulator) {
 	const stack = "Blindpost"
 	c, p := newComputer(t, e), newPhone(t, e)
 	run := c.aws(stack)
 	c.signIn(e, e.newUser(t, "deployer", c.run(0, "aws", "policy").output()))
+	e.inject(t, stack, "new-account", "")
 
 	setUp := func(p *phone, flags ...string) *process {
 		setup := c.start(append([]string{"setup", "--on", "aws", "--yes", "--set", "web-push-hosts=" + p.pushHost}, flags...)...)
@@ -26,7 +27,8 @@ func withSetup(t *testing.T, e *emulator) {
 	}
 	setup := setUp(p, "--budget-email", "you@example.org")
 	setup.printedAll("This creates the stack Blindpost", "brake: true", "you@example.org gets a mail", "as the region has none", "Creating the stack:", allIsWell)
-	setup.printedNone("credentials lack")
+	setup.printedAll("has not taken the access log yet")
+	setup.printedNone("credentials lack", "The spending brake is off")
 	if got := e.budget(t, stack); got != "5 you@example.org" {
 		t.Errorf("the budget is %q", got)
 	}
@@ -35,6 +37,7 @@ func withSetup(t *testing.T, e *emulator) {
 	webApp(t, e, outputs)
 
 	c.run(1, "aws", "deploy", "--set", "admission=open").printedAll("pass --yes")
+	run(1, "deploy", "--set", "memory-sweeper=1024").printedAll("less than or equal to 512", "The relay runs as it did before")
 	run(0, "deploy", "--set", "budget=7", "--set", "mailbox-cap=150", "--budget-email", "me@example.org").printedAll("mailbox-cap: 150", "Updating the stack:", allIsWell)
 	if got := e.budget(t, stack); got != "7 me@example.org" {
 		t.Errorf("after the update the budget is %q", got)
@@ -144,6 +147,7 @@ func undelivered(t *testing.T, e *emulator) {
 	startPolling()
 	late.expectExit(0)
 	late.printedAll("It keeps the logging role", "We recommend the spending brake", allIsWell)
+	late.printedAll("The spending brake is off. A flood at the throttle", "To prevent that: blindpost aws deploy")
 	late.wantNarrow()
 	if got := e.loggingRole(t); got != theirs {
 		t.Errorf("the region's logging role is %q, and was %q", got, theirs)
@@ -169,7 +173,7 @@ func undelivered(t *testing.T, e *emulator) {
 	e.wantOnlyKnown(t, e.outputs(t, stack)["TableName"])
 }
 
-// brake has a flood engage the spending brake. Then a user who may not write to the table deploys.
+// brake has floods engage the spending brake, and stops the sweeper. Then a user who may not write to the table deploys.
 func brake(t *testing.T, e *emulator) {
 	const stack = "Flooded"
 	c := newComputer(t, e)
@@ -186,10 +190,16 @@ func brake(t *testing.T, e *emulator) {
 		}
 	}
 
-	e.countFlood(t, outputs["ApiUrl"])
+	e.countFlood(t, outputs["AppUrl"], "Count", 33_000)
 	run(0, "deploy", "--set", "brake=true").printedAll("no hard stop", "follow the link")
 	e.sweep(t, stack)
 	wantApp(http.StatusTooManyRequests)
+	run(0, "status").printedAll("brake engaged for the web app", "blindpost aws release")
+	run(3, "verify").printedAll("sweeper,", "stored, live, revocation", "it delivers messages, but")
+
+	e.countFlood(t, outputs["ApiUrl"], "MessageCount", 1e7)
+	e.makeCountDue(t, outputs["TableName"])
+	e.sweep(t, stack)
 	run(0, "status").printedAll("brake engaged until", "blindpost aws release")
 	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").printedAll("FAILED brake engaged until")
 	update := run(0, "deploy", "--set", "mailbox-cap=150")
@@ -199,7 +209,13 @@ func brake(t *testing.T, e *emulator) {
 	run(0, "release").printedAll("The brake is released")
 	e.sweep(t, stack)
 	wantApp(http.StatusOK)
-	run(0, "verify").printedAll(allIsWell)
+
+	restart := e.stopSchedule(t, stack)
+	run(1, "verify").printedAll("FAILED sweeper its schedule is disabled", "aws events enable-rule")
+	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").printedAll("FAILED sweeper", "cannot engage without the sweeper")
+	run(0, "status").printedAll("sweeper dead: its schedule is disabled", "no alarm fires")
+	restart()
+	run(0, "verify").printedAll("sweeper, brake", allIsWell)
 
 	policy := c.run(0, "aws", "policy", "--stack", stack).output()
 	c.signIn(e, e.newUser(t, "limited", strings.Replace(policy, `"dynamodb:PutItem",`, "", 1)))

@@ -87,11 +87,12 @@ func (e *emulator) clientEnvironment(as aws.Credentials) []string {
 
 // inject turns on a fault of testdata/emulator.py for a stack, until the returned function is called.
 //
-//	app       the web app answers 500
-//	poller    the event source does not poll
-//	dropped   SQS takes only the first frame of a connection, and reports success for all
-//	refused   SQS refuses every frame
-//	create-F  CloudFormation fails to create the function F, as do update-F and delete-F; passes says how often it works first
+//	app          the web app answers 500
+//	poller       the event source does not poll
+//	dropped      SQS takes only the first frame of a connection, and reports success for all
+//	refused      SQS refuses every frame
+//	new-account  Lambda refuses more than 512 MB and reserved concurrency, and API Gateway the first access log with a new role
+//	create-F     CloudFormation fails to create the function F, as do update-F and delete-F; passes says how often it works first
 func (e *emulator) inject(t *testing.T, stack, fault, passes string) (repair func()) {
 	t.Helper()
 	file := filepath.Join(e.faults, stack+"."+fault)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/cloudwatch"
 	cloudwatchtypes "github.com/aws/aws-sdk-go-v2/service/cloudwatch/types"
@@ -38,9 +39,13 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 	case all == nil:
 		return skipped("there are none: deploy with blindpost:alarms to have some")
 	}
-	var ringing, silent []string
+	var ringing, starting, silent []string
 	for _, a := range all {
-		if a.StateValue == cloudwatchtypes.StateValueAlarm {
+		switch {
+		case a.StateValue != cloudwatchtypes.StateValueAlarm:
+		case awaitsFirstData(a):
+			starting = append(starting, deref(a.AlarmName))
+		default:
 			ringing = append(ringing, deref(a.AlarmName))
 		}
 		if !deref(a.ActionsEnabled) {
@@ -53,7 +58,23 @@ func (d *Deployment) checkAlarms(ctx context.Context) Finding {
 	if silent != nil {
 		return failed("aws cloudwatch enable-alarm-actions --alarm-names "+strings.Join(silent, " "), "they tell nobody: %s", strings.Join(silent, ", "))
 	}
+	if starting != nil {
+		return skipped("these are new, and on until their first data arrives: " + strings.Join(starting, ", "))
+	}
 	return ok("%d, and none is on", len(all))
+}
+
+// firstData is how long a new alarm may wait for its first period of five minutes.
+const firstData = 10 * time.Minute
+
+// awaitsFirstData is true of a new alarm that is on because it treats missing data as a failure.
+func awaitsFirstData(a cloudwatchtypes.MetricAlarm) bool {
+	if deref(a.TreatMissingData) != "breaching" || time.Since(deref(a.AlarmConfigurationUpdatedTimestamp)) > firstData {
+		return false
+	}
+	var reason struct{ RecentDatapoints []*float64 }
+	_ = json.Unmarshal([]byte(deref(a.StateReasonData)), &reason) // a reason that cannot be read names no data
+	return !slices.ContainsFunc(reason.RecentDatapoints, func(value *float64) bool { return value != nil })
 }
 
 // checkTopic asks whether alarms can publish, and whether anybody listens.

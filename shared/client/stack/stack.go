@@ -53,7 +53,7 @@ var Needed = []string{"Url", "ApiUrl", "CallbackUrl", "ConnectFunction", "Messag
 // Resources are those that are looked at by name, by their kind.
 var Resources = map[string][]string{
 	"AWS::Lambda::Function": functions, "AWS::SQS::Queue": {"Ingress", "Jobs"}, "Custom::AWS": {"Protect"},
-	"AWS::IAM::Role": {"FrameRole"}, "AWS::Logs::LogGroup": {"AccessLog"},
+	"AWS::IAM::Role": {"FrameRole"}, "AWS::Logs::LogGroup": {"AccessLog"}, "AWS::Events::Rule": {"Schedule"},
 }
 
 // Deployment is a stack while it is looked at.

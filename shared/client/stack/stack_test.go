@@ -275,3 +275,26 @@ func TestPublishes(t *testing.T) {
 		}
 	}
 }
+
+func TestNewAlarmWaitsForItsData(t *testing.T) {
+	for name, c := range map[string]struct {
+		age    time.Duration
+		reason string
+		want   Status
+	}{
+		"new, without data": {time.Minute, `{"recentDatapoints":[]}`, Skipped},
+		"new, with errors":  {time.Minute, `{"recentDatapoints":[3.0]}`, Failed},
+		"old, without data": {time.Hour, `{"recentDatapoints":[]}`, Failed},
+	} {
+		a := healthy()
+		m := a.alarms["Blindpost-JobsOld"]
+		m.StateValue = cw.StateValueAlarm
+		m.TreatMissingData = ptr("breaching")
+		m.AlarmConfigurationUpdatedTimestamp = ptr(time.Now().Add(-c.age))
+		m.StateReasonData = &c.reason
+		a.alarms["Blindpost-JobsOld"] = m
+		if _, found, _ := a.examine(t); found["alarms"].Status != c.want {
+			t.Errorf("%s: %+v", name, found["alarms"])
+		}
+	}
+}

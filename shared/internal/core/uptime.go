@@ -82,6 +82,12 @@ func (u *Uptime) Beat(ctx context.Context) error {
 	return nil
 }
 
+// LastBeat returns the time of the last heartbeat, which is zero if there was none.
+func (u *Uptime) LastBeat(ctx context.Context) (time.Time, error) {
+	h, err := u.read(ctx)
+	return h.at, err
+}
+
 // trimOutages bounds the list. A forgotten outage counts as time in which the relay was up, so the shortest
 // of the older half goes: a series of short runs must not make the relay forget a long pause before them.
 func trimOutages(all []outage) []outage {

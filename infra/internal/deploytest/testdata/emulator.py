@@ -225,6 +225,48 @@ async def throttle_or_break_the_app(original, api_id, *args):
     return status, {"Content-Type": "application/json"}, json.dumps({"message": message}).encode()
 
 
+# What a new account refuses.
+
+NEW_ACCOUNT_MEMORY = 512
+late_roles: set[str] = set()  # regions whose logging role is set, and not yet in force
+
+
+def refuse_in_a_new_account(stack: str, function: dict) -> None:
+    if not fault(stack, "new-account").exists():
+        return
+    if int(function.get("MemorySize", 128)) > NEW_ACCOUNT_MEMORY:
+        raise ValueError(f"'MemorySize' value failed to satisfy constraint: Member must have value less than or equal to {NEW_ACCOUNT_MEMORY}")
+    if "ReservedConcurrentExecutions" in function:
+        raise ValueError("Specified ReservedConcurrentExecutions for function decreases account's UnreservedConcurrentExecution below its minimum")
+
+
+@wraps(HANDLERS["AWS::Lambda::Function"], "create")
+def create_within_the_quotas(original, logical_id, properties, stack):
+    refuse_in_a_new_account(stack, properties)
+    return original(logical_id, properties, stack)
+
+
+@wraps(HANDLERS["AWS::Lambda::Function"], "update")
+def update_within_the_quotas(original, physical_id, old, new, *args, **named):
+    refuse_in_a_new_account(physical_id, new)
+    return original(physical_id, old, new, *args, **named)
+
+
+@wraps(HANDLERS["AWS::ApiGateway::Account"], "create")
+def set_the_role_late(original, logical_id, properties, stack):
+    if fault(stack, "new-account").exists():
+        late_roles.add(get_region())
+    return original(logical_id, properties, stack)
+
+
+@wraps(provisioners, "_apigw_v2_stage_props")
+def refuse_the_first_access_log(original, properties):
+    if "AccessLogSettings" in properties and get_region() in late_roles:
+        late_roles.remove(get_region())
+        raise ValueError("CloudWatch Logs role ARN must be set in account settings to enable logging")
+    return original(properties)
+
+
 # The other faults.
 
 

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"blindpost/cmd/blindpost/internal/operator/doctor"
+	"blindpost/internal/awsstack"
 	"blindpost/shared/settings"
 )
 
@@ -23,7 +24,7 @@ func (t *target) release(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !brake.Engaged {
+	if !brake.Engaged && !brake.AppClosed {
 		t.printf("The spending brake is not engaged. It is %s.", brake)
 		return nil
 	}
@@ -39,17 +40,26 @@ func (t *target) release(ctx context.Context) error {
 	return nil
 }
 
-// brakeStatus is a line for `aws status`, which still works with credentials that may not read the table.
-func (t *target) brakeStatus(ctx context.Context, d *deployed) (line string, engaged bool) {
+// brakeStatus is a line and perhaps a paragraph for `aws status`, which still works with credentials that may not read the table.
+func (t *target) brakeStatus(ctx context.Context, d *deployed, relay *doctor.Stack) (line, advice string) {
+	if d.Settings[settings.Brake.Name] == "" {
+		return "off", ""
+	}
+	brake, err := relay.Brake(ctx)
 	switch {
-	case onlyDeletable(d.StackStatus) || d.output("TableName") == "":
-		return "", false
-	case d.Settings[settings.Brake.Name] == "":
-		return "off", false
+	case err != nil:
+		return "on, in an unknown state: " + err.Error(), ""
+	case brake.Engaged:
+		advice = "The brake blocks your own computers and phones too. To release it:\n" + t.command("release")
+	case brake.AppClosed:
+		advice = "To open the web app again:\n" + t.command("release")
 	}
-	brake, err := doctor.OpenStack(t.login, t.name).Brake(ctx)
-	if err != nil {
-		return "on, but the command has " + err.Error(), false
+	return brake.String(), advice
+}
+
+// recommendBrake ends the creation of a stack without the brake, because the plan has scrolled away by then.
+func (t *target) recommendBrake(v settings.Values) {
+	if !settings.Brake.Of(v) {
+		t.printf("\nThe spending brake is off. %s To prevent that:\n%s", awsstack.WorstCase(v), t.command("deploy", "--set", settings.Brake.Name+"=true"))
 	}
-	return brake.String(), brake.Engaged
 }

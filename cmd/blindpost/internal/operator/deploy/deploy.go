@@ -44,14 +44,21 @@ func deployAndVerify(ctx context.Context, e cli.Env, o Options) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	d, err := t.deploy(ctx, o, code)
+	p, err := t.makePlan(ctx, o)
 	if err != nil {
 		return Result{}, err
+	}
+	d, err := t.deploy(ctx, p, code)
+	if err != nil {
+		return Result{}, err
+	}
+	if p.creates() {
+		defer t.recommendBrake(p.settings) // also if a check fails, as the stack then costs the same
 	}
 	proof, err := t.verify(ctx, d)
 	if err == nil && proof.FramesLost && t.offerFrameFunction(d) {
 		t.confirm = nil // the offer was the question
-		d, err = t.deploy(ctx, Options{Settings: []string{frameFunctionOn}}, code)
+		d, err = t.deployFrameFunction(ctx, code)
 		if err != nil {
 			return Result{}, err
 		}
@@ -64,11 +71,15 @@ func deployAndVerify(ctx context.Context, e cli.Env, o Options) (Result, error) 
 	return result, err
 }
 
-func (t *target) deploy(ctx context.Context, o Options, code functionCode) (*deployed, error) {
-	p, err := t.makePlan(ctx, o)
+func (t *target) deployFrameFunction(ctx context.Context, code functionCode) (*deployed, error) {
+	p, err := t.makePlan(ctx, Options{Settings: []string{frameFunctionOn}})
 	if err != nil {
 		return nil, err
 	}
+	return t.deploy(ctx, p, code)
+}
+
+func (t *target) deploy(ctx context.Context, p *plan, code functionCode) (*deployed, error) {
 	code.Bucket = t.bucket()
 	template, err := awsstack.Render(p.settings, code.Code, awsstack.Target{Region: t.region, Version: t.version})
 	if err != nil {
@@ -84,16 +95,19 @@ func (t *target) deploy(ctx context.Context, o Options, code functionCode) (*dep
 	if err := t.upload(ctx, code); err != nil {
 		return nil, err
 	}
-	if p.creates() {
-		err = t.create(ctx, template)
-	} else {
+	switch {
+	case !p.creates():
 		err = t.update(ctx, p.found, template)
+	case settings.APILoggingRole.Of(p.settings):
+		err = t.createWithLoggingRole(ctx, template)
+	default:
+		err = t.create(ctx, template)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if err := t.finish(ctx, p, code); err != nil {
-		return nil, fmt.Errorf("the stack is deployed, but the command has %w", err)
+		return nil, fmt.Errorf("the stack is deployed, but a later step has not finished: %w", err)
 	}
 	s, err := t.describe(ctx, t.name)
 	if err != nil {

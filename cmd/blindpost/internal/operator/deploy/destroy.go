@@ -49,7 +49,7 @@ func (t *target) destroy(ctx context.Context, deleteTable bool) error {
 	}
 	if deleteTable && table != "" {
 		if err := t.deleteTable(ctx, table); err != nil {
-			return fmt.Errorf("the stack is deleted, but the command has %w\nRun it again to delete the rest", err)
+			return fmt.Errorf("the stack is deleted, but its table is not: %w\nRun the command again to delete the rest", err)
 		}
 	}
 	if err := t.deleteBucket(ctx); err != nil {

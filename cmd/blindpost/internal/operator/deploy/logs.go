@@ -26,7 +26,7 @@ const (
 func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail bool) {
 	resources, err := t.resources(ctx)
 	if err != nil {
-		t.printf("The logs cannot be shown: the command has %s", err)
+		t.printf("The logs cannot be shown: %s", err)
 		return false
 	}
 	logs := cloudwatchlogs.NewFromConfig(t.login.Config)
@@ -38,7 +38,7 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 		group := aws.ToString(r.PhysicalResourceId)
 		lines, err := failuresIn(ctx, logs, group, since.Add(-clockMargin))
 		if err != nil {
-			t.printf("The logs cannot be shown: the command has %s", withAdvice(failure("read "+group, err).Error()))
+			t.printf("The logs cannot be shown: %s", withAdvice(failure("read "+group, err).Error()))
 			return functionsFail
 		}
 		if lines == nil {

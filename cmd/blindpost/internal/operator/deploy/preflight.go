@@ -117,7 +117,7 @@ func (t *target) chooseLoggingRole(ctx context.Context, p *plan, o Options, want
 	named := o.names(settings.APILoggingRole)
 	switch {
 	case err != nil && wantsOwn:
-		p.note("It sets the logging role that all APIs of the region share. If you have one, keep it with --set api-logging-role=false. The command has %s", err)
+		p.note("It sets the logging role that all APIs of the region share. If you have one, keep it with --set api-logging-role=false. Whether you have one is unknown: %s", err)
 	case err != nil:
 		return o, nil //nolint:nilerr // the role stays as it is, so there is nothing to warn of
 	case role == "" && named && !wantsOwn:
@@ -155,8 +155,9 @@ func (t *target) noteBrake(ctx context.Context, p *plan) {
 	}
 	brake, err := doctor.OpenStack(t.login, t.name).Brake(ctx)
 	switch {
-	case err != nil || !brake.Engaged:
-	case settings.Brake.Of(p.settings) && 100*brake.Spent > float64(settings.BrakeAllowance.Of(p.settings)):
+	case err != nil:
+	case !brake.Engaged && !brake.AppClosed:
+	case settings.Brake.Of(p.settings) && brake.Exceeds(float64(settings.BrakeAllowance.Of(p.settings))/100):
 		p.note("The spending brake is engaged, and stays so. To release it:\n%s", t.command("release"))
 	default:
 		p.note("The spending brake is engaged. These settings release it, and a flood costs money again.")

@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/cmd/blindpost/internal/operator/doctor"
 )
 
 // status also shows a stack of the CDK. It fails unless the stack's last change has succeeded.
@@ -25,10 +26,16 @@ func (t *target) status(ctx context.Context) error {
 	if d.ByCommand {
 		by = "blindpost aws deploy"
 	}
-	brake, engaged := t.brakeStatus(ctx, d)
+	var sweeper, sweeperAdvice, brake, brakeAdvice string
+	if !onlyDeletable(d.StackStatus) && d.output("TableName") != "" {
+		relay := doctor.OpenStack(t.login, t.name)
+		sweeper, sweeperAdvice = relay.SweeperStatus(ctx)
+		brake, brakeAdvice = t.brakeStatus(ctx, d, relay)
+	}
 	for _, line := range [][2]string{
 		{"stack", t.name}, {"account", t.account}, {"region", t.region}, {"state", string(d.StackStatus)}, {"managed by", by},
-		{"version", d.Version}, {"relay", d.output("Url")}, {"web app", d.output("AppUrl")}, {"table", d.output("TableName")}, {"brake", brake},
+		{"version", d.Version}, {"relay", d.output("Url")}, {"web app", d.output("AppUrl")}, {"table", d.output("TableName")},
+		{"sweeper", sweeper}, {"brake", brake},
 	} {
 		if line[1] != "" {
 			const column = 12
@@ -40,11 +47,10 @@ func (t *target) status(ctx context.Context) error {
 	if lines := changes(nil, d.Settings); lines != nil {
 		t.printf("Settings:\n%s\n", strings.Join(lines, "\n"))
 	}
-	if worst := d.output("FloodCost"); worst != "" {
-		t.paragraph("%s", worst)
-	}
-	if engaged {
-		t.paragraph("The brake blocks your own computers and phones too. To release it:\n%s", t.command("release"))
+	for _, text := range []string{d.output("FloodCost"), sweeperAdvice, brakeAdvice} {
+		if text != "" {
+			t.paragraph("%s", text)
+		}
 	}
 	switch {
 	case d.StackStatus == types.StackStatusCreateComplete || d.StackStatus == types.StackStatusUpdateComplete:

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -48,6 +49,7 @@ type examination struct {
 
 	checks     []check
 	braked     bool // the spending brake is engaged
+	appClosed  bool // it is engaged for the web app alone
 	framesLost bool // the queue is read, but frames sent to API Gateway get no answer
 }
 
@@ -60,14 +62,37 @@ func (x *examination) note(c check) {
 func (x *examination) inspect(ctx context.Context) {
 	x.deployment.Examine(ctx, x.settings.timeout, func(f stack.Finding) {
 		status := map[stack.Status]checkStatus{stack.OK: checkOK, stack.Failed: checkFailed, stack.Skipped: checkSkipped}[f.Status]
-		x.note(check{Name: f.Name, Status: status, Detail: terminal.SanitizeLine(f.Detail), Advice: f.Advice, denied: f.Denied})
+		c := check{Name: f.Name, Status: status, Detail: terminal.SanitizeLine(f.Detail), Advice: f.Advice}
+		if f.Denied {
+			c.cause = errDenied
+		}
+		x.note(c)
 	})
-	c := x.checkBrake(ctx)
-	c.Name = checkNameBrake
-	x.note(c)
+	sweeper := x.checkSweeper(ctx)
+	sweeper.Name = "sweeper"
+	x.note(sweeper)
+	brake := x.checkBrake(ctx)
+	if brake.Status == checkOK && sweeper.Status == checkFailed {
+		brake = skipped("it is on, but cannot engage without the sweeper")
+	}
+	brake.Name = "brake"
+	x.note(brake)
 }
 
-const checkNameBrake = "brake"
+// Causes of checks that have failed although nothing is known to be wrong with the stack.
+var (
+	errDenied      = errors.New("the AWS credentials may not look")
+	errBrakeAtWork = errors.New("the spending brake is at work")
+)
+
+func (x *examination) checkSweeper(ctx context.Context) check {
+	if len(x.deployment.Addresses()) == 0 || x.deployment.Resource("Schedule") == "" {
+		return skipped(becauseOfAbove)
+	}
+	ctx, cancel := context.WithTimeout(ctx, x.settings.timeout)
+	defer cancel()
+	return x.deployment.readSweeper(ctx).check()
+}
 
 func (x *examination) checkBrake(ctx context.Context) check {
 	if len(x.deployment.Addresses()) == 0 {
@@ -76,16 +101,20 @@ func (x *examination) checkBrake(ctx context.Context) check {
 	ctx, cancel := context.WithTimeout(ctx, x.settings.timeout)
 	defer cancel()
 	brake, err := x.deployment.Brake(ctx)
+	closed := brake.Engaged || brake.AppClosed
 	switch {
 	case stack.IsDenied(err): // no failure, because credentials that sufficed for earlier releases may not read the table
 		return check{Status: checkWarning, Detail: terminal.SanitizeLine(err.Error()), Advice: "The brake's state needs dynamodb:GetItem."}
 	case err != nil:
 		return check{Status: checkWarning, Detail: terminal.SanitizeLine(err.Error())}
-	case brake.Engaged && (!brake.On || brake.Spent <= brake.Allowance):
+	case closed && (!brake.On || !brake.Exceeds(brake.Allowance)):
 		return failed("The sweeper releases it within a minute.", "it is still engaged, although its settings have changed")
 	case brake.Engaged:
 		x.braked = true
-		return failed("It blocks your own computers and phones too. `blindpost aws release` lifts it.", "%s", brake)
+		return failed("It blocks your own computers and phones too. `blindpost aws release` lifts it.", "%s", brake).because(errBrakeAtWork)
+	case brake.AppClosed:
+		x.appClosed = true
+		return failed("`blindpost aws release` lifts it.", "%s", brake).because(errBrakeAtWork)
 	case brake.Failure != "":
 		return failed("Read the log of functions/sweeper.", "%s", terminal.SanitizeLine(brake.String()))
 	case !brake.On:
@@ -101,7 +130,11 @@ func (x *examination) use(ctx context.Context) error {
 		x.note(check{Name: "address", Status: checkSkipped, Detail: "the brake refuses every request"})
 		return nil
 	}
-	if u := d.Output("AppUrl"); u != "" {
+	switch u := d.Output("AppUrl"); {
+	case u == "":
+	case x.appClosed:
+		x.note(check{Name: "web app", Status: checkSkipped, Detail: "the brake refuses every request for it"})
+	default:
 		x.note(checkApp(ctx, x.settings, u))
 	}
 	for _, address := range d.Addresses() {

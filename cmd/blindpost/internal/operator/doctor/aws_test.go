@@ -30,10 +30,13 @@ type deployed struct {
 	binary    string
 	app       string
 	brake     operator.BrakeState
+	sweeper   sweeperFacts
 	admin     *admin.Admin // nil if the credentials may not write
 }
 
 func (d *deployed) Brake(context.Context) (operator.BrakeState, error) { return d.brake, nil }
+
+func (d *deployed) readSweeper(context.Context) sweeperFacts { return d.sweeper }
 
 func (d *deployed) Admit(ctx context.Context, id, label string) error {
 	if d.admin == nil {
@@ -129,7 +132,7 @@ func TestDoctorOfADeploymentThatIsIll(t *testing.T) {
 		findings:  []stack.Finding{{Name: "dead letters", Status: stack.Failed, Detail: "3", Advice: "Read the log."}},
 		addresses: []string{"wss://" + full.addr},
 	}, nil, "--ca", a.file)
-	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "brake, live, revocation, burst" {
+	if got := d.outcomes(checkFailed); d.OK || got != "dead letters, stored" || d.outcomes(checkSkipped) != "sweeper, brake, live, revocation, burst" {
 		t.Errorf("%s\nfailed: %s", d.out, got)
 	}
 	if !strings.Contains(d.out, "message 3 of 3 was not accepted") || !strings.Contains(d.out, "queue_full") {

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -143,7 +144,23 @@ type check struct {
 	// Advice is what to do about a failure or a warning.
 	Advice string `json:"advice,omitempty"`
 
-	denied bool // it has failed only because the AWS credentials may not look
+	cause error // why it has failed or is skipped, where a verdict depends on that
+}
+
+// Causes of checks.
+var (
+	errDeliveryUntried = errors.New("delivery was not tried")
+	errAdmissionClosed = errors.New("admission is closed to the new agent that this check needs")
+)
+
+func (c check) because(cause error) check {
+	c.cause = cause
+	return c
+}
+
+// anyBecause reports whether one of the checks has this cause.
+func anyBecause(checks []check, cause error) bool {
+	return slices.ContainsFunc(checks, func(c check) bool { return errors.Is(c.cause, cause) })
 }
 
 func passed(format string, args ...any) check {

@@ -5,6 +5,7 @@ package doctor
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,7 +73,7 @@ func (p prover) prove(ctx context.Context, patience time.Duration) (Proof, error
 		if err != nil {
 			return Proof{}, err
 		}
-		late := slices.IndexFunc(a.checks, a.mayBeLate)
+		late := slices.IndexFunc(a.checks, mayBeLate)
 		left := time.Until(deadline)
 		if late < 0 || left <= 0 {
 			p.print(a.checks)
@@ -123,30 +124,30 @@ func (p prover) remove(ctx context.Context, id string) {
 // settledChecks fail for reasons that waiting does not change.
 var settledChecks = []string{"stack", "outputs", "dead letters", "quota", "alarms", "alarm topic", "clock"}
 
-func (a *attempt) mayBeLate(c check) bool {
-	return a.isFault(c) && !slices.Contains(settledChecks, c.Name)
+func mayBeLate(c check) bool {
+	return isFault(c) && !slices.Contains(settledChecks, c.Name) && !errors.Is(c.cause, errScheduleStopped)
 }
 
 // isFault is false of a check that has failed although nothing is known to be wrong with the stack.
-func (a *attempt) isFault(c check) bool {
-	brakeAtWork := a.braked && c.Name == checkNameBrake
-	return c.Status == checkFailed && !c.denied && !brakeAtWork
+func isFault(c check) bool {
+	return c.Status == checkFailed && !errors.Is(c.cause, errDenied) && !errors.Is(c.cause, errBrakeAtWork)
 }
 
 func (a *attempt) proof() Proof {
-	denied := slices.IndexFunc(a.checks, func(c check) bool { return c.denied })
-	closed := slices.ContainsFunc(a.checks, func(c check) bool { return c.Detail == becauseClosed })
+	denied := slices.IndexFunc(a.checks, func(c check) bool { return errors.Is(c.cause, errDenied) })
 	switch {
-	case slices.ContainsFunc(a.checks, a.isFault):
+	case slices.ContainsFunc(a.checks, isFault):
 		return Proof{Verdict: Broken, FramesLost: a.framesLost}
 	case a.braked:
 		return Proof{Verdict: Unverified, Reason: "the spending brake is engaged, and refuses every request"}
-	case closed && a.notAdmitted != nil:
-		return Proof{Verdict: Unverified, Reason: "admission is closed, and the command has " + a.notAdmitted.Error()}
+	case anyBecause(a.checks, errAdmissionClosed) && a.notAdmitted != nil:
+		return Proof{Verdict: Unverified, Reason: "admission is closed, and the throwaway identity is not admitted: " + a.notAdmitted.Error()}
 	case denied >= 0:
 		return Proof{Verdict: Unverified, Reason: fmt.Sprintf("the check %q needs a permission. %s", a.checks[denied].Name, a.checks[denied].Detail)}
 	case !slices.ContainsFunc(a.checks, func(c check) bool { return c.Name == "revocation" && c.Status == checkOK }):
 		return Proof{Verdict: Unverified, Reason: "the checks of delivery have not run"}
+	case a.appClosed:
+		return Proof{Verdict: Unverified, Reason: "it delivers messages, but the spending brake has closed the web app"}
 	}
 	return Proof{Verdict: Verified}
 }
@@ -163,7 +164,7 @@ func (p prover) print(checks []check) {
 		p.paragraph("Passed: " + strings.Join(names, ", ") + ".")
 	}
 	for _, c := range checks {
-		if c.denied {
+		if errors.Is(c.cause, errDenied) {
 			c = check{Name: c.Name, Status: checkSkipped, Detail: c.Detail}
 		} else if c.Status == checkOK || c.Status == checkSkipped {
 			continue

@@ -90,14 +90,18 @@ func TestProofVerdicts(t *testing.T) {
 		"other page":    {answer("/app/", 200, "<html>Parked</html>"), Broken, "not the app"},
 		"script fails":  {answer("/app/start.js", 404, ""), Broken, "start.js answers 404"},
 		"wrong type":    {answer("/app/sw.js", 200, "<html></html>"), Broken, "instead of javascript"},
-		"may not admit": {func(s *closedStack) { s.admin = nil }, Unverified, "admission is closed, and the command has failed to write"},
+		"may not admit": {func(s *closedStack) { s.admin = nil }, Unverified, "is not admitted: failed to write"},
 		"may not look": {func(s *closedStack) {
 			s.findings = []stack.Finding{{Name: "quota", Status: stack.Failed, Denied: true}}
 		}, Unverified, `"quota" needs a permission`},
 		"dead letters": {func(s *closedStack) { s.findings = []stack.Finding{{Name: "dead letters", Status: stack.Failed}} }, Broken, "FAILED dead letters"},
 		"braked":       {func(s *closedStack) { s.brake = operator.BrakeState{On: true, Engaged: true, Spent: 2, Allowance: 1} }, Unverified, "aws release"},
 		"brake fails":  {func(s *closedStack) { s.brake = operator.BrakeState{On: true, Failure: "failed to count"} }, Broken, "failed to count"},
-		"no address":   {func(s *closedStack) { s.addresses = nil }, Unverified, "have not run"},
+		"app closed": {func(s *closedStack) {
+			s.brake = operator.BrakeState{On: true, AppClosed: true, Spent: 0.6, AppSpent: 0.6, Allowance: 1}
+			answer("/app/", http.StatusTooManyRequests, "")(s)
+		}, Unverified, "it delivers messages, but"},
+		"no address": {func(s *closedStack) { s.addresses = nil }, Unverified, "have not run"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newClosedStack(t)

@@ -21,8 +21,6 @@ func closedVerdict(relay string) string {
 		"To admit it, run `blindpost admin admit ID` at the relay, with the id from `blindpost pair --print-id`."
 }
 
-const becauseClosed = "admission is closed to the new agent that this check needs"
-
 // report prints the checks as they end, or one JSON object at the end.
 type report struct {
 	env     cli.Env
@@ -66,10 +64,10 @@ func (r report) verdict(checks []check, ok bool) string {
 	switch {
 	case !ok:
 		return "Not all is well: see the lines that FAILED, the first one first."
-	case slices.ContainsFunc(checks, func(c check) bool { return c.Detail == becauseClosed }):
+	case anyBecause(checks, errAdmissionClosed):
 		return "Nothing has failed, but delivery is not verified, because admission is closed.\n" +
 			"`blindpost aws verify` admits a throwaway identity and runs the skipped checks."
-	case slices.ContainsFunc(checks, func(c check) bool { return c.Name == "pairing" && c.Status == checkSkipped }):
+	case anyBecause(checks, errDeliveryUntried):
 		return "Nothing has failed, but delivery is not verified."
 	case slices.ContainsFunc(checks, func(c check) bool { return c.Status == checkWarning }):
 		return "Nothing has failed, but see the warning."

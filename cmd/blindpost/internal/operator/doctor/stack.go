@@ -20,6 +20,7 @@ type deployment interface {
 	Output(name string) string
 	Resource(name string) string
 	Brake(ctx context.Context) (operator.BrakeState, error)
+	readSweeper(ctx context.Context) sweeperFacts
 	// Only a proof calls these two.
 	Admit(ctx context.Context, id, label string) error
 	Forget(ctx context.Context, id string) error

@@ -37,9 +37,9 @@ func (d *doctor) examineWay(ctx context.Context) {
 		d.cleanUp(ctx)
 	}()
 	broken := d.found.broken || d.noAuth || d.found.unadmitted
-	why := becauseOfAbove
+	untried := skipped(becauseOfAbove).because(errDeliveryUntried)
 	if d.found.unadmitted && !d.found.broken {
-		why = becauseClosed
+		untried = skipped(errAdmissionClosed.Error()).because(errAdmissionClosed)
 	}
 	for _, step := range []struct {
 		name, advice string
@@ -50,7 +50,7 @@ func (d *doctor) examineWay(ctx context.Context) {
 		{"live", "Read the log of functions/message: may it post to connections?", w.live},
 		{"revocation", "Read the log of functions/message: may it close connections?", w.revoke},
 	} {
-		c := skipped(why)
+		c := untried
 		if !broken {
 			limit, cancel := context.WithTimeout(ctx, max(d.timeout, wayLimit))
 			detail, err := step.run(limit)
@@ -65,7 +65,7 @@ func (d *doctor) examineWay(ctx context.Context) {
 		c.Name = step.name
 		d.note(c)
 	}
-	c := skipped(why)
+	c := untried
 	if !broken {
 		w.agentRun.Stop() // the burst's agent may have the same identity, and the two would replace each other
 		c = d.checkBurst(ctx)

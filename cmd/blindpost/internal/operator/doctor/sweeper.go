@@ -1,0 +1,122 @@
+//go:build !noaws
+
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/internal/awsstack"
+	"blindpost/shared/client/stack"
+)
+
+const (
+	// heartbeatMost is the age at which a heartbeat is old. The sweeper writes one in its first run after five minutes,
+	// and that run may be late or fail.
+	heartbeatMost = 8 * time.Minute
+	// firstSweepWithin is how long a sweeper that was just deployed may take to write its first heartbeat.
+	firstSweepWithin = 5 * time.Minute
+)
+
+// sweeperFacts are what the account tells of the sweeper.
+type sweeperFacts struct {
+	schedule     awsstack.Schedule
+	scheduleErr  error
+	region       string
+	hasHeartbeat bool // the first release writes none
+	heartbeatErr error
+	lastBeat     time.Time // zero if there is none
+	deployedAt   time.Time
+	now          time.Time
+}
+
+// errScheduleStopped is the cause of a failure that waiting does not change.
+var errScheduleStopped = errors.New("the sweeper's schedule is stopped")
+
+// SweeperLoss says what a dead sweeper means.
+const SweeperLoss = "Without the sweeper no alarm fires, and the spending brake neither engages nor ends."
+
+// readSweeper needs the resources and outputs of the stack to be known.
+func (s *Stack) readSweeper(ctx context.Context) sweeperFacts {
+	cfg := s.account.Config
+	// This output came with the same release as the heartbeat.
+	f := sweeperFacts{region: cfg.Region, hasHeartbeat: s.Output("SkaldClients") != ""}
+	f.schedule, f.scheduleErr = awsstack.ReadSchedule(ctx, cfg, s.Resource("Schedule"))
+	if !f.hasHeartbeat {
+		return f
+	}
+	f.lastBeat, f.heartbeatErr = s.lastBeat(ctx)
+	if f.heartbeatErr == nil {
+		f.deployedAt, f.now, f.heartbeatErr = awsstack.FunctionChanged(ctx, cfg, s.Resource("Sweeper"))
+	}
+	return f
+}
+
+func (s *Stack) lastBeat(ctx context.Context) (time.Time, error) {
+	relay, err := s.open(ctx)
+	if err != nil {
+		return time.Time{}, err
+	}
+	at, err := relay.LastBeat(ctx)
+	return at, awsstack.Failure("read the sweeper's heartbeat", err)
+}
+
+// SweeperStatus describes the sweeper in a line. If it is dead, advice says what to do.
+func (s *Stack) SweeperStatus(ctx context.Context) (line, advice string) {
+	if _, err := s.Variables(ctx); err != nil {
+		return "unknown: " + err.Error(), ""
+	}
+	c := s.readSweeper(ctx).check()
+	if c.Status == checkFailed {
+		return "dead: " + c.Detail, c.Advice
+	}
+	return c.Detail, ""
+}
+
+// check fails only on evidence, because credentials that sufficed for earlier releases may not read all facts.
+func (f sweeperFacts) check() check {
+	switch {
+	case f.schedule.Disabled:
+		enable := fmt.Sprintf("aws events enable-rule --region %s --name %s", f.region, f.schedule.Name)
+		return failed(SweeperLoss+" A deployment leaves the schedule as it is, so enable it:\n"+enable, "its schedule is disabled").
+			because(errScheduleStopped)
+	case f.schedule.Deleted:
+		return failed(SweeperLoss+" Create the rule again in EventBridge, with a rate of one minute and the sweeper as its target.",
+			"its schedule %s is deleted", f.schedule.Name).because(errScheduleStopped)
+	case !f.hasHeartbeat && f.scheduleErr != nil:
+		return skipped("a stack of this version has no heartbeat, and the schedule cannot be read")
+	case !f.hasHeartbeat:
+		return skipped("its schedule is enabled, but a stack of this version has no heartbeat")
+	case f.heartbeatErr != nil:
+		c := check{Status: checkWarning, Detail: terminal.SanitizeLine(f.heartbeatErr.Error())}
+		if stack.IsDenied(f.heartbeatErr) {
+			c.Advice = "The heartbeat needs dynamodb:GetItem."
+		}
+		return c
+	}
+	return f.checkHeartbeat()
+}
+
+func (f sweeperFacts) checkHeartbeat() check {
+	const advice = SweeperLoss + " Read the log of functions/sweeper, and look at its reserved concurrency and at the targets of its schedule."
+	isNew := f.now.Sub(f.deployedAt) < firstSweepWithin
+	last := f.lastBeat.UTC().Format("2006-01-02 15:04 UTC")
+	switch {
+	case f.lastBeat.IsZero() && isNew:
+		return skipped("it was just deployed, and its first sweep is still to come")
+	case f.lastBeat.IsZero():
+		return failed(advice, "it has never run")
+	case f.now.Sub(f.lastBeat) <= heartbeatMost:
+		return passed("its last heartbeat was at %s", last)
+	case isNew:
+		return check{
+			Status: checkWarning,
+			Detail: "it was just deployed, and has not run since its heartbeat at " + last,
+			Advice: "Look again in five minutes.",
+		}
+	}
+	return failed(advice, "its last heartbeat was at %s, and one is due every five minutes", last)
+}

@@ -1,0 +1,79 @@
+//go:build !noaws
+
+package doctor
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/functions/operator"
+	"blindpost/internal/awsstack"
+)
+
+// liveSweeper was deployed long ago, and its heartbeat is as old as that of a live one gets.
+func liveSweeper() sweeperFacts {
+	now := time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC)
+	return sweeperFacts{
+		schedule:     awsstack.Schedule{Name: "Rule"},
+		region:       "eu-west-1",
+		hasHeartbeat: true,
+		lastBeat:     now.Add(-6*time.Minute - 30*time.Second),
+		deployedAt:   now.Add(-24 * time.Hour),
+		now:          now,
+	}
+}
+
+func TestSweeperCheck(t *testing.T) {
+	type change = func(*sweeperFacts)
+	var (
+		disabled     change = func(f *sweeperFacts) { f.schedule.Disabled = true }
+		deleted      change = func(f *sweeperFacts) { f.schedule.Deleted = true }
+		oldBeat      change = func(f *sweeperFacts) { f.lastBeat = f.now.Add(-9 * time.Minute) }
+		noBeat       change = func(f *sweeperFacts) { f.lastBeat = time.Time{} }
+		justDeployed change = func(f *sweeperFacts) { f.deployedAt = f.now.Add(-2 * time.Minute) }
+		firstRelease change = func(f *sweeperFacts) { f.hasHeartbeat = false }
+		hiddenRule   change = func(f *sweeperFacts) { f.scheduleErr = errors.New("denied") }
+		hiddenTable  change = func(f *sweeperFacts) { f.heartbeatErr = errors.New("denied") }
+	)
+	for name, c := range map[string]struct {
+		changes []change
+		want    checkStatus
+		says    string
+	}{
+		"alive":                       {nil, checkOK, "11:53 UTC"},
+		"disabled":                    {[]change{disabled}, checkFailed, "aws events enable-rule --region eu-west-1 --name Rule"},
+		"deleted":                     {[]change{deleted}, checkFailed, "is deleted"},
+		"old heartbeat":               {[]change{oldBeat}, checkFailed, "11:51 UTC"},
+		"no heartbeat":                {[]change{noBeat}, checkFailed, "never run"},
+		"new stack":                   {[]change{noBeat, justDeployed}, checkSkipped, "first sweep"},
+		"new stack, disabled":         {[]change{noBeat, justDeployed, disabled}, checkFailed, "disabled"},
+		"restored table":              {[]change{oldBeat, justDeployed}, checkWarning, "Look again"},
+		"first release":               {[]change{firstRelease, noBeat}, checkSkipped, "has no heartbeat"},
+		"first release, disabled":     {[]change{firstRelease, noBeat, disabled}, checkFailed, "disabled"},
+		"may not read the rule":       {[]change{hiddenRule}, checkOK, "heartbeat"},
+		"may not read the rule, dead": {[]change{hiddenRule, oldBeat}, checkFailed, "heartbeat"},
+		"may not read the table":      {[]change{hiddenTable, noBeat}, checkWarning, "denied"},
+	} {
+		f := liveSweeper()
+		for _, apply := range c.changes {
+			apply(&f)
+		}
+		if got := f.check(); got.Status != c.want || !strings.Contains(got.Detail+got.Advice, c.says) {
+			t.Errorf("%s: got %+v, want %s with %q", name, got, c.want, c.says)
+		}
+	}
+}
+
+func TestStoppedScheduleFailsTheProofAtOnce(t *testing.T) {
+	s := newClosedStack(t)
+	s.brake = operator.BrakeState{On: true, Allowance: 1}
+	s.sweeper = liveSweeper()
+	s.sweeper.schedule.Disabled = true
+	proof, out, err := s.prove(t.Context(), t, time.Hour)
+	passed, failures, _ := strings.Cut(out, "FAILED")
+	if err != nil || proof.Verdict != Broken || strings.Contains(passed, "brake") || !strings.Contains(failures, "sweeper its schedule is disabled") {
+		t.Errorf("got %+v (%v): %s", proof, err, out)
+	}
+}
