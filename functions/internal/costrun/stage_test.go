@@ -44,7 +44,7 @@ const (
 )
 
 // tunedMemory is what the stack gives connect and message, in MB.
-const tunedMemory = 768
+const tunedMemory = 512
 
 // build says how a stage differs from the default stack.
 type build struct {

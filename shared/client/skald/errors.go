@@ -71,6 +71,9 @@ var (
 	// ErrPipe says that what came through a pipe was not sealed by the peer, or not in this
 	// place. Nothing more can be read from the pipe.
 	ErrPipe = errors.New("what came through the pipe does not decrypt")
+	// ErrThrottled says that the relay, or something in front of it, has refused to open a connection because of too many
+	// requests.
+	ErrThrottled = errors.New("HTTP status 429")
 	// ErrSilent says that the relay answered neither a ping nor a request.
 	ErrSilent = errors.New("relay does not answer")
 	// ErrNoState is the answer of [Store.Load] before the first Save.

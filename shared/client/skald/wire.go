@@ -145,10 +145,13 @@ func dialWebSocket(ctx context.Context, target string, o DialOptions, d websocke
 	if ctx.Err() != nil {
 		d.HTTPClient.CloseIdleConnections() // net/http goes on dialling for a request that has given up
 	}
-	if err != nil && resp != nil && resp.StatusCode != http.StatusSwitchingProtocols {
-		return nil, fmt.Errorf("HTTP status %d", resp.StatusCode)
+	switch {
+	case err == nil || resp == nil || resp.StatusCode == http.StatusSwitchingProtocols:
+		return ws, err
+	case resp.StatusCode == http.StatusTooManyRequests:
+		return nil, ErrThrottled
 	}
-	return ws, err
+	return nil, fmt.Errorf("HTTP status %d", resp.StatusCode)
 }
 
 func (w *wire) touch() { w.lastRead.Store(int64(time.Since(w.made))) }

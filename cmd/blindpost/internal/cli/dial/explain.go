@@ -46,6 +46,8 @@ var errorWords = []struct {
 	{skald.ErrPayload, "its content has an unknown form"},
 	{skald.ErrTooLarge, "it is too long: at most 65,000 bytes wait at the relay, 524,000 go live"},
 	{skald.ErrUnconfirmed, "a message was sent, and the relay has not said what became of it"},
+	{skald.ErrThrottled, "HTTP status 429: it limits new connections, or on AWS its spending brake is engaged " +
+		"(`blindpost aws status` shows the brake, and `blindpost aws release` releases it)"},
 	{skald.ErrSilent, "the relay does not answer any more"},
 	{skald.ErrNotConnected, "there is no connection to the relay now"},
 	{skald.ErrNotPaired, "this client is not paired with an agent"},

@@ -167,7 +167,7 @@ func TestBurst(t *testing.T) {
 func TestHealthPageOfADeployment(t *testing.T) {
 	address, ca := faultyFront{}.start(t, 60)
 	d := consultAWS(t, &deployed{addresses: []string{address}}, nil, "--ca", ca)
-	if !d.OK || d.outcomes(checkSkipped) != "brake, HTTP" {
+	if !d.OK || d.outcomes(checkSkipped) != "sweeper, brake, HTTP" {
 		t.Errorf("API Gateway behind a domain:\n%s", d.out)
 	}
 	d = consultAWS(t, &deployed{addresses: []string{address}, binary: address}, nil, "--ca", ca)
