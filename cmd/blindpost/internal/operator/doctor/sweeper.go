@@ -36,8 +36,8 @@ type sweeperFacts struct {
 // errScheduleStopped is the cause of a failure that waiting does not change.
 var errScheduleStopped = errors.New("the sweeper's schedule is stopped")
 
-// SweeperLoss says what a dead sweeper means.
-const SweeperLoss = "Without the sweeper no alarm fires, and the spending brake neither engages nor ends."
+// sweeperLoss says what a dead sweeper means.
+const sweeperLoss = "Without the sweeper no alarm fires, and the spending brake neither engages nor ends."
 
 // readSweeper needs the resources and outputs of the stack to be known.
 func (s *Stack) readSweeper(ctx context.Context) sweeperFacts {
@@ -81,10 +81,10 @@ func (f sweeperFacts) check() check {
 	switch {
 	case f.schedule.Disabled:
 		enable := fmt.Sprintf("aws events enable-rule --region %s --name %s", f.region, f.schedule.Name)
-		return failed(SweeperLoss+" A deployment leaves the schedule as it is, so enable it:\n"+enable, "its schedule is disabled").
+		return failed(sweeperLoss+" A deployment leaves the schedule as it is, so enable it:\n"+enable, "its schedule is disabled").
 			because(errScheduleStopped)
 	case f.schedule.Deleted:
-		return failed(SweeperLoss+" Create the rule again in EventBridge, with a rate of one minute and the sweeper as its target.",
+		return failed(sweeperLoss+" Create the rule again in EventBridge, with a rate of one minute and the sweeper as its target.",
 			"its schedule %s is deleted", f.schedule.Name).because(errScheduleStopped)
 	case !f.hasHeartbeat && f.scheduleErr != nil:
 		return skipped("a stack of this version has no heartbeat, and the schedule cannot be read")
@@ -101,7 +101,7 @@ func (f sweeperFacts) check() check {
 }
 
 func (f sweeperFacts) checkHeartbeat() check {
-	const advice = SweeperLoss + " Read the log of functions/sweeper, and look at its reserved concurrency and at the targets of its schedule."
+	const advice = sweeperLoss + " Read the log of functions/sweeper, and look at its reserved concurrency and at the targets of its schedule."
 	isNew := f.now.Sub(f.deployedAt) < firstSweepWithin
 	last := f.lastBeat.UTC().Format("2006-01-02 15:04 UTC")
 	switch {
