@@ -147,7 +147,7 @@ func undelivered(t *testing.T, e *emulator) {
 	startPolling()
 	late.expectExit(0)
 	late.printedAll("It keeps the logging role", "We recommend the spending brake", allIsWell)
-	late.printedAll("The spending brake is off. A flood at the throttle", "To prevent that: blindpost aws deploy")
+	late.printedAll("The spending brake is off. A flood at the throttle", "To prevent that:", "--stack Faulty \\ --set brake=true")
 	late.wantNarrow()
 	if got := e.loggingRole(t); got != theirs {
 		t.Errorf("the region's logging role is %q, and was %q", got, theirs)

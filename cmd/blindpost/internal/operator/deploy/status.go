@@ -29,7 +29,7 @@ func (t *target) status(ctx context.Context) error {
 	var sweeper, sweeperAdvice, brake, brakeAdvice string
 	if !onlyDeletable(d.StackStatus) && d.output("TableName") != "" {
 		relay := doctor.OpenStack(t.login, t.name)
-		sweeper, sweeperAdvice = relay.SweeperStatus(ctx)
+		sweeper, sweeperAdvice = sweeperStatus(ctx, relay)
 		brake, brakeAdvice = t.brakeStatus(ctx, d, relay)
 	}
 	for _, line := range [][2]string{
@@ -68,6 +68,14 @@ func (t *target) status(ctx context.Context) error {
 		text += "\n" + wayForward(d.StackStatus)
 	}
 	return fmt.Errorf("the last change has ended in %s", text)
+}
+
+func sweeperStatus(ctx context.Context, relay *doctor.Stack) (line, advice string) {
+	line, advice, command := relay.SweeperStatus(ctx)
+	if command != "" {
+		advice += "\n" + pasteable(command)
+	}
+	return line, advice
 }
 
 // beginsChange is true of the first event of a creation, update or deletion, and not of a rollback.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
@@ -64,16 +65,17 @@ func (s *Stack) lastBeat(ctx context.Context) (time.Time, error) {
 	return at, awsstack.Failure("read the sweeper's heartbeat", err)
 }
 
-// SweeperStatus describes the sweeper in a line. If it is dead, advice says what to do.
-func (s *Stack) SweeperStatus(ctx context.Context) (line, advice string) {
+// SweeperStatus describes the sweeper in a line. If it is dead, advice says what to do, and may introduce a command.
+func (s *Stack) SweeperStatus(ctx context.Context) (line, advice, command string) {
 	if _, err := s.Variables(ctx); err != nil {
-		return "unknown: " + err.Error(), ""
+		return "unknown: " + err.Error(), "", ""
 	}
 	c := s.readSweeper(ctx).check()
-	if c.Status == checkFailed {
-		return "dead: " + c.Detail, c.Advice
+	if c.Status != checkFailed {
+		return c.Detail, "", ""
 	}
-	return c.Detail, ""
+	advice, command, _ = strings.Cut(c.Advice, "\n")
+	return "dead: " + c.Detail, advice, command
 }
 
 // check fails only on evidence, because credentials that sufficed for earlier releases may not read all facts.

@@ -98,8 +98,10 @@ func (s *samStack) doctor(t *testing.T, front *rig.Relay) {
 }
 
 // plainInvoke takes the template and the variables from samconfig.toml. It names an image only to need no download.
-const plainInvoke = `AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local .tools/infra/venv/bin/python -m samcli local invoke Connect \
-    --event functions/connect/testdata/connect.json --invoke-image blindpost-lambda --skip-pull-image`
+// Its event gets another connection id, because the relay refuses a connection that opens twice.
+const plainInvoke = `sed 's/"connectionId": "./"connectionId": "A/' functions/connect/testdata/connect.json |
+    AWS_ACCESS_KEY_ID=local AWS_SECRET_ACCESS_KEY=local .tools/infra/venv/bin/python -m samcli local invoke Connect \
+    --event - --invoke-image blindpost-lambda --skip-pull-image`
 
 // invoke runs a command that sends functions/connect an upgrade, which it can accept only with the table and the queue.
 func (s *samStack) invoke(t *testing.T, command string) {
