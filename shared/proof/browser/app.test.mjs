@@ -321,7 +321,8 @@ async function subPath(t, { phone, service }) {
 async function upgrade(t, { phone, service }) {
   const RELEASE = /release-[0-9a-f]{24}\//g;
   // At first the app has no release folder, and its worker does not use the cache.
-  const unlinked = (path, body) => (path === "/app/sw.js" ? readFileSync(`${root}internal/webapp/page/sw.js`, "utf8") : body.replace(/<link rel="modulepreload".*/, ""));
+  const oldWorker = readFileSync(`${root}internal/webapp/page/sw.js`, "utf8");
+  const unlinked = (path, body) => (path === "/app/sw.js" ? oldWorker : body.replace(/<link rel="modulepreload".*/, ""));
   let edit = (path, body) => unlinked(path, body).replaceAll(RELEASE, "").replace('updateViaCache: "imports"', 'updateViaCache: "none"');
   const { host, requested } = await proxy(t, await startRelay(t, "--web-push-hosts", service.host), (path, body) => edit(path, body));
   const app = `https://${host}/relay/app/`, laptop = computer(t, `wss://${host}/relay/v1/ws`, "laptop");
@@ -342,7 +343,11 @@ async function upgrade(t, { phone, service }) {
 
   // The first page names a release that the relay does not have, and the second such a style sheet.
   const gone = `release-${"0".repeat(24)}/`, stale = [RELEASE, /release-[0-9a-f]{24}\/(?=app\/style)/];
-  edit = (path, body) => (path === "/app/" && stale.length > 0 ? body.replace(stale.shift(), gone) : body);
+  edit = (path, body) => {
+    if (stale.length === 0) return body;
+    if (path === "/app/sw.js") return oldWorker; // a new one would ask for the page, and get the stale one
+    return path === "/app/" ? body.replace(stale.shift(), gone) : body;
+  };
   tab = await phone.open(app);
   await until(() => tab.texts("#idle").catch(() => []), (found) => found.length > 0); // the page reloads itself
   await tab.openHistory();
