@@ -33,6 +33,7 @@
 //
 //	relay [FLAGS OF serve]              start a relay, without limits for each address
 //	relay -clock [-unlimited]           start one whose time the script controls; -unlimited lifts the rate limits
+//	relay -clock -strict                the same, with a limit of 10 commands a minute for a connection
 //	relay pass DURATION                 advance its clock, with a sweep for each minute
 //	relay stop | kill                   end it in good order, or kill it
 //	relay start [FLAGS | -clock]        start it again, with the flags from before unless there are others

@@ -116,6 +116,9 @@ func (w *world) startInProcess(r *scriptRelay) {
 		config.Limits.Relay.MessagesPerMinute = 0
 		config.Limits.Relay.ControlPerMinute = 0
 	}
+	if slices.Contains(r.flags, "-strict") {
+		config.Limits.Relay.ControlPerMinute = 10
+	}
 	node, err := standalone.Open(config)
 	check(w, err)
 	node.StopSweep() // only the script sweeps, so that no alarm depends on how long the script takes

@@ -81,3 +81,15 @@ func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 		}
 	}
 }
+
+// The list shows an alarm as waiting and without phones between the delivery of its last copy and its end.
+func TestAnAlarmThatIsBeingDeliveredIsWatching(t *testing.T) {
+	a := inbox.Alarm{SetAt: time.UnixMilli(7), Silence: inbox.Silence{ID: 7}}
+	if !a.IsWatching() {
+		t.Error("the start of a job would renew it")
+	}
+	a.Silence.ID = 6 // of an earlier check-in
+	if a.IsWatching() {
+		t.Error("an alarm that has lost its phones counts as watching")
+	}
+}

@@ -15,7 +15,7 @@ import (
 	"blindpost/shared/relay"
 )
 
-// world has one namespace with three phones. The second may be revoked, and the agent uses the third only as its successor.
+// world has one namespace with two phones, of which the second may be revoked. With hasComputer a third is its successor.
 type world struct {
 	e      *engine.Engine
 	agent  *peer
@@ -42,7 +42,10 @@ func newWorld(e *engine.Engine) engine.World {
 		e.Plan.Faults.Ambiguous = 100
 		e.Plan.Most = 100
 	}
-	w := &world{e: e, agent: newPeer("agent"), phones: []*peer{newPeer("phone0"), newPeer("phone1"), newPeer("phone2")}}
+	w := &world{e: e, agent: newPeer("agent"), phones: []*peer{newPeer("phone0"), newPeer("phone1")}}
+	if hasComputer(e) {
+		w.phones = append(w.phones, newPeer("phone2"))
+	}
 	w.copies = map[string]*alarmCopy{}
 	w.labels = map[string]*command{}
 	w.skews = []time.Duration{0}
@@ -100,12 +103,15 @@ func (w *world) Acts(add func(weight int, do func())) {
 		add(1, func() { w.agent.command(w.asked.frame) })
 	case w.e.Step < w.e.Plan.Steps/2 || w.e.Seed%4 != 0: // otherwise it falls silent, so that its last alarms fire under faults
 		add(12, w.sendAnyCommand)
-	default:
+	case hasComputer(w.e):
 		add(2, func() { w.startJob(w.e.Rand.IntN(len(w.alarms))) })
 	}
 }
 
 func hasOperator(e *engine.Engine) bool { return e.Seed%7 < 2 }
+
+// hasComputer says that the agent also starts jobs and replaces a phone. The other seeds leave more steps to faults.
+func hasComputer(e *engine.Engine) bool { return e.Seed%5 == 1 || e.Seed%5 == 2 }
 
 // operate is the operator, who races with the agent and the sweeps.
 func (w *world) operate() {
@@ -134,17 +140,19 @@ func (w *world) suspend(on bool) {
 
 func (w *world) sendAnyCommand() {
 	name := w.e.Rand.IntN(len(w.alarms))
-	switch n := w.e.Rand.IntN(15); {
-	case n == 0:
+	switch n := w.e.Rand.IntN(12); {
+	case n == 0 && hasComputer(w.e):
 		w.replacePhone()
-	case n == 1 && w.replaced:
-		w.carry(name)
-	case n <= 2:
-		w.startJob(name)
-	case n <= 5:
+	case n == 0:
+		w.ask(&command{frame: authorize(w.phones[:1]), revokes: true})
+	case n <= 3:
 		w.cancel(name)
+	case n == 4 && w.replaced:
+		w.carry(name)
+	case n == 5 && hasComputer(w.e):
+		w.startJob(name)
 	default:
-		w.checkIn(name, w.anyDelay(), w.e.Chance(250))
+		w.checkIn(name, w.anyDelay(), hasComputer(w.e) && w.e.Chance(250))
 	}
 }
 
@@ -224,7 +232,7 @@ func (w *world) Finish() {
 		w.e.Rest(0)
 		minutes += 15 // the agent's time to check in
 	}
-	if w.replaced || w.e.Seed%5 == 1 {
+	if w.replaced || w.e.Seed%5 == 1 { // while the alarms wait
 		w.finishReplacement()
 	}
 	w.staySilent(minutes)
@@ -255,7 +263,9 @@ func (w *world) staySilent(minutes int) {
 	for range minutes {
 		w.passAMinute()
 		w.e.Rest(0)
-		w.startHangingJobs()
+		if hasComputer(w.e) {
+			w.startHangingJobs()
+		}
 	}
 	w.wantAllStored()
 }

@@ -1,0 +1,29 @@
+//go:build judges
+
+package upgrade
+
+import (
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"blindpost/internal/harness"
+)
+
+// Alarms work with each part of a release that has them. `run --expect-end` needs only the computer to be upgraded.
+func TestCompatAskAlarms(t *testing.T) {
+	eachUpgrade(t, func(r release) bool { return r.guards }, func(t *testing.T, r release, old, now string) {
+		run := func(name, script string, v harness.Versions) {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				testscript.Run(t, scriptParams(script, v, ""))
+			})
+		}
+		run("relay", current.promise("alarms"), harness.Versions{Relay: old, Command: now})
+		run("daemon", current.promise("alarms"), harness.Versions{Daemon: old, Command: now, Oldest: r.version})
+		run("commands", current.promise("alarms"), harness.Versions{Relay: now, Daemon: now, Command: old, Oldest: r.version})
+		if r.version == "v0.4.0" {
+			run("job ends", "testdata/scripts/old-part-job-ends.txtar", harness.Versions{Daemon: old, Command: now})
+		}
+	})
+}
