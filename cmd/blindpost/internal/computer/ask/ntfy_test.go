@@ -68,6 +68,9 @@ lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags:
 	c.shell(*ntfyTools + `/ntfy publish --token $token --delay '2 hours' --sequence-id router $topic silent`).Ends(0)
 	c.shell(`blindpost expect --list`).Ends(0).Prints(`nas/router \(bridge\): last heard .* after 2h of silence`)
 	c.shell(`curl -fsS --noproxy '*' -X DELETE -u :$token $topic/router`).Ends(0).Prints(`"event":"message_delete"`)
+	_, example, _ := strings.Cut(string(must(os.ReadFile("../../../../../docs/bridge-reference.md"))), "```sh\n")
+	example, _, _ = strings.Cut(example, "```")
+	c.shell("export no_proxy=127.0.0.1\n" + example).Ends(0).Prints(`"event":"message",.*\n.*"event":"message_delete"`)
 	c.shell(`blindpost expect --list`).Ends(0, "no alarms")
 	c.shell(*ntfyTools+`/ntfy publish $topic forged`).Ends(1, "unauthorized")
 
@@ -106,6 +109,8 @@ lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags:
 		}
 		return len(heard) == 2
 	})
+	c.shell(addAlert + "Watchdog --end=" + time.Now().Add(time.Second).Format(time.RFC3339)).Ends(0)
+	bridge.Prints("its alarm is not renewed")
 	bridge.Signal(os.Interrupt)
 	t.Log(&bridge.Ends(0).Stderr)
 }

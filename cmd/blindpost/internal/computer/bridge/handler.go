@@ -117,7 +117,8 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	m, refused := h.read(w, r, target, query)
 	switch {
 	case refused != nil:
-	case m.isResolved: // its source has died, so the alarm is left to ring
+	case m.isResolved: // its source has died
+		h.logf("an alert that checks in is resolved, so its alarm is not renewed")
 		return nil, nil
 	case m.delay > 0:
 		refused = h.checkIn(ctx, w.Header(), m)
