@@ -17,8 +17,8 @@ test-install: ## clone the last commit, install it outside the clone and run the
 
 # The AWS SDK is most of the compiler's work, and has no part in what differs between systems.
 CROSS_TAGS ?= noaws
-cross: ## build and vet the binary for Windows and macOS; with AWS too: CROSS_TAGS=
-	packaging/cross '$(CROSS_TAGS)' windows/amd64 darwin/arm64
+cross: ## build and vet the binary for Windows, macOS and 32-bit ARM; with AWS too: CROSS_TAGS=
+	packaging/cross '$(CROSS_TAGS)' windows/amd64 darwin/arm64 linux/arm
 
 .PHONY: test-wine test-tailscale
 test-wine: build ## the Windows binary under Wine: pair, ask, notify, run, hook and doctor; needs root on Debian for amd64

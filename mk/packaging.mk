@@ -11,9 +11,10 @@ lint-workflows: ## check the release workflow with actionlint, which is installe
 	@.ci/tool go github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 	.tools/actionlint .github/workflows/*.yml
 
-test-packages: ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; needs Node, and root on Debian
+test-packages: ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; upgrades of the .deb and the .rpm from each release; needs Node, and root on Debian
 	./.ci/node chromium
 	./packaging/release linux/$$($(GO) env GOHOSTARCH)
+	./packaging/test-upgrades
 	./.ci/docker packaging/test
 
 test-same: ## the release of the last commit twice, in two folders: the bytes have to be the same
