@@ -77,7 +77,7 @@ func TestEachWriteLosesItsAnswer(t *testing.T) {
 		"mailbox: lost answer in purgeQueue", "mailbox: lost answer in removeBatch", "mailbox: lost answer in setCounts", "mailbox: lost answer in toDraining",
 		"core: lost answer in AnnounceRemovals", "mailbox: lost answer in raiseFence", "skald: lost answer in apply",
 		"skald: lost answer in createNamespace", "skald: lost answer in tryRegister", "skald: lost answer in pairingStart", "skald: lost answer in pairingStop",
-		"skald: an earlier run used the token", "mailbox: an earlier run queued the live frame")
+		"skald: lost answer in rejectOmitted", "skald: an earlier run used the token", "mailbox: an earlier run queued the live frame")
 	for name := range scenes {
 		failsOnce(t, name, false)
 	}
@@ -111,8 +111,9 @@ func TestAnotherProcessDoesTheSame(t *testing.T) {
 func TestGroupGoesBeforeEachWrite(t *testing.T) {
 	reach.Want(t,
 		"relay: a root changed during a suspension", "relay: another handler ended the removal", "relay: a member went during its push",
-		"relay: a member changed before its wake came", "mailbox: a connection ended during a look", "mailbox: a member went before it forgot a sender")
-	for _, name := range []string{"suspend", "revoke", "push into silence", "second wake", "sign of life", "end a removal"} {
+		"relay: a member changed before its wake came", "mailbox: a connection ended during a look", "mailbox: a member went before it forgot a sender",
+		"skald: a client changed while it was rejected")
+	for _, name := range []string{"suspend", "revoke", "reject", "push into silence", "second wake", "sign of life", "end a removal"} {
 		atEachStep(t, name, false, func(h *home, at func(relay.Step) bool, act func() error, _ func() bool) {
 			h.rival(at, func() error { defer h.reap(); return h.operator().ForgetGroup(h.ctx, group) })
 			err := act()

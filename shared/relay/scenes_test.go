@@ -141,6 +141,9 @@ var scenes = map[string]scene{
 		l := h.connect()
 		return h.sends(l, actors[2].auth(2, l.nonce, pairingToken(0))), func() bool { return len(l.got) > 0 && l.got[0].GetAuthOk() != nil }
 	},
+	"reject": func(h *home) (func() error, func() bool) {
+		return h.sends(h.agent, authorize(actors[1].pub)), func() bool { return h.member(h.t, 2).Attr("rejected").Num() == 1 }
+	},
 	"new namespace": func(h *home) (func() error, func() bool) {
 		l := h.connect()
 		return h.sends(l, actors[2].auth(0, l.nonce, nil)), func() bool { return len(l.got) > 0 && l.got[0].GetAuthOk() != nil }

@@ -5,14 +5,15 @@ package skald
 
 // Attributes of a member item.
 const (
-	attrX25519  = "x25519"
-	attrPaired  = "paired"  // the number of the ClientPaired that the agent is owed; of the agent, that of the last one
-	attrBy      = "by"      // the frame with which the client has paired, if frames may come again
-	attrAgain   = "again"   // 1 if the client was a member before it paired
-	attrList    = "list"    // of the agent: the keys of the clients that stay or become authorised, see list.go
-	attrListID  = "list.id" // names the list
-	attrReports = "reports" // of the agent: the epoch of its last connection that has asked for reports of pushes
-	attrAlarms  = "alarms"  // of the agent: 1 once it has set an alarm
+	attrX25519   = "x25519"
+	attrPaired   = "paired"   // the number of the ClientPaired that the agent is owed; of the agent, that of the last one
+	attrBy       = "by"       // the frame with which the client has paired, if frames may come again
+	attrAgain    = "again"    // 1 if the client was a member before it paired
+	attrRejected = "rejected" // 1 if the agent has turned the pending client down, see rejection.go
+	attrList     = "list"     // of the agent: the keys of the clients that stay or become authorised, see list.go
+	attrListID   = "list.id"  // names the list
+	attrReports  = "reports"  // of the agent: the epoch of its last connection that has asked for reports of pushes
+	attrAlarms   = "alarms"   // of the agent: 1 once it has set an alarm
 )
 
 // The pairing window of a namespace is one item. It expires when the window ends,

@@ -79,6 +79,9 @@ func (cl *clientLists) authorize(ctx context.Context, c *core.Conn, a *skaldpb.A
 		if err != nil {
 			return outcome{}, err
 		}
+		if err := cl.rejectOmitted(ctx, c, members, wanted); err != nil {
+			return outcome{}, err
+		}
 		removals := finished.Without(core.PurgeRepaired)
 		return outcome{removals: &removals, answer: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthorizeOk{
 			AuthorizeOk: &skaldpb.AuthorizeOk{Authorized: uint32(len(plan.stay))},

@@ -58,6 +58,11 @@ func (d *base) post(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame) er
 		return err
 	}
 	_, err = d.core.Front.Post(ctx, c.ID, gateway.Message{Data: out.Data})
+	return d.afterPost(ctx, c, err)
+}
+
+// afterPost handles the error of a post to the peer of this connection.
+func (d *base) afterPost(ctx context.Context, c *core.Conn, err error) error {
 	if errors.Is(err, gateway.ErrGone) {
 		err = d.core.Runtime.CloseIfOpen(ctx, c.ID)
 		// API Gateway may be wrong about the close too, and then no Disconnect follows.

@@ -173,6 +173,9 @@ func (d *Dialect) controlOnce(ctx context.Context, c *core.Conn, f *skaldpb.Rela
 	if err != nil || o.retry {
 		return err
 	}
+	if o.answer.GetAuthorizeOk() != nil {
+		c.Marked = true // see rejectOmitted
+	}
 	return d.core.Conns.SaveDone(ctx, c) // after the answer, so that a crash cannot lose that
 }
 

@@ -208,7 +208,8 @@ func (pr *pairer) paired(ctx context.Context, c *core.Conn, group string, p *reg
 }
 
 // resendPaired sends an agent that has just connected a ClientPaired for every client that
-// is still pending. It leaves out those whose ClientPaired it is owed: that is in its mailbox.
+// is still pending, unless the agent has rejected it. It leaves out those whose ClientPaired
+// it is owed: that is in its mailbox.
 // It also leaves out those that were members before and have paired again, because with each
 // ClientPaired the published agent resets its counters, and its list may include them
 // already: they are told until it is confirmed once (see package mailbox, Owe).
@@ -218,7 +219,7 @@ func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Me
 		return err
 	}
 	for _, m := range members {
-		if m.State != statePending || m.Attr(attrAgain).Num() == 1 {
+		if !isAnnounced(m) {
 			continue
 		}
 		if owed, err := pr.mail.FindOwed(ctx, agent, m.Attr(attrPaired).Num()); err != nil {
@@ -230,8 +231,12 @@ func (pr *pairer) resendPaired(ctx context.Context, c *core.Conn, agent *core.Me
 		if err != nil {
 			continue
 		}
-		f := clientPaired(pub, m.Attr(attrX25519).Raw(), skaldpb.Platform(m.Platform))
-		if err := pr.post(ctx, c, f); err != nil {
+		f, err := encode(clientPaired(pub, m.Attr(attrX25519).Raw(), skaldpb.Platform(m.Platform)))
+		if err != nil {
+			return err
+		}
+		err = pr.mail.RepeatNotice(ctx, c, m.Attr(attrPaired).Num(), f)
+		if err := pr.afterPost(ctx, c, err); err != nil {
 			return err
 		}
 	}

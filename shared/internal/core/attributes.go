@@ -81,6 +81,8 @@ const (
 	recClosed        = "cl" // 1 when we close the connection
 	recAcks          = "ak" // 1 when the peer acknowledges what it receives
 	recEnvelope      = "en" // the number of the last envelope that is known to be handled
+	recMarked        = "mk" // 1 when the protocol has marked the connection
+	recNotices       = "nc" // the numbers of the last notices that the peer has confirmed
 )
 
 // recOptional are the attributes that Conns.Save removes on Lambda if the Conn lacks them. The

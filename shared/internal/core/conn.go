@@ -42,12 +42,15 @@ type Conn struct {
 	Private []byte
 	// Drain is stored for the keeper; see [Conns.SaveDrain].
 	Drain Drain
+	// Marked is stored for the protocol by [Conns.SaveDone], so it holds only for the frames after the one that sets it.
+	Marked bool
 
 	// Stored, and owned by the core.
 	windows    [budgets]rate.Window // the rate limits, on Lambda
 	counted    string               // the frame that windows have counted last
 	done       []string             // see Done; the newest is last
 	envelope   int64                // see LastEnvelope
+	notices    []string             // see HasConfirmed; the newest is last
 	overdue    gateway.Conn         // the predecessor, after the wait for it has timed out
 	memberLeft bool                 // the member is offline, and only the record remains
 	closed     bool                 // we close the connection; see Conns.closeConn
@@ -154,6 +157,14 @@ func (c *Conn) Done() {
 // WasDone reports whether the frame that is being handled was Done before.
 func (c *Conn) WasDone() bool { return c.frame != "" && slices.Contains(c.done, c.frame) }
 
+// maxNotices is how many confirmed notices a record holds.
+const maxNotices = 64
+
+// HasConfirmed reports whether [Conns.NoticesConfirmed] has recorded the number of a notice.
+func (c *Conn) HasConfirmed(notice int64) bool { return slices.Contains(c.notices, noticeName(notice)) }
+
+func noticeName(number int64) string { return strconv.FormatInt(number, 36) }
+
 // Acknowledges reports whether the peer acknowledges what it receives.
 func (c *Conn) Acknowledges() bool { return c.acks }
 
@@ -205,6 +216,12 @@ func (c *Conn) attrs() table.Attrs {
 	if c.acks {
 		a[recAcks] = table.Number(1)
 	}
+	if c.Marked {
+		a[recMarked] = table.Number(1)
+	}
+	if len(c.notices) > 0 {
+		a[recNotices] = c.noticesAttr()
+	}
 	if c.envelope != 0 {
 		a[recEnvelope] = table.Number(c.envelope)
 	}
@@ -227,6 +244,8 @@ func (c *Conn) attrs() table.Attrs {
 
 func (c *Conn) doneAttr() table.Value { return table.String(strings.Join(c.done, "\n")) }
 
+func (c *Conn) noticesAttr() table.Value { return table.String(strings.Join(c.notices, " ")) }
+
 func connFrom(id gateway.Conn, it table.Item) *Conn {
 	a := it.Attrs
 	c := &Conn{
@@ -248,11 +267,15 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		Drain:       Drain{Posted: a[recDrained].Num(), Paused: a[recDrainPaused].Num()},
 		acks:        a[recAcks].Num() == 1,
 		envelope:    a[recEnvelope].Num(),
+		Marked:      a[recMarked].Num() == 1,
 		kept:        a,
 		closed:      a[recClosed].Num() == 1,
 	}
 	if v := a[recDone].Str(); v != "" {
 		c.done = strings.Split(v, "\n")
+	}
+	if v := a[recNotices].Str(); v != "" {
+		c.notices = strings.Split(v, " ")
 	}
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -69,13 +70,34 @@ func (cs *Conns) SaveDrain(ctx context.Context, c *Conn) error {
 	return cs.patch(ctx, c.ID, op)
 }
 
-// SaveDone calls [Conn.Done] and writes only that. It does nothing if the front never redelivers.
+// SaveDone calls [Conn.Done], and writes only that and c.Marked. It writes nothing if neither is needed.
 func (cs *Conns) SaveDone(ctx context.Context, c *Conn) error {
-	if c.frame == "" {
+	set := table.Attrs{}
+	if c.frame != "" {
+		c.Done()
+		set[recDone] = c.doneAttr()
+	}
+	if c.Marked {
+		set[recMarked] = table.Number(1)
+	}
+	if len(set) == 0 {
 		return nil
 	}
-	c.Done()
-	return cs.patch(ctx, c.ID, table.Op{Set: table.Attrs{recDone: c.doneAttr()}})
+	return cs.patch(ctx, c.ID, table.Op{Set: set})
+}
+
+// NoticesConfirmed records that the peer has received the relay's notices with these numbers on this connection.
+// A concurrent handler may undo that, so the record can lack a number, but never has a wrong one.
+func (cs *Conns) NoticesConfirmed(ctx context.Context, c *Conn, numbers []int64) error {
+	if len(numbers) == 0 {
+		return nil
+	}
+	all := slices.Clone(c.notices)
+	for _, n := range numbers {
+		all = append(all, noticeName(n))
+	}
+	c.notices = all[max(0, len(all)-maxNotices):]
+	return cs.patch(ctx, c.ID, table.Op{Set: table.Attrs{recNotices: c.noticesAttr()}})
 }
 
 // EnvelopeHandled records the number of an envelope, so that copies of it and older ones can be

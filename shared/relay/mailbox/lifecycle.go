@@ -15,6 +15,9 @@ func (b *Mailbox) Confirmed(ctx context.Context, c *core.Conn, marks []uint64) e
 	if err := b.queues.confirm(ctx, c.Group, c.Member, c.Lane(), marks); err != nil {
 		return err
 	}
+	if err := b.core.Conns.NoticesConfirmed(ctx, c, noticesAmong(marks)); err != nil {
+		return err
+	}
 	if c.Drain.Paused == 0 {
 		return nil
 	}

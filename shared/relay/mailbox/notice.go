@@ -3,6 +3,7 @@ package mailbox
 import (
 	"context"
 
+	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
 	"blindpost/shared/table"
 )
@@ -47,6 +48,32 @@ func (b *Mailbox) FindOwed(ctx context.Context, to *core.Member, seq int64) (*Ow
 		return nil, err
 	}
 	return &Owed{recipient{to}, e}, nil
+}
+
+// RepeatNotice posts a notice that has left the queue to a later connection, and returns the error of the front.
+// A peer that does not acknowledge confirms it like the first; see [core.Conn.HasConfirmed].
+func (b *Mailbox) RepeatNotice(ctx context.Context, c *core.Conn, seq int64, f core.Frame) error {
+	if c.Acknowledges() {
+		_, err := b.core.Front.Post(ctx, c.ID, f.Message(0))
+		return err
+	}
+	mark := (&entry{seq: seq, notice: true}).mark()
+	outcome, err := b.core.Front.Post(ctx, c.ID, f.Message(mark))
+	if err != nil || outcome != gateway.Sent {
+		return err
+	}
+	to := recipient{&core.Member{Group: c.Group, Key: c.Member, Lane: c.Lane(), Conn: c.ID}}
+	return b.postLog.recordSent(ctx, to, false, mark)
+}
+
+// noticesAmong returns the numbers of the notices among some marks.
+func noticesAmong(marks []uint64) (numbers []int64) {
+	for _, mark := range marks {
+		if mark&noticeMark != 0 {
+			numbers = append(numbers, markSeq(mark))
+		}
+	}
+	return numbers
 }
 
 // LockLane keeps other handlers of this process from appending to the queue of a member.

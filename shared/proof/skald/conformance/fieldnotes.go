@@ -29,7 +29,8 @@ var fieldNotes = []story{
 }
 
 // ClientPaired comes again for every client still pending, after AuthOk, each
-// time the agent authenticates, until it is authorised.
+// time the agent authenticates, until it is authorised. The first list of a
+// connection says nothing about the pending ones.
 func notesPaired(t *testing.T, r *relay) {
 	h := r.household(t)
 	agent := h.dialAgent()
@@ -40,7 +41,6 @@ func notesPaired(t *testing.T, r *relay) {
 		h.pair(agent, ph)
 		pending[string(ph.key)] = ph
 	}
-	h.authorize(agent, member) // says nothing about the pending ones
 	agent.lateSign()
 	for len(pending) > 0 {
 		old := agent

@@ -105,6 +105,7 @@ func (w *world) authorizeOkPosted(t *engine.Task, f *skaldpb.AuthorizeOk) {
 		w.e.Violate(propRevoked, "%v answers AuthorizeOk to another frame", t)
 		return
 	}
+	lineOf(t).lists = append(lineOf(t).lists, saidOf(t))
 	ns := lineOf(t).peer.space
 	var authorised uint32
 	for _, p := range ns.phones {

@@ -82,6 +82,9 @@ func (w *world) memberWritten(t *engine.Task, o *table.Op) {
 	if now.role == "client" && now.st == "authorised" && (old == nil || old.st != "authorised") {
 		w.authorised(t, now)
 	}
+	if now.rejected && l.rejected == 0 {
+		w.rejected(t, now)
+	}
 	if now.role == "client" && now.conn != "" && now.st != "authorised" {
 		w.e.Violate(propRevoked, "%v: %v is connected but not authorised", t, now.peer)
 	}

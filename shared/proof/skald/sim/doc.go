@@ -14,9 +14,9 @@
 // write as it takes effect. The checks are in commit.go, lanes.go and windows.go (what may
 // be written), observe.go (what may be posted), answers.go (what may be said), read.go (what
 // a peer may receive), world.go (what may be logged), acks.go (what acknowledged delivery
-// promises) and finish.go (what must be true when the faults have stopped); excuses.go has
-// the known limits. These files and the mutations are the only ones that know how the core
-// lays out its items.
+// promises), rejection.go (which pending phones are announced) and finish.go (what must be
+// true when the faults have stopped); excuses.go has the known limits. These files and the
+// mutations are the only ones that know how the core lays out its items.
 //
 // The package is for tests only: nothing in it is part of a binary.
 //

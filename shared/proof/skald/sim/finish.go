@@ -19,6 +19,13 @@ func (w *world) Finish() {
 	case w.harsh():
 		w.playScenes()
 	}
+	if w.plan.expiry || w.e.Failed() {
+		return
+	}
+	w.e.Quickly(w.checkAnnounced)
+	if w.e.Seed%8 == 3 && !w.e.Failed() {
+		w.rejectAPhone()
+	}
 }
 
 func (w *world) finish() {

@@ -31,6 +31,7 @@ type member struct {
 	tok                 string
 	list                string // names the list that is being applied
 	again               bool   // it was a member before it paired
+	rejected            bool   // it is not to be announced again
 	suspended           bool
 	conn                gateway.Conn
 	cs, ep, tail, n, tn int64
@@ -39,17 +40,18 @@ type member struct {
 
 // lane mirrors a mailbox.
 type lane struct {
-	id      string
-	owner   table.Key
-	peer    *peer
-	dead    string       // the rule that has ended it
-	conn    gateway.Conn // the current connection when it ended
-	silent  int          // the step at which AuthorizeOk has confirmed its revocation
-	nth     int          // which pairing of a phone has made it
-	by      *line        // on which it has paired
-	paired  int          // the step at which it has
-	entries map[int64]*entry
-	last    int64
+	id       string
+	owner    table.Key
+	peer     *peer
+	dead     string       // the rule that has ended it
+	conn     gateway.Conn // the current connection when it ended
+	silent   int          // the step at which AuthorizeOk has confirmed its revocation
+	nth      int          // which pairing of a phone has made it
+	by       *line        // on which it has paired
+	paired   int          // the step at which it has
+	rejected int          // the step at which its phone was rejected
+	entries  map[int64]*entry
+	last     int64
 	// Frames that were deleted after they had expired: the counters of the relay go on
 	// counting them.
 	lateStored, lateTransient int64
@@ -195,6 +197,7 @@ func (g *ghost) readMember(k table.Key) *member {
 		conn: gateway.Conn(a["conn"].Str()), cs: a["cs"].Num(), ep: a["ep"].Num(),
 		tail: a["tail"].Num(), n: a["n"].Num(), tn: a["tn"].Num(),
 		list: a["x.list.id"].Str(), again: a["x.again"].Kind() != 0, suspended: a["off"].Kind() != 0,
+		rejected: a["x.rejected"].Kind() != 0,
 	}
 	if v, ok := a["seen"]; ok {
 		m.seen = time.UnixMilli(v.Num()).UTC()

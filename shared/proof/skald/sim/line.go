@@ -53,11 +53,14 @@ type line struct {
 	// ownPostLooksLate says that the front may show a post to it as activity of the peer.
 	ownPostLooksLate bool
 	// reopened says that its mailbox has had to be emptied again.
-	reopened bool
-	view     map[*peer]bool // presence as this connection was told
-	want     map[*peer]bool // presence as it must have been told in the end
-	posts    map[*message]int
-	marked   map[uint64]*entry // what was posted with a mark
+	reopened  bool
+	view      map[*peer]bool // presence as this connection was told
+	want      map[*peer]bool // presence as it must have been told in the end
+	lists     []*said        // the Authorize frames that were answered
+	announced []announcement // that the front has taken
+	read      []announcement // that the peer has read
+	posts     map[*message]int
+	marked    map[uint64]*entry // what was posted with a mark
 }
 
 func (k *line) String() string { return k.sock.String() }

@@ -182,8 +182,12 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	case *skaldpb.RelayFrame_AuthOk:
 		w.authOkPosted(t, k)
 	case *skaldpb.RelayFrame_ClientPaired:
-		if d.Mark == 0 {
+		if k != nil && taken {
+			k.announced = append(k.announced, announcementOf(w.peerOf(f.ClientPaired.GetClientEd25519Pub())))
+		}
+		if k != nil && k.isRepeat(t, d.Mark) {
 			w.pairedRepeated(t, f.ClientPaired)
+			w.checkNotRejected(t, f.ClientPaired)
 		}
 	}
 	if d.Mark == 0 && !own && k != nil {

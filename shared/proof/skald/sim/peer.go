@@ -80,6 +80,8 @@ type peer struct {
 	refused     int  // how often in a row it was not admitted
 	// list is what an agent would authorise.
 	list map[*peer]bool
+	// undecided keeps an agent from authorising the phones that it hears of.
+	undecided bool
 
 	sent map[*peer]int // messages sent, by recipient
 	// seen is the highest number received, by sender.

@@ -51,7 +51,9 @@ func (k *line) handle(f *skaldpb.RelayFrame, e *entry) {
 		e.read = true
 	}
 	if paired := f.GetClientPaired(); paired != nil {
-		k.peer.hear(k.world.peerOf(paired.GetClientEd25519Pub()), e)
+		client := k.world.peerOf(paired.GetClientEd25519Pub())
+		k.read = append(k.read, announcementOf(client))
+		k.peer.hear(client, e)
 	}
 	k.peer.receive(k, f)
 }
@@ -88,7 +90,7 @@ func (p *peer) receive(k *line, f *skaldpb.RelayFrame) {
 			w.e.Violate("frames", "%v got a ClientPaired that no phone has asked for", k)
 			return
 		}
-		if k.sock.Attached() && w.e.Chance(800) {
+		if k.sock.Attached() && !p.undecided && w.e.Chance(800) {
 			p.list[client] = true
 			k.sendAuthorize(p.list)
 		}

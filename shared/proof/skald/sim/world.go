@@ -28,6 +28,7 @@ const (
 	propStuck    = "what is accepted arrives in the end"
 	propAnswer   = "answers are true"
 	propCopy     = "a late or repeated copy has no effect"
+	propAnnounce = "a pending phone is announced until it is rejected"
 	propFrames   = "frames"
 )
 

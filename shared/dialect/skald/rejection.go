@@ -1,0 +1,48 @@
+package skald
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/limit"
+	"blindpost/shared/table"
+)
+
+// isAnnounced reports whether each new connection of the agent gets a ClientPaired for m.
+func isAnnounced(m *core.Member) bool {
+	return m.State == statePending && m.Attr(attrAgain).Num() == 0 && m.Attr(attrRejected).Num() == 0
+}
+
+// rejectOmitted stops announcing the pending clients that a list leaves out on purpose. Skald has no other way to
+// reject a client, and the published agent would admit one that is announced while its pairing dialog is open. The
+// client stays pending, so a later list still admits it.
+//
+// The first list of a connection rejects nobody, because agents send it before they read, and without the clients
+// that await a decision. c is marked once it has had that list. A later one rejects only the clients whose ClientPaired
+// c has confirmed.
+//
+// No list rejects on a connection with acknowledged delivery, which records no confirmed notices. There a first
+// list that is sent again looks like a second, and the Go library, which remembers its own rejections, relies on
+// hearing of a pending client after each reconnect.
+func (cl *clientLists) rejectOmitted(ctx context.Context, c *core.Conn, members []*core.Member, wanted map[string]bool) error {
+	if !c.Marked {
+		return nil
+	}
+	rejected := core.MemberChange{Attrs: map[string]table.Value{attrRejected: table.Number(1)}}
+	for _, m := range members {
+		if !isAnnounced(m) || wanted[m.Key] || !c.HasConfirmed(m.Attr(attrPaired).Num()) {
+			continue
+		}
+		_, err := cl.core.Table.Write(ctx, core.UpdateOp(m.Group, m.Key, rejected, m.IfLane(), core.IfState(statePending)))
+		switch {
+		case sometimes.True(errors.Is(err, table.ErrCondition), "skald: a client changed while it was rejected"):
+		case limit.IsFull(err): // a list is never refused, because it makes room
+		case err != nil:
+			return fmt.Errorf("failed to record the rejection of a client: %w", err)
+		}
+	}
+	return nil
+}

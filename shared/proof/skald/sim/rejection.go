@@ -1,0 +1,146 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/engine"
+)
+
+// announcement is a ClientPaired, with the number of the phone's latest pairing at that time.
+type announcement struct {
+	phone *peer
+	nth   int
+}
+
+func announcementOf(phone *peer) announcement {
+	if phone == nil {
+		return announcement{}
+	}
+	return announcement{phone, phone.pairings}
+}
+
+func (k *line) hasRead(phone *peer) bool { return slices.Contains(k.read, announcementOf(phone)) }
+
+// rejected checks a write after which a pending phone is not announced again.
+func (w *world) rejected(t *engine.Task, m *member) {
+	w.ghost.lane(m.lane).rejected = w.e.Step
+	k, list := lineOf(t), saidOf(t)
+	switch {
+	case list == nil || !list.list || list.listed[m.peer] || k.peer != m.peer.space.agent:
+		w.e.Violate(propAnnounce, "%v rejects %v, which no list of its agent omits", t, m.peer)
+	case k.acks:
+		w.e.Violate(propAnnounce, "%v rejects %v on a connection with acknowledged delivery", t, m.peer)
+	case !slices.ContainsFunc(k.lists, func(other *said) bool { return other != list }):
+		w.e.Violate(propAnnounce, "%v rejects %v by the first list of a connection", t, m.peer)
+	case !k.mayHaveConfirmed(m.peer):
+		w.e.Violate(propAnnounce, "%v rejects %v, of which this connection has not heard", t, m.peer)
+	}
+}
+
+// mayHaveConfirmed allows for the functions, which can only infer that a post has arrived.
+func (k *line) mayHaveConfirmed(phone *peer) bool {
+	if k.world.e.Plan.Mode == engine.Functions {
+		return slices.Contains(k.announced, announcementOf(phone))
+	}
+	return k.hasRead(phone)
+}
+
+// isRepeat reports whether a ClientPaired with a mark comes by itself. Then the handler of the connection's Auth
+// posts it before it reads the mailbox.
+func (k *line) isRepeat(t *engine.Task, mark uint64) bool {
+	_, drains := factsOf(t).laneRead[k.lane]
+	return mark == 0 || (lineOf(t) == k && !drains)
+}
+
+// checkNotRejected checks a ClientPaired that comes by itself.
+func (w *world) checkNotRejected(t *engine.Task, f *skaldpb.ClientPaired) {
+	m := w.ghost.memberOf(w.peerOf(f.GetClientEd25519Pub()))
+	if m != nil && m.rejected && w.ghost.lane(m.lane).rejected < t.Start {
+		w.e.Violate(propAnnounce, "%v announces %v, which was rejected", t, m.peer)
+	}
+}
+
+// reconnect gives an agent a new connection on which it decides nothing. It returns nil if that fails.
+func (w *world) reconnect(agent *peer) *line {
+	agent.undecided = true
+	agent.line.sock.HangUp()
+	w.e.Rest(0)
+	if !w.admit(agent, asAgent) {
+		return nil
+	}
+	return agent.line
+}
+
+// checkAnnounced demands that a new connection hears of each phone that still awaits a decision.
+func (w *world) checkAnnounced() {
+	for _, ns := range w.spaces {
+		waiting := slices.DeleteFunc(slices.Clone(ns.phones), func(p *peer) bool {
+			m := w.ghost.memberOf(p)
+			return m == nil || m.gen != w.ghost.group(ns.group).gen || m.st != "pending" || m.again || m.rejected
+		})
+		if len(waiting) == 0 || !ns.agent.connected() {
+			continue
+		}
+		k := w.reconnect(ns.agent)
+		for _, p := range waiting {
+			if k != nil && !k.hasRead(p) {
+				w.e.Violate(propAnnounce, "%v is not told of %v, which awaits a decision", k, p)
+			}
+		}
+	}
+}
+
+// rejectAPhone has an agent reject a new phone as the published one does, and admit it after all.
+func (w *world) rejectAPhone() {
+	agent, phone := w.spaces[0].agent, w.spaces[0].phones[0]
+	if m := w.ghost.memberOf(phone); !agent.connected() || (m != nil && m.st == "pending") {
+		return
+	}
+	declare := func() {
+		w.e.Rest(5 * time.Second) // so that the list shows the functions what has arrived
+		agent.line.sendAuthorize(agent.list)
+		w.e.Rest(0)
+	}
+	agent.undecided = true
+	delete(agent.list, phone)
+	declare()
+	agent.line.sendPairingStart(0)
+	w.e.Rest(0)
+	w.pairUnderAList(phone)
+	if w.e.Chance(500) { // the decision follows a repeated announcement
+		agent.line.sendPresenceRequest() // confirms the first
+		w.e.Rest(0)
+		if w.reconnect(agent) == nil {
+			return
+		}
+	}
+	declare()
+	declare()
+	wantsAgain := agent.line.acks
+	k := w.reconnect(agent)
+	if k == nil {
+		return
+	}
+	if again := k.hasRead(phone); again != wantsAgain {
+		w.e.Violate(propAnnounce, "%v is told again of %v, which its lists have omitted: %t", k, phone, again)
+	}
+	agent.list[phone] = true
+	declare()
+	w.admit(phone, asClient)
+}
+
+// pairUnderAList pairs a phone with the newest token. In the functions a list omits it before its ClientPaired is posted.
+func (w *world) pairUnderAList(phone *peer) {
+	agent := phone.space.agent
+	phone.pairing = w.dial(phone, asPairing)
+	phone.pairing.token = phone.space.windows[len(phone.space.windows)-1]
+	if w.e.Plan.Mode == engine.Functions {
+		w.e.Hold(func(t *engine.Task, post []byte) bool { return pairs(t, phone) && post != nil })
+		w.e.Rest(0)
+		agent.line.sendAuthorize(agent.list)
+		w.e.Rest(0)
+	}
+	w.letGo()
+}
