@@ -99,7 +99,7 @@ func (m model) limits(a account) []limit {
 		{"write units of the table", "DynamoDB's quota", tableUnits, atPeak(m.day.Table.WriteUnits)},
 		{"pushes by SNS", "its quota, or push directly", publishes, atPeak(m.day.Push.Publishes)},
 		{"writes of the partition `due`", "nothing", partitionWrites, lookWrites / lookEvery.Seconds()},
-		{"alarms that are due together", "the sweeper's memory", timelySweeps * alarmsPerSweep(), 1},
+		{"alarms that are due together", "`memory-sweeper`", timelySweeps * alarmsPerSweep(), 1},
 		{"writes of the partition `alarms`", "nothing", partitionWrites, checkInWrites / cost.CheckInEvery.Seconds()},
 	}
 	slices.SortStableFunc(all, func(a, b limit) int { return cmp.Compare(a.households(), b.households()) })
