@@ -239,7 +239,7 @@ func (s *server) alarmFailure(err error) error {
 		return &Failure{Text: err.Error() + ": `blindpost expect --list` shows them, and --cancel deletes one", BridgeFull: true}
 	}
 	if errors.Is(err, inbox.ErrTooFast) {
-		return &Failure{Text: "the relay limits the rate, and the call has not had its turn within --timeout", RateLimited: true}
+		return &Failure{Text: "the relay limits the rate, and the call has not had its turn in time", RateLimited: true}
 	}
 	if errors.Is(err, inbox.ErrTooManyPhones) {
 		return &Failure{Text: err.Error() + ": choose some with --phone"}
