@@ -259,7 +259,7 @@ func (s *server) alarmFailure(err error) error {
 	if len(names) == 0 {
 		return err
 	}
-	next := "open the web app there and try again"
+	next := updateApp
 	if s.place.secret != nil {
 		next = exportAfterUpdate
 	}
@@ -267,11 +267,14 @@ func (s *server) alarmFailure(err error) error {
 		terminal.Enumerate(names, "and"), next)}
 }
 
+// updateApp is the next step for a phone that cannot show alarms.
+const updateApp = "if it has the web app, close it completely and open it again"
+
 // exportAfterUpdate is the next step for a secret whose phone cannot show alarms.
-const exportAfterUpdate = "open the web app there while the exported state is connected, and export it again"
+const exportAfterUpdate = "update the web app there (close it completely and open it again) while the exported state is connected, and export it again"
 
 func (p Place) describeCannotShowAlarms(phone string) string {
-	next := "if it has the web app, open that once"
+	next := updateApp
 	if p.secret != nil {
 		next = exportAfterUpdate
 	}
