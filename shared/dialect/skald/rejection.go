@@ -13,7 +13,7 @@ import (
 
 // isAnnounced reports whether each new connection of the agent gets a ClientPaired for m.
 func isAnnounced(m *core.Member) bool {
-	return m.State == statePending && m.Attr(attrAgain).Num() == 0 && m.Attr(attrRejected).Num() == 0
+	return m.State == statePending && !pairedAgain(m) && m.Attr(attrRejected).Num() == 0
 }
 
 // rejectOmitted stops announcing the pending clients that a list leaves out on purpose. Skald has no other way to
