@@ -225,6 +225,7 @@ linters:
         - name: unreachable-code
         - name: waitgroup-by-value
 
+    # With `unused`, this is the only run of staticcheck. Leave out no check that it has by default.
     staticcheck:
       checks:
         - all
@@ -238,8 +239,12 @@ linters:
         - -QF1012
 
   exclusions:
-    generated: strict
+    generated: disable
     rules:
+      # Generated code is for staticcheck alone, and for `make vet`.
+      - path: \.pb\.go$
+        linters: [asciicheck, bodyclose, copyloopvar, depguard, durationcheck, errcheck, errorlint, gosec, govet,
+          ineffassign, makezero, misspell, nilerr, nolintlint, revive, unconvert, wastedassign]
       # Tests, and the suites that tests share.
       - path: (_test\.go$|shared/proof/)
         linters: [bodyclose, durationcheck, errcheck, errorlint, gosec]

@@ -7,18 +7,16 @@ site: ## draw the plots of docs/performance.md, and build the docs as a static s
 
 # The tags of tests that need more than Go; .golangci.yml has them too.
 TAGS := agents,aws,sam,grow,judges,strangers,others,pebble,libraries
-vet: ## go vet with every build tag, staticcheck, dead code; installs the tools into .tools
+vet: ## go vet with every build tag, and dead code; installs deadcode into .tools
 	$(GO) vet ./...
 	$(GO) vet -tags $(TAGS) ./...
 	$(GO) vet -tags cdk ./infra/...
-	@.ci/tool go honnef.co/go/tools/cmd/staticcheck@v0.8.2
-	.tools/staticcheck -tags $(TAGS) ./...
 	@.ci/tool go golang.org/x/tools/cmd/deadcode@v0.52.0
 	@# Go compiles an example without output and never runs it.
 	@dead=$$(.tools/deadcode -test -tags $(TAGS) ./...) || exit 1; \
 	  if printf '%s\n' "$$dead" | grep -v ': unreachable func: Example_' | grep .; then exit 1; fi
 
-lint: ## run golangci-lint, which is installed into .tools
+lint: ## staticcheck and the other linters of golangci-lint, which is installed into .tools
 	@.ci/tool go github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 	.tools/golangci-lint run ./...
 	.tools/golangci-lint run --build-tags cdk ./infra/...
