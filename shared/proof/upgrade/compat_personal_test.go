@@ -113,7 +113,7 @@ func main() {
 	if err := json.Unmarshal([]byte(os.Args[1]), &chosen); err != nil { panic(err) }
 	values, err := awsstack.Parse(chosen)
 	if err != nil { panic(err) }
-	template, err := awsstack.Render(values, awsstack.Code{})
+	template, err := awsstack.Render(values, awsstack.Code{}, TARGET)
 	if err != nil { panic(err) }
 	fmt.Print(template)
 }`
@@ -122,7 +122,11 @@ func main() {
 func personalTemplate(t *testing.T, old tree, chosen map[string]string) string {
 	dir := t.TempDir()
 	source, overlay := filepath.Join(dir, "main.go"), filepath.Join(dir, "overlay.json")
-	check(os.WriteFile(source, []byte(renderSource), 0o600))
+	target := "" // the first release with the command takes none
+	if strings.Contains(string(must(os.ReadFile(filepath.Join(old.dir, "internal/awsstack/template.go")))), "type Target ") {
+		target = `awsstack.Target{Region: "us-east-1"}`
+	}
+	check(os.WriteFile(source, []byte(strings.Replace(renderSource, "TARGET", target, 1)), 0o600))
 	replacements := map[string]string{filepath.Join(old.dir, "internal/render/main.go"): source}
 	check(os.WriteFile(overlay, must(json.Marshal(map[string]any{"Replace": replacements})), 0o600))
 	return must(old.run(old.build(t, "./internal/render", "-overlay", overlay), string(must(json.Marshal(chosen)))))
