@@ -46,7 +46,7 @@ func TestOfflineVariablesForSAM(t *testing.T) {
 			t.Errorf("%s has the endpoint %q", service, got)
 		}
 	}
-	tm := synth(t, "plain", nil).template
+	tm := synth(t, "front for SAM", map[string]any{"blindpost:fronts": "https://front.example.org"}).template // as .ci/sam has it
 	for _, name := range functionNames {
 		var environ []string
 		for _, v := range variables(t, tm, name) {
