@@ -166,8 +166,23 @@ func (p *Process) Ends(status int, texts ...string) *Process {
 	if got := p.Wait(); got != status {
 		p.t.Fatalf("status %d, want %d, from %v", got, status, p)
 	}
+	return p.Shows(texts...)
+}
+
+// Shows waits for each text anywhere in the output.
+func (p *Process) Shows(texts ...string) *Process {
+	p.t.Helper()
 	for _, text := range texts {
 		p.Prints(regexp.QuoteMeta(text))
+	}
+	return p
+}
+
+// Lacks is [Process.Omits] for texts.
+func (p *Process) Lacks(texts ...string) *Process {
+	p.t.Helper()
+	for _, text := range texts {
+		p.Omits(regexp.QuoteMeta(text))
 	}
 	return p
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness"
+
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	gatewaytypes "github.com/aws/aws-sdk-go-v2/service/apigateway/types"
@@ -209,13 +211,13 @@ func (e *emulator) hasTable(t *testing.T, name string) bool {
 }
 
 // wantBucketGone checks that no bucket is left which destroy has named.
-func (e *emulator) wantBucketGone(t *testing.T, destroy *process) {
+func (e *emulator) wantBucketGone(t *testing.T, destroy *harness.Process) {
 	t.Helper()
-	destroy.printedAll("the bucket blindpost-")
+	destroy.Shows("the bucket blindpost-")
 	out, err := s3.NewFromConfig(e.config).ListBuckets(t.Context(), &s3.ListBucketsInput{})
 	must(t, err)
 	for _, b := range out.Buckets {
-		if strings.Contains(destroy.output(), aws.ToString(b.Name)) {
+		if strings.Contains(destroy.Output.String(), aws.ToString(b.Name)) {
 			t.Errorf("the bucket %s is still there", aws.ToString(b.Name))
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"blindpost/internal/harness"
 )
 
 // withCDK follows the manual's way for the CDK, with the CDK's own command.
@@ -17,14 +19,14 @@ func withCDK(t *testing.T, e *emulator) {
 	c, p := newComputer(t, e), newPhone(t, e)
 	env := append(e.clientEnvironment(owner), toolEnvironment(t, c.home)...)
 	out := t.TempDir()
-	tool := func(status int, program string, args ...string) *process {
+	tool := func(status int, program string, args ...string) *harness.Process {
 		t.Helper()
-		run := start(t, filepath.Base(program)+" "+strings.Join(args, " "), env, program, args...)
-		run.closeInput()
-		run.expectExit(status)
+		run := start(t, env, program, args...)
+		run.CloseInput()
+		run.Ends(status)
 		return run
 	}
-	deploy := func(status int, settings ...string) *process {
+	deploy := func(status int, settings ...string) *harness.Process {
 		t.Helper()
 		args := "--require-approval never --no-notices --output " + out
 		for _, s := range append(settings,
@@ -37,27 +39,27 @@ func withCDK(t *testing.T, e *emulator) {
 	}
 	id := c.id()
 	lasting := filepath.Join(c.home, ".cdk.json")
-	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:admitted": id, "blindpost:web-push-hosts": p.pushHost}}))
+	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:admitted": id, "blindpost:web-push-hosts": p.pushes.Host}}))
 	must(t, os.WriteFile(lasting, kept, 0o600))
 
 	tool(0, *cdk, "bootstrap", "aws://"+account+"/"+e.config.Region, "--no-notices")
-	deploy(0).printedAll("FloodCost = A flood at the throttle of 20", allIsWell)
+	deploy(0).Shows("FloodCost = A flood at the throttle of 20", allIsWell)
 	outputs := e.outputs(t, stack)
 	pair := c.start(append(strings.Fields(outputs["UsageStep1"])[1:], "--yes")...)
-	p.scan(pair)
-	pair.expectExit(0)
+	p.Scan(pair)
+	pair.Ends(0)
 	c.ask(p, "Before the update?")
 	webApp(t, e, outputs)
 
 	for _, operation := range []string{"deploy", "destroy"} {
-		c.run(1, "aws", operation, "--stack", stack, "--yes").printedAll("was not deployed by this command")
+		c.run(1, "aws", operation, "--stack", stack, "--yes").Shows("was not deployed by this command")
 	}
 	must(t, os.Remove(lasting))
-	deploy(2).printedAll("would revert", `"blindpost:personal": "true"`, id)
+	deploy(2).Shows("would revert", `"blindpost:personal": "true"`, id)
 	must(t, os.WriteFile(lasting, kept, 0o600))
 
 	// With this limit the agent of storedMessages waits once; at the default, three minutes.
-	deploy(0, "admission=open", "admitted=", "messages-per-minute=120").printedAll(allIsWell)
+	deploy(0, "admission=open", "admitted=", "messages-per-minute=120").Shows(allIsWell)
 	c.ask(p, "After the update?")
 	storedMessages(t, outputs["Url"], e.file)
 	c.doctor(stack)

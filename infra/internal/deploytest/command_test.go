@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"blindpost/internal/harness"
 )
 
 // withSetup goes from the archive to an approval, and on to an update and the removal. Its user has only the published
@@ -14,21 +16,19 @@ func withSetup(t *testing.T, e *emulator) {
 	const stack = "Blindpost"
 	c, p := newComputer(t, e), newPhone(t, e)
 	run := c.aws(stack)
-	c.signIn(e, e.newUser(t, "deployer", c.run(0, "aws", "policy").output()))
+	c.signIn(e, e.newUser(t, "deployer", c.run(0, "aws", "policy").Output.String()))
 	e.inject(t, stack, "new-account", "")
 
-	setUp := func(p *phone, flags ...string) *process {
-		setup := c.start(append([]string{"setup", "--on", "aws", "--yes", "--set", "web-push-hosts=" + p.pushHost}, flags...)...)
-		p.scan(setup)
-		p.awaitPush()
-		p.approve("") // its test question
-		setup.expectExit(0)
+	setUp := func(p *phone, flags ...string) *harness.Process {
+		setup := c.start(append([]string{"setup", "--on", "aws", "--yes", "--set", "web-push-hosts=" + p.pushes.Host}, flags...)...)
+		p.Scan(setup)
+		p.approve("", setup) // its test question
 		return setup
 	}
 	setup := setUp(p, "--budget-email", "you@example.org")
-	setup.printedAll("This creates the stack Blindpost", "brake: true", "you@example.org gets a mail", "as the region has none", "Creating the stack:", allIsWell)
-	setup.printedAll("has not taken the access log yet")
-	setup.printedNone("credentials lack", "The spending brake is off")
+	setup.Shows("This creates the stack Blindpost", "brake: true", "you@example.org gets a mail", "as the region has none", "Creating the stack:", allIsWell)
+	setup.Shows("has not taken the access log yet")
+	setup.Lacks("credentials lack", "The spending brake is off")
 	if got := e.budget(t, stack); got != "5 you@example.org" {
 		t.Errorf("the budget is %q", got)
 	}
@@ -36,53 +36,53 @@ func withSetup(t *testing.T, e *emulator) {
 	outputs := e.outputs(t, stack)
 	webApp(t, e, outputs)
 
-	c.run(1, "aws", "deploy", "--set", "admission=open").printedAll("pass --yes")
-	run(1, "deploy", "--set", "memory-sweeper=1024").printedAll("less than or equal to 512", "The relay runs as it did before")
-	run(0, "deploy", "--set", "budget=7", "--set", "mailbox-cap=150", "--budget-email", "me@example.org").printedAll("mailbox-cap: 150", "Updating the stack:", allIsWell)
+	c.run(1, "aws", "deploy", "--set", "admission=open").Shows("pass --yes")
+	run(1, "deploy", "--set", "memory-sweeper=1024").Shows("less than or equal to 512", "The relay runs as it did before")
+	run(0, "deploy", "--set", "budget=7", "--set", "mailbox-cap=150", "--budget-email", "me@example.org").Shows("mailbox-cap: 150", "Updating the stack:", allIsWell)
 	if got := e.budget(t, stack); got != "7 me@example.org" {
 		t.Errorf("after the update the budget is %q", got)
 	}
-	run(0, "status").printedAll("UPDATE_COMPLETE", "version v", "admitted: skald/", "mailbox-cap: 150", "web-push-hosts: "+p.pushHost)
+	run(0, "status").Shows("UPDATE_COMPLETE", "version v", "admitted: skald/", "mailbox-cap: 150", "web-push-hosts: "+p.pushes.Host)
 	c.ask(p, "After the update?")
 	doctor := c.run(0, "doctor", "--aws", stack, "--quick", "--timeout", "60s")
-	doctor.printedAll("delivery is not verified", "blindpost aws verify")
-	doctor.printedNone(allIsWell)
+	doctor.Shows("delivery is not verified", "blindpost aws verify")
+	doctor.Lacks(allIsWell)
 	e.wantOnlyKnown(t, outputs["TableName"], c.id())
 
 	// The computer is connected when it is removed.
-	run(0, "deploy", "--remove", c.id()).printedAll("It removes these computers", "Removed: "+c.id(), "blindpost pair \\ --relay "+outputs["ApiUrl"])
+	run(0, "deploy", "--remove", c.id()).Shows("It removes these computers", "Removed: "+c.id(), "blindpost pair \\ --relay "+outputs["ApiUrl"])
 	e.wantOnlyKnown(t, outputs["TableName"])
 	c.run(0, "daemon", "stop")
 
 	destroy := c.start("aws", "destroy")
-	destroy.enter("n")
-	destroy.expectExit(1)
-	destroy.printedAll("This stays: the table "+outputs["TableName"], "nothing was changed")
+	destroy.Enter("n")
+	destroy.Ends(1)
+	destroy.Shows("This stays: the table "+outputs["TableName"], "nothing was changed")
 	destroy = c.start("aws", "destroy")
-	destroy.enter("y")
-	destroy.expectExit(0)
-	run(1, "status").printedAll("there is no stack Blindpost")
+	destroy.Enter("y")
+	destroy.Ends(0)
+	run(1, "status").Shows("there is no stack Blindpost")
 	if !e.hasTable(t, outputs["TableName"]) || e.budget(t, stack) != "" {
 		t.Error("the table must outlive the stack, and the budget must not")
 	}
 	e.wantBucketGone(t, destroy)
 
 	// The phone is still paired at the old address.
-	c.run(1, "setup", "--on", "aws", "--yes").printedAll("a computer has one relay")
+	c.run(1, "setup", "--on", "aws", "--yes").Shows("a computer has one relay")
 	if e.outputs(t, stack) != nil {
 		t.Error("setup has deployed before it refused")
 	}
-	setUp(newPhone(t, e), "--remove-phones").printedAll("It keeps the logging role", allIsWell)
+	setUp(newPhone(t, e), "--remove-phones").Shows("It keeps the logging role", allIsWell)
 	c.run(0, "daemon", "stop")
-	run(0, "destroy", "--delete-table").printedAll("the table " + outputs["TableName"] + " of an earlier stack")
+	run(0, "destroy", "--delete-table").Shows("the table " + outputs["TableName"] + " of an earlier stack")
 	if !e.hasTable(t, outputs["TableName"]) {
 		t.Error("the kept table has gone with another stack")
 	}
-	run(0, "destroy", "--delete-table").printedAll("the table " + outputs["TableName"])
+	run(0, "destroy", "--delete-table").Shows("the table " + outputs["TableName"])
 	if e.hasTable(t, outputs["TableName"]) {
 		t.Error("the kept table is still there")
 	}
-	run(1, "destroy", "--delete-table").printedAll("there is no stack Blindpost")
+	run(1, "destroy", "--delete-table").Shows("there is no stack Blindpost")
 }
 
 // stuckStack has CloudFormation fail in a creation, an update and a deletion, and then in their rollbacks.
@@ -90,44 +90,44 @@ func stuckStack(t *testing.T, e *emulator) {
 	const stack = "Stuck"
 	c := newComputer(t, e)
 	run := c.aws(stack)
-	run(1, "deploy", "--set", "table-name=Missing").printedAll("failed to read the table Missing")
+	run(1, "deploy", "--set", "table-name=Missing").Shows("failed to read the table Missing")
 
 	repairCreate := e.inject(t, stack, "create-Sweeper", "")
 	repairDelete := e.inject(t, stack, "delete-Connect", "")
 	const cause = "Sweeper (AWS::Lambda::Function): injected failure"
-	run(1, "deploy").printedAll("has ended in ROLLBACK_FAILED", cause, "--skip-stuck")
-	run(1, "status").printedAll("ROLLBACK_FAILED", cause, "replaces the stack")
+	run(1, "deploy").Shows("has ended in ROLLBACK_FAILED", cause, "--skip-stuck")
+	run(1, "status").Shows("ROLLBACK_FAILED", cause, "replaces the stack")
 	repairDelete()
 	again := run(1, "deploy")
-	again.printedAll("first deletes what it has left", "has ended in ROLLBACK_COMPLETE", cause)
-	again.printedNone("This updates")
+	again.Shows("first deletes what it has left", "has ended in ROLLBACK_COMPLETE", cause)
+	again.Lacks("This updates")
 	repairCreate()
-	run(0, "deploy").printedAll("This creates", "admitted: "+c.id(), allIsWell)
+	run(0, "deploy").Shows("This creates", "admitted: "+c.id(), allIsWell)
 	if e.loggingRole(t) == "" {
 		t.Error("the region's logging role is that of a stack which is gone")
 	}
 
 	repairUpdate := e.inject(t, stack, "update-Sweeper", "")
 	repairRollback := e.inject(t, stack, "update-Connect", "1")
-	run(1, "deploy", "--set", "log-level=debug").printedAll("has ended in UPDATE_ROLLBACK_FAILED", cause)
+	run(1, "deploy", "--set", "log-level=debug").Shows("has ended in UPDATE_ROLLBACK_FAILED", cause)
 	repairUpdate()
 	repairRollback()
 	// Nothing differs from the template that it rolls back to.
-	run(0, "deploy").printedAll("first finishes its rollback", allIsWell)
-	run(0, "status").printedAll("UPDATE_COMPLETE")
+	run(0, "deploy").Shows("first finishes its rollback", allIsWell)
+	run(0, "status").Shows("UPDATE_COMPLETE")
 
 	e.recordVersion(t, stack, "v99.0.0")
-	run(1, "deploy").printedAll("the stack runs v99.0.0", "--allow-downgrade")
-	run(0, "deploy", "--allow-downgrade").printedAll("from v99.0.0 to v", "of-the-future: the default (was true)", allIsWell)
+	run(1, "deploy").Shows("the stack runs v99.0.0", "--allow-downgrade")
+	run(0, "deploy", "--allow-downgrade").Shows("from v99.0.0 to v", "of-the-future: the default (was true)", allIsWell)
 
 	table := e.outputs(t, stack)["TableName"]
 	e.inject(t, stack, "delete-Message", "")
-	run(1, "destroy", "--delete-table").printedAll("has ended in DELETE_FAILED", "Message (AWS::Lambda::Function)", "--skip-stuck")
+	run(1, "destroy", "--delete-table").Shows("has ended in DELETE_FAILED", "Message (AWS::Lambda::Function)", "--skip-stuck")
 	again = run(1, "deploy")
-	again.printedAll("finishes it first", "every phone has to pair again", "has ended in DELETE_FAILED")
-	again.printedNone("This updates")
+	again.Shows("finishes it first", "every phone has to pair again", "has ended in DELETE_FAILED")
+	again.Lacks("This updates")
 	destroy := run(0, "destroy", "--delete-table", "--skip-stuck")
-	destroy.printedAll("left as they are", "AWS::Lambda::Function Stuck-Message")
+	destroy.Shows("left as they are", "AWS::Lambda::Function Stuck-Message")
 	e.wantBucketGone(t, destroy)
 	if e.hasTable(t, table) {
 		t.Error("the table is still there")
@@ -143,33 +143,33 @@ func undelivered(t *testing.T, e *emulator) {
 
 	startPolling := e.inject(t, stack, "poller", "")
 	late := c.start("aws", "deploy", "--stack", stack, "--yes", "--verify-timeout", patience.String())
-	late.expect(`The check "challenge" has not passed yet`)
+	late.Line(`The check "challenge" has not passed yet`)
 	startPolling()
-	late.expectExit(0)
-	late.printedAll("It keeps the logging role", "We recommend the spending brake", allIsWell)
-	late.printedAll("The spending brake is off. A flood at the throttle", "To prevent that:", "--stack Faulty \\ --set brake=true")
-	late.wantNarrow()
+	late.Ends(0)
+	late.Shows("It keeps the logging role", "We recommend the spending brake", allIsWell)
+	late.Shows("The spending brake is off. A flood at the throttle", "To prevent that:", "--stack Faulty \\ --set brake=true")
+	wantNarrow(t, late)
 	if got := e.loggingRole(t); got != theirs {
 		t.Errorf("the region's logging role is %q, and was %q", got, theirs)
 	}
 
 	repair := e.inject(t, stack, "app", "")
-	run(1, "deploy", "--verify-timeout", "1s").printedAll("The stack is up to date", "FAILED web app", "500", "a check above has failed")
+	run(1, "deploy", "--verify-timeout", "1s").Shows("The stack is up to date", "FAILED web app", "500", "a check above has failed")
 	repair()
 
 	repair = e.inject(t, stack, "refused", "")
-	run(1, "verify", "--verify-timeout", "1s").printedAll("FAILED authentication", "From the log group Faulty-AccessLog", `"back":"403"`, "--set frame-function=true")
+	run(1, "verify", "--verify-timeout", "1s").Shows("FAILED authentication", "From the log group Faulty-AccessLog", `"back":"403"`, "--set frame-function=true")
 	repair()
 
 	e.inject(t, stack, "dropped", "")
 	dropped := c.start("aws", "deploy", "--stack", stack, "--verify-timeout", "1s")
-	dropped.enter("y")
-	dropped.expect("round trip")
-	dropped.expect("Frames do not arrive")
-	dropped.printedNone(allIsWell)
-	dropped.enter("y")
-	dropped.expectExit(0)
-	dropped.printedAll("USD a month", "frame-function: true", allIsWell)
+	dropped.Enter("y")
+	dropped.Line("round trip")
+	dropped.Line("Frames do not arrive")
+	dropped.Lacks(allIsWell)
+	dropped.Enter("y")
+	dropped.Ends(0)
+	dropped.Shows("USD a month", "frame-function: true", allIsWell)
 	e.wantOnlyKnown(t, e.outputs(t, stack)["TableName"])
 }
 
@@ -178,7 +178,7 @@ func brake(t *testing.T, e *emulator) {
 	const stack = "Flooded"
 	c := newComputer(t, e)
 	run := c.aws(stack)
-	run(0, "deploy", "--budget-email", "you@example.org").printedAll(allIsWell)
+	run(0, "deploy", "--budget-email", "you@example.org").Shows(allIsWell)
 	outputs := e.outputs(t, stack)
 	wantApp := func(status int) {
 		t.Helper()
@@ -191,36 +191,36 @@ func brake(t *testing.T, e *emulator) {
 	}
 
 	e.countFlood(t, outputs["AppUrl"], "Count", 33_000)
-	run(0, "deploy", "--set", "brake=true").printedAll("no hard stop", "follow the link")
+	run(0, "deploy", "--set", "brake=true").Shows("no hard stop", "follow the link")
 	e.sweep(t, stack)
 	wantApp(http.StatusTooManyRequests)
-	run(0, "status").printedAll("brake engaged for the web app", "blindpost aws release")
-	run(3, "verify").printedAll("sweeper,", "stored, live, revocation", "it delivers messages, but")
+	run(0, "status").Shows("brake engaged for the web app", "blindpost aws release")
+	run(3, "verify").Shows("sweeper,", "stored, live, revocation", "it delivers messages, but")
 
 	e.countFlood(t, outputs["ApiUrl"], "MessageCount", 1e7)
 	e.makeCountDue(t, outputs["TableName"])
 	e.sweep(t, stack)
-	run(0, "status").printedAll("brake engaged until", "blindpost aws release")
-	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").printedAll("FAILED brake engaged until")
+	run(0, "status").Shows("brake engaged until", "blindpost aws release")
+	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("FAILED brake engaged until")
 	update := run(0, "deploy", "--set", "mailbox-cap=150")
-	update.printedAll("is engaged, and stays so", "not verified: the spending brake is engaged")
-	update.printedNone(allIsWell)
+	update.Shows("is engaged, and stays so", "not verified: the spending brake is engaged")
+	update.Lacks(allIsWell)
 	wantApp(http.StatusTooManyRequests)
-	run(0, "release").printedAll("The brake is released")
+	run(0, "release").Shows("The brake is released")
 	e.sweep(t, stack)
 	wantApp(http.StatusOK)
 
 	restart := e.stopSchedule(t, stack)
-	run(1, "verify").printedAll("FAILED sweeper its schedule is disabled", "aws events enable-rule")
-	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").printedAll("FAILED sweeper", "cannot engage without the sweeper")
-	run(0, "status").printedAll("sweeper dead: its schedule is disabled", "no alarm fires")
+	run(1, "verify").Shows("FAILED sweeper its schedule is disabled", "aws events enable-rule")
+	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("FAILED sweeper", "cannot engage without the sweeper")
+	run(0, "status").Shows("sweeper dead: its schedule is disabled", "no alarm fires")
 	restart()
-	run(0, "verify").printedAll("sweeper, brake", allIsWell)
+	run(0, "verify").Shows("sweeper, brake", allIsWell)
 
-	policy := c.run(0, "aws", "policy", "--stack", stack).output()
+	policy := c.run(0, "aws", "policy", "--stack", stack).Output.String()
 	c.signIn(e, e.newUser(t, "limited", strings.Replace(policy, `"dynamodb:PutItem",`, "", 1)))
 	update = run(0, "deploy")
-	update.printedAll("simulator says that the credentials lack dynamodb:PutItem.", "not verified", "The credentials lack dynamodb:PutItem")
-	update.printedNone(allIsWell)
-	run(3, "verify").printedAll("not verified")
+	update.Shows("simulator says that the credentials lack dynamodb:PutItem.", "not verified", "The credentials lack dynamodb:PutItem")
+	update.Lacks(allIsWell)
+	run(3, "verify").Shows("not verified")
 }

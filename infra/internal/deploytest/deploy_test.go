@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"blindpost/internal/harness"
 )
 
 var (
@@ -79,51 +81,51 @@ func must(t *testing.T, err error) {
 // storedMessages pairs a client, fills its mailbox while it is offline, reads it, and revokes the client.
 func storedMessages(t *testing.T, url, ca string) {
 	dir := t.TempDir()
-	run := func(command string, args ...string) *process {
+	run := func(command string, args ...string) *harness.Process {
 		common := []string{command, "--ca", ca, "--state", filepath.Join(dir, command+".json")}
-		return start(t, command, nil, *blindpost, append(common, args...)...)
+		return start(t, nil, *blindpost, append(common, args...)...)
 	}
 
 	agent := run("agent", "--relay", url)
-	client := run("client", "--pair", agent.expect(`{"`))
-	agent.expect("y or n?")
-	agent.enter("y")
-	client.expect("The agent is online.")
-	agent.expect("is called")
-	client.closeInput()
-	client.expectExit(0)
-	agent.expect("is away.")
-	agent.closeInput()
-	agent.expectExit(0)
+	client := run("client", "--pair", agent.Line(`{"`))
+	agent.Line("y or n?")
+	agent.Enter("y")
+	client.Line("The agent is online.")
+	agent.Line("is called")
+	client.CloseInput()
+	client.Ends(0)
+	agent.Line("is away.")
+	agent.CloseInput()
+	agent.Ends(0)
 
 	var want []string
 	for i := range burst {
 		want = append(want, fmt.Sprintf("message-%03d", i+1))
 	}
 	agent = run("agent", "--relay", url)
-	agent.enter(strings.Join(want, "\n"))
-	agent.closeInput()
-	agent.expectExit(0)
+	agent.Enter(strings.Join(want, "\n"))
+	agent.CloseInput()
+	agent.Ends(0)
 
 	client = run("client")
-	client.expect(want[burst-1])
-	client.enter("got them")
+	client.Line(want[burst-1])
+	client.Enter("got them")
 	agent = run("agent", "--relay", url)
-	agent.expect("got them")
+	agent.Line("got them")
 	// A repeated message would arrive before one that is sent now.
 	want = append(want, "message-last")
-	agent.enter(want[burst])
-	client.expect(want[burst])
+	agent.Enter(want[burst])
+	client.Line(want[burst])
 
-	agent.enter("/revoke 1")
-	agent.expect("is out")
-	client.expect("has taken back its permission")
-	client.expectExit(1)
-	agent.closeInput()
-	agent.expectExit(0)
+	agent.Enter("/revoke 1")
+	agent.Line("is out")
+	client.Line("has taken back its permission")
+	client.Ends(1)
+	agent.CloseInput()
+	agent.Ends(0)
 
 	var got []string
-	for line := range strings.Lines(client.output()) {
+	for line := range strings.Lines(client.Output.String()) {
 		if i := strings.Index(line, "message-"); i >= 0 {
 			got = append(got, strings.TrimSpace(line[i:]))
 		}
@@ -140,7 +142,7 @@ func (c *computer) doctor(stack string) {
 	var report struct {
 		Checks []struct{ Name, Status, Detail string }
 	}
-	if err := json.Unmarshal([]byte(p.output()), &report); err != nil {
+	if err := json.Unmarshal([]byte(p.Output.String()), &report); err != nil {
 		t.Fatal(err)
 	}
 	status := map[string]string{}

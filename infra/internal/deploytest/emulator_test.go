@@ -60,12 +60,12 @@ func startEmulator(t *testing.T) *emulator {
 
 	// The functions inherit this environment.
 	dir := t.TempDir()
-	p := start(t, "ministack", []string{
+	p := start(t, []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, "SSL_CERT_FILE=" + e.file, "AWS_EC2_METADATA_DISABLED=true",
 		"BIND_HOST=127.0.0.1", "GATEWAY_PORT=" + port, "AUTH=true", "SFTP_ENABLED=0", "IOT_MTLS_ENABLED=0", "FAULTS=" + e.faults,
 		"DOCKER_HOST=unix://" + filepath.Join(dir, "no-docker.sock"), "S3_DATA_DIR=" + filepath.Join(dir, "s3"),
 	}, *python, "testdata/emulator.py")
-	p.expect("Running on")
+	p.Line("Running on")
 	return e
 }
 
