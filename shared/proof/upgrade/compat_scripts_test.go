@@ -110,9 +110,9 @@ func TestCompatAskOldParts(t *testing.T) {
 			versions     harness.Versions
 			cause        string
 		}{
-			{"alarms", "relay", harness.Versions{Relay: old}, "the relay is of an older version"},
-			{"alarms", "daemon", harness.Versions{Daemon: old, Phone: now}, "the background process is of an older version"},
-			{"alarms", "phone", harness.Versions{Phone: old}, "the app on pocket cannot show alarms"},
+			{"expect", "relay", harness.Versions{Relay: old}, "the relay is of an older version"},
+			{"expect", "daemon", harness.Versions{Daemon: old, Phone: now}, "the background process is of an older version"},
+			{"expect", "phone", harness.Versions{Phone: old}, "the app on pocket cannot show alarms"},
 			{"approvals", "daemon", harness.Versions{Daemon: old, Phone: now}, "older version"},
 			{"approvals", "phone", harness.Versions{Phone: old}, "web app"},
 		} {

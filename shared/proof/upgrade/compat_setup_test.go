@@ -15,9 +15,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"blindpost/internal/harness"
 
+	"blindpost/shared/base/backoff"
 	"blindpost/shared/proof/port"
 )
 
@@ -86,7 +88,8 @@ const mockTailscale = `case "$*" in
 "status --json"*) echo '{"BackendState":"Running","Self":{"DNSName":"%[1]s."},"CurrentTailnet":{"MagicDNSEnabled":true}}' ;;
 "serve status --json") cat "$HOME/serve.json" 2>/dev/null || echo null ;;
 "serve --bg --https=%[2]s "*)
-	echo '{"TCP":{"%[2]s":{"HTTPS":true}},"Web":{"%[1]s:%[2]s":{"Handlers":{"/":{"Proxy":"'"$4"'"}}}}}' >"$HOME/serve.json" ;;
+	echo '{"TCP":{"%[2]s":{"HTTPS":true}},"Web":{"%[1]s:%[2]s":{"Handlers":{"/":{"Proxy":"'"$4"'"}}}}}' >"$HOME/serve.json"
+	until [ -e "$HOME/serving" ]; do sleep 0.01; done ;;
 *) echo "the mock of tailscale does not know: $*" >&2; exit 2 ;;
 esac`
 
@@ -117,8 +120,7 @@ func newDesktop(c *computer) *desktop {
 			ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 		},
 	}
-	listener := must(net.Listen("tcp", c.site.address))
-	go func() { _ = proxy.ServeTLS(listener, "", "") }()
+	go d.serveWhenAsked(proxy)
 	c.Cleanup(func() { _ = proxy.Close() })
 
 	host, httpsPort, _ := strings.Cut(c.site.address, ":")
@@ -133,6 +135,19 @@ func newDesktop(c *computer) *desktop {
 		d.systemctl("stop")
 	})
 	return d
+}
+
+// serveWhenAsked takes the port only for `tailscale serve`, because setup refuses one on which anything listens.
+func (d *desktop) serveWhenAsked(proxy *http.Server) {
+	home := tree{"home", d.home}
+	for !home.has("serve.json") {
+		if backoff.Sleep(d.Context(), 10*time.Millisecond) != nil {
+			return
+		}
+	}
+	listener := must(net.Listen("tcp", d.site.address))
+	check(os.WriteFile(filepath.Join(d.home, "serving"), nil, 0o600))
+	_ = proxy.ServeTLS(listener, "", "")
 }
 
 func (d *desktop) installBinary(binary string) {
