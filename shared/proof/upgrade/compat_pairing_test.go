@@ -5,6 +5,8 @@ package upgrade
 import (
 	"fmt"
 	"testing"
+
+	"blindpost/internal/harness"
 )
 
 // The lists of an agent omit the clients that a person has not decided about. That rejects none of them.
@@ -12,26 +14,27 @@ func TestCompatPairingWhileTheAgentReconnects(t *testing.T) {
 	eachUpgrade(t, func(release) bool { return true }, func(t *testing.T, _ release, old, now string) {
 		s := newSite(t)
 		wantNone(t, breaksOf(t, func(t testing.TB) {
-			check(s.serve(t, now))
+			s.serve(t, now)
 			a := startChat(t, s, old, "agent", t.TempDir())
-			phones := []handset{{dir: t.TempDir()}, {dir: t.TempDir()}}
-			for i := range phones {
+			dirs := []string{t.TempDir(), t.TempDir()}
+			var phones []*harness.Process
+			for i, dir := range dirs {
 				if i > 0 {
-					a.enter("/pair")
+					a.Enter("/pair")
 				}
-				phones[i].chat = startChat(t, s, now, "client", phones[i].dir, "--pair", a.expect(`{"v":1,`))
-				a.expect(fmt.Sprintf("Client %d wants in", i+1))
-				phones[i].expect("  digits  ")
+				phones = append(phones, startChat(t, s, now, "client", dir, "--pair", a.Line(`{"v":1,`)))
+				a.Line(fmt.Sprintf("Client %d wants in", i+1))
+				phones[i].Line("  digits  ")
 			}
 			for range phones { // the yes to the first makes a list that omits the second
-				check(s.serve(t, now))
-				a.expect("Connected again.")
-				a.enter("y")
-				a.expect(") is in.")
+				s.serve(t, now)
+				a.Line("Connected again.")
+				a.Enter("y")
+				a.Line(") is in.")
 			}
-			for _, p := range phones {
-				p.quit() // it would find out only at its next attempt, after seconds
-				startChat(t, s, now, "client", p.dir).expect("Connected.")
+			for i, p := range phones {
+				quit(p) // it would find out only at its next attempt, after seconds
+				startChat(t, s, now, "client", dirs[i]).Line("Connected.")
 			}
 		}))
 	})
@@ -40,20 +43,18 @@ func TestCompatPairingWhileTheAgentReconnects(t *testing.T) {
 func TestCompatPairingWhileTheComputerReconnects(t *testing.T) {
 	eachUpgrade(t, asks, func(t *testing.T, _ release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
-			pair := converse(c, old, c.home, append([]string{"pair", "--name", "pocket"}, c.firstPairing()...)...)
-			p := handset{dir: c.TempDir()}
-			p.chat = startChat(c, c.site, now, "client", p.dir, "--pair", pair.expect("https://"+c.site.address+"/app/#"))
-			p.expect("  digits  ")
-			pair.expect("y or n?")
+			pair := c.start("pair", "--name", "pocket", "--relay", "wss://"+c.site.address+"/v1/ws", "--ca", c.site.cert.Cert)
+			p := c.newPhone(harness.PhoneOptions{})
+			p.Scan(pair)
+			pair.Line("y or n?")
 			for range 2 {
-				c.serve(now)
-				must(c.site.relay.await(`"role":"agent"`))
+				c.site.serve(c, now)
+				c.site.relay.Line(`"role":"agent"`)
 			}
-			pair.enter("y")
+			pair.Enter("y")
 			// The computer may not have read its AuthOk yet. Then it says so, and declares the phone a moment later.
-			_ = pair.wait()
-			p.quit()
-			c.wake(p, now).expect("Connected.")
+			pair.Wait()
+			p.Wake()
 		}))
 	})
 }
