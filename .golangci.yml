@@ -136,8 +136,11 @@ linters:
             - "!$test"
             - "!**/shared/proof/**"
             - "!**/shared/client/**"
+            - "!**/internal/harness/**"
           deny:
             - pkg: testing
+              desc: only tests and suites of tests are tests
+            - pkg: blindpost/internal/harness
               desc: only tests and suites of tests are tests
             - pkg: pgregory.net/rapid
               desc: only tests and suites of tests are tests

@@ -2,13 +2,16 @@
 // collector or on load. The count is that of the whole process, so such a test must not be parallel.
 package alloctest
 
-import (
-	"runtime"
-	"testing"
-)
+import "runtime"
+
+// Test is what AtMost needs of a testing.TB.
+type Test interface {
+	Helper()
+	Errorf(format string, args ...any)
+}
 
 // AtMost fails the test if f allocates more than limit bytes.
-func AtMost(t testing.TB, limit int, f func()) {
+func AtMost(t Test, limit int, f func()) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

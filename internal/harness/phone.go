@@ -202,7 +202,7 @@ func (p *Phone) receive(m skald.Message) (replies []inboxtest.Payload, err error
 		err = m.Payload.Decode(&ack)
 		p.accepted[ack.RefID] = ack.Accepted
 	case skald.KindNotification:
-		err = p.keepNotes(json.RawMessage(m.Payload.Body))
+		err = p.keepNotes(m.Payload.Body)
 	case "notifications":
 		var batch struct{ Notes []json.RawMessage }
 		if err = m.Payload.Decode(&batch); err == nil {

@@ -84,7 +84,7 @@ func (w *world) command(args ...string) *exec.Cmd {
 	const env = "/usr/bin/env"
 	check(w, w.ts.Exec("/bin/sh", "-c", env+` -0 >"$WORK/.environ"`))
 	environ := strings.TrimSuffix(w.ts.ReadFile(w.ts.Getenv("WORK")+"/.environ"), "\x00")
-	cmd := exec.Command(env, args...)
+	cmd := exec.Command(env, args...) //nolint:gosec // the script chooses it
 	cmd.Env = strings.Split(environ, "\x00")
 	cmd.Dir = w.ts.MkAbs(".")
 	return cmd

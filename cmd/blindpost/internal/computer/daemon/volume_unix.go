@@ -44,7 +44,7 @@ func (p Place) reclaimRunDir() error {
 func tryReclaim(path string) error {
 	dir, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_DIRECTORY, 0)
 	if err != nil {
-		return nil //nolint:nilerr // checkPrivate names the cause
+		return nil // checkPrivate names the cause
 	}
 	defer dir.Close()
 	if !isOpenToGroup(dir) {
@@ -93,7 +93,7 @@ func removeContent(dir *os.File) error {
 	if err != nil {
 		return err
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }()
 	opened, err := dir.Stat()
 	if err != nil {
 		return err
