@@ -53,6 +53,8 @@ type head struct {
 	Source string `json:"source,omitempty"`
 	Body   string `json:"body,omitempty"`
 	Remind bool   `json:"remind,omitempty"`
+	// Replace is the same in the requests of a caller that has had to ask again.
+	Replace string `json:"replace,omitempty"`
 }
 
 type announcement struct {
@@ -111,6 +113,7 @@ func announce(now time.Time, p *phone, targets []*target) announcement {
 	a := announcement{More: len(targets)}
 	for _, t := range targets {
 		h := headOf(now, t)
+		h.Replace = t.call.options.ID
 		h.Title = shorten(t.call.request.card.Title, maxTitle)
 		h.Source = shorten(t.call.request.card.Source, maxSource)
 		longer := announcement{Requests: append(a.Requests, h), More: a.More - 1}

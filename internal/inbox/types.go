@@ -74,10 +74,12 @@ type Options struct {
 	// Warn is called once for each warning, in the goroutine of the call.
 	Warn func(Warning)
 
+	// ID stays the same if the caller repeats a call, and must be random. A phone then drops the copy of a notification,
+	// and replaces the earlier request. The machine makes one for a notification that has none.
+	ID string
+
 	// The rest is for notifications.
 
-	// ID lets a phone drop a copy, if the caller repeats a call. It must be random. If it is empty, the machine makes one.
-	ID string
 	// Queue puts the notification into the outbox.
 	Queue bool
 	// Repeat, unless it is zero, is the time after which the notification rings again until a phone has opened it.

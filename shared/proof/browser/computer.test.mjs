@@ -259,3 +259,12 @@ test("a feature that the app lacks makes it look for a new release", async (t) =
   await s.send("inbox_state", { open: [], lacks: ["alarms", "card.future"] });
   assert.equal(s.urged, 1);
 });
+
+test("a request replaces the one that its job has asked before, on the screen too", async (t) => {
+  const s = await listed(t);
+  const [first, other, second] = [request("First", { replace: "job" }), request("Other"), request("Second", { replace: "job" })];
+  const tags = await Promise.all([first, second].map(async ({ inline }) => (await s.notice("inbox_new", { requests: [inline] })).tag));
+  assert.equal(tags[0], tags[1]);
+  for (const { inline } of [first, other, second]) await s.send("inbox_new", { requests: [inline] });
+  assert.deepEqual(s.cards(), ["Other", "Second"]);
+});

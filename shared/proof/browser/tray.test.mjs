@@ -119,3 +119,12 @@ for (const [name, userAgent] of Object.entries({ Android: ANDROID, iPhone: IPHON
     assert.deepEqual(bodies(), ["Back: a", "Back: c", "Silent: d"]);
   });
 }
+
+test("the new card of a job that asks again replaces its notification, and a tap opens the new one", async (t) => {
+  const screen = screenOf(t, ANDROID);
+  for (const key of ["first", "second"]) {
+    await screen.show(requestNotice(state, { key, title: "Deploy?", source: "", created: 1, replace: "job" }, Infinity));
+    screen.pass(60);
+  }
+  assert.deepEqual([...screen.shown].map(({ title, data }) => [title, data.target]), [["laptop asks", "request:ab:second"]]);
+});

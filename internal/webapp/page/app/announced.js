@@ -13,6 +13,7 @@ import { asText } from "./requests.js";
  * @property {string} source
  * @property {string} [body] If it came with the announcement.
  * @property {boolean} [remind] The computer will ring again unless it hears that the request was opened.
+ * @property {string} [replace] It takes the place of an earlier request with the same value.
  * @property {number} [reminders] How often it has.
  * @property {import("./terms.js").Terms} [terms] From its body, for the history.
  */
@@ -27,7 +28,7 @@ const MAX_BODY = 4 << 20, MAX_INLINE = 4096; // bytes
 export function readAnnounced(list, ts) {
   return (Array.isArray(list) ? list : [])
     .filter((item) => typeof item?.id === "string" && typeof item.hash === "string" && Number.isInteger(item.size) && item.size > 0 && item.size <= MAX_BODY)
-    .map(({ id, hash, size, created_at: created, left_ms: left, title, source, body, remind }) => ({
+    .map(({ id, hash, size, created_at: created, left_ms: left, title, source, body, remind, replace }) => ({
       id,
       hash,
       size,
@@ -37,5 +38,6 @@ export function readAnnounced(list, ts) {
       source: asText(source),
       ...(typeof body === "string" && body.length <= MAX_INLINE && { body }),
       ...(remind === true && { remind }),
+      ...(typeof replace === "string" && replace !== "" && { replace }),
     }));
 }

@@ -39,6 +39,7 @@ import { cut } from "./text.js";
  * @property {Request} [request] It is absent while the body is missing.
  * @property {number} [progress] How much of the body has come, from 0 to 1. At 1 it is being checked.
  * @property {boolean} [damaged]
+ * @property {string} [replace]
  * @property {boolean} seen The person has touched its screen.
  * @property {number} reminders How often the computer has rung again while it was not opened.
  */
@@ -175,10 +176,10 @@ export class Computer {
     this.#bodies.keep(announced);
     return [
       ...requests.filter(isOpen).map((request) => ({ ...request, request, seen: seenRequests.includes(request.key), reminders: 0 })),
-      ...announced.filter(isOpen).map(({ id, created, title, source, size, reminders = 0 }) => {
+      ...announced.filter(isOpen).map(({ id, created, title, source, size, replace, reminders = 0 }) => {
         const { request, have = 0, damaged } = this.#bodies.get(id) ?? {};
         const noticed = { seen: seenRequests.includes(id), reminders: openedRequests.includes(id) ? 0 : reminders };
-        return { key: id, created, title: request?.title ?? title, source, request, progress: have / size, damaged, ...noticed };
+        return { key: id, created, title: request?.title ?? title, source, request, progress: have / size, damaged, ...(replace && { replace }), ...noticed };
       }),
     ];
   }

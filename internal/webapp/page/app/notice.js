@@ -21,6 +21,7 @@ import { cut, plain, visible } from "./text.js";
  * @property {string} title
  * @property {string} body
  * @property {string} tag A notification replaces one with the same tag. A tap opens what the tag names.
+ * @property {string} [target] The tag that a tap opens instead.
  * @property {"routine" | "urgent" | "request"} [rank] tray.js keeps room for the higher ones. The app's own notices have none.
  * @property {number} [count] How many notifications it stands for, if not one.
  * @property {string} [id] It is the same in a copy.
@@ -76,18 +77,19 @@ export function readTag(tag, computers) {
 
 /**
  * @param {State} state
- * @param {{key: string, title: string, source: string, created: number}} request
+ * @param {{key: string, title: string, source: string, created: number, replace?: string}} request
  * @param {number} expires By the phone's clock; Infinity is never.
  * @param {number} [more] How many other requests it stands for.
  * @returns {Notice}
  */
-export function requestNotice(state, { key, title, source, created }, expires, more = 0) {
+export function requestNotice(state, { key, title, source, created, replace }, expires, more = 0) {
   return {
     title: `${visible(state.name)} asks${more > 0 ? ` (+${more} more)` : ""}`,
     body: visible([cut(title, MAX_BODY), cut(source, MAX_BODY)].filter(Boolean).join("\n")) || GENERIC.body,
-    tag: requestTag(state, key),
+    tag: requestTag(state, replace ?? key),
+    ...(replace && { target: requestTag(state, key) }),
     rank: "request",
-    id: key,
+    id: replace ?? key,
     isReminder: true,
     requireInteraction: true,
     ...(created > 0 && { timestamp: created + (state.offset ?? 0) }),

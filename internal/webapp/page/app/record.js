@@ -188,7 +188,9 @@ function afterAnnouncement({ requests, ts }, state) {
     // The body of a stale announcement would only make each write of a backlog slower.
     return isExpired(item, time) ? { ...merged, body: undefined } : merged;
   });
-  return { announced: [...announced.filter(({ id }) => !added.some((item) => item.id === id)), ...added] };
+  /** @type {(old: Announced) => boolean} */
+  const isReplaced = (old) => added.some(({ id, replace }) => id === old.id || (replace !== undefined && replace === old.replace));
+  return { announced: [...announced.filter((old) => !isReplaced(old)), ...added] };
 }
 
 /**

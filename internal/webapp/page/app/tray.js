@@ -68,7 +68,7 @@ function arrange(notice, slots, now) {
   /** @type {Slot} */
   const slot = {
     tag,
-    target: overflows && rank === "routine" ? tag : notice.tag,
+    target: overflows && rank === "routine" ? tag : notice.target ?? notice.tag,
     count: (earlier?.count ?? 0) + count,
     lines: [text.split("\n").slice(0, 2).join(" · "), ...earlier?.lines ?? []].slice(0, MAX_LINES),
     ids: [id, ...earlier?.ids ?? []].slice(0, MAX_IDS),

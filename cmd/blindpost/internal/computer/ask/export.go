@@ -9,6 +9,7 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/internal/inbox"
 )
 
 const exportAbout = `Print a paired state and its settings as one secret value, for a CI job or a container.
@@ -39,6 +40,9 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return c.Fail(1, err)
 	}
+	if err := place.RecordExport(); err != nil {
+		c.Note("warning: failed to record the export, so later commands may treat this state as one that was never exported: %v", err)
+	}
 	if _, err := fmt.Fprintln(e.Stdout, value); err != nil {
 		return c.Fail(1, fmt.Errorf("failed to print the secret: %w", err))
 	}
@@ -46,4 +50,26 @@ func RunExport(_ context.Context, e cli.Env, args []string) int {
 		"and can read and forge what the job sends and is answered. If it leaks, unpair that computer in the app.", strings.Join(phones, ", "))
 	c.Note("the value holds the phones and their passkeys, so export again after you add or remove one.")
 	return 0
+}
+
+// adviseExport is for a command that has changed the phones or their passkeys.
+func adviseExport(c *askcmd.Command) {
+	place, err := daemon.Find(c.State)
+	if err != nil {
+		return
+	}
+	if advice := place.ExportAdvice(c.Env.Environ); advice != "" {
+		c.Note("%s", advice)
+	}
+}
+
+// outdatedSecret returns the warning for a secret that names only removed phones.
+func outdatedSecret(place daemon.Place, phones []listedPhone) (daemon.Warning, bool) {
+	unknown := 0
+	for _, p := range phones {
+		if inbox.Problem(p.Push) == inbox.UnknownToRelay {
+			unknown++
+		}
+	}
+	return place.OutdatedSecretWarning(unknown, len(phones))
 }

@@ -135,6 +135,7 @@ func (c *pairCommand) pair(ctx context.Context) error {
 	if err != nil {
 		return c.adviseSetup(place, err)
 	}
+	defer adviseExport(c.Command)
 	return c.report(phone, replaced)
 }
 

@@ -70,6 +70,9 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		return c.Fail(1, err)
 	}
+	if len(words) == 2 {
+		adviseExport(c.Command)
+	}
 	return 0
 }
 
@@ -86,8 +89,14 @@ func (c *phonesCommand) remove(ctx context.Context, name string) error {
 }
 
 func (c *phonesCommand) list(ctx context.Context) error {
-	r, unchecked, err := checkPhones(ctx, c.Client(), listWait)
+	client := c.Client()
+	r, unchecked, err := checkPhones(ctx, client, listWait)
 	phones := listPhones(r)
+	if place, err := client.Place(); err == nil {
+		if w, is := outdatedSecret(place, phones); is {
+			c.Note("warning: %s", w.Text)
+		}
+	}
 	switch {
 	case err != nil && !errors.Is(err, daemon.ErrNotPaired) && !errors.Is(err, daemon.ErrIncomplete):
 		return err

@@ -152,6 +152,9 @@ func (r *statusReport) assess(place daemon.Place, reply daemon.Report) {
 	}
 	check := reply.Check
 	r.Connected = true
+	if w, is := outdatedSecret(place, listPhones(reply)); is {
+		r.Problems = append(r.Problems, w)
+	}
 	if check.ClockOffset != 0 {
 		r.ClockAhead = new(int64(check.ClockOffset.Round(time.Second) / time.Second))
 	}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -102,6 +103,9 @@ func (o Options) askCall() wireCall {
 }
 
 func (c Client) ask(ctx context.Context, call wireCall, shown card.Card, deliver func(Answer) inbox.Outcome) (Answer, error) {
+	if p, err := c.place(); err == nil && p.secret != nil {
+		call.NoteID = rand.Text()[:16] // the same in each attempt, so that a new card replaces the one before
+	}
 	if deliver != nil {
 		call.Confirm = true
 		call.confirm = func(r wireReply) inbox.Outcome {

@@ -62,12 +62,20 @@ func (s *server) options(c caller, n *session, call wireCall) (inbox.Options, er
 	}
 	// A caller of the first protocol takes the second line for the last.
 	if call.Protocol != firstProtocol {
+		unknown := map[inbox.Key]bool{}
 		o.Warn = func(w inbox.Warning) {
 			name := ""
 			if w.Phone != (inbox.Key{}) {
 				name = s.name(w.Phone)
 			}
 			c.reply(wireReply{Warning: &Warning{Problem: w.Problem, Phone: name, Text: s.place.Describe(w, name)}})
+			if w.Problem != inbox.UnknownToRelay || unknown[w.Phone] {
+				return
+			}
+			unknown[w.Phone] = true
+			if outdated, is := s.place.OutdatedSecretWarning(len(unknown), len(n.skald.Phones())); is {
+				c.reply(wireReply{Warning: &outdated})
+			}
 		}
 	}
 	return o, nil

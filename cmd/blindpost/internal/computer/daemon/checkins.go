@@ -244,6 +244,9 @@ func (s *server) alarmFailure(err error) error {
 	if errors.Is(err, inbox.ErrTooManyPhones) {
 		return &Failure{Text: err.Error() + ": choose some with --phone"}
 	}
+	if s.place.secret != nil && skald.IsCode(err, skald.CodeNotFound) {
+		return &Failure{Text: "the secret names phones that have been removed, so the alarm is not set: export again, and give the job the new value"}
+	}
 	// The usual words for these codes are about mailboxes and messages.
 	if skald.IsCode(err, skald.CodePayloadTooLarge) {
 		return &Failure{Text: "the alarm is too large for so many phones: shorten its text, or choose fewer with --phone"}

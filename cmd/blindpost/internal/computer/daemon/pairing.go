@@ -27,8 +27,12 @@ func (s *server) pair(ctx context.Context, c caller, call wireCall) (wireReply, 
 		return wireReply{}, err
 	}
 	n, err := s.sessionFor(ctx, call.Settings)
-	if err != nil || call.ConnectOnly {
+	if err != nil {
 		return wireReply{}, err
+	}
+	s.place.recordUnexported()
+	if call.ConnectOnly {
+		return wireReply{}, nil
 	}
 	if _, taken := s.byName(n, call.Name); taken && call.Name != "" {
 		return wireReply{}, fmt.Errorf("a phone is called %q already: choose another name, or give --replace instead of --name", call.Name)

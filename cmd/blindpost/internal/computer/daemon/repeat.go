@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -17,26 +18,39 @@ const (
 	longAttempt = 5 * time.Minute
 	// maxTurns replaces maxRepeats for a displaced call that is not a request, and so only waits for its turn.
 	maxTurns = 40
+	// A displaced request is repeated until its deadline. Its first pause is long enough for the other copy to finish a
+	// notification, and the last attempt gets at least shortestAsk.
+	firstAskPause   = 2 * time.Second
+	longestAskPause = time.Minute
+	shortestAsk     = time.Second
 )
 
 // do makes a call that has one result. If the background process ends under the call, other than by opStop, do
 // repeats the call through a new process. When ctx ends, the error wraps its cause. If the message of any attempt may
 // still arrive, the error says so and matches [ErrUnknown].
 func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
-	for repeats := 0; ; repeats++ {
+	var repeats repeatCount
+	for {
 		began := time.Now()
 		r, err := c.attempt(ctx, call)
 		if time.Since(began) > longAttempt {
-			repeats = 0
+			repeats = repeatCount{}
 		}
 		f, _ := errors.AsType[*Failure](err)
 		firstDoubt := !call.mayHaveLeft && call.isLeftInDoubtBy(f)
 		call.mayHaveLeft = call.mayHaveLeft || firstDoubt
 		pause, again := call.nextAttempt(f, repeats)
+		isDisplacedAsk := f != nil && f.Displaced && call.Op == opAsk
+		if isDisplacedAsk && !again {
+			return r, call.awaitTimeout(ctx)
+		}
 		if !again || ctx.Err() != nil {
 			return r, call.withDoubt(err)
 		}
-		if call.Op == opAsk {
+		repeats.add(f)
+		if isDisplacedAsk {
+			call.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card. Jobs that ask at the same time need a state each"})
+		} else if call.Op == opAsk {
 			call.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card"})
 		} else if call.Op == opNotify && firstDoubt {
 			call.warn(Warning{Problem: Repeated, Text: f.Text + "; the notification is sent again, and may arrive twice"})
@@ -45,6 +59,25 @@ func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
 			return r, call.withDoubt(context.Cause(ctx))
 		}
 	}
+}
+
+// repeatCount counts the repetitions of a call by their cause, so that taking turns does not use up those for crashes.
+type repeatCount struct{ displaced, ended int }
+
+func (r *repeatCount) add(f *Failure) {
+	if f.Displaced {
+		r.displaced++
+	} else {
+		r.ended++
+	}
+}
+
+// awaitTimeout ends a request that has no time left for another card.
+func (call wireCall) awaitTimeout(ctx context.Context) error {
+	if backoff.Sleep(ctx, time.Until(call.Deadline)) != nil {
+		return call.withDoubt(context.Cause(ctx))
+	}
+	return &Failure{Text: ErrTimeout.Error(), TimedOut: true}
 }
 
 // sends reports whether the call gives the relay something that has an effect on a phone.
@@ -77,22 +110,29 @@ func (call wireCall) withDoubt(err error) error {
 }
 
 // nextAttempt reports whether a call that has failed is made again, and after what pause.
-func (call wireCall) nextAttempt(f *Failure, repeats int) (pause time.Duration, again bool) {
+func (call wireCall) nextAttempt(f *Failure, repeats repeatCount) (pause time.Duration, again bool) {
 	repeatable := call.Op != opRemove && call.startsProcess()
 	if f == nil || !f.Again || !repeatable {
 		return 0, false
 	}
-	limit := maxRepeats
-	switch {
-	case f.Displaced && call.Op == opAsk:
-		pause = 2 * time.Second << repeats // long enough for the other copy to finish a notification
-	case f.Displaced:
-		limit = maxTurns
-		pause = 500 * time.Millisecond << min(repeats, 4)
+	left := time.Duration(math.MaxInt64)
+	if !call.Deadline.IsZero() {
+		left = time.Until(call.Deadline)
 	}
-	pause = pause/2 + rand.N(pause+1) //nolint:gosec // it only spreads the copies out
-	hasTime := call.Deadline.IsZero() || time.Until(call.Deadline) > pause
-	return pause, repeats < limit && hasTime
+	switch {
+	case !f.Displaced:
+		return 0, repeats.ended < maxRepeats && left > 0
+	case call.Op == opAsk:
+		pause = spread(min(firstAskPause<<min(repeats.displaced, 10), longestAskPause))
+		return min(pause, left/2), left >= 2*shortestAsk
+	}
+	pause = spread(500 * time.Millisecond << min(repeats.displaced, 4))
+	return pause, repeats.displaced < maxTurns && left > pause
+}
+
+// spread varies a pause, so that the copies of a state do not come back together.
+func spread(pause time.Duration) time.Duration {
+	return pause/2 + rand.N(pause+1) //nolint:gosec // it need not be secret
 }
 
 // attempt makes a call through one background process.

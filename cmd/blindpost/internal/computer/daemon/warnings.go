@@ -41,7 +41,7 @@ func (p Place) Describe(w inbox.Warning, phone string) string {
 		return describe(w, phone)
 	}
 	if p.secret != nil {
-		return fmt.Sprintf("the relay does not know %s: pair it again in the state that was exported, and export that again", phone)
+		return fmt.Sprintf("the relay does not know %s: if it was removed or replaced, export again; otherwise pair it again in the state that was exported, and export that again", phone)
 	}
 	remove := []string{"remove", phone}
 	if strings.HasPrefix(phone, "-") {

@@ -1,0 +1,37 @@
+package daemon
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		call := wireCall{Op: opAsk, Deadline: time.Now().Add(time.Hour)}
+		var repeats repeatCount
+		var longest time.Duration
+		for {
+			pause, again := call.nextAttempt(errDisplaced, repeats)
+			if !again {
+				break
+			}
+			longest = max(longest, pause)
+			repeats.add(errDisplaced)
+			if _, again := call.nextAttempt(errEnded, repeats); !again {
+				t.Fatal("taking turns has used up the repetitions after a crash")
+			}
+			time.Sleep(pause)
+		}
+		if left := time.Until(call.Deadline); left <= 0 || left >= 2*shortestAsk {
+			t.Errorf("it gave up %v before its deadline", left)
+		}
+		if longest < longestAskPause/2 || longest > 2*longestAskPause {
+			t.Errorf("its longest pause was %v", longest)
+		}
+		if err := call.awaitTimeout(t.Context()); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
+			t.Errorf("it ended with %v, %v before its deadline", err, time.Until(call.Deadline))
+		}
+	})
+}
