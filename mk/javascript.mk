@@ -46,6 +46,14 @@ test-approvals: build bin/old/b1686414 ## passkeys and several approvals in Chro
 	./.ci/node chromium
 	node --test-reporter=spec shared/proof/browser/approvals.mjs
 
+.PHONY: test-introduction
+test-browser: test-introduction
+test-introduction: build ## one computer introduces others, through a real sshd and to the web app in Chromium; needs what test-app does, and OpenSSH
+	./.ci/node chromium
+	./.ci/apt sshd:openssh-server ssh:openssh-client
+	$(GO) test -tags others -count=1 -run '^TestRealSSH$$' ./cmd/blindpost
+	node --test-reporter=spec shared/proof/browser/introduction.mjs
+
 .PHONY: test-pairing
 test-browser: test-pairing
 test-pairing: build ## pairing from a picture of a terminal, read by ZBar, and the app's checks in Chromium; needs what test-app does, and xterm and Xvfb

@@ -23,6 +23,8 @@ const (
 	Form     Type = "form"
 	// Passkey asks the phone to make a passkey.
 	Passkey Type = "passkey"
+	// Introduction asks the phone to pair with other computers.
+	Introduction Type = "introduction"
 )
 
 // Card is all that a phone shows of a request. An answer is bound to the hash of its JSON.
@@ -52,6 +54,9 @@ type Card struct {
 
 	// Questions are the parts of a form.
 	Questions []Field `json:"questions,omitempty"`
+
+	// Computers are those of an introduction.
+	Computers []Computer `json:"computers,omitempty"`
 }
 
 // Option is one thing to choose. An approval's is named by its ID, a field's by its Label.
@@ -77,7 +82,7 @@ type Response struct {
 	Text string `json:"text,omitempty"`
 	// Option is the ID of the chosen option of an approval.
 	Option string `json:"option,omitempty"`
-	// Answers has the chosen labels, or the free text, for each question of a form.
+	// Answers has the chosen labels, or the free text, for each question of a form. See also [Response.PhoneKeys].
 	Answers [][]string `json:"answers,omitempty"`
 }
 
@@ -95,7 +100,8 @@ var types = map[Type]func(Card, Response) bool{
 	Form: func(c Card, r Response) bool {
 		return !r.Yes || slices.EqualFunc(c.Questions, r.Answers, Field.accepts)
 	},
-	Passkey: func(_ Card, r Response) bool { return r.Option == "" },
+	Passkey:      func(_ Card, r Response) bool { return r.Option == "" },
+	Introduction: acceptsIntroduction,
 }
 
 func (f Field) accepts(answers []string) bool {
@@ -165,6 +171,9 @@ func (c Card) Size() int {
 		for _, o := range q.Options {
 			size += len(o.Label) + len(o.Detail)
 		}
+	}
+	for _, computer := range c.Computers {
+		size += len(computer.Name) + len(computer.Key) + len(computer.Exchange)
 	}
 	return size
 }

@@ -55,6 +55,8 @@
 //	phone NAME send KIND JSON                      any stored message, which counts as the phone's last answer
 //	phone NAME enrol TITLE [OWNER]                 a yes with this phone's passkey, or OWNER's; its digits become stdout
 //	phone NAME sign TITLE [OWNER]                  a yes that this passkey has signed
+//	phone NAME accept TITLE [PHONE...]             a yes to an introduction; it claims the pairings of these phones
+//	phone NAME joins                               use the tokens; each new pairing is a phone NAME@HOST, and stdout
 //	phone NAME hears OUTCOME                       wait for this outcome of the phone's last answer
 //	phone NAME empty                               wait until the phone shows no request
 //	phone NAME notified [TEXT]                     the next notification or alarm has TEXT; its JSON becomes stdout

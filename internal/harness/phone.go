@@ -47,6 +47,8 @@ type Phone struct {
 	t       testing.TB
 	options PhoneOptions
 	store   skald.MemoryStore
+	id      *skald.Identity
+	code    skald.PairingQR // of its pairing
 	cards   inboxtest.Phone
 	stop    func() // ends the connection
 
@@ -68,6 +70,7 @@ func NewPhone(t testing.TB, o PhoneOptions) *Phone {
 		o.Patience = Patience
 	}
 	p := &Phone{t: t, options: o, Passkey: passkeytest.New(), stop: func() {}, accepted: map[string]bool{}, answers: map[string]string{}}
+	p.makeIdentity()
 	var err error
 	p.Client, err = skald.NewClient(skald.ClientConfig{URL: o.URL, DeviceToken: o.Subscription, Config: skald.Config{
 		Store: &p.store, Dial: skald.DialOptions{TLSConfig: o.TLS}, OnEvent: p.handle, RequestTimeout: o.Patience,
@@ -82,6 +85,12 @@ func (p *Phone) Scan(command *Process) {
 	p.t.Helper()
 	code, _, err := skald.ParsePairingLink(command.Expect(LinkPattern))
 	check(p.t, err)
+	p.use(code)
+}
+
+func (p *Phone) use(code skald.PairingQR) {
+	p.t.Helper()
+	p.code = code
 	check(p.t, p.Client.Pair(p.t.Context(), code))
 }
 

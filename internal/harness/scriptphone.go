@@ -19,8 +19,9 @@ import (
 // scriptPhone is a [Phone], or with Versions.Phone a client.
 type scriptPhone struct {
 	*Phone
-	client     *client
-	lastAnswer string
+	client       *client
+	lastAnswer   string
+	introduction *Introduction // the one that it has accepted last
 }
 
 func (w *world) phone(args []string) {
@@ -137,6 +138,14 @@ func (w *world) act(p *scriptPhone, verb string, args []string) {
 	case "sign":
 		key := w.passkey(p, args)
 		p.lastAnswer = p.Sign(p.Request(args[0]), key)
+	case "accept":
+		var known []*Phone
+		for _, name := range args[min(1, len(args)):] {
+			known = append(known, w.knownPhone(name).Phone)
+		}
+		p.introduction = p.AcceptIntroduction(p.Request(w.argument(args, 0)), known...)
+	case "joins":
+		w.joins(p)
 	case "again":
 		response, ok := w.response(w.argument(args, 0), args)
 		if !ok {
@@ -162,6 +171,22 @@ func (w *world) act(p *scriptPhone, verb string, args []string) {
 	default:
 		w.Fatalf("a phone cannot %s", verb)
 	}
+}
+
+// joins pairs a phone with the computers of its introduction, and prints the names of the new pairings.
+func (w *world) joins(p *scriptPhone) {
+	in := p.introduction
+	if in == nil {
+		w.Fatalf("the phone has accepted no introduction")
+	}
+	var names string
+	for _, pairing := range in.Present() {
+		name := p.options.Name + "@" + in.hosts[slices.Index(in.Pairings, pairing)].Name
+		w.phones[name] = &scriptPhone{Phone: pairing}
+		pairing.Wake()
+		names += name + "\n"
+	}
+	w.print(names)
 }
 
 // response reads a verb that answers the request whose title is its first argument.

@@ -20,6 +20,8 @@ const (
 	maxUndecided = 32
 	// confirmWait is how long a caller may take to say what an answer did.
 	confirmWait = 10 * time.Second
+	// introductionWait replaces it for an introduction, which may wait for a person and for other phones.
+	introductionWait = time.Hour
 )
 
 // ack tells a phone what one of its answers did.
@@ -28,6 +30,8 @@ type ack struct {
 	// outcome is empty until the caller has confirmed, at the latest at confirmBy.
 	outcome   Outcome
 	confirmBy time.Time
+	// tokens open the pairing windows of an introduction.
+	tokens []string
 
 	due   bool
 	sent  time.Time
@@ -94,6 +98,9 @@ func (m *Machine) receiveAnswer(now time.Time, p *phone, in Payload) {
 		if v.enrolled != nil { // a person compares digits first
 			k.confirmBy = latest(k.confirmBy, c.deadline)
 		}
+		if c.request.card.Type == card.Introduction {
+			k.confirmBy = now.Add(introductionWait)
+		}
 	}
 	m.endRequest(now, c, whyAnswered, nil)
 }
@@ -142,6 +149,21 @@ func (m *Machine) Confirm(a Answer, outcome Outcome) {
 			if k.request == a.Request && k.outcome == "" {
 				k.outcome = outcome
 			}
+		}
+	}
+}
+
+// SetTokens adds the pairing tokens to the acknowledgement that [Machine.Confirm] releases next. A phone gets only
+// those of its latest introduction.
+func (m *Machine) SetTokens(a Answer, tokens []string) {
+	p := m.phone(a.From)
+	if p == nil {
+		return
+	}
+	for _, k := range p.acks {
+		k.tokens = nil
+		if k.request == a.Request && k.outcome == "" {
+			k.tokens = tokens
 		}
 	}
 }

@@ -82,8 +82,9 @@ type ended struct {
 }
 
 type cardAck struct {
-	RefID   string  `json:"ref_id"`
-	Outcome Outcome `json:"outcome"`
+	RefID   string   `json:"ref_id"`
+	Outcome Outcome  `json:"outcome"`
+	Tokens  []string `json:"tokens,omitempty"`
 }
 
 type want struct {
@@ -183,7 +184,7 @@ func (m *Machine) cardState(now time.Time, p *phone) (s state) {
 		}
 	}
 	for _, a := range p.takeAcks(now, acksAtOnce) {
-		s.Acks = append(s.Acks, cardAck{RefID: a.ref, Outcome: a.outcome})
+		s.Acks = append(s.Acks, cardAck{RefID: a.ref, Outcome: a.outcome, Tokens: a.tokens})
 	}
 	const partOverhead = 100 // its id, its offset and the padding
 	for room := maxLive - len(encode(s)); len(p.wants) > 0 && room > 2*partOverhead; {

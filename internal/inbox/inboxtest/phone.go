@@ -15,7 +15,7 @@ import (
 var Features = []string{"cards", "card.approval", "card.question", "card.form", "block.text", "block.code", "block.markdown", "block.diff"}
 
 // GuardFeatures are those of a web app that also shows cards which need more than a plain yes.
-var GuardFeatures = append(slices.Clone(NoteFeatures), "approvals", "verify", "card.passkey")
+var GuardFeatures = append(slices.Clone(NoteFeatures), "approvals", "verify", "card.passkey", "card.introduction")
 
 // Payload is what the phone wants sent to the computer.
 type Payload struct {
@@ -49,6 +49,7 @@ type Phone struct {
 	mu       sync.Mutex
 	open     []*Request
 	outcomes map[string]string
+	tokens   map[string][]string
 	ended    map[string]string
 	history  history
 }
@@ -70,6 +71,7 @@ func (p *Phone) Receive(kind string, body []byte) (replies []Payload, _ error) {
 		Acks           []struct {
 			RefID   string `json:"ref_id"`
 			Outcome string
+			Tokens  []string
 		}
 		Parts []struct {
 			ID     string
@@ -88,6 +90,7 @@ func (p *Phone) Receive(kind string, body []byte) (replies []Payload, _ error) {
 	defer p.mu.Unlock()
 	if p.outcomes == nil {
 		p.outcomes = map[string]string{}
+		p.tokens = map[string][]string{}
 		p.ended = map[string]string{}
 	}
 	p.history.see(in.Numbered)
@@ -104,6 +107,7 @@ func (p *Phone) Receive(kind string, body []byte) (replies []Payload, _ error) {
 	}
 	for _, a := range in.Acks {
 		p.outcomes[a.RefID] = a.Outcome
+		p.tokens[a.RefID] = a.Tokens
 	}
 	for _, part := range in.Parts {
 		if r := find(p.open, part.ID); r != nil && part.Offset == len(r.Body) {
@@ -150,6 +154,13 @@ func (p *Phone) Outcome(ref string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.outcomes[ref]
+}
+
+// Tokens returns the pairing tokens that have come with the outcome of an answer.
+func (p *Phone) Tokens(ref string) []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tokens[ref]
 }
 
 // Ended returns why the computer has said that a request is over, or "".

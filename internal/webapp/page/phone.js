@@ -17,6 +17,7 @@ export class Phone {
   state = null; // null without a pairing; ahead of the vault by the messages that are not yet acknowledged
   session = null;
   status = "unpaired"; // or connecting, pending, online, alone (without the agent), asleep, out
+  isDeferred = false; // it waits for its turn to connect
 
   #vault;
   #screen;
@@ -30,10 +31,11 @@ export class Phone {
   // The phone calls screen.draw after each step, and screen.warn with what has failed. Of the role,
   // hello is the body of that message, link returns the options of the next connection, and online the body of
   // an inbox_request. changeFor returns the change that a payload makes to the state, and stale that for a
-  // message whose date is too far away. Four are optional: late is changeFor for a counter that is not above
+  // message whose date is too far away. Five are optional: late is changeFor for a counter that is not above
   // the highest one, and returns nothing for a copy; bounded returns the change that shortens a log; fetch
   // returns the body of an inbox_fetch that goes with the inbox_request, if any; alarm is changeFor for an
-  // alarm, which has no counter and may be of any age.
+  // alarm, which has no counter and may be of any age; delay returns how many milliseconds a connection has to
+  // wait, and is told whether a message waits for it.
   constructor(vault, screen, role) {
     this.#role = role;
     this.#vault = vault;
@@ -78,6 +80,7 @@ export class Phone {
   }
 
   async forget() {
+    await this.#step(() => this.isDeferred && this.#connect(FIRST_PAUSE, true));
     await this.#step(() => this.#send("logout").catch(() => {})); // a phone without a connection forgets too
     await this.#outbox?.drained(LOGOUT_TIMEOUT);
     return this.#step(async () => {
@@ -105,7 +108,7 @@ export class Phone {
   submit(prepare) {
     return this.#step(() => {
       const { kind, body, ...options } = prepare();
-      if (this.status === "asleep") this.#connect();
+      if (this.status === "asleep" || this.isDeferred) this.#connect(FIRST_PAUSE, true);
       return this.#send(kind, body, options);
     });
   }
@@ -167,15 +170,22 @@ export class Phone {
 
   #hangUp(status) {
     clearTimeout(this.#timer);
+    this.isDeferred = false;
     this.#outbox?.detach();
     this.#link?.close(1000);
     this.#link = null;
     this.status = status;
   }
 
-  #connect(pause = FIRST_PAUSE) {
+  #connect(pause = FIRST_PAUSE, hasMessage = false) {
     this.#hangUp(this.state.admitted ? "connecting" : "pending");
     const { session } = this, outbox = (this.#outbox ??= this.#openOutbox());
+    const delay = this.#role.delay?.(hasMessage) ?? 0;
+    if (delay > 0) {
+      this.isDeferred = true;
+      this.#timer = setTimeout(() => this.#step(() => this.isDeferred && this.#connect(pause)), delay);
+      return;
+    }
     const isAgent = (peer) => session === this.session && hex(peer) === this.state.agent;
     const whileCurrent = (work) => (...args) => this.#step(() => link === this.#link && work(...args));
     const commit = () => this.state !== this.#saved && this.#commit();

@@ -10,7 +10,12 @@ import { cut } from "./text.js";
 /** @import { Answer, Request } from "./requests.js" */
 
 /** @type {Record<string, string[]>} */
-const VERDICTS = { approval: ["Rejected", "Approved"], confirmation: ["Declined", "Confirmed"], passkey: ["Declined", "Passkey added"] };
+const VERDICTS = {
+  approval: ["Rejected", "Approved"],
+  confirmation: ["Declined", "Confirmed"],
+  passkey: ["Declined", "Passkey added"],
+  introduction: ["Declined", "Accepted"],
+};
 
 /**
  * @param {Request} shown

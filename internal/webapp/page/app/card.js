@@ -66,6 +66,8 @@ function drawBody(name, body, clock) {
     h("div", { className: "head" }, h("p", { className: "kind" }, h("span", { className: "from" }, foreignText(name)), ...origin), clock),
     h("h2", { className: heading.length > LONG_TITLE ? "long" : "", tabIndex: -1 }, heading ? foreignText(heading, titleMode(body)) : "(no text)"),
     termsElement(body));
+  // The title is free text, so the card itself says what a yes pairs with.
+  if (body.computers) element.append(h("ol", { className: "computers" }, ...body.computers.map((each) => h("li", {}, foreignText(each.name, "strict")))));
   for (const block of body.blocks ?? []) element.append(BLOCKS[block.type].draw(block));
   return element;
 }

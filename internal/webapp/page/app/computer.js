@@ -15,8 +15,10 @@ import { noveltyOf, remembered } from "./replay.js";
 import { isExpired } from "./requests.js";
 import { Budget, Retry } from "./retry.js";
 import { cut } from "./text.js";
+import { turns } from "./turns.js";
 
 /** @import { Announced } from "./announced.js" */
+/** @import { Introductions } from "./introduction.js" */
 /** @import { Invitation } from "./invitation.js" */
 /** @import { Push } from "./push.js" */
 /** @import { Entry, Logged, State } from "./record.js" */
@@ -30,6 +32,7 @@ import { cut } from "./text.js";
  * @property {() => void} draw
  * @property {(words: string) => void} warn
  * @property {() => void} outdated The computer could use a feature that this release lacks.
+ * @property {() => Promise<Introductions | undefined>} introductions Loads that part of the app, or warns.
  *
  * @typedef {object} Open A request that waits for an answer.
  * @property {string} key
@@ -53,6 +56,7 @@ const MAX_BLIND_ATTEMPTS = 3;
 const ACK_PATIENCE = 60000, END_PATIENCE = 2000;
 /** In milliseconds: a relay that has not answered for this long counts as unreachable. */
 const CONNECT_PATIENCE = 3000;
+const URGENT_TIME = 15000; // milliseconds
 const TOO_OLD = "A message was dropped because it is older than the last 512, and its counter is lower. " +
   "Either a job with an exported secret has a slow clock, or the relay has repeated an old message.";
 
@@ -77,6 +81,8 @@ export class Computer {
   #listing = new Retry();
   #fetching = new Retry();
   #sweeping = false;
+  /** Until then the person waits for this computer. */
+  #urgentUntil = 0;
   /** When the first of the current attempts to connect began. */
   #connectingSince = Infinity;
 
@@ -100,6 +106,10 @@ export class Computer {
     this.#phone = new Phone(store.vault(agent), screen, {
       hello: { device_info: deviceInfo(), features },
       link: () => this.#link(),
+      delay: (/** @type {boolean} */ hasMessage) => {
+        const isUrgent = hasMessage || performance.now() < this.#urgentUntil || Boolean(this.state.held?.length);
+        return turns.take(agent, isUrgent);
+      },
       online: () => {
         this.#connectingSince = Infinity;
         this.#list = "";
@@ -132,6 +142,11 @@ export class Computer {
 
   get isConnected() {
     return this.status === "online" || this.status === "alone";
+  }
+
+  /** Whether it waits for its turn to connect; see turns.js. */
+  get isDeferred() {
+    return this.#phone.isDeferred;
   }
 
   get isUnreachable() {
@@ -228,6 +243,11 @@ export class Computer {
     this.#expected = isSkalds ? "" : key;
   }
 
+  /** Lets it connect ahead of the other computers, also when a first attempt fails. */
+  hurry() {
+    this.#urgentUntil = performance.now() + URGENT_TIME;
+  }
+
   start() {
     return this.#phone.start();
   }
@@ -236,9 +256,15 @@ export class Computer {
    * @param {Invitation} invitation
    * @param {string} name
    * @param {boolean} [demo]
+   * @param {string} [seed] That of the keys which an introduction has passed on, so that nobody compares digits.
    */
-  pair({ code, namespace }, name, demo = false) {
-    return this.#phone.pair(code, demo, { name, namespace, relay: this.#relay });
+  pair({ code, namespace }, name, demo = false, seed = "") {
+    return this.#phone.pair(code, demo, { name, namespace, relay: this.#relay, ...(seed && { seed, introduced: true }) });
+  }
+
+  /** @param {() => State["introduction"]} prepare Returns what is left of this computer's introduction. */
+  setIntroduction(prepare) {
+    return this.#phone.update(() => ({ introduction: prepare() }));
   }
 
   unpair() {
@@ -323,13 +349,19 @@ export class Computer {
    * @param {Request} shown Exactly what the card has shown. Nothing is sent if it has changed since.
    * @param {Answer} answer
    */
-  answer(shown, answer) {
+  async answer(shown, answer) {
+    const isIntroduction = answer.yes && shown.card?.type === "introduction";
+    const offer = isIntroduction ? await (await this.#screen.introductions())?.offer(shown.card?.computers ?? []) : undefined;
+    if (isIntroduction && !offer) return false;
     return this.#phone.submit(() => {
       if (!this.open(Date.now()).some(({ request }) => request && identityOf(request) === identityOf(shown))) {
         throw new Error("This request has changed or is no longer open, so nothing was sent.");
       }
       if (this.#list) this.#listing.restart(performance.now());
-      return answerMessage(shown, answer);
+      if (!offer) return answerMessage(shown, answer);
+      // The private keys are stored in one write with the answer that names the public ones.
+      const message = answerMessage(shown, { yes: true, proof: { answers: offer.answers } });
+      return { ...message, change: { introduction: { ref: message.entry.ref, hosts: offer.hosts } } };
     });
   }
 

@@ -51,6 +51,12 @@ function pairingElement(computer, unpair) {
       h("p", {}, "The computer has removed this phone, or the relay has forgotten the computer. Remove it here, and pair again."),
       button("Remove…", "", () => unpair(computer)));
   }
+  if (computer.state.introduced) {
+    return h("section", { className: "card pending" },
+      h("h2", {}, "Pairing with ", name),
+      h("p", { className: "note" }, "Waiting for the computer…"),
+      button("Cancel pairing…", "", () => unpair(computer)));
+  }
   return h("section", { className: "card pending" },
     h("h2", {}, "Compare the digits"),
     h("p", {}, "If ", h("b", {}, name), " shows the same digits, say yes there."),

@@ -1,10 +1,11 @@
 // Starts the app, and connects the screens with the computers and with the life cycle of the page.
 
 import { Attention } from "./attention.js";
+import { Computer } from "./computer.js";
 import { adoptOldRecord } from "./demo.js";
 import { $, setText } from "./dom.js";
-import { homeRelay } from "./invitation.js";
-import { tappedTag } from "./notice.js";
+import { homeRelay, uniqueName } from "./invitation.js";
+import { readTag, tappedTag } from "./notice.js";
 import { RESTART } from "./patience.js";
 import { Push } from "./push.js";
 import { obstacle, prepareAdvice } from "./readiness.js";
@@ -12,7 +13,10 @@ import { canScan } from "./scanner.js";
 import { Screens } from "./screens.js";
 import { reconnect, startComputers } from "./startup.js";
 import { STORE_NAME, Store } from "./store.js";
+import { turns } from "./turns.js";
 import { upgrade } from "./upgrade.js";
+
+/** @import { Introductions } from "./introduction.js" */
 
 const push = new Push(changed);
 const attention = new Attention(push);
@@ -28,15 +32,32 @@ const app = {
   attention,
   relay: homeRelay(document.querySelector("meta[name=relay]")?.getAttribute("content") ?? "", location.href),
   isDemo: document.querySelector("meta[name=demo]") !== null,
-  screen: { draw: changed, warn: (words) => screens.warn(words), outdated: () => upgrade.urge() },
+  screen: { draw: changed, warn: (words) => screens.warn(words), outdated: () => upgrade.urge(), introductions },
 };
 const screens = new Screens(app);
 
 const isActive = () => screens.view !== "elsewhere";
 
+/** @type {Promise<Introductions | undefined> | undefined} */
+let loaded;
+
+/** Few starts need this part. It is handed what it shares with the page, which it cannot import. */
+function introductions() {
+  const isInUse = () => isActive() && !document.hidden;
+  /** @type {(text: string) => void} */
+  const report = (text) => setText($("introducing"), text);
+  loaded ??= import("./introduction.js")
+    .then((module) => new module.Introductions(app, { Computer, turns, uniqueName, isInUse, report }))
+    .catch(() => void screens.warn(`A part of the app has not loaded. Check the network, and ${RESTART}.`));
+  return loaded;
+}
+
 function changed() {
   app.computers = app.computers.filter((computer) => computer.state);
+  const count = app.computers.reduce((sum, { state }) => sum + 1 + (state.introduction?.tokens?.filter(Boolean).length ?? 0), 0);
+  if (count > 0) turns.computers = count; // the list is still empty while the computers start
   if (isActive()) {
+    if (app.computers.some(({ state }) => state.introduction?.tokens)) void introductions().then((part) => part?.advance());
     app.computers.forEach((computer) => computer.advance());
     attention.update(app.computers);
   }
@@ -65,6 +86,11 @@ function yieldToOtherWindow() {
 /** @param {string} tag Of a notification. */
 function tapped(tag) {
   attention.tapped = tag;
+  const computer = readTag(tag, app.computers)?.computer;
+  if (computer?.isDeferred) {
+    computer.hurry();
+    void computer.wake();
+  }
   screens.tapped(tag);
 }
 
@@ -90,7 +116,7 @@ async function visibilityChanged() {
     return location.reload();
   }
   if (document.hidden) return;
-  void reconnect(app.computers, attention.tapped);
+  void reconnect(app.computers, push, attention.tapped);
   screens.resumed();
   upgrade.advance(false); // the tap on a notification may still be on its way
   void push.closeNotifications();
@@ -104,7 +130,7 @@ function tick() {
 
 function listen() {
   addEventListener("hashchange", fragmentChanged);
-  addEventListener("online", () => isActive() && !document.hidden && reconnect(app.computers, attention.tapped));
+  addEventListener("online", () => isActive() && !document.hidden && reconnect(app.computers, push, attention.tapped));
   document.addEventListener("visibilitychange", visibilityChanged);
   setInterval(tick, 1000);
 }

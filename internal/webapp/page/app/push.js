@@ -126,9 +126,13 @@ export class Push {
   }
 
   /** The open app shows all that these announce. */
+  /** @returns {Promise<Notification[]>} */
+  async notifications() {
+    return await (await this.#existing())?.getNotifications().catch(() => []) ?? [];
+  }
+
   async closeNotifications() {
-    const shown = await (await this.#existing())?.getNotifications().catch(() => []);
-    for (const notification of shown ?? []) if (notification.tag !== "test") notification.close();
+    for (const notification of await this.notifications()) if (notification.tag !== "test") notification.close();
   }
 
   /**

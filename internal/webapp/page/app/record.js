@@ -8,6 +8,7 @@ import { cut } from "./text.js";
 
 /** @import { Alarm } from "./alarm.js" */
 /** @import { Announced } from "./announced.js" */
+/** @import { Introduction } from "./introduction.js" */
 /** @import { Series } from "./losses.js" */
 /** @import { Recent } from "./replay.js" */
 /** @import { Request } from "./requests.js" */
@@ -64,6 +65,8 @@ import { cut } from "./text.js";
  * @property {string} relay
  * @property {boolean} [admitted]
  * @property {boolean} [demo]
+ * @property {boolean} [introduced] Another computer has introduced this one.
+ * @property {Introduction} [introduction] The last one of this computer that the phone has accepted, until it is done.
  * @property {unknown[]} [held]
  * @property {Request[]} [requests] From Skald's inbox_update.
  * @property {Announced[]} [announced]
@@ -206,7 +209,10 @@ function afterState({ ts, open, ended, acks, numbered, passkey }, state) {
     ? { requests: [], announced: readAnnounced(open, ts).map((item) => (known.get(item.id)?.hash === item.hash ? { ...item, ...known.get(item.id), expires: item.expires } : item)) }
     : { requests: state.requests ?? [], announced: [...known.values()].filter(({ id }) => !listOf(ended).some((end) => end?.id === id)) };
   const pinned = Array.isArray(open) && (passkey || state.passkey) && { passkey: asText(passkey) };
-  return { ...pinned, ...relisted({ ...state, log }, lists, ts, listOf(ended)), ...counted(state, numbered, false) };
+  const { introduction } = state;
+  const ack = introduction && !introduction.tokens && listOf(acks).find((each) => each?.ref_id === introduction.ref);
+  const opened = ack && { introduction: { ...introduction, tokens: listOf(ack.tokens).map(asText), openedAt: Date.now() } };
+  return { ...pinned, ...opened, ...relisted({ ...state, log }, lists, ts, listOf(ended)), ...counted(state, numbered, false) };
 }
 
 /**

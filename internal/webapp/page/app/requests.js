@@ -30,7 +30,7 @@
  * @property {string} [text] The answer, the value, or the reason for a rejection.
  * @property {string} [option]
  * @property {string[][]} [answers]
- * @property {{assertion?: object, credential?: object}} [proof] What a passkey adds to an inbox_answer.
+ * @property {{assertion?: object, credential?: object, answers?: string[][]}} [proof] What a passkey or an introduction adds to an inbox_answer.
  * @property {string} [digits] Of a new passkey.
  */
 

@@ -207,7 +207,7 @@ export class Screens {
    */
   #opensSingle(waiting) {
     if (this.view !== "home" || document.hidden || performance.now() > this.#opensSingleUntil) return false;
-    const isComplete = this.#app.computers.every(({ isUpToDate, status }) => isUpToDate || status === "out" || status === "pending");
+    const isComplete = this.#app.computers.every(({ isUpToDate, isDeferred, status }) => isUpToDate || isDeferred || status === "out" || status === "pending");
     if (!isComplete) return false;
     this.#opensSingleUntil = waiting.length > 0 ? 0 : Math.min(this.#opensSingleUntil, performance.now() + START_GRACE);
     return waiting.length === 1;
@@ -339,7 +339,7 @@ export class Screens {
     this.onClick("to-settings", () => this.go({ view: "settings" }));
     this.onClick("to-history", () => this.go({ view: "history" }));
     this.onClick("dismiss", () => {});
-    this.onClick("reconnect", () => reconnect(app.computers, app.attention.tapped));
+    this.onClick("reconnect", () => reconnect(app.computers, app.push, app.attention.tapped));
     this.onClick("done", () => this.#request.isSettled() && this.go(HOME));
     this.onClick("reject-instead", () => this.#request.isSettled() && this.#computer?.rejectInstead(this.#navigation.route.key ?? ""));
     this.onClick("next", () => {

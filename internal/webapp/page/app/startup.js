@@ -4,12 +4,38 @@
 import { Computer } from "./computer.js";
 import { isTagOf, readTag, requestTag } from "./notice.js";
 import { within } from "./patience.js";
+import { turns } from "./turns.js";
 
 /** @import { Screen } from "./computer.js" */
 /** @import { Push } from "./push.js" */
 /** @import { Store } from "./store.js" */
 
 const SUBSCRIPTION_PATIENCE = 1000; // milliseconds
+const LIST_PATIENCE = 300; // milliseconds
+const MAX_RINGING = 6;
+
+/**
+ * @param {Push} push
+ * @param {{agent: string, namespace: string}[]} states
+ * @returns {Promise<string[]>} The agents that have a notification on the screen, if the computers have to take turns.
+ */
+async function ringing(push, states) {
+  if (!turns.isCrowded) return [];
+  const shown = await within(LIST_PATIENCE, push.notifications(), /** @type {Notification[]} */ ([]));
+  const namespaces = shown.map(({ tag, data }) => String(data?.target ?? tag).split(":")[1]);
+  return states.filter(({ namespace }) => namespaces.includes(namespace)).map(({ agent }) => agent).slice(0, MAX_RINGING);
+}
+
+/**
+ * @param {Computer[]} computers
+ * @param {string[]} urgent Their agents.
+ * @param {(computer: Computer) => Promise<unknown>} connect
+ */
+async function connectAll(computers, urgent, connect) {
+  const ahead = computers.filter(({ agent }) => urgent.includes(agent));
+  ahead.forEach((computer) => computer.hurry());
+  await Promise.all([...ahead, ...turns.inOrder(computers.filter((computer) => !ahead.includes(computer)))].map(connect));
+}
 
 /**
  * @param {Store} store
@@ -21,6 +47,7 @@ const SUBSCRIPTION_PATIENCE = 1000; // milliseconds
 export async function startComputers(store, push, screen, tapped) {
   const subscribed = within(SUBSCRIPTION_PATIENCE, push.start(), undefined);
   const states = await store.all();
+  turns.computers = states.length;
   await subscribed;
   if (states.length === 0) void push.abandon();
 
@@ -30,25 +57,30 @@ export async function startComputers(store, push, screen, tapped) {
   if (first) {
     const prefix = requestTag(states[index], "");
     if (tapped.startsWith(prefix)) first.expect(tapped.slice(prefix.length));
+    first.hurry();
     await first.start();
   }
-  await Promise.all(computers.filter((computer) => computer !== first).map((computer) => computer.start()));
+  await connectAll(computers.filter((computer) => computer !== first), await ringing(push, states), (computer) => computer.start());
   return computers.filter((computer) => computer.state);
 }
 
 /**
  * @param {Computer[]} computers
+ * @param {Push} push
  * @param {string} tapped
  */
-export async function reconnect(computers, tapped) {
+export async function reconnect(computers, push, tapped) {
   const paired = computers.filter(({ status }) => status !== "out");
+  const urgent = ringing(push, paired.map(({ state }) => state)); // before the app closes the notifications
   const target = readTag(tapped, paired);
   if (target) {
     target.computer.expect(target.request ?? "");
+    target.computer.hurry();
     await target.computer.wake();
   }
+  const agents = await urgent;
   if (document.hidden) return;
-  await Promise.all(paired.filter((computer) => computer !== target?.computer && computer.state).map((computer) => computer.wake()));
+  await connectAll(paired.filter((computer) => computer !== target?.computer && computer.state), agents, (computer) => computer.wake());
 }
 
 /**

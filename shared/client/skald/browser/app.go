@@ -39,6 +39,8 @@ const (
 	workerModule = "sw.js"
 	// commonModules is the file in the release's folder with the modules that both of those import.
 	commonModules = "app/common.js"
+	// lazyModule is the part of the page that it imports on demand. It shares only the common modules with the rest.
+	lazyModule = "app/introduction.js"
 )
 
 // policyHost matches the hosts that a Content-Security-Policy can name. IPv6 addresses are not among them.
@@ -194,7 +196,11 @@ func addRelease(all map[string][]byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	files := map[string][]byte{bootModule: boot, commonModules: common.code}
+	lazy, err := link(all, lazyModule, common, "./"+path.Base(commonModules))
+	if err != nil {
+		return "", err
+	}
+	files := map[string][]byte{bootModule: boot, lazyModule: lazy, commonModules: common.code}
 	for name, content := range all {
 		if path.Ext(name) == ".css" {
 			files[name] = content

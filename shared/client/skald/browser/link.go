@@ -108,9 +108,10 @@ func (l *linker) translate(name string, to *strings.Builder) (exports []string, 
 	// The module keeps the address that it would have as a file of its own.
 	address := fmt.Sprintf("new URL(%q, import.meta.url).href", strings.Repeat("../", strings.Count(l.entry, "/"))+name)
 	for _, line := range codeLines(string(source)) {
-		if !usesModules(line) {
+		match := exportDeclaration.FindStringSubmatch(line)
+		if !usesModules(line) || (match != nil && name == lazyModule) {
 			to.WriteString(strings.ReplaceAll(line, "import.meta.url", address))
-		} else if match := exportDeclaration.FindStringSubmatch(line); match != nil {
+		} else if match != nil {
 			exports = append(exports, match[1])
 			to.WriteString(strings.ReplaceAll(strings.TrimPrefix(line, "export "), "import.meta.url", address))
 		} else if err := l.translateImport(name, line, to); err != nil {
@@ -135,7 +136,9 @@ func (l *linker) translateImport(importer, statement string, to *strings.Builder
 	return nil
 }
 
+// usesModules lets the import of lazyModule pass, which is linked by itself and stays beside the page's first module.
 func usesModules(line string) bool {
+	line = strings.ReplaceAll(line, `import("./`+path.Base(lazyModule)+`")`, "")
 	return strings.HasPrefix(line, "import ") || strings.HasPrefix(line, "export ") || strings.Contains(line, "import(")
 }
 

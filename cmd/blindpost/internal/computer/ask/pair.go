@@ -16,18 +16,24 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/introduce"
 )
 
 const pairAbout = `Pair a phone with this computer, for ask, notify and hook: scan the code, then compare
 the digits. The relay, how to trust it and the app's address are stored, so the other
 commands, and the next pair, need no flags. In a terminal it offers to let the new phone
-replace one that was paired before.`
+replace one that was paired before.
+
+With --ssh or --via it pairs the phones of this computer with other computers instead,
+with one tap on each phone. --replace then removes that phone on each of them, and --yes
+skips the questions about that and about admitting them at the relay.`
 
 type pairCommand struct {
 	relayCommand
 	name, replace      string
 	code, yes, printID bool
 	connectOnly        bool
+	hosts              hostFlags
 	// typed has the lines of standard input; nil while nothing reads it.
 	typed <-chan typedLine
 	// stopQR ends the wait for a window that is large enough.
@@ -44,6 +50,7 @@ func newPair(e cli.Env) *pairCommand {
 	c.BoolVar(&c.connectOnly, "connect-only", false, "store the relay if it admits this computer, and do not pair")
 	c.BoolVar(&c.code, "code", false, "show Skald's JSON code instead of the link, for a Skald app")
 	c.BoolVar(&c.yes, "yes", false, "let the phone in without comparing the digits; this trusts the relay with the keys")
+	c.hosts.add(c.FlagSet)
 	return c
 }
 
@@ -62,7 +69,16 @@ func RunPair(ctx context.Context, e cli.Env, args []string) int {
 	c.screen = terminal.NewScreen(e, "")
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if err := c.pair(ctx); err != nil {
+	var err error
+	switch {
+	case c.hosts.isHost:
+		err = introduce.Serve(ctx, e, c.State, c.flags.Computer)
+	case len(c.hosts.targets) > 0:
+		err = c.introduceHosts(ctx)
+	default:
+		err = c.pair(ctx)
+	}
+	if err != nil {
 		return c.fail(ctx, err)
 	}
 	return 0
@@ -78,7 +94,7 @@ func (c *pairCommand) check() error {
 	if c.code && c.flags.AppURL != "" {
 		return errors.New("--code shows no link, so it takes no --app-url")
 	}
-	return c.checkFlags()
+	return errors.Join(c.checkHostFlags(), c.checkFlags())
 }
 
 func (c *pairCommand) pair(ctx context.Context) error {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+	"time"
 
 	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
@@ -109,13 +110,19 @@ func (s *server) ask(ctx context.Context, c caller, n *session, call wireCall) (
 	}
 	reply := wireReply{Response: &a.Response, Answer: firstAnswer(r.Card, a), Phone: s.name(a.From), Approvers: s.names(a.Approvers)}
 	if call.Confirm {
-		reply.after = func(ctx context.Context) { n.inbox.Confirm(a, c.outcome(ctx)) }
+		reply.after = func(ctx context.Context) {
+			v := c.outcome(ctx)
+			if v.Tokens != nil {
+				n.inbox.Update(func(m *inbox.Machine, _ time.Time) { m.SetTokens(a, v.Tokens) })
+			}
+			n.inbox.Confirm(a, v.Outcome)
+		}
 	}
 	return reply, nil
 }
 
 // outcome waits for the caller to say what an answer did. One that leaves without a word may have used it.
-func (c caller) outcome(ctx context.Context) inbox.Outcome {
+func (c caller) outcome(ctx context.Context) wireVerdict {
 	var v wireVerdict
 	select {
 	case v = <-c.verdicts:
@@ -126,9 +133,9 @@ func (c caller) outcome(ctx context.Context) inbox.Outcome {
 		}
 	}
 	if v.AtTerminal { // the terminal answered while the phone's answer was on its way
-		return inbox.Late
+		v.Outcome = inbox.Late
 	}
-	return v.Outcome
+	return v
 }
 
 func (s *server) notify(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {

@@ -34,6 +34,9 @@ func (s *server) pair(ctx context.Context, c caller, call wireCall) (wireReply, 
 	if call.ConnectOnly {
 		return wireReply{}, nil
 	}
+	if call.Introduction != nil {
+		return s.pairIntroduced(ctx, c, n, *call.Introduction)
+	}
 	if _, taken := s.byName(n, call.Name); taken && call.Name != "" {
 		return wireReply{}, fmt.Errorf("a phone is called %q already: choose another name, or give --replace instead of --name", call.Name)
 	}
@@ -120,14 +123,8 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 	}
 	var r skald.PairingRequest
 	defer func() {
-		ctx, cancel := context.WithTimeout(s.ctx, cleanupWait)
-		defer cancel()
-		// Both are stored first, so they hold even if the relay does not hear of them.
-		if err != nil && r.Peer.Status == skald.StatusPending {
-			_ = agent.Reject(ctx, r.Peer.Key)
-		}
 		if err != nil {
-			_ = agent.StopPairing(ctx)
+			s.abandonPairing(agent, r)
 		}
 	}()
 	code, err := window.QR.Marshal()
@@ -166,6 +163,17 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 		s.phoneHasReturned(n)
 	}
 	return key, err
+}
+
+// abandonPairing turns away a phone that waits, and closes the window. Both are stored first, so they hold even if the
+// relay does not hear of them.
+func (s *server) abandonPairing(agent *skald.Agent, r skald.PairingRequest) {
+	ctx, cancel := context.WithTimeout(s.ctx, cleanupWait)
+	defer cancel()
+	if r.Peer.Status == skald.StatusPending {
+		_ = agent.Reject(ctx, r.Peer.Key)
+	}
+	_ = agent.StopPairing(ctx)
 }
 
 func (c caller) confirm(ctx context.Context, r skald.PairingRequest) error {

@@ -51,17 +51,22 @@ func (s *server) nameByHello(n *session, key skald.PublicKey, d skald.DeviceInfo
 	if s.named(key) {
 		return
 	}
-	own := []rune(cmp.Or(terminal.SanitizeLine(d.Name), terminal.SanitizeLine(d.Model), "phone"))
+	name := s.freeName(n, key, cmp.Or(terminal.SanitizeLine(d.Name), d.Model))
+	if err := s.changeConfig(func(c *config) { c.Names[key] = name }); err != nil {
+		slog.Warn("a phone stays without a name", "error", err)
+	}
+}
+
+// freeName returns a name like the wanted one that no other phone has.
+func (s *server) freeName(n *session, key skald.PublicKey, wanted string) string {
+	own := []rune(cmp.Or(terminal.SanitizeLine(wanted), "phone"))
 	base := strings.TrimSpace(string(own[:min(len(own), MaxName)]))
 	name := base
 	for suffix := 2; ; suffix++ {
 		if p, taken := s.byName(n, name); !taken || p.Key == key {
-			break
+			return name
 		}
 		name = fmt.Sprintf("%s %d", base, suffix)
-	}
-	if err := s.changeConfig(func(c *config) { c.Names[key] = name }); err != nil {
-		slog.Warn("a phone stays without a name", "error", err)
 	}
 }
 

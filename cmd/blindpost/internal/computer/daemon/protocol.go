@@ -89,6 +89,8 @@ type wireCall struct {
 	ConnectOnly bool `json:",omitempty"`
 	// Replacing makes opPair list the other phones once the new one is in, and wait for another wireVerdict.
 	Replacing bool `json:",omitempty"`
+	// Introduction makes opPair let in only this phone, and ask nobody. Its Code is only the token.
+	Introduction *Introduction `json:",omitempty"`
 }
 
 // startsProcess reports whether a background process is started for the call if none runs.
@@ -113,6 +115,8 @@ type wireVerdict struct {
 	Replace string `json:",omitempty"`
 	// Outcome follows the answer to a call with Confirm.
 	Outcome inbox.Outcome `json:",omitempty"`
+	// Tokens go with the Outcome of an introduction.
+	Tokens []string `json:",omitempty"`
 	// AtTerminal withdraws a request because it was answered at the computer. A client sends it when the
 	// cause of its context is [inbox.ErrAtTerminal].
 	AtTerminal bool `json:",omitempty"`

@@ -80,6 +80,9 @@ func (p Place) Export(environ []string) (value string, phones []string, _ error)
 	return secretPrefix + base64.RawURLEncoding.EncodeToString(packed.Bytes()), phones, nil
 }
 
+// IsSecret reports whether a secret supplies the state.
+func (p Place) IsSecret() bool { return p.secret != nil }
+
 func (p Place) hasSeed(seed skald.Seed) bool {
 	doc, _ := textfile.Read(p.state, textfile.MaxState)
 	state, err := skald.ParseState(doc)

@@ -66,6 +66,7 @@ const yesOrDecline = (yes) => (_, { send, more, skip }) => [
 
 export const confirmation = yesOrDecline("Confirm");
 export const passkey = yesOrDecline("Add passkey");
+export const introduction = yesOrDecline("Pair");
 
 /** @type {(body: Body, context: Context) => HTMLElement[]} */
 export const refusal = (_, { send }) => [answerButton("Reject", "no", () => send({ yes: false }))];

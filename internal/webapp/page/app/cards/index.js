@@ -32,6 +32,7 @@ import { boolean, integer, list, object, string } from "./shape.js";
  * @property {string[]} [choices]
  * @property {boolean} [free_text]
  * @property {Question[]} [questions]
+ * @property {{name: string, key: string, exchange: string}[]} [computers]
  * @property {string} [fieldName] Only in Skald's requests, like the next one.
  * @property {boolean} [sensitive]
  *
@@ -49,6 +50,9 @@ import { boolean, integer, list, object, string } from "./shape.js";
 
 const option = object({ id: string, label: string, detail: string }, "label");
 const question = object({ header: string, text: string, options: list(option), multiple: boolean, free_text: boolean }, "text");
+/** @type {Shape} */
+const key = (value) => string(value) && /^[0-9a-f]{64}$/.test(value);
+const computer = object({ name: string, key, exchange: key }, "name", "key", "exchange");
 const line = object({ op: (op) => string(op) && Object.hasOwn(OPS, op), parts: list(string) }, "op", "parts");
 
 /** @type {Record<string, CardType>} */
@@ -57,6 +61,7 @@ export const CARDS = {
   question: { name: "Question", members: { choices: list(string), free_text: boolean }, controls: controls.question },
   form: { name: "Question", members: { yes: string, no: string, questions: list(question) }, controls: controls.form },
   passkey: { name: "Passkey", members: {}, controls: controls.passkey },
+  introduction: { name: "Pairing", members: { computers: list(computer) }, controls: controls.introduction },
   confirmation: { name: "Confirmation", controls: controls.confirmation },
   input: { name: "Input", controls: controls.input },
   unknown: { name: "Request", controls: controls.refusal },

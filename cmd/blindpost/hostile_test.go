@@ -1,0 +1,106 @@
+//go:build unix
+
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"blindpost/internal/harness"
+	"blindpost/shared/client/skald"
+	"blindpost/shared/proof/skald/hostile"
+)
+
+// serveHostile returns the URL and the certificate of a relay that lies when it is told to.
+func serveHostile(t *testing.T, lies *hostile.Relay) (string, *x509.Certificate) {
+	server := httptest.NewTLSServer(lies)
+	var stepping sync.WaitGroup
+	stop := make(chan struct{})
+	stepping.Go(func() {
+		for pace := time.Tick(2 * time.Millisecond); ; {
+			select {
+			case <-pace:
+				lies.Step()
+			case <-stop:
+				return
+			}
+		}
+	})
+	t.Cleanup(func() {
+		close(stop)
+		stepping.Wait()
+		lies.Close()
+		server.Close()
+	})
+	return "wss" + strings.TrimPrefix(server.URL, "https") + skald.DefaultPath, server.Certificate()
+}
+
+func TestAHostileRelaySwapsNoKeysOfAnIntroduction(t *testing.T) {
+	t.Parallel()
+	const marker = "for-the-phone-alone"
+	lies := hostile.New(1, marker)
+	url, certificate := serveHostile(t, lies)
+	home := t.TempDir()
+	ca := filepath.Join(home, "relay.crt")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(certificate)
+	command := func(args ...string) *exec.Cmd {
+		cmd := exec.Command("blindpost", args...)
+		cmd.Dir = home
+		cmd.Env = []string{"HOME=" + home, "PATH=" + os.Getenv("PATH")}
+		return cmd
+	}
+	run := func(args ...string) *harness.Process { return harness.Start(t, command(args...)) }
+	t.Cleanup(func() {
+		_ = command("daemon", "stop").Run() // one that is left ends when its socket is removed
+		_ = command("daemon", "stop", "--state", "host.json").Run()
+	})
+	phone := harness.NewPhone(t, harness.PhoneOptions{Name: "ann", TLS: &tls.Config{RootCAs: roots}})
+	phone.Pair(run("pair", "--yes", "--relay", url, "--ca", ca, "--computer", "desk"))
+	introduce := func() (*harness.Process, *harness.Phone, harness.Request) {
+		pair := run("pair", "--via", "blindpost pair --state host.json --computer "+marker)
+		request := phone.Request("desk wants")
+		pairing := phone.AcceptIntroduction(request).Present()[0]
+		return pair, pairing, request
+	}
+
+	// The phone's keys: the relay reports its own, and the host lets nobody in.
+	lies.SwapKeys(true)
+	pair, _, request := introduce()
+	pair.Ends(1, "the relay has reported other keys")
+	run("notify", "--state", "host.json", marker).Ends(4, "no phone is paired")
+
+	// The host's keys: even a relay that knows them finds them in no frame that it could change, and reads nothing.
+	code := skald.PairingQR{}
+	host := request.Card.Computers[0]
+	if code.AgentKey.UnmarshalText([]byte(host.Key)) != nil || code.AgentExchange.UnmarshalText([]byte(host.Exchange)) != nil {
+		t.Fatalf("the card has the keys %+v", host)
+	}
+	code.Namespace = skald.NamespaceOf(code.AgentKey)
+	lies.Learn(code)
+	lies.SwapKeys(false)
+	pair, pairing, request := introduce()
+	pairing.Wake()
+	pair.Ends(0)
+	if request.Card.Computers[0] != host {
+		t.Errorf("the host's keys have changed to %+v", request.Card.Computers[0])
+	}
+	ask := run("ask", "--state", "host.json", marker)
+	pairing.Approve(marker)
+	ask.Ends(0)
+	if broken := lies.Broken(); len(broken) > 0 {
+		t.Errorf("against the relay: %q", broken)
+	}
+}

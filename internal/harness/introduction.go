@@ -1,0 +1,70 @@
+package harness
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"slices"
+
+	"blindpost/internal/card"
+	"blindpost/shared/client/skald"
+)
+
+// Introduction is one that a phone has said yes to.
+type Introduction struct {
+	phone  *Phone
+	answer string
+	hosts  []card.Computer
+	// Pairings has the phone as each computer of the card knows it. Each pairing has keys of its own.
+	Pairings []*Phone
+}
+
+// AcceptIntroduction says yes. For a computer that one of the known phones is paired with, it gives that one's keys.
+func (p *Phone) AcceptIntroduction(r Request, known ...*Phone) *Introduction {
+	p.t.Helper()
+	in := &Introduction{phone: p, hosts: r.Card.Computers}
+	response := card.Response{Yes: true}
+	for _, host := range in.hosts {
+		i := slices.IndexFunc(known, func(k *Phone) bool { return k.code.AgentKey.Hex() == host.Key })
+		status := "paired"
+		var pairing *Phone
+		if i >= 0 {
+			pairing = known[i]
+		} else {
+			status = "new"
+			pairing = NewPhone(p.t, p.options)
+		}
+		in.Pairings = append(in.Pairings, pairing)
+		response.Answers = append(response.Answers, []string{pairing.id.PublicKey().Hex(), pairing.id.ExchangeKey().Hex(), status})
+	}
+	in.answer = p.Respond(r, response)
+	return in
+}
+
+// Present waits for the tokens, and presents each one. It returns the pairings that have done so, which are asleep.
+func (in *Introduction) Present() (presented []*Phone) {
+	t := in.phone.t
+	t.Helper()
+	in.phone.Hears(in.answer, "taken")
+	for i, token := range in.phone.cards.Tokens(in.answer) {
+		if token == "" {
+			continue
+		}
+		code := skald.PairingQR{RelayURL: in.phone.code.RelayURL}
+		check(t, code.AgentKey.UnmarshalText([]byte(in.hosts[i].Key)))
+		check(t, code.AgentExchange.UnmarshalText([]byte(in.hosts[i].Exchange)))
+		_, err := hex.Decode(code.Token[:], []byte(token))
+		check(t, err)
+		code.Namespace = skald.NamespaceOf(code.AgentKey)
+		in.Pairings[i].use(code)
+		presented = append(presented, in.Pairings[i])
+	}
+	return presented
+}
+
+// makeIdentity gives the phone its keys before it pairs, because it names them in the answer to an introduction.
+func (p *Phone) makeIdentity() {
+	var err error
+	p.id, err = skald.GenerateIdentity(rand.Reader)
+	check(p.t, err)
+	check(p.t, p.store.Save(skald.State{Role: skald.RoleClient, Seed: p.id.Seed()}))
+}
