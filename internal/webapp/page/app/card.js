@@ -67,7 +67,10 @@ function drawBody(name, body, clock) {
     h("h2", { className: heading.length > LONG_TITLE ? "long" : "", tabIndex: -1 }, heading ? foreignText(heading, titleMode(body)) : "(no text)"),
     termsElement(body));
   // The title is free text, so the card itself says what a yes pairs with.
-  if (body.computers) element.append(h("ol", { className: "computers" }, ...body.computers.map((each) => h("li", {}, foreignText(each.name, "strict")))));
+  if (body.computers) {
+    const names = body.computers.flatMap((each, i) => [i > 0 ? ", " : "", h("b", {}, foreignText(each.name, "strict"))]);
+    element.append(h("p", { className: "computers" }, "It adds: ", ...names));
+  }
   for (const block of body.blocks ?? []) element.append(BLOCKS[block.type].draw(block));
   return element;
 }
