@@ -125,12 +125,12 @@ export class Push {
     if (this.#supported && Notification.permission === "granted") (await this.#existing())?.active?.postMessage({ notice });
   }
 
-  /** The open app shows all that these announce. */
   /** @returns {Promise<Notification[]>} */
   async notifications() {
     return await (await this.#existing())?.getNotifications().catch(() => []) ?? [];
   }
 
+  /** The open app shows all that these announce. */
   async closeNotifications() {
     for (const notification of await this.notifications()) if (notification.tag !== "test") notification.close();
   }
