@@ -17,7 +17,7 @@ export async function fallSilent(t, { phone, service }) {
   const checkIn = async (name = "nas") => {
     const expect = laptop.run("expect", name, "--within", "1m", "--json", `The ${name.toUpperCase()} is silent`);
     assert.equal(await expect.status(), 0, expect.output());
-    return JSON.parse(expect.output()).status;
+    return JSON.parse(expect.stdout()).status;
   };
   for (const name of ["nas", "vpn", "ups"]) assert.equal(await checkIn(name), "accepted");
   const latest = Date.now() + DELAY + LATENESS;
