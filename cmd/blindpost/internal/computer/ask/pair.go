@@ -151,8 +151,10 @@ func (c *pairCommand) pair(ctx context.Context) error {
 	if err != nil {
 		return c.adviseSetup(place, err)
 	}
-	defer adviseExport(c.Command)
-	return c.report(phone, replaced)
+	err = c.report(phone, replaced)
+	c.adviseHosts(place, phone, replaced)
+	adviseExport(c.Command)
+	return err
 }
 
 func (c *pairCommand) report(phone, replaced string) error {

@@ -78,10 +78,11 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 
 func (c *phonesCommand) remove(ctx context.Context, name string) error {
 	removed, err := c.Client().Remove(ctx, name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case c.json:
+	}
+	defer c.adviseHosts(removed)
+	if c.json {
 		return askcmd.PrintJSON(c.Env.Stdout, map[string]string{"removed": removed})
 	}
 	fmt.Fprintf(c.Env.Stdout, "Removed %s.\n", escape.Line(removed))

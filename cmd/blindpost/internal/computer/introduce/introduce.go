@@ -71,6 +71,9 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	in.pairAll(ctx)
+	if err := in.remember(); err != nil {
+		in.Note("warning: failed to record the hosts, so a change of phones will not name them: %v", err)
+	}
 	var failed []string
 	for _, h := range in.hosts {
 		if h.hasChanged && h.Exposure != daemon.NeverExported {
