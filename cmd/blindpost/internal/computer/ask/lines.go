@@ -2,6 +2,7 @@ package ask
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 // inputLine is a line of standard input after [readable.Stream.Text], or the error that has ended the input.
 type inputLine struct {
 	text, encodingReason string
-	cut                  bool
+	cut, isPicture       bool
 	err                  error
 }
 
@@ -37,6 +38,9 @@ func (c *notifyCommand) sendLines(ctx context.Context) int {
 			return c.failed(statusInterrupted, context.Cause(ctx))
 		}
 		c.Warnings = nil
+		if line.isPicture {
+			line.text = c.leavePictureOut()
+		}
 		if strings.TrimSpace(line.text) != "" {
 			c.WarnEncoding("the text", line.encodingReason)
 			c.notification.Body = line.text
@@ -55,15 +59,15 @@ func (c *notifyCommand) sendLines(ctx context.Context) int {
 // splitLines ends with a line that has an error. It keeps only the ends of a line that is too long.
 func splitLines(ctx context.Context, input io.Reader, lines chan<- inputLine) {
 	reader := bufio.NewReader(input)
+	next := readLine
+	// Only the first read is examined, because waiting for more would hold a line back.
+	if _, err := reader.Peek(1); err != nil {
+		next = func(*bufio.Reader) inputLine { return inputLine{err: err} }
+	} else if head, _ := reader.Peek(reader.Buffered()); readable.IsPicture(head) {
+		next = skipPicture
+	}
 	for {
-		var stream readable.Stream
-		line := inputLine{err: bufio.ErrBufferFull}
-		for errors.Is(line.err, bufio.ErrBufferFull) {
-			var part []byte
-			part, line.err = reader.ReadSlice('\n')
-			_, _ = stream.Write(part) // it writes to memory
-		}
-		line.text, line.encodingReason, line.cut = stream.Text()
+		line := next(reader)
 		select {
 		case lines <- line:
 		case <-ctx.Done():
@@ -73,6 +77,24 @@ func splitLines(ctx context.Context, input io.Reader, lines chan<- inputLine) {
 			return
 		}
 	}
+}
+
+func readLine(reader *bufio.Reader) inputLine {
+	var stream readable.Stream
+	line := inputLine{err: bufio.ErrBufferFull}
+	for errors.Is(line.err, bufio.ErrBufferFull) {
+		var part []byte
+		part, line.err = reader.ReadSlice('\n')
+		_, _ = stream.Write(part) // it writes to memory
+	}
+	line.text, line.encodingReason, line.cut = stream.Text()
+	return line
+}
+
+// skipPicture reads to the end, so that the program before the pipe can finish.
+func skipPicture(reader *bufio.Reader) inputLine {
+	_, err := io.Copy(io.Discard, reader)
+	return inputLine{isPicture: true, err: cmp.Or(err, io.EOF)}
 }
 
 // skip is the end of a command that has nothing to send. A set-up that could not have sent anything is still named.

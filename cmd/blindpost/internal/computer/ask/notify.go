@@ -127,8 +127,7 @@ func (c *notifyCommand) readInput(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if input.IsPicture() {
-		c.WarnEncoding("standard input", "is a picture, which a notification cannot show, so the phone is told that it was left out")
-		return "(A picture was left out.)", nil
+		return c.leavePictureOut(), nil
 	}
 	text, reason, cut := input.Text()
 	c.WarnEncoding("the text", reason)
@@ -142,4 +141,10 @@ func (c *notifyCommand) readInput(ctx context.Context) (string, error) {
 		return "(no output)", nil // the title is the alarm
 	}
 	return "", errors.New("standard input is empty, and there is no --title to send")
+}
+
+// leavePictureOut warns of a picture on standard input, and returns the text that takes its place.
+func (c *notifyCommand) leavePictureOut() string {
+	c.WarnEncoding("standard input", "is a picture, which a notification cannot show, so the phone is told that it was left out")
+	return "(A picture was left out.)"
 }
