@@ -22,7 +22,7 @@ func renderCommands(t *testing.T) string {
 		name := "`" + c.Name + "`"
 		if c.Flags != nil {
 			help := output(t, c.Name, "--help")
-			if strings.Contains(help, "\nUsage: blindpost serve ") {
+			if strings.Contains(help, "\nEach flag can also be a variable") {
 				name = "[" + name + "](settings.md)"
 			} else {
 				name = "[" + name + "](#" + c.Name + ")"

@@ -60,7 +60,7 @@ func commands() cli.Table {
 		{Name: "mcp", Group: reach, Summary: "serve ask and notify to an MCP client", Run: mcp.Run, Flags: mcp.Flags},
 
 		{Name: "status", Group: manage, Common: true, Summary: "say whether the phones would ring, and what to do if not", Run: ask.RunStatus, Flags: ask.StatusFlags},
-		{Name: "pair", Group: manage, Summary: "pair a phone, for ask, notify and hook", Run: ask.RunPair, Flags: ask.PairFlags},
+		{Name: "pair", Group: manage, Summary: "pair a phone, or pair your phones with other computers", Run: ask.RunPair, Flags: ask.PairFlags},
 		{Name: "phones", Group: manage, Summary: "list the paired phones, or remove one", Run: ask.RunPhones, Flags: ask.PhonesFlags, Subcommands: ask.PhonesSubcommands()},
 		{Name: "move", Group: manage, Summary: "give this computer its relay's new address", Run: ask.RunMove, Flags: ask.MoveFlags},
 		{Name: "export", Group: manage, Summary: "print a paired state as one secret, for CI or a container", Run: ask.RunExport, Flags: ask.ExportFlags},

@@ -155,7 +155,7 @@ export class Introductions {
     if (missing.length > 0) {
       this.#app.screen.warn(`Not paired: ${missing.map(({ name }) => visible(name)).join(", ")}. The command on the computer says why.`);
     }
-    this.#page.report(missing.length > 0 ? "" : "The computers are added.");
+    this.#page.report(missing.length > 0 ? "" : "Pairing is complete.");
     this.#clearReport = setTimeout(() => this.#page.report(""), REPORT_TIME);
   }
 }

@@ -87,6 +87,8 @@ func (c *expectCommand) read(args []string) error {
 		return errors.New("--cancel takes one name: put it in quotes")
 	case len(words) > 2:
 		return fmt.Errorf("it takes a name and one text, not %d arguments: put the text in quotes", len(words))
+	case !c.cancel && c.checkIn.Within == 0 && words[0] == "list":
+		return errors.New("--list shows the alarms; a check-in needs --within, such as --within 15m")
 	case !c.cancel && c.checkIn.Within == 0:
 		return errors.New("--within must say when the next check-in is overdue, such as --within 15m")
 	}
@@ -196,7 +198,7 @@ func (r *statusReport) addAlarms(ctx context.Context, client daemon.Client, time
 	r.Alarms = listAlarms(kept)
 	for _, a := range r.Alarms {
 		if a.Rung {
-			add(problemSilent, "%q is silent since %s: if it is no longer needed, delete it with `blindpost expect --cancel`", a.Name, localTime(a.LastHeard))
+			add(problemSilent, "%q is silent since %s: if it is no longer needed, delete it with `blindpost expect --cancel NAME`", a.Name, localTime(a.LastHeard))
 		} else if len(a.Phones) == 0 {
 			add(problemAlarmNoPhone, "the phones of the alarm %q were removed: its next check-in reaches the present ones", a.Name)
 		}

@@ -41,7 +41,7 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 		add(problemOutboxFault, "", o.Fault)
 	}
 	for _, name := range o.CheckIns {
-		add(problemCheckInWaits, "", fmt.Sprintf("the check-in of %q has not reached the relay yet, and is tried again", name))
+		add(problemCheckInWaits, "", fmt.Sprintf("the check-in of %q has not reached the relay yet, and is tried again", strings.TrimSpace(name)))
 	}
 	if o.Refusal != "" {
 		add(inbox.NotAccepted, "", "the relay has refused queued notifications, which are tried again: "+terminal.SanitizeLine(o.Refusal))

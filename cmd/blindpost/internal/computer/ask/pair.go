@@ -49,7 +49,7 @@ func newPair(e cli.Env) *pairCommand {
 	c.BoolVar(&c.printID, "print-id", false, "print the id under which a relay admits this computer, and do not pair")
 	c.BoolVar(&c.connectOnly, "connect-only", false, "store the relay if it admits this computer, and do not pair")
 	c.BoolVar(&c.code, "code", false, "show Skald's JSON code instead of the link, for a Skald app")
-	c.BoolVar(&c.yes, "yes", false, "let the phone in without comparing the digits; this trusts the relay with the keys")
+	c.BoolVar(&c.yes, "yes", false, "let the phone in without comparing the digits; this trusts the relay with the keys. With --ssh or --via: admit the hosts and replace a phone without asking")
 	c.hosts.add(c.FlagSet)
 	return c
 }

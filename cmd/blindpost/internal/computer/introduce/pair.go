@@ -78,7 +78,7 @@ func (in *introducer) pairWithoutAsking(ctx context.Context, phone daemon.Phone)
 func (in *introducer) cardFor(hosts []*host) card.Card {
 	c := card.Card{Type: card.Introduction, Blocks: []card.Block{{
 		Type: card.Text,
-		Text: "Each of them can then send you requests and notifications.\n\nPair only if the command for it has just been run on that computer.",
+		Text: fmt.Sprintf("A computer that you pair can send you requests and notifications.\n\nPair only if you have just run blindpost pair on %s.", in.settings.Computer),
 	}}}
 	var names []string
 	for _, h := range hosts {

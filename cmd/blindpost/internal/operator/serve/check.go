@@ -154,7 +154,7 @@ func (c *checked) print(w io.Writer) {
 	case len(c.Files) == 0:
 		fmt.Fprintln(w, "The settings are valid. They name no file, and no settings file was read.")
 	default:
-		fmt.Fprintf(w, "The settings are valid, and so are the files of %s.\n", strings.Join(c.Files, ", "))
+		fmt.Fprintf(w, "The settings are valid, and so is each file that they name (%s).\n", strings.Join(c.Files, ", "))
 	}
 }
 

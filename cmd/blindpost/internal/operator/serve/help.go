@@ -18,7 +18,7 @@ func parseSettings(command string, args []string, out io.Writer) (settings.Value
 	v, err := config.Parse(args, &help)
 	if errors.Is(err, flag.ErrHelp) {
 		cli.HelpExample(out, command)
-		fmt.Fprint(out, help.String())
+		fmt.Fprint(out, strings.Replace(help.String(), "Usage: blindpost serve", "Usage: blindpost "+command, 1))
 	}
 	return v, err
 }
