@@ -67,22 +67,27 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	default:
 		return c.Misuse(errors.New("it takes `list`, `remove NAME`, `add-passkey NAME` or `remove-passkey NAME`; put a name with spaces in quotes"))
 	}
+	status := 0
 	if err != nil {
-		return c.Fail(1, err)
+		status = c.Fail(1, err)
 	}
-	if len(words) == 2 {
+	failure, _ := errors.AsType[*daemon.Failure](err)
+	hasChanged := len(words) == 2 && (err == nil || failure != nil && failure.Removed)
+	if hasChanged && words[0] == "remove" {
+		c.adviseHosts(words[1])
+	}
+	if hasChanged {
 		adviseExport(c.Command)
 	}
-	return 0
+	return status
 }
 
 func (c *phonesCommand) remove(ctx context.Context, name string) error {
 	removed, err := c.Client().Remove(ctx, name)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	defer c.adviseHosts(removed)
-	if c.json {
+	case c.json:
 		return askcmd.PrintJSON(c.Env.Stdout, map[string]string{"removed": removed})
 	}
 	fmt.Fprintf(c.Env.Stdout, "Removed %s.\n", escape.Line(removed))

@@ -80,6 +80,8 @@ type Failure struct {
 	Refused, NotAdmitted bool `json:",omitempty"`
 	// Approvers names the phones that had said yes to a request that has timed out.
 	Approvers []string `json:",omitempty"`
+	// Removed says that a phone is removed here, although the relay has not confirmed it.
+	Removed bool `json:",omitempty"`
 	// Invalid says that the call itself is wrong.
 	Invalid bool `json:",omitempty"`
 	// Again says that the process has ended under the call, and that another may serve it. Displaced says that

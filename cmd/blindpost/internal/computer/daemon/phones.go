@@ -108,8 +108,9 @@ func (s *server) remove(ctx context.Context, n *session, name string) (wireReply
 		}
 	}
 	if err != nil {
-		return wireReply{}, &Failure{Text: fmt.Sprintf("%s is removed here and its answers no longer count, but the relay has not confirmed it and is told with the next connection: %v",
-			p.Name, failure(err))}
+		text := fmt.Sprintf("%s is removed here and its answers no longer count, but the relay has not confirmed it and is told with the next connection: %v",
+			p.Name, failure(err))
+		return wireReply{}, &Failure{Text: text, Removed: true}
 	}
 	return wireReply{Phone: p.Name}, nil
 }
