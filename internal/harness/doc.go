@@ -64,7 +64,8 @@
 //	phone NAME lost COUNT                          wait until the phone counts so many notifications as lost
 //	phone NAME pushed                              wait for the next push to this phone
 //
-// The OPTIONS are -list for a Skald app, -without=FEATURE,FEATURE for an older web app, and -no-push.
+// The OPTIONS are -list for a Skald app, -without=FEATURE,FEATURE for an older web app, -no-push, and
+// -no-hello for a phone whose hello the script sends.
 //
 // The condition [before:VERSION] holds if a part under test is of an older release.
 package harness

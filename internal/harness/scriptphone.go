@@ -71,7 +71,11 @@ func (w *world) newPhone(name string, args []string) (*Phone, []string) {
 	flags.BoolVar(&o.List, "list", false, "")
 	without := flags.String("without", "", "")
 	noPush := flags.Bool("no-push", false, "")
+	noHello := flags.Bool("no-hello", false, "")
 	check(w, flags.Parse(args))
+	if *noHello {
+		o.Name = ""
+	}
 	o.Without = strings.Split(*without, ",")
 	if !*noPush {
 		o.Subscription = w.pushes.Subscribe(name)
