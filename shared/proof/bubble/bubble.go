@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,6 +48,9 @@ type World struct {
 	Loud    bool           // warnings are part of the story
 	Failing bool           // and so are errors
 	crashed bool           // after a crash handlers find the database closed
+
+	// listening is Pipes for other goroutines than the story's.
+	listening atomic.Pointer[Pipes]
 }
 
 // Peer is an end of a connection, as far as the world has to know.
@@ -88,9 +92,13 @@ func (w *World) Open() {
 		w.T.Fatalf("failed to open: %v", err)
 	}
 	w.Node, w.Pipes, w.served = node, newPipes(), make(chan error, 1)
+	w.listening.Store(w.Pipes)
 	go func(l net.Listener, served chan<- error) { served <- node.Serve(context.Background(), l) }(w.Pipes, w.served)
 	w.Settle()
 }
+
+// Listening returns Pipes to a peer that dials by itself, and may do so while the story restarts the relay.
+func (w *World) Listening() *Pipes { return w.listening.Load() }
 
 // Shutdown ends the relay in good order.
 func (w *World) Shutdown(spread time.Duration) {

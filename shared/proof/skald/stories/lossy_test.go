@@ -72,7 +72,7 @@ func (p *lossy) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 
 // dialRelay reaches the relay as its trusted proxy does.
 func (w *world) dialRelay(context.Context, string, string) (net.Conn, error) {
-	if nc, ok := w.Pipes.Dial("127.0.0.1"); ok {
+	if nc, ok := w.Listening().Dial("127.0.0.1"); ok {
 		return nc, nil
 	}
 	return nil, net.ErrClosed
