@@ -39,7 +39,7 @@ func TestSettingsCheck(t *testing.T) {
 		want   []string
 	}{
 		{"", 0, []string{"no settings file was read"}},
-		{"--config good.yaml", 0, []string{"files of config, aelos-secret-file.", "warning: setting has no effect; setting=callback-listen"}},
+		{"--config good.yaml", 0, []string{"each file that they name (config, aelos-secret-file).", "warning: setting has no effect; setting=callback-listen"}},
 		{"--web-push-subject mailto:me@pi.local", 0, []string{"warning: Apple refuses a contact under .local"}},
 		{"--config empty", 0, []string{"warning: the settings file is empty"}},
 		{"--admitted aelos/ma\u00adrina", 0, []string{"warning: an invisible character", "character 9 is the invisible U+00AD"}},
