@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -73,6 +75,39 @@ func TestWarningsAndTheVerdict(t *testing.T) {
 	check(t, err)
 	if h := <-calls; answer.Decision != Approved || warned != "muted" || !h.Confirm || len(h.verdicts) != 1 || h.verdicts[0].Outcome != inbox.Passed {
 		t.Errorf("the answer is %+v, the warning %q, and the process has heard %+v", answer, warned, h)
+	}
+}
+
+// The process counts a call until it closes the connection, so a caller that left earlier could meet its own call.
+func TestACallReturnsOnlyWhenTheProcessHasEndedIt(t *testing.T) {
+	p := newPlace(t)
+	check(t, p.prepare())
+	l, err := p.listen()
+	check(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	ctx := t.Context()
+	client := p.client(nil)
+	taken := func(Answer) inbox.Outcome { return inbox.Taken }
+	calls := map[string]func(){
+		"check": func() { _, _ = client.Check(ctx, time.Minute) },
+		"pair":  func() { _, _ = client.Pair(ctx, PairRequest{}) },
+		"card":  func() { _, _ = client.AskCard(ctx, approval, Options{}, taken) },
+	}
+	for name, call := range calls {
+		for _, last := range []wireReply{yes, {Failure: &Failure{Text: "refused"}}} {
+			var calling sync.WaitGroup
+			calling.Go(call)
+			conn, err := l.Accept()
+			check(t, err)
+			caller{conn: conn}.reply(hello)
+			caller{conn: conn}.reply(last)
+			_, _ = io.Copy(io.Discard, conn)
+			if _, err := io.WriteString(conn, "\n"); err != nil {
+				t.Errorf("%s has left before the end of its call, after %+v: %v", name, last, err)
+			}
+			check(t, conn.Close())
+			calling.Wait()
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -35,6 +36,8 @@ type connection struct {
 	release func() bool
 	// protocol is the one in which the call was made.
 	protocol int
+	// isAnswered says that the call's last line has been read.
+	isAnswered bool
 }
 
 // open begins a call, and starts the background process if the call needs one. The call ends with ctx.
@@ -176,6 +179,7 @@ func (c *connection) read() (wireReply, error) {
 	err := c.decoder.Decode(&r)
 	switch {
 	case err == nil:
+		c.isAnswered = r.Done || r.Failure != nil
 		return r, nil
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return wireReply{}, errors.New("the background process does not answer")
@@ -186,5 +190,18 @@ func (c *connection) read() (wireReply, error) {
 // close ends the call.
 func (c *connection) close() {
 	c.release()
+	if c.isAnswered {
+		c.awaitEnd()
+	}
 	_ = c.conn.Close()
+}
+
+// awaitEnd waits until the process closes the connection. Until then it counts the call as open, so that the next
+// command would report it, or refuse to change the settings.
+func (c *connection) awaitEnd() {
+	if c.conn.CloseWrite() != nil {
+		return
+	}
+	_ = c.conn.SetDeadline(time.Now().Add(replyGrace))
+	_, _ = io.Copy(io.Discard, c.conn) // the result of the call stands in any case
 }
