@@ -68,7 +68,7 @@ func TestAHostileRelaySwapsNoKeysOfAnIntroduction(t *testing.T) {
 		_ = command("daemon", "stop", "--state", "host.json").Run()
 	})
 	phone := harness.NewPhone(t, harness.PhoneOptions{Name: "ann", TLS: &tls.Config{RootCAs: roots}})
-	phone.Pair(run("pair", "--yes", "--relay", url, "--ca", ca, "--computer", "desk"))
+	phone.Pair(run("pair", "--yes", "--relay", url, "--ca", ca, "--computer", "desk", "--name", "ann"))
 	introduce := func() (*harness.Process, *harness.Phone, harness.Request) {
 		pair := run("pair", "--via", "blindpost pair --state host.json --computer "+marker)
 		request := phone.Request("desk wants")
@@ -92,6 +92,8 @@ func TestAHostileRelaySwapsNoKeysOfAnIntroduction(t *testing.T) {
 	lies.Learn(code)
 	lies.SwapKeys(false)
 	pair, pairing, request := introduce()
+	// An honest relay refuses the phone until the host has let it in. This one would pass its first messages on too early.
+	harness.Eventually(t, "the host's list with the phone", func() bool { return lies.Listed(code.Namespace) == 1 })
 	pairing.Wake()
 	pair.Ends(0)
 	if request.Card.Computers[0] != host {

@@ -153,6 +153,13 @@ func (r *Relay) Learn(qr skald.PairingQR) {
 	r.homeOf(qr.Namespace, qr.AgentKey).exchange = qr.AgentExchange
 }
 
+// Listed returns how many clients the agent of a namespace has authorised in its last list.
+func (r *Relay) Listed(ns skald.NamespaceID) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.homeOf(ns, skald.PublicKey{}).listed)
+}
+
 // Broken returns the promises that an end has broken.
 func (r *Relay) Broken() []string {
 	r.mu.Lock()
