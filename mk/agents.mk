@@ -8,4 +8,4 @@ test-agents: build ## the hook and the MCP server under the real Claude Code, Co
 test-browser: test-cards
 test-cards: build ## the cards of coding agents in Chromium, with pictures in bin/screenshots; needs what test-app does
 	./.ci/node chromium
-	node --test-reporter=spec shared/proof/browser/agent-cards.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/agent-cards.mjs

@@ -10,7 +10,7 @@ test-javascript: build ## the JavaScript examples of all three protocols against
 BROWSERS ?= chromium firefox-esr
 test-browser: build ## the phone in the browser, with pictures in bin/screenshots; needs Node 20, and root on Debian if the BROWSERS are not there
 	./.ci/node $(BROWSERS)
-	node --test-reporter=spec shared/proof/browser/phone.test.mjs $(BROWSERS)
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/phone.test.mjs $(BROWSERS)
 
 test-push: ## the same pushes by published libraries (aioapns, firebase-admin) and by us, to mocks of APNs and FCM; needs Python 3
 	@.ci/tool venv push aioapns==4.0 firebase-admin==7.7.0

@@ -32,19 +32,19 @@ test-page: ## the ordering and resending of the phone in the browser, in Node al
 test-browser: test-app
 test-app: build ## the web app and Web Push against the binary, with pictures in bin/screenshots; needs what test-browser does, and openssl
 	./.ci/node $(BROWSERS)
-	node --test-reporter=spec shared/proof/browser/app.test.mjs $(BROWSERS)
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/app.test.mjs $(BROWSERS)
 
 .PHONY: test-screens
 test-browser: test-screens
 test-screens: build ## the app's inbox, requests and history at a phone's size in Chromium, with pictures in bin/screenshots; needs what test-app does
 	./.ci/node chromium
-	node --test-reporter=spec shared/proof/browser/screens.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/screens.mjs
 
 .PHONY: test-approvals
 test-browser: test-approvals
 test-approvals: build bin/old/b1686414 ## passkeys and several approvals in Chromium, with a virtual authenticator; needs what test-rings does
 	./.ci/node chromium
-	node --test-reporter=spec shared/proof/browser/approvals.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/approvals.mjs
 
 .PHONY: test-introduction
 test-browser: test-introduction
@@ -52,35 +52,35 @@ test-introduction: build ## one computer introduces others, through a real sshd 
 	./.ci/node chromium
 	./.ci/apt sshd:openssh-server ssh:openssh-client
 	$(GO) test -tags others -count=1 -run '^TestRealSSH$$' ./cmd/blindpost
-	node --test-reporter=spec shared/proof/browser/introduction.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/introduction.mjs
 
 .PHONY: test-pairing
 test-browser: test-pairing
 test-pairing: build ## pairing from a picture of a terminal, read by ZBar, and the app's checks in Chromium; needs what test-app does, and xterm and Xvfb
 	./.ci/node chromium
 	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
-	node --test-reporter=spec shared/proof/browser/pairing.test.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/pairing.test.mjs
 
 .PHONY: test-rings test-webkit pictures
 test-rings: build bin/old/5df036dc ## situations in which a request could fail to ring, and the app of the last release, in Chromium; needs what test-app does, and the history of git
 	./.ci/node chromium
-	node --test-reporter=spec shared/proof/browser/rings.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/rings.mjs
 
 .PHONY: test-worker
 test-worker: build bin/old/5df036dc bin/old/b1686414 bin/old/153931de ## the service worker: floods, offline starts, lost keys, upgrades and round trips; needs what test-rings does, and Linux
 	./.ci/node chromium firefox-esr
-	node --test-reporter=spec shared/proof/browser/worker.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/worker.mjs
 
 test-webkit: build ## the web app in WebKitGTK; needs Node 20, openssl, and root on Debian if WebKit is not there
 	./.ci/node WebKitWebDriver:webkit2gtk-driver xvfb-run:xvfb xauth dbus-run-session:dbus
-	xvfb-run --auto-servernum dbus-run-session node --test-reporter=spec shared/proof/browser/webkit.mjs
+	./.ci/loopback xvfb-run --auto-servernum dbus-run-session node --test-reporter=spec shared/proof/browser/webkit.mjs
 
 pictures: build ## take the manual's pictures in docs/pictures from the real app; needs what test-app does
 	./.ci/node chromium
 	fc-list Roboto | grep -q . || ./.ci/apt fonts-roboto-unhinted
-	node shared/proof/browser/pictures.mjs
+	./.ci/loopback node shared/proof/browser/pictures.mjs
 
-test-app-aws: ## the web app in Firefox against the compiled functions behind `serve --lambda`; needs what test-browser and test-aws do
+test-app-aws: build ## the web app in Firefox against the compiled functions behind `serve --lambda`; needs what test-browser and test-aws do
 	./.ci/node firefox-esr
 	./.ci/standins/dynamo install
-	$(GO) test -tags aws,browser -count=1 -timeout 15m -run '^TestAppInFirefox$$' ./shared/proof/localaws
+	$(GO) test -tags aws,browser -exec $(CURDIR)/.ci/loopback -count=1 -timeout 15m -run '^TestAppInFirefox$$' ./shared/proof/localaws

@@ -12,6 +12,9 @@ import { notify, pairedWith } from "./worker-rig.mjs";
 /** Runs in the page. */
 const isCached = async () => Boolean(await caches.match(location.pathname));
 
+/** With only loopback Chromium calls itself offline, unless it emulates a network that has some latency. */
+const setOnline = (tab, isOnline) => tab.page.emulateNetworkConditions({ offline: !isOnline, latency: 1, download: -1, upload: -1 });
+
 export async function offline(t, { phone, service }) {
   const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
   const { laptop, tab: first } = await pairedWith(t, phone, net, "laptop");
@@ -27,14 +30,15 @@ export async function offline(t, { phone, service }) {
     await tab?.page.close(); // Firefox reports each failed connection as an error
     net.set(mode);
     tab = await phone.open(net.app);
-    await tab.shows("#unreachable", `The relay at ${net.host} cannot be reached`);
+    if (!phone.isFirefox) await setOnline(tab, true);
+    await tab.shows("#unreachable", `The relay at ${net.host} cannot be reached. Check the network`);
     await tab.openHistory();
     await tab.shows("#activity", "Kept on the phone");
   }
   if (!phone.isFirefox) {
-    await tab.page.setOfflineMode(true);
+    await setOnline(tab, false);
     await tab.shows("#unreachable", "This phone has no network");
-    await tab.page.setOfflineMode(false);
+    await setOnline(tab, true);
   }
   net.set("up");
   await until(() => tab.texts("#unreachable"), (all) => all.join() === "");
