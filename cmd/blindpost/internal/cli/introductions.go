@@ -13,7 +13,7 @@ var introductions = map[string]introduction{
 	"setup":  {"blindpost setup", "on relay region profile add-phone"},
 	"ask":    {`blindpost ask "Deploy 4f2a to production?" && ./deploy.sh`, "detail timeout choice text phone"},
 	"notify": {`blindpost notify --queue --priority high "The pool is degraded"`, "queue priority title url source"},
-	"run":    {"blindpost run --queue --on failure --expect-end 26h -- ./backup.sh", "on queue expect-end title ask"},
+	"run":    {"blindpost run --queue --on failure --expect-end 26h --title Backup -- ./backup.sh", "on queue expect-end title ask"},
 	"expect": {`blindpost expect nas --within 15m "The NAS is silent"`, "within list cancel"},
 	"hook":   {"blindpost hook install --headless=off", "headless replies idle finished-after"},
 	"away":   {"blindpost away 2h", ""},
