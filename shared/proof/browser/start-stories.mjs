@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { proxy } from "./app-proxy.mjs";
 import { computer, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
-import { root, until } from "./rig.mjs";
+import { binary, root, until } from "./rig.mjs";
 import { notify, pairedWith } from "./worker-rig.mjs";
 
 /** Runs in the page. */
@@ -208,7 +208,8 @@ export async function cachedUpgrade(t, { phone, service }) {
   await tab.close();
 }
 
-export async function upgradeInMemory(t, { phone, service }) {
+/** A new release arrives while the request of a command is on the screen. */
+async function outdatedAtRequest(t, { phone, service }, title, ...command) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
   let isOld = true;
   const { host } = await proxy(t, relay, (path, body) => (path === "/app/" && isOld ? body.replace('content="./release', 'content="././release') : body));
@@ -216,8 +217,8 @@ export async function upgradeInMemory(t, { phone, service }) {
   const runsOld = () => tab.page.evaluate(() => document.querySelector("meta[name=boot]").content.startsWith("././")).catch(() => true);
   const cachesOld = () => tab.page.evaluate(async () => (await (await caches.match("./"))?.text())?.includes("././"));
   await until(cachesOld, Boolean);
-  const ask = laptop.run("ask", "Still on the screen?");
-  await tab.openRequest("Still on the screen?");
+  const asking = laptop.run(...command);
+  await tab.openRequest(title);
   await phone.lock(tab);
   isOld = false;
   await tab.page.evaluate(() => {
@@ -226,12 +227,48 @@ export async function upgradeInMemory(t, { phone, service }) {
   });
   await tab.page.bringToFront();
   await until(cachesOld, (isCached) => isCached === false);
-  await pause(4500); // longer than a page rests after a touch
+  return { asking, tab, runsOld };
+}
+
+/** In milliseconds: longer than a page rests after a touch. */
+const AFTER_REST = 4500;
+
+export async function upgradeInMemory(t, context) {
+  const title = "Still on the screen?";
+  const { asking, tab, runsOld } = await outdatedAtRequest(t, context, title, "ask", title);
+  await pause(AFTER_REST);
   assert.equal(await runsOld(), true);
   await tab.press(".yes");
-  assert.equal(await ask.status(), 0);
+  assert.equal(await asking.status(), 0);
   await tab.press("#done");
   await until(runsOld, (old) => !old);
   await tab.shows("#idle", "Nothing is waiting");
+  await tab.close();
+}
+
+/** Runs in the page. The connections of an introduction send nothing until resumeSending is called. */
+function holdPairing() {
+  const resumed = new Promise((resolve) => (globalThis.resumeSending = resolve));
+  globalThis.WebSocket = class extends WebSocket {
+    #ready = document.getElementById("introducing").textContent ? resumed : Promise.resolve();
+
+    send(frame) {
+      void this.#ready.then(() => super.send(frame));
+    }
+  };
+}
+
+export async function upgradeAfterIntroduction(t, context) {
+  const host = `'${binary}' pair ${computer(t, "", "nas").state.join(" ")} --computer nas`;
+  const { asking, tab, runsOld } = await outdatedAtRequest(t, context, "laptop wants to pair", "pair", "--via", host);
+  await tab.page.evaluate(holdPairing);
+  await tab.press(".yes");
+  await tab.shows("#introducing", "Pairing with nas");
+  await tab.press("#done");
+  await pause(AFTER_REST);
+  assert.equal(await runsOld(), true);
+  await tab.page.evaluate(() => globalThis.resumeSending());
+  assert.equal(await asking.status(), 0, asking.output());
+  await until(runsOld, (old) => !old);
   await tab.close();
 }

@@ -7,7 +7,7 @@ import { startPhone, tls } from "./app-rig.mjs";
 import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurst, urgentStays } from "./notification-stories.mjs";
 import { pushService } from "./push-service.mjs";
 import { fillOldRecord } from "./record-scenario.mjs";
-import { cachedUpgrade, offline, roundTrips, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
+import { cachedUpgrade, offline, roundTrips, upgradeAfterIntroduction, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
 
 const STORIES = {
   chromium: {
@@ -22,6 +22,7 @@ const STORIES = {
     "a record of b1686414 opens whole": upgradeFrom("b1686414"),
     "a cached release gives way to the relay's": cachedUpgrade,
     "an app in memory updates when it comes back, but not under a request": upgradeInMemory,
+    "an app in memory updates only when an introduction has ended": upgradeAfterIntroduction,
     "round trips and bytes from a tap to the card": roundTrips,
   },
   "firefox-esr": {

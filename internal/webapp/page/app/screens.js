@@ -79,7 +79,7 @@ export class Screens {
   /** Whether no request is on the screen, and nothing is being typed, paired or sent. */
   get canReload() {
     const isSearching = this.view === "history" && $("search", HTMLInputElement).value !== "";
-    const isBusy = this.#app.computers.some(({ state, isSending }) => !state.admitted || isSending);
+    const isBusy = this.#app.computers.some(({ state, isSending }) => !state.admitted || state.introduction?.tokens || isSending);
     if (isSearching || isBusy || document.querySelector("dialog[open]")) return false;
     return ["home", "history", "settings"].includes(this.view);
   }
