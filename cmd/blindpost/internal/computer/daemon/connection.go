@@ -51,7 +51,7 @@ func (c Client) open(ctx context.Context, call wireCall) (*connection, error) {
 		limit = call.Deadline.Add(replyGrace)
 	}
 	starting, cancel := context.WithDeadlineCause(ctx, limit,
-		errors.New("the background process does not answer; see "+p.logFile()))
+		fmt.Errorf("%w; see %s", ErrUnresponsive, p.logFile()))
 	defer cancel()
 	call.Protocol = protocolVersion
 	call.Build = build()
@@ -182,7 +182,7 @@ func (c *connection) read() (wireReply, error) {
 		c.isAnswered = r.Done || r.Failure != nil
 		return r, nil
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return wireReply{}, errors.New("the background process does not answer")
+		return wireReply{}, ErrUnresponsive
 	}
 	return wireReply{}, errEnded
 }

@@ -43,6 +43,8 @@ var (
 	ErrNotPaired = errors.New("no phone is paired: run `blindpost pair`, or `blindpost setup` if you have no relay yet")
 	// ErrNotRunning is the result of [Client.Status] if there is no background process.
 	ErrNotRunning = errors.New("no background process is running")
+	// ErrUnresponsive says that the background process has not taken a call in time, or has not ended it after its deadline.
+	ErrUnresponsive = errors.New("the background process does not answer")
 	// ErrOlderProcess says that a call needs more than the running background process can do.
 	ErrOlderProcess = errors.New("the background process is of an older version and cannot do this; it ends with its open requests, " +
 		"or at once with `blindpost daemon stop`")

@@ -91,20 +91,25 @@ func (s server) ask(ctx context.Context, req *sdk.CallToolRequest, q question) (
 		go reportProgress(ctx, req.Session, token)
 	}
 	asked := inbox.PlainRequest{Text: q.Question, Detail: q.Detail, Choices: q.Choices, FreeText: !q.Approval}
+	timeout := cmp.Or(time.Duration(q.Timeout)*time.Second, daemon.AnswerTime)
+	began := time.Now()
 	given, err := s.Client().AskAs(ctx, source(req), asked, daemon.Options{
-		Timeout: time.Duration(q.Timeout) * time.Second,
+		Timeout: timeout,
 		Warn:    func(w daemon.Warning) { a.Warnings = append(a.Warnings, w.Text) },
 	})
-	if errors.Is(err, daemon.ErrUnsent) {
+	switch {
+	case errors.Is(err, daemon.ErrUnsent):
 		a.Warnings = append(a.Warnings, "the phone may never have shown the question, which has waited behind other requests or for a slow relay")
+	case errors.Is(err, daemon.ErrUnresponsive) && time.Since(began) >= timeout:
+		// On a slow computer, hundreds of requests keep the process from ending each one in time.
+		a.Warnings = append(a.Warnings, "the phone may never have shown the question: "+err.Error())
+	case !errors.Is(err, daemon.ErrTimeout):
+		a.Status = string(given.Decision)
+		a.Text = given.Text
+		return nil, a, err
 	}
-	if errors.Is(err, daemon.ErrTimeout) || errors.Is(err, daemon.ErrUnsent) {
-		a.Status = "timeout"
-		return nil, a, nil
-	}
-	a.Status = string(given.Decision)
-	a.Text = given.Text
-	return nil, a, err
+	a.Status = "timeout"
+	return nil, a, nil
 }
 
 func reportProgress(ctx context.Context, session *sdk.ServerSession, token any) {
