@@ -58,10 +58,29 @@ func RunExpect(ctx context.Context, e cli.Env, args []string) int {
 	} else if c.cancel {
 		run = c.sendCancel
 	}
-	if err := run(ctx); err != nil {
+	client := c.Client() // only one, because the file of a secret may be a pipe
+	if err := run(ctx, client); err != nil {
 		return c.failed(failureStatus(ctx, err), err)
 	}
+	if c.list || c.cancel {
+		c.warnOfOutdatedSecret(ctx, client)
+	}
 	return 0
+}
+
+// warnOfOutdatedSecret is for the calls that name no phone to the relay, and so do not learn that it was removed.
+func (c *expectCommand) warnOfOutdatedSecret(ctx context.Context, client daemon.Client) {
+	place, err := client.Place()
+	if err != nil || !place.IsSecret() {
+		return
+	}
+	report, err := client.Check(ctx, listWait)
+	if err != nil {
+		return // the call itself has succeeded
+	}
+	if w, is := outdatedSecret(place, listPhones(report)); is {
+		c.Note("warning: %s", w.Text)
+	}
 }
 
 func (c *expectCommand) read(args []string) error {
@@ -98,8 +117,8 @@ func (c *expectCommand) read(args []string) error {
 }
 
 // sendCheckIn prints nothing if all is well, because cron mails any output.
-func (c *expectCommand) sendCheckIn(ctx context.Context) error {
-	kept, err := c.Client().CheckIn(ctx, c.checkIn, c.Options())
+func (c *expectCommand) sendCheckIn(ctx context.Context, client daemon.Client) error {
+	kept, err := client.CheckIn(ctx, c.checkIn, c.Options())
 	if err != nil || !c.json {
 		return err
 	}
@@ -110,15 +129,15 @@ func (c *expectCommand) sendCheckIn(ctx context.Context) error {
 	return c.printOutcome(outcome{Status: status})
 }
 
-func (c *expectCommand) sendCancel(ctx context.Context) error {
-	if err := c.Client().CancelAlarm(ctx, c.checkIn.Name, c.Options()); err != nil || !c.json {
+func (c *expectCommand) sendCancel(ctx context.Context, client daemon.Client) error {
+	if err := client.CancelAlarm(ctx, c.checkIn.Name, c.Options()); err != nil || !c.json {
 		return err
 	}
 	return c.printOutcome(outcome{Status: "cancelled"})
 }
 
-func (c *expectCommand) printList(ctx context.Context) error {
-	kept, err := c.Client().Alarms(ctx, c.Options())
+func (c *expectCommand) printList(ctx context.Context, client daemon.Client) error {
+	kept, err := client.Alarms(ctx, c.Options())
 	if err != nil {
 		return err
 	}
@@ -196,11 +215,15 @@ func (r *statusReport) addAlarms(ctx context.Context, client daemon.Client, time
 		add(problemCheckFailed, "failed to list the alarms: %v", err)
 	}
 	r.Alarms = listAlarms(kept)
+	remedy := "its next check-in reaches the present ones"
+	if len(r.Phones) == 0 {
+		remedy = "pair a phone"
+	}
 	for _, a := range r.Alarms {
 		if a.Rung {
 			add(problemSilent, "%q is silent since %s: if it is no longer needed, delete it with `blindpost expect --cancel NAME`", a.Name, localTime(a.LastHeard))
 		} else if len(a.Phones) == 0 {
-			add(problemAlarmNoPhone, "the phones of the alarm %q were removed: its next check-in reaches the present ones", a.Name)
+			add(problemAlarmNoPhone, "the phones of the alarm %q were removed: %s", a.Name, remedy)
 		}
 	}
 	if len(r.Alarms) == 0 {
