@@ -17,6 +17,8 @@ type KnownHost struct {
 	Value string `json:"value"`
 	// Folder is where a command of --via has run, because that may name files.
 	Folder string `json:"folder,omitempty"`
+	// ID is that of the state which the command has reached there.
+	ID string `json:"id,omitempty"`
 }
 
 // hostsRecord has a file of its own, for the same reason as exportRecord.
