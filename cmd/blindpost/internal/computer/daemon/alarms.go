@@ -123,7 +123,7 @@ func (c Client) Alarms(ctx context.Context, o Options) ([]Alarm, error) {
 }
 
 func (c Client) alarmCall(ctx context.Context, what wireAlarms, o Options) ([]Alarm, error) {
-	call := o.call(opAlarms, max(alarmTime, o.ConnectTimeout))
+	call := &alarmsCall{callHeader: o.header(max(alarmTime, o.ConnectTimeout)), delivery: o.delivery()}
 	call.Alarms = &what
 	r, err := c.do(ctx, call)
 	if errors.Is(err, ErrOlderProcess) {

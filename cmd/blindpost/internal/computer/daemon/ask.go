@@ -93,8 +93,8 @@ func (c Client) AskCard(ctx context.Context, shown card.Card, o Options, deliver
 }
 
 // askCall leaves out what a plain yes satisfies, so that an older process can serve such a call.
-func (o Options) askCall() wireCall {
-	call := o.call(opAsk, AnswerTime)
+func (o Options) askCall() *askCall {
+	call := &askCall{callHeader: o.header(AnswerTime), delivery: o.delivery()}
 	call.Verify = o.Verify
 	if o.Approvals > 1 {
 		call.Approvals = o.Approvals
@@ -102,7 +102,7 @@ func (o Options) askCall() wireCall {
 	return call
 }
 
-func (c Client) ask(ctx context.Context, call wireCall, shown card.Card, deliver func(Answer) inbox.Outcome) (Answer, error) {
+func (c Client) ask(ctx context.Context, call *askCall, shown card.Card, deliver func(Answer) inbox.Outcome) (Answer, error) {
 	if p, err := c.place(); err == nil && p.secret != nil {
 		call.NoteID = rand.Text()[:16] // the same in each attempt, so that a new card replaces the one before
 	}

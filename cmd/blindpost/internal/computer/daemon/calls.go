@@ -13,48 +13,60 @@ import (
 	"blindpost/shared/client/skald"
 )
 
+// dispatch runs the handler of a call. [server.control] handles the calls about the process itself.
 func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireReply, error) {
-	if call.Protocol < firstProtocol || call.Protocol > protocolVersion {
+	h := call.header()
+	if h.Protocol < firstProtocol || h.Protocol > protocolVersion {
 		return wireReply{}, errors.New("the background process of another version has open requests: try again when they have ended, or run `blindpost daemon stop`")
 	}
-	if !call.Deadline.IsZero() {
+	if !h.Deadline.IsZero() {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, call.Deadline)
+		ctx, cancel = context.WithDeadline(ctx, h.Deadline)
 		defer cancel()
 	}
-	if call.Op == opPair {
+	if call, ok := call.(*pairCall); ok { // the first pairing has no session yet
 		return s.pair(ctx, c, call)
 	}
 	n, err := s.currentSession()
 	if err != nil {
 		return wireReply{}, err
 	}
-	s.keepOutbox(n, call.OutboxDir)
-	switch call.Op {
-	case opAsk:
+	s.keepOutbox(n, h.OutboxDir)
+	switch call := call.(type) {
+	case *askCall:
 		return s.ask(ctx, c, n, call)
-	case opNotify:
+	case *notifyCall:
 		return s.notify(ctx, c, n, call)
-	case opCheck:
-		status, err := n.inbox.Check(ctx, call.ConnectTimeout)
-		return wireReply{Phones: s.phones(n), Check: &status, Outbox: s.outbox(n)}, err
-	case opAlarms:
+	case *alarmsCall:
 		return s.alarms(ctx, c, n, call)
-	case opPhones:
-		return wireReply{Phones: s.phones(n), Outbox: s.outbox(n)}, nil
-	case opRemove:
+	case *phonesCall:
+		return s.list(n), nil
+	case *checkCall:
+		return s.check(ctx, n, call)
+	case *removeCall:
 		return s.remove(ctx, n, call.Name)
-	case opAddPasskey:
+	case *addPasskeyCall:
 		return s.addPasskey(ctx, c, n, call)
-	case opRemovePasskey:
+	case *removePasskeyCall:
 		return wireReply{}, s.removePasskey(n, call.PasskeyOf)
 	}
-	return wireReply{}, fmt.Errorf("the background process does not know the call %q", call.Op)
+	return wireReply{}, fmt.Errorf("the background process does not know the call %q", h.Op)
 }
 
-func (s *server) options(c caller, n *session, call wireCall) (inbox.Options, error) {
-	o := inbox.Options{ConnectTimeout: call.ConnectTimeout, RequirePush: call.RequirePush, Repeat: call.Repeat, ID: call.NoteID}
-	for _, name := range call.Phones {
+func (s *server) list(n *session) wireReply {
+	return wireReply{Phones: s.phones(n), Outbox: s.outbox(n)}
+}
+
+func (s *server) check(ctx context.Context, n *session, call *checkCall) (wireReply, error) {
+	status, err := n.inbox.Check(ctx, call.ConnectTimeout)
+	r := s.list(n)
+	r.Check = &status
+	return r, err
+}
+
+func (s *server) options(c caller, n *session, d delivery) (inbox.Options, error) {
+	o := inbox.Options{ConnectTimeout: d.ConnectTimeout, RequirePush: d.RequirePush}
+	for _, name := range d.Phones {
 		p, ok := s.byName(n, name)
 		if !ok {
 			return o, fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
@@ -62,7 +74,7 @@ func (s *server) options(c caller, n *session, call wireCall) (inbox.Options, er
 		o.Phones = append(o.Phones, p.Key)
 	}
 	// A caller of the first protocol takes the second line for the last.
-	if call.Protocol != firstProtocol {
+	if c.protocol != firstProtocol {
 		unknown := map[inbox.Key]bool{}
 		o.Warn = func(w inbox.Warning) {
 			name := ""
@@ -82,7 +94,7 @@ func (s *server) options(c caller, n *session, call wireCall) (inbox.Options, er
 	return o, nil
 }
 
-func (s *server) ask(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
+func (s *server) ask(ctx context.Context, c caller, n *session, call *askCall) (wireReply, error) {
 	r, err := inbox.FromPlain(call.Request)
 	if call.Card != nil {
 		r = inbox.Request{Card: *call.Card}
@@ -90,10 +102,11 @@ func (s *server) ask(ctx context.Context, c caller, n *session, call wireCall) (
 	if err != nil {
 		return wireReply{}, err
 	}
-	r.Options, err = s.options(c, n, call)
+	r.Options, err = s.options(c, n, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}
+	r.Options.ID = call.NoteID
 	r.Confirm = call.Confirm
 	r.Card.Approvals = max(r.Card.Approvals, call.Approvals)
 	r.Card.Verify = r.Card.Verify || call.Verify
@@ -138,11 +151,13 @@ func (c caller) outcome(ctx context.Context) wireVerdict {
 	return v
 }
 
-func (s *server) notify(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
-	options, err := s.options(c, n, call)
+func (s *server) notify(ctx context.Context, c caller, n *session, call *notifyCall) (wireReply, error) {
+	options, err := s.options(c, n, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}
+	options.ID = call.NoteID
+	options.Repeat = call.Repeat
 	var r wireReply
 	if call.Queue {
 		r.Queued, err = n.inbox.Queue(ctx, call.Notification, options)

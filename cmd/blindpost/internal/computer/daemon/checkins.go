@@ -102,8 +102,8 @@ func (c *checkIns) retrying() (names []string) {
 	return names
 }
 
-func (s *server) alarms(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
-	o, err := s.options(c, n, call)
+func (s *server) alarms(ctx context.Context, c caller, n *session, call *alarmsCall) (wireReply, error) {
+	o, err := s.options(c, n, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}

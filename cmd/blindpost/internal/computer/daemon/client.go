@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -70,18 +71,14 @@ type Options struct {
 	Verify bool
 }
 
-func (o Options) call(op operation, defaultTimeout time.Duration) wireCall {
-	if o.Timeout == 0 {
-		o.Timeout = defaultTimeout
-	}
-	return wireCall{
-		Op:             op,
-		Deadline:       time.Now().Add(o.Timeout),
-		Phones:         o.Phones,
-		ConnectTimeout: o.ConnectTimeout,
-		RequirePush:    o.RequirePush,
-		warnings:       o.Warn,
-	}
+func (o Options) header(defaultTimeout time.Duration) callHeader {
+	h := within(cmp.Or(o.Timeout, defaultTimeout))
+	h.warnings = o.Warn
+	return h
+}
+
+func (o Options) delivery() delivery {
+	return delivery{Phones: o.Phones, ConnectTimeout: o.ConnectTimeout, RequirePush: o.RequirePush}
 }
 
 // Phones lists the paired phones. It does not need the relay.
@@ -92,13 +89,13 @@ func (c Client) Phones(ctx context.Context) ([]Phone, error) {
 
 // List is [Client.Check] without asking the relay.
 func (c Client) List(ctx context.Context) (Report, error) {
-	r, err := c.do(ctx, wireCall{Op: opPhones, Deadline: time.Now().Add(controlTimeout)})
+	r, err := c.do(ctx, &phonesCall{callHeader: within(controlTimeout)})
 	return Report{Phones: r.Phones, Outbox: r.Outbox}, err
 }
 
 // Remove revokes a phone, and returns its name as it was stored.
 func (c Client) Remove(ctx context.Context, name string) (string, error) {
-	r, err := c.do(ctx, wireCall{Op: opRemove, Name: name, Deadline: time.Now().Add(controlTimeout)})
+	r, err := c.do(ctx, &removeCall{callHeader: within(controlTimeout), Name: name})
 	return r.Phone, err
 }
 
@@ -116,13 +113,13 @@ const startAllowance = 3 * time.Second
 
 // Check asks the relay whether the phones would ring. It waits for the relay for at most wait.
 func (c Client) Check(ctx context.Context, wait time.Duration) (Report, error) {
-	r, err := c.do(ctx, wireCall{Op: opCheck, ConnectTimeout: wait, Deadline: time.Now().Add(wait + startAllowance)})
+	r, err := c.do(ctx, &checkCall{callHeader: within(wait + startAllowance), ConnectTimeout: wait})
 	return Report{Phones: r.Phones, Check: r.Check, Outbox: r.Outbox}, err
 }
 
 // Status describes the background process, or returns [ErrNotRunning]. It never starts one.
 func (c Client) Status(ctx context.Context, timeout time.Duration) (Status, error) {
-	r, err := c.do(ctx, wireCall{Op: opStatus, Deadline: time.Now().Add(timeout)})
+	r, err := c.do(ctx, &statusCall{callHeader: within(timeout)})
 	if err != nil {
 		return Status{}, err
 	}
@@ -134,7 +131,7 @@ func (c Client) Status(ctx context.Context, timeout time.Duration) (Status, erro
 
 // Stop ends the background process, and returns when the state is free. It is no error if none runs.
 func (c Client) Stop(ctx context.Context) error {
-	_, err := c.do(ctx, wireCall{Op: opStop, Deadline: time.Now().Add(controlTimeout)})
+	_, err := c.do(ctx, &stopCall{callHeader: within(controlTimeout)})
 	if errors.Is(err, ErrNotRunning) {
 		return nil
 	}
@@ -157,13 +154,13 @@ type PairRequest struct {
 
 // Connect is the first step of [Client.Pair]: it stores the settings if the relay lets this computer in with them.
 func (c Client) Connect(ctx context.Context, settings Settings) error {
-	_, err := c.do(ctx, wireCall{Op: opPair, Settings: settings, ConnectOnly: true, Deadline: time.Now().Add(controlTimeout)})
+	_, err := c.do(ctx, &pairCall{callHeader: within(controlTimeout), Settings: settings, ConnectOnly: true})
 	return err
 }
 
 // Pair lets one phone in, and returns its name.
 func (c Client) Pair(ctx context.Context, req PairRequest) (string, error) {
-	conn, err := c.open(ctx, wireCall{Op: opPair, Settings: req.Settings, Name: req.Name, Replacing: req.ChooseReplaced != nil})
+	conn, err := c.open(ctx, &pairCall{Settings: req.Settings, Name: req.Name, Replacing: req.ChooseReplaced != nil})
 	if err != nil {
 		return "", err
 	}

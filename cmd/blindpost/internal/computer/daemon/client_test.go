@@ -46,7 +46,9 @@ func serveLines(t *testing.T, p Place, script func(wireCall) []wireReply) <-chan
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			var h heard
 			decoder := json.NewDecoder(conn)
-			_ = decoder.Decode(&h.wireCall)
+			var line json.RawMessage
+			_ = decoder.Decode(&line)
+			h.wireCall, _, _ = decodeCall(line)
 			for _, r := range script(h.wireCall) {
 				if r.Code == "" {
 					caller{conn: conn}.reply(r)
@@ -73,7 +75,7 @@ func TestWarningsAndTheVerdict(t *testing.T) {
 	options := Options{Warn: func(w Warning) { warned += w.Text }}
 	answer, err := p.client(nil).AskCard(t.Context(), approval, options, func(Answer) inbox.Outcome { return inbox.Passed })
 	check(t, err)
-	if h := <-calls; answer.Decision != Approved || warned != "muted" || !h.Confirm || len(h.verdicts) != 1 || h.verdicts[0].Outcome != inbox.Passed {
+	if h := <-calls; answer.Decision != Approved || warned != "muted" || !h.wireCall.(*askCall).Confirm || len(h.verdicts) != 1 || h.verdicts[0].Outcome != inbox.Passed {
 		t.Errorf("the answer is %+v, the warning %q, and the process has heard %+v", answer, warned, h)
 	}
 }
@@ -213,7 +215,7 @@ func TestNoMemberOfANotificationIsDroppedInSilence(t *testing.T) {
 		p := newPlace(t)
 		served := make(chan wireCall, 1)
 		serveLines(t, p, func(call wireCall) []wireReply {
-			if call.Protocol > protocol {
+			if call.header().Protocol > protocol {
 				return []wireReply{{Protocol: protocol}, {Failure: &Failure{Text: "another version"}}}
 			}
 			served <- call
@@ -230,7 +232,7 @@ func TestNoMemberOfANotificationIsDroppedInSilence(t *testing.T) {
 				continue
 			}
 			check(t, err)
-			arrived := strings.Contains(fmt.Sprint((<-served).Notification), value)
+			arrived := strings.Contains(fmt.Sprint((<-served).(*notifyCall).Notification), value)
 			mayBeLost := member.Name == "Format" && protocol < protocolVersion
 			if !arrived && !mayBeLost {
 				t.Errorf("protocol %d has dropped %s", protocol, member.Name)
@@ -244,6 +246,8 @@ func TestAProcessRefusesAMemberThatItDoesNotKnow(t *testing.T) {
 	for line, want := range map[string]bool{
 		`{"Op":"notify","Notification":{"body":"x"}}`:                true,
 		`{"Notification":{"colour":"red","body":"x"},"Op":"notify"}`: false,
+		`{"Protocol":3,"Op":"notify","Verify":true}`:                 false,
+		`{"Protocol":2,"Op":"notify","Confirm":true}`:                true,
 	} {
 		near, far := net.Pipe()
 		go fmt.Fprintln(near, line, `{"Allow":true,"Newer":1}`)
@@ -251,7 +255,7 @@ func TestAProcessRefusesAMemberThatItDoesNotKnow(t *testing.T) {
 		check(t, err)
 		var v wireVerdict
 		check(t, later.Decode(&v))
-		if understood != want || call.Op != opNotify || !v.Allow {
+		if understood != want || call.op() != opNotify || !v.Allow {
 			t.Errorf("%s: understood %v as %+v, and then %+v", line, understood, call, v)
 		}
 	}
@@ -275,7 +279,9 @@ func TestAnInterruptedCallSaysWhatItKnows(t *testing.T) {
 		})
 		ctx, cancel := context.WithCancelCause(t.Context())
 		began := time.Now()
-		_, err := p.client(nil).do(ctx, wireCall{Op: tt.op, warnings: func(Warning) { cancel(inbox.ErrAtTerminal) }})
+		call := newCall(tt.op)
+		call.header().warnings = func(Warning) { cancel(inbox.ErrAtTerminal) }
+		_, err := p.client(nil).do(ctx, call)
 		if time.Since(began) >= lastLineWait { // the machine has stalled, so the last line was not heard
 			tt.failed, tt.unknown = true, tt.op == opNotify
 		}
@@ -291,7 +297,7 @@ func TestAnInterruptedCallSaysWhatItKnows(t *testing.T) {
 func TestACallIsNotRepeatedForEver(t *testing.T) {
 	p := newPlace(t)
 	calls := serveLines(t, p, func(wireCall) []wireReply { return []wireReply{hello} })
-	if _, err := p.client(nil).do(t.Context(), wireCall{Op: opAsk}); !errors.Is(err, errEnded) || len(calls) != 1+maxRepeats {
+	if _, err := p.client(nil).do(t.Context(), &askCall{}); !errors.Is(err, errEnded) || len(calls) != 1+maxRepeats {
 		t.Errorf("%v after %d calls", err, len(calls))
 	}
 }
@@ -300,7 +306,7 @@ func TestAnOlderProcessGetsOnlyWhatItUnderstands(t *testing.T) {
 	p := newPlace(t)
 	served := make(chan wireCall, 10)
 	serveLines(t, p, func(call wireCall) []wireReply {
-		if call.Protocol != firstProtocol {
+		if call.header().Protocol != firstProtocol {
 			return []wireReply{{}, {Failure: &Failure{Text: "another version"}}}
 		}
 		served <- call
@@ -310,20 +316,24 @@ func TestAnOlderProcessGetsOnlyWhatItUnderstands(t *testing.T) {
 		_, err := p.client(nil).do(t.Context(), call)
 		return err
 	}
-	check(t, do(wireCall{Op: opAsk, Card: &card.Card{Type: card.Approval, Title: "Run?", Source: "agent", Tool: "Bash",
+	check(t, do(&askCall{Card: &card.Card{Type: card.Approval, Title: "Run?", Source: "agent", Tool: "Bash",
 		Blocks: []card.Block{{Type: card.Code, Label: card.CommandLabel, Text: "ls"}, {Type: card.Text, Label: "why", Text: "to look"}}}}))
-	if r := (<-served).Request; r.Text != "Run?" || r.Command != "ls" || r.Detail != "agent\n\nwhy:\nto look" || r.Tool != "Bash" || !r.Whole {
+	if r := (<-served).(*askCall).Request; r.Text != "Run?" || r.Command != "ls" || r.Detail != "agent\n\nwhy:\nto look" || r.Tool != "Bash" || !r.Whole {
 		t.Errorf("the card became %+v", r)
 	}
-	check(t, do(wireCall{Op: opAsk, Request: inbox.PlainRequest{Text: strings.Repeat("x", 27_000)}}))
-	if !(<-served).Request.Whole {
+	check(t, do(&askCall{Request: inbox.PlainRequest{Text: strings.Repeat("x", 27_000)}}))
+	if !(<-served).(*askCall).Request.Whole {
 		t.Error("a long text may be cut")
 	}
-	err := do(wireCall{Op: opAsk, Card: &card.Card{Type: card.Form, Title: "Which?"}})
-	if !errors.Is(err, ErrCannotShow) || !strings.HasSuffix((<-served).Notification.Body, "has failed: Which?") {
+	err := do(&askCall{Card: &card.Card{Type: card.Form, Title: "Which?"}})
+	if !errors.Is(err, ErrCannotShow) || !strings.HasSuffix((<-served).(*notifyCall).Notification.Body, "has failed: Which?") {
 		t.Errorf("a form: %v", err)
 	}
-	for _, call := range []wireCall{{Op: opAsk, Phones: []string{"only this"}}, {Op: opNotify, RequirePush: true}, {Op: opCheck}} {
+	for _, call := range []wireCall{
+		&askCall{delivery: delivery{Phones: []string{"only this"}}},
+		&notifyCall{delivery: delivery{RequirePush: true}},
+		&checkCall{},
+	} {
 		if err := do(call); !errors.Is(err, ErrOlderProcess) || len(served) > 0 {
 			t.Errorf("%+v: %v", call, err)
 		}

@@ -42,26 +42,28 @@ type connection struct {
 
 // open begins a call, and starts the background process if the call needs one. The call ends with ctx.
 func (c Client) open(ctx context.Context, call wireCall) (*connection, error) {
-	p, err := c.placeFor(call)
+	p, err := c.placeFor(call.op())
 	if err != nil {
 		return nil, err
 	}
+	h := call.header()
 	limit := time.Now().Add(startTimeout)
-	if !call.Deadline.IsZero() && call.Deadline.Add(replyGrace).Before(limit) {
-		limit = call.Deadline.Add(replyGrace)
+	if !h.Deadline.IsZero() && h.Deadline.Add(replyGrace).Before(limit) {
+		limit = h.Deadline.Add(replyGrace)
 	}
 	starting, cancel := context.WithDeadlineCause(ctx, limit,
 		fmt.Errorf("%w; see %s", ErrUnresponsive, p.logFile()))
 	defer cancel()
-	call.Protocol = protocolVersion
-	call.Build = build()
-	call.OutboxDir = c.outboxDir
-	call.Network = new(networkOf(c.environ))
+	h.Protocol = protocolVersion
+	h.Op = call.op()
+	h.Build = build()
+	h.OutboxDir = c.outboxDir
+	h.Network = new(networkOf(c.environ))
 	next := call
 	for {
 		socket, err := p.dial()
 		if nobodyListens(err) {
-			if !call.startsProcess() {
+			if !h.Op.startsProcess() {
 				return nil, ErrNotRunning
 			}
 			next = call // a new process is of this version
@@ -70,9 +72,9 @@ func (c Client) open(ctx context.Context, call wireCall) (*connection, error) {
 		if err != nil {
 			return nil, p.explainDenied(err)
 		}
-		conn := &connection{ctx: ctx, conn: socket, decoder: json.NewDecoder(socket), protocol: next.Protocol}
+		conn := &connection{ctx: ctx, conn: socket, decoder: json.NewDecoder(socket), protocol: next.header().Protocol}
 		served, err := conn.begin(next, limit)
-		if err == nil && (served >= next.Protocol || !call.startsProcess()) {
+		if err == nil && (served >= conn.protocol || !h.Op.startsProcess()) {
 			return conn, nil
 		}
 		conn.close()
@@ -83,7 +85,7 @@ func (c Client) open(ctx context.Context, call wireCall) (*connection, error) {
 			continue
 		}
 		// An older process has refused this protocol, without any effect.
-		next, err = call.inOlderProtocol(served)
+		next, err = inOlderProtocol(call, served)
 		if err != nil {
 			return nil, err
 		}
@@ -97,19 +99,19 @@ func nobodyListens(err error) bool {
 }
 
 // placeFor returns the state, after checking that it can serve the call.
-func (c Client) placeFor(call wireCall) (Place, error) {
+func (c Client) placeFor(op operation) (Place, error) {
 	p, err := c.place()
 	if err != nil {
 		return p, err
 	}
 	switch {
-	case p.secret != nil && call.changesPhones():
+	case p.secret != nil && op.changesPhones():
 		return p, fmt.Errorf("the phones of %v cannot be changed here: change the state that was exported, with --state, and export it again", p)
-	case !call.startsProcess():
+	case !op.startsProcess():
 		if _, err := os.Lstat(p.runDir()); err != nil {
 			return p, ErrNotRunning
 		}
-	case call.Op != opPair:
+	case op != opPair:
 		if _, err := p.paired(c.environ); err != nil {
 			return p, err
 		}
@@ -128,8 +130,8 @@ func (c *connection) begin(call wireCall, limit time.Time) (int, error) {
 		return 0, err
 	}
 	var deadline time.Time
-	if !call.Deadline.IsZero() {
-		deadline = call.Deadline.Add(replyGrace)
+	if h := call.header(); !h.Deadline.IsZero() {
+		deadline = h.Deadline.Add(replyGrace)
 	}
 	_ = c.conn.SetDeadline(deadline) // the process has taken the call, so open must not repeat it
 	c.release()
@@ -170,7 +172,7 @@ func (c *connection) last(call wireCall) (wireReply, error) {
 		if err != nil || r.Warning == nil {
 			return r, err
 		}
-		call.warn(*r.Warning)
+		call.header().warn(*r.Warning)
 	}
 }
 

@@ -135,7 +135,7 @@ func (c Client) PairIntroduced(ctx context.Context, in Introduction, opened func
 	if err != nil {
 		return err
 	}
-	conn, err := c.open(ctx, wireCall{Op: opPair, Settings: settings, Introduction: &in})
+	conn, err := c.open(ctx, &pairCall{Settings: settings, Introduction: &in})
 	if err != nil {
 		return err
 	}

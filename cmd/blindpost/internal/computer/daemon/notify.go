@@ -39,7 +39,7 @@ func (c Client) Notify(ctx context.Context, n inbox.Notification, o Options) (Re
 	if err := o.CheckForNotify(); err != nil {
 		return Receipt{}, err
 	}
-	call := o.call(opNotify, max(NotifyTime, o.ConnectTimeout))
+	call := &notifyCall{callHeader: o.header(max(NotifyTime, o.ConnectTimeout)), delivery: o.delivery()}
 	call.Notification = n
 	call.NoteID = rand.Text()[:16] // the same in each attempt, so that a phone drops a copy
 	call.Queue = o.Queue

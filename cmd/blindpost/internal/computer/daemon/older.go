@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"strings"
-	"time"
 
 	"blindpost/internal/card"
 	"blindpost/internal/inbox"
@@ -15,6 +14,9 @@ import (
 // firstProtocol has plain requests and notifications, and no warnings. After an upgrade, a process that serves only
 // an older protocol stays for as long as it has open requests.
 const firstProtocol = 1
+
+// secondProtocol adds cards, warnings and the choice of phones.
+const secondProtocol = 2
 
 // secondCall is all that a process of the second protocol understands; it ignores other members. This type must
 // never gain one.
@@ -42,18 +44,40 @@ type secondCall struct {
 const neverCutText = skald.MaxRequestSize / 8
 
 // inOlderProtocol returns a call that means the same to an older process, or [ErrOlderProcess] if there is none.
-func (call wireCall) inOlderProtocol(protocol int) (wireCall, error) {
-	call.Notification.Format = "" // Markdown can be read as it is
-	call.NoteID = ""              // the caller is warned if a notification may arrive twice
-	call.OutboxDir = ""           // it matters only with Queue
-	if !fitsSecondProtocol(call) {
-		return wireCall{}, ErrOlderProcess
+// It leaves the given call as it is, because a new process may yet take that.
+func inOlderProtocol(call wireCall, protocol int) (wireCall, error) {
+	line, err := json.Marshal(call)
+	if err != nil {
+		return nil, err
 	}
-	call.Protocol = protocol
-	if protocol == firstProtocol {
-		return call.inFirstProtocol()
+	older := newCall(call.op())
+	if err := json.Unmarshal(line, older); err != nil {
+		return nil, err
 	}
-	return call, nil
+	older.header().Protocol = protocol
+	older.header().OutboxDir = "" // it matters only with Queue
+	switch older := older.(type) {
+	case *askCall:
+		older.NoteID = ""
+	case *notifyCall:
+		older.Notification.Format = "" // Markdown can be read as it is
+		older.NoteID = ""              // the caller is warned if a notification may arrive twice
+	}
+	if !fitsSecondProtocol(older) {
+		return nil, ErrOlderProcess
+	}
+	if protocol != firstProtocol {
+		return older, nil
+	}
+	switch older := older.(type) {
+	case *askCall:
+		return older, older.toFirstProtocol()
+	case *notifyCall:
+		return older, older.toFirstProtocol()
+	case *checkCall:
+		return nil, ErrOlderProcess
+	}
+	return older, nil
 }
 
 func fitsSecondProtocol(call wireCall) bool {
@@ -63,25 +87,34 @@ func fitsSecondProtocol(call wireCall) bool {
 	return err == nil && decoder.Decode(new(secondCall)) == nil
 }
 
-// inFirstProtocol converts a call that fits the second protocol.
-func (call wireCall) inFirstProtocol() (wireCall, error) {
-	n := call.Notification
-	choosesDelivery := len(call.Phones) > 0 || call.RequirePush || n.Priority != "" || n.Replace != ""
-	if choosesDelivery || call.Op == opCheck {
-		return wireCall{}, ErrOlderProcess
+func (d delivery) fitsFirstProtocol() bool { return len(d.Phones) == 0 && !d.RequirePush }
+
+// toFirstProtocol rewrites a call that fits the second protocol.
+func (call *askCall) toFirstProtocol() error {
+	if !call.delivery.fitsFirstProtocol() {
+		return ErrOlderProcess
 	}
 	if call.Card != nil {
 		request, ok := plainRequest(*call.Card)
 		if !ok {
-			return wireCall{}, ErrOlderProcess
+			return ErrOlderProcess
 		}
 		call.Request = request
 		call.Card = nil
 	}
 	call.Confirm = false
 	call.Request.Whole = call.Request.Whole || len(call.Request.Text) > neverCutText
+	return nil
+}
+
+// toFirstProtocol rewrites a call that fits the second protocol.
+func (call *notifyCall) toFirstProtocol() error {
+	n := call.Notification
+	if !call.delivery.fitsFirstProtocol() || n.Priority != "" || n.Replace != "" {
+		return ErrOlderProcess
+	}
 	call.Notification = inbox.Notification{Title: n.Title, Body: paragraphs(n.Source, n.Body, n.URL)}
-	return call, nil
+	return nil
 }
 
 // plainRequest shows all of a card as text. The further ways to say yes are not offered.
@@ -121,7 +154,7 @@ func paragraphs(texts ...string) (joined string) {
 }
 
 // noticeInstead tells the phones of a card that an older process cannot show, and returns the call's error.
-func (c Client) noticeInstead(ctx context.Context, call wireCall) error {
+func (c Client) noticeInstead(ctx context.Context, call *askCall) error {
 	if call.Card == nil || len(call.Phones) > 0 {
 		return ErrOlderProcess
 	}
@@ -131,7 +164,7 @@ func (c Client) noticeInstead(ctx context.Context, call wireCall) error {
 	}
 	title := strings.ToValidUTF8(call.Card.Title[:min(len(call.Card.Title), 500)], "")
 	notice := inbox.Notification{Source: call.Card.Source, Body: what + title}
-	if _, err := c.attempt(ctx, wireCall{Op: opNotify, Notification: notice, Deadline: time.Now().Add(startTimeout)}); err != nil {
+	if _, err := c.attempt(ctx, &notifyCall{callHeader: within(startTimeout), Notification: notice}); err != nil {
 		return ErrOlderProcess
 	}
 	return &Failure{Text: ErrOlderProcess.Error(), CannotShow: true}

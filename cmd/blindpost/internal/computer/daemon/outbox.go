@@ -146,6 +146,6 @@ func (c Client) Resume(ctx context.Context) error {
 			return err
 		}
 	}
-	_, err = c.do(ctx, wireCall{Op: opPhones, Deadline: time.Now().Add(controlTimeout)})
+	_, err = c.do(ctx, &phonesCall{callHeader: within(controlTimeout)})
 	return err
 }

@@ -18,7 +18,7 @@ const (
 )
 
 // pair opens a pairing window, and lets in the phone that uses it if the caller says so.
-func (s *server) pair(ctx context.Context, c caller, call wireCall) (wireReply, error) {
+func (s *server) pair(ctx context.Context, c caller, call *pairCall) (wireReply, error) {
 	if !s.setPairing(true) {
 		return wireReply{}, errors.New("another `blindpost pair` is waiting for a phone: end it first")
 	}

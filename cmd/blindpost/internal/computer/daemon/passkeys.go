@@ -41,8 +41,8 @@ var enrolmentCard = card.Card{Type: card.Passkey, Title: "Add a passkey?", Block
 // AddPasskey has a phone make a passkey, and pins it if confirm says so. It calls asked when nothing stands
 // in the way of asking the phone. The context of confirm ends with the call.
 func (c Client) AddPasskey(ctx context.Context, phone string, warn func(Warning), asked func(), confirm func(context.Context, Enrolment) bool) error {
-	call := Options{Phones: []string{phone}, Warn: warn}.call(opAddPasskey, AnswerTime)
-	call.PasskeyOf = phone
+	o := Options{Phones: []string{phone}, Warn: warn}
+	call := &addPasskeyCall{callHeader: o.header(AnswerTime), delivery: o.delivery(), PasskeyOf: phone}
 	conn, err := c.open(ctx, call)
 	if err != nil {
 		return err
@@ -69,12 +69,12 @@ func (c Client) AddPasskey(ctx context.Context, phone string, warn func(Warning)
 
 // RemovePasskey unpins the passkey of a phone.
 func (c Client) RemovePasskey(ctx context.Context, phone string) error {
-	_, err := c.do(ctx, wireCall{Op: opRemovePasskey, PasskeyOf: phone, Deadline: time.Now().Add(controlTimeout)})
+	_, err := c.do(ctx, &removePasskeyCall{callHeader: within(controlTimeout), PasskeyOf: phone})
 	return err
 }
 
-func (s *server) addPasskey(ctx context.Context, c caller, n *session, call wireCall) (wireReply, error) {
-	options, err := s.options(c, n, call)
+func (s *server) addPasskey(ctx context.Context, c caller, n *session, call *addPasskeyCall) (wireReply, error) {
+	options, err := s.options(c, n, call.delivery)
 	if err != nil {
 		return wireReply{}, err
 	}

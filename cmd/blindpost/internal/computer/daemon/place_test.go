@@ -67,7 +67,7 @@ func TestACallerDoesNotTrustAnotherUsersSocket(t *testing.T) {
 	} else {
 		check(t, os.Chmod(p.runDir(), 0o777))
 	}
-	_, err := p.client(nil).do(t.Context(), wireCall{Op: opAsk, Deadline: time.Now().Add(time.Minute)})
+	_, err := p.client(nil).do(t.Context(), &askCall{callHeader: within(time.Minute)})
 	if wantError(t, err, want); len(calls) > 0 {
 		t.Error("the call was made")
 	}
@@ -81,7 +81,7 @@ func TestRootLeavesNothingBesideAUsersState(t *testing.T) {
 	}
 	check(t, os.Chown(p.state, 12345, -1))
 	for _, op := range []operation{opNotify, opPair} {
-		_, err := p.client(nil).do(t.Context(), wireCall{Op: op})
+		_, err := p.client(nil).do(t.Context(), newCall(op))
 		wantError(t, err, "sudo -u #12345")
 	}
 	if _, err := os.Lstat(p.runDir()); err == nil {
@@ -97,6 +97,6 @@ func TestErrorsNameTheirUsualCause(t *testing.T) {
 	dir := t.TempDir()
 	p, err := Find(filepath.Join(dir, "blindpost", "ask.json"))
 	check(t, err)
-	_, err = p.client([]string{"XDG_CONFIG_HOME=" + dir, "SUDO_USER=ada"}).do(t.Context(), wireCall{Op: opNotify})
+	_, err = p.client([]string{"XDG_CONFIG_HOME=" + dir, "SUDO_USER=ada"}).do(t.Context(), &notifyCall{})
 	wantError(t, err, p.state, "sudo -u ada")
 }

@@ -29,6 +29,7 @@ const (
 // repeats the call through a new process. When ctx ends, the error wraps its cause. If the message of any attempt may
 // still arrive, the error says so and matches [ErrUnknown].
 func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
+	h := call.header()
 	var repeats repeatCount
 	for {
 		began := time.Now()
@@ -37,26 +38,26 @@ func (c Client) do(ctx context.Context, call wireCall) (wireReply, error) {
 			repeats = repeatCount{}
 		}
 		f, _ := errors.AsType[*Failure](err)
-		firstDoubt := !call.mayHaveLeft && call.isLeftInDoubtBy(f)
-		call.mayHaveLeft = call.mayHaveLeft || firstDoubt
-		pause, again := call.nextAttempt(f, repeats)
-		isDisplacedAsk := f != nil && f.Displaced && call.Op == opAsk
+		firstDoubt := !h.mayHaveLeft && isLeftInDoubtBy(call, f)
+		h.mayHaveLeft = h.mayHaveLeft || firstDoubt
+		pause, again := nextAttempt(call, f, repeats)
+		isDisplacedAsk := f != nil && f.Displaced && call.op() == opAsk
 		if isDisplacedAsk && !again {
-			return r, call.awaitTimeout(ctx)
+			return r, awaitTimeout(ctx, call)
 		}
 		if !again || ctx.Err() != nil {
-			return r, call.withDoubt(err)
+			return r, withDoubt(call, err)
 		}
 		repeats.add(f)
 		if isDisplacedAsk {
-			call.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card. Jobs that ask at the same time need a state each"})
-		} else if call.Op == opAsk {
-			call.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card"})
-		} else if call.Op == opNotify && firstDoubt {
-			call.warn(Warning{Problem: Repeated, Text: f.Text + "; the notification is sent again, and may arrive twice"})
+			h.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card. Jobs that ask at the same time need a state each"})
+		} else if call.op() == opAsk {
+			h.warn(Warning{Problem: Repeated, Text: f.Text + "; asking again with a new card"})
+		} else if call.op() == opNotify && firstDoubt {
+			h.warn(Warning{Problem: Repeated, Text: f.Text + "; the notification is sent again, and may arrive twice"})
 		}
 		if backoff.Sleep(ctx, pause) != nil {
-			return r, call.withDoubt(context.Cause(ctx))
+			return r, withDoubt(call, context.Cause(ctx))
 		}
 	}
 }
@@ -73,56 +74,58 @@ func (r *repeatCount) add(f *Failure) {
 }
 
 // awaitTimeout ends a request that has no time left for another card.
-func (call wireCall) awaitTimeout(ctx context.Context) error {
-	if backoff.Sleep(ctx, time.Until(call.Deadline)) != nil {
-		return call.withDoubt(context.Cause(ctx))
+func awaitTimeout(ctx context.Context, call wireCall) error {
+	if backoff.Sleep(ctx, time.Until(call.header().Deadline)) != nil {
+		return withDoubt(call, context.Cause(ctx))
 	}
 	return &Failure{Text: ErrTimeout.Error(), TimedOut: true}
 }
 
 // sends reports whether the call gives the relay something that has an effect on a phone.
-func (call wireCall) sends() bool {
-	changesAlarm := call.Alarms != nil && *call.Alarms != wireAlarms{}
-	return call.Op == opAsk || call.Op == opNotify || changesAlarm
+func sends(call wireCall) bool {
+	if call, ok := call.(*alarmsCall); ok {
+		return *call.Alarms != wireAlarms{}
+	}
+	return call.op() == opAsk || call.op() == opNotify
 }
 
 // isLeftInDoubtBy reports whether a process has ended under the call when its message may have left. Only for a
 // notification does every release say whether that is so.
-func (call wireCall) isLeftInDoubtBy(f *Failure) bool {
-	if f == nil || !f.Again || !call.sends() {
+func isLeftInDoubtBy(call wireCall, f *Failure) bool {
+	if f == nil || !f.Again || !sends(call) {
 		return false
 	}
-	return f.Unknown || call.Op != opNotify
+	return f.Unknown || call.op() != opNotify
 }
 
 // withDoubt completes the error of a call whose message may still arrive.
-func (call wireCall) withDoubt(err error) error {
+func withDoubt(call wireCall, err error) error {
 	f, isFailure := errors.AsType[*Failure](err)
-	saysSo := isFailure && f.Unknown && !f.Again && call.Op == opAlarms // the process keeps trying
-	hasExpired := errors.Is(err, ErrTimeout)                            // so have the cards of earlier attempts
-	if err == nil || !call.sends() || saysSo || hasExpired {
+	saysSo := isFailure && f.Unknown && !f.Again && call.op() == opAlarms // the process keeps trying
+	hasExpired := errors.Is(err, ErrTimeout)                              // so have the cards of earlier attempts
+	if err == nil || !sends(call) || saysSo || hasExpired {
 		return err
 	}
-	if call.mayHaveLeft {
+	if call.header().mayHaveLeft {
 		err = inbox.MarkUnknown(err)
 	}
 	return sayIfUnknown(err)
 }
 
 // nextAttempt reports whether a call that has failed is made again, and after what pause.
-func (call wireCall) nextAttempt(f *Failure, repeats repeatCount) (pause time.Duration, again bool) {
-	repeatable := call.Op != opRemove && call.startsProcess()
+func nextAttempt(call wireCall, f *Failure, repeats repeatCount) (pause time.Duration, again bool) {
+	repeatable := call.op() != opRemove && call.op().startsProcess()
 	if f == nil || !f.Again || !repeatable {
 		return 0, false
 	}
 	left := time.Duration(math.MaxInt64)
-	if !call.Deadline.IsZero() {
-		left = time.Until(call.Deadline)
+	if deadline := call.header().Deadline; !deadline.IsZero() {
+		left = time.Until(deadline)
 	}
 	switch {
 	case !f.Displaced:
 		return 0, repeats.ended < maxRepeats && left > 0
-	case call.Op == opAsk:
+	case call.op() == opAsk:
 		pause = spread(min(firstAskPause<<min(repeats.displaced, 10), longestAskPause))
 		return min(pause, left/2), left >= 2*shortestAsk
 	}
@@ -137,9 +140,10 @@ func spread(pause time.Duration) time.Duration {
 
 // attempt makes a call through one background process.
 func (c Client) attempt(ctx context.Context, call wireCall) (wireReply, error) {
+	ask, isAsk := call.(*askCall)
 	conn, err := c.open(ctx, call)
-	if errors.Is(err, ErrOlderProcess) {
-		return wireReply{}, c.noticeInstead(ctx, call)
+	if isAsk && errors.Is(err, ErrOlderProcess) {
+		return wireReply{}, c.noticeInstead(ctx, ask)
 	}
 	if err != nil {
 		return wireReply{}, err
@@ -151,27 +155,27 @@ func (c Client) attempt(ctx context.Context, call wireCall) (wireReply, error) {
 		failed = r.Failure
 	}
 	interrupted := ctx.Err() != nil
-	outcomeUnknown := call.sends() && (err != nil || errors.Is(failed, ErrUnknown))
+	outcomeUnknown := sends(call) && (err != nil || errors.Is(failed, ErrUnknown))
 	switch {
 	case interrupted && outcomeUnknown:
 		return wireReply{}, inbox.MarkUnknown(context.Cause(ctx))
-	case interrupted && (call.Op == opAsk || !r.Done):
+	case interrupted && (isAsk || !r.Done):
 		return wireReply{}, context.Cause(ctx)
 	case err != nil && outcomeUnknown:
 		return wireReply{}, inbox.MarkUnknown(err)
 	case err != nil:
 		return wireReply{}, err
-	case errors.Is(failed, ErrTooLarge) && call.Op == opAsk && conn.protocol == firstProtocol:
-		return wireReply{}, c.noticeInstead(ctx, call)
+	case errors.Is(failed, ErrTooLarge) && isAsk && conn.protocol == firstProtocol:
+		return wireReply{}, c.noticeInstead(ctx, ask)
 	case failed != nil:
 		return wireReply{}, failed
 	case !r.Done:
 		return wireReply{}, errUnexpectedReply
 	}
-	if call.Confirm {
-		_ = conn.send(wireVerdict{Outcome: call.confirm(r)}) // only the phone's receipt depends on it
+	if isAsk && ask.Confirm {
+		_ = conn.send(wireVerdict{Outcome: ask.confirm(r)}) // only the phone's receipt depends on it
 	}
-	if call.Op == opStop {
+	if call.op() == opStop {
 		_, _ = conn.read() // the connection ends when the state is free
 	}
 	return r, nil

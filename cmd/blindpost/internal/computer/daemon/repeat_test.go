@@ -9,17 +9,17 @@ import (
 
 func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		call := wireCall{Op: opAsk, Deadline: time.Now().Add(time.Hour)}
+		call := &askCall{callHeader: within(time.Hour)}
 		var repeats repeatCount
 		var longest time.Duration
 		for {
-			pause, again := call.nextAttempt(errDisplaced, repeats)
+			pause, again := nextAttempt(call, errDisplaced, repeats)
 			if !again {
 				break
 			}
 			longest = max(longest, pause)
 			repeats.add(errDisplaced)
-			if _, again := call.nextAttempt(errEnded, repeats); !again {
+			if _, again := nextAttempt(call, errEnded, repeats); !again {
 				t.Fatal("taking turns has used up the repetitions after a crash")
 			}
 			time.Sleep(pause)
@@ -30,7 +30,7 @@ func TestADisplacedAskAsksUntilItsTimeout(t *testing.T) {
 		if longest < longestAskPause/2 || longest > 2*longestAskPause {
 			t.Errorf("its longest pause was %v", longest)
 		}
-		if err := call.awaitTimeout(t.Context()); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
+		if err := awaitTimeout(t.Context(), call); !errors.Is(err, ErrTimeout) || time.Until(call.Deadline) != 0 {
 			t.Errorf("it ended with %v, %v before its deadline", err, time.Until(call.Deadline))
 		}
 	})

@@ -169,6 +169,8 @@ func (p Place) claim(ctx context.Context) (*skald.FileStore, error) {
 type caller struct {
 	conn     net.Conn
 	verdicts chan wireVerdict
+	// protocol is the one in which the call was made.
+	protocol int
 }
 
 // reply ignores errors: the end of the connection cancels the call.
@@ -183,19 +185,20 @@ func (s *server) readCall(conn net.Conn) (call wireCall, understood bool, later 
 	_ = conn.SetReadDeadline(time.Now().Add(lineTimeout))
 	release := context.AfterFunc(s.ctx, func() { _ = conn.Close() })
 	input := io.LimitReader(conn, maxCall)
-	strict := json.NewDecoder(input)
-	strict.DisallowUnknownFields()
-	err := strict.Decode(&call) // it decodes the other members in spite of an unknown one
+	first := json.NewDecoder(input)
+	var line json.RawMessage
+	err := first.Decode(&line)
 	if !release() {
-		return call, false, nil, context.Cause(s.ctx)
+		return nil, false, nil, context.Cause(s.ctx)
 	}
-	if err != nil && call.Op == "" {
-		return call, false, nil, err
+	if err != nil {
+		return nil, false, nil, err
 	}
 	_ = conn.SetReadDeadline(time.Time{})
 	// The copy lets the buffer of a large call be freed while the call is open.
-	rest, _ := io.ReadAll(strict.Buffered())
-	return call, err == nil, json.NewDecoder(io.MultiReader(bytes.NewReader(rest), input)), nil
+	rest, _ := io.ReadAll(first.Buffered())
+	call, understood, err = decodeCall(line)
+	return call, understood, json.NewDecoder(io.MultiReader(bytes.NewReader(rest), input)), err
 }
 
 func (s *server) serve(conn *net.UnixConn) {
@@ -203,20 +206,25 @@ func (s *server) serve(conn *net.UnixConn) {
 		_ = conn.Close()
 		return
 	}
-	c := caller{conn: conn, verdicts: make(chan wireVerdict, 1)}
 	call, understood, later, err := s.readCall(conn)
-	if err == nil && !call.startsProcess() {
-		s.control(c, call.Op)
+	if err != nil {
+		_ = conn.Close()
+		return
+	}
+	h := call.header()
+	c := caller{conn: conn, verdicts: make(chan wireVerdict, 1), protocol: h.Protocol}
+	if !h.Op.startsProcess() {
+		s.control(c, h.Op)
 		return
 	}
 	defer func() { _ = conn.Close() }()
-	if err != nil || !s.begin(call) {
+	if !s.begin(h) {
 		return
 	}
 	defer s.end()
-	if call.Network != nil {
-		s.route(*call.Network)
-		defer s.routes.leave(*call.Network)
+	if h.Network != nil {
+		s.route(*h.Network)
+		defer s.routes.leave(*h.Network)
 	}
 	c.reply(wireReply{Protocol: protocolVersion})
 	if !understood {
@@ -278,7 +286,7 @@ func (s *server) ended(call wireCall, err error) *Failure {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Of several phones, one may have the notification already.
-	f.Unknown = failure(err).Unknown || (call.Op == opNotify && len(s.config.Names) > 1)
+	f.Unknown = failure(err).Unknown || (call.op() == opNotify && len(s.config.Names) > 1)
 	return &f
 }
 
@@ -297,11 +305,11 @@ func (s *server) control(c caller, op operation) {
 }
 
 // begin counts a call, unless the process is ending. After an upgrade it ends as soon as that cuts no call short.
-func (s *server) begin(call wireCall) bool {
+func (s *server) begin(h *callHeader) bool {
 	s.checkFiles()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if call.Build != s.build {
+	if h.Build != s.build {
 		s.outdated = true
 	}
 	if s.outdated && s.calls == 0 {
