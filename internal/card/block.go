@@ -11,6 +11,8 @@ const (
 	Code     BlockType = "code"
 	Markdown BlockType = "markdown"
 	Diff     BlockType = "diff"
+
+	PictureBlock BlockType = "picture"
 )
 
 // CommandLabel is the label of the code block that holds a shell line.
@@ -26,6 +28,9 @@ type Block struct {
 	// unchanged lines may be folded.
 	Lines    []Line `json:"lines,omitempty"`
 	Computed bool   `json:"computed,omitempty"`
+
+	// Picture is the content of a [PictureBlock].
+	Picture Picture `json:"picture,omitzero"`
 }
 
 // Line is one line of a diff, without its line break.
@@ -36,7 +41,7 @@ type Line struct {
 	Parts []string `json:"parts"`
 }
 
-// Content returns all that a block shows, as plain text.
+// Content returns all the text that a block shows.
 func (b Block) Content() string {
 	if b.Type != Diff {
 		return b.Text

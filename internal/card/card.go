@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// MaxSize is how much text a card may hold, in bytes.
+// MaxSize is how many bytes of text and pictures a card may hold.
 const MaxSize = 256 << 10
 
 // Type is the kind of answer that a card asks for.
@@ -157,11 +157,11 @@ func (c Card) Needs() []string {
 	return slices.Compact(needs)
 }
 
-// Size is how much text the card holds, in bytes; see [MaxSize]. Labels and the source do not count.
+// Size is how many bytes of text and pictures the card holds; see [MaxSize]. Labels and the source do not count.
 func (c Card) Size() int {
 	size := len(c.Title)
 	for _, b := range c.Blocks {
-		size += len(b.Content())
+		size += len(b.Content()) + b.Picture.Size()
 	}
 	for _, choice := range c.Choices {
 		size += len(choice)

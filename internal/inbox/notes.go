@@ -209,6 +209,9 @@ func (m *Machine) noteMessage(now time.Time, p *phone, targets []*target) *Messa
 func (m *Machine) noteFor(now time.Time, t *target) sentNote {
 	c, p := t.call, t.phone
 	n := sentNote{Notification: c.note.Notification}
+	if t.missesPicture() {
+		n.Notification = n.WithoutPicture()
+	}
 	created := c.created(now)
 	if p.has(featureNotes) {
 		n.CreatedAt = created.UnixMilli()
@@ -275,6 +278,7 @@ func urgencyOf(priority string) Urgency {
 // previewOf returns as much of the most urgent notification as fits into a push, and counts the others.
 func previewOf(notes []sentNote) sentNote {
 	whole := mostUrgent(notes)
+	whole.Notification = whole.forPush()
 	p := whole
 	p.Title = shorten(whole.Title, maxSource)
 	p.Source = shorten(whole.Source, maxSource)

@@ -77,7 +77,9 @@ func (m *Machine) enqueue(now time.Time, c *Call) (*Call, error) {
 		m.giveUp(now, old)
 	}
 	m.out.Save = true
-	return m.begin(now, time.Time{}, c), nil
+	m.begin(now, time.Time{}, c)
+	m.dropPictures()
+	return c, nil
 }
 
 func (m *Machine) queued() []*Call {
@@ -94,10 +96,11 @@ func (c *Call) replaces(old *Call) bool {
 
 // evictionsFor returns the queued notifications that have to give way to a new one. Those of a lower priority may,
 // and those that have reached a phone: otherwise one phone that the relay refuses would block all others.
+// Pictures do not count, because they give way first.
 func evictionsFor(c *Call, queued []*Call) (evicted []*Call, fits bool) {
-	count, size := len(queued)+1, c.note.size
+	count, size := len(queued)+1, c.note.textSize()
 	for _, old := range queued {
-		size += old.note.size
+		size += old.note.textSize()
 	}
 	isFull := func() bool { return count > MaxQueued || size > MaxQueuedBytes }
 	if !isFull() {
@@ -116,7 +119,7 @@ func evictionsFor(c *Call, queued []*Call) (evicted []*Call, fits bool) {
 		}
 		evicted = append(evicted, old)
 		count--
-		size -= old.note.size
+		size -= old.note.textSize()
 	}
 	return evicted, !isFull()
 }

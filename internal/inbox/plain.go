@@ -77,6 +77,9 @@ func newPlainItem(r *request, label string) *plainItem {
 	if c.IsGuarded() {
 		return &plainItem{err: errors.New("a Skald app can give only a plain yes")}
 	}
+	if c.HasPicture() {
+		return &plainItem{err: errors.New("a Skald app shows no picture")}
+	}
 	if c.Source != "" {
 		label += " · " + c.Source
 	}

@@ -227,6 +227,9 @@ func (m *Machine) warn(now time.Time, c *Call) error {
 		if c.options.Repeat > 0 && !p.has(featureNotes, featureReminders) {
 			warn(CannotRepeat)
 		}
+		if t.missesPicture() {
+			warn(PictureLeftOut)
+		}
 		if c.request != nil && t.obstacle() != "" {
 			warn(t.obstacle())
 		}
@@ -250,6 +253,9 @@ func (m *Machine) warnOfKnown(c *Call) {
 		}
 		if c.options.Repeat > 0 && !p.has(featureNotes, featureReminders) {
 			m.addWarning(c, Warning{Problem: CannotRepeat, Phone: p.key})
+		}
+		if t.missesPicture() {
+			m.addWarning(c, Warning{Problem: PictureLeftOut, Phone: p.key})
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"slices"
 	"time"
+
+	"blindpost/internal/card"
 )
 
 // Snapshot is what a machine keeps across restarts: the outbox, the reminders, and the numbers of notifications.
@@ -39,6 +41,9 @@ type savedNote struct {
 	Stored []string `json:"stored,omitempty"`
 	// Numbers has its number for each phone to which it may have left.
 	Numbers map[string]uint64 `json:"numbers,omitempty"`
+	// Picture is stored beside the Notification, whose text says that it was left out. A release without pictures
+	// therefore tells the phone the truth when it sends this outbox.
+	Picture card.Picture `json:"picture,omitzero"`
 }
 
 type savedReminder struct {
@@ -58,7 +63,7 @@ func (m *Machine) Snapshot(now time.Time) Snapshot {
 		s.Phones[hexKey(p.key)] = savedPhone{Number: p.number, Muted: p.muted, Missed: p.missed, Unconfirmed: slices.Clone(p.unconfirmed)}
 	}
 	for _, c := range m.queued() {
-		n := savedNote{Notification: c.note.Notification, ID: c.note.id, Created: c.created(now), Numbers: map[string]uint64{}}
+		n := savedNote{Notification: c.note.WithoutPicture(), Picture: c.note.Picture, ID: c.note.id, Created: c.created(now), Numbers: map[string]uint64{}}
 		if !c.note.opened {
 			n.Repeat = c.options.Repeat
 		}
@@ -109,6 +114,7 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 }
 
 func (m *Machine) restoreNote(now time.Time, n savedNote) {
+	n.Notification = n.Notification.withPicture(n.Picture)
 	c := &Call{options: Options{Queue: true, Repeat: n.Repeat}, note: &note{Notification: n.Notification, id: n.ID, size: n.Notification.Size()}}
 	for _, name := range n.Chosen {
 		var key Key

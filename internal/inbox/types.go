@@ -157,6 +157,8 @@ type Notification struct {
 	Replace string `json:"replace,omitempty"`
 	// Format is [FormatMarkdown], or empty for plain text.
 	Format string `json:"format,omitempty"`
+	// Picture is shown with the text. A phone that cannot show it gets [Notification.WithoutPicture].
+	Picture card.Picture `json:"picture,omitzero"`
 }
 
 // FormatMarkdown says that the body of a notification is Markdown.
