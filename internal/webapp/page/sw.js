@@ -4,13 +4,13 @@
 // app.go links the imports into this script, or into a file of the release that it shares with the page. So it
 // changes whenever one of them does.
 
-import { AppCache, isPage } from "./app/cache.js";
-import { GENERIC, UNPAIRED, noticeFor, tappedFragment } from "./app/notice.js";
-import { within } from "./app/patience.js";
-import { Store } from "./app/store.js";
-import { Tray } from "./app/tray.js";
+import { GENERIC, UNPAIRED, noticeFor, tappedFragment } from "./app/notifications/content.js";
+import { Tray } from "./app/notifications/tray.js";
+import { AppCache, isPage } from "./app/platform/cache.js";
+import { Store } from "./app/platform/store.js";
+import { within } from "./app/platform/timeouts.js";
 
-/** @import { Notice } from "./app/notice.js" */
+/** @import { Notice } from "./app/notifications/content.js" */
 
 /**
  * The parts of ServiceWorkerGlobalScope that are used here. TypeScript cannot load its own types for

@@ -132,7 +132,7 @@ await test("cards of coding agents", async (t) => {
 
   await t.test("a card with an unknown member offers no yes", async () => {
     const buttons = await tab.page.evaluate(async () => {
-      const { Card } = await import("./app/card.js"), stub = { state: { name: "laptop" } };
+      const { Card } = await import("./app/screens/request-card.js"), stub = { state: { name: "laptop" } };
       const approval = { type: "approval", title: "Go?" }, code = { type: "code", text: "ls" };
       return [
         { ...approval, blocks: [code] }, { ...approval, also: "rm" }, { ...approval, blocks: [{ ...code, also: "rm" }] }, { ...approval, blocks: [{ type: "video" }] },

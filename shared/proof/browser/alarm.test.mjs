@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
-import { duration } from "../../../internal/webapp/page/app/times.js";
+import { duration } from "../../../internal/webapp/page/app/text/times.js";
 import { listed } from "./fake-computer.mjs";
 
 const DAY = 86400e3;

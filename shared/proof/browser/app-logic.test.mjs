@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { changeFor, fateOf } from "../../../internal/webapp/page/app/record.js";
-import { homeRelay, readInvitation, uniqueName } from "../../../internal/webapp/page/app/invitation.js";
-import { readRequests } from "../../../internal/webapp/page/app/requests.js";
-import { cut, runs, visible } from "../../../internal/webapp/page/app/text.js";
+import { changeFor, fateOf } from "../../../internal/webapp/page/app/record/record.js";
+import { homeRelay, readInvitation, uniqueName } from "../../../internal/webapp/page/app/computer/pairing-link.js";
+import { readRequests } from "../../../internal/webapp/page/app/record/requests.js";
+import { cut, runs, visible } from "../../../internal/webapp/page/app/text/characters.js";
 
 test("in code, only printable ASCII and the line break go unmarked", () => {
   const unmarked = [];

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { describeAnswer, describeLateNo, hasNewEnding } from "../../../internal/webapp/page/app/fates.js";
-import { fateOf } from "../../../internal/webapp/page/app/record.js";
-import { plain } from "../../../internal/webapp/page/app/text.js";
+import { describeAnswer, describeLateNo, hasNewEnding } from "../../../internal/webapp/page/app/record/outcomes.js";
+import { fateOf } from "../../../internal/webapp/page/app/record/record.js";
+import { plain } from "../../../internal/webapp/page/app/text/characters.js";
 import { until } from "./fake-agent.mjs";
 import { listed, request, stage } from "./fake-computer.mjs";
 

@@ -2,8 +2,8 @@
 
 import { createHash, randomUUID } from "node:crypto";
 import { setImmediate as turn } from "node:timers/promises";
-import { Computer } from "../../../internal/webapp/page/app/computer.js";
-import { noticeFor } from "../../../internal/webapp/page/app/notice.js";
+import { Computer } from "../../../internal/webapp/page/app/computer/computer.js";
+import { noticeFor } from "../../../internal/webapp/page/app/notifications/content.js";
 import { hex } from "../../../internal/webapp/page/bytes.js";
 import { AGENT, agentEnd, pairedRecord, until } from "./fake-agent.mjs";
 import { FakeSocket, fakeClock, frames, results } from "./fakes.mjs";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parse, withoutMarkers } from "../../../internal/webapp/page/app/cards/markdown-parser.js";
-import { excerpt, runs, visible } from "../../../internal/webapp/page/app/text.js";
+import { parse, withoutMarkers } from "../../../internal/webapp/page/app/text/markdown-parser.js";
+import { excerpt, runs, visible } from "../../../internal/webapp/page/app/text/characters.js";
 import { seeded } from "./seeded.mjs";
 
 /** Writes inline content in a short form, such as strong(a). */

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MAX_ANSWERS, MAX_CHARACTERS, MAX_NOTIFICATIONS, MAX_SHOWN, bounded, keepShown, shownOf } from "../../../internal/webapp/page/app/kept.js";
-import { counted } from "../../../internal/webapp/page/app/losses.js";
-import { saidYes } from "../../../internal/webapp/page/app/record.js";
+import { MAX_ANSWERS, MAX_CHARACTERS, MAX_NOTIFICATIONS, MAX_SHOWN, bounded, keepShown, shownOf } from "../../../internal/webapp/page/app/record/retention.js";
+import { counted } from "../../../internal/webapp/page/app/record/lost-notifications.js";
+import { saidYes } from "../../../internal/webapp/page/app/record/record.js";
 import { listed, request } from "./fake-computer.mjs";
 
 const HOUR = 3600e3;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";
 
-import { readInvitation } from "../../../internal/webapp/page/app/invitation.js";
+import { readInvitation } from "../../../internal/webapp/page/app/computer/pairing-link.js";
 
 const APP = "https://relay.example/app/";
 const RELAY = "wss://relay.example/v1/ws";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TapRun } from "../../../internal/webapp/page/app/taps.js";
+import { TapRun } from "../../../internal/webapp/page/app/screens/tap-guard.js";
 import { seeded } from "./seeded.mjs";
 
 const APPROVE = { left: 200, right: 360, top: 500, bottom: 550 };

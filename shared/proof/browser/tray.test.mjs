@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entryNotice, readTag, requestNotice, summaryNotice, tappedTag } from "../../../internal/webapp/page/app/notice.js";
-import { Tray } from "../../../internal/webapp/page/app/tray.js";
+import { entryNotice, readTag, requestNotice, summaryNotice, tappedTag } from "../../../internal/webapp/page/app/notifications/content.js";
+import { Tray } from "../../../internal/webapp/page/app/notifications/tray.js";
 
 const ANDROID = "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Mobile Safari/537.36";
 const IPHONE = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_4 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Mobile/15E148";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { Upgrade } from "../../../internal/webapp/page/app/upgrade.js";
+import { Upgrade } from "../../../internal/webapp/page/app/platform/upgrade.js";
 import { replaceGlobals } from "./fakes.mjs";
 
 async function runningPage(t) {

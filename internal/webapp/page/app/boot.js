@@ -1,6 +1,6 @@
 // The first module of the page. The relay links it and all that it imports into two files; see app.go.
 
-import { upgrade } from "./upgrade.js";
+import { upgrade } from "./platform/upgrade.js";
 
 void upgrade.start();
 

@@ -3,11 +3,11 @@
 
 import { hex, random, unhex } from "../bytes.js";
 import { session } from "../seal.js";
-import { visible } from "./text.js";
+import { visible } from "./text/characters.js";
 
-/** @import { Computer } from "./computer.js" */
-/** @import { App } from "./screens.js" */
-/** @import { Turns } from "./turns.js" */
+/** @import { Computer } from "./computer/computer.js" */
+/** @import { Turns } from "./computer/connection-limit.js" */
+/** @import { App } from "./screens/screens.js" */
 
 /**
  * @typedef {{name: string, key: string, exchange: string, seed?: string}} Host It has no seed if it is paired already.
@@ -19,7 +19,7 @@ import { visible } from "./text.js";
  * @property {number} [openedAt]
  *
  * @typedef {object} Page
- * @property {typeof import("./computer.js").Computer} Computer
+ * @property {typeof import("./computer/computer.js").Computer} Computer
  * @property {Turns} turns
  * @property {(wanted: string, taken: string[]) => string} uniqueName
  * @property {() => boolean} isInUse

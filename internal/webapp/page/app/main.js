@@ -1,20 +1,20 @@
 // Starts the app, and connects the screens with the computers and with the life cycle of the page.
 
-import { Attention } from "./attention.js";
-import { Computer } from "./computer.js";
-import { adoptOldRecord } from "./demo.js";
-import { $, setText } from "./dom.js";
-import { homeRelay, uniqueName } from "./invitation.js";
-import { readTag, tappedTag } from "./notice.js";
-import { RESTART } from "./patience.js";
-import { Push } from "./push.js";
-import { obstacle, prepareAdvice } from "./readiness.js";
-import { canScan } from "./scanner.js";
-import { Screens } from "./screens.js";
-import { reconnect, startComputers } from "./startup.js";
-import { STORE_NAME, Store } from "./store.js";
-import { turns } from "./turns.js";
-import { upgrade } from "./upgrade.js";
+import { Computer } from "./computer/computer.js";
+import { turns } from "./computer/connection-limit.js";
+import { adoptOldRecord } from "./computer/demo.js";
+import { homeRelay, uniqueName } from "./computer/pairing-link.js";
+import { reconnect, startComputers } from "./computer/startup.js";
+import { Attention } from "./notifications/attention.js";
+import { readTag, tappedTag } from "./notifications/content.js";
+import { obstacle, prepareAdvice } from "./platform/browser-check.js";
+import { $, setText } from "./platform/dom.js";
+import { Push } from "./platform/push.js";
+import { canScan } from "./platform/qr-scanner.js";
+import { STORE_NAME, Store } from "./platform/store.js";
+import { RESTART } from "./platform/timeouts.js";
+import { upgrade } from "./platform/upgrade.js";
+import { Screens } from "./screens/screens.js";
 
 /** @import { Introductions } from "./introduction.js" */
 
@@ -22,7 +22,7 @@ const push = new Push(changed);
 const attention = new Attention(push);
 /** @type {Store} */
 let store;
-/** @type {import("./screens.js").App} */
+/** @type {import("./screens/screens.js").App} */
 const app = {
   computers: [],
   get store() {

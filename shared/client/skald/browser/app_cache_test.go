@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// releaseFolder is the form that page/app/store.js removes from its own URL to find the keys.
+// releaseFolder is the form that page/app/platform/store.js removes from its own URL to find the keys.
 var releaseFolder = regexp.MustCompile(`release-[0-9a-f]{24}/`)
 
 func appFiles(t *testing.T) (all map[string][]byte, release string) {
@@ -88,7 +88,7 @@ func TestAppLoadsCodeFromOneRelease(t *testing.T) {
 			t.Errorf("%s loads other code than %s", name, want)
 		}
 	}
-	if !bytes.Contains(all["app/store.js"], []byte(strings.TrimSuffix(releaseFolder.String(), "/"))) {
+	if !bytes.Contains(all["app/platform/store.js"], []byte(strings.TrimSuffix(releaseFolder.String(), "/"))) {
 		t.Error("store.js does not know the release's folder, so phones would lose their keys")
 	}
 }

@@ -1,6 +1,6 @@
 // Code, drawn character by character.
 
-import { foreignText, h } from "../dom.js";
+import { foreignText, h } from "../platform/dom.js";
 
 /** @import { Block } from "./index.js" */
 

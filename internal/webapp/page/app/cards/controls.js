@@ -1,6 +1,6 @@
 // The controls with which each type of card is answered. Class "answer" marks those that send.
 
-import { button, foreignText, h } from "../dom.js";
+import { button, foreignText, h } from "../platform/dom.js";
 import { codeText } from "./code.js";
 
 /** @import { Body, Context, Option, Question } from "./index.js" */

@@ -1,6 +1,6 @@
 // A diff. Signs and underlines say the same as its colours.
 
-import { button, h } from "../dom.js";
+import { button, h } from "../platform/dom.js";
 import { codeText, labelled } from "./code.js";
 
 /** @import { Block, Line } from "./index.js" */

@@ -7,7 +7,7 @@ import { drawDiff, OPS } from "./diff.js";
 import { drawMarkdown } from "./markdown.js";
 import { boolean, integer, list, object, string } from "./shape.js";
 
-/** @import { Request } from "../requests.js" */
+/** @import { Request } from "../record/requests.js" */
 /** @import { Shape } from "./shape.js" */
 
 /**
@@ -124,6 +124,6 @@ export const headingOf = (body) => (hasCommandTitle(body) ? `Run with ${body.too
 /**
  * The title of a tool's call has its command or its path.
  * @param {{tool?: string}} [body]
- * @returns {import("../text.js").Mode}
+ * @returns {import("../text/characters.js").Mode}
  */
 export const titleMode = (body) => (body?.tool && body.tool !== "ask" ? "strict" : "prose");

@@ -1,12 +1,12 @@
 // Draws Markdown as text nodes. It loads nothing, and nothing in it scrolls sideways or is folded.
 
-import { appendMarked, h, linkTo } from "../dom.js";
-import { plain } from "../text.js";
+import { appendMarked, h, linkTo } from "../platform/dom.js";
+import { plain } from "../text/characters.js";
+import { bullet, inlineText, parse } from "../text/markdown-parser.js";
 import { codeText, drawLines, labelled } from "./code.js";
-import { bullet, inlineText, parse } from "./markdown-parser.js";
 
+/** @import { Inline, Item, Part } from "../text/markdown-parser.js" */
 /** @import { Block } from "./index.js" */
-/** @import { Inline, Item, Part } from "./markdown-parser.js" */
 
 /**
  * @typedef {object} Style What differs between a request and a notification.

@@ -1,0 +1,170 @@
+// What the person has noticed. The relay pushes nothing that the page has acknowledged, so a page that
+// is hidden hangs up, and itself announces what it has taken and nobody has touched.
+
+import { isSilenced } from "../record/mute.js";
+import { requestNotice, requestTag, summaryNotice } from "./content.js";
+
+/** @import { Computer, Open } from "../computer/computer.js" */
+/** @import { Push } from "../platform/push.js" */
+/** @import { Entry } from "../record/record.js" */
+/** @import { Notice } from "./content.js" */
+
+// In milliseconds. The first lets the ack of a last answer arrive. What comes within the second after
+// the app has been opened is the backlog, which has rung already.
+const ACK_DELAY = 1500, BACKLOG_TIME = 3000;
+/** A page that is hidden announces at most this many requests at once, and as many notifications. */
+const MAX_ANNOUNCED = 10;
+
+/**
+ * @typedef {object} Item An unread notification or an open request.
+ * @property {string} key
+ * @property {Computer} computer
+ * @property {Entry} [entry]
+ * @property {Open} [open]
+ * @property {number} reminders
+ */
+
+/** @type {(computer: Computer, entry: Entry) => string} */
+export const entryKey = ({ agent }, { n, at }) => `${agent}:${n}:${at}`;
+
+/**
+ * @param {Computer[]} computers
+ * @returns {Item[]}
+ */
+function itemsOf(computers) {
+  const now = Date.now();
+  return computers.flatMap((computer) => [
+    ...computer.state.log.filter((entry) => entry.unread && !isSilenced(computer.state, entry))
+      .map((entry) => ({ key: entryKey(computer, entry), computer, entry, reminders: entry.reminders ?? 0 })),
+    ...computer.open(now).map((open) => ({ key: requestTag(computer.state, open.key), computer, open, reminders: open.reminders })),
+  ]);
+}
+
+/**
+ * @param {Item[]} items
+ * @returns {Notice[]} The most important ones first, because the page may be frozen at any moment.
+ */
+function noticesOf(items) {
+  /** @type {Notice[]} */
+  const requests = [];
+  /** @type {Map<string, {computer: Computer, entries: Entry[]}>} Those that one notification would show. */
+  const groups = new Map();
+  for (const { computer, entry, open } of items) {
+    if (open) requests.push(requestNotice(computer.state, open, Date.now() + computer.timeLeft(open)));
+    if (!entry) continue;
+    const { tag } = summaryNotice(computer.state, [entry]);
+    const group = groups.get(tag) ?? { computer, entries: [] };
+    group.entries.push(entry);
+    groups.set(tag, group);
+  }
+  const notifications = [...groups.values()].map(({ computer, entries }) => summaryNotice(computer.state, entries));
+  notifications.sort((a, b) => Number(a.rank === "urgent") - Number(b.rank === "urgent"));
+  return [...requests.slice(-MAX_ANNOUNCED), ...notifications.slice(-MAX_ANNOUNCED).reverse()];
+}
+
+export class Attention {
+  /** The tag of the notification that has opened the app, or "". */
+  tapped = "";
+  #push;
+  /** @type {Set<string>} Requests and entries that need not be announced. */
+  #known = new Set();
+  /** @type {Map<string, number>} How many reminders of each item have been handled. */
+  #reminders = new Map();
+  /** @type {Set<string>} Requests that are seen, before the record says so. */
+  #seen = new Set();
+  #openedAt = Infinity;
+  #badge = -1;
+
+  /** @param {Push} push */
+  constructor(push) {
+    this.#push = push;
+  }
+
+  /**
+   * The notifications that a record holds at the start have been announced before.
+   * @param {Computer[]} computers
+   */
+  restore(computers) {
+    this.#known = new Set(itemsOf(computers).filter(({ entry }) => entry).map(({ key }) => key));
+  }
+
+  opened() {
+    this.#openedAt = performance.now();
+  }
+
+  /**
+   * The person has opened a request on purpose, so the computer need not ring again.
+   * @param {Computer} computer
+   * @param {string} key
+   */
+  openedRequest(computer, key) {
+    if (!computer.state.openedRequests?.includes(key)) void computer.markOpened(key, false);
+  }
+
+  /**
+   * The person has touched a request's own screen. Nothing else keeps it from being announced.
+   * @param {Computer} computer
+   * @param {string} key
+   */
+  sawRequest(computer, key) {
+    const tag = requestTag(computer.state, key);
+    if (this.#seen.has(tag)) return;
+    this.#seen.add(tag);
+    void computer.markOpened(key, true);
+  }
+
+  /**
+   * The person has touched the inbox, which counts the unread notifications. These need not ring, and stay unread.
+   * @param {Computer[]} computers
+   */
+  touched(computers) {
+    for (const { key } of itemsOf(computers).filter(({ entry }) => entry)) this.#known.add(key);
+  }
+
+  left() {
+    this.tapped = "";
+  }
+
+  /**
+   * The page calls it after each change.
+   * @param {Computer[]} computers
+   */
+  update(computers) {
+    const all = itemsOf(computers);
+    this.#setBadge(all.length);
+    const reminded = all.filter(({ key, reminders }) => reminders > (this.#reminders.get(key) ?? reminders));
+    this.#reminders = new Map(all.map(({ key, reminders }) => [key, reminders]));
+    if (!document.hidden) {
+      const isBacklog = performance.now() - this.#openedAt < BACKLOG_TIME;
+      for (const { key } of all.filter(({ entry }) => entry)) {
+        if (isBacklog) this.#known.add(key);
+      }
+      // A reminder rings also on a page that is visible, because nobody may be looking at it.
+      if (!isBacklog) this.#announce(reminded);
+      return;
+    }
+    /** @type {(item: Item) => boolean} */
+    const isNews = ({ key, open }) => !this.#known.has(key) && !this.#seen.has(key) && !open?.seen;
+    this.#announce(all.filter((item) => isNews(item) || reminded.includes(item)));
+    this.#known = new Set(all.map(({ key }) => key));
+    for (const computer of computers) {
+      const { state, status } = computer;
+      // A pairing and an answer have to get through first.
+      if (!state.admitted || state.held?.length || status === "asleep" || status === "out") continue;
+      if (computer.unconfirmed(ACK_DELAY).length === 0) void computer.sleep();
+      else setTimeout(() => document.hidden && this.update(computers.filter((each) => each.state)), ACK_DELAY);
+    }
+  }
+
+  /** @param {Item[]} items */
+  #announce(items) {
+    for (const notice of noticesOf(items)) void this.#push.announce(notice);
+  }
+
+  /** @param {number} count */
+  #setBadge(count) {
+    // The worker sets the badge too while the page is hidden.
+    if (count !== this.#badge) void navigator.setAppBadge?.(count).catch(() => {});
+    this.#badge = document.hidden ? -1 : count;
+  }
+}

@@ -1,0 +1,234 @@
+// The texts of notifications. Reading a push moves no counter and stores nothing: the mailbox delivers
+// the same message when the app opens.
+
+import { unhex } from "../../bytes.js";
+import { readPayload, readUndated, session } from "../../seal.js";
+import { asNotification } from "../record/alarms.js";
+import { readAnnounced } from "../record/announcements.js";
+import { isSilenced } from "../record/mute.js";
+import { isCopy, readNotes } from "../record/notifications.js";
+import { computerTime, staleWords } from "../record/record.js";
+import { noveltyOf } from "../record/replay.js";
+import { isExpired, readRequests } from "../record/requests.js";
+import { cut, plain, visible } from "../text/characters.js";
+import { withoutMarkers } from "../text/markdown-parser.js";
+
+/** @import { Computer } from "../computer/computer.js" */
+/** @import { Entry, State } from "../record/record.js" */
+
+/**
+ * @typedef {object} Notice
+ * @property {string} title
+ * @property {string} body
+ * @property {string} tag A notification replaces one with the same tag. A tap opens what the tag names.
+ * @property {string} [target] The tag that a tap opens instead.
+ * @property {"routine" | "urgent" | "request"} [rank] tray.js keeps room for the higher ones. The app's own notices have none.
+ * @property {number} [count] How many notifications it stands for, if not one.
+ * @property {string} [id] It is the same in a copy.
+ * @property {string[]} [ends] The tags of the alarms that are over.
+ * @property {boolean} [isReminder] A copy rings again.
+ * @property {boolean} [silent]
+ * @property {boolean} [requireInteraction]
+ * @property {number} [timestamp] This and `expires` are by the phone's clock.
+ * @property {number} [expires]
+ *
+ * @typedef {Omit<Entry, "n">} Shown A notification, in the log or not.
+ */
+
+const MAX_BODY = 500; // code points
+
+/**
+ * The push has the relay's own title and body too. They are not shown, because a relay could then
+ * write what looks like a computer's notification.
+ * @type {Notice}
+ */
+export const GENERIC = { title: "Blindpost", body: "Something is waiting for you. Open the app to see it.", tag: "waiting" };
+
+/** @type {Notice} */
+export const UNPAIRED = { title: "Blindpost", body: "This phone has lost its pairings, and cannot read what your computer has sent. Pair it again.", tag: "unpaired" };
+
+/** @type {(state: State, key: string) => string} */
+export const requestTag = ({ namespace }, key) => `request:${namespace}:${key}`;
+/** @type {(state: State, tag: string) => string} */
+export const entryTag = ({ namespace }, tag) => `entry:${namespace}:${tag}`;
+/** @type {(state: State, source: string) => string} */
+export const sourceTag = ({ namespace }, source) => `source:${namespace}:${source}`;
+/** @type {(state: State, name?: string) => string} A tap on it opens the inbox, which has the alarm's row. */
+const alarmTag = ({ namespace }, name) => `alarm:${namespace}:${name}`;
+/** @type {(state: State, tag: string) => boolean} */
+export const isTagOf = ({ namespace }, tag) => tag.split(":")[1] === namespace;
+
+/** @type {(tag: string) => string} The fragment of the address that a tap opens. */
+export const tappedFragment = (tag) => `#${new URLSearchParams({ tapped: tag })}`;
+/** @type {(fragment: string) => string} */
+export const tappedTag = (fragment) => new URLSearchParams(fragment.slice(1)).get("tapped") ?? "";
+
+/**
+ * @param {string} tag
+ * @param {Computer[]} computers
+ * @returns {{computer: Computer, request?: string, entry?: string, source?: string} | undefined} What a tap opens.
+ */
+export function readTag(tag, computers) {
+  const [kind, , ...name] = tag.split(":");
+  const computer = computers.find(({ state }) => isTagOf(state, tag));
+  if (!computer || !["request", "entry", "source"].includes(kind)) return undefined;
+  return { computer, [kind]: name.join(":") };
+}
+
+/**
+ * @param {State} state
+ * @param {{key: string, title: string, source: string, created: number, replace?: string}} request
+ * @param {number} expires By the phone's clock; Infinity is never.
+ * @param {number} [more] How many other requests it stands for.
+ * @returns {Notice}
+ */
+export function requestNotice(state, { key, title, source, created, replace }, expires, more = 0) {
+  return {
+    title: `${visible(state.name)} asks${more > 0 ? ` (+${more} more)` : ""}`,
+    body: visible([cut(title, MAX_BODY), cut(source, MAX_BODY)].filter(Boolean).join("\n")) || GENERIC.body,
+    tag: requestTag(state, replace ?? key),
+    ...(replace && { target: requestTag(state, key) }),
+    rank: "request",
+    id: replace ?? key,
+    isReminder: true,
+    requireInteraction: true,
+    ...(created > 0 && { timestamp: created + (state.offset ?? 0) }),
+    expires,
+  };
+}
+
+/**
+ * @param {State} state
+ * @param {Shown} entry
+ * @param {{more?: number, mixed?: boolean}} [batch] The other notifications that it stands for.
+ * @returns {Notice}
+ */
+export function entryNotice(state, entry, { more = 0, mixed = false } = {}) {
+  const { title, source = "", priority, tag = "", at, noteId, remind, alarm } = entry;
+  const text = entry.format === "markdown" ? withoutMarkers(entry.text) : entry.text;
+  const isUrgent = priority === "high" || remind !== undefined;
+  // One that can be replaced needs a tag of its own, so that its successor finds it.
+  const isReplaceable = tag.startsWith("replace:") || alarm !== undefined;
+  const folds = !isUrgent && (more > 0 || !isReplaceable);
+  const foldedTag = mixed ? `computer:${state.namespace}` : sourceTag(state, source);
+  const ownTag = alarm ? alarmTag(state, alarm) : entryTag(state, tag);
+  return {
+    title: plain([state.name, folds && mixed ? "" : cut(source, MAX_BODY)].filter(Boolean).join(" · ")),
+    body: plain(cut([title === state.name ? "" : title, text].filter(Boolean).join("\n"), MAX_BODY)),
+    tag: folds ? foldedTag : ownTag,
+    rank: isUrgent ? "urgent" : "routine",
+    count: more + 1,
+    id: noteId ?? (isReplaceable ? "" : tag),
+    isReminder: remind !== undefined,
+    timestamp: at,
+    ...(entry.alarmEnd && { ends: [ownTag] }),
+    ...((priority === "low" || isSilenced(state, entry)) && { silent: true }),
+    ...(priority === "high" && { requireInteraction: true }),
+  };
+}
+
+/**
+ * One notice for several notifications: that of the newest one of the highest priority that is not muted.
+ * @param {State} state
+ * @param {Shown[]} entries At least one, oldest first.
+ * @returns {Notice}
+ */
+export function summaryNotice(state, entries) {
+  const audible = entries.filter((entry) => !isSilenced(state, entry));
+  const all = audible.length > 0 ? audible : entries;
+  /** @type {(entry: Shown) => number} */
+  const weight = ({ priority }) => Number(priority === "high") - Number(priority === "low");
+  const chosen = all.reduce((best, entry) => (weight(entry) >= weight(best) ? entry : best));
+  const notice = entryNotice(state, chosen, { more: all.length - 1, mixed: all.some(({ source }) => source !== chosen.source) });
+  const ends = entries.filter(({ alarmEnd }) => alarmEnd).map(({ alarm }) => alarmTag(state, alarm));
+  return ends.length > 0 ? { ...notice, ends } : notice;
+}
+
+/** @type {(state: State) => Notice} */
+const genericNotice = ({ name }) => ({ ...GENERIC, title: visible(name) });
+/** @type {(state: State) => Notice} */
+const repeatedNotice = (state) => ({ ...genericNotice(state), body: "A message that the app has already received." });
+
+/**
+ * @param {State} state
+ * @param {Record<string, any>} payload A notification, a batch or a preview.
+ * @param {bigint} counter
+ * @param {number} now
+ * @returns {Notice}
+ */
+function notesNotice(state, payload, counter, now) {
+  const all = readNotes(payload, state, counter, Math.min(payload.ts + (state.offset ?? 0), now));
+  if (all.length === 0) return genericNotice(state);
+  const unread = new Set(state.log.filter((entry) => entry.unread && entry.remind !== undefined).map((entry) => entry.noteId));
+  const notes = all.filter((note) => !isCopy(state, note) || unread.has(note.noteId));
+  if (notes.length === 0) return { ...repeatedNotice(state), silent: true };
+  if (payload.kind !== "preview") return summaryNotice(state, notes);
+  const more = Number.isSafeInteger(payload.more) ? Math.max(payload.more, 0) : 0;
+  return entryNotice(state, notes[0], { more, mixed: payload.mixed === true });
+}
+
+/**
+ * @param {State} state
+ * @param {Record<string, any>} payload An inbox_new.
+ * @param {boolean} isRepeated
+ * @param {number} now
+ * @returns {Notice}
+ */
+function announcementNotice(state, payload, isRepeated, now) {
+  const [newest, ...others] = readAnnounced(payload.requests, payload.ts).reverse().sort((a, b) => b.created - a.created);
+  if (!newest) return genericNotice(state);
+  // The page may have stored it without reaching the relay. A relay that repeats an old push gets no text shown.
+  if (isRepeated && !state.announced?.some(({ id }) => id === newest.id)) return repeatedNotice(state);
+  const more = others.length + (Number.isInteger(payload.more) ? payload.more : 0);
+  // Counted from now, the time left can only be too long.
+  return requestNotice(state, { ...newest, key: newest.id }, newest.expires && more === 0 ? now + newest.expires - payload.ts : Infinity, more);
+}
+
+/**
+ * @param {State} state
+ * @param {Record<string, any>} payload Skald's inbox_update.
+ * @param {number} now
+ * @returns {Notice}
+ */
+function listNotice(state, payload, now) {
+  const all = readRequests(payload, state.name);
+  if (all.length === 0) return { ...genericNotice(state), body: "No request is open any more." };
+  const open = all.filter((request) => !isExpired(request, computerTime(state, now)));
+  const newest = open[0] ?? all[0];
+  return requestNotice(state, { ...newest, source: "" }, newest.expires && open.length <= 1 ? now + newest.expires - payload.ts : Infinity, open.length - 1);
+}
+
+/**
+ * @param {any} push The JSON of a push; docs/skald-extension.md specifies it.
+ * @param {State[]} pairings
+ * @param {number} now
+ * @returns {Promise<Notice>}
+ * @throws {Error} If the message is not one that the computer has encrypted.
+ */
+export async function noticeFor(push, pairings, now) {
+  if (pairings.length === 0) return UNPAIRED;
+  if (push.test) return { title: "Blindpost", body: "The test notification has arrived.", tag: "test" };
+  const state = pairings.find(({ namespace }) => namespace === push.ns);
+  if (!state) return GENERIC;
+  if (!push.c) return genericNotice(state);
+
+  const keys = await session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
+  const { counter, framed, isAlarm } = await keys.open(unhex(push.n), Uint8Array.from(atob(push.c), (c) => c.charCodeAt(0)));
+  if (isAlarm) return notesNotice(state, asNotification(await readUndated(framed), state, now), counter, now);
+  let payload;
+  try {
+    payload = await readPayload(framed, now);
+  } catch (error) {
+    const { ts } = /** @type {{ts?: number}} */ (error);
+    if (ts === undefined) throw error;
+    if (counter <= BigInt(state.seen)) return repeatedNotice(state);
+    return entryNotice(state, { title: "A clock is wrong", text: staleWords(ts, now), tag: "clock", at: now });
+  }
+
+  const novelty = noveltyOf(state, counter, payload);
+  if (novelty === "unknown") return genericNotice(state);
+  if (payload.kind === "inbox_new") return announcementNotice(state, payload, novelty === "repeated", now);
+  if (novelty === "repeated") return repeatedNotice(state);
+  if (["notification", "notifications", "preview"].includes(payload.kind)) return notesNotice(state, payload, counter, now);
+  return payload.kind === "inbox_update" ? listNotice(state, payload, now) : genericNotice(state);
+}

@@ -1,0 +1,120 @@
+// Building blocks of the screens. What a computer sends becomes text nodes here, and never markup.
+
+import { plain, runs } from "../text/characters.js";
+
+/** @import { Mode } from "../text/characters.js" */
+/** @typedef {Node | string | false | undefined} Child */
+
+/**
+ * @template {keyof HTMLElementTagNameMap} T
+ * @param {T} tag
+ * @param {Partial<HTMLElementTagNameMap[T]>} properties
+ * @param {Child[]} children
+ * @returns {HTMLElementTagNameMap[T]}
+ */
+export function h(tag, properties, ...children) {
+  const element = Object.assign(document.createElement(tag), properties);
+  element.append(...children.filter((child) => child !== false && child !== undefined));
+  return element;
+}
+
+/**
+ * @template {HTMLElement} [T=HTMLElement]
+ * @param {string} id
+ * @param {new () => T} [type]
+ * @returns {T}
+ */
+export function $(id, type) {
+  const element = document.getElementById(id);
+  if (!(element instanceof (type ?? HTMLElement))) throw new Error(`the page lacks #${id}`);
+  return /** @type {T} */ (element);
+}
+
+/**
+ * @param {Element} parent
+ * @param {string} selector
+ * @returns {HTMLElement}
+ */
+export function part(parent, selector) {
+  const element = parent.querySelector(selector);
+  if (!(element instanceof HTMLElement)) throw new Error(`the page lacks ${selector}`);
+  return element;
+}
+
+/** @type {(label: string, className: string, onclick: () => unknown) => HTMLButtonElement} */
+export const button = (label, className, onclick) => h("button", { type: "button", className, onclick }, label);
+
+/**
+ * A screen reader repeats a text that is set again, so an equal one is left alone.
+ * @param {Element} element
+ * @param {string} words
+ */
+export function setText(element, words) {
+  if (element.textContent !== words) element.textContent = words;
+}
+
+/**
+ * Appends text from a computer, with its suspicious characters marked.
+ * @param {HTMLElement} element
+ * @param {string} text
+ * @param {Mode} [mode]
+ * @returns {HTMLElement} The element.
+ */
+export function appendMarked(element, text, mode) {
+  for (const run of runs(text, mode)) {
+    if (run.kind === "plain") element.append(run.text);
+    else element.append(h(run.kind === "space" ? "span" : "mark", { className: run.kind }, run.text));
+  }
+  return element;
+}
+
+/**
+ * Text from a computer, isolated so that its direction cannot reorder the text around it.
+ * @param {string} text
+ * @param {Mode} [mode] Code is drawn in the order of its characters, in any script.
+ * @returns {HTMLElement}
+ */
+export function foreignText(text, mode) {
+  return appendMarked(mode === "code" ? h("bdo", { dir: "ltr" }) : h("bdi", {}), text, mode);
+}
+
+/** @type {(name: string) => HTMLElement} The style sheet has the drawings. */
+export const icon = (name) => h("span", { className: `icon icon-${name}`, ariaHidden: "true" });
+
+/** @type {(words: string) => HTMLElement} Words for a screen reader alone. */
+export const spoken = (words) => h("span", { className: "spoken" }, words);
+
+/** @type {(url: URL, ...children: Child[]) => HTMLElement} */
+export const linkTo = (url, ...children) => h("a", { href: url.href, target: "_blank", rel: "noopener noreferrer" }, ...children);
+
+/** @returns {number} Where the content begins, below the bar at the top of the screen. */
+export const contentTop = () => $("bar").getBoundingClientRect().bottom;
+
+/** @type {(text: string) => HTMLElement} The text of a plain notification. */
+export const plainText = (text) => h("bdi", {}, plain(text));
+
+/**
+ * Makes the children of an element follow items. A child whose key stays keeps its focus and input.
+ * @template T
+ * @param {HTMLElement} parent
+ * @param {T[]} items
+ * @param {(item: T) => string} keyOf
+ * @param {(item: T) => HTMLElement} make
+ * @param {(child: HTMLElement, item: T) => void} [update] Is called for new and for kept children.
+ */
+export function follow(parent, items, keyOf, make, update) {
+  const wanted = new Map(items.map((item) => [keyOf(item), item])), kept = new Map();
+  for (const child of [...parent.children]) {
+    if (wanted.has(keys.get(child) ?? "")) kept.set(keys.get(child), child);
+    else child.remove();
+  }
+  [...wanted].forEach(([key, item], i) => {
+    const child = kept.get(key) ?? make(item);
+    keys.set(child, key);
+    if (parent.children[i] !== child) parent.insertBefore(child, parent.children[i] ?? null);
+    update?.(child, item);
+  });
+}
+
+/** @type {WeakMap<Element, string>} */
+const keys = new WeakMap();

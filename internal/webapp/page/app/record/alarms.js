@@ -1,0 +1,75 @@
+// Reads an alarm, which the relay has delivered because its computer fell silent. docs/cards.md specifies it.
+// The record lists it until notifications.js finds the notification that ends it, or the person dismisses it.
+
+import { cut } from "../text/characters.js";
+import { MAX_TITLE, afterNotes, isCopy } from "./notifications.js";
+import { asText } from "./requests.js";
+
+/** @import { State } from "./record.js" */
+
+/**
+ * @typedef {object} Alarm One that has rung, and is not over.
+ * @property {string} name
+ * @property {string} noteId Of its notification.
+ * @property {string} title
+ * @property {string} text
+ * @property {string} source
+ * @property {number} heard The time of its last check-in, by the phone's clock.
+ */
+
+/** The relay keeps half as many. The others are of computers that have cancelled them without a word. */
+const MAX_ALARMS = 100;
+
+/** @type {(payload: Record<string, any>) => string} A computer of v0.4.0 has the name only in the title. */
+const nameOf = ({ alarm, title }) => asText(alarm) || asText(title).replace(/^Silent: /, "");
+
+/**
+ * @param {Record<string, any>} payload
+ * @param {State} state
+ * @param {number} now
+ * @returns {Record<string, any>} The notification that shows it, dated when it was due.
+ * @throws {Error} If it is no alarm.
+ */
+export function asNotification(payload, { offset = 0 }, now) {
+  const { kind, id, ts, within_ms: within, title, body, source } = payload;
+  if (kind !== "alarm" || typeof id !== "string" || !Number.isSafeInteger(ts) || !Number.isSafeInteger(within)) {
+    throw new Error("it is no alarm");
+  }
+  const heard = new Date(ts + offset).toLocaleString([], { dateStyle: "medium", timeStyle: "short" });
+  return {
+    kind: "notification",
+    ts: Math.min(ts + within, now - offset),
+    title,
+    body: [asText(body), `Last heard ${heard}.`].filter(Boolean).join("\n"),
+    source,
+    priority: "high",
+    note_id: id,
+    alarm: nameOf(payload),
+  };
+}
+
+/**
+ * @param {Record<string, any>} payload
+ * @param {State} state
+ * @param {number} now
+ * @returns {Partial<State>} The change to the state. It moves no counter, and a copy adds nothing.
+ */
+export function afterAlarm(payload, state, now) {
+  const notification = asNotification(payload, state, now);
+  // The log is in the order of arrival, and its times must not run backwards.
+  const latest = state.log.findLast(({ tag }) => tag)?.at ?? 0;
+  const at = Math.min(Math.max(notification.ts + (state.offset ?? 0), latest), now);
+  const change = afterNotes(notification, state, 0n, at);
+  if (isCopy(state, { noteId: payload.id })) return change;
+  /** @type {Alarm} */
+  const alarm = {
+    name: cut(notification.alarm, MAX_TITLE),
+    noteId: payload.id,
+    title: cut(asText(payload.title), MAX_TITLE),
+    text: cut(asText(payload.body), MAX_TITLE),
+    source: cut(asText(payload.source), MAX_TITLE),
+    heard: Math.min(payload.ts + (state.offset ?? 0), now),
+  };
+  const others = (state.alarms ?? []).filter(({ name }) => name !== alarm.name);
+  return { ...change, alarms: [...others, alarm].slice(-MAX_ALARMS) };
+}

@@ -1,0 +1,71 @@
+// What has been typed or ticked on a card. It is kept in localStorage, which writes at once, so that
+// it survives a page that the phone ends without notice.
+
+import { STORE_NAME } from "../platform/store.js";
+import { keyOf } from "../record/record.js";
+
+/** @import { Computer } from "../computer/computer.js" */
+
+const PREFIX = `${STORE_NAME}:draft:`;
+
+/** @type {(computer: Computer, key: string) => string} */
+const nameOf = ({ agent }, key) => `${PREFIX}${agent}:${key}`;
+
+/** @type {(field: HTMLInputElement | HTMLTextAreaElement) => field is HTMLInputElement} */
+const isBox = (field) => field.type === "checkbox" || field.type === "radio";
+
+/**
+ * @param {string} name
+ * @returns {unknown[]}
+ */
+function read(name) {
+  try {
+    const values = JSON.parse(localStorage.getItem(name) ?? "[]");
+    return Array.isArray(values) ? values : [];
+  } catch {
+    return [];
+  }
+}
+
+/**
+ * Fills the fields from the request's draft, and stores each change.
+ * @param {Computer} computer
+ * @param {string} key Of the request.
+ * @param {HTMLElement} controls
+ */
+export function keepDraft(computer, key, controls) {
+  const name = nameOf(computer, key);
+  const fields = [...controls.querySelectorAll("input"), ...controls.querySelectorAll("textarea")];
+  const values = read(name);
+  fields.forEach((field, i) => {
+    const value = values[i];
+    if (isBox(field)) {
+      field.checked = value === true;
+    } else if (typeof value === "string" && value) {
+      Object.assign(field, { value }).dispatchEvent(new Event("input"));
+    }
+  });
+  // Choosing an option empties the text beside it on "change", which comes after "input".
+  for (const type of ["input", "change"]) {
+    controls.addEventListener(type, () => {
+      try {
+        localStorage.setItem(name, JSON.stringify(fields.map((field) => (isBox(field) ? field.checked : Reflect.get(field, "value")))));
+      } catch { /* without room the draft lives only in its fields */ }
+    });
+  }
+}
+
+/**
+ * Deletes the drafts of requests that have ended, and of computers that are no longer paired. One
+ * stays while its answer is on the way, because a refused answer brings the card back.
+ * @param {Computer[]} computers
+ */
+export function sweepDrafts(computers) {
+  const listed = new Set(computers.flatMap((computer) => {
+    const { requests = [], announced = [] } = computer.state;
+    return [...requests, ...announced].map((request) => nameOf(computer, keyOf(request)));
+  }));
+  for (const name of Object.keys(localStorage)) {
+    if (name.startsWith(PREFIX) && !listed.has(name)) localStorage.removeItem(name);
+  }
+}

@@ -1,0 +1,302 @@
+// The screen of what has happened: notifications, answers with their fates, and requests that have
+// ended without one. With a source, it lists only that source's notifications.
+
+import { BLOCKS, bodyOf } from "../cards/index.js";
+import { drawMarkdownNotification } from "../cards/markdown.js";
+import { entryKey } from "../notifications/attention.js";
+import { $, button, follow, foreignText, h, icon, linkTo, part, plainText, setText } from "../platform/dom.js";
+import { decisionOf, describeAnswer, describeEnd } from "../record/outcomes.js";
+import { fateOf, saidYes } from "../record/record.js";
+import { shownOf } from "../record/retention.js";
+import { visible } from "../text/characters.js";
+import { dayOf, timeOf } from "../text/times.js";
+import { joinNames, Origins } from "./origins.js";
+import { termsElement } from "./requirements.js";
+import { isNotification } from "./source-rows.js";
+import { titleText } from "./titles.js";
+
+/** @import { Block, Body } from "../cards/index.js" */
+/** @import { Computer } from "../computer/computer.js" */
+/** @import { Badge } from "../record/outcomes.js" */
+/** @import { Entry, Missed } from "../record/record.js" */
+/** @import { Route } from "./navigation.js" */
+
+/**
+ * @typedef {object} Item
+ * @property {string} id
+ * @property {number} at
+ * @property {Computer} computer
+ * @property {string} [source]
+ * @property {Entry} [entry]
+ * @property {string} [version] The item is drawn anew when this changes.
+ * @property {() => unknown[]} words What a search looks at.
+ * @property {(names: string[]) => HTMLElement} make It takes the names of its origin.
+ */
+
+const PAGE = 50;
+
+/** @type {WeakMap<object, string>} The words of entries, because a search runs again with each redraw. */
+const searchable = new WeakMap();
+
+/** @param {string} [address] */
+function linkElement(address = "") {
+  const url = URL.canParse(address) ? new URL(address) : undefined;
+  if (!url || !["https:", "http:"].includes(url.protocol)) return undefined;
+  // The host is in its ASCII form, in which another script cannot imitate it.
+  return Object.assign(linkTo(url, `Open ${url.host}`), { className: "link" });
+}
+
+/**
+ * @param {string[]} names
+ * @param {number} at
+ * @param {Badge | false} badge
+ * @param {HTMLElement} [symbol]
+ */
+function metaElement(names, at, badge, symbol) {
+  const origin = joinNames(names);
+  return h("p", { className: "meta" },
+    h("span", {}, ...origin, origin.length > 0 && " · ", h("time", {}, timeOf(at))),
+    badge && h("span", { className: `badge ${badge.tone ?? ""}` }, symbol, badge.label));
+}
+
+/** @type {(names: string[], missed: Missed) => HTMLElement} */
+const missedElement = (names, missed) => h("li", { className: "missed" },
+  metaElement(names, missed.at, describeEnd(missed.why)),
+  h("p", { className: "text" }, missed.text ? foreignText(missed.text) : "A request"),
+  termsElement(missed.terms));
+
+/**
+ * Draws a block that may have lost its end. Its counts of lines, also those of folds, would differ from the card's.
+ * @param {Block} block
+ */
+function drawWithoutCounts(block) {
+  const element = BLOCKS[block.type].draw({ ...block, computed: false });
+  for (const remark of element.querySelectorAll(".remark")) remark.remove();
+  return element;
+}
+
+/**
+ * @param {Entry} entry
+ * @param {Body} body
+ * @param {boolean} isCut
+ * @returns {HTMLElement[]} What the card showed beyond the title that the entry has.
+ */
+function shownParts(entry, { title, blocks = [], questions = [] }, isCut) {
+  const asked = [title === entry.text ? "" : title, ...questions.map(({ text }) => (text === title ? "" : text))];
+  return [
+    ...asked.filter(Boolean).map((text) => h("p", { className: "prose" }, foreignText(text))),
+    ...blocks.map((block) => (isCut ? drawWithoutCounts(block) : BLOCKS[block.type].draw(block))),
+  ];
+}
+
+/**
+ * A card can have thousands of lines, so it is drawn only when it is opened.
+ * @param {Entry} entry
+ * @param {Body} body
+ * @param {boolean} isCut
+ */
+function shownElement(entry, body, isCut) {
+  const hasMore = body.title !== entry.text || Boolean(body.blocks?.length) || (body.questions?.length ?? 0) > 1;
+  if (!hasMore) return undefined;
+  const details = h("details", { className: "shown" }, h("summary", {}, "What was shown"));
+  const caution = isCut && h("p", { className: "caution" }, "The request was longer. The history keeps only its beginning.");
+  details.addEventListener("toggle", () => details.append(h("div", { className: "body" }, caution, ...shownParts(entry, body, isCut))), { once: true });
+  return details;
+}
+
+/** @type {(names: string[], entry: Entry) => HTMLElement} */
+function answerElement(names, entry) {
+  const fate = describeAnswer(entry);
+  const shown = shownOf(entry);
+  const body = shown && bodyOf(shown.request);
+  const decision = decisionOf(entry);
+  const symbol = icon(saidYes(entry) ? "yes" : "no");
+  return h("li", { className: "answered" },
+    metaElement(names, entry.at, fate, decision ? undefined : symbol),
+    h("p", { className: "text" }, ...titleText(entry.text, body)),
+    termsElement(body),
+    entry.answer ? h("p", { className: "reply" }, foreignText(entry.answer)) : undefined,
+    decision ? h("p", { className: "note" }, h("b", { className: "decision" }, decision), ` ${fate.note}`) : undefined,
+    shown && body && shownElement(entry, body, shown.cut));
+}
+
+/**
+ * @param {Computer} computer
+ * @param {Entry} entry
+ * @param {string[]} names
+ */
+function notificationElement(computer, entry, names) {
+  const { title, text, rest, priority, format } = entry;
+  const draw = format === "markdown" ? drawMarkdownNotification : plainText;
+  const body = h("div", { className: "text", tabIndex: -1 }, draw(rest ? `${text}…` : text));
+  const all = button("Show all", "quiet all", () => {
+    body.replaceChildren(draw(text + rest));
+    body.focus({ preventScroll: true });
+    all.remove();
+  });
+  return h("li", { className: priority === "low" ? "notification low" : "notification" },
+    metaElement(names, entry.at, priority === "high" && { label: "High priority", tone: "bad" }),
+    title && title !== computer.state.name ? h("p", { className: "title" }, plainText(title)) : undefined,
+    body, Boolean(rest) && all, linkElement(entry.url));
+}
+
+/**
+ * @param {Computer} computer
+ * @param {Entry} entry
+ * @returns {Item}
+ */
+function entryItem(computer, entry) {
+  const item = { id: entryKey(computer, entry), at: entry.at, computer, source: entry.source, entry };
+  const { name } = computer.state;
+  if (isNotification(entry)) {
+    return { ...item, words: () => [name, entry.source, entry.title, entry.text + (entry.rest ?? ""), entry.url], make: (names) => notificationElement(computer, entry, names) };
+  }
+  const words = () => {
+    const shown = shownOf(entry);
+    const { source, blocks = [] } = shown ? bodyOf(shown.request) : {};
+    return [name, source, entry.text, entry.answer, entry.verdict, describeAnswer(entry).label, ...blocks.map(({ text }) => text)];
+  };
+  return { ...item, version: `${fateOf(entry)} ${entry.outcome}`, words, make: (names) => answerElement(names, entry) };
+}
+
+/**
+ * @param {Computer} computer
+ * @param {string} [source]
+ * @returns {Item[]}
+ */
+function itemsOf(computer, source) {
+  const { log, missed = [], name } = computer.state;
+  if (source !== undefined) {
+    return log.filter((entry) => isNotification(entry) && (entry.source ?? "") === source).map((entry) => entryItem(computer, entry));
+  }
+  return [
+    ...log.map((entry) => entryItem(computer, entry)),
+    ...missed.map((each) => ({
+      id: `${computer.agent}:${each.key}`,
+      at: each.at,
+      computer,
+      source: each.source,
+      version: each.why,
+      words: () => [name, each.source, each.text, describeEnd(each.why).label],
+      make: (/** @type {string[]} */ names) => missedElement(names, each),
+    })),
+  ];
+}
+
+/**
+ * @param {Item[]} items
+ * @param {string} query
+ */
+function matching(items, query) {
+  const terms = query.toLowerCase().split(/\s+/).filter(Boolean);
+  if (terms.length === 0) return items;
+  return items.filter((item) => {
+    const words = searchable.get(item.entry ?? item) ?? item.words().join("\n").toLowerCase();
+    searchable.set(item.entry ?? item, words);
+    return terms.every((term) => words.includes(term));
+  });
+}
+
+/** One visit to the screen. */
+export class HistoryScreen {
+  #route;
+  #limit = PAGE;
+  /** @type {Item[]} All that match the search, also those that are not drawn yet. */
+  #found = [];
+  /** @type {Map<string, HTMLElement>} By the item's id. */
+  #drawn = new Map();
+  /** @type {Set<string>} Items that were unread during this visit. They keep their mark until it ends. */
+  #fresh = new Set();
+  /** @type {Set<string>} Items that this visit has marked as read. The record may not say so yet. */
+  #marked = new Set();
+  #hasRevealed = false;
+
+  /** @param {Route} route */
+  constructor(route) {
+    this.#route = route;
+    $("search", HTMLInputElement).value = "";
+    $("activity").replaceChildren();
+  }
+
+  showOlder() {
+    this.#limit += PAGE;
+  }
+
+  /** @param {Computer[]} computers With a source, only its computer. */
+  draw(computers) {
+    const { agent, source, entry: tag, item } = this.#route;
+    const all = computers.flatMap((computer) => itemsOf(computer, source)).reverse().sort((a, b) => b.at - a.at);
+    for (const { id, entry } of all) if (entry?.unread) this.#fresh.add(id);
+    this.#found = matching(all, $("search", HTMLInputElement).value);
+    const target = this.#found.findIndex(({ id, computer, entry }) => (tag ? computer.agent === agent && entry?.tag === tag : id === item));
+    this.#limit = Math.max(this.#limit, target + 1);
+    const shown = this.#found.slice(0, this.#limit);
+    const origins = new Origins(computers, shown);
+    this.#drawList(shown, (each) => (source === undefined ? origins.namesOf(each.computer, each.source) : []));
+
+    $("tools").hidden = all.length === 0;
+    $("clear").hidden = source !== undefined;
+    setText($("no-match"), all.length === 0 ? "The history is empty." : "Nothing in the history matches.");
+    $("no-match").hidden = this.#found.length > 0;
+    $("older").hidden = this.#found.length <= this.#limit;
+    $("muting").hidden = source === undefined;
+    if (source !== undefined) this.#drawMute(computers[0], source);
+    if (target >= 0 && !this.#hasRevealed && !document.hidden) this.#reveal(this.#found[target]);
+  }
+
+  /**
+   * The person is looking at the list. That covers all routine notifications of a source, as in a
+   * messenger. An urgent one, and any in the whole history, has to have been on the screen.
+   */
+  markRead() {
+    const isSource = this.#route.source !== undefined && !$("search", HTMLInputElement).value;
+    this.#mark(this.#found.filter(({ id, entry }) => {
+      if (!entry?.unread) return false;
+      if (isSource && entry.priority !== "high") return true;
+      const box = this.#drawn.get(id)?.getBoundingClientRect();
+      return box !== undefined && box.bottom > 0 && box.top < innerHeight - Math.min(box.height / 2, 60);
+    }));
+  }
+
+  /** @param {Item[]} items */
+  #mark(items) {
+    const unmarked = items.filter(({ id }) => !this.#marked.has(id));
+    for (const { id } of unmarked) this.#marked.add(id);
+    for (const [computer, own] of Map.groupBy(unmarked, (item) => item.computer)) void computer.markRead(own.flatMap(({ entry }) => entry ?? []));
+  }
+
+  /** @param {Item} item The notification that was tapped. */
+  #reveal(item) {
+    this.#hasRevealed = true;
+    this.#drawn.get(item.id)?.scrollIntoView({ block: "nearest" });
+    if (item.entry?.unread) this.#mark([item]);
+  }
+
+  /**
+   * @param {Item[]} items
+   * @param {(item: Item) => string[]} namesOf
+   */
+  #drawList(items, namesOf) {
+    this.#drawn.clear();
+    follow($("activity"), [...Map.groupBy(items, ({ at }) => dayOf(at))], ([day]) => day,
+      ([day]) => h("section", {}, h("h2", { className: "origin" }, day), h("ul", { className: "card list" })),
+      (section, [, ofDay]) => follow(part(section, "ul"), ofDay, (item) => [item.id, item.version, ...namesOf(item)].join(" "), (item) => item.make(namesOf(item)),
+        (element, { id }) => {
+          element.classList.toggle("new", this.#fresh.has(id));
+          this.#drawn.set(id, element);
+        }));
+  }
+
+  /**
+   * @param {Computer} computer
+   * @param {string} source
+   */
+  #drawMute(computer, source) {
+    const isMuted = computer.isMuted(source);
+    setText($("muting-origin"), visible([computer.state.name, source].filter(Boolean).join(" · ")));
+    setText($("muting-note"), isMuted ? "Only requests and high priority ring." : "");
+    $("mute").ariaPressed = String(isMuted);
+    setText($("mute-label"), isMuted ? "Muted" : "Mute");
+    $("mute").onclick = () => computer.setMuted(source, !isMuted);
+  }
+}

@@ -1,0 +1,175 @@
+// The inbox: the open requests as rows, and what needs attention. It has no button that answers.
+
+/// <reference lib="es2024.collection" />
+
+import { bodyOf, CARDS } from "../cards/index.js";
+import { $, button, follow, foreignText, h, icon, part, setText, spoken } from "../platform/dom.js";
+import { awaitsDigits, describeAnswer, hasNewEnding } from "../record/outcomes.js";
+import { fateOf } from "../record/record.js";
+import { excerpt } from "../text/characters.js";
+import { countdown, SOON } from "../text/times.js";
+import { joinNames } from "./origins.js";
+import { termsElement } from "./requirements.js";
+import { titleOf } from "./titles.js";
+
+/** @import { Computer, Open } from "../computer/computer.js" */
+/** @import { Entry } from "../record/record.js" */
+/** @import { Origins } from "./origins.js" */
+
+/** @typedef {{computer: Computer, open: Open}} Waiting An open request. */
+/** @typedef {{computer: Computer, origin: string, entry: Entry}} Answered An answer, with the name that its row gives the computer. */
+
+/** In milliseconds: how long a computer waits for the confirmation of a passkey. */
+const ENROLMENT_TIME = 600000;
+
+/** @type {(item: Waiting) => string} */
+const groupOf = ({ computer, open }) => `${computer.agent} ${open.source}`;
+
+/**
+ * @param {Computer[]} computers
+ * @returns {Waiting[]} In the order of the inbox: by source, and the newest first.
+ */
+export function waitingOn(computers) {
+  const now = Date.now();
+  const all = computers.flatMap((computer) => computer.open(now).map((open) => ({ computer, open })));
+  all.sort((a, b) => b.open.created - a.open.created);
+  return [...Map.groupBy(all, groupOf).values()].flat();
+}
+
+/** @type {(digits: string) => HTMLElement} */
+export const digitsElement = (digits) => h("p", { className: "digits" }, ...digits.split(" ").flatMap((group) => [h("span", {}, group), " "]));
+
+/**
+ * @param {Computer} computer
+ * @param {(computer: Computer) => void} unpair
+ */
+function pairingElement(computer, unpair) {
+  const name = foreignText(computer.state.name);
+  if (computer.status === "out") {
+    return h("section", { className: "card ended" },
+      h("h2", {}, "The pairing with ", name, " has ended"),
+      h("p", {}, "The computer has removed this phone, or the relay has forgotten the computer. Remove it here, and pair again."),
+      button("Remove…", "", () => unpair(computer)));
+  }
+  if (computer.state.introduced) {
+    return h("section", { className: "card pending" },
+      h("h2", {}, "Pairing with ", name),
+      h("p", { className: "note" }, "Waiting for the computer…"),
+      button("Cancel pairing…", "", () => unpair(computer)));
+  }
+  return h("section", { className: "card pending" },
+    h("h2", {}, "Compare the digits"),
+    h("p", {}, "If ", h("b", {}, name), " shows the same digits, say yes there."),
+    digitsElement(computer.digits),
+    h("p", { className: "note" }, "Waiting for the computer…"),
+    button("Cancel pairing…", "", () => unpair(computer)));
+}
+
+/**
+ * @param {Waiting} item
+ * @param {(computer: Computer, key: string) => void} show
+ */
+function requestRow(item, show) {
+  const { request } = item.open;
+  // A screen reader would read the row again with each second of the countdown.
+  const clock = h("span", { className: "clock", ariaHidden: "true" });
+  const body = request && bodyOf(request);
+  const kind = body ? CARDS[body.type].name : "Not loaded yet";
+  const note = h("span", { className: "note" }, body?.type !== "approval" && h("span", { className: "type" }, kind), termsElement(body), clock);
+  return h("li", {}, h("button", { type: "button", className: "entry waiting", onclick: () => show(item.computer, item.open.key) },
+    h("span", { className: "dot" }, spoken("New: ")), h("span", { className: "lines" }, titleOf(item.open), note), icon("forward")));
+}
+
+/**
+ * @param {HTMLElement} row
+ * @param {Waiting} item
+ */
+function updateRow(row, { computer, open }) {
+  const left = computer.timeLeft(open);
+  const clock = part(row, ".clock");
+  setText(clock, countdown(left));
+  clock.classList.toggle("soon", left < SOON);
+  row.classList.toggle("seen", open.seen);
+}
+
+/**
+ * @param {string} className
+ * @param {string} origin The name of the computer, or "".
+ * @param {(HTMLElement | string)[]} words
+ * @param {HTMLElement} [action]
+ */
+const banner = (className, origin, words, action) => h("div", { className: `banner ${className}` },
+  h("p", {}, Boolean(origin) && h("b", {}, foreignText(origin), ": "), ...words), action);
+
+/** @type {(entry: Entry) => (HTMLElement | string)[]} */
+const quoted = ({ text }) => ["“", foreignText(excerpt(text)), "”"];
+
+/** @type {(answer: Answered) => HTMLElement} */
+const unsentElement = ({ origin, entry }) =>
+  banner("unsent", origin, ["Your answer to ", ...quoted(entry), " has not been sent yet. Keep the app open until it is."]);
+
+/** @type {(answer: Answered) => boolean} Whether it waits for another phone, or for a confirmation at the computer. */
+function isUndecided({ computer, entry }) {
+  if (awaitsDigits(entry)) return Date.now() - entry.at < ENROLMENT_TIME;
+  return fateOf(entry) === "waiting" && entry === computer.waitingYes(entry.request ?? "");
+}
+
+/**
+ * @param {Answered} answer
+ * @param {(computer: Computer, key: string) => void} show
+ */
+function undecidedElement({ computer, origin, entry }, show) {
+  const words = entry.digits ? ["Compare the digits of the new passkey."] : ["You said yes to ", ...quoted(entry), ". It waits for another phone."];
+  return banner("undecided", origin, words, button("Show", "quiet", () => show(computer, entry.request ?? "")));
+}
+
+/** @type {(answer: Answered) => HTMLElement} */
+function endingElement({ computer, origin, entry }) {
+  const { label, tone, note = "Enough phones have said yes." } = describeAnswer(entry);
+  const words = [h("b", {}, label), ": ", ...quoted(entry), `. ${note}`];
+  return banner(`ending ${tone}`, origin, words, button("Dismiss", "quiet", () => computer.dismissEnding(entry)));
+}
+
+/**
+ * @param {Waiting[]} waiting
+ * @param {Origins} origins
+ * @param {(computer: Computer, key: string) => void} show
+ */
+function drawRequests(waiting, origins, show) {
+  const groups = [...Map.groupBy(waiting, groupOf)].map(([key, items]) => ({ key, items, names: origins.namesOf(items[0].computer, items[0].open.source) }));
+  follow($("requests"), groups, ({ key, names }) => [key, ...names].join(" "),
+    ({ names }) => h("section", {}, names.some(Boolean) && h("h3", { className: "origin" }, ...joinNames(names)), h("ul", { className: "rows" })),
+    (section, { items }) => follow(part(section, "ul"), items,
+      ({ open }) => [open.key, Boolean(open.request), excerpt(open.title)].join(" "), (item) => requestRow(item, show), updateRow));
+  $("waiting").hidden = waiting.length === 0;
+}
+
+/** @type {(computer: Computer) => boolean} Whether it has a red row. */
+const isAlarming = ({ state }) => Boolean(state.alarms?.length) || state.log.some(({ unread, priority }) => unread && priority === "high");
+
+/**
+ * @param {Computer[]} computers
+ * @param {Waiting[]} waiting
+ * @param {Origins} origins
+ * @param {{showRequest: (computer: Computer, key: string) => void, unpair: (computer: Computer) => void}} actions
+ */
+export function drawHome(computers, waiting, origins, { showRequest, unpair }) {
+  drawRequests(waiting, origins, showRequest);
+  /** @type {(computer: Computer) => string} */
+  const originOf = (computer) => origins.namesOf(computer)[0];
+  /** @type {(answer: Answered) => string} */
+  const keyOf = ({ origin, entry }) => [entry.ref, entry.outcome, origin].join(" ");
+  const answers = computers.flatMap((computer) => computer.state.log.filter(({ ref }) => ref).map((entry) => ({ computer, entry, origin: originOf(computer) })));
+  follow($("unsent"), answers.filter(({ computer, entry }) => computer.status !== "out" && fateOf(entry) === "sending"), keyOf, unsentElement);
+  const undecided = answers.filter(isUndecided);
+  follow($("undecided"), undecided, keyOf, (answer) => undecidedElement(answer, showRequest));
+  follow($("endings"), answers.filter(({ computer, entry }) => hasNewEnding(computer.state.log, entry)), keyOf, endingElement);
+
+  const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out");
+  follow($("pairings"), unusable, ({ agent, status }) => agent + (status === "out"), (computer) => pairingElement(computer, unpair));
+  follow($("losses"), computers.filter(({ lost }) => lost > 0), (computer) => computer.agent + originOf(computer) + computer.lossWords,
+    (computer) => banner("loss", originOf(computer), [computer.lossWords], button("Dismiss", "quiet", () => computer.dismissLosses())));
+  const needsAttention = waiting.length + undecided.length + unusable.length > 0 || computers.some(isAlarming);
+  $("idle").hidden = needsAttention || !computers.every((computer) => computer.isUpToDate);
+  $("idle").classList.toggle("first-use", computers.every(({ state }) => state.log.length === 0));
+}

@@ -1,0 +1,134 @@
+// The screens that add and remove a computer.
+
+import { Computer } from "../computer/computer.js";
+import { DEMO_NAME, demoCode } from "../computer/demo.js";
+import { readInvitation, uniqueName } from "../computer/pairing-link.js";
+import { advise } from "../platform/browser-check.js";
+import { copiedLink, copyLink } from "../platform/clipboard.js";
+import { mustInstall } from "../platform/device.js";
+import { $, foreignText, setText } from "../platform/dom.js";
+import { scan } from "../platform/qr-scanner.js";
+import { visible } from "../text/characters.js";
+import { HOME } from "./navigation.js";
+
+/** @import { Invitation } from "../computer/pairing-link.js" */
+/** @import { App, Screens } from "./screens.js" */
+
+export class PairingScreens {
+  #app;
+  #screens;
+  /** @type {Invitation | undefined} It is spent only by a tap on Pair. */
+  #invitation;
+  /** The link that an iPhone has to carry from the browser to the installed app. */
+  #link = "";
+
+  /**
+   * @param {App} app
+   * @param {Screens} screens
+   */
+  constructor(app, screens) {
+    this.#app = app;
+    this.#screens = screens;
+  }
+
+  get #states() {
+    return this.#app.computers.map(({ state }) => state);
+  }
+
+  listen() {
+    const screens = this.#screens;
+    screens.onClick("pair-demo", () => this.#pairWithDemo());
+    screens.onClick("from-clipboard", async () => this.offer(await copiedLink()));
+    screens.onClick("scan", () => this.#scan());
+    screens.onClick("unpair-no", () => $("unpair", HTMLDialogElement).close());
+    screens.onClick("copy", async () => {
+      const copied = await copyLink(this.#link);
+      setText($("copy"), copied ? "Copied" : "Copying has failed: try again, or copy the link from the computer");
+    });
+    $("confirm").onsubmit = screens.handler(() => this.#pair());
+    $("paste").onsubmit = screens.handler(async () => {
+      await this.offer($("link", HTMLTextAreaElement).value);
+      $("link", HTMLTextAreaElement).value = "";
+    });
+  }
+
+  draw() {
+    const { computers, isDemo } = this.#app;
+    $("demo").hidden = !isDemo || computers.some(({ state }) => state.demo);
+    $("demo-gone").hidden = !computers.some(({ state, status }) => state.demo && status === "alone");
+    $("copy-step").hidden = !this.#link;
+  }
+
+  /** @param {string} input A pairing link or code. */
+  async offer(input) {
+    const invitation = await readInvitation(input, this.#app.relay, this.#states);
+    this.#invitation = invitation;
+    if (mustInstall()) {
+      this.#link = input;
+      this.#screens.go({ view: "install" });
+      return;
+    }
+    $("name", HTMLInputElement).value = this.#unique(visible(invitation.name));
+    setText($("its-relay"), new URL(invitation.relay).host);
+    advise(input);
+    this.#screens.go({ view: "confirm" });
+  }
+
+  /** @param {Computer} computer */
+  unpair(computer) {
+    const dialog = $("unpair", HTMLDialogElement);
+    $("unpair-name").replaceChildren(foreignText(computer.state.name));
+    this.#screens.onClick("unpair-yes", async () => {
+      dialog.close();
+      const isUnpaired = await computer.unpair();
+      if (isUnpaired && this.#app.computers.length === 0) this.#screens.go(HOME);
+    });
+    dialog.showModal();
+  }
+
+  /** @param {string} name */
+  #unique(name) {
+    return uniqueName(name, this.#states.map((state) => state.name));
+  }
+
+  async #scan() {
+    const screens = this.#screens;
+    screens.go({ view: "scanning" });
+    let found;
+    try {
+      found = await scan($("camera", HTMLVideoElement), () => screens.view === "scanning" && !document.hidden);
+    } finally {
+      if (screens.view === "scanning") screens.go({ view: "add" });
+    }
+    if (found) await this.offer(found);
+  }
+
+  async #pairWithDemo() {
+    const start = $("pair-demo", HTMLButtonElement);
+    start.disabled = true;
+    try {
+      this.#invitation = await readInvitation(await demoCode(this.#app.relay), this.#app.relay, this.#states);
+      $("name", HTMLInputElement).value = DEMO_NAME;
+      await this.#pair(true);
+    } finally {
+      start.disabled = false;
+    }
+  }
+
+  /** @param {boolean} [demo] */
+  async #pair(demo = false) {
+    const invitation = this.#invitation;
+    if (!invitation) return;
+    const app = this.#app;
+    const computer = new Computer(invitation, app.store, app.push, app.screen);
+    const form = $("pairing", HTMLFieldSetElement);
+    form.disabled = true;
+    const isPaired = await computer.pair(invitation, this.#unique($("name", HTMLInputElement).value), demo);
+    form.disabled = false;
+    if (!isPaired) return;
+    this.#invitation = undefined;
+    app.computers.push(computer);
+    void navigator.storage?.persist?.().catch(() => {}); // or the browser may evict the keys
+    this.#screens.go(HOME);
+  }
+}

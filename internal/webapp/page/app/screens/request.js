@@ -1,0 +1,156 @@
+// The screen of one request: its card while it is open, and afterwards what has become of it, with
+// the next request on offer. No other card ever takes its place without a tap.
+
+import { bodyOf } from "../cards/index.js";
+import { identityOf } from "../computer/computer.js";
+import { $, follow, foreignText, h, icon, setText } from "../platform/dom.js";
+import { awaitsDigits, decisionOf, describeAnswer, describeEnd, describeLateNo } from "../record/outcomes.js";
+import { answeredKeys, fateOf, saidYes } from "../record/record.js";
+import { excerpt } from "../text/characters.js";
+import { digitsElement } from "./inbox.js";
+import { joinNames, Origins } from "./origins.js";
+import { Card, SETTLE_TIME } from "./request-card.js";
+import { termsElement } from "./requirements.js";
+import { titleOf } from "./titles.js";
+
+/** @import { Computer, Open } from "../computer/computer.js" */
+/** @import { Badge } from "../record/outcomes.js" */
+/** @import { Waiting } from "./inbox.js" */
+
+/** @typedef {Badge & {title?: string, symbol: string, digits?: string}} Outcome */
+
+/**
+ * @param {Computer} computer
+ * @param {Open} open
+ * @returns {string} Why a request has no card.
+ */
+function obstacle({ status }, { progress = 0, damaged }) {
+  if (status === "alone") return "The computer is offline, so the request cannot be loaded. It may no longer be waiting.";
+  if (status !== "online") return "It will be loaded when the app is connected.";
+  return damaged ? "The request has arrived damaged. Loading it again…" : `Loading the request… ${Math.floor(progress * 100)}%`;
+}
+
+/** @type {(computer: Computer, key: string) => import("../record/record.js").Entry | undefined} */
+const answerTo = (computer, key) => computer.state.log.findLast((entry) => answeredKeys(entry).includes(key));
+
+/**
+ * @param {Computer} computer
+ * @param {string} key
+ * @param {Open} [open]
+ * @returns {Outcome} What the screen says while it has no card.
+ */
+function outcomeOf(computer, key, open) {
+  if (open) return { label: "Not loaded yet", title: open.title, note: obstacle(computer, open), symbol: "clock" };
+  const answer = answerTo(computer, key);
+  if (answer) {
+    const fate = describeLateNo(computer.state.log.filter((entry) => entry.request === key)) ?? describeAnswer(answer);
+    const note = [decisionOf(answer), fate.note].join(" ").trim();
+    const said = saidYes(answer) ? "yes" : "no";
+    const digits = awaitsDigits(answer) ? answer.digits : undefined;
+    const symbol = fateOf(answer) === "waiting" || digits ? "clock" : said;
+    return { ...fate, title: answer.digits ? "" : answer.text, note, digits, symbol: fate.tone === "warn" ? "warning" : symbol };
+  }
+  const gone = "This request is no longer open.";
+  const missed = computer.state.missed?.find((other) => other.key === key);
+  if (missed) return { ...describeEnd(missed.why), title: missed.text, note: gone, symbol: "clock" };
+  if (computer.isUpToDate || computer.status === "out") return { label: "Ended", note: gone, symbol: "clock" };
+  return { label: "Looking for the request…", symbol: "clock" };
+}
+
+export class RequestScreen {
+  /** @type {Card | undefined} */
+  card;
+  /** @type {Waiting | undefined} The request that is on offer. */
+  next;
+  /** What the screen shows, so that a change can be told from a redraw. */
+  #showing = "";
+  #shownAt = 0;
+  #redraw;
+
+  /** @param {() => void} redraw */
+  constructor(redraw) {
+    this.#redraw = redraw;
+  }
+
+  /**
+   * @param {number} [touchedAt] The time of the event, which can be long ago if a large card has just been drawn.
+   * @returns {boolean} Whether a touch can have been meant for what the screen shows.
+   */
+  isSettled(touchedAt = performance.now()) {
+    return touchedAt - this.#shownAt >= SETTLE_TIME;
+  }
+
+  /** Removes the card, so that its buttons exist on no other screen. */
+  close() {
+    this.#showing = "";
+    this.card?.close();
+    this.card = undefined;
+    $("card").replaceChildren();
+  }
+
+  /**
+   * @param {Computer} computer
+   * @param {string} key
+   * @param {Waiting[]} waiting All open requests.
+   * @param {Computer[]} computers
+   */
+  draw(computer, key, waiting, computers) {
+    const own = waiting.find((item) => item.computer === computer && item.open.key === key);
+    const request = own?.open.request;
+    const showing = [computer.agent, key, request ? identityOf(request) : Boolean(own)].join(" ");
+    const isNew = showing !== this.#showing;
+    if (isNew) {
+      this.#showing = showing;
+      this.#shownAt = performance.now();
+      this.card?.close();
+      this.card = request && new Card(computer, request);
+      $("card").replaceChildren(this.card?.element ?? "");
+      setTimeout(this.#redraw, SETTLE_TIME + 20);
+    }
+    $("card").hidden = !request;
+    $("outcome").hidden = Boolean(request);
+
+    // An open request that has an answer is one whose answer did not count.
+    const lost = own && answerTo(computer, key);
+    const fate = lost && describeAnswer(lost);
+    setText($("returned"), fate ? `${fate.label}. ${fate.note}` : "");
+    if (!request) {
+      follow($("outcome-origin"), [computer.state.name], String, foreignText);
+      this.#drawOutcome(outcomeOf(computer, key, own?.open));
+      this.#drawNext(own ? [] : waiting, computers);
+    }
+    $("reject-instead").hidden = !computer.waitingYes(key);
+    if (!isNew) return;
+    scrollTo(0, 0);
+    (this.card?.element.querySelector("h2") ?? $("outcome-label")).focus({ preventScroll: true });
+  }
+
+  /** @param {Outcome} outcome */
+  #drawOutcome({ label, title = "", note = "", tone, symbol, digits }) {
+    $("outcome").dataset.tone = tone ?? "";
+    follow($("outcome-symbol"), [symbol], String, icon);
+    setText($("outcome-label"), label);
+    follow($("outcome-title"), [title], String, (text) => foreignText(excerpt(text)));
+    follow($("outcome-digits"), digits ? [digits] : [], String, digitsElement);
+    $("outcome-digits").hidden = !digits;
+    setText($("outcome-note"), note);
+  }
+
+  /**
+   * @param {Waiting[]} others
+   * @param {Computer[]} computers
+   */
+  #drawNext(others, computers) {
+    const origins = new Origins(computers, others.map(({ computer, open }) => ({ computer, source: open.source })));
+    /** @type {(item: Waiting) => string[]} */
+    const namesOf = ({ computer, open }) => origins.namesOf(computer, open.source);
+    this.next = others[0];
+    $("up-next").hidden = !this.next;
+    follow($("next-request"), others.slice(0, 1), (item) => [item.computer.agent, item.open.key, Boolean(item.open.request), ...namesOf(item)].join(" "),
+      (item) => h("div", {}, h("p", { className: "note" }, ...joinNames(namesOf(item))), titleOf(item.open), termsElement(item.open.request && bodyOf(item.open.request))));
+    setText($("next-heading"), others.length > 1 ? `Next of ${others.length}` : "Next");
+    $("done").classList.toggle("primary", !this.next);
+    // These buttons appear where Approve has just been.
+    for (const id of ["next", "done", "reject-instead"]) $(id).ariaDisabled = String(!this.isSettled());
+  }
+}

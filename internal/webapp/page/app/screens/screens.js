@@ -1,0 +1,381 @@
+// Draws the screen that is open, with the bar above it, and handles what the person does there.
+
+import { reconnect, unreachableWords } from "../computer/startup.js";
+import { entryKey } from "../notifications/attention.js";
+import { readTag } from "../notifications/content.js";
+import { mustInstall } from "../platform/device.js";
+import { $, setText } from "../platform/dom.js";
+import { announcedKey } from "../record/requests.js";
+import { excerpt, visible } from "../text/characters.js";
+import { drawAlarms } from "./alarm-rows.js";
+import { sweepDrafts } from "./drafts.js";
+import { HistoryScreen } from "./history.js";
+import { drawHome, waitingOn } from "./inbox.js";
+import { HOME, Navigation } from "./navigation.js";
+import { Origins } from "./origins.js";
+import { PairingScreens } from "./pairing.js";
+import { RequestScreen } from "./request.js";
+import { drawSettings, listenInSettings } from "./settings.js";
+import { drawSources, listSources } from "./source-rows.js";
+import { guardAnswers } from "./tap-guard.js";
+
+/** @import { Computer, Screen } from "../computer/computer.js" */
+/** @import { Attention } from "../notifications/attention.js" */
+/** @import { Push } from "../platform/push.js" */
+/** @import { Store } from "../platform/store.js" */
+/** @import { Rung } from "./alarm-rows.js" */
+/** @import { Waiting } from "./inbox.js" */
+/** @import { Route } from "./navigation.js" */
+/** @import { Source } from "./source-rows.js" */
+
+/**
+ * @typedef {object} App What the screens show.
+ * @property {Computer[]} computers
+ * @property {Store} store
+ * @property {Push} push
+ * @property {Attention} attention
+ * @property {string} relay
+ * @property {boolean} isDemo
+ * @property {Screen} screen
+ */
+
+/** In milliseconds. A request that comes this soon after the computers' lists still belongs to the start. */
+const START_GRACE = 3000;
+
+/** @type {Record<string, string>} */
+const TITLES = { history: "History", settings: "Settings", request: "Request" };
+
+export class Screens {
+  #app;
+  #navigation = new Navigation((from) => this.#moved(from));
+  #request = new RequestScreen(() => this.draw());
+  /** @type {HistoryScreen | undefined} */
+  #history;
+  /** @type {"starting" | "running" | "elsewhere"} */
+  #phase = "starting";
+  #warning = "";
+  #showsAllSources = false;
+  /** Where the person was in the inbox. */
+  #homePlace = { scroll: 0, focus: /** @type {Element | null} */ (null) };
+  /** Until when a single open request opens by itself. It is Infinity until the computers have said what is open. */
+  #opensSingleUntil = 0;
+
+  /** @param {App} app */
+  constructor(app) {
+    this.#app = app;
+    this.pairing = new PairingScreens(app, this);
+  }
+
+  /** @returns {Route["view"] | "starting" | "elsewhere"} */
+  get view() {
+    if (this.#phase !== "running") return this.#phase;
+    const { view, agent } = this.#navigation.route;
+    const isHome = view === "home" || (agent !== undefined && !this.#computer);
+    const needsPairing = view === "add" || (isHome && this.#app.computers.length === 0);
+    if (needsPairing) return mustInstall() ? "install" : "add";
+    return isHome ? "home" : view;
+  }
+
+  /** Whether no request is on the screen, and nothing is being typed, paired or sent. */
+  get canReload() {
+    const isSearching = this.view === "history" && $("search", HTMLInputElement).value !== "";
+    const isBusy = this.#app.computers.some(({ state, isSending }) => !state.admitted || state.introduction?.tokens || isSending);
+    if (isSearching || isBusy || document.querySelector("dialog[open]")) return false;
+    return ["home", "history", "settings"].includes(this.view);
+  }
+
+  /** The computer whose request or source is open. */
+  get #computer() {
+    return this.#app.computers.find(({ agent }) => agent === this.#navigation.route.agent);
+  }
+
+  start() {
+    if (this.#phase === "elsewhere") return;
+    this.#phase = "running";
+    this.#listen();
+    this.go(this.#navigation.route);
+    this.#opensSingleUntil = Infinity;
+    if (this.#app.attention.tapped) this.tapped(this.#app.attention.tapped);
+  }
+
+  /** Another window has taken over, for good. */
+  yield() {
+    this.#phase = "elsewhere";
+    $("use-here").onclick = () => location.reload();
+    this.draw();
+  }
+
+  /** @param {Route} route */
+  go(route) {
+    if (this.#phase === "running") this.#navigation.go(route);
+  }
+
+  /** @param {string} words */
+  warn(words) {
+    this.#warning = visible(words);
+    this.draw();
+  }
+
+  /** Ignores taps for a moment, because the one that has opened the app may be repeated. */
+  unsettle() {
+    this.#request.card?.unsettle();
+  }
+
+  /** The app is back on the screen. A request that is being read stays, and so does the history. */
+  resumed() {
+    if (this.#app.attention.tapped) return;
+    const isDone = this.view === "request" && !this.#request.card;
+    if (isDone || this.view === "settings") this.go(HOME);
+    this.#opensSingleUntil = Infinity;
+  }
+
+  /** @param {string} tag Of the notification that has been tapped. */
+  tapped(tag) {
+    const target = readTag(tag, this.#app.computers);
+    if (!target) {
+      this.go(HOME);
+      this.#opensSingleUntil = Infinity;
+      return;
+    }
+    const { computer } = target;
+    if (target.request !== undefined) {
+      this.unsettle();
+      this.#showRequest(computer, target.request);
+    } else {
+      this.go({ view: "history", agent: computer.agent, source: target.source, entry: target.entry });
+    }
+  }
+
+  /**
+   * Makes a handler for something that the person does. An error becomes the warning.
+   * @param {() => unknown} work
+   * @returns {(event?: Event) => Promise<void>}
+   */
+  handler(work) {
+    return async (event) => {
+      event?.preventDefault();
+      this.warn("");
+      try {
+        await work();
+      } catch (error) {
+        this.warn(error instanceof Error ? error.message : String(error));
+      }
+    };
+  }
+
+  /**
+   * @param {string} id
+   * @param {() => unknown} work
+   */
+  onClick(id, work) {
+    $(id).onclick = this.handler(work);
+  }
+
+  draw() {
+    const app = this.#app;
+    app.computers = app.computers.filter((computer) => computer.state);
+    const waiting = this.#phase === "running" ? waitingOn(app.computers) : [];
+    if (this.#opensSingle(waiting)) {
+      this.go({ view: "request", agent: waiting[0].computer.agent, key: waiting[0].open.key });
+      return;
+    }
+    const key = this.#changedKey(waiting);
+    if (key) {
+      this.go({ ...this.#navigation.route, key });
+      return;
+    }
+    const { card } = this.#request;
+    const position = card?.position ?? 0;
+    const focused = document.activeElement;
+    this.#drawFrame(waiting.length);
+    this.#drawView(waiting);
+    setText($("title"), this.#title());
+    this.#request.card?.refresh();
+    if (card && Math.abs(card.position - position) > 2) {
+      card.unsettle();
+      card.refresh();
+    }
+    // A button that has done its work may be gone, and a screen reader would then lose its place.
+    const hasLostFocus = focused !== document.body && [focused, document.body].includes(document.activeElement) && !focused?.checkVisibility();
+    if (hasLostFocus) $("title").focus({ preventScroll: true });
+    if (this.#phase === "running") sweepDrafts(app.computers);
+  }
+
+  /**
+   * @param {Waiting[]} waiting
+   * @returns {boolean} Whether the app has just started, and has found exactly one request.
+   */
+  #opensSingle(waiting) {
+    if (this.view !== "home" || document.hidden || performance.now() > this.#opensSingleUntil) return false;
+    const isComplete = this.#app.computers.every(({ isUpToDate, isDeferred, status }) => isUpToDate || isDeferred || status === "out" || status === "pending");
+    if (!isComplete) return false;
+    this.#opensSingleUntil = waiting.length > 0 ? 0 : Math.min(this.#opensSingleUntil, performance.now() + START_GRACE);
+    return waiting.length === 1;
+  }
+
+  /**
+   * @param {Waiting[]} waiting
+   * @returns {string | undefined} The key of the request on the screen, if the computer now lists it under another one.
+   */
+  #changedKey(waiting) {
+    const { key = "" } = this.#navigation.route;
+    const announced = announcedKey(key);
+    if (this.view !== "request" || announced === key) return undefined;
+    return waiting.find(({ computer, open }) => computer === this.#computer && open.key === announced)?.open.key;
+  }
+
+  #title() {
+    const { source } = this.#navigation.route;
+    if (this.view === "history" && source !== undefined) return visible(excerpt(source) || (this.#computer?.state.name ?? ""));
+    return this.#request.card?.name ?? TITLES[this.view] ?? "Blindpost";
+  }
+
+  /** @param {number} count How many requests are open. */
+  #drawFrame(count) {
+    const { computers, relay } = this.#app;
+    const { view } = this;
+    const isRunning = this.#phase === "running";
+    document.body.dataset.view = view;
+    for (const section of $("main").querySelectorAll(":scope > [data-view]")) section.toggleAttribute("hidden", section.getAttribute("data-view") !== view);
+
+    const isFirstScreen = view === "home" || (["add", "install"].includes(view) && computers.length === 0);
+    $("back").hidden = isFirstScreen || !isRunning;
+    $("logo").hidden = !$("back").hidden;
+    $("to-history").hidden = view !== "home";
+    $("to-settings").hidden = view !== "home";
+    $("count").hidden = count === 0;
+    setText($("count-number"), String(count));
+    setText($("count-spoken"), count === 0 ? "" : `${count} ${count === 1 ? "request is" : "requests are"} waiting.`);
+    document.title = count > 0 ? `(${count}) Blindpost` : "Blindpost";
+
+    const isAsleep = isRunning && computers.some(({ status }) => status === "asleep");
+    const isConnecting = isRunning && computers.some(({ status }) => status === "connecting");
+    setText($("connection"), isAsleep ? "Not connected" : isConnecting ? "Connecting…" : "");
+    $("reconnect").hidden = !isAsleep;
+    setText($("unreachable"), isRunning ? unreachableWords(computers, relay) : "");
+    $("alert").hidden = !this.#warning || view === "elsewhere";
+    setText($("warning"), this.#warning);
+  }
+
+  /** @param {Waiting[]} waiting */
+  #drawView(waiting) {
+    const app = this.#app;
+    const computer = this.#computer;
+    const unpair = (/** @type {Computer} */ each) => this.pairing.unpair(each);
+    this.pairing.draw();
+    drawSettings(app, unpair);
+    if (this.view === "request" && computer) this.#request.draw(computer, this.#navigation.route.key ?? "", waiting, app.computers);
+    else this.#request.close();
+    const isSource = this.#navigation.route.source !== undefined;
+    if (this.view === "history") this.#history?.draw(computer && isSource ? [computer] : app.computers);
+    if (this.view !== "home") return;
+    const sources = listSources(app.computers, this.#showsAllSources);
+    const origins = new Origins(app.computers, [
+      ...waiting.map((item) => ({ computer: item.computer, source: item.open.source })),
+      ...sources.shown.map((item) => ({ computer: item.computer, source: item.name })),
+    ]);
+    drawAlarms(app.computers, origins, (rung) => this.#showAlarm(rung));
+    drawHome(app.computers, waiting, origins, { showRequest: (each, key) => this.#showRequest(each, key), unpair });
+    drawSources(sources, origins, (source) => this.#showSource(source));
+  }
+
+  /** @param {Rung} rung */
+  #showAlarm({ computer, alarm }) {
+    this.go({ view: "history", agent: computer.agent, source: alarm.source, entry: `note:${alarm.noteId}` });
+  }
+
+  /** @param {Source} source Its row shows an unread urgent notification if it has one, however many came after that. */
+  #showSource({ computer, name, preview, isUrgent }) {
+    const item = isUrgent && preview ? entryKey(computer, preview) : undefined;
+    this.go({ view: "history", agent: computer.agent, source: name, item });
+  }
+
+  /**
+   * Opens a request that the person has chosen.
+   * @param {Computer} computer
+   * @param {string} key
+   */
+  #showRequest(computer, key) {
+    this.#app.attention.openedRequest(computer, key);
+    this.go({ view: "request", agent: computer.agent, key });
+  }
+
+  /** @param {Route} from */
+  #moved(from) {
+    const { route } = this.#navigation;
+    // Asking for the inbox while it is open leads to its top.
+    if (from.view === "home") this.#homePlace = route.view === "home" ? { scroll: 0, focus: null } : { scroll: scrollY, focus: document.activeElement };
+    this.#opensSingleUntil = 0;
+    this.#history = route.view === "history" ? new HistoryScreen(route) : undefined;
+    // The screen of a request scrolls and focuses by itself, when its content changes.
+    if (route.view !== "request") scrollTo(0, 0);
+    this.draw();
+    if (this.view === "request") return;
+    const { scroll, focus } = this.#homePlace;
+    if (this.view === "home") scrollTo(0, scroll);
+    const canReturn = this.view === "home" && focus instanceof HTMLButtonElement && focus.checkVisibility();
+    (canReturn ? focus : $("title")).focus({ preventScroll: true });
+  }
+
+  /**
+   * A touch, unlike a lit screen, shows that somebody is looking.
+   * @param {Event} event
+   */
+  #touched(event) {
+    const { attention, computers } = this.#app;
+    const computer = this.#computer;
+    this.#opensSingleUntil = 0;
+    if (this.view === "home") attention.touched(computers);
+    if (this.view === "history") this.#history?.markRead();
+    if (computer && this.#request.card && this.#request.isSettled(event.timeStamp)) attention.sawRequest(computer, this.#navigation.route.key ?? "");
+  }
+
+  #listen() {
+    const app = this.#app;
+    this.pairing.listen();
+    listenInSettings(app, this);
+    this.#listenInHistory();
+    for (const id of ["back", "count"]) this.onClick(id, () => this.go(HOME));
+    this.onClick("to-settings", () => this.go({ view: "settings" }));
+    this.onClick("to-history", () => this.go({ view: "history" }));
+    this.onClick("dismiss", () => {});
+    this.onClick("reconnect", () => reconnect(app.computers, app.push, app.attention.tapped));
+    this.onClick("done", () => this.#request.isSettled() && this.go(HOME));
+    this.onClick("reject-instead", () => this.#request.isSettled() && this.#computer?.rejectInstead(this.#navigation.route.key ?? ""));
+    this.onClick("next", () => {
+      const { next } = this.#request;
+      if (next && this.#request.isSettled()) this.#showRequest(next.computer, next.open.key);
+    });
+    this.onClick("read-all", () => Promise.all(app.computers.map((computer) => computer.markRead(computer.state.log.filter(({ unread }) => unread)))));
+    this.onClick("all-sources", () => {
+      this.#showsAllSources = true;
+      this.draw();
+    });
+
+    // A screen reader sends only clicks. The click that opens a list arrives here after the list has been drawn.
+    for (const type of ["pointerdown", "click", "keydown", "wheel"]) addEventListener(type, (event) => this.#touched(event), { passive: true });
+    const refreshCard = () => this.#request.card?.refresh();
+    guardAnswers(refreshCard);
+    for (const type of ["scroll", "resize"]) {
+      addEventListener(type, refreshCard, { passive: true });
+      visualViewport?.addEventListener(type, refreshCard, { passive: true });
+    }
+  }
+
+  #listenInHistory() {
+    const dialog = $("clearing", HTMLDialogElement);
+    $("search").oninput = () => this.draw();
+    addEventListener("scroll", () => document.hidden || this.#history?.markRead(), { passive: true });
+    this.onClick("older", () => {
+      this.#history?.showOlder();
+      this.draw();
+    });
+    this.onClick("clear", () => dialog.showModal());
+    this.onClick("clear-no", () => dialog.close());
+    this.onClick("clear-yes", () => {
+      dialog.close();
+      $("search", HTMLInputElement).value = "";
+      return Promise.all(this.#app.computers.map((computer) => computer.clearHistory()));
+    });
+  }
+}

@@ -1,0 +1,80 @@
+// The settings screen, and the hint about notifications in the inbox.
+
+import { isInstalled } from "../platform/device.js";
+import { $, button, follow, foreignText, h, setText } from "../platform/dom.js";
+import { visible } from "../text/characters.js";
+import { digitsElement } from "./inbox.js";
+
+/** @import { Computer, Status } from "../computer/computer.js" */
+/** @import { PushStatus } from "../platform/push.js" */
+/** @import { App, Screens } from "./screens.js" */
+
+/** @type {Record<Status, string>} */
+const STATUS = {
+  unpaired: "",
+  pending: "Waiting for the computer",
+  connecting: "Connecting to the relay",
+  online: "Online",
+  alone: "Idle or offline",
+  asleep: "Not connected",
+  out: "Pairing ended",
+};
+const HEADINGS = { on: "Notifications are on", off: "Notifications are off", waiting: "Notifications" };
+const REMEDIES = { allow: "Allow notifications", renew: "Try again" };
+
+/** @type {(computer: Computer) => boolean} */
+const isUsable = ({ state, status }) => Boolean(state.admitted) && status !== "out";
+
+/** @type {(app: App) => PushStatus} */
+const pushStatus = ({ push, computers }) => push.status(computers.filter(isUsable).map(({ registered }) => registered));
+
+/** @param {Computer[]} computers */
+async function testPush(computers) {
+  const computer = computers.find(({ isConnected }) => isConnected);
+  setText($("test-result"), "Sending…");
+  const failure = computer ? await computer.testPush() : "not connected to the relay";
+  setText($("test-result"), failure ? `The test failed (${visible(failure)}).` : "The push service has taken the test. It should show in a moment.");
+  $("renew").hidden = !failure.startsWith("push_failed");
+}
+
+/**
+ * @param {App} app
+ * @param {Screens} screens
+ */
+export function listenInSettings(app, screens) {
+  for (const id of ["push-remedy", "hint-remedy"]) screens.onClick(id, () => (pushStatus(app).remedy === "allow" ? app.push.allow() : app.push.sync(true)));
+  screens.onClick("to-add", () => screens.go({ view: "add" }));
+  screens.onClick("test", () => testPush(app.computers));
+  screens.onClick("renew", async () => {
+    $("renew").hidden = true;
+    setText($("test-result"), "");
+    await app.push.sync(true);
+  });
+  setText($("relay"), app.relay);
+}
+
+/**
+ * @param {App} app
+ * @param {(computer: Computer) => void} unpair
+ */
+export function drawSettings(app, unpair) {
+  const { computers } = app;
+  const push = pushStatus(app);
+  follow($("computers"), computers, ({ agent }) => agent, (computer) => h("li", {},
+    h("div", { className: "meta" },
+      h("div", {}, h("p", { className: "title" }, foreignText(computer.state.name)), h("p", { className: "note status" }), h("p", { className: "note passkey" })),
+      button("Unpair…", "no small", () => unpair(computer))),
+    h("details", {}, h("summary", {}, "Pairing digits"), digitsElement(computer.digits))));
+  $("computers").querySelectorAll(".status").forEach((element, i) => setText(element, STATUS[computers[i].status]));
+  $("computers").querySelectorAll(".passkey").forEach((element, i) => setText(element, computers[i].state.passkey ? "Passkey enrolled" : "No passkey"));
+
+  for (const place of ["push", "hint"]) {
+    setText($(`${place}-heading`), HEADINGS[push.state]);
+    setText($(`${place}-words`), push.words);
+    setText($(`${place}-remedy`), push.remedy ? REMEDIES[push.remedy] : "");
+    $(`${place}-remedy`).hidden = !push.remedy;
+  }
+  $("hint").hidden = push.state !== "off" || !computers.some(isUsable);
+  $("test").hidden = push.state !== "on";
+  $("installing").hidden = isInstalled();
+}

@@ -1,0 +1,123 @@
+// The lower part of the inbox: one row for each source of notifications, with its unread count.
+
+import { $, follow, foreignText, h, icon, part, plainText, setText, spoken } from "../platform/dom.js";
+import { excerpt } from "../text/characters.js";
+import { withoutMarkers } from "../text/markdown-parser.js";
+import { briefly } from "../text/times.js";
+
+/** @import { Computer } from "../computer/computer.js" */
+/** @import { Entry } from "../record/record.js" */
+/** @import { Origins } from "./origins.js" */
+
+/**
+ * @typedef {object} Source
+ * @property {Computer} computer
+ * @property {string} name "" for the notifications that name no source.
+ * @property {Entry} [preview] The newest unread urgent notification, or else the newest.
+ * @property {number} at The time of the newest.
+ * @property {number} unread
+ * @property {boolean} isUrgent
+ * @property {boolean} isMuted
+ */
+
+/** Each session of a coding agent is a source, so the inbox lists only this many of those that have nothing new. */
+const MAX_READ_SOURCES = 4;
+
+/** @type {(entry: Entry) => boolean} */
+export const isNotification = (entry) => !entry.ref && !entry.request;
+
+/**
+ * @param {Computer} computer
+ * @returns {Source[]}
+ */
+function sourcesOf(computer) {
+  // An alarm has a row of its own.
+  const notifications = computer.state.log.filter((entry) => isNotification(entry) && (!entry.alarm || entry.alarmEnd));
+  const groups = Map.groupBy(notifications, (entry) => entry.source ?? "");
+  // A muted source stays in the list without any notification, or it could not be unmuted.
+  for (const name of computer.state.muted ?? []) groups.set(name, groups.get(name) ?? []);
+  return [...groups].map(([name, entries]) => {
+    entries.sort((a, b) => a.at - b.at);
+    const unread = entries.filter((entry) => entry.unread);
+    const urgent = unread.findLast(({ priority }) => priority === "high");
+    const newest = entries.at(-1);
+    return { computer, name, preview: urgent ?? newest, at: newest?.at ?? 0, unread: unread.length, isUrgent: Boolean(urgent), isMuted: computer.isMuted(name) };
+  });
+}
+
+/**
+ * @param {Source} source
+ * @returns {number} Lower ranks come first.
+ */
+function rank({ isUrgent, unread }) {
+  if (isUrgent) return 0;
+  return unread > 0 ? 1 : 2;
+}
+
+/**
+ * @param {Computer} computer
+ * @param {Entry} entry
+ */
+function previewOf({ state }, { title, text, format }) {
+  const words = format === "markdown" ? withoutMarkers(text) : text;
+  const lines = [title === state.name ? "" : title ?? "", ...words.split(/\r?\n/)];
+  return lines.filter((line) => line.trim()).slice(0, 2).map(excerpt).join("\n");
+}
+
+/**
+ * @param {Computer} computer
+ * @param {[string, string]} names Of the computer and the source.
+ */
+function sourceRow(computer, [origin, name]) {
+  const title = h("span", { className: "title" }, foreignText(excerpt(name) || computer.state.name),
+    Boolean(name && origin) && h("span", { className: "note" }, " · ", foreignText(origin)));
+  const bell = h("span", { className: "mute" }, icon("muted"), spoken(" muted "));
+  const lines = h("span", { className: "lines" },
+    h("span", { className: "line" }, title, bell, h("span", { className: "note when" })),
+    h("span", { className: "line" }, h("span", { className: "preview clamped" }), h("span", { className: "tally" })));
+  return h("li", { className: "source" }, h("button", { type: "button", className: "entry" }, lines));
+}
+
+/**
+ * @param {HTMLElement} row
+ * @param {Source} source
+ * @param {(source: Source) => void} show
+ */
+function updateSource(row, source, show) {
+  const { computer, preview, unread, isUrgent, isMuted } = source;
+  part(row, ".entry").onclick = () => show(source);
+  row.classList.toggle("urgent", isUrgent);
+  row.classList.toggle("muted", isMuted);
+  part(row, ".mute").hidden = !isMuted;
+  setText(part(row, ".when"), preview ? briefly(preview.at) : "");
+  follow(part(row, ".preview"), [preview], (entry) => `${entry?.n} ${entry?.at}`, (entry) => plainText(entry ? previewOf(computer, entry) : "No notifications"));
+  const words = isUrgent ? " unread, with high priority" : " unread";
+  follow(part(row, ".tally"), unread > 0 ? [unread] : [], (count) => count + words, (count) => h("span", {}, String(count), spoken(words)));
+}
+
+/**
+ * @param {Computer[]} computers
+ * @param {boolean} showsAll
+ * @returns {{all: Source[], shown: Source[]}} In the order of the inbox.
+ */
+export function listSources(computers, showsAll) {
+  const all = computers.flatMap(sourcesOf).sort((a, b) => rank(a) - rank(b) || b.at - a.at);
+  const withNews = all.filter(({ unread }) => unread > 0).length;
+  return { all, shown: showsAll ? all : all.slice(0, withNews + MAX_READ_SOURCES) };
+}
+
+/**
+ * @param {{all: Source[], shown: Source[]}} sources
+ * @param {Origins} origins
+ * @param {(source: Source) => void} show
+ */
+export function drawSources({ all, shown }, origins, show) {
+  follow($("sources"), shown, ({ computer, name }) => [computer.agent, name, ...origins.namesOf(computer, name)].join(" "),
+    ({ computer, name }) => sourceRow(computer, origins.namesOf(computer, name)), (row, source) => updateSource(row, source, show));
+  const unread = all.reduce((sum, source) => sum + source.unread, 0);
+  setText($("unread"), unread > 0 ? `${unread} new` : "");
+  $("read-all").hidden = unread === 0;
+  $("notifications").hidden = all.length === 0;
+  $("all-sources").hidden = shown.length === all.length;
+  setText($("all-sources"), `Show all ${all.length} sources`);
+}

@@ -1,0 +1,69 @@
+package browser
+
+import (
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"blindpost/internal/webapp"
+)
+
+// layers lists the folders of the app. A module may import from its own folder and from those before it.
+var layers = []string{
+	".", "app/text", "app/record", "app/platform", "app/notifications", "app/cards", "app/computer", "app/screens", "app",
+}
+
+func layerOf(module string) int {
+	if module == workerModule {
+		return slices.Index(layers, "app/notifications") // it has no page to draw on
+	}
+	return slices.Index(layers, path.Dir(module))
+}
+
+func TestImportsPointOneWay(t *testing.T) {
+	imports := 0
+	err := fs.WalkDir(webapp.Files, "page", func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(file) != ".js" {
+			return err
+		}
+		module := strings.TrimPrefix(file, "page/")
+		if layerOf(module) < 0 {
+			t.Errorf("the folder of %s must be listed in layers", module)
+		}
+		source, err := webapp.Files.ReadFile(file)
+		for _, line := range codeLines(string(source)) {
+			match := importStatement.FindStringSubmatch(line)
+			if match == nil {
+				continue
+			}
+			imports++
+			target := path.Join(path.Dir(module), match[2]+match[3])
+			if layerOf(target) > layerOf(module) {
+				t.Errorf("%s must not import %s, which is in a higher layer", module, target)
+			}
+		}
+		return err
+	})
+	if err != nil || imports == 0 {
+		t.Fatalf("found %d imports: %v", imports, err)
+	}
+}
+
+func TestOldAddressesLeadToModules(t *testing.T) {
+	all, _ := appFiles(t)
+	aliases := map[string][]byte{}
+	addMovedModules(aliases)
+	reexport := regexp.MustCompile(`^export \* from "(.+)";\n$`)
+	for name := range aliases {
+		target := path.Join(path.Dir(name), reexport.ReplaceAllString(string(all[name]), "$1"))
+		if all[target] == nil {
+			t.Errorf("%s leads to %s, which is missing", name, target)
+		}
+		if _, err := fs.Stat(webapp.Files, "page/"+name); err == nil {
+			t.Errorf("the module %s is hidden by an old address", name)
+		}
+	}
+}
