@@ -30,7 +30,7 @@ test("a repeated alarm is not shown again, also after the history was cleared", 
   await s.deliver(sealed);
   await s.deliver(sealed);
   assert.equal(s.record.log.length, 1);
-  await s.computer.clearHistory();
+  await s.computer.edits.clearHistory();
   await s.deliver(sealed);
   assert.deepEqual(s.record.log, []);
   assert.equal((await s.noticeOf(sealed)).silent, true);
@@ -56,11 +56,11 @@ test("an alarm keeps one row until it is back, whatever is read or cleared", asy
   const first = s.sealAlarm(alarm({ alarm: "nas" }));
   await s.deliver(first);
   assert.equal(duration(Date.now() - s.record.alarms[0].heard), "31 days");
-  await s.computer.markRead(s.record.log);
-  await s.computer.clearHistory();
+  await s.computer.edits.markRead(s.record.log);
+  await s.computer.edits.clearHistory();
   await s.send("notification", { title: "Back: nas", body: "A caller has chosen this title.", note_id: "ABCDEFGHIJKLMNOP" });
   assert.deepEqual(rows(s), ["nas"]);
-  await s.computer.clearHistory();
+  await s.computer.edits.clearHistory();
   await s.deliver(s.sealAlarm(alarm({ alarm: "nas" })));
   await s.deliver(s.sealAlarm(alarm({ alarm: "router", title: "Silent: the router" })));
   assert.deepEqual(rows(s), ["nas", "router"]);
@@ -86,7 +86,7 @@ test("the alarm of a computer of v0.4.0 gets a row, and comes back", async (t) =
 test("a dismissal or a cancellation removes the row, and a phone that has not rung lists no cancellation", async (t) => {
   const s = await listed(t);
   for (const name of ["one", "two"]) await s.deliver(s.sealAlarm(alarm({ alarm: name })));
-  await s.computer.dismissAlarm("one");
+  await s.computer.edits.dismissAlarm("one");
   const notes = [end("two", "cancelled"), end("elsewhere", "cancelled")].map((note, i) => ({ ...note, series: "a", number: i + 1 }));
   await s.send("notifications", { notes });
   assert.deepEqual([rows(s), unread(s), s.record.log.slice(2).map(({ title }) => title), s.computer.lost], [[], [], ["cancelled: two"], 0]);

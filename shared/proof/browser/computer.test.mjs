@@ -80,7 +80,7 @@ test("an answer to an item of Skald's list also counts for its announcement", as
   await s.send("inbox_state", { open: [one.item], parts: [one.part(0)] });
   assert.deepEqual(s.open(), []);
   await s.send("ack", { ref_id: s.record.log[0].ref, accepted: true });
-  await s.computer.clearHistory();
+  await s.computer.edits.clearHistory();
   assert.deepEqual(s.open(), []);
   await s.send("inbox_state", { open: [], ended: [{ id: one.item.id, why: "answered" }] });
   assert.deepEqual(s.missed(), []);
@@ -179,7 +179,7 @@ test("notifications replace each other, are kept whole, and can be cleared", asy
   assert.deepEqual(s.record.log.map(({ text, rest = "", unread }) => [text + rest, text.isWellFormed(), unread]), [[long, true, true], ["90%", true, true]]);
   await s.send("inbox_new", { requests: [request("One").inline] });
   await s.answer({ yes: true });
-  await s.computer.clearHistory();
+  await s.computer.edits.clearHistory();
   assert.deepEqual([s.record.log.map(({ text }) => text), s.cards()], [["One"], []]);
 });
 
@@ -247,7 +247,7 @@ test("the end of a yes that has waited is news until it is dismissed", async (t)
     for (const outcome of outcomes) await s.send("inbox_state", { open: outcome === "counted" ? [item] : [], acks: outcome ? [{ ref_id: id, outcome }] : [] });
   }
   assert.deepEqual(news(), ["Together: Approved", "Overruled: Rejected", "Asleep: Not approved", "Untold: Ended"]);
-  await s.computer.dismissEnding(s.record.log[1]);
+  await s.computer.edits.dismissEnding(s.record.log[1]);
   await s.send("inbox_state", { acks: [{ ref_id: s.record.log[1].ref, outcome: "taken" }] });
   assert.equal(news().length, 3);
 });

@@ -43,7 +43,7 @@ export async function stage(t, { skew = 0, record = {} } = {}) {
   });
   // The phone's steps run in turn, so one that is asked for now ends after all that are waiting.
   const idle = async () => {
-    for (let i = 0; i < 3; i++) await turn().then(() => computer.markRead([]));
+    for (let i = 0; i < 3; i++) await turn().then(() => computer.edits.markRead([]));
   };
   const seal = (kind, body, number = ++counter) => agent.seal(number, { v: 1, kind, ts: now - skew, ...body });
   return Object.assign(s, {

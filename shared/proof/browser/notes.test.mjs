@@ -34,7 +34,7 @@ test("what a killed computer sends again is shown once, also after the history w
   await s.send("notifications", { notes: range(1, 3).map((n) => note(n)) });
   await s.send("notifications", { notes: range(2, 4).map((n) => note(n)) });
   assert.deepEqual(texts(s), ["note 1", "note 2", "note 3", "note 4"]);
-  await s.computer.clearHistory();
+  await s.computer.edits.clearHistory();
   await s.send("notification", note(4));
   assert.deepEqual([texts(s), s.computer.lost, (await s.notice("notification", note(4))).silent], [[], 0, true]);
   await s.send("notification", note(1, { note_id: "after a restored backup" }));
@@ -52,7 +52,7 @@ test("skipped numbers count as lost until they arrive or are dismissed", async (
   assert.equal(s.computer.lost, 32);
   await s.connect();
   assert.equal(s.take("inbox_request").at(-1).lost, 32);
-  await s.computer.dismissLosses();
+  await s.computer.edits.dismissLosses();
   await s.send("notification", note(8));
   for (const number of [0, -1, 1.5, "99", 1e300]) await s.send("notification", note(number));
   assert.deepEqual([s.computer.lost, s.computer.lossWords], [0, ""]);
@@ -141,9 +141,9 @@ test("an answer keeps what was shown, within its bound, and whether it was a yes
 
 test("the computer is told what is muted, and a high priority rings all the same", async (t) => {
   const s = await listed(t);
-  await s.computer.setMuted("cron", true);
-  await s.computer.setMuted("", true);
-  await s.computer.setMuted("", false);
+  await s.computer.edits.setMuted("cron", true);
+  await s.computer.edits.setMuted("", true);
+  await s.computer.edits.setMuted("", false);
   await s.pass(1);
   assert.deepEqual(s.take("inbox_mute").map(({ muted }) => muted), [["cron"], ["cron", ""], ["cron"]]);
   await s.connect();
@@ -170,11 +170,11 @@ test("a reminder rings until the person opens what it is for, and the computer i
   assert.deepEqual([s.record.log.map(({ reminders }) => reminders), s.open().map(({ reminders }) => reminders)], [[1], [0, 1]]);
 
   s.heard.length = 0;
-  await s.computer.markOpened(plain.item.id, false);
-  await s.computer.markOpened(asked.item.id, false);
+  await s.computer.edits.markOpened(plain.item.id, false);
+  await s.computer.edits.markOpened(asked.item.id, false);
   assert.deepEqual(s.open().map(({ seen }) => seen), [false, false]);
-  await s.computer.markOpened(asked.item.id, true);
-  for (let i = 0; i < 2; i++) await s.computer.markRead(s.record.log);
+  await s.computer.edits.markOpened(asked.item.id, true);
+  for (let i = 0; i < 2; i++) await s.computer.edits.markRead(s.record.log);
   await s.pass(1);
   assert.deepEqual(s.take("inbox_opened").map(({ requests, notes }) => requests ?? notes), [[asked.item.id], ["id1"]]);
   assert.deepEqual([s.open().map(({ seen }) => seen), (await s.notice("notification", alarm)).silent], [[false, true], true]);

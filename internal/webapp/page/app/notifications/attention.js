@@ -4,7 +4,8 @@
 import { isSilenced } from "../record/mute.js";
 import { requestNotice, requestTag, summaryNotice } from "./content.js";
 
-/** @import { Computer, Open } from "../computer/computer.js" */
+/** @import { Computer } from "../computer/computer.js" */
+/** @import { Open } from "../computer/open-requests.js" */
 /** @import { Push } from "../platform/push.js" */
 /** @import { Entry } from "../record/record.js" */
 /** @import { Notice } from "./content.js" */
@@ -98,7 +99,7 @@ export class Attention {
    * @param {string} key
    */
   openedRequest(computer, key) {
-    if (!computer.state.openedRequests?.includes(key)) void computer.markOpened(key, false);
+    if (!computer.state.openedRequests?.includes(key)) void computer.edits.markOpened(key, false);
   }
 
   /**
@@ -110,7 +111,7 @@ export class Attention {
     const tag = requestTag(computer.state, key);
     if (this.#seen.has(tag)) return;
     this.#seen.add(tag);
-    void computer.markOpened(key, true);
+    void computer.edits.markOpened(key, true);
   }
 
   /**

@@ -23,7 +23,7 @@ function alarmRow(rung, origin, show) {
     h("span", { className: "note clamped" }, h("b", { className: "silence" }), Boolean(origin) && " · ", ...joinNames([origin]),
       Boolean(alarm.text) && " · ", plainText(excerpt(alarm.text))));
   const dismiss = h("button", { type: "button", className: "symbol dismiss", ariaLabel: `Dismiss ${visible(alarm.title)}` }, icon("no"));
-  dismiss.onclick = () => computer.dismissAlarm(alarm.name);
+  dismiss.onclick = () => computer.edits.dismissAlarm(alarm.name);
   return h("li", { className: "alarm" }, h("button", { type: "button", className: "entry", onclick: () => show(rung) }, lines), dismiss);
 }
 

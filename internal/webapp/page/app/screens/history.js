@@ -262,7 +262,7 @@ export class HistoryScreen {
   #mark(items) {
     const unmarked = items.filter(({ id }) => !this.#marked.has(id));
     for (const { id } of unmarked) this.#marked.add(id);
-    for (const [computer, own] of Map.groupBy(unmarked, (item) => item.computer)) void computer.markRead(own.flatMap(({ entry }) => entry ?? []));
+    for (const [computer, own] of Map.groupBy(unmarked, (item) => item.computer)) void computer.edits.markRead(own.flatMap(({ entry }) => entry ?? []));
   }
 
   /** @param {Item} item The notification that was tapped. */
@@ -297,6 +297,6 @@ export class HistoryScreen {
     setText($("muting-note"), isMuted ? "Only requests and high priority ring." : "");
     $("mute").ariaPressed = String(isMuted);
     setText($("mute-label"), isMuted ? "Muted" : "Mute");
-    $("mute").onclick = () => computer.setMuted(source, !isMuted);
+    $("mute").onclick = () => computer.edits.setMuted(source, !isMuted);
   }
 }

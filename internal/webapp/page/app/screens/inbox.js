@@ -12,7 +12,8 @@ import { joinNames } from "./origins.js";
 import { termsElement } from "./requirements.js";
 import { titleOf } from "./titles.js";
 
-/** @import { Computer, Open } from "../computer/computer.js" */
+/** @import { Computer } from "../computer/computer.js" */
+/** @import { Open } from "../computer/open-requests.js" */
 /** @import { Entry } from "../record/record.js" */
 /** @import { Origins } from "./origins.js" */
 
@@ -127,7 +128,7 @@ function undecidedElement({ computer, origin, entry }, show) {
 function endingElement({ computer, origin, entry }) {
   const { label, tone, note = "Enough phones have said yes." } = describeAnswer(entry);
   const words = [h("b", {}, label), ": ", ...quoted(entry), `. ${note}`];
-  return banner(`ending ${tone}`, origin, words, button("Dismiss", "quiet", () => computer.dismissEnding(entry)));
+  return banner(`ending ${tone}`, origin, words, button("Dismiss", "quiet", () => computer.edits.dismissEnding(entry)));
 }
 
 /**
@@ -168,7 +169,7 @@ export function drawHome(computers, waiting, origins, { showRequest, unpair }) {
   const unusable = computers.filter(({ state, status }) => !state.admitted || status === "out");
   follow($("pairings"), unusable, ({ agent, status }) => agent + (status === "out"), (computer) => pairingElement(computer, unpair));
   follow($("losses"), computers.filter(({ lost }) => lost > 0), (computer) => computer.agent + originOf(computer) + computer.lossWords,
-    (computer) => banner("loss", originOf(computer), [computer.lossWords], button("Dismiss", "quiet", () => computer.dismissLosses())));
+    (computer) => banner("loss", originOf(computer), [computer.lossWords], button("Dismiss", "quiet", () => computer.edits.dismissLosses())));
   const needsAttention = waiting.length + undecided.length + unusable.length > 0 || computers.some(isAlarming);
   $("idle").hidden = needsAttention || !computers.every((computer) => computer.isUpToDate);
   $("idle").classList.toggle("first-use", computers.every(({ state }) => state.log.length === 0));

@@ -13,7 +13,8 @@ import { Card, SETTLE_TIME } from "./request-card.js";
 import { termsElement } from "./requirements.js";
 import { titleOf } from "./titles.js";
 
-/** @import { Computer, Open } from "../computer/computer.js" */
+/** @import { Computer } from "../computer/computer.js" */
+/** @import { Open } from "../computer/open-requests.js" */
 /** @import { Badge } from "../record/outcomes.js" */
 /** @import { Waiting } from "./inbox.js" */
 

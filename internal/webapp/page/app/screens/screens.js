@@ -346,7 +346,7 @@ export class Screens {
       const { next } = this.#request;
       if (next && this.#request.isSettled()) this.#showRequest(next.computer, next.open.key);
     });
-    this.onClick("read-all", () => Promise.all(app.computers.map((computer) => computer.markRead(computer.state.log.filter(({ unread }) => unread)))));
+    this.onClick("read-all", () => Promise.all(app.computers.map((computer) => computer.edits.markRead(computer.state.log.filter(({ unread }) => unread)))));
     this.onClick("all-sources", () => {
       this.#showsAllSources = true;
       this.draw();
@@ -375,7 +375,7 @@ export class Screens {
     this.onClick("clear-yes", () => {
       dialog.close();
       $("search", HTMLInputElement).value = "";
-      return Promise.all(this.#app.computers.map((computer) => computer.clearHistory()));
+      return Promise.all(this.#app.computers.map((computer) => computer.edits.clearHistory()));
     });
   }
 }

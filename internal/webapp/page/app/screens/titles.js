@@ -5,7 +5,7 @@ import { appendMarked, foreignText, h } from "../platform/dom.js";
 import { excerpt } from "../text/characters.js";
 
 /** @import { Body } from "../cards/index.js" */
-/** @import { Open } from "../computer/computer.js" */
+/** @import { Open } from "../computer/open-requests.js" */
 
 /** A browser would break a line at any hyphen of a flag. */
 const FLAG = /((?<= )--?[\w-]+)/;

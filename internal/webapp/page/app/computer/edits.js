@@ -1,0 +1,103 @@
+// The changes that the user makes to a computer's record, other than answers: reading, dismissing and muting.
+
+import { withoutLosses } from "../record/lost-notifications.js";
+import { withMute } from "../record/mute.js";
+import { withoutAlarm } from "../record/notifications.js";
+import { answeredKeys, fateOf } from "../record/record.js";
+import { listedKeys } from "./open-requests.js";
+
+/** @import { Phone } from "../../phone.js" */
+/** @import { Entry, State } from "../record/record.js" */
+
+export class Edits {
+  #phone;
+
+  /** @param {Phone} phone */
+  constructor(phone) {
+    this.#phone = phone;
+  }
+
+  /** @returns {State} */
+  get #state() {
+    return /** @type {any} */ (this.#phone.state);
+  }
+
+  /** @param {Entry[]} entries */
+  markRead(entries) {
+    const read = new Set(entries.map(({ n }) => n));
+    const change = () => ({ log: this.#state.log.map((entry) => (read.has(entry.n) ? { ...entry, unread: false } : entry)) });
+    return this.#updateRead(entries, change);
+  }
+
+  /** Answers stay while they are on their way, or their request would get its card back. */
+  clearHistory() {
+    return this.#updateRead(this.#state.log, () => {
+      const listed = listedKeys(this.#state);
+      const log = this.#state.log.filter((entry) => entry.ref && (fateOf(entry) === "sending" || answeredKeys(entry).some((key) => listed.has(key))));
+      return { missed: [], log, ...withoutLosses(this.#state) };
+    });
+  }
+
+  /** @param {string} name */
+  dismissAlarm(name) {
+    return this.#phone.update(() => withoutAlarm(this.#state, name));
+  }
+
+  /** @param {Entry} yes One that has waited for other phones. */
+  dismissEnding({ ref }) {
+    return this.#phone.update(() => ({ log: this.#state.log.map((entry) => (entry.ref === ref ? { ...entry, endedAt: undefined } : entry)) }));
+  }
+
+  dismissLosses() {
+    return this.#phone.update(() => withoutLosses(this.#state));
+  }
+
+  /**
+   * @param {string} source
+   * @param {boolean} mute
+   */
+  setMuted(source, mute) {
+    return this.#updateAndTell("inbox_mute", () => ({ muted: withMute(this.#state, source, mute) }));
+  }
+
+  /**
+   * Stores that the person has opened a request, and tells a computer that would ring again.
+   * @param {string} key
+   * @param {boolean} isSeen They have touched its screen too.
+   */
+  markOpened(key, isSeen) {
+    const change = () => {
+      const listed = listedKeys(this.#state);
+      /** @type {(keys?: string[]) => string[]} */
+      const withKey = (keys = []) => [...new Set([...keys, key])].filter((each) => listed.has(each));
+      return { openedRequests: withKey(this.#state.openedRequests), ...(isSeen && { seenRequests: withKey(this.#state.seenRequests) }) };
+    };
+    const { announced = [], openedRequests = [] } = this.#state;
+    const wouldRing = !openedRequests.includes(key) && announced.some(({ id, remind }) => id === key && remind);
+    return wouldRing ? this.#updateAndTell("inbox_opened", change, { requests: [key] }) : this.#phone.update(change);
+  }
+
+  /**
+   * Stores a change in one write with the stored message that tells the computer of it.
+   * @param {string} kind
+   * @param {() => Partial<State>} prepare
+   * @param {object} [body] By default it is the change.
+   */
+  #updateAndTell(kind, prepare, body) {
+    if (this.#phone.status === "out") return this.#phone.update(prepare);
+    return this.#phone.submit(() => {
+      const change = prepare();
+      return { kind, body: body ?? change, change };
+    });
+  }
+
+  /**
+   * Stores a change after which some entries are no longer unread, and ends their reminders.
+   * @param {Entry[]} entries
+   * @param {() => Partial<State>} prepare
+   */
+  #updateRead(entries, prepare) {
+    const notes = entries.filter(({ unread, remind }) => unread && remind !== undefined).map(({ noteId }) => noteId);
+    return notes.length > 0 ? this.#updateAndTell("inbox_opened", prepare, { notes }) : this.#phone.update(prepare);
+  }
+}
