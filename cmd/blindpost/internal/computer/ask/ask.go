@@ -12,6 +12,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/picture"
+	"blindpost/internal/card"
 	"blindpost/internal/inbox"
 )
 
@@ -27,6 +29,7 @@ Put -- before a TEXT that comes from a variable.`
 type askCommand struct {
 	*sender
 	question inbox.PlainRequest
+	picture  card.Picture
 }
 
 func newAsk(e cli.Env) *askCommand {
@@ -52,7 +55,7 @@ func RunAsk(ctx context.Context, e cli.Env, args []string) int {
 	if err := c.read(ctx, args); err != nil {
 		return c.misused(ctx, err)
 	}
-	answer, err := c.Client().Ask(ctx, c.question, c.Options())
+	answer, err := c.ask(ctx)
 	if err != nil {
 		return c.failed(failureStatus(ctx, err), err)
 	}
@@ -74,6 +77,13 @@ func RunAsk(ctx context.Context, e cli.Env, args []string) int {
 	return 0
 }
 
+func (c *askCommand) ask(ctx context.Context) (daemon.Answer, error) {
+	if c.picture.IsZero() {
+		return c.Client().Ask(ctx, c.question, c.Options())
+	}
+	return c.Client().AskAs(ctx, "", c.question, c.picture, c.Options())
+}
+
 func (c *askCommand) read(ctx context.Context, args []string) error {
 	q := &c.question
 	text, fromInput, err := c.parseText(args)
@@ -88,6 +98,8 @@ func (c *askCommand) read(ctx context.Context, args []string) error {
 		return errors.New("one --choice is no choice: give two, or add --text")
 	case fromInput && q.Detail == "-":
 		return errors.New("standard input is either the text or the --detail")
+	case c.picturePath == "-" && q.Detail == "-":
+		return errPictureHasInput
 	}
 	q.Text = text
 	if fromInput {
@@ -95,6 +107,10 @@ func (c *askCommand) read(ctx context.Context, args []string) error {
 	} else if q.Detail == "-" {
 		q.Detail, err = c.readInput(ctx)
 	}
+	if err != nil {
+		return err
+	}
+	c.picture, err = c.readPicture(ctx, picture.ForRequest) // the program before the pipe may have written it
 	return err
 }
 

@@ -16,8 +16,11 @@ import (
 // inputLine is a line of standard input after [readable.Stream.Text], or the error that has ended the input.
 type inputLine struct {
 	text, encodingReason string
-	cut, isPicture       bool
+	cut                  bool
 	err                  error
+	// fileKind and fileSize are set if the whole input is a file that is not text.
+	fileKind string
+	fileSize int64
 }
 
 // sendLines sends each line of standard input as it comes. A line that fails does not stop the later ones, unless
@@ -38,8 +41,8 @@ func (c *notifyCommand) sendLines(ctx context.Context) int {
 			return c.failed(statusInterrupted, context.Cause(ctx))
 		}
 		c.Warnings = nil
-		if line.isPicture {
-			line.text = c.leavePictureOut()
+		if line.fileKind != "" {
+			line.text = c.leaveFileOut(line.fileKind, line.fileSize)
 		}
 		if strings.TrimSpace(line.text) != "" {
 			c.WarnEncoding("the text", line.encodingReason)
@@ -63,8 +66,8 @@ func splitLines(ctx context.Context, input io.Reader, lines chan<- inputLine) {
 	// Only the first read is examined, because waiting for more would hold a line back.
 	if _, err := reader.Peek(1); err != nil {
 		next = func(*bufio.Reader) inputLine { return inputLine{err: err} }
-	} else if head, _ := reader.Peek(reader.Buffered()); readable.IsPicture(head) {
-		next = skipPicture
+	} else if head, _ := reader.Peek(reader.Buffered()); readable.FileKind(head) != "" {
+		next = skipFile
 	}
 	for {
 		line := next(reader)
@@ -91,10 +94,12 @@ func readLine(reader *bufio.Reader) inputLine {
 	return line
 }
 
-// skipPicture reads to the end, so that the program before the pipe can finish.
-func skipPicture(reader *bufio.Reader) inputLine {
-	_, err := io.Copy(io.Discard, reader)
-	return inputLine{isPicture: true, err: cmp.Or(err, io.EOF)}
+// skipFile reads to the end, so that the program before the pipe can finish.
+func skipFile(reader *bufio.Reader) inputLine {
+	head, _ := reader.Peek(reader.Buffered())
+	kind := readable.FileKind(head)
+	size, err := io.Copy(io.Discard, reader)
+	return inputLine{fileKind: kind, fileSize: size, err: cmp.Or(err, io.EOF)}
 }
 
 // skip is the end of a command that has nothing to send. A set-up that could not have sent anything is still named.

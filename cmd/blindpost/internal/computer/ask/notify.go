@@ -5,17 +5,20 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"io"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/picture"
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/inbox"
 )
 
 const notifyAbout = `Send a notification to the paired phones. With - as TEXT it reads standard input.
 Terminal colours are dropped, and a text that is too long loses its middle.
+With --picture, TEXT may be omitted.
 
 Exit status: 0 the relay has accepted it for every phone, or it is queued,
 2 misuse (this help too), 4 it has failed, 130 interrupted.
@@ -68,7 +71,7 @@ func RunNotify(ctx context.Context, e cli.Env, args []string) int {
 	switch {
 	case c.lines:
 		return c.sendLines(ctx)
-	case c.notification.Body == "":
+	case c.notification.Body == "" && c.notification.Picture.IsZero():
 		return c.skip(c.Client())
 	}
 	return c.send(ctx, c.Client())
@@ -99,7 +102,8 @@ func (c *notifyCommand) send(ctx context.Context, client daemon.Client) int {
 
 func (c *notifyCommand) read(ctx context.Context, args []string) error {
 	text, fromInput, err := c.parseText(args)
-	if errors.Is(err, errEmptyText) && c.skipEmpty {
+	isOnlyPicture := errors.Is(err, errNoText) && c.picturePath != ""
+	if isOnlyPicture || (errors.Is(err, errEmptyText) && c.skipEmpty) {
 		err = nil
 	}
 	err = cmp.Or(err, c.Check(), c.Options().CheckForNotify())
@@ -113,21 +117,30 @@ func (c *notifyCommand) read(ctx context.Context, args []string) error {
 	if c.lines && !fromInput {
 		return errors.New("--lines reads standard input, so the text must be -")
 	}
+	if c.lines && c.picturePath != "" {
+		return errors.New("--picture is for one notification, so it must not be combined with --lines")
+	}
 	if fromInput && !c.lines {
 		text, err = c.readInput(ctx)
 	}
 	c.notification.Body = text
+	isSkipped := text == "" && !isOnlyPicture
+	if err != nil || isSkipped {
+		return err
+	}
+	c.notification.Picture, err = c.readPicture(ctx, picture.ForNotification) // the program before the pipe may have written it
 	return err
 }
 
 // readInput reads standard input to its end however long it is, so that the program before the pipe can finish.
 func (c *notifyCommand) readInput(ctx context.Context) (string, error) {
 	var input readable.Stream
-	if err := askcmd.CopyInput(ctx, &input, c.Env.Stdin); err != nil {
+	var size byteCounter
+	if err := askcmd.CopyInput(ctx, io.MultiWriter(&input, &size), c.Env.Stdin); err != nil {
 		return "", err
 	}
-	if input.IsPicture() {
-		return c.leavePictureOut(), nil
+	if kind := input.FileKind(); kind != "" {
+		return c.leaveFileOut(kind, int64(size)), nil
 	}
 	text, reason, cut := input.Text()
 	c.WarnEncoding("the text", reason)
@@ -137,14 +150,8 @@ func (c *notifyCommand) readInput(ctx context.Context) (string, error) {
 		return text, nil
 	case c.skipEmpty:
 		return "", nil
-	case strings.TrimSpace(c.notification.Title) != "":
-		return "(no output)", nil // the title is the alarm
+	case strings.TrimSpace(c.notification.Title) != "", c.picturePath != "":
+		return "(no output)", nil // the title or the picture is the message
 	}
 	return "", errors.New("standard input is empty, and there is no --title to send")
-}
-
-// leavePictureOut warns of a picture on standard input, and returns the text that takes its place.
-func (c *notifyCommand) leavePictureOut() string {
-	c.WarnEncoding("standard input", "is a picture, which a notification cannot show, so the phone is told that it was left out")
-	return "(A picture was left out.)"
 }

@@ -14,21 +14,27 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 )
 
-// sender is what ask and notify have in common: one text, the flags of its delivery, and --json.
+// sender is what ask and notify have in common: one text, one picture, the flags of its delivery, and --json.
 type sender struct {
 	*askcmd.Command
 	*askcmd.Delivery
 	json bool
+	// picturePath is the value of --picture.
+	picturePath string
 }
 
 func newSender(e cli.Env, name, about string, timeout time.Duration, timeoutUsage string) *sender {
 	s := &sender{Command: askcmd.New(e, name, "[flags] [--] TEXT", about)}
 	s.Delivery = s.DeliveryFlags(timeout, timeoutUsage)
 	s.BoolVar(&s.json, "json", false, "print the outcome as one line of JSON")
+	s.Func("picture", "JPEG or PNG `file` to show, scaled down and without its metadata; - reads it from standard input", s.setPicturePath)
 	return s
 }
 
-var errEmptyText = errors.New("the text is empty")
+var (
+	errEmptyText = errors.New("the text is empty")
+	errNoText    = errors.New("the text is missing; - reads it from standard input")
+)
 
 // parseText reads the flags and the one text. A dash stands for standard input, but not behind "--": a text from a
 // variable stays text.
@@ -43,9 +49,11 @@ func (s *sender) parseText(args []string) (text string, fromInput bool, _ error)
 	case len(all) > 1:
 		return "", false, fmt.Errorf("it takes one text, not %d: put it in quotes", len(all))
 	case len(all) == 0:
-		return "", false, errors.New("the text is missing; - reads it from standard input")
+		return "", false, errNoText
 	case strings.TrimSpace(all[0]) == "":
 		return "", false, errEmptyText
+	case slices.Contains(words, "-") && s.picturePath == "-":
+		return "", false, errPictureHasInput
 	}
 	return all[0], slices.Contains(words, "-"), nil
 }

@@ -65,8 +65,9 @@ func (c Client) Ask(ctx context.Context, q inbox.PlainRequest, o Options) (Answe
 	return c.ask(ctx, call, r.Card, nil)
 }
 
-// AskAs is [Client.Ask] for a question that names who asks, within this computer. Its detail is never cut.
-func (c Client) AskAs(ctx context.Context, source string, q inbox.PlainRequest, o Options) (Answer, error) {
+// AskAs is [Client.Ask] for a question that names who asks, within this computer, or that has a picture. Either may be
+// empty. Its detail is never cut.
+func (c Client) AskAs(ctx context.Context, source string, q inbox.PlainRequest, p card.Picture, o Options) (Answer, error) {
 	q, err := cleaned(q, o.Warn)
 	if err != nil {
 		return Answer{}, err
@@ -76,7 +77,11 @@ func (c Client) AskAs(ctx context.Context, source string, q inbox.PlainRequest, 
 		return Answer{}, err
 	}
 	r.Card.Source = source
-	return c.AskCard(ctx, r.Card, o, nil)
+	shown, err := withPicture(r.Card, p)
+	if err != nil {
+		return Answer{}, err
+	}
+	return c.AskCard(ctx, shown, o, nil)
 }
 
 // AskCard is [Client.Ask] for a card, which is shown exactly as it is and never cut.
@@ -117,6 +122,9 @@ func (c Client) ask(ctx context.Context, call *askCall, shown card.Card, deliver
 		}
 	}
 	r, err := c.do(ctx, call)
+	if call.hasPicture() && isFromOlderProcess(err) && !errors.Is(err, ErrCannotShow) {
+		err = c.noticeInstead(ctx, call)
+	}
 	if err != nil {
 		return Answer{}, err
 	}

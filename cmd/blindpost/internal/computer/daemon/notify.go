@@ -45,6 +45,11 @@ func (c Client) Notify(ctx context.Context, n inbox.Notification, o Options) (Re
 	call.Queue = o.Queue
 	call.Repeat = o.Repeat
 	r, err := c.do(ctx, call)
+	if isFromOlderProcess(err) && !n.Picture.IsZero() {
+		call.warn(pictureLeftOut(ErrOlderProcess.Error()))
+		call.Notification = n.WithoutPicture()
+		r, err = c.do(ctx, call)
+	}
 	if errors.Is(err, ErrOlderProcess) && call.Queue {
 		call.warn(Warning{Problem: inbox.NotQueued, Text: describe(inbox.Warning{Problem: inbox.NotQueued, Reason: "the background process is of an older version"}, "")})
 		call.Queue = false
@@ -88,6 +93,6 @@ func Prepare(n inbox.Notification, warn func(Warning)) (inbox.Notification, Rece
 	if shown := readable.Screen(n.Body); strings.TrimSpace(shown) != "" {
 		n.Body = strings.TrimRight(shown, "\n")
 	}
-	n, cut := readable.Fit(n)
+	n, cut := fitNotification(n, warn)
 	return n, Receipt{Cut: cut}, nil
 }

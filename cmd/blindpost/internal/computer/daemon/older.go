@@ -58,6 +58,9 @@ func inOlderProtocol(call wireCall, protocol int) (wireCall, error) {
 	older.header().OutboxDir = "" // it matters only with Queue
 	switch older := older.(type) {
 	case *askCall:
+		if older.hasPicture() { // the process would keep the block, and drop its content
+			return nil, ErrOlderProcess
+		}
 		older.NoteID = ""
 	case *notifyCall:
 		older.Notification.Format = "" // Markdown can be read as it is
@@ -155,7 +158,7 @@ func paragraphs(texts ...string) (joined string) {
 
 // noticeInstead tells the phones of a card that an older process cannot show, and returns the call's error.
 func (c Client) noticeInstead(ctx context.Context, call *askCall) error {
-	if call.Card == nil || len(call.Phones) > 0 {
+	if call.Card == nil {
 		return ErrOlderProcess
 	}
 	what := "A request could not be shown here, and has failed: "
@@ -164,7 +167,7 @@ func (c Client) noticeInstead(ctx context.Context, call *askCall) error {
 	}
 	title := strings.ToValidUTF8(call.Card.Title[:min(len(call.Card.Title), 500)], "")
 	notice := inbox.Notification{Source: call.Card.Source, Body: what + title}
-	if _, err := c.attempt(ctx, &notifyCall{callHeader: within(startTimeout), Notification: notice}); err != nil {
+	if _, err := c.attempt(ctx, &notifyCall{callHeader: within(startTimeout), delivery: delivery{Phones: call.Phones}, Notification: notice}); err != nil {
 		return ErrOlderProcess
 	}
 	return &Failure{Text: ErrOlderProcess.Error(), CannotShow: true}

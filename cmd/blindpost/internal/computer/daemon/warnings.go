@@ -37,6 +37,12 @@ func (p Place) Describe(w inbox.Warning, phone string) string {
 	if w.Problem == inbox.CannotShowAlarms {
 		return p.describeCannotShowAlarms(phone)
 	}
+	if w.Problem == inbox.PictureLeftOut {
+		return p.describePictureLeftOut(w, phone)
+	}
+	if w.Problem == inbox.CannotShow {
+		return fmt.Sprintf("the app on %s cannot show this request, and gets a notice instead: %s", phone, p.adviseAppUpdate())
+	}
 	if w.Problem != inbox.UnknownToRelay {
 		return describe(w, phone)
 	}
@@ -70,8 +76,6 @@ func describe(w inbox.Warning, phone string) string {
 		return fmt.Sprintf("the relay has not said in time whether %s rings: allow a longer --timeout, or upgrade a relay of an older version", phone)
 	case inbox.NotAccepted:
 		return fmt.Sprintf("the relay has refused it for %s%s", phone, reason)
-	case inbox.CannotShow:
-		return fmt.Sprintf("the app on %s cannot show this request, and gets a notice instead: to update the web app, close it completely and open it again", phone)
 	case inbox.PhoneClock:
 		return fmt.Sprintf("the clock of %s is %s this computer's, and from seven days on they drop each other's messages: set the clock", phone, offset(w.Offset))
 	case inbox.ComputerClock:

@@ -19,6 +19,8 @@ import (
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/picture"
+	"blindpost/internal/card"
 	"blindpost/internal/inbox"
 )
 
@@ -67,6 +69,7 @@ func (nopCloser) Close() error { return nil }
 type question struct {
 	Question string   `json:"question" jsonschema:"the question, in a sentence or two"`
 	Detail   string   `json:"detail,omitempty" jsonschema:"a command, a unified diff or other text to show below the question"`
+	Picture  string   `json:"picture,omitempty" jsonschema:"the absolute path of a JPEG or PNG file to show below the question, such as a screenshot"`
 	Choices  []string `json:"choices,omitempty" jsonschema:"answers to offer as buttons; the user may also write another"`
 	Approval bool     `json:"approval,omitempty" jsonschema:"offer Approve and Reject instead of asking for a text"`
 	Timeout  int      `json:"timeout_seconds,omitempty" jsonschema:"how long to wait; the default is 600 and the most 43200"`
@@ -85,6 +88,10 @@ func (s server) ask(ctx context.Context, req *sdk.CallToolRequest, q question) (
 	case q.Approval && len(q.Choices) > 0:
 		return nil, a, errors.New("an approval must have no choices")
 	}
+	shown, err := readPicture(q.Picture, picture.ForRequest)
+	if err != nil {
+		return nil, a, err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if token := req.Params.GetProgressToken(); token != nil {
@@ -93,7 +100,7 @@ func (s server) ask(ctx context.Context, req *sdk.CallToolRequest, q question) (
 	asked := inbox.PlainRequest{Text: q.Question, Detail: q.Detail, Choices: q.Choices, FreeText: !q.Approval}
 	timeout := cmp.Or(time.Duration(q.Timeout)*time.Second, daemon.AnswerTime)
 	began := time.Now()
-	given, err := s.Client().AskAs(ctx, source(req), asked, daemon.Options{
+	given, err := s.Client().AskAs(ctx, source(req), asked, shown, daemon.Options{
 		Timeout: timeout,
 		Warn:    func(w daemon.Warning) { a.Warnings = append(a.Warnings, w.Text) },
 	})
@@ -127,6 +134,7 @@ func reportProgress(ctx context.Context, session *sdk.ServerSession, token any) 
 type notification struct {
 	Message string `json:"message" jsonschema:"the text"`
 	Title   string `json:"title,omitempty" jsonschema:"a few words above the text"`
+	Picture string `json:"picture,omitempty" jsonschema:"the absolute path of a JPEG or PNG file to show with the text"`
 }
 
 type receipt struct {
@@ -139,13 +147,25 @@ func (s server) notify(ctx context.Context, req *sdk.CallToolRequest, n notifica
 	if strings.TrimSpace(n.Message) == "" {
 		return nil, r, errors.New("the message is empty")
 	}
-	sent, err := s.Client().Notify(ctx, inbox.Notification{Title: n.Title, Body: n.Message, Source: source(req)}, daemon.Options{
+	shown, err := readPicture(n.Picture, picture.ForNotification)
+	if err != nil {
+		return nil, r, err
+	}
+	sent, err := s.Client().Notify(ctx, inbox.Notification{Title: n.Title, Body: n.Message, Source: source(req), Picture: shown}, daemon.Options{
 		Timeout: notifyTimeout,
 		Warn:    func(w daemon.Warning) { r.Warnings = append(r.Warnings, w.Text) },
 	})
 	r.Status = "sent"
 	r.Cut = sent.Cut
 	return nil, r, err
+}
+
+// readPicture returns no picture for an empty path.
+func readPicture(path string, convert picture.Converter) (card.Picture, error) {
+	if path == "" {
+		return card.Picture{}, nil
+	}
+	return picture.FromRegularFile(path, convert)
 }
 
 // source names the client, and the directory in which it has started this server.

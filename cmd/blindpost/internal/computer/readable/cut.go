@@ -138,9 +138,6 @@ func (s *Stream) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// IsPicture reports whether the output is a picture.
-func (s *Stream) IsPicture() bool { return IsPicture(s.head) }
-
 // Text returns the output after [Decode] and [Screen]. If its middle was not kept, it has [CutMark] there.
 func (s *Stream) Text() (text, doubt string, cut bool) {
 	if !s.dropped {

@@ -1,0 +1,88 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"blindpost/cmd/blindpost/internal/computer/picture"
+	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/internal/card"
+	"blindpost/internal/inbox"
+)
+
+// A long text makes a picture shrink, but not below these sizes in bytes, at which it would show too little.
+const (
+	minNotificationPicture = 4 << 10
+	minRequestPicture      = 32 << 10
+)
+
+// fitNotification is [readable.Fit] for a notification that may have a picture. The text comes first, and the picture
+// gets the room that is left. warn may be nil.
+func fitNotification(n inbox.Notification, warn func(Warning)) (_ inbox.Notification, cut bool) {
+	whole := n.Picture
+	n.Picture = card.Picture{}
+	n, cut = readable.Fit(n)
+	if whole.IsZero() {
+		return n, cut
+	}
+	// The picture's other members and the computer's name, which may become the title, take less than this.
+	const reserved = 200 + 4*MaxName
+	room := (inbox.MaxNotification - reserved - n.Size()) / 4 * 3 // base64
+	if room >= min(whole.Size(), minNotificationPicture) {
+		if smaller, err := picture.Shrink(whole, room); err == nil {
+			n.Picture = smaller
+			return n, cut
+		}
+	}
+	if warn != nil {
+		warn(pictureLeftOut("the text leaves no room for it"))
+	}
+	n.Picture = whole
+	return n.WithoutPicture(), cut
+}
+
+// withPicture makes a picture the first block of a card, and shrinks it to the room that the text leaves.
+func withPicture(shown card.Card, p card.Picture) (card.Card, error) {
+	if p.IsZero() {
+		return shown, nil
+	}
+	mostText := card.MaxSize - min(p.Size(), minRequestPicture)
+	if shown.Size() > mostText {
+		text := fmt.Sprintf("%v: the request has %d bytes of text, and with this picture it must have at most %d", inbox.ErrTooLarge, shown.Size(), mostText)
+		return shown, &Failure{Text: text, TooLarge: true}
+	}
+	p, err := picture.Shrink(p, card.MaxSize-shown.Size())
+	shown.Blocks = slices.Concat([]card.Block{{Type: card.PictureBlock, Picture: p}}, shown.Blocks)
+	return shown, err
+}
+
+func (call *askCall) hasPicture() bool { return call.Card != nil && call.Card.HasPicture() }
+
+// isFromOlderProcess reports whether the background process is too old for a call. One of the third protocol refuses
+// an unknown member with nothing but the text of [ErrOlderProcess].
+func isFromOlderProcess(err error) bool {
+	f, isFailure := errors.AsType[*Failure](err)
+	return errors.Is(err, ErrOlderProcess) || (isFailure && f.Text == ErrOlderProcess.Error())
+}
+
+// pictureLeftOut is the warning for a notification that goes to all phones without its picture.
+func pictureLeftOut(reason string) Warning {
+	return Warning{Problem: inbox.PictureLeftOut, Text: "the picture was left out, because " + reason}
+}
+
+func (p Place) describePictureLeftOut(w inbox.Warning, phone string) string {
+	if w.Reason != "" {
+		return pictureLeftOut(w.Reason).Text
+	}
+	return fmt.Sprintf("the app on %s cannot show pictures, and gets only the text: %s", phone, p.adviseAppUpdate())
+}
+
+// adviseAppUpdate is the next step for a phone that lacks a feature. A secret has the features from the day of its export.
+func (p Place) adviseAppUpdate() string {
+	const update = "to update the web app, close it completely and open it again"
+	if p.secret != nil {
+		return update + ", and then export again"
+	}
+	return update
+}
