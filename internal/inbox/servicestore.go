@@ -7,6 +7,12 @@ import (
 	"time"
 )
 
+// After a write has failed, the next attempt waits for a time that doubles between these.
+const (
+	firstSaveRetry = time.Second
+	lastSaveRetry  = 30 * time.Second
+)
+
 // store writes the snapshots of a service.
 type store struct {
 	// writing is held from taking a snapshot until it is written, so that no older one replaces a newer.
@@ -16,6 +22,11 @@ type store struct {
 	write func(Snapshot) error
 	// changed says that the machine is ahead of the last snapshot that was written.
 	changed bool
+	// hasBacklog says that the last snapshot that was written has something to send.
+	hasBacklog bool
+	// retryPause is positive from a failed write to the next one that succeeds.
+	retryPause time.Duration
+	retry      *time.Timer
 }
 
 // Keep continues from a snapshot, and has write called for each later one. A message leaves after the snapshot with
@@ -23,6 +34,7 @@ type store struct {
 func (s *Service) Keep(last Snapshot, write func(Snapshot) error) {
 	s.Update(func(m *Machine, now time.Time) {
 		s.store.write = write
+		s.store.hasBacklog = last.HasWork()
 		m.Restore(now, last)
 		m.out.Save = m.out.Save || last.HasWork()
 	})
@@ -50,12 +62,40 @@ func (s *Service) save() error {
 		return nil
 	}
 	err := write(snapshot)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err != nil {
-		s.mu.Lock()
 		s.store.changed = true
-		s.mu.Unlock()
+		s.retrySaveLocked()
+		return err
 	}
-	return err
+	s.store.hasBacklog = snapshot.HasWork()
+	s.store.retryPause = 0
+	return nil
+}
+
+// retrySaveLocked has Run save again later, because nothing else may change before a full disk has room again.
+func (s *Service) retrySaveLocked() {
+	if s.store.retry != nil {
+		s.store.retry.Stop()
+	}
+	if s.machine.stopped != nil {
+		return
+	}
+	s.store.retryPause = min(max(2*s.store.retryPause, firstSaveRetry), lastSaveRetry)
+	s.store.retry = time.AfterFunc(s.store.retryPause, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.jobs = append(s.jobs, func(*sync.WaitGroup) { _ = s.save() }) // a failure leads to the next retry
+		signal(s.wake)
+	})
+}
+
+// HasStaleBacklog reports whether a failed write has left notifications on the disk that may have been sent since.
+func (s *Service) HasStaleBacklog() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.store.hasBacklog && s.store.retryPause > 0
 }
 
 // Queue puts a notification into the outbox, and reports whether it is durable there. If it cannot be, Queue warns

@@ -50,6 +50,38 @@ func TestCompatOutbox(t *testing.T) {
 	})
 }
 
+// v0.5.0 keeps the latest part of a backlog in a second file.
+func TestCompatOutboxWithAJournal(t *testing.T) {
+	hasJournal := func(r release) bool { return r.version == "v0.5.0" }
+	eachUpgrade(t, hasJournal, func(t *testing.T, _ release, old, now string) {
+		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
+			p := c.pair(harness.PhoneOptions{})
+			c.switchTo(old)
+			c.site.stop(os.Kill)
+			long := strings.Repeat("x", 3000) // the journal may grow as large as the snapshot
+			c.start("notify", "--queue", long).Ends(0)
+			c.start("notify", "--queue", "--replace", "disk", "Replaced").Ends(0)
+			c.start("notify", "--queue", "In the journal").Ends(0)
+			c.start("notify", "--queue", "--replace", "disk", "Replacement").Ends(0)
+			c.switchTo(now)
+			snapshot, journal, _ := strings.Cut(c.outboxFiles(), ".journal: ")
+			if strings.Contains(snapshot, "In the journal") || !strings.Contains(journal, "ended_notes") {
+				c.Fatalf("the release has not written the journal that this test needs:\n%s", c.outboxFiles())
+			}
+
+			c.start("phones").Ends(0)
+			c.switchTo(now)
+			if files := c.outboxFiles(); strings.Contains(files, ".journal: ") || strings.Contains(files, ".damaged: ") {
+				c.Errorf("the migration has left\n%s", files)
+			}
+			c.site.serve(c, now)
+			p.AwaitConnection()
+			c.start("phones").Ends(0)
+			c.wantNotes(p, long, "In the journal", "Replacement")
+		}))
+	})
+}
+
 // The bridge keeps the outbox of a secret beside its token.
 func TestCompatOutboxOfASecret(t *testing.T) {
 	eachUpgrade(t, hasOutbox, func(t *testing.T, _ release, old, now string) {

@@ -11,11 +11,8 @@ import (
 	"blindpost/internal/inbox"
 )
 
-// The problems of notifications that status names.
-const (
-	problemLost        inbox.Problem = "notifications_lost"
-	problemOutboxFault inbox.Problem = "outbox_fault"
-)
+// problemLost is how status names notifications that the outbox or a phone counts as lost.
+const problemLost inbox.Problem = "notifications_lost"
 
 // outboxReport is the outbox in the output of status.
 type outboxReport struct {
@@ -38,7 +35,7 @@ func (r *statusReport) addOutbox(reply daemon.Report) {
 		r.Problems = append(r.Problems, daemon.Warning{Problem: problem, Phone: phone, Text: text})
 	}
 	if o.Fault != "" {
-		add(problemOutboxFault, "", o.Fault)
+		add(daemon.OutboxFault, "", o.Fault)
 	}
 	for _, name := range o.CheckIns {
 		add(problemCheckInWaits, "", fmt.Sprintf("the check-in of %q has not reached the relay yet, and is tried again", strings.TrimSpace(name)))

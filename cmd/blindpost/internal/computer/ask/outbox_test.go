@@ -30,11 +30,10 @@ func (c *computer) outbox() outboxReport {
 	return *r.Outbox
 }
 
-// savedOutbox is the text of the outbox's files. The journal is read first, because it moves into the other.
+// savedOutbox is the text of the outbox's file.
 func (c *computer) savedOutbox() string {
-	journal, _ := os.ReadFile(c.state() + ".outbox.journal")
-	snapshot, _ := os.ReadFile(c.state() + ".outbox")
-	return string(snapshot) + string(journal)
+	saved, _ := os.ReadFile(c.state() + ".outbox")
+	return string(saved)
 }
 
 // hasOnDisk reports whether any file of the computer holds a text.
@@ -217,7 +216,7 @@ func TestAnOutboxThatCannotBeUsedLosesNothingInSilence(t *testing.T) {
 	app := c.pair("phone")
 	path := c.state() + ".outbox"
 
-	const later = `{"format":3,"queued":"in another form"}`
+	const later = `{"format":4,"queued":"in another form"}`
 	c.stopDaemon()
 	ok(t, os.WriteFile(path, []byte(later), 0o600))
 	if o := printedOutcome(t, c.start("notify", "--queue", "--json", "Direct").Ends(0, "cannot be queued", "later version")); o.Status != "accepted" {
@@ -230,7 +229,10 @@ func TestAnOutboxThatCannotBeUsedLosesNothingInSilence(t *testing.T) {
 	const damaged = `{"format":1,"queued":[{"notification":{"body":"private`
 	c.stopDaemon()
 	ok(t, os.WriteFile(path, []byte(damaged), 0o600))
-	c.start("notify", "--queue", "--json", "Queued").Ends(0).WantStdout(`{"status":"queued"}` + "\n")
+	c.start("phones").Ends(0) // this process finds the damage, and has nobody to warn
+	c.stopDaemon()
+	c.start("notify", "--queue", "Queued").Ends(0, "warning: the outbox was damaged")
+	c.start("notify", "--queue", "--json", "Warned once").Ends(0).WantStdout(`{"status":"queued"}` + "\n")
 	c.start("status").Prints("the outbox was damaged")
 	if got := nextNotification(app); got.Body != "Queued" || string(must(os.ReadFile(path+".damaged"))) != damaged {
 		t.Errorf("the phone has %+v, or the file was not kept", got)

@@ -75,6 +75,7 @@ func (s *server) options(c caller, n *session, d delivery) (inbox.Options, error
 	}
 	// A caller of the first protocol takes the second line for the last.
 	if c.protocol != firstProtocol {
+		s.warnOfDamage(c)
 		unknown := map[inbox.Key]bool{}
 		o.Warn = func(w inbox.Warning) {
 			name := ""

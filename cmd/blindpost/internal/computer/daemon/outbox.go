@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"blindpost/internal/inbox"
@@ -41,7 +40,7 @@ func (s *server) keepOutbox(n *session, dir string) {
 	s.outboxPath = path
 	file, wasDamaged, err := openOutbox(path)
 	if wasDamaged {
-		slog.Warn("the outbox is damaged, and a new one begins", "file", path+damagedSuffix)
+		slog.Warn("the outbox is damaged, and only its intact entries are kept", "file", path)
 	}
 	s.outboxErr = err
 	if err != nil {
@@ -70,7 +69,8 @@ func (s *server) awaitFirstSending(ctx context.Context, n *session) {
 	}
 }
 
-// outboxHasWork reports whether notifications wait or will ring again, which keeps the process alive.
+// outboxHasWork reports whether notifications wait, will ring again or have yet to be removed from the disk, which
+// keeps the process alive.
 func (s *server) outboxHasWork() bool {
 	s.mu.Lock()
 	current := s.session
@@ -79,7 +79,7 @@ func (s *server) outboxHasWork() bool {
 		return false
 	}
 	status := current.inbox.Outbox()
-	return status.Waiting > 0 || status.Repeating > 0
+	return status.Waiting > 0 || status.Repeating > 0 || current.inbox.HasStaleBacklog()
 }
 
 // Outbox says which notifications wait, and which were lost.
@@ -101,19 +101,6 @@ func (s *server) outbox(n *session) *Outbox {
 		o.Fault = damageFault(s.outboxPath)
 	}
 	return o
-}
-
-// damageFault names the files of an outbox that were set aside, or is empty.
-func damageFault(path string) string {
-	const lead = "the outbox was damaged, so its notifications were not sent: read "
-	kept := slices.DeleteFunc([]string{path + damagedSuffix, path + journalSuffix + damagedSuffix}, isMissing)
-	switch len(kept) {
-	case 0:
-		return ""
-	case 1:
-		return lead + kept[0] + ", and remove it"
-	}
-	return lead + kept[0] + " and " + kept[1] + ", and remove them"
 }
 
 func isMissing(path string) bool {
@@ -139,11 +126,14 @@ func (c Client) Resume(ctx context.Context) error {
 	if path == "" {
 		return nil
 	}
-	// A journal means work, also if its backlog was discarded and only the texts are left to remove.
+	// A journal of v0.5.0 means work, also if its backlog was discarded and only the texts are left to remove.
 	if isMissing(path + journalSuffix) {
 		file := outboxFile{path: path}
-		if err := file.read(); err != nil || !file.saved.HasWork() {
+		if err := file.read(); err != nil {
 			return err
+		}
+		if !file.saved.HasWork() && !file.isDamaged {
+			return nil
 		}
 	}
 	_, err = c.do(ctx, &phonesCall{callHeader: within(controlTimeout)})

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,10 +60,9 @@ func (s *spooler) step() []*inbox.Message {
 	}
 	path := s.file.path
 	before, _ := os.Stat(path)
-	journal := sizeOf(path + journalSuffix)
 	check(s.t, s.file.write(s.machine.Snapshot(s.now)))
 	if after, _ := os.Stat(path); os.SameFile(before, after) {
-		s.written += sizeOf(path+journalSuffix) - journal
+		s.written += after.Size() - before.Size()
 	} else {
 		s.written += after.Size()
 	}
@@ -154,75 +153,118 @@ func TestARestartDoesNotRewriteTheBacklog(t *testing.T) {
 	}
 }
 
+func contentOf(t *testing.T, path string) []byte {
+	doc, err := os.ReadFile(path)
+	check(t, err)
+	return doc
+}
+
+// readBack reads a file without opening it as an outbox, which would sync it.
+func readBack(t *testing.T, path string, doc []byte) *outboxFile {
+	_ = os.Remove(path) // ext4 syncs a file that is overwritten
+	check(t, os.WriteFile(path, doc, 0o600))
+	file := &outboxFile{path: path}
+	check(t, file.read())
+	return file
+}
+
 func TestACrashLeavesTheLastSnapshotOrTheNext(t *testing.T) {
-	s := newSpooler(t, outboxIn(t), inboxtest.NoteFeatures)
-	files := func() (head, journal []byte) {
-		head, _ = os.ReadFile(s.file.path)
-		journal, _ = os.ReadFile(s.file.path + journalSuffix)
-		return head, journal
+	s := withBacklog(t)
+	old := contentOf(t, s.file.path)
+	start := int(s.file.recordsEnd)
+	s.queue("next", "text")
+	end := int(s.file.recordsEnd)
+	appended := contentOf(t, s.file.path)[start:]
+	if !bytes.HasPrefix(appended, []byte(recordStart)) || s.file.snapshotEnd >= int64(start) {
+		t.Fatal("the file was written anew")
 	}
-	// restartsWith also queues one more, which must not be joined to a torn line.
-	restartsWith := func(head, journal []byte, want int) {
-		t.Helper()
-		path := outboxIn(t)
-		check(t, os.WriteFile(path, head, 0o600))
-		check(t, os.WriteFile(path+journalSuffix, journal, 0o600))
-		newSpooler(t, path, inboxtest.NoteFeatures).queue("later", "text")
-		if got := len(newSpooler(t, path, nil).file.saved.Queued); got != want+1 {
-			t.Errorf("%d are kept, want %d", got, want+1)
+	path := outboxIn(t)
+	for n := range len(appended) + 1 {
+		want := 3
+		if start+n >= end {
+			want = 4
+		}
+		short := slices.Concat(old[:start], appended[:n], old[min(start+n, len(old)):])
+		if file := readBack(t, path, short); file.isDamaged || len(file.saved.Queued) != want {
+			t.Fatalf("after %d bytes, %d are kept, and damaged is %v", n, len(file.saved.Queued), file.isDamaged)
 		}
 	}
-	s.queue("first", "text")
-	appends, rewrites := 0, 0
-	for before := 1; before < 8; before++ {
-		oldHead, oldJournal := files()
-		s.queue(fmt.Sprint(before), "text")
-		head, journal := files()
-		if !bytes.Equal(head, oldHead) {
-			rewrites++
-			restartsWith(head, oldJournal, before+1)
-			continue
+	for name, tt := range map[string]struct {
+		tail []byte
+		want int
+	}{
+		"half of the change":    {appended[:len(appended)-20], 3},
+		"only its last block":   {append(make([]byte, 20), appended[20:]...), 3},
+		"all, but never synced": {appended, 4},
+	} {
+		check(t, os.WriteFile(path, slices.Concat(old[:start], tt.tail), 0o600))
+		restarted := newSpooler(t, path, inboxtest.NoteFeatures)
+		doc := contentOf(t, path)
+		if header, _ := decodeHeader(doc); header.synced != restarted.file.recordsEnd || !json.Valid(doc) {
+			t.Errorf("%s: opening has not repaired and synced the file", name)
 		}
-		appends++
-		restartsWith(head, journal[:len(journal)-1], before)
-		restartsWith(head, journal[:len(oldJournal)+1], before)
-		zeroed := bytes.Clone(journal)
-		clear(zeroed[len(oldJournal) : len(journal)-5])
-		restartsWith(head, zeroed, before)
-	}
-	if appends < 2 || rewrites < 2 {
-		t.Errorf("there were only %d appends and %d rewrites", appends, rewrites)
+		restarted.queue("later", "text")
+		if got := len(newSpooler(t, path, nil).file.saved.Queued); got != tt.want+1 {
+			t.Errorf("%s: %d are kept, want %d", name, got, tt.want+1)
+		}
 	}
 }
 
-// withBacklog returns a process whose outbox has texts in both files.
+// withBacklog returns a process whose outbox has one text in its snapshot, and two in later changes.
 func withBacklog(t *testing.T) *spooler {
 	s := newSpooler(t, outboxIn(t), inboxtest.NoteFeatures)
-	s.queue("long", "private"+strings.Repeat(".", 5000))
+	s.queue("long", "private"+strings.Repeat(".", 1500))
 	s.queue("short", "private")
 	s.queue("last", "private")
-	if got := filesWith(t, s.file.path, "private"); len(got) != 2 {
-		t.Fatalf("the texts are in %v", got)
-	}
 	return s
 }
 
+// withOlderBacklog returns an outbox of v0.5.0 with two notifications in each of its files.
+func withOlderBacklog(t *testing.T) string {
+	note := func(id string) string {
+		return `{"notification":{"body":"private"},"id":"` + id + `","created":"2027-01-15T08:00:00Z"}`
+	}
+	const members = `"journal":"J","series":"S","queued":[`
+	head := `{"format":2,` + members + note("a") + "," + note("b") + "]}\n"
+	journal := "{" + members + note("c") + "]}\n{" + members + note("d") + "]}\n"
+	path := outboxIn(t)
+	check(t, os.WriteFile(path, []byte(head), 0o600))
+	check(t, os.WriteFile(path+journalSuffix, []byte(journal+`{"journal":"J","torn`), 0o600))
+	return path
+}
+
+func TestTheOutboxNeedsNoSecondFile(t *testing.T) {
+	path := withOlderBacklog(t)
+	journal := contentOf(t, path+journalSuffix)
+	newSpooler(t, path, nil) // ends before it has written anything
+	s := newSpooler(t, path, inboxtest.NoteFeatures)
+	for i := range 13 {
+		s.queue(fmt.Sprint(i), "private")
+	}
+	if restored := readBack(t, outboxIn(t), contentOf(t, path)); len(restored.saved.Queued) != 17 {
+		t.Errorf("%d of 17 are in the file", len(restored.saved.Queued))
+	}
+	check(t, os.WriteFile(path+journalSuffix, journal, 0o600)) // as a kill before its removal leaves it
+	if s := newSpooler(t, path, nil); len(s.file.saved.Queued) != 17 || !isMissing(path+journalSuffix) {
+		t.Errorf("%d of 17 are kept, in %v", len(s.file.saved.Queued), filesWith(t, path, "private"))
+	}
+}
+
 func TestDeletingTheOutboxDiscardsItsTexts(t *testing.T) {
-	path := withBacklog(t).file.path
-	check(t, os.Remove(path))
-	if s, left := newSpooler(t, path, nil), filesWith(t, path, "private"); s.file.saved.HasWork() || left != nil {
-		t.Errorf("the outbox is %+v, and texts are left in %v", s.file.saved, left)
+	for _, path := range []string{withBacklog(t).file.path, withOlderBacklog(t)} {
+		check(t, os.Remove(path))
+		if s, left := newSpooler(t, path, nil), filesWith(t, path, "private"); s.file.saved.HasWork() || left != nil {
+			t.Errorf("the outbox is %+v, and texts are left in %v", s.file.saved, left)
+		}
 	}
 }
 
 func TestQueuedMeansOnTheDiskAlsoAfterADeletion(t *testing.T) {
-	for _, suffix := range []string{"", journalSuffix} {
-		s := withBacklog(t)
-		check(t, os.Remove(s.file.path+suffix))
-		s.queue("later", "text")
-		if got := len(newSpooler(t, s.file.path, nil).file.saved.Queued); got != 4 {
-			t.Errorf("without the file with the suffix %q, %d are kept", suffix, got)
-		}
+	s := withBacklog(t)
+	check(t, os.Remove(s.file.path))
+	s.queue("later", "text")
+	if got := len(newSpooler(t, s.file.path, nil).file.saved.Queued); got != 4 {
+		t.Errorf("%d are kept", got)
 	}
 }
 
@@ -235,7 +277,7 @@ func TestAFullOutboxOfFormat1OpensWhole(t *testing.T) {
 		}
 	}
 	path := old.file.path
-	check(t, os.WriteFile(path, []byte(jsonOf(t, outboxHead{Format: 1, Snapshot: old.machine.Snapshot(old.now)})), 0o600))
+	check(t, os.WriteFile(path, []byte(jsonOf(t, olderOutbox{Format: 1, Snapshot: old.machine.Snapshot(old.now)})), 0o600))
 	if size := sizeOf(path); size < 24_000_000 {
 		t.Fatalf("the file has only %d bytes", size)
 	}
@@ -244,46 +286,19 @@ func TestAFullOutboxOfFormat1OpensWhole(t *testing.T) {
 	_, err := old.machine.Notify(old.now, time.Time{}, inbox.Notification{Body: "text"}, inbox.Options{Queue: true, ID: "new"})
 	check(t, err)
 	migrated := newSpooler(t, path, nil).file
-	if _, differs := migrated.saved.ChangeTo(old.machine.Snapshot(old.now)); differs || migrated.journal == "" {
-		t.Errorf("the migrated outbox has %d notifications, and the journal %q", len(migrated.saved.Queued), migrated.journal)
-	}
-}
-
-func TestADamagedOutboxIsSetAside(t *testing.T) {
-	for name, damage := range map[string]func(path string) error{
-		"a short file":   func(path string) error { return os.Truncate(path, 4000) },
-		"a huge file":    func(path string) error { return os.Truncate(path, 400<<20) },
-		"a huge journal": func(path string) error { return os.Truncate(path+journalSuffix, 400<<20) },
-		"a wrong line": func(path string) error {
-			journal, _ := os.ReadFile(path + journalSuffix)
-			return os.WriteFile(path+journalSuffix, journal[1:], 0o600)
-		},
-	} {
-		path := withBacklog(t).file.path
-		check(t, damage(path))
-		sizes := [2]int64{sizeOf(path), sizeOf(path + journalSuffix)}
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		file, wasDamaged, err := openOutbox(path)
-		runtime.ReadMemStats(&after)
-		if err != nil || !wasDamaged || file.saved.HasWork() || after.TotalAlloc-before.TotalAlloc > 10<<20 {
-			t.Errorf("%s: damaged: %v, after allocating %d bytes: %v", name, wasDamaged, after.TotalAlloc-before.TotalAlloc, err)
-		}
-		kept := [2]int64{sizeOf(path + damagedSuffix), sizeOf(path + journalSuffix + damagedSuffix)}
-		if fault := damageFault(path); kept != sizes || !strings.Contains(fault, "outbox.damaged and ") {
-			t.Errorf("%s: of %v bytes %v are kept, and status says %q", name, sizes, kept, fault)
-		}
+	if _, differs := migrated.saved.ChangeTo(old.machine.Snapshot(old.now)); differs || migrated.format != recordFormat {
+		t.Errorf("the migrated outbox has %d notifications, and the format %d", len(migrated.saved.Queued), migrated.format)
 	}
 }
 
 func TestAnOutboxOfALaterVersionStays(t *testing.T) {
-	const later = `{"format":3,"queued":"in another form"}`
+	const later = `{"format":4,"queued":"in another form"}`
 	for _, size := range []int64{int64(len(later)), 400 << 20} {
 		path := withBacklog(t).file.path
 		check(t, os.WriteFile(path, []byte(later), 0o600))
 		check(t, os.Truncate(path, size))
 		_, wasDamaged, err := openOutbox(path)
-		if wasDamaged || err == nil || sizeOf(path) != size || isMissing(path+journalSuffix) {
+		if wasDamaged || err == nil || sizeOf(path) != size {
 			t.Errorf("with %d bytes: damaged: %v, %v", size, wasDamaged, err)
 		}
 	}

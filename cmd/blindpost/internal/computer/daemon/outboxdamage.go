@@ -1,0 +1,95 @@
+package daemon
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"blindpost/internal/atomicfile"
+	"blindpost/internal/inbox"
+)
+
+// OutboxFault says that the file of the outbox was damaged, or cannot be used.
+const OutboxFault inbox.Problem = "outbox_fault"
+
+const (
+	// damagedSuffix ends the name under which a damaged file is kept.
+	damagedSuffix = ".damaged"
+	// unreportedSuffix ends the name of an empty file that exists until a caller has been warned of damage. The
+	// process that finds the damage may end before it has such a caller.
+	unreportedSuffix = ".unreported"
+)
+
+// keepDamaged copies the files of a damaged outbox. They also stay in place until their intact entries are written
+// anew, so that a crash in between loses none.
+func keepDamaged(path string) error {
+	_ = os.WriteFile(path+unreportedSuffix, nil, 0o600) // status names the damage without it
+	err := errors.Join(keepCopy(path), keepCopy(path+journalSuffix))
+	atomicfile.SyncDirectory(filepath.Dir(path))
+	return err
+}
+
+// keepCopy gives a file, if it exists, a second name that ends in damagedSuffix. It replaces no earlier copy.
+func keepCopy(path string) error {
+	if isMissing(path) {
+		return nil
+	}
+	name := path + damagedSuffix
+	for n := 2; !isMissing(name); n++ {
+		if haveSameContent(path, name) {
+			return nil
+		}
+		name = fmt.Sprintf("%s.%d%s", path, n, damagedSuffix)
+	}
+	if os.Link(path, name) == nil { // unlike a copy, a link needs no room on the disk
+		return nil
+	}
+	doc, _, err := readStart(path)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Create(name, doc, 0o600)
+}
+
+func haveSameContent(a, b string) bool {
+	first, _, errFirst := readStart(a)
+	second, _, errSecond := readStart(b)
+	return errFirst == nil && errSecond == nil && bytes.Equal(first, second)
+}
+
+// damageFault names the damaged files that were kept of an outbox, or is empty.
+func damageFault(path string) string {
+	var kept []string
+	entries, _ := os.ReadDir(filepath.Dir(path)) // without the directory there is no outbox
+	for _, entry := range entries {
+		rest, isOfOutbox := strings.CutPrefix(entry.Name(), filepath.Base(path))
+		if isOfOutbox && strings.HasSuffix(rest, damagedSuffix) {
+			kept = append(kept, path+rest)
+		}
+	}
+	const lead = "the outbox was damaged, so some of its notifications may be lost: read "
+	switch len(kept) {
+	case 0:
+		return ""
+	case 1:
+		return lead + kept[0] + ", and remove it"
+	}
+	return lead + strings.Join(kept, " and ") + ", and remove them"
+}
+
+// warnOfDamage tells a caller of damage to the outbox that no caller has heard of.
+func (s *server) warnOfDamage(c caller) {
+	s.outboxMu.Lock()
+	path := s.outboxPath
+	s.outboxMu.Unlock()
+	if path == "" || errors.Is(os.Remove(path+unreportedSuffix), fs.ErrNotExist) {
+		return
+	}
+	if fault := damageFault(path); fault != "" {
+		c.reply(wireReply{Warning: &Warning{Problem: OutboxFault, Text: fault}})
+	}
+}
