@@ -64,6 +64,9 @@
 //	phone NAME lost COUNT                          wait until the phone counts so many notifications as lost
 //	phone NAME pushed                              wait for the next push to this phone
 //
+// The commands empty, lost and "! notified" also wait for whatever is on its way to the phone, which must be awake.
+// See [Phone.Settle].
+//
 // The OPTIONS are -list for a Skald app, -without=FEATURE,FEATURE for an older web app, -no-push, and
 // -no-hello for a phone whose hello the script sends.
 //

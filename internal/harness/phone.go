@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,6 +53,8 @@ type Phone struct {
 	code    skald.PairingQR // of its pairing
 	cards   inboxtest.Phone
 	stop    func() // ends the connection
+	asleep  atomic.Bool
+	revoked atomic.Bool // the relay has ended its connection for good
 
 	mu       sync.Mutex
 	greeted  bool
@@ -110,7 +114,9 @@ func (p *Phone) Wake() {
 	p.Sleep()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { _ = p.Client.Run(ctx) }) // it fails for a phone that was removed
+	p.asleep.Store(false)
+	p.revoked.Store(false)
+	running.Go(func() { p.revoked.Store(errors.Is(p.Client.Run(ctx), skald.ErrRevoked)) })
 	p.stop = func() {
 		cancel()
 		running.Wait()
@@ -135,7 +141,10 @@ func (p *Phone) AwaitConnection() {
 }
 
 // Sleep disconnects the phone.
-func (p *Phone) Sleep() { p.stop() }
+func (p *Phone) Sleep() {
+	p.asleep.Store(true)
+	p.stop()
+}
 
 func (p *Phone) handle(ctx context.Context, e skald.Event) {
 	var replies []inboxtest.Payload

@@ -50,13 +50,19 @@ func (p *Phone) List() skald.InboxUpdate {
 	return p.list
 }
 
-// AwaitCount waits until the phone shows so many requests.
+// AwaitCount waits until the phone shows so many requests. With 0 it also fails if one is still on its way.
 func (p *Phone) AwaitCount(n int) (shown []Request) {
 	p.t.Helper()
 	p.eventually(fmt.Sprint(n, " requests"), func() bool {
 		shown = p.Requests()
 		return len(shown) == n
 	})
+	if n == 0 {
+		p.Settle()
+		if len(p.Requests()) > 0 {
+			p.t.Fatalf("a request was on its way; %v", p)
+		}
+	}
 	return shown
 }
 

@@ -41,6 +41,9 @@ func (w *world) phone(args []string) {
 		w.phones[name].Scan(command)
 	default:
 		if p := w.knownPhone(name); p.client != nil {
+			if w.negated {
+				w.Fatalf("blindpost client cannot tell what has not arrived")
+			}
 			p.client.act(verb, args)
 		} else {
 			w.act(p, verb, args)
@@ -170,6 +173,10 @@ func (w *world) act(p *scriptPhone, verb string, args []string) {
 	case "lost":
 		want := w.number(w.argument(args, 0))
 		p.eventually(fmt.Sprint(want, " lost notifications"), func() bool { return p.Lost() == want })
+		w.settle(p)
+		if got := p.Lost(); got != want {
+			w.Fatalf("the phone counts %d notifications as lost, want %d", got, want)
+		}
 	case "pushed":
 		w.pushes.Await(p.options.Name)
 	default:
@@ -232,6 +239,7 @@ func (w *world) shows(r Request, texts []string) {
 
 func (w *world) notified(p *scriptPhone, text string) {
 	if w.negated {
+		w.settle(p)
 		if unread := p.unread(); len(unread) > 0 {
 			w.Fatalf("the phone has the notification %.1000s", unread[0].JSON)
 		}

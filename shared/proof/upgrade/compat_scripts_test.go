@@ -76,6 +76,15 @@ func TestCompatScriptsPlanted(t *testing.T) {
 	}
 }
 
+// A script's negative assertions notice a message that is still on its way.
+func TestCompatScriptsOnItsWayPlanted(t *testing.T) {
+	t.Parallel()
+	v := harness.Versions{Command: current.binary(t)}
+	for _, name := range []string{"alarm", "drain", "outbox"} {
+		wantBreaks(t, scriptBreaks(t, "testdata/scripts/on-its-way-"+name+".txtar", v, false), "the phone has the notification")
+	}
+}
+
 // selectedMixes have a bit for each part that is new: from the left the phone, the background process, the commands
 // and the relay. In the first four one part is old, so each two parts meet in both directions. In the others the
 // computer is upgraded first or last.

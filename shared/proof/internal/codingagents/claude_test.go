@@ -113,6 +113,7 @@ func TestClaudeAway(t *testing.T) {
 		second.kill()
 		c.quiet()
 		c.notRun("second")
+		p.Settle()
 		if n := p.countNotices(k.done()); n != 1 {
 			c.fail("the end of a turn was reported %d times", n)
 		}

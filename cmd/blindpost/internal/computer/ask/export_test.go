@@ -73,6 +73,7 @@ func TestRunnersThatShareASecretTakeTurns(t *testing.T) {
 	for _, job := range jobs {
 		job.Ends(0)
 	}
+	p.Settle()
 	for i, job := range jobs {
 		if n := copies(t, p, fmt.Sprint("Job ", i)); n > 1 && !strings.Contains(job.Stderr.String(), "twice") {
 			t.Errorf("it came %d times, without a warning: %v", n, job)

@@ -83,6 +83,7 @@ func TestHookLeavesTheRestToTheTerminal(t *testing.T) {
 		c.start("hook").Input(input).Ends(0, "the terminal decides").WantStdout("")
 	}
 	harness.Eventually(t, "a notice for each", func() bool { return len(p.Notes()) == 6 })
+	p.Settle()
 	if slices.ContainsFunc(p.Messages(), func(m skald.Message) bool { return m.Payload.Kind == skald.KindInboxUpdate && !m.Live }) {
 		t.Error("a card has come")
 	}
