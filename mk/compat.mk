@@ -1,10 +1,13 @@
 APIDIFF := golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 COMPAT ?=
+RELEASES ?= all
+# These test the check itself, and run with the older releases.
+COMPAT_SKIP = $(if $(filter newest,$(RELEASES)),-skip 'Planted$$|^TestCompatSettingsExamples$$')
 
 .PHONY: test-compat
-test-compat: ## this tree against the releases, see docs/compatibility.md; COMPAT=API for one part; needs the history of git, Node and cargo
+test-compat: ## this tree against the releases, see docs/compatibility.md; COMPAT=API for one part, RELEASES=newest for one release; needs the history of git, Node and cargo
 	@.ci/tool go $(APIDIFF)
-	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' -count=1 -timeout 20m
+	$(GO) test -tags judges ./shared/proof/upgrade -run '^TestCompat$(COMPAT)' $(COMPAT_SKIP) -count=1 -timeout 30m -args -releases $(RELEASES)
 
 .PHONY: test-upgrade
 COMMITS ?= $(patsubst %.db.gz,%,$(notdir $(wildcard shared/proof/upgrade/testdata/*.db.gz)))

@@ -16,11 +16,12 @@ deploy: ## deploy to AWS with the CDK, and verify the relay; settings in ARGS='-
 MINISTACK := $(CURDIR)/.tools/ministack
 UNPACKED := $(CURDIR)/bin/deploy-test
 
-test-deploy: ## deploy into ministack, an AWS emulator, with the CDK and from a release archive, with and without faults; needs Linux, Node, Python 3.10 or later, and root or user namespaces
+test-deploy: host-release ## deploy into ministack, an AWS emulator, with the CDK and from a release archive, with and without faults; needs Linux, Node, Python 3.10 or later, and root or user namespaces
 	@.ci/tool venv ministack ministack==1.5.33 airspeed==0.7.1 cbor2==6.3.0
 	./.ci/infra install cdk
 	$(GO) build -tags cdk -o /dev/null ./infra
-	RELEASE_FOLDER=$(UNPACKED) ARCHIVES_ONLY=1 ./packaging/release linux/$$($(GO) env GOHOSTARCH) >/dev/null
-	tar -C $(UNPACKED) --strip-components 1 -xzf $(UNPACKED)/*.tar.gz
+	rm -rf $(UNPACKED)
+	mkdir -p $(UNPACKED)
+	tar -C $(UNPACKED) --strip-components 1 -xzf dist/*.tar.gz
 	$(GO) test -tags others -count=1 -timeout 25m -parallel 5 -v ./infra/internal/deploytest -args \
 	  -python $(MINISTACK)/bin/python -cdk $(CURDIR)/.tools/cdk/node_modules/.bin/cdk -blindpost $(UNPACKED)/blindpost

@@ -12,7 +12,7 @@ install: $(if $(shell command -v $(GO)),build) ## install the binary into Go's b
 uninstall: ## remove it, given the same variables
 	@packaging/install --remove
 
-test-install: ## clone the last commit, install it outside the clone and run the demo; the same from the release archive, whose links are checked
+test-install: host-release ## clone the last commit and install it outside the clone; run the demo from the release archive, and check its links
 	packaging/test-install
 
 # The AWS SDK is most of the compiler's work, and has no part in what differs between systems.

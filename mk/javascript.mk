@@ -28,11 +28,12 @@ test-browser: test-page
 test-page: ## the ordering and resending of the phone in the browser, in Node alone; needs Node 20.19 or later
 	node --test --test-reporter=dot $(filter-out %/phone.test.mjs %/app.test.mjs %/pairing.test.mjs,$(wildcard shared/proof/browser/*.test.mjs))
 
+APP_BROWSERS ?= $(BROWSERS)
 .PHONY: test-app test-app-aws
 test-browser: test-app
 test-app: build ## the web app and Web Push against the binary, with pictures in bin/screenshots; needs what test-browser does, and openssl
-	./.ci/node $(BROWSERS)
-	./.ci/loopback node --test-reporter=spec shared/proof/browser/app.test.mjs $(BROWSERS)
+	./.ci/node $(APP_BROWSERS)
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/app.test.mjs $(APP_BROWSERS)
 
 .PHONY: test-screens
 test-browser: test-screens

@@ -1,19 +1,22 @@
 # Releases, and the relay as operators install it.
-.PHONY: release publish lint-workflows test-packages test-same image test-container test-proxies test-monitoring module test-module
+.PHONY: release host-release publish lint-workflows test-packages test-same image test-container test-proxies test-monitoring module test-module
 
 release: ## archives, .deb, .rpm, their sums, licences and parts, in dist/: TARGETS='linux/amd64 darwin/arm64' for some
 	./packaging/release $(TARGETS)
 
+# The release for this machine, which the tests of packages, installing and deploying share.
+host-release:
+	./packaging/release $$($(GO) env GOHOSTOS)/$$($(GO) env GOHOSTARCH)
+
 publish: ## upload dist/ as the GitHub release of the tag TAG; needs gh
 	./packaging/publish '$(TAG)'
 
-lint-workflows: ## check the release workflow with actionlint, which is installed into .tools
+lint-workflows: ## check the workflows with actionlint, which is installed into .tools
 	@.ci/tool go github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 	.tools/actionlint .github/workflows/*.yml
 
-test-packages: ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; upgrades of the .deb and the .rpm from each release; needs Node, and root on Debian
+test-packages: host-release ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; upgrades of the .deb and the .rpm from each release; needs Node, and root on Debian
 	./.ci/node chromium
-	./packaging/release linux/$$($(GO) env GOHOSTARCH)
 	./packaging/test-upgrades
 	./.ci/docker packaging/test
 

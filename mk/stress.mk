@@ -4,11 +4,16 @@
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
 RACE_REPORTS := $(CURDIR)/bin/race
-RACE_PACKAGES ?= ./cmd/... ./internal/... ./shared/...
+RACE_all := ./cmd/... ./internal/... ./shared/...
+# The packages with the most concurrency, which CI checks in every run.
+RACE_core := ./cmd/blindpost/internal/computer/daemon $(addprefix ./shared/,client/skald gateway/server internal/core queue/local relay/mailbox standalone)
+RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(shell $(GO) list $(RACE_all)))
+RACE ?= all
+RACE_PACKAGES ?= $(RACE_$(RACE))
 # The tests that are skipped build a binary without the detector, or only plant faults.
 race: export CGO_ENABLED = 1
 race: export GORACE = atexit_sleep_ms=0 log_path="$(RACE_REPORTS)/report"
-race: ## the relay, the commands and the libraries under the race detector; RACE_PACKAGES for some
+race: ## the relay, the commands and the libraries under the race detector; RACE=core or RACE_PACKAGES for some
 	@rm -rf '$(RACE_REPORTS)' && mkdir -p '$(RACE_REPORTS)'
 	$(GO) test $(UNCACHED) -race -short -timeout 25m -skip '^($(call either,TestMutations TestPromptsToPush $(BINARY_TESTS)))$$' $(RACE_PACKAGES); \
 	  status=$$?; ! cat '$(RACE_REPORTS)'/report.* 2>/dev/null && exit $$status
@@ -32,7 +37,6 @@ fuzz: ## run each fuzz target for FUZZTIME
 
 # CI runs this while other tests wait, because the steps that need these builds can share the cores with nothing,
 # or keep them busy. The flags must be those of the later builds, or Go's cache has nothing for them.
-precompile: functions
-	$(GO) list -tags cdk -export -test ./infra >/dev/null
+precompile:
 	CGO_ENABLED=1 $(GO) list -race -export -test $(RACE_PACKAGES) >/dev/null
 	./.ci/fuzz compile

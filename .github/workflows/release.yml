@@ -6,10 +6,18 @@ on:
     tags: ["v*"]
 
 permissions:
-  contents: write
+  contents: read
 
 jobs:
+  checks:
+    uses: ./.github/workflows/checks.yml
+    with:
+      steps: --all
+
   release:
+    needs: checks
+    permissions:
+      contents: write
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:
@@ -20,7 +28,6 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - run: make test
       - run: make release
       - run: make publish TAG="$GITHUB_REF_NAME"
         env:

@@ -19,7 +19,7 @@ func lacksGuards(r release) bool { return r.asks && !r.guards }
 // eachUpgrade runs a parallel subtest with the binary of each release that has a feature.
 func eachUpgrade(t *testing.T, has func(release) bool, test func(t *testing.T, r release, old, now string)) {
 	t.Parallel()
-	for _, r := range releases {
+	for _, r := range chosenReleases(t) {
 		if has(r) {
 			t.Run(r.commit, func(t *testing.T) {
 				t.Parallel()

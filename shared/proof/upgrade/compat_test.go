@@ -5,6 +5,7 @@ package upgrade
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -56,10 +57,21 @@ var (
 	cache = filepath.Join(current.dir, "bin", ".compat")
 )
 
+var whichReleases = flag.String("releases", "all", "the releases to check: all, newest or older")
+
+func chosenReleases(t *testing.T) []release {
+	newest := len(releases) - 1
+	chosen := map[string][]release{"all": releases, "newest": releases[newest:], "older": releases[:newest]}[*whichReleases]
+	if chosen == nil {
+		t.Fatalf("RELEASES must be all, newest or older, not %q", *whichReleases)
+	}
+	return chosen
+}
+
 // eachRelease runs a parallel subtest for each release.
 func eachRelease(t *testing.T, test func(t *testing.T, r release, old tree)) {
 	t.Parallel()
-	for _, r := range releases {
+	for _, r := range chosenReleases(t) {
 		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()
 			test(t, r, r.checkout(t))

@@ -1,0 +1,49 @@
+# Runs .ci/run as root on Debian, for the other workflows.
+name: Checks
+
+on:
+  workflow_call:
+    inputs:
+      steps:
+        description: The argument of .ci/run, which is gate or --all.
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    timeout-minutes: ${{ inputs.steps == 'gate' && 75 || 240 }}
+    container:
+      # This is Debian with a C compiler, git, and the cargo that builds the emulator of DynamoDB.
+      image: rust:1-bookworm
+      # The checks make namespaces and start a Docker daemon. Their background processes need an init that reaps them.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the compatibility check builds the releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - name: Install what .ci/run takes for granted
+        run: |
+          git config --system --add safe.directory '*'
+          apt-get update -q
+          apt-get install -q -y --no-install-recommends python3-venv default-jdk-headless maven iproute2 procps
+      - uses: mamba-org/setup-micromamba@v2
+        if: inputs.steps != 'gate'
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: .ci/run "$STEPS"
+        env:
+          STEPS: ${{ inputs.steps }}
+          AWS_EC2_METADATA_DISABLED: "true"
