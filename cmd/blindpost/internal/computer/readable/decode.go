@@ -41,18 +41,12 @@ func repair(data []byte) (text, doubt string) {
 		return b.String(), "is not UTF-8 and was read as Windows-1252 (Latin-1); convert another encoding with iconv"
 	}
 	switch {
-	case strings.Contains(text, "\x00"):
+	case strings.Contains(text, "\x00") && (hasUTF16(text) || IsBinary(data)):
 		doubt = "has NUL bytes, so it may be binary or UTF-16"
 	case strings.Contains(text, "\x1b$"):
 		doubt = "seems to be ISO-2022; convert it with iconv"
 	}
 	return text, doubt
-}
-
-// IsBinary reports whether data is a file such as a picture, and not text in some encoding.
-func IsBinary(data []byte) bool {
-	converted, err := textfile.ToUTF8(data)
-	return err != nil || bytes.IndexByte(converted, 0) >= 0
 }
 
 // IsPicture reports whether data is the beginning of a picture in a common format.
