@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// StartInTerminal is [StartMerged] in a window of 80 columns and 24 rows.
-func StartInTerminal(t testing.TB, cmd *exec.Cmd) *Process {
+// OpenTerminal returns both ends of a pseudo-terminal of 80 columns and 24 rows.
+func OpenTerminal(t testing.TB) (person, program *os.File) {
 	t.Helper()
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	check(t, err)
@@ -21,8 +21,15 @@ func StartInTerminal(t testing.TB, cmd *exec.Cmd) *Process {
 	check(t, unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 80}))
 	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
 	check(t, err)
-	program, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	program, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	check(t, err)
+	return person, program
+}
+
+// StartInTerminal is [StartMerged] in a terminal of [OpenTerminal].
+func StartInTerminal(t testing.TB, cmd *exec.Cmd) *Process {
+	t.Helper()
+	person, program := OpenTerminal(t)
 	defer program.Close()
 
 	p := newProcess(t, fmt.Sprintf("%.200q", cmd.Args))

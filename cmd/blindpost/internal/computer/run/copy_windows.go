@@ -16,13 +16,12 @@ import (
 // pipeCapacity is the most that a command can have left in a pipe, in bytes.
 const pipeCapacity = 1 << 20
 
-// copyOutput copies a pipe to an output and to the transcript. running ends with the command. If the command has
+// copyOutput copies a pipe to an output. running ends with the command. If the command has
 // started a process that still holds the pipe, findstr takes over: waiting would never end, and closing the pipe
 // would make that process's writes fail.
-func copyOutput(running context.Context, output io.Writer, t *transcript, pipe *os.File) error {
-	both := io.MultiWriter(t, output)
+func copyOutput(running context.Context, to *output, pipe *os.File) error {
 	handle := windows.Handle(pipe.Fd())
-	if err := copyWhileRunning(running, both, handle); err != nil {
+	if err := copyWhileRunning(running, to, handle); err != nil {
 		return ignoreBrokenPipe(err)
 	}
 	for copied := 0; copied <= pipeCapacity; {
@@ -33,7 +32,7 @@ func copyOutput(running context.Context, output io.Writer, t *transcript, pipe *
 		if waiting == 0 {
 			break
 		}
-		if _, err := io.CopyN(both, pipe, int64(waiting)); err != nil {
+		if _, err := io.CopyN(to, pipe, int64(waiting)); err != nil {
 			return err
 		}
 		copied += int(waiting)
@@ -41,7 +40,7 @@ func copyOutput(running context.Context, output io.Writer, t *transcript, pipe *
 	if system, err := windows.GetSystemDirectory(); err == nil {
 		findstr := exec.Command(filepath.Join(system, "findstr.exe"), "^") //nolint:gosec // a program of the system
 		findstr.Stdin = pipe
-		findstr.Stdout = output
+		findstr.Stdout = to.destination
 		findstr.Dir = system
 		_ = findstr.Start() // without it, the process that was left behind loses its output
 	}

@@ -2,22 +2,20 @@ package run
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"blindpost/cmd/blindpost/internal/cli"
-	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/shellquote"
 )
 
@@ -32,32 +30,10 @@ type result struct {
 	output *transcript
 }
 
-// transcript collects both outputs of a command.
-type transcript struct {
-	mu     sync.Mutex
-	stream readable.Stream
-}
-
-func (t *transcript) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.stream.Write(p)
-}
-
-func (t *transcript) text() (text, doubt string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	text, doubt, _ = t.stream.Text()
-	return text, doubt
-}
-
 // execute runs the command until it ends, and passes on its output and the signals.
-func execute(child *exec.Cmd, e cli.Env, signals <-chan os.Signal) result {
+func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal) result {
 	r := result{output: new(transcript)}
-	outputs := []io.Writer{e.Stdout, e.Stderr}
-	if sameFile(e.Stdout, e.Stderr) {
-		outputs = outputs[:1] // one pipe keeps the order between both
-	}
+	outputs := outputsOf(e, r.output)
 	var readEnds, writeEnds []*os.File
 	for range outputs {
 		readEnd, writeEnd, err := os.Pipe()
@@ -69,28 +45,33 @@ func execute(child *exec.Cmd, e cli.Env, signals <-chan os.Signal) result {
 		readEnds = append(readEnds, readEnd)
 		writeEnds = append(writeEnds, writeEnd)
 	}
-	running, ended := context.WithCancel(context.Background())
-	var copying errgroup.Group
-	for i, readEnd := range readEnds {
-		copying.Go(func() error {
-			// If our reader has gone, closing the pipe tells the command so.
-			defer readEnd.Close()
-			if err := copyOutput(running, outputs[i], r.output, readEnd); !errors.Is(err, syscall.EPIPE) {
-				return err
-			}
-			return nil
-		})
-	}
 
 	child.Stdout = writeEnds[0]
 	child.Stderr = writeEnds[len(writeEnds)-1]
 	began := time.Now()
+	restoreIgnored()
 	child, err := start(child)
+	catchSignals(signals) // the command may install a handler for a signal that it has inherited as ignored
 	for _, writeEnd := range writeEnds {
 		writeEnd.Close()
 	}
+	forwarding := newForwarder()
+	defer forwarding.close()
+
+	running, ended := context.WithCancel(context.Background())
+	var copying errgroup.Group
+	for i, readEnd := range readEnds {
+		copying.Go(func() error {
+			// If the output has failed, closing the pipe tells the command so.
+			defer readEnd.Close()
+			if err := copyOutput(running, outputs[i], readEnd); !errors.Is(err, syscall.EPIPE) {
+				return cmp.Or(err, outputs[i].lost)
+			}
+			return nil
+		})
+	}
 	if err == nil {
-		r.status, r.signal = wait(child, signals)
+		r.status, r.signal = wait(child, signals, forwarding)
 	}
 	r.took = time.Since(began)
 	ended()
@@ -102,7 +83,7 @@ func execute(child *exec.Cmd, e cli.Env, signals <-chan os.Signal) result {
 		r.status = statusNotExecutable
 		r.err = startError(child, err)
 	case lost != nil:
-		r.err = fmt.Errorf("failed to pass on the output: %w", lost)
+		r.err = fmt.Errorf("output was lost: %w", lost)
 		if r.status == 0 {
 			r.status = statusNotRun
 		}
@@ -136,7 +117,7 @@ func isText(path string) bool {
 }
 
 // awaitOutput waits until the output of an ended command has been read, which a pager may put off for ever. A signal
-// shortens the wait to a few seconds, and not to none: it may be the one that has ended the command.
+// to end shortens the wait to a few seconds, and not to none: it may be the one that has ended the command.
 func awaitOutput(copying *errgroup.Group, signals <-chan os.Signal) error {
 	done := make(chan error, 1)
 	go func() { done <- copying.Wait() }()
@@ -146,7 +127,7 @@ func awaitOutput(copying *errgroup.Group, signals <-chan os.Signal) error {
 		case err := <-done:
 			return err
 		case s := <-signals:
-			if giveUp == nil && s != syscall.SIGPIPE {
+			if giveUp == nil && (s == os.Interrupt || s == syscall.SIGTERM || s == syscall.SIGQUIT) {
 				giveUp = time.After(3 * time.Second)
 			}
 		case <-giveUp:
@@ -163,7 +144,7 @@ func startError(child *exec.Cmd, err error) error {
 }
 
 // wait returns the exit status as a shell reports it.
-func wait(child *exec.Cmd, signals <-chan os.Signal) (status int, _ syscall.Signal) {
+func wait(child *exec.Cmd, signals <-chan os.Signal, f *forwarder) (status int, _ syscall.Signal) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -172,9 +153,7 @@ func wait(child *exec.Cmd, signals <-chan os.Signal) (status int, _ syscall.Sign
 	for {
 		select {
 		case s := <-signals:
-			if passesOn(s) {
-				_ = child.Process.Signal(s) // it may have ended
-			}
+			f.forward(child.Process, s, signals)
 		case <-ended:
 			if child.ProcessState == nil {
 				return statusNotRun, 0
@@ -185,14 +164,4 @@ func wait(child *exec.Cmd, signals <-chan os.Signal) (status int, _ syscall.Sign
 			return child.ProcessState.ExitCode(), 0
 		}
 	}
-}
-
-func sameFile(a, b io.Writer) bool {
-	stat := func(w io.Writer) (info fs.FileInfo) {
-		if f, ok := w.(*os.File); ok {
-			info, _ = f.Stat()
-		}
-		return info
-	}
-	return os.SameFile(stat(a), stat(b))
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestOnlyASignalEndsTheWaitForASlowReader(t *testing.T) {
-	for s, givesUp := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGPIPE: false} {
+	for s, givesUp := range map[syscall.Signal]bool{syscall.SIGTERM: true, syscall.SIGHUP: false} {
 		synctest.Test(t, func(t *testing.T) {
 			var copying errgroup.Group
 			copying.Go(func() error { time.Sleep(time.Hour); return nil })

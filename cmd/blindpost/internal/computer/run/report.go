@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/inbox"
@@ -12,12 +11,14 @@ import (
 
 const (
 	defaultSource = "run"
-	// A report has the last lines of the output, in so many bytes that it fits into a push.
-	lastLines, lastBytes = 20, 2000
+	// defaultTail is the default of --tail.
+	defaultTail = 20
+	// lastBytes bounds up to that many lines, so that the report fits into a push.
+	lastBytes = 2000
 )
 
-// notification is the report of a result. doubt is that of [readable.Decode] about the output.
-func (r result) notification(name, source string) (n inbox.Notification, doubt string) {
+// notification is the report of a result, with tail lines of output. doubt is that of [readable.Decode] about them.
+func (r result) notification(name, source string, tail int) (n inbox.Notification, doubt string) {
 	n = inbox.Notification{Title: "Failed: " + name, Source: source, Priority: inbox.PriorityHigh}
 	took := r.took.Round(time.Second)
 	if r.took < 10*time.Second {
@@ -36,18 +37,17 @@ func (r result) notification(name, source string) (n inbox.Notification, doubt s
 	if r.err != nil {
 		n.Body += "\n" + readable.Cut(strings.ToValidUTF8(r.err.Error(), "\ufffd"), lastBytes, " … ")
 	}
-	output, doubt := r.output.text()
-	lines := strings.Split(strings.TrimRightFunc(output, unicode.IsSpace), "\n")
-	output = strings.Join(lines[max(0, len(lines)-lastLines):], "\n")
-	switch {
-	case strings.Contains(output, "\x00"): // such as the archive of `tar c`
-		n.Body += "\n\nIts output is not text."
-		doubt = ""
-	case output != "":
-		n.Body += "\n\n" + readable.Cut(output, lastBytes, readable.CutMark)
+	if tail == 0 {
+		return n, ""
 	}
-	if !strings.ContainsFunc(output, func(r rune) bool { return r > unicode.MaxASCII }) {
-		doubt = "" // it is about lines that are not sent
+	output, remark := r.output.tail(tail)
+	if tail <= defaultTail { // more lines are cut like any other notification
+		output.text = readable.Cut(output.text, lastBytes, readable.CutMark)
 	}
-	return n, doubt
+	for _, paragraph := range []string{remark, output.text} {
+		if paragraph != "" {
+			n.Body += "\n\n" + paragraph
+		}
+	}
+	return n, output.doubt
 }

@@ -30,8 +30,8 @@ With --ask it runs only after a phone has approved this command line.
 With --expect-end the phones also ring if no run of the job ends in time. --expect
 checks in at the start instead, so it does not notice a job that hangs or is killed.
 
-Exit status: that of the command, also if the report fails. Otherwise 125 not approved or
-misuse, 126 it cannot be executed, 127 it was not found.`
+Exit status: that of the command, also if the report fails. Otherwise 125 not approved,
+misuse or lost output, 126 it cannot be executed, 127 it was not found.`
 
 // The exit statuses of run itself are those of env and timeout.
 const (
@@ -46,6 +46,7 @@ type command struct {
 	ask               bool
 	on, title         string
 	source            string
+	tail              int
 	argv              []string
 	expect, expectEnd time.Duration
 	// client serves all calls, because the file of a secret may be a pipe.
@@ -61,6 +62,7 @@ func newCommand(e cli.Env) *command {
 	c.ApprovalFlags()
 	c.StringVar(&c.on, "on", "always", "`when` to report: failure or always")
 	c.StringVar(&c.title, "title", "", "`name` of the job (default: the program's name)")
+	c.IntVar(&c.tail, "tail", defaultTail, "`number` of last lines of output in the report; 0 sends none, for a job that prints secrets")
 	c.SourceFlag(&c.source)
 	c.WithinFlag(&c.expect, "expect", "`time` within which the job with this --title must start again, such as 26h or 8d; a run that hangs counts too")
 	c.WithinFlag(&c.expectEnd, "expect-end", "`time` within which a run of the job with this --title must end, such as 26h or 8d")
@@ -78,6 +80,10 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	} else if err != nil {
 		return c.Fail(statusNotRun, err)
 	}
+	// With SIGPIPE caught, a reader that has gone is an error of a write. Otherwise a warning could end this process.
+	brokenPipes := make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipes)
 	c.client = c.Client()
 	if e.HasSecret() {
 		hideSecret()
@@ -130,6 +136,8 @@ func (c *command) read(args []string) error {
 		return errors.New("the command is missing")
 	case !slices.Contains([]string{"failure", "always"}, c.on):
 		return errors.New("--on must be failure or always")
+	case c.tail < 0:
+		return errors.New("--tail must not be negative")
 	case !c.ask && c.Given("timeout"):
 		return errors.New("--timeout is for --ask; to limit the command, run it with timeout(1)")
 	case !c.ask && c.ApprovalFlag() != "":
@@ -197,7 +205,7 @@ func (c *command) afterEnd(ctx context.Context, r result) {
 }
 
 func (c *command) report(ctx context.Context, r result) {
-	n, reason := r.notification(c.name(), c.source)
+	n, reason := r.notification(c.name(), c.source, c.tail)
 	c.WarnEncoding("the command's output", reason)
 	options := c.Options()
 	options.Timeout = 0 // --timeout and --require-push are for the request

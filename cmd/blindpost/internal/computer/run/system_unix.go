@@ -8,51 +8,13 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"strconv"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"blindpost/cmd/blindpost/internal/computer/daemon"
 )
-
-// catchSignals leaves ignored signals ignored, as under nohup. With SIGPIPE caught, a reader that has gone is an
-// error of a write, and not the end of this process.
-func catchSignals(to chan<- os.Signal) {
-	for _, s := range []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGALRM, unix.SIGPIPE} {
-		if !signal.Ignored(s) {
-			signal.Notify(to, s)
-		}
-	}
-}
-
-// passesOn reports whether the command needs a signal from us. A terminal sends Ctrl-C to both of us, and many
-// programs take a second one as the order to stop without cleaning up.
-func passesOn(s os.Signal) bool {
-	if s != unix.SIGINT && s != unix.SIGQUIT {
-		return s != unix.SIGPIPE
-	}
-	tty, err := os.Open("/dev/tty")
-	if err != nil {
-		return true
-	}
-	defer tty.Close()
-	foreground, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
-	own, _ := unix.Getpgid(0)
-	return err != nil || foreground != own
-}
-
-// endBy ends this process by the signal that has ended the command: a shell leaves its loop only after a real
-// SIGINT, and systemd takes a real SIGTERM for a clean stop. For other signals Go would print a stack trace, so it
-// returns.
-func endBy(s syscall.Signal) {
-	if s == unix.SIGHUP || s == unix.SIGINT || s == unix.SIGTERM {
-		signal.Reset(s)
-		if unix.Kill(os.Getpid(), s) == nil {
-			time.Sleep(time.Second) // the first process of a container survives it
-		}
-	}
-}
 
 // keepDescriptors returns a function that lets the command inherit the descriptors that this process has inherited,
 // such as that of <(...). Starting the background process marks them all as close-on-exec.
@@ -77,22 +39,21 @@ func keepDescriptors() (restore func()) {
 // a script that logs writes the last lines after the script has ended, and then ends too.
 const lastOutputWait = time.Second
 
-// copyOutput copies a pipe to an output and to the transcript. running ends with the command.
-func copyOutput(running context.Context, output io.Writer, t *transcript, pipe *os.File) error {
+// copyOutput copies a pipe to an output. running ends with the command.
+func copyOutput(running context.Context, to *output, pipe *os.File) error {
 	stop := context.AfterFunc(running, func() { _ = pipe.SetReadDeadline(time.Now().Add(lastOutputWait)) })
 	defer stop()
-	both := io.MultiWriter(t, output)
-	_, err := io.Copy(both, pipe)
+	_, err := io.Copy(to, pipe)
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
 	if err := pipe.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	if done, err := finishCopy(output, both, pipe); done || err != nil {
+	if done, err := finishCopy(to, pipe); done || err != nil {
 		return err
 	}
-	_, err = io.Copy(both, pipe)
+	_, err = io.Copy(to, pipe)
 	return err
 }
 
@@ -102,7 +63,7 @@ const pipeCapacity = 1 << 20
 // finishCopy copies what the ended command has left in its pipe. If it has started a process that still holds the
 // pipe, cat takes over: waiting would never end, and closing the pipe would kill that process. It reports false
 // if there is no cat.
-func finishCopy(output, both io.Writer, pipe *os.File) (done bool, _ error) {
+func finishCopy(to *output, pipe *os.File) (done bool, _ error) {
 	raw, err := pipe.SyscallConn()
 	if err != nil {
 		return false, err
@@ -119,17 +80,42 @@ func finishCopy(output, both io.Writer, pipe *os.File) (done bool, _ error) {
 		if n <= 0 {
 			return true, err
 		}
-		if _, err := both.Write(buffer[:n]); err != nil {
+		if _, err := to.Write(buffer[:n]); err != nil {
 			return true, err
 		}
 		copied += n
 	}
-	cat := exec.Command("cat")
+	return startCat(to, pipe) == nil, nil
+}
+
+// startCat starts a process that copies the rest of a pipe, also after this process has ended.
+func startCat(to *output, pipe *os.File) error {
+	script := `exec "$0"`
+	if to.isLog {
+		script = `"$0" || exec "$0" >/dev/null`
+	}
+	cat, err := catScript(script)
+	if err != nil {
+		return err
+	}
 	cat.Stdin = pipe
-	cat.Stdout = output
-	cat.Env = []string{}
-	cat.Dir = "/"
-	cat.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cat.Stdout = to.destination
+	daemon.Detach(cat)
 	// A pipe of package os stays non-blocking when it is passed on, which cat takes for an error.
-	return cat.Err == nil && unix.SetNonblock(int(pipe.Fd()), false) == nil && cat.Start() == nil, nil
+	if err := unix.SetNonblock(int(pipe.Fd()), false); err != nil {
+		return err
+	}
+	return cat.Start()
+}
+
+// catScript returns the command for a shell script in which $0 is the path of cat.
+func catScript(script string) (*exec.Cmd, error) {
+	cat, err := exec.LookPath("cat")
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.Command("/bin/sh", "-c", script, cat) //nolint:gosec // the scripts are constants
+	cmd.Env = []string{}
+	cmd.Dir = "/"
+	return cmd, nil
 }

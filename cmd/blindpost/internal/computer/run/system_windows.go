@@ -8,8 +8,16 @@ import (
 
 func catchSignals(to chan<- os.Signal) { signal.Notify(to, os.Interrupt) }
 
-// passesOn is false, because the console sends Ctrl-C to all of its processes.
-func passesOn(os.Signal) bool { return false }
+func restoreIgnored() {}
+
+// forwarder passes nothing on, because the console sends Ctrl-C to all of its processes.
+type forwarder struct{}
+
+func newForwarder() *forwarder { return new(forwarder) }
+
+func (*forwarder) close() {}
+
+func (*forwarder) forward(*os.Process, os.Signal, <-chan os.Signal) {}
 
 func endBy(syscall.Signal) {}
 

@@ -1,0 +1,86 @@
+package run
+
+import (
+	"io"
+	"strings"
+	"sync"
+	"unicode"
+
+	"blindpost/cmd/blindpost/internal/computer/readable"
+)
+
+// transcript keeps the ends of a command's output for the report.
+type transcript struct {
+	mu sync.Mutex
+	// merged has both streams in the order of their arrival. The others stay empty if both share a pipe.
+	merged, stdout, stderr readable.Stream
+}
+
+// recorder writes to some streams of a transcript.
+type recorder struct {
+	mu      *sync.Mutex
+	streams io.Writer
+}
+
+func (r recorder) Write(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.streams.Write(p)
+}
+
+func (t *transcript) recorderOf(streams ...io.Writer) io.Writer {
+	return recorder{mu: &t.mu, streams: io.MultiWriter(streams...)}
+}
+
+// excerpt is the last lines of a stream, unless they are binary data.
+type excerpt struct {
+	// doubt is that of [readable.Decode].
+	text, doubt string
+	isBinary    bool
+}
+
+// tail returns the last lines of the streams that are text, and a sentence about a stream that is not.
+func (t *transcript) tail(lines int) (_ excerpt, remark string) {
+	const notText = "Its output is not text."
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	stdout := excerptOf(&t.stdout, lines)
+	stderr := excerptOf(&t.stderr, lines)
+	switch {
+	case stdout.isBinary && stderr.text != "":
+		return stderr, "Its standard output is not text."
+	case stderr.isBinary && stdout.text != "":
+		return stdout, "Its standard error is not text."
+	case stdout.isBinary || stderr.isBinary:
+		return excerpt{}, notText
+	}
+	merged := excerptOf(&t.merged, lines)
+	if merged.isBinary {
+		return excerpt{}, notText
+	}
+	return merged, ""
+}
+
+func excerptOf(stream *readable.Stream, lines int) excerpt {
+	text, doubt, _ := stream.Text()
+	text = strings.TrimRightFunc(text, unicode.IsSpace)
+	// The end decides, because text may follow binary data. One or two lines would be too few to tell.
+	sample := lastLines(text, max(lines, defaultTail))
+	if strings.Contains(sample, "\x00") && (stream.IsBinary() || readable.IsBinary([]byte(sample))) {
+		return excerpt{isBinary: true}
+	}
+	text = lastLines(sample, lines)
+	if !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
+		doubt = "" // it is about lines that are not sent
+	}
+	return excerpt{text: text, doubt: doubt}
+}
+
+// lastLines returns the end of a text. count must be positive.
+func lastLines(text string, count int) string {
+	lineBreak := len(text)
+	for ; count > 0 && lineBreak >= 0; count-- {
+		lineBreak = strings.LastIndexByte(text[:lineBreak], '\n')
+	}
+	return text[lineBreak+1:]
+}
