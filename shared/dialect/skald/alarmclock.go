@@ -13,7 +13,7 @@ import (
 
 // alarmClock measures how long the relay has been up, and the delays of alarms count on it. Each sweep advances it by
 // the time since the last one, unless that looks like an outage or a clock that was set. So neither makes an alarm
-// early, and a clock that is set back does not hold one up. It stands still while no alarm waits.
+// early, and a clock that is set back does not hold one up. It stands still while the schedule is empty.
 type alarmClock struct {
 	// up is the reading, and back the reading at the end of the last outage.
 	up, back time.Duration
@@ -61,6 +61,11 @@ func (c alarmClock) putOp(cond table.Cond) table.Op {
 
 // after is the reading at which a delay that begins now has surely passed. The next tick may cover time before now.
 func (c alarmClock) after(delay time.Duration) time.Duration { return c.up + maxTick + delay }
+
+// readingAt returns the reading at a time during the sweep that has made the last tick.
+func (c alarmClock) readingAt(now time.Time) time.Duration {
+	return c.up + min(max(now.Sub(c.at), 0), maxTick)
+}
 
 // inGrace reports whether the last outage is too recent for an alarm with this delay to fire.
 func (c alarmClock) inGrace(delay time.Duration) bool { return c.up-c.back < min(delay, maxGrace) }

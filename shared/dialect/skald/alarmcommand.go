@@ -59,6 +59,7 @@ func (d *Dialect) alarmCommand(ctx context.Context, c *core.Conn, command *skald
 func alarmFault(command *skaldpb.AlarmCommand) (code, text string) {
 	set := command.GetSet()
 	delay := time.Duration(set.GetDelaySeconds()) * time.Second
+	interval := time.Duration(set.GetRepeatSeconds()) * time.Second
 	switch {
 	case set == nil && command.GetCancel() == nil:
 		return "", ""
@@ -68,6 +69,8 @@ func alarmFault(command *skaldpb.AlarmCommand) (code, text string) {
 		return "", ""
 	case delay < minAlarmDelay || delay > maxAlarmDelay:
 		return codeBadRequest, "the delay of an alarm is from one minute to 35 days"
+	case interval != 0 && (interval < minRepeatInterval || interval > maxRepeatInterval):
+		return codeBadRequest, "the time between two rings of an alarm must be from one minute to 12 hours"
 	case len(set.GetLabel()) == 0 || len(set.GetCopies()) == 0:
 		return codeBadRequest, "an alarm has a label and a copy"
 	case len(set.GetLabel()) > maxAlarmLabel || len(set.GetCopies()) > maxAlarmCopies || proto.Size(set) > maxAlarmSize:
@@ -117,7 +120,7 @@ func (d *Dialect) cancelAlarm(ctx context.Context, c *core.Conn, id string) erro
 	if err != nil || !a.exists() {
 		return err
 	}
-	return d.core.Table.Transact(ctx, append(a.unschedule(), a.op(table.Delete), core.StillCurrent(c)))
+	return d.core.Table.Transact(ctx, append(a.unscheduleAll(), a.op(table.Delete), core.StillCurrent(c)))
 }
 
 func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.Alarm) (outcome, error) {
@@ -143,6 +146,7 @@ func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.A
 	if len(checks) == 0 {
 		return failure(codeNotFound, "there is no such recipient in this namespace"), nil
 	}
+	addRepeatSettings(put, ns, set)
 	next := alarm{group: old.group, id: old.id, attrs: put.Set}
 	err = d.withinAlarmLimits(ctx, ns, old, next, func() error {
 		clock, err := d.alarms.readClock(ctx)
@@ -150,7 +154,7 @@ func (d *Dialect) setAlarm(ctx context.Context, ns namespaceView, set *skaldpb.A
 			return err
 		}
 		entry := next.schedule(put, clock.after(next.delay()))
-		return d.core.Table.Transact(ctx, slices.Concat([]table.Op{put, entry, markAlarmUser(ns.conn)}, old.unschedule(), checks))
+		return d.core.Table.Transact(ctx, slices.Concat([]table.Op{put, entry, markAlarmUser(ns.conn)}, old.unscheduleAll(), checks))
 	})
 	if errors.Is(err, errTooManyAlarms) {
 		return failure(codeQueueFull, err.Error()), nil
@@ -241,6 +245,7 @@ func (d *Dialect) alarmsAnswer(ns namespaceView, all ...alarm) outcome {
 			SilentSinceMs: uint64(a.attrs[alarmSilent].Num()),
 			SetAtMs:       uint64(a.attrs[alarmSetAt].Num()),
 			Waiting:       a.waits(),
+			RepeatSeconds: uint32(a.attrs[alarmInterval].Num()),
 		}
 		for _, client := range ns.clients {
 			if a.copyFor(client) != nil {

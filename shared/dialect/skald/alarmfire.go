@@ -58,11 +58,11 @@ func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	}
 	i := slices.IndexFunc(members, func(m *core.Member) bool { return m.Role == roleAgent })
 	if i < 0 { // the namespace is being deleted
-		return true, al.endFiring(ctx, a)
+		return true, al.endFiring(ctx, a, f.clock)
 	}
 	agent := members[i]
 	if agent.Suspended { // it cannot check in
-		return true, al.hold(ctx, a, f.clock.after(maxGrace), nil)
+		return true, al.hold(ctx, a, f.clock.after(maxGrace))
 	}
 	hasFullMailbox := false
 	for _, m := range members {
@@ -83,9 +83,9 @@ func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 		}
 	}
 	if hasFullMailbox {
-		return true, al.hold(ctx, a, f.clock.up+holdTime, a.names(alarmStored))
+		return true, al.awaitRoom(ctx, a, f.clock)
 	}
-	return true, al.endFiring(ctx, a)
+	return true, al.endFiring(ctx, a, f.clock)
 }
 
 func (al *alarms) deposit(ctx context.Context, a alarm, agent, client *core.Member) error {
@@ -98,21 +98,30 @@ func (al *alarms) deposit(ctx context.Context, a alarm, agent, client *core.Memb
 	})
 }
 
-// hold moves an alarm to a later time of the alarm clock, and removes attributes.
-func (al *alarms) hold(ctx context.Context, a alarm, until time.Duration, remove []string) error {
+// hold moves an alarm to a later time of the alarm clock.
+func (al *alarms) hold(ctx context.Context, a alarm, until time.Duration) error {
 	op := al.write(a, table.Update)
-	op.Remove = remove
 	entry := a.schedule(op, until)
 	return al.core.Table.Transact(ctx, append(a.unschedule(), op, entry))
 }
 
-// endFiring leaves of an alarm what its agent is told when it is back.
-func (al *alarms) endFiring(ctx context.Context, a alarm) error {
+// awaitRoom puts off the copies whose mailboxes are full. Those that were stored begin to repeat meanwhile.
+func (al *alarms) awaitRoom(ctx context.Context, a alarm, clock alarmClock) error {
+	op := al.write(a, table.Update)
+	op.Remove = a.names(alarmStored)
+	entry := a.schedule(op, clock.up+holdTime)
+	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.core.Now()))
+	return al.core.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{op, entry}, repeats))
+}
+
+// endFiring leaves of an alarm what its agent is told when it is back, and schedules its repeats.
+func (al *alarms) endFiring(ctx context.Context, a alarm, clock alarmClock) error {
 	op := al.write(a, table.Update)
 	op.Set[alarmSilent] = a.attrs[alarmSetAt]
 	op.Set[alarmFiredAt] = table.Number(al.core.Now().UnixMilli())
 	op.Remove = slices.Concat([]string{alarmEntry}, a.names(alarmStored), a.names(alarmCopy))
-	if err := al.core.Table.Transact(ctx, append(a.unschedule(), op)); err != nil {
+	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.core.Now()))
+	if err := al.core.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{op}, repeats)); err != nil {
 		return err
 	}
 	al.core.Log.InfoContext(ctx, "an alarm has fired", "namespace", core.ShortGroup(a.group))

@@ -18,8 +18,8 @@ import (
 )
 
 // alarms keeps the messages that an agent leaves for the case that it falls silent; docs/skald-extension.md specifies
-// them. alarmcommand.go sets them, alarmclock.go measures their delay, alarmsweep.go finds those that are due, and
-// alarmfire.go delivers them.
+// them. alarmcommand.go sets them, alarmclock.go measures their delay, alarmsweep.go finds those that are due,
+// alarmfire.go delivers them, and alarmrepeat.go pushes them again.
 //
 // Each write of an alarm is on condition of its revision, and changes its entry in the schedule in the same
 // transaction. So a check-in and the sweeper cannot both win.
@@ -81,7 +81,21 @@ func (a alarm) unschedule() []table.Op {
 	if !a.waits() {
 		return nil
 	}
-	return []table.Op{{Action: table.Delete, Key: table.Key{Partition: alarmPartition, Sort: a.attrs[alarmEntry].Str()}}}
+	return []table.Op{a.deleteEntry(alarmEntry)}
+}
+
+// unscheduleAll is unschedule for a check-in or a cancellation, which also ends the repeats.
+func (a alarm) unscheduleAll() []table.Op {
+	ops := a.unschedule()
+	for _, name := range a.names(alarmRepeatEntry) {
+		ops = append(ops, a.deleteEntry(name))
+	}
+	return ops
+}
+
+// deleteEntry makes the operation that deletes the entry whose sort key is in an attribute of the alarm.
+func (a alarm) deleteEntry(attribute string) table.Op {
+	return table.Op{Action: table.Delete, Key: table.Key{Partition: alarmPartition, Sort: a.attrs[attribute].Str()}}
 }
 
 // schedule makes the operation that enters the alarm for a time of the alarm clock, and names that entry in write.

@@ -19,9 +19,12 @@ const (
 	fireAtOnce = 16
 	// firePage is how many entries of the schedule are read at a time: those of fireAtOnce namespaces at least.
 	firePage = fireAtOnce * maxAlarms
+	// repeatsPerSweep bounds the pushes that could be queued ahead of the next sweep's first rings.
+	repeatsPerSweep = 1000
 )
 
 // sweep fires the alarms that are due, the oldest first. One that fails stays due, and does not hold up the others.
+// Repeats get only the time that is left after all first rings.
 func (al *alarms) sweep(ctx context.Context) error {
 	if al.unreachable != nil && al.unreachable() {
 		return nil // the missing ticks make it an outage
@@ -32,17 +35,27 @@ func (al *alarms) sweep(ctx context.Context) error {
 	}
 	s := &alarmSweep{alarms: al, clock: clock, began: time.Now()}
 	q := table.Query{Partition: alarmPartition, After: clockItem, Before: dueBefore, Limit: firePage}
+	var repeats []table.Item
 	for !s.isOver(ctx) {
 		page, err := al.core.Table.Query(ctx, q)
 		if err != nil {
 			return fmt.Errorf("failed to read the alarms that are due: %w", err)
 		}
-		s.fireAll(ctx, page.Items)
+		var firstRings []table.Item
+		for _, entry := range page.Items {
+			if !isRepeat(entry) {
+				firstRings = append(firstRings, entry)
+			} else if len(repeats) < repeatsPerSweep {
+				repeats = append(repeats, entry)
+			}
+		}
+		s.fireAll(ctx, firstRings)
 		if !page.More {
 			break
 		}
 		q.After = page.Next
 	}
+	s.fireAll(ctx, repeats)
 	return errors.Join(s.failed, ctx.Err())
 }
 
@@ -63,6 +76,9 @@ func (s *alarmSweep) isOver(ctx context.Context) bool {
 // fireAll fires the alarms of different namespaces concurrently. Those of one namespace write to the same mailboxes,
 // and would fail each other's conditions.
 func (s *alarmSweep) fireAll(ctx context.Context, entries []table.Item) {
+	if len(entries) == 0 {
+		return
+	}
 	var groups []string
 	byGroup := map[string][]table.Item{}
 	for _, entry := range entries {
@@ -85,7 +101,11 @@ func (s *alarmSweep) fireInOrder(ctx context.Context, entries []table.Item) (fai
 		if s.isOver(ctx) {
 			break
 		}
-		if err := s.fire(ctx, s.clock, entry); err != nil {
+		ring := s.fire
+		if isRepeat(entry) {
+			ring = s.repeat
+		}
+		if err := ring(ctx, s.clock, entry); err != nil {
 			failed = err
 		}
 	}

@@ -38,6 +38,10 @@ const (
 	alarmEntry    = "due" // the sort key of its entry in the schedule; none once it has fired
 	alarmCopy     = "c."  // and a client's lane: the frame for that client
 	alarmStored   = "s."  // and a client's lane: the number of that frame in the mailbox, until its delivery has begun
+
+	alarmInterval    = "every" // seconds between two rings; none if the alarm does not repeat
+	alarmRingOnce    = "o."    // and a client's lane: 1 if that client gets no repeats
+	alarmRepeatEntry = "r."    // and a client's lane: the sort key of the entry for that client's next repeat
 )
 
 // The alarm clock and the schedule share one partition; see alarmclock.go.
@@ -50,4 +54,10 @@ const (
 	entryPrefix    = "due/" // and clockUp at which an alarm is due, and a revision
 	entryGroup     = "g"
 	entryAlarm     = "a" // the id in hex
+
+	// Only the entry for a repeat has these; see alarmrepeat.go.
+	entryLane   = "l"
+	entrySeq    = "s"
+	entryNumber = "n"
+	entryDue    = "t" // clockUp
 )

@@ -66,6 +66,8 @@ type MessagePush struct {
 	// Until is when a push is of no more use, in Unix milliseconds.
 	Until      int64 `json:"u"`
 	LowUrgency bool  `json:"o,omitempty"`
+	// Repeat numbers the further pushes of a message from 1, so that each goes out once even if its job runs twice.
+	Repeat int64 `json:"r,omitempty"`
 }
 
 // JobHandler runs a job of the core. attempt counts its deliveries from 1.

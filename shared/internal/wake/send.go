@@ -154,6 +154,9 @@ func nextTry(b core.JobBody, kind push.Kind, err error) (_ core.JobBody, wait ti
 	longest := lastRetry
 	if b.Message != nil {
 		longest = hintedRetry
+		retried := *b.Message
+		retried.Repeat = 0 // the first try has claimed that number, so the next would be taken for a duplicate
+		b.Message = &retried
 	}
 	wait = max(push.AfterOf(err), backoff.After(b.Tries, firstRetry, longest))
 	switch f, ok := errors.AsType[*push.Failure](err); {

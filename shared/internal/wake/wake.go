@@ -1,7 +1,7 @@
 // Package wake decides when a member gets a push. One policy applies to all providers:
 //
-//   - A push with content is sent once per message. Wakes, which have no content, are at least
-//     Limits.WakeInterval apart, and the one at the end of an interval covers all that came in it.
+//   - A push with content is sent once per message, unless the protocol asks for a repeat. Wakes, which have no content,
+//     are at least Limits.WakeInterval apart, and the one at the end of an interval covers all that came in it.
 //   - Each attempt reads the current state. A member that is connected and answers, or for which
 //     nothing is stored any more, gets no push.
 //   - A failed push is retried with back-off for as long as something is stored. After a few failures
@@ -96,7 +96,12 @@ func (w *Waker) Push(ctx context.Context, group, key string, seq int64) error {
 
 // PushMessage is Push for a message whose sender may have given hints; p is nil if it has not.
 func (w *Waker) PushMessage(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush) error {
-	return w.jobs.Send(ctx, core.JobPush, core.JobBody{Group: m.Group, Member: m.Key, Seq: seq, Message: p}, time.Time{})
+	return w.PushMessageAt(ctx, m, seq, p, time.Time{})
+}
+
+// PushMessageAt is PushMessage for a push that must not go out before a time.
+func (w *Waker) PushMessageAt(ctx context.Context, m *core.Member, seq int64, p *core.MessagePush, at time.Time) error {
+	return w.jobs.Send(ctx, core.JobPush, core.JobBody{Group: m.Group, Member: m.Key, Seq: seq, Message: p}, at)
 }
 
 // PushForUnacked is PushMessage for a connected member that has not acknowledged a stored frame in

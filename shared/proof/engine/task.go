@@ -62,6 +62,9 @@ type Task struct {
 // Attended says that it has tried to close a connection, or has sent a job that ends it.
 func (t *Task) Attended(k *Socket) bool { return slices.Contains(t.attended, k.ID) }
 
+// JobBody returns the body of the job that the task runs.
+func (t *Task) JobBody() []byte { return t.job.Body }
+
 // LoseAnswer has its next write done and reported as failed, also in a calm world.
 func (t *Task) LoseAnswer() { t.loses = true }
 

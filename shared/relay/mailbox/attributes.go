@@ -40,6 +40,7 @@ const (
 	entUrgency    = "u"  // Hints.Urgency
 	entPriority   = "pr" // Hints.Priority
 	entDeferred   = "d"  // see entry.deferred
+	entRepeated   = "a." // and the number of a repeat: 1 once a job has claimed that push
 	entFirst      = "p1" // 1 in the first half of a frame that takes two items
 	entSecond     = "p2" // 1 in the second half
 )

@@ -50,15 +50,20 @@ func (b *Mailbox) Deposit(ctx context.Context, sender, to *core.Member, f core.F
 
 // Redispatch starts the delivery of a deposited frame again, unless it has left the mailbox.
 func (b *Mailbox) Redispatch(ctx context.Context, to *core.Member, seq int64) error {
-	it, found, err := b.core.Find(ctx, entryKey(to.Lane, seq), "a deposited frame")
-	if err != nil || !found {
-		return err
-	}
-	e, err := entryFrom(it)
-	if err != nil {
+	e, err := b.findDeposit(ctx, to, seq)
+	if err != nil || e == nil {
 		return err
 	}
 	return b.dispatchDeposit(ctx, recipient{to}, e)
+}
+
+// findDeposit returns the entry of a deposited frame, or nil if it has left the mailbox.
+func (b *Mailbox) findDeposit(ctx context.Context, to *core.Member, seq int64) (*entry, error) {
+	it, found, err := b.core.Find(ctx, entryKey(to.Lane, seq), "a deposited frame")
+	if err != nil || !found {
+		return nil, err
+	}
+	return entryFrom(it)
 }
 
 // dispatchDeposit is dispatch, but fails if the push cannot be asked for: no sender would notice that it is missing.

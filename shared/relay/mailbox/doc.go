@@ -56,6 +56,7 @@
 // but neither expires nor counts against the cap (notice.go).
 //
 // A deposit is a stored message that the dialect has kept for later, and stores without its sender (deposit.go).
+// The dialect may have it pushed again while it waits (repeat.go).
 //
 // # Crashes
 //

@@ -87,6 +87,11 @@ func (b *Mailbox) PushMessage(ctx context.Context, m *core.Member, seq int64, p 
 	if waits, err := b.Unacknowledged(ctx, m, seq); err != nil || !waits {
 		return push.Notification{}, false, err
 	}
+	if p.Repeat != 0 {
+		if claimed, err := b.claimRepeat(ctx, m, seq, p.Repeat); err != nil || !claimed {
+			return push.Notification{}, false, err
+		}
+	}
 	n, ok := b.dialect.Wake(m, core.Frame{Data: p.Frame})
 	n.TTL, n.LowUrgency = min(n.TTL, left), p.LowUrgency
 	return n, ok, nil

@@ -2449,6 +2449,10 @@ type Alarm struct {
 	SilentSinceMs uint64 `protobuf:"varint,5,opt,name=silent_since_ms,json=silentSinceMs,proto3" json:"silent_since_ms,omitempty"`
 	SetAtMs       uint64 `protobuf:"varint,6,opt,name=set_at_ms,json=setAtMs,proto3" json:"set_at_ms,omitempty"` // from the relay
 	Waiting       bool   `protobuf:"varint,7,opt,name=waiting,proto3" json:"waiting,omitempty"`                  // from the relay: it has not fired since it was set
+	// After the alarm has fired, each copy is pushed again at this interval while it waits in its mailbox. 0 means never.
+	// A relay that repeats alarms returns the value.
+	RepeatSeconds uint32   `protobuf:"varint,8,opt,name=repeat_seconds,json=repeatSeconds,proto3" json:"repeat_seconds,omitempty"`
+	RingOnce      [][]byte `protobuf:"bytes,9,rep,name=ring_once,json=ringOnce,proto3" json:"ring_once,omitempty"` // from the agent: the recipients whose copies are not pushed again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2530,6 +2534,20 @@ func (x *Alarm) GetWaiting() bool {
 		return x.Waiting
 	}
 	return false
+}
+
+func (x *Alarm) GetRepeatSeconds() uint32 {
+	if x != nil {
+		return x.RepeatSeconds
+	}
+	return 0
+}
+
+func (x *Alarm) GetRingOnce() [][]byte {
+	if x != nil {
+		return x.RingOnce
+	}
+	return nil
 }
 
 var File_relay_proto protoreflect.FileDescriptor
@@ -2692,7 +2710,7 @@ const file_relay_proto_rawDesc = "" +
 	"\x06alarms\x18\x01 \x03(\v2\x15.skald.relay.v2.AlarmR\x06alarms\x12<\n" +
 	"\n" +
 	"recipients\x18\x02 \x01(\v2\x1c.skald.relay.v2.ClientStatesR\n" +
-	"recipients\"\xe1\x01\n" +
+	"recipients\"\xa5\x02\n" +
 	"\x05Alarm\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12#\n" +
 	"\rdelay_seconds\x18\x02 \x01(\rR\fdelaySeconds\x12\x14\n" +
@@ -2700,7 +2718,9 @@ const file_relay_proto_rawDesc = "" +
 	"\x06copies\x18\x04 \x03(\v2\x17.skald.relay.v2.MessageR\x06copies\x12&\n" +
 	"\x0fsilent_since_ms\x18\x05 \x01(\x04R\rsilentSinceMs\x12\x1a\n" +
 	"\tset_at_ms\x18\x06 \x01(\x04R\asetAtMs\x12\x18\n" +
-	"\awaiting\x18\a \x01(\bR\awaiting*G\n" +
+	"\awaiting\x18\a \x01(\bR\awaiting\x12%\n" +
+	"\x0erepeat_seconds\x18\b \x01(\rR\rrepeatSeconds\x12\x1b\n" +
+	"\tring_once\x18\t \x03(\fR\bringOnce*G\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATUS_ONLINE\x10\x01\x12\x12\n" +

@@ -93,6 +93,7 @@ func (w *world) carry(name int) {
 		}
 		delay := (next.Delay + time.Second - 1).Truncate(time.Second)
 		c := &command{name: name, delay: delay, origin: old.origin, within: a.Within, age: next.Age, audience: next.Audience}
+		c.interval = old.interval
 		left := time.Until(c.origin.sentAt.Add(c.origin.delay))
 		if len(w.skews) == 1 && delay < left-time.Second {
 			w.e.Violate("early", "%q is carried over with %v of the %v that were left", old.copies[0].text, delay, left)

@@ -56,6 +56,8 @@ type command struct {
 	delay   time.Duration
 	copies  []*alarmCopy
 	revokes bool
+	// interval is the time between two rings, and 0 if the alarm does not repeat.
+	interval time.Duration
 	// listed takes the answer to a list.
 	listed func(*skaldpb.Alarms)
 
@@ -64,8 +66,9 @@ type command struct {
 	within, age time.Duration
 	audience    inbox.Audience
 
-	sentAt   time.Time
-	answered bool
+	sentAt     time.Time
+	answered   bool
+	answeredAt time.Time
 	// settled says that the agent needs no report of this check-in's silence any more.
 	settled bool
 }
@@ -77,6 +80,7 @@ type alarmCopy struct {
 	stored  bool
 	// rung says that the phone has got the copy, or a push since it was stored.
 	rung bool
+	repeatHistory
 }
 
 func (w *world) sent(c *command) {
@@ -119,6 +123,7 @@ func (w *world) answered(r *skaldpb.Result) {
 		return
 	}
 	c.answered = true
+	c.answeredAt = time.Now()
 	if c.listed != nil {
 		c.listed(r.GetAnswer().GetAlarms())
 	}
@@ -167,13 +172,13 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 		for _, v := range o.Set {
 			var f skaldpb.RelayFrame
 			if proto.Unmarshal(v.Raw(), &f) == nil && f.GetMessage() != nil {
-				w.stored(w.copies[string(f.GetMessage().GetCiphertext())])
+				w.stored(t, w.copies[string(f.GetMessage().GetCiphertext())])
 			}
 		}
 	}
 }
 
-func (w *world) stored(cp *alarmCopy) {
+func (w *world) stored(t *engine.Task, cp *alarmCopy) {
 	c := cp.command
 	all := w.alarms[c.name].commands
 	later := all[slices.Index(all, c)+1:]
@@ -188,6 +193,7 @@ func (w *world) stored(cp *alarmCopy) {
 		w.e.Violate("early", "%q is stored %v early", cp.text, time.Until(w.earliest(c)))
 	}
 	cp.stored = true
+	cp.firedAt = t.Begun
 }
 
 // earliest is when a check-in may fire. Its delay begins again after an outage, because it is shorter than the grace.
@@ -219,11 +225,13 @@ func (w *world) ClockSet(time.Time) {
 func (w *world) received(m *skaldpb.Message) {
 	if cp := w.copies[string(m.GetCiphertext())]; cp != nil {
 		cp.rung = true
+		cp.received = true
 	}
 }
 
 // Pushed counts any push, because the binary replaces those that a crash has lost by one.
-func (w *world) Pushed(_ *engine.Task, n push.Notification) {
+func (w *world) Pushed(t *engine.Task, n push.Notification) {
+	w.checkRepeat(t)
 	for _, cp := range w.copies {
 		cp.rung = cp.rung || (cp.stored && cp.phone.name == n.Token)
 	}

@@ -1,6 +1,6 @@
 // Package sim simulates the alarms of the Skald dialect in package engine. An agent checks in, cancels, starts jobs that
-// hang and replaces a phone, while sweeps crash, the relay is down, and its clock is set. model_test.go has what must
-// hold, and computer_test.go lets package inbox decide what the agent does after a list.
+// hang and replaces a phone, while sweeps crash, the relay is down, and its clock is set. model_test.go and repeats_test.go
+// have what must hold, and computer_test.go lets package inbox decide what the agent does after a list.
 package sim
 
 import (
@@ -51,6 +51,24 @@ var mutations = []engine.Mutation{
 		}
 		return o
 	}),
+	onRepeats("repeats-for-ever", "repeats are not counted", func(o table.Op) table.Op {
+		return engine.With(o, "n", table.Number(o.Set["t"].Num()-1<<40))
+	}),
+	onAlarms("short-interval", "an alarm repeats with each sweep", func(o table.Op) table.Op {
+		if o.Set["every"].Num() != 0 {
+			return engine.With(o, "every", table.Number(1))
+		}
+		return o
+	}),
+	{
+		Name: "no-claim", What: "a job that runs twice pushes its repeat twice",
+		Table: func(_ *engine.Engine, next table.Table) table.Table {
+			return &engine.MutantTable{Table: next, OnWrite: func(_ context.Context, o table.Op) (table.Op, bool) {
+				isClaim := o.Action == table.Update && strings.HasPrefix(o.Key.Partition, "l/")
+				return o, !isClaim
+			}}
+		},
+	},
 	{
 		Name: "wall-clock", What: "delays count on the relay's own clock", Jumps: true,
 		Table: func(e *engine.Engine, next table.Table) table.Table {
@@ -78,11 +96,20 @@ var mutations = []engine.Mutation{
 
 // onAlarms changes the operations on alarms within transactions.
 func onAlarms(name, what string, change func(table.Op) table.Op) engine.Mutation {
+	return inTransactions(name, what, func(o table.Op) bool { return strings.HasPrefix(o.Key.Sort, alarmItems) }, change)
+}
+
+// onRepeats changes the operations that schedule a repeat.
+func onRepeats(name, what string, change func(table.Op) table.Op) engine.Mutation {
+	return inTransactions(name, what, func(o table.Op) bool { return o.Key.Partition == "alarms" && o.Set["n"].Num() != 0 }, change)
+}
+
+func inTransactions(name, what string, applies func(table.Op) bool, change func(table.Op) table.Op) engine.Mutation {
 	return engine.Mutation{Name: name, What: what, Table: func(_ *engine.Engine, next table.Table) table.Table {
 		return &engine.MutantTable{Table: next, OnTransact: func(_ context.Context, ops []table.Op) []table.Op {
 			ops = slices.Clone(ops)
 			for i, o := range ops {
-				if strings.HasPrefix(o.Key.Sort, alarmItems) {
+				if applies(o) {
 					ops[i] = change(o)
 				}
 			}

@@ -28,6 +28,8 @@ type world struct {
 	replaced bool
 	// labels has the check-ins, whose labels the real agent would decrypt.
 	labels map[string]*command
+	// calmSince is when the faults stopped.
+	calmSince time.Time
 	model
 }
 
@@ -41,6 +43,9 @@ func newWorld(e *engine.Engine) engine.World {
 	if (e.Seed%5 == 0 || hasOperator(e)) && e.Plan.Mode == engine.Functions { // answers of the table are lost often
 		e.Plan.Faults.Ambiguous = 100
 		e.Plan.Most = 100
+	}
+	if hasRepeats(e) && e.Plan.Mode == engine.Functions {
+		e.Plan.Faults.Twice = max(e.Plan.Faults.Twice, 100)
 	}
 	w := &world{e: e, agent: newPeer("agent"), phones: []*peer{newPeer("phone0"), newPeer("phone1")}}
 	if hasComputer(e) {
@@ -86,6 +91,9 @@ func (w *world) Acts(add func(weight int, do func())) {
 		add(30, w.passAMinute)
 	}
 	for _, p := range append([]*peer{w.agent}, w.phones...) {
+		if hasRepeats(w.e) && p == w.phones[0] { // it stays in a pocket
+			continue
+		}
 		add(1, func() { w.dial(p) })
 		if p.connected() {
 			add(min(w.e.Plan.Churn, 1), p.socket.HangUp)
@@ -168,6 +176,9 @@ func (w *world) cancel(name int) {
 func (w *world) checkIn(name int, delay time.Duration, chosen bool) {
 	c := &command{name: name, delay: delay, within: delay, audience: inbox.Audience{Chosen: chosen}}
 	c.origin = c
+	if hasRepeats(w.e) {
+		c.interval = w.anyInterval()
+	}
 	var phones []*peer
 	for i, p := range w.paired() {
 		if chosen && i == 0 {
@@ -188,6 +199,7 @@ func (w *world) set(c *command, phones []*peer) {
 	label := fmt.Sprintf("check-in %d of %d", len(a.commands), c.name)
 	w.labels[label] = c
 	set := &skaldpb.Alarm{Id: alarmID(c.name), DelaySeconds: uint32(c.delay / time.Second), Label: []byte(label)}
+	set.RepeatSeconds = uint32(c.interval / time.Second)
 	if c.origin == c {
 		set.SilentSinceMs = a.told
 	}
@@ -225,6 +237,7 @@ func (w *world) passAMinute() {
 
 // Finish lets the longest delay and the promised lateness pass without a check-in, and then checks in once more.
 func (w *world) Finish() {
+	w.calmSince = time.Now()
 	w.e.Settle()
 	minutes := 3 + 4
 	if w.everSuspended {
@@ -241,6 +254,7 @@ func (w *world) Finish() {
 		w.staySilent(3 + 4)
 	}
 	w.wantAllFollowed()
+	w.wantAllRepeated()
 	w.e.Settle()
 	w.e.Rest(10 * time.Minute) // pushes are tried again
 	w.wantAllRung()

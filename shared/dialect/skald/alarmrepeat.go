@@ -1,0 +1,152 @@
+package skald
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/table"
+)
+
+// Each client's next repeat is an entry in the same schedule as the alarms. So a sweep needs no further read to learn
+// that none is due, and the sweeper of a release without repeats deletes the entry as that of a replaced alarm.
+
+const (
+	maxRepeats        = 10
+	minRepeatInterval = time.Minute
+	maxRepeatInterval = 12 * time.Hour
+	// repeatLead is how long before its time a sweep may take up a repeat, whose push job then waits for the rest.
+	// Sweeps are a minute apart, so an interval of whole minutes would otherwise just miss its sweep every time.
+	repeatLead = 3 * time.Second
+)
+
+// alarmRepeat is the next repeat of an alarm for one client.
+type alarmRepeat struct {
+	// lane and seq locate the client's copy in its mailbox.
+	lane string
+	seq  int64
+	// number counts the client's repeats from 1.
+	number int64
+	// due is a reading of the alarm clock.
+	due time.Duration
+}
+
+func isRepeat(entry table.Item) bool { return repeatFrom(entry).number != 0 }
+
+func repeatFrom(entry table.Item) alarmRepeat {
+	return alarmRepeat{
+		lane:   entry.Attrs[entryLane].Str(),
+		seq:    entry.Attrs[entrySeq].Num(),
+		number: entry.Attrs[entryNumber].Num(),
+		due:    time.Duration(entry.Attrs[entryDue].Num()) * time.Millisecond,
+	}
+}
+
+// interval returns the time between two rings, or 0 if the alarm does not repeat.
+func (a alarm) interval() time.Duration {
+	return time.Duration(a.attrs[alarmInterval].Num()) * time.Second
+}
+
+// addRepeatSettings adds to the Put of an alarm its interval, and the clients that get no repeats.
+func addRepeatSettings(put table.Op, ns namespaceView, set *skaldpb.Alarm) {
+	if set.GetRepeatSeconds() == 0 {
+		return
+	}
+	put.Set[alarmInterval] = table.Number(int64(set.GetRepeatSeconds()))
+	for _, client := range ns.clients {
+		hasCopy := put.Set[alarmCopy+client.Lane].Raw() != nil
+		isClient := func(key []byte) bool { return hex.EncodeToString(key) == client.Key }
+		if hasCopy && slices.ContainsFunc(set.GetRingOnce(), isClient) {
+			put.Set[alarmRingOnce+client.Lane] = table.Number(1)
+		}
+	}
+}
+
+// scheduleFirstRepeats is scheduleRepeat for each copy that has just been stored. now is a reading of the alarm clock.
+func (a alarm) scheduleFirstRepeats(write table.Op, now time.Duration) (entries []table.Op) {
+	if a.interval() == 0 {
+		return nil
+	}
+	for _, name := range a.names(alarmStored) {
+		lane := strings.TrimPrefix(name, alarmStored)
+		if a.attrs[alarmRingOnce+lane].Num() == 0 {
+			first := alarmRepeat{lane: lane, seq: a.attrs[name].Num(), number: 1, due: now + a.interval()}
+			entries = append(entries, a.scheduleRepeat(write, first))
+		}
+	}
+	return entries
+}
+
+// scheduleRepeat makes the operation that enters a repeat in the schedule, and names that entry in write.
+func (a alarm) scheduleRepeat(write table.Op, r alarmRepeat) table.Op {
+	sort := entrySort(r.due-repeatLead) + "/" + write.Set[alarmRevision].Str() + "/" + r.lane
+	write.Set[alarmRepeatEntry+r.lane] = table.String(sort)
+	return table.Op{
+		Action: table.Put,
+		Key:    table.Key{Partition: alarmPartition, Sort: sort},
+		Set: table.Attrs{
+			entryGroup:  table.String(a.group),
+			entryAlarm:  table.String(a.id),
+			entryLane:   table.String(r.lane),
+			entrySeq:    table.Number(r.seq),
+			entryNumber: table.Number(r.number),
+			entryDue:    table.Number(r.due.Milliseconds()),
+		},
+	}
+}
+
+// repeat asks for the push of a repeat that is due, and then schedules the next one. After a crash in between, the next
+// sweep asks again, and the mailbox recognises the repeat by its number.
+func (al *alarms) repeat(ctx context.Context, clock alarmClock, entry table.Item) error {
+	r := repeatFrom(entry)
+	a, err := al.find(ctx, entry.Attrs[entryGroup].Str(), entry.Attrs[entryAlarm].Str())
+	if err != nil {
+		return err
+	}
+	deleteEntry := table.Op{Action: table.Delete, Key: entry.Key}
+	if a.attrs[alarmRepeatEntry+r.lane].Str() != entry.Key.Sort { // it was replaced just now, or has gone with its namespace
+		_, err := al.core.Table.Write(ctx, deleteEntry)
+		return err
+	}
+	continues, err := al.pushRepeat(ctx, clock, a, r)
+	if err != nil {
+		return err
+	}
+	write := al.write(a, table.Update)
+	ops := []table.Op{deleteEntry}
+	if continues && r.number < maxRepeats {
+		r.number++
+		r.due = max(r.due, clock.readingAt(al.core.Now())) + a.interval() // lost time is not made up for
+		ops = append(ops, a.scheduleRepeat(write, r))
+	} else {
+		write.Remove = []string{alarmRepeatEntry + r.lane}
+	}
+	err = al.core.Table.Transact(ctx, append(ops, write))
+	if sometimes.True(errors.Is(err, table.ErrCondition), "skald: an alarm changed while it repeated") {
+		return nil // if the entry is still there, the next sweep continues
+	}
+	return err
+}
+
+// pushRepeat asks for the push of a repeat. It reports false if the client was removed, or its copy has left the mailbox.
+func (al *alarms) pushRepeat(ctx context.Context, clock alarmClock, a alarm, r alarmRepeat) (continues bool, _ error) {
+	members, err := al.core.Members.List(ctx, a.group, a.attrs[core.AttrGeneration].Str())
+	if err != nil {
+		return false, err
+	}
+	i := slices.IndexFunc(members, func(m *core.Member) bool { return m.Lane == r.lane })
+	if i < 0 {
+		return false, nil
+	}
+	if slices.ContainsFunc(members, func(m *core.Member) bool { return m.Suspended }) {
+		return true, nil // the repeat is skipped, because nobody could connect to stop it
+	}
+	delay := max(r.due-clock.readingAt(al.core.Now()), 0)
+	return al.mail.RepeatPush(ctx, members[i], r.seq, r.number, delay)
+}

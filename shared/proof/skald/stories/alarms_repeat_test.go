@@ -1,0 +1,154 @@
+package stories
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/relay/admin"
+	"blindpost/shared/standalone"
+	"blindpost/shared/table"
+)
+
+const repeatInterval = 5 * time.Minute
+
+// repeatingAlarm fires at the third sweep.
+func (w *world) repeatingAlarm(name int, phones ...*member) *skaldpb.Alarm {
+	a := newAlarm(name, time.Minute, w.parcel(200), phones...)
+	a.RepeatSeconds = uint32(repeatInterval / time.Second)
+	return a
+}
+
+// wantPushesIn lets a time pass, and expects so many pushes.
+func (w *world) wantPushesIn(d time.Duration, n int) {
+	w.T.Helper()
+	w.Sleep(d)
+	w.wantPushCount(n)
+}
+
+func (w *world) wantEmptySchedule() {
+	w.T.Helper()
+	left, err := table.QueryAll(w.T.Context(), w.Node.Database(), table.Query{Partition: "alarms", Prefix: "due/"})
+	if err != nil || len(left) > 0 {
+		w.T.Errorf("the schedule has %d entries: %v", len(left), err)
+	}
+}
+
+func TestAlarm_RepeatsTenTimesAtItsInterval(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, agent := w.ackingHousehold(1)
+		m := w.parcel(200)
+		a := newAlarm(1, time.Minute, m, h.phones[0])
+		for _, a.RepeatSeconds = range []uint32{59, 12*3600 + 1} {
+			agent.setAlarm(a, "bad_request")
+		}
+		a.RepeatSeconds = 60
+		if kept := agent.alarmCommand(&skaldpb.AlarmCommand{Set: a}, "ok"); kept[0].GetRepeatSeconds() != 60 {
+			t.Errorf("the answer is %v", kept)
+		}
+		agent.close()
+		w.Sleep(3 * time.Minute)
+		first := w.Pushes.Take()[0]
+		for i := range 10 {
+			w.wantPushesIn(59*time.Second, 0)
+			w.Sleep(time.Second)
+			got := w.Pushes.Take()
+			if len(got) != 1 || !bytes.Equal(got[0].Payload, first.Payload) || got[0].TTL > time.Minute {
+				t.Fatalf("repeat %d is %+v", i+1, got)
+			}
+		}
+		w.wantEmptySchedule()
+		w.wantPushesIn(10*time.Minute, 0)
+		w.WantAgrees()
+		phone := h.phones[0].connect()
+		phone.wantMessages(h.agent, m)
+		phone.wantNothing()
+	})
+}
+
+func TestAlarm_WhatEndsTheRepeatsOfTwoPhones(t *testing.T) {
+	for name, c := range map[string]struct {
+		do   func(*world, *household)
+		left int
+	}{
+		"one opens the app": {left: 1, do: func(w *world, h *household) {
+			phone := h.phones[0].connect()
+			w.Sleep(time.Minute)
+			phone.close()
+		}},
+		"one is removed": {left: 1, do: func(_ *world, h *household) {
+			agent := h.agent.connectAcking()
+			agent.exchange(agent.wrap(authorizeEntry(h.phones[0])), "ok")
+		}},
+		"a check-in": {do: func(w *world, h *household) {
+			h.agent.connectAcking().setAlarm(newAlarm(1, time.Hour, w.parcel(10), h.phones...), "ok")
+		}},
+		"a cancellation": {do: func(w *world, h *household) {
+			h.agent.connectAcking().alarmCommand(&skaldpb.AlarmCommand{Cancel: w.repeatingAlarm(1).GetId()}, "ok")
+			w.wantEmptySchedule()
+		}},
+		"a suspension": {do: func(w *world, h *household) {
+			_, err := w.operator().Suspend(w.T.Context(), admin.Request{ID: id(h)})
+			w.must(err)
+		}},
+		"an outage, which is not made up for": {left: 2, do: func(w *world, _ *household) {
+			w.Loud = true // the relay warns of its absence
+			w.Shutdown(0)
+			w.Sleep(time.Hour)
+			w.Open()
+			w.wantPushesIn(repeatInterval-time.Minute, 0)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(_ *testing.T, w *world) {
+				h, agent := w.ackingHousehold(2)
+				agent.setAlarm(w.repeatingAlarm(1, h.phones...), "ok")
+				agent.close()
+				w.wantPushesIn(3*time.Minute+repeatInterval, 4)
+				c.do(w, h)
+				w.wantPushesIn(repeatInterval, c.left)
+				w.wantPushesIn(repeatInterval, c.left)
+			})
+		})
+	}
+}
+
+func TestAlarm_RepeatsBesideAnOldAppAndAFullMailbox(t *testing.T) {
+	inBubble(t, func(_ *testing.T, w *world) {
+		h, agent := w.ackingHousehold(3)
+		agent.exchange(agent.wrap(stored(h.phones[2], w.parcel(10), 1, 0)), "ok")
+		a := w.repeatingAlarm(1, h.phones...)
+		a.RingOnce = [][]byte{a.GetCopies()[1].GetPeer()}
+		agent.setAlarm(a, "ok")
+		agent.close()
+		w.Pushes.Take()
+		w.wantPushesIn(3*time.Minute, 2)
+		w.wantPushesIn(12*repeatInterval, 10)
+	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
+}
+
+func TestAlarm_EachRepeatCountsAsAMessage(t *testing.T) {
+	inBubble(t, func(_ *testing.T, w *world) {
+		w.SetQuota("messages-per-day=3")
+		h, agent := w.ackingHousehold(1)
+		agent.setAlarm(w.repeatingAlarm(1, h.phones[0]), "ok")
+		agent.close()
+		w.wantPushesIn(3*time.Minute, 1)
+		w.wantPushesIn(4*repeatInterval, 2)
+	})
+}
+
+// The repeats are due three seconds before the sweep, and the other alarm only one second before it.
+func TestAlarm_AFirstRingGoesBeforeEarlierRepeats(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		h, agent := w.ackingHousehold(1)
+		agent.setAlarm(w.repeatingAlarm(1, h.phones[0]), "ok")
+		agent.setAlarm(newAlarm(2, 389*time.Second, w.parcel(10), h.phones[0]), "ok")
+		agent.close()
+		w.wantPushesIn(2*time.Minute+repeatInterval, 1)
+		// The first ring displaces the other alarm from the mailbox, so a repeat that comes after it finds nothing.
+		w.wantPushesIn(time.Minute, 1)
+		w.wantEmptySchedule()
+	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
+}

@@ -1,0 +1,74 @@
+package mailbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"blindpost/shared/base/sometimes"
+	"blindpost/shared/internal/core"
+	"blindpost/shared/internal/quota"
+	"blindpost/shared/table"
+)
+
+// repeatTTL is how long the relay and the push service try to deliver a repeat. It is short, so that repeats do not
+// pile up while the queue, the push service or the phone is unavailable.
+const repeatTTL = time.Minute
+
+// RepeatPush asks for a further push of the frame that was deposited under seq, after a delay of a few seconds at most.
+// It reports whether the frame still waits in the mailbox. The repeats of a frame are numbered from 1, and each is pushed
+// once, however often it is asked for. A repeat counts as a message in the daily quotas, and is skipped if it exceeds one.
+func (b *Mailbox) RepeatPush(ctx context.Context, to *core.Member, seq, number int64, delay time.Duration) (waits bool, _ error) {
+	now := b.core.Now()
+	e, err := b.findDeposit(ctx, to, seq)
+	if err != nil || e == nil {
+		return false, err
+	}
+	q, err := b.core.Quotas.Of(ctx, to.Group, "")
+	if err != nil {
+		return false, err
+	}
+	err = b.core.Quotas.AllowMessage(ctx, q, len(e.frame.Data))
+	if _, exceeded := errors.AsType[*quota.Error](err); exceeded {
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	p := e.messagePush(recipient{to})
+	if p == nil {
+		return false, errors.New("only a deposited frame can be pushed again")
+	}
+	p.Repeat = number
+	p.Until = now.Add(delay + repeatTTL).UnixMilli()
+	var at time.Time
+	if delay > 0 {
+		at = now.Add(delay)
+	}
+	if err := b.core.Waker.PushMessageAt(ctx, to, seq, p, at); err != nil {
+		return false, err
+	}
+	b.core.Quotas.CountMessage(ctx, q, len(e.frame.Data))
+	return true, nil
+}
+
+// claimRepeat records in the entry that a repeat is being pushed. It reports false if another job has claimed that
+// repeat, or if the frame has left the mailbox.
+func (b *Mailbox) claimRepeat(ctx context.Context, m *core.Member, seq, number int64) (bool, error) {
+	claim := entRepeated + strconv.FormatInt(number, 10)
+	_, err := b.core.Table.Write(ctx, table.Op{
+		Action: table.Update,
+		Key:    entryKey(m.Lane, seq),
+		Conds:  []table.Cond{table.IfExists(), table.IfNone(claim)},
+		Set:    table.Attrs{claim: table.Number(1)},
+	})
+	if sometimes.True(errors.Is(err, table.ErrCondition), "mailbox: the job of a repeat runs again") {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("failed to claim the repeat of a push: %w", err)
+	}
+	return true, nil
+}
