@@ -6,7 +6,7 @@ import "slices"
 var usableFeatures = []string{
 	featureCards, featureAlarms, featureNotes, featureReminders, featureUnordered, "approvals", "verify",
 	"card.approval", "card.question", "card.form", "card.passkey", "card.introduction",
-	"block.text", "block.code", "block.markdown", "block.diff",
+	"block.text", "block.code", "block.markdown", "block.diff", "block.picture", featurePictures,
 }
 
 // lacks returns the usable features that a phone has not named. The web app then looks for a newer release of itself.

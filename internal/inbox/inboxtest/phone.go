@@ -15,7 +15,7 @@ import (
 var Features = []string{"cards", "card.approval", "card.question", "card.form", "block.text", "block.code", "block.markdown", "block.diff"}
 
 // GuardFeatures are those of a web app that also shows cards which need more than a plain yes.
-var GuardFeatures = append(slices.Clone(NoteFeatures), "approvals", "verify", "card.passkey", "card.introduction")
+var GuardFeatures = append(slices.Clone(NoteFeatures), "approvals", "verify", "card.passkey", "card.introduction", "block.picture", "pictures")
 
 // Payload is what the phone wants sent to the computer.
 type Payload struct {

@@ -1,18 +1,21 @@
 // The types of cards and blocks that the app can draw; docs/cards.md specifies them. A new type is
 // one entry in CARDS or BLOCKS.
 
+import { isPicture } from "../record/pictures.js";
 import { drawCode, drawProse } from "./code.js";
 import * as controls from "./controls.js";
 import { drawDiff, OPS } from "./diff.js";
 import { drawMarkdown } from "./markdown.js";
+import { drawPicture } from "./picture.js";
 import { boolean, integer, list, object, string } from "./shape.js";
 
+/** @import { Picture } from "../record/pictures.js" */
 /** @import { Request } from "../record/requests.js" */
 /** @import { Shape } from "./shape.js" */
 
 /**
  * @typedef {{op: string, parts: string[]}} Line
- * @typedef {{type: string, label?: string, text?: string, lines?: Line[], computed?: boolean}} Block
+ * @typedef {{type: string, label?: string, text?: string, lines?: Line[], computed?: boolean, picture?: Picture}} Block
  * @typedef {{id?: string, label: string, detail?: string}} Option
  * @typedef {{header?: string, text: string, options?: Option[], multiple?: boolean, free_text?: boolean}} Question
  * @typedef {{yes: boolean, text?: string, option?: string, answers?: string[][]}} Response
@@ -54,6 +57,9 @@ const question = object({ header: string, text: string, options: list(option), m
 const key = (value) => string(value) && /^[0-9a-f]{64}$/.test(value);
 const computer = object({ name: string, key, exchange: key }, "name", "key", "exchange");
 const line = object({ op: (op) => string(op) && Object.hasOwn(OPS, op), parts: list(string) }, "op", "parts");
+const pictureMembers = object({ type: string, data: string, width: integer, height: integer, original_width: integer, original_height: integer });
+/** @type {Shape} */
+const picture = (value) => pictureMembers(value) && isPicture(value);
 
 /** @type {Record<string, CardType>} */
 export const CARDS = {
@@ -73,6 +79,7 @@ export const BLOCKS = {
   code: { members: { text: string }, draw: drawCode },
   markdown: { members: { text: string }, draw: drawMarkdown },
   diff: { members: { lines: list(line), computed: boolean }, draw: drawDiff },
+  picture: { members: { picture }, draw: drawPicture },
 };
 
 /** The features that a phone names for these types, and for the members that not every release knows. */

@@ -7,7 +7,7 @@
 import { hex, unhex } from "../../bytes.js";
 import { inTime } from "./timeouts.js";
 
-/** @import { State } from "../record/record.js" */
+/** @import { Entry, State } from "../record/record.js" */
 
 const PAIRINGS = "pairings", META = "meta", OWNER = "owner";
 // In milliseconds, for each of two attempts. Another window that is frozen can block a claim for a minute.
@@ -29,6 +29,16 @@ function openDatabase() {
     request.onerror = () => reject(request.error);
   }));
 }
+
+/** @type {(entry: Entry) => Entry} An entry without the parts that are stored beside the record. */
+const withoutParts = (entry) => ({ ...entry, ...(entry.rest && { rest: undefined }), ...(entry.picture && { picture: undefined }) });
+
+/** @type {(entry: Entry, parts: Map<string, any>) => Entry} */
+const withParts = (entry, parts) => ({
+  ...entry,
+  ...(entry.restKey && { rest: parts.get(entry.restKey) }),
+  ...(entry.pictureKey && { picture: parts.get(entry.pictureKey) }),
+});
 
 export class Store {
   #db;
@@ -66,27 +76,39 @@ export class Store {
    * @param {string} agent
    */
   vault(agent) {
-    // The ends of long notifications and the answered requests are written once, beside the record, and not with each message.
+    // Pictures, answered requests and the ends of long notifications are written once, beside the record, and not with each message.
     const rests = IDBKeyRange.bound([agent], [agent, []]), arrived = `${STORE_NAME}:${agent}:`;
     /** @type {Set<string | undefined>} */
     let stored = new Set();
+    /** @type {(state: State, parts: Map<string | undefined, unknown>) => Promise<void>} */
+    const write = async (state, parts) => {
+      await this.#write((t) => {
+        t.objectStore(PAIRINGS).put({ ...state, log: state.log.map(withoutParts) }, agent);
+        for (const key of stored) if (!parts.has(key)) t.objectStore(META).delete([agent, String(key)]);
+        for (const [key, part] of parts) if (!stored.has(key)) t.objectStore(META).put([key, part], [agent, String(key)]);
+      });
+      stored = new Set(parts.keys());
+    };
     return {
       /** @returns {Promise<State | undefined>} */
       load: async () => {
         /** @type {State | undefined} */
         const state = await this.#transact("readonly", (t) => t.objectStore(PAIRINGS).get(agent));
-        const texts = new Map(await this.#transact("readonly", (t) => t.objectStore(META).getAll(rests)));
-        stored = new Set(texts.keys());
-        return state && { ...state, log: state.log.map((entry) => (entry.restKey ? { ...entry, rest: texts.get(entry.restKey) } : entry)) };
+        const parts = new Map(await this.#transact("readonly", (t) => t.objectStore(META).getAll(rests)));
+        stored = new Set(parts.keys());
+        return state && { ...state, log: state.log.map((entry) => withParts(entry, parts)) };
       },
       save: async (/** @type {State} */ state) => {
+        /** @type {Map<string | undefined, unknown>} */
         const texts = new Map(state.log.filter(({ rest }) => rest).map(({ restKey, rest }) => [restKey, rest]));
-        await this.#write((t) => {
-          t.objectStore(PAIRINGS).put({ ...state, log: state.log.map((entry) => (entry.rest ? { ...entry, rest: undefined } : entry)) }, agent);
-          for (const key of stored) if (!texts.has(key)) t.objectStore(META).delete([agent, String(key)]);
-          for (const [key, text] of texts) if (!stored.has(key)) t.objectStore(META).put([key, text], [agent, String(key)]);
-        });
-        stored = new Set(texts.keys());
+        const pictures = new Map(state.log.filter(({ picture }) => picture).map(({ pictureKey, picture }) => [pictureKey, picture]));
+        try {
+          await write(state, new Map([...texts, ...pictures]));
+        } catch (error) {
+          const isFull = error instanceof DOMException && error.name === "QuotaExceededError";
+          if (!isFull || pictures.size === 0) throw error;
+          await write(state, texts); // on a full phone, pictures give way to texts
+        }
       },
       clear: () => this.#write((t) => {
         t.objectStore(PAIRINGS).delete(agent);

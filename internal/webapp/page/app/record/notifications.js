@@ -2,9 +2,11 @@
 
 import { cut } from "../text/characters.js";
 import { counted } from "./lost-notifications.js";
+import { isPicture, keepPicture } from "./pictures.js";
 import { asText } from "./requests.js";
 import { beginning, bounded } from "./retention.js";
 
+/** @import { Picture } from "./pictures.js" */
 /** @import { Entry, State } from "./record.js" */
 
 /**
@@ -17,6 +19,7 @@ import { beginning, bounded } from "./retention.js";
  * @property {string} [priority]
  * @property {string} [url]
  * @property {"markdown"} [format]
+ * @property {Picture} [picture]
  * @property {string} [noteId] It is the same in a copy.
  * @property {number} [remind] If the computer will ring again: the `ts` of the last time that it rang.
  * @property {string} [alarm] The name of the alarm that it shows or ends.
@@ -64,16 +67,18 @@ export function readNotes(payload, { offset = 0 }, counter, sentAt) {
     const position = index > 0 ? `${counter}.${index}` : String(counter);
     const ownTag = noteId ? `note:${noteId}` : position;
     const hasTime = Number.isSafeInteger(item.created_at) && item.created_at > 0;
+    const body = asText(item.body) || (isPicture(item.picture) ? "A picture" : "");
     return {
       title,
       // A title that is too long for its place is repeated whole in the text.
-      text: (title === asText(item.title) ? "" : `${asText(item.title)}\n`) + asText(item.body),
+      text: (title === asText(item.title) ? "" : `${asText(item.title)}\n`) + body,
       tag: asText(item.replace) ? `replace:${asText(item.replace)}` : ownTag,
       at: hasTime ? Math.min(item.created_at + offset, sentAt) : sentAt,
       source: cut(asText(item.source), MAX_TITLE),
       priority: asText(item.priority),
       url: asText(item.url),
       ...(item.format === "markdown" && { format: "markdown" }),
+      ...keepPicture(item.picture),
       ...(noteId && { noteId }),
       ...(noteId && item.remind === true && { remind: payload.ts }),
       ...alarmOf(item),

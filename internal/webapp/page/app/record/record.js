@@ -22,6 +22,8 @@ import { announcedKey, asText, isExpired, readRequests } from "./requests.js";
  * @property {string} [rest] The rest of a long body, or for `shownOf` the request that was answered. The store keeps
  *   it outside the record, under `restKey`.
  * @property {string} [restKey]
+ * @property {import("./pictures.js").Picture} [picture] Of a notification or an answered card. It is stored like `rest`.
+ * @property {string} [pictureKey] It stays when the history has dropped the picture.
  * @property {string} [source]
  * @property {string} [title] The members from here to `reminders` are a notification's; see Note.
  * @property {string} [priority]

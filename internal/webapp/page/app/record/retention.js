@@ -1,7 +1,9 @@
 // What the history of one computer keeps, and what leaves it first.
 
 import { isMuted } from "./mute.js";
+import { keepPicture, pictureBlockOf, withinPictureBound } from "./pictures.js";
 
+/** @import { KeptPicture } from "./pictures.js" */
 /** @import { Entry, State } from "./record.js" */
 /** @import { Request } from "./requests.js" */
 
@@ -47,7 +49,7 @@ export function bounded(state, log) {
     characters -= sizeOf(entry);
   }
   const unread = [...leaving].filter((entry) => entry.unread).length;
-  return { log: log.filter((entry) => !leaving.has(entry)), dropped: (state.dropped ?? 0) + unread };
+  return { log: withinPictureBound(log.filter((entry) => !leaving.has(entry))), dropped: (state.dropped ?? 0) + unread };
 }
 
 /**
@@ -87,21 +89,31 @@ function shortened(value, room) {
 
 /**
  * @param {Request} request
- * @returns {{rest: string, restKey: string}} The members of an answer's entry that keep what its card has shown.
+ * @returns {{rest: string, restKey: string} & KeptPicture} The members of an answer's entry that keep what its card has shown.
  */
 export function keepShown(request) {
   // A card has its own title, which may be as long as the whole body.
-  const whole = request.card ? { ...request, title: beginning(request.title, MAX_LABEL) } : request;
+  const whole = structuredClone(request.card ? { ...request, title: beginning(request.title, MAX_LABEL) } : request);
+  // The picture is kept beside the copy, so that it takes none of the text's room.
+  const block = pictureBlockOf(whole);
+  const kept = keepPicture(block?.picture);
+  delete block?.picture;
   let rest = JSON.stringify({ request: whole, cut: false });
   // Escapes and labels take more than the room that was counted for them.
   for (let left = MAX_SHOWN; rest.length > MAX_SHOWN && left >= 1; left *= 0.8) {
     rest = JSON.stringify({ request: shortened(whole, { left: Math.floor(left) }), cut: true });
   }
-  return { rest: rest.length > MAX_SHOWN ? "" : rest, restKey: crypto.randomUUID() };
+  return { rest: rest.length > MAX_SHOWN ? "" : rest, restKey: crypto.randomUUID(), ...kept };
 }
 
 /**
  * @param {Entry} entry An answer.
  * @returns {{request: Request, cut: boolean} | undefined} What its card has shown. Earlier releases kept none.
  */
-export const shownOf = ({ ref, rest }) => (ref && rest ? JSON.parse(rest) : undefined);
+export function shownOf({ ref, rest, picture }) {
+  if (!ref || !rest) return undefined;
+  const shown = JSON.parse(rest);
+  const block = pictureBlockOf(shown.request);
+  if (block && picture) block.picture = picture;
+  return shown;
+}

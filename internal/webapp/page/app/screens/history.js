@@ -3,6 +3,7 @@
 
 import { BLOCKS, bodyOf } from "../cards/index.js";
 import { drawMarkdownNotification } from "../cards/markdown.js";
+import { drawPicture } from "../cards/picture.js";
 import { entryKey } from "../notifications/attention.js";
 import { $, button, follow, foreignText, h, icon, linkTo, part, plainText, setText } from "../platform/dom.js";
 import { decisionOf, describeAnswer, describeEnd } from "../record/outcomes.js";
@@ -137,7 +138,7 @@ function notificationElement(computer, entry, names) {
   return h("li", { className: priority === "low" ? "notification low" : "notification" },
     metaElement(names, entry.at, priority === "high" && { label: "High priority", tone: "bad" }),
     title && title !== computer.state.name ? h("p", { className: "title" }, plainText(title)) : undefined,
-    body, Boolean(rest) && all, linkElement(entry.url));
+    body, Boolean(rest) && all, Boolean(entry.pictureKey) && drawPicture({ picture: entry.picture }, "Picture"), linkElement(entry.url));
 }
 
 /**

@@ -3,16 +3,19 @@
 // - A card never changes. A request that changes gets a new card.
 // - All text is in the page, with no inner scrolling. A yes is possible only after its start, which
 //   is the computer's name and the whole title, and then its end have been on the screen.
+// - No answer but a no is possible before its picture has loaded and been on the screen.
 // - Its title is on the screen whenever one of its buttons is.
 // - A card that has just appeared or moved ignores taps, which were aimed at something else.
 
 import { BLOCKS, bodyOf, CARDS, headingOf, titleMode } from "../cards/index.js";
+import { closePicture } from "../cards/picture.js";
 import { button, contentTop, foreignText, h, part, setText } from "../platform/dom.js";
 import { passkeyObstacle, usesPasskey, withPasskey } from "../platform/passkeys.js";
 import { RESTART } from "../platform/timeouts.js";
 import { excerpt } from "../text/characters.js";
 import { countdown, SOON } from "../text/times.js";
 import { keepDraft } from "./drafts.js";
+import { PictureProgress } from "./picture-progress.js";
 import { termsElement } from "./requirements.js";
 import { tapRun } from "./tap-guard.js";
 
@@ -80,6 +83,7 @@ export class Card {
   #request;
   #content;
   #body;
+  #pictures;
   #footer = h("div", { className: "actions", tabIndex: -1 });
   // A screen reader does not announce the changes of a timer.
   #clock = h("span", { className: "clock", role: "timer" });
@@ -115,11 +119,12 @@ export class Card {
     };
     const controls = CARDS[body.type].controls(body, { send: (response) => this.#send(response), more: this.#more, skip: this.#skip, moved });
     this.#body = drawBody(computer.state.name, body, this.#clock);
+    this.#pictures = new PictureProgress(this.#body, () => this.refresh());
     const warnings = cautions(request, body, [this.#body, ...controls]);
     this.#footer.append(h("p", { className: "subject" }, foreignText(excerpt(body.title) || "(no text)", titleMode(body))));
     if (warnings.length > 0) this.#footer.append(h("p", { className: "caution" }, warnings.join(" ")));
     if (termsOf(body)) this.#footer.append(h("p", { className: "note terms" }, termsOf(body)));
-    if (usesPasskey(body)) this.#footer.append(this.#problem);
+    if (usesPasskey(body) || !this.#pictures.isComplete) this.#footer.append(this.#problem);
     this.#footer.append(this.#note, ...controls);
     if (!request.sensitive) keepDraft(computer, request.key, this.#footer);
     this.name = CARDS[body.type].name;
@@ -136,6 +141,7 @@ export class Card {
 
   /** The card has left the screen. A prompt that stayed open would make the browser refuse the next one. */
   close() {
+    closePicture();
     this.#prompt?.abort();
   }
 
@@ -156,13 +162,14 @@ export class Card {
     this.#clock.classList.toggle("soon", left < SOON);
     setText(this.#note, this.#computer.status === "alone" ? "The computer is offline. It may no longer be waiting." : "");
     const obstacle = passkeyObstacle(this.#computer.state ?? {}, this.#content);
-    setText(this.#problem, obstacle || this.#failure);
+    setText(this.#problem, obstacle || this.#pictures.obstacle || this.#failure);
     this.#arrange();
     this.#trackReading();
     for (const control of this.#footer.querySelectorAll(".answer")) {
       const isUnderFinger = tapRun.covers(control.getBoundingClientRect(), performance.now());
       const isImpossible = obstacle !== "" && control.matches(".yes");
-      control.ariaDisabled = String(!this.#isReady() || isUnderFinger || isImpossible);
+      const awaitsPicture = !this.#pictures.isComplete && !control.matches(".no");
+      control.ariaDisabled = String(!this.#isReady() || isUnderFinger || isImpossible || awaitsPicture);
     }
   }
 
@@ -188,7 +195,9 @@ export class Card {
     const isShown = height > 0 && !document.hidden;
     const rest = this.#rest();
     if (isShown && !this.#sawStart) this.#trackStart();
-    const hasReachedEnd = this.#sawStart && isShown && rest <= 1;
+    if (isShown) this.#pictures.track(this.#visibleEnd());
+    const maySkip = this.#sawStart && this.#pictures.isComplete;
+    const hasReachedEnd = maySkip && isShown && rest <= 1;
     if (hasReachedEnd && !this.#read) {
       this.#read = true;
       // Approve takes the place of "Read on", which a finger may still be tapping. For the same reason it does not get the focus.
@@ -198,7 +207,7 @@ export class Card {
     }
     setText(this.#more, this.#hasSkippedStart() ? "Read it all ↑" : "Read on ↓");
     this.#skip.hidden = this.#read || height < 3 * this.#pageHeight();
-    this.#skip.disabled = !this.#sawStart;
+    this.#skip.disabled = !maySkip;
     this.#footer.style.setProperty("--read", String(Math.min(1 - rest / (height || 1), 1)));
   }
 
@@ -214,8 +223,9 @@ export class Card {
     this.#sawStart = this.#progress.shown >= height * share - 1;
   }
 
-  /** @returns {number} Where on the screen the part of the start begins that has not been shown. */
+  /** @returns {number} Where on the screen the part of the start or of the picture begins that has not been shown. */
   #unseenTop() {
+    if (this.#sawStart) return this.#pictures.unseenTop;
     const topOf = (/** @type {string} */ selector) => part(this.#body, selector).getBoundingClientRect().top;
     return Math.max(topOf(".head"), topOf("h2") + this.#progress.shown);
   }
@@ -224,9 +234,9 @@ export class Card {
     return !this.#busy && performance.now() >= this.#settledAt;
   }
 
-  /** A page that is still gliding can carry a new card past its start. */
+  /** A page that is still gliding can carry a new card past its start or its picture. */
   #hasSkippedStart() {
-    return !this.#sawStart && this.#unseenTop() < contentTop() - 1;
+    return this.#unseenTop() < contentTop() - 1;
   }
 
   #visibleEnd() {
@@ -257,6 +267,7 @@ export class Card {
   async #send(answer) {
     const needsReading = answer.yes && this.#more.isConnected;
     if (!this.#isReady() || (needsReading && !this.#read)) return;
+    if (answer.yes && !this.#pictures.isComplete) return;
     const needsPasskey = answer.yes && usesPasskey(this.#content);
     if (needsPasskey && passkeyObstacle(this.#computer.state, this.#content)) return;
     this.#prompt?.abort();

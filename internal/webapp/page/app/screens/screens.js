@@ -1,5 +1,6 @@
 // Draws the screen that is open, with the bar above it, and handles what the person does there.
 
+import { closePicture } from "../cards/picture.js";
 import { reconnect, unreachableWords } from "../computer/startup.js";
 import { entryKey } from "../notifications/attention.js";
 import { readTag } from "../notifications/content.js";
@@ -302,6 +303,7 @@ export class Screens {
 
   /** @param {Route} from */
   #moved(from) {
+    closePicture();
     const { route } = this.#navigation;
     // Asking for the inbox while it is open leads to its top.
     if (from.view === "home") this.#homePlace = route.view === "home" ? { scroll: 0, focus: null } : { scroll: scrollY, focus: document.activeElement };

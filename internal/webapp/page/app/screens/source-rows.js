@@ -1,5 +1,6 @@
 // The lower part of the inbox: one row for each source of notifications, with its unread count.
 
+import { imageOf } from "../cards/picture.js";
 import { $, follow, foreignText, h, icon, part, plainText, setText, spoken } from "../platform/dom.js";
 import { excerpt } from "../text/characters.js";
 import { withoutMarkers } from "../text/markdown-parser.js";
@@ -75,7 +76,7 @@ function sourceRow(computer, [origin, name]) {
   const lines = h("span", { className: "lines" },
     h("span", { className: "line" }, title, bell, h("span", { className: "note when" })),
     h("span", { className: "line" }, h("span", { className: "preview clamped" }), h("span", { className: "tally" })));
-  return h("li", { className: "source" }, h("button", { type: "button", className: "entry" }, lines));
+  return h("li", { className: "source" }, h("button", { type: "button", className: "entry" }, lines, h("span", { className: "thumbnail" })));
 }
 
 /**
@@ -91,6 +92,7 @@ function updateSource(row, source, show) {
   part(row, ".mute").hidden = !isMuted;
   setText(part(row, ".when"), preview ? briefly(preview.at) : "");
   follow(part(row, ".preview"), [preview], (entry) => `${entry?.n} ${entry?.at}`, (entry) => plainText(entry ? previewOf(computer, entry) : "No notifications"));
+  follow(part(row, ".thumbnail"), preview?.picture ? [preview.picture] : [], () => String(preview?.pictureKey), (picture) => imageOf(picture, "With a picture"));
   const words = isUrgent ? " unread, with high priority" : " unread";
   follow(part(row, ".tally"), unread > 0 ? [unread] : [], (count) => count + words, (count) => h("span", {}, String(count), spoken(words)));
 }
