@@ -31,7 +31,7 @@ func (c *notifyCommand) sendLines(ctx context.Context) int {
 		return c.failed(statusFailed, err)
 	}
 	lines := make(chan inputLine)
-	go splitLines(ctx, c.Env.Stdin, lines)
+	go splitLines(ctx, c.Env.Stdin, c.Charset(), lines)
 	status := 0
 	for {
 		var line inputLine
@@ -60,9 +60,9 @@ func (c *notifyCommand) sendLines(ctx context.Context) int {
 }
 
 // splitLines ends with a line that has an error. It keeps only the ends of a line that is too long.
-func splitLines(ctx context.Context, input io.Reader, lines chan<- inputLine) {
+func splitLines(ctx context.Context, input io.Reader, charset readable.Charset, lines chan<- inputLine) {
 	reader := bufio.NewReader(input)
-	next := readLine
+	next := func(reader *bufio.Reader) inputLine { return readLine(reader, charset) }
 	// Only the first read is examined, because waiting for more would hold a line back.
 	if _, err := reader.Peek(1); err != nil {
 		next = func(*bufio.Reader) inputLine { return inputLine{err: err} }
@@ -82,8 +82,8 @@ func splitLines(ctx context.Context, input io.Reader, lines chan<- inputLine) {
 	}
 }
 
-func readLine(reader *bufio.Reader) inputLine {
-	var stream readable.Stream
+func readLine(reader *bufio.Reader, charset readable.Charset) inputLine {
+	stream := readable.Stream{Charset: charset}
 	line := inputLine{err: bufio.ErrBufferFull}
 	for errors.Is(line.err, bufio.ErrBufferFull) {
 		var part []byte

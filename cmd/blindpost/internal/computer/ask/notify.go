@@ -28,8 +28,8 @@ type notifyCommand struct {
 	*sender
 	notification inbox.Notification
 	// inputCut says that the middle of standard input was not kept.
-	inputCut         bool
-	lines, skipEmpty bool
+	inputCut               bool
+	lines, mail, skipEmpty bool
 }
 
 func newNotify(e cli.Env) *notifyCommand {
@@ -52,6 +52,7 @@ func newNotify(e cli.Env) *notifyCommand {
 	c.StringVar(&n.URL, "url", "", "https or http `link` that the phone offers to open")
 	c.StringVar(&n.Replace, "replace", "", "`key` under which it replaces an earlier notification")
 	c.BoolVar(&c.lines, "lines", false, "with - as TEXT: send each line that is not empty as it comes")
+	c.BoolVar(&c.mail, "mail", false, "with - as TEXT: read one mail, and send its subject and its decoded text")
 	c.BoolVar(&c.skipEmpty, "skip-empty", false, "send nothing and exit 0 if the text is empty")
 	c.Lookup("require-push").Usage = "wait until each phone has it or its push is accepted, and otherwise fail"
 	c.QueueFlag()
@@ -120,6 +121,9 @@ func (c *notifyCommand) read(ctx context.Context, args []string) error {
 	if c.lines && c.picturePath != "" {
 		return errors.New("--picture is for one notification, so it must not be combined with --lines")
 	}
+	if c.mail && (c.lines || !fromInput) {
+		return errors.New("--mail reads one mail from standard input, so the text must be -, without --lines")
+	}
 	if fromInput && !c.lines {
 		text, err = c.readInput(ctx)
 	}
@@ -134,9 +138,18 @@ func (c *notifyCommand) read(ctx context.Context, args []string) error {
 
 // readInput reads standard input to its end however long it is, so that the program before the pipe can finish.
 func (c *notifyCommand) readInput(ctx context.Context) (string, error) {
-	var input readable.Stream
+	input := readable.Stream{Charset: c.Charset()}
 	var size byteCounter
-	if err := askcmd.CopyInput(ctx, io.MultiWriter(&input, &size), c.Env.Stdin); err != nil {
+	raw := io.MultiWriter(&input, &size)
+	if c.mail {
+		mail, err := c.readMail(ctx, raw)
+		if err != nil {
+			return "", err
+		}
+		if mail != nil {
+			return c.useMail(*mail), nil
+		}
+	} else if err := askcmd.CopyInput(ctx, raw, c.Env.Stdin); err != nil {
 		return "", err
 	}
 	if kind := input.FileKind(); kind != "" {

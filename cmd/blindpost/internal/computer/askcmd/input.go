@@ -6,10 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"blindpost/cmd/blindpost/internal/computer/readable"
 )
 
 // ErrLongInput is the cause of an error of [ReadAll] about its limit.
 var ErrLongInput = errors.New("standard input is too long")
+
+// Charset returns the encoding of the locale, in which the text of a notification is read if it is not UTF-8.
+func (c *Command) Charset() readable.Charset { return readable.LocaleCharset(c.Env.Variable) }
 
 // ReadAll reads standard input, at most limit bytes. A signal ends the wait.
 func ReadAll(ctx context.Context, stdin io.Reader, limit int) ([]byte, error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/readable"
 	"blindpost/internal/inbox"
 )
@@ -32,6 +33,8 @@ type Receipt struct {
 // and of any length. Its errors match [ErrInvalid], [ErrNotPaired], [ErrUnavailable], [ErrOutboxFull] and
 // [ErrUnknown]. If the relay has accepted the notification when ctx ends, that is a success.
 func (c Client) Notify(ctx context.Context, n inbox.Notification, o Options) (Receipt, error) {
+	n.Title = c.fromLocale("the title", n.Title, o.Warn)
+	n.Body = c.fromLocale("the text", n.Body, o.Warn)
 	n, receipt, err := Prepare(n, o.Warn)
 	if err != nil {
 		return Receipt{}, err
@@ -62,6 +65,19 @@ func (c Client) Notify(ctx context.Context, n inbox.Notification, o Options) (Re
 	}
 	receipt.Queued = r.Queued
 	return receipt, nil
+}
+
+// fromLocale converts a text that is not UTF-8 from the encoding of the caller's locale. It is not for requests; see
+// [readable.Charset].
+func (c Client) fromLocale(input, text string, warn func(Warning)) string {
+	if utf8.ValidString(text) {
+		return text
+	}
+	text, reason := readable.LocaleCharset(cli.Env{Environ: c.environ}.Variable).Decode([]byte(text))
+	if reason != "" && warn != nil {
+		warn(Warning{Problem: Encoding, Text: input + " " + reason})
+	}
+	return text
 }
 
 // CheckForNotify returns an [ErrInvalid] if no notification can be sent with these options.

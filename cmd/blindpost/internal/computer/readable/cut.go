@@ -122,6 +122,9 @@ const keptBytes = 1 << 20
 
 // Stream is a writer that keeps the beginning and the end of any amount of output. The zero value is ready.
 type Stream struct {
+	// Charset is the encoding that the writer has declared.
+	Charset Charset
+
 	head, tail []byte
 	dropped    bool
 }
@@ -138,10 +141,10 @@ func (s *Stream) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Text returns the output after [Decode] and [Screen]. If its middle was not kept, it has [CutMark] there.
+// Text returns the output after [Charset.Decode] and [Screen]. If its middle was not kept, it has [CutMark] there.
 func (s *Stream) Text() (text, doubt string, cut bool) {
 	if !s.dropped {
-		text, doubt = Decode(slices.Concat(s.head, s.tail))
+		text, doubt = s.Charset.Decode(slices.Concat(s.head, s.tail))
 		return Screen(text), doubt, false
 	}
 	head, tail := s.head, s.tail
@@ -151,11 +154,12 @@ func (s *Stream) Text() (text, doubt string, cut bool) {
 			slices.Reverse(mark)
 		}
 		tail = append(mark, tail...)
-	} else {
+	} else if !s.Charset.IsUTF16() {
 		head, tail = wholeRunes(head, tail)
+		head, tail = s.Charset.wholeLines(head, tail)
 	}
-	first, doubtOfFirst := Decode(head)
-	last, doubtOfLast := Decode(tail)
+	first, doubtOfFirst := s.Charset.Decode(head)
+	last, doubtOfLast := s.Charset.Decode(tail)
 	return Screen(first) + CutMark + Screen(last), cmp.Or(doubtOfFirst, doubtOfLast), true
 }
 

@@ -1,0 +1,217 @@
+// Package mailtext turns a mail, as programs hand it to sendmail, into the title and the text of a notification.
+package mailtext
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"mime/multipart"
+	"mime/quotedprintable"
+	"net/mail"
+	"net/textproto"
+	"slices"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/computer/readable"
+)
+
+// These bound the memory for a mail of any size.
+const (
+	maxHeaderBytes = 256 << 10
+	maxTextBytes   = 256 << 10
+	maxNameBytes   = 200
+	maxNamed       = 50
+	maxDepth       = 10
+)
+
+// The reasons for which a mail cannot be parsed. Those of the parsers are not passed on, because they quote the mail.
+var (
+	ErrHeader = errors.New("it has no valid header")
+	ErrBody   = errors.New("its parts or their encodings are not valid")
+)
+
+// Mail is what a phone shows of a mail.
+type Mail struct {
+	// Text ends with the names of the attachments.
+	Subject, Text string
+	// Doubt is that of [readable.Decode].
+	Doubt string
+	// Cut says that the middle of the text was not kept.
+	Cut bool
+}
+
+// Read parses one mail, and may leave its end unread. locale is the encoding of a text that declares none.
+func Read(input io.Reader, locale readable.Charset) (Mail, error) {
+	body := bufio.NewReader(input)
+	header, ok := readHeader(body)
+	if !ok {
+		return Mail{}, ErrHeader
+	}
+	// cron declares the encoding of the text, and writes the subject in it too.
+	_, parameters := contentType(header)
+	p := parser{charset: cmp.Or(readable.Charset(parameters["charset"]), locale)}
+	content, err := p.readPart(header, body, 0)
+	if err != nil {
+		return Mail{}, ErrBody
+	}
+	subject := p.decodeHeader(header.Get("Subject"))
+	text := joinParagraphs(content.text, p.describeAttachments())
+	return Mail{Subject: subject, Text: text, Doubt: p.doubt, Cut: content.cut}, nil
+}
+
+// readHeader is stricter than package net/mail, for which a text such as "error: the disk is full" is all header.
+func readHeader(input *bufio.Reader) (_ textproto.MIMEHeader, ok bool) {
+	var lines strings.Builder
+	hasEmptyLine := false
+	for !hasEmptyLine {
+		line, err := input.ReadSlice('\n')
+		lines.Write(line)
+		if lines.Len() > maxHeaderBytes {
+			return nil, false
+		}
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+			break
+		}
+		hasEmptyLine = strings.HasSuffix(lines.String(), "\n\n") || strings.HasSuffix(lines.String(), "\n\r\n")
+	}
+	text := strings.TrimPrefix(lines.String(), "\ufeff")
+	if strings.HasPrefix(text, "From ") { // the separator of a mailbox, which a delivery to a pipe has too
+		_, text, _ = strings.Cut(text, "\n")
+	}
+	parsed, err := mail.ReadMessage(strings.NewReader(text + "\n\n"))
+	if err != nil {
+		return nil, false
+	}
+	usual := 0
+	for name := range parsed.Header {
+		if strings.ContainsAny(name, " \t") {
+			return nil, false
+		}
+		if slices.Contains([]string{"Subject", "From", "To", "Content-Type"}, name) {
+			usual++
+		}
+	}
+	// Without an empty line, any other field may be meant as text.
+	return textproto.MIMEHeader(parsed.Header), usual > 0 && (hasEmptyLine || usual == len(parsed.Header))
+}
+
+func contentType(header textproto.MIMEHeader) (mediaType string, parameters map[string]string) {
+	mediaType, parameters, _ = mime.ParseMediaType(header.Get("Content-Type")) // a wrong one means text (RFC 2045)
+	if !strings.Contains(mediaType, "/") {
+		mediaType = "text/plain"
+	}
+	return mediaType, parameters
+}
+
+// parser collects what the parts of a mail have besides their text.
+type parser struct {
+	charset readable.Charset
+	doubt   string
+	// attachments describes the first maxNamed, and unnamed counts the others.
+	attachments []string
+	unnamed     int
+}
+
+// content is the text of a part.
+type content struct {
+	text        string
+	isHTML, cut bool
+}
+
+func (p *parser) decodeHeader(value string) string {
+	text, doubt := p.charset.Decode([]byte(value))
+	p.doubt = cmp.Or(p.doubt, doubt)
+	return strings.Join(strings.Fields(readable.DecodeWords(text)), " ")
+}
+
+func (p *parser) readPart(header textproto.MIMEHeader, body io.Reader, depth int) (content, error) {
+	switch strings.ToLower(header.Get("Content-Transfer-Encoding")) {
+	case "quoted-printable":
+		body = quotedprintable.NewReader(body)
+	case "base64":
+		body = base64.NewDecoder(base64.StdEncoding, body)
+	}
+	mediaType, parameters := contentType(header)
+	if strings.HasPrefix(mediaType, "multipart/") {
+		return p.readParts(multipart.NewReader(body, parameters["boundary"]), mediaType == "multipart/alternative", depth)
+	}
+	disposition, file, _ := mime.ParseMediaType(header.Get("Content-Disposition")) // most parts have none
+	// A mail of one part is shown whatever its type is, unless its content is binary.
+	isText := strings.HasPrefix(mediaType, "text/") || depth == 0
+	isAttached := disposition == "attachment" && depth > 0
+	name := cmp.Or(file["filename"], parameters["name"])
+	if isAttached || !isText {
+		size, err := io.Copy(io.Discard, body)
+		p.attach(cmp.Or(name, mediaType), size)
+		return content{}, err
+	}
+	stream := readable.Stream{Charset: cmp.Or(readable.Charset(parameters["charset"]), p.charset)}
+	size, err := io.Copy(&stream, body)
+	if kind := stream.FileKind(); kind != "" {
+		p.attach(cmp.Or(name, kind), size)
+		return content{}, err
+	}
+	text, doubt, cut := stream.Text()
+	p.doubt = cmp.Or(p.doubt, doubt)
+	c := content{text: text, cut: cut, isHTML: mediaType == "text/html"}
+	if c.isHTML {
+		c.text = textOfHTML(text)
+	}
+	return c, err
+}
+
+// readParts joins the texts of the parts. Of alternatives it takes one, and prefers plain text.
+func (p *parser) readParts(parts *multipart.Reader, areAlternatives bool, depth int) (all content, _ error) {
+	if depth == maxDepth {
+		return all, ErrBody
+	}
+	for {
+		part, err := parts.NextRawPart()
+		if err == io.EOF { //nolint:errorlint // a wrapped EOF means that the last boundary is missing
+			return all, nil
+		}
+		if err != nil {
+			return all, err
+		}
+		next, err := p.readPart(part.Header, part, depth+1)
+		switch {
+		case err != nil:
+			return all, err
+		case strings.TrimSpace(next.text) == "":
+		case all.text == "", areAlternatives && all.isHTML:
+			all = next
+		case !areAlternatives:
+			whole := joinParagraphs(all.text, next.text)
+			all.text = readable.Cut(whole, maxTextBytes, readable.CutMark)
+			all.cut = all.cut || next.cut || all.text != whole
+		}
+	}
+}
+
+func (p *parser) attach(name string, size int64) {
+	if len(p.attachments) == maxNamed {
+		p.unnamed++
+		return
+	}
+	name = readable.Cut(p.decodeHeader(name), maxNameBytes, "…")
+	p.attachments = append(p.attachments, fmt.Sprintf("%s (%s)", name, readable.FileSize(size)))
+}
+
+func (p *parser) describeAttachments() string {
+	if len(p.attachments) == 0 {
+		return ""
+	}
+	text := "Attachments left out: " + strings.Join(p.attachments, ", ")
+	if p.unnamed > 0 {
+		text += fmt.Sprintf(", and %d more", p.unnamed)
+	}
+	return text
+}
+
+func joinParagraphs(first, second string) string {
+	return strings.Trim(strings.TrimRight(first, " \t\n")+"\n\n"+second, "\n")
+}

@@ -1,0 +1,85 @@
+package mailtext
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"blindpost/internal/alloctest"
+)
+
+// parts returns a header and a body of a multipart type, which is also its boundary.
+func parts(subtype string, each ...string) string {
+	boundary := "\n--" + subtype
+	return "Content-Type: multipart/" + subtype + "; boundary=" + subtype + "\n" +
+		boundary + "\n" + strings.Join(each, boundary+"\n") + boundary + "--\n"
+}
+
+func TestAMailIsItsSubjectAndItsText(t *testing.T) {
+	const (
+		asHTML   = "Content-Type: text/html\n\n"
+		attached = "Content-Transfer-Encoding: base64\nContent-Disposition: attachment; filename*=utf-8''gr%C3%BCn.log\n\nbG9n"
+	)
+	for _, tt := range []struct{ mail, subject, text string }{
+		{"From: root (Cron Daemon)\nSubject: Cron <root@nas>\n backup.sh\nX-Cron-Env: <KEY=private>\n\n  a=3D\n.\nb\n", "Cron <root@nas> backup.sh", "  a=3D\n.\nb"},
+		{"From root Mon Jan  4 03:30:00 2027\nsubject: Mailbox\n\ntext", "Mailbox", "text"},
+		{"\ufeffSubject: Alone", "Alone", ""},
+		{"Subject: =?koi8-r?B?5MnTyw==?=\nContent-Type: text/plain; charset=cp1251\nContent-Transfer-Encoding: BASE64\n\nxOjx\n6g==\n", "Диск", "Диск"},
+		{"Subject: \xc4\xe8\xf1\xea\nContent-Type: text/plain; charset=cp1251\n\ntext", "Диск", "text"},
+		{"To: root\n\nin the locale: \xe4\xc9\xd3\xcb", "", "in the locale: Диск"},
+		{"Content-Type: application/octet-stream\n\n\x1b[31mfailed\x1b[0m", "", "failed"},
+		{"Subject: Dump\n\nPK\x03\x04", "Dump", "Attachments left out: a ZIP archive (4 bytes)"},
+		{parts("alternative", asHTML+"<b>rich</b>", "\nplain"), "", "plain"},
+		{parts("alternative", "\n ", asHTML+"<b>rich</b>"), "", "rich"},
+		{
+			parts("mixed", parts("alternative", "\nfirst", asHTML+"rich"), attached, "Content-Type: image/png\n\nx", "\nsecond"), "",
+			"first\n\nsecond\n\nAttachments left out: grün.log (3 bytes), image/png (1 byte)",
+		},
+		{
+			asHTML + "<!DOCTYPE html><style>p{}</style><p title='a>b'>1 < 2\n&amp; &lt;b&gt;</p><tr><td>sda</td><td>bad</td></tr>" +
+				"<pre>a\n  b</pre><a href=\"http://nas/\">Open</a>", "",
+			"1 < 2 & <b>\nsda bad\na\n  b\nOpen (http://nas/)",
+		},
+	} {
+		for _, lineEnd := range []string{"\n", "\r\n"} {
+			got, err := Read(strings.NewReader(strings.ReplaceAll(tt.mail, "\n", lineEnd)), "koi8-r")
+			if err != nil || got != (Mail{Subject: tt.subject, Text: tt.text}) {
+				t.Errorf("%q: %#v, %v", tt.mail, got, err)
+			}
+		}
+	}
+}
+
+func TestWhatWouldLoseTextIsNotParsed(t *testing.T) {
+	deep := "\ntext"
+	for letter := range maxDepth + 1 {
+		deep = parts(string(rune('a'+letter)), deep)
+	}
+	for mail, want := range map[string]error{
+		"":                                       ErrHeader,
+		"error: the disk is full\n\ntext":        ErrHeader,
+		"Subject: s\nthe disk is full\n":         ErrHeader,
+		"Subject: s\nerror: the disk is full\n":  ErrHeader,
+		"Subject: s\nerror on sda: full\n\ntext": ErrHeader,
+
+		"To: root\nContent-Transfer-Encoding: base64\n\nnot base64!": ErrBody,
+		"Content-Type: multipart/mixed\n\ntext":                      ErrBody,
+		"Content-Type: multipart/mixed; boundary=b\n\ntext":          ErrBody,
+		"Content-Type: multipart/mixed; boundary=b\n\n--b\n\ntext":   ErrBody,
+		deep: ErrBody,
+	} {
+		if got, err := Read(strings.NewReader(mail), ""); !errors.Is(err, want) {
+			t.Errorf("%q: %+v, %v", mail, got, err)
+		}
+	}
+}
+
+func TestAnAttachmentIsNotHeldInMemory(t *testing.T) {
+	mail := parts("mixed", "Content-Type: application/zip; name=all.zip\n\n"+strings.Repeat("x", 8_000_000), "\ntext")
+	alloctest.AtMost(t, 1<<20, func() {
+		got, err := Read(strings.NewReader(mail), "")
+		if got.Text != "text\n\nAttachments left out: all.zip (8.0 MB)" {
+			t.Errorf("%+v, %v", got, err)
+		}
+	})
+}
