@@ -46,11 +46,14 @@ type body struct {
 	request    *http.Request
 	connection *http.ResponseController
 	budget     *budget
+	// uploads is nil without --pictures.
+	uploads *uploads
 	// held and isParsing say what it has taken of the budget.
 	held      int64
 	isParsing bool
-	// inStep counts the bytes since the deadlines were set.
+	// inStep counts the bytes since the deadlines were set, and total all that were read.
 	inStep int
+	total  int64
 }
 
 func (b *body) Read(p []byte) (int, error) {
@@ -59,6 +62,7 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	n, err := b.request.Body.Read(p)
 	b.inStep += n
+	b.total += int64(n)
 	return n, err
 }
 

@@ -1,5 +1,6 @@
 // Package bridge is `blindpost bridge`: a server on the user's machine that takes the requests of ntfy's publish API
-// (https://docs.ntfy.sh/publish/), and sends them to the paired phones as end-to-end encrypted notifications.
+// (https://docs.ntfy.sh/publish/) and Gotify's POST /message, and sends them to the paired phones as end-to-end
+// encrypted notifications.
 //
 // Every request needs the token, and all that the token allows is to notify, at once or by an alarm of the bridge's own.
 // The log has no topic and no text.
@@ -27,9 +28,9 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-const about = `Take the requests of programs that publish to ntfy, and send them on to the paired
-phones, end-to-end encrypted. Give a program this server's address, any topic, and the
-token that --print-token shows.`
+const about = `Take the requests of programs that publish to ntfy, to Gotify or to a webhook, and send
+them on to the paired phones, end-to-end encrypted. Give a program this server's address,
+any topic, and the token that --print-token shows.`
 
 const (
 	maxConnections = 128
@@ -46,6 +47,7 @@ type command struct {
 	*askcmd.Command
 	listen, tokenFile        string
 	printToken, check, queue bool
+	pictures                 bool
 	perMinute                int
 	phones                   []string
 	// dir has the token, and the outbox of a secret. It is empty if there is no such place.
@@ -59,6 +61,7 @@ func newCommand(e cli.Env) *command {
 	c.BoolVar(&c.printToken, "print-token", false, "print the token and exit")
 	c.IntVar(&c.perMinute, "rate", 30, "`number` of messages that it takes at once, and then in each minute; with --queue there is no limit unless this flag is given")
 	c.BoolVar(&c.queue, "queue", false, "answer once a message is on this computer's disk, and send it when the relay can be reached")
+	c.BoolVar(&c.pictures, "pictures", false, "send an uploaded JPEG or PNG picture with its message, scaled down")
 	c.BoolVar(&c.check, "check", false, "ask the bridge at --listen whether it could deliver a message, and exit 0 if so")
 	c.PhoneFlag(&c.phones)
 	return c
@@ -202,6 +205,9 @@ func (c *command) serve(ctx context.Context, token string) error {
 	handler := newHandler(token, c.perMinute, c.notify, c.Note)
 	handler.alarms = phonesAlarms{c.Client(), c.phones}
 	handler.ready = func(ctx context.Context) error { return c.client().CheckReady(ctx, c.phones, connectTime) }
+	if c.pictures {
+		handler.uploads = newUploads(c.dir, os.TempDir()) // the latter is often memory
+	}
 	server := newServer(handler)
 	server.ErrorLog = log.New(c.Env.Stderr, c.Name()+": ", 0)
 	failed := make(chan error, 1)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -32,6 +33,10 @@ type handler struct {
 	budget                *budget
 	send                  notifier
 	alarms                alarmKeeper
+	// uploads is nil without --pictures.
+	uploads *uploads
+	// gotifyID numbers the answers in the form of Gotify.
+	gotifyID atomic.Uint32
 	// ready returns why nothing can be delivered.
 	ready func(context.Context) error
 	logf  func(format string, args ...any)
@@ -76,6 +81,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		w.WriteHeader(refused.HTTP)
 		answer = refused
+		if query, _ := queryOf(r); speaksOnlyGotify(r, query) {
+			answer = refused.forGotify()
+		}
 	}
 	if answer == nil {
 		w.WriteHeader(http.StatusNoContent)
@@ -84,11 +92,18 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(answer) // the client has gone
 }
 
+// queryOf keeps a parameter with a semicolon, which package url drops and people do not escape.
+func queryOf(r *http.Request) (url.Values, error) {
+	return url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B"))
+}
+
 func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal) {
-	// Package url drops a parameter with a semicolon, which people do not escape.
-	query, queryErr := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B"))
+	query, queryErr := queryOf(r)
+	isAuthorized := hasToken(r, query, h.token)
 	switch {
-	case !hasToken(r, query, h.token):
+	case !isAuthorized && speaksOnlyGotify(r, query):
+		return nil, refuse(codeUnauthorized, "unauthorized: the token must be that of `blindpost bridge --print-token`")
+	case !isAuthorized:
 		// No WWW-Authenticate: a browser that had been given the token would send it for any page.
 		return nil, refuse(codeUnauthorized, "unauthorized: send the token of `blindpost bridge --print-token` as Bearer, as the password of Basic, or as ?auth=")
 	case queryErr != nil:
@@ -128,6 +143,11 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	if refused != nil {
 		return nil, refused
 	}
+	if m.gotify != nil {
+		m.gotify.ID = h.gotifyID.Add(1)
+		m.gotify.Date = time.Now()
+		return m.gotify, nil
+	}
 	m.ID = newID()
 	m.Time = time.Now().Add(m.delay).Unix()
 	m.Event = "message"
@@ -138,8 +158,11 @@ func newID() string { return rand.Text()[:12] }
 
 // read parses a request to publish. The budget is free again before the message waits for the relay.
 func (h *handler) read(w http.ResponseWriter, r *http.Request, t target, query url.Values) (*message, *refusal) {
-	content := &body{request: r, connection: http.NewResponseController(w), budget: h.budget}
+	content := &body{request: r, connection: http.NewResponseController(w), budget: h.budget, uploads: h.uploads}
 	defer content.release()
+	if speaksOnlyGotify(r, query) {
+		return parseGotify(r.Header, query, content)
+	}
 	return parse(t, r.Header, query, content)
 }
 

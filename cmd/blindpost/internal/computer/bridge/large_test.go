@@ -47,6 +47,7 @@ func largeRequests(size int) map[string]string {
 		"alert names":     webhook(numbered(`{"labels":{"alertname":"%06d"}}`, size/34)),
 		"empty alerts":    webhook(fill("{},") + "{}"),
 		"labels":          webhook(`{"labels":{` + numbered(`"%06d":""`, size/12) + "}}"),
+		"webhook members": "POST /t\n\n" + `{"text":"m",` + numbered(`"%06d":{"a":0}`, size/17) + "}",
 		"plain lines":     "POST /t\n\n\r" + fill("\n") + "a",
 	}
 }

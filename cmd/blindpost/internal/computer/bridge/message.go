@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/internal/card"
 	"blindpost/internal/inbox"
 )
 
@@ -25,22 +26,38 @@ type message struct {
 
 	// leftOut names the parts of the request that the phone does not get.
 	leftOut []string
-	// missing names what the phone is told that it does not get, such as "A picture".
+	// missing tells the phone what it does not get, as in "(A picture was left out.)".
 	missing string
+	picture card.Picture
+	// shown, if it is set, is what the phone gets of a JSON body or a form. The answer still repeats the body.
+	shown *message
+	// gotify is the answer to a request that speaks only Gotify.
+	gotify *gotifyMessage
+	// charset is the encoding that the request declares.
+	charset readable.Charset
 	// encodingReason is why [readable.Decode] had to guess.
 	encodingReason string
 	markdown       bool
+	// isFromBody says that the text is the body of a request to a topic, and no file with a name.
+	isFromBody bool
 	// delay is set for a check-in. isResolved says that it comes from an alert which has stopped firing.
 	delay      time.Duration
 	isResolved bool
 }
+
+// emptyText is what ntfy shows for a message without a text.
+const emptyText = "triggered"
 
 // defaultPriority is the middle of ntfy's five.
 const defaultPriority = 3
 
 // notification shows the tags as ntfy's apps do: emoji before the title, and the others below the text.
 func (m *message) notification() inbox.Notification {
+	if m.shown != nil {
+		return m.shown.notification()
+	}
 	n := inbox.Notification{Source: m.Topic, Title: readable.Screen(m.Title), Body: readable.Screen(m.Text), URL: m.Click}
+	n.Picture = m.picture
 	if m.SequenceID != "" {
 		n.Replace = m.Topic + "/" + m.SequenceID
 	}
@@ -64,13 +81,13 @@ func (m *message) notification() inbox.Notification {
 		n.Body = strings.Join(append(marks, n.Body), " ")
 	}
 	if m.missing != "" {
-		n.Body = strings.TrimSpace(n.Body + "\n\n(" + m.missing + " was left out.)")
+		n.Body = strings.TrimSpace(n.Body + "\n\n" + m.missing)
 	}
 	if m.markdown {
 		n.Format = inbox.FormatMarkdown
 	}
 	if len(words) > 0 {
-		n.Body += "\n\nTags: " + strings.Join(words, ", ")
+		n.Body = strings.TrimPrefix(n.Body+"\n\nTags: "+strings.Join(words, ", "), "\n\n")
 	}
 	return n
 }

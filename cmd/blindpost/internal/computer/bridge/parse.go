@@ -45,7 +45,7 @@ type parameters map[string]string
 // parse reads a request to publish. What the bridge cannot do is refused if the message depends on it, and
 // otherwise left out.
 func parse(t target, header http.Header, query url.Values, body *body) (*message, *refusal) {
-	m := new(message)
+	m := &message{charset: charsetOf(header)}
 	p := m.readParameters(header, query)
 	p["topic"] = t.topic
 	p["sequence-id"] = cmp.Or(t.sequenceID, p["sequence-id"])
@@ -54,6 +54,7 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 	if p.isCheckIn() && p["template"] == "" && strings.HasPrefix(header.Get("User-Agent"), "Alertmanager/") {
 		p["template"] = "alertmanager"
 	}
+	inParameter := p["message"]
 	if refused := m.readContent(p, body); refused != nil {
 		return nil, refused
 	}
@@ -85,11 +86,14 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 		return nil, refused
 	}
 	m.leaveOutExtras(p)
-	if m.missing == "" && m.delay == 0 {
-		m.Text = cmp.Or(m.Text, "triggered")
+	if m.missing == "" && m.delay == 0 && m.picture.IsZero() {
+		m.Text = cmp.Or(m.Text, emptyText)
 	}
 	m.Title = kept(p["title"], " … ")
 	m.Text = kept(m.Text, readable.CutMark)
+	if m.isFromBody {
+		m.readWebhookBody(body.request, p["message"], inParameter)
+	}
 	return m, nil
 }
 
@@ -115,7 +119,11 @@ func (m *message) readContent(p parameters, body *body) *refusal {
 	if refused != nil {
 		return refused
 	}
-	doc := m.decode(data)
+	doc := m.decodeBody(data)
+	if refused := checkJSON(doc); refused != nil {
+		return refused
+	}
+	doc = strings.TrimSpace(doc)
 	if !isAlert {
 		return p.readJSON(doc)
 	}
@@ -165,7 +173,7 @@ func (m *message) readAttachment(p parameters) *refusal {
 	case !hasWords:
 		return refuse(codeAttachment, "the bridge shows attachments only as the one link of a message, and this request has no text")
 	case link != m.Click || err != nil:
-		m.missing = "An attachment"
+		m.missing = "(An attachment was left out.)"
 		m.leftOut = append(m.leftOut, "its attachment")
 	}
 	return nil
@@ -189,10 +197,18 @@ func (m *message) leaveOutExtras(p parameters) {
 
 func (m *message) noteEncoding(reason string) { m.encodingReason = cmp.Or(m.encodingReason, reason) }
 
-func (m *message) decode(data []byte) string {
-	text, reason := readable.Decode(data)
+func (m *message) decode(data []byte) string { return strings.TrimSpace(m.decodeBody(data)) }
+
+// decodeBody keeps the space around a text, which counts for the place of an error.
+func (m *message) decodeBody(data []byte) string {
+	text, reason := m.charset.Decode(data)
 	m.noteEncoding(reason)
-	return strings.TrimSpace(text)
+	return text
+}
+
+func charsetOf(header http.Header) readable.Charset {
+	_, parameters, _ := mime.ParseMediaType(header.Get("Content-Type")) // a wrong one declares nothing
+	return readable.Charset(parameters["charset"])
 }
 
 // readParameters takes each parameter from the first header that has it, and otherwise from the query.
@@ -215,10 +231,7 @@ func headerValue(header http.Header, name string) string {
 	if name == "priority" && (strings.HasPrefix(value, "u=") || value == "i") {
 		return "" // the header of RFC 9218, which browsers and proxies add
 	}
-	if decoded, err := new(mime.WordDecoder).DecodeHeader(value); err == nil {
-		return decoded
-	}
-	return value
+	return readable.DecodeWords(value)
 }
 
 // readJSON lets the members of a JSON body replace the parameters. Programs differ in the types that they send, so

@@ -4,20 +4,26 @@ import (
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/internal/inbox"
 )
 
 // readBody takes the body as the message. A file counts too if it is text and there is no other message: that is
-// how Apprise sends a long one. Any other file is left out, and never costs the words that come with it.
+// how Apprise sends a long one. Any other file but a picture with --pictures is left out, and never costs the words that
+// come with it.
 func (m *message) readBody(p parameters, body *body) *refusal {
 	start, err := body.readStart()
 	if err != nil {
 		return errIncomplete
 	}
+	takesUploads := body.uploads != nil && !p.isCheckIn()
+	if kind := readable.FileKind(start); takesUploads && kind != "" {
+		return m.readUpload(p, body, start, kind)
+	}
 	if len(start) == 0 {
 		return nil
 	}
 	isFile := p["filename"] != "" && p["attach"] == ""
-	isBinary := readable.IsBinary(start)
+	isBinary := readable.IsBinary(start) && !m.charset.IsUTF16()
 	switch {
 	case isBinary && p["message"] == "" && p["title"] == "":
 		body.discard()
@@ -31,19 +37,21 @@ func (m *message) readBody(p parameters, body *body) *refusal {
 	if err != nil {
 		return errIncomplete
 	}
+	stream.Charset = m.charset
 	text, reason, _ := stream.Text()
 	m.noteEncoding(reason)
 	text = strings.TrimSpace(text)
 	if text != "" {
 		p["message"] = text
+		m.isFromBody = !isFile
 	}
 	return nil
 }
 
 func (m *message) leaveOutFile(start []byte) {
 	m.leftOut = append(m.leftOut, "its file")
-	m.missing = "A file"
+	m.missing = "(A file was left out.)"
 	if readable.IsPicture(start) {
-		m.missing = "A picture"
+		m.missing = inbox.PictureLeftOutText
 	}
 }

@@ -47,11 +47,12 @@ func readToken(path string) (string, error) {
 }
 
 // hasToken reports whether a request has the token in its Authorization header, or in the parameter auth: as such,
-// or as ntfy has it there, the header's value in base64.
+// or as ntfy has it there, the header's value in base64. Gotify's route has two more places.
 func hasToken(r *http.Request, query url.Values, token string) bool {
 	auth := query.Get("auth")
 	offers := append(credentials(r.Header.Get("Authorization")), auth)
 	offers = append(offers, credentials(decodeBase64(auth))...)
+	offers = append(offers, gotifyCredentials(r, query)...)
 	want, found := sha256.Sum256([]byte(token)), 0
 	for _, offer := range offers {
 		got := sha256.Sum256([]byte(offer))

@@ -1,0 +1,39 @@
+package bridge
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
+
+// checkJSON refuses malformed JSON with the place of its first error. It lets a text without any brace pass, which is
+// not meant as JSON. The parser's own message is not passed on, because it quotes the text.
+func checkJSON(body string) *refusal {
+	if !strings.Contains(body, "{") || json.Valid([]byte(strings.TrimSpace(body))) {
+		return nil
+	}
+	// A NUL is wrong in any place, so the error of a text that ends too early is there.
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(body+"\x00"), new(struct{})))
+	if !ok {
+		return refuse(codeJSON, "the JSON is not valid")
+	}
+	offset := int(syntax.Offset) - 1
+	before := strings.TrimRight(body[:offset], " \t\r\n")
+	cause := "this character cannot stand there"
+	switch {
+	case offset == len(body):
+		cause = "it ends before all quotes and brackets are closed"
+	case strings.HasSuffix(before, ",") && strings.IndexByte("}]", body[offset]) >= 0:
+		offset = len(before) - 1
+		cause = "a comma must not come before a closing bracket"
+	case body[offset] < ' ':
+		cause = `a line break or another control character in a string must be escaped, as in \n`
+	case strings.HasSuffix(before, `\`):
+		cause = `a backslash must be written as \\`
+	}
+	line := 1 + strings.Count(body[:offset], "\n")
+	column := 1 + utf8.RuneCountInString(body[strings.LastIndexByte(body[:offset], '\n')+1:offset])
+	return refuse(codeJSON, fmt.Sprintf("the JSON is not valid at line %d, column %d: %s", line, column, cause))
+}

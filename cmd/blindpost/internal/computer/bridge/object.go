@@ -1,0 +1,129 @@
+package bridge
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/computer/readable"
+	"blindpost/internal/rawjson"
+)
+
+// textMembers are the members in which webhooks put their text, in the order of preference.
+var textMembers = []string{"message", "text", "body", "content"}
+
+// maxPath is the length of a path such as "embeds.1.title" from which a nested value is shown as JSON.
+const maxPath = 80
+
+// object is a JSON object from which the members with a meaning are taken, so that the others can follow as lines.
+type object struct {
+	doc string
+	// taken has the positions of the members that are shown elsewhere.
+	taken map[int]bool
+}
+
+// newObject returns nil if a text is no JSON object.
+func newObject(doc string) *object {
+	if !strings.HasPrefix(doc, "{") || !json.Valid([]byte(doc)) {
+		return nil
+	}
+	return &object{doc: doc, taken: map[int]bool{}}
+}
+
+// take returns the JSON of the first member that has a name and an acceptable value, or "".
+func (o *object) take(wanted string, accepts func(value string) bool) string {
+	position := 0
+	for name, value := range rawjson.Members(o.doc) {
+		if strings.EqualFold(name, wanted) && accepts(value) {
+			o.taken[position] = true
+			return value
+		}
+		position++
+	}
+	return ""
+}
+
+func isString(value string) bool { return strings.HasPrefix(value, `"`) }
+
+// takeText returns the first of the textMembers that is not empty, and whether any of them is a string.
+func (o *object) takeText() (text string, found bool) {
+	for _, name := range textMembers {
+		value := o.take(name, isString)
+		found = found || value != ""
+		if text := strings.TrimSpace(rawjson.Text(value)); text != "" {
+			return text, true
+		}
+	}
+	return "", found
+}
+
+// rest returns a line for each value that was not taken.
+func (o *object) rest() string {
+	var lines strings.Builder
+	position := 0
+	for name, value := range rawjson.Members(o.doc) {
+		if !o.taken[position] {
+			writeLines(&lines, name, value)
+		}
+		position++
+	}
+	return lines.String()
+}
+
+// writeLines writes "path: value", or such a line for each member of a nested object. What a phone could not show whole
+// stays JSON, because paths multiply its size.
+func writeLines(lines *strings.Builder, path, value string) {
+	start := lines.Len()
+	isExpanded := len(path) < maxPath && start+len(value) < keptBytes && strings.Contains(value, "{")
+	if isExpanded {
+		for name, member := range rawjson.Members(value) {
+			writeLines(lines, path+"."+name, member)
+		}
+		number := 0
+		for element := range rawjson.Elements(value) {
+			number++
+			writeLines(lines, path+"."+strconv.Itoa(number), element)
+		}
+	}
+	if lines.Len() == start {
+		lines.WriteString(path + ": " + cmp.Or(jsonText(value), value) + "\n")
+	}
+}
+
+// readWebhookBody looks for words in the text that was sent to a topic. Malformed JSON stays a text like any other.
+func (m *message) readWebhookBody(r *http.Request, text, inParameter string) {
+	o := newObject(text)
+	if o == nil && isGotifyRoute(r) {
+		o = m.gotifyForm(r.Header, text)
+	}
+	if o != nil {
+		m.showObject(o, inParameter, isGotifyRoute(r))
+	}
+}
+
+// showObject has the phone show the words of a webhook instead of its JSON, if it has any of the textMembers. What the
+// request has said in ntfy's way wins, and the member that it replaces becomes a line. inParameter is the message
+// of a header or the query.
+func (m *message) showObject(o *object, inParameter string, isGotify bool) {
+	text, found := o.takeText()
+	if !found {
+		return
+	}
+	if inParameter != "" {
+		text = inParameter
+		clear(o.taken)
+	}
+	shown := *m
+	if shown.Title == "" {
+		shown.Title = kept(strings.TrimSpace(rawjson.Text(o.take("title", isString))), " … ")
+	}
+	extras := ""
+	if isGotify {
+		extras = shown.takeGotifyMembers(o)
+	}
+	text = strings.TrimSpace(text + "\n\n" + o.rest() + extras)
+	shown.Text = kept(cmp.Or(text, emptyText), readable.CutMark)
+	m.shown = &shown
+}

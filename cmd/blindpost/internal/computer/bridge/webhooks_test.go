@@ -1,0 +1,153 @@
+package bridge
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"blindpost/internal/inbox"
+)
+
+// wantSent checks that a request is accepted and what the phone gets, and returns the answer.
+func (b *bench) wantSent(t *testing.T, request string, want inbox.Notification) string {
+	t.Helper()
+	b.sent = nil
+	w := b.do(request)
+	if w.Code != http.StatusOK || len(b.sent) != 1 || b.sent[0] != want {
+		t.Errorf("%.300q: sent %+v, answered %s", request, b.sent, w.Body)
+	}
+	return w.Body.String()
+}
+
+func TestJSONToATopic(t *testing.T) {
+	type n = inbox.Notification
+	for _, tt := range []struct {
+		headers, body string
+		want          n
+	}{
+		{"", `{"title":"Pool","message":"tank is degraded"}`, n{Title: "Pool", Body: "tank is degraded"}},
+		{"", `{"Text":"gr\u00fcn\nb"}`, n{Body: "grün\nb"}},
+		{"", `{"body":"b","message":{"a":1},"priority":5,"delay":"1h","title":7}`, n{Body: "b\n\nmessage.a: 1\npriority: 5\ndelay: 1h\ntitle: 7"}},
+		{"", `{"text":"a","text":"b","disks":["sda","sdb"],"x":null,"y":{}}`, n{Body: "a\n\ntext: b\ndisks: sda,sdb\nx: null\ny: {}"}},
+		{"", `{"content":"","embeds":[{"title":"Down"}]}`, n{Body: "embeds.1.title: Down"}},
+		{"\nTitle: T\nPriority: 5", `{"title":"Pool","text":"a"}`, n{Title: "T", Body: "a\n\ntitle: Pool", Priority: "high"}},
+		{"\nMessage: M", `{"text":"a"}`, n{Body: "M\n\ntext: a"}},
+		{"\nFilename: a.json", `{"text":"a"}`, n{Body: `{"text":"a"}`}},
+		{"", `{"title":"Pool","message":5}`, n{Body: `{"title":"Pool","message":5}`}},
+		{"", `{"text":"a",}`, n{Body: `{"text":"a",}`}},
+	} {
+		tt.want.Source = "nas"
+		var answer message
+		err := json.Unmarshal([]byte(newBench(1).wantSent(t, "POST /nas"+tt.headers+"\n\n"+tt.body, tt.want)), &answer)
+		if err != nil || answer.Text != tt.body || answer.Title == "Pool" {
+			t.Errorf("the answer to %s is %+v", tt.body, answer)
+		}
+	}
+}
+
+const (
+	gotifyKey  = "\nX-Gotify-Key: " + testToken
+	onlyGotify = gotifyKey + "\nAuthorization:"
+	asForm     = "\nContent-Type: application/x-www-form-urlencoded\n\n"
+)
+
+func TestGotifyWithEachCredential(t *testing.T) {
+	type n = inbox.Notification
+	const (
+		extras = "\n\n" + `{"message":"m","extras":`
+		part   = "--b\r\nContent-Disposition: form-data; name="
+	)
+	requests := map[string]n{
+		"\n\n" + `{"title":"backup failed","message":"guest-101 err","priority":9}`: {Title: "backup failed", Body: "guest-101 err", Priority: "high"},
+
+		extras + `{"client::display":{"contentType":"text/markdown"},"home::lamp":{"on":true}}}`:     {Body: "m\n\nhome::lamp.on: true", Format: inbox.FormatMarkdown},
+		extras + `{"client::notification":{"click":{"url":"http://a/"},"bigImageUrl":"http://b/"}}}`: {Body: "m\n\nPicture: http://b/", URL: "http://a/"},
+		extras + `{"client::notification":{"click":{"url":"tel:1"}}}}`:                               {Body: "m\n\nLink: tel:1"},
+
+		asForm + "title=T%C3%BCr+1&message=95% full&priority=2": {Title: "Tür 1", Body: "95% full", Priority: "low"},
+
+		"\nContent-Type: multipart/form-data; boundary=b\n\n" + part + "message\r\n\r\na\nb\r\n" + part + "priority\r\n\r\n8\r\n--b--\r\n": {Body: "a\nb", Priority: "high"},
+	}
+	for priority, want := range map[string]string{"-1": "", "0": "", "null": "", "1": "low", `"3"`: "low", "4": "", "7": "", "8": "high", "99": "high"} {
+		requests["\n\n"+`{"message":"m","priority":`+priority+"}"] = n{Body: "m", Priority: want}
+	}
+	for credential, member := range map[string]string{
+		onlyGotify: `"appid":1`,
+		"?token=" + testToken + "\nAuthorization:": `"appid":1`,
+		gotifyKey: `"topic":"message"`, // with Bearer, as Proxmox sends it
+		"":        `"topic":"message"`,
+	} {
+		for request, want := range requests {
+			want.Source = "message"
+			if answer := newBench(1).wantSent(t, "POST /message"+credential+request, want); !strings.Contains(answer, member) {
+				t.Errorf("with %q the answer is %s", credential, answer)
+			}
+		}
+	}
+}
+
+func TestMessageIsStillATopic(t *testing.T) {
+	for _, text := range []string{"plain", "message", "message=a&b=c", "title=a", `{"message":`} {
+		newBench(1).wantSent(t, "POST /message"+asForm+text, inbox.Notification{Source: "message", Body: text})
+	}
+}
+
+func TestGotifysAnswers(t *testing.T) {
+	const badRequest = `^{"error":"Bad Request","errorCode":400,"errorDescription":".*`
+	for _, tt := range []struct{ request, want string }{
+		{"POST /message?message=m&title=t&priority=5" + onlyGotify, `^{"id":1,"appid":1,"message":"m","title":"t","priority":5,"date":"20.*"}`},
+		{"POST /message" + onlyGotify + "\n\n" + `{"message":"m","extras":{"a::b":1}}`, `"appid".*"extras":{"a::b":1}`},
+		{"POST /message" + onlyGotify + "\n\n" + `{"title":"t"}`, badRequest + "message must"},
+		{"POST /message" + onlyGotify + "\n\n" + `{"message":"m",}`, badRequest + "column 15"},
+		{"POST /message" + onlyGotify + asForm + "message=m&priority=high", badRequest + "priority must"},
+		{"POST /message?token=wrong&message=m\nAuthorization:", `"errorCode":401`},
+		{"POST /message?token=\nAuthorization:", `"code":40101`},
+		{"POST /nas?token=" + testToken + onlyGotify, `"code":40101`},
+		{"POST /message/id" + onlyGotify, `"code":40101`},
+		{"GET /message" + onlyGotify, `"code":40101`},
+		{"POST /v1/account/token" + onlyGotify, `"code":40101`},
+	} {
+		b := newBench(1)
+		answer := b.do(tt.request).Body.String()
+		if !regexp.MustCompile(tt.want).MatchString(answer) || len(b.sent) != strings.Count(tt.want, "appid") {
+			t.Errorf("%q: sent %d, answered %s", tt.request, len(b.sent), answer)
+		}
+	}
+}
+
+func TestADeclaredEncoding(t *testing.T) {
+	const disk, declared = "\xc4\xe8\xf1\xea", "\nContent-Type: text/plain; charset=windows-1251\n\n"
+	for _, request := range []string{
+		"POST /message\nTitle: " + disk + declared + disk,
+		"POST /message\nTitle: =?koi8-r?B?5MnTyw==?=" + declared + "Диск",
+		"POST /message\nTitle: Диск\nContent-Type: text/plain; charset=UTF-16LE\n\n\x14\x04\x38\x04\x41\x04\x3a\x04\n\x00",
+		"POST /" + declared + `{"topic":"message","title":"` + disk + `","message":"` + disk + `"}`,
+		"POST /message" + onlyGotify + declared + "title=%C4%E8%F1%EA&message=" + disk,
+	} {
+		b := newBench(1)
+		b.wantSent(t, request, inbox.Notification{Source: "message", Title: "Диск", Body: "Диск"})
+		if b.log.Len() > 0 {
+			t.Errorf("%q: the log has %s", request, &b.log)
+		}
+	}
+}
+
+func TestMalformedJSONIsRefusedWithItsPlace(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"topic":"t","message":"m",}`: "line 1, column 27: a comma",
+		"\n{\r\n\"é\":[1,\r\n]}":       "line 3, column 7: a comma",
+		"{\"m\":\"a\nb\"}":             "line 1, column 8: a line break",
+		`{"m":"C:\data"}`:              "line 1, column 10: a backslash",
+		`{"m":"a`:                      "line 1, column 8: it ends",
+		`'{topic:t}'`:                  "line 1, column 1: this character",
+	} {
+		for _, path := range []string{"/", "/alerts?template=grafana"} {
+			w := newBench(1).do("POST " + path + "\n\n" + body)
+			if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
+				t.Errorf("%q to %s: %s", body, path, w.Body)
+			}
+		}
+	}
+}
