@@ -75,7 +75,7 @@ func (m *Machine) waitingNotes(now time.Time, p *phone) (waiting []*target) {
 	// Those that were refused pause. So do later ones with the same key, which they would otherwise replace.
 	pausedKeys := map[string]bool{}
 	return slices.DeleteFunc(waiting, func(t *target) bool {
-		key := t.call.note.Replace
+		key := t.call.sequenceKey()
 		if t.wasRefused && key != "" {
 			pausedKeys[key] = true
 		}
@@ -92,10 +92,10 @@ func withoutBacklog(waiting []*target) []*target {
 	var kept []*target
 	keys := map[string]bool{}
 	for _, t := range slices.Backward(waiting) {
-		n := t.call.note
-		if hasCaller(t) || n.Priority == PriorityHigh || keys[n.Replace] {
+		key := t.call.sequenceKey()
+		if hasCaller(t) || t.call.note.Priority == PriorityHigh || keys[key] {
 			kept = append(kept, t)
-			keys[n.Replace] = n.Replace != ""
+			keys[key] = key != ""
 		}
 	}
 	slices.Reverse(kept)
@@ -114,10 +114,10 @@ func nextBatch(waiting []*target, most int) (chosen []*target, priority string) 
 	// Those with one key keep their order, or old progress would replace the alarm that has overtaken it.
 	keys := map[string]bool{}
 	for _, t := range slices.Backward(waiting) {
-		n := t.call.note
-		if n.Priority == priority || keys[n.Replace] {
+		key := t.call.sequenceKey()
+		if t.call.note.Priority == priority || keys[key] {
 			chosen = append(chosen, t)
-			keys[n.Replace] = n.Replace != ""
+			keys[key] = key != ""
 		}
 	}
 	slices.Reverse(chosen)

@@ -54,6 +54,7 @@ func (m *Machine) noteStored(now time.Time, p *phone, msg *Message, r Result) {
 			m.out.Save = true
 		}
 		if msg.Kind != kindPreview {
+			m.endEarlierRepeats(t)
 			m.addReminder(now, t)
 		}
 		if msg.preview != nil { // the relay has the text without a push, and the preview rings for it

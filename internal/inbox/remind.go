@@ -32,6 +32,8 @@ type reminder struct {
 	every time.Duration
 	next  time.Time
 	left  int
+	// key is the sequenceKey of the notification.
+	key string
 }
 
 // addReminder begins to repeat a notification that the relay has accepted for a phone.
@@ -47,7 +49,7 @@ func (m *Machine) addReminder(now time.Time, t *target) {
 	}
 	// A notification is accepted twice if its process was killed in between.
 	m.dropReminders(func(r *reminder) bool { return r.phone == t.phone && r.note.ID == n.ID })
-	r := &reminder{phone: t.phone, note: n, every: c.options.Repeat, next: now.Add(c.options.Repeat), left: Repeats}
+	r := &reminder{phone: t.phone, note: n, every: c.options.Repeat, next: now.Add(c.options.Repeat), left: Repeats, key: c.sequenceKey()}
 	m.reminders = append(m.reminders[max(0, len(m.reminders)-maxReminders+1):], r)
 	m.out.Save = true
 }
@@ -110,7 +112,7 @@ func (m *Machine) nextReminder(now time.Time, p *phone) *Message {
 		return m.remindOfRequests(now, p, due)
 	}
 	for _, r := range m.reminders {
-		if r.phone == p && m.dueOrSchedule(now, r.next) {
+		if r.phone == p && m.dueOrSchedule(now, r.next) && !m.hasWaitingSuccessor(r) {
 			return m.remindOfNote(now, r)
 		}
 	}

@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"cmp"
 	"encoding/hex"
 	"slices"
 	"time"
@@ -36,6 +37,7 @@ type savedNote struct {
 	ID           string        `json:"id"`
 	Created      time.Time     `json:"created"`
 	Repeat       time.Duration `json:"repeat_ns,omitempty"`
+	RepeatGroup  string        `json:"repeat_group,omitempty"`
 	// Chosen is empty for all phones. Stored has those for which the relay has accepted it.
 	Chosen []string `json:"chosen,omitempty"`
 	Stored []string `json:"stored,omitempty"`
@@ -52,6 +54,8 @@ type savedReminder struct {
 	Every time.Duration `json:"every_ns"`
 	Next  time.Time     `json:"next"`
 	Left  int           `json:"left"`
+	// Key is the sequenceKey. v0.5.0 has stored none, so the Replace of the Note then stands for it.
+	Key string `json:"key,omitempty"`
 }
 
 func hexKey(key Key) string { return hex.EncodeToString(key[:]) }
@@ -64,6 +68,7 @@ func (m *Machine) Snapshot(now time.Time) Snapshot {
 	}
 	for _, c := range m.queued() {
 		n := savedNote{Notification: c.note.WithoutPicture(), Picture: c.note.Picture, ID: c.note.id, Created: c.created(now), Numbers: map[string]uint64{}}
+		n.RepeatGroup = c.options.RepeatGroup
 		if !c.note.opened {
 			n.Repeat = c.options.Repeat
 		}
@@ -80,7 +85,7 @@ func (m *Machine) Snapshot(now time.Time) Snapshot {
 		s.Queued = append(s.Queued, n)
 	}
 	for _, r := range m.reminders {
-		s.Reminders = append(s.Reminders, savedReminder{Phone: hexKey(r.phone.key), Note: r.note, Every: r.every, Next: r.next, Left: r.left})
+		s.Reminders = append(s.Reminders, savedReminder{Phone: hexKey(r.phone.key), Note: r.note, Every: r.every, Next: r.next, Left: r.left, Key: r.key})
 	}
 	return s
 }
@@ -108,7 +113,8 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 	for _, r := range s.Reminders {
 		if p := phones[r.Phone]; p != nil {
 			wait := min(r.Next.Sub(now), r.Every) // the clock may have been set back
-			m.reminders = append(m.reminders, &reminder{phone: p, note: r.Note, every: r.Every, next: now.Add(wait), left: r.Left})
+			key := cmp.Or(r.Key, r.Note.Replace)
+			m.reminders = append(m.reminders, &reminder{phone: p, note: r.Note, every: r.Every, next: now.Add(wait), left: r.Left, key: key})
 		}
 	}
 }
@@ -116,6 +122,7 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 func (m *Machine) restoreNote(now time.Time, n savedNote) {
 	n.Notification = n.Notification.withPicture(n.Picture)
 	c := &Call{options: Options{Queue: true, Repeat: n.Repeat}, note: &note{Notification: n.Notification, id: n.ID, size: n.Notification.Size()}}
+	c.options.RepeatGroup = n.RepeatGroup
 	for _, name := range n.Chosen {
 		var key Key
 		decoded, _ := hex.DecodeString(name) // a damaged key chooses no phone

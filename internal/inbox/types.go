@@ -84,6 +84,9 @@ type Options struct {
 	Queue bool
 	// Repeat, unless it is zero, is the time after which the notification rings again until a phone has opened it.
 	Repeat time.Duration
+	// RepeatGroup names what a notification without a Replace key is about. It ends the repeats of the earlier ones of
+	// its group, as a replacement does, but they stay on the phone.
+	RepeatGroup string
 
 	alarmEnd alarmEnd
 }

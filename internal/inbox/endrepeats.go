@@ -1,0 +1,52 @@
+package inbox
+
+import (
+	"cmp"
+	"time"
+)
+
+// sequenceKey is the same in notifications about one subject, and "" if the caller has named none. Those with one key
+// reach a phone in their order, and each ends the repeats of the earlier ones.
+func (c *Call) sequenceKey() string { return cmp.Or(c.note.Replace, c.options.RepeatGroup) }
+
+// isEndedBy reports whether a target is a later notification with the reminder's key, for the same phone.
+func (r *reminder) isEndedBy(t *target) bool {
+	if r.key == "" || r.phone != t.phone || t.call.note == nil {
+		return false
+	}
+	return t.call.sequenceKey() == r.key && t.call.note.id != r.note.ID
+}
+
+// endEarlierRepeats is called when the relay has accepted a notification. One that fails thus silences nothing.
+func (m *Machine) endEarlierRepeats(t *target) {
+	m.dropReminders(func(r *reminder) bool { return r.isEndedBy(t) })
+}
+
+// hasWaitingSuccessor reports whether a notification that will end a reminder has yet to reach the relay.
+func (m *Machine) hasWaitingSuccessor(r *reminder) bool {
+	for t := range m.targetsOf(r.phone) {
+		if t.result == nil && r.isEndedBy(t) {
+			return true
+		}
+	}
+	return false
+}
+
+// EndRepeats ends the repeats of the notifications with a RepeatGroup. Those that have yet to leave will ring once.
+func (m *Machine) EndRepeats(group string) {
+	if group == "" {
+		return
+	}
+	m.dropReminders(func(r *reminder) bool { return r.key == group })
+	for _, c := range m.calls {
+		if c.options.RepeatGroup == group && c.options.Repeat != 0 {
+			c.options.Repeat = 0
+			m.out.Save = true
+		}
+	}
+}
+
+// EndRepeats is [Machine.EndRepeats].
+func (s *Service) EndRepeats(group string) {
+	s.Update(func(m *Machine, _ time.Time) { m.EndRepeats(group) })
+}
