@@ -67,6 +67,18 @@ func TestRecipeForSystemd(t *testing.T) {
 	wantReport(t, app, `high|db.service failed|db.service: Active: failed`)
 }
 
+func TestRecipeForRootsMail(t *testing.T) {
+	t.Parallel()
+	c := newComputer(t)
+	app := c.pair("phone")
+	script := strings.Replace(recipe(t, "Root's mail"), "PATH=", "PATH=$HOME:", 1)
+	const mail = "From: root (Cron Daemon)\nTo: root\nSubject: Cron <root@nas> backup.sh\nX-Cron-Env: <KEY=private>\n\nno space\n"
+	c.shell("./sendmail -FCronDaemon -i -B8BITMIME -oem root", "sendmail", script).Input(mail).Ends(0)
+	if got := nextNotification(app); got != (inbox.Notification{Title: "Cron <root@nas> backup.sh", Body: "no space", Source: "mail"}) {
+		t.Errorf("the phone has %+v", got)
+	}
+}
+
 func TestRecipeForACIJob(t *testing.T) {
 	t.Parallel()
 	c := newComputer(t)
