@@ -1,57 +1,103 @@
 package ask
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"slices"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/computer/introduce"
+	"blindpost/internal/inbox"
 )
 
-// adviseHosts says how a new phone gets to the computers that this one has introduced. Until then they ring the old one.
-func (c *pairCommand) adviseHosts(place daemon.Place, phone, replaced string) {
+// problemRemovalOutstanding says that an introduced computer may still have a phone that this one has removed.
+const problemRemovalOutstanding inbox.Problem = "removal_outstanding"
+
+// hostGroup has the hosts that one advised command can reach. The command of --via must run in its original folder.
+type hostGroup struct {
+	names, flags []string
+	// where is appended to the advice, and is empty for the working directory.
+	where string
+}
+
+func groupByFolder(hosts []daemon.KnownHost) (groups []hostGroup) {
 	here, _ := os.Getwd() // without it the advice names every folder
-	byFolder := map[string][]daemon.KnownHost{}
-	for _, h := range place.KnownHosts() {
-		if h.Folder == here {
-			h.Folder = ""
-		}
-		byFolder[h.Folder] = append(byFolder[h.Folder], h)
-	}
-	for _, folder := range slices.Sorted(maps.Keys(byFolder)) {
-		var args []string
-		for _, h := range byFolder[folder] {
-			args = append(args, h.Flag, h.Value)
-		}
-		task := "pair " + phone
-		if replaced != "" {
-			task = "replace " + replaced
-			args = append(args, "--replace", replaced)
-		}
+	byFolder := map[string]hostGroup{}
+	for _, h := range hosts {
 		where := ""
-		if folder != "" {
-			where = ", in the folder " + folder
+		if h.Folder != "" && h.Folder != here {
+			where = ", in the folder " + h.Folder
 		}
-		c.screen.Warn("This computer has introduced %s. To %s there too: `%s`%s", hostNames(byFolder[folder]), task, c.commandLine("pair", args...), where)
+		g := byFolder[where]
+		g.where = where
+		g.names = append(g.names, h.Name)
+		g.flags = append(g.flags, h.Flag, h.Value)
+		byFolder[where] = g
+	}
+	for _, where := range slices.Sorted(maps.Keys(byFolder)) {
+		groups = append(groups, byFolder[where])
+	}
+	return groups
+}
+
+// adviseHosts says how a new phone gets to the computers that this one has introduced. Until then they ring the old one.
+func (c *pairCommand) adviseHosts(place daemon.Place, phone string, replaced *daemon.Phone) {
+	hosts, err := introduce.HostsForNewPhone(place, replaced)
+	if err != nil {
+		c.Note("warning: %v", err)
+	}
+	task := "pair " + phone
+	phoneFlags := []string{"--phone", phone}
+	if replaced != nil {
+		task = "replace " + replaced.Name
+		phoneFlags = append(phoneFlags, "--replace", replaced.Name)
+	}
+	for _, g := range groupByFolder(hosts) {
+		line := c.commandLine("pair", slices.Concat(g.flags, phoneFlags)...)
+		c.screen.Warn("This computer has introduced %s. To %s there too: `%s`%s", terminal.Enumerate(g.names, "and"), task, line, g.where)
 	}
 }
 
-// adviseHosts says that a removed phone can still answer the computers that this one has introduced.
+// recordRemoval records that a phone is about to be removed here, so that it can be removed from the hosts by its key.
+func recordRemoval(c *askcmd.Command, client daemon.Client, name string) {
+	place, err := client.Place()
+	if err != nil {
+		return // the removal reports it
+	}
+	if err := introduce.RecordRemoval(place, func(p daemon.Phone) bool { return p.Name == name }); err != nil {
+		c.Note("warning: failed to record the removal for the computers that this one has introduced: %v", err)
+	}
+}
+
+// outstandingRemovals returns a warning for each command that would finish the removal of a phone.
+func outstandingRemovals(c *askcmd.Command, place daemon.Place) (warnings []daemon.Warning) {
+	removals, err := introduce.OutstandingRemovals(place)
+	if err != nil {
+		return []daemon.Warning{{Problem: problemRemovalOutstanding, Text: "it is not known whether a removal is outstanding: " + err.Error()}}
+	}
+	for _, r := range removals {
+		for _, g := range groupByFolder(r.Hosts) {
+			args := introduce.RemovalArguments(r.Name, g.flags...)
+			text := fmt.Sprintf("%s may still have the removed phone %s. To remove it there: `%s`%s. To forget a host that is gone, delete its entry in %s",
+				terminal.Enumerate(g.names, "and"), r.Name, commandLine(c, "phones", args...), g.where, place.HostsFile())
+			warnings = append(warnings, daemon.Warning{Problem: problemRemovalOutstanding, Phone: r.Name, Text: text})
+		}
+	}
+	return warnings
+}
+
+// adviseHosts names the introduced computers that a removed phone can still answer.
 func (c *phonesCommand) adviseHosts(removed string) {
-	place, err := c.Client().Place()
+	place, err := daemon.Find(c.State)
 	if err != nil {
 		return
 	}
-	if hosts := place.KnownHosts(); len(hosts) > 0 {
-		c.Note("this computer has introduced %s. If %s is paired there, remove it there too.", hostNames(hosts), removed)
+	for _, w := range outstandingRemovals(c.Command, place) {
+		if w.Phone == removed {
+			c.Note("%s", w.Text)
+		}
 	}
-}
-
-func hostNames(hosts []daemon.KnownHost) string {
-	var names []string
-	for _, h := range hosts {
-		names = append(names, h.Name)
-	}
-	return terminal.Enumerate(names, "and")
 }

@@ -123,6 +123,7 @@ func (c *pairCommand) pair(ctx context.Context) error {
 		return err
 	}
 	var replaced string
+	var replacedPhone *daemon.Phone
 	request := daemon.PairRequest{
 		Settings: s,
 		Name:     c.name,
@@ -143,6 +144,10 @@ func (c *pairCommand) pair(ctx context.Context) error {
 		request.ChooseReplaced = func(phone string, others []daemon.Phone) string {
 			c.stopQR()
 			replaced = c.chooseReplaced(ctx, phone, others)
+			if i := slices.IndexFunc(others, func(p daemon.Phone) bool { return p.Name == replaced }); i >= 0 {
+				replacedPhone = &others[i]
+				recordRemoval(c.Command, c.Client(), replaced)
+			}
 			return replaced
 		}
 	}
@@ -152,7 +157,7 @@ func (c *pairCommand) pair(ctx context.Context) error {
 		return c.adviseSetup(place, err)
 	}
 	err = c.report(phone, replaced)
-	c.adviseHosts(place, phone, replaced)
+	c.adviseHosts(place, phone, replacedPhone)
 	adviseExport(c.Command)
 	return err
 }

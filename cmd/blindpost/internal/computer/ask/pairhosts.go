@@ -6,10 +6,10 @@ import (
 	"flag"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/escape"
+	"blindpost/cmd/blindpost/internal/computer/askcmd"
 	"blindpost/cmd/blindpost/internal/computer/introduce"
 	"blindpost/internal/card"
 )
@@ -17,7 +17,7 @@ import (
 // typedAheadWait lets a reader that has just started take the lines that were typed before its first question.
 const typedAheadWait = 100 * time.Millisecond
 
-// hostFlags are the flags with which pair introduces other computers.
+// hostFlags are the flags with which `pair` and `phones remove` reach other computers.
 type hostFlags struct {
 	targets []introduce.Target
 	phones  []string
@@ -25,12 +25,13 @@ type hostFlags struct {
 	isHost bool
 }
 
-func (h *hostFlags) add(f *flag.FlagSet) {
+// addTargets declares --ssh and --via.
+func (h *hostFlags) addTargets(f *flag.FlagSet, sshUsage string) {
 	target := func(t introduce.Target, err error) error {
 		h.targets = append(h.targets, t)
 		return err
 	}
-	f.Func("ssh", "pair this computer's phones with this `host`, through ssh; can be repeated", func(host string) error {
+	f.Func("ssh", sshUsage, func(host string) error {
 		if host == introduce.HostRole {
 			h.isHost = true
 			return nil
@@ -39,6 +40,11 @@ func (h *hostFlags) add(f *flag.FlagSet) {
 	})
 	f.Func("via", "like --ssh, for the blindpost that this `command` runs, such as 'docker exec -i NAME blindpost' or 'blindpost pair --state ci.json'",
 		func(line string) error { return target(introduce.Via(line)) })
+}
+
+// add declares the flags of `pair`.
+func (h *hostFlags) add(f *flag.FlagSet) {
+	h.addTargets(f, "pair this computer's phones with this `host`, through ssh; can be repeated")
 	f.Func("phone", "with --ssh or --via: pair only the phone with this `name`; can be repeated", func(name string) error {
 		h.phones = append(h.phones, name)
 		return nil
@@ -68,23 +74,25 @@ func (c *pairCommand) checkHostFlags() (err error) {
 	return err
 }
 
+// hostOptions returns the options that `pair` and `phones remove` have in common.
+func hostOptions(c *askcmd.Command, targets []introduce.Target) introduce.Options {
+	return introduce.Options{
+		Env:         c.Env,
+		Client:      c.Client(),
+		Targets:     targets,
+		Note:        c.Note,
+		CommandLine: func(command string, args ...string) string { return commandLine(c, command, args...) },
+	}
+}
+
 func (c *pairCommand) introduceHosts(ctx context.Context) error {
-	var notes sync.Mutex
-	return introduce.Run(ctx, introduce.Options{
-		Env:        c.Env,
-		Client:     c.Client(),
-		Targets:    c.hosts.targets,
-		Phones:     c.hosts.phones,
-		Replace:    c.replace,
-		Yes:        c.yes,
-		Confirm:    c.confirm,
-		HowToAdmit: howToAdmit,
-		Note: func(format string, args ...any) {
-			notes.Lock()
-			defer notes.Unlock()
-			c.Note(format, args...)
-		},
-	})
+	o := hostOptions(c.Command, c.hosts.targets)
+	o.Phones = c.hosts.phones
+	o.Replace = c.replace
+	o.Yes = c.yes
+	o.Confirm = c.confirm
+	o.HowToAdmit = howToAdmit
+	return introduce.Pair(ctx, o)
 }
 
 // confirm begins to read the input only with the first question, because ssh may need the terminal until then.

@@ -20,19 +20,24 @@ import (
 
 const phonesAbout = `List the paired phones with their last contact and push state, or revoke one: it gets
 nothing more, and its answers no longer count. add-passkey has a phone make the passkey
-that ask --verify needs, and pins it after you have compared digits.`
+that ask --verify needs, and pins it after you have compared digits.
+
+With --ssh or --via, remove also removes the phone from computers that this one has
+introduced. It then exits with 1 while one of them may still have the phone.`
 
 // listWait is how long the list waits for the relay, without which it only lacks two columns.
 const listWait = 2 * time.Second
 
 type phonesCommand struct {
 	*askcmd.Command
-	json bool
+	json  bool
+	hosts hostFlags
 }
 
 func newPhones(e cli.Env) *phonesCommand {
 	c := &phonesCommand{Command: askcmd.New(e, "phones", "[flags] [list | remove NAME | add-passkey NAME | remove-passkey NAME]", phonesAbout)}
 	c.BoolVar(&c.json, "json", false, "print the phones, or the name of the changed one, as one line of JSON")
+	c.hosts.addTargets(c.FlagSet, "with remove: also remove the phone from this `host`, through ssh; can be repeated")
 	return c
 }
 
@@ -56,6 +61,12 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	switch {
 	case err != nil:
 		return c.Misuse(err)
+	case c.hosts.isHost:
+		return c.Misuse(errors.New("--ssh must name a host"))
+	case len(c.hosts.targets) > 0 && len(words) == 2 && words[0] == "remove":
+		return c.removeWithHosts(ctx, words[1])
+	case len(c.hosts.targets) > 0:
+		return c.Misuse(errors.New("--ssh and --via go with `remove NAME`"))
 	case len(words) == 0, len(words) == 1 && words[0] == "list":
 		err = c.list(ctx)
 	case len(words) == 2 && words[0] == "remove":
@@ -71,8 +82,7 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	if err != nil {
 		status = c.Fail(1, err)
 	}
-	failure, _ := errors.AsType[*daemon.Failure](err)
-	hasChanged := len(words) == 2 && (err == nil || failure != nil && failure.Removed)
+	hasChanged := len(words) == 2 && daemon.IsRemoved(err)
 	if hasChanged && words[0] == "remove" {
 		c.adviseHosts(words[1])
 	}
@@ -83,7 +93,9 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 }
 
 func (c *phonesCommand) remove(ctx context.Context, name string) error {
-	removed, err := c.Client().Remove(ctx, name)
+	client := c.Client()
+	recordRemoval(c.Command, client, name)
+	removed, err := client.Remove(ctx, name)
 	switch {
 	case err != nil:
 		return err

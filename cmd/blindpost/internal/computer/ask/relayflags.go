@@ -88,6 +88,10 @@ func (c *relayCommand) settings(s daemon.Settings) (daemon.Settings, error) {
 
 // commandLine returns a line that runs another command on the same state.
 func (c *relayCommand) commandLine(command string, args ...string) string {
+	return commandLine(c.Command, command, args...)
+}
+
+func commandLine(c *askcmd.Command, command string, args ...string) string {
 	words := []string{command}
 	if c.State != c.Env.StateFile("ask") {
 		words = append(words, "--state", c.State)

@@ -125,6 +125,7 @@ func (c *statusCommand) examine(ctx context.Context, r *statusReport) error {
 	settings, _ := place.Settings() // the call below says what is wrong with them
 	r.State = place.String()
 	r.Relay = settings.Relay
+	defer func() { r.Problems = append(r.Problems, outstandingRemovals(c.Command, place)...) }()
 	reply, unchecked, err := checkPhones(ctx, client, c.timeout)
 	if process, err := client.Status(ctx, c.timeout); err == nil {
 		r.Process = &processReport{PID: process.PID, Calls: process.Calls}

@@ -44,6 +44,9 @@ func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireRep
 	case *checkCall:
 		return s.check(ctx, n, call)
 	case *removeCall:
+		if call.Key != nil {
+			return s.removeByKey(ctx, n, *call.Key)
+		}
 		return s.remove(ctx, n, call.Name)
 	case *addPasskeyCall:
 		return s.addPasskey(ctx, c, n, call)

@@ -1,64 +1,136 @@
 package daemon
 
 import (
+	"context"
 	"encoding/json"
-	"slices"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 
 	"blindpost/internal/atomicfile"
 	"blindpost/internal/textfile"
+	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )
 
-// KnownHost is a computer that this one has introduced, as `pair` was told to reach it.
+// HostList is what an introducer remembers about the computers that it has introduced. Package introduce has the
+// rules for its contents. It has a file of its own, because commands write it, and only the background process may
+// write the settings.
+type HostList struct {
+	// Namespace identifies the introducer, so that the list does not apply to a later state at the same path.
+	Namespace string      `json:"id"`
+	Hosts     []KnownHost `json:"hosts"`
+	// Removed lists the phones that this computer has removed, oldest first.
+	Removed     []RemovedPhone `json:"removed,omitempty"`
+	NameMatches []NameMatch    `json:"name_matches,omitempty"`
+	// Namesakes are paired phones that have taken the name of a removed phone, and that a command has therefore left
+	// alone. A repetition of that command must leave them alone too.
+	Namesakes []skald.PublicKey `json:"namesakes,omitempty"`
+}
+
+// KnownHost is one way of reaching a host.
 type KnownHost struct {
 	Name string `json:"name"`
-	// Flag is --ssh or --via.
+	// Flag is --ssh or --via, and Value is its argument.
 	Flag  string `json:"flag"`
 	Value string `json:"value"`
-	// Folder is where a command of --via has run, because that may name files.
+	// Folder is where the command of --via ran. It matters because the command may have relative paths.
 	Folder string `json:"folder,omitempty"`
-	// ID is that of the state which the command has reached there.
+	// ID identifies the host's state. v0.5.0 stored it only for --via.
 	ID string `json:"id,omitempty"`
+	// Phones has this computer's keys of the phones that the host may have. It is nil in an entry of v0.5.0, and the
+	// host may then have any phone.
+	Phones []skald.PublicKey `json:"phones,omitzero"`
 }
 
-// hostsRecord has a file of its own, for the same reason as exportRecord.
-type hostsRecord struct {
-	ID    string      `json:"id"`
-	Hosts []KnownHost `json:"hosts"`
+// RemovedPhone is the key and the name that a removed phone had on this computer.
+type RemovedPhone struct {
+	Key  skald.PublicKey `json:"key"`
+	Name string          `json:"name"`
+	// IsFromHost says that the removal was not recorded when it happened, and that the name is from a host's record.
+	IsFromHost bool `json:"from_host,omitempty"`
 }
 
-func (p Place) hostsFile() string { return p.state + ".hosts" }
+// NameMatch records that --replace has matched a host's phone by its name alone. From then on the name can match no
+// other phone of that host in this way.
+type NameMatch struct {
+	HostID    string          `json:"host"`
+	Name      string          `json:"name"`
+	KeyAtHost skald.PublicKey `json:"key"`
+}
 
-// KnownHosts returns the computers that this state has introduced. They serve only for advice, so a damaged record
-// counts as none.
-func (p Place) KnownHosts() []KnownHost {
+// HostsFile returns the path of the file with the [HostList].
+func (p Place) HostsFile() string { return p.state + ".hosts" }
+
+// HostList returns the stored list, which is empty if this state has introduced no computer.
+func (p Place) HostList() (HostList, error) {
 	if p.secret != nil {
-		return nil
+		return HostList{}, nil
 	}
-	var r hostsRecord
-	doc, err := textfile.Read(p.hostsFile(), textfile.MaxSettings)
-	if err != nil || json.Unmarshal(doc, &r) != nil {
-		return nil
+	doc, err := textfile.Read(p.HostsFile(), textfile.MaxSettings)
+	if errors.Is(err, fs.ErrNotExist) {
+		return HostList{}, nil
+	}
+	if err != nil {
+		return HostList{}, fmt.Errorf("failed to read the list of introduced hosts: %w", err)
+	}
+	var list HostList
+	if err := json.Unmarshal(doc, &list); err != nil {
+		return HostList{}, fmt.Errorf("%s is damaged (%w): repair it, or delete it to forget all hosts and outstanding removals", p.HostsFile(), err)
 	}
 	namespace, err := skald.NamespaceInFile(p.state)
-	if err != nil || r.ID != namespace.Hex() {
-		return nil
+	if errors.Is(err, skald.ErrNoState) {
+		return HostList{}, nil
 	}
-	return r.Hosts
+	if err != nil || list.Namespace != namespace.Hex() {
+		return HostList{}, err
+	}
+	return list, nil
 }
 
-// RememberHosts adds to the known hosts. Each takes the place of an earlier one with its name.
-func (p Place) RememberHosts(hosts []KnownHost) error {
+// UpdateHostList reads, changes and writes the list under a lock, because several commands may run at once.
+func (p Place) UpdateHostList(change func(*HostList)) error {
 	namespace, err := skald.NamespaceInFile(p.state)
 	if err != nil {
 		return err
 	}
-	kept := slices.DeleteFunc(p.KnownHosts(), func(old KnownHost) bool {
-		return slices.ContainsFunc(hosts, func(h KnownHost) bool { return h.Name == old.Name })
-	})
-	doc, err := json.MarshalIndent(hostsRecord{ID: namespace.Hex(), Hosts: append(kept, hosts...)}, "", "  ")
+	if err := p.prepare(); err != nil {
+		return err
+	}
+	lock, err := os.OpenFile(filepath.Join(p.runDir(), "hosts.lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(p.hostsFile(), append(doc, '\n'), 0o600)
+	defer lock.Close()
+	if err := awaitFileLock(lock); err != nil {
+		return err
+	}
+	list, err := p.HostList()
+	if err != nil {
+		return err
+	}
+	list.Namespace = namespace.Hex()
+	change(&list)
+	doc, err := json.MarshalIndent(list, "", "  ")
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(p.HostsFile(), append(doc, '\n'), 0o600)
+}
+
+// awaitFileLock takes no context, because an interrupted command must still record what it has done.
+func awaitFileLock(f *os.File) error {
+	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+	defer cancel()
+	for {
+		locked, err := tryLock(f)
+		if locked || err != nil {
+			return err
+		}
+		if backoff.Sleep(ctx, pollEvery) != nil {
+			return fmt.Errorf("another command holds the lock %s", f.Name())
+		}
+	}
 }

@@ -8,124 +8,44 @@ import (
 	"slices"
 	"time"
 
-	"blindpost/internal/inbox"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/client/skald"
 )
 
 const (
-	// greetingWait is how long an introduced phone may take to connect. It paces its connections.
-	greetingWait = 5 * time.Minute
-	greetingPoll = 50 * time.Millisecond
+	// firstMessageWait is how long an introduced phone may take to connect. The app limits its connections per minute,
+	// so with many hosts that takes a while.
+	firstMessageWait = 5 * time.Minute
+	firstMessagePoll = 50 * time.Millisecond
 )
 
-// Introduction is a phone for which another computer vouches.
+// Introduction asks a host to pair with one phone of another computer, the introducer. A phone has different keys for
+// each computer, and may have a different name on each.
 type Introduction struct {
-	// By is the id of the introducer. As and Name are the phone's key and name there.
-	By   string
-	As   skald.PublicKey
-	Name string
-	// Key and Exchange are the only keys that are let in.
+	IntroducerID     string          `json:"By"`
+	KeyAtIntroducer  skald.PublicKey `json:"As"`
+	NameAtIntroducer string          `json:"Name"`
+	// Key and Exchange are the phone's keys for the host, which accepts no others.
 	Key      skald.PublicKey
 	Exchange skald.ExchangeKey
-	// Paired says that a phone with these keys is paired here already, so that only the introduction is recorded.
-	Paired bool
-	// Replaces is a phone to remove once this one has connected. This one takes over its name.
+	// IsAlreadyPaired says that the host has a phone with these keys, so that it only has to record the introduction.
+	IsAlreadyPaired bool `json:"Paired"`
+	// Replaces is the host's key of a phone to remove once the introduced phone has connected. The introduced phone
+	// then takes over its name.
 	Replaces skald.PublicKey `json:",omitzero"`
 }
 
-// introduced records an [Introduction]. It outlasts the phone, so that a removed one does not return unnoticed.
-type introduced struct {
-	By   string          `json:"by"`
-	As   skald.PublicKey `json:"as"`
-	Name string          `json:"name"`
-	Key  skald.PublicKey `json:"key"`
+// introductionRecord is what a host stores of an [Introduction]. It stays when the phone is removed, so that the
+// introducer can ask the user before it pairs that phone again.
+type introductionRecord struct {
+	IntroducerID     string          `json:"by"`
+	KeyAtIntroducer  skald.PublicKey `json:"as"`
+	NameAtIntroducer string          `json:"name"`
+	Key              skald.PublicKey `json:"key"`
 }
 
-// Host is what an introducer has to know of another computer.
-type Host struct {
-	Key      skald.PublicKey
-	Exchange skald.ExchangeKey
-	Phones   []HostPhone
-	// Removed has the keys at the introducer of the phones whose pairing with the host has ended.
-	Removed  []skald.PublicKey
-	Exposure Exposure
-}
-
-// HostPhone is a phone that is paired with a [Host].
-type HostPhone struct {
-	Name     string
-	Key      skald.PublicKey
-	Exchange skald.ExchangeKey
-	// As and Called are its key and its name at the introducer. They are empty if that has not introduced it.
-	As         skald.PublicKey
-	Called     string
-	HasPasskey bool
-	// Works says that the host has heard from the phone, and that the relay has not forgotten it.
-	Works bool
-}
-
-// Host describes a connected state to the introducer with this id.
-func (c Client) Host(ctx context.Context, introducer string) (Host, error) {
-	p, err := c.place()
-	if err != nil {
-		return Host{}, err
-	}
-	state, err := p.readState()
-	if err != nil {
-		return Host{}, err
-	}
-	id, err := skald.NewIdentity(state.Seed)
-	if err != nil {
-		return Host{}, err
-	}
-	conf, err := p.loadConfig()
-	if err != nil {
-		return Host{}, err
-	}
-	h := Host{Key: id.PublicKey(), Exchange: id.ExchangeKey(), Exposure: p.Exposure(c.environ)}
-	for _, peer := range state.Peers {
-		if peer.Status == skald.StatusAuthorized {
-			h.Phones = append(h.Phones, HostPhone{Name: conf.name(peer.Key), Key: peer.Key, Exchange: peer.Exchange,
-				HasPasskey: conf.Passkeys[peer.Key] != nil, Works: len(conf.Features[peer.Key]) > 0})
-		}
-	}
-	for _, record := range conf.Introduced {
-		if record.By != introducer {
-			continue
-		}
-		if phone := h.Phone(record.Key); phone != nil {
-			phone.As = record.As
-			phone.Called = record.Name
-		} else {
-			h.Removed = append(h.Removed, record.As)
-		}
-	}
-	if len(h.Phones) == 0 {
-		return h, nil
-	}
-	report, err := c.Check(ctx, controlTimeout)
-	if err != nil || report.Check == nil {
-		return h, err
-	}
-	for _, s := range report.Check.Phones {
-		if phone := h.Phone(s.Key); phone != nil && s.Push == inbox.UnknownToRelay {
-			phone.Works = false
-		}
-	}
-	return h, nil
-}
-
-// Phone returns the phone with this key at the host, or nil.
-func (h Host) Phone(key skald.PublicKey) *HostPhone {
-	if i := slices.IndexFunc(h.Phones, func(p HostPhone) bool { return p.Key == key }); i >= 0 {
-		return &h.Phones[i]
-	}
-	return nil
-}
-
-// PairIntroduced lets in an introduced phone. Unless that is paired already, it calls opened with the token of the
-// pairing window.
+// PairIntroduced pairs this computer with an introduced phone. Unless the phone is paired already, it calls opened with
+// the token of the pairing window. No other phone can pair from then on until it returns.
 func (c Client) PairIntroduced(ctx context.Context, in Introduction, opened func(token string) error) error {
 	p, err := c.place()
 	if err != nil {
@@ -153,7 +73,7 @@ func (c Client) PairIntroduced(ctx context.Context, in Introduction, opened func
 
 func (s *server) pairIntroduced(ctx context.Context, c caller, n *session, in Introduction) (wireReply, error) {
 	var err error
-	if !in.Paired {
+	if !in.IsAlreadyPaired {
 		err = s.admitIntroduced(ctx, c, n, in)
 	} else if slices.ContainsFunc(n.skald.Phones(), in.hasKeysOf) {
 		err = s.recordIntroduction(ctx, n, in)
@@ -163,17 +83,16 @@ func (s *server) pairIntroduced(ctx context.Context, c caller, n *session, in In
 	if err != nil {
 		return wireReply{}, err
 	}
-	if err := s.awaitFeatures(ctx, in.Key); err != nil {
+	if err := s.awaitFirstMessage(ctx, in.Key); err != nil {
 		return wireReply{}, err
 	}
 	s.carryAlarmsSoon(ctx, n)
-	isPaired := slices.ContainsFunc(n.skald.Phones(), func(p skald.Peer) bool { return p.Key == in.Replaces })
-	if !isPaired || in.Replaces == in.Key {
+	if !n.hasPhone(in.Replaces) || in.Replaces == in.Key {
 		return wireReply{}, nil
 	}
 	name := s.name(in.Replaces)
-	_, err = s.remove(ctx, n, name)
-	if _, still := s.byName(n, name); still {
+	_, err = s.removeByKey(ctx, n, in.Replaces)
+	if n.hasPhone(in.Replaces) {
 		return wireReply{}, err
 	}
 	return wireReply{}, errors.Join(err, s.changeConfig(func(c *config) { c.Names[in.Key] = name }))
@@ -183,7 +102,7 @@ func (in Introduction) hasKeysOf(p skald.Peer) bool {
 	return p.Key == in.Key && p.Exchange == in.Exchange
 }
 
-// admitIntroduced opens a window, and approves the phone that uses it only if it has the introduced keys.
+// admitIntroduced opens a pairing window, and approves the phone that uses it only if it has the introduced keys.
 func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in Introduction) (err error) {
 	for len(n.pairings) > 0 {
 		<-n.pairings
@@ -216,11 +135,11 @@ func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in I
 	if err := s.recordIntroduction(ctx, n, in); err != nil {
 		return err
 	}
-	name := s.freeName(n, in.Key, in.Name)
+	name := s.freeName(n, in.Key, in.NameAtIntroducer)
 	if err := s.changeConfig(func(c *config) { c.Names[in.Key] = name }); err != nil {
 		return err
 	}
-	// It fails if the relay has reported other keys since.
+	// Approve fails if the relay has reported other keys for the phone since the check above.
 	err = agent.Approve(ctx, in.Key, skald.FingerprintOf(window.QR.AgentKey, window.QR.AgentExchange, in.Key, in.Exchange))
 	if errors.Is(err, skald.ErrNotConnected) {
 		return nil // the relay is told with the next connection, and the caller waits for the phone
@@ -228,40 +147,42 @@ func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in I
 	return err
 }
 
-// recordIntroduction first removes any other pairing of the same phone, which would count twice for an approval.
+// recordIntroduction stores the record of an introduction. It first removes any other pairing of the same phone,
+// because the phone would otherwise count twice for --approvals.
 func (s *server) recordIntroduction(ctx context.Context, n *session, in Introduction) error {
 	s.mu.Lock()
 	records := s.config.Introduced
 	s.mu.Unlock()
-	for _, p := range s.phones(n) {
-		isSame := slices.ContainsFunc(records, func(r introduced) bool { return r.By == in.By && r.As == in.As && r.Key == p.Key })
-		if !isSame || p.Key == in.Key {
+	for _, r := range records {
+		isSamePhone := r.IntroducerID == in.IntroducerID && r.KeyAtIntroducer == in.KeyAtIntroducer
+		if !isSamePhone || r.Key == in.Key {
 			continue
 		}
-		if _, err := s.remove(ctx, n, p.Name); err != nil {
+		if _, err := s.removeByKey(ctx, n, r.Key); err != nil {
 			return fmt.Errorf("failed to remove the phone's earlier pairing: %w", err)
 		}
 	}
+	isOutdated := func(r introductionRecord) bool {
+		return r.IntroducerID == in.IntroducerID && (r.KeyAtIntroducer == in.KeyAtIntroducer || r.Key == in.Key)
+	}
+	record := introductionRecord{IntroducerID: in.IntroducerID, KeyAtIntroducer: in.KeyAtIntroducer, NameAtIntroducer: in.NameAtIntroducer, Key: in.Key}
 	return s.changeConfig(func(c *config) {
-		c.Introduced = slices.DeleteFunc(slices.Clone(c.Introduced), func(r introduced) bool {
-			return r.By == in.By && (r.As == in.As || r.Key == in.Key)
-		})
-		c.Introduced = append(c.Introduced, introduced{By: in.By, As: in.As, Name: in.Name, Key: in.Key})
+		c.Introduced = append(slices.DeleteFunc(slices.Clone(c.Introduced), isOutdated), record)
 	})
 }
 
-// awaitFeatures waits for the first message of a phone, which shows that both ends have the same keys.
-func (s *server) awaitFeatures(ctx context.Context, key skald.PublicKey) error {
-	ctx, cancel := context.WithTimeout(ctx, greetingWait)
+// awaitFirstMessage waits until a phone has sent its features, which proves that both ends have the same keys.
+func (s *server) awaitFirstMessage(ctx context.Context, key skald.PublicKey) error {
+	ctx, cancel := context.WithTimeout(ctx, firstMessageWait)
 	defer cancel()
 	for {
 		s.mu.Lock()
-		hasSpoken := len(s.config.Features[key]) > 0
+		hasArrived := len(s.config.Features[key]) > 0
 		s.mu.Unlock()
-		if hasSpoken {
+		if hasArrived {
 			return nil
 		}
-		if backoff.Sleep(ctx, greetingPoll) != nil {
+		if backoff.Sleep(ctx, firstMessagePoll) != nil {
 			return errors.New("the phone is let in, but has not connected: open the app on it")
 		}
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // Introduce shows an introduction on one phone, and waits for the answer. The caller must then call acknowledge, with
-// a pairing token or "" for each computer of the card. Unlike [Client.AskCard] it never asks again.
+// a pairing token or "" for each computer of the card. Unlike [Client.AskCard] it does not repeat the
+// card if the background process ends.
 func (c Client) Introduce(ctx context.Context, shown card.Card, o Options) (_ Answer, acknowledge func(tokens []string), _ error) {
 	call := o.askCall()
 	call.Card = &shown
@@ -33,6 +34,6 @@ func (c Client) Introduce(ctx context.Context, shown card.Card, o Options) (_ An
 	return answer, func(tokens []string) {
 		defer conn.close()
 		_ = conn.conn.SetDeadline(time.Now().Add(lineTimeout))
-		_ = conn.send(wireVerdict{Outcome: inbox.Taken, Tokens: tokens}) // without it the hosts say that no phone has come
+		_ = conn.send(wireVerdict{Outcome: inbox.Taken, Tokens: tokens}) // if this fails, the hosts report that no phone has come
 	}, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"blindpost/internal/card"
 	"blindpost/internal/inbox"
+	"blindpost/shared/client/skald"
 )
 
 // operation names the type of a call on the socket.
@@ -130,10 +131,11 @@ type checkCall struct {
 	ConnectTimeout time.Duration `json:",omitempty"`
 }
 
-// removeCall revokes a phone.
+// removeCall revokes the phone that has the Key, or without one the Name.
 type removeCall struct {
 	callHeader
-	Name string `json:",omitempty"`
+	Name string           `json:",omitempty"`
+	Key  *skald.PublicKey `json:",omitempty"`
 }
 
 // addPasskeyCall enrols a passkey for the phone that PasskeyOf names.

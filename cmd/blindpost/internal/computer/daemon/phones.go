@@ -85,32 +85,42 @@ func (s *server) byName(n *session, name string) (Phone, bool) {
 	return Phone{}, false
 }
 
-// remove revokes a phone here at once, and then waits for the relay to confirm it.
+// remove is removeByKey for the phone that has this name now.
 func (s *server) remove(ctx context.Context, n *session, name string) (wireReply, error) {
 	p, ok := s.byName(n, name)
 	if !ok {
 		return wireReply{}, fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 	}
-	err := n.skald.Agent().Revoke(ctx, p.Key)
-	if _, still := s.byName(n, name); still {
+	return s.removeByKey(ctx, n, p.Key)
+}
+
+// removeByKey revokes a phone here at once, and then waits for the relay to confirm it. It does nothing if the phone
+// is not paired.
+func (s *server) removeByKey(ctx context.Context, n *session, key skald.PublicKey) (wireReply, error) {
+	if !n.hasPhone(key) {
+		return wireReply{}, nil
+	}
+	name := s.name(key)
+	err := n.skald.Agent().Revoke(ctx, key)
+	if n.hasPhone(key) {
 		return wireReply{}, err
 	}
 	defer s.carryAlarmsSoon(ctx, n)
-	if err := s.pin(n, p.Key, nil); err != nil {
+	if err := s.pin(n, key, nil); err != nil {
 		return wireReply{}, err
 	}
-	if err := s.changeConfig(func(c *config) { delete(c.Names, p.Key) }); err != nil {
+	if err := s.changeConfig(func(c *config) { delete(c.Names, key) }); err != nil {
 		return wireReply{}, err
 	}
 	if err != nil {
 		if err = n.skald.Connect(ctx); err == nil {
-			err = n.skald.Agent().Revoke(ctx, p.Key)
+			err = n.skald.Agent().Revoke(ctx, key)
 		}
 	}
 	if err != nil {
 		text := fmt.Sprintf("%s is removed here and its answers no longer count, but the relay has not confirmed it and is told with the next connection: %v",
-			p.Name, failure(err))
+			name, failure(err))
 		return wireReply{}, &Failure{Text: text, Removed: true}
 	}
-	return wireReply{Phone: p.Name}, nil
+	return wireReply{Phone: name}, nil
 }

@@ -57,8 +57,8 @@ type config struct {
 	Passkeys map[skald.PublicKey]*Passkey `json:"passkeys,omitempty"`
 	// AlarmsCarriedTo is the digest of the phones to which the alarms were last carried over.
 	AlarmsCarriedTo string `json:"alarms_carried_to,omitempty"`
-	// Introduced says who the introduced phones are. An older process drops it, and those phones can then not be matched.
-	Introduced []introduced `json:"introduced,omitempty"`
+	// Introduced has a record for each introduced phone. A process before v0.5.0 drops them when it writes the file.
+	Introduced []introductionRecord `json:"introduced,omitempty"`
 	// RefusedBy is the relay that has not admitted this computer at its last attempt to pair.
 	RefusedBy string `json:"refused_by,omitempty"`
 }

@@ -14,7 +14,7 @@ import (
 	"blindpost/cmd/blindpost/internal/operator/localrelay"
 )
 
-// probeWait bounds the look at whether this computer manages the relay.
+// probeWait bounds the check of whether this computer manages the relay.
 const probeWait = 30 * time.Second
 
 // program is the executable whose commands manage a relay. A test replaces it.
@@ -28,23 +28,23 @@ func (in *introducer) admit(ctx context.Context) {
 	}
 	attempted, err := in.admitAtOwnRelay(ctx, refused)
 	if err != nil {
-		in.Note("%v", err)
+		in.note("%v", err)
 	}
 	for _, h := range refused {
 		if attempted {
 			if err := in.join(ctx, h); err != nil {
-				in.drop(h, err)
+				in.giveUp(h, err)
 				continue
 			}
 		}
 		if h.needsAdmission {
-			in.drop(h, errors.New("the relay has not admitted it"))
+			in.giveUp(h, errors.New("the relay has not admitted it"))
 			fmt.Fprintln(in.Env.Stderr, in.HowToAdmit(in.relay(), h.id))
 		}
 	}
 }
 
-// admitAtOwnRelay does nothing unless this computer manages the relay, and the user agrees.
+// admitAtOwnRelay admits the hosts if this computer manages the relay, and the user agrees.
 func (in *introducer) admitAtOwnRelay(ctx context.Context, refused []*host) (attempted bool, _ error) {
 	self, _, err := program()
 	if err != nil {
@@ -57,11 +57,11 @@ func (in *introducer) admitAtOwnRelay(ctx context.Context, refused []*host) (att
 	}
 	const heading = "The relay has not admitted these computers:"
 	if region, isOwn := in.ownStack(ctx, self); isOwn {
-		in.show(heading, list)
+		in.printList(heading, list)
 		return true, in.deploy(ctx, self, region, ids)
 	}
 	flags, isOwn := in.ownLocalRelay(ctx, self, ids[0])
-	if !isOwn || !in.agree(ctx, heading, list, "Admit them") {
+	if !isOwn || !in.confirmList(ctx, heading, list, "Admit them") {
 		return false, nil
 	}
 	for _, id := range ids {
@@ -72,7 +72,7 @@ func (in *introducer) admitAtOwnRelay(ctx context.Context, refused []*host) (att
 	return true, nil
 }
 
-// ownLocalRelay returns the flags with which `admin` reaches the relay that has refused this id, if that runs here.
+// ownLocalRelay returns the flags with which `admin` reaches the relay that has refused this id, if that relay runs here.
 func (in *introducer) ownLocalRelay(ctx context.Context, self, id string) (flags []string, isOwn bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeWait)
 	defer cancel()
@@ -100,7 +100,7 @@ func (in *introducer) ownStack(ctx context.Context, self string) (region string,
 	return region, err == nil && strings.Contains(string(status), "://"+address.Host)
 }
 
-// deploy leaves the question to `aws deploy`, which shows all that the deployment changes.
+// deploy admits hosts with `aws deploy`, which shows its changes and asks the user itself.
 func (in *introducer) deploy(ctx context.Context, self, region string, ids []string) error {
 	args := []string{"aws", "deploy", "--region=" + region, "--admit=" + strings.Join(ids, ",")}
 	if in.Yes {

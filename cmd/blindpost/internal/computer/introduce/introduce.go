@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -13,109 +14,131 @@ import (
 	"blindpost/cmd/blindpost/internal/cli/escape"
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/internal/card"
+	"blindpost/shared/client/skald"
 )
 
-// Options describe a run of the introducer.
+// Options describe one command of the introducer.
 type Options struct {
 	Env     cli.Env
 	Client  daemon.Client
 	Targets []Target
+	// Note prints a message on standard error, and escapes what it quotes.
+	Note func(format string, args ...any)
+	// CommandLine returns a command for this computer's state, as the user would type it.
+	CommandLine func(command string, args ...string) string
+
+	// Only [Pair] uses the remaining members.
+
 	// Phones names the chosen phones. None means all.
 	Phones []string
 	// Replace names the phone that the newest of the chosen ones replaces on the hosts.
 	Replace string
 	// Yes admits hosts and replaces a phone without asking. It never decides whether a phone is new to a host.
 	Yes bool
-
-	// Confirm asks the user. Note prints a message that may quote foreign text.
+	// Confirm asks the user a question, and reports whether the answer is yes.
 	Confirm func(ctx context.Context, question string) bool
-	Note    func(format string, args ...any)
 	// HowToAdmit returns the commands that admit a computer at a relay.
 	HowToAdmit func(relay, id string) string
 }
 
-// introducer is one run.
+// phoneClient is the part of a [daemon.Client] that acts on the introducer's own phones.
+type phoneClient interface {
+	Introduce(context.Context, card.Card, daemon.Options) (_ daemon.Answer, acknowledge func(tokens []string), _ error)
+	RemoveByKey(context.Context, skald.PublicKey) error
+}
+
+// introducer is the state of one command.
 type introducer struct {
 	Options
+	household
 	id       string
 	settings daemon.Settings
-	// paired are all phones of this computer, and chosen those to introduce, the newest first.
-	paired, chosen []daemon.Phone
-	hosts          []*host
-	pace           pace
+	// folder is the working directory, or "" if that is unknown.
+	folder string
+	hosts  []*host
+	// replaced is what the name of --replace means.
+	replaced namedPhone
+
+	// The tests replace these three by a model.
+	store     Store
+	ownPhones phoneClient
+	start     func(context.Context, cli.Env, Target) (*process, error)
+
+	joins        joinLimiter
+	reservations reservations
+	// outputMu is held while a line is printed, and questionMu while a question waits for its answer.
+	outputMu, questionMu sync.Mutex
+	listWarning          sync.Once
+	// closing counts the processes that have been told to end.
+	closing sync.WaitGroup
 }
 
-// host is a target with what is known about it.
-type host struct {
-	Target
-	daemon.Host
-	id string
-	// process is nil unless the host can take part.
-	process *process
-	// replaced is the phone that the user has agreed to remove.
-	replaced              *daemon.HostPhone
-	needsAdmission        bool
-	hasFailed, hasChanged bool
+func newIntroducer(ctx context.Context, o Options, place daemon.Place) (*introducer, error) {
+	// The call has the best explanation of a state that is missing or incomplete.
+	if _, err := o.Client.Phones(ctx); err != nil {
+		return nil, err
+	}
+	in := &introducer{Options: o, store: place, ownPhones: o.Client, start: startProcess}
+	in.folder, _ = os.Getwd() // without it the advice names no folder
+	var err error
+	in.settings, err = place.Settings()
+	if err != nil {
+		return nil, err
+	}
+	in.id, err = place.ID(ctx)
+	return in, err
 }
 
-// Run pairs the chosen phones with the targets, as far as that is missing. It goes on after a host has failed.
-func Run(ctx context.Context, o Options) error {
-	in := &introducer{Options: o}
-	if err := in.prepare(ctx); err != nil {
+// Pair pairs the chosen phones with those targets that lack them. It goes on after a host has failed.
+func Pair(ctx context.Context, o Options) error {
+	place, err := o.Client.Place()
+	if err != nil {
 		return err
 	}
-	defer in.close()
+	if exposure := place.Exposure(o.Env.Environ); exposure != daemon.NeverExported {
+		return fmt.Errorf("this state %s, and whoever has the secret could answer for the phone: introduce from a computer's default state", exposure.Words())
+	}
+	in, err := newIntroducer(ctx, o, place)
+	if err != nil {
+		return err
+	}
+	return in.pair(ctx)
+}
+
+func (in *introducer) pair(ctx context.Context) (err error) {
+	in.paired, in.removedKeys, err = in.store.StoredPhones()
+	if err != nil {
+		return err
+	}
+	if err := in.choosePhones(); err != nil {
+		return err
+	}
+	in.list, _ = in.store.HostList() // remember warns of a damaged list, and planReplacement refuses it
+	defer in.disconnectAll()
 	in.connect(ctx)
 	in.admit(ctx)
 	if err := in.planReplacement(ctx); err != nil {
 		return err
 	}
 	in.pairAll(ctx)
-	if err := in.remember(); err != nil {
-		in.Note("warning: failed to record the hosts, so a change of phones will not name them: %v", err)
-	}
-	var failed []string
 	for _, h := range in.hosts {
-		if h.hasChanged && h.Exposure != daemon.NeverExported {
-			in.Note("%s %s: export again with %s, and give the job the new value.", h.title(), h.Exposure.Words(), h.advice("export"))
-		}
-		if h.hasFailed {
-			failed = append(failed, h.title())
+		in.removeReplaced(ctx, h, h.removeAtEnd)
+		if h.hasChanged {
+			in.adviseExport(h)
 		}
 	}
+	in.warnOfRemovedPhones(nil)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if len(failed) > 0 {
-		return fmt.Errorf("it has failed for %s; running it again does only what is missing", terminal.Enumerate(failed, "and"))
+	if failed := in.failedHosts(); len(failed) > 0 {
+		return fmt.Errorf("it has failed for %s; running it again does only what is missing", titles(failed))
 	}
 	return nil
 }
 
-func (in *introducer) prepare(ctx context.Context) error {
-	place, err := in.Client.Place()
-	if err != nil {
-		return err
-	}
-	if exposure := place.Exposure(in.Env.Environ); exposure != daemon.NeverExported {
-		return fmt.Errorf("this state %s, and whoever has the secret could answer for the phone: introduce from a computer's default state", exposure.Words())
-	}
-	in.paired, err = in.Client.Phones(ctx)
-	if err != nil {
-		return err
-	}
-	if err := in.choose(); err != nil {
-		return err
-	}
-	in.settings, err = place.Settings()
-	if err != nil {
-		return err
-	}
-	in.id, err = place.ID(ctx)
-	return err
-}
-
-func (in *introducer) choose() error {
+func (in *introducer) choosePhones() error {
 	for _, name := range in.Phones {
 		if !slices.ContainsFunc(in.paired, func(p daemon.Phone) bool { return p.Name == name }) {
 			return fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
@@ -136,63 +159,106 @@ func (in *introducer) choose() error {
 	return nil
 }
 
-// relay is the address under which phones and other computers reach the relay.
-func (in *introducer) relay() string { return cmp.Or(in.settings.PublicURL, in.settings.Relay) }
-
-// title names the host in messages.
-func (h *host) title() string {
-	if h.isSSH {
-		return h.label
+func (in *introducer) adviseExport(h *host) {
+	if h.Exposure != daemon.NeverExported {
+		in.note("%s %s: export again with %s, and give the job the new value.", h.title(), h.Exposure.Words(), h.advice("export"))
 	}
-	return cmp.Or(h.name, h.label)
 }
 
-// ready returns the hosts that take part.
-func (in *introducer) ready() []*host {
+// warnOfRemovedPhones names the phones that a host still has, and this computer no longer has. It leaves out those
+// that the command has already reported.
+func (in *introducer) warnOfRemovedPhones(reported []skald.PublicKey) {
+	in.list, _ = in.store.HostList() // without the list, the advice is to remove the phone on the host
+	for _, h := range in.hosts {
+		entry := in.entryFor(h)
+		for _, p := range h.Phones {
+			key := p.KeyAtIntroducer
+			if !isRecorded(p) || hasKey(in.paired, key) || slices.Contains(reported, key) {
+				continue
+			}
+			// The command is safe only while the removal is outstanding. Otherwise its name could mean a paired phone.
+			isOutstanding := len(hostsWith(in.list, []skald.PublicKey{key})) > 0
+			if name := in.nameOf(key); name != "" && isOutstanding {
+				in.note("warning: %s still has %s, which this computer has removed. To remove it there: `%s`",
+					h.title(), name, in.CommandLine("phones", RemovalArguments(name, entry.Flag, entry.Value)...))
+			} else {
+				in.note("warning: %s still has %s, which is no longer paired with this computer. To remove it: %s",
+					h.title(), p.Name, h.advice("phones", RemovalArguments(p.Name)...))
+			}
+		}
+	}
+}
+
+// noteNamesake tells the user that the phone which has the name now is left alone.
+func (in *introducer) noteNamesake(named namedPhone) {
+	if named.namesake != nil {
+		in.note("this command means the earlier %s. The phone that has that name now is left alone: to remove it too, "+
+			"run `%s`, and then this command again.", named.name, in.CommandLine("phones", RemovalArguments(named.name)...))
+	}
+}
+
+// relay returns the address under which phones and other computers reach the relay.
+func (in *introducer) relay() string { return cmp.Or(in.settings.PublicURL, in.settings.Relay) }
+
+// connectedHosts returns the hosts that have joined the relay, and still take part.
+func (in *introducer) connectedHosts() []*host {
 	return slices.DeleteFunc(slices.Clone(in.hosts), func(h *host) bool { return h.process == nil || h.needsAdmission })
 }
 
+func (in *introducer) failedHosts() []*host {
+	return slices.DeleteFunc(slices.Clone(in.hosts), func(h *host) bool { return !h.hasFailed.Load() })
+}
+
+// fail reports an error of a host. The host can still be paired with other phones.
 func (in *introducer) fail(h *host, err error) {
-	h.hasFailed = true
+	h.hasFailed.Store(true)
 	if !errors.Is(err, context.Canceled) {
-		in.Note("%s: %s", h.title(), terminal.SanitizeLine(err.Error()))
+		in.note("%s: %s", h.title(), terminal.SanitizeLine(err.Error()))
 	}
 }
 
-// drop is fail for a host that can take no further part.
-func (in *introducer) drop(h *host, err error) {
+// giveUp reports an error after which a host takes no further part.
+func (in *introducer) giveUp(h *host, err error) {
 	in.fail(h, err)
-	h.close()
+	in.disconnect(h)
 }
 
-func (h *host) close() {
+// disconnect ends a host's process in the background, because a frozen one takes some seconds.
+func (in *introducer) disconnect(h *host) {
 	if h.process != nil {
-		h.process.close()
+		in.closing.Go(h.process.close)
 		h.process = nil
 	}
 }
 
-func (in *introducer) close() {
-	var closing sync.WaitGroup
+func (in *introducer) disconnectAll() {
 	for _, h := range in.hosts {
-		closing.Go(h.close)
+		in.disconnect(h)
 	}
-	closing.Wait()
+	in.closing.Wait()
+}
+
+func (in *introducer) note(format string, args ...any) {
+	in.outputMu.Lock()
+	defer in.outputMu.Unlock()
+	in.Note(format, args...)
 }
 
 func (in *introducer) print(format string, args ...any) {
+	in.outputMu.Lock()
+	defer in.outputMu.Unlock()
 	fmt.Fprintln(in.Env.Stdout, escape.Line(fmt.Sprintf(format, args...)))
 }
 
-// agree shows a list and asks about it, unless --yes has answered.
-func (in *introducer) agree(ctx context.Context, heading string, list []string, question string) bool {
-	in.show(heading, list)
-	return in.Yes || in.Confirm(ctx, question)
-}
-
-func (in *introducer) show(heading string, list []string) {
+func (in *introducer) printList(heading string, list []string) {
 	in.print("%s", heading)
 	for _, line := range list {
 		in.print("  %s", strings.TrimSpace(line))
 	}
+}
+
+// confirmList prints a list, and reports whether the user or --yes agrees to it.
+func (in *introducer) confirmList(ctx context.Context, heading string, list []string, question string) bool {
+	in.printList(heading, list)
+	return in.Yes || in.Confirm(ctx, question)
 }

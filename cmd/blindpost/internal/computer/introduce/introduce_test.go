@@ -28,7 +28,7 @@ func TestHostsAreNamedAsTheUserKnowsThem(t *testing.T) {
 
 func TestJoinsStayWithinTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p pace
+		var p joinLimiter
 		var times []time.Time
 		for i := range 64 {
 			if err := p.wait(t.Context(), func() {}); err != nil {

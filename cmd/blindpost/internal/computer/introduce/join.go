@@ -1,33 +1,28 @@
 package introduce
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"time"
 
-	"blindpost/cmd/blindpost/internal/cli/terminal"
-	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/internal/card"
 	"blindpost/shared/base/backoff"
 )
 
 const (
 	// joinsPerMinute leaves room below a relay's default of 30 new connections, because hosts often share an address.
 	joinsPerMinute = 20
-	// limitedPause and limitedAttempts outlast the minute for which a relay refuses an address all the same.
+	// limitedPause and limitedAttempts together outlast the minute for which a relay refuses an address over its limit.
 	limitedPause    = 25 * time.Second
 	limitedAttempts = 4
 )
 
-var idPattern = regexp.MustCompile(`^skald/[0-9a-f]{64}$`)
-
-// pace has the times of the latest joins.
-type pace []time.Time
+// joinLimiter keeps the joins within joinsPerMinute. It holds the times of the latest ones.
+type joinLimiter []time.Time
 
 // wait returns when another join stays within joinsPerMinute. It calls waiting before a pause.
-func (p *pace) wait(ctx context.Context, waiting func()) error {
+func (p *joinLimiter) wait(ctx context.Context, waiting func()) error {
 	if len(*p) == joinsPerMinute {
 		pause := time.Until((*p)[0].Add(time.Minute))
 		if pause > limitedPause {
@@ -42,7 +37,7 @@ func (p *pace) wait(ctx context.Context, waiting func()) error {
 	return nil
 }
 
-// connect starts the hosts one after another, because ssh may ask for a password.
+// connect logs in to one host after another, because ssh may ask for a password.
 func (in *introducer) connect(ctx context.Context) {
 	for _, t := range in.Targets {
 		if ctx.Err() != nil {
@@ -50,18 +45,41 @@ func (in *introducer) connect(ctx context.Context) {
 		}
 		h := &host{Target: t}
 		in.hosts = append(in.hosts, h)
-		var err error
-		h.process, err = start(ctx, in.Env, t)
-		if t.isSSH && errors.Is(err, errNotInstalled) {
-			h.process, err = start(ctx, in.Env, t.inUsualFolders())
-		}
+		err := in.logIn(ctx, h)
 		if err == nil {
 			err = in.join(ctx, h)
 		}
 		if err != nil {
-			in.drop(h, err)
+			in.giveUp(h, err)
 		}
 	}
+}
+
+// logIn starts the host's end, and waits for its greeting.
+func (in *introducer) logIn(ctx context.Context, h *host) (err error) {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	title := h.title()
+	reminder := time.AfterFunc(replyWait, func() { in.note("still waiting for the login at %s.", title) })
+	defer reminder.Stop()
+	h.process, err = in.start(ctx, in.Env, h.Target)
+	if h.isSSH && errors.Is(err, errNotInstalled) {
+		h.Target = h.inUsualFolders()
+		h.process, err = in.start(ctx, in.Env, h.Target)
+	}
+	return err
+}
+
+// exchange sends a request that the host can answer without any person, and returns the reply. After an error the host
+// takes no further part.
+func (in *introducer) exchange(ctx context.Context, h *host, req request) (reply, error) {
+	h.process.send(req)
+	r, err := h.process.receive(ctx, replyWait)
+	if err != nil {
+		in.disconnect(h)
+	}
+	return r, err
 }
 
 // join connects a host to the relay, or finds that it needs admission.
@@ -70,41 +88,64 @@ func (in *introducer) join(ctx context.Context, h *host) error {
 	if err != nil {
 		return err
 	}
-	name := []rune(cmp.Or(h.name, terminal.SanitizeLine(r.Name)))
-	h.name = string(name[:min(len(name), daemon.MaxName)])
+	h.adoptName(r.Name)
+	h.version = r.Version
 	h.needsAdmission = r.NotAdmitted
 	if r.Failure != "" && !r.NotAdmitted {
 		return errors.New(r.Failure)
 	}
-	if !idPattern.MatchString(r.ID) || (r.Host == nil && !r.NotAdmitted) {
-		return errors.New("its answer cannot be read")
+	if !isID(r.ID) || (r.Host == nil && !r.NotAdmitted) {
+		return errUnreadable
 	}
 	h.id = r.ID
 	if r.Host != nil {
 		h.Host = *r.Host
 	}
-	isTwin := func(other *host) bool {
+	hasSameIdentity := func(other *host) bool {
 		return other != h && other.process != nil && (other.id == h.id || (r.Host != nil && other.Key == h.Key))
 	}
 	if h.id == in.id {
-		in.Note("%s is this computer, and is left out.", h.title())
-		h.close()
-	} else if i := slices.IndexFunc(in.hosts, isTwin); i >= 0 {
+		in.note("%s is this computer, or has a copy of its state and needs a state of its own. It is left out.", h.title())
+		in.disconnect(h)
+	} else if i := slices.IndexFunc(in.hosts, hasSameIdentity); i >= 0 {
 		return errors.New("it has the same identity as " + in.hosts[i].title() + ", and each computer needs a state of its own")
+	}
+	if r.Host != nil {
+		h.onCard = card.Computer{Name: h.name, Key: h.Key.Hex(), Exchange: h.Exchange.Hex()}
+		in.warnOfOtherState(h)
+		in.remember(h)
 	}
 	return nil
 }
 
+// refresh gets a new description of a host that has joined. It repeats the join, which v0.5.0 understands too.
+func (in *introducer) refresh(ctx context.Context, h *host) error {
+	r, err := in.exchange(ctx, h, in.joinRequestFor(h))
+	switch {
+	case err != nil:
+		return err
+	case r.Failure != "":
+		return errors.New(r.Failure)
+	case r.Host == nil || r.Host.Key != h.Key:
+		return errUnreadable
+	}
+	h.Host = *r.Host
+	return nil
+}
+
+func (in *introducer) joinRequestFor(h *host) request {
+	return request{Join: &joinRequest{IntroducerID: in.id, Relay: in.relay(), CA: in.settings.CA, AppURL: in.settings.AppURL, Name: h.name}}
+}
+
+// askToJoin sends a join, and repeats it while the relay's limit on new connections refuses the host.
 func (in *introducer) askToJoin(ctx context.Context, h *host) (reply, error) {
-	waiting := func() { in.Note("waiting, to stay within the relay's limit on new connections") }
-	j := join{Introducer: in.id, Relay: in.relay(), CA: in.settings.CA, AppURL: in.settings.AppURL, Name: h.name}
+	waiting := func() { in.note("waiting, to stay within the relay's limit on new connections") }
 	for attempt := 1; ; attempt++ {
-		if err := in.pace.wait(ctx, waiting); err != nil {
+		if err := in.joins.wait(ctx, waiting); err != nil {
 			return reply{}, err
 		}
-		h.process.send(request{Join: &j})
-		r, err := h.process.receive(ctx)
-		if err != nil || !r.Limited || attempt == limitedAttempts {
+		r, err := in.exchange(ctx, h, in.joinRequestFor(h))
+		if err != nil || !r.RateLimited || attempt == limitedAttempts {
 			return r, err
 		}
 		waiting()

@@ -4,75 +4,95 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 	"blindpost/internal/card"
+	"blindpost/shared/client/skald"
 )
 
-var tokenPattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
+// busyHostWait is how long a phone that has answered waits for hosts at which another phone makes no progress.
+const busyHostWait = 20 * time.Second
 
-// tap is a phone's answer to its introduction.
-type tap struct {
-	phone       daemon.Phone
-	hosts       []*host
-	answer      daemon.Answer
-	acknowledge func(tokens []string)
-	err         error
-}
-
-// pairing is one phone with one host.
+// pairing is the pairing of one phone with one host, while it is in progress.
 type pairing struct {
-	host *host
-	daemon.Introduction
-	// position is that of the host in the card.
-	position int
+	host  *host
+	phone daemon.Phone
+	// keys are the phone's keys for the host.
+	keys card.PhoneKeys
+	decision
+	// token opens the host's pairing window.
+	token string
 }
 
-// pairAll asks all phones at once, and pairs them one after another, because a host has one pairing window.
+// pairAll asks all phones at once, and returns when all pairings have ended.
 func (in *introducer) pairAll(ctx context.Context) {
-	taps := make(chan tap, len(in.chosen))
-	asked := 0
+	var tasks []func()
 	for _, phone := range in.chosen {
-		missing := in.pairWithoutAsking(ctx, phone)
-		if len(missing) == 0 || ctx.Err() != nil {
-			continue
+		var missing []*host
+		for _, h := range in.connectedHosts() {
+			known := h.reachablePhone(phone)
+			switch {
+			case known == nil:
+				missing = append(missing, h)
+			case len(in.decide(h, phone, false, in.replaced, h.isAgreed).remove) == 0:
+				in.print("%s is already paired with %s.", phone.Name, h.title())
+			default: // only the replacement is missing, and that needs no tap
+				keys := card.PhoneKeys{Key: known.Key, Exchange: known.Exchange, Paired: true}
+				tasks = append(tasks, func() { in.pairWithKeys(ctx, phone, []*host{h}, []card.PhoneKeys{keys}, func([]string) {}) })
+			}
 		}
-		asked++
-		shown := in.cardFor(missing)
-		in.print("Open the app on %s, tap \"Pair\", and keep the app open.", phone.Name)
-		options := daemon.Options{Phones: []string{phone.Name}, Warn: func(w daemon.Warning) { in.Note("warning: %s", w.Text) }}
-		go func() {
-			t := tap{phone: phone, hosts: missing}
-			t.answer, t.acknowledge, t.err = in.Client.Introduce(ctx, shown, options)
-			taps <- t
-		}()
+		tasks = append(tasks, func() { in.introducePhone(ctx, phone, missing) })
 	}
-	for range asked {
-		in.pairAfter(ctx, <-taps)
+	var running sync.WaitGroup
+	for _, task := range tasks {
+		running.Go(task)
+	}
+	running.Wait()
+}
+
+// introducePhone shows a phone the card with the hosts, and pairs it with them. Hosts that were busy with another phone
+// get a further card as soon as one of them is free.
+func (in *introducer) introducePhone(ctx context.Context, phone daemon.Phone, hosts []*host) {
+	for len(hosts) > 0 && ctx.Err() == nil {
+		keys, acknowledge, err := in.askPhone(ctx, phone, hosts)
+		if err != nil {
+			if ctx.Err() == nil {
+				in.note("%s: %v", phone.Name, err)
+			}
+			for _, h := range hosts {
+				h.hasFailed.Store(true)
+			}
+			return
+		}
+		postponed := in.pairWithKeys(ctx, phone, hosts, keys, acknowledge)
+		free, busy := in.reservations.reserve(ctx, postponed, 0)
+		in.reservations.release(free...)
+		hosts = slices.Concat(free, busy)
 	}
 }
 
-// pairWithoutAsking does what needs no tap, and returns the hosts that lack the phone.
-func (in *introducer) pairWithoutAsking(ctx context.Context, phone daemon.Phone) (missing []*host) {
-	for _, h := range in.ready() {
-		p := h.working(phone)
-		if p == nil {
-			missing = append(missing, h)
-			continue
-		}
-		known := pairing{host: h, Introduction: in.introduction(h, phone, card.PhoneKeys{Key: p.Key, Exchange: p.Exchange, Paired: true})}
-		if h.Phone(known.Replaces) == nil {
-			in.print("%s is already paired with %s.", phone.Name, h.title())
-			continue
-		}
-		h.process.send(request{Pair: &known.Introduction})
-		in.finish(ctx, phone, known)
+// askPhone returns the phone's keys for each host, and the function that gives it the hosts' tokens.
+func (in *introducer) askPhone(ctx context.Context, phone daemon.Phone, hosts []*host) (_ []card.PhoneKeys, acknowledge func([]string), _ error) {
+	in.print("Open the app on %s, tap \"Pair\", and keep the app open.", phone.Name)
+	options := daemon.Options{Phones: []string{phone.Name}, Warn: func(w daemon.Warning) { in.note("warning: %s", w.Text) }}
+	answer, acknowledge, err := in.ownPhones.Introduce(ctx, in.cardFor(hosts), options)
+	if errors.Is(err, daemon.ErrCannotShow) {
+		return nil, nil, errors.New("its app is too old for this: update it. The web app comes from the relay, so first upgrade the relay " +
+			"(and any separate copy of the app) if it is older than v0.5.0. Then close the app completely, and open it again")
 	}
-	return missing
+	if err != nil {
+		return nil, nil, err
+	}
+	if !answer.Yes {
+		acknowledge(nil)
+		return nil, nil, errors.New("it has declined")
+	}
+	return answer.PhoneKeys(), acknowledge, nil
 }
 
 func (in *introducer) cardFor(hosts []*host) card.Card {
@@ -83,137 +103,191 @@ func (in *introducer) cardFor(hosts []*host) card.Card {
 	var names []string
 	for _, h := range hosts {
 		names = append(names, h.name)
-		c.Computers = append(c.Computers, card.Computer{Name: h.name, Key: h.Key.Hex(), Exchange: h.Exchange.Hex()})
+		c.Computers = append(c.Computers, h.onCard)
 	}
 	c.Title = fmt.Sprintf("%s wants to pair this phone with %s", in.settings.Computer, terminal.Enumerate(names, "and"))
 	return c
 }
 
-func (in *introducer) introduction(h *host, phone daemon.Phone, keys card.PhoneKeys) daemon.Introduction {
-	return daemon.Introduction{By: in.id, As: phone.Key, Name: phone.Name, Key: keys.Key, Exchange: keys.Exchange, Paired: keys.Paired,
-		Replaces: in.replaces(h, phone)}
-}
-
-// pairAfter opens the windows for a phone that has answered, gives it their tokens, and waits until it has used them.
-func (in *introducer) pairAfter(ctx context.Context, t tap) {
-	if t.err == nil && !t.answer.Yes {
-		t.acknowledge(nil)
-		t.err = errors.New("it has declined")
+// pairWithKeys gives each host the phone's keys for it, gives the phone the hosts' tokens, and waits for the results.
+// It returns the hosts that it has left out because they are busy with another phone.
+func (in *introducer) pairWithKeys(ctx context.Context, phone daemon.Phone, hosts []*host, keys []card.PhoneKeys, acknowledge func([]string)) (busy []*host) {
+	taken, busy := in.reservations.reserve(ctx, hosts, busyHostWait)
+	if len(busy) > 0 {
+		in.note("another phone is still pairing with %s, so %s is asked again when that has ended.", titles(busy), phone.Name)
 	}
-	if errors.Is(t.err, daemon.ErrCannotShow) {
-		t.err = errors.New("its app is too old for this: update it, by closing the web app completely and opening it again")
+	var pairings []*pairing
+	for _, h := range taken {
+		pairings = append(pairings, &pairing{host: h, phone: phone, keys: keys[slices.Index(hosts, h)]})
 	}
-	if t.err != nil {
-		if ctx.Err() == nil {
-			in.Note("%s: %v", t.phone.Name, t.err)
-		}
-		for _, h := range t.hosts {
-			h.hasFailed = true
-		}
-		return
-	}
-	pairings := in.allowed(ctx, t)
+	pairings = in.runStep(ctx, pairings, in.decideOnPresentPhones)
+	pairings = in.confirmPairings(ctx, phone, pairings)
 	for _, p := range pairings {
-		p.host.process.send(request{Pair: &p.Introduction})
+		in.remember(p.host, phone.Key) // first, because the command may be killed before it learns the result
 	}
-	tokens := make([]string, len(t.hosts))
-	var open []pairing
+	pairings = in.runStep(ctx, pairings, in.sendKeys)
+	tokens := make([]string, len(hosts))
 	for _, p := range pairings {
-		if !p.Paired {
-			tokens[p.position] = in.awaitToken(ctx, p.host)
-		}
-		if p.Paired || tokens[p.position] != "" {
-			open = append(open, p)
-		}
+		tokens[slices.Index(hosts, p.host)] = p.token
 	}
-	t.acknowledge(tokens)
-	for _, p := range open {
-		in.finish(ctx, t.phone, p)
-	}
-}
-
-// allowed returns the pairings that cannot make a phone count twice, or that the user has agreed to.
-func (in *introducer) allowed(ctx context.Context, t tap) (pairings []pairing) {
-	var doubtful []pairing
-	var doubts []string
-	for i, keys := range t.answer.PhoneKeys() {
-		h := t.hosts[i]
-		if h.process == nil {
-			continue
-		}
-		p := pairing{host: h, Introduction: in.introduction(h, t.phone, keys), position: i}
-		if keys.Paired {
-			if err := in.checkClaim(h, t.phone, keys); err != nil {
-				in.fail(h, err)
-				continue
+	acknowledge(tokens)
+	var finishing sync.WaitGroup
+	for _, p := range pairings {
+		finishing.Go(func() {
+			if err := in.finishPairing(ctx, p); err != nil {
+				in.fail(p.host, err)
 			}
-		} else if doubt := in.doubt(h, t.phone); doubt != "" {
-			doubtful = append(doubtful, p)
-			doubts = append(doubts, doubt)
-			continue
-		}
-		pairings = append(pairings, p)
+			in.reservations.release(p.host)
+		})
 	}
-	if len(doubtful) == 0 {
+	finishing.Wait()
+	return busy
+}
+
+// runStep runs a step for all pairings at once, and returns those for which it has succeeded. It reports the others,
+// and releases their hosts.
+func (in *introducer) runStep(ctx context.Context, pairings []*pairing, step func(context.Context, *pairing) error) []*pairing {
+	succeeded := slices.Clone(pairings)
+	var running sync.WaitGroup
+	for i, p := range pairings {
+		running.Go(func() {
+			if err := step(ctx, p); err != nil {
+				in.fail(p.host, err)
+				in.reservations.release(p.host)
+				succeeded[i] = nil
+			}
+		})
+	}
+	running.Wait()
+	return slices.DeleteFunc(succeeded, func(p *pairing) bool { return p == nil })
+}
+
+// decideOnPresentPhones reads the host's phones again, because they may have changed while the card waited.
+func (in *introducer) decideOnPresentPhones(ctx context.Context, p *pairing) error {
+	h := p.host
+	if err := in.refresh(ctx, h); err != nil {
+		return err
+	}
+	// The phone's answer may show that the phone to replace is this very phone.
+	isAgreed := func(key skald.PublicKey) bool { return h.isAgreed(key) && key != p.keys.Key }
+	p.decision = in.decide(h, p.phone, !p.keys.Paired, in.replaced, isAgreed)
+	if p.keys.Paired {
+		return in.checkExistingPairing(h, p.phone, p.keys)
+	}
+	return nil
+}
+
+// confirmPairings returns the pairings that cannot make the phone count twice, and those that the user confirms.
+func (in *introducer) confirmPairings(ctx context.Context, phone daemon.Phone, pairings []*pairing) []*pairing {
+	var reasons []string
+	for _, p := range pairings {
+		if p.confirmationReason != "" {
+			reasons = append(reasons, p.confirmationReason)
+		}
+	}
+	if len(reasons) == 0 {
 		return pairings
 	}
-	in.show("A phone that is paired twice counts twice for --approvals, so check these hosts:", doubts)
-	if in.Confirm(ctx, fmt.Sprintf("Is %s another phone than those, and may it pair there", t.phone.Name)) {
-		return append(pairings, doubtful...)
-	}
-	for _, p := range doubtful {
-		in.fail(p.host, fmt.Errorf("%s was not paired, because that was not confirmed", t.phone.Name))
-	}
-	return pairings
+	in.questionMu.Lock()
+	in.printList("A phone that is paired twice counts twice for --approvals, so check these hosts:", reasons)
+	isConfirmed := in.Confirm(ctx, fmt.Sprintf("Is %s another phone than those, and may it pair there", phone.Name))
+	in.questionMu.Unlock()
+	return in.runStep(ctx, pairings, func(ctx context.Context, p *pairing) error {
+		if p.confirmationReason != "" && !isConfirmed {
+			return fmt.Errorf("%s was not paired, because that was not confirmed", phone.Name)
+		}
+		// The answer covers only the phones that the host had when the question was asked.
+		before := p.host.Host
+		if err := in.refresh(ctx, p.host); err != nil {
+			return err
+		}
+		if hasGainedPhone(before, p.host.Host) {
+			return errPhonesChanged
+		}
+		return nil
+	})
 }
 
-// awaitToken returns "" if the host has opened no window.
-func (in *introducer) awaitToken(ctx context.Context, h *host) string {
-	r, err := h.process.receive(ctx)
+// sendKeys gives the host the phone's keys. For new keys it waits for the token of the pairing window.
+func (in *introducer) sendKeys(ctx context.Context, p *pairing) error {
+	h := p.host
+	introduction := daemon.Introduction{IntroducerID: in.id, KeyAtIntroducer: p.phone.Key, NameAtIntroducer: p.phone.Name,
+		Key: p.keys.Key, Exchange: p.keys.Exchange, IsAlreadyPaired: p.keys.Paired}
+	if p.takesName {
+		introduction.Replaces = p.remove[0].Key
+	}
+	if p.keys.Paired {
+		h.process.send(request{Pair: &introduction})
+		return nil
+	}
+	var err error
+	p.token, err = in.openWindow(ctx, h, introduction)
+	if err != nil {
+		in.remember(h) // without a token the phone cannot pair
+	}
+	return err
+}
+
+// openWindow has a host open a pairing window for new keys, and returns its token.
+func (in *introducer) openWindow(ctx context.Context, h *host, introduction daemon.Introduction) (token string, _ error) {
+	r, err := in.exchange(ctx, h, request{Pair: &introduction})
 	switch {
 	case err != nil:
-		in.drop(h, err)
+		return "", err
 	case r.Failure != "":
-		in.fail(h, errors.New(r.Failure))
-	case !tokenPattern.MatchString(r.Token):
-		in.drop(h, errors.New("its answer cannot be read"))
-	default:
-		return r.Token
+		return "", errors.New(r.Failure)
+	case !isToken(r.Token):
+		in.disconnect(h)
+		return "", errUnreadable
 	}
-	return ""
+	return r.Token, nil
 }
 
-// finish waits for the host's last word on a pairing, and reports it.
-func (in *introducer) finish(ctx context.Context, phone daemon.Phone, p pairing) {
+// awaitResult waits for the host's final reply to a pairing. That takes long only if the host has to wait for the phone.
+func (in *introducer) awaitResult(ctx context.Context, p *pairing) (reply, error) {
 	h := p.host
-	r, err := h.process.receive(ctx)
+	r, err := h.process.receive(ctx, replyWait)
+	known := h.Phone(p.keys.Key)
+	needsPhone := known == nil || !known.IsReachable
+	if errors.Is(err, errSilent) && needsPhone {
+		in.note("still waiting for %s to pair with %s.", p.phone.Name, h.title())
+		r, err = h.process.receive(ctx, pairingWait)
+	}
 	if err == nil && r.Host == nil {
-		// Without its present phones, nothing can be decided about the next one.
 		err = errors.New(strings.TrimSuffix("it has failed: "+r.Failure, ": "))
 	}
 	if err != nil {
-		in.drop(h, err)
-		return
+		in.disconnect(h)
 	}
-	before := h.Host
-	h.Host = *r.Host
-	h.hasChanged = h.hasChanged || !slices.EqualFunc(before.Phones, h.Phones, func(a, b daemon.HostPhone) bool { return a.Key == b.Key })
-	paired := h.working(phone)
+	return r, err
+}
+
+// finishPairing waits for the result of a pairing, reports it, and completes the replacement.
+func (in *introducer) finishPairing(ctx context.Context, p *pairing) error {
+	h := p.host
+	usesPasskeys := p.phone.Passkey != nil || slices.ContainsFunc(h.Phones, func(p daemon.HostPhone) bool { return p.HasPasskey })
+	r, err := in.awaitResult(ctx, p)
+	if err != nil {
+		return err
+	}
+	h.update(*r.Host)
+	in.remember(h)
+	paired := h.reachablePhone(p.phone)
 	if paired != nil {
-		in.print("Paired %s with %s.", phone.Name, h.title())
+		in.print("Paired %s with %s.", p.phone.Name, h.title())
 	}
-	if old := before.Phone(p.Replaces); old != nil && h.Phone(old.Key) == nil {
-		in.print("Removed the earlier %s from %s.", old.Name, h.title())
-	} else if old != nil {
-		in.Note("%s still has the earlier %s.", h.title(), old.Name)
+	if p.takesName {
+		in.reportReplaced(h, p.remove[0])
+	}
+	if paired != nil && !paired.HasPasskey && usesPasskeys {
+		in.note("%s has no passkey for %s: for --verify, enrol one with %s.", h.title(), p.phone.Name, h.advice("phones", "add-passkey", paired.Name))
 	}
 	if r.Failure != "" {
-		in.fail(h, errors.New(r.Failure))
-	} else if paired == nil {
-		in.fail(h, fmt.Errorf("the relay does not know %s there: unpair the host in the app's settings", phone.Name))
+		return errors.New(r.Failure)
 	}
-	usesPasskeys := phone.Passkey != nil || slices.ContainsFunc(before.Phones, func(p daemon.HostPhone) bool { return p.HasPasskey })
-	if paired != nil && !paired.HasPasskey && usesPasskeys {
-		in.Note("%s has no passkey for %s: for --verify, enrol one with %s.", h.title(), phone.Name, h.advice("phones", "add-passkey", paired.Name))
+	if paired == nil {
+		return fmt.Errorf("the relay does not know %s there: unpair the host in the app's settings", p.phone.Name)
 	}
+	in.finishReplacement(ctx, h, p.phone)
+	return nil
 }

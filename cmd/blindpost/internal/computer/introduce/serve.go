@@ -10,10 +10,19 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/computer/daemon"
+)
+
+// relayWait bounds a host's wait for the relay. It is shorter than replyWait, so that the introducer learns the cause.
+const relayWait = replyWait - 5*time.Second
+
+var (
+	errPhonesChanged = errors.New("another phone has been paired there meanwhile: run this again")
+	errRelaySilent   = errors.New("the relay does not answer it")
 )
 
 // hostEnd answers an introducer.
@@ -23,6 +32,8 @@ type hostEnd struct {
 	name   string // of --computer
 	client daemon.Client
 	out    *json.Encoder
+	// described is the description that the introducer has received last.
+	described daemon.Host
 }
 
 // Serve is the host's end, on standard input and output. The end of the input cancels what is in progress.
@@ -58,43 +69,93 @@ func Serve(ctx context.Context, e cli.Env, state, name string) error {
 	}
 }
 
-func (h hostEnd) answer(ctx context.Context, r request) (last reply) {
-	var introducer string
-	var err error
+// answer carries out a request, and returns its final reply.
+func (h *hostEnd) answer(ctx context.Context, req request) (r reply) {
+	bounded, cancel := context.WithTimeoutCause(ctx, relayWait, errRelaySilent)
+	defer cancel()
+	place, err := h.client.Place()
 	switch {
-	case r.Join != nil:
-		introducer = r.Join.Introducer
-		last, err = h.join(ctx, *r.Join)
-	case r.Pair != nil:
-		introducer = r.Pair.By
-		err = h.client.PairIntroduced(ctx, *r.Pair, func(token string) error { return h.out.Encode(reply{Token: token}) })
+	case err != nil:
+	case place.IsSecret():
+		err = fmt.Errorf("it runs with %v: name the state that was exported instead, and export that again", place)
+	case req.Join != nil:
+		r, err = h.join(bounded, place, *req.Join)
+	case req.Pair != nil:
+		r, err = h.pair(ctx, *req.Pair)
+	case req.List != nil:
+		r, err = h.list(bounded, place, *req.List)
+	case req.Remove != nil:
+		r, err = h.remove(bounded, place, *req.Remove)
 	default:
 		err = errors.New("its blindpost is too old for this request: upgrade it")
 	}
-	// A pairing that has failed may have changed the phones too.
-	if err == nil || r.Pair != nil {
-		host, failed := h.client.Host(ctx, introducer)
-		if failed == nil {
-			last.Host = &host
-		}
-		err = cmp.Or(err, failed)
+	r.Version = hostVersion
+	if r.Host != nil {
+		h.described = *r.Host
 	}
 	if err != nil {
-		last.Failure = err.Error()
-		last.NotAdmitted = errors.Is(err, daemon.ErrNotAdmitted)
-		last.Limited = errors.Is(err, daemon.ErrRateLimited) && !last.NotAdmitted
+		r.Failure = err.Error()
+		r.NotAdmitted = errors.Is(err, daemon.ErrNotAdmitted)
+		r.RateLimited = errors.Is(err, daemon.ErrRateLimited) && !r.NotAdmitted
 	}
-	return last
+	return r
 }
 
-func (h hostEnd) join(ctx context.Context, j join) (r reply, _ error) {
-	place, err := h.client.Place()
+// withHost returns the reply with a description of the host, unless err says that there is none.
+func (r reply) withHost(description daemon.Host, err error) (reply, error) {
+	if err == nil {
+		r.Host = &description
+	}
+	return r, err
+}
+
+// pair withholds the token if the host has a phone of which the introducer knew nothing when it decided. While the
+// window is open no further phone can pair.
+func (h *hostEnd) pair(ctx context.Context, in daemon.Introduction) (reply, error) {
+	failure := h.client.PairIntroduced(ctx, in, func(token string) error {
+		present, err := h.client.DescribeHost(in.IntroducerID)
+		if err != nil {
+			return err
+		}
+		if hasGainedPhone(h.described, present) {
+			return errPhonesChanged
+		}
+		return h.out.Encode(reply{Token: token})
+	})
+	// v0.5.0 ignores a description that comes in place of a token, so it must not count as received.
+	if errors.Is(failure, errPhonesChanged) {
+		return reply{}, failure
+	}
+	r, err := reply{}.withHost(h.client.CheckHost(ctx, in.IntroducerID)) // a failed pairing may have changed the phones too
+	return r, cmp.Or(failure, err)
+}
+
+func (h *hostEnd) list(ctx context.Context, place daemon.Place, req listRequest) (reply, error) {
+	r, err := reply{}.withHost(h.client.DescribeHost(req.IntroducerID))
+	if errors.Is(err, daemon.ErrNotPaired) {
+		return reply{Host: &daemon.Host{}}, nil
+	}
 	if err != nil {
 		return r, err
 	}
-	if place.IsSecret() {
-		return r, fmt.Errorf("it runs with %v: introduce the state that was exported, and export that again", place)
+	s, err := place.Settings()
+	if err != nil {
+		return r, err
 	}
+	r.Name = cmp.Or(h.name, s.Computer)
+	r.ID, err = place.ID(ctx)
+	return r, err
+}
+
+func (h *hostEnd) remove(ctx context.Context, place daemon.Place, req removeRequest) (reply, error) {
+	// The host may have introduced the phone to further computers itself.
+	unrecorded := RecordRemoval(place, func(p daemon.Phone) bool { return p.Key == req.KeyAtHost })
+	failure := h.client.RemoveByKey(ctx, req.KeyAtHost)
+	r, err := reply{}.withHost(h.client.DescribeHost(req.IntroducerID))
+	return r, cmp.Or(failure, err, unrecorded)
+}
+
+func (h *hostEnd) join(ctx context.Context, place daemon.Place, j joinRequest) (r reply, _ error) {
 	s, err := place.Settings()
 	if err != nil {
 		return r, err
@@ -110,11 +171,18 @@ func (h hostEnd) join(ctx context.Context, j join) (r reply, _ error) {
 	if err != nil {
 		return r, err
 	}
-	return r, h.client.Connect(ctx, s)
+	if r.ID == j.IntroducerID { // a copy of the introducer's state would take away its connection to the relay
+		r.Host = &daemon.Host{}
+		return r, nil
+	}
+	if err := h.client.Connect(ctx, s); err != nil {
+		return r, err
+	}
+	return r.withHost(h.client.CheckHost(ctx, j.IntroducerID))
 }
 
-// ownName tells a second state apart from the computer that holds it.
-func (h hostEnd) ownName() string {
+// ownName returns the computer's host name. A state other than the default one is named after its file instead.
+func (h *hostEnd) ownName() string {
 	if h.state != h.env.StateFile("ask") {
 		file := filepath.Base(h.state)
 		return cmp.Or(strings.TrimSuffix(file, filepath.Ext(file)), file)

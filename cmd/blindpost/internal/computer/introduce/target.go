@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"blindpost/cmd/blindpost/internal/computer/agents"
 	"blindpost/internal/shellquote"
@@ -14,19 +15,24 @@ import (
 
 // Target says how to run `blindpost pair` on a host.
 type Target struct {
-	// label is what the user has typed. name is what the phone calls the host; without one the host names itself.
-	label, name string
-	// before and after surround the word "pair" in the command.
-	before, after []string
-	isSSH         bool
+	// argument is the value of --ssh or --via.
+	argument string
+	// name is what the phone calls the host. If it is empty, the host names itself.
+	name string
+	// program has the words that run blindpost on the host, and pairFlags those that follow the word "pair".
+	program, pairFlags []string
+	isSSH              bool
 }
 
-// destination leaves out all that ssh could read as an option, or could hand to the shell of a ProxyCommand.
-var destination = regexp.MustCompile(`^(ssh://)?([\pL\pN_][\pL\pN_.@+-]*@)?([\pL\pN_:][\pL\pN_.:+-]*|\[[0-9A-Fa-f:.]+\](:[0-9]+)?)$`)
+// destination matches a destination of ssh. It excludes anything that ssh could read as an option, or that the shell of a
+// ProxyCommand would interpret.
+var destination = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(ssh://)?([\pL\pN_][\pL\pN_.@+-]*@)?([\pL\pN_:][\pL\pN_.:+-]*|\[[0-9A-Fa-f:.]+\](:[0-9]+)?)$`)
+})
 
 // SSH returns the target for a destination of ssh, such as deploy@web1.
 func SSH(host string) (Target, error) {
-	parts := destination.FindStringSubmatch(host)
+	parts := destination().FindStringSubmatch(host)
 	if parts == nil {
 		return Target{}, errors.New("it must be a host as ssh takes it, such as nas or deploy@web1; options belong into ssh's configuration or into --via")
 	}
@@ -35,7 +41,7 @@ func SSH(host string) (Target, error) {
 	if isAddress := err == nil || strings.Count(parts[3], ":") > 1; isAddress {
 		name = ""
 	}
-	return Target{label: host, name: name, before: []string{"ssh", "-T", "--", host, "blindpost"}, isSSH: true}, nil
+	return Target{argument: host, name: name, program: []string{"ssh", "-T", "--", host, "blindpost"}, isSSH: true}, nil
 }
 
 // Via returns the target for a command that runs blindpost. It may go on with `pair` and its flags.
@@ -44,41 +50,47 @@ func Via(line string) (Target, error) {
 	if len(words) == 0 || words[0] == "pair" {
 		return Target{}, errors.New("it must be one command that runs blindpost, such as 'docker exec -i NAME blindpost'")
 	}
-	t := Target{label: line, before: words}
+	t := Target{argument: line, program: words}
 	if i := slices.Index(words, "pair"); i >= 0 {
-		t.before = words[:i]
-		t.after = words[i+1:]
+		t.program = words[:i]
+		t.pairFlags = words[i+1:]
 	}
 	return t, nil
 }
 
 func (t Target) command() []string {
-	return slices.Concat(t.before, []string{"pair"}, t.after, []string{"--ssh=" + HostRole})
+	return slices.Concat(t.program, []string{"pair"}, t.pairFlags, []string{"--ssh=" + HostRole})
 }
 
-// inUsualFolders is for a host on which only a login shell has blindpost in its PATH.
+// inUsualFolders returns a target that looks for blindpost where it is usually installed. On many hosts only an
+// interactive login has those folders in its PATH.
 func (t Target) inUsualFolders() Target {
 	const path = `PATH="$HOME/.local/bin:$HOME/bin:$HOME/go/bin:/usr/local/bin:/opt/homebrew/bin"`
-	t.before = []string{"ssh", "-T", "--", t.label, "env", path, "blindpost"}
+	t.program = []string{"ssh", "-T", "--", t.argument, "env", path, "blindpost"}
 	return t
 }
 
-// advice returns a line that runs another command on the host's state.
-func (t Target) advice(command string, args ...string) string {
+// arguments returns the arguments with which blindpost runs another command on the host's state.
+func (t Target) arguments(command string, args []string) []string {
 	words := []string{command}
-	for i, word := range t.after {
+	for i, word := range t.pairFlags {
 		flag, _, hasValue := strings.Cut(strings.TrimLeft(word, "-"), "=")
 		if flag != "state" || !strings.HasPrefix(word, "-") {
 			continue
 		}
 		words = append(words, word)
-		if !hasValue && i+1 < len(t.after) {
-			words = append(words, t.after[i+1])
+		if !hasValue && i+1 < len(t.pairFlags) {
+			words = append(words, t.pairFlags[i+1])
 		}
 	}
-	words = append(words, args...)
+	return append(words, args...)
+}
+
+// advice tells the user how to run another command on the host's state.
+func (t Target) advice(command string, args ...string) string {
+	words := t.arguments(command, args)
 	if t.isSSH {
 		return fmt.Sprintf("`blindpost %s` there", shellquote.VisibleLine(words))
 	}
-	return fmt.Sprintf("`%s`", shellquote.VisibleLine(slices.Concat(t.before, words)))
+	return fmt.Sprintf("`%s`", shellquote.VisibleLine(slices.Concat(t.program, words)))
 }

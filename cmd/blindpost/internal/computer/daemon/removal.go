@@ -1,0 +1,63 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"blindpost/shared/client/skald"
+)
+
+// StoredPhones returns the paired phones, and the keys of those that this computer has removed. A phone that has
+// ended its pairing itself is in neither list. It only reads files, and needs no background process.
+func (p Place) StoredPhones() (paired []Phone, removed []skald.PublicKey, _ error) {
+	state, err := p.readState()
+	if err != nil {
+		return nil, nil, err
+	}
+	conf, err := p.loadConfig()
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, peer := range state.Peers {
+		switch {
+		case peer.Status == skald.StatusAuthorized:
+			paired = append(paired, Phone{Name: conf.name(peer.Key), Key: peer.Key, PairedAt: peer.PairedAt, Passkey: conf.Passkeys[peer.Key]})
+		case peer.Status == skald.StatusRevoked && conf.Names[peer.Key] == "": // only a removal deletes the name
+			removed = append(removed, peer.Key)
+		}
+	}
+	return paired, removed, nil
+}
+
+// RemoveByKey revokes the phone with this key, whatever its name is by now. It is no error if that phone is not paired.
+func (c Client) RemoveByKey(ctx context.Context, key skald.PublicKey) error {
+	_, err := c.do(ctx, &removeCall{callHeader: within(controlTimeout), Key: &key})
+	// A process of v0.4.0 or v0.5.0 marks its refusal only by these words.
+	if err == nil || err.Error() != ErrOlderProcess.Error() {
+		return err
+	}
+	// An older process takes only a name, so the name is looked up at the last moment.
+	phones, err := c.Phones(ctx)
+	i := slices.IndexFunc(phones, func(p Phone) bool { return p.Key == key })
+	if err != nil || i < 0 {
+		return err
+	}
+	name := phones[i].Name
+	if slices.ContainsFunc(phones, func(p Phone) bool { return p.Name == name && p.Key != key }) {
+		return ErrOlderProcess
+	}
+	_, err = c.Remove(ctx, name)
+	return err
+}
+
+// IsRemoved reports whether a removal that has returned err has taken effect on this computer. That is also the case
+// if only the relay's confirmation is missing.
+func IsRemoved(err error) bool {
+	f, isFailure := errors.AsType[*Failure](err)
+	return err == nil || (isFailure && f.Removed)
+}
+
+func (n *session) hasPhone(key skald.PublicKey) bool {
+	return slices.ContainsFunc(n.skald.Phones(), func(p skald.Peer) bool { return p.Key == key })
+}
