@@ -6,15 +6,13 @@ import (
 	"reflect"
 	"slices"
 	"time"
-
-	"blindpost/internal/card"
 )
 
 // Change leads from one [Snapshot] to the next, and its size does not depend on how many notifications wait. Its JSON
 // is stored.
 type Change struct {
 	// Snapshot has only those of Queued and Reminders that are new or differ, and its other members whole. A
-	// notification whose text and picture are known comes without them.
+	// notification whose text is known comes without it.
 	Snapshot
 	EndedNotes     []string `json:"ended_notes,omitempty"`
 	EndedReminders []string `json:"ended_reminders,omitempty"`
@@ -81,7 +79,7 @@ func patch[T entry[T]](old, put []T, ended []string) []T {
 func (n savedNote) key() string { return n.ID }
 
 func (n savedNote) since(old savedNote) (savedNote, bool) {
-	if n.Notification != old.Notification || n.Picture != old.Picture {
+	if n.Notification != old.Notification {
 		return n, true
 	}
 	if n.Created.Sub(old.Created).Abs() < timeSlack {
@@ -92,14 +90,12 @@ func (n savedNote) since(old savedNote) (savedNote, bool) {
 	}
 	differs := !reflect.DeepEqual(n, old)
 	n.Notification = Notification{}
-	n.Picture = card.Picture{}
 	return n, differs
 }
 
 func (n savedNote) over(old savedNote) savedNote {
 	if n.Notification == (Notification{}) {
 		n.Notification = old.Notification
-		n.Picture = old.Picture
 	}
 	return n
 }

@@ -1,10 +1,6 @@
 package inbox
 
-import (
-	"strings"
-
-	"blindpost/internal/card"
-)
+import "blindpost/internal/card"
 
 // featurePictures is named by a phone that shows the picture of a notification.
 const featurePictures = "pictures"
@@ -26,15 +22,6 @@ func (n Notification) WithoutPicture() Notification {
 		n.Body += "\n\n"
 	}
 	n.Body += PictureLeftOutText
-	return n
-}
-
-// withPicture undoes [Notification.WithoutPicture].
-func (n Notification) withPicture(p card.Picture) Notification {
-	if !p.IsZero() {
-		n.Picture = p
-		n.Body = strings.TrimSuffix(strings.TrimSuffix(n.Body, PictureLeftOutText), "\n\n")
-	}
 	return n
 }
 

@@ -5,8 +5,6 @@ import (
 	"encoding/hex"
 	"slices"
 	"time"
-
-	"blindpost/internal/card"
 )
 
 // Snapshot is what a machine keeps across restarts: the outbox, the reminders, and the numbers of notifications.
@@ -43,9 +41,6 @@ type savedNote struct {
 	Stored []string `json:"stored,omitempty"`
 	// Numbers has its number for each phone to which it may have left.
 	Numbers map[string]uint64 `json:"numbers,omitempty"`
-	// Picture is stored beside the Notification, whose text says that it was left out. A release without pictures
-	// therefore tells the phone the truth when it sends this outbox.
-	Picture card.Picture `json:"picture,omitzero"`
 }
 
 type savedReminder struct {
@@ -67,7 +62,7 @@ func (m *Machine) Snapshot(now time.Time) Snapshot {
 		s.Phones[hexKey(p.key)] = savedPhone{Number: p.number, Muted: p.muted, Missed: p.missed, Unconfirmed: slices.Clone(p.unconfirmed)}
 	}
 	for _, c := range m.queued() {
-		n := savedNote{Notification: c.note.WithoutPicture(), Picture: c.note.Picture, ID: c.note.id, Created: c.created(now), Numbers: map[string]uint64{}}
+		n := savedNote{Notification: c.note.Notification, ID: c.note.id, Created: c.created(now), Numbers: map[string]uint64{}}
 		n.RepeatGroup = c.options.RepeatGroup
 		if !c.note.opened {
 			n.Repeat = c.options.Repeat
@@ -120,7 +115,6 @@ func (m *Machine) Restore(now time.Time, s Snapshot) {
 }
 
 func (m *Machine) restoreNote(now time.Time, n savedNote) {
-	n.Notification = n.Notification.withPicture(n.Picture)
 	c := &Call{options: Options{Queue: true, Repeat: n.Repeat}, note: &note{Notification: n.Notification, id: n.ID, size: n.Notification.Size()}}
 	c.options.RepeatGroup = n.RepeatGroup
 	for _, name := range n.Chosen {
