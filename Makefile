@@ -42,7 +42,7 @@ build: ## build bin/blindpost, with the Lambda functions inside it
 
 # What `make test` leaves to test-slow and test-mutations: tests that build a binary, and those
 # that take several seconds of processor time.
-BINARY_TESTS := TestConformanceBinary TestAelosConformanceBinary TestAgentknockConformanceBinary \
+BINARY_TESTS := TestLargePictures TestConformanceBinary TestAelosConformanceBinary TestAgentknockConformanceBinary \
   TestBinaryWakesPhones TestPushCommands TestNotifyExample
 LONG_TESTS := TestPipeGibibyte TestHouseholdsAddUp TestReconnects TestEndsAndAHostileRelay \
   TestAllHouseholdsAreLookedAtInTheirHalfHour TestSweepGoesOnWhereTheLastHasStopped TestKilledWhileScrubbing \

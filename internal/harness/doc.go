@@ -22,6 +22,7 @@
 //	computer NAME                       go on at another computer; the first is called desk
 //	upgrade                             in the compatibility check, replace the release by today's binary
 //	crash                               kill this computer's background process
+//	picture FILE WIDTH HEIGHT           generate a photo (.jpg), a screenshot (.png) or an animation (.apng)
 //
 // HTTP, to loopback only. The client trusts $CA and follows no redirect. The answer's body becomes stdout, and its
 // headers become stderr.

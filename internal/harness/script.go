@@ -91,6 +91,7 @@ var scriptCommands = map[string]struct {
 	"crash":    {0, (*world).crash},
 	"upgrade":  {0, (*world).upgrade},
 	"http":     {3, (*world).http},
+	"picture":  {3, (*world).picture},
 	"relay":    {0, (*world).relay},
 	"push":     {1, (*world).push},
 	"phone":    {2, (*world).phone},

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { fallSilent } from "./alarm-scenario.mjs";
 import { startPhone, tls } from "./app-rig.mjs";
 import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurst, urgentStays } from "./notification-stories.mjs";
+import { appWithoutPictures, notificationPictures, requestPictures, undecodedPicture } from "./picture-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { fillOldRecord } from "./record-scenario.mjs";
 import { cachedUpgrade, offline, roundTrips, upgradeAfterIntroduction, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
@@ -16,6 +17,10 @@ const STORIES = {
     "a queued burst rings as one, and a full mailbox is counted": queuedBurst,
     "a muted source does not ring, and a repeated alarm does until it is read": muteAndRepeat,
     "a computer of b1686414 works with this app": oldComputer,
+    "a picture rings with its text, stays in the history, and is enlarged by a tap": notificationPictures,
+    "a yes waits until the picture has been on the screen": requestPictures,
+    "a picture that cannot be decoded gets no yes": undecodedPicture,
+    "the app of 9b1701eb is told that a picture was left out": appWithoutPictures,
     "the app starts without a network": offline,
     "a browser with Declarative Web Push gets that form": declarative,
     "a record of 5df036dc opens whole": upgradeFrom("5df036dc"),
