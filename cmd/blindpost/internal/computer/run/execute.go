@@ -32,7 +32,7 @@ type result struct {
 
 // execute runs the command until it ends, and passes on its output and the signals.
 func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal) result {
-	r := result{output: new(transcript)}
+	r := result{output: newTranscript(e)}
 	outputs := outputsOf(e, r.output)
 	var readEnds, writeEnds []*os.File
 	for range outputs {

@@ -145,7 +145,11 @@ func (c *command) read(args []string) error {
 	case !c.ask && c.Given("require-push"):
 		return errors.New("--require-push is for --ask, because a report that fails leaves the command's exit status as it is")
 	}
-	title, doubt := readable.Decode([]byte(c.title))
+	decode := c.Charset().Decode
+	if c.ask { // the title is then part of a request
+		decode = readable.Decode
+	}
+	title, doubt := decode([]byte(c.title))
 	c.WarnEncoding("--title", doubt)
 	c.title = readable.Verbatim(title)
 	return cmp.Or(c.checkExpect(), c.CheckForAnswer())

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"unicode"
 
+	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/cmd/blindpost/internal/computer/readable"
 )
 
@@ -14,6 +15,12 @@ type transcript struct {
 	mu sync.Mutex
 	// merged has both streams in the order of their arrival. The others stay empty if both share a pipe.
 	merged, stdout, stderr readable.Stream
+}
+
+// newTranscript reads output that is not UTF-8 in the encoding of the locale, which the command inherits.
+func newTranscript(e cli.Env) *transcript {
+	empty := readable.Stream{Charset: readable.LocaleCharset(e.Variable)}
+	return &transcript{merged: empty, stdout: empty, stderr: empty}
 }
 
 // recorder writes to some streams of a transcript.
