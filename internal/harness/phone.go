@@ -18,7 +18,7 @@ import (
 )
 
 // Features are those of the current web app.
-var Features = append([]string{"alarms"}, inboxtest.GuardFeatures...)
+var Features = append([]string{"alarms", "alarms.repeat"}, inboxtest.GuardFeatures...)
 
 // LinkPattern matches the link that a command prints for a phone.
 const LinkPattern = `(https://\S+#pair=\S+)\r?\n`

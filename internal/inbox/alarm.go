@@ -51,6 +51,8 @@ type CheckIn struct {
 	Within time.Duration
 	Text   string `json:",omitempty"`
 	Source string `json:",omitempty"`
+	// Repeat, unless it is zero, is the interval at which the relay rings a phone again until its app is opened.
+	Repeat time.Duration `json:",omitempty"`
 	// At is when the call was made. A check-in that reaches the relay late still counts from then.
 	At time.Time
 }
@@ -65,6 +67,8 @@ type Alarm struct {
 	Name      string
 	Within    time.Duration
 	LastHeard time.Time
+	// Repeat is the interval at which the relay repeats the alarm, and 0 if it rings once.
+	Repeat time.Duration `json:",omitempty"`
 	// Rung says that the delay has passed since then. Until it has, Phones are those that will ring.
 	Rung   bool
 	Phones []Key
@@ -77,6 +81,8 @@ type Alarm struct {
 
 	// Audience is empty for an alarm that v0.4.0 has set.
 	Audience Audience `json:"-"`
+	// RequestedRepeat is the Repeat of the check-in. It differs from Repeat if the relay was too old to repeat alarms.
+	RequestedRepeat time.Duration `json:"-"`
 	// Age is as in [NewAlarm].
 	Age time.Duration `json:"-"`
 	// SetAt and Due are by the relay's clock.
@@ -105,6 +111,8 @@ type NewAlarm struct {
 	Delay    time.Duration
 	Phones   []Key
 	Audience Audience
+	// RingOnce are those of the Phones that get no repeats, because their app would show them silently.
+	RingOnce []Key
 	// Age is the time since the check-in if the alarm is carried over to other phones, and otherwise 0.
 	Age time.Duration
 	// Ended is the Silence.ID of which the phones have been told that it is over.
@@ -116,7 +124,7 @@ type NewAlarm struct {
 // Body returns that of the payload "alarm".
 func (a NewAlarm) Body() any {
 	n := Notification{Title: "Silent: " + strings.TrimSpace(a.Name), Body: a.Text, Source: a.Source, Priority: PriorityHigh}
-	return alarmBody{Notification: n, Name: a.Name, WithinMs: a.Within.Milliseconds()}
+	return alarmBody{Notification: n, Name: a.Name, WithinMs: a.Within.Milliseconds(), Remind: a.Repeat > 0}
 }
 
 // AlarmTransport is a [Transport] that can keep alarms at the relay. Its errors include [ErrRelayLacksAlarms] and
@@ -134,6 +142,7 @@ type alarmBody struct {
 	Notification
 	Name     string `json:"alarm"`
 	WithinMs int64  `json:"within_ms"`
+	Remind   bool   `json:"remind,omitempty"`
 }
 
 // alarmEnd is what a notification adds to say that an alarm which has rung is over.

@@ -45,9 +45,9 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 	if err := s.listAlarmsOnce(ctx, o); err != nil {
 		return Alarm{}, err
 	}
-	s.awaitFeatures(ctx, next.Name, o)
+	s.awaitFeatures(ctx, next.CheckIn, o)
 	var report Report
-	var newlyLacking []Key
+	var warnings []Warning
 	err := s.withAlarms(ctx, o, func(t AlarmTransport) (err error) {
 		if next.unlessWatching {
 			if _, err := s.listAlarms(ctx, t); err != nil {
@@ -62,12 +62,12 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 			kept = last
 			return nil
 		}
-		choice := choosePhones(s.alarmPhones(t), o.Phones)
+		choice := choosePhones(s.alarmPhones(t), o.Phones, next.Repeat)
 		if err := choice.check(); err != nil {
 			return err
 		}
-		newlyLacking = choice.newlyLacking(last.Audience)
-		next.Phones = choice.able
+		next.Phones = choice.recipients
+		next.RingOnce = choice.ringOnce
 		next.Audience = choice.audience
 		next.Delay = max(next.Left(time.Now()), MinWithin)
 		kept, report, err = t.SetAlarm(ctx, next)
@@ -75,6 +75,7 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 			return err
 		}
 		s.alarms.remember(kept)
+		warnings = choice.newWarnings(last, kept)
 		kept.IsNew = !exists
 		if last.wentSilent(kept.Silence) {
 			kept.Silence.Length += last.Age
@@ -84,20 +85,21 @@ func (s *Service) setAlarm(ctx context.Context, next NewAlarm, o Options) (kept 
 	if err != nil {
 		return Alarm{}, err
 	}
-	for _, key := range newlyLacking {
-		o.warn(Warning{Problem: CannotShowAlarms, Phone: key})
+	for _, w := range warnings {
+		o.warn(w)
 	}
 	warnOfSilentPhones(next.Phones, report, o)
 	return kept, nil
 }
 
 // awaitFeatures gives a phone that has just been updated the time to say so, before it causes a warning or an error.
-func (s *Service) awaitFeatures(ctx context.Context, name string, o Options) {
+func (s *Service) awaitFeatures(ctx context.Context, c CheckIn, o Options) {
 	t := s.transport.(AlarmTransport) // there has been a list
 	for end := time.Now().Add(featureWait); ctx.Err() == nil && time.Now().Before(end); {
-		choice := choosePhones(s.alarmPhones(t), o.Phones)
-		last, _ := s.alarms.lookUp(name)
-		if len(choice.newlyLacking(last.Audience)) == 0 && !errors.Is(choice.check(), ErrPhoneLacksAlarms) {
+		choice := choosePhones(s.alarmPhones(t), o.Phones, c.Repeat)
+		last, _ := s.alarms.lookUp(c.Name)
+		wouldWarn := len(choice.newlyUnsupported(last.Audience)) > 0 || len(choice.newlyRingingOnce(last.Audience)) > 0
+		if !wouldWarn && !errors.Is(choice.check(), ErrPhoneLacksAlarms) {
 			return
 		}
 		time.Sleep(featureWait / 30)
@@ -188,10 +190,15 @@ func (s *Service) Alarms(ctx context.Context, o Options) (all []Alarm, _ error) 
 		}
 		phones := s.alarmPhones(t)
 		for i, a := range all {
-			all[i].Missed = a.missed(phones, report)
+			all[i].Missed = a.missReason(phones, report)
 		}
 		return nil
 	})
+	for i, a := range all {
+		if a.Audience.allRingOnce() {
+			all[i].Repeat = 0
+		}
+	}
 	slices.SortFunc(all, func(a, b Alarm) int { return strings.Compare(a.Name, b.Name) })
 	return all, err
 }

@@ -1,254 +1,193 @@
 package inbox
 
 import (
-	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 )
 
-// carriedText stands for the text of a check-in, which the relay does not give back.
-const carriedText = "It has not checked in on time."
+// KeyPrefix is the first three bytes of a phone's key. It identifies the phone in an alarm's label, which has no room
+// for whole keys.
+type KeyPrefix [3]byte
 
-// Tag is the beginning of a phone's key, and stands for it where room is scarce.
-type Tag [3]byte
+// PrefixOf returns the prefix of a phone's key.
+func PrefixOf(key Key) KeyPrefix { return KeyPrefix(key[:]) }
 
-// TagOf returns the tag of a phone.
-func TagOf(key Key) Tag { return Tag(key[:]) }
+func prefixesOf(keys []Key) (prefixes []KeyPrefix) {
+	for _, key := range keys {
+		prefixes = append(prefixes, PrefixOf(key))
+	}
+	return prefixes
+}
 
-// Audience says whom a check-in has meant. It is kept with the alarm, because the relay forgets a removed phone.
+// withoutPrefixes returns the keys that have none of the prefixes.
+func withoutPrefixes(keys []Key, prefixes []KeyPrefix) []Key {
+	return slices.DeleteFunc(slices.Clone(keys), func(key Key) bool { return slices.Contains(prefixes, PrefixOf(key)) })
+}
+
+// Audience records which phones an alarm was set for. It is stored in the alarm's label, because the relay's own list
+// of recipients no longer shows a phone once that has been removed.
 type Audience struct {
-	// Phones were given a copy. LeftOut are the others that were paired at the check-in.
-	Phones, LeftOut []Tag
-	// Chosen says that the caller has named the Phones. Otherwise those in LeftOut could not show alarms.
+	// Phones were given a copy of the alarm. LeftOut are the other phones that were paired at the check-in.
+	Phones, LeftOut []KeyPrefix
+	// Chosen is true if the caller selected the Phones with --phone. Otherwise the alarm is meant for all phones, and
+	// those in LeftOut could not show alarms.
 	Chosen bool
+	// RingOnce are the Phones whose app was too old for repeats at the check-in.
+	RingOnce []KeyPrefix
 }
 
-// AlarmPhone is a paired phone.
-type AlarmPhone struct {
-	Key      Key
-	PairedAt time.Time
-	// Able says that its app has named the feature "alarms".
-	Able bool
-}
-
-// alarmPhones returns the paired phones.
-func (s *Service) alarmPhones(t AlarmTransport) (phones []AlarmPhone) {
-	s.Update(func(m *Machine, _ time.Time) {
-		for _, p := range m.phones {
-			phones = append(phones, AlarmPhone{Key: p.key, PairedAt: t.PairedAt(p.key), Able: p.has(featureAlarms)})
-		}
-	})
-	return phones
-}
-
-// phoneChoice is the phones of a check-in.
-type phoneChoice struct {
-	able, lacking []Key
-	audience      Audience
-}
-
-// choosePhones takes all phones if none is named.
-func choosePhones(phones []AlarmPhone, named []Key) phoneChoice {
-	c := phoneChoice{audience: Audience{Chosen: len(named) > 0}}
+// stillPaired returns the keys of the audience's Phones that have not been removed.
+func (a Audience) stillPaired(phones []AlarmPhone) (keys []Key) {
 	for _, p := range phones {
-		wanted := len(named) == 0 || slices.Contains(named, p.Key)
-		if wanted && p.Able {
-			c.able = append(c.able, p.Key)
-			c.audience.Phones = append(c.audience.Phones, TagOf(p.Key))
-			continue
-		}
-		if wanted {
-			c.lacking = append(c.lacking, p.Key)
-		}
-		c.audience.LeftOut = append(c.audience.LeftOut, TagOf(p.Key))
-	}
-	return c
-}
-
-// check returns why no alarm can be set. That may be a [PhoneError] for each phone that could not show it.
-func (c phoneChoice) check() error {
-	var errs []error
-	for _, key := range c.lacking {
-		errs = append(errs, &PhoneError{Phone: key, Err: ErrPhoneLacksAlarms})
-	}
-	switch {
-	case len(errs) > 0 && (c.audience.Chosen || len(c.able) == 0):
-		return errors.Join(errs...)
-	case len(c.able) == 0:
-		return ErrNoPhone
-	case len(c.able) > MaxAlarmPhones:
-		return fmt.Errorf("%w, not %d", ErrTooManyPhones, len(c.able))
-	}
-	return nil
-}
-
-// newlyLacking returns the phones that cannot show the alarm, and of which its last check-in has not warned.
-func (c phoneChoice) newlyLacking(last Audience) []Key {
-	warned := func(key Key) bool { return !last.Chosen && slices.Contains(last.LeftOut, TagOf(key)) }
-	return slices.DeleteFunc(slices.Clone(c.lacking), warned)
-}
-
-// audience returns the alarm's Audience. That of an alarm of v0.4.0 is guessed: it may have lost a phone for each one
-// that was paired after its check-in.
-func (a Alarm) audience(phones []AlarmPhone) Audience {
-	if len(a.Audience.Phones) > 0 {
-		return a.Audience
-	}
-	guess := Audience{Chosen: true}
-	hasNewer := slices.ContainsFunc(phones, func(p AlarmPhone) bool { return p.PairedAt.After(a.LastHeard) })
-	for _, p := range phones {
-		switch {
-		case slices.Contains(a.Phones, p.Key):
-			guess.Phones = append(guess.Phones, TagOf(p.Key))
-		case p.PairedAt.After(a.LastHeard):
-			guess.Phones = append(guess.Phones, Tag{})
-		case a.hasFired() || (len(a.Phones) == 0 && !hasNewer):
-			guess.Phones = append(guess.Phones, TagOf(p.Key))
-		default:
-			guess.LeftOut = append(guess.LeftOut, TagOf(p.Key))
-		}
-	}
-	return guess
-}
-
-// paired returns those of the phones that were given a copy.
-func (a Audience) paired(phones []AlarmPhone) (keys []Key) {
-	for _, p := range phones {
-		if slices.Contains(a.Phones, TagOf(p.Key)) {
+		if slices.Contains(a.Phones, PrefixOf(p.Key)) {
 			keys = append(keys, p.Key)
 		}
 	}
 	return keys
 }
 
-// CarriedOver returns the alarm that gives the places of removed phones to their successors, if there are any. An
-// alarm that has lost no phone keeps its text. One that has rung rings again only if no phone is left that it has rung.
-func (a Alarm) CarriedOver(phones []AlarmPhone, now time.Time) (_ NewAlarm, needed bool) {
-	audience := a.audience(phones)
-	stay := audience.paired(phones)
-	if a.hasFired() && len(stay) > 0 {
-		return NewAlarm{}, false
+// audienceOrGuess returns the alarm's Audience. v0.4.0 did not record one, so for its alarms this assumes that each
+// phone that was paired after the check-in has replaced one of the alarm's phones.
+func (a Alarm) audienceOrGuess(phones []AlarmPhone) Audience {
+	if len(a.Audience.Phones) > 0 {
+		return a.Audience
 	}
-	// The relay has dropped the copy of a phone that has paired again with its old key.
-	hasReturned := slices.ContainsFunc(stay, func(key Key) bool { return !slices.Contains(a.Phones, key) })
-	audience = audience.withSuccessors(phones)
-	next := NewAlarm{Phones: audience.paired(phones), Audience: audience}
-	if len(next.Phones) == len(stay) && !hasReturned {
-		return NewAlarm{}, false
+	var removedPhone KeyPrefix // matches no paired phone
+	guess := Audience{Chosen: true}
+	hasNewerPhone := slices.ContainsFunc(phones, func(p AlarmPhone) bool { return p.PairedAt.After(a.LastHeard) })
+	for _, p := range phones {
+		switch {
+		case slices.Contains(a.Phones, p.Key):
+			guess.Phones = append(guess.Phones, PrefixOf(p.Key))
+		case p.PairedAt.After(a.LastHeard):
+			guess.Phones = append(guess.Phones, removedPhone)
+		case a.hasFired() || (len(a.Phones) == 0 && !hasNewerPhone): // the relay's list says nothing, so all phones count
+			guess.Phones = append(guess.Phones, PrefixOf(p.Key))
+		default:
+			guess.LeftOut = append(guess.LeftOut, PrefixOf(p.Key))
+		}
 	}
-	next.CheckIn = CheckIn{Name: a.Name, Within: a.Within, Text: carriedText, At: a.LastHeard.Round(0)}
-	next.Delay = max(next.Left(now), MinWithin)
-	next.Age = a.Within - next.Left(now)
-	return next, true
+	return guess
 }
 
-// withSuccessors adds phones for those that were removed. If the phones were chosen, each removed one gives its place
-// to the newest that was not left out. Otherwise all phones follow, also later ones, so the removed ones stay listed.
-func (a Audience) withSuccessors(phones []AlarmPhone) Audience {
-	isRemoved := func(tag Tag) bool {
-		return !slices.ContainsFunc(phones, func(p AlarmPhone) bool { return TagOf(p.Key) == tag })
-	}
-	places := len(a.Phones) - len(a.paired(phones))
-	a.Phones = slices.Clone(a.Phones)
-	newestFirst := func(p, q AlarmPhone) int { return q.PairedAt.Compare(p.PairedAt) }
-	for _, p := range slices.SortedStableFunc(slices.Values(phones), newestFirst) {
-		tag := TagOf(p.Key)
-		isCandidate := !slices.Contains(a.Phones, tag) && !(a.Chosen && slices.Contains(a.LeftOut, tag))
-		if !isCandidate || places <= 0 || len(a.paired(phones)) >= MaxAlarmPhones {
+// AlarmPhone describes a paired phone, for choosing the recipients of an alarm.
+type AlarmPhone struct {
+	Key      Key
+	PairedAt time.Time
+	// ShowsAlarms and RepeatsAlarms are true if its app has announced the feature "alarms" or "alarms.repeat".
+	ShowsAlarms, RepeatsAlarms bool
+}
+
+// alarmPhones returns the paired phones.
+func (s *Service) alarmPhones(t AlarmTransport) (phones []AlarmPhone) {
+	s.Update(func(m *Machine, _ time.Time) {
+		for _, p := range m.phones {
+			phones = append(phones, AlarmPhone{
+				Key:           p.key,
+				PairedAt:      t.PairedAt(p.key),
+				ShowsAlarms:   p.has(featureAlarms),
+				RepeatsAlarms: p.has(featureAlarmRepeats),
+			})
+		}
+	})
+	return phones
+}
+
+// phoneChoice sorts the phones that a check-in is meant for by what their apps can do.
+type phoneChoice struct {
+	// recipients get the alarm, and ringOnce are those of them that get no repeats.
+	recipients, ringOnce []Key
+	// unsupported do not get the alarm, because their app cannot show it.
+	unsupported []Key
+	audience    Audience
+}
+
+// choosePhones selects the recipients of an alarm among the named phones, or among all phones if none is named.
+func choosePhones(phones []AlarmPhone, named []Key, repeat time.Duration) phoneChoice {
+	c := phoneChoice{audience: Audience{Chosen: len(named) > 0}}
+	for _, p := range phones {
+		wanted := len(named) == 0 || slices.Contains(named, p.Key)
+		if wanted && p.ShowsAlarms {
+			c.recipients = append(c.recipients, p.Key)
 			continue
 		}
-		if a.Chosen {
-			places-- // also for a phone that has yet to name its features
+		if wanted {
+			c.unsupported = append(c.unsupported, p.Key)
 		}
-		switch {
-		case p.Able && a.Chosen:
-			a.Phones[slices.IndexFunc(a.Phones, isRemoved)] = tag
-		case p.Able:
-			a.Phones = append(a.Phones, tag)
-		}
+		c.audience.LeftOut = append(c.audience.LeftOut, PrefixOf(p.Key))
 	}
-	return a
+	c.ringOnce = ringingOnce(phones, c.recipients, repeat)
+	c.audience.Phones = prefixesOf(c.recipients)
+	c.audience.RingOnce = prefixesOf(c.ringOnce)
+	return c
 }
 
-// Miss says why an alarm that has rung has reached nobody.
+// check returns an error if the alarm cannot be set for these phones. If their apps are the cause, it holds a
+// [PhoneError] for each of them.
+func (c phoneChoice) check() error {
+	var errs []error
+	for _, key := range c.unsupported {
+		errs = append(errs, &PhoneError{Phone: key, Err: ErrPhoneLacksAlarms})
+	}
+	switch {
+	case len(errs) > 0 && (c.audience.Chosen || len(c.recipients) == 0):
+		return errors.Join(errs...)
+	case len(c.recipients) == 0:
+		return ErrNoPhone
+	case len(c.recipients) > MaxAlarmPhones:
+		return fmt.Errorf("%w, not %d", ErrTooManyPhones, len(c.recipients))
+	}
+	return nil
+}
+
+// newlyUnsupported returns the phones that cannot show the alarm, without those of which the last check-in has warned.
+func (c phoneChoice) newlyUnsupported(last Audience) []Key {
+	if last.Chosen { // it has left phones out on purpose, and so without a warning
+		return c.unsupported
+	}
+	return withoutPrefixes(c.unsupported, last.LeftOut)
+}
+
+// newWarnings returns the warnings for a check-in that has replaced the alarm last by kept. Each is given only once
+// for an alarm, because cron mails any output.
+func (c phoneChoice) newWarnings(last, kept Alarm) (warnings []Warning) {
+	for _, key := range c.newlyUnsupported(last.Audience) {
+		warnings = append(warnings, Warning{Problem: CannotShowAlarms, Phone: key})
+	}
+	return append(warnings, c.repeatWarnings(last, kept)...)
+}
+
+// Miss is the reason why an alarm has fired without reaching anybody.
 type Miss string
 
 // The reasons for a miss.
 const (
 	// MissNoPhone says that all phones of the alarm were removed.
 	MissNoPhone Miss = "no_phone"
-	// MissNoPush says that none of its phones can be pushed to, and that none has connected since it was due.
+	// MissNoPush says that none of its phones can receive pushes, and that none has connected since the alarm was due.
 	MissNoPush Miss = "no_push"
 )
 
-func (a Alarm) missed(phones []AlarmPhone, r Report) Miss {
+// missReason returns why the alarm has reached nobody, or "" if it has not fired or may have reached a phone.
+func (a Alarm) missReason(phones []AlarmPhone, r Report) Miss {
 	if !a.Rung {
 		return ""
 	}
-	rung := a.audience(phones).paired(phones)
-	if len(rung) == 0 {
+	recipients := a.audienceOrGuess(phones).stillPaired(phones)
+	if len(recipients) == 0 {
 		return MissNoPhone
 	}
-	mayKnow := func(key Key) bool {
+	mayHaveReceived := func(key Key) bool {
 		return !slices.ContainsFunc(r.Phones, func(p PhoneState) bool {
 			cannotRing := p.Push != "" && p.Push != PushUnknown
-			return p.Key == key && cannotRing && !p.Online && p.LastContact.Before(a.Due)
+			offlineSinceDue := !p.Online && p.LastContact.Before(a.Due)
+			return p.Key == key && cannotRing && offlineSinceDue
 		})
 	}
-	if slices.ContainsFunc(rung, mayKnow) {
+	if slices.ContainsFunc(recipients, mayHaveReceived) {
 		return ""
 	}
 	return MissNoPush
-}
-
-// ReviewAlarms says that the alarms may have to be carried over. The service knows that by itself when a phone logs
-// out or names other features.
-func (s *Service) ReviewAlarms() { signal(s.alarms.phonesChanged) }
-
-// AlarmReviews has a value after [Service.ReviewAlarms].
-func (s *Service) AlarmReviews() <-chan struct{} { return s.alarms.phonesChanged }
-
-// AlarmPhonesDigest changes whenever [Service.CarryAlarms] may have something new to do.
-func (s *Service) AlarmPhonesDigest() string {
-	digest := sha256.New()
-	s.Update(func(m *Machine, _ time.Time) {
-		var lines []string
-		for _, p := range m.phones {
-			lines = append(lines, fmt.Sprintln(p.key, p.has(featureAlarms)))
-		}
-		slices.Sort(lines)
-		fmt.Fprint(digest, lines)
-	})
-	return fmt.Sprintf("%x", digest.Sum(nil)[:8])
-}
-
-// CarryAlarms replaces each alarm that has lost a phone by its [Alarm.CarriedOver]. It works from the relay's list
-// alone, so after a failure or a crash the next call does what is left.
-func (s *Service) CarryAlarms(ctx context.Context, o Options) error {
-	return s.withAlarms(ctx, o, func(t AlarmTransport) error {
-		all, err := s.listAlarms(ctx, t)
-		if err != nil {
-			return err
-		}
-		var refusals error
-		for _, a := range all {
-			next, needed := a.CarriedOver(s.alarmPhones(t), time.Now())
-			if !needed {
-				continue
-			}
-			kept, _, err := t.SetAlarm(ctx, next)
-			switch {
-			case err == nil:
-				s.alarms.remember(kept)
-			case errors.Is(err, ErrTooFast), errors.Is(err, ErrNotConnected), ctx.Err() != nil:
-				return err
-			default:
-				refusals = err // it does not hold up the others
-			}
-		}
-		return refusals
-	})
 }

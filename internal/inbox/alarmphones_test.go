@@ -19,9 +19,9 @@ func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 		}
 		return all
 	}
-	tags := func(letters string) (all []inbox.Tag) {
+	prefixes := func(letters string) (all []inbox.KeyPrefix) {
 		for _, key := range keys(letters) {
-			all = append(all, inbox.TagOf(key))
+			all = append(all, inbox.PrefixOf(key))
 		}
 		return all
 	}
@@ -58,10 +58,11 @@ func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 		var phones []inbox.AlarmPhone
 		for i, key := range keys(tt.paired) {
 			pairedAt := heard.Add(time.Duration(int(key[0])-'d') * time.Second)
-			phones = append(phones, inbox.AlarmPhone{Key: key, PairedAt: pairedAt, Able: key[0] == tt.paired[i]})
+			phones = append(phones, inbox.AlarmPhone{Key: key, PairedAt: pairedAt, ShowsAlarms: key[0] == tt.paired[i]})
 		}
 		a := inbox.Alarm{Name: "nas", Within: time.Hour, LastHeard: heard, SetAt: heard, Rung: tt.rung, Phones: keys(tt.copies)}
-		a.Audience = inbox.Audience{Phones: tags(tt.setFor), LeftOut: tags(tt.leftOut), Chosen: tt.chosen}
+		a.Audience = inbox.Audience{Phones: prefixes(tt.setFor), LeftOut: prefixes(tt.leftOut), Chosen: tt.chosen}
+		a.RequestedRepeat = 5 * time.Minute
 		now := heard.Add(20 * time.Minute)
 		next, needed := a.CarriedOver(phones, now)
 		if needed != (tt.want != "") || !slices.Equal(next.Phones, keys(tt.want)) {
@@ -72,6 +73,9 @@ func TestWhichPhonesAnAlarmIsCarriedTo(t *testing.T) {
 		}
 		if next.Delay != 40*time.Minute || next.Age != 20*time.Minute || !next.At.Equal(heard) {
 			t.Errorf("%s: it has the delay %v at the age of %v", name, next.Delay, next.Age)
+		}
+		if next.Repeat != a.RequestedRepeat || !slices.Equal(next.RingOnce, next.Phones) { // none has the feature
+			t.Errorf("%s: it repeats every %v, except on %d phones", name, next.Repeat, len(next.RingOnce))
 		}
 		a.Phones = next.Phones
 		a.Audience = next.Audience

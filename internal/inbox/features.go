@@ -4,7 +4,7 @@ import "slices"
 
 // usableFeatures are all that this release can make use of in a phone.
 var usableFeatures = []string{
-	featureCards, featureAlarms, featureNotes, featureReminders, featureUnordered, "approvals", "verify",
+	featureCards, featureAlarms, featureAlarmRepeats, featureNotes, featureReminders, featureUnordered, "approvals", "verify",
 	"card.approval", "card.question", "card.form", "card.passkey", "card.introduction",
 	"block.text", "block.code", "block.markdown", "block.diff", "block.picture", featurePictures,
 }

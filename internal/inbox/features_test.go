@@ -11,7 +11,7 @@ import (
 )
 
 func TestTheListNamesTheFeaturesThatAPhoneLacks(t *testing.T) {
-	current := append([]string{"alarms", "unordered"}, inboxtest.GuardFeatures...)
+	current := append([]string{"alarms", "alarms.repeat", "unordered"}, inboxtest.GuardFeatures...)
 	for _, missing := range [][]string{nil, {"alarms", "verify"}} {
 		now := time.Now()
 		m := inbox.NewMachine(inbox.Config{}, now)

@@ -121,11 +121,11 @@ func (s *Service) applyLocked(out Output, now time.Time) {
 	for _, key := range out.Revoke {
 		s.inBackgroundLocked(func() {
 			s.transport.Revoke(s.sending, key)
-			s.ReviewAlarms()
+			s.RequestCarryOver()
 		})
 	}
 	for key, features := range out.Features {
-		s.ReviewAlarms()
+		s.RequestCarryOver()
 		if save := s.onFeatures; save != nil {
 			s.jobs = append(s.jobs, func(*sync.WaitGroup) { save(key, features) })
 		}

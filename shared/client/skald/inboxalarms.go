@@ -31,10 +31,12 @@ type alarmLabel struct {
 	Name     string `json:"name"`
 	WithinMs int64  `json:"within_ms"`
 	AgeMs    int64  `json:"age_ms,omitempty"`
-	// The rest is the [inbox.Audience], with the tags of each list joined.
-	Phones  []byte `json:"phones,omitempty"`
-	LeftOut []byte `json:"left_out,omitempty"`
-	Chosen  bool   `json:"chosen,omitempty"`
+	RepeatMs int64  `json:"repeat_ms,omitempty"`
+	// The rest is the [inbox.Audience], with the key prefixes of each list joined.
+	Phones   []byte `json:"phones,omitempty"`
+	LeftOut  []byte `json:"left_out,omitempty"`
+	Chosen   bool   `json:"chosen,omitempty"`
+	RingOnce []byte `json:"ring_once,omitempty"`
 }
 
 func labelOf(a inbox.NewAlarm) alarmLabel {
@@ -42,14 +44,21 @@ func labelOf(a inbox.NewAlarm) alarmLabel {
 		Name:     a.Name,
 		WithinMs: a.Within.Milliseconds(),
 		AgeMs:    a.Age.Milliseconds(),
-		Phones:   joinTags(a.Audience.Phones),
-		LeftOut:  joinTags(a.Audience.LeftOut),
+		RepeatMs: a.Repeat.Milliseconds(),
+		Phones:   joinPrefixes(a.Audience.Phones),
+		LeftOut:  joinPrefixes(a.Audience.LeftOut),
 		Chosen:   a.Audience.Chosen,
+		RingOnce: joinPrefixes(a.Audience.RingOnce),
 	}
 }
 
 func (l alarmLabel) audience() inbox.Audience {
-	return inbox.Audience{Phones: splitTags(l.Phones), LeftOut: splitTags(l.LeftOut), Chosen: l.Chosen}
+	return inbox.Audience{
+		Phones:   splitPrefixes(l.Phones),
+		LeftOut:  splitPrefixes(l.LeftOut),
+		Chosen:   l.Chosen,
+		RingOnce: splitPrefixes(l.RingOnce),
+	}
 }
 
 // encode leaves out the audience if the relay would refuse the label, which takes a long name that needs escapes.
@@ -61,21 +70,22 @@ func (l alarmLabel) encode() ([]byte, error) {
 	l.Phones = nil
 	l.LeftOut = nil
 	l.Chosen = false
+	l.RingOnce = nil
 	return encodeJSON(l)
 }
 
-func joinTags(tags []inbox.Tag) (joined []byte) {
-	for _, tag := range tags {
-		joined = append(joined, tag[:]...)
+func joinPrefixes(prefixes []inbox.KeyPrefix) (joined []byte) {
+	for _, prefix := range prefixes {
+		joined = append(joined, prefix[:]...)
 	}
 	return joined
 }
 
-func splitTags(joined []byte) (tags []inbox.Tag) {
-	for size := len(inbox.Tag{}); len(joined) >= size; joined = joined[size:] {
-		tags = append(tags, inbox.Tag(joined))
+func splitPrefixes(joined []byte) (prefixes []inbox.KeyPrefix) {
+	for size := len(inbox.KeyPrefix{}); len(joined) >= size; joined = joined[size:] {
+		prefixes = append(prefixes, inbox.KeyPrefix(joined))
 	}
-	return tags
+	return prefixes
 }
 
 func (t transport) PairedAt(phone inbox.Key) time.Time {
@@ -151,7 +161,10 @@ func (t transport) sealAlarm(a inbox.NewAlarm) (*skaldpb.Alarm, error) {
 	if err != nil {
 		return nil, err
 	}
-	set := &skaldpb.Alarm{Id: id, DelaySeconds: uint32((a.Delay + time.Second - 1) / time.Second), SilentSinceMs: a.Ended}
+	set := &skaldpb.Alarm{Id: id, DelaySeconds: secondsRoundedUp(a.Delay), RepeatSeconds: secondsRoundedUp(a.Repeat), SilentSinceMs: a.Ended}
+	for _, phone := range a.RingOnce {
+		set.RingOnce = append(set.RingOnce, phone[:])
+	}
 	if set.Label, err = t.sealLabel(id, labelOf(a)); err != nil {
 		return nil, err
 	}
@@ -172,6 +185,8 @@ func (t transport) sealAlarm(a inbox.NewAlarm) (*skaldpb.Alarm, error) {
 	}
 	return set, nil
 }
+
+func secondsRoundedUp(d time.Duration) uint32 { return uint32((d + time.Second - 1) / time.Second) }
 
 func (t transport) alarmNonce() (nonce [NonceSize]byte, _ error) {
 	nonce[0] = alarmNonceMark
@@ -263,6 +278,9 @@ func (t transport) openAlarms(answer *skaldpb.Alarms) ([]inbox.Alarm, error) {
 			Age:       age,
 			SetAt:     setAt,
 			Due:       setAt.Add(delay),
+
+			Repeat:          time.Duration(a.GetRepeatSeconds()) * time.Second,
+			RequestedRepeat: time.Duration(label.RepeatMs) * time.Millisecond,
 		}
 		if since := a.GetSilentSinceMs(); since != 0 {
 			kept.Silence = inbox.Silence{ID: since, Length: ago(since)}

@@ -62,7 +62,7 @@ func (al *alarms) fireStep(ctx context.Context, f firing) (done bool, _ error) {
 	}
 	agent := members[i]
 	if agent.Suspended { // it cannot check in
-		return true, al.hold(ctx, a, f.clock.after(maxGrace))
+		return true, al.hold(ctx, a, f.clock.after(maxGrace), al.write(a, table.Update))
 	}
 	hasFullMailbox := false
 	for _, m := range members {
@@ -98,20 +98,18 @@ func (al *alarms) deposit(ctx context.Context, a alarm, agent, client *core.Memb
 	})
 }
 
-// hold moves an alarm to a later time of the alarm clock.
-func (al *alarms) hold(ctx context.Context, a alarm, until time.Duration) error {
-	op := al.write(a, table.Update)
-	entry := a.schedule(op, until)
-	return al.core.Table.Transact(ctx, append(a.unschedule(), op, entry))
+// hold moves an alarm to a later time of the alarm clock, in one transaction with its update and further operations.
+func (al *alarms) hold(ctx context.Context, a alarm, until time.Duration, update table.Op, more ...table.Op) error {
+	entry := a.schedule(update, until)
+	return al.core.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{update, entry}, more))
 }
 
 // awaitRoom puts off the copies whose mailboxes are full. Those that were stored begin to repeat meanwhile.
 func (al *alarms) awaitRoom(ctx context.Context, a alarm, clock alarmClock) error {
 	op := al.write(a, table.Update)
 	op.Remove = a.names(alarmStored)
-	entry := a.schedule(op, clock.up+holdTime)
 	repeats := a.scheduleFirstRepeats(op, clock.readingAt(al.core.Now()))
-	return al.core.Table.Transact(ctx, slices.Concat(a.unschedule(), []table.Op{op, entry}, repeats))
+	return al.hold(ctx, a, clock.up+holdTime, op, repeats...)
 }
 
 // endFiring leaves of an alarm what its agent is told when it is back, and schedules its repeats.

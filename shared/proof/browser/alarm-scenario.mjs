@@ -8,23 +8,28 @@ import { notify, pairedWith } from "./worker-rig.mjs";
 
 /** In milliseconds: the shortest delay, and how late it may fire. */
 const DELAY = 60e3, LATENESS = 240e3;
+const REPEAT = 60e3;
 
-/** Sets three alarms and lets the computer fall silent. It returns the rest of the story. */
+/** Sets three alarms, of which one repeats, and lets the computer fall silent. It returns the rest of the story. */
 export async function fallSilent(t, { phone, service }) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
   const { laptop, tab: first } = await pairedWith(t, phone, relay, "laptop");
   await first.close();
   const checkIn = async (name = "nas") => {
-    const expect = laptop.run("expect", name, "--within", "1m", "--json", `The ${name.toUpperCase()} is silent`);
+    const repeat = name === "ups" ? ["--repeat", "1m"] : [];
+    const expect = laptop.run("expect", name, "--within", "1m", ...repeat, "--json", `The ${name.toUpperCase()} is silent`);
     assert.equal(await expect.status(), 0, expect.output());
     return JSON.parse(expect.stdout()).status;
   };
   for (const name of ["nas", "vpn", "ups"]) assert.equal(await checkIn(name), "accepted");
-  const latest = Date.now() + DELAY + LATENESS;
+  const latest = Date.now() + DELAY + LATENESS + REPEAT;
   assert.equal(await laptop.run("daemon", "stop").status(), 0);
 
   return async () => {
-    while ((await phone.notifications(relay.app)).length < 3 && Date.now() < latest) await pause(200);
+    while ((await phone.notifications(relay.app)).length < 4 && Date.now() < latest) await pause(200);
+    const shown = await phone.notifications(relay.app);
+    const timesShown = (name) => shown.filter((text) => text.includes(`Silent: ${name}`)).length;
+    assert.deepEqual([timesShown("nas"), timesShown("vpn"), timesShown("ups") > 1], [1, 1, true]);
     assert.match((await phone.notifications(relay.app)).sort()[0], /^laptop: Silent: nas\nThe NAS is silent\nLast heard .*\d{4}/);
     assert.equal(await checkIn(), "back");
     await until(() => phone.notifications(relay.app), (all) => all.some((text) => text.startsWith("laptop: Back: nas\nIt was silent for")));
@@ -32,6 +37,12 @@ export async function fallSilent(t, { phone, service }) {
     const tab = await phone.open(`${relay.app}icon.svg`);
     const onScreen = await tab.page.evaluate(async () => (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body }) => body.split("\n")[0]));
     assert.deepEqual(onScreen.sort(), ["Back: nas", "Silent: ups", "Silent: vpn"]);
+    const repeatHasRung = await tab.page.evaluate(async () => {
+      const all = await (await navigator.serviceWorker.ready).getNotifications();
+      const { renotify, silent } = all.find(({ tag }) => tag.endsWith(":ups"));
+      return renotify && !silent;
+    });
+    assert.ok(repeatHasRung);
     assert.equal(await laptop.run("expect", "--cancel", "nas").status(), 0);
 
     await tab.page.goto(relay.app);
@@ -47,6 +58,7 @@ export async function fallSilent(t, { phone, service }) {
     }
     await tab.press(".alarm .entry");
     await tab.shows("#activity", "Last heard");
+    assert.equal((await tab.texts("#activity")).join().match(/The UPS is silent/g).length, 1);
     await tab.home();
     assert.equal(await laptop.run("expect", "--cancel", "vpn").status(), 0);
     await until(() => tab.texts(".alarm .title"), (all) => all.join() === "Silent: ups");

@@ -36,6 +36,18 @@ test("a repeated alarm is not shown again, also after the history was cleared", 
   assert.equal((await s.noticeOf(sealed)).silent, true);
 });
 
+test("an alarm with repeats rings with each push until the app has it, and is stored once", async (t) => {
+  const s = await listed(t);
+  assert.equal((await s.noticeOf(s.sealAlarm(alarm()))).isReminder, false);
+  const sealed = s.sealAlarm(alarm({ remind: true }));
+  const { isReminder, silent } = await s.noticeOf(sealed);
+  assert.deepEqual([isReminder, silent], [true, undefined]);
+  await s.deliver(sealed);
+  await s.deliver(sealed);
+  assert.deepEqual([s.record.log.length, s.record.alarms.length], [1, 1]);
+  assert.equal((await s.noticeOf(sealed)).silent, true);
+});
+
 test("the key of alarms opens nothing else, and no other key opens an alarm", async (t) => {
   const s = await listed(t);
   const ordinary = s.seal("alarm", alarm());

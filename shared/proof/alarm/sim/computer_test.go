@@ -42,6 +42,8 @@ func (w *world) list(name int, then func(inbox.Alarm, *command)) {
 			Silence:   inbox.Silence{ID: all[i].GetSilentSinceMs()},
 			Audience:  c.audience,
 			SetAt:     setAt,
+
+			RequestedRepeat: c.interval,
 		}
 		for _, m := range all[i].GetCopies() {
 			a.Phones = append(a.Phones, inbox.Key(m.GetPeer()))
@@ -78,7 +80,7 @@ func (w *world) startHangingJobs() {
 func (w *world) carry(name int) {
 	var phones []inbox.AlarmPhone
 	for i, p := range w.paired() {
-		phones = append(phones, inbox.AlarmPhone{Key: inbox.Key(p.key), PairedAt: time.Unix(int64(i), 0), Able: true})
+		phones = append(phones, inbox.AlarmPhone{Key: inbox.Key(p.key), PairedAt: time.Unix(int64(i), 0), ShowsAlarms: true})
 	}
 	// The relay has no conditional set, so an alarm that fires during the two commands may ring a phone again.
 	last := w.alarms[name].lastCheckIn()
@@ -93,7 +95,7 @@ func (w *world) carry(name int) {
 		}
 		delay := (next.Delay + time.Second - 1).Truncate(time.Second)
 		c := &command{name: name, delay: delay, origin: old.origin, within: a.Within, age: next.Age, audience: next.Audience}
-		c.interval = old.interval
+		c.interval = next.Repeat
 		left := time.Until(c.origin.sentAt.Add(c.origin.delay))
 		if len(w.skews) == 1 && delay < left-time.Second {
 			w.e.Violate("early", "%q is carried over with %v of the %v that were left", old.copies[0].text, delay, left)

@@ -32,7 +32,7 @@ func newPeer(name string) *peer {
 	return &peer{name: name, key: key[:]}
 }
 
-func (p *peer) tag() inbox.Tag { return inbox.TagOf(inbox.Key(p.key)) }
+func (p *peer) keyPrefix() inbox.KeyPrefix { return inbox.PrefixOf(inbox.Key(p.key)) }
 
 func (p *peer) connected() bool { return p.socket != nil && p.socket.Attached() }
 

@@ -182,10 +182,10 @@ func (w *world) checkIn(name int, delay time.Duration, chosen bool) {
 	var phones []*peer
 	for i, p := range w.paired() {
 		if chosen && i == 0 {
-			c.audience.LeftOut = append(c.audience.LeftOut, p.tag())
+			c.audience.LeftOut = append(c.audience.LeftOut, p.keyPrefix())
 			continue
 		}
-		c.audience.Phones = append(c.audience.Phones, p.tag())
+		c.audience.Phones = append(c.audience.Phones, p.keyPrefix())
 		phones = append(phones, p)
 	}
 	if w.replaced { // as a job with an old secret would

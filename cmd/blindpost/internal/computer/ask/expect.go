@@ -20,7 +20,8 @@ import (
 
 const expectAbout = `Check in: the phones ring, and show TEXT, unless NAME checks in again in time.
 The relay keeps the alarm, so it rings also if this computer is dead. It rings
-once, up to four minutes late, and the next check-in says that NAME is back.
+up to four minutes late, and only once without --repeat. The next check-in says
+that NAME is back.
 
 Exit status: 0 the relay has done it, 2 misuse, 4 it has failed, 130 interrupted.`
 
@@ -34,6 +35,7 @@ func newExpect(e cli.Env) *expectCommand {
 	c := &expectCommand{sender: &sender{Command: askcmd.New(e, "expect", "NAME --within TIME [flags] [TEXT] | --list | --cancel NAME", expectAbout)}}
 	c.Delivery = c.WaitFlags(time.Minute, "`time` to wait for a relay that is slow")
 	c.WithinFlag(&c.checkIn.Within, "within", "`time` until the next check-in is overdue, such as 15m, 26h or 8d")
+	c.AlarmRepeatFlag(&c.checkIn.Repeat, fmt.Sprintf("`time` after which each phone rings again until its app is opened, at most %d times", inbox.Repeats))
 	c.SourceFlag(&c.checkIn.Source)
 	c.BoolVar(&c.list, "list", false, "list the alarms of this computer")
 	c.BoolVar(&c.cancel, "cancel", false, "delete the alarm NAME")
@@ -96,8 +98,8 @@ func (c *expectCommand) read(args []string) error {
 	switch {
 	case c.list && (c.cancel || len(words) > 0):
 		return errors.New("--list takes neither a name nor --cancel")
-	case manages && (c.Given("within") || c.Given("source") || c.Given("phone")):
-		return errors.New("--within, --source and --phone are for a check-in, and not for --list or --cancel")
+	case manages && slices.ContainsFunc([]string{"within", "repeat", "source", "phone"}, c.Given):
+		return errors.New("--repeat, --within, --source and --phone are for a check-in, and not for --list or --cancel")
 	case c.list:
 		return nil
 	case len(words) == 0:
@@ -160,6 +162,7 @@ func (c *expectCommand) printList(ctx context.Context, client daemon.Client) err
 type listedAlarm struct {
 	Name      string    `json:"name"`
 	Within    int64     `json:"within_seconds"`
+	Repeat    int64     `json:"repeat_seconds,omitempty"`
 	LastHeard time.Time `json:"last_heard"`
 	Rung      bool      `json:"rung"`
 	Phones    []string  `json:"phones"`
@@ -173,6 +176,7 @@ func listAlarms(kept []daemon.Alarm) []listedAlarm {
 		all = append(all, listedAlarm{
 			Name:      strings.TrimSpace(a.Name),
 			Within:    int64(a.Within / time.Second),
+			Repeat:    int64(a.Repeat / time.Second),
 			LastHeard: a.LastHeard.UTC().Round(time.Second),
 			Rung:      a.Rung,
 			Phones:    append([]string{}, a.PhoneNames...),
@@ -184,18 +188,22 @@ func listAlarms(kept []daemon.Alarm) []listedAlarm {
 
 func (a listedAlarm) String() string {
 	heard := a.Name + ": last heard " + localTime(a.LastHeard)
+	repeats := ""
+	if a.Repeat > 0 {
+		repeats = ", with repeats every " + inbox.ShortDuration(time.Duration(a.Repeat)*time.Second)
+	}
 	switch {
 	case a.Missed == inbox.MissNoPhone:
 		return heard + ", is overdue and rings nobody: its phones were removed"
 	case a.Missed == inbox.MissNoPush:
 		return heard + ", is overdue and waits at the relay: its phones cannot ring, and have not opened the app"
 	case a.Rung:
-		return heard + ", has rung"
+		return heard + ", has rung" + repeats
 	case len(a.Phones) == 0:
 		return heard + ", rings no phone"
 	}
 	within := inbox.ShortDuration(time.Duration(a.Within) * time.Second)
-	return fmt.Sprintf("%s, rings %s after %s of silence", heard, terminal.Enumerate(a.Phones, "and"), within)
+	return fmt.Sprintf("%s, rings %s after %s of silence%s", heard, terminal.Enumerate(a.Phones, "and"), within, repeats)
 }
 
 // The problems of alarms that status names.

@@ -19,6 +19,7 @@ import (
 const notifyAbout = `Send a notification to the paired phones. With - as TEXT it reads standard input.
 Terminal colours are dropped, and a text that is too long loses its middle.
 With --picture, TEXT may be omitted.
+` + askcmd.AboutRepeats + `
 
 Exit status: 0 the relay has accepted it for every phone, or it is queued,
 2 misuse (this help too), 4 it has failed, 130 interrupted.

@@ -44,6 +44,10 @@ func (d *Delivery) QueueFlag() {
 	d.command.BoolVar(&d.options.Queue, "queue", false, "keep the notification on this computer until the relay has it, for up to seven days, instead of waiting")
 }
 
+// AboutRepeats is the part of a command's help that says when the repeats of its notifications end.
+const AboutRepeats = `With --repeat, this computer repeats a notification until one phone has opened it.
+Those repeats end with a CI job or a container.`
+
 // RepeatFlag adds --repeat.
 func (d *Delivery) RepeatFlag() {
 	usage := fmt.Sprintf("`time` after which it rings again until a phone has opened it, at most %d times", inbox.Repeats)

@@ -81,7 +81,7 @@ func (c Client) setAlarm(ctx context.Context, in *inbox.CheckIn, call wireAlarms
 	if len(in.Text) > MaxAlarmText {
 		return Alarm{}, invalid(fmt.Sprintf("the text of an alarm must be at most %d bytes, so that it fits into a push", MaxAlarmText))
 	}
-	kept, err := c.alarmCall(ctx, call, o)
+	kept, err := c.setWithRepeatIfPossible(ctx, in, call, o)
 	if err != nil {
 		return Alarm{}, err
 	}

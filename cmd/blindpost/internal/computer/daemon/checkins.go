@@ -262,24 +262,22 @@ func (s *server) alarmFailure(err error) error {
 	if len(names) == 0 {
 		return err
 	}
-	next := updateApp
-	if s.place.secret != nil {
-		next = exportAfterUpdate
-	}
 	return &Failure{Text: fmt.Sprintf("the app on %s cannot show alarms, so none was set: %s, or choose other phones with --phone",
-		terminal.Enumerate(names, "and"), next)}
+		terminal.Enumerate(names, "and"), s.place.howToUpdateApp())}
 }
 
-// updateApp is the next step for a phone that cannot show alarms.
-const updateApp = "if it has the web app, close it completely and open it again"
-
-// exportAfterUpdate is the next step for a secret whose phone cannot show alarms.
-const exportAfterUpdate = "update the web app there (close it completely and open it again) while the exported state is connected, and export it again"
+// howToUpdateApp returns the next step for a phone whose app cannot show or repeat alarms.
+func (p Place) howToUpdateApp() string {
+	if p.secret != nil {
+		return "update the web app there (close it completely and open it again) while the exported state is connected, and export it again"
+	}
+	return "if it has the web app, close it completely and open it again"
+}
 
 func (p Place) describeCannotShowAlarms(phone string) string {
-	next := updateApp
-	if p.secret != nil {
-		next = exportAfterUpdate
-	}
-	return fmt.Sprintf("the app on %s cannot show alarms, so this one rings only the other phones: %s", phone, next)
+	return fmt.Sprintf("the app on %s cannot show alarms, so this one rings only the other phones: %s", phone, p.howToUpdateApp())
+}
+
+func (p Place) describeAlarmRingsOnce(phone string) string {
+	return fmt.Sprintf("the alarm is set, but rings only once on %s, whose app is of an older version: %s", phone, p.howToUpdateApp())
 }

@@ -64,6 +64,8 @@ type Options struct {
 	Queue bool
 	// Repeat, unless it is zero, is the time after which a notification rings again until a phone has opened it.
 	Repeat time.Duration
+	// RepeatGroup is as in [inbox.Options], and is made by [RepeatGroup].
+	RepeatGroup string
 
 	// Approvals is how many different phones must say yes to a request. Zero means one.
 	Approvals int

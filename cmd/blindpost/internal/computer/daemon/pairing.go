@@ -160,7 +160,7 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 		err = &Failure{Text: "the phone is allowed here, but the connection broke before the relay had confirmed it; it is told with the next one"}
 	}
 	if r.Peer.Status == skald.StatusAuthorized || r.Former == skald.StatusRevoked {
-		s.phoneHasReturned(n)
+		s.restoreAlarmCopies(n)
 	}
 	return key, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync/atomic"
 
 	"blindpost/internal/inbox"
 	"blindpost/shared/client/skald"
@@ -21,6 +22,8 @@ type session struct {
 	hellos   chan skald.PublicKey
 	// attempts has the result of the first attempt to connect.
 	attempts chan error
+	// sameKeyPairings counts how often a phone has paired again with its old key; see carry.go.
+	sameKeyPairings atomic.Int64
 }
 
 func (s *server) connect(settings Settings) (*session, error) {
@@ -48,7 +51,7 @@ func (s *server) connect(settings Settings) (*session, error) {
 		cancel()
 		<-ended
 	}
-	s.tasks.Go(func() { s.followPhones(ctx, n) })
+	s.tasks.Go(func() { s.carryAlarmsInBackground(ctx, n) })
 	s.tasks.Go(func() {
 		defer close(ended)
 		if err := n.skald.Run(ctx); errors.Is(err, skald.ErrReplaced) {
@@ -64,7 +67,7 @@ func (s *server) handle(n *session, e skald.Event) {
 	switch e := e.(type) {
 	case skald.Connected:
 		offer(n.attempts, nil)
-		n.inbox.ReviewAlarms()
+		n.inbox.RequestCarryOver()
 	case skald.Disconnected:
 		offer(n.attempts, cmp.Or[error](e.Err, errStopped))
 	case skald.PairingRequested:

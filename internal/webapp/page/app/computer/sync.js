@@ -14,7 +14,7 @@ import { Budget, Retry } from "./retry.js";
 /** @import { Open } from "./open-requests.js" */
 
 /** What this app tells a computer that it supports. */
-export const features = ["alarms", "cards", "notes", "pictures", "reminders", "unordered", ...FEATURES];
+export const features = ["alarms", "alarms.repeat", "cards", "notes", "pictures", "reminders", "unordered", ...FEATURES];
 const MAX_WANTS = 32;
 const MAX_RECEIPTS = 200;
 /** How often the phone asks a computer for its list if it has never been seen to answer. */

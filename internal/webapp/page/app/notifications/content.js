@@ -214,7 +214,12 @@ export async function noticeFor(push, pairings, now) {
 
   const keys = await session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
   const { counter, framed, isAlarm } = await keys.open(unhex(push.n), Uint8Array.from(atob(push.c), (c) => c.charCodeAt(0)));
-  if (isAlarm) return notesNotice(state, asNotification(await readUndated(framed), state, now), counter, now);
+  if (isAlarm) {
+    const alarm = await readUndated(framed);
+    const notice = notesNotice(state, asNotification(alarm, state, now), counter, now);
+    // The relay repeats an alarm by pushing the same ciphertext, so a copy has to ring again.
+    return { ...notice, isReminder: alarm.remind === true };
+  }
   let payload;
   try {
     payload = await readPayload(framed, now);

@@ -1,0 +1,64 @@
+package daemon
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"blindpost/internal/inbox"
+)
+
+// This file has the client's side of --repeat. repeat.go is about repeating a call that has failed.
+
+const olderProcessRingsOnce = "rings only once, because the background process is of an older version: `blindpost daemon stop` ends it"
+
+// RepeatGroup returns the value of Options.RepeatGroup for the texts that identify a job or an alert. It is a digest,
+// because it is stored, and the texts may be long or hold secrets.
+func RepeatGroup(identity ...string) string { return shortDigest(identity...) }
+
+func shortDigest(texts ...string) string {
+	digest := sha256.New()
+	for _, text := range texts {
+		fmt.Fprintf(digest, "%d %s", len(text), text)
+	}
+	return fmt.Sprintf("%x", digest.Sum(nil)[:12])
+}
+
+// setWithRepeatIfPossible makes a call that points to a check-in. If an older process refuses its Repeat, it sets the
+// alarm without that, and warns once for each alarm. That process cannot record the warning, so an empty file does.
+func (c Client) setWithRepeatIfPossible(ctx context.Context, in *inbox.CheckIn, call wireAlarms, o Options) ([]Alarm, error) {
+	kept, err := c.alarmCall(ctx, call, o)
+	if in.Repeat == 0 {
+		return kept, err
+	}
+	place, placeErr := c.place()
+	if placeErr != nil {
+		return nil, placeErr
+	}
+	warnedFile := filepath.Join(place.runDir(), "rings-once-"+shortDigest(in.Name))
+	if err == nil {
+		_ = os.Remove(warnedFile) // there is seldom one
+	}
+	if !isFromOlderProcess(err) {
+		return kept, err
+	}
+	in.Repeat = 0
+	kept, err = c.alarmCall(ctx, call, o)
+	if err == nil && o.Warn != nil && !existedBeforeCreating(warnedFile) {
+		o.Warn(Warning{Problem: inbox.CannotRepeat, Text: "the alarm is set, but " + olderProcessRingsOnce})
+	}
+	return kept, err
+}
+
+// existedBeforeCreating creates an empty file if it can, and reports whether the file was there already.
+func existedBeforeCreating(path string) bool {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err == nil {
+		file.Close()
+	}
+	return errors.Is(err, fs.ErrExist)
+}
