@@ -85,6 +85,7 @@ func (d *Dialect) envelope(ctx context.Context, c *core.Conn, env *skaldpb.Envel
 	results := &skaldpb.Results{Envelope: env.GetNumber()}
 	for i, in := range env.GetEntries() {
 		c.BeginEntry(eventID, i)
+		b.later = env.GetEntries()[i+1:]
 		handle := d.commandEntry
 		if in.GetFrame().GetMessage() != nil {
 			handle = d.messageEntry
@@ -140,6 +141,29 @@ type batch struct {
 	// an envelope that costs its sender no budget costs us little.
 	overBudget outcome
 	stored     map[string]uint64
+	// later are the entries behind the current one, and series the live messages so far, by recipient.
+	later  []*skaldpb.Entry
+	series map[string]*mailbox.Series
+}
+
+// seriesFor returns the series of the current entry, which is a live message for the recipient to.
+func (b *batch) seriesFor(to string) *mailbox.Series {
+	if b.series == nil {
+		b.series = map[string]*mailbox.Series{}
+	}
+	if b.series[to] == nil {
+		b.series[to] = &mailbox.Series{}
+	}
+	s := b.series[to]
+	s.Next = nil
+	for _, in := range b.later {
+		m := in.GetFrame().GetMessage()
+		if !m.GetLive() && string(m.GetPeer()) == to && in.GetId() != 0 {
+			s.Next = &mailbox.Order{Stream: b.stream, ID: in.GetId()}
+			break
+		}
+	}
+	return s
 }
 
 func (d *Dialect) commandEntry(ctx context.Context, c *core.Conn, b *batch, in *skaldpb.Entry) (outcome, error) {
@@ -176,6 +200,8 @@ func (d *Dialect) messageEntry(ctx context.Context, c *core.Conn, b *batch, in *
 		}
 		msg.Order = &mailbox.Order{Stream: b.stream, ID: in.GetId(), After: in.GetAfter()}
 		msg.Expendable, msg.Hints = in.GetExpendable(), hintsOf(in)
+	} else if d.core.Distributed { // one process never handles an envelope twice
+		msg.Series = b.seriesFor(to)
 	}
 	if b.overBudget.retry {
 		return b.overBudget, nil

@@ -31,6 +31,8 @@ type desk struct {
 	n   int
 	got map[gateway.Conn][]*skaldpb.RelayFrame
 	end map[gateway.Conn]gateway.CloseCode
+	// onPost, if set, sees each frame before it is posted, and may make the post fail.
+	onPost func(*skaldpb.RelayFrame) error
 
 	agent, phone, pending *who
 	token                 []byte // of the window that is open
@@ -91,6 +93,11 @@ func (d *desk) Post(_ context.Context, c gateway.Conn, m gateway.Message) (gatew
 	f := new(skaldpb.RelayFrame)
 	if err := proto.Unmarshal(m.Data, f); err != nil || m.Text {
 		d.t.Errorf("the relay sent no frame: %v", err)
+	}
+	if d.onPost != nil {
+		if err := d.onPost(f); err != nil {
+			return 0, err
+		}
 	}
 	d.got[c] = append(d.got[c], f)
 	return gateway.Pending, nil

@@ -57,9 +57,9 @@ func (msg *Message) recordedAs() string {
 	return msg.Sender.EventID()
 }
 
-// lastInStream is the id of the last message of msg's stream that was stored for m.
-func (m recipient) lastInStream(msg *Message) uint64 {
-	rest, ok := strings.CutPrefix(m.Kept(lastFrame(msg.Sender.Lane())).Str(), msg.Order.prefix())
+// lastInStream is the id of the last message that was stored for m in the sender's stream, to which o belongs.
+func (m recipient) lastInStream(sender *core.Conn, o *Order) uint64 {
+	rest, ok := strings.CutPrefix(m.Kept(lastFrame(sender.Lane())).Str(), o.prefix())
 	id, err := strconv.ParseUint(rest, 36, 64)
 	if !ok || err != nil {
 		return 0

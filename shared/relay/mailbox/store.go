@@ -121,7 +121,7 @@ func (ac *acceptor) checkOrder(_ context.Context, m recipient, msg *Message) (de
 	if msg.Order == nil {
 		return decision{}, nil
 	}
-	switch last := m.lastInStream(msg); {
+	switch last := m.lastInStream(msg.Sender, msg.Order); {
 	case sometimes.True(msg.Order.ID <= last, "mailbox: a numbered message comes again"):
 		msg.Order.Stored = last
 		return decision{kind: duplicate}, nil

@@ -1,0 +1,83 @@
+package skald_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+)
+
+// An envelope is handled twice because the post of its results fails, and its recipient connects again
+// after any post of the first run. The new connection gets no message for the first time after a later one.
+func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
+	for name, c := range map[string]struct {
+		live           []bool
+		reconnectAfter int   // posts to the phone
+		want           []int // the messages on the new connection, from 1
+		wantRetry      []bool
+	}{
+		"live and stored, reconnect between them": {[]bool{true, false}, 1, []int{2}, []bool{true, false}},
+		"live and stored, reconnect after both":   {[]bool{true, false}, 2, []int{2}, []bool{true, false}},
+		"two live, reconnect between them":        {[]bool{true, true}, 1, []int{1, 2}, []bool{false, false}},
+		"two live, reconnect after both":          {[]bool{true, true}, 2, []int{1, 2}, []bool{false, false}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDeskOf(t, nil, true, 0)
+			d.reconnectAcking(d.agent, 0)
+			env := &skaldpb.Envelope{Number: 1, Stream: 7}
+			for i, live := range c.live {
+				env.Entries = append(env.Entries, &skaldpb.Entry{Frame: message(d.phone.pub, i+1, live), Id: uint64(i + 1)})
+			}
+			event := gateway.FrameEvent{Conn: d.agent.conn, ID: "e", Data: marshal(&skaldpb.RelayFrame{Envelope: env})}
+			posts := 0
+			d.onPost = func(f *skaldpb.RelayFrame) error {
+				if f.GetResults() != nil {
+					return errors.New("internal server error")
+				}
+				if f.GetMessage() == nil {
+					return nil
+				}
+				if posts++; posts == c.reconnectAfter {
+					d.reconnectAcking(d.phone, 1)
+				}
+				return nil
+			}
+			if _, err := d.r.Frame(t.Context(), event); err == nil {
+				t.Fatal("the first run has not failed")
+			}
+			d.onPost = nil
+			d.event(d.agent, event)
+
+			var got []int
+			for _, f := range d.got[d.phone.conn] {
+				if n := len(f.GetMessage().GetCiphertext()); n > 0 && !slices.Contains(got, n) {
+					got = append(got, n)
+				}
+			}
+			var retry []bool
+			for _, f := range d.got[d.agent.conn] {
+				for _, r := range f.GetResults().GetResults() {
+					retry = append(retry, r.GetRetry())
+				}
+			}
+			if !slices.Equal(got, c.want) || !slices.Equal(retry, c.wantRetry) {
+				t.Errorf("the phone gets %v, want %v; the results say retry %v, want %v", got, c.want, retry, c.wantRetry)
+			}
+		})
+	}
+}
+
+// reconnectAcking ends the connection of a member, and opens one with acknowledged delivery.
+func (d *desk) reconnectAcking(w *who, role int) {
+	d.t.Helper()
+	old := w.conn
+	if err := d.r.Disconnect(d.t.Context(), gateway.DisconnectEvent{Conn: old, Code: gateway.CloseAbnormal}); err != nil {
+		d.t.Fatal(err)
+	}
+	d.call(w)
+	auth := d.auth(w, role, nil)
+	auth.GetAuth().Acks = true
+	d.send(w, auth)
+}
