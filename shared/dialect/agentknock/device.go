@@ -50,6 +50,9 @@ func (fh *frameHandler) dispatchDevice(ctx context.Context, c *core.Conn, s *ses
 		m.event = CompletionTaken
 	}
 	out, err := fh.exchanges.apply(ctx, h, m)
+	if err == nil {
+		out, err = fh.applyEarlyAck(ctx, c.ID, h, m, out)
+	}
 	if !m.resume && err == nil {
 		taken := f.Kind
 		if m.event == ResponseSent { // a device that responds has the request
@@ -84,6 +87,9 @@ func (fh *frameHandler) dispatchDevice(ctx context.Context, c *core.Conn, s *ses
 func (fh *frameHandler) requestDelivered(ctx context.Context, h deviceKeys, out outcome) error {
 	x := out.x
 	err := fh.outbox.notifyClient(ctx, x, receiptFrame(x.scope(request)))
+	if x.Completion == Delivered { // see applyEarlyAck
+		return errors.Join(err, fh.outbox.notifyClient(ctx, x, receiptFrame(x.scope(completion))))
+	}
 	if x.Completion == Accepted {
 		if fh.core.Distributed && !x.Heard { // see repeatAcks
 			err = errors.Join(err, fh.outbox.notifyClient(ctx, x, ackFrame(x.scope(completion))))

@@ -133,6 +133,9 @@ func (ob *outbox) postControl(ctx context.Context, c gateway.Conn, frames []stri
 // waiting frames may fit now.
 func (ob *outbox) recordAck(ctx context.Context, c gateway.Conn, id string, k kind) (unblocked bool, err error) {
 	err = ob.updateWindow(ctx, c, func(w *window) bool {
+		if w.shared && k == completion {
+			w.keepEarlyAck(id)
+		}
 		unblocked = w.ack(id, k) && w.blocked()
 		return false
 	})

@@ -52,6 +52,8 @@ type outstanding struct {
 	Noted bool `json:"n,omitempty"`
 	// Answer marks the answer to an operation of the device; see probe.go.
 	Answer bool `json:"a,omitempty"`
+	// CompletionAcked marks a request whose completion the device has acked; see swapped_acks.go.
+	CompletionAcked bool `json:"e,omitempty"`
 }
 
 func (o *outstanding) is(id string, k kind) bool { return o.ID == id && o.Kind == k }
