@@ -12,7 +12,7 @@
 //     hand. Their randomness is given to them.
 //   - Frames of the relay are checked: a frame that is not in the schema, or not
 //     allowed for this end, is an error. A payload that does not open is reported
-//     and changes nothing.
+//     and leaves the session as it is.
 //   - Memory is bounded: a message has at most 2 MiB, a boat at most 10,000 viewers.
 //     Nothing here dials again; that, and the back-off, is the caller's.
 //

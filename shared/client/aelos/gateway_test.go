@@ -48,3 +48,56 @@ func TestHandshakesThatCross(t *testing.T) {
 		}
 	}
 }
+
+// API Gateway may reorder both the hs1 and their answers, and a queue may repeat an hs1. In each case the
+// viewer loses one snapshot at most.
+func TestHandshakesInEveryOrder(t *testing.T) {
+	orders := [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
+	for _, repeated := range []bool{false, true} {
+		for _, up := range orders {
+			for _, down := range orders {
+				m := newMiddle(t, 1)
+				first := m.begin(0)
+				hs1 := []Hs1{first, first, first}
+				if !repeated {
+					hs1 = []Hs1{first, m.begin(0), m.begin(0)}
+				}
+				var hs2 []Message
+				for _, i := range up {
+					hs2 = append(hs2, m.answer(hs1[i]))
+				}
+				m.deliver(hs2[down[0]], hs2[down[1]], hs2[down[2]])
+				m.deliver(m.publish("may be lost")...)
+				_, e, err := m.viewers[0].Receive(m.publish("depth")[0])
+				if _, ok := e.(Received); !ok {
+					t.Errorf("repeated: %t, hs1 in the order %v, hs2 in %v: %v, %v", repeated, up, down, e, err)
+				}
+			}
+		}
+	}
+}
+
+// answer returns the boat's answer to a handshake of the first viewer.
+func (m *middle) answer(hs1 Hs1) Message {
+	m.t.Helper()
+	_, hs2 := wantReply[Secured](m, m.boat, control(Hs1{m.tags[0].String(), hs1.E}))
+	return hs2
+}
+
+// deliver gives messages to the first viewer, and then the answers to the handshakes that it begins.
+func (m *middle) deliver(queue ...Message) {
+	m.t.Helper()
+	for i := 0; i < len(queue); i++ {
+		replies, _, err := m.viewers[0].Receive(queue[i])
+		if err != nil || i > 10 {
+			m.t.Fatalf("message %d for the viewer: %v", i, err)
+		}
+		for _, r := range replies {
+			c, err := ParseControl(r.Data)
+			if err != nil {
+				m.t.Fatal(err)
+			}
+			queue = append(queue, m.answer(c.(Hs1)))
+		}
+	}
+}

@@ -19,7 +19,7 @@ type ViewerConfig struct {
 
 // Viewer is the viewer's end of the protocol. It is not safe for concurrent use: the
 // messages that it returns must be sent in order. It begins a handshake whenever the relay
-// reports that the boat is online.
+// reports that the boat is online, and when overlapping handshakes have left the boat with another session.
 type Viewer struct {
 	common
 	cfg     ViewerConfig
@@ -27,6 +27,10 @@ type Viewer struct {
 	session *Session
 	// superseded counts the handshakes that a newer one has replaced before their answer came.
 	superseded int
+	// strayAnswer says that the boat has answered another hs1, or the same one twice, since the last
+	// handshake began. The boat keeps the session of the hs1 that it got last. If a front reorders or
+	// repeats frames, the order of the answers does not tell which that was, but the next payload does.
+	strayAnswer bool
 }
 
 // NewViewer makes a viewer.
@@ -51,6 +55,10 @@ func (v *Viewer) Secure() bool { return v.session != nil }
 func (v *Viewer) Receive(m Message) (replies []Message, e Event, err error) {
 	if !m.Text {
 		e, err := v.payload(m.Data)
+		if v.sessionsDiffer(e) {
+			hs1, err := v.Begin()
+			return []Message{hs1}, e, err
+		}
 		return nil, e, err
 	}
 	c, err := ParseControl(m.Data)
@@ -84,6 +92,15 @@ func (v *Viewer) Receive(m Message) (replies []Message, e Event, err error) {
 	return nil, nil, fmt.Errorf("relay sent %s to a viewer of proto %d", c.kind(), v.proto)
 }
 
+// sessionsDiffer reports whether the event of a payload shows that a stray answer has replaced the boat's session.
+func (v *Viewer) sessionsDiffer(e Event) bool {
+	rejected, ok := e.(Rejected)
+	if !ok || !errors.Is(rejected.Err, ErrForged) {
+		return false
+	}
+	return v.strayAnswer && v.begun == nil
+}
+
 // Begin begins a handshake; the current session stays valid until it is answered. The relay
 // fills in the tag of hs1.
 func (v *Viewer) Begin() (Message, error) {
@@ -95,15 +112,18 @@ func (v *Viewer) Begin() (Message, error) {
 		v.superseded++
 	}
 	v.begun = i
+	v.strayAnswer = false
 	return control(Hs1{VS: "00000000", E: e}), nil
 }
 
 func (v *Viewer) finish(c Hs2) Event {
 	if v.begun == nil {
+		v.strayAnswer = true
 		return Rejected{Err: errors.New("there is no handshake to answer")}
 	}
 	session, err := v.begun.Finish(c.E, c.S)
 	if err != nil {
+		v.strayAnswer = true
 		v.superseded = max(0, v.superseded-1)
 		return Rejected{Err: err}
 	}
