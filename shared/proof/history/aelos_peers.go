@@ -52,6 +52,8 @@ type shake struct {
 	sent   moment
 	done   bool
 	newest map[*socket]int // payload of each sender
+	// crossed says that the answer to an older handshake came after this one had begun.
+	crossed bool
 }
 
 // parcel is a payload frame.
@@ -76,8 +78,8 @@ func (a *harbour) send(s *socket, kind byte, k *shake) *parcel {
 		frame, p.expected = p.expected, frame
 	}
 	a.h.note(s.name, "> payload %d of type %d, %v", p.n, kind, k.visit)
-	s.up.carry(func() { p.given = a.h.now() })
 	s.binary(frame)
+	s.up.withLast(func() { p.given = a.h.now() })
 	return p
 }
 
@@ -220,6 +222,24 @@ func (v *viewer) greet() {
 	})
 }
 
+// answered takes the answer to a handshake. The boat keeps the session of the hs1 that it got last. API
+// Gateway may reorder both hs1 and hs2, so after two handshakes have overlapped only a third one is certain.
+func (v *viewer) answered(k *shake) {
+	repeated := k.done
+	k.done = true
+	if repeated || v.shake == nil {
+		return
+	}
+	if k == v.shake {
+		v.a.send(v.sock, identify, k)
+	} else {
+		v.shake.crossed = true
+	}
+	if v.shake.done && v.shake.crossed && v.h.unordered() {
+		v.greet()
+	}
+}
+
 func (v *viewer) command() {
 	if v.shake != nil && v.shake.done {
 		v.a.send(v.sock, command, v.shake).forbidden = !v.controller
@@ -267,13 +287,7 @@ func (v *viewer) got(s *socket, data []byte, text bool) {
 		v.greet()
 	case f.T == "hs2":
 		if k := v.a.shakes[f.E]; k != nil && k.visit == v.visit && f.S == f.E {
-			if !k.done && k == v.shake {
-				v.a.send(s, identify, k)
-			}
-			if !k.done && k != v.shake && v.shake != nil && v.shake.done && v.h.unordered() {
-				v.greet() // two handshakes were reordered, and the boat may have the older session
-			}
-			k.done = true
+			v.answered(k)
 		} else {
 			v.h.fail("bytes", "%v gets the answer to a handshake that it has not sent", s)
 		}

@@ -29,6 +29,17 @@ func (w *way) carry(arrive func()) {
 	w.h.after(w.latency, w.next)
 }
 
+// withLast calls f at the moment when what was carried last arrives. If f were carried on its own, a stall
+// could come between the two.
+func (w *way) withLast(f func()) {
+	last := len(w.waiting) - 1
+	arrive := w.waiting[last]
+	w.waiting[last] = func() {
+		f()
+		arrive()
+	}
+}
+
 func (w *way) next() {
 	if wait := w.stalled - w.h.now(); wait > 0 {
 		w.h.after(wait, w.next)

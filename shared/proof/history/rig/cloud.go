@@ -3,7 +3,6 @@ package rig
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -45,6 +44,7 @@ type cloud struct {
 	portion   int
 	ordered   bool
 	table     *mem.Table
+	random    *seeded
 	pingsLive bool // a ping counts as activity; AWS does not say whether it does
 	postsLive bool // and a post
 	ids       atomic.Int64
@@ -68,6 +68,7 @@ type sandbox struct {
 func Cloud(t *testing.T, p history.Plan, plant Plant) history.Relay {
 	c := &cloud{weather: newWeather(p), pipes: newPipes(), values: values(t, p), plant: plant, portion: portion(p), ordered: p.Ordered, groups: map[string]chan struct{}{}}
 	c.table, c.pingsLive, c.postsLive = mem.New(c.now), c.rand.IntN(2) == 0, c.rand.IntN(2) == 0
+	c.random = newSeeded(p.Seed)
 	go http.Serve(c.pipes, c)
 	go func() {
 		for c.sleep(time.Minute) {
@@ -100,8 +101,8 @@ func (c *cloud) sandbox() *sandbox {
 	s, v := &sandbox{cloud: c}, c.values
 	o := relay.Options{
 		Table: gated{c.table, s.callTable},
-		Front: apigw.NewFront(apigw.FrontOptions{NewClient: func(context.Context, string) (apigw.API, error) { return s, nil }}),
-		Queue: s, Pusher: &c.provider, Log: slog.New(slog.DiscardHandler), Now: c.now, Random: rand.Reader, NewID: c.newID,
+		Front: apigw.NewFront(apigw.FrontOptions{Random: c.random.Float64, NewClient: func(context.Context, string) (apigw.API, error) { return s, nil }}),
+		Queue: s, Pusher: &c.provider, Log: slog.New(slog.DiscardHandler), Now: c.now, Random: c.random, NewID: c.newID,
 		Limits: relay.LimitsFrom(v), ConnRecordTTL: settings.ConnRecordTTL.Of(v), Distributed: true, DrainFrames: c.portion,
 	}
 	c.plant(&o, func() *relay.Relay { return s.relay })

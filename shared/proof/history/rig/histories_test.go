@@ -24,6 +24,7 @@ var (
 	bubbles  = flag.Int("bubbles", 0, "how many histories in bubbles")
 	drawings = flag.String("drawings", "../../../../bin/histories", "folder for the drawings of failed histories")
 	theme    = flag.String("theme", "", "leave out the plans whose theme does not match this regular expression")
+	house    = flag.String("house", "", "leave out the plans of all other houses: memory or cloud")
 	shrink   = flag.Duration("shrink", 20*time.Second, "time for shrinking a failed history")
 )
 
@@ -38,7 +39,12 @@ func plans(t *testing.T, n int, houses ...history.House) (all []history.Plan) {
 	return slices.DeleteFunc(all, leftOut)
 }
 
-func leftOut(p history.Plan) bool { return !regexp.MustCompile(*theme).MatchString(p.Theme) }
+func leftOut(p history.Plan) bool {
+	if *house != "" && history.House(*house) != p.House {
+		return true
+	}
+	return !regexp.MustCompile(*theme).MatchString(p.Theme)
+}
 
 func inBubble(t *testing.T, p history.Plan, plant Plant) (h *history.History) {
 	synctest.Test(t, func(t *testing.T) {

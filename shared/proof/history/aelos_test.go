@@ -1,0 +1,63 @@
+package history
+
+import (
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gobwas/ws"
+)
+
+// loneViewer is a viewer behind API Gateway whose frames stay in its socket's channel.
+func loneViewer() *viewer {
+	h := &History{Plan: Plan{House: Cloud}, began: time.Now(), rand: rand.New(rand.NewPCG(1, 1))}
+	a := &harbour{h: h, shakes: map[string]*shake{}}
+	v := a.newViewer("viewer", true, "")
+	v.sock = &socket{peer: v.peer, up: way{h: h, latency: time.Millisecond}, out: make(chan ws.Frame, 16)}
+	v.visit = &visit{socket: v.sock}
+	v.online = true
+	return v
+}
+
+// A short stall ends a long one, so that frames wait for the timers of later ones. The checker compares
+// the times at which API Gateway got two payloads, and must not be misled by that.
+func TestPayloadIsTimedWhenTheFrontGetsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := loneViewer()
+		var p *parcel
+		v.h.do(func() {
+			v.sock.up.stalled = 5 * second
+			p = v.a.send(v.sock, command, &shake{visit: v.visit})
+		})
+		time.Sleep(second)
+		v.h.do(func() {
+			v.sock.up.stalled = 0
+			v.sock.json(control{T: "ping"})
+		})
+		<-v.sock.out
+		v.h.do(func() {
+			if early := v.h.now() - p.given; early > time.Millisecond {
+				t.Errorf("the payload is timed %v too early", early)
+			}
+		})
+	})
+}
+
+// The order of two answers does not tell which handshake the boat has got last.
+func TestViewerShakesHandsAgainAfterAnOverlap(t *testing.T) {
+	for _, first := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			v := loneViewer()
+			v.h.do(func() {
+				both := []*shake{v.hs1(), v.hs1()}
+				v.answered(both[first])
+				v.answered(both[1-first])
+				v.answered(v.shake)
+				if len(v.a.shakes) != 3 {
+					t.Errorf("answer %d comes first: %d handshakes, want 3", first, len(v.a.shakes))
+				}
+			})
+		})
+	}
+}
