@@ -180,7 +180,7 @@ func (p Plan) Briefly() Plan {
 	return p
 }
 
-// Calmly is the same plan without the faults of the relay.
+// Calmly is the same plan without the faults of the relay. A finding that remains needs none of them.
 func (p Plan) Calmly() Plan {
 	p.Steps = slices.DeleteFunc(slices.Clone(p.Steps), func(s Step) bool { return slices.Contains(faults[p.House], s.Do) })
 	return p

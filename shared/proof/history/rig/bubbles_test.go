@@ -18,9 +18,6 @@ func TestBubbles(t *testing.T) {
 	reach.Count(t, "histories", func() uint64 {
 		all := plans(t, *bubbles, history.Memory, history.Cloud)
 		judgeAll(t, all, runtime.GOMAXPROCS(0), func(t *testing.T, p history.Plan) *history.History {
-			if testing.Short() && p.House == history.Cloud {
-				p = p.Calmly() // its faults still find something new too often for CI, see ../README.md
-			}
 			return inBubble(t, p, nothing)
 		})
 		return uint64(len(all))

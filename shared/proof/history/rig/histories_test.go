@@ -106,7 +106,7 @@ func judgeAll(t *testing.T, all []history.Plan, atOnce int, run runner) {
 // explain shrinks and draws a failed history.
 func explain(t *testing.T, p history.Plan, h *history.History, f history.Finding, run runner) string {
 	from := time.Now()
-	p = history.Shrink(p, func(less history.Plan) bool {
+	fails := func(less history.Plan) bool {
 		for try := 0; try < 4 && time.Since(from) < *shrink; try++ {
 			again := run(t, less)
 			if found := again.Check(); len(found) > 0 && found[0].Rule == f.Rule {
@@ -116,7 +116,11 @@ func explain(t *testing.T, p history.Plan, h *history.History, f history.Finding
 			less.Seed++ // the same steps with other delays
 		}
 		return false
-	})
+	}
+	if calm := p.Calmly(); fails(calm) { // a history without faults of the relay is the easiest to read
+		p = calm
+	}
+	p = history.Shrink(p, fails)
 	name, _ := filepath.Abs(filepath.Join(*drawings, fmt.Sprint(p.House, "-", p.Seed)))
 	_ = os.MkdirAll(*drawings, 0o755) // Draw reports it
 	if err := h.Draw(name); err != nil {
