@@ -3,7 +3,10 @@
 package ask
 
 import (
+	"bytes"
 	"flag"
+	"image"
+	"image/jpeg"
 	"net"
 	"os"
 	"path/filepath"
@@ -78,6 +81,10 @@ lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags:
 	long := strings.Repeat("é", 7000) // Apprise sends this as a file
 	publish(`apprise -b `+long+` "ntfy://any:$token@127.0.0.1:2586/nas?mode=private"`, n{Source: "nas", Title: "desk", Body: long})
 
+	publish(recipe(t, "Gotify and webhooks"), n{Source: "message", Title: "Backup", Body: "It has **failed**", Priority: "high", Format: inbox.FormatMarkdown})
+	publish(`curl -fsS "http://127.0.0.1:2586/message?token=$token" -F title=Disk -F "message=95% full" -F priority=2`,
+		n{Source: "message", Title: "Disk", Body: "95% full", Priority: "low"}).Prints(`"appid":1`)
+
 	publish("python -c '"+aiontfy+"'", n{Source: "home", Title: "⚠️ Tür", Body: "is open", Priority: "high"}).WantStdout("home is open\n")
 	if got, want := nextNotification(app), (n{Source: "home", Title: "desk", Body: "Motion\n\n(A picture was left out.)", URL: "https://example.org/gate"}); got != want {
 		t.Errorf("the phone has %+v", got)
@@ -113,4 +120,33 @@ lines"`, n{Source: "nas", Title: "💀 Größe 💾", Body: "two\nlines\n\nTags:
 	bridge.Prints("its alarm is not renewed")
 	bridge.Signal(os.Interrupt)
 	t.Log(&bridge.Ends(0).Stderr)
+
+	uploadPictures(t, c, app)
+}
+
+const aiontfyUpload = `
+import asyncio, os
+from aiontfy import Message, Ntfy
+async def main():
+    async with Ntfy("http://127.0.0.1:2586", token=os.environ["token"]) as ntfy:
+        await ntfy.publish(Message(topic="cameras", title="Front door"), open("door.jpg", "rb").read())
+asyncio.run(main())`
+
+func uploadPictures(t *testing.T, c *computer, app *harness.Phone) {
+	c.bridge("--listen=127.0.0.1:2586", "--pictures")
+	var file bytes.Buffer
+	ok(t, jpeg.Encode(&file, image.NewGray(image.Rect(0, 0, 640, 480)), nil))
+	dir := t.TempDir()
+	ok(t, os.WriteFile(filepath.Join(dir, "door.jpg"), file.Bytes(), 0o600))
+	for _, script := range []string{
+		recipe(t, "A camera's snapshot"),
+		`ntfy publish --token $token --title "Front door" --file door.jpg $topic </dev/null`,
+		`apprise -t "Front door" -b Motion --attach door.jpg "ntfy://any:$token@127.0.0.1:2586/cameras?mode=private"`,
+		"python -c '" + aiontfyUpload + "'",
+	} {
+		c.shell("cd " + dir + "; export no_proxy=127.0.0.1 PATH=" + *ntfyTools + ":$PATH\n" + script).Ends(0)
+		if n := app.NextNote(); n.Title != "Front door" || !strings.Contains(n.JSON, `"width":640`) {
+			t.Errorf("after %s the phone has %.300s", script, n.JSON)
+		}
+	}
 }

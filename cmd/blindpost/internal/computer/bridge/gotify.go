@@ -69,7 +69,7 @@ func parseGotify(header http.Header, query url.Values, body *body) (*message, *r
 	}
 	text := rawjson.Text(valueOf(o.doc, "message"))
 	if text == "" {
-		return nil, refuse(http.StatusBadRequest*100, "the field message must be a text that is not empty")
+		return nil, refuse(http.StatusBadRequest*100, "the body must be a JSON object or a form, and its message must be a text that is not empty")
 	}
 	priority, ok := readGotifyPriority(valueOf(o.doc, "priority"))
 	if !ok {
@@ -134,7 +134,7 @@ func readGotifyPriority(value string) (priority int, ok bool) {
 	if value == "" {
 		return 0, true
 	}
-	priority, err := strconv.Atoi(cmp.Or(jsonText(value), "0"))
+	priority, err := strconv.Atoi(strings.TrimSuffix(cmp.Or(jsonText(value), "0"), ".0"))
 	return priority, err == nil
 }
 

@@ -70,7 +70,7 @@ func TestGotifyWithEachCredential(t *testing.T) {
 
 		"\nContent-Type: multipart/form-data; boundary=b\n\n" + part + "message\r\n\r\na\nb\r\n" + part + "priority\r\n\r\n8\r\n--b--\r\n": {Body: "a\nb", Priority: "high"},
 	}
-	for priority, want := range map[string]string{"-1": "", "0": "", "null": "", "1": "low", `"3"`: "low", "4": "", "7": "", "8": "high", "99": "high"} {
+	for priority, want := range map[string]string{"-1": "", "0": "", "null": "", "1": "low", `"3"`: "low", "4": "", "7": "", "8": "high", "10.0": "high"} {
 		requests["\n\n"+`{"message":"m","priority":`+priority+"}"] = n{Body: "m", Priority: want}
 	}
 	for credential, member := range map[string]string{

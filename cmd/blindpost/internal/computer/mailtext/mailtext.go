@@ -79,6 +79,9 @@ func readHeader(input *bufio.Reader) (_ textproto.MIMEHeader, ok bool) {
 		hasEmptyLine = strings.HasSuffix(lines.String(), "\n\n") || strings.HasSuffix(lines.String(), "\n\r\n")
 	}
 	text := strings.TrimPrefix(lines.String(), "\ufeff")
+	if strings.Count(text, "\r") != strings.Count(text, "\r\n") { // lines that end in CR would all be one field
+		return nil, false
+	}
 	if strings.HasPrefix(text, "From ") { // the separator of a mailbox, which a delivery to a pipe has too
 		_, text, _ = strings.Cut(text, "\n")
 	}

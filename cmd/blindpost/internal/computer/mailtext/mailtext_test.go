@@ -57,6 +57,7 @@ func TestWhatWouldLoseTextIsNotParsed(t *testing.T) {
 	}
 	for mail, want := range map[string]error{
 		"":                                       ErrHeader,
+		"From: root\rSubject: s\r\rtext":         ErrHeader,
 		"error: the disk is full\n\ntext":        ErrHeader,
 		"Subject: s\nthe disk is full\n":         ErrHeader,
 		"Subject: s\nerror: the disk is full\n":  ErrHeader,
