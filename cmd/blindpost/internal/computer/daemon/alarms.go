@@ -76,6 +76,7 @@ func (c Client) setAlarm(ctx context.Context, in *inbox.CheckIn, call wireAlarms
 	if call.Bridged {
 		in.Name = inbox.BridgedName(in.Name)
 	}
+	in.Text = c.fromLocale("the text", in.Text, o.Warn)
 	in.Text = strings.TrimSpace(readable.Screen(decode("the text", in.Text, o.Warn)))
 	in.At = time.Now()
 	if len(in.Text) > MaxAlarmText {
