@@ -104,6 +104,7 @@ export class Introductions {
     if (delay > 0) return this.#pause(delay);
     const attempts = (this.#attempts.get(token) ?? 0) + 1;
     this.#attempts.set(token, attempts);
+    if (attempts > 1) this.#app.screen.warn(""); // the last attempt has left its failure on the screen
     const isPaired = await this.#pair(host, token, introducer.state.relay);
     if (!isPaired && attempts < MAX_ATTEMPTS) return this.#pause(RETRY_PAUSE);
     return this.#store(introducer, ref, { ref, hosts, tokens: tokens.with(index, ""), openedAt });
@@ -134,7 +135,8 @@ export class Introductions {
     const app = this.#app;
     const known = app.computers.find((computer) => computer.agent === key && computer.state);
     if (known && (known.state.seed === seed || isAlive(known))) return true;
-    const wanted = known?.state.name ?? visible(name);
+    // Anybody can name a public key, so only a computer with both keys of an ended pairing inherits its name.
+    const wanted = known?.state.exchange === exchange ? known.state.name : visible(name);
     if (known && !(await known.unpair())) return false;
 
     const namespace = hex((await session(unhex(seed), unhex(key), unhex(exchange))).namespace);

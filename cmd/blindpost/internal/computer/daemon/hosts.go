@@ -25,6 +25,9 @@ type HostList struct {
 	// Removed lists the phones that this computer has removed, oldest first.
 	Removed     []RemovedPhone `json:"removed,omitempty"`
 	NameMatches []NameMatch    `json:"name_matches,omitempty"`
+	// Unfinished has the keys of the phones for which the latest `phones remove` with hosts has not succeeded. The user
+	// is likely to repeat that command, even if no host has the phone any more.
+	Unfinished []skald.PublicKey `json:"unfinished,omitempty"`
 	// Namesakes are paired phones that have taken the name of a removed phone, and that a command has therefore left
 	// alone. A repetition of that command must leave them alone too.
 	Namesakes []skald.PublicKey `json:"namesakes,omitempty"`

@@ -98,7 +98,7 @@ func (in *introducer) askPhone(ctx context.Context, phone daemon.Phone, hosts []
 func (in *introducer) cardFor(hosts []*host) card.Card {
 	c := card.Card{Type: card.Introduction, Blocks: []card.Block{{
 		Type: card.Text,
-		Text: fmt.Sprintf("A computer that you pair can send you requests and notifications.\n\nPair only if you have just run blindpost pair on %s.", in.settings.Computer),
+		Text: "A computer that you pair can send you requests and notifications.\n\nPair only if you have just run blindpost pair yourself.",
 	}}}
 	var names []string
 	for _, h := range hosts {

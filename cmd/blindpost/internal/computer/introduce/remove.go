@@ -78,6 +78,8 @@ func (in *introducer) remove(ctx context.Context, name string) ([]HostResult, er
 		err = fmt.Errorf("nothing was removed, and the present %s is still paired", name)
 	case len(named.keys) == 0 && !hasRemoved:
 		err = fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
+	default:
+		err = in.store.UpdateHostList(func(list *daemon.HostList) { list.Unfinished = slices.DeleteFunc(list.Unfinished, named.includes) })
 	}
 	return in.results(), err
 }
@@ -106,6 +108,7 @@ func (in *introducer) recordOutstanding(name string) (named namedPhone, err erro
 		in.list = *list
 		named = in.resolve(name)
 		addNamesake(list, named)
+		list.Unfinished = append(slices.DeleteFunc(list.Unfinished, named.includes), named.keys...)
 		for _, key := range named.keys {
 			addRemoved(list, key, name)
 		}
@@ -124,7 +127,7 @@ func (in *introducer) recordOutstanding(name string) (named namedPhone, err erro
 
 // removeHere removes the named phone from this computer, unless an earlier command has done so.
 func (in *introducer) removeHere(ctx context.Context, named namedPhone) error {
-	i := slices.IndexFunc(in.paired, func(p daemon.Phone) bool { return slices.Contains(named.keys, p.Key) })
+	i := slices.IndexFunc(in.paired, func(p daemon.Phone) bool { return named.includes(p.Key) })
 	if i < 0 {
 		return nil
 	}
@@ -198,7 +201,7 @@ func (in *introducer) removeNamed(ctx context.Context, h *host, named namedPhone
 	var matches []daemon.HostPhone
 	for _, p := range h.Phones {
 		// A copy of this computer's state has the phone under the same key.
-		if in.matchesByRecord(p, named) || slices.Contains(named.keys, p.Key) {
+		if in.matchesByRecord(p, named) || named.includes(p.Key) {
 			matches = append(matches, p)
 		}
 	}

@@ -31,6 +31,8 @@ type namedPhone struct {
 	namesake *daemon.Phone
 }
 
+func (n namedPhone) includes(key skald.PublicKey) bool { return slices.Contains(n.keys, key) }
+
 // decision says what a host does when it takes the keys of one phone.
 type decision struct {
 	// remove has the phones that the host removes once the introduced phone has connected.
@@ -62,7 +64,7 @@ func (hh household) resolve(name string) namedPhone {
 		return named
 	}
 	present := hh.paired[i]
-	isOutstanding := len(hostsWith(hh.list, named.keys)) > 0
+	isOutstanding := len(hostsWith(hh.list, named.keys)) > 0 || slices.ContainsFunc(hh.list.Unfinished, named.includes)
 	wasLeftAlone := slices.Contains(hh.list.Namesakes, present.Key)
 	isNameReused := len(named.keys) > 0 || slices.ContainsFunc(hh.list.NameMatches, func(m daemon.NameMatch) bool { return m.Name == name })
 	isNewerThanSuccessor := len(hh.chosen) > 0 && present.PairedAt.After(hh.chosen[0].PairedAt)
@@ -106,7 +108,7 @@ func (hh household) decide(h *host, phone daemon.Phone, hasNewKeys bool, replace
 // matchesByRecord reports whether the host's record shows that its phone is the named one.
 func (hh household) matchesByRecord(p daemon.HostPhone, named namedPhone) bool {
 	if len(named.keys) > 0 || named.namesake != nil {
-		return slices.Contains(named.keys, p.KeyAtIntroducer)
+		return named.includes(p.KeyAtIntroducer)
 	}
 	// The name means nothing on this computer, so it can only be that of a phone which has ended its pairing itself.
 	return isRecorded(p) && p.NameAtIntroducer == named.name && !hasKey(hh.paired, p.KeyAtIntroducer)
