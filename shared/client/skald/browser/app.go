@@ -201,10 +201,10 @@ func addRelease(all map[string][]byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	files := map[string][]byte{bootModule: boot, lazyModule: lazy, commonModules: common.code}
+	files := map[string][]byte{bootModule: compactScript(boot), lazyModule: compactScript(lazy), commonModules: compactScript(common.code)}
 	for name, content := range all {
 		if path.Ext(name) == ".css" {
-			files[name] = content
+			files[name] = compactStyles(content)
 		}
 	}
 	// A cached page knows by this name alone that it is outdated.
@@ -216,7 +216,8 @@ func addRelease(all map[string][]byte) (string, error) {
 	for name, content := range files {
 		all[release+name] = content
 	}
-	all[workerModule], err = link(all, workerModule, common, "./"+release+commonModules)
+	worker, err := link(all, workerModule, common, "./"+release+commonModules)
+	all[workerModule] = compactScript(worker)
 	return release, err
 }
 

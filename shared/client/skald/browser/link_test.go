@@ -84,10 +84,10 @@ func TestEveryImportedNameIsLinked(t *testing.T) {
 	for _, name := range []string{release + bootModule, "sw.js"} {
 		code := string(all[release+commonModules]) + string(all[name])
 		exports := map[string]string{}
-		for _, m := range regexp.MustCompile(`(?s)const (module\$\d+) = \(\(\) => \{.*?\nreturn \{([^}]*)\};\n\}\)\(\);\n`).FindAllStringSubmatch(code, -1) {
-			exports[m[1]] = strings.ReplaceAll(m[2], ",", " ")
+		for _, m := range regexp.MustCompile(`(?s)const (module\$\d+)=\(\(\)=>\{.*?\nreturn\{([^}]*)\};\n\}\)\(\);\n`).FindAllStringSubmatch(code, -1) {
+			exports[m[1]] = " " + strings.ReplaceAll(m[2], ",", " ") + " "
 		}
-		imports := regexp.MustCompile(`const \{([^}]*)\} = (module\$\d+);`).FindAllStringSubmatch(code, -1)
+		imports := regexp.MustCompile(`const\{([^}]*)\}=(module\$\d+);`).FindAllStringSubmatch(code, -1)
 		if len(imports) == 0 {
 			t.Errorf("%s is not linked", name)
 		}
