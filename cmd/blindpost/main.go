@@ -52,7 +52,7 @@ func commands() cli.Table {
 		{Name: "ask", Group: reach, Common: true, Summary: "ask the phone for an approval or an answer", Run: ask.RunAsk, Flags: ask.AskFlags},
 		{Name: "notify", Group: reach, Common: true, Summary: "send the phone a notification", Run: ask.RunNotify, Flags: ask.NotifyFlags},
 		{Name: "run", Group: reach, Common: true, Summary: "run a command, and report its result to the phone", Run: run.Run, Flags: run.Flags},
-		{Name: "expect", Group: reach, Common: true, Summary: "check in, so that the phone rings if this computer falls silent", Run: ask.RunExpect, Flags: ask.ExpectFlags},
+		{Name: "expect", Group: reach, Common: true, Summary: "set an alarm that rings if this computer stops checking in", Run: ask.RunExpect, Flags: ask.ExpectFlags},
 		{Name: "hook", Group: reach, Summary: hook.Summary(), Run: hook.Run, Flags: hook.Flags, Subcommands: hook.Subcommands()},
 		{Name: "away", Group: reach, Summary: "let coding agents ring the phone at once", Run: presence.RunAway, Flags: presence.AwayFlags},
 		{Name: "back", Group: reach, Summary: "end away", Run: presence.RunBack, Flags: presence.BackFlags},

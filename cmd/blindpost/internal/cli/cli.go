@@ -41,6 +41,9 @@ func (t Table) Run(ctx context.Context, e Env, args []string) int {
 		t.helpCommon(e.Stderr)
 		return 2
 	}
+	if len(args) == 2 && args[0] == "help" && args[1] == "all" {
+		args = []string{"--help-all"}
+	}
 	if args[0] == "help" && len(args) > 1 {
 		args = []string{args[1], "--help"}
 	}

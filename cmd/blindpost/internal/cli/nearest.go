@@ -9,6 +9,9 @@ import (
 
 // unknown is the error about a word that is no command.
 func (t Table) unknown(word string) error {
+	if word == "alarm" || word == "alarms" {
+		return fmt.Errorf("%s: there is no such command; expect sets, lists and cancels alarms", word)
+	}
 	if nearest := nearestCommand(word, t.names()); nearest != "" {
 		return fmt.Errorf("%s: there is no such command; the nearest is %s", word, nearest)
 	}
