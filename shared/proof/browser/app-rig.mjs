@@ -128,7 +128,7 @@ export async function startPhone(t, name, service) {
   const browser = await launch(name, {
     defaultViewport: { width: 375, height: 553 },
     extraPrefsFirefox: service.firefoxPreferences,
-    args: [`--ignore-certificate-errors-spki-list=${keyHash}`, `--host-resolver-rules=MAP ${HOST_NAME} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`],
+    args: [`--ignore-certificate-errors-spki-list=${keyHash}`, `--host-resolver-rules=MAP ${HOST_NAME} 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`],
   });
   t.after(() => browser.close());
 

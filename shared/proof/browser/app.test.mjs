@@ -231,14 +231,16 @@ async function pairings(t, { phone }) {
   await tab.inspect("warning");
   await tab.press("#dismiss");
 
-  await tab.openSettings();
-  await tab.press("#computers button");
+  await tab.openComputer();
+  await tab.inspect("computer");
+  await tab.press("#computer-unpair");
   await tab.inspect("unpair");
   await tab.press("#unpair-no");
+  await tab.press("#back");
   assert.equal((await tab.texts("#computers li")).length, 2);
-  const remove = () => tab.page.$$eval("#computers li", (all) => all.find((li) => li.textContent.includes("(2)")).querySelector("button").click());
   await until(() => tab.texts(".status"), (all) => all.join() === "Online,Online");
-  await remove();
+  await tab.openComputer("(2)");
+  await tab.press("#computer-unpair");
   await tab.press("#unpair-yes");
   await two.next("logout");
   await until(() => tab.texts("#computers .title"), (names) => names.join() === "desk");

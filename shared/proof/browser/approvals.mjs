@@ -131,8 +131,8 @@ await test("passkeys and approvals", async (t) => {
     assert.equal(await add.status(), 0, add.output());
     await ann.shows("#outcome-label", "Passkey added");
     for (const [tab, words] of [[ann, "Passkey enrolled"], [bob, "No passkey"]]) {
-      await tab.openSettings();
-      await tab.shows("#computers .passkey", words);
+      await tab.openComputer();
+      await tab.shows("#computer-passkey", words);
     }
 
     // The tests below show that this attempt has left the pinned passkey usable.

@@ -66,6 +66,7 @@ test("one tap pairs two new computers, and matches one that was paired by its co
   const pair = laptop.run("pair", ...Object.entries(hosts).flatMap(([name, host]) => via(host, name)));
   await tab.openRequest("laptop wants to pair this phone with nas, pi and web1");
   assert.deepEqual(await tab.texts(".computers b"), ["nas", "pi", "web1"]);
+  assert.deepEqual(await tab.texts(".request h2"), ["Pair this phone with nas, pi, web1?"]);
   await tab.inspect("introduction");
   assert.equal(await tab.page.evaluate(hasLoadedPart), false);
   await tab.press(".yes");

@@ -8,18 +8,21 @@ function stepTo(screen, words) {
   const isThere = {
     request: () => Boolean(find(".request")),
     source: () => Boolean(find("#muting-origin")),
+    computer: () => Boolean(find("#computer-name")),
     history: () => view === "history" && !isSource,
   }[screen] ?? (() => view === screen);
   if (isThere()) return true;
-  if (view !== "home") {
+  if (screen === "computer" && view === "settings") {
+    find("#computers .title")?.click();
+  } else if (view !== "home") {
     document.getElementById("back")?.click();
   } else if (screen === "request") {
     const rows = [...document.querySelectorAll(".waiting")].filter((row) => !row.textContent.includes("Not loaded yet"));
     rows.find((row) => row.querySelector(".title").textContent.includes(words))?.click();
   } else if (screen === "source") {
-    find(".source .title")?.click();
+    find(".source .line > :is(.name, .title)")?.click(); // released apps have the second class
   } else {
-    document.getElementById(`to-${screen}`).click();
+    document.getElementById(screen === "computer" ? "to-settings" : `to-${screen}`).click();
   }
   return isThere() || `the app shows ${view}, and not ${screen} ${words}`;
 }
@@ -33,6 +36,8 @@ export function navigation(run, until) {
   return {
     home: () => go("home"),
     openSettings: () => go("settings"),
+    /** Opens the screen of the computer whose name contains these words. */
+    openComputer: (words) => go("computer", words),
     openHistory: () => go("history"),
     /** Opens the notifications of the source whose name contains these words. */
     openSource: (words) => go("source", words),

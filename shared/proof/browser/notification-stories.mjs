@@ -156,9 +156,11 @@ export async function muteAndRepeat(t, { phone, service }) {
   await opened.approve("Read?");
   assert.equal(await flush.status(), 0);
   await opened.close();
-  const before = service.bodies.length;
-  await pause(12000);
-  assert.equal(service.bodies.length, before, "it has stopped ringing");
+  // Another ring of the first notification would be due before the second ring of this later one.
+  const before = (await phone.notifications(relay.app)).length;
+  await notify(laptop, "Later", "--priority", "high", "--repeat", "10s");
+  const since = await until(async () => (await phone.notifications(relay.app)).slice(before), (all) => all.length >= 2);
+  assert.deepEqual(new Set(since), new Set(["laptop: Later"]), "it has stopped ringing");
 }
 
 export async function oldComputer(t, { phone, service }) {

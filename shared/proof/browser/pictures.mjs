@@ -12,14 +12,25 @@ import { fillWeek } from "./week.mjs";
 /** Each scene fills a paired phone, and calls `take` for each of its pictures, docs/pictures/NAME.png. */
 const SCENES = {
   async cards(t, { laptop, tab }, take) {
-    const deploy = laptop.run("ask", "Deploy 4f2a to production?", "--detail", "3 commits since 91c0\nMigrations: none", "--timeout", "10m");
+    const deploy = laptop.run("ask", "Deploy 4f2a to production?");
     await tab.openRequest("Deploy");
-    await take("card", 340, ".yes");
+    await take("card", 260, ".yes");
     await tab.press(".yes");
     await deploy.status();
+    // The card shows the directory, and nothing runs, because the answer is no.
+    process.chdir("/srv");
+    const apply = laptop.run("run", "--ask", "--", "terraform", "apply", "plan.out");
+    await tab.openRequest("terraform");
+    await take("run", 370, ".yes");
+    await tab.press(".request .no");
+    await apply.status();
     hook(t, laptop, EDIT);
     await tab.openRequest("Edit");
     await take("edit", 425, ".yes");
+  },
+  async notification(_t, { laptop }, take) {
+    await laptop.run("notify", "--queue", "--priority", "high", "The pool is degraded").status();
+    await take("notification", 190, ".urgent .entry");
   },
   async alarm(_t, { laptop, relay, tab }, take) {
     const checkIn = () => laptop.run("expect", "nas", "--within", "1m", "The NAS is silent").status();

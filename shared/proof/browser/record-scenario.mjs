@@ -1,4 +1,4 @@
-// The record that the app of 153931de has stored, with a passkey and an alarm, in this app. The alarm takes a minute
+// The record that the app of a release has stored, with a passkey and an alarm, in this app. The alarm takes a minute
 // of the real clock, so worker.mjs runs other stories meanwhile.
 
 import assert from "node:assert/strict";
@@ -10,18 +10,19 @@ import { root, until } from "./rig.mjs";
 import { holdConnections, readRecords, recordsAtRest } from "./start-stories.mjs";
 import { notify } from "./worker-rig.mjs";
 
-const RELEASE = `${root}bin/old/153931de`;
 /** In milliseconds: the shortest delay of an alarm, and how late it may fire. */
 const ALARM_TIME = 300e3;
 
 /** Fills the record with the released relay, app and commands. It returns the rest of the story. */
-export async function fillOldRecord(t, { phone, service }) {
+export async function fillOldRecord(release, t, { phone, service }) {
+  const program = `${root}bin/old/${release}`;
+  const alarmRow = release === "153931de" ? ".urgent" : ".alarm";
   const flags = ["--web-push-hosts", service.host, "--data-dir", mkdtempSync(`${work}/`)];
-  const old = await startRelayOf(RELEASE, t, ...flags);
+  const old = await startRelayOf(program, t, ...flags);
   const upstream = { host: old.host };
   const net = await network(t, upstream);
   const app = net.app.replace("127.0.0.1", HOST_NAME);
-  const laptop = computer(t, net.url, "laptop", RELEASE);
+  const laptop = computer(t, net.url, "laptop", program);
   const pairing = await laptop.invite("--name", "ann", "--public-url", net.url.replace("127.0.0.1", HOST_NAME));
   let tab = await phone.open(pairing.link);
   await tab.pair(pairing);
@@ -56,13 +57,13 @@ export async function fillOldRecord(t, { phone, service }) {
     upstream.host = (await startRelay(t, ...flags)).host;
     tab = await phone.open(app, holdConnections);
     // The old worker starts the old page, which gives way to the relay's.
-    await until(() => tab.page.evaluate(() => Boolean(document.getElementById("alarms")) && document.body.dataset.view).catch(() => ""), (view) => view === "home");
+    await until(() => tab.page.evaluate(() => Boolean(document.getElementById("computer-name")) && document.body.dataset.view).catch(() => ""), (view) => view === "home");
     const [after] = await tab.page.evaluate(readRecords);
     assert.deepEqual(after, before);
-    await tab.shows(".urgent", "Silent: nas");
+    await tab.shows(alarmRow, "Silent: nas");
     await tab.lacks("#idle");
-    await tab.openSettings();
-    await tab.shows("#computers .passkey", "Passkey enrolled");
+    await tab.openComputer();
+    await tab.shows("#computer-passkey", "Passkey enrolled");
 
     await (await tab.addAuthenticator())("addCredential", { credential });
     await tab.page.evaluate(() => globalThis.connect());
@@ -71,7 +72,7 @@ export async function fillOldRecord(t, { phone, service }) {
     assert.equal(await checkIn(), 0);
     await tab.home();
     await tab.shows("#sources", "Back: nas");
-    await tab.lacks(".urgent");
+    await tab.lacks(alarmRow);
     await tab.openHistory();
     for (const words of ["Said no?", "Rejected", "Passkey added", "Long: word", "Silent: nas", "Last heard"]) await tab.shows("#activity", words);
     await tab.close();

@@ -67,12 +67,13 @@ async function hiddenPage(t, stage) {
   await tab.shows("#count", "2 waiting");
   await phone.lock(tab);
   await phone.notified(app, "laptop asks: Just before locking?");
-  assert.ok(!(await phone.notifications(app)).includes("laptop asks: Seen?"));
   for (const each of [touched, ask]) each.interrupt();
 
   await tab.page.reload();
   ask = laptop.run("ask", "Loaded hidden?");
   await phone.notified(app, "laptop asks: Loaded hidden?");
+  // The worker has shown this push after all that the page had announced.
+  assert.ok(!(await phone.notifications(app)).includes("laptop asks: Seen?"));
   assert.equal(await tab.page.evaluate(() => globalThis.sockets.length), 0);
   await tab.page.bringToFront();
   await tab.openRequest("Loaded hidden?");
@@ -284,7 +285,8 @@ async function lastRelease(t, { phone, service }) {
   tab = await phone.open(`https://${host}/relay/try/`);
   await tab.openHistory();
   await tab.shows("#activity .text", `My digits are ${digits}`);
-  assert.equal(await tab.page.$eval("#computers .digits", (e) => e.textContent.trim()), digits);
+  await tab.openComputer();
+  await tab.shows("#computer-digits", digits);
   await tab.close();
 }
 

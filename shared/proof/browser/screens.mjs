@@ -5,11 +5,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hook } from "./agent-hook.mjs";
 import { paired, pairScripted, startPhone, startRelay, tls } from "./app-rig.mjs";
+import { diffLayout, rightToLeft, wrappedCommand } from "./layout-scenarios.mjs";
 import { network } from "./network.mjs";
 import { pushService } from "./push-service.mjs";
 import { steadyTaps, wholeTitleFirst } from "./reading-scenarios.mjs";
 import { until } from "./rig.mjs";
 import { noYesWithoutTitle, titlesBesideYes } from "./screens-property.mjs";
+import { calmTrial } from "./trial-scenario.mjs";
 import { fillWeek } from "./week.mjs";
 import { pairedWith } from "./worker-rig.mjs";
 
@@ -133,6 +135,9 @@ async function startAndBack(t, stage) {
   await tab.shows(".request h2", "The only one?");
   await tab.page.keyboard.press("Escape"); // the same close request as Android's Back
   await reaches(tab, "home");
+  await tab.openComputer();
+  await tab.page.evaluate(() => history.back());
+  await reaches(tab, "settings");
   for (const open of [tab.openSettings, tab.openHistory, tab.openRequest, tab.home]) await open();
   await until(() => tab.page.evaluate(() => globalThis.navigation.currentEntry.index), (index) => index === 0);
 
@@ -291,7 +296,7 @@ async function rowsAtAGlance(t, stage) {
   await notify(laptop, "/srv is 98 % full.", "--source", "monitoring", "--priority", "high");
   await notify(laptop, "41 GB in 12 minutes.", "--source", "backups");
   await tab.shows("#unread", "3 new");
-  assert.deepEqual(await tab.texts(".source .title"), ["monitoring", "backups", "doorbell"]);
+  assert.deepEqual(await tab.texts(".source .name"), ["monitoring", "backups", "doorbell"]);
   for (const width of [390, 320]) {
     await tab.page.setViewport({ width, height: 780 });
     assert.deepEqual(await tab.page.$$eval(".flag", (flags) => flags.map((flag) => flag.offsetHeight < 30 && flag.getClientRects().length)), [1, 1, 1]);
@@ -370,8 +375,8 @@ async function aWeek(t, stage) {
   await tab.page.setViewport({ width: 375, height: 667 });
   await fillWeek(t, scene);
   await tab.inspect("week-inbox");
-  assert.deepEqual(await tab.texts(".source:first-child .title"), ["monitoring · nas"], "what is urgent comes first");
-  assert.deepEqual(await tab.texts(".muted .title"), ["doorbell · nas"]);
+  assert.deepEqual(await tab.texts(".source:first-child :is(.name, .title)"), ["nas · monitoring", "The disk is filling up"], "what is urgent comes first");
+  assert.deepEqual(await tab.texts(".muted .name"), ["nas · doorbell"]);
   await tab.page.evaluate(() => scrollTo(0, 1e6));
   await tab.inspect("week-sources");
 
@@ -393,7 +398,7 @@ async function aWeek(t, stage) {
   await tab.shows(".urgent", "The disk is filling up"); // it was too far down to have been read
 
   await tab.page.evaluate(() => void (document.documentElement.style.fontSize = "200%"));
-  const screens = { inbox: tab.home, history: tab.openHistory, settings: tab.openSettings, request: () => tab.openRequest("checkout.go") };
+  const screens = { inbox: tab.home, history: tab.openHistory, settings: tab.openSettings, computer: tab.openComputer, request: () => tab.openRequest("checkout.go") };
   for (const [name, open] of Object.entries(screens)) {
     await open();
     if (name === "request") await tab.ready(".request .no");
@@ -424,6 +429,10 @@ const STORIES = {
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
   "a single request opens at the start, and Back leads to the inbox": startAndBack,
   "rows say only what tells them apart, and keep a command's flags whole": rowsAtAGlance,
+  "a command breaks at spaces, and a break within a word is marked": wrappedCommand,
+  "Hebrew and Arabic read from right to left, and arguments keep their order": rightToLeft,
+  "a diff names each file once, and its wrapped lines keep their indent": diffLayout,
+  "a trial on localhost neither warns nor urges notifications": calmTrial,
   "drafts survive a reload": drafts,
   "a loss is shown, and mute hides no request and no high priority": sources,
   "correct spelling is no warning": spelling,

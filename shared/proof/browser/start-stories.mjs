@@ -227,22 +227,55 @@ async function outdatedAtRequest(t, { phone, service }, title, ...command) {
   });
   await tab.page.bringToFront();
   await until(cachesOld, (isCached) => isCached === false);
-  return { asking, tab, runsOld };
+  return { asking, laptop, tab, runsOld };
 }
 
-/** In milliseconds: longer than a page rests after a touch. */
-const AFTER_REST = 4500;
+/** Runs in the page. It gives the app every chance to update, and returns whether the app has declined. */
+async function declinesUpdate() {
+  // The worker answers in order, so the app has its own answer before this one.
+  const { port1, port2 } = new MessageChannel();
+  (await navigator.serviceWorker.ready).active.postMessage({ boot: "" }, [port2]);
+  await new Promise((resolve) => (port1.onmessage = resolve));
+  for (let ticks = 0; ticks < 2; ticks++) {
+    const { now } = Date;
+    Date.now = () => now() + 5000; // longer than the app waits after a touch or an outcome
+    // Timers fire in order, so the app's tick of one second has run before this one, however busy the machine is.
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+  }
+  return sessionStorage.getItem("blindpost-upgraded-at") === null;
+}
 
 export async function upgradeInMemory(t, context) {
   const title = "Still on the screen?";
   const { asking, tab, runsOld } = await outdatedAtRequest(t, context, title, "ask", title);
-  await pause(AFTER_REST);
-  assert.equal(await runsOld(), true);
+  assert.ok(await tab.page.evaluate(declinesUpdate));
   await tab.press(".yes");
   assert.equal(await asking.status(), 0);
-  await tab.press("#done");
   await until(runsOld, (old) => !old);
-  await tab.shows("#idle", "Nothing is waiting");
+  await tab.shows("#outcome-label", "Approved");
+  await tab.close();
+}
+
+export async function upgradeAtTap(t, context) {
+  const { phone } = context;
+  const { asking, laptop, tab, runsOld } = await outdatedAtRequest(t, context, "First?", "ask", "First?");
+  const app = tab.page.url();
+  // Touches keep the app from updating on the outcome, however long the locking takes.
+  await tab.page.evaluate(() => setInterval(() => dispatchEvent(new Event("wheel")), 500));
+  await tab.press(".yes");
+  assert.equal(await asking.status(), 0);
+  await tab.shows("#outcome-label", "Approved");
+  await phone.lock(tab);
+  const second = laptop.run("ask", "Second?");
+  await phone.notified(app, "laptop asks: Second?");
+  await pause(2500); // Chromium must not list a notification that it has only just shown
+  assert.equal(await runsOld(), true);
+  await (await phone.taps(app)).tap("Second?");
+  await tab.page.bringToFront();
+  await until(runsOld, (old) => !old);
+  await tab.shows(".request h2", "Second?");
+  await tab.press(".yes");
+  assert.equal(await second.status(), 0);
   await tab.close();
 }
 
@@ -265,8 +298,7 @@ export async function upgradeAfterIntroduction(t, context) {
   await tab.press(".yes");
   await tab.shows("#introducing", "Pairing with nas");
   await tab.press("#done");
-  await pause(AFTER_REST);
-  assert.equal(await runsOld(), true);
+  assert.ok(await tab.page.evaluate(declinesUpdate));
   await tab.page.evaluate(() => globalThis.resumeSending());
   assert.equal(await asking.status(), 0, asking.output());
   await until(runsOld, (old) => !old);

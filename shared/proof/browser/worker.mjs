@@ -8,7 +8,7 @@ import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurs
 import { appWithoutPictures, notificationPictures, requestPictures, undecodedPicture } from "./picture-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { fillOldRecord } from "./record-scenario.mjs";
-import { cachedUpgrade, offline, roundTrips, upgradeAfterIntroduction, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
+import { cachedUpgrade, offline, roundTrips, upgradeAfterIntroduction, upgradeAtTap, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
 
 const STORIES = {
   chromium: {
@@ -26,7 +26,8 @@ const STORIES = {
     "a record of 5df036dc opens whole": upgradeFrom("5df036dc"),
     "a record of b1686414 opens whole": upgradeFrom("b1686414"),
     "a cached release gives way to the relay's": cachedUpgrade,
-    "an app in memory updates when it comes back, but not under a request": upgradeInMemory,
+    "an app in memory updates after an outcome, but not under a request": upgradeInMemory,
+    "an app in memory updates at a tap, if the phone was locked right after an answer": upgradeAtTap,
     "an app in memory updates only when an introduction has ended": upgradeAfterIntroduction,
     "round trips and bytes from a tap to the card": roundTrips,
   },
@@ -40,7 +41,8 @@ const STORIES = {
 const SLOW_STORIES = {
   chromium: {
     "silence rings, and has a row until it is back, cancelled or dismissed": fallSilent,
-    "a record of 153931de opens whole, with its alarm and its passkey": fillOldRecord,
+    "a record of 153931de opens whole, with its alarm and its passkey": (t, stage) => fillOldRecord("153931de", t, stage),
+    "a record of 9b1701eb opens whole, with its alarm and its passkey": (t, stage) => fillOldRecord("9b1701eb", t, stage),
   },
 };
 

@@ -6,7 +6,7 @@ import { adoptOldRecord } from "./computer/demo.js";
 import { homeRelay, uniqueName } from "./computer/pairing-link.js";
 import { reconnect, startComputers } from "./computer/startup.js";
 import { Attention } from "./notifications/attention.js";
-import { readTag, tappedTag } from "./notifications/content.js";
+import { readTag, tappedFragment, tappedTag } from "./notifications/content.js";
 import { obstacle, prepareAdvice } from "./platform/browser-check.js";
 import { $, setText } from "./platform/dom.js";
 import { Push } from "./platform/push.js";
@@ -85,6 +85,7 @@ function yieldToOtherWindow() {
 
 /** @param {string} tag Of a notification. */
 function tapped(tag) {
+  const wasIdle = screens.isIdle;
   attention.tapped = tag;
   const computer = readTag(tag, app.computers)?.computer;
   if (computer?.isDeferred) {
@@ -92,6 +93,8 @@ function tapped(tag) {
     void computer.wake();
   }
   screens.tapped(tag);
+  // Somebody who locks the phone right after each answer leaves no other moment for an update.
+  if (wasIdle) upgrade.reloadIfOutdated(tappedFragment(tag));
 }
 
 // On iOS, a tap on a notification leads a running app to a new fragment.
@@ -112,7 +115,7 @@ async function visibilityChanged() {
   attention.opened();
   screens.unsettle();
   if (!(await store.isOwner().catch(() => false))) {
-    if (attention.tapped) history.replaceState(null, "", `#tapped=${encodeURIComponent(attention.tapped)}`);
+    if (attention.tapped) history.replaceState(null, "", tappedFragment(attention.tapped));
     return location.reload();
   }
   if (document.hidden) return;

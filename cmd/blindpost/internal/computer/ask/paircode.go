@@ -51,6 +51,13 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 		hint = "Scan the code with the phone's camera, or open this link there:"
 		caption = "Scan this with the phone's camera, or open the link above."
 	}
+	if isTrial(qr.RelayURL) {
+		c.screen.Note("Only this computer reaches a relay on localhost. For a real phone, run `blindpost setup`, or give --relay or --public-url.")
+		if !c.code {
+			hint = "Open this link in a browser here, and keep the page on the screen:"
+			caption = "Open the link above in a browser on this computer."
+		}
+	}
 	c.screen.Note("%s\n", hint)
 	c.screen.Print("%s", texts[0])
 	expiry := "It lets one phone in, until " + expires.Local().Format("15:04") + "."
@@ -74,11 +81,18 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 	return nil
 }
 
+// isTrial reports whether the relay has the name that a first `blindpost serve` gives it. A browser on this computer
+// then plays the phone, and nobody expects it to ring.
+func isTrial(relay string) bool {
+	u, err := url.Parse(relay)
+	return err == nil && u.Hostname() == "localhost"
+}
+
 func pairingWarnings(relay string, s daemon.Settings) (warnings []string) {
-	if u, err := url.Parse(relay); err == nil && dial.IsLoopback(u.Hostname()) {
+	if u, err := url.Parse(relay); err == nil && dial.IsLoopback(u.Hostname()) && !isTrial(relay) {
 		warnings = append(warnings, "A relay on localhost cannot ring a phone: only a browser on this computer reaches it. Give --relay wss://NAME, or run `pair` with --public-url.")
 	}
-	if s.PublicURL == "" && (s.CA != "" || s.Insecure) {
+	if s.PublicURL == "" && (s.CA != "" || s.Insecure) && !isTrial(relay) {
 		warnings = append(warnings, "A relay with a self-signed certificate cannot ring a phone: browsers allow push only with a certificate that the phone trusts.")
 	}
 	if s.Insecure {

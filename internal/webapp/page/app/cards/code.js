@@ -1,22 +1,44 @@
 // Code, drawn character by character.
 
-import { foreignText, h } from "../platform/dom.js";
+import { appendMarked, foreignText, h, leftToRight } from "../platform/dom.js";
 
 /** @import { Block } from "./index.js" */
 
+/** A word that fits on any line, and within which no browser breaks one. Leaving these as text keeps a large card fast. */
+const SHORT_WORD = /^(?:.|\w{0,8})$/u;
+
+/** @type {(line: string) => string} */
+export const indentOf = (line) => /^[ \t]*/.exec(line)?.[0] ?? "";
+
 /**
- * A tab that indents is plain white space, and any other gets a faint arrow.
- * @param {string} text A line, or a part of one.
- * @param {boolean} [startsLine]
+ * Appends code so that lines break at spaces. A browser would also break after the hyphens of a flag, and the rest
+ * would read as another command. A word that is wider than a line has to break, and the style sheet marks where.
+ * @param {HTMLElement} element
+ * @param {string} text
+ */
+function appendWholeWords(element, text) {
+  for (const [i, piece] of text.split(/([ \n]+)/).entries()) {
+    const needsBox = i % 2 === 0 && !SHORT_WORD.test(piece);
+    appendMarked(needsBox ? element.appendChild(leftToRight("token")) : element, piece, "code");
+  }
+}
+
+/**
+ * Draws a line of code, or a part of one. A tab that indents is plain white space, and any other gets a faint arrow.
+ * @param {string} text
+ * @param {{startsLine?: boolean, wholeWords?: boolean}} [options]
  * @returns {HTMLElement}
  */
-export function codeText(text, startsLine = true) {
-  if (!text.includes("\t")) return foreignText(text, "code");
-  const element = h("bdo", { dir: "ltr" }), indent = startsLine ? /^[ \t]*/.exec(text)?.[0] ?? "" : "";
+export function codeText(text, { startsLine = true, wholeWords = true } = {}) {
+  const element = leftToRight();
+  const indent = startsLine ? indentOf(text) : "";
   element.append(indent);
   for (const piece of text.slice(indent.length).split(/(\t)/)) {
-    if (piece) element.append(piece === "\t" ? h("span", { className: "tab" }, piece) : foreignText(piece, "code"));
+    if (piece === "\t") element.append(h("span", { className: "tab" }, piece));
+    else if (wholeWords) appendWholeWords(element, piece);
+    else appendMarked(element, piece, "code");
   }
+  element.normalize();
   return element;
 }
 

@@ -1,12 +1,14 @@
 // A diff. Signs and underlines say the same as its colours.
 
 import { button, h } from "../platform/dom.js";
-import { codeText, labelled } from "./code.js";
+import { codeText, indentOf, labelled } from "./code.js";
 
 /** @import { Block, Line } from "./index.js" */
 
 const CONTEXT = 3; // unchanged lines that stay visible beside a change
 const MIN_FOLD = 3; // fewer lines take no more room than the button that would replace them
+/** The header line with the hashes of a regular file. */
+const INDEX_LINE = /^index [0-9a-f]+\.\.[0-9a-f]+( 100644| 100755)?$/;
 
 /** @type {Record<string, string>} */
 export const OPS = { " ": "same", "+": "added", "-": "removed", "@": "hunk" };
@@ -14,10 +16,14 @@ export const OPS = { " ": "same", "+": "added", "-": "removed", "@": "hunk" };
 /** @param {Line} line */
 function drawLine({ op, parts }) {
   const element = h("div", { className: OPS[op] }, op !== "@" && h("span", { className: "sign" }, op));
+  // The rest of a line that wraps is indented two columns further than its start.
+  element.style.setProperty("--indent", `${indentOf(parts.join("")).replaceAll("\t", "  ").length + 2}ch`);
   let startsLine = true;
   parts.forEach((part, i) => {
-    if (i % 2 === 0) element.append(codeText(part, startsLine));
-    else element.append(h(op === "-" ? "del" : "ins", { className: /^ +$|^[ \t]*\t[ \t]*$/.test(part) ? "blank" : "" }, codeText(part, false)));
+    // A part may begin or end within a word.
+    const text = codeText(part, { startsLine: startsLine && i % 2 === 0, wholeWords: false });
+    if (i % 2 === 0) element.append(text);
+    else element.append(h(op === "-" ? "del" : "ins", { className: /^ +$|^[ \t]*\t[ \t]*$/.test(part) ? "blank" : "" }, text));
     startsLine &&= /^[ \t]*$/.test(part);
   });
   return element;
@@ -47,12 +53,34 @@ function drawFold(lines) {
   return fold;
 }
 
+/**
+ * Git names a file in three header lines. This draws the name once, and folds the lines that add nothing to it.
+ * All other header lines stay in view, such as those of a rename or a new mode.
+ * @param {HTMLElement} diff
+ */
+function foldFileHeaders(diff) {
+  for (const first of diff.querySelectorAll(".hunk")) {
+    const name = /^diff --git a\/(.+) b\/\1$/.exec(first.textContent)?.[1];
+    if (!name || first.querySelector("mark.hidden")) continue;
+    const repeated = [first];
+    for (let line = first.nextElementSibling; line?.matches(".hunk:not(:has(mark.hidden))"); line = line.nextElementSibling) {
+      const text = line.textContent;
+      if (/^(@@|diff) /.test(text)) break;
+      if ([`--- a/${name}`, `+++ b/${name}`].includes(text.replace(/\t$/, "")) || INDEX_LINE.test(text)) repeated.push(line);
+    }
+    const header = h("details", {}, h("summary", {}, codeText(name, { wholeWords: false })));
+    first.replaceWith(header);
+    header.append(...repeated);
+  }
+}
+
 /** @param {Block} block */
 export function drawDiff({ label, lines = [], computed }) {
   const element = h("div", { className: "code diff" }), folded = computed ? folds(lines) : new Map();
   for (let i = 0; i < lines.length; i = folded.get(i) ?? i + 1) {
     element.append(folded.has(i) ? drawFold(lines.slice(i, folded.get(i))) : drawLine(lines[i]));
   }
+  foldFileHeaders(element);
   /** @type {(op: string) => number} */
   const count = (op) => lines.filter((line) => line.op === op).length;
   return labelled(label, `${count("+")} added, ${count("-")} removed`, element);

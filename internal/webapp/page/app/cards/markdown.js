@@ -1,6 +1,6 @@
 // Draws Markdown as text nodes. It loads nothing, and nothing in it scrolls sideways or is folded.
 
-import { appendMarked, h, linkTo } from "../platform/dom.js";
+import { appendInOrder, appendMarked, h, leftToRight, linkTo } from "../platform/dom.js";
 import { plain } from "../text/characters.js";
 import { bullet, inlineText, parse } from "../text/markdown-parser.js";
 import { codeText, drawLines, labelled } from "./code.js";
@@ -24,16 +24,19 @@ const MAX_COLUMN_NAME = 60; // characters
 /** @type {Style} */
 const IN_REQUEST = {
   appendText: appendMarked,
-  code: (text) => codeText(text, false),
+  code: (text) => codeText(text, { startsLine: false }),
   fence: (label, text) => drawLines({ type: "code", label, text }),
-  destination: (address) => codeText(address, false),
+  destination: (address) => codeText(address, { startsLine: false, wholeWords: false }),
 };
+
+/** @type {(text: string) => HTMLElement} */
+const plainCode = (text) => appendInOrder(leftToRight(), plain(text));
 
 /** @type {Style} */
 const IN_NOTIFICATION = {
   appendText: (parent, text) => parent.append(plain(text)),
-  code: plain,
-  fence: (label, text) => labelled(label, "", h("div", { className: "code" }, h("div", {}, plain(text)))),
+  code: plainCode,
+  fence: (label, text) => labelled(label, "", h("div", { className: "code" }, h("div", {}, plainCode(text)))),
   destination: (address) => new URL(address).host,
 };
 

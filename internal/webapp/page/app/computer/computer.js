@@ -163,10 +163,10 @@ export class Computer {
   }
 
   /**
-   * @param {number} within In milliseconds.
+   * @param {number} [within] In milliseconds.
    * @returns {Entry[]} The recent answers that the computer has not confirmed.
    */
-  unconfirmed(within) {
+  unconfirmed(within = ACK_TIMEOUT) {
     return this.state.log.filter((entry) => entry.ref && Date.now() - entry.at < within && ["sending", "sent"].includes(fateOf(entry)));
   }
 
@@ -174,7 +174,7 @@ export class Computer {
   advance() {
     const now = Date.now();
     const open = this.open(now);
-    const awaitsAck = this.unconfirmed(ACK_TIMEOUT).length > 0;
+    const awaitsAck = this.unconfirmed().length > 0;
     this.#phone.watch(this.isConnected && (open.length > 0 || awaitsAck || Boolean(this.state.held?.length)));
     this.#offerSubscription();
     if (this.isUpToDate && !this.#sync.isListed) void this.#sweep(now);

@@ -53,6 +53,26 @@ export function setText(element, words) {
   if (element.textContent !== words) element.textContent = words;
 }
 
+/** The letters of one word, in the Unicode blocks of the scripts that are written from right to left. */
+const RIGHT_TO_LEFT_WORD = /((?:(?=\p{L})[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]\p{M}*)+)/u;
+
+/** @type {(className?: string) => HTMLElement} An element for code, whose words, digits and punctuation never change places. */
+export const leftToRight = (className = "") => h("bdo", { dir: "ltr", className });
+
+/**
+ * Appends text inside a leftToRight element. Each Hebrew or Arabic word is isolated, so that its letters run from right
+ * to left. The browser's own rules would also reverse the order of such words, and so swap the arguments of `mv A B`.
+ * @param {HTMLElement} element
+ * @param {string} text
+ * @returns {HTMLElement} The element.
+ */
+export function appendInOrder(element, text) {
+  for (const [i, piece] of text.split(RIGHT_TO_LEFT_WORD).entries()) {
+    if (piece) element.append(i % 2 === 1 ? h("bdi", {}, piece) : piece);
+  }
+  return element;
+}
+
 /**
  * Appends text from a computer, with its suspicious characters marked.
  * @param {HTMLElement} element
@@ -62,8 +82,9 @@ export function setText(element, words) {
  */
 export function appendMarked(element, text, mode) {
   for (const run of runs(text, mode)) {
-    if (run.kind === "plain") element.append(run.text);
-    else element.append(h(run.kind === "space" ? "span" : "mark", { className: run.kind }, run.text));
+    const parent = run.kind === "plain" ? element : element.appendChild(h(run.kind === "space" ? "span" : "mark", { className: run.kind }));
+    if (element.localName === "bdo") appendInOrder(parent, run.text);
+    else parent.append(run.text);
   }
   return element;
 }
@@ -71,11 +92,11 @@ export function appendMarked(element, text, mode) {
 /**
  * Text from a computer, isolated so that its direction cannot reorder the text around it.
  * @param {string} text
- * @param {Mode} [mode] Code is drawn in the order of its characters, in any script.
+ * @param {Mode} [mode] Code keeps the order of its words, in any script.
  * @returns {HTMLElement}
  */
 export function foreignText(text, mode) {
-  return appendMarked(mode === "code" ? h("bdo", { dir: "ltr" }) : h("bdi", {}), text, mode);
+  return appendMarked(mode === "code" ? leftToRight() : h("bdi", {}), text, mode);
 }
 
 /** @type {(name: string) => HTMLElement} The style sheet has the drawings. */

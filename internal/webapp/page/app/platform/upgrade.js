@@ -25,7 +25,7 @@ export class Upgrade {
     const address = location.href;
     for (const type of ["pointerdown", "keydown", "click", "wheel"]) addEventListener(type, () => (this.#touchedAt = Date.now()), { capture: true, passive: true });
     await this.#ask(navigator.serviceWorker?.controller, false);
-    if (this.#touchedAt === 0) this.#reload(address);
+    if (this.#touchedAt === 0) this.reloadIfOutdated(address);
   }
 
   /**
@@ -34,7 +34,7 @@ export class Upgrade {
    */
   advance(canReload) {
     if (since(this.#lookedAt) >= LOOK_INTERVAL) void this.#look();
-    if (canReload && since(this.#touchedAt) >= REST_TIME) this.#reload();
+    if (canReload && since(this.#touchedAt) >= REST_TIME) this.reloadIfOutdated();
   }
 
   /** A computer needs a feature that this release lacks. */
@@ -63,8 +63,8 @@ export class Upgrade {
     port1.close();
   }
 
-  /** @param {string} [address] */
-  #reload(address) {
+  /** @param {string} [address] Where the new release starts. */
+  reloadIfOutdated(address) {
     if (!this.#isOutdated) return;
     this.#isOutdated = false;
     if (since(Number(sessionStorage.getItem(RELOADED))) < MIN_INTERVAL) return;

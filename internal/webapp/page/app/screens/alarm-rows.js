@@ -18,9 +18,11 @@ import { joinNames } from "./origins.js";
  */
 function alarmRow(rung, origin, show) {
   const { computer, alarm } = rung;
+  const namesComputer = ` ${alarm.title} `.toLowerCase().includes(` ${origin} `.toLowerCase());
+  const from = namesComputer ? "" : origin;
   const lines = h("span", { className: "lines" },
     h("span", { className: "title clamped" }, plainText(excerpt(alarm.title))),
-    h("span", { className: "note clamped" }, h("b", { className: "silence" }), Boolean(origin) && " · ", ...joinNames([origin]),
+    h("span", { className: "note clamped" }, h("b", { className: "silence" }), Boolean(from) && " · ", ...joinNames([from]),
       Boolean(alarm.text) && " · ", plainText(excerpt(alarm.text))));
   const dismiss = h("button", { type: "button", className: "symbol dismiss", ariaLabel: `Dismiss ${visible(alarm.title)}` }, icon("no"));
   dismiss.onclick = () => computer.edits.dismissAlarm(alarm.name);

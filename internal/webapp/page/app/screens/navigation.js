@@ -1,12 +1,12 @@
 // Which screen is open, and the way back from it.
 //
-// Every screen leads back to the inbox, so the browser's history has one entry for the inbox and one
-// for whatever is open above it. That entry holds the route, which thereby survives a reload.
+// A computer's screen leads back to the settings, and every other one to the inbox. The browser's history has one entry
+// for the inbox and one for whatever is open above it. That entry holds the route, which thereby survives a reload.
 
 /**
  * @typedef {object} Route
- * @property {"home" | "request" | "history" | "settings" | "add" | "scanning" | "confirm" | "install"} view
- * @property {string} [agent] The computer of a request or a source.
+ * @property {"home" | "request" | "history" | "settings" | "computer" | "add" | "scanning" | "confirm" | "install"} view
+ * @property {string} [agent] The computer that is shown, or that of a request or a source.
  * @property {string} [key] Of the request.
  * @property {string} [source] The history shows only this source's notifications.
  * @property {string} [entry] The tag of the notification to scroll to.
@@ -46,12 +46,17 @@ export class Navigation {
     this.#moved(from);
   }
 
+  back() {
+    this.go(this.route.view === "computer" ? { view: "settings" } : HOME);
+  }
+
   #traversed() {
     const wasOurs = this.#isGoingBack;
     this.#isGoingBack = false;
     // A link with a fragment fires this event too, and the handler of hashchange follows it.
     if (location.hash) return;
     if (wasOurs) this.#record();
+    else if (this.route.view === "computer") this.back();
     else this.go(storedRoute());
   }
 
@@ -72,6 +77,6 @@ export class Navigation {
     const Watcher = Reflect.get(globalThis, "CloseWatcher");
     this.#watcher?.destroy();
     this.#watcher = Watcher && this.route.view !== "home" ? new Watcher() : undefined;
-    if (this.#watcher) this.#watcher.onclose = () => this.go(HOME);
+    if (this.#watcher) this.#watcher.onclose = () => this.back();
   }
 }

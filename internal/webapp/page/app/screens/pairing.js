@@ -80,6 +80,7 @@ export class PairingScreens {
     $("unpair-name").replaceChildren(foreignText(computer.state.name));
     this.#screens.onClick("unpair-yes", async () => {
       dialog.close();
+      if (this.#screens.view === "computer") this.#screens.go({ view: "settings" });
       const isUnpaired = await computer.unpair();
       if (isUnpaired && this.#app.computers.length === 0) this.#screens.go(HOME);
     });

@@ -18,6 +18,7 @@ import { keepDraft } from "./drafts.js";
 import { PictureProgress } from "./picture-progress.js";
 import { termsElement } from "./requirements.js";
 import { tapRun } from "./tap-guard.js";
+import { titleText } from "./titles.js";
 
 /** @import { Body, Response } from "../cards/index.js" */
 /** @import { Computer } from "../computer/computer.js" */
@@ -69,10 +70,10 @@ function drawBody(name, body, clock) {
     h("div", { className: "head" }, h("p", { className: "kind" }, h("span", { className: "from" }, foreignText(name)), ...origin), clock),
     h("h2", { className: heading.length > LONG_TITLE ? "long" : "", tabIndex: -1 }, heading ? foreignText(heading, titleMode(body)) : "(no text)"),
     termsElement(body));
-  // The title is free text, so the card itself says what a yes pairs with.
+  // An introduction's title is free text, so its heading names the computers that a yes really pairs with.
   if (body.computers) {
     const names = body.computers.flatMap((each, i) => [i > 0 ? ", " : "", h("b", {}, foreignText(each.name, "strict"))]);
-    element.append(h("p", { className: "computers" }, "It adds: ", ...names));
+    part(element, "h2").replaceChildren(h("span", { className: "computers" }, "Pair this phone with ", ...names, "?"));
   }
   for (const block of body.blocks ?? []) element.append(BLOCKS[block.type].draw(block));
   return element;
@@ -121,7 +122,7 @@ export class Card {
     this.#body = drawBody(computer.state.name, body, this.#clock);
     this.#pictures = new PictureProgress(this.#body, () => this.refresh());
     const warnings = cautions(request, body, [this.#body, ...controls]);
-    this.#footer.append(h("p", { className: "subject" }, foreignText(excerpt(body.title) || "(no text)", titleMode(body))));
+    this.#footer.append(h("p", { className: "subject" }, h("span", { className: "clamped" }, ...titleText(excerpt(body.title) || "(no text)", body))));
     if (warnings.length > 0) this.#footer.append(h("p", { className: "caution" }, warnings.join(" ")));
     if (termsOf(body)) this.#footer.append(h("p", { className: "note terms" }, termsOf(body)));
     if (usesPasskey(body) || !this.#pictures.isComplete) this.#footer.append(this.#problem);

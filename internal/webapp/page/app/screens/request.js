@@ -18,7 +18,10 @@ import { titleOf } from "./titles.js";
 /** @import { Badge } from "../record/outcomes.js" */
 /** @import { Waiting } from "./inbox.js" */
 
-/** @typedef {Badge & {title?: string, symbol: string, digits?: string}} Outcome */
+/** @typedef {Badge & {title?: string, symbol: string, digits?: string, isPending?: boolean}} Outcome */
+
+/** In milliseconds: a final outcome that has been on the screen for this long counts as seen. */
+const READING_TIME = 3000;
 
 /**
  * @param {Computer} computer
@@ -40,22 +43,24 @@ const answerTo = (computer, key) => computer.state.log.findLast((entry) => answe
  * @param {Open} [open]
  * @returns {Outcome} What the screen says while it has no card.
  */
-function outcomeOf(computer, key, open) {
-  if (open) return { label: "Not loaded yet", title: open.title, note: obstacle(computer, open), symbol: "clock" };
+export function outcomeOf(computer, key, open) {
+  if (open) return { label: "Not loaded yet", title: open.title, note: obstacle(computer, open), symbol: "clock", isPending: true };
   const answer = answerTo(computer, key);
   if (answer) {
     const fate = describeLateNo(computer.state.log.filter((entry) => entry.request === key)) ?? describeAnswer(answer);
     const note = [decisionOf(answer), fate.note].join(" ").trim();
     const said = saidYes(answer) ? "yes" : "no";
     const digits = awaitsDigits(answer) ? answer.digits : undefined;
-    const symbol = fateOf(answer) === "waiting" || digits ? "clock" : said;
-    return { ...fate, title: answer.digits ? "" : answer.text, note, digits, symbol: fate.tone === "warn" ? "warning" : symbol };
+    const waitsForPerson = fateOf(answer) === "waiting" || Boolean(digits);
+    const symbol = waitsForPerson ? "clock" : said;
+    const isPending = waitsForPerson || computer.unconfirmed().includes(answer);
+    return { ...fate, title: answer.digits ? "" : answer.text, note, digits, isPending, symbol: fate.tone === "warn" ? "warning" : symbol };
   }
   const gone = "This request is no longer open.";
   const missed = computer.state.missed?.find((other) => other.key === key);
   if (missed) return { ...describeEnd(missed.why), title: missed.text, note: gone, symbol: "clock" };
   if (computer.isUpToDate || computer.status === "out") return { label: "Ended", note: gone, symbol: "clock" };
-  return { label: "Looking for the request…", symbol: "clock" };
+  return { label: "Looking for the request…", symbol: "clock", isPending: true };
 }
 
 export class RequestScreen {
@@ -66,6 +71,10 @@ export class RequestScreen {
   /** What the screen shows, so that a change can be told from a redraw. */
   #showing = "";
   #shownAt = 0;
+  /** Whether the screen shows an outcome that is not expected to change. */
+  isFinal = false;
+  /** Since when that outcome has been visible. */
+  #finalSince = Infinity;
   #redraw;
 
   /** @param {() => void} redraw */
@@ -79,6 +88,10 @@ export class RequestScreen {
    */
   isSettled(touchedAt = performance.now()) {
     return touchedAt - this.#shownAt >= SETTLE_TIME;
+  }
+
+  get isOutcomeSeen() {
+    return Date.now() - this.#finalSince >= READING_TIME;
   }
 
   /** Removes the card, so that its buttons exist on no other screen. */
@@ -115,9 +128,13 @@ export class RequestScreen {
     const lost = own && answerTo(computer, key);
     const fate = lost && describeAnswer(lost);
     setText($("returned"), fate ? `${fate.label}. ${fate.note}` : "");
+    const outcome = outcomeOf(computer, key, own?.open);
+    this.isFinal = !outcome.isPending;
+    const isBeingRead = this.isFinal && !isNew && !document.hidden;
+    this.#finalSince = isBeingRead ? Math.min(this.#finalSince, Date.now()) : Infinity;
     if (!request) {
       follow($("outcome-origin"), [computer.state.name], String, foreignText);
-      this.#drawOutcome(outcomeOf(computer, key, own?.open));
+      this.#drawOutcome(outcome);
       this.#drawNext(own ? [] : waiting, computers);
     }
     $("reject-instead").hidden = !computer.waitingYes(key);

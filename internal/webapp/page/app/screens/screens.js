@@ -16,7 +16,7 @@ import { HOME, Navigation } from "./navigation.js";
 import { Origins } from "./origins.js";
 import { PairingScreens } from "./pairing.js";
 import { RequestScreen } from "./request.js";
-import { drawSettings, listenInSettings } from "./settings.js";
+import { drawComputer, drawSettings, listenInSettings } from "./settings.js";
 import { drawSources, listSources } from "./source-rows.js";
 import { guardAnswers } from "./tap-guard.js";
 
@@ -44,7 +44,7 @@ import { guardAnswers } from "./tap-guard.js";
 const START_GRACE = 3000;
 
 /** @type {Record<string, string>} */
-const TITLES = { history: "History", settings: "Settings", request: "Request" };
+const TITLES = { history: "History", settings: "Settings", computer: "Computer", request: "Request" };
 
 export class Screens {
   #app;
@@ -77,15 +77,20 @@ export class Screens {
     return isHome ? "home" : view;
   }
 
-  /** Whether no request is on the screen, and nothing is being typed, paired or sent. */
-  get canReload() {
+  /** Whether no undecided request is on the screen, and nothing is being typed, paired or sent. */
+  get isIdle() {
     const isSearching = this.view === "history" && $("search", HTMLInputElement).value !== "";
     const isBusy = this.#app.computers.some(({ state, isSending }) => !state.admitted || state.introduction?.tokens || isSending);
     if (isSearching || isBusy || document.querySelector("dialog[open]")) return false;
-    return ["home", "history", "settings"].includes(this.view);
+    return this.view === "request" ? this.#request.isFinal : ["home", "history", "settings"].includes(this.view);
   }
 
-  /** The computer whose request or source is open. */
+  /** Whether the page may reload while the user is looking at it. */
+  get canReload() {
+    return this.isIdle && (this.view !== "request" || this.#request.isOutcomeSeen);
+  }
+
+  /** The computer whose screen, request or source is open. */
   get #computer() {
     return this.#app.computers.find(({ agent }) => agent === this.#navigation.route.agent);
   }
@@ -126,7 +131,7 @@ export class Screens {
   resumed() {
     if (this.#app.attention.tapped) return;
     const isDone = this.view === "request" && !this.#request.card;
-    if (isDone || this.view === "settings") this.go(HOME);
+    if (isDone || ["settings", "computer"].includes(this.view)) this.go(HOME);
     this.#opensSingleUntil = Infinity;
   }
 
@@ -264,7 +269,8 @@ export class Screens {
     const computer = this.#computer;
     const unpair = (/** @type {Computer} */ each) => this.pairing.unpair(each);
     this.pairing.draw();
-    drawSettings(app, unpair);
+    drawSettings(app, ({ agent }) => this.go({ view: "computer", agent }));
+    if (this.view === "computer" && computer) drawComputer(computer, unpair);
     if (this.view === "request" && computer) this.#request.draw(computer, this.#navigation.route.key ?? "", waiting, app.computers);
     else this.#request.close();
     const isSource = this.#navigation.route.source !== undefined;
@@ -337,7 +343,8 @@ export class Screens {
     this.pairing.listen();
     listenInSettings(app, this);
     this.#listenInHistory();
-    for (const id of ["back", "count"]) this.onClick(id, () => this.go(HOME));
+    this.onClick("back", () => this.#navigation.back());
+    this.onClick("count", () => this.go(HOME));
     this.onClick("to-settings", () => this.go({ view: "settings" }));
     this.onClick("to-history", () => this.go({ view: "history" }));
     this.onClick("dismiss", () => {});

@@ -1,7 +1,7 @@
-// The settings screen, and the hint about notifications in the inbox.
+// The settings screen, the screen of each computer, and the hint about notifications in the inbox.
 
 import { isInstalled } from "../platform/device.js";
-import { $, button, follow, foreignText, h, setText } from "../platform/dom.js";
+import { $, follow, foreignText, h, icon, part, setText } from "../platform/dom.js";
 import { visible } from "../text/characters.js";
 import { digitsElement } from "./inbox.js";
 
@@ -53,20 +53,31 @@ export function listenInSettings(app, screens) {
   setText($("relay"), app.relay);
 }
 
+/** @type {(computer: Computer, show: (computer: Computer) => void) => HTMLElement} */
+const computerRow = (computer, show) => h("li", {}, h("button", { type: "button", className: "entry", onclick: () => show(computer) },
+  h("span", { className: "title" }, foreignText(computer.state.name)), h("span", { className: "note status" }), icon("forward")));
+
 /**
- * @param {App} app
+ * @param {Computer} computer
  * @param {(computer: Computer) => void} unpair
  */
-export function drawSettings(app, unpair) {
+export function drawComputer(computer, unpair) {
+  setText($("computer-name"), visible(computer.state.name));
+  setText($("computer-status"), STATUS[computer.status]);
+  setText($("computer-passkey"), computer.state.passkey ? "Passkey enrolled" : "No passkey");
+  follow($("computer-digits"), [computer.digits], String, digitsElement);
+  $("computer-unpair").onclick = () => unpair(computer);
+}
+
+/**
+ * @param {App} app
+ * @param {(computer: Computer) => void} show
+ */
+export function drawSettings(app, show) {
   const { computers } = app;
   const push = pushStatus(app);
-  follow($("computers"), computers, ({ agent }) => agent, (computer) => h("li", {},
-    h("div", { className: "meta" },
-      h("div", {}, h("p", { className: "title" }, foreignText(computer.state.name)), h("p", { className: "note status" }), h("p", { className: "note passkey" })),
-      button("Unpair…", "no small", () => unpair(computer))),
-    h("details", {}, h("summary", {}, "Pairing digits"), digitsElement(computer.digits))));
-  $("computers").querySelectorAll(".status").forEach((element, i) => setText(element, STATUS[computers[i].status]));
-  $("computers").querySelectorAll(".passkey").forEach((element, i) => setText(element, computers[i].state.passkey ? "Passkey enrolled" : "No passkey"));
+  follow($("computers"), computers, ({ agent }) => agent, (computer) => computerRow(computer, show),
+    (row, { status }) => setText(part(row, ".status"), STATUS[status]));
 
   for (const place of ["push", "hint"]) {
     setText($(`${place}-heading`), HEADINGS[push.state]);
@@ -74,7 +85,9 @@ export function drawSettings(app, unpair) {
     setText($(`${place}-remedy`), push.remedy ? REMEDIES[push.remedy] : "");
     $(`${place}-remedy`).hidden = !push.remedy;
   }
-  $("hint").hidden = push.state !== "off" || !computers.some(isUsable);
+  // A relay on localhost is a trial in the computer's own browser, usually with a certificate that rules out push.
+  const isTrial = location.hostname === "localhost";
+  $("hint").hidden = isTrial || push.state !== "off" || !computers.some(isUsable);
   $("test").hidden = push.state !== "on";
   $("installing").hidden = isInstalled();
 }

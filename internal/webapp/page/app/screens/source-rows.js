@@ -1,10 +1,11 @@
 // The lower part of the inbox: one row for each source of notifications, with its unread count.
 
 import { imageOf } from "../cards/picture.js";
-import { $, follow, foreignText, h, icon, part, plainText, setText, spoken } from "../platform/dom.js";
+import { $, follow, h, icon, part, plainText, setText, spoken } from "../platform/dom.js";
 import { excerpt } from "../text/characters.js";
 import { withoutMarkers } from "../text/markdown-parser.js";
 import { briefly } from "../text/times.js";
+import { joinNames } from "./origins.js";
 
 /** @import { Computer } from "../computer/computer.js" */
 /** @import { Entry } from "../record/record.js" */
@@ -61,8 +62,9 @@ function rank({ isUrgent, unread }) {
  */
 function previewOf({ state }, { title, text, format }) {
   const words = format === "markdown" ? withoutMarkers(text) : text;
-  const lines = [title === state.name ? "" : title ?? "", ...words.split(/\r?\n/)];
-  return lines.filter((line) => line.trim()).slice(0, 2).map(excerpt).join("\n");
+  const lines = words.split(/\r?\n/).filter((line) => line.trim()).slice(0, 2).map(excerpt);
+  if (!title?.trim() || title === state.name) return plainText(lines.join("\n"));
+  return h("span", {}, h("span", { className: "title" }, plainText(excerpt(title))), h("br", {}), plainText(lines[0] ?? ""));
 }
 
 /**
@@ -70,11 +72,10 @@ function previewOf({ state }, { title, text, format }) {
  * @param {[string, string]} names Of the computer and the source.
  */
 function sourceRow(computer, [origin, name]) {
-  const title = h("span", { className: "title" }, foreignText(excerpt(name) || computer.state.name),
-    Boolean(name && origin) && h("span", { className: "note" }, " · ", foreignText(origin)));
+  const names = h("span", { className: "name" }, ...joinNames(name ? [origin, name] : [computer.state.name]));
   const bell = h("span", { className: "mute" }, icon("muted"), spoken(" muted "));
   const lines = h("span", { className: "lines" },
-    h("span", { className: "line" }, title, bell, h("span", { className: "note when" })),
+    h("span", { className: "line" }, names, bell, h("span", { className: "note when" })),
     h("span", { className: "line" }, h("span", { className: "preview clamped" }), h("span", { className: "tally" })));
   return h("li", { className: "source" }, h("button", { type: "button", className: "entry" }, lines, h("span", { className: "thumbnail" })));
 }
@@ -91,7 +92,7 @@ function updateSource(row, source, show) {
   row.classList.toggle("muted", isMuted);
   part(row, ".mute").hidden = !isMuted;
   setText(part(row, ".when"), preview ? briefly(preview.at) : "");
-  follow(part(row, ".preview"), [preview], (entry) => `${entry?.n} ${entry?.at}`, (entry) => plainText(entry ? previewOf(computer, entry) : "No notifications"));
+  follow(part(row, ".preview"), [preview], (entry) => `${entry?.n} ${entry?.at}`, (entry) => (entry ? previewOf(computer, entry) : plainText("No notifications")));
   follow(part(row, ".thumbnail"), preview?.picture ? [preview.picture] : [], () => String(preview?.pictureKey), (picture) => imageOf(picture, "With a picture"));
   const words = isUrgent ? " unread, with high priority" : " unread";
   follow(part(row, ".tally"), unread > 0 ? [unread] : [], (count) => count + words, (count) => h("span", {}, String(count), spoken(words)));

@@ -1,7 +1,7 @@
 // The title of a request where it stands in a row.
 
 import { bodyOf, hasCommandTitle, titleMode } from "../cards/index.js";
-import { appendMarked, foreignText, h } from "../platform/dom.js";
+import { appendMarked, foreignText, h, leftToRight } from "../platform/dom.js";
 import { excerpt } from "../text/characters.js";
 
 /** @import { Body } from "../cards/index.js" */
@@ -18,7 +18,7 @@ const FLAG = /((?<= )--?[\w-]+)/;
 export function titleText(title, body) {
   const start = `${body?.tool}: `;
   if (!body || !hasCommandTitle(body) || !title.startsWith(start)) return [foreignText(title, titleMode(body))];
-  const command = h("bdo", { dir: "ltr", className: "command" });
+  const command = leftToRight("command");
   for (const [i, piece] of title.slice(start.length).split(FLAG).entries()) {
     if (i % 2 === 1) command.append(h("span", { className: "flag" }, piece));
     else appendMarked(command, piece, "strict");

@@ -1,0 +1,102 @@
+// Where the characters of commands, diffs and right-to-left text stand on the screen. screens.mjs runs these.
+
+import assert from "node:assert/strict";
+import { hook } from "./agent-hook.mjs";
+import { paired } from "./app-rig.mjs";
+
+const PHONE = { width: 390, height: 780 };
+
+/** Runs in the page. It returns the lines of an element as they are painted, each read from left to right. */
+function paintedLines(element) {
+  const lines = [];
+  const walker = document.createTreeWalker(element, NodeFilter.SHOW_TEXT);
+  while (walker.nextNode()) {
+    for (const { 0: character, index } of walker.currentNode.data.matchAll(/\S/g)) {
+      const range = new Range();
+      range.setStart(walker.currentNode, index);
+      range.setEnd(walker.currentNode, index + 1);
+      const { x, y, height } = [...range.getClientRects()].find(({ width }) => width > 0);
+      if (lines.length === 0 || y > lines.at(-1)[0].y + height / 2) lines.push([]);
+      lines.at(-1).push({ character, x, y });
+    }
+  }
+  for (const line of lines) line.sort((a, b) => a.x - b.x);
+  return lines.map((line) => ({ text: line.map(({ character }) => character).join(""), lefts: line.map(({ x }) => x) }));
+}
+
+/** The texts of those lines, without white space. */
+const painted = async (tab, selector) => (await tab.page.$eval(selector, paintedLines)).map(({ text }) => text);
+const reversed = (word) => [...word].reverse().join("");
+
+export async function wrappedCommand(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  const words = "terraform apply -auto-approve -lock --parallelism=4 --var-file=eu-west-1.tfvars".split(" ");
+  const long = `--state=${"s3-bucket/".repeat(9)}`;
+  hook(t, laptop, { tool_name: "Bash", tool_input: { command: [...words, long, "plan.out"].join(" ") } });
+  await tab.openRequest("terraform");
+  for (const width of [320, 340, 360, 375, 414, 390]) {
+    await tab.page.setViewport({ ...PHONE, width });
+    const lines = await painted(tab, ".request .code");
+    assert.deepEqual(words.filter((word) => !lines.some((line) => line.includes(word))), [], `${width} px`);
+  }
+  const [first, ...rest] = (await tab.page.$eval(".request .code", paintedLines)).filter(({ text }) => text.includes("bucket"));
+  assert.ok(rest.length > 0 && rest.every(({ lefts }) => lefts[0] > first.lefts[0] + 10), "the rest of a broken word stands behind its mark");
+  await tab.inspect("wrapped-command");
+  await tab.close();
+}
+
+export async function rightToLeft(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  await tab.page.setViewport(PHONE);
+  const [from, to, arabic] = ["ישן", "חדש", "ملف"];
+  const command = `mv ${from} ${to}/12-${arabic}.٣٤`;
+  const inOrder = `mv${reversed(from)}${reversed(to)}/12-${reversed(arabic)}.٣٤`;
+  laptop.run("ask", `Rename it?\n${from} ${to}!`, "--detail", command);
+  await tab.openRequest("Rename it?");
+  assert.deepEqual(await painted(tab, ".request .code"), [inOrder]);
+  assert.deepEqual(await painted(tab, ".request h2"), ["Renameit?", reversed(`${from}${to}!`)]);
+  await tab.inspect("right-to-left");
+
+  hook(t, laptop, { tool_name: "Bash", tool_input: { command, description: "Long enough to scroll.\n".repeat(40) } });
+  await tab.home();
+  await tab.shows(".waiting .command", command);
+  assert.equal((await painted(tab, ".waiting .command")).join(""), inOrder);
+  await tab.openRequest("Bash");
+  await tab.shows(".subject", command);
+  assert.equal((await painted(tab, ".subject")).join(""), `Bash:${inOrder}`);
+  await tab.close();
+}
+
+const PATCH = `diff --git a/cart/pay.go b/cart/pay.go
+index 3b18e51..a0423f9 100644
+--- a/cart/pay.go
++++ b/cart/pay.go
+@@ -7,2 +7,2 @@ func Pay() {
+ \tif err != nil {
+-\t\treturn retry(ctx, gateway, order, 3, time.Second, logger)
++\t\treturn retry(ctx, gateway, order, 5, time.Second, logger)
+diff --git a/run.sh b/run.sh
+old mode 100644
+new mode 100755
+diff --git a/notes b/notes
+--- a/notes
++++ b/elsewhere
+@@ -1 +1 @@
+-a
++b`;
+
+export async function diffLayout(t, stage) {
+  const { laptop, tab } = await paired(t, stage);
+  await tab.page.setViewport(PHONE);
+  laptop.run("ask", "Commit this?", "--detail", PATCH);
+  await tab.openRequest("Commit this?");
+  assert.deepEqual(await tab.texts(".diff summary, .diff .hunk"),
+    ["cart/pay.go", "@@ -7,2 +7,2 @@ func Pay() {", "run.sh", "old mode 100644", "new mode 100755", "notes", "+++ b/elsewhere", "@@ -1 +1 @@"]);
+  await tab.inspect("diff");
+  const [outer] = await tab.page.$eval(".same", paintedLines);
+  const [start, rest] = await tab.page.$eval(".added", paintedLines);
+  assert.ok(outer.lefts[0] < start.lefts[1] && start.lefts[1] < rest.lefts[0], "a wrapped line keeps its indent");
+  await tab.press(".diff summary");
+  await tab.shows(".hunk", "index 3b18e51");
+  await tab.close();
+}
