@@ -49,9 +49,9 @@ test-approvals: build bin/old/b1686414 ## passkeys and several approvals in Chro
 
 .PHONY: test-introduction
 test-browser: test-introduction
-test-introduction: build ## one computer introduces others, through a real sshd and to the web app in Chromium; needs what test-app does, and OpenSSH
+test-introduction: build ## one computer introduces others, through a real sshd and to the web app in Chromium; needs what test-app does, OpenSSH and tcsh
 	./.ci/node chromium
-	./.ci/apt sshd:openssh-server ssh:openssh-client
+	./.ci/apt sshd:openssh-server ssh:openssh-client tcsh:tcsh
 	$(GO) test -tags others -count=1 -run '^TestRealSSH$$' ./cmd/blindpost
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/introduction.mjs
 
