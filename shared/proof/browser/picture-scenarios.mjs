@@ -36,6 +36,18 @@ async function storedRecords() {
   return JSON.stringify(await (await Store.open()).all());
 }
 
+/** Runs in the page, whose storage then has no room for another picture. */
+function fillStorage() {
+  const { put } = IDBObjectStore.prototype;
+  IDBObjectStore.prototype.put = function (value, key) {
+    if (!value[1]?.data) return put.call(this, value, key);
+    Object.defineProperty(this.transaction, "error", { value: new DOMException("full", "QuotaExceededError"), configurable: true });
+    const request = put.call(this, value, key);
+    request.onsuccess = () => this.transaction.abort();
+    return request;
+  };
+}
+
 export async function notificationPictures(t, { phone, service }) {
   const { app, laptop, tab: first } = await paired(t, { phone, service });
   for (const ink of ["black", "white"]) await notify(laptop, "--picture", await screenshot(first, "load.png", graph(ink), { width: 600, height: 320 }), "--source", "graphs");
@@ -61,6 +73,13 @@ export async function notificationPictures(t, { phone, service }) {
   assert.ok(await widthOf(tab, ".viewer img") < 375);
   await tab.home();
   await tab.lacks(".viewer");
+
+  await tab.page.evaluate(fillStorage);
+  await notify(laptop, "--picture", door, "On a full phone");
+  await until(() => tab.page.evaluate(storedRecords), (records) => records.includes("On a full phone"));
+  await tab.page.reload();
+  await tab.openHistory();
+  await tab.shows(".notification", "On a full phoneThe picture is no longer kept.");
   await tab.close();
 }
 
@@ -69,7 +88,7 @@ export async function requestPictures(t, scene) {
   const ask = laptop.run("ask", "--picture", await screenshot(tab, "after.png", FALSE_CARD, { width: 343, height: 190, deviceScaleFactor: 8 }), "Ship this layout?");
   await tab.openRequest("Ship this layout?");
   await tab.ready(".yes");
-  await tab.shows(".picture.loaded figcaption", "Picture, scaled from 2744 × 1520 to ");
+  await tab.shows(".picture.loaded figcaption", "Picture, scaled down to 93%");
   await tab.inspect("picture-request");
   await tab.press(".yes");
   assert.equal(await ask.status(), 0);

@@ -27,7 +27,7 @@ const (
 	// maxMemory is how much a process may take to convert a picture, in bytes. otherMemory is the part of it that the
 	// decoder cannot have, because the program and the scaled copy need it.
 	maxMemory   = 150_000_000
-	otherMemory = 50_000_000
+	otherMemory = 58_000_000
 )
 
 // The reasons for which a file is refused. No error quotes any of its content.

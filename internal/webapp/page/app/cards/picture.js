@@ -10,7 +10,9 @@ export const imageOf = ({ type, data, width, height }, alt) => h("img", { src: `
 
 /** @type {(picture: Picture) => string} */
 function captionOf({ width, height, original_width: originalWidth, original_height: originalHeight }) {
-  return originalWidth ? `Picture, scaled from ${originalWidth} × ${originalHeight} to ${width} × ${height}` : "Picture";
+  if (!originalWidth || !originalHeight) return "Picture";
+  const percent = Math.floor(100 * Math.min(width / originalWidth, height / originalHeight));
+  return `Picture, scaled down to ${percent}%`;
 }
 
 /**
