@@ -44,7 +44,7 @@ build: ## build bin/blindpost, with the Lambda functions inside it
 # that take several seconds of processor time.
 BINARY_TESTS := TestLargePictures TestConformanceBinary TestAelosConformanceBinary TestAgentknockConformanceBinary \
   TestBinaryWakesPhones TestPushCommands TestNotifyExample
-LONG_TESTS := TestPipeGibibyte TestHouseholdsAddUp TestReconnects TestEndsAndAHostileRelay \
+LONG_TESTS := TestADayOfPictures TestPipeGibibyte TestHouseholdsAddUp TestReconnects TestEndsAndAHostileRelay \
   TestAllHouseholdsAreLookedAtInTheirHalfHour TestSweepGoesOnWhereTheLastHasStopped TestKilledWhileScrubbing \
   TestASeedIsASchedule TestSimulationOverBolt TestAgentknockPairingsStay TestThousandFaultsOfPush
 either = $(subst $() ,|,$(strip $(1)))

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { EDIT, hook } from "./agent-hook.mjs";
 import { paired, startPhone, tls } from "./app-rig.mjs";
+import { doorPhoto } from "./picture-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { root } from "./rig.mjs";
 import { fillWeek } from "./week.mjs";
@@ -31,6 +32,11 @@ const SCENES = {
   async notification(_t, { laptop }, take) {
     await laptop.run("notify", "--queue", "--priority", "high", "The pool is degraded").status();
     await take("notification", 190, ".urgent .entry");
+  },
+  async door(_t, { laptop, tab }, take) {
+    await laptop.run("notify", "--picture", await doorPhoto(tab), "Somebody is at the door").status();
+    await tab.openHistory();
+    await take("door", 460, ".loaded > button");
   },
   async alarm(_t, { laptop, relay, tab }, take) {
     const checkIn = () => laptop.run("expect", "nas", "--within", "1m", "The NAS is silent").status();
