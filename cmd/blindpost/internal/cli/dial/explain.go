@@ -61,6 +61,9 @@ var errorWords = []struct {
 // Explain says in plain words what an error means. An unknown error it repeats,
 // made fit to print.
 func Explain(err error) string {
+	if proxy := AsProxyError(err, ""); proxy != nil {
+		return proxy.Error()
+	}
 	var relay *skald.RelayError
 	if errors.As(err, &relay) {
 		if words, ok := relayWords[relay.Code]; ok {
@@ -87,10 +90,31 @@ func Explain(err error) string {
 	if words := certificateWords(err); words != "" {
 		return words
 	}
-	if isCertificateError(err) {
-		return "the relay's certificate is not trusted on this computer; for a relay of your own, give its certificate with --ca FILE, or --insecure to try things out"
+	if words := ExplainUntrusted(err); words != "" {
+		return words + "; " + TrustFlagsAdvice
 	}
 	return terminal.Sanitize(err.Error())
+}
+
+// TrustFlagsAdvice is the next step after an untrusted certificate, for a command that has these flags.
+const TrustFlagsAdvice = "for a relay of your own, give its certificate with --ca FILE, or --insecure to try things out"
+
+// ExplainUntrusted names the issuer of a relay's untrusted certificate, without any advice. For other errors it
+// returns "".
+func ExplainUntrusted(err error) string {
+	if !isCertificateError(err) || certificateWords(err) != "" || AsProxyError(err, "") != nil {
+		return ""
+	}
+	return "the relay's certificate" + issuedBy(err) + " is not trusted on this computer"
+}
+
+// issuedBy is the phrase that names the issuer of a refused certificate, which may be a proxy that inspects TLS.
+func issuedBy(err error) string {
+	refused, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok || len(refused.UnverifiedCertificates) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", issued by %.200q,", refused.UnverifiedCertificates[0].Issuer.String())
 }
 
 // IsNotAdmitted reports whether admission control is the cause of a relay's error. The protocol has no code of its

@@ -65,10 +65,7 @@ func RunDaemon(ctx context.Context, e cli.Env, args []string) int {
 	case c.json:
 		return c.Misuse(errors.New("--json needs status or stop"))
 	}
-	place, err := daemon.Find(c.State)
-	if err == nil {
-		place, err = place.Chosen(e)
-	}
+	place, err := daemon.Choose(c.State, e)
 	if err == nil {
 		// The process mostly waits. With one processor, no second thread wakes up to look for work.
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

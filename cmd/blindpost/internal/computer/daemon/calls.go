@@ -167,6 +167,7 @@ func (s *server) notify(ctx context.Context, c caller, n *session, call *notifyC
 		r.Queued, err = n.inbox.Queue(ctx, call.Notification, options)
 		if r.Queued {
 			s.awaitFirstSending(ctx, n)
+			s.warnIfStalled(c, call.Network, n.inbox.Outbox())
 		}
 	} else {
 		err = n.inbox.Notify(ctx, call.Notification, options)

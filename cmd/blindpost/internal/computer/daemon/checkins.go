@@ -30,6 +30,9 @@ type checkIns struct {
 type alarmTurn struct {
 	// stop is set while the check-in is tried again, and returns when that has ended.
 	stop func()
+	// change and phones are what a successor of this process would have to repeat. They are set before stop.
+	change wireAlarms
+	phones []inbox.Key
 }
 
 // begin makes a call the latest for its alarm, and reports whether that has ended the attempts of an earlier one.
@@ -160,6 +163,7 @@ func (s *server) cancelAlarm(ctx context.Context, n *session, name string, o inb
 func (s *server) checkIn(ctx context.Context, n *session, c inbox.CheckIn, o inbox.Options) (inbox.Alarm, error) {
 	turn, _ := s.checkIns.begin(c.Name)
 	kept, err := n.inbox.CheckIn(ctx, c, o)
+	turn.change.CheckIn = &c
 	return kept, s.endOrRetry(turn, (*inbox.Service).CheckIn, c, o.Phones, err)
 }
 
@@ -170,6 +174,7 @@ func (s *server) ensureAlarm(ctx context.Context, n *session, c inbox.CheckIn, o
 	if turn == nil {
 		return kept, err
 	}
+	turn.change.Ensure = &c
 	return kept, s.endOrRetry(turn, (*inbox.Service).EnsureAlarm, c, o.Phones, err)
 }
 
@@ -182,6 +187,7 @@ func (s *server) endOrRetry(turn *alarmTurn, set alarmSetter, c inbox.CheckIn, p
 		s.checkIns.end(c.Name, turn)
 		return err
 	}
+	turn.phones = phones
 	background, cancel := context.WithCancel(s.ctx)
 	ended := make(chan struct{})
 	stop := func() {

@@ -23,17 +23,15 @@ type Client struct {
 	place func() (Place, error)
 	// outboxDir is that of [Client.WithOutboxIn].
 	outboxDir string
+	// mayReplace lets calls replace a background process that cannot reach the relay.
+	mayReplace bool
 }
 
 // NewClient returns the client of a state file, or of the environment's secret if the state is the default one.
 // What is wrong with either is the error of the first call.
 func NewClient(state string, e cli.Env) Client {
-	return Client{environ: e.Environ, place: sync.OnceValues(func() (Place, error) {
-		p, err := Find(state)
-		if err != nil {
-			return p, err
-		}
-		return p.Chosen(cli.Env{Environ: e.Environ})
+	return Client{environ: e.Environ, mayReplace: true, place: sync.OnceValues(func() (Place, error) {
+		return Choose(state, cli.Env{Environ: e.Environ})
 	})}
 }
 

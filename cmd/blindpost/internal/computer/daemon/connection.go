@@ -19,8 +19,6 @@ const (
 	// startTimeout covers the end of a predecessor, which may wait five seconds for its relay.
 	startTimeout = 20 * time.Second
 	pollEvery    = 2 * time.Millisecond
-	// replyGrace is how long after a call's deadline the background process has to say so.
-	replyGrace = 5 * time.Second
 	// lastLineWait is how long an interrupted caller waits to hear what became of its call.
 	lastLineWait = time.Second
 )
@@ -32,10 +30,13 @@ var errEnded = &Failure{Text: "the background process has ended", Again: true, U
 type connection struct {
 	ctx     context.Context
 	conn    *net.UnixConn
+	replies *graceReader
 	decoder *json.Decoder
 	release func() bool
 	// protocol is the one in which the call was made.
 	protocol int
+	// offline is from the first reply.
+	offline reachability
 	// isAnswered says that the call's last line has been read.
 	isAnswered bool
 }
@@ -46,6 +47,7 @@ func (c Client) open(ctx context.Context, call wireCall) (*connection, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.replaceBefore(ctx, call)
 	h := call.header()
 	limit := time.Now().Add(startTimeout)
 	if !h.Deadline.IsZero() && h.Deadline.Add(replyGrace).Before(limit) {
@@ -72,7 +74,8 @@ func (c Client) open(ctx context.Context, call wireCall) (*connection, error) {
 		if err != nil {
 			return nil, p.explainDenied(err)
 		}
-		conn := &connection{ctx: ctx, conn: socket, decoder: json.NewDecoder(socket), protocol: next.header().Protocol}
+		replies := &graceReader{ctx: ctx, conn: socket}
+		conn := &connection{ctx: ctx, conn: socket, replies: replies, decoder: json.NewDecoder(replies), protocol: next.header().Protocol}
 		served, err := conn.begin(next, limit)
 		if err == nil && (served >= conn.protocol || !h.Op.startsProcess()) {
 			return conn, nil
@@ -122,18 +125,18 @@ func (c Client) placeFor(op operation) (Place, error) {
 // begin sends the call, and returns the newest protocol that the process serves.
 func (c *connection) begin(call wireCall, limit time.Time) (int, error) {
 	c.release = context.AfterFunc(c.ctx, func() { _ = c.conn.Close() })
-	if err := errors.Join(c.conn.SetDeadline(limit), c.send(call)); err != nil {
+	writeTime := max(time.Until(limit), replyGrace) // the caller may have been paused
+	if err := errors.Join(c.conn.SetWriteDeadline(time.Now().Add(writeTime)), c.replies.setDue(limit.Add(-replyGrace)), c.send(call)); err != nil {
 		return 0, err
 	}
 	var first wireReply
 	if err := c.decoder.Decode(&first); err != nil {
 		return 0, err
 	}
-	var deadline time.Time
-	if h := call.header(); !h.Deadline.IsZero() {
-		deadline = h.Deadline.Add(replyGrace)
-	}
-	_ = c.conn.SetDeadline(deadline) // the process has taken the call, so open must not repeat it
+	c.offline = first.Offline
+	// The process has taken the call, so open must not repeat it after an error. Later lines are too short to block.
+	_ = c.replies.setDue(call.header().Deadline)
+	_ = c.conn.SetWriteDeadline(time.Time{})
 	c.release()
 	c.release = context.AfterFunc(c.ctx, c.withdraw)
 	return max(first.Protocol, firstProtocol), nil

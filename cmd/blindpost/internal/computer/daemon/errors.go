@@ -80,6 +80,8 @@ type Failure struct {
 	NoSuchAlarm, BridgeFull bool `json:",omitempty"`
 	// Refused says that nothing listens at the relay's address.
 	Refused, NotAdmitted bool `json:",omitempty"`
+	// Untrusted says that the issuer of the relay's certificate is not trusted.
+	Untrusted bool `json:",omitempty"`
 	// Approvers names the phones that had said yes to a request that has timed out.
 	Approvers []string `json:",omitempty"`
 	// Removed says that a phone is removed here, although the relay has not confirmed it.
@@ -160,6 +162,9 @@ func failure(err error) *Failure {
 	if both := parts(err); len(both) == 2 && errors.Is(both[0], skald.ErrNotConnected) {
 		return unreachable(both[1])
 	}
+	if dial.ExplainUntrusted(err) != "" {
+		return unreachable(err)
+	}
 	disconnected := errors.Is(err, skald.ErrNotConnected)
 	late := errors.Is(err, context.DeadlineExceeded)
 	return &Failure{
@@ -176,6 +181,10 @@ func unreachable(cause error) *Failure {
 		Unavailable: true,
 		RateLimited: skald.IsCode(cause, skald.CodeRateLimited),
 		Refused:     dial.Is(cause, syscall.ECONNREFUSED),
+	}
+	if words := dial.ExplainUntrusted(cause); words != "" { // most commands have no flag for that
+		f.Text = "the relay cannot be reached: " + words + "; if you trust the issuer, name its certificate in SSL_CERT_FILE"
+		f.Untrusted = true
 	}
 	var refusal *skald.RelayError
 	if errors.As(cause, &refusal) && dial.IsNotAdmitted(refusal.Code, refusal.Message) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -79,5 +80,5 @@ func (p Place) explainDenied(err error) error {
 		return fmt.Errorf("%w; set TMPDIR to a directory that this user may write", err)
 	}
 	return fmt.Errorf("%w; if this is a coding agent's sandbox, give the agent the tools of `blindpost mcp`, which runs outside it; "+
-		"for a state that is mounted read-only, use `blindpost export`", err)
+		"for a state that is mounted read-only, use `blindpost export`, or in a systemd unit ReadWritePaths=%s", err, filepath.Dir(p.state))
 }

@@ -46,6 +46,9 @@ func (c Client) Move(ctx context.Context, settings Settings) (Moved, error) {
 		return Moved{}, err
 	}
 	report, err := unlessRefused(func(wait time.Duration) (Report, error) { return c.Check(ctx, wait) })
+	if f, ok := errors.AsType[*Failure](err); ok {
+		f.adviseTrustFlags()
+	}
 	if err != nil {
 		return Moved{}, errors.Join(err, c.replaceSettings(context.WithoutCancel(ctx), p, old.Settings))
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/internal/textfile"
 )
 
@@ -51,12 +52,41 @@ func absolute(path string) string {
 	return path
 }
 
+func (n Network) proxy(target *url.URL) (*url.URL, error) {
+	return (&httpproxy.Config{HTTPSProxy: n.HTTPSProxy, HTTPProxy: n.HTTPProxy, NoProxy: n.NoProxy}).ProxyFunc()(target)
+}
+
+// proxyFor returns the host and port of the proxy for a relay, or "" for a direct connection.
+func (n Network) proxyFor(relay string) string {
+	proxy, _ := n.proxy(healthURL(relay)) // a request reports the error
+	if proxy == nil {
+		return ""
+	}
+	return proxyHost(proxy)
+}
+
+// proxyHost names a proxy without its credentials. If those have an unescaped "/", "?" or "#", a part of them is
+// parsed as the host.
+func proxyHost(proxy *url.URL) string {
+	if strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") {
+		return "(its URL is malformed)"
+	}
+	return proxy.Host
+}
+
+func checkProxyAnswer(_ context.Context, proxy *url.URL, _ *http.Request, answer *http.Response) error {
+	if answer.StatusCode != http.StatusOK {
+		return &dial.ProxyError{Host: proxyHost(proxy), Status: answer.StatusCode}
+	}
+	return nil
+}
+
 // transport does what Go does with these variables, which it reads only once in a process.
 func (n Network) transport(base *tls.Config) *http.Transport {
-	proxy := (&httpproxy.Config{HTTPSProxy: n.HTTPSProxy, HTTPProxy: n.HTTPProxy, NoProxy: n.NoProxy}).ProxyFunc()
 	t := &http.Transport{
-		Proxy:           func(r *http.Request) (*url.URL, error) { return proxy(r.URL) },
-		TLSClientConfig: base.Clone(), DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
+		Proxy:                  func(r *http.Request) (*url.URL, error) { return n.proxy(r.URL) },
+		OnProxyConnectResponse: checkProxyAnswer,
+		TLSClientConfig:        base.Clone(), DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
 	}
 	if n.CertFile == "" && n.CertDirs == "" {
 		return t
@@ -90,6 +120,8 @@ type routes struct {
 	// worked has made the last connection, and own is the environment of the process.
 	latest, worked, own Network
 	open                []Network
+	// proxy is the host through which the last connection went, if any.
+	proxy string
 	// abort ends the attempt that is under way.
 	abort context.CancelFunc
 }
@@ -119,6 +151,12 @@ func (r *routes) leave(n Network) {
 	if len(r.open) > 0 {
 		r.latest = r.open[len(r.open)-1]
 	}
+}
+
+func (r *routes) lastProxy() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.proxy
 }
 
 // next returns the settings that have not failed yet, in the order to try them; if there are none, the error of
@@ -157,13 +195,18 @@ func (t router) RoundTrip(req *http.Request) (*http.Response, error) {
 		transport := left[0].transport(t.tls)
 		resp, err := transport.RoundTrip(req.WithContext(ctx))
 		slow.Stop()
+		proxy := left[0].proxyFor(req.URL.String())
 		if err == nil {
 			t.routes.mu.Lock()
 			t.routes.worked = left[0]
+			t.routes.proxy = proxy
 			t.routes.mu.Unlock()
 			return resp, nil
 		}
 		transport.CloseIdleConnections() // net/http goes on dialling for a request that has given up
+		if ofProxy := dial.AsProxyError(err, proxy); ofProxy != nil {
+			err = ofProxy
+		}
 		if !errors.Is(context.Cause(ctx), context.Canceled) {
 			failed[left[0]] = err
 		}

@@ -25,6 +25,7 @@ const (
 	opRemovePasskey operation = "remove-passkey"
 	opStatus        operation = "status"
 	opStop          operation = "stop"
+	opHandOver      operation = "hand-over"
 )
 
 // wireCall is the caller's first line. Each operation has one type, whose handler [server.dispatch] chooses.
@@ -178,6 +179,7 @@ func newCall(op operation) wireCall {
 	for _, call := range []wireCall{
 		new(askCall), new(notifyCall), new(alarmsCall), new(pairCall), new(phonesCall), new(checkCall),
 		new(removeCall), new(addPasskeyCall), new(removePasskeyCall), new(statusCall), new(stopCall),
+		new(handOverCall),
 	} {
 		if call.op() == op {
 			return call
@@ -203,7 +205,7 @@ func decodeCall(line []byte) (call wireCall, understood bool, _ error) {
 }
 
 // startsProcess reports whether a background process is started for the operation if none runs.
-func (op operation) startsProcess() bool { return op != opStatus && op != opStop }
+func (op operation) startsProcess() bool { return op != opStatus && op != opStop && op != opHandOver }
 
 // changesPhones reports whether the operation changes what the state holds about a phone.
 func (op operation) changesPhones() bool {

@@ -45,11 +45,13 @@ type Warning struct {
 	Text string `json:"text"`
 }
 
-// wireReply is a line of the background process. The first one of a call has only Protocol, and comes before the call
-// has any effect: without it a caller may try again.
+// wireReply is a line of the background process. The first one of a call has only Protocol and Offline, and comes
+// before the call has any effect: without it a caller may try again.
 type wireReply struct {
 	// Protocol is the newest that the process serves. One that serves only the first does not say so.
 	Protocol int `json:",omitempty"`
+	// Offline is set by a process that has not reached its relay, and that a caller may replace.
+	Offline reachability `json:",omitempty"`
 
 	Failure *Failure `json:",omitempty"`
 	// Done marks the last line of a call that has succeeded.
@@ -83,6 +85,8 @@ type wireReply struct {
 	Queued bool `json:",omitempty"`
 	// Alarms is the result of opAlarms.
 	Alarms []Alarm `json:",omitempty"`
+	// HandedOver is the result of opHandOver if the process ends.
+	HandedOver *handedOver `json:",omitempty"`
 
 	// after runs when the last line is sent, with a context that ends with the caller.
 	after func(context.Context)
@@ -108,6 +112,9 @@ type Status struct {
 	PID int
 	// Calls counts the open calls, without the one that asks for the status.
 	Calls int
+	// Build identifies its executable, and Offline is as in the first reply to a call. Older processes leave both out.
+	Build   string       `json:",omitempty"`
+	Offline reachability `json:",omitempty"`
 }
 
 // build identifies the executable as it is on disk now, so that a rebuild counts as an upgrade too.

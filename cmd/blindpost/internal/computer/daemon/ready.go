@@ -14,8 +14,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// CheckSetUp returns why a notification to these phones could never be sent: a missing pairing, a bad secret, or an
-// unknown name. None means all. It only reads files, and starts nothing.
+// CheckSetUp returns why a notification to these phones could never be sent: a missing pairing, a bad secret, an
+// unknown name, or a background process that cannot start. None means all. It starts nothing, and needs no network.
 func (c Client) CheckSetUp(phones []string) error {
 	p, err := c.place()
 	if err != nil {
@@ -43,7 +43,7 @@ func (c Client) CheckSetUp(phones []string) error {
 			return fmt.Errorf("no phone is called %q, only %s", name, strings.Join(slices.Sorted(maps.Keys(paired)), ", "))
 		}
 	}
-	return nil
+	return c.checkProcess(p)
 }
 
 func (p Place) readState() (skald.State, error) {

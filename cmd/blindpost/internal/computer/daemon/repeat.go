@@ -148,6 +148,8 @@ func (c Client) attempt(ctx context.Context, call wireCall) (wireReply, error) {
 	if err != nil {
 		return wireReply{}, err
 	}
+	finishReplacing := c.replaceDuring(ctx, call, conn.offline)
+	defer finishReplacing()
 	defer conn.close()
 	r, err := conn.last(call)
 	var failed error

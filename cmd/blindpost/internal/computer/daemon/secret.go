@@ -72,6 +72,7 @@ func (p Place) Export(environ []string) (value string, phones []string, _ error)
 	if len(phones) == 0 {
 		return "", nil, p.notPaired(environ)
 	}
+	c.Proxy = "" // the job runs in another network
 	var packed bytes.Buffer
 	w := zlib.NewWriter(&packed)
 	if err := errors.Join(json.NewEncoder(w).Encode(secret{State: doc, Config: c, Exported: time.Now().UTC().Truncate(time.Second)}), w.Close()); err != nil {
@@ -89,6 +90,19 @@ func (p Place) hasSeed(seed skald.Seed) bool {
 	return err == nil && state.Seed == seed
 }
 
+// Choose is [Find] and [Place.Chosen]. With a secret it does not look for the default state, because the home may be
+// out of reach.
+func Choose(state string, e cli.Env) (Place, error) {
+	if e.HasSecret() && state == e.StateFile("ask") {
+		return Place{state: state}.withSecret(e)
+	}
+	p, err := Find(state)
+	if err != nil {
+		return p, err
+	}
+	return p.Chosen(e)
+}
+
 // Chosen returns the place that calls use: that of the environment's secret if there is one and p is the default
 // state, and otherwise p.
 func (p Place) Chosen(e cli.Env) (Place, error) {
@@ -101,6 +115,11 @@ func (p Place) Chosen(e cli.Env) (Place, error) {
 		}
 		return p, nil
 	}
+	return p.withSecret(e)
+}
+
+// withSecret returns the place of the environment's secret, or p with an error.
+func (p Place) withSecret(e cli.Env) (Place, error) {
 	s, err := readSecret(e)
 	if err != nil {
 		return p, err

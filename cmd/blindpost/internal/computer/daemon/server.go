@@ -55,6 +55,7 @@ type server struct {
 	tasks sync.WaitGroup
 
 	routes *routes
+	link   link
 	// callsChanged wakes watch.
 	callsChanged chan struct{}
 
@@ -213,6 +214,10 @@ func (s *server) serve(conn *net.UnixConn) {
 	}
 	h := call.header()
 	c := caller{conn: conn, verdicts: make(chan wireVerdict, 1), protocol: h.Protocol}
+	if call, ok := call.(*handOverCall); ok {
+		s.handOver(c, call, later)
+		return
+	}
 	if !h.Op.startsProcess() {
 		s.control(c, h.Op)
 		return
@@ -226,7 +231,7 @@ func (s *server) serve(conn *net.UnixConn) {
 		s.route(*h.Network)
 		defer s.routes.leave(*h.Network)
 	}
-	c.reply(wireReply{Protocol: protocolVersion})
+	c.reply(wireReply{Protocol: protocolVersion, Offline: s.offlineHint()})
 	if !understood {
 		c.reply(wireReply{Failure: failure(ErrOlderProcess)})
 		return
@@ -243,7 +248,7 @@ func (s *server) serve(conn *net.UnixConn) {
 		err = s.ended(call, err)
 	}
 	if err != nil {
-		c.reply(wireReply{Failure: failure(err)})
+		c.reply(wireReply{Failure: s.explainOffline(c, call, *failure(err))})
 		return
 	}
 	r.Done = true
@@ -286,7 +291,8 @@ func (s *server) ended(call wireCall, err error) *Failure {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Of several phones, one may have the notification already.
-	f.Unknown = failure(err).Unknown || (call.op() == opNotify && len(s.config.Names) > 1)
+	mayBePartial := call.op() == opNotify && len(s.config.Names) > 1 && s.link.hasEverReached()
+	f.Unknown = failure(err).Unknown || mayBePartial
 	return &f
 }
 
@@ -295,7 +301,7 @@ func (s *server) control(c caller, op operation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c.reply(wireReply{})
-	c.reply(wireReply{Done: true, Status: &Status{PID: os.Getpid(), Calls: s.calls}})
+	c.reply(wireReply{Done: true, Status: &Status{PID: os.Getpid(), Calls: s.calls, Build: s.build, Offline: s.offlineHint()}})
 	if op == opStatus {
 		_ = c.conn.Close()
 		return

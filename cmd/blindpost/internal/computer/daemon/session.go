@@ -31,7 +31,8 @@ func (s *server) connect(settings Settings) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial = skald.DialOptions{HTTPClient: &http.Client{Transport: ownRelayFirst{settings.Relay, router{s.routes, dial.TLSConfig}}}}
+	transport := ownRelayFirst{settings.Relay, router{s.routes, dial.TLSConfig}}
+	dial = skald.DialOptions{HTTPClient: &http.Client{Transport: trackedTransport{&s.link, transport}}}
 	n := &session{pairings: make(chan skald.PairingRequest, 16), hellos: make(chan skald.PublicKey, 16), attempts: make(chan error, 1)}
 	n.skald, err = skald.NewInbox(skald.InboxConfig{Label: settings.Computer, AgentConfig: skald.AgentConfig{
 		SharedIdentity: s.place.secret != nil,
@@ -66,9 +67,13 @@ func (s *server) connect(settings Settings) (*session, error) {
 func (s *server) handle(n *session, e skald.Event) {
 	switch e := e.(type) {
 	case skald.Connected:
+		s.noteConnected()
 		offer(n.attempts, nil)
 		n.inbox.RequestCarryOver()
 	case skald.Disconnected:
+		if !e.WasConnected {
+			s.link.setDownCause(e.Err)
+		}
 		offer(n.attempts, cmp.Or[error](e.Err, errStopped))
 	case skald.PairingRequested:
 		if e.Expected {

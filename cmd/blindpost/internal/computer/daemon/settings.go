@@ -59,6 +59,8 @@ type config struct {
 	AlarmsCarriedTo string `json:"alarms_carried_to,omitempty"`
 	// Introduced has a record for each introduced phone. A process before v0.5.0 drops them when it writes the file.
 	Introduced []introductionRecord `json:"introduced,omitempty"`
+	// Proxy is the host of the proxy through which the last connection went. It is only named in warnings.
+	Proxy string `json:"proxy,omitempty"`
 	// RefusedBy is the relay that has not admitted this computer at its last attempt to pair.
 	RefusedBy string `json:"refused_by,omitempty"`
 }

@@ -17,13 +17,23 @@ import (
 
 // start connects to a new background process. Of callers that come at once, the one with the lock starts it.
 func (p Place) start(ctx context.Context, environ []string) (*net.UnixConn, error) {
-	lock, err := os.OpenFile(filepath.Join(p.runDir(), "start.lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	lock, err := p.openStartLock()
 	if err != nil {
 		return nil, fmt.Errorf("failed to start the background process: %w", err)
 	}
 	defer lock.Close()
+	return p.startWithLock(ctx, environ, lock, false)
+}
+
+func (p Place) startLockFile() string { return filepath.Join(p.runDir(), "start.lock") }
+
+func (p Place) openStartLock() (*os.File, error) {
+	return os.OpenFile(p.startLockFile(), os.O_CREATE|os.O_RDWR, 0o600)
+}
+
+// startWithLock is start with the open file of the lock. locked says that the caller holds the lock already.
+func (p Place) startWithLock(ctx context.Context, environ []string, lock *os.File, locked bool) (_ *net.UnixConn, err error) {
 	var exited <-chan error
-	locked := false
 	for {
 		if !locked {
 			if locked, err = tryLock(lock); err != nil {
@@ -65,7 +75,7 @@ func (p Place) spawn(environ []string) (<-chan error, error) {
 	}
 	defer log.Close()
 	cmd := exec.Command(self, "daemon", "--state", p.state) //nolint:gosec // this program, and no shell
-	cmd.Env = cli.Env{Environ: environ}.ChildEnviron()
+	cmd.Env = append(cli.Env{Environ: environ}.ChildEnviron(), spawnedVariable+"=1")
 	// It runs in the root, so that it keeps no directory of its starter busy.
 	cmd.Dir = filepath.VolumeName(p.state) + string(filepath.Separator)
 	cmd.Stderr = log

@@ -1,0 +1,53 @@
+//go:build unix
+
+package daemon
+
+import (
+	"errors"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// pausedConn is the connection of a process that does not run between two times.
+type pausedConn struct {
+	net.Conn
+	from, until time.Time
+}
+
+func (c pausedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if time.Now().After(c.from) {
+		time.Sleep(time.Until(c.until))
+	}
+	return n, err
+}
+
+func TestACallerThatWakesLateWaitsAnew(t *testing.T) {
+	// The times are seconds, and the reply is due at 15.
+	for _, tt := range []struct{ from, until, givesUp time.Duration }{{0, 0, 20}, {1, 10, 20}, {1, 19, 24}, {1, 22, 27}, {18, 60, 65}} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			at := func(seconds time.Duration) time.Time { return began.Add(seconds * time.Second) }
+			conn, _ := net.Pipe()
+			r := graceReader{ctx: t.Context(), conn: pausedConn{conn, at(tt.from), at(tt.until)}}
+			check(t, r.setDue(at(15)))
+			if _, err := r.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Equal(at(tt.givesUp)) {
+				t.Errorf("%d: %v after %v", tt, err, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestACallerThatWakesLateReportsWhatTheProcessHasDecided(t *testing.T) {
+	for want, decision := range map[error]wireReply{nil: yes, ErrTimeout: {Failure: &Failure{TimedOut: true}}} {
+		p := newPlace(t)
+		serveLines(t, p, func(wireCall) []wireReply { return []wireReply{hello, decision} })
+		_, err := p.client(nil).do(t.Context(), &askCall{callHeader: within(-7 * time.Second), Card: &approval})
+		if !errors.Is(err, want) || errors.Is(err, ErrUnknown) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}

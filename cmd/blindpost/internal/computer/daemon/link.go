@@ -1,0 +1,92 @@
+package daemon
+
+import (
+	"net/http"
+	"sync"
+	"time"
+)
+
+// slowDial is how long an attempt to reach the relay may take before it counts as failing. It is below
+// [firstSendingWait], so that the first queued notification learns of a firewall that drops packets.
+const slowDial = 2 * time.Second
+
+// reachability says whether the background process gets an HTTP answer from its relay, even if that is a refusal.
+type reachability string
+
+const (
+	relayReached     reachability = ""
+	relayBeingDialed reachability = "dialing"
+	relayUnreachable reachability = "unreachable"
+)
+
+// link tracks the attempts of the background process to connect to its relay.
+type link struct {
+	mu sync.Mutex
+	// dialingSince is zero between attempts.
+	dialingSince time.Time
+	// hasFailed is about the last attempt, and wasReached about all of them.
+	hasFailed, wasReached bool
+	// downCause is why the last attempt has made no connection, or nil.
+	downCause error
+}
+
+func (l *link) reachability() reachability {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isDialing := !l.dialingSince.IsZero()
+	switch {
+	case l.hasFailed, isDialing && time.Since(l.dialingSince) > slowDial:
+		return relayUnreachable
+	case isDialing, !l.wasReached:
+		return relayBeingDialed
+	}
+	return relayReached
+}
+
+func (l *link) hasEverReached() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.wasReached
+}
+
+func (l *link) setDownCause(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.downCause = err
+}
+
+// whyDown words why there is no connection. It is empty if there is one, or if the first attempt has only begun.
+func (l *link) whyDown() string {
+	isUnreachable := l.reachability() == relayUnreachable
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.downCause != nil:
+		return unreachable(l.downCause).Text
+	case isUnreachable:
+		return "the relay does not answer"
+	}
+	return ""
+}
+
+// trackedTransport tells a link about each attempt.
+type trackedTransport struct {
+	link *link
+	next http.RoundTripper
+}
+
+func (t trackedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	l := t.link
+	l.mu.Lock()
+	l.dialingSince = time.Now()
+	l.mu.Unlock()
+
+	resp, err := t.next.RoundTrip(req)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dialingSince = time.Time{}
+	l.hasFailed = err != nil
+	l.wasReached = l.wasReached || err == nil
+	return resp, err
+}

@@ -1,0 +1,151 @@
+package daemon
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/internal/inbox"
+)
+
+// This file tells callers why nothing reaches the relay. The times that must outlast the process are those of empty
+// files in its directory, which need no room on a full disk.
+
+const (
+	// proxyMissing says that the caller has no proxy, although the last connection went through one.
+	proxyMissing inbox.Problem = "proxy_missing"
+	// outboxStalled says that the outbox has been unable to send for stalledAfter.
+	outboxStalled inbox.Problem = "outbox_stalled"
+	// notResumed says that the replacement of a background process has failed halfway.
+	notResumed inbox.Problem = "not_resumed"
+
+	stalledAfter = time.Hour
+	// warnEvery limits the first two warnings, because cron mails any output.
+	warnEvery = 24 * time.Hour
+)
+
+// stalledFile is as old as the first notification that was queued since the last connection. The outbox cannot say
+// that, because a notification may replace an earlier one.
+func (p Place) stalledFile() string { return filepath.Join(p.runDir(), "stalled") }
+
+// noteConnected records a new connection, and the proxy through which it goes, if any.
+func (s *server) noteConnected() {
+	s.link.setDownCause(nil)
+	_ = os.Remove(s.place.stalledFile()) // usually neither exists
+	_ = os.Remove(s.place.slowProbeFile())
+	proxy := s.routes.lastProxy()
+	if proxy == s.storedConfig().Proxy {
+		return
+	}
+	if err := s.changeConfig(func(c *config) { c.Proxy = proxy }); err != nil {
+		slog.Warn("the proxy's host is not stored", "error", err)
+	}
+}
+
+func (s *server) storedConfig() config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.config
+}
+
+// missingProxy returns the advice for a caller that lacks the proxy of the last connection, or "".
+func (s *server) missingProxy(network *Network) string {
+	conf := s.storedConfig()
+	hasNone := network != nil && network.proxyFor(conf.Relay) == ""
+	if !hasNone || conf.Proxy == "" || s.link.reachability() != relayUnreachable {
+		return ""
+	}
+	return fmt.Sprintf("the relay was last reached through the proxy %s, and this command uses none: set %s_PROXY for it",
+		terminal.SanitizeLine(conf.Proxy), strings.ToUpper(healthURL(conf.Relay).Scheme))
+}
+
+// explainOffline adds to the failure of a call what its caller's proxy and flags have to do with it.
+func (s *server) explainOffline(c caller, call wireCall, f Failure) *Failure {
+	network := call.header().Network
+	if !f.Unavailable || network == nil {
+		return &f
+	}
+	relay := s.storedConfig().Relay
+	pair, isPair := call.(*pairCall)
+	if isPair {
+		relay = pair.Settings.Relay
+	}
+	if isPair && pair.Introduction == nil {
+		f.adviseTrustFlags()
+	}
+	proxy := network.proxyFor(relay)
+	advice := s.missingProxy(network)
+	switch {
+	case proxy != "" && s.link.reachability() != relayReached && !strings.Contains(f.Text, proxy):
+		f.Text += "; the connection goes through the proxy " + terminal.SanitizeLine(proxy)
+	case advice == "":
+	case sends(call):
+		s.warnDaily(c, proxyMissing, advice)
+	default: // a person is looking for the cause
+		f.Text += "; " + advice
+	}
+	return &f
+}
+
+// adviseTrustFlags is for the commands that have --ca and --insecure.
+func (f *Failure) adviseTrustFlags() {
+	if f.Untrusted {
+		f.Text += "; " + dial.TrustFlagsAdvice
+	}
+}
+
+// warnIfStalled warns the caller of a queued notification that the outbox cannot send.
+func (s *server) warnIfStalled(c caller, network *Network, outbox inbox.OutboxStatus) {
+	if outbox.Waiting == 0 {
+		return
+	}
+	since := outbox.Oldest
+	cause := s.link.whyDown()
+	if cause != "" {
+		if info, err := os.Stat(s.place.stalledFile()); err != nil {
+			touch(s.place.stalledFile())
+		} else if info.ModTime().Before(since) {
+			since = info.ModTime()
+		}
+	} else if outbox.Refusal != "" {
+		cause = "the relay refuses a notification: " + terminal.SanitizeLine(outbox.Refusal)
+	}
+	if advice := s.missingProxy(network); advice != "" {
+		s.warnDaily(c, proxyMissing, "the notification is queued, but cannot be sent: "+advice)
+	} else if cause != "" && time.Since(since) >= stalledAfter {
+		s.warnDaily(c, outboxStalled, fmt.Sprintf("the outbox holds %s, and has been unable to send since %s, because %s",
+			terminal.Plural(outbox.Waiting, "notification"), since.Local().Format("2006-01-02 15:04"), cause))
+	}
+}
+
+// warnDaily gives a warning, unless any caller of this state has had it within [warnEvery].
+func (s *server) warnDaily(c caller, problem inbox.Problem, text string) {
+	stamp := filepath.Join(s.place.runDir(), "warned-"+string(problem))
+	s.mu.Lock()
+	isDue := c.protocol != firstProtocol && !isRecent(stamp, warnEvery)
+	if isDue {
+		touch(stamp)
+	}
+	s.mu.Unlock()
+	if isDue {
+		c.reply(wireReply{Warning: &Warning{Problem: problem, Text: text}})
+	}
+}
+
+// isRecent reports whether a file's time is near the present. One far in the future comes from a wrong clock.
+func isRecent(path string, within time.Duration) bool {
+	info, err := os.Stat(path)
+	return err == nil && time.Since(info.ModTime()).Abs() < within
+}
+
+// touch creates an empty file, or sets its time to the present.
+func touch(path string) {
+	if os.WriteFile(path, nil, 0o600) == nil {
+		_ = os.Chtimes(path, time.Time{}, time.Now()) // most systems have just done that
+	}
+}

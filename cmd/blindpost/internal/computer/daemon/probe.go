@@ -1,0 +1,44 @@
+package daemon
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// probeTimeout bounds a caller's own attempt to reach the relay.
+const probeTimeout = 3 * time.Second
+
+// healthURL returns the address of a relay's health check.
+func healthURL(relay string) *url.URL {
+	u, err := url.Parse(relay)
+	if err != nil {
+		return new(url.URL) // no request to it succeeds
+	}
+	return &url.URL{Scheme: strings.Replace(u.Scheme, "ws", "http", 1), Host: u.Host, Path: "/healthz"}
+}
+
+// reaches reports whether this process gets an answer from the relay. It opens no WebSocket, so it displaces no
+// connection. A refusal counts, because API Gateway has no health check, but a reverse proxy's 502 does not.
+func (n Network) reaches(ctx context.Context, settings Settings, timeout time.Duration) bool {
+	trust, err := settings.TLS()
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, healthURL(settings.Relay).String(), nil)
+	if err != nil {
+		return false
+	}
+	transport := n.transport(trust)
+	defer transport.CloseIdleConnections()
+	resp, err := ownRelayFirst{settings.Relay, transport}.RoundTrip(req)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return resp.StatusCode < http.StatusInternalServerError
+}
