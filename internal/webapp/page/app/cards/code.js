@@ -6,6 +6,8 @@ import { appendMarked, foreignText, h, leftToRight } from "../platform/dom.js";
 
 /** A word that fits on any line, and within which no browser breaks one. Leaving these as text keeps a large card fast. */
 const SHORT_WORD = /^(?:.|\w{0,8})$/u;
+/** Another word that fits on any line, such as `--`. The room for the mark of a break would widen it. */
+const NARROW_WORD = /^(?:[!-~]|(?!\p{DI})\p{L}){2,4}$/u;
 
 /** @type {(line: string) => string} */
 export const indentOf = (line) => /^[ \t]*/.exec(line)?.[0] ?? "";
@@ -19,7 +21,8 @@ export const indentOf = (line) => /^[ \t]*/.exec(line)?.[0] ?? "";
 function appendWholeWords(element, text) {
   for (const [i, piece] of text.split(/([ \n]+)/).entries()) {
     const needsBox = i % 2 === 0 && !SHORT_WORD.test(piece);
-    appendMarked(needsBox ? element.appendChild(leftToRight("token")) : element, piece, "code");
+    const className = NARROW_WORD.test(piece) ? "unbroken" : "token";
+    appendMarked(needsBox ? element.appendChild(leftToRight(className)) : element, piece, "code");
   }
 }
 
