@@ -47,7 +47,8 @@ func TestAgentknockConformance(t *testing.T) {
 				"DeviceCredentials_OnlyAHashIsStored",
 				"Restart_StateIsKept", "Kill_AckMeansStored", "Kill_InTheMiddleOfABurst", "Kill_WhatHTTPHasAnsweredHolds", "Kill_PeersAtWork",
 			},
-			Processes: true,
+			Processes:     true,
+			RefusalBodies: true,
 			Pushes: func() []conformance.Push {
 				mu.Lock()
 				defer mu.Unlock()

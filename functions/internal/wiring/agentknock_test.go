@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -13,11 +14,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"blindpost/shared/client/agentknock"
+	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/proof/apigwtest"
 )
 
 // Our Agentknock client and device finish every exchange although API Gateway reorders their frames
-// and refuses one in twenty.
+// and refuses one in twenty. A frame that API Gateway cannot carry ends its sender's session.
 func TestAgentknockThroughUnorderedDispatch(t *testing.T) {
 	const exchanges, atOnce = 60, 4
 	h := open(t, false, false, "BLINDPOST_CONNECTIONS_PER_IP=0", "BLINDPOST_AGENTKNOCK_CONNECTIONS_PER_MINUTE=0",
@@ -85,5 +87,11 @@ func TestAgentknockThroughUnorderedDispatch(t *testing.T) {
 	must(group.Wait())
 	if f := h.Faults(); f.Refused == 0 || f.Reordered == 0 {
 		t.Errorf("the emulator has done too little: %+v", f)
+	}
+
+	id := agentknock.NewID(time.Now())
+	_, err := session.Begin(id, []byte(`"`+strings.Repeat("x", apigw.MaxMessage)+`"`)).Response(ctx)
+	if agentknock.CodeOf(err) != 1009 || len(mailbox(id)) != 0 {
+		t.Errorf("a request above the limit ends with %v, and the device has got %d messages", err, len(mailbox(id)))
 	}
 }

@@ -14,8 +14,8 @@ import (
 
 const protocolHeader = "Sec-Websocket-Protocol"
 
-// Connect handles $connect. The status and headers of the answer reach the client, its
-// body perhaps not. After an error API Gateway refuses the connection with a 5xx status.
+// Connect handles $connect. The status, headers and body of a refusal reach the client.
+// After an error API Gateway refuses the connection with a 5xx status.
 func (a *Adapter) Connect(ctx context.Context, e events.APIGatewayWebsocketProxyRequest) (events.APIGatewayProxyResponse, error) {
 	ev, err := a.connectEvent(ctx, e)
 	if err != nil {

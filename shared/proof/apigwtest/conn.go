@@ -49,7 +49,7 @@ type conn struct {
 }
 
 func (e *Emulator) upgrade(w http.ResponseWriter, r *http.Request) {
-	c := &conn{e: e, id: newID(), from: r, at: time.Now(), active: time.Now(), wake: make(chan struct{}, 1), open: true}
+	c := &conn{e: e, id: newID(longID), from: r, at: time.Now(), active: time.Now(), wake: make(chan struct{}, 1), open: true}
 	res, ok := e.connect(w, c)
 	if !ok {
 		return
@@ -108,11 +108,11 @@ func (e *Emulator) connect(w http.ResponseWriter, c *conn) (res events.APIGatewa
 		return res, false
 	}
 	if res.StatusCode/100 != 2 {
-		// Whether a body reaches the client is not known: assume not.
 		for name, v := range res.Headers {
 			w.Header().Set(name, v)
 		}
 		w.WriteHeader(res.StatusCode)
+		_, _ = w.Write([]byte(res.Body))
 		return res, false
 	}
 	return res, true
@@ -263,7 +263,7 @@ func (c *conn) known() bool {
 }
 
 func (c *conn) context(route, event string) events.APIGatewayWebsocketProxyRequestContext {
-	now, id := time.Now(), newID()
+	now, id := time.Now(), newID(shortID)
 	rc := events.APIGatewayWebsocketProxyRequestContext{
 		RouteKey: route, EventType: event, ConnectionID: c.id, Stage: Stage, APIID: "emulated",
 		DomainName: c.e.domain(), RequestID: id, ExtendedRequestID: id, MessageDirection: "IN",
@@ -302,7 +302,7 @@ func (c *conn) connectEvent() events.APIGatewayWebsocketProxyRequest {
 
 func (c *conn) messageEvent(text string) events.APIGatewayWebsocketProxyRequest {
 	ev := events.APIGatewayWebsocketProxyRequest{RequestContext: c.context("$default", record.Message), Body: text}
-	ev.RequestContext.MessageID = ev.RequestContext.RequestID
+	ev.RequestContext.MessageID = newID(longID)
 	return ev
 }
 

@@ -1,22 +1,28 @@
 package apigwtest
 
 import (
+	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"time"
 )
 
-var idForm = regexp.MustCompile(`^[A-Za-z0-9_=-]+$`)
+// isConnectionID tells an id that may have existed, which is answered with 410, from an invented one, which gets 400.
+func isConnectionID(id string) bool {
+	b, err := base64.URLEncoding.DecodeString(id)
+	return err == nil && len(b) == longID
+}
 
 // serveConnections is the @connections API.
 func (e *Emulator) serveConnections(w http.ResponseWriter, r *http.Request, escapedID string) {
 	id, err := url.PathUnescape(escapedID)
 	e.mu.Lock()
 	c, fault := e.conns[id], e.fault
+	e.traffic.Calls++
 	e.mu.Unlock()
 	if fault != nil {
 		if status := fault(r.Method); status != 0 {
@@ -27,7 +33,7 @@ func (e *Emulator) serveConnections(w http.ResponseWriter, r *http.Request, esca
 	switch {
 	case r.Header.Get("Authorization") == "":
 		apiError(w, http.StatusForbidden)
-	case err != nil || !idForm.MatchString(id):
+	case err != nil || !isConnectionID(id):
 		apiError(w, http.StatusBadRequest)
 	case c == nil || !c.known():
 		apiError(w, http.StatusGone)
@@ -45,15 +51,18 @@ func (e *Emulator) serveConnections(w http.ResponseWriter, r *http.Request, esca
 
 // The errors of the API by status.
 var errorTypes = map[int]string{
-	http.StatusBadRequest:            "BadRequestException",
-	http.StatusForbidden:             "ForbiddenException",
-	http.StatusGone:                  "GoneException",
-	http.StatusRequestEntityTooLarge: "PayloadTooLargeException",
-	http.StatusTooManyRequests:       "LimitExceededException",
-	http.StatusInternalServerError:   "InternalServerErrorException",
+	http.StatusBadRequest:          "BadRequestException",
+	http.StatusForbidden:           "AccessDeniedException",
+	http.StatusGone:                "GoneException",
+	http.StatusTooManyRequests:     "LimitExceededException",
+	http.StatusInternalServerError: "InternalServerErrorException",
 }
 
 func apiError(w http.ResponseWriter, status int) {
+	if status == http.StatusRequestEntityTooLarge { // API Gateway sends neither a type nor a body with it
+		w.WriteHeader(status)
+		return
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Amzn-Errortype", errorTypes[status])
 	w.WriteHeader(status)
@@ -67,7 +76,7 @@ func (e *Emulator) servePost(w http.ResponseWriter, r *http.Request, c *conn) {
 		apiError(w, http.StatusBadRequest)
 	case len(data) > maxMessage:
 		apiError(w, http.StatusRequestEntityTooLarge)
-	case !c.post(data):
+	case !c.post(bytes.ToValidUTF8(data, []byte("\uFFFD"))):
 		apiError(w, http.StatusTooManyRequests)
 	default:
 		e.mu.Lock()

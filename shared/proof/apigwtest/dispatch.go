@@ -124,6 +124,6 @@ func (c *conn) postError(message string) {
 		Message      string `json:"message"`
 		ConnectionID string `json:"connectionId"`
 		RequestID    string `json:"requestId"`
-	}{message, c.id, newID()})
+	}{message, c.id, newID(shortID)})
 	c.post(b)
 }

@@ -193,15 +193,21 @@ func (e *Emulator) invoke(f Function, event any) (out []byte, err error) {
 func (e *Emulator) integrate(c *conn, messageID, text string, at int64) error {
 	return e.cfg.Integration(e.ctx, Render(record.FrameTemplate, map[string]string{
 		"connectionId": c.id, "domainName": e.domain(), "stage": Stage,
-		"messageId": messageID, "requestId": newID(), "requestTimeEpoch": itoa(at),
+		"messageId": messageID, "requestId": newID(shortID), "requestTimeEpoch": itoa(at),
 	}, text))
 }
 
+// The sizes of API Gateway's ids in bytes, before base64.
+const (
+	longID  = 13 // of a connection or a message: 20 characters that end in "=="
+	shortID = 11 // of a request: 16 characters
+)
+
 // newID makes an id that looks like those of API Gateway.
-func newID() string {
-	var b [11]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return base64.URLEncoding.EncodeToString(b[:])
+func newID(size int) string {
+	b := make([]byte, size)
+	_, _ = rand.Read(b) // never fails
+	return base64.URLEncoding.EncodeToString(b)
 }
 
 func hostOf(addr string) string {

@@ -16,6 +16,8 @@ type Traffic struct {
 	BytesIn, BytesOut int64
 	// FramesIn are the messages from peers, whatever their size.
 	FramesIn int64
+	// Calls are those of @connections, whatever their result. Each has a line in the access log.
+	Calls int64
 }
 
 // Since is what has been added to an earlier Traffic.
@@ -25,6 +27,7 @@ func (t Traffic) Since(earlier Traffic) Traffic {
 		In: t.In - earlier.In, Out: t.Out - earlier.Out,
 		BytesIn: t.BytesIn - earlier.BytesIn, BytesOut: t.BytesOut - earlier.BytesOut,
 		FramesIn: t.FramesIn - earlier.FramesIn,
+		Calls:    t.Calls - earlier.Calls,
 	}
 }
 
