@@ -1,6 +1,7 @@
 // Package brake is the spending brake of a stack. The sweeper prices the requests that CloudWatch has counted since
 // midnight UTC. Above the daily allowance it throttles the stack's APIs to nothing until the next midnight, and sends a mail.
 // The web app's API is closed alone once it has used half of the allowance, so that requests for static files cannot stop the relay.
+// Another mail warns when most of the allowance is spent.
 //
 // The decision is stored before the APIs are changed, and each run brings them in line with it. So a run may die
 // anywhere, and a deployment that resets a throttle does so for a minute.
@@ -88,13 +89,13 @@ func (b *Brake) advance(ctx context.Context, it *item) error {
 	var closeErr error
 	switch it.closed() {
 	case noAPI:
-		return nil
+		return b.warn(ctx, it, now)
 	case appAPI:
 		closeErr = b.Service.CloseApp(ctx)
 	case allAPIs:
 		closeErr = b.Service.Close(ctx)
 	}
-	return errors.Join(closeErr, b.mail(ctx, it, closeErr))
+	return errors.Join(closeErr, b.mail(ctx, it, closeErr), b.warn(ctx, it, now))
 }
 
 // dueScope is what has to be closed when so much is spent, in all and by the web app.
@@ -162,7 +163,7 @@ func (b *Brake) lift(ctx context.Context, it *item) error {
 	return b.save(ctx, it)
 }
 
-const mailText = `Requests to your Blindpost relay may have cost %.2f USD today, and its daily allowance is %.2f USD. This is probably a flood.
+const mailText = `Requests to your Blindpost relay may have cost %.2f USD today, and its daily allowance is %.2f USD. Either this is a flood, or the relay has outgrown its allowance.
 
 %s
 
@@ -250,5 +251,5 @@ func (b *Brake) recordRelease(ctx context.Context) error {
 	}
 	now := b.Now()
 	// With until set, the sweeper opens the APIs once more. A run that is under way may still close them.
-	return b.save(ctx, &item{version: it.version, releasedAt: now, countedAt: now, until: now})
+	return b.save(ctx, &item{version: it.version, releasedAt: now, countedAt: now, until: now, warnedAt: it.warnedAt})
 }

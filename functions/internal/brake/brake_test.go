@@ -52,6 +52,8 @@ type account struct {
 	reads   int
 	updates int
 	mails   []string
+	// warnings are the mails before the brake engages.
+	warnings []string
 
 	down      map[string]bool // by call
 	onGetOnce func()
@@ -209,7 +211,11 @@ func (a *account) Publish(_ context.Context, in *sns.PublishInput, _ ...func(*sn
 	if a.down["mail"] {
 		return nil, errDown
 	}
-	a.mails = append(a.mails, *in.Message)
+	if strings.Contains(*in.Subject, "nearly spent") {
+		a.warnings = append(a.warnings, *in.Message)
+	} else {
+		a.mails = append(a.mails, *in.Message)
+	}
 	return &sns.PublishOutput{}, nil
 }
 

@@ -74,6 +74,8 @@ type item struct {
 	appOnly bool
 	mailDue bool
 	failure string
+	// warnedAt is when the owner was last told that the allowance is nearly spent.
+	warnedAt time.Time
 }
 
 // scope says which APIs are closed. A greater one includes the lesser.
@@ -114,6 +116,7 @@ func (b *Brake) load(ctx context.Context) (item, error) {
 		appOnly:    a["app_only"].Num() != 0,
 		mailDue:    a["mail"].Num() != 0,
 		failure:    a["failure"].Str(),
+		warnedAt:   timeOf(a["warned"]),
 	}, nil
 }
 
@@ -131,6 +134,7 @@ func (b *Brake) save(ctx context.Context, it *item) error {
 		"app_microdollars": table.Number(int64(math.Round(it.appSpent * 1e6))),
 		"until":            valueOf(it.until),
 		"failure":          table.String(it.failure),
+		"warned":           valueOf(it.warnedAt),
 	}
 	if it.appOnly {
 		attrs["app_only"] = table.Number(1)
