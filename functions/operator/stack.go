@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
 	"blindpost/functions/internal/brake"
+	"blindpost/functions/internal/sweepwatch"
 	"blindpost/functions/internal/wiring"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/settings"
@@ -61,6 +62,14 @@ func (s *Stack) LastBeat(ctx context.Context) (time.Time, error) {
 		return time.Time{}, err
 	}
 	return core.LastBeat(ctx)
+}
+
+// SweepFailures are the sweeps that have failed since the last one that succeeded.
+type SweepFailures = sweepwatch.Failures
+
+// SweepFailures reads the sweeper's record of its failures, with one dynamodb:GetItem.
+func (s *Stack) SweepFailures(ctx context.Context) (SweepFailures, error) {
+	return sweepwatch.Read(ctx, s.table)
 }
 
 // BrakeState is the state of the spending brake.

@@ -5,6 +5,7 @@ package start
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 
 	"github.com/aws/aws-lambda-go/lambda"
@@ -20,6 +21,9 @@ func Function(f wiring.Function) {
 		os.Exit(1)
 	}
 	app := wiring.New(c, wiring.AWS(c))
+	// The runtime library reports failures through package log. This gives those lines the request id too.
+	slog.SetLogLoggerLevel(slog.LevelError)
+	slog.SetDefault(app.Log())
 	app.Prepare(context.Background(), f)
 	lambda.Start(handler{app, f})
 }

@@ -2,11 +2,13 @@ package wiring
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"sync"
 	"sync/atomic"
 
 	"blindpost/functions/internal/brake"
+	"blindpost/functions/internal/sweepwatch"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/queue/sqs"
@@ -29,12 +31,15 @@ type App struct {
 	webApp  func() http.Handler
 	brake   func(context.Context) (*brake.Brake, error)
 	// braked says that the brake keeps everybody from connecting.
-	braked atomic.Bool
+	braked  atomic.Bool
+	current invocation
+	sweeps  sweepwatch.Watch
 }
 
 // core is the relay with its adapter.
 type core struct {
 	relay   *relay.Relay
+	table   table.Table
 	adapter *apigw.Adapter
 	// http serves requests other than WebSocket upgrades.
 	http http.Handler
@@ -44,7 +49,9 @@ type core struct {
 
 // New makes an App. It connects to nothing.
 func New(v settings.Values, backend Backend) *App {
-	a := &App{values: v, backend: backend}
+	a := &App{values: v}
+	backend.Log = slog.New(requestHandler{backend.Log.Handler(), &a.current})
+	a.backend = backend
 	a.queue = sqs.New(backend.SQS, sqs.Options{
 		Standard: settings.JobsQueueURL.Of(v), FIFO: settings.IngressQueueURL.Of(v),
 		GroupID: apigw.GroupID, Now: backend.Now, NewID: backend.NewID,
@@ -98,7 +105,7 @@ func (a *App) newCore(t table.Table) (*core, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &core{relay: r, adapter: apigw.New(a.adapterOptions(r, front)), http: knock}
+	c := &core{relay: r, table: t, adapter: apigw.New(a.adapterOptions(r, front)), http: knock}
 	c.run = a.queue.Run(c.adapter.Job(r.Job))
 	return c, nil
 }

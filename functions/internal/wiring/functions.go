@@ -30,6 +30,7 @@ const (
 // Invoke handles an event of a function. A panic becomes an error: Lambda would
 // report its value, which may be anything.
 func (a *App) Invoke(ctx context.Context, f Function, payload []byte) (out []byte, err error) {
+	a.current.begin(ctx)
 	defer panics.Recover(&err, func(v any) { panics.Log(ctx, a.backend.Log, "function panicked", v, "function", f) })
 	if out, err = a.invoke(ctx, f, payload); err != nil {
 		a.backend.Log.ErrorContext(ctx, "function failed", "function", f, "error", err)
@@ -202,7 +203,16 @@ func (a *App) sweeper(ctx context.Context, payload []byte) (any, error) {
 		return nil, err
 	}
 	if !fromQueue {
-		return struct{}{}, errors.Join(a.runBrake(ctx), c.relay.Beat(ctx), c.relay.Sweep(ctx))
+		return struct{}{}, errors.Join(a.runBrake(ctx), a.sweep(ctx, c))
 	}
 	return a.jobs.Consume(ctx, batch, c.run), nil
+}
+
+// sweep writes the heartbeat, does what is due, and records whether that has failed. The heartbeat only says that the
+// relay is up, so it does not depend on the result.
+func (a *App) sweep(ctx context.Context, c *core) error {
+	return a.sweeps.Run(ctx, c.table, a.backend.Now(), func() (err error) {
+		defer panics.Recover(&err, func(v any) { panics.Log(ctx, a.backend.Log, "the sweep panicked", v) })
+		return errors.Join(c.relay.Beat(ctx), c.relay.Sweep(ctx))
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-lambda-go/lambdacontext"
+
 	"blindpost/functions/internal/wiring"
 	"blindpost/shared/gateway/apigw/record"
 )
@@ -55,6 +57,19 @@ func TestDisconnectQueuesFrames(t *testing.T) {
 		t.Errorf("the record is %+v", r)
 	}
 	d.wantAsked("sqs")
+}
+
+func TestLogLinesHaveTheRequestID(t *testing.T) {
+	d := newDesk(t, wiring.Message)
+	// The function logs the first failure, and the queue's consumer the second.
+	for id, event := range map[string]string{"one": "no JSON", "two": `{"Records":[{"body":"no JSON"}]}`} {
+		before := len(d.log.Bytes())
+		d.Invoke(lambdacontext.NewContext(t.Context(), &lambdacontext.LambdaContext{AwsRequestID: id}), wiring.Message, []byte(event))
+		logged := string(d.log.Bytes()[before:])
+		if logged == "" || strings.Count(logged, `"requestId":"`+id+`"`) != strings.Count(logged, "\n") {
+			t.Errorf("the request %s has logged %q", id, logged)
+		}
+	}
 }
 
 func readEvent(t *testing.T, name string) []byte {

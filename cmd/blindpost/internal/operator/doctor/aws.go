@@ -72,7 +72,8 @@ func (x *examination) inspect(ctx context.Context) {
 	sweeper.Name = "sweeper"
 	x.note(sweeper)
 	brake := x.checkBrake(ctx)
-	if brake.Status == checkOK && sweeper.Status == checkFailed {
+	sweeperIsDead := sweeper.Status == checkFailed && !errors.Is(sweeper.cause, errSweepsFail)
+	if brake.Status == checkOK && sweeperIsDead {
 		brake = skipped("it is on, but cannot engage without the sweeper")
 	}
 	brake.Name = "brake"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/functions/operator"
 	"blindpost/internal/awsstack"
 	"blindpost/shared/client/stack"
 )
@@ -20,6 +21,8 @@ const (
 	heartbeatMost = 8 * time.Minute
 	// firstSweepWithin is how long a sweeper that was just deployed may take to write its first heartbeat.
 	firstSweepWithin = 5 * time.Minute
+	// failingSweeps is how many sweeps in a row must fail until the check does. The next sweep makes up for a single one.
+	failingSweeps = 3
 )
 
 // sweeperFacts are what the account tells of the sweeper.
@@ -30,12 +33,16 @@ type sweeperFacts struct {
 	hasHeartbeat bool // the first release writes none
 	heartbeatErr error
 	lastBeat     time.Time // zero if there is none
+	failures     operator.SweepFailures
 	deployedAt   time.Time
 	now          time.Time
 }
 
 // errScheduleStopped is the cause of a failure that waiting does not change.
 var errScheduleStopped = errors.New("the sweeper's schedule is stopped")
+
+// errSweepsFail is the cause of a failure of a sweeper that does run.
+var errSweepsFail = errors.New("the sweeps fail")
 
 // sweeperLoss says what a dead sweeper means.
 const sweeperLoss = "Without the sweeper no alarm fires, and the spending brake neither engages nor ends."
@@ -49,23 +56,27 @@ func (s *Stack) readSweeper(ctx context.Context) sweeperFacts {
 	if !f.hasHeartbeat {
 		return f
 	}
-	f.lastBeat, f.heartbeatErr = s.lastBeat(ctx)
+	f.heartbeatErr = s.readHeartbeat(ctx, &f)
 	if f.heartbeatErr == nil {
 		f.deployedAt, f.now, f.heartbeatErr = awsstack.FunctionChanged(ctx, cfg, s.Resource("Sweeper"))
 	}
 	return f
 }
 
-func (s *Stack) lastBeat(ctx context.Context) (time.Time, error) {
+// readHeartbeat fills in what the sweeper has written to the table.
+func (s *Stack) readHeartbeat(ctx context.Context, f *sweeperFacts) error {
 	relay, err := s.open(ctx)
 	if err != nil {
-		return time.Time{}, err
+		return err
 	}
-	at, err := relay.LastBeat(ctx)
-	return at, awsstack.Failure("read the sweeper's heartbeat", err)
+	f.lastBeat, err = relay.LastBeat(ctx)
+	if err == nil {
+		f.failures, err = relay.SweepFailures(ctx)
+	}
+	return awsstack.Failure("read the sweeper's heartbeat", err)
 }
 
-// SweeperStatus describes the sweeper in a line. If it is dead, advice says what to do, and may introduce a command.
+// SweeperStatus describes the sweeper in a line. If it is dead or failing, advice says what to do, and may introduce a command.
 func (s *Stack) SweeperStatus(ctx context.Context) (line, advice, command string) {
 	if _, err := s.Variables(ctx); err != nil {
 		return "unknown: " + err.Error(), "", ""
@@ -73,6 +84,9 @@ func (s *Stack) SweeperStatus(ctx context.Context) (line, advice, command string
 	c := s.readSweeper(ctx).check()
 	if c.Status != checkFailed {
 		return c.Detail, "", ""
+	}
+	if errors.Is(c.cause, errSweepsFail) {
+		return "failing: " + c.Detail, c.Advice, ""
 	}
 	advice, command, _ = strings.Cut(c.Advice, "\n")
 	return "dead: " + c.Detail, advice, command
@@ -98,8 +112,17 @@ func (f sweeperFacts) check() check {
 			c.Advice = "The heartbeat needs dynamodb:GetItem."
 		}
 		return c
+	case f.keepsFailing():
+		const advice = "While the sweeps fail, alarms may not fire. Fix the cause; the next sweep follows within a minute."
+		cause := terminal.SanitizeLine(strings.ReplaceAll(f.failures.Cause, "\n", "; "))
+		return failed(advice, "its last %d sweeps have failed: %s", f.failures.Count, cause).because(errSweepsFail)
 	}
 	return f.checkHeartbeat()
+}
+
+// keepsFailing ignores an old record, which a restored table or a downgrade may have left.
+func (f sweeperFacts) keepsFailing() bool {
+	return f.failures.Count >= failingSweeps && f.now.Sub(f.failures.Last) <= heartbeatMost
 }
 
 func (f sweeperFacts) checkHeartbeat() check {

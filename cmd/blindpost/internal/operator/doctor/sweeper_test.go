@@ -37,6 +37,11 @@ func TestSweeperCheck(t *testing.T) {
 		hiddenRule   change = func(f *sweeperFacts) { f.scheduleErr = errors.New("denied") }
 		hiddenTable  change = func(f *sweeperFacts) { f.heartbeatErr = errors.New("denied") }
 	)
+	failures := func(count int64, ago time.Duration) change {
+		return func(f *sweeperFacts) {
+			f.failures = operator.SweepFailures{Count: count, Last: f.now.Add(-ago), Cause: "not authorized to perform: dynamodb:Query"}
+		}
+	}
 	for name, c := range map[string]struct {
 		changes []change
 		want    checkStatus
@@ -44,6 +49,9 @@ func TestSweeperCheck(t *testing.T) {
 	}{
 		"alive":                       {nil, checkOK, "11:53 UTC"},
 		"disabled":                    {[]change{disabled}, checkFailed, "aws events enable-rule --region eu-west-1 --name Rule"},
+		"one failed sweep":            {[]change{failures(1, time.Minute)}, checkOK, "heartbeat"},
+		"nine failed sweeps":          {[]change{failures(9, time.Minute)}, checkFailed, "dynamodb:Query"},
+		"failures of long ago":        {[]change{failures(9, time.Hour)}, checkOK, "heartbeat"},
 		"deleted":                     {[]change{deleted}, checkFailed, "is deleted"},
 		"old heartbeat":               {[]change{oldBeat}, checkFailed, "11:51 UTC"},
 		"no heartbeat":                {[]change{noBeat}, checkFailed, "never run"},
