@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -13,10 +14,12 @@ import (
 	"time"
 
 	"github.com/gobwas/ws"
+	"google.golang.org/protobuf/proto"
 
 	"blindpost/cmd/blindpost/internal/cli"
 	"blindpost/functions/operator"
 	"blindpost/shared/client/stack"
+	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/relay/admin"
 	"blindpost/shared/standalone"
 )
@@ -158,9 +161,11 @@ func TestDoctorWithoutAnAccount(t *testing.T) {
 	}
 }
 
-// When its integration fails, API Gateway sends an error of its own or nothing at all.
+// When its integration fails, API Gateway sends an error of its own or nothing at all. In the second case the relay's
+// time for the challenge may end before ours.
 func TestFramesDoNotReachTheQueue(t *testing.T) {
-	for _, answer := range []string{"", `{"message":"Internal server error","connectionId":"a=","requestId":"b="}`} {
+	timeout, _ := proto.Marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{AuthError: &skaldpb.AuthError{Code: "challenge_timeout"}}})
+	for _, answer := range []string{"", base64.StdEncoding.EncodeToString(timeout), `{"message":"Internal server error","connectionId":"a=","requestId":"b="}`} {
 		a := newTestAuthority(t)
 		address := startScript(t, a, func(s *script) {
 			s.sayText(challengeFrame(32))

@@ -33,6 +33,7 @@ type faultyFront struct {
 	relay  string
 	text   bool          // it carries frames as base64 text
 	faults map[int]fault // by the position in the burst, from 0
+	large  fault         // for the large frame
 }
 
 // start starts a relay and this front, and returns the front's address and the file of its authority.
@@ -69,6 +70,7 @@ func (f faultyFront) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer client.CloseNow()
+	client.SetReadLimit(128 << 10)
 	go func() {
 		defer cancel()
 		f.toRelay(ctx, client, relay)
@@ -121,6 +123,9 @@ func (f faultyFront) faultOf(frame []byte) fault {
 	if proto.Unmarshal(frame, &decoded) != nil || string(decoded.GetMessage().GetNonce()) != string(make([]byte, 12)) {
 		return 0
 	}
+	if len(decoded.GetMessage().GetCiphertext()) == largeFrame {
+		return f.large
+	}
 	return f.faults[int(decoded.GetMessage().GetCiphertext()[0])]
 }
 
@@ -160,6 +165,14 @@ func TestBurst(t *testing.T) {
 				t.Errorf("ok is %v:\n%s", d.OK, d.out)
 			}
 		})
+	}
+}
+
+func TestLargeFrameIsRefused(t *testing.T) {
+	address, ca := faultyFront{text: true, large: refuse}.start(t, 60)
+	d := consultAWS(t, &deployed{addresses: []string{address}}, nil, "--ca", ca)
+	if d.outcomes(checkFailed) != "large frame" || !strings.Contains(d.out, "$default") {
+		t.Error(d.out)
 	}
 }
 

@@ -31,7 +31,7 @@ type findings struct {
 	nonce  []byte // of the challenge
 	// unadmitted says that admission control has refused the new agent, and closed conn.
 	unadmitted bool
-	// unanswered says that the relay has sent its challenge, but has not answered one of our frames.
+	// unanswered says that the relay has sent its challenge, but one of our frames has not reached it intact.
 	unanswered bool
 	// agents are those of ours that the relay knows, until cleanUp.
 	agents []*skald.Identity

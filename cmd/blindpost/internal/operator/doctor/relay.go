@@ -77,8 +77,8 @@ func (d *doctor) firstFrameAdvice() string {
 		route = "passes it to functions/disconnect, which queues it"
 	}
 	return fmt.Sprintf("The frame has probably not reached the queue. API Gateway's route $default %s. "+
-		"Look for events MESSAGE in the access log %s: if \"back\" is 403, the role may not send; if it is 400, SQS has refused the request; "+
-		"if it is 200, read the log of functions/message.", route, cmp.Or(d.accessLog, "AccessLog"))
+		"Look for events MESSAGE in the access log %s: \"http\" and \"error\" say why one has failed. "+
+		"If none has, read the log of functions/message.", route, cmp.Or(d.accessLog, "AccessLog"))
 }
 
 const healthPath = "/healthz"
@@ -254,6 +254,12 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	case isNotAdmitted(f.GetAuthError()):
 		d.found.unadmitted, d.found.agents = true, append(d.found.agents, id)
 		return passed("the relay accepts the signature in %s; admission control is on, so a new agent needs `blindpost admin admit`", span(d.now().Sub(begin)))
+	case d.onAPIGateway() && f.GetAuthError().GetCode() == skald.CodeChallengeTimeout:
+		d.found.unanswered = true
+		return d.broke(d.firstFrameAdvice(), "the answer to the challenge has not reached the relay")
+	case d.onAPIGateway() && isUnreadable(f):
+		d.found.unanswered = true
+		return d.broke("API Gateway's route $default has probably changed the frame on its way to the queue.", "the relay cannot read the answer to its challenge")
 	case f.GetAuthError() != nil:
 		e := f.GetAuthError()
 		return d.broke("The log of the relay may say more. Keys that are good were refused, so apps cannot get in either.",
@@ -265,6 +271,12 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	}
 	d.found.agents = append(d.found.agents, id)
 	return passed("a new agent gets in, in %s", span(d.now().Sub(begin)))
+}
+
+// isUnreadable reports whether the relay has answered a correct frame as it answers a damaged one.
+func isUnreadable(answer *skaldpb.RelayFrame) bool {
+	code := cmp.Or(answer.GetAuthError().GetCode(), answer.GetError().GetCode())
+	return code == skald.CodeBadRequest || code == skald.CodeInvalidSignature
 }
 
 func isNotAdmitted(e *skaldpb.AuthError) bool { return dial.IsNotAdmitted(e.GetCode(), e.GetMessage()) }

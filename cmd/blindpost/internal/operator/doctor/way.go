@@ -67,7 +67,12 @@ func (d *doctor) examineWay(ctx context.Context) {
 	}
 	c := untried
 	if !broken {
-		w.agentRun.Stop() // the burst's agent may have the same identity, and the two would replace each other
+		w.agentRun.Stop()        // the burst's agent may have the same identity, and the two would replace each other
+		if d.found.conn.Text() { // only API Gateway carries text
+			large := d.checkLargeFrame(ctx, w.agent.Identity())
+			large.Name = "large frame"
+			d.note(large)
+		}
 		c = d.checkBurst(ctx)
 	}
 	c.Name = "burst"
