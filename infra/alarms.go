@@ -24,7 +24,7 @@ const (
 	jobsAge    = 45 * 60
 )
 
-// The alarms of few look at ten metrics: CloudWatch charges by that number, and ten
+// The alarms of few look at nine metrics: CloudWatch charges by that number, and ten
 // are free in an account. What they leave out shows in them too, but less
 // precisely: frames and jobs that fail or are throttled get old and go to the dead
 // letters, the sweeper finds a connection whose $disconnect is lost, and requests that
@@ -76,16 +76,14 @@ func (r *relay) newAlarms() {
 	add("JobsDead", "jobs could not be done", visible(r.queues.jobsDead), 0)
 	add("IngressOld", "frames wait for functions/message", age(r.queues.ingress), ingressAge)
 	add("JobsOld", "jobs wait for functions/sweeper", age(r.queues.jobs), jobsAge)
-	// A client that functions/connect refuses counts as an error of an integration, and
-	// as a connect. Any more of them are frames that the queue has refused.
+	// A client that functions/connect refuses is a ClientError, and counts in neither of these.
 	add("ApiErrors", "API Gateway could not reach what is behind it, or a queue or function refused it",
 		awscloudwatch.NewMathExpression(&awscloudwatch.MathExpressionProps{
-			Expression: str("FILL(execution, 0) + IF(FILL(integration, 0) > FILL(connects, 0), FILL(integration, 0) - FILL(connects, 0), 0)"),
+			Expression: str("FILL(execution, 0) + FILL(integration, 0)"),
 			Label:      str("errors"),
 			Period:     fiveMinutes(),
 			UsingMetrics: &map[string]awscloudwatch.IMetric{
 				"integration": r.apiMetric("IntegrationError", "Sum"),
-				"connects":    r.apiMetric("ConnectCount", "Sum"),
 				"execution":   r.apiMetric("ExecutionError", "Sum"),
 			},
 		}), 0)

@@ -44,13 +44,42 @@ func TestAlarms(t *testing.T) {
 		t.Errorf("there are %d alarms, want %d", n, len(want))
 	}
 	api := tm.get(t, "ApiErrors", "AWS::CloudWatch::Alarm").at("Metrics")
-	for _, m := range []string{"IntegrationError", "ConnectCount", "ExecutionError"} {
+	for _, m := range []string{"IntegrationError", "ExecutionError"} {
 		if !strings.Contains(api, `"MetricName":"`+m+`"`) {
 			t.Errorf("the alarm on 5xx does not look at %s", m)
 		}
 	}
 	if strings.Contains(api, "SEARCH") || strings.Contains(api, "SELECT") {
 		t.Error("an expression that searches costs by what it finds")
+	}
+}
+
+// The cases are the metrics of five minutes.
+func TestWhenApiErrorsRings(t *testing.T) {
+	alarm := synth(t, "watched", fronts["watched"]).template.get(t, "ApiErrors", "AWS::CloudWatch::Alarm")
+	metricOf := map[string]string{} // by its term in the sum
+	for _, m := range list(alarm.value("Metrics")) {
+		item := resource{Properties: m.(map[string]any)}
+		metricOf["FILL("+item.at("Id")+", 0)"] = item.at("MetricStat.Metric.MetricName")
+	}
+	for name, c := range map[string]struct {
+		metrics map[string]int
+		rings   bool
+	}{
+		"SQS refuses each first frame": {map[string]int{"ConnectCount": 10, "MessageCount": 20, "IntegrationError": 10}, true},
+		"a function cannot be called":  {map[string]int{"ConnectCount": 10, "MessageCount": 10, "ExecutionError": 1}, true},
+		"connects are refused":         {map[string]int{"ConnectCount": 10, "MessageCount": 10, "ClientError": 10}, false},
+	} {
+		sum := 0
+		for term := range strings.SplitSeq(alarm.at("Metrics.0.Expression"), " + ") {
+			if metricOf[term] == "" {
+				t.Fatalf("the expression must be a sum of metrics, and has the term %q", term)
+			}
+			sum += c.metrics[metricOf[term]]
+		}
+		if rings := sum > 0; rings != c.rings {
+			t.Errorf("%s: the alarm rings: %v", name, rings)
+		}
 	}
 }
 
@@ -106,7 +135,7 @@ func alarmsOf(tm *template) (alarms, metrics int) {
 
 // CloudWatch charges by metric, and the documentation counts on these numbers.
 func TestAlarmsAndDashboardByChoice(t *testing.T) {
-	for name, want := range map[string][3]int{"plain": {0, 0, 0}, "watched": {8, 10, 1}, "domain": {8, 10, 0}, "no log": {15, 17, 0}, "binary": {0, 0, 0}, "everything": {16, 18, 1}} {
+	for name, want := range map[string][3]int{"plain": {0, 0, 0}, "watched": {8, 9, 1}, "domain": {8, 9, 0}, "no log": {15, 16, 0}, "binary": {0, 0, 0}, "everything": {16, 17, 1}} {
 		tm := synth(t, name, fronts[name]).template
 		alarms, metrics := alarmsOf(tm)
 		got := [3]int{alarms, metrics, len(tm.ofType("AWS::CloudWatch::Dashboard"))}

@@ -89,16 +89,17 @@ func (r *relay) newFrameIntegration() awsapigatewayv2.WebSocketRouteIntegration 
 		})
 }
 
-// accessLogFields is one line for each connect, frame and disconnect. It has
+// accessLogFields is one line for each connect, frame, disconnect and call of @connections. It has
 // no path and no query, where dialects carry tokens, and no address. The log costs by
 // the byte, hence the short names; CloudWatch adds the time.
+//
+// A WebSocket API leaves $context.integration.* empty. $context.error.message is left out, because it may quote a request.
 var accessLogFields = map[string]string{
 	"id":    "$context.requestId", // without it there is no access log
 	"conn":  "$context.connectionId",
 	"event": "$context.eventType",
 	"http":  "$context.status",
-	"back":  "$context.integration.status",
-	"ms":    "$context.integration.latency",
+	"ms":    "$context.integrationLatency",
 	"error": "$context.error.responseType",
 }
 

@@ -47,6 +47,20 @@ func appKeepsItsOrigin(t testing.TB, name string, tm *template) int {
 	return len(routes)
 }
 
+// TestAppKeepsItsOrigin and TestUpdatesReplaceNothing show that an update keeps the addresses.
+func TestDualStack(t *testing.T) {
+	const addressType = `{"Fn::If":["DualStack","dualstack",{"Ref":"AWS::NoValue"}]}`
+	tm := synth(t, "domain", fronts["domain"]).template
+	for _, id := range []string{"Api", "App"} {
+		tm.get(t, id, "AWS::ApiGatewayV2::Api").want(t, map[string]string{"IpAddressType": addressType})
+	}
+	tm.get(t, "Domain", "AWS::ApiGatewayV2::DomainName").want(t, map[string]string{
+		"DomainNameConfigurations.0.IpAddressType":  addressType,
+		"DomainNameConfigurations.0.SecurityPolicy": "TLS_1_2",
+	})
+	tm.get(t, "DomainRecord6", "AWS::Route53::RecordSet").want(t, map[string]string{"Type": "AAAA", "AliasTarget.DNSName": "${Domain.RegionalDomainName}"})
+}
+
 func TestDeploymentEndsWithHowToPair(t *testing.T) {
 	const pair = "blindpost pair --relay " + ownAddress + " --app-url " + appURL
 	for name, want := range map[string]struct{ app, pair, admission string }{

@@ -3,10 +3,6 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 
 	"blindpost/internal/textfile"
@@ -59,19 +55,5 @@ func (s *settings) checkAttestation(c *complaints) {
 // bundleAttestationRoots puts the roots beside the program of functions/connect, or
 // takes away those of an earlier run.
 func (s *settings) bundleAttestationRoots(dir string) error {
-	name := filepath.Join(dir, rootsName)
-	if s.attestationRoots == nil {
-		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("failed to remove the roots of an earlier run: %w", err)
-		}
-		return nil
-	}
-	// Lambda runs a function as another user, who must be able to read the file.
-	if err := os.WriteFile(name, s.attestationRoots, 0o644); err != nil {
-		return fmt.Errorf("failed to write the roots: %w", err)
-	}
-	if err := os.Chmod(name, 0o644); err != nil {
-		return fmt.Errorf("failed to write the roots: %w", err)
-	}
-	return nil
+	return bundleFile(filepath.Join(dir, rootsName), s.attestationRoots)
 }

@@ -3,13 +3,18 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 
 	"github.com/aws/aws-cdk-go/awscdk/v2/awslambda"
+
+	"blindpost/internal/admitlist"
+	"blindpost/internal/awsstack"
 )
 
 // artifacts are what is deployed into the stack. The stack does not care where they
@@ -69,6 +74,31 @@ func build(root, goarch string, front bool) error {
 		return err
 	}
 	return compile(root, "arm64", filepath.Join(frontDir(""), "blindpost"), "cmd/blindpost")
+}
+
+// bundleAdmitted puts a long list of admitted ids beside the program of each function.
+func (s *settings) bundleAdmitted(root string) error {
+	for _, f := range functionNames {
+		if err := bundleFile(filepath.Join(binaryDir(root, f), admitlist.File), awsstack.AdmittedFile(s.Values)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bundleFile writes a file beside a function's program. If text is nil, it removes the file of an earlier run.
+func bundleFile(name string, text []byte) error {
+	if text == nil {
+		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("failed to remove a file of an earlier run: %w", err)
+		}
+		return nil
+	}
+	if err := os.WriteFile(name, text, 0o644); err != nil {
+		return fmt.Errorf("failed to add a file to a function: %w", err)
+	}
+	// Lambda runs a function as another user, who must be able to read the file whatever the umask is.
+	return os.Chmod(name, 0o644)
 }
 
 // copyPackaging copies the unit of the package and what the machine has besides. What is of

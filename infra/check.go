@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"blindpost/functions"
+	"blindpost/internal/admitlist"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/gateway/remote/invoke"
 	declared "blindpost/shared/settings"
@@ -41,7 +42,7 @@ func (s *settings) check() error {
 	s.checkAlarms(&c)
 	s.checkAttestation(&c)
 	s.checkFunctions(&c)
-	return errors.Join(c...)
+	return errors.Join(append(c, admitlist.Check(declared.Admitted.Of(s.Values)))...)
 }
 
 func (s *settings) checkDomain(c *complaints) {

@@ -93,7 +93,7 @@ func (r *relay) newEdge() string {
 	host := *r.edge.DistributionDomainName()
 	r.output("EdgeUrl", "WebSocket address of CloudFront itself", "wss://"+host)
 	if declared.Domain.Of(r.Values) != "" {
-		r.newRecords("Domain", declared.Domain.Of(r.Values), awsroute53targets.NewCloudFrontTarget(r.edge), true)
+		r.newRecords("Domain", declared.Domain.Of(r.Values), awsroute53targets.NewCloudFrontTarget(r.edge))
 		r.output("DomainTarget", "what a CNAME of the domain has to name", host)
 		host = declared.Domain.Of(r.Values)
 	}

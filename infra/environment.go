@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"blindpost/functions"
+	"blindpost/internal/awsstack"
 	declared "blindpost/shared/settings"
 )
 
@@ -95,8 +96,8 @@ func (s *settings) told(name string, a addresses) map[string]string {
 // environment are settings as variables.
 func environment(told map[string]string) map[string]*string {
 	env := map[string]*string{}
-	for name, value := range told {
-		env[declared.Variable(name)] = str(value)
+	for name, value := range awsstack.Variables(told) {
+		env[name] = str(value)
 	}
 	return env
 }

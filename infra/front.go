@@ -33,10 +33,11 @@ func (r *relay) newDomain() string {
 		Certificate:    r.certificate(),
 		SecurityPolicy: awsapigatewayv2.SecurityPolicy_TLS_1_2,
 	})
+	r.addIPv6(domain, "DomainNameConfigurations.0.IpAddressType")
 	awsapigatewayv2.NewApiMapping(r.Stack, str("DomainMapping"), &awsapigatewayv2.ApiMappingProps{
 		Api: r.api, DomainName: domain, Stage: r.stage,
 	})
-	r.newRecords("Domain", declared.Domain.Of(r.Values), awsroute53targets.NewApiGatewayv2DomainProperties(domain.RegionalDomainName(), domain.RegionalHostedZoneId()), false)
+	r.newRecords("Domain", declared.Domain.Of(r.Values), awsroute53targets.NewApiGatewayv2DomainProperties(domain.RegionalDomainName(), domain.RegionalHostedZoneId()))
 	r.output("DomainTarget", "what a CNAME of the domain has to name", *domain.RegionalDomainName())
 	return "wss://" + declared.Domain.Of(r.Values)
 }
@@ -66,17 +67,16 @@ func (r *relay) newZone() awsroute53.IHostedZone {
 	})
 }
 
-// newRecords lets a domain lead to the target, where there is a zone for it.
-func (r *relay) newRecords(id, domain string, target awsroute53.IAliasRecordTarget, ipv6 bool) {
+// newRecords lets a domain lead to the target, where there is a zone for it. An AAAA alias of a target without IPv6
+// answers with no address.
+func (r *relay) newRecords(id, domain string, target awsroute53.IAliasRecordTarget) {
 	if r.zone == nil {
 		return
 	}
 	awsroute53.NewARecord(r.Stack, str(id+"Record"), &awsroute53.ARecordProps{
 		Zone: r.zone, RecordName: &domain, Target: awsroute53.RecordTarget_FromAlias(target),
 	})
-	if ipv6 {
-		awsroute53.NewAaaaRecord(r.Stack, str(id+"Record6"), &awsroute53.AaaaRecordProps{
-			Zone: r.zone, RecordName: &domain, Target: awsroute53.RecordTarget_FromAlias(target),
-		})
-	}
+	awsroute53.NewAaaaRecord(r.Stack, str(id+"Record6"), &awsroute53.AaaaRecordProps{
+		Zone: r.zone, RecordName: &domain, Target: awsroute53.RecordTarget_FromAlias(target),
+	})
 }

@@ -56,6 +56,9 @@ func run() error {
 	if err := settings.bundleAttestationRoots(binaryDir(".", "connect")); err != nil {
 		return err
 	}
+	if err := settings.bundleAdmitted("."); err != nil {
+		return err
+	}
 	newStack(app, settings, built(".", version))
 	awscdk.Aspects_Of(app).Add(nagChecks(), nil)
 	app.Synth(nil)

@@ -32,6 +32,7 @@ type relay struct {
 
 	table     awsdynamodb.ITable // the one in use
 	queues    *queues
+	dualStack awscdk.CfnCondition
 	api       awsapigatewayv2.WebSocketApi
 	app       awsapigatewayv2.HttpApi
 	origin    awssecretsmanager.Secret // nil without the edge
@@ -66,6 +67,9 @@ func newStack(scope constructs.Construct, s *settings, code artifacts) awscdk.St
 	r.queues = newQueues(stack, s.jobsQueue())
 	r.api = newAPI(stack)
 	r.app = newAppAPI(stack)
+	r.dualStack = newDualStackCondition(stack)
+	r.addIPv6(r.api, "IpAddressType")
+	r.addIPv6(r.app, "IpAddressType")
 	if declared.Edge.Of(s.Values) {
 		r.http = newHTTPAPI(stack)
 		r.origin = newOriginSecret(stack)

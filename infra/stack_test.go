@@ -286,11 +286,12 @@ func TestStage(t *testing.T) {
 func TestAccessLogFormats(t *testing.T) { judge(t, accessLogFormats) }
 
 func accessLogFormats(t testing.TB, name string, tm *template) (logs int) {
-	both := "requestId extendedRequestId requestTime requestTimeEpoch routeKey stage status apiId domainName error.message error.messageString error.responseType " +
-		"integration.error integration.integrationStatus integration.latency integration.requestId integration.status"
+	both := "requestId extendedRequestId requestTime requestTimeEpoch routeKey stage status apiId domainName error.message error.messageString error.responseType"
+	// These are documented for both kinds, but a WebSocket API leaves them empty.
+	const integration = " integration.error integration.integrationStatus integration.latency integration.requestId integration.status"
 	known := map[string][]string{
 		"WEBSOCKET": strings.Fields(both + " connectionId connectedAt eventType messageId error.validationErrorString integrationLatency"),
-		"HTTP":      strings.Fields(both + " httpMethod path protocol responseLength responseLatency dataProcessed integrationErrorMessage integrationLatency integrationStatus"),
+		"HTTP":      strings.Fields(both + integration + " httpMethod path protocol responseLength responseLatency dataProcessed integrationErrorMessage integrationLatency integrationStatus"),
 	}
 	for id, stage := range tm.ofType("AWS::ApiGatewayV2::Stage") {
 		format := stage.at("AccessLogSettings.Format")

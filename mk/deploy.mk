@@ -11,7 +11,7 @@ deploy: ## deploy to AWS with the CDK, and verify the relay; settings in ARGS='-
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/deploy/blindpost ./cmd/blindpost
 	@rm -f bin/deploy/outputs.json
 	$(PROFILE) $(DEPLOY_WITH) deploy -c blindpost-deploying=true $(if $(call option,outputs-file),,--outputs-file $(OUTPUTS)) $(ARGS)
-	@$(PROFILE) infra/verify bin/deploy/blindpost $(OUTPUTS)
+	@$(PROFILE) infra/verify bin/deploy/blindpost $(OUTPUTS) $(VERIFY_ARGS)
 
 MINISTACK := $(CURDIR)/.tools/ministack
 UNPACKED := $(CURDIR)/bin/deploy-test
@@ -23,5 +23,5 @@ test-deploy: host-release ## deploy into ministack, an AWS emulator, with the CD
 	rm -rf $(UNPACKED)
 	mkdir -p $(UNPACKED)
 	tar -C $(UNPACKED) --strip-components 1 -xzf dist/*.tar.gz
-	$(GO) test -tags others -count=1 -timeout 25m -parallel 5 -v ./infra/internal/deploytest -args \
+	$(GO) test -tags others -count=1 -timeout 25m -parallel 8 -v ./infra/internal/deploytest -args \
 	  -python $(MINISTACK)/bin/python -cdk $(CURDIR)/.tools/cdk/node_modules/.bin/cdk -blindpost $(UNPACKED)/blindpost

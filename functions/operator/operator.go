@@ -4,13 +4,18 @@ package operator
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"blindpost/internal/admitlist"
 	"blindpost/shared/client/stack"
 	"blindpost/shared/relay/admin"
+	"blindpost/shared/settings"
 	"blindpost/shared/table/dynamo"
 )
 
@@ -37,9 +42,30 @@ func Admin(ctx context.Context, name string, log *slog.Logger) (*admin.Admin, er
 	if err != nil {
 		return nil, err
 	}
+	if variables[admitlist.Marker] != "" {
+		variables[settings.Admitted.Variable()], err = recordedAdmitted(ctx, cfg, name)
+		if err != nil {
+			log.WarnContext(ctx, "the ids of the setting admitted are left out, because the stack's template cannot be read", "error", err)
+		}
+	}
 	s, err := Open(cfg, variables, log)
 	if err != nil {
 		return nil, err
 	}
 	return s.Admin(ctx)
+}
+
+// recordedAdmitted reads the setting admitted from the record in a stack's template, which package awsstack defines.
+func recordedAdmitted(ctx context.Context, cfg aws.Config, name string) (string, error) {
+	out, err := cloudformation.NewFromConfig(cfg).GetTemplate(ctx, &cloudformation.GetTemplateInput{StackName: &name})
+	if err != nil {
+		return "", err
+	}
+	var template struct {
+		Metadata struct {
+			Blindpost struct{ Settings struct{ Admitted string } }
+		}
+	}
+	err = json.Unmarshal([]byte(aws.ToString(out.TemplateBody)), &template)
+	return template.Metadata.Blindpost.Settings.Admitted, err
 }

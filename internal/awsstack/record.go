@@ -24,6 +24,8 @@ type Record struct {
 	ByCommand bool              // `blindpost aws deploy` has made the stack, not the CDK
 	Settings  map[string]string // see Chosen
 	Version   string            `json:",omitempty"` // of the program that has deployed it; earlier releases record none
+	// AccessLog says that the template turns the access log on. It is read from the stages, and is not stored.
+	AccessLog bool `json:"-"`
 }
 
 // IsDowngrade reports whether next is an older version than deployed. A version such as "devel" is neither older nor newer.
@@ -57,6 +59,9 @@ func RecordOf(template string) Record {
 		return Record{}
 	}
 	r := Record{Settings: map[string]string{}}
+	for _, stage := range ofType(at(t, "Resources"), "AWS::ApiGatewayV2::Stage") {
+		r.AccessLog = r.AccessLog || at(stage, "Properties", "AccessLogSettings") != nil
+	}
 	if written := at(t, "Metadata", RecordKey); written != nil {
 		r.ByCommand, _ = written["ByCommand"].(bool)
 		r.Version, _ = written["Version"].(string)

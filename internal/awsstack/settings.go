@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"blindpost/functions"
+	"blindpost/internal/admitlist"
 	"blindpost/shared/settings"
 )
 
@@ -81,7 +82,28 @@ func Parse(chosen map[string]string) (settings.Values, error) {
 		return v, err
 	}
 	v = Effective(v)
-	return v, checkFunctions(v)
+	return v, errors.Join(admitlist.Check(settings.Admitted.Of(v)), checkFunctions(v))
+}
+
+// Variables returns the environment of a function that is told these settings.
+func Variables(told map[string]string) map[string]string {
+	variables := map[string]string{}
+	for name, text := range told {
+		if name == settings.Admitted.Name && admitlist.NeedsFile(text) {
+			variables[admitlist.Marker] = admitlist.File
+		} else {
+			variables[settings.Variable(name)] = text
+		}
+	}
+	return variables
+}
+
+// AdmittedFile returns the text of [admitlist.File], or nil if [Variables] carries the list.
+func AdmittedFile(v settings.Values) []byte {
+	if list := v.Told(settings.Functions)[settings.Admitted.Name]; admitlist.NeedsFile(list) {
+		return []byte(list)
+	}
+	return nil
 }
 
 // checkFunctions runs the check that the functions run when they start.

@@ -26,6 +26,9 @@ type Target struct {
 	Version string // of the program
 }
 
+// templateMost is below the 51,200 bytes that CloudFormation takes in a request, because an update may add a time stamp.
+const templateMost = 51_000
+
 // object is a JSON object of a template.
 type object = map[string]any
 
@@ -45,8 +48,8 @@ func Render(v settings.Values, code Code, target Target) (string, error) {
 		function["Code"] = object{"S3Bucket": code.Bucket, "S3Key": code.Key}
 		function["Architectures"] = []any{code.Architecture}
 		function["MemorySize"] = settings.Memory[strings.ToLower(id)].Of(v)
-		for name, text := range v.Told(reader) {
-			at(function, "Environment", "Variables")[settings.Variable(name)] = text
+		for name, text := range Variables(v.Told(reader)) {
+			at(function, "Environment", "Variables")[name] = text
 		}
 	}
 	for id := range ofType(resources, "AWS::ApiGatewayV2::Stage") {
@@ -70,6 +73,9 @@ func Render(v settings.Values, code Code, target Target) (string, error) {
 	at(t, "Outputs", "FloodCost")["Value"] = WorstCase(v)
 	t["Metadata"] = object{RecordKey: Record{ByCommand: true, Settings: Chosen(v), Version: target.Version}}
 	b, err := json.Marshal(t)
+	if len(b) > templateMost {
+		return "", fmt.Errorf("the settings must be shorter: the template would have %d bytes, and the limit is %d", len(b), templateMost)
+	}
 	return string(b), err
 }
 

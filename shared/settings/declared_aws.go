@@ -16,7 +16,7 @@ var (
 	PointInTimeRecovery = declare(keeping, boolean, "point-in-time-recovery", "true", "the table can be restored to any second of the last 35 days")
 	TableInUse          = declare(keeping, shaped("name of a table", `[A-Za-z0-9_.-]{3,255}`), "table-name", "", "existing table to use instead of that of the stack, such as one restored from a backup")
 	LogRetention        = declare(keeping, word("1", "3", "5", "7", "14", "30", "60", "90", "120", "150", "180", "365"), "log-retention-days", "14", "retention of CloudWatch logs")
-	AccessLog           = declare(keeping, boolean, "access-log", "true", "a line for each connect, frame and disconnect, without paths, queries and addresses")
+	AccessLog           = declare(keeping, boolean, "access-log", "true", "a line for each connect, frame, disconnect and call of @connections, without paths, queries and addresses")
 	APILoggingRole      = declare(keeping, boolean, "api-logging-role", "true", "set API Gateway's CloudWatch role, which all APIs of a region share: false if the region has one. It outlives the stack, unless the first deployment fails")
 
 	Personal      = declare(loads, boolean, "personal", "false", "use the defaults of `blindpost aws deploy`, which limit what a flood can cost: throttle-rate 20, throttle-burst 200, admission ask")
@@ -24,8 +24,8 @@ var (
 	ThrottleBurst = declare(loads, count, "throttle-burst", "1000", "burst size of throttle-rate", within("1", "5000"), readBy(Sweeper|Stack))
 	JobsQueue     = declare(loads, boolean, "jobs-queue", "false", "give jobs their own queue, run by functions/sweeper. It costs $0.26 a month and pays from about 40 households. Alarms, the dashboard and native pushes without SNS imply it")
 
-	Brake          = declare(loads, boolean, "brake", "false", "spending brake: when the requests of a day (UTC) exceed brake-allowance, the APIs refuse everybody until midnight, and budget-email gets a mail. The web app alone is closed once it has used half", readBy(Sweeper|Stack))
-	BrakeAllowance = declare(loads, count, "brake-allowance", "65", "US cents a day, with each request priced at the most that an unknown client can make it cost", within("1", "10000000"), readBy(Sweeper|Stack))
+	Brake          = declare(loads, boolean, "brake", "false", "spending brake: when the requests of a day (UTC) exceed brake-allowance, the APIs refuse everybody until midnight, and budget-email gets a mail, as it does at 80 %. The web app alone is closed once it has used half", readBy(Sweeper|Stack))
+	BrakeAllowance = declare(loads, count, "brake-allowance", "65", "US cents a day, with each request priced at the most that an unknown client can make it cost; docs/aws-cost.md says how many households that carries", within("1", "10000000"), readBy(Sweeper|Stack))
 	FrameFunction  = declare(loads, boolean, "frame-function", "false", "let functions/disconnect put frames into the queue, instead of API Gateway itself. It costs a call for each frame; use it if frames do not arrive")
 
 	// Memory is by function, in MB. No default exceeds 512, because some new accounts refuse more.
@@ -50,7 +50,7 @@ var (
 	SNSIOS     = declare(pushes, platform("APNS|APNS_SANDBOX", "APNS"), "sns-ios-arn", "", "SNS platform application for APNs, which you create outside the stack", readBy(Message|Sweeper|Stack))
 	SNSAndroid = declare(pushes, platform("GCM", "GCM"), "sns-android-arn", "", "SNS platform application for FCM", readBy(Message|Sweeper|Stack))
 
-	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 10 metrics, at $1.00 a month where these are not the 10 that are free in an account; all: 14 on 16, with edge 15 on 17. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
+	Alarms        = declare(alarms, word("none", "few", "all"), "alarms", "none", "none; few: 8 alarms on 9 metrics, at $0.90 a month where these are not among the 10 that are free in an account; all: 14 on 15, with edge 15 on 16. The binary front adds one. With alarm-email or alarm-topic-arn the default is few")
 	Dashboard     = declare(alarms, boolean, "dashboard", "false", "make a dashboard, at $3.00 a month where it is not one of the 3 that are free in an account")
 	AlarmEmail    = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "alarm-email", "", "address that alarms are sent to; AWS first sends a confirmation mail")
 	BudgetEmail   = declare(alarms, shaped("mail address", `[^@\s]+@[^@\s]+`), "budget-email", "", "address that AWS Budgets writes to when the costs of the whole account exceed budget, and that hears of the brake")

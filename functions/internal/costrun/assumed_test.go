@@ -26,6 +26,8 @@ const (
 	eventLog = 26
 	// accessLog is a line of the access log (see infra/api.go) with those 26 bytes.
 	accessLog = 160
+	// requestID is as long as those of Lambda, which each log line of a function has.
+	requestID = "00000000-0000-0000-0000-000000000000"
 	// itemBytes is what DynamoDB counts for each stored item beside its content.
 	itemBytes = 100
 )
@@ -37,7 +39,7 @@ func assumed() []string {
 		"a call works for " + workTime.String() + " and waits for " + readTime.String() + " for a read of DynamoDB, " + writeTime.String() +
 			" for a write, " + transactTime.String() + " for a transaction, " + sendTime.String() + " for SQS, " + postTime.String() +
 			" for a post to a connection, " + pushTime.String() + " for SNS",
-		"Lambda logs nothing for a call that went well, API Gateway 160 bytes for each connect, frame and disconnect",
+		"Lambda logs nothing for a call that went well, API Gateway 160 bytes for each connect, frame, disconnect and call of @connections",
 		"a frame is taken out of its queue by a call of its own, unless more of its connection have come meanwhile",
 	}
 }

@@ -206,7 +206,8 @@ func TestBrakeSuitsAHousehold(t *testing.T) {
 	allowance := float64(settings.BrakeAllowance.Of(v)) / 100
 	throttle := flood.Throttle{Rate: settings.ThrottleRate.Of(v), Burst: settings.ThrottleBurst.Of(v)}
 	counted := func(u cost.Use, appRequests float64) float64 {
-		return flood.Traffic{Connects: u.API.Connects, Messages: u.API.In + u.API.Out, AppRequests: appRequests}.USD()
+		messages := u.API.In + u.API.Out + 2*u.API.Connects // MessageCount includes each connect and disconnect
+		return flood.Traffic{Connects: u.API.Connects, Messages: messages, AppRequests: appRequests}.USD()
 	}
 	// Both days of the bill on one, with an empty cache at every start of the app.
 	busiest := counted(counts.Household.Plus(*counts.Prompts), 8*(cost.PromptsADay+phones*sessions))
@@ -214,6 +215,10 @@ func TestBrakeSuitsAHousehold(t *testing.T) {
 		t.Errorf("the busiest day counts as %.2f USD of %.2f", busiest, allowance)
 	}
 	usual := counted(counts.Household, 0)
+	households, computers := int(allowance/usual), int(allowance/counted(*counts.CheckIns, 0))
+	if households != 9 || computers < 90 || computers > 100 {
+		t.Errorf("the allowance carries %d households or %d computers that check in, and docs/aws-cost.md says about 9 or 95", households, computers)
+	}
 	total := monthly(t, counts, cost.NewBill) + throttle.Counting(allowance-usual/2)
 	if total >= 1 {
 		t.Errorf("a household with the brake costs %.3f USD a month", total)

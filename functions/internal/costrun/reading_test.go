@@ -49,7 +49,7 @@ func (r reading) since(earlier reading) cost.Use {
 	}
 	sum := r.usage.Since(earlier.usage).Total()
 	u.Table = cost.Table{ReadUnits: float64(sum.Read), WriteUnits: float64(sum.Write), Bytes: r.use.Table.Bytes}
-	lines := t.Connects + t.FramesIn + int64(r.disconnect-earlier.disconnect)
+	lines := t.Connects + t.FramesIn + t.Calls + int64(r.disconnect-earlier.disconnect)
 	u.Logs.Access = float64(lines * accessLog)
 	return u
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-lambda-go/events"
+	"github.com/aws/aws-lambda-go/lambdacontext"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
@@ -198,7 +199,7 @@ func (s *stage) function(f wiring.Function) apigwtest.Function {
 			memory = tunedMemory // the cautious workTime would charge for work that these calls do not do
 		}
 		time.Sleep(scaled(time.Duration(max(1, records))*workTime, memory))
-		out, err := p.app.Invoke(ctx, f, payload)
+		out, err := p.app.Invoke(lambdacontext.NewContext(ctx, &lambdacontext.LambdaContext{AwsRequestID: requestID}), f, payload)
 		if err := p.life.step(stepReturn); err != nil {
 			return nil, err
 		}

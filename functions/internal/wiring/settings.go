@@ -3,10 +3,14 @@ package wiring
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"blindpost/functions"
+	"blindpost/internal/admitlist"
 	"blindpost/shared/settings"
 )
 
@@ -17,10 +21,27 @@ var readers = map[Function]settings.Readers{
 // Load reads the settings of a function from its environment, as os.Environ lists it. The error names all that is wrong.
 func Load(environ []string, f Function) (settings.Values, error) {
 	v := settings.For(settings.Functions, settings.Variable)
-	if err := errors.Join(v.SetEnviron(effective(environ)), functions.Check(v.WithoutDefaults(), readers[f])); err != nil {
+	if err := errors.Join(v.SetEnviron(effective(environ)), loadAdmitted(v, environ), functions.Check(v.WithoutDefaults(), readers[f])); err != nil {
 		return settings.Values{}, fmt.Errorf("failed to read the settings: %w", err)
 	}
 	return v, nil
+}
+
+// loadAdmitted reads the setting admitted from the file beside the program, if there is one and no variable has set it.
+func loadAdmitted(v settings.Values, environ []string) error {
+	const taskRoot = "LAMBDA_TASK_ROOT="
+	i := slices.IndexFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, taskRoot) })
+	if i < 0 || v.IsSet(settings.Admitted) {
+		return nil
+	}
+	list, err := os.ReadFile(filepath.Join(strings.TrimPrefix(environ[i], taskRoot), admitlist.File))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return v.Set(admitlist.File, settings.Line, settings.Admitted.Name, string(list))
 }
 
 // effective drops the variables that have no effect: those that are empty, whatever their name, and BLINDPOST_FRONT_SECRET_FILE

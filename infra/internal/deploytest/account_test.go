@@ -176,12 +176,35 @@ func (e *emulator) stopSchedule(t *testing.T, name string) (restart func()) {
 // sweep runs the sweeper as its schedule does.
 func (e *emulator) sweep(t *testing.T, name string) {
 	t.Helper()
+	if failure := e.trySweep(t, name); failure != "" {
+		t.Fatalf("the sweeper has failed: %s", failure)
+	}
+}
+
+// trySweep is sweep for a sweeper that may fail.
+func (e *emulator) trySweep(t *testing.T, name string) (failure string) {
+	t.Helper()
 	event, err := os.ReadFile(root + "/functions/sweeper/testdata/schedule.json")
 	must(t, err)
 	out, err := lambda.NewFromConfig(e.config).Invoke(t.Context(), &lambda.InvokeInput{FunctionName: e.resource(t, name, "Sweeper"), Payload: event})
 	must(t, err)
 	if out.FunctionError != nil {
-		t.Fatalf("the sweeper has failed: %s", out.Payload)
+		return string(out.Payload)
+	}
+	return ""
+}
+
+// deny denies an action to a role of a stack until the returned function is called.
+func (e *emulator) deny(t *testing.T, stackName, role, action string) (allow func()) {
+	t.Helper()
+	client := iam.NewFromConfig(e.config)
+	name := e.resource(t, stackName, role)
+	policy := encode(t, object{"Version": "2012-10-17", "Statement": []object{{"Effect": "Deny", "Action": action, "Resource": "*"}}})
+	_, err := client.PutRolePolicy(t.Context(), &iam.PutRolePolicyInput{RoleName: name, PolicyName: aws.String("deny"), PolicyDocument: &policy})
+	must(t, err)
+	return func() {
+		_, err := client.DeleteRolePolicy(t.Context(), &iam.DeleteRolePolicyInput{RoleName: name, PolicyName: aws.String("deny")})
+		must(t, err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"blindpost/internal/harness"
 )
@@ -26,6 +27,7 @@ func withCDK(t *testing.T, e *emulator) {
 		run.Ends(status)
 		return run
 	}
+	verifyTimeout := 10 * time.Second
 	deploy := func(status int, settings ...string) *harness.Process {
 		t.Helper()
 		args := "--require-approval never --no-notices --output " + out
@@ -35,15 +37,19 @@ func withCDK(t *testing.T, e *emulator) {
 		) {
 			args += " -c blindpost:" + s
 		}
-		return tool(status, "make", "-C", root, "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args)
+		return tool(status, "make", "-C", root, "deploy", "DEPLOY_WITH="+*cdk, "ARGS="+args, "VERIFY_ARGS=--verify-timeout "+verifyTimeout.String())
 	}
 	id := c.id()
 	lasting := filepath.Join(c.home, ".cdk.json")
-	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:admitted": id, "blindpost:web-push-hosts": p.pushes.Host}}))
+	kept := []byte(encode(t, object{"context": object{"blindpost:personal": true, "blindpost:admitted": otherComputers(64) + "," + id, "blindpost:web-push-hosts": p.pushes.Host}}))
 	must(t, os.WriteFile(lasting, kept, 0o600))
 
 	tool(0, *cdk, "bootstrap", "aws://"+account+"/"+e.config.Region, "--no-notices")
-	deploy(0).Shows("FloodCost = A flood at the throttle of 20", allIsWell)
+	repair := e.inject(t, stack, "route", "role")
+	deploy(2).Shows("FAILED authentication", "add this to its ARGS: -c blindpost:frame-function=true")
+	verifyTimeout = patience
+	deploy(0, "frame-function=true").Shows("FloodCost = A flood at the throttle of 20", allIsWell)
+	repair()
 	outputs := e.outputs(t, stack)
 	pair := c.start(append(strings.Fields(outputs["UsageStep1"])[1:], "--yes")...)
 	p.Scan(pair)
@@ -59,7 +65,7 @@ func withCDK(t *testing.T, e *emulator) {
 	must(t, os.WriteFile(lasting, kept, 0o600))
 
 	// With this limit the agent of storedMessages waits once; at the default, three minutes.
-	deploy(0, "admission=open", "admitted=", "messages-per-minute=120").Shows(allIsWell)
+	deploy(0, "frame-function=", "admission=open", "admitted=", "messages-per-minute=120").Shows(allIsWell)
 	c.ask(p, "After the update?")
 	storedMessages(t, outputs["Url"], e.file)
 	c.doctor(stack)

@@ -157,11 +157,7 @@ func undelivered(t *testing.T, e *emulator) {
 	run(1, "deploy", "--verify-timeout", "1s").Shows("The stack is up to date", "FAILED web app", "500", "a check above has failed")
 	repair()
 
-	repair = e.inject(t, stack, "refused", "")
-	run(1, "verify", "--verify-timeout", "1s").Shows("FAILED authentication", "From the log group Faulty-AccessLog", `"back":"403"`, "--set frame-function=true")
-	repair()
-
-	e.inject(t, stack, "dropped", "")
+	e.inject(t, stack, "route", "dropped")
 	dropped := c.start("aws", "deploy", "--stack", stack, "--verify-timeout", "1s")
 	dropped.Enter("y")
 	dropped.Line("round trip")
@@ -173,7 +169,7 @@ func undelivered(t *testing.T, e *emulator) {
 	e.wantOnlyKnown(t, e.outputs(t, stack)["TableName"])
 }
 
-// brake has floods engage the spending brake, and stops the sweeper. Then a user who may not write to the table deploys.
+// brake has floods engage the spending brake, stops the sweeper, and has its sweeps fail. Then a user who may not write to the table deploys.
 func brake(t *testing.T, e *emulator) {
 	const stack = "Flooded"
 	c := newComputer(t, e)
@@ -215,6 +211,19 @@ func brake(t *testing.T, e *emulator) {
 	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("FAILED sweeper", "cannot engage without the sweeper")
 	run(0, "status").Shows("sweeper dead: its schedule is disabled", "no alarm fires")
 	restart()
+
+	allow := e.deny(t, stack, "SweeperRole", "dynamodb:Query")
+	for range 3 {
+		if e.trySweep(t, stack) == "" {
+			t.Fatal("the sweep has not failed")
+		}
+	}
+	const cause = "its role is denied dynamodb:Query"
+	run(1, "verify", "--verify-timeout", "1s").Shows("FAILED sweeper its last", cause, `"requestId":`)
+	c.run(1, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("FAILED sweeper its last", cause)
+	run(0, "status").Shows("sweeper failing: its last", cause)
+	allow()
+	e.sweep(t, stack)
 	run(0, "verify").Shows("sweeper, brake", allIsWell)
 
 	policy := c.run(0, "aws", "policy", "--stack", stack).Output.String()

@@ -53,6 +53,9 @@ func TestDeployment(t *testing.T) {
 		{"stuck", "us-west-2", stuckStack},
 		{"undelivered", "eu-west-1", undelivered},
 		{"brake", "eu-central-1", brake},
+		{"route", "eu-west-2", brokenRoute},
+		{"refusals", "us-east-2", refusals},
+		{"recovery", "ca-central-1", recovery},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
 			t.Parallel()
@@ -149,7 +152,7 @@ func (c *computer) doctor(stack string) {
 	for _, c := range report.Checks {
 		status[c.Name] = c.Status
 	}
-	for _, name := range []string{"stack", "functions", "web app", "authentication", "pairing", "stored", "live", "revocation", "burst"} {
+	for _, name := range []string{"stack", "functions", "web app", "authentication", "pairing", "stored", "live", "revocation", "burst", "large frame"} {
 		if status[name] != "ok" {
 			t.Errorf("%s is %q, want ok", name, status[name])
 		}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -36,16 +37,18 @@ type emulator struct {
 	faults string // directory
 	http   *http.Client
 	config aws.Config
+	// edge is the WebSocket API to which ownDomain leads.
+	edge *atomic.Pointer[url.URL]
 }
 
 func startEmulator(t *testing.T) *emulator {
 	t.Helper()
 	startNetwork(t)
-	e := &emulator{authority: newAuthority(t), faults: t.TempDir()}
+	e := &emulator{authority: newAuthority(t), faults: t.TempDir(), edge: new(atomic.Pointer[url.URL])}
 	e.http = &http.Client{Transport: &http.Transport{TLSClientConfig: e.client}}
 	e.config = aws.Config{Credentials: credentials.StaticCredentialsProvider{Value: owner}, HTTPClient: e.http}
 
-	e.serve(t, "127.0.0.1:443", &httputil.ReverseProxy{
+	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			if !strings.HasSuffix(strings.TrimSuffix(r.In.Host, ":443"), ".amazonaws.com") {
 				t.Errorf("a process has tried to reach %s", r.In.Host)
@@ -56,7 +59,17 @@ func startEmulator(t *testing.T) *emulator {
 		},
 		Transport: &http.Transport{MaxIdleConnsPerHost: 32},
 		ErrorLog:  log.New(io.Discard, "", 0),
-	})
+	}
+	e.serve(t, "127.0.0.1:443", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.Host {
+		case "cloudformation." + deniedRegion + ".amazonaws.com":
+			denyByServiceControlPolicy(w)
+		case ownDomain:
+			proxy.ServeHTTP(w, e.throughEdge(r))
+		default:
+			proxy.ServeHTTP(w, r)
+		}
+	}))
 
 	// The functions inherit this environment.
 	dir := t.TempDir()
@@ -89,14 +102,14 @@ func (e *emulator) clientEnvironment(as aws.Credentials) []string {
 //
 //	app          the web app answers 500
 //	poller       the event source does not poll
-//	dropped      SQS takes only the first frame of a connection, and reports success for all
-//	refused      SQS refuses every frame
+//	route        the route from $default to SQS is broken; the argument is one of those in brokenRoute
+//	access-log   API Gateway refuses every stage with an access log
 //	new-account  Lambda refuses more than 512 MB and reserved concurrency, and API Gateway the first access log with a new role
-//	create-F     CloudFormation fails to create the function F, as do update-F and delete-F; passes says how often it works first
-func (e *emulator) inject(t *testing.T, stack, fault, passes string) (repair func()) {
+//	create-F     CloudFormation fails to create the function F, as do update-F and delete-F; the argument says how often it works first
+func (e *emulator) inject(t *testing.T, stack, fault, argument string) (repair func()) {
 	t.Helper()
 	file := filepath.Join(e.faults, stack+"."+fault)
-	must(t, os.WriteFile(file, []byte(passes), 0o600))
+	must(t, os.WriteFile(file, []byte(argument), 0o600))
 	return func() { must(t, os.Remove(file)) }
 }
 

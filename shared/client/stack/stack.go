@@ -10,6 +10,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation"
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
+
+	"blindpost/internal/orgpolicy"
 )
 
 // Status is the outcome of a check.
@@ -44,6 +46,9 @@ func skipped(why string) Finding { return Finding{Status: Skipped, Detail: why} 
 func unreadable(err error) Finding {
 	f := failed("Are these the credentials of the right account and region, and may they read this? docs/aws.md lists the permissions.", "AWS does not tell: %s", plain(err))
 	f.Denied = IsDenied(err)
+	if orgpolicy.Denies(f.Detail) {
+		f.Advice = orgpolicy.Advice("")
+	}
 	return f
 }
 

@@ -84,7 +84,7 @@ func TestBill(t *testing.T) {
 		if !near(b.Total, sum) || !near(b.Each(), sum/n) {
 			t.Errorf("the total is %v, the lines are %v", b.Total, sum)
 		}
-		if w := Sum(b.Watching); !near(w, 4.26) { // ten metrics, a dashboard and a queue
+		if w := Sum(b.Watching); !near(w, 4.16) { // nine metrics, a dashboard and a queue
 			t.Errorf("watching costs %v", w)
 		}
 		edge := 0.40 + 8760*5e-6 + n*month*(2*1.1e-6-(0.09-0.085)*(1<<20+1000)/(1<<30))
@@ -116,6 +116,9 @@ func TestManyAreCheaper(t *testing.T) {
 		}
 		if b.Each() >= 1 {
 			t.Errorf("each of %d pays %v, and is to pay less than a dollar", n, b.Each())
+		}
+		if n >= 1000 && b.Each() >= 0.5 {
+			t.Errorf("each of %d pays %v, and is to pay less than half a dollar", n, b.Each())
 		}
 		if b.Each() >= last {
 			t.Errorf("each of %d pays %v, of fewer %v", n, b.Each(), last)

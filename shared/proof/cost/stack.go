@@ -7,7 +7,7 @@ const (
 	// traffic Lambda may make do with two on a standard queue; it need not.)
 	pollsAMonth = 650_000
 	// alarmMetrics are what a few alarms look at, and dashboards how many there are. Both are off by default.
-	alarmMetrics = 10
+	alarmMetrics = 9
 	dashboards   = 1
 	// logDays is how long logs are kept.
 	logDays = 14

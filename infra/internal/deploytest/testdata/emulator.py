@@ -139,9 +139,17 @@ class Util:
         return base64.b64encode(text.encode()).decode()
 
 
-def send_to_queue(integration: dict, context: dict, frame: str) -> int:
+class UtilWithoutBase64(Util):
+    """Velocity leaves a call that it cannot match as literal text."""
+
+    @staticmethod
+    def base64Encode(text: str) -> str:
+        return "$util.base64Encode($input.body)"
+
+
+def send_to_queue(integration: dict, context: dict, frame: str, util: type[Util]) -> int:
     template = integration["requestTemplates"][integration["templateSelectionExpression"]]
-    body = airspeed.Template(template).merge({"context": context, "input": {"body": frame}, "util": Util})
+    body = airspeed.Template(template).merge({"context": context, "input": {"body": frame}, "util": util})
     _, _, _, region, service, path = integration["integrationUri"].split(":", 5)
     headers = {name.split(".")[-1]: value.strip("'") for name, value in integration["requestParameters"].items()}
     role = lambda_runtime.execution_credentials({
@@ -162,11 +170,12 @@ def send_to_queue(integration: dict, context: dict, frame: str) -> int:
 OPENER = urllib.request.build_opener(urllib.request.HTTPSHandler(context=ssl.create_default_context()))
 
 
-def log_access(stage: dict, context: dict, status: int) -> None:
+def log_access(stage: dict, context: dict, status: int, error: str = "-") -> None:
+    """Fills only the variables that a WebSocket API fills on AWS, which excludes $context.integration.*."""
     settings = stage.get("accessLogSettings")
     if not settings:
         return
-    values = {**context, "integration.status": status, "status": 200}
+    values = {**context, "status": status, "error.responseType": error, "integrationLatency": 12}
     line = re.sub(r"\$context\.([\w.]+)", lambda match: str(values.get(match[1], "-")), settings["format"])
     where = {"logGroupName": settings["destinationArn"].split(":")[6], "logStreamName": context["apiId"]}
     cloudwatch_logs._create_log_stream(where)
@@ -174,6 +183,27 @@ def log_access(stage: dict, context: dict, status: int) -> None:
 
 
 spoken: set[str] = set()  # connections that have sent a frame
+
+# No recording shows this route. These are the ways in which it may refuse a frame, with the status and the type of the error.
+REFUSALS = {
+    "role": (500, "API_CONFIGURATION_ERROR"),
+    "template": (415, "UNSUPPORTED_MEDIA_TYPE"),
+    "denied": (403, "-"),
+    "malformed": (400, "-"),
+}
+LARGE = 64 << 10
+
+
+def pass_frame(how: str, integration: dict, context: dict, frame: str) -> tuple[int, str]:
+    """Queues a frame through a route that is broken as `how` says, and returns what the access log shows."""
+    if how in REFUSALS:
+        return REFUSALS[how]
+    if how == "large" and len(frame) > LARGE:
+        return 413, "REQUEST_TOO_LARGE"
+    if how == "dropped" and context["connectionId"] in spoken:
+        return 200, "-"
+    changed = {"emptied": "", "quoted": json.dumps(frame), "cut": frame[:LARGE]}.get(how, frame)
+    return send_to_queue(integration, context, changed, UtilWithoutBase64 if how == "literal" else Util), "-"
 
 
 @wraps(apigateway, "_invoke_ws_lambda")
@@ -184,15 +214,14 @@ async def route_to_sqs(original, api_id, account, region, route, stage, connecti
     context = apigateway._ws_request_context(api_id, route["routeKey"], stage, connection, event, request_id, address, headers)
     context["messageId"] = request_id[::-1]
     queue = integration["integrationUri"].split("/")[-1]
-    if fault(queue, "refused").exists():
-        status = 403
-    elif fault(queue, "dropped").exists() and connection in spoken:
-        status = 200
-    else:
-        status = await asyncio.to_thread(send_to_queue, integration, context, frame)
+    broken = fault(queue, "route")
+    how, _, silently = (broken.read_text() if broken.exists() else "").partition(" ")
+    status, error = await asyncio.to_thread(pass_frame, how, integration, context, frame)
     spoken.add(connection)
-    log_access(apigateway._stages[api_id][stage], context, status)
-    if status != 200:
+    log_access(apigateway._stages[api_id][stage], context, status, error)
+    if how:  # AWS also logs the calls of @connections, and a routine 410 must not pass for the cause
+        log_access(apigateway._stages[api_id][stage], {**context, "eventType": "CONNECTION_API"}, 410)
+    if status != 200 and not silently:
         return {"body": {"message": "Internal server error", "connectionId": connection, "requestId": request_id}}
     return None
 
@@ -225,13 +254,16 @@ async def throttle_or_break_the_app(original, api_id, *args):
     return status, {"Content-Type": "application/json"}, json.dumps({"message": message}).encode()
 
 
-# What a new account refuses.
+# What Lambda refuses in every account, and what a new account refuses.
 
+VARIABLES_BYTES = 4096
 NEW_ACCOUNT_MEMORY = 512
 late_roles: set[str] = set()  # regions whose logging role is set, and not yet in force
 
 
-def refuse_in_a_new_account(stack: str, function: dict) -> None:
+def refuse_over_the_quotas(stack: str, function: dict) -> None:
+    if len(json.dumps(function.get("Environment", {}).get("Variables", {}), separators=(",", ":"))) > VARIABLES_BYTES:
+        raise ValueError("the environment variables you have provided exceeded the 4KB limit")
     if not fault(stack, "new-account").exists():
         return
     if int(function.get("MemorySize", 128)) > NEW_ACCOUNT_MEMORY:
@@ -242,13 +274,13 @@ def refuse_in_a_new_account(stack: str, function: dict) -> None:
 
 @wraps(HANDLERS["AWS::Lambda::Function"], "create")
 def create_within_the_quotas(original, logical_id, properties, stack):
-    refuse_in_a_new_account(stack, properties)
+    refuse_over_the_quotas(stack, properties)
     return original(logical_id, properties, stack)
 
 
 @wraps(HANDLERS["AWS::Lambda::Function"], "update")
 def update_within_the_quotas(original, physical_id, old, new, *args, **named):
-    refuse_in_a_new_account(physical_id, new)
+    refuse_over_the_quotas(physical_id, new)
     return original(physical_id, old, new, *args, **named)
 
 
@@ -260,9 +292,10 @@ def set_the_role_late(original, logical_id, properties, stack):
 
 
 @wraps(provisioners, "_apigw_v2_stage_props")
-def refuse_the_first_access_log(original, properties):
-    if "AccessLogSettings" in properties and get_region() in late_roles:
-        late_roles.remove(get_region())
+def refuse_the_access_log(original, properties):
+    group = properties.get("AccessLogSettings", {}).get("DestinationArn", "").split(":")[-1]
+    if group and (get_region() in late_roles or fault(group, "access-log").exists()):
+        late_roles.discard(get_region())
         raise ValueError("CloudWatch Logs role ARN must be set in account settings to enable logging")
     return original(properties)
 

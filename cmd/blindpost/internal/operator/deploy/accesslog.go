@@ -5,52 +5,91 @@ package deploy
 import (
 	"context"
 	"errors"
-	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"blindpost/internal/awsstack"
+	"blindpost/shared/base/backoff"
+	"blindpost/shared/settings"
 )
 
+// How long a new logging role gets to come into force.
 const (
 	accessLogAttempts = 4
 	accessLogPause    = 10 * time.Second
 )
 
-// createWithLoggingRole creates a stack that sets the region's logging role. API Gateway refuses an access log until that
-// role is in force, and a creation that failed would delete the role again. So the log comes with an update, which can be repeated.
-func (t *target) createWithLoggingRole(ctx context.Context, template string) error {
-	first, err := awsstack.WithoutAccessLog(template)
+// apply creates or updates the stack. API Gateway refuses an access log unless the region's logging role works, and the
+// relay does not need that log. So a stack that lacks the log gets it in an update of its own, whose failure undoes nothing else.
+func (t *target) apply(ctx context.Context, p *plan, template string) error {
+	withoutLog, err := awsstack.WithoutAccessLog(template)
 	if err != nil {
 		return err
 	}
-	if err := t.create(ctx, first); err != nil {
+	attempts := 1
+	if p.setsLoggingRole() {
+		attempts = accessLogAttempts
+	}
+	if p.creates() || !p.found.AccessLog {
+		change := t.update
+		if p.creates() {
+			change = t.create
+		}
+		if err := change(ctx, withoutLog); err != nil {
+			return err
+		}
+		t.printf("Turning on the access log.")
+	}
+	refusal, err := t.updateWithAccessLog(ctx, template, attempts)
+	if err != nil || refusal == "" {
 		return err
 	}
-	t.printf("Turning on the access log, which needs the new logging role.")
-	if err := t.addAccessLog(ctx, template); err != nil {
-		return fmt.Errorf("the stack is created, but its access log is not on: %w", err)
-	}
-	return nil
+	t.paragraph("\nWarning: AWS refuses the access log, so the relay runs without it. Each deployment tries it again.\n  %s", withAdvice(refusal, t.region))
+	// Even if nothing else changes, this update ends the state UPDATE_ROLLBACK_COMPLETE, which the checks take for a failure.
+	return t.update(ctx, withoutLog)
 }
 
-func (t *target) addAccessLog(ctx context.Context, template string) error {
+// setsLoggingRole reports whether the deployment gives the region a new logging role.
+func (p *plan) setsLoggingRole() bool {
+	hasOwn := !p.creates() && p.old()[settings.APILoggingRole.Name] == ""
+	return settings.APILoggingRole.Of(p.settings) && !hasOwn
+}
+
+// updateWithAccessLog returns AWS's reason if each attempt has failed in a stage and nowhere else. The stack is then rolled back.
+func (t *target) updateWithAccessLog(ctx context.Context, template string, attempts int) (refusal string, _ error) {
 	for attempt := 1; ; attempt++ {
-		s, err := t.describe(ctx, t.name)
-		if err != nil {
-			return failure("read "+t.String(), err)
-		}
-		err = t.update(ctx, &deployed{Stack: s}, template)
+		err := t.update(ctx, template)
 		failed, ok := errors.AsType[*changeError](err)
-		if !ok || failed.status != types.StackStatusUpdateRollbackComplete || attempt == accessLogAttempts {
-			return err
+		if !ok || !failed.onlyInStages() {
+			return "", err
+		}
+		if needsRollback(failed.status) {
+			if err := t.rollBackWithoutStage(ctx); err != nil {
+				return "", err
+			}
+		}
+		if attempt == attempts {
+			return failed.causes[0], nil
 		}
 		t.printf("API Gateway has not taken the access log yet. Trying again in %s.", accessLogPause)
-		select {
-		case <-time.After(accessLogPause):
-		case <-ctx.Done():
-			return err
+		if err := backoff.Sleep(ctx, accessLogPause); err != nil {
+			return "", failure("turn on the access log", err)
 		}
 	}
+}
+
+// onlyInStages goes by the type of the resources, because AWS has many wordings for a refused log. If a stage has failed
+// for another reason, the update without the log reports that.
+func (e *changeError) onlyInStages() bool {
+	return !slices.ContainsFunc(e.causes, func(cause string) bool { return !strings.Contains(cause, "(AWS::ApiGatewayV2::Stage): ") })
+}
+
+// rollBackWithoutStage finishes a rollback in which AWS has refused the former access log too. The next update sets the stage.
+func (t *target) rollBackWithoutStage(ctx context.Context) error {
+	skipping := *t
+	skipping.skipStuck = true
+	return skipping.rollBack(ctx, &deployed{Stack: types.Stack{StackId: &t.name, StackStatus: types.StackStatusUpdateRollbackFailed}})
 }

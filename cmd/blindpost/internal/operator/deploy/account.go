@@ -42,11 +42,11 @@ func (r request) run(ctx context.Context, e cli.Env) error {
 	}
 	switch r.operation {
 	case "status":
-		return t.status(ctx)
+		return t.locate(t.status(ctx))
 	case "release":
-		return t.release(ctx)
+		return t.locate(t.release(ctx))
 	}
-	return t.destroy(ctx, r.deleteTable)
+	return t.locate(t.destroy(ctx, r.deleteTable))
 }
 
 // target is the place of one stack: its name in a region of an account.
@@ -68,6 +68,14 @@ type target struct {
 
 func (t *target) String() string {
 	return fmt.Sprintf("the stack %s in account %s, region %s", t.name, t.account, t.region)
+}
+
+// locate adds the region to an error, for the advice that [explained] gives. It is nil for nil.
+func (t *target) locate(err error) error {
+	if err == nil {
+		return nil
+	}
+	return regionalError{err, t.region}
 }
 
 func (t *target) missing() error {

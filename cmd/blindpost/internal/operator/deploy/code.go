@@ -13,12 +13,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"blindpost/internal/admitlist"
 	"blindpost/internal/awsstack"
 )
 
@@ -64,17 +66,40 @@ func pack(compressed string) (functionCode, error) {
 	}
 	var b bytes.Buffer
 	archive := zip.NewWriter(&b)
-	header := &zip.FileHeader{Name: "bootstrap", Method: zip.Deflate}
-	header.SetMode(0o755)
-	w, err := archive.CreateHeader(header)
-	if err == nil {
-		_, err = w.Write(program)
-	}
-	if err := errors.Join(err, archive.Close()); err != nil {
+	if err := errors.Join(addFile(archive, "bootstrap", 0o755, program), archive.Close()); err != nil {
 		return code, fmt.Errorf("failed to pack the functions: %w", err)
 	}
 	code.Key, code.zip = fmt.Sprintf("functions-%x.zip", sha256.Sum256(program)), b.Bytes()
 	return code, nil
+}
+
+// withAdmitted returns the code with a list of admitted ids beside the program, unless the list is nil.
+func (c functionCode) withAdmitted(list []byte) (functionCode, error) {
+	if list == nil {
+		return c, nil
+	}
+	packed, err := zip.NewReader(bytes.NewReader(c.zip), int64(len(c.zip)))
+	if err != nil {
+		return c, fmt.Errorf("failed to read the packed functions: %w", err)
+	}
+	var b bytes.Buffer
+	archive := zip.NewWriter(&b)
+	if err := errors.Join(archive.Copy(packed.File[0]), addFile(archive, admitlist.File, 0o644, list), archive.Close()); err != nil {
+		return c, fmt.Errorf("failed to pack the admitted ids: %w", err)
+	}
+	c.Key = fmt.Sprintf("functions-%x.zip", sha256.Sum256(append([]byte(c.Key), list...)))
+	c.zip = b.Bytes()
+	return c, nil
+}
+
+func addFile(archive *zip.Writer, name string, mode fs.FileMode, content []byte) error {
+	header := &zip.FileHeader{Name: name, Method: zip.Deflate}
+	header.SetMode(mode)
+	w, err := archive.CreateHeader(header)
+	if err == nil {
+		_, err = w.Write(content)
+	}
+	return err
 }
 
 // bucket is where the stack's code is. Names of buckets are global and this one can be guessed, so every call on it

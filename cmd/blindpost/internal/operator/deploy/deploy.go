@@ -44,6 +44,11 @@ func deployAndVerify(ctx context.Context, e cli.Env, o Options) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
+	result, err := t.deployAndVerify(ctx, o, code)
+	return result, t.locate(err)
+}
+
+func (t *target) deployAndVerify(ctx context.Context, o Options, code functionCode) (Result, error) {
 	p, err := t.makePlan(ctx, o)
 	if err != nil {
 		return Result{}, err
@@ -66,7 +71,7 @@ func deployAndVerify(ctx context.Context, e cli.Env, o Options) (Result, error) 
 	}
 	result := Result{RelayURL: d.output("ApiUrl"), AppURL: d.output("AppUrl"), Verified: proof.Verdict == doctor.Verified}
 	if err == nil && proof.Verdict == doctor.Broken {
-		err = errors.New("the stack is deployed, but a check above has failed")
+		err = fmt.Errorf("the stack is deployed, but %w", t.checkFailed(d, proof))
 	}
 	return result, err
 }
@@ -80,6 +85,10 @@ func (t *target) deployFrameFunction(ctx context.Context, code functionCode) (*d
 }
 
 func (t *target) deploy(ctx context.Context, p *plan, code functionCode) (*deployed, error) {
+	code, err := code.withAdmitted(awsstack.AdmittedFile(p.settings))
+	if err != nil {
+		return nil, err
+	}
 	code.Bucket = t.bucket()
 	template, err := awsstack.Render(p.settings, code.Code, awsstack.Target{Region: t.region, Version: t.version})
 	if err != nil {
@@ -95,19 +104,14 @@ func (t *target) deploy(ctx context.Context, p *plan, code functionCode) (*deplo
 	if err := t.upload(ctx, code); err != nil {
 		return nil, err
 	}
-	switch {
-	case !p.creates():
-		err = t.update(ctx, p.found, template)
-	case settings.APILoggingRole.Of(p.settings):
-		err = t.createWithLoggingRole(ctx, template)
-	default:
-		err = t.create(ctx, template)
-	}
-	if err != nil {
+	if err := t.apply(ctx, p, template); err != nil {
 		return nil, err
 	}
 	if err := t.finish(ctx, p, code); err != nil {
 		return nil, fmt.Errorf("the stack is deployed, but a later step has not finished: %w", err)
+	}
+	if p.changesRoute() {
+		t.verifyTimeout += routeDelay
 	}
 	s, err := t.describe(ctx, t.name)
 	if err != nil {
@@ -167,7 +171,11 @@ func (t *target) create(ctx context.Context, template string) error {
 	return w.expect(ctx, types.StackStatusCreateComplete)
 }
 
-func (t *target) update(ctx context.Context, d *deployed, template string) error {
+func (t *target) update(ctx context.Context, template string) error {
+	d, err := t.describe(ctx, t.name)
+	if err != nil {
+		return failure("read "+t.String(), err)
+	}
 	w, err := t.watch(ctx, *d.StackId)
 	if err != nil {
 		return err

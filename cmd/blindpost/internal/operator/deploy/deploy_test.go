@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/internal/admitlist"
 	"blindpost/internal/awsstack"
 )
 
@@ -59,6 +60,29 @@ func TestUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		if closed := strings.Contains(template, `"BLINDPOST_ADMISSION":"ask"`); closed != (step.want["admission"] == "") {
 			t.Errorf("after %+v admission is closed: %v", step.options, closed)
 		}
+	}
+}
+
+func TestLongestListOfAdmittedIDs(t *testing.T) {
+	o := Options{BudgetEmail: "a@example.org", Settings: []string{"brake=true", "table-name=Blindpost-TableCD117FA1-0123456789ABC"}}
+	for i := range admitlist.Most {
+		o.Admit = append(o.Admit, fmt.Sprintf("skald/%064x", i))
+	}
+	v, err := o.over(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	code := awsstack.Code{Bucket: strings.Repeat("b", 63), Key: strings.Repeat("k", 80)}
+	template, err := awsstack.Render(v, code, awsstack.Target{Region: "us-east-1"})
+	if err != nil || strings.Contains(template, "BLINDPOST_ADMITTED") || string(awsstack.AdmittedFile(v)) != strings.Join(o.Admit, ",") {
+		t.Fatalf("the list must be in the file, and in no variable: %v", err)
+	}
+	recorded := awsstack.RecordOf(template).Settings
+	if _, err := (Options{Admit: []string{one}}).over(recorded); err == nil || !strings.Contains(err.Error(), "320 computers") {
+		t.Errorf("one more: %v", err)
+	}
+	if _, err := (Options{Admit: []string{one}, Remove: o.Admit[:1]}).over(recorded); err != nil {
+		t.Errorf("one for another: %v", err)
 	}
 }
 

@@ -38,7 +38,7 @@ func (t *target) printLogs(ctx context.Context, since time.Time) (functionsFail 
 		group := aws.ToString(r.PhysicalResourceId)
 		lines, err := failuresIn(ctx, logs, group, since.Add(-clockMargin))
 		if err != nil {
-			t.printf("The logs cannot be shown: %s", withAdvice(failure("read "+group, err).Error()))
+			t.printf("The logs cannot be shown: %s", withAdvice(failure("read "+group, err).Error(), t.region))
 			return functionsFail
 		}
 		if lines == nil {
@@ -71,7 +71,7 @@ func failuresIn(ctx context.Context, logs *cloudwatchlogs.Client, group string, 
 				continue
 			}
 			seen[kind] = true
-			lines = append(lines, readable(line))
+			lines = append(lines, readable(line)+explainAccess(line))
 			if len(lines) == logLinesShown {
 				return lines, nil
 			}
@@ -85,12 +85,14 @@ var logError = regexp.MustCompile(`\bERROR\b|errorMessage|errorType|panic:|timed
 
 // failureKind is the same for lines that tell of the same failure, and "" for a line that tells of none.
 func failureKind(line string) string {
-	var fields struct{ Level, Msg, Event, HTTP, Back string }
+	var fields struct {
+		accessLine
+		Level, Msg string
+	}
 	_ = json.Unmarshal([]byte(line), &fields) // a panic is plain text
-	failed := func(status string) bool { return len(status) == 3 && status >= "400" }
 	switch {
-	case failed(fields.HTTP) || failed(fields.Back): // the access log
-		return fields.Event + fields.HTTP + fields.Back
+	case fields.Msg == "" && fields.Event != "":
+		return fields.cause()
 	case fields.Msg != "" && (fields.Level == "WARN" || fields.Level == "ERROR"):
 		return fields.Msg
 	case fields.Msg == "" && logError.MatchString(line):

@@ -80,6 +80,9 @@ func (t *target) missingPermissions(ctx context.Context, v settings.Values) (mis
 			break
 		}
 		for _, result := range out.EvaluationResults {
+			if detail := result.OrganizationsDecisionDetail; detail != nil && !detail.AllowedByOrganizations {
+				continue // our policy cannot help against a service control policy
+			}
 			if result.EvalDecision != types.PolicyEvaluationDecisionTypeAllowed && len(result.MissingContextValues) == 0 {
 				missing = append(missing, aws.ToString(result.EvalActionName))
 			}

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"errors"
 	"regexp"
 	"runtime"
 	"slices"
@@ -8,10 +9,14 @@ import (
 	"unicode/utf8"
 
 	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/internal/orgpolicy"
 )
 
 // lineWidth leaves the last of 80 columns free, where some terminals would break the line again.
 const lineWidth = 79
+
+// errorIndent is how far cli.PrintError indents the further lines of an error.
+const errorIndent = 4
 
 // fit wraps the long lines of a text. An indented line is an item of a list, whose rest is indented further.
 func fit(text string, width int) string {
@@ -39,7 +44,7 @@ func fit(text string, width int) string {
 // pasteable indents a command, and continues it before each flag if it is too long.
 func pasteable(command string) string {
 	quoted := strings.Contains(command, "'")
-	if len(command)+2 <= lineWidth || quoted || runtime.GOOS == "windows" { // whose shells continue a line differently
+	if len(command)+2+errorIndent <= lineWidth || quoted || runtime.GOOS == "windows" { // whose shells continue a line differently
 		return "  " + command
 	}
 	return "  " + strings.ReplaceAll(command, " --", " \\\n    --")
@@ -51,15 +56,26 @@ type explained struct{ error }
 func (e explained) Unwrap() error { return e.error }
 
 func (e explained) Error() string {
-	// cli.PrintError puts the name of the command before the first line, and indents the others.
-	const indent = 4
-	name := strings.Repeat("_", len("blindpost aws destroy:")-indent)
-	text := fit(name+" "+withAdvice(e.error.Error()), lineWidth-indent)
+	// cli.PrintError puts the name of the command before the first line.
+	name := strings.Repeat("_", len("blindpost aws destroy:")-errorIndent)
+	located, _ := errors.AsType[regionalError](e.error)
+	text := fit(name+" "+withAdvice(e.error.Error(), located.region), lineWidth-errorIndent)
 	return strings.TrimSpace(strings.TrimPrefix(text, name))
 }
 
-// withAdvice names the permissions whose lack a text tells of.
-func withAdvice(text string) string {
+// regionalError is an error that has occurred in a region of AWS.
+type regionalError struct {
+	error
+	region string
+}
+
+func (e regionalError) Unwrap() error { return e.error }
+
+// withAdvice says what to do about the refusals that a text tells of. The region is "" if it is not known.
+func withAdvice(text, region string) string {
+	if orgpolicy.Denies(text) {
+		return text + "\n" + orgpolicy.Advice(region)
+	}
 	if missing := deniedActions(text); missing != nil {
 		text += "\nThe credentials lack " + strings.Join(missing, ", ") + ". " + policyAdvice
 	}

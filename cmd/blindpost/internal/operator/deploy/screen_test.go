@@ -32,6 +32,15 @@ func TestErrorsFitAndNameTheMissingPermissions(t *testing.T) {
 	}
 }
 
+func TestServiceControlPolicyNamesTheRegion(t *testing.T) {
+	refusal := errors.New("User: me is not authorized to perform: cloudformation:DescribeStacks with an explicit deny in a service control policy")
+	err := explained{(&target{region: "eu-west-3"}).locate(refusal)}
+	text := strings.Join(strings.Fields(err.Error()), " ")
+	if !strings.Contains(text, "may not use the region eu-west-3") || strings.Contains(text, "aws policy") {
+		t.Error(text)
+	}
+}
+
 func TestProgressInALog(t *testing.T) {
 	var out strings.Builder
 	start := time.Unix(0, 0)
@@ -49,14 +58,17 @@ func TestProgressInALog(t *testing.T) {
 
 func TestWhichLogLinesTellOfAFailure(t *testing.T) {
 	for line, want := range map[string]bool{
-		`{"time":"2026-01-01T00:00:00Z","level":"ERROR","msg":"a frame has failed"}`:      true,
-		`{"level":"INFO","msg":"trail","what":"ERROR"}`:                                   false,
-		`{"back":"403","conn":"a=","error":"-","event":"MESSAGE","http":"200","ms":"12"}`: true,
-		`{"back":"-","conn":"a=","error":"THROTTLED","event":"CONNECT","http":"429"}`:     true,
-		`{"back":"200","conn":"a=","error":"-","event":"MESSAGE","http":"-","ms":"500"}`:  false,
-		`{"type":"platform.report","record":{"status":"timeout"}}`:                        true,
-		`panic: runtime error: index out of range`:                                        true,
-		`START RequestId: 1 Version: $LATEST`:                                             false,
+		`{"time":"2026-01-01T00:00:00Z","level":"ERROR","msg":"a frame has failed"}`: true,
+		`{"level":"INFO","msg":"trail","what":"ERROR"}`:                              false,
+		`{"error":"-","event":"MESSAGE","http":"403","ms":"12"}`:                     true,
+		`{"error":"API_CONFIGURATION_ERROR","event":"MESSAGE","http":"-"}`:           true,
+		`{"back":"-","error":"THROTTLED","event":"CONNECT","http":"429"}`:            true,
+		`{"error":"-","event":"MESSAGE","http":"-","ms":"500"}`:                      false,
+		`{"error":"DEFAULT_4XX","event":"CONNECTION_API","http":"410"}`:              false,
+		`{"error":"-","event":"CONNECTION_API","http":"403"}`:                        true,
+		`{"type":"platform.report","record":{"status":"timeout"}}`:                   true,
+		`panic: runtime error: index out of range`:                                   true,
+		`START RequestId: 1 Version: $LATEST`:                                        false,
 	} {
 		if got := failureKind(line) != ""; got != want {
 			t.Errorf("%s: got %v", line, got)

@@ -42,7 +42,7 @@ func newSession(ctx context.Context, e cli.Env, o Options) (*Session, error) {
 	}
 	d, err := t.find(ctx)
 	if err != nil {
-		return nil, err
+		return nil, t.locate(err)
 	}
 	s := &Session{Account: t.account, Region: t.region, signedIn: signedIn{t.login}}
 	if d != nil && !onlyDeletable(d.StackStatus) && d.StackStatus != types.StackStatusDeleteInProgress {
@@ -65,7 +65,7 @@ func connect(ctx context.Context, e cli.Env, o Options) (*target, error) {
 		version:       cli.BuildInfo().Version,
 		confirm:       o.Confirm,
 		skipStuck:     o.SkipStuck,
-		verifyTimeout: o.VerifyTimeout,
+		verifyTimeout: cmp.Or(o.VerifyTimeout, defaultVerifyTimeout),
 		poll:          2 * time.Second,
 		login:         login,
 		stacks:        cloudformation.NewFromConfig(login.Config),

@@ -26,6 +26,10 @@ func (t *target) status(ctx context.Context) error {
 	if d.ByCommand {
 		by = "blindpost aws deploy"
 	}
+	accessLog := ""
+	if d.ByCommand && !d.AccessLog {
+		accessLog = "off; the next deployment tries to turn it on"
+	}
 	var sweeper, sweeperAdvice, brake, brakeAdvice string
 	if !onlyDeletable(d.StackStatus) && d.output("TableName") != "" {
 		relay := doctor.OpenStack(t.login, t.name)
@@ -35,7 +39,7 @@ func (t *target) status(ctx context.Context) error {
 	for _, line := range [][2]string{
 		{"stack", t.name}, {"account", t.account}, {"region", t.region}, {"state", string(d.StackStatus)}, {"managed by", by},
 		{"version", d.Version}, {"relay", d.output("Url")}, {"web app", d.output("AppUrl")}, {"table", d.output("TableName")},
-		{"sweeper", sweeper}, {"brake", brake},
+		{"sweeper", sweeper}, {"brake", brake}, {"access log", accessLog},
 	} {
 		if line[1] != "" {
 			const column = 12

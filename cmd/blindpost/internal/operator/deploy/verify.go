@@ -3,9 +3,9 @@
 package deploy
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -19,7 +19,7 @@ import (
 func (t *target) verify(ctx context.Context, d *deployed) (doctor.Proof, error) {
 	t.printf("\nVerifying the relay with a throwaway identity.")
 	began := time.Now()
-	proof, err := doctor.Prove(ctx, t.env, doctor.OpenStack(t.login, t.name), cmp.Or(t.verifyTimeout, defaultVerifyTimeout))
+	proof, err := doctor.Prove(ctx, t.env, doctor.OpenStack(t.login, t.name), t.verifyTimeout)
 	if err != nil {
 		return proof, err
 	}
@@ -41,7 +41,7 @@ func (t *target) verify(ctx context.Context, d *deployed) (doctor.Proof, error) 
 }
 
 func (t *target) printUnverified(reason string) {
-	t.printf("The relay is not verified: %s", withAdvice(reason))
+	t.printf("The relay is not verified: %s", withAdvice(reason, t.region))
 }
 
 // runVerify is `aws verify`. What keeps it from looking at the stack says nothing about the stack.
@@ -75,7 +75,28 @@ func (r request) runVerify(ctx context.Context, e cli.Env) error {
 		t.confirm = nil // this operation deploys nothing
 		t.offerFrameFunction(d)
 	}
-	return errors.New("a check above has failed")
+	return t.checkFailed(d, proof)
+}
+
+// checkFailed is the error of a broken relay. It is the last thing on the screen, so it has the way out for lost frames.
+func (t *target) checkFailed(d *deployed, proof doctor.Proof) error {
+	const failed = "a check above has failed"
+	switch {
+	case !proof.FramesLost || d.Settings[settings.FrameFunction.Name] != "":
+		return errors.New(failed)
+	case d.ByCommand:
+		return fmt.Errorf("%s. To queue the frames with a function instead:\n%s", failed, t.command("deploy", "--set", frameFunctionOn))
+	}
+	return fmt.Errorf("%s. To queue the frames with a function instead, run make deploy again, and add this to its ARGS:\n  -c blindpost:%s", failed, frameFunctionOn)
+}
+
+// routeDelay is how long API Gateway may go on using a route's former target. A real account took 75 and 83 s.
+const routeDelay = 90 * time.Second
+
+// changesRoute reports whether the deployment gives the route $default another target.
+func (p *plan) changesRoute() bool {
+	hadFunction := p.old()[settings.FrameFunction.Name] != ""
+	return !p.creates() && hadFunction != settings.FrameFunction.Of(p.settings)
 }
 
 var frameFunctionOn = settings.FrameFunction.Name + "=true"
@@ -87,13 +108,5 @@ func (t *target) offerFrameFunction(d *deployed) bool {
 	}
 	t.paragraph("\nFrames do not arrive through API Gateway's direct route to SQS. With the setting %s, a function queues them instead. %s",
 		settings.FrameFunction.Name, awsstack.FrameFunctionCost)
-	if t.confirm != nil && t.ask("Deploy again with it?") == nil {
-		return true
-	}
-	command := t.command("deploy", "--set", frameFunctionOn)
-	if !d.ByCommand {
-		command = pasteable(`make deploy ARGS="-c blindpost:` + frameFunctionOn + `"`)
-	}
-	t.printf("To try it:\n%s", command)
-	return false
+	return t.confirm != nil && t.ask("Deploy again with it?") == nil
 }

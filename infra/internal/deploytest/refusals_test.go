@@ -1,0 +1,79 @@
+//go:build others && linux
+
+package deploytest
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"blindpost/internal/admitlist"
+	"blindpost/internal/harness"
+)
+
+// deniedRegion is closed to the account by a service control policy.
+const deniedRegion = "eu-west-3"
+
+func denyByServiceControlPolicy(w http.ResponseWriter) {
+	w.WriteHeader(http.StatusForbidden)
+	fmt.Fprint(w, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>User: deployer is not authorized to perform: "+
+		"cloudformation:DescribeStacks with an explicit deny in a service control policy</Message></Error></ErrorResponse>")
+}
+
+// otherComputers returns a list of ids that never connect.
+func otherComputers(n int) string {
+	var ids []string
+	for i := range n {
+		ids = append(ids, fmt.Sprintf("skald/%064x", i))
+	}
+	return strings.Join(ids, ",")
+}
+
+// refusals has AWS refuse a region, the access log, and more than 4 KB of variables. Its user has only the published policy.
+func refusals(t *testing.T, e *emulator) {
+	const stack = "Fleet"
+	c := newComputer(t, e)
+	run := c.aws(stack)
+	c.signIn(e, e.newUser(t, "fleet", c.run(0, "aws", "policy", "--stack", stack).Output.String()))
+
+	for _, refused := range []*harness.Process{
+		c.run(1, "setup", "--on", "aws", "--yes", "--region", deniedRegion),
+		run(1, "deploy", "--region", deniedRegion),
+		run(3, "verify", "--region", deniedRegion),
+	} {
+		refused.Shows("may not use the region " + deniedRegion)
+		refused.Lacks("aws policy")
+	}
+
+	const warning = "Warning: AWS refuses the access log"
+	acceptLog := e.inject(t, stack, "access-log", "")
+	run(0, "deploy").Shows(warning, "role ARN must be set", allIsWell)
+	c.run(0, "doctor", "--aws", stack, "--quick", "--timeout", "60s").Shows("and cannot be deleted")
+	run(0, "status").Shows("access log off")
+
+	last := newComputer(t, e)
+	run(0, "deploy", "--admit", otherComputers(admitlist.Most-2), "--admit", last.id()).Shows(warning, allIsWell)
+	tooMany := run(1, "deploy", "--admit", newComputer(t, e).id())
+	tooMany.Shows("320 computers")
+	tooMany.Lacks("Uploading")
+	c.run(0, "admin", "--aws", stack, "list", "--admitted", "--json").Shows(last.id())
+	outputs := e.outputs(t, stack)
+	pairing := []string{"pair", "--yes", "--relay", outputs["ApiUrl"], "--app-url", outputs["AppUrl"]}
+	pair := last.start(pairing...)
+	newPhone(t, e).Scan(pair)
+	pair.Ends(0)
+	last.run(0, "daemon", "stop")
+
+	acceptLog()
+	removal := run(0, "deploy", "--remove", last.id(), "--remove", otherComputers(1))
+	removal.Shows("Turning on the access log", "Removed: "+last.id(), "Removed: "+otherComputers(1), allIsWell)
+	removal.Lacks(warning)
+	run(0, "status").Lacks("access log off")
+	last.start(pairing...).Line("--admit")
+	e.wantOnlyKnown(t, outputs["TableName"])
+
+	// The logging role breaks later, and an update changes the stage.
+	e.inject(t, stack, "access-log", "")
+	run(0, "deploy", "--set", "throttle-rate=30").Shows(warning, allIsWell)
+}

@@ -1,0 +1,36 @@
+// Package admitlist says how the setting admitted reaches the functions on AWS. Lambda takes 4 KB of variables in all, so
+// a long list is deployed as a file beside the program. Like a variable, that file changes and rolls back with the stack.
+package admitlist
+
+import "fmt"
+
+const (
+	// File is the name of the file. Its text is the value of the setting.
+	File = "admitted.txt"
+	// Marker is the variable that tells an operator's command of the file. It lacks the prefix of settings, because
+	// earlier releases refuse a setting that they do not know. The functions do not rely on it, because CloudFormation
+	// changes their variables and their code in two steps.
+	Marker = "ADMITTED_FILE"
+	// Most is how many ids of computers a list may have. The template records the list, and CloudFormation takes
+	// 51,200 bytes in a request.
+	Most = 320
+
+	idBytes       = len("skald/,") + 64
+	variableBytes = 1 << 10
+)
+
+// NeedsFile reports whether a list is too long for a variable.
+func NeedsFile(list string) bool { return len(list) > variableBytes }
+
+// Check refuses a list that is too long to deploy. It counts bytes, because the ids of the protocols differ in length.
+func Check(ids []string) error {
+	size := 0
+	for _, id := range ids {
+		size += len(id) + len(",")
+	}
+	if size <= Most*idBytes {
+		return nil
+	}
+	return fmt.Errorf("the setting admitted must not be longer than the ids of %d computers, and would have %d ids. "+
+		"Admit the others with `blindpost admin --aws STACK admit ID`, which has no limit", Most, len(ids))
+}
