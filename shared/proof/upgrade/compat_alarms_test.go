@@ -22,6 +22,10 @@ func TestCompatAskAlarms(t *testing.T) {
 		run("relay", current.promise("alarms"), harness.Versions{Relay: old, Command: now})
 		run("daemon", current.promise("alarms"), harness.Versions{Daemon: old, Command: now, Oldest: r.version})
 		run("commands", current.promise("alarms"), harness.Versions{Relay: now, Daemon: now, Command: old, Oldest: r.version})
+		if r.version == "v0.4.0" || r.version == "v0.5.0" {
+			run("relay rings once", "testdata/scripts/old-relay-rings-once.txtar", harness.Versions{Relay: old, Command: now})
+			run("daemon rings once", "testdata/scripts/old-daemon-rings-once.txtar", harness.Versions{Daemon: old, Command: now})
+		}
 		if r.version == "v0.4.0" {
 			run("job ends", "testdata/scripts/old-part-job-ends.txtar", harness.Versions{Daemon: old, Command: now})
 		}

@@ -68,7 +68,7 @@ func (h *handler) checkIn(ctx context.Context, header http.Header, m *message) *
 	n := m.notification()
 	whole := strings.TrimSpace(n.Title + "\n" + n.Body)
 	text := readable.Cut(whole, daemon.MaxAlarmText, " … ")
-	in := inbox.CheckIn{Name: alarmName(m.Topic, m.SequenceID), Within: m.delay, Text: text, Source: m.Topic}
+	in := inbox.CheckIn{Name: alarmName(m.Topic, m.SequenceID), Within: m.delay, Text: text, Source: m.Topic, Repeat: h.repeat}
 	if err := h.alarms.CheckInBridged(ctx, in, h.options()); err != nil {
 		return failed(err, header)
 	}

@@ -32,6 +32,10 @@ type webhook struct {
 	truncated int
 	// Grafana adds a text of its own, which is all that its older alerting sends.
 	title, message, ruleURL string
+	// These are JSON, and identify the group. Grafana's older alerting has a ruleID in place of the groupKey.
+	groupKey, orgID, ruleID string
+	// state is what Grafana's older alerting has in place of the status.
+	state string
 }
 
 func readWebhook(body string) (hook webhook) {
@@ -47,6 +51,14 @@ func readWebhook(body string) (hook webhook) {
 			hook.title = rawjson.Text(value)
 		case "message":
 			hook.message = rawjson.Text(value)
+		case "groupkey":
+			hook.groupKey = value
+		case "orgid":
+			hook.orgID = value
+		case "ruleid":
+			hook.ruleID = value
+		case "state":
+			hook.state = rawjson.Text(value)
 		case "ruleurl":
 			hook.ruleURL = rawjson.Text(value)
 		}

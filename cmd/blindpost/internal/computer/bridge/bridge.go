@@ -30,7 +30,8 @@ import (
 
 const about = `Take the requests of programs that publish to ntfy, to Gotify or to a webhook, and send
 them on to the paired phones, end-to-end encrypted. Give a program this server's address,
-any topic, and the token that --print-token shows.`
+any topic, and the token that --print-token shows.
+` + askcmd.AboutRepeats + ` The relay repeats an alarm.`
 
 const (
 	maxConnections = 128
@@ -49,6 +50,7 @@ type command struct {
 	printToken, check, queue bool
 	pictures                 bool
 	perMinute                int
+	repeat                   time.Duration
 	phones                   []string
 	// dir has the token, and the outbox of a secret. It is empty if there is no such place.
 	dir string
@@ -63,6 +65,7 @@ func newCommand(e cli.Env) *command {
 	c.BoolVar(&c.queue, "queue", false, "answer once a message is on this computer's disk, and send it when the relay can be reached")
 	c.BoolVar(&c.pictures, "pictures", false, "send an uploaded JPEG or PNG picture with its message, scaled down")
 	c.BoolVar(&c.check, "check", false, "ask the bridge at --listen whether it could deliver a message, and exit 0 if so")
+	c.AlarmRepeatFlag(&c.repeat, fmt.Sprintf("`time` after which a message of high priority, or an alarm, rings again until it is opened, at most %d times", inbox.Repeats))
 	c.PhoneFlag(&c.phones)
 	return c
 }
@@ -204,6 +207,7 @@ func (c *command) serve(ctx context.Context, token string) error {
 	go c.resumeOutbox(ctx)
 	handler := newHandler(token, c.perMinute, c.notify, c.Note)
 	handler.alarms = phonesAlarms{c.Client(), c.phones}
+	handler.repeat = c.repeat
 	handler.ready = func(ctx context.Context) error { return c.client().CheckReady(ctx, c.phones, connectTime) }
 	if c.pictures {
 		handler.uploads = newUploads(c.dir, os.TempDir()) // the latter is often memory

@@ -37,6 +37,8 @@ type handler struct {
 	uploads *uploads
 	// gotifyID numbers the answers in the form of Gotify.
 	gotifyID atomic.Uint32
+	// repeat is the value of --repeat.
+	repeat time.Duration
 	// ready returns why nothing can be delivered.
 	ready func(context.Context) error
 	logf  func(format string, args ...any)
@@ -132,7 +134,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	m, refused := h.read(w, r, target, query)
 	switch {
 	case refused != nil:
-	case m.isResolved: // its source has died
+	case m.isResolved && m.delay > 0: // its source has died
 		h.logf("an alert that checks in is resolved, so its alarm is not renewed")
 		return nil, nil
 	case m.delay > 0:
@@ -206,7 +208,9 @@ func (h *handler) publish(ctx context.Context, header http.Header, m *message) *
 		delayed = delayed || w.Problem == inbox.Delayed
 		h.logWarning(w)
 	}
-	receipt, err := h.send(ctx, m.notification(), options)
+	n := m.notification()
+	h.setRepeats(&options, m, n.Priority)
+	receipt, err := h.send(ctx, n, options)
 	if err == nil {
 		if receipt.Cut {
 			m.leftOut = append(m.leftOut, "the middle of its text")

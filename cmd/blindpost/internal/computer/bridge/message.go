@@ -40,8 +40,10 @@ type message struct {
 	markdown       bool
 	// isFromBody says that the text is the body of a request to a topic, and no file with a name.
 	isFromBody bool
-	// delay is set for a check-in. isResolved says that it comes from an alert which has stopped firing.
-	delay      time.Duration
+	// delay is set for a check-in.
+	delay time.Duration
+	// alertGroup identifies the alerts of Alertmanager's or Grafana's webhook. isResolved says that they have stopped firing.
+	alertGroup string
 	isResolved bool
 }
 

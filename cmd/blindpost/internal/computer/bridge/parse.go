@@ -91,6 +91,9 @@ func parse(t target, header http.Header, query url.Values, body *body) (*message
 	}
 	m.Title = kept(p["title"], " … ")
 	m.Text = kept(m.Text, readable.CutMark)
+	if m.isFromBody && m.delay == 0 {
+		m.readAlertGroup(m.Topic, p["message"]) // the sender may have named no template
+	}
 	if m.isFromBody {
 		m.readWebhookBody(body.request, p["message"], inParameter)
 	}
@@ -131,6 +134,7 @@ func (m *message) readContent(p parameters, body *body) *refusal {
 	if p.isCheckIn() {
 		return m.readWatchdog(p, doc)
 	}
+	m.readAlertGroup(p["topic"], doc)
 	return p.readAlerts(doc)
 }
 

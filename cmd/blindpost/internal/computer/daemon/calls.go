@@ -37,6 +37,9 @@ func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireRep
 		return s.ask(ctx, c, n, call)
 	case *notifyCall:
 		return s.notify(ctx, c, n, call)
+	case *endRepeatsCall:
+		n.inbox.EndRepeats(call.RepeatGroup)
+		return wireReply{}, nil
 	case *alarmsCall:
 		return s.alarms(ctx, c, n, call)
 	case *phonesCall:
@@ -162,6 +165,7 @@ func (s *server) notify(ctx context.Context, c caller, n *session, call *notifyC
 	}
 	options.ID = call.NoteID
 	options.Repeat = call.Repeat
+	options.RepeatGroup = call.RepeatGroup
 	var r wireReply
 	if call.Queue {
 		r.Queued, err = n.inbox.Queue(ctx, call.Notification, options)

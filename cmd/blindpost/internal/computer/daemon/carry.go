@@ -17,7 +17,7 @@ import (
 const (
 	// carryOverWait is how long a command that has changed the phones waits for the alarms to be carried over.
 	carryOverWait = 5 * time.Second
-	// carryOverPending is stored as config.AlarmsCarriedTo to force a carry-over. It equals no real digest.
+	// carryOverPending is stored as config.AlarmPhonesDigest to force a carry-over. It equals no real digest.
 	carryOverPending = "pending"
 )
 
@@ -62,7 +62,7 @@ func (s *server) carryAlarms(ctx context.Context, n *session, o inbox.Options) e
 	}
 	return s.changeConfig(func(c *config) {
 		if n.sameKeyPairings.Load() == pairingsBefore { // otherwise a phone has lost its copies meanwhile
-			c.AlarmsCarriedTo = digest
+			c.AlarmPhonesDigest = digest
 		}
 	})
 }
@@ -74,7 +74,7 @@ func (s *server) mayNeedCarryOver(n *session, digest string) bool {
 		return false // a secret's list of phones may be out of date, so the state that was exported does the work
 	}
 	s.mu.Lock()
-	lastDigest := s.config.AlarmsCarriedTo
+	lastDigest := s.config.AlarmPhonesDigest
 	s.mu.Unlock()
 	if lastDigest != "" {
 		return digest != lastDigest
@@ -87,7 +87,7 @@ func (s *server) mayNeedCarryOver(n *session, digest string) bool {
 // phone's copies of the alarms, but the digest of the phones has not changed.
 func (s *server) restoreAlarmCopies(n *session) {
 	n.sameKeyPairings.Add(1)
-	if err := s.changeConfig(func(c *config) { c.AlarmsCarriedTo = carryOverPending }); err != nil {
+	if err := s.changeConfig(func(c *config) { c.AlarmPhonesDigest = carryOverPending }); err != nil {
 		slog.Warn("a phone that has paired again gets each alarm only with its next check-in", "error", err)
 	}
 	n.inbox.RequestCarryOver()

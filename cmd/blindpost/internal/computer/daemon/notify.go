@@ -47,7 +47,12 @@ func (c Client) Notify(ctx context.Context, n inbox.Notification, o Options) (Re
 	call.NoteID = rand.Text()[:16] // the same in each attempt, so that a phone drops a copy
 	call.Queue = o.Queue
 	call.Repeat = o.Repeat
+	call.RepeatGroup = o.RepeatGroup
 	r, err := c.do(ctx, call)
+	if isFromOlderProcess(err) && call.RepeatGroup != "" {
+		call.dropRepeats()
+		r, err = c.do(ctx, call)
+	}
 	if isFromOlderProcess(err) && !n.Picture.IsZero() {
 		call.warn(pictureLeftOut(ErrOlderProcess.Error()))
 		call.Notification = n.WithoutPicture()

@@ -16,6 +16,7 @@ type operation string
 const (
 	opAsk           operation = "ask"
 	opNotify        operation = "notify"
+	opEndRepeats    operation = "end-repeats"
 	opAlarms        operation = "alarms"
 	opPair          operation = "pair"
 	opPhones        operation = "phones"
@@ -94,11 +95,18 @@ type notifyCall struct {
 	callHeader
 	delivery
 	Notification inbox.Notification `json:",omitzero"`
-	// Queue and Repeat are as in [Options].
-	Queue  bool          `json:",omitempty"`
-	Repeat time.Duration `json:",omitempty"`
+	// Queue, Repeat and RepeatGroup are as in [Options].
+	Queue       bool          `json:",omitempty"`
+	Repeat      time.Duration `json:",omitempty"`
+	RepeatGroup string        `json:",omitempty"`
 	// NoteID is the ID of [inbox.Options].
 	NoteID string `json:",omitempty"`
+}
+
+// endRepeatsCall ends the repeats of the notifications of a group.
+type endRepeatsCall struct {
+	callHeader
+	RepeatGroup string
 }
 
 // alarmsCall sets, cancels or lists alarms.
@@ -163,6 +171,7 @@ type unknownCall struct{ callHeader }
 
 func (*askCall) op() operation           { return opAsk }
 func (*notifyCall) op() operation        { return opNotify }
+func (*endRepeatsCall) op() operation    { return opEndRepeats }
 func (*alarmsCall) op() operation        { return opAlarms }
 func (*pairCall) op() operation          { return opPair }
 func (*phonesCall) op() operation        { return opPhones }
@@ -177,7 +186,7 @@ func (c *unknownCall) op() operation     { return c.Op }
 // newCall returns an empty call of an operation.
 func newCall(op operation) wireCall {
 	for _, call := range []wireCall{
-		new(askCall), new(notifyCall), new(alarmsCall), new(pairCall), new(phonesCall), new(checkCall),
+		new(askCall), new(notifyCall), new(endRepeatsCall), new(alarmsCall), new(pairCall), new(phonesCall), new(checkCall),
 		new(removeCall), new(addPasskeyCall), new(removePasskeyCall), new(statusCall), new(stopCall),
 		new(handOverCall),
 	} {

@@ -28,6 +28,28 @@ func shortDigest(texts ...string) string {
 	return fmt.Sprintf("%x", digest.Sum(nil)[:12])
 }
 
+// EndRepeats ends the repeats of the notifications of a group, without sending another. Call [Client.Resume] first,
+// because this starts no background process.
+func (c Client) EndRepeats(ctx context.Context, group string) error {
+	if _, err := c.do(ctx, &statusCall{callHeader: within(controlTimeout)}); errors.Is(err, ErrNotRunning) {
+		return nil
+	}
+	_, err := c.do(ctx, &endRepeatsCall{callHeader: within(controlTimeout), RepeatGroup: group})
+	if isFromOlderProcess(err) {
+		return nil // it has accepted no repeats with a group
+	}
+	return err
+}
+
+// dropRepeats adapts a call with a RepeatGroup to an older process, which would ring on after the problem is over.
+func (call *notifyCall) dropRepeats() {
+	if call.Repeat != 0 {
+		call.warn(Warning{Problem: inbox.CannotRepeat, Text: "the notification " + olderProcessRingsOnce})
+	}
+	call.Repeat = 0
+	call.RepeatGroup = ""
+}
+
 // setWithRepeatIfPossible makes a call that points to a check-in. If an older process refuses its Repeat, it sets the
 // alarm without that, and warns once for each alarm. That process cannot record the warning, so an empty file does.
 func (c Client) setWithRepeatIfPossible(ctx context.Context, in *inbox.CheckIn, call wireAlarms, o Options) ([]Alarm, error) {

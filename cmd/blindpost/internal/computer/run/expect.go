@@ -55,10 +55,15 @@ func (c *command) checkIn(ctx context.Context) {
 }
 
 func (c *command) alarm() inbox.CheckIn {
+	in := inbox.CheckIn{Name: c.title, Source: c.source, Repeat: c.Options().Repeat}
 	if c.expect != 0 {
-		return inbox.CheckIn{Name: c.title, Within: c.expect, Text: "The job has not started in time.", Source: c.source}
+		in.Within = c.expect
+		in.Text = "The job has not started in time."
+	} else {
+		in.Within = c.expectEnd
+		in.Text = "No run of the job has ended in time."
 	}
-	return inbox.CheckIn{Name: c.title, Within: c.expectEnd, Text: "No run of the job has ended in time.", Source: c.source}
+	return in
 }
 
 func (c *command) alarmOptions() daemon.Options {

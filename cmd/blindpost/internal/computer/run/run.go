@@ -29,6 +29,7 @@ Its input, output, signals and exit status pass through.
 With --ask it runs only after a phone has approved this command line.
 With --expect-end the phones also ring if no run of the job ends in time. --expect
 checks in at the start instead, so it does not notice a job that hangs or is killed.
+` + askcmd.AboutRepeats + ` The relay repeats an alarm.
 
 Exit status: that of the command, also if the report fails. Otherwise 125 not approved,
 misuse or lost output, 126 it cannot be executed, 127 it was not found.`
@@ -58,6 +59,8 @@ func newCommand(e cli.Env) *command {
 	c.Delivery = c.DeliveryFlags(daemon.AnswerTime, "`time` to wait for the answer to --ask")
 	c.Lookup("require-push").Usage = "with --ask, fail if a phone is offline and cannot ring"
 	c.QueueFlag()
+	c.RepeatFlag()
+	c.Lookup("repeat").Usage = repeatUsage()
 	c.BoolVar(&c.ask, "ask", false, "run the command only after a yes")
 	c.ApprovalFlags()
 	c.StringVar(&c.on, "on", "always", "`when` to report: failure or always")
@@ -152,7 +155,7 @@ func (c *command) read(args []string) error {
 	title, doubt := decode([]byte(c.title))
 	c.WarnEncoding("--title", doubt)
 	c.title = readable.Verbatim(title)
-	return cmp.Or(c.checkExpect(), c.CheckForAnswer())
+	return cmp.Or(c.checkExpect(), c.checkRepeat(), c.CheckForAnswer())
 }
 
 // name is what titles call the job. It has no arguments, which may hold a password, because a locked phone shows titles.
@@ -203,6 +206,7 @@ func (c *command) afterEnd(ctx context.Context, r result) {
 		c.report(ctx, r)
 	} else {
 		c.checkSetUp(ctx)
+		c.endRepeats(ctx)
 	}
 	// It comes last, so that the alarm rings if this process is killed before it has reported a failure.
 	c.expectAtEnd(ctx)
@@ -214,6 +218,10 @@ func (c *command) report(ctx context.Context, r result) {
 	options := c.Options()
 	options.Timeout = 0 // --timeout and --require-push are for the request
 	options.RequirePush = false
+	options.RepeatGroup = c.repeatGroup()
+	if r.status == 0 {
+		options.Repeat = 0
+	}
 	if _, err := c.client.Notify(ctx, n, options); err != nil {
 		c.Note("failed to report the result: %v", askcmd.SuggestQueue(err, options))
 	}
