@@ -105,7 +105,7 @@ func ExplainUntrusted(err error) string {
 	if !isCertificateError(err) || certificateWords(err) != "" || AsProxyError(err, "") != nil {
 		return ""
 	}
-	return "the relay's certificate" + issuedBy(err) + " is not trusted on this computer"
+	return "the relay's certificate is not trusted on this computer" + issuedBy(err)
 }
 
 // issuedBy is the phrase that names the issuer of a refused certificate, which may be a proxy that inspects TLS.
@@ -114,7 +114,7 @@ func issuedBy(err error) string {
 	if !ok || len(refused.UnverifiedCertificates) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(", issued by %.200q,", refused.UnverifiedCertificates[0].Issuer.String())
+	return fmt.Sprintf(" (issued by %.200q)", refused.UnverifiedCertificates[0].Issuer.String())
 }
 
 // IsNotAdmitted reports whether admission control is the cause of a relay's error. The protocol has no code of its
