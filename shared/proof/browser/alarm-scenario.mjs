@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { startRelay } from "./app-rig.mjs";
+import { pairScripted, startRelay } from "./app-rig.mjs";
 import { until } from "./rig.mjs";
 import { notify, pairedWith } from "./worker-rig.mjs";
 
@@ -13,7 +13,7 @@ const REPEAT = 60e3;
 /** Sets three alarms, of which one repeats, and lets the computer fall silent. It returns the rest of the story. */
 export async function fallSilent(t, { phone, service }) {
   const relay = await startRelay(t, "--web-push-hosts", service.host);
-  const { laptop, tab: first } = await pairedWith(t, phone, relay, "laptop");
+  const { laptop, tab: first } = await pairedWith(t, phone, relay, "ups");
   await first.close();
   const checkIn = async (name = "nas") => {
     const repeat = name === "ups" ? ["--repeat", "1m"] : [];
@@ -30,9 +30,9 @@ export async function fallSilent(t, { phone, service }) {
     const shown = await phone.notifications(relay.app);
     const timesShown = (name) => shown.filter((text) => text.includes(`Silent: ${name}`)).length;
     assert.deepEqual([timesShown("nas"), timesShown("vpn"), timesShown("ups") > 1], [1, 1, true]);
-    assert.match((await phone.notifications(relay.app)).sort()[0], /^laptop: Silent: nas\nThe NAS is silent\nLast heard .*\d{4}/);
+    assert.match((await phone.notifications(relay.app)).sort()[0], /^ups: Silent: nas\nThe NAS is silent\nLast heard .*\d{4}/);
     assert.equal(await checkIn(), "back");
-    await until(() => phone.notifications(relay.app), (all) => all.some((text) => text.startsWith("laptop: Back: nas\nIt was silent for")));
+    await until(() => phone.notifications(relay.app), (all) => all.some((text) => text.startsWith("ups: Back: nas\nIt was silent for")));
     await pause(2500); // Chromium must not list a notification that it has only just shown
     const tab = await phone.open(`${relay.app}icon.svg`);
     const onScreen = await tab.page.evaluate(async () => (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body }) => body.split("\n")[0]));
@@ -52,6 +52,12 @@ export async function fallSilent(t, { phone, service }) {
     await tab.shows("#sources", "A routine note");
     assert.deepEqual([(await tab.texts(".alarm .title")).sort(), await tab.texts("#idle, .urgent")], [["Silent: ups", "Silent: vpn"], []]);
     assert.match((await tab.texts(".silence"))[0], /^For \d+ min$/);
+    // With a second computer, a row names its own, unless its title does so already.
+    await tab.openSettings();
+    await tab.press("#to-add");
+    (await pairScripted(t, tab, relay.url, "desk")).send("inbox_update", { approvals: [] });
+    await tab.shows(".alarm .note", "min · ups · The VPN is silent");
+    await tab.shows(".alarm .note", "min · The UPS is silent");
     for (const width of [390, 320]) {
       await tab.page.setViewport({ width, height: 600 });
       await tab.inspect(`alarm-${width}`);

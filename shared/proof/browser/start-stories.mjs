@@ -234,7 +234,7 @@ async function outdatedAtRequest(t, { phone, service }, title, ...command) {
 async function declinesUpdate() {
   // The worker answers in order, so the app has its own answer before this one.
   const { port1, port2 } = new MessageChannel();
-  (await navigator.serviceWorker.ready).active.postMessage({ boot: "" }, [port2]);
+  (await navigator.serviceWorker.ready).active.postMessage({ boot: "any" }, [port2]);
   await new Promise((resolve) => (port1.onmessage = resolve));
   for (let ticks = 0; ticks < 2; ticks++) {
     const { now } = Date;
