@@ -158,6 +158,7 @@ func (a *app) gotResults(all fields) {
 func (a *app) settleLetter(l *letter, r fields) {
 	if r.number(2) != 0 {
 		a.h.note(l.on.name, "< retry %v", l)
+		l.retry = true
 		return
 	}
 	if f := parseProto(r.bytes(1)); f.kind == fPeerOffline {

@@ -13,6 +13,7 @@ type letter struct {
 	*question
 	n           int
 	live        bool
+	retry       bool // a result has said so, which is final for a live letter
 	body, nonce []byte
 	posts       []post
 	arrivals    []arrival
@@ -44,6 +45,12 @@ func (l *letter) refused() bool {
 	unsure := slices.Contains(l.refusals, "offline") || slices.Contains(l.refusals, "unauthorized") ||
 		l.sends > 1 && slices.Contains(l.refusals, "not_found") // an earlier copy may have been accepted
 	return len(l.refusals) >= l.count && !unsure && !l.on.h.repeats()
+}
+
+// givenUp reports that the sender of a live letter has stopped waiting for the results of its envelope.
+func (l *letter) givenUp() bool {
+	answered := l.done != never || l.retry
+	return l.live && l.on.acking != nil && !answered
 }
 
 // before reports that l was sent before other, from the same sender to the same recipient.
@@ -249,7 +256,7 @@ func (n *namespace) checkOrder(l *letter) {
 		switch at := later.arrivals[i].at; {
 		case n.revives(l, at, mine.at):
 			n.h.excuse(cameBack)
-		case l.live && l.done == never && l.on.acking != nil: // its envelope was given up, and came late
+		case l.givenUp(): // its envelope came late
 			n.h.excuse(swapped)
 		case n.outwaited(l, later.on, at):
 			n.h.excuse(slowPost)
