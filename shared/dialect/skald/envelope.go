@@ -57,7 +57,7 @@ func (d *Dialect) EnvelopeRecipient(e gateway.FrameEvent) string {
 }
 
 // ackedFrame handles a frame with an acknowledgement, an envelope or both.
-func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, eventID string) (kind string, o outcome, err error) {
+func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.RelayFrame, e gateway.FrameEvent) (kind string, o outcome, err error) {
 	env := f.GetEnvelope()
 	if kind = "ack"; env != nil {
 		kind = "envelope"
@@ -72,19 +72,19 @@ func (d *Dialect) ackedFrame(ctx context.Context, c *core.Conn, f *skaldpb.Relay
 		o, err = d.reject(ctx, c, fault)
 		return kind, o, err
 	}
-	return kind, o, d.envelope(ctx, c, env, eventID)
+	return kind, o, d.envelope(ctx, c, env, e)
 }
 
 // envelope handles the entries of an envelope in order, and posts their results.
-func (d *Dialect) envelope(ctx context.Context, c *core.Conn, env *skaldpb.Envelope, eventID string) error {
+func (d *Dialect) envelope(ctx context.Context, c *core.Conn, env *skaldpb.Envelope, e gateway.FrameEvent) error {
 	number := int64(env.GetNumber())
 	if sometimes.True(number <= c.LastEnvelope(), "skald: an envelope comes again or late") {
 		return nil
 	}
-	b := batch{stream: env.GetStream()}
+	b := batch{stream: env.GetStream(), at: e.At}
 	results := &skaldpb.Results{Envelope: env.GetNumber()}
 	for i, in := range env.GetEntries() {
-		c.BeginEntry(eventID, i)
+		c.BeginEntry(e.ID, i)
 		b.later = env.GetEntries()[i+1:]
 		handle := d.commandEntry
 		if in.GetFrame().GetMessage() != nil {
@@ -133,6 +133,7 @@ func envelopeFault(env *skaldpb.Envelope) string {
 // batch is what the earlier entries of an envelope mean for the later ones.
 type batch struct {
 	stream uint64
+	at     time.Time // when the front received the envelope
 	// decisive says that an entry was a command or was refused, which only the number of the
 	// envelope records.
 	decisive bool
@@ -152,7 +153,7 @@ func (b *batch) seriesFor(to string) *mailbox.Series {
 		b.series = map[string]*mailbox.Series{}
 	}
 	if b.series[to] == nil {
-		b.series[to] = &mailbox.Series{}
+		b.series[to] = &mailbox.Series{At: b.at}
 	}
 	s := b.series[to]
 	s.Next = nil

@@ -94,7 +94,7 @@ func (d *Dialect) nextFrame(ctx context.Context, c *core.Conn, e gateway.FrameEv
 		o, err = d.message(ctx, c, &f, size, &mailbox.Message{})
 		return "message", o, err
 	case c.Acknowledges() && f.GetFrame() == nil && (f.GetAck() != 0 || f.GetEnvelope() != nil):
-		return d.ackedFrame(ctx, c, &f, e.ID)
+		return d.ackedFrame(ctx, c, &f, e)
 	case c.Acknowledges() && f.GetAuth() != nil:
 		return "auth", outcome{}, nil // a proxy has repeated it
 	case c.Role == roleAgent && isControl(&f) && size <= d.lim().MaxFrame:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"blindpost/shared/dialect/skald/skaldpb"
 	"blindpost/shared/gateway"
@@ -66,6 +67,68 @@ func TestRepeatedEnvelopeKeepsItsOrder(t *testing.T) {
 				t.Errorf("the phone gets %v, want %v; the results say retry %v, want %v", got, c.want, retry, c.wantRetry)
 			}
 		})
+	}
+}
+
+// liveEnvelope is an event with so many live messages of the agent for the phone.
+func (d *desk) liveEnvelope(count int) gateway.FrameEvent {
+	env := &skaldpb.Envelope{Number: 1, Stream: 7}
+	for range count {
+		env.Entries = append(env.Entries, &skaldpb.Entry{Frame: message(d.phone.pub, 9, true)})
+	}
+	return gateway.FrameEvent{Conn: d.agent.conn, ID: "e", At: d.now, Data: marshal(&skaldpb.RelayFrame{Envelope: env})}
+}
+
+// resultsOf handles an envelope of the agent, and returns its results.
+func (d *desk) resultsOf(e gateway.FrameEvent) []*skaldpb.Result {
+	d.t.Helper()
+	if _, err := d.r.Frame(d.t.Context(), e); err != nil {
+		d.t.Fatal(err)
+	}
+	got := d.got[d.agent.conn]
+	return got[len(got)-1].GetResults().GetResults()
+}
+
+// A process cannot know that another one has answered an envelope of live messages. So one that is old
+// enough to be a copy does not reach a connection that was made after it.
+func TestLateLiveMessageIsNotKeptForANewConnection(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		connects, handled time.Duration // after the front has received the envelope
+		arrives           bool
+	}{
+		"a redelivery":           {500 * ms, 1000 * ms, false},
+		"a first delivery":       {100 * ms, 600 * ms, true},
+		"an older connection":    {-ms, 5000 * ms, true},
+		"the clock was set back": {time.Minute, 5000 * ms, true},
+	} {
+		d := newDeskOf(t, nil, true, 0)
+		d.reconnectAcking(d.agent, 0)
+		event := d.liveEnvelope(1)
+		d.now = event.At.Add(c.connects)
+		d.reconnectAcking(d.phone, 1)
+		d.now = event.At.Add(c.handled)
+		results := d.resultsOf(event)
+		arrived := slices.ContainsFunc(d.got[d.phone.conn], func(f *skaldpb.RelayFrame) bool { return f.GetMessage() != nil })
+		if arrived != c.arrives || len(results) != 1 || results[0].GetRetry() == arrived {
+			t.Errorf("%s: arrived: %t, with the results %v", name, arrived, results)
+		}
+	}
+}
+
+// A phone that has just vanished is common. A retry would pause the sender's live messages to all phones.
+func TestLiveMessagesBehindPeerOfflineGetTheSameResult(t *testing.T) {
+	d := newDeskOf(t, nil, true, 0)
+	d.reconnectAcking(d.agent, 0)
+	d.onPost = func(f *skaldpb.RelayFrame) error {
+		if f.GetMessage() != nil {
+			return gateway.ErrGone
+		}
+		return nil
+	}
+	results := d.resultsOf(d.liveEnvelope(2))
+	if len(results) != 2 || results[1].GetAnswer().GetPeerOffline() == nil {
+		t.Errorf("the results are %v", results)
 	}
 }
 

@@ -15,6 +15,7 @@ const (
 	attrEpoch     = "ep"   // how many connections the member has had
 	attrCame      = "came" // on Lambda: attrEpoch when the member last came online
 	attrConn      = "conn" // the current connection; none while the member is offline
+	attrConnAt    = "ca"   // on Lambda: when that connection was made, in Unix milliseconds; see ConnectedAt
 	attrConnState = "cs"   // whether that connection is draining (1) or open (2)
 	attrPrevious  = "prev" // the connection that the current one has replaced: a removal closes both
 	attrLeft      = "left" // the connection with which the member has left last

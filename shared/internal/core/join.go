@@ -49,7 +49,7 @@ func (s *Sessions) Join(ctx context.Context, c *Conn, j Joining) (Joined, error)
 		return Joined{}, ErrReplaced
 	}
 	op := j.op(c.ID)
-	if err := s.runtime.prepareJoin(ctx, m, op.Set); err != nil {
+	if err := s.runtime.prepareJoin(ctx, c, m, op.Set); err != nil {
 		return Joined{}, err
 	}
 	unjoined := *c

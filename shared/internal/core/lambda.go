@@ -58,7 +58,8 @@ func (*lambda) pause(context.Context, time.Duration) {}
 func (*lambda) resumes(attempt int) bool { return attempt > 1 }
 
 // The sweep is scheduled before the join: after a crash in between, nobody else may do it.
-func (l *lambda) prepareJoin(ctx context.Context, m *Member, set table.Attrs) error {
+func (l *lambda) prepareJoin(ctx context.Context, c *Conn, m *Member, set table.Attrs) error {
+	set[attrConnAt] = table.Number(c.At.UnixMilli())
 	if m.Conn == "" {
 		set[attrCame] = set[attrEpoch]
 	}

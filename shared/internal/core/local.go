@@ -75,19 +75,19 @@ func (local) ListSmall(context.Context, string) ([]*Member, error) { return nil,
 
 // The rest makes up for redelivery, API Gateway and SNS, which one process does not have.
 
-func (local) AwaitsSign(*Conn) bool                                       { return false }
-func (local) EndLost(context.Context, gateway.Conn)                       {}
-func (local) CloseIfOpen(context.Context, gateway.Conn) error             { return nil }
-func (local) ForgetTokens(context.Context, ...*Member)                    {}
-func (local) earlierConnect(context.Context, gateway.Conn) (*Conn, error) { return nil, nil }
-func (local) frameHandled(*Conn)                                          {}
-func (local) prepareJoin(context.Context, *Member, table.Attrs) error     { return nil }
-func (local) resumes(int) bool                                            { return false }
-func (local) ensureEnd(context.Context, gateway.Conn) error               { return nil }
-func (local) closePredecessor(context.Context, *Conn) error               { return nil }
-func (local) recheckEnded(context.Context, JobBody) error                 { return nil }
-func (local) nextSweep(_ string, at time.Time) time.Time                  { return at }
-func (local) findUnposted(context.Context, *Member) error                 { return nil }
+func (local) AwaitsSign(*Conn) bool                                          { return false }
+func (local) EndLost(context.Context, gateway.Conn)                          {}
+func (local) CloseIfOpen(context.Context, gateway.Conn) error                { return nil }
+func (local) ForgetTokens(context.Context, ...*Member)                       {}
+func (local) earlierConnect(context.Context, gateway.Conn) (*Conn, error)    { return nil, nil }
+func (local) frameHandled(*Conn)                                             {}
+func (local) prepareJoin(context.Context, *Conn, *Member, table.Attrs) error { return nil }
+func (local) resumes(int) bool                                               { return false }
+func (local) ensureEnd(context.Context, gateway.Conn) error                  { return nil }
+func (local) closePredecessor(context.Context, *Conn) error                  { return nil }
+func (local) recheckEnded(context.Context, JobBody) error                    { return nil }
+func (local) nextSweep(_ string, at time.Time) time.Time                     { return at }
+func (local) findUnposted(context.Context, *Member) error                    { return nil }
 
 // localConns is the connState of one process: rate limits, addresses and the numbers of envelopes are
 // in memory only.

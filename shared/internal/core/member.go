@@ -92,6 +92,10 @@ func memberName(group, key string) string { return ShortGroup(group) + " " + Sho
 
 func (m *Member) outlived() time.Time { return time.UnixMilli(m.attrs[attrOutlived].Num()) }
 
+// ConnectedAt is when the current connection of a member was made, on Lambda. It is an earlier time if a
+// release that does not write it has handled the join.
+func ConnectedAt(m *Member) time.Time { return time.UnixMilli(m.attrs[attrConnAt].Num()) }
+
 // lastConnected is now if the member may still be connected.
 func (m *Member) lastConnected(now time.Time) time.Time {
 	if m.Conn != "" {

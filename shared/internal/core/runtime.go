@@ -47,7 +47,7 @@ type Runtime interface {
 
 	// prepareJoin is called before anything of a join is written. It may add to set, which is
 	// written to the member item.
-	prepareJoin(ctx context.Context, m *Member, set table.Attrs) error
+	prepareJoin(ctx context.Context, c *Conn, m *Member, set table.Attrs) error
 	// mayBeUnannounced reports whether the group may not know yet that a member is online, though
 	// it had a connection before a join.
 	mayBeUnannounced(ctx context.Context, before *Member) (bool, error)

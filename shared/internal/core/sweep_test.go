@@ -101,7 +101,7 @@ func newPaced(t *testing.T, n, atOnce int) *paced {
 				t.Fatal(err)
 			}
 		}
-		if err := p.Runtime.prepareJoin(t.Context(), &Member{Group: group}, table.Attrs{}); err != nil {
+		if err := p.Runtime.prepareJoin(t.Context(), &Conn{}, &Member{Group: group}, table.Attrs{}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -22,8 +22,8 @@ func (ac *acceptor) sendLive(ctx context.Context, msg *Message) (core.Result, er
 		if sometimes.True(m.alreadyStored(msg) != nil, "mailbox: an earlier run queued the live frame") {
 			return core.Queued, nil // it waits in the queue, or was posted from there
 		}
-		if !msg.Series.permits(m, msg) {
-			return core.Stale, nil
+		if refusal := msg.Series.admit(m, msg, ac.core.Now); refusal != "" {
+			return refusal, nil
 		}
 		if !ac.core.Members.Online(m.Member) {
 			ac.poster.reportLostAgain(ctx, m)

@@ -40,7 +40,9 @@ func (b *Mailbox) Send(ctx context.Context, msg *Message) (core.Result, error) {
 	var res core.Result
 	if msg.Class == core.ClassLive {
 		res, err = b.acceptor.sendLive(ctx, msg)
-		msg.Series.record(res)
+		if err == nil {
+			msg.Series.record(res)
+		}
 	} else {
 		stored := *msg // storeSteps move it to the heap, which a live message is spared
 		res, err = b.acceptor.sendStored(ctx, &stored)

@@ -1,36 +1,64 @@
 package mailbox
 
 import (
+	"time"
+
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
 )
 
-// Series keeps the order of the live messages that one frame has for one recipient, where that frame
-// may be handled twice. Nothing records a live message, so the second run would post it again. If the
-// recipient has connected in between, that copy is the first that it gets, and comes after later messages.
+// redeliveryDelay is the least time after which a queue delivers a frame again.
+const redeliveryDelay = time.Second
+
+// Series is the live messages that one frame has for one recipient, where that frame may be handled
+// twice. Nothing records a live message, so the second run posts it again. If the recipient has connected
+// in between, that copy is the first that it gets. It could come after later messages, or long after the
+// sender was told that the recipient is offline.
 //
-// Two rules prevent that without a write. A live message is not posted once a later message is stored.
-// And it goes only to the connection that got all earlier ones of the series in the same run. Otherwise
-// its result is core.Stale.
+// Three rules prevent that without a write. A live message is not posted
+//
+//   - once a later message of the frame is stored;
+//   - to a connection that is newer than the frame, if this may be a second run;
+//   - to a connection that has not got all earlier messages of the series in this run.
 type Series struct {
+	// At is when the front received the frame, or the zero time if that is not known.
+	At time.Time
 	// Next is the first stored message for the recipient that follows in the frame, or nil.
 	Next *Order
 
-	begun  bool         // an earlier message of the series has a result
+	last   core.Result  // of the previous message; "" for none
 	target gateway.Conn // the connection that got all earlier messages, or ""
 	tried  gateway.Conn // the connection that was last read for the current message
 }
 
-// permits reports whether msg may go on to m. A nil Series permits everything.
-func (s *Series) permits(m recipient, msg *Message) bool {
+// admit returns the result of a message that must not go on to m, or "". core.Stale leaves open whether
+// an earlier run has posted it. A nil Series admits everything.
+func (s *Series) admit(m recipient, msg *Message, now func() time.Time) core.Result {
 	if s == nil {
-		return true
-	}
-	if s.Next != nil && m.lastInStream(msg.Sender, s.Next) >= s.Next.ID {
-		return false
+		return ""
 	}
 	s.tried = m.Conn
-	return !s.begun || m.Conn == "" || m.Conn == s.target
+	switch {
+	case s.Next != nil && m.lastInStream(msg.Sender, s.Next) >= s.Next.ID:
+		return core.Stale
+	case m.Conn == "":
+		return ""
+	case s.last == core.PeerOffline:
+		return core.PeerOffline
+	case s.last != "" && m.Conn != s.target, s.isLateFor(m, now()):
+		return core.Stale
+	}
+	return ""
+}
+
+// isLateFor reports whether the frame may be a redelivery, and is older than the connection of m. A
+// connection from the future shows only that the clock was set back.
+func (s *Series) isLateFor(m recipient, now time.Time) bool {
+	if s.At.IsZero() || now.Sub(s.At) < redeliveryDelay {
+		return false
+	}
+	connected := core.ConnectedAt(m.Member)
+	return connected.After(s.At) && !connected.After(now)
 }
 
 // record notes the result of the current message.
@@ -38,7 +66,7 @@ func (s *Series) record(res core.Result) {
 	if s == nil || res == core.TooLarge { // no run delivers a message that is too large
 		return
 	}
-	s.begun = true
+	s.last = res
 	s.target = ""
 	if res == core.Delivered || res == core.Queued {
 		s.target = s.tried
