@@ -16,7 +16,6 @@ const (
 	cameBack     = "expired, and back with the clock"
 	earlyReceipt = "receipt before ack"
 	swapped      = "reordered by API Gateway"
-	newStream    = "stored again after its sender has paired again"
 )
 
 // functionTime is how long a function runs at most.
@@ -147,10 +146,4 @@ func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
 	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
 	return n.h.suffered(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&
 		i >= 0 && n.letters[i].posts[0].at > n.letters[i].call+3*time.Second
-}
-
-// streamForgotten reports that the relay may not know a copy of l: its sender has paired again
-// before it had the result, and is a new member.
-func (n *namespace) streamForgotten(l *letter) bool {
-	return l.sends > 1 && n.pairedAgain(l.on.me, l.call, l.done)
 }

@@ -53,6 +53,14 @@ func (a *app) hold(q *question) {
 	q.count = 0
 }
 
+// dropAfterPairing gives up the letters that were sent before the phone paired again, as the extension
+// demands. The relay takes it for a new member, and would store or refuse their copies anew.
+func (a *app) dropAfterPairing() {
+	a.held = slices.DeleteFunc(a.held, func(l *letter) bool {
+		return l.sends > 0 && a.n.pairedAgain(a.me, l.call, never)
+	})
+}
+
 // sendEnvelope sends what is held, and the open question behind it.
 func (a *app) sendEnvelope() {
 	s, env := a.session, &envelope{}

@@ -247,6 +247,7 @@ func (a *app) admitted(verdict string) {
 		s.close()
 	default:
 		a.failures = 0
+		a.dropAfterPairing()
 		a.todo = slices.Insert(a.todo, 0, question{kind: fPresenceRequest})
 		if a.me == 0 {
 			a.todo = slices.Insert(a.todo, 0, question{kind: fAuthorize})

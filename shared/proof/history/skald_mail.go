@@ -218,7 +218,7 @@ func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 	case h.calm() && !h.unordered() && slices.ContainsFunc(earlier, func(e post) bool { return e.to == p.to }):
 		h.fail("duplicate", "%v is posted twice to %v", l, p.to)
 	case len(earlier) > 0 && p.to.dialled > n.confirmed(l):
-		h.failUnless(n.streamForgotten(l), newStream, "duplicate", "%v was confirmed, and is posted again to %v", l, p.to)
+		h.fail("duplicate", "%v was confirmed, and is posted again to %v", l, p.to)
 	}
 	since := p.at
 	if h.House == Process {
@@ -241,7 +241,7 @@ func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 func (n *namespace) checkOnePlace(l *letter) {
 	for i, a := range l.arrivals {
 		if !l.live && a.on.acking != nil && slices.ContainsFunc(l.arrivals[:i], func(e arrival) bool { return e.on == a.on }) {
-			n.h.failUnless(n.streamForgotten(l), newStream, "duplicate", "%v gets %v twice", a.on, l)
+			n.h.fail("duplicate", "%v gets %v twice", a.on, l)
 		}
 	}
 }

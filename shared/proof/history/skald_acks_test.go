@@ -1,0 +1,22 @@
+package history
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestPhoneDropsWhatItSentBeforeItPairedAgain(t *testing.T) {
+	n := byHand()
+	on := n.connected(1, 1)
+	before := n.sent(on, 10)
+	unsent := n.sent(on, 11)
+	n.connected(1, 20).window = &window{}
+	after := n.sent(on, 30)
+	before.sends = 1
+	after.sends = 1
+	a := &app{n: n, me: 1, held: []*letter{before, unsent, after}}
+	a.dropAfterPairing()
+	if !slices.Equal(a.held, []*letter{unsent, after}) {
+		t.Errorf("the phone holds %v", a.held)
+	}
+}
