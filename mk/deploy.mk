@@ -23,5 +23,5 @@ test-deploy: host-release ## deploy into ministack, an AWS emulator, with the CD
 	rm -rf $(UNPACKED)
 	mkdir -p $(UNPACKED)
 	tar -C $(UNPACKED) --strip-components 1 -xzf dist/*.tar.gz
-	$(GO) test -tags others -count=1 -timeout 25m -parallel 8 -v ./infra/internal/deploytest -args \
+	$(GO) test -tags others -count=1 -timeout 25m -parallel 5 -v ./infra/internal/deploytest -args \
 	  -python $(MINISTACK)/bin/python -cdk $(CURDIR)/.tools/cdk/node_modules/.bin/cdk -blindpost $(UNPACKED)/blindpost
