@@ -57,7 +57,9 @@ export async function fillOldRecord(release, t, { phone, service }) {
     upstream.host = (await startRelay(t, ...flags)).host;
     tab = await phone.open(app, holdConnections);
     // The old worker starts the old page, which gives way to the relay's.
-    await until(() => tab.page.evaluate(() => Boolean(document.getElementById("computer-name")) && document.body.dataset.view).catch(() => ""), (view) => view === "home");
+    const newView = () => tab.page.evaluate(() => Boolean(document.getElementById("computer-name")) && document.body.dataset.view).catch(() => "");
+    // A script that is sent during the reload may get no answer.
+    await until(() => Promise.race([newView(), pause(5000, "")]), (view) => view === "home");
     const [after] = await tab.page.evaluate(readRecords);
     assert.deepEqual(after, before);
     await tab.shows(alarmRow, "Silent: nas");
