@@ -39,3 +39,19 @@ func TestTokenOpensOneDoor(t *testing.T) {
 		}
 	}
 }
+
+// A burst of upgrades overlaps a suspension. One that is accepted after it is found, and in time.
+func TestUpgradesOfABurstAreDecided(t *testing.T) {
+	for status, findings := range map[int]int{403: 0, 0: 1} {
+		h := &History{Counts: map[string]int{}, last: 1000}
+		c := &client{sets: []*setting{{state: "active", call: 1, done: 2}, {state: "suspended", call: 100, done: 101}}}
+		for i := range moment(60) {
+			c.upgrades = append(c.upgrades, upgrade{call: 10 + i, done: 900 - i})
+		}
+		c.upgrades = append(c.upgrades, upgrade{call: 200, done: 201, status: status})
+		(&knocks{h: h, clients: []*client{c}}).check()
+		if len(h.findings) != findings || h.Counts[Undecided] > 0 {
+			t.Errorf("status %d: %v, %v", status, h.findings, h.Counts)
+		}
+	}
+}

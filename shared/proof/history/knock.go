@@ -60,7 +60,7 @@ type client struct {
 	id, token    string
 	wanted, told string
 	enrolled     bool
-	ops          []op[standing]
+	upgrades     []upgrade
 	sets         []*setting
 }
 

@@ -147,13 +147,31 @@ type standing struct {
 	since moment // when the device asked for it: what it asked earlier must not undo it
 }
 
+// upgrade is the answer to a client's connection, which shows the state of that client.
+type upgrade struct {
+	call, done moment
+	socket     string
+	status     int // 0: accepted
+}
+
 // admitted notes what an upgrade says about the client.
 func (e *exchange) admitted(s *socket) {
-	if status := s.status; e.id != e.client.id {
-		e.client.ops = append(e.client.ops, op[standing]{s.dialled, e.h.now(), fmt.Sprintf("%v status %d", s, status), func(c standing) []standing {
-			return only((status == 0) == (c.state == "active") && (c.state != "suspended" || status == http.StatusForbidden), c)
-		}})
+	if e.id != e.client.id {
+		e.client.upgrades = append(e.client.upgrades, upgrade{s.dialled, e.h.now(), s.name, s.status})
 	}
+}
+
+func (u upgrade) step(c standing) []standing {
+	if c.state == "suspended" {
+		return only(u.status == http.StatusForbidden, c)
+	}
+	return only((u.status == 0) == (c.state == "active"), c)
+}
+
+// impliedBy reports that another upgrade got the same answer within the time of u. Any order that explains
+// that one explains u too, so u can be left out. The search is exponential in the upgrades of a burst.
+func (u upgrade) impliedBy(other upgrade) bool {
+	return other.status == u.status && other.call > u.call && other.done < u.done
 }
 
 func (s *setting) step(c standing) (next []standing) {
@@ -168,12 +186,18 @@ func (s *setting) step(c standing) (next []standing) {
 
 func (k *knocks) check() {
 	for _, c := range k.clients {
+		var ops []op[standing]
+		for _, u := range c.upgrades {
+			if !slices.ContainsFunc(c.upgrades, u.impliedBy) {
+				ops = append(ops, op[standing]{u.call, u.done, fmt.Sprintf("%s status %d", u.socket, u.status), u.step})
+			}
+		}
 		over := never
 		for _, s := range slices.Backward(c.sets) {
 			over = min(over, s.done)
-			c.ops = append(c.ops, op[standing]{s.call, over, "set " + s.state, s.step})
+			ops = append(ops, op[standing]{s.call, over, "set " + s.state, s.step})
 		}
-		linearize(k.h, "client states", c.id, standing{state: "pending"}, c.ops)
+		linearize(k.h, "client states", c.id, standing{state: "pending"}, ops)
 	}
 	for _, e := range k.exchanges {
 		if e.unwanted {
