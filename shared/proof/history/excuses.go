@@ -15,6 +15,7 @@ const (
 	slowPost     = "posted by a slow function, and overtaken"
 	cameBack     = "expired, and back with the clock"
 	earlyReceipt = "receipt before ack"
+	misdatedCopy = "live, and repeated after the clock was set back"
 	swapped      = "reordered by API Gateway"
 )
 
@@ -146,4 +147,13 @@ func (n *namespace) outwaited(l *letter, newer *session, arrived moment) bool {
 	i := slices.IndexFunc(n.letters, func(o *letter) bool { return o.on == newer && o.to == l.to && len(o.posts) > 0 })
 	return n.h.suffered(l.call, arrived, Frozen, FailedPosts) && l.done == never && l.on != newer &&
 		i >= 0 && n.letters[i].posts[0].at > n.letters[i].call+3*time.Second
+}
+
+// repeatedBehindTheClock reports that the envelope of a live letter may have been handled again, and that
+// the clock was set back between its sending and a post. Nothing records a live message, so only the clock
+// tells the relay that a connection is newer than the envelope.
+func (n *namespace) repeatedBehindTheClock(l *letter, p post) bool {
+	repeated := n.h.suffered(l.call, p.at, Kill, Duplicates, LostAnswers, Frozen)
+	setBack := slices.ContainsFunc(n.h.jumps(l.call, p.at), func(j jump) bool { return j.by < 0 })
+	return n.h.unordered() && repeated && setBack
 }

@@ -212,7 +212,7 @@ func (n *namespace) checkPost(l *letter, p post, earlier []post) {
 	case l.refused():
 		h.fail("refused", "%v was refused with %v, and is posted to %v", l, l.refusals, p.to)
 	case l.live && p.to.dialled > l.done:
-		h.fail("live", "%v was kept for %v", l, p.to)
+		h.failUnless(n.repeatedBehindTheClock(l, p), misdatedCopy, "live", "%v was kept for %v", l, p.to)
 	case !h.has(Clock) && p.to.dialled > l.done+h.TTL+time.Second:
 		h.fail("expiry", "%v is posted to %v after its time", l, p.to)
 	case h.calm() && !h.unordered() && slices.ContainsFunc(earlier, func(e post) bool { return e.to == p.to }):
