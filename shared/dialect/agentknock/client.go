@@ -13,8 +13,11 @@ import (
 func (fh *frameHandler) clientFrame(ctx context.Context, c *core.Conn, s *session, f frame, at time.Time) error {
 	h := s.keys()
 	self, client, err := fh.checkClient(ctx, c, s, f.scope)
-	if err != nil || self == nil {
+	if err != nil {
 		return err
+	}
+	if self == nil {
+		return fh.finishForSuspended(ctx, c, h, client, f)
 	}
 	if f.Type == typeMessage && messageSize(f.scope, addressFor(s, client, f.Request))+len(f.Payload) > MaxFrame {
 		// The relay adds the address, which makes the frame too large for the device.
@@ -67,7 +70,7 @@ func addressFor(s *session, client *clientRecord, request string) string {
 }
 
 // checkClient checks that the device exists and that the client may be connected. If not,
-// it closes the connection and returns nil as the device.
+// it closes the connection and returns nil as the device, and the client if its state is the reason.
 func (fh *frameHandler) checkClient(ctx context.Context, c *core.Conn, s *session, sc scope) (*core.Member, *clientRecord, error) {
 	inactive := &fault{code: codeClientInactive, message: "the pairing is not active"}
 	h := s.keys()
@@ -86,7 +89,7 @@ func (fh *frameHandler) checkClient(ctx context.Context, c *core.Conn, s *sessio
 	}
 	client := clientFrom(s.Client, it.Attrs)
 	if code, over := closeCodeOf(client.State); over {
-		return nil, nil, fh.outbox.failAndClose(ctx, c, sc, inactive, code)
+		return nil, client, fh.outbox.failAndClose(ctx, c, sc, inactive, code)
 	}
 	return m, client, nil
 }
@@ -155,7 +158,11 @@ func (fh *frameHandler) onCompletion(ctx context.Context, c *core.Conn, h device
 	case out.x.Completion == Accepted && out.x.Request == Delivered && (out.verdict == Changed || out.again || out.remind):
 		return errors.Join(err, fh.outbox.deliverFrom(ctx, h, device, out.x, completion, out.payload))
 	case out.x.Completion == Accepted && (out.verdict == Changed || out.again):
-		return errors.Join(err, fh.outbox.wakeOffline(ctx, h))
+		err = errors.Join(err, fh.outbox.wakeOffline(ctx, h))
+	}
+	// A client that aborts does not resume, and the function that stored its request may have died.
+	if fh.core.Distributed && out.x.Request == Accepted && (out.remind || out.again) {
+		return errors.Join(err, fh.outbox.redeliverRequest(ctx, h, device, out.x))
 	}
 	return err
 }

@@ -116,6 +116,9 @@ func (ex *exchanges) decide(m command, x *record) (outcome, *step) {
 	if verdict == Repeated && (elsewhere || m.resume) {
 		out.remind = out.again || y.remind(m.self)
 	}
+	if ex.core.Distributed && accepted && moved && y.Request == Accepted { // an abort on a new connection
+		out.remind = y.remind(m.self)
+	}
 	if changed {
 		y.Behind = false
 	}

@@ -147,3 +147,27 @@ func (ob *outbox) reloadDevice(ctx context.Context, h deviceKeys, before *core.M
 	}
 	return ob.store.loadDevice(ctx, h)
 }
+
+// finishForSuspended follows the refusal of a client's frame. An earlier run may have applied that frame
+// before the client was suspended, and died before it told the device. Nothing else would tell a device that
+// stays connected. client may be nil.
+func (fh *frameHandler) finishForSuspended(ctx context.Context, c *core.Conn, h deviceKeys, client *clientRecord, f frame) error {
+	if !fh.core.Distributed || client == nil || client.State != stateSuspended {
+		return nil
+	}
+	x, err := fh.store.loadExchange(ctx, h, f.Request, false)
+	if err != nil || x == nil || x.Client != client.ID {
+		return err
+	}
+	if f.Type == typeAck && x.ClientFrame == c.FrameID() {
+		return fh.onResponseAck(ctx, h, nil, f.scope, outcome{x: x, verdict: Repeated, again: true})
+	}
+	if f.Type != typeMessage || x.of(f.Kind) != Accepted {
+		return nil
+	}
+	next := completion
+	if x.Request == Accepted {
+		next = request // its ack brings the completion
+	}
+	return fh.outbox.deliverFrom(ctx, h, nil, x, next, nil)
+}
