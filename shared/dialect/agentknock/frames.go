@@ -3,6 +3,7 @@ package agentknock
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -72,7 +73,11 @@ func (fh *frameHandler) handle(ctx context.Context, c *core.Conn, e gateway.Fram
 		return f.Type, err
 	}
 	defer release()
-	return f.Type, fh.clientFrame(ctx, c, s, f, cmp.Or(e.At, fh.core.Now()))
+	err = fh.clientFrame(ctx, c, s, f, cmp.Or(e.At, fh.core.Now()))
+	if err != nil && f.Type == typeMessage {
+		err = errors.Join(err, fh.outbox.scheduleFallback(ctx, s.keys(), f.scope))
+	}
+	return f.Type, err
 }
 
 // visible is the scope of an error as the peer may see it: without the ids of other

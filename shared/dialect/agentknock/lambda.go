@@ -171,3 +171,22 @@ func (fh *frameHandler) finishForSuspended(ctx context.Context, c *core.Conn, h 
 	}
 	return fh.outbox.deliverFrom(ctx, h, nil, x, next, nil)
 }
+
+const (
+	// fallbackAfter is longer than the retries of a frame usually take, so the job mostly finds nothing to do.
+	fallbackAfter = 30 * time.Second
+	// fallbackSendTime bounds the sending of that job, because the frame may have used up its own time.
+	fallbackSendTime = 500 * time.Millisecond
+)
+
+// scheduleFallback sends a job that posts a client's message if it still waits then. It follows a failed run
+// of that message's frame. A frame that keeps failing is given up, and a client that has its ack does not repeat it.
+func (ob *outbox) scheduleFallback(ctx context.Context, h deviceKeys, s scope) error {
+	if !ob.core.Distributed {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fallbackSendTime)
+	defer cancel()
+	b := jobBody{Device: h.device, Generation: h.generation, Client: s.Client, Request: s.Request}
+	return ob.later(ctx, jobDeliver, b, ob.core.Now().Add(fallbackAfter))
+}

@@ -268,5 +268,9 @@ func (ob *outbox) deliverJob(ctx context.Context, b jobBody) error {
 	if k == response {
 		return ob.retryResponse(ctx, b.Conn, h, x, payload)
 	}
-	return ob.deliver(ctx, h, x, outgoing{scope: x.scope(k), payload: payload, again: true, retry: true})
+	p := outgoing{scope: x.scope(k), payload: payload, again: true, retry: true}
+	if err := ob.repeatAcks(ctx, h, []outgoing{p}); err != nil {
+		return err
+	}
+	return ob.deliver(ctx, h, x, p)
 }

@@ -3,6 +3,7 @@ package agentknock
 import (
 	"slices"
 	"testing"
+	"time"
 
 	peer "blindpost/shared/client/agentknock"
 	"blindpost/shared/gateway"
@@ -65,6 +66,33 @@ func TestCompletionOnANewConnectionPostsItsRequest(t *testing.T) {
 		p.frame(again, string(x.frame(peer.Message, peer.Completion).Encode()))
 		if posted := slices.Contains(p.read(), x.id); posted != p.waits(x) {
 			t.Errorf("step %d: posted: %t, stored: %t", step, posted, !posted)
+		}
+	}
+}
+
+// Any step of a message fails, and the frame is given up. The client may have its ack, and then never
+// comes back. If the message was stored, the device gets it all the same.
+func TestStoredMessageOfAFrameThatIsGivenUpIsPosted(t *testing.T) {
+	for _, kind := range []string{peer.Request, peer.Completion} {
+		for step, failed := 1, true; failed; step++ {
+			p := newPhone(t, true)
+			x := &stageDeal{client: p.deals[0].client, id: stageID(1, p.now)}
+			if kind == peer.Completion {
+				p.acks(p.asks(1)...)
+			}
+			p.read()
+			failed = false
+			p.failAt = p.ops + step
+			p.failed = func() { failed = true }
+			p.afterEffect = true
+			event := gateway.FrameEvent{Conn: p.client, ID: "last", Data: x.frame(peer.Message, kind).Encode(), Text: true, At: p.now}
+			_, _ = p.relay.Frame(t.Context(), event) // nobody tries it again
+			p.failAt = 0
+			p.hangUp(p.client)
+			p.later(time.Minute)
+			if posted := slices.Contains(p.read(), x.id); posted != p.waits(x) {
+				t.Errorf("%s, step %d: posted: %t, stored: %t", kind, step, posted, !posted)
+			}
 		}
 	}
 }
