@@ -44,6 +44,9 @@ func (d *Dialect) firstFrame(ctx context.Context, c *core.Conn, e gateway.FrameE
 	case e.Oversize || int64(len(e.Data)) > d.lim().MaxFrame:
 		return no(codePayloadTooLarge, "the frame is larger than allowed")
 	case d.core.Now().Sub(c.At) >= d.lim().ChallengeTimeout:
+		if err := d.authenticator.pairer.finishLate(ctx, c, e.Data); err != nil {
+			return kind, gateway.FrameResult{}, err
+		}
 		return no(codeChallengeTimeout, "no Auth within the time allowed")
 	case e.Text:
 		return no(codeBadRequest, "frames are binary")

@@ -165,7 +165,8 @@ func (pr *pairer) authPairing(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	}
 	pr.core.Observer.Authenticated(pr.Name(), rolePairing, "ok")
 	pr.core.LogState(ctx, group, key, "paired")
-	if err := pr.paired(ctx, c, group, pairing, authOk(a.GetNamespaceId())); err != nil {
+	answer := func() error { return pr.post(ctx, c, authOk(a.GetNamespaceId())) }
+	if err := pr.paired(ctx, group, pairing, answer); err != nil {
 		return err
 	}
 	if pairing.again && pairing.back {
@@ -190,19 +191,19 @@ func (pr *pairer) windowOpen(window table.Item) bool {
 }
 
 // paired does what follows when a client is registered: nothing more reaches its earlier
-// incarnation, if there was one, and the agent hears of it. It may be called again.
-func (pr *pairer) paired(ctx context.Context, c *core.Conn, group string, p *registered, ok *skaldpb.RelayFrame) error {
+// incarnation, if there was one, and the agent hears of it. answer tells the client. It may be called again.
+func (pr *pairer) paired(ctx context.Context, group string, p *registered, answer func() error) error {
 	// What fails must not keep the others from hearing: not every front comes again.
 	var told error
 	if p.owed != nil {
 		told = pr.mail.PayOwed(ctx, p.owed)
 	}
 	if !p.again {
-		return errors.Join(told, pr.post(ctx, c, ok))
+		return errors.Join(told, answer())
 	}
 	finished, err := pr.core.Groups.FinishRemovals(ctx, group)
 	if err == nil {
-		err = pr.post(ctx, c, ok)
+		err = answer()
 	}
 	return errors.Join(told, err, pr.core.Groups.AnnounceRemovals(ctx, finished))
 }

@@ -1,0 +1,52 @@
+package skald
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+
+	"google.golang.org/protobuf/proto"
+
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/internal/core"
+)
+
+// finishLate completes the pairing that an earlier run of a frame has registered, if there is one. A queue
+// repeats the frame of a killed function only after the challenge has timed out. The token is used by then,
+// and a phone that paired again stays locked out until the agent hears of it.
+//
+// No signature is checked: the client's item names the frame, so the earlier run has done that.
+func (pr *pairer) finishLate(ctx context.Context, c *core.Conn, frame []byte) error {
+	a := pairingIn(frame)
+	if c.FrameID() == "" || len(a.GetNamespaceId()) != keySize || len(a.GetClientEd25519Pub()) != keySize {
+		return nil
+	}
+	group, key := groupOf(a.GetNamespaceId()), hex.EncodeToString(a.GetClientEd25519Pub())
+	root, err := pr.namespace(ctx, group)
+	if err != nil || root == nil {
+		return err
+	}
+	release, err := pr.core.Members.Lock(ctx, group, key)
+	if err != nil {
+		return err
+	}
+	defer release()
+	p, err := pr.registeredByFrame(ctx, c, root, key)
+	if err != nil || p == nil {
+		return err
+	}
+	err = pr.paired(ctx, group, p, func() error { return nil })
+	if p.again && p.back { // as in authPairing
+		err = errors.Join(err, pr.core.Sessions.Announce(ctx, group, key))
+	}
+	return err
+}
+
+// pairingIn returns the pairing of an Auth frame, and nil for any other frame.
+func pairingIn(frame []byte) *skaldpb.AuthPairing {
+	var f skaldpb.RelayFrame
+	if proto.Unmarshal(frame, &f) != nil {
+		return nil
+	}
+	return f.GetAuth().GetPairing()
+}

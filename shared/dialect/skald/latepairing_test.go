@@ -1,0 +1,55 @@
+package skald_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"blindpost/shared/gateway"
+	"blindpost/shared/table"
+)
+
+// losesAnswer is a table whose transactions take effect and seem to fail, while lost is set.
+type losesAnswer struct {
+	table.Table
+	lost bool
+}
+
+func (l *losesAnswer) Transact(ctx context.Context, ops []table.Op) error {
+	err := l.Table.Transact(ctx, ops)
+	if l.lost {
+		return errors.New("the answer was lost")
+	}
+	return err
+}
+
+// A function registers a phone that pairs again, and ends there. The queue repeats the frame only after
+// the challenge has timed out. Any other late Auth has no effect.
+func TestPairingIsFinishedAfterItsChallengeHasTimedOut(t *testing.T) {
+	for frameID, finished := range map[string]bool{"first": true, "another": false} {
+		tbl := &losesAnswer{}
+		d := newDeskOver(t, func(inner table.Table) table.Table {
+			tbl.Table = inner
+			return tbl
+		}, 0)
+		old, before := d.phone.conn, d.paired()
+		d.call(d.phone)
+		auth := d.auth(d.phone, 2, d.token)
+		tbl.lost = true
+		if _, err := d.r.Frame(t.Context(), gateway.FrameEvent{Conn: d.phone.conn, ID: "first", Data: marshal(auth)}); err == nil {
+			t.Fatal("the first run has not failed")
+		}
+		tbl.lost = false
+		d.now = d.now.Add(90 * time.Second)
+		d.deliver(d.phone, frameID, auth)
+		told := d.paired() > before
+		closed := d.end[old] != 0
+		if told != finished || closed != finished {
+			t.Errorf("frame %q: the agent is told: %t, the old connection is closed: %t", frameID, told, closed)
+		}
+		if got := d.got[d.phone.conn]; len(got) != 1 || got[0].GetAuthError().GetCode() != "challenge_timeout" {
+			t.Errorf("frame %q is answered with %v", frameID, got)
+		}
+	}
+}
