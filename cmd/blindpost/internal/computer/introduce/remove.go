@@ -64,6 +64,9 @@ func (in *introducer) remove(ctx context.Context, name string) ([]HostResult, er
 	}
 	in.removeFromAll(ctx, named)
 	in.warnOfRemovedPhones(named.keys)
+	if named.namesake != nil {
+		in.print("The present %s was not removed, here or on any host.", name)
+	}
 
 	failed := in.failedHosts()
 	hasRemoved := slices.ContainsFunc(in.hosts, func(h *host) bool { return h.hasChanged })
@@ -224,7 +227,7 @@ func (in *introducer) removeNamed(ctx context.Context, h *host, named namedPhone
 		if err := in.removeFromHost(ctx, h, matches); err != nil {
 			return err
 		}
-		in.print("Removed %s from %s.", named.name, h.title())
+		in.print("Removed %s from %s.", named.title(), h.title())
 	}
 	if len(matches) > 0 || slices.ContainsFunc(named.keys, h.hasRecordOf) {
 		in.adviseExport(h)
@@ -233,7 +236,7 @@ func (in *introducer) removeNamed(ctx context.Context, h *host, named namedPhone
 		return err
 	}
 	if len(matches) == 0 {
-		in.print("%s does not have %s.", h.title(), named.name)
+		in.print("%s does not have %s.", h.title(), named.title())
 	}
 	return nil
 }

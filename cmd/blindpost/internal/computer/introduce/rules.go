@@ -33,6 +33,14 @@ type namedPhone struct {
 
 func (n namedPhone) includes(key skald.PublicKey) bool { return slices.Contains(n.keys, key) }
 
+// title returns the name for a result, which must not be mistaken for one about the namesake.
+func (n namedPhone) title() string {
+	if n.namesake != nil {
+		return "the earlier " + n.name
+	}
+	return n.name
+}
+
 // decision says what a host does when it takes the keys of one phone.
 type decision struct {
 	// remove has the phones that the host removes once the introduced phone has connected.
