@@ -78,6 +78,7 @@ func TestQueuedAlarmsOutlastAnOutageAndAReboot(t *testing.T) {
 		t.Errorf("it was queued from %v to %v, and is dated %v", began, queued, created)
 	}
 	harness.Eventually(t, "an empty outbox", func() bool { return c.outbox().Waiting == 0 })
+	app.Settle()
 	if app.Lost() != 0 || len(app.Notes()) != 2 {
 		t.Errorf("the phone has %d, and counts %d as lost", len(app.Notes()), app.Lost())
 	}

@@ -33,8 +33,7 @@ func (p Place) StoredPhones() (paired []Phone, removed []skald.PublicKey, _ erro
 // RemoveByKey revokes the phone with this key, whatever its name is by now. It is no error if that phone is not paired.
 func (c Client) RemoveByKey(ctx context.Context, key skald.PublicKey) error {
 	_, err := c.do(ctx, &removeCall{callHeader: within(controlTimeout), Key: &key})
-	// A process of v0.4.0 or v0.5.0 marks its refusal only by these words.
-	if err == nil || err.Error() != ErrOlderProcess.Error() {
+	if !isFromOlderProcess(err) {
 		return err
 	}
 	// An older process takes only a name, so the name is looked up at the last moment.
