@@ -5,6 +5,7 @@ package ask
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"image"
 	"image/jpeg"
 	"net"
@@ -56,7 +57,7 @@ func TestClientsOfNtfy(t *testing.T) {
 		t.Helper()
 		p := c.shell("export no_proxy=127.0.0.1 PATH=" + *ntfyTools + ":$PATH\n" + script).Ends(0)
 		if got := nextNotification(app); got != want {
-			t.Errorf("the phone has %.300q, want %.300q: %v", got, want, p)
+			t.Errorf("the phone has %.300s, want %.300s: %v", fmt.Sprint(got), fmt.Sprint(want), p)
 		}
 		return p
 	}

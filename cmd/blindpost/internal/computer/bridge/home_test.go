@@ -20,7 +20,7 @@ func wantSent(t *testing.T, cases map[string]inbox.Notification) {
 		b := newBench(1)
 		want.Source = "home"
 		if w := b.do(request); w.Code != http.StatusOK || b.sent[0] != want {
-			t.Errorf("%.200q: sent %.300q, answered %.200s", request, b.sent, w.Body)
+			t.Errorf("%.200q: sent %.300q, answered %.200s", request, fmt.Sprint(b.sent), w.Body)
 		}
 	}
 }

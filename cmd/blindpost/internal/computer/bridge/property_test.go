@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -47,7 +48,7 @@ func TestARequestIsSentOnceOrRefusedWithAReason(t *testing.T) {
 		}
 		n := b.sent[0]
 		if n.Size() > inbox.MaxNotification || !utf8.ValidString(n.Title+n.Body+n.URL) {
-			t.Fatalf("a phone cannot take %.200q", n)
+			t.Fatalf("a phone cannot take %.200q", fmt.Sprint(n))
 		}
 	})
 }
