@@ -17,11 +17,12 @@ import (
 // An older background process sends the text of a notification without its picture, and only a notice for a request.
 func TestCompatPictures(t *testing.T) {
 	lacksPictures := func(r release) bool { return r.asks && semver.Compare(r.version, "v0.6.0") < 0 }
-	eachUpgrade(t, lacksPictures, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, lacksPictures, func(t *testing.T, r release, old, now string) {
 		door := filepath.Join(t.TempDir(), "door.jpg")
 		check(os.WriteFile(door, picturetest.JPEG(picturetest.Photo(160, 120)), 0o600))
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
-			p := c.pair(harness.PhoneOptions{})
+			lacksCards := semver.Compare(r.version, "v0.3.0") < 0
+			p := c.pair(harness.PhoneOptions{List: lacksCards})
 			c.start("ask", "Still there?") // keeps the background process
 			p.Request("Still there?")
 			c.binary = now
