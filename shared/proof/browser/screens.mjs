@@ -280,6 +280,30 @@ async function unsentAnswer(t, { phone, service }) {
   await restarted.close();
 }
 
+async function openHistoryEntry(t, { phone, service }) {
+  const net = await network(t, await startRelay(t, "--web-push-hosts", service.host));
+  const { laptop, tab } = await pairedWith(t, phone, net, "laptop");
+  const ask = laptop.run("ask", "Run these steps?", "--detail", lines(3));
+  await tab.openRequest("Run these steps?");
+  await tab.ready(".yes");
+  net.set("refusing");
+  await tab.shows("#unreachable", "cannot be reached");
+  await tab.press(".yes");
+  await tab.shows("#outcome-label", "Sending…");
+  await tab.openHistory();
+  await tab.press(".shown summary");
+  await tab.shows(".shown .body", "step 3");
+  await tab.shows("#activity", "Sending…");
+
+  net.set("up");
+  await tab.page.evaluate(() => dispatchEvent(new Event("online")));
+  assert.equal(await ask.status(), 0);
+  await until(() => tab.texts("#activity"), ([text]) => !text.includes("Sending…"));
+  assert.ok(await tab.page.$(".shown[open]"), "the request is still open");
+  await tab.shows(".shown .body", "step 3");
+  await tab.close();
+}
+
 async function rowsAtAGlance(t, stage) {
   const { laptop, tab } = await paired(t, stage);
   const bash = (session, command) => hook(t, laptop, { session_id: session, tool_name: "Bash", tool_input: { command } });
@@ -427,6 +451,7 @@ const STORIES = {
   "neither Skip nor a yes is offered before the whole title was shown": wholeTitleFirst,
   "a source's row leads to the urgent message that it shows": buriedUrgent,
   "the inbox shows an unsent answer, also after a restart": unsentAnswer,
+  "a request that is open in the history stays open when its answer arrives": openHistoryEntry,
   "a single request opens at the start, and Back leads to the inbox": startAndBack,
   "rows say only what tells them apart, and keep a command's flags whole": rowsAtAGlance,
   "a command breaks at spaces, and a break within a word is marked": wrappedCommand,

@@ -278,12 +278,15 @@ export class HistoryScreen {
    * @param {(item: Item) => string[]} namesOf
    */
   #drawList(items, namesOf) {
+    // A row is made again when the outcome of its answer changes, and the person may be reading its request at that moment.
+    const opened = new Set(items.map(({ id }) => id).filter((id) => this.#drawn.get(id)?.querySelector(".shown[open]")));
     this.#drawn.clear();
     follow($("activity"), [...Map.groupBy(items, ({ at }) => dayOf(at))], ([day]) => day,
       ([day]) => h("section", {}, h("h2", { className: "origin" }, day), h("ul", { className: "card list" })),
       (section, [, ofDay]) => follow(part(section, "ul"), ofDay, (item) => [item.id, item.version, ...namesOf(item)].join(" "), (item) => item.make(namesOf(item)),
         (element, { id }) => {
           element.classList.toggle("new", this.#fresh.has(id));
+          if (opened.has(id)) element.querySelector(".shown")?.toggleAttribute("open", true);
           this.#drawn.set(id, element);
         }));
   }
