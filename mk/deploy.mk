@@ -16,7 +16,7 @@ deploy: ## deploy to AWS with the CDK, and verify the relay; settings in ARGS='-
 MINISTACK := $(CURDIR)/.tools/ministack
 UNPACKED := $(CURDIR)/bin/deploy-test
 
-test-deploy: host-release ## deploy into ministack, an AWS emulator, with the CDK and from a release archive, with and without faults; needs Linux, Node, Python 3.10 or later, and root or user namespaces
+test-deploy: host-release ## deploy into ministack, an AWS emulator, with the CDK and from a release archive, with and without faults; replaces dist/; needs Linux, Node, Python 3.10 or later, and root or user namespaces
 	@.ci/tool venv ministack ministack==1.5.33 airspeed==0.7.1 cbor2==6.3.0
 	./.ci/infra install cdk
 	$(GO) build -tags cdk -o /dev/null ./infra

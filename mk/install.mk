@@ -12,7 +12,7 @@ install: $(if $(shell command -v $(GO)),build) ## install the binary into Go's b
 uninstall: ## remove it, given the same variables
 	@packaging/install --remove
 
-test-install: host-release ## clone the last commit and install it outside the clone; run the demo from the release archive, and check its links
+test-install: host-release ## clone the last commit and install it outside the clone; run the demo from the release archive, and check its links; replaces dist/
 	packaging/test-install
 
 # The AWS SDK is most of the compiler's work, and has no part in what differs between systems.

@@ -15,7 +15,7 @@ lint-workflows: ## check the workflows with actionlint, which is installed into 
 	@.ci/tool go github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 	.tools/actionlint .github/workflows/*.yml
 
-test-packages: host-release ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; upgrades of the .deb and the .rpm from each release; needs Node, and root on Debian
+test-packages: host-release ## the .deb on a Debian that boots systemd, in a container: install, pair a browser, reload, kill, upgrade while clients talk, backup, restore, purge; upgrades of the .deb and the .rpm from each release; replaces dist/; needs Node, and root on Debian
 	./.ci/node chromium
 	./packaging/test-upgrades
 	./.ci/docker packaging/test
