@@ -72,7 +72,7 @@ func withSetup(t *testing.T, e *emulator) {
 	if e.outputs(t, stack) != nil {
 		t.Error("setup has deployed before it refused")
 	}
-	setUp(newPhone(t, e), "--remove-phones").Shows("It keeps the logging role", allIsWell)
+	setUp(newPhone(t, e), "--remove-phones").Shows("It keeps the logging role", "table-name=NAME", outputs["TableName"], allIsWell)
 	c.run(0, "daemon", "stop")
 	run(0, "destroy", "--delete-table").Shows("the table " + outputs["TableName"] + " of an earlier stack")
 	if !e.hasTable(t, outputs["TableName"]) {

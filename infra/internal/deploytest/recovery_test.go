@@ -57,4 +57,12 @@ func recovery(t *testing.T, e *emulator) {
 	}
 	e.pointDomainAt(t, stack)
 	c.ask(p, "After the recovery?")
+
+	c.run(0, "daemon", "stop")
+	destroy := run(0, "destroy", "--delete-table")
+	destroy.Prints(`does\s+not\s+use`)
+	destroy.Prints(before["TableName"] + `,\s+with\s+all\s+pairings`)
+	if !e.hasTable(t, before["TableName"]) {
+		t.Error("the recovered table has gone with a stack that has not created it")
+	}
 }

@@ -105,7 +105,7 @@ func (r *request) flags() *flag.FlagSet {
 	f.StringVar(&r.Profile, "profile", "", "AWS `profile`, instead of that of AWS_PROFILE")
 	f.Var((*cli.ListValue)(&r.Admit), "admit", "deploy: also admit the computer with this `id`; a new stack admits this computer if you name none")
 	f.Var((*cli.ListValue)(&r.Remove), "remove", "deploy: shut out the computer with this `id`, and delete its pairings and stored messages")
-	f.StringVar(&r.BudgetEmail, "budget-email", "", "deploy: `address` that gets a mail when the account's costs exceed the setting budget, or the brake engages")
+	f.StringVar(&r.BudgetEmail, "budget-email", "", "deploy: `address` that gets a mail when the account's costs exceed the setting budget, and before and when the brake engages")
 	f.Func("set", "deploy: change a setting, written as `name=value`; an empty value is the default; can be repeated", func(s string) error {
 		r.Settings = append(r.Settings, s)
 		return nil

@@ -86,6 +86,21 @@ func TestLongestListOfAdmittedIDs(t *testing.T) {
 	}
 }
 
+func TestPlanListsOnlyNewIDs(t *testing.T) {
+	for list, want := range map[string]string{
+		"a,b,c": "admitted: c 2 from the present list",
+		"a":     "admitted: 1 from the present list",
+		"c":     "admitted: c",
+		"":      "admitted: nobody",
+	} {
+		lines := changes(map[string]string{"admitted": "a,b"}, map[string]string{"admitted": list})
+		words := strings.Fields(strings.Join(lines, " "))
+		if got := strings.Join(words, " "); got != want {
+			t.Errorf("the plan for %q says %q, want %q", list, got, want)
+		}
+	}
+}
+
 func TestRecordOfOtherStacks(t *testing.T) {
 	const released = `{"Resources": {"Message": {"Properties": {"Environment": {"Variables": {%s}}}}}}`
 	for template, want := range map[string]map[string]string{

@@ -32,7 +32,7 @@ func (t *target) destroy(ctx context.Context, deleteTable bool) error {
 	t.paragraph("This deletes %s, with its logs, any budget, and the bucket %s. The addresses of the relay and the web app are lost for good, "+
 		"so every phone has to pair again.", t, t.bucket())
 	if deleteTable && table != "" {
-		t.paragraph("It also deletes the table %s, with all pairings and stored messages.", table)
+		t.paragraph("It also deletes the table %s, %s.", table, tableContents(d, table))
 	}
 	if lines := t.whatStays(ctx, d, table, deleteTable); lines != nil {
 		t.paragraph("This stays:\n  %s", strings.Join(lines, "\n  "))
@@ -59,13 +59,21 @@ func (t *target) destroy(ctx context.Context, deleteTable bool) error {
 	return nil
 }
 
+// tableContents describes a table. With table-name, the stack's own table is not the one that has the relay's data.
+func tableContents(d *deployed, table string) string {
+	if inUse := d.Settings[settings.TableInUse.Name]; inUse != "" && inUse != table {
+		return "which the relay does not use"
+	}
+	return "with all pairings and stored messages"
+}
+
 func (t *target) whatStays(ctx context.Context, d *deployed, table string, deleteTable bool) (lines []string) {
 	if table != "" && !deleteTable {
 		lines = append(lines, fmt.Sprintf("the table %s, unless you pass --delete-table, now or later", table))
 	}
 	other := d.Settings[settings.TableInUse.Name]
-	if other != "" {
-		lines = append(lines, fmt.Sprintf("the table %s, which the stack has not created", other))
+	if other != "" && other != table {
+		lines = append(lines, fmt.Sprintf("the table %s, %s", other, tableContents(d, other)))
 	}
 	earlier, _ := t.keptTables(ctx) // only to mention them
 	for _, name := range slices.DeleteFunc(earlier, func(name string) bool { return name == table || name == other }) {

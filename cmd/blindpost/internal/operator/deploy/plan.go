@@ -27,17 +27,28 @@ func changes(before, after map[string]string) (lines []string) {
 		case was == now:
 		case name == settings.Admitted.Name:
 			lines = append(lines, "  admitted:")
-			for _, id := range admittedIn(after) {
-				lines = append(lines, "    "+id)
-			}
-			if now == "" {
-				lines = append(lines, "    nobody")
-			}
+			lines = append(lines, admittedLines(admittedIn(before), admittedIn(after))...)
 		case was == "":
 			lines = append(lines, fmt.Sprintf("  %s: %s", name, now))
 		default:
 			lines = append(lines, fmt.Sprintf("  %s: %s (was %s)", name, cmp.Or(now, "the default"), was))
 		}
+	}
+	return lines
+}
+
+// admittedLines lists the new ids and only counts the others, because a new one would go unnoticed among hundreds.
+func admittedLines(before, after []string) (lines []string) {
+	if len(after) == 0 {
+		return []string{"    nobody"}
+	}
+	for _, id := range after {
+		if !slices.Contains(before, id) {
+			lines = append(lines, "    "+id)
+		}
+	}
+	if kept := len(after) - len(lines); kept > 0 {
+		lines = append(lines, fmt.Sprintf("    %d from the present list", kept))
 	}
 	return lines
 }
@@ -121,7 +132,7 @@ func (t *target) printCost(v settings.Values, before map[string]string) {
 	text := fmt.Sprintf("%s gets a mail when the account costs more than %d USD in a month.", email, settings.Budget.Of(v))
 	subscribed := before[settings.Brake.Name] != "" && before[settings.BudgetEmail.Name] == email
 	if settings.Brake.Of(v) && !subscribed {
-		text += " To also get one when the brake engages, follow the link that AWS Notifications is about to send there."
+		text += " To also get one before and when the brake engages, follow the link that AWS Notifications is about to send there."
 	}
 	t.paragraph("%s", text)
 }

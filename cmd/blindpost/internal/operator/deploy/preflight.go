@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/cloudformation/types"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
@@ -62,11 +63,24 @@ func (t *target) makePlan(ctx context.Context, o Options) (*plan, error) {
 			return nil, failure("read the table "+name+" of table-name", err)
 		}
 	}
+	t.noteKeptTables(ctx, p)
 	t.noteBrake(ctx, p)
 	if missing := t.missingPermissions(ctx, p.settings); missing != nil {
 		p.note("Warning: IAM's simulator says that the credentials lack %s. %s", summary(missing), policyAdvice)
 	}
 	return p, nil
+}
+
+// noteKeptTables tells somebody who deploys after a deletion that the old data is still there.
+func (t *target) noteKeptTables(ctx context.Context, p *plan) {
+	if p.found != nil || settings.TableInUse.Of(p.settings) != "" {
+		return
+	}
+	kept, _ := t.keptTables(ctx) // a deployment must not need the permission to list tables
+	if len(kept) > 0 {
+		p.note("The relay starts with an empty table. To use one that an earlier stack has left, pass --set table-name=NAME:\n  %s",
+			strings.Join(kept, "\n  "))
+	}
 }
 
 func (t *target) checkReplaceable(p *plan, o Options) error {

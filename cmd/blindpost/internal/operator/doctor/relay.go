@@ -197,8 +197,9 @@ func (d *doctor) checkChallenge(ctx context.Context) check {
 	const notSkald = "What listens here speaks WebSocket, but not the Skald protocol, version 2. Is the URL right?"
 	switch {
 	case isTimeout(err) && d.onAPIGateway():
-		return d.broke("The challenge is a job in the queue, so functions/message has not run it. A new event source may take some minutes to poll. "+
-			"If it stays so, read the log of functions/message.", "the relay says nothing within %v; it should speak first", d.timeout)
+		return d.broke("The challenge is a job in the queue, so functions/message has not run it or could not post it. "+
+			"A new event source may take some minutes to poll. If it stays so, read the log of functions/message.",
+			"the relay says nothing within %v; it should speak first", d.timeout)
 	case isTimeout(err):
 		return d.broke(notSkald+" If it is: the relay may be stuck, restart it.", "the relay says nothing within %v; it should speak first", d.timeout)
 	case errors.Is(err, skald.ErrProtocol):
