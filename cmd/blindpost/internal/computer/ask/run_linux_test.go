@@ -22,7 +22,7 @@ func TestAJobOutlivesItsTerminal(t *testing.T) {
 		return c.launch(cmd)
 	}
 	const job = `echo ready >&2; read line; seq 99999 && echo finished`
-	const report = `high|Failed: sh|Exit status 125 .*output was lost.*finished`
+	const report = `high|Failed: sh|Exit status 125 .*output was lost.*finished\nready`
 	p := start(job)
 	p.Prints("ready")
 	person.Close()

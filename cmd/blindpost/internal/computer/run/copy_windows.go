@@ -104,3 +104,6 @@ func ignoreBrokenPipe(err error) error {
 	}
 	return err
 }
+
+// closeIfReaderHasGone does nothing, because an anonymous pipe cannot be polled. A failed write closes the job's pipe.
+func (*output) closeIfReaderHasGone() {}

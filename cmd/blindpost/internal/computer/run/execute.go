@@ -2,7 +2,6 @@ package run
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,50 +24,40 @@ type result struct {
 	// signal has ended it, unless it is 0.
 	signal syscall.Signal
 	// err says why it did not start, or why its output was lost.
-	err    error
-	took   time.Duration
-	output *transcript
+	err     error
+	took    time.Duration
+	streams *streams
 }
 
-// execute runs the command until it ends, and passes on its output and the signals.
-func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal) result {
-	r := result{output: newTranscript(e)}
-	outputs := outputsOf(e, r.output)
-	var readEnds, writeEnds []*os.File
-	for range outputs {
-		readEnd, writeEnd, err := os.Pipe()
-		if err != nil {
-			r.status = statusNotRun
-			r.err = fmt.Errorf("failed to make a pipe: %w", err)
-			return r
+// execute runs the command until it ends, and passes on its output and the signals. With mayReadBack it prepares
+// for [streams.readBack].
+func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal, mayReadBack bool) result {
+	s, err := connectStreams(child, e)
+	if mayReadBack {
+		for _, d := range s.direct {
+			d.unreadable = d.markStart()
 		}
-		readEnds = append(readEnds, readEnd)
-		writeEnds = append(writeEnds, writeEnd)
+	}
+	if err != nil {
+		return result{status: statusNotRun, err: err, streams: s}
+	}
+	for _, o := range s.copied {
+		o.closeIfReaderHasGone()
 	}
 
-	child.Stdout = writeEnds[0]
-	child.Stderr = writeEnds[len(writeEnds)-1]
+	r := result{streams: s}
 	began := time.Now()
 	restoreIgnored()
-	child, err := start(child)
+	child, err = start(child)
 	catchSignals(signals) // the command may install a handler for a signal that it has inherited as ignored
-	for _, writeEnd := range writeEnds {
-		writeEnd.Close()
-	}
 	forwarding := newForwarder()
 	defer forwarding.close()
 
 	running, ended := context.WithCancel(context.Background())
 	var copying errgroup.Group
-	for i, readEnd := range readEnds {
-		copying.Go(func() error {
-			// If the output has failed, closing the pipe tells the command so.
-			defer readEnd.Close()
-			if err := copyOutput(running, outputs[i], readEnd); !errors.Is(err, syscall.EPIPE) {
-				return cmp.Or(err, outputs[i].lost)
-			}
-			return nil
-		})
+	for _, o := range s.copied {
+		o.writeEnd.Close()
+		copying.Go(func() error { return o.copy(running) })
 	}
 	if err == nil {
 		r.status, r.signal = wait(child, signals, forwarding)
@@ -84,9 +73,11 @@ func execute(child *exec.Cmd, e cli.Env, signals chan os.Signal) result {
 		r.err = startError(child, err)
 	case lost != nil:
 		r.err = fmt.Errorf("output was lost: %w", lost)
-		if r.status == 0 {
-			r.status = statusNotRun
-		}
+	default:
+		r.err = s.checkSpace()
+	}
+	if r.err != nil && r.status == 0 {
+		r.status = statusNotRun
 	}
 	return r
 }
@@ -137,10 +128,15 @@ func awaitOutput(copying *errgroup.Group, signals <-chan os.Signal) error {
 }
 
 func startError(child *exec.Cmd, err error) error {
+	return fmt.Errorf("%s: %w", shellquote.Visible(child.Args[0]), withoutOperation(err))
+}
+
+// withoutOperation removes the name of the system call and its path from an error.
+func withoutOperation(err error) error {
 	if cause := errors.Unwrap(err); cause != nil {
-		err = cause // without the name of the system call
+		return cause
 	}
-	return fmt.Errorf("%s: %w", shellquote.Visible(child.Args[0]), err)
+	return err
 }
 
 // wait returns the exit status as a shell reports it.

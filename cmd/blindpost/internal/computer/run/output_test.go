@@ -22,7 +22,7 @@ func (s *slowTerminal) Write(p []byte) (int, error) {
 func TestANonBlockingTerminalLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var terminal slowTerminal
-		o := output{destination: &terminal, record: io.Discard, isLog: true}
+		o := output{destination: &terminal, record: io.Discard, isTerminal: true}
 		o.Write([]byte("progress"))
 		if o.lost != nil || terminal.shown.String() != "progress" {
 			t.Errorf("it shows %q: %v", &terminal.shown, o.lost)

@@ -2,6 +2,7 @@ package run
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,8 @@ const (
 	defaultTail = 20
 	// lastBytes bounds up to that many lines, so that the report fits into a push.
 	lastBytes = 2000
+
+	undeliveredWarning = "some output was not delivered, because the reader of its pipe had gone"
 )
 
 // notification is the report of a result, with tail lines of output. doubt is that of [readable.Decode] about them.
@@ -37,14 +40,17 @@ func (r result) notification(name, source string, tail int) (n inbox.Notificatio
 	if r.err != nil {
 		n.Body += "\n" + readable.Cut(strings.ToValidUTF8(r.err.Error(), "\ufffd"), lastBytes, " … ")
 	}
+	if r.streams.hasUndelivered() {
+		n.Body += "\n" + undeliveredWarning
+	}
 	if tail == 0 {
 		return n, ""
 	}
-	output, remark := r.output.tail(tail)
+	output, remark := r.streams.transcript.tail(tail)
 	if tail <= defaultTail { // more lines are cut like any other notification
 		output.text = readable.Cut(output.text, lastBytes, readable.CutMark)
 	}
-	for _, paragraph := range []string{remark, output.text} {
+	for _, paragraph := range slices.Concat(r.streams.transcript.remarks, []string{remark, output.text}) {
 		if paragraph != "" {
 			n.Body += "\n\n" + paragraph
 		}

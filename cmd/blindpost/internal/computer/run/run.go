@@ -110,10 +110,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	if ctx.Err() != nil {
 		return c.Fail(statusNotRun, fmt.Errorf("not run: %w", context.Cause(ctx)))
 	}
-	r := execute(child, e, signals)
-	if r.err != nil {
-		c.Note("%v", r.err)
-	}
+	r := execute(child, e, signals, c.tail > 0)
 	c.afterEnd(ctx, r)
 	if r.signal != 0 {
 		endBy(r.signal)
@@ -202,7 +199,17 @@ func (c *command) checkSetUp(ctx context.Context) {
 func (c *command) afterEnd(ctx context.Context, r result) {
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if r.status != 0 || c.on == "always" {
+	mustReport := r.status != 0 || c.on == "always"
+	if mustReport && c.tail > 0 {
+		r.streams.readBack() // before our own messages, which may go to the same file
+	}
+	if r.err != nil {
+		c.Note("%v", r.err)
+	}
+	if r.status == 0 && r.streams.hasUndelivered() {
+		c.Note("warning: %s", undeliveredWarning)
+	}
+	if mustReport {
 		c.report(ctx, r)
 	} else {
 		c.checkSetUp(ctx)

@@ -35,15 +35,15 @@ func keepDescriptors() (restore func()) {
 	}
 }
 
-// lastOutputWait is how long a process that the command has left behind may still add to the report. The tee of
-// a script that logs writes the last lines after the script has ended, and then ends too.
-const lastOutputWait = time.Second
-
 // copyOutput copies a pipe to an output. running ends with the command.
 func copyOutput(running context.Context, to *output, pipe *os.File) error {
 	stop := context.AfterFunc(running, func() { _ = pipe.SetReadDeadline(time.Now().Add(lastOutputWait)) })
 	defer stop()
+	stopWatching := to.watchReader()
 	_, err := io.Copy(to, pipe)
+	if closed := stopWatching(); closed {
+		return nil
+	}
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
@@ -64,16 +64,9 @@ const pipeCapacity = 1 << 20
 // pipe, cat takes over: waiting would never end, and closing the pipe would kill that process. It reports false
 // if there is no cat.
 func finishCopy(to *output, pipe *os.File) (done bool, _ error) {
-	raw, err := pipe.SyscallConn()
-	if err != nil {
-		return false, err
-	}
 	buffer := make([]byte, 64<<10)
 	for copied := 0; copied <= pipeCapacity; {
-		var n int
-		if failed := raw.Control(func(fd uintptr) { n, err = unix.Read(int(fd), buffer) }); failed != nil {
-			return false, failed
-		}
+		n, err := readWithoutWaiting(pipe, buffer)
 		if errors.Is(err, unix.EAGAIN) {
 			break
 		}
@@ -88,10 +81,22 @@ func finishCopy(to *output, pipe *os.File) (done bool, _ error) {
 	return startCat(to, pipe) == nil, nil
 }
 
+// readWithoutWaiting returns EAGAIN if the pipe is empty and still has a writer.
+func readWithoutWaiting(pipe *os.File, buffer []byte) (n int, err error) {
+	raw, err := pipe.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	if failed := raw.Control(func(fd uintptr) { n, err = unix.Read(int(fd), buffer) }); failed != nil {
+		return 0, failed
+	}
+	return n, err
+}
+
 // startCat starts a process that copies the rest of a pipe, also after this process has ended.
 func startCat(to *output, pipe *os.File) error {
 	script := `exec "$0"`
-	if to.isLog {
+	if to.isTerminal {
 		script = `"$0" || exec "$0" >/dev/null`
 	}
 	cat, err := catScript(script)

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"io"
 	"strings"
 	"sync"
@@ -13,8 +14,12 @@ import (
 // transcript keeps the ends of a command's output for the report.
 type transcript struct {
 	mu sync.Mutex
-	// merged has both streams in the order of their arrival. The others stay empty if both share a pipe.
+	// merged has both streams in the order of their arrival. The others stay empty if both share a destination.
 	merged, stdout, stderr readable.Stream
+	// isUnordered says that the order between the streams is unknown, because one of them went to its own file.
+	isUnordered bool
+	// remarks has a sentence for each stream that could not be read back.
+	remarks []string
 }
 
 // newTranscript reads output that is not UTF-8 in the encoding of the locale, which the command inherits.
@@ -61,11 +66,39 @@ func (t *transcript) tail(lines int) (_ excerpt, remark string) {
 	case stdout.isBinary || stderr.isBinary:
 		return excerpt{}, notText
 	}
+	bothFit := lineCount(stdout.text)+lineCount(stderr.text) <= lines && len(stdout.text)+len(stderr.text) <= lastBytes
+	if t.isUnordered || !bothFit {
+		return shareLines(stdout, stderr, lines), ""
+	}
 	merged := excerptOf(&t.merged, lines)
 	if merged.isBinary {
 		return excerpt{}, notText
 	}
 	return merged, ""
+}
+
+// shareLines joins the ends of two streams. Standard error may take half of the lines, and any that standard output
+// does not need. It comes last, because a report that is too long keeps its end.
+func shareLines(stdout, stderr excerpt, lines int) excerpt {
+	if stderr.text == "" {
+		return stdout
+	}
+	stdoutShare := max(lines/2, lines-lineCount(stderr.text))
+	stdoutLines := min(stdoutShare, lineCount(stdout.text))
+	if stdoutLines == 0 {
+		return stderr
+	}
+	return excerpt{
+		text:  lastLines(stdout.text, stdoutLines) + "\n" + lastLines(stderr.text, lines-stdoutLines),
+		doubt: cmp.Or(stderr.doubt, stdout.doubt),
+	}
+}
+
+func lineCount(text string) int {
+	if text == "" {
+		return 0
+	}
+	return strings.Count(text, "\n") + 1
 }
 
 func excerptOf(stream *readable.Stream, lines int) excerpt {

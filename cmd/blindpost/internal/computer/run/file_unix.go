@@ -1,0 +1,28 @@
+//go:build unix
+
+package run
+
+import (
+	"io/fs"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// isNullDevice compares device numbers, because a container or a sandboxed unit has a /dev/null of its own.
+func isNullDevice(info fs.FileInfo) bool {
+	device, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || info.Mode()&fs.ModeCharDevice == 0 {
+		return false
+	}
+	var null syscall.Stat_t
+	err := syscall.Stat(os.DevNull, &null)
+	return err == nil && device.Rdev == null.Rdev
+}
+
+// appends reports whether every write goes to the end of the file.
+func appends(file *os.File) bool {
+	flags, err := unix.FcntlInt(file.Fd(), unix.F_GETFL, 0)
+	return err != nil || flags&unix.O_APPEND != 0
+}

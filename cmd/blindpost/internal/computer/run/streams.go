@@ -1,0 +1,133 @@
+package run
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"golang.org/x/term"
+
+	"blindpost/cmd/blindpost/internal/cli"
+)
+
+// streams connects a job's standard output and standard error to their destinations. The job writes to a file or a
+// device itself, because it must see a failed write before it deletes what it believes it has saved. Output for a
+// terminal, a pipe or the null device cannot be read back for the report, so run copies it.
+type streams struct {
+	transcript *transcript
+	copied     []*output
+	direct     []*directFile
+}
+
+// connectStreams sets the job's Stdout and Stderr.
+func connectStreams(job *exec.Cmd, e cli.Env) (*streams, error) {
+	t := newTranscript(e)
+	s := &streams{transcript: t}
+	var err error
+	if os.SameFile(stat(e.Stdout), stat(e.Stderr)) {
+		job.Stdout, err = s.connect("output", e.Stdout, t.recorderOf(&t.merged))
+		job.Stderr = job.Stdout // one pipe keeps the order between the streams
+		if len(s.direct) > 0 {
+			job.Stderr = e.Stderr // it may have its own offset and mode
+		}
+		return s, err
+	}
+	job.Stdout, err = s.connect("standard output", e.Stdout, t.recorderOf(&t.merged, &t.stdout))
+	if err != nil {
+		return s, err
+	}
+	job.Stderr, err = s.connect("standard error", e.Stderr, t.recorderOf(&t.merged, &t.stderr))
+	t.isUnordered = len(s.direct) > 0
+	return s, err
+}
+
+// connect returns the file to which the job writes one stream.
+func (s *streams) connect(name string, destination, record io.Writer) (*os.File, error) {
+	if file, ok := destination.(*os.File); ok && belongsToJob(file) {
+		s.direct = append(s.direct, &directFile{name: name, file: file, record: record})
+		return file, nil
+	}
+	readEnd, writeEnd, err := os.Pipe()
+	if err != nil {
+		return nil, fmt.Errorf("failed to make a pipe: %w", err)
+	}
+	s.copied = append(s.copied, &output{
+		readEnd:     readEnd,
+		writeEnd:    writeEnd,
+		destination: destination,
+		record:      record,
+		isTerminal:  isTerminal(destination),
+	})
+	return writeEnd, nil
+}
+
+// checkSpace returns an error if one of the job's files is on a full file system.
+func (s *streams) checkSpace() error {
+	for _, d := range s.direct {
+		if isRegular(d.file) && isOnFullFileSystem(d.file) {
+			return fmt.Errorf("%s may have been lost, because its file system is full", d.name)
+		}
+	}
+	return nil
+}
+
+// hasUndelivered reports whether the job wrote something that a pipe's reader was no longer there to take.
+func (s *streams) hasUndelivered() bool {
+	for _, o := range s.copied {
+		if o.undelivered.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// readBack adds to the transcript what the job has written to files.
+func (s *streams) readBack() {
+	for _, d := range s.direct {
+		if err := d.readBack(); err != nil {
+			remark := fmt.Sprintf("Its %s could not be read back: %v.", d.name, withoutOperation(err))
+			s.transcript.remarks = append(s.transcript.remarks, remark)
+		}
+	}
+}
+
+func belongsToJob(file *os.File) bool {
+	info := stat(file)
+	if info == nil || isPipe(file) {
+		return false
+	}
+	return !isNullDevice(info) && !isTerminal(file)
+}
+
+func isRegular(file *os.File) bool {
+	info := stat(file)
+	return info != nil && info.Mode().IsRegular()
+}
+
+// stat returns nil for a writer that is not a file.
+func stat(w io.Writer) (info fs.FileInfo) {
+	if f, ok := w.(*os.File); ok {
+		info, _ = f.Stat()
+	}
+	return info
+}
+
+// isPipe reports whether w is a pipe or a socket, which fails only when its reader has gone.
+func isPipe(w io.Writer) bool {
+	info := stat(w)
+	return info != nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
+}
+
+// isTerminal reports whether w is a terminal. One that is closed already answers with EIO.
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if info := stat(w); !ok || info == nil || info.Mode()&fs.ModeCharDevice == 0 {
+		return false
+	}
+	_, err := term.GetState(int(f.Fd()))
+	return err == nil || errors.Is(err, syscall.EIO)
+}
