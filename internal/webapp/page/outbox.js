@@ -11,6 +11,9 @@ const MAX_HELD = 200, MAX_ENTRIES = 64;
 // In bytes, each less the fields around it. A relay closes the connection for a much larger
 // message and gives no result, so that message would be sent again for ever.
 const MAX_ENTRY_BYTES = 24 * 1024 - 32, MAX_CIPHERTEXT = 64 * 1024 - 64;
+// API Gateway takes a WebSocket frame of 32 KiB, which is 24 KiB before base64, and a browser cannot be told
+// to fragment a message. The other fields of an entry take up to 88 bytes.
+const MAX_TEXT_CIPHERTEXT = MAX_ENTRY_BYTES - 88;
 // In milliseconds. Both double with each attempt that brings no final result.
 const FIRST_TIMEOUT = 5000, FIRST_PAUSE = 250;
 const LONGEST_PAUSE = 8000, LONGEST_RETRY_AFTER = 60000;
@@ -46,6 +49,7 @@ export class Outbox {
   /** @type {Transport | undefined} */
   #transport;
   #acks = false;
+  #maxCiphertext = MAX_CIPHERTEXT;
   #number = 0;
   /** @type {Message[] | undefined} The entries of envelope #number, until it is answered or given up. */
   #inFlight;
@@ -70,7 +74,7 @@ export class Outbox {
    * @throws {Error} If the outbox cannot take the message.
    */
   check(message) {
-    if (message.ciphertext.length > MAX_CIPHERTEXT) throw new Error("This message is too large, so the phone has not sent it.");
+    if (!this.#fits(message)) throw new Error("This message is too large, so the phone has not sent it.");
     if (this.#queue.length >= MAX_HELD) throw new Error(`${MAX_HELD} messages are waiting for the relay, so the phone has not sent this one.`);
   }
 
@@ -92,6 +96,7 @@ export class Outbox {
     this.detach();
     this.#transport = transport;
     this.#acks = acks;
+    this.#maxCiphertext = transport.isText() ? MAX_TEXT_CIPHERTEXT : MAX_CIPHERTEXT;
     this.#number = this.#pauses = this.#timeouts = 0;
     this.#flush();
   }
@@ -153,8 +158,22 @@ export class Outbox {
   #flush() {
     if (this.#queue.length === 0) return this.#wakeWaiters();
     if (!this.#transport || this.#timer !== undefined || this.#settling) return;
-    if (this.#acks) this.#sendEnvelope(this.#transport);
+    // These were saved before a connection showed which limit applies.
+    const tooLarge = this.#queue.filter((message) => isStored(message) && !this.#fits(message));
+    if (tooLarge.length > 0) this.#refuse(tooLarge);
+    else if (this.#acks) this.#sendEnvelope(this.#transport);
     else this.#sendPlain(this.#transport);
+  }
+
+  /** @param {Message} message */
+  #fits(message) {
+    return message.ciphertext.length <= this.#maxCiphertext;
+  }
+
+  /** @param {Message[]} tooLarge */
+  #refuse(tooLarge) {
+    const refusal = `payload_too_large: this relay takes at most ${this.#maxCiphertext} bytes`;
+    void this.#settle(tooLarge.map(({ id }) => ({ id, status: "refused", refusal })));
   }
 
   /** @param {Transport} transport */

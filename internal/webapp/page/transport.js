@@ -3,6 +3,7 @@
 /**
  * @typedef {object} Transport
  * @property {(frame: Uint8Array) => boolean} send False if the socket is not open.
+ * @property {() => boolean} isText Whether frames travel as base64 text, as through API Gateway.
  * @property {(code?: number) => void} close Calls `closed` at once: on a dead network the closing
  *   handshake can take a minute.
  *
@@ -54,6 +55,7 @@ export function dial(url, on) {
       socket.send(isText ? btoa(Array.from(frame, (b) => String.fromCharCode(b)).join("")) : frame);
       return true;
     },
+    isText: () => Boolean(isText),
     close,
   };
 }

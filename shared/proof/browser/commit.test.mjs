@@ -139,6 +139,48 @@ test("a page that is opened again sends what had no result, and shows each resul
   assert.deepEqual(s.record.held, []);
 });
 
+test("behind API Gateway, 30,000 bytes are refused to the caller, and the next answer is sent", async (t) => {
+  const s = await online(t);
+  await s.answer(1, results.accepted);
+  assert.equal(await s.say("x".repeat(30000)), false);
+  assert.equal(await s.phone.ask("chat", { text: "x".repeat(30000) }), false);
+  assert.match(s.warnings[0], /too large/);
+  await s.say("yes");
+  await s.answer(2, results.accepted);
+  await until(() => s.record.held.length === 0);
+  assert.deepEqual(s.log(), ["old", "yes: accepted"]);
+});
+
+for (const acks of [true, false]) {
+  test(`a saved message that is too large for API Gateway is refused, and the next one is sent (acks: ${acks})`, async (t) => {
+    const s = stage(t);
+    await s.open();
+    await s.say("x".repeat(30000));
+    await s.say("yes");
+    await s.open();
+    await s.admit(acks);
+    if (acks) {
+      assert.deepEqual(s.sent("envelope")[0].entries.map(({ after }) => after), [0]);
+      await s.answer(1, results.accepted);
+    }
+    await until(() => s.record.held.length === 0);
+    assert.deepEqual(s.record.log.slice(1).map(({ status }) => status), ["refused", acks ? "accepted" : "unconfirmed"]);
+    assert.match(s.warnings.join(), /payload_too_large/);
+    assert.ok(s.socket.open);
+  });
+}
+
+test("a binary connection carries 60,000 bytes", async (t) => {
+  const s = stage(t);
+  await s.open();
+  s.socket.isBinary = true;
+  await s.admit();
+  await s.answer(1, results.accepted);
+  assert.equal(await s.say("x".repeat(60000)), true);
+  await s.answer(2, results.accepted);
+  await until(() => s.record.log.at(-1).status === "accepted");
+});
+
 test("with a relay that lacks the extension, a message is sent but not called accepted", async (t) => {
   const s = await online(t, false);
   await s.say("a");

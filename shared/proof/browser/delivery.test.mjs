@@ -194,6 +194,15 @@ test("the outbox is bounded, and so are its envelopes", async (t) => {
   assert.throws(() => s.outbox.check(stored(201, 64 << 10)), /too large/);
 });
 
+test("the largest message that a text connection takes fits one frame of API Gateway", async (t) => {
+  const s = await connected(t);
+  const ofSize = (size) => ({ id: 2n ** 64n - 1n, nonce: new Uint8Array(12), ciphertext: new Uint8Array(size) });
+  assert.throws(() => s.outbox.check(ofSize(24457)), /too large/);
+  s.outbox.check(ofSize(24456));
+  s.outbox.add(ofSize(24456));
+  assert.deepEqual([s.socket.open, s.socket.sent.length], [true, 1]);
+});
+
 test("a relay without the extension gets plain frames, and nothing is called accepted", async (t) => {
   const s = stage(t);
   s.outbox.add(stored(1));

@@ -50,12 +50,17 @@ export function fakeClock(t) {
   };
 }
 
-/** The page's end of a text connection, with methods for a test that plays the relay. */
+/** API Gateway closes a connection whose frame exceeds 32 KiB, of which the header takes 8 bytes. */
+const MAX_TEXT_FRAME = 32 * 1024 - 8;
+
+/** The page's end of a connection, with methods for a test that plays the relay. */
 export class FakeSocket {
   static OPEN = 1;
   readyState = FakeSocket.OPEN;
   /** What the page has sent, as readSent returns it. */
   sent = [];
+  /** The relay speaks base64 text, as behind API Gateway, unless a test sets this. */
+  isBinary = false;
 
   /**
    * Makes this the page's WebSocket.
@@ -79,8 +84,9 @@ export class FakeSocket {
     return this.readyState === FakeSocket.OPEN;
   }
 
-  /** @param {string} data */
+  /** @param {string | Uint8Array} data */
   send(data) {
+    if (!this.isBinary && data.length > MAX_TEXT_FRAME) return this.close(1009);
     this.sent.push(readSent(Uint8Array.from(Buffer.from(data, "base64"))));
     this.onsent?.(this.sent.at(-1));
   }
@@ -94,7 +100,8 @@ export class FakeSocket {
 
   /** @param {object} fields A RelayFrame by field numbers. */
   post(fields) {
-    if (this.open) this.onmessage({ data: Buffer.from(encode(fields)).toString("base64") });
+    const frame = encode(fields);
+    if (this.open) this.onmessage({ data: this.isBinary ? frame.buffer : Buffer.from(frame).toString("base64") });
   }
 
   gatewayError() {
