@@ -1,6 +1,6 @@
 // One connection to the relay. The numbers are those of relay.proto.
 
-import { decode, encode, text, utf8 } from "./bytes.js";
+import { decode, decodeAll, encode, text, utf8 } from "./bytes.js";
 import { ACKS, readFrame } from "./frames.js";
 import { Inbox } from "./inbox.js";
 import { dial } from "./transport.js";
@@ -11,6 +11,8 @@ const WEB_PUSH = 1001, WEB_PUSH_KEY = 1001, WEB_PUSH_ERROR = 1002, WEB_PUSH_GONE
 const ANDROID = 2; // the protocol wants a platform, and this one goes with a subscription
 const ONLINE = 1;
 const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame without an error
+const PRESENCE_LIST = 15;
+const PRESENCE_INTERVAL = 300000; // milliseconds; API Gateway closes a connection after ten idle minutes
 
 /** @returns {string} The relay that has served this page, below whatever prefix a proxy has added. */
 const pageRelay = () => new URL("../v1/ws", location.href).href.replace(/^https?/, "wss");
@@ -20,10 +22,11 @@ const pageRelay = () => new URL("../v1/ws", location.href).href.replace(/^https?
 // and on.gatewayError as frames come; and at last on.closed with the code of a refusal, if any, and
 // whether Auth was sent. A message is acknowledged when the promise of on.message, and then that of
 // on.commit, has resolved. While watch(true) is in force, a connection that has died in silence is closed.
+// With on.members, the link asks who is online, at once and then at intervals, and passes their keys to it.
 //
 // By default the relay is the one that has served this page. With webPush, a client names its
 // subscription, if it has one, and webPush gets the relay's key and any objection to the subscription.
-export function connect(session, on, token, { url = pageRelay(), subscription, webPush } = {}) {
+export function connect(session, on, token, { url = pageRelay(), subscription, webPush, Socket } = {}) {
   const role = token
     ? { 3: { 1: session.namespace, 2: session.key, 3: session.exchange, 4: token, 6: ANDROID } }
     : {
@@ -32,6 +35,7 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
       ...(webPush && { [WEB_PUSH]: 1 }),
     };
   let refusal, authSent = false, admitted = false, inbox;
+  let presenceTimer;
   const early = []; // frames that have overtaken AuthOk
   const handlers = {
     [CHALLENGE]: async (challenge) => {
@@ -44,16 +48,22 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
       clearTimeout(deadline);
       if (authOk[ACKS]) inbox = new Inbox(transport, handle, on.commit);
       on.admitted(Boolean(inbox));
+      if (on.members) askPresence();
       if (!token) webPush?.(authOk[WEB_PUSH_KEY]?.slice(), text(authOk[WEB_PUSH_ERROR]), Boolean(authOk[WEB_PUSH_GONE]));
       return Promise.all(early.splice(0).map(route));
     },
     [AUTH_ERROR]: (authError) => (refusal = text(authError[1])),
     [MESSAGE]: (message, delivery) => on.message(message[3], message[2], message[1], Boolean(inbox), Boolean(inbox) && !delivery?.number),
     13: (peerOffline) => on.presence(peerOffline[1], false),
+    [PRESENCE_LIST]: (_list, _delivery, body) => {
+      if (!on.members) return;
+      watchdog.watch(false);
+      return on.members(decodeAll(body).filter(([field]) => field === 1).map(([, key]) => key));
+    },
     16: (event) => on.presence(event[1], event[2] === ONLINE),
     17: (error) => on.error(text(error[1])),
   };
-  const handle = ({ kind, body, delivery }) => handlers[kind]?.(decode(body), delivery);
+  const handle = ({ kind, body, delivery }) => handlers[kind]?.(decode(body), delivery, body);
   const route = (frame) => {
     if ([CHALLENGE, AUTH_OK, AUTH_ERROR].includes(frame.kind)) return handle(frame);
     if (!admitted) return early.push(frame);
@@ -73,12 +83,19 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
     },
     closed(code) {
       clearTimeout(deadline);
+      clearTimeout(presenceTimer);
       watchdog.watch(false);
       inbox?.stop();
       on.closed(code === 4001 ? "replaced" : refusal, authSent);
     },
-  });
+  }, Socket);
   const deadline = setTimeout(() => transport.close(), HANDSHAKE_TIMEOUT);
-  const watchdog = new Watchdog(() => transport.send(encode({ [PRESENCE_REQUEST]: {} })), () => transport.close());
+  const probe = () => transport.send(encode({ [PRESENCE_REQUEST]: {} }));
+  const watchdog = new Watchdog(probe, () => transport.close());
+  const askPresence = () => {
+    probe();
+    watchdog.watch(true); // it asks again if a gateway has dropped the request
+    presenceTimer = setTimeout(askPresence, PRESENCE_INTERVAL);
+  };
   return { ...transport, watch: (needed) => watchdog.watch(needed) };
 }

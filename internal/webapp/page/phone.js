@@ -36,6 +36,10 @@ export class Phone {
   // returns the body of an inbox_fetch that goes with the inbox_request, if any; alarm is changeFor for an
   // alarm, which has no counter and may be of any age; delay returns how many milliseconds a connection has to
   // wait, and is told whether a message waits for it.
+  //
+  // The npm package uses the following. Without role.online, the relay is asked for the agent's presence. role.settled
+  // gets the outcomes of stored messages instead of screen.warn. With role.rejects, start, pair, update, submit
+  // and forget reject instead of warning. vault.confirm can prevent a reconnect by rejecting.
   constructor(vault, screen, role) {
     this.#role = role;
     this.#vault = vault;
@@ -43,7 +47,7 @@ export class Phone {
   }
 
   start() {
-    return this.#step(async () => {
+    return this.#call(async () => {
       const state = await this.#vault.load();
       if (!state) return;
       this.session = await sessionOf(state);
@@ -59,7 +63,7 @@ export class Phone {
 
   // Each pairing has a seed of its own, so no counter of an earlier one matters.
   pair(line, demo, more) {
-    return this.#step(async () => {
+    return this.#call(async () => {
       if (this.state) return;
       const { agent, exchange, token } = await readCode(line);
       const state = { seed: hex(random(32)), agent, exchange, demo, sent: "0", seen: "0", log: [], ...more };
@@ -83,7 +87,7 @@ export class Phone {
     await this.#step(() => this.isDeferred && this.#connect(FIRST_PAUSE, true));
     await this.#step(() => this.#send("logout").catch(() => {})); // a phone without a connection forgets too
     await this.#outbox?.drained(LOGOUT_TIMEOUT);
-    return this.#step(async () => {
+    return this.#call(async () => {
       await this.#vault.clear();
       this.#hangUp("unpaired");
       this.state = this.#saved = this.session = this.#outbox = null;
@@ -101,12 +105,12 @@ export class Phone {
 
   // update stores the change that prepare returns when its turn has come.
   update(prepare) {
-    return this.#step(() => this.state && this.#save(prepare()));
+    return this.#call(() => this.state && this.#save(prepare()));
   }
 
   // submit sends the stored message that prepare returns when its turn has come.
   submit(prepare) {
-    return this.#step(() => {
+    return this.#call(() => {
       const { kind, body, ...options } = prepare();
       if (this.status === "asleep" || this.isDeferred) this.#connect(FIRST_PAUSE, true);
       return this.#send(kind, body, options);
@@ -121,16 +125,21 @@ export class Phone {
     });
   }
 
+  #call(work) {
+    if (!this.#role.rejects) return this.#step(work);
+    return new Promise((resolve, reject) => this.#step(work, true, reject).then(resolve));
+  }
+
   // Steps run one after another, because counters must leave and arrive in order. The result says
   // whether the step has succeeded.
-  #step(work, draws = true) {
+  #step(work, draws = true, failed = (error) => this.#screen.warn(error.message)) {
     this.#queue = this.#queue.then(async () => {
       try {
         await work();
         if (draws) this.#screen.draw();
         return true;
       } catch (error) {
-        this.#screen.warn(error.message);
+        failed(error);
         return false;
       }
     });
@@ -196,7 +205,7 @@ export class Phone {
         if (!this.state.admitted) {
           await this.#send("hello", this.#role.hello, { change: { admitted: true } });
         }
-        await this.#agentIs(true);
+        if (this.#role.online) await this.#agentIs(true);
       }),
       message: (peer, nonce, ciphertext, acks, live) => {
         if (!isAgent(peer)) return;
@@ -212,6 +221,7 @@ export class Phone {
       results: (results) => outbox.results(results),
       gatewayError: () => outbox.gatewayError(),
       presence: whileCurrent((peer, online) => isAgent(peer) && this.#agentIs(online)),
+      members: this.#role.online ? undefined : whileCurrent((keys) => this.#agentIs(keys.some(isAgent))),
       error: (code) => this.#screen.warn(`The relay has refused a message (${code}).`),
       closed: whileCurrent((refusal) => {
         const { admitted } = this.state;
@@ -220,7 +230,11 @@ export class Phone {
         if (refusal === "not_found" || (refusal === "unauthorized" && admitted)) return this.#hangUp("out");
         this.status = admitted ? "connecting" : "pending";
         const next = Math.min(2 * pause, admitted ? LONGEST_PAUSE : PENDING_PAUSE);
-        this.#timer = setTimeout(whileCurrent(() => this.#connect(next)), pause * (1 + Math.random() / 4));
+        const reconnect = whileCurrent(async () => {
+          await this.#vault.confirm?.();
+          this.#connect(next);
+        });
+        this.#timer = setTimeout(reconnect, pause * (1 + Math.random() / 4));
       }),
     }, undefined, this.#role.link());
     this.#link = link;
@@ -232,6 +246,7 @@ export class Phone {
     const outbox = new Outbox(this.session.agent, unhex(this.state.stream), {
       settle: (outcomes) => this.#mustStep(whileCurrent(async () => {
         await this.#commit(withOutcomes(this.state, outcomes));
+        if (this.#role.settled) return this.#role.settled(outcomes);
         const refusal = outcomes.find((outcome) => outcome.refusal)?.refusal;
         if (refusal) this.#screen.warn(`The relay has refused a message (${refusal}).`);
       })),
@@ -243,7 +258,7 @@ export class Phone {
 
   async #agentIs(online) {
     this.status = online ? "online" : "alone";
-    if (!online) return;
+    if (!online || !this.#role.online) return;
     const request = this.#role.online();
     const fetch = this.#role.fetch?.();
     await this.#send("inbox_request", request, { live: true, hasNext: Boolean(fetch) });
@@ -253,7 +268,7 @@ export class Phone {
   // The counter is stored before it is used. It follows the clock in nanoseconds, so a profile from
   // a backup repeats no nonce. It is the id of a stored message too, which is saved together with
   // the text that is shown for it and with any other change. One that is inMemory is never saved.
-  async #send(kind, body = {}, { live, shown, entry, change, inMemory, hasNext } = {}) {
+  async #send(kind, body = {}, { live, shown, entry, change, inMemory, hasNext, saved } = {}) {
     if (!this.#link) throw new Error("The phone is not connected, so it has sent nothing.");
     const ts = Date.now(), byClock = BigInt(ts) * 1000000n, next = BigInt(this.state.sent) + 1n;
     const counter = byClock > next ? byClock : next;
@@ -266,6 +281,7 @@ export class Phone {
       ...(!live && !inMemory && withMessage(this.state, message)),
       ...(shown !== undefined && this.#logged({ mine: true, text: shown, id: String(counter), status: "sending", ...entry })),
     });
+    saved?.(message.id);
     this.#outbox.add(message, hasNext);
   }
 

@@ -16,10 +16,11 @@
 /**
  * @param {string} url
  * @param {TransportEvents} on
+ * @param {typeof WebSocket} [Socket] For a runtime without a WebSocket of its own.
  * @returns {Transport}
  */
-export function dial(url, on) {
-  const socket = new WebSocket(url);
+export function dial(url, on, Socket = WebSocket) {
+  const socket = new Socket(url);
   socket.binaryType = "arraybuffer";
   /** @type {boolean | undefined} */
   let isText;
@@ -38,6 +39,7 @@ export function dial(url, on) {
   };
 
   socket.onclose = ({ code }) => end(code);
+  socket.onerror = () => end(); // in Node, an error without a listener can end the process
   socket.onmessage = async ({ data }) => {
     if (ended) return;
     try {
@@ -51,7 +53,7 @@ export function dial(url, on) {
   };
   return {
     send(frame) {
-      if (socket.readyState !== WebSocket.OPEN) return false;
+      if (socket.readyState !== Socket.OPEN) return false;
       socket.send(isText ? btoa(Array.from(frame, (b) => String.fromCharCode(b)).join("")) : frame);
       return true;
     },
