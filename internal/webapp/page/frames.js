@@ -8,6 +8,7 @@ export const ACKS = 1000;
 
 const MESSAGE = 12, PEER_OFFLINE = 13, ERROR = 17;
 const ENVELOPE = 1000, ACK = 1001, RESULTS = 1002, DELIVERY = 1003, PUSH_TEST = 1004;
+const CLOSE_NOTICE = 1008;
 const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
 
 /**
@@ -33,6 +34,7 @@ const STREAM_TAG = (2 << 3) | 1; // field 2, fixed64
  * @property {Uint8Array} body
  * @property {Results} [results]
  * @property {{number: number, after: number}} [delivery]
+ * @property {number} [closeCode] The relay is about to close with this code, which API Gateway would hide.
  */
 
 /**
@@ -92,6 +94,7 @@ export function readFrame(bytes) {
     const { 1: number = 0, 2: after = 0 } = fieldsOf(fields[DELIVERY]);
     frame.delivery = { number, after };
   }
+  if (fields[CLOSE_NOTICE]) frame.closeCode = fieldsOf(fields[CLOSE_NOTICE])[1];
   return frame;
 }
 

@@ -8,6 +8,7 @@ import { Watchdog } from "./watchdog.js";
 
 const CHALLENGE = 1, AUTH = 2, AUTH_OK = 3, AUTH_ERROR = 4, MESSAGE = 12, PRESENCE_REQUEST = 14;
 const WEB_PUSH = 1001, WEB_PUSH_KEY = 1001, WEB_PUSH_ERROR = 1002, WEB_PUSH_GONE = 1003; // in Auth and AuthOk
+const WANTS_CLOSE_NOTICE = 1005; // in Auth
 const ANDROID = 2; // the protocol wants a platform, and this one goes with a subscription
 const ONLINE = 1;
 const HANDSHAKE_TIMEOUT = 15000; // milliseconds; a gateway may drop a frame without an error
@@ -32,10 +33,12 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
     : {
       2: { 1: session.namespace, 2: session.key, ...(subscription && { 3: utf8(subscription) }), 4: ANDROID },
       [ACKS]: 1,
+      [WANTS_CLOSE_NOTICE]: 1,
       ...(webPush && { [WEB_PUSH]: 1 }),
     };
   let refusal, authSent = false, admitted = false, inbox;
   let presenceTimer;
+  let announcedCode;
   const early = []; // frames that have overtaken AuthOk
   const handlers = {
     [CHALLENGE]: async (challenge) => {
@@ -65,6 +68,10 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
   };
   const handle = ({ kind, body, delivery }) => handlers[kind]?.(decode(body), delivery, body);
   const route = (frame) => {
+    if (frame.closeCode) {
+      announcedCode = frame.closeCode;
+      return transport.close();
+    }
     if ([CHALLENGE, AUTH_OK, AUTH_ERROR].includes(frame.kind)) return handle(frame);
     if (!admitted) return early.push(frame);
     if (frame.results) return on.results(frame.results);
@@ -86,7 +93,7 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
       clearTimeout(presenceTimer);
       watchdog.watch(false);
       inbox?.stop();
-      on.closed(code === 4001 ? "replaced" : refusal, authSent);
+      on.closed((announcedCode ?? code) === 4001 ? "replaced" : refusal, authSent);
     },
   }, Socket);
   const deadline = setTimeout(() => transport.close(), HANDSHAKE_TIMEOUT);

@@ -181,6 +181,26 @@ test("a binary connection carries 60,000 bytes", async (t) => {
   await until(() => s.record.log.at(-1).status === "accepted");
 });
 
+for (const handshake of ["admit", "challenge"]) {
+  test(`a phone that a close notice calls replaced does not reconnect (after ${handshake})`, async (t) => {
+    const s = stage(t);
+    await s.open();
+    await s[handshake]();
+    assert.equal(s.sent("auth")[0].closeNotice, true);
+    s.socket.post(frames.closeNotice(4001));
+    s.socket.close(1000);
+    await s.advance(120000);
+    assert.deepEqual([s.phone.status, s.sockets.length], ["asleep", 1]);
+  });
+}
+
+test("after a close notice with another code, the phone closes and reconnects", async (t) => {
+  const s = await online(t);
+  s.socket.post(frames.closeNotice(1009));
+  await s.advance(2000);
+  assert.deepEqual(s.sockets.map(({ open }) => open), [false, true]);
+});
+
 test("with a relay that lacks the extension, a message is sent but not called accepted", async (t) => {
   const s = await online(t, false);
   await s.say("a");

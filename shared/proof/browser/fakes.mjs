@@ -120,8 +120,8 @@ function readSent(bytes) {
   const { 2: auth, 12: message, 14: probe, 1000: envelope, 1001: ack } = decode(bytes);
   if (probe) return { probe: true };
   if (auth) {
-    const { 2: client, 3: pairing, 1000: acks } = decode(auth);
-    return { auth: { role: pairing ? "pairing" : "client", key: decode(pairing ?? client)[2], acks: Boolean(acks) } };
+    const { 2: client, 3: pairing, 1000: acks, 1005: closeNotice } = decode(auth);
+    return { auth: { role: pairing ? "pairing" : "client", key: decode(pairing ?? client)[2], acks: Boolean(acks), closeNotice: Boolean(closeNotice) } };
   }
   if (!envelope) return message ? { message: readMessage(bytes) } : { ack };
   const entries = decodeAll(envelope).filter(([n]) => n === 3).map(([, entry]) => {
@@ -139,6 +139,7 @@ export const frames = {
   challenge: { 1: { 1: new Uint8Array(32) } },
   authOk: (acks) => ({ 3: acks ? { 1000: 1 } : {} }),
   authError: (code) => ({ 4: { 1: utf8(code) } }),
+  closeNotice: (code) => ({ 1008: { 1: code } }),
   message: (peer, { nonce, ciphertext }) => ({ 12: { 1: ciphertext, 2: nonce, 3: peer } }),
   delivery: (number, after) => ({ 1003: { 1: number, 2: after } }),
   results: (envelope, ...all) => ({ 1002: join(encode({ 1: envelope }), ...all.map((result) => encode({ 2: result }))) }),
