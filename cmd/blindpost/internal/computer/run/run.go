@@ -111,7 +111,9 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		return c.Fail(statusNotRun, fmt.Errorf("not run: %w", context.Cause(ctx)))
 	}
 	r := execute(child, e, signals, c.tail > 0)
-	c.afterEnd(ctx, r)
+	reporting, stopReporting := reportContext(ctx, signals)
+	defer stopReporting()
+	c.afterEnd(reporting, r)
 	if r.signal != 0 {
 		endBy(r.signal)
 	}
@@ -195,10 +197,8 @@ func (c *command) checkSetUp(ctx context.Context) {
 	}
 }
 
-// afterEnd tells the phones, also after a signal that has ended the command. Only a further one stops it.
+// afterEnd tells the phones, also after a signal that has ended the command.
 func (c *command) afterEnd(ctx context.Context, r result) {
-	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	mustReport := r.status != 0 || c.on == "always"
 	if mustReport && c.tail > 0 {
 		r.streams.readBack() // before our own messages, which may go to the same file

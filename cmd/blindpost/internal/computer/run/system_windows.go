@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-func catchSignals(to chan<- os.Signal) { signal.Notify(to, os.Interrupt) }
+func catchSignals(to chan<- os.Signal) { signal.Notify(to, os.Interrupt, syscall.SIGTERM) }
 
 func restoreIgnored() {}
 

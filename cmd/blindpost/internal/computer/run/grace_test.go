@@ -1,0 +1,36 @@
+package run
+
+import (
+	"os"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSignalsAfterTheJobsEnd(t *testing.T) {
+	const never = time.Hour
+	for _, c := range []struct {
+		pending, afterASecond syscall.Signal
+		want                  time.Duration
+	}{
+		{syscall.SIGINT, syscall.SIGHUP, never},
+		{syscall.SIGINT, syscall.SIGINT, time.Second},
+		{syscall.SIGHUP, syscall.SIGTERM, 6 * time.Second},
+		{syscall.SIGTERM, syscall.SIGTERM, 5 * time.Second},
+		{syscall.SIGTERM, syscall.SIGINT, time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			signals := make(chan os.Signal, 1)
+			signals <- c.pending
+			began := time.Now()
+			ctx, stop := reportContext(t.Context(), signals)
+			time.AfterFunc(never, stop)
+			time.AfterFunc(time.Second, func() { signals <- c.afterASecond })
+			<-ctx.Done()
+			if got := time.Since(began); got != c.want {
+				t.Errorf("with the signals %q and %q, reportContext ends after %v, want %v", c.pending, c.afterASecond, got, c.want)
+			}
+		})
+	}
+}
