@@ -10,15 +10,17 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/mod/semver"
+
 	"blindpost/internal/harness"
 	"blindpost/shared/proof/port"
 )
 
 func hasOutbox(r release) bool { return r.guards }
 
-// A backlog that a release has written arrives whole, and the release leaves today's backlog as it is.
+// A backlog that a release has written arrives whole, and the release loses nothing of today's backlog.
 func TestCompatOutbox(t *testing.T) {
-	eachUpgrade(t, hasOutbox, func(t *testing.T, _ release, old, now string) {
+	eachUpgrade(t, hasOutbox, func(t *testing.T, r release, old, now string) {
 		wantNone(t, computerBreaks(t, now, old, func(c *computer) {
 			p := c.pair(harness.PhoneOptions{})
 			c.switchTo(old)
@@ -27,23 +29,30 @@ func TestCompatOutbox(t *testing.T) {
 			c.switchTo(now)
 			c.start("notify", "--queue", "--lines", "-").Input("New 1\nNew 2\n").Ends(0)
 
+			want := []string{"Old <1>", "Old <2>", "New 1", "New 2"}
 			c.switchTo(old)
-			before := c.outboxFiles()
-			c.start("notify", "--queue", "--timeout=100ms", "Not queued").Ends(4, "later version")
-			c.switchTo(now)
-			if after := c.outboxFiles(); after != before {
-				c.Errorf("the release has made\n%s\nof\n%s", after, before)
+			if hasTodaysFormat := semver.Compare(r.version, "v0.6.0") >= 0; hasTodaysFormat {
+				c.start("notify", "--queue", "Old <3>").Ends(0)
+				want = append(want, "Old <3>")
+				c.switchTo(now)
+			} else {
+				before := c.outboxFiles()
+				c.start("notify", "--queue", "--timeout=100ms", "Not queued").Ends(4, "later version")
+				c.switchTo(now)
+				if after := c.outboxFiles(); after != before {
+					c.Errorf("the release has made\n%s\nof\n%s", after, before)
+				}
 			}
 
 			c.site.serve(c, now)
 			p.AwaitConnection()
 			c.start("phones").Ends(0)
-			c.wantNotes(p, "Old <1>", "Old <2>", "New 1", "New 2")
+			c.wantNotes(p, want...)
 
 			// Once nothing waits, the release can queue again, and continues the numbers.
 			c.switchTo(old)
 			c.wantJSON(c.start("notify", "--queue", "--json", "After the rollback"), `{"status":"queued"}`)
-			if n := p.NextNote(); n.Body != "After the rollback" || n.Number != 5 {
+			if n := p.NextNote(); n.Body != "After the rollback" || int(n.Number) != len(want)+1 {
 				c.Errorf("the phone has %s", n.JSON)
 			}
 		}))

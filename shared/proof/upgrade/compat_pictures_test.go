@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/mod/semver"
 
 	"blindpost/internal/harness"
@@ -35,5 +36,13 @@ func TestCompatPictures(t *testing.T) {
 				c.Errorf("the notice is %q", got)
 			}
 		}))
+	})
+}
+
+func TestCompatStoredPicturesRepeatsAndRemovals(t *testing.T) {
+	storesThem := func(r release) bool { return semver.Compare(r.version, "v0.6.0") >= 0 }
+	eachUpgrade(t, storesThem, func(t *testing.T, r release, old, now string) {
+		versions := harness.Versions{Command: old, Upgrade: now, Oldest: r.version}
+		testscript.Run(t, scriptParams("testdata/scripts/stored-pictures-repeats-removals.txtar", versions, ""))
 	})
 }

@@ -26,6 +26,7 @@ var releases = []release{
 	{commit: "b1686414", version: "v0.3.0", asks: true, setsUp: true},
 	{commit: "153931de", version: "v0.4.0", asks: true, setsUp: true, guards: true},
 	{commit: "9b1701eb", version: "v0.5.0", asks: true, setsUp: true, guards: true},
+	{commit: "e392357e", version: "v0.6.0", asks: true, setsUp: true, guards: true},
 }
 
 type release struct {
