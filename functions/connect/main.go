@@ -1,4 +1,6 @@
 // Command connect is the Lambda function that admits a connection: the $connect route.
+//
+// Its handler is in ../internal/wiring/connect.go.
 package main
 
 import (
