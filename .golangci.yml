@@ -83,6 +83,8 @@ linters:
             - "**/examples/**"
             - "**/internal/textfile/**"
             - "!**/shared/proof/**"
+            - "!**/functions/internal/localstack/**"
+            - "!**/functions/internal/cloudhistory/**"
             - "!**/cmd/blindpost/internal/try/bench/**"
             - "!**/cmd/blindpost/internal/operator/cost/**"
             - "!$test"
@@ -137,6 +139,7 @@ linters:
             - "!**/shared/proof/**"
             - "!**/shared/client/**"
             - "!**/internal/harness/**"
+            - "!**/functions/internal/cloudhistory/**"
           deny:
             - pkg: testing
               desc: only tests and suites of tests are tests

@@ -8,6 +8,7 @@ import (
 
 	"blindpost/functions"
 	"blindpost/internal/awsstack"
+	"blindpost/internal/stackspec"
 	declared "blindpost/shared/settings"
 )
 
@@ -82,7 +83,7 @@ func (s *settings) told(name string, a addresses) map[string]string {
 		return told
 	}
 	if name == "message" {
-		told[declared.IngressAttempts.Name] = strconv.Itoa(ingressAttempts)
+		told[declared.IngressAttempts.Name] = strconv.Itoa(stackspec.IngressAttempts)
 	}
 	fronts := s.allFronts()
 	if fronts != nil {

@@ -14,16 +14,12 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssqs"
 	"github.com/aws/jsii-runtime-go"
 
-	"blindpost/shared/gateway"
+	"blindpost/internal/stackspec"
 	declared "blindpost/shared/settings"
 )
 
 // functionNames are the folders below functions/.
 var functionNames = []string{"connect", "message", "disconnect", "sweeper"}
-
-// batch is how many messages a function gets at a time. A batch of frames is at
-// most 10 x 256 KB.
-const batch = 10
 
 // calledServices are the services that the functions call, as the SDK names them in variables.
 var calledServices = []string{"DYNAMODB", "SQS", "SNS", "SECRETS_MANAGER", "APIGATEWAYMANAGEMENTAPI"}
@@ -32,14 +28,6 @@ type function struct {
 	awslambda.Function
 	log  awslogs.LogGroup
 	role awsiam.Role
-}
-
-// timeouts are in seconds.
-var timeouts = map[string]float64{
-	"connect":    15,
-	"message":    15,
-	"disconnect": 10,
-	"sweeper":    gateway.MaxHandlerTime.Seconds(),
 }
 
 func (r *relay) newFunctions(code artifacts) {
@@ -70,7 +58,7 @@ func (r *relay) newFunction(name string, code artifacts) *function {
 		Runtime:      awslambda.Runtime_PROVIDED_AL2023(),
 		Architecture: architecture,
 		MemorySize:   jsii.Number(r.chosen(declared.Memory, name)),
-		Timeout:      awscdk.Duration_Seconds(jsii.Number(timeouts[name])),
+		Timeout:      awscdk.Duration_Seconds(jsii.Number(stackspec.Timeout(name).Seconds())),
 		Environment:  &env,
 		Role:         role,
 		LogGroup:     log,
@@ -104,9 +92,8 @@ func (r *relay) newEvents() {
 	if r.jobsQueue() {
 		r.newSource("sweeper", "JobsSource", r.queues.jobs)
 	}
-	// The sweeper does what is due. Each other target keeps one process warm.
 	var targets []awsevents.IRuleTarget
-	for _, name := range []string{"sweeper", "connect", "message", "message"} {
+	for _, name := range stackspec.ScheduleTargets() {
 		// The next round comes by itself: an event that could not be handled is not repeated.
 		targets = append(targets, awseventstargets.NewLambdaFunction(r.functions[name].Function, &awseventstargets.LambdaFunctionProps{
 			RetryAttempts: jsii.Number(0),
@@ -115,7 +102,7 @@ func (r *relay) newEvents() {
 	}
 	r.schedule = awsevents.NewRule(r.Stack, str("Schedule"), &awsevents.RuleProps{
 		Description: str("Blindpost: looks for what no event has cleared away, and keeps the functions warm"),
-		Schedule:    awsevents.Schedule_Rate(awscdk.Duration_Minutes(jsii.Number(1))),
+		Schedule:    awsevents.Schedule_Rate(awscdk.Duration_Minutes(jsii.Number(stackspec.ScheduleEvery.Minutes()))),
 		Targets:     &targets,
 	})
 	awslambda.NewEventInvokeConfig(r.Stack, str("ScheduleInvoke"), &awslambda.EventInvokeConfigProps{
@@ -130,7 +117,7 @@ func (r *relay) newSource(name, id string, q awssqs.Queue) awslambda.EventSource
 	props := &awslambda.EventSourceMappingProps{
 		Target:                  r.functions[name].Function,
 		EventSourceArn:          q.QueueArn(),
-		BatchSize:               jsii.Number(batch),
+		BatchSize:               jsii.Number(stackspec.BatchSize),
 		ReportBatchItemFailures: jsii.Bool(true),
 	}
 	if n := r.chosen(declared.MaxConcurrency, name); n != 0 {

@@ -6,17 +6,8 @@ import (
 	"github.com/aws/aws-cdk-go/awscdk/v2"
 	"github.com/aws/aws-cdk-go/awscdk/v2/awssqs"
 	"github.com/aws/jsii-runtime-go"
-)
 
-// How often a message is delivered before it goes to the dead letters. A call that Lambda
-// throttles counts as a delivery, although no handler has seen the message. So the functions
-// count for themselves: a frame that fails in its ingressAttempts-th delivery or later ends its
-// connection. The dead letters have what nobody could handle for hours.
-const (
-	ingressAttempts  = 5
-	ingressReceives  = 50
-	jobsReceives     = 100
-	visibilityFactor = 6 // that Lambda asks for, in timeouts of the function
+	"blindpost/internal/stackspec"
 )
 
 // jobsDays is how long a queue keeps a job that nobody takes.
@@ -35,9 +26,10 @@ type queues struct {
 // does not: each polled queue costs some 650,000 requests a month, idle or not.
 func newQueues(stack awscdk.Stack, forJobs bool) *queues {
 	var q queues
-	receives, days := ingressReceives, 1
+	receives := stackspec.IngressReceives(forJobs)
+	days := 1
 	if !forJobs {
-		receives, days = jobsReceives, jobsDays // a job is given up no sooner than in its own queue
+		days = jobsDays // a job is given up no sooner than in its own queue
 	}
 	q.ingressDead = newQueue(stack, "IngressDeadLetters", &awssqs.QueueProps{
 		Fifo:            jsii.Bool(true),
@@ -64,14 +56,14 @@ func newQueues(stack awscdk.Stack, forJobs bool) *queues {
 	q.jobs = newQueue(stack, "Jobs", &awssqs.QueueProps{
 		VisibilityTimeout: visibility("sweeper"),
 		RetentionPeriod:   awscdk.Duration_Days(jsii.Number(jobsDays)),
-		DeadLetterQueue:   &awssqs.DeadLetterQueue{Queue: q.jobsDead, MaxReceiveCount: jsii.Number(jobsReceives)},
+		DeadLetterQueue:   &awssqs.DeadLetterQueue{Queue: q.jobsDead, MaxReceiveCount: jsii.Number(stackspec.JobsReceives)},
 	})
 	return &q
 }
 
 // visibility is how long a message stays hidden when the function that reads it does not say.
 func visibility(function string) awscdk.Duration {
-	return awscdk.Duration_Seconds(jsii.Number(visibilityFactor * timeouts[function]))
+	return awscdk.Duration_Seconds(jsii.Number(stackspec.Visibility(function).Seconds()))
 }
 
 // newQueue encrypts with the key that SQS owns (free), and refuses plain HTTP.

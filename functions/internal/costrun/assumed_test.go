@@ -26,8 +26,6 @@ const (
 	eventLog = 26
 	// accessLog is a line of the access log (see infra/api.go) with those 26 bytes.
 	accessLog = 160
-	// requestID is as long as those of Lambda, which each log line of a function has.
-	requestID = "00000000-0000-0000-0000-000000000000"
 	// itemBytes is what DynamoDB counts for each stored item beside its content.
 	itemBytes = 100
 )

@@ -106,7 +106,7 @@ func dayOf(t *testing.T, households int, connectionAge time.Duration, b build) (
 		if worst := s.log.worst(); worst != "" {
 			t.Errorf("logged: %s", worst)
 		}
-		if dead := s.server.Dead(s.ingress); len(dead) > 0 {
+		if dead := s.stack.Queues.Dead(s.stack.Ingress); len(dead) > 0 {
 			t.Errorf("dead letters: %v", dead)
 		}
 	})

@@ -18,7 +18,6 @@ import (
 	"blindpost/shared/base/backoff"
 	sk "blindpost/shared/client/skald"
 	"blindpost/shared/proof/seeds"
-	"blindpost/shared/settings"
 )
 
 var messages = flag.Int("messages", 600, "how many stored messages TestDeliveryUnderFaults has accepted, at least")
@@ -100,17 +99,12 @@ type delivery struct {
 
 func runDelivery(t *testing.T, seed uint64, messages int, disableAcks bool) (v verdict) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openSeeded(t, seed, maxAge, newQuotas(newAccount()))
-		s.disableAcks = disableAcks
-		limits := map[string]string{"mailbox-cap": "60"} // which a sleeping phone reaches
+		limits := []string{"BLINDPOST_MAILBOX_CAP=60"} // which a sleeping phone reaches
 		if disableAcks {
-			limits = map[string]string{"mailbox-cap": "0", "messages-per-minute": "0"} // only faults lose messages
+			limits = []string{"BLINDPOST_MAILBOX_CAP=0", "BLINDPOST_MESSAGES_PER_MINUTE=0"} // only faults lose messages
 		}
-		for name, value := range limits {
-			if err := s.config.Set("", settings.Variable, name, value); err != nil {
-				t.Fatal(err)
-			}
-		}
+		s := openBuilt(t, seed, maxAge, newQuotas(newAccount()), build{env: limits})
+		s.disableAcks = disableAcks
 		d := &delivery{t: t, stage: s}
 		h := s.newHousehold(0, d.peer)
 		d.addFlows(h)
@@ -146,7 +140,7 @@ func runDelivery(t *testing.T, seed uint64, messages int, disableAcks bool) (v v
 		stop()
 		h.end()
 		time.Sleep(time.Minute)
-		if dead := s.server.Dead(s.ingress); len(dead) > 0 {
+		if dead := s.stack.Queues.Dead(s.stack.Ingress); len(dead) > 0 {
 			t.Errorf("%d dead letters", len(dead))
 		}
 	})

@@ -63,10 +63,7 @@ func TestPricesOfAFlood(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := open(t, maxAge, nil)
-				if err := s.config.Set("", settings.Variable, settings.Admission.Name, settings.AdmissionAsk); err != nil {
-					t.Fatal(err)
-				}
+				s := openBuilt(t, 1, maxAge, nil, build{env: []string{"BLINDPOST_ADMISSION=ask"}})
 				const window = 3 * time.Minute
 				time.Sleep(window + besideClock)
 				start := s.read()

@@ -138,7 +138,7 @@ func runHour(t *testing.T, seed uint64, households int, a account) *hour {
 			time.Sleep(apart)
 		}
 		time.Sleep(time.Minute)
-		if dead := s.server.Dead(s.ingress); len(dead) > 0 {
+		if dead := s.stack.Queues.Dead(s.stack.Ingress); len(dead) > 0 {
 			t.Errorf("%d dead letters", len(dead))
 		}
 		if worst := s.log.worst(); worst != "" {

@@ -10,97 +10,67 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	api "github.com/aws/aws-sdk-go-v2/service/apigatewaymanagementapi"
 	awssns "github.com/aws/aws-sdk-go-v2/service/sns"
 	awssqs "github.com/aws/aws-sdk-go-v2/service/sqs"
 
-	"blindpost/shared/gateway/apigw"
+	"blindpost/functions/internal/localstack"
 	"blindpost/shared/proof/cost"
-	"blindpost/shared/push/sns"
-	"blindpost/shared/queue/sqs"
 	"blindpost/shared/relay/mailbox"
 	"blindpost/shared/table"
 )
 
-// slowTable takes its time, as DynamoDB does.
-type slowTable struct {
-	table.Table
-	life *life
-}
-
-func (t slowTable) Get(ctx context.Context, k table.Key) (table.Item, error) {
-	if err := t.life.request(stepRead, serviceTable); err != nil {
-		return table.Item{}, err
+// call is a request of a process to AWS. It takes its time and is metered, unless the process is killed first.
+func (s *stage) call(_ context.Context, c localstack.Call, do func() error) error {
+	s.mu.Lock()
+	processor := s.processors[c.Process]
+	s.mu.Unlock()
+	processor.request(c.Service)
+	step, takes := classify(c)
+	if s.killer.strikes(c.Process, step) {
+		return localstack.ErrKilled
 	}
-	time.Sleep(readTime)
-	return t.Table.Get(ctx, k)
-}
-
-func (t slowTable) GetMany(ctx context.Context, keys ...table.Key) ([]table.Item, error) {
-	if err := t.life.request(stepRead, serviceTable); err != nil {
-		return nil, err
+	if c.Service == localstack.ServicePush {
+		s.provider.count(c)
 	}
-	time.Sleep(readTime)
-	return table.GetMany(ctx, t.Table, keys...)
-}
-
-func (t slowTable) Query(ctx context.Context, q table.Query) (table.Page, error) {
-	if err := t.life.request(stepRead, serviceTable); err != nil {
-		return table.Page{}, err
+	time.Sleep(takes)
+	switch in := c.Input.(type) {
+	case *awssqs.SendMessageInput:
+		if err := s.queues.admit(*in.QueueUrl, aws.ToString(in.MessageGroupId), *in.MessageBody); err != nil {
+			return err
+		}
+	case *awssqs.ChangeMessageVisibilityBatchInput:
+		s.queues.count(*in.QueueUrl, func(u *cost.Queue) { u.Postpones++ })
 	}
-	time.Sleep(readTime)
-	return t.Table.Query(ctx, q)
+	return do()
 }
 
-func (t slowTable) Write(ctx context.Context, op table.Op) (table.Item, error) {
-	if err := t.life.request(stepWrite, serviceTable); err != nil {
-		return table.Item{}, err
+// classify returns the kind of a request, and how long AWS is assumed to take for it.
+func classify(c localstack.Call) (step, time.Duration) {
+	switch c.Input.(type) {
+	case table.Op:
+		return stepWrite, writeTime
+	case []table.Op:
+		return stepTransaction, transactTime
+	case *api.PostToConnectionInput:
+		return stepPost, postTime
+	case *awssqs.SendMessageInput:
+		return stepJob, sendTime
 	}
-	time.Sleep(writeTime)
-	return t.Table.Write(ctx, op)
-}
-
-func (t slowTable) Transact(ctx context.Context, ops []table.Op) error {
-	if err := t.life.request(stepTransaction, serviceTable); err != nil {
-		return err
+	switch c.Service {
+	case localstack.ServiceTable:
+		return stepRead, readTime
+	case localstack.ServiceConnections:
+		return stepOther, postTime
+	case localstack.ServiceQueue:
+		return stepOther, sendTime
 	}
-	time.Sleep(transactTime)
-	return t.Table.Transact(ctx, ops)
+	return stepOther, pushTime
 }
 
-// slowConnections is @connections; the emulator counts.
-type slowConnections struct {
-	apigw.API
-	life *life
-}
-
-func (c slowConnections) PostToConnection(ctx context.Context, in *api.PostToConnectionInput, o ...func(*api.Options)) (*api.PostToConnectionOutput, error) {
-	if err := c.life.request(stepPost, serviceGateway); err != nil {
-		return nil, err
-	}
-	time.Sleep(postTime)
-	return c.API.PostToConnection(ctx, in, o...)
-}
-
-func (c slowConnections) GetConnection(ctx context.Context, in *api.GetConnectionInput, o ...func(*api.Options)) (*api.GetConnectionOutput, error) {
-	if err := c.life.request(stepOther, serviceGateway); err != nil {
-		return nil, err
-	}
-	time.Sleep(postTime)
-	return c.API.GetConnection(ctx, in, o...)
-}
-
-func (c slowConnections) DeleteConnection(ctx context.Context, in *api.DeleteConnectionInput, o ...func(*api.Options)) (*api.DeleteConnectionOutput, error) {
-	if err := c.life.request(stepOther, serviceGateway); err != nil {
-		return nil, err
-	}
-	time.Sleep(postTime)
-	return c.API.DeleteConnection(ctx, in, o...)
-}
-
-// queues is SQS with a meter.
+// queues is the meter of SQS.
 type queues struct {
-	sqs.API
 	names  map[string]string // by URL
 	quotas *quotas
 
@@ -109,8 +79,6 @@ type queues struct {
 	mu  sync.Mutex
 	use map[string]cost.Queue // by name
 }
-
-var _ sqs.API = (*queues)(nil)
 
 func (q *queues) count(url string, add func(*cost.Queue)) {
 	q.mu.Lock()
@@ -122,42 +90,34 @@ func (q *queues) count(url string, add func(*cost.Queue)) {
 
 func requests(bytes int) float64 { return float64(max(1, (bytes+64<<10-1)/(64<<10))) }
 
-// put sends without waiting: API Gateway does so, and its time is not charged.
-func (q *queues) put(ctx context.Context, in *awssqs.SendMessageInput) (*awssqs.SendMessageOutput, error) {
-	if in.MessageGroupId != nil && !q.quotas.queued(*in.MessageGroupId) {
-		return nil, errThrottled
-	}
-	q.count(*in.QueueUrl, func(u *cost.Queue) { u.Sends += requests(len(*in.MessageBody)) })
-	return q.API.SendMessage(ctx, in)
-}
-
-func (q *queues) SendMessage(ctx context.Context, in *awssqs.SendMessageInput, _ ...func(*awssqs.Options)) (*awssqs.SendMessageOutput, error) {
-	time.Sleep(sendTime)
-	if strings.Contains(*in.MessageBody, "."+mailbox.JobAckTimeout+`"`) {
+// admit counts a message that is about to be sent, unless a quota refuses it.
+func (q *queues) admit(url, group, body string) error {
+	if strings.Contains(body, "."+mailbox.JobAckTimeout+`"`) {
 		q.ackTimeouts.Add(1)
 	}
-	return q.put(ctx, in)
+	if group != "" && !q.quotas.queued(group) {
+		return errThrottled
+	}
+	q.count(url, func(u *cost.Queue) { u.Sends += requests(len(body)) })
+	return nil
 }
 
-func (q *queues) ChangeMessageVisibilityBatch(ctx context.Context, in *awssqs.ChangeMessageVisibilityBatchInput, o ...func(*awssqs.Options)) (*awssqs.ChangeMessageVisibilityBatchOutput, error) {
-	time.Sleep(sendTime)
-	q.count(*in.QueueUrl, func(u *cost.Queue) { u.Postpones++ })
-	return q.API.ChangeMessageVisibilityBatch(ctx, in, o...)
-}
-
-// provider is SNS with a meter.
+// provider is the meter of SNS.
 type provider struct {
-	sns.API
 	mu        sync.Mutex
 	use       cost.Push
 	requested []time.Time
 }
 
-func (p *provider) request() {
+func (p *provider) count(c localstack.Call) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.requested = append(p.requested, time.Now())
-	p.mu.Unlock()
-	time.Sleep(pushTime)
+	if _, publishes := c.Input.(*awssns.PublishInput); publishes {
+		p.use.Publishes++
+	} else {
+		p.use.Requests++
+	}
 }
 
 // firstRequestAfter is when a push leaves. Web Push makes one request, so that for an endpoint of SNS stands for it.
@@ -170,23 +130,6 @@ func (p *provider) firstRequestAfter(t *testing.T, since time.Time) time.Time {
 		t.Fatal("no push has left")
 	}
 	return p.requested[i]
-}
-
-func (p *provider) CreatePlatformEndpoint(_ context.Context, in *awssns.CreatePlatformEndpointInput, _ ...func(*awssns.Options)) (*awssns.CreatePlatformEndpointOutput, error) {
-	p.request()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.use.Requests++
-	arn := strings.Replace(*in.PlatformApplicationArn, ":app/", ":endpoint/", 1) + fmt.Sprintf("/%x", *in.Token)
-	return &awssns.CreatePlatformEndpointOutput{EndpointArn: &arn}, nil
-}
-
-func (p *provider) Publish(context.Context, *awssns.PublishInput, ...func(*awssns.Options)) (*awssns.PublishOutput, error) {
-	p.request()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.use.Publishes++
-	return &awssns.PublishOutput{}, nil
 }
 
 // logbook counts what is logged, and keeps it to see that nothing went wrong.

@@ -3,6 +3,8 @@ package costrun
 import (
 	"sync"
 	"time"
+
+	"blindpost/functions/internal/localstack"
 )
 
 // What a process computes, at 256 MB. Lambda allots the processor by memory, and a whole one while a process starts.
@@ -17,16 +19,6 @@ const (
 	connectionLife = 50 * time.Second
 )
 
-// service is the host that a request goes to.
-type service string
-
-const (
-	serviceTable   service = "DynamoDB"
-	serviceQueue   service = "SQS"
-	serviceGateway service = "@connections"
-	servicePush    service = "push"
-)
-
 // processor spends the time that a process computes for its requests. nil spends none.
 type processor struct {
 	memory int // MB
@@ -34,7 +26,7 @@ type processor struct {
 
 	mu       sync.Mutex
 	hasRoots bool
-	lastUsed map[service]time.Time
+	lastUsed map[localstack.Service]time.Time
 	freeAt   time.Time
 }
 
@@ -51,7 +43,7 @@ func (p *processor) loadRoots() {
 	p.hasRoots = true
 }
 
-func (p *processor) request(to service) {
+func (p *processor) request(to localstack.Service) {
 	if p != nil {
 		time.Sleep(p.queue(scaled(p.work(to), p.memory)))
 	}
@@ -69,7 +61,7 @@ func (p *processor) queue(work time.Duration) time.Duration {
 	return wait + work
 }
 
-func (p *processor) work(to service) time.Duration {
+func (p *processor) work(to localstack.Service) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	work := requestTime

@@ -32,6 +32,7 @@ const (
 type account struct {
 	functions   int // at a time: Lambda's quota
 	pollers     int // max-concurrency-message
+	jobPollers  int // max-concurrency-sweeper with jobs-queue; 0 if jobs share the ingress queue
 	rate, burst float64
 }
 

@@ -3,19 +3,12 @@
 package wiring_test
 
 import (
-	"encoding/base64"
-	"encoding/json"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
-	"github.com/aws/aws-lambda-go/events"
-
-	"blindpost/functions/internal/wiring"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/proof/agentknock/conformance"
 	"blindpost/shared/proof/apigwtest"
@@ -67,51 +60,7 @@ func TestAgentknockConformance(t *testing.T) {
 // httpAPI is an HTTP API of API Gateway behind CloudFront, with functions/connect
 // behind it.
 func (h *stack) httpAPI() *httptest.Server {
-	connect := h.function(wiring.Connect)
-	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(io.LimitReader(r.Body, 6<<20))
-		if err != nil {
-			http.Error(w, "{}", http.StatusBadRequest)
-			return
-		}
-		payload, err := json.Marshal(httpEvent(r, body))
-		if err != nil {
-			h.t.Error(err)
-		}
-		out, err := connect(r.Context(), payload)
-		var res events.APIGatewayV2HTTPResponse
-		if err != nil || json.Unmarshal(out, &res) != nil {
-			h.t.Errorf("%s %s: the function fails: %v", r.Method, r.URL.Path, err)
-			http.Error(w, `{"message":"Internal Server Error"}`, http.StatusInternalServerError)
-			return
-		}
-		for name, value := range res.Headers {
-			w.Header().Set(name, value)
-		}
-		w.WriteHeader(res.StatusCode)
-		_, _ = io.WriteString(w, res.Body)
-	}))
+	s := httptest.NewTLSServer(h.EndpointsAPI(edgeSecret))
 	h.t.Cleanup(s.Close)
 	return s
-}
-
-// httpEvent is a request in payload format 2.0. What is no text comes as base64.
-func httpEvent(r *http.Request, body []byte) events.APIGatewayV2HTTPRequest {
-	e := events.APIGatewayV2HTTPRequest{
-		Version: "2.0", RouteKey: "$default", RawPath: r.URL.Path, RawQueryString: r.URL.RawQuery,
-		Headers: map[string]string{"x-origin-secret": edgeSecret, "x-forwarded-for": "192.0.2.1, " + apigwtest.EdgeAddress},
-		Body:    string(body),
-	}
-	for name, values := range r.Header {
-		e.Headers[strings.ToLower(name)] = strings.Join(values, ",")
-	}
-	kind := strings.ToLower(r.Header.Get("Content-Type"))
-	if !strings.HasPrefix(kind, "text/") && !strings.HasPrefix(kind, "application/json") {
-		e.Body, e.IsBase64Encoded = base64.StdEncoding.EncodeToString(body), true
-	}
-	e.RequestContext.Stage = "$default"
-	e.RequestContext.HTTP = events.APIGatewayV2HTTPRequestContextHTTPDescription{
-		Method: r.Method, Path: r.URL.Path, Protocol: "HTTP/1.1", SourceIP: apigwtest.EdgeAddress, UserAgent: r.UserAgent(),
-	}
-	return e
 }

@@ -57,9 +57,9 @@ func New(v settings.Values, backend Backend) *App {
 		GroupID: apigw.GroupID, Now: backend.Now, NewID: backend.NewID,
 	})
 	a.ingress = sqs.NewConsumer(backend.SQS, sqs.ConsumerOptions{
-		QueueURL: settings.IngressQueueURL.Of(v), MaxAttempts: int(settings.IngressAttempts.Of(v)), Log: backend.Log,
+		QueueURL: settings.IngressQueueURL.Of(v), MaxAttempts: int(settings.IngressAttempts.Of(v)), Random: backend.Jitter, Log: backend.Log,
 	})
-	a.jobs = sqs.NewConsumer(backend.SQS, sqs.ConsumerOptions{QueueURL: settings.JobsQueueURL.Of(v), Log: backend.Log})
+	a.jobs = sqs.NewConsumer(backend.SQS, sqs.ConsumerOptions{QueueURL: settings.JobsQueueURL.Of(v), Random: backend.Jitter, Log: backend.Log})
 	a.webApp = sync.OnceValue(func() http.Handler { return newWebApp(v) })
 	a.brake = memoize(a.newBrake)
 	a.core = memoize(func(ctx context.Context) (*core, error) {
@@ -93,26 +93,31 @@ func (a *App) newCore(t table.Table) (*core, error) {
 	}
 	front := apigw.NewFront(apigw.FrontOptions{
 		NewClient: a.backend.Connections, Allowed: apigw.AllowEndpoints(settings.APICallbackURL.Of(a.values)),
-		Fronts: settings.Fronts.Of(a.values), NewRemote: a.frontClients(),
+		Fronts: settings.Fronts.Of(a.values), NewRemote: a.frontClients(), Random: a.backend.Jitter,
 	})
-	r := relay.New(relay.Options{
+	options := relay.Options{
 		Table: t, Queue: a.queue, Front: front, Pusher: pusher, WebPush: a.webPush(t), Log: a.backend.Log,
 		Now: a.backend.Now, Random: a.backend.Random, NewID: a.backend.NewID,
 		Limits: relay.LimitsFrom(a.values), ConnRecordTTL: settings.ConnRecordTTL.Of(a.values), Distributed: true,
 		SweepAtOnce: sweepAtOnce, Trail: settings.Trail.Of(a.values),
-	})
-	knock, err := a.useDialects(r)
+	}
+	skaldOptions := a.skaldOptions()
+	if a.backend.Adjust != nil {
+		a.backend.Adjust(&options, &skaldOptions)
+	}
+	r := relay.New(options)
+	knock, err := a.useDialects(r, skaldOptions)
 	if err != nil {
 		return nil, err
 	}
-	c := &core{relay: r, table: t, adapter: apigw.New(a.adapterOptions(r, front)), http: knock}
+	c := &core{relay: r, table: t, adapter: apigw.New(a.adapterOptions(r, options)), http: knock}
 	c.run = a.queue.Run(c.adapter.Job(r.Job))
 	return c, nil
 }
 
-func (a *App) adapterOptions(r *relay.Relay, front gateway.Front) apigw.Options {
+func (a *App) adapterOptions(r *relay.Relay, ofRelay relay.Options) apigw.Options {
 	o := apigw.Options{
-		Handler: r, Front: front, Queue: a.queue, Log: a.backend.Log, Now: a.backend.Now,
+		Handler: r, Front: ofRelay.Front, Queue: ofRelay.Queue, Log: a.backend.Log, Now: a.backend.Now,
 		Fronts: settings.Fronts.Of(a.values), Callback: settings.APICallbackURL.Of(a.values),
 		DefaultPath: settings.DefaultPath.Of(a.values), PathParameter: settings.PathParameter.Of(a.values),
 		MaxFrame: a.maxFrame(), QueueDeduplicates: settings.IngressQueueURL.Of(a.values) != "",

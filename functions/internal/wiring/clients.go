@@ -27,9 +27,11 @@ import (
 	"github.com/oklog/ulid/v2"
 
 	"blindpost/functions/internal/brake"
+	"blindpost/shared/dialect/skald"
 	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/push/sns"
 	"blindpost/shared/queue/sqs"
+	"blindpost/shared/relay"
 	"blindpost/shared/settings"
 	"blindpost/shared/table"
 	"blindpost/shared/table/dynamo"
@@ -58,6 +60,10 @@ type Backend struct {
 	Random io.Reader
 	// NewID makes ids that are unique across all processes.
 	NewID func() string
+	// Jitter spreads the pauses between retries, in [0, 1). Default is math/rand/v2.
+	Jitter func() float64
+	// Adjust, if set, may change the options of the relay and of Skald. Tests plant faults with it.
+	Adjust func(*relay.Options, *skald.Options)
 }
 
 // AWS is the backend in Lambda.

@@ -40,8 +40,8 @@ func TestConformance(t *testing.T) {
 			RepeatsPresence: true,
 			Pushes: func() []conformance.Push {
 				var out []conformance.Push
-				for _, p := range h.sns.pushes() {
-					out = append(out, conformance.Push{Token: p.token, Android: p.android, Payload: p.payload})
+				for _, p := range h.SNS.Pushes() {
+					out = append(out, conformance.Push{Token: p.Token, Android: p.Android, Payload: p.Payload})
 				}
 				return out
 			},

@@ -16,16 +16,12 @@ import (
 // useDialects adds all dialects, and returns the one that serves HTTP too. A function that
 // cannot read the roots of attestation refuses everything: that is noticed at the
 // deployment, while a device without a valid attestation would not be.
-func (a *App) useDialects(r *relay.Relay) (*agentknock.Dialect, error) {
+func (a *App) useDialects(r *relay.Relay, skaldOptions skald.Options) (*agentknock.Dialect, error) {
 	attestation, err := agentknock.AttestationFrom(a.values)
 	if err != nil {
 		return nil, err
 	}
-	messages := skald.New(r, skald.Options{
-		Limits:      skald.LimitsFrom(a.values),
-		PushText:    push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
-		Unreachable: a.braked.Load,
-	})
+	messages := skald.New(r, skaldOptions)
 	r.Use(messages)
 	r.Use(pipe.New(r, messages))
 	knock := agentknock.New(r, agentknock.Options{Limits: agentknock.LimitsFrom(a.values), RemoteIP: remoteIP, Attestation: attestation})
@@ -41,6 +37,14 @@ func (a *App) useDialects(r *relay.Relay) (*agentknock.Dialect, error) {
 		}))
 	}
 	return knock, nil
+}
+
+func (a *App) skaldOptions() skald.Options {
+	return skald.Options{
+		Limits:      skald.LimitsFrom(a.values),
+		PushText:    push.Text{Title: settings.PushTitle.Of(a.values), Body: settings.PushBody.Of(a.values)},
+		Unreachable: a.braked.Load,
+	}
 }
 
 // secret reads a secret from Secrets Manager or else from a file; nil if neither is set.

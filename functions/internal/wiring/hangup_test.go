@@ -66,7 +66,7 @@ func TestScheduleFindsALostDisconnect(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.ahead.Store(int64(31 * time.Minute)) // the relay looks at each half hour, whenever this runs
-	if out, err := h.function(wiring.Sweeper)(t.Context(), payload); err != nil || string(out) != "{}" {
+	if out, err := h.Invoke(wiring.Sweeper, payload); err != nil || string(out) != "{}" {
 		t.Fatalf("got %s, %v", out, err)
 	}
 	agent.wantPresence(phoneKey, skaldpb.Status_STATUS_OFFLINE)

@@ -18,6 +18,7 @@ import (
 	"github.com/coder/websocket"
 	"google.golang.org/protobuf/proto"
 
+	"blindpost/functions/internal/localstack"
 	"blindpost/functions/internal/wiring"
 	"blindpost/shared/base/textframes"
 	"blindpost/shared/dialect/skald/skaldpb"
@@ -221,7 +222,7 @@ func TestWayOfAFrame(t *testing.T) {
 					t.Errorf("%q was logged", secret)
 				}
 			}
-			if dead := h.sqs.Dead(cmp.Or(h.ingress, h.jobs)); len(dead) > 0 {
+			if dead := h.Queues.Dead(cmp.Or(h.Ingress, h.Jobs)); len(dead) > 0 {
 				t.Errorf("dead jobs: %v", dead)
 			}
 		})
@@ -233,8 +234,8 @@ func (h *stack) wantPush(token string, ciphertext []byte) {
 	h.t.Helper()
 	content := []byte(base64.StdEncoding.EncodeToString(ciphertext))
 	h.eventually("a push", func() bool {
-		return slices.ContainsFunc(h.sns.pushes(), func(p pushed) bool {
-			return p.token == token && p.android && bytes.Contains(p.payload, content)
+		return slices.ContainsFunc(h.SNS.Pushes(), func(p localstack.Push) bool {
+			return p.Token == token && p.Android && bytes.Contains(p.Payload, content)
 		})
 	})
 }
@@ -247,20 +248,19 @@ func TestScheduleSweeps(t *testing.T) {
 	_ = agent.ws.Close(websocket.StatusNormalClosure, "")
 	group := "g/skald/" + hexOf(namespaceOf(key))
 	h.eventually("the agent to be offline", func() bool {
-		it, err := h.table.Get(t.Context(), table.Key{Partition: group, Sort: "m/" + hexOf(public(key))})
+		it, err := h.Table.Get(t.Context(), table.Key{Partition: group, Sort: "m/" + hexOf(public(key))})
 		return err == nil && it.Attrs["conn"].Str() == ""
 	})
 	payload, err := os.ReadFile("../../sweeper/testdata/schedule.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	sweep := h.function(wiring.Sweeper)
 	for ahead := time.Duration(0); ahead <= 2*time.Hour; ahead += 10 * time.Minute { // a longer pause would be the relay's own absence
 		h.ahead.Store(int64(ahead))
-		if out, err := sweep(t.Context(), payload); err != nil || string(out) != "{}" {
+		if out, err := h.Invoke(wiring.Sweeper, payload); err != nil || string(out) != "{}" {
 			t.Fatalf("got %s, %v", out, err)
 		}
-		items, err := table.QueryAll(t.Context(), h.table, table.Query{Partition: group})
+		items, err := table.QueryAll(t.Context(), h.Table, table.Query{Partition: group})
 		left := len(items)
 		if err != nil || ahead < time.Hour && left != 2 || ahead == 2*time.Hour && left != 0 { // member and root item
 			t.Errorf("after %v %d items are left, %v", ahead, left, err)

@@ -19,7 +19,7 @@ func TestUpgradeRequired(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := h.function(wiring.Connect)(t.Context(), payload)
+		out, err := h.Invoke(wiring.Connect, payload)
 		var res events.APIGatewayV2HTTPResponse
 		if err != nil || json.Unmarshal(out, &res) != nil || res.StatusCode != want {
 			t.Errorf("%s: %v, %s", path, err, out)

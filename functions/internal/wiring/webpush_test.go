@@ -16,7 +16,9 @@ import (
 
 	"github.com/coder/websocket"
 
+	"blindpost/functions/internal/localstack"
 	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/proof/apigwtest"
 )
 
 // With the default stack's single queue, functions/message sends Web Push. A push service that hangs stops no
@@ -57,17 +59,16 @@ func TestWebPushWithOneQueue(t *testing.T) {
 	if log := string(h.log.Bytes()); !strings.Contains(log, "no answer within 3s") || strings.Contains(log, "message failed") {
 		t.Error("the first attempt was not ended by its own limit")
 	}
-	if len(h.sns.pushes()) > 0 {
+	if len(h.SNS.Pushes()) > 0 {
 		t.Error("a subscription has gone to SNS")
 	}
 }
 
 func openWithService(t *testing.T, service *httptest.Server) *stack {
-	h := openForCallers(t, false, "BLINDPOST_WEB_PUSH_HOSTS="+service.Listener.Addr().String())
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.roots = x509.NewCertPool()
-	h.roots.AddCert(service.Certificate())
+	roots := x509.NewCertPool()
+	roots.AddCert(service.Certificate())
+	h := openWith(t, false, localstack.Options{RootCAs: roots, Env: []string{"BLINDPOST_WEB_PUSH_HOSTS=" + service.Listener.Addr().String()}})
+	h.SetDispatch(apigwtest.Dispatch{Ordered: true}) // see openForCallers
 	return h
 }
 

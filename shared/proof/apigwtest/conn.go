@@ -42,6 +42,8 @@ type conn struct {
 	open     bool // DELETE has not been called
 	vanished bool
 	active   time.Time
+	idle     *time.Timer // nil without Config.IdleTimeout
+	timedOut bool
 	out      [][]byte
 	queued   int
 	wake     chan struct{}
@@ -49,12 +51,16 @@ type conn struct {
 }
 
 func (e *Emulator) upgrade(w http.ResponseWriter, r *http.Request) {
-	c := &conn{e: e, id: newID(longID), from: r, at: time.Now(), active: time.Now(), wake: make(chan struct{}, 1), open: true}
+	c := &conn{e: e, id: newID(longID), from: r, at: e.cfg.Now(), active: e.cfg.Now(), wake: make(chan struct{}, 1), open: true}
 	res, ok := e.connect(w, c)
 	if !ok {
 		return
 	}
 	o := &websocket.AcceptOptions{InsecureSkipVerify: true}
+	o.OnPingReceived = func(context.Context, []byte) bool {
+		c.heard(e.cfg.PingsAreActivity)
+		return true
+	}
 	if p := res.Headers["Sec-WebSocket-Protocol"]; p != "" {
 		o.Subprotocols = []string{p}
 	}
@@ -87,6 +93,9 @@ func (e *Emulator) upgrade(w http.ResponseWriter, r *http.Request) {
 	}
 	c.mu.Lock()
 	c.ws = ws
+	if e.cfg.IdleTimeout > 0 {
+		c.idle = time.AfterFunc(e.cfg.IdleTimeout, c.timeOut)
+	}
 	c.mu.Unlock()
 	e.wg.Go(c.write)
 	e.wg.Go(c.read)
@@ -96,7 +105,7 @@ func (e *Emulator) forget(c *conn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.conns[c.id] == c {
-		e.traffic.Open += time.Since(c.at)
+		e.traffic.Open += e.cfg.Now().Sub(c.at)
 	}
 	delete(e.conns, c.id)
 }
@@ -125,6 +134,12 @@ func (c *conn) read() {
 	c.mu.Lock()
 	c.open, c.ending = false, true
 	told := !c.vanished
+	if c.idle != nil {
+		c.idle.Stop()
+	}
+	if c.timedOut {
+		code, reason = int64(websocket.StatusGoingAway), goingAway
+	}
 	c.mu.Unlock()
 	c.signal()
 	if !told {
@@ -158,8 +173,8 @@ func (c *conn) frames() (code int64, reason string) {
 			return 1003, ""
 		}
 		c.e.countIn(len(data))
+		c.heard(true)
 		c.mu.Lock()
-		c.active = time.Now()
 		open := c.open
 		c.mu.Unlock()
 		if !open {
@@ -167,6 +182,28 @@ func (c *conn) frames() (code int64, reason string) {
 		}
 		c.dispatch(string(data))
 	}
+}
+
+// heard restarts the idle timeout after a message or a ping of the peer.
+func (c *conn) heard(isActivity bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if isActivity {
+		c.active = c.e.cfg.Now()
+	}
+	if c.idle != nil {
+		c.idle.Reset(c.e.cfg.IdleTimeout)
+	}
+}
+
+// goingAway is the reason with which API Gateway closes an idle connection.
+const goingAway = "Going away"
+
+func (c *conn) timeOut() {
+	c.mu.Lock()
+	c.timedOut = true
+	c.mu.Unlock()
+	c.end()
 }
 
 // route calls what is behind $default.
@@ -190,7 +227,9 @@ func (c *conn) post(data []byte) bool {
 	}
 	c.out = append(c.out, data)
 	c.queued += len(data)
-	c.active = time.Now()
+	if !c.e.cfg.PostsAreNoActivity {
+		c.active = c.e.cfg.Now()
+	}
 	c.signal()
 	return true
 }
@@ -206,6 +245,7 @@ func (c *conn) write() {
 	for {
 		c.mu.Lock()
 		out, ending := c.out, c.ending
+		timedOut := c.timedOut
 		c.out, c.queued = nil, 0
 		c.mu.Unlock()
 		for _, m := range out {
@@ -216,6 +256,10 @@ func (c *conn) write() {
 			if c.ws.Write(context.Background(), kind, m) != nil {
 				return
 			}
+		}
+		if timedOut {
+			_ = c.ws.Close(websocket.StatusGoingAway, goingAway)
+			return
 		}
 		if ending {
 			_ = c.ws.Close(websocket.StatusNormalClosure, "")
@@ -237,22 +281,23 @@ func (c *conn) end() {
 
 func (c *conn) vanish() {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.vanished = true
+	c.mu.Unlock()
 	c.cut()
 }
 
 func (c *conn) drop() {
 	c.end()
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.cut()
 }
 
-// cut breaks the transport. mu is held.
+// cut breaks the transport. It does so without mu, because it waits for the reader, which takes mu for a ping.
 func (c *conn) cut() {
-	if c.ws != nil {
-		_ = c.ws.CloseNow()
+	c.mu.Lock()
+	ws := c.ws
+	c.mu.Unlock()
+	if ws != nil {
+		_ = ws.CloseNow()
 	}
 }
 
@@ -263,10 +308,10 @@ func (c *conn) known() bool {
 }
 
 func (c *conn) context(route, event string) events.APIGatewayWebsocketProxyRequestContext {
-	now, id := time.Now(), newID(shortID)
+	now, id := c.e.cfg.Now(), newID(shortID)
 	rc := events.APIGatewayWebsocketProxyRequestContext{
 		RouteKey: route, EventType: event, ConnectionID: c.id, Stage: Stage, APIID: "emulated",
-		DomainName: c.e.domain(), RequestID: id, ExtendedRequestID: id, MessageDirection: "IN",
+		DomainName: c.e.host, RequestID: id, ExtendedRequestID: id, MessageDirection: "IN",
 		ConnectedAt: c.at.UnixMilli(), RequestTimeEpoch: now.UnixMilli(), RequestTime: now.UTC().Format("02/Jan/2006:15:04:05 -0700"),
 		Identity: events.APIGatewayRequestIdentity{SourceIP: hostOf(c.from.RemoteAddr), UserAgent: c.from.UserAgent()},
 	}

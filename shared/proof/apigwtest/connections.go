@@ -17,26 +17,35 @@ func isConnectionID(id string) bool {
 	return err == nil && len(b) == longID
 }
 
-// serveConnections is the @connections API.
-func (e *Emulator) serveConnections(w http.ResponseWriter, r *http.Request, escapedID string) {
-	id, err := url.PathUnescape(escapedID)
+// find begins a call of @connections. It returns the connection, or else the status with which the call fails.
+func (e *Emulator) find(method, id string) (*conn, int) {
 	e.mu.Lock()
 	c, fault := e.conns[id], e.fault
 	e.traffic.Calls++
 	e.mu.Unlock()
 	if fault != nil {
-		if status := fault(r.Method); status != 0 {
-			apiError(w, status)
-			return
+		if status := fault(method); status != 0 {
+			return nil, status
 		}
 	}
 	switch {
+	case !isConnectionID(id):
+		return nil, http.StatusBadRequest
+	case c == nil || !c.known():
+		return nil, http.StatusGone
+	}
+	return c, http.StatusOK
+}
+
+// serveConnections is the @connections API.
+func (e *Emulator) serveConnections(w http.ResponseWriter, r *http.Request, escapedID string) {
+	id, _ := url.PathUnescape(escapedID) // find refuses the empty result of a failure
+	c, status := e.find(r.Method, id)
+	switch {
 	case r.Header.Get("Authorization") == "":
 		apiError(w, http.StatusForbidden)
-	case err != nil || !isConnectionID(id):
-		apiError(w, http.StatusBadRequest)
-	case c == nil || !c.known():
-		apiError(w, http.StatusGone)
+	case c == nil:
+		apiError(w, status)
 	case r.Method == http.MethodPost:
 		e.servePost(w, r, c)
 	case r.Method == http.MethodGet:
@@ -71,29 +80,40 @@ func apiError(w http.ResponseWriter, status int) {
 
 func (e *Emulator) servePost(w http.ResponseWriter, r *http.Request, c *conn) {
 	data, err := io.ReadAll(io.LimitReader(r.Body, maxMessage+1))
-	switch {
-	case err != nil:
+	if err != nil {
 		apiError(w, http.StatusBadRequest)
-	case len(data) > maxMessage:
-		apiError(w, http.StatusRequestEntityTooLarge)
-	case !c.post(bytes.ToValidUTF8(data, []byte("\uFFFD"))):
-		apiError(w, http.StatusTooManyRequests)
-	default:
-		e.mu.Lock()
-		e.posts++
-		e.countOut(len(data))
-		e.mu.Unlock()
-		w.WriteHeader(http.StatusOK)
+		return
+	}
+	if status := e.post(c, data); status != http.StatusOK {
+		apiError(w, status)
 	}
 }
 
-func (c *conn) serveGet(w http.ResponseWriter) {
+// post queues a message for a peer, and returns the status of the call.
+func (e *Emulator) post(c *conn, data []byte) int {
+	if len(data) > maxMessage {
+		return http.StatusRequestEntityTooLarge
+	}
+	if !c.post(bytes.ToValidUTF8(data, []byte("\uFFFD"))) {
+		return http.StatusTooManyRequests
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.posts++
+	e.countOut(len(data))
+	return http.StatusOK
+}
+
+func (c *conn) lastActive() time.Time {
 	c.mu.Lock()
-	active := c.active
-	c.mu.Unlock()
+	defer c.mu.Unlock()
+	return c.active
+}
+
+func (c *conn) serveGet(w http.ResponseWriter) {
 	b, err := marshal(map[string]any{
 		"connectedAt":  c.at.UTC().Format(time.RFC3339Nano),
-		"lastActiveAt": active.UTC().Format(time.RFC3339Nano),
+		"lastActiveAt": c.lastActive().UTC().Format(time.RFC3339Nano),
 		"identity":     map[string]string{"sourceIp": hostOf(c.from.RemoteAddr), "userAgent": c.from.UserAgent()},
 	})
 	if err != nil {

@@ -15,10 +15,12 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -61,6 +63,14 @@ type Config struct {
 	// InMemory has no network: peers dial through Client alone, and the whole runs
 	// in a testing/synctest bubble.
 	InMemory bool
+
+	// IdleTimeout is when a connection is closed whose peer has sent neither a message nor a ping; API Gateway has ten
+	// minutes. 0 is never.
+	IdleTimeout time.Duration
+	// PingsAreActivity and PostsAreNoActivity say what changes lastActiveAt, which AWS does not document.
+	PingsAreActivity, PostsAreNoActivity bool
+	// Now is the clock of the timestamps. Default is time.Now.
+	Now func() time.Time
 }
 
 // EdgeAddress is the address that the emulated CloudFront comes from.
@@ -69,8 +79,10 @@ const EdgeAddress = "130.176.0.1"
 // Emulator is a running API.
 type Emulator struct {
 	cfg    Config
-	server *httptest.Server
+	host   string
+	server *httptest.Server // nil unless Start has made the emulator
 	ctx    context.Context
+	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	mu       sync.Mutex
@@ -85,45 +97,63 @@ type Emulator struct {
 	fault func(method string) int
 }
 
+// New makes an emulator that does not listen. The caller serves it at host, reaches @connections through
+// [Emulator.Connections], and closes it.
+func New(host string, cfg Config) *Emulator {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Emulator{cfg: cfg, host: host, ctx: ctx, cancel: cancel, dispatch: cfg.Dispatch, conns: make(map[string]*conn)}
+}
+
 // Start starts an emulator that ends with the test, after all its functions have
 // returned.
 func Start(t testing.TB, cfg Config) *Emulator {
-	ctx, cancel := context.WithCancel(context.Background())
 	cfg.Seed = cmp.Or(cfg.Seed, seedOf(t.Name()))
-	e := &Emulator{cfg: cfg, ctx: ctx, dispatch: cfg.Dispatch, conns: make(map[string]*conn)}
-	e.server = httptest.NewUnstartedServer(http.HandlerFunc(e.serve))
+	var server *httptest.Server
+	network := newPipes()
 	if cfg.InMemory {
-		_ = e.server.Listener.Close()
-		network := newPipes()
-		e.server.Listener = network
-		defer func() { e.Client().Transport.(*http.Transport).DialContext = network.dial }()
+		server = &httptest.Server{Listener: network, Config: &http.Server{}}
+	} else {
+		server = httptest.NewUnstartedServer(nil)
 	}
-	e.server.StartTLS()
+	e := New(server.Listener.Addr().String(), cfg)
+	e.server = server
+	server.Config.Handler = http.HandlerFunc(e.serve)
+	server.StartTLS()
+	if cfg.InMemory {
+		e.Client().Transport.(*http.Transport).DialContext = network.dial
+	}
 	t.Cleanup(func() {
-		e.mu.Lock()
-		e.ending = true
-		for _, c := range e.conns {
-			c.drop()
-		}
-		e.mu.Unlock()
-		e.wg.Wait()
-		cancel()
-		e.server.Close()
+		e.Close()
+		server.Close()
 	})
 	return e
 }
 
+// Close breaks all connections, and waits until their functions have returned.
+func (e *Emulator) Close() {
+	e.mu.Lock()
+	e.ending = true
+	conns := slices.Collect(maps.Values(e.conns))
+	e.mu.Unlock()
+	for _, c := range conns {
+		c.drop()
+	}
+	e.wg.Wait()
+	e.cancel()
+}
+
 // URL is where clients dial, without a path: wss://127.0.0.1:PORT. Without Edge
 // the only path is "/prod".
-func (e *Emulator) URL() string { return "wss" + strings.TrimPrefix(e.server.URL, "https") }
+func (e *Emulator) URL() string { return "wss://" + e.host }
 
-// Client trusts the certificate of the emulator.
+// Client trusts the certificate of an emulator that [Start] has made.
 func (e *Emulator) Client() *http.Client { return e.server.Client() }
 
 // Callback is the callback address of all connections.
-func (e *Emulator) Callback() string { return e.server.URL + "/" + Stage }
-
-func (e *Emulator) domain() string { return strings.TrimPrefix(e.server.URL, "https://") }
+func (e *Emulator) Callback() string { return "https://" + e.host + "/" + Stage }
 
 // Fail has all calls of @connections answered with the status that f returns, 0
 // for none. Nil ends that.
@@ -148,9 +178,7 @@ func (e *Emulator) EndAll() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, c := range e.conns {
-		c.mu.Lock()
 		c.cut()
-		c.mu.Unlock()
 	}
 }
 
@@ -166,6 +194,11 @@ func (e *Emulator) serve(w http.ResponseWriter, r *http.Request) {
 		e.serveConnections(w, r, rest)
 		return
 	}
+	e.ServeHTTP(w, r)
+}
+
+// ServeHTTP accepts the WebSocket connections of peers.
+func (e *Emulator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if e.cfg.Edge == "" && r.URL.Path != "/"+Stage {
 		http.Error(w, `{"message":"Forbidden"}`, http.StatusForbidden)
 		return
@@ -192,7 +225,7 @@ func (e *Emulator) invoke(f Function, event any) (out []byte, err error) {
 
 func (e *Emulator) integrate(c *conn, messageID, text string, at int64) error {
 	return e.cfg.Integration(e.ctx, Render(record.FrameTemplate, map[string]string{
-		"connectionId": c.id, "domainName": e.domain(), "stage": Stage,
+		"connectionId": c.id, "domainName": e.host, "stage": Stage,
 		"messageId": messageID, "requestId": newID(shortID), "requestTimeEpoch": itoa(at),
 	}, text))
 }

@@ -37,7 +37,7 @@ func (e *Emulator) Traffic() Traffic {
 	defer e.mu.Unlock()
 	t := e.traffic
 	for _, c := range e.conns {
-		t.Open += time.Since(c.at)
+		t.Open += e.cfg.Now().Sub(c.at)
 	}
 	return t
 }

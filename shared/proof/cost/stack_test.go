@@ -7,7 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"blindpost/internal/stackspec"
 	"blindpost/shared/settings"
 )
 
@@ -45,8 +47,8 @@ func TestStackIsAsItIsBuilt(t *testing.T) {
 	if got := settings.LogRetention.Of(defaults); got != strconv.Itoa(logDays) {
 		t.Errorf("logs are kept for %v days, not %v", got, logDays)
 	}
-	if n := numbers("functions.go", `Schedule_Rate\(awscdk\.Duration_Minutes\(jsii\.Number\((\d+)\)`); n[0] != 1 {
-		t.Errorf("the clock calls every %v minutes, in the run every 1", n[0])
+	if stackspec.ScheduleEvery != time.Minute {
+		t.Errorf("the schedule runs every %v, and the bill assumes every minute", stackspec.ScheduleEvery)
 	}
 	for _, on := range []settings.Key[bool]{settings.PointInTimeRecovery, settings.AccessLog} {
 		if !on.Of(defaults) {

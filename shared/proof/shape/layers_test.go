@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"shared/base", "shared/settings", "shared/client/stack"},
 	{"shared/table", "shared/queue"},
 	{"shared/push", "shared/gateway"},
-	{"shared/internal/retry"},
+	{"shared/internal/retry", "internal/stackspec"},
 	{"shared/internal/core"},
 	{"shared/internal/admission", "shared/internal/limit", "shared/internal/trail"},
 	{"shared/internal/quota", "shared/internal/wake"},
@@ -43,8 +43,13 @@ var buildOutput = []string{"bin", "dist"}
 
 const proof = "shared/proof"
 
-// harness is test infrastructure too. It is outside proof so that cmd and infra can import it although it is internal.
-const harness = "internal/harness"
+// testInfrastructure lists the folders that the product must not import. The harness is outside proof so that cmd and
+// infra can import it although it is internal. The last two import the functions' wiring, which is internal too.
+var testInfrastructure = []string{proof, "internal/harness", "functions/internal/localstack", "functions/internal/cloudhistory"}
+
+func isTestInfrastructure(path string) bool {
+	return slices.ContainsFunc(testInfrastructure, func(folder string) bool { return strings.HasPrefix(path+"/", folder+"/") })
+}
 
 // mayProve lists the test infrastructure that the commands bench and cost may import.
 var mayProve = map[string][]string{
@@ -92,10 +97,10 @@ func TestImportsPointDown(t *testing.T) {
 
 // wrong says what is wrong with a file that imports a package; "" if nothing is.
 func wrong(file, target string) string {
-	if strings.HasPrefix(file, proof+"/") || strings.HasPrefix(file, harness+"/") {
+	if isTestInfrastructure(file) {
 		return ""
 	}
-	if strings.HasPrefix(target, proof+"/") || target == harness {
+	if isTestInfrastructure(target) {
 		for prefix, allowed := range mayProve {
 			if strings.HasPrefix(file, prefix) && slices.Contains(allowed, target) {
 				return ""
@@ -157,6 +162,8 @@ func TestWhatIsWrong(t *testing.T) {
 		{"shared/dialect/aelos/aelos.go", "shared/dialect/aelos/peer", true},
 		{"shared/gateway/server/server.go", "shared/relay", true},
 		{"shared/table/table.go", "shared/queue", true},
+		{"functions/internal/wiring/app.go", "functions/internal/localstack", true},
+		{"functions/internal/localstack/stack.go", "shared/proof/sqstest", false},
 		{"functions/connect/main.go", "shared/proof/meter", true},
 		{"cmd/blindpost/internal/try/bench/files.go", "shared/proof/bench", false},
 		{"cmd/blindpost/internal/try/bench/files.go", "shared/proof/meter", true},

@@ -38,6 +38,8 @@ type Queue struct {
 	Late time.Duration
 	// Concurrency is how many calls its event source makes at a time; default 200.
 	Concurrency int
+	// BatchSize is how many messages a call gets at most; default 10.
+	BatchSize int
 }
 
 // Server is a set of queues.

@@ -105,7 +105,7 @@ func (s *Server) take(q *fifoOrNot, now time.Time) (batch []delivery, next time.
 			blocked[m.group] = true
 			continue
 		}
-		if (q.fifo && blocked[m.group]) || len(batch) == batchSize {
+		if (q.fifo && blocked[m.group]) || len(batch) == cmp.Or(q.BatchSize, batchSize) {
 			continue
 		}
 		m.receives++
