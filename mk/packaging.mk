@@ -1,8 +1,11 @@
 # Releases, and the relay as operators install it.
-.PHONY: release host-release publish lint-workflows test-packages test-same image test-container test-proxies test-monitoring module test-module
+.PHONY: release npm-package host-release publish lint-workflows test-packages test-same image test-container test-proxies test-monitoring module test-module
 
-release: ## archives, .deb, .rpm, their sums, licences and parts, in dist/: TARGETS='linux/amd64 darwin/arm64' for some
+release: ## archives, .deb, .rpm, the npm package, their sums, licences and parts, in dist/: TARGETS='linux/amd64 darwin/arm64' for some
 	./packaging/release $(TARGETS)
+
+npm-package: ## the JavaScript client as a tarball for `npm install`, in dist/
+	./packaging/npm/pack dist
 
 # The release for this machine, which the tests of packages, installing and deploying share.
 host-release:

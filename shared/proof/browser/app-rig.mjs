@@ -111,7 +111,7 @@ function replacePushManager() {
   if (!globalThis.PushManager) return;
   PushManager.prototype.getSubscription = async () => wrap(JSON.parse(localStorage.getItem("subscription")));
   PushManager.prototype.subscribe = async ({ applicationServerKey }) => {
-    const key = [...applicationServerKey], stored = { key, subscription: await globalThis.subscribe(key) };
+    const key = [...new Uint8Array(applicationServerKey)], stored = { key, subscription: await globalThis.subscribe(key) };
     localStorage.setItem("subscription", JSON.stringify(stored));
     return wrap(stored);
   };

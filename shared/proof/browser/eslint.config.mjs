@@ -3,13 +3,13 @@
 import js from "@eslint/js";
 import globals from "globals";
 
-const PAGE = "internal/webapp/page/**";
+const PAGES = ["internal/webapp/**", "examples/own-app/web/**"];
 
 export default [
   js.configs.recommended,
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
-  { files: [PAGE], languageOptions: { globals: globals.browser } },
-  { ignores: [PAGE], languageOptions: { globals: globals.nodeBuiltin } },
+  { files: PAGES, languageOptions: { globals: globals.browser } },
+  { ignores: PAGES, languageOptions: { globals: globals.nodeBuiltin } },
   // These tests pass functions to the browser.
   { files: ["shared/proof/browser/**"], languageOptions: { globals: globals.browser } },
 ];

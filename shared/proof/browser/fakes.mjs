@@ -153,3 +153,22 @@ export const results = {
   outOfOrder: { 2: 1 },
   rateLimited: (ms) => ({ 1: { 17: { 1: utf8("rate_limited") } }, 2: 1, 3: ms }),
 };
+
+/**
+ * A Store of the npm package. Each call yields to other clients before it takes effect.
+ * @param {string} [value]
+ */
+export function memoryStore(value) {
+  return {
+    async get() {
+      await Promise.resolve();
+      return value;
+    },
+    async compareAndSet(expected, next) {
+      await Promise.resolve();
+      if (value !== expected) return false;
+      value = next;
+      return true;
+    },
+  };
+}

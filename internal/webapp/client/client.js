@@ -1,0 +1,183 @@
+// The package's Client, which index.d.ts documents. It starts and stops runners, and calls the program's handlers.
+
+import { ClientError, withCode } from "./error.js";
+import { checkedBody, relayOf } from "./input.js";
+import { Runner, notRunning } from "./runner.js";
+import { readStore } from "./vault.js";
+
+/** @import { Client as Declared, ClientOptions } from "./index.js" */
+
+const LOGOUT_TIMEOUT = 10000; // milliseconds
+
+/** @implements {Declared} */
+export class Client {
+  #options;
+  /** @type {Runner | undefined} */
+  #runner;
+  /** @type {Promise<unknown>} */
+  #turn = Promise.resolve();
+  #isDelivering = false;
+  /** What onChange was last called for. */
+  #announced = { status: "closed", isComputerOnline: false };
+
+  /** @param {ClientOptions} options */
+  constructor(options) {
+    if (!options?.store?.get || !options.store.compareAndSet) throw new TypeError("The option store must have the methods get and compareAndSet.");
+    if (typeof options.onMessage !== "function") throw new TypeError("The option onMessage must be a function.");
+    if (!options.WebSocket && !globalThis.WebSocket) throw new TypeError("This runtime has no WebSocket. Pass that of the package ws as the option WebSocket.");
+    if (!globalThis.crypto?.subtle) throw new TypeError("WebCrypto is missing. A page must be served over HTTPS or from localhost.");
+    this.#options = options;
+  }
+
+  get status() {
+    return this.#runner?.status ?? "closed";
+  }
+
+  get digits() {
+    return this.#runner?.digits;
+  }
+
+  get isComputerOnline() {
+    return this.#runner?.isComputerOnline ?? false;
+  }
+
+  get pushKey() {
+    return this.#runner?.pushKey;
+  }
+
+  /** @param {string} code */
+  pair(code) {
+    return this.#inTurn(async () => {
+      try {
+        const relay = await relayOf(code);
+        const { state } = await readStore(this.#options.store);
+        if (state) throw new Error("The store holds a pairing already. Call unpair first, or use another store.");
+        await this.#replaceRunner((runner) => runner.pair(code, relay));
+        return String(this.digits);
+      } catch (error) {
+        throw withCode("pairing_failed", error);
+      }
+    });
+  }
+
+  connect() {
+    return this.#inTurn(async () => {
+      const runner = await this.#started();
+      return runner.status !== "unpaired";
+    });
+  }
+
+  /**
+   * @param {string} kind
+   * @param {object} [body]
+   */
+  async send(kind, body = {}) {
+    const members = { ...checkedBody(kind, body), id: crypto.randomUUID() };
+    await this.#whileRunning((runner) => runner.send(kind, members));
+    return members.id;
+  }
+
+  /** @param {{endpoint?: string}} subscription */
+  async setPushSubscription(subscription) {
+    if (typeof subscription?.endpoint !== "string") throw new TypeError("The subscription must be a PushSubscription, or the result of its toJSON.");
+    const json = JSON.stringify(subscription);
+    await this.#whileRunning((runner) => runner.subscribe(json));
+  }
+
+  close() {
+    return this.#inTurn(async () => this.#runner?.stop("closed"));
+  }
+
+  unpair() {
+    return this.#inTurn(async () => {
+      const runner = await this.#started();
+      if (runner.status === "unpaired") return true;
+      // The relay takes no message from a phone that is not approved.
+      const isTold = runner.status !== "pending" && await logOut(runner);
+      await runner.forget();
+      return isTold;
+    });
+  }
+
+  /**
+   * Runs the calls that start or stop the client one after another.
+   * @template T
+   * @param {() => Promise<T>} work
+   */
+  #inTurn(work) {
+    const result = this.#turn.then(work);
+    this.#turn = result.catch(() => {});
+    return result;
+  }
+
+  /**
+   * Waits for earlier calls without holding up later ones, so that close can end a call that waits for the relay.
+   * @param {(runner: Runner) => Promise<void>} work
+   */
+  async #whileRunning(work) {
+    await this.#turn;
+    if (!this.#runner?.isRunning) throw notRunning();
+    await work(this.#runner);
+  }
+
+  async #started() {
+    if (this.#runner && await this.#runner.ownsStore()) return this.#runner;
+    return this.#replaceRunner((runner) => runner.start());
+  }
+
+  /** @param {(runner: Runner) => Promise<void>} start */
+  async #replaceRunner(start) {
+    await this.#runner?.stop("closed");
+    const { onError = console.error } = this.#options;
+    const runner = new Runner(this.#options, {
+      change: () => this.#changed(),
+      error: (error) => queueMicrotask(() => onError(error)),
+    });
+    await start(runner);
+    this.#runner = runner;
+    this.#changed();
+    return runner;
+  }
+
+  #changed() {
+    const { status, isComputerOnline } = this;
+    if (status !== this.#announced.status || isComputerOnline !== this.#announced.isComputerOnline) {
+      this.#announced = { status, isComputerOnline };
+      // In a microtask of its own, an exception of the handler cannot fail the step that has caused the change.
+      queueMicrotask(() => this.#options.onChange?.());
+    }
+    if (!this.#isDelivering) void this.#deliver();
+  }
+
+  /** The Phone does not wait for the handler, so the handler can wait for a send. */
+  async #deliver() {
+    this.#isDelivering = true;
+    while (this.#runner?.nextUnread) {
+      const { key, payload } = this.#runner.nextUnread;
+      try {
+        await this.#options.onMessage(structuredClone(payload));
+      } catch (cause) {
+        this.#runner.fail(new ClientError("handler_failed", "onMessage has failed. Call connect to get the message again.", { cause }));
+        break;
+      }
+      await this.#inTurn(async () => this.#runner?.markRead(key));
+    }
+    this.#isDelivering = false;
+  }
+}
+
+/**
+ * @param {Runner} runner
+ * @returns {Promise<boolean>} Whether the computer will get the logout, or has revoked the phone already.
+ */
+async function logOut(runner) {
+  const timer = setTimeout(() => runner.stop("closed"), LOGOUT_TIMEOUT);
+  try {
+    await runner.send("logout", {});
+    return true;
+  } catch {
+    return runner.status === "revoked";
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * Keeps one pairing as one opaque string. That string holds the private keys, the nonce counter and the
+ * messages that are not yet handled. `undefined` stands for an empty store.
+ */
+export interface Store {
+  get(): Promise<string | undefined>;
+  /**
+   * Writes `next` only if the value is still `expected`, and resolves to whether it did. Both steps must be
+   * atomic among all users of the store, and the write must be durable before the promise resolves.
+   * Otherwise a nonce can be used twice, which breaks the encryption. A call that rejects must write nothing.
+   */
+  compareAndSet(expected: string | undefined, next: string | undefined): Promise<boolean>;
+}
+
+/** Returns a store for pages and service workers. Give each pairing a name of its own. */
+export function indexedDBStore(name: string): Store;
+
+/** A decrypted message. The members of its body stand beside these four. */
+export interface Payload {
+  v: 1;
+  kind: string;
+  /** A UUID, by which a repeated delivery can be recognised. */
+  id: string;
+  /** When it was sent, in Unix milliseconds. */
+  ts: number;
+  [member: string]: unknown;
+}
+
+export type Status =
+  /** The client has not been started, was closed, or has stopped for an error. */
+  | "closed"
+  /** The store holds no pairing. */
+  | "unpaired"
+  /** The computer has not approved the digits. The relay does not report a rejection. */
+  | "pending"
+  | "connecting"
+  | "connected"
+  /** Another client has taken over the pairing. `connect` takes it back. */
+  | "replaced"
+  /** The computer has revoked this phone, or the relay has forgotten the computer. Call `unpair`. */
+  | "revoked";
+
+export type ErrorCode =
+  /** The code is invalid or used up, the relay is unreachable, or the store holds a pairing already. */
+  | "pairing_failed"
+  /** The client is not running, or has stopped during the call. */
+  | "closed"
+  /** Another client has written to the store, so this one has sent nothing and has stopped. */
+  | "replaced"
+  /** The store has failed or holds something else, so the client has sent nothing and has stopped. */
+  | "storage"
+  /** The message will never arrive, for example because it is too large or the mailbox is full. */
+  | "refused"
+  /** The message may still arrive. If the client has stopped, the next `connect` sends it again. */
+  | "unconfirmed"
+  /** `onMessage` has failed, so the client has stopped. The next `connect` delivers that message again. */
+  | "handler_failed"
+  /** The relay will not use the push subscription. */
+  | "push_refused"
+  /** The push service has ended the subscription. Unsubscribe, subscribe, and set the new one. */
+  | "push_gone"
+  /** The client goes on, for example after dropping a message that it cannot decrypt. */
+  | "warning";
+
+export class ClientError extends Error {
+  constructor(code: ErrorCode, message: string, options?: { cause?: unknown });
+  readonly code: ErrorCode;
+}
+
+export interface ClientOptions {
+  store: Store;
+  /**
+   * Gets the computer's messages in order, one at a time, and may call the client. A message stays in the store
+   * until the returned promise resolves, so a crash can repeat it but not lose it.
+   */
+  onMessage(payload: Payload): unknown;
+  /** Is called after `status` or `isComputerOnline` has changed. */
+  onChange?(): void;
+  /** Gets the errors that stop the client or belong to no call. The default is `console.error`. */
+  onError?(error: ClientError): void;
+  /** The device's name in the payload `hello`, which the client sends once after pairing. */
+  name?: string;
+  /** The default is the global `WebSocket`. In Node 20, pass that of the package `ws`. */
+  WebSocket?: new (url: string) => unknown;
+}
+
+/** The phone's end of one pairing. Once started, it reconnects until it is closed, replaced or revoked. */
+export class Client {
+  constructor(options: ClientOptions);
+
+  readonly status: Status;
+  /** The 30 digits that a person compares with the computer's. */
+  readonly digits: string | undefined;
+  /** It is false while this client is not connected. */
+  readonly isComputerOnline: boolean;
+  /** The `applicationServerKey`, once the client has connected to a relay that has Web Push. */
+  readonly pushKey: ArrayBuffer | undefined;
+
+  /** Pairs with the JSON code that the computer shows, starts the client, and resolves to the digits. */
+  pair(code: string): Promise<string>;
+  /**
+   * Starts the client with the stored pairing, in place of any other client of that store. It resolves to
+   * whether there is a pairing, and does not wait for the network.
+   */
+  connect(): Promise<boolean>;
+  /**
+   * Saves a message, and resolves to its id once the relay has stored it for the computer. It waits out outages
+   * and rate limits. The body must not have the members `v`, `kind`, `id` and `ts`.
+   */
+  send(kind: string, body?: object): Promise<string>;
+  /** Takes a `PushSubscription` or the result of its `toJSON`, and resolves once the relay has accepted it. */
+  setPushSubscription(subscription: { endpoint?: string; keys?: Record<string, string> }): Promise<void>;
+  /** Stops the client. The pairing and its unsent messages stay in the store. */
+  close(): Promise<void>;
+  /**
+   * Sends `logout`, waits up to ten seconds for the relay, and empties the store. It resolves to false if
+   * the computer may not learn of it, so that a person has to revoke the phone there.
+   */
+  unpair(): Promise<boolean>;
+}
+
+/**
+ * Decrypts the message in a Web Push, given `event.data.json()`. It only reads the store, and `onMessage` still gets
+ * the message. It resolves to `undefined` for a push without content, for one of another pairing, and for a message
+ * that a client has received already. It rejects for a message that is forged or over seven days old.
+ */
+export function decryptPush(store: Store, data: unknown): Promise<Payload | undefined>;

@@ -1,0 +1,43 @@
+// Web Push: what the relay says about a subscription, and the content of a push.
+
+import { hex, unhex } from "../page/bytes.js";
+import { readPayload, session } from "../page/seal.js";
+import { ClientError } from "./error.js";
+import { readStore } from "./vault.js";
+
+/** @import { Payload, Store } from "./index.js" */
+
+/**
+ * Reads the fields of AuthOk that concern Web Push.
+ * @param {Uint8Array<ArrayBuffer> | undefined} key
+ * @param {string} refusal
+ * @param {boolean} isGone
+ * @returns {ClientError | undefined} Why the subscription is of no use.
+ */
+export function subscriptionError(key, refusal, isGone) {
+  if (!key) return new ClientError("push_refused", "This relay has Web Push turned off.");
+  if (isGone) return new ClientError("push_gone", "The push subscription has ended. Subscribe again.");
+  if (refusal) return new ClientError("push_refused", `The relay cannot use the push subscription: ${refusal}.`);
+  return undefined;
+}
+
+/**
+ * @param {Store} store
+ * @param {any} data
+ * @returns {Promise<Payload | undefined>}
+ */
+export async function decryptPush(store, data) {
+  const push = data?.notification?.data ?? data; // Declarative Web Push wraps the content
+  if (typeof push?.ns !== "string") throw new TypeError("The data must be the parsed JSON of a push from the relay.");
+  const { state } = await readStore(store);
+  if (!state || !push.c) return undefined;
+  const keys = await session(unhex(state.seed), unhex(state.agent), unhex(state.exchange));
+  if (hex(keys.namespace) !== push.ns) return undefined;
+  try {
+    const ciphertext = Uint8Array.from(atob(push.c), (character) => character.charCodeAt(0));
+    const { counter, framed } = await keys.open(unhex(push.n), ciphertext);
+    return counter > BigInt(state.seen) ? await readPayload(framed, Date.now()) : undefined;
+  } catch (cause) {
+    throw new ClientError("warning", "The push is damaged, forged or more than seven days old.", { cause });
+  }
+}
