@@ -5,9 +5,9 @@
 Every frame is printed as it is on the wire. What is sent here as ciphertext is any bytes: the relay
 does not look. A real endpoint encrypts it; docs/clients.md says how.
 """
-import asyncio, hashlib, os, ssl, sys
+import asyncio, base64, hashlib, os, ssl, sys
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from websockets.asyncio.client import connect
+from websockets.asyncio.client import ClientConnection, connect
 
 if len(sys.argv) not in (2, 3):
     print("Usage: python skald.py RELAY-URL [CERTIFICATE-FILE]", file=sys.stderr)
@@ -38,13 +38,24 @@ def fields(data):
 def device(n):  # the push token of the phone, and its platform (2: Android)
     return field(n, b"none") + field(n + 1, 2)
 
+text_sockets = set()  # through API Gateway, frames travel as base64 text
+
+async def receive(ws: ClientConnection) -> bytes:
+    frame = await asyncio.wait_for(ws.recv(), 10)
+    if isinstance(frame, bytes):
+        return frame
+    if frame.startswith("{"):
+        sys.exit(f"API Gateway has refused a frame: {frame}")
+    text_sockets.add(ws)
+    return base64.b64decode(frame)
+
 async def send(ws, name, body):
     frame = field(NAMES[name], body)
     print(f"  -> {name:14} {frame.hex()}")
-    await ws.send(frame)
+    await ws.send(base64.b64encode(frame).decode() if ws in text_sockets else frame)
 
 async def want(ws, name):  # the next frame, which has to be this one
-    frame = await asyncio.wait_for(ws.recv(), 10)
+    frame = await receive(ws)
     print(f"  <- {name:14} {frame.hex()}")
     found = fields(frame)
     assert list(found) == [NAMES[name]], f"not {name}: {found}"
@@ -78,7 +89,7 @@ async def main():
     got = await want(p, "message")
     assert (got[1], got[3]) == (b"sealed by the agent", agent_pub)
     await send(p, "message", field(1, b"sealed by the phone") + field(2, os.urandom(12)) + field(3, agent_pub))
-    while list(found := fields(await a.recv())) != [NAMES["message"]]:
+    while list(found := fields(await receive(a))) != [NAMES["message"]]:
         pass  # the agent is told that the phone is online
     assert fields(found[NAMES["message"]])[1] == b"sealed by the phone"
     print("all well")
