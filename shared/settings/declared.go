@@ -50,6 +50,8 @@ var App = declare(trying, boolean, "app", "true", "serve the web app for phones 
 
 var Try = declare(trying, boolean, "try", "", "serve the demo page at /try/; by default only a relay on localhost does", common)
 
+var TryListen = declare(trying, loopback, "try-listen", "off", "loopback address that serves the web app and its WebSocket without TLS, for a trial in this computer's browser, or off; if it is taken, the relay starts without it")
+
 var (
 	TLSCert           = declare(certificates, file, "tls-cert", "", "PEM certificate chain; reloaded when it changes")
 	TLSKey            = declare(certificates, file, "tls-key", "", "PEM private key")

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"blindpost/internal/textfile"
+	"blindpost/internal/trylisten"
 )
 
 // kind is how the values of a setting are written.
@@ -68,6 +69,11 @@ var (
 			return "", true
 		}
 		return s, isAddress(s)
+	}}
+	// loopback is like off, for an address that only this computer can reach.
+	loopback = kind[string]{unit: off.unit, want: "a loopback address such as 127.0.0.1:21843, or off", read: func(s string) (string, bool) {
+		address, ok := off.read(s)
+		return address, ok && (address == "" || trylisten.IsAddress(address))
 	}}
 	// domain is read in small letters.
 	domain = kind[string]{unit: "DOMAIN", want: "a host name such as relay.example.org, neither an address nor a wildcard", read: func(s string) (string, bool) {
