@@ -41,13 +41,6 @@ func ParseOnlyFlags(f *flag.FlagSet, args []string) error {
 	return err
 }
 
-// ErrUnknownFlag matches the error of [ParseArgs] about a flag that the command does not have.
-var ErrUnknownFlag = errors.New("unknown flag")
-
-type unknownFlag struct{ error }
-
-func (unknownFlag) Is(target error) bool { return target == ErrUnknownFlag }
-
 // ParseArgs reads arguments. The error about an unknown flag names the nearest one. Flags for a
 // [time.Duration] take what settings take, such as 1d.
 func ParseArgs(f *flag.FlagSet, args []string) error {
@@ -58,19 +51,10 @@ func ParseArgs(f *flag.FlagSet, args []string) error {
 			}
 		}
 	})
-	err := f.Parse(args)
-	if err == nil {
-		return expandPaths(f)
+	if err := f.Parse(args); err != nil {
+		return explainFlagError(f, args[:len(args)-f.NArg()], err)
 	}
-	if name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); unknown {
-		var names []string
-		f.VisitAll(func(fl *flag.Flag) { names = append(names, fl.Name) })
-		return unknownFlag{fmt.Errorf("--%s: %w", name, settings.Unknown("flag", name, names, settings.Flag))}
-	}
-	if name, bare := strings.CutPrefix(err.Error(), "flag needs an argument: -"); bare {
-		return fmt.Errorf("--%s: it needs a value, as in --%s=VALUE", name, name)
-	}
-	return err
+	return expandPaths(f)
 }
 
 // durationValue wraps the value of [flag.FlagSet.DurationVar].

@@ -32,3 +32,25 @@ func TestDurationFlagsTakeWhatSettingsTake(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestErrorsSpellAFlagAsItWasTyped(t *testing.T) {
+	for args, want := range map[string]string{
+		"-t":                 "unknown flag -t",
+		"--json --t=1 x":     "unknown flag --t",
+		"-cuont 1":           "unknown flag -cuont; did you mean --count?",
+		"-count":             "-count needs a value, as in -count=VALUE",
+		"--count x --json":   `invalid value "x" for --count: it must be a whole number`,
+		"--count 1 -count=x": `invalid value "x" for -count: it must be a whole number`,
+		"--count -count=1":   `invalid value "-count=1" for --count: it must be a whole number`,
+		"--count=":           `invalid value "" for --count: it must be a whole number`,
+		`--json="`:           `invalid value "\"" for --json: it must be true or false`,
+		"--json ---x":        "bad flag syntax: ---x",
+	} {
+		f := NewFlags("test")
+		f.Int("count", 0, "")
+		f.Bool("json", false, "")
+		if err := ParseArgs(f, strings.Fields(args)); err == nil || err.Error() != want {
+			t.Errorf("ParseArgs(%s) = %v, want %s", args, err, want)
+		}
+	}
+}

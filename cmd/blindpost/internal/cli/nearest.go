@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"flag"
 	"fmt"
 	"slices"
 
@@ -43,4 +44,19 @@ func swapsNeighbours(word, name string) bool {
 		}
 	}
 	return false
+}
+
+// nearestFlag returns the name of the flag that is most like an unknown one, or "" if none is close.
+func nearestFlag(f *flag.FlagSet, name string) (nearest string) {
+	limit := len(name)/3 + 2
+	f.VisitAll(func(known *flag.Flag) {
+		if len(name) >= len(known.Name)+limit { // too far anyway, and slow to compare if it is a long text
+			return
+		}
+		if distance := levenshtein.ComputeDistance(name, known.Name); distance < limit {
+			nearest = known.Name
+			limit = distance
+		}
+	})
+	return nearest
 }

@@ -264,6 +264,6 @@ func TestFlagsThatContradictTheOutbox(t *testing.T) {
 	c := newComputer(t)
 	c.start("notify", "--queue", "--require-push", "x").Ends(statusMisuse, "must not be combined")
 	c.start("notify", "--repeat=1s", "x").Ends(statusMisuse, "--repeat must be from")
-	c.start("ask", "--queue", "x").Ends(statusMisuse, "no such flag")
+	c.start("ask", "--queue", "x").Ends(statusMisuse, "unknown flag --queue")
 	c.start("notify", "--queue", "x").Ends(statusFailed, "no phone is paired")
 }

@@ -271,7 +271,7 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		args string
 		want string // in the error
 	}{
-		{name: "unknown flag", args: "--mailbox-size=1", want: "--mailbox-size: there is no such flag; the nearest is --mailbox-cap"},
+		{name: "unknown flag", args: "--mailbox-size=1", want: "unknown flag --mailbox-size; did you mean --mailbox-cap?"},
 		{name: "bad flag", args: "--mailbox-cap=many", want: `--mailbox-cap "many": it must be a whole number, 0 or more`},
 		{name: "negative count", args: "--mailbox-cap=-1", want: `--mailbox-cap "-1": it must be a whole number, 0 or more`},
 		{name: "time without unit", args: "--idle-timeout=120", want: `--idle-timeout "120": it must be a time with its unit`},
@@ -341,7 +341,8 @@ func TestErrorsNameTheSetting(t *testing.T) {
 		{name: "pairing in parts of seconds", args: "--pairing-ttl=1500ms", want: `--pairing-ttl "1500ms": it must be whole seconds`},
 		{name: "zero timeouts", args: "--write-timeout=0s", want: `--write-timeout "0s": it must be from 1ms`},
 		{name: "long title", args: "--push-title=" + strings.Repeat("t", 257), want: "--push-title"},
-		{name: "flag without a value", args: "--listen", want: "--listen: it needs a value"},
+		{name: "a trial on every interface", args: "--try-listen :21843", want: `--try-listen ":21843": it must be a loopback address`},
+		{name: "flag without a value", args: "--listen", want: "--listen needs a value"},
 		{name: "no claim", args: "--aelos-controller=ctl", want: `--aelos-controller "ctl": "ctl" is not a claim and a value`},
 		{name: "a claim of the protocol", args: "--aelos-controller=role=viewer", want: `--aelos-controller "role=viewer": claim "role" has`},
 		{name: "Aelos path without a secret", args: "--aelos-path=/relay", want: `--aelos-path "/relay": it means nothing without aelos-secret-file`},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -63,6 +64,18 @@ func TestCostTable(t *testing.T) {
 	}
 }
 
+func TestCostBeginsWithItsTotal(t *testing.T) {
+	_, out, _ := runCostArgs("--json")
+	var bill costObject
+	if err := json.Unmarshal([]byte(out), &bill); err != nil {
+		t.Fatal(err)
+	}
+	want := fmt.Sprintf("$%.2f a month for 1 household\n", bill.Monthly["1"])
+	if _, out, _ := runCostArgs(); !strings.HasPrefix(out, want) {
+		t.Errorf("cost prints %.80q, want it to begin with %q", out, want)
+	}
+}
+
 // Counts of another run are priced instead of those that came with the binary.
 func TestCostOfOtherCounts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "counts.json")
@@ -108,7 +121,7 @@ func TestCostUsedWrongly(t *testing.T) {
 // The other commands know the nearest flag as well.
 func TestNearestFlag(t *testing.T) {
 	_, err := parseCost([]string{"--househods=1"}, &bytes.Buffer{})
-	if err == nil || !strings.Contains(err.Error(), "--househods: there is no such flag; the nearest is --households") {
+	if err == nil || !strings.Contains(err.Error(), "unknown flag --househods; did you mean --households?") {
 		t.Errorf("error is %v", err)
 	}
 }

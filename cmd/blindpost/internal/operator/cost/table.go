@@ -15,7 +15,11 @@ import (
 // printCostTable prints a column for each bill.
 func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill, other otherUses) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "What the relay costs a month on AWS, in US dollars: %s, prices of %s, without any free\ntier, taxes or discounts. Counted on %s in a run of all functions over a day in which each\nhousehold has\n", p.Region, p.Date, c.Date)
+	for _, bill := range bills {
+		fmt.Fprintln(&b, totalLine(bill))
+	}
+	fmt.Fprintf(&b, "\nThese are AWS's list prices of %s for %s, in US dollars, without any free tier,\n"+
+		"taxes or discounts. Usage was counted on %s, in a simulated day on which each household has\n", p.Date, p.Region, c.Date)
 	for _, line := range c.Day {
 		fmt.Fprintf(&b, "  - %s\n", line)
 	}
@@ -62,6 +66,17 @@ func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill
 		return fmt.Errorf("failed to print the bill: %w", err)
 	}
 	return nil
+}
+
+func totalLine(bill cost.Bill) string {
+	total := fmt.Sprintf("%.2f", bill.Total)
+	if bill.Total >= 100 {
+		total = terminal.Commas(bill.Total)
+	}
+	if bill.Households == 1 {
+		return fmt.Sprintf("$%s a month for 1 household", total)
+	}
+	return fmt.Sprintf("$%s a month for %s households", total, terminal.Commas(float64(bill.Households)))
 }
 
 // trimRight takes blanks off the ends of lines.

@@ -52,7 +52,7 @@ func TestSettingsCheck(t *testing.T) {
 			"--tls-cert empty --tls-key empty --aelos-secret-file empty --push-gateway-clients-file secret " + strings.Join(apnsFlags("empty"), " "), 1,
 			[]string{"error: --tls-cert", "error: --aelos-secret-file", "error: --push-apns-key-file", "error: --push-gateway-clients-file: line 1"},
 		},
-		{"--nonsense", 2, []string{"no such flag"}},
+		{"--nonsense", 2, []string{"unknown flag --nonsense"}},
 		{"--help", 0, []string{"blindpost settings check [flags]"}},
 	} {
 		status, output := check(t, strings.Fields(c.args)...)
