@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
@@ -37,11 +38,15 @@ type doctorSettings struct {
 	silence  time.Duration
 	config   string
 	proxies  httpproxy.Config // from the environment
+
+	paired      bool           // the relay is the one that this computer is paired with
+	storedRoots *x509.CertPool // the certificates that this pairing trusts; nil for the system's
 }
 
 const doctorAbout = `Checks a Skald relay from outside, step by step as an app does: DNS, TCP, TLS, HTTP,
 WebSocket, challenge, authentication, and whether an idle connection survives --silence.
 It suggests a fix for each failure. The exit status is 0 if all checks pass, else 1.
+Without a URL, --aws or --config, it checks the relay that this computer is paired with.
 
 It authenticates as a new agent, with keys made for this check, and has the relay delete that
 agent's namespace at the end.
@@ -65,6 +70,11 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 	var s doctorSettings
 	f := s.flags()
 	err := cli.ParseArgs(f, args)
+	// An empty target, as from an unset variable, must not select the paired relay.
+	namesTarget := f.NArg() > 0
+	f.Visit(func(fl *flag.Flag) {
+		namesTarget = namesTarget || slices.Contains([]string{"relay", "aws", "config"}, fl.Name)
+	})
 	if err == nil && s.relay == "" && (f.NArg() == 1 || strings.HasPrefix(f.Arg(1), "-")) {
 		s.relay = f.Arg(0)
 		err = cli.ParseArgs(f, f.Args()[1:])
@@ -74,7 +84,7 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		cli.Help(out, f, "--relay URL [flags]", doctorAbout)
+		cli.Help(out, f, "[--relay URL] [flags]", doctorAbout)
 		return s, err
 	case err != nil:
 		return s, err
@@ -84,8 +94,8 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 		return s, errors.New("--region and --profile need --aws")
 	case s.aws != "" && s.config != "":
 		return s, errors.New("--config is of no use with --aws: the functions have their settings from the stack")
-	case s.relay == "" && s.aws == "" && s.config == "":
-		return s, errors.New("there is no relay to check: name one with --relay URL, a stack with --aws STACK, or settings with --config FILE")
+	case namesTarget && !s.hasTarget():
+		return s, errNoRelay
 	case s.timeout <= 0:
 		return s, errors.New("--timeout must be more than 0")
 	case s.silence < 0:
@@ -97,9 +107,14 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 	return s, nil
 }
 
+func (s *doctorSettings) hasTarget() bool { return s.relay != "" || s.aws != "" || s.config != "" }
+
 // Run checks a relay.
 func Run(ctx context.Context, e cli.Env, args []string) int {
 	s, err := parseDoctor(args, e.Stdout)
+	if err == nil && !s.hasTarget() {
+		err = s.usePairedRelay(e)
+	}
 	if err != nil {
 		return cli.UsageStatus(e, "doctor", err)
 	}
@@ -121,7 +136,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	d.each = r.begin(r.relay)
 	ok := d.examine(ctx)
 	if d.found.unadmitted {
-		r.allWell = closedVerdict(r.relay)
+		r.allWell = closedVerdict(r.relay, s.paired)
 	}
 	return r.end(d.checks, ok)
 }
@@ -211,6 +226,7 @@ func newDoctor(s doctorSettings) (*doctor, error) {
 	if d.found.roots, err = dial.CertPool(s.ca); err != nil {
 		return nil, err
 	}
+	d.found.roots = cmp.Or(d.found.roots, s.storedRoots)
 	return d, nil
 }
 

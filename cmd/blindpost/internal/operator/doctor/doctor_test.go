@@ -197,7 +197,7 @@ func TestDoctorOnWhatIsNoRelay(t *testing.T) {
 	}{
 		{"a closed port", port.Reserve(t), "TCP", afterTCP, []string{"refuses", "blindpost serve"}},
 		{"plain HTTP", startServer(t, nil, hello), "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS", "Something else than TLS"}},
-		{"plain HTTP, asked for", "ws://" + startServer(t, nil, hello), "TLS, WebSocket", afterWebSocket, []string{"ws://", "Use wss://"}},
+		{"plain HTTP, asked for", "ws://" + startServer(t, nil, hello), "WebSocket", "TLS, " + afterWebSocket, []string{"ws://", "Use wss://"}},
 		{"silence", silent, "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS within", "says nothing"}},
 		{"a web server", startServer(t, a.good(), hello), "WebSocket", afterWebSocket, []string{"/v1/ws answers 200 OK", "HTTP/1.1"}},
 		{"another web server", answer(404, "no"), "WebSocket", afterWebSocket, []string{"404", "Is this the right host"}},
@@ -211,6 +211,15 @@ func TestDoctorOnWhatIsNoRelay(t *testing.T) {
 			t.Parallel() // some wait for the timeout
 			consult(t.Context(), t, "--relay", c.relay, "--ca", a.file, "--timeout", timeoutFor(c.said)).want(c.failed, c.skipped, c.said...)
 		})
+	}
+}
+
+func TestDoctorRequiresTLSBeyondLoopback(t *testing.T) {
+	d := &doctor{url: &url.URL{Scheme: "ws", Host: "relay.test"}}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // the check needs no connection
+	if got := d.checkTLS(ended); got.Status != checkFailed || !strings.Contains(got.Advice, "Use wss://") {
+		t.Errorf("checkTLS(%s) = %+v, want a failure that advises wss://", d.url, got)
 	}
 }
 
@@ -446,7 +455,7 @@ func TestDoctorFlags(t *testing.T) {
 		{"--bogus", 2, "bogus"},
 	} {
 		var out, errout bytes.Buffer
-		status := Run(t.Context(), cli.Env{Stdout: &out, Stderr: &errout}, strings.Fields(c.args))
+		status := Run(t.Context(), cli.Env{Stdout: &out, Stderr: &errout, Environ: []string{"XDG_CONFIG_HOME=" + t.TempDir()}}, strings.Fields(c.args))
 		if status != c.status || !strings.Contains(out.String()+errout.String(), c.said) || (status == 0) != (errout.Len() == 0) {
 			t.Errorf("%q: status %d, %s%s", c.args, status, out.String(), errout.String())
 		}

@@ -91,6 +91,9 @@ func (d *doctor) checkTCP(ctx context.Context) check {
 }
 
 func (d *doctor) checkTLS(ctx context.Context) check {
+	if d.url.Scheme == "ws" && dial.IsLoopback(d.url.Hostname()) {
+		return skipped("a trial on this computer (--try-listen) has no TLS")
+	}
 	if d.url.Scheme == "ws" {
 		return failed("Use wss://. A relay takes no connection without TLS, as anybody on the way could see who talks to whom.",
 			"the URL begins with ws://: no TLS")

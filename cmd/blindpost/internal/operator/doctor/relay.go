@@ -60,7 +60,7 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	}
 	advice := "If all that follows is well, apps can use the relay, but monitoring cannot. A proxy in front of it may not pass /healthz on."
 	if d.url.Scheme == "ws" {
-		advice = asAboveTLS
+		advice = useTLSAdvice
 	}
 	return failed(advice, "%s answers %s instead of 200", terminal.SanitizeLine(page), httpAnswer(resp))
 }
@@ -95,7 +95,7 @@ func (d *doctor) get(ctx context.Context, path string) (*http.Response, error) {
 
 const (
 	becauseOfAbove = "not possible because of the above"
-	asAboveTLS     = "As above: use wss://."
+	useTLSAdvice   = "Use wss://. A relay accepts ws:// only on the port of --try-listen."
 )
 
 // skewMost is how far clocks may be apart: apps show the times of the other side.
@@ -162,8 +162,8 @@ func (d *doctor) checkUpgrade(ctx context.Context) check {
 }
 
 func (d *doctor) upgradeAdvice(status int) string {
-	if d.url.Scheme == "ws" {
-		return asAboveTLS
+	if d.url.Scheme == "ws" && status != http.StatusTooManyRequests {
+		return useTLSAdvice
 	}
 	if d.onAPIGateway() && status == http.StatusTooManyRequests {
 		return "API Gateway throttles: there is a flood, or the spending brake is engaged. `blindpost aws status` shows the brake."

@@ -15,7 +15,11 @@ import (
 const relayIsWell = "All is well: agents and apps can use this relay from here."
 
 // closedVerdict claims nothing about this computer's own identity, which the doctor does not use.
-func closedVerdict(relay string) string {
+func closedVerdict(relay string, paired bool) string {
+	if paired {
+		return "Nothing has failed. The relay admits only known computers, and this check used a new identity. `" +
+			escape.Line(terminal.Command("status")) + "` checks this computer's own connection."
+	}
 	return "Nothing has failed, but the relay admits only known computers, and has not admitted the new identity of this check. " +
 		"Whether it admits this computer is not checked: `" + escape.Line(terminal.Command("setup", "--relay", relay)) + "` finds that out.\n" +
 		"To admit it, run `blindpost admin admit ID` at the relay, with the id from `blindpost pair --print-id`."
