@@ -78,10 +78,13 @@ func RunAsk(ctx context.Context, e cli.Env, args []string) int {
 }
 
 func (c *askCommand) ask(ctx context.Context) (daemon.Answer, error) {
+	client := c.Client() // only one, because the file of a secret may be a pipe
+	stop := c.announceWait(ctx, client)
+	defer stop()
 	if c.picture.IsZero() {
-		return c.Client().Ask(ctx, c.question, c.Options())
+		return client.Ask(ctx, c.question, c.Options())
 	}
-	return c.Client().AskAs(ctx, "", c.question, c.picture, c.Options())
+	return client.AskAs(ctx, "", c.question, c.picture, c.Options())
 }
 
 func (c *askCommand) read(ctx context.Context, args []string) error {

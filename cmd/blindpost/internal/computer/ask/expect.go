@@ -166,6 +166,8 @@ type listedAlarm struct {
 	LastHeard time.Time `json:"last_heard"`
 	Rung      bool      `json:"rung"`
 	Phones    []string  `json:"phones"`
+	// Overdue says that the time for the next check-in has passed, whether or not the alarm has rung yet.
+	Overdue bool `json:"overdue,omitempty"`
 	// Missed says why an alarm that has rung has reached nobody.
 	Missed inbox.Miss `json:"missed,omitempty"`
 }
@@ -180,6 +182,7 @@ func listAlarms(kept []daemon.Alarm) []listedAlarm {
 			LastHeard: a.LastHeard.UTC().Round(time.Second),
 			Rung:      a.Rung,
 			Phones:    append([]string{}, a.PhoneNames...),
+			Overdue:   a.Rung || time.Since(a.LastHeard) > a.Within,
 			Missed:    a.Missed,
 		})
 	}
@@ -199,6 +202,10 @@ func (a listedAlarm) String() string {
 		return heard + ", is overdue and waits at the relay: its phones cannot ring, and have not opened the app"
 	case a.Rung:
 		return heard + ", has rung" + repeats
+	case a.Overdue && len(a.Phones) == 0:
+		return heard + ", is overdue and rings no phone"
+	case a.Overdue:
+		return heard + ", is overdue and is about to ring " + terminal.Enumerate(a.Phones, "and") + repeats
 	case len(a.Phones) == 0:
 		return heard + ", rings no phone"
 	}
