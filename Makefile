@@ -31,8 +31,8 @@ include $(wildcard mk/*.mk)
 
 .PHONY: run demo build test test-slow test-mutations clean help help-all
 
-run: build ## start the relay, with its data in ./blindpost-data and a phone at https://localhost:8443/try/
-	$(BIN) serve --try
+run: build ## start the relay, with its data in ./blindpost-data and a phone at http://localhost:21843/try/
+	$(BIN) serve --try --try-listen 127.0.0.1:21843
 
 demo: build ## show a relay, an agent and two phones at work, with over 30 checks
 	$(BIN) demo

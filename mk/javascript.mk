@@ -57,10 +57,11 @@ test-introduction: build ## one computer introduces others, through a real sshd 
 
 .PHONY: test-pairing
 test-browser: test-pairing
-test-pairing: build ## pairing from a picture of a terminal, read by ZBar, and the app's checks in Chromium; needs what test-app does, and xterm and Xvfb
+test-pairing: build ## pairing from a picture of a terminal, read by ZBar, the app's checks and the trial of `make run` in Chromium; needs what test-app does, and xterm and Xvfb
 	./.ci/node chromium
 	./.ci/apt zbarimg:zbar-tools xterm Xvfb:xvfb xwd:x11-apps xwdtopnm:netpbm
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/pairing.test.mjs
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/first-trial.mjs
 
 .PHONY: test-rings test-webkit pictures
 test-rings: build bin/old/5df036dc ## situations in which a request could fail to ring, and the app of the last release, in Chromium; needs what test-app does, and the history of git

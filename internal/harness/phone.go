@@ -21,7 +21,7 @@ import (
 var Features = append([]string{"alarms", "alarms.repeat"}, inboxtest.GuardFeatures...)
 
 // LinkPattern matches the link that a command prints for a phone.
-const LinkPattern = `(https://\S+#pair=\S+)\r?\n`
+const LinkPattern = `(https?://\S+#pair=\S+)\r?\n`
 
 // PhoneOptions describe a phone. The zero value is the current web app without a push subscription.
 type PhoneOptions struct {

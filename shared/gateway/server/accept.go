@@ -33,6 +33,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// When the handler has answered, net/http reads what it has left of the body.
 		defer func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(restTime)) }()
 	}
+	if trial := trialListenerOf(r); trial != nil && !trial.Allows(w, r) {
+		s.o.Observer.Refused(http.StatusForbidden)
+		return
+	}
 	if r.URL.Path == "/healthz" || r.URL.Path == "/readyz" {
 		s.serveHealth(w, r)
 		return

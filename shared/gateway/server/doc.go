@@ -17,7 +17,7 @@
 //     any of it is buffered.
 //   - A client that speaks without TLS is refused before its request reaches a
 //     handler, and so is one whose trusted proxy does not say that the client
-//     came over TLS.
+//     came over TLS. The only exception is the loopback listener of the setting try-listen.
 //   - Bad input closes the connection it came from with the code that RFC 6455
 //     requires. A handler that panics closes its connection with 1011. The value of
 //     the panic is never logged, as it may hold bytes of a peer.

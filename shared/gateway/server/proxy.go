@@ -13,7 +13,7 @@ import (
 type origin struct {
 	// ip is the client's address; invalid if the transport has none.
 	ip netip.Addr
-	// secure says that the client came over TLS.
+	// secure says that the client came over TLS, or from this computer to the listener of try-listen.
 	secure bool
 }
 
@@ -21,7 +21,7 @@ type origin struct {
 // from a trusted proxy, as any other peer could claim anything.
 func (s *Server) originOf(r *http.Request) origin {
 	peer := gateway.ParseAddr(r.RemoteAddr)
-	o := origin{ip: peer, secure: r.TLS != nil}
+	o := origin{ip: peer, secure: r.TLS != nil || trialListenerOf(r) != nil}
 	if !s.trusts(peer) {
 		return o
 	}
@@ -37,7 +37,7 @@ func (s *Server) originOf(r *http.Request) origin {
 // noteProxy says once if a trusted proxy does not tell where its clients are: they then share the
 // limits of one address, and are refused for reasons that nobody understands.
 func (s *Server) noteProxy(r *http.Request) {
-	if len(r.Header.Values("X-Forwarded-For")) == 0 && s.trusts(gateway.ParseAddr(r.RemoteAddr)) {
+	if len(r.Header.Values("X-Forwarded-For")) == 0 && s.trusts(gateway.ParseAddr(r.RemoteAddr)) && trialListenerOf(r) == nil {
 		s.silentProxy.Do(func() {
 			s.o.Logger.Warn("a trusted proxy sends no X-Forwarded-For, so that all of its clients share the limits of one address: have it add the client's address", "proxy", r.RemoteAddr)
 		})

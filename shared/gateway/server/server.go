@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"blindpost/internal/trylisten"
 	"blindpost/shared/gateway"
 )
 
@@ -66,6 +67,7 @@ func New(o Options) (*Server, error) {
 		ReadTimeout:       3 * o.HandshakeTimeout,
 		WriteTimeout:      3 * o.HandshakeTimeout,
 		IdleTimeout:       2 * proxyKeepAlive, // the connection limiter ends idle connections earlier
+		BaseContext:       listenerContext,
 		ConnContext:       s.connLimiter.connContext,
 		ConnState:         s.connLimiter.connState,
 		MaxHeaderBytes:    maxHeaderBytes,
@@ -113,7 +115,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer l.Close()
 	counted := limitListener{l, s.connLimiter}
 	var err error
-	if s.o.TLS != nil {
+	if _, isTrial := l.(*trylisten.Listener); s.o.TLS != nil && !isTrial {
 		err = s.http.ServeTLS(corkListener{counted}, "", "")
 	} else {
 		err = s.http.Serve(counted)

@@ -56,19 +56,17 @@ type AppOptions struct {
 // App serves the web app below [AppPath], and answers 404 elsewhere. All its links are relative,
 // so a proxy may put a prefix before the path. If [AppFiles] refuses the options,
 // every request is answered with 500 and the reason.
-func App(o AppOptions) http.Handler { return appAt(AppPath, o) }
+func App(o AppOptions) http.Handler { return appAt(AppPath, o, "") }
 
-// appAt serves the app below a path. Below [Path] it offers to pair with the demo agent.
-func appAt(root string, o AppOptions) http.Handler {
+// appAt serves the app below a path. It adds the elements in head to the head of the page.
+func appAt(root string, o AppOptions, head string) http.Handler {
 	all, policy, err := buildApp(o)
 	if err != nil {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(uncachedErrors{w}, err.Error(), http.StatusInternalServerError)
 		})
 	}
-	if root == Path {
-		all["index.html"] = bytes.Replace(all["index.html"], []byte("<title>"), []byte(`<meta name="demo" content="true"><title>`), 1)
-	}
+	all["index.html"] = bytes.Replace(all["index.html"], []byte("<title>"), []byte(head+"<title>"), 1)
 	assets := make(map[string]asset, len(all))
 	for name, content := range all {
 		assets[name] = newAsset(name, content, policy)

@@ -8,14 +8,15 @@ package browser
 import (
 	"context"
 	"fmt"
+	"html"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"path"
 	"strings"
 	"sync"
 	"time"
 
+	"blindpost/internal/trylisten"
 	"blindpost/shared/client/skald"
 )
 
@@ -35,34 +36,40 @@ type Options struct {
 	Dial skald.DialOptions
 	// LocalOnly hides the page from requests that name another host or came through a proxy.
 	LocalOnly bool
+	// PairCommand, if set, returns the shell command that pairs a computer with the page that a request loads, or ""
+	// for the default. A copy of the page is kept for each different result, so there must be only a few.
+	PairCommand func(*http.Request) string
 }
 
 // Page is the page and its agent.
 type Page struct {
-	localOnly bool
-	agent     lazyAgent
+	localOnly   bool
+	agent       lazyAgent
+	pairCommand func(*http.Request) string
+
+	mu   sync.Mutex
+	apps map[string]http.Handler // by the command that they show
 }
 
 // New starts nothing. Once the agent has started, it runs until ctx ends.
 func New(ctx context.Context, o Options) *Page {
-	return &Page{localOnly: o.LocalOnly, agent: lazyAgent{life: ctx, url: o.URL, dial: o.Dial}}
+	return &Page{localOnly: o.LocalOnly, agent: lazyAgent{life: ctx, url: o.URL, dial: o.Dial}, pairCommand: o.PairCommand}
 }
 
 // Before returns a handler that serves the page, and leaves all other requests to next.
 func (p *Page) Before(next http.Handler) http.Handler {
 	pairing := http.NewCrossOriginProtection().Handler(http.HandlerFunc(p.serveCode))
-	app := sync.OnceValue(func() http.Handler { return appAt(Path, AppOptions{}) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, ours := strings.CutPrefix(r.URL.Path, Path)
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 		switch {
-		case p.localOnly && !isLocal(r):
+		case p.localOnly && !trylisten.IsLocal(r):
 			next.ServeHTTP(w, r)
 		case reads && (r.URL.Path == "/" || r.URL.Path+"/" == Path):
 			w.Header().Set("Location", Path[1:]) // http.Redirect would make it absolute, and lose a proxy's prefix
 			w.WriteHeader(http.StatusFound)
 		case reads && ours:
-			app().ServeHTTP(w, r)
+			p.appFor(r).ServeHTTP(w, r)
 		case r.Method == http.MethodPost && ours && name == "pairing":
 			pairing.ServeHTTP(w, r)
 		default:
@@ -71,17 +78,22 @@ func (p *Page) Before(next http.Handler) http.Handler {
 	})
 }
 
-// isLocal reports whether a request looks like one from a browser on this machine. A listener on
-// loopback also gets requests from a proxy, and from pages whose name resolves to 127.0.0.1.
-func isLocal(r *http.Request) bool {
-	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"} {
-		if r.Header.Get(name) != "" {
-			return false
-		}
+// appFor returns the app that offers the demo agent, and shows the pair command for this request.
+func (p *Page) appFor(r *http.Request) http.Handler {
+	command := ""
+	if p.pairCommand != nil {
+		command = p.pairCommand(r)
 	}
-	host := (&url.URL{Host: r.Host}).Hostname()
-	a, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && a.IsLoopback()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.apps == nil {
+		p.apps = map[string]http.Handler{}
+	}
+	if p.apps[command] == nil {
+		head := `<meta name="demo" content="true"><meta name="pair-command" content="` + html.EscapeString(command) + `">`
+		p.apps[command] = appAt(Path, AppOptions{}, head)
+	}
+	return p.apps[command]
 }
 
 // serveCode answers with a pairing code of the agent.
@@ -94,7 +106,11 @@ func (p *Page) serveCode(w http.ResponseWriter, r *http.Request) {
 			"Behind a proxy, --behind-proxy must name the relay's own address too.", err), http.StatusServiceUnavailable)
 		return
 	}
-	code.RelayURL = "wss://" + r.Host + forwardedPrefix(r) + skald.DefaultPath
+	scheme := "wss://"
+	if r.TLS == nil && trylisten.IsLocal(r) {
+		scheme = "ws://"
+	}
+	code.RelayURL = scheme + r.Host + forwardedPrefix(r) + skald.DefaultPath
 	line, err := code.Marshal()
 	if err != nil {
 		http.Error(w, "The request names no usable host.", http.StatusBadRequest)

@@ -55,6 +55,10 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 		c.screen.Note("Only this computer reaches a relay on localhost. For a real phone, run `blindpost setup`, or give --relay or --public-url.")
 		if !c.code {
 			hint = "Open this link in a browser here, and keep the page on the screen:"
+			if strings.HasPrefix(qr.RelayURL, "ws://") {
+				hint = "This pairing is only for a trial, because another program could later serve that port.\n\n" +
+					"Open this link in a browser here, and allow notifications after pairing:"
+			}
 			caption = "Open the link above in a browser on this computer."
 		}
 	}
@@ -82,7 +86,7 @@ func (c *pairCommand) show(ctx context.Context, code string, expires time.Time, 
 }
 
 // isTrial reports whether the relay has the name that a first `blindpost serve` gives it. A browser on this computer
-// then plays the phone, and nobody expects it to ring.
+// then plays the phone.
 func isTrial(relay string) bool {
 	u, err := url.Parse(relay)
 	return err == nil && u.Hostname() == "localhost"

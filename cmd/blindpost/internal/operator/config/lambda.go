@@ -25,6 +25,7 @@ func (c *faults) checkLambda() {
 		settings.CallbackSecretFile, "it excludes %s", settings.CallbackSecretARN)
 	c.When(settings.MaxLiveFrame.Of(c.Values) > invoke.MaxFrame, settings.MaxLiveFrame, "a call of a function carries at most %d bytes", int64(invoke.MaxFrame))
 	c.When(settings.Try.Of(c.Values), settings.Try, "it excludes %s", settings.Lambda)
+	c.When(settings.TryListen.Of(c.Values) != "", settings.TryListen, "it excludes %s", settings.Lambda)
 	err := apigw.CheckFront(CallbackURL(c.Values))
 	if settings.CallbackURL.Of(c.Values) != "" {
 		c.When(err != nil, settings.CallbackURL, "%w", err)

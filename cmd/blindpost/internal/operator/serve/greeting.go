@@ -3,7 +3,6 @@ package serve
 import (
 	"fmt"
 	"io"
-	"net"
 	"strings"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -15,12 +14,7 @@ import (
 
 // greet tells a person at a terminal what has started, where, what to do next, and what is
 // off. A log that a program reads has the same in its lines.
-func greet(w io.Writer, v settings.Values, b cli.Build, listening net.Addr, p provider.Providers) {
-	url := publicURL(v, listening)
-	insecure := ""
-	if config.TLSSourceOf(v) == config.SelfSigned {
-		insecure = " --insecure"
-	}
+func greet(w io.Writer, v settings.Values, b cli.Build, at addresses, p provider.Providers) {
 	metrics := "metrics are off (--metrics-listen)"
 	if at := settings.MetricsListen.Of(v); at != "" {
 		metrics = "status at http://" + at + "/, metrics at /metrics"
@@ -51,14 +45,8 @@ func greet(w io.Writer, v settings.Values, b cli.Build, listening net.Addr, p pr
 			whom = "everybody who finds it (--admission ask restricts that)"
 		}
 	}
-	next := fmt.Sprintf("blindpost agent --relay %s%s, and then blindpost client%s", url, insecure, insecure)
-	switch {
-	case !tries(v, listening):
+	if !tries(v, at.main) {
 		off = append(off, "a phone in the browser (--try)")
-	case config.TLSSourceOf(v) == config.SelfSigned:
-		next = "open " + tryURL(v, listening) + " and accept its certificate: the page is a phone"
-	default:
-		next = "open " + tryURL(v, listening) + " in a browser: the page is a phone"
 	}
 	if len(off) == 0 {
 		off = []string{"nothing"}
@@ -66,8 +54,26 @@ func greet(w io.Writer, v settings.Values, b cli.Build, listening net.Addr, p pr
 	fmt.Fprintf(w, `Blindpost %s, a relay that cannot read what it carries.
   Listens   %s: %s
   Data      %s; %s
-  Next      %s
   On        %s, for %s
   Off       %s
-`, b.Version, listening, url, settings.DataDir.Of(v), metrics, next, strings.Join(on, ", "), whom, strings.Join(off, "; "))
+`, b.Version, at.main, publicURL(v, at.main), settings.DataDir.Of(v), metrics, strings.Join(on, ", "), whom, strings.Join(off, "; "))
+	printNextSteps(w, v, at)
+}
+
+// printNextSteps ends with a command on a line of its own, so that it is easy to copy.
+func printNextSteps(w io.Writer, v settings.Values, at addresses) {
+	fmt.Fprintln(w)
+	switch {
+	case !tries(v, at.main):
+	case at.trial == nil && config.TLSSourceOf(v) == config.SelfSigned:
+		fmt.Fprintf(w, "For a demo, open %s and accept its self-signed certificate.\n", tryURL(v, at))
+	default:
+		fmt.Fprintf(w, "For a demo, open %s in a browser.\n", tryURL(v, at))
+	}
+	command := pairCommand(v, at)
+	advice := "To send requests from your own commands, run this in another terminal:"
+	if strings.Contains(command, unknownHost) {
+		advice = "To pair a phone, run this with the relay's public name in place of " + unknownHost + ":"
+	}
+	fmt.Fprintf(w, "%s\n  %s\n", advice, command)
 }

@@ -84,7 +84,7 @@ func TestFirstStart(t *testing.T) {
 						t.Errorf("%q is not JSON", line)
 					}
 				}
-				if strings.HasPrefix(line, "  Off ") || strings.Contains(line, "NOT woken") {
+				if strings.Contains(line, " pair --relay ") || strings.Contains(line, "NOT woken") {
 					break
 				}
 			}
@@ -95,13 +95,14 @@ func TestFirstStart(t *testing.T) {
 			if !tt.greeted {
 				return
 			}
-			if len(said) < 6 {
+			if len(said) < 9 {
 				t.Fatalf("the greeting is %q", said)
 			}
 			for i, want := range []string{
-				"Blindpost ", "  Listens   127.0.0.1:", "  Data      ", "  Next      open https://localhost:", "  On        Skald, Agentknock, Web Push, for everybody who finds it (--admission", "  Off       Aelos ",
+				"Blindpost ", "  Listens   127.0.0.1:", "  Data      ", "  On        Skald, Agentknock, Web Push, for everybody who finds it (--admission", "  Off       Aelos ",
+				"", "For a demo, open https://localhost:", "To send requests",
 			} {
-				if got := said[len(said)-6+i]; !strings.HasPrefix(got, want) {
+				if got := said[len(said)-9+i]; !strings.HasPrefix(got, want) {
 					t.Errorf("line %d of the greeting is %q, it should begin with %q", i+1, got, want)
 				}
 			}
@@ -118,9 +119,9 @@ func TestGreeting(t *testing.T) {
 		t.Fatal(err)
 	}
 	var b strings.Builder
-	greet(&b, v, cli.Build{Version: "v1"}, &net.TCPAddr{Port: 443}, config.PushProviders(v, config.NewLog(&b, v)))
+	greet(&b, v, cli.Build{Version: "v1"}, addresses{main: &net.TCPAddr{Port: 443}}, config.PushProviders(v, config.NewLog(&b, v)))
 	for _, want := range []string{
-		"wss://relay.example:443/v1/ws", "blindpost agent --relay wss://relay.example:443/v1/ws, and then blindpost client\n",
+		"wss://relay.example:443/v1/ws", " pair --relay wss://relay.example\n",
 		"Skald, Agentknock, Aelos, Web Push, push through iPhones: ", "metrics are off (--metrics-listen)", "  Off       a phone in the browser (--try)\n",
 	} {
 		if !strings.Contains(b.String(), want) {

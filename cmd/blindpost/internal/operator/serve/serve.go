@@ -90,7 +90,9 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	}
 	pushes := files.pushes
 	cfg.WebPush = webpush.OptionsFrom(v)
-	cfg.WrapHTTP = withApp(v, tryPage(ctx, v, listener.Addr()))
+	at := addresses{main: listener.Addr(), trial: listenForTrial(v, log)}
+	defer at.closeTrial()
+	cfg.WrapHTTP = withApp(v, tryPage(ctx, v, at))
 	restore := collectRarely()
 	node, err := standalone.Open(cfg)
 	restore()
@@ -118,12 +120,13 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	go certificates.Watch(ctx, m)
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(ctx, listener) }()
+	go at.serveTrial(ctx, node, log)
 	if greeting != nil {
-		greet(greeting, v, build, listener.Addr(), pushes)
+		greet(greeting, v, build, at, pushes)
 	} else {
 		tellPush(v, pushes, log)
 		log.Info("serving", "address", listener.Addr().String(), "version", build.Version,
-			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, listener.Addr()), "app", appURL(v, listener.Addr()))
+			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, at), "app", appURL(v, listener.Addr()))
 	}
 
 	select {

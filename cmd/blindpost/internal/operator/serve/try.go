@@ -24,16 +24,20 @@ func tries(v settings.Values, listening net.Addr) bool {
 }
 
 // tryURL is where a person finds the page, or "off".
-func tryURL(v settings.Values, listening net.Addr) string {
-	if !tries(v, listening) {
+func tryURL(v settings.Values, at addresses) string {
+	switch {
+	case !tries(v, at.main):
 		return "off"
+	case at.trial != nil:
+		return at.trial.Origin() + browser.Path
 	}
-	return pageURL(v, listening, browser.Path)
+	return pageURL(v, at.main, browser.Path)
 }
 
 // tryPage puts the page before the relay's other HTTP; nil if it is off. Its agent dials the
 // relay's own listener, so doors and limits hold for it too.
-func tryPage(ctx context.Context, v settings.Values, listening net.Addr) func(http.Handler) http.Handler {
+func tryPage(ctx context.Context, v settings.Values, at addresses) func(http.Handler) http.Handler {
+	listening := at.main
 	own, err := netip.ParseAddrPort(listening.String())
 	if err != nil || !tries(v, listening) {
 		return nil
@@ -43,8 +47,9 @@ func tryPage(ctx context.Context, v settings.Values, listening net.Addr) func(ht
 	}
 	_, anyCertificate := healthAddress(v) // this process holds the listener
 	return browser.New(ctx, browser.Options{
-		URL:       publicURL(v, listening),
-		LocalOnly: !v.IsSet(settings.Try),
+		URL:         publicURL(v, listening),
+		LocalOnly:   !v.IsSet(settings.Try),
+		PairCommand: func(r *http.Request) string { return pairCommandOfPage(v, at, r) },
 		Dial: skald.DialOptions{
 			TLSConfig: anyCertificate,
 			Header:    http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {own.Addr().String()}},

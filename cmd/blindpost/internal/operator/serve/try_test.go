@@ -35,7 +35,7 @@ func TestWhereThePhoneInTheBrowserIsOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		at := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.listening))
+		at := addresses{main: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.listening))}
 		if got, served := tryURL(v, at), tryPage(t.Context(), v, at) != nil; got != c.want || served == (got == "off") {
 			t.Errorf("%+v: the page is at %s; served: %v", c, got, served)
 		}
@@ -58,7 +58,7 @@ func TestDemoAgentBehindAProxy(t *testing.T) {
 			t.Cleanup(func() { node.Shutdown(context.Background(), 0) })
 			go node.Serve(t.Context(), l)
 			w := httptest.NewRecorder()
-			tryPage(t.Context(), v, l.Addr())(nil).ServeHTTP(w, httptest.NewRequest("POST", "https://relay.example/try/pairing", nil))
+			tryPage(t.Context(), v, addresses{main: l.Addr()})(nil).ServeHTTP(w, httptest.NewRequest("POST", "https://relay.example/try/pairing", nil))
 			if !strings.Contains(w.Body.String(), want) {
 				t.Errorf("the answer is %s", w.Body)
 			}

@@ -37,6 +37,11 @@ export class PairingScreens {
 
   listen() {
     const screens = this.#screens;
+    // In a trial, the computer knows no relay yet.
+    if (this.#app.isDemo || location.protocol === "http:") {
+      const command = document.querySelector("meta[name=pair-command]")?.getAttribute("content");
+      setText($("pair-command"), command || `blindpost pair --relay ${this.#app.relay}`);
+    }
     screens.onClick("pair-demo", () => this.#pairWithDemo());
     screens.onClick("from-clipboard", async () => this.offer(await copiedLink()));
     screens.onClick("scan", () => this.#scan());

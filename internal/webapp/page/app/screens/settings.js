@@ -85,9 +85,9 @@ export function drawSettings(app, show) {
     setText($(`${place}-remedy`), push.remedy ? REMEDIES[push.remedy] : "");
     $(`${place}-remedy`).hidden = !push.remedy;
   }
-  // A relay on localhost is a trial in the computer's own browser, usually with a certificate that rules out push.
-  const isTrial = location.hostname === "localhost";
-  $("hint").hidden = isTrial || push.state !== "off" || !computers.some(isUsable);
+  // On https://localhost the certificate is usually self-signed, which rules out push.
+  const isSelfSigned = location.hostname === "localhost" && location.protocol === "https:";
+  $("hint").hidden = isSelfSigned || push.state !== "off" || !computers.some(isUsable);
   $("test").hidden = push.state !== "on";
   $("installing").hidden = isInstalled();
 }

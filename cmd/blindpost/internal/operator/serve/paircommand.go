@@ -1,0 +1,115 @@
+package serve
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/dial"
+	"blindpost/cmd/blindpost/internal/cli/terminal"
+	"blindpost/cmd/blindpost/internal/computer/daemon"
+	"blindpost/cmd/blindpost/internal/operator/certs"
+	"blindpost/cmd/blindpost/internal/operator/config"
+	"blindpost/internal/pemfile"
+	"blindpost/internal/trylisten"
+	"blindpost/shared/gateway"
+	"blindpost/shared/settings"
+)
+
+// unknownHost stands for a public name that the settings do not reveal.
+const unknownHost = "HOST"
+
+// pairCommand returns a line that shows a pairing code when it is pasted into a shell on this computer, in any
+// directory and whether or not the program is installed.
+func pairCommand(v settings.Values, at addresses) string {
+	if at.trial != nil {
+		return trialPairCommand(v, at.trial.Origin())
+	}
+	_, port, _ := net.SplitHostPort(at.main.String()) // a TCP address always has a port
+	relayAt := func(host string) string { return "wss://" + strings.TrimSuffix(net.JoinHostPort(host, port), ":443") }
+	switch config.TLSSourceOf(v) {
+	case config.FromACME:
+		return terminal.Command("pair", "--relay", relayAt(settings.ACMEDomains.Of(v)[0]))
+	case config.FromFiles:
+		host, trust := describeCertificate(settings.TLSCert.Of(v))
+		return terminal.Command(append([]string{"pair", "--relay", relayAt(host)}, trust...)...)
+	case config.SelfSigned:
+		if ip := gateway.ParseAddr(at.main.String()); !isReachedAsLocalhost(ip) {
+			return trialPairCommand(v, relayAt(ip.String()), "--insecure") // the certificate does not name this address
+		}
+		return trialPairCommand(v, relayAt("localhost"), "--ca", absolute(settings.DataDir.Of(v), certs.Folder, certs.SelfSignedPublic))
+	}
+	return terminal.Command("pair", "--relay", "wss://"+unknownHost)
+}
+
+func isReachedAsLocalhost(ip netip.Addr) bool {
+	return ip.IsUnspecified() || ip == netip.IPv6Loopback() || ip.String() == "127.0.0.1"
+}
+
+// trialPairCommand gives the trial a state of its own if this computer already uses another relay. Otherwise pair
+// would refuse, because a state has only one relay.
+func trialPairCommand(v settings.Values, relay string, trust ...string) string {
+	args := append([]string{"pair", "--relay", relay}, trust...)
+	if stored := storedRelay(); stored != "" && !dial.SameRelay(stored, relay) {
+		args = append(args, "--state", absolute(settings.DataDir.Of(v), "trial.json"))
+	}
+	return terminal.Command(args...)
+}
+
+// storedRelay returns the relay of this user's default state, or "".
+func storedRelay() string {
+	place, err := daemon.Find(cli.Env{Environ: os.Environ()}.StateFile("ask"))
+	if err != nil {
+		return ""
+	}
+	stored, _ := place.Settings() // pair reports what is wrong with the file
+	return stored.Relay
+}
+
+// describeCertificate returns a host that the certificate in a file is valid for, and the flags that make pair trust
+// it if it is self-signed.
+func describeCertificate(file string) (host string, trust []string) {
+	f, err := pemfile.Read(file)
+	if err != nil {
+		return unknownHost, nil
+	}
+	chain, _, _ := f.Roots() // the relay has already loaded this file
+	for _, c := range chain {
+		if c.Issuer.String() == c.Subject.String() && len(chain) == 1 {
+			trust = []string{"--ca", absolute(file)}
+		}
+		for _, name := range c.DNSNames {
+			if !strings.HasPrefix(name, "*") {
+				return name, trust
+			}
+		}
+		if len(c.IPAddresses) > 0 {
+			return c.IPAddresses[0].String(), trust
+		}
+	}
+	return unknownHost, trust
+}
+
+// pairCommandOfPage returns the command for the listener at which a request for the demo page has arrived. A visitor
+// from another computer gets none, because the command reveals local paths.
+func pairCommandOfPage(v settings.Values, at addresses, r *http.Request) string {
+	if !trylisten.IsLocal(r) || !gateway.ParseAddr(r.RemoteAddr).IsLoopback() {
+		return ""
+	}
+	if r.TLS != nil {
+		at.trial = nil
+	}
+	return pairCommand(v, at)
+}
+
+func absolute(elements ...string) string {
+	path := filepath.Join(elements...)
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}

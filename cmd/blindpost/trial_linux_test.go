@@ -1,0 +1,138 @@
+package main
+
+import (
+	"crypto/tls"
+	"html"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"blindpost/cmd/blindpost/internal/operator/certs"
+	"blindpost/internal/harness"
+	"blindpost/internal/shellquote"
+)
+
+// newcomer is a user who has built blindpost, but has not put it on the PATH.
+type newcomer struct {
+	t       *testing.T
+	home    string
+	program string // quoted for a shell
+}
+
+func newNewcomer(t *testing.T) newcomer {
+	program, err := exec.LookPath("blindpost") // TestMain has put it there
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := newcomer{t: t, home: t.TempDir(), program: shellquote.Word(program)}
+	t.Cleanup(func() { n.paste(n.program + " daemon stop").Ends(0) })
+	return n
+}
+
+// paste runs a line in a new terminal and a new directory.
+func (n newcomer) paste(line string) *harness.Process {
+	cmd := exec.Command("/bin/sh", "-c", "exec "+line)
+	cmd.Dir = n.t.TempDir()
+	cmd.Env = []string{"HOME=" + n.home, "PATH=" + n.home, "NO_COLOR=1"}
+	return harness.StartInTerminal(n.t, cmd)
+}
+
+// serve starts a relay, and returns it with the pair command that it prints.
+func (n newcomer) serve(flags string) (relay *harness.Process, pair string) {
+	relay = n.paste(n.program + ` serve --listen 127.0.0.1:0 --metrics-listen off --data-dir "ann's data" ` + flags)
+	pair = relay.Prints(`  (\S.* pair --relay [^\r\n]+)\r?\n`)
+	relay.Lacks("blindpost agent")
+	return relay, pair
+}
+
+func TestPairCommandOfServeShowsACode(t *testing.T) {
+	t.Parallel()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	cert, key, err := certs.MakeSelfSigned([]string{"localhost"}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	pem := filepath.Join(t.TempDir(), "relay.pem")
+	if err := os.WriteFile(pem, append(cert, key...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, flags := range map[string]string{
+		"default":         "",
+		"port taken":      "--try-listen " + taken.Addr().String(),
+		"other address":   "--listen 127.0.0.2:0",
+		"own certificate": "--tls-cert " + pem + " --tls-key " + pem,
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNewcomer(t)
+			_, pair := n.serve(flags)
+			n.paste(pair).Prints(`https://\S+/app/#pair=`)
+		})
+	}
+}
+
+func TestTrialTakesTwoPastedCommands(t *testing.T) {
+	t.Parallel()
+	n := newNewcomer(t)
+	_, pair := n.serve("--try-listen 127.0.0.1:0")
+	pairing := n.paste(pair + " --yes --name Pixel")
+	phone := harness.NewPhone(t, harness.PhoneOptions{}).Pair(pairing)
+	pairing.Shows("only for a trial")
+
+	ask := n.paste(pairing.Prints(`(/\S+ ask '[^'\n]+')`))
+	ask.Prints("blindpost ask: waiting for Pixel")
+	phone.Approve("Does this reach you?")
+	ask.Ends(0, "approved on Pixel")
+	n.paste(n.program+" doctor --quick").Ends(0, "Checking ws://localhost:")
+
+	// The computer now has a relay, and the command for another trial must leave that alone.
+	_, pair = n.serve("--try-listen 127.0.0.1:0")
+	n.paste(pair).Prints(`http://localhost:\d+/app/#pair=`)
+	_, state, _ := strings.Cut(pair, " --state ")
+	n.paste(n.program + " daemon stop --state " + state).Ends(0)
+	n.paste(n.program+" phones").Ends(0, "Pixel")
+}
+
+func TestWhatTheTrialListenerServes(t *testing.T) {
+	t.Parallel()
+	relay, pair := newNewcomer(t).serve("--try --try-listen 127.0.0.1:0")
+	trial := relay.Prints(`(http://localhost:\d+)/try/`)
+	secure := relay.Prints(`wss://(localhost:\d+)`)
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	for _, c := range []struct {
+		url, host string
+		status    int
+		text      string
+	}{
+		{trial + "/", "", 200, html.EscapeString(pair)},
+		{trial + "/app/", "", 200, "<title>"},
+		{trial + "/v1/ws", "", 426, "upgrade_required"},
+		{trial + "/app/", "relay.example", 403, "only for a trial"},
+		{trial + "/v1/ws", "relay.example", 403, "only for a trial"},
+		{trial + "/v1/device/claim", "", 403, "only the web app"},
+		{"http://" + secure + "/v1/ws", "", 400, "HTTPS server"},
+		{"https://" + secure + "/try/", "", 200, " pair --relay wss://" + secure + " --ca "},
+		{"https://" + secure + "/try/", "relay.example", 200, `name="pair-command" content=""`},
+	} {
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, c.url, nil)
+		request.Host = c.host
+		response, err := client.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(response.Body)
+		response.Body.Close()
+		if response.StatusCode != c.status || !strings.Contains(string(body), c.text) {
+			t.Errorf("GET %s with Host %q = %d %.1500q, want %d with %q", c.url, c.host, response.StatusCode, body, c.status, c.text)
+		}
+	}
+}
