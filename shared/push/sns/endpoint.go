@@ -45,7 +45,7 @@ func (d *delivery) run(ctx context.Context) error {
 		switch code := codeOf(err); {
 		case err == nil:
 			return nil
-		case (code == "NotFound" || ofAnother(err)) && !recreated:
+		case (isDeleted(err) || ofAnother(err)) && !recreated:
 			recreated = true
 			d.forget(d.key)
 		case code == "EndpointDisabled" && !repaired:
@@ -103,8 +103,8 @@ func (d *delivery) find(ctx context.Context) (string, error) {
 // token has that.
 func (d *delivery) repair(ctx context.Context, arn string) (string, error) {
 	out, err := d.api.GetEndpointAttributes(ctx, &awssns.GetEndpointAttributesInput{EndpointArn: &arn}, withoutWriteTo)
-	if codeOf(err) == "NotFound" {
-		return arn, nil // Publish will fail with NotFound, and run creates it again
+	if isDeleted(err) {
+		return arn, nil // Publish will fail in the same way, and run creates it again
 	}
 	if err != nil {
 		return "", describe("GetEndpointAttributes", err)
@@ -125,7 +125,7 @@ func (d *delivery) repair(ctx context.Context, arn string) (string, error) {
 		Attributes:  map[string]string{"Token": d.key.token, "Enabled": "true"},
 	}, withoutWriteTo)
 	switch {
-	case err == nil, codeOf(err) == "NotFound":
+	case err == nil, isDeleted(err):
 		return arn, nil
 	case existing(err) != "" && existing(err) != arn:
 		return existing(err), nil
@@ -145,6 +145,15 @@ func existing(err error) string {
 		return m[1]
 	}
 	return ""
+}
+
+// isDeleted reports whether SNS says that an endpoint does not exist. Most reports say that Publish answers
+// so with InvalidParameter, and one says NotFound.
+func isDeleted(err error) bool {
+	if codeOf(err) == "InvalidParameter" {
+		return strings.Contains(strings.ToLower(messageOf(err)), "no endpoint found")
+	}
+	return codeOf(err) == "NotFound"
 }
 
 // aboutToken reports whether SNS finds fault with the token. Its messages are not documented,

@@ -173,10 +173,7 @@ func (s *Sender) Forget(ctx context.Context, p push.Platform, token string) erro
 		return fmt.Errorf("failed to delete an endpoint: %w", err)
 	}
 	d := &delivery{Sender: s, api: client, app: a, key: endpointKey{p, token}}
-	arn := s.known(d.key)
-	if arn == "" {
-		arn, err = d.find(ctx)
-	}
+	arn, err := d.find(ctx) // another process may have replaced the cached endpoint
 	if errors.Is(err, push.ErrTokenGone) {
 		return nil // no endpoint can have such a token
 	}

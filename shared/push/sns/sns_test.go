@@ -153,6 +153,8 @@ func TestLifeOfAnEndpoint(t *testing.T) {
 		{"dead, and cannot be deleted", "create -> " + arnA + "; publish A -> EndpointDisabled!; get A -> " + token + " false; delete A -> AuthorizationError!" + token, "gone", "create -> " + arnB + "; publish B"},
 		{"enabled by someone else meanwhile", "create -> " + arnA + "; publish A -> EndpointDisabled!; get A -> " + token + " true; publish A", "", "publish A"},
 		{"deleted", "create -> " + arnA + "; publish A -> NotFound!; create -> " + arnB + "; publish B", "", "publish B"},
+		{"deleted by another process while it is cached", "create -> " + arnA + "; publish A", "",
+			"publish A -> InvalidParameter!Invalid parameter: TargetArn Reason: No endpoint found for the target arn specified; create -> " + arnB + "; publish B"},
 		{"deleted twice", "create -> " + arnA + "; publish A -> NotFound!; create -> " + arnB + "; publish B -> NotFound!" + token, "SNS answered Publish with NotFound", "publish B"},
 		{"deleted while it is repaired", "create -> " + arnA + "; publish A -> EndpointDisabled!; get A -> NotFound!; publish A -> NotFound!; create -> " + arnB + "; publish B", "", "publish B"},
 		{"deleted before it gets its token", "create -> " + exists + "; get B -> other true; set B -> NotFound!; publish B -> NotFound!; create -> " + arnA + "; publish A", "", "publish A"},
@@ -379,8 +381,8 @@ func TestForget(t *testing.T) {
 			}
 		})
 	}
-	t.Run("after a push", func(t *testing.T) {
-		a := &answers{t: t, lines: strings.Split("create -> "+arnA+"; publish A; delete A; create -> "+arnB+"; publish B", "; ")}
+	t.Run("after another process has replaced the cached endpoint", func(t *testing.T) {
+		a := &answers{t: t, lines: strings.Split("create -> "+arnA+"; publish A; create -> "+arnB+"; delete B; create -> "+arnA+"; publish A", "; ")}
 		s := sender(t, a, sns.Options{Android: androidApp})
 		for _, err := range []error{s.Send(t.Context(), android()), s.Forget(t.Context(), push.Android, token), s.Send(t.Context(), android())} {
 			if err != nil {
