@@ -131,13 +131,30 @@ type Checker interface {
 	Check(ctx context.Context) error
 }
 
+// PlatformSet is a Sender that may serve only some platforms.
+type PlatformSet interface {
+	Has(p Platform) bool
+}
+
+// WakeSender is a Sender that may send no content; see [WakesOnly].
+type WakeSender interface {
+	WakesOnly(p Platform) bool
+}
+
+// IdleCloser is a Sender that keeps connections to its provider open.
+type IdleCloser interface {
+	CloseIdle()
+}
+
 // ByPlatform sends through the sender of each platform. A platform without one is not
 // configured.
 type ByPlatform map[Platform]Sender
 
 var (
-	_ Sender    = ByPlatform(nil)
-	_ Forgetter = ByPlatform(nil)
+	_ Sender      = ByPlatform(nil)
+	_ PlatformSet = ByPlatform(nil)
+	_ WakeSender  = ByPlatform(nil)
+	_ Forgetter   = ByPlatform(nil)
 )
 
 // Send implements Sender.
@@ -165,7 +182,7 @@ func (b ByPlatform) WakesOnly(p Platform) bool { return WakesOnly(b[p], p) }
 // WakesOnly reports whether s sends only wakes to phones of a platform, as a push gateway
 // does. Such a sender makes a wake of every push.
 func WakesOnly(s Sender, p Platform) bool {
-	w, ok := s.(interface{ WakesOnly(p Platform) bool })
+	w, ok := s.(WakeSender)
 	return ok && w.WakesOnly(p)
 }
 

@@ -12,6 +12,8 @@ type check struct {
 	rosters []table.Item
 }
 
+var _ core.Checked = (*Dialect)(nil)
+
 // NewChecker implements core.Checked.
 func (d *Dialect) NewChecker() core.Checker { return &check{d: d} }
 

@@ -20,6 +20,8 @@ type check struct {
 	payloads  map[table.Key]int64   // their sizes
 }
 
+var _ core.Checked = (*Dialect)(nil)
+
 // NewChecker implements core.Checked.
 func (d *Dialect) NewChecker() core.Checker {
 	return &check{

@@ -93,6 +93,7 @@ type Dialect struct {
 var (
 	_ mailbox.Dialect  = (*Dialect)(nil)
 	_ core.Keeper      = (*Dialect)(nil)
+	_ core.AckKeeper   = (*Dialect)(nil)
 	_ core.Confirmer   = (*Dialect)(nil)
 	_ core.Finder      = (*Dialect)(nil)
 	_ core.Announcer   = (*Dialect)(nil)

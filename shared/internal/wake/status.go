@@ -88,7 +88,7 @@ func (w *Waker) hasProvider(m *core.Member) bool {
 	if push.IsSubscription(m.Token) {
 		return w.web != nil && w.web.CheckSubscription(m.Token) == nil
 	}
-	senders, ok := w.sender.(interface{ Has(push.Platform) bool })
+	senders, ok := w.sender.(push.PlatformSet)
 	return !ok || senders.Has(push.Platform(m.Platform))
 }
 

@@ -98,8 +98,9 @@ type Sender struct {
 }
 
 var (
-	_ push.Sender  = (*Sender)(nil)
-	_ push.Checker = (*Sender)(nil)
+	_ push.Sender     = (*Sender)(nil)
+	_ push.IdleCloser = (*Sender)(nil)
+	_ push.Checker    = (*Sender)(nil)
 )
 
 // New makes a sender. It connects to nothing.

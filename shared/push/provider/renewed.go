@@ -30,8 +30,9 @@ type renewed struct {
 }
 
 var (
-	_ push.Sender  = (*renewed)(nil)
-	_ push.Checker = (*renewed)(nil)
+	_ push.Sender     = (*renewed)(nil)
+	_ push.WakeSender = (*renewed)(nil)
+	_ push.Checker    = (*renewed)(nil)
 )
 
 // get is the sender.
@@ -85,7 +86,7 @@ func (r *renewed) drop() {
 }
 
 func closeIdle(s push.Sender) {
-	if c, ok := s.(interface{ CloseIdle() }); ok {
+	if c, ok := s.(push.IdleCloser); ok {
 		c.CloseIdle()
 	}
 }

@@ -53,6 +53,8 @@ func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 	return t.table(k.Partition).Get(ctx, k)
 }
 
+var _ version.Source = (*Table)(nil)
+
 // Stamp lets the relay keep an item that it has read until the item is written.
 func (t *Table) Stamp(asked any, partition, sort string) version.Stamp {
 	if asked != t {
