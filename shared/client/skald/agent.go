@@ -2,6 +2,7 @@ package skald
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,6 +25,9 @@ type AgentConfig struct {
 	// stale. The agent then never declares that list, which would revoke the clients that it
 	// lacks, so Approve and Revoke change only this copy.
 	SharedIdentity bool
+	// ReportPushes asks the relay for a [PushReport] event after each attempt to wake a client. A [Receipt]
+	// says only that the message is stored. It needs acknowledged delivery.
+	ReportPushes bool
 }
 
 // Agent is the owner of a namespace: it stays connected to the relay, pairs
@@ -61,6 +65,9 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 		}
 		*u = full
 	}
+	if cfg.ReportPushes && cfg.DisableAcks {
+		return nil, errors.New("config: ReportPushes excludes DisableAcks")
+	}
 	m, err := newMember(cfg.Config, RoleAgent)
 	if err != nil {
 		return nil, err
@@ -74,6 +81,7 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 		windowChanged: make(chan struct{}, 1),
 	}
 	m.role = a
+	m.reportPushes = cfg.ReportPushes
 	// The agent did not watch an open window while it was not running.
 	if err := a.markWindowMissed(); err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Event is an event of an [Agent] or [Client]: one of the types below.
+// Event is an event of an [Agent] or [Client]: one of the types below, or a [PushReport].
 type Event interface{ event() }
 
 // Connected says that the relay has admitted us. Stored messages follow.

@@ -178,8 +178,8 @@ func (l *link) readLoop() {
 		case l.sender != nil && f.GetResults() != nil:
 			l.unconfirmed.Store(0)
 			l.sender.results(f.GetResults())
-		case l.m.onReport != nil && f.GetClientStates().GetAfterPush():
-			l.q.push(task(func() { l.m.onReport(f.GetClientStates()) }), sizeOf(f))
+		case l.m.wantsReports() && f.GetClientStates().GetAfterPush():
+			err = l.handleReport(f)
 		case l.sender != nil && f.GetDelivery() != nil:
 			err = l.deliver(f)
 		case l.deliveries.liveAfter(f) != 0:

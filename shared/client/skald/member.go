@@ -53,6 +53,8 @@ type member struct {
 	hurried chan struct{}
 	// onReport gets the relay's reports of pushes, in the order of the events. It is set before Run, or never.
 	onReport func(*skaldpb.ClientStates)
+	// reportPushes is AgentConfig.ReportPushes.
+	reportPushes bool
 	// tasks are goroutines that outlive a link, but not Run.
 	tasks sync.WaitGroup
 
@@ -231,7 +233,7 @@ func (m *member) pause(ctx context.Context, d time.Duration) bool {
 func (m *member) connect(ctx context.Context, q *eventQueue) (connected bool, lasted time.Duration, err error) {
 	auth := m.role.auth()
 	if !m.cfg.DisableAcks {
-		auth = offeringAcks(auth, m.onReport != nil)
+		auth = offeringAcks(auth, m.wantsReports())
 	}
 	w, admitted, _, err := m.dial(ctx, m.role.relayURL(), auth)
 	if err != nil {
