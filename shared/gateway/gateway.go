@@ -206,6 +206,13 @@ type Handler interface {
 	Disconnect(ctx context.Context, e DisconnectEvent) error
 }
 
+// ForceCloser is a Handler that has to know which closes are not the peer's. A front that reports both
+// with the same code closes connections through it.
+type ForceCloser interface {
+	// ForceClose closes a connection, even while the handler cannot handle its events.
+	ForceClose(ctx context.Context, c Conn, code CloseCode, reason string) error
+}
+
 // MaxHandlerTime is the longest timeout of a function. The core relies on it to tell its own posts
 // from a sign of life of a peer.
 const MaxHandlerTime = time.Minute

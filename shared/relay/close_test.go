@@ -22,6 +22,18 @@ func TestCloseByTheRelayConfirmsNothing(t *testing.T) {
 		"admin suspend": func(s *stage, _ *line) error { return s.r.Suspend(ctx, group, true) },
 		"slow reader":   func(s *stage, phone *line) error { return s.r.CloseSlowReader(ctx, phone.id, errTrouble) },
 		"answer denied": func(s *stage, phone *line) error { return s.r.AnswerDenied(ctx, phone.id) },
+		"given up while the table is down": func(s *stage, phone *line) error {
+			s.onceBefore(writes(connItem(phone)), fails)
+			err := s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, "")
+			s.runJobs() // they are queued ahead of the Disconnect
+			return err
+		},
+		"taken for lost while the table is down": func(s *stage, phone *line) error {
+			s.onceBefore(writes(connItem(phone)), fails)
+			err := parts.Of(s.r).Runtime.CloseIfOpen(ctx, phone.id)
+			s.runJobs()
+			return err
+		},
 		"forced": func(s *stage, phone *line) error {
 			return parts.Of(s.r).Conns.ForceClose(ctx, phone.id, gateway.CloseInternal, "")
 		},
@@ -45,7 +57,7 @@ func TestCloseByTheRelayConfirmsNothing(t *testing.T) {
 }
 
 // If the close cannot be recorded, the operator gets an error and the connection stays. A close
-// that nobody would try again happens all the same.
+// whose end can confirm nothing happens all the same.
 func TestCloseThatCannotBeRecorded(t *testing.T) {
 	ctx := context.Background()
 	s := begin(t, distributed)
@@ -54,6 +66,11 @@ func TestCloseThatCannotBeRecorded(t *testing.T) {
 	n, err := s.r.ClosePeers(ctx, group, hex.EncodeToString(actors[1].pub), gateway.CloseGoingAway, "")
 	if n != 0 || err == nil || phone.closed {
 		t.Errorf("ClosePeers: %d, %v; closed: %t", n, err, phone.closed)
+	}
+	s.refused = "closed"
+	s.onceBefore(writes(connItem(phone)), fails)
+	if err := s.r.ForceClose(ctx, phone.id, gateway.CloseInternal, ""); err == nil || phone.closed {
+		t.Errorf("Relay.ForceClose without table and queue = %v, closed: %t; want an error and an open connection", err, phone.closed)
 	}
 	s.onceBefore(writes(connItem(phone)), fails)
 	if err := parts.Of(s.r).Conns.ForceClose(ctx, phone.id, gateway.CloseInternal, ""); err != nil || !phone.closed {

@@ -78,7 +78,10 @@ type Relay struct {
 
 type holder = parts.Holder
 
-var _ gateway.Handler = (*Relay)(nil)
+var (
+	_ gateway.Handler     = (*Relay)(nil)
+	_ gateway.ForceCloser = (*Relay)(nil)
+)
 
 // defaultLocks is so large that members do not share locks. A handler holds its locks during a commit, so
 // one that shared them would wait for a stranger's fsync.
@@ -131,6 +134,11 @@ func (r *Relay) Confirmed(ctx context.Context, e gateway.ConfirmedEvent) error {
 // Disconnect ends a connection. If that fails, a job tries again.
 func (r *Relay) Disconnect(ctx context.Context, e gateway.DisconnectEvent) error {
 	return r.p.Sessions.Disconnect(ctx, e)
+}
+
+// ForceClose closes a connection so that its end confirms no message. It needs the table or the queue, but not both.
+func (r *Relay) ForceClose(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
+	return r.p.Conns.Abort(ctx, id, code, reason)
 }
 
 // Job runs a job. It is the queue.Handler of the relay.

@@ -58,6 +58,7 @@ func New(v settings.Values, backend Backend) *App {
 	})
 	a.ingress = sqs.NewConsumer(backend.SQS, sqs.ConsumerOptions{
 		QueueURL: settings.IngressQueueURL.Of(v), MaxAttempts: int(settings.IngressAttempts.Of(v)), Random: backend.Jitter, Log: backend.Log,
+		GiveUp: a.giveUpFrame,
 	})
 	a.jobs = sqs.NewConsumer(backend.SQS, sqs.ConsumerOptions{QueueURL: settings.JobsQueueURL.Of(v), Random: backend.Jitter, Log: backend.Log})
 	a.webApp = sync.OnceValue(func() http.Handler { return newWebApp(v) })

@@ -3,7 +3,6 @@ package wiring
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/aws/aws-lambda-go/events"
 
@@ -35,27 +34,37 @@ func (a *App) message(ctx context.Context, payload []byte) (any, error) {
 	}), nil
 }
 
-// giveUpTime is what closing the connection of a lost frame may take; it fits into
-// the time that a consumer keeps back at the end.
-const giveUpTime = time.Second
-
-// fromIngress handles a frame, the end of a connection, or a job. A frame that cannot
-// be handled, or not even be read, ends its connection.
+// fromIngress handles a frame, the end of a connection, or a job.
 func (a *App) fromIngress(ctx context.Context, c *core, m sqs.Message) error {
-	r, ok, err := record.Parse(m.Body)
-	if err == nil && !ok {
+	r, isRecord, err := record.Parse(m.Body)
+	if err != nil {
+		return err
+	}
+	if !isRecord {
 		return c.run(ctx, m)
 	}
-	if err == nil {
-		err = c.adapter.Handle(ctx, r, m.ID)
+	// While the table is down, a job ahead of the disconnect records that a close was ours. That job may not have
+	// succeeded if it is overtaken, or has gone to the dead letters. API Gateway's code must then confirm nothing.
+	outOfOrder := m.Overtakes || m.Attempt > 1
+	if r.Event == record.Disconnect && r.Callback == "" && outOfOrder {
+		r.Code = 0
 	}
-	if err != nil && m.Last {
-		// The frame may have used up the time of ctx.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveUpTime)
-		defer cancel()
-		return errors.Join(err, c.adapter.GiveUp(ctx, r, m.Group))
+	return c.adapter.Handle(ctx, r, m.ID)
+}
+
+// giveUpFrame closes the connection of a frame that keeps failing, or of a record that cannot be read, so that the
+// peer learns of the loss. It reports false for a job or a disconnect, which are retried.
+func (a *App) giveUpFrame(ctx context.Context, m sqs.Message) (bool, error) {
+	r, isRecord, err := record.Parse(m.Body)
+	if err == nil && (!isRecord || r.Event != record.Message) {
+		return false, nil
 	}
-	return err
+	c, err := a.core(ctx)
+	if err != nil {
+		return false, err
+	}
+	err = c.adapter.GiveUp(ctx, r, m.Group)
+	return err == nil, err
 }
 
 // direct handles an event of a front that keeps the order of frames itself and

@@ -329,11 +329,9 @@ func TestFailingFrames(t *testing.T) {
 	}
 	delete(d.fail, "table")
 	d.peers.err = &types.ForbiddenException{} // the connection is unknown and cannot be closed
-	for attempt, want := range map[string]string{
-		"1": `{"batchItemFailures":[{"itemIdentifier":"0d5c2f0e-6c0e-4c53-9f0e-6f8f6d2f1a01"},{"itemIdentifier":"0d5c2f0e-6c0e-4c53-9f0e-6f8f6d2f1a02"},{"itemIdentifier":"0d5c2f0e-6c0e-4c53-9f0e-6f8f6d2f1a03"}]}`,
-		// The last attempt does not take the others with it.
-		"3": `{"batchItemFailures":[{"itemIdentifier":"0d5c2f0e-6c0e-4c53-9f0e-6f8f6d2f1a01"}]}`,
-	} {
+	// The others wait for as long as the close fails.
+	const want = `{"batchItemFailures":[{"itemIdentifier":"0d5c2f0e-6c0e-4c53-9f0e-6f8f6d2f1a01"},{"itemIdentifier":"0d5c2f0e-6c0e-4c53-9f0e-6f8f6d2f1a02"},{"itemIdentifier":"0d5c2f0e-6c0e-4c53-9f0e-6f8f6d2f1a03"}]}`
+	for _, attempt := range []string{"1", "3"} {
 		d.peers.closed = 0
 		out, err := d.sample(wiring.Message, "ingress.json", `"ApproximateReceiveCount": "1"`, `"ApproximateReceiveCount": "`+attempt+`"`)
 		if err != nil || out != want {

@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"blindpost/functions/internal/wiring"
+	"blindpost/shared/gateway/apigw"
 )
 
-// A frame whose record cannot be read is not dropped in silence: it goes to the dead
-// letters, and its connection ends, as with any other frame that fails. The message
-// group names the connection.
+// A frame whose record cannot be read is not dropped in silence: an error is logged and its connection
+// ends, as with any other frame that fails. The message group names the connection. The record is then
+// deleted, so it does not stay in the dead letters.
 func TestUnreadableFrameEndsItsConnection(t *testing.T) {
 	const good = `{"event":"MESSAGE","connectionId":"` + sampleID + `","domainName":"d.example","stage":"prod","messageId":"m=","requestTimeEpoch":"1790241143502","isBase64Encoded":false,"body":"AAAA"}`
 	change := func(pair ...string) string {
@@ -40,23 +41,23 @@ func TestUnreadableFrameEndsItsConnection(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			deliver := func(attempt string) {
+			deliver := func(attempt, want string) {
 				t.Helper()
 				out, err := d.Invoke(t.Context(), wiring.Message, []byte(`{"Records":[{"messageId":"m","receiptHandle":"r","attributes":{"ApproximateReceiveCount":"`+attempt+
 					`","MessageGroupId":"`+sampleID+`"},"body":`+string(quoted)+`}]}`))
-				if err != nil || string(out) != `{"batchItemFailures":[{"itemIdentifier":"m"}]}` {
+				if err != nil || string(out) != want {
 					t.Errorf("attempt %s: %s, %v", attempt, out, err)
 				}
 			}
-			deliver("1")
+			deliver("1", `{"batchItemFailures":[{"itemIdentifier":"m"}]}`)
 			if len(d.peers.ended) != 0 {
 				t.Errorf("the first failure has ended %q", d.peers.ended)
 			}
-			deliver("3")
+			deliver("3", `{"batchItemFailures":[]}`)
 			if !slices.Equal(d.peers.ended, []string{sampleID}) {
 				t.Errorf("ended are %q", d.peers.ended)
 			}
-			if log := string(d.log.Bytes()); !strings.Contains(log, "message failed") || strings.Contains(log, "AAAA") {
+			if log := string(d.log.Bytes()); !strings.Contains(log, `"level":"ERROR","msg":"`+apigw.GaveUpMessage) || strings.Contains(log, "AAAA") {
 				t.Errorf("logged %s", log)
 			}
 		})

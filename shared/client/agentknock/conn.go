@@ -10,6 +10,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"blindpost/internal/closenotice"
 	"blindpost/internal/gatewayerror"
 	"blindpost/shared/base/backoff"
 	"blindpost/shared/base/textframes"
@@ -172,6 +173,14 @@ func (c *Conn) read(take func(arrival)) {
 			return
 		}
 		f, err := Decode(data, c.role)
+		if err != nil && c.o.CloseNotice {
+			if notice, ok := closenotice.Decode(data); ok {
+				_ = c.ws.CloseNow()
+				closed := websocket.CloseError{Code: websocket.StatusCode(notice.Code), Reason: notice.Reason}
+				take(arrival{err: fmt.Errorf("%w: %w", ErrClosed, closed), end: true})
+				return
+			}
+		}
 		switch {
 		case err != nil && gatewayerror.Is(data):
 			take(arrival{err: ErrGateway})

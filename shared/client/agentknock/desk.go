@@ -80,7 +80,7 @@ type change struct {
 func (d *Device) Start(ctx context.Context, o DeskOptions) *Desk {
 	k := &Desk{device: d, o: o, taken: recent.Set[identity]{Keep: keepTaken}}
 	k.pause, k.impatient = o.Pause, o.Impatient
-	k.dial = func(ctx context.Context) (*Conn, error) { return d.Dial(ctx, Options{}) }
+	k.dial = func(ctx context.Context) (*Conn, error) { return d.Dial(ctx, Options{CloseNotice: true}) }
 	k.recover, k.take = k.unconfirmed, k.hear
 	k.start(ctx)
 	return k

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"blindpost/internal/closenotice"
 )
 
 // Relay is the address of a relay and how to dial it. It must not change while in use.
@@ -120,6 +122,9 @@ type Options struct {
 	// OnFrame, if set, is called with every valid frame in order, by one goroutine, instead
 	// of Next.
 	OnFrame func(Frame)
+	// CloseNotice asks Blindpost to name a final close code in a frame, so that [CodeOf] knows it
+	// behind API Gateway too. A [Session] and a [Desk] always ask.
+	CloseNotice bool
 }
 
 // Dial opens a WebSocket as a peer of that role. An upgrade that is refused is a
@@ -129,10 +134,14 @@ func (r *Relay) Dial(ctx context.Context, role Role, path, token string, o Optio
 	if r.Locate != nil {
 		u = r.Locate(path)
 	}
+	header := r.header(token)
+	if o.CloseNotice {
+		header.Set(closenotice.Header, "1")
+	}
 	c := newConn(role, o, r.Inbox)
 	ws, resp, err := websocket.Dial(ctx, u, &websocket.DialOptions{
 		HTTPClient:     r.client(),
-		HTTPHeader:     r.header(token),
+		HTTPHeader:     header,
 		OnPingReceived: c.onPing,
 	})
 	if err != nil {

@@ -46,9 +46,9 @@ func (c *Client) Start(ctx context.Context, o SessionOptions) *Session {
 	s.pause, s.impatient = o.Pause, o.Impatient
 	s.dial = func(ctx context.Context) (*Conn, error) {
 		if o.Pairing {
-			return c.DialPairing(ctx, Options{})
+			return c.DialPairing(ctx, Options{CloseNotice: true})
 		}
-		return c.Dial(ctx, Options{})
+		return c.Dial(ctx, Options{CloseNotice: true})
 	}
 	s.recover, s.take = s.unconfirmed, s.hear
 	s.start(ctx)

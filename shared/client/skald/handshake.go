@@ -106,6 +106,7 @@ func offeringAcks(auth AuthFunc, reports bool) AuthFunc {
 		if err == nil {
 			f.GetAuth().Acks, f.GetAuth().ClientStates = true, reports
 			f.GetAuth().Alarms = reports
+			f.GetAuth().CloseNotice = true
 		}
 		return f, err
 	}

@@ -168,7 +168,7 @@ func (w *wire) gotPing() {
 func (w *wire) idle() time.Duration { return time.Since(w.made) - time.Duration(w.lastRead.Load()) }
 
 // Receive returns the next frame, and answers pings meanwhile. Only one goroutine may read.
-// The end of ctx ends the connection, errBadFrame does not.
+// The end of ctx ends the connection, errBadFrame does not. A close notice counts as the close frame.
 func (w *wire) Receive(ctx context.Context) (*skaldpb.RelayFrame, error) {
 	kind, data, err := w.ws.Read(ctx)
 	if err != nil {
@@ -194,6 +194,9 @@ func (w *wire) Receive(ctx context.Context) (*skaldpb.RelayFrame, error) {
 	f := &skaldpb.RelayFrame{}
 	if err := proto.Unmarshal(data, f); err != nil {
 		return nil, errBadFrame
+	}
+	if notice := f.GetCloseNotice(); notice != nil {
+		return nil, &CloseError{Code: gateway.CloseCode(notice.GetCode()), Reason: notice.GetReason()}
 	}
 	return f, nil
 }

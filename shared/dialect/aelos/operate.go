@@ -20,6 +20,8 @@ func (d *Dialect) GroupOf(it table.Item) (string, bool) {
 	return it.Key.Partition, it.Key == rosterKey(it.Key.Partition) && strings.HasPrefix(it.Key.Partition, Partition)
 }
 
+var _ core.Namer = (*Dialect)(nil)
+
 // IsNamed reports whether a group is that of aelos/ORGANISATION/BOAT. Its id is a hash of the two.
 func (d *Dialect) IsNamed(group, name string) bool {
 	org, boat, _ := strings.Cut(strings.TrimPrefix(name, Partition), "/")

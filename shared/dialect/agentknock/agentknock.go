@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"blindpost/internal/closenotice"
 	"blindpost/shared/dialect/agentknock/attest"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -44,11 +45,12 @@ type Dialect struct {
 }
 
 var (
-	_ core.Dialect      = (*Dialect)(nil)
-	_ core.Gatekeeper   = (*Dialect)(nil)
-	_ core.Disconnecter = (*Dialect)(nil)
-	_ core.Replacer     = (*Dialect)(nil)
-	_ core.Keeper       = (*Dialect)(nil)
+	_ core.Dialect       = (*Dialect)(nil)
+	_ core.Gatekeeper    = (*Dialect)(nil)
+	_ core.Disconnecter  = (*Dialect)(nil)
+	_ core.Replacer      = (*Dialect)(nil)
+	_ core.CloseNotifier = (*Dialect)(nil)
+	_ core.Keeper        = (*Dialect)(nil)
 )
 
 // New makes the dialect on a relay. The caller adds it with r.Use.
@@ -78,6 +80,11 @@ const closeReplaced, replacedText = gateway.CloseNormal, "replaced by a newer co
 
 // ReplacedCode is 1000.
 func (d *Dialect) ReplacedCode() gateway.CloseCode { return closeReplaced }
+
+// CloseNotice makes the frame that names a close code.
+func (d *Dialect) CloseNotice(code gateway.CloseCode, reason string) core.Frame {
+	return core.Frame{Data: closenotice.Notice{Code: uint16(code), Reason: reason}.Encode(), Text: true}
+}
 
 // Kinds of jobs, without the name of the dialect.
 const (

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"blindpost/internal/closenotice"
 	"blindpost/shared/base/sometimes"
 	"blindpost/shared/gateway"
 	"blindpost/shared/internal/core"
@@ -100,6 +101,7 @@ func (d *Dialect) Connect(ctx context.Context, c *core.Conn, e gateway.ConnectEv
 		res, _ := d.Precheck(e)
 		return res, nil
 	}
+	c.WantsCloseNotice = e.Header.Get(closenotice.Header) == "1"
 	var no *refusal
 	var err error
 	switch r.role {

@@ -61,6 +61,7 @@ func (au *authenticator) auth(ctx context.Context, c *core.Conn, a *skaldpb.Auth
 	case !valid:
 		return false, au.refuse(ctx, c, role, codeInvalidSignature, "the signature of the challenge is not valid")
 	}
+	c.WantsCloseNotice = wantsCloseNotice(a)
 	switch role {
 	case roleAgent:
 		if a.GetForget() {

@@ -57,6 +57,9 @@ func (a *Adapter) frame(ctx context.Context, c gateway.Conn, r *record.Record, i
 	return a.close(ctx, c, gateway.CloseTooLarge, "the message is too large")
 }
 
+// GaveUpMessage is the message of the error that GiveUp logs. An alarm of the stack matches it.
+const GaveUpMessage = "gave up a frame"
+
 // GiveUp closes the connection of a record that cannot be handled, so that the peer
 // learns that a frame is lost. If the record does not identify the connection, or cannot
 // be read at all and is nil, GiveUp uses group: the message group of a frame is the id
@@ -75,17 +78,16 @@ func (a *Adapter) GiveUp(ctx context.Context, r *record.Record, group string) er
 	if err != nil {
 		return fmt.Errorf("failed to give up a connection: %w", err)
 	}
-	return a.close(ctx, c, gateway.CloseInternal, "internal error")
-}
-
-// forceCloser is a handler that has to know which closes are not the peer's, as the relay does.
-type forceCloser interface {
-	ForceClose(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error
+	if err := a.close(ctx, c, gateway.CloseInternal, "internal error"); err != nil {
+		return err
+	}
+	a.o.Log.ErrorContext(ctx, GaveUpMessage, "conn", c)
+	return nil
 }
 
 func (a *Adapter) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode, reason string) error {
 	closeConn := a.o.Front.Close
-	if h, ok := a.o.Handler.(forceCloser); ok {
+	if h, ok := a.o.Handler.(gateway.ForceCloser); ok {
 		closeConn = h.ForceClose
 	}
 	if err := closeConn(ctx, c, code, reason); err != nil && !errors.Is(err, gateway.ErrGone) {

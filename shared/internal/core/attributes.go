@@ -80,6 +80,7 @@ const (
 	recDrained       = "lp" // the last number of what waited that was posted
 	recDrainPaused   = "lw" // the mark whose confirmation the drain waits for
 	recClosed        = "cl" // 1 when we close the connection
+	recCloseNotice   = "wc" // 1 when the peer wants its close code in a frame
 	recAcks          = "ak" // 1 when the peer acknowledges what it receives
 	recEnvelope      = "en" // the number of the last envelope that is known to be handled
 	recMarked        = "mk" // 1 when the protocol has marked the connection

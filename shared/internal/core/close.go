@@ -4,39 +4,71 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"blindpost/shared/gateway"
+)
+
+// API Gateway has no close codes. It reports 1000 for a connection that we have closed, as it does for a
+// peer that hangs up, and that confirms what was posted to the peer (see confirmByHangUp). So the record
+// has to say that the close is ours before the Disconnect is handled.
+
+// ifUnrecorded says what a close does if it cannot write the record.
+type ifUnrecorded int
+
+const (
+	stayOpen ifUnrecorded = iota
+	recordByJob
+	closeAnyway
 )
 
 // Close closes a connection, if it is still open. If the close cannot be recorded, the connection
 // stays open and the caller has to try again.
 func (cs *Conns) Close(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
-	return closeError(id, cs.closeConn(ctx, id, code, reason, false))
+	return closeError(id, cs.closeConn(ctx, id, code, reason, stayOpen))
 }
 
-// ForceClose closes a connection even if the table fails, and returns the error of the front,
-// [gateway.ErrGone] included. It is for a connection whose end cannot confirm a message (it is
-// replaced or removed, or its dialect is no [Confirmer]), and for a close that nobody would try again.
+// Abort is Close for a connection that has to end even while the table is down. A job that is queued
+// ahead of the Disconnect then records the close. The connection stays open if the queue fails too.
+func (cs *Conns) Abort(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
+	return closeError(id, cs.closeConn(ctx, id, code, reason, recordByJob))
+}
+
+// ForceClose closes a connection even if that cannot be recorded, and returns the error of the front,
+// [gateway.ErrGone] included. It is only for a connection whose end cannot confirm a message: it is
+// replaced or removed, or its dialect is no [Confirmer].
 func (cs *Conns) ForceClose(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string) error {
-	return cs.closeConn(ctx, id, code, reason, true)
+	return cs.closeConn(ctx, id, code, reason, closeAnyway)
 }
 
-// closeConn is the only caller of the front's Close. API Gateway has no close codes and reports
-// 1000 for what we have closed, as for a peer that hangs up, which confirms what was posted to it
-// (see confirmByHangUp). So the record says first that the close is ours.
-func (cs *Conns) closeConn(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string, force bool) error {
-	unrecorded := cs.state.recordClose(ctx, cs, id)
-	if unrecorded != nil && !force {
+// closeConn is the only caller of the front's Close.
+func (cs *Conns) closeConn(ctx context.Context, id gateway.Conn, code gateway.CloseCode, reason string, fallback ifUnrecorded) error {
+	c, unrecorded := cs.state.recordClose(ctx, cs, id)
+	switch {
+	case unrecorded == nil:
+		cs.postCloseNotice(ctx, c, code, reason)
+	case fallback == stayOpen:
 		return unrecorded
-	}
-	err := cs.env.Front.Close(ctx, id, code, reason)
-	if unrecorded != nil && err == nil {
-		// The Disconnect waits in a queue, so a second try may still come before it.
-		if err := cs.state.recordClose(ctx, cs, id); err != nil {
-			cs.env.Log.WarnContext(ctx, "failed to record a close", "conn", id, "error", err)
+	case fallback == recordByJob:
+		if err := cs.jobs.sendBehindFrames(ctx, jobClosed, JobBody{Conn: id}, time.Time{}); err != nil {
+			return errors.Join(unrecorded, err)
 		}
 	}
+	return cs.env.Front.Close(ctx, id, code, reason)
+}
+
+func (cs *Conns) closedJob(ctx context.Context, b JobBody, _ int) error {
+	_, err := cs.state.recordClose(ctx, cs, b.Conn)
 	return err
+}
+
+// withHalfTheTime bounds a step before a close, so that a service that hangs leaves time for the close.
+func withHalfTheTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, time.Until(deadline)/2)
 }
 
 // closeError names the connection in the error of a close, and ignores that it was gone already.
@@ -55,13 +87,14 @@ func (cs *Conns) CloseUnknown(ctx context.Context, id gateway.Conn) error {
 
 // closeLost closes a connection that the front has called gone, in case it is open after all.
 func (cs *Conns) closeLost(ctx context.Context, id gateway.Conn) error {
-	return closeError(id, cs.ForceClose(ctx, id, gateway.CloseGoingAway, "connection was taken for lost"))
+	return cs.Abort(ctx, id, gateway.CloseGoingAway, "connection was taken for lost")
 }
 
 const replacedText = "replaced by a newer connection"
 
+// closeReplaced is also used for a connection that is only presumed to be replaced, whose end could confirm.
 func (cs *Conns) closeReplaced(ctx context.Context, dialect string, id gateway.Conn) error {
-	return closeError(id, cs.ForceClose(ctx, id, cs.protocols.named(dialect).replacedCode, replacedText))
+	return cs.Abort(ctx, id, cs.protocols.named(dialect).replacedCode, replacedText)
 }
 
 // tryCloseReplaced only logs a failure: Runtime.ensureEnd follows, whose job tries again.

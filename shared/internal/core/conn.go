@@ -38,6 +38,8 @@ type Conn struct {
 	// Admitted says that authentication is complete. From then on the core locks the member during a
 	// frame. Until then the protocol does, since only it learns who the member is. The protocol sets it.
 	Admitted bool
+	// WantsCloseNotice says that the peer has asked for the frame of a [CloseNotifier]. The protocol sets it.
+	WantsCloseNotice bool
 	// Private is stored for the protocol, for example a challenge.
 	Private []byte
 	// Drain is stored for the keeper; see [Conns.SaveDrain].
@@ -216,6 +218,9 @@ func (c *Conn) attrs() table.Attrs {
 	if c.acks {
 		a[recAcks] = table.Number(1)
 	}
+	if c.WantsCloseNotice {
+		a[recCloseNotice] = table.Number(1)
+	}
 	if c.Marked {
 		a[recMarked] = table.Number(1)
 	}
@@ -270,6 +275,8 @@ func connFrom(id gateway.Conn, it table.Item) *Conn {
 		Marked:      a[recMarked].Num() == 1,
 		kept:        a,
 		closed:      a[recClosed].Num() == 1,
+
+		WantsCloseNotice: a[recCloseNotice].Num() == 1,
 	}
 	if v := a[recDone].Str(); v != "" {
 		c.done = strings.Split(v, "\n")

@@ -20,6 +20,7 @@ type Conns struct {
 	// Set once.
 	env       *Env
 	protocols *Protocols
+	jobs      *Jobs
 	members   *Members
 	state     connState
 	reserve   func(netip.Addr) // may be nil

@@ -49,7 +49,7 @@ func New(env *Env, o Options) Core {
 	jobs := &Jobs{env: env, protocols: protocols, queue: o.Queue, handlers: map[string]JobHandler{}}
 	members := &Members{env: env, locks: env.NewLocks(), laneSuffix: o.LaneSuffix}
 	members.roots.Max = maxCachedRoots
-	conns := &Conns{env: env, protocols: protocols, members: members, reserve: o.Reserve}
+	conns := &Conns{env: env, protocols: protocols, jobs: jobs, members: members, reserve: o.Reserve}
 
 	var rt Runtime
 	var memory *Memory
@@ -75,6 +75,7 @@ func New(env *Env, o Options) Core {
 		uptime: uptime, sweepAtOnce: o.SweepAtOnce,
 	}
 	jobs.Handle(jobLost, sessions.lostJob)
+	jobs.Handle(jobClosed, conns.closedJob)
 	jobs.Handle(jobEnd, sessions.endJob)
 	jobs.Handle(jobDrain, sessions.drainJob)
 	jobs.Handle(jobSuspended, groups.suspendedJob)

@@ -22,13 +22,14 @@ const (
 
 	jobLost      = "gone"      // take the member of a lost connection offline
 	jobEnd       = "end"       // end a connection whose Disconnect did not come, or failed
+	jobClosed    = "closed"    // record a close that was made while the table was down
 	jobSuspended = "suspended" // close the connections that a suspended group still has
 	jobDrain     = "pump"      // post the backlog of a connection's member
 )
 
 // JobKinds lists the kinds of the core's jobs.
 func JobKinds() []string {
-	return []string{JobPush, jobLost, jobEnd, JobSilent, JobForget, jobSuspended, jobDrain}
+	return []string{JobPush, jobLost, jobEnd, JobSilent, JobForget, jobSuspended, jobDrain, jobClosed}
 }
 
 // JobBody is the body of the core's jobs. It holds ciphertext only in Message, and a token only if

@@ -86,13 +86,10 @@ func (l *lambdaConns) predecessorEnded(id gateway.Conn) {
 	l.unsaved.Change(string(id), func(u *unsavedConn) { u.predecessorEnded = true })
 }
 
-func (*lambdaConns) recordClose(ctx context.Context, cs *Conns, id gateway.Conn) error {
-	if deadline, ok := ctx.Deadline(); ok { // a table that hangs must leave time for the close
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
-		defer cancel()
-	}
-	return cs.patch(ctx, id, table.Op{Set: table.Attrs{recClosed: table.Number(1)}})
+func (*lambdaConns) recordClose(ctx context.Context, cs *Conns, id gateway.Conn) (*Conn, error) {
+	ctx, cancel := withHalfTheTime(ctx)
+	defer cancel()
+	return cs.Update(ctx, id, table.Op{Set: table.Attrs{recClosed: table.Number(1)}})
 }
 
 func (l *lambdaConns) take(c *Conn, b budget, limit int64) (ok, save bool) {

@@ -164,6 +164,6 @@ func (l *localConns) budgetIn(c *Conn, b budget) time.Duration {
 
 // Records are cheap to write here, and the front reports the close code that we have sent.
 
-func (*localConns) saveOp(put table.Op) table.Op                            { return put }
-func (*localConns) saved(gateway.Conn)                                      {}
-func (*localConns) recordClose(context.Context, *Conns, gateway.Conn) error { return nil }
+func (*localConns) saveOp(put table.Op) table.Op                                     { return put }
+func (*localConns) saved(gateway.Conn)                                               {}
+func (*localConns) recordClose(context.Context, *Conns, gateway.Conn) (*Conn, error) { return nil, nil }

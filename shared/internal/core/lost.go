@@ -23,7 +23,7 @@ func (s *Sessions) ReportLost(ctx context.Context, m *Member) {
 // Gateway refuses posts for as long as a peer does not read, so a retry of that handler would fail too
 // and hold up all frames behind it. It returns cause if the close fails as well.
 func (s *Sessions) CloseSlowReader(ctx context.Context, id gateway.Conn, cause error) error {
-	switch err := s.conns.closeConn(ctx, id, gateway.CloseTryLater, "slow reader", false); {
+	switch err := s.conns.closeConn(ctx, id, gateway.CloseTryLater, "slow reader", stayOpen); {
 	case errors.Is(err, gateway.ErrGone):
 		s.runtime.EndLost(ctx, id)
 	case err != nil:

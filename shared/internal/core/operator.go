@@ -109,7 +109,7 @@ func (g *Groups) ClosePeers(ctx context.Context, group, peer string, code gatewa
 		}
 		found = true
 		for _, c := range p.Conns {
-			err := g.conns.closeConn(ctx, c, code, reason, false)
+			err := g.conns.closeConn(ctx, c, code, reason, stayOpen)
 			if err == nil {
 				n++
 			}
@@ -177,4 +177,9 @@ func (g *Groups) suspendedJob(ctx context.Context, b JobBody, _ int) error {
 	code, reason := d.Suspension()
 	_, err = g.ClosePeers(ctx, b.Group, "", code, reason)
 	return err
+}
+
+// Namer is an Operated whose groups have names besides their ids.
+type Namer interface {
+	IsNamed(group, name string) bool
 }

@@ -64,6 +64,12 @@ type Replacer interface {
 	ReplacedCode() gateway.CloseCode
 }
 
+// CloseNotifier is a Dialect whose peers may ask for their close code in a frame; see [Conn.WantsCloseNotice].
+type CloseNotifier interface {
+	// CloseNotice makes the frame that is posted before the close.
+	CloseNotice(code gateway.CloseCode, reason string) Frame
+}
+
 // Keeper is a Dialect that keeps frames for its members until they are confirmed. Package
 // mailbox is one to build upon.
 type Keeper interface {

@@ -8,21 +8,22 @@ import (
 
 // Protocol is a Dialect with its optional interfaces. A field is nil if the dialect lacks it.
 type Protocol struct {
-	Dialect      Dialect
-	Gatekeeper   Gatekeeper
-	Disconnecter Disconnecter
-	Keeper       Keeper
-	AckKeeper    AckKeeper
-	PushReporter PushReporter
-	Confirmer    Confirmer
-	Finder       Finder
-	Lifetimer    Lifetimer
-	Retainer     Retainer
-	Resumer      Resumer
-	Announcer    Announcer
-	Forgetter    Forgetter
-	Addresser    Addresser
-	Operated     Operated
+	Dialect       Dialect
+	Gatekeeper    Gatekeeper
+	Disconnecter  Disconnecter
+	Keeper        Keeper
+	AckKeeper     AckKeeper
+	PushReporter  PushReporter
+	Confirmer     Confirmer
+	Finder        Finder
+	Lifetimer     Lifetimer
+	Retainer      Retainer
+	Resumer       Resumer
+	Announcer     Announcer
+	Forgetter     Forgetter
+	Addresser     Addresser
+	Operated      Operated
+	CloseNotifier CloseNotifier
 
 	name         string
 	replacedCode gateway.CloseCode
@@ -48,6 +49,7 @@ func (ps *Protocols) Add(d Dialect) {
 	p.Forgetter, _ = d.(Forgetter)
 	p.Addresser, _ = d.(Addresser)
 	p.Operated, _ = d.(Operated)
+	p.CloseNotifier, _ = d.(CloseNotifier)
 	p.Keeper, _ = d.(Keeper)
 	p.AckKeeper, _ = p.Keeper.(AckKeeper)
 	p.Finder, _ = p.Keeper.(Finder)

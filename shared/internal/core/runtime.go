@@ -86,8 +86,8 @@ type connState interface {
 	saved(id gateway.Conn)
 	// cacheEnvelope reports whether it has kept a number, so that no write is needed.
 	cacheEnvelope(id gateway.Conn, number int64) bool
-	// recordClose marks a close as ours, if the front cannot tell.
-	recordClose(ctx context.Context, cs *Conns, id gateway.Conn) error
+	// recordClose marks a close as ours, if the front cannot tell. It returns the connection that it has marked, or nil.
+	recordClose(ctx context.Context, cs *Conns, id gateway.Conn) (*Conn, error)
 
 	// take counts a frame. save says that the record has to be written.
 	take(c *Conn, b budget, limit int64) (ok, save bool)

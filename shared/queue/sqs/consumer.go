@@ -30,9 +30,11 @@ type Message struct {
 	// Attempt counts the deliveries from 1, including those in which the message was not
 	// run because one before it in its group failed.
 	Attempt int
-	// Last says that the message is put aside if this run fails. Without
-	// ConsumerOptions.MaxAttempts it is always false.
+	// Last says that this is the last run of a delivery from ConsumerOptions.MaxAttempts on.
+	// Without MaxAttempts it is always false.
 	Last bool
+	// Overtakes says that an earlier message of the group has failed, and will run again after this one.
+	Overtakes bool
 
 	receipt string
 	sent    time.Time     // by the clock of SQS
@@ -49,11 +51,16 @@ type ConsumerOptions struct {
 	Backoff func(attempt int) time.Duration
 	// Random spreads those pauses, in [0, 1). Default is math/rand/v2.
 	Random func() float64
-	// MaxAttempts is the number of deliveries in the redrive policy of the queue; 0 means
-	// no policy. A message at its last delivery does not block its group: SQS has counted
-	// the messages behind it as received each time too, and would put them aside with it
-	// although they never ran. It gets lastRuns runs, because it may never have run before.
+	// MaxAttempts is the delivery from which a message that fails no longer blocks its group;
+	// 0 means never. SQS counts the messages behind it as received each time too, and would in
+	// the end put them aside with it although they never ran. From this delivery on a message
+	// gets lastRuns runs, because it may never have run before.
 	MaxAttempts int
+	// GiveUp, if set, is called for a message whose last run has failed. If it reports true, the
+	// message is deleted, and the rest of its group runs in the next delivery. If it reports false,
+	// the message is delivered again and the rest overtakes it. After an error the rest waits.
+	// With GiveUp, the redrive policy must allow more deliveries than MaxAttempts.
+	GiveUp func(context.Context, Message) (bool, error)
 	// Margin is how long before the end of the context the context of handlers ends. At
 	// the end of the context Lambda kills the function, and the consumer must report the
 	// failures before. Default is 2 s.
@@ -95,8 +102,8 @@ var errNotRun = errors.New("a message before it has failed")
 // Consume runs the handler for each message and reports those that failed; the event
 // source must have ReportBatchItemFailures. Messages of one message group run one after
 // another. When one fails, Consume does not run the rest of its group and reports it as
-// failed too: otherwise SQS would deliver the failed message after them. (An exception is
-// the last delivery, see MaxAttempts.) All other messages run in parallel. A panic is a
+// failed too: otherwise SQS would deliver the failed message after them. (For the exceptions
+// see MaxAttempts and GiveUp.) All other messages run in parallel. A panic is a
 // failure.
 func (c *Consumer) Consume(ctx context.Context, e events.SQSEvent, handle func(context.Context, Message) error) events.SQSEventResponse {
 	run := ctx
@@ -111,18 +118,7 @@ func (c *Consumer) Consume(ctx context.Context, e events.SQSEvent, handle func(c
 	}
 	var wg sync.WaitGroup
 	for _, indices := range byGroup(e.Records) {
-		wg.Go(func() {
-			for n, i := range indices {
-				m := messageOf(e.Records[i])
-				if c.o.MaxAttempts > 0 && m.Attempt >= c.o.MaxAttempts && !m.alone() {
-					failed[i] = c.lastChance(run, m, len(indices)-n, handle)
-					continue
-				}
-				if failed[i] = c.attempt(run, m, handle); failed[i] != nil {
-					return
-				}
-			}
-		})
+		wg.Go(func() { c.runGroup(run, e.Records, indices, failed, handle) })
 	}
 	wg.Wait()
 	res := events.SQSEventResponse{BatchItemFailures: []events.SQSBatchItemFailure{}}
@@ -137,6 +133,42 @@ func (c *Consumer) Consume(ctx context.Context, e events.SQSEvent, handle func(c
 	}
 	c.postpone(ctx, again)
 	return res
+}
+
+// runGroup runs the records of one group in order, and stores the result of each in failed.
+func (c *Consumer) runGroup(ctx context.Context, records []events.SQSMessage, indices []int, failed []error, handle func(context.Context, Message) error) {
+	overtakes := false
+	for n, i := range indices {
+		if ctx.Err() != nil {
+			return // a message that has not run must not be given up
+		}
+		m := messageOf(records[i])
+		m.Overtakes = overtakes
+		if c.o.MaxAttempts == 0 || m.Attempt < c.o.MaxAttempts || m.alone() {
+			if failed[i] = c.attempt(ctx, m, handle); failed[i] != nil {
+				return
+			}
+			continue
+		}
+		if failed[i] = c.lastChance(ctx, m, len(indices)-n, handle); failed[i] == nil {
+			continue
+		}
+		givenUp, err := c.giveUp(ctx, m)
+		if err != nil {
+			c.o.Log.WarnContext(ctx, "failed to give up a message", "message", m.ID, "error", err)
+			return
+		}
+		if givenUp {
+			// SQS deletes the message only when this invocation has returned. If the rest ran now
+			// and the function then died, the message would run again after them.
+			failed[i] = nil
+			for _, rest := range indices[n+1:] {
+				failed[rest] = earlyError{time.Second}
+			}
+			return
+		}
+		overtakes = true
+	}
 }
 
 // byGroup returns the indices of the records of each group; a record without a group is

@@ -43,10 +43,13 @@
 // A failed message is delivered again after a pause that grows with its attempts. After
 // the number of deliveries in the redrive policy of the queue it goes to the dead-letter
 // queue. SQS counts deliveries, not runs: when one message of a group fails, those behind
-// it in the batch are delivered again too and have one delivery less. So a message at its
-// last delivery no longer blocks its group, and is run three times within the remaining
-// time before it is put aside. No message is put aside because earlier ones failed. (Only
-// if the function is killed, its whole batch may be.) The dead-letter queue keeps the
+// it in the batch are delivered again too and have one delivery less. So from the delivery
+// ConsumerOptions.MaxAttempts on, a message is run three times within the remaining time,
+// and then makes way for its group. A frame is given up and deleted (ConsumerOptions.GiveUp),
+// because it must not run after its successors. A job or a disconnect is overtaken, and
+// delivered again.
+//
+// The dead-letter queue keeps the
 // body of a message. It has no content, except that of a frame in the ingress queue,
 // which is encrypted end to end.
 package sqs

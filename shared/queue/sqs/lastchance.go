@@ -5,9 +5,10 @@ import (
 	"time"
 
 	"blindpost/shared/base/backoff"
+	"blindpost/shared/base/panics"
 )
 
-// The runs of a message that SQS puts aside after one more failure.
+// The runs of a message from its delivery ConsumerOptions.MaxAttempts on.
 const (
 	// lastRuns is how often the message is run. SQS counts it as received whenever one
 	// before it in its group fails, so these may be its only runs, and the cause of a
@@ -17,9 +18,9 @@ const (
 	lastPause = 250 * time.Millisecond
 )
 
-// lastChance runs a message that SQS puts aside if it fails. left is the number of
+// lastChance runs a message that may be given up if it fails. left is the number of
 // messages of its group that must still run, including itself. They share the remaining
-// time, so that none is put aside without a run because another hangs.
+// time, so that none is given up without a run because another hangs.
 func (c *Consumer) lastChance(ctx context.Context, m Message, left int, handle func(context.Context, Message) error) error {
 	ctx, cancel := share(ctx, left)
 	defer cancel()
@@ -39,6 +40,24 @@ func (c *Consumer) lastChance(ctx context.Context, m Message, left int, handle f
 		wait(ctx, pause)
 		pause *= 2
 	}
+}
+
+// giveUpTime bounds a call of ConsumerOptions.GiveUp, for which the whole batch waits.
+const giveUpTime = 4 * time.Second
+
+// giveUp calls ConsumerOptions.GiveUp. The runs may have used up the time of ctx, so the call may take half of the margin too.
+func (c *Consumer) giveUp(ctx context.Context, m Message) (givenUp bool, err error) {
+	if c.o.GiveUp == nil {
+		return false, nil
+	}
+	limit := giveUpTime
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(end)+c.o.Margin/2)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	defer panics.Recover(&err, func(v any) { panics.Log(ctx, c.o.Log, "handler panicked", v, "message", m.ID) })
+	return c.o.GiveUp(ctx, m)
 }
 
 // share is a context with one n-th of the remaining time.

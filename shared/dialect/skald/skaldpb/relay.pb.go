@@ -309,6 +309,7 @@ type RelayFrame struct {
 	ClientStates  *ClientStates      `protobuf:"bytes,1005,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"` // a command in an envelope (empty), its answer, and unasked as a report
 	AlarmCommand  *AlarmCommand      `protobuf:"bytes,1006,opt,name=alarm_command,json=alarmCommand,proto3" json:"alarm_command,omitempty"` // a command in an envelope
 	Alarms        *Alarms            `protobuf:"bytes,1007,opt,name=alarms,proto3" json:"alarms,omitempty"`                                 // its answer
+	CloseNotice   *CloseNotice       `protobuf:"bytes,1008,opt,name=close_notice,json=closeNotice,proto3" json:"close_notice,omitempty"`    // from the relay, before it closes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +556,13 @@ func (x *RelayFrame) GetAlarmCommand() *AlarmCommand {
 func (x *RelayFrame) GetAlarms() *Alarms {
 	if x != nil {
 		return x.Alarms
+	}
+	return nil
+}
+
+func (x *RelayFrame) GetCloseNotice() *CloseNotice {
+	if x != nil {
+		return x.CloseNotice
 	}
 	return nil
 }
@@ -970,6 +978,7 @@ type Auth struct {
 	Forget        bool        `protobuf:"varint,1002,opt,name=forget,proto3" json:"forget,omitempty"`                                 // an agent asks to delete its namespace, instead of entering it
 	ClientStates  bool        `protobuf:"varint,1003,opt,name=client_states,json=clientStates,proto3" json:"client_states,omitempty"` // an agent asks to be told its clients' push states
 	Alarms        bool        `protobuf:"varint,1004,opt,name=alarms,proto3" json:"alarms,omitempty"`                                 // an agent asks whether the relay keeps alarms
+	CloseNotice   bool        `protobuf:"varint,1005,opt,name=close_notice,json=closeNotice,proto3" json:"close_notice,omitempty"`    // with acks: asks for a CloseNotice
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1076,6 +1085,13 @@ func (x *Auth) GetClientStates() bool {
 func (x *Auth) GetAlarms() bool {
 	if x != nil {
 		return x.Alarms
+	}
+	return false
+}
+
+func (x *Auth) GetCloseNotice() bool {
+	if x != nil {
+		return x.CloseNotice
 	}
 	return false
 }
@@ -2550,11 +2566,64 @@ func (x *Alarm) GetRingOnce() [][]byte {
 	return nil
 }
 
+// CloseNotice stands for the WebSocket close frame, whose code API Gateway does not carry.
+type CloseNotice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloseNotice) Reset() {
+	*x = CloseNotice{}
+	mi := &file_relay_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloseNotice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloseNotice) ProtoMessage() {}
+
+func (x *CloseNotice) ProtoReflect() protoreflect.Message {
+	mi := &file_relay_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloseNotice.ProtoReflect.Descriptor instead.
+func (*CloseNotice) Descriptor() ([]byte, []int) {
+	return file_relay_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *CloseNotice) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *CloseNotice) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 var File_relay_proto protoreflect.FileDescriptor
 
 const file_relay_proto_rawDesc = "" +
 	"\n" +
-	"\vrelay.proto\x12\x0eskald.relay.v2\"\xf5\v\n" +
+	"\vrelay.proto\x12\x0eskald.relay.v2\"\xb6\f\n" +
 	"\n" +
 	"RelayFrame\x129\n" +
 	"\tchallenge\x18\x01 \x01(\v2\x19.skald.relay.v2.ChallengeH\x00R\tchallenge\x12*\n" +
@@ -2583,7 +2652,8 @@ const file_relay_proto_rawDesc = "" +
 	"\tpush_test\x18\xec\a \x01(\v2\x18.skald.relay.v2.PushTestR\bpushTest\x12B\n" +
 	"\rclient_states\x18\xed\a \x01(\v2\x1c.skald.relay.v2.ClientStatesR\fclientStates\x12B\n" +
 	"\ralarm_command\x18\xee\a \x01(\v2\x1c.skald.relay.v2.AlarmCommandR\falarmCommand\x12/\n" +
-	"\x06alarms\x18\xef\a \x01(\v2\x16.skald.relay.v2.AlarmsR\x06alarmsB\a\n" +
+	"\x06alarms\x18\xef\a \x01(\v2\x16.skald.relay.v2.AlarmsR\x06alarms\x12?\n" +
+	"\fclose_notice\x18\xf0\a \x01(\v2\x1b.skald.relay.v2.CloseNoticeR\vcloseNoticeB\a\n" +
 	"\x05frameJ\x04\b\x12\x10\x13J\x04\b\x13\x10\x14\"g\n" +
 	"\aMessage\x12\x1e\n" +
 	"\n" +
@@ -2601,7 +2671,7 @@ const file_relay_proto_rawDesc = "" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12.\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x16.skald.relay.v2.StatusR\x06status\"!\n" +
 	"\tChallenge\x12\x14\n" +
-	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xd7\x02\n" +
+	"\x05nonce\x18\x01 \x01(\fR\x05nonce\"\xfb\x02\n" +
 	"\x04Auth\x121\n" +
 	"\x05agent\x18\x01 \x01(\v2\x19.skald.relay.v2.AuthAgentH\x00R\x05agent\x124\n" +
 	"\x06client\x18\x02 \x01(\v2\x1a.skald.relay.v2.AuthClientH\x00R\x06client\x127\n" +
@@ -2611,7 +2681,8 @@ const file_relay_proto_rawDesc = "" +
 	"\bweb_push\x18\xe9\a \x01(\bR\awebPush\x12\x17\n" +
 	"\x06forget\x18\xea\a \x01(\bR\x06forget\x12$\n" +
 	"\rclient_states\x18\xeb\a \x01(\bR\fclientStates\x12\x17\n" +
-	"\x06alarms\x18\xec\a \x01(\bR\x06alarmsB\x06\n" +
+	"\x06alarms\x18\xec\a \x01(\bR\x06alarms\x12\"\n" +
+	"\fclose_notice\x18\xed\a \x01(\bR\vcloseNoticeB\x06\n" +
 	"\x04role\"7\n" +
 	"\tAuthAgent\x12*\n" +
 	"\x11agent_ed25519_pub\x18\x01 \x01(\fR\x0fagentEd25519Pub\"\xb6\x01\n" +
@@ -2720,7 +2791,10 @@ const file_relay_proto_rawDesc = "" +
 	"\tset_at_ms\x18\x06 \x01(\x04R\asetAtMs\x12\x18\n" +
 	"\awaiting\x18\a \x01(\bR\awaiting\x12%\n" +
 	"\x0erepeat_seconds\x18\b \x01(\rR\rrepeatSeconds\x12\x1b\n" +
-	"\tring_once\x18\t \x03(\fR\bringOnce*G\n" +
+	"\tring_once\x18\t \x03(\fR\bringOnce\"9\n" +
+	"\vCloseNotice\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason*G\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATUS_ONLINE\x10\x01\x12\x12\n" +
@@ -2758,7 +2832,7 @@ func file_relay_proto_rawDescGZIP() []byte {
 }
 
 var file_relay_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_relay_proto_goTypes = []any{
 	(Status)(0),             // 0: skald.relay.v2.Status
 	(Platform)(0),           // 1: skald.relay.v2.Platform
@@ -2797,6 +2871,7 @@ var file_relay_proto_goTypes = []any{
 	(*AlarmCommand)(nil),    // 34: skald.relay.v2.AlarmCommand
 	(*Alarms)(nil),          // 35: skald.relay.v2.Alarms
 	(*Alarm)(nil),           // 36: skald.relay.v2.Alarm
+	(*CloseNotice)(nil),     // 37: skald.relay.v2.CloseNotice
 }
 var file_relay_proto_depIdxs = []int32{
 	11, // 0: skald.relay.v2.RelayFrame.challenge:type_name -> skald.relay.v2.Challenge
@@ -2823,30 +2898,31 @@ var file_relay_proto_depIdxs = []int32{
 	32, // 21: skald.relay.v2.RelayFrame.client_states:type_name -> skald.relay.v2.ClientStates
 	34, // 22: skald.relay.v2.RelayFrame.alarm_command:type_name -> skald.relay.v2.AlarmCommand
 	35, // 23: skald.relay.v2.RelayFrame.alarms:type_name -> skald.relay.v2.Alarms
-	0,  // 24: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
-	13, // 25: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
-	14, // 26: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
-	15, // 27: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
-	1,  // 28: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
-	1,  // 29: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
-	1,  // 30: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
-	27, // 31: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
-	5,  // 32: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
-	3,  // 33: skald.relay.v2.Entry.urgency:type_name -> skald.relay.v2.Urgency
-	2,  // 34: skald.relay.v2.Entry.priority:type_name -> skald.relay.v2.Priority
-	29, // 35: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
-	5,  // 36: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
-	33, // 37: skald.relay.v2.ClientStates.clients:type_name -> skald.relay.v2.ClientState
-	4,  // 38: skald.relay.v2.ClientState.push:type_name -> skald.relay.v2.PushState
-	36, // 39: skald.relay.v2.AlarmCommand.set:type_name -> skald.relay.v2.Alarm
-	36, // 40: skald.relay.v2.Alarms.alarms:type_name -> skald.relay.v2.Alarm
-	32, // 41: skald.relay.v2.Alarms.recipients:type_name -> skald.relay.v2.ClientStates
-	6,  // 42: skald.relay.v2.Alarm.copies:type_name -> skald.relay.v2.Message
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	37, // 24: skald.relay.v2.RelayFrame.close_notice:type_name -> skald.relay.v2.CloseNotice
+	0,  // 25: skald.relay.v2.PresenceEvent.status:type_name -> skald.relay.v2.Status
+	13, // 26: skald.relay.v2.Auth.agent:type_name -> skald.relay.v2.AuthAgent
+	14, // 27: skald.relay.v2.Auth.client:type_name -> skald.relay.v2.AuthClient
+	15, // 28: skald.relay.v2.Auth.pairing:type_name -> skald.relay.v2.AuthPairing
+	1,  // 29: skald.relay.v2.AuthClient.platform:type_name -> skald.relay.v2.Platform
+	1,  // 30: skald.relay.v2.AuthPairing.platform:type_name -> skald.relay.v2.Platform
+	1,  // 31: skald.relay.v2.ClientPaired.platform:type_name -> skald.relay.v2.Platform
+	27, // 32: skald.relay.v2.Envelope.entries:type_name -> skald.relay.v2.Entry
+	5,  // 33: skald.relay.v2.Entry.frame:type_name -> skald.relay.v2.RelayFrame
+	3,  // 34: skald.relay.v2.Entry.urgency:type_name -> skald.relay.v2.Urgency
+	2,  // 35: skald.relay.v2.Entry.priority:type_name -> skald.relay.v2.Priority
+	29, // 36: skald.relay.v2.Results.results:type_name -> skald.relay.v2.Result
+	5,  // 37: skald.relay.v2.Result.answer:type_name -> skald.relay.v2.RelayFrame
+	33, // 38: skald.relay.v2.ClientStates.clients:type_name -> skald.relay.v2.ClientState
+	4,  // 39: skald.relay.v2.ClientState.push:type_name -> skald.relay.v2.PushState
+	36, // 40: skald.relay.v2.AlarmCommand.set:type_name -> skald.relay.v2.Alarm
+	36, // 41: skald.relay.v2.Alarms.alarms:type_name -> skald.relay.v2.Alarm
+	32, // 42: skald.relay.v2.Alarms.recipients:type_name -> skald.relay.v2.ClientStates
+	6,  // 43: skald.relay.v2.Alarm.copies:type_name -> skald.relay.v2.Message
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_relay_proto_init() }
@@ -2884,7 +2960,7 @@ func file_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_relay_proto_rawDesc), len(file_relay_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

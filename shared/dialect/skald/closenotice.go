@@ -1,0 +1,20 @@
+package skald
+
+import (
+	"blindpost/shared/dialect/skald/skaldpb"
+	"blindpost/shared/gateway"
+	"blindpost/shared/internal/core"
+)
+
+var _ core.CloseNotifier = (*Dialect)(nil)
+
+// wantsCloseNotice requires acknowledged delivery. Without it, the post of the notice could count as activity
+// of the peer, and confirm messages.
+func wantsCloseNotice(a *skaldpb.Auth) bool { return a.GetAcks() && a.GetCloseNotice() }
+
+// CloseNotice makes the frame that names a close code.
+func (d *Dialect) CloseNotice(code gateway.CloseCode, reason string) core.Frame {
+	notice := &skaldpb.CloseNotice{Code: uint32(code), Reason: reason}
+	f, _ := encode(&skaldpb.RelayFrame{CloseNotice: notice}) // the reasons are our own, and valid UTF-8
+	return f
+}

@@ -1,0 +1,55 @@
+package core
+
+import (
+	"context"
+	"errors"
+
+	"blindpost/shared/gateway"
+)
+
+// postCloseNotice tells a peer that has asked for it the code with which it is about to be closed, because
+// API Gateway turns every code into 1000. c may be nil. A failure does not hold up the close: the peer then
+// reconnects, and is refused or replaced again.
+func (cs *Conns) postCloseNotice(ctx context.Context, c *Conn, code gateway.CloseCode, reason string) {
+	if c == nil || !c.WantsCloseNotice {
+		return
+	}
+	notifier := cs.protocols.named(c.Dialect).CloseNotifier
+	if notifier == nil {
+		return
+	}
+	ctx, cancel := withHalfTheTime(ctx)
+	defer cancel()
+	due, err := cs.closeNoticeDue(ctx, c, code)
+	if due {
+		_, err = cs.env.Front.Post(ctx, c.ID, notifier.CloseNotice(code, reason).Message(0))
+	}
+	if err != nil && !errors.Is(err, gateway.ErrGone) {
+		cs.env.Log.WarnContext(ctx, "failed to tell a peer why it is closed", "conn", c.ID, "error", err)
+	}
+}
+
+// closeNoticeDue reports whether a close calls for more than a reconnect.
+func (cs *Conns) closeNoticeDue(ctx context.Context, c *Conn, code gateway.CloseCode) (bool, error) {
+	switch code {
+	case gateway.ClosePolicy, gateway.CloseTooLarge, gateway.CloseSuspended, gateway.CloseRevoked, gateway.CloseService:
+		return true, nil
+	case gateway.CloseReplaced:
+		return cs.hasYoungerSuccessor(ctx, c)
+	}
+	return false, nil
+}
+
+// hasYoungerSuccessor reports whether the member of c has a connection that was opened after c. A peer that
+// hears "replaced" stops for good. That must not happen because the Auth of a connection that the same peer
+// has abandoned was handled late, or because the front has wrongly called c gone.
+func (cs *Conns) hasYoungerSuccessor(ctx context.Context, c *Conn) (bool, error) {
+	if !c.Joined() {
+		return false, nil
+	}
+	m, err := cs.members.Get(ctx, c.Group, c.Member)
+	if err != nil || m == nil {
+		return false, err
+	}
+	return m.Conn != "" && m.attrs[attrConnAt].Num() > c.At.UnixMilli(), nil
+}

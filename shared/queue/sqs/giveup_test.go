@@ -1,0 +1,68 @@
+package sqs_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"blindpost/shared/queue/sqs"
+)
+
+func TestGiveUp(t *testing.T) {
+	failures := map[string]func(context.Context) error{
+		"an error": func(context.Context) error { return errors.New("failed on purpose") },
+		"a panic":  func(context.Context) error { panic("on purpose") },
+		"a hang": func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		},
+	}
+	for _, tt := range []struct {
+		name, batch string
+		givenUp     bool
+		err         error
+		ran, failed string
+	}{
+		{"too early", "4:a1 4:a2", true, nil, "a1", "a1 a2"},
+		{"deleted before the rest runs", "5:a1 5:a2", true, nil, "a1", "a2"},
+		{"alone", "50:a1", true, nil, "a1", ""},
+		{"the rest waits", "5:a1 5:a2", false, errors.New("cannot close"), "a1", "a1 a2"},
+		{"retried", "5:a1 1:a2", false, nil, "a1 a2(overtakes)", "a1"},
+	} {
+		for how, fail := range failures {
+			t.Run(tt.name+" after "+how, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					giveUp := func(ctx context.Context, _ sqs.Message) (bool, error) {
+						return tt.givenUp, errors.Join(tt.err, ctx.Err())
+					}
+					consumer := sqs.NewConsumer(nil, sqs.ConsumerOptions{MaxAttempts: 5, GiveUp: giveUp})
+					ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+					defer cancel()
+					var ran, failed []string
+					res := consumer.Consume(ctx, batch(strings.Fields(tt.batch)...), func(ctx context.Context, m sqs.Message) error {
+						name := m.ID
+						if m.Overtakes {
+							name += "(overtakes)"
+						}
+						ran = append(ran, name)
+						if m.ID == "a1" {
+							return fail(ctx)
+						}
+						return nil
+					})
+					for _, f := range res.BatchItemFailures {
+						failed = append(failed, f.ItemIdentifier)
+					}
+					ran = slices.Compact(ran)
+					if strings.Join(ran, " ") != tt.ran || strings.Join(failed, " ") != tt.failed {
+						t.Errorf("Consume(%s) ran %v and reported %v, want [%s] and [%s]", tt.batch, ran, failed, tt.ran, tt.failed)
+					}
+				})
+			})
+		}
+	}
+}
