@@ -1,4 +1,5 @@
 # The Lambda functions and the stack, against emulators of AWS.
+.PHONY: local-lambda run-lambda demo-lambda test-scripts-lambda
 .PHONY: functions test-infra test-functions-short test-aws-short test-functions test-aws try-aws test-dynamo test-standins test-others test-sam try-sam grow template cost cost-keep
 
 FUNCTIONS := connect message disconnect sweeper
@@ -7,6 +8,18 @@ functions: ## the four Lambda binaries
 	  GOOS=linux GOARCH=arm64 CGO_ENABLED=0 $(GO) build -tags lambda.norpc -trimpath -buildvcs=false \
 	    -ldflags '-s -w -buildid=' -o bin/functions/$$f/bootstrap ./functions/$$f || exit 1; \
 	done
+
+local-lambda:
+	$(GO) build -o bin/local-lambda ./functions/internal/localstack/local-lambda
+
+run-lambda: build local-lambda ## run the Lambda functions over emulators of AWS, until Ctrl-C
+	@bin/local-lambda -blindpost "$$PWD/$(BIN)"
+
+demo-lambda: local-lambda ## show each Lambda invocation of a pairing, a push, a delivery and a revocation
+	@bin/local-lambda -demo
+
+test-scripts-lambda: ## the scripts of the commands against the relay of run-lambda
+	$(GO) test -tags aws -count=1 -timeout 20m -parallel 8 -run 'OnLambda$$' ./cmd/blindpost
 
 test-infra: ## the AWS stack: template tests, cdk-nag, cfn-lint, sam validate, the request template in Velocity; needs Node, Python, a JDK and Maven
 	./.ci/infra

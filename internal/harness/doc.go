@@ -40,6 +40,9 @@
 //	relay start [FLAGS | -clock]        start it again, with the flags from before unless there are others
 //	push STATUS                         let the push service answer with this HTTP status from now on
 //
+// In `make test-scripts-lambda` each relay is a [Lambda]. Its flags must be settings of the functions, its folder stays
+// empty, and stop and kill make it unreachable.
+//
 // Phones. A TITLE is the beginning of a request's title, and a command waits until the phone shows that request.
 //
 //	phone NAME pair [OPTIONS] [-- FLAGS OF pair]   pair a new phone with this computer, and connect it

@@ -24,6 +24,8 @@ type Versions struct {
 	// Relay and Daemon default to Command. Another Daemon pairs the phones, and holds a request open so that Command
 	// does not replace its background process.
 	Relay, Daemon string
+	// Lambda, if set, is a program from [BuildLambda]. It replaces Relay, and scripts find it in $LOCAL_LAMBDA.
+	Lambda string
 	// Phone, if set, plays the phones with `blindpost client`, which can only answer requests and show notifications.
 	Phone string
 	// Upgrade, if set, replaces all of them at the script's command upgrade.
@@ -149,6 +151,7 @@ func setUp(env *testscript.Env, v Versions) (err error) {
 	}
 	env.Setenv("PATH", bin+string(os.PathListSeparator)+env.Getenv("PATH"))
 	env.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	env.Setenv("LOCAL_LAMBDA", v.Lambda)
 	env.Setenv("CA", w.cert.Cert)
 	return w.moveTo(firstComputer, env.Setenv)
 }

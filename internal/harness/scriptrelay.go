@@ -31,6 +31,10 @@ type scriptRelay struct {
 	// A relay with a clock runs in this process.
 	node  *standalone.Node
 	ahead atomic.Int64 // of the real time, in nanoseconds
+
+	// With Versions.Lambda, every relay is a local stack.
+	lambda    *Lambda
+	lambdaEnv []string
 }
 
 func (w *world) relay(args []string) {
@@ -55,6 +59,8 @@ func (w *world) relay(args []string) {
 		w.startRelay(r)
 	case len(args) == 2 && args[0] == "pass" && r.node != nil:
 		w.pass(r, args[1])
+	case len(args) == 2 && args[0] == "pass" && r.lambda != nil:
+		r.lambda.control("pass " + args[1])
 	default:
 		w.Fatalf("this relay cannot do that: see the documentation of package harness")
 	}
@@ -70,7 +76,11 @@ func (w *world) newRelay(name string, flags []string) *scriptRelay {
 		_ = log.Close()
 	})
 	variable := strings.ToUpper(name)
-	w.ts.Setenv(variable, "wss://"+r.address+"/v1/ws")
+	path := "/v1/ws"
+	if w.versions.Lambda != "" {
+		path = "/prod"
+	}
+	w.ts.Setenv(variable, "wss://"+r.address+path)
 	w.ts.Setenv(variable+"_DATA", r.dir)
 	w.ts.Setenv(variable+"_LOG", log.Name())
 	return r
@@ -84,6 +94,10 @@ func (r *scriptRelay) stop(signal os.Signal) {
 }
 
 func (w *world) startRelay(r *scriptRelay) {
+	if w.versions.Lambda != "" {
+		w.startOnLambda(r)
+		return
+	}
 	if slices.Contains(r.flags, "-clock") {
 		w.startInProcess(r)
 		return

@@ -23,6 +23,9 @@ import (
 
 // call is a request of a process to AWS. It takes its time and is metered, unless the process is killed first.
 func (s *stage) call(_ context.Context, c localstack.Call, do func() error) error {
+	if err := c.CheckKinds(); err != nil {
+		s.t.Error(err)
+	}
 	s.mu.Lock()
 	processor := s.processors[c.Process]
 	s.mu.Unlock()

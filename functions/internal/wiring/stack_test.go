@@ -1,6 +1,7 @@
 package wiring_test
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -54,6 +55,12 @@ func openWith(t *testing.T, binary bool, o localstack.Options) *stack {
 	o.Log = slog.New(slog.NewJSONHandler(h.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	o.OnQueue = func(q *sqstest.Queue) { q.Repeat = 0.2 }
 	o.OnInvoke = h.invoke
+	o.OnCall = func(_ context.Context, c localstack.Call, do func() error) error {
+		if err := c.CheckKinds(); err != nil {
+			t.Error(err)
+		}
+		return do()
+	}
 	if slices.Contains(o.Env, fcmDirectly) {
 		h.addFCM(&o)
 	}

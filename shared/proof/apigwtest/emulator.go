@@ -182,6 +182,17 @@ func (e *Emulator) EndAll() {
 	}
 }
 
+// EndExpired closes the connections that are older than Config.MaxAge by Config.Now. Call it after advancing that clock.
+func (e *Emulator) EndExpired() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, c := range e.conns {
+		if e.cfg.MaxAge > 0 && e.cfg.Now().Sub(c.at) >= e.cfg.MaxAge {
+			c.end()
+		}
+	}
+}
+
 // Posts is how many messages have been posted to peers.
 func (e *Emulator) Posts() int {
 	e.mu.Lock()

@@ -3,6 +3,7 @@
 package localaws
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 
+	"blindpost/internal/stackspec"
 	"blindpost/shared/proof/sqstest"
 	"blindpost/shared/table/dynamo"
 )
@@ -52,7 +54,7 @@ type Options struct {
 	Awake bool
 	// IngressVisibility and JobsVisibility are the visibility timeouts of the queues,
 	// by default those of the stack: 90 s and 6 minutes. IngressAttempts and JobsAttempts
-	// are how often a message is tried, by default 5 and 8.
+	// are how often a message is tried, by default as in the stack too.
 	IngressVisibility, JobsVisibility time.Duration
 	IngressAttempts, JobsAttempts     int
 	// Repeat is the share of jobs that their own queue delivers twice.
@@ -86,11 +88,6 @@ type Stack struct {
 	sources sync.WaitGroup
 }
 
-// Timeouts of the functions, as in the stack.
-var timeouts = map[string]time.Duration{
-	"Connect": 15 * time.Second, "Message": 15 * time.Second, "Disconnect": 10 * time.Second, "Sweeper": time.Minute,
-}
-
 // Open starts a stack with a table of its own.
 func Open(o Options) (_ *Stack, err error) {
 	o = o.withDefaults()
@@ -119,7 +116,8 @@ func Open(o Options) (_ *Stack, err error) {
 		return nil, err
 	}
 	h.Jobs = h.Queues.Create(sqstest.Queue{Name: "jobs", Visibility: o.JobsVisibility, MaxReceive: o.JobsAttempts, Repeat: o.Repeat})
-	h.Ingress = h.Queues.Create(sqstest.Queue{Name: "ingress.fifo", Visibility: o.IngressVisibility, MaxReceive: o.IngressAttempts})
+	receives := cmp.Or(o.IngressAttempts, stackspec.IngressReceives(o.hasJobsQueue()))
+	h.Ingress = h.Queues.Create(sqstest.Queue{Name: "ingress.fifo", Visibility: o.IngressVisibility, MaxReceive: receives})
 	tableURL, err := h.serve(h.table)
 	if err != nil {
 		return nil, err
@@ -132,7 +130,7 @@ func Open(o Options) (_ *Stack, err error) {
 	for name, folder := range Names {
 		h.Lambda.Add(FunctionSpec{
 			Name: name, Binary: filepath.Join(o.Binaries, folder, "bootstrap"), Env: h.Environment,
-			Timeout: timeouts[name], Processes: o.Processes,
+			Timeout: stackspec.Timeout(folder), Processes: o.Processes,
 		})
 	}
 	if o.SAM != nil {
@@ -148,6 +146,8 @@ func Open(o Options) (_ *Stack, err error) {
 	return h, nil
 }
 
+func (o Options) hasJobsQueue() bool { return o.JobsQueue || o.Direct || o.NoSNS }
+
 func (o Options) withDefaults() Options {
 	if o.LambdaAddress == "" {
 		o.LambdaAddress = o.anyPort()
@@ -156,16 +156,13 @@ func (o Options) withDefaults() Options {
 		o.Processes = 12
 	}
 	if o.IngressVisibility == 0 {
-		o.IngressVisibility = 90 * time.Second
+		o.IngressVisibility = stackspec.Visibility("message")
 	}
 	if o.JobsVisibility == 0 {
-		o.JobsVisibility = 6 * time.Minute
-	}
-	if o.IngressAttempts == 0 {
-		o.IngressAttempts = 5
+		o.JobsVisibility = stackspec.Visibility("sweeper")
 	}
 	if o.JobsAttempts == 0 {
-		o.JobsAttempts = 8
+		o.JobsAttempts = stackspec.JobsReceives
 	}
 	if o.SweepEvery == 0 {
 		o.SweepEvery = 5 * time.Minute
@@ -241,12 +238,12 @@ func (h *Stack) environment(tableURL string) []string {
 		"AWS_ENDPOINT_URL_SECRETS_MANAGER=" + h.url + "/secrets",
 		"BLINDPOST_TABLE=" + h.Table,
 		"BLINDPOST_FRONTS=" + h.o.Fronts, "BLINDPOST_CALLBACK_SECRET_FILE=" + h.o.SecretFile,
-		"BLINDPOST_LOG_LEVEL=debug", fmt.Sprintf("BLINDPOST_INGRESS_ATTEMPTS=%d", h.o.IngressAttempts),
+		"BLINDPOST_LOG_LEVEL=debug", fmt.Sprintf("BLINDPOST_INGRESS_ATTEMPTS=%d", cmp.Or(h.o.IngressAttempts, stackspec.IngressAttempts)),
 	}
 	if !h.o.NoSNS {
 		env = append(env, "BLINDPOST_SNS_IOS_ARN="+IOSApplication, "BLINDPOST_SNS_ANDROID_ARN="+AndroidApplication)
 	}
-	if h.o.JobsQueue || h.o.Direct || h.o.NoSNS {
+	if h.o.hasJobsQueue() {
 		env = append(env, "BLINDPOST_JOBS_QUEUE_URL="+h.url+"/"+account+"/jobs")
 	}
 	if !h.o.Direct {

@@ -69,6 +69,7 @@ type fifoOrNot struct {
 	dead     []Dead
 	seen     map[string]time.Time // deduplication ids
 	wake     chan struct{}
+	running  int // calls of the event source
 }
 
 type message struct {
@@ -117,6 +118,14 @@ func (s *Server) Len(url string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.queues[url].messages)
+}
+
+// Busy reports whether the event source is in a call, or a message is visible.
+func (s *Server) Busy(url string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q := s.queues[url]
+	return q.running > 0 || slices.ContainsFunc(q.messages, func(m *message) bool { return !m.visible.After(time.Now()) })
 }
 
 // MostReceives is the highest receive count among the messages that are in the queue.

@@ -54,6 +54,9 @@ func (s *Server) poll(ctx context.Context, url string, timeout time.Duration, f 
 		running.Go(func() {
 			defer func() { <-free }()
 			s.invoke(ctx, q, batch, timeout, f)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			q.running--
 		})
 	}
 }
@@ -63,10 +66,12 @@ func (s *Server) receive(ctx context.Context, q *fifoOrNot) []delivery {
 	for {
 		s.mu.Lock()
 		batch, next := s.take(q, time.Now())
-		s.mu.Unlock()
 		if len(batch) > 0 {
+			q.running++
+			s.mu.Unlock()
 			return batch
 		}
+		s.mu.Unlock()
 		wait := time.NewTimer(next)
 		select {
 		case <-wait.C:

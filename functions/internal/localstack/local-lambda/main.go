@@ -1,0 +1,100 @@
+// Command local-lambda serves the local stack on loopback, for `make run-lambda`, `make demo-lambda` and the tests that
+// need it as a process. It prints a line for each invocation, and writes the functions' log to standard error.
+// functions/README.md describes its variables.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"blindpost/internal/shellquote"
+)
+
+// options are the flags and the surroundings of the command.
+type options struct {
+	demo, edge, ordered, control, noSchedule bool
+	refuse                                   float64
+	blindpost                                string
+
+	environ        []string
+	stdin          io.Reader
+	stdout, stderr io.Writer
+}
+
+func main() {
+	o := options{environ: os.Environ(), stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}
+	flag.BoolVar(&o.demo, "demo", false, "play a computer and a phone with the default settings, then exit")
+	flag.StringVar(&o.blindpost, "blindpost", "blindpost", "the `program` in the printed commands")
+	flag.BoolVar(&o.edge, "edge", false, "add CloudFront: the paths of all protocols, and Agentknock's HTTP endpoints")
+	flag.BoolVar(&o.ordered, "ordered", false, "neither reorder nor refuse frames")
+	flag.Float64Var(&o.refuse, "refuse", 0, "the `share` of frames that API Gateway refuses")
+	flag.BoolVar(&o.control, "control", false, "obey the lines `stop, start and pass DURATION` on standard input, until it ends")
+	flag.BoolVar(&o.noSchedule, "no-schedule", false, "sweep only for the line pass")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	err := errors.New("it takes no arguments; give settings as variables")
+	if flag.NArg() == 0 {
+		err = run(ctx, o)
+	}
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "local-lambda:", err)
+		os.Exit(1)
+	}
+}
+
+const emulated = `The Lambda handlers are the real ones. API Gateway, Lambda, SQS, SNS and the schedule are emulated.
+A table in memory replaces DynamoDB, so no data is kept.
+`
+
+const banner = `SNS reaches no phone, but Web Push is really sent.
+
+Relay:  %[1]s
+App:    %[2]s
+
+To use this computer's browser as the phone, run these in another terminal:
+
+  %[3]s pair --state %[4]s --relay %[1]s --app-url %[2]s%[5]s
+  %[3]s ask --state %[4]s 'Deploy?'
+
+Each invocation prints a line. Ctrl-C stops the relay and deletes that state.
+
+`
+
+func run(ctx context.Context, o options) error {
+	if o.demo {
+		o.environ = []string{"BLINDPOST_TRY_LISTEN=" + anyPort}
+	}
+	s, err := newServer(o)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	s.trace.printf(emulated)
+	if o.demo {
+		return demo(ctx, s)
+	}
+	// A pairing is worthless once the table is gone, so each run has a state of its own.
+	dir, err := os.MkdirTemp("", "blindpost-lambda-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	trust := ""
+	if s.endpoint.certFile != "" {
+		trust = " --ca " + shellquote.Word(s.endpoint.certFile)
+	}
+	s.trace.printf(banner, s.relayURL(), s.appURL(), shellquote.Word(o.blindpost), shellquote.Word(filepath.Join(dir, "ask.json")), trust)
+	if o.control {
+		return s.obey(ctx, o.stdin)
+	}
+	<-ctx.Done()
+	return nil
+}

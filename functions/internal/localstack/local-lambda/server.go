@@ -1,0 +1,133 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"blindpost/functions/internal/localstack"
+	"blindpost/shared/base/backoff"
+	"blindpost/shared/client/skald/browser"
+	"blindpost/shared/proof/apigwtest"
+	"blindpost/shared/settings"
+)
+
+// API Gateway's limits for a connection.
+const (
+	idleTimeout = 10 * time.Minute
+	maxAge      = 2 * time.Hour
+)
+
+const (
+	stagePath = "/" + apigwtest.Stage
+	edgeARN   = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:edge"
+)
+
+// server is the local stack behind API Gateway.
+type server struct {
+	stack      *localstack.Stack
+	api        *apigwtest.Emulator
+	endpoint   *endpoint
+	trace      *trace
+	edgeSecret string       // "" without CloudFront
+	ahead      atomic.Int64 // how far the stack's clock is ahead, in nanoseconds
+}
+
+func newServer(o options) (*server, error) {
+	own, env := splitEnviron(o.environ)
+	s := &server{trace: newTrace(o.stdout)}
+	err := s.makeStack(o, env)
+	if err != nil {
+		return nil, err
+	}
+	s.endpoint, err = listen(own, o.stderr)
+	if err != nil {
+		s.stack.Close()
+		return nil, err
+	}
+	routes := s.stack.Routes()
+	routes.Edge = s.edgeSecret
+	routes.IdleTimeout = idleTimeout
+	routes.MaxAge = maxAge
+	routes.Dispatch = apigwtest.Dispatch{Ordered: o.ordered, Refuse: cmp.Or(o.refuse, -1)}
+	s.api = apigwtest.New(s.endpoint.listener.Addr().String(), routes)
+	// The web app derives the relay's address from the callback address.
+	if err := s.stack.Start(s.endpoint.origin+stagePath, s.api.Connections()); err != nil {
+		s.close()
+		return nil, err
+	}
+	s.endpoint.serve(s)
+	return s, nil
+}
+
+func (s *server) makeStack(o options, env []string) (err error) {
+	if o.edge {
+		s.edgeSecret = rand.Text()
+		env = append(env, settings.Variable(settings.OriginSecretARN.Name)+"="+edgeARN)
+	}
+	var level slog.LevelVar
+	level.Set(slog.LevelWarn) // the lines of level info would bury the trace
+	s.stack, err = localstack.New(localstack.Options{
+		Env:        env,
+		Secrets:    map[string]string{edgeARN: s.edgeSecret},
+		NoSchedule: o.noSchedule,
+		Now:        func() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) },
+		Log:        slog.New(slog.NewJSONHandler(o.stderr, &slog.HandlerOptions{Level: &level})),
+		OnStart:    s.trace.onStart,
+		OnInvoke:   s.trace.onInvoke,
+		OnCall:     s.trace.onCall,
+	})
+	if err == nil && s.stack.Settings.IsSet(settings.LogLevel) {
+		level.Set(settings.LogLevel.Of(s.stack.Settings))
+	}
+	return err
+}
+
+func (s *server) relayURL() string {
+	return "ws" + strings.TrimPrefix(s.endpoint.origin, "http") + stagePath
+}
+
+func (s *server) appURL() string { return s.endpoint.origin + browser.AppPath }
+
+// ServeHTTP puts on one port the APIs that have a host name each on AWS.
+func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case strings.EqualFold(r.Header.Get("Upgrade"), "websocket"):
+		if s.edgeSecret != "" && r.URL.Path == stagePath {
+			// API Gateway's own address keeps working beside CloudFront's.
+			v := s.stack.Settings
+			r.URL.Path = cmp.Or(r.URL.Query().Get(settings.PathParameter.Of(v)), settings.DefaultPath.Of(v))
+		}
+		s.api.ServeHTTP(w, r)
+	case strings.HasPrefix(r.URL.Path, stagePath):
+		http.Error(w, `{"message":"Forbidden"}`, http.StatusForbidden)
+	case s.edgeSecret != "" && r.Method == http.MethodPost:
+		s.stack.EndpointsAPI(s.edgeSecret).ServeHTTP(w, r)
+	default:
+		s.stack.AppAPI().ServeHTTP(w, r)
+	}
+}
+
+// settle waits until the queue has had nothing to do for a while, in which frames that are on their way can reach it.
+func (s *server) settle(ctx context.Context, quiet time.Duration) error {
+	for {
+		before := s.trace.invocations.Load()
+		if err := backoff.Sleep(ctx, quiet); err != nil {
+			return err
+		}
+		if !s.stack.Queues.Busy(s.stack.Ingress) && s.trace.invocations.Load() == before {
+			return nil
+		}
+	}
+}
+
+func (s *server) close() {
+	s.endpoint.close()
+	s.stack.Close()
+	s.api.Close()
+}
