@@ -69,12 +69,12 @@ test-mutations: ## the simulations have to find every planted fault
 clean: ## remove bin/
 	rm -rf bin
 
-MAIN_TARGETS := run demo build install test lint sim bench cost deploy
+MAIN_TARGETS := run demo run-lambda demo-lambda build install test lint sim bench cost deploy
 # Prints each target that matches a pattern, with the text behind its ##.
 describe = sed -n 's/^\($(1)\):.*\#\# /\1 /p' $(MAKEFILE_LIST) | while read -r name text; do printf '  %-$(2)s %s\n' "$$name" "$$text"; done
 
 help:
-	@$(foreach target,$(MAIN_TARGETS),$(call describe,$(target),8);)
+	@$(foreach target,$(MAIN_TARGETS),$(call describe,$(target),11);)
 	@printf '\n`make help-all` lists the other targets too, `.ci/run --list` the steps of CI.\n'
 
 help-all:
