@@ -108,6 +108,9 @@ func (l *linker) translate(name string, to *strings.Builder) (exports []string, 
 	// The module keeps the address that it would have as a file of its own.
 	address := fmt.Sprintf("new URL(%q, import.meta.url).href", strings.Repeat("../", strings.Count(l.entry, "/"))+name)
 	for _, line := range codeLines(string(source)) {
+		if spansLines(line) {
+			return nil, fmt.Errorf("%s: a string, a template or a comment after code must end on its line: %q", name, line)
+		}
 		match := exportDeclaration.FindStringSubmatch(line)
 		if !usesModules(line) || (match != nil && name == lazyModule) {
 			to.WriteString(strings.ReplaceAll(line, "import.meta.url", address))
@@ -143,7 +146,7 @@ func usesModules(line string) bool {
 }
 
 // codeLines returns the lines of a module without indentation, empty lines and the comments that begin a line.
-// An import of several lines counts as one. So no string in a module may span lines.
+// An import of several lines counts as one. It would damage a string that spans lines, which translate therefore refuses.
 func codeLines(source string) []string {
 	var lines []string
 	rest := strings.ReplaceAll(source, "\r\n", "\n") // Git on Windows may add them
