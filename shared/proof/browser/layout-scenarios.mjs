@@ -98,5 +98,17 @@ export async function diffLayout(t, stage) {
   assert.ok(outer.lefts[0] < start.lefts[1] && start.lefts[1] < rest.lefts[0], "a wrapped line keeps its indent");
   await tab.press(".diff summary");
   await tab.shows(".hunk", "index 3b18e51");
+
+  // The change is within a flag.
+  const command = "\tgit commit --all --no-verify --allow-empty-message --no-gpg-sign -m x";
+  hook(t, laptop, { tool_name: "Edit", tool_input: { file_path: "/srv/shop/ship.sh", old_string: command.replace("verify", "edit"), new_string: command } });
+  await tab.openRequest("ship.sh");
+  assert.deepEqual([await tab.texts(".added"), await tab.texts(".diff ins")], [[`+${command}`], ["verify"]]);
+  for (let width = 270; width <= 390; width += 10) {
+    await tab.page.setViewport({ ...PHONE, width });
+    const lines = await painted(tab, ".added");
+    assert.deepEqual(command.trim().split(" ").filter((word) => !lines.some((line) => line.includes(word))), [], `${width} px`);
+  }
+  await tab.inspect("diff-flags");
   await tab.close();
 }

@@ -12,6 +12,9 @@ const NARROW_WORD = /^(?:[!-~]|(?!\p{DI})\p{L}){2,4}$/u;
 /** @type {(line: string) => string} */
 export const indentOf = (line) => /^[ \t]*/.exec(line)?.[0] ?? "";
 
+/** @type {(word: string) => HTMLElement} An empty element that keeps this word on one line, or marks where it breaks. */
+export const wordBox = (word) => leftToRight(NARROW_WORD.test(word) ? "unbroken" : "token");
+
 /**
  * Appends code so that lines break at spaces. A browser would also break after the hyphens of a flag, and the rest
  * would read as another command. A word that is wider than a line has to break, and the style sheet marks where.
@@ -21,8 +24,7 @@ export const indentOf = (line) => /^[ \t]*/.exec(line)?.[0] ?? "";
 function appendWholeWords(element, text) {
   for (const [i, piece] of text.split(/([ \n]+)/).entries()) {
     const needsBox = i % 2 === 0 && !SHORT_WORD.test(piece);
-    const className = NARROW_WORD.test(piece) ? "unbroken" : "token";
-    appendMarked(needsBox ? element.appendChild(leftToRight(className)) : element, piece, "code");
+    appendMarked(needsBox ? element.appendChild(wordBox(piece)) : element, piece, "code");
   }
 }
 

@@ -1,7 +1,7 @@
 // A diff. Signs and underlines say the same as its colours.
 
 import { button, h } from "../platform/dom.js";
-import { codeText, indentOf, labelled } from "./code.js";
+import { codeText, indentOf, labelled, wordBox } from "./code.js";
 
 /** @import { Block, Line } from "./index.js" */
 
@@ -13,19 +13,51 @@ const INDEX_LINE = /^index [0-9a-f]+\.\.[0-9a-f]+( 100644| 100755)?$/;
 /** @type {Record<string, string>} */
 export const OPS = { " ": "same", "+": "added", "-": "removed", "@": "hunk" };
 
+/**
+ * Splits a line around its words with a hyphen, such as flags. Only those get a box, which keeps a large diff fast.
+ * @param {string} text
+ * @returns {string[]} The words are at the odd indexes.
+ */
+const splitAtFlags = (text) => text.split(/(?<![^ \t])([^ \t-]*-[^ \t]+)/);
+
+/**
+ * @param {Line} line
+ * @returns {(length: number) => HTMLElement[]} Each call draws the next characters of the line, with their changes marked.
+ */
+function lineReader({ op, parts }) {
+  let index = 0;
+  let offset = 0;
+  let startsLine = true;
+  return (length) => {
+    const drawn = [];
+    for (let left = length; left > 0;) {
+      while (offset === parts[index].length) {
+        index++;
+        offset = 0;
+      }
+      const piece = parts[index].slice(offset, offset + left);
+      const isChanged = index % 2 === 1;
+      const text = codeText(piece, { startsLine: startsLine && !isChanged, wholeWords: false });
+      drawn.push(isChanged ? h(op === "-" ? "del" : "ins", { className: /^[ \t]+$/.test(parts[index]) ? "blank" : "" }, text) : text);
+      startsLine &&= /^[ \t]*$/.test(piece);
+      offset += piece.length;
+      left -= piece.length;
+    }
+    return drawn;
+  };
+}
+
 /** @param {Line} line */
 function drawLine({ op, parts }) {
   const element = h("div", { className: OPS[op] }, op !== "@" && h("span", { className: "sign" }, op));
   // The rest of a line that wraps is indented two columns further than its start.
   element.style.setProperty("--indent", `${indentOf(parts.join("")).replaceAll("\t", "  ").length + 2}ch`);
-  let startsLine = true;
-  parts.forEach((part, i) => {
-    // A part may begin or end within a word.
-    const text = codeText(part, { startsLine: startsLine && i % 2 === 0, wholeWords: false });
-    if (i % 2 === 0) element.append(text);
-    else element.append(h(op === "-" ? "del" : "ins", { className: /^ +$|^[ \t]*\t[ \t]*$/.test(part) ? "blank" : "" }, text));
-    startsLine &&= /^[ \t]*$/.test(part);
-  });
+  // A change may begin or end within a word, so the word's box contains the marks.
+  const drawNext = lineReader({ op, parts });
+  for (const [i, piece] of splitAtFlags(parts.join("")).entries()) {
+    const parent = i % 2 === 1 ? element.appendChild(wordBox(piece)) : element;
+    parent.append(...drawNext(piece.length));
+  }
   return element;
 }
 
