@@ -104,5 +104,9 @@ export function connect(session, on, token, { url = pageRelay(), subscription, w
     watchdog.watch(true); // it asks again if a gateway has dropped the request
     presenceTimer = setTimeout(askPresence, PRESENCE_INTERVAL);
   };
-  return { ...transport, watch: (needed) => watchdog.watch(needed) };
+  return {
+    ...transport,
+    watch: (needed, transferTime) => watchdog.watch(needed, transferTime),
+    isDownloading: () => watchdog.isDownloading,
+  };
 }

@@ -196,7 +196,8 @@ export class Outbox {
     this.#inFlight = batch;
     this.#timer = setTimeout(() => {
       this.#endFlight();
-      if (++this.#timeouts === MAX_TIMEOUTS) this.#disconnect();
+      this.#timeouts++;
+      if (this.#timeouts >= MAX_TIMEOUTS && !transport.isDownloading?.()) this.#disconnect();
       else this.#flush();
     }, FIRST_TIMEOUT * 2 ** this.#timeouts);
     transport.send(envelopeFrame(++this.#number, this.#stream, entries));

@@ -94,8 +94,8 @@ export class Phone {
     });
   }
 
-  watch(needed) {
-    this.#link?.watch(needed);
+  watch(needed, transferTime) {
+    this.#link?.watch(needed, transferTime);
   }
 
   // ask sends a live message, if the agent is there.

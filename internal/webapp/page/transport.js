@@ -4,6 +4,7 @@
  * @typedef {object} Transport
  * @property {(frame: Uint8Array) => boolean} send False if the socket is not open.
  * @property {() => boolean} isText Whether frames travel as base64 text, as through API Gateway.
+ * @property {() => boolean} [isDownloading] Whether replies may wait behind large frames. link.js adds it.
  * @property {(code?: number) => void} close Calls `closed` at once: on a dead network the closing
  *   handshake can take a minute.
  *

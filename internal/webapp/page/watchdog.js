@@ -8,6 +8,7 @@ export class Watchdog {
   #probe;
   #expire;
   #watching = false;
+  #transferTime = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
@@ -20,8 +21,18 @@ export class Watchdog {
     this.#expire = expire;
   }
 
-  /** @param {boolean} on */
-  watch(on) {
+  /** Whether large frames may be on their way. All replies of the relay then wait behind them. */
+  get isDownloading() {
+    return this.#watching && this.#transferTime > 0;
+  }
+
+  /**
+   * @param {boolean} on
+   * @param {number} [transferTime] How many milliseconds the next frame may take on a slow link. A page learns
+   *   nothing of a frame until all of it has arrived.
+   */
+  watch(on, transferTime = 0) {
+    this.#transferTime = transferTime;
     if (on === this.#watching) return;
     this.#watching = on;
     this.heard();
@@ -32,7 +43,7 @@ export class Watchdog {
     clearTimeout(this.#timer);
     if (!this.#watching) return;
     this.#timer = setTimeout(() => {
-      this.#timer = setTimeout(this.#expire, PATIENCE);
+      this.#timer = setTimeout(this.#expire, PATIENCE + this.#transferTime);
       this.#probe();
     }, SILENCE);
   }

@@ -146,6 +146,60 @@ test("a silent connection is closed within 10 s, but only while something is ope
   assert.deepEqual([s.sockets[0].open, s.sockets.length], [false, 2]);
 });
 
+test("a slow link gets time for each part, and a dead one is noticed as quickly as ever afterwards", async (t) => {
+  const s = await listed(t);
+  const big = request("Big", { text: "x".repeat(260000) });
+  await s.send("inbox_new", { requests: [big.item] });
+  s.alive = false; // the relay's replies wait behind the parts
+  await s.computer.edits.setMuted("cron", true);
+  for (let offset = 0; offset < big.item.size; offset += 67000) {
+    await s.pass(17); // 120 kB at 56 kbit/s
+    assert.ok(s.sockets[0].open, `the connection was closed at offset ${offset}`);
+    await s.send("inbox_state", { parts: [big.part(offset, offset + 67000)] });
+  }
+  const live = s.sockets[0].sent.flatMap(({ envelope }) => envelope?.entries ?? []).filter((entry) => entry.live);
+  assert.deepEqual([s.cards(), live.length], [["Big"], 2], "the phone has asked once for the list, and once for the body");
+  await s.pass(8);
+  assert.equal(s.sockets[0].open, false);
+});
+
+test("a large body is asked for again only when it cannot be on its way, and a link that dies meanwhile is closed", async (t) => {
+  const s = await listed(t);
+  await s.send("inbox_new", { requests: [request("Big", { text: "x".repeat(260000) }).item] });
+  await s.pass(20);
+  assert.equal(s.take("inbox_fetch").length, 1);
+  await s.pass(7);
+  assert.equal(s.take("inbox_fetch").length, 1);
+  s.alive = false;
+  await s.pass(32);
+  assert.equal(s.sockets[0].open, false);
+});
+
+test("a stored picture that delays the list does not end the connection", async (t) => {
+  const s = await listed(t);
+  await s.send("inbox_new", { requests: [request("One").inline] });
+  s.alive = false;
+  await s.connect();
+  await s.pass(17);
+  assert.ok(s.sockets[1].open);
+});
+
+test("an answer that is too large for the relay is reported as not sent, and its card stays", async (t) => {
+  const s = await stage(t);
+  const one = request("One");
+  const answer = { yes: false, text: "x".repeat(30000) };
+  s.record.announced = [{ ...one.inline, created: 1, expires: 0, source: "" }];
+  await s.computer.start();
+  await until(() => s.cards().length > 0);
+  await s.answer(answer); // the limit is not known before the first connection
+  await s.connect();
+  const { label, note } = describeAnswer(s.record.log[0]);
+  assert.deepEqual([label, note, s.cards()], ["Not sent", "The answer is too long for this relay. Shorten it, and send it again.", ["One"]]);
+  assert.equal(await s.answer(answer), undefined);
+  assert.match(s.warnings.at(-1), /too large, so the phone has not sent it/);
+  assert.equal((await s.answer({ yes: false, text: "short" })).text, "short");
+});
+
 test("a dead subscription does not count as registered", async (t) => {
   const s = await stage(t);
   await s.connect({ 1001: new Uint8Array(65), 1003: 1 });

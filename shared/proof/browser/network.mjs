@@ -44,11 +44,17 @@ export async function network(t, relay) {
   let held;
   let lastActive = 0;
   let bytes = 0;
+  /** The speed towards the phone in bytes per millisecond, and when the link has carried all that it was given. */
+  let rate = Infinity;
+  let freeAt = 0;
+  let connections = 0;
 
   const server = createServer((client) => {
     sockets.add(client.on("error", () => {}).on("close", () => sockets.delete(client)));
     if (mode === "refusing") return client.destroy();
     if (mode === "silent") return client.resume();
+    connections++;
+    let sending = Promise.resolve();
     const isCounted = held !== undefined;
     const later = (step) => {
       if (!isCounted || !held) return step();
@@ -62,7 +68,10 @@ export async function network(t, relay) {
       upstream.on("error", () => {}).on("close", () => later(() => client.end()));
       upstream.on("data", (data) => later(() => {
         if (isCounted) bytes += data.length;
-        client.write(data);
+        if (rate === Infinity) return client.write(data);
+        freeAt = Math.max(freeAt, performance.now()) + data.length / rate;
+        const due = freeAt;
+        sending = sending.then(() => pause(due - performance.now())).then(() => client.write(data));
       }));
     });
   }).listen(0, "127.0.0.1");
@@ -83,6 +92,11 @@ export async function network(t, relay) {
     host,
     url: `wss://${host}/v1/ws`,
     app: `https://${host}/app/`,
+    connections: () => connections,
+    /** @param {number} kilobits Per second, from the relay. */
+    throttle(kilobits) {
+      rate = kilobits / 8;
+    },
     /** @param {"up" | "refusing" | "silent"} next All connections end. */
     set(next) {
       mode = next;

@@ -175,7 +175,8 @@ export class Computer {
     const now = Date.now();
     const open = this.open(now);
     const awaitsAck = this.unconfirmed().length > 0;
-    this.#phone.watch(this.isConnected && (open.length > 0 || awaitsAck || Boolean(this.state.held?.length)));
+    const isWaiting = open.length > 0 || awaitsAck || Boolean(this.state.held?.length);
+    this.#phone.watch(this.isConnected && isWaiting, this.#sync.transferTime(open));
     this.#offerSubscription();
     if (this.isUpToDate && !this.#sync.isListed) void this.#sweep(now);
     if (this.status === "online") this.#sync.advance(open, awaitsAck, now);

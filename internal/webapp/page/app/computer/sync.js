@@ -21,6 +21,10 @@ const MAX_RECEIPTS = 200;
 const MAX_BLIND_ATTEMPTS = 3;
 /** In milliseconds: how long after a request's deadline the phone waits for the list that ends the request. */
 const END_GRACE = 2000;
+/** The most bytes of bodies that a computer puts into one message. */
+const MAX_PART = 67500;
+/** In bytes of a body per second. That is about 40 kbit/s behind API Gateway, where they are encoded in base64 twice. */
+const SLOWEST_RATE = 2800;
 
 export class Sync {
   #computer;
@@ -37,6 +41,8 @@ export class Sync {
   #budget = new Budget();
   #listing = new Retry();
   #fetching = new Retry();
+  /** Whether a part has arrived behind a gap since the last fetch, which shows that another one was lost. */
+  #hasGap = false;
 
   /**
    * @param {Computer} computer
@@ -60,10 +66,23 @@ export class Sync {
     return this.#computer.status === "online" && this.#list === "inbox_state";
   }
 
+  /**
+   * @param {Open[]} open
+   * @returns {number} How many milliseconds the next message may take on a slow link; 0 if no large one is expected.
+   */
+  transferTime(open) {
+    if (this.#computer.status !== "online") return 0;
+    const bodies = open.flatMap(({ key }) => this.#bodies.get(key) ?? []);
+    // The stored messages come before the list, and their sizes are unknown.
+    const missing = this.#list ? bodies.reduce((sum, body) => sum + body.of.size - body.have, 0) : MAX_PART;
+    return Math.floor(Math.min(missing, MAX_PART) / SLOWEST_RATE) * 1000;
+  }
+
   /** Starts over when the computer has come online, and returns the request for its list. */
   restart() {
     this.#list = "";
     this.#wanted.clear();
+    this.#hasGap = false;
     this.#listing.restart(performance.now());
     return this.#inboxRequest();
   }
@@ -96,7 +115,15 @@ export class Sync {
 
     const wants = this.#wants(open);
     if (wants.length === 0 || !this.isListed) return;
-    if (this.#ask(this.#fetching, !this.#wanted.has(wants[0].id), "inbox_fetch", { wants })) this.#wanted = new Set(wants.map(({ id }) => id));
+    const isNew = !this.#wanted.has(wants[0].id);
+    // Asking again for parts that are still on their way would fill a slow link with copies.
+    const { damaged, have } = this.#bodies.get(wants[0].id) ?? {};
+    const hasFailed = this.#hasGap || (damaged && have === 0);
+    const mayBeInTransit = !hasFailed && !this.#fetching.isDue(performance.now() - this.transferTime(open));
+    if (!isNew && mayBeInTransit) return;
+    if (!this.#ask(this.#fetching, isNew, "inbox_fetch", { wants })) return;
+    this.#wanted = new Set(wants.map(({ id }) => id));
+    this.#hasGap = false;
   }
 
   /**
@@ -106,10 +133,12 @@ export class Sync {
   received(payload, announced) {
     const isState = payload.kind === "inbox_state";
     this.#receipts = [...this.#receipts, ...receiptsOf(payload)].slice(-MAX_RECEIPTS);
+    if (!this.#list) this.#fetching.restart(performance.now()); // the first part waits behind all messages up to the list
     if (payload.kind === "inbox_update" || (isState && Array.isArray(payload.open))) this.#list = payload.kind;
     if (isState && Array.isArray(payload.parts)) {
       this.#bodies.keep(announced);
       if (payload.parts.filter((part) => this.#bodies.add(part)).length > 0) this.#fetching.restart(performance.now());
+      this.#hasGap ||= payload.parts.some((part) => part?.offset > (this.#bodies.get(part?.id)?.have ?? Infinity));
     }
   }
 

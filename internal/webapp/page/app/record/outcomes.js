@@ -33,6 +33,13 @@ const ENROLMENTS = new Map([
 /** @type {(why: string) => Badge} */
 export const describeEnd = (why) => ENDS.get(why) ?? { label: "Ended" };
 
+/** @param {string} [refusal] */
+function whyNotSent(refusal) {
+  if (!refusal) return "The app was closed before the relay confirmed it.";
+  if (refusal.startsWith("payload_too_large")) return "The answer is too long for this relay. Shorten it, and send it again.";
+  return `The relay refused it (${refusal}).`;
+}
+
 /**
  * @param {Entry} entry
  * @returns {Badge}
@@ -55,7 +62,7 @@ export function describeAnswer(entry) {
     case "refused":
       return { label: "Not counted", note: "The computer has refused this answer: it does not fit the request, its passkey is not accepted, or this phone was not asked.", tone: "warn" };
     case "failed":
-      return { label: "Not sent", note: refusal ? `The relay refused it (${refusal}).` : "The app was closed before the relay confirmed it.", tone: "warn" };
+      return { label: "Not sent", note: whyNotSent(refusal), tone: "warn" };
     case "sending":
       return { label: "Sending…", note: "Keep the app open until the relay has your answer." };
     default:
