@@ -23,6 +23,7 @@ function captionOf({ width, height, original_width: originalWidth, original_heig
 export function drawPicture({ picture, label }, caption) {
   if (!picture) return h("p", { className: "picture failed" }, "The picture is no longer kept.");
   const image = imageOf(picture, "Enlarge the picture");
+  image.style.setProperty("--width", `${picture.width}px`);
   const figure = h("figure", { className: "picture" },
     h("figcaption", {}, caption ?? captionOf(picture), ...(label ? [": ", foreignText(label)] : [])),
     h("button", { type: "button", onclick: (tap) => enlarge(picture, placeOf(tap, image)) }, image));

@@ -2,13 +2,19 @@
 
 import { contentTop } from "../platform/dom.js";
 
-/** @typedef {{figure: Element, side: "top" | "bottom"}} Edge */
+/** @typedef {{figure: Element, shown: number}} Progress The share of a picture's height that has been shown, from its top. */
 
-/** @type {(edge: Edge) => number} */
-const positionOf = ({ figure, side }) => figure.getBoundingClientRect()[side];
+/**
+ * @param {Progress} progress
+ * @returns {number} Where on the screen the rest of the picture begins.
+ */
+function positionOf({ figure, shown }) {
+  const { top, height } = figure.getBoundingClientRect();
+  return top + shown * height;
+}
 
 export class PictureProgress {
-  /** @type {Edge[]} A picture counts as shown when both of its edges have been on the screen after it has loaded. */
+  /** @type {Progress[]} A picture counts as shown when all of it has been on the screen after it has loaded. */
   #unseen = [];
 
   /**
@@ -17,24 +23,28 @@ export class PictureProgress {
    */
   constructor(body, changed) {
     for (const figure of body.querySelectorAll(".picture")) {
-      this.#unseen.push({ figure, side: "top" }, { figure, side: "bottom" });
+      this.#unseen.push({ figure, shown: 0 });
       for (const event of ["load", "error"]) figure.querySelector("img")?.addEventListener(event, changed);
     }
   }
 
   /** @param {number} visibleEnd Where the visible part of the card ends. */
   track(visibleEnd) {
-    this.#unseen = this.#unseen.filter((edge) => {
-      const isInView = positionOf(edge) >= contentTop() - 1 && positionOf(edge) <= visibleEnd + 1;
-      return !isInView || !edge.figure.matches(".loaded");
-    });
+    for (const progress of this.#unseen) {
+      const position = positionOf(progress);
+      const isInView = position >= contentTop() - 1 && position <= visibleEnd + 1;
+      if (!isInView || !progress.figure.matches(".loaded")) continue;
+      const { top, height } = progress.figure.getBoundingClientRect();
+      progress.shown = (visibleEnd + 1 - top) / height;
+    }
+    this.#unseen = this.#unseen.filter(({ shown }) => shown < 1);
   }
 
   get isComplete() {
     return this.#unseen.length === 0;
   }
 
-  /** Where on the screen the first edge is that has yet to be shown, or Infinity. */
+  /** Where on the screen the first part begins that has yet to be shown, or Infinity. */
   get unseenTop() {
     return Math.min(...this.#unseen.filter(({ figure }) => !figure.matches(".failed")).map(positionOf));
   }
