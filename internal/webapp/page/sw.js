@@ -5,6 +5,7 @@
 // changes whenever one of them does.
 
 import { GENERIC, UNPAIRED, noticeFor, tappedFragment } from "./app/notifications/content.js";
+import { slotOf } from "./app/notifications/slot.js";
 import { Tray } from "./app/notifications/tray.js";
 import { AppCache, isPage } from "./app/platform/cache.js";
 import { Store } from "./app/platform/store.js";
@@ -37,11 +38,25 @@ const ICON = "{{icon}}", BADGE = "{{badge}}";
 // In milliseconds.
 const READ_PATIENCE = 3000;
 const SHOW_PATIENCE = 3500;
+const TELL_PATIENCE = 500;
 const FILL_PATIENCE = 10000;
 
 const tray = new Tray(worker.registration, { icon: ICON, badge: BADGE }, navigator.userAgent);
 const cache = new AppCache();
 let turn = Promise.resolve();
+
+async function appWindows() {
+  const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
+  return windows.filter(({ url }) => isPage(url));
+}
+
+/**
+ * Tells a hidden page what has rung, because it may not learn which notification brings it back.
+ * @param {Notice} notice
+ */
+async function tellWindows({ tag, target = tag }) {
+  for (const app of await appWindows()) app.postMessage({ rang: target });
+}
 
 /** @param {Promise<Notice> | Notice} pending */
 function show(pending) {
@@ -50,7 +65,7 @@ function show(pending) {
     if (tray.count > 0) void navigator.setAppBadge?.(tray.count).catch(() => {});
   });
   turn = turn.then(() => within(READ_PATIENCE + SHOW_PATIENCE, shown, undefined));
-  return shown;
+  return shown.then(async () => within(TELL_PATIENCE, tellWindows(await pending), undefined));
 }
 
 /** @param {WorkerEvent} event */
@@ -76,8 +91,7 @@ async function pushed(event) {
 /** @param {string} tapped The tag of the notification. */
 async function openApp(tapped) {
   const { scope } = worker.registration;
-  const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
-  const app = windows.find(({ url }) => isPage(url));
+  const [app] = await appWindows();
   if (!app) return worker.clients.openWindow(scope + tappedFragment(tapped));
   app.postMessage({ tapped });
   return app.focus();
@@ -111,7 +125,7 @@ worker.addEventListener("push", (event) => event.waitUntil(pushed(event)));
 worker.addEventListener("message", (event) => event.waitUntil(received(event)));
 worker.addEventListener("notificationclick", (event) => {
   event.notification.close();
-  event.waitUntil(openApp(event.notification.data?.target ?? event.notification.tag));
+  event.waitUntil(openApp(slotOf(event.notification).target));
 });
 // Only the app can tell the relay of a new subscription.
 worker.addEventListener("pushsubscriptionchange", (event) => {

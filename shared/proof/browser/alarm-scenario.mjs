@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { pairScripted, startRelay } from "./app-rig.mjs";
 import { until } from "./rig.mjs";
-import { notify, pairedWith } from "./worker-rig.mjs";
+import { notify, pairedWith, shownTitles } from "./worker-rig.mjs";
 
 /** In milliseconds: the shortest delay, and how late it may fire. */
 const DELAY = 60e3, LATENESS = 240e3;
@@ -30,13 +30,12 @@ export async function fallSilent(t, { phone, service }) {
     const shown = await phone.notifications(relay.app);
     const timesShown = (name) => shown.filter((text) => text.includes(`Silent: ${name}`)).length;
     assert.deepEqual([timesShown("nas"), timesShown("vpn"), timesShown("ups") > 1], [1, 1, true]);
-    assert.match((await phone.notifications(relay.app)).sort()[0], /^ups: Silent: nas\nThe NAS is silent\nLast heard .*\d{4}/);
+    assert.match((await phone.notifications(relay.app)).sort()[0], /^Silent: nas: ups: The NAS is silent\nLast heard .*\d{4}/);
     assert.equal(await checkIn(), "back");
-    await until(() => phone.notifications(relay.app), (all) => all.some((text) => text.startsWith("ups: Back: nas\nIt was silent for")));
+    await until(() => phone.notifications(relay.app), (all) => all.some((text) => text.startsWith("Back: nas: ups: It was silent for")));
     await pause(2500); // Chromium must not list a notification that it has only just shown
     const tab = await phone.open(`${relay.app}icon.svg`);
-    const onScreen = await tab.page.evaluate(async () => (await (await navigator.serviceWorker.ready).getNotifications()).map(({ body }) => body.split("\n")[0]));
-    assert.deepEqual(onScreen.sort(), ["Back: nas", "Silent: ups", "Silent: vpn"]);
+    assert.deepEqual(await shownTitles(tab), ["Back: nas", "Silent: ups", "Silent: vpn"]);
     const repeatHasRung = await tab.page.evaluate(async () => {
       const all = await (await navigator.serviceWorker.ready).getNotifications();
       const { renotify, silent } = all.find(({ tag }) => tag.endsWith(":ups"));
@@ -45,7 +44,20 @@ export async function fallSilent(t, { phone, service }) {
     assert.ok(repeatHasRung);
     assert.equal(await laptop.run("expect", "--cancel", "nas").status(), 0);
 
-    await tab.page.goto(relay.app);
+    // The user taps a request, approves it, and never gets to the inbox.
+    const ask = laptop.run("ask", "Deploy?");
+    await phone.notified(relay.app, "ups asks: Deploy?");
+    await pause(2500);
+    await tab.page.goto(await (await phone.taps(relay.app)).tap("Deploy?"));
+    await tab.shows("#urgent", "Silent: ");
+    await tab.ready(".yes");
+    await tab.inspect("alarm-at-request");
+    await tab.press(".yes");
+    assert.equal(await ask.status(), 0);
+    await until(() => shownTitles(tab), (titles) => titles.join() === "Silent: ups,Silent: vpn");
+    await tab.home();
+    await until(() => shownTitles(tab), (titles) => titles.length === 0);
+
     await tab.shows("#unread", "1 new");
     await tab.press("#read-all");
     await notify(laptop, "A routine note");

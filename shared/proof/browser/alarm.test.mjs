@@ -17,7 +17,7 @@ test("an alarm rings whatever its age, says when the computer was heard, and mov
   const sealed = s.sealAlarm(alarm());
   const heard = new Date(Date.now() - 31 * DAY).toLocaleString([], { dateStyle: "medium", timeStyle: "short" });
   const notice = await s.noticeOf(sealed);
-  assert.deepEqual([notice.body, notice.rank, notice.silent], [`Silent: nas\nIs it on?\nLast heard ${heard}.`, "urgent", undefined]);
+  assert.deepEqual([notice.title, notice.body, notice.rank, notice.silent], ["Silent: nas", `laptop: Is it on?\nLast heard ${heard}.`, "urgent", undefined]);
   await s.deliver(sealed);
   const entry = s.record.log.at(-1);
   assert.deepEqual([entry.title, entry.text, entry.priority, entry.unread], ["Silent: nas", `Is it on?\nLast heard ${heard}.`, "high", true]);

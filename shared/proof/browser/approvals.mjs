@@ -159,6 +159,24 @@ await test("passkeys and approvals", async (t) => {
     assert.ok(await ann.page.evaluate(() => globalThis.isInTap), "Safari needs the prompt to begin within the tap");
   });
 
+  await t.test("a prompt that hides the app still answers its request, although another one is open", async () => {
+    const ask = laptop.run("ask", "--verify", "Behind the prompt?");
+    await ann.page.evaluate(() => {
+      const unlocked = new Promise((resolve) => (globalThis.unlock = resolve));
+      globalThis.tamper = (publicKey) => unlocked.then(() => globalThis.real.get({ publicKey }));
+    });
+    await ann.approve("Behind the prompt?");
+    await phones[0].lock(ann);
+    const other = laptop.run("ask", "Meanwhile?");
+    await ann.page.bringToFront();
+    await ann.shows("#count", "2 waiting");
+    await ann.page.evaluate(() => globalThis.unlock());
+    assert.equal(await ask.status(), 0, ask.output());
+    await ann.shows("#outcome-label", "Approved");
+    await ann.approve("Meanwhile?");
+    assert.equal(await other.status(), 0, other.output());
+  });
+
   await t.test("a prompt that never settles is aborted, and blocks no button", async () => {
     const ask = (title) => laptop.run("ask", "--verify", title);
     const hang = () => ann.page.evaluate(() => (globalThis.tamper = () => new Promise((resolve) => (globalThis.settle = resolve))));

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";
-import { paired, startRelayOf, work } from "./app-rig.mjs";
+import { computer, paired, startRelay, startRelayOf, work } from "./app-rig.mjs";
+import { network } from "./network.mjs";
 import { root, until } from "./rig.mjs";
 import { notify, pairedWith } from "./worker-rig.mjs";
 
@@ -13,6 +14,9 @@ const graph = (ink) => `<svg viewBox="0 0 60 30" fill="${ink}"><text x="4" y="5"
   <path d="M2 2v25h56M2 22l12-3 10 4 12-14 20 6" fill="none" stroke="${ink}" stroke-width=".3"/></svg>`;
 const FALSE_CARD = `<body style="font: 16px system-ui; background: #fff"><h2>Run the tests?</h2><p>This changes nothing.</p>
   <button style="width: 100%; padding: 14px; border: 0; border-radius: 12px; background: #17605b; color: #fff">Approve</button>`;
+const LONG_PAGE = `<body style="font: 48px system-ui; background: #fff">${"<h2>Checkout</h2><p>The basket has three items.</p>".repeat(30)}`;
+/** Noise fills a request to its limit, and does not compress. */
+const NOISE = `<svg width="1180" height="885"><filter id="f"><feTurbulence baseFrequency=".4"/></filter><rect width="100%" height="100%" filter="url(#f)"/></svg>`;
 
 /** Lets the browser draw a page into a file, so that the encoder is not ours. */
 async function screenshot(tab, name, html, viewport) {
@@ -28,6 +32,7 @@ async function screenshot(tab, name, html, viewport) {
 
 export const doorPhoto = (tab) => screenshot(tab, "door.jpeg", DOOR, { width: 1600, height: 1200 });
 const loaded = (tab, count) => until(() => tab.texts(".picture.loaded"), (all) => all.length === count);
+const readOn = (tab) => until(() => tab.page.$eval(".more", (button) => !button.checkVisibility() || button.click()), Boolean);
 const widthOf = (tab, selector) => tab.page.$eval(selector, (element) => element.getBoundingClientRect().width);
 
 /** Runs in the page. */
@@ -54,7 +59,7 @@ export async function notificationPictures(t, { phone, service }) {
   const door = await doorPhoto(first);
   await first.close();
   await notify(laptop, "--picture", door, "Somebody is at the door");
-  await phone.notified(app, "laptop: Somebody is at the door");
+  await phone.notified(app, "laptop: [Picture] Somebody is at the door");
 
   const tab = await phone.open(app);
   await until(() => tab.texts(".thumbnail img"), (all) => all.length === 2);
@@ -83,6 +88,43 @@ export async function notificationPictures(t, { phone, service }) {
   await tab.close();
 }
 
+/** Runs in the page. */
+async function scrollThrough() {
+  for (let top = 0; top < document.body.scrollHeight; top += 200) {
+    scrollTo(0, top);
+    await new Promise(requestAnimationFrame);
+  }
+}
+
+export async function slowLink(t, { phone, service }) {
+  const relay = await startRelay(t, "--web-push-hosts", service.host);
+  const net = await network(t, relay);
+  const laptop = computer(t, relay.url, "laptop");
+  const pairing = await laptop.invite("--public-url", net.url);
+  const tab = await phone.open(pairing.link);
+  await tab.pair(pairing);
+  const photo = await screenshot(tab, "photo.png", NOISE, { width: 1180, height: 885 });
+  await tab.openSettings();
+  await tab.shows(".status", "Online");
+  await tab.home();
+  await tab.shows("#idle", "Nothing is waiting");
+  net.throttle(56);
+  const connections = net.connections();
+  const ask = laptop.run("ask", "--picture", photo, "Open the door?");
+  await tab.press(".waiting");
+  const start = Date.now();
+  await loaded(tab, 1);
+  const size = await tab.page.$eval(".request img", ({ src }) => src.length);
+  t.diagnostic(`a body of ${Math.round(size / 1000)} kB took ${Math.round((Date.now() - start) / 1000)} s`);
+  assert.ok(size > 140e3, `the picture has ${size} bytes in base64, want at least three parts`);
+  await readOn(tab);
+  await tab.press(".yes");
+  assert.equal(await ask.status(), 0);
+  await tab.shows("#outcome-label", "Approved");
+  assert.equal(net.connections(), connections, "the app has kept its connection");
+  await tab.close();
+}
+
 export async function requestPictures(t, scene) {
   const { laptop, tab } = await paired(t, scene);
   const ask = laptop.run("ask", "--picture", await screenshot(tab, "after.png", FALSE_CARD, { width: 343, height: 190, deviceScaleFactor: 8 }), "Ship this layout?");
@@ -98,11 +140,19 @@ export async function requestPictures(t, scene) {
   await tab.press(".shown summary");
   await loaded(tab, 1);
 
-  const tall = await screenshot(tab, "tall.png", FALSE_CARD.repeat(20), { width: 343, height: 3000 });
+  const tall = await screenshot(tab, "tall.png", LONG_PAGE, { width: 1280, height: 8000 });
+  await tab.page.setViewport({ width: 390, height: 553 });
   const withdrawn = laptop.run("ask", "--picture", tall, "A long page?");
   await tab.openRequest("A long page?");
+  await loaded(tab, 1);
+  await tab.ready(".request .no");
+  const size = await tab.page.$eval(".request img", ({ width, height }) => [width, Math.round(height / width)]);
+  assert.deepEqual([size, await tab.texts(".yes")], [[334, 6], []], "the picture fills its frame, and no yes is offered yet");
+  await tab.inspect("picture-tall");
+  await tab.page.evaluate(() => scrollTo(0, 1e6));
+  await tab.shows(".more", "Read it all");
+  await readOn(tab);
   await tab.ready(".yes");
-  assert.ok(await tab.inReach(".request h2"));
   await tab.press(".request .picture button");
   await tab.shows(".viewer", "Close");
   withdrawn.interrupt();
@@ -117,8 +167,8 @@ export async function requestPictures(t, scene) {
     await tab.page.evaluate(() => scrollTo(0, 1e6));
     await tab.shows(".request .problem", "Scroll up to the picture");
     assert.deepEqual(await tab.texts(`${yes}[aria-disabled=false]`), []);
-    if (yes === ".yes") await until(() => tab.page.$eval(".more", (button) => !button.checkVisibility() || button.click()), Boolean);
-    else await tab.page.$eval(".request .picture", (figure) => figure.scrollIntoView());
+    if (yes === ".yes") await readOn(tab);
+    else await tab.page.evaluate(scrollThrough);
     await tab.press(yes);
     assert.equal(await skipped.status(), 0);
   }

@@ -6,6 +6,7 @@ import { mkdtempSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { computer, HOST_NAME, startRelay, startRelayOf, work } from "./app-rig.mjs";
 import { network } from "./network.mjs";
+import { doorPhoto } from "./picture-scenarios.mjs";
 import { root, until } from "./rig.mjs";
 import { holdConnections, readRecords, recordsAtRest } from "./start-stories.mjs";
 import { notify } from "./worker-rig.mjs";
@@ -17,6 +18,7 @@ const ALARM_TIME = 300e3;
 export async function fillOldRecord(release, t, { phone, service }) {
   const program = `${root}bin/old/${release}`;
   const alarmRow = release === "153931de" ? ".urgent" : ".alarm";
+  const hasPicturesAndRepeats = !["153931de", "9b1701eb"].includes(release);
   const flags = ["--web-push-hosts", service.host, "--data-dir", mkdtempSync(`${work}/`)];
   const old = await startRelayOf(program, t, ...flags);
   const upstream = { host: old.host };
@@ -38,8 +40,10 @@ export async function fillOldRecord(release, t, { phone, service }) {
   assert.equal(await add.status(), 0, add.output());
   await tab.shows("#outcome-label", "Passkey added");
   const { credentials: [credential] } = await authenticator("getCredentials");
-  await notify(laptop, `Long: ${"word ".repeat(1000)}end`, "--source", "ci", "--url", "https://ci.example/7");
-  const checkIn = () => laptop.run("expect", "nas", "--within", "1m", "The NAS is silent").status();
+  const picture = hasPicturesAndRepeats ? ["--picture", await doorPhoto(tab)] : [];
+  const repeat = hasPicturesAndRepeats ? ["--repeat", "1m"] : [];
+  await notify(laptop, `Long: ${"word ".repeat(1000)}end`, "--source", "ci", "--url", "https://ci.example/7", ...picture);
+  const checkIn = () => laptop.run("expect", "nas", "--within", "1m", ...repeat, "The NAS is silent").status();
   assert.equal(await checkIn(), 0);
   const latest = Date.now() + ALARM_TIME;
   await tab.close();
@@ -57,7 +61,7 @@ export async function fillOldRecord(release, t, { phone, service }) {
     upstream.host = (await startRelay(t, ...flags)).host;
     tab = await phone.open(app, holdConnections);
     // The old worker starts the old page, which gives way to the relay's.
-    const newView = () => tab.page.evaluate(() => Boolean(document.getElementById("computer-name")) && document.body.dataset.view).catch(() => "");
+    const newView = () => tab.page.evaluate(() => Boolean(document.getElementById("urgent")) && document.body.dataset.view).catch(() => "");
     // A script that is sent during the reload may get no answer.
     await until(() => Promise.race([newView(), pause(5000, "")]), (view) => view === "home");
     const [after] = await tab.page.evaluate(readRecords);
@@ -77,6 +81,7 @@ export async function fillOldRecord(release, t, { phone, service }) {
     await tab.lacks(alarmRow);
     await tab.openHistory();
     for (const words of ["Said no?", "Rejected", "Passkey added", "Long: word", "Silent: nas", "Last heard"]) await tab.shows("#activity", words);
+    if (hasPicturesAndRepeats) await tab.shows(".notification .picture.loaded", "Picture");
     await tab.close();
   };
 }

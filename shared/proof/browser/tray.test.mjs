@@ -23,7 +23,10 @@ function screenOf(t, userAgent) {
       assert.ok(!(options.silent && options.renotify));
       if (userAgent === ANDROID) shown.forEach((other) => other.tag === options.tag && shown.delete(other));
       const close = () => (userAgent === ANDROID || now - at >= 30e3) && shown.delete(notification);
-      const notification = { title, ...structuredClone(options), close };
+      // During a declarative push WebKit keeps only these options (NotificationPayload::fromNotificationData).
+      const { body, tag, icon, silent, navigate } = options;
+      const kept = userAgent === ANDROID ? structuredClone(options) : { body, tag, icon, silent, navigate, data: null };
+      const notification = { title, ...kept, close };
       shown.add(notification);
     },
   };
@@ -113,7 +116,7 @@ for (const [name, userAgent] of Object.entries({ Android: ANDROID, iPhone: IPHON
     for (const alarm of ["a", "b", "c", "d"]) await screen.notify(`Silent: ${alarm}`, { alarm, noteId: alarm, priority: "high" });
     screen.pass(60);
     const shown = await screen.show(summaryNotice(state, [back("a")]));
-    assert.deepEqual([bodies(), shown.renotify, shown.requireInteraction], [["Back: a", "Silent: b", "Silent: c", "Silent: d"], true, undefined]);
+    assert.deepEqual([bodies(), !shown.silent, shown.requireInteraction], [["Back: a", "Silent: b", "Silent: c", "Silent: d"], true, undefined]);
     screen.pass(60);
     await screen.show(summaryNotice(state, [back("b"), back("c")]));
     assert.deepEqual(bodies(), ["Back: a", "Back: c", "Silent: d"]);
@@ -127,4 +130,45 @@ test("the new card of a job that asks again replaces its notification, and a tap
     screen.pass(60);
   }
   assert.deepEqual([...screen.shown].map(({ title, data }) => [title, data.target]), [["laptop asks", "request:ab:second"]]);
+});
+
+test("on an iPhone every unread text of a source stays, a burst rings once, and a copy is silent", async (t) => {
+  const screen = screenOf(t, IPHONE);
+  const texts = Array.from({ length: 30 }, (_, i) => `Mail ${i}\nwith\nthree lines`);
+  const mail = (i) => screen.notify(texts[i], { source: "mail", noteId: `id ${i}` });
+  for (const i of texts.keys()) {
+    const { silent, navigate } = await mail(i);
+    assert.equal(!silent, i % 3 === 0, `whether mail ${i} rings`);
+    assert.equal(tappedTag(new URL(navigate).hash), "source:ab:mail");
+    assert.doesNotMatch(navigate, /three/);
+    screen.pass(10);
+  }
+  screen.pass(60);
+  assert.equal((await mail(29)).silent, true);
+  assert.deepEqual([...screen.shown].map(({ body }) => body), texts);
+});
+
+test("on an iPhone an expired request goes, and notifications without any state stay", async (t) => {
+  const screen = screenOf(t, IPHONE);
+  for (const body of ["old 1", "old 2"]) screen.shown.add({ body, tag: "source:ab:", data: null, close: () => assert.fail(`${body} was closed`) });
+  await screen.ask("Soon stale?", Date.now() + 10e3);
+  screen.pass(60);
+  await screen.notify("new");
+  assert.deepEqual([...screen.shown].map(({ body }) => body), ["old 1", "old 2", "new"]);
+});
+
+test("a notification's own title comes first, and the computer's name then begins the body", async (t) => {
+  const screen = screenOf(t, ANDROID);
+  for (const [text, more, want] of [
+    ["41 GB", { title: "Done: backup", source: "run" }, ["Done: backup", "laptop · run: 41 GB"]],
+    ["2 GB", { title: "Done: sync", source: "run" }, ["laptop · run (2 new)", "Done: sync · 2 GB\nDone: backup · 41 GB"]],
+    ["No title", { title: "laptop" }, ["laptop", "No title"]],
+    ["", { title: "No text", source: "a" }, ["No text", "laptop · a"]],
+    ["nas: Hello", { title: "Hi\nnas:", source: "b\nnas" }, ["Hi nas:", "laptop · b nas: nas: Hello"]],
+    ["At the door", { source: "c", hasPicture: true }, ["laptop · c", "[Picture] At the door"]],
+    ["A picture", { source: "d", hasPicture: true }, ["laptop · d", "A picture"]],
+  ]) {
+    const { title, body } = await screen.notify(text, more);
+    assert.deepEqual([title, body], want);
+  }
 });

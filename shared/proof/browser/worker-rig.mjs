@@ -16,3 +16,7 @@ export async function pairedWith(t, phone, { url, app }, name, prepare) {
   await tab.home();
   return { laptop, tab };
 }
+
+/** The sorted titles of the system's notifications that are still up. */
+export const shownTitles = (tab) =>
+  tab.page.evaluate(async () => (await (await navigator.serviceWorker.ready).getNotifications()).map(({ title }) => title).sort());

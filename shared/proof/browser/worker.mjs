@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { fallSilent } from "./alarm-scenario.mjs";
 import { startPhone, tls } from "./app-rig.mjs";
 import { declarative, flood, lostStorage, muteAndRepeat, oldComputer, queuedBurst, urgentStays } from "./notification-stories.mjs";
-import { appWithoutPictures, notificationPictures, requestPictures, undecodedPicture } from "./picture-scenarios.mjs";
+import { appWithoutPictures, notificationPictures, requestPictures, slowLink, undecodedPicture } from "./picture-scenarios.mjs";
 import { pushService } from "./push-service.mjs";
 import { fillOldRecord } from "./record-scenario.mjs";
 import { cachedUpgrade, offline, roundTrips, upgradeAfterIntroduction, upgradeAtTap, upgradeFrom, upgradeInMemory } from "./start-stories.mjs";
@@ -19,6 +19,7 @@ const STORIES = {
     "a computer of b1686414 works with this app": oldComputer,
     "a picture rings with its text, stays in the history, and is enlarged by a tap": notificationPictures,
     "a yes waits until the picture has been on the screen": requestPictures,
+    "a request with a photo can be approved at 56 kbit/s": slowLink,
     "a picture that cannot be decoded gets no yes": undecodedPicture,
     "the app of 9b1701eb is told that a picture was left out": appWithoutPictures,
     "the app starts without a network": offline,
@@ -43,6 +44,7 @@ const SLOW_STORIES = {
     "silence rings, and has a row until it is back, cancelled or dismissed": fallSilent,
     "a record of 153931de opens whole, with its alarm and its passkey": (t, stage) => fillOldRecord("153931de", t, stage),
     "a record of 9b1701eb opens whole, with its alarm and its passkey": (t, stage) => fillOldRecord("9b1701eb", t, stage),
+    "a record of e392357e opens whole, with a picture and a repeating alarm": (t, stage) => fillOldRecord("e392357e", t, stage),
   },
 };
 

@@ -97,6 +97,12 @@ function tapped(tag) {
   if (wasIdle) upgrade.reloadIfOutdated(tappedFragment(tag));
 }
 
+/** @param {MessageEvent} message */
+function workerSaid({ data }) {
+  if (typeof data?.tapped === "string") tapped(data.tapped);
+  if (typeof data?.rang === "string") screens.rang(data.rang);
+}
+
 // On iOS, a tap on a notification leads a running app to a new fragment.
 function fragmentChanged() {
   if (!isActive()) return location.reload();
@@ -110,6 +116,7 @@ function fragmentChanged() {
 async function visibilityChanged() {
   if (document.hidden) {
     if (isActive()) attention.left();
+    screens.left();
     return changed();
   }
   attention.opened();
@@ -119,10 +126,10 @@ async function visibilityChanged() {
     return location.reload();
   }
   if (document.hidden) return;
-  void reconnect(app.computers, push, attention.tapped);
+  void reconnect(app.computers, push, attention.tapped).finally(() => screens.reconnected());
   screens.resumed();
   upgrade.advance(false); // the tap on a notification may still be on its way
-  void push.closeNotifications();
+  void attention.adoptNotifications().then(changed);
 }
 
 function tick() {
@@ -142,7 +149,7 @@ async function start() {
   // A static host may send no frame-ancestors, and a page that frames this one could steer a tap.
   if (top !== self) throw new Error("it does not run inside another page");
   attention.tapped = tappedTag(location.hash);
-  if (navigator.serviceWorker) navigator.serviceWorker.onmessage = ({ data }) => typeof data?.tapped === "string" && tapped(data.tapped);
+  if (navigator.serviceWorker) navigator.serviceWorker.onmessage = workerSaid;
   prepareAdvice();
   // The link stays in the address bar until here, for a reload or for another browser.
   const unfit = await obstacle();
@@ -169,7 +176,7 @@ async function start() {
   changed();
   if (link) await offer(link);
   if (location.hash) fragmentChanged(); // it has come during the start
-  if (!document.hidden) void push.closeNotifications();
+  if (!document.hidden) void attention.adoptNotifications().then(changed);
   $("scan").hidden = !(await canScan());
 }
 

@@ -29,6 +29,12 @@ export class Edits {
     return this.#updateRead(entries, change);
   }
 
+  /** @param {Entry[]} entries Urgent notifications whose rows the user has seen. They stay unread. */
+  markNoticed(entries) {
+    const noticed = new Set(entries.map(({ n }) => n));
+    return this.#phone.update(() => ({ log: this.#state.log.map((entry) => (noticed.has(entry.n) ? { ...entry, noticed: true } : entry)) }));
+  }
+
   /** Answers stay while they are on their way, or their request would get its card back. */
   clearHistory() {
     return this.#updateRead(this.#state.log, () => {

@@ -3,6 +3,7 @@
 
 import { isSilenced } from "../record/mute.js";
 import { requestNotice, requestTag, summaryNotice } from "./content.js";
+import { notificationsToKeep } from "./urgent.js";
 
 /** @import { Computer } from "../computer/computer.js" */
 /** @import { Open } from "../computer/open-requests.js" */
@@ -32,7 +33,7 @@ export const entryKey = ({ agent }, { n, at }) => `${agent}:${n}:${at}`;
  * @param {Computer[]} computers
  * @returns {Item[]}
  */
-function itemsOf(computers) {
+export function itemsOf(computers) {
   const now = Date.now();
   return computers.flatMap((computer) => [
     ...computer.state.log.filter((entry) => entry.unread && !isSilenced(computer.state, entry))
@@ -75,6 +76,8 @@ export class Attention {
   #seen = new Set();
   #openedAt = Infinity;
   #badge = -1;
+  /** @type {Notification[]} The system's notifications from before the app was opened that it has not closed yet. */
+  #leftover = [];
 
   /** @param {Push} push */
   constructor(push) {
@@ -91,6 +94,12 @@ export class Attention {
 
   opened() {
     this.#openedAt = performance.now();
+  }
+
+  /** Lists the system's notifications. From then on, update closes each one that is no longer needed. */
+  async adoptNotifications() {
+    const shown = await this.#push.notifications();
+    if (!document.hidden) this.#leftover = shown.filter(({ tag }) => tag !== "test");
   }
 
   /**
@@ -124,6 +133,7 @@ export class Attention {
 
   left() {
     this.tapped = "";
+    this.#leftover = [];
   }
 
   /**
@@ -136,6 +146,7 @@ export class Attention {
     const reminded = all.filter(({ key, reminders }) => reminders > (this.#reminders.get(key) ?? reminders));
     this.#reminders = new Map(all.map(({ key, reminders }) => [key, reminders]));
     if (!document.hidden) {
+      this.#closeLeftover(computers);
       const isBacklog = performance.now() - this.#openedAt < BACKLOG_TIME;
       for (const { key } of all.filter(({ entry }) => entry)) {
         if (isBacklog) this.#known.add(key);
@@ -155,6 +166,15 @@ export class Attention {
       if (computer.unconfirmed(ACK_DELAY).length === 0) void computer.sleep();
       else setTimeout(() => document.hidden && this.update(computers.filter((each) => each.state)), ACK_DELAY);
     }
+  }
+
+  /** @param {Computer[]} computers */
+  #closeLeftover(computers) {
+    const kept = notificationsToKeep(this.#leftover, computers);
+    for (const notification of this.#leftover) {
+      if (!kept.includes(notification)) notification.close();
+    }
+    this.#leftover = kept;
   }
 
   /** @param {Item[]} items */

@@ -6,11 +6,11 @@ import { readPayload, readUndated, session } from "../../seal.js";
 import { asNotification } from "../record/alarms.js";
 import { readAnnounced } from "../record/announcements.js";
 import { isSilenced } from "../record/mute.js";
-import { isCopy, readNotes } from "../record/notifications.js";
+import { ONLY_PICTURE, isCopy, readNotes } from "../record/notifications.js";
 import { computerTime, staleWords } from "../record/record.js";
 import { noveltyOf } from "../record/replay.js";
 import { isExpired, readRequests } from "../record/requests.js";
-import { cut, plain, visible } from "../text/characters.js";
+import { cut, excerpt, plain, visible } from "../text/characters.js";
 import { withoutMarkers } from "../text/markdown-parser.js";
 
 /** @import { Computer } from "../computer/computer.js" */
@@ -20,6 +20,7 @@ import { withoutMarkers } from "../text/markdown-parser.js";
  * @typedef {object} Notice
  * @property {string} title
  * @property {string} body
+ * @property {{title: string, body: string}} [folded] The texts for a notification that lists several, if they differ.
  * @property {string} tag A notification replaces one with the same tag. A tap opens what the tag names.
  * @property {string} [target] The tag that a tap opens instead.
  * @property {"routine" | "urgent" | "request"} [rank] tray.js keeps room for the higher ones. The app's own notices have none.
@@ -32,7 +33,7 @@ import { withoutMarkers } from "../text/markdown-parser.js";
  * @property {number} [timestamp] This and `expires` are by the phone's clock.
  * @property {number} [expires]
  *
- * @typedef {Omit<Entry, "n">} Shown A notification, in the log or not.
+ * @typedef {Omit<Entry, "n"> & {hasPicture?: boolean}} Shown A notification, in the log or not.
  */
 
 const MAX_BODY = 500; // code points
@@ -55,6 +56,8 @@ export const entryTag = ({ namespace }, tag) => `entry:${namespace}:${tag}`;
 export const sourceTag = ({ namespace }, source) => `source:${namespace}:${source}`;
 /** @type {(state: State, name?: string) => string} A tap on it opens the inbox, which has the alarm's row. */
 const alarmTag = ({ namespace }, name) => `alarm:${namespace}:${name}`;
+/** @type {(state: State, entry: Shown) => string} The tag of a notification that is not folded. */
+export const ownTagOf = (state, { alarm, tag = "" }) => (alarm ? alarmTag(state, alarm) : entryTag(state, tag));
 /** @type {(state: State, tag: string) => boolean} */
 export const isTagOf = ({ namespace }, tag) => tag.split(":")[1] === namespace;
 
@@ -98,23 +101,42 @@ export function requestNotice(state, { key, title, source, created, replace }, e
 }
 
 /**
+ * If the sender has chosen a title, the computer's name begins the body, and otherwise the title. Nothing that the
+ * sender writes can precede it there, or push it off the screen.
+ * @param {string} name Of the computer.
+ * @param {string} source
+ * @param {Shown} entry
+ * @returns {Pick<Notice, "title" | "body" | "folded">}
+ */
+function textsOf(name, source, { title = "", text, format, picture, hasPicture }) {
+  const origin = plain([name, excerpt(source)].filter(Boolean).join(" · "));
+  const mark = (picture || hasPicture) && text !== ONLY_PICTURE ? "[Picture] " : "";
+  const body = mark + plain(cut(format === "markdown" ? withoutMarkers(text) : text, MAX_BODY));
+  if (!title.trim() || title === name) return { title: origin, body };
+  const heading = plain(excerpt(title));
+  return {
+    title: heading,
+    body: body ? `${origin}: ${body}` : origin,
+    folded: { title: origin, body: body ? `${heading}\n${body}` : heading },
+  };
+}
+
+/**
  * @param {State} state
  * @param {Shown} entry
  * @param {{more?: number, mixed?: boolean}} [batch] The other notifications that it stands for.
  * @returns {Notice}
  */
 export function entryNotice(state, entry, { more = 0, mixed = false } = {}) {
-  const { title, source = "", priority, tag = "", at, noteId, remind, alarm } = entry;
-  const text = entry.format === "markdown" ? withoutMarkers(entry.text) : entry.text;
+  const { source = "", priority, tag = "", at, noteId, remind, alarm } = entry;
   const isUrgent = priority === "high" || remind !== undefined;
   // One that can be replaced needs a tag of its own, so that its successor finds it.
   const isReplaceable = tag.startsWith("replace:") || alarm !== undefined;
   const folds = !isUrgent && (more > 0 || !isReplaceable);
   const foldedTag = mixed ? `computer:${state.namespace}` : sourceTag(state, source);
-  const ownTag = alarm ? alarmTag(state, alarm) : entryTag(state, tag);
+  const ownTag = ownTagOf(state, entry);
   return {
-    title: plain([state.name, folds && mixed ? "" : cut(source, MAX_BODY)].filter(Boolean).join(" · ")),
-    body: plain(cut([title === state.name ? "" : title, text].filter(Boolean).join("\n"), MAX_BODY)),
+    ...textsOf(state.name, folds && mixed ? "" : source, entry),
     tag: folds ? foldedTag : ownTag,
     rank: isUrgent ? "urgent" : "routine",
     count: more + 1,
@@ -164,7 +186,7 @@ function notesNotice(state, payload, counter, now) {
   if (notes.length === 0) return { ...repeatedNotice(state), silent: true };
   if (payload.kind !== "preview") return summaryNotice(state, notes);
   const more = Number.isSafeInteger(payload.more) ? Math.max(payload.more, 0) : 0;
-  return entryNotice(state, notes[0], { more, mixed: payload.mixed === true });
+  return entryNotice(state, { ...notes[0], hasPicture: payload.has_picture === true }, { more, mixed: payload.mixed === true });
 }
 
 /**

@@ -1,22 +1,13 @@
 // The notifications on the screen. Android shows none beyond 25 or 50 of one app, so there are at most 20 of the
 // computers' here. Nothing has to be closed for that: what finds no room joins one notification for its rank.
+//
+// In WebKit nothing is folded. It cannot update a notification, and an iPhone stacks those of an app by itself.
 
 import { within } from "../platform/timeouts.js";
-import { tappedFragment } from "./content.js";
+import { slotFragment, slotOf } from "./slot.js";
 
 /** @import { Notice } from "./content.js" */
-
-/**
- * @typedef {object} Slot One notification on the screen. It is that notification's `data` too, so it outlives the worker.
- * @property {string} tag
- * @property {string} target The tag that a tap opens.
- * @property {number} count
- * @property {string[]} lines The first line of each notification in it, newest first.
- * @property {string[]} ids
- * @property {number} shownAt
- * @property {number} rangAt
- * @property {number} [expires]
- */
+/** @import { Slot } from "./slot.js" */
 
 /** A notice gets a notification of its own while fewer than this many are on the screen. */
 const ROOM = { routine: 8, urgent: 12, request: 17 };
@@ -27,11 +18,8 @@ const MAX_IDS = 32;
 const LIST_PATIENCE = 500;
 const SHOW_PATIENCE = 1000;
 const DISPLAY_TIME = 2000;
-/** After a folded notification has rung, it takes further ones silently for this long. */
+/** After a routine notification has rung, further ones of its source are silent for this long. */
 const QUIET_TIME = 30000;
-
-/** @type {(notification: Notification) => Slot} The worker of an earlier release has stored less. */
-const slotOf = ({ tag, data }) => ({ target: tag, count: 1, lines: [], ids: [], shownAt: 0, rangAt: 0, ...data, tag });
 
 /** @type {(tag: string) => boolean} Whether a notification with this tag collects notices, and is not replaced by them. */
 const collects = (tag) => /^(source|computer|more):/.test(tag);
@@ -48,37 +36,45 @@ function placeOf({ tag, rank, id = "" }, slots) {
   return slots.size < ROOM[rank] && !isThere ? tag : overflow;
 }
 
+/** @type {(notice: Notice) => string} A tag that it shares only with its copies, and with what it replaces. */
+const separatePlaceOf = ({ tag, id }) => (collects(tag) ? `${tag}:${id || crypto.randomUUID()}` : tag);
+
 /**
  * @param {Notice} notice
+ * @param {string} tag Of the notification that shows it.
  * @param {Map<string, Slot>} slots
  * @param {number} now
  * @returns {{slot: Slot, title: string, body: string, silent: boolean}}
  */
-function arrange(notice, slots, now) {
-  const { id = "", count = 1, rank } = notice;
-  const tag = placeOf(notice, slots);
-  const overflows = tag !== notice.tag;
+function arrange(notice, tag, slots, now) {
+  const { id = "", count = 1, rank, folded = notice } = notice;
+  const overflows = tag.startsWith("more:");
+  const target = overflows && rank === "routine" ? tag : notice.target ?? notice.tag;
   const before = slots.get(tag);
   const isCopy = id !== "" && before?.ids.includes(id) === true;
   const earlier = collects(tag) ? before : undefined;
 
-  const isQuiet = rank === "routine" && earlier !== undefined && Math.abs(now - earlier.rangAt) < QUIET_TIME;
+  const hasJustRung = [...slots.values()].some((other) => other.target === target && Math.abs(now - other.rangAt) < QUIET_TIME);
+  const isQuiet = rank === "routine" && collects(tag) && hasJustRung;
   const silent = Boolean(notice.silent) || isQuiet || (isCopy && !notice.isReminder);
-  const text = overflows ? `${notice.title}: ${notice.body}` : notice.body;
+  const text = overflows ? `${folded.title}: ${folded.body}` : folded.body;
   /** @type {Slot} */
   const slot = {
     tag,
-    target: overflows && rank === "routine" ? tag : notice.target ?? notice.tag,
+    target,
     count: (earlier?.count ?? 0) + count,
     lines: [text.split("\n").slice(0, 2).join(" · "), ...earlier?.lines ?? []].slice(0, MAX_LINES),
     ids: [id, ...earlier?.ids ?? []].slice(0, MAX_IDS),
-    shownAt: now,
+    shownAt: Math.max(now, (before?.shownAt ?? 0) + 1), // later than what it replaces, even if the clock was set back
     rangAt: silent ? before?.rangAt ?? 0 : now,
     expires: earlier ? Math.max(earlier.expires ?? Infinity, notice.expires ?? Infinity) : notice.expires,
   };
   if (isCopy && earlier) Object.assign(slot, { count: earlier.count, lines: earlier.lines, ids: earlier.ids });
 
-  const title = overflows && rank ? OVERFLOW[rank] : notice.title;
+  if (!overflows && slot.lines.length <= 1 && notice.folded) {
+    return { slot, title: count > 1 ? `${notice.title} (+${count - 1} more)` : notice.title, body: notice.body, silent };
+  }
+  const title = overflows && rank ? OVERFLOW[rank] : folded.title;
   return {
     slot,
     title: slot.count > 1 ? `${title} (${slot.count} new)` : title,
@@ -121,7 +117,8 @@ export class Tray {
     const ended = (notice.ends ?? []).filter((tag) => tag !== notice.tag);
     const listed = await this.#refresh(ended);
     const now = Date.now();
-    const { slot, title, body, silent } = arrange(notice, this.#slots, now);
+    const place = this.#isWebKit ? separatePlaceOf(notice) : placeOf(notice, this.#slots);
+    const { slot, title, body, silent } = arrange(notice, place, this.#slots, now);
     // In WebKit a tag replaces nothing.
     if (this.#isWebKit) listed.filter(({ tag }) => tag === slot.tag).forEach((notification) => notification.close());
     const options = {
@@ -134,7 +131,7 @@ export class Tray {
       ...(silent && { silent }),
       ...(notice.requireInteraction && { requireInteraction: true }),
       // iOS has no reliable notificationclick. Elsewhere that event finds the open window, which `navigate` would bypass.
-      ...(this.#isWebKit && { navigate: this.#registration.scope + tappedFragment(slot.target) }),
+      ...(this.#isWebKit && { navigate: this.#registration.scope + slotFragment(slot) }),
     };
     const showing = this.#registration.showNotification(title, options);
     // During a declarative push WebKit may never resolve that promise, and shows our text only when the event ends.
@@ -158,8 +155,12 @@ export class Tray {
     const all = await within(LIST_PATIENCE, this.#registration.getNotifications(), /** @type {Notification[] | undefined} */ (undefined));
     if (!all) return [];
     // WebKit refuses to close a notification in its first 30 s, so several may have one tag.
-    const newest = new Map(all.toSorted((a, b) => slotOf(a).shownAt - slotOf(b).shownAt).map((each) => [each.tag, each]));
-    const current = [...newest.values()].filter((each) => !ended.includes(each.tag) && (slotOf(each).expires ?? Infinity) > Date.now());
+    const slots = all.map(slotOf);
+    /** @type {(slot: Slot) => boolean} */
+    const isReplaced = ({ tag, shownAt }) => slots.some((other) => other.tag === tag && other.shownAt > shownAt);
+    /** @type {(slot: Slot) => boolean} */
+    const hasEnded = ({ tag, expires = Infinity }) => ended.includes(tag) || expires <= Date.now();
+    const current = all.filter((_, i) => !isReplaced(slots[i]) && !hasEnded(slots[i]));
     all.filter((each) => !current.includes(each)).forEach((each) => each.close());
     this.#slots = new Map(current.map((each) => [each.tag, slotOf(each)]));
     return current;

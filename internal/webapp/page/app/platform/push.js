@@ -130,11 +130,6 @@ export class Push {
     return await (await this.#existing())?.getNotifications().catch(() => []) ?? [];
   }
 
-  /** The open app shows all that these announce. */
-  async closeNotifications() {
-    for (const notification of await this.notifications()) if (notification.tag !== "test") notification.close();
-  }
-
   /**
    * @param {string[]} registered The subscription that the relay has for each pairing.
    * @returns {PushStatus}

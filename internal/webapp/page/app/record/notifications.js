@@ -27,6 +27,8 @@ import { beginning, bounded } from "./retention.js";
  */
 
 export const MAX_TITLE = 300; // code points
+/** The text of a notification that has a picture and no text of its own. */
+export const ONLY_PICTURE = "A picture";
 /** In milliseconds. What repeats a message sooner than this belongs to its first ring, as its preview does. */
 export const REMINDER_GAP = 5000;
 /** How much of a notification is in the record, in UTF-16 units. */
@@ -67,7 +69,7 @@ export function readNotes(payload, { offset = 0 }, counter, sentAt) {
     const position = index > 0 ? `${counter}.${index}` : String(counter);
     const ownTag = noteId ? `note:${noteId}` : position;
     const hasTime = Number.isSafeInteger(item.created_at) && item.created_at > 0;
-    const body = asText(item.body) || (isPicture(item.picture) ? "A picture" : "");
+    const body = asText(item.body) || (isPicture(item.picture) ? ONLY_PICTURE : "");
     return {
       title,
       // A title that is too long for its place is repeated whole in the text.
@@ -134,7 +136,7 @@ export function withoutAlarm({ alarms = [], log }, name) {
 function reminded(log, { noteId }, ts) {
   return log.map((entry) => {
     const isDue = entry.noteId === noteId && entry.unread && ts - (entry.remind ?? Infinity) > REMINDER_GAP;
-    return isDue ? { ...entry, remind: ts, reminders: (entry.reminders ?? 0) + 1 } : entry;
+    return isDue ? { ...entry, noticed: false, remind: ts, reminders: (entry.reminders ?? 0) + 1 } : entry;
   });
 }
 

@@ -35,6 +35,7 @@ import { announcedKey, asText, isExpired, readRequests } from "./requests.js";
  * @property {string} [alarm]
  * @property {string} [alarmEnd]
  * @property {boolean} [unread]
+ * @property {boolean} [noticed] The user has seen the row of this urgent notification in the inbox.
  * @property {number} [reminders] How often the computer has rung again.
  * @property {boolean} [yes]
  * @property {string} [request] The key of the request that was answered.

@@ -4,6 +4,7 @@ import { $, follow, h, icon, part, plainText, setText } from "../platform/dom.js
 import { excerpt, visible } from "../text/characters.js";
 import { duration } from "../text/times.js";
 import { joinNames } from "./origins.js";
+import { labelRow } from "./urgent-bar.js";
 
 /** @import { Computer } from "../computer/computer.js" */
 /** @import { Alarm } from "../record/alarms.js" */
@@ -26,7 +27,9 @@ function alarmRow(rung, origin, show) {
       Boolean(alarm.text) && " · ", plainText(excerpt(alarm.text))));
   const dismiss = h("button", { type: "button", className: "symbol dismiss", ariaLabel: `Dismiss ${visible(alarm.title)}` }, icon("no"));
   dismiss.onclick = () => computer.edits.dismissAlarm(alarm.name);
-  return h("li", { className: "alarm" }, h("button", { type: "button", className: "entry", onclick: () => show(rung) }, lines), dismiss);
+  const row = h("li", { className: "alarm" }, h("button", { type: "button", className: "entry", onclick: () => show(rung) }, lines), dismiss);
+  labelRow(row, computer, `note:${alarm.noteId}`);
+  return row;
 }
 
 /**

@@ -1,5 +1,5 @@
 // What has been typed or ticked on a card. It is kept in localStorage, which writes at once, so that
-// it survives a page that the phone ends without notice.
+// it survives a page that the phone ends without notice. The draft of a sensitive request is kept only in memory.
 
 import { STORE_NAME } from "../platform/store.js";
 import { keyOf } from "../record/record.js";
@@ -7,6 +7,9 @@ import { keyOf } from "../record/record.js";
 /** @import { Computer } from "../computer/computer.js" */
 
 const PREFIX = `${STORE_NAME}:draft:`;
+
+/** @type {Map<string, unknown[]>} The drafts of this page, including those that are not stored. */
+const inMemory = new Map();
 
 /** @type {(computer: Computer, key: string) => string} */
 const nameOf = ({ agent }, key) => `${PREFIX}${agent}:${key}`;
@@ -30,13 +33,13 @@ function read(name) {
 /**
  * Fills the fields from the request's draft, and stores each change.
  * @param {Computer} computer
- * @param {string} key Of the request.
+ * @param {{key: string, sensitive?: boolean}} request
  * @param {HTMLElement} controls
  */
-export function keepDraft(computer, key, controls) {
+export function keepDraft(computer, { key, sensitive }, controls) {
   const name = nameOf(computer, key);
   const fields = [...controls.querySelectorAll("input"), ...controls.querySelectorAll("textarea")];
-  const values = read(name);
+  const values = inMemory.get(name) ?? read(name);
   fields.forEach((field, i) => {
     const value = values[i];
     if (isBox(field)) {
@@ -48,9 +51,11 @@ export function keepDraft(computer, key, controls) {
   // Choosing an option empties the text beside it on "change", which comes after "input".
   for (const type of ["input", "change"]) {
     controls.addEventListener(type, () => {
+      const draft = fields.map((field) => (isBox(field) ? field.checked : Reflect.get(field, "value")));
+      inMemory.set(name, draft);
       try {
-        localStorage.setItem(name, JSON.stringify(fields.map((field) => (isBox(field) ? field.checked : Reflect.get(field, "value")))));
-      } catch { /* without room the draft lives only in its fields */ }
+        if (!sensitive) localStorage.setItem(name, JSON.stringify(draft));
+      } catch { /* without room the draft stays only in memory */ }
     });
   }
 }
@@ -65,6 +70,9 @@ export function sweepDrafts(computers) {
     const { requests = [], announced = [] } = computer.state;
     return [...requests, ...announced].map((request) => nameOf(computer, keyOf(request)));
   }));
+  for (const name of inMemory.keys()) {
+    if (!listed.has(name)) inMemory.delete(name);
+  }
   for (const name of Object.keys(localStorage)) {
     if (name.startsWith(PREFIX) && !listed.has(name)) localStorage.removeItem(name);
   }

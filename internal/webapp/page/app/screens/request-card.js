@@ -101,6 +101,7 @@ export class Card {
   #progress = { shown: -Infinity, height: 0 };
   #read = false;
   #busy = false;
+  #isYesHeld = false;
   #settledAt = Infinity;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
@@ -127,7 +128,7 @@ export class Card {
     if (termsOf(body)) this.#footer.append(h("p", { className: "note terms" }, termsOf(body)));
     if (usesPasskey(body) || !this.#pictures.isComplete) this.#footer.append(this.#problem);
     this.#footer.append(this.#note, ...controls);
-    if (!request.sensitive) keepDraft(computer, request.key, this.#footer);
+    keepDraft(computer, request, this.#footer);
     this.name = CARDS[body.type].name;
     this.element = h("article", { className: `request unread ${body.type}` }, this.#body, this.#footer);
     // An opened fold and a new text size change the layout without any event.
@@ -138,6 +139,20 @@ export class Card {
   /** Where the buttons are on the screen. */
   get position() {
     return this.#footer.getBoundingClientRect().bottom;
+  }
+
+  /** Whether a passkey's prompt is open, or an answer is being stored. */
+  get isAnswering() {
+    return this.#busy || this.#prompt?.signal.aborted === false;
+  }
+
+  /** @param {boolean} isHeld Whether the card accepts only a no, because the user may have come for another request. */
+  holdYes(isHeld) {
+    this.#isYesHeld = isHeld;
+  }
+
+  get #allowsYes() {
+    return this.#pictures.isComplete && !this.#isYesHeld;
   }
 
   /** The card has left the screen. A prompt that stayed open would make the browser refuse the next one. */
@@ -169,8 +184,8 @@ export class Card {
     for (const control of this.#footer.querySelectorAll(".answer")) {
       const isUnderFinger = tapRun.covers(control.getBoundingClientRect(), performance.now());
       const isImpossible = obstacle !== "" && control.matches(".yes");
-      const awaitsPicture = !this.#pictures.isComplete && !control.matches(".no");
-      control.ariaDisabled = String(!this.#isReady() || isUnderFinger || isImpossible || awaitsPicture);
+      const mustWait = !this.#allowsYes && !control.matches(".no");
+      control.ariaDisabled = String(!this.#isReady() || isUnderFinger || isImpossible || mustWait);
     }
   }
 
@@ -268,7 +283,7 @@ export class Card {
   async #send(answer) {
     const needsReading = answer.yes && this.#more.isConnected;
     if (!this.#isReady() || (needsReading && !this.#read)) return;
-    if (answer.yes && !this.#pictures.isComplete) return;
+    if (answer.yes && !this.#allowsYes) return;
     const needsPasskey = answer.yes && usesPasskey(this.#content);
     if (needsPasskey && passkeyObstacle(this.#computer.state, this.#content)) return;
     this.#prompt?.abort();
@@ -277,8 +292,9 @@ export class Card {
     if (!complete) return;
     this.#busy = true;
     this.refresh();
-    await this.#computer.answer(this.#request, complete);
+    const isStored = await this.#computer.answer(this.#request, complete);
     this.#busy = false;
+    if (!isStored) scrollTo(0, 0); // the warning that says why is above the card
   }
 
   /**
@@ -300,6 +316,8 @@ export class Card {
       this.unsettle();
       this.refresh();
       return undefined;
+    } finally {
+      if (this.#prompt?.signal === signal) this.#prompt = undefined;
     }
   }
 }

@@ -2,8 +2,9 @@
 
 import { closePicture } from "../cards/picture.js";
 import { reconnect, unreachableWords } from "../computer/startup.js";
+import { Absence, hasReported } from "../notifications/absence.js";
 import { entryKey } from "../notifications/attention.js";
-import { readTag } from "../notifications/content.js";
+import { readTag, requestTag } from "../notifications/content.js";
 import { mustInstall } from "../platform/device.js";
 import { $, setText } from "../platform/dom.js";
 import { announcedKey } from "../record/requests.js";
@@ -19,6 +20,7 @@ import { RequestScreen } from "./request.js";
 import { drawComputer, drawSettings, listenInSettings } from "./settings.js";
 import { drawSources, listSources } from "./source-rows.js";
 import { guardAnswers } from "./tap-guard.js";
+import { drawUrgent, noticeRows } from "./urgent-bar.js";
 
 /** @import { Computer, Screen } from "../computer/computer.js" */
 /** @import { Attention } from "../notifications/attention.js" */
@@ -46,6 +48,9 @@ const START_GRACE = 3000;
 /** @type {Record<string, string>} */
 const TITLES = { history: "History", settings: "Settings", computer: "Computer", request: "Request" };
 
+/** @type {(request: Waiting) => string} */
+const tagOf = ({ computer, open }) => requestTag(computer.state, open.key);
+
 export class Screens {
   #app;
   #navigation = new Navigation((from) => this.#moved(from));
@@ -60,6 +65,10 @@ export class Screens {
   #homePlace = { scroll: 0, focus: /** @type {Element | null} */ (null) };
   /** Until when a single open request opens by itself. It is Infinity until the computers have said what is open. */
   #opensSingleUntil = 0;
+  /** @type {Absence | undefined} It lasts until the app has caught up, or the user has chosen a screen. */
+  #absence;
+  /** Whether the page has been hidden since it was loaded. */
+  #wasHidden = false;
 
   /** @param {App} app */
   constructor(app) {
@@ -99,6 +108,9 @@ export class Screens {
     if (this.#phase === "elsewhere") return;
     this.#phase = "running";
     this.#listen();
+    // The phone may have discarded the page while it showed this request.
+    if (this.view === "request") this.#absence = new Absence(this.#app.computers);
+    this.#absence?.reconnected();
     this.go(this.#navigation.route);
     this.#opensSingleUntil = Infinity;
     if (this.#app.attention.tapped) this.tapped(this.#app.attention.tapped);
@@ -127,20 +139,41 @@ export class Screens {
     this.#request.card?.unsettle();
   }
 
-  /** The app is back on the screen. A request that is being read stays, and so does the history. */
+  /** The app has been hidden. */
+  left() {
+    this.#wasHidden = true;
+    this.#absence ??= new Absence(this.#app.computers);
+    this.#absence.prolong();
+  }
+
+  /** @param {string} tag Of a notification that the service worker has shown. */
+  rang(tag) {
+    this.#absence?.rang(tag);
+    if (!document.hidden) this.draw();
+  }
+
+  /** The computers have begun to connect after the app's return. */
+  reconnected() {
+    if (!document.hidden) this.#absence?.reconnected();
+  }
+
+  /** The app is back on the screen. A request that is being read stays unless there is news, and so does the history. */
   resumed() {
     if (this.#app.attention.tapped) return;
     const isDone = this.view === "request" && !this.#request.card;
     if (isDone || ["settings", "computer"].includes(this.view)) this.go(HOME);
     this.#opensSingleUntil = Infinity;
+    this.draw();
   }
 
   /** @param {string} tag Of the notification that has been tapped. */
   tapped(tag) {
+    this.#absence = undefined;
     const target = readTag(tag, this.#app.computers);
     if (!target) {
       this.go(HOME);
-      this.#opensSingleUntil = Infinity;
+      const isInInbox = /^(alarm|computer|more):/.test(tag);
+      if (!isInInbox) this.#opensSingleUntil = Infinity;
       return;
     }
     const { computer } = target;
@@ -190,12 +223,21 @@ export class Screens {
       this.go({ ...this.#navigation.route, key });
       return;
     }
+    const hasNews = this.#hasNews(waiting);
     const { card } = this.#request;
+    if (hasNews && !card?.isAnswering) {
+      this.go(HOME);
+      return;
+    }
+    this.#absence?.update(app.computers);
+    if (this.#absence?.isOver && !hasNews) this.#absence = undefined;
     const position = card?.position ?? 0;
     const focused = document.activeElement;
     this.#drawFrame(waiting.length);
     this.#drawView(waiting);
     setText($("title"), this.#title());
+    this.#drawUrgent();
+    this.#request.card?.holdYes(hasNews || Boolean(this.#absence?.isChecking));
     this.#request.card?.refresh();
     if (card && Math.abs(card.position - position) > 2) {
       card.unsettle();
@@ -213,10 +255,29 @@ export class Screens {
    */
   #opensSingle(waiting) {
     if (this.view !== "home" || document.hidden || performance.now() > this.#opensSingleUntil) return false;
-    const isComplete = this.#app.computers.every(({ isUpToDate, isDeferred, status }) => isUpToDate || isDeferred || status === "out" || status === "pending");
-    if (!isComplete) return false;
+    const { computers } = this.#app;
+    if (!computers.every(hasReported)) return false;
     this.#opensSingleUntil = waiting.length > 0 ? 0 : Math.min(this.#opensSingleUntil, performance.now() + START_GRACE);
-    return waiting.length === 1;
+    return waiting.length === 1 && !this.#absence?.hasNews(computers, tagOf(waiting[0]));
+  }
+
+  /**
+   * @param {Waiting[]} waiting
+   * @returns {boolean} Whether the user may have come back for something that this screen does not show.
+   */
+  #hasNews(waiting) {
+    const { computers } = this.#app;
+    if (!this.#absence || document.hidden) return false;
+    if (this.view === "history") return this.#absence.hasNews(computers);
+    const shown = waiting.find(({ computer, open }) => computer === this.#computer && open.key === this.#navigation.route.key);
+    if (this.view !== "request" || !shown) return false;
+    const hasOthers = this.#wasHidden && waiting.length > 1;
+    return hasOthers || this.#absence.hasNews(computers, tagOf(shown));
+  }
+
+  #drawUrgent() {
+    drawUrgent(this.#phase === "running" ? this.#app.computers : [],
+      ({ computer, entry }) => this.go({ view: "history", agent: computer.agent, source: entry.source ?? "", item: entryKey(computer, entry) }));
   }
 
   /**
@@ -303,6 +364,7 @@ export class Screens {
    * @param {string} key
    */
   #showRequest(computer, key) {
+    this.#absence = undefined;
     this.#app.attention.openedRequest(computer, key);
     this.go({ view: "request", agent: computer.agent, key });
   }
@@ -314,6 +376,7 @@ export class Screens {
     // Asking for the inbox while it is open leads to its top.
     if (from.view === "home") this.#homePlace = route.view === "home" ? { scroll: 0, focus: null } : { scroll: scrollY, focus: document.activeElement };
     this.#opensSingleUntil = 0;
+    if (route.view === "history") this.#absence = undefined;
     this.#history = route.view === "history" ? new HistoryScreen(route) : undefined;
     // The screen of a request scrolls and focuses by itself, when its content changes.
     if (route.view !== "request") scrollTo(0, 0);
@@ -333,7 +396,10 @@ export class Screens {
     const { attention, computers } = this.#app;
     const computer = this.#computer;
     this.#opensSingleUntil = 0;
-    if (this.view === "home") attention.touched(computers);
+    if (this.view === "home") {
+      attention.touched(computers);
+      noticeRows(computers);
+    }
     if (this.view === "history") this.#history?.markRead();
     if (computer && this.#request.card && this.#request.isSettled(event.timeStamp)) attention.sawRequest(computer, this.#navigation.route.key ?? "");
   }
@@ -365,6 +431,7 @@ export class Screens {
     for (const type of ["pointerdown", "click", "keydown", "wheel"]) addEventListener(type, (event) => this.#touched(event), { passive: true });
     const refreshCard = () => this.#request.card?.refresh();
     guardAnswers(refreshCard);
+    addEventListener("scroll", () => this.view === "home" && this.#drawUrgent(), { passive: true });
     for (const type of ["scroll", "resize"]) {
       addEventListener(type, refreshCard, { passive: true });
       visualViewport?.addEventListener(type, refreshCard, { passive: true });

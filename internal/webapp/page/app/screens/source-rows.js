@@ -6,6 +6,7 @@ import { excerpt } from "../text/characters.js";
 import { withoutMarkers } from "../text/markdown-parser.js";
 import { briefly } from "../text/times.js";
 import { joinNames } from "./origins.js";
+import { labelRow } from "./urgent-bar.js";
 
 /** @import { Computer } from "../computer/computer.js" */
 /** @import { Entry } from "../record/record.js" */
@@ -88,6 +89,7 @@ function sourceRow(computer, [origin, name]) {
 function updateSource(row, source, show) {
   const { computer, preview, unread, isUrgent, isMuted } = source;
   part(row, ".entry").onclick = () => show(source);
+  labelRow(row, computer, preview?.tag);
   row.classList.toggle("urgent", isUrgent);
   row.classList.toggle("muted", isMuted);
   part(row, ".mute").hidden = !isMuted;

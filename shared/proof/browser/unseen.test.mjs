@@ -1,0 +1,61 @@
+// Which of the system's notifications stay when the app opens, and what counts as news after it was hidden.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Absence } from "../../../internal/webapp/page/app/notifications/absence.js";
+import { slotFragment } from "../../../internal/webapp/page/app/notifications/slot.js";
+import { notificationsToKeep } from "../../../internal/webapp/page/app/notifications/urgent.js";
+import { listed, request } from "./fake-computer.mjs";
+
+/** A notification as an iPhone lists it. */
+const shownAs = ({ tag, id, count }) => ({ tag, data: null, navigate: slotFragment({ target: tag, ids: [id], count }) });
+const keptTags = (s, shown) => notificationsToKeep(shown, [s.computer]).map(({ tag }) => tag);
+
+test("an alarm's notification stays until the alarm has arrived and has been seen", async (t) => {
+  const s = await listed(t);
+  const sealed = s.sealAlarm({ v: 1, kind: "alarm", id: "a", ts: Date.now(), within_ms: 1, title: "Silent: nas" });
+  const shown = [shownAs(await s.noticeOf(sealed)), { tag: "request:ab:1" }, { tag: "source:ab:cron" }];
+  assert.deepEqual(keptTags(s, shown), ["alarm:ab:nas"]);
+  await s.deliver(sealed);
+  shown.push({ tag: "waiting" }); // a push that the worker could not read may have been the alarm's
+  assert.deepEqual(keptTags(s, shown), ["alarm:ab:nas", "waiting"]);
+  await s.computer.edits.markNoticed(s.record.log);
+  assert.deepEqual(keptTags(s, shown), []);
+});
+
+test("the notification of a batch stays until all its urgent entries have been read", async (t) => {
+  const s = await listed(t);
+  const notes = ["a", "b"].map((id) => ({ body: id, note_id: id, priority: "high" }));
+  const shown = [shownAs(await s.notice("notifications", { notes }))];
+  await s.send("notifications", { notes });
+  await s.computer.edits.markRead([s.record.log[1]]);
+  assert.deepEqual(keptTags(s, shown), ["entry:ab:note:b"]);
+  await s.computer.edits.markRead([s.record.log[0]]);
+  assert.deepEqual(keptTags(s, shown), []);
+});
+
+test("after an absence only a new connection ends the check, and old or muted notifications are no news", async (t) => {
+  const s = await listed(t, { record: { muted: ["cron"] } });
+  const computers = [s.computer];
+  const one = request("One");
+  const own = `request:ab:${one.item.id}`;
+  await s.send("notification", { body: "Old" });
+  const absence = new Absence(computers);
+  const state = () => {
+    absence.update(computers);
+    return { isChecking: absence.isChecking, hasNews: absence.hasNews(computers, own) };
+  };
+  await s.pass(60);
+  assert.deepEqual(state(), { isChecking: true, hasNews: false });
+  await s.connect();
+  absence.reconnected();
+  absence.rang(own);
+  await s.send("notification", { body: "Muted", source: "cron" });
+  assert.deepEqual(state(), { isChecking: true, hasNews: false });
+  await s.send("inbox_state", { open: [one.item] });
+  assert.deepEqual(state(), { isChecking: false, hasNews: false });
+  await s.send("notification", { body: "Late" });
+  assert.deepEqual([state().hasNews, absence.isOver], [true, false]);
+  await s.pass(4);
+  assert.equal(absence.isOver, true);
+});
