@@ -97,8 +97,9 @@ func (e *Emulator) upgrade(w http.ResponseWriter, r *http.Request) {
 		c.idle = time.AfterFunc(e.cfg.IdleTimeout, c.timeOut)
 	}
 	c.mu.Unlock()
-	e.wg.Go(c.write)
-	e.wg.Go(c.read)
+	reading, stopReading := context.WithCancel(context.Background())
+	e.wg.Go(func() { c.write(stopReading) })
+	e.wg.Go(func() { c.read(reading) })
 }
 
 func (e *Emulator) forget(c *conn) {
@@ -128,10 +129,13 @@ func (e *Emulator) connect(w http.ResponseWriter, c *conn) (res events.APIGatewa
 }
 
 // read takes what the peer sends, one message after the other, until the end.
-func (c *conn) read() {
+func (c *conn) read(ctx context.Context) {
 	defer c.inFlight.Wait()
-	code, reason := c.frames()
+	code, reason := c.frames(ctx)
 	c.mu.Lock()
+	if !c.open && code == int64(websocket.StatusAbnormalClosure) {
+		code = int64(websocket.StatusNormalClosure) // the worst case after DELETE: 1000 although the peer has not answered
+	}
 	c.open, c.ending = false, true
 	told := !c.vanished
 	if c.idle != nil {
@@ -150,9 +154,9 @@ func (c *conn) read() {
 	_, _ = c.e.invoke(c.e.cfg.Disconnect, c.disconnectEvent(code, reason))
 }
 
-func (c *conn) frames() (code int64, reason string) {
+func (c *conn) frames(ctx context.Context) (code int64, reason string) {
 	for {
-		kind, data, err := c.ws.Read(context.Background())
+		kind, data, err := c.ws.Read(ctx)
 		if err != nil {
 			if errors.Is(err, errFrameTooLong) || errors.Is(err, websocket.ErrMessageTooBig) {
 				_ = c.ws.Close(websocket.StatusMessageTooBig, "")
@@ -241,7 +245,7 @@ func (c *conn) signal() {
 	}
 }
 
-func (c *conn) write() {
+func (c *conn) write(stopReading func()) {
 	for {
 		c.mu.Lock()
 		out, ending := c.out, c.ending
@@ -262,6 +266,9 @@ func (c *conn) write() {
 			return
 		}
 		if ending {
+			if wait := c.e.cfg.CloseWait; wait > 0 {
+				time.AfterFunc(wait, stopReading)
+			}
 			_ = c.ws.Close(websocket.StatusNormalClosure, "")
 			return
 		}

@@ -67,6 +67,8 @@ type Config struct {
 	// IdleTimeout is when a connection is closed whose peer has sent neither a message nor a ping; API Gateway has ten
 	// minutes. 0 is never.
 	IdleTimeout time.Duration
+	// CloseWait is how long $disconnect waits after DELETE for the close frame of the peer. 0 is five seconds.
+	CloseWait time.Duration
 	// PingsAreActivity and PostsAreNoActivity say what changes lastActiveAt, which AWS does not document.
 	PingsAreActivity, PostsAreNoActivity bool
 	// Now is the clock of the timestamps. Default is time.Now.

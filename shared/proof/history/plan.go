@@ -54,6 +54,9 @@ const (
 // the adapter retries.
 const PostsFailFor = 4 * time.Second
 
+// shortestOutage outlasts five deliveries of a frame, between which lie at most 1, 2, 4 and 8 s.
+const shortestOutage = 20 * time.Second
+
 // DispatchJitter is how long API Gateway takes at most to dispatch a frame, unless the plan is Ordered.
 const DispatchJitter = 5 * time.Millisecond
 
@@ -73,13 +76,14 @@ const (
 	Throttling  = "throttling"
 	Frozen      = "frozen"
 	FailedPosts = "failed posts"
+	Outage      = "outage"  // of the table, for longer than the five deliveries after which a frame is given up
 	Hiccups     = "hiccups" // a few calls of the table and posts are slow, and other handlers pass them
 )
 
 var faults = map[House][]string{
 	Process: {Kill, Kill, Stop, Upgrade, Clock, DiskFull, DiskSlow},
 	Memory:  {Kill, Kill, Upgrade, Clock, DiskFull, DiskSlow, Hiccups},
-	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen, FailedPosts, Hiccups},
+	Cloud:   {Kill, Clock, Duplicates, Delays, LostAnswers, LostEnds, FalseGone, Throttling, Frozen, FailedPosts, Hiccups, Outage},
 }
 
 // mishaps happen to one peer, see peer.suffer.
@@ -163,6 +167,9 @@ func NewPlan(seed uint64, house House, protocol string) Plan {
 		if s.Do == Stop && s.N%6 == 0 && !p.has(Stop) {
 			s.For = 130 * time.Second // longer than every timeout of the protocols
 		}
+		if s.Do == Outage {
+			s.For += shortestOutage
+		}
 		if s.Do == "sleep" && s.N%40 == 0 && house != Process {
 			s.For = 15 * time.Minute
 		}
@@ -222,7 +229,7 @@ func (p Plan) steady() bool { return p.calm() || p.House == Memory && p.calmBut(
 
 // repeats reports that the relay may handle a frame twice, or post twice.
 func (p Plan) repeats() bool {
-	return p.House == Cloud && p.has(Kill, Duplicates, LostAnswers, Throttling, Frozen, FailedPosts)
+	return p.House == Cloud && p.has(Kill, Duplicates, LostAnswers, Throttling, Frozen, FailedPosts, Outage)
 }
 
 // between draws a time. Each order of magnitude is as likely as the others.

@@ -13,10 +13,13 @@ type theme struct {
 	house   House         // "" is both houses in a bubble
 	steps   []string      // nil: two deeds, a mishap and a lasting fault, by chance
 	lasting string        // a fault that lasts from the first step to the last
+	during  string        // a fault that begins faultAfter into each step, and lasts for half of it
 	last    string        // a deed that comes once, at the end
 	apart   time.Duration // that a step takes at least
 	set     func(*Plan)
 }
+
+const faultAfter = time.Second
 
 var themes = map[string][]theme{
 	Skald: {
@@ -28,6 +31,7 @@ var themes = map[string][]theme{
 		{name: "last words", house: Cloud, steps: []string{"look"}, last: "last words", set: func(p *Plan) { p.Cap, p.Ordered = 200, true }},
 		{name: "failed posts", house: Cloud, steps: []string{"send", "live"}, lasting: FailedPosts},
 		{name: "lost ends", house: Cloud, steps: []string{"look"}, last: "leave", lasting: LostEnds},
+		{name: "given-up frames", house: Cloud, steps: []string{"send and vanish"}, during: Outage, apart: 2 * time.Minute, set: func(p *Plan) { p.Ordered = true }},
 		{name: "tunnels", steps: []string{"tunnel"}, apart: 4 * time.Minute},
 		{name: "second pairings", house: Memory, steps: []string{"pair slowly", "pair unheard"}, apart: 8 * time.Second},
 		{name: "crossed lists", house: Cloud, steps: []string{"pair under a list", "pair both"}, lasting: Hiccups, apart: 12 * time.Second},
@@ -68,6 +72,9 @@ func (p Plan) narrow(r *rand.Rand) Plan {
 	var at time.Duration
 	add := func(do string, lasts time.Duration) {
 		p.Steps = append(p.Steps, Step{At: at, For: lasts, Do: do, Who: r.IntN(60), N: r.IntN(840)})
+		if t.during != "" {
+			p.Steps = append(p.Steps, Step{At: at + faultAfter, For: lasts / 2, Do: t.during, N: r.IntN(840)})
+		}
 		at += t.apart + between(r, 20*time.Millisecond, 3*time.Second)
 	}
 	if t.lasting != "" {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"blindpost/internal/harness/weather"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/server"
 	"blindpost/shared/proof/history"
@@ -19,7 +20,7 @@ import (
 
 // memory is the relay of the binary, with its front and its database file, in a bubble.
 type memory struct {
-	*weather
+	*weather.Weather
 	t       *testing.T
 	cfg     standalone.Config
 	plant   Plant
@@ -30,7 +31,7 @@ type memory struct {
 
 // life stands for one process.
 type life struct {
-	*pipes
+	*weather.Pipes
 	node *standalone.Node
 	fuse atomic.Int64 // calls of the table until it is killed
 }
@@ -38,10 +39,10 @@ type life struct {
 // Memory starts a relay in the bubble of t.
 func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 	v := values(t, p)
-	m := &memory{weather: newWeather(p), t: t, plant: plant, portion: portion(p)}
+	m := &memory{Weather: weather.New(p), t: t, plant: plant, portion: weather.Portion(p)}
 	m.cfg = standalone.Config{
 		DataDir: relays.DataDir(t), Limits: standalone.LimitsFrom(v), Transport: server.TransportFrom(v),
-		Aelos: standalone.Aelos{Secrets: secrets}, Now: m.now, Pusher: &m.provider,
+		Aelos: standalone.Aelos{Secrets: secrets}, Now: m.Now, Pusher: &m.Provider,
 	}
 	m.start()
 	t.Cleanup(func() { m.life.Load().kill() })
@@ -49,31 +50,31 @@ func Memory(t *testing.T, p history.Plan, plant Plant) history.Relay {
 }
 
 func (m *memory) start() {
-	l, cfg := &life{pipes: newPipes()}, m.cfg
+	l, cfg := &life{Pipes: weather.NewPipes()}, m.cfg
 	var serving atomic.Bool
 	var front gateway.Front
 	cfg.WrapCore = func(o *relay.Options) {
 		disk := gated{o.Table, func(_ context.Context, writes bool, call func() error) error {
-			if writes && m.strikes(history.DiskSlow, 1) {
-				time.Sleep(m.upTo(2 * time.Second))
+			if writes && m.Strikes(history.DiskSlow, 1) {
+				time.Sleep(m.UpTo(2 * time.Second))
 			}
-			if writes && serving.Load() && m.strikes(history.DiskFull, 1) {
+			if writes && serving.Load() && m.Strikes(history.DiskFull, 1) {
 				return syscall.ENOSPC
 			}
 			return call()
 		}}
 		o.Table = gated{route.New(o.Table, standalone.InMemory(), disk), func(_ context.Context, _ bool, call func() error) error {
-			time.Sleep(m.upTo(2 * time.Millisecond)) // lets other handlers in between
-			m.hiccup()
-			if l.power.Err() != nil {
+			time.Sleep(m.UpTo(2 * time.Millisecond)) // lets other handlers in between
+			m.Hiccup()
+			if l.Power.Err() != nil {
 				return errKilled
 			}
 			if l.fuse.Add(-1) == 0 {
-				l.pull()
+				l.Pull()
 			}
 			return call()
 		}}
-		o.Front, o.DrainFrames = slowFront{o.Front, m.weather}, m.portion
+		o.Front, o.DrainFrames = slowFront{o.Front, m.Weather}, m.portion
 		m.plant(o, func() *relay.Relay { return l.node.Relay })
 		front = o.Front
 	}
@@ -96,17 +97,17 @@ type interceptor interface {
 
 type slowFront struct {
 	gateway.Front
-	*weather
+	*weather.Weather
 }
 
 func (f slowFront) Post(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
-	f.hiccup()
+	f.Hiccup()
 	return f.Front.Post(ctx, c, m)
 }
 
 // kill ends the process. What it still does while it is cleared away reaches neither a peer nor the file.
 func (l *life) kill() {
-	l.pull()
+	l.Pull()
 	_ = l.node.Database().Close(context.Background())
 	l.shutDown(0)
 }
@@ -121,7 +122,7 @@ func (m *memory) Dial() (net.Conn, error) { return m.life.Load().Dial() }
 
 func (m *memory) Suffer(s history.Step) {
 	if s.Do != history.Kill && s.Do != history.Upgrade {
-		m.weather.Suffer(s)
+		m.Weather.Suffer(s)
 		return
 	}
 	if m.down.Swap(true) {
@@ -130,68 +131,16 @@ func (m *memory) Suffer(s history.Step) {
 	defer m.down.Store(false)
 	if l := m.life.Load(); s.Do == history.Upgrade {
 		l.shutDown(s.For / 20)
-		l.pull()
+		l.Pull()
 		_ = l.node.Database().Close(context.Background())
 	} else {
 		l.fuse.Store(int64(1 + s.N%20))
 		select {
-		case <-l.power.Done():
+		case <-l.Power.Done():
 		case <-time.After(s.For):
 		}
 		l.kill()
 	}
 	time.Sleep(s.For / 10)
 	m.start()
-}
-
-// pipes is a listener in memory. Its connections end when its plug is pulled.
-type pipes struct {
-	conns       chan net.Conn
-	power, open context.Context
-	pull, shut  func()
-}
-
-func newPipes() *pipes {
-	l := &pipes{conns: make(chan net.Conn)}
-	l.power, l.pull = context.WithCancel(context.Background())
-	l.open, l.shut = context.WithCancel(l.power)
-	return l
-}
-
-func (l *pipes) Dial() (net.Conn, error) {
-	near, far := net.Pipe()
-	context.AfterFunc(l.power, func() { far.Close() })
-	select {
-	case l.conns <- pipe{far, l}:
-		return near, nil
-	case <-l.open.Done():
-		return nil, syscall.ECONNREFUSED
-	}
-}
-
-func (l *pipes) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.open.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *pipes) Close() error { l.shut(); return nil }
-
-func (l *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
-
-type pipe struct {
-	net.Conn
-	of *pipes
-}
-
-func (p pipe) RemoteAddr() net.Addr { return p.of.Addr() }
-
-func (p pipe) Write(b []byte) (int, error) {
-	if p.of.power.Err() != nil {
-		return 0, errKilled
-	}
-	return p.Conn.Write(b)
 }

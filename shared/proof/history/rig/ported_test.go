@@ -2,6 +2,7 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,7 +47,14 @@ func ported(name string) Plant {
 		return func(o *relay.Options, _ func() *relay.Relay) {
 			if o.Distributed {
 				once.Do(func() { late = mem.New(func() time.Time { return o.Now().Add(-36 * time.Hour) }) })
-				o.Table = gated{late, o.Table.(gated).gate}
+				stack := o.Table
+				o.Table = gated{late, func(ctx context.Context, _ bool, call func() error) error {
+					// A read of the stack's table brings its delays and faults.
+					if _, err := stack.Get(ctx, table.Key{Partition: "none", Sort: "none"}); !errors.Is(err, table.ErrNotFound) {
+						return err
+					}
+					return call()
+				}}
 			}
 		}
 	case "notice-around-the-lane":

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"blindpost/internal/harness/weather"
 	"blindpost/shared/proof/history"
 	"blindpost/shared/proof/port"
 	relays "blindpost/shared/proof/rig"
@@ -43,7 +44,7 @@ func Build(t *testing.T) string {
 
 // process is `blindpost serve`.
 type process struct {
-	*weather
+	*weather.Weather
 	t                      *testing.T
 	address, knobs, binary string
 	log                    relays.Log
@@ -55,14 +56,14 @@ type process struct {
 
 // Process starts the binary. If there is an older one, a plan with an upgrade begins with that.
 func Process(t *testing.T, plan history.Plan, binary, older string) history.Relay {
-	p := &process{weather: newWeather(plan), t: t, address: port.Reserve(t), knobs: relays.DataDir(t), binary: binary}
+	p := &process{Weather: weather.New(plan), t: t, address: port.Reserve(t), knobs: relays.DataDir(t), binary: binary}
 	secret := filepath.Join(p.knobs, "secret")
 	p.must(os.WriteFile(secret, []byte(history.AelosSecret), 0o600))
 	p.run = relays.Process{Binary: binary, Output: &p.log, Env: []string{"KNOBS=" + p.knobs}, Args: []string{
 		"serve", "--listen", p.address, "--data-dir", relays.DataDir(t), "--metrics-listen", "off",
 		"--shutdown-spread", "200ms", "--aelos-secret-file", secret,
 	}}
-	for name, text := range chosen(plan) {
+	for name, text := range weather.Settings(plan) {
 		p.run.Args = append(p.run.Args, "--"+name, text)
 	}
 	for _, s := range plan.Steps {
@@ -143,11 +144,11 @@ func (p *process) Suffer(s history.Step) {
 
 // turnKnobs tells the weather to testdata/rigged.go.
 func (p *process) turnKnobs(s history.Step, by int) {
-	p.change(s, by)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for name, d := range map[string]time.Duration{"clock": p.shift, "disk": time.Duration(p.faults[history.DiskSlow]) * time.Second} {
-		p.must(os.Symlink(fmt.Sprint(int64(d)), p.knobs+"/next"))
-		p.must(os.Rename(p.knobs+"/next", p.knobs+"/"+name))
-	}
+	p.Change(s, by)
+	p.Report(history.DiskSlow, func(shift time.Duration, slow int) {
+		for name, d := range map[string]time.Duration{"clock": shift, "disk": time.Duration(slow) * time.Second} {
+			p.must(os.Symlink(fmt.Sprint(int64(d)), p.knobs+"/next"))
+			p.must(os.Rename(p.knobs+"/next", p.knobs+"/"+name))
+		}
+	})
 }

@@ -1,4 +1,4 @@
-package rig
+package cloudhistory
 
 import (
 	"math/rand/v2"

@@ -1,0 +1,18 @@
+// Package historyrig lets the released function rig.Cloud reach functions/internal/cloudhistory, which only packages
+// below functions may import.
+//
+// This package is test infrastructure of Blindpost, and is not meant for users.
+package historyrig
+
+import (
+	"testing"
+
+	"blindpost/functions/internal/cloudhistory"
+	"blindpost/shared/proof/history"
+	"blindpost/shared/relay"
+)
+
+// Start starts the deployed functions in the bubble of t. plant may change the options of each process's relay.
+func Start(t *testing.T, p history.Plan, plant func(*relay.Options, func() *relay.Relay)) history.Relay {
+	return cloudhistory.Start(t, p, cloudhistory.Planted{Relay: plant})
+}

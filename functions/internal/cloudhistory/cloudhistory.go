@@ -1,0 +1,128 @@
+// Package cloudhistory runs the histories of the cloud on the local stack: the deployed handlers and SQS consumer, in
+// several processes, behind the emulator of API Gateway. It adds only the faults, and opens no socket.
+//
+// It is test infrastructure, which the product never imports.
+package cloudhistory
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"blindpost/functions/internal/localstack"
+	"blindpost/functions/internal/wiring"
+	"blindpost/internal/harness/weather"
+	"blindpost/shared/dialect/skald"
+	"blindpost/shared/proof/apigwtest"
+	"blindpost/shared/proof/history"
+	"blindpost/shared/relay"
+	"blindpost/shared/settings"
+)
+
+const (
+	aelosSecretARN = "arn:aws:secretsmanager:eu-central-1:000000000000:secret:aelos"
+	// edge puts CloudFront in front of the API, because Agentknock and Aelos need paths.
+	edge = "the header that CloudFront adds"
+)
+
+// Planted is a bug that the checkers have to find. The zero value is none.
+type Planted struct {
+	// Relay changes the table, the queue or the front of each process. core returns its relay, once that runs.
+	Relay func(o *relay.Options, core func() *relay.Relay)
+	// Run replaces [localstack.Invocation.Run].
+	Run func(*localstack.Invocation) ([]byte, error)
+}
+
+// cloud is the relay of one history.
+type cloud struct {
+	*weather.Weather
+	*weather.Pipes
+	plan    history.Plan
+	planted Planted
+	random  *seeded
+	stack   *localstack.Stack
+
+	mu        sync.Mutex
+	outages   map[history.Step]bool // those that are active
+	postsFail map[string]time.Time  // until when, by connection
+}
+
+// Start starts the stack in the bubble of t.
+func Start(t *testing.T, p history.Plan, planted Planted) history.Relay {
+	if planted.Run == nil {
+		planted.Run = (*localstack.Invocation).Run
+	}
+	c := &cloud{
+		Weather: weather.New(p), Pipes: weather.NewPipes(), plan: p, planted: planted, random: newSeeded(p.Seed),
+		outages: map[history.Step]bool{}, postsFail: map[string]time.Time{},
+	}
+	var err error
+	c.stack, err = localstack.New(localstack.Options{
+		Env: environment(p), Secrets: map[string]string{aelosSecretARN: history.AelosSecret}, JobsQueue: c.OneIn(4),
+		Now: c.Now, Random: c.random, Seed: p.Seed,
+		OnStart: c.coldStart, OnInvoke: c.invoke, OnCall: c.call,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	api := c.newGateway()
+	t.Cleanup(func() {
+		c.stack.Close()
+		c.Pull()
+		api.Close()
+	})
+	if err := c.stack.Start(api.Callback(), api.Connections()); err != nil {
+		t.Fatal(err)
+	}
+	routes := http.NewServeMux()
+	routes.Handle("GET /", api)
+	routes.Handle("POST /", c.stack.EndpointsAPI(edge))
+	server := &http.Server{Handler: routes, ReadHeaderTimeout: time.Minute}
+	go func() { _ = server.Serve(c.Pipes) }() // it ends with the listener
+	return c
+}
+
+func environment(p history.Plan) (env []string) {
+	chosen := weather.Settings(p)
+	delete(chosen, settings.BehindProxy.Name) // only the binary has it
+	chosen[settings.AelosSecretARN.Name] = aelosSecretARN
+	for name, value := range chosen {
+		env = append(env, settings.Variable(name)+"="+value)
+	}
+	return env
+}
+
+func (c *cloud) newGateway() *apigwtest.Emulator {
+	config := c.stack.Routes()
+	config.Edge = edge
+	config.Seed = c.plan.Seed
+	config.Dispatch = apigwtest.Dispatch{Ordered: c.plan.Ordered, Jitter: history.DispatchJitter}
+	config.IdleTimeout = 10 * time.Minute
+	config.CloseWait = c.UpTo(time.Second)
+	config.PingsAreActivity = c.OneIn(2)
+	config.PostsAreNoActivity = c.OneIn(2)
+	return apigwtest.New("localhost", config)
+}
+
+func (c *cloud) coldStart(p *localstack.Process, backend *wiring.Backend) {
+	backend.Jitter = c.random.Float64
+	backend.Adjust = func(o *relay.Options, s *skald.Options) {
+		o.DrainFrames = weather.Portion(c.plan)
+		s.Step = weather.Portion(c.plan)
+		if c.plan.Protocol == history.Agentknock {
+			o.Pusher = &c.Provider // SNS cannot address its devices, and FCM would need a socket
+		}
+		if c.planted.Relay == nil {
+			return
+		}
+		c.planted.Relay(o, func() *relay.Relay {
+			r, _ := p.App.Relay(context.Background()) // it runs, so it has been made
+			return r
+		})
+	}
+}
+
+// Pushes implements history.Relay.
+func (c *cloud) Pushes() int { return c.Weather.Pushes() + len(c.stack.SNS.Pushes()) }

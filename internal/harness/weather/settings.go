@@ -1,0 +1,32 @@
+package weather
+
+import (
+	"fmt"
+
+	"blindpost/shared/proof/history"
+)
+
+// Settings are the settings of a plan. Most rates are off: the checkers do not model them.
+func Settings(p history.Plan) map[string]string {
+	all := map[string]string{
+		"mailbox-cap": fmt.Sprint(p.Cap), "message-ttl": p.TTL.String(), "aelos-max-viewers": fmt.Sprint(history.Seats),
+		"behind-proxy": "127.0.0.0/8", "trail": "0", "connections-per-ip": "0", "namespace-ttl": p.Idle.String(),
+		"control-frames-per-minute": fmt.Sprint(p.Rate), "agentknock-device-open-exchanges": fmt.Sprint(p.Open),
+	}
+	for _, rate := range []string{
+		"messages", "agentknock-client-exchanges", "agentknock-device-exchanges", "agentknock-connections",
+		"aelos-commands", "aelos-handshakes", "aelos-viewer-frames",
+	} {
+		all[rate+"-per-minute"] = "0"
+	}
+	return all
+}
+
+// Portion is how many frames a drain posts before it pauses, and how many operations a step of a
+// list has. Narrow plans make it small, so that three phones have long mailboxes and long lists.
+func Portion(p history.Plan) int {
+	if p.Theme == "" {
+		return 0 // the default
+	}
+	return 3
+}
