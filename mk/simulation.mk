@@ -55,6 +55,7 @@ histories: ## the black-box checker: histories with PROCESSES and in BUBBLES, or
 
 histories-short:
 	$(HISTORIES) -run 'TestProcesses|TestBubbles' -short -processes 9 -bubbles 120
+	GOGC=400 $(GO) test -tags judges ./functions/internal/cloudhistory -count=1 -v
 
 # The rarest mutations take about 1,000 runs. With 2,000, chance alone would often miss one.
 RUNS ?= 10000

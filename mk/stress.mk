@@ -4,9 +4,9 @@
 # Tests of the commands start their own binary, also as a background process whose output nobody reads. So every
 # process reports into a file. None sleeps before it exits, which by default takes a second.
 RACE_REPORTS := $(CURDIR)/bin/race
-RACE_all := ./cmd/... ./internal/... ./shared/...
+RACE_all := ./cmd/... ./functions/internal/wiring ./internal/... ./shared/...
 # The packages with the most concurrency, which CI checks in every run.
-RACE_core := ./cmd/blindpost/internal/computer/daemon $(addprefix ./shared/,client/skald gateway/server internal/core queue/local relay/mailbox standalone)
+RACE_core := ./cmd/blindpost/internal/computer/daemon ./functions/internal/wiring $(addprefix ./shared/,client/skald gateway/server internal/core queue/local queue/sqs relay/mailbox standalone)
 RACE_rest = $(filter-out $(shell $(GO) list $(RACE_core)),$(shell $(GO) list $(RACE_all)))
 RACE ?= all
 RACE_PACKAGES ?= $(RACE_$(RACE))

@@ -44,8 +44,8 @@ var buildOutput = []string{"bin", "dist"}
 const proof = "shared/proof"
 
 // testInfrastructure lists the folders that the product must not import. The harness is outside proof so that cmd and
-// infra can import it although it is internal. The last two import the functions' wiring, which is internal too.
-var testInfrastructure = []string{proof, "internal/harness", "functions/internal/localstack", "functions/internal/cloudhistory"}
+// infra can import it although it is internal. The last three depend on the functions' wiring, which is internal too.
+var testInfrastructure = []string{proof, "internal/harness", "functions/internal/localstack", "functions/internal/cloudhistory", "functions/historyrig"}
 
 func isTestInfrastructure(path string) bool {
 	return slices.ContainsFunc(testInfrastructure, func(folder string) bool { return strings.HasPrefix(path+"/", folder+"/") })
