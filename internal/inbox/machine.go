@@ -45,6 +45,8 @@ type Machine struct {
 	// clockOffset is how far our clock is ahead of the relay's.
 	clockOffset time.Duration
 	stopped     error
+	// flushing says that the process is about to end, so notifications no longer wait for a batch.
+	flushing bool
 
 	// notes counts the notifications of this machine, and series names their numbers.
 	notes     int

@@ -13,7 +13,7 @@ const (
 
 	// maxBatch is how many notifications share one message.
 	maxBatch = 200
-	// maxAhead is how many notifications may wait for a phone without batches before a caller's goes first.
+	// maxAhead is how many notifications may go before a caller's if they cannot share a message.
 	maxAhead = 10
 	// routineGap and urgentGap are how long queued notifications wait behind the last ring, so that a burst shares
 	// its messages and its rings.
@@ -83,17 +83,19 @@ func (m *Machine) waitingNotes(now time.Time, p *phone) (waiting []*target) {
 	})
 }
 
-// withoutBacklog leaves out the queued notifications that would make a caller wait for minutes. It keeps those of
-// high priority, and all that have the key of one that it keeps.
-func withoutBacklog(waiting []*target) []*target {
-	if len(waiting) <= maxAhead || !slices.ContainsFunc(waiting, hasCaller) {
+// withoutBacklog leaves out the queued notifications that would make a caller wait. It keeps those of high priority
+// unless they are a backlog themselves, and all that have the key of one that it keeps.
+func withoutBacklog(p *phone, waiting []*target) []*target {
+	if !slices.ContainsFunc(waiting, hasCaller) || !isBacklog(p, waiting) {
 		return waiting
 	}
+	urgent := slices.DeleteFunc(slices.Clone(waiting), func(t *target) bool { return !isUrgent(t) })
+	keepsUrgent := len(urgent) <= maxAhead || !isBacklog(p, urgent)
 	var kept []*target
 	keys := map[string]bool{}
 	for _, t := range slices.Backward(waiting) {
 		key := t.call.sequenceKey()
-		if hasCaller(t) || t.call.note.Priority == PriorityHigh || keys[key] {
+		if hasCaller(t) || (keepsUrgent && isUrgent(t)) || keys[key] {
 			kept = append(kept, t)
 			keys[key] = key != ""
 		}
@@ -102,13 +104,23 @@ func withoutBacklog(waiting []*target) []*target {
 	return kept
 }
 
+// isBacklog reports whether notifications exceed one batch, or maxAhead messages for a phone without batches.
+func isBacklog(p *phone, waiting []*target) bool {
+	if !p.has(featureNotes) {
+		return len(waiting) > maxAhead
+	}
+	return len(firstBatch(waiting, maxBatch)) < len(waiting)
+}
+
+func isUrgent(t *target) bool { return t.call.note.Priority == PriorityHigh }
+
 func hasCaller(t *target) bool { return !t.call.options.Queue }
 
 // nextBatch chooses the notifications of a phone's next message: those of high priority if any wait, and otherwise
 // those with the priority of the oldest. A message has one priority, because a full mailbox evicts whole messages.
-func nextBatch(waiting []*target, most int) (chosen []*target, priority string) {
-	priority = waiting[0].call.note.Priority
-	if slices.ContainsFunc(waiting, func(t *target) bool { return t.call.note.Priority == PriorityHigh }) {
+func nextBatch(waiting []*target, most int) (chosen []*target) {
+	priority := waiting[0].call.note.Priority
+	if slices.ContainsFunc(waiting, isUrgent) {
 		priority = PriorityHigh
 	}
 	// Those with one key keep their order, or old progress would replace the alarm that has overtaken it.
@@ -121,14 +133,19 @@ func nextBatch(waiting []*target, most int) (chosen []*target, priority string) 
 		}
 	}
 	slices.Reverse(chosen)
+	return firstBatch(chosen, most)
+}
+
+// firstBatch returns as many of the first notifications as fit into one message.
+func firstBatch(targets []*target, most int) []*target {
 	size := 0
-	for i, t := range chosen {
+	for i, t := range targets {
 		size += t.call.note.size + sentNoteOverhead
 		if i > 0 && (i == most || size > MaxNotification) {
-			return chosen[:i], priority
+			return targets[:i]
 		}
 	}
-	return chosen, priority
+	return targets
 }
 
 // nextNotification sends a phone the preview that is due, or its next notifications.
@@ -150,16 +167,16 @@ func (m *Machine) nextNotification(now time.Time, p *phone) *Message {
 	most := maxBatch
 	if !p.has(featureNotes) {
 		most = 1
-		waiting = withoutBacklog(waiting)
 	}
-	targets, priority := nextBatch(waiting, most)
+	targets := nextBatch(withoutBacklog(p, waiting), most)
 	class, gap := classNotification, routineGap
-	if priority == PriorityHigh {
+	// A caller that overtakes notifications of high priority takes their class, so that it does not delay them further.
+	if slices.ContainsFunc(waiting, isUrgent) {
 		class = classAlarm
 		gap = urgentGap
 	}
-	callerWaits := slices.ContainsFunc(waiting, hasCaller)
-	if most > 1 && !callerWaits && !m.dueOrSchedule(now, p.lastNotified.Add(gap)) {
+	isHurried := m.flushing || slices.ContainsFunc(waiting, hasCaller)
+	if most > 1 && !isHurried && !m.dueOrSchedule(now, p.lastNotified.Add(gap)) {
 		return nil
 	}
 	if !m.trySpend(now, class) {

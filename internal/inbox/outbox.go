@@ -82,6 +82,14 @@ func (m *Machine) enqueue(now time.Time, c *Call) (*Call, error) {
 	return c, nil
 }
 
+// Flush makes queued notifications leave as fast as the relay's rate limit allows from now on.
+func (m *Machine) Flush() {
+	m.flushing = true
+	for _, p := range m.phones {
+		p.retryAt = time.Time{}
+	}
+}
+
 func (m *Machine) queued() []*Call {
 	return slices.DeleteFunc(slices.Clone(m.calls), func(c *Call) bool { return !c.options.Queue })
 }

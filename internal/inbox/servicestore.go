@@ -136,6 +136,12 @@ func (s *Service) Queue(ctx context.Context, n Notification, o Options) (durable
 	return false, err
 }
 
+// Flush calls [Machine.Flush], and skips the pause before the next attempt to connect. It does not wait for the relay.
+func (s *Service) Flush(ctx context.Context) {
+	_ = s.transport.Prepare(ctx) // notifications leave even if the state cannot be saved
+	s.Update(func(m *Machine, _ time.Time) { m.Flush() })
+}
+
 // Outbox says what waits, and what was lost.
 func (s *Service) Outbox() (status OutboxStatus) {
 	s.mu.Lock()
