@@ -81,8 +81,9 @@ func outstandingRemovals(c *askcmd.Command, place daemon.Place) (warnings []daem
 	for _, r := range removals {
 		for _, g := range groupByFolder(r.Hosts) {
 			args := introduce.RemovalArguments(r.Name, g.flags...)
-			text := fmt.Sprintf("%s may still have the removed phone %s. To remove it there: `%s`%s. To forget a host that is gone, delete its entry in %s",
-				terminal.Enumerate(g.names, "and"), r.Name, commandLine(c, "phones", args...), g.where, place.HostsFile())
+			forget := commandLine(c, "phones", "remove", "--forget-host", "HOST")
+			text := fmt.Sprintf("%s may still have the removed phone %s. To remove it there: `%s`%s. To forget a host that is gone: `%s`",
+				terminal.Enumerate(g.names, "and"), r.Name, commandLine(c, "phones", args...), g.where, forget)
 			warnings = append(warnings, daemon.Warning{Problem: problemRemovalOutstanding, Phone: r.Name, Text: text})
 		}
 	}

@@ -32,12 +32,15 @@ type phonesCommand struct {
 	*askcmd.Command
 	json  bool
 	hosts hostFlags
+	// hostToForget is the value of --forget-host.
+	hostToForget string
 }
 
 func newPhones(e cli.Env) *phonesCommand {
 	c := &phonesCommand{Command: askcmd.New(e, "phones", "[flags] [list | remove NAME | add-passkey NAME | remove-passkey NAME]", phonesAbout)}
 	c.BoolVar(&c.json, "json", false, "print the phones, or the name of the changed one, as one line of JSON")
 	c.hosts.addTargets(c.FlagSet, "with remove: also remove the phone from this `host`, through ssh; can be repeated")
+	c.Func("forget-host", "with remove and no NAME: forget this `host`, and abandon the removals that are outstanding there", c.setHostToForget)
 	return c
 }
 
@@ -63,6 +66,11 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 		return c.Misuse(err)
 	case c.hosts.isHost:
 		return c.Misuse(errors.New("--ssh must name a host"))
+	case c.hostToForget != "":
+		if len(c.hosts.targets) > 0 || !slices.Equal(words, []string{"remove"}) {
+			return c.Misuse(errors.New("--forget-host must be used with `remove`, and without a phone's name, --ssh or --via"))
+		}
+		err = c.forgetHost()
 	case len(c.hosts.targets) > 0 && len(words) == 2 && words[0] == "remove":
 		return c.removeWithHosts(ctx, words[1])
 	case len(c.hosts.targets) > 0:

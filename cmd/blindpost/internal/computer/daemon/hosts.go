@@ -28,9 +28,19 @@ type HostList struct {
 	// Unfinished has the keys of the phones for which the latest `phones remove` with hosts has not succeeded. The user
 	// is likely to repeat that command, even if no host has the phone any more.
 	Unfinished []skald.PublicKey `json:"unfinished,omitempty"`
+	// Unanswered replaces Unfinished for a removal that has failed only at hosts which are not in the list. Those may be
+	// typing errors, so only a command that names one of them again counts as a repetition.
+	Unanswered []UnansweredRemoval `json:"unanswered,omitempty"`
 	// Namesakes are paired phones that have taken the name of a removed phone, and that a command has therefore left
 	// alone. A repetition of that command must leave them alone too.
 	Namesakes []skald.PublicKey `json:"namesakes,omitempty"`
+}
+
+// UnansweredRemoval is an attempt to remove a phone from a host that has never answered.
+type UnansweredRemoval struct {
+	Key skald.PublicKey `json:"key"`
+	// TargetHash is the SHA-256 of the value of --ssh or --via, which only has to be recognised.
+	TargetHash string `json:"target_hash"`
 }
 
 // KnownHost is one way of reaching a host.

@@ -33,6 +33,8 @@ type host struct {
 	// process is nil if the host takes no further part.
 	process    *process
 	hasChanged bool
+	// isUnlisted says that a removal has not found the host in the list, and has had no answer from it yet.
+	isUnlisted bool
 	// removeAtEnd has the replaced phones that a host of v0.5.0 removes only when all pairings have ended.
 	removeAtEnd []daemon.HostPhone
 }

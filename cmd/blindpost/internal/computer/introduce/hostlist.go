@@ -19,10 +19,12 @@ type Store interface {
 type OutstandingRemoval struct {
 	Name  string
 	Hosts []daemon.KnownHost
+	// keys has the keys of all phones that were removed under the name.
+	keys []skald.PublicKey
 }
 
 // OutstandingRemovals returns one entry for each name under which a removal is outstanding.
-func OutstandingRemovals(store Store) (outstanding []OutstandingRemoval, _ error) {
+func OutstandingRemovals(store Store) ([]OutstandingRemoval, error) {
 	list, err := store.HostList()
 	if err != nil || len(list.Removed) == 0 {
 		return nil, err
@@ -31,6 +33,10 @@ func OutstandingRemovals(store Store) (outstanding []OutstandingRemoval, _ error
 	if err != nil {
 		return nil, err
 	}
+	return outstandingIn(list, paired), nil
+}
+
+func outstandingIn(list daemon.HostList, paired []daemon.Phone) (outstanding []OutstandingRemoval) {
 	var names []string
 	keys := map[string][]skald.PublicKey{}
 	for _, p := range list.Removed {
@@ -44,10 +50,10 @@ func OutstandingRemovals(store Store) (outstanding []OutstandingRemoval, _ error
 	}
 	for _, name := range names {
 		if hosts := hostsWith(list, keys[name]); len(hosts) > 0 {
-			outstanding = append(outstanding, OutstandingRemoval{Name: name, Hosts: hosts})
+			outstanding = append(outstanding, OutstandingRemoval{Name: name, Hosts: hosts, keys: keys[name]})
 		}
 	}
-	return outstanding, nil
+	return outstanding
 }
 
 // RecordRemoval records that this computer is about to remove the phone for which isMeant is true. The record has no
@@ -122,6 +128,12 @@ func addRemovedFromHost(list *daemon.HostList, phone daemon.HostPhone) {
 	list.Removed = slices.Insert(list.Removed, 0, daemon.RemovedPhone{Key: phone.KeyAtIntroducer, Name: name, IsFromHost: true})
 }
 
+// markFinished records that no repetition of the removal of some phones is expected.
+func markFinished(list *daemon.HostList, isFinished func(skald.PublicKey) bool) {
+	list.Unfinished = slices.DeleteFunc(list.Unfinished, isFinished)
+	list.Unanswered = slices.DeleteFunc(list.Unanswered, func(r daemon.UnansweredRemoval) bool { return isFinished(r.Key) })
+}
+
 func addNamesake(list *daemon.HostList, named namedPhone) {
 	if named.namesake != nil && !slices.Contains(list.Namesakes, named.namesake.Key) {
 		list.Namesakes = append(list.Namesakes, named.namesake.Key)
@@ -149,7 +161,7 @@ func (in *introducer) remember(h *host, expected ...skald.PublicKey) {
 		}
 	}
 	isKept := h.id != in.id && len(entry.Phones)+len(h.FormerPhones) > 0
-	err := in.store.UpdateHostList(func(list *daemon.HostList) {
+	in.updateListOrWarn(func(list *daemon.HostList) {
 		setEntry(list, entry, isKept)
 		for _, p := range h.Phones {
 			if slices.Contains(in.removedKeys, p.KeyAtIntroducer) {
@@ -157,7 +169,10 @@ func (in *introducer) remember(h *host, expected ...skald.PublicKey) {
 			}
 		}
 	})
-	if err != nil {
+}
+
+func (in *introducer) updateListOrWarn(change func(*daemon.HostList)) {
+	if err := in.store.UpdateHostList(change); err != nil {
 		in.listWarning.Do(func() { in.note("warning: failed to record which phones the hosts have: %v", err) })
 	}
 }

@@ -70,7 +70,7 @@ func TestAFrozenHostLeavesOnlyItsOwnRemovalOutstanding(t *testing.T) {
 		}
 		m.host("nas").freezesAt = func(r request) bool { return r.Remove != nil }
 		results, err := m.introducer(m.hosts).remove(t.Context(), "ann")
-		if err == nil || !slices.Equal(results, []HostResult{{"nas", "failed"}, {"pi", "removed"}}) {
+		if err == nil || !slices.Equal(results.Hosts, []HostResult{{"nas", "failed"}, {"pi", "removed"}}) {
 			t.Errorf("the results are %v, and the error is %v", results, err)
 		}
 		if hosts := (scenario{model: m}).outstanding("ann"); !slices.Equal(hosts, []string{"nas"}) {

@@ -13,7 +13,15 @@ import (
 	"blindpost/cmd/blindpost/internal/computer/daemon"
 )
 
-// HostResult says what [Remove] has done on one host. `phones remove --json` prints it.
+// Removal says what [Remove] has done. `phones remove --json` prints it.
+type Removal struct {
+	Hosts []HostResult `json:"hosts"`
+	Phone string       `json:"phone"`
+	// StillPaired says that the results are about an earlier phone, and that the one which has the name now stays paired.
+	StillPaired bool `json:"still_paired,omitempty"`
+}
+
+// HostResult says what [Remove] has done on one host.
 type HostResult struct {
 	Host string `json:"host"`
 	// Outcome is "removed", "absent" if the host did not have the phone, or "failed" if it may still have it.
@@ -30,8 +38,8 @@ func RemovalArguments(name string, flags ...string) []string {
 }
 
 // Remove removes the named phone from this computer, and then from each target. It goes on after a host has failed.
-// There are no results if it fails before it has asked the hosts.
-func Remove(ctx context.Context, o Options, name string) ([]HostResult, error) {
+// The result is nil if it fails before it has asked the hosts.
+func Remove(ctx context.Context, o Options, name string) (*Removal, error) {
 	place, err := o.Client.Place()
 	if err != nil {
 		return nil, err
@@ -46,7 +54,7 @@ func Remove(ctx context.Context, o Options, name string) ([]HostResult, error) {
 	return in.remove(ctx, name)
 }
 
-func (in *introducer) remove(ctx context.Context, name string) ([]HostResult, error) {
+func (in *introducer) remove(ctx context.Context, name string) (*Removal, error) {
 	for _, t := range in.Targets {
 		in.hosts = append(in.hosts, &host{Target: t})
 	}
@@ -63,6 +71,7 @@ func (in *introducer) remove(ctx context.Context, name string) ([]HostResult, er
 		in.note("%v", localErr)
 	}
 	in.removeFromAll(ctx, named)
+	in.recordUnanswered(named, localErr == nil)
 	in.warnOfRemovedPhones(named.keys)
 	if named.namesake != nil {
 		in.print("The present %s was not removed, here or on any host.", name)
@@ -82,9 +91,9 @@ func (in *introducer) remove(ctx context.Context, name string) ([]HostResult, er
 	case len(named.keys) == 0 && !hasRemoved:
 		err = fmt.Errorf("no phone is called %q: `blindpost phones` lists them", name)
 	default:
-		err = in.store.UpdateHostList(func(list *daemon.HostList) { list.Unfinished = slices.DeleteFunc(list.Unfinished, named.includes) })
+		err = in.store.UpdateHostList(func(list *daemon.HostList) { markFinished(list, named.includes) })
 	}
-	return in.results(), err
+	return &Removal{Hosts: in.results(), Phone: name, StillPaired: named.namesake != nil}, err
 }
 
 func (in *introducer) results() (results []HostResult) {
@@ -108,6 +117,7 @@ func (in *introducer) recordOutstanding(name string) (named namedPhone, err erro
 		return named, err
 	}
 	err = in.store.UpdateHostList(func(list *daemon.HostList) {
+		in.resumeUnanswered(list, name)
 		in.list = *list
 		named = in.resolve(name)
 		addNamesake(list, named)
@@ -116,12 +126,7 @@ func (in *introducer) recordOutstanding(name string) (named namedPhone, err erro
 			addRemoved(list, key, name)
 		}
 		for _, h := range in.hosts {
-			entry := in.entryFor(h)
-			entry.Phones = named.keys
-			isKnown := slices.ContainsFunc(list.Hosts, func(known daemon.KnownHost) bool { return isSameCommand(known, entry) })
-			if !isKnown && len(named.keys) > 0 {
-				list.Hosts = append(list.Hosts, entry)
-			}
+			h.isUnlisted = !in.isListed(list, h)
 		}
 		in.list = *list
 	})
@@ -152,7 +157,7 @@ func (in *introducer) removeFromAll(ctx context.Context, named namedPhone) {
 			continue
 		}
 		running.Go(func() {
-			err := in.listPhones(ctx, h)
+			err := in.listPhones(ctx, h, named)
 			if err == nil && !h.isOld() {
 				err = in.removeNamed(ctx, h, named)
 			}
@@ -177,11 +182,15 @@ func (in *introducer) removeFromAll(ctx context.Context, named namedPhone) {
 }
 
 // listPhones gets a host's description without configuring it. Of a host of v0.5.0 it learns only the version.
-func (in *introducer) listPhones(ctx context.Context, h *host) error {
+func (in *introducer) listPhones(ctx context.Context, h *host, named namedPhone) error {
 	r, err := in.exchange(ctx, h, request{List: &listRequest{IntroducerID: in.id}})
 	h.version = r.Version
-	if err != nil || h.isOld() {
+	if err != nil {
 		return err
+	}
+	in.addAnsweringHost(h, named)
+	if h.isOld() {
+		return nil
 	}
 	return in.takeDescription(h, r)
 }
