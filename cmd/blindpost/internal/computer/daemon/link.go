@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -28,6 +29,18 @@ type link struct {
 	hasFailed, wasReached bool
 	// downCause is why the last attempt has made no connection, or nil.
 	downCause error
+	// socket is the network connection of the latest WebSocket, or nil.
+	socket io.Closer
+}
+
+// abort closes the connection to the relay without a closing handshake.
+func (l *link) abort() {
+	l.mu.Lock()
+	socket := l.socket
+	l.mu.Unlock()
+	if socket != nil {
+		_ = socket.Close()
+	}
 }
 
 func (l *link) reachability() reachability {
@@ -88,5 +101,8 @@ func (t trackedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	l.dialingSince = time.Time{}
 	l.hasFailed = err != nil
 	l.wasReached = l.wasReached || err == nil
+	if err == nil && resp.StatusCode == http.StatusSwitchingProtocols {
+		l.socket = resp.Body
+	}
 	return resp, err
 }

@@ -54,6 +54,10 @@ type server struct {
 	stop  context.CancelCauseFunc
 	tasks sync.WaitGroup
 
+	// interactive is the context of the calls that wait for a person. After a signal it ends before ctx.
+	interactive     context.Context
+	stopInteractive context.CancelCauseFunc
+
 	routes *routes
 	link   link
 	// callsChanged wakes watch.
@@ -83,8 +87,9 @@ type server struct {
 	stoppers  []net.Conn // are closed last
 }
 
-// Serve is the background process. It ends with ctx, when it has been idle with an empty outbox for so
-// long (0 is never), when it is told to, when its socket is removed, and when its state is replaced by another.
+// Serve is the background process. It ends when it has been idle with an empty outbox for so long (0 is never), when
+// it is told to, when its socket is removed, and when its state is replaced by another. When ctx ends, it first flushes
+// the outbox.
 func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	s := &server{place: p, build: build(), idle: idle, until: time.Now().Add(idle),
 		routes: newRoutes(networkOf(os.Environ())), callsChanged: make(chan struct{}, 1)}
@@ -93,6 +98,9 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 		return err
 	}
 	if s.store, err = s.hold(ctx); err != nil {
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // a signal is no failure, and the caller starts another process
+		}
 		return err
 	}
 	defer func() {
@@ -107,8 +115,7 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 	s.ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.tasks.Wait()
 	defer s.stop(errStopped)
-	release := context.AfterFunc(ctx, func() { s.stop(errSignalled) })
-	defer release()
+	s.interactive, s.stopInteractive = context.WithCancelCause(s.ctx)
 	if s.config.Relay != "" {
 		if s.session, err = s.connect(s.config.Settings); err != nil {
 			return err
@@ -123,6 +130,7 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 		s.watch(socket)
 		_ = l.Close()
 	})
+	s.tasks.Go(func() { s.shutDownAfter(ctx.Done()) })
 	for s.ctx.Err() == nil {
 		if conn, err := l.AcceptUnix(); err == nil {
 			s.tasks.Go(func() { s.serve(conn) })
@@ -223,6 +231,11 @@ func (s *server) serve(conn *net.UnixConn) {
 		return
 	}
 	defer func() { _ = conn.Close() }()
+	lifetime := s.lifetimeOf(h.Op)
+	if lifetime.Err() != nil {
+		<-s.ctx.Done() // the caller then repeats the call through a successor
+		return
+	}
 	if !s.begin(h) {
 		return
 	}
@@ -237,14 +250,14 @@ func (s *server) serve(conn *net.UnixConn) {
 		return
 	}
 
-	ctx, cancel := context.WithCancelCause(s.ctx)
+	ctx, cancel := context.WithCancelCause(lifetime)
 	defer cancel(nil)
 	s.tasks.Go(func() { c.readVerdicts(later, cancel) })
 	r, err := s.dispatch(ctx, c, call)
 	if errors.Is(err, skald.ErrReplaced) {
 		s.stop(errDisplaced)
 	}
-	if err != nil && s.ctx.Err() != nil {
+	if err != nil && lifetime.Err() != nil {
 		err = s.ended(call, err)
 	}
 	if err != nil {
@@ -287,7 +300,7 @@ func (s *server) route(n Network) {
 
 // ended is the failure of a call that the end of the process has cut short.
 func (s *server) ended(call wireCall, err error) *Failure {
-	f := *failure(context.Cause(s.ctx))
+	f := *failure(context.Cause(s.lifetimeOf(call.op())))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Of several phones, one may have the notification already.

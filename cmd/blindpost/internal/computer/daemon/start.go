@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"blindpost/cmd/blindpost/internal/cli"
@@ -53,7 +54,7 @@ func (p Place) startWithLock(ctx context.Context, environ []string, lock *os.Fil
 			if conn, err := p.dial(); err == nil { // another one was faster
 				return conn, nil
 			}
-			if err != nil {
+			if err != nil && !wasTerminated(err) {
 				return nil, p.whyEnded(err)
 			}
 			exited = nil // it was stopped at once
@@ -62,6 +63,16 @@ func (p Place) startWithLock(ctx context.Context, environ []string, lock *os.Fil
 		case <-time.After(pollEvery):
 		}
 	}
+}
+
+// wasTerminated reports whether SIGTERM has killed a process before it could install its signal handler.
+func wasTerminated(err error) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok {
+		return false
+	}
+	status, ok := exit.Sys().(syscall.WaitStatus)
+	return ok && status.Signal() == syscall.SIGTERM
 }
 
 func (p Place) spawn(environ []string) (<-chan error, error) {
