@@ -4,13 +4,10 @@ package mailtext
 import (
 	"bufio"
 	"cmp"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"mime"
-	"mime/multipart"
-	"mime/quotedprintable"
 	"net/mail"
 	"net/textproto"
 	"slices"
@@ -28,17 +25,17 @@ const (
 	maxDepth       = 10
 )
 
-// The reasons for which a mail cannot be parsed. Those of the parsers are not passed on, because they quote the mail.
-var (
-	ErrHeader = errors.New("it has no valid header")
-	ErrBody   = errors.New("its parts or their encodings are not valid")
-)
+// ErrHeader says that the input is no mail. The parser's own error is not passed on, because it quotes the input.
+var ErrHeader = errors.New("it has no valid header")
+
+// damageNotice ends the text of a mail that could not be read completely.
+const damageNotice = "(The mail is damaged, and the rest of it could not be read.)"
 
 // Mail is what a phone shows of a mail.
 type Mail struct {
 	// Text ends with the names of the attachments.
 	Subject, Text string
-	// Doubt is that of [readable.Decode].
+	// Doubt warns of damage or of a guessed encoding. It completes a sentence that begins with "the mail".
 	Doubt string
 	// Cut says that the middle of the text was not kept.
 	Cut bool
@@ -54,12 +51,13 @@ func Read(input io.Reader, locale readable.Charset) (Mail, error) {
 	// cron declares the encoding of the text, and writes the subject in it too.
 	_, parameters := contentType(header)
 	p := parser{charset: cmp.Or(readable.Charset(parameters["charset"]), locale)}
-	content, err := p.readPart(header, body, 0)
-	if err != nil {
-		return Mail{}, ErrBody
-	}
+	content := p.readPart(header, body, 0)
 	subject := p.decodeHeader(header.Get("Subject"))
 	text := joinParagraphs(content.text, p.describeAttachments())
+	if p.isDamaged {
+		text = joinParagraphs(text, damageNotice)
+		p.doubt = "is damaged, so only its readable text is sent"
+	}
 	return Mail{Subject: subject, Text: text, Doubt: p.doubt, Cut: content.cut}, nil
 }
 
@@ -107,6 +105,11 @@ func contentType(header textproto.MIMEHeader) (mediaType string, parameters map[
 	if !strings.Contains(mediaType, "/") {
 		mediaType = "text/plain"
 	}
+	// Scripts leave out the quotes around a boundary such as ==part==, which makes all parameters invalid.
+	if _, rest, found := strings.Cut(header.Get("Content-Type"), "boundary="); found && len(parameters) == 0 {
+		boundary, _, _ := strings.Cut(rest, ";")
+		parameters = map[string]string{"boundary": strings.Trim(boundary, `" `)}
+	}
 	return mediaType, parameters
 }
 
@@ -117,6 +120,7 @@ type parser struct {
 	// attachments describes the first maxNamed, and unnamed counts the others.
 	attachments []string
 	unnamed     int
+	isDamaged   bool
 }
 
 // content is the text of a part.
@@ -125,22 +129,33 @@ type content struct {
 	isHTML, cut bool
 }
 
+func (c content) isBlank() bool { return strings.TrimSpace(c.text) == "" }
+
+// join appends another text as a paragraph.
+func (c content) join(next content) content {
+	if next.isBlank() {
+		return c
+	}
+	if c.isBlank() {
+		return next
+	}
+	whole := joinParagraphs(c.text, next.text)
+	c.text = readable.Cut(whole, maxTextBytes, readable.CutMark)
+	c.cut = c.cut || next.cut || c.text != whole
+	return c
+}
+
 func (p *parser) decodeHeader(value string) string {
 	text, doubt := p.charset.Decode([]byte(value))
 	p.doubt = cmp.Or(p.doubt, doubt)
 	return strings.Join(strings.Fields(readable.DecodeWords(text)), " ")
 }
 
-func (p *parser) readPart(header textproto.MIMEHeader, body io.Reader, depth int) (content, error) {
-	switch strings.ToLower(header.Get("Content-Transfer-Encoding")) {
-	case "quoted-printable":
-		body = quotedprintable.NewReader(body)
-	case "base64":
-		body = base64.NewDecoder(base64.StdEncoding, body)
-	}
+func (p *parser) readPart(header textproto.MIMEHeader, encoded *bufio.Reader, depth int) content {
+	body := decodeTransfer(header.Get("Content-Transfer-Encoding"), encoded)
 	mediaType, parameters := contentType(header)
 	if strings.HasPrefix(mediaType, "multipart/") {
-		return p.readParts(multipart.NewReader(body, parameters["boundary"]), mediaType == "multipart/alternative", depth)
+		return p.readParts(bufio.NewReader(body), parameters["boundary"], mediaType == "multipart/alternative", depth)
 	}
 	disposition, file, _ := mime.ParseMediaType(header.Get("Content-Disposition")) // most parts have none
 	// A mail of one part is shown whatever its type is, unless its content is binary.
@@ -148,15 +163,15 @@ func (p *parser) readPart(header textproto.MIMEHeader, body io.Reader, depth int
 	isAttached := disposition == "attachment" && depth > 0
 	name := cmp.Or(file["filename"], parameters["name"])
 	if isAttached || !isText {
-		size, err := io.Copy(io.Discard, body)
+		size := p.copyBody(io.Discard, body)
 		p.attach(cmp.Or(name, mediaType), size)
-		return content{}, err
+		return content{}
 	}
 	stream := readable.Stream{Charset: cmp.Or(readable.Charset(parameters["charset"]), p.charset)}
-	size, err := io.Copy(&stream, body)
+	size := p.copyBody(&stream, body)
 	if kind := stream.FileKind(); kind != "" {
 		p.attach(cmp.Or(name, kind), size)
-		return content{}, err
+		return content{}
 	}
 	text, doubt, cut := stream.Text()
 	p.doubt = cmp.Or(p.doubt, doubt)
@@ -164,35 +179,49 @@ func (p *parser) readPart(header textproto.MIMEHeader, body io.Reader, depth int
 	if c.isHTML {
 		c.text = textOfHTML(text)
 	}
-	return c, err
+	return c
 }
 
-// readParts joins the texts of the parts. Of alternatives it takes one, and prefers plain text.
-func (p *parser) readParts(parts *multipart.Reader, areAlternatives bool, depth int) (all content, _ error) {
+// copyBody copies as much of a body as can be decoded, and returns its size.
+func (p *parser) copyBody(to io.Writer, body io.Reader) int64 {
+	size, err := io.Copy(to, body)
+	if err != nil {
+		p.isDamaged = true
+	}
+	return size
+}
+
+// readParts joins the texts of the parts, and any text before and after them. Of alternatives it takes one, and prefers
+// plain text.
+func (p *parser) readParts(body *bufio.Reader, boundary string, areAlternatives bool, depth int) (all content) {
 	if depth == maxDepth {
-		return all, ErrBody
+		p.isDamaged = true
+		return all
 	}
-	for {
-		part, err := parts.NextRawPart()
-		if err == io.EOF { //nolint:errorlint // a wrapped EOF means that the last boundary is missing
-			return all, nil
-		}
-		if err != nil {
-			return all, err
-		}
-		next, err := p.readPart(part.Header, part, depth+1)
+	current := &section{input: body, boundary: boundary}
+	part := bufio.NewReaderSize(current, maxPartHeaderBytes)
+	preamble := p.readPart(nil, part, depth+1)
+	if current.end == atBoundary && isMIMENotice(preamble.text) {
+		preamble = content{}
+	}
+	for current.end == atBoundary {
+		current = &section{input: body, boundary: boundary}
+		part.Reset(current)
+		next := p.readPart(readPartHeader(part), part, depth+1)
+		p.copyBody(io.Discard, part) // a damaged part was not read to its end
 		switch {
-		case err != nil:
-			return all, err
-		case strings.TrimSpace(next.text) == "":
-		case all.text == "", areAlternatives && all.isHTML:
-			all = next
 		case !areAlternatives:
-			whole := joinParagraphs(all.text, next.text)
-			all.text = readable.Cut(whole, maxTextBytes, readable.CutMark)
-			all.cut = all.cut || next.cut || all.text != whole
+			all = all.join(next)
+		case next.isBlank():
+		case all.isBlank() || all.isHTML:
+			all = next
 		}
 	}
+	if current.end != atClosingBoundary {
+		p.isDamaged = true
+	}
+	epilogue := p.readPart(nil, body, depth+1)
+	return preamble.join(all).join(epilogue)
 }
 
 func (p *parser) attach(name string, size int64) {

@@ -51,26 +51,57 @@ func TestAMailIsItsSubjectAndItsText(t *testing.T) {
 }
 
 func TestWhatWouldLoseTextIsNotParsed(t *testing.T) {
+	for _, mail := range []string{
+		"",
+		"From: root\rSubject: s\r\rtext",
+		"error: the disk is full\n\ntext",
+		"Subject: s\nthe disk is full\n",
+		"Subject: s\nerror: the disk is full\n",
+		"Subject: s\nerror on sda: full\n\ntext",
+	} {
+		if got, err := Read(strings.NewReader(mail), ""); !errors.Is(err, ErrHeader) {
+			t.Errorf("Read(%q) = %+v, %v, want %v", mail, got, err, ErrHeader)
+		}
+	}
+}
+
+func TestAFlawedMailKeepsItsSubjectAndItsReadableText(t *testing.T) {
+	const (
+		mixed    = "Content-Type: multipart/mixed; boundary=b\n\n"
+		inBase64 = "Content-Transfer-Encoding: base64\n\n"
+		quoted   = "Content-Transfer-Encoding: quoted-printable\n\n"
+		damaged  = "\n\n" + damageNotice
+	)
 	deep := "\ntext"
-	for letter := range maxDepth + 1 {
+	for letter := range maxDepth {
 		deep = parts(string(rune('a'+letter)), deep)
 	}
-	for mail, want := range map[string]error{
-		"":                                       ErrHeader,
-		"From: root\rSubject: s\r\rtext":         ErrHeader,
-		"error: the disk is full\n\ntext":        ErrHeader,
-		"Subject: s\nthe disk is full\n":         ErrHeader,
-		"Subject: s\nerror: the disk is full\n":  ErrHeader,
-		"Subject: s\nerror on sda: full\n\ntext": ErrHeader,
-
-		"To: root\nContent-Transfer-Encoding: base64\n\nnot base64!": ErrBody,
-		"Content-Type: multipart/mixed\n\ntext":                      ErrBody,
-		"Content-Type: multipart/mixed; boundary=b\n\ntext":          ErrBody,
-		"Content-Type: multipart/mixed; boundary=b\n\n--b\n\ntext":   ErrBody,
-		deep: ErrBody,
+	long := strings.Repeat("x", 4096)
+	for _, tt := range []struct{ name, mail, want string }{
+		{
+			"no closing boundary", mixed + "--b\n" + quoted + "l=C3=A4uft\n--b\nContent-Type: image/png\n" + inBase64 + "bG9n\n",
+			"läuft\n\nAttachments left out: image/png (3 bytes)" + damaged,
+		},
+		{"no inner closing boundary", parts("related", mixed+"--b\n\nfirst", "\nsecond"), "first\n\nsecond" + damaged},
+		{"no declared boundary", "Content-Type: multipart/mixed\n\ntext", "text" + damaged},
+		{"no boundary in the body", mixed + "text", "text" + damaged},
+		{"an unquoted boundary", "Content-Type: multipart/mixed; boundary==b=\n\n--=b=\n\ntext\n--=b=--", "text"},
+		{"a boundary within a long line", mixed + "--b\n\n" + long + "--b\n--b--", long + "--b"},
+		{"text around the parts", mixed + "before\n--b\n\ntext\n--b--\nafter\n", "before\n\ntext\n\nafter"},
+		{"the usual preamble", mixed + "This is a message in MIME format.\n--b\n\ntext\n--b--\n", "text"},
+		{"a part without a header", parts("mixed", "error: full\n\ntext"), "error: full\n\ntext"},
+		{"no empty line in a part", parts("mixed", "Content-Type:\n text/html\nerror: <b>full</b>"), "error: full"},
+		{"damaged base64", parts("mixed", inBase64+"bG9n\n!!!!\n"+long, "\nsecond"), "log\n\nsecond" + damaged},
+		{"base64 with blanks", inBase64 + "bG9n \n\tbG9n\n", "loglog"},
+		{"text declared as base64", inBase64 + "not base64!", "not base64!"},
+		{"invalid quoted-printable", quoted + "\x1b[31ma=z= \n" + long + "=21=", "a=z" + long + "!"},
+		{"too many levels", parts("mixed", deep, "\nsecond"), "second" + damaged},
 	} {
-		if got, err := Read(strings.NewReader(mail), ""); !errors.Is(err, want) {
-			t.Errorf("%q: %+v, %v", mail, got, err)
+		for _, lineEnd := range []string{"\n", "\r\n"} {
+			got, err := Read(strings.NewReader(strings.ReplaceAll("Subject: RAID\n"+tt.mail, "\n", lineEnd)), "")
+			if err != nil || got.Subject != "RAID" || got.Text != tt.want {
+				t.Errorf("Read of a mail with %s = %#v, %v, want its subject and the text %q", tt.name, got, err, tt.want)
+			}
 		}
 	}
 }
