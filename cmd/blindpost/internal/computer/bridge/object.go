@@ -14,7 +14,7 @@ import (
 // textMembers are the members in which webhooks put their text, in the order of preference.
 var textMembers = []string{"message", "text", "body", "content"}
 
-// maxPath is the length of a path such as "embeds.1.title" from which a nested value is shown as JSON.
+// maxPath is the length of a path such as "disks.1.name" from which a nested value is shown as JSON.
 const maxPath = 80
 
 // object is a JSON object from which the members with a meaning are taken, so that the others can follow as lines.
@@ -98,22 +98,27 @@ func (m *message) readWebhookBody(r *http.Request, text, inParameter string) {
 	if o == nil && isGotifyRoute(r) {
 		o = m.gotifyForm(r.Header, text)
 	}
+	if o == nil {
+		o = m.chatForm(r.Header, text)
+	}
 	if o != nil {
 		m.showObject(o, inParameter, isGotifyRoute(r))
 	}
 }
 
-// showObject has the phone show the words of a webhook instead of its JSON, if it has any of the textMembers. What the
+// showObject has the phone show the words of a webhook instead of its JSON, if it has any text. What the
 // request has said in ntfy's way wins, and the member that it replaces becomes a line. inParameter is the message
 // of a header or the query.
 func (m *message) showObject(o *object, inParameter string, isGotify bool) {
 	text, found := o.takeText()
-	if !found {
-		return
-	}
 	if inParameter != "" {
 		text = inParameter
 		clear(o.taken)
+	}
+	if nested := o.takeChatText(); nested != "" {
+		text += "\n" + nested
+	} else if !found {
+		return
 	}
 	shown := *m
 	if shown.Title == "" {
