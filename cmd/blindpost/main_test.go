@@ -21,14 +21,14 @@ func TestCommands(t *testing.T) {
 		{"help doctor", 0, "Usage: blindpost doctor"},
 		{"migrate", 2, "give either --to-table or --from-table"},
 		{"migrate --to-table a --from-table b", 2, "give either"},
-		{"sevre", 2, "blindpost: sevre: there is no such command; the nearest is serve\n"},
-		{"help sevre", 2, "blindpost: sevre: there is no such command; the nearest is serve\n"},
+		{"sevre", 2, "blindpost: unknown command sevre; did you mean serve?\n"},
+		{"help sevre", 2, "blindpost: unknown command sevre; did you mean serve?\n"},
 		{"version --json", 0, `"version": "`},
 		{"version --short", 0, "blindpost "},
-		{"\x1b[2J", 2, "blindpost: \uFFFD[2J: there is no such command"},
+		{"\x1b[2J", 2, "blindpost: unknown command \uFFFD[2J"},
 		{"cost --\x1b[2J", 2, "blindpost cost: --\uFFFD[2J: "},
 		{"cost --counts \x1b[2J", 1, "\uFFFD[2J"},
-		{"x", 2, "blindpost: x: there is no such command\n"},
+		{"x", 2, "blindpost: unknown command x\n"},
 	} {
 		var out bytes.Buffer
 		status := commands().Run(context.Background(), cli.Env{Stdout: &out, Stderr: &out}, strings.Fields(tt.args))

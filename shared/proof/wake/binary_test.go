@@ -295,7 +295,7 @@ func TestPushCommands(t *testing.T) {
 	doctor := func(config string) (string, int) {
 		return run("doctor", "--relay", r.Address, "--ca", p.relay.Cert, "--no-auth", "--config", p.file(config))
 	}
-	if out, status := doctor("relay.yaml"); status != 0 || strings.Count(out, "takes the credentials") != 2 {
+	if out, status := doctor("relay.yaml"); status != 0 || strings.Count(out, "accepts the credentials") != 2 {
 		t.Errorf("status %d\n%s", status, out)
 	}
 	if out, status := doctor("wrong.yaml"); status != 1 || !strings.Contains(out, "push-apns-key-id") {

@@ -37,7 +37,7 @@ func Completion(table func() Table) RunFunc {
 		}
 		HelpExample(out, "completion")
 		fmt.Fprint(out, "Usage: blindpost completion bash|zsh|fish\n\n"+
-			"Prints what makes the shell complete commands and flags. Load it in ~/.bashrc or ~/.zshrc.\n")
+			"Prints a script that completes commands and flags. Load it in ~/.bashrc or ~/.zshrc.\n")
 		return status
 	}
 }

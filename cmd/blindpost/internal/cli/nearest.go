@@ -8,15 +8,15 @@ import (
 	"github.com/agnivade/levenshtein"
 )
 
-// unknown is the error about a word that is no command.
+// unknown returns the error for a word that is not a command.
 func (t Table) unknown(word string) error {
 	if word == "alarm" || word == "alarms" {
-		return fmt.Errorf("%s: there is no such command; expect sets, lists and cancels alarms", word)
+		return fmt.Errorf("unknown command %s; expect sets, lists and cancels alarms", word)
 	}
 	if nearest := nearestCommand(word, t.names()); nearest != "" {
-		return fmt.Errorf("%s: there is no such command; the nearest is %s", word, nearest)
+		return fmt.Errorf("unknown command %s; did you mean %s?", word, nearest)
 	}
-	return fmt.Errorf("%s: there is no such command", word)
+	return fmt.Errorf("unknown command %s", word)
 }
 
 // nearestCommand returns the name of which word is a typing error, or "". It is strict, because users also guess

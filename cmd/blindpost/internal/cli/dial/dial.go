@@ -21,10 +21,10 @@ const DefaultRelay = "wss://localhost:8443/v1/ws"
 // IsLoopback reports whether a host is this computer.
 func IsLoopback(host string) bool {
 	a, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && a.IsLoopback()
+	return host == "localhost" || (err == nil && a.IsLoopback())
 }
 
-// CertPool is the system's with the certificates in a file; nil for no file.
+// CertPool returns the system's roots together with the certificates in a file, or nil if file is empty.
 func CertPool(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
@@ -75,7 +75,7 @@ func CertNames(c *x509.Certificate) string {
 	return strings.Join(names, ", ")
 }
 
-// WantOK asks for a page in a connection of its own. Of the answer, the status counts.
+// WantOK sends a GET request on a new connection, and returns an error unless the status is 200.
 func WantOK(ctx context.Context, url string, c *tls.Config) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

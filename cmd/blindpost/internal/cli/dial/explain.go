@@ -18,15 +18,15 @@ import (
 
 // relayWords explain the error codes of the relay to a person.
 var relayWords = map[string]string{
-	skald.CodeChallengeTimeout: "the relay waited too long for our answer",
+	skald.CodeChallengeTimeout: "authentication with the relay timed out",
 	skald.CodeInvalidSignature: "the relay does not accept our signature: the state file may be damaged",
 	skald.CodeUnauthorized:     "the agent has not allowed this client",
 	skald.CodeNotFound:         "the relay does not know the recipient, or this namespace",
 	skald.CodePairingClosed:    "the pairing code was used before, has expired, or was replaced by a newer one",
 	skald.CodeRateLimited:      "refused for now",
-	skald.CodePayloadTooLarge:  "the message is larger than the relay takes",
-	skald.CodeQueueFull:        "the recipient's mailbox at the relay is full, so the message was not taken; there is room again when the recipient has connected",
-	skald.CodeBadRequest:       "the relay cannot make sense of what we sent",
+	skald.CodePayloadTooLarge:  "the message exceeds the relay's size limit",
+	skald.CodeQueueFull:        "the recipient's mailbox at the relay is full, so the message was refused; it empties when the recipient connects",
+	skald.CodeBadRequest:       "the relay rejected the request as malformed",
 }
 
 // errorWords do the same for errors of the client library.
@@ -35,31 +35,31 @@ var errorWords = []struct {
 	words string
 }{
 	{skald.ErrReplaced, "this identity has connected from somewhere else: only one can be connected"},
-	{skald.ErrLocked, "another process is using this state file: end it, or give this one another with --state"},
-	{skald.ErrKeyChanged, "the other side shows a key that differs from the one known for it"},
-	{skald.ErrFingerprint, "the digits belong to other keys than those that the relay has reported for it"},
-	{skald.ErrUnexpectedClient, "the relay reports a client that no pairing code was open for; it was not let in and not kept"},
+	{skald.ErrLocked, "another process is using this state file: stop it, or choose another file with --state"},
+	{skald.ErrKeyChanged, "the peer's key differs from the stored one"},
+	{skald.ErrFingerprint, "the digits do not match the keys that the relay reported"},
+	{skald.ErrUnexpectedClient, "the relay reported a new client while no pairing code was open; the client was rejected"},
 	{skald.ErrStale, "its date is more than a week off: the relay may have held it back"},
-	{skald.ErrUnknownPeer, "there is no allowed client like that"},
-	{skald.ErrOpen, "it does not decrypt: it was changed on the way, or is not meant for us"},
-	{skald.ErrFraming, "its content has an unknown form"},
-	{skald.ErrPayload, "its content has an unknown form"},
-	{skald.ErrTooLarge, "it is too long: at most 65,000 bytes wait at the relay, 524,000 go live"},
-	{skald.ErrUnconfirmed, "a message was sent, and the relay has not said what became of it"},
+	{skald.ErrUnknownPeer, "there is no such authorised client"},
+	{skald.ErrOpen, "it cannot be decrypted: it was modified in transit, or is not meant for us"},
+	{skald.ErrFraming, "its content has an unknown format"},
+	{skald.ErrPayload, "its content has an unknown format"},
+	{skald.ErrTooLarge, "it is too long: the limit is 65,000 bytes for a stored message, and 524,000 for a live one"},
+	{skald.ErrUnconfirmed, "a message was sent, but the relay has not confirmed it"},
 	{skald.ErrThrottled, "HTTP status 429: it limits new connections, or on AWS its spending brake is engaged " +
 		"(`blindpost aws status` shows the brake, and `blindpost aws release` releases it)"},
-	{skald.ErrSilent, "the relay does not answer any more"},
+	{skald.ErrSilent, "the relay has stopped responding"},
 	{skald.ErrNotConnected, "there is no connection to the relay now"},
 	{skald.ErrNotPaired, "this client is not paired with an agent"},
 	{context.DeadlineExceeded, "it took too long"},
 	{syscall.ECONNREFUSED, "nothing listens at this address (`blindpost serve` starts a relay)"},
-	{syscall.ECONNRESET, "the connection was cut"},
+	{syscall.ECONNRESET, "the connection was reset"},
 	{syscall.ENETUNREACH, "the network cannot be reached"},
 	{syscall.EHOSTUNREACH, "the host cannot be reached"},
 }
 
-// Explain says in plain words what an error means. An unknown error it repeats,
-// made fit to print.
+// Explain says in plain words what an error means. For an unknown error it returns the message,
+// escaped for a terminal.
 func Explain(err error) string {
 	if proxy := AsProxyError(err, ""); proxy != nil {
 		return proxy.Error()
@@ -123,20 +123,20 @@ func IsNotAdmitted(code, message string) bool {
 	return code == skald.CodeRateLimited && strings.Contains(message, "has not admitted")
 }
 
-// certificateWords says what is wrong with a certificate that --ca does not help against; "" if
-// that is not so.
+// certificateWords explains a certificate error that --ca cannot fix. For any other error
+// it returns "".
 func certificateWords(err error) string {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired {
 		if time.Now().Before(invalid.Cert.NotBefore) {
-			return "the relay's certificate is valid from " + day(invalid.Cert.NotBefore) + " on only: is the clock of this computer right?"
+			return "the relay's certificate is not valid before " + day(invalid.Cert.NotBefore) + ": check this computer's clock"
 		}
-		return "the relay's certificate has ended on " + day(invalid.Cert.NotAfter) + ": whoever runs the relay has to renew it (or is the clock of this computer wrong?)"
+		return "the relay's certificate expired on " + day(invalid.Cert.NotAfter) + ": the relay's operator must renew it, unless this computer's clock is wrong"
 	}
 	var name x509.HostnameError
 	if errors.As(err, &name) {
 		return "the relay's certificate is for " + terminal.Sanitize(CertNames(name.Certificate)) + " and not for " + terminal.Sanitize(name.Host) +
-			": use the name that it is for, or whoever runs the relay has to get one for this name"
+			": use a name that it covers, or ask the relay's operator for a certificate with this name"
 	}
 	return ""
 }

@@ -22,8 +22,8 @@ func TestWordsAboutCertificates(t *testing.T) {
 		want string
 		ca   bool
 	}{
-		{x509.CertificateInvalidError{Cert: ended, Reason: x509.Expired}, "has ended on " + day(ended.NotAfter), false},
-		{x509.CertificateInvalidError{Cert: future, Reason: x509.Expired}, "valid from " + day(future.NotBefore), false},
+		{x509.CertificateInvalidError{Cert: ended, Reason: x509.Expired}, "expired on " + day(ended.NotAfter), false},
+		{x509.CertificateInvalidError{Cert: future, Reason: x509.Expired}, "not valid before " + day(future.NotBefore), false},
 		{x509.HostnameError{Certificate: ended, Host: "relay.example.org"}, "is for other.example.org and not for relay.example.org", false},
 		{x509.UnknownAuthorityError{Cert: ended}, "not trusted", true},
 	} {

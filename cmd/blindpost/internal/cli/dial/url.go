@@ -28,19 +28,19 @@ func RelayURL(text string) (*url.URL, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		return nil, errors.New("the URL of the relay cannot be read: write it as in wss://relay.example.org")
+		return nil, errors.New("invalid relay URL: it must look like wss://relay.example.org")
 	}
 	scheme := map[string]string{"wss": "wss", "https": "wss", "ws": "ws", "http": "ws"}[u.Scheme]
 	port, portErr := strconv.ParseUint(u.Port(), 10, 16)
 	switch {
 	case scheme == "":
-		return nil, errors.New("the URL of a relay begins with wss:// or https://")
+		return nil, errors.New("the relay URL must begin with wss:// or https://")
 	case u.Hostname() == "":
-		return nil, errors.New("the URL of the relay has no host")
+		return nil, errors.New("the relay URL has no host")
 	case u.User != nil:
-		return nil, errors.New("the URL of a relay has no user and no password")
+		return nil, errors.New("the relay URL must not contain a user name or password")
 	case strings.HasSuffix(u.Host, ":") || strings.HasPrefix(u.Path, "//"):
-		return nil, errors.New("the URL of the relay has a colon or a slash too many or too few: write it as in wss://relay.example.org")
+		return nil, errors.New("the relay URL has a misplaced colon or slash: it must look like wss://relay.example.org")
 	case u.Port() != "" && (portErr != nil || port == 0):
 		return nil, errors.New("the port of the relay must be from 1 to 65535")
 	}

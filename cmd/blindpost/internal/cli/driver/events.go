@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// Events are the events of a peer that were not looked at yet, in order.
+// Events is a queue of a peer's events that have not been consumed yet.
 type Events struct {
 	mu      sync.Mutex
 	waiting []any
@@ -27,7 +27,7 @@ func (q *Events) Put(e any) {
 	q.changed = make(chan struct{})
 }
 
-// Left are the events that were not looked at.
+// Left returns the events that are still in the queue.
 func (q *Events) Left() []any {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,7 +57,7 @@ func Await[E any](ctx context.Context, q *Events, what string, fits func(E) bool
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return e, fmt.Errorf("%s did not come", what)
+			return e, fmt.Errorf("%s did not arrive", what)
 		}
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// Run is an agent or phone that is at work.
+// Run is an agent or phone that runs in the background.
 type Run struct {
 	cancel context.CancelFunc
 	Done   chan struct{}
 	Err    error // of run, once Done is closed
 }
 
-// Start lets run work until Stop.
+// Start calls run in a goroutine, with a context that Stop cancels.
 func Start(run func(context.Context) error) *Run {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Run{cancel: cancel, Done: make(chan struct{})}
@@ -28,7 +28,7 @@ func Start(run func(context.Context) error) *Run {
 	return r
 }
 
-// Stop ends the work, with a goodbye to the relay.
+// Stop cancels the run, and waits until it has closed its connection.
 func (r *Run) Stop() {
 	if r == nil {
 		return
@@ -41,9 +41,9 @@ func (r *Run) Stop() {
 func RefusedWith(err error, code string) error {
 	switch {
 	case err == nil:
-		return errors.New("it was let in")
+		return errors.New("it was not refused")
 	case !skald.IsCode(err, code):
-		return fmt.Errorf("it was refused otherwise: %w", err)
+		return fmt.Errorf("it was refused for another reason: %w", err)
 	}
 	return nil
 }

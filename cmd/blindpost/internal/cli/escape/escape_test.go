@@ -45,7 +45,7 @@ func FuzzJSONIsExactAndSafe(f *testing.F) {
 		if err := PrintJSON(&out, []string{text}); err != nil {
 			t.Fatal(err)
 		}
-		if err := json.Unmarshal(out.Bytes(), &back); err != nil || utf8.ValidString(text) && back[0] != text {
+		if err := json.Unmarshal(out.Bytes(), &back); err != nil || (utf8.ValidString(text) && back[0] != text) {
 			t.Errorf("%q came back as %q: %v", text, back, err)
 		}
 		if doc := strings.ReplaceAll(out.String(), "\n", ""); Line(doc) != doc {

@@ -52,7 +52,8 @@ func (s *Screen) ShowQRLast(texts []string, caption string) (stop func()) {
 	watcher.Go(func() {
 		for backoff.Sleep(ctx, resizePoll) == nil {
 			if w, h := s.size(); w != width || h != height {
-				if width, height = w, h; s.drawWhole(texts, caption, w, h) {
+				width, height = w, h
+				if s.drawWhole(texts, caption, w, h) {
 					return
 				}
 			}
@@ -72,7 +73,7 @@ func (s *Screen) drawWhole(texts []string, caption string, width, height int) bo
 	}
 	for _, text := range texts {
 		lines, err := drawQR(text, width, max(height-1, 0), s.ansi)
-		if err != nil || height > 0 && len(lines) >= height {
+		if err != nil || (height > 0 && len(lines) >= height) {
 			continue
 		}
 		columns := utf8.RuneCountInString(strings.TrimSuffix(strings.TrimPrefix(lines[0], qrInk), qrReset)) // it is all border

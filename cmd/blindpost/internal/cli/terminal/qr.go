@@ -86,7 +86,7 @@ func drawQR(text string, width, height int, ansi bool) ([]string, error) {
 		side, top = qrNarrowBorder, qrNarrowBorder
 	}
 	if need := code.Size + 2*side; need > width {
-		return nil, fmt.Errorf("%w: the code takes %d columns, there are %d", errQRTooWide, need, width)
+		return nil, fmt.Errorf("%w: the code needs %d columns, but there are only %d", errQRTooWide, need, width)
 	}
 	if height > 0 && code.Size+2*top > 2*height {
 		top = qrNarrowBorder

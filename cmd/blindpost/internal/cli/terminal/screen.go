@@ -20,15 +20,15 @@ type Screen struct {
 	out, err io.Writer
 	Width    int  // in columns
 	height   int  // in lines; 0 is unknown
-	draws    bool // out is a terminal: draw
-	ansi     bool // it knows escape sequences
-	color    bool // and the user likes colours
+	draws    bool // out is a terminal
+	ansi     bool // the terminal supports escape sequences
+	color    bool // ansi is true and NO_COLOR is not set
 	Prompt   string
 	// size is that of the window now; set if draws is.
 	size func() (width, height int)
 
 	mu       sync.Mutex
-	prompted bool // the cursor stands behind the prompt
+	prompted bool // the prompt is on the screen
 }
 
 // defaultWidth is for terminals that do not say how wide they are.
@@ -159,7 +159,7 @@ func (s *Screen) ShowQR(text string) {
 	lines, err := drawQR(text, s.Width, s.height, s.ansi)
 	switch {
 	case errors.Is(err, errQRTooWide):
-		s.Note("(The QR code is left out: %v. Make the window wider and type /pair, or take the text below.)", err)
+		s.Note("(The QR code is left out: %v. Make the window wider and type /pair, or use the text below.)", err)
 		return
 	case err != nil:
 		s.Note("(The QR code is left out: %v.)", err)
@@ -167,6 +167,6 @@ func (s *Screen) ShowQR(text string) {
 	}
 	s.Print("\n%s\n", strings.Join(lines, "\n"))
 	if s.height > 0 && s.height < len(lines) {
-		s.Note("(The QR code takes %d lines, the window has %d: make it higher, or take the text below.)", len(lines), s.height)
+		s.Note("(The QR code needs %d lines, but the window has %d: make it taller, or use the text below.)", len(lines), s.height)
 	}
 }

@@ -55,8 +55,8 @@ func TestQRDoesNotFit(t *testing.T) {
 		width, height int
 		want          string
 	}{
-		{20, 100, "Make the window wider and type /pair, or take the text below."},
-		{100, 5, "lines, the window has 5: make it higher, or take the text below."},
+		{20, 100, "Make the window wider and type /pair, or use the text below."},
+		{100, 5, "lines, but the window has 5: make it taller, or use the text below."},
 		{100, 0, ""},
 		{100, 100, ""},
 	} {

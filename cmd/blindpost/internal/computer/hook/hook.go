@@ -78,7 +78,7 @@ func newCommand(e cli.Env) *command {
 func Flags() *flag.FlagSet { return newCommand(cli.Env{}).FlagSet }
 
 // Summary is the line about `blindpost hook` in the list of commands.
-func Summary() string { return "take what stops " + agents.Names() + " to the phone" }
+func Summary() string { return "forward prompts from " + agents.Names() + " to your phone" }
 
 // Subcommands are the words that may follow `blindpost hook`.
 func Subcommands() []cli.Subcommand {

@@ -70,7 +70,7 @@ func TestExportRefusals(t *testing.T) {
 		{[]string{"export", "--relay", "wss://a"}, 2, "one folder"},
 		{[]string{"export", site}, 2, "--relay is missing"},
 		{[]string{"export", site, "--relay", "ws://a"}, 2, "must be wss://"},
-		{[]string{"export", site, "--relay", "a b"}, 2, "cannot be read"},
+		{[]string{"export", site, "--relay", "a b"}, 2, "invalid relay URL"},
 		{[]string{"export", "--relay", "wss://a", site}, 1, "neither empty"},
 		{[]string{"export", "--help"}, 0, "Usage:"},
 	} {

@@ -107,8 +107,8 @@ func acmeEmail(v settings.Values) string {
 	return cmp.Or(settings.ACMEEmail.Of(v), fallback)
 }
 
-// acmeBinding is what binds the account to one that the owner has with the authority; nil
-// if nothing does.
+// acmeBinding returns the credentials for external account binding (EAB), or nil
+// if the settings have none.
 func acmeBinding(v settings.Values) (*acme.EAB, error) {
 	id := settings.ACMEKeyID.Of(v)
 	if id == "" {
@@ -130,7 +130,7 @@ func acmeBinding(v settings.Values) (*acme.EAB, error) {
 func (a *acmeCertificates) find(host string) *domain {
 	host = strings.TrimSuffix(host, ".")
 	for _, d := range a.domains {
-		if strings.EqualFold(d.name, host) || d.ip.IsValid() && strings.EqualFold(reverseName(d.ip), host) {
+		if strings.EqualFold(d.name, host) || (d.ip.IsValid() && strings.EqualFold(reverseName(d.ip), host)) {
 			return d
 		}
 	}

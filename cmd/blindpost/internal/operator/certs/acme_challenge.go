@@ -52,9 +52,9 @@ func (a *acmeCertificates) answerHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// http01Most is how many connections the listener for HTTP-01 takes at a time: a flood there
+// maxHTTP01Conns is how many connections the listener for HTTP-01 takes at a time: a flood there
 // takes no descriptor from clients.
-const http01Most = 64
+const maxHTTP01Conns = 64
 
 // serveHTTP01 answers the authority's challenges on a listener of their own until ctx ends, if
 // one is set, and sends everybody else to https.
@@ -66,15 +66,15 @@ func (a *acmeCertificates) serveHTTP01(ctx context.Context, v settings.Values) e
 	if err != nil {
 		return err
 	}
-	const moment = 5 * time.Second
+	const timeout = 5 * time.Second
 	srv := &http.Server{
 		Handler:     http.HandlerFunc(a.answerHTTP),
-		ReadTimeout: moment, WriteTimeout: moment, IdleTimeout: moment,
+		ReadTimeout: timeout, WriteTimeout: timeout, IdleTimeout: timeout,
 		MaxHeaderBytes: 8 << 10, ErrorLog: slog.NewLogLogger(a.log.Handler(), slog.LevelDebug),
 	}
 	context.AfterFunc(ctx, func() { _ = srv.Close() })
 	go func() {
-		if err := srv.Serve(netutil.LimitListener(l, http01Most)); err != nil && !errors.Is(err, http.ErrServerClosed) {
+		if err := srv.Serve(netutil.LimitListener(l, maxHTTP01Conns)); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			a.log.Error("the listener for HTTP-01 stopped", "error", err)
 		}
 	}()

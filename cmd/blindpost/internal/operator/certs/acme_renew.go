@@ -61,7 +61,7 @@ func (a *acmeCertificates) maintain(ctx context.Context, changed func()) {
 			changed()
 		}
 		// Looking often costs nothing, and is right after a suspend or a jump of the clock.
-		if !sleep(ctx, lookEvery) {
+		if !sleep(ctx, checkInterval) {
 			return
 		}
 	}
@@ -70,7 +70,7 @@ func (a *acmeCertificates) maintain(ctx context.Context, changed func()) {
 func (a *acmeCertificates) maintainDomain(ctx context.Context, d *domain) {
 	if cert := d.cert.Load(); d.unsaved && a.store.save(d.name, cert.PrivateKey, cert.Certificate) == nil {
 		d.unsaved = false
-		a.log.Info("the certificate by ACME is stored now", "domain", d.name)
+		a.log.Info("stored the ACME certificate", "domain", d.name)
 	}
 	a.fetchRenewalInfo(ctx, d)
 	for ctx.Err() == nil && d.due(a.now()) && !a.now().Before(d.notBefore) {
@@ -87,7 +87,7 @@ func (a *acmeCertificates) maintainDomain(ctx context.Context, d *domain) {
 		}
 		d.schedule = schedule{challenge: d.challenge}
 		if err := a.store.save(d.name, cert.PrivateKey, cert.Certificate); err != nil {
-			a.log.Error("the certificate by ACME is served but not stored, so a restart would order another", "domain", d.name, "error", err)
+			a.log.Error("the ACME certificate is served but not stored, so a restart would order another", "domain", d.name, "error", err)
 			d.unsaved = true
 		}
 		d.notBefore = a.now().Add(max(time.Minute, min(minOrderGap, lifetime(cert.Leaf)/4)))
@@ -97,7 +97,7 @@ func (a *acmeCertificates) maintainDomain(ctx context.Context, d *domain) {
 
 func (a *acmeCertificates) use(d *domain, cert *tls.Certificate) {
 	d.cert.Store(cert)
-	a.log.Info("there is a certificate by ACME", "domain", d.name, "ends", cert.Leaf.NotAfter.UTC())
+	a.log.Info("using an ACME certificate", "domain", d.name, "ends", cert.Leaf.NotAfter.UTC())
 }
 
 // adoptStored reports whether the folder has a later certificate than the one in use, and takes
@@ -127,16 +127,16 @@ func (a *acmeCertificates) backOff(d *domain, err error, retryAfter time.Duratio
 	}
 	d.notBefore = a.now().Add(pause)
 	if p := (acme.Problem{}); errors.As(err, &p) {
-		a.log.Warn("the ACME authority refuses a request: "+authorityText(p.Detail), "domain", d.name, "type", authorityText(p.Type))
+		a.log.Warn("the ACME authority refused a request: "+authorityText(p.Detail), "domain", d.name, "type", authorityText(p.Type))
 	}
-	a.log.Warn("failed to get a certificate by ACME", "domain", d.name, "error", authorityText(err.Error()), "retry", pause.String())
+	a.log.Warn("failed to get an ACME certificate", "domain", d.name, "error", authorityText(err.Error()), "retry", pause.String())
 }
 
 func (a *acmeCertificates) logValidation(d *domain, challenge string, err error) {
 	p := acme.Problem{Detail: err.Error()}
 	errors.As(err, &p)
 	a.log.Warn("the ACME authority could not verify this relay: "+authorityText(p.Detail), "domain", d.name, "challenge", challenge,
-		"type", authorityText(p.Type), "do", "have the name lead to this machine, and port 443 (or 80, with acme-http-listen) reach it from outside")
+		"type", authorityText(p.Type), "do", "point the name at this machine, and make port 443 (or 80, with acme-http-listen) reachable from outside")
 }
 
 // authorityText makes text from the authority fit for a log. It may be a proxy's whole error page.

@@ -50,12 +50,12 @@ type acmeRelay struct {
 	stop    func()
 }
 
-func testACME(t *testing.T, b mockBehaviour, story func(t *testing.T, r *acmeRelay)) {
+func testACME(t *testing.T, b mockBehaviour, scenario func(t *testing.T, r *acmeRelay)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := &acmeRelay{t: t, ca: newMockAuthority(t, b), dataDir: t.TempDir(), stop: func() {}}
 		defer func() { r.stop() }()
-		story(t, r)
+		scenario(t, r)
 	})
 }
 
@@ -251,7 +251,7 @@ func TestEarliestEndCountsRelativeToTheLifetime(t *testing.T) {
 				r.metrics.CertificateEndsSoon() != soon || !r.metrics.CertificateEnd().Equal(r.leaf().NotAfter) {
 				t.Errorf("want %v days and soon=%v, got %v and %v", days, soon, s, r.metrics.CertificateEndsSoon())
 			}
-			r.wantLogged("ends soon", warnings)
+			r.wantLogged("expires soon", warnings)
 		}
 		want(6, false, 0)
 		pass(4*day + 6*time.Hour) // last.example has been renewed
@@ -261,7 +261,7 @@ func TestEarliestEndCountsRelativeToTheLifetime(t *testing.T) {
 		r.wantLogged(`from outside" domain=`+relayName+" ends=", 1)
 		pass(day + 12*time.Hour)
 		want(-0.25, true, 2)
-		r.wantLogged("has ended", 1)
+		r.wantLogged("has expired", 1)
 		r.ca.change(func() { r.ca.blocked = nil })
 		pass(time.Hour + time.Minute)
 		if r.metrics.CertificateEndsSoon() || !r.metrics.CertificateEnd().Equal(served(t, r.TLS, "last.example").NotAfter) {
@@ -323,7 +323,7 @@ func TestDamagedFolder(t *testing.T) {
 		r.wantLogged("served but not stored", 1)
 
 		check(t, os.RemoveAll(file))
-		pass(2 * lookEvery)
+		pass(2 * checkInterval)
 		r.start(relayName, false)
 		r.wantOrders(2)
 		if !r.leaf().Equal(second) || len(r.ca.seen().accounts) != 1 {

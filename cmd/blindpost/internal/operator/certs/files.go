@@ -61,7 +61,7 @@ func (f *Files) current() *tls.Certificate {
 		return f.cert
 	}
 	if _, err := f.refresh(infos); err != nil && (before == nil || before.Error() != err.Error()) {
-		f.log.Error("changed certificate not used, the old one holds", "error", err)
+		f.log.Error("failed to load the changed certificate; keeping the old one", "error", err)
 	}
 	return f.cert
 }
@@ -72,7 +72,7 @@ func (f *Files) Reread() (changed bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if changed, err = f.refresh(f.stat()); err != nil {
-		return false, fmt.Errorf("the certificate that ends %s stays in use: %w", f.cert.Leaf.NotAfter.UTC().Format(time.DateOnly), err)
+		return false, fmt.Errorf("the certificate that expires on %s stays in use: %w", f.cert.Leaf.NotAfter.UTC().Format(time.DateOnly), err)
 	}
 	return changed, nil
 }
@@ -93,7 +93,7 @@ func (f *Files) refresh(infos [2]fs.FileInfo) (changed bool, err error) {
 	}
 	changed = !slices.EqualFunc(fresh.Certificate, f.cert.Certificate, bytes.Equal)
 	if changed {
-		f.log.Info("changed certificate in use", "file", f.paths[0], "expires", fresh.Leaf.NotAfter)
+		f.log.Info("loaded the changed certificate", "file", f.paths[0], "expires", fresh.Leaf.NotAfter)
 	} else if f.failure != nil {
 		f.log.Info("the certificate files can be used again", "file", f.paths[0])
 	}
@@ -110,7 +110,7 @@ func (f *Files) stat() (infos [2]fs.FileInfo) {
 	return infos
 }
 
-// unchanged compares two looks at a path. A link may lead to a new file of the same size and time.
+// unchanged compares two results of Stat for one path. A link may lead to a new file of the same size and time.
 func unchanged(a, b fs.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == b

@@ -42,7 +42,7 @@ const (
 	SelfSignedPublic = "localhost.crt"
 )
 
-// selfSigned is a certificate for this machine that it signs itself.
+// selfSigned provides a self-signed certificate for this machine, and renews it.
 type selfSigned struct {
 	dir   string
 	names []string
@@ -80,16 +80,16 @@ func isLabel(l string) bool {
 func NewSelfSigned(dir string, names []string, now func() time.Time, log *slog.Logger) (*selfSigned, error) {
 	s := &selfSigned{dir: dir, names: names, now: now, log: log}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("failed to make the certificate folder: %w", err)
+		return nil, fmt.Errorf("failed to create the certificate folder: %w", err)
 	}
 	cert, err := s.read()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		log.Info("making a certificate for this machine", "names", names)
+		log.Info("creating a self-signed certificate", "names", names)
 	case err != nil:
 		log.Warn("replacing a certificate that cannot be used", "error", err)
 	case !s.fits(cert):
-		log.Info("replacing a certificate that ends soon or has other names", "names", names)
+		log.Info("replacing a certificate that expires soon or has the wrong names", "names", names)
 	default:
 		s.cert = cert
 		return s, s.publish(cert)
@@ -100,7 +100,7 @@ func NewSelfSigned(dir string, names []string, now func() time.Time, log *slog.L
 	return s, nil
 }
 
-// GetCertificate returns the certificate, and makes a new one when it ends soon.
+// GetCertificate returns the certificate, and makes a new one when it expires soon.
 func (s *selfSigned) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,10 +110,10 @@ func (s *selfSigned) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, err
 	fresh, err := s.create()
 	if err != nil {
 		s.tried = s.now()
-		s.log.Error("failed to replace the certificate of this machine", "error", err)
+		s.log.Error("failed to replace the self-signed certificate", "error", err)
 		return s.cert, nil
 	}
-	s.log.Info("replaced the certificate of this machine", "expires", fresh.Leaf.NotAfter)
+	s.log.Info("replaced the self-signed certificate", "expires", fresh.Leaf.NotAfter)
 	s.cert = fresh
 	return fresh, nil
 }
@@ -137,14 +137,14 @@ func (s *selfSigned) read() (*tls.Certificate, error) {
 	name := filepath.Join(s.dir, selfSignedFile)
 	f, err := pemfile.Read(name)
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the certificate of this machine: %w", err)
+		return nil, fmt.Errorf("failed to read the self-signed certificate: %w", err)
 	}
 	c, err := pemfile.KeyPair(f, f)
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the certificate of this machine: %w", err)
+		return nil, fmt.Errorf("failed to read the self-signed certificate: %w", err)
 	}
 	if err := os.Chmod(name, 0o600); err != nil {
-		return nil, fmt.Errorf("failed to protect the key of this machine: %w", err)
+		return nil, fmt.Errorf("failed to protect the key of the self-signed certificate: %w", err)
 	}
 	return c, nil
 }
@@ -153,11 +153,11 @@ func (s *selfSigned) read() (*tls.Certificate, error) {
 func (s *selfSigned) create() (*tls.Certificate, error) {
 	certPEM, keyPEM, err := MakeSelfSigned(s.names, s.now())
 	if err != nil {
-		return nil, fmt.Errorf("failed to make a certificate: %w", err)
+		return nil, fmt.Errorf("failed to create a certificate: %w", err)
 	}
 	c, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
-		return nil, fmt.Errorf("failed to make a certificate: %w", err)
+		return nil, fmt.Errorf("failed to create a certificate: %w", err)
 	}
 	if err := writeFile(filepath.Join(s.dir, selfSignedFile), slices.Concat(certPEM, keyPEM), 0o600); err != nil {
 		return nil, err

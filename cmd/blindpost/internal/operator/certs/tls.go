@@ -25,7 +25,7 @@ type Server struct {
 	TLS *tls.Config
 
 	source source
-	advice string // what to do about a certificate that ends
+	advice string // what to do about an expiring certificate
 	now    func() time.Time
 	log    *slog.Logger
 }
@@ -55,7 +55,7 @@ func Open(ctx context.Context, v settings.Values, hostname string, now func() ti
 		if err != nil {
 			return nil, err
 		}
-		s.source, s.advice = f, "put a new one into the files of tls-cert and tls-key, which are read again by themselves"
+		s.source, s.advice = f, "put a new one into the files of tls-cert and tls-key, which are reloaded automatically"
 	case config.FromACME:
 		a, err := newACME(v, now, log)
 		if err == nil {
@@ -64,14 +64,14 @@ func Open(ctx context.Context, v settings.Values, hostname string, now func() ti
 		if err != nil {
 			return nil, err
 		}
-		s.source, s.advice = a, "the relay renews it by ACME, so look into the log before this, and whether port 443 is reached from outside"
+		s.source, s.advice = a, "the relay renews it by ACME, so check the log for earlier errors, and that port 443 is reachable from outside"
 		s.TLS.NextProtos = append(s.TLS.NextProtos, acmez.ACMETLS1Protocol)
 	default:
 		own, err := NewSelfSigned(filepath.Join(settings.DataDir.Of(v), Folder), localNames(hostname), now, log)
 		if err != nil {
 			return nil, config.ExplainFolderError(v, v.Wrong(settings.DataDir, "%w", err))
 		}
-		s.source, s.advice = own, "the relay renews it by itself, so look into the log before this"
+		s.source, s.advice = own, "the relay renews it automatically, so check the log for earlier errors"
 	}
 	s.TLS.GetCertificate = s.source.GetCertificate
 	return s, nil

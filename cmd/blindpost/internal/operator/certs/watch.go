@@ -11,8 +11,8 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// lookEvery is how often the certificates in use are looked at.
-	lookEvery = time.Minute
+	// checkInterval is how often the certificates in use are checked.
+	checkInterval = time.Minute
 )
 
 func lifetime(leaf *x509.Certificate) time.Duration { return leaf.NotAfter.Sub(leaf.NotBefore) }
@@ -22,7 +22,7 @@ func lifetime(leaf *x509.Certificate) time.Duration { return leaf.NotAfter.Sub(l
 // BlindpostCertificateEnds has the same rule.
 func warningPeriod(leaf *x509.Certificate) time.Duration { return min(7*day, lifetime(leaf)/4) }
 
-// EndsSoon reports whether a certificate should have been renewed by now, or has ended.
+// EndsSoon reports whether a certificate should have been renewed by now, or has expired.
 func EndsSoon(leaf *x509.Certificate, now time.Time) bool {
 	return leaf.NotAfter.Sub(now) < warningPeriod(leaf)
 }
@@ -31,16 +31,16 @@ func EndsSoon(leaf *x509.Certificate, now time.Time) bool {
 func Problem(leaf *x509.Certificate, now time.Time) string {
 	switch {
 	case !now.Before(leaf.NotAfter):
-		return "the certificate has ended, and clients refuse the relay"
+		return "the certificate has expired, and clients refuse the relay"
 	case now.Before(leaf.NotBefore):
 		return "the certificate is not valid yet, and clients refuse the relay"
 	case EndsSoon(leaf, now):
-		return "the certificate ends soon, and clients will then refuse the relay"
+		return "the certificate expires soon, and clients will then refuse the relay"
 	}
 	return ""
 }
 
-// Watch reports the certificates in use to the metrics and warns of their ends, until ctx ends.
+// Watch reports the certificates in use to the metrics and warns before they expire, until ctx ends.
 // With ACME it also orders and renews them, so the listener must be open.
 func (s *Server) Watch(ctx context.Context, m *metrics.Metrics) {
 	if s.source == nil {
@@ -52,7 +52,7 @@ func (s *Server) Watch(ctx context.Context, m *metrics.Metrics) {
 		a.maintain(ctx, w.report)
 		return
 	}
-	for sleep(ctx, lookEvery) {
+	for sleep(ctx, checkInterval) {
 		w.report()
 	}
 }
@@ -96,7 +96,7 @@ func (w *watcher) warn(n namedLeaf, problem string, now time.Time) {
 	case left <= 0:
 		log.Error(problem+": "+w.advice, "ended", n.leaf.NotAfter.UTC())
 	case now.Before(n.leaf.NotBefore):
-		log.Error(problem+": is the clock of this machine right?", "begins", n.leaf.NotBefore.UTC())
+		log.Error(problem+": check this machine's clock", "begins", n.leaf.NotBefore.UTC())
 	default:
 		log.Warn(problem+": "+w.advice, "ends", n.leaf.NotAfter.UTC(), "days", int(left/day))
 	}

@@ -23,7 +23,7 @@ func TestCertificateThatEnds(t *testing.T) {
 		for range 13 {
 			synctest.Wait()
 			text := string(out.Take())
-			said = append(said, fmt.Sprint(strings.Count(text, "ends soon"), strings.Count(text, "has ended")))
+			said = append(said, fmt.Sprint(strings.Count(text, "expires soon"), strings.Count(text, "has expired")))
 			if text != "" && !strings.Contains(text, "tls-cert") {
 				t.Errorf("it does not say what to do: %s", text)
 			}

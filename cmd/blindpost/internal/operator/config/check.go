@@ -15,10 +15,10 @@ import (
 	"blindpost/shared/settings"
 )
 
-// faults are what is wrong with the settings of the binary.
+// faults collects the errors in the binary's settings.
 type faults struct{ settings.Faults }
 
-// checkSettings finds settings that contradict each other. What each must be by itself is declared.
+// checkSettings finds settings that contradict each other. Package settings validates each single value.
 func checkSettings(v settings.Values) error {
 	c := &faults{settings.Faults{Values: v}}
 	c.Add(skald.CheckSettings(v), agentknock.CheckSettings(v), aelos.CheckSettings(v))
@@ -26,7 +26,7 @@ func checkSettings(v settings.Values) error {
 	c.checkFrames()
 	c.checkPush()
 	for _, u := range unusedSettings(v) {
-		c.When(slices.Contains(needTheirSwitch, u.setting), u.setting, "it means nothing without %s", u.needs)
+		c.When(slices.Contains(needTheirSwitch, u.setting), u.setting, "it has no effect without %s", u.needs)
 	}
 	if settings.Lambda.Of(v) != "" {
 		c.checkLambda()
@@ -88,11 +88,11 @@ func warnOfEntries(ctx context.Context, v settings.Values, log *slog.Logger) {
 	for _, list := range []settings.Key[[]string]{settings.Quota, settings.Admitted} {
 		entries := list.Of(v)
 		if i := slices.IndexFunc(entries, func(e string) bool { return strings.IndexAny(e, "-#") == 0 || strings.Contains(e, " # ") }); i >= 0 {
-			log.WarnContext(ctx, "a dash or # is taken as a part of a name; in a YAML list, a space follows the dash, and comments do not work below | or >",
+			log.WarnContext(ctx, "a dash or # is treated as part of a name; in a YAML list, a space follows the dash, and comments do not work below | or >",
 				"setting", list.Name, "entry", entries[i])
 		}
 		if i := slices.IndexFunc(entries, func(e string) bool { return textfile.Invisible(e) != "" }); i >= 0 {
-			log.WarnContext(ctx, "an invisible character is taken as a part of a name; type the name instead of pasting it",
+			log.WarnContext(ctx, "an invisible character is treated as part of a name; type the name instead of pasting it",
 				"setting", list.Name, "entry", entries[i], "where", textfile.Invisible(entries[i]))
 		}
 	}
@@ -104,28 +104,28 @@ func (c *faults) checkGeneral() {
 	c.When(settings.Pprof.Of(c.Values) && metrics == "", settings.Pprof, "profiles are served on %s, which is off", settings.MetricsListen)
 
 	most := settings.DatabaseMax.Of(c.Values)
-	c.When(most > 0 && most < LeastDatabase, settings.DatabaseMax, "it is too small for a relay: 16MiB is the least")
+	c.When(most > 0 && most < LeastDatabase, settings.DatabaseMax, "it must be at least 16MiB")
 
 	cert, key, acme := settings.TLSCert.Of(c.Values) != "", settings.TLSKey.Of(c.Values) != "", len(settings.ACMEDomains.Of(c.Values)) > 0
 	c.When(cert && !key, settings.TLSCert, "it needs %s", settings.TLSKey)
 	c.When(key && !cert, settings.TLSKey, "it needs %s", settings.TLSCert)
-	c.When(acme && (cert || key), settings.ACMEDomains, "it excludes %s and %s", settings.TLSCert, settings.TLSKey)
+	c.When(acme && (cert || key), settings.ACMEDomains, "it cannot be combined with %s and %s", settings.TLSCert, settings.TLSKey)
 	for _, n := range []settings.Named{settings.ACMEEmail, settings.ACMEDirectory, settings.ACMERoots, settings.ACMEKeyID, settings.ACMEHTTPListen} {
 		c.When(!acme && c.WithoutDefaults().IsSet(n), n, "it needs %s", settings.ACMEDomains)
 	}
-	c.When((settings.ACMEKeyID.Of(c.Values) == "") != (settings.ACMEKeyFile.Of(c.Values) == ""), settings.ACMEKeyID, "it needs %s, and the other way round", settings.ACMEKeyFile)
+	c.When((settings.ACMEKeyID.Of(c.Values) == "") != (settings.ACMEKeyFile.Of(c.Values) == ""), settings.ACMEKeyID, "it must be set together with %s", settings.ACMEKeyFile)
 }
 
 func (c *faults) checkFrames() {
 	buffer, live := settings.SendBuffer.Of(c.Values), settings.MaxLiveFrame.Of(c.Values)
-	c.When(buffer < live, settings.SendBuffer, "it is smaller than %s, so that such a frame could not be sent", settings.MaxLiveFrame)
+	c.When(buffer < live, settings.SendBuffer, "it must be at least %s, or the largest frames could not be sent", settings.MaxLiveFrame)
 	c.When(settings.AelosSecretFile.Of(c.Values) != "" && buffer < 2*settings.AelosMaxFrame.Of(c.Values),
-		settings.SendBuffer, "it does not hold two frames of %s", settings.AelosMaxFrame)
+		settings.SendBuffer, "it must be at least twice %s", settings.AelosMaxFrame)
 	unsent := settings.UnsentBytes.Of(c.Values)
-	c.When(unsent > 0 && unsent < 2*buffer, settings.UnsentBytes, "it does not hold %s of two slow readers", settings.SendBuffer)
+	c.When(unsent > 0 && unsent < 2*buffer, settings.UnsentBytes, "it must be at least twice %s", settings.SendBuffer)
 	c.When(settings.PingInterval.Of(c.Values) >= settings.IdleTimeout.Of(c.Values),
-		settings.PingInterval, "it is not shorter than %s, so that idle connections would be closed", settings.IdleTimeout)
+		settings.PingInterval, "it must be shorter than %s, or idle connections would be closed", settings.IdleTimeout)
 }
 
-// LeastDatabase is the smallest ceiling of the database file.
+// LeastDatabase is the minimum for the size limit of the database file, in bytes.
 const LeastDatabase = 16 << 20

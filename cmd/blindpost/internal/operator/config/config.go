@@ -110,7 +110,7 @@ func settingsIn(environ []string) []string {
 	})
 }
 
-// given is a flag with what was said.
+// given is a flag from the command line, with its value.
 type given struct{ name, text string }
 
 // Flags are the flags of `blindpost serve` and `blindpost health` under their current names.
@@ -152,7 +152,7 @@ func readFlags(args []string, out io.Writer, more ...func(*flag.FlagSet)) (all [
 	}
 	err = cli.ParseOnlyFlags(f, args)
 	switch {
-	case errors.Is(err, flag.ErrHelp) || err == nil && *everything:
+	case errors.Is(err, flag.ErrHelp) || (err == nil && *everything):
 		helpSettings(out, *everything)
 		return nil, flag.ErrHelp
 	case err != nil:

@@ -40,7 +40,7 @@ func DataDir(e cli.Env, config, dir string) (folder, file string, err error) {
 // default folder, where another relay may be running.
 func meansDataDir(v settings.Values, name string) bool {
 	s, err := v.Lookup(name)
-	return s == settings.DataDir.It() || err != nil && strings.HasSuffix(err.Error(), settings.DataDir.Name)
+	return s == settings.DataDir.It() || (err != nil && strings.HasSuffix(err.Error(), settings.DataDir.Name))
 }
 
 func readDataDir(v *settings.Values, file string) error {

@@ -12,12 +12,12 @@ import (
 )
 
 // The YAML library returns only whole documents, and takes 300 bytes for each value, also for one of a single letter.
-// So a file with very many values is read by growing beginnings, and its first mistake costs only what precedes it.
+// So a file with very many values is checked in prefixes of doubling length, and its first mistake costs only what precedes it.
 
 const (
 	// denseMarks is how many marks make a file dense. Fewer take at most 100 MB, and 100,000 admitted ids have fewer.
 	denseMarks = 250_000
-	// firstMarks is how many marks the first beginning has.
+	// firstMarks is how many marks the first prefix has.
 	firstMarks = 4000
 	// maxOpenBrackets is deeper than a list of a merged map in JSON.
 	maxOpenBrackets = 5

@@ -17,7 +17,7 @@ import (
 )
 
 // readFile reads a settings file: YAML, a flat map from names to values. It takes a value as it is written, not as YAML
-// reads it: 010 and 1:30 are no numbers.
+// reads it: 010 and 1:30 stay text.
 func readFile(v *settings.Values, name string) error {
 	_, err := loadFile(v, name)
 	return err
@@ -51,7 +51,7 @@ func setRoot(v *settings.Values, name string, root *yaml.Node) error {
 		return fmt.Errorf("%s:%d: a list begins here: write the settings as lines \"name: value\", without a dash", name, root.Line)
 	}
 	if root.Kind != yaml.MappingNode {
-		return fmt.Errorf("%s:%d: settings file must be lines \"name: value\", with a space behind the colon", name, root.Line)
+		return fmt.Errorf("%s:%d: a settings file must consist of lines \"name: value\", with a space after the colon", name, root.Line)
 	}
 	r := fileReader{name: name, values: v, visited: map[*yaml.Node]bool{}}
 	r.setMap(root)
@@ -104,7 +104,7 @@ func (r *fileReader) setMap(m *yaml.Node) {
 		switch {
 		case err != nil:
 		case seen[s] > 0:
-			err = fmt.Errorf("it is set already, in line %d", seen[s])
+			err = fmt.Errorf("it is already set on line %d", seen[s])
 		case s == settings.Config.It():
 			err = errors.New("a settings file cannot name another")
 		default:
@@ -176,7 +176,7 @@ func resolve(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-var errSecondDocument = errors.New("a second document begins here: a settings file has one")
+var errSecondDocument = errors.New("a second document begins here: a settings file must have only one")
 
 // onlyDocument is the first document of a file; nil if it is empty. Only empty documents may follow, as after a trailing "---".
 func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
@@ -187,13 +187,13 @@ func onlyDocument(name string, data []byte) (root *yaml.Node, _ error) {
 		switch err := d.Decode(&document); {
 		case errors.As(err, &at) && at.Mark.Line > 0:
 			line, cause := likelyCause(data, at.Mark.Line)
-			return nil, fmt.Errorf("%s:%d: settings file is no YAML: %s", name, line, cmp.Or(cause, at.Message))
+			return nil, fmt.Errorf("%s:%d: settings file is not valid YAML: %s", name, line, cmp.Or(cause, at.Message))
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil && !utf8.Valid(data):
 			return nil, fmt.Errorf("%s:%d: this line is in another encoding: %w", name, firstInvalidLine(data), textfile.ErrEncoding)
 		case err != nil:
-			return nil, fmt.Errorf("%s: settings file is no YAML: %w", name, err)
+			return nil, fmt.Errorf("%s: settings file is not valid YAML: %w", name, err)
 		case len(document.Content) == 0 || document.Content[0].Tag == "!!null":
 		case first:
 			root = document.Content[0]
@@ -233,7 +233,7 @@ func fileText(s *settings.Setting, value *yaml.Node) (string, error) {
 	var texts []string
 	for _, one := range value.Content {
 		if one = resolve(one); one.Kind != yaml.ScalarNode {
-			return "", fmt.Errorf("it must be one value or a list of values, and the entry in line %d is none: put it in quotes if it has a space behind a colon", one.Line)
+			return "", fmt.Errorf("it must be one value or a list of values, but the entry on line %d is not a plain value: put it in quotes if it has a space after a colon", one.Line)
 		}
 		texts = append(texts, one.Value)
 	}

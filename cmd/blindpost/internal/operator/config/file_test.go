@@ -41,19 +41,19 @@ func TestFilesAsPeopleWriteThem(t *testing.T) {
 
 func TestMistakesInAFileAreNamed(t *testing.T) {
 	for file, want := range map[string]string{
-		"origins:\n\t- https://a.example":                  ":2: settings file is no YAML: this line is indented with a tab",
-		"trail: 5\n\n# comment\n try: true":                ":4: settings file is no YAML: wrong indentation",
-		" trail: 5\ntry: true":                             ":1: settings file is no YAML: wrong indentation",
-		"trail: 5\ntry:true\napp: false":                   `:2: settings file is no YAML: write this line as "name: value"`,
-		"```yaml\ntrail: 5\n```":                           ":1: settings file is no YAML: remove this Markdown code fence",
-		"trail=5":                                          `:1: settings file must be lines "name: value"`,
-		"listen: [::1]:8443":                               ":1: settings file is no YAML: put this value in quotes",
+		"origins:\n\t- https://a.example":                  ":2: settings file is not valid YAML: this line is indented with a tab",
+		"trail: 5\n\n# comment\n try: true":                ":4: settings file is not valid YAML: wrong indentation",
+		" trail: 5\ntry: true":                             ":1: settings file is not valid YAML: wrong indentation",
+		"trail: 5\ntry:true\napp: false":                   `:2: settings file is not valid YAML: write this line as "name: value"`,
+		"```yaml\ntrail: 5\n```":                           ":1: settings file is not valid YAML: remove this Markdown code fence",
+		"trail=5":                                          `:1: a settings file must consist of lines "name: value"`,
+		"listen: [::1]:8443":                               ":1: settings file is not valid YAML: put this value in quotes",
 		`data-dir: "C:\Users\ana"`:                         "use single quotes",
 		"trail: 5\npush-title: Gr\xfc\xdfe":                ":2: this line is in another encoding",
 		"data-dir: ~":                                      "the home folder is ~/",
 		"data-dir: $HOME/bp":                               `:1: data-dir "$HOME/bp": variables and ~user are not expanded`,
 		"admitted:\n  - aelos/a\n  - skald/1\n  - aelos/b": `:3: admitted "skald/1": it must be ids`,
-		"quota:\n  - crew: members=7":                      "the entry in line 2 is none",
+		"quota:\n  - crew: members=7":                      "the entry on line 2 is not a plain value",
 	} {
 		if _, err := parse(t, file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", file, err, want)

@@ -17,25 +17,25 @@ import (
 
 func (c *faults) checkLambda() {
 	listen, cert := settings.CallbackListen.Of(c.Values), settings.CallbackTLSCert.Of(c.Values) != ""
-	c.When(!cert && !CallbackByACME(c.Values) && !isNearby(listen) && len(settings.BehindProxy.Of(c.Values)) == 0, settings.CallbackListen,
-		"without %s it must be a loopback or private address, or there must be a proxy (%s), or the host of %s one of %s: the secret would go over the network in the clear",
+	c.When(!cert && !CallbackByACME(c.Values) && !isPrivateAddress(listen) && len(settings.BehindProxy.Of(c.Values)) == 0, settings.CallbackListen,
+		"without %s it must be a loopback or private address, or there must be a proxy (%s), or the host of %s must be in %s: otherwise the secret would go over the network in the clear",
 		settings.CallbackTLSCert, settings.BehindProxy, settings.CallbackURL, settings.ACMEDomains)
-	c.When(cert != (settings.CallbackTLSKey.Of(c.Values) != ""), settings.CallbackTLSCert, "it needs %s, and the other way round", settings.CallbackTLSKey)
+	c.When(cert != (settings.CallbackTLSKey.Of(c.Values) != ""), settings.CallbackTLSCert, "it must be set together with %s", settings.CallbackTLSKey)
 	c.When(settings.CallbackSecretFile.Of(c.Values) != "" && settings.CallbackSecretARN.Of(c.Values) != "",
-		settings.CallbackSecretFile, "it excludes %s", settings.CallbackSecretARN)
-	c.When(settings.MaxLiveFrame.Of(c.Values) > invoke.MaxFrame, settings.MaxLiveFrame, "a call of a function carries at most %d bytes", int64(invoke.MaxFrame))
-	c.When(settings.Try.Of(c.Values), settings.Try, "it excludes %s", settings.Lambda)
-	c.When(settings.TryListen.Of(c.Values) != "", settings.TryListen, "it excludes %s", settings.Lambda)
+		settings.CallbackSecretFile, "it cannot be combined with %s", settings.CallbackSecretARN)
+	c.When(settings.MaxLiveFrame.Of(c.Values) > invoke.MaxFrame, settings.MaxLiveFrame, "a Lambda invocation carries at most %d bytes", int64(invoke.MaxFrame))
+	c.When(settings.Try.Of(c.Values), settings.Try, "it cannot be combined with %s", settings.Lambda)
+	c.When(settings.TryListen.Of(c.Values) != "", settings.TryListen, "it cannot be combined with %s", settings.Lambda)
 	err := apigw.CheckFront(CallbackURL(c.Values))
 	if settings.CallbackURL.Of(c.Values) != "" {
 		c.When(err != nil, settings.CallbackURL, "%w", err)
 	} else {
-		c.When(err != nil || strings.HasSuffix(listen, ":0"), settings.CallbackURL, "it is needed, as %s is no address that the functions could call", settings.CallbackListen)
+		c.When(err != nil || strings.HasSuffix(listen, ":0"), settings.CallbackURL, "it is required, because the functions cannot call the address in %s", settings.CallbackListen)
 	}
 }
 
-// isNearby reports whether only this machine or its private network reaches an address.
-func isNearby(address string) bool {
+// isPrivateAddress reports whether only this machine or its private network reaches an address.
+func isPrivateAddress(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return false
@@ -65,7 +65,7 @@ func CallbackURL(v settings.Values) string {
 	return u.String()
 }
 
-// CallbackSecretFile is the file with the secret; ours is one that we make.
+// CallbackSecretFile returns the file with the secret. ours reports that it is the default file, which the relay creates.
 func CallbackSecretFile(v settings.Values) (name string, ours bool) {
 	if name := settings.CallbackSecretFile.Of(v); name != "" {
 		return name, false

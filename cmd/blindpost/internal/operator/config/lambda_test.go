@@ -25,12 +25,12 @@ func TestLambdaSettings(t *testing.T) {
 		{front("--callback-listen", ":8444", "--callback-url", "https://f.example:8444", "--acme-domain", "other.example"), "in the clear"},
 		{front("--lambda-ingress", "https://sqs.eu-central-1.amazonaws.com/1/i.fifo"), ""},
 		{[]string{"--lambda", "lambda.eu-central-1.amazonaws.com"}, `--lambda "lambda.eu-central-1.amazonaws.com": it must be a URL`},
-		{[]string{"--callback-url", "https://f.example"}, `--callback-url "https://f.example": it means nothing without lambda`},
-		{[]string{"--lambda-message", "m"}, `--lambda-message "m": it means nothing without lambda`},
+		{[]string{"--callback-url", "https://f.example"}, `--callback-url "https://f.example": it has no effect without lambda`},
+		{[]string{"--lambda-message", "m"}, `--lambda-message "m": it has no effect without lambda`},
 		{front("--lambda-message", " "), `--lambda-message " ": it must be text that is not empty`},
 		{front("--lambda-ingress", "https://sqs.eu-central-1.amazonaws.com/1/jobs"), `jobs": it must be the URL of a FIFO queue`},
 		{front("--lambda-timeout", "0s"), "--lambda-timeout"},
-		{front("--max-live-frame", "5MiB", "--send-buffer", "6MiB"), `--max-live-frame "5MiB": a call of a function carries at most`},
+		{front("--max-live-frame", "5MiB", "--send-buffer", "6MiB"), `--max-live-frame "5MiB": a Lambda invocation carries at most`},
 		{front("--callback-listen", "8444"), "--callback-listen"},
 		{front("--callback-listen", ":8444", "--callback-url", "https://f.example"), "in the clear"},
 		{front("--callback-listen", "203.0.113.1:8444"), "in the clear"},
@@ -61,7 +61,7 @@ func TestLambdaGroupNeedsLambda(t *testing.T) {
 			if err != nil || !slices.Equal(unusedSettings(v), []unused{{s, settings.Lambda.It()}}) {
 				t.Errorf("%s gets no warning: %v", s.Name, err)
 			}
-		} else if err == nil || !strings.HasSuffix(err.Error(), ": it means nothing without lambda") {
+		} else if err == nil || !strings.HasSuffix(err.Error(), ": it has no effect without lambda") {
 			t.Errorf("%s: %v", s.Name, err)
 		}
 	}

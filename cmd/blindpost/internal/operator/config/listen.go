@@ -26,9 +26,9 @@ func Listen(v settings.Values, n settings.Key[string]) (net.Listener, error) {
 	case err == nil:
 		return l, nil
 	case dial.Is(err, syscall.EADDRINUSE):
-		return nil, v.Wrong(n, "another program listens at %s: end it, or choose another address", address)
+		return nil, v.Wrong(n, "another program is listening on %s: stop it, or choose another address", address)
 	case dial.Is(err, syscall.EACCES):
-		return nil, v.Wrong(n, "this user may not listen at %s: choose a port from 1024 on, or give the program CAP_NET_BIND_SERVICE", address)
+		return nil, v.Wrong(n, "this user may not listen on %s: choose a port above 1023, or give the program CAP_NET_BIND_SERVICE", address)
 	case dial.Is(err, syscall.EADDRNOTAVAIL):
 		return nil, v.Wrong(n, "this machine has no address %s: choose one of its own, or only a port", address)
 	default:
@@ -42,7 +42,7 @@ func ExplainFolderError(v settings.Values, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: let this user write to %s, or choose another folder (--%s)", err, settings.DataDir.Of(v), settings.DataDir.It().Name)
 	case errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("%w: a file is in the place of a folder: choose another one (--%s)", err, settings.DataDir.It().Name)
+		return fmt.Errorf("%w: part of the path is a file, so choose another folder (--%s)", err, settings.DataDir.It().Name)
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Print prints a settings file in which every setting stands with its default, as a
+// Print prints a settings file that lists every setting with its default, as a
 // comment.
 func Print(out io.Writer) {
 	fmt.Fprint(out, "# Settings of Blindpost, for `blindpost serve --config THIS-FILE`. Remove the # of a line to set it.\n# The value shown is the default, or a placeholder in capitals.\n")
@@ -25,8 +25,8 @@ func Print(out io.Writer) {
 	}
 }
 
-// example is how the default of a setting is written in a settings file; if there is none,
-// what a value is.
+// example returns a setting's default as it is written in a settings file. Without a default,
+// it returns a placeholder.
 func example(s *settings.Setting) string {
 	switch {
 	case s.Default == "":

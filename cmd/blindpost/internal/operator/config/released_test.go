@@ -38,7 +38,7 @@ func TestFormerNames(t *testing.T) {
 	if v, err := parse(t, "push-wake-interval: 1s", "--agentknock-wake-interval=2s"); err != nil || settings.PushWakeInterval.Of(v) != 2*time.Second {
 		t.Errorf("a flag with a former name does not win over the file: %v", err)
 	}
-	if _, err := parse(t, "push-wake-interval: 1s\nagentknock-wake-interval: 2s"); err == nil || !strings.Contains(err.Error(), "set already, in line 1") {
+	if _, err := parse(t, "push-wake-interval: 1s\nagentknock-wake-interval: 2s"); err == nil || !strings.Contains(err.Error(), "already set on line 1") {
 		t.Errorf("both names in one file: %v", err)
 	}
 }

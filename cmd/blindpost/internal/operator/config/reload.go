@@ -74,11 +74,11 @@ func (r *Reloader) Reload(ctx context.Context) admin.Reloaded {
 	done := admin.Reloaded{Changed: []admin.Change{}, Reread: []string{}, NeedRestart: []string{}, Failed: []string{}}
 	r.reloadFiles(ctx, &done)
 	if err := r.reloadSettings(ctx, &done); err != nil {
-		r.log.Error("settings not reloaded, the old ones hold", "error", err)
-		done.Failed = append(done.Failed, "the old settings hold: "+err.Error())
+		r.log.Error("settings not reloaded; keeping the old ones", "error", err)
+		done.Failed = append(done.Failed, "the old settings remain in effect: "+err.Error())
 	}
 	if len(done.NeedRestart) > 0 {
-		r.log.Warn("some settings have changed that need a restart", "settings", done.NeedRestart)
+		r.log.Warn("some changed settings need a restart", "settings", done.NeedRestart)
 	}
 	changed := []string{}
 	for _, c := range done.Changed {
@@ -88,7 +88,7 @@ func (r *Reloader) Reload(ctx context.Context) admin.Reloaded {
 	case len(done.Failed) == 0:
 		r.log.Info("settings reloaded", "changed", changed, "files", done.Reread)
 	case len(changed)+len(done.Reread) > 0:
-		r.log.Warn("only a part was reloaded", "changed", changed, "files", done.Reread)
+		r.log.Warn("the reload succeeded only in part", "changed", changed, "files", done.Reread)
 	}
 	return done
 }
@@ -99,8 +99,8 @@ func (r *Reloader) reloadFiles(ctx context.Context, done *admin.Reloaded) {
 			continue
 		}
 		if changed, err := r.files[s](ctx); err != nil {
-			r.log.Error("file not reloaded, its old content holds", "setting", s.Name, "error", err)
-			done.Failed = append(done.Failed, fmt.Sprintf("the old content of %s holds: %v", s.Name, err))
+			r.log.Error("file not reloaded; keeping its old content", "setting", s.Name, "error", err)
+			done.Failed = append(done.Failed, fmt.Sprintf("the old content of %s remains in effect: %v", s.Name, err))
 		} else if changed {
 			done.Reread = append(done.Reread, s.Name)
 		}
@@ -115,7 +115,7 @@ func (r *Reloader) reloadFiles(ctx context.Context, done *admin.Reloaded) {
 func (r *Reloader) reloadSettings(ctx context.Context, done *admin.Reloaded) error {
 	fresh, err := r.parse()
 	if errors.Is(err, errBlankFile) && len(r.current.Differences(fresh)) == 0 {
-		return nil // as it has been
+		return nil // the file was blank before too
 	}
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (r *Reloader) reloadSettings(ctx context.Context, done *admin.Reloaded) err
 	// The new limits have to fit the other settings as they are in force, not as they
 	// will be after a restart.
 	if err := checkSettings(next); err != nil {
-		return fmt.Errorf("new limits do not fit the running relay: %w", err)
+		return fmt.Errorf("the new limits conflict with the running relay's settings: %w", err)
 	}
 	done.NeedRestart = append(done.NeedRestart, next.Differences(fresh)...)
 	slices.Sort(done.NeedRestart)

@@ -5,7 +5,7 @@ import (
 	"regexp"
 )
 
-// mistakes are the usual ways in which a line of a settings file is no YAML. The parser's own message speaks of tokens
+// mistakes are the usual ways in which a line of a settings file is invalid YAML. The parser's own message speaks of tokens
 // and contexts, and may be about a later line.
 var mistakes = []struct {
 	line  *regexp.Regexp
@@ -14,9 +14,9 @@ var mistakes = []struct {
 	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "this line is indented with a tab: use spaces"},
 	{regexp.MustCompile(`^ *[\x{a0}\x{2002}-\x{200b}\x{3000}]`), "this line is indented with a no-break or other special space: use plain spaces"},
 	{regexp.MustCompile(`^ +[a-z][a-z0-9-]*:(\s|$)`), "wrong indentation: remove the space before the name of this setting"},
-	{regexp.MustCompile(`^[a-z][a-z0-9-]*(\s*=|:\S)`), `write this line as "name: value", with a plain space behind the colon`},
+	{regexp.MustCompile(`^[a-z][a-z0-9-]*(\s*=|:\S)`), `write this line as "name: value", with a plain space after the colon`},
 	{regexp.MustCompile("^```"), "remove this Markdown code fence"},
-	{regexp.MustCompile(`^-[^\s-]`), "put a space behind the dash"},
+	{regexp.MustCompile(`^-[^\s-]`), "put a space after the dash"},
 	{regexp.MustCompile(`^[a-z][a-z0-9-]*: +(\[[0-9a-fA-F:]+\]:\d|[*%@]|[^\s"'\[{#][^#]*: )`), "put this value in quotes"},
 	{regexp.MustCompile(`^[a-z][a-z0-9-]*: +"[A-Za-z]:\\`), "a backslash in double quotes is an escape: use single quotes"},
 }

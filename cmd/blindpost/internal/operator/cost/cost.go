@@ -22,7 +22,7 @@ type costSettings struct {
 	households []int
 }
 
-const costAbout = `Prints what the relay costs a month on AWS, from what a run has counted and the
+const costAbout = `Estimates the relay's monthly cost on AWS, from the usage in a simulated day and AWS's
 price list. It needs neither a network nor an AWS account.`
 
 // maxHouseholds bounds the numbers for which a bill is computed.
@@ -144,7 +144,7 @@ func printCostJSON(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill,
 func (s *costSettings) flags(households *cli.ListValue) *flag.FlagSet {
 	f := cli.NewFlags("cost")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of a table")
-	f.StringVar(&s.counts, "counts", "", "`file` with the counts of a run, as `make cost` makes it (default: the counts that came with this binary)")
+	f.StringVar(&s.counts, "counts", "", "`file` with usage counts, as written by `make cost` (default: the counts built into this binary)")
 	f.Var(households, "households", "`numbers` of households, separated by commas (default 1,1000,1000000)")
 	return f
 }

@@ -57,7 +57,7 @@ func TestCostTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{counts.Date, "households", "25", "7,000", "in all", "each", "SQS, polling of jobs", "CloudWatch dashboard", "binary front (binary-front)", counts.Day[0], "Web app, API Gateway", "the web app starts", "200 prompts a day", "a check-in every 5 minutes adds"} {
+	for _, want := range []string{counts.Date, "households", "25", "7,000", "total", "per household", "SQS, polling of jobs", "CloudWatch dashboard", "binary front (binary-front)", counts.Day[0], "Web app, API Gateway", "the web app starts", "200 prompts a day", "a check-in every 5 minutes adds"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is not in\n%s", want, out)
 		}

@@ -43,8 +43,8 @@ func printCostTable(w io.Writer, c cost.Counts, p cost.Prices, bills []cost.Bill
 	}
 	row("households", func(bill cost.Bill) string { return terminal.Commas(float64(bill.Households)) })
 	lines(func(bill cost.Bill) []cost.Line { return bill.Lines })
-	row("in all", func(bill cost.Bill) string { return dollars(bill.Total) })
-	row("each", func(bill cost.Bill) string { return dollars(bill.Each()) })
+	row("total", func(bill cost.Bill) string { return dollars(bill.Total) })
+	row("per household", func(bill cost.Bill) string { return dollars(bill.Each()) })
 	if len(other.prompts) > 0 {
 		row("", func(cost.Bill) string { return "" })
 		row(fmt.Sprintf("or each with %d prompts a day", cost.PromptsADay), func(bill cost.Bill) string {
@@ -79,7 +79,7 @@ func totalLine(bill cost.Bill) string {
 	return fmt.Sprintf("$%s a month for %s households", total, terminal.Commas(float64(bill.Households)))
 }
 
-// trimRight takes blanks off the ends of lines.
+// trimRight removes trailing spaces from each line.
 func trimRight(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, l := range lines {

@@ -23,8 +23,8 @@ import (
 const (
 	checkNameApp = "web app"
 	// Limits on what a server can make the check read.
-	appFileMost  = 4 << 20
-	appFilesMost = 20
+	maxAppFileSize  = 4 << 20
+	maxAppFiles = 20
 )
 
 // appReference matches the scripts, styles and manifest that the app's page names by a relative URL.
@@ -65,7 +65,7 @@ func fetchApp(ctx context.Context, s doctorSettings, address string) (files int,
 		return 0, err
 	}
 	names := []string{"sw.js"}
-	for _, match := range appReference.FindAllStringSubmatch(page, appFilesMost) {
+	for _, match := range appReference.FindAllStringSubmatch(page, maxAppFiles) {
 		if !slices.Contains(names, match[1]) {
 			names = append(names, match[1])
 		}
@@ -99,9 +99,9 @@ func fetchAppFile(ctx context.Context, client *http.Client, u *url.URL, name str
 	if want := appTypes[path.Ext(u.Path)]; !strings.Contains(got, want) {
 		return "", fmt.Errorf("%s has the type %q instead of %s", name, got, want)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, appFileMost))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAppFileSize))
 	if err != nil {
-		return "", errors.New(name + " breaks off: " + plainError(err))
+		return "", errors.New(name + " is truncated: " + plainError(err))
 	}
 	return string(body), nil
 }

@@ -35,13 +35,13 @@ func (d *doctor) cleanUp(ctx context.Context) {
 			continue
 		}
 		ns := agent.Namespace()
-		advice := fmt.Sprintf("Its namespace expires by itself. To delete it now: blindpost admin forget skald/%x", ns[:])
+		advice := fmt.Sprintf("Its namespace expires automatically. To delete it now: blindpost admin forget skald/%x", ns[:])
 		if d.found.unadmitted {
 			advice = fmt.Sprintf("If skald/%x is listed as waiting for admission, ignore it.", ns[:])
 		}
 		d.note(check{
 			Name: "cleanup", Status: checkWarning, Advice: advice,
-			Detail: "the relay may still know the agent of this check: " + terminal.SanitizeLine(err.Error()),
+			Detail: "failed to delete this check's agent from the relay: " + terminal.SanitizeLine(err.Error()),
 		})
 	}
 	d.found.agents = nil
@@ -66,7 +66,7 @@ func (d *doctor) forget(ctx context.Context, agent *skald.Identity) error {
 	case refused && refusal.Code == codeForgotten:
 		return nil
 	case err == nil, refused && d.found.unadmitted && refusal.Code == skald.CodeRateLimited:
-		return errors.New("it does not know the request to forget one; is it an older version?")
+		return errors.New("the relay does not support that request; it may be an older version")
 	}
 	return err
 }

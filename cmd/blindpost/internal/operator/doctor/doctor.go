@@ -55,7 +55,7 @@ With --aws it looks at a deployment on AWS first, with the credentials of the en
 table, functions, queues, quotas, alarms, spending brake. It changes nothing. Then it fetches the web
 app, checks each address of that stack, and tests it end to end with two new identities: pair, store,
 drain, revoke. With closed admission only "blindpost aws verify" can do that.
-Last it sends a burst of 50 unacknowledged messages, and reports how many the front reorders or
+Finally it sends a burst of 50 unacknowledged messages, and reports how many the front reorders or
 loses. On API Gateway that is a warning, which leaves the exit status 0.
 
 With the settings of the relay (--config, and the BLINDPOST_ variables) it also asks the push
@@ -89,17 +89,17 @@ func parseDoctor(args []string, out io.Writer) (doctorSettings, error) {
 	case err != nil:
 		return s, err
 	case s.relay != "" && s.aws != "":
-		return s, errors.New("--relay and --aws exclude each other: the stack says where its relay is")
+		return s, errors.New("--relay cannot be combined with --aws, which takes the address from the stack")
 	case s.aws == "" && (s.region != "" || s.profile != ""):
 		return s, errors.New("--region and --profile need --aws")
 	case s.aws != "" && s.config != "":
-		return s, errors.New("--config is of no use with --aws: the functions have their settings from the stack")
+		return s, errors.New("--config cannot be combined with --aws: the functions get their settings from the stack")
 	case namesTarget && !s.hasTarget():
 		return s, errNoRelay
 	case s.timeout <= 0:
-		return s, errors.New("--timeout must be more than 0")
+		return s, errors.New("--timeout must be positive")
 	case s.silence < 0:
-		return s, errors.New("--silence must not be less than 0")
+		return s, errors.New("--silence must not be negative")
 	}
 	if s.quick {
 		s.silence = 0
@@ -230,7 +230,7 @@ func newDoctor(s doctorSettings) (*doctor, error) {
 	return d, nil
 }
 
-// examine runs all checks and reports whether all is well. A check whose
+// examine runs all checks and reports whether none has failed. A check whose
 // prerequisite has failed is skipped.
 func (d *doctor) examine(ctx context.Context) bool {
 	defer func() {
@@ -277,7 +277,7 @@ func (d *doctor) examine(ctx context.Context) bool {
 	return d.checkPush(ctx) && ok
 }
 
-// note keeps a check that has ended.
+// note records and prints a finished check.
 func (d *doctor) note(c check) {
 	d.checks = append(d.checks, c)
 	d.each(c)

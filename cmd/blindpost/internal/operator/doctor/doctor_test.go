@@ -133,7 +133,7 @@ func TestDoctorKeepsOutIfAsked(t *testing.T) {
 	}
 }
 
-func TestDoctorJudgesCertificates(t *testing.T) {
+func TestDoctorChecksCertificates(t *testing.T) {
 	a, other := newTestAuthority(t), newTestAuthority(t)
 	own, err := certs.NewSelfSigned(t.TempDir(), []string{"127.0.0.1"}, time.Now, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -145,12 +145,12 @@ func TestDoctorJudgesCertificates(t *testing.T) {
 		tls  *tls.Config
 		said []string
 	}{
-		{"ended", a.issue("127.0.0.1", -100*time.Hour, -50*time.Hour), []string{"it ended 2 days ago", "Renew"}},
+		{"ended", a.issue("127.0.0.1", -100*time.Hour, -50*time.Hour), []string{"it expired 2 days ago", "Renew"}},
 		{"to come", a.issue("127.0.0.1", time.Hour, 2*time.Hour), []string{"not valid yet", "clock"}},
-		{"ends soon", a.issue("127.0.0.1", -900*time.Hour, 50*time.Hour), []string{"it ends in 2 days", "renews"}},
+		{"ends soon", a.issue("127.0.0.1", -900*time.Hour, 50*time.Hour), []string{"it expires in 2 days", "renews"}},
 		{"another name", a.issue("relay.example", -time.Hour, 1000*time.Hour), []string{"certificate for relay.example", "for another name"}},
 		{"another issuer", other.good(), []string{"Test Authority", "not trusted on this computer"}},
-		{"signed by itself", selfSigned, []string{"signed by itself", "--insecure", "--ca"}},
+		{"self-signed", selfSigned, []string{"self-signed", "--insecure", "--ca"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := startDoctorRelay(t, func(cfg *standalone.Config) { cfg.Transport.TLS = c.tls })
@@ -196,13 +196,13 @@ func TestDoctorOnWhatIsNoRelay(t *testing.T) {
 		said            []string
 	}{
 		{"a closed port", port.Reserve(t), "TCP", afterTCP, []string{"refuses", "blindpost serve"}},
-		{"plain HTTP", startServer(t, nil, hello), "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS", "Something else than TLS"}},
+		{"plain HTTP", startServer(t, nil, hello), "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS", "does not speak TLS"}},
 		{"plain HTTP, asked for", "ws://" + startServer(t, nil, hello), "WebSocket", "TLS, " + afterWebSocket, []string{"ws://", "Use wss://"}},
-		{"silence", silent, "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS within", "says nothing"}},
+		{"silence", silent, "TLS", strings.TrimPrefix(afterTCP, "TLS, "), []string{"no TLS within", "does not respond"}},
 		{"a web server", startServer(t, a.good(), hello), "WebSocket", afterWebSocket, []string{"/v1/ws answers 200 OK", "HTTP/1.1"}},
 		{"another web server", answer(404, "no"), "WebSocket", afterWebSocket, []string{"404", "Is this the right host"}},
 		{"one that sends on", answer(301, ""), "WebSocket", afterWebSocket, []string{"https://elsewhere.example/", "apps do not follow"}},
-		{"a proxy without a relay", answer(502, ""), "WebSocket", afterWebSocket, []string{"502", "Does it run"}},
+		{"a proxy without a relay", answer(502, ""), "WebSocket", afterWebSocket, []string{"502", "Is it running"}},
 		{"a relay that is full", answer(503, `{"error":"too_many_connections","message":"full\u001b\u202e"}`), "WebSocket", afterWebSocket,
 			[]string{"(too_many_connections: full\uFFFD\uFFFD)"}},
 		{"a teapot", answer(418, ""), "WebSocket", afterWebSocket, []string{"does not look like a relay"}},
@@ -318,19 +318,19 @@ func TestDoctorListensToTheRelay(t *testing.T) {
 		failed, skipped string
 		said            []string
 	}{
-		{"never speaks", (*script).deaf, "challenge", "authentication, round trip, silence", []string{"says nothing within 2s", "not the Skald protocol"}},
+		{"never speaks", (*script).deaf, "challenge", "authentication, round trip, silence", []string{"sent no challenge within 2s", "not the Skald protocol"}},
 		{"hangs up", func(*script) {}, "challenge", "authentication, round trip, silence", []string{"has ended"}},
 		{"says goodbye", func(s *script) { s.sayBytes(ws.OpClose, ws.NewCloseFrameBody(1013, "later\x1b")) }, "challenge", "authentication, round trip, silence",
 			[]string{"1013"}},
 		{"speaks another language", func(s *script) { s.sayBytes(ws.OpBinary, []byte{0xff, 1, 2}); s.deaf() }, "challenge", "authentication, round trip, silence",
-			[]string{"not of the Skald protocol"}},
+			[]string{"not a Skald frame"}},
 		{"begins with something else", frame(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{AuthOk: &skaldpb.AuthOk{}}}), "challenge",
-			"authentication, round trip, silence", []string{"no challenge"}},
+			"authentication, round trip, silence", []string{"not a challenge"}},
 		{"challenges too little", frame(challengeFrame(31)), "challenge", "authentication, round trip, silence", []string{"31 bytes instead of 32"}},
 		{"does not answer", answer(nil), "authentication", "round trip, silence", []string{"no answer within", "database"}},
 		{"refuses", answer(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthError{AuthError: &skaldpb.AuthError{Code: "invalid_signature", Message: "no\x1b[2J"}}}),
 			"authentication", "round trip, silence", []string{"invalid_signature: no\uFFFD[2J"}},
-		{"answers something else", answer(challengeFrame(32)), "authentication", "round trip, silence", []string{"neither yes nor no"}},
+		{"answers something else", answer(challengeFrame(32)), "authentication", "round trip, silence", []string{"neither AuthOk nor AuthError"}},
 		{"lets in elsewhere", answer(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{AuthOk: &skaldpb.AuthOk{NamespaceId: make([]byte, 32)}}}),
 			"authentication", "round trip, silence", []string{"another namespace"}},
 	} {
@@ -432,7 +432,7 @@ func TestDoctorPrintsLines(t *testing.T) {
 	if lines[0] != "Checking wss://"+relay+"/v1/ws" {
 		t.Errorf("begins with %q", lines[0])
 	}
-	for _, want := range []string{"ok       TCP ", "FAILED   TLS ", "-> Renew the certificate", "FAILED   WebSocket ", "skipped  challenge ", "Not all is well"} {
+	for _, want := range []string{"ok       TCP ", "FAILED   TLS ", "-> Renew the certificate", "FAILED   WebSocket ", "skipped  challenge ", "3 checks failed. Start with the first."} {
 		if !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(strings.TrimLeft(l, " "), want) }) {
 			t.Errorf("no line begins with %q:\n%s", want, out.String())
 		}

@@ -20,7 +20,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// findings are what earlier checks leave to later ones.
+// findings holds the results that later checks need from earlier ones.
 type findings struct {
 	// broken says that later checks cannot run.
 	broken bool
@@ -37,7 +37,7 @@ type findings struct {
 	agents []*skald.Identity
 }
 
-// broke is a failure after which the later checks make no sense.
+// broke returns a failed check, and causes the checks that depend on it to be skipped.
 func (d *doctor) broke(advice, format string, args ...any) check {
 	d.found.broken = true
 	return failed(advice, format, args...)
@@ -49,13 +49,13 @@ func (d *doctor) checkName(ctx context.Context) check {
 		return skipped("the proxy " + d.proxy.Host + " looks it up")
 	}
 	if _, err := netip.ParseAddr(host); err == nil {
-		return passed("%s is an address, there is nothing to look up", host)
+		return passed("%s is an IP address, so there is nothing to look up", host)
 	}
 	addrs, err := d.look(ctx, host)
 	var dns *net.DNSError
 	switch {
 	case errors.As(err, &dns) && dns.IsNotFound:
-		return d.broke("Is the name spelt right? If it is new, its DNS record (A or AAAA) may be missing or not known everywhere yet.",
+		return d.broke("Check the spelling. If the name is new, its DNS record (A or AAAA) may be missing or may not have propagated yet.",
 			"there is no host %s", terminal.SanitizeLine(host))
 	case err != nil:
 		return d.broke("Is this computer online? Can it look up other names?", "%s cannot be looked up: %s", terminal.SanitizeLine(host), plainError(err))
@@ -70,18 +70,18 @@ func (d *doctor) checkTCP(ctx context.Context) check {
 	case err != nil && d.proxy != nil:
 		return d.proxyFailure(err)
 	case dial.Is(err, syscall.ECONNREFUSED):
-		advice := "The computer is there, but nothing listens on this port. Does the relay run? Is the port right?"
+		advice := "The host is reachable, but nothing listens on this port. Is the relay running? Is the port right?"
 		if dial.IsLoopback(d.url.Hostname()) {
 			advice = "Nothing listens on this port. Start the relay: blindpost serve. Is the port right?"
 		}
 		return d.broke(advice, "%s refuses the connection", d.address())
 	case dial.Is(err, syscall.EHOSTUNREACH), dial.Is(err, syscall.ENETUNREACH):
-		return d.broke("Is this computer online? Does it have IPv6, if the relay has only an IPv6 address?", "there is no way to %s: %s", d.address(), plainError(err))
+		return d.broke("Is this computer online? Does it have IPv6, if the relay has only an IPv6 address?", "no route to %s: %s", d.address(), plainError(err))
 	case isTimeout(err):
 		return d.broke("A firewall or router on the way may drop connections to this port, or the computer may be off.",
 			"%s does not answer within %v", d.address(), d.timeout)
 	case err != nil:
-		return d.broke("Does a firewall on this computer stop it?", "no connection to %s: %s", d.address(), plainError(err))
+		return d.broke("Is a firewall on this computer blocking it?", "no connection to %s: %s", d.address(), plainError(err))
 	}
 	defer nc.Close()
 	if d.proxy != nil {
@@ -95,20 +95,20 @@ func (d *doctor) checkTLS(ctx context.Context) check {
 		return skipped("a trial on this computer (--try-listen) has no TLS")
 	}
 	if d.url.Scheme == "ws" {
-		return failed("Use wss://. A relay takes no connection without TLS, as anybody on the way could see who talks to whom.",
+		return failed("Use wss://. A relay requires TLS, because otherwise anybody on the network could see who talks to whom.",
 			"the URL begins with ws://: no TLS")
 	}
 	nc, err := d.dial(ctx)
 	if err != nil {
-		return d.broke("Try again. If it happens often, connections are lost on the way, or the relay is overloaded.", "the second connection failed: %s", plainError(err))
+		return d.broke("Try again. If it happens often, the network is dropping connections, or the relay is overloaded.", "the second connection failed: %s", plainError(err))
 	}
 	defer nc.Close()
-	// The certificate is checked below (distrust), to say more than that the handshake
+	// The certificate is checked below (certificateProblem), to say more than that the handshake
 	// failed.
 	c := tls.Client(nc, &tls.Config{ServerName: d.url.Hostname(), InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}})
 	err = c.HandshakeContext(ctx)
 	if isTimeout(err) {
-		return d.broke("Something takes the connection and says nothing. Is it the port for clients? Does a proxy there wait for a relay that does not run?",
+		return d.broke("The server accepts the connection but does not respond. Is this the port for clients? Is a proxy waiting for a relay that is not running?",
 			"no TLS within %v", d.timeout)
 	}
 	if err != nil {
@@ -118,7 +118,7 @@ func (d *doctor) checkTLS(ctx context.Context) check {
 	leaf := state.PeerCertificates[0]
 	detail := fmt.Sprintf("%s; certificate for %s, issued by %s, valid until %s", tls.VersionName(state.Version),
 		terminal.SanitizeLine(dial.CertNames(leaf)), terminal.SanitizeLine(cmp.Or(leaf.Issuer.String(), "an unnamed issuer")), leaf.NotAfter.UTC().Format("2006-01-02"))
-	if problem, advice := d.distrust(state.PeerCertificates); problem != "" {
+	if problem, advice := d.certificateProblem(state.PeerCertificates); problem != "" {
 		if d.insecure {
 			return passed("%s; %s, accepted because of --insecure", detail, problem)
 		}
@@ -126,8 +126,8 @@ func (d *doctor) checkTLS(ctx context.Context) check {
 		return failed(advice, "%s; %s", detail, problem)
 	}
 	if left := leaf.NotAfter.Sub(d.now()); left < certRenewal && certs.EndsSoon(leaf, d.now()) {
-		return failed("The certificate was not renewed in time: look into the log of what renews it. Clients will refuse the relay when it has ended.",
-			"%s; it ends in %d days", detail, int(left.Hours()/24))
+		return failed("The certificate was not renewed in time: check the log of the program that renews it. Clients will refuse the relay once it expires.",
+			"%s; it expires in %d days", detail, int(left.Hours()/24))
 	}
 	return passed("%s; trusted", detail)
 }
@@ -136,8 +136,8 @@ func (d *doctor) checkTLS(ctx context.Context) check {
 // healthy one for six days is renewed with two days left.
 const certRenewal = 3 * 24 * time.Hour
 
-// distrust says what is wrong with a certificate, "" if nothing is.
-func (d *doctor) distrust(chain []*x509.Certificate) (problem, advice string) {
+// certificateProblem says what is wrong with a certificate, "" if nothing is.
+func (d *doctor) certificateProblem(chain []*x509.Certificate) (problem, advice string) {
 	leaf := chain[0]
 	pool := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -146,10 +146,10 @@ func (d *doctor) distrust(chain []*x509.Certificate) (problem, advice string) {
 	now := d.now()
 	switch {
 	case now.After(leaf.NotAfter):
-		return fmt.Sprintf("it ended %s ago", days(now.Sub(leaf.NotAfter))),
-			"Renew the certificate of the relay, and see that it is renewed by itself from now on."
+		return fmt.Sprintf("it expired %s ago", days(now.Sub(leaf.NotAfter))),
+			"Renew the certificate, and set up automatic renewal."
 	case now.Before(leaf.NotBefore):
-		return "it is not valid yet", "Is the clock of this computer right? If so, the certificate was issued for the future."
+		return "it is not valid yet", "Check this computer's clock. If it is right, the certificate was issued for the future."
 	case leaf.VerifyHostname(d.url.Hostname()) != nil:
 		return "it is for another name",
 			"Use the name that the certificate is for, or get one for this name. If the relay is behind a proxy, the proxy may show the wrong one."
@@ -163,11 +163,11 @@ func (d *doctor) distrust(chain []*x509.Certificate) (problem, advice string) {
 		return plainError(err), "Get another certificate."
 	}
 	if leaf.CheckSignatureFrom(leaf) == nil || leaf.Issuer.String() == leaf.Subject.String() {
-		return "it is signed by itself", "For a relay of your own on this computer that is normal: use --insecure, or --ca with its certificate " +
+		return "the certificate is self-signed", "For a relay of your own on this computer that is normal: use --insecure, or --ca with its certificate " +
 			"(blindpost-data/" + certs.Folder + "/" + certs.SelfSignedPublic + ").\nFor others: get a certificate, for instance with blindpost serve --acme-domain."
 	}
 	return "its issuer is not trusted on this computer",
-		"Does the relay send the whole chain, with the certificates between its own and the root? If the issuer is your own, use --ca."
+		"Does the relay send the whole chain, including the intermediate certificates? If the issuer is your own, use --ca."
 }
 
 // tlsAdvice tells what a failed handshake may mean.
@@ -175,11 +175,11 @@ func tlsAdvice(err error, host string) string {
 	var header tls.RecordHeaderError
 	switch {
 	case errors.As(err, &header):
-		return "Something else than TLS listens on this port. Is it the port for clients? If a proxy ends TLS, use its port."
+		return "This port does not speak TLS. Is it the port for clients? If a proxy terminates TLS, use its port."
 	case strings.Contains(err.Error(), "internal error"), strings.Contains(err.Error(), "unrecognized name"):
 		return "The relay has no certificate for " + terminal.SanitizeLine(host) + ". Is this the name it was set up for?"
 	}
-	return "Is this the port for clients? The log of the relay may say more."
+	return "Is this the port for clients? Check the relay's log."
 }
 
 // client is an HTTP client for this relay only. checkTLS has checked the certificate.
@@ -212,7 +212,7 @@ func isTimeout(err error) bool {
 
 func days(d time.Duration) string { return terminal.Plural(int(d.Hours()/24), "day") }
 
-// span is a short time, for people.
+// span formats a short duration with about three significant digits.
 func span(d time.Duration) string {
 	switch {
 	case d < 10*time.Millisecond:

@@ -23,8 +23,8 @@ import (
 // proxyPorts are the kinds of forward proxy that net/http knows, with their default ports.
 var proxyPorts = map[string]string{"http": "80", "https": "443", "socks5": "1080", "socks5h": "1080"}
 
-// proxyAnswerMost is how long a proxy's answer to CONNECT may be, in bytes.
-const proxyAnswerMost = 64 << 10
+// maxProxyResponse is how long a proxy's answer to CONNECT may be, in bytes.
+const maxProxyResponse = 64 << 10
 
 // proxySettings reads the variables that our clients read through net/http.
 func proxySettings(e cli.Env) httpproxy.Config {
@@ -99,7 +99,7 @@ func tunnel(nc net.Conn, address string, user *url.Userinfo) error {
 	if err := req.Write(nc); err != nil {
 		return err
 	}
-	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(nc, proxyAnswerMost)), req) //nolint:bodyclose // the body is the tunnel
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(nc, maxProxyResponse)), req) //nolint:bodyclose // the body is the tunnel
 	if err != nil {
 		return err
 	}
@@ -111,12 +111,12 @@ func tunnel(nc net.Conn, address string, user *url.Userinfo) error {
 
 // proxyFailure explains why there is no connection through the proxy.
 func (d *doctor) proxyFailure(err error) check {
-	advice := "Is HTTPS_PROXY right, and does the proxy run? To connect without it, put the relay's host into NO_PROXY."
+	advice := "Is HTTPS_PROXY right, and is the proxy running? To connect without it, put the relay's host into NO_PROXY."
 	switch status, _ := errors.AsType[proxyRefusal](err); {
 	case status == http.StatusProxyAuthRequired:
-		advice = "The proxy wants a user and a password: HTTPS_PROXY=http://USER:PASSWORD@" + d.proxy.Host
+		advice = "The proxy requires a user name and password: HTTPS_PROXY=http://USER:PASSWORD@" + d.proxy.Host
 	case status >= http.StatusInternalServerError:
-		advice = "The proxy does not reach the relay. Does the relay run? Are its name and port right?"
+		advice = "The proxy cannot reach the relay. Is the relay running? Are its name and port right?"
 	case status != 0:
 		advice = "The proxy does not allow this host or port; many allow only port 443. Ask its operator, or put the relay's host into NO_PROXY."
 	}

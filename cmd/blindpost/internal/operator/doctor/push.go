@@ -11,19 +11,19 @@ import (
 	"blindpost/shared/push"
 )
 
-// runDoctorPush checks the credentials for push, and no relay.
+// runDoctorPush checks the push credentials, and no relay.
 func runDoctorPush(ctx context.Context, e cli.Env, s doctorSettings) int {
 	d := &doctor{doctorSettings: s}
 	if err := d.alsoPush(e); err != nil {
 		return cli.UsageStatus(e, "doctor", err)
 	}
-	r := report{env: e, json: s.json, allWell: "Nothing has failed. To check the relay itself too, add --relay URL."}
-	d.each = r.begin("the credentials for push in " + s.config)
+	r := report{env: e, json: s.json, allWell: "No check failed. To check the relay itself too, add --relay URL."}
+	d.each = r.begin("the push credentials in " + s.config)
 	ok := d.checkPush(ctx)
 	return r.end(d.checks, ok)
 }
 
-// alsoPush makes the doctor check the credentials for push in the settings of the relay.
+// alsoPush makes the doctor check the push credentials in the settings of the relay.
 func (d *doctor) alsoPush(e cli.Env) error {
 	v, err := config.ForRelay(e, d.config, nil)
 	if err != nil {
@@ -40,7 +40,7 @@ func (d *doctor) alsoPush(e cli.Env) error {
 }
 
 // checkPush asks the providers whether they take the credentials, and reports whether all
-// do. A relay without push is not ill.
+// do. Having no provider is not a failure.
 func (d *doctor) checkPush(ctx context.Context) bool {
 	ok := true
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
@@ -50,11 +50,11 @@ func (d *doctor) checkPush(ctx context.Context) bool {
 		f, known := errors.AsType[*push.Failure](err)
 		switch {
 		case err == nil:
-			c = passed("takes the credentials; no push was sent")
+			c = passed("accepts the credentials; no push was sent")
 		case errors.Is(err, push.ErrNotConfigured):
 			c = skipped("no provider is configured: sleeping phones are not woken")
 		case known:
-			c = failed(cmp.Or(f.Advice, "Try again later; if it stays so, see docs/push.md."), "%s: %s", f.Provider, f.Reason)
+			c = failed(cmp.Or(f.Advice, "Try again later; if the problem persists, see docs/push.md."), "%s: %s", f.Provider, f.Reason)
 		default:
 			c = failed("Is --timeout long enough?", "no answer: %v", err)
 		}

@@ -20,8 +20,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// answerMost is how much of an HTTP answer is looked at, in bytes.
-const answerMost = 4 << 10
+// maxResponseBody is how much of an HTTP response is read, in bytes.
+const maxResponseBody = 4 << 10
 
 // checkHTTP asks for the health page, and notes the relay's clock.
 func (d *doctor) checkHTTP(ctx context.Context) check {
@@ -45,10 +45,10 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	}
 	if err != nil {
 		if isTimeout(err) {
-			return d.broke("The relay takes connections and does not answer. Is it overloaded? Restart it, and look into its log.",
+			return d.broke("The relay accepts connections but does not respond. It may be overloaded. Check its log, and restart it.",
 				"no answer within %v", d.timeout)
 		}
-		return d.broke("Is this the port for clients? Does something else than a relay listen there?", "no HTTP: %s", plainError(err))
+		return d.broke("Is this the port for clients? Is another program listening there?", "no HTTP: %s", plainError(err))
 	}
 	defer resp.Body.Close()
 	d.found.date, d.found.dateAt = resp.Header.Get("Date"), d.now()
@@ -58,7 +58,7 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	if d.onAPIGateway() {
 		return skipped("Amazon's API Gateway has no health page")
 	}
-	advice := "If all that follows is well, apps can use the relay, but monitoring cannot. A proxy in front of it may not pass /healthz on."
+	advice := "If the remaining checks pass, apps can use the relay, but monitoring cannot. A proxy in front of it may not forward /healthz."
 	if d.url.Scheme == "ws" {
 		advice = useTLSAdvice
 	}
@@ -98,8 +98,8 @@ const (
 	useTLSAdvice   = "Use wss://. A relay accepts ws:// only on the port of --try-listen."
 )
 
-// skewMost is how far clocks may be apart: apps show the times of the other side.
-const skewMost = 30 * time.Second
+// maxClockSkew is how far clocks may be apart: apps show the times of the other side.
+const maxClockSkew = 30 * time.Second
 
 func (d *doctor) checkClock(context.Context) check {
 	if d.found.broken && d.found.date == "" {
@@ -107,29 +107,29 @@ func (d *doctor) checkClock(context.Context) check {
 	}
 	theirs, err := http.ParseTime(d.found.date)
 	if err != nil {
-		return skipped("the relay has not said what time it is")
+		return skipped("the response has no valid Date header")
 	}
 	// Date has no fraction: it was cut, on average by half a second.
 	skew := theirs.Add(500 * time.Millisecond).Sub(d.found.dateAt)
 	switch {
-	case skew > skewMost:
-		return failed("Set the clock of this computer, or that of the relay; both should follow the network (NTP). Certificates and times in messages depend on it.",
+	case skew > maxClockSkew:
+		return failed("Set the clock of this computer, or that of the relay; both should use NTP. Certificates and times in messages depend on it.",
 			"the relay's clock is %s ahead of this computer's", skew.Abs().Round(time.Second))
-	case skew < -skewMost:
-		return failed("Set the clock of the relay, or that of this computer; both should follow the network (NTP). Certificates and times in messages depend on it.",
+	case skew < -maxClockSkew:
+		return failed("Set the clock of the relay, or that of this computer; both should use NTP. Certificates and times in messages depend on it.",
 			"the relay's clock is %s behind this computer's", skew.Abs().Round(time.Second))
 	}
-	return passed("the relay's is within %s of this computer's", max(skew.Abs().Round(time.Second), time.Second))
+	return passed("the relay's clock is within %s of this computer's", max(skew.Abs().Round(time.Second), time.Second))
 }
 
-// refusalKeeper keeps the answer to an upgrade.
-type refusalKeeper struct {
+// upgradeRecorder records the HTTP response to a WebSocket upgrade.
+type upgradeRecorder struct {
 	next   http.RoundTripper
 	answer string // "" for 101
 	status int
 }
 
-func (k *refusalKeeper) RoundTrip(r *http.Request) (*http.Response, error) {
+func (k *upgradeRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := k.next.RoundTrip(r)
 	if err == nil {
 		if k.status = resp.StatusCode; k.status != http.StatusSwitchingProtocols {
@@ -141,8 +141,8 @@ func (k *refusalKeeper) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (d *doctor) checkUpgrade(ctx context.Context) check {
 	client := d.client()
-	keeper := &refusalKeeper{next: client.Transport}
-	client.Transport = keeper
+	recorder := &upgradeRecorder{next: client.Transport}
+	client.Transport = recorder
 	begin := d.now()
 	conn, err := skald.Dial(ctx, d.url.String(), skald.DialOptions{HTTPClient: client})
 	path := terminal.SanitizeLine(d.url.Path)
@@ -151,14 +151,14 @@ func (d *doctor) checkUpgrade(ctx context.Context) check {
 		d.found.conn = conn
 		return passed("%s opens in %s", path, span(d.now().Sub(begin)))
 	case isTimeout(err):
-		return d.broke("Something takes the connection and does not answer on this path. A proxy may wait for a relay that does not run.",
+		return d.broke("The server accepts the connection but does not respond on this path. A proxy may be waiting for a relay that is not running.",
 			"%s does not answer within %v", path, d.timeout)
-	case keeper.status == 0:
-		return d.broke("Something on the way ends the connection. A proxy in front of the relay may not know WebSocket.", "%s does not answer: %s", path, plainError(err))
-	case keeper.answer == "":
-		return d.broke("A proxy in front of the relay may not know WebSocket.", "%s opens, but not as WebSocket: %s", path, plainError(err))
+	case recorder.status == 0:
+		return d.broke("The connection was closed. A proxy in front of the relay may not support WebSocket.", "%s does not answer: %s", path, plainError(err))
+	case recorder.answer == "":
+		return d.broke("A proxy in front of the relay may not support WebSocket.", "%s opens, but not as WebSocket: %s", path, plainError(err))
 	}
-	return d.broke(d.upgradeAdvice(keeper.status), "%s answers %s instead of opening", path, keeper.answer)
+	return d.broke(d.upgradeAdvice(recorder.status), "%s answers %s instead of upgrading to WebSocket", path, recorder.answer)
 }
 
 func (d *doctor) upgradeAdvice(status int) string {
@@ -176,17 +176,17 @@ func (d *doctor) upgradeAdvice(status int) string {
 		if !strings.HasSuffix(d.url.Path, skald.DefaultPath) {
 			return "There is nothing at this path. Relays are at " + skald.DefaultPath + ": leave the path out, or add that to a proxy's sub-path."
 		}
-		return "There is no relay at this path. Is this the right host? Does a proxy in front of the relay pass this path on?"
+		return "There is no relay at this path. Is this the right host? Does a proxy in front of the relay forward this path?"
 	case http.StatusForbidden:
 		return "If the relay is behind a proxy: does the relay trust it (--behind-proxy), and does it set X-Forwarded-Proto?"
 	case http.StatusTooManyRequests:
-		return "This address has opened too many connections. Wait a minute. If this happens to many: does the relay know the clients' addresses behind its proxy (--behind-proxy)?"
+		return "This address has opened too many connections. Wait a minute. If many clients are affected, does the relay know the clients' addresses behind its proxy (--behind-proxy)?"
 	case http.StatusUpgradeRequired, http.StatusBadRequest, http.StatusOK:
-		return "Something on the way has removed the WebSocket upgrade from the request, or does not know it. Set up the proxy in front of the relay for WebSocket (HTTP/1.1, Upgrade, Connection)."
+		return "A proxy has removed the WebSocket upgrade from the request, or does not support it. Set up the proxy in front of the relay for WebSocket (HTTP/1.1, Upgrade, Connection)."
 	case http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
-		return "Use the URL that it points to; apps do not follow."
+		return "Use the URL that it points to; apps do not follow redirects."
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return "The proxy does not reach the relay, or the relay is full or ending. Does it run?"
+		return "The proxy cannot reach the relay, or the relay is full or shutting down. Is it running?"
 	}
 	return "This does not look like a relay. Is the URL right?"
 }
@@ -194,20 +194,20 @@ func (d *doctor) upgradeAdvice(status int) string {
 func (d *doctor) checkChallenge(ctx context.Context) check {
 	begin := d.now()
 	f, err := d.found.conn.Receive(ctx)
-	const notSkald = "What listens here speaks WebSocket, but not the Skald protocol, version 2. Is the URL right?"
+	const notSkald = "This server speaks WebSocket, but not the Skald protocol, version 2. Is the URL right?"
 	switch {
 	case isTimeout(err) && d.onAPIGateway():
 		return d.broke("The challenge is a job in the queue, so functions/message has not run it or could not post it. "+
-			"A new event source may take some minutes to poll. If it stays so, read the log of functions/message.",
-			"the relay says nothing within %v; it should speak first", d.timeout)
+			"A new event source may take some minutes to poll. If the problem persists, read the log of functions/message.",
+			"the relay sent no challenge within %v", d.timeout)
 	case isTimeout(err):
-		return d.broke(notSkald+" If it is: the relay may be stuck, restart it.", "the relay says nothing within %v; it should speak first", d.timeout)
+		return d.broke(notSkald+" If so, the relay may be stuck; restart it.", "the relay sent no challenge within %v", d.timeout)
 	case errors.Is(err, skald.ErrProtocol):
-		return d.broke(notSkald, "the first message is not of the Skald protocol")
+		return d.broke(notSkald, "the first message is not a Skald frame")
 	case err != nil:
-		return d.broke("The log of the relay may say more.", "the connection has ended: %s", terminal.SanitizeLine(err.Error()))
+		return d.broke("Check the relay's log.", "the connection has ended: %s", terminal.SanitizeLine(err.Error()))
 	case f.GetChallenge() == nil:
-		return d.broke(notSkald, "the first message is no challenge")
+		return d.broke(notSkald, "the first message is not a challenge")
 	case len(f.GetChallenge().GetNonce()) != skald.KeySize:
 		return d.broke(notSkald, "the challenge has %d bytes instead of %d", len(f.GetChallenge().GetNonce()), skald.KeySize)
 	}
@@ -216,7 +216,7 @@ func (d *doctor) checkChallenge(ctx context.Context) check {
 	if d.found.conn.Text() {
 		what = "; as base64 text, as on API Gateway: apps that send binary messages cannot use this address, and a WebSocket frame may have 32 KB"
 	}
-	return passed("%d bytes, %s after the opening%s", len(d.found.nonce), span(d.now().Sub(begin)), what)
+	return passed("%d bytes, %s after the upgrade%s", len(d.found.nonce), span(d.now().Sub(begin)), what)
 }
 
 // checkAuth authenticates as a new agent, which will not come back.
@@ -226,7 +226,7 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	}
 	id, err := d.newAgent()
 	if err != nil {
-		return d.broke("This computer gives no random numbers.", "no keys: %s", plainError(err))
+		return d.broke("This computer's random number generator is not working.", "failed to generate keys: %s", plainError(err))
 	}
 	begin := d.now()
 	reply, err := skald.AgentAuth(id)(d.found.nonce)
@@ -234,12 +234,12 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 		err = d.found.conn.Send(ctx, reply)
 	}
 	if err != nil {
-		return d.broke("The log of the relay may say more.", "the answer to the challenge could not be sent: %s", plainError(err))
+		return d.broke("Check the relay's log.", "the answer to the challenge could not be sent: %s", plainError(err))
 	}
 	f, err := d.found.conn.Receive(ctx)
 	if err != nil {
 		d.found.unanswered = true
-		stuck, ended := "Its database may be stuck: is its disk full? Look into its log.", "The log of the relay may say more."
+		stuck, ended := "Its database may be stuck: is its disk full? Check its log.", "Check the relay's log."
 		if d.onAPIGateway() {
 			stuck, ended = d.firstFrameAdvice(), d.firstFrameAdvice()
 		}
@@ -263,15 +263,15 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 		return d.broke("API Gateway's route $default has probably changed the frame on its way to the queue.", "the relay cannot read the answer to its challenge")
 	case f.GetAuthError() != nil:
 		e := f.GetAuthError()
-		return d.broke("The log of the relay may say more. Keys that are good were refused, so apps cannot get in either.",
+		return d.broke("Check the relay's log. Valid keys were refused, so apps cannot connect either.",
 			"refused: %s: %s", terminal.SanitizeLine(e.GetCode()), terminal.SanitizeLine(e.GetMessage()))
 	case f.GetAuthOk() == nil:
-		return d.broke("The relay does not keep to the Skald protocol, version 2.", "the answer is neither yes nor no (%T)", f.GetFrame())
+		return d.broke("The relay does not follow the Skald protocol, version 2.", "the answer is neither AuthOk nor AuthError (%T)", f.GetFrame())
 	case !bytes.Equal(f.GetAuthOk().GetNamespaceId(), ns[:]):
-		return d.broke("The relay does not keep to the Skald protocol, version 2.", "the relay has let us in, but into another namespace than ours")
+		return d.broke("The relay does not follow the Skald protocol, version 2.", "authentication succeeded, but for another namespace")
 	}
 	d.found.agents = append(d.found.agents, id)
-	return passed("a new agent gets in, in %s", span(d.now().Sub(begin)))
+	return passed("a new agent authenticated in %s", span(d.now().Sub(begin)))
 }
 
 // isUnreadable reports whether the relay has answered a correct frame as it answers a damaged one.
@@ -297,29 +297,29 @@ func (d *doctor) checkPing(ctx context.Context) check {
 		begin := d.now()
 		if err := d.found.conn.Ping(ctx); err != nil {
 			if isTimeout(err) {
-				return d.broke("A proxy on the way may not pass pings on. Connections will be taken for dead and closed.", "no answer to a ping within %v", d.timeout)
+				return d.broke("A proxy may be dropping pings. Connections would then be considered dead, and closed.", "no answer to a ping within %v", d.timeout)
 			}
-			return d.broke("The log of the relay may say more.", "the connection has ended: %s", plainError(err))
+			return d.broke("Check the relay's log.", "the connection has ended: %s", plainError(err))
 		}
 		took = append(took, d.now().Sub(begin))
 	}
 	slices.Sort(took)
 	if d.noAuth || d.found.unadmitted {
-		return passed("%s (of %d pings)", span(took[pings/2]), pings)
+		return passed("%s (median of %d pings)", span(took[pings/2]), pings)
 	}
 	begin := d.now()
 	if err := d.presence(ctx); err != nil {
-		advice := "The relay answers pings, but no requests. The log of the relay may say more."
+		advice := "The relay answers pings, but not requests. Check the relay's log."
 		if _, refused := errors.AsType[*skald.RelayError](err); !refused && d.onAPIGateway() {
 			d.found.unanswered = true
 			advice = "The connection's first frame has arrived, but not the second. " + d.firstFrameAdvice()
 		}
 		return d.broke(advice, "no answer to a request: %s", plainError(err))
 	}
-	return passed("%s (of %d pings); %s for a request", span(took[pings/2]), pings, span(d.now().Sub(begin)))
+	return passed("%s (median of %d pings); %s for a request", span(took[pings/2]), pings, span(d.now().Sub(begin)))
 }
 
-// checkSilence waits whether the connection stays while nothing is said, until the relay has
+// checkSilence checks that an idle connection stays open until the relay has
 // pinged. It is the last to use the connection.
 func (d *doctor) checkSilence(ctx context.Context) check {
 	switch {
@@ -336,10 +336,10 @@ func (d *doctor) checkSilence(ctx context.Context) check {
 	ctx, cancel := context.WithTimeout(ctx, d.silence)
 	defer cancel()
 	if _, err := d.found.conn.Receive(ctx); err != nil && ctx.Err() == nil {
-		return d.broke("A proxy or a load balancer on the way cuts connections that are silent. Have it wait for two minutes (nginx: proxy_read_timeout, HAProxy: timeout tunnel), or set --ping-interval of the relay lower.",
+		return d.broke("A proxy or a load balancer closes idle connections. Raise its timeout to two minutes (nginx: proxy_read_timeout, HAProxy: timeout tunnel), or lower the relay's --ping-interval.",
 			"the connection has ended after %s of silence", span(d.now().Sub(begin)))
 	}
-	return passed("a silent connection stays for %s", span(d.silence))
+	return passed("an idle connection stayed open for %s", span(d.silence))
 }
 
 // presence asks who is online: a request that changes nothing.
@@ -365,7 +365,7 @@ func (d *doctor) presence(ctx context.Context) error {
 // target of a redirect.
 func httpAnswer(resp *http.Response) string {
 	answer := terminal.SanitizeLine(resp.Status)
-	body, err := io.ReadAll(io.LimitReader(resp.Body, answerMost))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBody))
 	if err != nil {
 		return answer
 	}

@@ -17,10 +17,10 @@ const relayIsWell = "All is well: agents and apps can use this relay from here."
 // closedVerdict claims nothing about this computer's own identity, which the doctor does not use.
 func closedVerdict(relay string, paired bool) string {
 	if paired {
-		return "Nothing has failed. The relay admits only known computers, and this check used a new identity. `" +
+		return "No check failed. The relay admits only known computers, and this check used a new identity. `" +
 			escape.Line(terminal.Command("status")) + "` checks this computer's own connection."
 	}
-	return "Nothing has failed, but the relay admits only known computers, and has not admitted the new identity of this check. " +
+	return "No check failed, but the relay admits only known computers, and has not admitted the new identity of this check. " +
 		"Whether it admits this computer is not checked: `" + escape.Line(terminal.Command("setup", "--relay", relay)) + "` finds that out.\n" +
 		"To admit it, run `blindpost admin admit ID` at the relay, with the id from `blindpost pair --print-id`."
 }
@@ -67,16 +67,29 @@ func (r report) end(checks []check, ok bool) int {
 func (r report) verdict(checks []check, ok bool) string {
 	switch {
 	case !ok:
-		return "Not all is well: see the lines that FAILED, the first one first."
+		return failureSummary(checks)
 	case anyBecause(checks, errAdmissionClosed):
-		return "Nothing has failed, but delivery is not verified, because admission is closed.\n" +
+		return "No check failed, but delivery is not verified, because admission is closed.\n" +
 			"`blindpost aws verify` admits a throwaway identity and runs the skipped checks."
 	case anyBecause(checks, errDeliveryUntried):
-		return "Nothing has failed, but delivery is not verified."
+		return "No check failed, but delivery is not verified."
 	case slices.ContainsFunc(checks, func(c check) bool { return c.Status == checkWarning }):
-		return "Nothing has failed, but see the warning."
+		return "No check failed, but see the warning."
 	}
 	return r.allWell
+}
+
+func failureSummary(checks []check) string {
+	failures := 0
+	for _, c := range checks {
+		if c.Status == checkFailed {
+			failures++
+		}
+	}
+	if failures == 1 {
+		return "1 check failed."
+	}
+	return fmt.Sprintf("%d checks failed. Start with the first.", failures)
 }
 
 // detailColumn is where the details of the checks begin.

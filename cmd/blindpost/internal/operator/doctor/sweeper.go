@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// heartbeatMost is the age at which a heartbeat is old. The sweeper writes one in its first run after five minutes,
+	// maxHeartbeatAge is the age at which a heartbeat is old. The sweeper writes one in its first run after five minutes,
 	// and that run may be late or fail.
-	heartbeatMost = 8 * time.Minute
+	maxHeartbeatAge = 8 * time.Minute
 	// firstSweepWithin is how long a sweeper that was just deployed may take to write its first heartbeat.
 	firstSweepWithin = 5 * time.Minute
 	// failingSweeps is how many sweeps in a row must fail until the check does. The next sweep makes up for a single one.
@@ -122,7 +122,7 @@ func (f sweeperFacts) check() check {
 
 // keepsFailing ignores an old record, which a restored table or a downgrade may have left.
 func (f sweeperFacts) keepsFailing() bool {
-	return f.failures.Count >= failingSweeps && f.now.Sub(f.failures.Last) <= heartbeatMost
+	return f.failures.Count >= failingSweeps && f.now.Sub(f.failures.Last) <= maxHeartbeatAge
 }
 
 func (f sweeperFacts) checkHeartbeat() check {
@@ -134,13 +134,13 @@ func (f sweeperFacts) checkHeartbeat() check {
 		return skipped("it was just deployed, and its first sweep is still to come")
 	case f.lastBeat.IsZero():
 		return failed(advice, "it has never run")
-	case f.now.Sub(f.lastBeat) <= heartbeatMost:
+	case f.now.Sub(f.lastBeat) <= maxHeartbeatAge:
 		return passed("its last heartbeat was at %s", last)
 	case isNew:
 		return check{
 			Status: checkWarning,
 			Detail: "it was just deployed, and has not run since its heartbeat at " + last,
-			Advice: "Look again in five minutes.",
+			Advice: "Check again in five minutes.",
 		}
 	}
 	return failed(advice, "its last heartbeat was at %s, and one is due every five minutes", last)

@@ -57,7 +57,7 @@ func TestSweeperCheck(t *testing.T) {
 		"no heartbeat":                {[]change{noBeat}, checkFailed, "never run"},
 		"new stack":                   {[]change{noBeat, justDeployed}, checkSkipped, "first sweep"},
 		"new stack, disabled":         {[]change{noBeat, justDeployed, disabled}, checkFailed, "disabled"},
-		"restored table":              {[]change{oldBeat, justDeployed}, checkWarning, "Look again"},
+		"restored table":              {[]change{oldBeat, justDeployed}, checkWarning, "Check again"},
 		"first release":               {[]change{firstRelease, noBeat}, checkSkipped, "has no heartbeat"},
 		"first release, disabled":     {[]change{firstRelease, noBeat, disabled}, checkFailed, "disabled"},
 		"may not read the rule":       {[]change{hiddenRule}, checkOK, "heartbeat"},

@@ -245,7 +245,7 @@ func (a *authority) storeAsReleased(t *testing.T, dataDir string) *x509.Certific
 const (
 	goodBinding  = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"
 	otherBinding = "b10lLJs8l1GPIzsLP0s6pMt8O0XVGnfTaCeROxQM0BIt2XrJMDHJZBM5NuQmQJQH"
-	fetched      = "there is a certificate by ACME"
+	fetched      = "using an ACME certificate"
 )
 
 // TestAuthority gets certificates from pebble.
@@ -324,7 +324,7 @@ func TestAuthority(t *testing.T) {
 		a := newAuthority(t, false)
 		log, stop := a.serves(t, t.TempDir(), goodBinding)
 		defer stop()
-		waitFor(t, log, "failed to get a certificate by ACME")
+		waitFor(t, log, "failed to get an ACME certificate")
 		for _, suites := range [][]uint16{nil, {tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}} {
 			if _, err := a.leaf("relay.example", suites...); err == nil {
 				t.Error("there is a certificate")
@@ -365,8 +365,8 @@ func TestAuthority(t *testing.T) {
 		a := newAuthority(t, true)
 		log, stop := a.serves(t, t.TempDir(), otherBinding)
 		defer stop()
-		waitFor(t, log, "failed to get a certificate by ACME")
-		if !strings.Contains(log.String(), "the ACME authority refuses a request: ") || strings.Contains(log.String(), otherBinding) {
+		waitFor(t, log, "failed to get an ACME certificate")
+		if !strings.Contains(log.String(), "the ACME authority refused a request: ") || strings.Contains(log.String(), otherBinding) {
 			t.Errorf("the log is\n%s", log)
 		}
 	})

@@ -16,7 +16,7 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// NewAdmin makes what answers `blindpost admin` and the status page.
+// NewAdmin returns the backend of `blindpost admin` and the status page.
 func NewAdmin(v settings.Values, n *standalone.Node, m *metrics.Metrics, warnings *admin.Warnings) *admin.Admin {
 	folder, started := settings.DataDir.Of(v), time.Now().UTC()
 	// A provider is added or removed by a restart only.
@@ -43,11 +43,11 @@ func watchStorage(ctx context.Context, v settings.Values, a *admin.Admin, m *met
 	go m.WatchOldest(ctx, a.LongestWait)
 }
 
-// StartAdmin answers `blindpost admin`. Without it the relay runs as well.
+// StartAdmin serves the socket of `blindpost admin`. If that fails, the relay runs without it.
 func StartAdmin(v settings.Values, a *admin.Admin, log *slog.Logger) (stop func()) {
 	stop, err := socket.Serve(settings.DataDir.Of(v), a, log)
 	if err != nil {
-		log.Warn("`blindpost admin` cannot ask this relay", "error", err)
+		log.Warn("`blindpost admin` cannot connect to this relay", "error", err)
 		return func() {}
 	}
 	return stop

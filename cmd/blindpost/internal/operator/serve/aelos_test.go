@@ -54,7 +54,7 @@ func TestAelosSecretFile(t *testing.T) {
 			} else if a.Path != "/relay" || a.Controller.String() != "roles=skipper" {
 				t.Errorf("%+v", a)
 			}
-			if err != nil && strings.Contains(err.Error(), "aaa") || strings.Contains(log.String(), "aaa") {
+			if (err != nil && strings.Contains(err.Error(), "aaa")) || strings.Contains(log.String(), "aaa") {
 				t.Errorf("the secret is told: %v, %s", err, &log)
 			}
 		})

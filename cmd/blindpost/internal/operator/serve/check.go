@@ -41,7 +41,7 @@ func RunSettings(ctx context.Context, e cli.Env, args []string) int {
 	case errors.Is(cli.ParseArgs(SettingsFlags(), args), flag.ErrHelp):
 		return helpSettings(e.Stdout)
 	}
-	return cli.UsageStatus(e, "settings", errors.New("it takes no arguments, unless the first is check; see --help"))
+	return cli.UsageStatus(e, "settings", errors.New("unexpected argument: the only subcommand is check; see --help"))
 }
 
 func helpSettings(out io.Writer) (status int) {
@@ -122,7 +122,7 @@ func (c *checked) checkFiles(ctx context.Context, v settings.Values) error {
 	return errors.Join(errs...)
 }
 
-// checkFolder finds a data folder that is none, or that this user cannot read. One that is
+// checkFolder reports a data folder that is not a directory, or that this user cannot read. One that is
 // missing is made at the start.
 func checkFolder(v settings.Values) error {
 	if _, err := os.ReadDir(settings.DataDir.Of(v)); err != nil && !errors.Is(err, fs.ErrNotExist) {

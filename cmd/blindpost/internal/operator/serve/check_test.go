@@ -47,7 +47,7 @@ func TestSettingsCheck(t *testing.T) {
 		{"--data-dir ~/relay", 0, []string{"warning: a path is not expanded"}},
 		{"--config bad.yaml", 1, []string{"error: bad.yaml:1: mailbox-cup", "error: bad.yaml:2: try"}},
 		{"--config missing.yaml", 1, []string{"no settings file missing.yaml"}},
-		{"--data-dir secret", 1, []string{"a file is in the place of a folder"}},
+		{"--data-dir secret", 1, []string{"part of the path is a file"}},
 		{
 			"--tls-cert empty --tls-key empty --aelos-secret-file empty --push-gateway-clients-file secret " + strings.Join(apnsFlags("empty"), " "), 1,
 			[]string{"error: --tls-cert", "error: --aelos-secret-file", "error: --push-apns-key-file", "error: --push-gateway-clients-file: line 1"},

@@ -7,8 +7,8 @@ import (
 	"blindpost/shared/settings"
 )
 
-// keptDescriptors is how many open files stay for the database, the log, metrics, callbacks, and
-// sockets above the cap that are told so.
+// keptDescriptors is how many file descriptors are reserved for the database, the log, metrics, callbacks, and
+// connections over the limit, which are accepted only to be refused.
 const keptDescriptors = 96
 
 // fitDescriptors bounds the sockets by the limit of open files (0: unknown), so that the process
@@ -20,7 +20,7 @@ func fitDescriptors(t *server.Transport, files uint64, log *slog.Logger) {
 			room = max(1, int(files)/4)
 		}
 		if t.MaxConns > room {
-			log.Warn("fewer connections are taken than "+settings.MaxConnections.Name+" says, as each needs an open file: raise ulimit -n (systemd: LimitNOFILE)",
+			log.Warn("the limit on open files allows fewer connections than "+settings.MaxConnections.Name+": raise ulimit -n (systemd: LimitNOFILE)",
 				"open_files", files, "connections", room)
 		}
 		if t.MaxConns == 0 || t.MaxConns > room {

@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// maxDatabase is the ceiling of the database file: as it was set, or half of what the disk has
-// for it. 0 is no ceiling, where that is not known.
+// maxDatabase returns the size limit of the database file: the setting, or else half of the available
+// disk space. If that is unknown it returns 0, for no limit.
 func maxDatabase(v settings.Values, log *slog.Logger) int64 {
 	if most := settings.DatabaseMax.Of(v); most > 0 {
 		return most
@@ -25,7 +25,7 @@ func maxDatabase(v settings.Values, log *slog.Logger) int64 {
 		free += info.Size()
 	}
 	if free/2 < config.LeastDatabase {
-		log.Warn("the disk has little room for the database: free some, or give data-dir a larger disk", "free", free)
+		log.Warn("disk space for the database is low: free some, or move data-dir to a larger disk", "free", free)
 	}
 	return max(free/2, config.LeastDatabase)
 }

@@ -32,7 +32,8 @@ func readFiles(ctx context.Context, v settings.Values, cfg *standalone.Config, l
 	f.rereads, cfg.Pusher = f.pushes.Reloads(), f.pushes
 	var secrets *secret.Rotating
 	var aelosErr, rootsErr error
-	if cfg.Aelos, secrets, aelosErr = nodeAelos(v, log); secrets != nil {
+	cfg.Aelos, secrets, aelosErr = nodeAelos(v, log)
+	if secrets != nil {
 		f.rereads[settings.AelosSecretFile.It()] = secrets.Reload
 	}
 	clients, clientsErr := gatewayClients(ctx, v, log)
@@ -43,7 +44,7 @@ func readFiles(ctx context.Context, v settings.Values, cfg *standalone.Config, l
 	return f, errors.Join(aelosErr, rootsErr, f.pushes.Read(ctx, v), clientsErr)
 }
 
-// reloader makes what reads the settings of args and all files again.
+// reloader returns a Reloader for the settings in args and for these files.
 func (f relayFiles) reloader(v settings.Values, args []string, certificates *certs.Server, setLimits func(standalone.Limits), log *slog.Logger) *config.Reloader {
 	r := config.NewReloader(v, config.Reparse(args), func(next settings.Values) { setLimits(standalone.LimitsFrom(next)) }, log)
 	r.AddFile(settings.TLSCert, withoutContext(certificates.Reread))
@@ -68,7 +69,7 @@ func nodeAelos(v settings.Values, log *slog.Logger) (standalone.Aelos, *secret.R
 	return standalone.Aelos{Secrets: secrets.All, Path: settings.AelosPath.Of(v), Controller: controller, Reread: secrets.Reread}, secrets, err
 }
 
-// gatewayClients reads who may use this relay as a push gateway; nil if it is none.
+// gatewayClients reads the clients of the push gateway. It returns nil if the gateway is off.
 func gatewayClients(ctx context.Context, v settings.Values, log *slog.Logger) (*secret.Rotating, error) {
 	file := settings.PushGatewayClientsFile.Of(v)
 	if file == "" {

@@ -13,7 +13,7 @@ import (
 )
 
 // greet tells a person at a terminal what has started, where, what to do next, and what is
-// off. A log that a program reads has the same in its lines.
+// off. Without a terminal, the relay logs its addresses instead.
 func greet(w io.Writer, v settings.Values, b cli.Build, at addresses, p provider.Providers) {
 	metrics := "metrics are off (--metrics-listen)"
 	if at := settings.MetricsListen.Of(v); at != "" {
@@ -37,7 +37,7 @@ func greet(w io.Writer, v settings.Values, b cli.Build, at addresses, p provider
 		on = append(on, "push through "+p.Describe())
 	}
 	if config.TLSSourceOf(v) == config.SelfSigned {
-		off = append(off, "a certificate of an authority (--acme-domain, --tls-cert)")
+		off = append(off, "a trusted certificate (--acme-domain, --tls-cert)")
 	}
 	whom := "those that you admit"
 	for _, protocol := range protocols {
@@ -45,7 +45,7 @@ func greet(w io.Writer, v settings.Values, b cli.Build, at addresses, p provider
 			whom = "everybody who finds it (--admission ask restricts that)"
 		}
 	}
-	if !tries(v, at.main) {
+	if !servesDemo(v, at.main) {
 		off = append(off, "a phone in the browser (--try)")
 	}
 	if len(off) == 0 {
@@ -64,7 +64,7 @@ func greet(w io.Writer, v settings.Values, b cli.Build, at addresses, p provider
 func printNextSteps(w io.Writer, v settings.Values, at addresses) {
 	fmt.Fprintln(w)
 	switch {
-	case !tries(v, at.main):
+	case !servesDemo(v, at.main):
 	case at.trial == nil && config.TLSSourceOf(v) == config.SelfSigned:
 		fmt.Fprintf(w, "For a demo, open %s and accept its self-signed certificate.\n", tryURL(v, at))
 	default:

@@ -138,9 +138,9 @@ func TestCannotListen(t *testing.T) {
 	}
 	defer taken.Close()
 	for _, tt := range []struct{ flag, address, want string }{
-		{"--listen", taken.Addr().String(), "another program listens at " + taken.Addr().String() + ": end it, or choose another address"},
-		{"--metrics-listen", taken.Addr().String(), "another program listens at " + taken.Addr().String() + ": end it, or choose another address"},
-		{"--data-dir", "/proc/version", "a file is in the place of a folder: choose another one (--data-dir)"},
+		{"--listen", taken.Addr().String(), "another program is listening on " + taken.Addr().String() + ": stop it, or choose another address"},
+		{"--metrics-listen", taken.Addr().String(), "another program is listening on " + taken.Addr().String() + ": stop it, or choose another address"},
+		{"--data-dir", "/proc/version", "part of the path is a file, so choose another folder (--data-dir)"},
 		{"--listen", "192.0.2.1:8443", "this machine has no address 192.0.2.1:8443: choose one of its own, or only a port"},
 	} {
 		var log bytes.Buffer

@@ -123,14 +123,14 @@ func askHealth(ctx context.Context, v settings.Values) (warnings []string, _ err
 	return warnings, nil
 }
 
-// healthAddress is where the relay says whether it is ready. Whose certificate it has does not
-// matter: this machine is asked, nothing is told.
+// healthAddress returns the URL of the readiness check, and a TLS configuration that accepts any
+// certificate, because the request stays on this machine and carries no secret.
 func healthAddress(v settings.Values) (string, *tls.Config) {
 	host, port, err := net.SplitHostPort(settings.Listen.Of(v))
-	if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
+	if ip := net.ParseIP(host); err == nil && (host == "" || ip.IsUnspecified()) {
 		host = "localhost"
 	}
-	c := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // nothing is told, and the answer is trusted with nothing
+	c := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the request is local and carries no secret
 	if domains := settings.ACMEDomains.Of(v); len(domains) > 0 {
 		c.ServerName = domains[0] // there is a certificate for no other name
 	}

@@ -78,7 +78,7 @@ func TestHealthWarnsOfEveryDomain(t *testing.T) {
 	})
 	got := warnings.String()
 	if status != 0 || out.String() != "ready\n" || strings.Count(got, "\n") != 2 ||
-		!strings.Contains(got, "late.example: the certificate ends soon") || !strings.Contains(got, "none.example: it is not served") {
+		!strings.Contains(got, "late.example: the certificate expires soon") || !strings.Contains(got, "none.example: it is not served") {
 		t.Errorf("status %d, %q, with the warnings\n%s", status, &out, got)
 	}
 }

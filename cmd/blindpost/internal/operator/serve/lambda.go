@@ -142,7 +142,7 @@ func callbackSecret(ctx context.Context, v settings.Values, clients invoke.Clien
 				return nil, v.Wrong(settings.DataDir, "%w", err)
 			}
 			if made {
-				log.Info("made a secret for the calls of the functions: they have to know it", "file", name)
+				log.Info("created the callback secret; the functions must be configured with it", "file", name)
 			}
 		}
 		o.Read = secret.File(name)

@@ -17,10 +17,10 @@ import (
 
 const (
 	memoryEvery = time.Second
-	// memoryIdleEvery replaces it after memoryGap looks in a row that found less than memoryIdle new bytes.
+	// memoryIdleEvery replaces it after memoryGap samples in a row that found less than memoryIdle new bytes.
 	memoryIdleEvery = 20 * time.Second
 	memoryIdle      = 128 << 10
-	// memoryGap is the least number of looks between two times that memory is given back.
+	// memoryGap is the least number of samples between two times that memory is given back.
 	memoryGap = 10
 	// memoryWorth is how much must have been allocated since the last time,
 	// in bytes, and as a part of the live heap.
@@ -50,7 +50,8 @@ func collectRarely() (restore func()) {
 		return func() {}
 	}
 	starting.Lock()
-	before, allocs := debug.SetGCPercent(startPercent), readMemoryUse().allocs
+	before := debug.SetGCPercent(startPercent)
+	allocs := readMemoryUse().allocs
 	return func() {
 		defer starting.Unlock()
 		debug.SetGCPercent(before)
@@ -85,17 +86,18 @@ func readMemoryUse() memoryUse {
 // has passed without a garbage collection, and with little new garbage: in the middle of a
 // burst the memory would be taken again at once.
 type memoryKeeper struct {
-	last  memoryUse // at the last look
+	last  memoryUse // at the last sample
 	freed uint64    // allocs when memory was last given back
-	rest  int       // looks left before memory may be given back again
-	idle  int       // looks in a row that found the relay idle
+	rest  int       // samples left before memory may be given back again
+	idle  int       // samples in a row that found the relay idle
 }
 
-// look takes the next reading and reports whether now is the moment.
-func (k *memoryKeeper) look(use memoryUse) bool {
+// observe records the next sample, and reports whether memory should be released now.
+func (k *memoryKeeper) observe(use memoryUse) bool {
 	worth := max(memoryWorth, use.live/memoryWorthPart)
 	calm := use.cycles == k.last.cycles && use.allocs-k.last.allocs < worth
-	if k.idle++; use.allocs-k.last.allocs >= memoryIdle {
+	k.idle++
+	if use.allocs-k.last.allocs >= memoryIdle {
 		k.idle = 0
 	}
 	k.last = use
@@ -106,7 +108,7 @@ func (k *memoryKeeper) look(use memoryUse) bool {
 	return calm && use.allocs-k.freed >= worth
 }
 
-// pause is the time until the next look.
+// pause is the time until the next sample.
 func (k *memoryKeeper) pause() time.Duration {
 	if k.idle > memoryGap {
 		return memoryIdleEvery
@@ -130,7 +132,7 @@ func keepMemoryLow(ctx context.Context, release func()) {
 			return
 		case <-time.After(k.pause()):
 		}
-		if k.look(readMemoryUse()) {
+		if k.observe(readMemoryUse()) {
 			release()
 			// Twice: a pooled buffer outlives one collection, and each halves a
 			// stack that is too large.

@@ -14,14 +14,12 @@ import (
 	"blindpost/shared/gateway/server"
 )
 
-// unknownMemory is the memory that a machine is believed to have that does not say.
+// unknownMemory is assumed if the machine's memory cannot be determined.
 const unknownMemory = 1 << 30
 
-// fitMemory sets the budget of unsent bytes to a quarter of the memory, unless the operator has
-// set one, and what Go's runtime may take to half of it, unless GOMEMLIMIT says something else:
-// near that it collects garbage more often. The kernel holds the rest, the pages of the database
-// that are read among it. A process that comes too near to the limit of its cgroup waits for the
-// kernel at every step.
+// fitMemory limits unsent bytes to a quarter of the memory, and Go's runtime to half of it, unless the
+// operator has set these limits. The rest is left to the kernel, for sockets and the database's page
+// cache, because a process near its cgroup's limit stalls while the kernel reclaims memory.
 func fitMemory(t *server.Transport) {
 	memory := memoryLimit("/")
 	if t.MaxUnsent == 0 {

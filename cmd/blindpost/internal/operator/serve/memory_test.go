@@ -35,7 +35,7 @@ func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 		{"calm, and worth it", memoryUse{cycles: 4, allocs: 51 * mb, live: 10 * mb}, true},
 	}
 	for _, s := range steps {
-		if got := k.look(s.use); got != s.want {
+		if got := k.observe(s.use); got != s.want {
 			t.Errorf("%s: got %v", s.what, got)
 		}
 	}
@@ -49,13 +49,13 @@ func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 		{"a megabyte of a small heap", memoryUse{cycles: 5, allocs: 52 * mb, live: 2 * mb}, true},
 		{"a megabyte of a large heap", memoryUse{cycles: 5, allocs: 52 * mb, live: 100 * mb}, false},
 	} {
-		if got := k.look(s.use); got != s.want {
+		if got := k.observe(s.use); got != s.want {
 			t.Errorf("%s: got %v", s.what, got)
 		}
 	}
 	k.done(memoryUse{cycles: 6, allocs: 52 * mb})
 	looks := 0
-	for !k.look(memoryUse{cycles: 6, allocs: 60 * mb}) {
+	for !k.observe(memoryUse{cycles: 6, allocs: 60 * mb}) {
 		looks++
 	}
 	if looks != memoryGap {
@@ -71,11 +71,11 @@ func TestMemoryKeeperLooksRarelyWhileIdle(t *testing.T) {
 			t.Fatalf("it slows down after %d looks", k.idle)
 		}
 		use.allocs += 1000
-		k.look(use)
+		k.observe(use)
 	}
 	idle := k.pause()
 	use.allocs += memoryWorth
-	if k.look(use); idle != memoryIdleEvery || k.pause() != memoryEvery {
+	if k.observe(use); idle != memoryIdleEvery || k.pause() != memoryEvery {
 		t.Errorf("it pauses for %v while idle, and for %v after a burst", idle, k.pause())
 	}
 }

@@ -88,7 +88,7 @@ func TestMonitoringUsesRealNames(t *testing.T) {
 	find := func(file, pattern string) [][]string {
 		text, err := os.ReadFile("../../../../../" + file)
 		found := each(pattern, string(text))
-		if err != nil || len(found) < 9 || strings.HasSuffix(file, ".json") && !json.Valid(text) {
+		if err != nil || len(found) < 9 || (strings.HasSuffix(file, ".json") && !json.Valid(text)) {
 			t.Fatalf("%s is broken: %d names, %v", file, len(found), err)
 		}
 		return found

@@ -65,8 +65,8 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 	return 0
 }
 
-// serve runs the relay. greeting is where a person is told that it has started; nil if
-// nobody reads along.
+// serve runs the relay. It prints the startup message to greeting, which is nil
+// unless the output is a terminal.
 func serve(ctx context.Context, v settings.Values, args []string, greeting io.Writer, log *slog.Logger) error {
 	if !settings.Pprof.Of(v) {
 		stopHeapSamples()
@@ -124,7 +124,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	if greeting != nil {
 		greet(greeting, v, build, at, pushes)
 	} else {
-		tellPush(v, pushes, log)
+		logPushProviders(v, pushes, log)
 		log.Info("serving", "address", listener.Addr().String(), "version", build.Version,
 			"url", publicURL(v, listener.Addr()), "data", settings.DataDir.Of(v), "try", tryURL(v, at), "app", appURL(v, listener.Addr()))
 	}
@@ -132,7 +132,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	select {
 	case err = <-served: // the listener broke
 	case <-node.Failed():
-		err = errors.New("the database failed: start again, see the errors before")
+		err = errors.New("the database failed: see the earlier errors, and restart the relay")
 	case <-ctx.Done():
 	}
 	return errors.Join(err, shutDown(ctx, node.Shutdown, settings.ShutdownSpread.Of(v), shutdownGrace, log))

@@ -13,10 +13,10 @@ import (
 	"blindpost/shared/settings"
 )
 
-// tries reports whether the relay serves the phone in the browser. Unless the settings say so, only
+// servesDemo reports whether the relay serves the demo page. Unless the settings say so, only
 // a relay for this machine does. A proxy or a real certificate means that others reach it, even
 // if it listens on loopback.
-func tries(v settings.Values, listening net.Addr) bool {
+func servesDemo(v settings.Values, listening net.Addr) bool {
 	if v.IsSet(settings.Try) {
 		return settings.Try.Of(v)
 	}
@@ -26,7 +26,7 @@ func tries(v settings.Values, listening net.Addr) bool {
 // tryURL is where a person finds the page, or "off".
 func tryURL(v settings.Values, at addresses) string {
 	switch {
-	case !tries(v, at.main):
+	case !servesDemo(v, at.main):
 		return "off"
 	case at.trial != nil:
 		return at.trial.Origin() + browser.Path
@@ -35,11 +35,11 @@ func tryURL(v settings.Values, at addresses) string {
 }
 
 // tryPage puts the page before the relay's other HTTP; nil if it is off. Its agent dials the
-// relay's own listener, so doors and limits hold for it too.
+// relay's own listener, so admission control and limits apply to it too.
 func tryPage(ctx context.Context, v settings.Values, at addresses) func(http.Handler) http.Handler {
 	listening := at.main
 	own, err := netip.ParseAddrPort(listening.String())
-	if err != nil || !tries(v, listening) {
+	if err != nil || !servesDemo(v, listening) {
 		return nil
 	}
 	if own.Addr().IsUnspecified() {

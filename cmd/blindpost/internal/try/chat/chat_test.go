@@ -333,7 +333,7 @@ func TestChatFlags(t *testing.T) {
 				wrong.Line("--help")
 			}
 			badURL := start(t, name, run, "--relay", "ftp://localhost", "--state", filepath.Join(t.TempDir(), "s.json"))
-			badURL.Line("begins with wss:// or https://")
+			badURL.Line("must begin with wss:// or https://")
 			badURL.Ends(2)
 			plain := start(t, name, run, "--relay", "ws://localhost:8443/v1/ws", "--state", filepath.Join(t.TempDir(), "s.json"))
 			plain.Line("over TLS only")
