@@ -33,7 +33,8 @@ func Completion(table func() Table) RunFunc {
 			table().completeFish(e.Stdout)
 			return 0
 		case "--help", "-h":
-			out, status = e.Stdout, 0
+			out = e.Stdout
+			status = 0
 		}
 		HelpExample(out, "completion")
 		fmt.Fprint(out, "Usage: blindpost completion bash|zsh|fish\n\n"+

@@ -11,10 +11,10 @@ func TestPathFlagsAreExpanded(t *testing.T) {
 	f := NewFlags("test")
 	file, folder, text := f.String("state", "", "`file` to use"), f.String("dir", "", "a `folder`"), f.String("name", "", "`name`")
 	if err := ParseArgs(f, []string{"--state=~/s.json", "--dir=~", "--name=~/x"}); err != nil || *file != "/home/ana/s.json" || *folder != "/home/ana" || *text != "~/x" {
-		t.Errorf("%q, %q, %q: %v", *file, *folder, *text, err)
+		t.Errorf("ParseArgs set the file %q, folder %q and name %q (error %v), want ~ expanded in the first two only", *file, *folder, *text, err)
 	}
 	if err := ParseArgs(f, []string{"--state=$HOME/s.json"}); err == nil || !strings.HasPrefix(err.Error(), "--state: variables") {
-		t.Error(err)
+		t.Errorf("ParseArgs with $HOME in a path = %v, want an error about variables", err)
 	}
 }
 
@@ -25,11 +25,11 @@ func TestDurationFlagsTakeWhatSettingsTake(t *testing.T) {
 		"1d": 24 * time.Hour, "2 weeks": 336 * time.Hour, "1d12h": 36 * time.Hour, "5 min\r": 5 * time.Minute, "0": 0, "-1s": -time.Second,
 	} {
 		if err := ParseArgs(f, []string{"--wait", text}); err != nil || *wait != want {
-			t.Errorf("%q is %v: %v", text, *wait, err)
+			t.Errorf("ParseArgs(--wait %q) set %v (error %v), want %v", text, *wait, err, want)
 		}
 	}
 	if err := ParseArgs(f, []string{"--wait=30"}); err == nil || !strings.Contains(err.Error(), "a time with its unit") {
-		t.Error(err)
+		t.Errorf("ParseArgs(--wait=30) = %v, want an error that asks for a unit", err)
 	}
 }
 

@@ -37,6 +37,6 @@ func TestTheStateIsInTheUsersOwnHome(t *testing.T) {
 func TestChildrenDoNotInheritTheSecret(t *testing.T) {
 	e := Env{Environ: []string{"BLINDPOST_SECRET=a", "PATH=/bin", "BLINDPOST_SECRET_FILE=b"}}
 	if got := e.ChildEnviron(); !slices.Equal(got, []string{"PATH=/bin"}) || !e.HasSecret() {
-		t.Errorf("a child gets %q of %q", got, e.Environ)
+		t.Errorf("ChildEnviron() = %q for %q, want only PATH, and HasSecret to be true", got, e.Environ)
 	}
 }

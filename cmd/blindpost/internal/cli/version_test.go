@@ -39,6 +39,6 @@ func TestDescribeBuild(t *testing.T) {
 		})
 	}
 	if b := BuildInfo(); b.Go == "" || b.Version == "" {
-		t.Errorf("this test binary describes itself as %+v", b)
+		t.Errorf("BuildInfo() = %+v, want a version and a Go version", b)
 	}
 }

@@ -14,6 +14,6 @@ func TestARefusalOnWindowsIsRecognised(t *testing.T) {
 		t.Error("WSAECONNREFUSED is not taken for ECONNREFUSED alone")
 	}
 	if got := Explain(refused); !strings.Contains(got, "nothing listens") {
-		t.Errorf("it is explained as %q", got)
+		t.Errorf("Explain(connection refused) = %q, want it to say that nothing listens", got)
 	}
 }

@@ -29,7 +29,7 @@ func TestWordsAboutCertificates(t *testing.T) {
 	} {
 		got := Explain(wrap(c.err))
 		if !strings.Contains(got, c.want) || strings.Contains(got, "--ca") != c.ca {
-			t.Errorf("%T: %q", c.err, got)
+			t.Errorf("Explain(%T) = %q, want it to contain %q (and to name --ca: %v)", c.err, got, c.want, c.ca)
 		}
 	}
 }

@@ -48,7 +48,8 @@ func RelayURL(text string) (*url.URL, error) {
 		u.Host = strings.ToLower(u.Host)
 	}
 	u.Path = endpointPath(u, scheme != u.Scheme)
-	u.Scheme, u.Fragment = scheme, ""
+	u.Scheme = scheme
+	u.Fragment = ""
 	return u, nil
 }
 

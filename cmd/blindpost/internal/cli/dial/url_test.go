@@ -23,13 +23,13 @@ func TestRelayURL(t *testing.T) {
 	for want, forms := range relayForms {
 		for _, form := range forms {
 			if u, err := RelayURL(form); err != nil || u.String() != want {
-				t.Errorf("%q: %v, %v", form, u, err)
+				t.Errorf("RelayURL(%q) = %v, %v, want %s", form, u, err, want)
 			}
 		}
 	}
 	for _, text := range []string{"", ":8443", "ftp://a.example", "wss://ana:hunter2@a.example", "a.example:99999", "a b", "wss:/a.example", "https//a.example"} {
 		if u, err := RelayURL(text); err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%q: %v, %v", text, u, err)
+			t.Errorf("RelayURL(%q) = %v, %v, want an error that does not quote the password", text, u, err)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func FuzzRelayURL(f *testing.F) {
 			return
 		}
 		if again, err := RelayURL(u.String()); err != nil || again.Scheme != u.Scheme || again.Host != u.Host || again.Path != u.Path {
-			t.Errorf("%q gives %v, and that gives %v, %v", text, u, again, err)
+			t.Errorf("RelayURL(%q) = %v, and RelayURL of that = %v, %v, want the same URL", text, u, again, err)
 		}
 	})
 }

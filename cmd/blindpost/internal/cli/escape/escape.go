@@ -63,7 +63,8 @@ func (j jsonWriter) Write(doc []byte) (int, error) {
 	rest := doc
 	for i := bytes.IndexFunc(rest, raw); i >= 0; i = bytes.IndexFunc(rest, raw) {
 		r, size := utf8.DecodeRune(rest[i:])
-		out, rest = fmt.Appendf(append(out, rest[:i]...), `\u%04x`, r), rest[i+size:]
+		out = fmt.Appendf(append(out, rest[:i]...), `\u%04x`, r)
+		rest = rest[i+size:]
 	}
 	if out == nil {
 		return j.w.Write(doc)

@@ -14,7 +14,7 @@ func TestOrdinaryTextStays(t *testing.T) {
 		"👨\u200d👩\u200d👧", "❤\ufe0f", "🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f",
 	} {
 		if got := Line(text); got != text {
-			t.Errorf("%q became %q", text, got)
+			t.Errorf("Line(%q) = %q, want it unchanged", text, got)
 		}
 	}
 }
@@ -46,7 +46,7 @@ func FuzzJSONIsExactAndSafe(f *testing.F) {
 			t.Fatal(err)
 		}
 		if err := json.Unmarshal(out.Bytes(), &back); err != nil || (utf8.ValidString(text) && back[0] != text) {
-			t.Errorf("%q came back as %q: %v", text, back, err)
+			t.Errorf("the JSON of %q decodes to %q, %v, want the same text", text, back, err)
 		}
 		if doc := strings.ReplaceAll(out.String(), "\n", ""); Line(doc) != doc {
 			t.Errorf("%q is not safe to print", doc)

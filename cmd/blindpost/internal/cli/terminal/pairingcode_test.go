@@ -28,7 +28,7 @@ func TestShortCodeIsWholeInTheWindow(t *testing.T) {
 		s.ShowQRLast([]string{shortLink(host) + strings.Repeat("9", 400), shortLink(host)}, "Scan this with the phone's camera.\n\nIt expires.")()
 		lines := strings.Split(out.String(), "\n") // the last is the cursor's
 		if len(lines) > height || !strings.HasPrefix(lines[0], "█") || !strings.Contains(out.String(), "█  It expires.\n") {
-			t.Errorf("%s, %d lines:\n%s", host, height, &out)
+			t.Errorf("for %s, want a code with its caption within %d lines, got:\n%s", host, height, &out)
 		}
 		for _, line := range lines {
 			if utf8.RuneCountInString(line) >= 80 {
@@ -48,7 +48,7 @@ func TestSmallWindowGetsAPictureAndThenTheCode(t *testing.T) {
 		stop := s.ShowQRLast([]string{shortLink("relay.example")}, "")
 		name := regexp.MustCompile(`picture of it: (.*)\n`).FindStringSubmatch(out.String())
 		if name == nil || !strings.Contains(notes.String(), "45 columns and 24 lines") {
-			t.Fatalf("it says %q and %q", &out, &notes)
+			t.Fatalf("ShowQRLast printed %q and %q, want a picture's name and the required window size", &out, &notes)
 		}
 		file, err := os.ReadFile(name[1])
 		if err == nil {
@@ -66,7 +66,7 @@ func TestSmallWindowGetsAPictureAndThenTheCode(t *testing.T) {
 			t.Errorf("want the code once, for 24 lines:\n%s", &out)
 		}
 		if _, err := os.Stat(name[1]); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("the picture stays: %v", err)
+			t.Errorf("Stat of the picture after stop = %v, want it to be deleted", err)
 		}
 	})
 }

@@ -83,7 +83,8 @@ func drawQR(text string, width, height int, ansi bool) ([]string, error) {
 	}
 	side, top := qrBorder, qrBorder
 	if code.Size+2*side > width {
-		side, top = qrNarrowBorder, qrNarrowBorder
+		side = qrNarrowBorder
+		top = qrNarrowBorder
 	}
 	if need := code.Size + 2*side; need > width {
 		return nil, fmt.Errorf("%w: the code needs %d columns, but there are only %d", errQRTooWide, need, width)

@@ -22,7 +22,7 @@ func modules(t *testing.T, lines []string, ansi bool) [][]bool {
 		if ansi {
 			rest, ok := strings.CutSuffix(l, qrReset)
 			if !ok || !strings.HasPrefix(l, qrInk) {
-				t.Fatalf("a line does not set its colours and take them back: %q", l)
+				t.Fatalf("got the line %q, want it to set and reset its colours", l)
 			}
 			l = strings.NewReplacer(qrInk, "L", qrInverseInk, "D").Replace(rest)
 		}
@@ -34,7 +34,7 @@ func modules(t *testing.T, lines []string, ansi bool) [][]bool {
 			case r == 'L' || r == 'D':
 				darkGround = r == 'D'
 			case i < 0, ansi && i&1 != 0:
-				t.Fatalf("a line has %q in it", r)
+				t.Fatalf("a line of the code has the unexpected character %q", r)
 			default:
 				upper = append(upper, (i&1 != 0) != darkGround)
 				lower = append(lower, (i&2 != 0) != darkGround)
@@ -93,7 +93,7 @@ func TestPairingCodeFitsIntoEightyColumns(t *testing.T) {
 
 func TestDrawQRSaysWhyNot(t *testing.T) {
 	if _, err := drawQR(pairingCode, 60, 0, true); !errors.Is(err, errQRTooWide) {
-		t.Errorf("60 columns: %v", err)
+		t.Errorf("drawQR in 60 columns = %v, want errQRTooWide", err)
 	}
 	if _, err := drawQR(strings.Repeat("x", 4000), 1000, 0, true); err == nil {
 		t.Error("4000 bytes became a QR code")

@@ -42,10 +42,10 @@ func TestScreenOfAPipeIsPlain(t *testing.T) {
 	s.Print("a message")
 	s.ShowQR("code")
 	if out.String() != "a message\n" {
-		t.Errorf("standard output is %q", out.String())
+		t.Errorf("standard output is %q, want only the message", out.String())
 	}
 	if strings.ContainsRune(notes.String(), '\x1b') || strings.Count(notes.String(), "\n") != 2 {
-		t.Errorf("standard error is %q", notes.String())
+		t.Errorf("standard error is %q, want two lines without escape sequences", notes.String())
 	}
 }
 
@@ -65,7 +65,7 @@ func TestQRDoesNotFit(t *testing.T) {
 		s.ShowQR("a pairing code")
 		words := strings.Join(strings.Fields(out.String()), " ")
 		if strings.Contains(words, "(The QR code") != (tt.want != "") || !strings.Contains(words, tt.want) {
-			t.Errorf("%d columns, %d lines: %s", tt.width, tt.height, &out)
+			t.Errorf("ShowQR in %d columns and %d lines printed %s, want the remark %q", tt.width, tt.height, &out, tt.want)
 		}
 	}
 }

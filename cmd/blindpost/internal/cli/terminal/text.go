@@ -92,7 +92,8 @@ func Commas(v float64) string {
 	s := strconv.FormatFloat(v, 'f', 0, 64)
 	sign := ""
 	if strings.HasPrefix(s, "-") {
-		sign, s = "-", s[1:]
+		sign = "-"
+		s = s[1:]
 	}
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "," + s[i:]

@@ -28,7 +28,7 @@ func TestForeignTextCannotTouchTheScreen(t *testing.T) {
 	}
 	long := Sanitize(strings.Repeat("x", maxShown+500))
 	if !strings.HasPrefix(long, strings.Repeat("x", maxShown)+"…") || !strings.Contains(long, fmt.Sprint(maxShown+500)) {
-		t.Errorf("a long text ends with %q", long[maxShown-10:])
+		t.Errorf("Sanitize of a long text ends with %q, want an ellipsis and the full length", long[maxShown-10:])
 	}
 }
 
@@ -54,9 +54,9 @@ func TestFoldKeepsWordsAndIndentation(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got := Wrap("averyveryverylongword and more", 8); !slices.Equal(got, []string{"averyveryverylongword", "and more"}) {
-		t.Errorf("got %q", got)
+		t.Errorf("Wrap = %q, want the long word on a line of its own", got)
 	}
 	if got := Wrap("", 8); !slices.Equal(got, []string{""}) {
-		t.Errorf("an empty text became %q", got)
+		t.Errorf("Wrap of an empty text = %q, want one empty line", got)
 	}
 }

@@ -132,7 +132,7 @@ func TestOrdersFollowOneBackOffWhoeverConnects(t *testing.T) {
 			r.wantLogged("could not verify this relay: Timeout during connect", 7)
 			served(t, r.TLS, "well.example")
 			if n := r.metrics.Series()["certificates_missing"]; n != 1 {
-				t.Errorf("%v certificates are missing", n)
+				t.Errorf("certificates_missing = %v, want 1", n)
 			}
 			r.ca.change(func() { r.ca.blocked = nil })
 			pass(time.Hour)
@@ -149,18 +149,18 @@ func TestOneCertificateForEachName(t *testing.T) {
 		cert, err := r.TLS.GetCertificate(rsaOnly("RELAY.example."))
 		check(t, err)
 		if _, ok := cert.PrivateKey.(*ecdsa.PrivateKey); !ok || !cert.Leaf.Equal(r.leaf()) {
-			t.Errorf("another certificate, with a %T", cert.PrivateKey)
+			t.Errorf("got a certificate with a %T, want the existing ECDSA certificate", cert.PrivateKey)
 		}
 		for _, name := range []string{"other.example", "", "localhost", "../relay.example", "a\nb.example"} {
 			if _, err := r.TLS.GetCertificate(rsaOnly(name)); err == nil {
-				t.Errorf("%q has a certificate", name)
+				t.Errorf("GetCertificate(%q) succeeded, want an error", name)
 			}
 		}
 		if r.ca.reach(relayName, "tls-alpn-01") || r.ca.reach(relayName, "http-01") || r.logged.String() != "" {
 			t.Errorf("a finished challenge is answered, or clients cause log lines:\n%s", &r.logged)
 		}
 		if !slices.Equal(r.TLS.NextProtos, []string{"http/1.1", "acme-tls/1"}) {
-			t.Errorf("the protocols are %v", r.TLS.NextProtos)
+			t.Errorf("NextProtos = %v, want http/1.1 and acme-tls/1", r.TLS.NextProtos)
 		}
 		r.start(relayName, true)
 		r.wantOrders(2) // one for each challenge, and none after the restart
@@ -172,7 +172,7 @@ func TestRetryAfterIsObeyed(t *testing.T) {
 	for header, wait := range map[string]time.Duration{"10800": 3 * time.Hour, "Sat, 01 Jan 2000 05:00:00 GMT": 5 * time.Hour, "999999999": day, "soon": 2 * time.Minute} {
 		testACME(t, mockBehaviour{retryAfter: header}, func(_ *testing.T, r *acmeRelay) {
 			r.start(relayName, true)
-			r.wantLogged("refuses a request: too many", 1)
+			r.wantLogged("refused a request: too many", 1)
 			r.ca.change(func() { r.ca.retryAfter = "" })
 			pass(wait - time.Minute)
 			r.wantOrders(0)
@@ -216,7 +216,7 @@ func TestTimeOfRenewal(t *testing.T) {
 					t.Error("want a new certificate for the same key")
 				}
 				if got := r.ca.seen().orders[1].replaces; (got == renewalID(t, first)) != tt.replaces {
-					t.Errorf("the order replaces %q", got)
+					t.Errorf("the order replaces %q; want it to name the first certificate: %v", got, tt.replaces)
 				}
 				r.wantLogged("level=WARN", 0)
 			})
@@ -230,7 +230,7 @@ func TestRevocationForKeyCompromise(t *testing.T) {
 		first := r.leaf()
 		pass(day)
 		if r.ca.seen().infos < 8 || r.ca.seen().infos > 10 {
-			t.Errorf("%d requests for renewal information in a day, with a Retry-After of 3 hours", r.ca.seen().infos)
+			t.Errorf("got %d requests for renewal information in a day, want 8 to 10 with a Retry-After of 3 hours", r.ca.seen().infos)
 		}
 		r.ca.change(func() { r.ca.window, r.ca.compromised = windowAt(0), first.RawSubjectPublicKeyInfo })
 		pass(3*time.Hour + 10*time.Minute)
@@ -265,7 +265,7 @@ func TestEarliestEndCountsRelativeToTheLifetime(t *testing.T) {
 		r.ca.change(func() { r.ca.blocked = nil })
 		pass(time.Hour + time.Minute)
 		if r.metrics.CertificateEndsSoon() || !r.metrics.CertificateEnd().Equal(served(t, r.TLS, "last.example").NotAfter) {
-			t.Errorf("after the renewal the earliest end is %v", r.metrics.CertificateEnd())
+			t.Errorf("CertificateEnd after the renewal = %v, want the expiry of last.example", r.metrics.CertificateEnd())
 		}
 	})
 }
@@ -297,7 +297,7 @@ func TestWhatAutocertStoredIsTakenOverAndBack(t *testing.T) {
 			back, err := r.autocert().GetCertificate(modern)
 			check(t, err)
 			if !back.Leaf.Equal(r.leaf()) || len(r.ca.seen().accounts) != 1 {
-				t.Errorf("%d accounts; a downgrade gets the renewed certificate: %v", len(r.ca.seen().accounts), back.Leaf.Equal(r.leaf()))
+				t.Errorf("got %d accounts, want 1; a downgrade gets the renewed certificate: %v, want true", len(r.ca.seen().accounts), back.Leaf.Equal(r.leaf()))
 			}
 		})
 	}
@@ -327,7 +327,7 @@ func TestDamagedFolder(t *testing.T) {
 		r.start(relayName, false)
 		r.wantOrders(2)
 		if !r.leaf().Equal(second) || len(r.ca.seen().accounts) != 1 {
-			t.Errorf("the certificate was lost, or the account: there are %d", len(r.ca.seen().accounts))
+			t.Errorf("got %d accounts, want 1, and the second certificate still in use", len(r.ca.seen().accounts))
 		}
 	})
 }

@@ -153,7 +153,8 @@ func (m *mockAuthority) serve(w http.ResponseWriter, r *http.Request) any {
 	case "account":
 		known := slices.Index(m.accounts, string(req.JWK))
 		if known < 0 {
-			known, m.accounts = len(m.accounts), append(m.accounts, string(req.JWK))
+			known = len(m.accounts)
+			m.accounts = append(m.accounts, string(req.JWK))
 			defer w.WriteHeader(http.StatusCreated) // after the headers
 		}
 		w.Header().Set("Location", fmt.Sprint(m.url, "/accounts/", known))
@@ -231,7 +232,8 @@ func (m *mockAuthority) validate(o *mockOrder, challenge string) {
 	}
 	o.authz = acme.StatusInvalid
 	failed := append(m.failures[o.domain], time.Now())
-	if m.failures[o.domain] = failed; len(failed) > 5 && time.Since(failed[len(failed)-6]) <= time.Hour {
+	m.failures[o.domain] = failed
+	if len(failed) > 5 && time.Since(failed[len(failed)-6]) <= time.Hour {
 		m.t.Errorf("six validations of %s failed within an hour", o.domain)
 	}
 }

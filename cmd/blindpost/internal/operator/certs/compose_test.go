@@ -35,9 +35,9 @@ func TestComposeTakesMAILOnlyIfItIsAnAddress(t *testing.T) {
 		}
 		v, err := config.Parse(nil, io.Discard)
 		if err != nil {
-			t.Errorf("%+v: %v", tt, err)
+			t.Errorf("parsing the settings of %+v gave %v, want no error", tt, err)
 		} else if got := acmeEmail(v); got != tt.want {
-			t.Errorf("%+v: the contact is %q", tt, got)
+			t.Errorf("acmeEmail for %+v = %q, want %q", tt, got, tt.want)
 		}
 	}
 }

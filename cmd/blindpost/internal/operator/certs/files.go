@@ -88,7 +88,8 @@ func (f *Files) refresh(infos [2]fs.FileInfo) (changed bool, err error) {
 		fresh, err = f.load()
 	}
 	if err != nil {
-		f.failure, f.failedAt = err, f.now()
+		f.failure = err
+		f.failedAt = f.now()
 		return false, err
 	}
 	changed = !slices.EqualFunc(fresh.Certificate, f.cert.Certificate, bytes.Equal)
@@ -97,7 +98,8 @@ func (f *Files) refresh(infos [2]fs.FileInfo) (changed bool, err error) {
 	} else if f.failure != nil {
 		f.log.Info("the certificate files can be used again", "file", f.paths[0])
 	}
-	f.cert, f.failure = fresh, nil
+	f.cert = fresh
+	f.failure = nil
 	return changed, nil
 }
 

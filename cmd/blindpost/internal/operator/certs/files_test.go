@@ -99,7 +99,7 @@ func TestFilesThatCannotBeUsedStopTheStart(t *testing.T) {
 	} {
 		c, err := Open(t.Context(), with(t, "tls-cert="+files[0], "tls-key="+files[1]), "", time.Now, slog.New(slog.DiscardHandler))
 		if err == nil {
-			t.Errorf("%+v: %v", files, c)
+			t.Errorf("opening %+v gave %v, want an error", files, c)
 		} else if want := `tls-cert "` + files[0] + `": it cannot be used with tls-key: `; !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error()[len(want):], dir) {
 			t.Errorf("%+v: the error does not name the settings and a file: %v", files, err)
 		}
@@ -170,11 +170,11 @@ func TestReloadAppliesTheFilesOrSaysWhyNot(t *testing.T) {
 					p.clock.add(filesRetry)
 					changed, err := p.Reread()
 					if changed || err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), p.paths[i]) {
-						t.Errorf("changed %v, %v", changed, err)
+						t.Errorf("Reread = %v, %v, want false and an error with %q and the file's name", changed, err, tt.want)
 					}
 				}
 				if n := strings.Count(p.logged.String(), "level=ERROR"); n != 1 {
-					t.Errorf("%d errors logged:\n%s", n, &p.logged)
+					t.Errorf("%d errors were logged, want 1:\n%s", n, &p.logged)
 				}
 				p.denied = ""
 				check(t, os.WriteFile(p.paths[i], good, 0o600))
@@ -229,11 +229,11 @@ func TestCheckTakesEveryTextFormAndWritesNothing(t *testing.T) {
 		}
 		for _, lines := range all {
 			if err := Check(with(t, lines...)); err != nil {
-				t.Errorf("%v: %v", form, err)
+				t.Errorf("Check with the encoding %v = %v, want no error", form, err)
 			}
 		}
 		if binding, err := acmeBinding(with(t, acme...)); err != nil || binding.MACKey != "a-_bYQ" {
-			t.Errorf("%v: %v, %v", form, binding, err)
+			t.Errorf("acmeBinding with the encoding %v = %v, %v, want the key a-_bYQ", form, binding, err)
 		}
 	}
 	check(t, os.Truncate(key, 0))

@@ -55,7 +55,8 @@ func Open(ctx context.Context, v settings.Values, hostname string, now func() ti
 		if err != nil {
 			return nil, err
 		}
-		s.source, s.advice = f, "put a new one into the files of tls-cert and tls-key, which are reloaded automatically"
+		s.source = f
+		s.advice = "put a new one into the files of tls-cert and tls-key, which are reloaded automatically"
 	case config.FromACME:
 		a, err := newACME(v, now, log)
 		if err == nil {
@@ -64,14 +65,16 @@ func Open(ctx context.Context, v settings.Values, hostname string, now func() ti
 		if err != nil {
 			return nil, err
 		}
-		s.source, s.advice = a, "the relay renews it by ACME, so check the log for earlier errors, and that port 443 is reachable from outside"
+		s.source = a
+		s.advice = "the relay renews it by ACME, so check the log for earlier errors, and that port 443 is reachable from outside"
 		s.TLS.NextProtos = append(s.TLS.NextProtos, acmez.ACMETLS1Protocol)
 	default:
 		own, err := NewSelfSigned(filepath.Join(settings.DataDir.Of(v), Folder), localNames(hostname), now, log)
 		if err != nil {
 			return nil, config.ExplainFolderError(v, v.Wrong(settings.DataDir, "%w", err))
 		}
-		s.source, s.advice = own, "the relay renews it automatically, so check the log for earlier errors"
+		s.source = own
+		s.advice = "the relay renews it automatically, so check the log for earlier errors"
 	}
 	s.TLS.GetCertificate = s.source.GetCertificate
 	return s, nil

@@ -71,7 +71,7 @@ func TestTLSSource(t *testing.T) {
 		}
 	}
 	if c, err := Open(t.Context(), with(t, proxy), "h", time.Now, slog.New(slog.DiscardHandler)); err != nil || c.TLS != nil {
-		t.Errorf("behind a proxy: %v, %v", c, err)
+		t.Errorf("Open behind a proxy = %v, %v, want no TLS configuration", c, err)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestSelfSignedServesEveryName(t *testing.T) {
 	roots.AppendCertsFromPEM(public)
 	for _, name := range []string{"localhost", "127.0.0.1", "::1", "box.example.org"} {
 		if err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: name, NextProtos: []string{"h2", "http/1.1"}}); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("the handshake for %s gave %v, want no error", name, err)
 		}
 	}
 	if err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: "other.example.org"}); err == nil {
@@ -108,12 +108,12 @@ func TestSelfSignedServesEveryName(t *testing.T) {
 	} {
 		err := handshake(t, c.TLS, &tls.Config{RootCAs: roots, ServerName: "localhost", MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite}})
 		if (err == nil) != fine {
-			t.Errorf("%s: %v", tls.CipherSuiteName(suite), err)
+			t.Errorf("the handshake with %s gave %v; want success: %v", tls.CipherSuiteName(suite), err, fine)
 		}
 	}
 	for name, want := range map[string]os.FileMode{selfSignedFile: 0o600, SelfSignedPublic: 0o644} {
 		if info, err := os.Stat(filepath.Join(dir, Folder, name)); err != nil || info.Mode().Perm() != want {
-			t.Errorf("%s has mode %v, %v", name, info.Mode(), err)
+			t.Errorf("%s has mode %v (error %v), want %v", name, info.Mode(), err, want)
 		}
 	}
 	if left, err := filepath.Glob(filepath.Join(dir, Folder, ".*")); err != nil || len(left) > 0 {
@@ -207,7 +207,7 @@ func TestSelfSignedMendsItsFiles(t *testing.T) {
 		t.Error("a good certificate was replaced")
 	}
 	if info, err := os.Stat(private); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the key has mode %v, %v", info.Mode(), err)
+		t.Errorf("the key has mode %v (error %v), want 0600", info.Mode(), err)
 	}
 	if _, err := os.Stat(public); err != nil {
 		t.Error("the public copy was not made again")
@@ -221,7 +221,7 @@ func TestSelfSignedMendsItsFiles(t *testing.T) {
 			t.Errorf("with %q in the file the old certificate is there", content)
 		}
 		if _, err := tls.LoadX509KeyPair(private, private); err != nil {
-			t.Errorf("the file was not mended: %v", err)
+			t.Errorf("loading the replaced file gave %v, want no error", err)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func TestSelfSignedIsReplacedWhileServing(t *testing.T) {
 	}
 	again, err := NewSelfSigned(dir, []string{"localhost"}, c.Now, textLog(&log))
 	if err != nil || !again.cert.Leaf.Equal(second) {
-		t.Errorf("the new one was not kept: %v", err)
+		t.Errorf("reopening gave the error %v, want no error and the renewed certificate", err)
 	}
 }
 
@@ -274,7 +274,7 @@ func TestLocalNames(t *testing.T) {
 	for hostname, extra := range tests {
 		names := localNames(hostname)
 		if !slices.Equal(names, append(slices.Clone(loopback), extra...)) {
-			t.Errorf("%q: %v", hostname, names)
+			t.Errorf("localNames(%q) = %v, want the loopback names and %v", hostname, names, extra)
 		}
 		// The certificate fits its names for every host name.
 		s, err := NewSelfSigned(t.TempDir(), names, time.Now, slog.New(slog.DiscardHandler))
@@ -295,7 +295,7 @@ func TestWriteFileLeavesTheOldOneOnError(t *testing.T) {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 {
-		t.Errorf("left over: %v, %v", entries, err)
+		t.Errorf("the folder has %v (error %v), want one entry", entries, err)
 	}
 }
 

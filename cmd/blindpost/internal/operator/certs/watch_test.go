@@ -16,7 +16,8 @@ func TestCertificateThatEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leaf := &x509.Certificate{NotBefore: time.Now().Add(-80 * day), NotAfter: time.Now().Add(10*day - time.Hour)}
 		p := newFilePair(t)
-		p.source.(*Files).cert.Leaf, p.now = leaf, time.Now
+		p.source.(*Files).cert.Leaf = leaf
+		p.now = time.Now
 		out := &p.logged
 		go p.Watch(t.Context(), metrics.New(metrics.Options{}))
 		var said []string
@@ -25,16 +26,16 @@ func TestCertificateThatEnds(t *testing.T) {
 			text := string(out.Take())
 			said = append(said, fmt.Sprint(strings.Count(text, "expires soon"), strings.Count(text, "has expired")))
 			if text != "" && !strings.Contains(text, "tls-cert") {
-				t.Errorf("it does not say what to do: %s", text)
+				t.Errorf("the warning is %s, want it to name tls-cert", text)
 			}
 			time.Sleep(day)
 		}
 		if got := strings.Join(said, ", "); got != "0 0, 0 0, 0 0, 1 0, 1 0, 1 0, 1 0, 1 0, 1 0, 1 0, 0 1, 0 1, 0 1" {
-			t.Errorf("day by day: %s", got)
+			t.Errorf("the daily counts of warnings and errors are %s, want 3 quiet days, 7 warnings and 3 errors", got)
 		}
 		leaf = &x509.Certificate{NotBefore: time.Now().Add(3 * day), NotAfter: time.Now().Add(90 * day)}
 		if got := Problem(leaf, time.Now()); !strings.Contains(got, "not valid yet") {
-			t.Errorf("a certificate of the future: %q", got)
+			t.Errorf("Problem of a future certificate = %q, want it to be not valid yet", got)
 		}
 	})
 }

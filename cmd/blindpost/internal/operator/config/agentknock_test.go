@@ -43,14 +43,14 @@ func TestAttestationRoots(t *testing.T) {
 			switch {
 			case tt.want != "":
 				if err == nil || !strings.Contains(err.Error(), "--agentknock-attestation-roots ") || !strings.Contains(err.Error(), tt.want) {
-					t.Errorf("error is %v", err)
+					t.Errorf("got the error %v, want it to name the flag and %q", err, tt.want)
 				}
 			case err != nil || p.Demand.String() != tt.demand || p.Demand == attest.Off || p.Roots == nil:
-				t.Errorf("%+v, %v", p, err)
+				t.Errorf("AttestationFrom = %+v, %v, want roots and the demand %s", p, err, tt.demand)
 			}
 		})
 	}
 	if p, err := agentknock.AttestationFrom(with(t)); err != nil || p != (attest.Policy{}) {
-		t.Errorf("without any of it: %+v, %v", p, err)
+		t.Errorf("AttestationFrom(defaults) = %+v, %v, want an empty policy", p, err)
 	}
 }

@@ -48,10 +48,10 @@ func TestDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := v.Differences(settings.Defaults()); len(got) > 0 {
-		t.Errorf("who says nothing changes %v", got)
+		t.Errorf("without arguments, %v differ from their defaults, want none", got)
 	}
 	if got := standalone.LimitsFrom(v); got != standalone.DefaultLimits() {
-		t.Errorf("limits are %+v", got)
+		t.Errorf("LimitsFrom(defaults) = %+v, want %+v", got, standalone.DefaultLimits())
 	}
 }
 
@@ -209,10 +209,10 @@ func TestFileSetsAll(t *testing.T) {
 		}
 	}
 	if got := fmt.Sprint(settings.BehindProxy.Of(v), settings.ACMEDomains.Of(v)); got != "[10.0.0.0/8 ::1/128] [a.example.org b.example.org]" {
-		t.Errorf("lists are %s", got)
+		t.Errorf("the parsed lists are %s, want both proxies and both domains", got)
 	}
 	if got := settings.PushTitle.Of(v) + settings.PushBody.Of(v); got != "No: 10x10" {
-		t.Errorf("texts are %q", got)
+		t.Errorf("push-title and push-body are %q, want them exactly as written", got)
 	}
 }
 
@@ -227,17 +227,17 @@ func TestFlagBeatsVariableBeatsFile(t *testing.T) {
 	}
 	l := standalone.LimitsFrom(v).Relay
 	if l.MailboxCap != 3 || l.ConnectionsPerIP != 2 || l.MessagesPerMinute != 1 || settings.Listen.Of(v) != ":8443" || settings.ACMEEmail.Of(v) != "" {
-		t.Errorf("limits are %+v, listen is %q", l, settings.Listen.Of(v))
+		t.Errorf("the limits are %+v and listen is %q, want flags to override variables, and variables the file", l, settings.Listen.Of(v))
 	}
 	if got := fmt.Sprint(settings.BehindProxy.Of(v)); got != "[10.0.0.2/32 10.0.0.3/32 10.0.0.4/32]" {
-		t.Errorf("behind-proxy is %s", got)
+		t.Errorf("behind-proxy is %s, want 10.0.0.2, 10.0.0.3 and 10.0.0.4", got)
 	}
 }
 
 func TestMetricsOff(t *testing.T) {
 	for _, file := range []string{"metrics-listen: off", `metrics-listen: ""`} {
 		if v, err := parse(t, file); err != nil || settings.MetricsListen.Of(v) != "" {
-			t.Errorf("%s: %v", file, err)
+			t.Errorf("parsing %q gave the error %v, want no error and metrics-listen off", file, err)
 		}
 	}
 	t.Setenv("BLINDPOST_METRICS_LISTEN", "off")
@@ -365,13 +365,13 @@ func TestErrorsNameTheSetting(t *testing.T) {
 			}
 			s, err := parse(t, tt.file, strings.Fields(tt.args)...)
 			if err == nil {
-				t.Fatalf("settings were taken: %+v", s)
+				t.Fatalf("Parse = %+v, want an error", s)
 			}
 			if !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error is %q, want %q in it", err, tt.want)
 			}
 			if !reflect.DeepEqual(s, settings.Values{}) {
-				t.Errorf("settings come with the error: %+v", s)
+				t.Errorf("Parse returned %+v with its error, want no settings", s)
 			}
 		})
 	}

@@ -17,7 +17,7 @@ func TestDataDirIsReadAlone(t *testing.T) {
 		{name: "merged", file: "<<: [{listen: nowhere}, {<<: {data-dir: /a, bogus: 1}}]\n", want: "/a"},
 		{name: "the variable needs no file", file: "[", environ: "BLINDPOST_DATA_DIR=/b", want: "/b"},
 		{name: "the flag needs nothing", file: "[", environ: "BLINDPOST_DATA_DIR=/b BLINDPOST_DATADIR=/x", flag: "/c", want: "/c"},
-		{name: "no YAML", file: "[", err: "no YAML"},
+		{name: "no YAML", file: "[", err: "not valid YAML"},
 		{name: "twice", file: "data-dir: /a\ndata-dir: /b\n", err: ":2: data-dir: it is already set"},
 		{name: "misspelled in the file", file: "datadir: /a\n", err: "the nearest is data-dir"},
 		{name: "misspelled in the environment", environ: "BLINDPOST_DATADIR=/a", err: "the nearest is BLINDPOST_DATA_DIR"},
@@ -28,7 +28,7 @@ func TestDataDirIsReadAlone(t *testing.T) {
 		}
 		got, _, err := DataDir(cli.Env{Environ: append(strings.Fields(c.environ), "BLINDPOST_CONFIG="+file)}, "", c.flag)
 		if (c.err == "" && (err != nil || got != c.want)) || (c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err))) {
-			t.Errorf("%s: got %q, %v", c.name, got, err)
+			t.Errorf("%s: DataDir = %q, %v, want %q and the error %q", c.name, got, err, c.want, c.err)
 		}
 	}
 }

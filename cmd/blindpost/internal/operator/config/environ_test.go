@@ -9,7 +9,7 @@ import (
 func TestVariablesOfOtherCommandsAreNoSettings(t *testing.T) {
 	for _, name := range []string{cli.HookVariable, cli.SecretVariable, cli.SecretFileVariable} {
 		if _, err := ForRelay(cli.Env{Environ: []string{name + "=off"}}, "", nil); err != nil {
-			t.Errorf("with %s: %v", name, err)
+			t.Errorf("ForRelay with the variable %s = %v, want no error", name, err)
 		}
 	}
 }

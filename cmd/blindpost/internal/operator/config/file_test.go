@@ -64,7 +64,7 @@ func TestMistakesInAFileAreNamed(t *testing.T) {
 func TestLaterAdmissionFlagWins(t *testing.T) {
 	v, err := parse(t, "", "--admission=open", "--admission=aelos=list", "--admission=ask")
 	if got := fmt.Sprint(settings.Admission.Of(v)); err != nil || got != "[aelos=list ask]" {
-		t.Errorf("%s, %v", got, err)
+		t.Errorf("admission is %s (error %v), want [aelos=list ask]", got, err)
 	}
 }
 
@@ -77,6 +77,6 @@ func TestLongAdmissionList(t *testing.T) {
 	}
 	v, err := parse(t, file.String())
 	if err != nil || len(settings.Admitted.Of(v)) != n {
-		t.Errorf("%.300v", err)
+		t.Errorf("parsing a long list gave the error %.300v, want no error and %d admitted ids", err, n)
 	}
 }

@@ -17,17 +17,17 @@ func TestHelp(t *testing.T) {
 	for _, args := range [][]string{{"--mailbox-cap=5", "--help"}, {"--help-all"}} {
 		var out bytes.Buffer
 		if _, err := Parse(args, &out); !errors.Is(err, flag.ErrHelp) {
-			t.Fatalf("error is %v", err)
+			t.Fatalf("Parse = %v, want flag.ErrHelp", err)
 		}
 		helps[args[0] == "--help-all"] = out.String()
 		for _, line := range strings.Split(out.String(), "\n") {
 			if len(line) > 100 {
-				t.Errorf("%d columns: %s", len(line), line)
+				t.Errorf("a line of the help has %d columns, want at most 100: %s", len(line), line)
 			}
 		}
 	}
 	if n := strings.Count(helps[false], "\n"); n > 60 {
-		t.Errorf("the short help has %d lines", n)
+		t.Errorf("the short help has %d lines, want at most 60", n)
 	}
 	for _, s := range settings.All(settings.Binary) {
 		name := regexp.MustCompile(`(?m)^  --` + s.Name + `( |$)`)

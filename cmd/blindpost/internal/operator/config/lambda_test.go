@@ -34,11 +34,11 @@ func TestLambdaSettings(t *testing.T) {
 		{front("--callback-listen", "8444"), "--callback-listen"},
 		{front("--callback-listen", ":8444", "--callback-url", "https://f.example"), "in the clear"},
 		{front("--callback-listen", "203.0.113.1:8444"), "in the clear"},
-		{front("--callback-listen", "127.0.0.1:0"), "callback-url: it is needed"},
+		{front("--callback-listen", "127.0.0.1:0"), "callback-url: it is required"},
 		{front("--callback-url", "http://f.example"), `--callback-url "http://f.example": callback address is not https`},
 		{front("--callback-url", "https://f.example/"), `--callback-url "https://f.example/": it must be a URL such as https://relay.example.org, with no more than a host and a path, and no slash`},
-		{front("--callback-tls-cert", "c"), `--callback-tls-cert "c": it needs callback-tls-key`},
-		{front("--callback-secret-file", "f", "--callback-secret-arn", "arn:x"), `--callback-secret-file: it excludes`},
+		{front("--callback-tls-cert", "c"), `--callback-tls-cert "c": it must be set together with callback-tls-key`},
+		{front("--callback-secret-file", "f", "--callback-secret-arn", "arn:x"), `--callback-secret-file: it cannot be combined with`},
 		{front("--callback-secret-arn", "the secret itself"), "not the secret itself"},
 	} {
 		_, err := Parse(tt.args, io.Discard)
@@ -62,7 +62,7 @@ func TestLambdaGroupNeedsLambda(t *testing.T) {
 				t.Errorf("%s gets no warning: %v", s.Name, err)
 			}
 		} else if err == nil || !strings.HasSuffix(err.Error(), ": it has no effect without lambda") {
-			t.Errorf("%s: %v", s.Name, err)
+			t.Errorf("setting %s alone gave the error %v, want one that names lambda", s.Name, err)
 		}
 	}
 }

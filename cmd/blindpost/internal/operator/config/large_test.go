@@ -38,7 +38,7 @@ func TestALargeWrongFileIsRefusedEarly(t *testing.T) {
 			alloctest.AtMost(t, 20*size, func() {
 				_, err := readText(file)
 				if err == nil || !strings.HasPrefix(err.Error(), "relay.yaml"+want) || len(err.Error()) > 10_000 {
-					t.Errorf("%.300v", err)
+					t.Errorf("reading the file gave %.300v, want a short error that begins with relay.yaml%s", err, want)
 				}
 			})
 		})
@@ -70,7 +70,7 @@ func TestNoBeginningOfARightFileIsWrong(t *testing.T) {
 		for end := range len(file) {
 			if endsEntry(file[end]) {
 				if err := checkBeginning("relay.yaml", []byte(file[:end+1])); err != nil {
-					t.Errorf("%q: %v", file[:end+1], err)
+					t.Errorf("checkBeginning(%q) = %v, want no error", file[:end+1], err)
 				}
 			}
 		}
@@ -81,13 +81,13 @@ func TestAliasesDoNotMultiplyTheWork(t *testing.T) {
 	long := "push-title: &a " + strings.Repeat("a", 100_000) + "\nadmitted: [" + strings.Repeat("*a,", 1000) + "]"
 	alloctest.AtMost(t, 20<<20, func() {
 		if _, err := readText(long); err == nil || !strings.Contains(err.Error(), "more than 64 MiB") {
-			t.Errorf("%.300v", err)
+			t.Errorf("readText with many aliases = %.300v, want an error about the limit of 64 MiB", err)
 		}
 	})
 	merges := "<<: &a [" + strings.Repeat("{},", 1000) + "]\n" + strings.Repeat("<<: *a\n", 1000)
 	alloctest.AtMost(t, 10<<20, func() {
 		if _, err := readText(merges); err != nil {
-			t.Errorf("%.300v", err)
+			t.Errorf("readText with many merges = %.300v, want no error", err)
 		}
 	})
 }

@@ -25,10 +25,10 @@ func TestSettingsFile(t *testing.T) {
 	}
 	for _, s := range settings.All(settings.Binary) {
 		if n := strings.Count(file, "\n#"+s.Name+":"); n != 1 && s != settings.Config.It() {
-			t.Errorf("%s is there %d times", s.Name, n)
+			t.Errorf("Print lists %s %d times, want once", s.Name, n)
 		}
 	}
 	if d := got.Differences(want); len(d) > 0 {
-		t.Errorf("the file sets %v to something else than the default", d)
+		t.Errorf("the printed file changes %v, want only defaults", d)
 	}
 }

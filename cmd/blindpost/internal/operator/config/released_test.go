@@ -24,9 +24,9 @@ func TestFormerNames(t *testing.T) {
 				t.Helper()
 				v, err := parse(t, file, args...)
 				if err != nil {
-					t.Errorf("as %s: %v", as, err)
+					t.Errorf("the former name as %s gave %v, want no error", as, err)
 				} else if got := v.Told(settings.Binary)[tt.current]; got != tt.text {
-					t.Errorf("as %s: %s is %q", as, tt.current, got)
+					t.Errorf("with the former name as %s, %s is %q, want %q", as, tt.current, got, tt.text)
 				}
 			}
 			check("flag", "", settings.Flag(tt.former), tt.text)
@@ -39,7 +39,7 @@ func TestFormerNames(t *testing.T) {
 		t.Errorf("a flag with a former name does not win over the file: %v", err)
 	}
 	if _, err := parse(t, "push-wake-interval: 1s\nagentknock-wake-interval: 2s"); err == nil || !strings.Contains(err.Error(), "already set on line 1") {
-		t.Errorf("both names in one file: %v", err)
+		t.Errorf("both names in one file gave %v, want an error about the duplicate", err)
 	}
 }
 
@@ -49,7 +49,7 @@ func TestDefaultsCanBeWrittenOut(t *testing.T) {
 			continue
 		}
 		if _, err := parse(t, "", settings.Flag(s.Name)+"="+s.Default); err != nil {
-			t.Errorf("%s: %v", s.Name, err)
+			t.Errorf("setting %s to its default gave %v, want no error", s.Name, err)
 		}
 	}
 }
@@ -67,7 +67,7 @@ func TestYAMLAnchorsMergesAndMarkers(t *testing.T) {
 	} {
 		v, err := parse(t, file)
 		if err != nil {
-			t.Errorf("%q: %v", file, err)
+			t.Errorf("parsing %q gave %v, want no error", file, err)
 		} else if got := fmt.Sprint(settings.MailboxCap.Of(v), settings.MessagesPerMinute.Of(v), settings.ACMEDomains.Of(v)); got != want {
 			t.Errorf("%q: got %s, want %s", file, got, want)
 		}
@@ -100,7 +100,7 @@ func TestNoConnectionLimitLiftsTheSocketLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := server.TransportFrom(v).MaxConnsPerIP; got != tt.want {
-			t.Errorf("%+v: %d sockets", tt, got)
+			t.Errorf("%+v: MaxConnsPerIP = %d, want %d", tt, got, tt.want)
 		}
 	}
 }
@@ -111,6 +111,6 @@ func TestReleasedValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	if path, claim := settings.AelosPath.Of(v), settings.AelosController.Of(v); path != "/boats/@relay/" || claim != "a=b" {
-		t.Errorf("path %q, controller %q", path, claim)
+		t.Errorf("aelos-path is %q and aelos-controller %q, want /boats/@relay/ and a=b", path, claim)
 	}
 }

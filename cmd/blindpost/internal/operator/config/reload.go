@@ -172,7 +172,8 @@ func changeOf(s *settings.Setting, before, after settings.Values) admin.Change {
 	if s.List {
 		list := settings.Key[[]string]{Setting: s}
 		from, to := list.Of(before), list.Of(after)
-		c.From, c.To = summarize(from, to), summarize(to, from)
+		c.From = summarize(from, to)
+		c.To = summarize(to, from)
 	}
 	return c
 }

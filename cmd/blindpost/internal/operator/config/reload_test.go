@@ -59,7 +59,7 @@ func TestReload(t *testing.T) {
 			applied = nil
 			write(step.file)
 			if ok := len(r.Reload(t.Context()).Failed) == 0; ok != step.ok {
-				t.Errorf("Reload says %v", ok)
+				t.Errorf("Reload succeeded: %v, want %v", ok, step.ok)
 			}
 			got := ""
 			for _, l := range applied {
@@ -81,7 +81,7 @@ func TestReload(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(r.Reload(t.Context()).Failed) == 0 || applied != nil || !strings.Contains(log.String(), "level=ERROR") {
-			t.Errorf("applied %v, log:\n%s", applied, log.String())
+			t.Errorf("Reload applied %v, want a logged failure and no change; log:\n%s", applied, log.String())
 		}
 	})
 }
@@ -104,7 +104,7 @@ func TestReloadDoesMore(t *testing.T) {
 	r.Reload(t.Context())
 	r.Reload(t.Context())
 	if done != 2 {
-		t.Errorf("done %d times", done)
+		t.Errorf("the file was reread %d times, want 2", done)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestReloadIsAsDeclared(t *testing.T) {
 		applied := base
 		r := NewReloader(base, func() (settings.Values, error) { return fresh, nil }, func(v settings.Values) { applied = v }, slog.New(slog.NewTextHandler(&log, nil)))
 		if len(r.Reload(t.Context()).Failed) > 0 {
-			t.Errorf("%s: %s", s.Name, &log)
+			t.Errorf("Reload after a change of %s failed, want success; log:\n%s", s.Name, &log)
 			continue
 		}
 		var fields []string
@@ -149,7 +149,7 @@ func TestReloadIsAsDeclared(t *testing.T) {
 	var fields []string
 	differ(&fields, "", reflect.ValueOf(standalone.Limits{}), reflect.Value{})
 	if len(changed) != len(fields) {
-		t.Errorf("%d settings for %d limits", len(changed), len(fields))
+		t.Errorf("%d settings change a limit, want one for each of the %d limits", len(changed), len(fields))
 	}
 }
 
@@ -187,12 +187,12 @@ func TestReloadSaysWhatChanged(t *testing.T) {
 	}
 	const want = "{[{admission ask,aelos=list aelos=list} {admitted 22 entries, among them aelos/old 21 entries} {message-ttl 7d 1 h}] [] [acme-roots listen] [] []}"
 	if got := fmt.Sprint(r.Reload(t.Context())); got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("Reload = %s, want %s", got, want)
 	}
 	if !strings.Contains(log.String(), `level=WARN msg="admission is open now: anybody may use this relay" protocols="[skald agentknock]"`) {
-		t.Errorf("log:\n%s", &log)
+		t.Errorf("want a warning that admission is open, got the log:\n%s", &log)
 	}
 	if got := fmt.Sprint(front.Reload(t.Context())); got != "{[] [] [acme-roots admission admitted listen message-ttl] [] []}" {
-		t.Errorf("where nothing is applied: %s", got)
+		t.Errorf("Reload without apply = %s, want every change to need a restart", got)
 	}
 }

@@ -24,7 +24,7 @@ func runCostArgs(args ...string) (status int, stdout, stderr string) {
 func TestCostJSON(t *testing.T) {
 	status, out, errs := runCostArgs("--json")
 	if status != 0 || errs != "" {
-		t.Fatalf("status %d: %s", status, errs)
+		t.Fatalf("cost --json exited with %d and the errors %q, want 0 and none", status, errs)
 	}
 	var got struct {
 		Monthly  map[string]float64 `json:"monthly_usd"`
@@ -38,12 +38,12 @@ func TestCostJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(got.Monthly) != 3 || got.Counted == "" || got.Prices == "" || got.Watching <= 0 || got.Front <= 7 || got.Front >= 8 {
-		t.Errorf("got %+v", got)
+		t.Errorf("cost --json = %+v, want three totals, both dates, a price for alarms, and $7 to $8 for the front", got)
 	}
 	for i, n := range []string{"1", "1000", "1000000"} {
 		b := got.Bills[i]
 		if sum := cost.Sum(b.Lines); math.Abs(got.Monthly[n]-sum) > 1e-6*sum || sum <= 0 {
-			t.Errorf("%s households: %v, and the lines are %v", n, got.Monthly[n], sum)
+			t.Errorf("the total for %s households is %v, want the sum of its lines, %v", n, got.Monthly[n], sum)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func TestCostJSON(t *testing.T) {
 func TestCostTable(t *testing.T) {
 	status, out, errs := runCostArgs("--households", "1, 25,7000")
 	if status != 0 || errs != "" {
-		t.Fatalf("status %d: %s", status, errs)
+		t.Fatalf("cost exited with %d and the errors %q, want 0 and none", status, errs)
 	}
 	counts, err := cost.Embedded()
 	if err != nil {
@@ -84,7 +84,7 @@ func TestCostOfOtherCounts(t *testing.T) {
 	}
 	status, out, errs := runCostArgs("--json", "--counts", file, "--households", "10")
 	if status != 0 {
-		t.Fatalf("status %d: %s", status, errs)
+		t.Fatalf("cost --counts exited with %d, want 0: %s", status, errs)
 	}
 	var got costObject
 	if err := json.Unmarshal([]byte(out), &got); err != nil {
@@ -113,7 +113,7 @@ func TestCostUsedWrongly(t *testing.T) {
 	} {
 		status, _, errs := runCostArgs(strings.Fields(tt.args)...)
 		if status != tt.status || !strings.Contains(errs, tt.want) {
-			t.Errorf("%s: status %d, %s", tt.args, status, errs)
+			t.Errorf("cost %s exited with %d and %q, want %d and %q", tt.args, status, errs, tt.status, tt.want)
 		}
 	}
 }
@@ -122,6 +122,6 @@ func TestCostUsedWrongly(t *testing.T) {
 func TestNearestFlag(t *testing.T) {
 	_, err := parseCost([]string{"--househods=1"}, &bytes.Buffer{})
 	if err == nil || !strings.Contains(err.Error(), "unknown flag --househods; did you mean --households?") {
-		t.Errorf("error is %v", err)
+		t.Errorf("parseCost(--househods=1) = %v, want it to suggest --households", err)
 	}
 }

@@ -23,8 +23,8 @@ import (
 const (
 	checkNameApp = "web app"
 	// Limits on what a server can make the check read.
-	maxAppFileSize  = 4 << 20
-	maxAppFiles = 20
+	maxAppFileSize = 4 << 20
+	maxAppFiles    = 20
 )
 
 // appReference matches the scripts, styles and manifest that the app's page names by a relative URL.

@@ -165,7 +165,8 @@ func (r *burstResult) arrive(n int) {
 	if n < r.highest {
 		r.overtaken++
 	}
-	r.seen[n], r.highest = true, max(r.highest, n)
+	r.seen[n] = true
+	r.highest = max(r.highest, n)
 	r.arrived++
 }
 

@@ -41,7 +41,8 @@ func (f faultyFront) start(t *testing.T, messagesPerMinute int64) (address, ca s
 	t.Helper()
 	a := newTestAuthority(t)
 	f.relay = startDoctorRelay(t, func(c *standalone.Config) {
-		c.Transport.TLS, c.Limits.Relay.MessagesPerMinute = a.good(), messagesPerMinute
+		c.Transport.TLS = a.good()
+		c.Limits.Relay.MessagesPerMinute = messagesPerMinute
 	}).addr
 	server := httptest.NewUnstartedServer(f)
 	server.TLS = a.good()
@@ -82,7 +83,8 @@ func (f faultyFront) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		if f.text {
-			kind, frame = websocket.MessageText, base64.StdEncoding.AppendEncode(nil, frame)
+			kind = websocket.MessageText
+			frame = base64.StdEncoding.AppendEncode(nil, frame)
 		}
 		client.Write(ctx, kind, frame)
 	}
@@ -162,7 +164,7 @@ func TestBurst(t *testing.T) {
 				t.Errorf("got %+v\nwant %s: %s, with the advice %q\n%s", got, tt.status, tt.detail, tt.advice, d.out)
 			}
 			if d.OK != (tt.status != checkFailed) {
-				t.Errorf("ok is %v:\n%s", d.OK, d.out)
+				t.Errorf("ok is %v, want the opposite:\n%s", d.OK, d.out)
 			}
 		})
 	}
@@ -172,7 +174,7 @@ func TestLargeFrameIsRefused(t *testing.T) {
 	address, ca := faultyFront{text: true, large: refuse}.start(t, 60)
 	d := consultAWS(t, &deployed{addresses: []string{address}}, nil, "--ca", ca)
 	if d.outcomes(checkFailed) != "large frame" || !strings.Contains(d.out, "$default") {
-		t.Error(d.out)
+		t.Errorf("want only the large frame to fail, with advice about $default, got:\n%s", d.out)
 	}
 }
 
@@ -181,16 +183,16 @@ func TestHealthPageOfADeployment(t *testing.T) {
 	address, ca := faultyFront{}.start(t, 60)
 	d := consultAWS(t, &deployed{addresses: []string{address}}, nil, "--ca", ca)
 	if !d.OK || d.outcomes(checkSkipped) != "sweeper, brake, HTTP" {
-		t.Errorf("API Gateway behind a domain:\n%s", d.out)
+		t.Errorf("for API Gateway behind a domain, want success with sweeper, brake and HTTP skipped, got:\n%s", d.out)
 	}
 	d = consultAWS(t, &deployed{addresses: []string{address}, binary: address}, nil, "--ca", ca)
 	if d.OK || d.outcomes(checkFailed) != "HTTP" || !strings.HasSuffix(d.outcomes(checkOK), "revocation, burst") {
-		t.Errorf("the binary front:\n%s", d.out)
+		t.Errorf("for the binary front, want only HTTP to fail, got:\n%s", d.out)
 	}
 }
 
 func TestVerdictNamesAWarning(t *testing.T) {
 	if got := (report{}).verdict([]check{{Status: checkOK}, {Status: checkWarning}}, true); !strings.Contains(got, "see the warning") {
-		t.Error(got)
+		t.Errorf("verdict = %q, want it to mention the warning", got)
 	}
 }

@@ -49,12 +49,13 @@ func consultWith(ctx context.Context, t *testing.T, environ []string, args ...st
 	var out, errout bytes.Buffer
 	d := &diagnosis{t: t}
 	d.status = Run(ctx, cli.Env{Stdout: &out, Stderr: &errout, Environ: environ}, append([]string{"--json", "--silence", "50ms"}, args...))
-	d.out, d.errout = out.String(), errout.String()
+	d.out = out.String()
+	d.errout = errout.String()
 	if err := json.Unmarshal(out.Bytes(), d); err != nil {
 		t.Fatalf("no JSON: %v\n%s%s", err, d.out, d.errout)
 	}
 	if d.OK != (d.status == 0) {
-		t.Errorf("ok is %v with status %d", d.OK, d.status)
+		t.Errorf("ok is %v with exit status %d, want them to agree", d.OK, d.status)
 	}
 	return d
 }
@@ -80,11 +81,11 @@ func (d *diagnosis) want(failed, skipped string, said ...string) {
 			gotSkipped = append(gotSkipped, c.Name)
 		case checkOK:
 			if c.Advice != "" {
-				d.t.Errorf("%s is well, and the advice is %q", c.Name, c.Advice)
+				d.t.Errorf("the check %s passed with the advice %q, want none", c.Name, c.Advice)
 			}
 		}
 		if c.Detail == "" {
-			d.t.Errorf("%s: nothing is said", c.Name)
+			d.t.Errorf("the check %s has no detail", c.Name)
 		}
 	}
 	all := "name, TCP, TLS, HTTP, clock, WebSocket, challenge, authentication, round trip, silence"
@@ -118,7 +119,7 @@ func TestDoctorFindsAHealthyRelayWell(t *testing.T) {
 		t.Error("no agent has authenticated")
 	}
 	if d.Relay != "wss://"+r.addr+"/v1/ws" {
-		t.Errorf("the relay is %s", d.Relay)
+		t.Errorf("doctor reports the relay %s, want wss://%s/v1/ws", d.Relay, r.addr)
 	}
 	// A host alone is enough.
 	consult(t.Context(), t, "--ca", a.file, r.addr).want("", "")
@@ -162,7 +163,7 @@ func TestDoctorChecksCertificates(t *testing.T) {
 			}
 			d.want("", "")
 			if !strings.Contains(d.Checks[2].Detail, "--insecure") {
-				t.Errorf("does not say what was accepted: %s", d.Checks[2].Detail)
+				t.Errorf("the TLS check says %q, want it to name --insecure", d.Checks[2].Detail)
 			}
 		})
 	}
@@ -350,7 +351,7 @@ func TestDoctorListensToTheRelay(t *testing.T) {
 		d := consult(t.Context(), t, "--relay", relay, "--ca", a.file, "--no-auth")
 		d.want("", "authentication, silence")
 		if !strings.Contains(d.out, "apps that send binary messages cannot use this address, and a WebSocket frame may have 32 KB") {
-			t.Errorf("it does not say what this relay does not take:\n%s", d.out)
+			t.Errorf("want the output to name API Gateway's limits, got:\n%s", d.out)
 		}
 	})
 }
@@ -376,7 +377,7 @@ func TestDoctorComparesClocks(t *testing.T) {
 		d := consult(t.Context(), t, "--relay", relay, "--ca", a.file)
 		clock := d.Checks[4]
 		if (clock.Status == checkFailed) != (c.failed != "") || (clock.Status == checkSkipped) != (c.skipped != "") || !strings.Contains(clock.Detail, c.said) {
-			t.Errorf("%s: %s: %s", c.name, clock.Status, clock.Detail)
+			t.Errorf("%s: the clock check is %s with %q, want failed %q, skipped %q and the text %q", c.name, clock.Status, clock.Detail, c.failed, c.skipped, c.said)
 		}
 	}
 }
@@ -400,12 +401,12 @@ func TestDoctorLooksUpNames(t *testing.T) {
 		}
 		d.look = func(_ context.Context, host string) ([]string, error) {
 			if host != "relay.test" {
-				t.Errorf("%s: looked up %q", c.name, host)
+				t.Errorf("%s: checkName looked up %q, want relay.test", c.name, host)
 			}
 			return c.addrs, c.err
 		}
 		if got := d.checkName(t.Context()); got.Status != c.status || !strings.Contains(got.Detail, c.said) || (c.status == checkFailed) != (got.Advice != "") {
-			t.Errorf("%s: %+v", c.name, got)
+			t.Errorf("%s: checkName = %+v, want %s with %q", c.name, got, c.status, c.said)
 		}
 	}
 }
@@ -416,7 +417,7 @@ func TestDoctorIsInterrupted(t *testing.T) {
 	relay := startScript(t, a, func(s *script) { cancel(); s.deaf() })
 	d := consult(ctx, t, "--relay", relay, "--ca", a.file, "--timeout", "1h")
 	if d.status != 1 || d.Checks[8].Detail != "interrupted" {
-		t.Errorf("status %d, %+v", d.status, d.Checks[8])
+		t.Errorf("doctor exited with %d and the check %+v, want 1 and an interrupted check", d.status, d.Checks[8])
 	}
 }
 
@@ -426,11 +427,11 @@ func TestDoctorPrintsLines(t *testing.T) {
 	var out, errout bytes.Buffer
 	status := Run(t.Context(), cli.Env{Stdout: &out, Stderr: &errout}, []string{"--relay", relay, "--ca", a.file})
 	if status != 1 || errout.Len() > 0 {
-		t.Errorf("status %d, %s", status, errout.String())
+		t.Errorf("doctor exited with %d and the errors %q, want 1 and none", status, errout.String())
 	}
 	lines := strings.Split(out.String(), "\n")
 	if lines[0] != "Checking wss://"+relay+"/v1/ws" {
-		t.Errorf("begins with %q", lines[0])
+		t.Errorf("the first line is %q, want it to name the relay", lines[0])
 	}
 	for _, want := range []string{"ok       TCP ", "FAILED   TLS ", "-> Renew the certificate", "FAILED   WebSocket ", "skipped  challenge ", "3 checks failed. Start with the first."} {
 		if !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(strings.TrimLeft(l, " "), want) }) {
@@ -457,19 +458,19 @@ func TestDoctorFlags(t *testing.T) {
 		var out, errout bytes.Buffer
 		status := Run(t.Context(), cli.Env{Stdout: &out, Stderr: &errout, Environ: []string{"XDG_CONFIG_HOME=" + t.TempDir()}}, strings.Fields(c.args))
 		if status != c.status || !strings.Contains(out.String()+errout.String(), c.said) || (status == 0) != (errout.Len() == 0) {
-			t.Errorf("%q: status %d, %s%s", c.args, status, out.String(), errout.String())
+			t.Errorf("doctor %q exited with %d and printed %s%s, want %d and %q", c.args, status, out.String(), errout.String(), c.status, c.said)
 		}
 	}
 	if _, err := parseDoctor([]string{"-h"}, io.Discard); !errors.Is(err, flag.ErrHelp) {
-		t.Errorf("-h: %v", err)
+		t.Errorf("parseDoctor(-h) = %v, want flag.ErrHelp", err)
 	}
 }
 
 func TestDoctorWords(t *testing.T) {
 	if got := span(1234567 * time.Nanosecond); got != "1.23ms" {
-		t.Errorf("span: %s", got)
+		t.Errorf("span(1234567ns) = %s, want 1.23ms", got)
 	}
 	if got := fmt.Sprint(days(25*time.Hour), ", ", days(49*time.Hour)); got != "1 day, 2 days" {
-		t.Errorf("days: %s", got)
+		t.Errorf("days of 25h and 49h = %s, want 1 day, 2 days", got)
 	}
 }

@@ -39,7 +39,8 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 			defer top.Body.Close()
 			if top.StatusCode == http.StatusOK {
 				_ = resp.Body.Close()
-				resp, page = top, healthPath
+				resp = top
+				page = healthPath
 			}
 		}
 	}
@@ -51,7 +52,8 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 		return d.broke("Is this the port for clients? Is another program listening there?", "no HTTP: %s", plainError(err))
 	}
 	defer resp.Body.Close()
-	d.found.date, d.found.dateAt = resp.Header.Get("Date"), d.now()
+	d.found.date = resp.Header.Get("Date")
+	d.found.dateAt = d.now()
 	if resp.StatusCode == http.StatusOK {
 		return passed("%s answers 200 in %s", terminal.SanitizeLine(page), span(d.found.dateAt.Sub(begin)))
 	}
@@ -241,7 +243,8 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 		d.found.unanswered = true
 		stuck, ended := "Its database may be stuck: is its disk full? Check its log.", "Check the relay's log."
 		if d.onAPIGateway() {
-			stuck, ended = d.firstFrameAdvice(), d.firstFrameAdvice()
+			stuck = d.firstFrameAdvice()
+			ended = d.firstFrameAdvice()
 		}
 		if isTimeout(err) {
 			return d.broke(stuck, "no answer within %v", d.timeout)
@@ -253,7 +256,8 @@ func (d *doctor) checkAuth(ctx context.Context) check {
 	case isNotAdmitted(f.GetAuthError()) && d.admitted != nil:
 		return d.broke("Do the functions use the table that the stack's outputs name?", "the relay refuses an agent that was admitted")
 	case isNotAdmitted(f.GetAuthError()):
-		d.found.unadmitted, d.found.agents = true, append(d.found.agents, id)
+		d.found.unadmitted = true
+		d.found.agents = append(d.found.agents, id)
 		return passed("the relay accepts the signature in %s; admission control is on, so a new agent needs `blindpost admin admit`", span(d.now().Sub(begin)))
 	case d.onAPIGateway() && f.GetAuthError().GetCode() == skald.CodeChallengeTimeout:
 		d.found.unanswered = true

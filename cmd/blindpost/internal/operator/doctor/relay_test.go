@@ -47,7 +47,8 @@ func newTestAuthority(t *testing.T) *testAuthority {
 		NotBefore: time.Now().Add(-1000 * time.Hour), NotAfter: time.Now().Add(1000 * time.Hour),
 	}
 	made := a.sign(c)
-	a.cert, a.key = made.Leaf, made.PrivateKey.(*ecdsa.PrivateKey)
+	a.cert = made.Leaf
+	a.key = made.PrivateKey.(*ecdsa.PrivateKey)
 	a.file = filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(a.file, certs.EncodePEM("CERTIFICATE", a.cert.Raw), 0o600); err != nil {
 		t.Fatal(err)
@@ -64,7 +65,8 @@ func (a *testAuthority) sign(c *x509.Certificate) tls.Certificate {
 	}
 	parent, parentKey := c, key
 	if a.cert != nil && !c.IsCA {
-		parent, parentKey = a.cert, a.key
+		parent = a.cert
+		parentKey = a.key
 	}
 	c.SerialNumber = big.NewInt(time.Now().UnixNano())
 	der, err := x509.CreateCertificate(rand.Reader, c, parent, key.Public(), parentKey)
@@ -85,7 +87,8 @@ func (a *testAuthority) issue(name string, from, to time.Duration) *tls.Config {
 		NotBefore: time.Now().Add(from), NotAfter: time.Now().Add(to),
 	}
 	if name == "127.0.0.1" {
-		c.DNSNames, c.IPAddresses = nil, []net.IP{net.IPv4(127, 0, 0, 1)}
+		c.DNSNames = nil
+		c.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 	}
 	return &tls.Config{Certificates: []tls.Certificate{a.sign(c)}}
 }
@@ -112,7 +115,8 @@ func startDoctorRelay(t *testing.T, change func(*standalone.Config)) *doctorRela
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.node, r.addr = node, l.Addr().String()
+	r.node = node
+	r.addr = l.Addr().String()
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(context.Background(), l) }()
 	t.Cleanup(func() {

@@ -30,7 +30,7 @@ func TestDoctorWithAdmissionControl(t *testing.T) {
 		d := consult(t.Context(), t, "--relay", r.addr, "--ca", a.file)
 		d.want("", "silence")
 		if !strings.Contains(d.out, "admission control is on") {
-			t.Errorf("%s: %s", mode, d.out)
+			t.Errorf("with admission %s, want the output to mention admission control, got %s", mode, d.out)
 		}
 		r.wantNothingKept(t)
 	}
@@ -41,13 +41,13 @@ func (r *doctorRelay) wantNothingKept(t *testing.T) {
 	t.Helper()
 	err := r.node.Database().Scan(t.Context(), "", func(it table.Item) error {
 		if strings.Contains(it.Key.Partition, "skald/") {
-			t.Errorf("left: %v", it.Key)
+			t.Errorf("the table still has %v, want doctor to leave nothing", it.Key)
 		}
 		return nil
 	})
 	waiting, errWaiting := admin.New(admin.Options{Core: r.node.Relay}).Asking(t.Context())
 	if err != nil || errWaiting != nil || len(waiting) > 0 {
-		t.Errorf("waiting for admission: %v (%v, %v)", waiting, err, errWaiting)
+		t.Errorf("%v wait for admission (errors %v, %v), want nobody", waiting, err, errWaiting)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestDoctorSaysWhatItLeaves(t *testing.T) {
 	r := startDoctorRelay(t, func(c *standalone.Config) { c.Transport.TLS = a.good(); c.Limits.Relay.ConnectionsPerIP = 1 })
 	d := consult(t.Context(), t, "--relay", r.addr, "--ca", a.file, "--quick")
 	if last := d.Checks[len(d.Checks)-1]; d.status != 0 || last.Status != checkWarning || !strings.Contains(last.Advice, "admin forget skald/") {
-		t.Errorf("status %d, %+v", d.status, last)
+		t.Errorf("doctor exited with %d and the last check %+v, want 0 and a warning that advises admin forget", d.status, last)
 	}
 }
 
@@ -180,7 +180,7 @@ func TestWhichProxy(t *testing.T) {
 			got = u.String()
 		}
 		if !strings.Contains(got, c.want) || strings.Contains(got, "hunter2") {
-			t.Errorf("%+v: %s", c, got)
+			t.Errorf("the proxy for %+v is %s, want %q and no password", c, got, c.want)
 		}
 	}
 }
@@ -192,6 +192,6 @@ func TestDoctorWithSettingsAlone(t *testing.T) {
 	}
 	d := consult(t.Context(), t, "--config", file)
 	if d.status != 0 || len(d.Checks) != 1 || !strings.Contains(d.Checks[0].Detail, "no provider is configured") {
-		t.Errorf("status %d: %s%s", d.status, d.out, d.errout)
+		t.Errorf("doctor exited with %d, want 0 and one check that finds no provider: %s%s", d.status, d.out, d.errout)
 	}
 }

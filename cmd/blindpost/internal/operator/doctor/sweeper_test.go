@@ -82,6 +82,6 @@ func TestStoppedScheduleFailsTheProofAtOnce(t *testing.T) {
 	proof, out, err := s.prove(t.Context(), t, time.Hour)
 	passed, failures, _ := strings.Cut(out, "FAILED")
 	if err != nil || proof.Verdict != Broken || strings.Contains(passed, "brake") || !strings.Contains(failures, "sweeper its schedule is disabled") {
-		t.Errorf("got %+v (%v): %s", proof, err, out)
+		t.Errorf("the proof is %+v (error %v), want Broken because of the disabled schedule: %s", proof, err, out)
 	}
 }

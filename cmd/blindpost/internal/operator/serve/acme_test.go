@@ -85,7 +85,9 @@ func newAuthorityWith(t *testing.T, alpn bool, profiles map[string]any) *authori
 	}
 	listens := port.Reserve(t)
 	a.directory = fmt.Sprintf("https://localhost:%d/dir", portOf(t, listens))
-	a.relay, a.http01, a.management = port.Reserve(t), port.Reserve(t), port.Reserve(t)
+	a.relay = port.Reserve(t)
+	a.http01 = port.Reserve(t)
+	a.management = port.Reserve(t)
 	asked := a.relay
 	if !alpn {
 		asked = port.Reserve(t)
@@ -106,7 +108,9 @@ func newAuthorityWith(t *testing.T, alpn bool, profiles map[string]any) *authori
 	dns, management := port.Reserve(t), port.Reserve(t)
 	start := func(name string, args ...string) func() {
 		c := exec.CommandContext(ctx, filepath.Join(*pebble, name), args...)
-		c.Env, c.Stdout, c.Stderr = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1"), &a.log, &a.log
+		c.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1")
+		c.Stdout = &a.log
+		c.Stderr = &a.log
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +152,7 @@ func (a *authority) serves(t *testing.T, dataDir, key string, more ...string) (l
 	return log, sync.OnceFunc(func() {
 		cancel()
 		if status := <-ended; status != 0 {
-			t.Errorf("serve ended with %d:\n%s", status, log)
+			t.Errorf("serve exited with %d, want 0:\n%s", status, log)
 		}
 	})
 }
@@ -175,7 +179,7 @@ func (a *authority) issuer(t *testing.T) string {
 		t.Fatal(err)
 	}
 	if _, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok {
-		t.Errorf("the key is a %T", leaf.PublicKey)
+		t.Errorf("the key is a %T, want ECDSA", leaf.PublicKey)
 	}
 	return leaf.Issuer.CommonName
 }
@@ -211,7 +215,7 @@ func (a *authority) askForRenewal(t *testing.T, leaf *x509.Certificate) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		t.Fatal(resp.Status)
+		t.Fatalf("got the status %s, want 200", resp.Status)
 	}
 }
 
@@ -259,10 +263,10 @@ func TestAuthority(t *testing.T) {
 		defer stop()
 		waitFor(t, log, fetched) // no client has come yet
 		if got := a.issuer(t); !strings.HasPrefix(got, "Pebble") {
-			t.Errorf("the certificate is issued by %s", got)
+			t.Errorf("the certificate is issued by %s, want Pebble", got)
 		}
 		if n := strings.Count(a.log.String(), "Issued certificate serial"); n != 1 {
-			t.Errorf("%d certificates were issued", n)
+			t.Errorf("%d certificates were issued, want 1", n)
 		}
 		stop()
 		a.kill()
@@ -270,7 +274,7 @@ func TestAuthority(t *testing.T) {
 		defer stop()
 		waitFor(t, log, fetched)
 		if got := a.issuer(t); !strings.HasPrefix(got, "Pebble") {
-			t.Errorf("without the authority, the certificate is issued by %s", got)
+			t.Errorf("without the authority, the certificate is issued by %s, want Pebble", got)
 		}
 	})
 	t.Run("HTTP-01, after the authority has said why not TLS-ALPN-01", func(t *testing.T) {
@@ -284,10 +288,10 @@ func TestAuthority(t *testing.T) {
 			}
 		}
 		if n := strings.Count(log.String(), "could not verify"); n != 1 {
-			t.Errorf("it is said %d times:\n%s", n, log)
+			t.Errorf("the failed validation was logged %d times, want once:\n%s", n, log)
 		}
 		if got := a.issuer(t); !strings.HasPrefix(got, "Pebble") {
-			t.Errorf("the certificate is issued by %s", got)
+			t.Errorf("the certificate is issued by %s, want Pebble", got)
 		}
 	})
 	for challenge, alpn := range map[string]bool{"TLS-ALPN-01": true, "HTTP-01": false} {
@@ -310,7 +314,7 @@ func TestAuthority(t *testing.T) {
 					t.Fatal(err)
 				}
 				if lifetime := leaf.NotAfter.Sub(leaf.NotBefore); leaf.VerifyHostname("127.0.0.1") != nil || lifetime > 160*time.Hour {
-					t.Errorf("the certificate is for %v %v, and lasts %v", leaf.DNSNames, leaf.IPAddresses, lifetime)
+					t.Errorf("the certificate is for %v %v and lasts %v, want 127.0.0.1 and at most 160h", leaf.DNSNames, leaf.IPAddresses, lifetime)
 				}
 				if leaf, err := a.leaf("relay.example"); err != nil || leaf.VerifyHostname("relay.example") != nil {
 					t.Errorf("no certificate for the name: %v", err)
@@ -367,7 +371,7 @@ func TestAuthority(t *testing.T) {
 		defer stop()
 		waitFor(t, log, "failed to get an ACME certificate")
 		if !strings.Contains(log.String(), "the ACME authority refused a request: ") || strings.Contains(log.String(), otherBinding) {
-			t.Errorf("the log is\n%s", log)
+			t.Errorf("want the log to have the refusal but not the key, got:\n%s", log)
 		}
 	})
 }

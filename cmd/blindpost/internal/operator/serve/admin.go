@@ -23,13 +23,16 @@ func NewAdmin(v settings.Values, n *standalone.Node, m *metrics.Metrics, warning
 	native := config.PushProviders(v, slog.New(slog.DiscardHandler)).ByPlatform
 	woken := admin.Push{Web: settings.WebPush.Of(v), IOS: native[push.IOS] != nil, Android: native[push.Android] != nil}
 	return n.Admin(func(o *admin.Overview) {
-		o.Version, o.Started = cli.BuildInfo().Version, &started
+		o.Version = cli.BuildInfo().Version
+		o.Started = &started
 		o.Warnings = warnings.Last()
 		o.Push = &woken
 		o.Series = m.Series()
-		o.CertificateEnds, o.CertificateEndsSoon = m.CertificateEnd(), m.CertificateEndsSoon()
+		o.CertificateEnds = m.CertificateEnd()
+		o.CertificateEndsSoon = m.CertificateEndsSoon()
 		if fds, err := os.ReadDir("/dev/fd"); err == nil {
-			o.Files.Open, o.Files.Limit = int64(len(fds)), int64(min(cli.OpenFiles(), 1<<62))
+			o.Files.Open = int64(len(fds))
+			o.Files.Limit = int64(min(cli.OpenFiles(), 1<<62))
 		}
 		if free, ok := freeOnDisk(folder); ok && o.Database != nil {
 			o.Database.DiskFree = free

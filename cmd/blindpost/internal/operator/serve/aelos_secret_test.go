@@ -37,7 +37,7 @@ func TestAelosSecretSlip(t *testing.T) {
 			t.Helper()
 			for range 3 {
 				if got, err := a.Secrets(context.Background()); err != nil || !slices.Equal(got, words) {
-					t.Errorf("%q, %v", got, err)
+					t.Errorf("Secrets = %q, %v, want %q", got, err, words)
 				}
 			}
 		}
@@ -46,7 +46,7 @@ func TestAelosSecretSlip(t *testing.T) {
 			time.Sleep(secret.MaxAge)
 			want(good)
 			if got := strings.Count(log.String(), "level=WARN"); got != n+1 {
-				t.Errorf("%d warnings after %d readings:\n%s", got, n+1, &log)
+				t.Errorf("got %d warnings after %d readings, want one for each:\n%s", got, n+1, &log)
 			}
 		}
 		write(good + " " + next)
@@ -64,6 +64,6 @@ func TestSecretInsteadOfItsFile(t *testing.T) {
 	const given = "a-secret-and-not-the-name-of-a-file"
 	_, _, err := nodeAelos(with(t, "aelos-secret-file="+given), slog.New(slog.DiscardHandler))
 	if err == nil || strings.Contains(err.Error(), given) || !strings.Contains(err.Error(), "aelos-secret-file: ") {
-		t.Errorf("error is %v", err)
+		t.Errorf("got the error %v, want one that names the setting but not its value", err)
 	}
 }

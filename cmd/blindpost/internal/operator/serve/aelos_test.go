@@ -45,30 +45,30 @@ func TestAelosSecretFile(t *testing.T) {
 			a, _, err := nodeAelos(s, slog.New(slog.NewTextHandler(&log, nil)))
 			if tt.want == nil {
 				if err == nil || !strings.Contains(err.Error(), "--aelos-secret-file: ") {
-					t.Errorf("error is %v", err)
+					t.Errorf("nodeAelos gave the error %v, want one that names --aelos-secret-file", err)
 				}
 			} else if err != nil {
 				t.Fatal(err)
 			} else if got, err := a.Secrets(context.Background()); err != nil || !slices.Equal(got, tt.want) {
-				t.Errorf("%q, %v", got, err)
+				t.Errorf("Secrets = %q, %v, want %q", got, err, tt.want)
 			} else if a.Path != "/relay" || a.Controller.String() != "roles=skipper" {
-				t.Errorf("%+v", a)
+				t.Errorf("nodeAelos = %+v, want the path /relay and the controller roles=skipper", a)
 			}
 			if (err != nil && strings.Contains(err.Error(), "aaa")) || strings.Contains(log.String(), "aaa") {
-				t.Errorf("the secret is told: %v, %s", err, &log)
+				t.Errorf("the error or the log contains the secret: %v, %s", err, &log)
 			}
 		})
 	}
 	if a, _, err := nodeAelos(with(t), slog.New(slog.DiscardHandler)); err != nil || a.Secrets != nil {
-		t.Errorf("without a file: %+v, %v", a, err)
+		t.Errorf("nodeAelos without a file = %+v, %v, want no secrets and no error", a, err)
 	}
 }
 
 func TestDialects(t *testing.T) {
 	if got := dialects(with(t)); slices.ContainsFunc(got, func(l relay.Labels) bool { return l.Dialect == "aelos" }) {
-		t.Errorf("without a secret: %v", got)
+		t.Errorf("dialects without a secret = %v, want no aelos", got)
 	}
 	if got := dialects(with(t, "aelos-secret-file=x")); got[len(got)-1].Dialect != "aelos" {
-		t.Errorf("with a secret: %v", got)
+		t.Errorf("dialects with a secret = %v, want aelos last", got)
 	}
 }

@@ -23,7 +23,7 @@ func TestAppComesBeforeTheOtherRoutes(t *testing.T) {
 		w := httptest.NewRecorder()
 		withApp(with(t, c.setting), other)(nil).ServeHTTP(w, httptest.NewRequest("GET", c.path, nil))
 		if w.Code != c.want {
-			t.Errorf("%+v: status %d", c, w.Code)
+			t.Errorf("the request %+v got the status %d, want %d", c, w.Code, c.want)
 		}
 	}
 }

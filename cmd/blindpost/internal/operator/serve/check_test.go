@@ -57,17 +57,17 @@ func TestSettingsCheck(t *testing.T) {
 	} {
 		status, output := check(t, strings.Fields(c.args)...)
 		if status != c.status || slices.ContainsFunc(c.want, func(want string) bool { return !strings.Contains(output, want) }) {
-			t.Errorf("%s: status %d:\n%s", c.args, status, output)
+			t.Errorf("settings check %s exited with %d and printed:\n%s\nwant %d and %q", c.args, status, output, c.status, c.want)
 		}
 	}
 
 	var got checked
 	status, output := check(t, "--config", "bad.yaml", "--json")
 	if err := json.Unmarshal([]byte(output), &got); err != nil || status != 1 || got.OK || len(got.Errors) != 2 {
-		t.Errorf("status %d, %v:\n%s", status, err, output)
+		t.Errorf("settings check --json exited with %d (decoding: %v), want 1 and two errors:\n%s", status, err, output)
 	}
 	if entries := must(os.ReadDir(".")); len(entries) != 5 {
-		t.Errorf("something was written: %v", entries)
+		t.Errorf("after the check the folder has %v, want only the five original files", entries)
 	}
 }
 
@@ -93,14 +93,14 @@ func TestASecretInPlaceOfAValueIsNotPrinted(t *testing.T) {
 		{"hunter2", []string{"--push-gateway", "https://a.example/?token=hunter2"}},
 	} {
 		if status, output := check(t, c.args...); status != 1 || strings.Contains(output, c.secret) {
-			t.Errorf("%.30q: status %d:\n%s", c.args, status, output)
+			t.Errorf("settings check %.30q exited with %d, want 1 and no secret in the output:\n%s", c.args, status, output)
 		}
 	}
 }
 
 func TestAnErrorQuotesAPercentSign(t *testing.T) {
 	if _, output := check(t, "--tls-cert", "100%done.pem"); !strings.Contains(output, `--tls-cert "100%done.pem": it needs tls-key`) {
-		t.Error(output)
+		t.Errorf("settings check printed %q, want it to quote the file's name unchanged", output)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestAReloadReturnsItsWarnings(t *testing.T) {
 		done := must(operated.ReloadSettings(t.Context()))
 		got := strings.Join(done.Warnings, "\n")
 		if len(done.Failed) > 0 || !strings.Contains(got, c.want) || (got == "") != (c.want == "") || strings.Contains(got, a) {
-			t.Errorf("%q: %+v", c.content, done)
+			t.Errorf("reloading %q gave %+v, want no failure, the warning %q and no secret", c.content, done, c.want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestFitDescriptors(t *testing.T) {
 			t.Errorf("%s: %d, %d for one address, want %d, %d", c.name, tr.MaxConns, tr.MaxConnsPerIP, c.wantConns, c.wantIP)
 		}
 		if warned := strings.Contains(out.String(), "ulimit -n"); warned != c.warns {
-			t.Errorf("%s: the log says %q", c.name, out.String())
+			t.Errorf("%s: fitDescriptors logged %q; want a warning: %v", c.name, out.String(), c.warns)
 		}
 	}
 }

@@ -29,7 +29,8 @@ type relayFiles struct {
 // nothing and opens no connection.
 func readFiles(ctx context.Context, v settings.Values, cfg *standalone.Config, log *slog.Logger) (relayFiles, error) {
 	f := relayFiles{pushes: config.PushProviders(v, log)}
-	f.rereads, cfg.Pusher = f.pushes.Reloads(), f.pushes
+	f.rereads = f.pushes.Reloads()
+	cfg.Pusher = f.pushes
 	var secrets *secret.Rotating
 	var aelosErr, rootsErr error
 	cfg.Aelos, secrets, aelosErr = nodeAelos(v, log)
@@ -38,7 +39,8 @@ func readFiles(ctx context.Context, v settings.Values, cfg *standalone.Config, l
 	}
 	clients, clientsErr := gatewayClients(ctx, v, log)
 	if clients != nil {
-		f.rereads[settings.PushGatewayClientsFile.It()], cfg.GatewayClients = clients.Reload, clients.All
+		f.rereads[settings.PushGatewayClientsFile.It()] = clients.Reload
+		cfg.GatewayClients = clients.All
 	}
 	cfg.Attestation, rootsErr = agentknock.AttestationFrom(v)
 	return f, errors.Join(aelosErr, rootsErr, f.pushes.Read(ctx, v), clientsErr)

@@ -90,13 +90,13 @@ func TestFirstStart(t *testing.T) {
 			}
 			stop()
 			if status := <-ended; status != 0 {
-				t.Errorf("serve ended with %d after %q", status, said)
+				t.Errorf("serve exited with %d after %q, want 0", status, said)
 			}
 			if !tt.greeted {
 				return
 			}
 			if len(said) < 9 {
-				t.Fatalf("the greeting is %q", said)
+				t.Fatalf("the greeting is %q, want at least 9 lines", said)
 			}
 			for i, want := range []string{
 				"Blindpost ", "  Listens   127.0.0.1:", "  Data      ", "  On        Skald, Agentknock, Web Push, for everybody who finds it (--admission", "  Off       Aelos ",
@@ -146,7 +146,7 @@ func TestCannotListen(t *testing.T) {
 		var log bytes.Buffer
 		args := []string{"--listen", "127.0.0.1:0", "--metrics-listen", "off", "--data-dir", t.TempDir(), tt.flag, tt.address}
 		if status := Run(t.Context(), cli.Env{Stdout: &log, Stderr: &log}, args); status != 1 {
-			t.Errorf("%s %s: serve ended with %d", tt.flag, tt.address, status)
+			t.Errorf("serve %s %s exited with %d, want 1", tt.flag, tt.address, status)
 		}
 		if !strings.Contains(log.String(), tt.want) {
 			t.Errorf("%s %s: the log is %s, it should say %q", tt.flag, tt.address, log.String(), tt.want)
@@ -164,10 +164,10 @@ func TestSecondProcess(t *testing.T) {
 	suite.Eventually(t, 30*time.Second, "the first to serve", func() bool { return strings.Contains(first.String(), `"msg":"serving"`) })
 	var log bytes.Buffer
 	if status := Run(t.Context(), cli.Env{Stdout: &log, Stderr: &log}, args); status != 1 || !strings.Contains(log.String(), "another process is using it: end that one first, or choose another folder") {
-		t.Errorf("the second ends with %d: %s", status, &log)
+		t.Errorf("the second relay exited with %d, want 1 because the folder is in use: %s", status, &log)
 	}
 	stop()
 	if status := <-ended; status != 0 {
-		t.Errorf("the first ended with %d", status)
+		t.Errorf("the first relay exited with %d, want 0", status)
 	}
 }

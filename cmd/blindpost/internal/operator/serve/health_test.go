@@ -28,7 +28,7 @@ func TestHealth(t *testing.T) {
 			args := append([]string{"--listen", port.Reserve(t), "--metrics-listen", "off", "--data-dir", t.TempDir(), "--shutdown-spread", "0s"}, more...)
 			var out bytes.Buffer
 			if status := RunHealth(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, args); status != 1 || !strings.Contains(out.String(), "is not ready: ") {
-				t.Errorf("nothing listens, and it says %d, %s", status, &out)
+				t.Errorf("health without a relay = %d, %q, want 1 and not ready", status, &out)
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			ended := make(chan int, 1)
@@ -39,16 +39,16 @@ func TestHealth(t *testing.T) {
 				status = RunHealth(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, args)
 			}
 			if status != 0 || out.String() != "ready\n" {
-				t.Errorf("it runs, and is said to be %d, %s", status, &out)
+				t.Errorf("health with a running relay = %d, %q, want 0 and ready", status, &out)
 			}
 			out.Reset()
 			status = RunHealth(t.Context(), cli.Env{Stdout: &out, Stderr: &out}, append(args, "--json"))
 			if got := strings.Join(strings.Fields(out.String()), " "); status != 0 || got != `{ "ready": true, "warnings": [] }` {
-				t.Errorf("with --json it says %d, %s", status, got)
+				t.Errorf("health --json = %d, %s, want 0 and ready without warnings", status, got)
 			}
 			stop()
 			if status := <-ended; status != 0 {
-				t.Errorf("serve ended with %d", status)
+				t.Errorf("serve exited with %d, want 0", status)
 			}
 		})
 	}
@@ -79,6 +79,6 @@ func TestHealthWarnsOfEveryDomain(t *testing.T) {
 	got := warnings.String()
 	if status != 0 || out.String() != "ready\n" || strings.Count(got, "\n") != 2 ||
 		!strings.Contains(got, "late.example: the certificate expires soon") || !strings.Contains(got, "none.example: it is not served") {
-		t.Errorf("status %d, %q, with the warnings\n%s", status, &out, got)
+		t.Errorf("health = %d, %q, want success with warnings about late.example and none.example, got:\n%s", status, &out, got)
 	}
 }

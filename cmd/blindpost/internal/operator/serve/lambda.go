@@ -101,7 +101,8 @@ func newLambdaFront(ctx context.Context, v settings.Values, clientTLS *tls.Confi
 		if err != nil {
 			return nil, nil, err
 		}
-		o.Ingress, o.IngressURL = queue, ingress
+		o.Ingress = queue
+		o.IngressURL = ingress
 	}
 	front, err := invoke.New(o)
 	return front, shared, err

@@ -94,13 +94,13 @@ func TestServeLambda(t *testing.T) {
 	defer ws.CloseNow()
 	what, id := api.wait(t)
 	if what != "Connect " || id == "" {
-		t.Fatalf("invoked %q", what)
+		t.Fatalf("the front invoked %q, want Connect with a connection id", what)
 	}
 	if err := ws.Write(ctx, websocket.MessageBinary, []byte{0xff, 0}); err != nil {
 		t.Fatal(err)
 	}
 	if what, _ = api.wait(t); what != "the-message /wA=" {
-		t.Errorf("invoked %q", what)
+		t.Errorf("the front invoked %q, want the-message with the frame", what)
 	}
 
 	transport := callback.NewTransport()
@@ -111,7 +111,7 @@ func TestServeLambda(t *testing.T) {
 		t.Fatal(err)
 	}
 	if kind, data, err := ws.Read(ctx); err != nil || kind != websocket.MessageBinary || !bytes.Equal(data, []byte{0, 0xfe}) {
-		t.Errorf("got %v %q, %v", kind, data, err)
+		t.Errorf("Read = %v %q, %v, want the binary message 00fe", kind, data, err)
 	}
 	res, err := http.Get("http://" + callbacks + "/@connections/" + id)
 	if err != nil {
@@ -119,24 +119,24 @@ func TestServeLambda(t *testing.T) {
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusForbidden {
-		t.Errorf("a stranger gets %d", res.StatusCode)
+		t.Errorf("a callback without the secret got the status %d, want 403", res.StatusCode)
 	}
 	http.DefaultClient.CloseIdleConnections()
 
 	cancel()
 	go func() { _, _, _ = ws.Read(context.Background()) }() // answers the close
 	if what, _ = api.wait(t); what != "Disconnect " {
-		t.Errorf("invoked %q", what)
+		t.Errorf("the front invoked %q, want Disconnect", what)
 	}
 	if status := <-done; status != 0 {
-		t.Errorf("ended with %d:\n%s", status, log.String())
+		t.Errorf("serve exited with %d, want 0:\n%s", status, log.String())
 	}
 	current, err := shared.Current(context.Background())
 	if err != nil || strings.Contains(log.String(), current) || !strings.Contains(log.String(), secretFile) {
 		t.Errorf("%v; the log must name the file of the secret and not the secret:\n%s", err, log.String())
 	}
 	if info, err := os.Stat(secretFile); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info, err)
+		t.Errorf("Stat of the secret's file = %v, %v, want mode 0600", info, err)
 	}
 }
 
@@ -210,7 +210,7 @@ func TestCallbacksHaveTheCertificateByACME(t *testing.T) {
 		}()
 		c, err := tls.Dial("tcp", l.Addr().String(), &tls.Config{ServerName: "front.example", RootCAs: roots})
 		if (err == nil) != encrypted {
-			t.Errorf("%s: %v", url, err)
+			t.Errorf("the TLS handshake for %s gave %v; want success: %v", url, err, encrypted)
 		}
 		if err == nil {
 			c.Close()

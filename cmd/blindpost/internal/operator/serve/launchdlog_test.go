@@ -30,7 +30,7 @@ func TestTheLogUnderLaunchdIsBounded(t *testing.T) {
 		now, _ := os.ReadFile(path)
 		before, _ := os.ReadFile(path + ".1")
 		if strings.HasPrefix(string(now), "blindpost: ") != rotated || strings.HasSuffix(string(before), "last line") != rotated || len(before) > maxLaunchdLog {
-			t.Errorf("under %s, the log has %d bytes and its predecessor %d", job, len(now), len(before))
+			t.Errorf("under %s, the log has %d bytes and its predecessor %d; want a rotation: %v", job, len(now), len(before), rotated)
 		}
 	}
 }

@@ -118,7 +118,9 @@ func (k *memoryKeeper) pause() time.Duration {
 
 // done notes that memory was given back.
 func (k *memoryKeeper) done(use memoryUse) {
-	k.last, k.freed, k.rest = use, use.allocs, memoryGap
+	k.last = use
+	k.freed = use.allocs
+	k.rest = memoryGap
 }
 
 // keepMemoryLow gives memory back in moments of calm until ctx ends. It calls release for what

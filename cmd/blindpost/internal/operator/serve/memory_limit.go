@@ -85,7 +85,8 @@ func cgroupFiles(file string) (files []string) {
 		}
 		below, limit := "", "memory.max"
 		if f[1] == "memory" {
-			below, limit = "memory", "memory.limit_in_bytes"
+			below = "memory"
+			limit = "memory.limit_in_bytes"
 		} else if f[1] != "" {
 			continue
 		}

@@ -48,7 +48,7 @@ func TestMemoryLimit(t *testing.T) {
 	var unset server.Transport
 	fitMemory(&unset)
 	if set.MaxUnsent != 5 || unset.MaxUnsent < 1<<20 {
-		t.Errorf("the budgets are %d and %d", set.MaxUnsent, unset.MaxUnsent)
+		t.Errorf("fitMemory set MaxUnsent to %d and %d, want the configured 5 and a default of at least 1 MiB", set.MaxUnsent, unset.MaxUnsent)
 	}
 }
 

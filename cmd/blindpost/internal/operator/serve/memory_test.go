@@ -36,10 +36,11 @@ func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 	}
 	for _, s := range steps {
 		if got := k.observe(s.use); got != s.want {
-			t.Errorf("%s: got %v", s.what, got)
+			t.Errorf("%s: observe = %v, want %v", s.what, got, s.want)
 		}
 	}
-	k.last, k.freed = memoryUse{cycles: 5, allocs: 51 * mb}, 51*mb
+	k.last = memoryUse{cycles: 5, allocs: 51 * mb}
+	k.freed = 51 * mb
 	for _, s := range []struct {
 		what string
 		use  memoryUse
@@ -50,7 +51,7 @@ func TestMemoryKeeperWaitsForCalm(t *testing.T) {
 		{"a megabyte of a large heap", memoryUse{cycles: 5, allocs: 52 * mb, live: 100 * mb}, false},
 	} {
 		if got := k.observe(s.use); got != s.want {
-			t.Errorf("%s: got %v", s.what, got)
+			t.Errorf("%s: observe = %v, want %v", s.what, got, s.want)
 		}
 	}
 	k.done(memoryUse{cycles: 6, allocs: 52 * mb})
@@ -68,14 +69,15 @@ func TestMemoryKeeperLooksRarelyWhileIdle(t *testing.T) {
 	var use memoryUse
 	for range memoryGap + 1 {
 		if k.pause() != memoryEvery {
-			t.Fatalf("it slows down after %d looks", k.idle)
+			t.Fatalf("sampling slowed down after %d idle samples, want more than %d", k.idle, memoryGap)
 		}
 		use.allocs += 1000
 		k.observe(use)
 	}
 	idle := k.pause()
 	use.allocs += memoryWorth
-	if k.observe(use); idle != memoryIdleEvery || k.pause() != memoryEvery {
-		t.Errorf("it pauses for %v while idle, and for %v after a burst", idle, k.pause())
+	k.observe(use)
+	if idle != memoryIdleEvery || k.pause() != memoryEvery {
+		t.Errorf("pause = %v while idle and %v after a burst, want %v and %v", idle, k.pause(), memoryIdleEvery, memoryEvery)
 	}
 }

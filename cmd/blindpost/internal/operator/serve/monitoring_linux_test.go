@@ -65,8 +65,9 @@ func scrapes(t *testing.T) (idle, used string) {
 func TestFewSeries(t *testing.T) {
 	idle, _ := scrapes(t)
 	n := len(regexp.MustCompile(`(?m)^[a-z]`).FindAllString(idle, -1))
-	if t.Logf("%d series", n); n < 50 || n > 600 {
-		t.Error(idle)
+	t.Logf("%d series", n)
+	if n < 50 || n > 600 {
+		t.Errorf("want 50 to 600 series from an idle relay, got:\n%s", idle)
 	}
 }
 

@@ -155,10 +155,10 @@ func TestReloadOfEveryFile(t *testing.T) {
 				logged.Reset()
 				done := reloader.Reload(t.Context())
 				if (len(done.Changed) > 0 || slices.Contains(done.Reread, c.setting)) != changed || (len(done.Failed) > 0) != failed || len(done.NeedRestart) > 0 {
-					t.Errorf("%s: the reload says %+v", edit, done)
+					t.Errorf("%s: Reload = %+v, want changed %v, failed %v and no restart", edit, done, changed, failed)
 				}
 				if strings.Contains(logged.String(), "level=ERROR") != failed || strings.Contains(logged.String(), `msg="settings reloaded"`) == failed {
-					t.Errorf("%s: the log says\n%s", edit, &logged)
+					t.Errorf("%s: the log is\n%s\nwant it to report a failure: %v", edit, &logged, failed)
 				}
 				if got := c.inForce(r); got != shows {
 					t.Errorf("%s: in force is %.80q, want %.80q", edit, got, shows)
@@ -227,7 +227,7 @@ func TestReloadedGatewayQuotaHoldsAtOnce(t *testing.T) {
 			wakes++
 		}
 		if wakes != step.wakes {
-			t.Errorf("%+v: %d more wakes", step, wakes)
+			t.Errorf("%+v: got %d more wakes, want %d", step, wakes, step.wakes)
 		}
 	}
 }

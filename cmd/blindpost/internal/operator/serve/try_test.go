@@ -37,7 +37,7 @@ func TestWhereThePhoneInTheBrowserIsOn(t *testing.T) {
 		}
 		at := addresses{main: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.listening))}
 		if got, served := tryURL(v, at), tryPage(t.Context(), v, at) != nil; got != c.want || served == (got == "off") {
-			t.Errorf("%+v: the page is at %s; served: %v", c, got, served)
+			t.Errorf("%+v: tryURL = %s and the page is served: %v, want %s", c, got, served, c.want)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func TestDemoAgentBehindAProxy(t *testing.T) {
 			w := httptest.NewRecorder()
 			tryPage(t.Context(), v, addresses{main: l.Addr()})(nil).ServeHTTP(w, httptest.NewRequest("POST", "https://relay.example/try/pairing", nil))
 			if !strings.Contains(w.Body.String(), want) {
-				t.Errorf("the answer is %s", w.Body)
+				t.Errorf("POST /try/pairing = %s, want it to contain %q", w.Body, want)
 			}
 		})
 	}

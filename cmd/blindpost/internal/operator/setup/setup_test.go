@@ -157,7 +157,7 @@ func TestAPhoneReplacesItsOldEntry(t *testing.T) {
 	s.Answer(`On this computer is not available[\s\S]*Recommended is \d[\s\S]*3/4\]`, "2") // there is no systemd here
 	s.Answer(`3/4\]`, "4")
 	s.Answer(`address\?`, "ftp://x")
-	s.Answer(`begins with wss[\s\S]*address\?`, address)
+	s.Answer(`must begin with wss[\s\S]*address\?`, address)
 	s.Answer("phone at hand", "")
 	m.scan(s)
 	s.Answer("y or n", "y")
