@@ -59,6 +59,7 @@ const everything = `
 # comment
 listen: 127.0.0.1:1
 try: false
+try-listen: 127.0.0.1:9
 data-dir: /srv/bp
 database-max: 1GiB
 behind-proxy: [10.1.2.3/8, "::1"]

@@ -25,7 +25,6 @@ func (c *faults) checkLambda() {
 		settings.CallbackSecretFile, "it cannot be combined with %s", settings.CallbackSecretARN)
 	c.When(settings.MaxLiveFrame.Of(c.Values) > invoke.MaxFrame, settings.MaxLiveFrame, "a Lambda invocation carries at most %d bytes", int64(invoke.MaxFrame))
 	c.When(settings.Try.Of(c.Values), settings.Try, "it cannot be combined with %s", settings.Lambda)
-	c.When(settings.TryListen.Of(c.Values) != "", settings.TryListen, "it cannot be combined with %s", settings.Lambda)
 	err := apigw.CheckFront(CallbackURL(c.Values))
 	if settings.CallbackURL.Of(c.Values) != "" {
 		c.When(err != nil, settings.CallbackURL, "%w", err)

@@ -64,6 +64,9 @@ func serveLambda(ctx context.Context, v settings.Values, args []string, log *slo
 
 	go keepMemoryLow(ctx, func() {})
 	go certificates.Watch(ctx, m)
+	at := addresses{main: listener.Addr(), trial: listenForTrial(v, log)}
+	defer at.closeTrial()
+	go at.serveTrial(ctx, front.Server, log)
 	served := make(chan error, 1)
 	go func() { served <- front.Serve(ctx, listener, callbacks) }()
 	log.Info("serving", "address", listener.Addr().String(), "version", build.Version, "url", publicURL(v, listener.Addr()),

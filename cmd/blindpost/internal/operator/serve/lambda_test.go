@@ -23,6 +23,7 @@ import (
 	"github.com/coder/websocket"
 
 	"blindpost/cmd/blindpost/internal/cli"
+	"blindpost/cmd/blindpost/internal/cli/dial"
 	"blindpost/cmd/blindpost/internal/operator/certs"
 	"blindpost/shared/gateway"
 	"blindpost/shared/gateway/remote/callback"
@@ -74,6 +75,7 @@ func TestServeLambda(t *testing.T) {
 	defer server.Close()
 	dir := filepath.Join(t.TempDir(), "data")
 	listen, callbacks := port.Reserve(t), port.Reserve(t)
+	trial := port.Reserve(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	log := &rig.Log{}
@@ -81,7 +83,7 @@ func TestServeLambda(t *testing.T) {
 	go func() {
 		done <- Run(ctx, cli.Env{Stdout: io.Discard, Stderr: log}, []string{
 			"--lambda", server.URL, "--listen", listen, "--callback-listen", callbacks, "--data-dir", dir,
-			"--metrics-listen", "off", "--shutdown-spread", "0s", "--lambda-message", "the-message",
+			"--metrics-listen", "off", "--shutdown-spread", "0s", "--lambda-message", "the-message", "--try-listen", trial,
 		})
 	}()
 	secretFile := filepath.Join(dir, "callback-secret")
@@ -122,6 +124,9 @@ func TestServeLambda(t *testing.T) {
 		t.Errorf("a callback without the secret got the status %d, want 403", res.StatusCode)
 	}
 	http.DefaultClient.CloseIdleConnections()
+	if err := dial.WantOK(ctx, "http://"+trial+"/app/", nil); err != nil {
+		t.Errorf("GET /app/ at try-listen gave %v, want status 200", err)
+	}
 
 	cancel()
 	go func() { _, _, _ = ws.Read(context.Background()) }() // answers the close

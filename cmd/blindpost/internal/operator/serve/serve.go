@@ -120,7 +120,7 @@ func serve(ctx context.Context, v settings.Values, args []string, greeting io.Wr
 	go certificates.Watch(ctx, m)
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(ctx, listener) }()
-	go at.serveTrial(ctx, node, log)
+	go at.serveTrial(ctx, node.Server, log)
 	if greeting != nil {
 		greet(greeting, v, build, at, pushes)
 	} else {

@@ -9,8 +9,8 @@ import (
 	"blindpost/internal/trylisten"
 	"blindpost/shared/client/skald/browser"
 	"blindpost/shared/dialect/skald"
+	"blindpost/shared/gateway/server"
 	"blindpost/shared/settings"
-	"blindpost/shared/standalone"
 )
 
 // addresses says where clients reach the relay.
@@ -45,11 +45,11 @@ func isTrialPath(path string) bool {
 	return strings.HasPrefix(path+"/", browser.AppPath) || strings.HasPrefix(path+"/", browser.Path)
 }
 
-func (a addresses) serveTrial(ctx context.Context, node *standalone.Node, log *slog.Logger) {
+func (a addresses) serveTrial(ctx context.Context, front *server.Server, log *slog.Logger) {
 	if a.trial == nil {
 		return
 	}
-	if err := node.Serve(ctx, a.trial); err != nil {
+	if err := front.Serve(ctx, a.trial); err != nil {
 		log.Error("try-listen is no longer served", "error", err)
 	}
 }
