@@ -26,14 +26,14 @@ func TestCommands(t *testing.T) {
 		{"version --json", 0, `"version": "`},
 		{"version --short", 0, "blindpost "},
 		{"\x1b[2J", 2, "blindpost: unknown command \uFFFD[2J"},
-		{"cost --\x1b[2J", 2, "blindpost cost: --\uFFFD[2J: "},
+		{"cost --\x1b[2J", 2, "blindpost cost: unknown flag --\uFFFD[2J"},
 		{"cost --counts \x1b[2J", 1, "\uFFFD[2J"},
 		{"x", 2, "blindpost: unknown command x\n"},
 	} {
 		var out bytes.Buffer
 		status := commands().Run(context.Background(), cli.Env{Stdout: &out, Stderr: &out}, strings.Fields(tt.args))
 		if status != tt.status || !strings.Contains(out.String(), tt.want) {
-			t.Errorf("%s: status %d, %s", tt.args, status, &out)
+			t.Errorf("blindpost %q exited with %d and printed %q, want %d and %q", tt.args, status, &out, tt.status, tt.want)
 		}
 	}
 }
