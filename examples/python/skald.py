@@ -62,7 +62,7 @@ async def want(ws, name):  # the next frame, which has to be this one
     return fields(found[NAMES[name]])
 
 async def enter(key, role, body):  # connects and authenticates
-    ws = await connect(url, ssl=trust)
+    ws = await connect(url, ssl=trust if url.startswith("wss:") else None)
     challenge = (await want(ws, "challenge"))[1]
     await send(ws, "auth", field(role, body) + field(4, key.sign(AUTH + challenge)))
     assert (await want(ws, "auth_ok"))[1] == namespace
