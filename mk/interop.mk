@@ -1,16 +1,23 @@
 # The relay against software that is not ours.
 .PHONY: test-python test-javascript test-browser test-push test-acme test-ntfy autobahn
 
-test-python: build ## the Python examples against the binary; needs Python 3.9 or later
+test-python: build local-lambda ## the Python examples against the binary and the local stack; needs Python 3.9 or later
 	./.ci/python
 
-test-javascript: build ## the JavaScript examples of all three protocols against the binary; needs Node 20 or later
+test-javascript: build local-lambda ## the JavaScript examples of all three protocols against the binary, and Skald's against the local stack; needs Node 20 or later
 	./.ci/javascript
 
 BROWSERS ?= chromium firefox-esr
 test-browser: build ## the phone in the browser, with pictures in bin/screenshots; needs Node 20, and root on Debian if the BROWSERS are not there
 	./.ci/node $(BROWSERS)
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/phone.test.mjs $(BROWSERS)
+
+.PHONY: test-npm
+test-browser: test-npm
+test-npm: build local-lambda ## the installed npm package and examples/own-app, in Node and Chromium, against the binary and the local stack; needs what test-app does
+	./.ci/node chromium
+	$(GO) build -o bin/own-app ./examples/own-app
+	./.ci/loopback node --test-reporter=spec shared/proof/browser/npm-package.mjs
 
 test-push: ## the same pushes by published libraries (aioapns, firebase-admin) and by us, to mocks of APNs and FCM; needs Python 3
 	@.ci/tool venv push aioapns==4.0 firebase-admin==7.7.0

@@ -7,6 +7,7 @@ JS_UNCHECKED := infra/edge.js infra/edge_post.js \
   $(addprefix internal/webapp/page/,bytes.js link.js phone.js seal.js) \
   $(addprefix shared/proof/browser/,pair.mjs phone.test.mjs rig.mjs vectors.mjs)
 JS_FILES = $(wildcard $(shell git ls-files --cached --others --exclude-standard '*.js' '*.mjs' '*.cjs'))
+JS_DECLARATIONS := internal/webapp/client/index.d.ts
 JS_CHECKED = $(filter-out $(JS_UNCHECKED),$(JS_FILES))
 JS_SOURCE = $(filter-out shared/proof/% %.test.js %.test.mjs %.test.cjs,$(JS_CHECKED))
 
@@ -16,7 +17,9 @@ JS_SOURCE = $(filter-out shared/proof/% %.test.js %.test.mjs %.test.cjs,$(JS_CHE
 lint-javascript: ## ESLint, and tsc --checkJs for what is no test; needs Node 20 or later
 	@.ci/tool npm javascript-lint $(JS_LINTERS)
 	@set -e; copy=$$(mktemp -d); trap 'rm -rf "$$copy"' EXIT; \
-	  tar cf - $(JS_FILES) | tar xf - -C "$$copy"; \
+	  tar cf - $(JS_FILES) $(JS_DECLARATIONS) | tar xf - -C "$$copy"; \
+	  mkdir "$$copy/examples/own-app/web/node_modules"; \
+	  ln -s "$$copy/internal/webapp" "$$copy/examples/own-app/web/node_modules/blindpost-client"; \
 	  for f in $(wildcard $(JS_UNCHECKED)); do { echo '// @ts-nocheck'; cat $$f; } >"$$copy/$$f"; done; \
 	  cd "$$copy"; ln -s $(JS_TOOLS)/node_modules .; status=0; \
 	  node_modules/.bin/eslint --max-warnings 0 --config shared/proof/browser/eslint.config.mjs $(JS_CHECKED) || status=1; \
@@ -69,7 +72,7 @@ test-rings: build bin/old/5df036dc ## situations in which a request could fail t
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/rings.mjs
 
 .PHONY: test-worker
-test-worker: build bin/old/5df036dc bin/old/b1686414 bin/old/153931de bin/old/9b1701eb ## the service worker: floods, offline starts, lost keys, upgrades and round trips; needs what test-rings does, and Linux
+test-worker: build bin/old/5df036dc bin/old/b1686414 bin/old/153931de bin/old/9b1701eb bin/old/e392357e ## the service worker: floods, offline starts, lost keys, upgrades and round trips; needs what test-rings does, and Linux
 	./.ci/node chromium firefox-esr
 	./.ci/loopback node --test-reporter=spec shared/proof/browser/worker.mjs
 

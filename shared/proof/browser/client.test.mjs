@@ -1,0 +1,259 @@
+// The npm package's Client in Node, with a test that plays the relay. npm-package.mjs runs it against real ones.
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { Client, decryptPush } from "../../../internal/webapp/client/index.js";
+import { encode, hex, join, unhex, utf8 } from "../../../internal/webapp/page/bytes.js";
+import { session } from "../../../internal/webapp/page/seal.js";
+import { AGENT, EXCHANGE, agentEnd, pairedRecord, until } from "./fake-agent.mjs";
+import { FakeSocket, fakeClock, frames, memoryStore, results } from "./fakes.mjs";
+
+const NOW = 1750000000000;
+const NAMESPACE = createHash("sha256").update("skald-namespace-v1\0").update(AGENT).digest("hex");
+const SUBSCRIPTION = { endpoint: "https://push.invalid/1", keys: {} };
+const PUSH_KEY = new Uint8Array(65).fill(255);
+
+const presenceList = (...keys) => ({ 15: join(...keys.map((key) => encode({ 1: key }))) });
+const entriesOf = (socket) => socket.sent.flatMap(({ envelope }) => envelope?.entries ?? []);
+const question = (text) => ({ v: 1, kind: "question", id: crypto.randomUUID(), ts: NOW, text });
+const codeFor = (relay) => JSON.stringify({
+  v: 1, relay_url: relay, namespace_id: NAMESPACE, agent_ed25519_pub: hex(AGENT), agent_x25519_pub: hex(EXCHANGE), pairing_token: hex(AGENT),
+});
+
+/** Sets up a paired store and a frozen clock, under which two clients would choose the same counter. */
+async function setUp(t) {
+  t.mock.method(Date, "now", () => NOW);
+  const state = { ...pairedRecord(), relay: "wss://relay.invalid/prod", unread: [] };
+  const store = memoryStore(JSON.stringify({ format: 1, state }));
+  const sockets = FakeSocket.install();
+  const agent = await agentEnd(state);
+  const errors = [];
+  const received = [];
+  const newClient = (options) => new Client({ store, onMessage: ({ text }) => received.push(text), onError: ({ code }) => errors.push(code), ...options });
+
+  async function admit(authOk, socket = sockets.at(-1)) {
+    socket.post(frames.challenge);
+    await until(() => socket.sent.length > 0);
+    socket.post({ 3: { 1000: 1, 1001: PUSH_KEY, ...authOk } });
+    socket.post(presenceList(AGENT, new Uint8Array(32)));
+    return socket;
+  }
+  async function connect(client = newClient()) {
+    await client.connect();
+    const socket = await admit();
+    await until(() => client.status === "connected");
+    return { client, socket };
+  }
+  const deliver = (socket, number, text) => socket.post({ ...frames.message(AGENT, agent.seal(number, question(text))), ...frames.delivery(number, number - 1) });
+  return { ...fakeClock(t), store, sockets, agent, errors, received, newClient, admit, connect, deliver };
+}
+
+/** Gives this result to every entry that the socket carries from now on. */
+function answerWith(socket, result) {
+  socket.onsent = ({ envelope }) => {
+    if (envelope) queueMicrotask(() => socket.post(frames.results(envelope.number, ...envelope.entries.map(() => result))));
+  };
+}
+
+test("of two clients on one store, the one whose write loses sends nothing", async (t) => {
+  const { connect, sockets, agent } = await setUp(t);
+  const older = await connect();
+  const newer = await connect();
+  answerWith(newer.socket, results.accepted);
+  await Promise.all([assert.rejects(older.client.send("lost"), { code: "replaced" }), newer.client.send("won")]);
+  await assert.rejects(older.client.send("late"), { code: "closed" });
+  assert.deepEqual([older.client.status, older.socket.open, entriesOf(older.socket)], ["replaced", false, []]);
+
+  const again = await connect(older.client);
+  answerWith(again.socket, results.accepted);
+  await Promise.all([assert.rejects(newer.client.send("lost"), { code: "replaced" }), older.client.send("won again")]);
+  const sent = sockets.flatMap(entriesOf);
+  assert.deepEqual(sent.map((entry) => agent.open(entry).kind), ["won", "won again"]);
+  assert.notDeepEqual(sent[0].nonce, sent[1].nonce);
+});
+
+test("five clients that start at once on one store never share a nonce", async (t) => {
+  const { newClient, sockets, admit } = await setUp(t);
+  const clients = Array.from({ length: 5 }, () => newClient());
+  for (let round = 0; round < 10; round++) {
+    await Promise.all(clients.map((client) => client.connect()));
+    for (const socket of sockets.slice(-5)) answerWith(await admit({}, socket), results.accepted);
+    await Promise.allSettled(clients.flatMap((client) => [client.send("a"), client.send("b")]));
+    await Promise.all(clients.map((client) => client.close()));
+  }
+  const nonces = sockets.flatMap(entriesOf).map(({ nonce }) => hex(nonce));
+  assert.deepEqual([nonces.length, new Set(nonces).size], [20, 20]);
+});
+
+test("a client that was replaced while offline does not dial again", async (t) => {
+  const { connect, sockets, advance } = await setUp(t);
+  const older = await connect();
+  older.socket.close(1006);
+  await connect();
+  await advance(60000);
+  assert.deepEqual([older.client.status, sockets.length], ["replaced", 2]);
+});
+
+const BROKEN_WRITES = { rejects: () => Promise.reject(new Error("the disk is full")), "returns no boolean": async () => ({ changes: 0 }) };
+for (const [name, write] of Object.entries(BROKEN_WRITES)) {
+  test(`nothing is sent if the store's write ${name}`, async (t) => {
+    const { connect, store } = await setUp(t);
+    const { client, socket } = await connect();
+    store.compareAndSet = write;
+    await assert.rejects(client.send("answer"), { code: "storage" });
+    assert.deepEqual([client.status, entriesOf(socket)], ["closed", []]);
+  });
+
+  test(`nothing is acknowledged or delivered if the store's write ${name}`, async (t) => {
+    const { connect, store, deliver, errors, received } = await setUp(t);
+    const { socket } = await connect();
+    store.compareAndSet = write;
+    deliver(socket, 1, "one");
+    await until(() => !socket.open);
+    assert.deepEqual([errors, received, socket.sent.filter(({ ack }) => ack)], [["storage"], [], []]);
+  });
+}
+
+test("a store with other content is refused and left alone", async (t) => {
+  const { newClient } = await setUp(t);
+  for (const content of ['{"seed": secret', '{"format":2,"state":{}}', null]) {
+    const store = memoryStore(content);
+    await assert.rejects(newClient({ store }).connect(), ({ code, message }) => code === "storage" && !message.includes("secret"));
+    assert.equal(await store.get(), content);
+  }
+});
+
+test("send reports the relay's result, and the next client sends what had none", async (t) => {
+  const { connect, agent, errors } = await setUp(t);
+  const { client, socket } = await connect();
+  answerWith(socket, results.accepted);
+  const id = await client.send("answer", { text: "yes" });
+  assert.deepEqual(agent.open(entriesOf(socket)[0]), { v: 1, kind: "answer", id, ts: NOW, text: "yes" });
+  answerWith(socket, results.refused("queue_full", "full"));
+  await assert.rejects(client.send("answer"), { code: "refused", message: /queue_full/ });
+  socket.onsent = () => client.close();
+  await assert.rejects(client.send("answer"), { code: "unconfirmed" });
+
+  const next = await connect();
+  assert.deepEqual(entriesOf(next.socket), entriesOf(socket).slice(2));
+  next.socket.post(frames.results(1, results.refused("queue_full", "full")));
+  await until(() => errors.includes("refused"));
+});
+
+test("a handler can wait for a send, and gets a message again after failing on it", async (t) => {
+  const { connect, newClient, deliver, errors, received } = await setUp(t);
+  const client = newClient({
+    async onMessage({ text }) {
+      if (text === "two") throw new Error("a bug");
+      await client.send("answer");
+    },
+  });
+  const { socket } = await connect(client);
+  answerWith(socket, results.accepted);
+  ["one", "two", "three"].forEach((text, i) => deliver(socket, i + 1, text));
+  await until(() => !socket.open);
+  assert.deepEqual([errors, entriesOf(socket).length], [["handler_failed"], 1]);
+
+  const next = await connect();
+  ["one", "two", "three", "four"].forEach((text, i) => deliver(next.socket, i + 1, text));
+  await until(() => received.includes("four"));
+  assert.deepEqual(received, ["two", "three", "four"]);
+});
+
+test("a handler that unpairs leaves the store empty", async (t) => {
+  const { connect, newClient, deliver, store, agent, advance } = await setUp(t);
+  let isTold;
+  const client = newClient({ onMessage: async () => (isTold = await client.unpair()) });
+  const { socket } = await connect(client);
+  answerWith(socket, results.accepted);
+  deliver(socket, 1, "leave");
+  await until(() => isTold);
+  await advance(0);
+  assert.deepEqual([client.status, await store.get(), entriesOf(socket).map((entry) => agent.open(entry).kind)], ["unpaired", undefined, ["logout"]]);
+});
+
+test("unpair without a network says that the computer was not told", async (t) => {
+  const { newClient, store, sockets, advance } = await setUp(t);
+  const unpairing = newClient().unpair();
+  await until(() => sockets.length === 1);
+  await advance(10000);
+  assert.deepEqual([await unpairing, await store.get()], [false, undefined]);
+});
+
+test("presence follows the relay, and a silent connection is replaced", async (t) => {
+  const { connect, newClient, advance, sockets } = await setUp(t);
+  const seen = [];
+  const client = newClient({ onChange: () => seen.push(`${client.status} ${client.isComputerOnline}`) });
+  const { socket } = await connect(client);
+  socket.post({ 16: { 1: AGENT, 2: 2 } });
+  await advance(299000);
+  assert.equal(socket.sent.filter(({ probe }) => probe).length, 1);
+  await advance(120000);
+  assert.deepEqual(seen, ["connecting false", "connected true", "connected false", "connecting false"]);
+  assert.ok(sockets.length > 1);
+});
+
+test("setPushSubscription reports the relay's answer", async (t) => {
+  const { connect, admit, sockets, errors, advance } = await setUp(t);
+  const { client } = await connect();
+  assert.deepEqual(new Uint8Array(client.pushKey), PUSH_KEY);
+  const subscribe = async (subscription, authOk) => {
+    const before = sockets.length;
+    const handshake = until(() => sockets.length > before).then(() => admit(authOk));
+    await Promise.all([client.setPushSubscription(subscription), handshake]);
+  };
+  await assert.rejects(subscribe({ endpoint: "https://other.invalid" }, { 1002: utf8("not allowed") }), { code: "push_refused", message: /not allowed/ });
+  await subscribe(SUBSCRIPTION);
+  await client.setPushSubscription(SUBSCRIPTION);
+  assert.deepEqual([sockets.length, errors], [3, []]);
+
+  sockets.at(-1).close(1006);
+  await advance(2000);
+  await admit({ 1003: 1 });
+  await until(() => errors.includes("push_gone"));
+});
+
+test("decryptPush reads a new message, and leaves it for the client", async (t) => {
+  const { connect, store, agent, deliver, received } = await setUp(t);
+  const payload = question("one");
+  const { nonce, ciphertext } = agent.seal(1, payload);
+  const push = { ns: NAMESPACE, n: hex(nonce), c: Buffer.from(ciphertext).toString("base64") };
+  const { socket } = await connect();
+  assert.deepEqual(await decryptPush(store, push), payload);
+  assert.deepEqual(await decryptPush(store, { notification: { data: push } }), payload);
+  assert.equal(await decryptPush(store, { ns: NAMESPACE, wake: true }), undefined);
+  assert.equal(await decryptPush(store, { ...push, ns: hex(AGENT) }), undefined);
+  assert.equal(await decryptPush(memoryStore(), push), undefined);
+  await assert.rejects(decryptPush(store, { ...push, c: `AAAA${push.c}` }), /forged/);
+  await assert.rejects(decryptPush(store, JSON.stringify(push)), TypeError);
+  deliver(socket, 1, "one");
+  await until(() => received.length === 1);
+  assert.equal(await decryptPush(store, push), undefined);
+});
+
+test("bad input is refused before anything is dialled", async (t) => {
+  const { newClient, sockets } = await setUp(t);
+  assert.throws(() => new Client(), /option store/);
+  assert.throws(() => newClient({ onMessage: undefined }), /option onMessage/);
+  await assert.rejects(newClient().pair(codeFor("wss://relay.invalid")), { code: "pairing_failed", message: /unpair first/ });
+  const client = newClient({ store: memoryStore() });
+  assert.equal(await client.connect(), false);
+  for (const code of [undefined, "", "{}", codeFor(undefined), codeFor("ws://relay.invalid")]) await assert.rejects(client.pair(code), { code: "pairing_failed" });
+  for (const args of [[""], [{}], ["a", "text"], ["a", []], ["a", null], ["a", { id: 1 }]]) await assert.rejects(client.send(...args), TypeError);
+  await assert.rejects(client.setPushSubscription(null), TypeError);
+  await assert.rejects(client.send("a"), { code: "closed" });
+  assert.deepEqual([client.status, sockets], ["unpaired", []]);
+});
+
+test("the manual's test vector has the digits that the phone computes", async () => {
+  const manual = readFileSync(new URL("../../../docs/clients.md", import.meta.url), "utf8");
+  const known = Object.fromEntries([...manual.matchAll(/^(\w+) += (.+)$/gm)].map(([, name, value]) => [name, value]));
+  const seed = Uint8Array.from({ length: 32 }, (_, i) => 32 + i); // SEED_CLIENT of the protocol's vectors
+  const phone = await session(seed, unhex(known.agent_ed25519_pub), unhex(known.agent_x25519_pub));
+  assert.deepEqual(
+    [hex(phone.namespace), hex(phone.key), hex(phone.exchange), phone.digits],
+    [known.namespace_id, known.client_ed25519_pub, known.client_x25519_pub, known.digits],
+  );
+});

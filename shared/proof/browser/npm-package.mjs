@@ -1,0 +1,151 @@
+// Installs the npm package outside the checkout, and runs it with the computer of examples/own-app: in Node and in
+// Chromium, against the binary and against the local stack. `make test-npm` builds what it needs.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { startPhone, startRelay, tls, work } from "./app-rig.mjs";
+import { memoryStore } from "./fakes.mjs";
+import { pushService } from "./push-service.mjs";
+import { require, root, startProgram, until } from "./rig.mjs";
+
+const web = `${work}/examples/own-app/web`;
+const run = (program, ...args) => execFileSync(program, args, { encoding: "utf8" });
+
+process.chdir(work);
+cpSync(`${root}examples/own-app/web`, web, { recursive: true, filter: (path) => !path.endsWith("node_modules") });
+const tarball = run(`${root}packaging/npm/pack`, "dist").trim();
+const [install] = run(`${root}.ci/block`, `${root}docs/clients.md`, "Write a client").match(/^npm install .*/m);
+run("sh", "-c", `${install} --offline --no-audit --cache npm-cache`);
+writeFileSync(`${web}/import.mjs`, "export default (name) => import(name);");
+const { default: importInstalled } = await import(`${web}/import.mjs`);
+const api = await importInstalled("blindpost-client");
+
+class TrustingSocket extends require("ws") {
+  constructor(url) {
+    super(url, { ca: tls.cert });
+  }
+}
+
+const RELAYS = [
+  { name: "serve", takesLargeFrames: true, start: (t, pushHost) => startRelay(t, "--web-push-hosts", pushHost) },
+  { name: "the local stack", takesLargeFrames: false, start: startLocalStack },
+];
+
+async function startLocalStack(t, pushHost) {
+  const stack = startProgram("env", t, `TMPDIR=${work}`, "BLINDPOST_TRY_LISTEN=127.0.0.1:0", `BLINDPOST_WEB_PUSH_HOSTS=${pushHost}`, `${root}bin/local-lambda`);
+  return { url: await stack.says(/^Relay: +(\S+)\n/m) };
+}
+
+async function setUp(t, start) {
+  const service = await pushService(tls);
+  t.after(service.close);
+  const relay = await start(t, service.host);
+  const computer = startProgram(`${root}bin/own-app`, t, "-relay", relay.url, "-listen", "127.0.0.1:0");
+  const link = await computer.says(/Open (\S+)\n/);
+  return { service, computer, link };
+}
+
+test("the package exports what it declares, and depends on nothing", async () => {
+  const read = (name) => readFileSync(`${web}/node_modules/blindpost-client/${name}`, "utf8");
+  const manifest = JSON.parse(read("package.json"));
+  const declared = [...read(manifest.types).matchAll(/^export (?:class|function) (\w+)/gm)].map(([, name]) => name);
+  assert.deepEqual(Object.keys(api), declared.sort());
+  assert.equal(manifest.dependencies, undefined);
+  await assert.rejects(importInstalled("blindpost-client/page/phone.js"), { code: "ERR_PACKAGE_PATH_NOT_EXPORTED" });
+});
+
+test("packing again gives the same bytes", () => {
+  assert.deepEqual(readFileSync(run(`${root}packaging/npm/pack`, "again").trim()), readFileSync(tarball));
+});
+
+for (const { name, takesLargeFrames, start } of RELAYS) {
+  test(`a client in Node pairs, sends, is pushed to, is replaced and logs out: ${name}`, async (t) => {
+    const { service, computer, link } = await setUp(t, start);
+    const code = decodeURIComponent(link.split("#")[1]);
+    const store = memoryStore();
+    const received = [];
+    const errors = [];
+    const newClient = (options) => {
+      const client = new api.Client({ store, WebSocket: TrustingSocket, onMessage: ({ text }) => received.push(text), onError: (error) => errors.push(error), ...options });
+      t.after(() => client.close());
+      return client;
+    };
+    const client = newClient();
+    assert.equal(await client.pair(code), await computer.says(/show ([\d ]+)\?/));
+    assert.equal(client.status, "pending");
+    await assert.rejects(newClient({ store: memoryStore() }).pair(code), { code: "pairing_failed", message: /used up/ });
+    computer.type("y");
+    await until(() => client.isComputerOnline, Boolean);
+
+    const large = client.send("answer", { text: "x".repeat(30000) });
+    await (takesLargeFrames ? large : assert.rejects(large, { code: "refused", message: /too large/ }));
+    await client.send("answer", { text: "y".repeat(24000) });
+    await client.send("answer", { text: "short" });
+    await computer.says(/"short"/);
+    const lengths = [...computer.stdout().matchAll(/Answer: "(\w+)"/g)].map(([, text]) => text.length);
+    assert.deepEqual(lengths, takesLargeFrames ? [30000, 24000, 5] : [24000, 5]);
+
+    await client.setPushSubscription(service.subscribe(Buffer.from(client.pushKey), () => {}));
+    await client.close();
+    computer.type("Tea?");
+    const [push] = await until(() => service.plaintexts, (all) => all.length > 0);
+    assert.equal((await api.decryptPush(store, JSON.parse(push))).text, "Tea?");
+    service.forget();
+    computer.type("Milk?");
+    await computer.says(/Push: token_gone/);
+    await client.connect();
+    await until(() => received, (all) => all.length === 2);
+    assert.deepEqual([received, errors.map((error) => error.code)], [["Tea?", "Milk?"], ["push_gone"]]);
+
+    // With a store of its own, only the relay can tell the first client that it was replaced.
+    const successor = newClient({ store: memoryStore(await store.get()) });
+    await successor.connect();
+    await until(() => client.status, (status) => status === "replaced");
+    assert.equal(await successor.unpair(), true);
+    await computer.says(/logged out, and is revoked/);
+  });
+
+  test(`the example's page pairs, rings while closed, answers and is revoked: ${name}`, async (t) => {
+    const { service, computer, link } = await setUp(t, start);
+    const [page] = link.split("#");
+    const phone = await startPhone(t, "chromium", service);
+    await phone.permit(page, "granted");
+    const first = await phone.open(link);
+    await first.shows("#digits", await computer.says(/show ([\d ]+)\?/));
+    computer.type("y");
+    await first.shows("#status", "The computer is online");
+    await first.press("#push");
+    await first.shows("#note", "Notifications are on");
+    assert.deepEqual(await first.page.evaluate(raceOnIndexedDB), { winners: 1, keepsWinner: true, isEmptied: true });
+    await first.close();
+
+    computer.type("Tea or coffee?");
+    await phone.notified(page, "Own app: Tea or coffee?");
+    const second = await phone.open(page);
+    await second.shows("#question", "Tea or coffee?");
+    const third = await phone.open(page);
+    await second.shows("#status", "replaced");
+    await third.shows("#question", "Tea or coffee?");
+    await third.fill("input", "tea");
+    await third.press("#answer");
+    await computer.says(/Answer: "tea"/);
+
+    computer.input("");
+    assert.equal(await computer.status(), 0, computer.output());
+    await third.shows("#status", "revoked");
+    await third.press("#unpair");
+    await third.shows("#status", "unpaired");
+    await third.close();
+  });
+}
+
+/** Runs in the page: ten connections to the database try the same compare-and-set at once. */
+async function raceOnIndexedDB() {
+  const { indexedDBStore } = await import("/node_modules/blindpost-client/client/index.js");
+  const won = await Promise.all(Array.from({ length: 10 }, (_, i) => indexedDBStore("race").compareAndSet(undefined, String(i))));
+  const store = indexedDBStore("race");
+  const keepsWinner = await store.compareAndSet(String(won.indexOf(true)), undefined);
+  return { winners: won.filter(Boolean).length, keepsWinner, isEmptied: (await store.get()) === undefined };
+}
