@@ -1,5 +1,6 @@
-// Package admission decides who may create a group or, with Aelos, whose groups are not stored, who
-// may connect. Whoever has a group keeps it. A refusal costs one read.
+// Package admission decides which clients may create a group. Aelos does not store its groups, so
+// there it decides which clients may connect. Existing groups are never affected. A refusal costs
+// one table read.
 package admission
 
 import (
@@ -69,7 +70,7 @@ func (c *Control) AllowNewGroup(ctx context.Context, id string, from netip.Addr)
 		address = from.String()
 	}
 	if c.recent.record(id, address, c.env.Now(), mode == settings.AdmissionAsk) {
-		c.env.Log.InfoContext(ctx, "somebody new was refused: `blindpost admin admit` lets them in", "id", core.ShortGroup(id))
+		c.env.Log.InfoContext(ctx, "an unknown client was refused: run `blindpost admin admit` to admit it", "id", core.ShortGroup(id))
 		if mode == settings.AdmissionAsk {
 			c.pending.add(ctx, id, address)
 		}
@@ -81,7 +82,8 @@ func (c *Control) find(ctx context.Context, id string) (table.Item, bool, error)
 	return c.env.Find(ctx, Key(id), "the admission of "+core.ShortGroup(id))
 }
 
-// Pending lists the latest refused requests, the latest first. One process forgets them when it stops.
+// Pending lists the latest refused requests, the latest first. A single-process relay forgets them
+// when it stops.
 func (c *Control) Pending(ctx context.Context) ([]Request, error) { return c.pending.list(ctx) }
 
 // Withdraw takes an id off the pending list. It writes nothing for an id that is not on it.

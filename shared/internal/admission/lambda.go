@@ -75,14 +75,16 @@ func (s storedRequests) add(ctx context.Context, id, from string) {
 			x = all[i]
 			all = slices.Delete(all, i, i+1)
 		}
-		x.From, x.Last, x.Times = from, now, x.Times+1
+		x.From = from
+		x.Last = now
+		x.Times = x.Times + 1
 		return append([]Request{x}, all[:min(len(all), maxStored-1)]...), nil
 	})
 	if err != nil {
 		s.recent.forget(id) // so that its next refusal tries again
 	}
 	if err != nil && !errors.Is(err, errTooOften) {
-		s.env.Log.WarnContext(ctx, "failed to list a newcomer", "error", err)
+		s.env.Log.WarnContext(ctx, "failed to record a pending admission request", "error", err)
 	}
 }
 

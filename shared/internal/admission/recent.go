@@ -24,8 +24,8 @@ const (
 	reportsInMinute = 60        // for all ids
 )
 
-// recentRequests are the requests that this process has refused. In one process they are also the
-// pendingList.
+// recentRequests are the requests that this process has refused. In a single-process relay they are
+// also the pendingList.
 type recentRequests struct {
 	mu      sync.Mutex
 	byID    map[string]*recentRequest
@@ -51,10 +51,16 @@ func (r *recentRequests) record(id, from string, now time.Time, listed bool) boo
 		x = &recentRequest{Request: Request{ID: id, First: now}}
 		r.byID[id] = x
 	}
-	x.From, x.Last, x.listed = from, now, listed
+	x.From = from
+	x.Last = now
+	x.listed = listed
 	x.Times++
 	since := now.Sub(x.reported)
-	if !x.reported.IsZero() && since >= 0 && since < reportEvery || !r.reports.Take(now, 1, reportsInMinute) {
+	recentlyReported := !x.reported.IsZero() && since >= 0 && since < reportEvery
+	if recentlyReported {
+		return false
+	}
+	if !r.reports.Take(now, 1, reportsInMinute) {
 		return false
 	}
 	x.reported = now

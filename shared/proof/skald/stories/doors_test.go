@@ -131,7 +131,7 @@ func TestAdmission_ManyAsk(t *testing.T) {
 		if all := w.asking(); len(all) != 200 {
 			t.Errorf("%d are remembered, want the last 200", len(all))
 		}
-		if n := bytes.Count(w.Log.Bytes(), []byte("somebody new was refused")); n != 60 {
+		if n := bytes.Count(w.Log.Bytes(), []byte("an unknown client was refused")); n != 60 {
 			t.Errorf("the log has %d lines about them, want 60 a minute", n)
 		}
 		if !bytes.Equal(file(), before) {
