@@ -70,12 +70,12 @@ func TestDataThatOthersMayUse(t *testing.T) {
 		must(os.Chmod(file, m))
 		must(open())
 		mode(file, 0o600)
-		if !strings.Contains(log.String(), "others could use the database file") {
+		if !strings.Contains(log.String(), "other users could access the database file") {
 			t.Errorf("nothing is said about %v: %s", m, &log)
 		}
 	}
 	must(open())
-	if strings.Contains(log.String(), "others could use") {
+	if strings.Contains(log.String(), "other users could access") {
 		t.Errorf("something is said about nothing: %s", &log)
 	}
 
@@ -100,5 +100,5 @@ func TestDataThatOthersMayUse(t *testing.T) {
 	}
 	must(os.Remove(file))
 	must(os.Mkdir(file, 0o700))
-	refused("no regular file")
+	refused("not a regular file")
 }

@@ -12,25 +12,25 @@ import (
 	"blindpost/shared/table"
 )
 
-// Backup writes the file as it is at one moment, and returns its size. Reads and writes go on
-// meanwhile, but for a write that needs more memory map than there is: the file has doubled then,
-// and the write waits for the end of the copy. So w should be no slower than a disk. Scrub and Compact
-// wait too: the copy reads pages that are free by now.
+// Backup writes a consistent snapshot of the file to w, and returns its size. Reads and writes
+// continue meanwhile. The exception is a write that needs a larger memory map, which happens when
+// the file has doubled: it waits until the copy ends. So w should be no slower than a disk. Scrub
+// and Compact are held off too, because the copy reads pages that have since been freed.
 func (t *Table) Backup(ctx context.Context, w io.Writer) (int64, error) {
 	tx, err := t.beginCopy()
 	if err != nil {
 		return 0, err
 	}
 	defer t.copies.Add(-1)
-	n, err := tx.WriteTo(untilDone{ctx, w})
+	n, err := tx.WriteTo(contextWriter{ctx, w})
 	if err != nil {
 		err = fmt.Errorf("failed to copy the database: %w", err)
 	}
 	return n, rollback(tx, err)
 }
 
-// beginCopy begins a read that does not hold reading: the writer goes on beside it, and looks at
-// copies.
+// beginCopy begins a long read transaction. Instead of holding t.reading, which would block the
+// writer, it is counted in t.copies. The caller decrements that when it is done.
 func (t *Table) beginCopy() (*bbolt.Tx, error) {
 	if t.ended.Load() {
 		return nil, ErrClosed
@@ -44,13 +44,13 @@ func (t *Table) beginCopy() (*bbolt.Tx, error) {
 	return tx, nil
 }
 
-// untilDone fails when its context is over.
-type untilDone struct {
+// contextWriter is a writer that fails once its context is done.
+type contextWriter struct {
 	ctx context.Context
 	w   io.Writer
 }
 
-func (u untilDone) Write(b []byte) (int, error) {
+func (u contextWriter) Write(b []byte) (int, error) {
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -60,15 +60,16 @@ func (u untilDone) Write(b []byte) (int, error) {
 // errCopying says that a backup is under way.
 var errCopying = errors.New("a backup is under way: try again when it has ended")
 
-// Compact writes the file again in its own size, and returns how large it was and is. Other writes
-// wait meanwhile.
+// Compact rewrites the file without its free pages, and returns its size before and after. Other
+// writes wait meanwhile.
 func (t *Table) Compact(ctx context.Context) (before, after int64, _ error) {
 	before, err := t.Size()
 	if err != nil {
 		return 0, 0, err
 	}
 	r := t.newRequest()
-	r.scrub, r.compact = true, true
+	r.scrub = true
+	r.compact = true
 	answered, err := t.submit(ctx, r)
 	if answered {
 		t.release(r)
@@ -84,39 +85,39 @@ func (t *Table) Compact(ctx context.Context) (before, after int64, _ error) {
 func (t *Table) Size() (int64, error) {
 	info, err := os.Stat(t.path)
 	if err != nil {
-		return 0, fmt.Errorf("failed to look at the database: %w", err)
+		return 0, fmt.Errorf("failed to get the size of the database: %w", err)
 	}
 	return info.Size(), nil
 }
 
-// compact is Compact, by the writer.
+// compact does the work of Compact in the writer goroutine.
 func (t *Table) compact() error {
 	if t.broken {
 		return ErrBroken
 	}
-	aside := t.path + ".new"
-	_ = os.Remove(aside)
-	small, err := writeCompacted(t.db, aside)
+	tmpPath := t.path + ".new"
+	_ = os.Remove(tmpPath)
+	small, err := writeCompacted(t.db, tmpPath)
 	if err == nil {
-		err = t.replace(small, aside)
+		err = t.replace(small, tmpPath)
 	}
 	if err != nil {
-		_ = os.Remove(aside)
+		_ = os.Remove(tmpPath)
 		return fmt.Errorf("failed to compact the database: %w", err)
 	}
-	t.accountFor(true)
+	t.updateUsage(true)
 	return nil
 }
 
-// replace puts a smaller file into the place of the file.
-func (t *Table) replace(small *database, aside string) error {
-	t.reading.Lock() // until all have ended who read the old file
+// replace swaps in the compacted database small, whose file is at tmpPath.
+func (t *Table) replace(small *database, tmpPath string) error {
+	t.reading.Lock() // waits for all readers of the old file
 	defer t.reading.Unlock()
 	if t.copies.Load() > 0 {
 		return errors.Join(errCopying, small.Close())
 	}
-	db, err := t.names.replace(t.db, small, aside, t.path)
-	if db == nil { // t.db is closed, and answers every read so
+	db, err := t.names.replace(t.db, small, tmpPath, t.path)
+	if db == nil { // t.db is closed, so every read now fails with ErrClosed
 		t.broken = true
 		close(t.failed)
 		return err
@@ -125,8 +126,8 @@ func (t *Table) replace(small *database, aside string) error {
 	return err
 }
 
-// Snapshot visits all items as they are at one moment, in the order of their keys. It is not for
-// many items: until it ends, no page that it may read is used again.
+// Snapshot visits all items as they are at one moment, in the order of their keys. It is unsuitable
+// for large tables, because no page that it may read can be reused until it ends.
 func (t *Table) Snapshot(ctx context.Context, visit func(table.Item) error) error {
 	tx, err := t.beginCopy()
 	if err != nil {

@@ -1,28 +1,27 @@
 // Package bolt is a table in one file, on bbolt.
 //
-// It keeps the contract of package table, and in addition:
+// It implements the contract of package table, and in addition:
 //
-//   - One goroutine writes. It commits the requests that arrive during a commit
-//     together in the next one, so that many writers share the cost of a disk write,
-//     and a single writer never waits for others.
-//   - Each operation sees the state that the earlier operations of its batch left. A
-//     failed operation does not affect the others. All are answered after the commit.
-//   - If a commit fails (disk full, I/O error), all its callers get an error that is
-//     none of table's, and the file is unchanged. Later writes work again when the cause
-//     is gone. If only the last step fails, the sync of the state page, the batch waits
-//     up to 10 s for a further commit that confirms it, and is then answered as done.
-//     Without one the table is broken: see [Table.Failed].
-//   - A context that ends before its operation's batch begins withdraws the operation.
-//     After that the call waits for the answer, which is then definite.
-//   - A second process that opens the file gets an error that says so, and so does whoever
-//     opens a file that was cut off or has damaged pages.
+//   - One goroutine writes. It commits the requests that arrive during a commit together in the
+//     next one, so that many writers share the cost of a disk write, and a single writer never
+//     waits for others.
+//   - Each operation sees the state that the earlier operations of its batch left. A failed
+//     operation does not affect the others. All are answered after the commit.
+//   - If a commit fails (disk full, I/O error), all its callers get an error other than those of
+//     package table, and the file is unchanged. Later writes work again when the cause is gone. If
+//     only the last step fails, the sync of the meta page, the batch waits up to 10 s for a further
+//     commit that confirms it, and is then answered as done. Without one the table is broken: see
+//     [Table.Failed].
+//   - A context that ends before its operation's batch begins withdraws the operation. After that
+//     the call waits for the answer, which is then definite.
+//   - A second process that opens the file gets an error that says so, and so does whoever opens a
+//     file that is truncated or has damaged pages.
 //   - A file of an older format is upgraded after a copy is kept. A newer one is refused.
-//   - A file that is mostly empty is written again when it is opened.
-//   - The file never grows above Options.MaxBytes: a write that would need more is
-//     answered with table.ErrFull, and has changed nothing.
+//   - A file that is mostly empty is compacted when it is opened.
+//   - The file never grows above Options.MaxBytes: a write that would need more is answered with
+//     table.ErrFull, and has changed nothing.
 //
-// Expired items are absent at once. [Table.Sweep] frees their space, and [Table.Scrub]
-// overwrites it.
+// Expired items are absent at once. [Table.Sweep] frees their space, and [Table.Scrub] overwrites it.
 package bolt
 
 import (
@@ -46,7 +45,7 @@ import (
 
 var _ table.Table = (*Table)(nil)
 
-// ErrClosed is the answer of every call after Close.
+// ErrClosed is returned by every call after Close.
 var ErrClosed = errors.New("table is closed")
 
 // Options adjust a table.
@@ -61,12 +60,14 @@ type Options struct {
 	CacheBytes int
 	// Decoded, if set, decodes what Get finds in the cache.
 	Decoded *table.Decoded
-	// Log gets a sentence when something was repaired; nothing is logged if nil.
+	// Log gets a message when something was repaired; nothing is logged if nil.
 	Log *slog.Logger
-	// MaxBytes is the largest size of the file; 0: no limit. With 32 bits it is at most 1 GiB. See [Table.Room].
+	// MaxBytes is the largest size of the file; 0: no limit. On 32-bit systems it is at most 1 GiB.
+	// See [Table.Room].
 	MaxBytes int64
-	// Account, if set, hears by how many bytes the items of a partition have grown: from Open all
-	// that is there, and then what each commit changes. The writer calls it, so it must not wait.
+	// Account, if set, is called with the number of bytes by which a partition has grown. Open
+	// reports all existing items, and after that each commit reports its changes. It is called by
+	// the writer goroutine, so it must not block.
 	Account func(partition string, delta int64)
 }
 
@@ -90,14 +91,14 @@ type Table struct {
 	names renamer
 	now   func() time.Time
 	cache *cache        // nil: none
-	wake  chan struct{} // 1 deep: the queue has something, or closed changed
+	wake  chan struct{} // capacity 1; signals a queued request or Close
 	done  chan struct{} // closed when the writer has ended and the file is closed
 
 	decoded *table.Decoded
 
 	requests sync.Pool // of *request; not shared, as requests belong to a synctest bubble
 
-	// db changes when the writer has made the file smaller. Whoever reads holds reading.
+	// db is replaced when the writer compacts the file. Readers hold a read lock on reading.
 	reading sync.RWMutex
 	db      *database
 	copies  atomic.Int64 // reads that do not hold it, see beginCopy
@@ -108,19 +109,19 @@ type Table struct {
 	abandon bool // answer what is queued with ErrClosed
 
 	// Owned by the writer.
-	spare    []*request        // the queue's other half
+	spare    []*request        // the buffer that is swapped with queue
 	touched  map[string][]byte // what the batch changes: storage key to new encoding
 	closeErr error             // readable when done is closed
 	broken   bool              // see doubt.go
 	stale    bool              // free pages may hold what was deleted, see scrub.go
-	scrubAt  int               // the page at which the next turn of Scrub begins
+	scrubAt  int               // the page at which the next step of Scrub begins
 
 	failed chan struct{} // closed by the writer when the table is broken
 
 	room room // see room.go
 
 	ended   atomic.Bool           // the file is closed
-	commit  func(*bbolt.Tx) error // (*bbolt.Tx).Commit, but for tests
+	commit  func(*bbolt.Tx) error // (*bbolt.Tx).Commit, except in tests
 	commits atomic.Int64
 }
 
@@ -135,23 +136,23 @@ func openFile(path string, o Options, names renamer) (*Table, error) {
 		o.LockTimeout = defaultLockTimeout
 	}
 	o.MaxBytes = mappable(o.MaxBytes, strconv.IntSize)
-	path, err := ownFile(path, o.Log)
+	path, err := secureFile(path, o.Log)
 	if err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)
 	}
-	if err := checkWhole(path, o.LockTimeout); err != nil {
+	if err := checkIntegrity(path, o.LockTimeout); err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)
 	}
 	options := bbolt.Options{
 		Timeout: o.LockTimeout,
-		// A commit does not write the list of free pages: after a large sweep the list
-		// would be most of what a commit writes (with 70,000 free pages, a single write
-		// took 2.9 ms instead of 0.5). In exchange Open reads all pages, 0.15 s for 300 MB.
+		// A commit does not write the freelist: after a large sweep the list would be most of what
+		// a commit writes (with 70,000 free pages, a single write took 2.9 ms instead of 0.5). In
+		// exchange Open reads all pages, 0.15 s for 300 MB.
 		NoFreelistSync: true,
 		// The map finds a run of free pages at once; the array searches.
 		FreelistType: bbolt.FreelistMapType,
-		// Statistics cost two locks for each read that misses the cache. With a ceiling they
-		// say how many pages are free.
+		// Statistics cost two locks for each read that misses the cache. With a size limit they say
+		// how many pages are free.
 		NoStatistics: o.MaxBytes == 0,
 		MaxSize:      int(o.MaxBytes),
 	}
@@ -169,7 +170,7 @@ func openFile(path string, o Options, names renamer) (*Table, error) {
 		return nil, errors.Join(fmt.Errorf("failed to open %s: %w", path, err), db.Close())
 	}
 	syncDirectory(path)
-	if db, err = shrunk(db, path, names); err != nil {
+	if db, err = shrinkIfSparse(db, path, names); err != nil {
 		return nil, fmt.Errorf("failed to open %s: %w", path, err)
 	}
 	t := &Table{
@@ -233,7 +234,7 @@ func (t *Table) Close(ctx context.Context) error {
 	return fmt.Errorf("failed to finish all writes: %w", ctx.Err())
 }
 
-// signal wakes the writer; one signal stands for many.
+// signal wakes the writer; several signals are coalesced into one.
 func (t *Table) signal() {
 	select {
 	case t.wake <- struct{}{}:

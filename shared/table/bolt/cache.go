@@ -27,7 +27,7 @@ import (
 // The cache ignores expiry; its reader checks the clock. A nil cache keeps nothing.
 type cache struct {
 	seed   maphash.Seed
-	admit  uint32 // cacheAdmit, but for tests
+	admit  uint32 // cacheAdmit, except in tests
 	shards [cacheShards]cacheShard
 
 	versions version.Counters // a key is bumped under the lock of its shard; see stamp
@@ -55,13 +55,13 @@ type cacheShard struct {
 	generation uint64 // counts blocked keys
 	size, max  int    // bytes
 
-	written [cacheWritten]string // their keys, the oldest first
+	written [cacheWritten]string // the keys of those recently written items, oldest first
 
 	misses atomic.Uint32
 }
 
 type cacheEntry struct {
-	enc     string // "" when blocked and not kept before
+	enc     string // "" for a blocked key that was not cached
 	blocked bool
 }
 
@@ -79,7 +79,7 @@ func (c *cache) shard(key []byte) *cacheShard {
 	return &c.shards[maphash.Bytes(c.seed, key)%cacheShards]
 }
 
-// ticket is what a reader that missed needs to insert.
+// ticket is the state of a shard at a cache miss. insert uses it to detect writes since then.
 type ticket struct {
 	generation uint64
 	blocked    bool
@@ -138,8 +138,8 @@ func (c *cache) block(key []byte) {
 	}
 }
 
-// settle ends blocking. The key gets its new value: for a short time, if it was not in the cache.
-// With an empty value the key is removed.
+// settle unblocks a key and gives it its new value, or removes it if enc is empty. A key that was
+// not cached before stays only briefly; see cacheWritten.
 func (c *cache) settle(key string, enc []byte) {
 	if c == nil {
 		return

@@ -26,7 +26,8 @@ func (t *Table) run() {
 	for {
 		if len(pending) == 0 {
 			var open bool
-			if pending, open = t.takeQueue(); !open {
+			pending, open = t.takeQueue()
+			if !open {
 				break
 			}
 			if len(pending) == 0 {
@@ -60,7 +61,8 @@ func (t *Table) takeQueue() (pending []*request, open bool) {
 	}
 	pending = t.queue
 	clear(t.spare)
-	t.queue, t.spare = t.spare[:0], pending
+	t.queue = t.spare[:0]
+	t.spare = pending
 	return pending, true
 }
 
@@ -72,7 +74,8 @@ func (t *Table) abandoned() bool {
 
 // batchLength is how many of the pending requests go into one commit.
 func batchLength(pending []*request) int {
-	writes, size := 0, 0
+	writes := 0
+	size := 0
 	for i, r := range pending {
 		writes += len(r.writes) + r.sweep
 		size += r.size
@@ -86,7 +89,7 @@ func batchLength(pending []*request) int {
 	return len(pending)
 }
 
-// answer answers requests of which no commit has begun.
+// answer fails requests whose commit has not begun with err.
 func answer(requests []*request, err error) {
 	for _, r := range requests {
 		if r.state.CompareAndSwap(stateQueued, stateTaken) {
@@ -101,16 +104,16 @@ func answer(requests []*request, err error) {
 func (t *Table) commitBatch(batch []*request) {
 	taken := batch[:0]
 	for _, r := range batch {
-		if r.state.CompareAndSwap(stateQueued, stateTaken) && !t.refusesLarge(r) {
+		if r.state.CompareAndSwap(stateQueued, stateTaken) && !t.rejectIfTooLarge(r) {
 			taken = append(taken, r)
 		}
 	}
 	if len(taken) == 0 {
 		return
 	}
-	err := t.carryOut(taken)
+	err := t.execute(taken)
 	if isFull(err) {
-		t.oneByOne(taken)
+		t.retrySeparately(taken)
 		return
 	}
 	if err != nil {
@@ -121,26 +124,29 @@ func (t *Table) commitBatch(batch []*request) {
 	}
 }
 
-// refuse makes err the answer of requests that have changed nothing.
+// refuse sets err as the result of requests that have changed nothing.
 func refuse(batch []*request, err error) {
 	for _, r := range batch {
-		r.err, r.old, r.swept, r.more = err, nil, 0, false
+		r.err = err
+		r.old = nil
+		r.swept = 0
+		r.more = false
 	}
 }
 
-// carryOut returns an error if the whole batch failed. An error of one request is in its
-// answer.
-func (t *Table) carryOut(batch []*request) error {
+// execute runs a batch. It returns an error if the whole batch failed; the error of a single
+// request is stored in that request.
+func (t *Table) execute(batch []*request) error {
 	if batch[0].compact {
 		return t.compact()
 	}
 	if batch[0].scrub {
 		var err error
-		batch[0].more, err = t.scrubTurn()
+		batch[0].more, err = t.scrubStep()
 		return err
 	}
 	err := t.transact(batch)
-	t.accountFor(err == nil)
+	t.updateUsage(err == nil)
 	for key, enc := range t.touched {
 		if err != nil {
 			enc = nil
@@ -160,7 +166,7 @@ func (t *Table) transact(batch []*request) error {
 		return err
 	}
 	b := buckets{items: tx.Bucket(bucketItems), expiry: tx.Bucket(bucketExpiry), cache: t.cache, touched: t.touched, room: &t.room}
-	// Expiries mostly grow, so its pages can be filled: they are rarely split again.
+	// Expiry keys mostly arrive in ascending order, so these pages are rarely split and can be filled.
 	b.expiry.FillPercent = 0.9
 	for _, r := range batch {
 		now := t.now()
@@ -250,7 +256,8 @@ func (b *buckets) store(w *write) error {
 	if w.prepared.Action() == table.Check || (w.stored == nil && len(w.next) == 0) {
 		return nil
 	}
-	was, will := expiryOf(w.stored), expiryOf(w.next)
+	oldExpiry := expiryOf(w.stored)
+	newExpiry := expiryOf(w.next)
 	b.touch(w.key, w.next)
 	b.room.grow(w.key, itemSize(w.key, w.next)-itemSize(w.key, w.stored))
 	if len(w.next) == 0 {
@@ -260,17 +267,17 @@ func (b *buckets) store(w *write) error {
 	} else if err := b.items.Put(w.key, w.next); err != nil {
 		return err
 	}
-	if was.Equal(will) {
+	if oldExpiry.Equal(newExpiry) {
 		return nil
 	}
-	if !was.IsZero() {
-		b.scratch = appendExpiryKey(b.scratch[:0], was, w.key)
+	if !oldExpiry.IsZero() {
+		b.scratch = appendExpiryKey(b.scratch[:0], oldExpiry, w.key)
 		if err := b.expiry.Delete(b.scratch); err != nil {
 			return err
 		}
 	}
-	if !will.IsZero() {
-		b.scratch = appendExpiryKey(b.scratch[:0], will, w.key)
+	if !newExpiry.IsZero() {
+		b.scratch = appendExpiryKey(b.scratch[:0], newExpiry, w.key)
 		return b.expiry.Put(b.scratch, nil) // Put copies the key
 	}
 	return nil

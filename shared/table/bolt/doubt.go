@@ -8,17 +8,16 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A commit syncs the disk twice: for the data pages, then for the state page that makes
-// them current. If the second sync fails, every reader sees the new state, but it may be
-// lost in a power failure. Neither answer to the batch would be true: after "failed" the
-// items would appear although their writer believes them absent; "done" would promise
-// what the disk has not confirmed. A second sync proves nothing, as the kernel may have
-// dropped the pages that it could not write. A further commit does prove it: it writes a
-// new state page, which refers to the same data pages.
+// A commit syncs the disk twice: for the data pages, then for the meta page that makes them
+// current. If the second sync fails, every reader sees the new state, but it may be lost in a power
+// failure. Neither answer to the batch would be true: after "failed" the items would appear
+// although their writer believes them absent; "done" would promise what the disk has not confirmed.
+// A second sync proves nothing, as the kernel may have dropped the pages that it could not write. A
+// further commit does prove it: it writes a new meta page, which refers to the same data pages.
 
-// ErrBroken is the answer of every write after a commit that could neither be confirmed
-// nor be rolled back, or after a compaction that could not open the file again. Only
-// opening the file again shows which state it has.
+// ErrBroken is returned by every write after a commit that could neither be confirmed nor be rolled
+// back, or after a compaction that could not open the file again. Only opening the file again shows
+// which state it has.
 var ErrBroken = errors.New("the disk did not confirm a commit and has not accepted a write since")
 
 const (
@@ -36,7 +35,7 @@ func (t *Table) finish(tx *bbolt.Tx) error {
 		return nil
 	}
 	_ = rollback(tx, nil)
-	visible, errRead := t.reached(id)
+	visible, errRead := t.isVisible(id)
 	if errRead != nil {
 		return errors.Join(err, errRead)
 	}
@@ -46,8 +45,8 @@ func (t *Table) finish(tx *bbolt.Tx) error {
 	return t.confirm(err)
 }
 
-// reached reports whether the state of the file is that of transaction id.
-func (t *Table) reached(id int) (bool, error) {
+// isVisible reports whether readers see transaction id.
+func (t *Table) isVisible(id int) (bool, error) {
 	tx, err := t.db.Begin(false)
 	if err != nil {
 		return false, fmt.Errorf("failed to read the state of the file: %w", err)
@@ -56,8 +55,8 @@ func (t *Table) reached(id int) (bool, error) {
 	return reached, tx.Rollback()
 }
 
-// confirm confirms a commit that is visible in spite of the error reason. If that fails,
-// the table is broken.
+// confirm tries to make durable a commit that is visible although it returned the error reason. If
+// that fails, the table is broken.
 func (t *Table) confirm(reason error) error {
 	for waited := time.Duration(0); ; waited += confirmEvery {
 		err := t.commitNothing()

@@ -15,7 +15,7 @@ import (
 // database is an open file.
 type database struct {
 	*bbolt.DB
-	file    *os.File // that of DB, which closes it
+	file    *os.File // the file of DB, which closes it
 	options bbolt.Options
 }
 
@@ -30,13 +30,13 @@ func openDatabase(path string, o bbolt.Options) (*database, error) {
 	}
 	var err error
 	if d.DB, err = bbolt.Open(path, fileMode, &o); err == nil {
-		fitSteps(d.DB)
+		setAllocSize(d.DB)
 	}
 	return d, err
 }
 
-// isAt returns an error if another file has taken the place of this one while we waited for
-// its lock: the process that held it has made it smaller.
+// isAt returns an error if path no longer names the open file. That happens if another process
+// compacted the database while this one waited for the lock.
 func (d *database) isAt(path string) error {
 	now, err := os.Stat(path)
 	if err != nil {
@@ -48,9 +48,9 @@ func (d *database) isAt(path string) error {
 	return nil
 }
 
-// ownFile looks at a file before it is opened: it follows a link, and takes the file
-// away from others. A file that does not exist is fine.
-func ownFile(path string, log *slog.Logger) (string, error) {
+// secureFile checks a file before it is opened, and makes it accessible only to its owner. It
+// returns the path with a symbolic link resolved. A missing file is not an error.
+func secureFile(path string, log *slog.Logger) (string, error) {
 	link, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return path, nil
@@ -66,29 +66,29 @@ func ownFile(path string, log *slog.Logger) (string, error) {
 		return path, err
 	}
 	resolved := path
-	if link.Mode()&fs.ModeSymlink != 0 { // a smaller file takes the place of the file, not of the link
+	if link.Mode()&fs.ModeSymlink != 0 { // compaction must replace the target, not the link
 		if resolved, err = filepath.EvalSymlinks(path); err != nil {
 			return path, err
 		}
 	}
 	if !info.Mode().IsRegular() {
-		return path, errors.New("it is no regular file")
+		return path, errors.New("it is not a regular file")
 	}
 	if hasOtherNames(info) && log != nil {
-		log.Warn("the database file has another name (a hard link), which is no backup: it changes with the database, and keeps deleted data when the database is compacted", "file", resolved)
+		log.Warn("the database file has another name (a hard link), which is not a backup: it changes with the database, and keeps deleted data when the database is compacted", "file", resolved)
 	}
 	if info.Size() == 0 && log != nil {
-		log.Warn("the database file is empty, so the relay begins with nothing; if a copy has failed, stop the relay and put a backup in its place", "file", resolved)
+		log.Warn("the database file is empty, so the relay starts without data; if a copy has failed, stop the relay and put a backup in its place", "file", resolved)
 	}
 	mode := info.Mode().Perm()
 	if mode&0o077 == 0 || runtime.GOOS == "windows" {
 		return resolved, nil
 	}
 	if err := os.Chmod(resolved, fileMode); err != nil {
-		return path, fmt.Errorf("others may use it (mode %04o), and this process may not change that: make it 0600, and this user its owner", mode)
+		return path, fmt.Errorf("other users can access it (mode %04o), and this process cannot change that: make this user its owner, and set the mode to 0600", mode)
 	}
 	if log != nil {
-		log.Warn("others could use the database file; now only its owner can", "file", resolved, "mode", fmt.Sprintf("%04o", mode))
+		log.Warn("other users could access the database file; now only its owner can", "file", resolved, "mode", fmt.Sprintf("%04o", mode))
 	}
 	return resolved, nil
 }

@@ -12,15 +12,14 @@ import (
 // format is the version of the file. Raise it when an older binary would misread the buckets or the
 // items in them, and add a file of the last binary before that to proof/upgrade.
 //
-//  1. Bucket "items" maps storage keys to encoded items, bucket "expiry" has expiry keys with empty
-//     values.
-//  2. The same buckets. Items may say what early binaries of format 1 overlook, such as that a group
-//     is suspended.
+//  1. Bucket "items" maps storage keys to encoded items, bucket "expiry" has expiry keys with empty values.
+//  2. The same buckets. Items may hold information that early binaries of format 1 would ignore,
+//     such as that a group is suspended.
 const format = 2
 
 var (
 	errNewer   = errors.New("a newer version of Blindpost has written it")
-	errForeign = errors.New("it is damaged, or no database of ours: " + advice)
+	errForeign = errors.New("it is damaged, or not a Blindpost database: " + advice)
 )
 
 // formatOf returns the format of a file that this version can read; 0 for a new file.
@@ -57,7 +56,7 @@ func prepareFile(db *bbolt.DB, path string, names renamer, log *slog.Logger) err
 			return fmt.Errorf("it has an older format and stays as it is, because a copy of it cannot be kept: %w", err)
 		}
 		if log != nil {
-			log.Warn("the database gets a newer format; a copy is kept for the older version: delete it when you will not go back", "copy", kept)
+			log.Warn("upgrading the database to a newer format; a copy is kept for the older version: delete it once you no longer need to downgrade", "copy", kept)
 		}
 		return nil
 	})
@@ -74,20 +73,21 @@ func prepareFile(db *bbolt.DB, path string, names renamer, log *slog.Logger) err
 	})
 }
 
-// keepCopy gives the copy its name only when it is whole. It replaces that of an earlier upgrade.
+// keepCopy copies the database to the path kept, through a temporary file so that the copy is never
+// partial. It replaces the copy of an earlier upgrade.
 func keepCopy(tx *bbolt.Tx, kept string, names renamer) error {
-	aside := kept + ".new"
-	_ = os.Remove(aside) // of an earlier try that was cut off
-	f, err := os.OpenFile(aside, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
+	tmpPath := kept + ".new"
+	_ = os.Remove(tmpPath) // left by an interrupted attempt
+	f, err := os.OpenFile(tmpPath, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
 	if err != nil {
 		return err
 	}
 	_, err = tx.WriteTo(f)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = names.rename(aside, kept)
+		err = names.rename(tmpPath, kept)
 	}
 	if err != nil {
-		_ = os.Remove(aside)
+		_ = os.Remove(tmpPath)
 		return err
 	}
 	syncDirectory(kept)

@@ -7,13 +7,13 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-var errFreeList = errors.New("this version of bbolt keeps its free pages in another way")
+var errFreeList = errors.New("this version of bbolt has an unsupported freelist structure")
 
-// freeList returns the pages that bbolt holds for free. Only the writer may call it.
+// freeList returns the pages that bbolt considers free. Only the writer may call it.
 //
-// bbolt has no call for that. Tx.Page answers for one page and reads it, so asking for all reads
-// the whole file while every write waits. This reads bbolt's own set instead. A test compares the
-// two, and Scrub still asks Tx.Page about each page that it overwrites.
+// bbolt has no API for this. Tx.Page answers for one page and reads it, so asking for all reads the
+// whole file while every write waits. This reads bbolt's internal set by reflection instead. A test
+// compares the two, and Scrub still asks Tx.Page about each page that it overwrites.
 func freeList(db *bbolt.DB) ([]int, error) {
 	set := reflect.ValueOf(db)
 	for _, field := range []string{"freelist", "cache"} {

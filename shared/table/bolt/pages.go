@@ -13,7 +13,7 @@ import (
 // reads the pages without bbolt, and checks each number before it uses it.
 //
 // A node of the B+ tree is a header, a table of elements, and their keys and values without gaps.
-// It takes one page and as many "overflow" pages behind it as it needs.
+// It takes one page and as many "overflow" pages after it as it needs.
 const (
 	pageHeader   = 16 // id (8 bytes), kind (2), count of elements (2), overflow (4)
 	elementSize  = 16
@@ -62,8 +62,8 @@ type tree struct {
 	last        []byte // the highest key so far
 }
 
-// checkPages returns a *pageError if bbolt cannot safely read and change a state of a file, or the
-// error of a read. The file must be as long as the state says.
+// checkPages returns a *pageError if bbolt cannot safely read and change the file that m describes,
+// or the error of a read. The file must be as long as m says.
 func checkPages(f io.ReaderAt, m meta) error {
 	w := &pageWalk{file: f, meta: m, seen: make([]uint64, m.pages/64+1)}
 	if err := w.node(m.root, 1, &tree{onlyBuckets: true}, nil); err != nil {
@@ -75,12 +75,13 @@ func checkPages(f io.ReaderAt, m meta) error {
 	return w.storedFreeList()
 }
 
-// claim notes that a page has a use, which must be its only one.
+// claim marks a page as used, and fails if it already is.
 func (w *pageWalk) claim(id uint64) error {
 	if id < firstDataPage || id >= w.pages {
 		return &pageError{id, "is outside the data"}
 	}
-	word, bit := &w.seen[id/64], uint64(1)<<(id%64)
+	word := &w.seen[id/64]
+	bit := uint64(1) << (id % 64)
 	if *word&bit != 0 {
 		return &pageError{id, "is used twice"}
 	}
@@ -120,7 +121,8 @@ func (w *pageWalk) fill(id uint64, depth int, size uint64) ([]byte, error) {
 		return nil, &pageError{id, "is too deep in the tree"}
 	}
 	if has := uint64(len(w.buffers[depth])); has < size {
-		if w.held += size - has; w.held > maxWalkBytes {
+		w.held += size - has
+		if w.held > maxWalkBytes {
 			return nil, &pageError{id, "is too long"}
 		}
 		w.buffers[depth] = make([]byte, size)
@@ -208,12 +210,14 @@ func (w *pageWalk) storedFreeList() error {
 	if err != nil {
 		return err
 	}
-	n, ids := uint64(countOf(b)), b[pageHeader:]
-	if n == math.MaxUint16 { // a larger count comes first
-		n, ids = order.Uint64(ids), ids[8:]
+	n := uint64(countOf(b))
+	ids := b[pageHeader:]
+	if n == math.MaxUint16 { // a larger count is stored before the ids
+		n = order.Uint64(ids)
+		ids = ids[8:]
 	}
 	if kindOf(b) != kindFreeList || n > uint64(len(ids)/8) {
-		return &pageError{w.freeList, "is no list of free pages"}
+		return &pageError{w.freeList, "is not a list of free pages"}
 	}
 	for i := range n {
 		if err := w.claim(order.Uint64(ids[8*i:])); err != nil {
@@ -241,7 +245,8 @@ func elementAt(node []byte, i int) (e element) {
 	b := node[offset : offset+elementSize]
 	var valueSize uint64
 	if kindOf(node) == kindLeaf {
-		e.flags, valueSize = order.Uint32(b), uint64(order.Uint32(b[12:]))
+		e.flags = order.Uint32(b)
+		valueSize = uint64(order.Uint32(b[12:]))
 		b = b[4:]
 	} else {
 		e.child = order.Uint64(b[8:])
@@ -254,11 +259,12 @@ func elementAt(node []byte, i int) (e element) {
 
 // nodeSize returns how many bytes of b a branch or leaf uses. If ok, all its elements are within b.
 // As they must follow each other without gaps, a count that is too small is found too, which would
-// lose items in silence.
+// lose items silently.
 func nodeSize(b []byte) (size uint64, ok bool) {
-	kind, n := kindOf(b), countOf(b)
+	kind := kindOf(b)
+	n := countOf(b)
 	size = uint64(pageHeader + n*elementSize)
-	if kind != kindBranch && kind != kindLeaf || size > uint64(len(b)) {
+	if (kind != kindBranch && kind != kindLeaf) || size > uint64(len(b)) {
 		return 0, false
 	}
 	if n == 0 {

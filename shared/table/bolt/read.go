@@ -33,7 +33,7 @@ func (t *Table) begin() (*bbolt.Tx, error) {
 	return tx, nil
 }
 
-// end ends a read transaction and returns the reason.
+// end ends a read transaction and returns reason or, if that is nil, the error of the rollback.
 func (t *Table) end(tx *bbolt.Tx, reason error) error {
 	defer t.reading.RUnlock()
 	return rollback(tx, reason)

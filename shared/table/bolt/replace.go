@@ -18,29 +18,31 @@ type renamer struct {
 
 var systemRenamer = renamer{rename: os.Rename, needsClose: runtime.GOOS == "windows"}
 
-// replace puts the file of next, which is named aside and has the same items, in the place of the
-// file of old. It returns the database that is at path then and closes the other: after an error
-// that has the old file, or is nil if no file could be opened again. Nobody may be reading.
-func (r renamer) replace(old, next *database, aside, path string) (*database, error) {
+// replace renames the file of next from tmpPath to path, replacing the file of old. Both hold the
+// same items. It returns the database that is now at path, and closes the other. After an error
+// that is the old file, or nil if no file could be reopened. There must be no readers.
+func (r renamer) replace(old, next *database, tmpPath, path string) (*database, error) {
 	if r.needsClose {
-		return r.replaceClosed(old, next, aside, path)
+		return r.replaceClosed(old, next, tmpPath, path)
 	}
 	// Both stay locked, so no other process comes in between.
-	if err := r.rename(aside, path); err != nil {
+	if err := r.rename(tmpPath, path); err != nil {
 		return old, errors.Join(err, next.Close())
 	}
 	syncDirectory(path)
-	_ = old.Close() // there is nothing in it that is not in the other
+	_ = old.Close() // next holds the same data
 	return next, nil
 }
 
-func (r renamer) replaceClosed(old, next *database, aside, path string) (*database, error) {
-	oldTx, nextTx := old.lastCommit(), next.lastCommit()
+func (r renamer) replaceClosed(old, next *database, tmpPath, path string) (*database, error) {
+	oldTx := old.lastCommit()
+	nextTx := next.lastCommit()
 	if err := next.Close(); err != nil {
 		return old, err
 	}
 	_ = old.Close() // all of it is on the disk; if it is still open, the rename fails
-	want, errRename := nextTx, r.rename(aside, path)
+	want := nextTx
+	errRename := r.rename(tmpPath, path)
 	if errRename != nil {
 		want = oldTx
 	}
@@ -52,8 +54,8 @@ func (r renamer) replaceClosed(old, next *database, aside, path string) (*databa
 	return db, errRename
 }
 
-// reopen opens a file that was not locked for a moment. It must be as it was left, or the cache
-// would be wrong.
+// reopen opens a file that was briefly unlocked. It fails if the file has changed, because the
+// cache would then be wrong.
 func reopen(path string, o bbolt.Options, lastCommit int) (*database, error) {
 	db, err := openDatabase(path, o)
 	if err != nil {

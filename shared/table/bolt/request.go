@@ -8,25 +8,25 @@ import (
 	"blindpost/shared/table"
 )
 
-// request is a request of a caller to the writer. The caller fills it and waits for
-// done; in between it belongs to the writer.
+// request is a unit of work for the writer goroutine. The caller fills it in, submits it and waits
+// for done; in between it belongs to the writer.
 type request struct {
 	writes  []write
 	size    int       // bytes to be written, roughly
 	wantOld bool      // keep the old item of the only write
 	sweep   int       // remove up to this many expired items
-	sweepAt time.Time // by this clock
-	scrub   bool      // a turn of Scrub; it has a batch of its own
-	compact bool      // instead of that turn, Compact
+	sweepAt time.Time // that have expired by this time
+	scrub   bool      // a step of Scrub; it has a batch of its own
+	compact bool      // with scrub: run Compact instead of that step
 
 	state atomic.Int32
-	done  chan struct{} // 1 deep
+	done  chan struct{} // capacity 1
 
 	// The answer.
 	err   error
 	old   []byte // encoded, a copy
 	swept int
-	more  bool // another turn is needed
+	more  bool // Scrub needs another step
 }
 
 // write is one operation of a request.
@@ -142,7 +142,8 @@ func (t *Table) Sweep(ctx context.Context, now time.Time, limit int) (int, error
 	total := 0
 	for {
 		r := t.newRequest()
-		r.sweep, r.sweepAt = limit, now
+		r.sweep = limit
+		r.sweepAt = now
 		answered, err := t.submit(ctx, r)
 		if !answered {
 			return total, err

@@ -12,36 +12,38 @@ import (
 	"blindpost/shared/table"
 )
 
-// room is how much of the file is in use, and who uses it. bbolt itself keeps the ceiling: it
-// fails a commit that would make the file larger. Large values need neighbouring pages, so that
-// may happen below the ceiling; the small writes of the same batch then go on.
+// room tracks how much of the file is in use, and by which partitions. bbolt itself enforces the
+// size limit: it fails a commit that would exceed it. Large values need contiguous pages, so that
+// can happen before the file is full; the small writes of the same batch are then retried.
 type room struct {
-	max     int64 // 0: no ceiling
+	max     int64 // 0: no size limit
 	account func(partition string, delta int64)
 	used    atomic.Int64
 
 	// Owned by the writer.
 	deltas map[string]int64 // what the batch changes, by partition
-	// After a commit that found no room, the next large requests are refused without a try: each
-	// such commit reads the file to find the free pages again.
+	// refusing is how many more large requests are refused without being tried. It is set after a
+	// commit has run out of space, because each such failure makes bbolt scan the file for free
+	// pages.
 	refusing int
 }
 
 const (
-	// refusals is how many large requests are refused then.
+	// refusals is the initial value of room.refusing.
 	refusals = 64
-	// refusable is the size from which a request is large. Smaller ones fit into any page.
-	refusable = 1 << 10
-	// keptFree is what large requests leave free, or a quarter of a small file: a deletion needs
-	// pages too, before it frees any.
+	// largeRequest is the size from which a request is large. Smaller ones fit into any page.
+	largeRequest = 1 << 10
+	// keptFree is the reserve that large requests may not use; in a small file it is a quarter of
+	// the limit. A deletion needs pages too, before it frees any.
 	keptFree = 8 << 20
-	// growSteps is in how many steps at least a file grows to its ceiling, largestStep the
-	// largest of them.
-	growSteps, largestStep = 64, 16 << 20
+	// A file grows to its size limit in at least growSteps steps, of at most largestStep bytes.
+	growSteps   = 64
+	largestStep = 16 << 20
 )
 
-// mappable lowers a ceiling to what a process with addresses of so many bits can map. bbolt maps the whole
-// file in one piece, and its next size after 1 GiB does not fit among 32-bit addresses.
+// mappable lowers a size limit to what a process with the given address width can map. bbolt maps
+// the whole file in one piece, and its next size after 1 GiB does not fit into a 32-bit address
+// space.
 func mappable(ceiling int64, bits int) int64 {
 	const most = 1 << 30
 	if bits == 32 && (ceiling == 0 || ceiling > most) {
@@ -50,27 +52,28 @@ func mappable(ceiling int64, bits int) int64 {
 	return ceiling
 }
 
-// Room is how many bytes of the file are in use, and how many may be: its ceiling, less what is
-// kept free. What has been deleted is room for what comes. Both are 0 without a ceiling.
+// Room returns how many bytes of the file are in use, and how many may be used: the size limit
+// minus a reserve. The space of deleted items counts as free. Both are 0 without a size limit.
 func (t *Table) Room() (used, usable int64) {
 	return t.room.used.Load(), t.room.max - min(keptFree, t.room.max/4)
 }
 
-// fitSteps keeps bbolt from reserving the last part of a small file in one large step.
-func fitSteps(db *bbolt.DB) {
+// setAllocSize keeps bbolt from reserving the last part of a small file in one large step.
+func setAllocSize(db *bbolt.DB) {
 	if db.MaxSize > 0 {
 		db.AllocSize = max(db.Info().PageSize, min(largestStep, db.MaxSize/growSteps))
 	}
 }
 
-// openRoom looks at what is in the file.
+// openRoom measures the file's initial usage, and reports it to Options.Account.
 func (t *Table) openRoom() error {
 	if t.room.account != nil {
 		err := t.db.View(func(tx *bbolt.Tx) error {
-			// Not through deltas: a map stays as large as it was, and each commit walks over that one.
+			// This bypasses deltas, because a map never shrinks, and every commit iterates over that one.
 			c := tx.Bucket(bucketItems).Cursor()
 			for k, v := c.First(); k != nil; {
-				partition, size := partitionOf(k), int64(0)
+				partition := partitionOf(k)
+				size := int64(0)
 				for ; k != nil && bytes.Equal(partitionOf(k), partition); k, v = c.Next() {
 					size += itemSize(k, v)
 				}
@@ -82,11 +85,11 @@ func (t *Table) openRoom() error {
 			return fmt.Errorf("failed to read what is stored: %w", err)
 		}
 	}
-	t.accountFor(true)
+	t.updateUsage(true)
 	return nil
 }
 
-// itemSize is what an item counts; nothing if it is absent.
+// itemSize returns the number of bytes charged for an item, or 0 if it is absent.
 func itemSize(key, enc []byte) int64 {
 	if len(enc) == 0 {
 		return 0
@@ -106,9 +109,9 @@ func partitionOf(key []byte) []byte {
 	return partition
 }
 
-// accountFor tells what the last batch has changed, if it was done, and looks how many pages are
-// in use.
-func (t *Table) accountFor(done bool) {
+// updateUsage reports the last batch's changes to Options.Account and recounts the pages in use. If
+// the batch was not committed, it only discards the changes.
+func (t *Table) updateUsage(done bool) {
 	r := &t.room
 	if done {
 		for partition, delta := range r.deltas {
@@ -121,7 +124,7 @@ func (t *Table) accountFor(done bool) {
 	}
 	tx, err := t.db.Begin(false)
 	if err != nil {
-		return // the next one will do
+		return // the next batch will recount
 	}
 	pages := tx.Size() / int64(t.db.Info().PageSize)
 	_ = tx.Rollback()
@@ -132,15 +135,18 @@ func (t *Table) accountFor(done bool) {
 // isFull reports whether a commit has failed because the file may not grow.
 func isFull(err error) bool { return errors.Is(err, bolterrors.ErrMaxSizeReached) }
 
-// oneByOne carries out a batch again that found no room, and answers it: only what does not fit
-// is refused.
-func (t *Table) oneByOne(batch []*request) {
+// retrySeparately runs and answers each request of a batch that ran out of space, so that only
+// those that do not fit are refused.
+func (t *Table) retrySeparately(batch []*request) {
 	for _, r := range batch {
-		r.err, r.old, r.swept, r.more = nil, nil, 0, false
-		if t.refusesLarge(r) {
+		r.err = nil
+		r.old = nil
+		r.swept = 0
+		r.more = false
+		if t.rejectIfTooLarge(r) {
 			continue
 		}
-		err := t.carryOut([]*request{r})
+		err := t.execute([]*request{r})
 		if isFull(err) {
 			t.room.refusing = refusals
 			err = table.ErrFull
@@ -152,11 +158,11 @@ func (t *Table) oneByOne(batch []*request) {
 	}
 }
 
-// refusesLarge refuses a large request, if that is due, and answers it.
-func (t *Table) refusesLarge(r *request) bool {
+// rejectIfTooLarge answers a large request with table.ErrFull if space is short, and reports whether it did.
+func (t *Table) rejectIfTooLarge(r *request) bool {
 	used, usable := t.Room()
 	switch {
-	case usable == 0 || r.size < refusable:
+	case usable == 0 || r.size < largeRequest:
 		return false
 	case used+int64(r.size) > usable:
 	case t.room.refusing > 0:

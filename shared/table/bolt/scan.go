@@ -46,7 +46,8 @@ func (t *Table) scanPage(prefix string, from []byte) ([]table.Item, []byte, erro
 	}
 	var items []table.Item
 	var next []byte
-	size, now := 0, t.now()
+	size := 0
+	now := t.now()
 	cursor := tx.Bucket(bucketItems).Cursor()
 	for k, stored := cursor.Seek(from); k != nil && bytes.HasPrefix(k, []byte(prefix)); k, stored = cursor.Next() {
 		if size >= scanBytes {

@@ -9,24 +9,23 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A page of the file that is freed keeps its content until it is used again. Scrub
-// overwrites free pages with zeros, so that what was deleted is not in the file.
+// A freed page keeps its content until it is reused. Scrub overwrites free pages with zeros, so
+// that deleted data is no longer in the file.
 //
-// It touches only pages to which neither of the two states of the file leads, and which no
-// reader can see. So a crash in the middle, or a damaged page of state, loses nothing that
-// it would not have lost without Scrub:
+// It touches only pages that are reachable from neither of bbolt's two meta pages, and that no
+// reader can see. So a crash in the middle, or a damaged meta page, loses nothing that would not be
+// lost without Scrub:
 //
-//   - A page is overwritten if it is free in two states that follow each other, of which
-//     the later one is on the disk. A commit that changes nothing makes the later one.
-//   - Readers that began before the first of them have ended; others do not see the page.
-//   - No commit runs meanwhile, as the writer itself does the work.
+//   - A page is overwritten only if it is free after two consecutive commits, the later of which is
+//     on disk. Scrub makes an empty commit for this purpose.
+//   - Readers that began before the first commit have ended, and later readers cannot see the page.
+//   - No commit runs meanwhile, because the writer goroutine itself does the work.
 //
-// The pages that this commit frees stay as they are: they hold the same as the pages that
+// The pages that the empty commit frees are left alone. They hold the same data as the pages that
 // replace them.
 
-// scrubBytes is how much one turn looks at or overwrites, so that a write that comes
-// meanwhile waits only a short time: 11 ms at most while half of 96 MB was overwritten, in
-// 54 ms.
+// scrubBytes is how much one step reads or overwrites. It keeps the wait of a concurrent write
+// short: at most 11 ms, while overwriting half of a 96 MB file took 54 ms.
 const scrubBytes = 8 << 20
 
 // Scrub overwrites what was deleted before the call, and gives most of the space of an
@@ -48,36 +47,37 @@ func (t *Table) Scrub(ctx context.Context) error {
 	}
 }
 
-// scrubAtEnd overwrites what is left when the table is closed, as long as there is time.
-// What it does not reach, the next process does.
+// scrubAtEnd finishes scrubbing when the table is closed, until Close runs out of time. The next
+// process does the rest.
 func (t *Table) scrubAtEnd() {
 	for more := true; more && !t.abandoned(); {
 		var err error
-		if more, err = t.scrubTurn(); err != nil {
+		if more, err = t.scrubStep(); err != nil {
 			return
 		}
-		more = more || t.stale && t.copies.Load() == 0
+		more = more || (t.stale && t.copies.Load() == 0)
 	}
 }
 
-// scrubTurn does a part of the work; more says that it has not reached the end of the file.
-func (t *Table) scrubTurn() (more bool, _ error) {
+// scrubStep does one step of Scrub. more is true if it has not reached the end of the file.
+func (t *Table) scrubStep() (more bool, _ error) {
 	if t.scrubAt == 0 {
 		if !t.stale {
 			return false, nil
 		}
-		t.stale = false // what is written from now on is for the next time
+		t.stale = false // later writes are left for the next Scrub
 	}
 	size, used, err := t.overwriteFree()
 	if err != nil {
-		t.stale, t.scrubAt = true, 0
+		t.stale = true
+		t.scrubAt = 0
 		return false, fmt.Errorf("failed to overwrite free pages: %w", err)
 	}
 	if t.scrubAt > 0 {
 		return true, nil
 	}
 	if size >= worthShrinking && used <= shrinkBatch && used*sparse <= size {
-		_ = t.compact() // if it cannot, the file stays
+		_ = t.compact() // on failure the file stays as it is
 	}
 	return false, nil
 }
@@ -97,8 +97,9 @@ func (t *Table) overwriteFree() (size, used int64, _ error) {
 		return 0, 0, err
 	}
 	t.awaitReaders()
-	if t.copies.Load() > 0 { // they may read what is free now: the next time
-		t.stale, t.scrubAt = true, 0
+	if t.copies.Load() > 0 { // a backup may be reading pages that are now free, so try next time
+		t.stale = true
+		t.scrubAt = 0
 		return 0, 0, rollback(tx, nil)
 	}
 	free, err := t.freePages(tx)
@@ -119,7 +120,7 @@ func (t *Table) overwriteFree() (size, used int64, _ error) {
 	return int64(len(free)) * page, used, rollback(tx, err)
 }
 
-// awaitReaders waits until all reads have ended that began before.
+// awaitReaders waits for the reads in progress to end.
 func (t *Table) awaitReaders() {
 	t.reading.Lock()
 	defer t.reading.Unlock()
@@ -166,7 +167,7 @@ func (t *Table) freePages(tx *bbolt.Tx) ([]bool, error) {
 	return free, nil
 }
 
-// overwrite overwrites those of the pages from scrubAt on that hold something.
+// overwrite zeroes the selected pages from scrubAt on, skipping those that are already zero.
 func (t *Table) overwrite(tx *bbolt.Tx, pages []bool, page int64) (changed bool, _ error) {
 	zero := make([]byte, page)
 	buf := make([]byte, page)
@@ -174,7 +175,8 @@ func (t *Table) overwrite(tx *bbolt.Tx, pages []bool, page int64) (changed bool,
 		if !pages[t.scrubAt] {
 			continue
 		}
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			return changed, nil
 		}
 		at := int64(t.scrubAt) * page
@@ -184,7 +186,7 @@ func (t *Table) overwrite(tx *bbolt.Tx, pages []bool, page int64) (changed bool,
 		if bytes.Equal(buf, zero) {
 			continue
 		}
-		if p, err := tx.Page(t.scrubAt); err != nil || p != nil && p.Type != "free" {
+		if p, err := tx.Page(t.scrubAt); err != nil || (p != nil && p.Type != "free") {
 			return changed, cmp.Or(err, errFreeList)
 		}
 		changed = true

@@ -14,25 +14,25 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// advice is what helps against a file that is damaged.
-const advice = "put a backup in its place, or move it away to begin with an empty database (agents come back by themselves, phones have to pair again)"
+// advice tells the operator what to do about a damaged file.
+const advice = "put a backup in its place, or move it away to begin with an empty database (agents reconnect automatically, phones have to pair again)"
 
 // ErrInUse says that another process holds the file.
 var ErrInUse = errors.New("another process is using it: end that one first, or choose another folder")
 
-var errNoMeta = errors.New("it is damaged at its beginning, or no database of ours: " + advice)
+var errNoMeta = errors.New("it is damaged at its beginning, or not a Blindpost database: " + advice)
 
-// damaged is the error for a file of which a part is wrong.
+// damaged returns the error for a file that is partly corrupt.
 func damaged(cause error) error {
 	return fmt.Errorf("some of its pages are damaged (%w). Was a copy interrupted, or is the disk failing? If so, %s", cause, advice)
 }
 
-// checkWhole finds a file that is cut off or damaged. bbolt reads it through a memory map, where
-// that ends the process without a word that helps. A file that is missing or empty is fine: it is
-// about to be made.
-func checkWhole(path string, lockTimeout time.Duration) error {
+// checkIntegrity detects a truncated or damaged file. bbolt reads through a memory map, where such
+// a file would crash the process without a useful message. A missing or empty file is fine, because
+// it is about to be created.
+func checkIntegrity(path string, lockTimeout time.Duration) error {
 	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && info.Size() == 0) {
 		return nil
 	}
 	db, err := openChecked(path, lockTimeout)
@@ -43,7 +43,7 @@ func checkWhole(path string, lockTimeout time.Duration) error {
 }
 
 // openChecked opens a file for reading, and checks all its pages. Opened in this way, bbolt reads
-// only the two state pages, and its lock keeps writers away during the check.
+// only the two meta pages, and its lock keeps writers away during the check.
 func openChecked(path string, lockTimeout time.Duration) (*database, error) {
 	db, err := openDatabase(path, bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 	if errors.Is(err, bolterrors.ErrTimeout) {
@@ -76,7 +76,7 @@ func openChecked(path string, lockTimeout time.Duration) (*database, error) {
 	return db, nil
 }
 
-// checkLength returns the state of a file, if the file is as long as that says.
+// checkLength returns the file's current meta page, and fails if the file is shorter than that says.
 func checkLength(f *os.File) (meta, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -89,27 +89,28 @@ func checkLength(f *os.File) (meta, error) {
 	return m, err
 }
 
-// The layout of the first two pages of bbolt, each of which describes a state of the file. Numbers
-// are in the order of the machine.
+// The layout of bbolt's two meta pages, which begin the file and each describe one committed state.
+// Numbers are in native byte order.
 const (
 	metaLength   = 64
 	metaChecksum = metaLength - 8
 	metaMagic    = 0xED0CDAED
 	metaVersion  = 2
 
-	smallestPage, largestPage = 1 << 10, 64 << 10
+	smallestPage = 1 << 10
+	largestPage  = 64 << 10
 )
 
-// meta is what counts of a state.
+// meta holds the fields of a meta page that the checks need.
 type meta struct {
 	pageSize uint64
-	pages    uint64 // above the highest that is in use
+	pages    uint64 // one more than the highest page id in use
 	root     uint64
 	freeList uint64
 	tx       uint64
 }
 
-// size is how long the file is at least.
+// size returns the minimum length of the file.
 func (m meta) size() int64 { return int64(m.pages * m.pageSize) }
 
 func (m meta) plausible() bool {
@@ -117,11 +118,11 @@ func (m meta) plausible() bool {
 		m.pages <= math.MaxInt64/m.pageSize
 }
 
-// currentMeta returns the state that bbolt will use: the newer of those with a right checksum.
+// currentMeta returns the meta page that bbolt will use: the newer of those with a valid checksum.
 func currentMeta(f io.ReaderAt) (meta, error) {
 	m, ok := readMeta(f, 0)
 	pageSize := m.pageSize
-	// Without the first state the size of a page is not known, so the second is searched for.
+	// If the first meta page is invalid, the page size is unknown, so search for the second.
 	for at := uint64(smallestPage); !ok && at <= largestPage; at *= 2 {
 		m, ok = readMeta(f, at)
 		pageSize = at
