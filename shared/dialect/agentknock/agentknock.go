@@ -17,13 +17,13 @@ import (
 	"blindpost/shared/relay"
 )
 
-// Options are what the dialect is made of.
+// Options configure a Dialect.
 type Options struct {
 	Limits Limits
-	// RemoteIP is the client's address of a request to the HTTP endpoints. If it is nil,
+	// RemoteIP returns the client's IP address for a request to the HTTP endpoints. If it is nil,
 	// there is no limit per address.
 	RemoteIP func(*http.Request) netip.Addr
-	// Attestation is what claims have to prove; by default nothing.
+	// Attestation says what a device must prove when it claims an id. By default it need not prove anything.
 	Attestation attest.Policy
 }
 
@@ -60,10 +60,10 @@ func New(r *relay.Relay, o Options) *Dialect {
 	limits := &d.limits
 	limits.Store(&o.Limits)
 	d.store = &store{core: deps, limits: limits}
-	d.outbox = &outbox{core: deps, limits: limits, store: d.store, windows: newWindowStore(deps), later: d.later}
+	d.outbox = &outbox{core: deps, limits: limits, store: d.store, windows: newWindowStore(deps), schedule: d.schedule}
 	d.exchanges = &exchanges{core: deps, limits: limits, store: d.store, outbox: d.outbox}
-	d.sockets = &sockets{core: deps, limits: limits, store: d.store, later: d.later}
-	d.registry = &registry{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, later: d.later}
+	d.sockets = &sockets{core: deps, limits: limits, store: d.store, schedule: d.schedule}
+	d.registry = &registry{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, sockets: d.sockets, schedule: d.schedule}
 	d.frames = &frameHandler{core: deps, limits: limits, store: d.store, outbox: d.outbox, exchanges: d.exchanges, registry: d.registry}
 	d.api = &httpAPI{core: deps, limits: limits, registry: d.registry, remoteIP: o.RemoteIP, attestation: o.Attestation}
 	return d
@@ -75,8 +75,11 @@ func (d *Dialect) SetLimits(l Limits) { d.limits.Store(&l) }
 // Name is "agentknock".
 func (d *Dialect) Name() string { return name }
 
-// The protocol has no code for a connection that a newer one of the device has replaced.
-const closeReplaced, replacedText = gateway.CloseNormal, "replaced by a newer connection"
+// The protocol defines no close code for a device connection that a newer one has replaced.
+const (
+	closeReplaced = gateway.CloseNormal
+	replacedText  = "replaced by a newer connection"
+)
 
 // ReplacedCode is 1000.
 func (d *Dialect) ReplacedCode() gateway.CloseCode { return closeReplaced }
@@ -107,7 +110,7 @@ func (b jobBody) keys() deviceKeys { return deviceKeys{b.Device, b.Generation} }
 // scheduler enqueues a job of this protocol.
 type scheduler func(ctx context.Context, kind string, b jobBody, at time.Time) error
 
-func (d *Dialect) later(ctx context.Context, kind string, b jobBody, at time.Time) error {
+func (d *Dialect) schedule(ctx context.Context, kind string, b jobBody, at time.Time) error {
 	body, err := json.Marshal(b)
 	if err != nil {
 		return fmt.Errorf("encode a job of kind %q: %w", kind, err)
@@ -137,7 +140,7 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	}
 }
 
-// Labels are the words of this dialect in metrics.
+// Labels returns the label values that this dialect uses in metrics.
 func Labels() core.Labels {
 	return core.Labels{
 		Dialect:  name,

@@ -100,7 +100,7 @@ func TestPendingClientStaysWithItsExchange(t *testing.T) {
 		if err != nil || record == nil {
 			t.Fatalf("after %v the client is forgotten: %v", c.now.Sub(stageStart), err)
 		}
-		mv := command{scope: scope{Client: x.client, Request: x.id}, event: event, device: event != ResponseTaken}
+		mv := command{scope: scope{Client: x.client, Request: x.id}, event: event, fromDevice: event != ResponseTaken}
 		if event == ResponseSent {
 			mv.Kind, mv.payload = response, []byte("1")
 		}
@@ -259,7 +259,7 @@ func TestAttemptNeedsTokenAndAddressOfItsClient(t *testing.T) {
 	own, other := make([]byte, 32), append(make([]byte, 31), 1)
 	client := &clientRecord{State: stateActive, Token: own, Address: "own"}
 	for i, a := range []attempt{{Token: own, Address: "own"}, {Token: other, Address: "own"}, {Token: own, Address: "other"}} {
-		if admitted := a.admits(client) == nil; admitted != (i == 0) {
+		if admitted := a.checkClient(client) == nil; admitted != (i == 0) {
 			t.Errorf("attempt %d is admitted: %t", i, admitted)
 		}
 	}

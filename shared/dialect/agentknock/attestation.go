@@ -17,20 +17,20 @@ type attestation struct {
 	chain []string
 }
 
-// parseAttestation reads the attestation of a claim, nil if there is none. It reports
-// false if the form is wrong.
+// parseAttestation reads the attestation of a claim, nil if there is none. It reports false if it
+// is malformed.
 func parseAttestation(raw []byte) (*attestation, bool) {
 	if raw == nil || string(raw) == "null" {
 		return nil, true
 	}
 	var a attestation
 	seen := map[string]bool{}
-	err := members(raw, func(name string, raw []byte) error {
+	err := readMembers(raw, func(name string, raw []byte) error {
 		if name != "type" && name != "certificate_chain" {
 			return nil
 		}
 		if seen[name] {
-			return errTwice
+			return errDuplicateMember
 		}
 		seen[name] = true
 		switch name {
@@ -48,20 +48,20 @@ func parseAttestation(raw []byte) (*attestation, bool) {
 	return &a, err == nil && seen["type"] && seen["certificate_chain"]
 }
 
-// unattested is why a claim without a valid attestation is refused. Its texts repeat
-// nothing of the claim.
-type unattested struct {
+// attestationError explains why a claim without a valid attestation is refused. Its texts never
+// quote the claim.
+type attestationError struct {
 	code   string
 	reason error
 }
 
-func (u *unattested) Error() string   { return u.reason.Error() }
-func (u *unattested) Unwrap() error   { return u.reason }
-func (u *unattested) message() string { return "The device is not attested: " + u.Error() + "." }
+func (u *attestationError) Error() string   { return u.reason.Error() }
+func (u *attestationError) Unwrap() error   { return u.reason }
+func (u *attestationError) message() string { return "The device is not attested: " + u.Error() + "." }
 
-var errNoAttestation = errors.New("this relay demands an attestation")
+var errNoAttestation = errors.New("this relay requires an attestation")
 
-// errBusy says that as many attestations of an address are being checked as may be.
+// errBusy means that an IP address has reached its limit of concurrent attestation checks.
 var errBusy = errors.New("too many attestations at once")
 
 // verifyAttestation checks a new claim against the operator's attestation policy.
@@ -72,7 +72,7 @@ func (api *httpAPI) verifyAttestation(ctx context.Context, from netip.Addr, a *a
 	case a == nil && demand == attest.Check:
 		return nil
 	case a == nil:
-		return &unattested{"ATTESTATION_REQUIRED", errNoAttestation}
+		return &attestationError{"ATTESTATION_REQUIRED", errNoAttestation}
 	}
 	var invalid error
 	ok, err := api.core.Throttle.Do(ctx, from, nil, func() {
@@ -84,15 +84,15 @@ func (api *httpAPI) verifyAttestation(ctx context.Context, from netip.Addr, a *a
 	case !ok:
 		return errBusy
 	case invalid != nil:
-		return &unattested{"ATTESTATION_INVALID", invalid}
+		return &attestationError{"ATTESTATION_INVALID", invalid}
 	}
 	return nil
 }
 
-// challenges are those that an attestation may answer. The specification does not say
-// whether they contain the token as the text of the claim or as the bytes that it encodes.
-// Both are bound to the same device and token, and cannot be confused, because they
-// differ in length.
+// challenges returns the challenge values that an attestation may contain. The specification does
+// not say whether they contain the token as the text of the claim or as the bytes that it encodes.
+// Both are bound to the same device and token, and cannot be confused, because they differ in
+// length.
 func challenges(device, token string) [][]byte {
 	of := func(token string) []byte {
 		sum := sha256.Sum256([]byte("agentknock-device-claim-v1\x00" + device + "\x00" + token))

@@ -1,12 +1,12 @@
 package agentknock
 
-// The names of the attributes of stored items. They are in the tables of every
-// installation: a name never changes its meaning.
+// The attribute names of stored items. Existing installations have them in their tables, so the
+// meaning of a name must never change.
 
 // Attributes of the member of a device.
 const (
 	attrGreeted = "greet"   // epoch of the connection that was sent push_registration
-	attrTakes   = "open"    // epoch of the connection that takes messages as they come
+	attrTakes   = "open"    // epoch of the connection that gets messages as they arrive
 	attrPush    = "push"    // state of the push registration
 	attrToken   = "token"   // hash of the device's token
 	attrAddress = "address" // where clients find the device
@@ -40,10 +40,10 @@ const (
 	attrBytes  = "nb" // bytes that wait for delivery
 	attrBegan  = "nw" // exchanges in the window
 	attrWindow = "w"  // when the window has begun, in Unix milliseconds
-	attrSeq    = "q"  // the number of the last exchange, of a device only
+	attrSeq    = "q"  // the number of the last exchange (devices only)
 	attrChange = "ch" // how often the counters were changed
 
-	attrPairBegan = "pw" // exchanges of initial pairings in the window, of a device only
+	attrPairBegan = "pw" // initial pairings in the window (devices only)
 	attrPairVia   = "pv" // a hash of the address that they came through
 	attrPairFrom  = "pn" // hashes of the network addresses that they came from
 )
@@ -54,20 +54,20 @@ const (
 	exchangeSeq         = "q"  // its place in the order of acceptance
 	exchangeVersion     = "v"  // how often it was changed
 	exchangePhase       = "ph" // the number of its Phase
-	exchangeRequest     = "rq" // the number of the Delivery of its request
-	exchangeResponse    = "rs" // the same of its response
-	exchangeCompletion  = "cp" // the same of its completion
+	exchangeRequest     = "rq" // the Delivery of its request
+	exchangeResponse    = "rs" // the Delivery of its response
+	exchangeCompletion  = "cp" // the Delivery of its completion
 	exchangeHeard       = "hd" // 1 when the client has asked for the state since its last message
-	exchangeBehind      = "bh" // 1: the message that waits for the device was late
+	exchangeBehind      = "bh" // 1: the device did not ack the waiting message in time
 	exchangeReminded    = "rm" // what was last posted to the device again, and where; see record.Reminded
 	exchangeAddress     = "ad" // of an initial pairing: the address
 	exchangeNetwork     = "nt" // and the network address from which it came
 	exchangeClientFrame = "fc" // the id of the frame of the client that has changed it last
 	exchangeDeviceFrame = "fd" // the id of the frame of the device that has changed it last
-	exchangeConnAt      = "ca" // when its youngest connection was opened, in Unix milliseconds
+	exchangeConnAt      = "ca" // when its newest connection was opened, in Unix milliseconds
 	exchangeDeadline    = "dl" // when it expires, in Unix milliseconds
 	exchangeEnded       = "en" // when it was settled or has expired, in Unix milliseconds
-	exchangeFence       = "fe" // of a fence: when the front has got the resume, in Unix milliseconds
+	exchangeFence       = "fe" // in a fence: when the front received the resume, in Unix milliseconds
 	exchangeSize        = "z." // prefix of the size of a payload, before its kind
 )
 
@@ -75,8 +75,8 @@ const (
 // newest first.
 var exchangeConns = [maxConns]string{"cn", "cn1", "cn2", "cn3"}
 
-// Attributes of an entry in the order of acceptance. Two more have the names of the kinds
-// request and completion: 1 if that message waits for the device.
+// Attributes of an entry in the index of live exchanges. Two more are named "request" and
+// "completion", and are 1 if that message is waiting for the device.
 const (
 	openID       = "x"  // the id of the exchange
 	openClient   = "c"  // the id of the client

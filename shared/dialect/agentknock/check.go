@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// check looks whether the counters, exchanges and payloads of devices agree. Counters may be too
-// high, see the package comment.
+// check verifies that the counters, exchanges and payloads of devices are consistent. Counters may
+// be too high; see the package comment.
 type check struct {
 	now       time.Time
 	counters  map[table.Key]usage
@@ -25,7 +25,7 @@ var _ core.Checked = (*Dialect)(nil)
 // NewChecker implements core.Checked.
 func (d *Dialect) NewChecker() core.Checker {
 	return &check{
-		// What expires while the items are read may be there in part.
+		// Ignore exchanges that expire during the scan, because only some of their items may be seen.
 		now:      d.core.Now().Add(time.Second),
 		counters: map[table.Key]usage{}, exchanges: map[table.Key]*record{}, entries: map[table.Key]entry{}, payloads: map[table.Key]int64{},
 	}
@@ -49,31 +49,33 @@ func (c *check) Visit(it table.Item) {
 	}
 }
 
-// Finish ignores what is left of deleted devices. Its sentences hold no counts, so a fault reads the
-// same while the device is at work.
+// Finish reports the inconsistencies, ignoring the leftovers of deleted devices. Its messages
+// contain no counts, so they stay the same while a device is active.
 func (c *check) Finish(all *core.Check) {
-	devices, faults := map[string]deviceKeys{}, map[string]bool{}
+	devices := map[string]deviceKeys{}
+	faults := map[string]bool{}
 	fail := func(k table.Key, what string) {
-		if h, ok := devices[k.Partition]; ok {
-			faults[core.ShortGroup(h.group())+" "+what] = true
+		if keys, ok := devices[k.Partition]; ok {
+			faults[core.ShortGroup(keys.group())+" "+what] = true
 		}
 	}
 	held := map[table.Key][]entry{} // by the item that counts them
 	for _, m := range all.Members() {
-		if h := (deviceKeys{deviceOf(m.Group), m.Generation}); h.group() == m.Group {
-			devices[h.partition()], held[h.key(countersSort)] = h, nil
+		if keys := (deviceKeys{deviceOf(m.Group), m.Generation}); keys.group() == m.Group {
+			devices[keys.partition()] = keys
+			held[keys.key(countersSort)] = nil
 		}
 	}
 	for k, e := range c.entries {
-		h := devices[k.Partition]
-		for _, counter := range []table.Key{h.key(countersSort), h.clientKey(e.client)} {
+		keys := devices[k.Partition]
+		for _, counter := range []table.Key{keys.key(countersSort), keys.clientKey(e.client)} {
 			held[counter] = append(held[counter], e)
 		}
-		if x := c.exchanges[h.exchangeKey(e.id)]; x == nil || x.Seq != e.seq() || x.bytes() != e.bytes {
+		if x := c.exchanges[keys.exchangeKey(e.id)]; x == nil || x.Seq != e.seq() || x.bytes() != e.bytes {
 			fail(k, "lists an open exchange that is not stored as listed")
 		}
-		if e.seq() > c.counters[h.key(countersSort)].Seq {
-			fail(k, "has an exchange with a number that was not given out")
+		if e.seq() > c.counters[keys.key(countersSort)].Seq {
+			fail(k, "has an exchange with a number that was never assigned")
 		}
 	}
 	for k, entries := range held {
@@ -82,12 +84,12 @@ func (c *check) Finish(all *core.Check) {
 		}
 	}
 	for k, x := range c.exchanges {
-		h := devices[k.Partition]
-		if c.entries[h.openKey(x.Seq)].id != x.ID {
+		keys := devices[k.Partition]
+		if c.entries[keys.openKey(x.Seq)].id != x.ID {
 			fail(k, "has an open exchange that is not listed")
 		}
 		for kind, size := range x.Sizes {
-			if c.payloads[h.payloadKey(x.ID, kind)] != size {
+			if c.payloads[keys.payloadKey(x.ID, kind)] != size {
 				fail(k, "lacks the payload of a "+string(kind))
 			}
 		}

@@ -11,50 +11,55 @@ import (
 
 // clientFrame handles a client's frame, which the front received at at. The device is locked.
 func (fh *frameHandler) clientFrame(ctx context.Context, c *core.Conn, s *session, f frame, at time.Time) error {
-	h := s.keys()
-	self, client, err := fh.checkClient(ctx, c, s, f.scope)
+	keys := s.keys()
+	device, client, err := fh.checkClient(ctx, c, s, f.scope)
 	if err != nil {
 		return err
 	}
-	if self == nil {
-		return fh.finishForSuspended(ctx, c, h, client, f)
+	if device == nil {
+		return fh.finishForSuspended(ctx, c, keys, client, f)
 	}
 	if f.Type == typeMessage && messageSize(f.scope, addressFor(s, client, f.Request))+len(f.Payload) > MaxFrame {
 		// The relay adds the address, which makes the frame too large for the device.
-		no := &fault{code: codeInvalidFrame, message: "with the address the message is larger than a frame can be"}
-		return fh.outbox.failAndClose(ctx, c, f.scope, no, gateway.CloseTooLarge)
+		refused := &fault{code: codeInvalidFrame, message: "the message exceeds the frame size limit once the address is added"}
+		return fh.outbox.failAndClose(ctx, c, f.scope, refused, gateway.CloseTooLarge)
 	}
-	m := command{scope: f.scope, frame: c.FrameID(), connAt: c.At, at: at, pairing: s.Pairing, self: self, client: client, clientRead: f.Client == s.Client}
+	cmd := command{scope: f.scope, frame: c.FrameID(), connAt: c.At, at: at, pairing: s.Pairing, deviceItem: device, client: client, clientRead: f.Client == s.Client}
 	switch {
 	case f.Type == typeResume:
-		m.resume, m.conn = true, c.ID
+		cmd.resume = true
+		cmd.conn = c.ID
 	case f.Type == typeAck:
-		m.event = ResponseTaken
+		cmd.event = ResponseTaken
 	case f.Kind == request:
-		m.event, m.payload, m.conn = RequestSent, f.Payload, c.ID
+		cmd.event = RequestSent
+		cmd.payload = f.Payload
+		cmd.conn = c.ID
 	default:
-		m.event, m.payload, m.conn = CompletionSent, f.Payload, c.ID
+		cmd.event = CompletionSent
+		cmd.payload = f.Payload
+		cmd.conn = c.ID
 	}
-	out, err := fh.exchanges.apply(ctx, h, m)
+	out, err := fh.exchanges.apply(ctx, keys, cmd)
 	if err != nil {
 		if errors.Is(err, errAttemptOver) {
-			return fh.rejectExpiredAttempt(ctx, c, f.scope, m)
+			return fh.rejectExpiredAttempt(ctx, c, f.scope, cmd)
 		}
 		return fh.replyError(ctx, c, f.scope, err)
 	}
 	switch {
-	case m.resume:
-		return fh.onClientResume(ctx, c, h, self, f.scope, out)
-	case m.event == ResponseTaken:
-		return fh.onResponseAck(ctx, h, self, f.scope, out)
-	case m.event == RequestSent:
-		return fh.onRequest(ctx, c, h, self, f.scope, out)
+	case cmd.resume:
+		return fh.onClientResume(ctx, c, keys, device, f.scope, out)
+	case cmd.event == ResponseTaken:
+		return fh.onResponseAck(ctx, keys, device, f.scope, out)
+	case cmd.event == RequestSent:
+		return fh.onRequest(ctx, c, keys, device, f.scope, out)
 	default:
-		return fh.onCompletion(ctx, c, h, self, f.scope, out)
+		return fh.onCompletion(ctx, c, keys, device, f.scope, out)
 	}
 }
 
-// suspendedFault is what a client hears whose device the operator has suspended.
+// suspendedFault is the error for a client whose device the operator has suspended.
 var suspendedFault = &fault{code: codeClientInactive, message: "the operator of the relay has suspended the service"}
 
 // addressFor is the address that goes with a message to the device. The exchange of the
@@ -73,12 +78,12 @@ func addressFor(s *session, client *clientRecord, request string) string {
 // it closes the connection and returns nil as the device, and the client if its state is the reason.
 func (fh *frameHandler) checkClient(ctx context.Context, c *core.Conn, s *session, sc scope) (*core.Member, *clientRecord, error) {
 	inactive := &fault{code: codeClientInactive, message: "the pairing is not active"}
-	h := s.keys()
-	m, it, err := fh.core.Members.GetWith(ctx, h.group(), deviceMember, h.clientKey(s.Client))
+	keys := s.keys()
+	m, it, err := fh.core.Members.GetWith(ctx, keys.group(), deviceMember, keys.clientKey(s.Client))
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case m == nil || m.Generation != h.generation:
+	case m == nil || m.Generation != keys.generation:
 		return nil, nil, fh.outbox.failAndClose(ctx, c, sc, inactive, gateway.CloseRevoked)
 	case m.Suspended:
 		return nil, nil, fh.outbox.failAndClose(ctx, c, sc, suspendedFault, gateway.CloseService)
@@ -112,9 +117,9 @@ func (fh *frameHandler) replyError(ctx context.Context, c *core.Conn, s scope, e
 
 // onRequest answers a request. The ack comes before the receipt and the delivery, so
 // that no frame of the device can reach the client before the ack.
-func (fh *frameHandler) onRequest(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, s scope, out outcome) error {
+func (fh *frameHandler) onRequest(ctx context.Context, c *core.Conn, keys deviceKeys, device *core.Member, s scope, out outcome) error {
 	if out.verdict == Dead {
-		return fh.outbox.reply(ctx, c, inactiveFrame(s.whole()))
+		return fh.outbox.reply(ctx, c, inactiveFrame(s.withoutKind()))
 	}
 	err := fh.outbox.reply(ctx, c, ackFrame(s))
 	if err != nil && fh.core.Distributed {
@@ -124,55 +129,55 @@ func (fh *frameHandler) onRequest(ctx context.Context, c *core.Conn, h deviceKey
 		err = errors.Join(err, fh.outbox.reply(ctx, c, receiptFrame(s)))
 	}
 	switch {
-	case out.x.Request == Accepted && (out.verdict == Changed || out.again):
-		return errors.Join(err, fh.outbox.deliverFrom(ctx, h, device, out.x, request, out.payload))
+	case out.x.Request == Accepted && (out.verdict == Changed || out.redelivered):
+		return errors.Join(err, fh.outbox.deliverFrom(ctx, keys, device, out.x, request, out.payload))
 	case out.verdict == Repeated:
 		// A client that has missed the ack sends its request again and does not resume.
-		return errors.Join(err, fh.sendWaiting(ctx, c, h, device, out))
+		return errors.Join(err, fh.sendWaiting(ctx, c, keys, device, out))
 	}
 	return err
 }
 
-// sendWaiting posts what waits in an exchange that its client has published again or
-// resumed on c: the response on c, and the request to the device once more, in case the
-// handler that has accepted it has died before its post.
-func (fh *frameHandler) sendWaiting(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, out outcome) error {
+// sendWaiting posts the pending messages of an exchange that its client has published again or
+// resumed on c. A response goes to c. A request goes to the device once more, in case the handler
+// that accepted it died before posting it.
+func (fh *frameHandler) sendWaiting(ctx context.Context, c *core.Conn, keys deviceKeys, device *core.Member, out outcome) error {
 	if out.x.Response == Accepted {
-		return fh.outbox.respondOn(ctx, c.ID, h, out.x, nil)
+		return fh.outbox.respondOn(ctx, c.ID, keys, out.x, nil)
 	}
 	if out.x.Request == Accepted && out.remind {
-		return fh.outbox.redeliverRequest(ctx, h, device, out.x)
+		return fh.outbox.redeliverRequest(ctx, keys, device, out.x)
 	}
 	return nil
 }
 
 // onCompletion answers a completion. Every completion gets an ack, also one that is
 // discarded.
-func (fh *frameHandler) onCompletion(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, s scope, out outcome) error {
+func (fh *frameHandler) onCompletion(ctx context.Context, c *core.Conn, keys deviceKeys, device *core.Member, s scope, out outcome) error {
 	err := fh.outbox.reply(ctx, c, ackFrame(s))
 	switch {
-	case out.x == nil || err != nil && fh.core.Distributed:
+	case out.x == nil || (err != nil && fh.core.Distributed):
 		return err
 	case out.x.Completion == Delivered:
 		return errors.Join(err, fh.outbox.reply(ctx, c, receiptFrame(s)))
-	case out.x.Completion == Accepted && out.x.Request == Delivered && (out.verdict == Changed || out.again || out.remind):
-		return errors.Join(err, fh.outbox.deliverFrom(ctx, h, device, out.x, completion, out.payload))
-	case out.x.Completion == Accepted && (out.verdict == Changed || out.again):
-		err = errors.Join(err, fh.outbox.wakeOffline(ctx, h))
+	case out.x.Completion == Accepted && out.x.Request == Delivered && (out.verdict == Changed || out.redelivered || out.remind):
+		return errors.Join(err, fh.outbox.deliverFrom(ctx, keys, device, out.x, completion, out.payload))
+	case out.x.Completion == Accepted && (out.verdict == Changed || out.redelivered):
+		err = errors.Join(err, fh.outbox.wakeOffline(ctx, keys))
 	}
 	// A client that aborts does not resume, and the function that stored its request may have died.
-	if fh.core.Distributed && out.x.Request == Accepted && (out.remind || out.again) {
-		return errors.Join(err, fh.outbox.redeliverRequest(ctx, h, device, out.x))
+	if fh.core.Distributed && out.x.Request == Accepted && (out.remind || out.redelivered) {
+		return errors.Join(err, fh.outbox.redeliverRequest(ctx, keys, device, out.x))
 	}
 	return err
 }
 
 // onResponseAck sends the device the receipt for its response.
-func (fh *frameHandler) onResponseAck(ctx context.Context, h deviceKeys, device *core.Member, s scope, out outcome) error {
-	if out.verdict != Changed && !out.again {
+func (fh *frameHandler) onResponseAck(ctx context.Context, keys deviceKeys, device *core.Member, s scope, out outcome) error {
+	if out.verdict != Changed && !out.redelivered {
 		return nil
 	}
-	m, err := fh.outbox.reloadDevice(ctx, h, device)
+	m, err := fh.outbox.reloadDevice(ctx, keys, device)
 	if err != nil || m == nil || m.Conn == "" || !greeted(m) {
 		return err
 	}
@@ -180,23 +185,23 @@ func (fh *frameHandler) onResponseAck(ctx context.Context, h deviceKeys, device 
 }
 
 // onClientResume answers a resume of a client with the state and what waits for it.
-func (fh *frameHandler) onClientResume(ctx context.Context, c *core.Conn, h deviceKeys, device *core.Member, s scope, out outcome) error {
+func (fh *frameHandler) onClientResume(ctx context.Context, c *core.Conn, keys deviceKeys, device *core.Member, s scope, out outcome) error {
 	if out.x == nil || out.verdict == Dead {
 		return fh.outbox.reply(ctx, c, inactiveFrame(s))
 	}
 	if err := fh.outbox.reply(ctx, c, stateFrame(s, out.x.Exchange)); err != nil {
 		return err
 	}
-	return fh.sendWaiting(ctx, c, h, device, out)
+	return fh.sendWaiting(ctx, c, keys, device, out)
 }
 
 // rejectExpiredAttempt answers a frame of an attempt that has expired, and closes the connection.
-func (fh *frameHandler) rejectExpiredAttempt(ctx context.Context, c *core.Conn, s scope, m command) error {
+func (fh *frameHandler) rejectExpiredAttempt(ctx context.Context, c *core.Conn, s scope, cmd command) error {
 	f := (&fault{code: codeClientInactive, message: errAttemptOver.Error()}).frame(s)
 	switch {
-	case m.resume:
+	case cmd.resume:
 		f = inactiveFrame(s)
-	case m.event == CompletionSent: // there is nothing to complete
+	case cmd.event == CompletionSent: // there is nothing to complete
 		f = ackFrame(s)
 	}
 	return errors.Join(fh.outbox.reply(ctx, c, f), fh.outbox.close(ctx, c.ID, gateway.ClosePolicy, errAttemptOver.Error()))

@@ -27,7 +27,7 @@ type clientRecord struct {
 	Address string
 	// Changed is the id of the frame that has set the state last, see core.Conn.FrameID.
 	Changed string
-	// Epoch is that of the connection on which that frame came.
+	// Epoch is the epoch of the device connection on which that frame arrived.
 	Epoch int64
 	usage
 	// isNew says that the record is not stored yet.
@@ -38,12 +38,12 @@ type clientRecord struct {
 // of its last exchange.
 type usage struct {
 	Open, Bytes int64
-	Began       rate.Window // exchanges
+	Began       rate.Window // the rate window for new exchanges
 	Seq         int64
-	// Pairings are those among Began. Only a device has them.
+	// Pairings counts the initial pairings within Began. Only a device has it.
 	Pairings pairingRate
-	// Changes is how often the counters were changed: a recount is written on condition
-	// that it is as it was read.
+	// Changes counts the updates of the counters. A recount is written only if it has not changed
+	// since it was read.
 	Changes int64
 }
 

@@ -13,31 +13,31 @@ import (
 type command struct {
 	scope
 	event Event
-	// resume asks for the state. It is no event, but a client's counts as activity.
+	// resume asks for the state. It is not an Event, but a client's resume counts as activity.
 	resume bool
-	// payload is that of a new message.
+	// payload is set for a new message.
 	payload []byte
 	// conn is the connection on which a client publishes or resumes; connAt is when it
 	// was opened.
 	conn   gateway.Conn
 	connAt time.Time
-	// at is when the front has got the frame of a client.
+	// at is when the front received a client's frame.
 	at time.Time
-	// fence is what this try has read in place of the exchange, see writeFence.
+	// fence is the fence that this attempt found under the exchange's key, if any; see writeFence.
 	fence *record
-	// self is the device, for a frame of a client.
-	self *core.Member
-	// client is the client as it was read with the device, if clientRead says so; it counts
-	// for the first try only.
+	// deviceItem is the device's member. It is set only for a client's frame.
+	deviceItem *core.Member
+	// client is the record that was read together with the device. It is valid only while
+	// clientRead is set, which is for the first attempt.
 	client     *clientRecord
 	clientRead bool
-	// doubt is set after repeated conflicts, which a missing payload can cause; see
+	// checkPayloads is set after repeated conflicts, which a missing payload can cause; see
 	// expireIfPayloadMissing.
-	doubt bool
-	// frame is the id of the frame, by which a second delivery is found, see
-	// core.Conn.FrameID. device says that the device has sent it.
-	frame  string
-	device bool
+	checkPayloads bool
+	// frame is the frame's id, by which a redelivery is detected; see core.Conn.FrameID. fromDevice
+	// says that the device sent the frame.
+	frame      string
+	fromDevice bool
 	// pairing is the attempt of a connection for an initial pairing. If there is no client
 	// record yet, it is made from the attempt.
 	pairing *attempt
@@ -48,34 +48,34 @@ type outcome struct {
 	// x is the exchange after the command, nil if there is none.
 	x       *record
 	verdict Verdict
-	// again says that the frame was handled before, perhaps not to its end: it gets the
-	// same answer again.
-	again bool
+	// redelivered says that the frame was handled before, perhaps only in part. It gets the same
+	// answer again.
+	redelivered bool
 	// remind says that a message which the device has not acked is to be posted again: the
 	// handler that has accepted the message may have died before it posted it.
 	remind bool
-	// taken says that this command shows that the device has the request, now or when it was
-	// handled for the first time.
-	taken bool
-	// payload is that of the command, if it was accepted now.
+	// requestTaken says that this command confirmed the device's receipt of the request, either now
+	// or when it was first handled.
+	requestTaken bool
+	// payload is the command's payload, if this run accepted it.
 	payload []byte
 }
 
-// foreign answers a command on an exchange of another client. This client has no such
-// exchange, and cannot begin one with that id.
-func foreign(m command) (outcome, error) {
-	if m.event == RequestSent && !m.resume {
+// otherClientsExchange answers a command that names another client's exchange. For the sender that
+// exchange does not exist, but it cannot begin one with the same id.
+func otherClientsExchange(cmd command) (outcome, error) {
+	if cmd.event == RequestSent && !cmd.resume {
 		return outcome{}, &fault{code: codeRequestIDConflict, message: "the request id belongs to another exchange"}
 	}
-	if m.event == CompletionSent && !m.resume {
+	if cmd.event == CompletionSent && !cmd.resume {
 		return outcome{verdict: Repeated}, nil
 	}
-	return outcome{verdict: verdictOfUnknown(m)}, nil
+	return outcome{verdict: verdictOfUnknown(cmd)}, nil
 }
 
 // verdictOfUnknown is the verdict on a command without an exchange.
-func verdictOfUnknown(m command) Verdict {
-	if !m.resume && (m.event == RequestTaken || m.event == ResponseTaken || m.event == CompletionTaken) {
+func verdictOfUnknown(cmd command) Verdict {
+	if !cmd.resume && (cmd.event == RequestTaken || cmd.event == ResponseTaken || cmd.event == CompletionTaken) {
 		return Ignored
 	}
 	return Dead
@@ -83,67 +83,71 @@ func verdictOfUnknown(m command) Verdict {
 
 // decide returns the outcome of a command and the step to write, nil if there is nothing to
 // write.
-func (ex *exchanges) decide(m command, x *record) (outcome, *step) {
-	now, lim := ex.core.Now(), ex.limits.Load()
-	y := x.next()
+func (ex *exchanges) decide(cmd command, x *record) (outcome, *step) {
+	now := ex.core.Now()
+	lim := ex.limits.Load()
+	after := x.next()
 	verdict := Repeated
-	if !m.resume {
-		y.Exchange, verdict = x.Next(m.event)
+	if !cmd.resume {
+		after.Exchange, verdict = x.Next(cmd.event)
 	} else if !x.Live() && x.Phase != Settled && x.Phase != Expired {
 		verdict = Dead
 	}
-	changed := y.Exchange != x.Exchange
-	accepted := m.payload != nil && y.of(m.Kind) == Accepted && x.of(m.Kind) != Accepted
-	out := outcome{x: y, verdict: verdict, again: m.frame != "" && sometimes.True(m.frame == *x.frame(m.device), "agentknock: an earlier run made the move")}
-	elsewhere := m.conn != "" && y.Live() && (len(x.Conns) == 0 || m.conn != x.Conns[0])
-	moved := elsewhere && !slices.Contains(x.Conns, m.conn)
+	changed := after.Exchange != x.Exchange
+	accepted := cmd.payload != nil && after.of(cmd.Kind) == Accepted && x.of(cmd.Kind) != Accepted
+	out := outcome{x: after, verdict: verdict, redelivered: cmd.frame != "" && sometimes.True(cmd.frame == *x.frame(cmd.fromDevice), "agentknock: an earlier run made the move")}
+	elsewhere := cmd.conn != "" && after.Live() && (len(x.Conns) == 0 || cmd.conn != x.Conns[0])
+	moved := elsewhere && !slices.Contains(x.Conns, cmd.conn)
 	if moved {
-		y.associate(m.conn, m.connAt, ex.core.Front.Gone)
+		after.associate(cmd.conn, cmd.connAt, ex.core.Front.Gone)
 	}
-	out.taken = y.Request == Delivered && (x.Request != Delivered || out.again)
-	s := &step{before: x, after: y, kind: m.Kind}
+	out.requestTaken = after.Request == Delivered && (x.Request != Delivered || out.redelivered)
+	s := &step{before: x, after: after, kind: cmd.Kind}
 	if accepted {
-		y.Sizes[m.Kind] = int64(len(m.payload))
-		s.payload, out.payload = m.payload, m.payload
+		after.Sizes[cmd.Kind] = int64(len(cmd.payload))
+		s.payload = cmd.payload
+		out.payload = cmd.payload
 	}
 	switch {
-	case m.device:
-	case m.resume:
-		y.Heard = x.Heard || y.Live()
+	case cmd.fromDevice:
+	case cmd.resume:
+		after.Heard = x.Heard || after.Live()
 	case accepted || moved:
-		y.Heard = false
+		after.Heard = false
 	}
-	if verdict == Repeated && (elsewhere || m.resume) {
-		out.remind = out.again || y.remind(m.self)
+	if verdict == Repeated && (elsewhere || cmd.resume) {
+		out.remind = out.redelivered || after.remind(cmd.deviceItem)
 	}
-	if ex.core.Distributed && accepted && moved && y.Request == Accepted { // an abort on a new connection
-		out.remind = y.remind(m.self)
+	if ex.core.Distributed && accepted && moved && after.Request == Accepted { // an abort on a new connection
+		out.remind = after.remind(cmd.deviceItem)
 	}
 	if changed {
-		y.Behind = false
+		after.Behind = false
 	}
 	// A new connection alone must not replace the id of the frame that has stored a message. If that frame's
 	// handler has died, only its redelivery wakes the device.
-	if changed || (moved && y.Reminded != x.Reminded) {
-		*y.frame(m.device) = m.frame
+	if changed || (moved && after.Reminded != x.Reminded) {
+		*after.frame(cmd.fromDevice) = cmd.frame
 	}
 	// A client's resume renews the deadline, except in a pairing, which anyone can begin. A
 	// device's does not: the app resumes every open exchange on every connection. The renewal is
 	// written about once a minute, so that most resumes only read.
 	deadline := now.Add(lim.ExchangeTTL)
-	resumed := m.resume && !m.device && x.Address == "" && deadline.Sub(x.Deadline) >= lim.ExchangeTTL/1024
-	if y.Live() && (changed || resumed) {
-		y.Deadline = deadline
+	resumed := cmd.resume && !cmd.fromDevice && x.Address == "" && deadline.Sub(x.Deadline) >= lim.ExchangeTTL/1024
+	if after.Live() && (changed || resumed) {
+		after.Deadline = deadline
 	}
-	if x.Live() && !y.Live() {
-		y.Ended = now
+	if x.Live() && !after.Live() {
+		after.Ended = now
 	}
-	y.settle()
-	if !now.Before(y.keepUntil(lim)) {
+	after.dropSizes()
+	if !now.Before(after.keepUntil(lim)) {
 		out.x = x
 		return out, nil // it has expired, and is there only because the table rounds to seconds
 	}
-	if !changed && !x.stale && !moved && y.Reminded == x.Reminded && y.Heard == x.Heard && y.Deadline.Equal(x.Deadline) {
+	unchanged := !changed && !x.stale && !moved &&
+		after.Reminded == x.Reminded && after.Heard == x.Heard && after.Deadline.Equal(x.Deadline)
+	if unchanged {
 		out.x = x
 		return out, nil
 	}

@@ -46,8 +46,8 @@ func depsOf(r *relay.Relay) *deps {
 // attempts paces the retries of a conditional write.
 func (d *deps) attempts(ctx context.Context) iter.Seq[int] { return d.Retry.UpTo(32).Attempts(ctx) }
 
-// retry does what try does, again as long as its error is table.ErrCondition, because
-// another handler wrote first.
+// retry calls try again as long as it returns table.ErrCondition, which means that another handler
+// wrote first. It gives up with table.ErrBusy.
 func (d *deps) retry(ctx context.Context, what string, try func() error) error {
 	for range d.attempts(ctx) {
 		if err := try(); !sometimes.True(errors.Is(err, table.ErrCondition), "agentknock: a change is tried again") {

@@ -13,18 +13,18 @@ import (
 // deviceFrame handles a device's frame; the core has locked the device. A frame on a replaced connection
 // is handled and the connection closed, since the replacing handler may have died before closing it.
 func (fh *frameHandler) deviceFrame(ctx context.Context, c *core.Conn, s *session, f frame) error {
-	h := s.keys()
-	self, err := fh.store.loadDevice(ctx, h)
+	keys := s.keys()
+	device, err := fh.store.loadDevice(ctx, keys)
 	if err != nil {
 		return err
 	}
-	if self == nil {
+	if device == nil {
 		return fh.outbox.close(ctx, c.ID, gateway.CloseNormal, "the device was deleted")
 	}
-	if self.Suspended {
+	if device.Suspended {
 		return fh.outbox.close(ctx, c.ID, gateway.CloseService, suspendedText)
 	}
-	if self.Conn != c.ID {
+	if device.Conn != c.ID {
 		return errors.Join(fh.dispatchDevice(ctx, c, s, f), fh.outbox.close(ctx, c.ID, closeReplaced, replacedText))
 	}
 	if _, err := fh.outbox.greet(ctx, c, s); err != nil && !errors.Is(err, gateway.ErrNotOpen) {
@@ -34,33 +34,34 @@ func (fh *frameHandler) deviceFrame(ctx context.Context, c *core.Conn, s *sessio
 }
 
 func (fh *frameHandler) dispatchDevice(ctx context.Context, c *core.Conn, s *session, f frame) (result error) {
-	h := s.keys()
+	keys := s.keys()
 	if f.Type == typeSetClientState {
-		return fh.onSetClientState(ctx, c, h, f)
+		return fh.onSetClientState(ctx, c, keys, f)
 	}
-	m := command{scope: f.scope, frame: c.FrameID(), device: true}
+	cmd := command{scope: f.scope, frame: c.FrameID(), fromDevice: true}
 	switch {
 	case f.Type == typeResume:
-		m.resume = true
+		cmd.resume = true
 	case f.Type == typeMessage:
-		m.event, m.payload = ResponseSent, f.Payload
+		cmd.event = ResponseSent
+		cmd.payload = f.Payload
 	case f.Kind == request:
-		m.event = RequestTaken
+		cmd.event = RequestTaken
 	default:
-		m.event = CompletionTaken
+		cmd.event = CompletionTaken
 	}
-	out, err := fh.exchanges.apply(ctx, h, m)
+	out, err := fh.exchanges.apply(ctx, keys, cmd)
 	if err == nil {
-		out, err = fh.applyEarlyAck(ctx, c.ID, h, m, out)
+		out, err = fh.applyEarlyAck(ctx, c.ID, keys, cmd, out)
 	}
-	if !m.resume && err == nil {
+	if !cmd.resume && err == nil {
 		taken := f.Kind
-		if m.event == ResponseSent { // a device that responds has the request
+		if cmd.event == ResponseSent { // a device that responds has the request
 			taken = request
 		}
-		unblocked, noted := fh.outbox.recordAck(ctx, c.ID, f.Request, taken)
-		if noted != nil {
-			return noted
+		unblocked, ackErr := fh.outbox.recordAck(ctx, c.ID, f.Request, taken)
+		if ackErr != nil {
+			return ackErr
 		}
 		if unblocked {
 			defer func() { result = errors.Join(result, fh.outbox.flush(ctx, c, s)) }()
@@ -70,13 +71,13 @@ func (fh *frameHandler) dispatchDevice(ctx context.Context, c *core.Conn, s *ses
 		return fh.replyError(ctx, c, f.scope, err)
 	}
 	switch {
-	case m.resume:
-		return fh.onDeviceResume(ctx, c, h, f.scope, out, !s.Drain.CaughtUp)
-	case m.event == ResponseSent:
-		return fh.onResponse(ctx, c, h, f.scope, out)
-	case m.event == RequestTaken && out.taken:
-		return fh.requestDelivered(ctx, h, out)
-	case m.event == RequestTaken:
+	case cmd.resume:
+		return fh.onDeviceResume(ctx, c, keys, f.scope, out, !s.Drain.CaughtUp)
+	case cmd.event == ResponseSent:
+		return fh.onResponse(ctx, c, keys, f.scope, out)
+	case cmd.event == RequestTaken && out.requestTaken:
+		return fh.requestDelivered(ctx, keys, out)
+	case cmd.event == RequestTaken:
 		return nil
 	default:
 		return fh.onCompletionAck(ctx, f.scope, out)
@@ -84,7 +85,7 @@ func (fh *frameHandler) dispatchDevice(ctx context.Context, c *core.Conn, s *ses
 }
 
 // requestDelivered sends the client its receipt, and delivers a completion that waited for the ack.
-func (fh *frameHandler) requestDelivered(ctx context.Context, h deviceKeys, out outcome) error {
+func (fh *frameHandler) requestDelivered(ctx context.Context, keys deviceKeys, out outcome) error {
 	x := out.x
 	err := fh.outbox.notifyClient(ctx, x, receiptFrame(x.scope(request)))
 	if x.Completion == Delivered { // see applyEarlyAck
@@ -94,35 +95,35 @@ func (fh *frameHandler) requestDelivered(ctx context.Context, h deviceKeys, out 
 		if fh.core.Distributed && !x.Heard { // see repeatAcks
 			err = errors.Join(err, fh.outbox.notifyClient(ctx, x, ackFrame(x.scope(completion))))
 		}
-		err = errors.Join(err, fh.outbox.deliver(ctx, h, x, outgoing{scope: x.scope(completion), again: out.again}))
+		err = errors.Join(err, fh.outbox.deliver(ctx, keys, x, outgoing{scope: x.scope(completion), again: out.redelivered}))
 	}
 	return err
 }
 
 // onCompletionAck sends the client the receipt for its completion.
 func (fh *frameHandler) onCompletionAck(ctx context.Context, s scope, out outcome) error {
-	if out.x == nil || (out.verdict != Changed && !out.again) {
+	if out.x == nil || (out.verdict != Changed && !out.redelivered) {
 		return nil
 	}
 	return fh.outbox.notifyClient(ctx, out.x, receiptFrame(s))
 }
 
 // onResponse answers a response and posts it to the client.
-func (fh *frameHandler) onResponse(ctx context.Context, c *core.Conn, h deviceKeys, s scope, out outcome) error {
+func (fh *frameHandler) onResponse(ctx context.Context, c *core.Conn, keys deviceKeys, s scope, out outcome) error {
 	var err error
-	if out.taken {
-		err = fh.requestDelivered(ctx, h, out)
+	if out.requestTaken {
+		err = fh.requestDelivered(ctx, keys, out)
 	}
 	switch out.verdict {
 	case Dead:
-		return errors.Join(err, fh.outbox.reply(ctx, c, inactiveFrame(s.whole())))
+		return errors.Join(err, fh.outbox.reply(ctx, c, inactiveFrame(s.withoutKind())))
 	case Late:
 		return errors.Join(err, fh.outbox.reply(ctx, c, inactiveFrame(s)))
 	}
 	err = errors.Join(err, fh.outbox.reply(ctx, c, ackFrame(s)))
 	switch out.x.Response {
 	case Accepted:
-		return errors.Join(err, fh.outbox.respond(ctx, h, out.x, out.payload))
+		return errors.Join(err, fh.outbox.respond(ctx, keys, out.x, out.payload))
 	case Delivered:
 		return errors.Join(err, fh.outbox.reply(ctx, c, receiptFrame(s)))
 	}
@@ -131,7 +132,7 @@ func (fh *frameHandler) onResponse(ctx context.Context, c *core.Conn, h deviceKe
 
 // onDeviceResume answers a resume of a device with the state and what waits for it. While the
 // connection is draining, the drain posts those messages: in order, and all before caught_up.
-func (fh *frameHandler) onDeviceResume(ctx context.Context, c *core.Conn, h deviceKeys, s scope, out outcome, draining bool) error {
+func (fh *frameHandler) onDeviceResume(ctx context.Context, c *core.Conn, keys deviceKeys, s scope, out outcome, draining bool) error {
 	if out.x == nil || out.verdict == Dead {
 		return fh.outbox.reply(ctx, c, inactiveFrame(s))
 	}
@@ -145,8 +146,8 @@ func (fh *frameHandler) onDeviceResume(ctx context.Context, c *core.Conn, h devi
 		if post, err = fh.outbox.reserve(ctx, c.ID, out.x, p); err != nil || !post {
 			continue // flush posts it, when there is room
 		}
-		if err = fh.outbox.repeatAcks(ctx, h, []outgoing{p}); err == nil {
-			_, err = fh.outbox.postPayload(ctx, c.ID, h, p)
+		if err = fh.outbox.repeatAcks(ctx, keys, []outgoing{p}); err == nil {
+			_, err = fh.outbox.postPayload(ctx, c.ID, keys, p)
 		}
 		if errors.Is(err, gateway.ErrGone) { // the next connection gets it from the drain
 			fh.core.Sessions.ReportLost(ctx, &core.Member{Group: c.Group, Key: c.Member, Conn: c.ID})
@@ -158,8 +159,8 @@ func (fh *frameHandler) onDeviceResume(ctx context.Context, c *core.Conn, h devi
 
 // onSetClientState handles set_client_state. A repeated frame repeats all side effects, so that it
 // completes a handler that crashed.
-func (fh *frameHandler) onSetClientState(ctx context.Context, c *core.Conn, h deviceKeys, f frame) error {
-	ok, err := fh.registry.setClientState(ctx, h, f.Client, f.State, c.FrameID(), c.Epoch)
+func (fh *frameHandler) onSetClientState(ctx context.Context, c *core.Conn, keys deviceKeys, f frame) error {
+	ok, err := fh.registry.setClientState(ctx, keys, f.Client, f.State, c.FrameID(), c.Epoch)
 	if sometimes.True(errors.Is(err, core.ErrReplaced), "agentknock: a replaced device sets a state") {
 		return nil
 	}
@@ -170,8 +171,8 @@ func (fh *frameHandler) onSetClientState(ctx context.Context, c *core.Conn, h de
 		return err
 	}
 	if !ok {
-		no := &fault{code: codeInvalidClientState, message: "the client cannot go to this state"}
-		return fh.outbox.reply(ctx, c, no.frame(scope{}))
+		refused := &fault{code: codeInvalidClientState, message: "the client cannot change to this state"}
+		return fh.outbox.reply(ctx, c, refused.frame(scope{}))
 	}
 	return fh.outbox.reply(ctx, c, clientStateFrame(f.Client, f.State))
 }

@@ -14,12 +14,12 @@ import (
 )
 
 // When a device connects, a job drains its backlog: push_registration, the waiting messages in the
-// order of acceptance, then caught_up. Acks and timers continue the drain when the window is full, see
-// flush. Until it ends, a new request is only stored; a completion is posted once push_registration
-// was.
+// order of acceptance, then caught_up. Acks and timers continue the drain when the window is full,
+// see flush. Until it ends, a new request is only stored; a completion is posted as soon as
+// push_registration has been.
 
-// takesMessages reports whether the device's connection gets messages as they come. One
-// that was opened by an earlier version has that in attrTakes.
+// takesMessages reports whether the device's connection gets messages as they arrive. Earlier
+// versions recorded that in attrTakes.
 func takesMessages(m *core.Member) bool { return m.Open() || m.Attr(attrTakes).Num() == m.Epoch }
 
 // greeted reports whether push_registration was posted to the device's connection.
@@ -79,8 +79,8 @@ func (ob *outbox) saveSession(ctx context.Context, c *core.Conn, s *session) err
 	return ob.core.Conns.Save(ctx, c)
 }
 
-// sendControl posts a control frame to a device, or queues it until the window has room. A connection
-// that is gone is no error: its Disconnect follows.
+// sendControl posts a control frame to a device, or queues it until the window has room. A
+// connection that is gone is not an error: its Disconnect follows.
 func (ob *outbox) sendControl(ctx context.Context, c gateway.Conn, f core.Frame) error {
 	if err := ob.queueControl(ctx, c, f); !errors.Is(err, gateway.ErrGone) {
 		return err
@@ -90,13 +90,14 @@ func (ob *outbox) sendControl(ctx context.Context, c gateway.Conn, f core.Frame)
 
 // queueControl is like sendControl, but returns gateway.ErrGone.
 func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame) error {
-	var now []string
+	var ready []string
 	full := false
 	err := ob.updateWindow(ctx, c, func(w *window) bool {
 		frame := string(f.Data)
-		w.Pipelines = w.Pipelines || isAnswer(frame) && slices.ContainsFunc(w.Queued, isAnswer)
+		w.Pipelines = w.Pipelines || (isAnswer(frame) && slices.ContainsFunc(w.Queued, isAnswer))
 		w.Queued = append(w.Queued, frame)
-		now, full = w.take(), len(w.Queued) > maxQueued
+		ready = w.take()
+		full = len(w.Queued) > maxQueued
 		if isAnswer(frame) {
 			w.startProbe()
 		}
@@ -105,10 +106,10 @@ func (ob *outbox) queueControl(ctx context.Context, c gateway.Conn, f core.Frame
 	switch {
 	case err != nil:
 		return err
-	case full: // it sends and does not read
-		return ob.close(ctx, c, gateway.CloseTryLater, "too many answers wait")
+	case full: // the device keeps sending, but does not read
+		return ob.close(ctx, c, gateway.CloseTryLater, "too many answers are queued")
 	}
-	return ob.postControl(ctx, c, now)
+	return ob.postControl(ctx, c, ready)
 }
 
 // postControl posts control frames that have their slots, and requeues those that fail.
@@ -170,16 +171,17 @@ func classOf(address string, late bool) class {
 // handler dies in between, its messages stay Unsure and a retry posts them in new slots, because the
 // first run may only be slow.
 func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
-	h, known := s.keys(), make(revocations)
-	posted, timer := make(map[scope]bool), c.DrainDue
+	keys := s.keys()
+	known := make(revocations)
+	posted := make(map[scope]bool)
+	timer := c.DrainDue
 	for {
-		m, err := ob.store.loadDevice(ctx, h)
+		m, err := ob.store.loadDevice(ctx, keys)
 		if err != nil || m == nil || m.Conn != c.ID {
 			return err
 		}
-		// Read before the entries: an exchange accepted after this fails the condition in
-		// opened.
-		u, err := ob.store.loadUsage(ctx, h)
+		// Read before the entries: an exchange accepted after this fails the condition in markCaughtUp.
+		u, err := ob.store.loadUsage(ctx, keys)
 		if err != nil {
 			return err
 		}
@@ -187,19 +189,19 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 		if err != nil {
 			return err
 		}
-		if w.Timer == timer { // this is its job, whatever the clock says
+		if w.Timer == timer { // this is the timer's job, so the timer has fired whatever the clock says
 			w.Timer = 0
 		}
-		entries, err := ob.store.listOpen(ctx, h)
+		entries, err := ob.store.listOpen(ctx, keys)
 		if err != nil {
 			return err
 		}
-		if err := ob.persistLate(ctx, h, w, entries); err != nil {
+		if err := ob.persistLate(ctx, keys, w, entries); err != nil {
 			return err
 		}
 		w.finishProbe()
 		queued := w.take()
-		batch, err := ob.selectBatch(ctx, h, w, entries, known, posted)
+		batch, err := ob.selectBatch(ctx, keys, w, entries, known, posted)
 		if err != nil {
 			return err
 		}
@@ -209,7 +211,8 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 		if done && w.OthersBlocked && !s.Drain.CaughtUp {
 			// Blocked pairings and late messages delay caught_up by controlTimeout at most.
 			if age := ob.core.Now().Sub(c.At); age >= 0 && age < controlTimeout {
-				done, othersUntil = false, c.At.Add(controlTimeout)
+				done = false
+				othersUntil = c.At.Add(controlTimeout)
 			}
 		}
 		if err := ob.scheduleFlush(ctx, w, othersUntil); err != nil {
@@ -224,7 +227,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 		timer = 0
 		err = ob.postControl(ctx, c.ID, queued)
 		if err == nil {
-			err = ob.postBatch(ctx, m, h, batch, posted)
+			err = ob.postBatch(ctx, m, keys, batch, posted)
 		}
 		switch {
 		case errors.Is(err, gateway.ErrGone):
@@ -245,7 +248,7 @@ func (ob *outbox) flush(ctx context.Context, c *core.Conn, s *session) error {
 
 // persistLate deprioritizes the exchanges of late messages, for the next connection. It frees the slots
 // of timed-out messages that no longer wait.
-func (ob *outbox) persistLate(ctx context.Context, h deviceKeys, w *window, entries []entry) error {
+func (ob *outbox) persistLate(ctx context.Context, keys deviceKeys, w *window, entries []entry) error {
 	waits := make(map[scope]bool)
 	for _, e := range entries {
 		for _, k := range e.kinds(ob.core.Now()) {
@@ -260,7 +263,7 @@ func (ob *outbox) persistLate(ctx context.Context, h deviceKeys, w *window, entr
 		if !o.Late || o.Noted {
 			continue
 		}
-		if err := ob.deprioritize(ctx, h, o.ID, o.Kind); err != nil {
+		if err := ob.deprioritize(ctx, keys, o.ID, o.Kind); err != nil {
 			return err
 		}
 		o.Noted = true
@@ -270,14 +273,15 @@ func (ob *outbox) persistLate(ctx context.Context, h deviceKeys, w *window, entr
 
 // selectBatch reserves slots for waiting messages and returns them, grouped by exchange. posted are
 // those that this handler has already posted.
-func (ob *outbox) selectBatch(ctx context.Context, h deviceKeys, w *window, entries []entry, known revocations, posted map[scope]bool) (batch [][]outgoing, _ error) {
-	w.NormalBlocked, w.OthersBlocked = len(w.Queued) > 0, false
+func (ob *outbox) selectBatch(ctx context.Context, keys deviceKeys, w *window, entries []entry, known revocations, posted map[scope]bool) (batch [][]outgoing, _ error) {
+	w.NormalBlocked = len(w.Queued) > 0
+	w.OthersBlocked = false
 	for _, late := range []bool{false, true} {
 		for _, e := range entries {
 			if e.behind != late {
 				continue
 			}
-			messages, err := ob.selectMessages(ctx, h, w, e, known, posted)
+			messages, err := ob.selectMessages(ctx, keys, w, e, known, posted)
 			if err != nil {
 				return nil, err
 			}
@@ -291,7 +295,7 @@ func (ob *outbox) selectBatch(ctx context.Context, h deviceKeys, w *window, entr
 
 // selectMessages is selectBatch for one exchange. A waiting request and completion go together: only the
 // handler of the request's ack posts a completion alone.
-func (ob *outbox) selectMessages(ctx context.Context, h deviceKeys, w *window, e entry, known revocations, posted map[scope]bool) (messages []outgoing, _ error) {
+func (ob *outbox) selectMessages(ctx context.Context, keys deviceKeys, w *window, e entry, known revocations, posted map[scope]bool) (messages []outgoing, _ error) {
 	all := e.kinds(ob.core.Now())
 	if len(all) == 0 {
 		return nil, nil
@@ -305,15 +309,15 @@ func (ob *outbox) selectMessages(ctx context.Context, h deviceKeys, w *window, e
 	}
 	first := w.find(e.id, all[0])
 	fresh := first == nil || sometimes.True(first.Unsure, "agentknock: a message may not have been posted")
-	if fresh && w.NormalBlocked || !fresh && !w.asked(e.id, all) {
+	if (fresh && w.NormalBlocked) || (!fresh && !w.repeatRequested(e.id, all)) {
 		return nil, nil
 	}
-	if skip, err := ob.store.shouldSkip(ctx, h, known, e); err != nil || skip {
+	if skip, err := ob.store.shouldSkip(ctx, keys, known, e); err != nil || skip {
 		return nil, err
 	}
 	if first != nil {
 		if !w.repeat(e.id, all...) {
-			w.NormalBlocked = w.NormalBlocked || fresh // nothing overtakes what the device may not have
+			w.NormalBlocked = w.NormalBlocked || fresh // no message may overtake one that the device may not have received
 			return nil, nil
 		}
 		w.find(e.id, all[0]).Unsure = true
@@ -333,16 +337,16 @@ func (ob *outbox) selectMessages(ctx context.Context, h deviceKeys, w *window, e
 }
 
 // postBatch posts messages that have their slots.
-func (ob *outbox) postBatch(ctx context.Context, m *core.Member, h deviceKeys, batch [][]outgoing, posted map[scope]bool) error {
+func (ob *outbox) postBatch(ctx context.Context, m *core.Member, keys deviceKeys, batch [][]outgoing, posted map[scope]bool) error {
 	if len(batch) > 0 {
 		ob.core.Waker.WatchAnswer(ctx, m, answerMark)
 	}
 	for _, messages := range batch {
-		if err := ob.repeatAcks(ctx, h, messages); err != nil {
+		if err := ob.repeatAcks(ctx, keys, messages); err != nil {
 			return err
 		}
 		for _, p := range messages {
-			if _, err := ob.postPayload(ctx, m.Conn, h, p); err != nil {
+			if _, err := ob.postPayload(ctx, m.Conn, keys, p); err != nil {
 				return err
 			}
 			posted[p.scope] = true
@@ -352,15 +356,15 @@ func (ob *outbox) postBatch(ctx context.Context, m *core.Member, h deviceKeys, b
 }
 
 // deprioritize moves an exchange behind the others, if its message of kind k still waits.
-func (ob *outbox) deprioritize(ctx context.Context, h deviceKeys, id string, k kind) error {
-	return ob.core.retry(ctx, "deprioritize an exchange of device "+short(h.device), func() error {
-		x, err := ob.store.loadExchange(ctx, h, id, false)
+func (ob *outbox) deprioritize(ctx context.Context, keys deviceKeys, id string, k kind) error {
+	return ob.core.retry(ctx, "deprioritize an exchange of device "+short(keys.device), func() error {
+		x, err := ob.store.loadExchange(ctx, keys, id, false)
 		if err != nil || x == nil || !x.Live() || x.of(k) != Accepted || x.Behind {
 			return err
 		}
-		y := x.next()
-		y.Behind = true
-		return ob.store.commit(ctx, &step{deviceKeys: h, before: x, after: y})
+		after := x.next()
+		after.Behind = true
+		return ob.store.commit(ctx, &step{deviceKeys: keys, before: x, after: after})
 	})
 }
 

@@ -24,23 +24,24 @@ type exchanges struct {
 }
 
 // apply applies a command, and retries on conflict. A refused command returns a *fault.
-func (ex *exchanges) apply(ctx context.Context, h deviceKeys, m command) (outcome, error) {
-	out, err := ex.applyOrRefuse(ctx, h, m)
-	if no, ok := errors.AsType[*fault](err); ok && m.payload != nil {
-		ex.core.Trail.Add(ctx, h.trace(m.scope, trail.Refused, no.code, len(m.payload)))
+func (ex *exchanges) apply(ctx context.Context, keys deviceKeys, cmd command) (outcome, error) {
+	out, err := ex.applyOrRefuse(ctx, keys, cmd)
+	if refused, ok := errors.AsType[*fault](err); ok && cmd.payload != nil {
+		ex.core.Trail.Add(ctx, keys.trace(cmd.scope, trail.Refused, refused.code, len(cmd.payload)))
 	}
 	return out, err
 }
 
-func (ex *exchanges) applyOrRefuse(ctx context.Context, h deviceKeys, m command) (outcome, error) {
+func (ex *exchanges) applyOrRefuse(ctx context.Context, keys deviceKeys, cmd command) (outcome, error) {
 	counted := false
 	for n := range ex.core.attempts(ctx) {
-		out, err := ex.tryApply(ctx, h, m)
-		m.clientRead = false
-		m.doubt = n > 2
+		out, err := ex.tryApply(ctx, keys, cmd)
+		cmd.clientRead = false
+		cmd.checkPayloads = n > 2
 		if errors.Is(err, errFull) && !counted {
-			// The counters include what has ended since the last recount. Only right ones refuse.
-			if counted, err = ex.store.recount(ctx, h, m.Client); err == nil {
+			// The counters still include exchanges that have ended since the last recount. Refuse
+			// only once they are known to be accurate.
+			if counted, err = ex.store.recount(ctx, keys, cmd.Client); err == nil {
 				continue
 			}
 		}
@@ -49,84 +50,86 @@ func (ex *exchanges) applyOrRefuse(ctx context.Context, h deviceKeys, m command)
 			counted = false
 			continue
 		case limit.IsFull(err):
-			return outcome{}, &fault{codeCapacityExceeded, "the relay has no room", capacityRetry}
+			return outcome{}, &fault{codeCapacityExceeded, "the relay is out of storage space", capacityRetry}
 		case errors.Is(err, errStoredQuota):
-			return outcome{}, quotaFault(ex.core.Quotas.Exceeded(h.group(), settings.QuotaStored))
+			return outcome{}, quotaFault(ex.core.Quotas.Exceeded(keys.group(), settings.QuotaStored))
 		case errors.Is(err, errFull):
-			return outcome{}, &fault{codeCapacityExceeded, "too much is waiting already", capacityRetry}
+			return outcome{}, &fault{codeCapacityExceeded, "too many exchanges or bytes are already waiting", capacityRetry}
 		}
 		return out, err
 	}
-	return outcome{}, fmt.Errorf("update an exchange of device %s: %w", short(h.device), table.ErrBusy)
+	return outcome{}, fmt.Errorf("update an exchange of device %s: %w", short(keys.device), table.ErrBusy)
 }
 
-func (ex *exchanges) tryApply(ctx context.Context, h deviceKeys, m command) (outcome, error) {
-	client := m.client
+func (ex *exchanges) tryApply(ctx context.Context, keys deviceKeys, cmd command) (outcome, error) {
+	client := cmd.client
 	var err error
-	if !m.clientRead {
-		if client, err = ex.store.loadClient(ctx, h, m.Client); err != nil {
+	if !cmd.clientRead {
+		if client, err = ex.store.loadClient(ctx, keys, cmd.Client); err != nil {
 			return outcome{}, err
 		}
 	}
-	x, err := ex.store.loadExchange(ctx, h, m.Request, client != nil && client.State == stateRevoked)
+	x, err := ex.store.loadExchange(ctx, keys, cmd.Request, client != nil && client.State == stateRevoked)
 	if err != nil {
 		return outcome{}, err
 	}
 	if x != nil && !x.Fence.IsZero() {
-		x, m.fence = nil, x
+		cmd.fence = x
+		x = nil
 	}
-	if m.doubt && x != nil {
-		if err := ex.store.expireIfPayloadMissing(ctx, h, x); err != nil {
+	if cmd.checkPayloads && x != nil {
+		if err := ex.store.expireIfPayloadMissing(ctx, keys, x); err != nil {
 			return outcome{}, err
 		}
 	}
-	var holds []table.Op
-	if m.pairing != nil {
-		if holds, err = ex.attemptConditions(ctx, h, m, client); err != nil {
+	var checks []table.Op
+	if cmd.pairing != nil {
+		if checks, err = ex.attemptConditions(ctx, keys, cmd, client); err != nil {
 			return outcome{}, err
 		}
 	}
 	switch {
-	case x != nil && x.Client != m.Client:
-		return foreign(m)
+	case x != nil && x.Client != cmd.Client:
+		return otherClientsExchange(cmd)
 	case x != nil && x.Live() && client == nil:
 		// One transaction has created both, after the client was read.
 		return outcome{}, table.ErrCondition
-	case x == nil && m.resume && !m.device:
-		return outcome{verdict: Dead}, ex.writeFence(ctx, h, m)
-	case x == nil && m.event == RequestSent && !m.resume:
-		if m.fence.fences(m) {
+	case x == nil && cmd.resume && !cmd.fromDevice:
+		return outcome{verdict: Dead}, ex.writeFence(ctx, keys, cmd)
+	case x == nil && cmd.event == RequestSent && !cmd.resume:
+		if cmd.fence.fences(cmd) {
 			return outcome{verdict: Dead}, nil
 		}
-		return ex.begin(ctx, h, m, client, holds)
-	case x == nil && m.event == CompletionSent && !m.resume:
-		return ex.markUsed(ctx, h, m, client, holds)
+		return ex.begin(ctx, keys, cmd, client, checks)
+	case x == nil && cmd.event == CompletionSent && !cmd.resume:
+		return ex.markUsed(ctx, keys, cmd, client, checks)
 	case x == nil:
-		return outcome{verdict: verdictOfUnknown(m)}, nil
+		return outcome{verdict: verdictOfUnknown(cmd)}, nil
 	}
-	if m, err = ex.dropClosedConn(ctx, m, x); err != nil {
+	if cmd, err = ex.dropClosedConn(ctx, cmd, x); err != nil {
 		return outcome{}, err
 	}
-	out, s := ex.decide(m, x)
+	out, s := ex.decide(cmd, x)
 	if s == nil {
 		return out, nil
 	}
-	s.deviceKeys, s.client = h, client
+	s.deviceKeys = keys
+	s.client = client
 	if _, bytes := s.growth(); bytes > 0 {
-		u, err := ex.store.loadUsage(ctx, h)
+		u, err := ex.store.loadUsage(ctx, keys)
 		if err != nil {
 			return outcome{}, err
 		}
-		if s.pairs() && s.kind != response { // a response of the device counts for the whole only
+		if s.isPairing() && s.kind != response { // a device's response counts only against the overall limit, not the share of pairings
 			s.room = &u
-			if err := ex.makeRoom(ctx, h, x, 0, bytes); err != nil {
+			if err := ex.makeRoom(ctx, keys, x, 0, bytes); err != nil {
 				return outcome{}, err
 			}
 		}
 		if ex.atCapacity(u, client, 0, bytes) {
 			return outcome{}, errFull
 		}
-		if err := ex.core.Storage.AllowStore(ctx, h.group(), m.conn, int(bytes)); err != nil {
+		if err := ex.core.Storage.AllowStore(ctx, keys.group(), cmd.conn, int(bytes)); err != nil {
 			return outcome{}, err
 		}
 	}
@@ -138,56 +141,60 @@ func (ex *exchanges) tryApply(ctx context.Context, h deviceKeys, m command) (out
 
 // dropClosedConn clears a command's connection if the front reports it closed. Frames of two connections
 // arrive in any order, and a late frame of the older one needs no answer.
-func (ex *exchanges) dropClosedConn(ctx context.Context, m command, x *record) (command, error) {
-	if m.conn == "" || slices.Contains(x.Conns, m.conn) || !m.connAt.Before(x.ConnAt) {
-		return m, nil
+func (ex *exchanges) dropClosedConn(ctx context.Context, cmd command, x *record) (command, error) {
+	if cmd.conn == "" || slices.Contains(x.Conns, cmd.conn) || !cmd.connAt.Before(x.ConnAt) {
+		return cmd, nil
 	}
-	_, err := ex.core.Front.Stat(ctx, m.conn)
+	_, err := ex.core.Front.Stat(ctx, cmd.conn)
 	if errors.Is(err, gateway.ErrGone) {
-		ex.core.Runtime.EndLost(ctx, m.conn) // the front may be wrong, and the client would wait for ever
-		m.conn, err = "", nil
+		ex.core.Runtime.EndLost(ctx, cmd.conn) // the front may be wrong, and the client would wait for ever
+		cmd.conn = ""
+		err = nil
 	}
-	return m, err
+	return cmd, err
 }
 
 // begin accepts the first request of an exchange.
-func (ex *exchanges) begin(ctx context.Context, h deviceKeys, m command, client *clientRecord, holds []table.Op) (outcome, error) {
+func (ex *exchanges) begin(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord, checks []table.Op) (outcome, error) {
 	if client == nil {
-		client = m.pairing.client(m.Client)
+		client = cmd.pairing.client(cmd.Client)
 	}
 	if client == nil || (client.State != stateActive && client.State != statePending) {
 		return outcome{}, &fault{code: codeClientInactive, message: "the client is not active"}
 	}
-	if !fresh(m.Request, ex.core.Now()) {
+	if !isFreshID(cmd.Request, ex.core.Now()) {
 		return outcome{}, faultOfID
 	}
-	u, err := ex.checkRates(ctx, h, m, client)
+	u, err := ex.checkRates(ctx, keys, cmd, client)
 	if err != nil {
 		return outcome{}, err
 	}
-	size, now := int64(len(m.payload)), ex.core.Now()
+	size := int64(len(cmd.payload))
+	now := ex.core.Now()
 	x := &record{
-		Exchange: Begun(), ID: m.Request, Client: m.Client,
+		Exchange: Begun(), ID: cmd.Request, Client: cmd.Client,
 		Seq: u.Seq + 1, Sizes: map[kind]int64{request: size},
-		Conns: []gateway.Conn{m.conn}, ConnAt: m.connAt, ClientFrame: m.frame, Deadline: now.Add(ex.limits.Load().ExchangeTTL),
+		Conns: []gateway.Conn{cmd.conn}, ConnAt: cmd.connAt, ClientFrame: cmd.frame, Deadline: now.Add(ex.limits.Load().ExchangeTTL),
 	}
-	s := &step{deviceKeys: h, after: x, client: client, begins: &u, fence: m.fence, attempt: holds, kind: request, payload: m.payload}
-	if m.pairing != nil {
-		x.Address, x.Network, s.room = m.pairing.Address, m.pairing.Network, &u
-		if err := ex.makeRoom(ctx, h, x, 1, size); err != nil {
+	s := &step{deviceKeys: keys, after: x, client: client, begins: &u, fence: cmd.fence, attempt: checks, kind: request, payload: cmd.payload}
+	if cmd.pairing != nil {
+		x.Address = cmd.pairing.Address
+		x.Network = cmd.pairing.Network
+		s.room = &u
+		if err := ex.makeRoom(ctx, keys, x, 1, size); err != nil {
 			return outcome{}, err
 		}
 	}
 	if ex.atCapacity(u, client, 1, size) {
 		return outcome{}, errFull
 	}
-	if err := ex.core.Storage.AllowStore(ctx, h.group(), m.conn, int(size)); err != nil {
+	if err := ex.core.Storage.AllowStore(ctx, keys.group(), cmd.conn, int(size)); err != nil {
 		return outcome{}, err
 	}
 	if err := ex.store.commit(ctx, s); err != nil {
 		return outcome{}, err
 	}
-	return outcome{x: x, verdict: Changed, payload: m.payload}, nil
+	return outcome{x: x, verdict: Changed, payload: cmd.payload}, nil
 }
 
 // faultOfID refuses an id whose time is too far from now.
@@ -195,26 +202,27 @@ var faultOfID = &fault{code: codeInvalidRequestID, message: "the time in the req
 
 // markUsed records the id of a completion that has no request, so that no exchange begins with it later.
 // An id that is too old needs no record, and one far in the future is refused.
-func (ex *exchanges) markUsed(ctx context.Context, h deviceKeys, m command, client *clientRecord, holds []table.Op) (outcome, error) {
+func (ex *exchanges) markUsed(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord, checks []table.Op) (outcome, error) {
 	switch now := ex.core.Now(); {
-	case timeOf(m.Request).Before(now.Add(-maxAge)):
+	case timeOf(cmd.Request).Before(now.Add(-maxAge)):
 		return outcome{verdict: Repeated}, nil
-	case timeOf(m.Request).After(now.Add(maxAge)):
+	case timeOf(cmd.Request).After(now.Add(maxAge)):
 		return outcome{}, faultOfID
 	}
 	counting := client
 	if counting == nil {
-		counting = &clientRecord{ID: m.Client}
+		counting = &clientRecord{ID: cmd.Client}
 	}
-	u, err := ex.checkRates(ctx, h, m, counting)
+	u, err := ex.checkRates(ctx, keys, cmd, counting)
 	if err != nil {
 		return outcome{}, err
 	}
-	x := &record{ID: m.Request, Client: m.Client, ClientFrame: m.frame}
-	if m.pairing != nil {
-		x.Address, x.Network = m.pairing.Address, m.pairing.Network
+	x := &record{ID: cmd.Request, Client: cmd.Client, ClientFrame: cmd.frame}
+	if cmd.pairing != nil {
+		x.Address = cmd.pairing.Address
+		x.Network = cmd.pairing.Network
 	}
-	s := &step{deviceKeys: h, after: x, client: client, begins: &u, fence: m.fence, attempt: holds}
+	s := &step{deviceKeys: keys, after: x, client: client, begins: &u, fence: cmd.fence, attempt: checks}
 	if err := ex.store.commit(ctx, s); err != nil {
 		return outcome{}, err
 	}
@@ -223,8 +231,8 @@ func (ex *exchanges) markUsed(ctx context.Context, h deviceKeys, m command, clie
 
 // endExchanges expires a client's open exchanges, deletes their payloads and returns their number. If it
 // is interrupted, those of a revoked client expire on read, see record.age.
-func (ex *exchanges) endExchanges(ctx context.Context, h deviceKeys, client string) (n int, _ error) {
-	entries, err := ex.store.listOpen(ctx, h)
+func (ex *exchanges) endExchanges(ctx context.Context, keys deviceKeys, client string) (n int, _ error) {
+	entries, err := ex.store.listOpen(ctx, keys)
 	if err != nil {
 		return 0, err
 	}
@@ -232,8 +240,8 @@ func (ex *exchanges) endExchanges(ctx context.Context, h deviceKeys, client stri
 		if e.client != client {
 			continue
 		}
-		m := command{scope: scope{Client: client, Request: e.id}, event: End}
-		if _, err := ex.apply(ctx, h, m); err != nil {
+		cmd := command{scope: scope{Client: client, Request: e.id}, event: End}
+		if _, err := ex.apply(ctx, keys, cmd); err != nil {
 			return n, err
 		}
 		n++

@@ -5,22 +5,24 @@ import (
 	"errors"
 )
 
-// errFull says that a limit on what is stored seems to be reached.
+// errFull means that a storage limit is reached according to the counters, which may be too high.
 var errFull = errors.New("a limit is reached")
 
 // checkRates checks the rate limits for new exchanges, and returns the device's counters.
-func (ex *exchanges) checkRates(ctx context.Context, h deviceKeys, m command, client *clientRecord) (usage, error) {
-	now, lim := ex.core.Now(), ex.limits.Load()
-	u, err := ex.store.loadUsage(ctx, h)
+func (ex *exchanges) checkRates(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord) (usage, error) {
+	now := ex.core.Now()
+	lim := ex.limits.Load()
+	u, err := ex.store.loadUsage(ctx, keys)
 	if err != nil {
 		return usage{}, err
 	}
-	ofClient, ofDevice := client.usage, u
+	ofClient := client.usage
+	ofDevice := u
 	if wait := ofClient.begin(now, lim.ClientExchangesPerMinute); wait > 0 {
 		return usage{}, &fault{codeRateLimited, "the client created too many new exchanges", wait}
 	}
 	wait := ofDevice.begin(now, lim.DeviceExchangesPerMinute)
-	if p := m.pairing; p != nil && !ofDevice.Pairings.take(p.Address, p.Network, lim.DeviceExchangesPerMinute) {
+	if p := cmd.pairing; p != nil && !ofDevice.Pairings.take(p.Address, p.Network, lim.DeviceExchangesPerMinute) {
 		wait = ofDevice.Began.Left(now)
 	}
 	if wait > 0 {
@@ -32,9 +34,14 @@ func (ex *exchanges) checkRates(ctx context.Context, h deviceKeys, m command, cl
 // atCapacity reports whether more exchanges or bytes would exceed a limit of the device or client.
 func (ex *exchanges) atCapacity(u usage, client *clientRecord, open, bytes int64) bool {
 	lim := ex.limits.Load()
-	return over(u.Open, open, lim.DeviceOpenExchanges) || over(u.Bytes, bytes, lim.DeviceStoredBytes) || client != nil &&
-		(over(client.Open, open, lim.ClientOpenExchanges) || over(client.Bytes, bytes, lim.ClientStoredBytes))
+	if exceeds(u.Open, open, lim.DeviceOpenExchanges) || exceeds(u.Bytes, bytes, lim.DeviceStoredBytes) {
+		return true
+	}
+	if client == nil {
+		return false
+	}
+	return exceeds(client.Open, open, lim.ClientOpenExchanges) || exceeds(client.Bytes, bytes, lim.ClientStoredBytes)
 }
 
-// over reports whether more does not fit below a limit; 0 is no limit.
-func over(have, more, limit int64) bool { return limit > 0 && more > 0 && have+more > limit }
+// exceeds reports whether adding more to have would exceed limit. A limit of 0 means no limit.
+func exceeds(have, more, limit int64) bool { return limit > 0 && more > 0 && have+more > limit }

@@ -37,38 +37,38 @@ const (
 	completion kind = "completion"
 )
 
-// scope is what a frame is about. A kind comes with both ids.
+// scope identifies the client, exchange or message that a frame refers to. If Kind is set, so are both ids.
 type scope struct {
 	Client  string `json:"client_id,omitempty"`
 	Request string `json:"request_id,omitempty"`
 	Kind    kind   `json:"kind,omitempty"`
 }
 
-// whole is the scope without its kind.
-func (s scope) whole() scope { return scope{Client: s.Client, Request: s.Request} }
+// withoutKind returns the scope of the whole exchange.
+func (s scope) withoutKind() scope { return scope{Client: s.Client, Request: s.Request} }
 
 // frame is a frame from a peer. Its type decides which fields are set.
 type frame struct {
 	Type string
 	scope
 	State   string
-	Payload []byte // the JSON text of the payload, a part of the frame
+	Payload []byte // the payload's JSON text, a subslice of the frame
 }
 
 // rule is what a role may send in frames of one type.
 type rule struct {
 	kinds   []kind // nil: no kind
 	payload bool
-	state   bool // instead of a request id
+	state   bool // the frame has a state instead of a request id
 }
 
 var (
-	clientMay = map[string]rule{
+	clientRules = map[string]rule{
 		typeMessage: {kinds: []kind{request, completion}, payload: true},
 		typeAck:     {kinds: []kind{response}},
 		typeResume:  {},
 	}
-	deviceMay = map[string]rule{
+	deviceRules = map[string]rule{
 		typeMessage:        {kinds: []kind{response}, payload: true},
 		typeAck:            {kinds: []kind{request, completion}},
 		typeResume:         {},
@@ -76,17 +76,17 @@ var (
 	}
 )
 
-// Errors of a frame. None of these texts repeats anything of the frame.
+// Decoding errors. None of them quotes the frame.
 var (
 	errNoType    = errors.New("the frame has no type")
-	errForbidden = errors.New("a frame of this type is not for this role to send")
+	errForbidden = errors.New("this role must not send a frame of this type")
 	errNoID      = errors.New("an id is missing or not a canonical ULID")
-	errKind      = errors.New("the kind is missing, unknown, or not for this role to send")
+	errKind      = errors.New("the kind is missing, unknown, or not allowed for this role")
 	errNoPayload = errors.New("the payload is missing")
 	errState     = errors.New("the state is missing or unknown")
 )
 
-// raw holds the members of a frame that any type uses.
+// raw holds the undecoded JSON members that frames of any type use.
 type raw struct{ typ, client, request, kind, state, payload []byte }
 
 func (r *raw) take(name string, value []byte) error {
@@ -108,17 +108,17 @@ func (r *raw) take(name string, value []byte) error {
 		return nil // unknown members are ignored
 	}
 	if *to != nil {
-		return errTwice
+		return errDuplicateMember
 	}
 	*to = value
 	return nil
 }
 
-// decode reads a frame of a peer whose role may send these types. If it fails, the frame
-// holds the scope as far as it is known, to go with the error.
-func decode(data []byte, may map[string]rule) (frame, error) {
+// decode parses a frame, and checks it against the rules for the sender's role. On an error, the
+// returned frame holds as much of the scope as is known, for the error frame.
+func decode(data []byte, rules map[string]rule) (frame, error) {
 	var r raw
-	if err := members(data, r.take); err != nil {
+	if err := readMembers(data, r.take); err != nil {
 		return frame{}, err
 	}
 	var f frame
@@ -126,12 +126,13 @@ func decode(data []byte, may map[string]rule) (frame, error) {
 	client, hasClient := unquote(r.client)
 	id, hasID := unquote(r.request)
 	if hasClient && hasID && validID(client) && validID(id) {
-		f.Client, f.Request = client, id
+		f.Client = client
+		f.Request = id
 	}
 	if f.Type, ok = unquote(r.typ); !ok {
 		return f, errNoType
 	}
-	u, ok := may[f.Type]
+	u, ok := rules[f.Type]
 	if !ok {
 		return f, errForbidden
 	}
@@ -167,7 +168,8 @@ func (f frame) withState(r raw, client string) (frame, error) {
 	if !ok || !slices.Contains([]string{statePending, stateActive, stateSuspended, stateRevoked}, state) {
 		return f, errState
 	}
-	f.Client, f.State = client, state
+	f.Client = client
+	f.State = state
 	return f, nil
 }
 
@@ -184,7 +186,7 @@ func messageFrame(s scope, address string, payload []byte) core.Frame {
 // headSize is enough for all of a message but its payload.
 const headSize = 192
 
-// appendHead opens a frame.
+// appendHead appends the start of a frame, without the closing brace.
 func appendHead(b []byte, typ string, s scope, address string) []byte {
 	b = appendWord(append(b, '{'), "type", typ)
 	b = appendWord(b, "client_id", s.Client)
@@ -201,7 +203,7 @@ func messageSize(s scope, address string) int { return len(messageFrame(s, addre
 func encode(v any) core.Frame {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic("agentknock: a frame of plain values does not encode: " + err.Error())
+		panic("agentknock: failed to encode a frame of plain values: " + err.Error())
 	}
 	return core.Frame{Data: b, Text: true}
 }
@@ -227,7 +229,7 @@ func stateFrame(s scope, x Exchange) core.Frame {
 		Request    string `json:"request"`
 		Response   string `json:"response"`
 		Completion string `json:"completion"`
-	}{bare{typeState, s.whole()}, x.Phase.String(), x.Request.String(), x.Response.String(), x.Completion.String()})
+	}{bare{typeState, s.withoutKind()}, x.Phase.String(), x.Request.String(), x.Response.String(), x.Completion.String()})
 }
 
 func clientStateFrame(client, state string) core.Frame {

@@ -25,33 +25,33 @@ func TestDecode(t *testing.T) {
 		want frame
 		err  error
 	}{
-		{"request", clientMay, `{"type":"message",` + ids + `,"kind":"request","payload":{"a": 1}}`,
+		{"request", clientRules, `{"type":"message",` + ids + `,"kind":"request","payload":{"a": 1}}`,
 			frame{Type: "message", scope: of(request), Payload: []byte(`{"a": 1}`)}, nil},
-		{"null is a payload", clientMay, `{"payload":null,"type":"message",` + ids + `,"kind":"completion"}`,
+		{"null is a payload", clientRules, `{"payload":null,"type":"message",` + ids + `,"kind":"completion"}`,
 			frame{Type: "message", scope: of(completion), Payload: []byte(`null`)}, nil},
-		{"no payload", clientMay, `{"type":"message",` + ids + `,"kind":"request"}`, frame{Type: "message", scope: of(request)}, errNoPayload},
-		{"unknown members", clientMay, `{"type":"resume",` + ids + `,"kind":7,"x":{},"Type":"ack","CLIENT_ID":1}`, frame{Type: "resume", scope: both}, nil},
-		{"names are exact", clientMay, `{"Type":"resume",` + ids + `}`, frame{scope: both}, errNoType},
-		{"escapes in names and values", clientMay, `{"\u0074ype":"res\u0075me",` + ids + `}`, frame{Type: "resume", scope: both}, nil},
-		{"a member twice", clientMay, `{"type":"resume","type":"resume",` + ids + `}`, frame{}, errTwice},
-		{"type is no string", clientMay, `{"type":1,` + ids + `}`, frame{scope: both}, errNoType},
-		{"lower case", clientMay, `{"type":"resume",` + strings.ToLower(ids) + `}`, frame{Type: "resume"}, errNoID},
-		{"zero id", clientMay, `{"type":"resume","client_id":"` + aClient + `","request_id":"` + zeroID + `"}`, frame{Type: "resume"}, errNoID},
-		{"one id", clientMay, `{"type":"resume","client_id":"` + aClient + `"}`, frame{Type: "resume"}, errNoID},
-		{"null id", clientMay, `{"type":"resume","client_id":"` + aClient + `","request_id":null}`, frame{Type: "resume"}, errNoID},
-		{"ack of a response", clientMay, `{"type":"ack",` + ids + `,"kind":"response"}`, frame{Type: "ack", scope: of(response)}, nil},
-		{"a client acks no request", clientMay, `{"type":"ack",` + ids + `,"kind":"request"}`, frame{Type: "ack", scope: both}, errKind},
-		{"a client responds", clientMay, `{"type":"message",` + ids + `,"kind":"response","payload":1}`, frame{Type: "message", scope: both}, errKind},
-		{"a client sets no state", clientMay, `{"type":"set_client_state","client_id":"` + aClient + `","state":"active"}`, frame{Type: "set_client_state"}, errForbidden},
-		{"receipt", clientMay, `{"type":"receipt",` + ids + `,"kind":"request"}`, frame{Type: "receipt", scope: both}, errForbidden},
-		{"unknown type", deviceMay, `{"type":"hello"}`, frame{Type: "hello"}, errForbidden},
-		{"response", deviceMay, `{"type":"message",` + ids + `,"kind":"response","payload":[]}`, frame{Type: "message", scope: of(response), Payload: []byte(`[]`)}, nil},
-		{"a device requests", deviceMay, `{"type":"message",` + ids + `,"kind":"request","payload":[]}`, frame{Type: "message", scope: both}, errKind},
-		{"set state", deviceMay, `{"type":"set_client_state","client_id":"` + aClient + `","state":"active","request_id":3}`,
+		{"no payload", clientRules, `{"type":"message",` + ids + `,"kind":"request"}`, frame{Type: "message", scope: of(request)}, errNoPayload},
+		{"unknown members", clientRules, `{"type":"resume",` + ids + `,"kind":7,"x":{},"Type":"ack","CLIENT_ID":1}`, frame{Type: "resume", scope: both}, nil},
+		{"names are exact", clientRules, `{"Type":"resume",` + ids + `}`, frame{scope: both}, errNoType},
+		{"escapes in names and values", clientRules, `{"\u0074ype":"res\u0075me",` + ids + `}`, frame{Type: "resume", scope: both}, nil},
+		{"a member twice", clientRules, `{"type":"resume","type":"resume",` + ids + `}`, frame{}, errDuplicateMember},
+		{"type is no string", clientRules, `{"type":1,` + ids + `}`, frame{scope: both}, errNoType},
+		{"lower case", clientRules, `{"type":"resume",` + strings.ToLower(ids) + `}`, frame{Type: "resume"}, errNoID},
+		{"zero id", clientRules, `{"type":"resume","client_id":"` + aClient + `","request_id":"` + zeroID + `"}`, frame{Type: "resume"}, errNoID},
+		{"one id", clientRules, `{"type":"resume","client_id":"` + aClient + `"}`, frame{Type: "resume"}, errNoID},
+		{"null id", clientRules, `{"type":"resume","client_id":"` + aClient + `","request_id":null}`, frame{Type: "resume"}, errNoID},
+		{"ack of a response", clientRules, `{"type":"ack",` + ids + `,"kind":"response"}`, frame{Type: "ack", scope: of(response)}, nil},
+		{"a client acks no request", clientRules, `{"type":"ack",` + ids + `,"kind":"request"}`, frame{Type: "ack", scope: both}, errKind},
+		{"a client responds", clientRules, `{"type":"message",` + ids + `,"kind":"response","payload":1}`, frame{Type: "message", scope: both}, errKind},
+		{"a client sets no state", clientRules, `{"type":"set_client_state","client_id":"` + aClient + `","state":"active"}`, frame{Type: "set_client_state"}, errForbidden},
+		{"receipt", clientRules, `{"type":"receipt",` + ids + `,"kind":"request"}`, frame{Type: "receipt", scope: both}, errForbidden},
+		{"unknown type", deviceRules, `{"type":"hello"}`, frame{Type: "hello"}, errForbidden},
+		{"response", deviceRules, `{"type":"message",` + ids + `,"kind":"response","payload":[]}`, frame{Type: "message", scope: of(response), Payload: []byte(`[]`)}, nil},
+		{"a device requests", deviceRules, `{"type":"message",` + ids + `,"kind":"request","payload":[]}`, frame{Type: "message", scope: both}, errKind},
+		{"set state", deviceRules, `{"type":"set_client_state","client_id":"` + aClient + `","state":"active","request_id":3}`,
 			frame{Type: "set_client_state", scope: scope{Client: aClient}, State: "active"}, nil},
-		{"set to an unknown state", deviceMay, `{"type":"set_client_state","client_id":"` + aClient + `","state":"asleep"}`, frame{Type: "set_client_state"}, errState},
-		{"set nobody", deviceMay, `{"type":"set_client_state","state":"active"}`, frame{Type: "set_client_state"}, errNoID},
-		{"no object", clientMay, `[]`, frame{}, errNotJSON},
+		{"set to an unknown state", deviceRules, `{"type":"set_client_state","client_id":"` + aClient + `","state":"asleep"}`, frame{Type: "set_client_state"}, errState},
+		{"set nobody", deviceRules, `{"type":"set_client_state","state":"active"}`, frame{Type: "set_client_state"}, errNoID},
+		{"no object", clientRules, `[]`, frame{}, errNotJSON},
 	} {
 		got, err := decode([]byte(c.in), c.may)
 		if !errors.Is(err, c.err) || got.Type != c.want.Type || got.scope != c.want.scope || got.State != c.want.State ||
@@ -72,9 +72,9 @@ func FuzzDecode(f *testing.F) {
 		f.Add([]byte(s), false)
 	}
 	f.Fuzz(func(t *testing.T, data []byte, device bool) {
-		may := clientMay
+		may := clientRules
 		if device {
-			may = deviceMay
+			may = deviceRules
 		}
 		got, err := decode(data, may)
 		if (got.Client == "") != (got.Request == "") && (err != nil || got.Type != typeSetClientState) {
@@ -110,7 +110,7 @@ func TestFramesAreValid(t *testing.T) {
 		data []byte
 	}{
 		{peer.ClientRole, ackFrame(both).Data}, {peer.ClientRole, receiptFrame(both).Data},
-		{peer.ClientRole, inactiveFrame(both).Data}, {peer.ClientRole, inactiveFrame(both.whole()).Data},
+		{peer.ClientRole, inactiveFrame(both).Data}, {peer.ClientRole, inactiveFrame(both.withoutKind()).Data},
 		{peer.ClientRole, stateFrame(both, Begun()).Data}, {peer.ClientRole, messageFrame(resp, "", []byte(`null`)).Data},
 		{peer.DeviceRole, ackFrame(resp).Data}, {peer.DeviceRole, receiptFrame(resp).Data},
 		{peer.DeviceRole, messageFrame(both, strings.Repeat("a", 32), []byte(`{}`)).Data},

@@ -30,7 +30,7 @@ func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 	return gateway.FrameResult{}, err
 }
 
-// Kinds of frames that have no type, as they are counted.
+// Metric labels for frames whose type is not known.
 const (
 	kindOversize    = "oversize"
 	kindUndecodable = "undecodable"
@@ -52,13 +52,13 @@ func (fh *frameHandler) handle(ctx context.Context, c *core.Conn, e gateway.Fram
 	case e.Oversize || len(e.Data) > MaxFrame:
 		return kindOversize, fh.outbox.close(ctx, c.ID, gateway.CloseTooLarge, "the frame is larger than 256 KiB")
 	case !e.Text:
-		return kindUndecodable, fh.outbox.rejectFrame(ctx, c, scope{}, "frames are text")
+		return kindUndecodable, fh.outbox.rejectFrame(ctx, c, scope{}, "frames must be text")
 	}
-	may := clientMay
+	rules := clientRules
 	if s.role() == roleDevice {
-		may = deviceMay
+		rules = deviceRules
 	}
-	f, err := decode(e.Data, may)
+	f, err := decode(e.Data, rules)
 	if err != nil {
 		return kindUndecodable, fh.outbox.rejectFrame(ctx, c, s.visible(f.scope), err.Error())
 	}
@@ -66,7 +66,7 @@ func (fh *frameHandler) handle(ctx context.Context, c *core.Conn, e gateway.Fram
 		return f.Type, fh.deviceFrame(ctx, c, s, f)
 	}
 	if f.Client != s.Client || (s.Pairing != nil && f.Request != s.Client) {
-		return f.Type, fh.outbox.rejectFrame(ctx, c, scope{}, "the frame names a client or request that is not this connection's")
+		return f.Type, fh.outbox.rejectFrame(ctx, c, scope{}, "the frame names a client or request that does not belong to this connection")
 	}
 	release, err := fh.store.lockDevice(ctx, s.keys())
 	if err != nil {

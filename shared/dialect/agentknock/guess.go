@@ -15,10 +15,10 @@ import (
 // token is right or the address taken. Such guesses are limited per network address,
 // together with its new connections, and per device.
 
-// guesses is a counter of a device.
+// guesses describes a per-device rate limit: the sort key of its counter, and its limit.
 type guesses struct {
 	sort  string
-	limit int64 // a minute
+	limit int64 // per minute
 }
 
 var (
@@ -57,9 +57,9 @@ func (api *httpAPI) limitIP(c *call) (wait time.Duration, err error) {
 	return api.windowLeft(c.Context(), limit.AddressCounter(ip))
 }
 
-// windowLeft is how long the window of a counter still lasts, at least a second.
+// windowLeft returns the time until a counter's window ends, but at least a second.
 func (api *httpAPI) windowLeft(ctx context.Context, key table.Key) (time.Duration, error) {
-	it, ok, err := api.core.Find(ctx, key, "how many calls there were")
+	it, ok, err := api.core.Find(ctx, key, "a rate counter")
 	if err != nil {
 		return 0, err
 	}
@@ -69,7 +69,7 @@ func (api *httpAPI) windowLeft(ctx context.Context, key table.Key) (time.Duratio
 	return max(it.Expires.Sub(api.core.Now()), time.Second), nil
 }
 
-// pathOf is the path of a call. An escaped slash does not count as one.
+// pathOf returns the path of a request, in which an escaped slash is not a separator.
 func pathOf(r *http.Request) string {
 	if strings.Contains(strings.ToUpper(r.URL.RawPath), "%2F") {
 		return r.URL.EscapedPath()

@@ -32,7 +32,7 @@ type httpAPI struct {
 // largest.
 const maxBody = 64 << 10
 
-// maxRest and restTime bound what is read of a body after a refusal.
+// maxRest and restTime limit how much of a refused request's body is drained, and for how long.
 const (
 	maxRest  = 1 << 20
 	restTime = 6 * time.Second
@@ -46,23 +46,25 @@ type answer struct {
 	early  bool // the body of the request was not read to its end
 }
 
-func ok(body map[string]any) answer { return answer{status: http.StatusOK, body: body} }
+func success(body map[string]any) answer { return answer{status: http.StatusOK, body: body} }
 
-func no(status int, code, message string) answer {
+func errorAnswer(status int, code, message string) answer {
 	return answer{status: status, body: map[string]any{"error": code, "message": message}}
 }
 
 func tooMany(after time.Duration) answer {
-	a := no(http.StatusTooManyRequests, codeRateLimited, "Too many requests.")
-	a.body["retryable"], a.body["retry_after_ms"] = true, milliseconds(after)
+	a := errorAnswer(http.StatusTooManyRequests, codeRateLimited, "Too many requests.")
+	a.body["retryable"] = true
+	a.body["retry_after_ms"] = milliseconds(after)
 	a.header = http.Header{"Retry-After": {strconv.FormatInt(int64((after+time.Second-1)/time.Second), 10)}}
 	return a
 }
 
-// noRoom is the answer where the database has no room for a new device.
+// noRoom is the answer when the database has no room for a new device.
 func noRoom() answer {
 	a := tooMany(capacityRetry)
-	a.body["error"], a.body["message"] = codeCapacityExceeded, noRoomText
+	a.body["error"] = codeCapacityExceeded
+	a.body["message"] = noRoomText
 	return a
 }
 
@@ -74,7 +76,7 @@ type call struct {
 	body   bodyMembers
 }
 
-// bodyMembers are the members of the body.
+// bodyMembers are the undecoded members of a JSON request body.
 type bodyMembers map[string][]byte
 
 // text returns a member that is a string.
@@ -82,7 +84,7 @@ func (m bodyMembers) text(name string) (string, bool) { return unquote(m[name]) 
 
 // endpoint handles a call.
 type endpoint struct {
-	// open says that the device need not authenticate. Its network address is counted.
+	// open says that the device need not authenticate. Such calls are rate-limited by IP address.
 	open   bool
 	handle func(*httpAPI, *call) (answer, error)
 }
@@ -104,7 +106,7 @@ func (d *Dialect) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if r.Context().Err() == nil {
 			d.core.Log.ErrorContext(r.Context(), "failed to handle a request", "error", err)
 		}
-		a = no(http.StatusInternalServerError, "INTERNAL_ERROR", "The relay failed to handle the request.")
+		a = errorAnswer(http.StatusInternalServerError, "INTERNAL_ERROR", "The relay failed to handle the request.")
 		a.body["retryable"] = true
 	}
 	b, err := json.Marshal(a.body)
@@ -133,7 +135,7 @@ func (d *Dialect) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // more than maxRest left, or is very slow, is cut off.
 func readRest(w http.ResponseWriter, body io.Reader) {
 	c := http.NewResponseController(w)
-	// The functions have all of a body, and neither of these.
+	// On Lambda the body has arrived in full, and neither call is supported.
 	if c.Flush() == nil && c.SetReadDeadline(time.Now().Add(restTime)) == nil {
 		_, _ = io.CopyN(io.Discard, body, maxRest)
 	}
@@ -165,8 +167,8 @@ func (api *httpAPI) serve(r *http.Request) (answer, error) {
 	return e.handle(api, c)
 }
 
-// admit decides about a request before its body is read: a body may take its time. An answer
-// with a status refuses it.
+// admit checks a request before its body is read, because the body may arrive slowly. If the
+// returned answer has a status, the request is refused.
 func (api *httpAPI) admit(r *http.Request) (*call, endpoint, answer, error) {
 	device, e, found := splitPath(pathOf(r))
 	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
@@ -175,17 +177,18 @@ func (api *httpAPI) admit(r *http.Request) (*call, endpoint, answer, error) {
 	var err error
 	switch {
 	case !found:
-		a = no(http.StatusNotFound, "NOT_FOUND", "There is nothing at this path.")
+		a = errorAnswer(http.StatusNotFound, "NOT_FOUND", "There is nothing at this path.")
 	case r.Method != http.MethodPost:
-		a = no(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "This path takes POST.")
+		a = errorAnswer(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "This path takes POST.")
 		a.header = http.Header{"Allow": {http.MethodPost}}
 	case media != "application/json":
-		a = no(http.StatusUnsupportedMediaType, "UNSUPPORTED_MEDIA_TYPE", "The body has to be application/json.")
+		a = errorAnswer(http.StatusUnsupportedMediaType, "UNSUPPORTED_MEDIA_TYPE", "The body must be application/json.")
 	case !validID(device):
-		a = no(http.StatusBadRequest, "INVALID_REQUEST", "The device id is not a canonical ULID.")
+		a = errorAnswer(http.StatusBadRequest, "INVALID_REQUEST", "The device id must be a canonical ULID.")
 	case e.open:
 		var wait time.Duration
-		if wait, err = api.limitIP(c); wait > 0 {
+		wait, err = api.limitIP(c)
+		if wait > 0 {
 			a = tooMany(wait)
 		}
 	default:
@@ -198,7 +201,7 @@ func (api *httpAPI) admit(r *http.Request) (*call, endpoint, answer, error) {
 func (api *httpAPI) authenticate(c *call) (answer, error) {
 	token, hasToken := bearer(c.Header.Values("Authorization"))
 	if !hasToken {
-		return no(refuseToken.status, refuseToken.code, refuseToken.message), nil
+		return errorAnswer(refuseToken.status, refuseToken.code, refuseToken.message), nil
 	}
 	m, err := api.core.Members.Get(c.Context(), groupOf(c.device), deviceMember)
 	if err != nil {
@@ -214,34 +217,34 @@ func (api *httpAPI) authenticate(c *call) (answer, error) {
 		return tooMany(wait), err
 	}
 	if m == nil {
-		return no(refuseDevice.status, refuseDevice.code, refuseDevice.message), nil
+		return errorAnswer(refuseDevice.status, refuseDevice.code, refuseDevice.message), nil
 	}
-	return no(refuseToken.status, refuseToken.code, refuseToken.message), nil
+	return errorAnswer(refuseToken.status, refuseToken.code, refuseToken.message), nil
 }
 
-var errBody = no(http.StatusBadRequest, "INVALID_REQUEST", "The body lacks a member or has one of the wrong type.")
+var errBody = errorAnswer(http.StatusBadRequest, "INVALID_REQUEST", "The body lacks a member or has one of the wrong type.")
 
 // read reads the body; an answer with a status refuses it.
 func (c *call) read() answer {
 	b, err := io.ReadAll(io.LimitReader(c.Body, maxBody+1))
 	switch {
 	case err != nil:
-		return no(http.StatusBadRequest, "INVALID_REQUEST", "The body did not arrive.")
+		return errorAnswer(http.StatusBadRequest, "INVALID_REQUEST", "The body did not arrive.")
 	case len(b) > maxBody:
-		a := no(http.StatusRequestEntityTooLarge, "PAYLOAD_TOO_LARGE", "The body is too large.")
+		a := errorAnswer(http.StatusRequestEntityTooLarge, "PAYLOAD_TOO_LARGE", "The body is too large.")
 		a.early = true
 		return a
 	}
 	c.body = make(bodyMembers)
-	err = members(b, func(name string, raw []byte) error {
+	err = readMembers(b, func(name string, raw []byte) error {
 		if _, twice := c.body[name]; twice {
-			return errTwice
+			return errDuplicateMember
 		}
 		c.body[name] = raw
 		return nil
 	})
 	if err != nil {
-		return no(http.StatusBadRequest, "INVALID_REQUEST", "The body is not a JSON object.")
+		return errorAnswer(http.StatusBadRequest, "INVALID_REQUEST", "The body must be a JSON object.")
 	}
 	return answer{}
 }
@@ -253,7 +256,7 @@ func (api *httpAPI) serveClaim(c *call) (answer, error) {
 	}
 	hash, valid := hashToken(token)
 	if !valid {
-		return no(http.StatusBadRequest, "INVALID_REQUEST", "The device token is not 32 bytes in unpadded base64url."), nil
+		return errorAnswer(http.StatusBadRequest, "INVALID_REQUEST", "The device token must be 32 bytes in unpadded base64url."), nil
 	}
 	given, valid := parseAttestation(c.body["attestation"])
 	if !valid {
@@ -266,11 +269,11 @@ func (api *httpAPI) serveClaim(c *call) (answer, error) {
 	err := api.registry.claim(c.Context(), c.device, hash, from, func() error {
 		return api.verifyAttestation(c.Context(), from, given, c.device, token)
 	})
-	var refused *unattested
+	var refused *attestationError
 	switch {
 	case errors.As(err, &refused):
 		api.core.Log.InfoContext(c.Context(), "claim refused", "device", short(c.device), "reason", refused.Error())
-		return no(http.StatusForbidden, refused.code, refused.message()), nil
+		return errorAnswer(http.StatusForbidden, refused.code, refused.message()), nil
 	case errors.Is(err, errBusy):
 		return tooMany(capacityRetry), nil
 	case limit.IsFull(err):
@@ -280,36 +283,36 @@ func (api *httpAPI) serveClaim(c *call) (answer, error) {
 		a.body["message"] = "The operator of the relay has not admitted this device yet."
 		return a, nil
 	case errors.Is(err, errOtherToken):
-		return no(http.StatusConflict, "DEVICE_ALREADY_CLAIMED", "The device is claimed with another token."), nil
+		return errorAnswer(http.StatusConflict, "DEVICE_ALREADY_CLAIMED", "The device is claimed with another token."), nil
 	case err != nil:
 		return answer{}, err
 	}
-	return ok(map[string]any{"claimed": true, "device_id": c.device}), nil
+	return success(map[string]any{"claimed": true, "device_id": c.device}), nil
 }
 
 func (api *httpAPI) serveAddress(c *call) (answer, error) {
 	address, has := c.body.text("address_id")
 	if !has || !validAddress(address) {
-		return no(http.StatusBadRequest, "INVALID_REQUEST", "The address is not 32 lowercase hexadecimal digits."), nil
+		return errorAnswer(http.StatusBadRequest, "INVALID_REQUEST", "The address must be 32 lowercase hexadecimal digits."), nil
 	}
-	if c.member.Attr(attrAddress).Str() != address { // its own address is no guess
+	if c.member.Attr(attrAddress).Str() != address { // setting its current address again is not a guess
 		if wait, err := api.limitGuess(c, c.member, newAddresses); err != nil || wait > 0 {
 			return tooMany(wait), err
 		}
 	}
 	switch err := api.registry.setAddress(c.Context(), c.member, address); {
 	case errors.Is(err, errAddressTaken):
-		return no(http.StatusConflict, "ADDRESS_ALREADY_CLAIMED", "The address belongs to another device."), nil
+		return errorAnswer(http.StatusConflict, "ADDRESS_ALREADY_CLAIMED", "The address belongs to another device."), nil
 	case err != nil:
-		return gone(err)
+		return answerIfDeleted(err)
 	}
-	return ok(map[string]any{"address_id": address}), nil
+	return success(map[string]any{"address_id": address}), nil
 }
 
-// gone answers a call whose device was deleted meanwhile.
-func gone(err error) (answer, error) {
+// answerIfDeleted answers a call whose device was deleted meanwhile.
+func answerIfDeleted(err error) (answer, error) {
 	if errors.Is(err, errNoDevice) {
-		return no(refuseDevice.status, refuseDevice.code, refuseDevice.message), nil
+		return errorAnswer(refuseDevice.status, refuseDevice.code, refuseDevice.message), nil
 	}
 	return answer{}, err
 }
@@ -320,9 +323,9 @@ func (api *httpAPI) servePairing(c *call) (answer, error) {
 		return errBody, nil
 	}
 	if err := api.registry.setPairing(c.Context(), c.member, raw == "true"); err != nil {
-		return gone(err)
+		return answerIfDeleted(err)
 	}
-	return ok(map[string]any{"pairing_enabled": raw == "true"}), nil
+	return success(map[string]any{"pairing_enabled": raw == "true"}), nil
 }
 
 // maxFID is the length in bytes of the longest Firebase installation id that is accepted.
@@ -341,13 +344,13 @@ func (api *httpAPI) servePush(c *call) (answer, error) {
 		}
 	}
 	if err := api.registry.setPush(c.Context(), c.member, fid); err != nil {
-		return gone(err)
+		return answerIfDeleted(err)
 	}
-	return ok(map[string]any{"push_registration": pushRegistered}), nil
+	return success(map[string]any{"push_registration": pushRegistered}), nil
 }
 
 func (api *httpAPI) serveDelete(c *call) (answer, error) {
-	// A suspension ends with its device, which could then claim the same id again.
+	// Deleting a device would lift its suspension, because it could then claim the same id again.
 	suspended := c.member.Suspended
 	if !suspended {
 		may := func(m *core.Member) bool { suspended = m.Suspended; return !suspended }
@@ -356,13 +359,13 @@ func (api *httpAPI) serveDelete(c *call) (answer, error) {
 		}
 	}
 	if suspended {
-		return no(refuseSuspended.status, refuseSuspended.code, refuseSuspended.message), nil
+		return errorAnswer(refuseSuspended.status, refuseSuspended.code, refuseSuspended.message), nil
 	}
-	return ok(map[string]any{"deleted": true}), nil
+	return success(map[string]any{"deleted": true}), nil
 }
 
 // serveSubscription reports no active subscription: the app would otherwise offer the vendor's
 // review service, which this relay does not have.
 func (api *httpAPI) serveSubscription(*call) (answer, error) {
-	return ok(map[string]any{"active": false}), nil
+	return success(map[string]any{"active": false}), nil
 }

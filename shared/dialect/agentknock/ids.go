@@ -40,14 +40,14 @@ func timeOf(id string) time.Time {
 	return ulid.Time(u.Time())
 }
 
-// fresh reports whether a new exchange may have this id.
-func fresh(id string, now time.Time) bool {
+// isFreshID reports whether a new exchange may have this id.
+func isFreshID(id string, now time.Time) bool {
 	at := timeOf(id)
 	return !at.Before(now.Add(-maxAge)) && !at.After(now.Add(maxAhead))
 }
 
-// usedUntil is when an id is too old for a new exchange, so that it need not be stored any
-// longer that the id was used.
+// usedUntil returns when an id becomes too old for a new exchange. After that, the relay need not
+// remember that it was used.
 func usedUntil(id string) time.Time { return timeOf(id).Add(maxAge + time.Minute) }
 
 const tokenSize = 32
@@ -74,7 +74,7 @@ func bearer(values []string) ([]byte, bool) {
 	return hashToken(strings.TrimLeft(token, " "))
 }
 
-// sameToken compares hashes of tokens. A missing hash equals none.
+// sameToken compares hashes of tokens. A missing hash matches nothing.
 func sameToken(a, b []byte) bool {
 	return len(a) == sha256.Size && subtle.ConstantTimeCompare(a, b) == 1
 }

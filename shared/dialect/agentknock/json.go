@@ -7,18 +7,18 @@ import (
 	"unicode/utf8"
 )
 
-// A reader of JSON objects, because encoding/json does not do what the protocol demands:
-// names of members match exactly, values stay as their bytes, the size of the frame is
-// the only limit on nesting, and text that is not UTF-8 is refused.
+// This file has its own JSON reader, because encoding/json does not do what the protocol demands:
+// names of members match exactly, values stay as their bytes, the size of the frame is the only
+// limit on nesting, and text that is not UTF-8 is refused.
 
 var errNotJSON = errors.New("not a JSON object in UTF-8")
 
-// errTwice says that a known member is there more than once: two readers could use
-// different ones.
-var errTwice = errors.New("a member is there twice")
+// errDuplicateMember means that a known member appears more than once. Two parsers could pick
+// different values.
+var errDuplicateMember = errors.New("a member appears twice")
 
-// members reads a JSON object and gives its members to take. Raw values are parts of data.
-func members(data []byte, take func(name string, raw []byte) error) error {
+// readMembers parses a JSON object and calls take for each member. The raw values are subslices of data.
+func readMembers(data []byte, take func(name string, raw []byte) error) error {
 	if !utf8.Valid(data) {
 		return errNotJSON
 	}
@@ -33,7 +33,8 @@ func members(data []byte, take func(name string, raw []byte) error) error {
 		refused = take(name, data[start:s.i:s.i])
 		return refused == nil
 	})
-	if s.space(); refused == nil && (!ok || s.i != len(data)) {
+	s.space()
+	if refused == nil && (!ok || s.i != len(data)) {
 		return errNotJSON
 	}
 	return refused
@@ -61,16 +62,18 @@ func (s *scanner) eat(c byte) bool {
 	return false
 }
 
-// list reads what stands between two brackets; element reads each part.
+// list reads a comma-separated list between the brackets open and end. element reads each element.
 func (s *scanner) list(open, end byte, element func() bool) bool {
 	if !s.eat(open) {
 		return false
 	}
-	if s.space(); s.eat(end) {
+	s.space()
+	if s.eat(end) {
 		return true
 	}
 	for element() {
-		if s.space(); !s.eat(',') {
+		s.space()
+		if !s.eat(',') {
 			return s.eat(end)
 		}
 		s.space()
@@ -82,7 +85,8 @@ func (s *scanner) list(open, end byte, element func() bool) bool {
 func (s *scanner) object(member func(name string) bool) bool {
 	return s.list('{', '}', func() bool {
 		name, ok := s.text()
-		if s.space(); !ok || !s.eat(':') {
+		s.space()
+		if !ok || !s.eat(':') {
 			return false
 		}
 		s.space()
@@ -101,7 +105,7 @@ func (s *scanner) value() bool {
 		if opened {
 			continue
 		}
-		// A value has ended: close all that ends with it, up to a comma.
+		// A value has ended. Consume closing brackets up to the next comma.
 		for {
 			if len(s.stack) == 0 {
 				return true
@@ -188,11 +192,14 @@ func (s *scanner) str() bool {
 		return false
 	}
 	for {
-		b, i := s.b, s.i // in registers: most bytes of a frame pass here
+		// Locals stay in registers, and most bytes of a frame pass through this loop.
+		b := s.b
+		i := s.i
 		for i < len(b) && b[i] >= ' ' && b[i] != '"' && b[i] != '\\' {
 			i++
 		}
-		if s.i = i; !s.eat('\\') {
+		s.i = i
+		if !s.eat('\\') {
 			return s.eat('"')
 		}
 		if !s.escape() {
@@ -223,7 +230,7 @@ func (s *scanner) escape() bool {
 }
 
 func isHex(c byte) bool {
-	return c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'f'
+	return (c >= '0' && c <= '9') || (c|0x20 >= 'a' && c|0x20 <= 'f')
 }
 
 func (s *scanner) number() bool {
@@ -243,7 +250,7 @@ func (s *scanner) number() bool {
 	return true
 }
 
-// digits reads one or more.
+// digits reads one or more digits.
 func (s *scanner) digits() bool {
 	start := s.i
 	for s.i < len(s.b) && s.b[s.i] >= '0' && s.b[s.i] <= '9' {
@@ -261,7 +268,7 @@ func (s *scanner) text() (string, bool) {
 	return unquote(s.b[start:s.i])
 }
 
-// unquote decodes a value that a scanner has read; false if it is no string.
+// unquote decodes a value that a scanner has read. It reports false if the value is not a string.
 func unquote(raw []byte) (string, bool) {
 	if len(raw) < 2 || raw[0] != '"' {
 		return "", false

@@ -11,7 +11,7 @@ import (
 
 func collect(data []byte) (map[string]string, error) {
 	m := map[string]string{}
-	err := members(data, func(name string, raw []byte) error {
+	err := readMembers(data, func(name string, raw []byte) error {
 		m[name] = string(raw)
 		return nil
 	})

@@ -32,7 +32,7 @@ func readFlag(s *scanner, to *bool) bool {
 	return *to || s.word("false")
 }
 
-// readAny leaves a value to encoding/json. It is for the rare ones.
+// readAny decodes a value with encoding/json. It is meant for members that are rarely present.
 func readAny(s *scanner, to any) bool {
 	start := s.i
 	return s.value() && json.Unmarshal(s.b[start:s.i], to) == nil

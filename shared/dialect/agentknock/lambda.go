@@ -20,17 +20,18 @@ import (
 // not begin an exchange afterwards. The resume therefore stores a fence, a void record with Fence set,
 // under the exchange's key. It blocks the requests that the front received before the resume.
 
-// fenceTTL is longer than a queue tries a frame.
+// fenceTTL is longer than a queue keeps retrying a frame.
 const fenceTTL = time.Hour
 
-// fences reports whether m was sent before the resume that left the fence x, which may be nil. Within
-// the same millisecond, only frames on the resume's connection count as later.
-func (x *record) fences(m command) bool {
-	if x == nil || x.Client != m.Client {
+// fences reports whether cmd was sent before the resume that left the fence x, which may be nil.
+// Within the same millisecond, only frames on the resume's connection count as later.
+func (x *record) fences(cmd command) bool {
+	if x == nil || x.Client != cmd.Client {
 		return false
 	}
-	at, fence := m.at.UnixMilli(), x.Fence.UnixMilli()
-	return at < fence || at == fence && !slices.Contains(x.Conns, m.conn)
+	at := cmd.at.UnixMilli()
+	fence := x.Fence.UnixMilli()
+	return at < fence || (at == fence && !slices.Contains(x.Conns, cmd.conn))
 }
 
 // ifNoExchange is the condition that an exchange's key still holds the given fence, or nothing.
@@ -42,20 +43,21 @@ func ifNoExchange(fence *record) table.Cond {
 }
 
 // writeFence stores a fence for a client's resume of an unknown exchange.
-func (ex *exchanges) writeFence(ctx context.Context, h deviceKeys, m command) error {
+func (ex *exchanges) writeFence(ctx context.Context, keys deviceKeys, cmd command) error {
 	now := ex.core.Now()
-	if !ex.core.Distributed || timeOf(m.Request).Before(now.Add(-maxAge)) {
+	if !ex.core.Distributed || timeOf(cmd.Request).Before(now.Add(-maxAge)) {
 		return nil // frames are handled as they come, or no exchange can begin with this id
 	}
-	x := &record{ID: m.Request, Client: m.Client, Fence: m.at, Conns: []gateway.Conn{m.conn}}
-	if m.fence.fences(m) {
-		x.Fence, x.Conns = m.fence.Fence, nil
+	x := &record{ID: cmd.Request, Client: cmd.Client, Fence: cmd.at, Conns: []gateway.Conn{cmd.conn}}
+	if cmd.fence.fences(cmd) {
+		x.Fence = cmd.fence.Fence
+		x.Conns = nil
 	}
 	op := table.Op{
-		Action: table.Put, Key: h.exchangeKey(x.ID), Set: x.attrs(), Expires: now.Add(fenceTTL), Conds: []table.Cond{ifNoExchange(m.fence)},
+		Action: table.Put, Key: keys.exchangeKey(x.ID), Set: x.attrs(), Expires: now.Add(fenceTTL), Conds: []table.Cond{ifNoExchange(cmd.fence)},
 	}
 	if _, err := ex.core.Table.Write(ctx, op); err != nil {
-		return fmt.Errorf("write a fence for device %s: %w", short(h.device), err)
+		return fmt.Errorf("write a fence for device %s: %w", short(keys.device), err)
 	}
 	return nil
 }
@@ -63,13 +65,13 @@ func (ex *exchanges) writeFence(ctx context.Context, h deviceKeys, m command) er
 // A device must get the ack of a response before its receipt, but the function that posts the ack may
 // be slow. So the window records posted acks, and a receipt without one is preceded by another ack.
 
-// How the two frames begin. The rest is the same for both.
+// The prefixes of an ack and of its receipt. The rest of the two frames is identical.
 const (
 	ackPrefix     = `{"type":"` + typeAck + `"`
 	receiptPrefix = `{"type":"` + typeReceipt + `"`
 )
 
-// maxPostedAcks bounds that record: a response that is discarded never gets a receipt.
+// maxPostedAcks bounds window.PostedAcks: a response that is discarded never gets a receipt.
 const maxPostedAcks = 64
 
 func ackChecksum(ack string) uint32 { return crc32.ChecksumIEEE([]byte(ack)) }
@@ -113,11 +115,11 @@ func (ob *outbox) recordPostedAcks(ctx context.Context, c gateway.Conn, posted [
 
 // repeatAcks acks messages to their client again before the device gets them, so that the ack precedes
 // the receipt even if the function that stored them is slow or dead. A duplicate ack is harmless.
-func (ob *outbox) repeatAcks(ctx context.Context, h deviceKeys, messages []outgoing) error {
+func (ob *outbox) repeatAcks(ctx context.Context, keys deviceKeys, messages []outgoing) error {
 	if !ob.core.Distributed {
 		return nil
 	}
-	x, err := ob.store.loadExchange(ctx, h, messages[0].Request, false)
+	x, err := ob.store.loadExchange(ctx, keys, messages[0].Request, false)
 	if err != nil || x == nil || x.Heard {
 		return err
 	}
@@ -141,35 +143,35 @@ func (ob *outbox) wakeMissed(ctx context.Context, m *core.Member) error {
 // reloadDevice returns the device as it is after a client's frame has changed an exchange. In one
 // process the lock has kept it unchanged. On Lambda its drain may have ended meanwhile and missed the
 // change.
-func (ob *outbox) reloadDevice(ctx context.Context, h deviceKeys, before *core.Member) (*core.Member, error) {
+func (ob *outbox) reloadDevice(ctx context.Context, keys deviceKeys, before *core.Member) (*core.Member, error) {
 	if !ob.core.Distributed {
 		return before, nil
 	}
-	return ob.store.loadDevice(ctx, h)
+	return ob.store.loadDevice(ctx, keys)
 }
 
 // finishForSuspended follows the refusal of a client's frame. An earlier run may have applied that frame
 // before the client was suspended, and died before it told the device. Nothing else would tell a device that
 // stays connected. client may be nil.
-func (fh *frameHandler) finishForSuspended(ctx context.Context, c *core.Conn, h deviceKeys, client *clientRecord, f frame) error {
+func (fh *frameHandler) finishForSuspended(ctx context.Context, c *core.Conn, keys deviceKeys, client *clientRecord, f frame) error {
 	if !fh.core.Distributed || client == nil || client.State != stateSuspended {
 		return nil
 	}
-	x, err := fh.store.loadExchange(ctx, h, f.Request, false)
+	x, err := fh.store.loadExchange(ctx, keys, f.Request, false)
 	if err != nil || x == nil || x.Client != client.ID {
 		return err
 	}
 	if f.Type == typeAck && x.ClientFrame == c.FrameID() {
-		return fh.onResponseAck(ctx, h, nil, f.scope, outcome{x: x, verdict: Repeated, again: true})
+		return fh.onResponseAck(ctx, keys, nil, f.scope, outcome{x: x, verdict: Repeated, redelivered: true})
 	}
 	if f.Type != typeMessage || x.of(f.Kind) != Accepted {
 		return nil
 	}
 	next := completion
 	if x.Request == Accepted {
-		next = request // its ack brings the completion
+		next = request // the device's ack of it triggers the completion
 	}
-	return fh.outbox.deliverFrom(ctx, h, nil, x, next, nil)
+	return fh.outbox.deliverFrom(ctx, keys, nil, x, next, nil)
 }
 
 const (
@@ -181,12 +183,12 @@ const (
 
 // scheduleFallback sends a job that posts a client's message if it still waits then. It follows a failed run
 // of that message's frame. A frame that keeps failing is given up, and a client that has its ack does not repeat it.
-func (ob *outbox) scheduleFallback(ctx context.Context, h deviceKeys, s scope) error {
+func (ob *outbox) scheduleFallback(ctx context.Context, keys deviceKeys, s scope) error {
 	if !ob.core.Distributed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fallbackSendTime)
 	defer cancel()
-	b := jobBody{Device: h.device, Generation: h.generation, Client: s.Client, Request: s.Request}
-	return ob.later(ctx, jobDeliver, b, ob.core.Now().Add(fallbackAfter))
+	b := jobBody{Device: keys.device, Generation: keys.generation, Client: s.Client, Request: s.Request}
+	return ob.schedule(ctx, jobDeliver, b, ob.core.Now().Add(fallbackAfter))
 }

@@ -2,8 +2,7 @@ package agentknock
 
 import "time"
 
-// Limits are those of the dialect. A zero value lifts a rate or a cap. See
-// DefaultLimits.
+// Limits are the dialect's limits. A zero value disables a rate limit or a cap. See DefaultLimits.
 type Limits struct {
 	// ClientExchangesPerMinute and DeviceExchangesPerMinute are how many exchanges one
 	// client, and all clients of one device, may begin per minute.
@@ -20,8 +19,8 @@ type Limits struct {
 	// ConnectionsPerMinute is how many connections a client or a device that shows its token
 	// may open in a minute.
 	ConnectionsPerMinute int64
-	// DeviceOutstanding is how many frames may be on their way to a device that it has not
-	// handled, by its acks.
+	// DeviceOutstanding is how many frames may be in flight to a device: posted, but not yet known
+	// from its acks to be handled.
 	DeviceOutstanding int64
 	// FramesPerMinute is how many frames one connection may send in a minute.
 	FramesPerMinute int64
@@ -36,16 +35,16 @@ type Limits struct {
 	ClaimTTL time.Duration
 }
 
-// share is the part of a limit of the device that exchanges of initial pairings may use:
-// every client that knows the address can begin them, and must not use up the limit of
-// the enrolled clients. It is a quarter, but no less than floor.
-func share(limit, floor int64) int64 { return min(limit, max(limit/4, floor)) }
+// pairingShare returns the part of a device's limit that initial pairings may use: a quarter, but
+// no less than floor. Any client that knows the address can begin a pairing, and must not be able
+// to use up the limit of the enrolled clients.
+func pairingShare(limit, floor int64) int64 { return min(limit, max(limit/4, floor)) }
 
 const (
 	// minPairings is how many pairings there is always room for.
 	minPairings = 8
 
-	// capacityRetry is how long a peer is told to wait when a limit on what is
-	// stored is reached: when there will be room is not known.
+	// capacityRetry is how long a peer is told to wait when a storage limit is reached. The relay
+	// cannot know when there will be room.
 	capacityRetry = 30 * time.Second
 )

@@ -41,7 +41,8 @@ type Exchange struct {
 // Event is an event of an exchange.
 type Event uint8
 
-// The events. A message is published, then accepted for delivery by its recipient.
+// The events. A message is "sent" when its sender publishes it, and "taken" when its recipient
+// acknowledges it.
 const (
 	RequestSent Event = iota
 	RequestTaken
@@ -49,16 +50,15 @@ const (
 	ResponseTaken
 	CompletionSent
 	CompletionTaken
-	// End is a deadline that passes, a client that is revoked, or a pairing that has to
-	// make room.
+	// End occurs when the deadline passes, the client is revoked, or a pairing is evicted to make room.
 	End
-	// Unwanted is a pairing that the device takes no more, as it is off, or at another address.
+	// Unwanted occurs for a pairing when the device turns pairing off or changes its address.
 	Unwanted
-	// Forget is the end of the time for which the state is kept after the end.
+	// Forget occurs when the state of an ended exchange has been kept for Limits.RecoveryTTL.
 	Forget
 )
 
-// events is how many there are.
+// events is the number of events.
 const events = int(Forget) + 1
 
 // Verdict is the effect of an event.
@@ -82,7 +82,7 @@ const (
 // Live reports whether the exchange is open or closing.
 func (x Exchange) Live() bool { return x.Phase == Open || x.Phase == Closing }
 
-// Next is the state after an event. It decides about every transition:
+// Next returns the state after an event. It defines every transition:
 //
 //	            void        open             closing               settled   expired
 //	request     dead        (repeated)       (repeated)            repeated  dead
@@ -99,10 +99,9 @@ func (x Exchange) Live() bool { return x.Phase == Open || x.Phase == Closing }
 //	unwanted    -           the same if the request is accepted    -         -
 //	forget      -           -                -                     void      void
 //
-// A request creates the exchange ([Begun]) where there is none, not even a void one;
-// that is not an event of an exchange. In closing and settled, a response that was
-// delivered is repeated and not late. An event repeats if its message, or its taking,
-// has been noted before.
+// A request creates the exchange ([Begun]) where there is none, not even a void one; that is not an
+// event of an exchange. In closing and settled, a response that was delivered is repeated and not
+// late. An event repeats if its message, or the acknowledgement of it, has been recorded before.
 func (x Exchange) Next(e Event) (Exchange, Verdict) {
 	switch e {
 	case RequestSent:
@@ -156,7 +155,8 @@ func (x Exchange) responseSent() (Exchange, Verdict) {
 		if x.Response != Absent {
 			return x, Repeated
 		}
-		x.Request, x.Response = Delivered, Accepted
+		x.Request = Delivered
+		x.Response = Accepted
 		return x, Changed
 	case Closing:
 		if x.Response == Delivered {
@@ -187,7 +187,8 @@ func (x Exchange) responseTaken() (Exchange, Verdict) {
 func (x Exchange) completionSent() (Exchange, Verdict) {
 	switch x.Phase {
 	case Open:
-		x.Phase, x.Completion = Closing, Accepted
+		x.Phase = Closing
+		x.Completion = Accepted
 		if x.Response == Accepted {
 			x.Response = Discarded
 		}
@@ -206,9 +207,10 @@ func (x Exchange) completionTaken() (Exchange, Verdict) {
 	case x.Phase == Settled:
 		return x, Repeated
 	case x.Phase != Closing || x.Request != Delivered:
-		return x, Ignored // it was never sent there
+		return x, Ignored // the completion was never sent to the device
 	}
-	x.Phase, x.Completion = Settled, Delivered
+	x.Phase = Settled
+	x.Completion = Delivered
 	return x, Changed
 }
 

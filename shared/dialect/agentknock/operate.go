@@ -13,13 +13,14 @@ import (
 	"blindpost/shared/table"
 )
 
-// What an operator can see of a device and its clients, and do to them.
+// This file implements core.Operated, through which an operator inspects and manages a device and
+// its clients.
 
 var _ core.Operated = (*Dialect)(nil)
 
 const suspendedText = "service suspended"
 
-// Suspension is 4004.
+// Suspension returns the close code (4004) and the reason for the connections of a suspended device.
 func (d *Dialect) Suspension() (gateway.CloseCode, string) {
 	return gateway.CloseService, suspendedText
 }
@@ -29,33 +30,34 @@ func (d *Dialect) GroupOf(it table.Item) (string, bool) { return core.GroupOf(d,
 
 // Peers are the device and its clients.
 func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
-	m, h, err := d.store.deviceOfGroup(ctx, group)
+	m, keys, err := d.store.deviceOfGroup(ctx, group)
 	if errors.Is(err, core.ErrUnknown) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	entries, err := d.store.listOpen(ctx, h)
+	entries, err := d.store.listOpen(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
 	device := m.Peer()
 	for _, e := range entries {
 		if n := len(e.kinds(d.core.Now())); n > 0 {
-			device.Stored, device.Bytes = device.Stored+n, device.Bytes+e.bytes
+			device.Stored = device.Stored + n
+			device.Bytes = device.Bytes + e.bytes
 			if at := timeOf(e.id); device.Oldest.IsZero() || at.Before(device.Oldest) {
 				device.Oldest = at
 			}
 		}
 	}
-	conns, err := d.sockets.byClient(ctx, h)
+	conns, err := d.sockets.byClient(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
-	items, err := table.QueryAll(ctx, d.core.Table, table.Query{Partition: h.partition(), Prefix: clientSort})
+	items, err := table.QueryAll(ctx, d.core.Table, table.Query{Partition: keys.partition(), Prefix: clientSort})
 	if err != nil {
-		return nil, fmt.Errorf("list the clients of device %s: %w", short(h.device), err)
+		return nil, fmt.Errorf("list the clients of device %s: %w", short(keys.device), err)
 	}
 	peers := []core.Peer{device}
 	for _, it := range items {
@@ -69,41 +71,41 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 	return peers, nil
 }
 
-// Revoke revokes a client, as its device does.
+// Revoke revokes a client, as if its device had done so.
 func (d *Dialect) Revoke(ctx context.Context, group, peer string) error {
-	_, h, err := d.store.deviceOfGroup(ctx, group)
+	_, keys, err := d.store.deviceOfGroup(ctx, group)
 	if err != nil {
 		return err
 	}
 	if peer == deviceMember {
 		return fmt.Errorf("a device cannot be revoked, only suspended or forgotten: %w", core.ErrCannot)
 	}
-	release, err := d.store.lockDevice(ctx, h)
+	release, err := d.store.lockDevice(ctx, keys)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if ok, err := d.registry.setClientState(ctx, h, peer, stateRevoked, "", 0); err != nil || ok {
+	if ok, err := d.registry.setClientState(ctx, keys, peer, stateRevoked, "", 0); err != nil || ok {
 		return err
 	}
 	return core.ErrUnknown
 }
 
-// DropWaiting ends the open exchanges of a client, or of all clients for the device. They count
-// as expired.
+// DropWaiting ends the open exchanges of a client, or those of all clients if peer is the device.
+// They count as expired.
 func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, error) {
-	_, h, err := d.store.deviceOfGroup(ctx, group)
+	_, keys, err := d.store.deviceOfGroup(ctx, group)
 	if err != nil {
 		return 0, err
 	}
-	release, err := d.store.lockDevice(ctx, h)
+	release, err := d.store.lockDevice(ctx, keys)
 	if err != nil {
 		return 0, err
 	}
 	defer release()
 	clients := []string{peer}
 	if peer == deviceMember {
-		entries, err := d.store.listOpen(ctx, h)
+		entries, err := d.store.listOpen(ctx, keys)
 		if err != nil {
 			return 0, err
 		}
@@ -113,12 +115,12 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 				clients = append(clients, e.client)
 			}
 		}
-	} else if client, err := d.store.loadClient(ctx, h, peer); err != nil || client == nil {
+	} else if client, err := d.store.loadClient(ctx, keys, peer); err != nil || client == nil {
 		return 0, errors.Join(err, core.ErrUnknown)
 	}
 	n := 0
 	for _, id := range clients {
-		ended, err := d.exchanges.endExchanges(ctx, h, id)
+		ended, err := d.exchanges.endExchanges(ctx, keys, id)
 		n += ended
 		if err != nil {
 			return n, err
@@ -127,10 +129,10 @@ func (d *Dialect) DropWaiting(ctx context.Context, group, peer string) (int, err
 	return n, nil
 }
 
-// ForgetGroup deletes a device, as it does itself.
+// ForgetGroup deletes a device, as if it had called the delete endpoint.
 func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
 	m, _, err := d.store.deviceOfGroup(ctx, group)
-	if errors.Is(err, core.ErrUnknown) { // an earlier call has died
+	if errors.Is(err, core.ErrUnknown) { // an earlier call was interrupted
 		return d.core.Groups.Clean(ctx, group)
 	}
 	if err != nil {
@@ -141,17 +143,18 @@ func (d *Dialect) ForgetGroup(ctx context.Context, group string) error {
 
 // Use implements core.Operated.
 func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota, _ error) {
-	_, h, err := d.store.deviceOfGroup(ctx, group)
+	_, keys, err := d.store.deviceOfGroup(ctx, group)
 	if err != nil {
 		return limit, used, err
 	}
-	clients, noClients := d.store.enrolledClients(ctx, h)
-	conns, noConns := d.sockets.byClient(ctx, h)
-	entries, noEntries := d.store.listOpen(ctx, h)
-	used.Members, used.Stored = int64(len(clients)), totals(entries).Bytes
+	clients, clientsErr := d.store.enrolledClients(ctx, keys)
+	conns, connsErr := d.sockets.byClient(ctx, keys)
+	entries, entriesErr := d.store.listOpen(ctx, keys)
+	used.Members = int64(len(clients))
+	used.Stored = totals(entries).Bytes
 	for id := range clients {
 		used.Connections += int64(len(conns[id]))
 	}
 	limit, err = d.core.Quotas.Of(ctx, group, "")
-	return limit, used, errors.Join(noClients, noConns, noEntries, err)
+	return limit, used, errors.Join(clientsErr, connsErr, entriesErr, err)
 }

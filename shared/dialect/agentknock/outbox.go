@@ -15,14 +15,14 @@ import (
 // outbox posts frames to peers. It owns the flow-control window of each device connection, and
 // asks for a push when a device is offline.
 type outbox struct {
-	core    *deps
-	limits  *atomic.Pointer[Limits]
-	store   *store
-	windows windowStore
-	later   scheduler
+	core     *deps
+	limits   *atomic.Pointer[Limits]
+	store    *store
+	windows  windowStore
+	schedule scheduler
 }
 
-// post sends a frame. A connection that is gone is no error: its Disconnect follows.
+// post sends a frame. A connection that is gone is not an error: its Disconnect follows.
 func (ob *outbox) post(ctx context.Context, c gateway.Conn, f core.Frame) error {
 	_, err := ob.core.Front.Post(ctx, c, gateway.Message{Data: f.Data, Text: f.Text})
 	if errors.Is(err, gateway.ErrGone) {
@@ -70,21 +70,21 @@ type outgoing struct {
 	again bool
 	// retry says that a post of it has failed. If this one fails too, the device is closed.
 	retry bool
-	// besideDrain says that another function may be draining the device. That one then posts the
-	// message too, so that its caught_up does not overtake it.
+	// besideDrain says that another function may be draining the device. That function then posts
+	// the message too, so that its caught_up does not overtake it.
 	besideDrain bool
 }
 
-// answerMark asks the front for an answer to what is posted to a device, so that the core can
-// tell whether its connection is silent. What the answer says of the message is nothing: see
-// Confirmed.
+// answerMark asks the front for an answer to what is posted to a device, so that the core can tell
+// whether its connection is silent. The answer does not confirm the message; only the device's ack
+// does.
 const answerMark = 1
 
 // postPayload posts a message. The outcome is 0 if its payload is no longer stored, or if
 // it was not posted; the error is gateway.ErrGone if the connection is gone.
-func (ob *outbox) postPayload(ctx context.Context, c gateway.Conn, h deviceKeys, p outgoing) (gateway.Outcome, error) {
+func (ob *outbox) postPayload(ctx context.Context, c gateway.Conn, keys deviceKeys, p outgoing) (gateway.Outcome, error) {
 	if p.payload == nil {
-		payload, ok, err := ob.store.loadPayload(ctx, h, p.Request, p.Kind)
+		payload, ok, err := ob.store.loadPayload(ctx, keys, p.Request, p.Kind)
 		if err != nil || !ok {
 			return 0, err
 		}
@@ -96,7 +96,7 @@ func (ob *outbox) postPayload(ctx context.Context, c gateway.Conn, h deviceKeys,
 	} else {
 		mark = answerMark
 	}
-	outcome, err := ob.core.Trail.Post(ctx, c, messageFrame(p.scope, p.address, p.payload).Message(mark), h.trace(p.scope, trail.Posted, "", len(p.payload)))
+	outcome, err := ob.core.Trail.Post(ctx, c, messageFrame(p.scope, p.address, p.payload).Message(mark), keys.trace(p.scope, trail.Posted, "", len(p.payload)))
 	if errors.Is(err, gateway.ErrTooLarge) {
 		// This front will never carry the message; another one may.
 		ob.core.Observer.Dropped(core.ClassLive, "too_large_for_front", 1)
@@ -107,26 +107,26 @@ func (ob *outbox) postPayload(ctx context.Context, c gateway.Conn, h deviceKeys,
 
 // deliver posts a message to the device if it is connected, else asks for a push. The
 // message is stored, so a failure here cannot lose it.
-func (ob *outbox) deliver(ctx context.Context, h deviceKeys, x *record, p outgoing) error {
-	m, err := ob.store.loadDevice(ctx, h)
+func (ob *outbox) deliver(ctx context.Context, keys deviceKeys, x *record, p outgoing) error {
+	m, err := ob.store.loadDevice(ctx, keys)
 	if err != nil || m == nil {
 		return err
 	}
-	return ob.deliverTo(ctx, h, m, x, p)
+	return ob.deliverTo(ctx, keys, m, x, p)
 }
 
 // deliverFrom is deliver for a frame of a client, which has read the device before.
-func (ob *outbox) deliverFrom(ctx context.Context, h deviceKeys, before *core.Member, x *record, k kind, payload []byte) error {
-	m, err := ob.reloadDevice(ctx, h, before)
+func (ob *outbox) deliverFrom(ctx context.Context, keys deviceKeys, before *core.Member, x *record, k kind, payload []byte) error {
+	m, err := ob.reloadDevice(ctx, keys, before)
 	if err != nil || m == nil {
 		return err
 	}
 	p := outgoing{scope: x.scope(k), payload: payload, again: true}
 	p.besideDrain = ob.core.Distributed && !takesMessages(m)
-	return ob.deliverTo(ctx, h, m, x, p)
+	return ob.deliverTo(ctx, keys, m, x, p)
 }
 
-func (ob *outbox) deliverTo(ctx context.Context, h deviceKeys, m *core.Member, x *record, p outgoing) error {
+func (ob *outbox) deliverTo(ctx context.Context, keys deviceKeys, m *core.Member, x *record, p outgoing) error {
 	if m.Conn == "" || ob.core.Front.Gone(m.Conn) {
 		ob.core.Observer.Message(core.ClassStored, core.Stored)
 		return ob.wake(ctx, m)
@@ -141,7 +141,7 @@ func (ob *outbox) deliverTo(ctx context.Context, h deviceKeys, m *core.Member, x
 		ob.core.Observer.Message(core.ClassStored, core.Queued)
 		return err // flush posts it, when there is room
 	}
-	_, err := ob.postPayload(ctx, m.Conn, h, p)
+	_, err := ob.postPayload(ctx, m.Conn, keys, p)
 	switch {
 	case errors.Is(err, gateway.ErrGone):
 		ob.core.Observer.Message(core.ClassStored, core.Stored)
@@ -150,14 +150,14 @@ func (ob *outbox) deliverTo(ctx context.Context, h deviceKeys, m *core.Member, x
 	case err != nil && p.retry && ob.core.Sessions.CloseSlowReader(ctx, m.Conn, err) == nil:
 		return ob.wake(ctx, m)
 	case err != nil:
-		return ob.scheduleRedelivery(ctx, h, x, "", err)
+		return ob.scheduleRedelivery(ctx, keys, x, "", err)
 	}
 	ob.core.Observer.Message(core.ClassStored, core.Delivered)
 	return nil
 }
 
 // redeliverRequest posts a request again to a connected device.
-func (ob *outbox) redeliverRequest(ctx context.Context, h deviceKeys, m *core.Member, x *record) error {
+func (ob *outbox) redeliverRequest(ctx context.Context, keys deviceKeys, m *core.Member, x *record) error {
 	if m.Conn == "" || !takesMessages(m) {
 		return nil
 	}
@@ -165,46 +165,47 @@ func (ob *outbox) redeliverRequest(ctx context.Context, h deviceKeys, m *core.Me
 	if post, err := ob.reserve(ctx, m.Conn, x, p); err != nil || !post {
 		return err
 	}
-	_, err := ob.postPayload(ctx, m.Conn, h, p)
+	_, err := ob.postPayload(ctx, m.Conn, keys, p)
 	switch {
 	case errors.Is(err, gateway.ErrGone):
 		ob.core.Sessions.ReportLost(ctx, m)
 		return nil
 	case err != nil:
-		return ob.scheduleRedelivery(ctx, h, x, "", err)
+		return ob.scheduleRedelivery(ctx, keys, x, "", err)
 	}
 	return nil
 }
 
 // respond posts a response to the connections on which the client has published or resumed
 // the exchange. If they are gone, the client will resume.
-func (ob *outbox) respond(ctx context.Context, h deviceKeys, x *record, payload []byte) error {
+func (ob *outbox) respond(ctx context.Context, keys deviceKeys, x *record, payload []byte) error {
 	var errs []error
 	for _, c := range x.Conns {
-		errs = append(errs, ob.respondOn(ctx, c, h, x, payload))
+		errs = append(errs, ob.respondOn(ctx, c, keys, x, payload))
 	}
 	return errors.Join(errs...)
 }
 
 // respondOn posts a response to one connection, or has a job try again.
-func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
-	if err := ob.postResponse(ctx, c, h, x, payload); err != nil {
-		return ob.scheduleRedelivery(ctx, h, x, c, err)
+func (ob *outbox) respondOn(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
+	if err := ob.postResponse(ctx, c, keys, x, payload); err != nil {
+		return ob.scheduleRedelivery(ctx, keys, x, c, err)
 	}
 	return nil
 }
 
-// retryResponse is that job. After a second failure the client is closed, and resumes on reconnect.
-func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
-	err := ob.postResponse(ctx, c, h, x, payload)
+// retryResponse is the retry that respondOn schedules. After a second failure the client is closed,
+// and resumes on reconnect.
+func (ob *outbox) retryResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
+	err := ob.postResponse(ctx, c, keys, x, payload)
 	if err == nil || ob.core.Sessions.CloseSlowReader(ctx, c, err) == nil {
 		return nil
 	}
-	return ob.scheduleRedelivery(ctx, h, x, c, err)
+	return ob.scheduleRedelivery(ctx, keys, x, c, err)
 }
 
-func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, h deviceKeys, x *record, payload []byte) error {
-	_, err := ob.postPayload(ctx, c, h, outgoing{scope: x.scope(response), payload: payload})
+func (ob *outbox) postResponse(ctx context.Context, c gateway.Conn, keys deviceKeys, x *record, payload []byte) error {
+	_, err := ob.postPayload(ctx, c, keys, outgoing{scope: x.scope(response), payload: payload})
 	if errors.Is(err, gateway.ErrGone) {
 		ob.core.Runtime.EndLost(ctx, c)
 		return nil
@@ -229,22 +230,22 @@ const deliverAfter = 2 * time.Second
 
 // scheduleRedelivery sends a job that posts a message again: to the connection c of the client,
 // or to the device if c is "".
-func (ob *outbox) scheduleRedelivery(ctx context.Context, h deviceKeys, x *record, c gateway.Conn, cause error) error {
-	ob.core.Log.WarnContext(ctx, "failed to post a message, trying again", "device", short(h.device), "error", cause)
-	b := jobBody{Device: h.device, Generation: h.generation, Client: x.Client, Request: x.ID, Conn: c}
-	return ob.later(ctx, jobDeliver, b, ob.core.Now().Add(deliverAfter))
+func (ob *outbox) scheduleRedelivery(ctx context.Context, keys deviceKeys, x *record, c gateway.Conn, cause error) error {
+	ob.core.Log.WarnContext(ctx, "failed to post a message, trying again", "device", short(keys.device), "error", cause)
+	b := jobBody{Device: keys.device, Generation: keys.generation, Client: x.Client, Request: x.ID, Conn: c}
+	return ob.schedule(ctx, jobDeliver, b, ob.core.Now().Add(deliverAfter))
 }
 
 // deliverJob posts the message that waits in an exchange: for the connection of the
 // client that the job names, or for the device.
 func (ob *outbox) deliverJob(ctx context.Context, b jobBody) error {
-	h := b.keys()
-	release, err := ob.store.lockDevice(ctx, h)
+	keys := b.keys()
+	release, err := ob.store.lockDevice(ctx, keys)
 	if err != nil {
 		return err
 	}
 	defer release()
-	x, err := ob.store.loadExchange(ctx, h, b.Request, false)
+	x, err := ob.store.loadExchange(ctx, keys, b.Request, false)
 	if err != nil || x == nil || x.Client != b.Client || !x.Live() {
 		return err
 	}
@@ -261,16 +262,16 @@ func (ob *outbox) deliverJob(ctx context.Context, b jobBody) error {
 		return nil
 	}
 	// Read here, so that only a failure of the front closes a peer.
-	payload, ok, err := ob.store.loadPayload(ctx, h, x.ID, k)
+	payload, ok, err := ob.store.loadPayload(ctx, keys, x.ID, k)
 	if err != nil || !ok {
 		return err
 	}
 	if k == response {
-		return ob.retryResponse(ctx, b.Conn, h, x, payload)
+		return ob.retryResponse(ctx, b.Conn, keys, x, payload)
 	}
 	p := outgoing{scope: x.scope(k), payload: payload, again: true, retry: true}
-	if err := ob.repeatAcks(ctx, h, []outgoing{p}); err != nil {
+	if err := ob.repeatAcks(ctx, keys, []outgoing{p}); err != nil {
 		return err
 	}
-	return ob.deliver(ctx, h, x, p)
+	return ob.deliver(ctx, keys, x, p)
 }

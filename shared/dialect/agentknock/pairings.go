@@ -17,15 +17,15 @@ import (
 	"blindpost/shared/table"
 )
 
-// Every client that knows the address of a device can begin pairings. So they may use a part
-// of the limits of the device only (see share), one network address may have a few open, and
-// the newest from another one finds a place in any case: it takes that of an older one.
+// Any client that knows a device's address can begin a pairing. So pairings may use only part of
+// the device's limits (see pairingShare), and one network address may have only a few open. A new
+// pairing from another network address always gets in, by evicting an older one.
 
 // pairingsPerNetwork is how many pairings of a device are open at once from one network
 // address.
 const pairingsPerNetwork = 8
 
-// networkOf is what counts as one network address.
+// networkOf returns the key under which ip is counted: its IPv6 site, or its IPv4 address.
 func networkOf(ip netip.Addr) string {
 	if site := gateway.Site(ip); site.IsValid() {
 		return site.String()
@@ -36,49 +36,51 @@ func networkOf(ip netip.Addr) string {
 // makeRoom evicts an older pairing if a new one (open is 1) or a further message does not fit. It
 // returns table.ErrCondition after an eviction, so that the caller reads again, and errFull if there is
 // nothing to evict. The caller writes on condition that the counters it read before are unchanged.
-func (ex *exchanges) makeRoom(ctx context.Context, h deviceKeys, x *record, open, bytes int64) error {
-	all, err := ex.store.listOpen(ctx, h)
+func (ex *exchanges) makeRoom(ctx context.Context, keys deviceKeys, x *record, open, bytes int64) error {
+	all, err := ex.store.listOpen(ctx, keys)
 	if err != nil {
 		return err
 	}
 	lim := ex.limits.Load()
-	have, pairs := totals(all), usage{}
+	have := totals(all)
+	pairs := usage{}
 	held := map[string]int64{x.Network: open}
 	var others []entry
 	for _, e := range all {
 		if e.address == "" {
 			continue
 		}
-		pairs.Open, pairs.Bytes = pairs.Open+1, pairs.Bytes+e.bytes
+		pairs.Open = pairs.Open + 1
+		pairs.Bytes = pairs.Bytes + e.bytes
 		held[e.network]++
 		if e.id != x.ID {
 			others = append(others, e)
 		}
 	}
-	crowded := held[x.Network] > pairingsPerNetwork
-	heavy := over(have.Bytes, bytes, lim.DeviceStoredBytes) || over(pairs.Bytes, bytes, share(lim.DeviceStoredBytes, MaxFrame))
-	many := over(have.Open, open, lim.DeviceOpenExchanges) || over(pairs.Open, open, share(lim.DeviceOpenExchanges, minPairings))
-	if !crowded && !heavy && !many {
+	tooManyFromNetwork := held[x.Network] > pairingsPerNetwork
+	tooManyBytes := exceeds(have.Bytes, bytes, lim.DeviceStoredBytes) || exceeds(pairs.Bytes, bytes, pairingShare(lim.DeviceStoredBytes, MaxFrame))
+	tooManyOpen := exceeds(have.Open, open, lim.DeviceOpenExchanges) || exceeds(pairs.Open, open, pairingShare(lim.DeviceOpenExchanges, minPairings))
+	if !tooManyFromNetwork && !tooManyBytes && !tooManyOpen {
 		return nil
 	}
 	if len(others) == 0 {
 		return errFull
 	}
-	first := func(a, b bool) int { return cmp.Compare(number(b), number(a)) }
-	goes := slices.MinFunc(others, func(a, b entry) int {
+	trueFirst := func(a, b bool) int { return cmp.Compare(boolToInt(b), boolToInt(a)) }
+	victim := slices.MinFunc(others, func(a, b entry) int {
 		return cmp.Or(
-			first(crowded && a.network == x.Network, crowded && b.network == x.Network),
+			trueFirst(tooManyFromNetwork && a.network == x.Network, tooManyFromNetwork && b.network == x.Network),
 			cmp.Compare(held[b.network], held[a.network]), // the network with the most gives one up
-			first(a.network == x.Network, b.network == x.Network),
-			first(a.request, b.request), // the device has not acknowledged it
-			first(heavy && a.bytes > b.bytes, heavy && b.bytes > a.bytes),
+			trueFirst(a.network == x.Network, b.network == x.Network),
+			trueFirst(a.request, b.request), // the device has not acknowledged it
+			trueFirst(tooManyBytes && a.bytes > b.bytes, tooManyBytes && b.bytes > a.bytes),
 			cmp.Compare(a.seq(), b.seq()),
 		)
 	})
-	return cmp.Or(ex.endPairing(ctx, h, goes, End), table.ErrCondition)
+	return cmp.Or(ex.endPairing(ctx, keys, victim, End), table.ErrCondition)
 }
 
-func number(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
@@ -87,35 +89,35 @@ func number(b bool) int {
 
 // endPairing ends a pairing's exchange and notifies its client, best effort. A device that has the
 // request learns of it with its next frame about it.
-func (ex *exchanges) endPairing(ctx context.Context, h deviceKeys, e entry, how Event) error {
+func (ex *exchanges) endPairing(ctx context.Context, keys deviceKeys, e entry, how Event) error {
 	of := scope{Client: e.client, Request: e.id}
-	out, err := ex.apply(ctx, h, command{scope: of, event: how})
+	out, err := ex.apply(ctx, keys, command{scope: of, event: how})
 	if err != nil || out.verdict != Changed {
 		return err
 	}
 	if err := ex.outbox.notifyClient(ctx, out.x, inactiveFrame(of)); err != nil {
-		ex.core.Log.WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(h.device), "error", err)
+		ex.core.Log.WarnContext(ctx, "failed to tell a client that its pairing has ended", "device", short(keys.device), "error", err)
 	}
 	return nil
 }
 
-// endUnackedPairings ends the pairings that the device has not acked, except those at the address but.
+// endUnackedPairings ends the pairings that the device has not acked, except those at keepAddress.
 // No new one can begin meanwhile, see attemptConditions.
-func (ex *exchanges) endUnackedPairings(ctx context.Context, h deviceKeys, but string) error {
-	release, err := ex.store.lockDevice(ctx, h)
+func (ex *exchanges) endUnackedPairings(ctx context.Context, keys deviceKeys, keepAddress string) error {
+	release, err := ex.store.lockDevice(ctx, keys)
 	if err != nil {
 		return err
 	}
 	defer release()
-	all, err := ex.store.listOpen(ctx, h)
+	all, err := ex.store.listOpen(ctx, keys)
 	if err != nil {
 		return err
 	}
 	for _, e := range all {
-		if e.address == "" || e.address == but || !e.request {
+		if e.address == "" || e.address == keepAddress || !e.request {
 			continue
 		}
-		if err := ex.endPairing(ctx, h, e, Unwanted); err != nil {
+		if err := ex.endPairing(ctx, keys, e, Unwanted); err != nil {
 			return err
 		}
 	}
@@ -131,36 +133,36 @@ var (
 // attemptConditions checks that a connection's pairing attempt is still valid: it matches the client,
 // or, while there is none, it is the stored attempt and the device accepts pairings at its address. The
 // transaction that creates the client must include the returned checks.
-func (ex *exchanges) attemptConditions(ctx context.Context, h deviceKeys, m command, client *clientRecord) ([]table.Op, error) {
-	a := m.pairing
+func (ex *exchanges) attemptConditions(ctx context.Context, keys deviceKeys, cmd command, client *clientRecord) ([]table.Op, error) {
+	a := cmd.pairing
 	if client != nil {
 		if client.State != stateRevoked && (!sameToken(client.Token, a.Token) || client.Address != a.Address) {
 			return nil, errOtherAttempt
 		}
 		return nil, nil
 	}
-	at, kept, err := ex.store.loadAttempt(ctx, m.Client)
+	at, kept, err := ex.store.loadAttempt(ctx, cmd.Client)
 	switch {
 	case err != nil:
 		return nil, err
 	case kept == nil:
 		return nil, errAttemptOver
-	case at != h || kept.Address != a.Address || !bytes.Equal(kept.Token, a.Token):
+	case at != keys || kept.Address != a.Address || !bytes.Equal(kept.Token, a.Token):
 		return nil, errOtherAttempt
 	}
-	device, err := ex.store.loadDevice(ctx, h)
+	device, err := ex.store.loadDevice(ctx, keys)
 	switch {
 	case err != nil:
 		return nil, err
 	case device == nil:
 		return nil, errNoDevice
-	case a.unwanted(device) != nil:
+	case a.checkDevice(device) != nil:
 		return nil, errAttemptOver
 	}
 	wanted := device.CheckOp(core.IfAttr(attrPairing, table.Number(1)), core.IfAttr(attrAddress, table.String(a.Address)))
 	return []table.Op{wanted, {
-		Action: table.Check, Key: attemptKey(m.Client),
-		Conds: append(h.are(),
+		Action: table.Check, Key: attemptKey(cmd.Client),
+		Conds: append(keys.ifStored(),
 			table.IfEqual(attemptToken, table.Bytes(a.Token)), table.IfEqual(attemptAddress, table.String(a.Address))),
 	}}, nil
 }
@@ -175,17 +177,17 @@ type pairingRate struct {
 // maxPairingTags bounds pairingRate.from, in bytes: 128 network addresses.
 const maxPairingTags = 128 * 5
 
-// take counts a pairing, and reports whether it may begin. limit is that of all exchanges; 0 is
-// none.
+// take counts a pairing, and reports whether it may begin. limit is that of all exchanges; 0 is none.
 //
-// Pairings have their share of the limit. Two network addresses could use that up and keep the
-// owner out. So each further one has one pairing, up to half of the limit. The count starts over
-// at a new address of the device, which those clients do not know.
+// Pairings have their share of the limit. Two network addresses could use that up and lock the
+// owner out. So each further network address still gets one pairing, up to half of the limit. The
+// count restarts when the device changes its address, because those clients do not know the new
+// one.
 func (r *pairingRate) take(address, network string, limit int64) bool {
 	if via := pairingTag(address); via != r.via {
 		*r = pairingRate{via: via}
 	}
-	most := share(limit, minPairings)
+	most := pairingShare(limit, minPairings)
 	if from := pairingTag(network); !strings.Contains(r.from, from) && len(r.from) < maxPairingTags {
 		r.from += from
 		most = max(most, limit/2)
@@ -204,5 +206,7 @@ func pairingRateFrom(a table.Attrs) pairingRate {
 }
 
 func (r pairingRate) put(a table.Attrs) {
-	a[attrPairBegan], a[attrPairVia], a[attrPairFrom] = table.Number(r.n), table.String(r.via), table.String(r.from)
+	a[attrPairBegan] = table.Number(r.n)
+	a[attrPairVia] = table.String(r.via)
+	a[attrPairFrom] = table.String(r.from)
 }

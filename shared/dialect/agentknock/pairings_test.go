@@ -263,7 +263,7 @@ func TestResumeOfAPairingIsNoActivity(t *testing.T) {
 // address of the device leaves them behind.
 func TestRateOfPairingsKeepsNobodyElseOut(t *testing.T) {
 	c := newCast(t, true, &stageDeal{})
-	quarter := int(share(DefaultLimits().DeviceExchangesPerMinute, minPairings))
+	quarter := int(pairingShare(DefaultLimits().DeviceExchangesPerMinute, minPairings))
 	refused := func(n int, from string) {
 		t.Helper()
 		if got := c.begins(c.newStranger(n), from, 1); !strings.Contains(got, codeRateLimited) {

@@ -44,7 +44,7 @@ func (d *Dialect) Serves(path string) bool {
 	return ok
 }
 
-// valid reports whether the ids in a route have their form.
+// valid reports whether the ids in a route are well-formed.
 func (r route) valid() bool {
 	switch r.role {
 	case rolePairing:

@@ -38,10 +38,12 @@ func (w *window) startProbe() {
 	if w.Pipelines || !slices.ContainsFunc(w.Queued, isAnswer) {
 		return
 	}
-	answers, first := int64(0), w.now
+	answers := int64(0)
+	first := w.now
 	for _, o := range w.Frames {
 		if o.Answer {
-			answers, first = answers+1, min(first, o.At)
+			answers = answers + 1
+			first = min(first, o.At)
 		}
 	}
 	if answers > 0 {

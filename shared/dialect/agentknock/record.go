@@ -28,11 +28,13 @@ type deviceKeys struct {
 	generation string
 }
 
-func (h deviceKeys) partition() string { return devicePartition + h.device + "/" + h.generation }
-func (h deviceKeys) group() string     { return groupOf(h.device) }
+func (keys deviceKeys) partition() string {
+	return devicePartition + keys.device + "/" + keys.generation
+}
+func (keys deviceKeys) group() string { return groupOf(keys.device) }
 
-func (h deviceKeys) key(sort string) table.Key {
-	return table.Key{Partition: h.partition(), Sort: sort}
+func (keys deviceKeys) key(sort string) table.Key {
+	return table.Key{Partition: keys.partition(), Sort: sort}
 }
 
 const (
@@ -43,13 +45,13 @@ const (
 	payloadSort  = "p/"
 )
 
-func (h deviceKeys) clientKey(client string) table.Key { return h.key(clientSort + client) }
-func (h deviceKeys) exchangeKey(id string) table.Key   { return h.key(exchangeSort + id) }
-func (h deviceKeys) openKey(seq int64) table.Key       { return h.key(openSort + seqSort(seq)) }
+func (keys deviceKeys) clientKey(client string) table.Key { return keys.key(clientSort + client) }
+func (keys deviceKeys) exchangeKey(id string) table.Key   { return keys.key(exchangeSort + id) }
+func (keys deviceKeys) openKey(seq int64) table.Key       { return keys.key(openSort + seqSort(seq)) }
 
 func seqSort(seq int64) string { return fmt.Sprintf("%016x", seq) }
 
-// seqOf is the number in a key of the order of acceptance, 0 if it has none.
+// seqOf returns the number in the sort key of an entry, or 0 if it has none.
 func seqOf(sort string) int64 {
 	seq, err := strconv.ParseInt(strings.TrimPrefix(sort, openSort), 16, 64)
 	if err != nil {
@@ -58,8 +60,8 @@ func seqOf(sort string) int64 {
 	return seq
 }
 
-func (h deviceKeys) payloadKey(id string, k kind) table.Key {
-	return h.key(payloadSort + id + "/" + string(k))
+func (keys deviceKeys) payloadKey(id string, k kind) table.Key {
+	return keys.key(payloadSort + id + "/" + string(k))
 }
 
 // record is an exchange as it is stored.
@@ -67,16 +69,16 @@ type record struct {
 	Exchange
 	ID     string
 	Client string
-	// Address and Network are of an initial pairing, else "": the address that the client has
-	// called, and the network address from which its request has come.
+	// Address and Network are set only for an initial pairing. They are the device address that the
+	// client connected to, and the network address from which its request came.
 	Address, Network string
 	// Seq is its place in the order of acceptance. Version counts its changes, from 0.
 	Seq     int64
 	Version int64
 	// Sizes are the sizes of the stored payloads.
 	Sizes map[kind]int64
-	// Conns are the connections of the client that have published or resumed it, the
-	// last one first; at most maxConns. ConnAt is when the youngest of them was opened.
+	// Conns are the connections of the client that have published or resumed it, the last one
+	// first; at most maxConns. ConnAt is when the newest of them was opened.
 	Conns  []gateway.Conn
 	ConnAt time.Time
 	// Reminded says which message was last posted to the device again, and on which
@@ -85,7 +87,8 @@ type record struct {
 	// Heard says that the client has asked for the state since it sent its last message,
 	// so it needs no ack to know that this was accepted.
 	Heard bool
-	// Behind says that the message that waits was late, and comes after the others.
+	// Behind says that the device did not ack the waiting message in time, so it is now delivered
+	// after the others.
 	Behind bool
 	// ClientFrame and DeviceFrame are the ids of the frames of either side that have changed
 	// it last, see core.Conn.FrameID. The frames of one connection come in order, so only
@@ -94,7 +97,8 @@ type record struct {
 	// Deadline is when a live exchange expires; Ended is when it was settled or expired.
 	Deadline time.Time
 	Ended    time.Time
-	// Fence is set if there is no exchange, only a resume of that time; see writeFence.
+	// Fence is set if the record is a fence instead of an exchange. It is the time of the resume;
+	// see writeFence.
 	Fence time.Time
 
 	// counted says that a recount would count it. It does not count an exchange after its
@@ -107,7 +111,7 @@ type record struct {
 // kinds are all kinds in their order.
 var kinds = [...]kind{request, response, completion}
 
-// of is the state of a message.
+// of returns the state of the message of kind k.
 func (x Exchange) of(k kind) Delivery {
 	switch k {
 	case request:
@@ -149,7 +153,7 @@ func sizeAttr(k kind) string {
 	}
 }
 
-// sparse builds attributes without the zero ones: every version reads an absent one as zero.
+// sparse builds attributes and omits zero values, since every version reads a missing attribute as zero.
 type sparse table.Attrs
 
 func (a sparse) number(name string, n int64) {
@@ -158,7 +162,7 @@ func (a sparse) number(name string, n int64) {
 	}
 }
 
-func (a sparse) flag(name string, set bool) { a.number(name, int64(number(set))) }
+func (a sparse) flag(name string, set bool) { a.number(name, int64(boolToInt(set))) }
 
 func (a sparse) text(name, text string) {
 	if text != "" {
@@ -174,7 +178,7 @@ func (a sparse) time(name string, at time.Time) {
 
 func (x *record) attrs() table.Attrs {
 	a := make(sparse, 14)                        // enough for an ordinary exchange
-	a[exchangeVersion] = table.Number(x.Version) // also 0, for the condition
+	a[exchangeVersion] = table.Number(x.Version) // written even if 0, because a condition compares it
 	a.text(exchangeClient, x.Client)
 	a.number(exchangeSeq, x.Seq)
 	a.number(exchangePhase, int64(x.Phase))
@@ -244,7 +248,8 @@ func (x *record) age(now time.Time, revoked bool, lim *Limits) {
 	if x.Live() && (revoked || !now.Before(x.Deadline)) {
 		x.counted = now.Before(x.Deadline)
 		x.Exchange, _ = x.Next(End)
-		x.Ended, x.stale = x.Deadline, true
+		x.Ended = x.Deadline
+		x.stale = true
 		if now.Before(x.Deadline) {
 			x.Ended = now
 		}
@@ -261,13 +266,14 @@ func (x *record) keepUntil(lim *Limits) time.Time {
 	if x.Live() {
 		end = x.Deadline
 	}
-	if end = end.Add(lim.RecoveryTTL); end.Before(usedUntil(x.ID)) {
+	end = end.Add(lim.RecoveryTTL)
+	if end.Before(usedUntil(x.ID)) {
 		return usedUntil(x.ID)
 	}
 	return end
 }
 
-// openAttrs is the entry of a live exchange in the order of acceptance.
+// openAttrs returns the attributes of a live exchange's entry.
 func (x *record) openAttrs() table.Attrs {
 	a := sparse{}
 	a.text(openID, x.ID)
@@ -282,7 +288,7 @@ func (x *record) openAttrs() table.Attrs {
 	return table.Attrs(a)
 }
 
-// entry is an item of the order of acceptance.
+// entry is an item in a device's index of live exchanges, which is sorted in the order of acceptance.
 type entry struct {
 	sort, id, client    string
 	address, network    string

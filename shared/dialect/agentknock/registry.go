@@ -24,7 +24,7 @@ type registry struct {
 	outbox    *outbox
 	exchanges *exchanges
 	sockets   *sockets
-	later     scheduler
+	schedule  scheduler
 }
 
 var (
@@ -33,8 +33,8 @@ var (
 	errNotAdmitted  = errors.New("the operator has not admitted the device")
 )
 
-// lookEvery is when the sweeper looks at a device for the first time.
-const lookEvery = 24 * time.Hour
+// sweepInterval is the time from a claim until the sweeper first visits the device.
+const sweepInterval = 24 * time.Hour
 
 // SweepGroup deletes a device that was claimed and has never connected: anybody can claim. For
 // other devices it finishes what handlers have left undone.
@@ -60,7 +60,7 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 	if err := d.registry.delete(ctx, m, unused); err != nil {
 		return time.Time{}, err
 	}
-	return d.core.Now().Add(lookEvery), nil
+	return d.core.Now().Add(sweepInterval), nil
 }
 
 // claim creates a device for the caller at from, or succeeds if it exists with the same token. It calls
@@ -95,16 +95,16 @@ func (rg *registry) claim(ctx context.Context, device string, token []byte, from
 		if err := rg.core.Groups.Clean(ctx, group); err != nil {
 			return err
 		}
-		h := deviceKeys{device, rg.core.NewID()}
+		keys := deviceKeys{device, rg.core.NewID()}
 		member := core.NewMember{
-			Generation: h.generation, Role: roleDevice,
+			Generation: keys.generation, Role: roleDevice,
 			Attrs: map[string]table.Value{attrToken: table.Bytes(token), attrPairing: table.Number(1)},
 		}
 		err = rg.core.Table.Transact(ctx, []table.Op{
 			rg.core.Members.CreateOp(group, deviceMember, member, table.IfAbsent()),
-			rg.core.Members.RootOp(group, h.generation, deviceMember),
-			core.DueOp(rg.core.Now().Add(lookEvery), group),
-			{Action: table.Put, Key: h.key(countersSort), Set: usage{}.attrs()},
+			rg.core.Members.RootOp(group, keys.generation, deviceMember),
+			core.DueOp(rg.core.Now().Add(sweepInterval), group),
+			{Action: table.Put, Key: keys.key(countersSort), Set: usage{}.attrs()},
 		})
 		if err != nil {
 			return fmt.Errorf("claim device %s: %w", short(device), err)
@@ -119,14 +119,14 @@ func addressKey(address string) table.Key {
 	return table.Key{Partition: addressPartition + address, Sort: "a"}
 }
 
-func (h deviceKeys) attrs() table.Attrs {
-	return table.Attrs{attrDevice: table.String(h.device), attrGeneration: table.String(h.generation)}
+func (keys deviceKeys) attrs() table.Attrs {
+	return table.Attrs{attrDevice: table.String(keys.device), attrGeneration: table.String(keys.generation)}
 }
 
-// are is the condition that an item has these keys.
-func (h deviceKeys) are() []table.Cond {
+// ifStored returns the conditions that an item refers to this device and generation.
+func (keys deviceKeys) ifStored() []table.Cond {
 	return []table.Cond{
-		table.IfEqual(attrDevice, table.String(h.device)), table.IfEqual(attrGeneration, table.String(h.generation)),
+		table.IfEqual(attrDevice, table.String(keys.device)), table.IfEqual(attrGeneration, table.String(keys.generation)),
 	}
 }
 
@@ -167,11 +167,11 @@ func (rg *registry) setAddress(ctx context.Context, m *core.Member, address stri
 					return errAddressTaken
 				}
 			}
-			conds = holder.are()
+			conds = holder.ifStored()
 		}
 		change := core.MemberChange{Attrs: map[string]table.Value{attrAddress: table.String(address)}}
-		// On condition that the address of the device is as it was read: of two changes at
-		// once the second reads again, and gives up the address of the first.
+		// The write requires that the device's address is unchanged. If two changes race, the loser
+		// reads again and releases the address that the winner has set.
 		unchanged := append(m.IfUnchanged(), ifAttr(m, attrAddress))
 		ops := []table.Op{
 			{Action: table.Put, Key: addressKey(address), Set: self.attrs(), Conds: conds},
@@ -188,10 +188,10 @@ func (rg *registry) setAddress(ctx context.Context, m *core.Member, address stri
 	if err != nil {
 		return err
 	}
-	return rg.exchanges.endUnackedPairings(ctx, self, address) // also if the handler before has died here
+	return rg.exchanges.endUnackedPairings(ctx, self, address) // also on a repeat, since an earlier handler may have died here
 }
 
-// ifAttr holds as long as an attribute of the dialect is as it was read.
+// ifAttr returns the condition that one of the dialect's attributes is unchanged since m was read.
 func ifAttr(m *core.Member, attr string) table.Cond {
 	if v := m.Attr(attr); v.Kind() != 0 {
 		return core.IfAttr(attr, v)
@@ -225,7 +225,7 @@ func (rg *registry) update(ctx context.Context, m *core.Member, ch core.MemberCh
 }
 
 func (rg *registry) setPairing(ctx context.Context, m *core.Member, enabled bool) error {
-	v := table.Number(int64(number(enabled)))
+	v := table.Number(int64(boolToInt(enabled)))
 	err := rg.update(ctx, m, core.MemberChange{Attrs: map[string]table.Value{attrPairing: v}})
 	if err != nil || enabled {
 		return err
@@ -233,24 +233,24 @@ func (rg *registry) setPairing(ctx context.Context, m *core.Member, enabled bool
 	return rg.exchanges.endUnackedPairings(ctx, deviceKeys{deviceOf(m.Group), m.Generation}, "")
 }
 
-// delete removes a device and all that belongs to it. The device is gone with its member;
-// purge deletes the rest. A job runs purge again in case this handler dies, and a new
-// claim of the id deletes what is still stored. If the device has changed and may no longer be
-// deleted, nothing is.
+// delete removes a device and all that belongs to it. The device is gone with its member; purge
+// deletes the rest. A job runs purge again in case this handler dies, and a new claim of the id
+// deletes what is still stored. Nothing is deleted if may returns false for the device's current
+// state.
 func (rg *registry) delete(ctx context.Context, m *core.Member, may func(*core.Member) bool) error {
-	h := deviceKeys{deviceOf(m.Group), m.Generation}
-	release, err := rg.store.lockDevice(ctx, h)
+	keys := deviceKeys{deviceOf(m.Group), m.Generation}
+	release, err := rg.store.lockDevice(ctx, keys)
 	if err != nil {
 		return err
 	}
 	defer release()
-	b := jobBody{Device: h.device, Generation: h.generation}
-	if err := rg.later(ctx, jobPurge, b, rg.core.Now().Add(purgeAfter)); err != nil {
+	b := jobBody{Device: keys.device, Generation: keys.generation}
+	if err := rg.schedule(ctx, jobPurge, b, rg.core.Now().Add(purgeAfter)); err != nil {
 		return err
 	}
 	stays := false
-	err = rg.core.retry(ctx, "delete device "+short(h.device), func() error {
-		m, err := rg.store.loadDevice(ctx, h)
+	err = rg.core.retry(ctx, "delete device "+short(keys.device), func() error {
+		m, err := rg.store.loadDevice(ctx, keys)
 		stays = m != nil && !may(m)
 		if err != nil || m == nil || stays {
 			return err
@@ -261,19 +261,19 @@ func (rg *registry) delete(ctx context.Context, m *core.Member, may func(*core.M
 			ops = append(ops, table.Op{Action: table.Delete, Key: addressKey(address)})
 		}
 		if err := rg.core.Table.Transact(ctx, ops); err != nil {
-			return fmt.Errorf("delete device %s: %w", short(h.device), err)
+			return fmt.Errorf("delete device %s: %w", short(keys.device), err)
 		}
 		return nil
 	})
 	if err != nil || stays {
 		return err
 	}
-	// The job closes what is not open yet.
-	if err := rg.purge(ctx, h); err != nil && !errors.Is(err, gateway.ErrNotOpen) {
+	// The job will close the connections that are not open yet.
+	if err := rg.purge(ctx, keys); err != nil && !errors.Is(err, gateway.ErrNotOpen) {
 		return err
 	}
-	rg.core.Trail.Add(ctx, trail.Entry{Group: h.group(), What: trail.Dropped, Why: "device_deleted"})
-	rg.core.Log.InfoContext(ctx, "device deleted", "device", short(h.device))
+	rg.core.Trail.Add(ctx, trail.Entry{Group: keys.group(), What: trail.Dropped, Why: "device_deleted"})
+	rg.core.Log.InfoContext(ctx, "device deleted", "device", short(keys.device))
 	return nil
 }
 
@@ -283,14 +283,14 @@ const purgeAfter = 30 * time.Second
 
 // purge closes the connections of a deleted device and deletes what is stored. The error is
 // gateway.ErrNotOpen if all is done but for connections that are not open yet.
-func (rg *registry) purge(ctx context.Context, h deviceKeys) error {
-	finished, err := rg.core.Groups.FinishRemovals(ctx, h.group())
-	closed := rg.sockets.closeAll(ctx, h, "", gateway.CloseRevoked, "the device was deleted")
+func (rg *registry) purge(ctx context.Context, keys deviceKeys) error {
+	finished, err := rg.core.Groups.FinishRemovals(ctx, keys.group())
+	closed := rg.sockets.closeAll(ctx, keys, "", gateway.CloseRevoked, "the device was deleted")
 	err = errors.Join(
 		err,
 		rg.core.Groups.AnnounceRemovals(ctx, finished),
-		rg.core.Groups.Clean(ctx, h.group()),
-		rg.store.purgeStored(ctx, h),
+		rg.core.Groups.Clean(ctx, keys.group()),
+		rg.store.purgeStored(ctx, keys),
 	)
 	if err != nil && errors.Is(closed, gateway.ErrNotOpen) {
 		return err
@@ -311,11 +311,12 @@ func (d *Dialect) Purge(ctx context.Context, m *core.Member, _ core.Purge) error
 	return d.store.purgeStored(ctx, deviceKeys{deviceOf(m.Group), m.Generation})
 }
 
-// setPush registers a push address. An offline device is woken for what waits: the wake for that
-// had no address, or an old one. The device is locked, so that no message comes in between.
+// setPush registers a push address. If the device is offline and messages are waiting, it is woken,
+// because their wake had no address or an old one. The device is locked, so that no message comes
+// in between.
 func (rg *registry) setPush(ctx context.Context, m *core.Member, fid string) error {
-	h := deviceKeys{deviceOf(m.Group), m.Generation}
-	release, err := rg.store.lockDevice(ctx, h)
+	keys := deviceKeys{deviceOf(m.Group), m.Generation}
+	release, err := rg.store.lockDevice(ctx, keys)
 	if err != nil {
 		return err
 	}
@@ -327,7 +328,7 @@ func (rg *registry) setPush(ctx context.Context, m *core.Member, fid string) err
 	if err != nil {
 		return err
 	}
-	if m, err = rg.store.loadDevice(ctx, h); err != nil || m == nil || rg.core.Members.Online(m) {
+	if m, err = rg.store.loadDevice(ctx, keys); err != nil || m == nil || rg.core.Members.Online(m) {
 		return err
 	}
 	return rg.outbox.wakeForWaiting(ctx, m)

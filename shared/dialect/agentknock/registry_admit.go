@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// refusal is an upgrade that is refused.
+// refusal is the HTTP response that refuses an upgrade.
 type refusal struct {
 	status        int
 	code, message string
@@ -31,7 +31,7 @@ func (r refusal) result() gateway.ConnectResult {
 	return core.Refuse(r.status, r.code, r.message, after)
 }
 
-const noRoomText = "The relay has no room for anything new."
+const noRoomText = "The relay is out of storage space for new devices and pairings."
 
 var (
 	refuseID        = refusal{http.StatusBadRequest, "INVALID_REQUEST", "An identifier in the path is malformed."}
@@ -41,7 +41,7 @@ var (
 	refuseDevice    = refusal{http.StatusNotFound, "NOT_FOUND", "There is no such device."}
 	refuseClient    = refusal{http.StatusNotFound, "NOT_FOUND", "There is no such client."}
 	refuseInactive  = refusal{http.StatusForbidden, codeClientInactive, "The client is not active."}
-	refusePairing   = refusal{http.StatusForbidden, "PAIRING_DISABLED", "The device takes no new pairings."}
+	refusePairing   = refusal{http.StatusForbidden, "PAIRING_DISABLED", "The device does not accept new pairings."}
 	refuseRoom      = refusal{http.StatusTooManyRequests, codeCapacityExceeded, noRoomText}
 	refuseConflict  = refusal{http.StatusConflict, "CONFLICT", "The request id is bound to another address or token."}
 	refuseSuspended = refusal{http.StatusForbidden, "SERVICE_SUSPENDED", "The operator of the relay has suspended the service."}
@@ -61,9 +61,9 @@ func (d *Dialect) Precheck(e gateway.ConnectEvent) (gateway.ConnectResult, bool)
 	return gateway.ConnectResult{}, true
 }
 
-// Known finds the client or device whose token an upgrade shows. A client opens a connection
-// for each exchange, and takes a refusal as final: an office behind one address would be
-// refused otherwise.
+// Known returns the rate counter and the limit of the client or device whose token an upgrade
+// presents. A client opens a connection for each exchange and treats a refusal as final, so the
+// limit per IP address would lock out an office behind one address.
 func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key, int64, error) {
 	r, _ := routeOf(e.Path)
 	token, ok := bearer(e.Header.Values("Authorization"))
@@ -74,13 +74,15 @@ func (d *Dialect) Known(ctx context.Context, e gateway.ConnectEvent) (table.Key,
 	if err != nil || m == nil {
 		return table.Key{}, 0, err
 	}
-	who, want := r.first, m.Attr(attrToken).Raw()
+	who := r.first
+	want := m.Attr(attrToken).Raw()
 	if r.role == roleClient {
 		client, err := d.store.loadClient(ctx, deviceKeys{r.first, m.Generation}, r.second)
 		if err != nil || client == nil || client.State != stateActive {
 			return table.Key{}, 0, err
 		}
-		who, want = r.first+"/"+r.second, client.Token
+		who = r.first + "/" + r.second
+		want = client.Token
 	}
 	if !sameToken(want, token) {
 		return table.Key{}, 0, nil
@@ -93,7 +95,7 @@ func (d *Dialect) RateLimited(after time.Duration) gateway.ConnectResult {
 	return core.Refuse(http.StatusTooManyRequests, codeRateLimited, "Too many connections.", after)
 }
 
-// Connect decides about an upgrade.
+// Connect accepts or refuses an upgrade.
 func (d *Dialect) Connect(ctx context.Context, c *core.Conn, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
 	r, _ := routeOf(e.Path)
 	token, ok := bearer(e.Header.Values("Authorization"))
@@ -102,22 +104,22 @@ func (d *Dialect) Connect(ctx context.Context, c *core.Conn, e gateway.ConnectEv
 		return res, nil
 	}
 	c.WantsCloseNotice = e.Header.Get(closenotice.Header) == "1"
-	var no *refusal
+	var refused *refusal
 	var err error
 	switch r.role {
 	case rolePairing:
-		no, err = quotaRefusal(d.registry.admitPairing(ctx, c, e, r, token))
+		refused, err = quotaRefusal(d.registry.admitPairing(ctx, c, e, r, token))
 	case roleClient:
-		no, err = quotaRefusal(d.registry.admitClient(ctx, c, r, token))
+		refused, err = quotaRefusal(d.registry.admitClient(ctx, c, r, token))
 	default:
-		no, err = d.registry.admitDevice(ctx, c, r, token)
+		refused, err = d.registry.admitDevice(ctx, c, r, token)
 	}
 	if err != nil {
 		return gateway.ConnectResult{}, err
 	}
-	if no != nil {
-		d.core.Observer.Authenticated(name, r.role, resultOf(no.status))
-		return no.result(), nil
+	if refused != nil {
+		d.core.Observer.Authenticated(name, r.role, resultOf(refused.status))
+		return refused.result(), nil
 	}
 	d.core.Observer.Authenticated(name, r.role, "ok")
 	return gateway.ConnectResult{ReadLimit: MaxFrame}, nil
@@ -166,8 +168,8 @@ func (rg *registry) registerConn(ctx context.Context, c *core.Conn, s *session, 
 		}
 		return check(client), nil
 	}
-	if no, err := look(); err != nil || no != nil {
-		return no, err // refused before anything is written
+	if refused, err := look(); err != nil || refused != nil {
+		return refused, err // refused before anything is written
 	}
 	if err := s.put(c); err != nil {
 		return nil, err
@@ -175,15 +177,16 @@ func (rg *registry) registerConn(ctx context.Context, c *core.Conn, s *session, 
 	if err := rg.sockets.addWithinQuota(ctx, c, s); err != nil {
 		return nil, err
 	}
-	no, err := look()
-	if err == nil && no == nil {
+	refused, err := look()
+	if err == nil && refused == nil {
 		var many bool
-		if many, err = rg.sockets.overLimit(ctx, c, s); many {
-			no = &refuseSockets
+		many, err = rg.sockets.overLimit(ctx, c, s)
+		if many {
+			refused = &refuseSockets
 		}
 	}
-	if err != nil || no != nil {
-		return no, errors.Join(err, rg.sockets.remove(ctx, c, s))
+	if err != nil || refused != nil {
+		return refused, errors.Join(err, rg.sockets.remove(ctx, c, s))
 	}
 	rg.core.Observer.Joined(name, s.role())
 	rg.core.LogConnected(ctx, s.keys().group(), s.Client, s.role(), false)
@@ -191,16 +194,16 @@ func (rg *registry) registerConn(ctx context.Context, c *core.Conn, s *session, 
 }
 
 // admitPairing admits an attempt to pair, or one that was admitted before.
-func (rg *registry) admitPairing(ctx context.Context, c *core.Conn, e gateway.ConnectEvent, r route, token []byte) (no *refusal, err error) {
+func (rg *registry) admitPairing(ctx context.Context, c *core.Conn, e gateway.ConnectEvent, r route, token []byte) (refused *refusal, err error) {
 	err = rg.core.retry(ctx, "admit the pairing attempt of connection "+string(c.ID), func() error {
-		no, err = rg.tryPairing(ctx, c, e, r, token)
+		refused, err = rg.tryPairing(ctx, c, e, r, token)
 		return err
 	})
-	return no, err
+	return refused, err
 }
 
 func (rg *registry) tryPairing(ctx context.Context, c *core.Conn, e gateway.ConnectEvent, r route, token []byte) (*refusal, error) {
-	h, a, err := rg.store.loadAttempt(ctx, r.second)
+	keys, a, err := rg.store.loadAttempt(ctx, r.second)
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +213,7 @@ func (rg *registry) tryPairing(ctx context.Context, c *core.Conn, e gateway.Conn
 	}
 	if !known {
 		var found bool
-		if h, found, err = rg.lookUpAddress(ctx, r.first); err != nil {
+		if keys, found, err = rg.lookUpAddress(ctx, r.first); err != nil {
 			return nil, err
 		} else if !found {
 			return &refuseAddress, nil
@@ -218,7 +221,7 @@ func (rg *registry) tryPairing(ctx context.Context, c *core.Conn, e gateway.Conn
 		a = &attempt{Address: r.first, Token: token}
 	}
 	a.Network = networkOf(e.RemoteIP)
-	m, err := rg.store.loadDevice(ctx, h)
+	m, err := rg.store.loadDevice(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -228,41 +231,41 @@ func (rg *registry) tryPairing(ctx context.Context, c *core.Conn, e gateway.Conn
 	if m.Suspended {
 		return &refuseSuspended, nil
 	}
-	client, err := rg.store.loadClient(ctx, h, r.second)
+	client, err := rg.store.loadClient(ctx, keys, r.second)
 	if err != nil {
 		return nil, err
 	}
-	if no := a.admits(client); no != nil {
-		return no, nil
+	if refused := a.checkClient(client); refused != nil {
+		return refused, nil
 	}
 	if client == nil {
-		if no := a.unwanted(m); no != nil {
-			return no, nil
+		if refused := a.checkDevice(m); refused != nil {
+			return refused, nil
 		}
-		if err := rg.store.checkClientQuota(ctx, h); err != nil {
+		if err := rg.store.checkClientQuota(ctx, keys); err != nil {
 			return nil, err
 		}
 	}
 	if !known {
-		if client == nil && !fresh(r.second, rg.core.Now()) {
+		if client == nil && !isFreshID(r.second, rg.core.Now()) {
 			return &refuseRequestID, nil
 		}
 		if !rg.core.Storage.AllowNewOn(c) {
 			return &refuseRoom, nil
 		}
-		if err := rg.saveAttempt(ctx, h, r.second, a); limit.IsFull(err) {
+		if err := rg.saveAttempt(ctx, keys, r.second, a); limit.IsFull(err) {
 			return &refuseRoom, nil
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	s := &session{Device: h.device, Generation: h.generation, Client: r.second, Pairing: a}
-	return rg.registerConn(ctx, c, s, a.admits)
+	s := &session{Device: keys.device, Generation: keys.generation, Client: r.second, Pairing: a}
+	return rg.registerConn(ctx, c, s, a.checkClient)
 }
 
-// unwanted refuses an attempt without a client, if the device takes no pairings where it has
-// come from.
-func (a *attempt) unwanted(device *core.Member) *refusal {
+// checkDevice refuses an attempt that has no client yet, if the device has turned pairing off or
+// has changed its address.
+func (a *attempt) checkDevice(device *core.Member) *refusal {
 	switch {
 	case device.Attr(attrPairing).Num() == 0:
 		return &refusePairing
@@ -272,9 +275,9 @@ func (a *attempt) unwanted(device *core.Member) *refusal {
 	return nil
 }
 
-// admits checks an attempt against the client that its first request has created, nil if
-// none has.
-func (a *attempt) admits(client *clientRecord) *refusal {
+// checkClient checks an attempt against the client that its first request has created. client is nil
+// before that request.
+func (a *attempt) checkClient(client *clientRecord) *refusal {
 	switch {
 	case client == nil:
 		return nil
@@ -293,15 +296,16 @@ func attemptKey(request string) table.Key {
 }
 
 // saveAttempt stores an admitted attempt, on condition that none is stored for the id.
-func (rg *registry) saveAttempt(ctx context.Context, h deviceKeys, request string, a *attempt) error {
-	set := h.attrs()
-	set[attemptAddress], set[attemptToken] = table.String(a.Address), table.Bytes(a.Token)
+func (rg *registry) saveAttempt(ctx context.Context, keys deviceKeys, request string, a *attempt) error {
+	set := keys.attrs()
+	set[attemptAddress] = table.String(a.Address)
+	set[attemptToken] = table.Bytes(a.Token)
 	_, err := rg.core.Table.Write(ctx, table.Op{
 		Action: table.Put, Key: attemptKey(request), Conds: []table.Cond{table.IfAbsent()}, Set: set,
 		Expires: rg.core.Now().Add(rg.limits.Load().PairingTTL),
 	})
 	if err != nil {
-		return fmt.Errorf("store a pairing attempt for device %s: %w", short(h.device), err)
+		return fmt.Errorf("store a pairing attempt for device %s: %w", short(keys.device), err)
 	}
 	return nil
 }
@@ -347,10 +351,10 @@ func (rg *registry) admitDevice(ctx context.Context, c *core.Conn, r route, toke
 	return nil, fmt.Errorf("admit device %s: %w", short(r.first), table.ErrBusy)
 }
 
-// quotaRefusal turns a refusal by a quota into that of an upgrade, and leaves all else as it is.
-func quotaRefusal(no *refusal, err error) (*refusal, error) {
+// quotaRefusal converts a quota error into a refusal, and passes anything else through.
+func quotaRefusal(refused *refusal, err error) (*refusal, error) {
 	if over, ok := errors.AsType[*quota.Error](err); ok {
 		return &refusal{http.StatusTooManyRequests, codeCapacityExceeded, over.Error()}, nil
 	}
-	return no, err
+	return refused, err
 }

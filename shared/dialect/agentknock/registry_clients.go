@@ -10,9 +10,9 @@ import (
 	"blindpost/shared/table"
 )
 
-// transitions are the changes of a client's state that a device may ask for. A device asks
-// again for the state that the client has if the answer was lost. A client that is pending was
-// never asked to be.
+// transitions are the changes of a client's state that a device may ask for. Asking for the current
+// state is allowed, because a device repeats a request whose answer was lost. The exception is
+// pending, which a device never asks for.
 var transitions = map[string][]string{
 	statePending:   {stateActive, stateRevoked},
 	stateActive:    {stateActive, stateSuspended, stateRevoked},
@@ -22,26 +22,26 @@ var transitions = map[string][]string{
 
 // setClientState changes a client's state, and reports false if the transition is not allowed. id and
 // epoch are those of the device's frame, if any.
-func (rg *registry) setClientState(ctx context.Context, h deviceKeys, client, state, id string, epoch int64) (bool, error) {
-	ok, err := rg.writeState(ctx, h, client, state, id, epoch)
+func (rg *registry) setClientState(ctx context.Context, keys deviceKeys, client, state, id string, epoch int64) (bool, error) {
+	ok, err := rg.writeState(ctx, keys, client, state, id, epoch)
 	if err != nil || !ok {
 		return false, err
 	}
-	rg.core.LogState(ctx, h.group(), client, state)
+	rg.core.LogState(ctx, keys.group(), client, state)
 	if state == stateRevoked {
-		if _, err := rg.exchanges.endExchanges(ctx, h, client); err != nil {
+		if _, err := rg.exchanges.endExchanges(ctx, keys, client); err != nil {
 			return false, err
 		}
 	}
-	return true, rg.sockets.evict(ctx, jobBody{Device: h.device, Generation: h.generation, Client: client}, state)
+	return true, rg.sockets.evict(ctx, jobBody{Device: keys.device, Generation: keys.generation, Client: client}, state)
 }
 
 // writeState stores a client's state. It reports false if the transition is not allowed, and true for a
 // redelivered frame. An older connection can only revoke what a newer one has set: any other change
 // returns core.ErrReplaced.
-func (rg *registry) writeState(ctx context.Context, h deviceKeys, id, state, frameID string, epoch int64) (allowed bool, err error) {
-	err = rg.core.retry(ctx, "set the state of a client of device "+short(h.device), func() error {
-		client, err := rg.store.loadClient(ctx, h, id)
+func (rg *registry) writeState(ctx context.Context, keys deviceKeys, id, state, frameID string, epoch int64) (allowed bool, err error) {
+	err = rg.core.retry(ctx, "set the state of a client of device "+short(keys.device), func() error {
+		client, err := rg.store.loadClient(ctx, keys, id)
 		if err != nil || client == nil {
 			return err
 		}
@@ -56,12 +56,12 @@ func (rg *registry) writeState(ctx context.Context, h deviceKeys, id, state, fra
 			return nil
 		}
 		if client.State == statePending && state == stateActive {
-			if err := rg.store.checkClientQuota(ctx, h); err != nil {
+			if err := rg.store.checkClientQuota(ctx, keys); err != nil {
 				return err
 			}
 		}
 		op := table.Op{
-			Action: table.Update, Key: h.clientKey(id),
+			Action: table.Update, Key: keys.clientKey(id),
 			Conds:       []table.Cond{client.ifState()},
 			Set:         table.Attrs{clientState: table.String(state), clientChanged: table.String(frameID)},
 			KeepForever: true,
@@ -70,14 +70,15 @@ func (rg *registry) writeState(ctx context.Context, h deviceKeys, id, state, fra
 		if client.Epoch != 0 {
 			sameEpoch = table.IfEqual(clientEpoch, table.Number(client.Epoch))
 		}
-		if op.Conds = append(op.Conds, sameEpoch); epoch > client.Epoch {
+		op.Conds = append(op.Conds, sameEpoch)
+		if epoch > client.Epoch {
 			op.Set[clientEpoch] = table.Number(epoch)
 		}
 		if state == stateRevoked {
 			op.Remove = []string{clientToken}
 		}
 		if _, err := rg.core.Table.Write(ctx, op); err != nil {
-			return fmt.Errorf("set the state of a client of device %s: %w", short(h.device), err)
+			return fmt.Errorf("set the state of a client of device %s: %w", short(keys.device), err)
 		}
 		allowed = true
 		return nil

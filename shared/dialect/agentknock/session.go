@@ -15,11 +15,11 @@ type session struct {
 	Client string `json:"c,omitempty"`
 	// Pairing is set for an initial pairing.
 	Pairing *attempt `json:"p,omitempty"`
-	// Drain is that of a device.
+	// Drain is used only for a device.
 	Drain drainProgress `json:"s,omitzero"`
 }
 
-// drainProgress is what a device's connection was sent around what waits, see drain.go.
+// drainProgress records which of the frames that open and close a drain were sent; see drain.go.
 type drainProgress struct {
 	Greeted  bool `json:"g,omitempty"` // push_registration
 	CaughtUp bool `json:"c,omitempty"` // caught_up
@@ -63,7 +63,7 @@ func (s *session) put(c *core.Conn) error {
 	return nil
 }
 
-// sessionOf runs for every frame, so it reads without reflection.
+// sessionOf decodes the session of a connection. It runs for every frame, so it avoids reflection.
 func sessionOf(c *core.Conn) (*session, error) {
 	var s session
 	if !s.decode(&scanner{b: c.Private}) {

@@ -27,7 +27,7 @@ func LimitsFrom(v settings.Values) Limits {
 	}
 }
 
-// CheckSettings finds a demand without roots, and roots without a demand.
+// CheckSettings returns an error if attestation is on without trusted roots, or off with them.
 func CheckSettings(v settings.Values) error {
 	demand, err := attest.ParseDemand(settings.KnockAttestation.Of(v))
 	if err == nil {
@@ -39,7 +39,7 @@ func CheckSettings(v settings.Values) error {
 	return nil
 }
 
-// AttestationFrom reads the demand and its roots.
+// AttestationFrom reads the attestation policy and its trusted roots.
 func AttestationFrom(v settings.Values) (attest.Policy, error) {
 	demand, err := attest.ParseDemand(settings.KnockAttestation.Of(v))
 	if err != nil {

@@ -15,13 +15,13 @@ import (
 
 // sockets owns the list of client connections, by which they are counted and closed.
 type sockets struct {
-	core   *deps
-	limits *atomic.Pointer[Limits]
-	store  *store
-	later  scheduler
+	core     *deps
+	limits   *atomic.Pointer[Limits]
+	store    *store
+	schedule scheduler
 }
 
-func (h deviceKeys) sockets() string { return SocketPartition + h.device + "/" + h.generation }
+func (keys deviceKeys) sockets() string { return SocketPartition + keys.device + "/" + keys.generation }
 
 func socketKey(s *session, c *core.Conn) table.Key {
 	return table.Key{Partition: s.keys().sockets(), Sort: s.Client + "/" + string(c.ID)}
@@ -62,9 +62,10 @@ func (sk *sockets) overLimit(ctx context.Context, c *core.Conn, s *session) (boo
 
 // moreSocketsThan reports whether more than limit of the listed connections are still open.
 func (sk *sockets) moreSocketsThan(ctx context.Context, c *core.Conn, items []table.Item, limit int64) (bool, error) {
-	there := int64(len(items))
-	for i := 0; i < len(items) && there > limit; i++ {
-		id, looked := gateway.Conn(items[i].Attrs[socketConn].Str()), sk.core.Now()
+	open := int64(len(items))
+	for i := 0; i < len(items) && open > limit; i++ {
+		id := gateway.Conn(items[i].Attrs[socketConn].Str())
+		looked := sk.core.Now()
 		_, err := sk.core.Front.Stat(ctx, id)
 		err = sk.core.Conns.Unopened(err, id, timeFrom(items[i].Attrs[socketAt]), looked)
 		if !errors.Is(err, gateway.ErrGone) || id == c.ID {
@@ -73,9 +74,9 @@ func (sk *sockets) moreSocketsThan(ctx context.Context, c *core.Conn, items []ta
 		if _, err := sk.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: items[i].Key}); err != nil {
 			return false, fmt.Errorf("unlist connection %s: %w", id, err)
 		}
-		there--
+		open--
 	}
-	return there > limit, nil
+	return open > limit, nil
 }
 
 func (sk *sockets) remove(ctx context.Context, c *core.Conn, s *session) error {
@@ -87,18 +88,19 @@ func (sk *sockets) remove(ctx context.Context, c *core.Conn, s *session) error {
 
 // closeAll closes the connections of one client, or of all if client is "". The error
 // is gateway.ErrNotOpen if one could not be closed yet.
-func (sk *sockets) closeAll(ctx context.Context, h deviceKeys, client string, code gateway.CloseCode, reason string) error {
-	q := table.Query{Partition: h.sockets()}
+func (sk *sockets) closeAll(ctx context.Context, keys deviceKeys, client string, code gateway.CloseCode, reason string) error {
+	q := table.Query{Partition: keys.sockets()}
 	if client != "" {
 		q.Prefix = client + "/"
 	}
 	items, err := table.QueryAll(ctx, sk.core.Table, q)
 	if err != nil {
-		return fmt.Errorf("list the client connections of device %s: %w", short(h.device), err)
+		return fmt.Errorf("list the client connections of device %s: %w", short(keys.device), err)
 	}
 	var errs []error
 	for _, it := range items {
-		id, looked := gateway.Conn(it.Attrs[socketConn].Str()), sk.core.Now()
+		id := gateway.Conn(it.Attrs[socketConn].Str())
+		looked := sk.core.Now()
 		err := sk.core.Conns.Unopened(sk.core.Conns.ForceClose(ctx, id, code, reason), id, timeFrom(it.Attrs[socketAt]), looked)
 		if err != nil && !errors.Is(err, gateway.ErrGone) {
 			errs = append(errs, fmt.Errorf("close connection %s: %w", id, err))
@@ -107,12 +109,11 @@ func (sk *sockets) closeAll(ctx context.Context, h deviceKeys, client string, co
 	return errors.Join(errs...)
 }
 
-// evict closes the connections of a suspended or revoked client. A job closes what is not
-// open yet.
+// evict closes the connections of a suspended or revoked client. A job closes those that are not open yet.
 func (sk *sockets) evict(ctx context.Context, b jobBody, state string) error {
 	err := sk.closeForState(ctx, b, state)
 	if errors.Is(err, gateway.ErrNotOpen) {
-		return sk.later(ctx, jobEvict, b, sk.core.Now())
+		return sk.schedule(ctx, jobEvict, b, sk.core.Now())
 	}
 	return err
 }
@@ -145,8 +146,8 @@ func closeCodeOf(state string) (gateway.CloseCode, bool) {
 	return 0, false
 }
 
-// Disconnected takes the connection of a client off the list, and forgets what is outstanding on
-// that of a device, for which the core has called MemberLeft before.
+// Disconnected removes a client's connection from the list. For a device, it deletes the
+// connection's window; the core has already called MemberLeft.
 func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 	s, err := sessionOf(c)
 	if err != nil {
@@ -164,10 +165,10 @@ func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 }
 
 // byClient are the listed connections, by client.
-func (sk *sockets) byClient(ctx context.Context, h deviceKeys) (map[string][]gateway.Conn, error) {
-	items, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: h.sockets()})
+func (sk *sockets) byClient(ctx context.Context, keys deviceKeys) (map[string][]gateway.Conn, error) {
+	items, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: keys.sockets()})
 	if err != nil {
-		return nil, fmt.Errorf("list the client connections of device %s: %w", short(h.device), err)
+		return nil, fmt.Errorf("list the client connections of device %s: %w", short(keys.device), err)
 	}
 	conns := map[string][]gateway.Conn{}
 	for _, it := range items {
@@ -179,8 +180,8 @@ func (sk *sockets) byClient(ctx context.Context, h deviceKeys) (map[string][]gat
 
 // addWithinQuota adds a connection to the list, or returns a *quota.Error.
 func (sk *sockets) addWithinQuota(ctx context.Context, c *core.Conn, s *session) error {
-	h := s.keys()
-	q, err := sk.core.Quotas.Of(ctx, h.group(), "")
+	keys := s.keys()
+	q, err := sk.core.Quotas.Of(ctx, keys.group(), "")
 	if err != nil {
 		return err
 	}
@@ -192,13 +193,13 @@ func (sk *sockets) addWithinQuota(ctx context.Context, c *core.Conn, s *session)
 		return err
 	}
 	defer release()
-	clients, err := sk.store.enrolledClients(ctx, h)
+	clients, err := sk.store.enrolledClients(ctx, keys)
 	if err != nil {
 		return err
 	}
-	others, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: h.sockets()})
+	others, err := table.QueryAll(ctx, sk.core.Table, table.Query{Partition: keys.sockets()})
 	if err != nil {
-		return fmt.Errorf("count the connections of device %s: %w", short(h.device), err)
+		return fmt.Errorf("count the connections of device %s: %w", short(keys.device), err)
 	}
 	others = slices.DeleteFunc(others, func(it table.Item) bool {
 		return !clients[it.Attrs[socketClient].Str()] || it.Key == socketKey(s, c)

@@ -21,14 +21,14 @@ type store struct {
 }
 
 // lockDevice locks the device's member, so that its handlers in this process run one at a time.
-func (st *store) lockDevice(ctx context.Context, h deviceKeys) (release func(), err error) {
-	return st.core.Members.Lock(ctx, h.group(), deviceMember)
+func (st *store) lockDevice(ctx context.Context, keys deviceKeys) (release func(), err error) {
+	return st.core.Members.Lock(ctx, keys.group(), deviceMember)
 }
 
 // loadDevice reads the member of one generation of a device, nil if that was deleted.
-func (st *store) loadDevice(ctx context.Context, h deviceKeys) (*core.Member, error) {
-	m, err := st.core.Members.Get(ctx, h.group(), deviceMember)
-	if err != nil || m == nil || m.Generation != h.generation {
+func (st *store) loadDevice(ctx context.Context, keys deviceKeys) (*core.Member, error) {
+	m, err := st.core.Members.Get(ctx, keys.group(), deviceMember)
+	if err != nil || m == nil || m.Generation != keys.generation {
 		return nil, err
 	}
 	return m, nil
@@ -53,8 +53,8 @@ func (st *store) updateDevice(ctx context.Context, m *core.Member, ch core.Membe
 }
 
 // loadClient reads a client, nil if there is none.
-func (st *store) loadClient(ctx context.Context, h deviceKeys, id string) (*clientRecord, error) {
-	it, ok, err := st.core.Find(ctx, h.clientKey(id), "a client")
+func (st *store) loadClient(ctx context.Context, keys deviceKeys, id string) (*clientRecord, error) {
+	it, ok, err := st.core.Find(ctx, keys.clientKey(id), "a client")
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -62,10 +62,10 @@ func (st *store) loadClient(ctx context.Context, h deviceKeys, id string) (*clie
 }
 
 // enrolledClients are the ids of the clients that are active or suspended.
-func (st *store) enrolledClients(ctx context.Context, h deviceKeys) (map[string]bool, error) {
-	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: h.partition(), Prefix: clientSort})
+func (st *store) enrolledClients(ctx context.Context, keys deviceKeys) (map[string]bool, error) {
+	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: keys.partition(), Prefix: clientSort})
 	if err != nil {
-		return nil, fmt.Errorf("count the clients of device %s: %w", short(h.device), err)
+		return nil, fmt.Errorf("count the clients of device %s: %w", short(keys.device), err)
 	}
 	ids := map[string]bool{}
 	for _, it := range items {
@@ -77,8 +77,8 @@ func (st *store) enrolledClients(ctx context.Context, h deviceKeys) (map[string]
 }
 
 // loadUsage reads the counters of a device. They exist as long as the device.
-func (st *store) loadUsage(ctx context.Context, h deviceKeys) (usage, error) {
-	it, ok, err := st.core.Find(ctx, h.key(countersSort), "the counters of a device")
+func (st *store) loadUsage(ctx context.Context, keys deviceKeys) (usage, error) {
+	it, ok, err := st.core.Find(ctx, keys.key(countersSort), "the counters of a device")
 	if err != nil {
 		return usage{}, err
 	}
@@ -98,8 +98,8 @@ func (st *store) loadAttempt(ctx context.Context, request string) (deviceKeys, *
 }
 
 // loadExchange reads an exchange as it is now, nil if there is none.
-func (st *store) loadExchange(ctx context.Context, h deviceKeys, id string, revoked bool) (*record, error) {
-	it, ok, err := st.core.Find(ctx, h.exchangeKey(id), "an exchange")
+func (st *store) loadExchange(ctx context.Context, keys deviceKeys, id string, revoked bool) (*record, error) {
+	it, ok, err := st.core.Find(ctx, keys.exchangeKey(id), "an exchange")
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -110,26 +110,28 @@ func (st *store) loadExchange(ctx context.Context, h deviceKeys, id string, revo
 
 // expireIfPayloadMissing marks x as expired if one of its payloads is missing. That happens when the
 // clock jumps ahead and back: the table keeps an exchange for longer than its payloads.
-func (st *store) expireIfPayloadMissing(ctx context.Context, h deviceKeys, x *record) error {
+func (st *store) expireIfPayloadMissing(ctx context.Context, keys deviceKeys, x *record) error {
 	for _, k := range kinds {
 		if !x.Live() || !x.has(k) {
 			continue
 		}
-		_, ok, err := st.loadPayload(ctx, h, x.ID, k)
+		_, ok, err := st.loadPayload(ctx, keys, x.ID, k)
 		if err != nil {
 			return err
 		}
 		if !ok {
 			x.Exchange, _ = x.Next(End)
-			x.Ended, x.stale, x.counted = st.core.Now(), true, false
+			x.Ended = st.core.Now()
+			x.stale = true
+			x.counted = false
 		}
 	}
 	return nil
 }
 
 // loadPayload reads an undelivered payload; false if there is none.
-func (st *store) loadPayload(ctx context.Context, h deviceKeys, id string, k kind) ([]byte, bool, error) {
-	it, ok, err := st.core.Find(ctx, h.payloadKey(id, k), "a payload")
+func (st *store) loadPayload(ctx context.Context, keys deviceKeys, id string, k kind) ([]byte, bool, error) {
+	it, ok, err := st.core.Find(ctx, keys.payloadKey(id, k), "a payload")
 	if err != nil || !ok {
 		return nil, false, err
 	}
@@ -137,10 +139,10 @@ func (st *store) loadPayload(ctx context.Context, h deviceKeys, id string, k kin
 }
 
 // listOpen reads all exchanges of a device that are live, oldest first.
-func (st *store) listOpen(ctx context.Context, h deviceKeys) ([]entry, error) {
-	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: h.partition(), Prefix: openSort})
+func (st *store) listOpen(ctx context.Context, keys deviceKeys) ([]entry, error) {
+	items, err := table.QueryAll(ctx, st.core.Table, table.Query{Partition: keys.partition(), Prefix: openSort})
 	if err != nil {
-		return nil, fmt.Errorf("list the open exchanges of device %s: %w", short(h.device), err)
+		return nil, fmt.Errorf("list the open exchanges of device %s: %w", short(keys.device), err)
 	}
 	now := st.core.Now()
 	out := make([]entry, 0, len(items))
@@ -153,13 +155,13 @@ func (st *store) listOpen(ctx context.Context, h deviceKeys) ([]entry, error) {
 }
 
 // shouldSkip reports whether an exchange has no message to post, or its client was revoked.
-func (st *store) shouldSkip(ctx context.Context, h deviceKeys, known revocations, e entry) (bool, error) {
+func (st *store) shouldSkip(ctx context.Context, keys deviceKeys, known revocations, e entry) (bool, error) {
 	if !e.waits(st.core.Now()) {
 		return true, nil
 	}
 	revoked, ok := known[e.client]
 	if !ok {
-		client, err := st.loadClient(ctx, h, e.client)
+		client, err := st.loadClient(ctx, keys, e.client)
 		if err != nil {
 			return false, err
 		}
@@ -169,14 +171,14 @@ func (st *store) shouldSkip(ctx context.Context, h deviceKeys, known revocations
 	return revoked, nil
 }
 
-func (st *store) hasPending(ctx context.Context, h deviceKeys) (bool, error) {
-	entries, err := st.listOpen(ctx, h)
+func (st *store) hasPending(ctx context.Context, keys deviceKeys) (bool, error) {
+	entries, err := st.listOpen(ctx, keys)
 	if err != nil {
 		return false, err
 	}
 	known := make(revocations)
 	for _, e := range entries {
-		skip, err := st.shouldSkip(ctx, h, known, e)
+		skip, err := st.shouldSkip(ctx, keys, known, e)
 		if err != nil || !skip {
 			return !skip, err
 		}
@@ -185,31 +187,31 @@ func (st *store) hasPending(ctx context.Context, h deviceKeys) (bool, error) {
 }
 
 // recount sets the counters of a device and of one of its clients to the exchanges that are open,
-// and reports whether they were right already. If another handler changes a counter at the same
+// and reports whether they were already accurate. If another handler changes a counter at the same
 // time, it leaves that one alone.
-func (st *store) recount(ctx context.Context, h deviceKeys, client string) (right bool, _ error) {
+func (st *store) recount(ctx context.Context, keys deviceKeys, client string) (accurate bool, _ error) {
 	// Read before the entries: a change after that makes the condition fail.
-	device, err := st.loadUsage(ctx, h)
+	device, err := st.loadUsage(ctx, keys)
 	if err != nil {
 		return false, err
 	}
-	c, err := st.loadClient(ctx, h, client)
+	c, err := st.loadClient(ctx, keys, client)
 	if err != nil {
 		return false, err
 	}
-	entries, err := st.listOpen(ctx, h)
+	entries, err := st.listOpen(ctx, keys)
 	if err != nil {
 		return false, err
 	}
-	if right, err = st.setUsage(ctx, h.key(countersSort), device, totals(entries)); err != nil || c == nil {
-		return right, err
+	if accurate, err = st.setUsage(ctx, keys.key(countersSort), device, totals(entries)); err != nil || c == nil {
+		return accurate, err
 	}
 	own := slices.DeleteFunc(entries, func(e entry) bool { return e.client != client })
-	also, err := st.setUsage(ctx, h.clientKey(client), c.usage, totals(own))
-	return right && also, err
+	also, err := st.setUsage(ctx, keys.clientKey(client), c.usage, totals(own))
+	return accurate && also, err
 }
 
-func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (right bool, _ error) {
+func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (accurate bool, _ error) {
 	if was.Open == is.Open && was.Bytes == is.Bytes {
 		return true, nil
 	}
@@ -223,16 +225,16 @@ func (st *store) setUsage(ctx context.Context, key table.Key, was, is usage) (ri
 	return false, nil
 }
 
-func (st *store) purgeStored(ctx context.Context, h deviceKeys) error {
-	q := table.Query{Partition: h.partition()}
+func (st *store) purgeStored(ctx context.Context, keys deviceKeys) error {
+	q := table.Query{Partition: keys.partition()}
 	for {
 		p, err := st.core.Table.Query(ctx, q)
 		if err != nil {
-			return fmt.Errorf("list the items of device %s: %w", short(h.device), err)
+			return fmt.Errorf("list the items of device %s: %w", short(keys.device), err)
 		}
 		for _, it := range p.Items {
 			if _, err := st.core.Table.Write(ctx, table.Op{Action: table.Delete, Key: it.Key}); err != nil {
-				return fmt.Errorf("delete an item of device %s: %w", short(h.device), err)
+				return fmt.Errorf("delete an item of device %s: %w", short(keys.device), err)
 			}
 		}
 		if !p.More {
@@ -242,13 +244,14 @@ func (st *store) purgeStored(ctx context.Context, h deviceKeys) error {
 	}
 }
 
-// revocations says of clients that were read whether they are revoked.
+// revocations caches, by client id, whether a client is revoked.
 type revocations map[string]bool
 
-// totals counts exchanges.
+// totals returns the number and the total size of the exchanges in entries.
 func totals(entries []entry) (u usage) {
 	for _, e := range entries {
-		u.Open, u.Bytes = u.Open+1, u.Bytes+e.bytes
+		u.Open = u.Open + 1
+		u.Bytes = u.Bytes + e.bytes
 	}
 	return u
 }

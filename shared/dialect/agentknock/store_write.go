@@ -19,11 +19,11 @@ type step struct {
 	deviceKeys
 	before, after *record       // before is nil for a new exchange
 	client        *clientRecord // nil if it has expired
-	fence         *record       // that a new exchange replaces, or nil
+	fence         *record       // the fence that a new exchange replaces, or nil
 	// begins are the counters of the device as they were read, if the exchange is new.
 	begins *usage
-	// room are the counters of the device when there was room for what a pairing adds. They
-	// must not have changed.
+	// room holds the device's counters at the time when makeRoom found room for a pairing. The
+	// write requires that they are unchanged.
 	room *usage
 	// attempt checks that the attempt is as it was read, for a step that creates the client.
 	attempt []table.Op
@@ -36,14 +36,14 @@ type step struct {
 
 // next makes the record that follows x.
 func (x *record) next() *record {
-	y := *x
-	y.Sizes = maps.Clone(x.Sizes)
-	y.Version++
-	return &y
+	after := *x
+	after.Sizes = maps.Clone(x.Sizes)
+	after.Version++
+	return &after
 }
 
-// settle drops the sizes of messages that no longer wait.
-func (x *record) settle() {
+// dropSizes drops the sizes of messages that no longer wait.
+func (x *record) dropSizes() {
 	for _, k := range kinds {
 		if x.of(k) != Accepted {
 			delete(x.Sizes, k)
@@ -107,7 +107,8 @@ func (s *step) appendOpenOp(ops []table.Op) []table.Op {
 
 func (s *step) appendPayloadOps(ops []table.Op) []table.Op {
 	for _, k := range kinds {
-		keep, had := s.after.has(k), s.before != nil && s.before.has(k)
+		keep := s.after.has(k)
+		had := s.before != nil && s.before.has(k)
 		if !keep && !had {
 			continue
 		}
@@ -158,7 +159,7 @@ func (st *store) counterOps(s *step) []table.Op {
 		device.Set[attrSeq] = table.Number(u.Seq + 1)
 		began := *u
 		began.begin(st.core.Now(), 0)
-		if s.pairs() {
+		if s.isPairing() {
 			began.Pairings.take(s.after.Address, s.after.Network, 0)
 		}
 		if began.Pairings != u.Pairings {
@@ -171,7 +172,8 @@ func (st *store) counterOps(s *step) []table.Op {
 		return []table.Op{device}
 	case c.isNew:
 		fresh := *c
-		fresh.Open, fresh.Bytes = open, bytes
+		fresh.Open = open
+		fresh.Bytes = bytes
 		fresh.begin(st.core.Now(), 0)
 		return []table.Op{device, {
 			Action: table.Put, Key: s.clientKey(c.ID), Set: fresh.attrs(), Expires: st.core.Now().Add(st.pendingTTL()),
@@ -189,8 +191,8 @@ func (st *store) counterOps(s *step) []table.Op {
 	return []table.Op{device, client}
 }
 
-// ifState holds as long as a client is in the state in which it was read. Every write of a
-// client demands it, because the state decides whether the record expires.
+// ifState returns the condition that a client's state is unchanged since it was read. Every write
+// of a client needs it, because the state decides whether the record expires.
 func (c *clientRecord) ifState() table.Cond { return table.IfEqual(clientState, table.String(c.State)) }
 
 // keepOps extends the expiry of a pending client along with its exchange's, when no counter changes.
@@ -205,8 +207,8 @@ func (st *store) keepOps(s *step) []table.Op {
 	}}
 }
 
-// pairs reports whether the exchange is that of an initial pairing.
-func (s *step) pairs() bool { return s.after.Address != "" }
+// isPairing reports whether the exchange is that of an initial pairing.
+func (s *step) isPairing() bool { return s.after.Address != "" }
 
 // growOp adds to counters, and lets them grow only within their limits.
 func growOp(key table.Key, open, bytes, maxOpen, maxBytes int64) table.Op {
@@ -229,8 +231,7 @@ func growOp(key table.Key, open, bytes, maxOpen, maxBytes int64) table.Op {
 	return op
 }
 
-// setBegan has an operation count a new exchange, on condition that the window is as
-// it was read.
+// setBegan makes op count a new exchange, on condition that the rate window is unchanged since it was read.
 func (u usage) setBegan(op *table.Op, now time.Time, limit int64) {
 	op.Conds = append(op.Conds,
 		table.IfEqual(attrBegan, table.Number(u.Began.N)),
@@ -240,15 +241,16 @@ func (u usage) setBegan(op *table.Op, now time.Time, limit int64) {
 	op.Set[attrWindow] = table.Number(u.Began.Start.UnixMilli())
 }
 
-// trace is the entry of the trail for a message. An id begins with its time, so its end names it.
-func (h deviceKeys) trace(s scope, what, why string, size int) trail.Entry {
+// trace returns the delivery log entry for a message. It keeps the end of the id, because a ULID
+// begins with a timestamp.
+func (keys deviceKeys) trace(s scope, what, why string, size int) trail.Entry {
 	t := trail.Entry{
-		Group: h.group(), From: s.Client, To: deviceMember, What: what, Why: why,
+		Group: keys.group(), From: s.Client, To: deviceMember, What: what, Why: why,
 		ID: s.Request[max(len(s.Request)-6, 0):], Bytes: size,
 	}
 	for _, k := range kinds {
 		if k == s.Kind {
-			t.Kind = string(k) // the constant, which keeps no frame alive
+			t.Kind = string(k) // use the constant, so that the entry does not keep the frame in memory
 		}
 	}
 	if s.Kind == response {
@@ -261,7 +263,7 @@ func (h deviceKeys) trace(s scope, what, why string, size int) trail.Entry {
 func (st *store) traceStep(ctx context.Context, s *step) {
 	for _, k := range kinds {
 		if s.before != nil && s.before.has(k) && !s.after.has(k) {
-			what, why := s.fate(k)
+			what, why := s.removalReason(k)
 			st.core.Trail.Add(ctx, s.trace(s.after.scope(k), what, why, int(s.before.Sizes[k])))
 		}
 	}
@@ -270,8 +272,8 @@ func (st *store) traceStep(ctx context.Context, s *step) {
 	}
 }
 
-// fate says why a message waits no longer after a step.
-func (s *step) fate(k kind) (what, why string) {
+// removalReason says, for the delivery log, why a step has removed the message of kind k.
+func (s *step) removalReason(k kind) (what, why string) {
 	switch {
 	case s.after.of(k) == Delivered:
 		return trail.Confirmed, ""
@@ -281,7 +283,7 @@ func (s *step) fate(k kind) (what, why string) {
 		return trail.Expired, ""
 	case s.after.Live():
 		return trail.Dropped, "completed"
-	case s.pairs():
+	case s.isPairing():
 		return trail.Dropped, "pairing_ended"
 	}
 	return trail.Dropped, string(core.PurgeOperator)
@@ -295,16 +297,17 @@ func (st *store) pendingTTL() time.Duration {
 }
 
 // Any client that knows the address of a device can begin a pairing, and must not use up the quota
-// of the device. So a pairing is no member and no connection, its messages do not count for the day,
-// and it stores only while the device uses less than half of its stored bytes.
+// of the device. So a pairing counts neither as a member nor as a connection, its messages do not
+// count against the daily quota, and it may store data only while the device uses less than half of
+// its stored bytes.
 
 // checkClientQuota returns a *quota.Error if a device may enrol no further client.
-func (st *store) checkClientQuota(ctx context.Context, h deviceKeys) error {
-	q, err := st.core.Quotas.Of(ctx, h.group(), "")
+func (st *store) checkClientQuota(ctx context.Context, keys deviceKeys) error {
+	q, err := st.core.Quotas.Of(ctx, keys.group(), "")
 	if err != nil || q.Members == 0 {
 		return err
 	}
-	clients, err := st.enrolledClients(ctx, h)
+	clients, err := st.enrolledClients(ctx, keys)
 	if err == nil && int64(len(clients)) >= q.Members {
 		return st.core.Quotas.Exceeded(q.Group, settings.QuotaMembers)
 	}
@@ -328,8 +331,9 @@ func (st *store) checkQuota(ctx context.Context, s *step) (err error) {
 	if s.quota, err = st.core.Quotas.Of(ctx, s.group(), ""); err != nil {
 		return err
 	}
-	if s.pairs() {
-		s.quota.Messages, s.quota.Bytes = 0, 0
+	if s.isPairing() {
+		s.quota.Messages = 0
+		s.quota.Bytes = 0
 		if s.kind != response {
 			s.quota.Stored -= s.quota.Stored / 2
 		}
@@ -347,7 +351,7 @@ func (st *store) checkQuota(ctx context.Context, s *step) (err error) {
 		return nil
 	}
 	u, err := st.loadUsage(ctx, s.deviceKeys)
-	if _, bytes := s.growth(); err == nil && over(u.Bytes, bytes, s.quota.Stored) {
+	if _, bytes := s.growth(); err == nil && exceeds(u.Bytes, bytes, s.quota.Stored) {
 		return errStoredQuota
 	}
 	return err

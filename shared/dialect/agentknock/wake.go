@@ -7,8 +7,8 @@ import (
 	"blindpost/shared/push"
 )
 
-// A device that is offline when a message arrives for it gets a push, which is a wake. The
-// core keeps wakes apart, and sends them from a job, so that no provider delays a message.
+// A device that is offline when a message arrives for it gets a push, which is a wake. The core
+// spaces wakes out, and sends them from a job, so that no provider delays a message.
 
 // States of the push registration.
 const (
@@ -29,9 +29,9 @@ func (ob *outbox) wake(ctx context.Context, m *core.Member) error {
 	return nil
 }
 
-// wakeOffline is wake for a device that is offline.
-func (ob *outbox) wakeOffline(ctx context.Context, h deviceKeys) error {
-	m, err := ob.store.loadDevice(ctx, h)
+// wakeOffline calls wake if the device is offline.
+func (ob *outbox) wakeOffline(ctx context.Context, keys deviceKeys) error {
+	m, err := ob.store.loadDevice(ctx, keys)
 	if err != nil || m == nil || ob.core.Members.Online(m) {
 		return err
 	}
@@ -67,8 +67,8 @@ func (d *Dialect) Push(ctx context.Context, m *core.Member, _ int64) (push.Notif
 	return n, err == nil, err
 }
 
-// pushState is the state of the push registration. The core takes away a token that the
-// provider refuses for good.
+// pushState is the state of the push registration. The core deletes a token that the provider has
+// rejected permanently.
 func pushState(m *core.Member) string {
 	switch s := m.Attr(attrPush).Str(); {
 	case s == "":
@@ -80,10 +80,9 @@ func pushState(m *core.Member) string {
 	}
 }
 
-// Recovered asks for a push after the process before has crashed: the jobs in its memory
-// are lost.
+// Recovered asks for a push after the previous process has crashed: the jobs in its memory are lost.
 func (d *Dialect) Recovered(ctx context.Context, m *core.Member, unclean bool) (core.Recovered, error) {
-	if m.Removed || m.Token == "" || !unclean && m.Conn == "" {
+	if m.Removed || m.Token == "" || (!unclean && m.Conn == "") {
 		return core.Recovered{}, nil
 	}
 	return core.Recovered{Woken: true}, d.core.Waker.PushAfterCrash(ctx, m, 0)

@@ -19,7 +19,7 @@ const (
 	controlTimeout = 10 * time.Second
 	// ackTimeout is how long an unacked message holds its slot while others are acked.
 	ackTimeout = time.Minute
-	// windowBytes is how much of messages may be outstanding. One message always may.
+	// windowBytes limits the total size of outstanding messages. A single message is always allowed.
 	windowBytes = 1 << 20
 	// maxQueued is how many control frames may wait for a slot.
 	maxQueued = 512
@@ -113,11 +113,11 @@ func (w *window) age() {
 	}
 }
 
-// never is a time that does not come.
+// never is a time later than any real one.
 const never = int64(1) << 62
 
-// lateAt is when a message times out and frees its slot. If the device acks nothing at all, one message
-// at a time does, so that waiting ones get a chance.
+// lateAt is when a message times out and frees its slot. If the device acks nothing at all,
+// messages time out one at a time, so that waiting ones get a chance.
 func (w *window) lateAt(o *outstanding) int64 {
 	late := ackTimeout.Milliseconds()
 	switch {
@@ -142,7 +142,8 @@ func (w *window) use() (u use) {
 		}
 		u.frames++
 		if o.ID != "" {
-			u.messages, u.bytes = u.messages+1, u.bytes+int64(o.Size)
+			u.messages = u.messages + 1
+			u.bytes = u.bytes + int64(o.Size)
 			u.of[o.Class]++
 		}
 	}
@@ -158,7 +159,8 @@ func (w *window) fits(n int64, c class, size int64) bool {
 	if w.limit == 0 {
 		return true
 	}
-	u, quarter := w.use(), w.limit/4
+	u := w.use()
+	quarter := w.limit / 4
 	switch {
 	case u.messages > 0 && u.bytes+size > windowBytes:
 		return false
@@ -201,14 +203,15 @@ func (w *window) offer(o outstanding, again bool) bool {
 	return false
 }
 
-// asked reports whether one of the messages of an exchange is to be posted once more.
-func (w *window) asked(id string, kinds []kind) bool {
+// repeatRequested reports whether one of the messages of an exchange is to be posted once more.
+func (w *window) repeatRequested(id string, kinds []kind) bool {
 	return slices.ContainsFunc(kinds, func(k kind) bool { o := w.find(id, k); return o != nil && o.Repeat })
 }
 
 // repeat reports whether there is room to post messages of an exchange once more, and counts them.
-// Without room for all of them they wait. The quarter that messages leave free is always enough,
-// or two would wait for their own places in a very small window.
+// Without room for all of them they wait. A quarter of the window, which messages always leave
+// free, counts as enough room. Otherwise, in a very small window, two messages would wait for the
+// slots that they hold themselves.
 func (w *window) repeat(id string, kinds ...kind) bool {
 	if len(w.Queued) > 0 || !w.hasRoom(min(len(kinds), int(w.limit/4))) {
 		w.OthersBlocked = true
@@ -246,18 +249,18 @@ func (w *window) release(i int) {
 }
 
 // take dequeues the control frames that fit, and reserves their slots.
-func (w *window) take() (now []string) {
+func (w *window) take() (ready []string) {
 	for len(w.Queued) > 0 && w.hasRoom(1) {
 		waiting := len(w.Queued)
-		frame := w.nextQueued(now)
+		frame := w.nextQueued(ready)
 		answer := len(w.Queued) < waiting && isAnswer(frame) // not an ack that is repeated before its receipt
 		if answer {
 			w.ProbeEnd = 0
 		}
 		w.add(outstanding{Answer: answer})
-		now = append(now, frame)
+		ready = append(ready, frame)
 	}
-	return now
+	return ready
 }
 
 // blocked reports whether something waits for room.
@@ -286,7 +289,7 @@ func (ob *outbox) scheduleFlush(ctx context.Context, w *window, also time.Time) 
 	if !also.IsZero() {
 		at = min(at, also.UnixMilli())
 	}
-	if at == never || w.Timer > w.now && w.Timer <= at {
+	if at == never || (w.Timer > w.now && w.Timer <= at) {
 		return nil
 	}
 	w.Timer = max(at, w.now)

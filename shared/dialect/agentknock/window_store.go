@@ -18,8 +18,8 @@ type windowStore interface {
 	// load returns a window that the caller may change, nil if there is none.
 	load(ctx context.Context, c gateway.Conn) (*window, error)
 	// save stores a window, which the caller must not use afterwards. It may skip an unchanged one
-	// unless must is set. table.ErrCondition reports a concurrent save.
-	save(ctx context.Context, w *window, must bool) error
+	// unless force is set. table.ErrCondition reports a concurrent save.
+	save(ctx context.Context, w *window, force bool) error
 	forget(ctx context.Context, c gateway.Conn) error
 }
 
@@ -41,23 +41,26 @@ func (ob *outbox) loadWindow(ctx context.Context, c gateway.Conn) (*window, erro
 	if w == nil {
 		w = &window{Frames: []outstanding{{At: now}}}
 	}
-	w.conn, w.shared, w.limit, w.now = c, ob.core.Distributed, ob.limits.Load().DeviceOutstanding, now
+	w.conn = c
+	w.shared = ob.core.Distributed
+	w.limit = ob.limits.Load().DeviceOutstanding
+	w.now = now
 	w.age()
 	return w, nil
 }
 
 // updateWindow applies change to a window and retries on conflict. change returns true to force a write.
-func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (must bool)) error {
+func (ob *outbox) updateWindow(ctx context.Context, c gateway.Conn, change func(*window) (force bool)) error {
 	return ob.core.retry(ctx, "update the window", func() error {
 		w, err := ob.loadWindow(ctx, c)
 		if err != nil {
 			return err
 		}
-		must := change(w)
+		force := change(w)
 		if err := ob.scheduleFlush(ctx, w, time.Time{}); err != nil {
 			return err
 		}
-		return ob.windows.save(ctx, w, must)
+		return ob.windows.save(ctx, w, force)
 	})
 }
 
@@ -71,7 +74,8 @@ func (m memoryWindows) load(_ context.Context, c gateway.Conn) (*window, error) 
 	}
 	w := *stored
 	w.Frames = append(make([]outstanding, 0, len(w.Frames)+1), w.Frames...) // most changes add one
-	w.Queued, w.PostedAcks = slices.Clone(w.Queued), slices.Clone(w.PostedAcks)
+	w.Queued = slices.Clone(w.Queued)
+	w.PostedAcks = slices.Clone(w.PostedAcks)
 	w.original = stored
 	return &w, nil
 }
@@ -100,13 +104,14 @@ const (
 	windowBody    = "b"
 )
 
-// A window dies with its connection, as the list of connections does.
+// windowKey is under SocketPartition because a window, like the list of connections, ends with its
+// connection.
 func windowKey(c gateway.Conn) table.Key {
 	return table.Key{Partition: SocketPartition + "w/" + string(c), Sort: "w"}
 }
 
 func (t tableWindows) load(ctx context.Context, c gateway.Conn) (*window, error) {
-	it, ok, err := t.env.Find(ctx, windowKey(c), "what is outstanding")
+	it, ok, err := t.env.Find(ctx, windowKey(c), "the flow-control window")
 	if err != nil || !ok {
 		return nil, err
 	}
@@ -117,12 +122,12 @@ func (t tableWindows) load(ctx context.Context, c gateway.Conn) (*window, error)
 	return w, nil
 }
 
-func (t tableWindows) save(ctx context.Context, w *window, must bool) error {
+func (t tableWindows) save(ctx context.Context, w *window, force bool) error {
 	body, err := json.Marshal(w)
 	if err != nil {
 		return fmt.Errorf("encode the window of connection %s: %w", w.conn, err)
 	}
-	if !must && bytes.Equal(body, w.read) {
+	if !force && bytes.Equal(body, w.read) {
 		return nil
 	}
 	op := table.Op{

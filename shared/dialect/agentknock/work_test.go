@@ -40,10 +40,10 @@ func (t *tally) Transact(ctx context.Context, ops []table.Op) error {
 		was, had := t.expires[op.Key]
 		switch will := op.Expires.Add(time.Second - 1).Unix(); {
 		case op.Action == table.Delete:
-			t.expiries += number(had)
+			t.expiries += boolToInt(had)
 			delete(t.expires, op.Key)
 		case !op.Expires.IsZero() && will != was:
-			t.expiries += number(had) + 1
+			t.expiries += boolToInt(had) + 1
 			t.expires[op.Key] = will
 		}
 	}

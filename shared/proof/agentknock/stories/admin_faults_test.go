@@ -79,7 +79,7 @@ func TestAdmin_CheckFinds(t *testing.T) {
 		for _, c := range []struct{ sort, lower, say string }{
 			{"n", "no", "counts less than is stored, in item n"},
 			{"c/", "nb", "counts less than is stored, in item c/"},
-			{"n", "q", "was not given out"},
+			{"n", "q", "was never assigned"},
 			{"e/", "", "not stored as listed"},
 			{"o/", "", "is not listed"},
 			{"p/", "", "lacks the payload of a request"},
