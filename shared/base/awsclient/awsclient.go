@@ -12,13 +12,12 @@ type Client interface {
 	Do(*http.Request) (*http.Response, error)
 }
 
-// WithoutWriteTo makes a client that hides the WriteTo method of request bodies. The SDK
-// (smithy-go 1.28) closes the body of a request as soon as the response begins. WriteTo
-// of a closed body returns io.EOF, which is an error there. If net/http calls it to see
-// whether the body goes on, it takes the connection for broken and closes it while the
-// response is being read: one request in about two thousand on a busy machine with a
-// server beside it. The request was done but seems to have failed. Without WriteTo
-// net/http calls Read, for which io.EOF is no error.
+// WithoutWriteTo makes a client that hides the WriteTo method of request bodies. The SDK (smithy-go
+// 1.28) closes the body of a request as soon as the response begins. WriteTo of a closed body
+// returns io.EOF, which is an error there. If net/http calls it to see whether there is more data,
+// it treats the connection as broken and closes it while the response is being read: one request in
+// about two thousand on a busy machine with a local server. The request was done but seems to have
+// failed. Without WriteTo net/http calls Read, for which io.EOF is not an error.
 func WithoutWriteTo(c Client) Client { return withoutWriteTo{c} }
 
 type withoutWriteTo struct{ Client }
