@@ -1,4 +1,4 @@
-// Package backoff says how long to wait between two tries, and waits.
+// Package backoff computes exponential delays between attempts, and sleeps for them.
 package backoff
 
 import (
@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// After is the pause after so many failures in a row, counting from 1: first, then twice
-// as long each time, up to limit.
+// After returns the delay after the given number of consecutive failures, counting from 1. It
+// starts at first and doubles with each failure, up to limit.
 func After(failures int, first, limit time.Duration) time.Duration {
 	d := first
 	for ; failures > 1 && d < limit; failures-- {
@@ -16,7 +16,7 @@ func After(failures int, first, limit time.Duration) time.Duration {
 	return min(d, limit)
 }
 
-// Sleep waits, unless ctx ends before.
+// Sleep waits for d. If ctx is done first, it returns ctx.Err().
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
