@@ -1,11 +1,12 @@
-// Package clock has the rule for stored times and clocks that are set. A clock may be set by
-// any time in either direction, so a stored time may lie ahead of now that never can.
+// Package clock protects stored times against clock changes. The system clock can be set by any
+// amount in either direction, so a stored time can end up further in the future than should be
+// possible.
 package clock
 
 import "time"
 
-// Bounded is a stored time as it counts: one that lies further ahead of now than its rule
-// allows was written by a clock that was wrong, and counts as now.
+// Bounded returns stored, unless that is more than ahead after now. Such a time was written by a
+// clock that was wrong, so Bounded returns now instead.
 func Bounded(stored, now time.Time, ahead time.Duration) time.Time {
 	if stored.Sub(now) > ahead {
 		return now
