@@ -1,5 +1,5 @@
-// Package fair shares a number of turns among many who ask for them, so that who asks for many
-// waits for itself and not the others.
+// Package fair provides a semaphore with fair queuing by key. A key that makes many requests delays
+// itself, and not the others.
 package fair
 
 import (
@@ -9,53 +9,54 @@ import (
 	"sync"
 )
 
-// ErrFull says that a key has as many under way as it may.
-var ErrFull = errors.New("too many of one kind at once")
+// ErrFull means that a key has reached its limit of held and waiting requests.
+var ErrFull = errors.New("too many concurrent requests for one key")
 
-// Turns are a number of turns. While all are taken they go round by key, and within a key in the
-// order in which they were asked for: whoever comes waits for the turns that are taken, and for
-// one of each other key.
+// Turns is a semaphore whose permits are called turns. While all are held, waiters are served
+// round-robin by key, and in arrival order within a key. So a new key waits only for the turns that
+// are held, and for one turn of each other key.
 type Turns[K comparable] struct {
 	mu   sync.Mutex
 	free int
 	keys map[K]*key
-	next []*key // those for whom somebody waits, in the order of their turns
+	next []*key // the keys with waiters, in round-robin order
 }
 
-// key is what is under way of one key.
+// key is the state of one key.
 type key struct {
 	n       int             // turns that are taken or waited for
-	waiting []chan struct{} // each is closed when it is the turn of its waiter
+	waiting []chan struct{} // each is closed when its waiter gets a turn
 	listed  bool            // in next
 }
 
-// New makes so many turns.
+// New returns a semaphore with the given number of turns.
 func New[K comparable](turns int) *Turns[K] {
 	return &Turns[K]{free: turns, keys: map[K]*key{}}
 }
 
-// Take waits for a turn of k as long as ctx lasts. If k has most turns that are taken or waited
-// for, it returns ErrFull at once; 0 is no limit. Whoever has a turn gives it back with Done.
-func (t *Turns[K]) Take(ctx context.Context, k K, most int) error {
+// Take waits for a turn for k, or until ctx is done. If k already has limit turns held or waited
+// for, it returns ErrFull at once; 0 means no limit. After a successful Take the caller must call
+// Done.
+func (t *Turns[K]) Take(ctx context.Context, k K, limit int) error {
 	t.mu.Lock()
-	mine := t.keys[k]
-	if mine == nil {
-		mine = &key{}
-		t.keys[k] = mine
+	state := t.keys[k]
+	if state == nil {
+		state = &key{}
+		t.keys[k] = state
 	}
-	if most > 0 && mine.n >= most {
+	if limit > 0 && state.n >= limit {
 		t.mu.Unlock()
 		return ErrFull
 	}
-	mine.n++
+	state.n++
 	if t.free > 0 {
 		t.free--
 		t.mu.Unlock()
 		return nil
 	}
 	turn := make(chan struct{})
-	mine.waiting = append(mine.waiting, turn)
-	t.listLocked(mine)
+	state.waiting = append(state.waiting, turn)
+	t.listLocked(state)
 	t.mu.Unlock()
 	select {
 	case <-turn:
@@ -64,10 +65,10 @@ func (t *Turns[K]) Take(ctx context.Context, k K, most int) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if i := slices.Index(mine.waiting, turn); i >= 0 {
-		mine.waiting = slices.Delete(mine.waiting, i, i+1)
+	if i := slices.Index(state.waiting, turn); i >= 0 {
+		state.waiting = slices.Delete(state.waiting, i, i+1)
 	} else {
-		t.free++ // it came too late
+		t.free++ // the turn was granted just as ctx ended, so pass it on
 		t.passOnLocked()
 	}
 	t.leaveLocked(k)
@@ -84,7 +85,8 @@ func (t *Turns[K]) Done(k K) {
 }
 
 func (t *Turns[K]) leaveLocked(k K) {
-	if t.keys[k].n--; t.keys[k].n == 0 {
+	t.keys[k].n--
+	if t.keys[k].n == 0 {
 		delete(t.keys, k)
 	}
 }
@@ -103,7 +105,7 @@ func (t *Turns[K]) passOnLocked() {
 		t.next[0] = nil
 		t.next = t.next[1:]
 		k.listed = false
-		if len(k.waiting) == 0 { // they have given up
+		if len(k.waiting) == 0 { // its waiters have given up
 			continue
 		}
 		t.free--
