@@ -18,10 +18,10 @@ type Set struct {
 	shards      []shard
 }
 
-// maxShards bounds the memory of a Set. A lock takes more only while it is held.
+// maxShards bounds the memory of a Set. A lock uses memory of its own only while it is held.
 const maxShards = 1024
 
-// shard has those of its locks that are held.
+// shard records which of its locks are held.
 type shard struct {
 	mu   sync.Mutex
 	held []lock
@@ -29,7 +29,7 @@ type shard struct {
 
 type lock struct {
 	number  uint64
-	waiting []chan struct{} // each is closed when the lock is its waiter's, in order
+	waiting []chan struct{} // in arrival order; each is closed when its waiter gets the lock
 }
 
 // find returns the index of a lock, -1 if it is free.
@@ -56,10 +56,10 @@ func New(n int, random io.Reader) *Set {
 // Held is a lock that the caller of Lock holds.
 type Held struct{ named Named }
 
-// Unlock lets the next one have the lock.
+// Unlock releases the lock to the next waiter, if any.
 func (h Held) Unlock() { h.named.Unlock() }
 
-// Lock waits for the lock of a name, which has two parts, as long as ctx lasts.
+// Lock waits for the lock of the two-part name (a, b), or until ctx is done.
 func (l *Set) Lock(ctx context.Context, a, b string) (Held, error) {
 	n := l.Named(a, b)
 	if err := n.Lock(ctx); err != nil {
@@ -80,7 +80,7 @@ func (l *Set) Named(a, b string) Named {
 	return Named{&l.shards[number%maxShards], number}
 }
 
-// Unlock lets the next one have the lock.
+// Unlock releases the lock to the next waiter, if any.
 func (n Named) Unlock() {
 	s := n.shard
 	s.mu.Lock()
@@ -96,7 +96,7 @@ func (n Named) Unlock() {
 	}
 }
 
-// Lock waits for the lock as long as ctx lasts.
+// Lock waits for the lock, or until ctx is done.
 func (n Named) Lock(ctx context.Context) error {
 	s := n.shard
 	s.mu.Lock()
@@ -115,12 +115,13 @@ func (n Named) Lock(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	if !n.stopWaiting(turn) {
-		n.Unlock() // it came too late
+		n.Unlock() // the lock was granted just as ctx ended
 	}
 	return ctx.Err()
 }
 
-// stopWaiting reports false if the turn has come. Either way the lock is held.
+// stopWaiting removes a waiter from the queue. It reports false if the waiter has already been
+// granted the lock. Either way somebody holds the lock, so find succeeds.
 func (n Named) stopWaiting(turn chan struct{}) bool {
 	n.shard.mu.Lock()
 	defer n.shard.mu.Unlock()
