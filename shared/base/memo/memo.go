@@ -1,4 +1,4 @@
-// Package memo remembers values that a process can afford to forget.
+// Package memo provides a bounded in-memory cache.
 package memo
 
 import (
@@ -8,8 +8,8 @@ import (
 
 const defaultMax = 1 << 15
 
-// Map is a bounded map for many goroutines. When it is full, a new key takes the place of any
-// other. The zero value is ready for use.
+// Map is a bounded map that is safe for concurrent use. When it is full, a new key evicts an
+// arbitrary one. The zero value is ready for use.
 type Map[V any] struct {
 	// Max is how many values it holds; 0 is 32,768. It is set before the first use.
 	Max int
@@ -37,7 +37,7 @@ func (m *Map[V]) Delete(key string) V {
 	return v
 }
 
-// Change changes the value of a key in one step, and returns the new value.
+// Change changes the value of a key atomically, and returns the new value.
 func (m *Map[V]) Change(key string, change func(*V)) V {
 	m.mu.Lock()
 	defer m.mu.Unlock()
