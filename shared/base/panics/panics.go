@@ -1,5 +1,4 @@
-// Package panics turns panics of handlers into errors, and logs them without what they were
-// about.
+// Package panics turns panics of handlers into errors, and logs them without their values.
 package panics
 
 import (
@@ -11,11 +10,10 @@ import (
 	"runtime/debug"
 )
 
-// Err is what a handler that has panicked answers.
+// Err is the error of a handler that has panicked.
 var Err = errors.New("handler panicked")
 
-// Recover is to be deferred. It turns a panic into Err, after it has handed its value to
-// report.
+// Recover must be deferred. On a panic it passes the value to report, and sets *err to Err.
 func Recover(err *error, report func(value any)) {
 	if v := recover(); v != nil {
 		report(v)
