@@ -9,8 +9,7 @@ import (
 // Length is how long a window lasts.
 const Length = time.Minute
 
-// Window counts events since its start. It begins with the first event after the one
-// before has ended.
+// Window counts events since its start. It begins with the first event after the previous window has ended.
 type Window struct {
 	Start time.Time
 	N     int64
@@ -19,7 +18,7 @@ type Window struct {
 // Take counts n events if that is within the limit, and reports whether it is.
 func (w *Window) Take(now time.Time, n, limit int64) bool {
 	if w.Over(now) {
-		*w = Window{Start: now.Truncate(time.Millisecond)} // as it may be stored
+		*w = Window{Start: now.Truncate(time.Millisecond)} // the precision with which windows are stored
 	}
 	if n > limit-w.N {
 		return false
@@ -86,7 +85,7 @@ func (m *Memory[K]) Left(k K, now time.Time) time.Duration {
 	return 0
 }
 
-// Forget deletes the windows of what has ended.
+// Forget deletes the windows of keys that are no longer needed.
 func (m *Memory[K]) Forget(keys ...K) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -95,7 +94,7 @@ func (m *Memory[K]) Forget(keys ...K) {
 	}
 }
 
-// sweep deletes windows of the past: not everything that ends is forgotten.
+// sweep deletes expired windows once a minute, because Forget is not called for every key.
 func (m *Memory[K]) sweep(now time.Time) {
 	if since := now.Sub(m.swept); m.of != nil && since < Length && since >= 0 {
 		return
