@@ -2,12 +2,12 @@
 // counts them, and so shows which ones no simulation has reached.
 package sometimes
 
-// Count hears the name of each statement that is true. It is nil in the product. Only an init
-// function may set it.
+// Count, if set, is called with the name of each call of True whose condition holds. It is nil in
+// the product. Only an init function may set it.
 var Count func(name string)
 
-// True returns cond, and states that it is true in some schedule. The name is a string literal that
-// no other statement has.
+// True returns cond. The call is a "sometimes" assertion, or statement: cond should be true in at
+// least one simulated schedule. name must be a string literal that no other call uses.
 func True(cond bool, name string) bool {
 	if cond && Count != nil {
 		Count(name)
