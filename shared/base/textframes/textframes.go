@@ -1,5 +1,5 @@
-// Package textframes sends text messages in WebSocket frames that API Gateway takes:
-// it closes with 1009 at a single frame above 32 KB, whatever the message may have.
+// Package textframes splits text messages into WebSocket frames that API Gateway accepts. It closes
+// the connection with 1009 if a single frame exceeds 32 KB, although a whole message may be larger.
 package textframes
 
 import (
