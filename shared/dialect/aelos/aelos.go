@@ -1,30 +1,27 @@
-// Package aelos speaks the Aelos relay protocol, versions 1 and 2, on top of the
-// core: admission tokens, the control frames, and payload frames that it forwards
-// by a tag of four bytes. What the comments call "section" is a section of the
-// protocol's specification.
+// Package aelos speaks the Aelos relay protocol, versions 1 and 2, on top of the core: admission
+// tokens, the control frames, and payload frames that it forwards by a tag of four bytes. What the
+// comments call "section" is a section of the protocol's specification.
 //
-// # One item decides
+// # The roster
 //
-// A boat and its viewers are a group of the core without members. Frames are never
-// stored, so there is no mailbox, and all state fits into one item, the roster: the
-// boat's connection, each viewer's tag and connection, and what each of them was told
-// last. A handler changes the roster with a conditional write, and then brings all
-// peers up to date (see settle.go). The roster alone says what to tell them, whatever
-// crashed or came twice before.
+// A boat and its viewers are a group of the core without members. Frames are never stored, so there
+// is no mailbox, and all state fits into one item, the roster: the boat's connection, each viewer's
+// tag and connection, and what each of them was told last. A handler changes the roster with a
+// conditional write, and then brings all peers up to date (see settle.go). The roster alone says
+// what to tell them, regardless of earlier crashes or duplicate events.
 //
-// # What holds
+// # What it promises
 //
-//   - A tag belongs to one connection. No other connection gets it as long as a boat
-//     may remember it. So a frame may be late, but it cannot reach the wrong viewer.
-//   - The boat is told of viewers in the order in which they attach and detach, of each
-//     at least once, and always with the right count. It gets no frame of a viewer before
-//     it was told of the viewer; frames under way may still come after it was told to
-//     forget the viewer.
-//   - A viewer gets welcome first, then boat-status, then boat-status at every change. That
-//     another connection of the boat is there now is a change: away, and back.
+//   - A tag belongs to one connection. No other connection gets it as long as a boat may remember
+//     it. So a frame may be late, but it cannot reach the wrong viewer.
+//   - The boat is told of viewers in the order in which they attach and detach, of each at least
+//     once, and always with the right count. It gets no frame from a viewer before it has been told
+//     of that viewer, but frames in flight may still arrive after it was told to forget the viewer.
+//   - A viewer gets welcome first, then boat-status, then boat-status at every change. If the
+//     boat's connection is replaced, viewers see it go offline and come back.
 //   - The relay reads the type and the tag of a payload frame and nothing else.
-//   - The roster is deleted with the last connection, except for tags that a boat has to
-//     forget when it connects again; see forgotten.go.
+//   - The roster is deleted with the last connection, except for tags that a boat has to forget
+//     when it connects again; see forgotten.go.
 package aelos
 
 import (
@@ -59,7 +56,7 @@ const (
 	roleViewer = "viewer"
 )
 
-// Limits are those of section 2, and rates of our own. See DefaultLimits.
+// Limits are the limits of section 2, plus rate limits that this relay adds. See DefaultLimits.
 type Limits struct {
 	// MaxFrame is the largest frame in bytes, as it comes in.
 	MaxFrame int64
@@ -67,16 +64,16 @@ type Limits struct {
 	MaxViewers int64
 	// HelloTimeout is how long a connection may take to say hello.
 	HelloTimeout time.Duration
-	// PingEvery is the time between two pings on a new connection, and IdleAfter is how long
-	// its peer may be silent, where the front pings; 0: as the front does it. A peer whose
-	// network has vanished holds a picture, or a place among the viewers, for as long.
+	// PingEvery is the ping interval of a new connection, and IdleAfter is how long its peer may be
+	// silent. They apply only if the front sends pings; 0 means the front's default. For that long,
+	// a boat that has lost its network still seems online, and such a viewer keeps its seat.
 	PingEvery, IdleAfter time.Duration
-	// Leeway is how long a token is accepted after it has expired, and before it is
-	// valid, for minters whose clock is off.
+	// Leeway is how long a token is accepted after it has expired, and before it is valid, for
+	// token issuers whose clock is off.
 	Leeway time.Duration
-	// BoatFrames is the number of snapshots of one boat per minute, and that of its other
-	// frames but for hs2; ViewerFrames is that of one viewer without its commands, Commands
-	// that of its commands; 0: no limit.
+	// Rate limits per minute; 0 means no limit. BoatFrames applies to a boat's snapshots, and
+	// separately to its other frames except hs2. Commands applies to a viewer's commands, and
+	// ViewerFrames to its other frames.
 	BoatFrames   int64
 	ViewerFrames int64
 	Commands     int64
@@ -85,22 +82,22 @@ type Limits struct {
 	CommandBytes int64
 	// MaxHandshake is the largest hs1 or hs2 in bytes; 0: MaxFrame.
 	MaxHandshake int64
-	// Handshakes is the number of hs1 that reach a boat per minute, from all viewers
-	// together; one user may send a quarter of them. The hs2 of the boat do not count as
-	// its frames. 0: no limit.
+	// Handshakes is the number of hs1 that reach a boat per minute, from all viewers together; one
+	// user may send a quarter of them. The boat's hs2 replies do not count against BoatFrames. 0:
+	// no limit.
 	Handshakes int64
-	// MaxViewersPerSub is how many viewers of a boat may have the same claim sub, and
-	// so be one user; 0: no limit.
+	// MaxViewersPerSub is how many viewers of a boat may have the same "sub" claim, and so belong
+	// to one user; 0: no limit.
 	MaxViewersPerSub int64
 	// MaxTokenLife is how far ahead a token may expire; 0: no limit.
 	MaxTokenLife time.Duration
 }
 
-// Options are what the dialect is made of. Secrets is required.
+// Options configure a Dialect. Secrets is required.
 type Options struct {
 	Limits Limits
-	// Secrets returns the secrets that tokens may be signed with: that of the minter,
-	// and during a rotation one more; see CheckSecrets.
+	// Secrets returns the secrets that tokens may be signed with: the issuer's, and during a
+	// rotation one more; see CheckSecrets.
 	Secrets func(ctx context.Context) ([]string, error)
 	// Path is an endpoint besides the constant Path; "" for none.
 	Path string
@@ -156,26 +153,27 @@ func (d *Dialect) Serves(path string) bool { return path == Path || (d.path != "
 func CheckPath(path string) error {
 	switch {
 	case !strings.HasPrefix(path, "/") || path == "/":
-		return fmt.Errorf("%q is no path such as /relay", path)
+		return fmt.Errorf("%q must be a path such as /relay", path)
 	case strings.ContainsAny(path, "?#% "):
-		return fmt.Errorf("%q is more than a path: leave out query, fragment and escapes", path)
+		return fmt.Errorf("%q must be a plain path: leave out query, fragment and escapes", path)
 	case strings.HasPrefix(path, "/v1/") || path == "/healthz" || path == "/readyz":
 		return fmt.Errorf("%q belongs to the relay or is reserved for it: choose another path", path)
 	}
 	return nil
 }
 
-// Jobs of this dialect. The body is a connection, that of jobSettle a group.
+// The job kinds of this dialect. The body is a connection id, except that it is a group for
+// jobSettle and a waitingViewer for jobSeat.
 const (
 	jobHello  = "hello"  // closes a connection that has not sent hello in time
 	jobExpiry = "expiry" // closes a connection whose token has expired
-	jobSeat   = "seat"   // looks for a seat for a newcomer
+	jobSeat   = "seat"   // checks whether a seat has become free for a waiting viewer
 	jobSettle = "settle" // brings all peers up to date, in case a handler has died
 )
 
 // Connect accepts every connection: the token comes with hello.
 func (d *Dialect) Connect(ctx context.Context, c *core.Conn, _ gateway.ConnectEvent) (gateway.ConnectResult, error) {
-	if _, admitted := privateOf(c); !admitted {
+	if _, admitted := sessionOf(c); !admitted {
 		at := c.At.Add(d.lim().HelloTimeout)
 		if err := d.core.Jobs.Schedule(ctx, d, jobHello, []byte(c.ID), at); err != nil {
 			return gateway.ConnectResult{}, err
@@ -193,11 +191,11 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		return d.settler.settleJob(ctx, string(j.Body))
 	}
 	if ok && kind == jobSeat {
-		var n newcomer
+		var n waitingViewer
 		if err := json.Unmarshal(j.Body, &n); err != nil {
-			return fmt.Errorf("failed to decode a newcomer: %w", err)
+			return fmt.Errorf("failed to decode a waiting viewer: %w", err)
 		}
-		return d.attacher.lookForSeat(ctx, n)
+		return d.attacher.pollForSeat(ctx, n)
 	}
 	c, err := d.core.Conns.Load(ctx, gateway.Conn(j.Body))
 	switch {
@@ -206,14 +204,15 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	case c == nil:
 		return d.core.Conns.CloseUnknown(ctx, gateway.Conn(j.Body))
 	}
-	p, admitted := privateOf(c)
+	sess, admitted := sessionOf(c)
 	switch {
 	case ok && kind == jobHello:
 		if admitted {
 			return nil
 		}
 		// The limit may have been raised since the job was sent.
-		now, limit := d.core.Now(), d.lim().HelloTimeout
+		now := d.core.Now()
+		limit := d.lim().HelloTimeout
 		if at := clock.Bounded(c.At.Add(limit), now, limit); now.Before(at) {
 			return d.core.Jobs.Schedule(ctx, d, jobHello, j.Body, at)
 		}
@@ -222,8 +221,8 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 		if !admitted {
 			return nil
 		}
-		if d.core.Now().Before(d.attacher.closeTime(p.expires)) {
-			return d.attacher.closeAtExpiry(ctx, c.ID, p)
+		if d.core.Now().Before(d.attacher.closeTime(sess.expires)) {
+			return d.attacher.closeAtExpiry(ctx, c.ID, sess)
 		}
 		return d.respond.fail(ctx, c, codeAuth, refusedText)
 	default:
@@ -231,32 +230,32 @@ func (d *Dialect) Job(ctx context.Context, j queue.Job) error {
 	}
 }
 
-// closeTime is when a connection is closed whose token expires at expires. The leeway
-// counts as at admission (section 8).
+// closeTime returns when to close a connection whose token expires at expires. The same leeway
+// applies as at admission (section 8).
 func (ah *attacher) closeTime(expires time.Time) time.Time { return expires.Add(ah.lim().Leeway) }
 
-// closeAtExpiry sends a job that closes a connection when its token has expired. The job
-// looks at least once a day, however late the token expires.
-func (ah *attacher) closeAtExpiry(ctx context.Context, c gateway.Conn, p private) error {
-	at := ah.closeTime(p.expires)
+// closeAtExpiry sends a job that closes a connection when its token has expired. The job runs at
+// least once a day, however late the token expires.
+func (ah *attacher) closeAtExpiry(ctx context.Context, c gateway.Conn, sess session) error {
+	at := ah.closeTime(sess.expires)
 	if tomorrow := ah.core.Now().Add(24 * time.Hour); tomorrow.Before(at) {
 		at = tomorrow
 	}
 	return ah.core.Jobs.Schedule(ctx, ah, jobExpiry, []byte(c), at)
 }
 
-// Disconnected lets the peer leave.
+// Disconnected removes the peer from its roster.
 func (d *Dialect) Disconnected(ctx context.Context, c *core.Conn) error {
 	d.limiter.forgetRates(c.ID)
-	p, admitted := privateOf(c)
+	sess, admitted := sessionOf(c)
 	if !admitted {
 		return nil
 	}
-	if p.counted {
-		d.core.Observer.Left(name, p.role)
-		d.core.LogDisconnected(ctx, c, p.group, p.sub, p.role)
+	if sess.counted {
+		d.core.Observer.Left(name, sess.role)
+		d.core.LogDisconnected(ctx, c, sess.group, sess.sub, sess.role)
 	}
-	return d.settler.leave(ctx, p.group, c.ID)
+	return d.settler.leave(ctx, sess.group, c.ID)
 }
 
 // ignoreGone drops the error of a connection that is gone: its Disconnect follows.

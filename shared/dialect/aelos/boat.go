@@ -10,7 +10,7 @@ import (
 )
 
 // fromBoat handles a frame of a boat.
-func (ro *router) fromBoat(ctx context.Context, c *core.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
+func (ro *router) fromBoat(ctx context.Context, c *core.Conn, sess session, r *roster, e gateway.FrameEvent) (string, error) {
 	switch {
 	case r.Boat == nil:
 		return kindUnexpected, ro.close(ctx, c.ID, gateway.CloseGoingAway, lostText)
@@ -26,17 +26,17 @@ func (ro *router) fromBoat(ctx context.Context, c *core.Conn, p private, r *rost
 		ro.drop(dropUndecodable)
 		return kind, nil
 	case kindCommand, kindIdentify:
-		return ro.respond.wrongLeg(ctx, c)
+		return ro.respond.wrongDirection(ctx, c)
 	case kindSnapshot:
-		if !ro.limiter.within(rateSnapshots, string(c.ID), ro.lim().BoatFrames) {
+		if !ro.limiter.allow(rateSnapshots, string(c.ID), ro.lim().BoatFrames) {
 			ro.drop(dropRate)
 			return kind, nil
 		}
 	case kindResult:
-		if p.proto < 2 {
-			return ro.respond.wrongLeg(ctx, c)
+		if sess.proto < 2 {
+			return ro.respond.wrongDirection(ctx, c)
 		}
-		if !ro.limiter.within(rateFrames, string(c.ID), ro.lim().BoatFrames) {
+		if !ro.limiter.allow(rateFrames, string(c.ID), ro.lim().BoatFrames) {
 			return kind, ro.respond.tooMany(ctx, c)
 		}
 	}
@@ -49,7 +49,7 @@ func (ro *router) fromBoat(ctx context.Context, c *core.Conn, p private, r *rost
 		ro.drop(dropProto)
 		return kind, nil
 	}
-	if ok, err := ro.spend(ctx, r, kind, len(e.Data)); err != nil {
+	if ok, err := ro.chargeQuota(ctx, r, kind, len(e.Data)); err != nil {
 		return kind, err
 	} else if !ok {
 		ro.drop(dropRate)
@@ -68,14 +68,14 @@ func (ro *router) boatControl(ctx context.Context, c *core.Conn, r *roster, data
 		switch {
 		case ro.respond.largeHandshake(data):
 			return m.t, ro.respond.tooLargeHandshake(ctx, c)
-		case !ro.limiter.within(rateHs2, string(c.ID), hs2PerHs1*ro.lim().Handshakes):
-			// The boat answers viewers: too many of those must not get it closed.
+		case !ro.limiter.allow(rateHs2, string(c.ID), hs2PerHs1*ro.lim().Handshakes):
+			// Viewers cause these replies, so an excess must not get the boat disconnected.
 			ro.drop(dropRate)
 			return m.t, nil
 		}
 		return m.t, ro.hs2(ctx, r, m)
 	case typePing, typePong:
-		if !ro.limiter.within(rateFrames, string(c.ID), ro.lim().BoatFrames) {
+		if !ro.limiter.allow(rateFrames, string(c.ID), ro.lim().BoatFrames) {
 			return m.t, ro.respond.tooMany(ctx, c)
 		}
 		if m.t == typePing {
@@ -83,7 +83,7 @@ func (ro *router) boatControl(ctx context.Context, c *core.Conn, r *roster, data
 		}
 		return m.t, nil
 	}
-	return ro.respond.wrongLeg(ctx, c)
+	return ro.respond.wrongDirection(ctx, c)
 }
 
 // hs2 routes the answer of a handshake to the viewer with its tag.
@@ -124,7 +124,7 @@ func (ro *router) forward(ctx context.Context, r *roster, v *viewer, data []byte
 	return nil
 }
 
-// notForwarded follows a post to a viewer that has failed. No viewer holds up the frames of its boat.
+// notForwarded handles a failed post to a viewer. A viewer must never hold up its boat's frames.
 func (ro *router) notForwarded(ctx context.Context, r *roster, v *viewer, err error, snapshot bool) error {
 	switch {
 	case errors.Is(err, gateway.ErrGone):

@@ -6,7 +6,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// check looks whether rosters agree with themselves and with the records of connections.
+// check verifies that each roster is consistent in itself and with the connection records.
 type check struct {
 	d       *Dialect
 	rosters []table.Item
@@ -24,10 +24,10 @@ func (c *check) Visit(it table.Item) {
 }
 
 func (c *check) Finish(all *core.Check) {
-	records := map[gateway.Conn]private{}
+	records := map[gateway.Conn]session{}
 	all.Conns(func(x *core.Conn, _ *core.Member) {
-		if p, ok := privateOf(x); ok {
-			records[x.ID] = p
+		if sess, ok := sessionOf(x); ok {
+			records[x.ID] = sess
 		}
 	})
 	for _, it := range c.rosters {
@@ -38,8 +38,8 @@ func (c *check) Finish(all *core.Check) {
 			continue
 		}
 		known := func(conn gateway.Conn, role string) {
-			if p := records[conn]; p.group != r.group || p.role != role {
-				all.Failf("%s has connection %q as a %s, whose record knows nothing of it", boat, conn, role)
+			if sess := records[conn]; sess.group != r.group || sess.role != role {
+				all.Failf("%s has connection %q as a %s, but the connection's record does not match", boat, conn, role)
 			}
 		}
 		if r.Boat != nil {
@@ -49,7 +49,7 @@ func (c *check) Finish(all *core.Check) {
 			v := &r.Viewers[i]
 			known(v.Conn, roleViewer)
 			if r.byTag(v.Tag) != v || r.byConn(v.Conn) != v {
-				all.Failf("%s has two viewers with one tag or one connection", boat)
+				all.Failf("%s has two viewers that share one tag or one connection", boat)
 			}
 		}
 	}

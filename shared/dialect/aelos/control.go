@@ -31,8 +31,8 @@ type control struct {
 	role  string
 	token string
 	vs    string
-	// e and s are JSON strings as they came: the relay does not read them, and another
-	// encoding might be longer.
+	// e and s are JSON strings, still encoded as they arrived. The relay does not read them, and
+	// re-encoding might make them longer.
 	e string
 	s string
 }
@@ -43,7 +43,7 @@ var errControl = errors.New("control frame is malformed")
 // only the relay may send it reads the type alone. Field names match exactly; unknown
 // fields are ignored, so that a later version may add some.
 func parseControl(data []byte) (control, error) {
-	// What is not UTF-8 would make a recipient fail.
+	// Invalid UTF-8 would make the recipient fail.
 	var fields map[string]json.RawMessage
 	if !utf8.Valid(data) || json.Unmarshal(data, &fields) != nil || fields == nil {
 		return control{}, errControl
@@ -58,7 +58,8 @@ func parseControl(data []byte) (control, error) {
 		return v
 	}
 	written := func(name string) string {
-		if str(name); err != nil {
+		str(name) // sets err if the field is not a string
+		if err != nil {
 			return ""
 		}
 		return string(fields[name])
@@ -69,7 +70,8 @@ func parseControl(data []byte) (control, error) {
 	}
 	switch c.t {
 	case typeHello:
-		c.role, c.token = str("role"), str("token")
+		c.role = str("role")
+		c.token = str("token")
 		var n float64
 		if json.Unmarshal(fields["proto"], &n) != nil {
 			return control{}, errControl
@@ -79,9 +81,12 @@ func parseControl(data []byte) (control, error) {
 		}
 	case typeHs1:
 		// The relay sets vs itself, so any string will do here.
-		c.vs, c.e = str("vs"), written("e")
+		c.vs = str("vs")
+		c.e = written("e")
 	case typeHs2:
-		c.vs, c.e, c.s = str("vs"), written("e"), written("s")
+		c.vs = str("vs")
+		c.e = written("e")
+		c.s = written("s")
 	case typeWelcome, typeError, typeViewers, typeBoatStatus, typeRelayResult, typePing, typePong:
 	default:
 		return control{}, errControl

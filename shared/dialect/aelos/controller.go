@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Controller is the claim by which a token says that a viewer may send commands.
-// The specification has the role of a controller and leaves the claim open.
+// Controller is the claim by which a token says that a viewer may send commands. The specification
+// defines the controller role, but not the claim.
 type Controller struct {
 	claim string
 	// value is a string, or a bool or a number as JSON.

@@ -17,7 +17,7 @@ const (
 	codeLimit       = "limit"
 )
 
-// Status codes of a result of the relay.
+// Status codes of the result frames that the relay itself sends.
 const (
 	statusTooMany     = 429
 	statusUnavailable = 503
@@ -28,8 +28,8 @@ const refusedText = "the token is not valid"
 
 const lostText = "connection was taken for lost"
 
-// closeCodes are the codes that a connection is closed with after an error.
-// boat-offline closes none.
+// closeCodes maps an error code to the close code that follows it. boat-offline does not close the
+// connection.
 var closeCodes = map[string]gateway.CloseCode{
 	codeAuth:  gateway.ClosePolicy,
 	codeProto: gateway.ClosePolicy,
@@ -54,8 +54,7 @@ func (d *base) post(ctx context.Context, c gateway.Conn, v any) error {
 	return nil
 }
 
-// reply sends a control frame to the peer of this connection. A connection that is gone
-// is no error.
+// reply sends a control frame to the peer of this connection. A connection that is gone is not an error.
 func (rp *responder) reply(ctx context.Context, c *core.Conn, v any) error {
 	return ignoreGone(rp.post(ctx, c.ID, v))
 }
@@ -68,12 +67,12 @@ func (rp *responder) fail(ctx context.Context, c *core.Conn, code, msg string) e
 func (rp *responder) failWith(ctx context.Context, c *core.Conn, code, msg string, cc gateway.CloseCode) error {
 	err := rp.reply(ctx, c, errorFrame{T: typeError, Code: code, Msg: msg})
 	if failed := rp.close(ctx, c.ID, cc, code); failed != nil {
-		rp.core.Runtime.EndLost(ctx, c.ID) // the next run may decide otherwise, but the peer has left by then
+		rp.core.Runtime.EndLost(ctx, c.ID) // a retry of this frame might not close it, although the peer is removed below
 		err = errors.Join(err, failed)
 	}
-	// The peer may be slow to close its end; it leaves now, for all others.
-	if p, admitted := privateOf(c); admitted {
-		err = errors.Join(err, rp.settler.leave(ctx, p.group, c.ID))
+	// The peer may be slow to close its end, so remove it from the roster now.
+	if sess, admitted := sessionOf(c); admitted {
+		err = errors.Join(err, rp.settler.leave(ctx, sess.group, c.ID))
 	}
 	return err
 }
@@ -96,7 +95,7 @@ func (d *base) close(ctx context.Context, c gateway.Conn, code gateway.CloseCode
 	return nil
 }
 
-// Reasons for which a payload frame is dropped, as they are counted.
+// Metric labels for the reasons why a payload frame is dropped.
 const (
 	dropUndecodable = "undecodable"
 	dropNotFound    = "not_found"

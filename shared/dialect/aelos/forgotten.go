@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// A boat keeps its tags over several connections, and a frame that was posted to a
-// lost connection may never have arrived. So the roster keeps a tag after the boat was
-// told to forget it, and each new connection of the boat is told so again: bounded in
-// number and in time. A boat that was away for longer goes by the count.
+// A boat keeps its tags over several connections, and a frame that was posted to a lost connection
+// may never have arrived. So the roster keeps a tag after the boat was told to forget it, and each
+// new connection of the boat is told so again. The kept tags are limited in number and in age. A
+// boat that was away for longer relies on the viewer count.
 
 const (
 	maxForgotten = 128            // the latest tags are kept
@@ -46,7 +46,7 @@ func (k *keptTags) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	if len(b)%keptSize != 0 {
-		return errors.New("the kept tags are cut off")
+		return errors.New("the kept tags are truncated")
 	}
 	*k = nil
 	for one := range slices.Chunk(b, keptSize) {
@@ -59,7 +59,7 @@ func (k keptTags) has(t tag) bool {
 	return slices.ContainsFunc(k, func(f forgotten) bool { return f.Tag == t })
 }
 
-// keep has each new connection of the boat be told to forget these tags.
+// keep adds tags to those that each new connection of the boat is told to forget.
 func (r *roster) keep(tags []tag, now time.Time) {
 	for _, t := range tags {
 		if !r.Forgotten.has(t) {

@@ -28,30 +28,30 @@ func (d *Dialect) Frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent)
 }
 
 func (d *Dialect) frame(ctx context.Context, c *core.Conn, e gateway.FrameEvent) (string, error) {
-	p, admitted := privateOf(c)
-	if !admitted || (e.ID != "" && e.ID == p.hello) {
+	sess, admitted := sessionOf(c)
+	if !admitted || (e.ID != "" && e.ID == sess.hello) {
 		return typeHello, d.attacher.hello(ctx, c, e)
 	}
 	if e.Oversize || int64(len(e.Data)) > d.lim().MaxFrame {
 		d.drop(dropTooLarge)
 		return kindOversize, d.respond.failWith(ctx, c, codeLimit, "the frame is larger than allowed", gateway.CloseTooLarge)
 	}
-	if !d.core.Now().Before(d.attacher.closeTime(p.expires)) {
+	if !d.core.Now().Before(d.attacher.closeTime(sess.expires)) {
 		return kindUnexpected, d.respond.fail(ctx, c, codeAuth, refusedText)
 	}
-	r, err := d.rosters.look(ctx, p.group)
+	r, err := d.rosters.loadShared(ctx, sess.group)
 	if err != nil {
 		return kindUnexpected, err
 	}
-	if p.role == roleBoat {
-		return d.router.fromBoat(ctx, c, p, r, e)
+	if sess.role == roleBoat {
+		return d.router.fromBoat(ctx, c, sess, r, e)
 	}
-	return d.router.fromViewer(ctx, c, p, r, e)
+	return d.router.fromViewer(ctx, c, sess, r, e)
 }
 
-// wrongLeg answers a frame that its sender must not send (section 3).
-func (rp *responder) wrongLeg(ctx context.Context, c *core.Conn) (string, error) {
-	return kindUnexpected, rp.fail(ctx, c, codeProto, "this frame is not for you to send")
+// wrongDirection answers a frame that its sender must not send (section 3).
+func (rp *responder) wrongDirection(ctx context.Context, c *core.Conn) (string, error) {
+	return kindUnexpected, rp.fail(ctx, c, codeProto, "this role must not send this frame")
 }
 
 // unreadable answers a control frame that cannot be read.
@@ -59,7 +59,7 @@ func (rp *responder) unreadable(ctx context.Context, c *core.Conn) (string, erro
 	return kindUndecodable, rp.fail(ctx, c, codeProto, "the frame cannot be read")
 }
 
-// tooMany closes the connection of a peer that is over its rate with frames that must not
+// tooMany closes the connection of a peer that has exceeded a rate limit with frames that must not
 // be dropped silently.
 func (rp *responder) tooMany(ctx context.Context, c *core.Conn) error {
 	return rp.fail(ctx, c, codeLimit, "too many frames on this connection")

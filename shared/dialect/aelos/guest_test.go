@@ -165,7 +165,7 @@ func TestViewersOfOneSub(t *testing.T) {
 		one.answer()
 		two.answer()
 		third := w.guest("guest")
-		third.want(`{"t":"error","code":"limit","msg":"the boat has as many viewers as it may"}`)
+		third.want(`{"t":"error","code":"limit","msg":"the boat already has the maximum number of viewers"}`)
 		third.wantClosed(gateway.CloseTryLater)
 		w.guest("friend").want(welcome2, online)
 		one.hangUp()

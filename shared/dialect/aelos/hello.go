@@ -32,63 +32,65 @@ func (ah *attacher) hello(ctx context.Context, c *core.Conn, e gateway.FrameEven
 		ah.core.Observer.Authenticated(name, "", codeLimit)
 		return ah.respond.failWith(ctx, c, codeLimit, "the frame is larger than allowed", gateway.CloseTooLarge)
 	}
-	if ah.core.Now().Sub(c.At) >= ah.lim().HelloTimeout && c.Private == nil {
+	admitted := c.Private != nil
+	if ah.core.Now().Sub(c.At) >= ah.lim().HelloTimeout && !admitted {
 		return ah.respond.refuse(ctx, c, "", codeProto, "no hello within the time allowed")
 	}
 	if !e.Text {
-		return ah.respond.refuse(ctx, c, "", codeProto, "the first frame is hello")
+		return ah.respond.refuse(ctx, c, "", codeProto, "the first frame must be hello")
 	}
 	m, err := parseControl(e.Data)
 	switch {
 	case err != nil:
 		return ah.respond.refuse(ctx, c, "", codeProto, "the frame cannot be read")
 	case m.t != typeHello:
-		return ah.respond.refuse(ctx, c, "", codeProto, "the first frame is hello")
+		return ah.respond.refuse(ctx, c, "", codeProto, "the first frame must be hello")
 	case m.role != roleBoat && m.role != roleViewer:
-		return ah.respond.refuse(ctx, c, "", codeProto, "there is no such role")
+		return ah.respond.refuse(ctx, c, "", codeProto, "the role must be boat or viewer")
 	case m.proto == 0:
-		return ah.respond.refuse(ctx, c, m.role, codeProto, "the relay speaks versions 1 and 2")
+		return ah.respond.refuse(ctx, c, m.role, codeProto, "the protocol version must be 1 or 2")
 	}
 	a, err := ah.tokens.admit(ctx, ah.core.Conns.Address(c.ID), m.role, m.token)
 	switch {
 	case errors.Is(err, errBusy):
-		return ah.respond.refuse(ctx, c, m.role, codeLimit, "too many tokens of this address are being checked")
+		return ah.respond.refuse(ctx, c, m.role, codeLimit, "too many tokens from this address are being checked")
 	case errors.Is(err, errRefused):
 		return ah.respond.refuse(ctx, c, m.role, codeAuth, refusedText)
 	case err != nil:
 		return err
 	}
-	before, again := privateOf(c)
+	before, again := sessionOf(c)
 	if !sometimes.True(again, "aelos: a hello comes again") {
-		switch may, err := ah.core.Admission.AllowNewGroup(ctx, orgID(a.org), ah.core.Conns.Address(c.ID)); {
+		switch allowed, err := ah.core.Admission.AllowNewGroup(ctx, orgID(a.org), ah.core.Conns.Address(c.ID)); {
 		case err != nil:
 			return err
-		case !may:
+		case !allowed:
 			return ah.respond.refuse(ctx, c, m.role, codeLimit, "the operator of the relay has not admitted this organisation yet")
 		}
 	}
-	p := private{
+	sess := session{
 		role: m.role, proto: m.proto, group: a.group, sub: a.sub, ctl: a.ctl, expires: a.expires,
-		hello: e.ID, counted: before.counted, door: ah.doorOf(a.org),
+		hello: e.ID, counted: before.counted, org: ah.orgForQuota(a.org),
 	}
 	// The record comes first: if the handler dies after the next step, Disconnected finds
 	// the roster that the connection is in.
-	if err := ah.savePrivate(ctx, c, p); err != nil {
+	if err := ah.saveSession(ctx, c, sess); err != nil {
 		return err
 	}
-	if err := ah.closeAtExpiry(ctx, c.ID, p); err != nil {
+	if err := ah.closeAtExpiry(ctx, c.ID, sess); err != nil {
 		return err
 	}
-	if err := ah.settler.settleLater(ctx, p.group, ah.core.Now().Add(settleAfter)); err != nil {
+	if err := ah.settler.settleLater(ctx, sess.group, ah.core.Now().Add(settleAfter)); err != nil {
 		return err
 	}
-	if p.role == roleBoat {
-		return ah.attachBoat(ctx, c, p, again)
+	if sess.role == roleBoat {
+		return ah.attachBoat(ctx, c, sess, again)
 	}
-	return ah.attachViewer(ctx, c, p)
+	return ah.attachViewer(ctx, c, sess)
 }
 
-// orgID names an organisation at the door. One whose name is no word of a person has its digest.
+// orgID returns the id of an organisation for admission control. A name that an operator could not
+// type is replaced by its digest.
 func orgID(org string) string {
 	if len(org) > maxOrg || strings.ContainsFunc(org, unicode.IsControl) {
 		org = digest(org)
@@ -96,23 +98,23 @@ func orgID(org string) string {
 	return Partition + org
 }
 
-// maxOrg is how long in bytes the name of an organisation may be that its operator can write.
+// maxOrg is the length in bytes of the longest organisation name that orgID uses as it is.
 const maxOrg = 200
 
-func (ah *attacher) savePrivate(ctx context.Context, c *core.Conn, p private) error {
-	p.put(c)
+func (ah *attacher) saveSession(ctx context.Context, c *core.Conn, sess session) error {
+	sess.put(c)
 	return ah.core.Conns.Save(ctx, c)
 }
 
-// errViewerWaits has a frame handled again, because an earlier post to its viewer has failed.
+// errViewerWaits causes a frame to be retried, because an earlier post to its viewer has failed.
 var errViewerWaits = fmt.Errorf("failed to bring a viewer up to date: %w", table.ErrBusy)
 
 // finishAttach brings a peer that is in the roster up to date, and counts it.
-func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, p private) error {
-	if err := ah.settler.settleFor(ctx, p.group, c.ID); err != nil {
+func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, sess session) error {
+	if err := ah.settler.settleFor(ctx, sess.group, c.ID); err != nil {
 		return err
 	}
-	r, err := ah.rosters.look(ctx, p.group)
+	r, err := ah.rosters.loadShared(ctx, sess.group)
 	if err != nil {
 		return err
 	}
@@ -123,34 +125,34 @@ func (ah *attacher) finishAttach(ctx context.Context, c *core.Conn, p private) e
 		// The posts to viewers took so long that the lease was over before the boat's turn.
 		return fmt.Errorf("failed to bring a boat up to date: %w", table.ErrBusy)
 	}
-	if p.counted {
+	if sess.counted {
 		return nil
 	}
-	ah.core.Observer.Authenticated(name, p.role, "ok")
-	ah.core.Observer.Joined(name, p.role)
-	ah.core.LogConnected(ctx, p.group, p.sub, p.role, false)
+	ah.core.Observer.Authenticated(name, sess.role, "ok")
+	ah.core.Observer.Joined(name, sess.role)
+	ah.core.LogConnected(ctx, sess.group, sess.sub, sess.role, false)
 	ah.core.Conns.Reserve(c) // the token service vouches for it
-	p.counted = true
-	return ah.savePrivate(ctx, c, p)
+	sess.counted = true
+	return ah.saveSession(ctx, c, sess)
 }
 
-// attachBoat makes c the connection of its boat. What viewers were told of an earlier one
-// counts no more: its session keys may be gone with it.
-func (ah *attacher) attachBoat(ctx context.Context, c *core.Conn, p private, again bool) error {
+// attachBoat makes c the boat's current connection. Viewers that were told of an earlier connection
+// must be told again, because the boat may have lost its session keys along with it.
+func (ah *attacher) attachBoat(ctx context.Context, c *core.Conn, sess session, again bool) error {
 	replaced := false
-	_, _, err := ah.rosters.change(ctx, p.group, func(r *roster) bool {
+	_, _, err := ah.rosters.change(ctx, sess.group, func(r *roster) bool {
 		before := r.Boat
 		// A hello that is delivered again may come after a newer connection.
 		replaced = slices.Contains(r.Replaced, c.ID) ||
-			again && before != nil && before.Conn != c.ID && before.At > c.At.UnixMilli()
-		if replaced || before != nil && before.Conn == c.ID {
+			(again && before != nil && before.Conn != c.ID && before.At > c.At.UnixMilli())
+		if replaced || (before != nil && before.Conn == c.ID) {
 			return false
 		}
 		if before != nil {
 			r.Replaced = append(r.Replaced, before.Conn)
 		}
-		r.Door = p.door
-		r.Boat = &boat{Conn: c.ID, Proto: p.proto, At: c.At.UnixMilli()}
+		r.Org = sess.org
+		r.Boat = &boat{Conn: c.ID, Proto: sess.proto, At: c.At.UnixMilli()}
 		for i := range r.Viewers {
 			if v := &r.Viewers[i]; v.Said == saidOnline {
 				v.markUncertain()
@@ -164,71 +166,78 @@ func (ah *attacher) attachBoat(ctx context.Context, c *core.Conn, p private, aga
 	if replaced {
 		return ah.close(ctx, c.ID, gateway.CloseReplaced, replacedText)
 	}
-	return ah.finishAttach(ctx, c, p)
+	return ah.finishAttach(ctx, c, sess)
 }
 
 const replacedText = "replaced by a newer connection"
 
 // attachViewer gives a viewer a tag.
-func (ah *attacher) attachViewer(ctx context.Context, c *core.Conn, p private) error {
-	full, err := ah.addViewer(ctx, c, p, seat{})
+func (ah *attacher) attachViewer(ctx context.Context, c *core.Conn, sess session) error {
+	full, err := ah.addViewer(ctx, c, sess, seatProbe{})
 	if err == nil && full != "" {
-		// Some of the viewers may be lost without a report of their end.
-		if err = ah.settler.prune(ctx, p.group); err == nil {
-			full, err = ah.addViewer(ctx, c, p, seat{})
+		// Some viewers may have lost their connections without the front reporting it.
+		if err = ah.settler.prune(ctx, sess.group); err == nil {
+			full, err = ah.addViewer(ctx, c, sess, seatProbe{})
 		}
 	}
 	if err == nil && full != "" {
 		var asked bool
-		if asked, err = ah.askForSeat(ctx, c, p); asked {
+		asked, err = ah.waitForSeat(ctx, c, sess)
+		if asked {
 			return err
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return ah.seated(ctx, c, p, full)
+	return ah.welcomeOrRefuse(ctx, c, sess, full)
 }
 
-// seated welcomes a viewer that has a seat, and refuses one that has not.
-func (ah *attacher) seated(ctx context.Context, c *core.Conn, p private, full string) error {
+// welcomeOrRefuse welcomes a viewer that has a seat, and refuses one that has not.
+func (ah *attacher) welcomeOrRefuse(ctx context.Context, c *core.Conn, sess session, full string) error {
 	switch full {
 	case "":
-		return ah.finishAttach(ctx, c, p)
+		return ah.finishAttach(ctx, c, sess)
 	case allTaken:
-		return ah.respond.refuse(ctx, c, p.role, codeLimit, "the boat has as many viewers as it may")
+		return ah.respond.refuse(ctx, c, sess.role, codeLimit, "the boat already has the maximum number of viewers")
 	}
-	return ah.respond.refuse(ctx, c, p.role, codeLimit, ah.core.Quotas.Exceeded(p.group, full).Error())
+	return ah.respond.refuse(ctx, c, sess.role, codeLimit, ah.core.Quotas.Exceeded(sess.group, full).Error())
 }
 
-// addViewer puts a viewer into the roster, and into the seat of old if there is no other and
-// old has said nothing since it was asked. If there is no seat, it says why, see noSeat.
-func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, p private, old seat) (full string, err error) {
+// addViewer adds a viewer to the roster. If no seat is free, it evicts the viewer old, provided
+// that old has not answered its probe. If there is still no seat, full gives the reason; see
+// noSeat.
+func (ah *attacher) addViewer(ctx context.Context, c *core.Conn, sess session, old seatProbe) (full string, err error) {
 	var failed error
-	_, _, err = ah.rosters.change(ctx, p.group, func(r *roster) bool {
-		if full = ""; r.byConn(c.ID) != nil {
+	_, _, err = ah.rosters.change(ctx, sess.group, func(r *roster) bool {
+		full = ""
+		if r.byConn(c.ID) != nil {
 			return false
 		}
-		r.Door = cmp.Or(p.door, r.Door)
+		r.Org = cmp.Or(sess.org, r.Org)
 		var q core.Quota
-		if q, failed = ah.core.Quotas.Of(ctx, p.group, r.Door); failed != nil {
+		q, failed = ah.core.Quotas.Of(ctx, sess.group, r.Org)
+		if failed != nil {
 			return false
 		}
-		if full = ah.noSeat(r, q, p.sub); full != "" {
+		full = ah.noSeat(r, q, sess.sub)
+		if full != "" {
 			if v := r.byConn(old.Conn); v == nil || v.Asked != old.Asked {
 				return false
 			}
 			r.remove(old.Conn)
 			r.Silent = append(r.Silent, old.Conn)
-			if full = ah.noSeat(r, q, p.sub); full != "" { // the limit was lowered
+			full = ah.noSeat(r, q, sess.sub)
+			if full != "" { // the limit was lowered
 				return false
 			}
 		}
 		var t tag
-		if t, failed = ah.newTag(r); failed != nil {
+		t, failed = ah.newTag(r)
+		if failed != nil {
 			return false
 		}
-		r.Viewers = append(r.Viewers, viewer{Tag: t, Conn: c.ID, Proto: p.proto, Sub: p.sub})
+		r.Viewers = append(r.Viewers, viewer{Tag: t, Conn: c.ID, Proto: sess.proto, Sub: sess.sub})
 		return true
 	})
 	return full, errors.Join(err, failed)

@@ -2,7 +2,7 @@ package aelos
 
 import "blindpost/shared/internal/core"
 
-// Labels are the words of this dialect in metrics.
+// Labels returns the label values that this dialect uses in metrics.
 func Labels() core.Labels {
 	return core.Labels{
 		Dialect:  name,

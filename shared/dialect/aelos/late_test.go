@@ -79,7 +79,7 @@ func TestLateWordToABoatUnderTheNextLease(t *testing.T) {
 			t.Fatal(err)
 		}
 		late := &announcements{tried: []tag{left}}
-		late.failedFor("boat", errors.New("too late"))
+		late.recordFailure("boat", errors.New("too late"))
 		first := &roster{group: now.group, Lease: &lease{ID: "first"}}
 		for _, err := range []error{
 			d.settler.returnLease(t.Context(), first, late),

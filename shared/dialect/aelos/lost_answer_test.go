@@ -136,8 +136,8 @@ func TestWelcomeIsNotRepeated(t *testing.T) {
 // The same when the lease has run out meanwhile, and when no handler waits for the outcome.
 func TestWelcomeIsNotForgotten(t *testing.T) {
 	n := &announcements{welcomed: []gateway.Conn{"boat", "viewer"}}
-	n.failedFor("boat", errors.New("throttled"))
-	n.failedFor("viewer", errors.New("throttled"))
+	n.recordFailure("boat", errors.New("throttled"))
+	n.recordFailure("viewer", errors.New("throttled"))
 	r := &roster{Boat: &boat{Conn: "boat"}, Viewers: []viewer{{Tag: tag{1}, Conn: "viewer"}, {Tag: tag{2}, Conn: "other"}}}
 	if !n.markUncertain(r) || !r.Boat.Welcome || r.Viewers[0].Said != saidUncertain || r.Viewers[1].Said != saidNothing {
 		t.Errorf("roster is %+v, boat %+v", r, r.Boat)

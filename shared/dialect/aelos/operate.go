@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// What an operator can see of a boat and its viewers, and do to them. The relay keeps neither:
-// the token service decides who may come.
+// This file implements core.Operated, through which an operator inspects a boat and its viewers.
+// The relay has no lasting record of either: the token service decides who may connect.
 
 var _ core.Operated = (*Dialect)(nil)
 
@@ -22,7 +22,8 @@ func (d *Dialect) GroupOf(it table.Item) (string, bool) {
 
 var _ core.Namer = (*Dialect)(nil)
 
-// IsNamed reports whether a group is that of aelos/ORGANISATION/BOAT. Its id is a hash of the two.
+// IsNamed reports whether name, of the form aelos/ORGANISATION/BOAT, refers to group. A group's id
+// is a hash of the two parts.
 func (d *Dialect) IsNamed(group, name string) bool {
 	org, boat, _ := strings.Cut(strings.TrimPrefix(name, Partition), "/")
 	return group == groupOf(org, boat)
@@ -30,7 +31,7 @@ func (d *Dialect) IsNamed(group, name string) bool {
 
 // Peers are the boat and its viewers. A viewer is named by its tag.
 func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) {
-	r, err := d.rosters.look(ctx, group)
+	r, err := d.rosters.loadShared(ctx, group)
 	if err != nil {
 		return nil, err
 	}
@@ -45,15 +46,15 @@ func (d *Dialect) Peers(ctx context.Context, group string) ([]core.Peer, error) 
 	return peers, nil
 }
 
-// Suspension says that there is none.
+// Suspension returns no close code, because a boat cannot be suspended.
 func (d *Dialect) Suspension() (gateway.CloseCode, string) { return 0, "" }
 
-var errTokens = fmt.Errorf("the token service decides who may come: %w", core.ErrCannot)
+var errTokens = fmt.Errorf("the token service decides who may connect: %w", core.ErrCannot)
 
 // Revoke implements core.Operated.
 func (d *Dialect) Revoke(context.Context, string, string) error { return errTokens }
 
-// DropWaiting implements core.Operated: nothing waits.
+// DropWaiting implements core.Operated: no messages are stored, so there are none to drop.
 func (d *Dialect) DropWaiting(context.Context, string, string) (int, error) { return 0, nil }
 
 // ForgetGroup implements core.Operated: the relay keeps nothing of a boat that is away.

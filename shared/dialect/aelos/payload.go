@@ -18,8 +18,9 @@ const (
 const (
 	tagSize     = 4
 	counterSize = 8
-	// A frame on the boat's leg begins with type, tag and counter, on the viewer's
-	// with type and counter. The rest is ciphertext, which the relay does not read.
+	// Between relay and boat (the boat's leg), a frame begins with type, tag and counter. On a
+	// viewer's leg it begins with type and counter. The rest is ciphertext, which the relay does
+	// not read.
 	minTagged   = 1 + tagSize + counterSize
 	minUntagged = 1 + counterSize
 )
@@ -50,7 +51,7 @@ func parseTag(s string) (t tag, ok bool) {
 	return t, err == nil
 }
 
-// Kinds of frames, as they are counted.
+// Metric labels for the kinds of frames.
 const (
 	kindSnapshot    = "snapshot"
 	kindCommand     = "command"

@@ -8,8 +8,8 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// private is what the record of a connection says about an admitted peer.
-type private struct {
+// session is the state of an admitted peer. It is stored in core.Conn.Private.
+type session struct {
 	role    string
 	proto   int
 	group   string
@@ -20,8 +20,9 @@ type private struct {
 	hello string
 	// counted says that the connection is counted as joined.
 	counted bool
-	// door is for the roster. It is not in the record: only the handler of the hello has it.
-	door string
+	// org is the value for roster.Org. It is not stored with the connection, so only the handler of
+	// the hello has it.
+	org string
 }
 
 // The stored form is decoded with every frame, so it has fixed offsets instead of JSON: a
@@ -42,35 +43,35 @@ const (
 	helloAt   = subAt + subLen
 )
 
-// privateOf decodes the record of a connection; false if the peer is not admitted yet.
-func privateOf(c *core.Conn) (private, bool) {
+// sessionOf decodes the record of a connection; false if the peer is not admitted yet.
+func sessionOf(c *core.Conn) (session, bool) {
 	b := c.Private
 	if len(b) < helloAt {
-		return private{}, false
+		return session{}, false
 	}
-	p := private{
+	sess := session{
 		role: roleBoat, proto: int(b[1]), ctl: b[0]&flagCtl != 0, counted: b[0]&flagCounted != 0,
 		expires: time.Unix(int64(binary.BigEndian.Uint64(b[expiresAt:])), 0),
 		group:   string(b[groupAt:subAt]), sub: string(b[subAt:helloAt]), hello: string(b[helloAt:]),
 	}
 	if b[0]&flagViewer != 0 {
-		p.role = roleViewer
+		sess.role = roleViewer
 	}
-	return p, strings.HasPrefix(p.group, Partition)
+	return sess, strings.HasPrefix(sess.group, Partition)
 }
 
-func (p private) put(c *core.Conn) {
-	b := make([]byte, groupAt, helloAt+len(p.hello))
-	if p.role == roleViewer {
+func (sess session) put(c *core.Conn) {
+	b := make([]byte, groupAt, helloAt+len(sess.hello))
+	if sess.role == roleViewer {
 		b[0] |= flagViewer
 	}
-	if p.ctl {
+	if sess.ctl {
 		b[0] |= flagCtl
 	}
-	if p.counted {
+	if sess.counted {
 		b[0] |= flagCounted
 	}
-	b[1] = byte(p.proto)
-	binary.BigEndian.PutUint64(b[expiresAt:], uint64(p.expires.Unix()))
-	c.Private = append(append(append(b, p.group...), p.sub...), p.hello...)
+	b[1] = byte(sess.proto)
+	binary.BigEndian.PutUint64(b[expiresAt:], uint64(sess.expires.Unix()))
+	c.Private = append(append(append(b, sess.group...), sess.sub...), sess.hello...)
 }

@@ -9,22 +9,22 @@ import (
 	"blindpost/shared/settings"
 )
 
-// The members of a boat are the users that watch it now, and its connections are their viewers. The
-// roster decides about both, so both are exact. Nothing is stored.
+// For quotas, a boat's members are the users who are watching it now, and its connections are their
+// viewers. Both are counted from the roster, so both are exact. No messages are stored.
 
 // Use implements core.Operated.
 func (d *Dialect) Use(ctx context.Context, group string) (limit, used core.Quota, _ error) {
-	r, err := d.rosters.look(ctx, group)
+	r, err := d.rosters.loadShared(ctx, group)
 	if err != nil {
 		return limit, used, err
 	}
-	limit, err = d.core.Quotas.Of(ctx, group, r.Door)
+	limit, err = d.core.Quotas.Of(ctx, group, r.Org)
 	return limit, core.Quota{Members: r.users(), Connections: int64(len(r.Viewers))}, err
 }
 
-// doorOf is what a roster keeps of an organisation, so that the quota finds its label. Functions
-// without quotas keep nothing.
-func (ah *attacher) doorOf(org string) string {
+// orgForQuota returns the organisation id to keep in a roster, by which the quota finds its label.
+// It returns "" on Lambda if no quotas are set.
+func (ah *attacher) orgForQuota(org string) string {
 	if ah.core.Distributed && ah.core.Limits().Quota == "" {
 		return ""
 	}
@@ -39,7 +39,7 @@ func (r *roster) users() int64 {
 	return int64(len(subs))
 }
 
-// allTaken says that the limits of the protocol leave no seat.
+// allTaken is the reason that noSeat gives when a viewer limit of the protocol is reached.
 const allTaken = "seats"
 
 // noSeat says why there is no seat for another viewer of a user: allTaken, or the name of a quota.
@@ -56,10 +56,10 @@ func (ah *attacher) noSeat(r *roster, q core.Quota, sub string) string {
 	return ""
 }
 
-// spend counts a payload frame for the day. It reports false if the day has no room for the frame.
-// A result always passes, because its command was carried out.
-func (ro *router) spend(ctx context.Context, r *roster, kind string, size int) (bool, error) {
-	q, err := ro.core.Quotas.Of(ctx, r.group, r.Door)
+// chargeQuota counts a payload frame against the daily quota, and reports false if it would exceed
+// that. A result is always allowed, because its command has already been executed.
+func (ro *router) chargeQuota(ctx context.Context, r *roster, kind string, size int) (bool, error) {
+	q, err := ro.core.Quotas.Of(ctx, r.group, r.Org)
 	if err == nil && kind != kindResult {
 		err = ro.core.Quotas.AllowMessage(ctx, q, size)
 	}

@@ -125,7 +125,7 @@ func TestLateWordToAReplacedBoat(t *testing.T) {
 		Told:    []tag{stays},
 	}
 	n := &announcements{tried: []tag{late}}
-	n.failedFor("older", errors.New("throttled"))
+	n.recordFailure("older", errors.New("throttled"))
 	if !n.markUncertain(r) {
 		t.Fatal("nothing is to be told again")
 	}

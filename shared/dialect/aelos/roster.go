@@ -15,7 +15,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// roster is the item that decides about a boat and its viewers.
+// roster is the authoritative state of a boat and its viewers. It is stored as one item.
 type roster struct {
 	Boat    *boat    `json:"b,omitempty"`
 	Viewers []viewer `json:"v,omitempty"`
@@ -32,15 +32,15 @@ type roster struct {
 	// closed.
 	Silent []gateway.Conn `json:"y,omitempty"`
 	Lease  *lease         `json:"l,omitempty"`
-	// Door is the id of the organisation, see doorOf.
-	Door string `json:"o,omitempty"`
+	// Org is the id of the organisation; see orgForQuota.
+	Org string `json:"o,omitempty"`
 
 	group    string
 	version  string // of the item as it was read; "" if there was none
 	wasEmpty bool   // that item had no connections
 }
 
-// clone is a copy that shares nothing that a change could write to.
+// clone returns a deep copy.
 func (r *roster) clone() *roster {
 	c := *r
 	if r.Boat != nil {
@@ -49,11 +49,15 @@ func (r *roster) clone() *roster {
 	}
 	if r.Lease != nil {
 		l := *r.Lease
-		l.Tags, l.Viewers = slices.Clone(l.Tags), slices.Clone(l.Viewers)
+		l.Tags = slices.Clone(l.Tags)
+		l.Viewers = slices.Clone(l.Viewers)
 		c.Lease = &l
 	}
-	c.Viewers, c.Told = slices.Clone(r.Viewers), slices.Clone(r.Told)
-	c.Forgotten, c.Replaced, c.Silent = slices.Clone(r.Forgotten), slices.Clone(r.Replaced), slices.Clone(r.Silent)
+	c.Viewers = slices.Clone(r.Viewers)
+	c.Told = slices.Clone(r.Told)
+	c.Forgotten = slices.Clone(r.Forgotten)
+	c.Replaced = slices.Clone(r.Replaced)
+	c.Silent = slices.Clone(r.Silent)
 	return &c
 }
 
@@ -75,8 +79,8 @@ type viewer struct {
 	Proto int          `json:"p"`
 	Sub   string       `json:"u,omitempty"` // the user, see subOf
 	Said  said         `json:"s,omitempty"`
-	// Asked is the version of the roster at which it was asked whether it is there, as long
-	// as no frame of it has come since; see seats.go.
+	// Asked is the roster version at which the viewer was probed. Any frame from the viewer clears
+	// it; see seats.go.
 	Asked string `json:"k,omitempty"`
 	// NotBefore is the earliest time of a retry after a failed post, in milliseconds.
 	NotBefore int64 `json:"n,omitempty"`
@@ -89,8 +93,8 @@ const (
 	saidNothing said = iota // not even welcome
 	saidOffline
 	saidOnline
-	// saidUncertain: it has its welcome, but which boat-status it got last is not known, or
-	// that was about an earlier connection of the boat.
+	// saidUncertain: the viewer has its welcome, but its last boat-status is unknown, or was about
+	// an earlier connection of the boat.
 	saidUncertain
 )
 
@@ -135,18 +139,19 @@ func (r *roster) byTag(t tag) *viewer {
 	return nil
 }
 
-// remove takes a connection out, of the boat or a viewer, and reports whether it was
-// there.
+// remove removes a connection of the boat or of a viewer, and reports whether it was in the roster.
 func (r *roster) remove(c gateway.Conn) bool {
 	changed := false
 	if r.Boat != nil && r.Boat.Conn == c {
-		r.Boat, changed = nil, true
+		r.Boat = nil
+		changed = true
 	}
 	size := func() int { return len(r.Viewers) + len(r.Replaced) + len(r.Silent) }
 	n := size()
 	is := func(x gateway.Conn) bool { return x == c }
 	r.Viewers = slices.DeleteFunc(r.Viewers, func(v viewer) bool { return v.Conn == c })
-	r.Replaced, r.Silent = slices.DeleteFunc(r.Replaced, is), slices.DeleteFunc(r.Silent, is)
+	r.Replaced = slices.DeleteFunc(r.Replaced, is)
+	r.Silent = slices.DeleteFunc(r.Silent, is)
 	return changed || size() != n
 }
 
@@ -191,23 +196,24 @@ const maxCachedRosters = 4096
 // load reads the roster of a group, an empty one if there is none. The caller may change
 // it.
 func (rs *rosterStore) load(ctx context.Context, group string) (*roster, error) {
-	r, err := rs.look(ctx, group)
+	r, err := rs.loadShared(ctx, group)
 	if err != nil {
 		return nil, err
 	}
 	return r.clone(), nil
 }
 
-// The attributes of a stored roster. They are in the tables of every installation: a name
-// never changes its meaning.
+// The attributes of a stored roster. Existing installations have them in their tables, so the
+// meaning of a name must never change.
 const (
-	rosterVersion = "v" // another one with every write
+	rosterVersion = "v" // a new id with every write
 	rosterBody    = "r" // the roster as JSON
 )
 
-// look is load for a caller that changes nothing, as with every payload frame. It decodes
-// each version of a roster once, and none that this process has written.
-func (rs *rosterStore) look(ctx context.Context, group string) (*roster, error) {
+// loadShared is like load, but returns a cached roster that the caller must not change. Every
+// payload frame uses it. It decodes each version of a roster once, and none that this process has
+// written.
+func (rs *rosterStore) loadShared(ctx context.Context, group string) (*roster, error) {
 	it, found, err := rs.core.Find(ctx, rosterKey(group), "a roster")
 	if err != nil || !found {
 		return &roster{group: group}, err
@@ -227,7 +233,9 @@ func decodeRoster(group string, it table.Item) (*roster, error) {
 	if err := json.Unmarshal(it.Attrs[rosterBody].Raw(), r); err != nil {
 		return nil, fmt.Errorf("failed to decode a roster: %w", err)
 	}
-	r.group, r.version, r.wasEmpty = group, it.Attrs[rosterVersion].Str(), r.empty()
+	r.group = group
+	r.version = it.Attrs[rosterVersion].Str()
+	r.wasEmpty = r.empty()
 	return r, nil
 }
 
@@ -264,13 +272,14 @@ func (rs *rosterStore) store(ctx context.Context, r *roster) error {
 		op.Expires = rs.core.Now().Add(ttl)
 	}
 	if ttl > 0 && !r.empty() && (r.version == "" || r.wasEmpty) {
-		// The front may fail to report the end of a connection: the sweeper looks.
+		// The front may fail to report the end of a connection, so schedule a sweep.
 		err = rs.core.Table.Transact(ctx, []table.Op{op, core.DueOp(rs.core.Now().Add(sweepEvery), r.group)})
 	} else {
 		_, err = rs.core.Table.Write(ctx, op)
 	}
 	if err == nil {
-		r.version, r.wasEmpty = version, r.empty()
+		r.version = version
+		r.wasEmpty = r.empty()
 		if !r.empty() {
 			rs.cache.Put(r.group, r.clone())
 		}
@@ -278,9 +287,9 @@ func (rs *rosterStore) store(ctx context.Context, r *roster) error {
 	return err
 }
 
-// change applies f to the roster of a group and writes it, again if another handler wrote
-// first. f reports whether it has changed anything. change returns the roster as it is
-// then, and whether it was written.
+// change applies f to the roster of a group and writes it, and retries if another handler wrote
+// first. f reports whether it has changed anything. change returns the roster as it is then, and
+// whether it was written.
 func (rs *rosterStore) change(ctx context.Context, group string, f func(*roster) bool) (*roster, bool, error) {
 	for range rs.core.Retry.Attempts(ctx) {
 		r, err := rs.load(ctx, group)
@@ -300,7 +309,7 @@ func (rs *rosterStore) change(ctx context.Context, group string, f func(*roster)
 
 // leave takes a connection out of the roster, if it is there, and tells the others.
 func (st *settler) leave(ctx context.Context, group string, c gateway.Conn) error {
-	r, err := st.rosters.look(ctx, group)
+	r, err := st.rosters.loadShared(ctx, group)
 	if err != nil {
 		return err
 	}
@@ -318,7 +327,7 @@ func (st *settler) leave(ctx context.Context, group string, c gateway.Conn) erro
 // sweepEvery is how often the sweeper looks for lost connections.
 const sweepEvery = 10 * time.Minute
 
-// SweepGroup lets peers leave whose connection is lost and whose end was not reported.
+// SweepGroup removes the peers whose connections have ended without being reported.
 func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, error) {
 	if err := d.settler.prune(ctx, group); err != nil {
 		return time.Time{}, err
@@ -334,9 +343,9 @@ func (d *Dialect) SweepGroup(ctx context.Context, group string) (time.Time, erro
 	return d.core.Now().Add(sweepEvery), nil
 }
 
-// prune lets all peers leave whose connections are gone, as the front says.
+// prune removes all peers whose connections the front reports as gone.
 func (st *settler) prune(ctx context.Context, group string) error {
-	r, err := st.rosters.look(ctx, group)
+	r, err := st.rosters.loadShared(ctx, group)
 	if err != nil {
 		return err
 	}
@@ -351,7 +360,7 @@ func (st *settler) prune(ctx context.Context, group string) error {
 	return nil
 }
 
-// lost lets a peer leave whose connection the front calls gone.
+// lost removes a peer whose connection the front reports as gone.
 func (st *settler) lost(ctx context.Context, group string, c gateway.Conn) error {
 	st.core.Runtime.EndLost(ctx, c)
 	return st.leave(ctx, group, c)

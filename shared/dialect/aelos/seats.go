@@ -13,85 +13,87 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// A viewer whose network has vanished holds its seat until somebody notices. When its user
-// comes again and all seats are taken, the seats of that user are asked whether somebody is
-// there: each gets the protocol's own ping. The newcomer gets the first that stays silent.
+// A boat has a limited number of viewer slots, called seats. A viewer that has lost its network
+// holds its seat until the relay notices. So when its user connects again and all seats are taken,
+// the relay probes that user's viewers with the protocol's own ping. The new viewer gets the seat
+// of the first one that stays silent.
 //
-// What counts as a word of the peer depends on the front. Our own sends a ping of WebSocket
-// behind a message with a mark, and its Stat says whether anything was read since. Another
-// front sees no pongs, and its Stat may count what it has sent itself; there only a frame
-// counts, as the pong of the protocol is one.
+// What counts as a reply depends on the front. Our own front sends a WebSocket ping after a marked
+// message, and its Stat shows whether anything has been read since. Other fronts do not report
+// pongs, and their Stat may count their own posts as activity. With them only a frame counts, such
+// as the protocol's pong.
 
-// The newcomer waits in a job and not in its handler: where frames come in batches, all whose frames
-// came with its hello would wait too, the answers of those that are asked among them.
+// The new viewer waits in a job, not in its handler. Where frames arrive in batches, a waiting
+// handler would hold up the rest of its batch, including the replies to the probes.
 
 const (
-	// seatPatience is how long a viewer may take to answer.
-	seatPatience = 5 * time.Second
-	// seatLook is how often is looked meanwhile whether there is a seat for the newcomer.
-	seatLook = time.Second
-	// seatsAsked is how often in a minute newcomers of one user have its seats asked.
-	seatsAsked = 20
+	// probeTimeout is how long a viewer may take to answer.
+	probeTimeout = 5 * time.Second
+	// seatPollInterval is how often the job checks for a free seat in the meantime.
+	seatPollInterval = time.Second
+	// probesPerMinute limits how often the seats of one user are probed.
+	probesPerMinute = 20
 )
 
-// newcomer waits for one of the seats of its user.
-type newcomer struct {
+// waitingViewer is a new viewer that waits for one of its user's seats. It is the body of jobSeat.
+type waitingViewer struct {
 	Conn  gateway.Conn `json:"c"`
-	Seats []seat       `json:"s"`
+	Seats []seatProbe  `json:"s"`
 	Looks int          `json:"n"`
 }
 
-// seat is that of a viewer that was asked whether it is there. Another newcomer may ask it
-// again after it has answered; so a seat that is asked is not yet one that was silent.
-type seat struct {
+// seatProbe is one probe of one viewer. After the viewer has replied, another new viewer may probe
+// it again. So it has stayed silent only if viewer.Asked still equals Asked.
+type seatProbe struct {
 	Conn  gateway.Conn `json:"c"`
-	Asked string       `json:"k"`           // of the viewer, when this newcomer asked
-	Last  *time.Time   `json:"l,omitempty"` // what the front knew of its last word before, nil where only frames count
+	Asked string       `json:"k"`           // viewer.Asked at the time of this probe
+	Last  *time.Time   `json:"l,omitempty"` // its last activity before the probe; nil if only frames count
 }
 
-// askForSeat has the seats of a user asked for a newcomer. It reports false if there are none,
-// or they have been asked too often.
-func (ah *attacher) askForSeat(ctx context.Context, c *core.Conn, p private) (bool, error) {
-	if !ah.limiter.within(rateSeats, p.group+p.sub, seatsAsked) {
+// waitForSeat probes the seats of c's user, and schedules the job that waits for one. It reports
+// false if the user has no seats, or if they have been probed too often.
+func (ah *attacher) waitForSeat(ctx context.Context, c *core.Conn, sess session) (bool, error) {
+	if !ah.limiter.allow(rateSeats, sess.group+sess.sub, probesPerMinute) {
 		return false, nil
 	}
-	all, err := ah.askSeats(ctx, p)
+	all, err := ah.probeSeats(ctx, sess)
 	if err != nil || len(all) == 0 {
 		return false, err
 	}
-	return true, ah.lookLater(ctx, newcomer{Conn: c.ID, Seats: all})
+	return true, ah.scheduleSeatPoll(ctx, waitingViewer{Conn: c.ID, Seats: all})
 }
 
-func (ah *attacher) lookLater(ctx context.Context, n newcomer) error {
+func (ah *attacher) scheduleSeatPoll(ctx context.Context, n waitingViewer) error {
 	body, err := json.Marshal(n)
 	if err != nil {
-		return fmt.Errorf("failed to encode a newcomer: %w", err)
+		return fmt.Errorf("failed to encode a waiting viewer: %w", err)
 	}
-	return ah.core.Jobs.Schedule(ctx, ah, jobSeat, body, ah.core.Now().Add(seatLook))
+	return ah.core.Jobs.Schedule(ctx, ah, jobSeat, body, ah.core.Now().Add(seatPollInterval))
 }
 
-// lookForSeat gives a newcomer a seat that has become free, or after seatPatience one that is
-// still silent. When none is silent any more it is refused.
-func (ah *attacher) lookForSeat(ctx context.Context, n newcomer) error {
+// pollForSeat gives a waiting viewer a seat that has become free or, after probeTimeout, that of a
+// viewer that is still silent. If all have replied, it refuses the waiting viewer.
+func (ah *attacher) pollForSeat(ctx context.Context, n waitingViewer) error {
 	c, err := ah.core.Conns.Load(ctx, n.Conn)
 	if err != nil || c == nil {
 		return err // it has left
 	}
-	p, _ := privateOf(c)
-	full, err := ah.addViewer(ctx, c, p, seat{})
+	sess, _ := sessionOf(c)
+	full, err := ah.addViewer(ctx, c, sess, seatProbe{})
 	if err != nil {
 		return err
 	}
 	if full != "" {
-		silent, err := ah.silentSeats(ctx, p, n.Seats)
+		silent, err := ah.silentSeats(ctx, sess, n.Seats)
 		if err != nil {
 			return err
 		}
-		if n.Looks++; len(silent) > 0 && time.Duration(n.Looks)*seatLook < seatPatience {
-			return ah.lookLater(ctx, n)
+		n.Looks++
+		if len(silent) > 0 && time.Duration(n.Looks)*seatPollInterval < probeTimeout {
+			return ah.scheduleSeatPoll(ctx, n)
 		}
 		for _, old := range silent {
-			if full, err = ah.addViewer(ctx, c, p, old); err != nil {
+			if full, err = ah.addViewer(ctx, c, sess, old); err != nil {
 				return err
 			}
 			if full == "" {
@@ -99,15 +101,16 @@ func (ah *attacher) lookForSeat(ctx context.Context, n newcomer) error {
 			}
 		}
 	}
-	return ah.seated(ctx, c, p, full)
+	return ah.welcomeOrRefuse(ctx, c, sess, full)
 }
 
-// askSeats asks the viewers of a user.
-func (ah *attacher) askSeats(ctx context.Context, p private) (all []seat, _ error) {
-	r, _, err := ah.rosters.change(ctx, p.group, func(r *roster) (changed bool) {
+// probeSeats pings all viewers of a user.
+func (ah *attacher) probeSeats(ctx context.Context, sess session) (all []seatProbe, _ error) {
+	r, _, err := ah.rosters.change(ctx, sess.group, func(r *roster) (changed bool) {
 		for i := range r.Viewers {
-			if v := &r.Viewers[i]; v.Sub == p.sub && v.Asked == "" {
-				v.Asked, changed = r.version, true
+			if v := &r.Viewers[i]; v.Sub == sess.sub && v.Asked == "" {
+				v.Asked = r.version
+				changed = true
 			}
 		}
 		return changed
@@ -119,22 +122,22 @@ func (ah *attacher) askSeats(ctx context.Context, p private) (all []seat, _ erro
 	var wg sync.WaitGroup
 	for i := range r.Viewers {
 		v := &r.Viewers[i]
-		if v.Sub != p.sub || v.Said == saidNothing { // the latter has just come
+		if v.Sub != sess.sub || v.Said == saidNothing { // a viewer without its welcome has only just connected
 			continue
 		}
 		wg.Go(func() {
-			last, failed := ah.askSeat(ctx, v.Conn)
+			last, failed := ah.probeSeat(ctx, v.Conn)
 			if errors.Is(failed, gateway.ErrGone) {
-				failed = ah.settler.lost(ctx, p.group, v.Conn)
+				failed = ah.settler.lost(ctx, sess.group, v.Conn)
 			} else if failed == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				all = append(all, seat{Conn: v.Conn, Asked: v.Asked, Last: last})
+				all = append(all, seatProbe{Conn: v.Conn, Asked: v.Asked, Last: last})
 				return
 			}
-			// Who cannot be asked is not silent.
+			// A viewer that could not be pinged does not count as silent.
 			if failed != nil {
-				ah.core.Log.WarnContext(ctx, "a viewer could not be asked whether it is there", "error", failed)
+				ah.core.Log.WarnContext(ctx, "failed to ping a viewer", "error", failed)
 			}
 		})
 	}
@@ -142,8 +145,9 @@ func (ah *attacher) askSeats(ctx context.Context, p private) (all []seat, _ erro
 	return all, nil
 }
 
-// askSeat asks one and returns when it has said its last word, nil if that cannot be known.
-func (ah *attacher) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, error) {
+// probeSeat pings one viewer. It returns the time of the viewer's last activity before the ping, or
+// nil if the front cannot tell.
+func (ah *attacher) probeSeat(ctx context.Context, c gateway.Conn) (*time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()
 	before, err := ah.core.Front.Stat(ctx, c)
@@ -161,16 +165,15 @@ func (ah *attacher) askSeat(ctx context.Context, c gateway.Conn) (*time.Time, er
 	return &before.LastActiveAt, nil
 }
 
-// silentSeats are those of the viewers that have said nothing since they were asked, those
-// that came first in front.
-func (ah *attacher) silentSeats(ctx context.Context, p private, all []seat) (silent []seat, _ error) {
-	r, err := ah.rosters.look(ctx, p.group)
+// silentSeats returns the probes that have had no reply, with the longest-connected viewer first.
+func (ah *attacher) silentSeats(ctx context.Context, sess session, all []seatProbe) (silent []seatProbe, _ error) {
+	r, err := ah.rosters.loadShared(ctx, sess.group)
 	if err != nil {
 		return nil, err
 	}
 	for i := range r.Viewers {
 		v := &r.Viewers[i]
-		n := slices.IndexFunc(all, func(s seat) bool { return s.Conn == v.Conn })
+		n := slices.IndexFunc(all, func(s seatProbe) bool { return s.Conn == v.Conn })
 		if n < 0 || v.Asked != all[n].Asked {
 			continue
 		}
@@ -188,8 +191,8 @@ func (ah *attacher) silentSeats(ctx context.Context, p private, all []seat) (sil
 	return silent, nil
 }
 
-// heard notes that a viewer that was asked whether it is there has said something.
-func (ah *attacher) heard(ctx context.Context, r *roster, c gateway.Conn) error {
+// recordProbeReply records that a probed viewer has sent a frame.
+func (ah *attacher) recordProbeReply(ctx context.Context, r *roster, c gateway.Conn) error {
 	_, _, err := ah.rosters.change(ctx, r.group, func(r *roster) bool {
 		v := r.byConn(c)
 		if v == nil || v.Asked == "" {
@@ -204,5 +207,5 @@ func (ah *attacher) heard(ctx context.Context, r *roster, c gateway.Conn) error 
 // full reports whether there is no seat for one more viewer of a user.
 func (ah *attacher) full(r *roster, sub string) bool {
 	l := ah.lim()
-	return int64(len(r.Viewers)) >= l.MaxViewers || l.MaxViewersPerSub > 0 && r.viewersOf(sub) >= l.MaxViewersPerSub
+	return int64(len(r.Viewers)) >= l.MaxViewers || (l.MaxViewersPerSub > 0 && r.viewersOf(sub) >= l.MaxViewersPerSub)
 }

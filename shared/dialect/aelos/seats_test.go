@@ -14,7 +14,7 @@ import (
 
 const (
 	asks    = `{"t":"ping"}`
-	refusal = `{"t":"error","code":"limit","msg":"the boat has as many viewers as it may"}`
+	refusal = `{"t":"error","code":"limit","msg":"the boat already has the maximum number of viewers"}`
 )
 
 // fronts are the two kinds of fronts: one that sees the pongs of WebSocket, and one that sees
@@ -79,7 +79,7 @@ func TestGhostMakesRoomForItsUser(t *testing.T) {
 		seats[0].answer()
 		ghost := w.tagOf(seats[1])
 		var again *line
-		if took := timed(func() { again = w.guest("user") }); took != seatPatience {
+		if took := timed(func() { again = w.guest("user") }); took != probeTimeout {
 			t.Errorf("it took %v", took)
 		}
 		again.want(welcome2, online)
@@ -108,7 +108,7 @@ func TestTheLivingKeepTheirSeats(t *testing.T) {
 		seats[1].answer()
 		for range 3 { // each time they are asked again
 			var ninth *line
-			if took := timed(func() { ninth = w.guest("user") }); took != seatLook {
+			if took := timed(func() { ninth = w.guest("user") }); took != seatPollInterval {
 				t.Errorf("it took %v", took)
 			}
 			ninth.want(refusal)
@@ -132,8 +132,8 @@ func TestTheLivingKeepTheirSeatsWhileManyAsk(t *testing.T) {
 		var newcomers [12]*line
 		for i := range newcomers {
 			wg.Go(func() { // just before those who came earlier look
-				time.Sleep(time.Duration(i)*seatLook - time.Duration(min(i, 1))*100*time.Millisecond)
-				if took := timed(func() { newcomers[i] = w.guest("user") }); took != seatLook {
+				time.Sleep(time.Duration(i)*seatPollInterval - time.Duration(min(i, 1))*100*time.Millisecond)
+				if took := timed(func() { newcomers[i] = w.guest("user") }); took != seatPollInterval {
 					t.Errorf("number %d has waited for %v", i, took)
 				}
 			})
@@ -156,7 +156,7 @@ func TestNewcomerHoldsNoHandler(t *testing.T) {
 		if took := timed(func() { l.hello("viewer", 2, with(viewerClaims("org", "boat"), "sub", "user")) }); took != 0 {
 			t.Errorf("its hello was handled for %v", took)
 		}
-		time.Sleep(seatPatience)
+		time.Sleep(probeTimeout)
 		l.want(welcome2, online)
 	})
 }
@@ -269,12 +269,12 @@ func TestSeatsAreNotAskedAllTheTime(t *testing.T) {
 		seats[0].answer()
 		seats[1].answer()
 		var wg sync.WaitGroup
-		for range 3 * seatsAsked {
+		for range 3 * probesPerMinute {
 			wg.Go(func() { w.guest("user") })
 		}
 		wg.Wait()
 		// Functions count by themselves.
-		if n := len(seats[0].got()); n == 0 || n > len(w.nodes)*seatsAsked {
+		if n := len(seats[0].got()); n == 0 || n > len(w.nodes)*probesPerMinute {
 			t.Errorf("it was asked %d times", n)
 		}
 		seats[0].wantOpen()

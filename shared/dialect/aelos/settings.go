@@ -29,13 +29,13 @@ func LimitsFrom(v settings.Values) Limits {
 // minHandshake is the least that aelos-max-handshake may be. A real hs2 has some three hundred bytes.
 const minHandshake = 512
 
-// CheckSettings finds what makes no sense among the settings of the dialect.
+// CheckSettings reports invalid or conflicting settings of the dialect.
 func CheckSettings(v settings.Values) error {
 	f := &settings.Faults{Values: v}
 	n := settings.AelosMaxHandshake.Of(v)
 	f.When(n != 0 && n < minHandshake, settings.AelosMaxHandshake, "a handshake does not fit into it: it must be %d or more, or 0", minHandshake)
 	f.When(settings.AelosPingInterval.Of(v) >= settings.AelosIdleTimeout.Of(v), settings.AelosPingInterval,
-		"it is not shorter than %s, so that idle connections would be closed", settings.AelosIdleTimeout)
+		"it must be shorter than %s, or idle connections would be closed", settings.AelosIdleTimeout)
 	if p := settings.AelosPath.Of(v); p != "" {
 		err := CheckPath(p)
 		f.When(err != nil, settings.AelosPath, "%w", err)

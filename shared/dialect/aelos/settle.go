@@ -13,15 +13,18 @@ import (
 	"blindpost/shared/table"
 )
 
-// How the peers are brought up to date. The roster says what each connection is to know
-// and what it was told. One handler at a time posts the difference, in one order: it
-// holds a lease, which is in the roster too. Other handlers wait for it, because it also
-// posts what they have changed. If it dies, it is not known what it has posted: when the
-// lease has run out, the next handler posts everything again. If it is so slow that its
-// lease runs out, its posts may arrive after those of the next handler; it notices that
-// when it returns the lease, and has the peers told again, after the next handler if that
-// is still at work (lease.Mixed). The handler with the lease also closes the replaced
-// connections of the boat and those of silent viewers, again until that succeeds.
+// Settling brings the peers up to date. The roster says what each connection should know and what
+// it has been told. One handler at a time posts the difference, so that the posts have one order.
+// That handler holds a lease, which is also stored in the roster. Other handlers wait for it,
+// because it posts their changes too. It also closes the boat's replaced connections and those of
+// silent viewers, which is retried until it succeeds.
+//
+// If the holder dies, nobody knows what it has posted, so the next handler posts everything again
+// once the lease has expired.
+//
+// If the holder is so slow that its lease expires, its posts may arrive after those of the next
+// holder. It notices this when it returns the lease, and marks the peers to be told again. If the
+// next holder is still at work, that happens after it has finished; see lease.Mixed.
 
 // lease is the right to post what the roster says.
 type lease struct {
@@ -80,8 +83,9 @@ func (r *roster) due(v *viewer, now time.Time) bool {
 	return v.Said != r.status() && !v.waits(now)
 }
 
-// waits reports whether a post to a viewer has failed and the time of the retry has not
-// come. A time that is further away is from before the clock was set back.
+// waits reports whether a post to a viewer has failed and the time of the retry has not come. A
+// retry time more than retryAfter ahead is ignored, because it dates from before the clock was set
+// back.
 func (v *viewer) waits(now time.Time) bool {
 	left := v.NotBefore - now.UnixMilli()
 	return left > 0 && left <= retryAfter.Milliseconds()
@@ -99,9 +103,9 @@ func (r *roster) welcomed() []tag {
 	return tags
 }
 
-// deltas are the tags to attach and to detach until the boat knows exactly these. A new
-// connection is told of all viewers, and to forget all that have left: the boat may be a
-// new process, or one that still has their keys.
+// deltas returns the tags to attach and to detach so that the boat knows exactly those in known. A
+// new connection is told of all viewers, and to forget all that have left: the boat may be a new
+// process, or one that still has their keys.
 func (r *roster) deltas(known []tag) (attach, detach []tag) {
 	for _, t := range known {
 		if !r.Boat.Listed || !slices.Contains(r.Told, t) {
@@ -225,55 +229,58 @@ func (r *roster) addTold(tags []tag) {
 }
 
 // returnLease writes what was posted into the roster, and ends the lease.
-func (st *settler) returnLease(ctx context.Context, lent *roster, n *announcements) error {
-	for _, c := range lent.conns() {
-		if slices.Contains(n.gone, c) && !slices.Contains(lent.Replaced, c) {
+func (st *settler) returnLease(ctx context.Context, leased *roster, sent *announcements) error {
+	for _, c := range leased.conns() {
+		if slices.Contains(sent.gone, c) && !slices.Contains(leased.Replaced, c) {
 			st.core.Runtime.EndLost(ctx, c)
 		}
 	}
-	_, _, err := st.rosters.change(ctx, lent.group, func(r *roster) bool {
-		for _, c := range n.gone {
+	_, _, err := st.rosters.change(ctx, leased.group, func(r *roster) bool {
+		for _, c := range sent.gone {
 			r.remove(c)
 		}
-		if sometimes.True(r.Lease == nil || r.Lease.ID != lent.Lease.ID, "aelos: a lease ran out under its handler") {
-			late := n.markUncertain(r)
+		if sometimes.True(r.Lease == nil || r.Lease.ID != leased.Lease.ID, "aelos: a lease ran out under its handler") {
+			late := sent.markUncertain(r)
 			if late && r.Lease != nil {
-				r.Lease.Mixed = true // or its handler would take its own posts for the last ones
+				r.Lease.Mixed = true // otherwise its holder would assume that its own posts arrived last
 			}
-			return late || len(n.gone) > 0
+			return late || len(sent.gone) > 0
 		}
-		n.noteWelcomes(r)
+		sent.noteWelcomes(r)
 		if sometimes.True(r.Lease.Mixed, "aelos: the posts of two leases may be mixed") {
-			r.addTold(n.tried)
+			r.addTold(sent.tried)
 			r.endLease()
 			return true
 		}
 		r.Lease = nil
 		for i := range r.Viewers {
 			v := &r.Viewers[i]
-			if s, ok := n.viewers[v.Conn]; ok {
-				v.Said, v.NotBefore = s, 0
-				if s == saidOnline && r.Boat != nil && r.Boat.Conn != lent.Boat.Conn {
+			if s, ok := sent.viewers[v.Conn]; ok {
+				v.Said = s
+				v.NotBefore = 0
+				if s == saidOnline && r.Boat != nil && r.Boat.Conn != leased.Boat.Conn {
 					v.markUncertain()
 				}
-			} else if sometimes.True(n.failedTo(v.Conn), "aelos: a post to a viewer may have arrived") {
+			} else if sometimes.True(sent.failedTo(v.Conn), "aelos: a post to a viewer may have arrived") {
 				v.NotBefore = st.core.Now().Add(retryAfter).UnixMilli()
 				v.markUncertain()
 			}
 		}
-		r.addTold(n.tried)
-		if r.Boat != nil && sometimes.True(n.failedTo(r.Boat.Conn), "aelos: a post to a boat may have arrived") {
-			r.Boat.Listed = false // it is not known which tags it got: it is told of all
+		r.addTold(sent.tried)
+		if r.Boat != nil && sometimes.True(sent.failedTo(r.Boat.Conn), "aelos: a post to a boat may have arrived") {
+			r.Boat.Listed = false // it is unknown which tags it got, so send the whole list again
 		}
 		switch {
-		case n.boat == "":
-		case r.Boat != nil && r.Boat.Conn == n.boat:
-			over := slices.DeleteFunc(r.Told, func(t tag) bool { return slices.Contains(n.tags, t) })
-			r.keep(over, st.core.Now())
-			r.Boat.Welcome, r.Boat.Listed, r.Told = true, true, n.tags
+		case sent.boat == "":
+		case r.Boat != nil && r.Boat.Conn == sent.boat:
+			detached := slices.DeleteFunc(r.Told, func(t tag) bool { return slices.Contains(sent.tags, t) })
+			r.keep(detached, st.core.Now())
+			r.Boat.Welcome = true
+			r.Boat.Listed = true
+			r.Told = sent.tags
 		default:
 			// The boat has another connection by now, or none: its next one is told of these.
-			r.addTold(n.tags)
+			r.addTold(sent.tags)
 		}
 		return true
 	})
@@ -282,20 +289,21 @@ func (st *settler) returnLease(ctx context.Context, lent *roster, n *announcemen
 
 // markUncertain is returnLease for a handler whose lease has run out: its posts may have
 // arrived after those of the next one, so that all its peers are to be told again.
-func (n *announcements) markUncertain(r *roster) bool {
-	changed := n.noteWelcomes(r)
+func (sent *announcements) markUncertain(r *roster) bool {
+	changed := sent.noteWelcomes(r)
 	for i := range r.Viewers {
 		v := &r.Viewers[i]
-		if _, ok := n.viewers[v.Conn]; (ok || n.failedTo(v.Conn)) && v.markUncertain() {
+		if _, ok := sent.viewers[v.Conn]; (ok || sent.failedTo(v.Conn)) && v.markUncertain() {
 			changed = true
 		}
 	}
 	// A newer connection of the boat does not know the tags that an older one was told of.
-	if r.Boat != nil && (r.Boat.Conn == n.boat || n.failedTo(r.Boat.Conn) || len(n.tried) > 0) {
-		r.Boat.Listed, changed = false, true
+	if r.Boat != nil && (r.Boat.Conn == sent.boat || sent.failedTo(r.Boat.Conn) || len(sent.tried) > 0) {
+		r.Boat.Listed = false
+		changed = true
 	}
-	if len(n.tried) > 0 {
-		r.addTold(n.tried)
+	if len(sent.tried) > 0 {
+		r.addTold(sent.tried)
 		changed = true
 	}
 	return changed
@@ -307,21 +315,22 @@ func (st *settler) settleOthers(ctx context.Context, group string) error {
 	return st.settleFor(ctx, group, "")
 }
 
-// settleFor is settle for a handler that waits for the posts to one connection: only a
-// failure there is an error, a job tries the rest again. It does so too if both have failed:
-// the handler may not run again, and the job of before has perhaps looked already.
+// settleFor is like settle, for a handler that depends only on the posts to self. Only a failure
+// there is returned, and a job retries the other connections. That job is also scheduled if both
+// have failed, because the handler may not run again, and the earlier job may already have run.
 func (st *settler) settleFor(ctx context.Context, group string, self gateway.Conn) error {
 	return st.retryOthers(ctx, group, self, st.settle(ctx, group))
 }
 
-// settleJob is the try after a handler has failed or died. It closes a boat that still takes no
-// posts: all others wait for each try, and every change of the roster would add a job that never ends.
+// settleJob settles after a handler has failed or died. It closes a boat to which posts still fail.
+// Otherwise all other peers would wait for each attempt, and every change of the roster would add a
+// job that never ends.
 func (st *settler) settleJob(ctx context.Context, group string) error {
 	err := st.settle(ctx, group)
 	if failed, ok := errors.AsType[*postError](err); ok {
-		r, unread := st.rosters.look(ctx, group)
-		if unread == nil && r.Boat != nil && slices.Contains(failed.conns, r.Boat.Conn) {
-			_ = st.core.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job sees to either outcome
+		r, loadErr := st.rosters.loadShared(ctx, group)
+		if loadErr == nil && r.Boat != nil && slices.Contains(failed.conns, r.Boat.Conn) {
+			_ = st.core.Sessions.CloseSlowReader(ctx, r.Boat.Conn, err) // the next job handles either outcome
 		}
 	}
 	return st.retryOthers(ctx, group, "", err)
@@ -339,7 +348,7 @@ func (st *settler) retryOthers(ctx context.Context, group string, self gateway.C
 		}
 		return err
 	}
-	st.core.Log.WarnContext(ctx, "some peers could not be told, trying again", "error", failed.err)
+	st.core.Log.WarnContext(ctx, "failed to update some peers; retrying", "error", failed.err)
 	return st.settleLater(ctx, group, st.core.Now().Add(retryAfter+time.Second))
 }
 

@@ -127,7 +127,7 @@ func TestAtMostEightViewers(t *testing.T) {
 		}
 		boat.got()
 		ninth := w.dial().hello("viewer", 2, viewerClaims("org", "boat"))
-		ninth.want(`{"t":"error","code":"limit","msg":"the boat has as many viewers as it may"}`)
+		ninth.want(`{"t":"error","code":"limit","msg":"the boat already has the maximum number of viewers"}`)
 		ninth.wantClosed(gateway.CloseTryLater)
 		ninth.hangUp()
 		boat.want()
@@ -223,15 +223,15 @@ func TestFirstFrame(t *testing.T) {
 		bin   bool
 		want  string
 	}{
-		"binary":          {func(*world) string { return "\x01abcdefghijkl" }, true, "the first frame is hello"},
+		"binary":          {func(*world) string { return "\x01abcdefghijkl" }, true, "the first frame must be hello"},
 		"no JSON":         {func(*world) string { return "hello" }, false, "the frame cannot be read"},
 		"a list":          {func(*world) string { return "[]" }, false, "the frame cannot be read"},
 		"null":            {func(*world) string { return "null" }, false, "the frame cannot be read"},
-		"ping":            {func(*world) string { return `{"t":"ping"}` }, false, "the first frame is hello"},
-		"welcome":         {func(*world) string { return `{"t":"welcome","proto":2}` }, false, "the first frame is hello"},
-		"version 3":       {func(w *world) string { return `{"t":"hello","proto":3,"role":"viewer","token":"` + token(w) + `"}` }, false, "the relay speaks versions 1 and 2"},
+		"ping":            {func(*world) string { return `{"t":"ping"}` }, false, "the first frame must be hello"},
+		"welcome":         {func(*world) string { return `{"t":"welcome","proto":2}` }, false, "the first frame must be hello"},
+		"version 3":       {func(w *world) string { return `{"t":"hello","proto":3,"role":"viewer","token":"` + token(w) + `"}` }, false, "the protocol version must be 1 or 2"},
 		"version as text": {func(w *world) string { return `{"t":"hello","proto":"2","role":"viewer","token":"` + token(w) + `"}` }, false, "the frame cannot be read"},
-		"other role":      {func(w *world) string { return `{"t":"hello","proto":2,"role":"admin","token":"` + token(w) + `"}` }, false, "there is no such role"},
+		"other role":      {func(w *world) string { return `{"t":"hello","proto":2,"role":"admin","token":"` + token(w) + `"}` }, false, "the role must be boat or viewer"},
 		"other case":      {func(w *world) string { return `{"T":"hello","proto":2,"role":"viewer","token":"` + token(w) + `"}` }, false, "the frame cannot be read"},
 		"no token":        {func(*world) string { return `{"t":"hello","proto":2,"role":"viewer"}` }, false, "the frame cannot be read"},
 	} {

@@ -26,9 +26,9 @@ const maxExpiry = 253402300800
 
 // errRefused says that a token does not admit its bearer. It never says why, because a
 // peer must not learn which check has failed.
-var errRefused = errors.New("token does not admit")
+var errRefused = errors.New("token is refused")
 
-// errBusy says that as many tokens of an address are being checked as may be.
+// errBusy means that an IP address has reached its limit of concurrent token checks.
 var errBusy = errors.New("too many tokens at once")
 
 // admission is what a token allows.
@@ -47,8 +47,8 @@ type tokenChecker struct {
 	controller Controller
 }
 
-// admit checks a token for a role (section 6). errRefused means that the token does not
-// admit; any other error, that it could not be checked. It comes from an address.
+// admit checks a token that the client at from has presented for a role (section 6). errRefused
+// means that the token is invalid; any other error, that it could not be checked.
 func (tc *tokenChecker) admit(ctx context.Context, from netip.Addr, role, token string) (admission, error) {
 	keys, err := tc.keys(ctx)
 	if err != nil {
@@ -65,16 +65,16 @@ func (tc *tokenChecker) admit(ctx context.Context, from netip.Addr, role, token 
 		jwt.WithTimeFunc(tc.core.Now),
 		jwt.WithStrictDecoding(),
 	)
-	var bad error
+	var parseErr error
 	ok, err := tc.core.Throttle.Do(ctx, from, nil, func() {
-		_, bad = parser.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) { return keys, wellFormed(t) })
+		_, parseErr = parser.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) { return keys, wellFormed(t) })
 	})
 	switch {
 	case err != nil:
 		return admission{}, err
 	case !ok:
 		return admission{}, errBusy
-	case bad != nil:
+	case parseErr != nil:
 		return admission{}, errRefused
 	}
 	return tc.admissionOf(role, claims)
@@ -104,7 +104,7 @@ func CheckAnySecret(secrets []string) error {
 	if slices.ContainsFunc(secrets, func(s string) bool { return len(s) >= MinSecret }) {
 		return nil
 	}
-	return fmt.Errorf("no token secret has %d bytes", MinSecret)
+	return fmt.Errorf("a token secret must have at least %d bytes", MinSecret)
 }
 
 // CheckSecrets checks that there is a secret and that none is too short.
@@ -120,9 +120,10 @@ func CheckSecrets(secrets []string) error {
 
 // admissionOf reads the claims of a token that is signed and has not expired.
 func (tc *tokenChecker) admissionOf(role string, claims jwt.MapClaims) (admission, error) {
-	sub, org := id(claims, "sub"), id(claims, "org")
+	sub := idClaim(claims, "sub")
+	org := idClaim(claims, "org")
 	exp, ok := claims["exp"].(float64)
-	if sub == "" || org == "" || id(claims, "role") != role || !ok || exp <= 0 || exp >= maxExpiry {
+	if sub == "" || org == "" || idClaim(claims, "role") != role || !ok || exp <= 0 || exp >= maxExpiry {
 		return admission{}, errRefused
 	}
 	// The time of issue does not matter, but it has to be a time.
@@ -136,13 +137,13 @@ func (tc *tokenChecker) admissionOf(role string, claims jwt.MapClaims) (admissio
 	_, named := claims["boat"]
 	switch role {
 	case roleBoat:
-		// sub and boat could name two boats, and only one of them would be its own.
+		// A boat is identified by "sub". A "boat" claim could name a different boat.
 		if named {
 			return admission{}, errRefused
 		}
 		a.group = groupOf(org, sub)
 	case roleViewer:
-		boat := id(claims, "boat")
+		boat := idClaim(claims, "boat")
 		if boat == "" {
 			return admission{}, errRefused
 		}

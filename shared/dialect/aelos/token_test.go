@@ -235,7 +235,7 @@ func TestTokensOfOneAddress(t *testing.T) {
 	story(t, func(w *world) {
 		next, end := suite.Crowd(t, w.nodes[0].core, most, lineAddress, "192.0.2.2")
 		l := w.boat(2)
-		l.want(`{"t":"error","code":"limit","msg":"too many tokens of this address are being checked"}`)
+		l.want(`{"t":"error","code":"limit","msg":"too many tokens from this address are being checked"}`)
 		l.wantClosed(gateway.CloseTryLater)
 		admitted := make(chan error, 1)
 		go func() {

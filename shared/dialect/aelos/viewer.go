@@ -11,7 +11,7 @@ import (
 )
 
 // fromViewer handles a frame of a viewer.
-func (ro *router) fromViewer(ctx context.Context, c *core.Conn, p private, r *roster, e gateway.FrameEvent) (string, error) {
+func (ro *router) fromViewer(ctx context.Context, c *core.Conn, sess session, r *roster, e gateway.FrameEvent) (string, error) {
 	r, err := ro.afterWelcome(ctx, r, c.ID)
 	if err != nil {
 		return kindUnexpected, err
@@ -21,28 +21,28 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, p private, r *ro
 		return kindUnexpected, ro.close(ctx, c.ID, gateway.CloseGoingAway, lostText)
 	}
 	if v.Asked != "" {
-		if err := ro.attacher.heard(ctx, r, c.ID); err != nil {
+		if err := ro.attacher.recordProbeReply(ctx, r, c.ID); err != nil {
 			return kindUnexpected, err
 		}
 	}
 	if e.Text {
-		return ro.viewerControl(ctx, c, p, r, e.Data, v.Asked != "")
+		return ro.viewerControl(ctx, c, sess, r, e.Data, v.Asked != "")
 	}
 	kind := kindOf(e.Data, false)
 	switch kind {
 	case kindUndecodable:
-		if !ro.limiter.within(rateFrames, string(c.ID), ro.lim().ViewerFrames) {
+		if !ro.limiter.allow(rateFrames, string(c.ID), ro.lim().ViewerFrames) {
 			return kind, ro.respond.tooMany(ctx, c)
 		}
 		ro.drop(dropUndecodable)
 		return kind, nil
 	case kindSnapshot, kindResult:
-		return ro.respond.wrongLeg(ctx, c)
+		return ro.respond.wrongDirection(ctx, c)
 	}
-	if p.proto < 2 {
-		return ro.respond.wrongLeg(ctx, c) // version 1 has no commands
+	if sess.proto < 2 {
+		return ro.respond.wrongDirection(ctx, c) // version 1 has no commands
 	}
-	if !ro.limiter.within(rateCommands, string(c.ID), closeFactor*ro.lim().Commands) {
+	if !ro.limiter.allow(rateCommands, string(c.ID), closeFactor*ro.lim().Commands) {
 		return kind, ro.respond.tooMany(ctx, c)
 	}
 	ok, err := ro.core.Conns.TakeMessageOf(ctx, c, ro.lim().Commands)
@@ -51,12 +51,12 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, p private, r *ro
 		return kind, err
 	case !ok:
 		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
-	case !p.ctl && kind == kindCommand:
+	case !sess.ctl && kind == kindCommand:
 		return kind, ro.refuseCommand(ctx, c, kind, dropRole)
-	case !ro.limiter.rates.Take(counted{rateBytes, p.group + p.sub}, ro.core.Now(), int64(len(e.Data)), ro.commandBytes()):
+	case !ro.limiter.rates.Take(rateKey{rateBytes, sess.group + sess.sub}, ro.core.Now(), int64(len(e.Data)), ro.commandBytes()):
 		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
 	}
-	if ok, err := ro.spend(ctx, r, kind, len(e.Data)); err != nil {
+	if ok, err := ro.chargeQuota(ctx, r, kind, len(e.Data)); err != nil {
 		return kind, err
 	} else if !ok {
 		return kind, ro.refuseCommand(ctx, c, kind, dropRate)
@@ -77,8 +77,9 @@ func (ro *router) fromViewer(ctx context.Context, c *core.Conn, p private, r *ro
 	return kind, nil
 }
 
-// afterWelcome is the roster once a viewer has its welcome. A job may have given it its seat, so its
-// frames can come earlier. No answer may overtake the welcome, and the boat does not know it before.
+// afterWelcome makes sure that a viewer has had its welcome, and returns the current roster. If a
+// job gave the viewer its seat, its frames can arrive before that. No reply may overtake the
+// welcome, and the boat does not know the viewer until then.
 func (ro *router) afterWelcome(ctx context.Context, r *roster, c gateway.Conn) (*roster, error) {
 	early := func() bool { v := r.byConn(c); return v != nil && v.Said == saidNothing }
 	if !early() {
@@ -86,7 +87,7 @@ func (ro *router) afterWelcome(ctx context.Context, r *roster, c gateway.Conn) (
 	}
 	err := ro.settler.settleFor(ctx, r.group, c)
 	if err == nil {
-		r, err = ro.rosters.look(ctx, r.group)
+		r, err = ro.rosters.loadShared(ctx, r.group)
 	}
 	if err == nil && early() {
 		err = errViewerWaits
@@ -104,8 +105,8 @@ func (ro *router) commandBytes() int64 {
 	return max(l.CommandBytes, l.MaxFrame)
 }
 
-// closeFactor is how many times its rate of commands a viewer may send before its
-// connection is closed; up to then each command over the rate is answered.
+// closeFactor is the multiple of the command rate limit at which a viewer is disconnected. Below
+// that, each command over the limit gets an error result.
 const closeFactor = 10
 
 // refuseCommand counts a command that does not reach the boat, and answers with a result:
@@ -118,22 +119,23 @@ func (ro *router) refuseCommand(ctx context.Context, c *core.Conn, kind, reason 
 	res := resultFrame{T: typeRelayResult, StatusCode: statusUnavailable, Message: "the boat cannot be reached"}
 	switch reason {
 	case dropRate:
-		res.StatusCode, res.Message = statusTooMany, "too many commands"
+		res.StatusCode = statusTooMany
+		res.Message = "too many commands"
 	case dropRole:
 		res.Message = "this session may not send commands"
 	case dropProto:
-		res.Message = "the boat takes no commands"
+		res.Message = "the boat does not support commands"
 	case dropTooLarge:
 		res.Message = "the command is too large for the boat's connection"
 	}
 	return ro.respond.reply(ctx, c, res)
 }
 
-// viewerControl handles a control frame. asked says that the relay has asked for a pong, which
-// counts for no rate then.
-func (ro *router) viewerControl(ctx context.Context, c *core.Conn, p private, r *roster, data []byte, asked bool) (string, error) {
+// viewerControl handles a control frame. asked says that the relay has asked for a pong, which is
+// then exempt from the rate limit.
+func (ro *router) viewerControl(ctx context.Context, c *core.Conn, sess session, r *roster, data []byte, asked bool) (string, error) {
 	m, err := parseControl(data)
-	within := asked && m.t == typePong || ro.limiter.within(rateFrames, string(c.ID), ro.lim().ViewerFrames)
+	within := (asked && m.t == typePong) || ro.limiter.allow(rateFrames, string(c.ID), ro.lim().ViewerFrames)
 	if err != nil {
 		return ro.respond.unreadable(ctx, c)
 	}
@@ -143,14 +145,14 @@ func (ro *router) viewerControl(ctx context.Context, c *core.Conn, p private, r 
 			return m.t, ro.respond.tooMany(ctx, c)
 		}
 	default:
-		return ro.respond.wrongLeg(ctx, c)
+		return ro.respond.wrongDirection(ctx, c)
 	}
 	switch m.t {
 	case typeHs1:
 		if ro.respond.largeHandshake(data) {
 			return m.t, ro.respond.tooLargeHandshake(ctx, c)
 		}
-		return m.t, ro.hs1(ctx, c, p, r, m)
+		return m.t, ro.hs1(ctx, c, sess, r, m)
 	case typePing:
 		return m.t, ro.respond.pong(ctx, c)
 	}
@@ -158,8 +160,8 @@ func (ro *router) viewerControl(ctx context.Context, c *core.Conn, p private, r 
 }
 
 // hs1 forwards the beginning of a handshake to the boat, with the tag from the roster.
-func (ro *router) hs1(ctx context.Context, c *core.Conn, p private, r *roster, m control) error {
-	if r.Boat != nil && !ro.limiter.takeHandshake(p) {
+func (ro *router) hs1(ctx context.Context, c *core.Conn, sess session, r *roster, m control) error {
+	if r.Boat != nil && !ro.limiter.takeHandshake(sess) {
 		ro.drop(dropRate)
 		return ro.respond.reply(ctx, c, errorFrame{T: typeError, Code: codeLimit, Msg: "too many handshakes with this boat"})
 	}
@@ -201,7 +203,7 @@ func (ro *router) toBoat(ctx context.Context, r *roster, c *core.Conn, proto int
 		if err != nil {
 			return "", err
 		}
-		if r, err = ro.rosters.look(ctx, r.group); err != nil {
+		if r, err = ro.rosters.loadShared(ctx, r.group); err != nil {
 			return "", err
 		}
 	}

@@ -30,9 +30,9 @@ func wellFormed(t *jwt.Token) error {
 	return nil
 }
 
-// id reads a claim that is an id, "" if it is none. U+FFFD in it may have been a lone
-// surrogate.
-func id(claims jwt.MapClaims, name string) string {
+// idClaim returns a claim that holds an id, or "" if it is missing or invalid. An id with U+FFFD is
+// invalid, because that may have replaced a lone surrogate.
+func idClaim(claims jwt.MapClaims, name string) string {
 	s, _ := claims[name].(string)
 	if strings.ContainsRune(s, utf8.RuneError) {
 		return ""

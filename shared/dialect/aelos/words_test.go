@@ -75,12 +75,12 @@ const (
 	welcome2  = `{"t":"welcome","proto":2}`
 	welcome1  = `{"t":"welcome","proto":1}`
 	noBoat    = `{"t":"error","code":"boat-offline","msg":"the boat cannot be reached"}`
-	wrong     = `{"t":"error","code":"proto","msg":"this frame is not for you to send"}`
+	wrong     = `{"t":"error","code":"proto","msg":"this role must not send this frame"}`
 	unread    = `{"t":"error","code":"proto","msg":"the frame cannot be read"}`
 	noAdmit   = `{"t":"error","code":"auth","msg":"the token is not valid"}`
 	noReach   = `{"t":"result","id":0,"statusCode":503,"message":"the boat cannot be reached"}`
 	notYours  = `{"t":"result","id":0,"statusCode":503,"message":"this session may not send commands"}`
-	noCommand = `{"t":"result","id":0,"statusCode":503,"message":"the boat takes no commands"}`
+	noCommand = `{"t":"result","id":0,"statusCode":503,"message":"the boat does not support commands"}`
 	tooMany   = `{"t":"result","id":0,"statusCode":429,"message":"too many commands"}`
 )
 
