@@ -1,22 +1,19 @@
-// Package attest tells whether a key attestation of Android was made for one claim of
-// one device: a chain of certificates whose first one has the challenge of that claim
-// in it, made by secure hardware, and which leads to a root that the operator trusts.
+// Package attest verifies that an Android key attestation was made for one claim of one device. An
+// attestation is a certificate chain. Its first certificate, the leaf, must contain the claim's
+// challenge and come from secure hardware, and the chain must lead to a root that the operator
+// trusts.
 //
 // # What it promises
 //
-//   - Every certificate is signed by the next one, and the last one is a root, or is
-//     signed by one. Roots are compared by their keys: that of the older devices of
-//     Google has been given several certificates, which expire, and newer devices send
-//     none at all.
-//   - Only what stands in the first certificate counts. A chain that has a key
-//     description anywhere else is refused: whoever has a key that was attested could
-//     sign a certificate of his own making with it.
-//   - A chain is bounded before it is decoded, and what is cheap to check is checked
-//     before any signature is.
+//   - Every certificate is signed by the next one, and the last one is a root or is signed by one.
+//     Roots are compared by public key, because Google has issued several certificates, which
+//     expire, for the root key of older devices, and newer devices send no root certificate at all.
+//   - Only the leaf's key description counts. A chain that has one anywhere else is refused,
+//     because the owner of an attested key could use it to sign a forged certificate.
+//   - The size of a chain is checked before it is decoded, and cheap checks come before signature checks.
 //
-// It does not know which certificates were revoked: the list of them is Google's, and on
-// the network. It asks neither which app made the attestation nor in what state the
-// system was that it ran on.
+// It does not check for revoked certificates, which would need Google's online list. Nor does it
+// check which app made the attestation, or the state of the system that it ran on.
 package attest
 
 import (
@@ -26,25 +23,24 @@ import (
 	"time"
 )
 
-// What can be wrong with a chain. The texts hold nothing of what is in it, so that they
-// can be logged and told.
+// The errors of Verify. They never quote the chain, so they are safe to log and to send to the client.
 var (
-	ErrSize        = errors.New("the chain has no certificate, too many, or too large ones")
+	ErrSize        = errors.New("the chain is empty or too long, or a certificate is too large")
 	ErrEncoding    = errors.New("a certificate is not DER in base64")
 	ErrNoKey       = errors.New("the first certificate has no key description")
 	ErrOtherKey    = errors.New("a certificate other than the first has a key description")
 	ErrDescription = errors.New("the key description is malformed")
-	ErrChallenge   = errors.New("the challenge is not that of this claim")
+	ErrChallenge   = errors.New("the challenge does not match this claim")
 	ErrSoftware    = errors.New("the key is not in secure hardware")
-	ErrCritical    = errors.New("a certificate has a critical extension that is unknown")
+	ErrCritical    = errors.New("a certificate has an unknown critical extension")
 	ErrIssuer      = errors.New("a certificate may not issue others")
 	ErrDate        = errors.New("a certificate is not valid at this time")
 	ErrSignature   = errors.New("a certificate is not signed by the next one")
 	ErrRoot        = errors.New("the chain does not lead to a trusted root")
 )
 
-// Verify checks a chain: certificates in base64, the first is that of the attested key.
-// Its challenge has to be one of those given. An error is one of those above.
+// Verify checks a chain of base64-encoded certificates, leaf first. The leaf's challenge must be
+// one of challenges. It returns one of the errors above, or nil.
 func (r *Roots) Verify(chain []string, now time.Time, challenges ...[]byte) error {
 	certs, err := decode(chain)
 	if err != nil {
@@ -60,5 +56,5 @@ func (r *Roots) Verify(chain []string, now time.Time, challenges ...[]byte) erro
 	case !description.inHardware():
 		return ErrSoftware
 	}
-	return r.reached(certs, now)
+	return r.verifyChain(certs, now)
 }

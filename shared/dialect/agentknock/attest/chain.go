@@ -10,20 +10,19 @@ import (
 	"time"
 )
 
-// Bounds of what is decoded. Devices send from three to five certificates of one or
-// two kilobytes.
+// Limits on the input. Devices send from three to five certificates of one or two kilobytes.
 const (
 	maxCertificates = 10
 	maxEncoded      = 16 << 10 // characters of one certificate
-	// maxRSA bounds what verifying one signature costs; the largest in use are of 4096.
+	// maxRSA limits the cost of verifying one signature. The largest keys in use have 4096 bits.
 	maxRSA = 8192 // bits
 )
 
 var (
 	// descriptionOID is the extension in which a device describes an attested key.
 	descriptionOID = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 11129, 2, 1, 17}
-	// provisioningOID is in the certificates of keys that a device gets over the
-	// network, for a few weeks each. Keys without it were put in at the factory.
+	// provisioningOID marks remotely provisioned keys, which a device gets over the network for a
+	// few weeks each. Keys without it were installed at the factory.
 	provisioningOID = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 11129, 2, 1, 30}
 )
 
@@ -59,25 +58,24 @@ func decodeBase64(text string) ([]byte, error) {
 	return e.Strict().DecodeString(text)
 }
 
-// reached walks up the chain to a root. Names are not compared: who signed is told by
-// the signatures.
-func (r *Roots) reached(certs []*x509.Certificate, now time.Time) error {
-	fetched := slices.ContainsFunc(certs[1:], func(c *x509.Certificate) bool { return has(c, provisioningOID) })
+// verifyChain checks that certs lead to a trusted root. It relies on signatures alone, and does not
+// compare names.
+func (r *Roots) verifyChain(certs []*x509.Certificate, now time.Time) error {
+	provisioned := slices.ContainsFunc(certs[1:], func(c *x509.Certificate) bool { return has(c, provisioningOID) })
 	last := len(certs) - 1
 	for i, c := range certs {
-		// The first one is never taken for a root: only its signature says that
-		// anything in it is true.
+		// The leaf is never treated as a root, because only its signature vouches for its contents.
 		if i > 0 && r.trusts(c) {
 			if i != last {
 				return ErrRoot
 			}
-			return nil // and what else is in its certificate does not count
+			return nil // only a root's key matters, not the rest of its certificate
 		}
 		if err := checkCritical(c); err != nil {
 			return err
 		}
 		if i > 0 {
-			if err := checkIssuer(c, i, now, fetched); err != nil {
+			if err := checkIssuer(c, i, now, provisioned); err != nil {
 				return err
 			}
 		}
@@ -91,8 +89,8 @@ func (r *Roots) reached(certs []*x509.Certificate, now time.Time) error {
 	return nil
 }
 
-// checkCritical refuses what a certificate says must be understood and is not. Some
-// devices say so of the key description, which only the first one has by now.
+// checkCritical rejects unknown critical extensions. Some devices mark the key description as
+// critical, which is allowed; describe has already checked that only the leaf has one.
 func checkCritical(c *x509.Certificate) error {
 	for _, oid := range c.UnhandledCriticalExtensions {
 		if !oid.Equal(descriptionOID) {
@@ -102,20 +100,19 @@ func checkCritical(c *x509.Certificate) error {
 	return nil
 }
 
-// checkIssuer is for all certificates but the first and the root. What is absent is not
-// demanded, since the oldest devices lack some of it; what is there has to hold.
+// checkIssuer checks an intermediate certificate. Missing extensions are tolerated, because the
+// oldest devices lack some, but those that are present are enforced.
 //
-// Dates count from both ends for keys that were fetched. Those of the factory stay in a
-// device for as long as it lives, and nobody can give it others when they expire. The
-// dates of the first certificate are the device's own words, from a clock that anybody
-// may set, and count for nothing.
-func checkIssuer(c *x509.Certificate, index int, now time.Time, fetched bool) error {
+// Expiry is checked only for remotely provisioned keys. Factory keys stay in a device for its whole
+// life, and cannot be replaced when they expire. The leaf's dates are ignored, because they come
+// from the device's clock, which anybody can set.
+func checkIssuer(c *x509.Certificate, index int, now time.Time, provisioned bool) error {
 	// Some makers certify the factory key as an end entity, and Google's verifier accepts that.
 	// An attested key cannot pose as one: its certificate has a key description, see describe.
-	if factoryKey := index == 1 && !fetched; !factoryKey && !mayIssue(c, index) {
+	if factoryKey := index == 1 && !provisioned; !factoryKey && !mayIssue(c, index) {
 		return ErrIssuer
 	}
-	if now.Before(c.NotBefore) || fetched && now.After(c.NotAfter) {
+	if now.Before(c.NotBefore) || (provisioned && now.After(c.NotAfter)) {
 		return ErrDate
 	}
 	return nil
@@ -124,19 +121,19 @@ func checkIssuer(c *x509.Certificate, index int, now time.Time, fetched bool) er
 // mayIssue checks the basic constraints and the key usage of the certificate at index.
 func mayIssue(c *x509.Certificate, index int) bool {
 	bounded := c.MaxPathLen > 0 || c.MaxPathLenZero
-	if c.BasicConstraintsValid && (!c.IsCA || bounded && index-1 > c.MaxPathLen) {
+	if c.BasicConstraintsValid && (!c.IsCA || (bounded && index-1 > c.MaxPathLen)) {
 		return false
 	}
 	return c.KeyUsage == 0 || c.KeyUsage&x509.KeyUsageCertSign != 0
 }
 
-// signed reports whether the key of by has signed c. CheckSignatureFrom would demand of
-// by what old devices do not have.
-func signed(c, by *x509.Certificate) bool {
-	if k, ok := by.PublicKey.(*rsa.PublicKey); ok && k.N.BitLen() > maxRSA {
+// signed reports whether issuer's key has signed c. CheckSignatureFrom would require extensions
+// that old devices lack.
+func signed(c, issuer *x509.Certificate) bool {
+	if k, ok := issuer.PublicKey.(*rsa.PublicKey); ok && k.N.BitLen() > maxRSA {
 		return false
 	}
-	return by.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+	return issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
 
 func has(c *x509.Certificate, oid asn1.ObjectIdentifier) bool {
@@ -144,8 +141,7 @@ func has(c *x509.Certificate, oid asn1.ObjectIdentifier) bool {
 	return found
 }
 
-// extension is the value of an extension. x509 has refused a certificate that has one
-// twice.
+// extension returns the value of an extension. Package x509 has already rejected duplicate extensions.
 func extension(c *x509.Certificate, oid asn1.ObjectIdentifier) ([]byte, bool) {
 	for _, e := range c.Extensions {
 		if e.Id.Equal(oid) {

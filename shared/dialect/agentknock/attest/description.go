@@ -14,10 +14,10 @@ const (
 	levelStrongBox = 2
 )
 
-// description is the key description, as far as it counts here.
+// description holds the parts of a key description that this package checks.
 type description struct {
-	attestedBy int // security level of what has made the attestation
-	keptBy     int // security level of what keeps the key
+	attestedBy int // security level of the component that made the attestation
+	keptBy     int // security level of the component that stores the key
 	challenge  []byte
 }
 
@@ -40,10 +40,9 @@ func describe(certs []*x509.Certificate) (description, error) {
 	return parseDescription(value)
 }
 
-// parseDescription reads the DER of a key description: two versions with their security
-// levels, the challenge, an id, and what the software and the hardware see to. The last
-// two are lists in which Android adds something with each version; nothing in them
-// counts here.
+// parseDescription reads the DER of a key description: two versions with their security levels, the
+// challenge, an id, and the software-enforced and hardware-enforced authorization lists. Android
+// extends those lists with each version, and their contents are ignored here.
 func parseDescription(der []byte) (description, error) {
 	var d description
 	var challenge, id, list cryptobyte.String

@@ -2,14 +2,14 @@ package attest
 
 import "errors"
 
-// Demand is what a relay wants of the claims of devices.
+// Demand says how strictly a relay checks the attestations of devices.
 type Demand uint8
 
 // The demands.
 const (
-	Off     Demand = iota // attestations are not looked into
-	Check                 // one that is given has to be good
-	Require               // there has to be a good one
+	Off     Demand = iota // attestations are ignored
+	Check                 // an attestation is optional, but must be valid if present
+	Require               // a valid attestation is required
 )
 
 var demands = [...]string{Off: "off", Check: "check", Require: "require"}
@@ -32,7 +32,7 @@ func (d Demand) String() string {
 	return "unknown"
 }
 
-// Policy is a demand with what it takes to see whether it is met.
+// Policy is a Demand together with the roots that attestations are verified against.
 type Policy struct {
 	Demand Demand
 	Roots  *Roots
@@ -47,8 +47,8 @@ func ReadPolicy(d Demand, rootsFile string) (Policy, error) {
 	return Policy{Demand: d, Roots: roots}, err
 }
 
-// CheckPolicy finds settings that contradict each other. The roots without a demand are
-// such: whoever names them believes that something is checked.
+// CheckPolicy reports settings that contradict each other. That includes roots with Off, because an
+// operator who sets roots expects something to be checked.
 func CheckPolicy(d Demand, rootsFile string) error {
 	switch {
 	case d != Off && rootsFile == "":

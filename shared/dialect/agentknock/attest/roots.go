@@ -11,7 +11,7 @@ import (
 // maxRoots bounds a file with roots. Each of them can cost a signature to check.
 const maxRoots = 32
 
-// Roots are the keys that chains have to lead to. Without any, no chain is good.
+// Roots are the keys that chains have to lead to. Without any, no chain is valid.
 type Roots struct {
 	certs []*x509.Certificate // one for each key
 	keys  map[string]bool
@@ -26,8 +26,8 @@ func ReadRoots(file string) (*Roots, error) {
 	return rootsIn(f)
 }
 
-// ParseRoots reads the roots from PEM. Nothing but certificates may be in it, but for
-// text around them, so that a file that was damaged does not pass for one with fewer.
+// ParseRoots reads the roots from PEM data. Text between the blocks is ignored, but every block
+// must be a certificate, so that a damaged file is not mistaken for one with fewer roots.
 func ParseRoots(b []byte) (*Roots, error) {
 	f, err := pemfile.Parse("", b)
 	if err != nil {
@@ -54,7 +54,7 @@ func rootsIn(f *pemfile.File) (*Roots, error) {
 	return r, nil
 }
 
-// trusts reports whether a certificate is of the key of a root.
+// trusts reports whether c has the public key of a root.
 func (r *Roots) trusts(c *x509.Certificate) bool {
 	return r != nil && r.keys[string(c.RawSubjectPublicKeyInfo)]
 }
