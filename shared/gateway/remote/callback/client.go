@@ -60,15 +60,15 @@ func NewTransport() *http.Transport {
 	}
 }
 
-// StatusError is an unexpected answer. It repeats no text of the answer.
+// StatusError is an unexpected HTTP status. It never quotes the response.
 type StatusError struct{ Status int }
 
 func (e *StatusError) Error() string {
 	return fmt.Sprintf("front answered with status %d", e.Status)
 }
 
-// refusedError says that the front refused our secret; again, that the next attempt may
-// use another one.
+// refusedError means that the front rejected our secret. again is true if the next attempt may use
+// a different one.
 type refusedError struct{ again bool }
 
 func (e *refusedError) Error() string { return "front has refused the shared secret" }
@@ -136,7 +136,7 @@ func (c *Client) Stat(ctx context.Context, id string) (gateway.Stat, error) {
 	}
 	var s stat
 	if json.Unmarshal(body, &s) != nil || s.ConnectedAt.IsZero() {
-		return gateway.Stat{}, errors.New("answer of the front cannot be decoded")
+		return gateway.Stat{}, errors.New("failed to decode the front's response")
 	}
 	return gateway.Stat{ConnectedAt: s.ConnectedAt, LastActiveAt: s.LastActiveAt}, nil
 }
@@ -150,7 +150,7 @@ type request struct {
 
 func (c *Client) do(ctx context.Context, q request) (status int, body []byte, _ error) {
 	if !ValidID(q.id) {
-		return 0, nil, gateway.ErrGone // never was a connection
+		return 0, nil, gateway.ErrGone // no connection can have had this id
 	}
 	current, err := c.secret.Current(ctx)
 	if err != nil {

@@ -65,7 +65,8 @@ func NewHandler(o HandlerOptions) *Handler {
 	return &Handler{o: o}
 }
 
-// answer ends a request. kind is API Gateway's name of the error, text is for people.
+// answer is the response to a request. kind is API Gateway's name for the error, and text is a
+// human-readable message.
 type answer struct {
 	status int
 	kind   string
@@ -83,7 +84,7 @@ var (
 	gone       = answer{http.StatusGone, "GoneException", "the connection is closed"}
 	noLength   = answer{http.StatusLengthRequired, "BadRequestException", "the request must have a Content-Length"}
 	tooLarge   = answer{http.StatusRequestEntityTooLarge, "PayloadTooLargeException", "the message is too large"}
-	tooMuch    = answer{http.StatusTooManyRequests, "LimitExceededException", "too much at once, try again"}
+	tooMuch    = answer{http.StatusTooManyRequests, "LimitExceededException", "too much data in flight, try again"}
 	noPipes    = answer{http.StatusNotImplemented, "NotImplementedException", "this front has no pipes"}
 	failed     = answer{http.StatusInternalServerError, "InternalServerErrorException", "the front failed"}
 )
@@ -150,11 +151,11 @@ func (h *Handler) allowed(r *http.Request) (bool, error) {
 	if len(values) != 1 {
 		return false, nil
 	}
-	word, ok := strings.CutPrefix(values[0], bearer)
-	if !ok || word == "" {
+	secret, ok := strings.CutPrefix(values[0], bearer)
+	if !ok || secret == "" {
 		return false, nil
 	}
-	return h.o.Check(r.Context(), word)
+	return h.o.Check(r.Context(), secret)
 }
 
 func (h *Handler) post(w http.ResponseWriter, r *http.Request, c gateway.Conn) answer {
@@ -195,7 +196,8 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request, c gateway.Conn) a
 }
 
 func (h *Handler) delete(r *http.Request, c gateway.Conn) answer {
-	code, reason := gateway.CloseNormal, ""
+	code := gateway.CloseNormal
+	reason := ""
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return badRequest
@@ -205,7 +207,8 @@ func (h *Handler) delete(r *http.Request, c gateway.Conn) answer {
 		if err != nil || n < 1000 || n > 4999 {
 			return badRequest
 		}
-		code, reason = gateway.CloseCode(n), q.Get(reasonParam)
+		code = gateway.CloseCode(n)
+		reason = q.Get(reasonParam)
 	}
 	if err := h.o.Front.Close(r.Context(), c, code, reason); err != nil {
 		return h.answerTo(r, err)
@@ -213,7 +216,7 @@ func (h *Handler) delete(r *http.Request, c gateway.Conn) answer {
 	return deleted
 }
 
-// maxSide is the longest body that says which side of a pipe a connection is.
+// maxSide is the size limit of a PUT body, which holds a gateway.Side.
 const maxSide = 4 << 10
 
 func (h *Handler) put(w http.ResponseWriter, r *http.Request, c gateway.Conn) answer {
