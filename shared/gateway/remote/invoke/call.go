@@ -25,8 +25,8 @@ const (
 	unreachable   = "unreachable"
 )
 
-// callError is a failed call of a function or of the queue. It repeats no text of the
-// answer: a function may have put anything there.
+// callError is a failed call of a function or of the queue. It never quotes the response, because a
+// function may have put anything there.
 type callError struct {
 	target string
 	result string
@@ -67,11 +67,11 @@ func statusOf(err error) int {
 func (h *handler) call(ctx context.Context, function, name string, payload []byte) (out []byte, err error) {
 	start := time.Now()
 	defer func() { h.o.Observer.Invoked(function, resultOf(err), time.Since(start)) }()
-	try, cancel := context.WithTimeout(ctx, h.o.Timeout)
+	callCtx, cancel := context.WithTimeout(ctx, h.o.Timeout)
 	defer cancel()
-	res, err := h.o.Lambda.Invoke(try, &lambda.InvokeInput{FunctionName: &name, Payload: payload})
+	res, err := h.o.Lambda.Invoke(callCtx, &lambda.InvokeInput{FunctionName: &name, Payload: payload})
 	if err != nil {
-		return nil, h.classify(ctx, try, "the function "+function, err)
+		return nil, h.classify(ctx, callCtx, "the function "+function, err)
 	}
 	switch {
 	case res.FunctionError != nil:
@@ -101,9 +101,9 @@ func resultOf(err error) string {
 	return unreachable
 }
 
-// classify returns the meaning of an error of an AWS client. ctx is the context of the
-// caller, try the one of the call with its timeout.
-func (h *handler) classify(ctx, try context.Context, target string, err error) *callError {
+// classify converts an error of an AWS client into a callError. ctx is the caller's context, and
+// callCtx is the one with the call's timeout.
+func (h *handler) classify(ctx, callCtx context.Context, target string, err error) *callError {
 	e := &callError{target: target, result: unreachable}
 	var api smithy.APIError
 	var response *awsclient.ResponseError
@@ -117,8 +117,9 @@ func (h *handler) classify(ctx, try context.Context, target string, err error) *
 	switch {
 	case ctx.Err() != nil:
 		e.cause = ctx.Err()
-	case try.Err() != nil:
-		e.result, e.code = timedOut, ""
+	case callCtx.Err() != nil:
+		e.result = timedOut
+		e.code = ""
 	case status == http.StatusTooManyRequests || e.code == "TooManyRequestsException" || e.code == "RequestThrottled":
 		e.result = throttled
 	case status == 0 && e.code == "":
@@ -141,12 +142,12 @@ func bodyOf(body string, isBase64 bool) ([]byte, error) {
 	return b, nil
 }
 
-// hopHeaders are the headers of one HTTP hop. This front sets its own for the client.
+// hopHeaders are HTTP's hop-by-hop headers. This front sets its own for the client.
 var hopHeaders = []string{
 	"Connection", "Content-Length", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
 }
 
-// headerOf is the header of an answer, without those of the hop.
+// headerOf returns the header of a function's response, without hop-by-hop headers.
 func headerOf(single map[string]string, multi map[string][]string) http.Header {
 	h := apigw.Headers(single, multi)
 	for _, name := range hopHeaders {

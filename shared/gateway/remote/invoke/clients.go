@@ -126,7 +126,8 @@ func httpClient() *awstransport.BuildableClient {
 		WithDialerOptions(func(d *net.Dialer) { d.Timeout = 3 * time.Second }).
 		WithTransportOptions(func(t *http.Transport) {
 			t.TLSHandshakeTimeout = 3 * time.Second
-			t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 1024
+			t.MaxIdleConns = 0
+			t.MaxIdleConnsPerHost = 1024
 			t.IdleConnTimeout = 50 * time.Second
 		})
 }
@@ -174,7 +175,7 @@ func (c Clients) Secret(ctx context.Context, arn string) (func(context.Context) 
 			return "", fmt.Errorf("failed to read a secret: %w", err)
 		}
 		if out.SecretString == nil {
-			return "", errors.New("failed to read a secret: it must be a text")
+			return "", errors.New("failed to read a secret: it must be a string")
 		}
 		return *out.SecretString, nil
 	}, nil

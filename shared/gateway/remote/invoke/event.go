@@ -102,7 +102,8 @@ func (h *handler) messageEvent(e gateway.FrameEvent, p *peer) events.APIGatewayW
 	case e.Text:
 		out.Body = string(e.Data)
 	default:
-		out.Body, out.IsBase64Encoded = base64.StdEncoding.EncodeToString(e.Data), true
+		out.Body = base64.StdEncoding.EncodeToString(e.Data)
+		out.IsBase64Encoded = true
 	}
 	return out
 }
@@ -126,7 +127,8 @@ func peerOf(e gateway.ConnectEvent) *peer {
 	return p
 }
 
-// userAgent is cut, and copied so that it does not keep the whole header in memory.
+// userAgent returns the User-Agent header, truncated, and copied so that it does not keep the whole
+// header in memory.
 func userAgent(h http.Header) string {
 	ua := h.Get("User-Agent")
 	return strings.Clone(strings.ToValidUTF8(ua[:min(len(ua), maxUserAgent)], ""))

@@ -21,7 +21,7 @@ type Front struct {
 
 	handler   *handler
 	callbacks *http.Server
-	unused    unused
+	unused    unusedConns
 }
 
 // New makes a front. It starts nothing.
@@ -41,7 +41,7 @@ func New(o Options) (*Front, error) {
 	if o.WrapHTTP != nil {
 		so.HTTP = o.WrapHTTP(so.HTTP)
 	}
-	f := &Front{handler: h, unused: unused{conns: make(map[net.Conn]struct{})}}
+	f := &Front{handler: h, unused: unusedConns{conns: make(map[net.Conn]struct{})}}
 	if f.Server, err = server.New(so); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func New(o Options) (*Front, error) {
 		IdleTimeout:    120 * time.Second,
 		MaxHeaderBytes: 8 << 10,
 		ErrorLog:       discard,
-		ConnState:      f.unused.note,
+		ConnState:      f.unused.track,
 	}
 	return f, nil
 }

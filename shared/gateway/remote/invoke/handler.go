@@ -44,13 +44,13 @@ func (h *handler) Connect(ctx context.Context, e gateway.ConnectEvent) (gateway.
 	p := peerOf(e)
 	out, err := h.invoke(ctx, "connect", h.o.Functions.Connect, h.connectEvent(e, p))
 	if err != nil {
-		h.o.Log.WarnContext(ctx, "failed to ask about a connection", "conn", string(e.Conn), "error", err)
+		h.o.Log.WarnContext(ctx, "failed to invoke the connect function", "conn", string(e.Conn), "error", err)
 		h.disconnectUnanswered(ctx, e, p, err)
 		return gateway.ConnectResult{Status: statusOf(err)}, nil
 	}
 	res, body, ok := decodeAnswer(out)
 	if !ok {
-		h.o.Log.WarnContext(ctx, "the function connect gave no answer of the right form", "conn", string(e.Conn))
+		h.o.Log.WarnContext(ctx, "the connect function returned an invalid response", "conn", string(e.Conn))
 		return gateway.ConnectResult{Status: http.StatusBadGateway}, nil
 	}
 	if res.StatusCode/100 == 2 {
@@ -77,7 +77,7 @@ func (h *handler) disconnectUnanswered(ctx context.Context, e gateway.ConnectEve
 	}
 	end := gateway.DisconnectEvent{Conn: e.Conn, Code: gateway.CloseAbnormal, Reason: "not opened", At: time.Now()}
 	if _, err := h.invoke(ctx, "disconnect", h.o.Functions.Disconnect, h.disconnectEvent(end, p)); err != nil {
-		h.o.Log.WarnContext(ctx, "failed to take a connection back", "conn", string(e.Conn), "error", err)
+		h.o.Log.WarnContext(ctx, "failed to report a disconnect after the connect function timed out", "conn", string(e.Conn), "error", err)
 	}
 }
 
@@ -108,7 +108,7 @@ func (h *handler) Frame(ctx context.Context, e gateway.FrameEvent) (gateway.Fram
 	// does not mean that the frame was handled.
 	var res events.APIGatewayProxyResponse
 	if json.Unmarshal(out, &res) != nil || res.StatusCode/100 != 2 {
-		return gateway.FrameResult{}, errors.New("the function message gave no answer of the right form")
+		return gateway.FrameResult{}, errors.New("the message function returned an invalid response")
 	}
 	return gateway.FrameResult{}, nil
 }

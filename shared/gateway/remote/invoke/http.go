@@ -49,13 +49,14 @@ func (s *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !writeAnswer(w, out) {
-		s.h.o.Log.WarnContext(r.Context(), "the function connect gave no answer of the right form")
+		s.h.o.Log.WarnContext(r.Context(), "the connect function returned an invalid response")
 		http.Error(w, http.StatusText(http.StatusBadGateway), http.StatusBadGateway)
 	}
 }
 
 func (h *handler) httpEvent(r *http.Request, body []byte) events.APIGatewayV2HTTPRequest {
-	now, ip := time.Now(), ""
+	now := time.Now()
+	ip := ""
 	if a, ok := server.RemoteIP(r.Context()); ok {
 		ip = a.String()
 	}
@@ -85,13 +86,14 @@ func (h *handler) httpEvent(r *http.Request, body []byte) events.APIGatewayV2HTT
 	case utf8.Valid(body):
 		out.Body = string(body)
 	default:
-		out.Body, out.IsBase64Encoded = base64.StdEncoding.EncodeToString(body), true
+		out.Body = base64.StdEncoding.EncodeToString(body)
+		out.IsBase64Encoded = true
 	}
 	return out
 }
 
-// writeAnswer writes the answer of a function. If out is no valid answer, it writes
-// nothing and reports false.
+// writeAnswer writes the answer of a function. If out is not a valid answer, it writes nothing and
+// reports false.
 func writeAnswer(w http.ResponseWriter, out []byte) bool {
 	var res events.APIGatewayV2HTTPResponse
 	if json.Unmarshal(out, &res) != nil || res.StatusCode < 200 || res.StatusCode > 599 {

@@ -11,11 +11,11 @@ import (
 	"blindpost/shared/gateway/apigw"
 )
 
-// enqueue puts a frame into the ingress queue, as the integration of API Gateway does.
-// It returns when the queue has accepted it, so that the next frame comes behind it.
+// enqueue puts a frame into the ingress queue, as the integration of API Gateway does. It returns
+// when the queue has accepted it, so that the next frame comes after it.
 //
-// If the queue refuses a frame as too large, a record with its size takes its place, as
-// for a frame over the limit of this front. The limit of the queue is not fixed here.
+// If the queue refuses a frame as too large, a record with its size takes its place, as for a frame
+// over the limit of this front. The limit of the queue is not hard-coded here.
 func (h *handler) enqueue(ctx context.Context, ev events.APIGatewayWebsocketProxyRequest) error {
 	r, err := apigw.RecordOf(ev)
 	if err != nil {
@@ -33,7 +33,8 @@ func (h *handler) enqueue(ctx context.Context, ev events.APIGatewayWebsocketProx
 	if errText != nil {
 		return err
 	}
-	r.Oversize, r.Body = int64(len(text)), ""
+	r.Oversize = int64(len(text))
+	r.Body = ""
 	if body, err = r.Encode(); err != nil {
 		return err
 	}
@@ -49,13 +50,13 @@ func isTooLarge(err error) bool {
 func (h *handler) send(ctx context.Context, group, id, body string) (err error) {
 	start := time.Now()
 	defer func() { h.o.Observer.Invoked("ingress", resultOf(err), time.Since(start)) }()
-	try, cancel := context.WithTimeout(ctx, h.o.Timeout)
+	callCtx, cancel := context.WithTimeout(ctx, h.o.Timeout)
 	defer cancel()
-	_, err = h.o.Ingress.SendMessage(try, &awssqs.SendMessageInput{
+	_, err = h.o.Ingress.SendMessage(callCtx, &awssqs.SendMessageInput{
 		QueueUrl: &h.o.IngressURL, MessageBody: &body, MessageGroupId: &group, MessageDeduplicationId: &id,
 	})
 	if err != nil {
-		return h.classify(ctx, try, "the ingress queue", err)
+		return h.classify(ctx, callCtx, "the ingress queue", err)
 	}
 	return nil
 }

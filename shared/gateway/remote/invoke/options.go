@@ -39,8 +39,8 @@ type Functions struct {
 // Options are the settings of a Front. Lambda, Functions, Callback and Check are
 // required.
 type Options struct {
-	// Server are the settings of the WebSocket server. NewConn, HTTP, MaxBuffered and
-	// ReadLimit have defaults that fit.
+	// Server are the settings of the WebSocket server. NewConn, HTTP, MaxBuffered and ReadLimit
+	// have suitable defaults.
 	Server server.Options
 	// WrapHTTP, if set, gets the handler of plain HTTP requests and returns the one to use.
 	WrapHTTP func(http.Handler) http.Handler
@@ -76,7 +76,7 @@ type Observer interface {
 	// the queue ("ingress"), with its result: "ok", "throttled", "function_error",
 	// "bad_answer", "timeout" or "unreachable".
 	Invoked(function, result string, took time.Duration)
-	// Called is a call of the functions about a connection.
+	// Called reports a callback from the functions about a connection.
 	Called(method string, status int, took time.Duration)
 }
 
@@ -104,7 +104,7 @@ func (o Options) withDefaults() (Options, error) {
 	case o.Ingress != nil && o.IngressURL == "":
 		return o, errors.New("failed to set up the front: the ingress queue has no URL")
 	case o.Server.ReadLimit > MaxFrame:
-		return o, errors.New("failed to set up the front: the read limit is more than fits into an event")
+		return o, errors.New("failed to set up the front: the read limit exceeds what fits into an event")
 	}
 	if err := apigw.CheckFront(o.Callback); err != nil {
 		return o, err

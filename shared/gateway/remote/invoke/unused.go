@@ -6,15 +6,15 @@ import (
 	"sync"
 )
 
-// unused are the connections of the functions without a call so far. Clients open spare
-// connections, and http.Server.Shutdown waits five seconds for each of them.
-type unused struct {
+// unusedConns tracks the callback connections that have not carried a request yet. HTTP clients
+// open spare connections, and http.Server.Shutdown waits five seconds for each of them.
+type unusedConns struct {
 	mu    sync.Mutex
 	conns map[net.Conn]struct{}
 }
 
-// note is the ConnState of an http.Server.
-func (u *unused) note(c net.Conn, state http.ConnState) {
+// track is the ConnState of an http.Server.
+func (u *unusedConns) track(c net.Conn, state http.ConnState) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if state == http.StateNew {
@@ -25,7 +25,7 @@ func (u *unused) note(c net.Conn, state http.ConnState) {
 }
 
 // close closes the unused connections.
-func (u *unused) close() {
+func (u *unusedConns) close() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for c := range u.conns {
