@@ -14,7 +14,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// restTime is how long the rest of a body may take after its request was answered.
+// restTime limits how long the unread rest of a body is drained after the response.
 const restTime = time.Second
 
 // ServeHTTP implements http.Handler: health checks, upgrades, and the rest.
@@ -49,7 +49,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.o.Observer.Limited(LimitOrigin)
 		s.refuse(w, refuseOrigin)
 	case wantsUpgrade(r):
-		s.noteProxy(r)
+		s.warnIfNoForwardedFor(r)
 		s.upgrade(w, r, from)
 	case r.Method == http.MethodGet && s.o.IsWebSocketPath(pathOf(r)):
 		s.refuse(w, refusePlain)
@@ -67,7 +67,8 @@ func pathOf(r *http.Request) string {
 	return r.URL.Path
 }
 
-// allowsOrigin reports whether a web page may connect. Only browsers say where a page is from.
+// allowsOrigin reports whether a web page may connect. Only browsers send an Origin header, so a
+// request without one is allowed.
 func (s *Server) allowsOrigin(origins []string) bool {
 	if len(s.o.Origins) == 0 || len(origins) == 0 {
 		return true
@@ -128,7 +129,7 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 	}
 	entered := s.gate.enter(0)
 	if entered == full && s.connLimiter.evictWebSocket(from.ip) {
-		entered = s.gate.enter(spare) // the one that yields has not left yet
+		entered = s.gate.enter(spare) // the evicted connection is still counted
 	}
 	switch entered {
 	case full:
@@ -142,8 +143,8 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 	if s.o.FramesOf != nil {
 		c.frames = s.o.FramesOf(pathOf(r))
 	}
-	here := slotIn(r.Context())
-	if !here.upgrade(c, from.ip) {
+	slot := slotIn(r.Context())
+	if !slot.upgrade(c, from.ip) {
 		s.gate.leave()
 		s.refuse(w, refusePerIP)
 		return
@@ -151,7 +152,7 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 	opened := false
 	defer func() {
 		if !opened {
-			here.downgrade()
+			slot.downgrade()
 		}
 	}()
 	if !s.conns.add(c) {
@@ -178,7 +179,7 @@ func (s *Server) upgrade(w http.ResponseWriter, r *http.Request, from origin) {
 	s.o.Observer.Opened()
 	if res.Pipe && r.Header.Get(pipereceipt.Header) == pipereceipt.Version {
 		c.accept(res, switchingProtocols(key, pipereceipt.Header+": "+pipereceipt.Version+"\r\n"))
-		c.end.receipts = true
+		c.side.receipts = true
 	} else {
 		c.accept(res, switchingProtocols(key))
 	}
@@ -216,7 +217,7 @@ func handshakeKey(r *http.Request) (string, refusal) {
 	return keys[0], refusal{}
 }
 
-// hasToken reports whether a comma separated header has a token, in any case.
+// hasToken reports whether a comma separated header has a token, ignoring case.
 func hasToken(h http.Header, name, token string) bool {
 	for _, v := range h.Values(name) {
 		for t := range strings.SplitSeq(v, ",") {

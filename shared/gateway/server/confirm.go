@@ -13,17 +13,17 @@ import (
 // answers a ping would otherwise make them grow for ever.
 const maxMarks = 64 << 10
 
-// pingBytes is how many bytes may be queued behind one ping before the next: a slow
-// reader of a long queue confirms as it goes, and its pongs show that it is alive.
-// From longQueue on the server pings even if nothing in the queue is marked.
-// maxUnanswered bounds the pings in a queue.
+// pingBytes is how many bytes are queued between two pings. A slow reader of a long queue thus
+// confirms as it goes, and its pongs show that it is alive. Once the queue exceeds longQueue, the
+// server pings even if no message is marked. maxUnanswered limits the pings in a queue.
 const (
 	pingBytes     = 64 << 10
 	longQueue     = 256 << 10
 	maxUnanswered = 128
 )
 
-// marks are the marks of messages that are not confirmed yet. Guarded by conn.mu.
+// marks tracks the unconfirmed messages of a connection by their gateway.Message.Mark. The pong to
+// a later ping confirms them. It is guarded by conn.mu.
 type marks struct {
 	unpinged   []uint64 // of queued messages that no ping follows yet
 	unanswered []ping   // more than one only in a long queue, and before a close frame
@@ -34,7 +34,7 @@ type marks struct {
 	written    uint64   // the last ping that is written
 }
 
-// ping is a confirmation ping on its way.
+// ping is a confirmation ping that has not been answered yet.
 type ping struct {
 	seq   uint64
 	at    time.Duration
@@ -67,15 +67,15 @@ func (c *conn) pingLocked() {
 	c.srv.wheel.wake()
 }
 
-// unanswered is since when the peer leaves a ping behind marked messages unanswered and has
-// sent nothing else. A ping that is not written yet is none: a slow reader that reads
-// answers the pings of a long queue one by one.
+// unanswered returns the time since which the peer has owed a pong for marked messages and has sent
+// nothing else. It reports false if no pong is owed. A ping that has not been written yet does not
+// count, because a slow reader answers the pings of a long queue one by one.
 func (c *conn) unanswered() (time.Duration, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.marks.unanswered {
 		if p.seq <= c.marks.written && len(p.marks) > 0 {
-			return c.srv.running(max(p.at, time.Duration(c.lastRead.Load()))), true
+			return c.srv.sinceResume(max(p.at, time.Duration(c.lastRead.Load()))), true
 		}
 	}
 	return 0, false

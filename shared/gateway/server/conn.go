@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// connState only ever grows.
+// connState is the state of a connection. It only moves forward.
 type connState uint32
 
 const (
@@ -22,14 +22,14 @@ const (
 	stateDead    // the transport is cut
 )
 
-// conn is one connection. Its read goroutine owns its life: it is the one that
-// calls the handler, Disconnect included. That is whichever goroutine runs the read
-// loop at the moment, see park.go.
+// conn is one connection. Its read goroutine controls its lifetime, and calls the handler,
+// including Disconnect. "The read goroutine" is whichever goroutine currently runs the read loop;
+// see park.go.
 type conn struct {
 	// set once, before the connection is shared
 	srv            *Server
 	id             gateway.Conn
-	end            *end            // nil unless the connection becomes a side of a pipe; set by accept
+	side           *pipeSide       // nil unless the connection becomes a side of a pipe; set by accept
 	keepAliveTimes *keepAliveTimes // set by accept
 
 	frames FrameObserver // set once, before the connection is shared
@@ -42,8 +42,8 @@ type conn struct {
 	// not wait.
 	waiting atomic.Int64
 
-	unsent atomic.Int64 // as queued
-	shed   atomic.Bool  // it is being cut because too much waits for it
+	unsent atomic.Int64 // a copy of queued that can be read without mu
+	shed   atomic.Bool  // the send budget has chosen to drop this connection
 
 	// owned by the read goroutine
 	in input
@@ -51,7 +51,7 @@ type conn struct {
 	// guarded by wheel.mu
 	next, prev *conn
 	slot       int32
-	wheeled    bool
+	inWheel    bool
 
 	// owned by the wheel's goroutine
 	nextPing time.Duration
@@ -60,13 +60,13 @@ type conn struct {
 	mu         sync.Mutex
 	stateVal   atomic.Uint32 // written under mu, read by all
 	nc         net.Conn      // set once by start, safe to read after that
-	parks      *socket       // as nc; nil if the read loop never parks
+	parkable   *socket       // set with nc; nil if the read loop never parks
 	writing    bool          // a write goroutine runs
 	peerDone   bool          // the peer's close frame has come
 	out        *block        // whole frames that wait for the write goroutine
 	answer     int           // bytes of the HTTP answer at the start of out
 	queued     int           // bytes in out and held
-	backlogged bool          // it is among the backlogged connections
+	backlogged bool          // it is in sendBudget.backlogged
 	held       int           // bytes that the write goroutine has, until it or a pong says that they are written
 	lastPing   uint64        // the ping at the end of out, 0 for none
 	heldPing   uint64        // the ping at the end of the held bytes, 0 for none
@@ -81,11 +81,11 @@ type conn struct {
 
 // cause is why a connection ends.
 type cause struct {
-	set    bool
-	code   gateway.CloseCode
-	reason string
-	byPeer bool // by a close frame of the peer
-	within bool // which came within a message
+	set        bool
+	code       gateway.CloseCode
+	reason     string
+	byPeer     bool // by a close frame of the peer
+	midMessage bool // and that frame came between the fragments of a message
 }
 
 func newConn(s *Server, id gateway.Conn) *conn {
@@ -100,10 +100,10 @@ func (c *conn) state() connState {
 
 func (c *conn) setStateLocked(s connState) {
 	c.stateVal.Store(uint32(s))
-	if s >= stateClosing && c.end != nil {
-		c.end.cancel()
+	if s >= stateClosing && c.side != nil {
+		c.side.cancel()
 		if s == stateDead {
-			c.end.settle()
+			c.side.settle()
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (c *conn) accept(res gateway.ConnectResult, answer []byte) {
 	}
 	c.keepAliveTimes = c.srv.keepAliveTimes.with(res)
 	if res.Pipe {
-		c.end = newEnd(c.srv)
+		c.side = newPipeSide(c.srv)
 	}
 	c.in.last = c.srv.now()
 	c.openedAt.Store(int64(c.in.last))
@@ -140,7 +140,7 @@ func (c *conn) start(nc net.Conn, early []byte) {
 	c.in.put(early)
 	c.mu.Lock()
 	c.nc = nc
-	if s, ok := underTLS(nc).(*socket); ok && c.end == nil { // a pipe is seldom silent
+	if s, ok := underTLS(nc).(*socket); ok && c.side == nil { // a pipe is seldom silent
 		c.srv.poller.add(c, s)
 	}
 	if c.state() == stateDead {
@@ -207,15 +207,16 @@ func (c *conn) peerClosed(code gateway.CloseCode, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.peerDone = true
-	if c.end != nil {
+	if c.side != nil {
 		c.finalReceiptLocked(code, reason)
 	}
 	if c.state() != stateOpen {
 		return
 	}
 	c.causeLocked(code, reason)
-	c.cause.byPeer, c.cause.within = true, c.in.fragmented
-	if c.end != nil {
+	c.cause.byPeer = true
+	c.cause.midMessage = c.in.fragmented
+	if c.side != nil {
 		c.answerCloseLocked(code)
 		return
 	}
@@ -226,7 +227,7 @@ func (c *conn) peerClosed(code gateway.CloseCode, reason string) {
 // so the close frame follows what is being written now.
 func (c *conn) closeSlowLocked() {
 	c.srv.o.Observer.SlowReader()
-	c.dropLocked(c.answer) // without the HTTP answer a close frame would be noise
+	c.dropLocked(c.answer) // keep the HTTP response, without which a close frame is meaningless
 	c.marks.unpinged = nil
 	c.closeLocked(gateway.CloseSlowReader, "slow reader")
 }

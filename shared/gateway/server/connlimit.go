@@ -11,15 +11,16 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// connLimiter counts every socket from accept on, whatever it speaks, by its source address. At a limit
-// it evicts a socket of the address that holds the most:
+// connLimiter counts every socket by its source address, from the moment it is accepted. A socket
+// is "plain" until it becomes a WebSocket. At a limit, connLimiter evicts a socket of the address
+// that holds the most:
 //
-//   - An address at its own cap loses its oldest socket that is no WebSocket, or is refused.
-//   - When the server is full, the address with the most such sockets loses its oldest one.
-//   - When the WebSockets are at their cap, the address with the most loses its newest one, if
-//     it has at least two more than that of the newcomer. What is reserved does not count.
+//   - An address at its own cap loses its oldest plain socket, or is refused if it has none.
+//   - When the server is full, the address with the most plain sockets loses its oldest one.
+//   - When the WebSockets are at their cap, the address with the most loses its newest one, if it
+//     has at least two more than the new client's address. Reserved slots do not count.
 //
-// So many sockets of a few addresses keep nobody else out, however they were opened.
+// So a few addresses with many sockets cannot keep others out, however they opened them.
 type connLimiter struct {
 	o *Options
 
@@ -41,7 +42,7 @@ const (
 	// spare is how many sockets there may be above Options.MaxConns: they are told that the
 	// server is full, or take the place of another.
 	spare = 32
-	// perSite is how many times the cap of an address an IPv6 site may have.
+	// perSite is the cap of an IPv6 site, as a multiple of the cap of an address.
 	perSite = 4
 	// keepAlive is how long an idle connection waits for another request. Trusted proxies decide
 	// themselves, up to proxyKeepAlive: load balancers expect a server to wait longer than they do.
@@ -64,9 +65,9 @@ type socketSlot struct {
 	at        netip.Prefix
 	site      netip.Prefix
 	index     int   // in the sockets of at
-	number    int64 // grows from socket to socket
-	webSocket *conn // nil if it is no WebSocket
-	waiting   *time.Timer
+	number    int64 // increases with each socket, so a lower number is older
+	webSocket *conn // nil for a plain socket
+	idleTimer *time.Timer
 }
 
 // socket is an accepted connection. Its slot is free when it is closed.
@@ -111,7 +112,7 @@ func (l limitListener) Accept() (net.Conn, error) {
 
 // enter gives a connection a slot; nil if there is none.
 func (c *connLimiter) enter(nc net.Conn) *socket {
-	boundKernel(nc)
+	limitSendBuffer(nc)
 	ip := addrOf(nc)
 	s := &socket{Conn: nc}
 	p := &s.socketSlot
@@ -123,7 +124,7 @@ func (c *connLimiter) enter(nc net.Conn) *socket {
 	}
 	if c.o.MaxConns > 0 && c.n >= c.o.MaxConns+spare {
 		c.o.Observer.Limited(LimitSockets)
-		victim := c.mostPlainLocked()
+		victim := c.plainVictimLocked()
 		if victim == nil {
 			return nil
 		}
@@ -132,23 +133,23 @@ func (c *connLimiter) enter(nc net.Conn) *socket {
 	c.n++
 	c.numbers++
 	p.number = c.numbers
-	c.putLocked(p, ip)
+	c.addLocked(p, ip)
 	return s
 }
 
-// roomAtLocked reports whether an address may have one more socket. With yield the oldest one
-// that is no WebSocket may make room.
+// roomAtLocked reports whether an address may have one more socket. If evict is set, it may close
+// the address's oldest plain socket to make room.
 func (c *connLimiter) roomAtLocked(ip netip.Addr, evict bool) bool {
-	most := c.o.MaxConnsPerIP
-	if most == 0 || !ip.IsValid() {
+	limit := c.o.MaxConnsPerIP
+	if limit == 0 || !ip.IsValid() {
 		return true
 	}
-	if site := gateway.Site(ip); site.IsValid() && c.sites[site] >= perSite*most {
+	if site := gateway.Site(ip); site.IsValid() && c.sites[site] >= perSite*limit {
 		c.o.Observer.Limited(LimitSocketsPerIP)
 		return false
 	}
 	subscriber := c.subscribers[gateway.Subscriber(ip)]
-	if subscriber == nil || len(subscriber.sockets) < most {
+	if subscriber == nil || len(subscriber.sockets) < limit {
 		return true
 	}
 	c.o.Observer.Limited(LimitSocketsPerIP)
@@ -160,8 +161,9 @@ func (c *connLimiter) roomAtLocked(ip netip.Addr, evict bool) bool {
 	return true
 }
 
-func (c *connLimiter) putLocked(p *socketSlot, ip netip.Addr) {
-	p.at, p.site = gateway.Subscriber(ip), gateway.Site(ip)
+func (c *connLimiter) addLocked(p *socketSlot, ip netip.Addr) {
+	p.at = gateway.Subscriber(ip)
+	p.site = gateway.Site(ip)
 	subscriber := c.subscribers[p.at]
 	if subscriber == nil {
 		subscriber = &subscriberSockets{}
@@ -177,7 +179,7 @@ func (c *connLimiter) putLocked(p *socketSlot, ip netip.Addr) {
 	}
 }
 
-func (c *connLimiter) takeLocked(p *socketSlot) {
+func (c *connLimiter) removeLocked(p *socketSlot) {
 	subscriber := c.subscribers[p.at]
 	last := len(subscriber.sockets) - 1
 	subscriber.sockets[p.index] = subscriber.sockets[last]
@@ -191,7 +193,8 @@ func (c *connLimiter) takeLocked(p *socketSlot) {
 		delete(c.subscribers, p.at)
 	}
 	if p.site.IsValid() {
-		if c.sites[p.site]--; c.sites[p.site] == 0 {
+		c.sites[p.site]--
+		if c.sites[p.site] == 0 {
 			delete(c.sites, p.site)
 		}
 	}
@@ -208,25 +211,27 @@ func (p *socketSlot) leaveLocked() {
 		return
 	}
 	p.gone = true
-	p.waitLocked(0)
-	p.connLimiter.takeLocked(p)
+	p.setIdleTimeoutLocked(0)
+	p.connLimiter.removeLocked(p)
 	p.connLimiter.n--
 }
 
-// cutLocked closes a socket that is no WebSocket.
+// cutLocked closes a plain socket.
 func (c *connLimiter) cutLocked(p *socketSlot) {
 	p.leaveLocked()
-	_ = p.nc.Close() // of the transport: it does not wait
+	_ = p.nc.Close() // this is the raw transport, so Close does not block
 }
 
-// mostPlainLocked is the oldest of the most sockets of one address that are no WebSockets. A
-// trusted proxy's are spared while they carry a request.
-func (c *connLimiter) mostPlainLocked() *socketSlot {
-	most, victim := 0, (*socketSlot)(nil)
+// plainVictimLocked returns the oldest plain socket of the address that has the most of them. A
+// trusted proxy's sockets are spared while they carry a request.
+func (c *connLimiter) plainVictimLocked() *socketSlot {
+	most := 0
+	var victim *socketSlot
 	for _, subscriber := range c.subscribers {
 		if n := len(subscriber.sockets) - subscriber.webSockets; n > most {
 			if oldest := subscriber.oldestPlain(); oldest != nil {
-				most, victim = n, oldest
+				most = n
+				victim = oldest
 			}
 		}
 	}
@@ -235,15 +240,16 @@ func (c *connLimiter) mostPlainLocked() *socketSlot {
 
 func (n *subscriberSockets) oldestPlain() (oldest *socketSlot) {
 	for _, p := range n.sockets {
-		if p.webSocket == nil && (!p.proxy || p.waiting != nil) && (oldest == nil || p.number < oldest.number) {
+		if p.webSocket == nil && (!p.proxy || p.idleTimer != nil) && (oldest == nil || p.number < oldest.number) {
 			oldest = p
 		}
 	}
 	return oldest
 }
 
-// upgrade makes the slot that of a WebSocket of a client at ip, which a proxy may have named. It
-// reports false if that address has as many as it may, or the socket was cut.
+// upgrade turns the slot into that of a WebSocket, and counts it for the client at ip, which a
+// proxy may have forwarded. It reports false if that address is at its cap, or if the socket was
+// closed.
 func (p *socketSlot) upgrade(w *conn, ip netip.Addr) bool {
 	if p == nil {
 		return true
@@ -251,12 +257,12 @@ func (p *socketSlot) upgrade(w *conn, ip netip.Addr) bool {
 	c := p.connLimiter
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p.gone || gateway.Subscriber(ip) != p.at && !c.roomAtLocked(ip, false) {
+	if p.gone || (gateway.Subscriber(ip) != p.at && !c.roomAtLocked(ip, false)) {
 		return false
 	}
-	c.takeLocked(p)
+	c.removeLocked(p)
 	p.webSocket = w
-	c.putLocked(p, ip)
+	c.addLocked(p, ip)
 	return true
 }
 
@@ -274,17 +280,17 @@ func (p *socketSlot) downgrade() {
 	p.webSocket = nil
 }
 
-// wait cuts the socket unless it is used within d; 0 says that it is used.
-func (p *socketSlot) wait(d time.Duration) {
+// setIdleTimeout closes the socket unless it is used within d. A d of 0 cancels the timeout.
+func (p *socketSlot) setIdleTimeout(d time.Duration) {
 	p.connLimiter.mu.Lock()
 	defer p.connLimiter.mu.Unlock()
-	p.waitLocked(d)
+	p.setIdleTimeoutLocked(d)
 }
 
-func (p *socketSlot) waitLocked(d time.Duration) {
-	if p.waiting != nil {
-		p.waiting.Stop()
-		p.waiting = nil
+func (p *socketSlot) setIdleTimeoutLocked(d time.Duration) {
+	if p.idleTimer != nil {
+		p.idleTimer.Stop()
+		p.idleTimer = nil
 	}
 	if d == 0 || p.gone || p.webSocket != nil {
 		return
@@ -293,24 +299,24 @@ func (p *socketSlot) waitLocked(d time.Duration) {
 	t = time.AfterFunc(d, func() {
 		p.connLimiter.mu.Lock()
 		defer p.connLimiter.mu.Unlock()
-		if p.waiting == t {
+		if p.idleTimer == t {
 			p.connLimiter.cutLocked(p)
 		}
 	})
-	p.waiting = t
+	p.idleTimer = t
 }
 
-// connState follows the requests of a connection.
+// connState is the http.Server's ConnState hook. It runs the idle timeout between requests.
 func (c *connLimiter) connState(nc net.Conn, state http.ConnState) {
 	p := slotOf(nc)
 	switch {
 	case p == nil:
 	case state == http.StateIdle && p.proxy:
-		p.wait(proxyKeepAlive)
+		p.setIdleTimeout(proxyKeepAlive)
 	case state == http.StateIdle:
-		p.wait(keepAlive)
+		p.setIdleTimeout(keepAlive)
 	case state == http.StateActive, state == http.StateHijacked:
-		p.wait(0)
+		p.setIdleTimeout(0)
 	}
 }
 

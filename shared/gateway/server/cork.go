@@ -10,7 +10,7 @@ import (
 // batch and writes them together.
 type corkConn struct {
 	net.Conn
-	turn turn // until the first write
+	turn turn // the handshake's turn, held until the first write
 
 	// mu keeps the records in the order in which they were encrypted: TLS also
 	// writes from the read side (a key update), while a batch is being flushed.
@@ -18,7 +18,7 @@ type corkConn struct {
 	corked bool
 	held   *block
 
-	ahead ahead // owned by the read goroutine
+	ahead readAhead // owned by the read goroutine
 }
 
 // corkListener puts a corkConn under each TLS connection.
@@ -53,7 +53,7 @@ func (k *corkConn) Close() error {
 	return k.Conn.Close()
 }
 
-// cork makes Write collect.
+// cork makes Write buffer its data until flush.
 func (k *corkConn) cork() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -83,22 +83,22 @@ func (k *corkConn) drop() {
 	k.held = nil
 }
 
-// ahead is what was read before TLS asked for it. crypto/tls has room for little more than its
-// largest record so far. With ahead one system call takes many records, and a pipe knows whether
-// there is more to take without waiting.
-type ahead struct {
-	buf   *block // nil if TLS has taken all
-	taken int    // bytes of buf
-	size  int32  // of one read; 0: do not read ahead
-	stay  bool   // do not wait for more
+// readAhead buffers bytes that TLS has not asked for yet. crypto/tls reads little more than its
+// largest record so far. With this buffer one system call reads many records, and a pipe can tell
+// without blocking whether more data is there.
+type readAhead struct {
+	buf    *block // nil if TLS has taken all
+	taken  int    // bytes of buf
+	size   int32  // of one read; 0: do not read ahead
+	noWait bool   // return errWouldBlock instead of reading when buf is empty
 }
 
 // Read implements net.Conn.
 func (k *corkConn) Read(p []byte) (int, error) {
 	a := &k.ahead
 	if a.buf == nil {
-		if a.stay {
-			return 0, errSilent
+		if a.noWait {
+			return 0, errWouldBlock
 		}
 		if len(p) >= int(a.size) {
 			return k.Conn.Read(p)
@@ -112,7 +112,8 @@ func (k *corkConn) Read(p []byte) (int, error) {
 		a.buf.b = a.buf.b[:n] // a read that comes later returns the error again
 	}
 	n := copy(p, a.buf.b[a.taken:])
-	if a.taken += n; a.taken == len(a.buf.b) {
+	a.taken += n
+	if a.taken == len(a.buf.b) {
 		k.release()
 	}
 	return n, nil
@@ -121,5 +122,6 @@ func (k *corkConn) Read(p []byte) (int, error) {
 // release gives back what was read ahead.
 func (k *corkConn) release() {
 	k.ahead.buf.release()
-	k.ahead.buf, k.ahead.taken = nil, 0
+	k.ahead.buf = nil
+	k.ahead.taken = 0
 }

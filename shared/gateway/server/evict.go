@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// reserved is how many WebSockets of a household go before those of unknown clients.
+	// reserved is how many WebSockets of a reserved address take priority over those of unknown clients.
 	reserved = 16
 	// maxReserves bounds the addresses that are remembered.
 	maxReserves = 1 << 16
 )
 
 // Reserve keeps slots for an address until the process ends. When the server is full, its first
-// WebSockets do not yield to unknown clients, and unknown clients yield to them.
+// WebSockets are not evicted for unknown clients, and unknown clients are evicted for them.
 func (s *Server) Reserve(ip netip.Addr) {
-	c, at := s.connLimiter, gateway.Subscriber(ip)
+	c := s.connLimiter
+	at := gateway.Subscriber(ip)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !ip.IsValid() || c.reserves[at] > 0 {
@@ -54,7 +55,8 @@ func (c *connLimiter) evictionCandidate(newcomer netip.Prefix) *conn {
 	var sockets []*socketSlot
 	for from, subscriber := range c.subscribers {
 		if n := subscriber.webSockets - c.reserves[from]; subscriber.webSockets > 0 && n >= most {
-			most, sockets = n+1, subscriber.sockets
+			most = n + 1
+			sockets = subscriber.sockets
 		}
 	}
 	newest := &socketSlot{}

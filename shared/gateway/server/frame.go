@@ -28,12 +28,12 @@ func violation(reason string) *protocolError {
 }
 
 var (
-	errLength      = violation("frame length is out of range, or not in its shortest form")
-	errIdleFrames  = &protocolError{code: gateway.ClosePolicy, reason: "too many pings"}
-	errClosePaylod = violation("close payload is malformed")
-	errCloseCode   = violation("close code is not allowed")
-	errCloseReason = &protocolError{code: closeInvalidData, reason: "close reason is not UTF-8"}
-	errText        = &protocolError{code: closeInvalidData, reason: "text message is not UTF-8"}
+	errLength       = violation("frame length is out of range, or not in its shortest form")
+	errIdleFrames   = &protocolError{code: gateway.ClosePolicy, reason: "too many pings"}
+	errClosePayload = violation("close payload is malformed")
+	errCloseCode    = violation("close code is not allowed")
+	errCloseReason  = &protocolError{code: closeInvalidData, reason: "close reason is not UTF-8"}
+	errText         = &protocolError{code: closeInvalidData, reason: "text message is not UTF-8"}
 )
 
 // closeInvalidData (RFC 6455: 1007) concerns framing only, so no handler sends it.
@@ -112,7 +112,7 @@ func parseClose(b []byte) (gateway.CloseCode, string, error) {
 	case 0:
 		return gateway.CloseNoStatus, "", nil
 	case 1:
-		return 0, "", errClosePaylod
+		return 0, "", errClosePayload
 	}
 	code := gateway.CloseCode(binary.BigEndian.Uint16(b))
 	if !sendable(code) {

@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Post implements [gateway.Front]. It never waits, so it ignores ctx. It answers
+// Post implements [gateway.Front]. It never waits, so it ignores ctx. It returns
 // gateway.ErrTooLarge for a message over Options.MaxBuffered.
 func (s *Server) Post(_ context.Context, id gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 	c := s.conns.get(id)

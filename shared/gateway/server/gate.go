@@ -13,7 +13,7 @@ type gate struct {
 	empty chan struct{} // closed when shut and empty
 }
 
-// entry is the answer to a new connection.
+// entry is the result of gate.enter.
 type entry int
 
 const (
@@ -26,7 +26,7 @@ func newGate(limit int) *gate {
 	return &gate{max: limit, empty: make(chan struct{})}
 }
 
-// enter lets a connection in. extra is how many more than the cap there may be.
+// enter admits a connection, allowing extra connections above the cap.
 func (g *gate) enter(extra int) entry {
 	g.mu.Lock()
 	defer g.mu.Unlock()

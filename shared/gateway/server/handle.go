@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Calls into the handler. A panic there is an error here.
+// These methods call the handler, and turn its panics into errors.
 
 func (s *Server) connect(ctx context.Context, e gateway.ConnectEvent) (res gateway.ConnectResult, err error) {
 	if s.handler == nil {

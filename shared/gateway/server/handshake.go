@@ -13,19 +13,18 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// handshakes limits how many TLS handshakes compute at a time. A handshake is the
-// most expensive request that an unauthenticated client can make. A thousand in
-// parallel would each take a thousand times as long, and none would end within the
-// handshake timeout. With a limit the first ones succeed under any load, and the turns go
-// round by address, so an address that floods waits for itself.
+// handshakes limits how many TLS handshakes compute at a time. A handshake is the most expensive
+// request that an unauthenticated client can make. A thousand in parallel would each take a
+// thousand times as long, and none would end within the handshake timeout. With a limit the first
+// ones succeed under any load, and addresses take turns, so one that floods delays only itself.
 //
-// A turn begins when the ClientHello is read, so that a silent peer holds none. It
-// ends with the first write, which is the server's answer, or after maxWait: a
-// handshake that waits for a certificate to be fetched uses no CPU.
+// A turn begins when the ClientHello is read, so that a silent peer holds none. It ends with the
+// first write, which is the server's answer, or after maxWait: a handshake that waits for a
+// certificate to be fetched uses no CPU.
 type handshakes struct {
 	turns *fair.Turns[netip.Prefix]
 	// perIP is how many handshakes of one address may compute or wait for a turn; 0 is no cap.
-	// limits says whose are counted.
+	// limits reports whether that cap applies to an address.
 	perIP   int
 	limits  func(netip.Addr) bool
 	refused func()
@@ -74,13 +73,14 @@ func isACMEChallenge(hello *tls.ClientHelloInfo) bool {
 // begin waits for a turn and gives it to the connection.
 func (h *handshakes) begin(ctx context.Context, k *corkConn) error {
 	ip := addrOf(k)
-	at, most := gateway.Subscriber(ip), h.perIP
+	at := gateway.Subscriber(ip)
+	limit := h.perIP
 	if !ip.IsValid() || !h.limits(ip) {
-		most = 0
+		limit = 0
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.maxWait)
 	defer cancel()
-	if err := h.turns.Take(ctx, at, most); err != nil {
+	if err := h.turns.Take(ctx, at, limit); err != nil {
 		if errors.Is(err, fair.ErrFull) {
 			h.refused()
 		}
@@ -93,20 +93,20 @@ func (h *handshakes) begin(ctx context.Context, k *corkConn) error {
 
 // turn is the turn of one connection's handshake.
 type turn struct {
-	mu    sync.Mutex
-	give  func() // gives the turn back; nil if the connection holds none
-	over  bool   // the connection has written or closed: it gets no turn
-	timer *time.Timer
+	mu      sync.Mutex
+	release func() // gives the turn back; nil if the connection holds none
+	over    bool   // the connection has written or closed: it gets no turn
+	timer   *time.Timer
 }
 
-func (t *turn) begin(give func()) {
+func (t *turn) begin(release func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.over {
-		give()
+		release()
 		return
 	}
-	t.give = give
+	t.release = release
 }
 
 // end gives the turn back, if the connection holds one.
@@ -114,9 +114,9 @@ func (t *turn) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true
-	if t.give != nil {
-		t.give()
-		t.give = nil
+	if t.release != nil {
+		t.release()
+		t.release = nil
 	}
 	if t.timer != nil {
 		t.timer.Stop()
@@ -127,7 +127,7 @@ func (t *turn) end() {
 func (t *turn) endAfter(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.give != nil {
+	if t.release != nil {
 		t.timer = time.AfterFunc(d, t.end)
 	}
 }

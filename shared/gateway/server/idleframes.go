@@ -2,16 +2,17 @@ package server
 
 import "time"
 
-// idleFrames counts the frames of a peer that carry nothing, and so count against no limit of a
-// handler, in windows of a minute.
+// idleFrames counts a peer's frames that carry no data, in windows of a minute. The handler never
+// sees them, so its own rate limits do not apply.
 type idleFrames struct {
 	since time.Duration
 	n     int
 }
 
-// idleFrame counts one, and returns an error if there are too many.
+// idleFrame counts one such frame, and returns an error if there are too many.
 func (c *conn) idleFrame() error {
-	f, now := &c.in.idle, c.in.last
+	f := &c.in.idle
+	now := c.in.last
 	if now-f.since >= time.Minute {
 		*f = idleFrames{since: now}
 	}

@@ -44,7 +44,9 @@ func (in *input) releaseBuffer() {
 		in.pool.release()
 		in.pool = nil
 	}
-	in.buf, in.r, in.w = in.inline[:], 0, 0
+	in.buf = in.inline[:]
+	in.r = 0
+	in.w = 0
 }
 
 // release gives everything back.
@@ -65,8 +67,8 @@ func (in *input) put(b []byte) {
 	in.w += copy(in.buf[in.w:], b)
 }
 
-// makeRoom makes buf[w:] not empty, and buf[r:] long enough for need if that is
-// possible without doubling the buffer more than once.
+// makeRoom ensures that buf[w:] is not empty. It also makes buf[r:] at least need bytes long, if
+// doubling the buffer once is enough for that.
 func (in *input) makeRoom(need int) {
 	if len(in.buf)-in.r >= need && in.w < len(in.buf) {
 		return
@@ -87,8 +89,8 @@ func (in *input) makeRoom(need int) {
 // grow moves to a pooled buffer of at least n bytes.
 func (in *input) grow(n int) { in.moveTo(takeBlock(max(n, readBlock))) }
 
-// shrink moves few bytes to a small buffer: thousands of handlers may wait for one commit, and
-// each keeps its buffer meanwhile.
+// shrink moves a small amount of input to a small buffer, because thousands of handlers may wait
+// for one commit, and each keeps its buffer meanwhile.
 func (in *input) shrink() {
 	if n := in.w - in.r; n <= 1<<minClass {
 		in.moveTo(takeBlock(n))
@@ -102,7 +104,8 @@ func (in *input) moveTo(b *block) {
 	if in.pool != nil {
 		in.pool.release()
 	}
-	in.pool, in.buf = b, whole
+	in.pool = b
+	in.buf = whole
 }
 
 // forPipe makes room for parts of a pipe, and for a header before each.
@@ -111,7 +114,8 @@ func (in *input) forPipe() {
 		in.grow(pipeBlock)
 	}
 	if in.r == in.w {
-		in.r, in.w = pipeHeader, pipeHeader
+		in.r = pipeHeader
+		in.w = pipeHeader
 	}
 }
 
@@ -122,10 +126,10 @@ func (in *input) messageLen() int64 {
 	return int64(len(in.message.b))
 }
 
-// validSoFar reports whether the fragments of a text message so far can be the begin of UTF-8.
+// validSoFar reports whether the fragments of a text message so far are a prefix of valid UTF-8.
 func (in *input) validSoFar() bool {
 	b := in.message.b[in.checked:]
-	whole := len(b) // without a character of which the rest is still to come
+	whole := len(b) // excludes an incomplete character at the end
 	for i := 1; i < utf8.UTFMax && i <= len(b); i++ {
 		if last := b[len(b)-i:]; utf8.RuneStart(last[0]) {
 			if !utf8.FullRune(last) {

@@ -39,8 +39,8 @@ func newWheel(s *Server) *wheel {
 	return &wheel{srv: s, woken: make(chan struct{}, 1)}
 }
 
-// keepAliveTimes is how long a peer may be silent. All connections share one but for those whose
-// handler wants another.
+// keepAliveTimes holds the ping interval and the idle timeout. Connections share one value, unless
+// their handler sets other times.
 type keepAliveTimes struct {
 	pingEvery, idleAfter time.Duration
 }
@@ -66,10 +66,10 @@ func (w *wheel) add(c *conn) {
 		w.srv.suspendDetector.beat(now, tick)
 		go w.run(w.stop)
 	}
-	c.wheeled = true
+	c.inWheel = true
 	w.n++
 	due := min(c.nextPing, now+c.keepAliveTimes.idleAfter)
-	if c.end != nil {
+	if c.side != nil {
 		due = min(due, now+w.srv.o.Pipes.HalfOpen)
 	}
 	w.insertLocked(c, due)
@@ -86,20 +86,20 @@ func (w *wheel) wake() {
 	}
 }
 
-// remove stops them. It ignores a connection that was never added.
+// remove stops the pings and idle checks of a connection. It ignores a connection that was never added.
 func (w *wheel) remove(c *conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !c.wheeled {
+	if !c.inWheel {
 		return
 	}
-	c.wheeled = false
+	c.inWheel = false
 	w.n--
 	w.unlinkLocked(c)
 	if w.n == 0 {
 		close(w.stop)
 		w.stop = nil
-		w.srv.suspendDetector.rest()
+		w.srv.suspendDetector.stop()
 	}
 }
 
@@ -109,7 +109,8 @@ func (w *wheel) insertLocked(c *conn, due time.Duration) {
 	at = min(max(at, w.current+1), w.current+slots-1)
 	c.slot = int32(at % slots)
 	head := &w.heads[c.slot]
-	c.prev, c.next = nil, *head
+	c.prev = nil
+	c.next = *head
 	if c.next != nil {
 		c.next.prev = c
 	}
@@ -129,7 +130,9 @@ func (w *wheel) unlinkLocked(c *conn) {
 	if c.next != nil {
 		c.next.prev = c.prev
 	}
-	c.next, c.prev, c.slot = nil, nil, -1
+	c.next = nil
+	c.prev = nil
+	c.slot = -1
 }
 
 func (w *wheel) run(stop chan struct{}) {
@@ -155,8 +158,8 @@ func (w *wheel) run(stop chan struct{}) {
 	}
 }
 
-// nextPause is the time until the next tick. It is longer than one tick only while nothing is due, and while it
-// would harm no connection that the suspend detector misses a stop within the pause.
+// nextPause is the time until the next tick. It is longer than one tick only while nothing is due,
+// and no connection would be harmed if the suspend detector missed a suspension during the pause.
 func (w *wheel) nextPause(stop chan struct{}) time.Duration {
 	w.slow.Store(true) // before the connections are looked at, so that no call of wake is missed
 	conns, ticks := w.idleTicks()
@@ -176,7 +179,8 @@ func (w *wheel) nextPause(stop chan struct{}) time.Duration {
 	return pause
 }
 
-// idleTicks returns all connections and the number of ticks until the first is due, or 1 if there are many.
+// idleTicks returns all connections and the number of ticks until the first is due, or 1 if there
+// are more than fewConns.
 func (w *wheel) idleTicks() (conns []*conn, ticks int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -197,7 +201,7 @@ func (w *wheel) idleTicks() (conns []*conn, ticks int64) {
 // hasDeadline reports whether the connection is a pipe, owes a confirmation, or is close to its idle timeout.
 func (c *conn) hasDeadline(now time.Duration) bool {
 	since := time.Duration(c.waiting.Load())
-	if c.end != nil || since != 0 && since+c.keepAliveTimes.idleAfter-now < 3*slowTicks*tick {
+	if c.side != nil || (since != 0 && since+c.keepAliveTimes.idleAfter-now < 3*slowTicks*tick) {
 		return true
 	}
 	c.mu.Lock()
@@ -225,7 +229,7 @@ func (w *wheel) advance(stop chan struct{}) {
 			w.mu.Unlock()
 			due := c.keepAlive(now)
 			w.mu.Lock()
-			if c.wheeled {
+			if c.inWheel {
 				w.insertLocked(c, due)
 			}
 		}
@@ -239,25 +243,25 @@ func (c *conn) keepAlive(now time.Duration) time.Duration {
 	if since := time.Duration(c.waiting.Load()); since != 0 {
 		silentSince = since
 	}
-	if c.end != nil {
-		// A pong may wait behind much that the peer still has to read.
-		silentSince = max(silentSince, time.Duration(c.end.taken.Load()))
+	if c.side != nil {
+		// The ping may be queued behind a lot of data that the peer has yet to read.
+		silentSince = max(silentSince, time.Duration(c.side.taken.Load()))
 	}
-	silentSince = c.srv.running(silentSince)
+	silentSince = c.srv.sinceResume(silentSince)
 	if now-silentSince >= c.keepAliveTimes.idleAfter {
 		c.closeSilent()
 	}
 	switch {
 	case now < c.nextPing:
-	case c.end != nil && c.end.isSide():
+	case c.side != nil && c.side.isSide():
 		c.nextPing = c.pingSide(now)
 	default:
 		c.control(ws.OpPing, nil)
 		c.nextPing = now + c.keepAliveTimes.pingEvery
 	}
 	due := min(c.nextPing, silentSince+c.keepAliveTimes.idleAfter)
-	if c.end != nil {
-		if at, waits := c.end.sideDue(c); waits && now >= at {
+	if c.side != nil {
+		if at, waits := c.side.sideDue(c); waits && now >= at {
 			_ = c.close(gateway.ClosePolicy, "not admitted in time")
 		} else if waits {
 			due = min(due, at)

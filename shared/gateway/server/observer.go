@@ -29,14 +29,13 @@ type Observer interface {
 	Failed(event string)
 	// Panicked is a panic in a handler.
 	Panicked()
-	// Limited is something that a limit of the front has refused or ended.
+	// Limited reports that one of the limits below has refused or closed something.
 	Limited(limit string)
 	// Buffered is a change of the bytes that wait to be written, over all
 	// connections.
 	Buffered(delta int)
-	// PipeOpened and PipeEnded are called once each for every pipe, which begins with its
-	// first side. PipeRefused is a first side too many. PipeBytes is payload that was
-	// passed on.
+	// PipeOpened and PipeEnded are called once each for every pipe, which begins with its first
+	// side. PipeRefused reports a pipe over its group's limit. PipeBytes reports forwarded payload.
 	PipeOpened()
 	PipeEnded(PipeEnd)
 	PipeRefused()
@@ -49,17 +48,17 @@ type FrameObserver interface {
 	FrameOut(bytes int)
 }
 
-// The limits of the front, as metrics call them.
+// The metric labels of the front's limits, each with what it refuses or closes.
 const (
 	LimitOrigin       = "origin"         // an upgrade of a web page that is not allowed
 	LimitPings        = "pings"          // a peer that sends too many frames that carry nothing
-	LimitSockets      = "sockets"        // a socket when there are as many as there may be
-	LimitSocketsPerIP = "sockets_per_ip" // a socket of an address that has as many as it may
+	LimitSockets      = "sockets"        // a socket over the server's limit
+	LimitSocketsPerIP = "sockets_per_ip" // a socket over its address's limit
 	LimitUnsent       = "unsent"         // the slowest reader, when all together have too much unsent
-	LimitHandshakes   = "handshakes"     // a TLS handshake of an address that has as many under way as it may
+	LimitHandshakes   = "handshakes"     // a TLS handshake over its address's limit
 )
 
-// Limits are all of them.
+// Limits returns all of these labels.
 func Limits() []string {
 	return []string{LimitOrigin, LimitPings, LimitSockets, LimitSocketsPerIP, LimitUnsent, LimitHandshakes}
 }

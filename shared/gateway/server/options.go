@@ -14,9 +14,9 @@ import (
 	"blindpost/shared/settings"
 )
 
-// Transport are the settings of a [Server] that an operator makes.
+// Transport holds the settings of a [Server] that an operator can change.
 type Transport struct {
-	// TLS, if set, ends TLS here. Without it the server speaks plain HTTP and
+	// TLS, if set, makes the server terminate TLS. Without it the server speaks plain HTTP and
 	// serves only what a trusted proxy forwards.
 	TLS *tls.Config
 	// TrustedProxies are the addresses of proxies in front of the server. Only
@@ -26,38 +26,37 @@ type Transport struct {
 	// https://app.example.org; none means any.
 	Origins []string
 
-	// MaxConns caps the WebSockets, and with a few more all sockets from accept on; 0 is no cap.
-	// MaxConnsPerIP caps all sockets of one address (IPv6: one /64; a /48 has four times that);
-	// 0 is no cap. See connLimiter.
+	// MaxConns caps the WebSockets; all accepted sockets together may exceed it by a few; 0 is no
+	// cap. MaxConnsPerIP caps all sockets of one address (IPv6: one /64; a /48 has four times
+	// that); 0 is no cap. See connLimiter.
 	MaxConns      int
 	MaxConnsPerIP int
 	// HandshakesPerIP caps the TLS handshakes of one address that compute or wait at a time;
 	// 0 is no cap.
 	HandshakesPerIP int
-	// MaxBuffered bounds the bytes that wait to be written to one connection;
-	// default that of send-buffer. It is also the limit of one message.
+	// MaxBuffered bounds the bytes that wait to be written to one connection. Its default is that
+	// of the setting send-buffer. It is also the limit of one message.
 	MaxBuffered int
 	// MaxUnsent bounds what waits to be written to all connections together, with what the
 	// kernel holds for slow readers; 0 is no bound. See sendBudget.
 	MaxUnsent int64
-	// WriteTimeout is how long a peer may take to read any 64 KiB of what is
-	// sent to it; default that of write-timeout.
+	// WriteTimeout is how long a peer may take to read any 64 KiB of what is sent to it. Its
+	// default is that of the setting write-timeout.
 	WriteTimeout time.Duration
-	// PingEvery is the time between two keep-alive pings; default that of
-	// ping-interval.
+	// PingEvery is the time between two keep-alive pings. Its default is that of the setting ping-interval.
 	PingEvery time.Duration
-	// IdleAfter is the silence after which a connection is closed; default that of
-	// idle-timeout.
+	// IdleAfter is the silence after which a connection is closed. Its default is that of the
+	// setting idle-timeout.
 	IdleAfter time.Duration
 	// IdleFrames is how many frames that carry nothing (pings, pongs that answer no ping, empty
-	// fragments) a peer may send in a minute; default that of pings-per-minute, negative
-	// is no limit.
+	// fragments) a peer may send in a minute. Its default is that of the setting pings-per-minute;
+	// a negative value means no limit.
 	IdleFrames int
 
 	Pipes PipeLimits
 }
 
-// TransportFrom reads the settings, but for TLS.
+// TransportFrom reads the settings, except for TLS.
 func TransportFrom(v settings.Values) Transport {
 	return Transport{
 		TrustedProxies:  settings.BehindProxy.Of(v),
@@ -75,7 +74,7 @@ func TransportFrom(v settings.Values) Transport {
 	}
 }
 
-// orNone turns a setting of which 0 has a meaning into an option of which 0 is the default.
+// orNone maps a setting of 0 to -1, because in Options 0 selects the default.
 func orNone(n int64) int {
 	if n == 0 {
 		return -1
@@ -103,13 +102,13 @@ type Options struct {
 	// shown.
 	Ready func(ctx context.Context) error
 
-	// ReadLimit is the read limit in bytes of a connection whose handler sets
-	// none; default that of max-frame.
+	// ReadLimit is the read limit in bytes of a connection whose handler sets none. Its default is
+	// that of the setting max-frame.
 	ReadLimit int64
 	// HandshakeTimeout is for the TLS handshake and for the request header, each; default 10 s.
 	HandshakeTimeout time.Duration
-	// CloseWait bounds, each by itself, the flush before a close frame and the
-	// wait for the peer's answer; default 5 s.
+	// CloseWait separately bounds the flush before a close frame and the wait for the peer's
+	// answer; default 5 s.
 	CloseWait time.Duration
 
 	// Rand spreads the closes of a shutdown; it returns a number in [0, 1).
@@ -119,8 +118,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Observer defaults to [NopObserver].
 	Observer Observer
-	// FramesOf, if set, returns who counts the frames of a connection on a path, in place of
-	// Observer.
+	// FramesOf, if set, returns the observer that counts the frames of a connection on a path, in
+	// place of Observer.
 	FramesOf func(path string) FrameObserver
 }
 

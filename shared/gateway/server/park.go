@@ -7,19 +7,19 @@ import (
 	"syscall"
 )
 
-// A connection parks between two frames, when the socket and crypto/tls have nothing more to
-// read: its read loop returns, and the poller starts it again when bytes come. All state of the
-// loop is in conn.input. Within a frame the loop blocks, as it always does where nothing parks.
+// A connection parks between two frames, when the socket and crypto/tls have nothing more to read:
+// its read loop returns, and the poller starts it again when bytes come. All state of the loop is
+// in conn.in. Within a frame the loop blocks, as it always does on a connection that cannot park.
 
-// errSilent is the result of a read that would have to wait. It is temporary, so crypto/tls keeps
+// errWouldBlock is the result of a read that would have to wait. It is temporary, so crypto/tls keeps
 // a partial record and goes on with it later.
-var errSilent net.Error = silentError{}
+var errWouldBlock net.Error = wouldBlockError{}
 
-type silentError struct{}
+type wouldBlockError struct{}
 
-func (silentError) Error() string   { return "nothing to read" }
-func (silentError) Timeout() bool   { return true }
-func (silentError) Temporary() bool { return true }
+func (wouldBlockError) Error() string   { return "nothing to read" }
+func (wouldBlockError) Timeout() bool   { return true }
+func (wouldBlockError) Temporary() bool { return true }
 
 // The states of a read loop.
 const (
@@ -34,7 +34,7 @@ type parking struct {
 	workerPool *workerPool
 	fd         int32 // only a key in the poller: after Close it may name another socket
 	loop       atomic.Int32
-	// noWait makes Read return errSilent instead of waiting. Owned by the read loop.
+	// noWait makes Read return errWouldBlock instead of waiting. Owned by the read loop.
 	noWait bool
 }
 
@@ -48,36 +48,37 @@ func (s *socket) Read(p []byte) (int, error) {
 
 // spawn runs the read loop or the write loop of the connection on another goroutine.
 func (c *conn) spawn(loop func(*conn)) {
-	if c.parks == nil {
+	if c.parkable == nil {
 		go loop(c)
 		return
 	}
-	c.parks.workerPool.do(loop, c)
+	c.parkable.workerPool.do(loop, c)
 }
 
-// fillOrPark reads the first bytes of a frame. After errSilent the connection is parked, and the
+// fillOrPark reads the first bytes of a frame. After errWouldBlock the connection is parked, and the
 // caller must not touch it: another goroutine may run the loop already.
 func (c *conn) fillOrPark() error {
-	s := c.parks
+	s := c.parkable
 	for {
-		s.loop.Store(loopRuns) // the read sees the cause of every wake before this
+		s.loop.Store(loopRuns) // the read below sees whatever caused earlier wakes
 		c.setNoWait(true)
 		err := c.fill(readBlock)
 		c.setNoWait(false)
-		if !errors.Is(err, errSilent) {
+		if !errors.Is(err, errWouldBlock) {
 			c.in.shrink()
 			return err
 		}
 		c.in.releaseBuffer()
 		if s.loop.CompareAndSwap(loopRuns, loopParked) {
-			return errSilent
+			return errWouldBlock
 		}
 	}
 }
 
-// setNoWait also has TLS read ahead, which a read that waits would pay for with a buffer.
+// setNoWait switches non-blocking reads on or off. Read-ahead under TLS is switched with them,
+// because a blocking read would hold its buffer while it waits.
 func (c *conn) setNoWait(on bool) {
-	c.parks.noWait = on
+	c.parkable.noWait = on
 	if k, ok := rawConn(c.nc).(*corkConn); ok {
 		k.ahead.size = 0
 		if on {
@@ -86,9 +87,9 @@ func (c *conn) setNoWait(on bool) {
 	}
 }
 
-// wake makes the read loop read once more. A wake without a cause does no harm.
+// wake makes the read loop read once more. A spurious wake does no harm.
 func (c *conn) wake() {
-	if c.parks != nil && c.parks.loop.Swap(loopWoken) == loopParked {
+	if c.parkable != nil && c.parkable.loop.Swap(loopWoken) == loopParked {
 		c.spawn((*conn).run)
 	}
 }

@@ -71,7 +71,7 @@ func (p parker) awaitParked() {
 	awaitState(p.t, "parked", func() bool {
 		p.c.mu.Lock()
 		defer p.c.mu.Unlock()
-		return p.c.parks != nil && p.c.parks.loop.Load() == loopParked
+		return p.c.parkable != nil && p.c.parkable.loop.Load() == loopParked
 	})
 }
 
@@ -225,7 +225,7 @@ func (a afterRead) Control(f func(uintptr)) error {
 func TestWakeJustBeforeParkingIsNotLost(t *testing.T) {
 	withParking(t, func(t *testing.T, dial func() parker) {
 		p := dial()
-		s := p.c.parks
+		s := p.c.parkable
 		awaitState(t, "taken", func() bool { return s.loop.CompareAndSwap(loopParked, loopRuns) })
 		if p.c.in.pool != nil {
 			t.Error("a parked connection holds a buffer")
@@ -246,18 +246,18 @@ func TestDescriptorIsReusedBeforeItsConnectionEnds(t *testing.T) {
 		for range 100 {
 			// Two, as the client's socket takes the first free descriptor.
 			for _, p := range []parker{dial(), dial()} {
-				if old, reused := closed[p.c.parks.fd]; reused {
+				if old, reused := closed[p.c.parkable.fd]; reused {
 					old.c.run()
-					delete(closed, p.c.parks.fd)
+					delete(closed, p.c.parkable.fd)
 					p.echoes()
 					for _, other := range closed {
 						other.c.run()
 					}
 					return
 				}
-				awaitState(t, "taken", func() bool { return p.c.parks.loop.CompareAndSwap(loopParked, loopRuns) })
+				awaitState(t, "taken", func() bool { return p.c.parkable.loop.CompareAndSwap(loopParked, loopRuns) })
 				p.c.cut()
-				closed[p.c.parks.fd] = p
+				closed[p.c.parkable.fd] = p
 			}
 		}
 		t.Fatal("no descriptor was reused")

@@ -13,24 +13,24 @@ import (
 	"blindpost/shared/settings"
 )
 
-// PipeEnd is why a pipe has ended, as it is counted.
+// PipeEnd is the reason why a pipe has ended. It is a metric label.
 type PipeEnd string
 
-// The ends.
+// The reasons.
 const (
 	PipeClosed     PipeEnd = "closed"     // one side has left, or the relay has closed it
-	PipeIdle       PipeEnd = "idle"       // nothing was passed on
-	PipeHalfOpen   PipeEnd = "half_open"  // the other side has not come
-	PipeMismatched PipeEnd = "mismatched" // another one has come
+	PipeIdle       PipeEnd = "idle"       // no data was forwarded for too long
+	PipeHalfOpen   PipeEnd = "half_open"  // the second side did not connect in time
+	PipeMismatched PipeEnd = "mismatched" // the second side was not the expected peer
 )
 
 // PipeLimits bound pipes. See the settings of the same names.
 type PipeLimits struct {
-	// HalfOpen is how long a connection may take to become a side, and then how long it waits
-	// for the other. Idle is how long a pipe may pass nothing on, and how long a side may take
-	// to read a part.
+	// HalfOpen is how long a connection may take to become a side, and then how long it waits for
+	// the other. Idle is how long a pipe may go without forwarding data, and how long a side may
+	// take to read a part.
 	HalfOpen, Idle time.Duration
-	// PerGroup is how many pipes a group may have, waiting ones included; negative is none.
+	// PerGroup is how many pipes a group may have, waiting ones included; a negative value allows none.
 	PerGroup int
 	// MaxFrame is the bytes of one message, Rate the bytes per second and direction; 0 is no
 	// limit.
@@ -70,35 +70,34 @@ type pipe struct {
 	mismatched bool // guarded by pipes.mu
 }
 
-// end is what a connection that becomes a side of a pipe has besides.
-type end struct {
+// pipeSide is the extra state of a connection that is, or is about to become, one side of a pipe.
+type pipeSide struct {
 	// ctx ends when the connection closes.
 	ctx    context.Context
 	cancel context.CancelFunc
 	// ready is closed when pipe is set. pipe is written under pipes.mu.
 	ready chan struct{}
 	pipe  *pipe
-	// wire has an entry while whole frames are written to the transport: by the write
-	// goroutine, or by the read goroutine of the other side. (A mutex would stop the time
-	// of a synctest bubble.)
-	wire chan struct{}
-	// taken is when the peer's transport last took a part, since srv.base.
+	// writeLock is held while whole frames are written to the transport: by the write goroutine, or
+	// by the read goroutine of the other side. (A mutex would stop the time of a synctest bubble.)
+	writeLock chan struct{}
+	// taken is when the peer's transport last accepted forwarded data, since srv.base.
 	taken atomic.Int64
 
 	delivery
 
 	// owned by the read goroutine
-	asked bool          // the handler has the first message
-	size  int64         // of the message that is being passed on, so far
-	rate  *rate.Limiter // nil for no limit
+	firstHandled bool          // the handler has had the first message; later ones are forwarded
+	size         int64         // of the message that is being passed on, so far
+	rate         *rate.Limiter // nil for no limit
 }
 
 func newPipes(s *Server) *pipes {
 	return &pipes{srv: s, byKey: make(map[pipeKey]*pipe), byGroup: make(map[string]int)}
 }
 
-func newEnd(s *Server) *end {
-	e := &end{ready: make(chan struct{}), wire: make(chan struct{}, 1)}
+func newPipeSide(s *Server) *pipeSide {
+	e := &pipeSide{ready: make(chan struct{}), writeLock: make(chan struct{}, 1)}
 	e.init()
 	e.ctx, e.cancel = context.WithCancel(s.ctx)
 	if bps := s.o.Pipes.Rate; bps > 0 {
@@ -118,18 +117,18 @@ func (s *Server) Pipe(_ context.Context, id gateway.Conn, side gateway.Side) err
 	switch {
 	case c == nil || c.state() != stateOpen:
 		return gateway.ErrGone
-	case c.end == nil:
+	case c.side == nil:
 		return gateway.ErrNoPipes
 	}
 	s.pipes.add(c, side)
 	return nil
 }
 
-// add gives a connection its side.
+// add makes c a side of the pipe that side names, and creates the pipe if c is the first.
 func (ps *pipes) add(c *conn, side gateway.Side) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if c.end.pipe != nil {
+	if c.side.pipe != nil {
 		return // this is a repeated call
 	}
 	k := pipeKey{side.Group, side.ID}
@@ -144,7 +143,7 @@ func (ps *pipes) add(c *conn, side gateway.Side) {
 		ps.byGroup[k.group]++
 		ps.open.Add(1)
 		ps.srv.o.Observer.PipeOpened()
-		c.end.give(p)
+		c.side.setPipe(p)
 		go ps.run(p)
 	case p.second != nil:
 		_ = c.close(gateway.ClosePolicy, "this pipe has both its sides")
@@ -155,23 +154,24 @@ func (ps *pipes) add(c *conn, side gateway.Side) {
 	default:
 		p.second = c
 		p.active.Store(int64(ps.srv.now()))
-		c.end.give(p)
+		c.side.setPipe(p)
 		close(p.joined)
 	}
 }
 
-func (e *end) give(p *pipe) {
+func (e *pipeSide) setPipe(p *pipe) {
 	e.pipe = p
 	close(e.ready)
 }
 
 // run waits for the end of a pipe, and ends both sides.
 func (ps *pipes) run(p *pipe) {
-	why, who := ps.await(p)
+	why, closedSide := ps.await(p)
 	ps.mu.Lock()
 	delete(ps.byKey, p.key)
 	ps.open.Add(-1)
-	if ps.byGroup[p.key.group]--; ps.byGroup[p.key.group] == 0 {
+	ps.byGroup[p.key.group]--
+	if ps.byGroup[p.key.group] == 0 {
 		delete(ps.byGroup, p.key.group)
 	}
 	second := p.second
@@ -180,58 +180,58 @@ func (ps *pipes) run(p *pipe) {
 	}
 	ps.mu.Unlock()
 	code, reason := why.close()
-	if who != nil {
-		code, reason = who.closeForOtherSide()
+	if closedSide != nil {
+		code, reason = closedSide.closeForOtherSide()
 	}
 	for _, c := range []*conn{p.first, second} {
 		switch {
 		case c == nil:
-		case who != nil && who.endedByItself():
-			c.closeAfter(who, code, reason)
+		case closedSide != nil && closedSide.endedByItself():
+			c.closeAfter(closedSide, code, reason)
 		default:
-			_ = c.close(code, reason) // a side that has closed already is closed
+			_ = c.close(code, reason) // fails only if this side is closed already
 		}
 	}
 	ps.srv.o.Observer.PipeEnded(why)
 }
 
-// await returns when a side has closed, and which, when the other side has not come in time,
-// or when nothing was passed on for too long.
+// await blocks until the pipe ends, and returns the reason. If a side has closed, it returns that side too.
 func (ps *pipes) await(p *pipe) (PipeEnd, *conn) {
 	o := &ps.srv.o.Pipes
 	t := time.NewTimer(o.HalfOpen)
 	defer t.Stop()
 	select {
 	case <-p.joined:
-	case <-p.first.end.ctx.Done():
+	case <-p.first.side.ctx.Done():
 		return PipeClosed, p.first
 	case <-t.C:
 		return PipeHalfOpen, nil
 	}
 	for {
-		left := o.Idle - (ps.srv.now() - ps.srv.running(time.Duration(p.active.Load())))
+		left := o.Idle - (ps.srv.now() - ps.srv.sinceResume(time.Duration(p.active.Load())))
 		if left <= 0 {
 			return PipeIdle, nil
 		}
 		t.Reset(left)
 		select {
-		case <-p.first.end.ctx.Done():
+		case <-p.first.side.ctx.Done():
 			return PipeClosed, p.first
-		case <-p.second.end.ctx.Done():
+		case <-p.second.side.ctx.Done():
 			return PipeClosed, p.second
 		case <-t.C:
 		}
 	}
 }
 
-// sideDue is when a connection that shall be a side must be one; false if it is.
-func (e *end) sideDue(c *conn) (time.Duration, bool) {
-	return c.srv.running(time.Duration(c.openedAt.Load())) + c.srv.o.Pipes.HalfOpen, !e.isSide()
+// sideDue returns the deadline by which the connection must join a pipe. It reports false if it has
+// joined one.
+func (e *pipeSide) sideDue(c *conn) (time.Duration, bool) {
+	return c.srv.sinceResume(time.Duration(c.openedAt.Load())) + c.srv.o.Pipes.HalfOpen, !e.isSide()
 }
 
 // isSide reports whether the connection is a side already. Then nothing is posted to it: it
 // would come in the middle of what the other side sends.
-func (e *end) isSide() bool {
+func (e *pipeSide) isSide() bool {
 	select {
 	case <-e.ready:
 		return true
@@ -240,7 +240,7 @@ func (e *end) isSide() bool {
 	}
 }
 
-// close is how the sides hear of an end that neither has brought about.
+// close returns the close code and reason for an end that neither side has caused.
 func (e PipeEnd) close() (gateway.CloseCode, string) {
 	if e == PipeHalfOpen {
 		return gateway.CloseGoingAway, "the other side has not come"
@@ -248,18 +248,18 @@ func (e PipeEnd) close() (gateway.CloseCode, string) {
 	return gateway.CloseGoingAway, "idle"
 }
 
-// closeForOtherSide is how the other side hears that c has ended. 1000 says that c has closed by itself
-// after a whole message, so that all of it has come.
-// Everything else is 1001: there may have been more.
+// closeForOtherSide returns the close code and reason that tell the other side that c has ended.
+// 1000 means that c's peer closed after a complete message, so no data is missing. Every other case
+// is 1001: there may have been more.
 func (c *conn) closeForOtherSide() (gateway.CloseCode, string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch w := c.cause; {
-	case w.within:
+	case w.midMessage:
 		return gateway.CloseGoingAway, "the other side left in a message"
 	case w.byPeer && orderly(w.code):
 		return gateway.CloseNormal, "the other side has left"
-	case w.byPeer: // its words are not ours
+	case w.byPeer: // do not pass the peer's own reason off as the relay's
 		return gateway.CloseGoingAway, fmt.Sprintf("the other side ended with %d", w.code)
 	case w.reason == "":
 		return gateway.CloseGoingAway, "the other side: closed by the relay"

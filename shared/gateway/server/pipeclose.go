@@ -42,43 +42,44 @@ func (d *delivery) unconfirmed() bool { return d.received.Load() < d.passed.Load
 
 func (d *delivery) receipt() string { return pipereceipt.Format(d.received.Load()) }
 
-// confirm takes a receipt of the peer, and reports whether it confirms anything new.
+// confirm records a receipt from the peer, and reports whether it confirms anything new.
 func (d *delivery) confirm(n uint64) bool {
-	if n = min(n, d.passed.Load()); n <= d.received.Load() {
+	n = min(n, d.passed.Load())
+	if n <= d.received.Load() {
 		return false
 	}
 	d.received.Store(n)
 	return true
 }
 
-// orderly reports whether a peer that closes with this code has finished. The published ends close
-// without a code.
+// orderly reports whether a peer that closes with this code has finished. The published clients
+// close without a code.
 func orderly(code gateway.CloseCode) bool {
 	return code == gateway.CloseNormal || code == gateway.CloseNoStatus
 }
 
-// pipePong takes a pong that may be a receipt, and reports whether it shows progress. Progress
+// pipePong handles a pong that may be a receipt, and reports whether it shows progress. Progress
 // restarts the time limits: a slow reader frees room in the socket buffer too rarely to show it.
 func (c *conn) pipePong(payload []byte) bool {
-	if c.end == nil {
+	if c.side == nil {
 		return false
 	}
 	n, ok := pipereceipt.Parse(string(payload))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !ok || !c.end.confirm(n) {
+	if !ok || !c.side.confirm(n) {
 		return false
 	}
 	c.pipeActive()
-	if len(c.end.wire) > 0 {
+	if len(c.side.writeLock) > 0 {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.writeTimeout())) // fails only for a closed transport
 	}
 	switch {
-	case !c.end.lingering:
-	case c.end.unconfirmed():
+	case !c.side.lingering:
+	case c.side.unconfirmed():
 		c.restartCutLocked()
 	default:
-		c.end.settle()
+		c.side.settle()
 		c.stopLingeringLocked()
 	}
 	return true
@@ -98,13 +99,16 @@ func (c *conn) closeAfter(other *conn, code gateway.CloseCode, reason string) {
 	if c.state() != stateOpen {
 		return
 	}
-	e, whole := c.end, code == gateway.CloseNormal
+	e := c.side
+	whole := code == gateway.CloseNormal
 	if whole && e.receipts {
-		reason = other.end.receipt()
+		reason = other.side.receipt()
 	}
 	if e.unconfirmed() {
-		e.lingering, c.closeWait = true, max(c.closeWait, c.srv.o.Pipes.Idle)
-		if e.probed = whole && other.end.receipts && !e.receipts; e.probed {
+		e.lingering = true
+		c.closeWait = max(c.closeWait, c.srv.o.Pipes.Idle)
+		e.probed = whole && other.side.receipts && !e.receipts
+		if e.probed {
 			c.appendLocked(ws.OpPing, []byte(pipereceipt.Format(e.passed.Load())))
 		}
 	}
@@ -113,8 +117,9 @@ func (c *conn) closeAfter(other *conn, code gateway.CloseCode, reason string) {
 
 // stopLingeringLocked leaves a lingering side only the usual time to answer the close.
 func (c *conn) stopLingeringLocked() {
-	if c.end != nil && c.end.lingering {
-		c.end.lingering, c.closeWait = false, c.srv.o.CloseWait
+	if c.side != nil && c.side.lingering {
+		c.side.lingering = false
+		c.closeWait = c.srv.o.CloseWait
 		c.restartCutLocked()
 	}
 }
@@ -128,7 +133,7 @@ func (c *conn) restartCutLocked() {
 // finalReceiptLocked takes the peer's close frame as its last receipt. A peer that has no receipts
 // and was not probed does not say what it has read, so it counts as having read everything.
 func (c *conn) finalReceiptLocked(code gateway.CloseCode, reason string) {
-	e := c.end
+	e := c.side
 	if n, ok := pipereceipt.Parse(reason); ok && e.receipts {
 		e.confirm(n)
 	} else if orderly(code) && !e.probed {
@@ -141,40 +146,40 @@ func (c *conn) finalReceiptLocked(code gateway.CloseCode, reason string) {
 func (c *conn) answerCloseLocked(code gateway.CloseCode) {
 	other := c.joined()
 	switch {
-	case !c.end.receipts || other == nil || !orderly(code) || c.cause.within:
+	case !c.side.receipts || other == nil || !orderly(code) || c.cause.midMessage:
 		c.sendCloseLocked(code, "")
-	case other.end.unconfirmed():
-		c.end.deferred = true
+	case other.side.unconfirmed():
+		c.side.deferred = true
 		c.setStateLocked(stateClosing)
 	default:
-		c.sendCloseLocked(gateway.CloseNormal, other.end.receipt())
+		c.sendCloseLocked(gateway.CloseNormal, other.side.receipt())
 	}
 }
 
 // answerDeferred waits until the other side has received all that it will, and sends the answer
 // that answerCloseLocked has deferred, if any. The other side's cut timer bounds the wait.
 func (c *conn) answerDeferred() {
-	if c.end == nil || !c.end.deferred { // only this goroutine writes it
+	if c.side == nil || !c.side.deferred { // only this goroutine writes it
 		return
 	}
 	other := c.joined()
-	<-other.end.settled
+	<-other.side.settled
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.end.deferred = false
+	c.side.deferred = false
 	if c.state() != stateDead {
-		c.sendCloseLocked(gateway.CloseNormal, other.end.receipt())
+		c.sendCloseLocked(gateway.CloseNormal, other.side.receipt())
 	}
 }
 
 // joined is the other side of c, or nil if there is none yet.
 func (c *conn) joined() *conn {
-	if !c.end.isSide() {
+	if !c.side.isSide() {
 		return nil
 	}
 	select {
-	case <-c.end.pipe.joined:
-		return c.end.pipe.other(c)
+	case <-c.side.pipe.joined:
+		return c.side.pipe.other(c)
 	default:
 		return nil
 	}
@@ -187,7 +192,7 @@ func (c *conn) joined() *conn {
 // closed its socket with data still unsent, which the reset that answers a ping would discard.
 func (c *conn) pingSide(now time.Duration) time.Duration {
 	every := c.keepAliveTimes.pingEvery
-	if !c.end.receipts {
+	if !c.side.receipts {
 		since := time.Duration(c.waiting.Load())
 		if since == 0 { // the read goroutine is passing data on
 			since = now
@@ -199,7 +204,7 @@ func (c *conn) pingSide(now time.Duration) time.Duration {
 	c.control(ws.OpPing, nil)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.end.deferred && c.state() != stateDead && c.out == nil {
+	if c.side.deferred && c.state() != stateDead && c.out == nil {
 		c.appendLocked(ws.OpPing, nil)
 		c.startWriteLocked()
 	}

@@ -50,31 +50,37 @@ func (p *poller) add(c *conn, s *socket) {
 		for len(p.conns) <= int(fd) {
 			p.conns = append(p.conns, nil)
 		}
-		s.raw, s.workerPool, s.fd = raw, p.workerPool, int32(fd)
-		c.parks, p.conns[fd] = s, c
+		s.raw = raw
+		s.workerPool = p.workerPool
+		s.fd = int32(fd)
+		c.parkable = s
+		p.conns[fd] = c
 	})
 }
 
 // remove forgets a connection whose socket is closed.
 func (p *poller) remove(c *conn) {
-	if c.parks == nil {
+	if c.parkable == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if fd := c.parks.fd; p.conns[fd] == c { // a newer connection may have the descriptor
+	if fd := c.parkable.fd; p.conns[fd] == c { // a newer connection may have the descriptor
 		p.conns[fd] = nil
 	}
 	p.leaveLocked()
 }
 
 func (p *poller) leaveLocked() {
-	if p.n--; p.n > 0 {
+	p.n--
+	if p.n > 0 {
 		return
 	}
 	_ = p.epoll.SetReadDeadline(time.Unix(1, 0)) // ends run; Close would wait for it
 	p.workerPool.end()
-	p.epoll, p.workerPool, p.conns = nil, nil, nil
+	p.epoll = nil
+	p.workerPool = nil
+	p.conns = nil
 }
 
 // tidy ends the workers that have nothing to do.
@@ -103,7 +109,9 @@ func (p *poller) openLocked() error {
 	if err != nil {
 		return errors.Join(err, epoll.Close())
 	}
-	p.epoll, p.fd, p.workerPool = epoll, fd, &workerPool{}
+	p.epoll = epoll
+	p.fd = fd
+	p.workerPool = &workerPool{}
 	go func() {
 		defer epoll.Close()
 		p.run(raw)
@@ -123,7 +131,7 @@ func (p *poller) run(epoll syscall.RawConn) {
 			if errors.Is(err, unix.EINTR) {
 				continue
 			}
-			if err != nil { // only for wrong arguments; the server would be deaf from here on
+			if err != nil { // only for invalid arguments; no parked connection would ever wake again
 				panic(os.NewSyscallError("epoll_wait", err))
 			}
 			p.wake(events[:n])
@@ -134,7 +142,8 @@ func (p *poller) run(epoll syscall.RawConn) {
 	})
 }
 
-// wake may get an event of a socket that is closed by now, and wakes nobody or the wrong one.
+// wake wakes the connections that have events. A stale event of a closed socket wakes no connection
+// or the wrong one, which is harmless.
 func (p *poller) wake(events []unix.EpollEvent) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,7 +172,7 @@ var rawReads = sync.Pool{New: func() any {
 	return r
 }}
 
-// readNow reads what the kernel has for a socket, or returns errSilent. p is not empty.
+// readNow reads what the kernel has for a socket, or returns errWouldBlock. p is not empty.
 func readNow(raw syscall.RawConn, p []byte) (int, error) {
 	r, _ := rawReads.Get().(*rawRead)
 	defer rawReads.Put(r)
@@ -178,7 +187,7 @@ func readNow(raw syscall.RawConn, p []byte) (int, error) {
 	case r.err == nil:
 		return 0, io.EOF
 	case errors.Is(r.err, unix.EAGAIN):
-		return 0, errSilent
+		return 0, errWouldBlock
 	}
 	return 0, os.NewSyscallError("read", r.err)
 }

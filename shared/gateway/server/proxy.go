@@ -34,12 +34,12 @@ func (s *Server) originOf(r *http.Request) origin {
 	return o
 }
 
-// noteProxy says once if a trusted proxy does not tell where its clients are: they then share the
-// limits of one address, and are refused for reasons that nobody understands.
-func (s *Server) noteProxy(r *http.Request) {
+// warnIfNoForwardedFor warns once if a trusted proxy does not forward its clients' addresses. They
+// then share the limits of one address, and are refused for no apparent reason.
+func (s *Server) warnIfNoForwardedFor(r *http.Request) {
 	if len(r.Header.Values("X-Forwarded-For")) == 0 && s.trusts(gateway.ParseAddr(r.RemoteAddr)) && trialListenerOf(r) == nil {
 		s.silentProxy.Do(func() {
-			s.o.Logger.Warn("a trusted proxy sends no X-Forwarded-For, so that all of its clients share the limits of one address: have it add the client's address", "proxy", r.RemoteAddr)
+			s.o.Logger.Warn("a trusted proxy sends no X-Forwarded-For, so all of its clients share the limits of one address: configure it to add the client's address", "proxy", r.RemoteAddr)
 		})
 	}
 }

@@ -18,7 +18,7 @@ var errPeerClosed = errors.New("peer has closed")
 
 // run is the read loop: it handles the peer's frames until the connection parks or ends.
 func (c *conn) run() {
-	if err := c.readFrames(); !errors.Is(err, errSilent) {
+	if err := c.readFrames(); !errors.Is(err, errWouldBlock) {
 		c.finish(c.endReading(err))
 	}
 }
@@ -33,7 +33,7 @@ func (c *conn) endReading(err error) (closed bool) {
 		c.awaitWriter() // our close frame; the cut timer runs
 		return true
 	case errors.As(err, &broken):
-		c.refuseRest(broken)
+		c.closeAfterViolation(broken)
 	default:
 		if c.state() == stateOpen {
 			c.srv.noteCut(c)
@@ -43,10 +43,9 @@ func (c *conn) endReading(err error) (closed bool) {
 	return false
 }
 
-// refuseRest ends a connection after a violation of the protocol: nothing more of the peer can
-// be understood, its close frame included. The peer learns at once that the server has ended
-// its half.
-func (c *conn) refuseRest(broken *protocolError) {
+// closeAfterViolation ends a connection after a protocol violation. No further input can be parsed,
+// not even a close frame, so the server half-closes the transport to tell the peer at once.
+func (c *conn) closeAfterViolation(broken *protocolError) {
 	c.mu.Lock()
 	if c.state() == stateOpen {
 		c.closeWait = min(brokenWait, c.srv.o.CloseWait)
@@ -85,13 +84,13 @@ func (c *conn) discard() {
 
 func (c *conn) readFrames() error {
 	for {
-		piped := c.end != nil && c.end.asked
+		piped := c.side != nil && c.side.firstHandled
 		switch {
 		case piped:
 			c.in.forPipe()
 		case c.in.r == c.in.w:
 			c.in.releaseBuffer()
-			if c.parks != nil {
+			if c.parkable != nil {
 				if err := c.fillOrPark(); err != nil {
 					return err
 				}
@@ -105,7 +104,7 @@ func (c *conn) readFrames() error {
 		case h.OpCode.IsControl():
 			err = c.readControl(h)
 		case piped:
-			err = c.passOn(h)
+			err = c.forwardFrame(h)
 		default:
 			err = c.readData(h)
 		}
@@ -213,7 +212,8 @@ func (c *conn) payload(h ws.Header) ([]byte, error) {
 
 // collect appends a fragment to the message, as its bytes arrive.
 func (c *conn) collect(h ws.Header) error {
-	in, done := &c.in, 0
+	in := &c.in
+	done := 0
 	return c.readPayload(h.Length, func(p []byte) error {
 		ws.Cipher(p, h.Mask, done%4)
 		done += len(p)
@@ -256,8 +256,8 @@ func (c *conn) deliver(op ws.OpCode, data []byte) error {
 		return errText
 	}
 	c.frames.FrameIn(len(data))
-	if c.end != nil {
-		c.end.asked = true
+	if c.side != nil {
+		c.side.firstHandled = true
 	}
 	res, err := c.srv.frame(gateway.FrameEvent{Conn: c.id, Data: data, Text: text, At: c.in.at(c.srv)})
 	if err != nil {

@@ -53,7 +53,7 @@ func refuseWith(w http.ResponseWriter, status int, header http.Header, body []by
 	if h.Get("Content-Type") == "" {
 		h.Set("Content-Type", "application/json")
 	}
-	h.Set("Connection", "close") // net/http heeds the first line only, and no list
+	h.Set("Connection", "close") // net/http honours only the first value, and does not parse a list
 	if status == http.StatusUpgradeRequired {
 		h.Add("Connection", "Upgrade")
 		h.Set("Upgrade", "websocket")

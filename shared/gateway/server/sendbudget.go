@@ -35,14 +35,14 @@ func newSendBudget(s *Server) *sendBudget {
 	return &sendBudget{s: s, budget: s.o.MaxUnsent, backlogged: map[*conn]struct{}{}}
 }
 
-// boundKernel bounds what the kernel holds for a socket.
-func boundKernel(nc net.Conn) {
+// limitSendBuffer bounds what the kernel holds for a socket.
+func limitSendBuffer(nc net.Conn) {
 	if t, ok := nc.(*net.TCPConn); ok {
 		_ = t.SetWriteBuffer(socketBuffer)
 	}
 }
 
-// changed notes how many bytes wait for a connection, whose lock is held.
+// changed records that c's unsent bytes have changed by n. The caller holds c.mu.
 func (d *sendBudget) changed(c *conn, n int) {
 	c.unsent.Add(int64(n))
 	change := int64(n)
@@ -69,29 +69,30 @@ func (d *sendBudget) enforce() {
 		return
 	}
 	d.mu.Lock()
-	if over = d.total.Load() - d.budget; over <= 0 {
+	over = d.total.Load() - d.budget
+	if over <= 0 {
 		d.mu.Unlock()
 		return
 	}
-	var most *conn
+	var slowest *conn
 	for c := range d.backlogged {
-		if !c.shed.Load() && (most == nil || c.unsent.Load() > most.unsent.Load()) {
-			most = c
+		if !c.shed.Load() && (slowest == nil || c.unsent.Load() > slowest.unsent.Load()) {
+			slowest = c
 		}
 	}
-	if most != nil {
-		most.shed.Store(true)
+	if slowest != nil {
+		slowest.shed.Store(true)
 	}
 	d.mu.Unlock()
-	if most == nil {
+	if slowest == nil {
 		return // the connections that hold the excess are being cut
 	}
 	d.s.o.Observer.Limited(LimitUnsent)
-	most.dropSlowReader()
+	slowest.dropSlowReader()
 	d.enforce()
 }
 
-// dropSlowReader cuts the connection of a slow reader. What the kernel holds for it goes as well.
+// dropSlowReader cuts the connection of a slow reader. It also discards the socket's send buffer.
 func (c *conn) dropSlowReader() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -58,7 +58,9 @@ func New(o Options) (*Server, error) {
 	}
 	s := &Server{o: o, base: time.Now().Add(-time.Second), conns: newRegistry(), gate: newGate(o.MaxConns), keepAliveTimes: &keepAliveTimes{o.PingEvery, o.IdleAfter}}
 	s.clock = func() time.Duration { return time.Since(s.base) }
-	s.wheel, s.pipes, s.connLimiter = newWheel(s), newPipes(s), newConnLimiter(&s.o)
+	s.wheel = newWheel(s)
+	s.pipes = newPipes(s)
+	s.connLimiter = newConnLimiter(&s.o)
 	s.sendBudget = newSendBudget(s)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
@@ -74,7 +76,7 @@ func New(o Options) (*Server, error) {
 		ErrorLog:          newHTTPLog(o.Logger),
 		Protocols:         new(http.Protocols),
 
-		DisableGeneralOptionsHandler: true, // it would answer "OPTIONS *" past our rules
+		DisableGeneralOptionsHandler: true, // it would answer "OPTIONS *" without our checks
 	}
 	// HTTP/2 has no upgrade, and the other requests here do not need it.
 	s.http.Protocols.SetHTTP1(true)
@@ -86,8 +88,8 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// protocols are those to offer in a TLS handshake: HTTP/1.1, and the configured
-// ones except HTTP/2 (a certificate authority needs one of its own).
+// protocols are those to offer in a TLS handshake: HTTP/1.1, and the configured ones except HTTP/2
+// (the ACME challenge has its own protocol).
 func protocols(configured []string) []string {
 	offered := []string{"http/1.1"}
 	for _, p := range configured {

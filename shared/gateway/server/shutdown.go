@@ -12,11 +12,10 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Shutdown ends the server: it stops accepting, makes /readyz fail, closes all
-// connections with 1001 at random moments of spread, so that the peers do not
-// all dial again at once, and returns when the last Disconnect has returned.
-// When ctx ends before that, it cuts what is left, cancels the context of the
-// handlers that still run, and returns the error of ctx.
+// Shutdown ends the server: it stops accepting, makes /readyz fail, closes all connections with
+// 1001 at random moments within spread, so that the peers do not all dial again at once, and
+// returns when the last Disconnect has returned. When ctx ends before that, it cuts what is left,
+// cancels the context of the handlers that still run, and returns the error of ctx.
 func (s *Server) Shutdown(ctx context.Context, spread time.Duration) error {
 	empty := s.gate.close()
 	httpDone := make(chan error, 1)

@@ -59,7 +59,7 @@ func TestProxyThatCutsWhatIsSilent(t *testing.T) {
 					}
 				}
 				synctest.Wait()
-				if n := strings.Count(out.String(), "cuts them"); n != k.said {
+				if n := strings.Count(out.String(), "cutting them"); n != k.said {
 					t.Errorf("said %d times, want %d: %s", n, k.said, out.String())
 				}
 				if k.said > 0 && !strings.Contains(out.String(), "silence=20s") {

@@ -10,13 +10,13 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// A pipe has no queue. The read goroutine of one side writes each part of a message to the
-// other side, as a fragment, and reads on when the transport has taken it. So a side that
-// reads slowly slows the other down, and a pipe holds at most a part in each direction, in
-// the buffer that it was read into. What waits counts in the budget of all slow readers.
+// A pipe has no queue. The read goroutine of one side writes each part of a message to the other
+// side, as a fragment, and continues reading once the write has returned. So a side that reads
+// slowly slows the other down, and a pipe holds at most a part in each direction, in the buffer
+// that it was read into. A part that is waiting counts against the sendBudget.
 
 const (
-	// pipeBlock is that buffer, and that of what was read before TLS asked for it.
+	// pipeBlock is the size of that buffer, and of a pipe's read-ahead buffer under TLS.
 	pipeBlock = 64 << 10
 	// fewPipes is how many pipes may pass on more than one TLS record at a time, which makes
 	// them a third faster. More of them would keep the messages of others waiting for longer.
@@ -28,9 +28,10 @@ const (
 // errUnsupported ends the connection of a peer that sends text.
 var errUnsupported = &protocolError{code: gateway.CloseUnsupported, reason: "a pipe carries binary messages"}
 
-// passOn passes one data frame of the peer on.
-func (c *conn) passOn(h ws.Header) error {
-	in, e := &c.in, c.end
+// forwardFrame forwards one of the peer's data frames to the other side.
+func (c *conn) forwardFrame(h ws.Header) error {
+	in := &c.in
+	e := c.side
 	in.fragmented = !h.Fin
 	if h.Length == 0 {
 		if err := c.idleFrame(); err != nil {
@@ -62,10 +63,11 @@ func (c *conn) passOn(h ws.Header) error {
 		}
 		n := int(min(left, int64(in.w-in.r)))
 		ws.Cipher(in.buf[in.r:in.r+n], h.Mask, done%4)
-		done, left = done+n, left-int64(n)
+		done = done + n
+		left = left - int64(n)
 		part := in.buf[in.r-pipeHeader : in.r+n]
 		in.r += n
-		if to == nil || !c.pass(to, op, h.Fin && left == 0, part) {
+		if to == nil || !c.forwardPart(to, op, h.Fin && left == 0, part) {
 			return c.skip(left) // this side is being closed
 		}
 		if left == 0 {
@@ -75,25 +77,27 @@ func (c *conn) passOn(h ws.Header) error {
 	}
 }
 
-// fillMore takes what has come already of the message that is being passed on.
+// fillMore reads as much more of the current frame as is available without blocking.
 func (c *conn) fillMore(left int64) {
 	k, ok := rawConn(c.nc).(*corkConn)
 	if !ok || c.srv.pipes.open.Load() > fewPipes {
 		return
 	}
-	k.ahead.size, k.ahead.stay = pipeBlock, true
+	k.ahead.size = pipeBlock
+	k.ahead.noWait = true
 	for in := &c.in; int64(in.w-in.r) < left && in.w < len(in.buf); {
 		n, err := c.nc.Read(in.buf[in.w:])
-		if in.w += n; n == 0 || err != nil {
+		in.w += n
+		if n == 0 || err != nil {
 			break // the next read returns the error again, or waits
 		}
 	}
-	k.ahead.stay = false
+	k.ahead.noWait = false
 }
 
 // awaitOther waits for the other side; it returns nil if this one closes before.
 func (c *conn) awaitOther() *conn {
-	e := c.end
+	e := c.side
 	select {
 	case <-e.ready:
 	case <-e.ctx.Done():
@@ -107,15 +111,16 @@ func (c *conn) awaitOther() *conn {
 	}
 }
 
-// pass writes a part, which has room for a header before it, to the other side. It reports
+// forwardPart writes a part, which has room for a header before it, to the other side. It reports
 // false if the pipe has ended.
-func (c *conn) pass(to *conn, op ws.OpCode, fin bool, part []byte) bool {
-	e, n := c.end, len(part)-pipeHeader
+func (c *conn) forwardPart(to *conn, op ws.OpCode, fin bool, part []byte) bool {
+	e := c.side
+	n := len(part) - pipeHeader
 	if e.rate != nil && e.rate.WaitN(e.ctx, n) != nil {
 		return false
 	}
 	part = withHeader(part, op, fin)
-	to.addQueued(len(part)) // to the budget of all slow readers
+	to.addQueued(len(part)) // counts against the sendBudget
 	err := to.writePart(part, fin)
 	to.addQueued(-len(part))
 	if err != nil {
@@ -143,7 +148,9 @@ func withHeader(b []byte, op ws.OpCode, fin bool) []byte {
 		b = b[2:]
 		b[1] = byte(n)
 	} else {
-		b[1], b[2], b[3] = 126, byte(n>>8), byte(n)
+		b[1] = 126
+		b[2] = byte(n >> 8)
+		b[3] = byte(n)
 	}
 	b[0] = byte(op)
 	if fin {
@@ -154,25 +161,25 @@ func withHeader(b []byte, op ws.OpCode, fin bool) []byte {
 
 // pipeActive notes that the pipe of a connection is in use.
 func (c *conn) pipeActive() {
-	if c.end != nil && c.end.isSide() {
-		c.end.pipe.active.Store(int64(c.srv.now()))
+	if c.side != nil && c.side.isSide() {
+		c.side.pipe.active.Store(int64(c.srv.now()))
 	}
 }
 
-// writePart writes one frame, with fin the last of its message. If the peer does not read it in
-// time, the connection ends.
+// writePart writes one frame; fin says that it is the last of its message. If the peer does not
+// read it in time, the connection ends.
 func (c *conn) writePart(frame []byte, fin bool) error {
-	c.end.wire <- struct{}{}
-	defer func() { <-c.end.wire }()
+	c.side.writeLock <- struct{}{}
+	defer func() { <-c.side.writeLock }()
 	if c.state() != stateOpen {
 		return gateway.ErrGone
 	}
 	if fin {
-		c.end.passed.Add(1) // before the write, which the peer's receipt may overtake
+		c.side.passed.Add(1) // before the write, which the peer's receipt may overtake
 	}
 	err := c.writeOnce(frame)
 	if err == nil {
-		c.end.taken.Store(int64(c.srv.now()))
+		c.side.taken.Store(int64(c.srv.now()))
 		return c.nc.SetWriteDeadline(time.Time{}) // crypto/tls may write by itself
 	}
 	c.mu.Lock()

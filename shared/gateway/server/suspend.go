@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// A server may be stopped for any time: by a signal, the lid of a laptop, a pause of its
-// machine. What the peers have sent meanwhile is read only then. So no silence begins
-// before the last resume: each peer is asked again, and has all the time to answer.
+// The server can be suspended for any length of time: by a signal, a closed laptop lid or a paused
+// virtual machine. What peers send meanwhile is read only after it resumes. So a peer's silence is
+// counted from the last resume at the earliest: each peer is pinged again, and gets the full time
+// to answer.
 
-// maxDelay is more than a tick of a busy server's wheel is late.
+// maxDelay is how late a tick must be to count as a suspension. Load alone does not delay one that long.
 const maxDelay = 2 * tick
 
-// suspendDetector notices that the server was stopped. The wheel beats it, as long as there are
-// connections.
+// suspendDetector detects suspensions by missed heartbeats. The wheel calls beat as long as there
+// are connections.
 type suspendDetector struct {
-	due     atomic.Int64 // of the next beat; 0: nobody beats it
+	due     atomic.Int64 // the time of the next beat, or 0 while the wheel is stopped
 	resumed atomic.Int64
 }
 
@@ -24,10 +25,10 @@ func (p *suspendDetector) beat(now, pause time.Duration) {
 	p.due.Store(int64(now + pause))
 }
 
-func (p *suspendDetector) rest() { p.due.Store(0) }
+func (p *suspendDetector) stop() { p.due.Store(0) }
 
-// resumedAt is when the server has gone on after it was stopped for the last time. Who asks
-// may be faster than the wheel.
+// resumedAt returns when the server last resumed. If a beat is overdue, that is now: the caller is
+// running before the wheel has noticed.
 func (p *suspendDetector) resumedAt(now time.Duration) time.Duration {
 	if due := time.Duration(p.due.Load()); due != 0 && now-due > maxDelay {
 		return now
@@ -35,7 +36,7 @@ func (p *suspendDetector) resumedAt(now time.Duration) time.Duration {
 	return time.Duration(p.resumed.Load())
 }
 
-// running is since when a state that began at a time has lasted without a stop of the server.
-func (s *Server) running(since time.Duration) time.Duration {
+// sinceResume returns since, or the time of the last resume if that is later.
+func (s *Server) sinceResume(since time.Duration) time.Duration {
 	return max(since, s.suspendDetector.resumedAt(s.now()))
 }

@@ -5,14 +5,15 @@ import "sync"
 // workerPool runs the read and write loops of the connections that park. A new goroutine for each
 // run would grow its stack each time, which costs more than most messages do.
 //
-// The worker pool has no limit, and no task waits for the end of another: while tasks are queued, one
-// worker is always on its way to them. So there are about as many workers as blocked tasks.
+// The worker pool has no limit, and no task waits for the end of another: while tasks are queued,
+// one worker has always been woken to take them. So there are about as many workers as blocked
+// tasks.
 type workerPool struct {
 	mu     sync.Mutex
 	tasks  []task // tasks[next:] are queued
 	next   int
-	called bool        // a worker is on its way to the queue
-	idle   []chan bool // true calls the worker, false ends it
+	called bool        // a worker has been woken, and has not taken a task yet
+	idle   []chan bool // sending true wakes the worker, and false ends it
 	ended  bool        // workers end when the queue is empty
 }
 
@@ -45,10 +46,12 @@ func (w *workerPool) callLocked() {
 
 func (w *workerPool) takeLocked() task {
 	t := w.tasks[w.next]
-	if w.next++; 2*w.next >= len(w.tasks) {
+	w.next++
+	if 2*w.next >= len(w.tasks) {
 		n := copy(w.tasks, w.tasks[w.next:])
 		clear(w.tasks[n:])
-		w.tasks, w.next = w.tasks[:n], 0
+		w.tasks = w.tasks[:n]
+		w.next = 0
 	}
 	return t
 }

@@ -20,10 +20,10 @@ const writeChunk = 64 << 10
 // usual ones.
 const maxDroppable = 256 << 10
 
-// maxBuffered bounds what waits to be written. To a side of a pipe that is a part, and few
-// control frames.
+// maxBuffered returns the limit on the bytes that wait to be written. A side of a pipe needs only
+// one part and a few control frames.
 func (c *conn) maxBuffered() int {
-	if c.end != nil {
+	if c.side != nil {
 		return min(c.srv.o.MaxBuffered, 2*pipeBlock)
 	}
 	return c.srv.o.MaxBuffered
@@ -32,7 +32,7 @@ func (c *conn) maxBuffered() int {
 // writeTimeout is how long the peer may take to read a chunk. A side of a pipe may be busy
 // with what it has read.
 func (c *conn) writeTimeout() time.Duration {
-	if c.end != nil {
+	if c.side != nil {
 		return c.srv.o.Pipes.Idle
 	}
 	return c.srv.o.WriteTimeout
@@ -57,13 +57,13 @@ func (c *conn) queue(m gateway.Message) (gateway.Outcome, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.state() != stateOpen || c.end != nil && c.end.isSide() {
+	if c.state() != stateOpen || (c.side != nil && c.side.isSide()) {
 		return 0, gateway.ErrGone
 	}
 	if m.Droppable && c.queued > 0 && c.queued+size > c.srv.droppable() {
 		return gateway.Dropped, nil
 	}
-	if c.queued+size > c.maxBuffered() || m.Mark != 0 && c.marks.full() {
+	if c.queued+size > c.maxBuffered() || (m.Mark != 0 && c.marks.full()) {
 		c.closeSlowLocked()
 		return 0, gateway.ErrGone
 	}
@@ -144,7 +144,7 @@ func (c *conn) startWriteLocked() {
 	}
 }
 
-// takeLocked hands everything that waits to the write goroutine. final says that
+// removeLocked hands everything that waits to the write goroutine. final says that
 // it ends with the close frame.
 func (c *conn) takeLocked() (b *block, final bool) {
 	if c.state() == stateDead {
@@ -153,9 +153,13 @@ func (c *conn) takeLocked() (b *block, final bool) {
 	if c.pingDueLocked() {
 		c.pingLocked()
 	}
-	b, c.out, c.answer = c.out, nil, 0
+	b = c.out
+	c.out = nil
+	c.answer = 0
 	if b != nil {
-		c.held, c.heldPing, c.lastPing = len(b.b), c.lastPing, 0
+		c.held = len(b.b)
+		c.heldPing = c.lastPing
+		c.lastPing = 0
 		c.marks.taken = c.marks.seq
 	}
 	return b, c.state() == stateClosing
@@ -164,7 +168,9 @@ func (c *conn) takeLocked() (b *block, final bool) {
 // writtenLocked notes that all held bytes are written.
 func (c *conn) writtenLocked() {
 	c.addQueuedLocked(-c.held)
-	c.held, c.heldPing, c.lastChunk = 0, 0, false
+	c.held = 0
+	c.heldPing = 0
+	c.lastChunk = false
 	c.marks.written = c.marks.taken
 }
 
@@ -189,7 +195,7 @@ func (c *conn) write() {
 			c.cutTimer.Reset(c.closeWait) // from now on the peer may take closeWait to answer
 		}
 	}
-	if c.end == nil {
+	if c.side == nil {
 		// An idle connection has no timer; and crypto/tls may write by itself.
 		_ = c.nc.SetWriteDeadline(time.Time{})
 	}
@@ -202,11 +208,11 @@ func (c *conn) write() {
 
 // writeBatch writes whole frames.
 func (c *conn) writeBatch(b []byte) error {
-	if c.end == nil {
+	if c.side == nil {
 		return c.writeAll(b)
 	}
-	c.end.wire <- struct{}{}
-	defer func() { <-c.end.wire }()
+	c.side.writeLock <- struct{}{}
+	defer func() { <-c.side.writeLock }()
 	err := c.writeAll(b)
 	_ = c.nc.SetWriteDeadline(time.Time{})
 	return err
@@ -263,8 +269,8 @@ func (c *conn) writeFailedLocked(err error) {
 	c.failLocked(gateway.CloseAbnormal, "transport broke")
 }
 
-// awaitWriter waits until no write goroutine runs. Before, the caller must cut the
-// transport or start the cut timer, so that the writes end.
+// awaitWriter waits until no write goroutine runs. The caller must first cut the transport or start
+// the cut timer, so that the writes end.
 func (c *conn) awaitWriter() {
 	c.mu.Lock()
 	if !c.writing {
