@@ -1,4 +1,4 @@
-// Package limit keeps one client from using up what all share: connections per minute (Counters),
+// Package limit keeps one client from using up shared resources: connections per minute (Counters),
 // CPU (Throttle) and storage (Storage). The rate limits of one connection are in core.Conns.
 package limit
 
@@ -27,12 +27,12 @@ const attrCount = "n"
 // Counters are fixed-window rate limits in the table, so all processes share them.
 type Counters struct {
 	env *core.Env
-	// ends are those of the windows that this process has seen. They only choose which write is tried
-	// first, because DynamoDB charges for a failed one too.
+	// ends caches the end times of the windows that this process has seen. It only decides which
+	// write is tried first, because DynamoDB also charges for a failed write.
 	ends memo.Map[time.Time]
 }
 
-// maxEnds is small: the addresses that matter are those that come often.
+// maxEnds can be small, because only the addresses that connect often matter.
 const maxEnds = 1024
 
 // NewCounters makes Counters.
@@ -97,7 +97,8 @@ func (c *Counters) Take(ctx context.Context, key table.Key, limit int64) (bool, 
 			if old.Attrs[attrCount].Num() < limit {
 				return true, nil
 			}
-			// The table may round the end up by a second. A later end predates a clock that was set back.
+			// The table may round the end up by a second. An end later than that was written before
+			// the clock was set back.
 			now := c.env.Now()
 			if clock.Bounded(old.Expires, now, rate.Length+2*time.Second).After(now) {
 				return false, nil

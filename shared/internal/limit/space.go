@@ -21,21 +21,21 @@ import (
 //     known in memory only. After a restart it is whoever makes the group grow first.)
 //   - From four fifths on, no new group, claim or pairing is accepted.
 type Space struct {
-	log  *slog.Logger
-	seed maphash.Seed
-	room func() (used, usable int64) // nil until Measure
+	log      *slog.Logger
+	seed     maphash.Seed
+	capacity func() (used, usable int64) // nil until Measure
 
 	mu sync.Mutex
-	// held has the bytes of each group, by the hash of what ownerOf names. It has no pointers, so
-	// the collector does not read it.
+	// held counts the bytes of each group, keyed by the hash of ownerOf. It contains no pointers,
+	// so the garbage collector does not scan it.
 	held    map[uint64]int64
 	origins map[uint64]*origin // of the groups in held whose origin is known
 	from    map[netip.Prefix]*origin
-	near    bool // "nearly full" has been logged
+	warned  bool // "nearly full" has been logged
 }
 
-// holding is what a group holds.
-type holding struct {
+// groupUsage is the storage that a group uses, and the address that created the group.
+type groupUsage struct {
 	bytes int64
 	from  *origin // nil: not known
 }
@@ -48,13 +48,16 @@ type origin struct {
 }
 
 const (
-	// From nearlyFull tenths on nothing new is accepted. Below calm the warning is re-armed.
-	nearlyFull, calm = 8, 7
-	// share and shareEstablished divide the free space into what a group may use.
-	share, shareEstablished = 4, 2
+	// nearlyFull is the usage, in tenths, from which nothing new is accepted.
+	nearlyFull = 8
+	// rearmBelow is the usage, in tenths, below which the warning is re-armed.
+	rearmBelow = 7
+	// A group may use the free space divided by share, or by shareEstablished once it is established.
+	share            = 4
+	shareEstablished = 2
 )
 
-// NewSpace makes a Space that learns of all changes by Account, and of the capacity by Measure.
+// NewSpace returns a Space. The caller reports every change with Account, and the capacity with Measure.
 func NewSpace(log *slog.Logger) *Space {
 	return &Space{
 		log: log, seed: maphash.MakeSeed(),
@@ -63,19 +66,20 @@ func NewSpace(log *slog.Logger) *Space {
 }
 
 // Measure sets the function that reports the capacity. It is called before the first event.
-func (s *Space) Measure(room func() (used, usable int64)) { s.room = room }
+func (s *Space) Measure(room func() (used, usable int64)) { s.capacity = room }
 
 // laneMark separates the id of a lane from the name of its owner.
 const laneMark = "~"
 
-// LaneSuffix ends the names of a group's lanes, so that their items count for the group.
+// LaneSuffix returns the suffix for the names of a group's lanes, so that their items are charged
+// to the group.
 func LaneSuffix(group string) string { return laneMark + ownerOf(core.GroupPrefix+group) }
 
-// maxOwner is how much of the name of a group stands for it: a ULID, or 104 bits of a key.
+// maxOwner is the length of the prefix that identifies a group: a ULID, or 104 bits of a key.
 const maxOwner = 26
 
-// ownerOf names the group that the items of a partition count for; "" if there is none. The
-// partitions of groups and of devices name them in their second part, and lanes at their end.
+// ownerOf returns the group to which a partition's items are charged, or "" if there is none. The
+// partitions of groups and devices name it in their second part, and those of lanes at their end.
 func ownerOf(partition string) string {
 	if _, owner, ok := strings.Cut(partition, laneMark); ok {
 		return owner
@@ -95,7 +99,7 @@ func (s *Space) Account(partition string, delta int64) {
 	id := s.hash(partition)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := holding{s.held[id] + delta, s.origins[id]}
+	h := groupUsage{s.held[id] + delta, s.origins[id]}
 	if h.from != nil {
 		h.from.bytes += delta
 	}
@@ -107,13 +111,14 @@ func (s *Space) Account(partition string, delta int64) {
 	delete(s.origins, id)
 	if h.from != nil {
 		h.from.bytes -= h.bytes
-		if h.from.groups--; h.from.groups == 0 {
+		h.from.groups--
+		if h.from.groups == 0 {
 			delete(s.from, h.from.at)
 		}
 	}
 }
 
-// addressOf is the part of an address that counts as one: an IPv6 site, or an IPv4 address.
+// addressOf returns the prefix that counts as one client: an IPv6 site, or an IPv4 address.
 func addressOf(ip netip.Addr) netip.Prefix {
 	if site := gateway.Site(ip); site.IsValid() {
 		return site
@@ -121,16 +126,16 @@ func addressOf(ip netip.Addr) netip.Prefix {
 	return gateway.Subscriber(ip)
 }
 
-// free is the space that is left; ok is false where nothing is bounded.
+// free returns the remaining and the total space. ok is false if the table has no size limit.
 func (s *Space) free() (free, usable int64, ok bool) {
-	if s == nil || s.room == nil {
+	if s == nil || s.capacity == nil {
 		return 0, 0, false
 	}
-	used, usable := s.room()
+	used, usable := s.capacity()
 	return max(usable-used, 0), usable, usable > 0
 }
 
-func (s *Space) newFrom(at netip.Prefix) bool {
+func (s *Space) allowNew(at netip.Prefix) bool {
 	free, usable, ok := s.free()
 	if !ok {
 		return true
@@ -138,28 +143,29 @@ func (s *Space) newFrom(at netip.Prefix) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	near := (usable-free)*10 >= usable*nearlyFull
-	if near && !s.near {
+	if near && !s.warned {
 		s.log.Warn("the database is nearly full: no new namespace, device or pairing is accepted. Raise database-max, or give it a larger disk",
 			"used", usable-free, "usable", usable)
 	}
-	s.near = near || s.near && (usable-free)*10 >= usable*calm
+	s.warned = near || (s.warned && (usable-free)*10 >= usable*rearmBelow)
 	from := s.from[at]
 	return !near && (from == nil || from.bytes < free/share)
 }
 
-func (s *Space) began(group string, at netip.Prefix) {
+func (s *Space) setOrigin(group string, at netip.Prefix) {
 	if s == nil {
 		return
 	}
 	id := s.hash(core.GroupPrefix + group)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.beganLocked(id, at)
+	s.setOriginLocked(id, at)
 }
 
-// beganLocked returns what a group holds, and makes its origin known if it was not.
-func (s *Space) beganLocked(id uint64, at netip.Prefix) holding {
-	h := holding{s.held[id], s.origins[id]}
+// setOriginLocked records at as the group's origin unless one is known already, and returns the
+// group's usage.
+func (s *Space) setOriginLocked(id uint64, at netip.Prefix) groupUsage {
+	h := groupUsage{s.held[id], s.origins[id]}
 	if h.from != nil || h.bytes == 0 || !at.IsValid() {
 		return h
 	}

@@ -77,7 +77,7 @@ func TestNearlyFullIsLoggedOnce(t *testing.T) {
 	s := NewSpace(slog.New(slog.NewTextHandler(&log, nil)))
 	for _, x := range []struct{ used, warnings int }{{79, 0}, {80, 1}, {90, 1}, {70, 1}, {80, 1}, {69, 1}, {80, 2}} {
 		s.Measure(func() (int64, int64) { return int64(x.used), 100 })
-		allowed := s.newFrom(netip.Prefix{})
+		allowed := s.allowNew(netip.Prefix{})
 		if warnings := strings.Count(log.String(), "\n"); allowed != (x.used < 80) || warnings != x.warnings {
 			t.Errorf("%+v: allowed %v after %d warnings", x, allowed, warnings)
 		}

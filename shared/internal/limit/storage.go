@@ -24,13 +24,13 @@ func NewStorage(space *Space, members *core.Members, conns *core.Conns) *Storage
 }
 
 // AllowNew reports whether an address may create a group, a claim or a pairing.
-func (st *Storage) AllowNew(ip netip.Addr) bool { return st.space.newFrom(addressOf(ip)) }
+func (st *Storage) AllowNew(ip netip.Addr) bool { return st.space.allowNew(addressOf(ip)) }
 
 // AllowNewOn is AllowNew for the peer of a connection.
 func (st *Storage) AllowNewOn(c *core.Conn) bool { return st.AllowNew(st.conns.Address(c.ID)) }
 
 // Created records the address that has created a group, after its first item is stored.
-func (st *Storage) Created(group string, ip netip.Addr) { st.space.began(group, addressOf(ip)) }
+func (st *Storage) Created(group string, ip netip.Addr) { st.space.setOrigin(group, addressOf(ip)) }
 
 // CreatedOn is Created for the peer of a connection.
 func (st *Storage) CreatedOn(group string, c *core.Conn) { st.Created(group, st.conns.Address(c.ID)) }
@@ -42,9 +42,10 @@ func (st *Storage) AllowStore(ctx context.Context, group string, c gateway.Conn,
 	if !ok {
 		return nil
 	}
-	id, at := s.hash(core.GroupPrefix+group), addressOf(st.conns.Address(c))
+	id := s.hash(core.GroupPrefix + group)
+	at := addressOf(st.conns.Address(c))
 	s.mu.Lock()
-	h := s.beganLocked(id, at)
+	h := s.setOriginLocked(id, at)
 	used := h.bytes + int64(size)
 	if h.from != nil {
 		used = max(used, h.from.bytes+int64(size))

@@ -17,7 +17,7 @@ type Throttle struct {
 	perIP int
 }
 
-// client is an address or, at that address, a peer that a protocol knows.
+// client identifies an address or, if known is set, one recognized peer at that address.
 type client struct {
 	at    netip.Prefix
 	known string
@@ -39,7 +39,8 @@ func (t *Throttle) Do(ctx context.Context, ip netip.Addr, known func() (string, 
 		work()
 		return true, nil
 	}
-	c, limit := client{at: gateway.Subscriber(ip)}, t.perIP
+	c := client{at: gateway.Subscriber(ip)}
+	limit := t.perIP
 	if !ip.IsValid() {
 		limit = 0
 	}
