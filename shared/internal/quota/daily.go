@@ -37,10 +37,11 @@ type tally struct {
 	read, written time.Time
 }
 
-// merge takes in what the item holds.
+// merge updates t with the totals that are saved in the table.
 func (t *tally) merge(saved traffic, now time.Time) {
 	sum := saved.plus(t.unsaved)
-	t.all, t.read = traffic{max(t.all.messages, sum.messages), max(t.all.bytes, sum.bytes)}, now
+	t.all = traffic{max(t.all.messages, sum.messages), max(t.all.bytes, sum.bytes)}
+	t.read = now
 }
 
 func dayKey(group string, now time.Time) table.Key {
@@ -48,8 +49,8 @@ func dayKey(group string, now time.Time) table.Key {
 	return table.Key{Partition: "day/" + id, Sort: dialect + "/" + now.UTC().Format(time.DateOnly)}
 }
 
-// tally changes the tally of the day of now.
-func (qs *Quotas) tally(group string, now time.Time, change func(*tally)) tally {
+// updateTally applies change to the group's tally for the current day, and returns the result.
+func (qs *Quotas) updateTally(group string, now time.Time, change func(*tally)) tally {
 	return qs.days.Change(group, func(t *tally) {
 		if today := now.Truncate(day); !t.day.Equal(today) {
 			*t = tally{day: today}
@@ -61,13 +62,13 @@ func (qs *Quotas) tally(group string, now time.Time, change func(*tally)) tally 
 // SentToday is how much a group has sent today while it had a daily quota.
 func (qs *Quotas) SentToday(ctx context.Context, group string) (messages, bytes int64, _ error) {
 	now := qs.env.Now()
-	t := qs.tally(group, now, func(*tally) {})
+	t := qs.updateTally(group, now, func(*tally) {})
 	if !qs.fresh(t.read) {
 		it, _, err := qs.env.Find(ctx, dayKey(group, now), "the daily traffic of "+core.ShortGroup(group))
 		if err != nil {
 			return 0, 0, err
 		}
-		t = qs.tally(group, now, func(t *tally) { t.merge(trafficOf(it), now) })
+		t = qs.updateTally(group, now, func(t *tally) { t.merge(trafficOf(it), now) })
 	}
 	return t.all.messages, t.all.bytes, nil
 }
@@ -98,12 +99,19 @@ func (qs *Quotas) CountMessage(ctx context.Context, q core.Quota, size int) {
 	if q.Messages == 0 && q.Bytes == 0 {
 		return
 	}
-	now, one := qs.env.Now(), traffic{1, int64(size)}
+	now := qs.env.Now()
+	one := traffic{1, int64(size)}
 	var save traffic
-	qs.tally(q.Group, now, func(t *tally) {
-		t.all, t.unsaved = t.all.plus(one), t.unsaved.plus(one)
-		if !qs.fresh(t.written) || q.Messages > 0 && t.unsaved.messages >= q.Messages/flushParts || q.Bytes > 0 && t.unsaved.bytes >= q.Bytes/flushParts {
-			save, t.unsaved, t.written = t.unsaved, traffic{}, now
+	qs.updateTally(q.Group, now, func(t *tally) {
+		t.all = t.all.plus(one)
+		t.unsaved = t.unsaved.plus(one)
+		flush := !qs.fresh(t.written) ||
+			(q.Messages > 0 && t.unsaved.messages >= q.Messages/flushParts) ||
+			(q.Bytes > 0 && t.unsaved.bytes >= q.Bytes/flushParts)
+		if flush {
+			save = t.unsaved
+			t.unsaved = traffic{}
+			t.written = now
 		}
 	})
 	if save.messages == 0 {
@@ -114,8 +122,8 @@ func (qs *Quotas) CountMessage(ctx context.Context, q core.Quota, size int) {
 		Add: map[string]int64{attrMessages: save.messages, attrBytes: save.bytes},
 	})
 	if err != nil {
-		qs.env.Log.WarnContext(ctx, "failed to save the use of a day", "group", core.ShortGroup(q.Group), "error", err)
+		qs.env.Log.WarnContext(ctx, "failed to save the daily usage", "group", core.ShortGroup(q.Group), "error", err)
 		return
 	}
-	qs.tally(q.Group, now, func(t *tally) { t.merge(trafficOf(old).plus(save), now) })
+	qs.updateTally(q.Group, now, func(t *tally) { t.merge(trafficOf(old).plus(save), now) })
 }

@@ -69,8 +69,9 @@ func (qs *Quotas) Exceeded(group, name string) *Error {
 	return &Error{Name: name}
 }
 
-// Of returns the quota of a group. A group without a label has that of admittedAs, the id by which it
-// was admitted; "" if that is the group itself. Without any rule, Of reads nothing.
+// Of returns the quota of a group. admittedAs is the id under which the group was admitted, or ""
+// if that is its own id. A group without a label uses the label of admittedAs. If there are no
+// rules, Of does not read the table.
 func (qs *Quotas) Of(ctx context.Context, group, admittedAs string) (core.Quota, error) {
 	q := core.Quota{Group: group}
 	rules, err := qs.rules(ctx)
@@ -129,7 +130,8 @@ func (qs *Quotas) label(ctx context.Context, id string) (string, error) {
 }
 
 // LockConnections lets one handler of this process at a time count the connections of a group and
-// add one. It locks nothing without that quota. The caller takes no other lock until unlock.
+// add one. It does not lock if the group has no connection quota. The caller takes no other lock
+// until unlock.
 func (qs *Quotas) LockConnections(ctx context.Context, q core.Quota) (unlock func(), _ error) {
 	if q.Connections == 0 {
 		return func() {}, nil

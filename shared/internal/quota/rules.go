@@ -13,15 +13,15 @@ import (
 	"blindpost/shared/table"
 )
 
-// Rules come from the settings and from the operator, whose rules win and are stored in one item. One
-// process reads it at its start. Lambda reads it once a minute, and only if the settings have a rule,
-// so that a relay without quotas pays nothing for them.
+// Rules come from the settings and from the operator, whose rules win and are stored in one item. A
+// single-process relay reads the item at startup. Lambda reads it once a minute, and only if the
+// settings have a rule, so that a relay without quotas pays nothing for them.
 
 var rulesKey = admission.Key("quotas")
 
 const attrRules = "r" // written as in the settings
 
-// storedRules are the operator's rules as they were read at a time.
+// storedRules are the operator's rules, and the time at which they were read.
 type storedRules struct {
 	text string
 	read time.Time
@@ -82,7 +82,7 @@ var ErrRule = errors.New("a quota must be " + settings.Quota.Want)
 // one.
 func (qs *Quotas) Change(ctx context.Context, list string) error {
 	if qs.shared && qs.env.Limits().Quota == "" {
-		return errors.New("the functions look for no quotas: deploy them with the setting quota first; members=0 is enough")
+		return errors.New("quotas are disabled in the functions: deploy them with the setting quota first; members=0 is enough")
 	}
 	err := qs.env.Rewrite(ctx, rulesKey, attrRules, time.Time{}, func(old string) (string, error) {
 		rules := SplitRules(old)
