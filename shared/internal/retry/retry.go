@@ -1,4 +1,4 @@
-// Package retry bounds and paces the attempts of a conditional write that loses to other handlers.
+// Package retry limits and paces the retries of a conditional write that conflicts with other handlers.
 package retry
 
 import (
@@ -27,7 +27,7 @@ type Policy struct {
 	max int
 }
 
-// UpTo is p with another number of attempts than MaxAttempts.
+// UpTo returns a copy of p that makes the given number of attempts instead of MaxAttempts.
 func (p Policy) UpTo(attempts int) Policy {
 	p.max = attempts
 	return p
