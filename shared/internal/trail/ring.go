@@ -54,7 +54,8 @@ func (r *ring) add(e Entry, now time.Time) {
 		return
 	}
 	r.since = r.slots[r.next].at
-	r.slots[r.next], r.next = s, (r.next+1)%len(r.slots)
+	r.slots[r.next] = s
+	r.next = (r.next + 1) % len(r.slots)
 }
 
 func (r *ring) entries(group string, from time.Time) (all []Entry, since time.Time) {

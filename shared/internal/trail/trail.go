@@ -1,5 +1,5 @@
-// Package trail is the delivery log: what has happened to stored messages. One process keeps it in a
-// ring buffer, and Lambda writes it to its log. It never touches the table.
+// Package trail is the delivery log: what has happened to stored messages. A single-process relay
+// keeps it in a ring buffer, and Lambda writes it to its log. It never touches the table.
 package trail
 
 import (
@@ -52,11 +52,11 @@ func (e Entry) Message() string {
 // Log is the delivery log of a relay.
 type Log struct {
 	env    *core.Env
-	ring   *ring // nil if the log is off, or logged
+	ring   *ring // nil if the log is off, or if entries go to env.Log
 	logged bool
 }
 
-// New makes a Log of so many entries; 0 turns it off.
+// New returns a Log that keeps the given number of entries; 0 turns it off.
 func New(env *core.Env, entries int64) *Log {
 	switch {
 	case entries == 0:
@@ -119,7 +119,8 @@ func (l *Log) Post(ctx context.Context, c gateway.Conn, m gateway.Message, e Ent
 // ErrNotKept says that this process has no entries to show.
 var ErrNotKept = errors.New("no trail is kept here: the setting trail is 0, or the relay runs on AWS, where the trail is in the log")
 
-// Entries returns a group's entries of the last day, the oldest first. None after since is missing.
+// Entries returns a group's entries of the last day, the oldest first. The list is complete from
+// since onwards.
 func (l *Log) Entries(group string) (all []Entry, since time.Time, _ error) {
 	if l.ring == nil {
 		return nil, since, ErrNotKept
