@@ -11,20 +11,20 @@ import (
 	"blindpost/shared/table"
 )
 
-// signsOfLife is the liveness of Lambda. API Gateway shows no pongs, so the protocol's
-// [core.Confirmer] goes by later activity of the connection.
-type signsOfLife struct {
+// activityLiveness implements liveness on Lambda. API Gateway does not report pongs, so the
+// protocol's [core.Confirmer] treats any later activity on the connection as a sign of life.
+type activityLiveness struct {
 	env       *core.Env
 	protocols *core.Protocols
 	conns     *core.Conns
 }
 
-// ScheduleSignCheck has the Confirmer of a connection look for a sign of life at a time.
+// ScheduleSignCheck schedules a job in which the connection's Confirmer looks for a sign of life.
 func (w *Waker) ScheduleSignCheck(ctx context.Context, c *core.Conn, at time.Time, waited time.Duration) error {
 	return w.jobs.Send(ctx, core.JobSilent, core.JobBody{Group: c.Group, Member: c.Member, Conn: c.ID, Wait: waited}, at)
 }
 
-func (s signsOfLife) silentJob(ctx context.Context, b core.JobBody, _ int) error {
+func (s activityLiveness) silentJob(ctx context.Context, b core.JobBody, _ int) error {
 	c, unlock, err := s.conns.Lock(ctx, b.Conn)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (s signsOfLife) silentJob(ctx context.Context, b core.JobBody, _ int) error
 	return nil
 }
 
-func (s signsOfLife) answers(ctx context.Context, m *core.Member) (bool, error) {
+func (s activityLiveness) answers(ctx context.Context, m *core.Member) (bool, error) {
 	c, err := s.conns.Load(ctx, m.Conn)
 	if c == nil {
 		return true, err
@@ -48,20 +48,22 @@ func (s signsOfLife) answers(ctx context.Context, m *core.Member) (bool, error) 
 	return k == nil || !k.Awaits(c) || !k.Silent(c), nil
 }
 
-// Only the jobs of PushForUnconfirmed name a connection. If the write fails, a duplicate may follow.
-func (s signsOfLife) pushed(ctx context.Context, m *core.Member, b core.JobBody) {
+// pushed records the push, so that isDuplicate recognizes a repeated job. It does so only for the
+// jobs of PushForUnconfirmed, which alone name a connection. If the write fails, a duplicate may
+// follow.
+func (s activityLiveness) pushed(ctx context.Context, m *core.Member, b core.JobBody) {
 	if b.Conn == "" {
 		return
 	}
 	_, err := s.env.Table.Write(ctx, m.WriteOp(table.Attrs{core.AttrPushedUnconfirmed: table.Number(b.Seq)}, m.IfLane()))
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member went during its push") {
-		s.env.Log.WarnContext(ctx, "failed to note a push", "error", err)
+		s.env.Log.WarnContext(ctx, "failed to record a push", "error", err)
 	}
 }
 
-func (signsOfLife) isDuplicate(m *core.Member, b core.JobBody) bool {
+func (activityLiveness) isDuplicate(m *core.Member, b core.JobBody) bool {
 	return b.Conn != "" && m.WokenUnheard() == b.Seq
 }
 
-func (signsOfLife) watch(context.Context, *core.Member, int64) {}
-func (signsOfLife) pushedWhileSilent(gateway.Conn) int64       { return 0 }
+func (activityLiveness) watch(context.Context, *core.Member, int64) {}
+func (activityLiveness) pushedWhileSilent(gateway.Conn) int64       { return 0 }

@@ -10,22 +10,24 @@ import (
 	"blindpost/shared/internal/core"
 )
 
-// pongs is the liveness of one process, whose front knows since when a ping is unanswered.
-type pongs struct {
+// pongLiveness implements liveness in a single process, where the front knows how long a ping has
+// gone unanswered.
+type pongLiveness struct {
 	env  *core.Env
 	jobs *core.Jobs
 
 	mu      sync.Mutex
-	watched map[gateway.Conn]silence // each has a job
+	watched map[gateway.Conn]silence // each of these has a JobSilent scheduled
 }
 
-// silence is the one for which a watched connection's member got a push; zero before that.
+// silence is a period without pongs for which a connection's member was sent a push. It is the zero
+// value until the first such push.
 type silence struct {
 	since time.Time
-	seq   int64 // the frame of the push; 0 once more has been posted
+	seq   int64 // the frame that the push was for, or 0 if more frames have been posted since
 }
 
-func (p *pongs) answers(ctx context.Context, m *core.Member) (bool, error) {
+func (p *pongLiveness) answers(ctx context.Context, m *core.Member) (bool, error) {
 	limit := p.env.Limits().Silence
 	if limit == 0 {
 		return true, nil
@@ -34,8 +36,9 @@ func (p *pongs) answers(ctx context.Context, m *core.Member) (bool, error) {
 	return since.IsZero() || p.env.Now().Sub(since) < limit, err
 }
 
-// silentSince is the zero time if the front waits for no pong, or if the connection is gone.
-func (p *pongs) silentSince(ctx context.Context, id gateway.Conn) (time.Time, error) {
+// silentSince returns the time since which the front has been waiting for a pong. It returns the
+// zero time if no pong is outstanding, or if the connection is gone.
+func (p *pongLiveness) silentSince(ctx context.Context, id gateway.Conn) (time.Time, error) {
 	s, err := p.env.Front.Stat(ctx, id)
 	if errors.Is(err, gateway.ErrGone) {
 		return time.Time{}, nil
@@ -43,7 +46,7 @@ func (p *pongs) silentSince(ctx context.Context, id gateway.Conn) (time.Time, er
 	return s.Unanswered, err
 }
 
-func (p *pongs) watch(ctx context.Context, m *core.Member, seq int64) {
+func (p *pongLiveness) watch(ctx context.Context, m *core.Member, seq int64) {
 	limit := p.env.Limits().Silence
 	if limit == 0 || m.Token == "" {
 		return
@@ -58,25 +61,25 @@ func (p *pongs) watch(ctx context.Context, m *core.Member, seq int64) {
 	b := core.JobBody{Group: m.Group, Member: m.Key, Seq: seq, Conn: m.Conn}
 	if err := p.jobs.Send(ctx, core.JobSilent, b, p.env.Now().Add(limit)); err != nil {
 		p.unwatch(m.Conn)
-		p.env.Log.WarnContext(ctx, "failed to watch for an answer", "error", err)
+		p.env.Log.WarnContext(ctx, "failed to schedule a liveness check", "error", err)
 	}
 }
 
-func (p *pongs) unwatch(id gateway.Conn) {
+func (p *pongLiveness) unwatch(id gateway.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.watched, id)
 }
 
-func (p *pongs) pushedWhileSilent(id gateway.Conn) int64 {
+func (p *pongLiveness) pushedWhileSilent(id gateway.Conn) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.watched[id].seq
 }
 
-// isNew records a silence, and reports false if it is the one recorded last. Fronts report its start
-// only roughly.
-func (p *pongs) isNew(id gateway.Conn, s silence) bool {
+// recordSilence records s and reports whether it is new. Starts less than a second apart count as
+// the same silence, because fronts report them only approximately.
+func (p *pongLiveness) recordSilence(id gateway.Conn, s silence) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if last := p.watched[id].since; !last.IsZero() && s.since.Sub(last).Abs() < time.Second {
@@ -86,8 +89,9 @@ func (p *pongs) isNew(id gateway.Conn, s silence) bool {
 	return true
 }
 
-// silentJob repeats until the connection has answered or ended.
-func (p *pongs) silentJob(ctx context.Context, b core.JobBody, _ int) error {
+// silentJob requests one push for each silence that exceeds the limit. It reschedules itself until
+// the connection answers or ends.
+func (p *pongLiveness) silentJob(ctx context.Context, b core.JobBody, _ int) error {
 	since, err := p.silentSince(ctx, b.Conn)
 	if err != nil {
 		return err
@@ -98,13 +102,15 @@ func (p *pongs) silentJob(ctx context.Context, b core.JobBody, _ int) error {
 			p.unwatch(b.Conn)
 			return nil
 		}
-		b.Tries++ // its member may be about to leave, and pushedWhileSilent is asked then
+		// Keep the record for another minute. The member may be about to leave, and
+		// pushedWhileSilent is called then.
+		b.Tries++
 		return p.jobs.Send(ctx, core.JobSilent, b, p.env.Now().Add(time.Minute))
 	}
 	at := since.Add(limit)
 	if now := p.env.Now(); !at.After(now) {
 		at = now.Add(limit)
-		if p.isNew(b.Conn, silence{since, b.Seq}) {
+		if p.recordSilence(b.Conn, silence{since, b.Seq}) {
 			b.Tries = 0
 			if err := p.jobs.Send(ctx, core.JobPush, b, time.Time{}); err != nil {
 				return err
@@ -114,7 +120,7 @@ func (p *pongs) silentJob(ctx context.Context, b core.JobBody, _ int) error {
 	return p.jobs.Send(ctx, core.JobSilent, b, at)
 }
 
-// isNew has prevented duplicates already.
+// These two have nothing to do, because recordSilence already prevents duplicates.
 
-func (*pongs) pushed(context.Context, *core.Member, core.JobBody) {}
-func (*pongs) isDuplicate(*core.Member, core.JobBody) bool        { return false }
+func (*pongLiveness) pushed(context.Context, *core.Member, core.JobBody) {}
+func (*pongLiveness) isDuplicate(*core.Member, core.JobBody) bool        { return false }

@@ -23,15 +23,18 @@ const (
 	// contentTries is how often a push with content is tried before it becomes a wake.
 	contentTries = 3
 	// The push of a message with hints keeps its content for hintedTries, with pauses of at most
-	// hintedRetry. So it outlasts an outage of a minute and follows its end within 12 s.
+	// hintedRetry. So it survives an outage of a minute, and is sent within 12 s of the recovery.
 	hintedTries = 12
 	hintedRetry = 8 * time.Second
-	// maxUnanswered bounds the tries that may each have rung. The last waits for unansweredRetry, by
-	// when the HTTP client has replaced a dead connection.
+	// maxUnanswered limits the attempts that got no response, since each may have rung the phone.
+	// The last one waits for unansweredRetry, by which time the HTTP client has replaced a dead
+	// connection.
 	maxUnanswered   = 3
 	unansweredRetry = time.Minute
 )
 
+// pushJob handles core.JobPush. It checks that the push is still needed, builds it, and then sends
+// it or, for a wake that has not been paced yet, schedules it.
 func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 	m, err := w.members.Get(ctx, b.Group, b.Member)
 	if err != nil || m == nil {
@@ -41,7 +44,7 @@ func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 		return err
 	}
 	p := w.protocols.Of(b.Group)
-	if p.Keeper == nil || m.Token == "" && p.PushReporter == nil || w.liveness.isDuplicate(m, b) {
+	if p.Keeper == nil || (m.Token == "" && p.PushReporter == nil) || w.liveness.isDuplicate(m, b) {
 		return nil
 	}
 	if reachable, err := w.Reachable(ctx, m); err != nil || reachable {
@@ -65,7 +68,9 @@ func (w *Waker) pushJob(ctx context.Context, b core.JobBody, _ int) error {
 	}
 	if n.Kind == push.Wake && !b.Paced {
 		if b.Message != nil {
-			b.Message, b.Seq = nil, 0 // the wake stands for later messages too, so it outlives this one
+			// The wake also covers later messages, so it must not depend on this one.
+			b.Message = nil
+			b.Seq = 0
 		}
 		return w.paceLocked(ctx, b)
 	}
@@ -108,7 +113,8 @@ func (w *Waker) Reachable(ctx context.Context, m *core.Member) (bool, error) {
 	return !unacked, err
 }
 
-// senderOf keeps a subscription, which holds a browser's keys, away from APNs, FCM, SNS and gateways.
+// senderOf chooses the sender for n. A Web Push subscription holds a browser's keys, so it must
+// never go to APNs, FCM, SNS or a gateway.
 func (w *Waker) senderOf(n push.Notification) push.Sender {
 	switch {
 	case !push.IsSubscription(n.Token):
@@ -133,7 +139,7 @@ func (w *Waker) sendOrRetry(ctx context.Context, m *core.Member, n push.Notifica
 	} else if ctx.Err() != nil {
 		return outcome
 	}
-	if err := w.conclude(ctx, m, false, outcome); err != nil || outcome == nil || errors.Is(outcome, push.ErrTokenGone) {
+	if err := w.recordOutcome(ctx, m, false, outcome); err != nil || outcome == nil || errors.Is(outcome, push.ErrTokenGone) {
 		return err
 	}
 	w.logFailure(ctx, n, outcome)
@@ -144,7 +150,8 @@ func (w *Waker) sendOrRetry(ctx context.Context, m *core.Member, n push.Notifica
 	return w.jobs.Send(ctx, core.JobPush, b, w.env.Now().Add(wait+w.env.Jitter(wait/2)))
 }
 
-// nextTry returns the job that follows a failed push and the pause before it; false if none follows.
+// nextTry returns the job that retries a failed push, and the delay before it. again is false if
+// the push must not be retried.
 func nextTry(b core.JobBody, kind push.Kind, err error) (_ core.JobBody, wait time.Duration, again bool) {
 	if errors.Is(err, push.ErrNotConfigured) {
 		return b, 0, false
@@ -166,7 +173,8 @@ func nextTry(b core.JobBody, kind push.Kind, err error) (_ core.JobBody, wait ti
 		}
 		b.Tries = max(b.Tries, triesWithContent(b)) // a wake is smaller
 	case ok && f.MaybeSent:
-		if b.Unanswered++; b.Unanswered == maxUnanswered-1 {
+		b.Unanswered++
+		if b.Unanswered == maxUnanswered-1 {
 			wait = max(wait, unansweredRetry)
 		}
 	}
@@ -180,10 +188,11 @@ func (w *Waker) PushNow(ctx context.Context, m *core.Member, n push.Notification
 	err := w.send(short, m, n)
 	f, failed := errors.AsType[*push.Failure](err)
 	if err != nil && !failed && short.Err() != nil {
-		f, failed = &push.Failure{Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer in time"}, true
+		f = &push.Failure{Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer in time"}
+		failed = true
 		err = f
 	}
-	_ = w.conclude(ctx, m, true, err) // else the next push deletes a dead token
+	_ = w.recordOutcome(ctx, m, true, err) // if this fails, the next push deletes a dead token
 	switch {
 	case err == nil || errors.Is(err, push.ErrNotConfigured):
 		return err
@@ -198,27 +207,29 @@ func (w *Waker) PushNow(ctx context.Context, m *core.Member, n push.Notification
 
 // logFailure logs each cause at most once an hour.
 func (w *Waker) logFailure(ctx context.Context, n push.Notification, err error) {
-	result, level, text := push.ResultOf(err), slog.LevelWarn, "failed to push; the relay tries again"
+	result := push.ResultOf(err)
+	level := slog.LevelWarn
+	text := "failed to push; the relay will retry"
 	switch result {
 	case "refused":
 		level = slog.LevelError
 	case "not_configured":
-		text = "a sleeping phone is not woken"
+		text = "cannot wake a sleeping phone"
 	}
 	if w.logged.Now(n.Platform, result, w.env.Now()) {
 		w.env.Log.LogAttrs(ctx, level, text, slog.String("platform", n.Platform.String()), slog.String("result", result), slog.Any("error", err))
 	}
 }
 
-// forgetJob deletes a token at the push service, unless its member has it after all: it was not
-// removed, or has paired again.
+// forgetJob deletes a token at the push service, unless the member still has it, because it was not
+// removed after all or has paired again.
 func (w *Waker) forgetJob(ctx context.Context, b core.JobBody, _ int) error {
 	service, ok := w.sender.(push.Forgetter)
 	if !ok {
 		return nil
 	}
 	m, err := w.members.Get(ctx, b.Group, b.Member)
-	if err != nil || m != nil && m.Token == b.Token {
+	if err != nil || (m != nil && m.Token == b.Token) {
 		return err
 	}
 	if err := service.Forget(ctx, b.Platform, b.Token); err != nil {

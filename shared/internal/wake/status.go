@@ -16,8 +16,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// failureRecord is the value of core.AttrPushFailure. It counts only for the token with its hash, so a
-// new token resets the state without a write.
+// failureRecord is the value of core.AttrPushFailure. It applies only to the token that matches
+// tokenHash, so a new token resets the state without a write.
 type failureRecord struct {
 	core.PushStatus
 	tokenHash string
@@ -54,14 +54,14 @@ func DeadSubscription(m *core.Member, token string) (reason string, dead bool) {
 	return r.Reason, r.State == core.PushGone && push.IsSubscription(token) && r.tokenHash == hashToken(token)
 }
 
-// KeepStatus has the operation that creates a member anew keep the push status of the earlier one.
+// KeepStatus copies the push status of an earlier member into the operation that recreates it.
 func KeepStatus(create table.Op, earlier *core.Member) {
 	if v := earlier.Kept(core.AttrPushFailure); v.Kind() != 0 {
 		create.Set[core.AttrPushFailure] = v
 	}
 }
 
-// Status says whether a member can be pushed to. It reads nothing.
+// Status says whether a member can be pushed to. It does not read the table.
 func (w *Waker) Status(m *core.Member) core.PushStatus { return statusOf(m, w.hasProvider(m)) }
 
 func statusOf(m *core.Member, hasProvider bool) core.PushStatus {
@@ -74,8 +74,9 @@ func statusOf(m *core.Member, hasProvider bool) core.PushStatus {
 	}
 	s := core.PushStatus{State: core.PushReady}
 	if r.tokenHash != "" && r.tokenHash == hashToken(m.Token) {
-		if s = r.PushStatus; s.State == core.PushGone {
-			s.State = core.PushReady // the phone has named it again
+		s = r.PushStatus
+		if s.State == core.PushGone {
+			s.State = core.PushReady // the phone has registered the token again
 		}
 	}
 	if !hasProvider {
@@ -92,7 +93,7 @@ func (w *Waker) hasProvider(m *core.Member) bool {
 	return !ok || senders.Has(push.Platform(m.Platform))
 }
 
-// statusAfter is what an attempt that has ended with err makes of a status.
+// statusAfter returns the status that follows s after a push attempt that returned err.
 func (w *Waker) statusAfter(s core.PushStatus, err error) core.PushStatus {
 	if err == nil {
 		s.State = core.PushReady
@@ -101,9 +102,11 @@ func (w *Waker) statusAfter(s core.PushStatus, err error) core.PushStatus {
 	s = core.PushStatus{State: core.PushFailing, FailedAt: w.env.Now(), Reason: "the relay has failed; its log says why"}
 	switch {
 	case errors.Is(err, push.ErrTokenGone):
-		s.State, s.Reason = core.PushGone, push.ErrTokenGone.Error()
+		s.State = core.PushGone
+		s.Reason = push.ErrTokenGone.Error()
 	case errors.Is(err, push.ErrNotConfigured):
-		s.State, s.Reason = core.PushNoProvider, push.ErrNotConfigured.Error()
+		s.State = core.PushNoProvider
+		s.Reason = push.ErrNotConfigured.Error()
 	}
 	if f, ok := errors.AsType[*push.Failure](err); ok {
 		s.Reason = f.Reason
@@ -111,18 +114,19 @@ func (w *Waker) statusAfter(s core.PushStatus, err error) core.PushStatus {
 	return s
 }
 
-// conclude records and reports the outcome of an attempt. It fails only if a dead token could not be
-// deleted: for the rest, a second push would be worse than a stale status.
-func (w *Waker) conclude(ctx context.Context, m *core.Member, online bool, outcome error) error {
-	hasProvider := outcome == nil || w.hasProvider(m) // asking would parse a subscription again
+// recordOutcome saves and reports the outcome of a push attempt. It returns an error only if a dead
+// token could not be deleted. In other cases, a second push would be worse than a stale status.
+func (w *Waker) recordOutcome(ctx context.Context, m *core.Member, online bool, outcome error) error {
+	hasProvider := outcome == nil || w.hasProvider(m) // avoids parsing the subscription again after a success
 	before := statusOf(m, hasProvider)
-	after := before // the lack of a provider follows from the settings, and ends with them
+	// A missing provider is not saved, because that state is derived from the settings and changes with them.
+	after := before
 	if hasProvider {
 		after = w.statusAfter(before, outcome)
 	}
 	changed := after.State != before.State || after.Reason != before.Reason
 	gone := after.State == core.PushGone
-	if gone || changed && w.protocols.Of(m.Group).PushReporter != nil {
+	if gone || (changed && w.protocols.Of(m.Group).PushReporter != nil) {
 		current, err := w.saveStatus(ctx, m, after)
 		switch {
 		case err != nil && gone:
@@ -138,8 +142,8 @@ func (w *Waker) conclude(ctx context.Context, m *core.Member, online bool, outco
 	return nil
 }
 
-// saveStatus writes the status of a member's token, and deletes a token that is gone. It reports false
-// if the member has that token no longer.
+// saveStatus writes the status of a member's token, and deletes a token that is gone. It reports
+// false if the member no longer has that token.
 func (w *Waker) saveStatus(ctx context.Context, m *core.Member, s core.PushStatus) (bool, error) {
 	record := failureRecord{s, hashToken(m.Token)}
 	op := m.WriteOp(table.Attrs{core.AttrPushFailure: record.value()}, table.IfEqual(core.AttrToken, table.String(m.Token)))

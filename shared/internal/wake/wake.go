@@ -1,16 +1,17 @@
 // Package wake decides when a member gets a push. One policy applies to all providers:
 //
-//   - A push with content is sent once per message, unless the protocol asks for a repeat. Wakes, which have no content,
-//     are at least Limits.WakeInterval apart, and the one at the end of an interval covers all that came in it.
+//   - A push with content is sent once per message, unless the protocol asks for a repeat. Wakes,
+//     which have no content, are at least Limits.WakeInterval apart, and the one at the end of an
+//     interval covers all messages that arrived during it.
 //   - Each attempt reads the current state. A member that is connected and answers, or for which
 //     nothing is stored any more, gets no push.
-//   - A failed push is retried with back-off for as long as something is stored. After a few failures
-//     a push with content becomes a wake, so that the end of an outage causes no storm. A push that
-//     went out and got no answer may have rung, so it is repeated only twice.
+//   - A failed push is retried with back-off for as long as something is stored. After a few
+//     failures a push with content becomes a wake, so that the end of an outage causes no storm. A
+//     push that went out and got no answer may have rung, so it is repeated only twice.
 //   - The outcome of each attempt goes to the protocol's [core.PushReporter]. It is written to the
 //     member item only if it differs from the last.
-//   - The job of a wake is sent before its time is written, so a crash in between causes a duplicate
-//     and never a loss.
+//   - The job of a wake is sent before its time is written, so a crash in between causes a
+//     duplicate and never a loss.
 package wake
 
 import (
@@ -61,10 +62,11 @@ type liveness interface {
 	answers(ctx context.Context, m *core.Member) (bool, error)
 	// silentJob handles core.JobSilent.
 	silentJob(ctx context.Context, b core.JobBody, attempt int) error
-	// watch and pushedWhileSilent are Waker.WatchAnswer and Waker.PushedWhileSilent.
+	// watch and pushedWhileSilent implement Waker.WatchAnswer and Waker.PushedWhileSilent.
 	watch(ctx context.Context, m *core.Member, seq int64)
 	pushedWhileSilent(id gateway.Conn) int64
-	// pushed is called after the push of a job, and isDuplicate reports whether it was before.
+	// pushed is called after a job's push has succeeded. isDuplicate reports whether that has
+	// already happened for the job.
 	pushed(ctx context.Context, m *core.Member, b core.JobBody)
 	isDuplicate(m *core.Member, b core.JobBody) bool
 }
@@ -76,9 +78,9 @@ func New(c core.Core, o Options) *Waker {
 		sender: o.Sender, web: o.WebPush, trail: o.Trail, locks: o.Locks,
 	}
 	if c.Distributed {
-		w.liveness = signsOfLife{c.Env, c.Protocols, c.Conns}
+		w.liveness = activityLiveness{c.Env, c.Protocols, c.Conns}
 	} else {
-		w.liveness = &pongs{env: c.Env, jobs: c.Jobs, watched: map[gateway.Conn]silence{}}
+		w.liveness = &pongLiveness{env: c.Env, jobs: c.Jobs, watched: map[gateway.Conn]silence{}}
 	}
 	c.Jobs.Handle(core.JobPush, w.pushJob)
 	c.Jobs.Handle(core.JobSilent, w.liveness.silentJob)
@@ -89,7 +91,7 @@ func New(c core.Core, o Options) *Waker {
 // WebPush is the sender of Web Push, nil if that is off.
 func (w *Waker) WebPush() push.WebSender { return w.web }
 
-// Push asks for a push to a member for which the frame with a number is stored.
+// Push requests a push to a member, for the stored frame with sequence number seq.
 func (w *Waker) Push(ctx context.Context, group, key string, seq int64) error {
 	return w.jobs.Send(ctx, core.JobPush, core.JobBody{Group: group, Member: key, Seq: seq}, time.Time{})
 }
@@ -129,7 +131,7 @@ func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64, p
 			return err
 		}
 		if now.Conn == "" && now.AckOverdue() < seq {
-			return w.sessions.EnsureEnd(ctx, m.Conn) // which causes the pushes above the overdue number
+			return w.sessions.EnsureEnd(ctx, m.Conn) // ending the connection triggers the pushes for later frames
 		}
 		if now.Conn != m.Conn {
 			break
@@ -139,8 +141,8 @@ func (w *Waker) PushForUnacked(ctx context.Context, m *core.Member, seq int64, p
 	return w.PushMessage(ctx, m, seq, p)
 }
 
-// PushForUnconfirmed asks for a push to a member whose connection, present or last, has given no sign
-// of life since the frame with a number was posted.
+// PushForUnconfirmed requests a push to a member whose current or last connection has shown no
+// activity since frame seq was posted.
 func (w *Waker) PushForUnconfirmed(ctx context.Context, m *core.Member, seq int64) error {
 	if m.Token == "" {
 		return nil
@@ -162,8 +164,11 @@ func (w *Waker) PushPaced(ctx context.Context, m *core.Member) error {
 	return w.pace(ctx, m, core.JobBody{Group: m.Group, Member: m.Key})
 }
 
+// pace schedules b as a wake, at least Limits.WakeInterval after the previous one. It does nothing
+// if a wake is already scheduled.
 func (w *Waker) pace(ctx context.Context, m *core.Member, b core.JobBody) error {
-	now, interval := w.env.Now(), w.env.Limits().WakeInterval
+	now := w.env.Now()
+	interval := w.env.Limits().WakeInterval
 	at := now
 	if wakePending(m) {
 		if clock.Bounded(wakeAt(m), now, interval).After(now) {
@@ -172,19 +177,20 @@ func (w *Waker) pace(ctx context.Context, m *core.Member, b core.JobBody) error 
 	} else if next := clock.Bounded(wakeAt(m), now, 0).Add(interval); next.After(now) {
 		at = next
 	}
-	b.Paced, b.Due = true, at.UnixMilli()
+	b.Paced = true
+	b.Due = at.UnixMilli()
 	if err := w.jobs.Send(ctx, core.JobPush, b, at); err != nil {
 		return err
 	}
 	_, err := w.env.Table.Write(ctx, wakeOp(m, at, at.After(now)))
 	if err != nil && !sometimes.True(errors.Is(err, table.ErrCondition), "relay: a member changed before its wake was noted") {
-		w.env.Log.ErrorContext(ctx, "failed to note a wake", "error", err)
+		w.env.Log.ErrorContext(ctx, "failed to record a wake", "error", err)
 	}
 	return nil
 }
 
-// paceLocked is pace for a job. Of concurrent ones in this process, the second sees what the first
-// has written.
+// paceLocked calls pace under the member's lock with a freshly read item, so that concurrent jobs
+// in this process see each other's writes.
 func (w *Waker) paceLocked(ctx context.Context, b core.JobBody) error {
 	held, err := w.locks.Lock(ctx, b.Group, b.Member)
 	if err != nil {
@@ -198,7 +204,7 @@ func (w *Waker) paceLocked(ctx context.Context, b core.JobBody) error {
 	return w.pace(ctx, m, b)
 }
 
-// clearPending records that the job of the wake that was due at a time has run. The clock alone
+// clearPending records that the job of the wake that was scheduled for due has run. The clock alone
 // cannot tell, because it may have been set back.
 func (w *Waker) clearPending(ctx context.Context, m *core.Member, due int64) error {
 	if !wakePending(m) || wakeAt(m).UnixMilli() != due {
@@ -222,8 +228,9 @@ func (w *Waker) PushAfterCrash(ctx context.Context, m *core.Member, seq int64) e
 	if err := w.jobs.Send(ctx, core.JobPush, b, time.Time{}); err != nil || !wakePending(m) || !ahead {
 		return err
 	}
-	// Nobody asks for another wake until the pending one is due, so its job is needed too.
-	b.Tries, b.Due = contentTries, wakeAt(m).UnixMilli()
+	// No other wake is requested until the pending one is due, so its job must be sent again too.
+	b.Tries = contentTries
+	b.Due = wakeAt(m).UnixMilli()
 	return w.jobs.Send(ctx, core.JobPush, b, due)
 }
 
@@ -242,7 +249,7 @@ func wakePending(m *core.Member) bool { return m.Kept(core.AttrWakePending).Num(
 // WokenSince reports whether a paced wake of m was asked for at t or later.
 func WokenSince(m *core.Member, t time.Time) bool { return !wakeAt(m).Before(t) }
 
-// wakeAt is when the last wake was due, or is; the zero time if there was none.
+// wakeAt returns the due time of the latest wake, past or pending, or the zero time if there is none.
 func wakeAt(m *core.Member) time.Time {
 	if v := m.Kept(core.AttrWakeAt); v.Kind() != 0 {
 		return time.UnixMilli(v.Num())

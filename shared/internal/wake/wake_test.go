@@ -36,7 +36,9 @@ func TestOneWatchAndOnePushForASilence(t *testing.T) {
 	if q.sent != 1 {
 		t.Errorf("%d jobs watch one connection", q.sent)
 	}
-	isNew := func(d time.Duration) bool { return w.liveness.(*pongs).isNew("c", silence{since: noon.Add(d)}) }
+	isNew := func(d time.Duration) bool {
+		return w.liveness.(*pongLiveness).recordSilence("c", silence{since: noon.Add(d)})
+	}
 	if got := []bool{isNew(0), isNew(time.Second - 1), isNew(time.Second)}; !slices.Equal(got, []bool{true, false, true}) {
 		t.Errorf("new silences: %v", got)
 	}
