@@ -1,6 +1,6 @@
 package push
 
-// agentknockWake is the data of the only push of this dialect.
+// agentknockWake is the data of Agentknock's only kind of push.
 type agentknockWake struct {
 	Type string `json:"type"`
 }

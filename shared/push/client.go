@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// Dial makes a connection.
+// Dial opens a network connection, like net.Dialer.DialContext.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// NewClient makes the HTTP client of a sender. It keeps at most conns connections to a
-// host, and sends requests side by side over one that speaks HTTP/2. It finds out within
-// a minute that a connection is dead, and follows no redirect. What a provider has not
-// begun to handle when it ends a connection (GOAWAY) goes over the next one. The
-// certificate authorities are those of the system, if roots is nil; dial makes connections,
-// if it is not. A connection that nothing is sent over is kept for idle, or an hour.
+// NewClient returns the HTTP client for a sender. The client opens at most conns connections to
+// each host, and multiplexes requests over HTTP/2. It detects a dead connection within a minute,
+// and follows no redirects. If a provider ends a connection with GOAWAY, the requests that it had
+// not begun to handle are resent on the next connection.
+//
+// If roots is nil, the system's certificate authorities are used. If dial is nil, a default dialer
+// is used. An unused connection is kept for idle, or for an hour if idle is 0.
 func NewClient(roots *x509.CertPool, dial Dial, idle, timeout time.Duration, conns int) *http.Client {
 	if dial == nil {
 		dial = (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}).DialContext

@@ -12,20 +12,19 @@ import (
 	"time"
 )
 
-// Cause says whose a failure is.
+// Cause classifies a failed push by what is at fault: the provider, the relay's settings, the token
+// or the push itself.
 type Cause uint8
 
 // The causes.
 const (
-	// Unavailable: the provider is busy, broken or not reached.
+	// Unavailable: the provider is busy, broken or unreachable.
 	Unavailable Cause = iota + 1
-	// Refused: the provider takes no push from this relay, until the operator changes
-	// something.
+	// Refused: the provider rejects every push from this relay until the operator fixes something.
 	Refused
-	// Suspended: the provider does not take this token, for a reason that need not be the
-	// token's. Other tokens may work.
+	// Suspended: the provider rejects this token, although the token may be valid. Other tokens may work.
 	Suspended
-	// Invalid: the provider does not take this push. Another one may work.
+	// Invalid: the provider rejects this push. Another one may work.
 	Invalid
 )
 
@@ -44,15 +43,15 @@ func (c Cause) String() string {
 	return "unknown"
 }
 
-// Failure is an error of a Sender. It has no word of a token or a payload. An error that matches
-// ErrTokenGone may hold one too, for its Reason.
+// Failure is an error returned by a Sender. It never contains any part of a token or a payload. An
+// error that matches ErrTokenGone may also wrap a Failure, which gives the Reason.
 type Failure struct {
 	Cause Cause
-	// Provider is who refused, and Reason the provider's own word for it.
+	// Provider names the service that failed, and Reason is its own error code or a short description.
 	Provider, Reason string
 	// Advice says what the operator has to do, if anything.
 	Advice string
-	// After is the time before which the push must not be sent again.
+	// After is the minimum time to wait before the push is retried.
 	After time.Duration
 	// MaybeSent says that the request went out and got no answer, so a retry may ring twice.
 	MaybeSent bool
@@ -67,7 +66,7 @@ func (f *Failure) Error() string {
 	return s
 }
 
-// ResultOf is the word for the outcome of a push in metrics.
+// ResultOf returns the metric label for the outcome of a push.
 func ResultOf(err error) string {
 	switch {
 	case err == nil:
@@ -83,7 +82,7 @@ func ResultOf(err error) string {
 	return Unavailable.String()
 }
 
-// AfterOf is how long err asks to wait before the push is sent again.
+// AfterOf returns how long err asks the caller to wait before it retries the push.
 func AfterOf(err error) time.Duration {
 	if f, ok := errors.AsType[*Failure](err); ok {
 		return f.After
@@ -91,18 +90,19 @@ func AfterOf(err error) time.Duration {
 	return 0
 }
 
-// Word is a provider's reason if it looks like one, else "unknown": an answer may quote
-// what was sent. A token has digits or signs that no reason has.
+// Word returns reason if it looks like a provider's error code, and "unknown" otherwise. This keeps
+// tokens out of the log, because a response may quote the request. Tokens contain digits or
+// punctuation, and error codes do not.
 func Word(reason string) string {
-	plain := func(r rune) bool { return r == '_' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' }
+	plain := func(r rune) bool { return r == '_' || ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') }
 	if len(reason) == 0 || len(reason) > 40 || strings.ContainsFunc(reason, func(r rune) bool { return !plain(r) }) {
 		return "unknown"
 	}
 	return reason
 }
 
-// Unanswered is the Failure for a request without an answer; err is that of an
-// http.Client, which quotes the URL. It returns the error of ctx if that has ended.
+// Unanswered returns the Failure for a request that got no response. err comes from an http.Client
+// and quotes the URL, so its text is not passed on. If ctx is done, Unanswered returns ctx.Err().
 func Unanswered(ctx context.Context, provider string, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -120,23 +120,23 @@ func Unanswered(ctx context.Context, provider string, err error) error {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		f.Reason = "no answer in time"
 	case errors.As(err, &dns):
-		f.Reason = "the host name is not found"
-		f.Advice = "check the name service and the network of this machine"
+		f.Reason = "the host name was not found"
+		f.Advice = "check this machine's DNS settings and network"
 	case errors.As(err, &certificate):
 		f.Reason = "its certificate is not trusted"
-		f.Advice = "check the clock and the root certificates of this machine, and what is between it and the provider"
+		f.Advice = "check the clock and the root certificates of this machine, and any proxy between it and the provider"
 	case errors.As(err, &op) && op.Op == "dial":
 		f.Reason = "no connection"
-		f.Advice = "check that this machine may connect to port 443 outside"
+		f.Advice = "check that this machine allows outbound connections to port 443"
 	}
 	return f
 }
 
-// RetryAfter reads the header Retry-After: seconds, or a date. It is other where there is
-// none, and at most a day.
-func RetryAfter(h http.Header, now time.Time, other time.Duration) time.Duration {
+// RetryAfter parses the Retry-After header, which holds seconds or a date. It uses fallback if the
+// header is missing or invalid. The result is at most a day.
+func RetryAfter(h http.Header, now time.Time, fallback time.Duration) time.Duration {
 	text := h.Get("Retry-After")
-	d := other
+	d := fallback
 	if n, err := strconv.ParseUint(text, 10, 31); err == nil {
 		d = time.Duration(n) * time.Second
 	} else if at, err := http.ParseTime(text); err == nil {

@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// Hint is what a wake says: which app is woken, and for what. It has nothing of a
-// message.
+// Hint is the content of a wake, which is a push that only tells an app to connect. It names the
+// app and the namespace, and contains nothing of any message.
 type Hint struct {
 	App App
-	// Namespace is the Skald namespace in which something waits.
+	// Namespace is the Skald namespace in which a message is waiting.
 	Namespace [32]byte
 	// Text is what an iPhone shows for the wake.
 	Text Text
@@ -24,7 +24,7 @@ const (
 	Agentknock App = "agentknock"
 )
 
-// Wake makes the push that says h to a phone.
+// Wake builds the push that delivers h to a phone.
 func (h Hint) Wake(p Platform, token string, a Address) (Notification, error) {
 	n := Notification{Token: token, Platform: p, Address: a, Kind: Wake, Hint: h}
 	var err error
@@ -32,15 +32,16 @@ func (h Hint) Wake(p Platform, token string, a Address) (Notification, error) {
 	case Skald:
 		n.Payload, err = SkaldWake(p, h.Namespace, h.Text)
 		if p != Android {
-			// One alert for each agent on the screen. FCM keeps only four values for a phone,
-			// which may be paired with more agents.
+			// Show one alert for each agent. Android is excluded because FCM keeps only four
+			// collapse keys for a phone, which may be paired with more agents than that.
 			n.Collapse = hex.EncodeToString(h.Namespace[:])
 		}
 	case Agentknock:
 		if p != Android {
 			return Notification{}, fmt.Errorf("failed to build a push payload: Agentknock has no wake for %s", p)
 		}
-		// Without a collapse key: FCM delays those to one in three minutes after a burst of 20.
+		// No collapse key is set: after a burst of 20, FCM throttles collapsible messages to one
+		// every three minutes.
 		n.Payload, err = AgentknockWake()
 	default:
 		err = fmt.Errorf("failed to build a push payload: unknown app")
@@ -51,12 +52,13 @@ func (h Hint) Wake(p Platform, token string, a Address) (Notification, error) {
 	return n, nil
 }
 
-// AsWake makes a wake out of a push of any kind, for the same phone.
+// AsWake converts a push of any kind into a wake for the same phone.
 func (n Notification) AsWake() (Notification, error) {
 	if n.Kind == Wake {
 		return n, nil
 	}
 	w, err := n.Hint.Wake(n.Platform, n.Token, n.Address)
-	w.TTL, w.TokenAt = n.TTL, n.TokenAt
+	w.TTL = n.TTL
+	w.TokenAt = n.TokenAt
 	return w, err
 }

@@ -7,14 +7,14 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-// The pause of a sender whose provider is out of order grows from the first to the last.
+// While a provider keeps failing, the pause grows from firstPause to maxPause.
 const (
 	firstPause = time.Second
-	lastPause  = 5 * time.Minute
+	maxPause   = 5 * time.Minute
 )
 
-// Pause keeps a sender from calling a provider that has just refused everything. Until it
-// is over, pushes fail without a call. The zero value is no pause. It is safe for
+// Pause is a circuit breaker. It keeps a sender from calling a provider that is failing all
+// requests: during a pause, pushes fail at once. The zero value is not paused. It is safe for
 // concurrent use.
 type Pause struct {
 	mu       sync.Mutex
@@ -23,7 +23,7 @@ type Pause struct {
 	failure  Failure
 }
 
-// Over returns the failure that has caused the pause, until it is over.
+// Over returns nil if no pause is in effect. Otherwise it returns the failure that caused the pause.
 func (p *Pause) Over(now time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -31,7 +31,7 @@ func (p *Pause) Over(now time.Time) error {
 	if wait <= 0 {
 		return nil
 	}
-	if wait > max(lastPause, p.failure.After) {
+	if wait > max(maxPause, p.failure.After) {
 		p.until = now // the clock was set back
 		return nil
 	}
@@ -40,24 +40,25 @@ func (p *Pause) Over(now time.Time) error {
 	return &f
 }
 
-// Begin begins a pause because of f, of at least f.After, and returns f as it is for the
-// push that has met it. Calls that were under way when a pause began make it no longer.
+// Begin starts a pause of at least f.After, and returns a copy of f whose After covers the pause.
+// It does not extend a running pause, so calls that were in flight together count as one failure.
 func (p *Pause) Begin(now time.Time, f *Failure) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.until.After(now) {
 		p.failures++
 		p.failure = *f
-		p.until = now.Add(max(f.After, backoff.After(p.failures, firstPause, lastPause)))
+		p.until = now.Add(max(f.After, backoff.After(p.failures, firstPause, maxPause)))
 	}
 	out := *f
 	out.After = max(f.After, p.until.Sub(now))
 	return &out
 }
 
-// End ends the pause: the provider has taken a push.
+// End ends the pause and resets the backoff. A sender calls it when the provider has accepted a push.
 func (p *Pause) End() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.until, p.failures = time.Time{}, 0
+	p.until = time.Time{}
+	p.failures = 0
 }

@@ -24,8 +24,7 @@ const MaxPayload = 4096
 // the phone or has a new token. It is permanent, and the relay deletes the token.
 var ErrTokenGone = errors.New("push token is gone")
 
-// ErrNotConfigured says that the relay has no provider for the platform. To try again
-// changes nothing.
+// ErrNotConfigured says that the relay has no provider for the platform. Retrying does not help.
 var ErrNotConfigured = errors.New("no push provider is configured for this platform")
 
 // Platform is the kind of phone, and with it the provider.
@@ -73,10 +72,10 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Address is what a token names.
+// Address is the kind of identifier that a token is.
 type Address uint8
 
-// The addresses.
+// The kinds of identifier.
 const (
 	// DeviceToken is a device token of APNs or a registration token of FCM.
 	DeviceToken Address = iota
@@ -91,14 +90,13 @@ type Notification struct {
 	Token    string
 	Platform Platform
 	Address  Address
-	// TokenAt is when the phone has named its token last; the zero time if that is not
-	// known.
+	// TokenAt is when the phone last registered its token, or the zero time if that is unknown.
 	TokenAt time.Time
 	// Payload is the finished payload, at most MaxPayload bytes: for IOS the JSON body for
 	// APNs, for Android the JSON object for the key GCM of SNS.
 	Payload []byte
 	Kind    Kind
-	// Hint is what a wake in place of this push would say.
+	// Hint is the content of the wake that may be sent instead of this push.
 	Hint Hint
 	// TTL is how long the provider keeps the push for a phone that it cannot reach; 0
 	// means the provider's default.
@@ -118,16 +116,15 @@ type Sender interface {
 	Send(ctx context.Context, n Notification) error
 }
 
-// Forgetter is a Sender that keeps something about a token outside of the relay.
+// Forgetter is a Sender that stores state for each token outside the relay.
 type Forgetter interface {
-	// Forget deletes it. A push to the token makes it again.
+	// Forget deletes the state of a token. The next push to that token recreates it.
 	Forget(ctx context.Context, p Platform, token string) error
 }
 
-// Checker is a Sender that can ask its provider whether the credentials are right,
-// without a push.
+// Checker is a Sender that can verify its credentials with the provider without delivering a push.
 type Checker interface {
-	// Check returns nil if the provider takes the credentials.
+	// Check returns nil if the provider accepts the credentials.
 	Check(ctx context.Context) error
 }
 
@@ -179,8 +176,8 @@ func (b ByPlatform) Has(p Platform) bool { return b[p] != nil }
 // WakesOnly reports whether the sender of a platform sends no content.
 func (b ByPlatform) WakesOnly(p Platform) bool { return WakesOnly(b[p], p) }
 
-// WakesOnly reports whether s sends only wakes to phones of a platform, as a push gateway
-// does. Such a sender makes a wake of every push.
+// WakesOnly reports whether s sends only wakes to phones of a platform, as a push gateway does.
+// Such a sender converts every push into a wake.
 func WakesOnly(s Sender, p Platform) bool {
 	w, ok := s.(WakeSender)
 	return ok && w.WakesOnly(p)

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Seldom says when to tell the operator again what happens all the time: once an hour.
-// The zero value is ready. It is safe for concurrent use.
+// Seldom limits a recurring log message to once an hour. The zero value is ready to use. It is safe
+// for concurrent use.
 type Seldom struct {
 	mu   sync.Mutex
 	last time.Time
 }
 
-// Now reports whether to tell it at this time.
+// Now reports whether the message should be logged now. If so, it starts the next hour.
 func (s *Seldom) Now(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -23,8 +23,8 @@ func (s *Seldom) Now(now time.Time) bool {
 	return true
 }
 
-// Told remembers which outcomes of pushes the operator was told. The zero value is ready.
-// It is safe for concurrent use.
+// Told limits log messages to once an hour for each platform and push result. The zero value is
+// ready to use. It is safe for concurrent use.
 type Told struct {
 	mu   sync.Mutex
 	last map[outcome]*Seldom
@@ -35,7 +35,7 @@ type outcome struct {
 	result   string
 }
 
-// Now reports whether to tell this outcome at this time.
+// Now is like [Seldom.Now] for one platform and result.
 func (t *Told) Now(p Platform, result string, now time.Time) bool {
 	t.mu.Lock()
 	o := outcome{p, result}

@@ -102,7 +102,8 @@ func skaldPayload(p Platform, text Text, data any, kind Kind) ([]byte, error) {
 	case IOS:
 		a := aps{Alert: apsAlert(text), Badge: 1, Sound: "default"}
 		if kind == Content {
-			a.MutableContent, a.Category = 1, "skald_inbox"
+			a.MutableContent = 1
+			a.Category = "skald_inbox"
 		} else {
 			a.ContentAvailable = 1
 		}
@@ -139,7 +140,7 @@ type (
 		From       string `json:"from,omitempty"`
 		Sender     string `json:"sender,omitempty"`
 		Nonce      string `json:"n"`
-		Ciphertext []byte `json:"c"` // encoding/json makes standard base64 of it
+		Ciphertext []byte `json:"c"` // encoding/json encodes it as standard base64
 	}
 	skaldWake struct {
 		NS   string `json:"ns"`
@@ -172,12 +173,13 @@ func (m SkaldMessage) content(p Platform) skaldContent {
 		Ciphertext: c,
 	}
 	if p == Android { // FCM reserves the key "from"
-		content.From, content.Sender = "", content.From
+		content.Sender = content.From
+		content.From = ""
 	}
 	return content
 }
 
-// encode makes JSON without white space and without escapes for HTML.
+// encode returns compact JSON without HTML escaping.
 func encode(v any) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)

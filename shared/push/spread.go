@@ -12,28 +12,30 @@ const (
 	spreadStreams    = 64
 )
 
-// Spread changes a client of [NewClient] so that it takes a burst of any size, however few streams the
-// server allows, over at most eight times its connections. While few requests are under way it uses
-// only the first.
+// Spread modifies a client from [NewClient] so that it can handle a burst of any size, however few
+// streams the server allows. It uses up to eight times as many connections. Under light load it
+// uses only the first transport.
 func Spread(c *http.Client) *http.Client {
-	s := &spread{slots: make(chan struct{}, spreadTransports*spreadStreams)}
+	s := &transportPool{slots: make(chan struct{}, spreadTransports*spreadStreams)}
 	for i := range s.transports {
-		s.transports[i] = &turns{Transport: c.Transport.(*http.Transport).Clone(), hosts: map[string]*turn{}}
+		s.transports[i] = &streamQueue{Transport: c.Transport.(*http.Transport).Clone(), hosts: map[string]*hostQueue{}}
 	}
 	c.Transport = s
 	return c
 }
 
-type spread struct {
-	transports [spreadTransports]*turns
-	slots      chan struct{} // one for each request under way
+// transportPool sends each request through the first transport that has a free stream.
+type transportPool struct {
+	transports [spreadTransports]*streamQueue
+	slots      chan struct{} // a semaphore for the requests in flight
 
 	mu   sync.Mutex
 	busy [spreadTransports]int
 }
 
-// RoundTrip counts a request until its answer begins. The margin below 100 covers the short bodies.
-func (s *spread) RoundTrip(r *http.Request) (*http.Response, error) {
+// RoundTrip counts a request as in flight until its response headers arrive. The margin between
+// spreadStreams and 100 covers the streams whose short bodies are still being read.
+func (s *transportPool) RoundTrip(r *http.Request) (*http.Response, error) {
 	select {
 	case s.slots <- struct{}{}:
 	case <-r.Context().Done():
@@ -42,30 +44,30 @@ func (s *spread) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, r.Context().Err()
 	}
-	i := s.take()
+	i := s.acquire()
 	defer s.release(i)
 	return s.transports[i].RoundTrip(r)
 }
 
-func (s *spread) take() (i int) {
+func (s *transportPool) acquire() (i int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.busy[i] == spreadStreams { // the caller's slot says that one has room
+	for s.busy[i] == spreadStreams { // the caller holds a slot, so some transport has room
 		i++
 	}
 	s.busy[i]++
 	return i
 }
 
-func (s *spread) release(i int) {
+func (s *transportPool) release(i int) {
 	s.mu.Lock()
 	s.busy[i]--
 	s.mu.Unlock()
 	<-s.slots
 }
 
-// CloseIdleConnections is what http.Client looks for.
-func (s *spread) CloseIdleConnections() {
+// CloseIdleConnections is called by the method of http.Client with the same name.
+func (s *transportPool) CloseIdleConnections() {
 	for _, t := range s.transports {
 		t.CloseIdleConnections()
 	}

@@ -12,27 +12,29 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-// turns lets the requests to a host wait for a stream one at a time. net/http counts a waiting request
-// as a stream, so it hangs once as many wait as the server allows (golang/go#70809). APNs allows only
-// one on a new connection, and lowers its limit at will.
-type turns struct {
+// streamQueue is a transport that lets only one request for each host wait in net/http for an
+// HTTP/2 stream. net/http counts a waiting request as a stream, so it hangs once as many are
+// waiting as the server allows (golang/go#70809). APNs allows only one on a new connection, and
+// lowers its limit at will.
+type streamQueue struct {
 	*http.Transport
 
 	mu    sync.Mutex
-	hosts map[string]*turn
+	hosts map[string]*hostQueue
 }
 
-// turn belongs to one request from its start until its headers are written.
-type turn struct {
-	taken    chan struct{}
-	requests int // that have it or wait for it
+// hostQueue serializes the requests to one host. A request holds the lock from its start until its
+// headers are written.
+type hostQueue struct {
+	lock     chan struct{}
+	requests int // the number that hold the lock or wait for it
 }
 
 // errResend says that net/http has found it safe to send a request again.
-var errResend = errors.New("the server has not taken the request")
+var errResend = errors.New("the server did not process the request")
 
-// RoundTrip repeats a request in place of net/http, whose repetition would not wait for its turn.
-func (t *turns) RoundTrip(r *http.Request) (*http.Response, error) {
+// RoundTrip resends requests itself, because a retry inside net/http would bypass the queue.
+func (t *streamQueue) RoundTrip(r *http.Request) (*http.Response, error) {
 	body := r.Body
 	for try := 0; ; try++ {
 		res, err := t.send(r, body)
@@ -50,47 +52,50 @@ func (t *turns) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-func (t *turns) send(r *http.Request, body io.ReadCloser) (*http.Response, error) {
-	passOn, err := t.await(r.Context(), r.URL.Host)
+func (t *streamQueue) send(r *http.Request, body io.ReadCloser) (*http.Response, error) {
+	unlock, err := t.await(r.Context(), r.URL.Host)
 	if err != nil {
 		if body != nil {
 			_ = body.Close()
 		}
 		return nil, err
 	}
-	defer passOn()
-	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{WroteHeaders: passOn}))
-	if r.Body = body; r.GetBody != nil {
+	defer unlock()
+	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{WroteHeaders: unlock}))
+	r.Body = body
+	if r.GetBody != nil {
 		r.GetBody = func() (io.ReadCloser, error) { return nil, errResend }
 	}
 	return t.Transport.RoundTrip(r)
 }
 
-// await waits for the turn at a host. passOn may be called more than once.
-func (t *turns) await(ctx context.Context, host string) (passOn func(), _ error) {
-	at := t.count(host, 1)
+// await takes the lock of a host. unlock may be called more than once.
+func (t *streamQueue) await(ctx context.Context, host string) (unlock func(), _ error) {
+	at := t.addRequests(host, 1)
 	select {
-	case at.taken <- struct{}{}:
+	case at.lock <- struct{}{}:
 		return sync.OnceFunc(func() {
-			<-at.taken
-			t.count(host, -1)
+			<-at.lock
+			t.addRequests(host, -1)
 		}), nil
 	case <-ctx.Done():
-		t.count(host, -1)
+		t.addRequests(host, -1)
 		return nil, ctx.Err()
 	}
 }
 
-// count forgets a host without requests, because subscriptions can name any number of hosts.
-func (t *turns) count(host string, change int) *turn {
+// addRequests adjusts a host's request count and returns its queue. It deletes the queue when the
+// count reaches 0, because subscriptions can name any number of hosts.
+func (t *streamQueue) addRequests(host string, change int) *hostQueue {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at := t.hosts[host]
 	if at == nil {
-		at = &turn{taken: make(chan struct{}, 1)}
+		at = &hostQueue{lock: make(chan struct{}, 1)}
 		t.hosts[host] = at
 	}
-	if at.requests += change; at.requests == 0 {
+	at.requests += change
+	if at.requests == 0 {
 		delete(t.hosts, host)
 	}
 	return at

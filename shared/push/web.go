@@ -21,8 +21,8 @@ type WebSender interface {
 // IsSubscription reports whether a token is a Web Push subscription. No token of APNs or FCM is JSON.
 func IsSubscription(token string) bool { return strings.HasPrefix(token, "{") }
 
-// PlatformOf is the platform of a phone that has named a token and a platform. Skald has no platform
-// for browsers, so the token decides.
+// PlatformOf returns the platform of a phone that registered token for the platform named. Skald
+// has no platform value for browsers, so they are recognized by their token.
 func PlatformOf(token string, named Platform) Platform {
 	if IsSubscription(token) {
 		return Web
@@ -36,7 +36,7 @@ type webText struct {
 	Body  string `json:"body"`
 }
 
-// webPayload is the members of data and the text in one object.
+// webPayload merges the fields of data and text into one JSON object.
 func webPayload(text Text, data any) ([]byte, error) {
 	first, err := encode(data)
 	if err != nil {
