@@ -1,17 +1,16 @@
-// Package apns sends pushes to Apple directly: HTTP/2, with a provider token that is
-// signed with the key of the app's team.
+// Package apns sends pushes to Apple directly: HTTP/2, with a provider token that is signed with
+// the key of the app's team.
 //
-// # Tokens that APNs does not take
+// # Rejected device tokens
 //
-// APNs says that a device token is dead with 410, and when it died. The sender then
-// returns push.ErrTokenGone, unless the phone has named the token again after that.
+// APNs reports a dead device token with status 410 and the time at which it became invalid. The
+// sender then returns push.ErrTokenGone, unless the phone has registered the token again since.
 //
-// BadDeviceToken and DeviceTokenNotForTopic may be as much the fault of a setting: with
-// the wrong environment or topic, they are the answer to every token. So no token is
-// forgotten for them. A token is tried in the other environment (an app from Xcode has
-// tokens for the sandbox, one from the App Store has them for production), and the sender
-// remembers where it was good. If it is good nowhere, it is suspended for a day, and the
-// log tells the operator.
+// BadDeviceToken and DeviceTokenNotForTopic can also be caused by a setting: with the wrong
+// environment or topic, APNs returns them for every token. So they never cause a token to be
+// deleted. Instead the sender tries the other environment, and remembers which one worked. (An app
+// built by Xcode has sandbox tokens, and one from the App Store has production tokens.) If neither
+// works, the token is suspended for a day, and the log tells the operator.
 package apns
 
 import (
@@ -54,13 +53,13 @@ func (e Environment) other() Environment { return 1 - e }
 var hosts = [2]string{"https://api.push.apple.com", "https://api.sandbox.push.apple.com"}
 
 const (
-	// maxInFlight bounds the requests under way, and with them the memory.
+	// maxInFlight limits concurrent requests, and with them memory use.
 	maxInFlight = 500
 	// timeout is how long one request may take.
 	timeout = 15 * time.Second
-	// maxAnswer bounds what is read of an answer, in bytes.
-	maxAnswer = 4 << 10
-	provider  = "APNs"
+	// maxResponse limits how many bytes of a response are read.
+	maxResponse = 4 << 10
+	provider    = "APNs"
 )
 
 // Options are the settings of a Sender.
@@ -72,12 +71,12 @@ type Options struct {
 	Topic string
 	// Environment is the one that is tried first.
 	Environment Environment
-	// URLs are other addresses of the environments, RootCAs other certificate authorities
-	// and Dial another network, for tests.
+	// URLs, RootCAs and Dial let tests replace Apple's addresses, the certificate authorities and
+	// the network.
 	URLs    [2]string
 	RootCAs *x509.CertPool
 	Dial    push.Dial
-	// Idle is how long a connection that nothing is sent over is kept, if not for an hour.
+	// Idle is how long an unused connection is kept. The default is an hour.
 	Idle time.Duration
 	Now  func() time.Time
 	Log  *slog.Logger
@@ -90,7 +89,7 @@ type Sender struct {
 	urls   [2]string
 	client *http.Client
 	tokens *signer
-	known  *places
+	routes *routeCache
 	slots  chan struct{}
 	pauses [2]push.Pause
 	now    func() time.Time
@@ -103,7 +102,7 @@ var (
 	_ push.Checker    = (*Sender)(nil)
 )
 
-// New makes a sender. It connects to nothing.
+// New returns a sender. It does not connect yet.
 func New(o Options) (*Sender, error) {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -115,7 +114,7 @@ func New(o Options) (*Sender, error) {
 		topic: o.Topic, first: o.Environment, urls: o.URLs, now: o.Now, log: o.Log,
 		client: push.Spread(push.NewClient(o.RootCAs, o.Dial, o.Idle, timeout, 1)),
 		tokens: &signer{key: o.Key, keyID: o.KeyID, teamID: o.TeamID},
-		known:  newPlaces(), slots: make(chan struct{}, maxInFlight),
+		routes: newRouteCache(), slots: make(chan struct{}, maxInFlight),
 	}
 	for i := range s.urls {
 		if s.urls[i] == "" {
@@ -125,7 +124,7 @@ func New(o Options) (*Sender, error) {
 	if o.Key == nil || o.KeyID == "" || o.TeamID == "" || o.Topic == "" {
 		return nil, errors.New("APNs needs a key, its id, a team id and a topic")
 	}
-	if _, err := s.tokens.sign(0); err != nil { // the curve may be another
+	if _, err := s.tokens.sign(0); err != nil { // the key may be on the wrong curve
 		return nil, err
 	}
 	return s, nil
@@ -134,9 +133,9 @@ func New(o Options) (*Sender, error) {
 // Send implements push.Sender.
 func (s *Sender) Send(ctx context.Context, n push.Notification) error {
 	if !isDeviceToken(n.Token) {
-		return push.ErrTokenGone // no app has got this from Apple
+		return push.ErrTokenGone // Apple cannot have issued this token
 	}
-	env, until := s.known.find(n.Token, s.first)
+	env, until := s.routes.find(n.Token, s.first)
 	if wait := until.Sub(s.now()); wait > 0 {
 		return suspended(wait)
 	}
@@ -150,30 +149,30 @@ func (s *Sender) Send(ctx context.Context, n push.Notification) error {
 	if err != nil {
 		return err
 	}
-	if a.misplaced() {
-		return s.elsewhere(ctx, env, n, a)
+	if a.wrongEnvironmentOrTopic() {
+		return s.tryOtherEnvironment(ctx, env, n, a)
 	}
 	return s.outcome(env, n, a)
 }
 
-// elsewhere sends a push whose token env does not take to the other environment.
-func (s *Sender) elsewhere(ctx context.Context, env Environment, n push.Notification, first answer) error {
+// tryOtherEnvironment resends a push after env has rejected its token with the response first.
+func (s *Sender) tryOtherEnvironment(ctx context.Context, env Environment, n push.Notification, first response) error {
 	b, err := s.post(ctx, env.other(), n)
 	if err != nil {
 		return err
 	}
-	if b.taken() {
-		if s.known.remember(n.Token, env.other()) == 1 {
-			s.log.WarnContext(ctx, "push tokens of iPhones belong to the other environment of APNs; they are sent there",
-				"environment", env.other().String(), "hint", "check push-apns-environment if no phone should be there")
+	if b.accepted() {
+		if s.routes.remember(n.Token, env.other()) == 1 {
+			s.log.WarnContext(ctx, "an iPhone's push token belongs to the other environment of APNs; sending its pushes there",
+				"environment", env.other().String(), "hint", "check push-apns-environment if no phone should use that environment")
 		}
 		return s.outcome(env.other(), n, b)
 	}
-	if b.dead() || b.away() {
-		return s.outcome(env.other(), n, b) // if it is away, it is not known yet whether the token is good there
+	if b.tokenGone() || b.unavailable() {
+		return s.outcome(env.other(), n, b) // if APNs is unavailable, the token may still be valid there
 	}
-	if count := s.known.suspend(n.Token, s.now().Add(suspension)); count == 1 || count%100 == 0 {
-		s.log.ErrorContext(ctx, "APNs takes a push token in neither environment; it is kept, and tried again in a day",
+	if count := s.routes.suspend(n.Token, s.now().Add(suspension)); count == 1 || count%100 == 0 {
+		s.log.ErrorContext(ctx, "APNs accepts a push token in neither environment; keeping it and retrying in a day",
 			"reason", first.Reason, "tokens", count,
 			"hint", "if this happens to all iPhones, push-apns-topic is not the bundle id of their app, or push-apns-team-id is not its team")
 	}
@@ -181,57 +180,59 @@ func (s *Sender) elsewhere(ctx context.Context, env Environment, n push.Notifica
 }
 
 func suspended(wait time.Duration) error {
-	return &push.Failure{Cause: push.Suspended, Provider: provider, Reason: "the device token is taken in neither environment", After: wait}
+	return &push.Failure{Cause: push.Suspended, Provider: provider, Reason: "the device token is accepted in neither environment", After: wait}
 }
 
-// answer is what APNs says to a push.
-type answer struct {
+// response is APNs's response to a push.
+type response struct {
 	status int
 	// Reason and Timestamp (in milliseconds) are in the body of a refusal.
 	Reason    string  `json:"reason"`
 	Timestamp float64 `json:"timestamp"`
 	after     time.Duration
-	foreign   bool // a success with a body, which APNs has not
+	foreign   bool // not from APNs, whose successful responses have no body
 }
 
-// taken reports that APNs will deliver the push.
-func (a answer) taken() bool { return a.status == http.StatusOK && !a.foreign }
+// accepted reports whether APNs will deliver the push.
+func (a response) accepted() bool { return a.status == http.StatusOK && !a.foreign }
 
-// dead reports that APNs no longer knows the device token.
-func (a answer) dead() bool {
-	return a.Reason == "Unregistered" || a.Reason == "ExpiredToken" || a.status == http.StatusGone && a.Reason != unknown
+// tokenGone reports whether APNs no longer knows the device token.
+func (a response) tokenGone() bool {
+	return a.Reason == "Unregistered" || a.Reason == "ExpiredToken" || (a.status == http.StatusGone && a.Reason != unknown)
 }
 
-// away reports that APNs says nothing about the device token at the moment.
-func (a answer) away() bool { return a.status >= 500 || a.status == http.StatusTooManyRequests }
+// unavailable reports whether APNs is failing or throttling, which says nothing about the device token.
+func (a response) unavailable() bool {
+	return a.status >= 500 || a.status == http.StatusTooManyRequests
+}
 
-// unknown is the Reason of an answer without one.
+// unknown is the Reason of a response without one.
 var unknown = push.Word("")
 
-// misplaced reports a refusal that may mean the wrong environment or topic.
-func (a answer) misplaced() bool {
+// wrongEnvironmentOrTopic reports whether the rejection may be due to the environment or the topic.
+func (a response) wrongEnvironmentOrTopic() bool {
 	return a.Reason == "BadDeviceToken" || a.Reason == "DeviceTokenNotForTopic"
 }
 
 // post sends a push to an environment.
-func (s *Sender) post(ctx context.Context, env Environment, n push.Notification) (answer, error) {
+func (s *Sender) post(ctx context.Context, env Environment, n push.Notification) (response, error) {
 	now := s.now()
 	if err := s.pauses[env].Over(now); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	req, err := s.request(ctx, env, n, now)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	res, err := s.client.Do(req)
 	if err != nil {
-		return answer{}, s.broke(ctx, env, err)
+		return response{}, s.transportFailure(ctx, env, err)
 	}
 	defer res.Body.Close()
-	a := answer{status: res.StatusCode, after: push.RetryAfter(res.Header, now, 0)}
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	a := response{status: res.StatusCode, after: push.RetryAfter(res.Header, now, 0)}
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 	if err != nil && a.status != http.StatusOK {
-		return answer{}, s.broke(ctx, env, err)
+		return response{}, s.transportFailure(ctx, env, err)
 	}
 	if a.status == http.StatusOK {
 		a.foreign = len(body) > 0 && res.Header.Get("Apns-Id") == ""
@@ -242,8 +243,8 @@ func (s *Sender) post(ctx context.Context, env Environment, n push.Notification)
 	return a, nil
 }
 
-// broke is the failure of a request without an answer.
-func (s *Sender) broke(ctx context.Context, env Environment, err error) error {
+// transportFailure returns the error for a request that got no response, and pauses env.
+func (s *Sender) transportFailure(ctx context.Context, env Environment, err error) error {
 	err = push.Unanswered(ctx, provider, err)
 	var f *push.Failure
 	if errors.As(err, &f) {
@@ -254,7 +255,7 @@ func (s *Sender) broke(ctx context.Context, env Environment, err error) error {
 
 // request makes the request for a push.
 func (s *Sender) request(ctx context.Context, env Environment, n push.Notification, now time.Time) (*http.Request, error) {
-	token, err := s.tokens.at(now)
+	token, err := s.tokens.tokenAt(now)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +272,7 @@ func (s *Sender) request(ctx context.Context, env Environment, n push.Notificati
 		h.Set("Apns-Priority", "10")
 	} else {
 		h.Set("Apns-Push-Type", "background")
-		h.Set("Apns-Priority", "5") // APNs refuses more for this type
+		h.Set("Apns-Priority", "5") // the highest priority that APNs allows for this type
 	}
 	if n.TTL > 0 {
 		h.Set("Apns-Expiration", strconv.FormatInt(now.Add(n.TTL).Unix(), 10))
@@ -282,23 +283,22 @@ func (s *Sender) request(ctx context.Context, env Environment, n push.Notificati
 	return req, nil
 }
 
-// Check implements push.Checker: it pushes to a device token that no phone has. APNs
-// looks at the credentials first.
+// Check implements push.Checker: it pushes to a device token that no phone has. APNs checks the
+// credentials before the token.
 func (s *Sender) Check(ctx context.Context) error {
-	nobody := fmt.Sprintf("%064x", 0)
-	a, err := s.post(ctx, s.first, push.Notification{Token: nobody, Platform: push.IOS, Payload: []byte(`{"aps":{"content-available":1}}`), Kind: push.Wake})
-	if err != nil || a.misplaced() {
+	dummy := fmt.Sprintf("%064x", 0)
+	a, err := s.post(ctx, s.first, push.Notification{Token: dummy, Platform: push.IOS, Payload: []byte(`{"aps":{"content-available":1}}`), Kind: push.Wake})
+	if err != nil || a.wrongEnvironmentOrTopic() {
 		return err
 	}
-	err = s.outcome(s.first, push.Notification{Token: nobody}, a)
+	err = s.outcome(s.first, push.Notification{Token: dummy}, a)
 	if errors.Is(err, push.ErrTokenGone) {
 		return nil
 	}
 	return err
 }
 
-// isDeviceToken reports whether a token is as APNs makes them: hexadecimal. Their length
-// is not fixed.
+// isDeviceToken reports whether s has the format of an APNs device token: hexadecimal, of no fixed length.
 func isDeviceToken(s string) bool {
 	if len(s) == 0 || len(s) > 400 || len(s)%2 != 0 {
 		return false
@@ -311,5 +311,5 @@ func isDeviceToken(s string) bool {
 	return true
 }
 
-// CloseIdle closes the connections that nothing is sent over.
+// CloseIdle closes the idle connections.
 func (s *Sender) CloseIdle() { s.client.CloseIdleConnections() }

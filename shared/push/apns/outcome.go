@@ -8,13 +8,13 @@ import (
 	"blindpost/shared/push"
 )
 
-// advice is what the operator has to do about a refusal that only the operator can do
-// something about; "" for other reasons.
+// advice tells the operator how to fix the cause of a rejection. It returns "" if the reason is not
+// one that the operator can fix.
 func advice(reason string) string {
 	switch reason {
 	case "InvalidProviderToken", "MissingProviderToken", "Forbidden", "UnrelatedKeyIdInToken", "BadCertificate", "BadCertificateEnvironment":
 		return checkKey
-	case "BadEnvironmentKeyInToken", "BadEnvironmentKeyIdInToken": // as it says, and as Apple has it in writing
+	case "BadEnvironmentKeyInToken", "BadEnvironmentKeyIdInToken": // as APNs sends it, and as Apple documents it
 		return "the key is not for this environment: check push-apns-environment"
 	case "ExpiredProviderToken":
 		return "the clock of this machine is wrong: set it"
@@ -28,19 +28,19 @@ func advice(reason string) string {
 
 const checkKey = "check push-apns-key-id and push-apns-team-id, and that the key is not revoked"
 
-// outcome is the result of a push that env has answered, other than that its token is
-// misplaced.
-func (s *Sender) outcome(env Environment, n push.Notification, a answer) error {
+// outcome converts a response from env into the result of Send, and starts or ends the pause of
+// env. The caller has already dealt with a wrong environment or topic.
+func (s *Sender) outcome(env Environment, n push.Notification, a response) error {
 	f := &push.Failure{Provider: provider, Reason: a.Reason, After: a.after}
 	switch {
-	case a.taken():
+	case a.accepted():
 		s.pauses[env].End()
 		return nil
-	case a.dead():
+	case a.tokenGone():
 		// The provider token was good.
 		s.pauses[env].End()
 		if a.Timestamp > 0 && n.TokenAt.After(time.UnixMilli(int64(a.Timestamp))) {
-			// The app was installed again and has got the same token.
+			// The app was reinstalled and received the same token.
 			f.Cause = push.Suspended
 			return f
 		}
@@ -52,14 +52,16 @@ func (s *Sender) outcome(env Environment, n push.Notification, a answer) error {
 		// Another process signs with the same key at another time.
 		f.Cause = push.Unavailable
 		return s.pauses[env].Begin(s.now(), f)
-	case a.away():
+	case a.unavailable():
 		f.Cause = push.Unavailable
 		return s.pauses[env].Begin(s.now(), f)
 	case advice(a.Reason) != "" || a.status == http.StatusForbidden:
-		f.Cause, f.Advice = push.Refused, cmp.Or(advice(a.Reason), checkKey)
+		f.Cause = push.Refused
+		f.Advice = cmp.Or(advice(a.Reason), checkKey)
 		return s.pauses[env].Begin(s.now(), f)
 	case a.status < 400 || a.Reason == unknown:
-		f.Cause, f.Advice = push.Refused, "something between this machine and APNs answers in its place"
+		f.Cause = push.Refused
+		f.Advice = "something between this machine and APNs answers in its place"
 		return s.pauses[env].Begin(s.now(), f)
 	}
 	f.Cause = push.Invalid

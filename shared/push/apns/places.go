@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// suspension is how long a token is left alone that no environment takes.
+// suspension is how long a token gets no pushes after both environments have rejected it.
 const suspension = 24 * time.Hour
 
-// maxPlaces bounds the remembered tokens. If there are more, all are forgotten, and
-// found out again.
-const maxPlaces = 10_000
+// maxRoutes limits the size of a routeCache. A full cache is cleared, and its routes are learned again.
+const maxRoutes = 10_000
 
-// places remembers the tokens that the first environment did not take. It is safe for
-// concurrent use.
-type places struct {
-	mu     sync.Mutex
-	tokens map[[sha256.Size]byte]place
-	moved  int
-	nobody int
+// routeCache remembers what to do with the tokens that the first environment rejected. It is safe
+// for concurrent use.
+type routeCache struct {
+	mu        sync.Mutex
+	tokens    map[[sha256.Size]byte]route
+	moved     int
+	suspended int
 }
 
-type place struct {
+type route struct {
 	env   Environment
-	until time.Time // suspended until then; the zero time if env takes the token
+	until time.Time // the end of the suspension, or the zero time if env accepts the token
 }
 
-func newPlaces() *places { return &places{tokens: make(map[[sha256.Size]byte]place)} }
+func newRouteCache() *routeCache { return &routeCache{tokens: make(map[[sha256.Size]byte]route)} }
 
-// find is where to send the pushes for a token, and until when not.
-func (p *places) find(token string, first Environment) (Environment, time.Time) {
+// find returns the environment to use for a token, which by default is first. If the token has been
+// suspended, it also returns the end of the suspension.
+func (p *routeCache) find(token string, first Environment) (Environment, time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	at, ok := p.tokens[sha256.Sum256([]byte(token))]
@@ -40,26 +40,26 @@ func (p *places) find(token string, first Environment) (Environment, time.Time) 
 	return at.env, time.Time{}
 }
 
-// remember notes that env takes a token, and returns how many were noted so.
-func (p *places) remember(token string, env Environment) int {
+// remember records that env accepts a token, and returns the number of such calls so far.
+func (p *routeCache) remember(token string, env Environment) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.put(token, place{env: env})
+	p.put(token, route{env: env})
 	p.moved++
 	return p.moved
 }
 
-// suspend notes that no environment takes a token, and returns how many were noted so.
-func (p *places) suspend(token string, until time.Time) int {
+// suspend records that both environments reject a token, and returns the number of such calls so far.
+func (p *routeCache) suspend(token string, until time.Time) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.put(token, place{until: until})
-	p.nobody++
-	return p.nobody
+	p.put(token, route{until: until})
+	p.suspended++
+	return p.suspended
 }
 
-func (p *places) put(token string, at place) {
-	if len(p.tokens) >= maxPlaces {
+func (p *routeCache) put(token string, at route) {
+	if len(p.tokens) >= maxRoutes {
 		clear(p.tokens)
 	}
 	p.tokens[sha256.Sum256([]byte(token))] = at

@@ -17,17 +17,17 @@ import (
 	"blindpost/internal/pemfile"
 )
 
-// APNs takes a provider token for an hour, and wants no new one within 20 minutes. So the
-// time is cut into periods, with one token each. It is dated a few minutes before its
-// period, for the sake of a clock that is ahead. A token that is first used at the end of its period
-// stays for 20 minutes all the same, and is then at most 55 minutes old.
+// APNs accepts a provider token for an hour, and rejects a new one within 20 minutes of the last.
+// So time is divided into periods, with one token each. A token is backdated by a few minutes, in
+// case the local clock is fast. A token that is first used at the end of its period is still kept
+// for 20 minutes, and is then at most 55 minutes old.
 //
-// The signature is deterministic: all processes with the same key send the same token,
-// and a process that starts again and again asks for no new one.
+// The signature is deterministic, so all processes with the same key send the same token, and a
+// process that keeps restarting does not create new ones.
 const (
-	period = 30 * time.Minute
-	ahead  = 5 * time.Minute
-	hold   = 20 * time.Minute
+	period   = 30 * time.Minute
+	backdate = 5 * time.Minute
+	minUse   = 20 * time.Minute
 )
 
 // signer makes the provider tokens. It is safe for concurrent use.
@@ -35,27 +35,29 @@ type signer struct {
 	key           *ecdsa.PrivateKey
 	keyID, teamID string
 
-	mu     sync.Mutex
-	issued int64
-	token  string
-	first  time.Time // when it was first used
+	mu        sync.Mutex
+	issued    int64
+	token     string
+	firstUsed time.Time // when token was first used
 }
 
-// at is the provider token to use at a time.
-func (s *signer) at(now time.Time) (string, error) {
+// tokenAt returns the provider token to use at now.
+func (s *signer) tokenAt(now time.Time) (string, error) {
 	seconds := int64(period / time.Second)
-	start := now.Unix() - int64(ahead/time.Second)
+	start := now.Unix() - int64(backdate/time.Second)
 	issued := start - start%seconds
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if used := now.Sub(s.first); s.token != "" && (s.issued == issued || used >= 0 && used < hold) {
+	if used := now.Sub(s.firstUsed); s.token != "" && (s.issued == issued || (used >= 0 && used < minUse)) {
 		return s.token, nil
 	}
 	token, err := s.sign(issued)
 	if err != nil {
 		return "", err
 	}
-	s.issued, s.token, s.first = issued, token, now
+	s.issued = issued
+	s.token = token
+	s.firstUsed = now
 	return token, nil
 }
 
@@ -90,7 +92,7 @@ func (s *signer) sign(issued int64) (string, error) {
 	return text + "." + base64.RawURLEncoding.EncodeToString(signature), nil
 }
 
-// ReadKey reads a key as Apple hands it out: a .p8 file. No error quotes the text.
+// ReadKey parses the contents of a .p8 key file from Apple. Its errors never quote the text.
 func ReadKey(text string) (*ecdsa.PrivateKey, error) {
 	file, err := pemfile.Parse("", []byte(text))
 	var parsed crypto.Signer
@@ -98,11 +100,11 @@ func ReadKey(text string) (*ecdsa.PrivateKey, error) {
 		parsed, err = file.PrivateKey()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("this is no key of APNs, as Apple's .p8 file is: %w", err)
+		return nil, fmt.Errorf("not a valid APNs key (Apple's .p8 file): %w", err)
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok || key.Curve != elliptic.P256() {
-		return nil, errors.New("this is no key of APNs: it is not on the curve P-256")
+		return nil, errors.New("not a valid APNs key: it must be on the curve P-256")
 	}
 	return key, nil
 }
