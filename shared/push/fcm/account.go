@@ -13,7 +13,7 @@ import (
 	"blindpost/internal/textfile"
 )
 
-// Account is a service account of Google, with a private key.
+// Account is a Google service account with its private key.
 type Account struct {
 	Project, email, keyID, tokenURL string
 	key                             *rsa.PrivateKey
@@ -38,7 +38,7 @@ func ReadAccount(text string) (Account, error) {
 		return Account{}, fmt.Errorf("the JSON of the service account is damaged or cut off in line %d", 1+bytes.Count(doc[:syntax.Offset-1], []byte("\n")))
 	}
 	if err != nil || f.Type != "service_account" {
-		return Account{}, errors.New(`this is no service account: its file is JSON with "type": "service_account"`)
+		return Account{}, errors.New(`not a service account: the file must be JSON with "type": "service_account"`)
 	}
 	if f.Project == "" || f.Email == "" {
 		return Account{}, errors.New("the service account has no project_id or no client_email")
@@ -64,7 +64,7 @@ func readKey(text string) (*rsa.PrivateKey, error) {
 	}
 	key, ok := parsed.(*rsa.PrivateKey)
 	if !ok {
-		return nil, errors.New("private_key of the service account is no RSA key")
+		return nil, errors.New("private_key of the service account must be an RSA key")
 	}
 	return key, nil
 }

@@ -26,12 +26,12 @@ import (
 const defaultURL = "https://fcm.googleapis.com"
 
 const (
-	// maxInFlight bounds the requests under way, and with them the memory.
+	// maxInFlight limits concurrent requests, and with them memory use.
 	maxInFlight = 500
 	// timeout is how long one request may take.
 	timeout = 15 * time.Second
-	// maxAnswer bounds what is read of an answer, in bytes.
-	maxAnswer = 16 << 10
+	// maxResponse limits how many bytes of a response are read.
+	maxResponse = 16 << 10
 	// maxTTL is the longest time that FCM keeps a push.
 	maxTTL   = 28 * 24 * time.Hour
 	provider = "FCM"
@@ -41,12 +41,11 @@ const (
 type Options struct {
 	// Account is the service account that sends; see ReadAccount.
 	Account Account
-	// URL is another address of the API, RootCAs are other certificate authorities and Dial
-	// is another network, for tests.
+	// URL, RootCAs and Dial let tests replace the API's address, the certificate authorities and the network.
 	URL     string
 	RootCAs *x509.CertPool
 	Dial    push.Dial
-	// Idle is how long a connection that nothing is sent over is kept, if not for an hour.
+	// Idle is how long an unused connection is kept. The default is an hour.
 	Idle time.Duration
 	Now  func() time.Time
 	Log  *slog.Logger
@@ -54,14 +53,14 @@ type Options struct {
 
 // Sender sends pushes to Android phones. Make one with New.
 type Sender struct {
-	url    string
-	client *http.Client
-	tokens *tokens
-	slots  chan struct{}
-	pause  push.Pause
-	told   push.Seldom
-	now    func() time.Time
-	log    *slog.Logger
+	url      string
+	client   *http.Client
+	tokens   *tokenCache
+	slots    chan struct{}
+	pause    push.Pause
+	logLimit push.Seldom
+	now      func() time.Time
+	log      *slog.Logger
 }
 
 var (
@@ -70,7 +69,7 @@ var (
 	_ push.Checker    = (*Sender)(nil)
 )
 
-// New makes a sender. It connects to nothing.
+// New returns a sender. It does not connect yet.
 func New(o Options) (*Sender, error) {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -87,12 +86,12 @@ func New(o Options) (*Sender, error) {
 	client := push.Spread(push.NewClient(o.RootCAs, o.Dial, o.Idle, timeout, 1))
 	return &Sender{
 		url:    o.URL + "/v1/projects/" + url.PathEscape(o.Account.Project) + "/messages:send",
-		client: client, tokens: newTokens(o.Account, client, o.Now),
+		client: client, tokens: newTokenCache(o.Account, client, o.Now),
 		slots: make(chan struct{}, maxInFlight), now: o.Now, log: o.Log,
 	}, nil
 }
 
-// message is the message of FCM. The payload of a notification has Data and Android.
+// message is FCM's Message resource. Data and Android come from the notification's payload.
 type message struct {
 	Token   string          `json:"token,omitempty"`
 	FID     string          `json:"fid,omitempty"`
@@ -149,7 +148,7 @@ func (s *Sender) Send(ctx context.Context, n push.Notification) error {
 	return s.send(ctx, b)
 }
 
-// send sends a body. A token that FCM does not take is renewed once.
+// send posts a request body. If FCM rejects the access token, send fetches a new one and retries once.
 func (s *Sender) send(ctx context.Context, body []byte) error {
 	select {
 	case s.slots <- struct{}{}:
@@ -163,11 +162,11 @@ func (s *Sender) send(ctx context.Context, body []byte) error {
 		}
 		token, err := s.tokens.get(ctx)
 		if err != nil {
-			return s.begin(err)
+			return s.startPause(err)
 		}
 		a, err := s.post(ctx, token, body)
 		if err != nil {
-			return s.begin(err)
+			return s.startPause(err)
 		}
 		if a.status == http.StatusUnauthorized && a.code() != "THIRD_PARTY_AUTH_ERROR" && !again {
 			s.tokens.forget(token)
@@ -177,8 +176,8 @@ func (s *Sender) send(ctx context.Context, body []byte) error {
 	}
 }
 
-// begin begins a pause after a failure that is not that of one push.
-func (s *Sender) begin(err error) error {
+// startPause pauses the sender after a failure that affects all pushes.
+func (s *Sender) startPause(err error) error {
 	var f *push.Failure
 	if errors.As(err, &f) {
 		return s.pause.Begin(s.now(), f)
@@ -186,36 +185,38 @@ func (s *Sender) begin(err error) error {
 	return err
 }
 
-func (s *Sender) post(ctx context.Context, token string, body []byte) (answer, error) {
+func (s *Sender) post(ctx context.Context, token string, body []byte) (response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(body))
 	if err != nil {
-		return answer{}, fmt.Errorf("failed to make a request for FCM: %w", err)
+		return response{}, fmt.Errorf("failed to make a request for FCM: %w", err)
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json; charset=utf-8")
 	res, err := s.client.Do(req)
 	if err != nil {
-		return answer{}, push.Unanswered(ctx, provider, err)
+		return response{}, push.Unanswered(ctx, provider, err)
 	}
 	defer res.Body.Close()
-	a := answer{status: res.StatusCode, header: res.Header}
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	a := response{status: res.StatusCode, header: res.Header}
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 	if a.status == http.StatusOK {
-		// A success that is cut is one: it begins as FCM's do.
+		// A 200 whose body was cut off still counts as a success, since it began like one from FCM.
 		a.foreign = err == nil && !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
 		return a, nil
 	}
 	if err != nil {
-		return answer{}, push.Unanswered(ctx, provider, err)
+		return response{}, push.Unanswered(ctx, provider, err)
 	}
 	if json.Unmarshal(text, &a.body) != nil || a.body.Error.Status == "" {
-		a.body, a.foreign = failure{}, true // what was read of it counts for nothing
+		// Discard whatever was decoded.
+		a.body = errorBody{}
+		a.foreign = true
 	}
 	return a, nil
 }
 
-// Check implements push.Checker: it lets FCM look at a push to a phone that does not
-// exist, without sending it. FCM looks at the credentials first.
+// Check implements push.Checker. It asks FCM to validate, without sending it, a push to a phone
+// that does not exist. FCM checks the credentials before the token.
 func (s *Sender) Check(ctx context.Context) error {
 	payload, err := push.AgentknockWake()
 	if err != nil {
@@ -227,11 +228,11 @@ func (s *Sender) Check(ctx context.Context) error {
 	}
 	err = s.send(ctx, b)
 	var f *push.Failure
-	if errors.Is(err, push.ErrTokenGone) || errors.As(err, &f) && f.Cause == push.Invalid {
+	if errors.Is(err, push.ErrTokenGone) || (errors.As(err, &f) && f.Cause == push.Invalid) {
 		return nil
 	}
 	return err
 }
 
-// CloseIdle closes the connections that nothing is sent over.
+// CloseIdle closes the idle connections.
 func (s *Sender) CloseIdle() { s.client.CloseIdleConnections() }

@@ -9,19 +9,19 @@ import (
 	"blindpost/shared/push"
 )
 
-// quotaPause is how long to wait after QUOTA_EXCEEDED, if the answer does not say.
+// quotaPause is how long to wait after QUOTA_EXCEEDED, if the response has no Retry-After.
 const quotaPause = time.Minute
 
-// answer is what FCM says to a push.
-type answer struct {
+// response is FCM's response to a push.
+type response struct {
 	status  int
 	header  http.Header
-	body    failure
-	foreign bool // it is not of the form that Google's have
+	body    errorBody
+	foreign bool // not in Google's format, so something else has responded
 }
 
-// failure is the body of a refusal.
-type failure struct {
+// errorBody is the body of an error response.
+type errorBody struct {
 	Error struct {
 		Status  string   `json:"status"`
 		Message string   `json:"message"`
@@ -39,8 +39,8 @@ type detail struct {
 
 const fcmError = "type.googleapis.com/google.firebase.fcm.v1.FcmError"
 
-// code is the error code of FCM, "" if another part of Google has answered.
-func (a answer) code() string {
+// code returns FCM's error code, or "" if another Google service has responded.
+func (a response) code() string {
 	for _, d := range a.body.Error.Details {
 		if d.Type == fcmError {
 			return d.ErrorCode
@@ -51,10 +51,10 @@ func (a answer) code() string {
 
 var aboutToken = regexp.MustCompile(`(?i)registration token|installation id|\bfid\b`)
 
-// badToken reports that the target of a push is what is wrong with it. FCM answers
-// INVALID_ARGUMENT also for a payload that is too large, and for a wrong field. It names the
-// field, or says it in words.
-func (a answer) badToken() bool {
+// badToken reports whether FCM rejected the push because of its target. FCM also returns
+// INVALID_ARGUMENT for an oversized payload or a wrong field. The response either lists the
+// offending field or mentions it in the message.
+func (a response) badToken() bool {
 	if a.code() != "INVALID_ARGUMENT" {
 		return false
 	}
@@ -70,16 +70,16 @@ func (a answer) badToken() bool {
 	return named || aboutToken.MatchString(a.body.Error.Message)
 }
 
-// reason is the word for a refusal.
-func (a answer) reason() string {
+// reason returns the error code in a form that is safe to log.
+func (a response) reason() string {
 	if c := a.code(); c != "" {
 		return push.Word(c)
 	}
 	return push.Word(a.body.Error.Status)
 }
 
-// outcome is the result of a push that FCM has answered.
-func (s *Sender) outcome(ctx context.Context, a answer) error {
+// outcome converts a response into the result of Send, and starts or ends the sender's pause.
+func (s *Sender) outcome(ctx context.Context, a response) error {
 	if a.status == http.StatusOK && !a.foreign {
 		s.pause.End()
 		return nil
@@ -91,39 +91,43 @@ func (s *Sender) outcome(ctx context.Context, a answer) error {
 		s.pause.End()
 		return push.ErrTokenGone
 	case code == "SENDER_ID_MISMATCH":
-		f.Cause, f.After = push.Suspended, wait(time.Hour)
+		f.Cause = push.Suspended
+		f.After = wait(time.Hour)
 		f.Advice = "the phone's app belongs to another Firebase project than the service account"
-		if s.told.Now(s.now()) {
-			s.log.ErrorContext(ctx, "FCM does not take the push token of a phone; it is kept", "reason", f.Reason,
-				"hint", "push-fcm-account-file must be of the Firebase project that is in the app")
+		if s.logLimit.Now(s.now()) {
+			s.log.ErrorContext(ctx, "FCM rejected a phone's push token; keeping the token", "reason", f.Reason,
+				"hint", "push-fcm-account-file must belong to the app's Firebase project")
 		}
 		return f
 	case code == "QUOTA_EXCEEDED" || a.status == http.StatusTooManyRequests:
-		f.Cause, f.After = push.Unavailable, wait(quotaPause)
+		f.Cause = push.Unavailable
+		f.After = wait(quotaPause)
 		return f
 	case a.status >= 500:
-		f.Cause, f.After = push.Unavailable, wait(0)
+		f.Cause = push.Unavailable
+		f.After = wait(0)
 		return s.pause.Begin(s.now(), f)
 	case !a.foreign && (code == "INVALID_ARGUMENT" || a.status == http.StatusBadRequest):
 		f.Cause = push.Invalid
 		return f
 	}
-	f.Cause, f.After = push.Refused, wait(0)
+	f.Cause = push.Refused
+	f.After = wait(0)
 	f.Advice = advice(a)
 	return s.pause.Begin(s.now(), f)
 }
 
-// advice is what the operator has to do when FCM takes no push at all.
-func advice(a answer) string {
+// advice tells the operator what to do when FCM rejects every push.
+func advice(a response) string {
 	switch {
 	case a.foreign:
 		return "something between this machine and FCM answers in its place"
 	case a.code() == "THIRD_PARTY_AUTH_ERROR":
 		return "the project has no valid key for APNs or web push"
 	case a.status == http.StatusUnauthorized:
-		return "FCM does not take the service account: make a new key for it, and check the clock of this machine"
+		return "FCM rejected the service account: make a new key for it, and check the clock of this machine"
 	case a.status == http.StatusForbidden:
-		return "turn on the Firebase Cloud Messaging API in the project, and give the service account the role that may send (cloudmessaging.messages.create)"
+		return "turn on the Firebase Cloud Messaging API in the project, and give the service account permission to send (cloudmessaging.messages.create)"
 	case a.status == http.StatusNotFound:
 		return "there is no such project: project_id in the service account file is wrong"
 	}

@@ -17,23 +17,23 @@ import (
 )
 
 const (
-	// scope is what the service account asks to be allowed.
+	// scope is the OAuth scope that the service account requests.
 	scope = "https://www.googleapis.com/auth/firebase.messaging"
-	// An assertion is dated before its time and valid beyond it, for the sake of a clock
-	// that is wrong. Google takes an hour in all.
+	// assertionSlack is how long an assertion is valid before and after now, to allow for clock
+	// skew. Google accepts at most an hour in total.
 	assertionSlack = 5 * time.Minute
-	// renewBefore is how long before its end an access token is renewed.
+	// renewBefore is how long before its expiry an access token is renewed.
 	renewBefore = 5 * time.Minute
 )
 
-// tokens keeps the access token of an account (RFC 7523: an assertion that the account's
-// key has signed is exchanged for it). It is safe for concurrent use.
-type tokens struct {
+// tokenCache caches an account's access token, which it gets in exchange for an assertion signed
+// with the account's key (RFC 7523). It is safe for concurrent use.
+type tokenCache struct {
 	account Account
 	client  *http.Client
 	now     func() time.Time
 
-	fetching chan struct{} // held by the one that fetches
+	fetching chan struct{} // a lock, held by the caller that is fetching a token
 
 	mu    sync.Mutex
 	token string
@@ -41,13 +41,13 @@ type tokens struct {
 	life  time.Duration
 }
 
-func newTokens(a Account, client *http.Client, now func() time.Time) *tokens {
-	return &tokens{account: a, client: client, now: now, fetching: make(chan struct{}, 1)}
+func newTokenCache(a Account, client *http.Client, now func() time.Time) *tokenCache {
+	return &tokenCache{account: a, client: client, now: now, fetching: make(chan struct{}, 1)}
 }
 
-// current is the access token, "" if it must be fetched. It ages by the time that has
-// passed, and not by the clock on the wall.
-func (t *tokens) current() string {
+// current returns the cached access token, or "" if one must be fetched. The token's age is
+// measured in elapsed time, not by the wall clock.
+func (t *tokenCache) current() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if age := t.now().Sub(t.since); age < 0 || age >= t.life {
@@ -56,8 +56,8 @@ func (t *tokens) current() string {
 	return t.token
 }
 
-// forget drops a token that FCM does not take.
-func (t *tokens) forget(token string) {
+// forget drops a token that FCM has rejected.
+func (t *tokenCache) forget(token string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.token == token {
@@ -66,7 +66,7 @@ func (t *tokens) forget(token string) {
 }
 
 // get returns the access token. One caller at a time fetches a new one.
-func (t *tokens) get(ctx context.Context) (string, error) {
+func (t *tokenCache) get(ctx context.Context) (string, error) {
 	if token := t.current(); token != "" {
 		return token, nil
 	}
@@ -86,12 +86,14 @@ func (t *tokens) get(ctx context.Context) (string, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// A token that is good for less is used for half of its life.
-	t.token, t.since, t.life = token, since, max(life-renewBefore, life/2)
+	// A short-lived token is used for half of its lifetime.
+	t.token = token
+	t.since = since
+	t.life = max(life-renewBefore, life/2)
 	return token, nil
 }
 
-func (t *tokens) fetch(ctx context.Context, now time.Time) (string, time.Duration, error) {
+func (t *tokenCache) fetch(ctx context.Context, now time.Time) (string, time.Duration, error) {
 	a := t.account
 	assertion := jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.MapClaims{
 		"iss": a.email, "scope": scope, "aud": a.tokenURL, "iat": now.Add(-assertionSlack).Unix(), "exp": now.Add(assertionSlack).Unix(),
@@ -99,7 +101,7 @@ func (t *tokens) fetch(ctx context.Context, now time.Time) (string, time.Duratio
 	assertion.Header["kid"] = a.keyID
 	signed, err := assertion.SignedString(a.key)
 	if err != nil {
-		return "", 0, fmt.Errorf("failed to sign for an access token: %w", err)
+		return "", 0, fmt.Errorf("failed to sign the request for an access token: %w", err)
 	}
 	form := url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {signed}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.tokenURL, strings.NewReader(form.Encode()))
@@ -112,7 +114,7 @@ func (t *tokens) fetch(ctx context.Context, now time.Time) (string, time.Duratio
 		return "", 0, push.Unanswered(ctx, "Google's token server", err)
 	}
 	defer res.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 	if err != nil {
 		return "", 0, push.Unanswered(ctx, "Google's token server", err)
 	}
@@ -129,7 +131,7 @@ func (t *tokens) fetch(ctx context.Context, now time.Time) (string, time.Duratio
 	f.After = push.RetryAfter(res.Header, now, 0)
 	if res.StatusCode >= 400 && res.StatusCode < 500 && res.StatusCode != http.StatusTooManyRequests {
 		f.Cause = push.Refused
-		f.Advice = "Google does not take the key of the service account: it may be revoked, or the clock of this machine is wrong"
+		f.Advice = "Google rejected the key of the service account: it may be revoked, or the clock of this machine is wrong"
 	}
 	return "", 0, f
 }
