@@ -28,9 +28,9 @@ type Options struct {
 	URL string
 	// Token is the bearer token that the gateway's operator has given out.
 	Token string
-	// RootCAs are other certificate authorities, for tests.
+	// RootCAs lets tests replace the certificate authorities.
 	RootCAs *x509.CertPool
-	// Idle is how long a connection that nothing is sent over is kept, if not for an hour.
+	// Idle is how long an unused connection is kept. The default is an hour.
 	Idle time.Duration
 	Now  func() time.Time
 	Log  *slog.Logger
@@ -38,10 +38,10 @@ type Options struct {
 
 // Sender sends wakes through a gateway. A push with content becomes a wake.
 type Sender struct {
-	o      Options
-	client *http.Client
-	pause  push.Pause
-	told   push.Seldom
+	o        Options
+	client   *http.Client
+	pause    push.Pause
+	logLimit push.Seldom
 }
 
 var (
@@ -51,7 +51,7 @@ var (
 	_ push.Checker    = (*Sender)(nil)
 )
 
-// New makes a sender. It connects to nothing.
+// New returns a sender. It does not connect yet.
 func New(o Options) *Sender {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -62,17 +62,17 @@ func New(o Options) *Sender {
 	return &Sender{o: o, client: push.Spread(push.NewClient(o.RootCAs, nil, o.Idle, timeout, conns))}
 }
 
-// WakesOnly says that a gateway gets no content.
+// WakesOnly returns true, because message content is never sent to a gateway.
 func (s *Sender) WakesOnly(push.Platform) bool { return true }
 
-// CloseIdle closes the connections that nothing is sent over.
+// CloseIdle closes the idle connections.
 func (s *Sender) CloseIdle() { s.client.CloseIdleConnections() }
 
 // Send implements push.Sender.
 func (s *Sender) Send(ctx context.Context, n push.Notification) error { return s.post(ctx, encode(n)) }
 
-// Check implements push.Checker. A request that asks for nothing is malformed, and the
-// gateway looks at the bearer token first.
+// Check implements push.Checker by sending an empty request. The gateway checks the bearer token
+// first, so the result "invalid" shows that the token was accepted.
 func (s *Sender) Check(ctx context.Context) error {
 	err := s.post(ctx, request{})
 	if f, ok := errors.AsType[*push.Failure](err); ok && f.Cause == push.Invalid {
@@ -97,21 +97,21 @@ func (s *Sender) post(ctx context.Context, r request) error {
 	req.Header.Set("Content-Type", "application/json")
 	res, err := s.client.Do(req)
 	if err != nil {
-		return s.broke(ctx, err)
+		return s.transportFailure(ctx, err)
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
 	if err != nil {
-		return s.broke(ctx, err)
+		return s.transportFailure(ctx, err)
 	}
 	var a answer
 	if json.Unmarshal(text, &a) != nil || statuses[a.Result] != res.StatusCode {
-		a.Result = "" // something else has answered
+		a.Result = "" // the response is not from a gateway
 	}
 	return s.outcome(ctx, res, a.Result)
 }
 
-func (s *Sender) broke(ctx context.Context, err error) error {
+func (s *Sender) transportFailure(ctx context.Context, err error) error {
 	err = push.Unanswered(ctx, provider, err)
 	if f, ok := errors.AsType[*push.Failure](err); ok {
 		return s.pause.Begin(s.o.Now(), f)
@@ -119,12 +119,12 @@ func (s *Sender) broke(ctx context.Context, err error) error {
 	return err
 }
 
-// outcome is what the result of a gateway means.
+// outcome converts a gateway's result into the result of Send, and starts or ends the sender's pause.
 func (s *Sender) outcome(ctx context.Context, res *http.Response, result string) error {
 	now := s.o.Now()
 	f := &push.Failure{Cause: push.Unavailable, Provider: provider, Reason: result, After: push.RetryAfter(res.Header, now, 0)}
 	if result != "" && result != "unauthorized" && result != "quota" {
-		s.pause.End() // the gateway is there; what it says is about this phone, or those of its platform
+		s.pause.End() // the gateway works; any failure concerns only this phone or its platform
 	}
 	switch result {
 	case "ok":
@@ -142,19 +142,22 @@ func (s *Sender) outcome(ctx context.Context, res *http.Response, result string)
 	case "failed":
 		return f
 	case "refused":
-		f.Cause, f.Advice = push.Refused, "the provider takes no push from the gateway: its operator has to look into its log"
+		f.Cause = push.Refused
+		f.Advice = "the provider rejects all pushes from the gateway: its operator must check its log"
 		return f
 	case "unauthorized":
-		f.Cause, f.Advice = push.Refused, "the gateway does not know the token in push-gateway-token-file: ask its operator"
+		f.Cause = push.Refused
+		f.Advice = "the gateway does not know the token in push-gateway-token-file: ask its operator"
 	case "quota":
-		f.Advice = "the quota of the day is used up: ask the gateway's operator for a larger one"
-		if s.told.Now(now) {
-			s.o.Log.ErrorContext(ctx, "the push gateway sends no more wakes today", "hint", f.Advice)
+		f.Advice = "the daily quota is used up: ask the gateway's operator for a larger one"
+		if s.logLimit.Now(now) {
+			s.o.Log.ErrorContext(ctx, "the push gateway will send no more wakes today", "hint", f.Advice)
 		}
 	default:
-		f.Reason = "it does not answer as a push gateway does"
+		f.Reason = "the response is not from a push gateway"
 		if res.StatusCode < 500 && res.StatusCode != http.StatusTooManyRequests {
-			f.Cause, f.Advice = push.Refused, "check push-gateway: it is the URL of a Blindpost whose operator has set push-gateway-clients-file"
+			f.Cause = push.Refused
+			f.Advice = "check push-gateway: it must be the URL of a Blindpost relay whose operator has set push-gateway-clients-file"
 		}
 	}
 	return s.pause.Begin(now, f)

@@ -18,11 +18,11 @@ import (
 
 // ServerOptions are the settings of a Server. All but Observe are required.
 type ServerOptions struct {
-	// Sender has the keys.
+	// Sender sends the wakes, using the app's keys.
 	Sender push.Sender
 	// Text is what an iPhone shows for a wake.
 	Text push.Text
-	// Clients reads the words of the file of clients, see CheckClients.
+	// Clients returns the words of the clients file; see CheckClients.
 	Clients func(context.Context) ([]string, error)
 	// Table counts the wakes of each client and day.
 	Table table.Table
@@ -36,8 +36,8 @@ type ServerOptions struct {
 type Server struct {
 	o ServerOptions
 
-	mu   sync.Mutex
-	full map[string]usedUp // by the names of clients
+	mu        sync.Mutex
+	exhausted map[string]usedUp // by client name
 }
 
 // usedUp says which quota a client has used up on which day. A reload may raise the quota.
@@ -51,7 +51,7 @@ func NewServer(o ServerOptions) *Server {
 	if o.Observe == nil {
 		o.Observe = func(push.Notification, error) {}
 	}
-	return &Server{o: o, full: map[string]usedUp{}}
+	return &Server{o: o, exhausted: map[string]usedUp{}}
 }
 
 // ServeHTTP implements http.Handler.
@@ -74,7 +74,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serve handles a request and returns its result, and how long the client should wait.
 func (s *Server) serve(r *http.Request) (string, time.Duration) {
 	ctx := r.Context()
-	c, ok, err := find(ctx, s.o.Clients, r.Header.Get("Authorization"))
+	c, ok, err := authenticate(ctx, s.o.Clients, r.Header.Get("Authorization"))
 	switch {
 	case err != nil:
 		s.o.Log.ErrorContext(ctx, "failed to read the clients of the push gateway", "error", err)
@@ -94,7 +94,7 @@ func (s *Server) serve(r *http.Request) (string, time.Duration) {
 	if err != nil {
 		return "invalid", 0
 	}
-	today, left, err := s.take(ctx, c)
+	today, left, err := s.reserveQuota(ctx, c)
 	switch {
 	case err != nil:
 		s.o.Log.ErrorContext(ctx, "failed to count a wake of the push gateway", "client", c.name, "error", err)
@@ -109,20 +109,20 @@ func (s *Server) serve(r *http.Request) (string, time.Duration) {
 		result = "failed"
 	}
 	switch result {
-	case "failed", "refused", "not_configured": // the provider has looked at no phone
-		s.giveBack(context.WithoutCancel(ctx), c, today)
+	case "failed", "refused", "not_configured": // the push was never tried against a phone's token
+		s.refundQuota(context.WithoutCancel(ctx), c, today)
 	}
 	return result, push.AfterOf(err)
 }
 
-// take takes one wake out of the quota of a client, and returns of which day. If that is used
-// up, it returns how long the day still lasts. The day is that of UTC.
-func (s *Server) take(ctx context.Context, c client) (today string, left time.Duration, _ error) {
+// reserveQuota charges one wake to a client's quota, and returns the UTC day that was charged. If
+// the quota is used up, it charges nothing, and left is the time until the day ends.
+func (s *Server) reserveQuota(ctx context.Context, c client) (today string, left time.Duration, _ error) {
 	now := s.o.Now().UTC()
 	today = now.Format(time.DateOnly)
 	left = now.Truncate(24 * time.Hour).Add(24 * time.Hour).Sub(now)
 	s.mu.Lock()
-	full := s.full[c.name] == usedUp{today, c.quota}
+	full := s.exhausted[c.name] == usedUp{today, c.quota}
 	s.mu.Unlock()
 	if full {
 		return today, left, nil
@@ -134,28 +134,28 @@ func (s *Server) take(ctx context.Context, c client) (today string, left time.Du
 	if before < c.quota {
 		return today, 0, nil
 	}
-	s.giveBack(ctx, c, today)
+	s.refundQuota(ctx, c, today)
 	s.mu.Lock()
-	s.full[c.name] = usedUp{today, c.quota}
+	s.exhausted[c.name] = usedUp{today, c.quota}
 	s.mu.Unlock()
-	s.o.Log.WarnContext(ctx, "a client of the push gateway has used up its quota of the day", "client", c.name, "quota", c.quota)
+	s.o.Log.WarnContext(ctx, "a client of the push gateway has used up its daily quota", "client", c.name, "quota", c.quota)
 	return today, left, nil
 }
 
-// giveBack undoes a take.
-func (s *Server) giveBack(ctx context.Context, c client, day string) {
+// refundQuota undoes reserveQuota.
+func (s *Server) refundQuota(ctx context.Context, c client, day string) {
 	s.mu.Lock()
-	delete(s.full, c.name)
+	delete(s.exhausted, c.name)
 	s.mu.Unlock()
 	if _, err := s.count(ctx, c, day, -1); err != nil {
-		s.o.Log.WarnContext(ctx, "failed to give a wake back that no provider has taken", "client", c.name, "error", err)
+		s.o.Log.WarnContext(ctx, "failed to refund the quota for an unsent push", "client", c.name, "error", err)
 	}
 }
 
 // attrWakes is the only attribute of the item of a client and day.
 const attrWakes = "n"
 
-// count adds to the wakes of a client and day, and returns how many there were.
+// count adds n to a client's count of wakes for a day, and returns the previous count.
 func (s *Server) count(ctx context.Context, c client, day string, n int64) (int64, error) {
 	old, err := s.o.Table.Write(ctx, table.Op{
 		Action: table.Update, Key: table.Key{Partition: "push-gateway", Sort: c.name + "/" + day},

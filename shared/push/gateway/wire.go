@@ -1,27 +1,26 @@
-// Package gateway lets a relay without the keys of an app wake its phones through a relay
-// that has them. The keys belong to whoever publishes the app.
+// Package gateway lets a relay without the keys of an app wake its phones through a relay that has
+// them. The keys belong to whoever publishes the app.
 //
 // # What goes over the wire
 //
-// The relay without keys sends POST /v1/push over HTTPS, with its own bearer token, for
-// one phone:
+// The relay without keys sends POST /v1/push over HTTPS, with its own bearer token, for one phone:
 //
 //	{"platform":"ios","token":"...","wake":{"app":"skald","namespace":"HEX"},"ttl":604800}
 //	{"platform":"android","token":"...","address":"installation","wake":{"app":"agentknock"},"ttl":86400}
 //
-// There is no place for content: the gateway makes the payload itself. So a gateway
-// learns which phone is woken, when, by which relay, and for which namespace; and
-// nothing of any message. The answer is {"result":WORD}, with a status:
+// There is no place for content: the gateway makes the payload itself. So a gateway learns which
+// phone is woken, when, by which relay, and for which namespace; and nothing of any message. The
+// answer is {"result":WORD}, with a status:
 //
-//	200 ok              the provider has taken the wake
+//	200 ok              the provider has accepted the wake
 //	400 invalid         the request is malformed
-//	401 unauthorized    the bearer token is none of the gateway's
+//	401 unauthorized    the bearer token is unknown
 //	410 token_gone      the phone's token is dead: forget it
-//	422 suspended       the provider does not take this token now
-//	429 quota           the quota of the day is used up, see Retry-After
+//	422 suspended       the provider currently rejects this token
+//	429 quota           the daily quota is used up, see Retry-After
 //	501 not_configured  the gateway has no keys for the platform
 //	503 failed          the provider is not available, see Retry-After
-//	503 refused         the provider takes no push from the gateway, see Retry-After
+//	503 refused         the provider rejects all pushes from the gateway, see Retry-After
 package gateway
 
 import (
@@ -81,7 +80,7 @@ func encode(n push.Notification) request {
 
 var errRequest = errors.New("the request is malformed")
 
-// wake makes the wake that a request asks for, with the text of the gateway.
+// wake builds the notification that r asks for, using the gateway's own alert text.
 func (r request) wake(text push.Text) (push.Notification, error) {
 	h := push.Hint{App: r.Wake.App, Text: text}
 	if h.App == push.Skald {
