@@ -22,7 +22,7 @@ import (
 // throughGateway is the name of the sender that has no keys.
 const throughGateway = "push gateway"
 
-// Credential is a secret of a sender: where it comes from, and the setting that says so.
+// Credential is a sender's secret: the setting that locates it, and a function that reads it.
 type Credential struct {
 	settings.Key[string]
 	Read func(ctx context.Context) (string, error) // nil if the setting is not set
@@ -31,34 +31,35 @@ type Credential struct {
 // Sources are the credentials of the senders.
 type Sources struct{ APNs, FCM, Gateway Credential }
 
-// Options are what is not in the settings.
+// Options configure what the settings do not cover.
 type Options struct {
 	Now func() time.Time
 	Log *slog.Logger
-	// RootCAs are other certificate authorities, for tests.
+	// RootCAs lets tests replace the certificate authorities.
 	RootCAs *x509.CertPool
-	// Idle is how long connections that nothing is sent over are kept, if not for an hour.
+	// Idle is how long an unused connection is kept. The default is an hour.
 	Idle time.Duration
 }
 
 // Providers are the senders of a relay.
 type Providers struct {
 	push.ByPlatform
-	all []*renewed
+	all []*reloadingSender
 }
 
-// From makes the senders. It reads no credential yet: see Check.
+// From builds the senders that v configures. It reads no credentials yet; see Read and Checks.
 func From(v settings.Values, from Sources, o Options) Providers {
 	p := Providers{ByPlatform: push.ByPlatform{}}
 	add := func(name string, c Credential, make func(text string) (push.Sender, error), platforms ...push.Platform) {
 		if c.Read == nil {
 			return
 		}
-		s := &renewed{name: name, credential: c, make: make, now: o.Now}
+		s := &reloadingSender{name: name, credential: c, make: make, now: o.Now}
 		used := false
 		for _, platform := range platforms {
 			if p.ByPlatform[platform] == nil {
-				p.ByPlatform[platform], used = s, true
+				p.ByPlatform[platform] = s
+				used = true
 			}
 		}
 		if used {
@@ -90,7 +91,7 @@ func From(v settings.Values, from Sources, o Options) Providers {
 	add(throughGateway, from.Gateway, func(text string) (push.Sender, error) {
 		token := textfile.Unquote(text)
 		if token == "" || strings.ContainsAny(token, " \t\r\n") {
-			return nil, errors.New("this is no token for a push gateway: it must be one word")
+			return nil, errors.New("the token for a push gateway must be one word")
 		}
 		return gateway.New(gateway.Options{URL: settings.PushGateway.Of(v), Token: token, RootCAs: o.RootCAs, Idle: o.Idle, Now: o.Now, Log: o.Log}), nil
 	}, push.IOS, push.Android)
@@ -116,8 +117,8 @@ func (p Providers) Reread() {
 	}
 }
 
-// Reloads returns, for the setting of each credential, a function that reads it now and
-// reports whether it has changed. After an error the credential that was in use still is.
+// Reloads returns, for the setting of each credential, a function that reads it now and reports
+// whether it has changed. After an error the previous credential stays in use.
 func (p Providers) Reloads() map[*settings.Setting]func(context.Context) (changed bool, _ error) {
 	reloads := map[*settings.Setting]func(context.Context) (bool, error){}
 	for _, s := range p.all {
@@ -126,13 +127,13 @@ func (p Providers) Reloads() map[*settings.Setting]func(context.Context) (change
 	return reloads
 }
 
-// Describe says for a person through what each platform is woken.
+// Describe returns a human-readable summary of which sender serves each platform.
 func (p Providers) Describe() string {
 	names := map[push.Platform]string{push.IOS: "iPhones", push.Android: "Android phones"}
 	var parts []string
 	for _, platform := range []push.Platform{push.IOS, push.Android} {
 		how := "no push"
-		if s, ok := p.ByPlatform[platform].(*renewed); ok {
+		if s, ok := p.ByPlatform[platform].(*reloadingSender); ok {
 			how = s.name
 		}
 		parts = append(parts, names[platform]+": "+how)
@@ -140,16 +141,16 @@ func (p Providers) Describe() string {
 	return strings.Join(parts, ", ")
 }
 
-// Checks asks each provider whether it takes the credentials, without a push, and calls
-// report with what it says.
+// Checks verifies the credentials with each provider, without delivering a push, and calls report
+// with each result.
 func (p Providers) Checks(ctx context.Context, report func(name string, err error)) {
 	for _, s := range p.all {
 		report(s.name, s.Check(ctx))
 	}
 }
 
-// CheckSettings finds settings that contradict each other, or miss another. The credentials
-// are those of the reader of v.
+// CheckSettings reports push settings that conflict, or that need another setting. The caller
+// passes the settings in which it expects the three credentials.
 func CheckSettings(v settings.Values, apnsKey, fcmAccount, token settings.Key[string]) error {
 	f := &settings.Faults{Values: v}
 	key := v.IsSet(apnsKey)
@@ -161,14 +162,14 @@ func CheckSettings(v settings.Values, apnsKey, fcmAccount, token settings.Key[st
 	f.When(!key && v.IsSet(settings.PushAPNsURL), settings.PushAPNsURL, "it means nothing without %s", apnsKey)
 	f.When(!v.IsSet(fcmAccount) && v.IsSet(settings.PushFCMURL), settings.PushFCMURL, "it means nothing without %s", fcmAccount)
 	gateway := settings.PushGateway.Of(v)
-	f.When(gateway != "" && !strings.HasPrefix(gateway, "https://"), settings.PushGateway, "it must begin with https://: the tokens of phones go there")
+	f.When(gateway != "" && !strings.HasPrefix(gateway, "https://"), settings.PushGateway, "it must begin with https://: phones' push tokens are sent to it")
 	f.When(gateway != "" && !v.IsSet(token), settings.PushGateway, "it needs %s", token)
 	f.When(gateway == "" && v.IsSet(token), token, "it means nothing without %s", settings.PushGateway)
 	f.When(gateway != "" && key && v.IsSet(fcmAccount), settings.PushGateway, "it means nothing with keys for both platforms (%s, %s)", apnsKey, fcmAccount)
 	return f.Err()
 }
 
-// unreadable is the failure to read a credential.
+// unreadable returns the Failure for a credential that could not be read.
 func unreadable(name string, n settings.Named, err error) error {
 	return &push.Failure{
 		Cause: push.Refused, Provider: name, Reason: "its credentials cannot be read", After: time.Minute,

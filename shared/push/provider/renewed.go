@@ -15,9 +15,9 @@ import (
 // read again: the operator may have changed them.
 const readAgainAfter = 5 * time.Minute
 
-// renewed is a sender whose credentials are read when they are needed, and again when the
+// reloadingSender is a sender whose credentials are read when they are needed, and again when the
 // provider refuses them. It is safe for concurrent use.
-type renewed struct {
+type reloadingSender struct {
 	name       string
 	credential Credential
 	make       func(text string) (push.Sender, error)
@@ -30,13 +30,13 @@ type renewed struct {
 }
 
 var (
-	_ push.Sender     = (*renewed)(nil)
-	_ push.WakeSender = (*renewed)(nil)
-	_ push.Checker    = (*renewed)(nil)
+	_ push.Sender     = (*reloadingSender)(nil)
+	_ push.WakeSender = (*reloadingSender)(nil)
+	_ push.Checker    = (*reloadingSender)(nil)
 )
 
-// get is the sender.
-func (r *renewed) get(ctx context.Context) (push.Sender, error) {
+// get returns the underlying sender, and creates it if necessary.
+func (r *reloadingSender) get(ctx context.Context) (push.Sender, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.sender != nil {
@@ -46,16 +46,17 @@ func (r *renewed) get(ctx context.Context) (push.Sender, error) {
 	return r.sender, err
 }
 
-// reload reads the credentials now. If they are of no use, the sender stays.
-func (r *renewed) reload(ctx context.Context) (changed bool, _ error) {
+// reload reads the credentials now. If they are invalid, the current sender stays in use.
+func (r *reloadingSender) reload(ctx context.Context) (changed bool, _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.load(ctx)
 }
 
-// load keeps a sender whose credentials have not changed, with its connections and tokens:
-// APNs refuses a provider that makes new tokens too often.
-func (r *renewed) load(ctx context.Context) (changed bool, _ error) {
+// load reads the credentials and creates a sender from them. If they have not changed, it keeps the
+// current sender with its connections and tokens, because APNs rejects a provider that creates
+// tokens too often. The caller holds r.mu.
+func (r *reloadingSender) load(ctx context.Context) (changed bool, _ error) {
 	raw, err := r.credential.Read(ctx)
 	if err != nil {
 		return false, err
@@ -65,7 +66,8 @@ func (r *renewed) load(ctx context.Context) (changed bool, _ error) {
 		return false, err
 	}
 	sum := sha256.Sum256(text)
-	if changed = sum != r.sum; !changed && r.sender != nil {
+	changed = sum != r.sum
+	if !changed && r.sender != nil {
 		return false, nil
 	}
 	s, err := r.make(string(text))
@@ -73,12 +75,14 @@ func (r *renewed) load(ctx context.Context) (changed bool, _ error) {
 		return false, err
 	}
 	closeIdle(r.sender)
-	r.sender, r.sum, r.readAt = s, sum, r.now()
+	r.sender = s
+	r.sum = sum
+	r.readAt = r.now()
 	return changed, nil
 }
 
 // drop makes the next use read the credentials again.
-func (r *renewed) drop() {
+func (r *reloadingSender) drop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	closeIdle(r.sender)
@@ -92,7 +96,7 @@ func closeIdle(s push.Sender) {
 }
 
 // Send implements push.Sender.
-func (r *renewed) Send(ctx context.Context, n push.Notification) error {
+func (r *reloadingSender) Send(ctx context.Context, n push.Notification) error {
 	s, err := r.get(ctx)
 	if err != nil {
 		return unreadable(r.name, r.credential, err)
@@ -105,7 +109,7 @@ func (r *renewed) Send(ctx context.Context, n push.Notification) error {
 }
 
 // refused drops a sender whose credentials are refused, unless they were read just now.
-func (r *renewed) refused(s push.Sender) {
+func (r *reloadingSender) refused(s push.Sender) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if age := r.now().Sub(r.readAt); r.sender == s && (age < 0 || age >= readAgainAfter) {
@@ -115,7 +119,7 @@ func (r *renewed) refused(s push.Sender) {
 }
 
 // Check implements push.Checker.
-func (r *renewed) Check(ctx context.Context) error {
+func (r *reloadingSender) Check(ctx context.Context) error {
 	s, err := r.get(ctx)
 	if err != nil {
 		return unreadable(r.name, r.credential, err)
@@ -126,5 +130,5 @@ func (r *renewed) Check(ctx context.Context) error {
 	return nil
 }
 
-// WakesOnly says what push.WakesOnly asks.
-func (r *renewed) WakesOnly(push.Platform) bool { return r.name == throughGateway }
+// WakesOnly implements the optional method that push.WakesOnly looks for.
+func (r *reloadingSender) WakesOnly(push.Platform) bool { return r.name == throughGateway }
