@@ -34,7 +34,8 @@ type declarativeNotification struct {
 	Data     map[string]json.RawMessage `json:"data"`
 }
 
-// navigateOf returns the member "navigate" of a subscription if a push can name it, and otherwise "".
+// navigateOf returns the "navigate" member of a subscription if it is a URL that a push can carry,
+// and "" otherwise.
 func navigateOf(member any) string {
 	address, _ := member.(string)
 	u, err := url.Parse(address)

@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// fallbackDelay is how long one address has before the next is dialed beside it, as in net.Dialer.
+// fallbackDelay is the head start that an address gets before the next is dialed in parallel, as in
+// net.Dialer.
 const fallbackDelay = 300 * time.Millisecond
 
-// dial connects to a browser's push service only at a public address. It dials the address that it has
-// checked, so a second answer of the name service changes nothing. Any other host is the operator's:
-// a listed one, or the proxy.
+// dial connects to a browser's push service only at a public address. It dials the address that it
+// has checked, so DNS rebinding has no effect. Any other host was chosen by the operator: it is
+// either listed or the proxy.
 func (s *Sender) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(strings.ToLower(address))
 	if err != nil {
@@ -65,7 +66,8 @@ func (s *Sender) dialFirst(ctx context.Context, network string, targets []string
 		conn net.Conn
 		err  error
 	}
-	results, done := make(chan result), make(chan struct{})
+	results := make(chan result)
+	done := make(chan struct{})
 	defer close(done)
 	for started, failed := 0, 0; ; {
 		var fallback <-chan time.Time
@@ -86,7 +88,8 @@ func (s *Sender) dialFirst(ctx context.Context, network string, targets []string
 		select {
 		case <-fallback:
 		case r := <-results:
-			if failed++; r.err == nil || failed == len(targets) {
+			failed++
+			if r.err == nil || failed == len(targets) {
 				return r.conn, r.err
 			}
 		}
@@ -104,7 +107,8 @@ var notPublic = []netip.Prefix{
 var nat64 = netip.MustParsePrefix("64:ff9b::/96")
 
 func isPublic(a netip.Addr) bool {
-	if a = a.Unmap().WithZone(""); nat64.Contains(a) {
+	a = a.Unmap().WithZone("")
+	if nat64.Contains(a) {
 		b := a.As16()
 		a = netip.AddrFrom4([4]byte(b[12:]))
 	}

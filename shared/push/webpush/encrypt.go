@@ -22,7 +22,7 @@ const (
 func newP256Key(random io.Reader) (*ecdh.PrivateKey, error) {
 	var err error
 	scalar := make([]byte, 32)
-	for range 8 { // one draw in 2^32 is no scalar
+	for range 8 { // one value in 2^32 is not a valid scalar
 		if _, err = io.ReadFull(random, scalar); err != nil {
 			break
 		}
@@ -31,7 +31,7 @@ func newP256Key(random io.Reader) (*ecdh.PrivateKey, error) {
 			return key, nil
 		}
 	}
-	return nil, fmt.Errorf("failed to draw a key: %w", err)
+	return nil, fmt.Errorf("failed to generate a key: %w", err)
 }
 
 // encrypt makes the body of a push: RFC 8291, section 3.4, in the coding aes128gcm of RFC 8188. It
@@ -43,7 +43,7 @@ func (s *subscription) encrypt(plaintext []byte, random io.Reader) ([]byte, erro
 	}
 	salt := make([]byte, saltSize)
 	if _, err := io.ReadFull(random, salt); err != nil {
-		return nil, fmt.Errorf("failed to draw a salt: %w", err)
+		return nil, fmt.Errorf("failed to generate a salt: %w", err)
 	}
 	aead, nonce, err := s.cipher(own, salt)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"blindpost/shared/push"
 )
 
-// rejectedPause spaces the retries of a push that will hardly be taken another time.
+// rejectedPause is the delay before retrying a push that will probably be rejected again.
 const rejectedPause = time.Hour
 
 // keyMismatches are the words with which Apple, Google and Mozilla refuse a subscription that was made
@@ -39,18 +39,20 @@ func (s *Sender) outcome(res *http.Response, body []byte) error {
 		f.Reason = "the subscription was made for another VAPID key"
 		return fmt.Errorf("%w: %w", push.ErrTokenGone, f)
 	case code == http.StatusTooManyRequests || code/100 == 5:
-		f.Cause, f.After = push.Unavailable, push.RetryAfter(res.Header, s.o.Now(), 0)
+		f.Cause = push.Unavailable
+		f.After = push.RetryAfter(res.Header, s.o.Now(), 0)
 	case code == http.StatusRequestEntityTooLarge:
 		f.Cause = push.Invalid
 	default:
 		// One client's subscription says nothing about the others, so this never counts as refused.
-		f.Cause, f.After = push.Suspended, rejectedPause
+		f.Cause = push.Suspended
+		f.After = rejectedPause
 		f.Advice = "check this machine's clock and web-push-subject; the subscription may also be for another VAPID key, which opening the app repairs"
 	}
 	return f
 }
 
-// reason is Apple's word for a failure, or else the status with Mozilla's error number. Free text is
+// reason returns Apple's error code, or else the status with Mozilla's error number. Free text is
 // left out, because it may quote the subscription.
 func reason(status int, body []byte) string {
 	var answer struct {
@@ -71,7 +73,7 @@ func reason(status int, body []byte) string {
 // have received it.
 func unanswered(ctx context.Context, err error, written bool) error {
 	if errors.Is(err, errPrivate) {
-		return &push.Failure{Cause: push.Unavailable, Provider: provider, Reason: errPrivate.Error(), Advice: "if that is right, list it in web-push-hosts"}
+		return &push.Failure{Cause: push.Unavailable, Provider: provider, Reason: errPrivate.Error(), Advice: "if that is intended, list it in web-push-hosts"}
 	}
 	err = push.Unanswered(ctx, provider, err)
 	if f, ok := errors.AsType[*push.Failure](err); ok {

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// The push services of Chrome, Firefox, Safari and Edge. One that begins with a dot
-// stands for the names below it.
+// The push services of Chrome, Firefox, Safari and Edge. An entry that begins with a dot matches
+// all subdomains.
 var (
 	googleHosts = []string{"fcm.googleapis.com", "android.googleapis.com", "jmt17.google.com"}
 	otherHosts  = []string{"updates.push.services.mozilla.com", ".push.apple.com", ".notify.windows.com"}
@@ -51,7 +51,8 @@ func (s *Sender) parse(token string) (*subscription, error) {
 	if err != nil || u.Scheme != "https" || u.User != nil || u.Hostname() == "" {
 		return nil, errEndpoint
 	}
-	host, port := strings.ToLower(u.Hostname()), cmp.Or(u.Port(), httpsPort)
+	host := strings.ToLower(u.Hostname())
+	port := cmp.Or(u.Port(), httpsPort)
 	if !s.listed(host, port) && !isBrowserHost(host, port) {
 		return nil, errHost
 	}
@@ -63,7 +64,7 @@ func (s *Sender) parse(token string) (*subscription, error) {
 	return sub, nil
 }
 
-// decode reads base64url with or without padding; nil if it is none.
+// decode decodes base64url with or without padding. It returns nil for invalid input.
 func decode(s string) []byte {
 	b, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(s, "="))
 	if err != nil {
@@ -73,15 +74,16 @@ func decode(s string) []byte {
 }
 
 func isBrowserHost(host, port string) bool {
-	// Only plain names: the HTTP client maps others before it dials, and dial would not know them again.
+	// Allow only plain ASCII names. The HTTP client converts others before it dials, and dial would
+	// then not recognize them.
 	plain := !strings.ContainsFunc(host, func(r rune) bool { return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyz0123456789.-", r) })
 	return plain && port == httpsPort && slices.ContainsFunc(slices.Concat(googleHosts, otherHosts), func(known string) bool {
-		return host == known || known[0] == '.' && strings.HasSuffix(host, known)
+		return host == known || (known[0] == '.' && strings.HasSuffix(host, known))
 	})
 }
 
 func (s *Sender) listed(host, port string) bool {
 	return slices.ContainsFunc(s.o.Hosts, func(entry string) bool {
-		return strings.EqualFold(entry, net.JoinHostPort(host, port)) || port == httpsPort && strings.EqualFold(strings.Trim(entry, "[]"), host)
+		return strings.EqualFold(entry, net.JoinHostPort(host, port)) || (port == httpsPort && strings.EqualFold(strings.Trim(entry, "[]"), host))
 	})
 }

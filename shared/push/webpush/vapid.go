@@ -28,12 +28,12 @@ const (
 	// keyRefresh is how long a process keeps the key and the tokens that it has signed with it: the
 	// table may be restored under a running function. Apple asks for no more than one token an hour.
 	keyRefresh = time.Hour
-	// tokenLife is well below the limit of 24 hours, for clocks that differ.
+	// tokenLife is well below the limit of 24 hours, to allow for clock skew.
 	tokenLife = 12 * time.Hour
 )
 
-// IsLocalSubject reports whether a VAPID subject lies under .local. Apple answers BadJwtToken to
-// that, while the other push services take it.
+// IsLocalSubject reports whether a VAPID subject is under .local. Apple answers BadJwtToken to
+// that, while the other push services accept it.
 func IsLocalSubject(subject string) bool {
 	u, err := url.Parse(strings.Replace(strings.ToLower(subject), "mailto:", "mailto://", 1))
 	return err == nil && strings.HasSuffix(strings.TrimSuffix(u.Hostname(), "."), ".local")
@@ -74,7 +74,8 @@ func (v *vapid) current(ctx context.Context) (*signingKey, error) {
 	return k, nil
 }
 
-// load reads the key, or makes it. Of processes that make one at once, all use the one that is stored.
+// load reads the key, or creates it. If several processes create one at once, they all use the one
+// that was stored first.
 func (v *vapid) load(ctx context.Context) ([]byte, error) {
 	it, err := v.table.Get(ctx, keyItem)
 	if !errors.Is(err, table.ErrNotFound) {
@@ -94,7 +95,7 @@ func (v *vapid) load(ctx context.Context) ([]byte, error) {
 	return key.Bytes(), err
 }
 
-// authorization is the value of that header for a push service.
+// authorization returns the Authorization header for the push service at origin.
 func (v *vapid) authorization(ctx context.Context, origin string) (string, error) {
 	k, err := v.current(ctx)
 	if err != nil {

@@ -36,8 +36,10 @@ const (
 	timeout  = 15 * time.Second
 	// connsPerHost matters for push services without HTTP/2.
 	connsPerHost = 16
-	// defaultTTL is for a notification without one; maxTTL is the most that Google keeps a push.
-	defaultTTL, maxTTL = 24 * time.Hour, 28 * 24 * time.Hour
+	// defaultTTL applies to a notification that has no TTL.
+	defaultTTL = 24 * time.Hour
+	// maxTTL is the longest that Google keeps a push.
+	maxTTL = 28 * 24 * time.Hour
 )
 
 // Options are the settings of a Sender. The zero value is ready for use.
@@ -75,7 +77,7 @@ type Sender struct {
 
 var _ push.WebSender = (*Sender)(nil)
 
-// New makes a sender that keeps its key in a table. It reads and connects to nothing yet.
+// New returns a sender that keeps its key in t. It does not read the table or connect yet.
 func New(t table.Table, o Options) *Sender {
 	o.Subject = cmp.Or(o.Subject, settings.WebPushSubject.Of(settings.Defaults()))
 	if o.Now == nil {
@@ -150,7 +152,7 @@ func (s *Sender) Send(ctx context.Context, n push.Notification) error {
 		return unanswered(ctx, err, written.Load())
 	}
 	defer res.Body.Close()
-	answer, _ := io.ReadAll(io.LimitReader(res.Body, 4<<10)) // the status counts without it
+	answer, _ := io.ReadAll(io.LimitReader(res.Body, 4<<10)) // the status is enough if the body is lost
 	return s.outcome(res, answer)
 }
 
@@ -166,7 +168,7 @@ func header(n push.Notification, sub *subscription) http.Header {
 	if n.LowUrgency {
 		h.Set("Urgency", "low")
 	}
-	// Google passes 20 collapsible messages, and then one in three minutes.
+	// After a burst of 20, Google throttles collapsible messages to one every three minutes.
 	if n.Collapse != "" && !slices.Contains(googleHosts, sub.host) {
 		sum := sha256.Sum256([]byte(n.Collapse)) // a topic has at most 32 characters, and the push service reads it
 		h.Set("Topic", base64.RawURLEncoding.EncodeToString(sum[:24]))
