@@ -11,14 +11,15 @@ type entry struct {
 	kind    string
 	group   string
 	body    []byte
-	due     time.Duration // as Queue.ago
+	due     time.Duration // on the clock of Queue.now
 	seq     uint64
 	attempt int32
 }
 
-// after is the time d later, or never.
+// after returns now+d, saturating on overflow. A negative d counts as 0.
 func after(now, d time.Duration) time.Duration {
-	if d = max(0, d); d > math.MaxInt64-now {
+	d = max(0, d)
+	if d > math.MaxInt64-now {
 		return math.MaxInt64
 	}
 	return now + d
@@ -57,7 +58,8 @@ func (h *delayHeap) push(e entry) {
 
 func (h *delayHeap) pop() entry {
 	s := *h
-	first, last := s[0], s[len(s)-1]
+	first := s[0]
+	last := s[len(s)-1]
 	s[len(s)-1] = entry{}
 	s = s[:len(s)-1]
 	if len(s) > 0 {
@@ -103,7 +105,8 @@ func (f *fifo[T]) push(v T) {
 	if len(f.items) == cap(f.items) && f.head > len(f.items)/2 {
 		n := copy(f.items, f.items[f.head:])
 		clear(f.items[n:])
-		f.items, f.head = f.items[:n], 0
+		f.items = f.items[:n]
+		f.head = 0
 	}
 	f.items = append(f.items, v)
 }
@@ -114,7 +117,8 @@ func (f *fifo[T]) pop() T {
 	f.items[f.head] = zero
 	f.head++
 	if f.head == len(f.items) {
-		f.items, f.head = f.items[:0], 0
+		f.items = f.items[:0]
+		f.head = 0
 		if cap(f.items) > spareCap {
 			f.items = nil
 		}

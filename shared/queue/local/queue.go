@@ -1,20 +1,17 @@
-// Package local is the job queue of the single binary: it keeps its jobs in
-// the memory of the process.
+// Package local is the job queue of the single binary: it keeps its jobs in the memory of the process.
 //
-// It keeps the contract of package queue while the process lives; waiting jobs are lost
-// when it ends. The sender of a job must therefore be able to find its work again at
-// start.
+// It implements the contract of package queue while the process lives; waiting jobs are lost when
+// it ends. The sender of a job must therefore be able to find its work again at start.
 //
-// A delayed job costs an entry in a heap, about 100 bytes plus its body; one timer serves
-// all. Workers are goroutines that start when a job can run and end when there is none. A
-// group whose job hangs occupies one worker and nothing else.
+// A delayed job costs an entry in a heap, about 100 bytes plus its body; one timer serves all.
+// Workers are goroutines that start when a job can run and end when there is none. A group whose
+// job hangs occupies one worker and nothing else.
 //
-// While a job of a group waits for its next try, the jobs behind it wait too: order comes
-// before progress, up to the last try. Then the job is put aside and the next one runs.
+// While a job of a group waits for its next try, the jobs behind it wait too: order comes before
+// progress, up to the last try. Then the job is dropped and the next one runs.
 //
-// Time: a job waits as long as it was to wait when it was sent, also if Options.Now is set
-// back meanwhile. When the clock is set forward or the machine was suspended, the jobs that
-// became due run within a minute.
+// Time: a job's delay is fixed when it is sent, even if Options.Now is set back meanwhile. When the
+// clock is set forward or the machine was suspended, the jobs that became due run within a minute.
 package local
 
 import (
@@ -42,7 +39,7 @@ const (
 // suspended. Waking once a minute bounds how late a job runs after that.
 const maxWait = time.Minute
 
-// ErrClosed is the answer of Send after Close was called.
+// ErrClosed is returned by Send after Close was called.
 var ErrClosed = errors.New("queue is closed")
 
 // Observer receives what the queue does, for metrics. The queue calls its methods from
@@ -53,7 +50,7 @@ type Observer interface {
 	JobRun(kind string, attempt int, took time.Duration, failed bool)
 	// JobPanic reports that the handler panicked; JobRun follows.
 	JobPanic(kind string)
-	// JobDead reports that a job failed its last attempt and was put aside.
+	// JobDead reports that a job failed its last attempt and was dropped.
 	JobDead(kind string)
 }
 
@@ -64,8 +61,7 @@ type Options struct {
 	// Workers is the largest number of jobs that run at once; 0 means
 	// DefaultWorkers.
 	Workers int
-	// MaxAttempts is how often a job is tried before it is put aside; 0 means
-	// DefaultMaxAttempts.
+	// MaxAttempts is how often a job is tried before it is dropped; 0 means DefaultMaxAttempts.
 	MaxAttempts int
 	// Backoff is how long to wait after the given failed attempt, counting
 	// from 1; the default doubles from half a second to a minute.
@@ -91,31 +87,31 @@ type Stats struct {
 // Queue is an in-process queue.Queue. All methods are safe for concurrent use.
 type Queue struct {
 	// Set once.
-	handler queue.Handler
-	max     int // workers
-	tries   int32
-	backoff func(int) time.Duration
-	clock   func() time.Time
-	log     *slog.Logger
-	watch   Observer
-	ctx     context.Context // of the handlers
-	cancel  context.CancelFunc
-	drained chan struct{} // closed when nothing is left after Close
+	handler     queue.Handler
+	maxWorkers  int
+	maxAttempts int32
+	backoff     func(int) time.Duration
+	clock       func() time.Time
+	log         *slog.Logger
+	observer    Observer
+	ctx         context.Context // of the handlers
+	cancel      context.CancelFunc
+	drained     chan struct{} // closed when nothing is left after Close
 
-	mu       sync.Mutex
-	seq      uint64
-	ago      time.Duration // since the queue was made, see now
-	wall     time.Time     // when that was read, by Options.Now
-	steady   time.Time     // and by the monotonic clock
-	lag      time.Duration // what the wall clock has lost and not made up for
-	delayed  delayHeap
-	runnable fifo[entry]
+	mu        sync.Mutex
+	seq       uint64
+	elapsed   time.Duration // since the queue was created; see now
+	wall      time.Time     // Options.Now when elapsed was last updated
+	monotonic time.Time     // the monotonic clock at that moment
+	lag       time.Duration // how far the wall clock has fallen behind the monotonic one
+	delayed   delayHeap
+	runnable  fifo[entry]
 	// lanes has a key for every group with a job that is running, runnable or between two
 	// tries; the value holds the jobs behind it, nil for none.
 	lanes    map[string]*fifo[entry]
 	behind   int // jobs in all lanes
 	workers  int // goroutines
-	busy     int // of them in a handler
+	busy     int // workers that are in a handler
 	dead     uint64
 	closed   bool
 	finished bool // drained is closed
@@ -134,23 +130,23 @@ func New(o Options) *Queue {
 		panic("local.New: no handler")
 	}
 	q := &Queue{
-		handler:  o.Handler,
-		max:      o.Workers,
-		tries:    int32(min(o.MaxAttempts, math.MaxInt32)),
-		backoff:  o.Backoff,
-		clock:    o.Now,
-		log:      o.Log,
-		watch:    o.Observer,
-		drained:  make(chan struct{}),
-		lanes:    map[string]*fifo[entry]{},
-		armedFor: idle,
+		handler:     o.Handler,
+		maxWorkers:  o.Workers,
+		maxAttempts: int32(min(o.MaxAttempts, math.MaxInt32)),
+		backoff:     o.Backoff,
+		clock:       o.Now,
+		log:         o.Log,
+		observer:    o.Observer,
+		drained:     make(chan struct{}),
+		lanes:       map[string]*fifo[entry]{},
+		armedFor:    idle,
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
-	if q.max <= 0 {
-		q.max = DefaultWorkers
+	if q.maxWorkers <= 0 {
+		q.maxWorkers = DefaultWorkers
 	}
-	if q.tries <= 0 {
-		q.tries = DefaultMaxAttempts
+	if q.maxAttempts <= 0 {
+		q.maxAttempts = DefaultMaxAttempts
 	}
 	if q.backoff == nil {
 		q.backoff = func(attempt int) time.Duration { return backoff.After(attempt, 500*time.Millisecond, time.Minute) }
@@ -158,18 +154,19 @@ func New(o Options) *Queue {
 	if q.clock == nil {
 		q.clock = time.Now
 	}
-	q.wall, q.steady = q.clock().Round(0), time.Now()
+	q.wall = q.clock().Round(0)
+	q.monotonic = time.Now()
 	if q.log == nil {
 		q.log = slog.New(slog.DiscardHandler)
 	}
-	if q.watch == nil {
-		q.watch = NopObserver{}
+	if q.observer == nil {
+		q.observer = NopObserver{}
 	}
 	return q
 }
 
-// Send hands over a job. It never waits. It answers ErrClosed after Close was
-// called, also to a handler that is still running.
+// Send enqueues a job. It never blocks. It returns ErrClosed after Close was called, also to a
+// handler that is still running.
 func (q *Queue) Send(ctx context.Context, j queue.Job) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("failed to send a job of kind %s: %w", j.Kind, err)
@@ -243,7 +240,7 @@ func (q *Queue) shut() {
 		}
 	}
 	if len(future) > 0 {
-		q.log.Debug("queue closed before the time of some jobs", "dropped", len(future))
+		q.log.Debug("queue closed before some jobs were due", "dropped", len(future))
 	}
 	q.schedule(now)
 	q.checkDrained()

@@ -10,19 +10,23 @@ import (
 // setBack is by how much the wall clock must fall behind to count as set back.
 const setBack = time.Second
 
-// now is how long the queue has been there: the monotonic time, and what the wall clock has gained
-// on it. No clock that is set back slows it down. The two are read one after the other, so the wall
-// clock seems to lose and gain a little all the time. What it only makes up for is no gain.
+// now returns the queue's own clock: the monotonic time since New, plus any forward jumps of the
+// wall clock. Setting the wall clock back does not slow it down. The two clocks are read one after
+// the other, so the wall clock constantly seems to lose and gain a little. q.lag tracks those
+// losses, so that catching up does not count as a jump.
 func (q *Queue) now() time.Duration {
-	wall, steady := q.clock().Round(0), time.Now()
-	passed := steady.Sub(q.steady)
+	wall := q.clock().Round(0)
+	monotonic := time.Now()
+	passed := monotonic.Sub(q.monotonic)
 	gain := wall.Sub(q.wall) - passed - q.lag
-	q.ago += passed + max(0, gain)
-	if q.lag = max(0, -gain); q.lag >= setBack {
+	q.elapsed += passed + max(0, gain)
+	q.lag = max(0, -gain)
+	if q.lag >= setBack {
 		q.lag = 0
 	}
-	q.wall, q.steady = wall, steady
-	return q.ago
+	q.wall = wall
+	q.monotonic = monotonic
+	return q.elapsed
 }
 
 // enter adds a job: to the heap if it is not due yet, otherwise to the due ones.
@@ -77,7 +81,7 @@ func (q *Queue) promote(now time.Duration) {
 // schedule starts workers for the jobs that can run, and sets the timer for the next
 // delayed one.
 func (q *Queue) schedule(now time.Duration) {
-	for want := min(q.max, q.busy+q.runnable.len()); q.workers < want; q.workers++ {
+	for want := min(q.maxWorkers, q.busy+q.runnable.len()); q.workers < want; q.workers++ {
 		go q.work()
 	}
 	if len(q.delayed) == 0 {
@@ -100,7 +104,7 @@ func (q *Queue) schedule(now time.Duration) {
 	}
 }
 
-// tick is the function of the timer.
+// tick runs when the timer fires.
 func (q *Queue) tick() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -142,7 +146,8 @@ func (q *Queue) next() (entry, time.Time, bool) {
 		return entry{}, time.Time{}, false
 	}
 	q.busy++
-	e, now := q.runnable.pop(), q.now()
+	e := q.runnable.pop()
+	now := q.now()
 	return e, q.wall.Add(e.due - now), true
 }
 
@@ -151,7 +156,7 @@ func (q *Queue) attempt(e entry, at time.Time) {
 	start := time.Now()
 	failed := true
 	defer func() {
-		q.watch.JobRun(e.kind, int(e.attempt), time.Since(start), failed)
+		q.observer.JobRun(e.kind, int(e.attempt), time.Since(start), failed)
 		q.finish(e, failed)
 	}()
 	failed = q.handle(e, at) != nil
@@ -159,7 +164,7 @@ func (q *Queue) attempt(e entry, at time.Time) {
 
 func (q *Queue) handle(e entry, at time.Time) (err error) {
 	defer panics.Recover(&err, func(v any) {
-		q.watch.JobPanic(e.kind)
+		q.observer.JobPanic(e.kind)
 		panics.Log(q.ctx, q.log, "job panicked", v, "kind", e.kind, "attempt", e.attempt)
 	})
 	return q.handler(q.ctx, queue.Job{
@@ -176,8 +181,8 @@ func (q *Queue) finish(e entry, failed bool) {
 	switch {
 	case !failed:
 		q.settle(e, false)
-	case e.attempt >= q.tries:
-		q.watch.JobDead(e.kind)
+	case e.attempt >= q.maxAttempts:
+		q.observer.JobDead(e.kind)
 		q.log.Error("job put aside after its last attempt", "kind", e.kind, "attempts", e.attempt)
 		q.settle(e, true)
 	default:
