@@ -25,7 +25,7 @@ func (v Value) Equal(w Value) bool {
 	}
 }
 
-// Expired reports whether the item is absent at that moment.
+// Expired reports whether the item has expired at now, and so counts as absent.
 func (it *Item) Expired(now time.Time) bool {
 	return !it.Expires.IsZero() && !now.Before(it.Expires)
 }
@@ -49,13 +49,13 @@ func (v *Value) size() int {
 	return len(v.str) + len(v.raw)
 }
 
-// Apply returns the item after op: nil if there is none. Old is the stored item, nil if
-// there is none; Apply treats an expired item as absent. A Check returns the old item.
+// Apply returns the item after op: nil if there is none. Old is the stored item, nil if there is
+// none; Apply treats an expired item as absent. A Check returns the old item.
 //
-// Apply writes neither to op nor to old, but the new item shares the bytes of
-// their values: encode or copy it before you return it to a caller. The operation must
-// have passed Validate. Errors are a *ConditionError (with Op 0), ErrInvalid (an Add to
-// an attribute that is no number, or beyond 64 bits) and ErrTooLarge.
+// Apply writes neither to op nor to old, but the new item shares the bytes of their values: encode
+// or copy it before you return it to a caller. The operation must have passed Validate. Errors are
+// a *ConditionError (with Op 0), ErrInvalid (an Add to an attribute that is not a number, or beyond
+// 64 bits) and ErrTooLarge.
 func Apply(op Op, old *Item, now time.Time) (*Item, error) {
 	if old != nil && old.Expired(now) {
 		old = nil
@@ -92,12 +92,12 @@ type state struct {
 	expires time.Time
 }
 
-// update changes f in place, as far as it has room.
+// update applies op to f. It modifies f in place while its capacity allows.
 func update(op *Op, f fields) (fields, error) {
 	for name, delta := range op.Add {
 		v := f.get(name)
 		if v.kind != 0 && v.kind != KindNumber {
-			return nil, invalid("add to an attribute that is no number")
+			return nil, invalid("add to an attribute that is not a number")
 		}
 		if (delta > 0 && v.num > math.MaxInt64-delta) || (delta < 0 && v.num < math.MinInt64-delta) {
 			return nil, invalid("sum exceeds 64 bits")

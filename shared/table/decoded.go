@@ -6,11 +6,12 @@ import (
 	"weak"
 )
 
-// Decoded keeps the items that are read often decoded. The encoding itself finds an item, so
-// nothing here can be out of date. Readers share the attributes, and must not change them.
+// Decoded caches frequently read items in decoded form. The cache key is the encoding itself, so an
+// entry can never be stale. Readers share the attributes, and must not change them.
 //
-// The collector takes all of it when nobody reads, so an idle relay pays nothing. The zero value is
-// ready for use. A nil Decoded keeps and shares nothing.
+// The cache is held by a weak pointer, so the garbage collector frees it when nobody reads, and an
+// idle relay pays nothing. The zero value is ready to use. A nil *Decoded caches and shares
+// nothing.
 type Decoded struct {
 	items  atomic.Pointer[weak.Pointer[decodedItems]]
 	misses atomic.Uint32
@@ -22,19 +23,19 @@ type decodedItems struct {
 }
 
 const (
-	// decodedBytes is about how much memory the items may take. Then all are dropped, and those
-	// that are still read come back.
+	// decodedBytes is the approximate memory limit. When it is reached, the whole cache is dropped
+	// and fills again.
 	decodedBytes = 8 << 20
-	// decodedAttr is about what an attribute takes in a map.
+	// decodedAttr is the approximate size of an attribute in a map.
 	decodedAttr = 128
 	// decodedItem is the longest encoding that is kept.
 	decodedItem = 2 << 10
 	// decodedAdmit is how many misses lead to one insertion: most items change before they are read
-	// again. It is prime, so that it does not always meet the same read of a handler.
+	// again. It is prime, so that it does not always fall on the same read in a handler.
 	decodedAdmit = 31
 )
 
-// Item is [DecodeItemString].
+// Item is like [DecodeItemString], but uses the cache.
 func (d *Decoded) Item(k Key, enc string) (Item, error) {
 	if d == nil || len(enc) > decodedItem {
 		return DecodeItemString(k, enc)

@@ -30,14 +30,15 @@ const attrHeader = 3
 
 var errCorrupt = errors.New("stored item is corrupt")
 
-// AppendItem appends the encoding to dst. It keeps nothing of attrs.
+// AppendItem appends the encoding to dst. It does not retain attrs.
 func AppendItem(dst []byte, attrs Attrs, expires time.Time) []byte {
 	var few fewFields
 	return appendFields(dst, fieldsOf(attrs, few[:0]), expires)
 }
 
 func appendFields(dst []byte, sorted fields, expires time.Time) []byte {
-	text, raw := 0, 0
+	text := 0
+	raw := 0
 	for i := range sorted {
 		text += len(sorted[i].name) + len(sorted[i].v.str)
 		raw += len(sorted[i].v.raw)
@@ -75,9 +76,8 @@ func appendFields(dst []byte, sorted fields, expires time.Time) []byte {
 	return dst
 }
 
-// DecodeItem decodes what AppendItem wrote. It keeps nothing of b. For a malformed b it
-// returns an error and never panics; its allocations are bounded by len(b), not by the
-// lengths in b.
+// DecodeItem decodes what AppendItem wrote. It does not retain b. For a malformed b it returns an
+// error and never panics; its allocations are bounded by len(b), not by the lengths in b.
 func DecodeItem(k Key, b []byte) (Item, error) { return decode(k, b) }
 
 // DecodeItemString is DecodeItem for an encoding in a string. The strings of the item
@@ -120,7 +120,7 @@ func decode[T string | []byte](k Key, b T) (Item, error) {
 }
 
 // decodeFields decodes what follows the expiry.
-func decodeFields[T string | []byte](b T, room fields) (fields, error) {
+func decodeFields[T string | []byte](b T, buf fields) (fields, error) {
 	_, pos := uvarint(b, 1)
 	count, pos := uvarint(b, pos)
 	textLen, pos := uvarint(b, pos)
@@ -162,7 +162,7 @@ func decodeFields[T string | []byte](b T, room fields) (fields, error) {
 			if n > uint64(len(text)) {
 				return nil, errCorrupt
 			}
-			room = append(room, field{name, Value{kind: KindString, str: text[:n]}})
+			buf = append(buf, field{name, Value{kind: KindString, str: text[:n]}})
 			text = text[n:]
 		case KindBytes:
 			if n > uint64(len(raw)) {
@@ -170,10 +170,10 @@ func decodeFields[T string | []byte](b T, room fields) (fields, error) {
 			}
 			// Without spare capacity: appending to one value must not reach
 			// into the next.
-			room = append(room, field{name, Value{kind: KindBytes, raw: raw[:n:n]}})
+			buf = append(buf, field{name, Value{kind: KindBytes, raw: raw[:n:n]}})
 			raw = raw[n:]
 		case KindNumber:
-			room = append(room, field{name, Value{kind: KindNumber, num: int64(n>>1) ^ -int64(n&1)}})
+			buf = append(buf, field{name, Value{kind: KindNumber, num: int64(n>>1) ^ -int64(n&1)}})
 		default:
 			return nil, errCorrupt
 		}
@@ -181,11 +181,11 @@ func decodeFields[T string | []byte](b T, room fields) (fields, error) {
 	if pos != len(header) || len(text) > 0 || len(raw) > 0 {
 		return nil, errCorrupt
 	}
-	return room, nil
+	return buf, nil
 }
 
-// uvarint reads a varint at pos and returns the position behind it, or -1 if there is
-// none. For a pos of -1 it returns -1, so that several reads need only one check.
+// uvarint reads a varint at pos and returns the position after it, or -1 if there is none. For a
+// pos of -1 it returns -1, so that several reads need only one check.
 func uvarint[T string | []byte](b T, pos int) (uint64, int) {
 	if pos < 0 {
 		return 0, -1

@@ -14,15 +14,15 @@ type field struct {
 	v    Value
 }
 
-// fewFields is room on the stack for the items of the relay.
+// fewFields is a stack buffer that is large enough for the relay's usual items.
 type fewFields [16]field
 
-func fieldsOf(attrs Attrs, room fields) fields {
+func fieldsOf(attrs Attrs, buf fields) fields {
 	for name, v := range attrs {
-		room = append(room, field{name, v})
+		buf = append(buf, field{name, v})
 	}
-	slices.SortFunc(room, func(a, b field) int { return strings.Compare(a.name, b.name) })
-	return room
+	slices.SortFunc(buf, func(a, b field) int { return strings.Compare(a.name, b.name) })
+	return buf
 }
 
 func (f fields) attrs() Attrs {

@@ -5,14 +5,13 @@ import (
 	"errors"
 )
 
-// Many is a Table that reads several items side by side, in the time of one.
+// Many is a Table that can read several items concurrently.
 type Many interface {
-	// GetMany reads items, in the order of their keys; the zero Item (nil Attrs) for one
-	// that is not there.
+	// GetMany returns one item for each key, in the same order. A missing item is the zero Item (nil Attrs).
 	GetMany(ctx context.Context, keys ...Key) ([]Item, error)
 }
 
-// GetMany reads items, side by side if t can.
+// GetMany reads several items, concurrently if t implements Many.
 func GetMany(ctx context.Context, t Table, keys ...Key) ([]Item, error) {
 	if m, ok := t.(Many); ok {
 		return m.GetMany(ctx, keys...)

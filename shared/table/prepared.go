@@ -36,7 +36,7 @@ func ApplyEncoded[T string | []byte](p *Prepared, old T, now time.Time, scratch 
 		return p.put, nil
 	}
 	var few fewFields
-	was, err := checked(p, old, now, few[:0])
+	was, err := decodeAndCheck(p, old, now, few[:0])
 	if err != nil {
 		return nil, err
 	}
@@ -53,17 +53,17 @@ func CheckEncoded[T string | []byte](p *Prepared, old T, now time.Time) error {
 		return nil
 	}
 	var few fewFields
-	_, err := checked(p, old, now, few[:0])
+	_, err := decodeAndCheck(p, old, now, few[:0])
 	return err
 }
 
-// checked decodes as much of the stored item as the operation needs, and evaluates the conditions.
-func checked[T string | []byte](p *Prepared, old T, now time.Time, room fields) (was state, err error) {
-	was = state{exists: len(old) > 0 && !Expired(old, now), fields: room}
+// decodeAndCheck decodes as much of the stored item as the operation needs, and evaluates the conditions.
+func decodeAndCheck[T string | []byte](p *Prepared, old T, now time.Time, buf fields) (was state, err error) {
+	was = state{exists: len(old) > 0 && !Expired(old, now), fields: buf}
 	if was.exists {
 		was.expires, err = DecodeExpires(old)
-		if err == nil && (p.op.Action == Update || looksInside(p.op.Conds)) {
-			was.fields, err = decodeFields(old, room)
+		if err == nil && (p.op.Action == Update || needsAttrs(p.op.Conds)) {
+			was.fields, err = decodeFields(old, buf)
 		}
 		if err != nil {
 			return state{}, err
@@ -72,8 +72,8 @@ func checked[T string | []byte](p *Prepared, old T, now time.Time, room fields) 
 	return was, was.check(p.op.Conds)
 }
 
-// looksInside reports whether a condition needs the attributes of the item.
-func looksInside(conds []Cond) bool {
+// needsAttrs reports whether a condition needs the attributes of the item.
+func needsAttrs(conds []Cond) bool {
 	for i := range conds {
 		if conds[i].Test != Exists && conds[i].Test != Absent {
 			return true

@@ -1,39 +1,35 @@
-// Package table is the storage contract of the relay: items under a partition
-// and a sort key, with the semantics of DynamoDB as the ceiling. Package
-// table/tabletest holds the suite that every implementation passes.
+// Package table is the storage contract of the relay: items under a partition and a sort key, with
+// no guarantees beyond those that DynamoDB offers. Package table/tabletest holds the suite that
+// every implementation passes.
 //
 // What an implementation promises:
 //
-//   - Every read sees all writes that had returned before it began (strongly
-//     consistent reads).
-//   - Write and Transact are atomic and durable when they return: all or
-//     nothing, also across a crash. (An implementation that keeps nothing, like
-//     table/mem, says so.)
+//   - Every read sees all writes that had returned before it began (strongly consistent reads).
+//   - Write and Transact are atomic and durable when they return: all or nothing, also across a
+//     crash. (An implementation that keeps nothing, like table/mem, says so.)
 //   - Conditions are checked in the same atomic step as the write.
-//   - An item whose Expires has come is absent, for reads, conditions and
-//     updates alike, from that very moment (expires at T: absent when now >= T),
-//     whether or not it has been removed physically. The clock is injected.
-//   - The table neither keeps nor changes what it is given; what it returns belongs to
-//     the caller. Only a table that was given a [Decoded] shares what Get returns, so the relay
-//     never changes an item that it has read.
+//   - An item whose Expires has been reached is absent, for reads, conditions and updates alike,
+//     from that very moment (expires at T: absent when now >= T), whether or not it has been
+//     removed physically. The clock is injected.
+//   - The table neither keeps nor changes what it is given; what it returns belongs to the caller.
+//     Only a table that was given a [Decoded] shares what Get returns, so the relay never changes
+//     an item that it has read.
 //
 // # When the answer to a write is lost
 //
 // ErrCondition, ErrBusy, ErrTooLarge, ErrFull and ErrInvalid say that nothing was written. Any
-// other error of Write or Transact leaves the outcome uncertain: all of it was done, or
-// nothing, or it may still be done a moment later (the connection broke while the request
-// was under way, the context ended, the process died). The table does not retry a write
-// that it could not recognise as done, and the old item is lost with the answer. So for
-// the caller an uncertain write is like a crash at that point, and the next handler, in
-// the same process or another, must be able to continue whether the write was done or
-// not. Each write is therefore one of these:
+// other error of Write or Transact leaves the outcome uncertain: all of it was done, or nothing, or
+// it may still be done a moment later (the connection broke while the request was under way, the
+// context ended, the process died). The table does not retry a write that it could not recognise as
+// done, and the old item is lost with the answer. So for the caller an uncertain write is like a
+// crash at that point, and the next handler, in the same process or another, must be able to
+// continue whether the write was done or not. Each write is therefore one of these:
 //
-//   - It can be repeated without harm (a Put of a fixed content, a Delete, an attribute
-//     set to a fixed value).
-//   - It leaves a trace by which its author recognises it (the id of the stored frame,
-//     the connection that joined, went offline or consumed a token). After a failed
-//     condition the author first looks for that trace, before it concludes that another
-//     handler made the change.
+//   - It can be repeated without harm (a Put of a fixed content, a Delete, an attribute set to a fixed
+//     value).
+//   - It leaves a trace by which its author recognises it (the id of the stored frame, the
+//     connection that joined, went offline or consumed a token). After a failed condition the
+//     author first looks for that trace, before it concludes that another handler made the change.
 //   - It is a count that may be one too high.
 //
 // A caller that finds its own write done must still do the steps that follow it.
@@ -165,8 +161,8 @@ const (
 	// unchanged; it creates the item if it is absent. An attribute may be in at most
 	// one of the three.
 	Update
-	// Delete removes the item; it is no error if there is none. An expired item goes
-	// too, so that it does not come back if the clock is set back.
+	// Delete removes the item; it is not an error if there is none. An expired item is removed too,
+	// so that it does not come back if the clock is set back.
 	Delete
 	// Check writes nothing; only its conditions count. Only in Transact.
 	Check
@@ -195,7 +191,7 @@ type Op struct {
 // Errors. Implementations return errors that match them with errors.Is. After any other
 // error the outcome of a write is uncertain; see the package documentation.
 var (
-	// ErrNotFound is the answer of Get for an absent item.
+	// ErrNotFound is returned by Get for an absent item.
 	ErrNotFound = errors.New("item not found")
 	// ErrCondition says that a condition did not hold. Nothing was written.
 	// See [ConditionError].
@@ -206,8 +202,8 @@ var (
 	// ErrTooLarge says that an item would exceed MaxItemSize, or that a
 	// transaction exceeds MaxRequest.
 	ErrTooLarge = errors.New("item is too large")
-	// ErrFull says that a table with a ceiling has no room for the write. Nothing was written.
-	ErrFull = errors.New("storage has reached its ceiling")
+	// ErrFull says that a table with a size limit has no room for the write. Nothing was written.
+	ErrFull = errors.New("storage has reached its size limit")
 	// ErrInvalid says that the request breaks a rule of this contract.
 	ErrInvalid = errors.New("invalid request")
 )

@@ -85,7 +85,7 @@ func Validate(op Op) error {
 	switch op.Action {
 	case Put:
 		if len(op.Add) > 0 || len(op.Remove) > 0 || op.KeepForever {
-			return invalid("put with parts of an update")
+			return invalid("a Put must not use Add, Remove or KeepForever")
 		}
 	case Update:
 		if err := validateUpdate(op); err != nil {
@@ -93,7 +93,7 @@ func Validate(op Op) error {
 		}
 	case Delete, Check:
 		if len(op.Set) > 0 || len(op.Add) > 0 || len(op.Remove) > 0 || !op.Expires.IsZero() || op.KeepForever {
-			return invalid("delete or check with something to write")
+			return invalid("a Delete or Check must not change attributes or the expiry")
 		}
 		if op.Action == Check && len(op.Conds) == 0 {
 			return invalid("check without a condition")
@@ -164,7 +164,7 @@ func validateConds(conds []Cond) error {
 				return err
 			}
 			if c.Value.kind != KindNumber {
-				return invalid("comparison with something else than a number")
+				return invalid("a comparison must be with a number")
 			}
 		default:
 			return invalid("unknown test")
@@ -259,7 +259,8 @@ func keyProblem(s string) string {
 	return ""
 }
 
-// printable reports whether eight bytes are all from ' ' to '~'. Every read checks its key.
+// printable reports whether eight bytes are all from ' ' to '~'. It is a fast path, because every
+// read validates its key.
 func printable(w uint64) bool {
 	const each = 0x0101010101010101
 	return (w|(w+each)|(w-' '*each))&(0x80*each) == 0
