@@ -37,9 +37,8 @@ type Options struct {
 	Table string
 	// Now is the clock. Default is time.Now.
 	Now func() time.Time
-	// Rand spreads the pauses between tries and makes the tokens of transactions. No two
-	// tokens within ten minutes may be equal, even in different processes. Default is
-	// math/rand/v2.
+	// Rand provides the jitter between retries and the idempotency tokens of transactions. No two
+	// tokens within ten minutes may be equal, even in different processes. Default is math/rand/v2.
 	Rand func() uint64
 	// OnConsumed receives the cost of each request, as DynamoDB reports it. DynamoDB
 	// reports nothing for a refused request, although a failed condition costs as much
@@ -107,14 +106,16 @@ func (t *Table) Get(ctx context.Context, k table.Key) (table.Item, error) {
 	return *it, nil
 }
 
-// GetMany implements table.Many. Requests side by side cost what one after another would;
-// a BatchGetItem costs the same too, but may leave items out.
+// GetMany implements table.Many. Concurrent requests cost the same as sequential ones; a
+// BatchGetItem costs the same too, but may leave items out.
 func (t *Table) GetMany(ctx context.Context, keys ...table.Key) ([]table.Item, error) {
-	items, errs := make([]table.Item, len(keys)), make([]error, len(keys))
+	items := make([]table.Item, len(keys))
+	errs := make([]error, len(keys))
 	var wg sync.WaitGroup
 	for i, k := range keys {
 		wg.Go(func() {
-			if items[i], errs[i] = t.Get(ctx, k); errors.Is(errs[i], table.ErrNotFound) {
+			items[i], errs[i] = t.Get(ctx, k)
+			if errors.Is(errs[i], table.ErrNotFound) {
 				errs[i] = nil
 			}
 		})

@@ -29,7 +29,8 @@ func (e *expression) name(stored string) string {
 		return p
 	}
 	if e.names == nil {
-		e.names, e.placeholders = map[string]string{}, map[string]string{}
+		e.names = map[string]string{}
+		e.placeholders = map[string]string{}
 	}
 	p := "#" + strconv.Itoa(len(e.names))
 	e.names[p] = stored
@@ -102,9 +103,11 @@ func (e *expression) condition(op table.Op, now time.Time) *string {
 // sumFits requires that an attribute is absent or a number to which delta can be added
 // within 64 bits; DynamoDB itself allows 38 digits.
 func (e *expression) sumFits(attr string, delta int64) string {
-	compare, limit := " <= ", math.MaxInt64-max(delta, 0)
+	compare := " <= "
+	limit := math.MaxInt64 - max(delta, 0)
 	if delta < 0 {
-		compare, limit = " >= ", math.MinInt64-delta
+		compare = " >= "
+		limit = math.MinInt64 - delta
 	}
 	p := e.attr(attr)
 	return "(attribute_not_exists(" + p + ") OR " + p + compare + e.value(number(limit)) + ")"

@@ -14,7 +14,7 @@ import (
 // attributes is an item in the form of the SDK.
 type attributes = map[string]types.AttributeValue
 
-var errForeign = errors.New("stored item is not one of ours")
+var errForeign = errors.New("stored item was not written by Blindpost")
 
 func encodeKey(k table.Key) attributes {
 	return attributes{layout.Partition: text(k.Partition), layout.Sort: text(k.Sort)}
@@ -22,7 +22,8 @@ func encodeKey(k table.Key) attributes {
 
 func encodeItem(k table.Key, attrs table.Attrs, expires time.Time) attributes {
 	m := make(attributes, len(attrs)+3)
-	m[layout.Partition], m[layout.Sort] = text(k.Partition), text(k.Sort)
+	m[layout.Partition] = text(k.Partition)
+	m[layout.Sort] = text(k.Sort)
 	if !expires.IsZero() {
 		m[layout.Expires] = seconds(table.RoundExpires(expires))
 	}

@@ -22,8 +22,8 @@ func (t *Table) Query(ctx context.Context, q table.Query) (table.Page, error) {
 		return table.Page{}, err
 	}
 	var e expression
-	condition, some := e.keyCondition(q)
-	if !some {
+	condition, ok := e.keyCondition(q)
+	if !ok {
 		return table.Page{Items: []table.Item{}}, ctx.Err()
 	}
 	in := &dynamodb.QueryInput{
@@ -66,7 +66,7 @@ func (t *Table) page(q table.Query, out *dynamodb.QueryOutput) (table.Page, erro
 			return table.Page{}, errForeign
 		}
 		if past(q, it.Key.Sort) {
-			return page, nil // and so is all that follows
+			return page, nil // all later items are past the end too
 		}
 		if it.Key.Sort > q.After && !it.Expired(now) {
 			page.Items = append(page.Items, *it)
@@ -79,11 +79,12 @@ func (t *Table) page(q table.Query, out *dynamodb.QueryOutput) (table.Page, erro
 	if !ok || last.Str() <= q.After {
 		return table.Page{}, errForeign
 	}
-	page.More, page.Next = true, last.Str()
+	page.More = true
+	page.Next = last.Str()
 	return page, nil
 }
 
-// past reports whether a sort key is behind all keys of a query.
+// past reports whether a sort key comes after all keys of a query.
 func past(q table.Query, sort string) bool {
 	if q.Before != "" && sort >= q.Before {
 		return true
@@ -91,14 +92,13 @@ func past(q table.Query, sort string) bool {
 	return q.Prefix != "" && sort > q.Prefix && !strings.HasPrefix(sort, q.Prefix)
 }
 
-// keyCondition is the condition on the sort keys to read; some is false if there can be
-// none.
+// keyCondition is the condition on the sort keys to read; ok is false if no key can match.
 //
-// DynamoDB accepts a single condition on the sort key, so two bounds become a BETWEEN,
-// which includes its bounds. So page drops a key equal to the upper bound, and the lower
-// bound is moved up to the next possible key.
-func (e *expression) keyCondition(q table.Query) (condition string, some bool) {
-	end := following(q.Prefix)
+// DynamoDB accepts a single condition on the sort key, so two bounds become a BETWEEN, which
+// includes its bounds. So page drops a key equal to the upper bound, and the lower bound is moved
+// up to the next possible key.
+func (e *expression) keyCondition(q table.Query) (condition string, ok bool) {
+	end := prefixEnd(q.Prefix)
 	cut := q.Before != "" && (end == "" || q.Before < end) // within the prefix
 	if cut {
 		end = q.Before
@@ -127,9 +127,9 @@ func (e *expression) keyCondition(q table.Query) (condition string, some bool) {
 	return condition, true
 }
 
-// justAfter returns a string that is greater than a sort key and not greater than any
-// possible sort key behind it: keys have no control characters. If it would be too long,
-// justAfter returns the key itself.
+// justAfter returns a string that is greater than a sort key and not greater than any possible sort
+// key after it: keys have no control characters. If it would be too long, justAfter returns the key
+// itself.
 func justAfter(key string) string {
 	if len(key) >= table.MaxKey {
 		return key
@@ -137,9 +137,9 @@ func justAfter(key string) string {
 	return key + " "
 }
 
-// following returns the least string that is greater than all sort keys with a prefix; a
+// prefixEnd returns the least string that is greater than all sort keys with a prefix; a
 // greater one if that would be too long for a key; "" if there is none.
-func following(prefix string) string {
+func prefixEnd(prefix string) string {
 	for prefix != "" {
 		last, size := utf8.DecodeLastRuneInString(prefix)
 		prefix = prefix[:len(prefix)-size]
@@ -158,7 +158,7 @@ func following(prefix string) string {
 	return ""
 }
 
-// Code points that are not characters and not in UTF-8.
+// The range of UTF-16 surrogates, which UTF-8 cannot encode.
 const (
 	surrogates    = 0xd800
 	surrogatesEnd = 0xe000

@@ -150,7 +150,7 @@ func TestFollowing(t *testing.T) {
 			_, size := utf8.DecodeLastRuneInString(prefix)
 			prefix = prefix[:len(prefix)-size]
 		}
-		end := following(prefix)
+		end := prefixEnd(prefix)
 		if end == "" {
 			if strings.Trim(prefix, "\U0010ffff") != "" {
 				t.Fatalf("nothing follows %q", prefix)

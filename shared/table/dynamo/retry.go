@@ -44,8 +44,8 @@ func (r *tries) pause(ctx context.Context) error {
 	if r.done >= maxTries {
 		return table.ErrBusy
 	}
-	// Any length from none to the limit, so that writers that collided do not collide
-	// again. A float has 53 bits of precision.
+	// Wait a random time up to the limit, so that writers that collided do not collide again. A
+	// float has 53 bits of precision.
 	wait := time.Duration(float64(limit) * (float64(r.rand()>>11) / (1 << 53)))
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= wait {
 		return table.ErrBusy

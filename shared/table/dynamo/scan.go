@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// Whole is a Table that can also read all items. It is for operators: the functions do not have
-// the right dynamodb:Scan.
+// Whole is a Table that can also read all items. It is for operators: the functions do not have the
+// permission dynamodb:Scan.
 type Whole struct {
 	*Table
 	scans dynamodb.ScanAPIClient
@@ -41,7 +41,8 @@ func (t Whole) Scan(ctx context.Context, visit func(table.Item) error) error {
 				return err
 			}
 		}
-		if in.ExclusiveStartKey = out.LastEvaluatedKey; len(out.LastEvaluatedKey) == 0 {
+		in.ExclusiveStartKey = out.LastEvaluatedKey
+		if len(out.LastEvaluatedKey) == 0 {
 			return nil
 		}
 	}

@@ -75,14 +75,15 @@ func (t *Table) transact(ctx context.Context, ops []table.Op) error {
 
 		var canceled *types.TransactionCanceledException
 		if errors.As(err, &canceled) {
-			v, err := judgeAll(ops, replace, canceled.CancellationReasons, now)
+			v, err := classifyCancellation(ops, replace, canceled.CancellationReasons, now)
 			if err != nil {
 				return err
 			}
 			// A conflict says nothing about an earlier try of the same request. A checked
 			// condition does: that try was not done.
 			if v != unchanged || !uncertain {
-				in, uncertain = nil, false
+				in = nil
+				uncertain = false
 			}
 			if tries.replaceNow(v) {
 				continue
@@ -182,17 +183,17 @@ func (t *Table) transactItem(op table.Op, now time.Time) types.TransactWriteItem
 	}
 }
 
-// judgeAll evaluates the cancellation reasons of a transaction, one for each operation. It
+// classifyCancellation evaluates the cancellation reasons of a transaction, one for each operation. It
 // returns the error of the first operation that failed, unless one before it could not be
 // checked: then only the next try can tell which is the first. Otherwise it marks in
 // replace the updates that the next try must replace.
-func judgeAll(ops []table.Op, replace []bool, reasons []types.CancellationReason, now time.Time) (verdict, error) {
+func classifyCancellation(ops []table.Op, replace []bool, reasons []types.CancellationReason, now time.Time) (verdict, error) {
 	all := unchanged
 	for i := range min(len(ops), len(reasons)) {
 		switch code := aws.ToString(reasons[i].Code); code {
 		case "", "None":
 		case "ConditionalCheckFailed":
-			v, err := judge(ops[i], replace[i], reasons[i].Item, now)
+			v, err := classifyFailure(ops[i], replace[i], reasons[i].Item, now)
 			if err != nil {
 				return unchanged, table.AtOp(err, i)
 			}

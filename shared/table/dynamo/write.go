@@ -43,7 +43,7 @@ func (t *Table) write(ctx context.Context, op table.Op) (table.Item, error) {
 
 		var failed *types.ConditionalCheckFailedException
 		if errors.As(err, &failed) {
-			v, err := judge(op, replace, failed.Item, now)
+			v, err := classifyFailure(op, replace, failed.Item, now)
 			if err != nil {
 				return table.Item{}, err
 			}
@@ -60,7 +60,7 @@ func (t *Table) write(ctx context.Context, op table.Op) (table.Item, error) {
 	}
 }
 
-// singleFailure is the error of a single write that must not be retried, otherwise nil.
+// singleFailure returns the error for a failed single write, or nil if the write may be retried.
 func (t *Table) singleFailure(ctx context.Context, err error) error {
 	class := classify(err)
 	if class == transientError {
@@ -97,9 +97,9 @@ const (
 	expired
 )
 
-// judge compares an operation with the item that failed its condition. It returns an
-// error if the operation fails.
-func judge(op table.Op, replaced bool, stored attributes, now time.Time) (verdict, error) {
+// classifyFailure compares an operation with the item that failed its condition in DynamoDB. It
+// returns how to retry, or an error if the operation has really failed.
+func classifyFailure(op table.Op, replaced bool, stored attributes, now time.Time) (verdict, error) {
 	if op.Action != table.Update {
 		return unchanged, &table.ConditionError{}
 	}
