@@ -1,15 +1,14 @@
-// Package layout defines how table/dynamo stores an item: its attributes in DynamoDB. It
-// imports nothing of AWS, so that costs can be computed without an AWS client.
+// Package layout defines how table/dynamo stores an item: its attributes in DynamoDB. It imports
+// nothing of AWS, so that costs can be computed without an AWS client.
 //
-// An item has the attributes pk and sk (its key, strings), ttl if it expires (Unix
-// seconds, a number), and its own attributes under their own names. A name that could be
-// confused with one of ours gets an escape prefix. That costs the usual item 4 bytes, and
-// 9 more if it expires.
+// An item has the attributes pk and sk (its key, strings), ttl if it expires (Unix seconds, a
+// number), and its own attributes under their own names. A name that could be confused with a
+// reserved one gets an escape prefix. That costs the usual item 4 bytes, and 9 more if it expires.
 package layout
 
 import "strings"
 
-// Names of the attributes that are ours.
+// The reserved attribute names.
 const (
 	Partition = "pk"
 	Sort      = "sk"
@@ -20,7 +19,7 @@ const (
 	Marker = escape
 )
 
-// escape is the prefix of names that equal one of ours or begin with it.
+// escape is prepended to names that are reserved, or that themselves begin with escape.
 const escape = "="
 
 // Name returns the name under which an attribute is stored.
@@ -31,8 +30,7 @@ func Name(attr string) string {
 	return attr
 }
 
-// Attr returns the attribute that is stored under a name; ok is false if the
-// name is one of ours.
+// Attr returns the attribute that is stored under a name; ok is false if the name is reserved.
 func Attr(name string) (attr string, ok bool) {
 	switch name {
 	case Partition, Sort, Expires, Marker:
