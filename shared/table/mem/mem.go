@@ -1,9 +1,9 @@
-// Package mem is a table in memory. It keeps the contract of package table except
-// durability: all items are lost when the process ends. It is for items that are useless
-// after a restart, such as the records of open connections, and for tests.
+// Package mem is a table in memory. It implements the contract of package table except durability:
+// all items are lost when the process ends. It is for items that are useless after a restart, such
+// as the records of open connections, and for tests.
 //
-// Items are stored encoded, with about 130 bytes of overhead. Expired items are absent
-// at once; later writes and [Table.Sweep] free their memory.
+// Items are stored encoded, with about 130 bytes of overhead. Expired items are absent at once;
+// later writes and [Table.Sweep] free their memory.
 package mem
 
 import (
@@ -41,7 +41,7 @@ type Table struct {
 	versions version.Counters // bumped under mu, so the read after a stamp waits for the change
 }
 
-// New makes an empty table that takes the time from now.
+// New returns an empty table that uses now as its clock.
 func New(now func() time.Time) *Table {
 	return &Table{now: now, items: make(map[string]string)}
 }

@@ -20,8 +20,8 @@ const (
 
 // sweeper is the state of the walk. The lock of the table guards it.
 type sweeper struct {
-	debt int    // items to walk over because of earlier writes
-	hand string // storage key where the next walk begins
+	debt   int    // items to walk over because of earlier writes
+	cursor string // storage key where the next walk begins
 }
 
 // sweepSome is called with the number of writes; the work comes in chunks.
@@ -30,7 +30,7 @@ func (t *Table) sweepSome(now time.Time, writes int) {
 	s.debt += writes * sweepRatio
 	for s.debt >= sweepChunk {
 		s.debt -= sweepChunk
-		s.hand, _ = t.removeExpired(s.hand, now, sweepChunk)
+		s.cursor, _ = t.removeExpired(s.cursor, now, sweepChunk)
 	}
 }
 
