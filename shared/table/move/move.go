@@ -18,7 +18,7 @@ import (
 )
 
 // Store is a table that can visit all of its items. Both stores of a move need the same clock, and
-// it has to stand still. Otherwise items expire between the copy and the comparison.
+// it must be frozen. Otherwise items expire between the copy and the comparison.
 type Store interface {
 	table.Table
 	Scan(ctx context.Context, visit func(table.Item) error) error
@@ -28,7 +28,7 @@ type Store interface {
 type Options struct {
 	// Moves says whether an item takes part. The others are ignored on both sides.
 	Moves func(table.Key) bool
-	// Progress hears of each item of each step, one call at a time. total is 0 if it is unknown.
+	// Progress is called for each item of each step, one call at a time. total is 0 if it is unknown.
 	Progress func(step string, done, total int)
 }
 
@@ -46,8 +46,8 @@ var (
 	ErrChanged = errors.New("source and target differ after the copy: stop whatever uses them, and run this again, if necessary with an empty target")
 )
 
-// doneKey marks a target that was complete once. An item that it lacks later was deleted on purpose,
-// as a revoked client is. So no later run may copy it again.
+// doneKey marks a target to which a move was completed. An item that the target lacks afterwards
+// was deleted on purpose, such as a revoked client, so no later run may copy it again.
 var doneKey = table.Key{Partition: "process", Sort: "moved"}
 
 // doneHash is its only attribute: the hash of what was copied.
@@ -78,7 +78,7 @@ func Copy(ctx context.Context, from, to Store, o Options) (Result, error) {
 	}
 	r := Result{Items: len(want), Copied: len(want) - len(have), Hash: want.hash()}
 	if err := o.fill(ctx, from, to, have, r.Copied); err != nil {
-		return Result{}, fmt.Errorf("the copy is not complete, and goes on when you run this again: %w", err)
+		return Result{}, fmt.Errorf("the copy is not complete, and resumes when you run this again: %w", err)
 	}
 	if err := errors.Join(o.verify(ctx, to, "target", r), o.verify(ctx, from, "source", r)); err != nil {
 		return Result{}, err
@@ -95,7 +95,7 @@ func mayFill(ctx context.Context, to Store, want, have sums) error {
 		}
 	}
 	if foreign > 0 {
-		return fmt.Errorf("%w: %d of its %d items are not those of the source", ErrInUse, foreign, len(have))
+		return fmt.Errorf("%w: %d of its %d items do not match the source", ErrInUse, foreign, len(have))
 	}
 	_, err := to.Get(ctx, doneKey)
 	switch {
