@@ -1,9 +1,9 @@
-// Package route makes one table out of two: partitions with certain prefixes are in
-// one, all others in the other. So items that are useless after a restart can stay in
-// memory while the others are in a file.
+// Package route makes one table out of two: partitions with certain prefixes are in one, all others
+// in the other. So items that are useless after a restart can stay in memory while the others are
+// in a file.
 //
-// It keeps the contract of package table as far as both tables do, with one exception:
-// a transaction over partitions of both tables cannot be atomic and is ErrInvalid.
+// It implements the contract of package table as far as both tables do, with one exception: a
+// transaction over partitions of both tables cannot be atomic and is ErrInvalid.
 package route
 
 import (
