@@ -213,10 +213,16 @@ func (e *Emulator) serve(w http.ResponseWriter, r *http.Request) {
 // ServeHTTP accepts the WebSocket connections of peers.
 func (e *Emulator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if e.cfg.Edge == "" && r.URL.Path != "/"+Stage {
-		http.Error(w, `{"message":"Forbidden"}`, http.StatusForbidden)
+		Forbid(w)
 		return
 	}
 	e.upgrade(w, r)
+}
+
+// Forbid answers as API Gateway does for a path that it does not have.
+func Forbid(w http.ResponseWriter) {
+	w.Header().Set("X-Amz-Apigw-Id", newID(shortID))
+	http.Error(w, `{"message":"Forbidden"}`, http.StatusForbidden)
 }
 
 // invoke calls a function as Lambda does: a panic is an error.

@@ -104,12 +104,12 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			r.URL.Path = cmp.Or(r.URL.Query().Get(settings.PathParameter.Of(v)), settings.DefaultPath.Of(v))
 		}
 		s.api.ServeHTTP(w, r)
-	case strings.HasPrefix(r.URL.Path, stagePath):
-		http.Error(w, `{"message":"Forbidden"}`, http.StatusForbidden)
+	case strings.HasPrefix(r.URL.Path+"/", browser.AppPath):
+		s.stack.AppAPI().ServeHTTP(w, r)
 	case s.edgeSecret != "" && r.Method == http.MethodPost:
 		s.stack.EndpointsAPI(s.edgeSecret).ServeHTTP(w, r)
 	default:
-		s.stack.AppAPI().ServeHTTP(w, r)
+		apigwtest.Forbid(w)
 	}
 }
 

@@ -57,6 +57,9 @@ func (d *doctor) checkHTTP(ctx context.Context) check {
 	if resp.StatusCode == http.StatusOK {
 		return passed("%s answers 200 in %s", terminal.SanitizeLine(page), span(d.found.dateAt.Sub(begin)))
 	}
+	if resp.Header.Get("X-Amz-Apigw-Id") != "" { // the host name does not tell with a custom domain
+		d.apiGateway = true
+	}
 	if d.onAPIGateway() {
 		return skipped("Amazon's API Gateway has no health page")
 	}
@@ -168,7 +171,8 @@ func (d *doctor) upgradeAdvice(status int) string {
 		return useTLSAdvice
 	}
 	if d.onAPIGateway() && status == http.StatusTooManyRequests {
-		return "API Gateway throttles: there is a flood, or the spending brake is engaged. `blindpost aws status` shows the brake."
+		return "Either this address has opened too many connections and must wait a minute, or API Gateway throttles " +
+			"because of a flood or the spending brake. `blindpost aws status` shows the brake."
 	}
 	if d.onAPIGateway() && status >= http.StatusInternalServerError {
 		return "Read the log of functions/connect."
