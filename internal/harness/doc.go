@@ -41,7 +41,7 @@
 //	push STATUS                         let the push service answer with this HTTP status from now on
 //
 // In `make test-scripts-lambda` each relay is a [Lambda]. Its flags must be settings of the functions, its folder stays
-// empty, and stop and kill make it unreachable.
+// empty, and stop and kill make it unreachable. $RELAY_APP is the web app's address.
 //
 // Phones. A TITLE is the beginning of a request's title, and a command waits until the phone shows that request.
 //
@@ -74,7 +74,7 @@
 // The OPTIONS are -list for a Skald app, -without=FEATURE,FEATURE for an older web app, -no-push, and
 // -no-hello for a phone whose hello the script sends.
 //
-// The condition [before:VERSION] holds if a part under test is of an older release.
+// The condition [before:VERSION] holds if a part under test is of an older release, and [lambda] if relays are local stacks.
 package harness
 
 import (

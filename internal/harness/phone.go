@@ -34,6 +34,9 @@ type PhoneOptions struct {
 	// Subscription is its push token, for example from [PushService.Subscribe].
 	Subscription string
 	TLS          *tls.Config
+	// AsksAgain makes a waiting phone repeat its request for the list, as the web app does. That request and its answer
+	// are live messages, which API Gateway may refuse. On other fronts a repeat could hide a fault.
+	AsksAgain bool
 	// URL replaces the relay's URL in the pairing code.
 	URL string
 	// Patience bounds each wait. The default is the constant.
@@ -164,6 +167,10 @@ func (p *Phone) handle(ctx context.Context, e skald.Event) {
 	if err != nil {
 		p.t.Errorf("the phone cannot read a message: %v", err)
 	}
+	p.reply(ctx, replies...)
+}
+
+func (p *Phone) reply(ctx context.Context, replies ...inboxtest.Payload) {
 	for _, reply := range replies {
 		if payload, err := p.Client.NewPayload(skald.Kind(reply.Kind), reply.Body); err == nil {
 			_ = p.Client.Send(ctx, payload, reply.Live) // the next connection repeats it
@@ -273,8 +280,29 @@ func (p *Phone) String() string {
 
 func (p *Phone) eventually(what string, holds func() bool) {
 	p.t.Helper()
+	if p.options.AsksAgain {
+		holds = p.askingAgain(holds)
+	}
 	if !poll(p.options.Patience, holds) {
 		p.t.Fatalf("waited in vain for %s; %v", what, p)
+	}
+}
+
+// askingAgain wraps a condition, so that the phone asks for the list every few seconds while it does not hold.
+func (p *Phone) askingAgain(holds func() bool) func() bool {
+	const interval = 3 * time.Second
+	asked := time.Now()
+	return func() bool {
+		if holds() {
+			return true
+		}
+		if time.Since(asked) > interval && !p.asleep.Load() {
+			ctx, cancel := context.WithTimeout(p.t.Context(), interval)
+			defer cancel()
+			p.reply(ctx, p.inboxRequest())
+			asked = time.Now()
+		}
+		return false
 	}
 }
 

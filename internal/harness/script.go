@@ -67,6 +67,9 @@ func Params(v Versions) testscript.Params {
 		RequireUniqueNames:  true,
 		Setup:               func(env *testscript.Env) error { return setUp(env, v) },
 		Condition: func(condition string) (bool, error) {
+			if condition == "lambda" {
+				return v.Lambda != "", nil
+			}
 			version, ok := strings.CutPrefix(condition, "before:")
 			if !ok || !semver.IsValid(version) {
 				return false, fmt.Errorf("there is no condition %q", condition)

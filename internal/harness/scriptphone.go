@@ -68,7 +68,7 @@ func (w *world) argument(args []string, i int) string {
 
 // newPhone also returns the arguments behind the options.
 func (w *world) newPhone(name string, args []string) (*Phone, []string) {
-	o := PhoneOptions{Name: name, TLS: &tls.Config{RootCAs: w.cert.Roots}}
+	o := PhoneOptions{Name: name, TLS: &tls.Config{RootCAs: w.cert.Roots}, AsksAgain: w.versions.Lambda != ""}
 	flags := flag.NewFlagSet("phone", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.BoolVar(&o.List, "list", false, "")

@@ -81,6 +81,7 @@ func (w *world) newRelay(name string, flags []string) *scriptRelay {
 		path = "/prod"
 	}
 	w.ts.Setenv(variable, "wss://"+r.address+path)
+	w.ts.Setenv(variable+"_APP", "https://"+r.address+"/app/")
 	w.ts.Setenv(variable+"_DATA", r.dir)
 	w.ts.Setenv(variable+"_LOG", log.Name())
 	return r

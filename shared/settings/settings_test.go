@@ -171,6 +171,9 @@ func uses(t *testing.T, dir string) map[string]bool {
 		if path != dir && strings.HasSuffix(filepath.ToSlash(path), deployCommand) {
 			return fs.SkipDir
 		}
+		if strings.HasSuffix(filepath.ToSlash(path), "functions/internal/localstack") {
+			return fs.SkipDir // it emulates the stack, and no function links it
+		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
