@@ -32,6 +32,7 @@ var itemKinds = []struct{ name, partition, sort string }{
 	{"Agentknock order", "ak/DEVICE", "o/NUMBER"},
 	{"Agentknock payload", "ak/DEVICE", "p/ID/KIND"},
 	{"Agentknock counters", "ak/DEVICE", "n"},
+	{"Agentknock guesses", "ak/DEVICE", "g/KIND"},
 	{"Agentknock address", "aka/ADDRESS", "a"},
 	{"Agentknock pairing", "akp/ID", "a"},
 	{"Agentknock window", "aks/w/CONNECTION", "w"},
