@@ -46,6 +46,8 @@ type sentNote struct {
 	// More and Mixed describe the rest of a batch, in its preview.
 	More  int  `json:"more,omitempty"`
 	Mixed bool `json:"mixed,omitempty"`
+	// HasPicture says in a preview that the whole notification has a picture.
+	HasPicture bool `json:"has_picture,omitempty"`
 }
 
 // sentNoteOverhead bounds what sentNote adds to a Notification as JSON, in bytes.
@@ -295,6 +297,7 @@ func urgencyOf(priority string) Urgency {
 // previewOf returns as much of the most urgent notification as fits into a push, and counts the others.
 func previewOf(notes []sentNote) sentNote {
 	whole := mostUrgent(notes)
+	whole.HasPicture = !whole.Picture.IsZero()
 	whole.Notification = whole.forPush()
 	p := whole
 	p.Title = shorten(whole.Title, maxSource)

@@ -30,6 +30,9 @@ func TestThePushOfAPictureHasItsText(t *testing.T) {
 		sent := m.Step(now).Send
 		stored := sent[len(sent)-1]
 		preview := stored.preview.Body.(sentNote)
+		if !preview.HasPicture {
+			t.Errorf("the preview is %.200s, want one with has_picture", encode(preview))
+		}
 		if stored.Body.(sentNote).Picture != testPicture() || preview.Body != want || len(encode(preview)) > maxPushed {
 			t.Errorf("the push has %.200s", encode(preview))
 		}
