@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// README.md names the tests behind the claims of docs/security.md, and they exist.
+// The tests that testdata/claims.md names for the claims of docs/security.md exist.
 func TestPageNamesTests(t *testing.T) {
 	root := filepath.Join("..", "..", "..", "..")
-	page, err := os.ReadFile("README.md")
+	page, err := os.ReadFile("testdata/claims.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,11 +35,11 @@ func TestPageNamesTests(t *testing.T) {
 	}
 	names := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1)
 	if len(names) < 20 {
-		t.Errorf("the page names %d tests", len(names))
+		t.Errorf("the page names %d tests, want at least 20", len(names))
 	}
 	for _, n := range names {
 		if !strings.Contains(tests.String(), "func "+n[1]+"(t *testing.T)") {
-			t.Errorf("there is no %s", n[1])
+			t.Errorf("testdata/claims.md names %s, which does not exist", n[1])
 		}
 	}
 }
