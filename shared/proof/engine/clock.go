@@ -2,10 +2,10 @@ package engine
 
 import "time"
 
-// Now is the relay's clock.
+// Now returns the time on the relay's clock, which a schedule may set forward or back.
 func (e *Engine) Now() time.Time { return time.Now().Add(time.Duration(e.skew.Load())).UTC() }
 
-// Latest is the highest that the relay's clock has ever been.
+// Latest returns the latest time that the relay's clock has ever shown.
 func (e *Engine) Latest() time.Time {
 	if now := e.Now(); now.After(e.latest) {
 		return now
@@ -13,28 +13,30 @@ func (e *Engine) Latest() time.Time {
 	return e.latest
 }
 
-// SetBack says that the relay's clock has been set back at some time.
+// SetBack reports whether the relay's clock has ever been set back.
 func (e *Engine) SetBack() bool { return e.setBack }
 
-// OwnPostsLookLater says that a front counts what is posted as activity, and that the relay's
-// clock has been set ahead at some time: between a note of a handler and what it posts afterwards
-// may lie any time.
+// OwnPostsLookLater reports whether the relay may mistake its own post for later activity of the
+// peer. That needs a front that counts posts as activity, and a clock that has been set forward:
+// then any amount of time may lie between a handler's timestamp and its next post.
 func (e *Engine) OwnPostsLookLater() bool { return e.Plan.Counts && e.setAhead }
 
-// Leapt says that the relay's clock has been set ahead by as much as that, at once or in all.
+// Leapt reports whether the forward jumps of the relay's clock add up to at least by.
 func (e *Engine) Leapt(by time.Duration) bool { return e.leapt >= by }
 
-// SetSince says that the relay's clock was set at a step or later.
+// SetSince reports whether the relay's clock was set at the given step or later.
 func (e *Engine) SetSince(step int) bool { return e.setAt > 0 && e.setAt >= step }
 
-// SetClock is an operator, or a time server, that sets the relay's clock. Timers, fronts
-// and peers go on as before, and jobs wait for as long as they were to wait: a queue runs
-// them at once only when the clock is set forward over their time.
+// SetClock moves the relay's clock, as an operator or a time server would. Timers, fronts and peers
+// are not affected. Jobs keep their remaining delay when the clock goes back, and run at once when
+// it jumps past their due time.
 func (e *Engine) SetClock(by time.Duration) {
 	before := e.Now()
-	e.arrive()
+	e.deliverPosted()
 	e.latest = e.Latest()
-	e.setBack, e.setAhead, e.setAt = e.setBack || by < 0, e.setAhead || by > 0, e.Step
+	e.setBack = e.setBack || by < 0
+	e.setAhead = e.setAhead || by > 0
+	e.setAt = e.Step
 	e.leapt += max(0, by)
 	e.skew.Add(int64(by))
 	late := e.mutation != nil && e.mutation.LateQueue
@@ -47,8 +49,7 @@ func (e *Engine) SetClock(by time.Duration) {
 	e.tracef("the clock is set by %v", by)
 }
 
-// drawJump is by how much the clock is set: by a round amount, or
-// by anything.
+// drawJump draws the size of a clock jump, which is either a round or an arbitrary amount.
 func (e *Engine) drawJump() time.Duration {
 	switch n := e.Rand.IntN(8); {
 	case n == 0:
@@ -67,10 +68,9 @@ func (e *Engine) drawJump() time.Duration {
 	return by
 }
 
-// wait lets time pass. Every other goroutine of the bubble is blocked, so it takes
-// none.
+// wait advances the fake time. That takes no real time, because all other goroutines are blocked.
 func (e *Engine) wait(d time.Duration) {
-	e.arrive()
+	e.deliverPosted()
 	e.mu.Unlock()
 	time.Sleep(d)
 	e.mu.Lock()
@@ -78,13 +78,13 @@ func (e *Engine) wait(d time.Duration) {
 	e.closeOld()
 }
 
-// Record is the record of a connection in the functions, by the relay's clock.
+// Record models when the functions' record of a connection expires, on the relay's clock.
 type Record struct {
 	expires time.Time
 	expired bool
 }
 
-// NewRecord is that of a connection which is dialed now.
+// NewRecord returns the Record of a connection that is dialed now.
 func NewRecord(e *Engine) Record { return Record{expires: e.Now().Add(RecordTTL)} }
 
 // ClockSet is called when the relay's clock was set. The record may not be written yet.
@@ -95,7 +95,7 @@ func (r *Record) ClockSet(before, now time.Time) {
 	}
 }
 
-// Forgotten reports whether the functions may forget the connection within a time, or have.
+// Forgotten reports whether the record may have expired, or may expire within the given time.
 func (r *Record) Forgotten(e *Engine, within time.Duration) bool {
 	return e.Plan.Mode == Functions && (r.expired || !e.Now().Add(within).Before(r.expires))
 }

@@ -6,18 +6,19 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Denied reports whether the front has ever said that it is gone when it was not.
+// Denied reports whether the front has ever denied the connection, that is, reported it as gone
+// while it was open.
 func (k *Socket) Denied() bool { return k.denied }
 
-// Unclosed reports whether the relay has tried to close it, and the front has left it open.
+// Unclosed reports whether the relay has tried to close the connection, but the front has left it open.
 func (k *Socket) Unclosed() bool { return k.unclosed }
 
-// known reports whether the front says that it is open.
-func (k *Socket) known() bool {
+// reportedOpen reports whether the front currently reports the connection as open.
+func (k *Socket) reportedOpen() bool {
 	return k.Open() && (k.engine.calm || !time.Now().Before(k.deniedTo))
 }
 
-// deny has the front say for a while that a connection is gone.
+// deny makes the front report an open connection as gone for a while.
 func (e *Engine) deny(id gateway.Conn) {
 	if k := e.socks[id]; k != nil && k.Open() {
 		k.denied = true
@@ -25,9 +26,9 @@ func (e *Engine) deny(id gateway.Conn) {
 	}
 }
 
-// MayBeStranded says that the front has denied it and its close, and that no job may be left for it:
-// the queue has not taken that, or all looks came at once by a leap of the clock. It is closed when
-// it speaks.
+// MayBeStranded reports whether the connection may stay open until its peer sends a frame. That
+// happens when the front has denied both the connection and its close, and no job is left to close
+// it: either the queue refused the job, or a clock jump made all its attempts run at once.
 func (k *Socket) MayBeStranded() bool {
 	return k.denied && k.unclosed && (k.engine.Excused() || k.engine.Leapt(20*time.Minute))
 }

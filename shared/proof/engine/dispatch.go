@@ -27,8 +27,8 @@ type RefusalWatcher interface {
 	Refused(k *Socket, about any)
 }
 
-// DispatchConcurrently draws Plan.Dispatch. A world calls it when it is made, and may change
-// the result. It does nothing in one process and with Options.Serial.
+// DispatchConcurrently draws Plan.Dispatch. A world calls it when it is created, and may change the
+// result. It does nothing in one process and with Options.Serial.
 func (e *Engine) DispatchConcurrently() {
 	if e.Plan.Mode != Functions || e.serialFront {
 		return
@@ -42,7 +42,8 @@ func (e *Engine) DispatchConcurrently() {
 // Serial reports whether Options.Serial is set.
 func (e *Engine) Serial() bool { return e.serialFront }
 
-// newDispatchRand is apart from Engine.Rand, so that a serial front leaves a seed its schedule.
+// newDispatchRand returns a source that is separate from Engine.Rand, so that a seed keeps its
+// schedule on a serial front.
 func newDispatchRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x6469737061746368)) }
 
 // Overtook reports whether a frame or the end of the connection has overtaken a frame of it.
@@ -55,7 +56,8 @@ func (k *Socket) dispatchChance(permille int) bool {
 
 // dispatch takes a frame from the front to the queue.
 func (k *Socket) dispatch(ev *event) {
-	e, d := k.engine, k.engine.Plan.Dispatch
+	e := k.engine
+	d := k.engine.Plan.Dispatch
 	if k.dispatchChance(d.Refuse) {
 		e.tracef("%v: the front refuses that frame", k)
 		k.postError(ev, []string{"Too Many Requests", "Internal server error"}[e.dispatchRand.IntN(2)])
@@ -73,12 +75,12 @@ func (k *Socket) dispatch(ev *event) {
 	if n > 0 {
 		e.tracef("%v: that frame overtakes %d", k, n)
 	}
-	k.up = slices.Insert(k.up, len(k.up)-n, ev)
+	k.inbound = slices.Insert(k.inbound, len(k.inbound)-n, ev)
 }
 
-// drawOvertaken is how many of the last frames in the queue are overtaken.
+// drawOvertaken draws how many of the last frames in the queue are overtaken.
 func (k *Socket) drawOvertaken(permille int) int {
-	unseen := count(k.up, func(ev *event) bool { return ev.attempts == 0 })
+	unseen := count(k.inbound, func(ev *event) bool { return ev.attempts == 0 })
 	if unseen == 0 || !k.dispatchChance(permille) {
 		return 0
 	}
@@ -89,24 +91,24 @@ func (k *Socket) drawOvertaken(permille int) int {
 // postError sends API Gateway's error frame, which does not say which frame it is about.
 func (k *Socket) postError(ev *event, message string) {
 	data := fmt.Appendf(nil, `{"message":%q,"connectionId":%q,"requestId":"r%d"}`, message, k.ID, ev.id)
-	k.down = append(k.down, Frame{Data: data, Text: true, Step: k.engine.Step, GatewayError: true})
+	k.outbound = append(k.outbound, Frame{Data: data, Text: true, Step: k.engine.Step, GatewayError: true})
 }
 
-// dispatchEnd has the Disconnect reach the queue, perhaps before the last frames.
+// dispatchEnd queues the Disconnect, perhaps before the last frames.
 func (k *Socket) dispatchEnd() {
 	n := k.drawOvertaken(k.engine.Plan.Dispatch.PastEnd)
 	if n > 0 {
 		k.engine.tracef("%v: its Disconnect overtakes %d", k, n)
 	}
-	for _, ev := range k.up[len(k.up)-n:] {
+	for _, ev := range k.inbound[len(k.inbound)-n:] {
 		ev.pastEnd = true
 	}
 }
 
 // PastEnd reports whether the Disconnect has overtaken the waiting frame that was sent with about.
 func (k *Socket) PastEnd(about any) bool {
-	return slices.ContainsFunc(k.up, func(ev *event) bool { return ev.pastEnd && ev.about == about })
+	return slices.ContainsFunc(k.inbound, func(ev *event) bool { return ev.pastEnd && ev.about == about })
 }
 
 // pastEnd reports whether the next frame comes behind the Disconnect.
-func (k *Socket) pastEnd() bool { return len(k.up) > 0 && k.up[0].pastEnd }
+func (k *Socket) pastEnd() bool { return len(k.inbound) > 0 && k.inbound[0].pastEnd }

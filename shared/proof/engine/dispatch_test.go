@@ -32,7 +32,8 @@ func TestDispatchReachesEveryOrder(t *testing.T) {
 	for seed := range uint64(200) {
 		k, _ := burst(seed, Dispatch{Reorder: 500}, 3)
 		order := [3]any(k.Waiting())
-		if orders[order] = true; k.Overtook() == (order == [3]any{0, 1, 2}) {
+		orders[order] = true
+		if k.Overtook() == (order == [3]any{0, 1, 2}) {
 			t.Fatalf("seed %d: the order is %v, and Overtook says %t", seed, order, k.Overtook())
 		}
 	}
@@ -43,10 +44,10 @@ func TestDispatchReachesEveryOrder(t *testing.T) {
 
 func TestDispatchDoesNotOvertakeAHandler(t *testing.T) {
 	k, _ := burst(1, Dispatch{Reorder: 1000}, 1)
-	k.up[0].attempts = 1
+	k.inbound[0].attempts = 1
 	k.SendAbout(nil, true, 1)
 	if got := k.Waiting(); !slices.Equal(got, []any{0, 1}) {
-		t.Errorf("the order is %v", got)
+		t.Errorf("Waiting() = %v, want [0 1]", got)
 	}
 }
 
@@ -56,12 +57,12 @@ func TestDispatchAnswersWithAnErrorFrame(t *testing.T) {
 		queued, refused int
 	}{{Dispatch{Refuse: 1000}, 0, 1}, {Dispatch{Ambiguous: 1000}, 1, 0}} {
 		k, w := burst(1, c.d, 1)
-		if k.Queued() != c.queued || len(w.refused) != c.refused || len(k.down) != 1 || !k.Open() {
-			t.Fatalf("%+v: %d queued, %d refused, %d answers, open %t", c.d, k.Queued(), len(w.refused), len(k.down), k.Open())
+		if k.Queued() != c.queued || len(w.refused) != c.refused || len(k.outbound) != 1 || !k.Open() {
+			t.Fatalf("%+v: %d queued, %d refused, %d answers, open %t; want %d queued, %d refused, one answer and an open connection", c.d, k.Queued(), len(w.refused), len(k.outbound), k.Open(), c.queued, c.refused)
 		}
 		var body map[string]string
-		if f := k.down[0]; json.Unmarshal(f.Data, &body) != nil || body["message"] == "" || body["connectionId"] != "c1" || !f.Text || !f.GatewayError {
-			t.Errorf("%+v: the answer is %+v", c.d, f)
+		if f := k.outbound[0]; json.Unmarshal(f.Data, &body) != nil || body["message"] == "" || body["connectionId"] != "c1" || !f.Text || !f.GatewayError {
+			t.Errorf("%+v: the answer is %+v, want the gateway's JSON error frame for c1", c.d, f)
 		}
 	}
 }
@@ -73,10 +74,11 @@ func TestDisconnectOvertakesAFrame(t *testing.T) {
 	k.HangUp()
 	e.calm = true
 	for _, want := range []choiceKind{doLeave, doHandle} {
-		if e.listChoices(); len(e.choices) != 1 || e.choices[0].kind != want {
+		e.listChoices()
+		if len(e.choices) != 1 || e.choices[0].kind != want {
 			t.Fatalf("the choices are %+v, want one of kind %d", e.choices, want)
 		}
-		k.left = true
+		k.disconnected = true
 	}
 }
 
@@ -85,7 +87,7 @@ func TestSerialFrontDrawsNoDispatch(t *testing.T) {
 		for _, serial := range []bool{false, true} {
 			e := newEngine(seed, &Options{Serial: serial, World: func(e *Engine) World { e.DispatchConcurrently(); return &frontOnly{} }}, nil)
 			if got, want := e.Plan.Dispatch != (Dispatch{}), !serial && e.Plan.Mode == Functions; got != want {
-				t.Errorf("seed %d, %v, serial %t: %+v", seed, e.Plan.Mode, serial, e.Plan.Dispatch)
+				t.Errorf("seed %d, %v, serial %t: Plan.Dispatch = %+v, want concurrent dispatch: %t", seed, e.Plan.Mode, serial, e.Plan.Dispatch, want)
 			}
 		}
 	}

@@ -15,14 +15,14 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// Engine is one schedule. All of it belongs to the goroutine of the scheduler, or to
-// the one task that it has released.
+// Engine runs one schedule. Its state is owned by the scheduler's goroutine, or by the one task
+// that the scheduler has released.
 type Engine struct {
 	Seed uint64
 	Plan Plan
 	// Rand is for the choices of the world.
 	Rand *rand.Rand
-	// Step counts what has happened.
+	// Step counts the scheduler's decisions so far.
 	Step int
 
 	world    World
@@ -30,9 +30,9 @@ type Engine struct {
 	mutation *Mutation
 	walk     *walk // set while a search decides what happens
 	small    bool  // the schedule belongs to a search, from its preparation to its end
-	ending   bool  // the search has handed it back to the world
+	ending   bool  // the search has handed the schedule back to the world
 
-	// The world as the front and the queue know it.
+	// The state of the simulated front and queue.
 	socks    map[gateway.Conn]*Socket
 	list     []*Socket
 	jobs     []*job
@@ -41,50 +41,49 @@ type Engine struct {
 	serialFront  bool // see Options.Serial
 	dispatchRand *rand.Rand
 
-	// The relay and what is below it.
-	proc    *process   // OneProcess
-	lonely  []*process // see Mutation.Alone
-	idle    []*process // Functions: of handlers that have ended well
-	table   table.Table
-	front   gateway.Front
-	store   Store
-	durable table.Table
-	closing func() error
-	dir     string     // of the durable table
-	memory  *mem.Table // what is lost in a crash
+	// The relay's processes, and the table and front that they use.
+	proc     *process   // OneProcess
+	isolated []*process // see Mutation.Alone
+	idle     []*process // Functions: warm processes whose handlers have returned
+	table    table.Table
+	front    gateway.Front
+	store    Store
+	durable  table.Table
+	closing  func() error
+	dir      string     // of the durable table
+	memory   *mem.Table // what is lost in a crash
 
 	// The relay's clock.
-	skew              atomic.Int64 // by which it is ahead, in nanoseconds
+	skew              atomic.Int64 // how far it is ahead of the bubble's clock, in nanoseconds
 	latest            time.Time
 	setBack, setAhead bool
-	leapt             time.Duration // by which it was set ahead, in all
+	leapt             time.Duration // the sum of its forward jumps
 	setAt             int           // the step at which it was set last
 
-	// mu is held by whoever is at work: by the scheduler but for its waits, and then by
-	// one task at a time.
+	// mu is held by the scheduler, except while the scheduler waits. Then one task at a time holds it.
 	mu sync.Mutex
 
 	taskCount, jobCount, frameCount int
 
-	serial atomic.Uint64 // of ids and random bytes
+	serial atomic.Uint64 // the counter behind ids and random bytes
 
-	workers    []chan func() // that have nothing to do
+	workers    []chan func() // idle goroutines
 	started    bool          // a task has begun since the last pause
 	tasks      []*Task
-	gate       []*waiting
-	unsorted   bool // an operation has come to the gate since the last pause
+	gate       []*waiting // the operations that wait for the scheduler
+	unsorted   bool       // an operation has come to the gate since the last pause
 	last       *Task
 	choices    []choice
 	recovering bool
-	calm       bool      // no faults, no initiative of peers
-	noPushes   time.Time // until then the push provider is out of order
+	calm       bool      // no faults are injected, and peers only react
+	noPushes   time.Time // the push provider is down until then
 	quick      bool      // operations happen at once
-	waited     int       // seconds in a row with nothing to do but to wait
+	waited     int       // consecutive seconds in which only timers were pending
 	faults     int
 	soon       []func()
 	hold       func(*Task, []byte) bool // see Hold
 	unsent     bool                     // a job was not accepted by the queue
-	slow       bool                     // the post that happens now finds its reader too slow
+	slow       bool                     // the current post fails because its reader is too slow
 
 	failure *Failure
 	hash    uint64
@@ -106,7 +105,7 @@ func (f *Failure) Error() string {
 	return fmt.Sprintf("seed %d (%v), step %d: %s: %s", f.Seed, drawPlan(f.Seed).Mode, f.Step, f.Property, f.Detail)
 }
 
-// Counts say how much schedules have done.
+// Counts are the statistics of one or more schedules.
 type Counts struct{ Steps, Tasks, Frames, Jobs, Faults, Crashes int }
 
 func (c *Counts) add(d Counts) {
@@ -141,28 +140,28 @@ func New(seed uint64, world func(*Engine) World) *Engine {
 	return newEngine(seed, &Options{World: world}, nil)
 }
 
-// Calm says that the faults have stopped.
+// Calm reports whether fault injection is off.
 func (e *Engine) Calm() bool { return e.calm }
 
-// Failed says that a property did not hold; nothing more matters.
+// Failed reports whether a property has been violated.
 func (e *Engine) Failed() bool { return e.failure != nil }
 
-// Chance draws an event of a probability in permille.
+// Chance returns true with the given probability.
 func (e *Engine) Chance(permille int) bool { return e.Rand.IntN(1000) < permille }
 
-// Sockets are all connections there were.
+// Sockets returns all connections that were ever dialed.
 func (e *Engine) Sockets() []*Socket { return e.list }
 
-// Socket is one of them; nil if there was none of that id.
+// Socket returns the connection with the given id, or nil.
 func (e *Engine) Socket(id gateway.Conn) *Socket { return e.socks[id] }
 
-// World is the world that runs on it.
+// World returns the world that the engine runs.
 func (e *Engine) World() World { return e.world }
 
-// Table is what a relay gets.
+// Table returns the table as the relay sees it.
 func (e *Engine) Table() table.Table { return e.table }
 
-// Faults counts what has gone wrong by now, because the plan wanted it.
+// Faults returns the number of faults injected so far.
 func (e *Engine) Faults() int { return e.faults }
 
 // Violate records the first property that does not hold.
@@ -174,16 +173,16 @@ func (e *Engine) Violate(property, format string, args ...any) {
 	e.tracef("VIOLATION of %s: %s", property, e.failure.Detail)
 }
 
-// tick ends a step. A moment passes with each, so that no two handlers have timers that
-// fire at the same time: they would run at once, and nothing would say who is first.
+// tick ends a step. Each step takes a nanosecond, so that the timers of two handlers never fire at
+// the same instant, which would leave their order undefined.
 func (e *Engine) tick() {
 	e.mu.Unlock()
-	time.Sleep(time.Nanosecond) // over when everybody waits for something
+	time.Sleep(time.Nanosecond) // returns once all goroutines are blocked
 	e.mu.Lock()
 	e.pause()
 }
 
-// pause waits until every task waits for something.
+// pause waits until every task is blocked.
 func (e *Engine) pause() {
 	e.started = false
 	e.mu.Unlock()
@@ -202,14 +201,14 @@ func (e *Engine) pause() {
 	})
 }
 
-// note adds a decision to the fingerprint of the schedule.
-func (e *Engine) note(kind choiceKind, id int, v verdict) {
+// hashDecision adds a decision to the fingerprint of the schedule.
+func (e *Engine) hashDecision(kind choiceKind, id int, v verdict) {
 	for _, n := range [...]uint64{uint64(kind), uint64(id), uint64(v)} {
 		e.hash = (e.hash ^ n) * 1099511628211
 	}
 }
 
-// run is a whole schedule, inside a bubble.
+// run runs the whole schedule. It must be called inside a synctest bubble.
 func (e *Engine) run() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -230,8 +229,11 @@ func (e *Engine) run() {
 		e.world.Finish()
 	}
 	e.shutDown()
-	e.counts.Steps, e.counts.Tasks, e.counts.Faults = e.Step, e.taskCount, e.faults
-	e.counts.Frames, e.counts.Jobs = e.frameCount, e.jobCount
+	e.counts.Steps = e.Step
+	e.counts.Tasks = e.taskCount
+	e.counts.Faults = e.faults
+	e.counts.Frames = e.frameCount
+	e.counts.Jobs = e.jobCount
 }
 
 // shutDown ends everything that still runs, so that the bubble can end.
@@ -259,7 +261,7 @@ func (e *Engine) killWaiting() {
 		again := false
 		for _, w := range slices.Clone(e.gate) {
 			if w.task.proc.dead {
-				e.let(w, die)
+				e.unblock(w, die)
 				again = true
 			}
 		}
@@ -270,14 +272,14 @@ func (e *Engine) killWaiting() {
 	}
 }
 
-// let releases an operation.
-func (e *Engine) let(w *waiting, v verdict) {
+// unblock releases an operation.
+func (e *Engine) unblock(w *waiting, v verdict) {
 	e.gate = slices.DeleteFunc(e.gate, func(x *waiting) bool { return x == w })
 	w.release <- v
 }
 
-// Rest lets the world come to rest, without faults: everything that can happen
-// happens, timers and jobs of the time that is given included.
+// Rest runs without faults until nothing is left to do, including the timers and jobs that become
+// due within d.
 func (e *Engine) Rest(d time.Duration) {
 	before := e.calm
 	e.calm = true
@@ -302,7 +304,7 @@ func (e *Engine) Rest(d time.Duration) {
 			}
 		}
 		for _, k := range e.list {
-			if in := time.Until(k.retryAt); len(k.up) > 0 && in > 0 && in < next.Sub(now) {
+			if in := time.Until(k.retryAt); len(k.inbound) > 0 && in > 0 && in < next.Sub(now) {
 				next = now.Add(in)
 			}
 		}
@@ -311,8 +313,8 @@ func (e *Engine) Rest(d time.Duration) {
 	}
 }
 
-// Settle lets the world come to rest as Rest does, for as long as a front needs to notice
-// dead peers, and jobs that are about to be due need.
+// Settle is like Rest, but continues until the front has noticed all dead peers and the jobs that
+// are almost due have run.
 func (e *Engine) Settle() {
 	for range 40 {
 		e.Rest(0)
@@ -331,60 +333,63 @@ func (e *Engine) Settle() {
 func (e *Engine) soonBusy() bool {
 	return e.sweepDue ||
 		slices.ContainsFunc(e.list, func(k *Socket) bool {
-			return k.vanished && k.Open() || k.leaving() || k.open && len(k.up) > 0
+			return (k.vanished && k.Open()) || k.canDisconnect() || (k.open && len(k.inbound) > 0)
 		}) ||
 		slices.ContainsFunc(e.jobs, func(j *job) bool { return j.at.Before(e.Now().Add(2 * time.Minute)) })
 }
 
-// Quickly has all operations happen at once from now on: nothing goes wrong any more and
-// nothing comes between two steps of a handler.
+// Quickly calls do with the scheduling of operations turned off: they happen at once, none fails,
+// and nothing runs between two steps of a handler.
 func (e *Engine) Quickly(do func()) {
-	calm, quick := e.calm, e.quick
-	e.calm, e.quick = true, true
+	calm := e.calm
+	quick := e.quick
+	e.calm = true
+	e.quick = true
 	do()
-	e.calm, e.quick = calm, quick
+	e.calm = calm
+	e.quick = quick
 }
 
-// Troubled says that some handler has been at work for so long, or has met a fault.
+// Troubled reports whether a running handler has taken longer than d, has hit a fault, or is a retry.
 func (e *Engine) Troubled(d time.Duration) bool {
 	return slices.ContainsFunc(e.tasks, func(t *Task) bool { return t.Faulty || t.Attempt > 1 || time.Since(t.Begun) > d })
 }
 
-// Beside says that another function than t is at work on an event or a job of a connection.
+// Beside reports whether a function other than t is handling an event or a job of k.
 func (e *Engine) Beside(t *Task, k *Socket) bool {
 	return e.Plan.Mode == Functions && slices.ContainsFunc(e.tasks, func(o *Task) bool {
-		return o != t && (o.Socket == k || o.job != nil && o.job.Group == string(k.ID))
+		return o != t && (o.Socket == k || (o.job != nil && o.job.Group == string(k.ID)))
 	})
 }
 
-// Quiet says that no handler is at work, and no event is to be handled again.
+// Quiet reports whether no handler is running and no event awaits a retry.
 func (e *Engine) Quiet() bool {
 	return len(e.tasks) == 0 && !slices.ContainsFunc(e.list, (*Socket).unfinished)
 }
 
-// Queued says that a job is in the queue, for now or for later.
+// Queued reports whether such a job is in the queue, due or not.
 func (e *Engine) Queued(kind, body string) bool {
 	return slices.ContainsFunc(e.jobs, func(j *job) bool { return j.Kind == kind && string(j.Body) == body })
 }
 
-// Ending reports whether a connection is over, and the relay has not handled that. A Disconnect
-// that has failed leaves it to a job.
+// Ending reports whether a connection has ended and the relay has yet to handle that. A failed
+// Disconnect leaves the work to a job.
 func (e *Engine) Ending(k *Socket) bool {
 	ends := func(j *job) bool { return j.Kind == jobEnd && j.Group == string(k.ID) }
-	return !k.Open() && (!k.left || slices.ContainsFunc(e.jobs, ends))
+	return !k.Open() && (!k.disconnected || slices.ContainsFunc(e.jobs, ends))
 }
 
-// Soon has something done as soon as the relay runs.
+// Soon schedules do for a later step at which the relay is up.
 func (e *Engine) Soon(do func()) { e.soon = append(e.soon, do) }
 
-// Pass lets a long time pass at once, and the sweeper run after it.
+// Pass advances the time by d in one step, and makes a sweep due.
 func (e *Engine) Pass(d time.Duration) {
 	e.tracef("%v pass", d)
 	e.wait(d)
 	e.sweepDue = true
 }
 
-// Excused says that the queue has refused a job: what it was to do may never be done.
+// Excused reports whether the queue has refused a job, whose work may therefore never be done.
 func (e *Engine) Excused() bool { return e.unsent }
 
 // sweepEvery is how often the sweeper runs while the world comes to rest.

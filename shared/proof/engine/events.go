@@ -11,8 +11,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// maxAttempts is how often an event or a job is tried. The plan has fewer faults, so
-// one that fails as often fails for a reason of its own.
+// maxAttempts is how often an event or a job is tried. The plan has fewer faults, so one that fails
+// this often has hit a bug.
 const maxAttempts = 20
 
 // upgradeTime is how long API Gateway waits for the answer to an upgrade.
@@ -63,20 +63,21 @@ func (e *Engine) taskEnded(t *Task) {
 	case "frame", "confirmed":
 		e.eventEnded(t, failed)
 	case "disconnect":
-		// A function's Disconnect may come again, or not.
+		// In the functions, a failed Disconnect may or may not be retried.
 		if failed && e.Plan.Mode == Functions {
 			if e.Chance(500) {
 				return
 			}
 			e.watch.Unreported(k)
 		}
-		k.left, k.gone = true, true
+		k.disconnected = true
+		k.gone = true
 	case "job":
 		e.jobEnded(t, failed)
 	}
 }
 
-// connect has the front announce a new connection.
+// connect starts the handler for a new connection.
 func (e *Engine) connect(k *Socket, header http.Header, remote byte) {
 	p := e.handlerProcess()
 	ev := gateway.ConnectEvent{
@@ -96,25 +97,29 @@ func (e *Engine) connectEnded(t *Task, failed bool) {
 			res = gateway.ConnectResult{}
 		}
 		k.shut()
-		k.left, k.gone = true, true
+		k.disconnected = true
+		k.gone = true
 		e.world.Connected(k, false, res)
 		k.detach()
 		return
 	}
-	k.open, k.OpenedAt, k.activeAt, k.opened = true, e.Now(), e.Now(), time.Now()
+	k.open = true
+	k.OpenedAt = e.Now()
+	k.activeAt = e.Now()
+	k.opened = time.Now()
 	k.idleAfter = res.IdleAfter
 	for _, m := range res.First {
-		k.down = append(k.down, Frame{Data: m.Data, Text: m.Text, Step: e.Step})
+		k.outbound = append(k.outbound, Frame{Data: m.Data, Text: m.Text, Step: e.Step})
 	}
 	e.world.Connected(k, true, res)
 }
 
 // handle gives the next event of a connection to a handler.
 func (e *Engine) handle(k *Socket) {
-	ev := k.up[0]
+	ev := k.inbound[0]
 	if ev.kind == upEnd {
 		e.tracef("%v: the front sees it closed by the peer", k)
-		k.up = k.up[1:]
+		k.inbound = k.inbound[1:]
 		k.shut()
 		k.end()
 		return
@@ -126,10 +131,14 @@ func (e *Engine) handle(k *Socket) {
 		what = "confirmed"
 	}
 	t := e.newTask(what, p, k)
-	if p.own {
-		learn(t, p.relay)
+	if p.dedicated {
+		recordResult(t, p.relay)
 	}
-	t.ev, t.Attempt, t.Data, t.About, t.Marks = ev, ev.attempts, ev.data, ev.about, ev.marks
+	t.ev = ev
+	t.Attempt = ev.attempts
+	t.Data = ev.data
+	t.About = ev.about
+	t.Marks = ev.marks
 	if ev.kind == upPong {
 		c := gateway.ConfirmedEvent{Conn: k.ID, Marks: slices.Clone(ev.marks), At: e.Now()}
 		t.begin(func(ctx context.Context) (any, error) { return nil, p.relay.Confirmed(ctx, c) })
@@ -138,7 +147,7 @@ func (e *Engine) handle(k *Socket) {
 	f := gateway.FrameEvent{Conn: k.ID, Data: slices.Clone(ev.data), Text: ev.text, At: ev.at}
 	if e.Plan.Mode == Functions {
 		f.ID = "f" + strconv.Itoa(ev.id)
-		if e.small { // the same in each order of the connections
+		if e.small { // the id must not depend on the order in which connections send
 			f.ID = string(k.ID) + "f" + strconv.Itoa(ev.nth)
 		}
 	}
@@ -146,7 +155,8 @@ func (e *Engine) handle(k *Socket) {
 }
 
 func (e *Engine) eventEnded(t *Task, failed bool) {
-	k, ev := t.Socket, t.ev
+	k := t.Socket
+	ev := t.ev
 	if e.Plan.Mode == Functions {
 		if failed {
 			if ev.attempts < maxAttempts {
@@ -161,15 +171,15 @@ func (e *Engine) eventEnded(t *Task, failed bool) {
 			return
 		}
 	}
-	if len(k.up) > 0 && k.up[0] == ev {
-		k.up = k.up[1:]
+	if len(k.inbound) > 0 && k.inbound[0] == ev {
+		k.inbound = k.inbound[1:]
 	}
 	e.over(ev)
 	if failed && !k.closed {
 		e.tracef("%v: the front closes it because its handler has failed", k)
 		k.Code = gateway.CloseInternal
 		k.shut()
-		k.dropUp()
+		k.dropInbound()
 		k.end()
 	}
 }
@@ -180,11 +190,12 @@ func (e *Engine) disconnect(k *Socket) {
 	e.newTask("disconnect", p, k).begin(func(ctx context.Context) (any, error) { return nil, p.relay.Disconnect(ctx, ev) })
 }
 
-// Call runs a request to the relay that comes over no connection. ended gets the task
-// when it is over; one that was killed has no answer.
+// Call runs a request to the relay that uses no WebSocket connection, such as an operator's
+// command. ended is called when the task is over. A task that was killed has no result.
 func (e *Engine) Call(name string, do func(ctx context.Context, d Instance) (any, error), ended func(*Task)) {
 	p := e.handlerProcess()
 	t := e.newTask("call", p, nil)
-	t.Kind, t.ended = name, ended
+	t.Kind = name
+	t.ended = ended
 	t.begin(func(ctx context.Context) (any, error) { return do(ctx, Instance{p.relay, p.dialect}) })
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Excuse notes that the model lets something pass as a known limit of the relay. A suite bounds in
-// how many schedules that may happen; see Suite.Excuses.
+// Excuse records that the model tolerates a violation as a known limit of the relay. A suite bounds
+// the share of schedules in which that may happen; see Suite.Excuses.
 func (e *Engine) Excuse(name string) {
 	e.tracef("excused: %s", name)
 	if !slices.Contains(e.excuses, name) {
@@ -15,8 +15,8 @@ func (e *Engine) Excuse(name string) {
 	}
 }
 
-// excuseSlack keeps a small run from failing by chance. With a bound of twice the measured rate,
-// a run of any size passes it less than once in a million times.
+// excuseSlack keeps a small run from failing by chance. With a bound of twice the measured rate, a
+// run of any size exceeds the limit less than once in a million times.
 const excuseSlack = 10
 
 // CheckExcuses returns an error if an excuse was needed in more schedules than its bound allows.

@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// stepFront makes every action a step.
+// stepFront is the simulated front. Each of its calls waits for the scheduler.
 type stepFront struct{ e *Engine }
 
 var _ gateway.Front = stepFront{}
@@ -29,7 +29,7 @@ func (f stepFront) Close(ctx context.Context, c gateway.Conn, code gateway.Close
 	return t.step(ctx, op{kind: opClose, name: "close", conn: c, note: reason}, func() error {
 		k := f.e.socks[c]
 		f.e.watch.Closing(t, k)
-		if k == nil || !k.known() {
+		if k == nil || !k.reportedOpen() {
 			return gateway.ErrGone
 		}
 		k.closeByRelay(code)
@@ -50,11 +50,11 @@ func (f stepFront) Stat(ctx context.Context, c gateway.Conn) (st gateway.Stat, e
 	t := taskOf(ctx)
 	err = t.step(ctx, op{kind: opStat, name: "stat", conn: c}, func() error {
 		k := f.e.socks[c]
-		if k == nil || !k.known() {
+		if k == nil || !k.reportedOpen() {
 			return gateway.ErrGone
 		}
 		st = gateway.Stat{ConnectedAt: k.OpenedAt, LastActiveAt: k.activeAt}
-		learn(t, st)
+		recordResult(t, st)
 		return nil
 	})
 	return st, err
@@ -64,7 +64,7 @@ func (f stepFront) Gone(c gateway.Conn) bool {
 	return f.e.Gone(c)
 }
 
-// Gone says what the front says about a connection.
+// Gone returns the front's answer to gateway.Front.Gone.
 func (e *Engine) Gone(c gateway.Conn) bool {
 	if e.Plan.Mode == Functions {
 		return false // API Gateway cannot tell without being asked
@@ -78,12 +78,12 @@ func (e *Engine) post(t *Task, c gateway.Conn, m gateway.Message) (gateway.Outco
 	k := e.socks[c]
 	if k != nil && e.slow {
 		k.shut()
-		k.dropUp()
+		k.dropInbound()
 		k.end()
 	}
-	taken := k != nil && k.known()
+	taken := k != nil && k.reportedOpen()
 	if taken && k.attached && !k.vanished {
-		k.down = append(k.down, Frame{Data: m.Data, Text: m.Text, Mark: m.Mark, Step: e.Step})
+		k.outbound = append(k.outbound, Frame{Data: m.Data, Text: m.Text, Mark: m.Mark, Step: e.Step})
 	}
 	// Handlers here may be slower than Lambda lets them be. A real one would not have posted.
 	if taken && e.Plan.Counts && e.Plan.Mode == Functions && time.Since(t.Begun) <= gateway.MaxHandlerTime {
@@ -99,8 +99,8 @@ func (e *Engine) post(t *Task, c gateway.Conn, m gateway.Message) (gateway.Outco
 	return gateway.Pending, nil
 }
 
-// frontOfTask is what a relay gets: it finds its schedule by the engine that has made
-// it, so that a mutation can stand in between.
+// frontOfTask is the front that the relay is given. It forwards to Engine.front, which a mutation
+// may have wrapped.
 type frontOfTask struct{ e *Engine }
 
 var _ gateway.Front = frontOfTask{}

@@ -2,12 +2,12 @@ package engine
 
 import "slices"
 
-// Hold keeps each operation waiting for as long as held says so. post is the frame, if the
-// operation posts one. The world comes to rest around such tasks, so a scene can go on step by
-// step. Hold(nil) lets them go.
+// Hold blocks each operation for as long as held returns true for it. post is the frame, if the
+// operation posts one. Rest ignores the blocked tasks, so a test can script a race step by step.
+// Hold(nil) releases them.
 func (e *Engine) Hold(held func(t *Task, post []byte) bool) { e.hold = held }
 
-// Held is a task that Hold keeps waiting; nil if there is none.
+// Held returns a task that Hold is blocking, or nil.
 func (e *Engine) Held() *Task {
 	if i := slices.IndexFunc(e.gate, e.held); i >= 0 {
 		return e.gate[i].task
@@ -17,7 +17,7 @@ func (e *Engine) Held() *Task {
 
 func (e *Engine) held(w *waiting) bool { return e.hold != nil && e.hold(w.task, w.op.msg.Data) }
 
-// free reports that no operation of a task is held.
+// free reports whether no operation of a task is held.
 func (e *Engine) free(t *Task) bool {
 	return !slices.ContainsFunc(e.gate, func(w *waiting) bool { return w.task == t && e.held(w) })
 }

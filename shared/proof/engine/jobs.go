@@ -12,19 +12,20 @@ import (
 	"blindpost/shared/queue"
 )
 
-// job is what waits in the queue. It stays there until a run of it has ended well, and
-// sometimes longer.
+// job is an entry of the simulated queue. It stays there until a run succeeds, or longer if it is
+// to be delivered twice.
 type job struct {
 	queue.Job
 	at      time.Time
 	busy    *Task
 	attempt int
-	again   bool // it runs once more although it has ended well
-	// behind is the last frame that comes before it, in a queue that carries both.
+	again   bool // it is redelivered although it has succeeded
+	// behind is the id of the last frame ahead of the job, in a queue that carries both frames and jobs.
 	behind int
-	name   sum // in a search
+	name   sum // identifies the job in a search
 }
 
+// queueOfTask is the simulated queue. It finds the engine through the task in the context.
 type queueOfTask struct{}
 
 var _ queue.Queue = queueOfTask{}
@@ -44,7 +45,7 @@ func (queueOfTask) Send(ctx context.Context, j queue.Job) error {
 		j.Body = bytes.Clone(j.Body)
 		at := j.At
 		if by := time.Duration(e.skew.Load() - skew); by < 0 && !at.IsZero() {
-			at = at.Add(by) // it waits as long as it was to wait when its time was computed
+			at = at.Add(by) // keep the delay that the handler intended before the clock went back
 		}
 		e.jobs = append(e.jobs, &job{Job: j, at: at})
 		return nil
@@ -55,15 +56,15 @@ func (queueOfTask) Send(ctx context.Context, j queue.Job) error {
 	return err
 }
 
-// The jobs with which the core ends a connection that the front calls gone.
+// The jobs with which the core ends a connection that the front reports as gone.
 const (
 	jobLost = "gone"
 	jobEnd  = "end"
 )
 
-// due reports whether a job may run: its time has come and nothing of its group is
-// before it. A job that was sent for later may come due beside a younger one that runs. Only a
-// queue without order does that, but the relay has to bear it.
+// due reports whether a job may run: its time has come and nothing of its group is before it. A
+// delayed job may become due while a newer one is running. Only an unordered queue does that, but
+// the relay must tolerate it.
 func (e *Engine) due(i int) bool {
 	j := e.jobs[i]
 	if j.busy != nil || j.at.After(e.Now()) {
@@ -92,7 +93,7 @@ func (e *Engine) afterFrames(j *job) bool {
 	if j.behind == 0 {
 		j.behind = e.frameCount
 	}
-	return slices.ContainsFunc(k.up, func(ev *event) bool { return ev.id <= j.behind && !ev.pastEnd })
+	return slices.ContainsFunc(k.inbound, func(ev *event) bool { return ev.id <= j.behind && !ev.pastEnd })
 }
 
 func (e *Engine) runJob(j *job) {
@@ -101,7 +102,9 @@ func (e *Engine) runJob(j *job) {
 	run := j.Job
 	run.Attempt = j.attempt
 	t := e.newTask("job", p, nil)
-	t.Kind, t.Attempt, t.job = j.Kind, j.attempt, j
+	t.Kind = j.Kind
+	t.Attempt = j.attempt
+	t.job = j
 	j.busy = t
 	t.begin(func(ctx context.Context) (any, error) { return nil, p.relay.Job(ctx, run) })
 }
@@ -129,9 +132,9 @@ type pusherOfTask struct{}
 
 var _ push.Sender = pusherOfTask{}
 
-// Send is the push provider. It fails as providers do: it refuses one push or all of them for
-// some minutes, demands a pause or does not, takes a push and does not say so, and does not
-// know a token any more.
+// Send simulates the push provider and its failures. It may refuse one push or all pushes for some
+// minutes, with or without a retry delay, accept a push but report an error, or report a dead
+// token.
 func (pusherOfTask) Send(ctx context.Context, n push.Notification) error {
 	t := taskOf(ctx)
 	e := t.engine
@@ -151,7 +154,7 @@ func (pusherOfTask) Send(ctx context.Context, n push.Notification) error {
 	return err
 }
 
-// refusal is the answer of a provider that takes no push now.
+// refusal returns the error of a provider that currently accepts no pushes.
 func (e *Engine) refusal() error {
 	f := &push.Failure{Cause: push.Unavailable, Provider: "provider", Reason: "busy"}
 	switch e.Step % 5 {

@@ -2,8 +2,8 @@ package engine
 
 import "sync"
 
-// Memo remembers what a pure function has made of some bytes. Schedules share their keys, ids and
-// clock, so most frames and signatures come again and again. Nobody may change a result.
+// Memo caches the results of a pure function of bytes. Schedules share their keys, ids and clock,
+// so most frames and signatures recur. Callers must not modify a result.
 type Memo[T any] struct {
 	mu    sync.Mutex
 	known map[string]T

@@ -13,12 +13,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// Mutation is a deliberate fault. It stands between the relay and its table, its front
-// or its queue and makes of a correct relay one that has made a known mistake; it
-// needs nothing in the relay itself. A simulation is worth something if it finds it.
+// Mutation is a deliberate bug, which shows that a simulation's checks can fail. It wraps the
+// relay's table, front or queue so that a correct relay behaves like a buggy one, and needs no hook
+// in the relay.
 type Mutation struct {
 	Name string
-	// What says which mistake it stands for.
+	// What describes the bug.
 	What string
 
 	Table func(e *Engine, next table.Table) table.Table
@@ -29,11 +29,11 @@ type Mutation struct {
 	Behind time.Duration
 	// Alone says that handlers of one process share no locks.
 	Alone bool
-	// LateQueue says that jobs wait for the clock.
+	// LateQueue makes jobs wait longer when the clock is set back.
 	LateQueue bool
-	// Jumps says that it shows only where the clock is set.
+	// Jumps says that the bug shows only in schedules that set the clock.
 	Jumps bool
-	// Harsh says that it is looked for among the harsh seeds of the functions.
+	// Harsh restricts the search for the bug to the harsh seeds of the functions.
 	Harsh bool
 	// BelievedEnd says that a job to end a connection counts as sent, although the queue has failed.
 	BelievedEnd bool
@@ -41,7 +41,7 @@ type Mutation struct {
 	PongForAll bool
 }
 
-// NoWake is the fault of a relay whose phones sleep on.
+// NoWake returns the mutation of a relay that never sends a push.
 func NoWake() Mutation {
 	return Mutation{
 		Name: "no-wake",
@@ -50,8 +50,8 @@ func NoWake() Mutation {
 	}
 }
 
-// WakeAhead is the fault of a relay that takes the last push, which a clock that was ahead has
-// noted, for one to come.
+// WakeAhead returns the mutation of a relay that mistakes a past push for a pending one, because
+// its time was recorded while the clock was ahead.
 func WakeAhead() Mutation {
 	return Mutation{
 		Name:  "wake-ahead",
@@ -61,7 +61,8 @@ func WakeAhead() Mutation {
 			return &MutantTable{Table: next, OnGet: func(_ context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
 				if now := e.Now().UnixMilli(); strings.HasPrefix(k.Partition, relay.GroupPrefix) && it.Attrs[lastWake].Num() > now {
 					it.Attrs = maps.Clone(it.Attrs)
-					it.Attrs[lastWake], it.Attrs[wakeWaits] = table.Number(now+1), table.Number(1)
+					it.Attrs[lastWake] = table.Number(now + 1)
+					it.Attrs[wakeWaits] = table.Number(1)
 				}
 				return it, err
 			}}
@@ -69,13 +70,13 @@ func WakeAhead() Mutation {
 	}
 }
 
-// How the core notes in the item of a member when the last wake is due, and that it waits.
+// The attributes of a member's item that say when its last push is due, and that this push is pending.
 const (
 	lastWake  = "wk"
 	wakeWaits = "ww"
 )
 
-// LateQueue is the fault of a queue that compares the time of a job with the clock.
+// LateQueue returns the mutation of a queue that compares a job's due time with the wall clock.
 func LateQueue() Mutation {
 	return Mutation{
 		Name:      "late-queue",
@@ -84,12 +85,12 @@ func LateQueue() Mutation {
 	}
 }
 
-// MutantTable changes what passes on its way to the table. Nil fields change nothing.
+// MutantTable wraps a table with hooks that alter requests and results. Nil hooks change nothing.
 type MutantTable struct {
 	table.Table
 	OnGet   func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error)
 	OnQuery func(ctx context.Context, q table.Query, p table.Page) table.Page
-	// OnWrite reports false for a write that is not done, and reported as done.
+	// OnWrite returns false to drop the write and still report success.
 	OnWrite    func(ctx context.Context, o table.Op) (table.Op, bool)
 	OnTransact func(ctx context.Context, ops []table.Op) []table.Op
 	// Instead replaces a transaction; it reports false to leave it as it is.
@@ -116,7 +117,8 @@ func (m *MutantTable) Query(ctx context.Context, q table.Query) (table.Page, err
 func (m *MutantTable) Write(ctx context.Context, o table.Op) (table.Item, error) {
 	if m.OnWrite != nil {
 		var done bool
-		if o, done = m.OnWrite(ctx, o); !done {
+		o, done = m.OnWrite(ctx, o)
+		if !done {
 			return table.Item{}, nil
 		}
 	}
@@ -130,14 +132,15 @@ func (m *MutantTable) Transact(ctx context.Context, ops []table.Op) error {
 		}
 	}
 	if m.OnTransact != nil {
-		if ops = m.OnTransact(ctx, ops); len(ops) == 0 {
+		ops = m.OnTransact(ctx, ops)
+		if len(ops) == 0 {
 			return nil
 		}
 	}
 	return m.Table.Transact(ctx, ops)
 }
 
-// MutantFront changes what passes on its way to the front.
+// MutantFront wraps a front with hooks that replace its methods. Nil hooks change nothing.
 type MutantFront struct {
 	gateway.Front
 	OnPost  func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error)
@@ -167,7 +170,8 @@ func (m *MutantFront) Close(ctx context.Context, c gateway.Conn, code gateway.Cl
 	return m.Front.Close(ctx, c, code, reason)
 }
 
-// LostIsLeftAlone is the mutation of each world whose peers only listen now and then.
+// LostIsLeftAlone leaves a connection open that was wrongly reported as gone. It applies to every
+// world whose peers sometimes only listen.
 var LostIsLeftAlone = Mutation{
 	Name: "lost-is-left-alone",
 	What: "a connection that was taken for lost, and is not, stays open",
@@ -181,28 +185,28 @@ var LostIsLeftAlone = Mutation{
 	},
 }
 
-// LostWithoutAJob is a fault that the histories have found.
+// LostWithoutAJob reproduces a bug that the checker in package history found.
 var LostWithoutAJob = Mutation{
 	Name:        "lost-without-a-job",
 	What:        "a connection that was taken for lost stays open if its job cannot be sent",
 	BelievedEnd: true, Harsh: true,
 }
 
-// Without drops the conditions of an operation on some attributes; "" is that on the
+// Without removes an operation's conditions on the given attributes. "" names the condition on the
 // item itself.
 func Without(o table.Op, attrs ...string) table.Op {
 	o.Conds = slices.DeleteFunc(slices.Clone(o.Conds), func(c table.Cond) bool { return slices.Contains(attrs, c.Attr) })
 	return o
 }
 
-// Unset leaves an attribute as it is.
+// Unset returns o without its assignment to an attribute.
 func Unset(o table.Op, name string) table.Op {
 	o.Set = maps.Clone(o.Set)
 	delete(o.Set, name)
 	return o
 }
 
-// With sets an attribute in addition.
+// With returns o with an additional assignment to an attribute.
 func With(o table.Op, name string, v table.Value) table.Op {
 	set := maps.Clone(o.Set)
 	if set == nil {

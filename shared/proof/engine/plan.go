@@ -26,29 +26,28 @@ func (m Mode) String() string {
 type Plan struct {
 	Mode   Mode
 	Steps  int
-	Stick  int // percent: go on with the same handler
-	Freeze int // permille: put an operation aside for a while
-	Churn  int // weight of what ends connections
-	Wait   int // weight of the passing of time: where there is much of it, operations take long
-	Long   bool
+	Stick  int  // percent: continue with the same handler
+	Freeze int  // permille: stall an operation for a while
+	Churn  int  // weight of the actions that end connections
+	Wait   int  // weight of letting time pass; a high one makes operations slow
+	Long   bool // hours or days may pass
 	// Jumps says that the relay's clock is set now and then.
 	Jumps bool
-	// MoreJumps adds to the weight of that.
+	// MoreJumps makes those jumps more frequent.
 	MoreJumps int
-	// Drain is how many frames the relay posts of those that wait before it pauses; 0 for
-	// as many as in use.
+	// Drain is how many stored frames the relay posts before it pauses. 0 means the production default.
 	Drain int
 	// Loose says that the jobs of a connection come in any order with its frames, as
 	// where a front calls the functions without a queue in between.
 	Loose bool
 	// Pings says that peers ping, which a front of functions answers by itself and counts as
-	// activity; Counts that it counts what is posted too.
+	// activity; Counts says that the front also counts posts as activity.
 	Pings, Counts bool
 	Faults        Faults
-	// Aim is the kind of handlers that faults of operations are for, which are then more
-	// frequent; "" for all. See Task.What.
+	// Aim restricts faults of operations to one kind of handler (see Task.What), and makes them
+	// more frequent there. "" means all handlers.
 	Aim string
-	// Most is how many faults there are in all.
+	// Most is the maximum number of faults in the schedule.
 	Most int
 	// Dispatch is serial unless the world calls [Engine.DispatchConcurrently].
 	Dispatch Dispatch
@@ -63,17 +62,17 @@ type Faults struct {
 	Ambiguous  int // an error although done
 	Post       int // an error, nothing sent
 	PostSent   int // an error although sent
-	Slow       int // the front gives up a slow reader
+	Slow       int // the front disconnects a slow reader
 	Close      int // an error of Close
 	Queue      int // Send fails
 	Twice      int // a job or a frame is handled twice
 	Refuse     int // push provider: token is gone
 	Mute       int // percent: a Disconnect never comes
-	Deny       int // the front says of an open connection that it is gone, for a while
+	Deny       int // the front reports an open connection as gone for a while
 }
 
-// Harsh is the first of the seeds whose plans crowd together what rare failures were made of: a
-// clock that is set, a front that denies, handlers that are held up, and many faults.
+// Harsh is the first of the harsh seeds. Their plans combine the known causes of rare failures:
+// clock jumps, open connections reported as gone, stalled handlers, and many faults.
 const Harsh = 9_000_000_000_000_000_000
 
 func drawPlan(seed uint64) Plan {
@@ -82,11 +81,16 @@ func drawPlan(seed uint64) Plan {
 		return p
 	}
 	r := rand.New(rand.NewPCG(seed, 0x6861727368))
-	p.Steps, p.Churn, p.Most = max(p.Steps, 500), max(p.Churn, 1), 6+r.IntN(7)
-	p.Freeze, p.Long = []int{10, 50, 50}[r.IntN(3)], r.IntN(3) > 0
-	p.Jumps, p.MoreJumps = r.IntN(3) > 0, r.IntN(3)
+	p.Steps = max(p.Steps, 500)
+	p.Churn = max(p.Churn, 1)
+	p.Most = 6 + r.IntN(7)
+	p.Freeze = []int{10, 50, 50}[r.IntN(3)]
+	p.Long = r.IntN(3) > 0
+	p.Jumps = r.IntN(3) > 0
+	p.MoreJumps = r.IntN(3)
 	if r.IntN(3) == 0 {
-		p.Mode, p.Faults.Slow = Functions, 0
+		p.Mode = Functions
+		p.Faults.Slow = 0
 	}
 	if p.Mode == Functions && (!p.Jumps || r.IntN(2) == 0) {
 		p.Faults.Deny = 100
@@ -98,7 +102,7 @@ func drawPlan(seed uint64) Plan {
 }
 
 func drawUsual(seed uint64) Plan {
-	p := drawRest(seed)
+	p := drawBase(seed)
 	drains := rand.New(rand.NewPCG(seed, 0x647261696e))
 	if drains.IntN(4) == 0 {
 		p.Drain = 1 + drains.IntN(3)
@@ -110,7 +114,8 @@ func drawUsual(seed uint64) Plan {
 		p.Wait = 10
 	}
 	signs := rand.New(rand.NewPCG(seed, 0x7369676e73))
-	p.Pings, p.Counts = signs.IntN(2) == 0, signs.IntN(2) == 0
+	p.Pings = signs.IntN(2) == 0
+	p.Counts = signs.IntN(2) == 0
 	if p.Most == 0 {
 		return p
 	}
@@ -127,7 +132,7 @@ func drawUsual(seed uint64) Plan {
 	return p
 }
 
-func drawRest(seed uint64) Plan {
+func drawBase(seed uint64) Plan {
 	r := rand.New(rand.NewPCG(seed, 0x656e67696e65))
 	one := func(n int) bool { return r.IntN(n) == 0 }
 	pick := func(of ...int) int { return of[r.IntN(len(of))] }
@@ -153,7 +158,7 @@ func drawRest(seed uint64) Plan {
 	} else {
 		kinds = append(kinds, &f.Slow)
 	}
-	if one(2) { // one kind, and more of it
+	if one(2) { // a single kind, at a higher rate
 		*kinds[r.IntN(len(kinds))] = often * 3
 		return p
 	}

@@ -13,17 +13,16 @@ import (
 	"blindpost/shared/table"
 )
 
-// process is what lives and dies together: the single binary, or one run after another
-// of a function that is kept warm.
+// process is the unit that crashes: the single binary, or one warm instance of a function.
 type process struct {
-	e       *Engine
-	ctx     context.Context
-	cancel  context.CancelFunc
-	dead    bool
-	relay   *relay.Relay
-	dialect relay.Dialect
-	dice    *dice // in a search
-	own     bool  // of one connection; see frameProcess
+	e         *Engine
+	ctx       context.Context
+	cancel    context.CancelFunc
+	dead      bool
+	relay     *relay.Relay
+	dialect   relay.Dialect
+	idSource  *idSource // set only in a search
+	dedicated bool      // it serves a single connection; see frameProcess
 }
 
 // Instance is the relay that a call runs in.
@@ -36,15 +35,15 @@ type Instance struct {
 // time, nobody waits for them, and a new relay is made for each new process.
 const functionLocks = 8
 
-// RecordTTL is when the functions forget the record of a connection.
-const RecordTTL = longest + 10*time.Minute
+// RecordTTL is how long the functions keep the record of a connection.
+const RecordTTL = maxConnectionAge + 10*time.Minute
 
 func (e *Engine) newProcess() *process {
 	p := &process{e: e}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	if e.walk != nil {
-		p.dice = new(dice) // the seeds of the locks are the same after each crash
-		defer func() { p.dice = e.walk.dice }()
+		p.idSource = new(idSource) // the seeds of the locks are the same after each crash
+		defer func() { p.idSource = e.walk.idSource }()
 	}
 	locks := 0 // the default
 	if e.Plan.Mode == Functions {
@@ -55,10 +54,11 @@ func (e *Engine) newProcess() *process {
 	o := relay.Options{
 		Locks: locks, DrainFrames: e.Plan.Drain,
 		Table: tableOfTask{e}, Queue: queueOfTask{}, Front: frontOfTask{e}, Pusher: pusherOfTask{},
-		Log: slog.New(&logWatch{e}), Now: e.Now, Random: drawn{p}, NewID: p.newID,
+		Log: slog.New(&logWatch{e}), Now: e.Now, Random: randomReader{p}, NewID: p.newID,
 	}
 	if e.Plan.Mode == Functions {
-		o.Distributed, o.ConnRecordTTL = true, RecordTTL
+		o.Distributed = true
+		o.ConnRecordTTL = RecordTTL
 	}
 	p.relay = relay.New(o)
 	p.dialect = e.world.Dialect(p.relay, pusherOfTask{})
@@ -66,10 +66,10 @@ func (e *Engine) newProcess() *process {
 	return p
 }
 
-// draw is a number that nobody has had before.
+// draw returns a number that is unique within the schedule.
 func (p *process) draw() uint64 {
-	if p.dice != nil {
-		return p.dice.throw()
+	if p.idSource != nil {
+		return p.idSource.nextID()
 	}
 	return p.e.serial.Add(1)
 }
@@ -78,12 +78,12 @@ func (p *process) newID() string {
 	return "id" + strconv.FormatUint(p.draw(), 10)
 }
 
-// drawn are random bytes that no two readers share.
-type drawn struct{ p *process }
+// randomReader yields deterministic pseudo-random bytes, which differ for each read.
+type randomReader struct{ p *process }
 
-var _ io.Reader = drawn{}
+var _ io.Reader = randomReader{}
 
-func (d drawn) Read(b []byte) (int, error) {
+func (d randomReader) Read(b []byte) (int, error) {
 	var word [8]byte
 	for n := 0; n < len(b); n += 8 {
 		x := d.p.draw() * 0x9e3779b97f4a7c15
@@ -104,14 +104,14 @@ func (p *process) kill() {
 	}
 }
 
-// handlerProcess is the process that the next handler runs in.
+// handlerProcess returns the process that the next handler runs in.
 func (e *Engine) handlerProcess() *process {
 	if e.Plan.Mode == OneProcess {
 		if e.mutation == nil || !e.mutation.Alone {
 			return e.proc
 		}
 		p := e.newProcess()
-		e.lonely = append(e.lonely, p)
+		e.isolated = append(e.isolated, p)
 		return p
 	}
 	if n := len(e.idle); n > 0 {
@@ -122,7 +122,7 @@ func (e *Engine) handlerProcess() *process {
 	return e.newProcess()
 }
 
-// frameProcess is the process for the next frame of a connection. In a search each connection
+// frameProcess returns the process for the next frame of a connection. In a search each connection
 // keeps one function warm, so what a function remembers does not depend on the others.
 func (e *Engine) frameProcess(k *Socket) *process {
 	if !e.small || e.ending || e.Plan.Mode == OneProcess {
@@ -131,15 +131,16 @@ func (e *Engine) frameProcess(k *Socket) *process {
 	if k.warm == nil || k.warm.dead {
 		k.warm = e.newProcess()
 	}
-	if k.warm.own = true; e.walk != nil {
-		k.warm.dice = e.walk.dice
+	k.warm.dedicated = true
+	if e.walk != nil {
+		k.warm.idSource = e.walk.idSource
 	}
 	return k.warm
 }
 
 // retire takes back the process of a handler that has ended.
 func (e *Engine) retire(p *process) {
-	if e.Plan.Mode == Functions && !p.dead && !p.own && e.walk == nil {
+	if e.Plan.Mode == Functions && !p.dead && !p.dedicated && e.walk == nil {
 		e.idle = append(e.idle, p)
 	}
 }
@@ -148,10 +149,10 @@ func (e *Engine) retire(p *process) {
 // again. What was in memory is lost.
 func (e *Engine) crash() {
 	e.tracef("CRASH of the process")
-	for _, p := range append(e.lonely, e.proc) {
+	for _, p := range append(e.isolated, e.proc) {
 		p.kill()
 	}
-	e.lonely = nil
+	e.isolated = nil
 	e.killWaiting()
 	for _, k := range e.list {
 		k.processDied()
@@ -166,15 +167,15 @@ func (e *Engine) crash() {
 	e.recover()
 }
 
-// recover has the process do what it does before it takes connections. It may die
-// again meanwhile.
+// recover runs the startup recovery, before which the process accepts no connections. The process
+// may crash again meanwhile.
 func (e *Engine) recover() {
 	p := e.proc
 	e.recovering = true
 	t := e.newTask("recover", p, nil)
 	t.ended = func(t *Task) {
 		if t.Killed {
-			return // the next one recovers
+			return // the next process recovers instead
 		}
 		e.recovering = false
 		if t.Err != nil {
@@ -200,7 +201,7 @@ func (e *Engine) recover() {
 	})
 }
 
-// logWatch shows the world what the relay logs.
+// logWatch passes the relay's log records to World.Text.
 type logWatch struct{ e *Engine }
 
 var _ slog.Handler = (*logWatch)(nil)

@@ -9,13 +9,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// Repeat shows that a seed is a schedule: it runs in the same way again, also over the
-// database file.
+// Repeat checks determinism: a seed gives the same schedule twice, and also over the database file.
 func (s Suite) Repeat(t *testing.T) {
 	start := seeds.First(t)
 	for seed := start; seed < start+s.Again/slowdown; seed++ {
 		o := &Options{World: s.World}
-		if first, again := one(t, seed, o, nil).print(), one(t, seed, o, &trace{}).print(); first != again {
+		if first, again := runSchedule(t, seed, o, nil).fingerprint(), runSchedule(t, seed, o, &trace{}).fingerprint(); first != again {
 			t.Errorf("seed %d: runs differ: %x, then %x", seed, first, again)
 		}
 	}
@@ -29,25 +28,25 @@ func (s Suite) Repeat(t *testing.T) {
 // ends: here both tables answer in whole pages.
 func (s Suite) RepeatOver(t *testing.T, other Store, start, n uint64) {
 	for seed := start; n > 0; seed++ {
-		first := one(t, seed, &Options{World: s.World, Store: inWholePages(Mem())}, nil)
+		first := runSchedule(t, seed, &Options{World: s.World, Store: inWholePages(Mem())}, nil)
 		if first.setBack {
 			continue
 		}
 		n--
-		again := one(t, seed, &Options{World: s.World, Store: inWholePages(other)}, nil)
-		if first.print() != again.print() {
-			t.Errorf("seed %d: over mem %x, over %s %x", seed, first.print(), other.Name, again.print())
+		again := runSchedule(t, seed, &Options{World: s.World, Store: inWholePages(other)}, nil)
+		if first.fingerprint() != again.fingerprint() {
+			t.Errorf("seed %d: over mem %x, over %s %x", seed, first.fingerprint(), other.Name, again.fingerprint())
 		}
 	}
 }
 
-// print is what tells a schedule from others.
-type print struct {
+// fingerprint distinguishes one schedule from another.
+type fingerprint struct {
 	hash   uint64
 	counts Counts
 }
 
-func (e *Engine) print() print { return print{e.hash, e.counts} }
+func (e *Engine) fingerprint() fingerprint { return fingerprint{e.hash, e.counts} }
 
 func inWholePages(s Store) Store {
 	open := s.Open

@@ -16,9 +16,9 @@ type Options struct {
 	World func(*Engine) World
 	// Start is the first seed, Seeds how many there are.
 	Start, Seeds uint64
-	// Workers run schedules side by side; 0 means one for each processor.
+	// Workers is the number of schedules that run in parallel; 0 means one for each processor.
 	Workers int
-	// All goes on after a failure.
+	// All continues after a failure.
 	All bool
 	// Mutation, if set, puts a fault into the relay's surroundings.
 	Mutation *Mutation
@@ -28,21 +28,22 @@ type Options struct {
 	FunctionsOnly bool
 	// JumpsOnly leaves out the schedules in which nobody sets the clock, seven of eight.
 	JumpsOnly bool
-	// Serial keeps the front serial although the world calls [Engine.DispatchConcurrently].
-	// It is for kept seeds, so a world may leave out more of what they did not have.
+	// Serial keeps the front serial although the world calls [Engine.DispatchConcurrently]. It
+	// exists for regression seeds, so a world may also turn off other features that are newer than
+	// those seeds.
 	Serial bool
 }
 
-// Report is what many schedules have come to.
+// Report is the result of Run.
 type Report struct {
 	Schedules uint64
 	Counts    Counts
 	// Failure is the one with the lowest seed among those that were found, with its
 	// trace.
 	Failure *Failure
-	// Failures are all, with Options.All, without traces.
+	// Failures lists every failure if Options.All is set, without traces.
 	Failures []*Failure
-	// Excuses says how many schedules have needed each; see Engine.Excuse.
+	// Excuses says how many schedules have needed each exception; see Engine.Excuse.
 	Excuses map[string]uint64
 }
 
@@ -70,10 +71,10 @@ func Run(t *testing.T, o Options) Report {
 				if o.FunctionsOnly && drawPlan(o.Start+n).Mode != Functions {
 					continue
 				}
-				if m := o.Mutation; (o.JumpsOnly || m != nil && m.Jumps) && !drawPlan(o.Start+n).Jumps {
+				if m := o.Mutation; (o.JumpsOnly || (m != nil && m.Jumps)) && !drawPlan(o.Start+n).Jumps {
 					continue
 				}
-				e := one(t, o.Start+n, &o, nil)
+				e := runSchedule(t, o.Start+n, &o, nil)
 				mu.Lock()
 				rep.Schedules++
 				rep.Counts.add(e.counts)
@@ -94,24 +95,24 @@ func Run(t *testing.T, o Options) Report {
 	running.Wait()
 	if f := rep.Failure; f != nil {
 		var again *Failure
-		if f.Trace, again = Replay(t, f.Seed, o); again == nil {
+		f.Trace, again = Replay(t, f.Seed, o)
+		if again == nil {
 			f.Trace = append(f.Trace, "The same seed has not failed again: something in it is not decided by the seed.")
 		}
 	}
 	return rep
 }
 
-// Replay runs one schedule again and writes down what happens. The Failure is nil if
-// all properties hold.
+// Replay runs one schedule again and returns its trace. The Failure is nil if all properties hold.
 func Replay(t *testing.T, seed uint64, o Options) ([]string, *Failure) {
 	tr := &trace{}
-	e := one(t, seed, &o, tr)
+	e := runSchedule(t, seed, &o, tr)
 	return append([]string{e.Plan.String()}, tr.lines...), e.failure
 }
 
-// one runs one schedule in a bubble of its own.
-func one(t *testing.T, seed uint64, o *Options, tr *trace) (e *Engine) {
-	defer func() { // a bubble panics if a goroutine stays blocked, and does not know the seed
+// runSchedule runs one schedule in a bubble of its own.
+func runSchedule(t *testing.T, seed uint64, o *Options, tr *trace) (e *Engine) {
+	defer func() { // add the seed to the panic that synctest raises for a blocked goroutine
 		if p := recover(); p != nil {
 			panic(fmt.Sprintf("seed %d: %v", seed, p))
 		}

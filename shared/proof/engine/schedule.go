@@ -33,7 +33,7 @@ type choice struct {
 	act    func()
 }
 
-// fault draws a fault, of which the plan allows only so many.
+// fault draws whether to inject a fault, up to the plan's maximum.
 func (e *Engine) fault(permille int) bool {
 	if permille == 0 || e.calm || e.faults >= e.Plan.Most || !e.Chance(permille) {
 		return false
@@ -42,9 +42,9 @@ func (e *Engine) fault(permille int) bool {
 	return true
 }
 
-// turn lets one thing happen.
+// turn makes one scheduling decision and carries it out. It returns false if nothing can happen.
 func (e *Engine) turn() bool {
-	if e.started { // between two turns
+	if e.started { // a task was started between two turns
 		e.pause()
 	}
 	e.reap()
@@ -62,6 +62,7 @@ func (e *Engine) turn() bool {
 	return true
 }
 
+// choose draws the next choice by weight.
 func (e *Engine) choose() (choice, bool) {
 	if e.last != nil && e.Chance(e.Plan.Stick*10) {
 		for _, w := range e.gate {
@@ -74,7 +75,8 @@ func (e *Engine) choose() (choice, bool) {
 	if len(e.choices) == 0 {
 		if frozen {
 			for _, w := range e.gate {
-				w.frozen, w.task.yields = 0, false
+				w.frozen = 0
+				w.task.yields = false
 			}
 			return e.choose()
 		}
@@ -97,6 +99,7 @@ func (e *Engine) choose() (choice, bool) {
 	panic("unreachable")
 }
 
+// listChoices fills e.choices, and reports whether it left out a stalled operation.
 func (e *Engine) listChoices() (frozen bool) {
 	e.choices = e.choices[:0]
 	add := func(c choice) { e.choices = append(e.choices, c) }
@@ -104,7 +107,7 @@ func (e *Engine) listChoices() (frozen bool) {
 		if e.held(w) {
 			continue
 		}
-		if w.frozen > e.Step && !e.calm || w.task.yields {
+		if (w.frozen > e.Step && !e.calm) || w.task.yields {
 			frozen = true
 			continue
 		}
@@ -117,7 +120,7 @@ func (e *Engine) listChoices() (frozen bool) {
 		add(choice{kind: doSoon, weight: 10})
 	}
 	for _, k := range e.list {
-		if !k.left || k.attached || k.pastEnd() {
+		if !k.disconnected || k.attached || k.pastEnd() {
 			e.listSocket(k, add)
 		}
 	}
@@ -145,10 +148,10 @@ func (e *Engine) listChoices() (frozen bool) {
 }
 
 func (e *Engine) listSocket(k *Socket, add func(choice)) {
-	if k.open && k.busy == nil && len(k.up) > 0 && !k.retryAt.After(time.Now()) && (k.left || !k.pastEnd()) {
+	if k.open && k.busy == nil && len(k.inbound) > 0 && !k.retryAt.After(time.Now()) && (k.disconnected || !k.pastEnd()) {
 		add(choice{kind: doHandle, weight: 10, sock: k})
 	}
-	if k.attached && k.open && (len(k.down) > 0 || k.closed) {
+	if k.attached && k.open && (len(k.outbound) > 0 || k.closed) {
 		add(choice{kind: doRead, weight: 10, sock: k})
 	}
 	if len(k.read) > 0 && !k.vanished && !k.closed {
@@ -157,14 +160,15 @@ func (e *Engine) listSocket(k *Socket, add func(choice)) {
 	if k.noticeable() {
 		add(choice{kind: doNotice, weight: 5, sock: k})
 	}
-	if k.leaving() {
+	if k.canDisconnect() {
 		add(choice{kind: doLeave, weight: 5, sock: k})
 	}
 }
 
 // chooseLater lets time pass for a task that waits for a timer.
 func (e *Engine) chooseLater() (choice, bool) {
-	if e.waited++; e.waited > 60 {
+	e.waited++
+	if e.waited > 60 {
 		e.Violate("stuck", "%v waits for ever", e.tasks[0])
 		return choice{}, false
 	}
@@ -176,7 +180,7 @@ func (e *Engine) chooseLater() (choice, bool) {
 }
 
 func (e *Engine) do(c choice) {
-	e.note(c.kind, e.Step, 0)
+	e.hashDecision(c.kind, e.Step, 0)
 	switch c.kind {
 	case doOp:
 		e.releaseOp(c.op)
@@ -209,7 +213,7 @@ func (e *Engine) do(c choice) {
 	}
 }
 
-// releaseOp lets a waiting operation happen, or not.
+// releaseOp stalls a waiting operation, or releases it with a verdict.
 func (e *Engine) releaseOp(w *waiting) {
 	t := w.task
 	if !e.calm && w.frozen == 0 && e.Chance(e.Plan.Freeze) {
@@ -223,7 +227,7 @@ func (e *Engine) releaseOp(w *waiting) {
 // release carries out the verdict on an operation.
 func (e *Engine) release(w *waiting, v verdict) {
 	t := w.task
-	e.note(doOp, t.ID, v)
+	e.hashDecision(doOp, t.ID, v)
 	e.last = t
 	if v != run {
 		t.Faulty = true
@@ -236,11 +240,11 @@ func (e *Engine) release(w *waiting, v verdict) {
 		e.deny(w.op.conn)
 	}
 	if v == run || v == fail || v == vanish || v == deny {
-		e.let(w, v)
+		e.unblock(w, v)
 		return
 	}
 	if v == doAndFail {
-		e.let(w, v)
+		e.unblock(w, v)
 		e.pause()
 		e.watch.Faulty(t, w.op.fault(true, false))
 		return
@@ -249,7 +253,7 @@ func (e *Engine) release(w *waiting, v verdict) {
 	if v == die {
 		t.proc.kill()
 	}
-	e.let(w, v)
+	e.unblock(w, v)
 	e.pause()
 	t.proc.kill()
 	if v == doAndDie {
@@ -259,7 +263,7 @@ func (e *Engine) release(w *waiting, v verdict) {
 		e.crash()
 		return
 	}
-	e.killWaiting() // what else the handler was doing
+	e.killWaiting() // the handler's other operations
 }
 
 // verdict decides whether something goes wrong with an operation.
@@ -275,11 +279,11 @@ func (e *Engine) verdict(w *waiting) verdict {
 		return false
 	}
 	switch {
-	case w.task.loses && w.op.kind == opWrite:
-		w.task.loses = false
+	case w.task.losesAnswer && w.op.kind == opWrite:
+		w.task.losesAnswer = false
 		e.faults++
 		return doAndFail
-	case w.task.doomed:
+	case w.task.diesAfterNext:
 		e.faults++
 		return doAndDie
 	case fault(f.Crash):
@@ -287,7 +291,7 @@ func (e *Engine) verdict(w *waiting) verdict {
 	case fault(f.CrashAfter):
 		return doAndDie
 	}
-	if w.ctx.Err() != nil && w.op.kind == opPost { // its caller has not waited for so long
+	if w.ctx.Err() != nil && w.op.kind == opPost { // the caller has timed out
 		if e.Chance(500) {
 			return fail
 		}
@@ -346,8 +350,7 @@ func (e *Engine) verdict(w *waiting) verdict {
 	return run
 }
 
-// letTimePass lets seconds pass, or hours or days if nobody is at work: no handler
-// runs for days.
+// letTimePass advances the time by seconds. If no handler is running, it may advance it by hours or days.
 func (e *Engine) letTimePass() {
 	d := time.Duration(1+e.Rand.IntN(5)) * time.Second
 	p, own := e.world.(Passer)

@@ -10,8 +10,8 @@ import (
 
 // Bound says which schedules a search runs.
 type Bound struct {
-	// Preemptions is how often a handler that could go on is stopped for something else. What
-	// comes after a handler that has ended or waits is free.
+	// Preemptions is how often a runnable handler may be interrupted. A switch after a handler has
+	// ended or blocked does not count.
 	Preemptions int
 	// Fault allows one crash, lost answer or failed post.
 	Fault bool
@@ -41,12 +41,12 @@ type Search struct {
 	World    Small
 	Mode     Mode
 	Mutation *Mutation
-	// NoCut goes on from a state that was seen before. NoCommute runs commuting moves in both
+	// NoCut continues from a state that was seen before. NoCommute runs commuting moves in both
 	// orders. NoFinish only collects the final states.
 	NoCut, NoCommute, NoFinish bool
 
-	// Schedules were run. Cut of them have ended in a known state. Commuted moves were not made,
-	// because the other order had shown where they lead.
+	// Schedules counts the schedules run, and Cut those that ended in a known state. Commuted
+	// counts the moves that were skipped because the opposite order had shown where they lead.
 	Schedules, Cut, Commuted int
 	// Failure ends the search. It has a trace, and no seed.
 	Failure *Failure
@@ -67,7 +67,7 @@ type state struct {
 	by     int    // by this edge
 }
 
-// edge is a move. It has touched and to once it is known where it leads.
+// edge is a move between two states. touched and to are set once the move's result is known.
 type edge struct {
 	name, handler sum
 	kind          choiceKind
@@ -88,10 +88,11 @@ type step struct {
 	by, left int
 }
 
-// States are the hashes of all states that were seen and of the final ones, sorted.
+// States returns the hashes of all states that were seen and of the final ones, sorted.
 func (s *Search) States() (all, final []uint64) {
 	for h, st := range s.states {
-		if all = append(all, uint64(h)); len(st.edges) == 0 {
+		all = append(all, uint64(h))
+		if len(st.edges) == 0 {
 			final = append(final, uint64(h))
 		}
 	}
@@ -100,8 +101,8 @@ func (s *Search) States() (all, final []uint64) {
 	return all, final
 }
 
-// Complete reports whether it has run all schedules within the bound. It gives up at a failure,
-// or when stop says so before a schedule.
+// Complete runs the schedules within the bound, and reports whether it ran them all. It gives up at
+// a failure, or when stop returns true before a schedule.
 func (s *Search) Complete(t *testing.T, b Bound, stop func() bool) bool {
 	t.Helper()
 	if s.first == nil {
@@ -117,7 +118,9 @@ func (s *Search) Complete(t *testing.T, b Bound, stop func() bool) bool {
 	if s.Failure != nil {
 		return false
 	}
-	s.bound, s.todo, s.left = b, nil, map[arrival]int{}
+	s.bound = b
+	s.todo = nil
+	s.left = map[arrival]int{}
 	s.arrive(s.first, 0, b.Preemptions)
 	for s.Failure == nil {
 		next, ok := s.unknown()
@@ -148,7 +151,8 @@ func (s *Search) run(t *testing.T, do func(*walk) step) {
 	synctest.Test(t, func(*testing.T) {
 		s.walk(&trace{}, func(w *walk) {
 			if last.from != nil && w.repeat(last.from) {
-				if w.make(w.moves()[last.by], nil); !w.Failed() && len(w.moves()) == 0 {
+				w.make(w.moves()[last.by], nil)
+				if !w.Failed() && len(w.moves()) == 0 {
 					w.finish()
 				}
 				w.world.Acts(func(int, func()) {})
@@ -162,7 +166,7 @@ func (s *Search) run(t *testing.T, do func(*walk) step) {
 // led to another state.
 const NotRepeated = "the moves decide the state"
 
-// repeat makes the moves that have led to a state. It reports whether they were all there.
+// repeat replays the moves that led to a state. It reports whether all of them were still possible.
 func (w *walk) repeat(to *state) bool {
 	if to.parent == nil {
 		w.shared = to.shared
@@ -183,7 +187,8 @@ func (w *walk) repeat(to *state) bool {
 func (s *Search) extend(w *walk, at step) step {
 	repeated := w.repeat(at.from)
 	moves := w.moves()
-	if w.shared = w.sumMemory(); !repeated || w.sumState() != at.from.hash {
+	w.shared = w.sumMemory()
+	if !repeated || w.sumState() != at.from.hash {
 		w.Violate(NotRepeated, "a schedule has run in another way than before")
 		return at
 	}
@@ -191,7 +196,8 @@ func (s *Search) extend(w *walk, at step) step {
 		w.make(moves[at.by], nil)
 		e := &at.from.edges[at.by]
 		e.touched = w.touched
-		if e.to, moves = s.reach(w, at); len(moves) == 0 || w.Failed() {
+		e.to, moves = s.reach(w, at)
+		if len(moves) == 0 || w.Failed() {
 			return at
 		}
 		next, ok := s.unknown()
@@ -202,16 +208,17 @@ func (s *Search) extend(w *walk, at step) step {
 	}
 }
 
-// endless is more steps than a small world needs.
-const endless = 5000
+// maxSearchSteps is more steps than a small world needs.
+const maxSearchSteps = 5000
 
 // reach finds the state that a walk is in. It returns the moves of a new one.
 func (s *Search) reach(w *walk, by step) (*state, []move) {
-	w.world.Acts(func(int, func()) {}) // some models judge each state there
-	if w.Step > endless {
+	w.world.Acts(func(int, func()) {}) // some models check each state in Acts
+	if w.Step > maxSearchSteps {
 		w.Violate("at rest", "the world does not come to rest")
 	}
-	moves, hash := w.moves(), w.sumState()
+	moves := w.moves()
+	hash := w.sumState()
 	if known := s.states[hash]; known != nil && !s.NoCut {
 		s.Cut++
 		return known, nil
@@ -236,7 +243,8 @@ func (s *Search) unknown() (step, bool) {
 			if s.NoCommute {
 				return next, true
 			}
-			if e.to, e.touched = next.from.after(e.name); e.to == nil {
+			e.to, e.touched = next.from.after(e.name)
+			if e.to == nil {
 				return next, true
 			}
 			s.Commuted++
@@ -247,12 +255,13 @@ func (s *Search) unknown() (step, bool) {
 	return step{}, false
 }
 
-// arrive notes the edges of a state that the bound allows. A state is looked at again if more
-// preemptions are left than before, or the cut would lose schedules.
+// arrive queues the edges of a state that the bound allows. A state is revisited if more
+// preemptions are left than before, because pruning it would lose schedules.
 func (s *Search) arrive(at *state, running sum, left int) {
 	usual := slices.IndexFunc(at.edges, func(e edge) bool { return e.kind == doOp && e.handler == running })
 	if usual < 0 {
-		usual, running = 0, 0
+		usual = 0
+		running = 0
 	}
 	if before, ok := s.left[arrival{at, running}]; ok && before >= left {
 		return
@@ -260,7 +269,7 @@ func (s *Search) arrive(at *state, running sum, left int) {
 	s.left[arrival{at, running}] = left
 	for i, e := range slices.Backward(at.edges) {
 		rest := left
-		if s.bound.Narrow || running != 0 && e.handler != running || e.kind == doWait {
+		if s.bound.Narrow || (running != 0 && e.handler != running) || e.kind == doWait {
 			rest--
 		}
 		if i != usual && rest >= 0 && (s.bound.Fault || !e.fault) {
@@ -272,9 +281,9 @@ func (s *Search) arrive(at *state, running sum, left int) {
 	}
 }
 
-// after is where a move leads, if that is known or follows from the other order: if b has led
-// here and commutes with a, then a leads to where b leads after a. The search still goes on
-// from there. Sleep sets would not, and so they lose schedules under a bound on preemptions.
+// after returns where a move leads, if that is known or follows from the other order: if b has led
+// here and commutes with a, then a leads to where b leads after a. The search still goes on from
+// there. Sleep sets would not, and so they lose schedules under a bound on preemptions.
 func (st *state) after(a sum) (*state, touch) {
 	e := st.edge(a)
 	if e.to != nil || e.name != a || st.parent == nil {

@@ -9,17 +9,17 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Socket is one connection with both its ends.
+// Socket simulates one WebSocket connection: both the front's end and the peer's.
 type Socket struct {
 	ID   gateway.Conn
 	Path string
 	// Name is what a trace calls its peer.
 	Name string
-	// Owner belongs to the world.
+	// Owner is for the world's own use.
 	Owner any
 	// Serial exempts it from Plan.Dispatch.
 	Serial bool
-	// Code is with which the relay has closed it, 0 if it has not.
+	// Code is the code with which the relay closed the connection, or 0.
 	Code gateway.CloseCode
 	// Dialed is the step at which it was dialed, OpenedAt the time at which it was open, by
 	// the relay's clock.
@@ -27,36 +27,36 @@ type Socket struct {
 	OpenedAt  time.Time
 	activeAt  time.Time // by the relay's clock
 	opened    time.Time
-	idleAfter time.Duration // as the handler wants it, 0: as the front does it
+	idleAfter time.Duration // the idle timeout that the handler asked for; 0 for the front's default
 
 	engine *Engine
 	warm   *process // see frameProcess
 
 	// The front.
-	open      bool // Connect has returned
-	closed    bool // no more can be posted
-	gone      bool // Gone answers true
-	up        []*event
-	retryAt   time.Time // when the first of them comes again
-	busy      *Task
-	down      []Frame
-	read      []Frame // read by the peer, no pong yet; only those with a mark
-	left      bool    // Disconnect is over, or will never come
-	mute      bool    // Disconnect will never come
-	endedAt   time.Time
-	endAt     time.Time // the same by the relay's clock
-	byPeer    bool      // it has closed
-	lateAfter int       // step before which Disconnect does not come
-	overtook  bool
-	denied    bool
-	unclosed  bool      // the front has denied or failed a close
-	deniedTo  time.Time // until when the front says that it is gone, and it is not
+	open           bool // Connect has returned
+	closed         bool // no more can be posted
+	gone           bool // Gone answers true
+	inbound        []*event
+	retryAt        time.Time // when the first inbound event is retried
+	busy           *Task
+	outbound       []Frame
+	read           []Frame // read by the peer, no pong yet; only those with a mark
+	disconnected   bool    // Disconnect is over, or will never come
+	disconnectLost bool    // Disconnect will never come
+	endedAt        time.Time
+	endAt          time.Time // the same by the relay's clock
+	byPeer         bool      // the peer closed it
+	lateAfter      int       // step before which Disconnect does not come
+	overtook       bool
+	denied         bool
+	unclosed       bool      // the front has denied or failed a close
+	deniedTo       time.Time // until then the front wrongly reports it as gone
 
 	// The peer's end.
 	attached bool // the peer reads and writes
 	vanished bool // the network is gone and the front does not know
 	cutAt    time.Time
-	sent     int // frames
+	sent     int // the number of frames sent
 }
 
 type eventKind uint8
@@ -74,48 +74,48 @@ type event struct {
 	kind     eventKind
 	data     []byte
 	text     bool
-	about    any // the world's
+	about    any // see SendAbout
 	marks    []uint64
 	at       time.Time // when the front got it, by the relay's clock
 	step     int       // at which the front got a pong
 	attempts int
-	again    bool // it is handled once more although it was handled well
+	again    bool // it is redelivered although its handler succeeded
 	pastEnd  bool // the Disconnect has overtaken it
 }
 
 func (k *Socket) String() string { return string(k.ID) + "(" + k.Name + ")" }
 
-// Open reports whether the front takes messages for it.
+// Open reports whether the front accepts posts to the connection.
 func (k *Socket) Open() bool { return k.open && !k.closed }
 
-// Closed reports whether the front will never take messages for it again.
+// Closed reports whether the front will never accept posts to the connection again.
 func (k *Socket) Closed() bool { return k.closed }
 
-// Unreported reports whether no Disconnect comes for it: the front has lost that, or Connect failed.
-func (k *Socket) Unreported() bool { return k.mute || k.closed && !k.open }
+// Unreported reports whether no Disconnect will come, because the front lost it or Connect failed.
+func (k *Socket) Unreported() bool { return k.disconnectLost || (k.closed && !k.open) }
 
-// Attached reports whether the peer is still at its end.
+// Attached reports whether the peer still reads and writes.
 func (k *Socket) Attached() bool { return k.attached }
 
-// Queued is how many frames of the peer wait to be handled.
-func (k *Socket) Queued() int { return len(k.up) }
+// Queued returns how many frames of the peer wait to be handled.
+func (k *Socket) Queued() int { return len(k.inbound) }
 
-// Waiting are what these were sent with.
+// Waiting returns the about values of the queued frames; see SendAbout.
 func (k *Socket) Waiting() []any {
-	all := make([]any, len(k.up))
-	for i, ev := range k.up {
+	all := make([]any, len(k.inbound))
+	for i, ev := range k.inbound {
 		all[i] = ev.about
 	}
 	return all
 }
 
-// Dial has a peer ask for a connection. World.Connected gets the answer.
+// Dial starts a peer's connection attempt. World.Connected gets the answer.
 func (e *Engine) Dial(owner any, name, path string, header http.Header, remote byte) *Socket {
 	k := &Socket{
 		engine: e, ID: gateway.Conn("c" + strconv.Itoa(len(e.list)+1)),
 		Name: name, Owner: owner, Path: path, attached: true, Dialed: e.Step,
 	}
-	if e.walk != nil { // the same whoever dials first
+	if e.walk != nil { // the id must not depend on who dials first
 		k.ID = e.walk.conn
 	}
 	e.socks[k.ID] = k
@@ -127,8 +127,7 @@ func (e *Engine) Dial(owner any, name, path string, header http.Header, remote b
 // Send sends a frame of the peer.
 func (k *Socket) Send(data []byte, text bool) { k.SendAbout(data, text, nil) }
 
-// SendAbout sends a frame of the peer that the world knows something about; see
-// Task.About and Watcher.Over.
+// SendAbout is like Send, but attaches a value that the world gets back in Task.About and Watcher.Over.
 func (k *Socket) SendAbout(data []byte, text bool, about any) {
 	e := k.engine
 	ev := &event{kind: upFrame, data: data, text: text, about: about, at: e.Now()}
@@ -139,21 +138,22 @@ func (k *Socket) SendAbout(data []byte, text bool, about any) {
 	k.activeAt = ev.at
 	e.frameCount++
 	k.sent++
-	ev.id, ev.nth = e.frameCount, k.sent
+	ev.id = e.frameCount
+	ev.nth = k.sent
 	if e.trace != nil {
 		e.tracef("%v sends %s", k, e.describeData(data, text))
 	}
 	k.dispatch(ev)
 }
 
-// over is the end of an event that will not be handled any more.
+// over tells the world that an event will not be handled again.
 func (e *Engine) over(ev *event) {
 	if ev.about != nil {
 		e.watch.Over(ev.about)
 	}
 }
 
-// shut has the front take nothing more.
+// shut makes the front refuse further posts.
 func (k *Socket) shut() {
 	if !k.closed {
 		k.closed = true
@@ -161,7 +161,7 @@ func (k *Socket) shut() {
 	}
 }
 
-// HangUp ends the connection from the peer's side, properly.
+// HangUp closes the connection cleanly from the peer's side.
 func (k *Socket) HangUp() {
 	k.engine.tracef("%v: the peer hangs up", k)
 	k.detach()
@@ -174,21 +174,22 @@ func (k *Socket) HangUp() {
 		k.end()
 		return
 	}
-	k.up = append(k.up, &event{kind: upEnd})
+	k.inbound = append(k.inbound, &event{kind: upEnd})
 }
 
-// Lose cuts the connection without anyone being told.
+// Lose cuts the network without the front noticing.
 func (k *Socket) Lose() {
 	e := k.engine
 	e.tracef("%v: its network is gone", k)
 	k.detach()
-	k.vanished, k.cutAt = true, time.Now()
-	if n := len(k.up); n > 0 { // of what the peer has sent, some has arrived
+	k.vanished = true
+	k.cutAt = time.Now()
+	if n := len(k.inbound); n > 0 { // only some of the peer's frames have arrived
 		keep := e.Rand.IntN(n + 1)
 		if keep == 0 && k.unfinished() {
 			keep = 1 // a handler has seen it: it has arrived
 		}
-		k.keepUp(keep)
+		k.keepInbound(keep)
 	}
 }
 
@@ -200,40 +201,42 @@ func (k *Socket) detach() {
 	}
 }
 
-// processDied is the end of all connections with the process that held them.
+// processDied ends the connection because the single process has crashed.
 func (k *Socket) processDied() {
-	if k.left && k.closed {
+	if k.disconnected && k.closed {
 		return
 	}
 	k.shut()
-	k.gone, k.left = true, true
-	k.keepUp(0)
-	k.read, k.down, k.busy = nil, nil, nil
+	k.gone = true
+	k.disconnected = true
+	k.keepInbound(0)
+	k.read = nil
+	k.outbound = nil
+	k.busy = nil
 	k.detach()
 }
 
 // unfinished reports whether an event waits to be handled again.
-func (k *Socket) unfinished() bool { return len(k.up) > 0 && k.up[0].attempts > 0 }
+func (k *Socket) unfinished() bool { return len(k.inbound) > 0 && k.inbound[0].attempts > 0 }
 
 // pending reports whether a front of functions has something to do with the connection
 // before hours may pass: end it, report its end, or have the sweeper find it.
 func (k *Socket) pending() bool {
-	if k.engine.Plan.Mode != Functions || !k.open || k.left {
+	if k.engine.Plan.Mode != Functions || !k.open || k.disconnected {
 		return false
 	}
-	return !k.mute || time.Since(k.endedAt) < 40*time.Minute
+	return !k.disconnectLost || time.Since(k.endedAt) < 40*time.Minute
 }
 
-// longest is how long a connection of API Gateway may last.
-const longest = 2 * time.Hour
+// maxConnectionAge is how long a connection of API Gateway may last.
+const maxConnectionAge = 2 * time.Hour
 
-// Lapses reports whether the front ends the connection within d because it has lasted as
-// long as it may.
+// Lapses reports whether the front ends the connection within d because it reaches its maximum age.
 func (k *Socket) Lapses(d time.Duration) bool {
-	return k.engine.Plan.Mode == Functions && k.open && time.Since(k.opened)+d >= longest
+	return k.engine.Plan.Mode == Functions && k.open && time.Since(k.opened)+d >= maxConnectionAge
 }
 
-// idleLimit is when a front notices that a peer is silent.
+// idleLimit returns how long the front takes to notice a silent peer.
 func (e *Engine) idleLimit() time.Duration {
 	if e.Plan.Mode == Functions {
 		return 10 * time.Minute
@@ -251,11 +254,11 @@ func (k *Socket) idleLimit() time.Duration {
 // noticeable reports whether the network is gone and it is time for the front to
 // notice.
 func (k *Socket) noticeable() bool {
-	return k.vanished && k.open && !k.closed && k.busy == nil && len(k.up) == 0 &&
+	return k.vanished && k.open && !k.closed && k.busy == nil && len(k.inbound) == 0 &&
 		time.Since(k.cutAt) >= k.idleLimit()
 }
 
-// closeOld ends the connections that have lasted as long as they may.
+// closeOld ends the connections that have reached their maximum age.
 func (e *Engine) closeOld() {
 	for _, k := range e.list {
 		if !k.closed && k.Lapses(0) {
@@ -266,69 +269,70 @@ func (e *Engine) closeOld() {
 	}
 }
 
-// end has the Disconnect come, or not.
+// end schedules the Disconnect, which may be late or lost.
 func (k *Socket) end() {
 	e := k.engine
-	if k.left || k.mute {
+	if k.disconnected || k.disconnectLost {
 		return
 	}
-	k.endedAt, k.endAt = time.Now(), e.Now()
+	k.endedAt = time.Now()
+	k.endAt = e.Now()
 	if e.Plan.Mode == Functions && !e.calm && e.Chance(e.Plan.Faults.Mute*10) {
-		k.mute = true
+		k.disconnectLost = true
 		e.tracef("%v: its Disconnect will never come", k)
 	}
 	if e.Chance(300) {
 		k.lateAfter = e.Step + e.Rand.IntN(200)
 	}
-	if !k.mute {
+	if !k.disconnectLost {
 		k.dispatchEnd()
 	}
 }
 
-// leaving reports whether the Disconnect can come now.
-func (k *Socket) leaving() bool {
-	return k.open && k.closed && !k.left && !k.mute && k.busy == nil && (len(k.up) == 0 || k.pastEnd()) &&
+// canDisconnect reports whether the Disconnect can come now.
+func (k *Socket) canDisconnect() bool {
+	return k.open && k.closed && !k.disconnected && !k.disconnectLost && k.busy == nil && (len(k.inbound) == 0 || k.pastEnd()) &&
 		(k.engine.calm || k.lateAfter <= k.engine.Step)
 }
 
-// closeByRelay is the Close of a handler.
+// closeByRelay carries out a handler's call of Close.
 func (k *Socket) closeByRelay(code gateway.CloseCode) {
 	k.Code = code
 	k.shut()
 	// Our own server stops reading; a queueing front hands on what it has.
 	if e := k.engine; e.Plan.Mode == OneProcess && e.Chance(700) {
-		k.dropUp()
+		k.dropInbound()
 	}
 	k.end()
 }
 
-// dropUp forgets what was not handled yet.
-func (k *Socket) dropUp() {
+// dropInbound discards the events that no handler has seen.
+func (k *Socket) dropInbound() {
 	keep := 0
 	if k.unfinished() {
 		keep = 1
 	}
-	k.keepUp(keep)
+	k.keepInbound(keep)
 }
 
-// keepUp forgets all but the first n events.
-func (k *Socket) keepUp(n int) {
-	for _, ev := range k.up[n:] {
+// keepInbound forgets all but the first n events.
+func (k *Socket) keepInbound(n int) {
+	for _, ev := range k.inbound[n:] {
 		k.engine.over(ev)
 	}
-	k.up = k.up[:n]
+	k.inbound = k.inbound[:n]
 }
 
 // peerReads gives the peer the next frame, or the end.
 func (k *Socket) peerReads() {
 	e := k.engine
-	if len(k.down) == 0 {
+	if len(k.outbound) == 0 {
 		e.tracef("%v: the peer sees its end (%d)", k, k.Code)
 		k.detach()
 		return
 	}
-	f := k.down[0]
-	k.down = k.down[1:]
+	f := k.outbound[0]
+	k.outbound = k.outbound[1:]
 	if f.Mark != 0 && e.Plan.Mode == OneProcess {
 		k.read = append(k.read, f)
 	}
@@ -340,14 +344,14 @@ func (k *Socket) peerReads() {
 	e.world.Received(k, f)
 }
 
-// arrive has what was posted to a front of functions arrive, as seconds pass: that is what
-// the relay relies on when it takes a later word of the peer for a sign of life.
-func (e *Engine) arrive() {
+// deliverPosted makes the peers of the functions read all posted frames before time passes. The
+// relay relies on this when it takes a later frame from the peer as proof of delivery.
+func (e *Engine) deliverPosted() {
 	if e.Plan.Mode != Functions {
 		return
 	}
 	for _, k := range e.list {
-		for k.open && k.attached && len(k.down) > 0 {
+		for k.open && k.attached && len(k.outbound) > 0 {
 			k.peerReads()
 		}
 		if k.Open() && k.attached && e.Plan.Pings {
@@ -356,8 +360,8 @@ func (e *Engine) arrive() {
 	}
 }
 
-// code is with which the front reports the end. Which one API Gateway reports of what it was
-// told to close is not known.
+// code returns the close code of the Disconnect. It is not known which code API Gateway reports
+// after the relay has closed a connection, so both are simulated.
 func (k *Socket) code() gateway.CloseCode {
 	switch {
 	case k.byPeer, k.Code != 0 && k.Dialed%2 == 0 && !k.engine.small && k.engine.Plan.Mode == Functions:
@@ -367,7 +371,7 @@ func (k *Socket) code() gateway.CloseCode {
 	}
 }
 
-// pong is a peer that answers a ping: it has what was sent before.
+// pong makes the peer answer a ping, which confirms the frames that were sent before that ping.
 func (k *Socket) pong() {
 	n := 1 + k.engine.Rand.IntN(len(k.read))
 	ev := &event{kind: upPong, step: k.engine.Step}
@@ -376,18 +380,18 @@ func (k *Socket) pong() {
 	}
 	k.read = slices.Clone(k.read[n:])
 	if m := k.engine.mutation; m != nil && m.PongForAll {
-		for _, f := range k.down {
+		for _, f := range k.outbound {
 			if f.Mark != 0 {
 				ev.marks = append(ev.marks, f.Mark)
 			}
 		}
 	}
 	k.activeAt = k.engine.Now()
-	k.up = append(k.up, ev)
+	k.inbound = append(k.inbound, ev)
 	k.engine.tracef("%v answers a ping", k)
 }
 
 // Confirm has the front confirm a frame, whatever the peer has done; for mutations.
 func (k *Socket) Confirm(mark uint64) {
-	k.up = append(k.up, &event{kind: upPong, marks: []uint64{mark}})
+	k.inbound = append(k.inbound, &event{kind: upPong, marks: []uint64{mark}})
 }

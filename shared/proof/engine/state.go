@@ -10,28 +10,28 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// What a search takes for the state of a world. Nothing in it counts steps or handlers of the
-// whole world: two orders with the same effects have to give the same hash.
+// This file hashes the state of a world for a search. The hash includes no global counter of steps
+// or handlers, because two orders with the same effects must give the same hash.
 
 // local stands for the variables of a handler, which cannot be read. They follow from its event
 // and from all that it was given or could see since.
 type local struct {
-	dice  *dice
-	past  sum
-	jobs  sum // how many it has sent
-	moved int // the step of its last move
+	idSource *idSource
+	past     sum
+	jobs     sum // how many it has sent
+	moved    int // the step of its last move
 }
 
-// dice give a handler ids and random bytes that do not depend on what others have drawn.
-type dice struct {
+// idSource gives a handler ids and random bytes that do not depend on what other handlers have drawn.
+type idSource struct {
 	name  sum // of the handler
 	drawn atomic.Uint64
 }
 
-func (d *dice) throw() uint64 { return uint64(d.name.and(sum(d.drawn.Add(1)))) | 1<<63 }
+func (d *idSource) nextID() uint64 { return uint64(d.name.and(sum(d.drawn.Add(1)))) | 1<<63 }
 
-// learn notes the answer that a handler gets.
-func learn[T any](t *Task, answer T) {
+// recordResult adds the result of an operation to the hash of the handler's history.
+func recordResult[T any](t *Task, answer T) {
 	if t.engine.walk != nil {
 		t.local.past = t.local.past.and(sumOf(answer))
 	}
@@ -48,7 +48,7 @@ func (w *walk) sumMemory() memory {
 	if w.Plan.Mode == Functions {
 		return memory{seen: s}
 	}
-	var d deep
+	var d deepHasher
 	s = s.and(d.sum(reflect.ValueOf(w.proc.relay)))
 	for _, k := range w.list {
 		if !k.gone {
@@ -60,7 +60,7 @@ func (w *walk) sumMemory() memory {
 
 // sumState is the hash of table, front, queue, handlers, peers and memory.
 func (w *walk) sumState() sum {
-	s := sumOf(w.shared, w.heard, w.acted, w.suffered, w.pushes, w.sweepDue).and(w.sumTables(), w.sumJobs(), w.sumTasks())
+	s := sumOf(w.shared, w.heard, w.acted, w.injected, w.pushes, w.sweepDue).and(w.sumTables(), w.sumJobs(), w.sumTasks())
 	for _, k := range w.list {
 		s += k.sum()
 	}
@@ -68,15 +68,15 @@ func (w *walk) sumState() sum {
 }
 
 func (k *Socket) sum() sum {
-	s := sumOf(k.ID, k.left, k.attached)
-	if k.left {
+	s := sumOf(k.ID, k.disconnected, k.attached)
+	if k.disconnected {
 		return s
 	}
 	s = s.and(sumOf(k.open, k.closed, k.vanished, k.byPeer, k.Code, k.sent, k.OpenedAt, k.activeAt, k.endAt, k.cutAt, k.retryAt))
-	if k.warm != nil && !k.warm.dead && (k.attached || len(k.up) > 0) {
+	if k.warm != nil && !k.warm.dead && (k.attached || len(k.inbound) > 0) {
 		s = s.and(sumOf(k.warm.relay))
 	}
-	for _, ev := range k.up {
+	for _, ev := range k.inbound {
 		s = s.and(sumOf(ev.kind, ev.nth, ev.data, ev.marks, ev.at, ev.attempts))
 	}
 	for _, f := range k.read {
@@ -99,12 +99,12 @@ func (w *walk) sumTables() sum {
 	return w.tables
 }
 
-// sumJobs keeps the order within a group, and behind the frames of a connection.
+// sumJobs hashes the queue, with each job's position in its group and behind its connection's frames.
 func (w *walk) sumJobs() (s sum) {
 	for i, j := range w.jobs {
 		frames := 0
 		if k := w.socks[gateway.Conn(j.Group)]; k != nil {
-			frames = count(k.up, func(ev *event) bool { return j.behind > 0 && ev.id <= j.behind })
+			frames = count(k.inbound, func(ev *event) bool { return j.behind > 0 && ev.id <= j.behind })
 		}
 		before := count(w.jobs[:i], func(o *job) bool { return j.Group != "" && o.Group == j.Group })
 		s += sumOf(j.name, j.Job, j.at, j.attempt, frames, before)
@@ -112,14 +112,14 @@ func (w *walk) sumJobs() (s sum) {
 	return s
 }
 
-// sumTasks keeps the order of those that wait for a lock.
+// sumTasks hashes the running handlers, with the order of those that wait for a lock.
 func (w *walk) sumTasks() (s sum) {
 	for _, t := range w.tasks {
 		before := 0
 		if w.Plan.Mode == OneProcess && w.blocked(t) {
 			before = count(w.tasks, func(o *Task) bool { return w.blocked(o) && o.local.moved < t.local.moved })
 		}
-		s += t.local.dice.name.and(sum(t.local.dice.drawn.Load()), t.local.past, sum(before))
+		s += t.local.idSource.name.and(sum(t.local.idSource.drawn.Load()), t.local.past, sum(before))
 	}
 	for _, o := range w.gate {
 		s += o.name
@@ -127,7 +127,7 @@ func (w *walk) sumTasks() (s sum) {
 	return s
 }
 
-// blocked says that a handler waits for a lock or a timer.
+// blocked reports whether a handler waits for a lock or a timer.
 func (w *walk) blocked(t *Task) bool {
 	return !slices.ContainsFunc(w.gate, func(o *waiting) bool { return o.task == t })
 }
@@ -146,9 +146,10 @@ func count[T any](all []T, is func(T) bool) (n int) {
 type touch struct{ read, changed uint64 }
 
 const (
-	// touchJudged is changed by all that a model judges: writes, posts, the begin and the end of a
-	// handler. Their order may matter to it even where the state is the same afterwards.
-	touchJudged = 1 << iota
+	// touchChecked is changed by everything that a model checks: writes, posts, and the start and
+	// end of a handler. Their order may matter to the model even if the resulting state is the
+	// same.
+	touchChecked = 1 << iota
 	touchMemory
 	touchAll = 1<<64 - 1
 )
@@ -165,7 +166,7 @@ func (a *touch) add(o *op) {
 	case "query":
 		a.read |= bit(o.key.Partition, "")
 	default:
-		a.changed |= touchJudged
+		a.changed |= touchChecked
 	}
 	for i := range o.ops {
 		k := o.ops[i].Key

@@ -15,7 +15,7 @@ import (
 // Store is the kind of table that a schedule runs over.
 type Store struct {
 	Name string
-	// Open opens the table that is kept in a folder, with its way to close it.
+	// Open opens the table in dir, and returns a function that closes it.
 	Open func(dir string, now func() time.Time) (table.Table, func() error, error)
 	// Durable says that the table keeps what is in it when it is closed. After a crash of
 	// the process it is then closed and opened again; otherwise it stays as it is.
@@ -47,8 +47,8 @@ func Bolt() Store {
 	}
 }
 
-// open opens what is below the relay and puts the steps in between; after a crash over a
-// new memory, and over a durable table that is opened again.
+// open sets up the relay's table and front. After a crash it discards the volatile table and
+// reopens the durable one.
 func (e *Engine) open() bool {
 	e.memory = mem.New(e.Now)
 	if e.durable == nil || e.store.Durable {
@@ -58,7 +58,8 @@ func (e *Engine) open() bool {
 			return false
 		}
 	}
-	e.table, e.front = table.Table(stepTable{e}), stepFront{e}
+	e.table = table.Table(stepTable{e})
+	e.front = stepFront{e}
 	if m := e.mutation; m != nil {
 		if m.Table != nil {
 			e.table = m.Table(e, e.table)
@@ -86,7 +87,8 @@ func (e *Engine) openStore() error {
 	if err != nil {
 		return err
 	}
-	e.durable, e.closing = t, closing
+	e.durable = t
+	e.closing = closing
 	return nil
 }
 
@@ -100,7 +102,7 @@ func (e *Engine) close() {
 	e.closing = nil
 }
 
-// base is the table that holds a partition.
+// base returns the table that holds a partition.
 func (e *Engine) base(partition string) table.Table {
 	if e.isVolatile(partition) {
 		return e.memory
@@ -108,7 +110,7 @@ func (e *Engine) base(partition string) table.Table {
 	return e.durable
 }
 
-// Peek reads an item, past everything; false if there is none.
+// Peek reads an item directly, bypassing the scheduler and mutations. It reports whether the item exists.
 func (e *Engine) Peek(k table.Key) (table.Item, bool) {
 	it, err := e.base(k.Partition).Get(context.Background(), k)
 	if err != nil && !errors.Is(err, table.ErrNotFound) {
@@ -117,7 +119,7 @@ func (e *Engine) Peek(k table.Key) (table.Item, bool) {
 	return it, err == nil
 }
 
-// PeekAll reads the items of a partition, past everything.
+// PeekAll is like Peek for the items of a partition that have a prefix.
 func (e *Engine) PeekAll(partition, prefix string) []table.Item {
 	items, err := table.QueryAll(context.Background(), e.base(partition), table.Query{Partition: partition, Prefix: prefix})
 	if err != nil {
@@ -126,7 +128,8 @@ func (e *Engine) PeekAll(partition, prefix string) []table.Item {
 	return items
 }
 
-// tableOfTask is what a relay gets, so that a mutation can stand in between.
+// tableOfTask is the table that the relay is given. It forwards to Engine.table, which a mutation
+// may have wrapped.
 type tableOfTask struct{ e *Engine }
 
 var _ table.Table = tableOfTask{}
@@ -147,20 +150,19 @@ func (t tableOfTask) Transact(ctx context.Context, ops []table.Op) error {
 	return t.e.table.Transact(ctx, ops)
 }
 
-// stepTable makes every operation a step and shows the world what was written.
+// stepTable makes every operation wait for the scheduler, and reports writes to the world.
 type stepTable struct{ e *Engine }
 
 var _ table.Table = stepTable{}
 
-// background is the context of the table itself: what a task does is ended by the
-// scheduler, not by its context.
+// background is the context for the underlying table. Only the scheduler may abort an operation.
 var background = context.Background()
 
 func (st stepTable) Get(ctx context.Context, k table.Key) (it table.Item, err error) {
 	t := taskOf(ctx)
 	err = t.step(ctx, op{kind: opRead, name: "get", key: k}, func() error {
 		it, err = st.e.base(k.Partition).Get(background, k)
-		learn(t, it)
+		recordResult(t, it)
 		st.e.watch.Read(t, k, it, err)
 		return err
 	})
@@ -172,7 +174,7 @@ func (st stepTable) Query(ctx context.Context, q table.Query) (p table.Page, err
 	o := op{kind: opRead, name: "query", key: table.Key{Partition: q.Partition, Sort: q.Prefix + q.After}}
 	err = t.step(ctx, o, func() error {
 		p, err = st.e.base(q.Partition).Query(background, q)
-		learn(t, p)
+		recordResult(t, p)
 		st.e.watch.Queried(t, q)
 		return err
 	})
@@ -183,7 +185,7 @@ func (st stepTable) Write(ctx context.Context, o table.Op) (old table.Item, err 
 	t := taskOf(ctx)
 	err = t.step(ctx, op{kind: opWrite, name: "write", ops: []table.Op{o}}, func() error {
 		old, err = st.e.base(o.Key.Partition).Write(background, o)
-		learn(t, old)
+		recordResult(t, old)
 		if err == nil {
 			st.e.world.Wrote(t, []table.Op{o})
 		}

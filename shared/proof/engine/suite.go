@@ -15,15 +15,15 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
-// Suite is what the tests of a world have in common.
+// Suite provides the standard tests of a world.
 type Suite struct {
 	World func(*Engine) World
 	// Dialect is the name that `make sim` knows the world by.
 	Dialect string
-	// Seeds is how many schedules a plain `go test` runs, File how many over the database
-	// file, Again how many twice.
+	// Seeds is how many schedules a plain `go test` runs. File is how many run over the database
+	// file, and Again how many run twice to check determinism.
 	Seeds, File, Again uint64
-	// Kept are seeds that have failed once. They are run whenever the tests are.
+	// Kept are regression seeds: each has failed once, and every test run repeats them.
 	Kept []uint64
 	// Mutations have to be found within Budget schedules each.
 	Mutations []Mutation
@@ -68,7 +68,8 @@ func (s Suite) Simulate(t *testing.T) {
 		}
 		return
 	}
-	o.All, o.JumpsOnly = os.Getenv("SURVEY") != "", os.Getenv("JUMPS") != ""
+	o.All = os.Getenv("SURVEY") != ""
+	o.JumpsOnly = os.Getenv("JUMPS") != ""
 	s.Hold(t, o)
 }
 
@@ -105,7 +106,7 @@ func (s Suite) Hold(t *testing.T, o Options) {
 	}
 }
 
-// detail is what differs between two failures of a kind.
+// detail matches the names and numbers in which two failures of the same kind differ.
 var detail = regexp.MustCompile(`\b[tcm]\d+(\([^)]*\))?|(agent|phone|boat|viewer)\d[a-z]?|[0-9a-f]*\d[0-9a-f]*`)
 
 // survey lists the kinds of failures, each with its shortest schedule.
@@ -123,7 +124,8 @@ func survey(t *testing.T, rep Report) {
 			k = &kind{best: f}
 			kinds[key] = k
 		}
-		if k.n++; f.Step < k.best.Step {
+		k.n++
+		if f.Step < k.best.Step {
 			k.best = f
 		}
 	}
@@ -133,8 +135,8 @@ func survey(t *testing.T, rep Report) {
 	t.Logf("%d failures of %d kinds", len(rep.Failures), len(kinds))
 }
 
-// Keep runs the seeds that are kept. Some have failed on a serial front, so each runs with and
-// without Options.Serial.
+// Keep runs the regression seeds. Some have failed on a serial front, so each runs with and without
+// Options.Serial.
 func (s Suite) Keep(t *testing.T) {
 	for _, seed := range s.Kept {
 		for _, serial := range []bool{false, true} {
@@ -145,10 +147,11 @@ func (s Suite) Keep(t *testing.T) {
 	}
 }
 
-// Find shows that each mutation is found, in schedules that are always the same. MUTATION
-// runs one and shows what has found it, from START on.
+// Find checks that a fixed range of seeds detects each mutation. The variable MUTATION selects one
+// mutation, searches from the seed START, and prints the failing trace.
 func (s Suite) Find(t *testing.T) {
-	only, start := os.Getenv("MUTATION"), uint64(1)
+	only := os.Getenv("MUTATION")
+	start := uint64(1)
 	if only != "" {
 		start = seeds.Env("START", start)
 	}
@@ -160,7 +163,8 @@ func (s Suite) Find(t *testing.T) {
 			began := time.Now()
 			o := Options{World: s.World, Start: start, Seeds: s.Budget, Mutation: &m}
 			if m.Harsh {
-				o.Start, o.FunctionsOnly = Harsh+start, true
+				o.Start = Harsh + start
+				o.FunctionsOnly = true
 			}
 			rep := Run(t, o)
 			if rep.Failure == nil {

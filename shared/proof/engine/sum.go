@@ -15,6 +15,7 @@ import (
 // where the order does not matter.
 type sum uint64
 
+// and mixes further hashes into s, in order.
 func (s sum) and(more ...sum) sum {
 	for _, n := range more {
 		hi, lo := bits.Mul64(uint64(s)^0xa0761d6478bd642f, 0xe7037ed1a0b428db)
@@ -25,9 +26,11 @@ func (s sum) and(more ...sum) sum {
 }
 
 func sumText[T string | []byte](text T) sum {
-	s, word := sum(len(text)), sum(0)
+	s := sum(len(text))
+	word := sum(0)
 	for i := range len(text) {
-		if word = word<<8 | sum(text[i]); i%8 == 7 {
+		word = word<<8 | sum(text[i])
+		if i%8 == 7 {
 			s = s.and(word)
 		}
 	}
@@ -36,21 +39,21 @@ func sumText[T string | []byte](text T) sum {
 
 // sumOf is the hash of values and of all that they point to.
 func sumOf(values ...any) (s sum) {
-	var d deep
+	var d deepHasher
 	for _, v := range values {
 		s = s.and(d.sum(reflect.ValueOf(v)))
 	}
 	return s
 }
 
-// deep reads private fields too. So a new cache in the relay is part of the state without a
-// change here.
-type deep struct {
+// deepHasher hashes values by reflection, including unexported fields. A new cache in the relay
+// therefore becomes part of the state without a change here.
+type deepHasher struct {
 	// seen has the sum behind each visited pointer, 0 while it is being read. The parts of the relay
 	// share one another, so following every path would take exponential time.
 	seen  map[pointer]sum
 	order []pointer // the keys of seen, oldest first
-	locks sum       // they are summed apart: a handler cannot copy anything from them
+	locks sum       // hashed separately, because a handler cannot read data from a lock
 }
 
 type pointer struct {
@@ -58,7 +61,7 @@ type pointer struct {
 	at uintptr
 }
 
-func (d *deep) sum(v reflect.Value) (s sum) {
+func (d *deepHasher) sum(v reflect.Value) (s sum) {
 	switch k := v.Kind(); {
 	case v.CanInt():
 		return sum(v.Int())
@@ -105,7 +108,7 @@ func (d *deep) sum(v reflect.Value) (s sum) {
 	return s
 }
 
-func (d *deep) pointer(v reflect.Value) sum {
+func (d *deepHasher) pointer(v reflect.Value) sum {
 	switch v.Type() {
 	case reflect.TypeFor[*Engine](), reflect.TypeFor[*process](), reflect.TypeFor[*slog.Logger](), reflect.TypeFor[*time.Location]():
 		return 0
@@ -120,7 +123,8 @@ func (d *deep) pointer(v reflect.Value) sum {
 	if d.seen == nil {
 		d.seen = map[pointer]sum{}
 	}
-	d.seen[p], d.order = 0, append(d.order, p)
+	d.seen[p] = 0
+	d.order = append(d.order, p)
 	s := d.sum(v.Elem()).and(1)
 	d.seen[p] = s
 	return s

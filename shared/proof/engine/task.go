@@ -23,19 +23,19 @@ type Task struct {
 	ID     int
 	What   string // connect, frame, confirmed, disconnect, job, sweep, call, recover
 	Socket *Socket
-	// About is what the world has sent a frame with, Marks are those of "confirmed".
+	// About is the value given to Socket.SendAbout. Marks are the marks that a "confirmed" task handles.
 	About any
 	Marks []uint64
-	// Owned belongs to the world.
+	// Owned is for the world's own use.
 	Owned any
 	// Kind is that of a job, or the name of a call.
 	Kind string
-	// Data is a frame.
+	// Data is the frame that the task handles.
 	Data []byte
 	// Start is the step at which it began, At the time by the relay's clock.
 	Start int
 	At    time.Time
-	// Begun is when, by the clock of the bubble, which nobody sets.
+	// Begun is the start time on the bubble's clock, which never jumps.
 	Begun time.Time
 	// Attempt counts the runs for one event.
 	Attempt int
@@ -46,41 +46,41 @@ type Task struct {
 	// Faulty says that one of its operations was made to fail.
 	Faulty bool
 
-	proc     *process
-	ev       *event
-	job      *job
-	ended    func(*Task)
-	ctx      context.Context
-	loses    bool // see LoseAnswer
-	yields   bool // see Yield
-	doomed   bool // see DieAfterNext
-	done     bool
-	attended []gateway.Conn
-	local    local // in a search
+	proc          *process
+	ev            *event
+	job           *job
+	ended         func(*Task)
+	ctx           context.Context
+	losesAnswer   bool // see LoseAnswer
+	yields        bool // see Yield
+	diesAfterNext bool // see DieAfterNext
+	done          bool
+	attended      []gateway.Conn
+	local         local // in a search
 }
 
-// Attended says that it has tried to close a connection, or has sent a job that ends it.
+// Attended reports whether the task has tried to close k, or has queued a job that ends it.
 func (t *Task) Attended(k *Socket) bool { return slices.Contains(t.attended, k.ID) }
 
 // JobBody returns the body of the job that the task runs.
 func (t *Task) JobBody() []byte { return t.job.Body }
 
-// LoseAnswer has its next write done and reported as failed, also in a calm world.
-func (t *Task) LoseAnswer() { t.loses = true }
+// LoseAnswer makes the task's next write succeed but report a failure, even in a calm world.
+func (t *Task) LoseAnswer() { t.losesAnswer = true }
 
-// Yield holds it up until nothing else can happen. It is for a calm world.
+// Yield stalls the task until nothing else can happen. It is for a calm world.
 func (t *Task) Yield() { t.yields = true }
 
-// DieAfterNext has it crash after its next operation, also in a calm world.
-func (t *Task) DieAfterNext() { t.doomed = true }
+// DieAfterNext makes the task crash after its next operation, even in a calm world.
+func (t *Task) DieAfterNext() { t.diesAfterNext = true }
 
-// Ponged is the step at which the front got the pong that "confirmed" handles.
+// Ponged returns the step at which the front got the pong that "confirmed" handles.
 func (t *Task) Ponged() int { return t.ev.step }
 
-// Requeued says that it has run a job that waits in the queue for another attempt.
+// Requeued reports whether the task's job is still in the queue for another attempt.
 func (t *Task) Requeued() bool { return slices.Contains(t.engine.jobs, t.job) }
 
-// Redo says that an event whose handler was stopped or has failed comes again.
+// Redo reports whether the event is redelivered if the handler crashes or fails.
 func (t *Task) Redo() bool { return t.engine.Plan.Mode == Functions }
 
 func (t *Task) String() string {
@@ -97,6 +97,7 @@ func (t *Task) String() string {
 	return s
 }
 
+// verdict is the scheduler's decision about one operation.
 type verdict uint8
 
 const (
@@ -105,8 +106,8 @@ const (
 	doAndFail         // do it and answer ErrInjected
 	die               // stop here
 	doAndDie          // do it and stop
-	vanish            // of a post: the front gives up the connection
-	deny              // of a post or a look: the front says that the connection is gone, and it is not
+	vanish            // for Post: the front disconnects a slow reader
+	deny              // for Post and Stat: the front wrongly reports the connection as gone
 )
 
 func (v verdict) String() string {
@@ -141,12 +142,13 @@ type op struct {
 func (o *op) fault(done, killed bool) Fault {
 	f := Fault{Op: o.name, Done: done, Killed: killed}
 	if o.kind == opSend {
-		f.JobKind, f.JobBody = o.note, string(o.body)
+		f.JobKind = o.note
+		f.JobBody = string(o.body)
 	}
 	return f
 }
 
-// order tells operations apart that one task has waiting at the same time.
+// order returns a sort key for operations that one task has waiting at the same time.
 func (o *op) order() string {
 	key := o.key
 	if len(o.ops) > 0 {
@@ -155,7 +157,7 @@ func (o *op) order() string {
 	return fmt.Sprintf("%d %s %s %v %q %s %s", o.kind, o.name, o.conn, key, o.msg.Data, o.note, o.body)
 }
 
-// compare is the order of two operations. Most differ in their connection, which needs no text.
+// compare orders two operations. Most differ in their connection, which saves formatting a sort key.
 func (o *op) compare(p *op) int {
 	if n := cmp.Or(cmp.Compare(o.kind, p.kind), cmp.Compare(o.name, p.name), cmp.Compare(o.conn, p.conn)); n != 0 {
 		return n
@@ -163,7 +165,7 @@ func (o *op) compare(p *op) int {
 	return cmp.Compare(o.order(), p.order())
 }
 
-// waiting is an operation at the gate.
+// waiting is an operation that is blocked in Engine.gate until the scheduler releases it.
 type waiting struct {
 	task    *Task
 	op      op
@@ -183,7 +185,7 @@ func taskOf(ctx context.Context) *Task {
 	return t
 }
 
-// TaskOf is the task that does an operation with this context.
+// TaskOf returns the task to which the context belongs.
 func TaskOf(ctx context.Context) *Task { return taskOf(ctx) }
 
 // step waits until the scheduler lets an operation happen.
@@ -191,9 +193,11 @@ func (t *Task) step(ctx context.Context, o op, do func() error) error {
 	e := t.engine
 	w := &waiting{task: t, op: o, ctx: ctx}
 	e.mu.Lock()
-	dead, quick := t.proc.dead, e.quick
-	if !dead && !quick { // of the dead nobody would release it
-		w.release, e.unsorted = make(chan verdict), true
+	dead := t.proc.dead
+	quick := e.quick
+	if !dead && !quick { // nobody would release the operation of a dead process
+		w.release = make(chan verdict)
+		e.unsorted = true
 		e.gate = append(e.gate, w)
 	}
 	e.mu.Unlock()
@@ -234,7 +238,7 @@ func (w *waiting) perform(v verdict, do func() error) error {
 	e.slow = v == vanish
 	e.watch.Step(w.task)
 	err := do()
-	learn(w.task, err)
+	recordResult(w.task, err)
 	e.watch.Step(w.task)
 	e.traceOp(w, v, err)
 	return err
@@ -266,7 +270,10 @@ func (t *Task) begin(fn func(ctx context.Context) (any, error)) {
 		defer func() {
 			e.mu.Lock()
 			defer e.mu.Unlock()
-			t.Result, t.Err, t.Killed, t.done = result, err, !ended, true
+			t.Result = result
+			t.Err = err
+			t.Killed = !ended
+			t.done = true
 		}()
 		result, err = fn(t.ctx)
 		ended = true
@@ -282,8 +289,8 @@ func (t *Task) begin(fn func(ctx context.Context) (any, error)) {
 	go e.work(w)
 }
 
-// work runs one task after another, until one is stopped. A goroutine is used again
-// because the stack of a new one has to grow first, which took a tenth of all time.
+// work runs one task after another, until one is killed. Goroutines are reused because growing new
+// stacks took a tenth of the run time.
 func (e *Engine) work(todo chan func()) {
 	for do := range todo {
 		do()

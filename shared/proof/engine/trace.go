@@ -8,8 +8,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// trace is what happened, for a person. It is only written when a schedule that has
-// failed runs again.
+// trace is a readable log of a schedule. It is only recorded during a replay.
 type trace struct{ lines []string }
 
 func (e *Engine) tracef(format string, args ...any) {

@@ -11,24 +11,25 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Small is a world with so few peers and wishes that a search can run all its schedules.
+// Small is a world with so few peers and actions that a search can run all its schedules.
 type Small struct {
 	Name string
-	// Make makes the world. start takes the place of its Begin: it prepares the first state, leaves
-	// no handler at work, and says what peers do from there on.
+	// Make creates the world. start takes the place of its Begin: it prepares the first state,
+	// leaves no handler running, and says what peers do from there on.
 	Make func(*Engine) (w World, start func() []Script)
 }
 
-// Script is what one peer does of its own accord: in this order, and at any time.
+// Script lists the actions of one peer. They happen in this order, each at any time.
 type Script []Act
 
-// Act starts at most one handler, and only acts dial. It waits for When, if that is set.
+// Act is one action of a peer. It starts at most one handler, and only acts may dial. If When is
+// set, the act waits until it returns true.
 type Act struct {
 	When func() bool
 	Do   func()
 }
 
-// These lines of a trace are around the part that a search decides.
+// These lines of a trace enclose the part that a search decides.
 const (
 	SearchBegins = "the search begins"
 	SearchEnds   = "the search ends"
@@ -40,29 +41,29 @@ type walk struct {
 	scripts  []Script
 	acted    []int          // how far each script is
 	heard    map[string]sum // what each peer has read
-	suffered verdict        // the fault, if there was one
+	injected verdict        // the fault, if there was one
 	pushes   int
 	shared   memory
-	tables   sum // 0: not known
+	tables   sum // the cached hash of the tables, or 0
 
-	// Of the move that is being made.
-	dice    *dice
-	touched touch
-	conn    gateway.Conn // for an act that dials
+	// The state of the current move.
+	idSource *idSource
+	touched  touch
+	conn     gateway.Conn // for an act that dials
 }
 
 // move is one thing that can happen next. Its name is the same in each state that offers it.
 type move struct {
 	choice
 	name    sum
-	handler sum // that it starts or lets go on
+	handler sum // the handler that it starts or resumes
 	fault   verdict
 }
 
-// highest takes the chance out of a world: whatever has a probability does not happen.
-type highest struct{}
+// maxSource is a constant random source, with which no event that has a probability ever happens.
+type maxSource struct{}
 
-func (highest) Uint64() uint64 { return math.MaxUint64 }
+func (maxSource) Uint64() uint64 { return math.MaxUint64 }
 
 // searchLocks is many more locks than a small world has members, and few enough to hash them.
 const searchLocks = 128
@@ -71,7 +72,10 @@ const searchLocks = 128
 func (s *Search) walk(tr *trace, do func(*walk)) {
 	var start func() []Script
 	e := newEngine(1, &Options{Mutation: s.Mutation, World: func(e *Engine) (w World) {
-		e.Plan, e.Rand, e.small, e.calm = Plan{Mode: s.Mode}, rand.New(highest{}), true, true
+		e.Plan = Plan{Mode: s.Mode}
+		e.Rand = rand.New(maxSource{})
+		e.small = true
+		e.calm = true
 		w, start = s.World.Make(e)
 		return w
 	}}, tr)
@@ -88,23 +92,26 @@ func (s *Search) walk(tr *trace, do func(*walk)) {
 	for i, j := range e.jobs {
 		j.name = sum(i + 1)
 	}
-	e.walk, e.idle = w, nil
+	e.walk = w
+	e.idle = nil
 	e.tracef(SearchBegins)
 	do(w)
 }
 
-// finish hands a final state to the world, which lets time pass and judges what is left.
+// finish hands a final state to the world, which lets time pass and checks what is left.
 func (w *walk) finish() {
 	w.tracef(SearchEnds)
-	w.walk, w.ending, w.Rand = nil, true, rand.New(rand.NewPCG(1, 1))
-	w.Plan.Stick = 100 // no preemptions: a race that shows is one that the search has made
+	w.walk = nil
+	w.ending = true
+	w.Rand = rand.New(rand.NewPCG(1, 1))
+	w.Plan.Stick = 100 // no preemptions, so any race that shows was made by the search
 	if w.proc != nil {
-		w.proc.dice = nil
+		w.proc.idSource = nil
 	}
 	w.world.Finish()
 }
 
-// moves are all that can happen now, in an order that depends on the state only.
+// moves returns everything that can happen now, in an order that depends on the state only.
 func (w *walk) moves() (all []move) {
 	begins := func(c choice, name sum) { all = append(all, move{choice: c, name: name, handler: name}) }
 	w.listChoices()
@@ -112,12 +119,12 @@ func (w *walk) moves() (all []move) {
 		switch k := c.sock; c.kind {
 		case doOp:
 			for _, v := range w.faultsOf(c.op.op.kind) {
-				all = append(all, move{c, c.op.name.and(sum(v)), c.op.task.local.dice.name, v})
+				all = append(all, move{c, c.op.name.and(sum(v)), c.op.task.local.idSource.name, v})
 			}
 		case doHandle:
-			begins(c, sumOf(c.kind, k.ID, k.up[0].nth, k.up[0].marks, k.up[0].attempts))
+			begins(c, sumOf(c.kind, k.ID, k.inbound[0].nth, k.inbound[0].marks, k.inbound[0].attempts))
 		case doPong:
-			if k.busy == nil && len(k.up) == 0 {
+			if k.busy == nil && len(k.inbound) == 0 {
 				begins(c, sumOf(c.kind, k.ID, k.read[0].Mark))
 			}
 		case doLeave, doNotice:
@@ -141,7 +148,7 @@ func (w *walk) moves() (all []move) {
 	if slices.ContainsFunc(w.tasks, w.blocked) && (w.Plan.Mode == Functions || len(w.gate) == 0) {
 		begins(choice{kind: doWait}, sumOf(doWait, w.Now()))
 	}
-	// A handler that was stopped comes late, so that much happens before it goes on.
+	// Interrupted handlers sort last, so that much happens before they resume.
 	rank := func(m move) int { return slices.Index([]choiceKind{doOp, doWait}, m.kind) }
 	slices.SortFunc(all, func(a, b move) int {
 		return cmp.Or(cmp.Compare(a.fault, b.fault), cmp.Compare(rank(a), rank(b)), cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
@@ -149,16 +156,16 @@ func (w *walk) moves() (all []move) {
 	return all
 }
 
-// faultsOf is what may go wrong with an operation; 0 is nothing. A function that dies before an
-// effect is like one that has died after the effect before. The single process has its table and
-// its queue at hand, so it loses no answer of theirs.
+// faultsOf returns the possible faults of an operation; 0 means none. For a function, a crash
+// before an effect is equivalent to a crash after the previous effect. The single process has a
+// local table and queue, so it never loses their answers.
 func (w *walk) faultsOf(kind opKind) []verdict {
 	one := w.Plan.Mode == OneProcess
 	switch {
-	case w.suffered != 0, kind == opRead, kind == opStat:
+	case w.injected != 0, kind == opRead, kind == opStat:
 		return []verdict{0}
 	case one && kind == opPost:
-		return []verdict{0, die, doAndFail, fail} // a crash takes along what was just posted
+		return []verdict{0, die, doAndFail, fail} // a crash loses what was just posted
 	case one:
 		return []verdict{0, die, doAndDie}
 	case kind == opPost:
@@ -167,17 +174,20 @@ func (w *walk) faultsOf(kind opKind) []verdict {
 	return []verdict{0, doAndDie, doAndFail}
 }
 
-// make makes a move. known is the state that it has led to before, which saves a hash, or nil.
+// make performs a move. known is the state to which the move led before, which saves hashing, or nil.
 func (w *walk) make(m move, known *state) {
 	w.Step++
-	w.dice, w.touched = &dice{name: m.handler}, touch{read: touchMemory}
+	w.idSource = &idSource{name: m.handler}
+	w.touched = touch{read: touchMemory}
 	if m.kind == doOp {
-		w.dice = m.op.task.local.dice
+		w.idSource = m.op.task.local.idSource
 	}
 	if w.proc != nil {
-		w.proc.dice = w.dice
+		w.proc.idSource = w.idSource
 	}
-	before, tasks, drawn := w.shared, len(w.tasks), w.dice.drawn.Load()
+	before := w.shared
+	tasks := len(w.tasks)
+	drawn := w.idSource.drawn.Load()
 	switch m.kind {
 	case doOp:
 		w.operate(m.op, m.fault)
@@ -198,27 +208,30 @@ func (w *walk) make(m move, known *state) {
 	} else {
 		w.shared = w.sumMemory()
 	}
-	w.nameOps(before, w.dice.drawn.Load() != drawn)
+	w.nameOps(before, w.idSource.drawn.Load() != drawn)
 	if m.kind != doOp || len(w.tasks) != tasks {
-		w.touched.changed |= touchJudged
+		w.touched.changed |= touchChecked
 	}
 	if w.shared != before {
 		w.touched.changed |= touchMemory
 	}
 	if m.fault != 0 || m.kind == doWait {
-		w.touched.changed, w.tables = touchAll, 0
+		w.touched.changed = touchAll
+		w.tables = 0
 	}
 }
 
 // operate lets an operation happen, and its handler run up to the next one.
 func (w *walk) operate(o *waiting, fault verdict) {
 	l := &o.task.local
-	l.past, l.moved = l.past.and(o.name, sum(fault), w.shared.seen), w.Step
+	l.past = l.past.and(o.name, sum(fault), w.shared.seen)
+	l.moved = w.Step
 	w.touched.add(&o.op)
 	if fault != 0 {
 		w.faults++
-		if w.suffered = fault; fault == doAndDie {
-			w.suffered = die
+		w.injected = fault
+		if fault == doAndDie {
+			w.injected = die
 		}
 	}
 	w.release(o, cmp.Or(fault, w.verdict(o)))
@@ -230,19 +243,19 @@ func (w *walk) operate(o *waiting, fault verdict) {
 		w.pushes++
 	case n > 0 && w.jobs[n-1].name == 0:
 		l.jobs++
-		w.jobs[n-1].name = l.dice.name.and(l.jobs)
+		w.jobs[n-1].name = l.idSource.name.and(l.jobs)
 	}
 }
 
-// adopt names the handler that the move has started. If it begins with a read, that belongs to
-// the move: to stop it before is to start it later.
+// adopt names the handler that the move has started. If it begins with a read, that belongs to the
+// move: interrupting it before the read is equivalent to starting it later.
 func (w *walk) adopt() {
 	if !w.started {
 		return
 	}
 	w.pause()
 	t := w.tasks[len(w.tasks)-1]
-	t.local = local{dice: w.dice, past: t.local.past.and(w.shared.seen), moved: w.Step}
+	t.local = local{idSource: w.idSource, past: t.local.past.and(w.shared.seen), moved: w.Step}
 	if n := len(w.gate); n > 0 && w.gate[n-1].task == t && w.gate[n-1].op.kind == opRead {
 		w.operate(w.gate[n-1], 0)
 	}
@@ -257,27 +270,28 @@ func (w *walk) nameOps(before memory, drawn bool) {
 		}
 		l := &o.task.local
 		switch {
-		case l.dice == nil: // the recovery, which knows nothing of what was before the crash
-			l.dice = &dice{name: sumText(o.task.What)}
-		case l.dice != w.dice: // it was woken
-			if l.past = l.past.and(before.seen, w.shared.seen); drawn {
-				l.past = l.past.and(w.dice.name, sum(w.dice.drawn.Load()))
+		case l.idSource == nil: // the recovery, which knows nothing of what was before the crash
+			l.idSource = &idSource{name: sumText(o.task.What)}
+		case l.idSource != w.idSource: // it was woken
+			l.past = l.past.and(before.seen, w.shared.seen)
+			if drawn {
+				l.past = l.past.and(w.idSource.name, sum(w.idSource.drawn.Load()))
 			}
 		}
-		o.name = l.dice.name.and(sumOf(&o.op))
+		o.name = l.idSource.name.and(sumOf(&o.op))
 	}
 }
 
 // react has the peers read and answer at once. The search decides when an answer is handled, and
-// when what has failed is tried again. What fails twice waits for its time.
+// when what has failed is tried again. After a second failure the real retry delay applies.
 func (w *walk) react() {
 	for _, k := range w.list {
-		if len(k.up) == 0 || k.up[0].attempts < 2 {
+		if len(k.inbound) == 0 || k.inbound[0].attempts < 2 {
 			k.retryAt = time.Time{}
 		}
-		for k.attached && k.open && (len(k.down) > 0 || k.closed) {
-			if len(k.down) > 0 {
-				w.heard[k.Name] = w.heard[k.Name].and(sumText(string(k.ID)), sumText(k.down[0].Data))
+		for k.attached && k.open && (len(k.outbound) > 0 || k.closed) {
+			if len(k.outbound) > 0 {
+				w.heard[k.Name] = w.heard[k.Name].and(sumText(string(k.ID)), sumText(k.outbound[0].Data))
 			}
 			k.peerReads()
 		}
@@ -292,7 +306,7 @@ func (w *walk) react() {
 	}
 }
 
-// wake lets time pass until a handler that sleeps goes on.
+// wake advances the time until a sleeping handler resumes.
 func (w *walk) wake() {
 	for d, n := 10*time.Millisecond, len(w.gate); d < time.Minute; d *= 2 {
 		w.wait(d)

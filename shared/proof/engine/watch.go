@@ -6,13 +6,13 @@ import (
 	"blindpost/shared/table"
 )
 
-// Watcher is a World that wants to know more than what takes effect.
+// Watcher is an optional interface of a World that also observes reads, faults and each step.
 type Watcher interface {
 	// Began is called when an event, a job or a call is given to a handler.
 	Began(t *Task)
 	// Step is called before and after each operation.
 	Step(t *Task)
-	// Read is an item that was read, Queried a query that was answered.
+	// Read is called after each Get, and Queried after each Query.
 	Read(t *Task, k table.Key, it table.Item, err error)
 	Queried(t *Task, q table.Query)
 	// Closing is called when a handler closes a connection, open or not.
@@ -30,27 +30,27 @@ type Watcher interface {
 // Fault is what went wrong with an operation.
 type Fault struct {
 	Op     string // get, query, write, transact, post, close, stat, send, push
-	Done   bool   // it was done all the same
-	Killed bool   // the handler has ended with it
+	Done   bool   // the operation took effect anyway
+	Killed bool   // the handler crashed
 	// JobKind and JobBody are those of a job that was to be sent.
 	JobKind, JobBody string
 }
 
-// Passer is a World that says itself how long nobody does anything.
+// Passer is an optional interface of a World that chooses the length of idle periods.
 type Passer interface {
-	// Pass is how long, while no handler is at work.
+	// Pass returns how much time passes. It is called only while no handler is running.
 	Pass() time.Duration
 }
 
 // Namer is a World that makes a trace easier to read.
 type Namer interface {
-	// Name is a line with names in it.
+	// Name replaces the keys in a line by readable names.
 	Name(line string) string
-	// Value is what stored bytes are; "" if that is unknown.
+	// Value describes stored bytes, or returns "" if it does not recognise them.
 	Value(raw []byte) string
 }
 
-// noWatch is for worlds that are no Watcher.
+// noWatch is the Watcher for worlds that do not implement one.
 type noWatch struct{}
 
 var _ Watcher = noWatch{}

@@ -12,27 +12,27 @@ import (
 // World is a dialect, its peers and its model. The engine calls it from one goroutine
 // at a time.
 type World interface {
-	// Dialect makes the dialect on a core.
+	// Dialect creates the dialect for a new relay process.
 	Dialect(core *relay.Relay, pusher push.Sender) relay.Dialect
-	// Volatile are the prefixes of partitions that a single process keeps in memory.
+	// Volatile returns the prefixes of partitions that a single process keeps in memory.
 	Volatile() []string
-	// Groups are all groups of the core there may be.
+	// Groups returns every group that may exist in the core.
 	Groups() []string
 
 	// Begin makes the peers; it may use [Engine.Rest].
 	Begin()
-	// Acts offers what peers may do now, of their own accord.
+	// Acts calls add for each action that a peer may start now.
 	Acts(add func(weight int, do func()))
-	// Finish is called when the faults have stopped: it lets the world come to rest
-	// and judges what is left.
+	// Finish is called when the faults have stopped: it lets the world come to rest and checks the
+	// final state.
 	Finish()
 
 	// Connected is called when an upgrade was answered: accepted, refused, or not
 	// answered at all (status 0 and no body).
 	Connected(k *Socket, accepted bool, r gateway.ConnectResult)
-	// Received is a frame that the peer reads.
+	// Received is called for each frame that the peer reads.
 	Received(k *Socket, f Frame)
-	// Ended says that the peer's side of a connection has come to its end.
+	// Ended is called when the peer's side of a connection has ended.
 	Ended(k *Socket)
 
 	// Posted is called for each post, taken or not, as it takes effect. k is nil for a
@@ -44,11 +44,11 @@ type World interface {
 	Pushed(t *Task, n push.Notification)
 	// TaskEnded is called for each handler that has ended, or was stopped.
 	TaskEnded(t *Task)
-	// ClockSet is called when the relay's clock was set, with what it was.
+	// ClockSet is called when the relay's clock was set, with its previous time.
 	ClockSet(before time.Time)
 	// Crashed is called when the single process has died.
 	Crashed()
-	// Text is shown all that is logged and all errors.
+	// Text is called with every log record and error, so that the world can search them for secrets.
 	Text(where, text string)
 	// Describe names a frame in a trace.
 	Describe(data []byte, text bool) string
@@ -58,7 +58,7 @@ type World interface {
 type Frame struct {
 	Data []byte
 	Text bool
-	// Mark is what the front confirms it by, 0 for nothing.
+	// Mark identifies the frame in the front's confirmation. 0 asks for no confirmation.
 	Mark uint64
 	// Step is when it was posted.
 	Step int
