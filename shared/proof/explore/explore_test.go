@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 
 var modes = []engine.Mode{engine.OneProcess, engine.Functions}
 
-// ladder are the bounds, about in the order of what they cost.
-var ladder = []engine.Bound{
+// boundsByCost lists the search bounds, roughly from the cheapest to the most expensive.
+var boundsByCost = []engine.Bound{
 	{Preemptions: 1, Fault: true, Narrow: true},
 	{Preemptions: 0},
 	{Preemptions: 1},
@@ -46,8 +46,8 @@ var ladder = []engine.Bound{
 	{Preemptions: 3, Fault: true},
 }
 
-// rungs is how many bounds of the ladder a world has to complete in the forms that look at no clock.
-var rungs = map[string]map[string]int{
+// requiredBounds says how many of boundsByCost each world must complete in the forms without a time limit.
+var requiredBounds = map[string]map[string]int{
 	"least": {"pairing": 1},
 	"short": {"pairing": 2, "revocation": 2, "mailbox": 1, "takeover": 1, "exchange": 1},
 }
@@ -58,7 +58,7 @@ func never() bool { return false }
 // side. left counts this world and those after it.
 func eachWorld(t *testing.T, test func(t *testing.T, s engine.Search, left int)) {
 	worlds := slices.DeleteFunc(slices.Concat(skald.Small(), aelos.Small(), agentknock.Small()), func(w engine.Small) bool {
-		return *only != "" && w.Name != *only || *form != "long" && rungs[*form][w.Name] == 0
+		return (*only != "" && w.Name != *only) || (*form != "long" && requiredBounds[*form][w.Name] == 0)
 	})
 	if len(worlds) == 0 {
 		t.Fatalf("the form %q has no world %q", *form, *only)
@@ -91,20 +91,22 @@ func figures(s *engine.Search) string {
 func TestSmallWorlds(t *testing.T) {
 	reach.Count(t, "search", func() uint64 {
 		var schedules atomic.Uint64
-		t.Run(*form, func(t *testing.T) { climb(t, &schedules) })
+		t.Run(*form, func(t *testing.T) { searchAllWorlds(t, &schedules) })
 		return schedules.Load()
 	})
 }
 
-// climb takes each world up the ladder.
-func climb(t *testing.T, schedules *atomic.Uint64) {
+// searchAllWorlds searches each world with wider and wider bounds.
+func searchAllWorlds(t *testing.T, schedules *atomic.Uint64) {
 	end := time.Now().Add(*limit)
 	eachWorld(t, func(t *testing.T, s engine.Search, left int) {
 		defer func() { schedules.Add(uint64(s.Schedules)) }()
-		bounds, stop := ladder[:rungs[*form][s.World.Name]], never
+		bounds := boundsByCost[:requiredBounds[*form][s.World.Name]]
+		stop := never
 		if *form == "long" { // a world leaves the time that it does not need to the others
 			own := time.Now().Add(time.Until(end) / time.Duration(left))
-			bounds, stop = ladder, func() bool { return time.Now().After(own) || s.Schedules == *most }
+			bounds = boundsByCost
+			stop = func() bool { return time.Now().After(own) || s.Schedules == *most }
 		}
 		for i, b := range bounds {
 			if !complete(t, &s, b, stop) {
@@ -124,8 +126,10 @@ func TestReductions(t *testing.T) {
 	eachWorld(t, func(t *testing.T, s engine.Search, _ int) {
 		s.NoFinish = true
 		compare := func(b engine.Bound, noCut bool) (reduced engine.Search) {
-			reduced, plain := s, s
-			plain.NoCut, plain.NoCommute = noCut, true
+			reduced = s
+			plain := s
+			plain.NoCut = noCut
+			plain.NoCommute = true
 			complete(t, &reduced, b, never)
 			complete(t, &plain, b, never)
 			t.Logf("%s, %v, %v:\nwith:    %s\nwithout: %s", s.World.Name, s.Mode, b, figures(&reduced), figures(&plain))
@@ -139,9 +143,10 @@ func TestReductions(t *testing.T) {
 			}
 			return reduced
 		}
-		name, long := s.World.Name, *form == "long"
-		if long || name != "exchange" && name != "mailbox" {
-			compare(ladder[0], true)
+		name := s.World.Name
+		long := *form == "long"
+		if long || (name != "exchange" && name != "mailbox") {
+			compare(boundsByCost[0], true)
 		}
 		if long && name != "exchange" {
 			compare(engine.Bound{Preemptions: 2, Narrow: true}, true)

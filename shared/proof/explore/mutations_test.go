@@ -22,7 +22,7 @@ func TestMutations(t *testing.T) {
 		name      string
 		worlds    []engine.Small
 		mutations []engine.Mutation
-		race      string // it needs a preemption, and has to be found
+		race      string // a mutation that needs a preemption, and must be found
 	}{
 		{"skald", skald.Small(), skald.Mutations(), "revoke-whoever-it-was"},
 		{"agentknock", agentknock.Small(), agentknock.Mutations(), "lost-update"},
@@ -63,8 +63,8 @@ func TestMutations(t *testing.T) {
 	t.Log(table)
 }
 
-// find climbs the ladder in all worlds and modes together. It returns the search that has failed,
-// if one has, with its bound, and the schedules of all.
+// find searches all worlds and modes with wider and wider bounds. It returns the first search that
+// fails, if any, its bound, and the total number of schedules.
 func find(t *testing.T, worlds []engine.Small, m *engine.Mutation) (_ *engine.Search, _ engine.Bound, schedules int) {
 	var all []*engine.Search
 	for _, w := range worlds {
@@ -72,14 +72,16 @@ func find(t *testing.T, worlds []engine.Small, m *engine.Mutation) (_ *engine.Se
 			all = append(all, &engine.Search{World: w, Mode: mode, Mutation: m})
 		}
 	}
-	for _, b := range ladder {
+	for _, b := range boundsByCost {
 		for _, s := range all {
-			before, most := s.Schedules, *budget
+			before := s.Schedules
+			most := *budget
 			if s.Mode == engine.OneProcess {
 				most /= 3
 			}
 			s.Complete(t, b, func() bool { return s.Schedules >= most })
-			if schedules += s.Schedules - before; s.Failure != nil {
+			schedules += s.Schedules - before
+			if s.Failure != nil {
 				return s, b, schedules
 			}
 		}
