@@ -13,14 +13,15 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// wantSilentAdmin ends every story: it searches all that an operator can see for secrets. The keys of
-// members are their names, so only the trail must be without them.
-func (w *World) wantSilentAdmin() {
-	ctx, a := context.Background(), w.Node.Admin(nil)
+// wantNoSecretsInAdmin runs after every scenario, and searches all admin output for secrets.
+// Members are identified by their keys, so only the delivery log must be free of keys.
+func (w *World) wantNoSecretsInAdmin() {
+	ctx := context.Background()
+	a := w.Node.Admin(nil)
 	text := func(answer any, err error) []byte {
 		b, failed := json.Marshal(answer)
 		if err := errors.Join(err, failed); err != nil && !w.Failing {
-			w.T.Errorf("the operator gets no answer: %v", err)
+			w.T.Errorf("an admin query failed: %v", err)
 		}
 		return b
 	}
@@ -31,20 +32,20 @@ func (w *World) wantSilentAdmin() {
 		answers = append(answers, text(a.Show(ctx, r)), text(a.Quota(ctx, r)))
 		trail, err := a.Trail(ctx, r)
 		if of := w.Secrets.In(text(trail.Entries, err)); of != "" {
-			w.T.Errorf("the trail holds %s", of)
+			w.T.Errorf("the delivery log leaks %s", of)
 		}
 	}
 	for _, answer := range answers {
 		for _, kind := range []string{"a token", "a payload", "a nonce"} {
 			if of := w.Secrets.Find(answer, kind); of != "" {
-				w.T.Errorf("the operator is told %s", of)
+				w.T.Errorf("an admin query leaks %s", of)
 			}
 		}
 	}
 }
 
-// WantTrail compares a trail, and returns it. An entry is written as its message, what, why and
-// count, as far as it has them.
+// WantTrail compares a delivery log with want, and returns it. Each entry is written as those of
+// its fields Message, What, Why and Count that are set.
 func (w *World) WantTrail(r admin.Request, want ...string) admin.Trail {
 	w.T.Helper()
 	w.Settle()
@@ -55,71 +56,72 @@ func (w *World) WantTrail(r admin.Request, want ...string) admin.Trail {
 		got = append(got, strings.TrimSuffix(strings.Join(words, " "), " 0"))
 	}
 	if err != nil || strings.Join(got, "\n") != strings.Join(want, "\n") {
-		w.T.Fatalf("the trail is\n%q (%v), want\n%q", got, err, want)
+		w.T.Fatalf("the delivery log is\n%q (%v), want\n%q", got, err, want)
 	}
 	return trail
 }
 
-// WantAgrees wants `admin check` to find nothing.
+// WantAgrees fails the test if `admin check` finds the database inconsistent.
 func (w *World) WantAgrees() {
 	w.T.Helper()
 	c, err := w.Node.Admin(nil).Check(w.T.Context())
 	if err != nil || c.Items == 0 || len(c.Faults) > 0 {
-		w.T.Errorf("check: %v, %v", c, err)
+		w.T.Errorf("Check = %v, %v, want some items and no faults", c, err)
 	}
 }
 
-// Command is an operation of an operator that writes.
+// Command is an admin operation that writes.
 type Command func(*admin.Admin, context.Context, admin.Request) (admin.Done, error)
 
-// fuse is a context that lasts for a number of steps: a table asks for its error before each.
-type fuse struct {
+// stepLimit is a context that is cancelled after a number of table operations, each of which calls Err first.
+type stepLimit struct {
 	context.Context
 	left atomic.Int64
 }
 
-func (f *fuse) Err() error {
+func (f *stepLimit) Err() error {
 	if f.left.Add(-1) < 0 {
 		return context.Canceled
 	}
 	return nil
 }
 
-// KillAtEachStep crashes the relay before the first step of a command, then before the second, and so
-// on until the command ends. After each crash the database must agree. A command that had not
-// succeeded is given again. prepare makes a new case, and returns the request and a look at its effect.
+// KillAtEachStep crashes the relay before the first step of a command, then before the second, and
+// so on until the command ends. After each crash the database must be consistent. A command that
+// had not succeeded is repeated. prepare makes a new case, and returns the request and a function
+// that checks its effect.
 func (w *World) KillAtEachStep(do Command, prepare func() (admin.Request, func())) {
 	w.T.Helper()
 	w.Failing = true
 	for steps := int64(0); !w.T.Failed(); steps++ {
 		r, wantDone := prepare()
 		w.Settle()
-		f := &fuse{Context: context.Background()}
+		f := &stepLimit{Context: context.Background()}
 		f.left.Store(steps)
 		_, err := do(w.Node.Admin(nil), f, r)
 		w.Crash()
 		if c, err := standalone.CheckStopped(w.T.Context(), w.Cfg.DataDir, time.Now); err != nil || len(c.Faults) > 0 {
-			w.T.Errorf("check of the stopped relay: %v, %v", c, err)
+			w.T.Errorf("CheckStopped = %v, %v, want no faults", c, err)
 		}
 		w.Open()
 		w.WantAgrees()
 		if err != nil {
 			if _, err := do(w.Node.Admin(nil), w.T.Context(), r); err != nil && !errors.Is(err, admin.ErrNobody) {
-				w.T.Errorf("killed after %d steps, and given again: %v", steps, err)
+				w.T.Errorf("repeating the command after a crash at step %d: %v", steps, err)
 			}
 		}
 		wantDone()
 		w.WantAgrees()
 		if f.left.Load() >= 0 {
 			if err != nil || steps == 0 {
-				w.T.Errorf("the command ends after %d steps with %v", steps, err)
+				w.T.Errorf("the command ends after %d steps with %v, want success after at least one step", steps, err)
 			}
 			return
 		}
 	}
 }
 
-// SetQuota is SIGHUP with other rules of quotas.
+// SetQuota reloads the quota rules, as SIGHUP does.
 func (w *World) SetQuota(rules string) {
 	w.Cfg.Limits.Relay.Quota = rules
 	w.Node.SetLimits(w.Cfg.Limits)

@@ -1,6 +1,6 @@
-// Package bubble runs a whole relay in a synctest bubble. Its peers dial it over pipes;
-// time passes only when nobody has anything to do, and what is due at a moment has
-// happened when Settle returns.
+// Package bubble runs a whole relay in a synctest bubble. Its peers dial it over pipes; time passes
+// only when all goroutines are blocked, and what is due at a moment has happened when Settle
+// returns.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package bubble
@@ -30,38 +30,38 @@ import (
 // Day is 24 hours.
 const Day = 24 * time.Hour
 
-// World is a relay and what is around it.
+// World is a relay with its listener, peers, push provider and log.
 type World struct {
 	T    *testing.T
 	Cfg  standalone.Config
 	Node *standalone.Node
 
-	Pipes  *Pipes
-	served chan error
-	Pushes *Provider
-	Log    *rig.Log
-	Peers  []Peer
-	nextIP int
-	sight  sight
+	Pipes      *Pipes
+	served     chan error
+	Pushes     *Provider
+	Log        *rig.Log
+	Peers      []Peer
+	nextIP     int
+	monitoring monitoring
 
 	Secrets *suite.Secrets // what must not be in the log
-	Loud    bool           // warnings are part of the story
-	Failing bool           // and so are errors
+	Loud    bool           // the scenario expects warnings in the log
+	Failing bool           // the scenario expects errors in the log
 	crashed bool           // after a crash handlers find the database closed
 
-	// listening is Pipes for other goroutines than the story's.
+	// listening holds Pipes for goroutines other than the scenario's.
 	listening atomic.Pointer[Pipes]
 }
 
-// Peer is an end of a connection, as far as the world has to know.
+// Peer is the client end of a connection, which the world must be able to clean up.
 type Peer interface {
-	Drop()                 // lets go of the connection, without a word
+	Drop()                 // closes the connection without a close frame
 	Done() <-chan struct{} // closed when the peer has stopped reading
 }
 
-// In tells a story about a relay with the limits of the specification, while
-// others are told: most of the real time goes into waiting for the disk.
-func In(t *testing.T, story func(t *testing.T, w *World), change ...func(*standalone.Config)) {
+// In runs a scenario against a new relay with the limits of the specification. The test is
+// parallel, because most of its real time is spent waiting for the disk.
+func In(t *testing.T, scenario func(t *testing.T, w *World), change ...func(*standalone.Config)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -80,27 +80,30 @@ func In(t *testing.T, story func(t *testing.T, w *World), change ...func(*standa
 		}
 		w.Open()
 		t.Cleanup(w.end)
-		story(t, w)
+		scenario(t, w)
 	})
 }
 
-// Open starts the relay, on what an earlier one has left.
+// Open starts the relay on the existing data directory.
 func (w *World) Open() {
 	w.T.Helper()
-	node, err := standalone.Open(w.watched())
+	node, err := standalone.Open(w.monitoredConfig())
 	if err != nil {
 		w.T.Fatalf("failed to open: %v", err)
 	}
-	w.Node, w.Pipes, w.served = node, newPipes(), make(chan error, 1)
+	w.Node = node
+	w.Pipes = newPipes()
+	w.served = make(chan error, 1)
 	w.listening.Store(w.Pipes)
 	go func(l net.Listener, served chan<- error) { served <- node.Serve(context.Background(), l) }(w.Pipes, w.served)
 	w.Settle()
 }
 
-// Listening returns Pipes to a peer that dials by itself, and may do so while the story restarts the relay.
+// Listening returns Pipes to a peer that dials by itself, and may do so while the scenario restarts
+// the relay.
 func (w *World) Listening() *Pipes { return w.listening.Load() }
 
-// Shutdown ends the relay in good order.
+// Shutdown stops the relay gracefully.
 func (w *World) Shutdown(spread time.Duration) {
 	w.T.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), spread+time.Minute)
@@ -115,7 +118,8 @@ func (w *World) Shutdown(spread time.Duration) {
 // nothing comes after it. The rest of the process is cleared away afterwards.
 func (w *World) Crash() {
 	w.T.Helper()
-	w.Loud, w.crashed = true, true
+	w.Loud = true
+	w.crashed = true
 	if err := w.Node.Database().Close(context.Background()); err != nil {
 		w.T.Fatalf("failed to close the database: %v", err)
 	}
@@ -137,14 +141,14 @@ func (w *World) Gone() {
 	w.Node = nil
 }
 
-// Restart is a good end and a new start.
+// Restart shuts the relay down gracefully and starts it again.
 func (w *World) Restart() {
 	w.T.Helper()
 	w.Shutdown(0)
 	w.Open()
 }
 
-// end clears up and looks at what the relay has logged.
+// end cleans up, and checks the relay's output for secrets and unexpected warnings.
 func (w *World) end() {
 	for _, p := range w.Peers {
 		p.Drop()
@@ -152,29 +156,29 @@ func (w *World) end() {
 	}
 	if w.Node != nil {
 		w.Settle()
-		w.wantCleanSight()
-		w.wantSilentAdmin()
+		w.wantCleanMonitoring()
+		w.wantNoSecretsInAdmin()
 		w.Shutdown(0)
 	}
 	log := w.Log.Bytes()
 	w.Secrets.WantSilentLog(w.T, log)
 	for line := range strings.Lines(string(log)) {
 		if w.crashed && strings.Contains(line, "table is closed") {
-			continue // what is cleared away after a crash
+			continue // expected during the cleanup after a crash
 		}
-		if !w.Failing && strings.Contains(line, `"level":"ERROR"`) || (!w.Loud && strings.Contains(line, `"level":"WARN"`)) {
-			w.T.Errorf("the relay complains: %s", line)
+		if (!w.Failing && strings.Contains(line, `"level":"ERROR"`)) || (!w.Loud && strings.Contains(line, `"level":"WARN"`)) {
+			w.T.Errorf("unexpected log record: %s", line)
 		}
 	}
 }
 
-// NewIP returns an address of a client that nobody has had before.
+// NewIP returns an unused client address.
 func (w *World) NewIP() string {
 	w.nextIP++
 	return fmt.Sprintf("198.18.%d.%d", w.nextIP/256, w.nextIP%256)
 }
 
-// Settle waits until everything has happened that happens now.
+// Settle waits until all goroutines are blocked, without advancing the time.
 func (w *World) Settle() { synctest.Wait() }
 
 // Sleep lets time pass, then settles.
@@ -183,8 +187,8 @@ func (w *World) Sleep(d time.Duration) {
 	synctest.Wait()
 }
 
-// Stored lists the storage keys of the database file of a relay that is shut
-// down: all that takes space, expired or not, but for the relay's own heartbeat.
+// Stored lists the storage keys of the database file of a relay that is shut down: all that takes
+// space, expired or not, except the relay's own heartbeat.
 func (w *World) Stored() []string {
 	w.T.Helper()
 	db, err := bbolt.Open(filepath.Join(w.Cfg.DataDir, "blindpost.db"), 0o600, &bbolt.Options{ReadOnly: true})

@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/push"
 )
 
-// Provider is a push provider that keeps what it is given.
+// Provider is a mock push provider that records the pushes.
 type Provider struct {
 	Delay atomic.Int64 // how long an answer takes
 
@@ -40,7 +40,8 @@ func (p *Provider) Send(_ context.Context, n push.Notification) error {
 	s := SentPush{Notification: n, At: time.Now()}
 	switch {
 	case len(p.fail) > 0:
-		s.Err, p.fail = p.fail[0], p.fail[1:]
+		s.Err = p.fail[0]
+		p.fail = p.fail[1:]
 	case p.answer != nil:
 		s.Err = p.answer(n)
 	}
