@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 )
 
-// Computer is a relay that computes in turns, see limit.Throttle.
+// Computer is a relay that throttles expensive computations; see limit.Throttle.
 type Computer interface {
 	Compute(ctx context.Context, ip netip.Addr, known func() (string, error), work func()) (bool, error)
 }
 
-// Crowd has n strangers at each address ask a relay for what costs much. It lasts until next or
-// end is called: next lets one of those end who have a turn, end all of them. It is for a
+// Crowd starts n expensive computations for unknown clients at each address. They block until
+// released: next finishes one that is running, and end finishes all. Crowd must be called in a
 // synctest bubble.
 func Crowd(t testing.TB, relay Computer, n int, addresses ...string) (next, end func()) {
 	t.Helper()
@@ -25,11 +25,11 @@ func Crowd(t testing.TB, relay Computer, n int, addresses ...string) (next, end 
 			all.Go(func() {
 				ok, err := relay.Compute(context.Background(), netip.MustParseAddr(ip), nil, func() { <-over })
 				if !ok || err != nil {
-					t.Errorf("one of the crowd at %s is refused: %v", ip, err)
+					t.Errorf("Compute for %s was refused (%v), want it to wait for its turn", ip, err)
 				}
 			})
 		}
-		synctest.Wait() // in this order
+		synctest.Wait() // keeps the addresses in order
 	}
 	next = func() {
 		over <- struct{}{}

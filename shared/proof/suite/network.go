@@ -6,7 +6,7 @@ import (
 	"net/url"
 )
 
-// Address is the host and port of a target's URL.
+// Address returns the host and port of a target's URL.
 func Address(target string) string {
 	u, err := url.Parse(target)
 	if err != nil {

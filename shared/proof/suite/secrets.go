@@ -14,30 +14,31 @@ import (
 	"testing"
 )
 
-// Secrets knows what must never be told: the keys, tokens, nonces and payloads of a whole
-// run, in the forms in which they may turn up in a text. A secret counts as told when its
-// first half is: keys may be named by eight digits, not by more.
+// Secrets detects leaks. It collects the keys, tokens, nonces and payloads of a run, in every
+// encoding in which they may appear in a text. A secret counts as leaked if its first half appears,
+// so a log may still name a key by eight hex digits.
 type Secrets struct {
 	mu sync.Mutex
 	n  int
-	// forms holds each form under its first bytes, so that a text is searched for all of
-	// them in one pass; coarse has a bit for each of these, so that the pass is quick.
+	// forms indexes the encodings by their first bytes, so that one pass over a text finds them
+	// all. coarse is a bit filter over the same prefixes, which makes that pass fast.
 	forms  map[[formStart]byte][]form
 	coarse [1 << 16 / 64]uint64
 }
 
-// formStart is the length from which a form can be told from chance.
+// formStart is the minimum length at which a match is no coincidence.
 const formStart = 8
 
+// form is one encoding of the secret named of.
 type form struct {
 	text []byte
 	of   string
 }
 
-// NewSecrets knows none.
+// NewSecrets returns an empty set.
 func NewSecrets() *Secrets { return &Secrets{forms: make(map[[formStart]byte][]form)} }
 
-// AddToken makes a token known, as it is sent and as the bytes that it stands for.
+// AddToken adds a token, both as text and decoded from base64.
 func (s *Secrets) AddToken(of, token string) {
 	s.Add(of, []byte(token))
 	if b, err := base64.RawURLEncoding.DecodeString(token); err == nil {
@@ -45,7 +46,7 @@ func (s *Secrets) AddToken(of, token string) {
 	}
 }
 
-// Add makes a secret known; of is what a finding is called.
+// Add adds a secret. of names it in reports, such as "a key".
 func (s *Secrets) Add(of string, secret []byte) {
 	if len(secret) < formStart {
 		panic("suite: a secret is too short to be found")
@@ -81,10 +82,11 @@ func (s *Secrets) Add(of string, secret []byte) {
 	}
 }
 
-// quotedStart is how the first half begins when the whole is printed by %q. The two may
-// part before the end of the half: a character may lie across it.
+// quotedStart returns the common prefix of whole and half as %q prints them. The two may differ
+// before the end of half, because a character may span that boundary.
 func quotedStart(whole, half []byte) string {
-	a, b := strconv.Quote(string(whole)), strconv.Quote(string(half))
+	a := strconv.Quote(string(whole))
+	b := strconv.Quote(string(half))
 	n := 1
 	for n < len(b)-1 && a[n] == b[n] {
 		n++
@@ -103,10 +105,10 @@ func (s *Secrets) Count() int {
 	return s.n
 }
 
-// In returns whose secret is in a text, or "".
+// In returns the name of a secret that appears in text, or "".
 func (s *Secrets) In(text []byte) string { return s.Find(text, "") }
 
-// Find is [Secrets.In] for secrets whose name begins so.
+// Find is [Secrets.In] for secrets whose name begins with kind.
 func (s *Secrets) Find(text []byte, kind string) (of string) {
 	s.each(text, func(f form) bool {
 		if strings.HasPrefix(f.of, kind) {
@@ -117,7 +119,7 @@ func (s *Secrets) Find(text []byte, kind string) (of string) {
 	return of
 }
 
-// each calls found for what is in a text until that says false.
+// each calls found for each match in text, until found returns false.
 func (s *Secrets) each(text []byte, found func(form) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +135,7 @@ func (s *Secrets) each(text []byte, found func(form) bool) {
 	}
 }
 
-// WantSilentLog fails the test if what a relay has logged tells a secret.
+// WantSilentLog fails the test if the log contains a secret.
 func (s *Secrets) WantSilentLog(t testing.TB, log []byte) {
 	t.Helper()
 	told := make(map[string]bool)

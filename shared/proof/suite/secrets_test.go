@@ -20,7 +20,9 @@ func random() []byte {
 // A leak is found in whatever form it turns up, and nothing else is.
 func TestSecretsAreFound(t *testing.T) {
 	s := NewSecrets()
-	key, other, token := random(), random(), base64.RawURLEncoding.EncodeToString(random())
+	key := random()
+	other := random()
+	token := base64.RawURLEncoding.EncodeToString(random())
 	s.Add("a key", key)
 	s.AddToken("a client token", token)
 	raw, err := base64.RawURLEncoding.DecodeString(token)
@@ -78,46 +80,45 @@ func TestSecretsAreFound(t *testing.T) {
 		}
 	}
 	if s.Find([]byte(token), "a payload") != "" || s.Find([]byte(token), "a client") == "" {
-		t.Error("kinds are mixed up")
+		t.Error("Find must match a client token as \"a client\", and not as \"a payload\"")
 	}
 }
 
-// verdict keeps what a check says.
-type verdict struct {
+// recordingTB records failures instead of reporting them.
+type recordingTB struct {
 	testing.TB
 	errors []string
 }
 
-func (v *verdict) Helper()             {}
-func (v *verdict) Logf(string, ...any) {}
-func (v *verdict) Errorf(format string, args ...any) {
+func (v *recordingTB) Helper()             {}
+func (v *recordingTB) Logf(string, ...any) {}
+func (v *recordingTB) Errorf(format string, args ...any) {
 	v.errors = append(v.errors, fmt.Sprintf(format, args...))
 }
 
-// All that a log tells is named, once each and not in its own words; a secret may
-// stand across lines.
+// Each leaked secret is reported once, by name and without its content, even if it spans lines.
 func TestLogThatTells(t *testing.T) {
 	s := NewSecrets()
 	s.Add("a payload", []byte("two lines of\npayload"))
 	s.Add("a key", []byte("0123456789abcdef"))
 	s.Add("a token", []byte("which is never told"))
-	v := &verdict{TB: t}
+	v := &recordingTB{TB: t}
 	s.WantSilentLog(v, []byte("x two lines of\npayload, key 0123456789abcdef\nand 0123456789abcdef"))
 	if got := fmt.Sprint(v.errors); got != "[the relay's log tells a key the relay's log tells a payload]" {
-		t.Error(got)
+		t.Errorf("WantSilentLog reported %s, want the key and the payload once each", got)
 	}
 	v.errors = nil
 	s.WantSilentLog(v, []byte("nothing of the kind"))
 	if len(v.errors) != 0 {
-		t.Error(v.errors)
+		t.Errorf("WantSilentLog of a clean log reported %q, want nothing", v.errors)
 	}
 }
 
-// What could not be found is not taken.
+// A secret that is too short to search for is refused.
 func TestShortSecret(t *testing.T) {
 	defer func() {
 		if recover() == nil {
-			t.Error("a secret of 7 bytes was taken")
+			t.Error("Add accepted a secret of 7 bytes, want a panic")
 		}
 	}()
 	NewSecrets().Add("a key", make([]byte, formStart-1))

@@ -1,14 +1,13 @@
-// Package suite runs the stories of a dialect's conformance suite against a relay of
-// which nothing is known but what its target tells. It knows no dialect.
+// Package suite runs a protocol's conformance scenarios (see [Story]) against a relay as a black
+// box. It knows no protocol. A target describes the relay under test, and a binding is the test
+// that supplies the target.
 //
-// It promises that no story is left out in silence. A story does not run for one of
-// two reasons only: it needs what the target has not ([Story].Needs), or whoever runs
-// the suite does not want it ([Omissions].Skips, with the reason). Those of the first
-// kind have to be exactly the ones that the binding lists ([Omissions].Lacks), or the
-// run fails before it begins: so a front that loses an ability, and a story that
-// comes to need more, are noticed, and a list that has grown old is as well. What is
-// left out is no subtest, but one line of the log. A story that skips itself has
-// failed.
+// No scenario is left out silently. There are only two reasons not to run one: the target lacks a
+// capability that it needs ([Story].Needs), or the binding skips it and says why
+// ([Omissions].Skips). The binding must list exactly the scenarios of the first kind
+// ([Omissions].Lacks), or the run fails before it begins. That exposes a front that loses a
+// capability, a scenario that gains a requirement, and an outdated list. Omitted scenarios appear
+// in one log line, not as subtests. A scenario that skips itself fails.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package suite
@@ -21,42 +20,41 @@ import (
 	"testing"
 )
 
-// Story is one test. T is the target as the binding describes it, S are settings of a
-// relay, and R is the relay as the stories see it.
+// Story is one conformance scenario, and Tell runs it. T is the type of the target, S that of a
+// relay's settings, and R that of the handle through which scenarios use the relay.
 type Story[T, S, R any] struct {
 	Name string
 	Tell func(t *testing.T, r R)
-	// Own are the settings of a relay for this story alone; nil shares one.
+	// Own, if set, gives the scenario its own relay with these settings.
 	Own *S
-	// Needs returns what the target lacks for this story, or "".
+	// Needs returns what the target lacks for this scenario, or "".
 	Needs func(T) string
-	// Alone keeps it from running beside others.
+	// Alone keeps the scenario from running in parallel with others.
 	Alone bool
 }
 
 // Omissions is what a binding leaves out of the suite.
 type Omissions struct {
-	// Lacks names the stories that need what the target has not. It is checked.
+	// Lacks names exactly the scenarios that need a capability which the target lacks.
 	Lacks []string
-	// Skips names further stories that are not to run, with the reason.
+	// Skips names further scenarios that are not to run, with the reason.
 	Skips map[string]string
 }
 
-// Suite is the table of contents, and how to enter a relay.
+// Suite lists the scenarios of a protocol, and says how to connect them to a target.
 type Suite[T, S, R any] struct {
 	Stories []Story[T, S, R]
-	// Shared are the settings of the relay that all stories share which have none of
-	// their own.
+	// Shared are the settings of the relay that the scenarios without Own share.
 	Shared S
-	// Enter makes a relay of a target, and has its log searched when t is over.
+	// Enter returns the handle for a target, and searches the relay's log for secrets when t ends.
 	Enter func(t *testing.T, target T) R
 	// Omits returns what the binding leaves out.
 	Omits func(T) Omissions
 }
 
-// Run runs the suite. It opens a relay for the stories that share one, and more of
-// them, one for each story, where settings have to differ or the relay has to be
-// stopped. open starts a relay with empty data and stops it with t.Cleanup.
+// Run runs the suite. It opens a relay for the scenarios that share one, and more of them, one for
+// each scenario, where settings have to differ or the relay has to be stopped. open starts a relay
+// with empty data and stops it with t.Cleanup.
 func (s Suite[T, S, R]) Run(t *testing.T, open func(t *testing.T, settings S) T) {
 	t.Helper()
 	noSkip(t)
@@ -69,17 +67,17 @@ func (s Suite[T, S, R]) Run(t *testing.T, open func(t *testing.T, settings S) T)
 	if left != "" {
 		t.Logf("%d stories run; left out %s", len(chosen), left)
 	}
-	for _, story := range chosen {
-		t.Run(story.Name, func(t *testing.T) {
-			if !story.Alone {
+	for _, scenario := range chosen {
+		t.Run(scenario.Name, func(t *testing.T) {
+			if !scenario.Alone {
 				t.Parallel()
 			}
 			noSkip(t)
 			r := shared
-			if story.Own != nil {
-				r = s.Enter(t, open(t, *story.Own))
+			if scenario.Own != nil {
+				r = s.Enter(t, open(t, *scenario.Own))
 			}
-			story.Tell(t, r)
+			scenario.Tell(t, r)
 		})
 	}
 }
@@ -93,12 +91,11 @@ func noSkip(t *testing.T) {
 	})
 }
 
-// choose returns the stories that run and says what is left out, or in what the
-// binding is wrong.
+// choose returns the scenarios to run and a description of the others, or an error if o is inaccurate.
 func choose[T, S, R any](stories []Story[T, S, R], target T, o Omissions) (chosen []Story[T, S, R], left string, err error) {
 	var wrong []string
 	known := make(map[string]bool)
-	because := make(map[string][]string) // names of stories under the reason
+	because := make(map[string][]string) // scenario names by reason
 	unseen := make(map[string]bool)
 	for _, name := range o.Lacks {
 		if unseen[name] {
@@ -151,7 +148,7 @@ func choose[T, S, R any](stories []Story[T, S, R], target T, o Omissions) (chose
 	return chosen, strings.Join(parts, "; "), nil
 }
 
-// Need is a [Story].Needs: what the target must have, and whether it has.
+// Need returns a [Story].Needs for the capability named what, which has tests for.
 func Need[T any](what string, has func(T) bool) func(T) string {
 	return func(target T) string {
 		if has(target) {

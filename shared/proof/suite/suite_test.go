@@ -11,74 +11,74 @@ import (
 	"testing"
 )
 
-// front is a target of which nothing matters but what it can do.
-type front struct {
+// fakeTarget is a target that consists only of its capabilities.
+type fakeTarget struct {
 	pings, pushes bool
 	settings      int
 	omits         Omissions
 }
 
-type stage struct{ front }
+type fakeRelay struct{ fakeTarget }
 
-func tell(*testing.T, *stage) {}
+func emptyScenario(*testing.T, *fakeRelay) {}
 
 var (
-	needPings  = Need("pings", func(f front) bool { return f.pings })
-	needPushes = Need("pushes", func(f front) bool { return f.pushes })
+	needPings  = Need("pings", func(f fakeTarget) bool { return f.pings })
+	needPushes = Need("pushes", func(f fakeTarget) bool { return f.pushes })
 )
 
-var table = []Story[front, int, *stage]{
-	{Name: "Plain", Tell: tell}, {Name: "Pinged", Tell: tell, Needs: needPings},
-	{Name: "Pushed", Tell: tell, Needs: needPushes}, {Name: "PushedAgain", Tell: tell, Needs: needPushes},
+var table = []Story[fakeTarget, int, *fakeRelay]{
+	{Name: "Plain", Tell: emptyScenario}, {Name: "Pinged", Tell: emptyScenario, Needs: needPings},
+	{Name: "Pushed", Tell: emptyScenario, Needs: needPushes}, {Name: "PushedAgain", Tell: emptyScenario, Needs: needPushes},
 }
 
-// What is left out has to be what the binding says, to the story.
+// The omitted scenarios must be exactly those that the binding names.
 func TestOmissions(t *testing.T) {
 	twice := append(table[:len(table):len(table)], table[0])
 	cases := []struct {
 		name       string
-		stories    []Story[front, int, *stage]
-		front      front
+		stories    []Story[fakeTarget, int, *fakeRelay]
+		fakeTarget fakeTarget
 		o          Omissions
 		runs, left string
 		wrong      string // a pattern
 	}{
-		{"everything", table, front{pings: true, pushes: true}, Omissions{}, "Plain Pinged Pushed PushedAgain", "", ""},
-		{"less", table, front{pings: true}, Omissions{Lacks: []string{"PushedAgain", "Pushed"}},
+		{"everything", table, fakeTarget{pings: true, pushes: true}, Omissions{}, "Plain Pinged Pushed PushedAgain", "", ""},
+		{"less", table, fakeTarget{pings: true}, Omissions{Lacks: []string{"PushedAgain", "Pushed"}},
 			"Plain Pinged", "for lack of pushes: Pushed, PushedAgain", ""},
-		{"less and skipped", table, front{pings: true}, Omissions{Lacks: []string{"PushedAgain", "Pushed"}, Skips: map[string]string{"Plain": "slow"}},
+		{"less and skipped", table, fakeTarget{pings: true}, Omissions{Lacks: []string{"PushedAgain", "Pushed"}, Skips: map[string]string{"Plain": "slow"}},
 			"Pinged", "as slow: Plain; for lack of pushes: Pushed, PushedAgain", ""},
-		{"one of two is not named", table, front{pings: true}, Omissions{Lacks: []string{"Pushed"}}, "", "", "^PushedAgain would not run.*pushes$"},
-		{"named in vain", table, front{pings: true, pushes: true}, Omissions{Lacks: []string{"Pushed"}}, "", "", "^Pushed is named, but"},
-		{"named and skipped in vain", table, front{pings: true, pushes: true},
+		{"one of two is not named", table, fakeTarget{pings: true}, Omissions{Lacks: []string{"Pushed"}}, "", "", "^PushedAgain would not run.*pushes$"},
+		{"named in vain", table, fakeTarget{pings: true, pushes: true}, Omissions{Lacks: []string{"Pushed"}}, "", "", "^Pushed is named, but"},
+		{"named and skipped in vain", table, fakeTarget{pings: true, pushes: true},
 			Omissions{Lacks: []string{"Pushed"}, Skips: map[string]string{"Pushed": "slow"}}, "", "", "^Pushed is named, but"},
-		{"named twice", table, front{pushes: true}, Omissions{Lacks: []string{"Pinged", "Pinged"}}, "", "", "^Pinged is named twice$"},
-		{"not there", table, front{pings: true, pushes: true}, Omissions{Lacks: []string{"Renamed"}}, "", "", "^Renamed is named, and is no story$"},
-		{"skipped and not there", table, front{pings: true, pushes: true}, Omissions{Skips: map[string]string{"Renamed": "slow"}},
+		{"named twice", table, fakeTarget{pushes: true}, Omissions{Lacks: []string{"Pinged", "Pinged"}}, "", "", "^Pinged is named twice$"},
+		{"not there", table, fakeTarget{pings: true, pushes: true}, Omissions{Lacks: []string{"Renamed"}}, "", "", "^Renamed is named, and is no story$"},
+		{"skipped and not there", table, fakeTarget{pings: true, pushes: true}, Omissions{Skips: map[string]string{"Renamed": "slow"}},
 			"", "", "^Renamed is skipped, and is no story$"},
-		{"skipped for the lack", table, front{pushes: true}, Omissions{Skips: map[string]string{"Pinged": "slow"}}, "", "",
+		{"skipped for the lack", table, fakeTarget{pushes: true}, Omissions{Skips: map[string]string{"Pinged": "slow"}}, "", "",
 			"^Pinged would not run(.|\n)*^Pinged is skipped, though"},
-		{"two of a name", twice, front{pings: true, pushes: true}, Omissions{}, "", "", `^"Plain" is no story with a name of its own$`},
-		{"untold", []Story[front, int, *stage]{{Name: "Empty"}}, front{}, Omissions{}, "", "", `^"Empty" is no story`},
+		{"two of a name", twice, fakeTarget{pings: true, pushes: true}, Omissions{}, "", "", `^"Plain" is no story with a name of its own$`},
+		{"untold", []Story[fakeTarget, int, *fakeRelay]{{Name: "Empty"}}, fakeTarget{}, Omissions{}, "", "", `^"Empty" is no story`},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			chosen, left, err := choose(c.stories, c.front, c.o)
+			chosen, left, err := choose(c.stories, c.fakeTarget, c.o)
 			var names []string
 			for _, s := range chosen {
 				names = append(names, s.Name)
 			}
 			if got := strings.Join(names, " "); got != c.runs || left != c.left {
-				t.Errorf("%q run, left out %q", got, left)
+				t.Errorf("choose runs %q and leaves out %q, want %q and %q", got, left, c.runs, c.left)
 			}
-			if (err != nil) != (c.wrong != "") || err != nil && !regexp.MustCompile("(?m)"+c.wrong).MatchString(err.Error()) {
-				t.Errorf("it says %v", err)
+			if (err != nil) != (c.wrong != "") || (err != nil && !regexp.MustCompile("(?m)"+c.wrong).MatchString(err.Error())) {
+				t.Errorf("choose returned the error %v, want one that matches %q (none if empty)", err, c.wrong)
 			}
 		})
 	}
 }
 
-// Stories share a relay, or have one of their own settings; each is entered once.
+// A scenario shares a relay or has its own. Enter is called once for each relay.
 func TestRelays(t *testing.T) {
 	var mu sync.Mutex
 	var entered, told []string
@@ -89,48 +89,48 @@ func TestRelays(t *testing.T) {
 	}
 	name := func(t *testing.T) string { return filepath.Base(t.Name()) }
 	own := 7
-	story := func(t *testing.T, r *stage) { note(&told, "%s %d", name(t), r.settings) }
+	scenario := func(t *testing.T, r *fakeRelay) { note(&told, "%s %d", name(t), r.settings) }
 	t.Run("suite", func(t *testing.T) {
-		Suite[front, int, *stage]{
-			Stories: []Story[front, int, *stage]{
-				{Name: "A", Tell: story, Alone: true}, {Name: "B", Tell: story, Alone: true, Own: &own},
-				{Name: "C", Tell: story, Alone: true, Needs: needPings},
+		Suite[fakeTarget, int, *fakeRelay]{
+			Stories: []Story[fakeTarget, int, *fakeRelay]{
+				{Name: "A", Tell: scenario, Alone: true}, {Name: "B", Tell: scenario, Alone: true, Own: &own},
+				{Name: "C", Tell: scenario, Alone: true, Needs: needPings},
 			},
 			Shared: 3,
-			Enter:  func(t *testing.T, f front) *stage { note(&entered, "%s", name(t)); return &stage{f} },
-			Omits:  func(f front) Omissions { return f.omits },
-		}.Run(t, func(_ *testing.T, settings int) front {
-			return front{settings: settings, omits: Omissions{Lacks: []string{"C"}}}
+			Enter:  func(t *testing.T, f fakeTarget) *fakeRelay { note(&entered, "%s", name(t)); return &fakeRelay{f} },
+			Omits:  func(f fakeTarget) Omissions { return f.omits },
+		}.Run(t, func(_ *testing.T, settings int) fakeTarget {
+			return fakeTarget{settings: settings, omits: Omissions{Lacks: []string{"C"}}}
 		})
 	})
 	if got := fmt.Sprint(entered, told); got != "[suite B] [A 3 B 7]" {
-		t.Error(got)
+		t.Errorf("relays entered and scenarios run = %s, want [suite B] [A 3 B 7]", got)
 	}
 }
 
-// badRun is the environment variable by which this binary plays a run that must fail.
+// badRun is the environment variable that makes this binary perform a run that must fail.
 const badRun = "SUITE_TEST_BAD_RUN"
 
 // TestBadRun is what TestRunsThatFail runs.
 func TestBadRun(t *testing.T) {
 	kind := os.Getenv(badRun)
-	stories := []Story[front, int, *stage]{{Name: "Good", Tell: tell}}
+	stories := []Story[fakeTarget, int, *fakeRelay]{{Name: "Good", Tell: emptyScenario}}
 	switch kind {
 	case "":
 		return
 	case "skips itself":
-		stories = append(stories, Story[front, int, *stage]{Name: "Bad", Tell: func(t *testing.T, _ *stage) { t.SkipNow() }})
+		stories = append(stories, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: func(t *testing.T, _ *fakeRelay) { t.SkipNow() }})
 	case "cannot run":
-		stories = append(stories, Story[front, int, *stage]{Name: "Bad", Tell: tell, Needs: needPings})
+		stories = append(stories, Story[fakeTarget, int, *fakeRelay]{Name: "Bad", Tell: emptyScenario, Needs: needPings})
 	}
-	Suite[front, int, *stage]{
+	Suite[fakeTarget, int, *fakeRelay]{
 		Stories: stories,
-		Enter:   func(_ *testing.T, f front) *stage { return &stage{f} },
-		Omits:   func(f front) Omissions { return f.omits },
-	}.Run(t, func(*testing.T, int) front { return front{} })
+		Enter:   func(_ *testing.T, f fakeTarget) *fakeRelay { return &fakeRelay{f} },
+		Omits:   func(f fakeTarget) Omissions { return f.omits },
+	}.Run(t, func(*testing.T, int) fakeTarget { return fakeTarget{} })
 }
 
-// A story that does not run, and that nobody has named, fails the run.
+// A scenario that does not run, and that nobody has named, fails the run.
 func TestRunsThatFail(t *testing.T) {
 	for kind, says := range map[string]string{
 		"good": "", "skips itself": "a story skips itself", "cannot run": "Bad would not run, and is not named: the target lacks pings",
@@ -139,17 +139,16 @@ func TestRunsThatFail(t *testing.T) {
 		cmd.Env = append(os.Environ(), badRun+"="+kind)
 		out, err := cmd.CombinedOutput()
 		if (err != nil) != (says != "") || !strings.Contains(string(out), says) {
-			t.Errorf("%s: %v\n%s", kind, err, out)
+			t.Errorf("run %q ended with %v, want the failure %q (none if empty):\n%s", kind, err, says, out)
 		}
 	}
 }
 
-// The suites have no other way to leave anything out, not in the middle of a story
-// either: no part of it would be missed.
+// No suite calls Skip, not even in the middle of a scenario, where nobody would notice the missing part.
 func TestSuitesDoNotSkip(t *testing.T) {
 	files, err := filepath.Glob("../*/conformance/*.go")
 	if err != nil || len(files) < 30 {
-		t.Fatalf("found %d files of suites, %v", len(files), err)
+		t.Fatalf("found %d files of suites, %v; want at least 30", len(files), err)
 	}
 	skip := regexp.MustCompile(`\.Skip(f|Now)?\(`)
 	for _, name := range files {

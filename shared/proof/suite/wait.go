@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Eventually waits, as long as patience lasts, for something that no peer is told about.
+// Eventually polls happened, and fails the test after patience. It is for effects that no frame announces.
 func Eventually(t *testing.T, patience time.Duration, what string, happened func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !happened(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain for %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
