@@ -49,18 +49,21 @@ func TestWakesPerSecond(t *testing.T) {
 	})
 	must(err)
 	limits := standalone.DefaultLimits()
-	limits.Relay.MessagesPerMinute, limits.Relay.MailboxCap, limits.Relay.WakeInterval, limits.Relay.ConnectionsPerIP = 0, 0, 0, 0
+	limits.Relay.MessagesPerMinute = 0
+	limits.Relay.MailboxCap = 0
+	limits.Relay.WakeInterval = 0
+	limits.Relay.ConnectionsPerIP = 0
 	r := rig.InProcess(t, standalone.Config{Limits: limits, Pusher: push.ByPlatform{push.IOS: sender}})
-	var homes []*household // an agent's frames are handled one after another
+	var senders []*pairedAgent // an agent's frames are handled one after another
 	for range agents {
-		token := fmt.Sprintf("%064x", len(homes)+1)
+		token := fmt.Sprintf("%064x", len(senders)+1)
 		apple.Install(token)
-		homes = append(homes, (&place{}).household(t, r, phone{skald.PlatformIOS, token}))
+		senders = append(senders, (&fixture{}).pairedAgent(t, r, phone{skald.PlatformIOS, token}))
 	}
 	apple.Forget()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	for _, h := range homes {
+	for _, h := range senders {
 		payload, err := h.agent.NewPayload(skald.KindNotification, map[string]string{"title": "x", "body": strings.Repeat("b", 5000)})
 		must(err)
 		go func() {
@@ -72,20 +75,22 @@ func TestWakesPerSecond(t *testing.T) {
 		}()
 	}
 	time.Sleep(2 * time.Second)
-	before, begin := taken.Load(), time.Now()
+	before := taken.Load()
+	begin := time.Now()
 	for range 100 {
 		time.Sleep(100 * time.Millisecond)
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		most = max(most, m.HeapInuse)
 	}
-	perSecond, mib := float64(taken.Load()-before)/time.Since(begin).Seconds(), most>>20
+	perSecond := float64(taken.Load()-before) / time.Since(begin).Seconds()
+	mib := most >> 20
 	t.Logf("%.0f wakes/s (goal: 1,000) at %v of latency of the provider, %d MiB (goal: 256) of heap for agent, relay and provider, %d processors",
 		perSecond, latency, mib, runtime.GOMAXPROCS(0))
 	if perSecond < 1000 || mib > 256 {
-		t.Error("the goal is missed")
+		t.Error("want at least 1,000 wakes/s and at most 256 MiB")
 	}
 	if conns := apple.Conns(); conns > 3 {
-		t.Errorf("%d connections to the provider", conns)
+		t.Errorf("%d connections to the provider, want at most 3", conns)
 	}
 }

@@ -22,24 +22,24 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// place is the providers, and files with what a relay needs for them.
-type place struct {
-	apns     *pushtest.APNs
-	fcm      *pushtest.FCM
-	dir      string
-	binary   string
-	secrets  []string // what must be in no log
-	relay    rig.Certificate
-	variable []string // of the processes
+// fixture holds the mock providers, and the files that a relay needs to use them.
+type fixture struct {
+	apns    *pushtest.APNs
+	fcm     *pushtest.FCM
+	dir     string
+	binary  string
+	secrets []string // must not appear in any log
+	relay   rig.Certificate
+	env     []string // the environment of the processes
 }
 
-func newPlace(t *testing.T) *place {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	text, public, err := pushtest.APNsKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &place{dir: t.TempDir(), relay: rig.NewCertificate(t), binary: rig.Build(t)}
+	p := &fixture{dir: t.TempDir(), relay: rig.NewCertificate(t), binary: rig.Build(t)}
 	if p.apns, err = pushtest.NewAPNs(public, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -59,21 +59,21 @@ func newPlace(t *testing.T) *place {
 	p.write(t, "bearer", bearer+"\n")
 	p.write(t, "clients", "home "+bearer+" 100\n")
 	p.secrets = []string{bearer, strings.Split(text, "\n")[1], "BEGIN PRIVATE"}
-	p.variable = []string{"SSL_CERT_FILE=" + p.file("roots.pem"), "PATH=" + os.Getenv("PATH"), "HOME=" + p.dir}
+	p.env = []string{"SSL_CERT_FILE=" + p.file("roots.pem"), "PATH=" + os.Getenv("PATH"), "HOME=" + p.dir}
 	return p
 }
 
-func (p *place) file(name string) string { return filepath.Join(p.dir, name) }
+func (p *fixture) file(name string) string { return filepath.Join(p.dir, name) }
 
-func (p *place) write(t *testing.T, name, text string) {
+func (p *fixture) write(t *testing.T, name, text string) {
 	t.Helper()
 	if err := os.WriteFile(p.file(name), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// keys are the settings of a relay with the keys of the app.
-func (p *place) keys() []string {
+// keys returns the flags that give a relay the app's push credentials.
+func (p *fixture) keys() []string {
 	return []string{
 		"--push-apns-key-file", p.file("apns.p8"), "--push-apns-key-id", p.apns.KeyID, "--push-apns-team-id", p.apns.TeamID,
 		"--push-apns-topic", p.apns.Topic, "--push-apns-url", p.apns.URL(),
@@ -82,10 +82,10 @@ func (p *place) keys() []string {
 }
 
 // serve runs a relay with settings.
-func (p *place) serve(t *testing.T, flags ...string) *rig.Relay {
+func (p *fixture) serve(t *testing.T, flags ...string) *rig.Relay {
 	t.Helper()
 	r := &rig.Relay{Address: port.Reserve(t), Roots: p.relay.Roots, Dir: t.TempDir(), Log: &rig.Log{}}
-	r.Run(t, &rig.Process{Binary: p.binary, Args: rig.Serve(r.Address, r.Dir, p.relay, flags...), Env: p.variable})
+	r.Run(t, &rig.Process{Binary: p.binary, Args: rig.Serve(r.Address, r.Dir, p.relay, flags...), Env: p.env})
 	t.Cleanup(func() {
 		for _, secret := range p.secrets {
 			if strings.Contains(r.Log.String(), secret) {
@@ -96,8 +96,8 @@ func (p *place) serve(t *testing.T, flags ...string) *rig.Relay {
 	return r
 }
 
-// household is an agent with phones that sleep.
-type household struct {
+// pairedAgent is an agent whose paired phones are offline.
+type pairedAgent struct {
 	agent  *skald.Agent
 	phones []skald.PublicKey
 }
@@ -108,7 +108,7 @@ type phone struct {
 	token    string
 }
 
-func (p *place) household(t *testing.T, r *rig.Relay, phones ...phone) *household {
+func (p *fixture) pairedAgent(t *testing.T, r *rig.Relay, phones ...phone) *pairedAgent {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
@@ -130,7 +130,7 @@ func (p *place) household(t *testing.T, r *rig.Relay, phones ...phone) *househol
 		}
 	}
 	must(agent.WaitConnected(ctx))
-	h := &household{agent: agent}
+	h := &pairedAgent{agent: agent}
 	for _, ph := range phones {
 		p.secrets = append(p.secrets, ph.token)
 		client, err := skald.NewClient(skald.ClientConfig{Config: config(), Platform: ph.platform, DeviceToken: ph.token})
@@ -149,8 +149,8 @@ func (p *place) household(t *testing.T, r *rig.Relay, phones ...phone) *househol
 	return h
 }
 
-// tell sends a message of some bytes to all phones.
-func (h *household) tell(t *testing.T, size int) {
+// notifyAll sends a notification with a body of size bytes to all phones.
+func (h *pairedAgent) notifyAll(t *testing.T, size int) {
 	t.Helper()
 	for _, key := range h.phones {
 		payload, err := h.agent.NewPayload(skald.KindNotification, map[string]string{"title": "x", "body": strings.Repeat("b", size)})
@@ -163,29 +163,30 @@ func (h *household) tell(t *testing.T, size int) {
 	}
 }
 
-// wait waits for pushes to a token.
+// wait collects pushes from sent until ok accepts them.
 func wait(t *testing.T, what string, sent func() []pushtest.Sent, ok func([]pushtest.Sent) bool) []pushtest.Sent {
 	t.Helper()
 	var all []pushtest.Sent
 	for deadline := time.Now().Add(20 * time.Second); !ok(all); time.Sleep(10 * time.Millisecond) {
 		all = append(all, sent()...)
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: got %d pushes", what, len(all))
+			t.Fatalf("%s: timed out after %d pushes", what, len(all))
 		}
 	}
 	return all
 }
 
-func some(s []pushtest.Sent) bool { return len(s) > 0 }
+func nonEmpty(s []pushtest.Sent) bool { return len(s) > 0 }
 
-// The binary wakes an iPhone and an Android phone through the stand-ins; a relay without
-// keys does so through it, and no content goes that way.
+// The binary wakes an iPhone and an Android phone through the mock providers. A relay without
+// credentials uses the first relay as its push gateway, and sends no content through it.
 func TestBinaryWakesPhones(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary")
 	}
-	p := newPlace(t)
-	ios, android := phone{skald.PlatformIOS, strings.Repeat("0a1b2c3d", 8)}, phone{skald.PlatformAndroid, "registration:token-of-the-android-phone"}
+	p := newFixture(t)
+	ios := phone{skald.PlatformIOS, strings.Repeat("0a1b2c3d", 8)}
+	android := phone{skald.PlatformAndroid, "registration:token-of-the-android-phone"}
 	p.apns.Install(ios.token)
 	p.fcm.Install(android.token)
 
@@ -193,37 +194,37 @@ func TestBinaryWakesPhones(t *testing.T) {
 	if !strings.Contains(direct.Log.String(), "iPhones: APNs, Android phones: FCM") {
 		t.Errorf("the log does not say who wakes phones:\n%s", direct.Log)
 	}
-	h := p.household(t, direct, ios, android)
-	h.tell(t, 100)
-	got := wait(t, "APNs", p.apns.Sent, some)[0]
+	h := p.pairedAgent(t, direct, ios, android)
+	h.notifyAll(t, 100)
+	got := wait(t, "APNs", p.apns.Sent, nonEmpty)[0]
 	if got.Status != 200 || got.Target != ios.token || !bytes.Contains(got.Body, []byte(`"mutable-content":1`)) || got.Header.Get("Apns-Collapse-Id") != "" {
-		t.Errorf("APNs got %d %s %v", got.Status, got.Body, got.Header)
+		t.Errorf("APNs got %d %s %v, want 200 and mutable content for the phone, without a collapse id", got.Status, got.Body, got.Header)
 	}
-	got = wait(t, "FCM", p.fcm.Sent, some)[0]
+	got = wait(t, "FCM", p.fcm.Sent, nonEmpty)[0]
 	if got.Status != 200 || got.Target != android.token || !bytes.Contains(got.Body, []byte(`"c":"`)) {
-		t.Errorf("FCM got %d %s", got.Status, got.Body)
+		t.Errorf("FCM got %d %s, want 200 and content for the phone", got.Status, got.Body)
 	}
 
 	keyless := p.serve(t, "--push-gateway", "https://"+direct.Address, "--push-gateway-token-file", p.file("bearer"))
-	h = p.household(t, keyless, ios, android)
-	h.tell(t, 100)
-	got = wait(t, "APNs through the gateway", p.apns.Sent, some)[0]
+	h = p.pairedAgent(t, keyless, ios, android)
+	h.notifyAll(t, 100)
+	got = wait(t, "APNs through the gateway", p.apns.Sent, nonEmpty)[0]
 	if got.Status != 200 || got.Target != ios.token || !bytes.Contains(got.Body, []byte(`"wake":true`)) || bytes.Contains(got.Body, []byte(`"c":`)) {
-		t.Errorf("APNs got %d %s through the gateway", got.Status, got.Body)
+		t.Errorf("APNs got %d %s through the gateway, want 200 and a wake without content", got.Status, got.Body)
 	}
-	got = wait(t, "FCM through the gateway", p.fcm.Sent, some)[0]
+	got = wait(t, "FCM through the gateway", p.fcm.Sent, nonEmpty)[0]
 	if got.Status != 200 || !bytes.Contains(got.Body, []byte(`"wake":"true"`)) || bytes.Contains(got.Body, []byte(`"c":`)) {
-		t.Errorf("FCM got %d %s through the gateway", got.Status, got.Body)
+		t.Errorf("FCM got %d %s through the gateway, want 200 and a wake without content", got.Status, got.Body)
 	}
 
-	numbers := port.Reserve(t)
-	without := p.serve(t, "--metrics-listen", numbers)
+	metricsAddress := port.Reserve(t)
+	without := p.serve(t, "--metrics-listen", metricsAddress)
 	if !strings.Contains(without.Log.String(), "NOT woken") {
 		t.Errorf("a relay that wakes nobody does not say so:\n%s", without.Log)
 	}
-	p.household(t, without, ios).tell(t, 100)
+	p.pairedAgent(t, without, ios).notifyAll(t, 100)
 	suite.Eventually(t, 20*time.Second, "the metrics to say so", func() bool {
-		res, err := http.Get("http://" + numbers + "/metrics")
+		res, err := http.Get("http://" + metricsAddress + "/metrics")
 		if err != nil {
 			return false
 		}
@@ -233,12 +234,13 @@ func TestBinaryWakesPhones(t *testing.T) {
 	})
 }
 
-// `blindpost push test` sends a wake and explains the answer; the doctor asks without one.
+// `blindpost push test` sends a wake and explains the answer; `doctor` checks the credentials
+// without sending one.
 func TestPushCommands(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary")
 	}
-	p := newPlace(t)
+	p := newFixture(t)
 	const token, dead, fid = "registration:token-of-a-phone", "registration:token-of-another", "fid-of-an-agentknock-device"
 	p.fcm.Install(token)
 	p.fcm.InstallFID(fid)
@@ -257,7 +259,7 @@ func TestPushCommands(t *testing.T) {
 	p.write(t, "wrong.yaml", strings.Replace(lines.String(), p.apns.KeyID, "KEY0000000", 1))
 	run := func(args ...string) (string, int) {
 		cmd := exec.CommandContext(t.Context(), p.binary, args...)
-		cmd.Env = p.variable
+		cmd.Env = p.env
 		out, err := cmd.CombinedOutput()
 		for _, secret := range append(p.secrets, token, dead, fid, device) {
 			if bytes.Contains(out, []byte(secret)) {
@@ -286,7 +288,7 @@ func TestPushCommands(t *testing.T) {
 	} {
 		out, status := run(append([]string{"push", "test"}, tt.args...)...)
 		if status != tt.status || !strings.Contains(out, tt.says) {
-			t.Errorf("push test %v: status %d\n%s", tt.args, status, out)
+			t.Errorf("push test %v: status %d, want %d and %q:\n%s", tt.args, status, tt.status, tt.says, out)
 		}
 	}
 	p.apns.Sent()
@@ -296,13 +298,13 @@ func TestPushCommands(t *testing.T) {
 		return run("doctor", "--relay", r.Address, "--ca", p.relay.Cert, "--no-auth", "--config", p.file(config))
 	}
 	if out, status := doctor("relay.yaml"); status != 0 || strings.Count(out, "accepts the credentials") != 2 {
-		t.Errorf("status %d\n%s", status, out)
+		t.Errorf("doctor: status %d, want 0 and both credentials accepted:\n%s", status, out)
 	}
 	if out, status := doctor("wrong.yaml"); status != 1 || !strings.Contains(out, "push-apns-key-id") {
-		t.Errorf("status %d\n%s", status, out)
+		t.Errorf("doctor with a wrong key id: status %d, want 1 and the setting's name:\n%s", status, out)
 	}
 	if out, status := doctor("none.yaml"); status != 0 || !strings.Contains(out, "not woken") {
-		t.Errorf("status %d\n%s", status, out)
+		t.Errorf("doctor without providers: status %d, want 0 and a note that phones are not woken:\n%s", status, out)
 	}
 	for _, sent := range append(p.apns.Sent(), p.fcm.Sent()...) {
 		if sent.Status == 200 {

@@ -1,5 +1,5 @@
-// Package wake shows that phones are woken: by the binary and from the stack, through
-// stand-ins of the push providers that speak what the real ones speak.
+// Package wake tests that the binary and the stack wake phones, using mock push providers that
+// speak the real protocols.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package wake

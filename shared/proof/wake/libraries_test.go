@@ -27,8 +27,7 @@ import (
 // python is an interpreter that has the libraries; `make test-push` installs them.
 var python = flag.String("python", "", "Python with aioapns and firebase-admin")
 
-// The same pushes, sent by published libraries that are not ours: the stand-ins take both,
-// and get the same from both.
+// The mock providers receive the same requests from our senders as from published third-party libraries.
 func TestPublishedLibraries(t *testing.T) {
 	if *python == "" {
 		t.Fatal("it needs Python with aioapns and firebase-admin: `make test-push` installs them and runs this")
@@ -55,7 +54,7 @@ func TestPublishedLibraries(t *testing.T) {
 	pushes := everyPush(t)
 	ours := send(t, pushes, text, apple, google)
 	if got, want := len(ours.apple)+len(ours.google), len(pushes); got != want {
-		t.Fatalf("the stand-ins have got %d of %d pushes", got, want)
+		t.Fatalf("the mock providers received %d of %d pushes", got, want)
 	}
 	apple.ForgetToken() // another process with the same key signs at another time
 	theirs := sendWith(t, *python, roots, pushes, text, apple, google)
@@ -71,7 +70,7 @@ func TestPublishedLibraries(t *testing.T) {
 	t.Logf("%d pushes to APNs and %d to FCM are the same", len(ours.apple), len(ours.google))
 }
 
-// everyPush is one push of each kind.
+// everyPush returns one push of each kind.
 func everyPush(t *testing.T) []push.Notification {
 	t.Helper()
 	var all []push.Notification
@@ -98,7 +97,7 @@ func everyPush(t *testing.T) []push.Notification {
 	return all
 }
 
-// got is what the stand-ins have got.
+// got holds the requests that the mock providers received.
 type got struct{ apple, google []pushtest.Sent }
 
 func install(n push.Notification, apple *pushtest.APNs, google *pushtest.FCM) {
@@ -153,9 +152,12 @@ func sendWith(t *testing.T, python, roots string, pushes []push.Notification, ke
 	for _, n := range pushes {
 		one := map[string]any{"token": n.Token, "ttl": int(n.TTL / time.Second), "collapse": n.Collapse, "fid": n.Address == push.InstallationID}
 		if n.Platform == push.IOS {
-			one["payload"], one["type"], one["priority"] = json.RawMessage(n.Payload), "alert", 10
+			one["payload"] = json.RawMessage(n.Payload)
+			one["type"] = "alert"
+			one["priority"] = 10
 			if !push.Visible(n.Payload) {
-				one["type"], one["priority"] = "background", 5
+				one["type"] = "background"
+				one["priority"] = 5
 			}
 			ios = append(ios, one)
 			continue
@@ -169,7 +171,8 @@ func sendWith(t *testing.T, python, roots string, pushes []push.Notification, ke
 		one["payload"] = p.Message
 		android = append(android, one)
 	}
-	job["apns"], job["fcm"] = ios, android
+	job["apns"] = ios
+	job["fcm"] = android
 	in, err := json.Marshal(job)
 	if err != nil {
 		t.Fatal(err)
@@ -179,9 +182,10 @@ func sendWith(t *testing.T, python, roots string, pushes []push.Notification, ke
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), python, "-W", "ignore", script)
-	cmd.Stdin, cmd.Env = bytes.NewReader(in), append(os.Environ(), "SSL_CERT_FILE="+roots, "REQUESTS_CA_BUNDLE="+roots)
+	cmd.Stdin = bytes.NewReader(in)
+	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+roots, "REQUESTS_CA_BUNDLE="+roots)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("push_libraries.py failed: %v\n%s", err, out)
 	}
 	return got{apple.Sent(), google.Sent()}
 }
@@ -190,7 +194,7 @@ func sameJSON(t *testing.T, what string, a, b []byte) {
 	t.Helper()
 	var x, y any
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil || !reflect.DeepEqual(x, y) {
-		t.Errorf("%s: the bodies are\n  %s\n  %s", what, a, b)
+		t.Errorf("%s: the bodies differ:\n  %s\n  %s", what, a, b)
 	}
 }
 
@@ -199,10 +203,10 @@ func sameJSON(t *testing.T, what string, a, b []byte) {
 func sameAPNs(t *testing.T, ours, theirs pushtest.Sent) {
 	t.Helper()
 	if ours.Path != theirs.Path || ours.Status != 200 || theirs.Status != 200 || theirs.Proto != ours.Proto {
-		t.Errorf("APNs: %s %s %d, and %s %s %d", ours.Proto, ours.Path, ours.Status, theirs.Proto, theirs.Path, theirs.Status)
+		t.Errorf("APNs: ours is %s %s %d and the library's %s %s %d, want the same request and status 200", ours.Proto, ours.Path, ours.Status, theirs.Proto, theirs.Path, theirs.Status)
 	}
 	sameJSON(t, "APNs", ours.Body, theirs.Body)
-	looked := func(s pushtest.Sent) map[string]string {
+	relevantHeaders := func(s pushtest.Sent) map[string]string {
 		all := map[string]string{}
 		for name := range s.Header {
 			if strings.HasPrefix(name, "Apns-") && name != "Apns-Id" && name != "Apns-Expiration" {
@@ -211,15 +215,15 @@ func sameAPNs(t *testing.T, ours, theirs pushtest.Sent) {
 		}
 		return all
 	}
-	if a, b := looked(ours), looked(theirs); !maps.Equal(a, b) {
-		t.Errorf("APNs: the headers are\n  %v\n  %v", a, b)
+	if a, b := relevantHeaders(ours), relevantHeaders(theirs); !maps.Equal(a, b) {
+		t.Errorf("APNs: the headers differ:\n  %v\n  %v", a, b)
 	}
 	expires := func(s pushtest.Sent) float64 {
 		n, _ := strconv.ParseFloat(s.Header.Get("Apns-Expiration"), 64)
 		return n
 	}
 	if a, b := expires(ours), expires(theirs); (a == 0) != (b == 0) || math.Abs(a-b) > 120 {
-		t.Errorf("APNs: the expirations are %v and %v", a, b)
+		t.Errorf("APNs: the expirations are %v and %v, want them within 120 seconds of each other", a, b)
 	}
 	for _, s := range []pushtest.Sent{ours, theirs} {
 		if parts := strings.Split(s.Header.Get("Authorization"), "."); len(parts) != 3 || !strings.HasPrefix(parts[0], "bearer ") {
@@ -232,13 +236,13 @@ func sameAPNs(t *testing.T, ours, theirs pushtest.Sent) {
 func sameFCM(t *testing.T, ours, theirs pushtest.Sent) {
 	t.Helper()
 	if ours.Path != theirs.Path || ours.Status != 200 || theirs.Status != 200 {
-		t.Errorf("FCM: %s %d, and %s %d", ours.Path, ours.Status, theirs.Path, theirs.Status)
+		t.Errorf("FCM: ours is %s %d and the library's %s %d, want the same path and status 200", ours.Path, ours.Status, theirs.Path, theirs.Status)
 	}
 	sameJSON(t, "FCM", ours.Body, theirs.Body)
 	for _, s := range []pushtest.Sent{ours, theirs} {
 		media, _, _ := strings.Cut(s.Header.Get("Content-Type"), ";")
 		if media != "application/json" || !strings.HasPrefix(s.Header.Get("Authorization"), "Bearer ya29.") {
-			t.Errorf("FCM: %q with %.12q", media, s.Header.Get("Authorization"))
+			t.Errorf("FCM: %q with %.12q, want JSON with a bearer token", media, s.Header.Get("Authorization"))
 		}
 	}
 }
