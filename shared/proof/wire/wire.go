@@ -1,5 +1,4 @@
-// Package wire reads WebSocket frames as they come, for peers of a test that see what
-// a library would hide.
+// Package wire reads raw WebSocket frames, for test peers that must see what a library would hide.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package wire
@@ -11,8 +10,8 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// most is the largest frame that is taken, in bytes.
-const most = 2 << 20
+// maxFrameSize is the largest frame that is accepted, in bytes.
+const maxFrameSize = 2 << 20
 
 // Read returns the next frame, unmasked; its header still has the mask.
 func Read(r io.Reader) (ws.Frame, error) {
@@ -20,7 +19,7 @@ func Read(r io.Reader) (ws.Frame, error) {
 	if err != nil {
 		return ws.Frame{}, err
 	}
-	if h.Length > most {
+	if h.Length > maxFrameSize {
 		return ws.Frame{}, fmt.Errorf("a frame of %d bytes", h.Length)
 	}
 	f := ws.Frame{Header: h, Payload: make([]byte, h.Length)}
