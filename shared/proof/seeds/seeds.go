@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// First is the first seed of a test: START, or 1.
+// First returns the first seed of a test: START, or 1.
 func First(t testing.TB) uint64 {
 	t.Helper()
 	start := Env("START", 1)
@@ -18,7 +18,7 @@ func First(t testing.TB) uint64 {
 	return start
 }
 
-// Env is a number in the environment.
+// Env returns the number in an environment variable, or otherwise if it holds none.
 func Env(name string, otherwise uint64) uint64 {
 	n, err := strconv.ParseUint(os.Getenv(name), 10, 64)
 	if err != nil {
