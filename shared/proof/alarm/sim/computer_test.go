@@ -22,8 +22,8 @@ func (w *world) replacePhone() {
 	w.ask(&command{frame: authorize(w.paired()), revokes: true})
 }
 
-// list calls then with an alarm as package inbox would see it, and with the command that has set it. That is nil if
-// there is no such alarm.
+// list asks the relay for its alarms. It calls then with the named alarm as package inbox would see
+// it, and with the command that set it. The command is nil if there is no such alarm.
 func (w *world) list(name int, then func(inbox.Alarm, *command)) {
 	listed := func(answer *skaldpb.Alarms) {
 		all := answer.GetAlarms()
@@ -53,7 +53,7 @@ func (w *world) list(name int, then func(inbox.Alarm, *command)) {
 	w.ask(&command{frame: &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{}}, listed: listed})
 }
 
-// startJob is the start of `run --expect-end`, whose job may never end. It must not renew an alarm.
+// startJob simulates the start of `run --expect-end`, whose job may never end. It must not renew an alarm.
 func (w *world) startJob(name int) {
 	w.list(name, func(a inbox.Alarm, _ *command) {
 		if a.IsWatching() {
@@ -76,7 +76,7 @@ func (w *world) startHangingJobs() {
 	}
 }
 
-// carry gives an alarm to the successor of the second phone.
+// carry carries an alarm over to the phone that replaces the second one.
 func (w *world) carry(name int) {
 	var phones []inbox.AlarmPhone
 	for i, p := range w.paired() {

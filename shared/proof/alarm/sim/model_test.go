@@ -16,8 +16,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// The model measures with the bubble's clock, which nobody sets. It knows of the relay's items only where a mailbox
-// keeps its frames, and where the alarms are.
+// The model measures with the bubble's clock, which nobody sets. All that it knows of the relay's
+// storage is where mailboxes and alarms are kept.
 const (
 	alarmItems = "x/alarm/"
 	messageTTL = 7 * 24 * time.Hour
@@ -26,11 +26,13 @@ const (
 	maxGain   = 90 * time.Second
 )
 
+// model records what the agent asked for and what the relay did, so that the checks can compare the two.
 type model struct {
 	alarms  [2]alarm
 	copies  map[string]*alarmCopy // by ciphertext
 	outages []outage
-	// skews are all distances that the relay's clock has had from the bubble's, and gains the times of small jumps.
+	// skews lists every offset that the relay's clock has had from the bubble's. gains lists the
+	// times of small forward jumps.
 	skews []time.Duration
 	gains []time.Time
 	// revoking says that the agent has asked to revoke the second phone, and revoked that it has the answer.
@@ -58,10 +60,11 @@ type command struct {
 	revokes bool
 	// interval is the time between two rings, and 0 if the alarm does not repeat.
 	interval time.Duration
-	// listed takes the answer to a list.
+	// listed is called with the answer to a list.
 	listed func(*skaldpb.Alarms)
 
-	// A check-in is its own origin. An alarm that is carried over has that of the alarm which it replaces.
+	// origin is the check-in from which an alarm stems. A check-in is its own origin, and an alarm
+	// that is carried over inherits it.
 	origin      *command
 	within, age time.Duration
 	audience    inbox.Audience
@@ -73,6 +76,7 @@ type command struct {
 	settled bool
 }
 
+// alarmCopy is the message that an alarm holds for one phone.
 type alarmCopy struct {
 	text    string
 	command *command
@@ -163,7 +167,7 @@ func (w *world) wantNoCopyFor(p *peer) {
 
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	if w.forgotten && ops[0].Key.Sort == "clock" {
-		t.LoseAnswer() // of the write that deletes an entry
+		t.LoseAnswer() // the next write deletes an entry
 	}
 	for _, o := range ops {
 		if o.Action != table.Put || !strings.HasPrefix(o.Key.Partition, "l/") {
@@ -196,7 +200,8 @@ func (w *world) stored(t *engine.Task, cp *alarmCopy) {
 	cp.firedAt = t.Begun
 }
 
-// earliest is when a check-in may fire. Its delay begins again after an outage, because it is shorter than the grace.
+// earliest returns when a check-in may fire. Its delay begins again after an outage, because it is
+// shorter than the grace period.
 func (w *world) earliest(c *command) time.Time {
 	from := c.sentAt
 	for _, o := range w.outages {
@@ -297,7 +302,7 @@ func (w *world) wantAllFollowed() {
 
 func (w *world) wantAllRung() {
 	for _, cp := range w.owed() {
-		if !cp.rung && !w.e.Leapt(messageTTL) { // which expires the message
+		if !cp.rung && !w.e.Leapt(messageTTL) { // such a jump expires the message
 			w.e.Violate("rings", "%q is stored, and its phone has neither got it nor a push", cp.text)
 		}
 	}

@@ -23,13 +23,13 @@ type repeatHistory struct {
 }
 
 const (
-	// onItsWay is how long a repeat may take from its sweep to its push.
-	onItsWay = 65 * time.Second
+	// maxPushDelay is how long a repeat may take from its sweep to its push.
+	maxPushDelay = 65 * time.Second
 	// rounding allows for the relay storing times in milliseconds.
 	rounding = 20 * time.Millisecond
 )
 
-// hasRepeats says that most alarms repeat, and that the first phone never connects.
+// hasRepeats reports whether, in this schedule, most alarms repeat, and the first phone never connects.
 func hasRepeats(e *engine.Engine) bool { return e.Seed%11 > 8 }
 
 func (w *world) anyInterval() time.Duration {
@@ -71,8 +71,8 @@ func (w *world) checkRepeat(t *engine.Task) {
 	w.checkRepeatAfterEnd(t, cp)
 }
 
-// earliestRepeat is when the latest repeat of a copy may be pushed. An outage does not count towards the intervals,
-// so it is not made up for.
+// earliestRepeat returns when the latest repeat of a copy may be pushed. An outage does not count
+// towards the intervals, so it is not made up for.
 func (w *world) earliestRepeat(cp *alarmCopy) time.Time {
 	due := cp.firedAt.Add(time.Duration(len(cp.repeatedAt))*cp.command.interval - rounding)
 	if jumps := len(w.skews) - 1; jumps > 0 { // a clock that is set may gain time, or hide an outage
@@ -80,7 +80,7 @@ func (w *world) earliestRepeat(cp *alarmCopy) time.Time {
 	}
 	for _, o := range w.outages {
 		began := o.end.Add(-o.length)
-		if began.After(cp.firedAt) && began.Add(onItsWay).Before(due) {
+		if began.After(cp.firedAt) && began.Add(maxPushDelay).Before(due) {
 			due = due.Add(o.length)
 		}
 	}
@@ -92,12 +92,12 @@ func (w *world) checkRepeatAfterEnd(t *engine.Task, cp *alarmCopy) {
 	all := w.alarms[cp.command.name].commands
 	later := all[slices.Index(all, cp.command)+1:]
 	i := slices.IndexFunc(later, func(c *command) bool { return c.answered })
-	if i < 0 || w.e.SetBack() { // which extends the life of a job
+	if i < 0 || w.e.SetBack() { // setting the clock back extends the life of a job
 		return
 	}
 	ended := later[i].answeredAt
 	isSecond := slices.ContainsFunc(cp.repeatedAt[:len(cp.repeatedAt)-1], ended.Before)
-	if isSecond || t.Begun.Sub(ended) > onItsWay {
+	if isSecond || t.Begun.Sub(ended) > maxPushDelay {
 		w.e.Violate("replaced", "%q repeats %v after a later command was answered", cp.text, time.Since(ended))
 	}
 }

@@ -22,7 +22,7 @@ type world struct {
 	phones []*peer
 	// asked is the command that the agent waits for on its present connection.
 	asked *command
-	// suspended is the operator's last wish.
+	// suspended is what the operator last asked for.
 	suspended, everSuspended bool
 	// replaced says that the agent has given the place of the second phone to the third.
 	replaced bool
@@ -91,7 +91,7 @@ func (w *world) Acts(add func(weight int, do func())) {
 		add(30, w.passAMinute)
 	}
 	for _, p := range append([]*peer{w.agent}, w.phones...) {
-		if hasRepeats(w.e) && p == w.phones[0] { // it stays in a pocket
+		if hasRepeats(w.e) && p == w.phones[0] { // this phone never connects
 			continue
 		}
 		add(1, func() { w.dial(p) })
@@ -118,10 +118,11 @@ func (w *world) Acts(add func(weight int, do func())) {
 
 func hasOperator(e *engine.Engine) bool { return e.Seed%7 < 2 }
 
-// hasComputer says that the agent also starts jobs and replaces a phone. The other seeds leave more steps to faults.
+// hasComputer reports whether the agent also starts jobs and replaces a phone. The other seeds
+// leave more steps to faults.
 func hasComputer(e *engine.Engine) bool { return e.Seed%5 == 1 || e.Seed%5 == 2 }
 
-// operate is the operator, who races with the agent and the sweeps.
+// operate performs one action of the operator, which races with the agent and the sweeps.
 func (w *world) operate() {
 	if w.suspended || w.e.Chance(500) {
 		w.suspend(!w.suspended)
@@ -172,7 +173,7 @@ func (w *world) cancel(name int) {
 	w.ask(&command{name: name, frame: &skaldpb.RelayFrame{AlarmCommand: &skaldpb.AlarmCommand{Cancel: alarmID(name)}}})
 }
 
-// checkIn is for all phones, or only for the second one or its successor.
+// checkIn sets an alarm for all phones or, if chosen is set, only for the second one or its successor.
 func (w *world) checkIn(name int, delay time.Duration, chosen bool) {
 	c := &command{name: name, delay: delay, within: delay, audience: inbox.Audience{Chosen: chosen}}
 	c.origin = c
@@ -272,7 +273,7 @@ func (w *world) Finish() {
 	}
 }
 
-// staySilent lets so many minutes pass in which no job ends, and demands that all alarms have fired.
+// staySilent lets the given minutes pass in which no job ends, and demands that all alarms have fired.
 func (w *world) staySilent(minutes int) {
 	for range minutes {
 		w.passAMinute()
