@@ -14,40 +14,40 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// end is an agent or a phone, as a process with its state. A copy is another end with the
-// same name.
-type end struct {
+// endpoint simulates the process of an agent or a phone, with its state. A copy of that state runs
+// as another endpoint with the same name.
+type endpoint struct {
 	w    *world
 	name string
 
 	store  *skald.MemoryStore
-	agent  *skald.Agent  // or
-	phone  *skald.Client // the other is nil
+	agent  *skald.Agent  // nil for a phone
+	phone  *skald.Client // nil for an agent
 	cancel context.CancelFunc
 	ended  chan struct{}
 
-	// took and last are what this state has taken: payload ids, and the highest counter of
-	// each peer. They go back with the state.
-	took map[string]bool
-	last map[skald.PublicKey]uint64
-	old  []snapshot
+	// accepted holds the ids of the delivered payloads, and last the highest counter of each peer.
+	// Both are rolled back with the state.
+	accepted map[string]bool
+	last     map[skald.PublicKey]uint64
+	old      []snapshot
 }
 
-// snapshot is a copy of an end's state, with what it had taken.
+// snapshot is a copy of an endpoint's state, with the messages that it had accepted.
 type snapshot struct {
-	state skald.State
-	took  map[string]bool
-	last  map[skald.PublicKey]uint64
+	state    skald.State
+	accepted map[string]bool
+	last     map[skald.PublicKey]uint64
 }
 
-func (e *end) snapshot() snapshot {
+func (e *endpoint) snapshot() snapshot {
 	s, err := e.store.Load()
 	if err != nil {
-		e.w.breaks("%s has no state: %v", e.name, err)
+		e.w.violate("%s has no state: %v", e.name, err)
 	}
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
-	return snapshot{s, maps.Clone(e.took), maps.Clone(e.last)}
+	return snapshot{s, maps.Clone(e.accepted), maps.Clone(e.last)}
 }
 
 // seeded is a source of randomness for one process.
@@ -70,12 +70,12 @@ func (w *world) random() *seeded {
 	return &seeded{rng: rand.NewChaCha8(seed)}
 }
 
-func (w *world) newEnd(name string) *end {
-	return &end{w: w, name: name, store: &skald.MemoryStore{}, took: map[string]bool{}, last: map[skald.PublicKey]uint64{}}
+func (w *world) newEndpoint(name string) *endpoint {
+	return &endpoint{w: w, name: name, store: &skald.MemoryStore{}, accepted: map[string]bool{}, last: map[skald.PublicKey]uint64{}}
 }
 
 // begin starts a process. A phone runs once it is paired.
-func (e *end) begin() {
+func (e *endpoint) begin() {
 	w := e.w
 	cfg := skald.Config{
 		Store:   e.store,
@@ -100,16 +100,17 @@ func (e *end) begin() {
 		}
 	}
 	if err != nil {
-		w.breaks("%s does not begin: %v", e.name, err)
+		w.violate("%s does not begin: %v", e.name, err)
 		return
 	}
 	e.start(run)
 }
 
-func (e *end) start(run func(context.Context) error) {
+func (e *endpoint) start(run func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
-	e.cancel, e.ended = cancel, ended
+	e.cancel = cancel
+	e.ended = ended
 	if run == nil {
 		close(ended)
 		return
@@ -118,34 +119,35 @@ func (e *end) start(run func(context.Context) error) {
 		defer close(ended)
 		_ = run(ctx)
 	}()
-	synctest.Wait() // whoever begins later, dials later
+	synctest.Wait() // so that endpoints dial in the order in which they start
 }
 
 // stop ends the process.
-func (e *end) stop() {
+func (e *endpoint) stop() {
 	e.cancel()
 	<-e.ended
 }
 
-// again starts a process with an older state, or the last one.
-func (e *end) again(s snapshot) {
+// restartFrom restarts the process with the state of a snapshot.
+func (e *endpoint) restartFrom(s snapshot) {
 	e.stop()
 	e.store = skald.NewMemoryStore(s.state)
 	e.w.mu.Lock()
-	e.took, e.last = maps.Clone(s.took), maps.Clone(s.last)
+	e.accepted = maps.Clone(s.accepted)
+	e.last = maps.Clone(s.last)
 	e.w.mu.Unlock()
 	e.begin()
 }
 
-func (e *end) key() skald.PublicKey {
+func (e *endpoint) key() skald.PublicKey {
 	if e.agent != nil {
 		return e.agent.Identity().PublicKey()
 	}
 	return e.phone.Identity().PublicKey()
 }
 
-// event checks what an end hands out.
-func (e *end) event(ev skald.Event) {
+// event checks an event that the library delivers to the application.
+func (e *endpoint) event(ev skald.Event) {
 	w := e.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -155,17 +157,17 @@ func (e *end) event(ev skald.Event) {
 		var body struct{ Text string }
 		switch {
 		case !sent:
-			w.breaksLocked("%s took a message that nobody has sent", e.name)
+			w.violateLocked("%s took a message that nobody has sent", e.name)
 		case s.from != ev.From || s.to != e.key():
-			w.breaksLocked("%s took a message of another pair", e.name)
+			w.violateLocked("%s took a message of another pair", e.name)
 		case ev.Payload.Decode(&body) != nil || body.Text != s.text:
-			w.breaksLocked("%s took a message that was changed", e.name)
-		case e.took[ev.Payload.ID]:
-			w.breaksLocked("%s took a message twice", e.name)
+			w.violateLocked("%s took a message that was changed", e.name)
+		case e.accepted[ev.Payload.ID]:
+			w.violateLocked("%s took a message twice", e.name)
 		case ev.Counter <= e.last[ev.From]:
-			w.breaksLocked("%s took counter %d after %d", e.name, ev.Counter, e.last[ev.From])
+			w.violateLocked("%s took counter %d after %d", e.name, ev.Counter, e.last[ev.From])
 		}
-		e.took[ev.Payload.ID] = true
+		e.accepted[ev.Payload.ID] = true
 		e.last[ev.From] = ev.Counter
 		w.countLocked("taken")
 	case skald.PairingRequested:
@@ -188,8 +190,8 @@ func reason(err error) string {
 	return fmt.Sprint(err)
 }
 
-// send sends messages to an end's peer, one after the other; the agent has several peers.
-func (e *end) send(ctx context.Context, n int) {
+// send sends n messages in order. The agent picks a random phone for each.
+func (e *endpoint) send(ctx context.Context, n int) {
 	w := e.w
 	type message struct {
 		to   skald.PublicKey
@@ -205,7 +207,7 @@ func (e *end) send(ctx context.Context, n int) {
 		text := fmt.Sprintf("%s %d", w.marker, w.rng.Uint64())
 		p, err := skald.NewPayload(w.idRand, time.Now(), skald.KindNotification, map[string]string{"text": text})
 		if err != nil {
-			w.breaks("no payload: %v", err)
+			w.violate("no payload: %v", err)
 			return
 		}
 		w.mu.Lock()
@@ -213,7 +215,8 @@ func (e *end) send(ctx context.Context, n int) {
 		w.mu.Unlock()
 		all = append(all, message{to, p, w.rng.IntN(3) == 0})
 	}
-	agent, phone := e.agent, e.phone
+	agent := e.agent
+	phone := e.phone
 	w.spawn(ctx, func(ctx context.Context) {
 		for _, m := range all {
 			if agent != nil {
@@ -225,7 +228,7 @@ func (e *end) send(ctx context.Context, n int) {
 	})
 }
 
-// check looks at what the agent believes.
+// check verifies that the agent keeps a bounded number of clients, and has authorised only genuine ones.
 func (w *world) check() {
 	for _, a := range w.all() {
 		if a.agent == nil {
@@ -233,15 +236,15 @@ func (w *world) check() {
 		}
 		peers := a.agent.Peers()
 		if most := w.windows + len(w.phones); len(peers) > most {
-			w.breaks("the agent keeps %d clients after %d windows", len(peers), w.windows)
+			w.violate("the agent keeps %d clients after %d windows", len(peers), w.windows)
 		}
 		for _, p := range peers {
 			if p.Status != skald.StatusAuthorized {
 				continue
 			}
-			i := slices.IndexFunc(w.phones, func(e *end) bool { return e.key() == p.Key })
+			i := slices.IndexFunc(w.phones, func(e *endpoint) bool { return e.key() == p.Key })
 			if i < 0 || w.phones[i].phone.Identity().ExchangeKey() != p.Exchange {
-				w.breaks("a client of the relay is authorised")
+				w.violate("a client of the relay is authorised")
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// Step handles what the ends have sent since the last step.
+// Step handles what the endpoints have sent since the last step.
 func (r *Relay) Step() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -34,17 +34,18 @@ func (r *Relay) Step() {
 		i := r.rng.IntN(len(r.held))
 		s := r.held[i]
 		r.held = slices.Delete(r.held, i, i+1)
-		r.did("deliver late")
+		r.countAttack("deliver late")
 		r.deliver(s.ns, s.to, s.from, s.m)
 	}
 }
 
 func (r *Relay) challenge(c *conn) {
 	c.stage = challenged
-	times, size := 1, 32
+	times := 1
+	size := 32
 	if r.chance(r.malice / 4) {
 		what, _ := pick(r, []string{"many challenges", "odd challenge", "no challenge", "error first", "noise first"})
-		r.did(what)
+		r.countAttack(what)
 		switch what {
 		case "many challenges":
 			times = 500
@@ -66,7 +67,7 @@ func (r *Relay) challenge(c *conn) {
 
 func (r *Relay) handle(c *conn, f *skaldpb.RelayFrame) {
 	if b, err := proto.Marshal(f); err == nil && bytes.Contains(b, r.marker) {
-		r.breaks("a plaintext in %T", f.GetFrame())
+		r.violate("a plaintext in %T", f.GetFrame())
 	}
 	if c.stage == challenged {
 		if a := f.GetAuth(); a != nil {
@@ -87,7 +88,7 @@ func (r *Relay) handle(c *conn, f *skaldpb.RelayFrame) {
 		return
 	}
 	what, _ := pick(r, []string{"no answer", "two answers", "error instead", "another answer"})
-	r.did(what)
+	r.countAttack(what)
 	switch what {
 	case "two answers":
 		c.send(answer)
@@ -101,7 +102,7 @@ func (r *Relay) handle(c *conn, f *skaldpb.RelayFrame) {
 
 // answer does what a frame asks, and returns what an honest relay would answer.
 func (r *Relay) answer(c *conn, f *skaldpb.RelayFrame) *skaldpb.RelayFrame {
-	h := r.homeOf(c.ns, skald.PublicKey{})
+	h := r.namespaceOf(c.ns, skald.PublicKey{})
 	switch v := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_Authorize:
 		h.listed = v.Authorize.GetClients()
@@ -134,22 +135,26 @@ func (r *Relay) admit(c *conn, a *skaldpb.Auth) {
 		sum := sha256.Sum256(append([]byte("skald-namespace-v1\x00"), key...))
 		ns = sum[:]
 	case a.GetClient() != nil:
-		key, ns = a.GetClient().GetClientEd25519Pub(), a.GetClient().GetNamespaceId()
+		key = a.GetClient().GetClientEd25519Pub()
+		ns = a.GetClient().GetNamespaceId()
 	case a.GetPairing() != nil:
-		key, ns = a.GetPairing().GetClientEd25519Pub(), a.GetPairing().GetNamespaceId()
+		key = a.GetPairing().GetClientEd25519Pub()
+		ns = a.GetPairing().GetNamespaceId()
 	}
 	if len(key) != 32 || len(ns) != 32 {
-		r.breaks("an Auth without keys")
+		r.violate("an Auth without keys")
 		return
 	}
-	c.key, c.ns, c.stage = skald.PublicKey(key), skald.NamespaceID(ns), admitted
-	h := r.homeOf(c.ns, skald.PublicKey{})
+	c.key = skald.PublicKey(key)
+	c.ns = skald.NamespaceID(ns)
+	c.stage = admitted
+	h := r.namespaceOf(c.ns, skald.PublicKey{})
 	if c.isAgent {
 		h.agent = c.key
 	}
 	if r.chance(r.malice / 3) {
 		what, _ := pick(r, []string{"refuse", "admit elsewhere", "never admit"})
-		r.did(what)
+		r.countAttack(what)
 		switch what {
 		case "refuse":
 			c.send(r.errorFrame(true))
@@ -174,8 +179,8 @@ func (r *Relay) admit(c *conn, a *skaldpb.Auth) {
 	delete(h.mailbox, c.key)
 }
 
-// pairing tells the agent of a client, with its keys or with others.
-func (r *Relay) pairing(c *conn, h *home, p *skaldpb.AuthPairing) {
+// pairing tells the agent of a client, with its real keys or with forged ones.
+func (r *Relay) pairing(c *conn, h *namespace, p *skaldpb.AuthPairing) {
 	paired := &skaldpb.ClientPaired{ClientEd25519Pub: c.key[:], ClientX25519Pub: p.GetClientX25519Pub(), Platform: p.GetPlatform()}
 	own := r.own.public()
 	if r.swap {
@@ -183,12 +188,13 @@ func (r *Relay) pairing(c *conn, h *home, p *skaldpb.AuthPairing) {
 	}
 	if r.chance(r.malice) {
 		what, _ := pick(r, []string{"swap the exchange key", "a client of its own", "say nothing"})
-		r.did(what)
+		r.countAttack(what)
 		switch what {
 		case "swap the exchange key":
 			paired.ClientX25519Pub = own[:]
 		case "a client of its own":
-			paired.ClientEd25519Pub, paired.ClientX25519Pub = r.bytes(32), own[:]
+			paired.ClientEd25519Pub = r.bytes(32)
+			paired.ClientX25519Pub = own[:]
 		case "say nothing":
 			return
 		}
@@ -205,20 +211,20 @@ func (r *Relay) toAgent(ns skald.NamespaceID, f *skaldpb.RelayFrame) {
 	}
 }
 
-// message notes what an end has sent, and passes it on or not.
+// message records and checks an endpoint's message, and then forwards or tampers with it.
 func (r *Relay) message(c *conn, m *skaldpb.Message) {
 	if len(m.GetPeer()) != 32 {
-		r.breaks("a message to nobody")
+		r.violate("a message to nobody")
 		return
 	}
 	s := sentMessage{c.ns, c.key, skald.PublicKey(m.GetPeer()), m}
 	id := hex.EncodeToString(slices.Concat(s.from[:], s.to[:], m.GetNonce()))
 	if r.nonces[id] {
-		r.breaks("%v has used nonce %x to %v twice", s.from, m.GetNonce(), s.to)
+		r.violate("%v has used nonce %x to %v twice", s.from, m.GetNonce(), s.to)
 	}
 	r.nonces[id] = true
-	if r.reads(s) {
-		r.breaks("the relay can read a message of %v to %v", s.from, s.to)
+	if r.canDecrypt(s) {
+		r.violate("the relay can read a message of %v to %v", s.from, s.to)
 	}
 	r.seen = append(r.seen, s)
 	if !r.chance(r.malice) {
@@ -226,7 +232,7 @@ func (r *Relay) message(c *conn, m *skaldpb.Message) {
 		return
 	}
 	what, _ := pick(r, []string{"lose", "hold back", "repeat", "redirect", "rename", "damage"})
-	r.did(what)
+	r.countAttack(what)
 	switch what {
 	case "hold back":
 		r.held = append(r.held, s)
@@ -261,14 +267,14 @@ func (r *Relay) deliver(ns skald.NamespaceID, to, from skald.PublicKey, m *skald
 		}
 	}
 	if !there {
-		h := r.homeOf(ns, skald.PublicKey{})
+		h := r.namespaceOf(ns, skald.PublicKey{})
 		h.mailbox[to] = append(h.mailbox[to], out)
 	}
 }
 
-// reads reports whether the relay can open a message with its own key.
-func (r *Relay) reads(s sentMessage) bool {
-	h := r.homes[s.ns]
+// canDecrypt reports whether the relay can open a message with its own key.
+func (r *Relay) canDecrypt(s sentMessage) bool {
+	h := r.namespaces[s.ns]
 	if h == nil || h.exchange == (skald.ExchangeKey{}) || len(s.m.GetNonce()) != skald.NonceSize {
 		return false
 	}

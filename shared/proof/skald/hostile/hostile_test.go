@@ -20,7 +20,7 @@ import (
 	"blindpost/shared/proof/seeds"
 )
 
-// world is a relay that lies, and an agent and two phones that speak to it.
+// world is a malicious relay with an agent and two phones.
 type world struct {
 	rng    *rand.Rand
 	relay  *Relay
@@ -29,9 +29,9 @@ type world struct {
 	idRand *seeded
 	marker string
 
-	agent   *end
-	phones  []*end
-	copies  []*end
+	agent   *endpoint
+	phones  []*endpoint
+	copies  []*endpoint
 	tasks   sync.WaitGroup
 	windows int
 	malice  float64
@@ -64,25 +64,25 @@ func newWorld(seed uint64) *world {
 	w.malice = 0.05 + 0.5*w.rng.Float64()
 	w.server = &http.Server{Handler: w.relay}
 	go func() { _ = w.server.Serve(w.pipes) }()
-	w.agent = w.newEnd("agent")
+	w.agent = w.newEndpoint("agent")
 	w.agent.begin()
 	for _, name := range []string{"Ana", "Ben"} {
-		p := w.newEnd(name)
+		p := w.newEndpoint(name)
 		p.begin()
 		w.phones = append(w.phones, p)
 	}
 	return w
 }
 
-func (w *world) all() []*end { return slices.Concat([]*end{w.agent}, w.phones, w.copies) }
+func (w *world) all() []*endpoint { return slices.Concat([]*endpoint{w.agent}, w.phones, w.copies) }
 
-func (w *world) breaks(format string, args ...any) {
+func (w *world) violate(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.breaksLocked(format, args...)
+	w.violateLocked(format, args...)
 }
 
-func (w *world) breaksLocked(format string, args ...any) {
+func (w *world) violateLocked(format string, args ...any) {
 	w.broken = append(w.broken, fmt.Sprintf(format, args...))
 }
 
@@ -97,13 +97,13 @@ func (w *world) countLocked(what string) { w.counts[what]++ }
 // dial connects to the relay, and to nothing else.
 func (w *world) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	if address != "localhost:80" {
-		w.breaks("an end has dialled %s", address)
+		w.violate("an end has dialled %s", address)
 		return nil, errors.New("not here")
 	}
 	return w.pipes.dial(ctx)
 }
 
-// spawn does what waits for the relay's answer beside the other steps.
+// spawn runs f in the background, because f waits for an answer that only a later step produces.
 func (w *world) spawn(ctx context.Context, f func(context.Context)) {
 	w.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -113,7 +113,7 @@ func (w *world) spawn(ctx context.Context, f func(context.Context)) {
 	synctest.Wait() // in a fixed order
 }
 
-// run is one life of the household.
+// run performs the random actions of one seed.
 func (w *world) run(ctx context.Context) {
 	if w.rng.IntN(4) > 0 {
 		// Most relays are honest until there is something to gain.
@@ -153,14 +153,14 @@ func (w *world) step(times int) {
 			w.relay.Mischief()
 			synctest.Wait()
 		}
-		w.person()
+		w.compareFingerprints()
 		time.Sleep(time.Duration(1+w.rng.IntN(1000)) * time.Millisecond)
 	}
 }
 
-// person compares what a client shows with what the agent shows, and says yes only if they
-// are the same. She never makes a mistake, and the agent insists.
-func (w *world) person() {
+// compareFingerprints simulates a user who gives Approve the fingerprint that the phone shows. The
+// user never makes a mistake, and the agent refuses a mismatch.
+func (w *world) compareFingerprints() {
 	w.mu.Lock()
 	requests := w.requests
 	w.requests = nil
@@ -200,7 +200,8 @@ func (w *world) act(ctx context.Context) {
 	case n < 65:
 		w.pair(ctx)
 	case n < 70:
-		agent, key := w.agent.agent, w.phones[w.rng.IntN(len(w.phones))].key()
+		agent := w.agent.agent
+		key := w.phones[w.rng.IntN(len(w.phones))].key()
 		forget := w.rng.IntN(2) == 0
 		w.spawn(ctx, func(ctx context.Context) {
 			_ = agent.Revoke(ctx, key)
@@ -216,39 +217,41 @@ func (w *world) act(ctx context.Context) {
 		e.old = append(e.old, e.snapshot())
 	case n < 86:
 		w.count("crashes")
-		e.again(e.snapshot())
+		e.restartFrom(e.snapshot())
 	case n < 90:
 		if len(e.old) > 0 {
 			w.count("restores")
-			e.again(e.old[w.rng.IntN(len(e.old))])
+			e.restartFrom(e.old[w.rng.IntN(len(e.old))])
 		}
 	case n < 92:
 		if len(w.copies) == 0 {
 			w.count("copies")
-			c := w.newEnd(e.name)
+			c := w.newEndpoint(e.name)
 			s := e.snapshot()
-			c.store, c.took, c.last = skald.NewMemoryStore(s.state), s.took, s.last
+			c.store = skald.NewMemoryStore(s.state)
+			c.accepted = s.accepted
+			c.last = s.last
 			c.begin()
 			w.copies = append(w.copies, c)
 		}
 	case n < 94:
 		time.Sleep(time.Duration(w.rng.IntN(120)) * time.Second)
 	case n < 96:
-		// The household is on holiday.
+		// All endpoints are off for up to ten days.
 		w.tasks.Wait()
 		for _, e := range ends {
 			e.stop()
 		}
 		time.Sleep(time.Duration(w.rng.IntN(10*24)) * time.Hour)
 		for _, e := range ends {
-			e.again(e.snapshot())
+			e.restartFrom(e.snapshot())
 		}
 	default:
-		// An end that has given up begins again.
+		// Restart the endpoints that have given up.
 		for _, e := range ends {
 			select {
 			case <-e.ended:
-				e.again(e.snapshot())
+				e.restartFrom(e.snapshot())
 			default:
 			}
 		}
@@ -261,7 +264,8 @@ func (w *world) pair(ctx context.Context) {
 	agent := w.agent.agent
 	w.windows++
 	phone.stop()
-	client, begun := phone.phone, make(chan struct{})
+	client := phone.phone
+	begun := make(chan struct{})
 	phone.start(func(ctx context.Context) error {
 		select {
 		case <-begun:
@@ -284,16 +288,18 @@ func (w *world) pair(ctx context.Context) {
 }
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the garbage of a life is small and short-lived
+	debug.SetGCPercent(400) // the garbage of a run is small and short-lived
 	os.Exit(m.Run())
 }
 
-// A household lives with a relay that lies, in many ways. SEED=n replays one life, START and
-// SEEDS run many.
+// The endpoints keep their guarantees against a malicious relay. SEED=n replays one run; START and
+// SEEDS select many.
 func TestEndsAndAHostileRelay(t *testing.T) {
-	first, n := seeds.First(t), seeds.Env("SEEDS", 150)
+	first := seeds.First(t)
+	n := seeds.Env("SEEDS", 150)
 	if seed := seeds.Env("SEED", 0); seed != 0 {
-		first, n = seed, 1
+		first = seed
+		n = 1
 	}
 	if testing.Short() {
 		n = min(n, 40)
@@ -318,7 +324,7 @@ func TestEndsAndAHostileRelay(t *testing.T) {
 	if os.Getenv("SEED") != "" {
 		return
 	}
-	// A test in which nothing happens shows nothing.
+	// The runs prove nothing unless each of these events has occurred.
 	for _, what := range []string{
 		"taken", "paired", "approved", "other digits", "crashes", "restores", "copies", "unexpected clients",
 		"dropped: replay", "dropped: open", "replay", "splice", "forge under a name", "swap the exchange key",

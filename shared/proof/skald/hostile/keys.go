@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// ownKey is an exchange key of the relay, which it puts in the place of a client's. With an
-// agent that has taken it the relay shares a session, under the client's name.
+// ownKey is the relay's own exchange key, which it substitutes for a client's. If an agent accepts
+// that key, the relay can impersonate the client.
 type ownKey struct{ private *ecdh.PrivateKey }
 
 func newOwnKey(seed byte) ownKey {
@@ -30,7 +30,7 @@ func (k ownKey) public() skald.ExchangeKey {
 	return skald.ExchangeKey(k.private.PublicKey().Bytes())
 }
 
-// session is the cipher that the relay shares with the owner of an exchange key.
+// session returns the cipher that the relay shares with the owner of an exchange key.
 func (k ownKey) session(peer skald.ExchangeKey) (cipher.AEAD, error) {
 	pub, err := ecdh.X25519().NewPublicKey(peer[:])
 	if err != nil {

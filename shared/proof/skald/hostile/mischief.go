@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// Mischief does one thing that nobody asked for.
+// Mischief performs one random, unprompted attack on a connection.
 func (r *Relay) Mischief() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,32 +63,32 @@ func (r *Relay) Mischief() {
 		{"flood", r.flood},
 	}
 	a, _ := pick(r, acts)
-	r.did(a.name)
+	r.countAttack(a.name)
 	a.do(c)
 }
 
-// SwapLater reports each client again that has paired, with the relay's own exchange key.
+// SwapLater announces every paired client again, with the relay's own exchange key.
 func (r *Relay) SwapLater() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	own := r.own.public()
-	for ns, h := range r.homes {
+	for ns, h := range r.namespaces {
 		for _, p := range h.paired {
 			again := proto.CloneOf(p)
 			again.ClientX25519Pub = own[:]
 			r.toAgent(ns, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_ClientPaired{ClientPaired: again}})
 		}
 	}
-	r.did("swap later")
+	r.countAttack("swap later")
 }
 
 func messageFrame(m *skaldpb.Message) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: m}}
 }
 
-// name is the name of a member, or of nobody.
+// name returns the key of a random member, or an invalid key.
 func (r *Relay) name(c *conn) []byte {
-	h := r.homeOf(c.ns, skald.PublicKey{})
+	h := r.namespaceOf(c.ns, skald.PublicKey{})
 	names := [][]byte{h.agent[:], c.key[:], r.bytes(32), r.bytes(5), nil}
 	for _, p := range h.paired {
 		names = append(names, p.GetClientEd25519Pub(), p.GetClientEd25519Pub())
@@ -140,7 +140,7 @@ func (r *Relay) damaged(m *skaldpb.Message) *skaldpb.Message {
 
 // forge seals a message with the relay's own key, under the name of a member.
 func (r *Relay) forge(c *conn) {
-	h := r.homeOf(c.ns, skald.PublicKey{})
+	h := r.namespaceOf(c.ns, skald.PublicKey{})
 	from := r.name(c)
 	if h.exchange == (skald.ExchangeKey{}) || len(from) != 32 {
 		return
@@ -177,7 +177,7 @@ func (r *Relay) fakeClient(c *conn) {
 }
 
 func (r *Relay) pairAgain(c *conn) {
-	if p, ok := pick(r, r.homeOf(c.ns, skald.PublicKey{}).paired); ok {
+	if p, ok := pick(r, r.namespaceOf(c.ns, skald.PublicKey{}).paired); ok {
 		r.toAgent(c.ns, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_ClientPaired{ClientPaired: p}})
 	}
 }
@@ -191,7 +191,7 @@ func (r *Relay) errorFrame(auth bool) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Error{Error: &skaldpb.Error{Code: code, Message: text}}}
 }
 
-// anyAnswer is an answer to a request that was perhaps never made.
+// anyAnswer returns an answer to a request that was perhaps never made.
 func (r *Relay) anyAnswer() *skaldpb.RelayFrame {
 	answers := []*skaldpb.RelayFrame{
 		{Frame: &skaldpb.RelayFrame_AuthorizeOk{AuthorizeOk: &skaldpb.AuthorizeOk{Authorized: r.rng.Uint32()}}},

@@ -23,19 +23,19 @@ const (
 	writeBudget = time.Minute
 )
 
-// Relay is a relay that lies. It decides nothing by itself: [Relay.Step] handles what has
-// come in, and [Relay.Mischief] does one thing that nobody asked for.
+// Relay is a malicious relay. It acts only when called: [Relay.Step] handles the frames that have
+// arrived, and [Relay.Mischief] performs one unprompted attack.
 type Relay struct {
 	serving sync.WaitGroup
 
 	mu sync.Mutex
 	// malice is the share of frames that are handled wrongly.
-	malice float64
-	rng    *rand.Rand
-	own    ownKey
-	conns  []*conn
-	homes  map[skald.NamespaceID]*home
-	// seen are all messages of the ends, held those that wait to be delivered late.
+	malice     float64
+	rng        *rand.Rand
+	own        ownKey
+	conns      []*conn
+	namespaces map[skald.NamespaceID]*namespace
+	// seen holds all messages of the endpoints, and held those that will be delivered late.
 	seen, held []sentMessage
 	nonces     map[string]bool
 	// marker is in every plaintext.
@@ -50,8 +50,8 @@ type Relay struct {
 	stepped chan struct{}
 }
 
-// home is what the relay knows of a namespace.
-type home struct {
+// namespace is what the relay knows about an agent and its clients.
+type namespace struct {
 	agent    skald.PublicKey
 	exchange skald.ExchangeKey // from a QR code; zero if the relay has not seen one
 	paired   []*skaldpb.ClientPaired
@@ -66,7 +66,7 @@ type sentMessage struct {
 	m        *skaldpb.Message
 }
 
-// conn is a connection of an end.
+// conn is a connection of an endpoint.
 type conn struct {
 	r        *Relay
 	ws       *websocket.Conn
@@ -80,8 +80,8 @@ type conn struct {
 	finished chan struct{}
 }
 
-// outgoing is a message, or the end of the connection: it comes in its turn, so that a seed
-// means the same each time.
+// outgoing is a message or the end of the connection. Both go through one queue, so that a seed is
+// repeatable.
 type outgoing struct {
 	data []byte
 	end  bool
@@ -96,17 +96,17 @@ const (
 	admitted
 )
 
-// New makes a relay whose choices come from a seed. It is honest until SetMalice. marker is in every plaintext that the
-// ends send.
+// New makes a relay whose choices come from a seed. It is honest until SetMalice. marker is in
+// every plaintext that the endpoints send.
 func New(seed uint64, marker string) *Relay {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	return &Relay{
-		rng:    rng,
-		own:    newOwnKey(byte(rng.IntN(256))),
-		homes:  make(map[skald.NamespaceID]*home),
-		nonces: make(map[string]bool),
-		marker: []byte(marker),
-		done:   make(map[string]int),
+		rng:        rng,
+		own:        newOwnKey(byte(rng.IntN(256))),
+		namespaces: make(map[skald.NamespaceID]*namespace),
+		nonces:     make(map[string]bool),
+		marker:     []byte(marker),
+		done:       make(map[string]int),
 
 		stepped: make(chan struct{}),
 	}
@@ -133,11 +133,12 @@ func (r *Relay) Steps() int {
 	return r.steps
 }
 
-// AwaitSteps waits until Step was called so often.
+// AwaitSteps waits until Step has been called n times.
 func (r *Relay) AwaitSteps(n int) {
 	for {
 		r.mu.Lock()
-		steps, stepped := r.steps, r.stepped
+		steps := r.steps
+		stepped := r.stepped
 		r.mu.Unlock()
 		if steps >= n {
 			return
@@ -150,24 +151,24 @@ func (r *Relay) AwaitSteps(n int) {
 func (r *Relay) Learn(qr skald.PairingQR) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.homeOf(qr.Namespace, qr.AgentKey).exchange = qr.AgentExchange
+	r.namespaceOf(qr.Namespace, qr.AgentKey).exchange = qr.AgentExchange
 }
 
 // Listed returns how many clients the agent of a namespace has authorised in its last list.
 func (r *Relay) Listed(ns skald.NamespaceID) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.homeOf(ns, skald.PublicKey{}).listed)
+	return len(r.namespaceOf(ns, skald.PublicKey{}).listed)
 }
 
-// Broken returns the promises that an end has broken.
+// Broken returns the violations that the relay has seen endpoints commit.
 func (r *Relay) Broken() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.broken)
 }
 
-// Done returns how often the relay did what.
+// Done returns how often the relay has performed each attack.
 func (r *Relay) Done() map[string]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -185,9 +186,9 @@ func (r *Relay) Close() {
 	r.serving.Wait()
 }
 
-func (r *Relay) did(what string) { r.done[what]++ }
+func (r *Relay) countAttack(what string) { r.done[what]++ }
 
-func (r *Relay) breaks(format string, args ...any) {
+func (r *Relay) violate(format string, args ...any) {
 	r.broken = append(r.broken, fmt.Sprintf(format, args...))
 }
 
@@ -209,11 +210,11 @@ func pick[E any](r *Relay, from []E) (e E, ok bool) {
 	return from[r.rng.IntN(len(from))], true
 }
 
-func (r *Relay) homeOf(ns skald.NamespaceID, agent skald.PublicKey) *home {
-	h := r.homes[ns]
+func (r *Relay) namespaceOf(ns skald.NamespaceID, agent skald.PublicKey) *namespace {
+	h := r.namespaces[ns]
 	if h == nil {
-		h = &home{mailbox: make(map[skald.PublicKey][]*skaldpb.Message)}
-		r.homes[ns] = h
+		h = &namespace{mailbox: make(map[skald.PublicKey][]*skaldpb.Message)}
+		r.namespaces[ns] = h
 	}
 	if agent != (skald.PublicKey{}) {
 		h.agent = agent
@@ -221,7 +222,7 @@ func (r *Relay) homeOf(ns skald.NamespaceID, agent skald.PublicKey) *home {
 	return h
 }
 
-// ServeHTTP takes a connection, or answers with something else.
+// ServeHTTP accepts a WebSocket connection, or sends a misleading HTTP response.
 func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.serving.Add(1)
 	defer r.serving.Done()
@@ -229,7 +230,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	lie := ""
 	if r.chance(r.malice / 4) {
 		lie, _ = pick(r, []string{"redirect", "status", "page"})
-		r.did("http " + lie)
+		r.countAttack("http " + lie)
 	}
 	closed := r.closed
 	r.mu.Unlock()
@@ -325,8 +326,7 @@ func (c *conn) send(f *skaldpb.RelayFrame) {
 
 func (c *conn) sendBytes(b []byte) { c.queue(outgoing{data: b}) }
 
-// end closes the connection after what was sent before, with a code or, with 0, without a
-// word.
+// end closes the connection after the queued messages. With code 0 it sends no close frame.
 func (c *conn) end(code websocket.StatusCode) { c.queue(outgoing{end: true, code: code}) }
 
 func (c *conn) queue(o outgoing) {
