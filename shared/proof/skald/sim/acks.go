@@ -17,15 +17,15 @@ const pushSilence = 10 * time.Second
 // lastProbe is the longest pause after which the relay asks for an acknowledgement again.
 const lastProbe = 10 * time.Minute
 
-// ackedBegan notes what a handler is given by a peer with acknowledged delivery. What that peer
-// has handled may leave its mailbox only from now on.
-func (w *world) ackedBegan(t *engine.Task, s *said) {
-	k := lineOf(t)
+// ackedBegan records the acknowledgement and the entries that a handler receives. The acknowledged
+// entries may leave the mailbox only from now on.
+func (w *world) ackedBegan(t *engine.Task, s *sentFrame) {
+	k := connectionOf(t)
 	for _, e := range k.taken {
 		e.read = e.read || uint64(e.seq) <= s.ack
 	}
 	for _, it := range s.items {
-		m := it.said.msg
+		m := it.sentFrame.msg
 		if m != nil {
 			m.attempts++
 			factsOf(t).about(m).free = w.isStored(m)
@@ -38,11 +38,11 @@ func (w *world) ackedBegan(t *engine.Task, s *said) {
 
 // isStored reports whether a message has been put into the present mailbox of its recipient.
 func (w *world) isStored(m *message) bool {
-	r := w.ghost.memberOf(m.to)
+	r := w.model.memberOf(m.to)
 	return r != nil && slices.ContainsFunc(m.entries, func(e *entry) bool { return e.lane.id == r.lane })
 }
 
-// numberedPut judges a message of such a sender that is about to get a place in a mailbox.
+// numberedPut checks a message from a sender with acknowledged delivery before it is added to a mailbox.
 func (w *world) numberedPut(t *engine.Task, l *lane, m *message) {
 	switch {
 	case w.isStored(m):
@@ -55,40 +55,41 @@ func (w *world) numberedPut(t *engine.Task, l *lane, m *message) {
 	l.newest[m.sock.lane] = m.seq
 }
 
-// checkLateCommand judges the writes of an envelope whose command the sender has an answer to.
+// checkLateCommand checks that a late copy of an already answered command changes nothing.
 func (w *world) checkLateCommand(t *engine.Task, ops []table.Op) {
-	s := saidOf(t)
+	s := frameOf(t)
 	if s == nil || s.command == nil || !s.command.final {
 		return
 	}
-	finishes := w.ghost.group(lineOf(t).peer.space.group).noted != nil // any handler may finish a list
+	finishes := w.model.group(connectionOf(t).peer.space.group).recorded != nil // any handler may finish a list
 	if slices.ContainsFunc(ops, func(o table.Op) bool {
 		lists := isMember(o.Key) && (o.Action == table.Delete || o.Set["st"].Kind() != 0 || o.Set["x.list"].Kind() != 0)
-		return lists && !finishes || o.Key.Sort == windowSort && o.Action != table.Check
+		return (lists && !finishes) || (o.Key.Sort == windowSort && o.Action != table.Check)
 	}) {
-		w.e.Violate(propCopy, "%v carries out %v, which was answered before", t, s.command.said)
+		w.e.Violate(propCopy, "%v carries out %v, which was answered before", t, s.command.sentFrame)
 	}
 }
 
-// resultsPosted judges the answer to an envelope.
-func (w *world) resultsPosted(t *engine.Task, k *line, r *skaldpb.Results, taken bool) {
-	s := saidOf(t)
-	if s == nil || k != lineOf(t) || len(s.items) != len(r.GetResults()) || !slices.Equal(s.items, k.sentIn[r.GetEnvelope()]) {
+// resultsPosted checks the answer to an envelope.
+func (w *world) resultsPosted(t *engine.Task, k *connection, r *skaldpb.Results, taken bool) {
+	s := frameOf(t)
+	if s == nil || k != connectionOf(t) || len(s.items) != len(r.GetResults()) || !slices.Equal(s.items, k.sentIn[r.GetEnvelope()]) {
 		w.e.Violate(propAnswer, "%v posts results to %v that are not those of its envelope", t, k)
 		return
 	}
 	for i, it := range s.items {
-		result, m := r.GetResults()[i], it.said.msg
+		result := r.GetResults()[i]
+		m := it.sentFrame.msg
 		switch answer := result.GetAnswer(); {
 		case answer != nil:
-			w.answerPosted(t, k, it.said, answer, taken)
+			w.answerPosted(t, k, it.sentFrame, answer, taken)
 			if limited := answer.GetError().GetCode() == "rate_limited"; limited != result.GetRetry() {
-				w.e.Violate(propAnswer, "%v answers %v with %s and retry %t", t, it.said, w.describe(answer), result.GetRetry())
+				w.e.Violate(propAnswer, "%v answers %v with %s and retry %t", t, it.sentFrame, w.describe(answer), result.GetRetry())
 			}
 		case result.GetRetry():
 		case m == nil:
-			w.e.Violate(propAnswer, "%v has no answer to %v", t, it.said)
-		case m.live && !factsOf(t).about(m).posted && !m.queued || !m.live && len(m.entries) == 0:
+			w.e.Violate(propAnswer, "%v has no answer to %v", t, it.sentFrame)
+		case (m.live && !factsOf(t).about(m).posted && !m.queued) || (!m.live && len(m.entries) == 0):
 			w.e.Violate(propLoss, "%v says that %v is accepted, and it is nowhere", t, m)
 		default:
 			m.accepted = true
@@ -96,7 +97,7 @@ func (w *world) resultsPosted(t *engine.Task, k *line, r *skaldpb.Results, taken
 	}
 }
 
-// messageAnswered judges the final result that a sender has read.
+// messageAnswered checks the final result that a sender has read.
 func (w *world) messageAnswered(m *message, r *skaldpb.Result) {
 	if m.live || r.GetAnswer() == nil {
 		return
@@ -111,16 +112,16 @@ func (w *world) messageAnswered(m *message, r *skaldpb.Result) {
 // settleAcks brings the peers with acknowledged delivery to rest. They do only what the protocol
 // demands, so the relay itself has to ask for an acknowledgement that was lost.
 func (w *world) settleAcks() {
-	if !slices.ContainsFunc(w.lines, func(k *line) bool { return k.acks }) {
+	if !slices.ContainsFunc(w.connections, func(k *connection) bool { return k.acks }) {
 		return
 	}
-	w.eachAcked(func(k *line) {
+	w.eachAcked(func(k *connection) {
 		for len(k.delayed) > 0 && !k.suspended {
 			k.release()
 		}
 	})
 	w.e.Rest(lastProbe + time.Minute)
-	w.eachAcked(func(k *line) {
+	w.eachAcked(func(k *connection) {
 		switch {
 		case k.suspended:
 			w.checkUnacked(k)
@@ -134,41 +135,41 @@ func (w *world) settleAcks() {
 }
 
 // eachAcked visits the present connections with acknowledged delivery.
-func (w *world) eachAcked(visit func(*line)) {
+func (w *world) eachAcked(visit func(*connection)) {
 	for _, p := range w.peers {
-		if p.connected() && p.line.acks {
-			visit(p.line)
+		if p.connected() && p.connection.acks {
+			visit(p.connection)
 		}
 	}
 }
 
-// checkUnacked looks at a connection that has not acknowledged for long: its phone has been woken
-// for what was posted to it.
-func (w *world) checkUnacked(k *line) {
-	m := w.ghost.memberOf(k.peer)
+// checkUnacked checks that a phone which has long failed to acknowledge was sent a push.
+func (w *world) checkUnacked(k *connection) {
+	m := w.model.memberOf(k.peer)
 	if m != nil && m.conn == k.sock.ID && w.plan.silence > 0 {
 		w.checkWokenFor(k.peer, m, "does not acknowledge", func(e *entry) bool { return slices.Contains(e.handed, m.conn) })
 	}
 }
 
-// emptyOutboxes has senders try again what waits for a result. One refusal may hold back the
-// entries behind it, so it takes rounds.
+// emptyOutboxes makes senders resend every entry that has no result. That takes several rounds,
+// because one refusal may hold back the entries behind it.
 func (w *world) emptyOutboxes() {
 	for range 3 * maxHeld {
 		waiting := false
-		w.eachAcked(func(k *line) {
+		w.eachAcked(func(k *connection) {
 			if len(k.peer.outbox.items) > 0 {
 				waiting = true
 				k.sendAgain()
 			}
 		})
-		if w.e.Rest(0); !waiting {
+		w.e.Rest(0)
+		if !waiting {
 			return
 		}
 	}
-	w.eachAcked(func(k *line) {
+	w.eachAcked(func(k *connection) {
 		if items := k.peer.outbox.items; len(items) > 0 {
-			w.e.Violate(propStuck, "in a calm world %v gets no result for %v", k, items[0].said)
+			w.e.Violate(propStuck, "in a calm world %v gets no result for %v", k, items[0].sentFrame)
 		}
 	})
 }
@@ -178,12 +179,12 @@ func (w *world) emptyOutboxes() {
 func (w *world) suspendedTab() {
 	for _, phone := range w.peers {
 		agent := phone.space.agent
-		if phone.agent || !phone.connected() || !phone.line.acks || !agent.connected() || w.ghost.memberOf(phone) == nil {
+		if phone.agent || !phone.connected() || !phone.connection.acks || !agent.connected() || w.model.memberOf(phone) == nil {
 			continue
 		}
-		k := phone.line
+		k := phone.connection
 		k.suspend()
-		agent.line.sendMessage(phone, false)
+		agent.connection.sendMessage(phone, false)
 		m := w.messages[len(w.messages)-1]
 		w.e.Rest(pushSilence + time.Second)
 		w.checkUnacked(k)

@@ -20,10 +20,12 @@ import (
 	"blindpost/shared/table"
 )
 
-// allAcknowledge is World with only such peers, so that no other one can show a fault.
+// allAcknowledge is like World, but all peers use acknowledged delivery, so any failure comes from that path.
 func allAcknowledge(e *engine.Engine) engine.World {
 	w := World(e).(*world)
-	w.plan.acks, w.plan.proxy, w.plan.silence = math.MaxUint32, 300, pushSilence
+	w.plan.acks = math.MaxUint32
+	w.plan.proxy = 300
+	w.plan.silence = pushSilence
 	for _, p := range w.peers {
 		p.acks = true
 	}
@@ -67,10 +69,10 @@ func onResult(change func(*skaldpb.Result)) func(*engine.Engine, gateway.Front) 
 	})
 }
 
-// forgetsEnvelopes is a relay that handles each copy of an envelope of a kind.
-func forgetsEnvelopes(is func(*said) bool) func(*engine.Engine, table.Table) table.Table {
+// forgetsEnvelopes turns off the relay's detection of duplicates for the envelopes that is selects.
+func forgetsEnvelopes(is func(*sentFrame) bool) func(*engine.Engine, table.Table) table.Table {
 	return onRead(func(t *engine.Task, k table.Key, read table.Attrs) {
-		if s := saidOf(t); s != nil && is(s) && strings.HasPrefix(k.Partition, connPrefix) {
+		if s := frameOf(t); s != nil && is(s) && strings.HasPrefix(k.Partition, connPrefix) {
 			delete(read, "en")
 		}
 	})
@@ -96,9 +98,9 @@ func TestFaultsOfAcknowledgedDelivery(t *testing.T) {
 				}
 			}
 		})}, "a second place"},
-		{engine.Mutation{Name: "old-list-again", Table: forgetsEnvelopes(func(s *said) bool { return s.list })}, "carries out Authorize"},
-		{engine.Mutation{Name: "old-window-again", Table: forgetsEnvelopes(func(s *said) bool { return s.window != nil })}, "carries out PairingStart"},
-		{engine.Mutation{Name: "refused-and-stored-later", Table: forgetsEnvelopes(func(s *said) bool {
+		{engine.Mutation{Name: "old-list-again", Table: forgetsEnvelopes(func(s *sentFrame) bool { return s.list })}, "carries out Authorize"},
+		{engine.Mutation{Name: "old-window-again", Table: forgetsEnvelopes(func(s *sentFrame) bool { return s.window != nil })}, "carries out PairingStart"},
+		{engine.Mutation{Name: "refused-and-stored-later", Table: forgetsEnvelopes(func(s *sentFrame) bool {
 			return slices.ContainsFunc(s.messages(), func(m *message) bool { return m.refused }) && s.command == nil
 		})}, "refused"},
 		{engine.Mutation{Name: "posted-is-acknowledged", Front: func(e *engine.Engine, next gateway.Front) gateway.Front {
@@ -119,7 +121,8 @@ func TestFaultsOfAcknowledgedDelivery(t *testing.T) {
 				if err := next.Transact(ctx, ops); err != nil {
 					return true, err
 				}
-				l, before := worldOf(e).ghost.lanes[strings.TrimPrefix(ops[1].Key.Partition, lanePrefix)], laneSeq(ops[1].Key)-1
+				l := worldOf(e).model.lanes[strings.TrimPrefix(ops[1].Key.Partition, lanePrefix)]
+				before := laneSeq(ops[1].Key) - 1
 				if old := l.entries[before]; old == nil || !old.stored() || len(old.handed) == 0 {
 					return true, nil
 				}
@@ -155,49 +158,50 @@ func TestFaultsOfAcknowledgedDelivery(t *testing.T) {
 	})
 }
 
-// scripted is a world with one phone, in which a story takes the place of the schedule.
+// scripted is a world with one phone, in which a scenario takes the place of the schedule.
 type scripted struct {
 	*world
-	story func(w *world, agent, phone *peer)
+	scenario func(w *world, agent, phone *peer)
 }
 
-func (s scripted) Finish() { s.story(s.world, s.spaces[0].agent, s.spaces[0].phones[0]) }
+func (s scripted) Finish() { s.scenario(s.world, s.spaces[0].agent, s.spaces[0].phones[0]) }
 
-// play runs a story in the functions, in several orders. All peers acknowledge at first.
-func play(t *testing.T, story func(w *world, agent, phone *peer)) {
+// play runs a scenario in the functions, in several orders. All peers acknowledge at first.
+func play(t *testing.T, scenario func(w *world, agent, phone *peer)) {
 	t.Helper()
 	rep := engine.Run(t, engine.Options{Start: 1, Seeds: 10, FunctionsOnly: true, World: func(e *engine.Engine) engine.World {
-		e.Plan.Steps, e.Plan.Drain = 0, 1
+		e.Plan.Steps = 0
+		e.Plan.Drain = 1
 		w := &world{e: e, plan: plan{namespaces: 1, phones: 1, paired: true, cap: 200, ttl: messageTTL, acks: math.MaxUint32, silence: pushSilence}}
-		w.ghost.init(w)
+		w.model.init(w)
 		w.build()
-		return scripted{w, story}
+		return scripted{w, scenario}
 	}})
 	if f := rep.Failure; f != nil {
 		t.Fatalf("%s\n%v", strings.Join(f.Trace, "\n"), f)
 	}
 }
 
-// The acknowledgement is due before a slow drain has noted that it waits for it, and it is lost.
+// An acknowledgement is lost, and its timeout fires before a slow drain has recorded that it waits for it.
 func TestLostAckDuringASlowDrain(t *testing.T) {
 	play(t, func(w *world, agent, phone *peer) {
-		agent.line.sendMessage(phone, false)
-		agent.line.sendMessage(phone, false)
+		agent.connection.sendMessage(phone, false)
+		agent.connection.sendMessage(phone, false)
 		w.e.Rest(0)
 		phone.connect(asClient)
-		k := phone.line
+		k := phone.connection
 		k.acked = math.MaxUint64 // it sends an acknowledgement only when it is asked for one
 		watches := fmt.Sprintf(`{"g":%q,"m":%q,"c":%q,"l":1,"s":1}`, phone.space.group, phone.ident.hex, k.sock.ID)
 		watched := false
 		w.e.Hold(func(t *engine.Task, _ []byte) bool {
 			watched = watched || w.e.Queued("skald."+mailbox.JobAckTimeout, watches)
-			return watched && lineOf(t) == k
+			return watched && connectionOf(t) == k
 		})
 		w.e.Rest(pushSilence + time.Second)
 		if w.e.Held() == nil {
-			w.e.Violate(propStuck, "the story has not held the drain up")
+			w.e.Violate(propStuck, "the scenario has not stalled the drain")
 		}
-		w.letGo()
+		w.releaseHeld()
 		w.e.Rest(lastProbe)
 		if m := w.messages[1]; !m.received {
 			w.e.Violate(propStuck, "%v has not arrived", m)

@@ -1,6 +1,6 @@
 package sim
 
-// What peers do of their own accord. Weights make the usual things frequent.
+// This file has the random actions of peers. Their weights make common actions frequent.
 
 // option is something a peer may do.
 type option struct {
@@ -10,14 +10,15 @@ type option struct {
 
 // canAct reports whether there is something that a peer may do now.
 func (p *peer) canAct() bool {
-	k := p.line
+	k := p.connection
 	if k == nil {
 		return p.agent || p.paired || p.openToken() != nil
 	}
 	return k.authed || p.world.e.Plan.Churn > 0
 }
 
-// openToken is a token that a phone may have scanned. It may be old.
+// openToken returns a window whose token the phone may have scanned, or nil. The window may have
+// closed since.
 func (p *peer) openToken() *pairingWindow {
 	if p.agent || p.pairing != nil {
 		return nil
@@ -31,16 +32,17 @@ func (p *peer) openToken() *pairingWindow {
 	return nil
 }
 
+// act performs one random action.
 func (p *peer) act() {
 	w := p.world
-	k := p.line
+	k := p.connection
 	if k == nil {
 		p.comeBack()
 		return
 	}
 	churn := w.e.Plan.Churn
 	if !k.authed {
-		// It has waited long enough.
+		// The peer sometimes gives up waiting for AuthOk.
 		if w.e.Rand.IntN(20) < churn {
 			k.sock.Lose()
 		}
@@ -57,12 +59,12 @@ func (p *peer) act() {
 	if k.hasRoom() {
 		if len(w.messages) < w.plan.messages {
 			options = append(options,
-				option{20, func() { k.sendMessage(p.someone(), false) }},
-				option{10, func() { k.sendMessage(p.someone(), true) }})
+				option{20, func() { k.sendMessage(p.randomRecipient(), false) }},
+				option{10, func() { k.sendMessage(p.randomRecipient(), true) }})
 		}
 		options = append(options, option{1, k.sendPresenceRequest})
 		if w.e.Chance(100) {
-			options = append(options, option{2, k.sendNonsense})
+			options = append(options, option{2, k.sendInvalid})
 		}
 		if p.agent {
 			options = append(options, p.agentOptions(k)...)
@@ -87,15 +89,15 @@ func (p *peer) act() {
 	}
 }
 
-// hasRoom reports whether a peer sends more, or waits for what is under way.
-func (k *line) hasRoom() bool {
+// hasRoom reports whether the peer may send another frame before earlier ones are handled.
+func (k *connection) hasRoom() bool {
 	if k.acks {
 		return !k.suspended && len(k.peer.outbox.items) < maxHeld
 	}
 	return k.sock.Queued() < k.world.plan.queued
 }
 
-func (p *peer) agentOptions(k *line) []option {
+func (p *peer) agentOptions(k *connection) []option {
 	w := p.world
 	out := []option{
 		{w.plan.pairing * 2, func() { k.sendPairingStart(uint32(w.e.Rand.IntN(3)) * 60) }},
@@ -108,7 +110,8 @@ func (p *peer) agentOptions(k *line) []option {
 			delete(p.list, phones[w.e.Rand.IntN(len(phones))])
 			k.sendAuthorize(p.list)
 		}}, option{w.plan.revoking, func() {
-			if clear(p.list); w.e.Chance(500) {
+			clear(p.list)
+			if w.e.Chance(500) {
 				p.list[p.space.phones[w.e.Rand.IntN(len(p.space.phones))]] = true
 			}
 			k.sendAuthorize(p.list)
@@ -117,9 +120,9 @@ func (p *peer) agentOptions(k *line) []option {
 	return out
 }
 
-// someone is another member of the namespace, most often the agent or a phone
-// of it; phones may write to each other.
-func (p *peer) someone() *peer {
+// randomRecipient picks another member of the namespace. A phone mostly picks its agent, but phones
+// may also write to each other.
+func (p *peer) randomRecipient() *peer {
 	w := p.world
 	if !p.agent && w.e.Chance(700) {
 		return p.space.agent
@@ -164,31 +167,32 @@ func (p *peer) comeBack() {
 
 // impersonate connects with the key of another phone, which it does not have.
 func (p *peer) impersonate() {
-	claims, role := p.space.phones[p.world.e.Rand.IntN(len(p.space.phones))], asImpostor
+	claims := p.space.phones[p.world.e.Rand.IntN(len(p.space.phones))]
+	role := asImpostor
 	if claims == p {
 		role = asClient
 	}
-	p.line = p.world.dial(p, role)
-	p.line.claims = claims
+	p.connection = p.world.dial(p, role)
+	p.connection.claims = claims
 }
 
-// newDevice is a phone's push token after the provider has changed it.
+// newDevice returns a rotated push token for a phone.
 func newDevice(p *peer) string {
 	return p.device[:len(p.device)-1] + string('0'+(p.device[len(p.device)-1]-'0'+1)%10)
 }
 
 func (p *peer) connect(role authRole) {
-	p.line = p.world.dial(p, role)
+	p.connection = p.world.dial(p, role)
 }
 
-// pair shows a token, over a connection of its own.
+// pair presents a pairing token over a separate connection.
 func (p *peer) pair() {
 	w := p.openToken()
 	if w == nil {
 		return
 	}
 	if !p.world.e.Calm() && p.world.e.Chance(50) {
-		w = &pairingWindow{token: newToken(1 << 40), admitted: make(map[*line]bool)} // a guess
+		w = &pairingWindow{token: newToken(1 << 40), admitted: make(map[*connection]bool)} // a guess
 	}
 	p.pairing = p.world.dial(p, asPairing)
 	p.pairing.token = w

@@ -8,24 +8,25 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// pairingStopped judges that PairingStopOk is true.
+// pairingStopped checks that the window is really closed when the relay answers PairingStopOk.
 func (w *world) pairingStopped(t *engine.Task) {
-	for _, win := range lineOf(t).peer.space.windows {
-		if win.open && (w.e.Plan.Mode == engine.OneProcess || win.line == lineOf(t)) {
+	for _, win := range connectionOf(t).peer.space.windows {
+		if win.open && (w.e.Plan.Mode == engine.OneProcess || win.connection == connectionOf(t)) {
 			w.e.Violate(propPairing, "%v answers PairingStopOk, but the window is open", t)
 		}
 	}
 }
 
-// answerPosted judges f if it is an answer to s, which is a plain frame or an entry of an envelope.
-func (w *world) answerPosted(t *engine.Task, k *line, s *said, f *skaldpb.RelayFrame, taken bool) {
+// answerPosted checks f if it is an answer to s, which is a plain frame or an entry of an envelope.
+func (w *world) answerPosted(t *engine.Task, k *connection, s *sentFrame, f *skaldpb.RelayFrame, taken bool) {
 	switch f := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_PeerOffline:
 		if s.msg == nil {
 			return
 		}
 		facts := factsOf(t).about(s.msg)
-		if facts.offline = true; !facts.sawOffline {
+		facts.offline = true
+		if !facts.sawOffline {
 			w.e.Violate(propAnswer, "%v answers PeerOffline, but the recipient was connected all the time", t)
 		}
 	case *skaldpb.RelayFrame_Error:
@@ -41,8 +42,8 @@ func (w *world) answerPosted(t *engine.Task, k *line, s *said, f *skaldpb.RelayF
 	}
 }
 
-// checkError judges an Error that answers s.
-func (w *world) checkError(t *engine.Task, s *said, code string) {
+// checkError checks an Error that answers s.
+func (w *world) checkError(t *engine.Task, s *sentFrame, code string) {
 	facts := factsOf(t).about(s.msg)
 	switch {
 	case code == "queue_full" && !facts.sawFull:
@@ -51,11 +52,11 @@ func (w *world) checkError(t *engine.Task, s *said, code string) {
 		w.e.Violate(propCap, "%v answers queue_full, but a message had to give way", t)
 	case code == "not_found" && !facts.sawUnfit:
 		w.e.Violate(propAnswer, "%v answers not_found, but the recipient was there all the time", t)
-	case code == "rate_limited" && s.list && !s.nonsense:
+	case code == "rate_limited" && s.list && !s.invalid:
 		w.e.Violate(propAnswer, "%v is refused by a rate: the agent believes that its list is in force", t)
-	case code == "rate_limited" && (w.plan.perMinute == 0 || lineOf(t).handled <= w.plan.perMinute):
-		w.e.Violate(propAnswer, "%v answers rate_limited to frame %d, the limit is %d", t, lineOf(t).handled, w.plan.perMinute)
-	case code == "bad_request" && w.e.Faults() == 0 && lineOf(t).role != asPairing && !s.nonsense:
+	case code == "rate_limited" && (w.plan.perMinute == 0 || connectionOf(t).handled <= w.plan.perMinute):
+		w.e.Violate(propAnswer, "%v answers rate_limited to frame %d, the limit is %d", t, connectionOf(t).handled, w.plan.perMinute)
+	case code == "bad_request" && w.e.Faults() == 0 && connectionOf(t).role != asPairing && !s.invalid:
 		w.e.Violate(propAnswer, "%v answers bad_request to a good frame", t)
 	}
 }
@@ -68,17 +69,17 @@ func (w *world) checkAuthError(t *engine.Task, code string) {
 		w.e.Violate(propAnswer, "%v answers not_found although the namespace was there all the time", t)
 	case code == "pairing_closed" && !factsOf(t).sawClosedWindow && !factsOf(t).sawNoGroup:
 		w.e.Violate(propPairing, "%v answers pairing_closed although the window was open for its token", t)
-	case code == "pairing_closed" && w.stillPairedBy(lineOf(t)) && !factsOf(t).sawNoGroup:
+	case code == "pairing_closed" && w.stillPairedBy(connectionOf(t)) && !factsOf(t).sawNoGroup:
 		w.e.Violate(propPairing, "%v answers pairing_closed to a phone that has paired", t)
-	case code == "bad_request" && t.Socket.Unclosed() && !strings.HasPrefix(saidOf(t).what, "Auth("):
-		// A second run of its Auth was refused, the front has left it open, and this frame came behind.
-	case (code == "invalid_signature" && lineOf(t).role != asImpostor) || code == "bad_request":
+	case code == "bad_request" && t.Socket.Unclosed() && !strings.HasPrefix(frameOf(t).what, "Auth("):
+		// A redelivery of its Auth was refused, the close failed, and this frame followed.
+	case (code == "invalid_signature" && connectionOf(t).role != asImpostor) || code == "bad_request":
 		w.e.Violate(propAnswer, "%v answers %s to a good Auth", t, code)
 	}
 }
 
-// authOkPosted judges an admission.
-func (w *world) authOkPosted(t *engine.Task, k *line) {
+// authOkPosted checks an admission.
+func (w *world) authOkPosted(t *engine.Task, k *connection) {
 	if k == nil {
 		return
 	}
@@ -99,38 +100,38 @@ func (w *world) authOkPosted(t *engine.Task, k *line) {
 	}
 }
 
-// authorizeOkPosted judges that what was revoked is gone, and has it stay so.
+// authorizeOkPosted checks that the revoked clients are gone, and records that they must get nothing more.
 func (w *world) authorizeOkPosted(t *engine.Task, f *skaldpb.AuthorizeOk) {
-	if saidOf(t) == nil || !saidOf(t).list {
+	if frameOf(t) == nil || !frameOf(t).list {
 		w.e.Violate(propRevoked, "%v answers AuthorizeOk to another frame", t)
 		return
 	}
-	lineOf(t).lists = append(lineOf(t).lists, saidOf(t))
-	ns := lineOf(t).peer.space
+	connectionOf(t).lists = append(connectionOf(t).lists, frameOf(t))
+	ns := connectionOf(t).peer.space
 	var authorised uint32
 	for _, p := range ns.phones {
-		m := w.ghost.memberOf(p)
-		if m != nil && m.gen == w.ghost.group(ns.group).gen && m.st == "authorised" {
+		m := w.model.memberOf(p)
+		if m != nil && m.gen == w.model.group(ns.group).gen && m.status == "authorised" {
 			authorised++
-			if !saidOf(t).listed[p] && w.e.Plan.Mode == engine.OneProcess {
+			if !frameOf(t).listed[p] && w.e.Plan.Mode == engine.OneProcess {
 				w.e.Violate(propRevoked, "%v confirms a list without %v, which is still authorised", t, p)
 			}
 		}
 	}
-	if w.e.Plan.Mode == engine.OneProcess && w.ghost.members[w.ghost.group(ns.group).root] != nil && f.GetAuthorized() != authorised &&
-		(f.GetAuthorized() < authorised || ns.pairings == factsOf(t).pairings && ns.revocations == factsOf(t).revocations) {
+	if w.e.Plan.Mode == engine.OneProcess && w.model.members[w.model.group(ns.group).root] != nil && f.GetAuthorized() != authorised &&
+		(f.GetAuthorized() < authorised || (ns.pairings == factsOf(t).pairings && ns.revocations == factsOf(t).revocations)) {
 		// (A client that has paired again meanwhile is pending, one that the operator has revoked is gone.)
 		w.e.Violate(propAnswer, "%v answers that %d clients are authorised, there are %d", t, f.GetAuthorized(), authorised)
 	}
-	for _, l := range w.ghost.lanes {
-		if l.dead != "revoked" || l.peer.space != ns || saidOf(t).listed[l.peer] {
+	for _, l := range w.model.lanes {
+		if l.dead != "revoked" || l.peer.space != ns || frameOf(t).listed[l.peer] {
 			continue
 		}
 		w.checkSilenced(t, l)
 	}
 }
 
-// checkSilenced judges a task that confirms a revocation.
+// checkSilenced checks, when a revocation is confirmed, that the mailbox is empty and the connection closed.
 func (w *world) checkSilenced(t *engine.Task, l *lane) {
 	l.silent = cmp.Or(l.silent, w.e.Step)
 	for _, e := range l.entries {
@@ -139,14 +140,14 @@ func (w *world) checkSilenced(t *engine.Task, l *lane) {
 			return
 		}
 	}
-	if k := w.line(l.conn); k != nil && k.sock.Open() && !k.sock.Denied() {
+	if k := w.connection(l.conn); k != nil && k.sock.Open() && !k.sock.Denied() {
 		w.e.Violate(propRevoked, "%v confirms the revocation of %v, but its connection %v is open", t, l.peer, k)
 	}
 }
 
-// presenceListPosted judges a snapshot: a member that was connected all the time while it
+// presenceListPosted checks a snapshot: a member that was connected all the time while it
 // was made has to be on it.
-func (w *world) presenceListPosted(t *engine.Task, k *line, f *skaldpb.PresenceList) {
+func (w *world) presenceListPosted(t *engine.Task, k *connection, f *skaldpb.PresenceList) {
 	self := false
 	for _, pub := range f.GetOnline() {
 		p := w.peerOf(pub)
@@ -156,15 +157,15 @@ func (w *world) presenceListPosted(t *engine.Task, k *line, f *skaldpb.PresenceL
 		}
 		self = self || p == k.peer
 	}
-	if m := w.ghost.memberOf(k.peer); !self && m != nil && m.lane == k.lane {
+	if m := w.model.memberOf(k.peer); !self && m != nil && m.lane == k.lane {
 		w.e.Violate(propPresence, "%v leaves the requester out of the list", t)
 	}
 }
 
-// checkConfirmed judges that what was confirmed has left its mailbox, expired or not: an
+// checkConfirmed checks that what was confirmed has left its mailbox, expired or not: an
 // expired frame comes back when the clock is set back.
 func (w *world) checkConfirmed(t *engine.Task) {
-	l := w.ghost.lanes[lineOf(t).lane]
+	l := w.model.lanes[connectionOf(t).lane]
 	if t.Killed || t.Err != nil || !factsOf(t).joined || l == nil || l.dead != "" {
 		return
 	}
@@ -176,11 +177,11 @@ func (w *world) checkConfirmed(t *engine.Task) {
 	}
 }
 
-// checkDenied judges a handler to which the front has denied a living connection. The peer has
-// missed a frame, and must not go on as if it had not.
+// checkDenied checks a handler whose post failed because the front wrongly reported a connection as
+// gone. The peer has missed a frame, so the handler must end that connection.
 func (w *world) checkDenied(t *engine.Task) {
 	for _, k := range factsOf(t).denied {
-		if m := w.ghost.memberOf(k.peer); k.joins > 0 && (m == nil || m.conn != k.sock.ID) {
+		if m := w.model.memberOf(k.peer); k.joins > 0 && (m == nil || m.conn != k.sock.ID) {
 			continue // whoever has replaced it closes it, see checkReplaced
 		}
 		if !t.Killed && t.Err == nil && k.sock.Open() && !t.Attended(k.sock) {
@@ -189,21 +190,21 @@ func (w *world) checkDenied(t *engine.Task) {
 	}
 }
 
-// checkEnd judges what has become of the frame of a task that has ended.
+// checkEnd checks that a finished task has stored, forwarded or refused its message.
 func (w *world) checkEnd(t *engine.Task) {
 	w.checkDenied(t)
 	if t.What == "confirmed" {
 		w.checkConfirmed(t)
 	}
-	if t.What != "frame" || t.Killed || t.Err != nil || saidOf(t).msg == nil {
+	if t.What != "frame" || t.Killed || t.Err != nil || frameOf(t).msg == nil {
 		return
 	}
-	m := saidOf(t).msg
+	m := frameOf(t).msg
 	switch task, f := factsOf(t), factsOf(t).about(m); {
 	case task.refused:
-	case m.live && (f.posted || m.queued || f.offline) || !m.live && (f.stored || len(m.entries) > 0):
+	case (m.live && (f.posted || m.queued || f.offline)) || (!m.live && (f.stored || len(m.entries) > 0)):
 		m.accepted = m.accepted || !task.closedOwn
-	case task.closedOwn && t.Socket.PastEnd(saidOf(t)):
+	case task.closedOwn && t.Socket.PastEnd(frameOf(t)):
 		w.e.Excuse(excusePastEnd)
 	case task.closedOwn:
 		w.e.Excuse(excuseClosed)

@@ -9,8 +9,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// Wrote shows the model what a task has written. Members come first,
-// since what happens to a lane is judged by the member after the step.
+// Wrote applies a task's writes to the model and checks them. Members come first, because the
+// checks of a lane use the member's new state.
 func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	w.checkLateCommand(t, ops)
 	for i := range ops {
@@ -25,7 +25,7 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 		case o.Key.Sort == windowSort:
 			w.windowWritten(t, group, o)
 		case o.Key.Sort == rootSort:
-			w.ghost.group(group).hasRoot = o.Action != table.Delete
+			w.model.group(group).hasRoot = o.Action != table.Delete
 		}
 	}
 	w.checkWholeList(t, ops)
@@ -37,7 +37,7 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 		if !ok {
 			continue
 		}
-		l := w.ghost.lane(id)
+		l := w.model.lane(id)
 		touched[l] = true
 		switch o.Action {
 		case table.Put:
@@ -51,10 +51,11 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 	}
 }
 
-// memberWritten judges what a task has done to a member.
+// memberWritten checks what a task has done to a member.
 func (w *world) memberWritten(t *engine.Task, o *table.Op) {
-	g := &w.ghost
-	old, now := g.members[o.Key], g.readMember(o.Key)
+	g := &w.model
+	old := g.members[o.Key]
+	now := g.readMember(o.Key)
 	if now == nil {
 		delete(g.members, o.Key)
 		if old != nil {
@@ -79,18 +80,18 @@ func (w *world) memberWritten(t *engine.Task, o *table.Op) {
 	if old != nil {
 		w.memberChanged(t, l, old, now)
 	}
-	if now.role == "client" && now.st == "authorised" && (old == nil || old.st != "authorised") {
+	if now.role == "client" && now.status == "authorised" && (old == nil || old.status != "authorised") {
 		w.authorised(t, now)
 	}
 	if now.rejected && l.rejected == 0 {
 		w.rejected(t, now)
 	}
-	if now.role == "client" && now.conn != "" && now.st != "authorised" {
+	if now.role == "client" && now.conn != "" && now.status != "authorised" {
 		w.e.Violate(propRevoked, "%v: %v is connected but not authorised", t, now.peer)
 	}
 	for _, name := range o.Remove {
 		if id, ok := strings.CutPrefix(name, "f."); ok {
-			if w.ghost.lane(id).dead == "" {
+			if w.model.lane(id).dead == "" {
 				w.e.Violate(propOrder, "%v: %v forgets a sender that is still there", t, now.peer)
 			}
 			delete(l.fences, id)
@@ -100,7 +101,7 @@ func (w *world) memberWritten(t *engine.Task, o *table.Op) {
 		if id, ok := strings.CutPrefix(name, "f."); ok {
 			if was := l.fences[id]; was > v.Num() {
 				w.e.Violate(propOrder, "%v: the fence of %v for lane %s goes back from %d to %d", t, now.peer, id, was, v.Num())
-			} else if was < v.Num() && lineOf(t) != nil && id == lineOf(t).lane {
+			} else if was < v.Num() && connectionOf(t) != nil && id == connectionOf(t).lane {
 				w.checkTurnOfConn(t)
 			}
 			l.fences[id] = v.Num()
@@ -109,54 +110,60 @@ func (w *world) memberWritten(t *engine.Task, o *table.Op) {
 }
 
 func (w *world) memberMade(t *engine.Task, m *member) {
-	l := w.ghost.lane(m.lane)
+	l := w.model.lane(m.lane)
 	if l.peer != nil {
 		w.e.Violate(propLoss, "%v: %v has got the mailbox of %v", t, m.peer, l.peer)
 	}
-	l.owner, l.peer = m.key, m.peer
-	gr := w.ghost.group(m.group)
+	l.owner = m.key
+	l.peer = m.peer
+	gr := w.model.group(m.group)
 	if m.role == "agent" {
-		gr.root, gr.gen, gr.idle = m.key, m.gen, w.e.Now()
+		gr.root = m.key
+		gr.gen = m.gen
+		gr.idle = w.e.Now()
 		return
 	}
-	if m.st == "authorised" {
+	if m.status == "authorised" {
 		w.e.Violate(propRevoked, "%v has made %v authorised without asking the agent", t, m.peer)
 	}
 	m.peer.pairings++
 	m.peer.space.pairings++
-	l.nth, l.by = m.peer.pairings, lineOf(t)
+	l.nth = m.peer.pairings
+	l.by = connectionOf(t)
 	l.paired = w.e.Step
 	if !pairs(t, m.peer) {
 		w.e.Violate(propPairing, "%v has made %v a member, which had not asked for it", t, m.peer)
 	}
 }
 
-// memberGone judges that a member is deleted, or replaced by a new incarnation.
+// memberGone checks that there was a reason to delete or replace a member, and records it.
 func (w *world) memberGone(t *engine.Task, m *member) {
-	l := w.ghost.lane(m.lane)
+	l := w.model.lane(m.lane)
 	l.conn = m.conn
-	gr := w.ghost.group(m.group)
+	gr := w.model.group(m.group)
 	switch {
-	case m.gen != gr.gen || gr.root == m.key && saidOf(t) == nil || gr.root == m.key && lineOf(t).peer == m.peer:
+	case m.gen != gr.gen || (gr.root == m.key && frameOf(t) == nil) || (gr.root == m.key && connectionOf(t).peer == m.peer):
 		l.dead = "namespace deleted"
-	case w.ghost.members[gr.root] == nil:
+	case w.model.members[gr.root] == nil:
 		l.dead = "namespace deleted"
-	case saidOf(t) != nil && saidOf(t).list && !saidOf(t).listed[m.peer] && lineOf(t).peer == m.peer.space.agent && m.st == "authorised":
+	case frameOf(t) != nil && frameOf(t).list && !frameOf(t).listed[m.peer] && connectionOf(t).peer == m.peer.space.agent && m.status == "authorised":
 		l.dead = "revoked"
 	case t.What == "call" && t.Kind == revokeCall(m.peer):
-		l.dead, factsOf(t).revoked = "revoked", l
+		l.dead = "revoked"
+		factsOf(t).revoked = l
 		m.peer.space.revocations++
-		if gr.outlived = later(gr.outlived, m.seen); m.conn != "" {
+		gr.outlived = later(gr.outlived, m.seen)
+		if m.conn != "" {
 			gr.outlived = later(gr.outlived, w.e.Now())
 		}
-	case gr.noted != nil && !gr.noted.stay[m.peer] && m.st == "authorised":
+	case gr.recorded != nil && !gr.recorded.stay[m.peer] && m.status == "authorised":
 		l.dead = "revoked"
-	case m.st == "authorised" && pairs(t, m.peer):
+	case m.status == "authorised" && pairs(t, m.peer):
 		l.dead = "re-paired"
-	case m.st == "pending":
+	case m.status == "pending":
 		l.dead = "paired again"
 	default:
-		w.e.Violate(propLoss, "%v has deleted %v (%s), which nobody has asked for", t, m.peer, m.st)
+		w.e.Violate(propLoss, "%v has deleted %v (%s), which nobody has asked for", t, m.peer, m.status)
 		l.dead = "no reason"
 	}
 	if gr.root == m.key {
@@ -168,14 +175,14 @@ func (w *world) memberGone(t *engine.Task, m *member) {
 	}
 }
 
-// namespaceGone judges that a namespace is deleted.
+// namespaceGone checks that a deleted namespace had really expired.
 func (w *world) namespaceGone(t *engine.Task, root *member, gr *group) {
-	for _, m := range w.ghost.members {
+	for _, m := range w.model.members {
 		if m.gen != root.gen || m.group != root.group || m.conn == "" {
 			continue
 		}
-		// An admission may cross the end of the namespace. Its connection is closed then.
-		if k := w.line(m.conn); k != nil && k.sock.Open() && k.joinedAt.Before(t.Begun) {
+		// An admission may race with the deletion, and its connection is then closed.
+		if k := w.connection(m.conn); k != nil && k.sock.Open() && k.joinedAt.Before(t.Begun) {
 			w.e.Violate(propExpiry, "%v has deleted the namespace although %v is connected", t, m.peer)
 		}
 	}
@@ -184,46 +191,47 @@ func (w *world) namespaceGone(t *engine.Task, root *member, gr *group) {
 	}
 }
 
-// memberChanged judges an update.
+// memberChanged checks an update of an existing member.
 func (w *world) memberChanged(t *engine.Task, l *lane, old, now *member) {
-	if now.ep < old.ep || now.tail < old.tail {
-		w.e.Violate(propOrder, "%v: numbers of %v go back: epoch %d to %d, tail %d to %d", t, now.peer, old.ep, now.ep, old.tail, now.tail)
+	if now.epoch < old.epoch || now.tail < old.tail {
+		w.e.Violate(propOrder, "%v: numbers of %v go back: epoch %d to %d, tail %d to %d", t, now.peer, old.epoch, now.epoch, old.tail, now.tail)
 	}
-	if old.st == "authorised" && now.st != old.st {
+	if old.status == "authorised" && now.status != old.status {
 		w.e.Violate(propRevoked, "%v has taken the authorisation of %v away without revoking it", t, now.peer)
 	}
 	if old.conn == now.conn {
-		if k := w.line(now.conn); k != nil && old.cs == 2 && now.cs == 1 {
+		if k := w.connection(now.conn); k != nil && old.connState == 2 && now.connState == 1 {
 			k.reopened = true
 		}
-		if now.conn != "" && old.cs == 1 && now.cs == 2 {
+		if now.conn != "" && old.connState == 1 && now.connState == 2 {
 			w.checkDrained(t, l, now)
 		}
 		return
 	}
 	if now.conn == "" {
-		k := w.line(old.conn)
+		k := w.connection(old.conn)
 		if k != nil && k.sock.Open() && !k.sock.Denied() {
 			w.e.Violate(propPresence, "%v has taken %v offline, whose connection %v is open", t, now.peer, k)
 		}
 		w.presenceChanged(t, now.peer, now, false)
 		return
 	}
-	k := lineOf(t)
+	k := connectionOf(t)
 	switch {
 	case k == nil || k.sock.ID != now.conn || k.peer != now.peer || k.role == asPairing:
 		w.e.Violate(propPresence, "%v has made %s the connection of %v", t, now.conn, now.peer)
 		return
-	case now.ep <= old.ep:
-		w.e.Violate(propOrder, "%v: %v joins with epoch %d after %d", t, now.peer, now.ep, old.ep)
+	case now.epoch <= old.epoch:
+		w.e.Violate(propOrder, "%v: %v joins with epoch %d after %d", t, now.peer, now.epoch, old.epoch)
 	}
-	// (By a leap of the clock, a namespace expires while a handler admits one to it, who is refused
-	// when it speaks.)
-	if gr := w.ghost.group(now.group); !w.e.Leapt(namespaceTTL) && (now.gen != gr.gen || w.ghost.members[gr.root] == nil) {
+	// After a clock jump, a namespace may expire during an admission. That peer is refused at its next frame.
+	if gr := w.model.group(now.group); !w.e.Leapt(namespaceTTL) && (now.gen != gr.gen || w.model.members[gr.root] == nil) {
 		w.e.Violate(propExpiry, "%v lets %v into a namespace that is gone", t, now.peer)
 	}
 	w.checkNoted(t, now)
-	k.lane, k.epoch, k.joinedAt = now.lane, now.ep, time.Now()
+	k.lane = now.lane
+	k.epoch = now.epoch
+	k.joinedAt = time.Now()
 	k.joins++
 	if old.conn == "" {
 		w.checkAlive(t, now)
@@ -236,11 +244,11 @@ func (w *world) memberChanged(t *engine.Task, l *lane, old, now *member) {
 // turnWait is how long the frames of a connection wait for those of the one before.
 const turnWait = 3 * time.Second
 
-// replacedAt is when the next connection of the same peer has joined. From then on its
-// frames are waited for, by that one or by those that come after it.
-func (w *world) replacedAt(o *line) time.Time {
+// replacedAt returns when the peer's next connection joined. From then on, newer connections wait
+// for the remaining frames of o.
+func (w *world) replacedAt(o *connection) time.Time {
 	at := time.Now()
-	for _, k := range w.lines {
+	for _, k := range w.connections {
 		if k.peer == o.peer && k.lane == o.lane && k.epoch > o.epoch && k.joinedAt.Before(at) {
 			at = k.joinedAt
 		}
@@ -248,26 +256,26 @@ func (w *world) replacedAt(o *line) time.Time {
 	return at
 }
 
-// checkTurnOfConn judges that a connection speaks for the first time to a member:
-// what waits of an older connection of the same sender is refused from now on.
+// checkTurnOfConn checks a connection's first message to a member. From then on the relay refuses
+// the queued messages of the sender's older connections, so it must have waited for them.
 func (w *world) checkTurnOfConn(t *engine.Task) {
-	k := lineOf(t)
+	k := connectionOf(t)
 	if w.e.Plan.Mode == engine.OneProcess || w.e.Plan.Loose || time.Since(k.joinedAt) >= turnWait {
 		return
 	}
-	for _, o := range w.lines {
+	for _, o := range w.connections {
 		if o.peer != k.peer || o.lane != k.lane || o.epoch >= k.epoch || time.Since(w.replacedAt(o)) >= turnWait {
 			continue
 		}
 		if o.sock.Denied() {
-			continue // it was ended as lost, by a job that is not behind all its frames
+			continue // a job ended it as lost, and that job may overtake its frames
 		}
-		// When the clock is set forward over the end of something, it has ended.
-		if slices.ContainsFunc(w.lines, func(p *line) bool { return p.peer == o.peer && p.epoch >= o.epoch && p.forgotten() }) {
+		// A clock jump may have expired the records of the connections.
+		if slices.ContainsFunc(w.connections, func(p *connection) bool { return p.peer == o.peer && p.epoch >= o.epoch && p.forgotten() }) {
 			continue
 		}
 		for _, about := range o.sock.Waiting() {
-			if s, ok := about.(*said); ok && s.msg != nil && !o.sock.PastEnd(s) {
+			if s, ok := about.(*sentFrame); ok && s.msg != nil && !o.sock.PastEnd(s) {
 				w.e.Violate(propLoss, "%v: %v speaks before %v of %v is handled, which is refused now", t, k, s.msg, o)
 				return
 			}
@@ -275,14 +283,14 @@ func (w *world) checkTurnOfConn(t *engine.Task) {
 	}
 }
 
-// checkAlive judges an admission by the age of the namespace.
+// checkAlive checks that a member is not admitted to an expired namespace.
 func (w *world) checkAlive(t *engine.Task, m *member) {
-	gr := w.ghost.group(m.group)
-	if root := w.ghost.members[gr.root]; root != nil && root.suspended {
+	gr := w.model.group(m.group)
+	if root := w.model.members[gr.root]; root != nil && root.suspended {
 		return // it does not expire
 	}
 	last := later(gr.idle, gr.outlived)
-	for _, o := range w.ghost.members {
+	for _, o := range w.model.members {
 		if o.group != m.group || o.gen != m.gen {
 			continue
 		}
@@ -303,24 +311,24 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// authorised judges that a client is put on the list.
+// authorised checks that the agent has asked to authorise a client.
 func (w *world) authorised(t *engine.Task, m *member) {
-	if n := w.ghost.group(m.group).noted; n != nil && n.stay[m.peer] {
+	if n := w.model.group(m.group).recorded; n != nil && n.stay[m.peer] {
 		return
 	}
-	if saidOf(t) == nil || !saidOf(t).list || !saidOf(t).listed[m.peer] || lineOf(t).peer != m.peer.space.agent {
+	if frameOf(t) == nil || !frameOf(t).list || !frameOf(t).listed[m.peer] || connectionOf(t).peer != m.peer.space.agent {
 		w.e.Violate(propRevoked, "%v has authorised %v, which the agent has not asked for", t, m.peer)
 	}
 }
 
-// presenceChanged notes what the others must be told, sooner or later.
+// presenceChanged records the presence event that the other members must eventually get.
 func (w *world) presenceChanged(t *engine.Task, p *peer, m *member, online bool) {
 	factsOf(t).touched = append(factsOf(t).touched, p)
-	for _, o := range w.ghost.members {
+	for _, o := range w.model.members {
 		if o.group != m.group || o.gen != m.gen || o.peer == p || o.conn == "" {
 			continue
 		}
-		if k := w.line(o.conn); k != nil && !k.sock.Closed() {
+		if k := w.connection(o.conn); k != nil && !k.sock.Closed() {
 			k.want[p] = online
 		}
 	}

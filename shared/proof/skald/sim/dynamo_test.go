@@ -30,14 +30,12 @@ import (
 	"blindpost/shared/table/dynamo/layout"
 )
 
-// The schedules over table/dynamo, which needs a stand-in for DynamoDB: the one at
-// BLINDPOST_DYNAMO_ENDPOINT, or .ci/standins/dynamo starts one. Without either the
-// tests fail.
+// These tests run the schedules over table/dynamo. They use the DynamoDB emulator at
+// BLINDPOST_DYNAMO_ENDPOINT, or start one with .ci/standins/dynamo, and fail if neither works.
 
 func init() { engine.Stores["dynamo"] = openDynamo }
 
-// The schedules of the functions hold over DynamoDB, as far as the stand-in is like
-// it.
+// The properties hold for the functions over the DynamoDB emulator.
 func TestSimulationOverDynamo(t *testing.T) {
 	suite.Hold(t, engine.Options{World: World, Seeds: 200, FunctionsOnly: true, Store: openDynamo(t)})
 }
@@ -46,7 +44,7 @@ func TestFullMailboxesOverDynamo(t *testing.T) {
 	holdWithHints(t, engine.Options{Seeds: 40, FunctionsOnly: true, Store: openDynamo(t)})
 }
 
-// And they are the same schedules, step by step.
+// A seed gives the same schedule over DynamoDB as in memory, step by step.
 func TestASeedIsAScheduleOverDynamo(t *testing.T) {
 	store := openDynamo(t)
 	suite.RepeatOver(t, store, 1796160818016, 1) // a page of DynamoDB ends earlier than one in memory
@@ -57,7 +55,7 @@ func openDynamo(t *testing.T) engine.Store {
 	t.Helper()
 	endpoint := os.Getenv("BLINDPOST_DYNAMO_ENDPOINT")
 	if endpoint == "" {
-		endpoint = serveStandin(t)
+		endpoint = serveEmulator(t)
 	}
 	client := dynamodb.New(dynamodb.Options{
 		Region: "eu-central-1", BaseEndpoint: &endpoint, HTTPClient: startBridge(t),
@@ -82,7 +80,7 @@ func openDynamo(t *testing.T) engine.Store {
 }
 
 // createTable makes a table without time to live: the clock of a schedule is decades
-// behind that of the stand-in, which would remove everything that ever expires.
+// behind that of the emulator, which would remove everything that ever expires.
 func createTable(client *dynamodb.Client, name string) error {
 	key := func(name string, kind types.KeyType) types.KeySchemaElement {
 		return types.KeySchemaElement{AttributeName: aws.String(name), KeyType: kind}
@@ -98,9 +96,8 @@ func createTable(client *dynamodb.Client, name string) error {
 	return err
 }
 
-// bridge carries HTTP requests out of the bubble of a schedule, to a goroutine that
-// lives outside. Its channels are made outside as well, and to wait for one of those
-// does not count as waiting in the bubble: its time stands still meanwhile.
+// bridge passes HTTP requests from a synctest bubble to goroutines outside it. Its channels are
+// created outside too, so blocking on them does not advance the bubble's time.
 type bridge struct {
 	calls chan *call
 	// free are channels for answers, made outside too.
@@ -184,8 +181,8 @@ func (b *bridge) Do(req *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// serveStandin starts a stand-in that ends with the test.
-func serveStandin(t *testing.T) string {
+// serveEmulator starts an emulator that ends with the test.
+func serveEmulator(t *testing.T) string {
 	script, err := filepath.Abs("../../../../.ci/standins/dynamo")
 	if err != nil {
 		t.Fatal(err)
@@ -201,9 +198,9 @@ func serveStandin(t *testing.T) string {
 		_ = stdin.Close()
 		_ = cmd.Wait()
 	})
-	line, err := bufio.NewReader(stdout).ReadString('\n')
+	endpoint, err := bufio.NewReader(stdout).ReadString('\n')
 	if err != nil {
-		t.Fatalf("failed to start a stand-in for DynamoDB: %v", err)
+		t.Fatalf("failed to start the DynamoDB emulator: %v", err)
 	}
-	return strings.TrimSpace(line)
+	return strings.TrimSpace(endpoint)
 }

@@ -53,7 +53,7 @@ const (
 	classStays
 )
 
-// classFor is the class of e when next needs room. replacers are the entries that may have replaced e.
+// classFor returns the class of e when next needs room. replacers are the entries that may have replaced e.
 func (e *entry) classFor(next *message, replacers []*entry) evictionClass {
 	h := e.msg.hints
 	replaces := func(o *entry) bool { return o.seq > e.seq && o.msg.hints.topic == h.topic }
@@ -87,11 +87,11 @@ func (l *lane) storedBy(sender *peer) (all, unexpired []*entry) {
 // needRoom returns the messages for which a task may have dropped e: those that it has to store in the
 // same mailbox, which was full until the drop.
 func (w *world) needRoom(t *engine.Task, e *entry) []*message {
-	m := w.ghost.members[e.lane.owner]
-	if m == nil || m.n+1 < w.plan.cap {
+	m := w.model.members[e.lane.owner]
+	if m == nil || m.storedCount+1 < w.plan.cap {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(saidOf(t).messages()), func(next *message) bool {
+	return slices.DeleteFunc(slices.Clone(frameOf(t).messages()), func(next *message) bool {
 		isCopy := next == e.msg || (next.numbered && w.isStored(next))
 		return next.live || next.to != e.lane.peer || isCopy || !factsOf(t).about(next).sawFull
 	})

@@ -18,7 +18,7 @@ func allGiveHints(e *engine.Engine) engine.World {
 	return w
 }
 
-// holdWithHints runs such schedules, of which the usual ones have few.
+// holdWithHints runs schedules of allGiveHints, because the ordinary schedules rarely have hints.
 func holdWithHints(t *testing.T, o engine.Options) {
 	t.Helper()
 	o.World = allGiveHints

@@ -22,18 +22,18 @@ const (
 	excuseOvertake = "two connections of a sender were handled at once"
 )
 
-// misdated reports whether a clock that was set can make a sign of life seem later than the post
-// of e, although it is none.
+// misdated reports whether a clock jump can make the relay believe that the peer was active after e
+// was posted, although it was not.
 func (w *world) misdated(e *entry) bool {
-	return e.misdated || slices.ContainsFunc(w.lines, func(k *line) bool {
+	return e.misdated || slices.ContainsFunc(w.connections, func(k *connection) bool {
 		return k.ownPostLooksLate && slices.Contains(e.handed, k.sock.ID)
 	})
 }
 
-// datePost notes what the clock has done around a post to k. e is its entry, if it has one.
-func (w *world) datePost(t *engine.Task, k *line, e *entry) {
+// datePost records the clock jumps around a post to k. e is its entry, if it has one.
+func (w *world) datePost(t *engine.Task, k *connection, e *entry) {
 	if w.e.OwnPostsLookLater() && w.e.SetSince(t.Start) {
-		k.ownPostLooksLate = true // the handler has noted the time of this post before
+		k.ownPostLooksLate = true // the handler recorded the time of this post before the jump
 	}
 	if e != nil {
 		e.misdated = e.misdated || k.peak.After(w.e.Now())
@@ -41,16 +41,16 @@ func (w *world) datePost(t *engine.Task, k *line, e *entry) {
 	}
 }
 
-// clockSet notes what has expired by the clock as it was, and what is misdated from now on.
+// clockSet marks the entries that had expired before a clock jump, and those that the jump misdates.
 func (w *world) clockSet(before time.Time) {
-	for _, k := range w.lines {
+	for _, k := range w.connections {
 		k.peak = later(k.peak, before)
 	}
 	atWork := func(t *engine.Task) bool { return !factsOf(t).ended }
-	for _, e := range w.ghost.entries {
+	for _, e := range w.model.entries {
 		e.lapsed = e.lapsed || e.expiredAt(before)
 		// The time of a post is noted after it.
-		e.misdated = e.misdated || w.e.Now().Before(before) && slices.ContainsFunc(e.posters, atWork)
+		e.misdated = e.misdated || (w.e.Now().Before(before) && slices.ContainsFunc(e.posters, atWork))
 	}
 }
 

@@ -12,13 +12,14 @@ import (
 	"blindpost/shared/table"
 )
 
-// planted is a fault that needs the world, so the histories cannot plant it as they do Mutations.
+// planted is a mutation that needs access to the world, so package history cannot reuse it as it
+// does Mutations.
 type planted struct {
 	engine.Mutation
-	want string // in the failure
+	want string // a substring of the expected failure
 }
 
-// findPlanted looks for each fault in schedules that are always the same.
+// findPlanted checks that a fixed range of seeds detects each mutation.
 func findPlanted(t *testing.T, world func(*engine.Engine) engine.World, all []planted) {
 	for _, p := range all {
 		t.Run(p.Name, func(t *testing.T) {
@@ -34,7 +35,7 @@ func findPlanted(t *testing.T, world func(*engine.Engine) engine.World, all []pl
 				}
 				start = f.Seed + 1
 			}
-			t.Errorf("no failure has %q", p.want)
+			t.Errorf("no schedule failed with %q, want the mutation to be detected", p.want)
 		})
 	}
 }
@@ -42,11 +43,11 @@ func findPlanted(t *testing.T, world func(*engine.Engine) engine.World, all []pl
 func worldOf(e *engine.Engine) *world { return e.World().(*world) }
 
 // dropWhenPosted takes a stored frame out of its mailbox, with its count, when the front has taken it.
-func dropWhenPosted(when func(*engine.Engine, *line) bool) func(*engine.Engine, gateway.Front) gateway.Front {
+func dropWhenPosted(when func(*engine.Engine, *connection) bool) func(*engine.Engine, gateway.Front) gateway.Front {
 	return func(e *engine.Engine, next gateway.Front) gateway.Front {
 		return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 			out, err := next.Post(ctx, c, m)
-			k := worldOf(e).line(c)
+			k := worldOf(e).connection(c)
 			if err != nil || out != gateway.Sent || m.Mark == 0 || m.Mark&marks != 0 || !when(e, k) {
 				return out, err
 			}
@@ -63,22 +64,23 @@ func noPush(when func(*engine.Engine) bool) func(*engine.Engine, queue.Job) bool
 	return func(e *engine.Engine, j queue.Job) bool { return j.Kind != relay.JobPush || !when(e) }
 }
 
-// Each of these faults shows only where the model knows a limit of the relay, and is not that limit.
+// Each of these bugs appears only close to a known limit of the relay. The model's exception for
+// that limit must not hide it.
 func TestExceptionsHideNoFault(t *testing.T) {
 	findPlanted(t, World, []planted{
 		{engine.Mutation{
 			Name:  "posted-is-delivered-at-cap-1",
-			Front: dropWhenPosted(func(e *engine.Engine, _ *line) bool { return worldOf(e).plan.cap == 1 }),
+			Front: dropWhenPosted(func(e *engine.Engine, _ *connection) bool { return worldOf(e).plan.cap == 1 }),
 		}, "has not been delivered"},
 		{engine.Mutation{
 			Name: "posted-is-delivered-after-set-back", Jumps: true,
-			Front: dropWhenPosted(func(e *engine.Engine, _ *line) bool { return e.SetBack() }),
+			Front: dropWhenPosted(func(e *engine.Engine, _ *connection) bool { return e.SetBack() }),
 		}, "has not been delivered"},
 		{engine.Mutation{
 			Name: "no-cap-after-set-back", Jumps: true,
 			Table: func(e *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
-					if s := saidOf(engine.TaskOf(ctx)); e.SetBack() && s != nil && s.msg != nil && it.Attrs["n"].Num() >= worldOf(e).plan.cap {
+					if s := frameOf(engine.TaskOf(ctx)); e.SetBack() && s != nil && s.msg != nil && it.Attrs["n"].Num() >= worldOf(e).plan.cap {
 						it.Attrs["n"] = table.Number(worldOf(e).plan.cap - 1)
 					}
 					return it, err
@@ -117,7 +119,7 @@ func TestExcusesAreBounded(t *testing.T) {
 	m := engine.Mutation{Table: func(_ *engine.Engine, next table.Table) table.Table {
 		return &engine.MutantTable{Table: next, OnGet: func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
 			task := engine.TaskOf(ctx)
-			if s := saidOf(task); s != nil && s.msg != nil && s.msg.id%4 == 1 && s.msg.attempts == 1 && !task.Socket.Attached() &&
+			if s := frameOf(task); s != nil && s.msg != nil && s.msg.id%4 == 1 && s.msg.attempts == 1 && !task.Socket.Attached() &&
 				k.Partition == connPrefix+string(task.Socket.ID) {
 				return table.Item{}, table.ErrNotFound
 			}
@@ -129,6 +131,6 @@ func TestExcusesAreBounded(t *testing.T) {
 		t.Fatalf("a single schedule shows it, so this test says nothing about the bound: %v", rep.Failure)
 	}
 	if err := rep.CheckExcuses(suite.Excuses); err == nil || !strings.Contains(err.Error(), excuseClosed) {
-		t.Errorf("the bounds say %v about %v", err, rep.Excuses)
+		t.Errorf("CheckExcuses = %v for %v, want an error about %q", err, rep.Excuses, excuseClosed)
 	}
 }

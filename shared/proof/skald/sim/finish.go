@@ -37,9 +37,9 @@ func (w *world) finish() {
 		w.e.Pass(35*time.Minute + max(0, w.e.Latest().Sub(w.e.Now())))
 		w.e.Settle()
 	}
-	steps := []func(){w.checkQuiet, w.checkSuspended, w.resumeAll, w.everybodyBack, w.checkDelivered, func() { w.ghost.compare("at the end") }}
+	steps := []func(){w.checkQuiet, w.checkSuspended, w.resumeAll, w.reconnectAll, w.checkDelivered, func() { w.model.compare("at the end") }}
 	if p := w.e.Plan; p.Mode == engine.Functions && p.Counts && w.e.Seed%4 == 0 {
-		steps = append(steps, w.talkIntoNothing)
+		steps = append(steps, w.sendToVanishedPhone)
 	}
 	if w.plan.acks != 0 && w.e.Seed%2 == 1 {
 		steps = append(steps, w.suspendedTab)
@@ -48,7 +48,7 @@ func (w *world) finish() {
 		steps = append(steps, w.closeVanished)
 	}
 	if w.plan.expiry {
-		steps = append(steps, w.everybodyLeaves)
+		steps = append(steps, w.expireNamespaces)
 	}
 	for _, step := range steps {
 		if !w.e.Failed() {
@@ -57,36 +57,36 @@ func (w *world) finish() {
 	}
 }
 
-// checkReplaced: a peer that only listens is not left on a connection that was replaced.
+// checkReplaced checks that a peer which only listens is not left on a replaced connection.
 func (w *world) checkReplaced() {
 	if w.e.Plan.Mode == engine.Functions && w.e.SetBack() {
 		return // the sweeper comes later
 	}
-	for _, k := range w.lines {
-		m := w.ghost.memberOf(k.peer)
+	for _, k := range w.connections {
+		m := w.model.memberOf(k.peer)
 		if k.joins == 0 || !k.sock.Open() || !k.sock.Attached() || k.sock.MayBeStranded() {
 			continue
 		}
-		if m != nil && k.lane == m.lane && k.sock.ID != m.conn || m == nil && k.sock.Denied() {
+		if (m != nil && k.lane == m.lane && k.sock.ID != m.conn) || (m == nil && k.sock.Denied()) {
 			w.e.Violate(propPresence, "%v is open, and the relay speaks to another one or to none", k)
 			return
 		}
 	}
 }
 
-// checkQuiet looks at a world at rest in which nobody has come back yet.
+// checkQuiet checks presence, pushes and mailboxes once the world is at rest, before the peers reconnect.
 func (w *world) checkQuiet() {
 	w.checkReplaced()
 	for _, p := range w.peers {
-		m := w.ghost.memberOf(p)
+		m := w.model.memberOf(p)
 		if m == nil {
 			continue
 		}
-		if !w.ghost.online(m) {
+		if !w.model.online(m) {
 			w.checkWoken(p, m)
 			continue
 		}
-		k := w.line(m.conn)
+		k := w.connection(m.conn)
 		if k != nil && k.sock.Closed() && w.e.Plan.Mode == engine.Functions && !w.e.SetBack() {
 			w.e.Violate(propPresence, "%v counts as connected by %v, which the front has closed", p, k)
 			return
@@ -94,12 +94,12 @@ func (w *world) checkQuiet() {
 		if k == nil || k.sock.Closed() || !k.sock.Attached() || k.sock.MayBeStranded() {
 			continue
 		}
-		if m.cs != 2 {
+		if m.connState != 2 {
 			w.e.Violate(propStuck, "%v is connected by %v and at rest, but its mailbox is not open and nobody empties it", p, k)
 			return
 		}
-		for _, e := range w.ghost.lanes[m.lane].entries {
-			if e.expired() || !k.acks && (e.msg != nil && (e.msg.received || e.msg.lost) || w.e.Plan.Mode == engine.Functions && e.posted) {
+		for _, e := range w.model.lanes[m.lane].entries {
+			if e.expired() || (!k.acks && ((e.msg != nil && (e.msg.received || e.msg.lost)) || (w.e.Plan.Mode == engine.Functions && e.posted))) {
 				continue
 			}
 			w.e.Violate(propStuck, "%v is connected by %v and at rest, but %s waits in its mailbox", p, k, e.describe())
@@ -113,26 +113,25 @@ func (w *world) checkQuiet() {
 			if !want && w.e.Plan.Mode == engine.Functions && w.e.SetBack() {
 				continue // the sweeper comes later
 			}
-			w.e.Violate(propPresence, "%v by %v was last told %q about %v, which is %s", p, k, lastWord(was, told), other, onOff(want))
+			w.e.Violate(propPresence, "%v by %v was last told %q about %v, which is %s", p, k, lastPresence(was, told), other, onOff(want))
 			return
 		}
 	}
 }
 
-// checkWoken looks at a phone that is offline: if something waits for it, it has
-// been woken since.
+// checkWoken checks that an offline phone was sent a push after each message that waits for it.
 func (w *world) checkWoken(p *peer, m *member) {
 	w.checkWokenFor(p, m, "is offline", func(*entry) bool { return true })
 }
 
 func (w *world) checkWokenFor(p *peer, m *member, state string, counts func(*entry) bool) {
-	if p.agent || m.tok == "" {
+	if p.agent || m.pushToken == "" {
 		return
 	}
-	l := w.ghost.lanes[m.lane]
+	l := w.model.lanes[m.lane]
 	for _, e := range l.entries {
 		switch {
-		case e.conn != "" || e.expired() || p.pushed >= e.put || e.msg != nil && !e.msg.accepted || !counts(e):
+		case e.conn != "" || e.expired() || p.pushed >= e.put || (e.msg != nil && !e.msg.accepted) || !counts(e):
 		case p.pushRefused >= e.put:
 			w.e.Excuse(excuseNoJob)
 		default:
@@ -142,37 +141,38 @@ func (w *world) checkWokenFor(p *peer, m *member, state string, counts func(*ent
 	}
 }
 
-func lastWord(online, told bool) string {
+func lastPresence(online, told bool) string {
 	if !told {
 		return "nothing"
 	}
 	return onOff(online)
 }
 
-// everybodyBack connects all peers that are members, and has each of them send
+// reconnectAll connects all peers that are members, and has each of them send
 // one more message to each other.
-func (w *world) everybodyBack() {
+func (w *world) reconnectAll() {
 	w.e.Trace("everybody comes back")
-	w.plan.perIP, w.plan.perMinute = 0, 0
+	w.plan.perIP = 0
+	w.plan.perMinute = 0
 	if w.e.Plan.Mode == engine.Functions {
-		// What a crash has left behind between handing over and deleting takes its
-		// place until the next connection; with a tiny cap that is all there is.
+		// A crash between posting and deleting leaves an entry in the mailbox until the next
+		// connection. Such entries could fill a tiny mailbox.
 		w.plan.cap = 200
 	}
-	for _, in := range w.made {
+	for _, in := range w.instances {
 		w.limit(in)
 	}
 	for _, p := range w.peers {
 		// Only a new connection gets what a handler that has crashed left behind.
-		if p.line != nil && (w.e.Plan.Mode == engine.Functions || w.e.Chance(500)) {
-			p.line.sock.HangUp()
+		if p.connection != nil && (w.e.Plan.Mode == engine.Functions || w.e.Chance(500)) {
+			p.connection.sock.HangUp()
 		}
 	}
 	w.e.Settle()
 	for range 3 {
 		for _, p := range w.peers {
-			m := w.ghost.memberOf(p)
-			if p.line == nil && (p.agent || m != nil && m.st == "authorised") {
+			m := w.model.memberOf(p)
+			if p.connection == nil && (p.agent || (m != nil && m.status == "authorised")) {
 				if p.agent {
 					p.connect(asAgent)
 				} else {
@@ -191,16 +191,16 @@ func (w *world) everybodyBack() {
 	for _, p := range w.peers {
 		// An Authorize that has failed after its write, without AuthorizeOk, leaves the close to the next
 		// list or the sweeper. The revoked phone is rightly refused meanwhile.
-		if !p.agent && w.ghost.memberOf(p) == nil && w.e.Faults() > 0 {
+		if !p.agent && w.model.memberOf(p) == nil && w.e.Faults() > 0 {
 			continue
 		}
 		for _, q := range p.space.members() {
-			if p.line == nil || !p.line.authed {
+			if p.connection == nil || !p.connection.authed {
 				break
 			}
-			m := w.ghost.memberOf(q)
-			if q != p && m != nil && (q.agent || m.st == "authorised") {
-				p.line.sendMessage(q, false)
+			m := w.model.memberOf(q)
+			if q != p && m != nil && (q.agent || m.status == "authorised") {
+				p.connection.sendMessage(q, false)
 				w.e.Rest(0)
 			}
 		}
@@ -213,20 +213,20 @@ func (w *world) everybodyBack() {
 	}
 }
 
-// checkDelivered looks at a world in which everybody is connected and at rest.
+// checkDelivered checks that every accepted message has arrived, once all peers are connected and at rest.
 func (w *world) checkDelivered() {
 	for _, p := range w.peers {
-		m := w.ghost.memberOf(p)
-		if m == nil || !p.agent && m.st != "authorised" {
+		m := w.model.memberOf(p)
+		if m == nil || (!p.agent && m.status != "authorised") {
 			continue
 		}
-		k := w.line(m.conn)
-		if k == nil || k.sock.Closed() || m.cs != 2 {
-			w.e.Violate(propStuck, "%v cannot connect in a calm world (connection %q, state %d)", p, m.conn, m.cs)
+		k := w.connection(m.conn)
+		if k == nil || k.sock.Closed() || m.connState != 2 {
+			w.e.Violate(propStuck, "%v cannot connect in a calm world (connection %q, state %d)", p, m.conn, m.connState)
 			return
 		}
-		for _, e := range w.ghost.lanes[m.lane].entries {
-			if e.expired() || w.e.Plan.Mode == engine.Functions && !k.acks && (e.posted || e.msg != nil && (e.msg.received || e.msg.lost)) {
+		for _, e := range w.model.lanes[m.lane].entries {
+			if e.expired() || (w.e.Plan.Mode == engine.Functions && !k.acks && (e.posted || (e.msg != nil && (e.msg.received || e.msg.lost)))) {
 				continue
 			}
 			w.e.Violate(propStuck, "%v is connected, but %s is still in its mailbox", p, e.describe())
@@ -248,18 +248,18 @@ func (w *world) checkDelivered() {
 	}
 }
 
-// talkIntoNothing has an agent go on sending to a phone whose network has vanished. The front
-// counts that as activity, and nothing may count as delivered by it. Chance alone gets here in one
-// schedule of thousands.
-func (w *world) talkIntoNothing() {
+// sendToVanishedPhone makes an agent keep sending to a phone whose network has vanished. The front
+// counts that as activity, but the relay must not take it as proof of delivery. Chance alone gets
+// here in one schedule of thousands.
+func (w *world) sendToVanishedPhone() {
 	for _, phone := range w.peers {
 		agent := phone.space.agent
-		if phone.agent || phone.line == nil || agent.line == nil || !agent.line.authed {
+		if phone.agent || phone.connection == nil || agent.connection == nil || !agent.connection.authed {
 			continue
 		}
-		phone.line.sock.Lose()
-		for n := 0; n < 4 && agent.line != nil; n++ {
-			agent.line.sendMessage(phone, n > 0)
+		phone.connection.sock.Lose()
+		for n := 0; n < 4 && agent.connection != nil; n++ {
+			agent.connection.sendMessage(phone, n > 0)
 			w.e.Rest(50 * time.Second)
 		}
 		return
@@ -271,8 +271,10 @@ func (w *world) talkIntoNothing() {
 // thousands.
 func (w *world) crossPairing() {
 	ns := w.spaces[0]
-	agent, phone, other := ns.agent, ns.phones[0], ns.phones[len(ns.phones)-1]
-	k := agent.line
+	agent := ns.agent
+	phone := ns.phones[0]
+	other := ns.phones[len(ns.phones)-1]
+	k := agent.connection
 	if k == nil || !k.authed {
 		return
 	}
@@ -282,23 +284,25 @@ func (w *world) crossPairing() {
 		w.onMembers = nil
 		t.Yield()
 		w.e.Soon(func() {
-			if phone.pair(); phone.pairing != nil {
-				phone.pairing.unlucky = t.Redo()
+			phone.pair()
+			if phone.pairing != nil {
+				phone.pairing.losesFirstAnswer = t.Redo()
 			}
 		})
 	}
-	agent.list[other], agent.list[phone] = !agent.list[other], true
+	agent.list[other] = !agent.list[other]
+	agent.list[phone] = true
 	k.sendAuthorize(agent.list)
 	k.sendPairingStop()
 	w.e.Rest(2 * time.Second)
 }
 
-// everybodyLeaves ends all connections and lets the namespaces expire: nothing
+// expireNamespaces ends all connections and lets the namespaces expire: nothing
 // may remain of them.
-func (w *world) everybodyLeaves() {
+func (w *world) expireNamespaces() {
 	w.e.Trace("everybody leaves for good")
 	for _, p := range w.peers {
-		for _, k := range []*line{p.line, p.pairing} {
+		for _, k := range []*connection{p.connection, p.pairing} {
 			if k != nil {
 				k.sock.HangUp()
 			}

@@ -16,8 +16,8 @@ import (
 // identities is how many different agents and phones a schedule can have.
 const identities = 32
 
-// identity is a peer's key. Identities are the same in every schedule, and
-// challenges come again, so that a signature is computed once and not once per connection.
+// identity is a peer's key. Identities are the same in every schedule, and challenges recur, so
+// that a signature is computed once and not once per connection.
 type identity struct {
 	index  int
 	key    ed25519.PrivateKey
@@ -65,7 +65,7 @@ func (id *identity) sign(nonce []byte) []byte {
 
 var verified engine.Memo[bool]
 
-// verify is the relay's own check, done once for the same bytes.
+// verify is the relay's signature check with a cache.
 func verify(pub, msg, signature []byte) bool {
 	valid, _ := verified.Of(slices.Concat(pub, msg, signature), func() (bool, error) { return skald.Verify(pub, msg, signature), nil })
 	return valid

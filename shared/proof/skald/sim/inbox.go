@@ -9,8 +9,8 @@ import (
 
 // The receiving side of a peer with acknowledged delivery, by the five rules of docs/skald-extension.md.
 
-// gotAcked is such a peer that reads a frame. The order of two posts is not promised either.
-func (k *line) gotAcked(f *skaldpb.RelayFrame) {
+// gotAcked processes a frame that such a peer reads. Posts may be reordered on their way, too.
+func (k *connection) gotAcked(f *skaldpb.RelayFrame) {
 	if k.suspended {
 		return
 	}
@@ -35,8 +35,8 @@ func (k *line) gotAcked(f *skaldpb.RelayFrame) {
 	}
 }
 
-// gotUnnumbered is rule 5.
-func (k *line) gotUnnumbered(f *skaldpb.RelayFrame) {
+// gotUnnumbered implements rule 5, for frames without a Delivery.
+func (k *connection) gotUnnumbered(f *skaldpb.RelayFrame) {
 	var after uint64
 	for _, held := range k.behindGap {
 		if held.GetFrame() != nil && held.GetDelivery().GetNumber() == 0 {
@@ -51,15 +51,16 @@ func (k *line) gotUnnumbered(f *skaldpb.RelayFrame) {
 	k.gotDelivery(&skaldpb.RelayFrame{Frame: f.GetFrame(), Delivery: &skaldpb.Delivery{After: after}})
 }
 
-// arrives is a frame that was overtaken, unless it has arrived already.
-func (k *line) arrives(f *skaldpb.RelayFrame) {
+// arrives delivers a frame that was overtaken, unless it has arrived already.
+func (k *connection) arrives(f *skaldpb.RelayFrame) {
 	if i := slices.Index(k.overtaken, f); i >= 0 {
 		k.overtaken = slices.Delete(k.overtaken, i, i+1)
 		k.gotDelivery(f)
 	}
 }
 
-func (k *line) gotDelivery(f *skaldpb.RelayFrame) {
+// gotDelivery buffers f, handles every buffered frame whose predecessor has arrived, and acknowledges.
+func (k *connection) gotDelivery(f *skaldpb.RelayFrame) {
 	k.behindGap = append(k.behindGap, f)
 	again := false
 	for {
@@ -73,7 +74,8 @@ func (k *line) gotDelivery(f *skaldpb.RelayFrame) {
 		below := k.behindGap[i].GetDelivery().GetNumber()
 		for j, held := range k.behindGap {
 			if d := held.GetDelivery(); d.GetNumber() == 0 && d.GetAfter() < below {
-				i, below = j, d.GetAfter()
+				i = j
+				below = d.GetAfter()
 			}
 		}
 		f := k.behindGap[i]
@@ -88,24 +90,25 @@ func (k *line) gotDelivery(f *skaldpb.RelayFrame) {
 			k.handle(f, k.marked[n])
 		}
 	}
-	if e := k.world.e; again || k.last > k.acked && (e.Calm() || e.Chance(500)) {
+	if e := k.world.e; again || (k.last > k.acked && (e.Calm() || e.Chance(500))) {
 		k.sendAck()
 	}
 }
 
-func (k *line) isCopy(f *skaldpb.RelayFrame) bool {
+func (k *connection) isCopy(f *skaldpb.RelayFrame) bool {
 	n := f.GetDelivery().GetNumber()
 	return n != 0 && n <= k.last
 }
 
-func (k *line) sendAck() {
-	if k.acked = k.last; k.last != 0 {
-		k.throughProxy(&skaldpb.RelayFrame{Ack: k.last}, &said{what: fmt.Sprintf("ack %d", k.last), ack: k.last})
+func (k *connection) sendAck() {
+	k.acked = k.last
+	if k.last != 0 {
+		k.throughProxy(&skaldpb.RelayFrame{Ack: k.last}, &sentFrame{what: fmt.Sprintf("ack %d", k.last), ack: k.last})
 	}
 }
 
 // suspend stops the app, as a browser stops a tab. Its connection stays, and answers pings.
-func (k *line) suspend() {
+func (k *connection) suspend() {
 	k.world.e.Trace("%v: the app is suspended", k)
 	k.suspended = true
 }

@@ -1,17 +1,18 @@
 package sim
 
-// kept are seeds that have failed once, each with what it has found. What they do
-// changes with the relay, so each bug has a test of its own too.
+// kept lists regression seeds, each with the bug that it found. "The model" marks a bug in the
+// checks, and "a limit" a known limit. A seed's schedule changes with the relay, so each bug also
+// has its own test.
 var kept = []uint64{
-	77007806,            // a late word about presence, whose speaker dies: TestLastWordOfWhoDies
+	77007806,            // a handler posts a stale presence event and crashes: TestLastWordOfWhoDies
 	426017348,           // a stored message is refused when it comes again: TestStoredMessageOfARevokedSenderThatComesAgain, TestStoredMessageOfAnOldConnectionThatComesAgain
 	179816037902117,     // the clock leaps by days under the last frame of a revoked phone
 	179815917201741,     // the front denies a connection whose record has expired
 	179815811900124,     // a phone is admitted while its namespace expires
-	179815731204619,     // a look for a sign of life comes between a post and its note
+	179815731204619,     // a liveness check runs between a post and the record of that post
 	179815685904264,     // a message expires after a drain has read it, and before the drain counts the lane
 	1798155907904,       // the front denies the agent, a month passes by the clock, and only then is it closed
-	1796141526403,       // a look for a sign of life whose note lies ahead came every two minutes
+	1796141526403,       // a liveness check whose timestamp lay in the future ran every two minutes
 	1796157696547,       // a phone has left and is revoked, and OFFLINE is told again when an older connection ends
 	1796153712683,       // a phone is revoked while its leaving is half done, and nobody hears OFFLINE
 	1796153546614,       // what was posted and waits is dropped from a mailbox that is full of what has expired
@@ -33,7 +34,7 @@ var kept = []uint64{
 	9000179818134800428, // a limit: a phone is revoked before the job has closed its denied connection
 	9000179818244300183, // the model: frames behind an Auth that was refused, on a connection that the front left open
 	9000179818289400032, // the model: a denied connection was replaced under its own handler
-	9000179818293300806, // the model: a window ends between the look and the write, within one second
+	9000179818293300806, // the model: a window ends between the read and the write, within one second
 	1798193240105489,    // the post of a very slow job looks like a sign of life
 	1798195663106680,    // the model: the clock is set back between the end of a connection and the note of it
 	1798196257105471,    // the model: it sent its last probes from a revoked phone, whose Authorize had failed before the close

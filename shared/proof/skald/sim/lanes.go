@@ -11,10 +11,10 @@ import (
 	"blindpost/shared/table"
 )
 
-// entryPut judges a frame that is put into a mailbox.
+// entryPut checks a frame that is put into a mailbox.
 func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	seq := laneSeq(o.Key)
-	m := w.ghost.members[l.owner]
+	m := w.model.members[l.owner]
 	if l.peer == nil || m == nil || m.lane != l.id {
 		w.e.Violate(propRevoked, "%v has put a frame into a mailbox that belongs to nobody (%s)", t, l.dead)
 		return
@@ -30,13 +30,13 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	data := o.Set["f"].Raw()
 	e := &entry{lane: l, seq: seq, put: w.e.Step, msg: w.findMessage(data), conn: gateway.Conn(o.Set["c"].Str()), expires: table.RoundExpires(o.Expires)}
 	l.entries[seq] = e
-	w.ghost.entries = append(w.ghost.entries, e)
+	w.model.entries = append(w.model.entries, e)
 	if o.Set["o"].Num() == 1 {
 		w.pairingOwed(t, e, data)
 		return
 	}
 	if e.conn != "" {
-		if saidOf(t).carries(e.msg) {
+		if frameOf(t).carries(e.msg) {
 			e.msg.queued = true
 		}
 		if e.conn != m.conn {
@@ -48,7 +48,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 		return
 	}
 	msg := e.msg
-	if !saidOf(t).carries(msg) || msg.live || msg.to != l.peer || msg.from.space != l.peer.space {
+	if !frameOf(t).carries(msg) || msg.live || msg.to != l.peer || msg.from.space != l.peer.space {
 		w.e.Violate(propBytes, "%v has put a frame into %v's mailbox that nobody has sent there", t, l.peer)
 		return
 	}
@@ -57,7 +57,7 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	}
 	// A removed sender is remembered for an hour by the clock, which may leap under a handler.
 	fenced := l.peer.agent && !(w.e.SetSince(t.Start) && w.e.Leapt(time.Hour))
-	if from := w.ghost.lanes[lineOf(t).lane]; from != nil && (from.dead == "revoked" || from.dead == "re-paired") && fenced {
+	if from := w.model.lanes[connectionOf(t).lane]; from != nil && (from.dead == "revoked" || from.dead == "re-paired") && fenced {
 		w.e.Violate(propRevoked, "%v has stored %v for the agent, whose sender is %s", t, msg, from.dead)
 	}
 	if msg.numbered {
@@ -70,8 +70,8 @@ func (w *world) entryPut(t *engine.Task, l *lane, o *table.Op) {
 	}
 }
 
-// checkDrained judges that a member is opened for others: everything in its
-// mailbox has been handed to the connection, so that nothing can overtake it.
+// checkDrained checks a member whose drain ends, after which other handlers post to it directly.
+// Everything in its mailbox must have been posted, so that nothing can be overtaken.
 func (w *world) checkDrained(t *engine.Task, l *lane, m *member) {
 	for _, e := range l.entries {
 		if !slices.Contains(e.handed, m.conn) && !e.expired() && (e.conn == "" || e.conn == m.conn) {
@@ -81,7 +81,7 @@ func (w *world) checkDrained(t *engine.Task, l *lane, m *member) {
 	}
 }
 
-// entryDeleted judges a frame that leaves a mailbox.
+// entryDeleted checks that a frame which leaves a mailbox was delivered, or dropped by a known rule.
 func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 	e := l.entries[seq]
 	if e == nil {
@@ -89,8 +89,8 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 	}
 	delete(l.entries, seq)
 	// The lanes of a deleted namespace are emptied before their members go.
-	if m := w.ghost.members[l.owner]; m != nil && l.dead == "" && !e.expired() {
-		if gr := w.ghost.group(m.group); m.gen != gr.gen || w.ghost.members[gr.root] == nil {
+	if m := w.model.members[l.owner]; m != nil && l.dead == "" && !e.expired() {
+		if gr := w.model.group(m.group); m.gen != gr.gen || w.model.members[gr.root] == nil {
 			l.dead = "namespace deleted"
 		}
 	}
@@ -111,7 +111,7 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 		return
 	}
 	functions := w.e.Plan.Mode == engine.Functions
-	got := e.read || functions && e.conn != "" && e.sent
+	got := e.read || (functions && e.conn != "" && e.sent)
 	switch {
 	case got:
 	case w.supersedes(t, e):
@@ -120,14 +120,14 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 		w.excuseLoss(e, excuseAtCap)
 	case functions && e.conn == "" && e.sent && w.misdated(e):
 		w.excuseLoss(e, excuseClock)
-	case saidOf(t).carries(e.msg) && !e.msg.accepted && w.mayRefuse(t, e.msg):
-		// A handler has stored it and failed; now it is refused, as if it had not been.
+	case frameOf(t).carries(e.msg) && !e.msg.accepted && w.mayRefuse(t, e.msg):
+		// An earlier attempt stored it and then failed. This attempt refuses it, and withdraws the entry.
 		e.msg.entries = slices.DeleteFunc(e.msg.entries, func(o *entry) bool { return o == e })
 	case e.conn != "":
 		// A frame that is bound to a connection goes with it.
-		m := w.ghost.members[l.owner]
+		m := w.model.members[l.owner]
 		if m != nil && m.conn == e.conn {
-			if k := w.line(e.conn); k != nil && k.sock.Open() {
+			if k := w.connection(e.conn); k != nil && k.sock.Open() {
 				w.e.Violate(propLoss, "%v has dropped %s for %v, which is still connected by %v", t, e.describe(), l.peer, k)
 			}
 		}
@@ -135,8 +135,8 @@ func (w *world) entryDeleted(t *engine.Task, l *lane, seq int64) {
 		w.e.Violate(propLoss, "%v has deleted %s from the mailbox, which has not been delivered", t, e.describe())
 	}
 	if functions && e.conn != "" && e.msg != nil && e.sent && !e.read {
-		// The limit of a front that cannot confirm: a live message may have been sent to a
-		// peer that was no more.
+		// The limit of a front that cannot confirm: a live message may have been sent to a peer
+		// that had vanished.
 		e.msg.lost = true
 	}
 }
@@ -151,8 +151,8 @@ func (w *world) excuseLoss(e *entry, excuse string) {
 // mayRefuse reports whether a task may refuse the message that it handles, because its
 // sender is gone or has spoken from a newer connection.
 func (w *world) mayRefuse(t *engine.Task, m *message) bool {
-	from := w.ghost.lanes[lineOf(t).lane]
-	return factsOf(t).about(m).stale || from != nil && from.dead != ""
+	from := w.model.lanes[connectionOf(t).lane]
+	return factsOf(t).about(m).stale || (from != nil && from.dead != "")
 }
 
 func (e *entry) describe() string {
@@ -168,12 +168,13 @@ func (e *entry) describe() string {
 // checkCounters compares the counters of a member with what is in its lane.
 // What has expired may be counted or not.
 func (w *world) checkCounters(t *engine.Task, l *lane) {
-	m := w.ghost.members[l.owner]
+	m := w.model.members[l.owner]
 	if l.peer == nil || m == nil || m.lane != l.id || l.dead != "" {
 		return // (the lanes of a deleted namespace are emptied before their members go)
 	}
 	var stored, transient int64
-	expiredStored, expiredTransient := l.lateStored, l.lateTransient
+	expiredStored := l.lateStored
+	expiredTransient := l.lateTransient
 	for _, e := range l.entries {
 		switch {
 		case e.paired != nil:
@@ -187,10 +188,10 @@ func (w *world) checkCounters(t *engine.Task, l *lane) {
 			transient++
 		}
 	}
-	if m.n < stored-l.revivedStored || m.n > stored+expiredStored {
-		w.e.Violate(propCap, "%v: %v counts %d stored frames, there are %d (and %d expired)", t, l.peer, m.n, stored, expiredStored)
+	if m.storedCount < stored-l.revivedStored || m.storedCount > stored+expiredStored {
+		w.e.Violate(propCap, "%v: %v counts %d stored frames, there are %d (and %d expired)", t, l.peer, m.storedCount, stored, expiredStored)
 	}
-	if m.tn < transient-l.revivedTransient || m.tn > transient+expiredTransient {
-		w.e.Violate(propCap, "%v: %v counts %d transient frames, there are %d (and %d expired)", t, l.peer, m.tn, transient, expiredTransient)
+	if m.transientCount < transient-l.revivedTransient || m.transientCount > transient+expiredTransient {
+		w.e.Violate(propCap, "%v: %v counts %d transient frames, there are %d (and %d expired)", t, l.peer, m.transientCount, transient, expiredTransient)
 	}
 }

@@ -17,7 +17,7 @@ type message struct {
 	from, to *peer
 	seq      int // among those of this sender to this recipient, from 1
 	live     bool
-	sock     *line // of the sender
+	sock     *connection // of the sender
 
 	ciphertext []byte
 	nonce      []byte
@@ -26,16 +26,15 @@ type message struct {
 	// last ended; ended is 0 while it is not handled to its end.
 	begun, ended int
 	attempts     int
-	// accepted says that a handler has ended well and without an answer that
-	// refuses it.
+	// accepted says that a handler has succeeded without refusing the message.
 	accepted bool
 	// entries are its places in mailboxes: more than one if a front has delivered
 	// the frame again.
 	entries  []*entry
 	queued   bool // a live one has waited in a mailbox
 	received bool
-	// lost says that a front without confirmation has taken it for a peer that
-	// was no more, or that a full mailbox has dropped it by its hints. Neither is a fault of the relay.
+	// lost says that a front without confirmation has taken it for a peer that had vanished, or
+	// that a full mailbox has dropped it by its hints. Neither is a fault of the relay.
 	lost bool
 	// inTime says that its handler posts it within the time that a newer connection has to wait.
 	inTime bool
@@ -72,8 +71,9 @@ func newMessage(id int, from, to *peer, live bool, size int) *message {
 	return m
 }
 
-// takeTurn gives m, which a handler sees for the first time, its place in the order. What the front
-// has swapped or dropped, the relay cannot put right: it has to keep the order of the queue.
+// takeTurn fixes the position of m in its sender's order when a handler first sees it. The relay
+// cannot undo what the front has reordered or dropped, so it only has to keep the order of the
+// queue.
 func (w *world) takeTurn(m *message) {
 	for _, o := range slices.Backward(w.messages) {
 		if o.sock == m.sock && o.to == m.to && o.begun == 0 && o.seq < m.seq {

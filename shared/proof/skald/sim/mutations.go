@@ -15,7 +15,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Mutations are the faults that the simulation has to find.
+// Mutations returns the deliberate bugs that the simulation must detect.
 func Mutations() []engine.Mutation {
 	return slices.Concat([]engine.Mutation{engine.NoWake()}, mailboxMutations(), presenceMutations(), admissionMutations(), frontMutations(), pairingMutations())
 }
@@ -158,30 +158,30 @@ func frontMutations() []engine.Mutation {
 	}
 }
 
-// What the operations of the core look like.
+// These predicates recognise the core's table operations.
 
 func isMember(k table.Key) bool { return strings.HasPrefix(k.Sort, memberSort) }
 
 func isLane(k table.Key) bool { return strings.HasPrefix(k.Partition, lanePrefix) }
 
-// isAppend: a frame is put into a lane under the next number.
+// isAppend reports whether ops add a frame to the end of a lane.
 func isAppend(ops []table.Op) bool {
 	return len(ops) == 2 && isMember(ops[0].Key) && ops[0].Set["tail"].Kind() != 0 && isLane(ops[1].Key)
 }
 
-// isConfirm: frames leave a lane and the counter goes down.
+// isConfirm reports whether ops delete frames from a lane and decrement its counter.
 func isConfirm(ops []table.Op) bool {
 	last := ops[len(ops)-1]
 	return isMember(last.Key) && len(last.Add) > 0 && isLane(ops[0].Key)
 }
 
-// isJoin: a connection becomes that of a member.
+// isJoin reports whether o makes a connection the current one of a member.
 func isJoin(o table.Op) bool { return isMember(o.Key) && o.Set["conn"].Kind() != 0 }
 
-// isLeave: a member goes offline.
+// isLeave reports whether o takes a member offline.
 func isLeave(o table.Op) bool {
 	return isMember(o.Key) && o.Action == table.Update && len(o.Remove) > 0 && o.Remove[0] == "conn"
 }
 
-// isOpen: a member has been drained.
+// isOpen reports whether o marks a member's mailbox as drained.
 func isOpen(o table.Op) bool { return isMember(o.Key) && o.Set["cs"].Num() == 2 }

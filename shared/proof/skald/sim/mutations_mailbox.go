@@ -14,6 +14,7 @@ import (
 	"blindpost/shared/table"
 )
 
+// mailboxMutations returns bugs in storing, draining and confirming messages.
 func mailboxMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{
@@ -53,7 +54,7 @@ func mailboxMutations() []engine.Mutation {
 		},
 		{
 			Name:  "append-to-whoever",
-			What:  "a frame is stored on the word of a member that may have connected since",
+			What:  "a frame is stored based on a stale read of a member that may have connected since",
 			Table: onAppend(func(o table.Op) table.Op { return engine.Without(o, "conn", "cs") }),
 		},
 		{
@@ -78,7 +79,7 @@ func mailboxMutations() []engine.Mutation {
 			Front: func(e *engine.Engine, next gateway.Front) gateway.Front {
 				return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 					if k := e.Socket(c); k != nil && m.Mark != 0 && m.Mark&transientMark == 0 {
-						key := table.Key{Partition: lanePrefix + k.Owner.(*line).lane, Sort: fmt.Sprintf("%016x", m.Mark)}
+						key := table.Key{Partition: lanePrefix + k.Owner.(*connection).lane, Sort: fmt.Sprintf("%016x", m.Mark)}
 						if _, err := e.Table().Write(ctx, table.Op{Action: table.Delete, Key: key}); err != nil {
 							return 0, err
 						}

@@ -12,6 +12,7 @@ import (
 	"blindpost/shared/table"
 )
 
+// presenceMutations returns bugs in tracking and replacing connections.
 func presenceMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{
@@ -99,7 +100,7 @@ func presenceMutations() []engine.Mutation {
 	}
 }
 
-// forgetful does not remember who was connected before a join.
+// forgetful is a table that hides the previous connection from the result of a join.
 type forgetful struct{ table.Table }
 
 func (f *forgetful) Write(ctx context.Context, o table.Op) (table.Item, error) {
@@ -110,12 +111,14 @@ func (f *forgetful) Write(ctx context.Context, o table.Op) (table.Item, error) {
 	return old, err
 }
 
+// admissionMutations returns bugs in pairing tokens, revocation and joining.
 func admissionMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{
 			Name: "token-compare-then-set",
 			What: "a pairing token is compared first and marked as used afterwards, whatever has changed since",
-			// The place of the agent's notice alone would let one registration at a time through.
+			// All conditions must go: the one on the agent's mailbox would serialise the
+			// registrations by itself.
 			Table: onTransact(func(ops []table.Op) []table.Op {
 				out := slices.Clone(ops)
 				if !slices.ContainsFunc(ops, func(o table.Op) bool { return o.Key.Sort == windowSort && o.Action == table.Update }) {
@@ -193,7 +196,8 @@ func admissionMutations() []engine.Mutation {
 				out := slices.Clone(ops)
 				for i, o := range out {
 					if isMember(o.Key) && o.Action == table.Delete {
-						o.Action, o.Set = table.Update, table.Attrs{"st": table.String("pending")}
+						o.Action = table.Update
+						o.Set = table.Attrs{"st": table.String("pending")}
 						out[i] = o
 					}
 				}
@@ -227,7 +231,7 @@ func admissionMutations() []engine.Mutation {
 					},
 					OnWrite: func(ctx context.Context, o table.Op) (table.Op, bool) {
 						// The clean-up knows the root only.
-						root := e.World().(*world).ghost.group(strings.TrimPrefix(o.Key.Partition, groupPrefix)).root
+						root := e.World().(*world).model.group(strings.TrimPrefix(o.Key.Partition, groupPrefix)).root
 						return o, !(isMember(o.Key) && o.Action == table.Delete && o.Key != root)
 					},
 				}
@@ -240,7 +244,7 @@ func admissionMutations() []engine.Mutation {
 // group.
 func sameGeneration(e *engine.Engine, k table.Key, it table.Item) {
 	if isMember(k) && it.Attrs != nil {
-		if gr := e.World().(*world).ghost.groups[strings.TrimPrefix(k.Partition, groupPrefix)]; gr != nil {
+		if gr := e.World().(*world).model.groups[strings.TrimPrefix(k.Partition, groupPrefix)]; gr != nil {
 			it.Attrs["gen"] = table.String(gr.gen)
 		}
 	}

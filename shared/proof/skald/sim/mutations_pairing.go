@@ -13,6 +13,7 @@ import (
 	"blindpost/shared/table"
 )
 
+// pairingMutations returns bugs in applying an Authorize and in announcing paired phones.
 func pairingMutations() []engine.Mutation {
 	return []engine.Mutation{
 		{
@@ -20,7 +21,7 @@ func pairingMutations() []engine.Mutation {
 			What: "nobody but the handler of a long list knows of it",
 			Table: func(_ *engine.Engine, next table.Table) table.Table {
 				forget := func(ctx context.Context, k table.Key, it table.Item) {
-					if s := saidOf(engine.TaskOf(ctx)); isMember(k) && (s == nil || !s.list) {
+					if s := frameOf(engine.TaskOf(ctx)); isMember(k) && (s == nil || !s.list) {
 						delete(it.Attrs, "x.list")
 						delete(it.Attrs, "x.list.id")
 					}
@@ -48,7 +49,8 @@ func pairingMutations() []engine.Mutation {
 					ops = slices.Clone(ops)
 					for i, o := range ops {
 						if hasCond(o, "x.list.id") && o.Action != table.Delete && !slices.Contains(o.Remove, "x.list") {
-							o.Action, o.Remove = table.Update, append(slices.Clone(o.Remove), "x.list", "x.list.id")
+							o.Action = table.Update
+							o.Remove = append(slices.Clone(o.Remove), "x.list", "x.list.id")
 							ops[i] = o
 						}
 					}
@@ -75,7 +77,7 @@ func pairingMutations() []engine.Mutation {
 			What: "a list with a client on it settles what the agent is to hear of its pairing",
 			Table: func(e *engine.Engine, next table.Table) table.Table {
 				return &engine.MutantTable{Table: next, OnTransact: func(_ context.Context, ops []table.Op) []table.Op {
-					g := &e.World().(*world).ghost
+					g := &e.World().(*world).model
 					for _, o := range ops {
 						m := g.members[o.Key]
 						if m == nil || o.Action != table.Update || o.Set["st"].Str() != "authorised" {
@@ -140,7 +142,7 @@ func pairingMutations() []engine.Mutation {
 				return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
 					var f skaldpb.RelayFrame
 					w := e.World().(*world)
-					if k := w.line(c); k != nil && w.plan.perMinute > 0 && k.handled > w.plan.perMinute && proto.Unmarshal(m.Data, &f) == nil && f.GetAuthorizeOk() != nil {
+					if k := w.connection(c); k != nil && w.plan.perMinute > 0 && k.handled > w.plan.perMinute && proto.Unmarshal(m.Data, &f) == nil && f.GetAuthorizeOk() != nil {
 						f.Frame = &skaldpb.RelayFrame_Error{Error: &skaldpb.Error{Code: "rate_limited"}}
 						if data, err := proto.Marshal(&f); err == nil {
 							m.Data = data

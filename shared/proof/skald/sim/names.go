@@ -11,7 +11,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// Name writes names instead of keys.
+// Name implements engine.Namer: it replaces the keys in a trace by the names of peers.
 func (w *world) Name(text string) string {
 	if w.names == nil {
 		var pairs []string

@@ -15,55 +15,57 @@ import (
 	"blindpost/shared/table"
 )
 
-// The bits in which marks of the mailbox say what is marked; the rest is its number.
+// The high bits of a mark give the kind of a mailbox entry, and the rest is its number.
 const (
 	transientMark = 1 << 62 // a frame that is bound to a connection
 	marks         = transientMark | 1<<61 | 1<<60
 )
 
 // Step notes what a task could have seen at this moment, so that its answer can
-// be judged later.
+// be checked later.
 func (w *world) Step(t *engine.Task) {
-	said := saidOf(t)
-	if said == nil {
+	sentFrame := frameOf(t)
+	if sentFrame == nil {
 		return
 	}
-	k, facts := lineOf(t), factsOf(t)
+	k := connectionOf(t)
+	facts := factsOf(t)
 	ns := k.peer.space
-	for _, m := range said.messages() {
+	for _, m := range sentFrame.messages() {
 		w.seeRecipient(k, m, facts.about(m))
 	}
-	if said.msg != nil || said.items != nil || said.ack != 0 {
+	if sentFrame.msg != nil || sentFrame.items != nil || sentFrame.ack != 0 {
 		return
 	}
-	// A window that ends later than any may was opened before the clock was set back.
-	if win := said.window; win != nil && (!win.open || win.used || !w.e.Latest().Before(win.soonest) ||
+	// A window that ends later than the maximum TTL allows was opened before the clock was set back.
+	if win := sentFrame.window; win != nil && (!win.open || win.used || !w.e.Latest().Before(win.soonest) ||
 		win.expires.Sub(w.e.Now()) > skald.DefaultLimits().PairingTTLMax) {
 		facts.sawClosedWindow = true
 	}
-	gr := w.ghost.groups[ns.group]
-	if gr == nil || w.ghost.members[gr.root] == nil || w.longIdle(ns) {
+	gr := w.model.groups[ns.group]
+	if gr == nil || w.model.members[gr.root] == nil || w.longIdle(ns) {
 		facts.sawNoGroup = true
 	}
-	if m := w.ghost.memberOf(k.peer); m == nil || gr == nil || m.gen != gr.gen || !w.mustAdmit(gr, m) {
+	if m := w.model.memberOf(k.peer); m == nil || gr == nil || m.gen != gr.gen || !w.mustAdmit(gr, m) {
 		facts.sawUnauthorised = true
 	}
 }
 
-// seeRecipient is Step for a message that has come over k.
-func (w *world) seeRecipient(k *line, m *message, facts *messageFacts) {
+// seeRecipient records the current state of the recipient of m, which was sent over k.
+func (w *world) seeRecipient(k *connection, m *message, facts *messageFacts) {
 	if facts.free && !w.isStored(m) {
 		facts.free = false
 		k.handled++
 	}
-	r := w.ghost.memberOf(m.to)
+	r := w.model.memberOf(m.to)
 	if m.to.space != k.peer.space {
 		facts.sawUnfit = true
 		return
 	}
-	if r == nil || r.role == "client" && r.st != "authorised" {
-		facts.sawUnfit, facts.sawOffline = true, true
-	} else if l := w.ghost.lanes[r.lane]; l != nil {
+	if r == nil || (r.role == "client" && r.status != "authorised") {
+		facts.sawUnfit = true
+		facts.sawOffline = true
+	} else if l := w.model.lanes[r.lane]; l != nil {
 		if w.plan.cap > 0 && l.mayDepth() >= w.plan.cap {
 			facts.sawFull = true
 			facts.sawNoRoom = facts.sawNoRoom || !l.hasEvictable(m)
@@ -71,25 +73,26 @@ func (w *world) seeRecipient(k *line, m *message, facts *messageFacts) {
 		if l.fences[k.lane] > k.epoch {
 			facts.stale = true
 		}
-		rk := w.line(r.conn)
-		if rk == nil || rk.sock.Closed() || rk.sock.Denied() || r.cs == 1 && (r.tn >= 64 || len(m.ciphertext) > 60<<10) {
+		rk := w.connection(r.conn)
+		if rk == nil || rk.sock.Closed() || rk.sock.Denied() || (r.connState == 1 && (r.transientCount >= 64 || len(m.ciphertext) > 60<<10)) {
 			facts.sawOffline = true
 		}
 	}
 }
 
-// mustAdmit reports whether a phone counts as authorised. A list that is noted shuts others out, so
-// harsh seeds demand that it lets its own phones in, whatever their items say.
+// mustAdmit reports whether a phone counts as authorised. A stored list already excludes the phones
+// that it omits, so harsh seeds require that it also admits those that it names, before their items
+// are updated.
 func (w *world) mustAdmit(gr *group, m *member) bool {
-	if gr.noted == nil {
-		return m.st == "authorised"
+	if gr.recorded == nil {
+		return m.status == "authorised"
 	}
-	return gr.noted.stay[m.peer] && (m.st == "authorised" || w.harsh())
+	return gr.recorded.stay[m.peer] && (m.status == "authorised" || w.harsh())
 }
 
 // longIdle reports whether a namespace may count as expired.
 func (w *world) longIdle(ns *namespace) bool {
-	gr := w.ghost.groups[ns.group]
+	gr := w.model.groups[ns.group]
 	if gr == nil {
 		return false
 	}
@@ -98,7 +101,7 @@ func (w *world) longIdle(ns *namespace) bool {
 		return over(gr.idle)
 	}
 	// The clock may have been set back between the end of a connection and the relay's note of it.
-	for _, m := range w.ghost.members {
+	for _, m := range w.model.members {
 		if m.group == ns.group && m.gen == gr.gen && (m.conn != "" || !over(m.seen)) {
 			return false
 		}
@@ -110,8 +113,8 @@ func (w *world) Read(t *engine.Task, k table.Key, it table.Item, err error) {
 	if t.Socket != nil && k.Partition == connPrefix+string(t.Socket.ID) {
 		factsOf(t).joined = err == nil && it.Attrs["m"].Str() != ""
 	}
-	if m := w.ghost.members[k]; err == nil && t.What == "job" && m != nil {
-		factsOf(t).pushToken = m.tok
+	if m := w.model.members[k]; err == nil && t.What == "job" && m != nil {
+		factsOf(t).pushToken = m.pushToken
 	}
 }
 
@@ -129,12 +132,12 @@ func (w *world) Queried(t *engine.Task, q table.Query) {
 	}
 }
 
-// Posted judges a frame that a task hands to a connection. The frame is taken or the
-// connection is gone.
+// Posted checks a frame that a task hands to a connection. taken is false if the front reported the
+// connection as gone.
 func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, taken bool) {
-	var k *line
+	var k *connection
 	if sock != nil {
-		k = sock.Owner.(*line)
+		k = sock.Owner.(*connection)
 	}
 	var f skaldpb.RelayFrame
 	if err := proto.Unmarshal(d.Data, &f); err != nil {
@@ -160,14 +163,14 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	}
 	if r := f.GetResults(); r != nil {
 		w.resultsPosted(t, k, r, taken)
-	} else if own && d.Mark == 0 && saidOf(t) != nil {
-		w.answerPosted(t, k, saidOf(t), &f, taken)
+	} else if own && d.Mark == 0 && frameOf(t) != nil {
+		w.answerPosted(t, k, frameOf(t), &f, taken)
 	}
 	switch f := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_Message:
 		w.messagePosted(t, k, f.Message, taken)
 	case *skaldpb.RelayFrame_PresenceEvent:
-		if d.Mark == 0 { // otherwise it was judged when it was put into the lane
+		if d.Mark == 0 { // otherwise it was checked when it was put into the lane
 			w.presencePosted(t, k, f.PresenceEvent)
 		}
 	case *skaldpb.RelayFrame_Error:
@@ -196,9 +199,9 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	if !taken || k == nil || k.lane == "" {
 		return
 	}
-	if l := w.ghost.lanes[k.lane]; l != nil && l.silent > 0 {
-		// Only the close stops a handler that has looked before. A connection that the front has
-		// called gone is closed later, by a job.
+	if l := w.model.lanes[k.lane]; l != nil && l.silent > 0 {
+		// Only closing the connection stops a handler that read the member before the revocation.
+		// If the front has wrongly reported the connection as gone, a job closes it later.
 		underWay := sock.Denied() && t.Start <= l.silent
 		if f.GetError() == nil && f.GetAuthError() == nil && !underWay {
 			w.e.Violate(propRevoked, "%v posts %s to %v after AuthorizeOk has confirmed the revocation", t, w.describe(&f), k)
@@ -206,11 +209,11 @@ func (w *world) Posted(t *engine.Task, sock *engine.Socket, d gateway.Message, t
 	}
 }
 
-// checkTurn judges a frame that somebody else than the connection's own handler
-// posts past the mailbox: AuthOk comes first, then the mailbox, then new traffic.
-func (w *world) checkTurn(t *engine.Task, k *line, f *skaldpb.RelayFrame) {
-	m := w.ghost.memberOf(k.peer)
-	if m == nil || m.conn != k.sock.ID || m.cs != 1 || k.joins > 1 || k.reopened {
+// checkTurn checks a frame that another handler posts directly, bypassing the mailbox. The order
+// must be AuthOk, then the mailbox, then new traffic.
+func (w *world) checkTurn(t *engine.Task, k *connection, f *skaldpb.RelayFrame) {
+	m := w.model.memberOf(k.peer)
+	if m == nil || m.conn != k.sock.ID || m.connState != 1 || k.joins > 1 || k.reopened {
 		return
 	}
 	if f.GetMessage() != nil || f.GetPresenceEvent() != nil || f.GetPeerOffline() != nil {
@@ -218,9 +221,9 @@ func (w *world) checkTurn(t *engine.Task, k *line, f *skaldpb.RelayFrame) {
 	}
 }
 
-// findEntry finds the place in the mailbox that a mark speaks of.
-func (w *world) findEntry(t *engine.Task, k *line, d gateway.Message, taken bool) {
-	l := w.ghost.lanes[k.lane]
+// findEntry finds the mailbox entry that a posted mark refers to, and checks the post against it.
+func (w *world) findEntry(t *engine.Task, k *connection, d gateway.Message, taken bool) {
+	l := w.model.lanes[k.lane]
 	if l == nil {
 		w.e.Violate(propLoss, "%v posts a marked frame to %v, which no member stands behind", t, k)
 		return
@@ -231,8 +234,9 @@ func (w *world) findEntry(t *engine.Task, k *line, d gateway.Message, taken bool
 	}
 	k.marked[d.Mark] = e
 	e.handed = append(e.handed, k.sock.ID)
-	if !k.acks { // else nothing follows from a post
-		e.posted, e.sent = true, e.sent || taken
+	if !k.acks { // with acknowledgements, a post proves nothing
+		e.posted = true
+		e.sent = e.sent || taken
 	}
 	if e.msg != nil && !bytes.Contains(d.Data, e.msg.ciphertext) {
 		w.e.Violate(propBytes, "%v posts other bytes than those of %v", t, e.msg)
@@ -241,21 +245,21 @@ func (w *world) findEntry(t *engine.Task, k *line, d gateway.Message, taken bool
 	if !read {
 		at = t.At
 	}
-	// What a handler was given to send it need not read from the mailbox again.
-	own := saidOf(t).carries(e.msg)
+	// A handler need not reread its own message from the mailbox.
+	own := frameOf(t).carries(e.msg)
 	if e.stored() && !own && !w.e.SetBack() && !at.Before(e.expires) {
 		w.e.Violate(propExpiry, "%v posts %v, which has expired at %v", t, e.describe(), e.expires)
 	}
 }
 
-// messagePosted judges a message on its way to a peer.
-func (w *world) messagePosted(t *engine.Task, k *line, f *skaldpb.Message, taken bool) {
+// messagePosted checks a message on its way to a peer.
+func (w *world) messagePosted(t *engine.Task, k *connection, f *skaldpb.Message, taken bool) {
 	m := w.findMessage(f.GetCiphertext())
 	if m == nil || k == nil || m.to != k.peer || m.from.space != k.peer.space {
 		w.e.Violate(propBytes, "%v posts a message to %v that nobody has sent there", t, k)
 		return
 	}
-	if saidOf(t).carries(m) && taken {
+	if frameOf(t).carries(m) && taken {
 		factsOf(t).about(m).posted = true
 	}
 	if !taken {
@@ -267,8 +271,8 @@ func (w *world) messagePosted(t *engine.Task, k *line, f *skaldpb.Message, taken
 		most = 2 // the sweeper takes a handler that is still at work for dead, and drains beside it
 	}
 	// A peer that acknowledges drops a copy by its number. One process knows each copy of an envelope.
-	once := m.attempts <= 1 || m.live && m.numbered && w.e.Plan.Mode == engine.OneProcess
-	if k.posts[m] > most && once && (!k.acks || m.live && !m.queued) && w.mishaps == 0 && w.e.Faults() == 0 {
+	once := m.attempts <= 1 || (m.live && m.numbered && w.e.Plan.Mode == engine.OneProcess)
+	if k.posts[m] > most && once && (!k.acks || (m.live && !m.queued)) && w.handlerFaults == 0 && w.e.Faults() == 0 {
 		w.e.Violate(propTwice, "%v posts %v to %v for the second time", t, m, k)
 	}
 	if w.e.Plan.Mode == engine.Functions && m.live && !k.sock.Attached() {
@@ -276,7 +280,7 @@ func (w *world) messagePosted(t *engine.Task, k *line, f *skaldpb.Message, taken
 	}
 }
 
-// observeNotice judges a frame of the relay itself that waits in a mailbox.
+// observeNotice checks a frame of the relay itself that waits in a mailbox.
 func (w *world) observeNotice(t *engine.Task, to *peer, data []byte) {
 	var f skaldpb.RelayFrame
 	if proto.Unmarshal(data, &f) != nil {
@@ -284,33 +288,33 @@ func (w *world) observeNotice(t *engine.Task, to *peer, data []byte) {
 		return
 	}
 	if p := f.GetPresenceEvent(); p != nil {
-		if m := w.ghost.memberOf(to); m != nil {
-			w.presencePosted(t, w.line(m.conn), p)
+		if m := w.model.memberOf(to); m != nil {
+			w.presencePosted(t, w.connection(m.conn), p)
 		}
 	}
 }
 
-// presencePosted judges what a member is told about another one.
-func (w *world) presencePosted(t *engine.Task, k *line, f *skaldpb.PresenceEvent) {
+// presencePosted checks what a member is told about another one.
+func (w *world) presencePosted(t *engine.Task, k *connection, f *skaldpb.PresenceEvent) {
 	p := w.peerOf(f.GetPubkey())
 	if p == nil || k == nil || k.peer.space != p.space {
 		w.e.Violate(propPresence, "%v tells %v about somebody else's member", t, k)
 		return
 	}
-	m := w.ghost.memberOf(p)
-	if f.GetStatus() == skaldpb.Status_STATUS_OFFLINE && w.e.Plan.Mode == engine.OneProcess && w.ghost.online(m) {
+	m := w.model.memberOf(p)
+	if f.GetStatus() == skaldpb.Status_STATUS_OFFLINE && w.e.Plan.Mode == engine.OneProcess && w.model.online(m) {
 		w.e.Violate(propPresence, "%v tells %v that %v is OFFLINE, which is connected by %s", t, k, p, m.conn)
 	}
 }
 
-// Pushed judges a push.
+// Pushed checks a push.
 func (w *world) Pushed(t *engine.Task, n push.Notification) {
 	for _, p := range w.peers {
 		if !strings.HasPrefix(n.Token, p.device[:len(p.device)-1]) {
 			continue
 		}
-		m := w.ghost.memberOf(p)
-		if (m == nil || m.tok != n.Token) && factsOf(t).pushToken != n.Token {
+		m := w.model.memberOf(p)
+		if (m == nil || m.pushToken != n.Token) && factsOf(t).pushToken != n.Token {
 			w.e.Violate(propRevoked, "%v pushes to %v, whose token is gone", t, p)
 		}
 		p.pushed = w.e.Step

@@ -42,7 +42,8 @@ func (w *world) disconnect(ns *namespace, key string) {
 func (w *world) suspend(ns *namespace, on bool) {
 	name := "resume"
 	if on {
-		name, ns.everSuspended = "suspend", true
+		name = "suspend"
+		ns.everSuspended = true
 	}
 	ns.suspended = on
 	w.e.Call(name, func(ctx context.Context, in engine.Instance) (any, error) {
@@ -62,10 +63,11 @@ func (w *world) revoke(p *peer) {
 
 func revokeCall(p *peer) string { return "revoke " + p.name }
 
-// checkSuspended looks at a world at rest: nobody stays connected to a suspended namespace.
+// checkSuspended checks that nobody stays connected to a suspended namespace once the world is at rest.
 func (w *world) checkSuspended() {
-	for _, k := range w.lines {
-		m, root := w.ghost.memberOf(k.peer), w.ghost.memberOf(k.peer.space.agent)
+	for _, k := range w.connections {
+		m := w.model.memberOf(k.peer)
+		root := w.model.memberOf(k.peer.space.agent)
 		// A call that has met a fault has reported an error, and the operator has to repeat it.
 		if root == nil || !root.suspended || k.peer.space.suspendFailed || m == nil || m.conn != k.sock.ID {
 			continue
@@ -97,12 +99,12 @@ func (w *world) closeVanished() {
 		if phone.agent || !phone.connected() || !agent.connected() {
 			continue
 		}
-		phone.line.sock.Lose()
-		agent.line.sendMessage(phone, false)
+		phone.connection.sock.Lose()
+		agent.connection.sendMessage(phone, false)
 		w.e.Rest(5 * time.Second)
 		w.disconnect(phone.space, phone.ident.hex)
 		w.e.Settle()
-		if m := w.ghost.memberOf(phone); m != nil && !w.ghost.online(m) {
+		if m := w.model.memberOf(phone); m != nil && !w.model.online(m) {
 			w.checkWoken(phone, m)
 		}
 		return

@@ -19,9 +19,9 @@ type outbox struct {
 
 // item is a message or a command in an outbox.
 type item struct {
-	said  *said
-	frame *skaldpb.RelayFrame
-	id    uint64 // of a stored message
+	sentFrame *sentFrame
+	frame     *skaldpb.RelayFrame
+	id        uint64 // of a stored message
 	// envelope is the number of the last one that held it, 0 while it is to be sent.
 	envelope uint64
 	final    bool // the sender has read its final result
@@ -32,7 +32,7 @@ const maxHeld = 8
 
 // openOutbox begins the use of the outbox on a connection. What was meant for an earlier pairing is
 // given up, because its keys are gone.
-func (k *line) openOutbox() {
+func (k *connection) openOutbox() {
 	o := &k.peer.outbox
 	if o.lane != k.lane {
 		*o = outbox{lane: k.lane, stream: o.stream + 1}
@@ -40,11 +40,13 @@ func (k *line) openOutbox() {
 	k.sendAgain()
 }
 
-func (k *line) hold(f *skaldpb.RelayFrame, about *said) {
+// hold adds a frame to the outbox, and sends it if possible.
+func (k *connection) hold(f *skaldpb.RelayFrame, about *sentFrame) {
 	o := &k.peer.outbox
-	it := &item{said: about, frame: f}
+	it := &item{sentFrame: about, frame: f}
 	if m := about.msg; m != nil {
-		if m.numbered = true; !m.live {
+		m.numbered = true
+		if !m.live {
 			o.lastID++
 			it.id = o.lastID
 			m.hints = k.world.drawHints()
@@ -57,24 +59,27 @@ func (k *line) hold(f *skaldpb.RelayFrame, about *said) {
 	k.pump()
 }
 
-// sendAgain is a sender that has stopped waiting, for an answer or for its rate.
-func (k *line) sendAgain() {
+// sendAgain resends the outbox, as a sender does after a timeout or a rate limit. Live messages are
+// not resent.
+func (k *connection) sendAgain() {
 	o := &k.peer.outbox
 	o.items = slices.DeleteFunc(o.items, func(it *item) bool {
-		m := it.said.msg
+		m := it.sentFrame.msg
 		sent := it.envelope != 0
-		if it.envelope = 0; m == nil || !m.live {
+		it.envelope = 0
+		if m == nil || !m.live {
 			return false
 		}
 		m.givenUp = sent
 		return sent
 	})
-	k.inFlight, k.throttled = 0, false
+	k.inFlight = 0
+	k.throttled = false
 	k.pump()
 }
 
 // pump sends what may be sent now.
-func (k *line) pump() {
+func (k *connection) pump() {
 	for !k.throttled && !k.suspended && (k.inFlight == 0 || !k.text) {
 		items, entries := k.nextEntries()
 		if len(items) == 0 {
@@ -85,71 +90,84 @@ func (k *line) pump() {
 }
 
 // nextEntries chooses the entries of the next envelope.
-func (k *line) nextEntries() (items []*item, entries []*skaldpb.Entry) {
-	last, blocked := map[*peer]uint64{}, map[*peer]bool{}
+func (k *connection) nextEntries() (items []*item, entries []*skaldpb.Entry) {
+	last := map[*peer]uint64{}
+	blocked := map[*peer]bool{}
 	commanded := false
 	for _, it := range k.peer.outbox.items {
-		entry, m := &skaldpb.Entry{Frame: it.frame, Id: it.id}, it.said.msg
+		entry := &skaldpb.Entry{Frame: it.frame, Id: it.id}
+		m := it.sentFrame.msg
 		ready := it.envelope == 0
 		switch {
 		case m == nil:
-			ready, commanded = ready && !commanded, true
+			ready = ready && !commanded
+			commanded = true
 		case m.live:
-			blocked[m.to] = blocked[m.to] || ready && last[m.to] != 0
+			blocked[m.to] = blocked[m.to] || (ready && last[m.to] != 0)
 			ready = ready && !blocked[m.to]
 		default:
-			entry.After, last[m.to] = last[m.to], it.id
+			entry.After = last[m.to]
+			last[m.to] = it.id
 			m.hints.writeTo(entry)
 			ready = ready && !blocked[m.to]
 		}
 		if !ready {
 			continue
 		}
-		if items, entries = append(items, it), append(entries, entry); k.world.plan.large {
+		items = append(items, it)
+		entries = append(entries, entry)
+		if k.world.plan.large {
 			break
 		}
 	}
 	return items, entries
 }
 
-func (k *line) sendEnvelope(items []*item, entries []*skaldpb.Entry) {
+func (k *connection) sendEnvelope(items []*item, entries []*skaldpb.Entry) {
 	k.envelopes++
 	k.inFlight = k.envelopes
-	s := &said{what: fmt.Sprintf("Envelope %d", k.envelopes), items: items}
+	s := &sentFrame{what: fmt.Sprintf("Envelope %d", k.envelopes), items: items}
 	for _, it := range items {
 		it.envelope = k.envelopes
-		s.what += " [" + it.said.String() + "]"
-		if c := it.said; c.msg == nil { // the checks of commands look here
-			s.command, s.list, s.listed, s.window = it, c.list, c.listed, c.window
+		s.what += " [" + it.sentFrame.String() + "]"
+		if c := it.sentFrame; c.msg == nil { // the checks of commands look here
+			s.command = it
+			s.list = c.list
+			s.listed = c.listed
+			s.window = c.window
 		}
 	}
 	if k.last > k.acked {
-		s.ack, k.acked = k.last, k.last
+		s.ack = k.last
+		k.acked = k.last
 	}
 	k.throughProxy(&skaldpb.RelayFrame{
 		Envelope: &skaldpb.Envelope{Number: k.envelopes, Stream: k.peer.outbox.stream, Entries: entries}, Ack: s.ack,
 	}, s)
 }
 
-// gotResults is a sender that reads the answer to an envelope.
-func (k *line) gotResults(r *skaldpb.Results) {
+// gotResults processes the answer to an envelope.
+func (k *connection) gotResults(r *skaldpb.Results) {
 	o := &k.peer.outbox
 	var answers []*item
 	var frames []*skaldpb.RelayFrame
 	for i, it := range k.sentIn[r.GetEnvelope()] {
-		if it.envelope != r.GetEnvelope() || k != k.peer.line || !slices.Contains(o.items, it) {
+		if it.envelope != r.GetEnvelope() || k != k.peer.connection || !slices.Contains(o.items, it) {
 			continue
 		}
-		result, m := r.GetResults()[i], it.said.msg
+		result := r.GetResults()[i]
+		m := it.sentFrame.msg
 		if result.GetRetry() && (m == nil || !m.live) {
-			it.envelope, k.throttled = 0, true
+			it.envelope = 0
+			k.throttled = true
 			continue
 		}
 		it.final = true
 		if m != nil {
 			k.world.messageAnswered(m, result)
 		} else {
-			answers, frames = append(answers, it), append(frames, result.GetAnswer())
+			answers = append(answers, it)
+			frames = append(frames, result.GetAnswer())
 		}
 	}
 	o.items = slices.DeleteFunc(o.items, func(it *item) bool { return it.final })
@@ -158,7 +176,7 @@ func (k *line) gotResults(r *skaldpb.Results) {
 	}
 	for i, it := range answers {
 		if frames[i].GetPairingReady() != nil {
-			it.said.window.ready = true
+			it.sentFrame.window.ready = true
 		} else {
 			k.peer.receive(k, frames[i])
 		}
@@ -168,7 +186,7 @@ func (k *line) gotResults(r *skaldpb.Results) {
 
 // throughProxy sends a frame over a text connection, on which a proxy may drop it, hold it back or
 // repeat it later. That comes on top of what the front does.
-func (k *line) throughProxy(f *skaldpb.RelayFrame, s *said) {
+func (k *connection) throughProxy(f *skaldpb.RelayFrame, s *sentFrame) {
 	if env := f.GetEnvelope(); env != nil {
 		k.sentIn[env.GetNumber()] = s.items
 	}
@@ -191,15 +209,15 @@ func (k *line) throughProxy(f *skaldpb.RelayFrame, s *said) {
 }
 
 // release lets one frame through that was held back, in either direction.
-func (k *line) release() {
+func (k *connection) release() {
 	i := k.world.e.Rand.IntN(len(k.delayed))
 	pass := k.delayed[i]
 	k.delayed = slices.Delete(k.delayed, i, i+1)
 	pass()
 }
 
-// ackOptions are what only a peer with acknowledged delivery does.
-func (k *line) ackOptions() (out []option) {
+// ackOptions returns the actions that only a peer with acknowledged delivery has.
+func (k *connection) ackOptions() (out []option) {
 	if len(k.peer.outbox.items) > 0 && k.sock.Queued() < 3 {
 		weight := 4
 		if k.throttled || k.sock.Queued() == 0 {

@@ -38,16 +38,15 @@ type namespace struct {
 	suspendFailed            bool // a call has ended without having done all
 }
 
-// pairingWindow is one window as peers see it; its state in the relay is the
-// model's.
+// pairingWindow holds both the peers' view of a window and the model of its item in the relay.
 type pairingWindow struct {
-	token  []byte
-	line   *line  // that has asked for it
-	ttl    uint32 // seconds that were asked for
-	ready  bool   // the agent has been told PairingReady
-	closed bool   // the agent has been told PairingStopOk
+	token      []byte
+	connection *connection // the connection that asked for it
+	ttl        uint32      // seconds that were asked for
+	ready      bool        // the agent has been told PairingReady
+	closed     bool        // the agent has been told PairingStopOk
 	// admitted are the connections that were let in by this token.
-	admitted map[*line]bool
+	admitted map[*connection]bool
 	// state of the item that the relay keeps
 	open    bool
 	used    bool
@@ -57,15 +56,15 @@ type pairingWindow struct {
 
 // peer is an agent or a phone.
 type peer struct {
-	world   *world
-	space   *namespace
-	ident   *identity
-	name    string
-	key     table.Key // of its member, see memberOf
-	agent   bool
-	device  string // device token
-	line    *line
-	pairing *line // a phone's connection for pairing
+	world      *world
+	space      *namespace
+	ident      *identity
+	name       string
+	key        table.Key // of its member, see memberOf
+	agent      bool
+	device     string // device token
+	connection *connection
+	pairing    *connection // a phone's connection for pairing
 
 	acks   bool // it offers acknowledged delivery
 	outbox outbox
@@ -73,7 +72,7 @@ type peer struct {
 	pairings int           // how often a phone was registered
 	heard    map[*peer]int // which pairing of each phone an agent has read of last
 
-	paired      bool // a phone believes to be
+	paired      bool // the phone believes that it is paired
 	pushed      int  // step of the last push
 	pushRefused int  // step at which the queue has last refused the job of a push
 	cutOff      bool // it was removed while it was connected
@@ -140,30 +139,33 @@ func (w *world) spaceOf(group string) *namespace {
 	return nil
 }
 
-// members are all peers of a namespace.
+// members returns all peers of a namespace.
 func (ns *namespace) members() []*peer {
 	return append([]*peer{ns.agent}, ns.phones...)
 }
 
-func (k *line) sendMessage(to *peer, live bool) {
-	w, from := k.world, k.peer
+func (k *connection) sendMessage(to *peer, live bool) {
+	w := k.world
+	from := k.peer
 	size := 40 + w.e.Rand.IntN(200)
 	if w.plan.large && (!live || w.e.Chance(200)) {
 		size = largeFrame
 	}
 	m := newMessage(len(w.messages), from, to, live, size)
 	from.sent[to]++
-	m.seq, m.sock = from.sent[to], k
+	m.seq = from.sent[to]
+	m.sock = k
 	w.messages = append(w.messages, m)
 	k.send("message", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 		Ciphertext: m.ciphertext, Nonce: m.nonce, Peer: to.ident.pub, Live: live,
-	}}}, &said{msg: m})
+	}}}, &sentFrame{msg: m})
 }
 
-func (k *line) sendAuth() {
-	p, ns := k.peer, k.peer.space
+func (k *connection) sendAuth() {
+	p := k.peer
+	ns := k.peer.space
 	a := &skaldpb.Auth{Signature: p.ident.sign(k.nonce), Acks: k.acks}
-	e := &said{}
+	e := &sentFrame{}
 	what := ""
 	switch k.role {
 	case asAgent:
@@ -182,7 +184,8 @@ func (k *line) sendAuth() {
 			Platform: skaldpb.Platform_PLATFORM_IOS,
 		}}
 	case asPairing:
-		what, e.window = "Auth(pairing)", k.token
+		what = "Auth(pairing)"
+		e.window = k.token
 		a.Role = &skaldpb.Auth_Pairing{Pairing: &skaldpb.AuthPairing{
 			NamespaceId: ns.id, ClientEd25519Pub: p.ident.pub, ClientX25519Pub: p.ident.x25519,
 			PairingToken: k.token.token, DeviceToken: p.device, Platform: skaldpb.Platform_PLATFORM_IOS,
@@ -191,8 +194,8 @@ func (k *line) sendAuth() {
 	k.send(what, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Auth{Auth: a}}, e)
 }
 
-func (k *line) sendAuthorize(list map[*peer]bool) {
-	e := &said{list: true, listed: make(map[*peer]bool)}
+func (k *connection) sendAuthorize(list map[*peer]bool) {
+	e := &sentFrame{list: true, listed: make(map[*peer]bool)}
 	a := &skaldpb.Authorize{}
 	what := "Authorize"
 	for _, p := range k.peer.space.phones {
@@ -205,23 +208,23 @@ func (k *line) sendAuthorize(list map[*peer]bool) {
 	k.send(what, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: a}}, e)
 }
 
-func (k *line) sendPairingStart(ttl uint32) {
+func (k *connection) sendPairingStart(ttl uint32) {
 	ns := k.peer.space
-	w := &pairingWindow{line: k, ttl: ttl, token: newToken(1<<32 + uint64(len(ns.windows)) + uint64(ns.index)<<16), admitted: make(map[*line]bool)}
+	w := &pairingWindow{connection: k, ttl: ttl, token: newToken(1<<32 + uint64(len(ns.windows)) + uint64(ns.index)<<16), admitted: make(map[*connection]bool)}
 	ns.windows = append(ns.windows, w)
 	k.send("PairingStart", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
 		PairingStart: &skaldpb.PairingStart{PairingToken: w.token, Ttl: ttl},
-	}}, &said{window: w})
+	}}, &sentFrame{window: w})
 }
 
-func (k *line) sendPairingStop() {
+func (k *connection) sendPairingStop() {
 	k.send("PairingStop", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{
 		PairingStop: &skaldpb.PairingStop{},
-	}}, &said{})
+	}}, &sentFrame{})
 }
 
-// sendNonsense sends a frame that is not for this peer to send.
-func (k *line) sendNonsense() {
+// sendInvalid sends a frame that is malformed or not allowed for this peer.
+func (k *connection) sendInvalid() {
 	p := k.peer
 	f := &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_AuthOk{AuthOk: &skaldpb.AuthOk{}}}
 	switch k.world.e.Rand.IntN(4) {
@@ -234,11 +237,11 @@ func (k *line) sendNonsense() {
 	case 2:
 		f.Frame = &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{p.ident.pub[:31]}}}
 	}
-	k.send("nonsense", f, &said{nonsense: true})
+	k.send("nonsense", f, &sentFrame{invalid: true})
 }
 
-func (k *line) sendPresenceRequest() {
+func (k *connection) sendPresenceRequest() {
 	k.send("PresenceRequest", &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{
 		PresenceRequest: &skaldpb.PresenceRequest{},
-	}}, &said{})
+	}}, &sentFrame{})
 }

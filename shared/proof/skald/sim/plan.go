@@ -21,7 +21,7 @@ type plan struct {
 	ttl       time.Duration // of a message
 	perMinute int64
 	perIP     int64
-	large     bool // frames so large that a pump has to pause
+	large     bool // frames are so large that a drain has to pause
 	step      int  // operations of one step of a list
 
 	pairing, revoking int  // weights of what peers do
@@ -73,19 +73,25 @@ func drawPlan(seed uint64, general *engine.Plan) plan {
 		p.perIP = 30
 	}
 	if one(3) { // few peers that are busy with each other
-		p.phones, p.paired, p.queued = pick(1, 1, 2), true, 4
-		general.Churn, general.Freeze, general.Steps = pick(2, 4), pick(20, 50), pick(300, 500)
+		p.phones = pick(1, 1, 2)
+		p.paired = true
+		p.queued = 4
+		general.Churn = pick(2, 4)
+		general.Freeze = pick(20, 50)
+		general.Steps = pick(300, 500)
 	}
 	if one(24) && seed < engine.Harsh {
-		p.large, p.messages, p.cap = true, 12, 200
+		p.large = true
+		p.messages = 12
+		p.cap = 200
 	}
 	p.step = pick(0, 3, 3, 5)
 	return p
 }
 
-// drawLater draws what the oldest kept seeds did not have. It has a source of its own, so that
-// they keep their schedules without it.
-func (p *plan) drawLater(e *engine.Engine) {
+// drawExtensions draws the features that are newer than the oldest regression seeds. It uses a
+// separate random source, so those seeds keep their schedules when it is not called.
+func (p *plan) drawExtensions(e *engine.Engine) {
 	r := rand.New(rand.NewPCG(e.Seed, 0x6c61746572))
 	e.DispatchConcurrently()
 	p.operator = r.IntN(3) == 0
@@ -93,11 +99,13 @@ func (p *plan) drawLater(e *engine.Engine) {
 	case 0:
 		p.acks = math.MaxUint32
 	case 1:
-		p.acks, p.upgrades = r.Uint32(), true
+		p.acks = r.Uint32()
+		p.upgrades = true
 	default:
 		return
 	}
-	if p.proxy = []int{0, 100, 300}[r.IntN(3)]; r.IntN(8) > 0 {
+	p.proxy = []int{0, 100, 300}[r.IntN(3)]
+	if r.IntN(8) > 0 {
 		p.silence = pushSilence
 	}
 	if e.Seed%3 == 1 {

@@ -11,9 +11,9 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Received is a frame that a peer reads.
+// Received implements engine.World: a peer reads a frame.
 func (w *world) Received(sock *engine.Socket, d engine.Frame) {
-	k := sock.Owner.(*line)
+	k := sock.Owner.(*connection)
 	if d.GatewayError {
 		k.gatewayError()
 		return
@@ -30,11 +30,11 @@ func (w *world) Received(sock *engine.Socket, d engine.Frame) {
 	k.handle(&f, k.marked[d.Mark])
 }
 
-// gatewayError is a peer that learns that the front may have dropped one of its frames.
-func (k *line) gatewayError() {
+// gatewayError reacts to the front's error frame, which means that one of the peer's frames may be lost.
+func (k *connection) gatewayError() {
 	switch {
 	case !k.authed:
-		k.sock.HangUp() // no answer to its Auth may come
+		k.sock.HangUp() // its Auth may never be answered
 	case k.acks && !k.suspended:
 		k.sendAck()
 		k.sendAgain()
@@ -42,7 +42,7 @@ func (k *line) gatewayError() {
 }
 
 // handle gives a frame to the app; e is its place in the mailbox, if it has one.
-func (k *line) handle(f *skaldpb.RelayFrame, e *entry) {
+func (k *connection) handle(f *skaldpb.RelayFrame, e *entry) {
 	switch {
 	case e == nil:
 	case k.acks:
@@ -53,13 +53,13 @@ func (k *line) handle(f *skaldpb.RelayFrame, e *entry) {
 	if paired := f.GetClientPaired(); paired != nil {
 		client := k.world.peerOf(paired.GetClientEd25519Pub())
 		k.read = append(k.read, announcementOf(client))
-		k.peer.hear(client, e)
+		k.peer.readClientPaired(client, e)
 	}
 	k.peer.receive(k, f)
 }
 
-// receive is a peer that reads a frame.
-func (p *peer) receive(k *line, f *skaldpb.RelayFrame) {
+// receive simulates the app's reaction to a frame.
+func (p *peer) receive(k *connection, f *skaldpb.RelayFrame) {
 	w := p.world
 	switch f := f.GetFrame().(type) {
 	case *skaldpb.RelayFrame_Challenge:
@@ -101,8 +101,8 @@ func (p *peer) receive(k *line, f *skaldpb.RelayFrame) {
 	}
 }
 
-// admitted is a peer that has read AuthOk.
-func (p *peer) admitted(k *line) {
+// admitted reacts to AuthOk.
+func (p *peer) admitted(k *connection) {
 	w := p.world
 	if k.acks && !k.authed {
 		k.openOutbox()
@@ -122,8 +122,8 @@ func (p *peer) admitted(k *line) {
 	}
 }
 
-// gotMessage checks order, duplicates and bytes at the very end of the way.
-func (p *peer) gotMessage(k *line, f *skaldpb.Message) {
+// gotMessage checks order, duplicates and bytes as the recipient sees them.
+func (p *peer) gotMessage(k *connection, f *skaldpb.Message) {
 	w := p.world
 	m := w.findMessage(f.GetCiphertext())
 	if m == nil || m.to != p {
@@ -143,7 +143,7 @@ func (p *peer) gotMessage(k *line, f *skaldpb.Message) {
 	if m.seq <= p.seen[m.from] {
 		// A live message whose sender has gone on without it is dropped for its counter. So is one
 		// that the functions handle again, as they write nothing for it.
-		if m.givenUp || m.live && m.numbered && m.attempts > 1 && w.e.Plan.Mode == engine.Functions {
+		if m.givenUp || (m.live && m.numbered && m.attempts > 1 && w.e.Plan.Mode == engine.Functions) {
 			return
 		}
 		if newer := w.overtaker(m); newer == nil || !w.mayOvertake(m, newer) {
@@ -155,7 +155,7 @@ func (p *peer) gotMessage(k *line, f *skaldpb.Message) {
 	p.seen[m.from] = m.seq
 }
 
-// overtaker is the message that was received although it was sent after m.
+// overtaker returns a message that was received although it was sent after m.
 func (w *world) overtaker(m *message) *message {
 	for _, o := range w.messages {
 		if o.from == m.from && o.to == m.to && o.seq > m.seq && o.received {
@@ -173,18 +173,18 @@ func (w *world) mayOvertake(old, young *message) bool {
 	if w.e.SetBack() && slices.ContainsFunc(old.entries, (*entry).expired) {
 		return true // it had expired, and the clock has brought it back
 	}
-	if l := w.ghost.lanes[old.sock.lane]; l == nil || l.dead != "" {
+	if l := w.model.lanes[old.sock.lane]; l == nil || l.dead != "" {
 		return true // its sender was removed while it was under way
 	}
 	return w.e.Plan.Mode == engine.Functions && old.sock != young.sock && !old.inTime && !old.numbered &&
 		(old.ended == 0 || young.begun <= old.ended) && (young.ended == 0 || old.begun <= young.ended)
 }
 
-// transientTTL is how long what is bound to a connection waits at most.
+// transientTTL is the lifetime of a mailbox entry that is bound to a connection.
 const transientTTL = 24 * time.Hour
 
 // gotPresence notes what a connection is told about another member.
-func (p *peer) gotPresence(k *line, f *skaldpb.PresenceEvent) {
+func (p *peer) gotPresence(k *connection, f *skaldpb.PresenceEvent) {
 	w := p.world
 	other := w.peerOf(f.GetPubkey())
 	if other == nil || other.space != p.space || other == p {
@@ -192,7 +192,7 @@ func (p *peer) gotPresence(k *line, f *skaldpb.PresenceEvent) {
 		return
 	}
 	online := f.GetStatus() == skaldpb.Status_STATUS_ONLINE
-	if was, told := k.view[other]; told && was == online && w.e.Plan.Mode == engine.OneProcess && w.mishaps == 0 && !other.cutOff && !w.e.Leapt(transientTTL) {
+	if was, told := k.view[other]; told && was == online && w.e.Plan.Mode == engine.OneProcess && w.handlerFaults == 0 && !other.cutOff && !w.e.Leapt(transientTTL) {
 		// (After a leap of the clock, what came between may have expired while it waited.)
 		w.e.Violate(propPresence, "%v is told twice in a row that %v is %s", k, other, onOff(online))
 	}

@@ -21,64 +21,66 @@ func announcementOf(phone *peer) announcement {
 	return announcement{phone, phone.pairings}
 }
 
-func (k *line) hasRead(phone *peer) bool { return slices.Contains(k.read, announcementOf(phone)) }
+func (k *connection) hasRead(phone *peer) bool { return slices.Contains(k.read, announcementOf(phone)) }
 
 // rejected checks a write after which a pending phone is not announced again.
 func (w *world) rejected(t *engine.Task, m *member) {
-	w.ghost.lane(m.lane).rejected = w.e.Step
-	k, list := lineOf(t), saidOf(t)
+	w.model.lane(m.lane).rejected = w.e.Step
+	k := connectionOf(t)
+	list := frameOf(t)
 	switch {
 	case list == nil || !list.list || list.listed[m.peer] || k.peer != m.peer.space.agent:
 		w.e.Violate(propAnnounce, "%v rejects %v, which no list of its agent omits", t, m.peer)
 	case k.acks:
 		w.e.Violate(propAnnounce, "%v rejects %v on a connection with acknowledged delivery", t, m.peer)
-	case !slices.ContainsFunc(k.lists, func(other *said) bool { return other != list }):
+	case !slices.ContainsFunc(k.lists, func(other *sentFrame) bool { return other != list }):
 		w.e.Violate(propAnnounce, "%v rejects %v by the first list of a connection", t, m.peer)
 	case !k.mayHaveConfirmed(m.peer):
 		w.e.Violate(propAnnounce, "%v rejects %v, of which this connection has not heard", t, m.peer)
 	}
 }
 
-// mayHaveConfirmed allows for the functions, which can only infer that a post has arrived.
-func (k *line) mayHaveConfirmed(phone *peer) bool {
+// mayHaveConfirmed reports whether the relay may assume that k has read the phone's ClientPaired.
+// The functions can only infer that a post has arrived.
+func (k *connection) mayHaveConfirmed(phone *peer) bool {
 	if k.world.e.Plan.Mode == engine.Functions {
 		return slices.Contains(k.announced, announcementOf(phone))
 	}
 	return k.hasRead(phone)
 }
 
-// isRepeat reports whether a ClientPaired with a mark comes by itself. Then the handler of the connection's Auth
-// posts it before it reads the mailbox.
-func (k *line) isRepeat(t *engine.Task, mark uint64) bool {
+// isRepeat reports whether a ClientPaired is a repeated announcement rather than a mailbox entry.
+// The handler of the connection's Auth posts those before it reads the mailbox.
+func (k *connection) isRepeat(t *engine.Task, mark uint64) bool {
 	_, drains := factsOf(t).laneRead[k.lane]
-	return mark == 0 || (lineOf(t) == k && !drains)
+	return mark == 0 || (connectionOf(t) == k && !drains)
 }
 
-// checkNotRejected checks a ClientPaired that comes by itself.
+// checkNotRejected checks that a repeated ClientPaired is not about a rejected phone.
 func (w *world) checkNotRejected(t *engine.Task, f *skaldpb.ClientPaired) {
-	m := w.ghost.memberOf(w.peerOf(f.GetClientEd25519Pub()))
-	if m != nil && m.rejected && w.ghost.lane(m.lane).rejected < t.Start {
+	m := w.model.memberOf(w.peerOf(f.GetClientEd25519Pub()))
+	if m != nil && m.rejected && w.model.lane(m.lane).rejected < t.Start {
 		w.e.Violate(propAnnounce, "%v announces %v, which was rejected", t, m.peer)
 	}
 }
 
 // reconnect gives an agent a new connection on which it decides nothing. It returns nil if that fails.
-func (w *world) reconnect(agent *peer) *line {
+func (w *world) reconnect(agent *peer) *connection {
 	agent.undecided = true
-	agent.line.sock.HangUp()
+	agent.connection.sock.HangUp()
 	w.e.Rest(0)
 	if !w.admit(agent, asAgent) {
 		return nil
 	}
-	return agent.line
+	return agent.connection
 }
 
 // checkAnnounced demands that a new connection hears of each phone that still awaits a decision.
 func (w *world) checkAnnounced() {
 	for _, ns := range w.spaces {
 		waiting := slices.DeleteFunc(slices.Clone(ns.phones), func(p *peer) bool {
-			m := w.ghost.memberOf(p)
-			return m == nil || m.gen != w.ghost.group(ns.group).gen || m.st != "pending" || m.again || m.rejected
+			m := w.model.memberOf(p)
+			return m == nil || m.gen != w.model.group(ns.group).gen || m.status != "pending" || m.again || m.rejected
 		})
 		if len(waiting) == 0 || !ns.agent.connected() {
 			continue
@@ -94,23 +96,24 @@ func (w *world) checkAnnounced() {
 
 // rejectAPhone has an agent reject a new phone as the published one does, and admit it after all.
 func (w *world) rejectAPhone() {
-	agent, phone := w.spaces[0].agent, w.spaces[0].phones[0]
-	if m := w.ghost.memberOf(phone); !agent.connected() || (m != nil && m.st == "pending") {
+	agent := w.spaces[0].agent
+	phone := w.spaces[0].phones[0]
+	if m := w.model.memberOf(phone); !agent.connected() || (m != nil && m.status == "pending") {
 		return
 	}
 	declare := func() {
 		w.e.Rest(5 * time.Second) // so that the list shows the functions what has arrived
-		agent.line.sendAuthorize(agent.list)
+		agent.connection.sendAuthorize(agent.list)
 		w.e.Rest(0)
 	}
 	agent.undecided = true
 	delete(agent.list, phone)
 	declare()
-	agent.line.sendPairingStart(0)
+	agent.connection.sendPairingStart(0)
 	w.e.Rest(0)
 	w.pairUnderAList(phone)
 	if w.e.Chance(500) { // the decision follows a repeated announcement
-		agent.line.sendPresenceRequest() // confirms the first
+		agent.connection.sendPresenceRequest() // confirms the first
 		w.e.Rest(0)
 		if w.reconnect(agent) == nil {
 			return
@@ -118,7 +121,7 @@ func (w *world) rejectAPhone() {
 	}
 	declare()
 	declare()
-	wantsAgain := agent.line.acks
+	wantsAgain := agent.connection.acks
 	k := w.reconnect(agent)
 	if k == nil {
 		return
@@ -139,8 +142,8 @@ func (w *world) pairUnderAList(phone *peer) {
 	if w.e.Plan.Mode == engine.Functions {
 		w.e.Hold(func(t *engine.Task, post []byte) bool { return pairs(t, phone) && post != nil })
 		w.e.Rest(0)
-		agent.line.sendAuthorize(agent.list)
+		agent.connection.sendAuthorize(agent.list)
 		w.e.Rest(0)
 	}
-	w.letGo()
+	w.releaseHeld()
 }

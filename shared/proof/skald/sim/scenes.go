@@ -10,56 +10,56 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Harsh schedules of the functions end with scenes that the histories have taught us. A scene holds
-// one handler up at the right place. The seed decides the rest.
+// Harsh schedules of the functions end with scripted races, called scenes, which package history
+// first found. Each stalls one handler at the critical point, and the seed decides the rest.
 
 func (w *world) harsh() bool { return w.e.Seed >= engine.Harsh }
 
 // connected reports whether a peer has a connection on which it was admitted.
-func (p *peer) connected() bool { return p.line != nil && p.line.authed }
+func (p *peer) connected() bool { return p.connection != nil && p.connection.authed }
 
 func (w *world) playScenes() {
 	if w.e.Plan.Mode != engine.Functions {
 		return
 	}
 	ns := w.spaces[0]
-	for _, scene := range []func(agent *line, phone *peer){w.lateFrame, w.lateOffline, w.longList} {
+	for _, scene := range []func(agent *connection, phone *peer){w.lateFrame, w.lateOffline, w.longList} {
 		i := slices.IndexFunc(ns.phones, (*peer).connected)
 		if i < 0 || !ns.agent.connected() || w.e.Failed() {
 			return
 		}
-		scene(ns.agent.line, ns.phones[i])
+		scene(ns.agent.connection, ns.phones[i])
 	}
 }
 
-// letGo ends a scene. The time is enough for a frame to come again.
-func (w *world) letGo() {
+// releaseHeld ends a scene, and waits long enough for a frame to be redelivered.
+func (w *world) releaseHeld() {
 	w.e.Hold(nil)
 	w.e.Rest(5 * time.Second)
 }
 
 // lateFrame has the last message of a connection handled so late that the next connection has
 // stopped waiting. Its handler passes the fence and is slow to post. The next message has to wait.
-func (w *world) lateFrame(agent *line, phone *peer) {
+func (w *world) lateFrame(agent *connection, phone *peer) {
 	if w.e.Plan.Loose {
 		return // without a queue the end of a connection does not wait for its frames
 	}
-	defer w.letGo()
-	old := phone.line
+	defer w.releaseHeld()
+	old := phone.connection
 	old.sendMessage(agent.peer, w.e.Chance(500))
 	late := w.messages[len(w.messages)-1]
 	late.inTime = true
-	w.e.Hold(func(t *engine.Task, _ []byte) bool { return lineOf(t) == old })
+	w.e.Hold(func(t *engine.Task, _ []byte) bool { return connectionOf(t) == old })
 	old.sock.HangUp()
 	if !w.admit(phone, asClient) {
 		return
 	}
-	next := phone.line
-	next.sendPresenceRequest() // waits in vain
+	next := phone.connection
+	next.sendPresenceRequest() // its wait for the old connection times out
 	w.e.Rest(0)
 	until := time.Now().Add(turnWait - time.Second)
 	w.e.Hold(func(t *engine.Task, post []byte) bool {
-		return lineOf(t) == old && post != nil && time.Now().Before(until)
+		return connectionOf(t) == old && post != nil && time.Now().Before(until)
 	})
 	w.e.Rest(0)
 	next.sendMessage(agent.peer, w.e.Chance(500))
@@ -68,7 +68,7 @@ func (w *world) lateFrame(agent *line, phone *peer) {
 
 // lateOffline has a phone pair again and come back before the handler of its pairing says OFFLINE.
 // That handler then dies. The others must still learn that the phone is online.
-func (w *world) lateOffline(agent *line, phone *peer) {
+func (w *world) lateOffline(agent *connection, phone *peer) {
 	w.e.Hold(func(t *engine.Task, post []byte) bool {
 		var f skaldpb.RelayFrame
 		return pairs(t, phone) && proto.Unmarshal(post, &f) == nil && f.GetPresenceEvent() != nil
@@ -77,22 +77,22 @@ func (w *world) lateOffline(agent *line, phone *peer) {
 	if t := w.e.Held(); t != nil {
 		t.DieAfterNext()
 	}
-	w.letGo()
+	w.releaseHeld()
 	w.checkQuiet()
 }
 
 // longList has a list replace all phones by one that has just paired. If it takes several steps,
 // that phone connects when the list is noted and nothing of it is applied.
-func (w *world) longList(agent *line, phone *peer) {
-	gr := w.ghost.group(phone.space.group)
-	w.e.Hold(func(t *engine.Task, _ []byte) bool { return lineOf(t) == agent && gr.noted != nil })
+func (w *world) longList(agent *connection, phone *peer) {
+	gr := w.model.group(phone.space.group)
+	w.e.Hold(func(t *engine.Task, _ []byte) bool { return connectionOf(t) == agent && gr.recorded != nil })
 	clear(agent.peer.list)
 	w.pairAndReturn(agent, phone)
-	w.letGo()
+	w.releaseHeld()
 }
 
 // pairAndReturn has a phone pair again, get on the list and connect.
-func (w *world) pairAndReturn(agent *line, phone *peer) {
+func (w *world) pairAndReturn(agent *connection, phone *peer) {
 	agent.sendPairingStart(0)
 	w.e.Rest(0)
 	phone.pair()

@@ -14,7 +14,9 @@ func TestScenes(t *testing.T) {
 	// Without the random part a schedule is cheap, and only a scene can find the fault.
 	scenesOnly := func(e *engine.Engine) engine.World {
 		w := newWorld(e, false)
-		e.Plan.Steps, w.plan.expiry, w.plan.step = 0, false, 3
+		e.Plan.Steps = 0
+		w.plan.expiry = false
+		w.plan.step = 3
 		return w
 	}
 	o := engine.Options{World: scenesOnly, Start: engine.Harsh, Seeds: 30, FunctionsOnly: true}
@@ -23,15 +25,15 @@ func TestScenes(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, want string
-		hide       func(k *line, read table.Attrs)
+		hide       func(k *connection, read table.Attrs)
 	}{
-		{"late frame", "of the same sender", func(_ *line, read table.Attrs) { delete(read, "ov") }},
-		{"late OFFLINE", `last told "OFFLINE"`, func(k *line, read table.Attrs) {
+		{"late frame", "of the same sender", func(_ *connection, read table.Attrs) { delete(read, "ov") }},
+		{"late OFFLINE", `last told "OFFLINE"`, func(k *connection, read table.Attrs) {
 			if k.role == asPairing && k.world.stillPairedBy(k) && read["role"].Str() == "client" {
 				delete(read, "ep")
 			}
 		}},
-		{"long list", "answers unauthorized", func(k *line, read table.Attrs) {
+		{"long list", "answers unauthorized", func(k *connection, read table.Attrs) {
 			if k.role == asClient {
 				delete(read, "x.list.id")
 			}
@@ -39,7 +41,7 @@ func TestScenes(t *testing.T) {
 	} {
 		o.Mutation = &engine.Mutation{Table: func(_ *engine.Engine, next table.Table) table.Table {
 			hide := func(ctx context.Context, items ...table.Item) {
-				if k := lineOf(engine.TaskOf(ctx)); k != nil {
+				if k := connectionOf(engine.TaskOf(ctx)); k != nil {
 					for _, it := range items {
 						c.hide(k, it.Attrs)
 					}

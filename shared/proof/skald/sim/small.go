@@ -2,7 +2,7 @@ package sim
 
 import "blindpost/shared/proof/engine"
 
-// Small are the worlds of which a search runs all schedules.
+// Small returns the worlds that are small enough for an exhaustive search.
 func Small() []engine.Small {
 	return []engine.Small{
 		small("pairing", plan{phones: 2, cap: 200}, (*world).oneToken),
@@ -12,14 +12,16 @@ func Small() []engine.Small {
 }
 
 func small(name string, p plan, start func(*world, *namespace) []engine.Script) engine.Small {
-	p.namespaces, p.ttl = 1, messageTTL
+	p.namespaces = 1
+	p.ttl = messageTTL
 	return engine.Small{Name: name, Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
 		e.Plan.Drain = 2 // a drain of three frames pauses
 		w := &world{e: e, plan: p}
-		w.ghost.init(w)
+		w.model.init(w)
 		w.build()
 		return w, func() []engine.Script {
-			if w.Begin(); e.Failed() {
+			w.Begin()
+			if e.Failed() {
 				return nil
 			}
 			return start(w, w.spaces[0])
@@ -27,10 +29,11 @@ func small(name string, p plan, start func(*world, *namespace) []engine.Script) 
 	}}
 }
 
-// admit connects a peer, and reports whether all is well.
+// admit connects a peer, and reports whether no property has been violated.
 func (w *world) admit(p *peer, role authRole) bool {
 	p.connect(role)
-	if w.e.Rest(0); p.line == nil {
+	w.e.Rest(0)
+	if p.connection == nil {
 		w.e.Violate(propStuck, "%v could not connect in a calm world", p)
 	}
 	return !w.e.Failed()
@@ -39,14 +42,15 @@ func (w *world) admit(p *peer, role authRole) bool {
 // threeMessages: two senders write to a phone that has room for two messages. It loses its
 // network and connects again.
 func (w *world) threeMessages(ns *namespace) []engine.Script {
-	to, other := ns.phones[0], ns.phones[1]
+	to := ns.phones[0]
+	other := ns.phones[1]
 	if !w.admit(to, asClient) || !w.admit(other, asClient) {
 		return nil
 	}
-	ns.agent.line.sendMessage(to, false)
-	ns.agent.line.sendMessage(to, false)
-	other.line.sendMessage(to, false)
-	return []engine.Script{{{Do: to.line.sock.Lose}, {Do: func() { to.connect(asClient) }}}}
+	ns.agent.connection.sendMessage(to, false)
+	ns.agent.connection.sendMessage(to, false)
+	other.connection.sendMessage(to, false)
+	return []engine.Script{{{Do: to.connection.sock.Lose}, {Do: func() { to.connect(asClient) }}}}
 }
 
 // oneToken: two phones have scanned the same code. The agent closes the window.
@@ -54,7 +58,7 @@ func (w *world) oneToken(ns *namespace) []engine.Script {
 	if !w.admit(ns.agent, asAgent) {
 		return nil
 	}
-	ns.agent.line.sendPairingStart(0)
+	ns.agent.connection.sendPairingStart(0)
 	w.e.Rest(0)
 	// The phones are alike, so it does not matter which one dials first.
 	var phones engine.Script
@@ -64,14 +68,15 @@ func (w *world) oneToken(ns *namespace) []engine.Script {
 			p.pairing.token = ns.windows[0]
 		}})
 	}
-	ns.agent.line.sendPairingStop()
+	ns.agent.connection.sendPairingStop()
 	return []engine.Script{phones}
 }
 
 // oneRevocation: a phone connects, gets three messages and sends one. The agent revokes it.
 func (w *world) oneRevocation(ns *namespace) []engine.Script {
-	agent, phone := ns.agent, ns.phones[0]
-	k := agent.line
+	agent := ns.agent
+	phone := ns.phones[0]
+	k := agent.connection
 	for range 3 {
 		k.sendMessage(phone, false)
 	}
@@ -80,6 +85,6 @@ func (w *world) oneRevocation(ns *namespace) []engine.Script {
 	k.sendAuthorize(agent.list)
 	return []engine.Script{{
 		{Do: func() { phone.connect(asClient) }},
-		{When: func() bool { return phone.line != nil && phone.line.authed }, Do: func() { phone.line.sendMessage(agent, false) }},
+		{When: func() bool { return phone.connection != nil && phone.connection.authed }, Do: func() { phone.connection.sendMessage(agent, false) }},
 	}}
 }

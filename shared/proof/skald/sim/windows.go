@@ -7,7 +7,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// windowWritten judges what happens to a pairing window.
+// windowWritten checks what happens to a pairing window.
 func (w *world) windowWritten(t *engine.Task, group string, o *table.Op) {
 	ns := w.spaceOf(group)
 	if ns == nil {
@@ -19,22 +19,25 @@ func (w *world) windowWritten(t *engine.Task, group string, o *table.Op) {
 		for _, win := range ns.windows {
 			win.open = false
 		}
-		if s := saidOf(t); o.Action == table.Put && s != nil && s.window != nil {
+		if s := frameOf(t); o.Action == table.Put && s != nil && s.window != nil {
 			win := s.window
 			ttl := time.Duration(win.ttl) * time.Second
 			if ttl == 0 {
 				ttl = 300 * time.Second
 			}
 			// A handler may have looked at the clock some time ago.
-			win.open, win.used, win.line = true, false, lineOf(t)
-			win.soonest, win.expires = t.At.Add(ttl), w.e.Now().Add(ttl)
+			win.open = true
+			win.used = false
+			win.connection = connectionOf(t)
+			win.soonest = t.At.Add(ttl)
+			win.expires = w.e.Now().Add(ttl)
 			if win.expires.Before(win.soonest) {
 				win.soonest, win.expires = win.expires, win.soonest
 			}
 		}
 	case table.Update:
 		win := ns.openWindow()
-		switch s := saidOf(t); {
+		switch s := frameOf(t); {
 		case win == nil:
 			w.e.Violate(propPairing, "%v is let in although no window is open", t)
 		case win.used:
@@ -46,13 +49,12 @@ func (w *world) windowWritten(t *engine.Task, group string, o *table.Op) {
 			w.e.Violate(propPairing, "%v is let in with another token than that of the window", t)
 		default:
 			win.used = true
-			win.admitted[lineOf(t)] = true
+			win.admitted[connectionOf(t)] = true
 		}
 	}
 }
 
-// openWindow is the window of a namespace that is open as far as the relay
-// knows, used or not.
+// openWindow returns the window of a namespace that is open as far as the relay knows, used or not.
 func (ns *namespace) openWindow() *pairingWindow {
 	for _, win := range ns.windows {
 		if win.open {

@@ -32,21 +32,21 @@ const (
 	propFrames   = "frames"
 )
 
-// world is a schedule's.
+// world holds the peers and the model of one schedule.
 type world struct {
-	e         *engine.Engine
-	plan      plan
-	spaces    []*namespace
-	peers     []*peer
-	messages  []*message
-	lines     []*line
-	made      []instance
-	mishaps   int // faults that a handler has seen as an error
-	crashes   int
-	operated  int // how often the operator has acted
-	ghost     ghost
-	onMembers func(*engine.Task) // is called when a handler has read the members; see crossPairing
-	names     *strings.Replacer  // for traces
+	e             *engine.Engine
+	plan          plan
+	spaces        []*namespace
+	peers         []*peer
+	messages      []*message
+	connections   []*connection
+	instances     []instance
+	handlerFaults int // faults that a handler has seen as an error
+	crashes       int
+	operated      int // how often the operator has acted
+	model         model
+	onMembers     func(*engine.Task) // is called when a handler has read the members; see crossPairing
+	names         *strings.Replacer  // for traces
 }
 
 // instance is a relay with its dialect.
@@ -65,13 +65,13 @@ var (
 // World makes the world of one schedule.
 func World(e *engine.Engine) engine.World { return newWorld(e, !e.Serial()) }
 
-// newWorld leaves out what plan.drawLater draws, unless later is set.
+// newWorld creates a world. It calls plan.drawExtensions only if later is set.
 func newWorld(e *engine.Engine, later bool) *world {
 	w := &world{e: e, plan: drawPlan(e.Seed, &e.Plan)}
 	if later {
-		w.plan.drawLater(e)
+		w.plan.drawExtensions(e)
 	}
-	w.ghost.init(w)
+	w.model.init(w)
 	w.build()
 	return w
 }
@@ -84,7 +84,7 @@ func (w *world) Dialect(core *relay.Relay, _ push.Sender) relay.Dialect {
 		Step:     w.plan.step,
 		Verify:   verify,
 	})}
-	w.made = append(w.made, in)
+	w.instances = append(w.instances, in)
 	w.limit(in)
 	return in.dialect
 }
@@ -100,7 +100,9 @@ func (w *world) limit(in instance) {
 		ControlPerMinute:  w.plan.perMinute,
 	})
 	l := skald.DefaultLimits()
-	l.NamespaceTTL, l.PairedNamespaceTTL = namespaceTTL, 0 // as with an explicit namespace-ttl
+	// As with an explicit namespace-ttl.
+	l.NamespaceTTL = namespaceTTL
+	l.PairedNamespaceTTL = 0
 	if w.plan.large {
 		l.MaxFrame = largeFrame + 4096
 	}
@@ -110,7 +112,7 @@ func (w *world) limit(in instance) {
 const (
 	messageTTL   = 7 * 24 * time.Hour
 	namespaceTTL = 7 * 24 * time.Hour
-	// largeFrame is a size of which a pump sends three before it waits.
+	// largeFrame is so large that a drain pauses after three such frames.
 	largeFrame = 350 << 10
 )
 
@@ -137,16 +139,16 @@ func (w *world) pairAll() {
 		ns.agent.connect(asAgent)
 		w.e.Rest(0)
 		for _, p := range ns.phones {
-			if ns.agent.line == nil {
+			if ns.agent.connection == nil {
 				w.e.Violate(propStuck, "the agent could not connect in a calm world")
 				return
 			}
-			ns.agent.line.sendPairingStart(0)
+			ns.agent.connection.sendPairingStart(0)
 			w.e.Rest(0)
 			p.pair()
 			w.e.Rest(0)
 			ns.agent.list[p] = true
-			ns.agent.line.sendAuthorize(ns.agent.list)
+			ns.agent.connection.sendAuthorize(ns.agent.list)
 			w.e.Rest(0)
 		}
 	}
@@ -164,16 +166,15 @@ func (w *world) Acts(add func(weight int, do func())) {
 	}
 }
 
-// Pass is seconds or minutes, or days in some schedules.
+// Pass implements engine.Passer. It returns seconds or minutes, or days in some schedules.
 func (w *world) Pass() time.Duration {
 	d := w.drawPass()
 	if d < 24*time.Hour {
 		return d
 	}
-	// What waits in a mailbox until a job pumps it lives for a day, and the jobs that are
-	// due do not run in these days either.
-	for _, m := range w.ghost.members {
-		if k := w.line(m.conn); k != nil && m.cs == 1 {
+	// A presence event that waits for a drain expires after a day, and no job runs while this time passes.
+	for _, m := range w.model.members {
+		if k := w.connection(m.conn); k != nil && m.connState == 1 {
 			clear(k.want)
 		}
 	}
@@ -196,10 +197,10 @@ func (w *world) drawPass() time.Duration {
 	return time.Duration(1+w.e.Rand.IntN(5)) * time.Second
 }
 
-// ClockSet excuses notices: what waits for minutes at most may count as expired now.
+// ClockSet stops expecting pending presence events, because the jump may have expired them.
 func (w *world) ClockSet(before time.Time) {
 	w.clockSet(before)
-	for _, k := range w.lines {
+	for _, k := range w.connections {
 		clear(k.want)
 	}
 }
@@ -207,9 +208,9 @@ func (w *world) ClockSet(before time.Time) {
 func (w *world) Connected(*engine.Socket, bool, gateway.ConnectResult) {}
 
 func (w *world) Ended(sock *engine.Socket) {
-	k := sock.Owner.(*line)
-	if k.peer.line == k {
-		k.peer.line = nil
+	k := sock.Owner.(*connection)
+	if k.peer.connection == k {
+		k.peer.connection = nil
 	}
 	if k.peer.pairing == k {
 		k.peer.pairing = nil
@@ -219,23 +220,24 @@ func (w *world) Ended(sock *engine.Socket) {
 func (w *world) Began(t *engine.Task) {
 	f := &facts{}
 	t.Owned = f
-	said := saidOf(t)
-	if said == nil {
+	sentFrame := frameOf(t)
+	if sentFrame == nil {
 		return
 	}
-	if lineOf(t).unlucky && t.Attempt == 1 {
+	if connectionOf(t).losesFirstAnswer && t.Attempt == 1 {
 		t.LoseAnswer()
 	}
-	if k := lineOf(t); k.joins == 0 {
+	if k := connectionOf(t); k.joins == 0 {
 		k.admissionBegan = t.Begun
 	}
-	f.pairings, f.revocations = lineOf(t).peer.space.pairings, lineOf(t).peer.space.revocations
-	if said.items != nil || said.ack != 0 {
-		w.ackedBegan(t, said)
-	} else if k := lineOf(t); t.Attempt == 1 && k.joins > 0 {
+	f.pairings = connectionOf(t).peer.space.pairings
+	f.revocations = connectionOf(t).peer.space.revocations
+	if sentFrame.items != nil || sentFrame.ack != 0 {
+		w.ackedBegan(t, sentFrame)
+	} else if k := connectionOf(t); t.Attempt == 1 && k.joins > 0 {
 		k.handled++
 	}
-	if m := said.msg; m != nil {
+	if m := sentFrame.msg; m != nil {
 		m.attempts++
 		if m.begun == 0 {
 			m.begun = w.e.Step
@@ -246,7 +248,7 @@ func (w *world) Began(t *engine.Task) {
 }
 
 func (w *world) Over(about any) {
-	if m := about.(*said).msg; m != nil && m.ended == 0 {
+	if m := about.(*sentFrame).msg; m != nil && m.ended == 0 {
 		m.ended = w.e.Step
 	}
 }
@@ -257,20 +259,19 @@ func (w *world) Closing(t *engine.Task, k *engine.Socket) {
 	}
 }
 
-// Faulty notes that a task has met a fault: what it was about to tell others may never be
-// told. What has failed in the functions is begun again, from its beginning, but a job that
-// was not sent is lost with what it was to tell. What a front does not take waits in a
-// mailbox.
+// Faulty stops expecting the presence events that a fault may have lost. The functions retry a
+// failed event from its start, but a job that was not queued is lost. A frame that the front
+// refuses waits in a mailbox, so it is still expected.
 func (w *world) Faulty(t *engine.Task, f engine.Fault) {
 	if !f.Done && !f.Killed {
 		w.jobRefused(f)
 	}
 	again := t.Redo() && t.What != "call"
 	if f.Done && f.Killed && !again {
-		return // nobody is left
+		return // the crash has ended all connections
 	}
-	w.mishaps++
-	lost := !again && (f.Done || f.Op != "post") || f.Op == "send" && !f.Done && !f.Killed
+	w.handlerFaults++
+	lost := (!again && (f.Done || f.Op != "post")) || (f.Op == "send" && !f.Done && !f.Killed)
 	if !lost {
 		return
 	}
@@ -279,11 +280,11 @@ func (w *world) Faulty(t *engine.Task, f engine.Fault) {
 	}
 }
 
-func (w *world) Unreported(k *engine.Socket) { w.excuse(k.Owner.(*line).peer) }
+func (w *world) Unreported(k *engine.Socket) { w.excuse(k.Owner.(*connection).peer) }
 
-// excuse demands nothing any more of what the others are told about a peer.
+// excuse stops expecting presence events about p.
 func (w *world) excuse(p *peer) {
-	for _, k := range w.lines {
+	for _, k := range w.connections {
 		delete(k.want, p)
 	}
 }
@@ -295,23 +296,26 @@ func (w *world) TaskEnded(t *engine.Task) {
 
 func (w *world) Crashed() {
 	w.crashes++
-	w.ghost.compare("after a crash")
+	w.model.compare("after a crash")
 }
 
 // hasLongHex reports whether a text has 32 hexadecimal digits in a row.
 func hasLongHex(text string) bool {
 	n := 0
 	for _, c := range []byte(text) {
-		if digit := '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'; !digit {
+		if digit := ('0' <= c && c <= '9') || ('a' <= c && c <= 'f') || ('A' <= c && c <= 'F'); !digit {
 			n = 0
-		} else if n++; n == 32 {
+			continue
+		}
+		n++
+		if n == 32 {
 			return true
 		}
 	}
 	return false
 }
 
-// Text looks for secrets in what a person may read.
+// Text checks that a log record or an error contains no secret.
 func (w *world) Text(where, text string) {
 	if strings.Contains(text, payloadMark) || strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(payloadMark))[:24]) ||
 		strings.Contains(text, hex.EncodeToString([]byte(payloadMark))) {

@@ -11,31 +11,33 @@ import (
 	"blindpost/shared/table"
 )
 
-// ghost is the model: what the table holds, as far as the properties speak of
-// it, kept by watching the writes. It is the only part of the simulation that
-// knows how the core lays out its items.
-type ghost struct {
+// model mirrors the parts of the table that the properties refer to. It is updated from each write,
+// so it depends on how the core lays out its items.
+type model struct {
 	world   *world
 	members map[table.Key]*member
 	lanes   map[string]*lane
 	groups  map[string]*group
-	entries []*entry // all there were
+	entries []*entry // every entry that was ever stored
 }
 
 // member mirrors the item of a member.
 type member struct {
-	key                 table.Key
-	group               string
-	peer                *peer
-	lane, gen, st, role string
-	tok                 string
-	list                string // names the list that is being applied
-	again               bool   // it was a member before it paired
-	rejected            bool   // it is not to be announced again
-	suspended           bool
-	conn                gateway.Conn
-	cs, ep, tail, n, tn int64
-	seen                time.Time
+	key                         table.Key
+	group                       string
+	peer                        *peer
+	lane, gen, status, role     string
+	pushToken                   string
+	list                        string // names the list that is being applied
+	again                       bool   // it was a member before it paired
+	rejected                    bool   // it is not to be announced again
+	suspended                   bool
+	conn                        gateway.Conn
+	connState                   int64 // 1 while its mailbox is being drained, 2 afterwards
+	epoch                       int64 // grows with each connection that joins
+	tail                        int64 // the number of the last entry in its lane
+	storedCount, transientCount int64 // the relay's counters of the entries in its lane
+	seen                        time.Time
 }
 
 // lane mirrors a mailbox.
@@ -43,12 +45,12 @@ type lane struct {
 	id       string
 	owner    table.Key
 	peer     *peer
-	dead     string       // the rule that has ended it
+	dead     string       // why the mailbox was deleted; empty while it exists
 	conn     gateway.Conn // the current connection when it ended
 	silent   int          // the step at which AuthorizeOk has confirmed its revocation
 	nth      int          // which pairing of a phone has made it
-	by       *line        // on which it has paired
-	paired   int          // the step at which it has
+	by       *connection  // the connection on which the phone paired
+	paired   int          // the step at which the phone paired
 	rejected int          // the step at which its phone was rejected
 	entries  map[int64]*entry
 	last     int64
@@ -67,12 +69,12 @@ type entry struct {
 	lane     *lane
 	seq      int64
 	msg      *message // nil: a notice of the relay
-	paired   *peer    // of a ClientPaired that is owed
+	paired   *peer    // for a ClientPaired, the phone that it announces
 	nth      int      // which pairing that is
 	conn     gateway.Conn
 	expires  time.Time
-	put      int            // the step
-	posted   bool           // handed to a connection, as far as the relay could know, that does not acknowledge
+	put      int            // the step at which it was stored
+	posted   bool           // a post to a connection without acknowledgements was attempted
 	sent     bool           // the front has taken it
 	handed   []gateway.Conn // to whom it was posted
 	read     bool           // the peer has it; with acknowledged delivery, a handler has its acknowledgement
@@ -83,10 +85,10 @@ type entry struct {
 
 // group mirrors what is known of a namespace in the relay.
 type group struct {
-	root    table.Key
-	gen     string
-	hasRoot bool
-	noted   *noted // the list that is being applied
+	root     table.Key
+	gen      string
+	hasRoot  bool
+	recorded *recordedList // the list that is being applied
 	// idle is since when nobody has been connected, by the relay's clock; it is
 	// meaningless while somebody is.
 	idle time.Time
@@ -94,14 +96,14 @@ type group struct {
 	outlived time.Time
 }
 
-// noted is a list that is being applied.
-type noted struct {
+// recordedList is an Authorize that the relay has stored and is still applying.
+type recordedList struct {
 	stay    map[*peer]bool
-	step    int // when it was noted
+	step    int // when it was stored
 	crashes int // how many there were before
 }
 
-func (g *ghost) init(w *world) {
+func (g *model) init(w *world) {
 	g.world = w
 	g.members = make(map[table.Key]*member)
 	g.lanes = make(map[string]*lane)
@@ -117,7 +119,7 @@ const (
 	windowSort  = "x/pairing"
 )
 
-func (g *ghost) lane(id string) *lane {
+func (g *model) lane(id string) *lane {
 	l := g.lanes[id]
 	if l == nil {
 		l = &lane{id: id, entries: make(map[int64]*entry), fences: make(map[string]int64), newest: make(map[string]int)}
@@ -126,7 +128,7 @@ func (g *ghost) lane(id string) *lane {
 	return l
 }
 
-func (g *ghost) group(name string) *group {
+func (g *model) group(name string) *group {
 	gr := g.groups[name]
 	if gr == nil {
 		gr = &group{}
@@ -135,8 +137,8 @@ func (g *ghost) group(name string) *group {
 	return gr
 }
 
-// memberOf is a peer's member item, nil if there is none.
-func (g *ghost) memberOf(p *peer) *member {
+// memberOf returns the model of a peer's member item, or nil.
+func (g *model) memberOf(p *peer) *member {
 	if p.key.Sort == "" {
 		p.key = table.Key{Partition: groupPrefix + p.space.group, Sort: memberSort + p.ident.hex}
 	}
@@ -145,23 +147,23 @@ func (g *ghost) memberOf(p *peer) *member {
 
 // online reports whether a member has a connection, as far as the relay can
 // know.
-func (g *ghost) online(m *member) bool {
+func (g *model) online(m *member) bool {
 	return m != nil && m.conn != "" && !g.world.e.Gone(m.conn)
 }
 
-// expired reports whether an entry's time has ever been over.
+// expired reports whether the entry has expired, even if the clock was set back since.
 func (e *entry) expired() bool {
 	return e.lapsed || e.expiredAt(e.lane.world().e.Now())
 }
 
 func (e *entry) expiredAt(t time.Time) bool { return !e.expires.IsZero() && !t.Before(e.expires) }
 
-// stored reports whether it is a frame that the cap is about.
+// stored reports whether the entry counts towards the mailbox cap.
 func (e *entry) stored() bool { return e.conn == "" && e.paired == nil }
 
 func (l *lane) world() *world { return l.peer.world }
 
-// depth is the number of stored frames that have not expired.
+// depth returns the number of stored frames that have not expired.
 func (l *lane) depth() int64 {
 	var n int64
 	for _, e := range l.entries {
@@ -172,7 +174,7 @@ func (l *lane) depth() int64 {
 	return n
 }
 
-// mayDepth also counts what may still be there after the clock was set back.
+// mayDepth is like depth, but also counts expired frames that setting the clock back may have revived.
 func (l *lane) mayDepth() int64 {
 	var n int64
 	for _, e := range l.entries {
@@ -184,7 +186,7 @@ func (l *lane) mayDepth() int64 {
 }
 
 // readMember mirrors a member item as it is now.
-func (g *ghost) readMember(k table.Key) *member {
+func (g *model) readMember(k table.Key) *member {
 	it, ok := g.world.e.Peek(k)
 	if !ok {
 		return nil
@@ -193,9 +195,9 @@ func (g *ghost) readMember(k table.Key) *member {
 	m := &member{
 		key: k, group: strings.TrimPrefix(k.Partition, groupPrefix),
 		peer: g.world.peerOfHex(strings.TrimPrefix(k.Sort, memberSort)),
-		lane: a["lane"].Str(), gen: a["gen"].Str(), st: a["st"].Str(), role: a["role"].Str(), tok: a["tok"].Str(),
-		conn: gateway.Conn(a["conn"].Str()), cs: a["cs"].Num(), ep: a["ep"].Num(),
-		tail: a["tail"].Num(), n: a["n"].Num(), tn: a["tn"].Num(),
+		lane: a["lane"].Str(), gen: a["gen"].Str(), status: a["st"].Str(), role: a["role"].Str(), pushToken: a["tok"].Str(),
+		conn: gateway.Conn(a["conn"].Str()), connState: a["cs"].Num(), epoch: a["ep"].Num(),
+		tail: a["tail"].Num(), storedCount: a["n"].Num(), transientCount: a["tn"].Num(),
 		list: a["x.list.id"].Str(), again: a["x.again"].Kind() != 0, suspended: a["off"].Kind() != 0,
 		rejected: a["x.rejected"].Kind() != 0,
 	}
@@ -216,25 +218,25 @@ func laneSeq(k table.Key) int64 {
 
 // Shut notes that a front has closed a connection.
 func (w *world) Shut(sock *engine.Socket) {
-	k := sock.Owner.(*line)
+	k := sock.Owner.(*connection)
 	if k.lane == "" {
 		return
 	}
 	at := w.e.Now()
-	if m := w.ghost.memberOf(k.peer); sock.Denied() && m != nil && m.conn == "" {
-		at = m.seen // the front has called it gone before, and the relay counts from then
+	if m := w.model.memberOf(k.peer); sock.Denied() && m != nil && m.conn == "" {
+		at = m.seen // the front reported it as gone earlier, and the relay counts from then
 	} else if sock.Unclosed() && (m == nil || m.conn != sock.ID) {
 		return // replaced or revoked: it has not counted since, although the front has left it open
 	} else if m == nil && w.e.Leapt(namespaceTTL) {
 		return // revoked by a list that was noted before the leap, and is applied only now
 	}
-	if gr := w.ghost.groups[k.peer.space.group]; gr != nil && (at.After(gr.idle) || w.e.SetBack()) {
+	if gr := w.model.groups[k.peer.space.group]; gr != nil && (at.After(gr.idle) || w.e.SetBack()) {
 		gr.idle = at
 	}
 }
 
 // compare checks the model against the table itself.
-func (g *ghost) compare(when string) {
+func (g *model) compare(when string) {
 	w := g.world
 	for id, l := range g.lanes {
 		items := w.e.PeekAll(lanePrefix+id, "")
@@ -254,7 +256,7 @@ func (g *ghost) compare(when string) {
 	}
 	for k, m := range g.members {
 		now := g.readMember(k)
-		if now == nil || now.lane != m.lane || now.conn != m.conn || now.ep != m.ep || now.tail != m.tail {
+		if now == nil || now.lane != m.lane || now.conn != m.conn || now.epoch != m.epoch || now.tail != m.tail {
 			w.e.Violate("storage", "%s: the table does not hold %v as it was written", when, m.peer)
 		}
 	}

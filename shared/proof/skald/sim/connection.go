@@ -12,23 +12,23 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// line is what is known of a connection.
-type line struct {
+// connection holds what the simulated peer and the model know about one connection.
+type connection struct {
 	world *world
 	sock  *engine.Socket
 
-	// The peer's.
-	peer    *peer
-	role    authRole
-	nonce   []byte
-	handled int64 // frames that handlers were given, without Auth
-	authed  bool  // AuthOk has been read
-	unlucky bool  // the answer to its first write is lost
-	token   *pairingWindow
-	claims  *peer     // of an impostor
-	dialed  time.Time // by the relay's clock
+	// The peer's state.
+	peer             *peer
+	role             authRole
+	nonce            []byte
+	handled          int64 // frames that handlers were given, without Auth
+	authed           bool  // AuthOk has been read
+	losesFirstAnswer bool  // the answer to its first write is lost
+	token            *pairingWindow
+	claims           *peer     // whom an impostor claims to be
+	dialed           time.Time // by the relay's clock
 
-	// The peer's, with acknowledged delivery.
+	// The peer's state for acknowledged delivery.
 	acks                bool
 	text                bool   // frames may be reordered, repeated or dropped
 	suspended           bool   // the app does nothing
@@ -41,8 +41,8 @@ type line struct {
 	taken               []*entry // what it has handled
 	delayed             []func() // frames that are held back
 
-	// The model's.
-	lane  string // that the connection has joined with
+	// The model's state.
+	lane  string // the mailbox that its member had when it joined
 	epoch int64
 	joins int
 	// joinedAt is when it joined last.
@@ -56,36 +56,38 @@ type line struct {
 	reopened  bool
 	view      map[*peer]bool // presence as this connection was told
 	want      map[*peer]bool // presence as it must have been told in the end
-	lists     []*said        // the Authorize frames that were answered
+	lists     []*sentFrame   // the Authorize frames that were answered
 	announced []announcement // that the front has taken
 	read      []announcement // that the peer has read
 	posts     map[*message]int
 	marked    map[uint64]*entry // what was posted with a mark
 }
 
-func (k *line) String() string { return k.sock.String() }
+func (k *connection) String() string { return k.sock.String() }
 
 // forgotten reports whether the relay may have forgotten the connection, because its clock
 // was set forward.
-func (k *line) forgotten() bool { return !k.world.e.Latest().Before(k.dialed.Add(engine.RecordTTL)) }
+func (k *connection) forgotten() bool {
+	return !k.world.e.Latest().Before(k.dialed.Add(engine.RecordTTL))
+}
 
-// said is what is known of a frame of a peer.
-type said struct {
-	what     string
-	msg      *message
-	listed   map[*peer]bool // Authorize: who is on it
-	list     bool
-	window   *pairingWindow // PairingStart, Auth of a pairing
-	nonsense bool
+// sentFrame describes a frame that a peer has sent. The engine passes it to the checks as Task.About.
+type sentFrame struct {
+	what    string
+	msg     *message
+	listed  map[*peer]bool // Authorize: who is on it
+	list    bool
+	window  *pairingWindow // PairingStart, Auth of a pairing
+	invalid bool
 
-	// Of a frame of acknowledged delivery.
+	// These are set only with acknowledged delivery.
 	items   []*item
-	command *item // the one among them that is no message
+	command *item // the one item that is not a message
 	ack     uint64
 }
 
-// messages are those in the frame; s may be nil.
-func (s *said) messages() (all []*message) {
+// messages returns the messages in the frame; s may be nil.
+func (s *sentFrame) messages() (all []*message) {
 	if s == nil {
 		return nil
 	}
@@ -93,21 +95,21 @@ func (s *said) messages() (all []*message) {
 		return []*message{s.msg}
 	}
 	for _, it := range s.items {
-		all = append(all, it.said.messages()...)
+		all = append(all, it.sentFrame.messages()...)
 	}
 	return all
 }
 
-func (s *said) carries(m *message) bool { return slices.Contains(s.messages(), m) }
+func (s *sentFrame) carries(m *message) bool { return slices.Contains(s.messages(), m) }
 
-func (s *said) String() string {
+func (s *sentFrame) String() string {
 	if s.msg != nil {
 		return s.msg.String()
 	}
 	return s.what
 }
 
-// facts are what the checks want to know about a task.
+// facts records what a task has done and could have seen, so that its answers can be checked.
 type facts struct {
 	messages        map[*message]*messageFacts
 	refused         bool // an Error was answered
@@ -120,8 +122,8 @@ type facts struct {
 	joined          bool // the record of its connection has a member, when it was last read
 
 	pairings    int                  // of its namespace, when the task began
-	revocations int                  // the same
-	denied      []*line              // open connections to which the front has denied it a post
+	revocations int                  // likewise, when the task began
+	denied      []*connection        // open connections to which the front has denied it a post
 	touched     []*peer              // whose presence this task has changed
 	laneRead    map[string]time.Time // when a lane was last read
 	pushToken   string               // of the member that a push job has read
@@ -148,60 +150,61 @@ func (f *facts) about(m *message) *messageFacts {
 	return f.messages[m]
 }
 
-// lineOf is the connection whose event a task handles; nil if it handles none.
-func lineOf(t *engine.Task) *line {
+// connectionOf returns the connection whose event a task handles; nil if it handles none.
+func connectionOf(t *engine.Task) *connection {
 	if t.Socket == nil {
 		return nil
 	}
-	return t.Socket.Owner.(*line)
+	return t.Socket.Owner.(*connection)
 }
 
 func factsOf(t *engine.Task) *facts { return t.Owned.(*facts) }
 
-// saidOf is the frame that a task handles; nil if it handles none.
-func saidOf(t *engine.Task) *said {
-	s, _ := t.About.(*said)
+// frameOf returns the frame that a task handles; nil if it handles none.
+func frameOf(t *engine.Task) *sentFrame {
+	s, _ := t.About.(*sentFrame)
 	return s
 }
 
-// line finds a connection; nil if there was none of that id.
-func (w *world) line(id gateway.Conn) *line {
+// connection returns the connection with the given id, or nil.
+func (w *world) connection(id gateway.Conn) *connection {
 	if k := w.e.Socket(id); k != nil {
-		return k.Owner.(*line)
+		return k.Owner.(*connection)
 	}
 	return nil
 }
 
 // dial opens a connection of a peer.
-func (w *world) dial(p *peer, role authRole) *line {
-	k := &line{
+func (w *world) dial(p *peer, role authRole) *connection {
+	k := &connection{
 		world: w, peer: p, role: role, dialed: w.e.Now(),
 		view: make(map[*peer]bool), want: make(map[*peer]bool), posts: make(map[*message]int), marked: make(map[uint64]*entry),
 	}
 	if role == asAgent || role == asClient {
-		p.acks = p.acks || w.plan.upgrades && w.e.Chance(100)
+		p.acks = p.acks || (w.plan.upgrades && w.e.Chance(100))
 		k.acks = p.acks
 	}
 	if k.acks { // on our own server, half of the connections are binary
-		k.text, k.sentIn = w.e.Plan.Mode == engine.Functions || w.e.Chance(500), map[uint64][]*item{}
+		k.text = w.e.Plan.Mode == engine.Functions || w.e.Chance(500)
+		k.sentIn = map[uint64][]*item{}
 	}
-	w.lines = append(w.lines, k)
+	w.connections = append(w.connections, k)
 	k.sock = w.e.Dial(k, p.name, skald.Path, nil, byte(p.ident.index))
 	return k
 }
 
 // send sends a frame, through the outbox if the connection has one.
-func (k *line) send(what string, f *skaldpb.RelayFrame, about *said) {
+func (k *connection) send(what string, f *skaldpb.RelayFrame, about *sentFrame) {
 	about.what = what
-	if k.acks && f.GetAuth() == nil && !about.nonsense {
+	if k.acks && f.GetAuth() == nil && !about.invalid {
 		k.hold(f, about)
 		return
 	}
 	k.sendPlain(f, about)
 }
 
-// sendPlain puts a frame into the hands of the front.
-func (k *line) sendPlain(f *skaldpb.RelayFrame, about *said) {
+// sendPlain sends a frame directly to the front.
+func (k *connection) sendPlain(f *skaldpb.RelayFrame, about *sentFrame) {
 	data, err := proto.Marshal(f)
 	if err != nil {
 		panic(err)
