@@ -1,19 +1,19 @@
-// Package conformance is the test suite of the Skald relay protocol v2, seen
-// from outside: it speaks protobuf frames over TLS WebSockets to a relay that
-// is running somewhere and knows nothing of what is behind the URL. So the one
-// binary, the same relay inside the test process, and the AWS functions behind
-// another front all answer to the same suite.
+// Package conformance is the test suite of the Skald relay protocol v2, as a black box: it speaks
+// protobuf frames over TLS WebSockets to a relay that is running somewhere and knows nothing of
+// what is behind the URL. So the one binary, the same relay inside the test process, and the AWS
+// functions behind another front all run the same suite.
 //
-// It is written from the specification (section numbers in the names of the
-// tests are those of skald-relay-protocol.md), from the notes on what clients
-// in the field rely on (FieldNotes), and from the delivery properties of the
-// design (Property). Where the text leaves something open, the tests leave it
-// open too, and say so.
+// It is written from the specification (section numbers in the names of the tests are those of
+// skald-relay-protocol.md), from the notes on what clients in the field rely on (FieldNotes), and
+// from the delivery properties of the design (Property). Where the specification leaves something
+// open, the tests leave it open too, and say so.
 //
-// Absence is never tested by sleeping. A peer that must not have been sent
-// anything asks for the presence list, and the answer has to be the next frame
-// it gets ([peer.wantNothing]). The same round trip tells a sender that what it
-// sent before was handled, which for a stored message means: is stored.
+// Absence is never tested by sleeping. A peer that must not have been sent anything asks for the
+// presence list, and the answer has to be the next frame it gets ([peer.wantNothing]). The same
+// round trip tells a sender that what it sent before was handled, which for a stored message means
+// that it is stored.
+//
+// In the scenarios, r is the relay, h a namespace, ph a phone's identity and p its connection.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package conformance
@@ -63,26 +63,24 @@ type Target struct {
 	KnowsDelivery bool
 	// Pings says that the front sends pings of its own accord (section 8).
 	Pings bool
-	// CloseCodes says that the front carries close codes.
+	// CloseCodes says that the front passes on close codes.
 	CloseCodes bool
 	// MaxMessage is the size of the largest message in bytes that the front
 	// carries; 0 for no limit below those of the specification.
 	MaxMessage int
-	// MaxIdle is how many connections that do nothing the front is to be
-	// bothered with; 0 for 1,000.
+	// MaxIdle is how many idle connections the suite may open; 0 means 1,000.
 	MaxIdle int
 	// NoHTTP says that the front serves nothing but WebSockets: no health checks.
 	NoHTTP bool
 	// NoPipes says that the front cannot join two connections.
 	NoPipes bool
-	// Lacks names the stories that need what the target has not. They have to be exactly
-	// those: see package suite.
+	// Lacks names exactly the scenarios that need a capability which the target lacks; see package suite.
 	Lacks []string
-	// Skip names further stories that are not to run, with the reason.
+	// Skip names further scenarios that are not to run, with the reason.
 	Skip map[string]string
-	// RepeatsPresence says that the same presence may be told twice in a row,
-	// which section 7 allows: handlers of one member run in several processes. The
-	// peers of the suite then read over what is no news.
+	// RepeatsPresence says that the same presence may be reported twice in a row, which section 7
+	// allows: handlers of one member run in several processes. The peers of the suite then skip
+	// such duplicates.
 	RepeatsPresence bool
 	// OwnAddresses says that the relay sees the suite's own source address, so
 	// that 127.0.0.1 and 127.0.0.2 are two clients to it.
@@ -91,7 +89,7 @@ type Target struct {
 	// Restart, if not nil, stops the relay and starts it again over the same
 	// data and at the same URL, and returns when it serves.
 	Restart func(t *testing.T)
-	// Kill is Restart for a relay that gets no chance to say goodbye: kill -9.
+	// Kill is like Restart, but stops the relay as kill -9 does.
 	Kill func(t *testing.T)
 	// Pushes, if not nil, returns what has been pushed so far, oldest first.
 	Pushes func() []Push
@@ -100,28 +98,28 @@ type Target struct {
 	Log func() []byte
 }
 
-// plenty stands for a limit that a test is not about and must not meet.
-const plenty = 1_000_000
+// unlimited is the value of a limit that a test must never reach.
+const unlimited = 1_000_000
 
-// roomy are the settings of a relay that many tests share: all of them come
-// from one address, and the barrier costs messages.
-var roomy = Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty}
+// unthrottled are the settings of the shared relay. All its tests come from one address, and each
+// call of wantNothing counts as a message.
+var unthrottled = Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited}
 
-// story is one test.
-type story = suite.Story[Target, Settings, *relay]
+// scenario is one test.
+type scenario = suite.Story[Target, Settings, *relay]
 
 // Run runs the suite. open starts a relay with empty data and stops it with t.Cleanup.
 func Run(t *testing.T, open func(t *testing.T, o Settings) Target) {
 	t.Helper()
 	suite.Suite[Target, Settings, *relay]{
-		Stories: stories(), Shared: roomy, Enter: newRelay,
+		Stories: scenarios(), Shared: unthrottled, Enter: newRelay,
 		Omits: func(target Target) suite.Omissions { return suite.Omissions{Lacks: target.Lacks, Skips: target.Skip} },
 	}.Run(t, open)
 }
 
-// WithOwnRelay names the stories that need a relay for themselves.
+// WithOwnRelay names the scenarios that need a relay for themselves.
 func WithOwnRelay() (names []string) {
-	for _, s := range stories() {
+	for _, s := range scenarios() {
 		if s.Own != nil {
 			names = append(names, s.Name)
 		}
@@ -129,8 +127,8 @@ func WithOwnRelay() (names []string) {
 	return names
 }
 
-// stories is the table of contents.
-func stories() []story {
+// scenarios returns all tests of the suite.
+func scenarios() []scenario {
 	return slices.Concat(
 		section2, section3, section4, section4Roles, section4Forged, section5,
 		section6, section6Mailbox, section6Live, section6Push, section7, section8, section9,
@@ -138,7 +136,7 @@ func stories() []story {
 	)
 }
 
-// What a story may need.
+// The capabilities that a scenario may require of the target.
 var (
 	pings     = suite.Need("pings", func(t Target) bool { return t.Pings })
 	addresses = suite.Need("more than one source address", func(t Target) bool { return t.OwnAddresses })

@@ -2,7 +2,7 @@ package conformance
 
 import "fmt"
 
-// Environment is the settings as variables of the functions.
+// Environment returns the settings as environment variables for the functions.
 func (o Settings) Environment() (env []string) {
 	set := func(name string, v any, given bool) {
 		if given {

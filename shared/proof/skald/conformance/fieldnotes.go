@@ -12,7 +12,7 @@ import (
 
 // fieldNotes are the statements of skald-notes.md under "Relay behaviour that
 // clients in the field rely on", one by one, in their order.
-var fieldNotes = []story{
+var fieldNotes = []scenario{
 	{Name: "FieldNotes_ClientPairedAgainOnAgentAuth", Tell: notesPaired},
 	{Name: "FieldNotes_OrderOnConnect", Tell: notesOrder},
 	{Name: "FieldNotes_OrderOnConnectOfTheAgent", Tell: notesOrderAgent},
@@ -20,7 +20,7 @@ var fieldNotes = []story{
 	{Name: "FieldNotes_AuthorizeOkCounts", Tell: section5Counts},
 	{Name: "FieldNotes_PairingTTL", Tell: section91TTL},
 	{Name: "FieldNotes_PresenceRequestCountsAsMessage", Tell: notesPresence,
-		Own: &Settings{MessagesPerMinute: 6, ConnectionsPerIP: plenty}},
+		Own: &Settings{MessagesPerMinute: 6, ConnectionsPerIP: unlimited}},
 	{Name: "FieldNotes_TextFrames", Tell: notesText},
 	{Name: "FieldNotes_RelayOnlyFramesAreIgnored", Tell: notesRelayOnly},
 	{Name: "FieldNotes_FramesOfTheOtherRole", Tell: notesOtherRole},
@@ -32,7 +32,7 @@ var fieldNotes = []story{
 // time the agent authenticates, until it is authorised. The first list of a
 // connection says nothing about the pending ones.
 func notesPaired(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	member := h.phone(agent)
 	pending := map[string]*phone{}
@@ -41,7 +41,7 @@ func notesPaired(t *testing.T, r *relay) {
 		h.pair(agent, ph)
 		pending[string(ph.key)] = ph
 	}
-	agent.lateSign()
+	agent.confirmByActivity()
 	for len(pending) > 0 {
 		old := agent
 		agent = h.dialAgent()
@@ -52,7 +52,7 @@ func notesPaired(t *testing.T, r *relay) {
 			ph := pending[string(f.GetClientPaired().GetClientEd25519Pub())]
 			if ph == nil || got[string(ph.key)] || f.GetClientPaired().GetPlatform() != ph.platform ||
 				!bytes.Equal(f.GetClientPaired().GetClientX25519Pub(), ph.exchange) {
-				agent.instead("ClientPaired for each pending client", f)
+				agent.failUnexpected("ClientPaired for each pending client", f)
 			}
 			got[string(ph.key)] = true
 		}
@@ -67,21 +67,21 @@ func notesPaired(t *testing.T, r *relay) {
 	agent.wantNothing()
 }
 
-// AuthOk, then what is stored, oldest first, then new traffic: also what the
-// sender sends the moment it sees the phone come, live or not.
+// A phone gets AuthOk, then its stored messages, oldest first, then new traffic. That includes live
+// and stored messages that are sent the moment it comes online.
 func notesOrder(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for range 5 {
-		ms := r.parcels(100)
+		ms := r.messages(100)
 		for _, m := range ms {
 			agent.send(m.to(ph.key))
 		}
 		agent.wantNothing()
 		p := ph.dialSeen(agent)
 		for i := range 20 {
-			m := r.parcel("new %d", i)
+			m := r.message("new %d", i)
 			m.live = i%2 == 0
 			agent.send(m.to(ph.key))
 			ms = append(ms, m)
@@ -94,10 +94,10 @@ func notesOrder(t *testing.T, r *relay) {
 
 func notesOrderAgent(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	agent.lateSign()
+	agent.confirmByActivity()
 	agent.close()
 	p.wantOffline(h.agent)
-	ms := r.parcels(100)
+	ms := r.messages(100)
 	for _, m := range ms {
 		p.send(m.to(h.agent.key))
 	}
@@ -105,7 +105,7 @@ func notesOrderAgent(t *testing.T, r *relay) {
 	agent = h.dialAgent()
 	p.wantOnline(h.agent)
 	for i := range 20 {
-		m := r.parcel("new %d", i)
+		m := r.message("new %d", i)
 		m.live = i%2 == 0
 		p.send(m.to(h.agent.key))
 		ms = append(ms, m)
@@ -117,18 +117,18 @@ func notesOrderAgent(t *testing.T, r *relay) {
 // PresenceRequest counts against the budget of messages, and messages against
 // that of PresenceRequest.
 func notesPresence(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	for range 3 {
 		agent.send(framePresenceRequest())
 	}
 	for range 3 {
-		agent.send(r.parcel("nowhere").to(randomBytes(32)))
+		agent.send(r.message("nowhere").to(randomBytes(32)))
 	}
 	_ = agent.post(framePresenceRequest())
 	for range 3 {
 		if f := agent.want("PresenceList"); f.GetPresenceList() == nil {
-			agent.instead("PresenceList", f)
+			agent.failUnexpected("PresenceList", f)
 		}
 	}
 	for range 3 {
@@ -140,7 +140,7 @@ func notesPresence(t *testing.T, r *relay) {
 // Text frames are bad_request before authentication and ignored after it.
 func notesText(t *testing.T, r *relay) {
 	for _, text := range []string{"", "hello", `{"auth":{}}`, "\x12\x00"} {
-		p := r.stranger(t)
+		p := r.unauthenticated(t)
 		p.sendText(text)
 		p.wantRefusal("bad_request")
 	}
@@ -190,14 +190,14 @@ func notesOtherRole(t *testing.T, r *relay) {
 func notesLiveFlag(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	for _, live := range []bool{true, false, true, false} {
-		m := r.parcel("live %v", live)
+		m := r.message("live %v", live)
 		m.live = live
 		agent.send(m.to(ph.key))
 		p.wantMessage(h.agent, m)
 	}
 	p.wantConfirmed()
 	ph.leave(p, agent)
-	m := r.parcel("stored")
+	m := r.message("stored")
 	agent.send(m.to(ph.key))
 	agent.wantNothing()
 	ph.dialSeen(agent).wantMessage(h.agent, m) // with live unset
@@ -205,6 +205,6 @@ func notesLiveFlag(t *testing.T, r *relay) {
 
 func notesHealthz(t *testing.T, r *relay) {
 	if status := r.get(t, "/healthz"); status != http.StatusOK {
-		t.Errorf("healthz answers %d", status)
+		t.Errorf("GET /healthz = %d, want 200", status)
 	}
 }

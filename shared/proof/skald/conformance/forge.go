@@ -9,9 +9,9 @@ import (
 	"filippo.io/edwards25519"
 )
 
-// smallOrder are all encodings of the eight points of small order: whoever
-// presents one as his key needs no private key to sign. The last six are not
-// canonical (y not reduced, or x = 0 with the sign bit set).
+// smallOrder are all encodings of the eight points of small order: signing for such a public key
+// needs no private key. The last six are not canonical (y not reduced, or x = 0 with the sign bit
+// set).
 var smallOrder = []struct{ name, key string }{
 	{"order 1", "0100000000000000000000000000000000000000000000000000000000000000"},
 	{"order 2", "ecffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f"},
@@ -58,7 +58,7 @@ func forge(t *testing.T, key, message []byte) []byte {
 	t.Helper()
 	a, err := new(edwards25519.Point).SetBytes(key)
 	if err != nil {
-		t.Fatalf("no point: %v", err)
+		t.Fatalf("failed to decode the key as a point: %v", err)
 	}
 	minusA := new(edwards25519.Point).Negate(a)
 	for range 10_000 {
@@ -75,33 +75,34 @@ func forge(t *testing.T, key, message []byte) []byte {
 		}
 		signature := append(r.Bytes(), s.Bytes()...)
 		if !ed25519.Verify(key, message, signature) {
-			t.Fatal("the forged signature would not fool anyone")
+			t.Fatal("ed25519.Verify rejects the forged signature, so the test would prove nothing")
 		}
 		return signature
 	}
-	t.Fatal("no luck in forging")
+	t.Fatal("failed to forge a signature in 10,000 attempts")
 	return nil
 }
 
 // order is the order of the base point, little endian.
 var order = unhex("edd3f55c1a631258d69cf7a2def9de1400000000000000000000000000000010")
 
-// stretched is signature with S + order in place of S: the same scalar, in an
-// encoding that is not canonical.
-func stretched(signature []byte) []byte {
+// nonCanonicalS returns signature with S + order in place of S: the same scalar, in an encoding
+// that is not canonical.
+func nonCanonicalS(signature []byte) []byte {
 	out := append([]byte(nil), signature...)
 	carry := 0
 	for i := range 32 {
 		sum := int(out[32+i]) + int(order[i]) + carry
-		out[32+i], carry = byte(sum), sum>>8
+		out[32+i] = byte(sum)
+		carry = sum >> 8
 	}
 	return out
 }
 
-// twistedR signs with R = the neutral element in an encoding that is not
+// nonCanonicalR signs with R = the neutral element in an encoding that is not
 // canonical, which the owner of a key can do. A verifier that compares points
 // and not bytes accepts it.
-func twistedR(id *identity, message []byte) []byte {
+func nonCanonicalR(id *identity, message []byte) []byte {
 	r := unhex("eeffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f")
 	digest := sha512.Sum512(id.private.Seed())
 	a, err := new(edwards25519.Scalar).SetBytesWithClamping(digest[:32])

@@ -32,10 +32,9 @@ func framePresenceRequest() *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PresenceRequest{PresenceRequest: &skaldpb.PresenceRequest{}}}
 }
 
-// parcel is a message as its sender sees it, apart from the address. The label
-// is the beginning of the ciphertext, so that a failing test can say which
-// message it means; the rest is random.
-type parcel struct {
+// message is a message as its sender sees it, without the recipient. The label is the beginning of
+// the ciphertext, so that a failing test can say which message it means; the rest is random.
+type message struct {
 	ciphertext []byte
 	nonce      []byte
 	live       bool
@@ -43,37 +42,36 @@ type parcel struct {
 
 const labelLength = 16
 
-// parcel makes a new one of at least 48 bytes.
-func (r *relay) parcel(format string, args ...any) parcel {
+// message returns a new stored message of 48 bytes with the given label.
+func (r *relay) message(format string, args ...any) message {
 	label := fmt.Sprintf("%-*.*s", labelLength, labelLength, fmt.Sprintf(format, args...))
-	p := parcel{ciphertext: append([]byte(label), randomBytes(32)...), nonce: randomBytes(12)}
+	p := message{ciphertext: append([]byte(label), randomBytes(32)...), nonce: randomBytes(12)}
 	r.secrets.Add("payload of "+label, p.ciphertext[labelLength:])
 	r.secrets.Add("nonce of "+label, p.nonce)
 	return p
 }
 
-// liveParcel makes one for the live channel.
-func (r *relay) liveParcel(format string, args ...any) parcel {
-	p := r.parcel(format, args...)
+// liveMessage is like message, but sets the live flag.
+func (r *relay) liveMessage(format string, args ...any) message {
+	p := r.message(format, args...)
 	p.live = true
 	return p
 }
 
-// parcels makes n of them.
-func (r *relay) parcels(n int) []parcel {
-	ps := make([]parcel, n)
+// messages returns n numbered stored messages.
+func (r *relay) messages(n int) []message {
+	ps := make([]message, n)
 	for i := range ps {
-		ps[i] = r.parcel("message %d", i)
+		ps[i] = r.message("message %d", i)
 	}
 	return ps
 }
 
-// grown returns m with a ciphertext so long that its frame to a peer has
-// exactly size bytes.
-func (m parcel) grown(size int) parcel {
+// paddedTo returns m with a ciphertext so long that its frame to a peer has exactly size bytes.
+func (m message) paddedTo(size int) message {
 	probe := m
 	probe.ciphertext = slices.Clone(m.ciphertext)
-	// The length prefixes grow with the content: come nearer until it fits.
+	// The length prefixes grow with the content, so approach the size in steps.
 	for {
 		missing := size - proto.Size(probe.to(make([]byte, 32)))
 		switch {
@@ -86,14 +84,14 @@ func (m parcel) grown(size int) parcel {
 	}
 }
 
-// to is the frame that carries m to a peer.
-func (m parcel) to(key []byte) *skaldpb.RelayFrame {
+// to returns the frame that carries m to a peer.
+func (m message) to(key []byte) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 		Ciphertext: m.ciphertext, Nonce: m.nonce, Peer: key, Live: m.live,
 	}}}
 }
 
-// label is what the story called it.
+// labelOf returns the label at the start of a ciphertext.
 func labelOf(ciphertext []byte) string {
 	if len(ciphertext) < labelLength {
 		return "(no label)"
@@ -101,8 +99,7 @@ func labelOf(ciphertext []byte) string {
 	return string(ciphertext[:labelLength])
 }
 
-// relayOnly are the frames that only the relay may send, filled in as well as
-// a forger could.
+// relayOnly returns a plausible example of each frame that only the relay may send.
 func relayOnly(id *identity) map[string]*skaldpb.RelayFrame {
 	return map[string]*skaldpb.RelayFrame{
 		"Challenge":     {Frame: &skaldpb.RelayFrame_Challenge{Challenge: &skaldpb.Challenge{Nonce: randomBytes(32)}}},
@@ -121,14 +118,14 @@ func relayOnly(id *identity) map[string]*skaldpb.RelayFrame {
 	}
 }
 
-// codes are those of section 12.
+// codes lists the error codes of section 12.
 var codes = []string{
 	"challenge_timeout", "invalid_signature", "unauthorized", "not_found", "pairing_closed",
 	"rate_limited", "payload_too_large", "queue_full", "bad_request",
 }
 
 // faultOf says what is wrong with a frame that the relay sent, whatever the
-// story: fields of the wrong length, codes that do not exist, secrets in texts.
+// scenario: fields of the wrong length, codes that do not exist, secrets in texts.
 func (r *relay) faultOf(f *skaldpb.RelayFrame) string {
 	if n := len(f.ProtoReflect().GetUnknown()); n > 0 {
 		return fmt.Sprintf("carries %d bytes that the schema does not know", n)
@@ -177,7 +174,7 @@ func (r *relay) faultOf(f *skaldpb.RelayFrame) string {
 	case *skaldpb.RelayFrame_AuthorizeOk, *skaldpb.RelayFrame_PairingReady, *skaldpb.RelayFrame_PairingStopOk:
 		return ""
 	}
-	return "is none that a relay sends"
+	return "is of a type that a relay must not send"
 }
 
 func (r *relay) faultOfError(code, message string) string {
@@ -185,7 +182,7 @@ func (r *relay) faultOfError(code, message string) string {
 		return "has a code that section 12 does not know"
 	}
 	if what := r.secrets.In([]byte(message)); what != "" {
-		return "tells " + what
+		return "leaks " + what
 	}
 	return ""
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/coder/websocket"
 )
 
-// hostile are peers that mean no good, or whose network does not.
-var hostile = []story{
-	{Name: "Hostile_CrowdThatNeverAuthenticates", Tell: hostileCrowd, Own: &roomy, Alone: true},
+// hostile lists the scenarios with malicious peers or failing networks.
+var hostile = []scenario{
+	{Name: "Hostile_CrowdThatNeverAuthenticates", Tell: hostileCrowd, Own: &unthrottled, Alone: true},
 	{Name: "Hostile_HalfOpenConnections", Tell: hostileHalfOpen},
 	{Name: "Hostile_SilentNetworkLosesNothing", Tell: hostileSilent},
 	{Name: "Hostile_SilentNetworkOfTheAgent", Tell: hostileSilentAgent},
@@ -37,21 +37,21 @@ func hostileCrowd(t *testing.T, r *relay) {
 	for range 16 {
 		wg.Go(func() {
 			for range dials {
-				if _, _, err := r.call(t, "idler", line{}); err != nil {
-					t.Errorf("an idler is refused: %v", err)
+				if _, _, err := r.tryDial(t, "idler", dialOptions{}); err != nil {
+					t.Errorf("failed to open an idle connection: %v", err)
 					return
 				}
 			}
 		})
 	}
-	for i := range 50 { // while they come
-		m := r.parcel("message %d", i)
+	for i := range 50 { // while the idle connections are being opened
+		m := r.message("message %d", i)
 		agent.send(m.to(ph.key))
 		p.wantMessage(h.agent, m)
 	}
 	wg.Wait()
-	for i := range 50 { // and when they are there
-		m := r.parcel("message %d", i)
+	for i := range 50 { // and once they are all open
+		m := r.message("message %d", i)
 		p.send(m.to(h.agent.key))
 		agent.wantMessage(ph.identity, m)
 	}
@@ -61,8 +61,8 @@ func hostileCrowd(t *testing.T, r *relay) {
 	newcomer.dialSeen(agent, p).wantPresence(h.agent, ph.identity, newcomer.identity)
 }
 
-// TCP connections without TLS, TLS connections without a request, requests
-// that do not end.
+// The relay keeps serving despite TCP connections without TLS, TLS connections without a request,
+// and incomplete requests.
 func hostileHalfOpen(t *testing.T, r *relay) {
 	for range 20 {
 		raw, err := net.Dial("tcp", r.address())
@@ -87,7 +87,7 @@ func hostileHalfOpen(t *testing.T, r *relay) {
 		_, _ = slow.Write([]byte("GET /v1/ws HTTP/1.1\r\nHost: relay\r\nUpgrade: webs"))
 	}
 	h, agent, ph, p := r.pairOnline(t)
-	m := r.parcel("through")
+	m := r.message("through")
 	agent.send(m.to(ph.key))
 	p.wantMessage(h.agent, m)
 }
@@ -95,27 +95,29 @@ func hostileHalfOpen(t *testing.T, r *relay) {
 // A phone whose network vanishes silently finds every stored message after it
 // reconnects, in order, whatever the relay believed meanwhile.
 func hostileSilent(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for round := range 3 {
-		wire := r.proxy(t)
-		p := ph.dial(line{through: wire})
+		proxy := r.proxy(t)
+		p := ph.dial(dialOptions{through: proxy})
 		agent.wantOnline(ph.identity)
-		before, lost, after := r.parcels(5), r.parcels(40), r.parcels(5)
+		before := r.messages(5)
+		lost := r.messages(40)
+		after := r.messages(5)
 		for _, m := range before {
 			agent.send(m.to(ph.key))
 		}
 		p.wantMessages(h.agent, before...)
 		p.wantConfirmed()
-		wire.Freeze()
+		proxy.Freeze()
 		for _, m := range lost {
 			agent.send(m.to(ph.key))
 		}
-		agent.wantNothing() // the relay takes the phone for present
+		agent.wantNothing() // the relay still considers the phone online
 
 		if round == 1 {
-			wire.Cut() // the relay notices before the phone is back
+			proxy.Cut() // the relay notices before the phone is back
 			agent.wantOffline(ph.identity)
 		}
 		p = ph.dial() // by another network
@@ -134,14 +136,14 @@ func hostileSilent(t *testing.T, r *relay) {
 
 // The same for the agent, which has a mailbox as well.
 func hostileSilentAgent(t *testing.T, r *relay) {
-	h := r.household(t)
-	wire := r.proxy(t)
-	agent := h.dialAgent(line{through: wire})
+	h := r.namespace(t)
+	proxy := r.proxy(t)
+	agent := h.dialAgent(dialOptions{through: proxy})
 	ph := h.phone(agent)
 	p := ph.dialSeen(agent)
-	agent.lateSign()
-	wire.Freeze()
-	ms := r.parcels(40)
+	agent.confirmByActivity()
+	proxy.Freeze()
+	ms := r.messages(40)
 	for _, m := range ms {
 		p.send(m.to(h.agent.key))
 	}
@@ -149,29 +151,29 @@ func hostileSilentAgent(t *testing.T, r *relay) {
 	agent = h.dialAgent()
 	agent.wantMessages(ph.identity, ms...)
 	agent.wantNothing()
-	p.wantNothing() // a replacement is no news
+	p.wantNothing() // replacing a connection causes no presence event
 }
 
 // A tunnel: the network stops, and then delivers what was under way. Nothing
 // comes twice or out of order on that connection.
 func hostileTunnel(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	wire := r.proxy(t)
-	p := ph.dial(line{through: wire})
+	proxy := r.proxy(t)
+	p := ph.dial(dialOptions{through: proxy})
 	agent.wantOnline(ph.identity)
-	var sent []parcel
+	var sent []message
 	for range 5 {
-		wire.Freeze()
+		proxy.Freeze()
 		for i := range 10 {
-			m := r.parcel("message %d", len(sent))
+			m := r.message("message %d", len(sent))
 			m.live = i%4 == 3
 			agent.send(m.to(ph.key))
 			sent = append(sent, m)
 		}
 		agent.wantNothing()
-		wire.Thaw()
+		proxy.Thaw()
 	}
 	p.wantMessages(h.agent, sent...)
 	p.wantConfirmed()
@@ -180,33 +182,33 @@ func hostileTunnel(t *testing.T, r *relay) {
 // A reader that stalls is dropped at some point; those who send to it, and
 // everybody else, are not held up.
 func hostileStalled(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 2)
-	stalled, other := all[0], all[1]
-	wire := r.proxy(t)
-	stalled.dial(line{through: wire})
+	stalled := all[0]
+	other := all[1]
+	proxy := r.proxy(t)
+	stalled.dial(dialOptions{through: proxy})
 	agent.wantOnline(stalled.identity)
 	p := other.dial()
 	agent.wantOnline(other.identity)
-	wire.Freeze()
-	big := r.liveParcel("big").grown(maxLiveFrame)
+	proxy.Freeze()
+	big := r.liveMessage("big").paddedTo(maxLiveFrame)
 	for i := range 64 { // 32 MiB
 		agent.send(big.to(stalled.key))
-		m := r.liveParcel("message %d", i)
+		m := r.liveMessage("message %d", i)
 		agent.send(m.to(other.key))
-		for { // whatever comes of the stalled one
+		for { // skip presence events about the stalled phone
 			f := p.want("the message")
 			if f.GetPresenceEvent() == nil {
 				if string(f.GetMessage().GetCiphertext()) != string(m.ciphertext) {
-					p.instead("the message", f)
+					p.failUnexpected("the message", f)
 				}
 				break
 			}
 		}
 	}
-	// What waits for the stalled one is its own; the agent has heard of nothing
-	// but its absence.
+	// The agent gets no error about the stalled phone, only reports that it is offline.
 	agent.send(framePresenceRequest())
 	for {
 		f := agent.want("PresenceList")
@@ -214,36 +216,36 @@ func hostileStalled(t *testing.T, r *relay) {
 			break
 		}
 		if f.GetPeerOffline() == nil && f.GetPresenceEvent() == nil {
-			agent.instead("PeerOffline or OFFLINE", f)
+			agent.failUnexpected("PeerOffline or OFFLINE", f)
 		}
 	}
 }
 
-// Whatever strangers send, a conversation goes on.
+// Garbage from unauthenticated connections does not disturb the members.
 func hostileGarbage(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	for i := range 100 {
-		stranger := r.stranger(t)
+		unauthenticated := r.unauthenticated(t)
 		for range i%3 + 1 {
-			stranger.sendRaw(randomBytes(i * 13))
+			unauthenticated.sendRaw(randomBytes(i * 13))
 		}
 		if i%2 == 0 {
-			stranger.drop()
+			unauthenticated.drop()
 		}
-		m := r.parcel("message %d", i)
+		m := r.message("message %d", i)
 		agent.send(m.to(ph.key))
 		p.wantMessage(h.agent, m)
 	}
 	agent.wantNothing()
 }
 
-// A sender that breaks off has sent what it sent: what arrived whole counts,
-// the rest does not, and the order holds.
+// When a sender disconnects abruptly, its complete frames are delivered in order, and a partial one
+// is dropped.
 func hostileHangUp(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	ms := r.parcels(60)
+	ms := r.messages(60)
 	next := 0
 	var got []string
 	collect := func() {
@@ -266,8 +268,9 @@ func hostileHangUp(t *testing.T, r *relay) {
 			p.wantNothing()
 			p.drop()
 		case 1:
-			// Goodbye is read after the messages. The library waits only five seconds for the
-			// answer. Without one, a new connection would cut off what a slow relay has not read.
+			// The close frame is read after the messages. The library waits only five seconds for
+			// the answer. Without one, a new connection would cut off what a slow relay has not
+			// read.
 			if p.conn.Close(websocket.StatusNormalClosure, "") != nil {
 				collect()
 			}
@@ -285,7 +288,7 @@ func hostileHangUp(t *testing.T, r *relay) {
 	collect()
 	for i, label := range got {
 		if label != labelOf(ms[i].ciphertext) {
-			t.Fatalf("message %d is %q", i, label)
+			t.Fatalf("message %d is %q, want %q", i, label, labelOf(ms[i].ciphertext))
 		}
 	}
 }

@@ -16,7 +16,7 @@ const (
 	nsDomain   = "skald-namespace-v1"
 )
 
-// identity is the key of an agent or a client and what goes with it.
+// identity holds the keys and the push token of an agent or a client.
 type identity struct {
 	name     string
 	key      []byte // Ed25519 public key, 32 bytes
@@ -47,8 +47,8 @@ func newIdentity(r *relay, name string) *identity {
 
 func (id *identity) String() string { return id.name }
 
-// namespace is the id of the namespace whose agent this is.
-func (id *identity) namespace() []byte {
+// namespaceID returns the id of the namespace whose agent this is.
+func (id *identity) namespaceID() []byte {
 	sum := sha256.Sum256(join(nsDomain, id.key))
 	return sum[:]
 }
@@ -61,7 +61,7 @@ func (id *identity) sign(nonce []byte) []byte {
 // challengeText is what a peer signs.
 func challengeText(nonce []byte) []byte { return join(authDomain, nonce) }
 
-// join is domain, one zero byte, data.
+// join concatenates domain, a zero byte and data.
 func join(domain string, data []byte) []byte {
 	return bytes.Join([][]byte{[]byte(domain), data}, []byte{0})
 }

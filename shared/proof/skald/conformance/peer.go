@@ -18,13 +18,11 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// peer is one end of one connection: an agent, a client or a stranger. It reads
-// all the time, like a phone app does, and so answers pings; what it has read
-// waits for the story to ask for it, in order.
+// peer is the client end of one connection, in any role. It reads all the time, like a phone app
+// does, and so answers pings; the frames are queued until the test asks for them.
 //
-// The want methods (want.go) fail the test when the next frame is not what the
-// story says; they may be called only by the test's own goroutine. The others
-// return errors.
+// The want methods (want.go) fail the test when the next frame is not what the test expects; they
+// may be called only by the test's own goroutine. The others return errors.
 type peer struct {
 	t    *testing.T
 	r    *relay
@@ -33,28 +31,28 @@ type peer struct {
 
 	nonce []byte // of the challenge
 
-	deaf  atomic.Bool               // answers no ping
-	watch func(*skaldpb.RelayFrame) // if set, is given every frame as it is read, in the reader's goroutine
+	ignoresPings atomic.Bool               // answers no ping
+	watch        func(*skaldpb.RelayFrame) // if set, is given every frame as it is read, in the reader's goroutine
 
 	presence map[string]skaldpb.Status // what was last heard about others
 
-	mu    sync.Mutex
-	inbox []event
-	news  chan struct{} // has a token when inbox has grown or a ping has come
-	owed  bool          // no ping has come since the last Message
-	pings int
+	mu         sync.Mutex
+	inbox      []event
+	changed    chan struct{} // has a token when inbox has grown or a ping has come
+	awaitsPing bool          // no ping has come since the last Message
+	pings      int
 }
 
 // event is a frame, or the end of the connection.
 type event struct {
 	frame *skaldpb.RelayFrame
 	size  int
-	fault string // why the frame is against the schema
+	fault string // how the frame violates the schema
 	end   error
 }
 
 func newPeer(t *testing.T, r *relay, name string) *peer {
-	return &peer{t: t, r: r, name: name, news: make(chan struct{}, 1)}
+	return &peer{t: t, r: r, name: name, changed: make(chan struct{}, 1)}
 }
 
 // start begins to read.
@@ -96,15 +94,15 @@ func (p *peer) read() {
 		if p.watch != nil {
 			p.watch(e.frame)
 		}
-		if p.r.RepeatsPresence && p.isNoNews(e.frame.GetPresenceEvent()) {
+		if p.r.RepeatsPresence && p.isRepeatedPresence(e.frame.GetPresenceEvent()) {
 			continue
 		}
 		p.put(e)
 	}
 }
 
-// isNoNews reports whether the last event about that peer said the same.
-func (p *peer) isNoNews(e *skaldpb.PresenceEvent) bool {
+// isRepeatedPresence reports whether the last event about that peer said the same.
+func (p *peer) isRepeatedPresence(e *skaldpb.PresenceEvent) bool {
 	if e == nil {
 		return false
 	}
@@ -121,8 +119,8 @@ func (p *peer) isNoNews(e *skaldpb.PresenceEvent) bool {
 	return false
 }
 
-// knowsOnline says that these were online before this peer connected and still are. So an
-// event that says it is no news, though it is the first on this connection.
+// knowsOnline declares that ids were online before this peer connected, and still are. An ONLINE
+// for them then counts as a duplicate, even if it is the first on this connection.
 func (p *peer) knowsOnline(ids ...*identity) { p.knows(skaldpb.Status_STATUS_ONLINE, ids) }
 
 // knowsOffline is the same for those that had left before.
@@ -148,7 +146,7 @@ func (p *peer) put(e event) {
 	p.mu.Lock()
 	p.inbox = append(p.inbox, e)
 	if e.frame.GetMessage() != nil {
-		p.owed = true
+		p.awaitsPing = true
 	}
 	p.mu.Unlock()
 	p.wake()
@@ -157,21 +155,21 @@ func (p *peer) put(e event) {
 // onPing is called by the reader for each ping, and says whether to answer it.
 func (p *peer) onPing(context.Context, []byte) bool {
 	p.mu.Lock()
-	p.owed = false
+	p.awaitsPing = false
 	p.pings++
 	p.mu.Unlock()
 	p.wake()
-	return !p.deaf.Load()
+	return !p.ignoresPings.Load()
 }
 
 func (p *peer) wake() {
 	select {
-	case p.news <- struct{}{}:
+	case p.changed <- struct{}{}:
 	default:
 	}
 }
 
-var errNothing = errors.New("nothing came")
+var errNothing = errors.New("timed out waiting for a frame")
 
 // await waits until done, which is called with the lock held, reports true.
 func (p *peer) await(limit time.Duration, done func() bool) error {
@@ -189,7 +187,7 @@ func (p *peer) await(limit time.Duration, done func() bool) error {
 			return nil
 		}
 		select {
-		case <-p.news:
+		case <-p.changed:
 		case <-timeout.C:
 			return errNothing
 		}
@@ -213,9 +211,9 @@ func (p *peer) next(limit time.Duration) (event, error) {
 	return e, err
 }
 
-// frame takes the next frame and takes everything else for an error.
+// frame returns the next frame. A timeout, a closed connection or an invalid frame is an error.
 func (p *peer) frame() (*skaldpb.RelayFrame, error) {
-	e, err := p.next(patience)
+	e, err := p.next(waitTimeout)
 	switch {
 	case err != nil:
 		return nil, err
@@ -229,7 +227,7 @@ func (p *peer) frame() (*skaldpb.RelayFrame, error) {
 
 // write sends one WebSocket message.
 func (p *peer) write(kind websocket.MessageType, data []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if kind == websocket.MessageText {
 		return textframes.Write(ctx, p.conn, data)
@@ -255,17 +253,17 @@ func (p *peer) send(f *skaldpb.RelayFrame) {
 }
 
 // sendRaw sends bytes as they are in a binary message. A relay may hang up in
-// the middle of them, so an error is no failure: the story goes on to say what
+// the middle of them, so an error is no failure: the scenario goes on to say what
 // the relay answers.
 func (p *peer) sendRaw(data []byte) { _ = p.write(websocket.MessageBinary, data) }
 
 // sendText sends a text message.
 func (p *peer) sendText(text string) { _ = p.write(websocket.MessageText, []byte(text)) }
 
-// close says goodbye.
+// close performs the WebSocket closing handshake.
 func (p *peer) close() { _ = p.conn.Close(websocket.StatusNormalClosure, "") }
 
-// drop breaks the connection off without a word of WebSocket.
+// drop closes the connection without a close frame.
 func (p *peer) drop() { _ = p.conn.CloseNow() }
 
 // describe prints a frame, shortened.
@@ -280,7 +278,7 @@ func describe(f *skaldpb.RelayFrame) string {
 	return s
 }
 
-// unread prints what has come and was not asked for, for a failure message.
+// unread describes the queued frames, for a failure message.
 func (p *peer) unread() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

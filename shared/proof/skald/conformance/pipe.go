@@ -10,11 +10,12 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// The stories of the pipe, by the notes ("Pipe") and the tests of the published relay.
+// A pipe joins two connections to /v1/pipe. Its scenarios follow skald-notes.md ("Pipe") and the
+// tests of the published relay.
 
 var pipes = suite.Need("pipes", func(t Target) bool { return !t.NoPipes })
 
-var pipe = []story{
+var pipe = []scenario{
 	{Name: "Pipe_BytesBothWays", Needs: pipes, Tell: pipeBytes},
 	{Name: "Pipe_AsThePublishedAgentWritesIt", Needs: pipes, Tell: pipeArrays},
 	{Name: "Pipe_WhatComesBeforeTheOtherSideWaits", Needs: pipes, Tell: pipeEarly},
@@ -35,7 +36,7 @@ var pipe = []story{
 		Needs: suite.Need("a front without pipes", func(t Target) bool { return t.NoPipes })},
 }
 
-// PipeStories are the names of the stories that need pipes, NoPipeStory that of the other.
+// PipeStories returns the names of the scenarios that need pipes.
 func PipeStories() (names []string) {
 	for _, s := range pipe[:len(pipe)-1] {
 		names = append(names, s.Name)
@@ -43,22 +44,22 @@ func PipeStories() (names []string) {
 	return names
 }
 
-// NoPipeStory needs a front without pipes.
+// NoPipeStory names the one scenario that needs a front without pipes.
 const NoPipeStory = "Pipe_RefusedWhereTheFrontHasNone"
 
-// pipeHousehold is an agent and a phone that are both away.
-func (r *relay) pipeHousehold(t *testing.T) (*household, *phone) {
+// pipeNamespace returns a namespace and its paired phone, with nobody connected.
+func (r *relay) pipeNamespace(t *testing.T) (*namespace, *phone) {
 	t.Helper()
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	agent.close()
 	return h, ph
 }
 
-// Nobody has to be connected otherwise.
+// A pipe carries bytes in both directions, and needs no connection to /v1/ws.
 func pipeBytes(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
 	a := r.side(t, h.ns, id, h.agent, ph.key)
 	b := r.side(t, h.ns, id, ph.identity, h.agent.key)
@@ -74,7 +75,7 @@ func pipeBytes(t *testing.T, r *relay) {
 
 // The published relay and agent write bytes as arrays of numbers.
 func pipeArrays(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
 	a := r.dialPipe(t)
 	auth := a.auth(h.ns, id, h.agent, ph.key)
@@ -92,11 +93,11 @@ func pipeArrays(t *testing.T, r *relay) {
 	b.want([]byte("x"))
 }
 
-// uint8Number is a number, while a slice of bytes is binary.
+// uint8Number makes MessagePack encode a slice as an array of numbers, where []byte would be binary.
 type uint8Number uint16
 
 func pipeEarly(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
 	a := r.side(t, h.ns, id, ph.identity, h.agent.key)
 	a.send([]byte("one"))
@@ -108,10 +109,10 @@ func pipeEarly(t *testing.T, r *relay) {
 	a.want([]byte("three"))
 }
 
-// Whoever ends, ends both; what was sent before still comes. 1000 says that the other has left
-// by itself, 1001 that there may have been more.
+// When one side ends, so does the other, after it has got the earlier data. Code 1000 means that
+// the other side closed normally, and 1001 that data may be missing.
 func pipeEnds(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	for name, c := range map[string]struct {
 		end  func(*pipeSide)
 		code int
@@ -138,7 +139,7 @@ func pipeEnds(t *testing.T, r *relay) {
 }
 
 func pipeLargest(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	a, b := r.pipe(t, h, ph, r.pipeID())
 	largest := randomBytes(1 << 20)
 	a.send(largest)
@@ -149,20 +150,20 @@ func pipeLargest(t *testing.T, r *relay) {
 }
 
 func pipeEight(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	first, other := r.pipe(t, h, ph, r.pipeID())
 	for range 7 {
 		r.side(t, h.ns, r.pipeID(), h.agent, ph.key).settle() // half a pipe counts
 	}
 	r.side(t, h.ns, r.pipeID(), h.agent, ph.key).wantEnd(1013)
-	h2, ph2 := r.pipeHousehold(t)
+	h2, ph2 := r.pipeNamespace(t)
 	r.pipe(t, h2, ph2, r.pipeID())
 	first.close()
 	other.wantEnd(1000)
 	r.pipe(t, h, ph, r.pipeID())
 }
 
-// A pipe replaces no connection, and nobody hears of it.
+// A pipe replaces no connection, and causes no presence event.
 func pipeNoPresence(t *testing.T, r *relay) {
 	h, agent, ph, phone := r.pairOnline(t)
 	a, b := r.pipe(t, h, ph, r.pipeID())
@@ -174,11 +175,11 @@ func pipeNoPresence(t *testing.T, r *relay) {
 	agent.wantNothing()
 }
 
-// Where the front has no pipes, the answer is clear.
+// A front without pipes answers 501.
 func pipeNone(t *testing.T, r *relay) {
-	_, resp, err := r.callPipe(t)
+	_, resp, err := r.tryDialPipe(t)
 	if err == nil || resp == nil || resp.StatusCode != http.StatusNotImplemented {
-		t.Errorf("a pipe where there is none: %v, %v", resp, err)
+		t.Errorf("dialing a pipe = %v, %v, want status 501", resp, err)
 	}
 }
 

@@ -7,11 +7,10 @@ import (
 	"testing"
 )
 
-// Who gets a pipe, and with whom: the stories of its first frame, of members and of the two
-// sides that have to match.
+// These scenarios test who may open a pipe: the first frame, membership, and the matching of the two sides.
 
 func pipeFirstFrame(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	change := func(name string, v any) func(*pipeSide, map[string]any) {
 		return func(s *pipeSide, auth map[string]any) {
 			auth[name] = v
@@ -55,7 +54,7 @@ func pipeFirstFrame(t *testing.T, r *relay) {
 // The signature comes first and is checked strictly, and it is for this connection, this
 // pipe and this domain.
 func pipeSignature(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	other := r.dialPipe(t)
 	id := r.pipeID()
 	sign := func(nonce, id []byte) []byte { return ed25519.Sign(h.agent.private, pipeText(nonce, id)) }
@@ -73,8 +72,8 @@ func pipeSignature(t *testing.T, r *relay) {
 		},
 		"id before nonce":        func(n []byte) []byte { return sign(id, n) },
 		"another key":            func(n []byte) []byte { return ed25519.Sign(ph.private, pipeText(n, id)) },
-		"S beyond the order":     func(n []byte) []byte { return stretched(sign(n, id)) },
-		"R in a second encoding": func(n []byte) []byte { return twistedR(h.agent, pipeText(n, id)) },
+		"S beyond the order":     func(n []byte) []byte { return nonCanonicalS(sign(n, id)) },
+		"R in a second encoding": func(n []byte) []byte { return nonCanonicalR(h.agent, pipeText(n, id)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := r.dialPipe(t)
@@ -96,36 +95,37 @@ func pipeSignature(t *testing.T, r *relay) {
 	}
 }
 
-// Only the agent of the namespace and its authorised clients.
+// Only the agent of the namespace and its authorised clients may open a pipe.
 func pipeMembers(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
-	in, out := h.phone(agent), h.newPhone()
+	in := h.phone(agent)
+	out := h.newPhone()
 	h.pair(agent, out) // pending
-	h2 := r.household(t)
+	h2 := r.namespace(t)
 	agent2 := h2.dialAgent()
 	other := h2.phone(agent2)
-	stranger := newIdentity(r, "stranger")
+	unknown := newIdentity(r, "stranger")
 	for name, c := range map[string]struct {
 		ns []byte
 		id *identity
 	}{
-		"a stranger":                   {h.ns, stranger},
+		"a stranger":                   {h.ns, unknown},
 		"a pending client":             {h.ns, out.identity},
 		"a client of another":          {h.ns, other.identity},
 		"the agent of another":         {h.ns, h2.agent},
 		"a namespace that is not":      {randomBytes(32), h.agent},
-		"its own, which never was one": {stranger.namespace(), stranger},
+		"its own, which never was one": {unknown.namespaceID(), unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := r.side(t, c.ns, r.pipeID(), c.id, h.agent.key)
 			s.wantEnd(1008)
 		})
 	}
-	// Revoked: no longer.
+	// A revoked client is refused.
 	h.revoke(agent, nil)
 	r.side(t, h.ns, r.pipeID(), in.identity, h.agent.key).wantEnd(1008)
-	// Pending, then authorised: from now on.
+	// A pending client is refused until it is authorised.
 	h.pair(agent, in)
 	r.side(t, h.ns, r.pipeID(), in.identity, h.agent.key).wantEnd(1008)
 	h.authorize(agent, in)
@@ -137,10 +137,11 @@ func pipeMembers(t *testing.T, r *relay) {
 }
 
 func pipeCross(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	phones := h.phones(agent, 2)
-	one, two := phones[0], phones[1]
+	one := phones[0]
+	two := phones[1]
 	for name, second := range map[string]func(t *testing.T, id []byte) *pipeSide{
 		"wants another": func(t *testing.T, id []byte) *pipeSide { return r.side(t, h.ns, id, one.identity, two.key) },
 		"wants a stranger": func(t *testing.T, id []byte) *pipeSide {
@@ -162,9 +163,9 @@ func pipeCross(t *testing.T, r *relay) {
 	}
 }
 
-// An id can be used once at a time; whoever says it again breaks only his own pipe.
+// An id can be used once at a time. A member that reuses one breaks only its own pipe.
 func pipeTwice(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
 	id := r.pipeID()
 	a := r.side(t, h.ns, id, ph.identity, h.agent.key)
 	a.settle()
@@ -175,7 +176,7 @@ func pipeTwice(t *testing.T, r *relay) {
 }
 
 func pipeThird(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	phones := h.phones(agent, 2)
 	id := r.pipeID()
@@ -187,10 +188,10 @@ func pipeThird(t *testing.T, r *relay) {
 	b.want([]byte("undisturbed"))
 }
 
-// The id of another namespace is another id.
+// Pipe ids are scoped to their namespace.
 func pipeNamespaces(t *testing.T, r *relay) {
-	h, ph := r.pipeHousehold(t)
-	h2, ph2 := r.pipeHousehold(t)
+	h, ph := r.pipeNamespace(t)
+	h2, ph2 := r.pipeNamespace(t)
 	id := r.pipeID()
 	a := r.side(t, h.ns, id, h.agent, ph.key)
 	a2 := r.side(t, h2.ns, id, h2.agent, ph2.key)
@@ -204,7 +205,7 @@ func pipeNamespaces(t *testing.T, r *relay) {
 
 // When AuthorizeOk has come, nothing more passes. The pipes of others go on.
 func pipeRevoked(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	phones := h.phones(agent, 2)
 	a, b := r.pipe(t, h, phones[0], r.pipeID())
@@ -223,17 +224,19 @@ func pipeRevoked(t *testing.T, r *relay) {
 // However a revocation and the two sides race: after AuthorizeOk nothing of the agent reaches
 // the client any more, and the pipe ends.
 func pipeRace(t *testing.T, r *relay) {
-	var h *household
+	var h *namespace
 	var agent *peer
 	for i := range 10 {
 		if i%5 == 0 { // a namespace may have eight pipes, those of sides that wait included
-			h = r.household(t)
+			h = r.namespace(t)
 			agent = h.dialAgent()
 		}
 		ph := h.phone(agent)
 		id := r.pipeID()
-		a, b := r.dialPipe(t), r.dialPipe(t)
-		authA, authB := a.auth(h.ns, id, h.agent, ph.key), b.auth(h.ns, id, ph.identity, h.agent.key)
+		a := r.dialPipe(t)
+		b := r.dialPipe(t)
+		authA := a.auth(h.ns, id, h.agent, ph.key)
+		authB := b.auth(h.ns, id, ph.identity, h.agent.key)
 		started := make(chan struct{})
 		go func() {
 			defer close(started)

@@ -13,7 +13,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// pipeSide is one side of a pipe, or wants to be.
+// pipeSide is one connection to /v1/pipe, joined or not.
 type pipeSide struct {
 	t     *testing.T
 	r     *relay
@@ -29,9 +29,9 @@ type pipeEvent struct {
 	end  error
 }
 
-func (r *relay) callPipe(t *testing.T) (*websocket.Conn, *http.Response, error) {
+func (r *relay) tryDialPipe(t *testing.T) (*websocket.Conn, *http.Response, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	return websocket.Dial(ctx, r.pipeURL(), &websocket.DialOptions{HTTPClient: &http.Client{Transport: r.direct}})
 }
@@ -39,13 +39,14 @@ func (r *relay) callPipe(t *testing.T) (*websocket.Conn, *http.Response, error) 
 // dialPipe connects and takes the challenge.
 func (r *relay) dialPipe(t *testing.T) *pipeSide {
 	t.Helper()
-	conn, _, err := r.callPipe(t)
+	conn, _, err := r.tryDialPipe(t)
 	if err != nil {
 		t.Fatalf("failed to dial: %v", err)
 	}
 	conn.SetReadLimit(-1)
 	s := &pipeSide{t: t, r: r, conn: conn, in: make(chan pipeEvent, 64)}
-	done, ctx := make(chan struct{}), t.Context()
+	done := make(chan struct{})
+	ctx := t.Context()
 	go func() {
 		defer close(done)
 		for {
@@ -66,13 +67,13 @@ func (r *relay) dialPipe(t *testing.T) *pipeSide {
 	})
 	var challenge map[string][]byte
 	if err := msgpack.Unmarshal(s.read(), &challenge); err != nil || len(challenge) != 1 || len(challenge["nonce"]) != 32 {
-		t.Fatalf("the challenge is %v, %v", challenge, err)
+		t.Fatalf("the challenge is %v, %v, want only a nonce of 32 bytes", challenge, err)
 	}
 	s.nonce = challenge["nonce"]
 	return s
 }
 
-// auth is a valid answer to the challenge.
+// auth returns a valid answer to the challenge.
 func (s *pipeSide) auth(ns, id []byte, self *identity, peerKey []byte) map[string]any {
 	return map[string]any{
 		"connection_id": id, "pubkey": self.key, "dest": hashOf(peerKey), "namespace_id": ns,
@@ -80,7 +81,7 @@ func (s *pipeSide) auth(ns, id []byte, self *identity, peerKey []byte) map[strin
 	}
 }
 
-// side connects and answers the challenge. What comes of it is not awaited.
+// side connects and answers the challenge. It does not wait for the outcome.
 func (r *relay) side(t *testing.T, ns, id []byte, self *identity, peerKey []byte) *pipeSide {
 	t.Helper()
 	s := r.dialPipe(t)
@@ -88,7 +89,7 @@ func (r *relay) side(t *testing.T, ns, id []byte, self *identity, peerKey []byte
 	return s
 }
 
-// sideTo is side for a peer that does not hash.
+// sideTo is like side, but sends dest as it is instead of its hash.
 func (r *relay) sideTo(t *testing.T, ns, id []byte, self *identity, dest []byte) *pipeSide {
 	t.Helper()
 	s := r.dialPipe(t)
@@ -98,8 +99,8 @@ func (r *relay) sideTo(t *testing.T, ns, id []byte, self *identity, dest []byte)
 	return s
 }
 
-// pipe is a pipe from the agent to a phone that works.
-func (r *relay) pipe(t *testing.T, h *household, ph *phone, id []byte) (agent, client *pipeSide) {
+// pipe opens a pipe between the agent and a phone, and checks that it carries data.
+func (r *relay) pipe(t *testing.T, h *namespace, ph *phone, id []byte) (agent, client *pipeSide) {
 	t.Helper()
 	agent = r.side(t, h.ns, id, h.agent, ph.key)
 	client = r.side(t, h.ns, id, ph.identity, h.agent.key)
@@ -129,14 +130,14 @@ func (s *pipeSide) send(b []byte) {
 }
 
 func (s *pipeSide) trySend(b []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	return s.conn.Write(ctx, websocket.MessageBinary, b)
 }
 
 func (s *pipeSide) sendText(text string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := s.conn.Write(ctx, websocket.MessageText, []byte(text)); err != nil {
 		s.t.Fatalf("failed to send: %v", err)
@@ -148,8 +149,8 @@ func (s *pipeSide) next() pipeEvent {
 	select {
 	case e := <-s.in:
 		return e
-	case <-time.After(patience):
-		s.t.Fatal("nothing comes")
+	case <-time.After(waitTimeout):
+		s.t.Fatal("timed out waiting for a message on the pipe")
 		return pipeEvent{}
 	}
 }
@@ -170,8 +171,7 @@ func (s *pipeSide) want(b []byte) {
 	}
 }
 
-// wantEnd wants the end of the connection, and nothing before it. Where the front has close
-// codes, it is this one.
+// wantEnd expects the connection to end before any further message, with code if the front has close codes.
 func (s *pipeSide) wantEnd(code int) {
 	s.t.Helper()
 	e := s.next()
@@ -188,7 +188,7 @@ func (s *pipeSide) wantEnd(code int) {
 // after that.
 func (s *pipeSide) settle() {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := s.conn.Ping(ctx); err != nil {
 		s.t.Fatalf("no pong: %v", err)

@@ -11,10 +11,10 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// properties are those of the design under "Delivery: what must hold", under
-// load and in races. Property 1 is with the restarts, 7 in section 6.1 and in
-// all error texts, 8 in sections 6.3 and 9.3.
-var properties = []story{
+// properties lists the scenarios that test the delivery guarantees under load and in races.
+// Property 1 is tested in restart.go, 7 in section 6.1 and in all error texts, and 8 in sections
+// 6.3 and 9.3.
+var properties = []scenario{
 	{Name: "Property2_OrderWhileTheAgentReconnects", Tell: propertyOrder(true), Alone: true},
 	{Name: "Property2_OrderWhileAPhoneReconnects", Tell: propertyOrder(false), Alone: true},
 	{Name: "Property3_CapIsExact", Tell: propertyCap, Alone: true},
@@ -29,35 +29,35 @@ var properties = []story{
 // somebody who is away, exactly 200 are accepted, and these are delivered.
 func propertyCap(t *testing.T, r *relay) {
 	const senders, each = 50, 10
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, senders)
-	agent.lateSign()
+	agent.confirmByActivity()
 	var writing []*peer
 	for _, ph := range all {
 		writing = append(writing, ph.dial())
 	}
 	agent.close()
 	for _, p := range writing {
-		for { // the others' coming, and the agent's going
+		for { // skip the other phones' ONLINE, up to the agent's OFFLINE
 			if f := p.want("OFFLINE"); f.GetPresenceEvent().GetStatus() == skaldpb.Status_STATUS_OFFLINE {
 				break
 			}
 		}
 	}
-	accepted := make([][]parcel, senders)
+	accepted := make([][]message, senders)
 	var wg sync.WaitGroup
 	for i, p := range writing {
 		wg.Go(func() {
 			for n := range each {
-				m := r.parcel("message %d", n)
+				m := r.message("message %d", n)
 				if err := p.post(m.to(h.agent.key)); err != nil {
 					t.Errorf("failed to send: %v", err)
 					return
 				}
-				refused, err := p.verdict()
+				refused, err := p.awaitOutcome()
 				if err != nil {
-					t.Errorf("failed to hear: %v", err)
+					t.Errorf("failed to read the outcome: %v", err)
 					return
 				}
 				if !refused {
@@ -72,7 +72,7 @@ func propertyCap(t *testing.T, r *relay) {
 		total += len(ms)
 	}
 	if total != mailboxCap {
-		t.Errorf("%d messages were accepted", total)
+		t.Errorf("%d messages were accepted, want %d", total, mailboxCap)
 	}
 	agent = h.dialAgent()
 	for range total {
@@ -95,7 +95,7 @@ func propertyReplaced(t *testing.T, r *relay) {
 	h.authorize(agent, ph, watcher)
 	w := watcher.dialSeen(agent, p)
 	w.knowsOnline(h.agent, ph.identity)
-	agent.lateSign()
+	agent.confirmByActivity()
 	for range 50 {
 		old := p
 		p = ph.dial()
@@ -115,11 +115,11 @@ func propertyReplaced(t *testing.T, r *relay) {
 	agent.wantNothing()
 }
 
-// Property 4: many connections of one member at once. One of them remains, it
-// is the one that gets the messages, and the others saw one coming.
+// Property 4: many connections of one member at once. One of them remains, it is the one that gets
+// the messages, and the other members get a single ONLINE.
 func propertyRace(t *testing.T, r *relay) {
 	const racers = 8
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for range rounds(10) {
@@ -128,7 +128,7 @@ func propertyRace(t *testing.T, r *relay) {
 		var wg sync.WaitGroup
 		for range racers {
 			wg.Go(func() {
-				p, _, err := r.call(t, ph.name, line{})
+				p, _, err := r.tryDial(t, ph.name, dialOptions{})
 				if err != nil {
 					t.Error(err)
 					return
@@ -162,7 +162,7 @@ func propertyRace(t *testing.T, r *relay) {
 			}
 			return open == 1
 		})
-		m := r.parcel("who is it")
+		m := r.message("who is it")
 		agent.send(m.to(ph.key))
 		winner.wantAuthOk(h.ns)
 		winner.wantMessage(h.agent, m)
@@ -180,8 +180,8 @@ func (p *peer) ended() bool {
 	return len(p.inbox) > 0 && p.inbox[len(p.inbox)-1].end != nil
 }
 
-// Property 4: a member that drops its connection and dials at the same moment.
-// Those who watch hear of changes only, in turns, and the last word is true.
+// Property 4: a member that drops its connection and dials at the same moment. The other members
+// get alternating OFFLINE and ONLINE, and the last event is correct.
 func propertyQuick(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	watcher := h.newPhone()
@@ -200,14 +200,13 @@ func propertyQuick(t *testing.T, r *relay) {
 			p = ph.dial()
 		}
 	}
-	// The last connection stays. Give the clean-up of the old ones time to do
-	// wrong: it may come late, but the state may not change by it.
+	// The last connection stays. Wait for a late cleanup of the old ones, which must not change its presence.
 	time.Sleep(600 * time.Millisecond)
 	p.wantNothing()
 	for _, watching := range []*peer{w, agent} {
 		watching.wantAlternation(ph.identity, h.agent, ph.identity, watcher.identity)
 	}
-	m := r.parcel("still there")
+	m := r.message("still there")
 	agent.send(m.to(ph.key))
 	p.wantMessage(h.agent, m)
 }
@@ -227,7 +226,7 @@ func (p *peer) wantAlternation(id *identity, all ...*identity) {
 		}
 		event := f.GetPresenceEvent()
 		if !bytes.Equal(event.GetPubkey(), id.key) {
-			p.instead("news of "+id.name, f)
+			p.failUnexpected("news of "+id.name, f)
 		}
 		if now := event.GetStatus() == skaldpb.Status_STATUS_ONLINE; now == online {
 			p.t.Fatalf("%s hears twice that online=%v", p.name, now)
@@ -240,10 +239,11 @@ func (p *peer) wantAlternation(id *identity, all ...*identity) {
 // though many are writing to it at that moment.
 func propertyRevoked(t *testing.T, r *relay) {
 	for range 5 {
-		h := r.household(t)
+		h := r.namespace(t)
 		agent := h.dialAgent()
 		all := h.phones(agent, 4)
-		victim, others := all[0], all[1:]
+		victim := all[0]
+		others := all[1:]
 		var writing []*peer
 		for _, ph := range others {
 			writing = append(writing, ph.dial())
@@ -261,7 +261,7 @@ func propertyRevoked(t *testing.T, r *relay) {
 						after++
 					default:
 					}
-					m := r.parcel("%s", label)
+					m := r.message("%s", label)
 					m.live = n%2 == 0
 					if err := q.post(m.to(victim.key)); err != nil {
 						t.Errorf("failed to send: %v", err)
@@ -282,13 +282,13 @@ func propertyRevoked(t *testing.T, r *relay) {
 				break
 			}
 			if f.GetPresenceEvent() == nil {
-				agent.instead("AuthorizeOk", f)
+				agent.failUnexpected("AuthorizeOk", f)
 			}
 		}
 		close(revoked)
 		wg.Wait()
 		for {
-			e, err := p.next(patience)
+			e, err := p.next(waitTimeout)
 			if err != nil {
 				t.Fatal("the revoked client is still connected")
 			}
@@ -308,8 +308,8 @@ func propertyRevoked(t *testing.T, r *relay) {
 	}
 }
 
-// wantOutcome is a barrier that knows what may come of a message to somebody
-// who is about to be revoked, or who is.
+// wantOutcome waits until a message is handled. If when is "after", its recipient was already
+// revoked, and it must have been refused.
 func (p *peer) wantOutcome(when string) error {
 	if err := p.post(framePresenceRequest()); err != nil {
 		return err
@@ -331,7 +331,7 @@ func (p *peer) wantOutcome(when string) error {
 	}
 }
 
-// skipPresence takes the news that have come so far.
+// skipPresence discards the presence events so far.
 func (p *peer) skipPresence() {
 	p.t.Helper()
 	p.send(framePresenceRequest())
@@ -341,19 +341,19 @@ func (p *peer) skipPresence() {
 			return
 		}
 		if f.GetPresenceEvent() == nil {
-			p.instead("news of presence", f)
+			p.failUnexpected("news of presence", f)
 		}
 	}
 }
 
 // Property 6: two phones with one token. One of them gets in.
 func propertyToken(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	for range 40 {
 		token := h.openWindow(agent)
 		phones := []*phone{h.newPhone(), h.newPhone()}
-		peers := []*peer{r.stranger(t), r.stranger(t)}
+		peers := []*peer{r.unauthenticated(t), r.unauthenticated(t)}
 		var wg sync.WaitGroup
 		for i, ph := range phones {
 			auth := ph.authPairing(h.ns, token)
@@ -369,7 +369,7 @@ func propertyToken(t *testing.T, r *relay) {
 			case f.GetAuthOk() != nil:
 				t.Fatal("both phones got in")
 			case f.GetAuthError().GetCode() != "pairing_closed":
-				p.instead("pairing_closed", f)
+				p.failUnexpected("pairing_closed", f)
 			}
 		}
 		if winner < 0 {

@@ -11,25 +11,23 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// ledger is what a recipient that comes and goes has seen, checked as it comes
-// against what an app needs: from one sender, nothing overtakes. A message that
-// arrives after a later one has been seen is unreadable, which is loss.
+// orderChecker checks the messages that a recipient reads over many connections. No message may
+// overtake another of the same sender, because an app rejects the late one, which amounts to loss.
 //
-// It plays by the rules of a real app: once it has given up a connection, it
-// sees nothing more of it and answers none of its pings.
-type ledger struct {
+// Like a real app, it ignores the frames and pings of a connection that it has abandoned.
+type orderChecker struct {
 	mu      sync.Mutex
 	current int // number of the connection in use, 0 for none
-	senders map[string]*account
+	senders map[string]*senderHistory
 	faults  []string
 	got     int           // messages seen in the current connection
-	news    chan struct{} // has a token when got has grown
+	changed chan struct{} // has a token when got has grown
 	repeats int           // messages seen again on a later connection
 	settled int           // the relay knows that all numbers below it have arrived
 }
 
-// account is one sender's page.
-type account struct {
+// senderHistory records the messages seen from one sender.
+type senderHistory struct {
 	name string
 	seen map[int]bool
 	high int // highest number seen ever
@@ -38,32 +36,33 @@ type account struct {
 	last       int
 }
 
-func newLedger() *ledger {
-	return &ledger{senders: make(map[string]*account), news: make(chan struct{}, 1)}
+func newOrderChecker() *orderChecker {
+	return &orderChecker{senders: make(map[string]*senderHistory), changed: make(chan struct{}, 1)}
 }
 
-// expect opens a page for a sender. Call it before anything arrives.
-func (l *ledger) expect(id *identity) {
-	l.senders[string(id.key)] = &account{name: id.name, seen: make(map[int]bool)}
+// expect registers a sender. Call it before anything arrives.
+func (l *orderChecker) expect(id *identity) {
+	l.senders[string(id.key)] = &senderHistory{name: id.name, seen: make(map[int]bool)}
 }
 
-// connection returns what to watch a connection with, and makes it the current.
-func (l *ledger) connection(number int) func(*skaldpb.RelayFrame) {
+// connection makes a connection the current one, and returns the function for its dialOptions.watch.
+func (l *orderChecker) connection(number int) func(*skaldpb.RelayFrame) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.current, l.got = number, 0
+	l.current = number
+	l.got = 0
 	return func(f *skaldpb.RelayFrame) { l.read(number, f) }
 }
 
-// abandon makes the recipient turn away from its connection.
-func (l *ledger) abandon(p *peer) {
+// abandon makes the recipient ignore its current connection.
+func (l *orderChecker) abandon(p *peer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.current = 0
-	p.deaf.Store(true)
+	p.ignoresPings.Store(true)
 }
 
-func (l *ledger) read(number int, f *skaldpb.RelayFrame) {
+func (l *orderChecker) read(number int, f *skaldpb.RelayFrame) {
 	m := f.GetMessage()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,12 +71,12 @@ func (l *ledger) read(number int, f *skaldpb.RelayFrame) {
 	}
 	l.got++
 	select {
-	case l.news <- struct{}{}:
+	case l.changed <- struct{}{}:
 	default:
 	}
 	from := l.senders[string(m.GetPeer())]
 	if from == nil {
-		l.fault("a message from a stranger")
+		l.fault("a message from an unknown sender")
 		return
 	}
 	n, ok := numberOf(m)
@@ -100,24 +99,25 @@ func (l *ledger) read(number int, f *skaldpb.RelayFrame) {
 	}
 	from.seen[n] = true
 	from.high = max(from.high, n)
-	from.connection, from.last = number, n
+	from.connection = number
+	from.last = n
 }
 
-func (l *ledger) fault(format string, args ...any) {
+func (l *orderChecker) fault(format string, args ...any) {
 	if len(l.faults) < 20 {
 		l.faults = append(l.faults, fmt.Sprintf(format, args...))
 	}
 }
 
 // has reports whether the message was seen.
-func (l *ledger) has(id *identity, n int) bool {
+func (l *orderChecker) has(id *identity, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.senders[string(id.key)].seen[n]
 }
 
-// wait waits until the current connection has seen some messages, for a while.
-func (l *ledger) wait(messages int, limit time.Duration) {
+// wait waits up to limit until the current connection has seen the given number of messages.
+func (l *orderChecker) wait(messages int, limit time.Duration) {
 	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
 	for {
@@ -128,7 +128,7 @@ func (l *ledger) wait(messages int, limit time.Duration) {
 			return
 		}
 		select {
-		case <-l.news:
+		case <-l.changed:
 		case <-timeout.C:
 			return
 		}
@@ -136,8 +136,8 @@ func (l *ledger) wait(messages int, limit time.Duration) {
 }
 
 // numbered makes the n-th message of a sender, and numberOf reads it.
-func (r *relay) numbered(n int, live bool) parcel {
-	m := r.parcel("%d live=%v", n, live)
+func (r *relay) numbered(n int, live bool) message {
+	m := r.message("%d live=%v", n, live)
 	m.live = live
 	return m
 }
@@ -156,7 +156,7 @@ func numberOf(m *skaldpb.Message) (int, bool) {
 // the answer to a PresenceRequest came after them, and no queue_full before it.
 // accepted counts them as it goes. It runs in a goroutine of its own and returns
 // errors.
-func flood(p *peer, to *identity, next int, stop <-chan struct{}, chance *rand.Rand, accepted *atomic.Int64) (stored []int, err error) {
+func flood(p *peer, to *identity, next int, stop <-chan struct{}, rng *rand.Rand, accepted *atomic.Int64) (stored []int, err error) {
 	for {
 		select {
 		case <-stop:
@@ -164,8 +164,8 @@ func flood(p *peer, to *identity, next int, stop <-chan struct{}, chance *rand.R
 		default:
 		}
 		var batch []int
-		for range 1 + chance.IntN(4) {
-			m := p.r.numbered(next, chance.IntN(3) == 0)
+		for range 1 + rng.IntN(4) {
+			m := p.r.numbered(next, rng.IntN(3) == 0)
 			if err := p.post(m.to(to.key)); err != nil {
 				return stored, fmt.Errorf("failed to send message %d: %w", next, err)
 			}
@@ -174,9 +174,9 @@ func flood(p *peer, to *identity, next int, stop <-chan struct{}, chance *rand.R
 			}
 			next++
 		}
-		refused, err := p.verdict()
+		refused, err := p.awaitOutcome()
 		if err != nil {
-			return stored, fmt.Errorf("failed to hear of message %d: %w", next-1, err)
+			return stored, fmt.Errorf("failed to read the outcome of message %d: %w", next-1, err)
 		}
 		if !refused {
 			stored = append(stored, batch...)
@@ -185,8 +185,8 @@ func flood(p *peer, to *identity, next int, stop <-chan struct{}, chance *rand.R
 	}
 }
 
-// verdict is a barrier for floods: it reports whether a message was refused.
-func (p *peer) verdict() (refused bool, err error) {
+// awaitOutcome waits until the relay has handled the peer's messages, and reports whether it refused one.
+func (p *peer) awaitOutcome() (refused bool, err error) {
 	if err := p.post(framePresenceRequest()); err != nil {
 		return false, err
 	}
@@ -211,15 +211,17 @@ func (p *peer) verdict() (refused bool, err error) {
 func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 	return func(t *testing.T, r *relay) {
 		const senders = 20
-		reconnects, random := rounds(100), seeded(t, 0)
-		h := r.household(t)
+		reconnects := rounds(100)
+		random := seeded(t, 0)
+		h := r.namespace(t)
 		agent := h.dialAgent()
 		recipient := h.agent
 		all := h.phones(agent, senders)
 		writing := make(map[*identity]*peer)
 		dial := h.dialAgent
 		if !toAgent {
-			recipient, dial = all[0].identity, all[0].dial
+			recipient = all[0].identity
+			dial = all[0].dial
 			writing[h.agent] = agent
 			all = all[1:]
 		} else {
@@ -229,9 +231,9 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 			writing[ph.identity] = ph.dial()
 		}
 
-		book := newLedger()
+		checker := newOrderChecker()
 		for id := range writing {
-			book.expect(id)
+			checker.expect(id)
 		}
 		stop := make(chan struct{})
 		var accepted atomic.Int64
@@ -239,11 +241,11 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		stored := make(map[*identity][]int)
 		var wg sync.WaitGroup
 		for id, p := range writing {
-			chance := rand.New(rand.NewPCG(random.Uint64(), 0))
+			rng := rand.New(rand.NewPCG(random.Uint64(), 0))
 			wg.Go(func() {
-				numbers, err := flood(p, recipient, 1, stop, chance, &accepted)
+				numbers, err := flood(p, recipient, 1, stop, rng, &accepted)
 				if err != nil {
-					t.Errorf("%s: %v", id, err)
+					t.Errorf("%s failed while flooding: %v", id, err)
 				}
 				mu.Lock()
 				defer mu.Unlock()
@@ -252,19 +254,19 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		}
 
 		for i := range reconnects {
-			wire := r.proxy(t)
-			p := dial(line{through: wire, watch: book.connection(i + 1)})
-			book.wait(random.IntN(40), 40*time.Millisecond)
-			book.abandon(p)
+			proxy := r.proxy(t)
+			p := dial(dialOptions{through: proxy, watch: checker.connection(i + 1)})
+			checker.wait(random.IntN(40), 40*time.Millisecond)
+			checker.abandon(p)
 			switch random.IntN(5) {
 			case 0:
 				p.close()
 			case 1:
 				p.drop()
 			case 2:
-				wire.Cut()
+				proxy.Cut()
 			case 3:
-				wire.Freeze()
+				proxy.Freeze()
 			case 4: // the old one is left open for the relay to replace
 			}
 			if t.Failed() {
@@ -273,20 +275,22 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		}
 		close(stop)
 		wg.Wait()
-		last := dial(line{watch: book.connection(reconnects + 1)})
+		last := dial(dialOptions{watch: checker.connection(reconnects + 1)})
 
 		mu.Lock()
 		defer mu.Unlock()
-		count, missing := 0, 0
-		deadline := time.Now().Add(patience)
+		count := 0
+		missing := 0
+		deadline := time.Now().Add(waitTimeout)
 		for id, numbers := range stored {
 			for _, n := range numbers {
 				count++
-				for r.KnowsDelivery && !book.has(id, n) && time.Now().Before(deadline) {
+				for r.KnowsDelivery && !checker.has(id, n) && time.Now().Before(deadline) {
 					time.Sleep(time.Millisecond)
 				}
-				if r.KnowsDelivery && !book.has(id, n) {
-					if missing++; missing <= 10 {
+				if r.KnowsDelivery && !checker.has(id, n) {
+					missing++
+					if missing <= 10 {
 						t.Errorf("%s: stored message %d is lost", id, n)
 					}
 				}
@@ -295,20 +299,20 @@ func propertyOrder(toAgent bool) func(t *testing.T, r *relay) {
 		if missing > 0 {
 			t.Errorf("%d of %d stored messages are lost", missing, count)
 		}
-		if _, err := last.verdictLoose(); err != nil {
+		if _, err := last.skipToBarrier(); err != nil {
 			t.Errorf("the last connection: %v", err)
 		}
-		book.mu.Lock()
-		defer book.mu.Unlock()
-		for _, fault := range book.faults {
+		checker.mu.Lock()
+		defer checker.mu.Unlock()
+		for _, fault := range checker.faults {
 			t.Error(fault)
 		}
-		t.Logf("%d stored messages, %d repeated", count, book.repeats)
+		t.Logf("%d stored messages, %d repeated", count, checker.repeats)
 	}
 }
 
-// verdictLoose is a barrier that reads over everything.
-func (p *peer) verdictLoose() (frames int, err error) {
+// skipToBarrier sends a PresenceRequest, and discards and counts all frames before its answer.
+func (p *peer) skipToBarrier() (frames int, err error) {
 	if err := p.post(framePresenceRequest()); err != nil {
 		return 0, err
 	}

@@ -18,11 +18,10 @@ import (
 	"blindpost/shared/proof/tcpproxy"
 )
 
-// patience is how long a peer waits for what has to come. It is never waited
-// for in full unless a test fails.
-const patience = 20 * time.Second
+// waitTimeout is how long a peer waits for an expected frame. Only a failing test waits that long.
+const waitTimeout = 20 * time.Second
 
-// rounds is how often a long story repeats itself: n times, or a fifth of that with -short.
+// rounds is how often a long scenario repeats itself: n times, or a fifth of that with -short.
 func rounds(n int) int {
 	if testing.Short() {
 		return (n + 4) / 5
@@ -35,15 +34,15 @@ func seeded(t *testing.T, sequence int) *rand.Rand {
 	return rand.New(rand.NewPCG(seeds.First(t), uint64(sequence)))
 }
 
-// relay is the target as the stories see it.
+// relay is the target as the scenarios see it.
 type relay struct {
 	Target
 	secrets *suite.Secrets
 	direct  *http.Transport
-	serial  atomic.Int64 // numbers peers and parcels
+	serial  atomic.Int64 // numbers the peers
 }
 
-// newRelay looks at what the relay has logged when t is over.
+// newRelay wraps a target, and searches its log for secrets when t ends.
 func newRelay(t *testing.T, target Target) *relay {
 	r := &relay{Target: target, secrets: suite.NewSecrets()}
 	r.direct = r.transport("", "")
@@ -74,7 +73,7 @@ func (r *relay) transport(via, from string) *http.Transport {
 // address is the relay's host and port.
 func (r *relay) address() string { return suite.Address(r.URL) }
 
-// proxy is a stretch of network in front of the relay that can fail.
+// proxy starts a TCP proxy in front of the relay, which a test can freeze or cut.
 func (r *relay) proxy(t *testing.T) *tcpproxy.Proxy {
 	t.Helper()
 	return tcpproxy.New(t, r.address())
@@ -83,17 +82,17 @@ func (r *relay) proxy(t *testing.T) *tcpproxy.Proxy {
 // httpURL is an address for plain HTTP requests on the relay's host.
 func (r *relay) httpURL(path string) string { return "https://" + r.address() + path }
 
-// line says how a peer reaches the relay. The zero value is the straight way.
-type line struct {
-	through *tcpproxy.Proxy
-	from    string // local IP address
-	query   string
-	deaf    bool                      // answers no ping from the start
-	watch   func(*skaldpb.RelayFrame) // see peer.watch
+// dialOptions say how a peer reaches the relay. The zero value is a direct connection.
+type dialOptions struct {
+	through      *tcpproxy.Proxy
+	from         string // local IP address
+	query        string
+	ignoresPings bool                      // answers no ping from the start
+	watch        func(*skaldpb.RelayFrame) // see peer.watch
 }
 
-// call dials and returns the peer, or the HTTP response of a refusal.
-func (r *relay) call(t *testing.T, name string, l line) (*peer, *http.Response, error) {
+// tryDial dials and returns the peer, or the HTTP response of a refusal.
+func (r *relay) tryDial(t *testing.T, name string, l dialOptions) (*peer, *http.Response, error) {
 	t.Helper()
 	transport := r.direct
 	switch {
@@ -103,13 +102,13 @@ func (r *relay) call(t *testing.T, name string, l line) (*peer, *http.Response, 
 		transport = r.transport("", l.from)
 	}
 	p := newPeer(t, r, name)
-	p.deaf.Store(l.deaf)
+	p.ignoresPings.Store(l.ignoresPings)
 	p.watch = l.watch
 	u := r.URL
 	if l.query != "" {
 		u += "?" + l.query
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	conn, resp, err := websocket.Dial(ctx, u, &websocket.DialOptions{
 		HTTPClient:     &http.Client{Transport: transport},
@@ -123,13 +122,13 @@ func (r *relay) call(t *testing.T, name string, l line) (*peer, *http.Response, 
 }
 
 // dial opens a connection and takes the challenge.
-func (r *relay) dial(t *testing.T, name string, lines ...line) *peer {
+func (r *relay) dial(t *testing.T, name string, options ...dialOptions) *peer {
 	t.Helper()
-	var l line
-	if len(lines) > 0 {
-		l = lines[0]
+	var l dialOptions
+	if len(options) > 0 {
+		l = options[0]
 	}
-	p, _, err := r.call(t, name, l)
+	p, _, err := r.tryDial(t, name, l)
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
@@ -137,8 +136,8 @@ func (r *relay) dial(t *testing.T, name string, lines ...line) *peer {
 	return p
 }
 
-// stranger is a peer that has not said who it is.
-func (r *relay) stranger(t *testing.T) *peer {
+// unauthenticated returns a connection that has read the challenge and sent nothing.
+func (r *relay) unauthenticated(t *testing.T) *peer {
 	t.Helper()
 	return r.dial(t, "stranger")
 }
@@ -151,7 +150,7 @@ func (r *relay) get(t *testing.T, path string) int {
 	t.Helper()
 	transport := r.transport("", "")
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: patience}
+	client := &http.Client{Transport: transport, Timeout: waitTimeout}
 	resp, err := client.Get(r.httpURL(path))
 	if err != nil {
 		t.Fatalf("GET %s: %v", path, err)

@@ -7,9 +7,8 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// repaired are stories of a client that pairs again while it is authorised, see
-// skald-notes.md.
-var repaired = []story{
+// repaired lists the scenarios in which an authorised client pairs again (is re-paired); see skald-notes.md.
+var repaired = []scenario{
 	{Name: "Repaired_IsPendingAgain", Tell: repairedPending},
 	{Name: "Repaired_WhatWaitedIsDropped", Tell: repairedDropped},
 	{Name: "Repaired_AgentThatWasAway", Tell: repairedAway},
@@ -17,24 +16,24 @@ var repaired = []story{
 	{Name: "Repaired_OldMessagesComeFirst", Tell: repairedOrder},
 }
 
-// pairAgain shows the token of an open window.
+// pairAgain presents the token of an open window.
 func (ph *phone) pairAgain(token []byte) {
-	ph.household.t.Helper()
+	ph.namespace.t.Helper()
 	p := ph.dialPairing(token)
-	p.wantAuthOk(ph.household.ns)
+	p.wantAuthOk(ph.namespace.ns)
 	p.close()
 }
 
-// wantReceipt comes back when the relay knows that this peer has the notices that it has
-// read on this connection.
+// wantReceipt returns when the relay knows that this peer has the notices that it has read on this
+// connection.
 func (p *peer) wantReceipt() {
 	p.t.Helper()
 	if p.r.KnowsDelivery {
-		if err := p.await(patience, func() bool { return p.pings > 0 }); err != nil {
+		if err := p.await(waitTimeout, func() bool { return p.pings > 0 }); err != nil {
 			p.t.Fatalf("%s wants a ping after the notice: %v", p.name, err)
 		}
 	} else {
-		time.Sleep(signAfter)
+		time.Sleep(confirmDelay)
 	}
 	p.wantNothing()
 	p.wantNothing()
@@ -43,7 +42,8 @@ func (p *peer) wantReceipt() {
 // wantPairedAgain takes ClientPaired, and OFFLINE of the client, in whatever order.
 func (p *peer) wantPairedAgain(id *identity) {
 	p.t.Helper()
-	paired, offline := false, false
+	paired := false
+	offline := false
 	for !paired || !offline {
 		f := p.want("ClientPaired and OFFLINE of " + id.name)
 		event := f.GetPresenceEvent()
@@ -53,19 +53,19 @@ func (p *peer) wantPairedAgain(id *identity) {
 		case !offline && event.GetStatus() == skaldpb.Status_STATUS_OFFLINE && string(event.GetPubkey()) == string(id.key):
 			offline = true
 		default:
-			p.instead("ClientPaired and OFFLINE of "+id.name, f)
+			p.failUnexpected("ClientPaired and OFFLINE of "+id.name, f)
 		}
 	}
 }
 
-// Its connection is closed, it is refused and not found, until the next list.
+// A client that pairs again is disconnected, refused and unreachable until the next Authorize.
 func repairedPending(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	ph.pairAgain(h.openWindow(agent))
 	agent.wantPairedAgain(ph.identity)
 	p.wantClosed()
 	ph.authenticate().wantRefusal("unauthorized")
-	for _, m := range []parcel{r.parcel("stored"), r.liveParcel("live")} {
+	for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
 		agent.send(m.to(ph.key))
 		agent.wantError("not_found")
 	}
@@ -73,26 +73,28 @@ func repairedPending(t *testing.T, r *relay) {
 	agent.wantReceipt()
 	h.authorize(agent, ph)
 	p = ph.dialSeen(agent)
-	m, back := r.parcel("there"), r.parcel("back")
+	m := r.message("there")
+	back := r.message("back")
 	agent.send(m.to(ph.key))
 	p.wantMessage(h.agent, m)
 	p.send(back.to(h.agent.key))
 	agent.wantMessage(ph.identity, back)
-	agent.lateSign()
+	agent.confirmByActivity()
 	agent.close()
 	h.dialAgent().wantPresence(h.agent, ph.identity) // and no ClientPaired
 }
 
-// What waited for it was sealed with counters that both ends forget now.
+// The client's stored messages are dropped, because they were sealed with counters that both ends now reset.
 func repairedDropped(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
-	ph, other := h.newPhone(), h.newPhone()
+	ph := h.newPhone()
+	other := h.newPhone()
 	h.pair(agent, ph)
 	h.pair(agent, other)
 	h.authorize(agent, ph, other)
-	kept := r.parcels(3)
-	for _, m := range r.parcels(5) {
+	kept := r.messages(3)
+	for _, m := range r.messages(5) {
 		agent.send(m.to(ph.key))
 	}
 	for _, m := range kept {
@@ -101,7 +103,7 @@ func repairedDropped(t *testing.T, r *relay) {
 	agent.wantNothing()
 	h.pair(agent, ph)
 	h.authorize(agent, ph, other)
-	m := r.parcel("new times")
+	m := r.message("new times")
 	agent.send(m.to(ph.key))
 	p := ph.dialSeen(agent)
 	p.wantMessages(h.agent, m)
@@ -112,11 +114,11 @@ func repairedDropped(t *testing.T, r *relay) {
 // An agent that was away declares its list before it reads anything. That lets the client in,
 // and the agent hears of the pairing nevertheless, once.
 func repairedAway(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	token := h.openWindow(agent)
-	agent.lateSign()
+	agent.confirmByActivity()
 	agent.close()
 	ph.pairAgain(token)
 	ph.authenticate().wantRefusal("unauthorized")
@@ -138,18 +140,18 @@ func repairedAway(t *testing.T, r *relay) {
 	}
 }
 
-// Until the agent has confirmed that it has read of it, each of its connections is told.
-// What it sends meanwhile settles nothing.
+// Each connection of the agent gets ClientPaired until one confirms it. Other frames do not count
+// as confirmation.
 func repairedUntold(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	token := h.openWindow(agent)
-	agent.lateSign()
+	agent.confirmByActivity()
 	agent.drop()
 	ph.pairAgain(token)
 	for range 3 {
-		agent = r.dial(t, h.agent.name, line{deaf: true})
+		agent = r.dial(t, h.agent.name, dialOptions{ignoresPings: true})
 		agent.login(h.agent, h.agent.authAgent())
 		agent.send(frameAuthorize(ph.key))
 		agent.wantAuthOk(h.ns)
@@ -164,7 +166,7 @@ func repairedUntold(t *testing.T, r *relay) {
 	agent = h.dialAgent()
 	agent.wantNothing()
 
-	// A second pairing is another one, also if the client is pending still.
+	// A further pairing is announced anew, even if the client is still pending.
 	for range 2 {
 		token = h.openWindow(agent)
 		agent.close()
@@ -178,15 +180,16 @@ func repairedUntold(t *testing.T, r *relay) {
 	}
 }
 
-// Messages that it sent before it paired again come before ClientPaired, and what it sends
-// afterwards comes behind: the counters of the two have nothing to do with each other.
+// Messages that a client sent before it paired again come before ClientPaired, and what it sends
+// afterwards comes behind: the two pairings have unrelated counters.
 func repairedOrder(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	token := h.openWindow(agent)
-	agent.lateSign()
+	agent.confirmByActivity()
 	agent.close()
 	p.wantOffline(h.agent)
-	before, after := r.parcels(3), r.parcels(3)
+	before := r.messages(3)
+	after := r.messages(3)
 	for _, m := range before {
 		p.send(m.to(h.agent.key))
 	}

@@ -12,32 +12,33 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-var restarts = []story{
-	{Name: "Restart_StateIsKept", Tell: restartState, Own: &roomy, Needs: restart},
-	{Name: "Property1_KillWhileTheRecipientIsAway", Tell: killAway, Own: &roomy, Needs: kill},
-	{Name: "Property1_KillWhileTheRecipientReads", Tell: killReading, Own: &roomy, Needs: kill},
-	{Name: "Property1_KillDuringPairing", Tell: killPairing, Own: &roomy, Needs: kill},
-	{Name: "Property5_KillDuringALongList", Tell: killLongList, Own: &roomy, Needs: kill},
-	{Name: "Repaired_Kill", Tell: killRepaired, Own: &roomy, Needs: kill},
+var restarts = []scenario{
+	{Name: "Restart_StateIsKept", Tell: restartState, Own: &unthrottled, Needs: restart},
+	{Name: "Property1_KillWhileTheRecipientIsAway", Tell: killAway, Own: &unthrottled, Needs: kill},
+	{Name: "Property1_KillWhileTheRecipientReads", Tell: killReading, Own: &unthrottled, Needs: kill},
+	{Name: "Property1_KillDuringPairing", Tell: killPairing, Own: &unthrottled, Needs: kill},
+	{Name: "Property5_KillDuringALongList", Tell: killLongList, Own: &unthrottled, Needs: kill},
+	{Name: "Repaired_Kill", Tell: killRepaired, Own: &unthrottled, Needs: kill},
 }
 
-// A restart forgets nothing: the list, who is pending, the open window, the
-// mailboxes. It is not news either: everybody is offline, and comes back.
+// A restart keeps the authorised and pending clients, the open window and the mailboxes. It causes
+// no presence events: everybody starts offline.
 func restartState(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	away, pending := h.newPhone(), h.newPhone()
+	away := h.newPhone()
+	pending := h.newPhone()
 	h.pair(agent, away)
 	h.authorize(agent, ph, away)
 	h.pair(agent, pending)
 	token := h.openWindow(agent)
-	ms := r.parcels(10)
+	ms := r.messages(10)
 	for _, m := range ms {
 		agent.send(m.to(away.key))
 	}
 	agent.wantNothing()
-	agent.lateSign()
+	agent.confirmByActivity()
 	r.Restart(t)
-	agent.wantClosed(websocket.StatusGoingAway) // come back
+	agent.wantClosed(websocket.StatusGoingAway) // which tells the peer to reconnect
 	p.wantClosed(websocket.StatusGoingAway)
 
 	agent = h.dialAgent()
@@ -56,22 +57,22 @@ func restartState(t *testing.T, r *relay) {
 	r.Restart(t)
 	q = away.dial()
 	q.knowsOffline(h.agent, ph.identity)
-	q.wantNothing() // it has had them
+	q.wantNothing() // the messages are not delivered again
 }
 
 // Property 1: kill -9 in the middle of a burst into the mailbox of somebody who
 // is away. Each message that was followed by the answer to a PresenceRequest is
 // there afterwards, in order.
 func killAway(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 5)
 	agent.drop()
 	for round := range 3 {
-		book, first := r.nextRound(round, all)
+		checker, first := r.nextRound(round, all)
 		stored := burstAndKill(t, r, all, h.agent, first)
-		agent = h.dialAgent(line{watch: book.connection(1)})
-		book.wantStored(t, stored)
+		agent = h.dialAgent(dialOptions{watch: checker.connection(1)})
+		checker.wantStored(t, stored)
 		agent.settle()
 		agent.drop()
 	}
@@ -80,47 +81,48 @@ func killAway(t *testing.T, r *relay) {
 // Property 1: the same while the recipient is connected and reads. What it has
 // read before the kill counts as well; what it has not read comes again.
 func killReading(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 5)
 	agent.drop()
 	for round := range 3 {
-		book, first := r.nextRound(round, all)
-		agent = h.dialAgent(line{watch: book.connection(1)})
+		checker, first := r.nextRound(round, all)
+		agent = h.dialAgent(dialOptions{watch: checker.connection(1)})
 		stored := burstAndKill(t, r, all, h.agent, first)
-		book.abandon(agent)
-		agent = h.dialAgent(line{watch: book.connection(2)})
-		book.wantStored(t, stored)
+		checker.abandon(agent)
+		agent = h.dialAgent(dialOptions{watch: checker.connection(2)})
+		checker.wantStored(t, stored)
 		agent.settle()
 		agent.drop()
 	}
 }
 
-// nextRound is the ledger of a round, and the number of its first message. Numbers grow from round to
-// round: a function outlives the front that is killed, so its message may come too late for a sign
-// of life, and then comes again in the next round.
-func (r *relay) nextRound(round int, senders []*phone) (book *ledger, first int) {
-	book, first = newLedger(), round*10_000+1
+// nextRound returns the checker of a round, and the number of its first message. Numbers grow from
+// round to round: a function outlives the front that is killed, so its message may come too late
+// for a sign of life, and then comes again in the next round.
+func (r *relay) nextRound(round int, senders []*phone) (checker *orderChecker, first int) {
+	checker = newOrderChecker()
+	first = round*10_000 + 1
 	if r.KnowsDelivery {
-		book.settled = first
+		checker.settled = first
 	}
 	for _, ph := range senders {
-		book.expect(ph.identity)
+		checker.expect(ph.identity)
 	}
-	return book, first
+	return checker, first
 }
 
-// settle waits until the relay knows that this peer has everything. It is
-// [peer.wantConfirmed] for a peer that is watched and not asked.
+// settle waits until the relay knows that this peer has everything. It is [peer.wantConfirmed] for
+// a peer whose frames an orderChecker reads.
 func (p *peer) settle() {
 	p.t.Helper()
 	for {
-		frames, err := p.verdictLoose()
+		frames, err := p.skipToBarrier()
 		if err != nil {
 			p.t.Fatalf("%s: %v", p.name, err)
 		}
 		p.mu.Lock()
-		confirmed := !p.owed || !p.r.KnowsDelivery
+		confirmed := !p.awaitsPing || !p.r.KnowsDelivery
 		p.mu.Unlock()
 		if frames == 0 && confirmed {
 			break
@@ -128,9 +130,9 @@ func (p *peer) settle() {
 		time.Sleep(time.Millisecond)
 	}
 	if !p.r.KnowsDelivery {
-		time.Sleep(signAfter)
+		time.Sleep(confirmDelay)
 	}
-	if _, err := p.verdictLoose(); err != nil {
+	if _, err := p.skipToBarrier(); err != nil {
 		p.t.Fatalf("%s: %v", p.name, err)
 	}
 }
@@ -139,18 +141,18 @@ func (p *peer) settle() {
 // them, and returns what each was told is stored.
 func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity, first int) map[*identity][]int {
 	t.Helper()
-	stop := make(chan struct{}) // never: the kill ends it
+	stop := make(chan struct{}) // never closed, because the kill ends the flood
 	var accepted atomic.Int64
 	random := seeded(t, first)
-	enough := int64(20 + random.IntN(80)) // somewhere in it
+	enough := int64(20 + random.IntN(80)) // a random point in the burst
 	stored := make(map[*identity][]int)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, ph := range senders {
 		p := ph.dial()
-		chance := rand.New(rand.NewPCG(random.Uint64(), 0))
+		rng := rand.New(rand.NewPCG(random.Uint64(), 0))
 		wg.Go(func() {
-			numbers, _ := flood(p, to, first, stop, chance, &accepted) // ends with the connection
+			numbers, _ := flood(p, to, first, stop, rng, &accepted) // ends with the connection
 			mu.Lock()
 			defer mu.Unlock()
 			stored[ph.identity] = numbers
@@ -167,11 +169,10 @@ func burstAndKill(t *testing.T, r *relay, senders []*phone, to *identity, first 
 	return stored
 }
 
-// wantStored waits for all of them and fails the test for what the ledger
-// found.
-func (l *ledger) wantStored(t *testing.T, stored map[*identity][]int) {
+// wantStored waits for all stored messages, and reports missing ones and violations of order.
+func (l *orderChecker) wantStored(t *testing.T, stored map[*identity][]int) {
 	t.Helper()
-	deadline := time.Now().Add(patience / 2)
+	deadline := time.Now().Add(waitTimeout / 2)
 	for id, numbers := range stored {
 		for _, n := range numbers {
 			for !l.has(id, n) && time.Now().Before(deadline) {
@@ -189,15 +190,15 @@ func (l *ledger) wantStored(t *testing.T, stored map[*identity][]int) {
 	}
 }
 
-// A token that let somebody in stays consumed, whatever happens next; an
-// AuthorizeOk that was sent holds.
+// After a kill, a used token stays used, and a confirmed Authorize stays in force.
 func killPairing(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
-	ph, pending := h.newPhone(), h.newPhone()
+	ph := h.newPhone()
+	pending := h.newPhone()
 	h.pair(agent, ph)
 	h.authorize(agent, ph)
-	agent.lateSign()
+	agent.confirmByActivity()
 	token := h.openWindow(agent)
 	pending.dialPairing(token).wantAuthOk(h.ns)
 	r.Kill(t)
@@ -219,12 +220,12 @@ func killPairing(t *testing.T, r *relay) {
 func killLongList(t *testing.T, r *relay) {
 	random := seeded(t, 0)
 	for range rounds(3) {
-		h := r.household(t)
+		h := r.namespace(t)
 		agent := h.dialAgent()
 		all := h.phones(agent, longList)
-		agent.send(r.parcel("waits").to(all[0].key))
+		agent.send(r.message("waits").to(all[0].key))
 		agent.wantNothing()
-		agent.lateSign()
+		agent.confirmByActivity()
 		_ = agent.post(frameAuthorize())
 		time.Sleep(time.Duration(random.IntN(20_000)) * time.Microsecond)
 		r.Kill(t)
@@ -246,7 +247,7 @@ func killLongList(t *testing.T, r *relay) {
 				break
 			}
 			if f.GetPresenceEvent().GetStatus() != skaldpb.Status_STATUS_OFFLINE {
-				agent.instead("AuthorizeOk", f)
+				agent.failUnexpected("AuthorizeOk", f)
 			}
 		}
 		agent.drop()
@@ -255,7 +256,7 @@ func killLongList(t *testing.T, r *relay) {
 
 // admitted connects as an authorised client, and reports whether the relay lets it in.
 func (ph *phone) admitted() bool {
-	ph.household.t.Helper()
+	ph.namespace.t.Helper()
 	p := ph.authenticate()
 	defer p.drop()
 	f := p.want("AuthOk or AuthError unauthorized")
@@ -263,7 +264,7 @@ func (ph *phone) admitted() bool {
 	case f.GetAuthOk() != nil:
 		return true
 	case f.GetAuthError().GetCode() != "unauthorized":
-		p.instead("AuthOk or AuthError unauthorized", f)
+		p.failUnexpected("AuthOk or AuthError unauthorized", f)
 	}
 	return false
 }
@@ -271,25 +272,25 @@ func (ph *phone) admitted() bool {
 // A client has paired again, and the relay is killed: the agent hears of it nevertheless, until
 // it has confirmed it.
 func killRepaired(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	for _, deaf := range []bool{true, false} {
+	for _, ignoresPings := range []bool{true, false} {
 		token := h.openWindow(agent)
-		agent.lateSign()
+		agent.confirmByActivity()
 		agent.close()
 		ph.pairAgain(token)
 		r.Kill(t)
 		ph.authenticate().wantRefusal("unauthorized")
-		agent = h.dialAgent(line{deaf: deaf})
+		agent = h.dialAgent(dialOptions{ignoresPings: ignoresPings})
 		h.authorizeUnread(agent, ph)
-		if deaf && r.KnowsDelivery {
+		if ignoresPings && r.KnowsDelivery {
 			r.Kill(t)
 			agent = h.dialAgent()
 			h.authorizeUnread(agent, ph)
 		}
 		agent.wantReceipt()
-		agent.lateSign()
+		agent.confirmByActivity()
 		r.Kill(t)
 		agent = h.dialAgent()
 		h.authorize(agent, ph)
@@ -297,8 +298,8 @@ func killRepaired(t *testing.T, r *relay) {
 	}
 }
 
-// authorizeUnread declares a list of one that has paired again, before the agent has read of it.
-func (h *household) authorizeUnread(agent *peer, ph *phone) {
+// authorizeUnread authorises a phone that has paired again, before the agent has read its ClientPaired.
+func (h *namespace) authorizeUnread(agent *peer, ph *phone) {
 	h.t.Helper()
 	agent.send(frameAuthorize(ph.key))
 	agent.wantClientPaired(ph.identity)

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-var section11 = []story{
+var section11 = []scenario{
 	{Name: "Section11_NamespaceSurvivesItsConnections", Tell: section11Idle},
 	{Name: "Section11_InactiveNamespaceIsDeleted", Tell: section11Deleted,
-		Own: &Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty, NamespaceTTL: time.Second}},
+		Own: &Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited, NamespaceTTL: time.Second}},
 }
 
-// Agent disconnected, client connected, agent reconnected: resumed.
+// A namespace survives a time in which nobody is connected.
 func section11Idle(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	agent.close()
@@ -21,7 +21,7 @@ func section11Idle(t *testing.T, r *relay) {
 	p.wantPresence(ph.identity)
 	agent = h.dialAgent()
 	p.wantOnline(h.agent)
-	m := r.parcel("resumed")
+	m := r.message("resumed")
 	agent.send(m.to(ph.key))
 	p.wantMessage(h.agent, m)
 }
@@ -32,19 +32,19 @@ func section11Idle(t *testing.T, r *relay) {
 func section11Deleted(t *testing.T, r *relay) {
 	kept, agent, _, p := r.pairOnline(t)
 	_ = kept
-	h := r.household(t)
+	h := r.namespace(t)
 	leaving := h.dialAgent()
 	both := h.phones(leaving, 2)
 	pending := h.newPhone()
 	h.pair(leaving, pending)
 	token := h.openWindow(leaving)
-	leaving.send(r.parcel("for nobody").to(both[0].key))
+	leaving.send(r.message("for nobody").to(both[0].key))
 	leaving.wantNothing()
 	leaving.close()
 
 	// The TTL begins when the relay has handled the close. No peer can ask for that without
 	// keeping the namespace alive.
-	time.Sleep(leeway + time.Second + grain)
+	time.Sleep(leeway + time.Second + expirySlack)
 	both[0].authenticate().wantRefusal("not_found")
 	h.newPhone().dialPairing(token).wantRefusal("not_found")
 	again := h.dialAgent()

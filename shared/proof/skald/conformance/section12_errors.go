@@ -6,41 +6,40 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// One test for each row of the table, the shortest way to each error. The
-// detours are in the sections. That every code is one of the table and that no
-// text tells a secret is checked of every error that any peer gets
-// ([relay.faultOf]).
-var section12 = []story{
+// section12 provokes each error code of the specification in the simplest way; other causes are
+// tested in their sections. [relay.faultOf] checks of every error that its code is known and its
+// text leaks no secret.
+var section12 = []scenario{
 	{Name: "Section12_challenge_timeout", Own: &Settings{ChallengeTimeout: leeway},
-		Tell: func(t *testing.T, r *relay) { r.stranger(t).wantRefusal("challenge_timeout") }},
+		Tell: func(t *testing.T, r *relay) { r.unauthenticated(t).wantRefusal("challenge_timeout") }},
 	{Name: "Section12_invalid_signature", Tell: func(t *testing.T, r *relay) {
-		p := r.stranger(t)
+		p := r.unauthenticated(t)
 		auth := newIdentity(r, "agent").authAgent()
 		auth.Signature = randomBytes(64)
 		p.send(frameAuth(auth))
 		p.wantRefusal("invalid_signature")
 	}},
 	{Name: "Section12_unauthorized", Tell: func(t *testing.T, r *relay) {
-		h := r.household(t)
+		h := r.namespace(t)
 		h.dialAgent()
 		h.newPhone().authenticate().wantRefusal("unauthorized")
 	}},
 	{Name: "Section12_not_found", Tell: func(t *testing.T, r *relay) {
-		h := r.household(t)
+		h := r.namespace(t)
 		h.newPhone().authenticate().wantRefusal("not_found")
 		agent := h.dialAgent()
-		agent.send(r.parcel("nowhere").to(randomBytes(32)))
+		agent.send(r.message("nowhere").to(randomBytes(32)))
 		agent.wantError("not_found")
 		agent.wantNothing() // not fatal
 	}},
 	{Name: "Section12_pairing_closed", Tell: func(t *testing.T, r *relay) {
-		h := r.household(t)
+		h := r.namespace(t)
 		h.dialAgent()
 		h.newPhone().dialPairing(h.newToken()).wantRefusal("pairing_closed")
 	}},
-	{Name: "Section12_rate_limited", Own: &Settings{MessagesPerMinute: 5, ConnectionsPerIP: plenty},
+	{Name: "Section12_rate_limited", Own: &Settings{MessagesPerMinute: 5, ConnectionsPerIP: unlimited},
 		Tell: func(t *testing.T, r *relay) {
-			agent := r.household(t).dialAgent()
+			agent := r.namespace(t).dialAgent()
 			for range 5 {
 				agent.wantNothing()
 			}
@@ -48,23 +47,23 @@ var section12 = []story{
 			agent.wantError("rate_limited")
 		}},
 	{Name: "Section12_payload_too_large", Needs: carries(maxFrame + 1), Tell: func(t *testing.T, r *relay) {
-		p := r.stranger(t)
+		p := r.unauthenticated(t)
 		p.sendRaw(make([]byte, maxFrame+1))
 		p.wantRefusal("payload_too_large")
 	}},
 	{Name: "Section12_queue_full", Own: &Settings{MailboxCap: 1}, Tell: func(t *testing.T, r *relay) {
-		h := r.household(t)
+		h := r.namespace(t)
 		agent := h.dialAgent()
 		ph := h.phone(agent)
-		m := r.parcel("first")
+		m := r.message("first")
 		agent.send(m.to(ph.key))
-		agent.send(r.parcel("second").to(ph.key))
+		agent.send(r.message("second").to(ph.key))
 		agent.wantError("queue_full")
 		agent.wantNothing() // not fatal
 		ph.dialSeen(agent).wantMessage(h.agent, m)
 	}},
 	{Name: "Section12_bad_request", Tell: func(t *testing.T, r *relay) {
-		p := r.stranger(t)
+		p := r.unauthenticated(t)
 		p.send(frameAuth(&skaldpb.Auth{}))
 		p.wantRefusal("bad_request")
 	}},

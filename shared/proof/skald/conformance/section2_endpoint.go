@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var section2 = []story{
+var section2 = []scenario{
 	{Name: "Section2_PlainWebSocketIsRefused", Tell: section2Plain},
 	{Name: "Section2_OneEndpoint", Tell: section2OnePath},
 	{Name: "Section2_QueryMeansNothing", Tell: section2Query},
@@ -23,7 +23,7 @@ func section2Plain(t *testing.T, r *relay) {
 		return // nobody listens for plain connections: that is a refusal too
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(waitTimeout))
 	fmt.Fprintf(conn, "GET /v1/ws HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n", r.address())
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -32,7 +32,7 @@ func section2Plain(t *testing.T, r *relay) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusSwitchingProtocols || resp.StatusCode/100 == 2 {
-		t.Fatalf("plain WebSocket is answered with %s", resp.Status)
+		t.Fatalf("plain WebSocket is answered with %s, want a refusal", resp.Status)
 	}
 }
 
@@ -45,16 +45,16 @@ func section2OnePath(t *testing.T, r *relay) {
 	for _, path := range []string{"/", "/v1", "/v1/ws/more", "/v2/ws"} {
 		target := r.Target
 		target.URL = u.ResolveReference(&url.URL{Path: path}).String()
-		target.Log = nil // is searched once
-		if _, _, err := newRelay(t, target).call(t, "stranger", line{}); err == nil {
-			t.Errorf("%s is an endpoint as well", path)
+		target.Log = nil // the shared relay's log is searched already
+		if _, _, err := newRelay(t, target).tryDial(t, "stranger", dialOptions{}); err == nil {
+			t.Errorf("dialing %s succeeded, want a refusal", path)
 		}
 	}
 }
 
-// namespace_id is not in the query string: what stands there changes nothing.
+// The relay ignores the query string, even a namespace_id in it.
 func section2Query(t *testing.T, r *relay) {
-	h := r.household(t)
-	agent := h.dialAgent(line{query: "namespace_id=" + fmt.Sprintf("%x", randomBytes(32)) + "&role=client"})
+	h := r.namespace(t)
+	agent := h.dialAgent(dialOptions{query: "namespace_id=" + fmt.Sprintf("%x", randomBytes(32)) + "&role=client"})
 	agent.wantPresence(h.agent)
 }

@@ -10,14 +10,14 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-var section3 = []story{
+var section3 = []scenario{
 	{Name: "Section3_MalformedAuthIsBadRequest", Tell: section3Auth},
 	{Name: "Section3_MalformedFramesAreBadRequest", Tell: section3Frames},
 	{Name: "Section3_BytesThatAreNoFrame", Tell: section3Bytes},
 	{Name: "Section3_ForeignFieldsDoNoHarm", Tell: section3Unknown},
 }
 
-// wrongLengths are variants of a field that is right: cut off, drawn out, absent.
+// wrongLengths returns variants of a valid field that are too short, too long and absent.
 func wrongLengths(right []byte) map[string][]byte {
 	return map[string][]byte{
 		"short":  right[:len(right)-1],
@@ -30,42 +30,44 @@ func wrongLengths(right []byte) map[string][]byte {
 // bad_request; the signature is good in every case, so that it is the field
 // that is refused.
 func section3Auth(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	token := h.openWindow(agent)
 
-	type spoiling struct {
+	type malformedCase struct {
 		name string
 		auth *skaldpb.Auth
 	}
-	var cases []spoiling
-	spoil := func(name string, make func() *skaldpb.Auth, right []byte, set func(*skaldpb.Auth, []byte)) {
+	var cases []malformedCase
+	addWrongLengths := func(name string, make func() *skaldpb.Auth, right []byte, set func(*skaldpb.Auth, []byte)) {
 		for kind, wrong := range wrongLengths(right) {
 			auth := make()
 			set(auth, wrong)
-			cases = append(cases, spoiling{name + " " + kind, auth})
+			cases = append(cases, malformedCase{name + " " + kind, auth})
 		}
 	}
 	client := func() *skaldpb.Auth { return ph.authClient(h.ns) }
 	pairing := func() *skaldpb.Auth { return ph.authPairing(h.ns, token) }
-	spoil("agent key", ph.authAgent, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetAgent().AgentEd25519Pub = b })
-	spoil("client namespace", client, h.ns, func(a *skaldpb.Auth, b []byte) { a.GetClient().NamespaceId = b })
-	spoil("client key", client, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetClient().ClientEd25519Pub = b })
-	spoil("pairing namespace", pairing, h.ns, func(a *skaldpb.Auth, b []byte) { a.GetPairing().NamespaceId = b })
-	spoil("pairing key", pairing, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientEd25519Pub = b })
-	spoil("pairing X25519 key", pairing, ph.exchange, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientX25519Pub = b })
-	spoil("pairing token", pairing, token, func(a *skaldpb.Auth, b []byte) { a.GetPairing().PairingToken = b })
+	addWrongLengths("agent key", ph.authAgent, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetAgent().AgentEd25519Pub = b })
+	addWrongLengths("client namespace", client, h.ns, func(a *skaldpb.Auth, b []byte) { a.GetClient().NamespaceId = b })
+	addWrongLengths("client key", client, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetClient().ClientEd25519Pub = b })
+	addWrongLengths("pairing namespace", pairing, h.ns, func(a *skaldpb.Auth, b []byte) { a.GetPairing().NamespaceId = b })
+	addWrongLengths("pairing key", pairing, ph.key, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientEd25519Pub = b })
+	addWrongLengths("pairing X25519 key", pairing, ph.exchange, func(a *skaldpb.Auth, b []byte) { a.GetPairing().ClientX25519Pub = b })
+	addWrongLengths("pairing token", pairing, token, func(a *skaldpb.Auth, b []byte) { a.GetPairing().PairingToken = b })
 	for name, platform := range map[string]skaldpb.Platform{"platform unspecified": 0, "platform unknown": 99} {
-		c, p := client(), pairing()
-		c.GetClient().Platform, p.GetPairing().Platform = platform, platform
-		cases = append(cases, spoiling{"client " + name, c}, spoiling{"pairing " + name, p})
+		c := client()
+		p := pairing()
+		c.GetClient().Platform = platform
+		p.GetPairing().Platform = platform
+		cases = append(cases, malformedCase{"client " + name, c}, malformedCase{"pairing " + name, p})
 	}
-	cases = append(cases, spoiling{"no role", &skaldpb.Auth{}},
-		spoiling{"empty agent", &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{}}}})
+	cases = append(cases, malformedCase{"no role", &skaldpb.Auth{}},
+		malformedCase{"empty agent", &skaldpb.Auth{Role: &skaldpb.Auth_Agent{Agent: &skaldpb.AuthAgent{}}}})
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			p := r.stranger(t)
+			p := r.unauthenticated(t)
 			p.login(ph.identity, c.auth)
 			p.wantRefusal("bad_request")
 		})
@@ -78,7 +80,7 @@ func section3Auth(t *testing.T, r *relay) {
 	} {
 		for role, auth := range map[string]*skaldpb.Auth{"agent": h.agent.authAgent(), "client": client(), "pairing": pairing()} {
 			t.Run(role+" "+kind, func(t *testing.T) {
-				p := r.stranger(t)
+				p := r.unauthenticated(t)
 				auth.Signature = cut(ph.sign(p.nonce))
 				p.send(frameAuth(auth))
 				p.wantRefusal("bad_request")
@@ -88,33 +90,34 @@ func section3Auth(t *testing.T, r *relay) {
 	agent.wantNothing()
 }
 
-// The same for frames after authentication. Nothing comes of them.
+// Malformed frames after authentication are refused too, and have no effect.
 func section3Frames(t *testing.T, r *relay) {
-	parcel := r.parcel("never")
-	key, token := randomBytes(32), randomBytes(32)
-	type spoiling struct {
+	m := r.message("never")
+	key := randomBytes(32)
+	token := randomBytes(32)
+	type malformedCase struct {
 		name  string
 		frame func(phone []byte) *skaldpb.RelayFrame
 	}
-	var cases []spoiling
+	var cases []malformedCase
 	for kind, wrong := range wrongLengths(key) {
 		cases = append(cases,
-			spoiling{"authorize key " + kind, func(phone []byte) *skaldpb.RelayFrame { return frameAuthorize(phone, wrong) }},
-			spoiling{"message peer " + kind, func([]byte) *skaldpb.RelayFrame { return parcel.to(wrong) }})
+			malformedCase{"authorize key " + kind, func(phone []byte) *skaldpb.RelayFrame { return frameAuthorize(phone, wrong) }},
+			malformedCase{"message peer " + kind, func([]byte) *skaldpb.RelayFrame { return m.to(wrong) }})
 	}
 	for kind, wrong := range wrongLengths(token) {
-		cases = append(cases, spoiling{"pairing token " + kind,
+		cases = append(cases, malformedCase{"pairing token " + kind,
 			func([]byte) *skaldpb.RelayFrame { return framePairingStart(wrong, 300) }})
 	}
-	for kind, wrong := range wrongLengths(parcel.nonce) {
-		cases = append(cases, spoiling{"message nonce " + kind, func(phone []byte) *skaldpb.RelayFrame {
-			f := parcel.to(phone)
+	for kind, wrong := range wrongLengths(m.nonce) {
+		cases = append(cases, malformedCase{"message nonce " + kind, func(phone []byte) *skaldpb.RelayFrame {
+			f := m.to(phone)
 			f.GetMessage().Nonce = wrong
 			return f
 		}})
 	}
-	cases = append(cases, spoiling{"message without ciphertext", func(phone []byte) *skaldpb.RelayFrame {
-		f := parcel.to(phone)
+	cases = append(cases, malformedCase{"message without ciphertext", func(phone []byte) *skaldpb.RelayFrame {
+		f := m.to(phone)
 		f.GetMessage().Ciphertext = nil
 		return f
 	}})
@@ -129,25 +132,25 @@ func section3Frames(t *testing.T, r *relay) {
 	}
 }
 
-// wantStaysOrGoes is for errors of which the text does not say whether they end
-// the connection: either the relay goes on to answer, or it has hung up.
+// wantStaysOrGoes is for errors for which the specification does not say whether they end the
+// connection: either the relay goes on to answer, or it has hung up.
 func (p *peer) wantStaysOrGoes() (stays bool) {
 	p.t.Helper()
 	_ = p.post(framePresenceRequest())
-	e, err := p.next(patience)
+	e, err := p.next(waitTimeout)
 	switch {
 	case err != nil:
 		p.t.Fatalf("%s wants an answer or the end: %v", p.name, err)
 	case e.end != nil:
 		return false
 	case e.frame.GetPresenceList() == nil:
-		p.instead("nothing but PresenceList", e.frame)
+		p.failUnexpected("nothing but PresenceList", e.frame)
 	}
 	return true
 }
 
-// wantPresenceAbout wants nothing but possibly news of the other peer's coming
-// and going, after an error that may have cost the other its connection.
+// wantPresenceAbout expects no frames except presence events, after an error that may have
+// disconnected other.
 func (p *peer) wantPresenceAbout(other *peer) {
 	p.t.Helper()
 	p.send(framePresenceRequest())
@@ -157,12 +160,12 @@ func (p *peer) wantPresenceAbout(other *peer) {
 		case f.GetPresenceList() != nil:
 			return
 		case f.GetPresenceEvent() == nil:
-			p.instead("nothing but news of "+other.name, f)
+			p.failUnexpected("nothing but news of "+other.name, f)
 		}
 	}
 }
 
-// notFrames are binary messages that are no RelayFrame.
+// notFrames returns binary messages that are not a valid RelayFrame.
 func notFrames() map[string][]byte {
 	whole, err := proto.Marshal(framePairingStart(randomBytes(32), 300))
 	if err != nil {
@@ -188,12 +191,12 @@ func section3Bytes(t *testing.T, r *relay) {
 	for _, name := range slices.Sorted(maps.Keys(notFrames())) {
 		data := notFrames()[name]
 		t.Run(name+", stranger", func(t *testing.T) {
-			p := r.stranger(t)
+			p := r.unauthenticated(t)
 			p.sendRaw(data)
 			p.wantRefusal("bad_request")
 		})
 		t.Run(name+", agent", func(t *testing.T) {
-			h := r.household(t)
+			h := r.namespace(t)
 			agent := h.dialAgent()
 			agent.sendRaw(data)
 			agent.wantError("bad_request")
@@ -202,11 +205,11 @@ func section3Bytes(t *testing.T, r *relay) {
 	}
 }
 
-// Fields that the relay does not know are skipped, as proto3 has it: a later
-// version of an app may send them.
+// Fields that the relay does not know are skipped, as proto3 requires: a later version of an app
+// may send them.
 func section3Unknown(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	m := r.parcel("with more")
+	m := r.message("with more")
 	data, err := proto.Marshal(m.to(ph.key))
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-var section4Forged = []story{
+var section4Forged = []scenario{
 	{Name: "Section4_SmallOrderKeysAreRefused", Tell: section4SmallOrder},
 	{Name: "Section4_SignaturesAreCanonical", Tell: section4Canonical},
 }
@@ -14,7 +14,7 @@ var section4Forged = []story{
 // Public keys of small order are refused, in each encoding and role, with
 // signatures that a lenient verifier accepts.
 func section4SmallOrder(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	for _, point := range smallOrder {
@@ -26,7 +26,7 @@ func section4SmallOrder(t *testing.T, r *relay) {
 			"pairing": id.authPairing(h.ns, token),
 		} {
 			t.Run(role+" of "+point.name, func(t *testing.T) {
-				p := r.stranger(t)
+				p := r.unauthenticated(t)
 				auth.Signature = forge(t, id.key, challengeText(p.nonce))
 				p.send(frameAuth(auth))
 				p.wantRefusal("invalid_signature")
@@ -39,8 +39,8 @@ func section4SmallOrder(t *testing.T, r *relay) {
 // Signatures have one encoding.
 func section4Canonical(t *testing.T, r *relay) {
 	for name, sign := range map[string]func(*identity, []byte) []byte{
-		"S beyond the order": func(id *identity, nonce []byte) []byte { return stretched(id.sign(nonce)) },
-		"R not reduced":      func(id *identity, nonce []byte) []byte { return twistedR(id, challengeText(nonce)) },
+		"S beyond the order": func(id *identity, nonce []byte) []byte { return nonCanonicalS(id.sign(nonce)) },
+		"R not reduced":      func(id *identity, nonce []byte) []byte { return nonCanonicalR(id, challengeText(nonce)) },
 		"one bit off": func(id *identity, nonce []byte) []byte {
 			s := id.sign(nonce)
 			s[0] ^= 1
@@ -50,7 +50,7 @@ func section4Canonical(t *testing.T, r *relay) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			id := newIdentity(r, "agent")
-			p := r.stranger(t)
+			p := r.unauthenticated(t)
 			auth := id.authAgent()
 			auth.Signature = sign(id, p.nonce)
 			p.send(frameAuth(auth))

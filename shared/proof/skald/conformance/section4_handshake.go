@@ -10,11 +10,11 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-var section4 = []story{
+var section4 = []scenario{
 	{Name: "Section4_RelaySpeaksFirst", Tell: section4First},
 	{Name: "Section4_OnlyAuthBeforeAuthOk", Tell: section4OnlyAuth},
 	{Name: "Section4_ChallengeExpires", Tell: section4Timeout,
-		Own: &Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty, ChallengeTimeout: leeway}},
+		Own: &Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited, ChallengeTimeout: leeway}},
 	{Name: "Section4_SignatureBelongsToThisChallenge", Tell: section4OtherChallenge},
 	{Name: "Section4_SignatureCoversTheDomain", Tell: section4Domain},
 	{Name: "Section4_SignatureComesBeforeEverythingElse", Tell: section4SignatureFirst},
@@ -26,7 +26,7 @@ var section4 = []story{
 func section4First(t *testing.T, r *relay) {
 	seen := map[string]bool{}
 	for range 20 {
-		p := r.stranger(t) // sends nothing
+		p := r.unauthenticated(t) // sends nothing
 		if seen[string(p.nonce)] {
 			t.Fatal("a challenge came twice")
 		}
@@ -42,35 +42,36 @@ func section4OnlyAuth(t *testing.T, r *relay) {
 	frames["Authorize"] = frameAuthorize(someone.key)
 	frames["PairingStart"] = framePairingStart(randomBytes(32), 300)
 	frames["PairingStop"] = framePairingStop()
-	frames["Message"] = r.parcel("too early").to(someone.key)
-	frames["live Message"] = r.liveParcel("too early").to(someone.key)
+	frames["Message"] = r.message("too early").to(someone.key)
+	frames["live Message"] = r.liveMessage("too early").to(someone.key)
 	frames["PresenceRequest"] = framePresenceRequest()
 	for _, name := range slices.Sorted(maps.Keys(frames)) {
 		t.Run(name, func(t *testing.T) {
-			p := r.stranger(t)
+			p := r.unauthenticated(t)
 			p.send(frames[name])
 			p.wantRefusal("bad_request")
 		})
 	}
 }
 
-// No Auth in time: challenge_timeout and close. Whoever is in stays in.
+// A connection that sends no Auth in time gets challenge_timeout and is closed. Authenticated ones stay.
 func section4Timeout(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	since := time.Now()
-	p := r.stranger(t)
+	p := r.unauthenticated(t)
 	p.wantRefusal("challenge_timeout")
 	if took := time.Since(since); took < leeway-100*time.Millisecond {
-		t.Errorf("the challenge expired after %v", took)
+		t.Errorf("the challenge expired after %v, want %v", took, leeway)
 	}
 	agent.wantNothing()
 }
 
-// A signature for the challenge of another connection is worth nothing.
+// A signature for the challenge of another connection is refused.
 func section4OtherChallenge(t *testing.T, r *relay) {
-	h := r.household(t)
-	mine, other := r.stranger(t), r.stranger(t)
+	h := r.namespace(t)
+	mine := r.unauthenticated(t)
+	other := r.unauthenticated(t)
 	auth := h.agent.authAgent()
 	auth.Signature = h.agent.sign(other.nonce)
 	mine.send(frameAuth(auth))
@@ -90,7 +91,7 @@ func section4Domain(t *testing.T, r *relay) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			id := newIdentity(r, "agent")
-			p := r.stranger(t)
+			p := r.unauthenticated(t)
 			auth := id.authAgent()
 			auth.Signature = ed25519.Sign(id.private, text(p.nonce))
 			p.send(frameAuth(auth))
@@ -99,12 +100,13 @@ func section4Domain(t *testing.T, r *relay) {
 	}
 }
 
-// The relay MUST verify the signature before any other logic: a bad one is
-// told nothing else, and changes nothing.
+// The relay MUST verify the signature before any other logic: a bad one reveals nothing else, and
+// changes nothing.
 func section4SignatureFirst(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
-	ph, other := h.newPhone(), h.newPhone()
+	ph := h.newPhone()
+	other := h.newPhone()
 	h.pair(agent, ph)
 	h.authorize(agent, ph)
 	online := ph.dialSeen(agent)
@@ -122,14 +124,14 @@ func section4SignatureFirst(t *testing.T, r *relay) {
 		"pairing with right token": other.authPairing(h.ns, token),
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := r.stranger(t)
+			p := r.unauthenticated(t)
 			auth.Signature = newIdentity(r, "forger").sign(p.nonce)
 			p.send(frameAuth(auth))
 			p.wantRefusal("invalid_signature")
 		})
 	}
 
-	// Nobody was replaced, and the token still opens.
+	// Nobody was replaced, and the token still works.
 	agent.wantNothing()
 	online.wantNothing()
 	p := other.dialPairing(token)
@@ -137,14 +139,14 @@ func section4SignatureFirst(t *testing.T, r *relay) {
 	agent.wantClientPaired(other.identity)
 }
 
-// A second Auth is no way to become somebody else. Whether it costs the
-// connection, the text leaves open.
+// A second Auth cannot change a connection's identity. The specification leaves open whether it
+// closes the connection.
 func section4SecondAuth(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	p.login(h.agent, h.agent.authAgent())
 	p.wantError("bad_request")
 	if p.wantStaysOrGoes() {
-		m := r.parcel("still me")
+		m := r.message("still me")
 		p.send(m.to(h.agent.key))
 		agent.wantMessage(ph.identity, m)
 		agent.wantNothing()

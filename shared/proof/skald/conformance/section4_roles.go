@@ -6,10 +6,10 @@ import (
 	"github.com/coder/websocket"
 )
 
-// closeReplaced is what a connection is told that a newer one has replaced.
+// closeReplaced is the close code of a connection that a newer one has replaced.
 const closeReplaced websocket.StatusCode = 4001
 
-var section4Roles = []story{
+var section4Roles = []scenario{
 	{Name: "Section4_1_NamespaceIsMadeByTheAgent", Tell: section41Namespace},
 	{Name: "Section4_1_OneAgentConnection", Tell: section41Replaced},
 	{Name: "Section4_2_NoNamespace", Tell: section42NoNamespace},
@@ -28,7 +28,7 @@ var section4Roles = []story{
 // The first Auth of an agent creates the namespace; its id is the hash of the
 // key, and it is the same the next time.
 func section41Namespace(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	ph := h.newPhone()
 	ph.authenticate().wantRefusal("not_found")
 	agent := h.dialAgent() // wants AuthOk with the id
@@ -40,28 +40,28 @@ func section41Namespace(t *testing.T, r *relay) {
 // A second agent connection closes the first, and nobody's presence changes.
 func section41Replaced(t *testing.T, r *relay) {
 	h, old, ph, p := r.pairOnline(t)
-	old.lateSign()
+	old.confirmByActivity()
 	for range 3 {
 		agent := h.dialAgent()
 		old.wantClosed(closeReplaced)
 		p.wantNothing()
-		m := r.parcel("to the new one")
+		m := r.message("to the new one")
 		p.send(m.to(h.agent.key))
 		agent.wantMessage(ph.identity, m)
 		agent.wantPresence(h.agent, ph.identity)
-		agent.lateSign()
+		agent.confirmByActivity()
 		old = agent
 	}
 	p.wantNothing()
 }
 
 func section42NoNamespace(t *testing.T, r *relay) {
-	h := r.household(t) // never dialled
+	h := r.namespace(t) // never dialled
 	h.newPhone().dialPairing(h.newToken()).wantRefusal("not_found")
 }
 
 func section42NoWindow(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	h.newPhone().dialPairing(h.newToken()).wantRefusal("pairing_closed")
 	agent.wantNothing()
@@ -69,7 +69,7 @@ func section42NoWindow(t *testing.T, r *relay) {
 
 // A wrong token is refused and does not use up the right one.
 func section42WrongToken(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	ph := h.newPhone()
@@ -84,21 +84,24 @@ func section42WrongToken(t *testing.T, r *relay) {
 }
 
 func section42OtherNamespace(t *testing.T, r *relay) {
-	h, other := r.household(t), r.household(t)
-	agent, stranger := h.dialAgent(), other.dialAgent()
+	h := r.namespace(t)
+	other := r.namespace(t)
+	agent := h.dialAgent()
+	otherAgent := other.dialAgent()
 	h.openWindow(agent)
-	token := other.openWindow(stranger)
+	token := other.openWindow(otherAgent)
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	agent.wantNothing()
-	stranger.wantNothing()
+	otherAgent.wantNothing()
 }
 
 // The token is single-use, also for the phone that used it.
 func section42Consumed(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
-	first, second := h.newPhone(), h.newPhone()
+	first := h.newPhone()
+	second := h.newPhone()
 	first.dialPairing(token).wantAuthOk(h.ns)
 	agent.wantClientPaired(first.identity)
 	second.dialPairing(token).wantRefusal("pairing_closed")
@@ -108,7 +111,7 @@ func section42Consumed(t *testing.T, r *relay) {
 
 // A paired client is pending: it is not authorised before the agent says so.
 func section42Pending(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.newPhone()
 	h.pair(agent, ph)
@@ -119,10 +122,10 @@ func section42Pending(t *testing.T, r *relay) {
 	p.wantNothing()
 }
 
-// The pairing client closes after AuthOk. One that does not gets nothing for
-// it: it can send nothing to anybody and is not told who is there.
+// The pairing client closes after AuthOk. One that stays connected has no rights: it can send
+// nothing to anybody and is not told who is there.
 func section42NoRights(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	member := h.phone(agent)
 	p := member.dialSeen(agent)
@@ -131,12 +134,12 @@ func section42NoRights(t *testing.T, r *relay) {
 	pairing := intruder.dialPairing(h.openWindow(agent))
 	pairing.wantAuthOk(h.ns)
 	agent.wantClientPaired(intruder.identity)
-	_ = pairing.post(r.parcel("let me in").to(h.agent.key))
-	_ = pairing.post(r.liveParcel("let me in").to(member.key))
+	_ = pairing.post(r.message("let me in").to(h.agent.key))
+	_ = pairing.post(r.liveMessage("let me in").to(member.key))
 	_ = pairing.post(frameAuthorize(intruder.key, member.key))
 	_ = pairing.post(framePresenceRequest())
 	for range 4 { // at most one answer to each
-		e, err := pairing.next(patience)
+		e, err := pairing.next(waitTimeout)
 		if err != nil {
 			t.Fatal("the pairing connection is neither answered nor closed")
 		}
@@ -144,7 +147,7 @@ func section42NoRights(t *testing.T, r *relay) {
 			break
 		}
 		if e.frame.GetError() == nil {
-			pairing.instead("an Error or the end", e.frame)
+			pairing.failUnexpected("an Error or the end", e.frame)
 		}
 	}
 	agent.wantNothing()
@@ -153,12 +156,14 @@ func section42NoRights(t *testing.T, r *relay) {
 }
 
 func section43NoNamespace(t *testing.T, r *relay) {
-	r.household(t).newPhone().authenticate().wantRefusal("not_found")
+	r.namespace(t).newPhone().authenticate().wantRefusal("not_found")
 }
 
 func section43Unauthorized(t *testing.T, r *relay) {
-	h, other := r.household(t), r.household(t)
-	agent, elsewhere := h.dialAgent(), other.dialAgent()
+	h := r.namespace(t)
+	other := r.namespace(t)
+	agent := h.dialAgent()
+	elsewhere := other.dialAgent()
 	h.newPhone().authenticate().wantRefusal("unauthorized") // never paired
 
 	ph := h.phone(agent)
@@ -166,8 +171,8 @@ func section43Unauthorized(t *testing.T, r *relay) {
 	guest.authenticate().wantRefusal("unauthorized") // paired with somebody else
 
 	// Nor is the agent's key a client's.
-	boss := &phone{h.agent, h}
-	boss.authenticate().wantRefusal("unauthorized")
+	agentAsClient := &phone{h.agent, h}
+	agentAsClient.authenticate().wantRefusal("unauthorized")
 	agent.wantNothing()
 	elsewhere.wantNothing()
 }
@@ -179,11 +184,11 @@ func section43Replaced(t *testing.T, r *relay) {
 		p := ph.dial()
 		old.wantClosed(closeReplaced)
 		agent.wantNothing()
-		m := r.parcel("to the new one")
+		m := r.message("to the new one")
 		agent.send(m.to(ph.key))
 		p.wantMessage(h.agent, m)
 		p.wantPresence(h.agent, ph.identity)
-		p.lateSign()
+		p.confirmByActivity()
 		old = p
 	}
 	ph.leave(old, agent)

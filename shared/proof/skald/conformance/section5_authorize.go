@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-var section5 = []story{
+var section5 = []scenario{
 	{Name: "Section5_ListReplacesList", Tell: section5Replace},
 	{Name: "Section5_PendingBecomesAuthorised", Tell: section5Pending},
 	{Name: "Section5_OkCountsClientsThatExist", Tell: section5Counts},
@@ -25,22 +25,23 @@ var section5 = []story{
 
 // The list replaces the one before; it is not appended to it.
 func section5Replace(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 3)
 	h.authorize(agent, all[0], all[2])
 	all[1].authenticate().wantRefusal("unauthorized")
 	all[0].dialSeen(agent)
 	all[2].dialSeen(agent)
-	// The same list again is no news to anybody.
+	// Repeating the list changes nothing.
 	h.authorize(agent, all[0], all[2])
 	agent.wantPresence(h.agent, all[0].identity, all[2].identity)
 }
 
 func section5Pending(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
-	first, second := h.newPhone(), h.newPhone()
+	first := h.newPhone()
+	second := h.newPhone()
 	h.pair(agent, first)
 	h.pair(agent, second)
 	h.authorize(agent, first)
@@ -51,9 +52,13 @@ func section5Pending(t *testing.T, r *relay) {
 }
 
 func section5Counts(t *testing.T, r *relay) {
-	h, other := r.household(t), r.household(t)
-	agent, elsewhere := h.dialAgent(), other.dialAgent()
-	ph, foreign, nobody := h.phone(agent), other.phone(elsewhere), h.newPhone()
+	h := r.namespace(t)
+	other := r.namespace(t)
+	agent := h.dialAgent()
+	elsewhere := other.dialAgent()
+	ph := h.phone(agent)
+	foreign := other.phone(elsewhere)
+	nobody := h.newPhone()
 
 	agent.send(frameAuthorize(ph.key, nobody.key, foreign.key, h.agent.key))
 	agent.wantAuthorizeOk(1)
@@ -67,7 +72,7 @@ func section5Counts(t *testing.T, r *relay) {
 	foreign.dialSeen(elsewhere) // still a client of its own agent
 }
 
-// As many keys as a frame holds, and none of them paired.
+// An Authorize may fill its frame with keys that were never paired.
 func section5Unknown(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	keys := [][]byte{ph.key}
@@ -83,15 +88,15 @@ func section5Unknown(t *testing.T, r *relay) {
 	agent.wantPresence(h.agent)
 }
 
-// longList are so many clients that no transaction holds them all.
+// longList is a number of clients that does not fit into one transaction.
 const longList = 130
 
 // A list that changes many is in force for all of them when AuthorizeOk comes.
 func section5Long(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, longList)
-	m := r.parcel("waits")
+	m := r.message("waits")
 	agent.send(m.to(all[longList-1].key))
 	agent.wantNothing()
 	h.authorize(agent, all[longList-2:]...) // revokes the others
@@ -130,7 +135,7 @@ func section5Malformed(t *testing.T, r *relay) {
 		"31 bytes": randomBytes(31), "33 bytes": randomBytes(33), "no bytes": {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := r.household(t)
+			h := r.namespace(t)
 			agent := h.dialAgent()
 			member := h.phone(agent)
 			p := member.dialSeen(agent)
@@ -159,10 +164,10 @@ func section5Closed(t *testing.T, r *relay) {
 // Revocation (b): the relay MUST purge the queue. A client that is paired
 // again begins with an empty one.
 func section5Purged(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	for _, m := range r.parcels(10) {
+	for _, m := range r.messages(10) {
 		agent.send(m.to(ph.key))
 	}
 	agent.wantNothing()
@@ -171,18 +176,18 @@ func section5Purged(t *testing.T, r *relay) {
 	h.authorize(agent, ph)
 	p := ph.dialSeen(agent)
 	p.wantNothing()
-	m := r.parcel("new times")
+	m := r.message("new times")
 	agent.send(m.to(ph.key))
 	p.wantMessage(h.agent, m)
 }
 
 // Revocation (c): the relay MUST forget the device token.
 func section5Token(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	h.authorize(agent)
-	agent.send(r.parcel("never").to(ph.key))
+	agent.send(r.message("never").to(ph.key))
 	agent.wantError("not_found")
 
 	// Back with no token of its own, it must not be woken by the old one.
@@ -190,28 +195,28 @@ func section5Token(t *testing.T, r *relay) {
 	ph.token = ""
 	h.pair(agent, ph)
 	h.authorize(agent, ph)
-	agent.send(r.parcel("quiet").to(ph.key))
+	agent.send(r.message("quiet").to(ph.key))
 	agent.wantNothing()
 
-	// The push of a later message to another phone has come: so would this one.
+	// Once the push for a later message has arrived, a push for the first one would have arrived too.
 	witness := h.newPhone()
 	h.pair(agent, witness)
 	h.authorize(agent, ph, witness)
-	agent.send(r.parcel("loud").to(witness.key))
+	agent.send(r.message("loud").to(witness.key))
 	eventually(t, "the witness's push", func() bool { return len(r.pushesTo(witness.token)) == 1 })
 	if n := len(r.pushesTo(old)); n > 0 {
 		t.Errorf("%d pushes went to a token that was revoked", n)
 	}
 }
 
-// A revoked client is not found, not let in and not heard.
+// A revoked client can neither receive, connect nor send.
 func section5Refused(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	h.revoke(agent, []*phone{ph})
 	// What it still sends on its way out does not arrive.
-	_ = p.post(r.parcel("last words").to(h.agent.key))
+	_ = p.post(r.message("last words").to(h.agent.key))
 	p.wantClosed()
-	for _, m := range []parcel{r.parcel("stored"), r.liveParcel("live")} {
+	for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
 		agent.send(m.to(ph.key))
 		agent.wantError("not_found")
 	}
@@ -228,7 +233,7 @@ func section5Again(t *testing.T, r *relay) {
 		ph.authenticate().wantRefusal("unauthorized")
 		h.authorize(agent, ph)
 		p = ph.dialSeen(agent)
-		m := r.parcel("again")
+		m := r.message("again")
 		p.send(m.to(h.agent.key))
 		agent.wantMessage(ph.identity, m)
 	}
@@ -237,14 +242,18 @@ func section5Again(t *testing.T, r *relay) {
 // Revoking one leaves the connection and the queue of the others alone, and an
 // agent's list says nothing about another namespace.
 func section5Others(t *testing.T, r *relay) {
-	h, other := r.household(t), r.household(t)
-	agent, elsewhere := h.dialAgent(), other.dialAgent()
+	h := r.namespace(t)
+	other := r.namespace(t)
+	agent := h.dialAgent()
+	elsewhere := other.dialAgent()
 	all := h.phones(agent, 3)
 	foreign := other.phone(elsewhere)
-	away, online, revoked := all[0], all[1], all[2]
+	away := all[0]
+	online := all[1]
+	revoked := all[2]
 	p := online.dialSeen(agent)
 	f := foreign.dialSeen(elsewhere)
-	ms := r.parcels(5)
+	ms := r.messages(5)
 	for _, m := range ms {
 		agent.send(m.to(away.key))
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-var section6Mailbox = []story{
+var section6Mailbox = []scenario{
 	{Name: "Section6_3_StoredForClientInOrder", Tell: section63Client},
 	{Name: "Section6_3_StoredForAgentInOrder", Tell: section63Agent},
 	{Name: "Section6_3_OneQueueForAllSenders", Tell: section63Senders},
@@ -13,19 +13,19 @@ var section6Mailbox = []story{
 	{Name: "Section6_3_UnconfirmedComesAgain", Tell: section63Unconfirmed},
 	{Name: "Section6_3_SleepingAndWaking", Tell: section63Again},
 	{Name: "Section6_3_QueueTTL", Tell: section63TTL,
-		Own: &Settings{MessagesPerMinute: plenty, ConnectionsPerIP: plenty, QueueTTL: leeway}},
+		Own: &Settings{MessagesPerMinute: unlimited, ConnectionsPerIP: unlimited, QueueTTL: leeway}},
 	{Name: "Section6_3_EachHasItsOwnQueue", Tell: section63Own},
 }
 
 func section63Client(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	ms := r.parcels(50)
+	ms := r.messages(50)
 	for _, m := range ms {
 		agent.send(m.to(ph.key))
 	}
-	agent.wantNothing() // accepted without a word
+	agent.wantNothing() // a stored message gets no answer
 	p := ph.dialSeen(agent)
 	p.wantMessages(h.agent, ms...)
 	p.wantNothing()
@@ -34,10 +34,10 @@ func section63Client(t *testing.T, r *relay) {
 // The agent has a mailbox as well.
 func section63Agent(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	agent.lateSign()
+	agent.confirmByActivity()
 	agent.close()
 	p.wantOffline(h.agent)
-	ms := r.parcels(50)
+	ms := r.messages(50)
 	for _, m := range ms {
 		p.send(m.to(h.agent.key))
 	}
@@ -50,14 +50,14 @@ func section63Agent(t *testing.T, r *relay) {
 
 // The queue is one per recipient and FIFO, whoever the senders are.
 func section63Senders(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 3)
 	a := all[0].dialSeen(agent)
 	b := all[1].dialSeen(agent, a)
 	senders := []*peer{agent, a, b}
 	ids := []*identity{h.agent, all[0].identity, all[1].identity}
-	ms := r.parcels(30)
+	ms := r.messages(30)
 	for i, m := range ms {
 		senders[i%3].send(m.to(all[2].key))
 		senders[i%3].wantNothing() // so that the next one is sent after it
@@ -71,10 +71,10 @@ func section63Senders(t *testing.T, r *relay) {
 
 // What was delivered does not come a second time.
 func section63Deleted(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	ms := r.parcels(5)
+	ms := r.messages(5)
 	for _, m := range ms[:3] {
 		agent.send(m.to(ph.key))
 	}
@@ -83,24 +83,25 @@ func section63Deleted(t *testing.T, r *relay) {
 	for _, m := range ms[3:] {
 		agent.send(m.to(ph.key))
 	}
-	p.wantMessages(h.agent, ms[3:]...) // straight
+	p.wantMessages(h.agent, ms[3:]...) // directly
 	p.wantConfirmed()
 	p.drop()
 	ph.dial().wantNothing()
 }
 
-// A message counts as delivered when the peer has answered a ping sent after it; on a front
-// without pings, when it has spoken some time after it. What it only may have got comes again.
+// A message counts as delivered when the peer has answered a ping sent after it; on a front without
+// pings, when it has sent a frame some time after it. Unconfirmed messages are delivered again.
 func section63Unconfirmed(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	queued, straight := r.parcels(3), r.parcels(3)
+	queued := r.messages(3)
+	straight := r.messages(3)
 	for _, m := range queued {
 		agent.send(m.to(ph.key))
 	}
 	agent.wantNothing()
-	p := ph.dial(line{deaf: true})
+	p := ph.dial(dialOptions{ignoresPings: true})
 	agent.wantOnline(ph.identity)
 	p.wantMessages(h.agent, queued...)
 	for _, m := range straight {
@@ -108,7 +109,7 @@ func section63Unconfirmed(t *testing.T, r *relay) {
 	}
 	p.wantMessages(h.agent, straight...)
 	if r.KnowsDelivery {
-		p.wantNothing() // frames are no pong
+		p.wantNothing() // a frame does not count as a pong
 	}
 	p.drop()
 
@@ -122,11 +123,12 @@ func section63Unconfirmed(t *testing.T, r *relay) {
 
 // A phone that comes and goes gets each message once and all in order.
 func section63Again(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for round := range 10 {
-		asleep, awake := r.parcels(round), r.parcels(3)
+		asleep := r.messages(round)
+		awake := r.messages(3)
 		for _, m := range asleep {
 			agent.send(m.to(ph.key))
 		}
@@ -144,15 +146,15 @@ func section63Again(t *testing.T, r *relay) {
 
 // Beyond the TTL a message is dropped silently, and the ones after it are not.
 func section63TTL(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	for _, m := range r.parcels(3) {
+	for _, m := range r.messages(3) {
 		agent.send(m.to(ph.key))
 	}
 	agent.wantNothing()
-	time.Sleep(leeway + grain)
-	fresh := r.parcels(3)
+	time.Sleep(leeway + expirySlack)
+	fresh := r.messages(3)
 	for _, m := range fresh {
 		agent.send(m.to(ph.key))
 	}
@@ -164,10 +166,10 @@ func section63TTL(t *testing.T, r *relay) {
 
 // Queues of several recipients do not mix.
 func section63Own(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 3)
-	ms := r.parcels(30)
+	ms := r.messages(30)
 	for i, m := range ms {
 		agent.send(m.to(all[i%3].key))
 	}

@@ -2,7 +2,7 @@ package conformance
 
 import "testing"
 
-var section6 = []story{
+var section6 = []scenario{
 	{Name: "Section6_1_BetweenAgentAndClient", Tell: section61Both},
 	{Name: "Section6_1_BetweenClients", Tell: section61Clients},
 	{Name: "Section6_1_ToOneself", Tell: section61Self},
@@ -17,7 +17,8 @@ var section6 = []story{
 
 func section61Both(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	down, up := r.parcel("down"), r.parcel("up")
+	down := r.message("down")
+	up := r.message("up")
 	agent.send(down.to(ph.key))
 	p.wantMessage(h.agent, down)
 	p.send(up.to(h.agent.key))
@@ -29,11 +30,12 @@ func section61Both(t *testing.T, r *relay) {
 // The recipient may be any member of the namespace: the agent, or an
 // authorised client, whoever sends.
 func section61Clients(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	both := h.phones(agent, 2)
 	a := both[0].dialSeen(agent)
-	stored, live := r.parcel("stored"), r.liveParcel("live")
+	stored := r.message("stored")
+	live := r.liveMessage("live")
 	a.send(stored.to(both[1].key))
 	a.wantNothing()
 	b := both[1].dialSeen(agent, a)
@@ -43,23 +45,23 @@ func section61Clients(t *testing.T, r *relay) {
 	agent.wantNothing()
 }
 
-// The text neither allows nor forbids that a member writes to itself. It gets
-// its message back, or is refused; nothing else happens.
+// The specification neither allows nor forbids that a member writes to itself. It gets its message
+// back, or is refused; nothing else happens.
 func section61Self(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	for _, who := range []struct {
 		peer *peer
 		id   *identity
 	}{{agent, h.agent}, {p, ph.identity}} {
-		for _, m := range []parcel{r.parcel("to myself"), r.liveParcel("to myself")} {
+		for _, m := range []message{r.message("to myself"), r.liveMessage("to myself")} {
 			who.peer.send(m.to(who.id.key))
 			switch f := who.peer.want("an echo or an Error"); {
 			case f.GetMessage() != nil:
 				if string(f.GetMessage().GetPeer()) != string(who.id.key) {
-					who.peer.instead("its own message", f)
+					who.peer.failUnexpected("its own message", f)
 				}
 			case f.GetError() == nil:
-				who.peer.instead("an echo or an Error", f)
+				who.peer.failUnexpected("an echo or an Error", f)
 			}
 			who.peer.wantNothing()
 		}
@@ -70,7 +72,7 @@ func section61Self(t *testing.T, r *relay) {
 func section61Unknown(t *testing.T, r *relay) {
 	h, agent, _, p := r.pairOnline(t)
 	for _, sender := range []*peer{agent, p} {
-		for _, m := range []parcel{r.parcel("stored"), r.liveParcel("live")} {
+		for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
 			sender.send(m.to(randomBytes(32)))
 			sender.wantError("not_found")
 			sender.send(m.to(make([]byte, 32)))
@@ -82,13 +84,13 @@ func section61Unknown(t *testing.T, r *relay) {
 	}
 }
 
-// A client is no recipient before it is authorised, and finds nothing when it is.
+// A pending client cannot be a recipient, so its mailbox is empty when it is authorised.
 func section61Pending(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.newPhone()
 	h.pair(agent, ph)
-	for _, m := range []parcel{r.parcel("stored"), r.liveParcel("live")} {
+	for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
 		agent.send(m.to(ph.key))
 		agent.wantError("not_found")
 	}
@@ -105,7 +107,7 @@ func section61Foreign(t *testing.T, r *relay) {
 	other.authorize(agent2, ph2, away)
 	for _, sender := range []*peer{agent, p} {
 		for _, key := range [][]byte{other.agent.key, ph2.key, away.key} {
-			for _, m := range []parcel{r.parcel("stored"), r.liveParcel("live")} {
+			for _, m := range []message{r.message("stored"), r.liveMessage("live")} {
 				sender.send(m.to(key))
 				sender.wantError("not_found")
 			}
@@ -124,7 +126,7 @@ func section61Bytes(t *testing.T, r *relay) {
 	for i := range all {
 		all[i] = byte(i)
 	}
-	for _, m := range []parcel{
+	for _, m := range []message{
 		{ciphertext: all, nonce: make([]byte, 12)},
 		{ciphertext: []byte{0}, nonce: all[:12]},
 		{ciphertext: make([]byte, 4096), nonce: all[244:]},
@@ -143,7 +145,7 @@ func section61Bytes(t *testing.T, r *relay) {
 	// The same by way of the mailbox.
 	p.wantConfirmed()
 	ph.leave(p, agent)
-	m := parcel{ciphertext: all, nonce: all[244:]}
+	m := message{ciphertext: all, nonce: all[244:]}
 	agent.send(m.to(ph.key))
 	agent.wantNothing()
 	ph.dialSeen(agent).wantMessage(h.agent, m)
@@ -152,13 +154,13 @@ func section61Bytes(t *testing.T, r *relay) {
 // The relay writes the authenticated sender into the message. Whatever a sender
 // puts there is the recipient, so a client cannot speak for another one.
 func section62From(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 2)
 	a := all[0].dialSeen(agent)
 	b := all[1].dialSeen(agent, a)
 	for i, p := range []*peer{a, b, a, a, b} {
-		m := r.parcel("message %d", i)
+		m := r.message("message %d", i)
 		p.send(m.to(h.agent.key))
 		from := all[0]
 		if p == b {
@@ -169,13 +171,11 @@ func section62From(t *testing.T, r *relay) {
 	b.wantNothing()
 }
 
-// Messages of one sender to one recipient arrive in the order sent, live and
-// stored ones alike.
-// A message has no answer. Whoever sends it again has sent two: the recipient knows them by the
-// counter in the nonce, which the relay does not read.
+// A message that is sent twice is delivered twice. Only the recipient can detect the duplicate, by
+// the counter in the nonce, which the relay does not read.
 func section62Again(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	m := r.parcel("once more")
+	m := r.message("once more")
 	agent.send(m.to(ph.key))
 	agent.send(m.to(ph.key))
 	p.wantMessages(h.agent, m, m)
@@ -189,11 +189,12 @@ func section62Again(t *testing.T, r *relay) {
 	agent.wantNothing()
 }
 
+// Messages of one sender to one recipient arrive in the order sent, live and stored ones alike.
 func section62Order(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
-	var ms []parcel
+	var ms []message
 	for i := range 200 {
-		m := r.parcel("message %d", i)
+		m := r.message("message %d", i)
 		m.live = i%3 == 0
 		ms = append(ms, m)
 		agent.send(m.to(ph.key))

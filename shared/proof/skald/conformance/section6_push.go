@@ -9,23 +9,23 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-var section6Push = []story{
+var section6Push = []scenario{
 	{Name: "Section6_3_PushForWhoIsAway", Tell: section6PushAway, Needs: pushes},
 	{Name: "Section6_3_NoPushWithoutReason", Tell: section6PushNone, Needs: pushes},
 	{Name: "Section6_3_PushOfALongMessageOnlyWakes", Tell: section6PushWake, Needs: pushes},
 	{Name: "Section4_3_DeviceTokenIsUpdated", Tell: section43Token, Needs: pushes},
 }
 
-// shown is what an app finds in a push, on either platform.
-type shown struct {
+// pushData is what an app finds in a push, on either platform.
+type pushData struct {
 	NS, From, N, C string
 	Wake           bool
 }
 
-func show(t *testing.T, push Push) shown {
+func decodePush(t *testing.T, push Push) pushData {
 	t.Helper()
 	if len(push.Payload) > 4096 {
-		t.Errorf("a push of %d bytes", len(push.Payload))
+		t.Errorf("the push has %d bytes, want at most 4096", len(push.Payload))
 	}
 	if !push.Android {
 		var p struct {
@@ -37,9 +37,9 @@ func show(t *testing.T, push Push) shown {
 		if err := json.Unmarshal(push.Payload, &p); err != nil {
 			t.Fatalf("push is no JSON: %v", err)
 		}
-		return shown(p.D)
+		return pushData(p.D)
 	}
-	// How the provider's envelope is called is not Skald's: look for the data.
+	// Skald does not specify the provider's envelope, so search it for the data.
 	var found map[string]any
 	var search func(v any)
 	search = func(v any) {
@@ -59,7 +59,7 @@ func show(t *testing.T, push Push) shown {
 	}
 	search(whole)
 	text := func(key string) string { s, _ := found[key].(string); return s }
-	return shown{NS: text("ns"), From: text("from") + text("sender"), N: text("n"), C: text("c"), Wake: text("wake") == "true"}
+	return pushData{NS: text("ns"), From: text("from") + text("sender"), N: text("n"), C: text("c"), Wake: text("wake") == "true"}
 }
 
 // wantPush waits for exactly n pushes to the token and returns the last.
@@ -75,28 +75,29 @@ func (r *relay) wantPush(t *testing.T, token string, n int) Push {
 
 // A client that is not connected is sent a push with the message in it.
 func section6PushAway(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
-	iphone, android := h.newPhone(), h.newPhone()
+	iphone := h.newPhone()
+	android := h.newPhone()
 	android.platform = skaldpb.Platform_PLATFORM_ANDROID
 	for _, ph := range []*phone{iphone, android} {
 		h.pair(agent, ph)
 	}
 	h.authorize(agent, iphone, android)
 	for _, ph := range []*phone{iphone, android} {
-		m := r.parcel("wake up")
+		m := r.message("wake up")
 		agent.send(m.to(ph.key))
 		push := r.wantPush(t, ph.token, 1)
 		if push.Android != (ph == android) {
 			t.Error("the push went to the wrong provider")
 		}
-		got := show(t, push)
+		got := decodePush(t, push)
 		content, err := base64.StdEncoding.DecodeString(got.C)
 		if got.NS != hexOf(h.ns) || got.From != hexOf(h.agent.key) || got.N != hexOf(m.nonce) ||
 			err != nil || !bytes.Equal(content, m.ciphertext) {
 			t.Errorf("the push does not carry the message (wake: %v)", got.Wake)
 		}
-		// The push is no delivery.
+		// The push does not count as delivery.
 		p := ph.dialSeen(agent)
 		p.wantMessage(h.agent, m)
 		ph.leave(p, agent)
@@ -106,39 +107,40 @@ func section6PushAway(t *testing.T, r *relay) {
 // No push for live messages, for a client that is connected, for one without
 // token, for the agent.
 func section6PushNone(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 2)
-	ph, witness := all[0], all[1]
-	agent.send(r.liveParcel("live").to(ph.key))
+	ph := all[0]
+	witness := all[1]
+	agent.send(r.liveMessage("live").to(ph.key))
 	agent.wantPeerOffline(ph.identity)
 	p := ph.dialSeen(agent)
-	m := r.parcel("connected")
+	m := r.message("connected")
 	agent.send(m.to(ph.key))
 	p.wantMessage(h.agent, m)
 	p.wantConfirmed()
 	agent.close()
 	p.wantOffline(h.agent)
-	p.send(r.parcel("for the agent").to(h.agent.key))
-	p.send(r.parcel("for the witness").to(witness.key))
+	p.send(r.message("for the agent").to(h.agent.key))
+	p.send(r.message("for the witness").to(witness.key))
 	p.wantNothing()
 	r.wantPush(t, witness.token, 1)
 	if n := len(r.pushesTo(ph.token)); n > 0 {
-		t.Errorf("%d pushes for nothing", n)
+		t.Errorf("got %d pushes for a live message or a connected phone, want none", n)
 	}
 	if n := len(r.pushesTo("")); n > 0 {
-		t.Errorf("%d pushes to nobody", n)
+		t.Errorf("got %d pushes to an empty token, want none", n)
 	}
 }
 
 // What does not fit into a push wakes the app only.
 func section6PushWake(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
-	m := r.parcel("long").grown(20_000)
+	m := r.message("long").paddedTo(20_000)
 	agent.send(m.to(ph.key))
-	got := show(t, r.wantPush(t, ph.token, 1))
+	got := decodePush(t, r.wantPush(t, ph.token, 1))
 	if !got.Wake || got.C != "" || got.NS != hexOf(h.ns) {
 		t.Errorf("want a push that only wakes, got wake=%v and %d characters", got.Wake, len(got.C))
 	}
@@ -152,10 +154,10 @@ func section43Token(t *testing.T, r *relay) {
 	ph.leave(p, agent)
 	ph.token = newIdentity(r, "rotated").token
 	ph.leave(ph.dialSeen(agent), agent)
-	agent.send(r.parcel("hello").to(ph.key))
+	agent.send(r.message("hello").to(ph.key))
 	r.wantPush(t, ph.token, 1)
 	if n := len(r.pushesTo(old)); n > 0 {
-		t.Errorf("%d pushes to the old token", n)
+		t.Errorf("%d pushes to the old token, want none", n)
 	}
 	// A phone that connects before it has its token keeps the one that is stored, also when
 	// it pairs again.
@@ -165,7 +167,7 @@ func section43Token(t *testing.T, r *relay) {
 	p.want("the message")
 	p.wantConfirmed()
 	ph.leave(p, agent)
-	agent.send(r.parcel("again").to(ph.key))
+	agent.send(r.message("again").to(ph.key))
 	r.wantPush(t, now, 2)
 	pending := h.newPhone()
 	h.pair(agent, pending)
@@ -173,18 +175,19 @@ func section43Token(t *testing.T, r *relay) {
 	pending.token = ""
 	h.pair(agent, pending)
 	h.authorize(agent, ph, pending)
-	agent.send(r.parcel("later").to(pending.key))
+	agent.send(r.message("later").to(pending.key))
 	r.wantPush(t, first, 1)
 	// A phone that has never given one gets no push.
-	quiet, witness := h.newPhone(), h.newPhone()
+	quiet := h.newPhone()
+	witness := h.newPhone()
 	quiet.token = ""
 	h.pair(agent, quiet)
 	h.pair(agent, witness)
 	h.authorize(agent, ph, pending, quiet, witness)
-	agent.send(r.parcel("quiet").to(quiet.key))
-	agent.send(r.parcel("loud").to(witness.key))
+	agent.send(r.message("quiet").to(quiet.key))
+	agent.send(r.message("loud").to(witness.key))
 	r.wantPush(t, witness.token, 1)
 	if n := len(r.pushesTo("")); n > 0 {
-		t.Errorf("%d pushes to no token", n)
+		t.Errorf("got %d pushes to an empty token, want none", n)
 	}
 }

@@ -2,7 +2,7 @@ package conformance
 
 import "testing"
 
-var section7 = []story{
+var section7 = []scenario{
 	{Name: "Section7_SnapshotIncludesTheRequester", Tell: section7Snapshot},
 	{Name: "Section7_ComingAndGoingIsToldToAllOthers", Tell: section7Events},
 	{Name: "Section7_BrokenConnectionIsGoing", Tell: section7Broken},
@@ -12,7 +12,7 @@ var section7 = []story{
 }
 
 func section7Snapshot(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	all := h.phones(agent, 3)
 	a := all[0].dialSeen(agent)
@@ -27,9 +27,9 @@ func section7Snapshot(t *testing.T, r *relay) {
 	b.wantPresence(all[1].identity)
 }
 
-// To all other members that are connected, and not to the one it is about.
+// A presence event goes to all connected members except the one that it is about.
 func section7Events(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	agent.wantNothing()
 	all := h.phones(agent, 4)
@@ -39,7 +39,7 @@ func section7Events(t *testing.T, r *relay) {
 		p.wantNothing() // not even about those who were there before
 		online = append(online, p)
 	}
-	agent.lateSign()
+	agent.confirmByActivity()
 	agent.close()
 	for _, p := range online {
 		p.wantOffline(h.agent)
@@ -55,16 +55,16 @@ func section7Events(t *testing.T, r *relay) {
 	agent.wantPresence(h.agent)
 }
 
-// A connection that breaks without goodbye is a close as well.
+// A connection that breaks without a close frame causes OFFLINE too.
 func section7Broken(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	for range 3 {
-		wire := r.proxy(t)
-		ph.dial(line{through: wire})
+		proxy := r.proxy(t)
+		ph.dial(dialOptions{through: proxy})
 		agent.wantOnline(ph.identity)
-		wire.Cut()
+		proxy.Cut()
 		agent.wantOffline(ph.identity)
 	}
 	agent.wantPresence(h.agent)
@@ -88,12 +88,12 @@ func section7Agent(t *testing.T, r *relay) {
 	agent.wantPresence(h.agent, ph.identity)
 }
 
-// Somebody who does not get in is no news.
+// A refused connection causes no presence event.
 func section7Refused(t *testing.T, r *relay) {
 	h, agent, ph, p := r.pairOnline(t)
 	h.newPhone().authenticate().wantRefusal("unauthorized")
-	r.stranger(t).drop()
-	q := r.stranger(t)
+	r.unauthenticated(t).drop()
+	q := r.unauthenticated(t)
 	auth := ph.authClient(h.ns)
 	auth.Signature = randomBytes(64)
 	q.send(frameAuth(auth))

@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-var section9 = []story{
+var section9 = []scenario{
 	{Name: "Section9_1_TTLIsClamped", Tell: section91TTL},
 	{Name: "Section9_1_NewTokenReplacesOld", Tell: section91Replaced},
 	{Name: "Section9_1_StartIsRepeated", Tell: section91Again},
@@ -21,7 +21,7 @@ var section9 = []story{
 }
 
 func section91TTL(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	for _, c := range []struct{ asked, granted uint32 }{
 		{0, 300}, {1, 1}, {2, 2}, {300, 300}, {600, 600}, {601, 600}, {86_400, 600}, {1 << 31, 600}, {4_294_967_295, 600},
@@ -41,7 +41,7 @@ func section91TTL(t *testing.T, r *relay) {
 
 // The new token replaces the previous one, which is dead at once.
 func section91Replaced(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	old := h.openWindow(agent)
 	token := h.openWindow(agent)
@@ -49,7 +49,7 @@ func section91Replaced(t *testing.T, r *relay) {
 	ph.dialPairing(old).wantRefusal("pairing_closed")
 	ph.dialPairing(token).wantAuthOk(h.ns)
 	agent.wantClientPaired(ph.identity)
-	// And after that one is consumed, the old one is no better.
+	// The old token stays invalid after the new one is used.
 	h.newPhone().dialPairing(old).wantRefusal("pairing_closed")
 	agent.wantNothing()
 }
@@ -57,7 +57,7 @@ func section91Replaced(t *testing.T, r *relay) {
 // An agent that has not heard PairingReady sends PairingStart again, on the same connection or
 // on its next. It is the same window: the token still works once.
 func section91Again(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	agent.send(framePairingStart(token, 300))
@@ -72,10 +72,10 @@ func section91Again(t *testing.T, r *relay) {
 	agent.wantNothing()
 }
 
-// The window is the namespace's and has a time, whether the agent is connected
-// or not. What happens meanwhile, it is told when it comes back.
+// A window stays open for its TTL even if the agent disconnects. The agent learns of a pairing when
+// it returns.
 func section91Away(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	agent.close()
@@ -88,13 +88,13 @@ func section91Away(t *testing.T, r *relay) {
 }
 
 func section92Stop(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	agent.send(framePairingStop())
 	agent.wantPairingStopOk()
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
-	// Nothing to stop is no mistake.
+	// PairingStop without an open window succeeds.
 	agent.send(framePairingStop())
 	agent.wantPairingStopOk()
 	// A window can be opened again, with the same token if the agent insists.
@@ -104,12 +104,12 @@ func section92Stop(t *testing.T, r *relay) {
 
 // When the ttl is over, the window is closed.
 func section93Expired(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.newToken()
 	agent.send(framePairingStart(token, 1))
 	agent.wantPairingReady(1)
-	time.Sleep(time.Second + grain)
+	time.Sleep(time.Second + expirySlack)
 	h.newPhone().dialPairing(token).wantRefusal("pairing_closed")
 	h.pair(agent, h.newPhone())
 	agent.wantNothing()
@@ -117,7 +117,7 @@ func section93Expired(t *testing.T, r *relay) {
 
 // A consumed token stays consumed, stop or no stop.
 func section93Consumed(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.openWindow(agent)
 	ph := h.newPhone()
@@ -131,7 +131,7 @@ func section93Consumed(t *testing.T, r *relay) {
 
 // ClientPaired carries what the client sent: both keys and the platform.
 func section94(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	for _, platform := range []skaldpb.Platform{skaldpb.Platform_PLATFORM_IOS, skaldpb.Platform_PLATFORM_ANDROID} {
 		ph := h.newPhone()
@@ -143,7 +143,7 @@ func section94(t *testing.T, r *relay) {
 
 // The diagram of section 9.
 func section9Whole(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	token := h.newToken()
 	agent.send(framePairingStart(token, 300))
@@ -161,7 +161,7 @@ func section9Whole(t *testing.T, r *relay) {
 	agent.wantPairingStopOk()
 
 	p = ph.dialSeen(agent)
-	hello := r.parcel("hello")
+	hello := r.message("hello")
 	p.send(hello.to(h.agent.key))
 	agent.wantMessage(ph.identity, hello)
 	agent.wantPresence(h.agent, ph.identity)

@@ -22,8 +22,8 @@ func (p *peer) want(what string) *skaldpb.RelayFrame {
 	return f
 }
 
-// instead fails because the frame is another one.
-func (p *peer) instead(what string, f *skaldpb.RelayFrame) {
+// failUnexpected fails the test because f arrived instead of what.
+func (p *peer) failUnexpected(what string, f *skaldpb.RelayFrame) {
 	p.t.Helper()
 	p.t.Fatalf("%s wants %s, gets %s%s", p.name, what, describe(f), p.unread())
 }
@@ -32,7 +32,7 @@ func (p *peer) wantChallenge() {
 	p.t.Helper()
 	f := p.want("Challenge")
 	if f.GetChallenge() == nil {
-		p.instead("Challenge", f)
+		p.failUnexpected("Challenge", f)
 	}
 	p.nonce = f.GetChallenge().GetNonce()
 }
@@ -41,7 +41,7 @@ func (p *peer) wantAuthOk(namespace []byte) {
 	p.t.Helper()
 	f := p.want("AuthOk")
 	if f.GetAuthOk() == nil || !bytes.Equal(f.GetAuthOk().GetNamespaceId(), namespace) {
-		p.instead("AuthOk with its namespace", f)
+		p.failUnexpected("AuthOk with its namespace", f)
 	}
 }
 
@@ -51,7 +51,7 @@ func (p *peer) wantRefusal(code string) {
 	what := "AuthError " + code
 	f := p.want(what)
 	if f.GetAuthError().GetCode() != code {
-		p.instead(what, f)
+		p.failUnexpected(what, f)
 	}
 	p.wantClosed(websocket.StatusPolicyViolation, websocket.StatusMessageTooBig, websocket.StatusTryAgainLater)
 }
@@ -61,58 +61,57 @@ func (p *peer) wantError(code string) {
 	what := "Error " + code
 	f := p.want(what)
 	if f.GetError().GetCode() != code {
-		p.instead(what, f)
+		p.failUnexpected(what, f)
 	}
 }
 
-// wantClosed wants the relay to have closed the connection, nothing before
-// that, and on a front with close codes, one of these codes (any if none is
-// named).
+// wantClosed expects the relay to close the connection before any further frame. If the front has
+// close codes and codes is not empty, the code must be one of them.
 func (p *peer) wantClosed(codes ...websocket.StatusCode) {
 	p.t.Helper()
-	e, err := p.next(patience)
+	e, err := p.next(waitTimeout)
 	switch {
 	case err != nil:
 		p.t.Fatalf("%s wants to be hung up on: %v", p.name, err)
 	case e.end == nil:
-		p.instead("to be hung up on", e.frame)
+		p.failUnexpected("to be hung up on", e.frame)
 	}
 	if !p.r.CloseCodes {
 		return
 	}
-	var farewell websocket.CloseError
-	if !errors.As(e.end, &farewell) {
+	var closeErr websocket.CloseError
+	if !errors.As(e.end, &closeErr) {
 		p.t.Fatalf("%s wants a close frame, gets: %v", p.name, e.end)
 	}
-	if len(codes) > 0 && !slices.Contains(codes, farewell.Code) {
-		p.t.Fatalf("%s wants close code %v, gets %v %q", p.name, codes, farewell.Code, farewell.Reason)
+	if len(codes) > 0 && !slices.Contains(codes, closeErr.Code) {
+		p.t.Fatalf("%s wants close code %v, gets %v %q", p.name, codes, closeErr.Code, closeErr.Reason)
 	}
-	if what := p.r.secrets.In([]byte(farewell.Reason)); what != "" {
-		p.t.Fatalf("%s: the close reason tells %s", p.name, what)
+	if what := p.r.secrets.In([]byte(closeErr.Reason)); what != "" {
+		p.t.Fatalf("%s: the close reason leaks %s", p.name, what)
 	}
 }
 
 // wantEnd wants the connection to be over, in whatever way.
 func (p *peer) wantEnd() {
 	p.t.Helper()
-	e, err := p.next(patience)
+	e, err := p.next(waitTimeout)
 	switch {
 	case err != nil:
 		p.t.Fatalf("%s wants the end of the connection: %v", p.name, err)
 	case e.end == nil:
-		p.instead("the end of the connection", e.frame)
+		p.failUnexpected("the end of the connection", e.frame)
 	}
 }
 
 // wantMessage wants m, byte for byte, from the peer with that key.
-func (p *peer) wantMessage(from *identity, m parcel) {
+func (p *peer) wantMessage(from *identity, m message) {
 	p.t.Helper()
 	what := labelOf(m.ciphertext) + " from " + from.name
 	f := p.want(what)
 	got := f.GetMessage()
 	switch {
 	case got == nil:
-		p.instead(what, f)
+		p.failUnexpected(what, f)
 	case !bytes.Equal(got.GetPeer(), from.key):
 		p.t.Fatalf("%s wants %s, gets %q from another sender", p.name, what, labelOf(got.GetCiphertext()))
 	case !bytes.Equal(got.GetCiphertext(), m.ciphertext):
@@ -125,7 +124,7 @@ func (p *peer) wantMessage(from *identity, m parcel) {
 }
 
 // wantMessages wants all of them in this order.
-func (p *peer) wantMessages(from *identity, ms ...parcel) {
+func (p *peer) wantMessages(from *identity, ms ...message) {
 	p.t.Helper()
 	for _, m := range ms {
 		p.wantMessage(from, m)
@@ -137,7 +136,7 @@ func (p *peer) wantPeerOffline(id *identity) {
 	what := "PeerOffline for " + id.name
 	f := p.want(what)
 	if f.GetPeerOffline() == nil || !bytes.Equal(f.GetPeerOffline().GetPeer(), id.key) {
-		p.instead(what, f)
+		p.failUnexpected(what, f)
 	}
 }
 
@@ -154,11 +153,11 @@ func (p *peer) wantStatus(id *identity, status skaldpb.Status) {
 	f := p.want(what)
 	got := f.GetPresenceEvent()
 	if got == nil || !bytes.Equal(got.GetPubkey(), id.key) || got.GetStatus() != status {
-		p.instead(what, f)
+		p.failUnexpected(what, f)
 	}
 }
 
-// wantPresence asks who is there and wants exactly these.
+// wantPresence requests the presence list, and expects exactly ids.
 func (p *peer) wantPresence(ids ...*identity) {
 	p.t.Helper()
 	p.wantListed(p.list(), ids)
@@ -180,44 +179,44 @@ func (p *peer) wantListed(online [][]byte, ids []*identity) {
 	}
 }
 
-// list asks who is there.
+// list requests and returns the presence list.
 func (p *peer) list() [][]byte {
 	p.t.Helper()
 	p.send(framePresenceRequest())
 	f := p.want("PresenceList")
 	if f.GetPresenceList() == nil {
-		p.instead("nothing but PresenceList", f)
+		p.failUnexpected("nothing but PresenceList", f)
 	}
 	return f.GetPresenceList().GetOnline()
 }
 
-// wantNothing is the barrier: the relay has handled what this peer sent, and
-// has sent it nothing that the story has not asked for yet.
+// wantNothing is a barrier. It waits until the relay has handled this peer's frames, and fails if
+// the peer has received any frame that the test has not read.
 func (p *peer) wantNothing() { p.t.Helper(); p.list() }
 
-// signAfter is how long after a message a frame of its recipient shows a front without pings
-// that the recipient has it, and some more.
-const signAfter = 2200 * time.Millisecond
+// confirmDelay is slightly more than the time after which a front without pings takes a frame from
+// the recipient as confirmation of a message.
+const confirmDelay = 2200 * time.Millisecond
 
-// lateSign is for a peer that is about to come back: a front without pings gets a sign of life
-// that is late enough to confirm what this peer was sent so far, which would come again.
-func (p *peer) lateSign() {
+// confirmByActivity confirms everything received so far on a front without pings, by sending a
+// frame after confirmDelay. Otherwise the peer's next connection would get it all again.
+func (p *peer) confirmByActivity() {
 	p.t.Helper()
 	if p.r.KnowsDelivery {
 		return
 	}
-	p.wantNothing() // the relay has handled what has brought it here
-	time.Sleep(signAfter)
+	p.wantNothing() // the relay has handled the peer's earlier frames
+	time.Sleep(confirmDelay)
 	p.wantNothing()
 }
 
-// wantConfirmed comes back when the relay knows that this peer has what it
-// was sent so far, and has sent nothing else.
+// wantConfirmed returns when the relay knows that this peer has what it was sent so far, and has
+// sent nothing else.
 func (p *peer) wantConfirmed() {
 	p.t.Helper()
 	if !p.r.KnowsDelivery {
-		time.Sleep(signAfter)
-	} else if err := p.await(patience, func() bool { return !p.owed }); err != nil {
+		time.Sleep(confirmDelay)
+	} else if err := p.await(waitTimeout, func() bool { return !p.awaitsPing }); err != nil {
 		p.t.Fatalf("%s wants a ping after the messages: %v", p.name, err)
 	}
 	// The first answer shows that the pong is written, since one goroutine does
@@ -245,7 +244,7 @@ func (p *peer) wantPairingReady(ttl uint32) {
 func (p *peer) wantPairingStopOk() {
 	p.t.Helper()
 	if f := p.want("PairingStopOk"); f.GetPairingStopOk() == nil {
-		p.instead("PairingStopOk", f)
+		p.failUnexpected("PairingStopOk", f)
 	}
 }
 
@@ -256,6 +255,6 @@ func (p *peer) wantClientPaired(id *identity) {
 	got := f.GetClientPaired()
 	if got == nil || !bytes.Equal(got.GetClientEd25519Pub(), id.key) ||
 		!bytes.Equal(got.GetClientX25519Pub(), id.exchange) || got.GetPlatform() != id.platform {
-		p.instead(what, f)
+		p.failUnexpected(what, f)
 	}
 }

@@ -8,25 +8,25 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// household is one namespace: an agent and the phones that it may get.
-type household struct {
+// namespace is the fixture of one test: an agent's identity, with helpers that pair and authorise phones.
+type namespace struct {
 	t     *testing.T
 	r     *relay
 	agent *identity
 	ns    []byte
 }
 
-// household makes a namespace that nobody has used. The relay does not know it yet.
-func (r *relay) household(t *testing.T) *household {
+// namespace returns a fresh namespace, which the relay does not know yet.
+func (r *relay) namespace(t *testing.T) *namespace {
 	t.Helper()
 	agent := newIdentity(r, fmt.Sprintf("agent%d", r.number()))
-	return &household{t: t, r: r, agent: agent, ns: agent.namespace()}
+	return &namespace{t: t, r: r, agent: agent, ns: agent.namespaceID()}
 }
 
 // dialAgent connects the agent.
-func (h *household) dialAgent(lines ...line) *peer {
+func (h *namespace) dialAgent(options ...dialOptions) *peer {
 	h.t.Helper()
-	p := h.r.dial(h.t, h.agent.name, lines...)
+	p := h.r.dial(h.t, h.agent.name, options...)
 	p.login(h.agent, h.agent.authAgent())
 	p.wantAuthOk(h.ns)
 	return p
@@ -39,26 +39,26 @@ func (p *peer) login(id *identity, auth *skaldpb.Auth) {
 	p.send(frameAuth(auth))
 }
 
-// phone is a client of a household, paired or not.
+// phone is a client of a namespace, paired or not.
 type phone struct {
 	*identity
-	household *household
+	namespace *namespace
 }
 
 // newPhone makes a phone that the relay has never heard of.
-func (h *household) newPhone() *phone {
+func (h *namespace) newPhone() *phone {
 	return &phone{newIdentity(h.r, fmt.Sprintf("phone%d", h.r.number())), h}
 }
 
 // newToken makes a pairing token.
-func (h *household) newToken() []byte {
+func (h *namespace) newToken() []byte {
 	token := randomBytes(32)
 	h.r.secrets.Add("a pairing token", token)
 	return token
 }
 
 // openWindow makes the agent open a pairing window, and returns the token.
-func (h *household) openWindow(agent *peer) []byte {
+func (h *namespace) openWindow(agent *peer) []byte {
 	h.t.Helper()
 	token := h.newToken()
 	agent.send(framePairingStart(token, 300))
@@ -67,7 +67,7 @@ func (h *household) openWindow(agent *peer) []byte {
 }
 
 // pair introduces the phone with a token of its own. It is pending afterwards.
-func (h *household) pair(agent *peer, ph *phone) {
+func (h *namespace) pair(agent *peer, ph *phone) {
 	h.t.Helper()
 	p := ph.dialPairing(h.openWindow(agent))
 	p.wantAuthOk(h.ns)
@@ -76,22 +76,22 @@ func (h *household) pair(agent *peer, ph *phone) {
 }
 
 // authorize declares exactly these phones, all of them paired, as the list.
-func (h *household) authorize(agent *peer, phones ...*phone) {
+func (h *namespace) authorize(agent *peer, phones ...*phone) {
 	h.t.Helper()
 	agent.send(frameAuthorize(keysOf(phones)...))
 	agent.wantAuthorizeOk(len(phones))
 }
 
-// revoke authorises only those who stay, and makes the agent see those who were
-// online go. Whether it hears of that before or after AuthorizeOk is open.
-func (h *household) revoke(agent *peer, online []*phone, stay ...*phone) {
+// revoke authorises only the phones in stay, and expects OFFLINE for those in online. The
+// specification allows that before or after AuthorizeOk.
+func (h *namespace) revoke(agent *peer, online []*phone, stay ...*phone) {
 	h.t.Helper()
 	agent.send(frameAuthorize(keysOf(stay)...))
 	h.wantRevoked(agent, online, len(stay))
 }
 
 // wantRevoked wants AuthorizeOk for n clients and OFFLINE for each of gone.
-func (h *household) wantRevoked(agent *peer, gone []*phone, n int) {
+func (h *namespace) wantRevoked(agent *peer, gone []*phone, n int) {
 	h.t.Helper()
 	offline := make(map[string]bool)
 	for _, ph := range gone {
@@ -106,7 +106,7 @@ func (h *household) wantRevoked(agent *peer, gone []*phone, n int) {
 		case event.GetStatus() == skaldpb.Status_STATUS_OFFLINE && offline[string(event.GetPubkey())]:
 			delete(offline, string(event.GetPubkey()))
 		default:
-			agent.instead("AuthorizeOk and OFFLINE of the revoked", f)
+			agent.failUnexpected("AuthorizeOk and OFFLINE of the revoked", f)
 		}
 	}
 }
@@ -120,7 +120,7 @@ func keysOf(phones []*phone) [][]byte {
 }
 
 // phones makes n phones, paired and authorised, and replaces the list by them.
-func (h *household) phones(agent *peer, n int) []*phone {
+func (h *namespace) phones(agent *peer, n int) []*phone {
 	h.t.Helper()
 	var all []*phone
 	for range n {
@@ -132,39 +132,39 @@ func (h *household) phones(agent *peer, n int) []*phone {
 	return all
 }
 
-// phone makes one.
-func (h *household) phone(agent *peer) *phone {
+// phone is like phones for a single phone.
+func (h *namespace) phone(agent *peer) *phone {
 	h.t.Helper()
 	return h.phones(agent, 1)[0]
 }
 
-// dialPairing connects and asks to be paired; the story goes on with the answer.
+// dialPairing connects and asks to be paired; the caller reads the answer.
 func (ph *phone) dialPairing(token []byte) *peer {
-	ph.household.t.Helper()
-	p := ph.household.r.dial(ph.household.t, ph.name+" (pairing)")
-	p.login(ph.identity, ph.authPairing(ph.household.ns, token))
+	ph.namespace.t.Helper()
+	p := ph.namespace.r.dial(ph.namespace.t, ph.name+" (pairing)")
+	p.login(ph.identity, ph.authPairing(ph.namespace.ns, token))
 	return p
 }
 
-// authenticate connects as an authorised client; the story goes on with the answer.
-func (ph *phone) authenticate(lines ...line) *peer {
-	ph.household.t.Helper()
-	p := ph.household.r.dial(ph.household.t, ph.name, lines...)
-	p.login(ph.identity, ph.authClient(ph.household.ns))
+// authenticate connects as an authorised client; the caller reads the answer.
+func (ph *phone) authenticate(options ...dialOptions) *peer {
+	ph.namespace.t.Helper()
+	p := ph.namespace.r.dial(ph.namespace.t, ph.name, options...)
+	p.login(ph.identity, ph.authClient(ph.namespace.ns))
 	return p
 }
 
 // dial connects as an authorised client. What is stored comes next.
-func (ph *phone) dial(lines ...line) *peer {
-	ph.household.t.Helper()
-	p := ph.authenticate(lines...)
-	p.wantAuthOk(ph.household.ns)
+func (ph *phone) dial(options ...dialOptions) *peer {
+	ph.namespace.t.Helper()
+	p := ph.authenticate(options...)
+	p.wantAuthOk(ph.namespace.ns)
 	return p
 }
 
-// dialSeen connects and makes the others, who are all online, see it come.
+// dialSeen connects the phone, and expects each of the others to get ONLINE.
 func (ph *phone) dialSeen(others ...*peer) *peer {
-	ph.household.t.Helper()
+	ph.namespace.t.Helper()
 	p := ph.dial()
 	for _, other := range others {
 		other.wantOnline(ph.identity)
@@ -175,31 +175,32 @@ func (ph *phone) dialSeen(others ...*peer) *peer {
 
 // awaitLogin waits until the handler of the login has returned: the relay answers a ping after
 // that. The handler reads its member again after ONLINE, and repeats the OFFLINE of a removal that
-// has come in between. That is correct, but the stories count events where a relay repeats none.
+// has come in between. That is correct, but the scenarios count events where a relay repeats none.
 func (p *peer) awaitLogin() {
 	p.t.Helper()
 	if p.r.RepeatsPresence {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := p.conn.Ping(ctx); err != nil {
 		p.t.Fatalf("%s gets no pong: %v", p.name, err)
 	}
 }
 
-// pairOnline is the usual beginning: an agent and one phone, both connected.
-func (r *relay) pairOnline(t *testing.T) (*household, *peer, *phone, *peer) {
+// pairOnline connects an agent and one paired phone. It returns the namespace, the agent's
+// connection, the phone and its connection.
+func (r *relay) pairOnline(t *testing.T) (*namespace, *peer, *phone, *peer) {
 	t.Helper()
-	h := r.household(t)
+	h := r.namespace(t)
 	agent := h.dialAgent()
 	ph := h.phone(agent)
 	return h, agent, ph, ph.dialSeen(agent)
 }
 
-// leave closes the phone's connection and makes the others see it go.
+// leave closes the phone's connection, and expects each of the others to get OFFLINE.
 func (ph *phone) leave(p *peer, others ...*peer) {
-	ph.household.t.Helper()
+	ph.namespace.t.Helper()
 	p.close()
 	for _, other := range others {
 		other.wantOffline(ph.identity)
