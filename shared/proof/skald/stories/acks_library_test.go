@@ -14,8 +14,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// end is the library's agent or client, with what it has received.
-type end struct {
+// endpoint records what an agent or a client of the library receives.
+type endpoint struct {
 	w     *world
 	store skald.MemoryStore
 	stop  func()
@@ -27,7 +27,7 @@ type end struct {
 	hold chan struct{}
 }
 
-func (e *end) config(dial skald.DialOptions) skald.Config {
+func (e *endpoint) config(dial skald.DialOptions) skald.Config {
 	return skald.Config{Store: &e.store, Dial: dial, AtLeastOnce: true, OnEvent: func(_ context.Context, ev skald.Event) {
 		if _, ok := ev.(skald.Message); ok && e.hold != nil {
 			<-e.hold
@@ -47,7 +47,7 @@ func (e *end) config(dial skald.DialOptions) skald.Config {
 	}}
 }
 
-func (e *end) run(run func(context.Context) error, connected func(context.Context) error) {
+func (e *endpoint) run(run func(context.Context) error, connected func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -62,14 +62,14 @@ func (e *end) run(run func(context.Context) error, connected func(context.Contex
 	e.w.must(connected(e.w.within(time.Hour)))
 }
 
-func (e *end) got() []string {
+func (e *endpoint) got() []string {
 	e.w.Settle()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.Clone(e.ids)
 }
 
-func (e *end) wantIDs(want []string) {
+func (e *endpoint) wantIDs(want []string) {
 	e.w.T.Helper()
 	if got := e.got(); !slices.Equal(got, want) {
 		e.w.T.Fatalf("got %d messages %v\nwant %d %v", len(got), got, len(want), want)
@@ -91,24 +91,26 @@ func (w *world) within(d time.Duration) context.Context {
 
 type libAgent struct {
 	*skald.Agent
-	*end
+	*endpoint
 	dial skald.DialOptions
 }
 
 type libPhone struct {
 	*skald.Client
-	*end
+	*endpoint
 	key skald.PublicKey
 }
 
+// binary returns the options for a direct connection with binary frames.
 func (w *world) binary() skald.DialOptions {
 	return skald.DialOptions{DialContext: w.dialRelay, Header: overTLS}
 }
 
-func (p *lossy) text() skald.DialOptions { return skald.DialOptions{DialContext: p.dial} }
+// text returns the options for a connection through the proxy, with text frames.
+func (p *lossyProxy) text() skald.DialOptions { return skald.DialOptions{DialContext: p.dial} }
 
 func (w *world) libAgent(dial skald.DialOptions, change ...func(*skald.Config)) libAgent {
-	e := &end{w: w}
+	e := &endpoint{w: w}
 	cfg := skald.AgentConfig{Config: e.config(dial), URL: "ws://localhost", Policy: skald.TrustRelay}
 	for _, f := range change {
 		f(&cfg.Config)
@@ -119,7 +121,7 @@ func (w *world) libAgent(dial skald.DialOptions, change ...func(*skald.Config)) 
 	return libAgent{a, e, dial}
 }
 
-func (a libAgent) newPhone(e *end) libPhone {
+func (a libAgent) newPhone(e *endpoint) libPhone {
 	c, err := skald.NewClient(skald.ClientConfig{Config: e.config(a.dial)})
 	a.w.must(err)
 	return libPhone{c, e, c.Identity().PublicKey()}
@@ -133,7 +135,7 @@ func (a libAgent) window() skald.PairingQR {
 
 // phone pairs a phone and leaves it asleep.
 func (a libAgent) phone() libPhone {
-	p := a.newPhone(&end{w: a.w})
+	p := a.newPhone(&endpoint{w: a.w})
 	a.w.must(p.Pair(a.w.within(time.Minute), a.window()))
 	a.w.Sleep(time.Second)
 	return p
@@ -171,12 +173,13 @@ func TestLibraryThroughALossyProxy(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				proxy := w.lossy(seed)
+				proxy := w.lossyProxy(seed)
 				agent := w.libAgent(proxy.text())
 				phones := []libPhone{agent.phone(), agent.phone()}
 				phones[0].wake()
 				proxy.faults.Store(&faults{drop: 5, refuse: 10, repeat: 15, late: 10, cut: 4})
-				sent, receipts := [2][]string{}, map[string]*skald.Receipt{}
+				sent := [2][]string{}
+				receipts := map[string]*skald.Receipt{}
 				for round := range 30 {
 					if round == 15 {
 						phones[1].wake()
@@ -207,17 +210,18 @@ func TestLibraryThroughALossyProxy(t *testing.T) {
 						if err == nil {
 							accepted++
 						} else if !skald.IsCode(err, skald.CodeQueueFull) {
-							t.Fatalf("%s: %v", id, err)
+							t.Fatalf("Wait for message %s = %v, want nil or queue_full", id, err)
 						}
 						return err != nil
 					}))
 				}
 				if accepted < 20 {
-					t.Errorf("only %d of %d were accepted", accepted, len(receipts))
+					t.Errorf("only %d of %d were accepted, want at least 20", accepted, len(receipts))
 				}
 				w.WantAgrees()
 			}, manyConnections, func(c *standalone.Config) {
-				c.Limits.Relay.MailboxCap, c.Limits.Relay.MessagesPerMinute = 20, 40
+				c.Limits.Relay.MailboxCap = 20
+				c.Limits.Relay.MessagesPerMinute = 40
 			})
 		})
 	}
@@ -231,30 +235,31 @@ func TestLibraryWaitsOutTheRateLimit(t *testing.T) {
 		ids, receipts := agent.submit(phone, "", 150)
 		w.wantAccepted(receipts)
 		if took := time.Since(began).Round(time.Minute); took != 2*time.Minute {
-			t.Errorf("150 messages took %v at 60 a minute", took)
+			t.Errorf("150 messages took %v at 60 a minute, want 2m", took)
 		}
 		phone.wake()
 		w.Sleep(time.Second)
 		phone.wantIDs(ids)
 		if len(agent.faults) > 0 {
-			t.Errorf("faults: %v", agent.faults)
+			t.Errorf("the agent reported the faults %v, want none", agent.faults)
 		}
 	})
 }
 
 func TestOnePhoneHoldsUpNoOtherAndNoRevocation(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		agent := w.libAgent(w.lossy(1).text())
-		busy, other := agent.phone(), agent.phone()
+		agent := w.libAgent(w.lossyProxy(1).text())
+		busy := agent.phone()
+		other := agent.phone()
 		_, backlog := agent.submit(busy, "", 60+256)
 		if _, err := agent.Submit(w.within(time.Second), busy.key, note("one more")); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("with a full outbox: %v", err)
+			t.Fatalf("Submit to a full outbox = %v, want DeadlineExceeded", err)
 		}
 		_, receipts := agent.submit(other, "", 1)
 		w.must(receipts[0].Wait(w.within(time.Minute))) // with the next budget
 		w.must(agent.Revoke(w.within(time.Second), busy.key))
 		if err := backlog[len(backlog)-1].Wait(w.within(time.Second)); !errors.Is(err, skald.ErrUnknownPeer) {
-			t.Errorf("the last message to the revoked phone: %v", err)
+			t.Errorf("Wait for the last message to the revoked phone = %v, want ErrUnknownPeer", err)
 		}
 	})
 }
@@ -269,14 +274,14 @@ func TestSendReportsARefusalAsAFault(t *testing.T) {
 		_, err := agent.Presence(t.Context())
 		w.must(errors.Join(err, agent.Flush(t.Context())))
 		if len(agent.faults) != 2 || !skald.IsCode(agent.faults[1], skald.CodeQueueFull) {
-			t.Errorf("faults: %v", agent.faults)
+			t.Errorf("the agent reported the faults %v, want two for queue_full", agent.faults)
 		}
 	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 1 })
 }
 
 func TestABurstSharesEnvelopesAndIsSentBeforeRunEnds(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		proxy := w.lossy(1)
+		proxy := w.lossyProxy(1)
 		agent := w.libAgent(proxy.text())
 		phone := agent.phone()
 		proxy.frames.Store(0)
@@ -287,7 +292,7 @@ func TestABurstSharesEnvelopesAndIsSentBeforeRunEnds(t *testing.T) {
 		w.Sleep(time.Second)
 		phone.wantIDs(ids)
 		if n := proxy.frames.Load(); n > 6 {
-			t.Errorf("%d frames for 50 messages, an Auth and the acknowledgements", n)
+			t.Errorf("%d frames for 50 messages, an Auth and the acknowledgements, want at most 6", n)
 		}
 	})
 }
@@ -305,7 +310,7 @@ func TestAtLeastOnceSurvivesACrashInTheHandler(t *testing.T) {
 
 		state, err := stuck.store.Load()
 		w.must(err)
-		restarted := &end{w: w}
+		restarted := &endpoint{w: w}
 		w.must(restarted.store.Save(state))
 		for range 2 { // the second run gets nothing
 			agent.newPhone(restarted).wake()
@@ -323,7 +328,7 @@ func TestReceiptsWithoutAcknowledgements(t *testing.T) {
 		phone.wake()
 		ids, receipts := agent.submit(phone, "", 2)
 		if err := receipts[1].Wait(t.Context()); !errors.Is(err, skald.ErrUnconfirmed) || agent.Acknowledged() || !phone.Acknowledged() {
-			t.Errorf("the receipt says %v", err)
+			t.Errorf("Wait = %v, want ErrUnconfirmed, with acknowledgements negotiated only by the phone", err)
 		}
 		phone.wantIDs(ids)
 	})
@@ -331,7 +336,7 @@ func TestReceiptsWithoutAcknowledgements(t *testing.T) {
 
 func TestAReceiptFailsWhenRunEndsFirst(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		proxy := w.lossy(1)
+		proxy := w.lossyProxy(1)
 		agent := w.libAgent(proxy.text())
 		phone := agent.phone()
 		proxy.faults.Store(&faults{drop: 100})
@@ -339,27 +344,27 @@ func TestAReceiptFailsWhenRunEndsFirst(t *testing.T) {
 		w.must(agent.Send(t.Context(), phone.key, note("sent"), false))
 		agent.stop()
 		if err := receipts[0].Wait(t.Context()); !errors.Is(err, skald.ErrNotConnected) || len(agent.faults) != 1 {
-			t.Errorf("the receipt says %v, and the faults are %v", err, agent.faults)
+			t.Errorf("Wait = %v with the faults %v, want ErrNotConnected and one fault", err, agent.faults)
 		}
 	})
 }
 
 func TestPairingThroughAGatewayThatRefuses(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		proxy := w.lossy(1)
+		proxy := w.lossyProxy(1)
 		agent := w.libAgent(w.binary())
 		agent.dial = proxy.text()
 
-		phone := agent.newPhone(&end{w: w})
+		phone := agent.newPhone(&endpoint{w: w})
 		proxy.refuseNext.Store(2)
 		w.must(phone.Pair(w.within(time.Minute), agent.window()))
 		phone.wake()
 		w.Sleep(time.Second)
 
-		phone = agent.newPhone(&end{w: w})
+		phone = agent.newPhone(&endpoint{w: w})
 		proxy.loseNext.Store(1) // the relay pairs it, and the phone hears an error
 		if err := phone.Pair(w.within(time.Minute), agent.window()); !errors.Is(err, skald.ErrUnconfirmed) {
-			t.Fatalf("Pair: %v", err)
+			t.Fatalf("Pair = %v, want ErrUnconfirmed", err)
 		}
 		phone.wake()
 	})

@@ -10,13 +10,13 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// acking is a connection with acknowledged delivery.
-type acking struct {
+// ackingPeer is a connection with acknowledged delivery.
+type ackingPeer struct {
 	*peer
 	envelopes uint64
 }
 
-func (m *member) connectAcking() *acking {
+func (m *member) connectAcking() *ackingPeer {
 	m.h.w.T.Helper()
 	auth := skald.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)
 	if m == m.h.agent {
@@ -31,17 +31,19 @@ func (m *member) connectAcking() *acking {
 	if f := p.want("AuthOk"); !f.GetAuthOk().GetAcks() {
 		m.h.w.T.Fatalf("%s got %s, want AuthOk with acks", m.name, describe(f))
 	}
-	return &acking{peer: p}
+	return &ackingPeer{peer: p}
 }
 
-// ackingHousehold has an agent that is connected with acknowledgements, and phones that sleep.
-func (w *world) ackingHousehold(phones int) (*household, *acking) {
-	h, plain := w.householdWith(phones)
+// ackingNamespace returns a namespace whose agent is connected with acknowledgements, and whose
+// phones are offline.
+func (w *world) ackingNamespace(phones int) (*namespace, *ackingPeer) {
+	h, plain := w.namespaceWith(phones)
 	plain.close()
 	return h, h.agent.connectAcking()
 }
 
-func stored(to *member, m parcel, id, after uint64) *skaldpb.Entry {
+// stored returns the envelope entry for a stored message, with its id and that of its predecessor.
+func stored(to *member, m message, id, after uint64) *skaldpb.Entry {
 	return &skaldpb.Entry{Frame: m.to(to), Id: id, After: after}
 }
 
@@ -54,13 +56,13 @@ func authorizeEntry(phones ...*member) *skaldpb.Entry {
 }
 
 // wrap makes the next envelope without sending it.
-func (a *acking) wrap(entries ...*skaldpb.Entry) *skaldpb.RelayFrame {
+func (a *ackingPeer) wrap(entries ...*skaldpb.Entry) *skaldpb.RelayFrame {
 	a.envelopes++
 	return &skaldpb.RelayFrame{Envelope: &skaldpb.Envelope{Number: a.envelopes, Stream: 7, Entries: entries}}
 }
 
 // exchange sends an envelope and expects results: "ok", "retry", or the code of a final error.
-func (a *acking) exchange(f *skaldpb.RelayFrame, want ...string) []*skaldpb.Result {
+func (a *ackingPeer) exchange(f *skaldpb.RelayFrame, want ...string) []*skaldpb.Result {
 	a.w.T.Helper()
 	a.send(f)
 	got := a.want("Results")
@@ -86,7 +88,7 @@ func (a *acking) exchange(f *skaldpb.RelayFrame, want ...string) []*skaldpb.Resu
 }
 
 // wantDeliveries expects exactly these next, as a chain that begins after a number. It returns the last.
-func (a *acking) wantDeliveries(after uint64, ms ...parcel) uint64 {
+func (a *ackingPeer) wantDeliveries(after uint64, ms ...message) uint64 {
 	a.w.T.Helper()
 	for i, m := range ms {
 		f := a.want("a delivery")
@@ -98,7 +100,7 @@ func (a *acking) wantDeliveries(after uint64, ms ...parcel) uint64 {
 	return after
 }
 
-func (a *acking) ack(number uint64) { a.send(&skaldpb.RelayFrame{Ack: number}) }
+func (a *ackingPeer) ack(number uint64) { a.send(&skaldpb.RelayFrame{Ack: number}) }
 
 func (w *world) wantPushCount(n int) {
 	w.T.Helper()
@@ -109,8 +111,9 @@ func (w *world) wantPushCount(n int) {
 
 func TestACopyTakesNoPlaceNoBudgetAndNoPush(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		phone, ms := h.phones[0], w.parcels(3, 50)
+		h, agent := w.ackingNamespace(1)
+		phone := h.phones[0]
+		ms := w.messages(3, 50)
 		both := []*skaldpb.Entry{stored(phone, ms[0], 1, 0), stored(phone, ms[1], 2, 1)}
 		for range 5 {
 			agent.exchange(agent.wrap(both...), "ok", "ok")
@@ -130,8 +133,9 @@ func TestACopyTakesNoPlaceNoBudgetAndNoPush(t *testing.T) {
 
 func TestNothingOvertakesAMessageThatMetTheRateLimit(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		phone, ms := h.phones[0], w.parcels(4, 50)
+		h, agent := w.ackingNamespace(1)
+		phone := h.phones[0]
+		ms := w.messages(4, 50)
 		agent.exchange(agent.wrap(stored(phone, ms[0], 1, 0), stored(phone, ms[1], 2, 1)), "ok", "ok")
 		w.Sleep(20 * time.Second)
 		r := agent.exchange(agent.wrap(stored(phone, ms[2], 3, 0), authorizeEntry(phone)), "retry", "ok")
@@ -148,8 +152,9 @@ func TestNothingOvertakesAMessageThatMetTheRateLimit(t *testing.T) {
 
 func TestARefusalIsFinal(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		phone, ms := h.phones[0], w.parcels(3, 50)
+		h, agent := w.ackingNamespace(1)
+		phone := h.phones[0]
+		ms := w.messages(3, 50)
 		agent.exchange(agent.wrap(stored(phone, ms[0], 1, 0)), "ok")
 		late := agent.wrap(stored(phone, ms[1], 2, 0))
 		refused := agent.wrap(stored(phone, ms[1], 2, 0), stored(phone, ms[2], 3, 2), stored(h.phone(), ms[2], 4, 0))
@@ -168,15 +173,16 @@ func TestARefusalIsFinal(t *testing.T) {
 
 func TestAnOldCommandHasNoEffect(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		phone, token := h.phones[0], skald.PairingToken(random(32))
+		h, agent := w.ackingNamespace(1)
+		phone := h.phones[0]
+		token := skald.PairingToken(random(32))
 		oldList := agent.wrap(authorizeEntry(phone))
 		agent.exchange(oldList, "ok")
 		agent.exchange(agent.wrap(authorizeEntry()), "ok")
 		start := agent.wrap(&skaldpb.Entry{Frame: &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
 			PairingStart: &skaldpb.PairingStart{PairingToken: token[:]}}}})
 		if r := agent.exchange(start, "ok"); r[0].GetAnswer().GetPairingReady() == nil {
-			t.Fatalf("the answer is %v", r[0])
+			t.Fatalf("the result of PairingStart is %v, want PairingReady", r[0])
 		}
 		phone.dialPairing(token).wantAuthOk(h) // the revoked phone is pending again
 		agent.ack(agent.want("ClientPaired").GetDelivery().GetNumber())
@@ -191,8 +197,9 @@ func TestAnOldCommandHasNoEffect(t *testing.T) {
 
 func TestOnlyAnAcknowledgementEmptiesTheMailbox(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		phone, ms := h.phones[0], w.parcels(3, 50)
+		h, agent := w.namespaceWith(1)
+		phone := h.phones[0]
+		ms := w.messages(3, 50)
 		p := phone.connectAcking() // it answers every ping, as a suspended tab does
 		for _, m := range ms {
 			agent.post(phone, m)
@@ -224,9 +231,9 @@ func TestOnlyAnAcknowledgementEmptiesTheMailbox(t *testing.T) {
 
 func TestAPhoneThatLeavesWithoutAcknowledgingIsWoken(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		p := h.phones[0].connectAcking()
-		agent.post(h.phones[0], w.parcel(50))
+		agent.post(h.phones[0], w.message(50))
 		p.close()
 		w.Sleep(time.Minute)
 		w.wantPushCount(1)
@@ -235,19 +242,22 @@ func TestAPhoneThatLeavesWithoutAcknowledgingIsWoken(t *testing.T) {
 
 func TestALiveMessageNamesWhatItMustNotOvertake(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		phone, m, live := h.phones[0], w.parcel(50), w.parcel(50)
+		h, agent := w.namespaceWith(1)
+		phone := h.phones[0]
+		m := w.message(50)
+		live := w.message(50)
 		live.live = true
 		p := phone.connectAcking()
 		agent.post(phone, m)
 		last := p.wantDeliveries(0, m)
 		agent.post(phone, live)
 		if d := p.want("the live message").GetDelivery(); d.GetNumber() != 0 || d.GetAfter() != last {
-			t.Errorf("it has %v, want to come after %d", d, last)
+			t.Errorf("the live message has the delivery %v, want it unnumbered and after %d", d, last)
 		}
 		p.ack(last)
 		forged := live.to(phone)
-		forged.Delivery, forged.Results = &skaldpb.Delivery{Number: 99}, &skaldpb.Results{Envelope: 1}
+		forged.Delivery = &skaldpb.Delivery{Number: 99}
+		forged.Results = &skaldpb.Results{Envelope: 1}
 		forged.ClientStates = &skaldpb.ClientStates{AfterPush: true}
 		agent.send(forged)
 		if f := p.want("the live message"); f.GetMessage() == nil || f.GetDelivery() != nil || f.GetResults() != nil || f.GetClientStates() != nil {
@@ -258,8 +268,9 @@ func TestALiveMessageNamesWhatItMustNotOvertake(t *testing.T) {
 
 func TestABacklogWaitsForAcknowledgements(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		phone, ms := h.phones[0], w.parcels(130, 20)
+		h, agent := w.namespaceWith(1)
+		phone := h.phones[0]
+		ms := w.messages(130, 20)
 		for _, m := range ms {
 			agent.post(phone, m)
 		}
@@ -279,8 +290,8 @@ func TestABacklogWaitsForAcknowledgements(t *testing.T) {
 
 func TestTheExtensionIsInvisibleUnlessOffered(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		agent.send((&acking{}).wrap(stored(h.phones[0], w.parcel(50), 1, 0)))
+		h, agent := w.namespaceWith(1)
+		agent.send((&ackingPeer{}).wrap(stored(h.phones[0], w.message(50), 1, 0)))
 		agent.wantError("bad_request")
 		p := h.phones[0].authenticate()
 		if f := p.want("AuthOk"); f.GetAuthOk() == nil || f.GetAuthOk().GetAcks() {
@@ -292,8 +303,9 @@ func TestTheExtensionIsInvisibleUnlessOffered(t *testing.T) {
 
 func TestMalformedEnvelopesAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		phone, m := h.phones[0], w.parcel(50)
+		h, agent := w.ackingNamespace(1)
+		phone := h.phones[0]
+		m := w.message(50)
 		many := make([]*skaldpb.Entry, 65)
 		for i := range many {
 			many[i] = stored(phone, m, uint64(i+1), 0)
@@ -304,7 +316,7 @@ func TestMalformedEnvelopesAreRefused(t *testing.T) {
 			agent.send(f)
 			agent.wantError("bad_request")
 		}
-		agent.exchange(agent.wrap(stored(phone, m, 0, 0), &skaldpb.Entry{}, stored(phone, w.parcel(70_000), 1, 0)),
+		agent.exchange(agent.wrap(stored(phone, m, 0, 0), &skaldpb.Entry{}, stored(phone, w.message(70_000), 1, 0)),
 			"bad_request", "bad_request", "payload_too_large")
 		phone.connect().wantNothing()
 	})

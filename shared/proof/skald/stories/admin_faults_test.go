@@ -9,13 +9,13 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
-// writing is a command that writes, and the sign by which an operator sees that it is done.
-type writing struct {
+// writeCommand is an admin command that writes. done reports whether its effect is visible.
+type writeCommand struct {
 	do   bubble.Command
 	done func(w *world, g admin.Group) bool
 }
 
-var writings = map[string]writing{
+var writeCommands = map[string]writeCommand{
 	"revoke":  {(*admin.Admin).Revoke, func(_ *world, g admin.Group) bool { return g.Peers == 2 && g.Waiting == 1 }},
 	"purge":   {(*admin.Admin).Purge, func(_ *world, g admin.Group) bool { return g.Peers == 3 && g.Waiting == 1 }},
 	"suspend": {(*admin.Admin).Suspend, func(_ *world, g admin.Group) bool { return g.Suspended && g.Waiting == 3 }},
@@ -31,29 +31,29 @@ var writings = map[string]writing{
 	},
 }
 
-// caseFor makes a household for a command, with two messages for the phone that the request names and
+// caseFor makes a namespace for a command, with two messages for the phone that the request names and
 // one for another phone.
 func (w *world) caseFor(name string) (r admin.Request, done func() bool) {
-	h, agent := w.householdWith(2)
+	h, agent := w.namespaceWith(2)
 	for _, i := range []int{0, 0, 1} {
-		agent.post(h.phones[i], w.parcel(10))
+		agent.post(h.phones[i], w.message(10))
 	}
 	r = admin.Request{ID: id(h), Peer: h.phones[0].id(), Label: id(h)[:14]}
 	switch name {
 	case "resume":
-		w.wantSilent(w.operator().Suspend(w.T.Context(), r))
+		w.wantNoSecrets(w.operator().Suspend(w.T.Context(), r))
 	case "quota":
-		w.wantSilent(w.operator().Admit(w.T.Context(), r))
+		w.wantNoSecrets(w.operator().Admit(w.T.Context(), r))
 	}
 	w.Settle()
 	return r, func() bool {
 		g, err := w.operator().Show(w.T.Context(), r)
-		return (err == nil || errors.Is(err, admin.ErrNobody)) && writings[name].done(w, g)
+		return (err == nil || errors.Is(err, admin.ErrNobody)) && writeCommands[name].done(w, g)
 	}
 }
 
 func TestAdmin_Killed(t *testing.T) {
-	for name, c := range writings {
+	for name, c := range writeCommands {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
 				w.KillAtEachStep(c.do, func() (admin.Request, func()) {

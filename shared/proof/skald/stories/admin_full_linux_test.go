@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// On a disk that takes no write, each command fails, says so and changes nothing. It works when there
-// is room again. The limit on files holds for a whole process, so the story has one of its own.
+// On a full disk, each command fails and changes nothing, and it works once there is room again.
+// The file size limit applies to a whole process, so the test runs in a child process.
 func TestAdmin_FullDisk(t *testing.T) {
 	const child = "STORY_ON_A_FULL_DISK"
 	if os.Getenv(child) == "" {
@@ -18,32 +18,33 @@ func TestAdmin_FullDisk(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestAdmin_FullDisk$", "-test.v")
 		cmd.Env = append(os.Environ(), child+"=1")
 		if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS")) {
-			t.Errorf("%v: %s", err, out)
+			t.Errorf("the child process did not pass (%v): %s", err, out)
 		}
 		return
 	}
 	signal.Ignore(syscall.SIGXFSZ)
 	inBubble(t, func(t *testing.T, w *world) {
-		w.Loud, w.Failing = true, true
-		for name, c := range writings {
+		w.Loud = true
+		w.Failing = true
+		for name, c := range writeCommands {
 			r, done := w.caseFor(name)
 			whileFull(t, func() {
 				if _, err := c.do(w.operator(), t.Context(), r); err == nil || done() {
-					t.Errorf("%s on a full disk: %v, done: %v", name, err, done())
+					t.Errorf("%s on a full disk: %v, done: %v; want an error and no effect", name, err, done())
 				}
 				if _, err := w.operator().Compact(t.Context()); err == nil {
-					t.Error("compact works on a full disk")
+					t.Error("Compact succeeded on a full disk, want an error")
 				}
 				w.WantAgrees()
 			})
 			if _, err := c.do(w.operator(), t.Context(), r); err != nil || !done() {
-				t.Errorf("%s with room again: %v, done: %v", name, err, done())
+				t.Errorf("%s with room again: %v, done: %v; want success", name, err, done())
 			}
 		}
 		w.Restart()
 		w.WantAgrees()
 		if files, err := os.ReadDir(w.Cfg.DataDir); err != nil || len(files) != 1 {
-			t.Errorf("the data folder has %v: %v", files, err)
+			t.Errorf("ReadDir of the data folder = %v, %v, want only the database", files, err)
 		}
 	})
 }

@@ -12,52 +12,53 @@ import (
 
 func TestAdmin_LabelsAndUpperCase(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		other, _ := w.householdWith(0)
-		a, ctx := w.operator(), t.Context()
-		w.wantSilent(a.Admit(ctx, admin.Request{ID: id(h), Label: "family"}))
+		h, agent := w.namespaceWith(1)
+		other, _ := w.namespaceWith(0)
+		a := w.operator()
+		ctx := t.Context()
+		w.wantNoSecrets(a.Admit(ctx, admin.Request{ID: id(h), Label: "family"}))
 		want := admin.Found{ID: id(h), Label: "family", Peer: h.phones[0].id()}
 		for _, typed := range []string{"family", strings.ToUpper(id(h)), strings.ToUpper(h.ns.Hex()[:12])} {
 			if got, err := a.Find(ctx, admin.Request{ID: typed, Peer: strings.ToUpper(want.Peer[:12])}); err != nil || got != want {
-				t.Errorf("%s is %+v: %v", typed, got, err)
+				t.Errorf("Find(%q) = %+v, %v, want %+v", typed, got, err, want)
 			}
 		}
 		if admitted, err := a.Admitted(ctx); err != nil || len(admitted) > 0 {
-			t.Errorf("listed as not connected: %+v, %v", admitted, err)
+			t.Errorf("Admitted = %+v, %v, want none, because the namespace has connected", admitted, err)
 		}
 
-		// A label that two have, and one that is also the beginning of another's id.
+		// A label is ambiguous if two namespaces have it, or if it is a prefix of another's id.
 		for _, label := range []string{"family", h.ns.Hex()[:8]} {
-			w.wantSilent(a.Admit(ctx, admin.Request{ID: id(other), Label: label}))
+			w.wantNoSecrets(a.Admit(ctx, admin.Request{ID: id(other), Label: label}))
 			_, err := a.Forget(ctx, admin.Request{ID: label})
 			if !errors.Is(err, admin.ErrMany) || !strings.Contains(err.Error(), id(h)) || !strings.Contains(err.Error(), id(other)) {
-				t.Errorf("forget %s: %v", label, err)
+				t.Errorf("Forget(%q) = %v, want ErrMany with both ids", label, err)
 			}
 		}
 		agent.wantNothing()
 
-		// No label hides a whole id.
-		w.wantSilent(a.Admit(ctx, admin.Request{ID: id(other), Label: id(h)}))
+		// A complete id takes precedence over a label.
+		w.wantNoSecrets(a.Admit(ctx, admin.Request{ID: id(other), Label: id(h)}))
 		if g, err := a.Show(ctx, admin.Request{ID: id(h)}); err != nil || g.ID != id(h) {
-			t.Errorf("the whole id is %s: %v", g.ID, err)
+			t.Errorf("Show by the complete id = %s, %v, want %s", g.ID, err, id(h))
 		}
 		if done, err := a.Forget(ctx, admin.Request{ID: "family"}); err != nil || done.ID != id(h) {
-			t.Errorf("forgot %s: %v", done.ID, err)
+			t.Errorf("Forget by label = %s, %v, want %s", done.ID, err, id(h))
 		}
 		if left, err := a.List(ctx); err != nil || len(left) != 1 || left[0].ID != id(other) {
-			t.Errorf("left are %+v: %v", left, err)
+			t.Errorf("List = %+v, %v, want only the other namespace", left, err)
 		}
 	})
 }
 
-// After a crash the members still name their connections. That is no fault.
+// After a crash the members still name their old connections, which Check must not report.
 func TestAdmin_CheckAfterACrash(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		w.householdWith(1)
+		w.namespaceWith(1)
 		w.Settle()
 		w.Crash()
 		if c, err := standalone.CheckStopped(t.Context(), w.Cfg.DataDir, time.Now); err != nil || c.Items < 3 || len(c.Faults) > 0 {
-			t.Errorf("%+v, %v", c, err)
+			t.Errorf("CheckStopped = %+v, %v, want at least 3 items and no faults", c, err)
 		}
 		w.Open()
 	})

@@ -21,74 +21,74 @@ import (
 	"blindpost/shared/table/bolt"
 )
 
-// operator is who runs the relay.
+// operator returns the relay's admin API.
 func (w *world) operator() *admin.Admin { return w.Node.Admin(nil) }
 
-// wantSilent looks that no token and no content is in an answer. Keys of members are: an operator has
-// no other name for them.
-func (w *world) wantSilent(answer any, err error) {
+// wantNoSecrets checks that an admin call has succeeded, and that its answer contains no token or
+// payload. Member keys are allowed, because the operator has no other name for members.
+func (w *world) wantNoSecrets(answer any, err error) {
 	w.T.Helper()
 	b, failed := json.Marshal(answer)
 	if err != nil || failed != nil {
-		w.T.Fatal(err, failed)
+		w.T.Fatalf("the admin call or the encoding of its answer failed: %v", errors.Join(err, failed))
 	}
 	for _, kind := range []string{"a token", "a payload"} {
 		if of := w.Secrets.Find(b, kind); of != "" {
-			w.T.Errorf("the operator is told %s", of)
+			w.T.Errorf("an admin answer leaks %s", of)
 		}
 	}
 }
 
-func id(h *household) string { return "skald/" + h.ns.Hex() }
+func id(h *namespace) string { return "skald/" + h.ns.Hex() }
 
 func (m *member) id() string { return m.PublicKey().Hex() }
 
-// The operator sees who is there, who is not, and what waits, in numbers that agree.
+// Overview, List and Show report consistent counts of peers, connections and waiting messages.
 func TestAdmin_Sees(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(2)
-		other, _ := w.householdWith(1)
+		h, agent := w.namespaceWith(2)
+		other, _ := w.namespaceWith(1)
 		awake := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
-		agent.post(h.phones[1], w.parcel(100))
-		agent.post(h.phones[1], w.parcel(100))
+		agent.post(h.phones[1], w.message(100))
+		agent.post(h.phones[1], w.message(100))
 		w.Sleep(time.Hour)
 		o, err := w.operator().Overview(t.Context())
-		w.wantSilent(o, err)
+		w.wantNoSecrets(o, err)
 		if p := o.Protocols[0]; p.Name != "skald" || p.Groups != 2 || p.Online != 2 || p.Peers != 5 || p.Connections != 3 || p.Waiting != 2 || p.WaitingBytes < 200 || p.Oldest == nil || time.Since(*p.Oldest) < time.Hour {
-			t.Errorf("overview: %+v", p)
+			t.Errorf("Overview = %+v, want 2 groups online, 5 peers, 3 connections and 2 messages that are an hour old", p)
 		}
 		all, err := w.operator().List(t.Context())
-		w.wantSilent(all, err)
+		w.wantNoSecrets(all, err)
 		if len(all) != 2 {
-			t.Errorf("%d groups", len(all))
+			t.Errorf("List returned %d groups, want 2", len(all))
 		}
 		g, err := w.operator().Show(t.Context(), admin.Request{ID: id(h)[:20], Addresses: true})
-		w.wantSilent(g, err)
+		w.wantNoSecrets(g, err)
 		if len(g.Who) != 3 || g.Who[0].Role != "agent" || len(g.Who[0].Addresses) != 1 || g.Who[0].Since == nil {
-			t.Fatalf("show: %+v", g)
+			t.Fatalf("Show = %+v, want 3 members, first the connected agent with its address", g)
 		}
 		for _, p := range g.Who[1:] {
 			if sleeps := p.ID == h.phones[1].id(); p.State != "authorised" || (p.Waiting == 2) != sleeps || (p.Connections == 0) != sleeps || (p.Seen != nil) != sleeps || p.Push == "" {
-				t.Errorf("show: %+v", p)
+				t.Errorf("Show lists %+v, want an authorised phone with a push token (offline with 2 messages: %t)", p, sleeps)
 			}
 		}
 		if g, err = w.operator().Show(t.Context(), admin.Request{ID: id(h)}); err != nil || len(g.Who[0].Addresses) > 0 {
 			t.Errorf("addresses are shown that nobody has asked for: %v", err)
 		}
 		if _, err := w.operator().Show(t.Context(), admin.Request{ID: "skald/"}); !errors.Is(err, admin.ErrNobody) {
-			t.Errorf("the protocol alone: %v", err)
+			t.Errorf("Show of a bare protocol name = %v, want ErrNobody", err)
 		}
-		twin := w.household()
+		twin := w.namespace()
 		for twin.ns.Hex()[0] != h.ns.Hex()[0] {
-			twin = w.household()
+			twin = w.namespace()
 		}
 		twin.agent.connect()
 		if _, err := w.operator().Show(t.Context(), admin.Request{ID: h.ns.Hex()[:1]}); !errors.Is(err, admin.ErrMany) {
-			t.Errorf("two begin like that: %v", err)
+			t.Errorf("Show of an ambiguous prefix = %v, want ErrMany", err)
 		}
 		if _, err := w.operator().Revoke(t.Context(), admin.Request{ID: id(other), Peer: h.phones[0].id()}); !errors.Is(err, admin.ErrNobody) {
-			t.Errorf("a phone of another namespace: %v", err)
+			t.Errorf("Revoke of another namespace's phone = %v, want ErrNobody", err)
 		}
 		awake.wantNothing()
 	})
@@ -98,43 +98,45 @@ func TestAdmin_Sees(t *testing.T) {
 // does not bring it back.
 func TestAdmin_Revokes(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(2)
-		bad, good := h.phones[0], h.phones[1]
-		p, q := bad.connect(), good.connect()
+		h, agent := w.namespaceWith(2)
+		bad := h.phones[0]
+		good := h.phones[1]
+		p := bad.connect()
+		q := good.connect()
 		agent.wantOnline(bad)
 		agent.wantOnline(good)
 		p.wantOnline(good)
 		done, err := w.operator().Revoke(t.Context(), admin.Request{ID: id(h), Peer: bad.id()[:10]})
 		if err != nil || done.Peer != bad.id() || done.Count != 1 {
-			t.Fatal(done, err)
+			t.Fatalf("Revoke = %+v, %v, want count 1 for %s", done, err, bad.id())
 		}
 		p.wantEnd(gateway.ClosePolicy)
 		agent.wantOffline(bad)
 		q.wantOffline(bad)
 		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Authorize{Authorize: &skaldpb.Authorize{Clients: [][]byte{bad.key, good.key}}}})
 		if f := agent.want("AuthorizeOk"); f.GetAuthorizeOk().GetAuthorized() != 1 {
-			t.Errorf("got %s, want one", describe(f))
+			t.Errorf("got %s, want AuthorizeOk for one client", describe(f))
 		}
 		bad.authenticate().wantRefusal("unauthorized")
-		agent.post(good, w.parcel(10))
+		agent.post(good, w.message(10))
 		q.want("a message")
 		if _, err := w.operator().Revoke(t.Context(), admin.Request{ID: id(h), Peer: h.agent.id()}); !errors.Is(err, relay.ErrCannot) {
-			t.Errorf("an agent was revoked: %v", err)
+			t.Errorf("Revoke of the agent = %v, want ErrCannot", err)
 		}
 	})
 }
 
-// A suspended namespace is refused, also after a restart and after its time, and what waits in it is
-// there when it may come again.
+// A suspended namespace is refused, even after a restart and past its TTL. Its stored messages are
+// delivered once it is resumed.
 func TestAdmin_Suspends(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		phone := h.phones[0]
-		letter := w.parcel(50)
-		agent.post(phone, letter)
+		msg := w.message(50)
+		agent.post(phone, msg)
 		done, err := w.operator().Suspend(t.Context(), admin.Request{ID: id(h)})
 		if err != nil || done.Count != 1 {
-			t.Fatal(done, err)
+			t.Fatalf("Suspend = %+v, %v, want count 1", done, err)
 		}
 		agent.wantEnd(gateway.ClosePolicy)
 		h.agent.authenticate().wantRefusal("rate_limited")
@@ -144,13 +146,13 @@ func TestAdmin_Suspends(t *testing.T) {
 		w.Sleep(time.Hour)
 		g, err := w.operator().Show(t.Context(), admin.Request{ID: id(h)})
 		if err != nil || !g.Suspended {
-			t.Fatal(g, err)
+			t.Fatalf("Show = %+v, %v, want a suspended namespace", g, err)
 		}
 		if _, err := w.operator().Resume(t.Context(), admin.Request{ID: id(h)}); err != nil {
 			t.Fatal(err)
 		}
 		p := phone.connect()
-		p.wantMessages(h.agent, letter)
+		p.wantMessages(h.agent, msg)
 		h.agent.connect()
 		p.wantOnline(h.agent)
 		if _, err := w.operator().Suspend(t.Context(), admin.Request{ID: id(h)}); err != nil {
@@ -161,24 +163,24 @@ func TestAdmin_Suspends(t *testing.T) {
 	})
 }
 
-// What is purged is gone, is not delivered, and leaves room; what comes later arrives.
+// Purged messages are not delivered, and they make room for later ones.
 func TestAdmin_Purges(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(2)
+		h, agent := w.namespaceWith(2)
 		phone := h.phones[0]
 		for range 200 {
-			agent.post(phone, w.parcel(10))
+			agent.post(phone, w.message(10))
 			w.Sleep(time.Second)
 		}
-		kept := w.parcel(10)
+		kept := w.message(10)
 		agent.post(h.phones[1], kept)
-		agent.post(phone, w.parcel(10))
+		agent.post(phone, w.message(10))
 		agent.wantError("queue_full")
 		done, err := w.operator().Purge(t.Context(), admin.Request{ID: id(h), Peer: phone.id()})
 		if err != nil || done.Count != 200 {
-			t.Fatal(done, err)
+			t.Fatalf("Purge = %+v, %v, want count 200", done, err)
 		}
-		later := w.parcel(10)
+		later := w.message(10)
 		w.Sleep(time.Minute)
 		agent.post(phone, later)
 		phone.connect().wantMessages(h.agent, later)
@@ -192,10 +194,10 @@ func TestAdmin_Purges(t *testing.T) {
 // and its phones have to pair again.
 func TestAdmin_Forgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(3)
+		h, agent := w.namespaceWith(3)
 		p := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
-		agent.post(h.phones[1], w.parcel(10))
+		agent.post(h.phones[1], w.message(10))
 		if _, err := w.operator().Forget(t.Context(), admin.Request{ID: id(h)}); err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +205,7 @@ func TestAdmin_Forgets(t *testing.T) {
 		p.wantEnd(gateway.ClosePolicy)
 		left, err := w.operator().List(t.Context())
 		if err != nil || len(left) > 0 {
-			t.Errorf("left: %v, %v", left, err)
+			t.Errorf("List after Forget = %v, %v, want none", left, err)
 		}
 		h.phones[0].authenticate().wantRefusal("not_found")
 		h.agent.connect().wantNothing()
@@ -215,28 +217,28 @@ func TestAdmin_Forgets(t *testing.T) {
 // Disconnected peers may come again at once.
 func TestAdmin_Disconnects(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		p := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
 		if done, err := w.operator().Disconnect(t.Context(), admin.Request{ID: id(h), Peer: h.phones[0].id()}); err != nil || done.Count != 1 {
-			t.Fatal(done, err)
+			t.Fatalf("Disconnect of a phone = %+v, %v, want count 1", done, err)
 		}
 		p.wantEnd(gateway.CloseGoingAway)
 		agent.wantOffline(h.phones[0])
 		h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
 		if done, err := w.operator().Disconnect(t.Context(), admin.Request{ID: id(h)}); err != nil || done.Count != 2 {
-			t.Fatal(done, err)
+			t.Fatalf("Disconnect of the namespace = %+v, %v, want count 2", done, err)
 		}
 		agent.wantEnd(gateway.CloseGoingAway)
 	})
 }
 
-// Check finds a counter that is wrong, a member whose connection is unknown and messages of nobody.
+// Check finds a counter that is wrong, a member whose connection is unknown and orphaned messages.
 func TestAdmin_CheckFinds(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(2)
-		agent.post(h.phones[0], w.parcel(10))
+		h, agent := w.namespaceWith(2)
+		agent.post(h.phones[0], w.message(10))
 		w.WantAgrees()
 		phone := table.Key{Partition: "g/" + id(h), Sort: "m/" + h.phones[0].id()}
 		awake := table.Key{Partition: "g/" + id(h), Sort: "m/" + h.agent.id()}
@@ -244,44 +246,43 @@ func TestAdmin_CheckFinds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		letter := table.Key{Partition: "l/nobody", Sort: "0000000000000001"}
-		for _, spoil := range []struct {
+		msg := table.Key{Partition: "l/nobody", Sort: "0000000000000001"}
+		for _, corruption := range []struct {
 			say      string
 			op, undo table.Op
 		}{
 			{"counts 0 stored", table.Op{Action: table.Update, Key: phone, Add: map[string]int64{"n": -1}}, table.Op{Action: table.Update, Key: phone, Add: map[string]int64{"n": 1}}},
 			{"whose record knows nothing", table.Op{Action: table.Update, Key: awake, Set: table.Attrs{"conn": table.String("other")}}, table.Op{Action: table.Put, Key: awake, Set: was.Attrs}},
-			{"belongs to no member", table.Op{Action: table.Put, Key: letter, Set: table.Attrs{"at": table.Number(1)}}, table.Op{Action: table.Delete, Key: letter}},
+			{"belongs to no member", table.Op{Action: table.Put, Key: msg, Set: table.Attrs{"at": table.Number(1)}}, table.Op{Action: table.Delete, Key: msg}},
 		} {
 			for _, step := range []struct {
 				op   table.Op
 				want int
-			}{{spoil.op, 1}, {spoil.undo, 0}} {
+			}{{corruption.op, 1}, {corruption.undo, 0}} {
 				if _, err := w.Node.Database().Write(t.Context(), step.op); err != nil {
 					t.Fatal(err)
 				}
 				c, err := w.operator().Check(t.Context())
-				if err != nil || min(len(c.Faults), 1) != step.want || step.want > 0 && !strings.Contains(strings.Join(c.Faults, "\n"), spoil.say) {
-					t.Errorf("%s: %v, %v", spoil.say, c.Faults, err)
+				if err != nil || min(len(c.Faults), 1) != step.want || (step.want > 0 && !strings.Contains(strings.Join(c.Faults, "\n"), corruption.say)) {
+					t.Errorf("case %q: Check = %v, %v, want this fault: %t", corruption.say, c.Faults, err, step.want > 0)
 				}
 			}
 		}
 	})
 }
 
-// Backups are taken while messages are stored and confirmed, each third one beside a compact, and are
-// restored. The relay on them agrees, and has
-// each message that its sender had handed over before the backup began.
+// Backups are taken under load, every third one during a compaction. Each restored database is
+// consistent, and has every message that was stored before its backup began.
 func TestAdmin_Backups(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(2)
+		h, agent := w.namespaceWith(2)
 		phone := h.phones[0]
-		busy, sender := w.householdWith(1)
+		busy, sender := w.namespaceWith(1)
 		reader := busy.phones[0].connect()
 		folder := rig.DataDir(t)
 		for i := range 50 {
-			letter := w.parcel(20)
-			agent.post(phone, letter)
+			msg := w.message(20)
+			agent.post(phone, msg)
 			path := filepath.Join(folder, fmt.Sprint(i), standalone.DatabaseFile)
 			if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
 				t.Fatal(err)
@@ -290,7 +291,8 @@ func TestAdmin_Backups(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			load, begun := w.parcels(8, 2000), make(chan struct{}, 8)
+			load := w.messages(8, 2000)
+			begun := make(chan struct{}, 8)
 			var work sync.WaitGroup
 			work.Go(func() {
 				for _, m := range load {
@@ -328,17 +330,17 @@ func TestAdmin_Backups(t *testing.T) {
 			}
 			c, err := n.Admin(nil).Check(t.Context())
 			if err != nil || len(c.Faults) > 0 {
-				t.Errorf("backup %d does not agree: %v, %v", i, c.Faults, err)
+				t.Errorf("Check of backup %d = %v, %v, want no faults", i, c.Faults, err)
 			}
 			g, err := n.Admin(nil).Show(t.Context(), admin.Request{ID: id(h)})
 			if err != nil || g.Waiting != i+1 {
-				t.Errorf("%d messages wait in backup %d: %v", g.Waiting, i, err)
+				t.Errorf("%d messages wait in backup %d: %v; want %d", g.Waiting, i, err, i+1)
 			}
 			if err := n.Shutdown(t.Context(), 0); err != nil {
 				t.Fatal(err)
 			}
 			w.Sleep(time.Second)
 		}
-		w.Loud = true // the relays on the backups found no good end of the one before
+		w.Loud = true // a relay that starts from a backup warns of an unclean shutdown
 	}, func(c *standalone.Config) { c.Limits.Relay.MessagesPerMinute = 0 })
 }

@@ -13,7 +13,7 @@ import (
 // These are 200 commands, and the relay allows 60 in a minute. Each call has the default timeout of `expect`.
 func TestAlarm_CallsWaitForTheirTurn(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		d.app()
 		service := inbox.Of(d.Inbox)
 		service.Remember(map[inbox.Key][]string{d.Phones()[0].Key: {"alarms"}}, nil)
@@ -27,7 +27,7 @@ func TestAlarm_CallsWaitForTheirTurn(t *testing.T) {
 				calls.Go(func() {
 					c := inbox.CheckIn{Name: fmt.Sprint(i), Within: time.Hour, At: time.Now()}
 					if _, err := service.CheckIn(ctx, c, inbox.Options{}); err != nil {
-						t.Errorf("check-in %d: %v", i, err)
+						t.Errorf("CheckIn %d = %v, want nil", i, err)
 					}
 				})
 			}
@@ -39,7 +39,7 @@ func TestAlarm_CallsWaitForTheirTurn(t *testing.T) {
 		}
 		all, err := service.Alarms(w.within(time.Minute), inbox.Options{})
 		if err != nil || len(all) != 0 || time.Since(began) < 3*time.Minute {
-			t.Errorf("after %v the list is %+v: %v", time.Since(began), all, err)
+			t.Errorf("after %v, Alarms = %+v, %v; want none, after at least 3m", time.Since(began), all, err)
 		}
 	})
 }

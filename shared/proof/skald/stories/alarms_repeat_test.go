@@ -13,14 +13,14 @@ import (
 
 const repeatInterval = 5 * time.Minute
 
-// repeatingAlarm fires at the third sweep.
+// repeatingAlarm returns an alarm that first fires at the third sweep.
 func (w *world) repeatingAlarm(name int, phones ...*member) *skaldpb.Alarm {
-	a := newAlarm(name, time.Minute, w.parcel(200), phones...)
+	a := newAlarm(name, time.Minute, w.message(200), phones...)
 	a.RepeatSeconds = uint32(repeatInterval / time.Second)
 	return a
 }
 
-// wantPushesIn lets a time pass, and expects so many pushes.
+// wantPushesIn sleeps for d, and expects n pushes in that time.
 func (w *world) wantPushesIn(d time.Duration, n int) {
 	w.T.Helper()
 	w.Sleep(d)
@@ -31,21 +31,21 @@ func (w *world) wantEmptySchedule() {
 	w.T.Helper()
 	left, err := table.QueryAll(w.T.Context(), w.Node.Database(), table.Query{Partition: "alarms", Prefix: "due/"})
 	if err != nil || len(left) > 0 {
-		w.T.Errorf("the schedule has %d entries: %v", len(left), err)
+		w.T.Errorf("the schedule has %d entries: %v; want none", len(left), err)
 	}
 }
 
 func TestAlarm_RepeatsTenTimesAtItsInterval(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		m := w.parcel(200)
+		h, agent := w.ackingNamespace(1)
+		m := w.message(200)
 		a := newAlarm(1, time.Minute, m, h.phones[0])
 		for _, a.RepeatSeconds = range []uint32{59, 12*3600 + 1} {
 			agent.setAlarm(a, "bad_request")
 		}
 		a.RepeatSeconds = 60
 		if kept := agent.alarmCommand(&skaldpb.AlarmCommand{Set: a}, "ok"); kept[0].GetRepeatSeconds() != 60 {
-			t.Errorf("the answer is %v", kept)
+			t.Errorf("setting the alarm returned %v, want an interval of 60 seconds", kept)
 		}
 		agent.close()
 		w.Sleep(3 * time.Minute)
@@ -55,7 +55,7 @@ func TestAlarm_RepeatsTenTimesAtItsInterval(t *testing.T) {
 			w.Sleep(time.Second)
 			got := w.Pushes.Take()
 			if len(got) != 1 || !bytes.Equal(got[0].Payload, first.Payload) || got[0].TTL > time.Minute {
-				t.Fatalf("repeat %d is %+v", i+1, got)
+				t.Fatalf("repeat %d is %+v, want one push with the first payload and a TTL of at most 1m", i+1, got)
 			}
 		}
 		w.wantEmptySchedule()
@@ -69,30 +69,30 @@ func TestAlarm_RepeatsTenTimesAtItsInterval(t *testing.T) {
 
 func TestAlarm_WhatEndsTheRepeatsOfTwoPhones(t *testing.T) {
 	for name, c := range map[string]struct {
-		do   func(*world, *household)
+		do   func(*world, *namespace)
 		left int
 	}{
-		"one opens the app": {left: 1, do: func(w *world, h *household) {
+		"one opens the app": {left: 1, do: func(w *world, h *namespace) {
 			phone := h.phones[0].connect()
 			w.Sleep(time.Minute)
 			phone.close()
 		}},
-		"one is removed": {left: 1, do: func(_ *world, h *household) {
+		"one is removed": {left: 1, do: func(_ *world, h *namespace) {
 			agent := h.agent.connectAcking()
 			agent.exchange(agent.wrap(authorizeEntry(h.phones[0])), "ok")
 		}},
-		"a check-in": {do: func(w *world, h *household) {
-			h.agent.connectAcking().setAlarm(newAlarm(1, time.Hour, w.parcel(10), h.phones...), "ok")
+		"a check-in": {do: func(w *world, h *namespace) {
+			h.agent.connectAcking().setAlarm(newAlarm(1, time.Hour, w.message(10), h.phones...), "ok")
 		}},
-		"a cancellation": {do: func(w *world, h *household) {
+		"a cancellation": {do: func(w *world, h *namespace) {
 			h.agent.connectAcking().alarmCommand(&skaldpb.AlarmCommand{Cancel: w.repeatingAlarm(1).GetId()}, "ok")
 			w.wantEmptySchedule()
 		}},
-		"a suspension": {do: func(w *world, h *household) {
+		"a suspension": {do: func(w *world, h *namespace) {
 			_, err := w.operator().Suspend(w.T.Context(), admin.Request{ID: id(h)})
 			w.must(err)
 		}},
-		"an outage, which is not made up for": {left: 2, do: func(w *world, _ *household) {
+		"an outage, which is not made up for": {left: 2, do: func(w *world, _ *namespace) {
 			w.Loud = true // the relay warns of its absence
 			w.Shutdown(0)
 			w.Sleep(time.Hour)
@@ -102,7 +102,7 @@ func TestAlarm_WhatEndsTheRepeatsOfTwoPhones(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
-				h, agent := w.ackingHousehold(2)
+				h, agent := w.ackingNamespace(2)
 				agent.setAlarm(w.repeatingAlarm(1, h.phones...), "ok")
 				agent.close()
 				w.wantPushesIn(3*time.Minute+repeatInterval, 4)
@@ -116,8 +116,8 @@ func TestAlarm_WhatEndsTheRepeatsOfTwoPhones(t *testing.T) {
 
 func TestAlarm_RepeatsBesideAnOldAppAndAFullMailbox(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		h, agent := w.ackingHousehold(3)
-		agent.exchange(agent.wrap(stored(h.phones[2], w.parcel(10), 1, 0)), "ok")
+		h, agent := w.ackingNamespace(3)
+		agent.exchange(agent.wrap(stored(h.phones[2], w.message(10), 1, 0)), "ok")
 		a := w.repeatingAlarm(1, h.phones...)
 		a.RingOnce = [][]byte{a.GetCopies()[1].GetPeer()}
 		agent.setAlarm(a, "ok")
@@ -131,7 +131,7 @@ func TestAlarm_RepeatsBesideAnOldAppAndAFullMailbox(t *testing.T) {
 func TestAlarm_EachRepeatCountsAsAMessage(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		w.SetQuota("messages-per-day=3")
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		agent.setAlarm(w.repeatingAlarm(1, h.phones[0]), "ok")
 		agent.close()
 		w.wantPushesIn(3*time.Minute, 1)
@@ -142,9 +142,9 @@ func TestAlarm_EachRepeatCountsAsAMessage(t *testing.T) {
 // The repeats are due three seconds before the sweep, and the other alarm only one second before it.
 func TestAlarm_AFirstRingGoesBeforeEarlierRepeats(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		agent.setAlarm(w.repeatingAlarm(1, h.phones[0]), "ok")
-		agent.setAlarm(newAlarm(2, 389*time.Second, w.parcel(10), h.phones[0]), "ok")
+		agent.setAlarm(newAlarm(2, 389*time.Second, w.message(10), h.phones[0]), "ok")
 		agent.close()
 		w.wantPushesIn(2*time.Minute+repeatInterval, 1)
 		// The first ring displaces the other alarm from the mailbox, so a repeat that comes after it finds nothing.

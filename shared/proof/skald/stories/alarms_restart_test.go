@@ -15,7 +15,7 @@ func TestAlarm_FiresInARelayThatNeverRunsForAMinute(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
 				w.Loud = true // the relay warns of a crash
-				w.silentHousehold(delay)
+				w.namespaceWithAlarm(delay)
 				restartFor := func(d time.Duration) {
 					for range d / life {
 						end(w)
@@ -40,13 +40,13 @@ func TestAlarm_DoesNotFireRightAfterAStart(t *testing.T) {
 	for _, down := range []time.Duration{10 * time.Second, 50 * time.Second, 80 * time.Second, 2 * time.Minute} {
 		t.Run(fmt.Sprint(down), func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
-				h, _ := w.silentHousehold(delay)
+				h, _ := w.namespaceWithAlarm(delay)
 				w.Sleep(delay + time.Minute + time.Second) // the next sweep would fire it
 				w.Shutdown(0)
 				w.Sleep(down)
 				w.Open()
 				w.Sleep(55 * time.Second)
-				h.agent.connectAcking().setAlarm(newAlarm(1, delay, w.parcel(10), h.phones[0]), "ok")
+				h.agent.connectAcking().setAlarm(newAlarm(1, delay, w.message(10), h.phones[0]), "ok")
 				w.Sleep(delay)
 				w.wantPushCount(0)
 			})
@@ -57,7 +57,7 @@ func TestAlarm_DoesNotFireRightAfterAStart(t *testing.T) {
 func TestAlarm_TwoMinutesOfDowntimeAreAnOutage(t *testing.T) {
 	const delay = 10 * time.Minute
 	inBubble(t, func(_ *testing.T, w *world) {
-		w.silentHousehold(delay)
+		w.namespaceWithAlarm(delay)
 		w.Sleep(delay + time.Second)
 		w.Shutdown(0)
 		w.Sleep(2 * time.Minute)

@@ -26,7 +26,7 @@ import (
 // alarmLateness is how long after its delay an alarm has fired, by docs/alarms-reference.md.
 const alarmLateness = 4 * time.Minute
 
-func newAlarm(name int, delay time.Duration, m parcel, phones ...*member) *skaldpb.Alarm {
+func newAlarm(name int, delay time.Duration, m message, phones ...*member) *skaldpb.Alarm {
 	a := &skaldpb.Alarm{Id: fmt.Appendf(nil, "%016d", name), DelaySeconds: uint32(delay / time.Second), Label: random(40)}
 	for _, phone := range phones {
 		a.Copies = append(a.Copies, m.to(phone).GetMessage())
@@ -34,27 +34,28 @@ func newAlarm(name int, delay time.Duration, m parcel, phones ...*member) *skald
 	return a
 }
 
-func (a *acking) alarmCommand(command *skaldpb.AlarmCommand, want string) []*skaldpb.Alarm {
+func (a *ackingPeer) alarmCommand(command *skaldpb.AlarmCommand, want string) []*skaldpb.Alarm {
 	a.w.T.Helper()
 	entry := &skaldpb.Entry{Frame: &skaldpb.RelayFrame{AlarmCommand: command}}
 	return a.exchange(a.wrap(entry), want)[0].GetAnswer().GetAlarms().GetAlarms()
 }
 
-func (a *acking) setAlarm(alarm *skaldpb.Alarm, want string) {
+func (a *ackingPeer) setAlarm(alarm *skaldpb.Alarm, want string) {
 	a.w.T.Helper()
 	a.alarmCommand(&skaldpb.AlarmCommand{Set: alarm}, want)
 }
 
-// silentHousehold has checked in once, and has left.
-func (w *world) silentHousehold(delay time.Duration) (*household, parcel) {
-	h, agent := w.ackingHousehold(1)
-	m := w.parcel(200)
+// namespaceWithAlarm returns a namespace whose agent has set one alarm and disconnected, and the
+// alarm's message.
+func (w *world) namespaceWithAlarm(delay time.Duration) (*namespace, message) {
+	h, agent := w.ackingNamespace(1)
+	m := w.message(200)
 	agent.setAlarm(newAlarm(1, delay, m, h.phones[0]), "ok")
 	agent.close()
 	return h, m
 }
 
-// wantRingAfter expects one push, neither before a time has passed nor late.
+// wantRingAfter expects no push for d, and then one within alarmLateness.
 func (w *world) wantRingAfter(d time.Duration) {
 	w.T.Helper()
 	w.Sleep(d)
@@ -65,11 +66,11 @@ func (w *world) wantRingAfter(d time.Duration) {
 
 func TestAlarm_FiresOnceWhenTheCheckInsStop(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		var last parcel
+		h, agent := w.ackingNamespace(1)
+		var last message
 		for range 12 {
 			w.Sleep(5 * time.Minute)
-			last = w.parcel(200)
+			last = w.message(200)
 			agent.setAlarm(newAlarm(1, 15*time.Minute, last, h.phones[0]), "ok")
 		}
 		agent.close()
@@ -91,7 +92,7 @@ func TestAlarm_DowntimeDoesNotCount(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
-				w.silentHousehold(c.delay)
+				w.namespaceWithAlarm(c.delay)
 				w.Sleep(c.before)
 				w.Crash()
 				w.Sleep(3 * bubble.Day)
@@ -104,8 +105,8 @@ func TestAlarm_DowntimeDoesNotCount(t *testing.T) {
 
 func TestAlarm_SurvivesABackupAndAMove(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		w.Loud = true // a backup has no good end
-		h, m := w.silentHousehold(time.Hour)
+		w.Loud = true // a relay that starts from a backup warns of an unclean shutdown
+		h, m := w.namespaceWithAlarm(time.Hour)
 		w.Sleep(30 * time.Minute)
 		restored := rig.DataDir(t)
 		backup, err := os.OpenFile(filepath.Join(restored, standalone.DatabaseFile), os.O_CREATE|os.O_WRONLY, 0o600)
@@ -136,18 +137,18 @@ func TestAlarm_SurvivesABackupAndAMove(t *testing.T) {
 // During a deployment, the sweeper of a release may still run, and it takes the entry for that of a deleted namespace.
 func TestAlarm_ACheckInRestoresTheSweepersEntry(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, _ := w.silentHousehold(time.Hour)
+		h, _ := w.namespaceWithAlarm(time.Hour)
 		_, err := w.Node.Database().Write(t.Context(), table.Op{Action: table.Delete, Key: table.Key{Partition: "due", Sort: "000000000000/skald/alarms"}})
 		w.must(err)
 		w.Sleep(5 * time.Minute)
-		h.agent.connectAcking().setAlarm(newAlarm(1, time.Hour, w.parcel(10), h.phones[0]), "ok")
+		h.agent.connectAcking().setAlarm(newAlarm(1, time.Hour, w.message(10), h.phones[0]), "ok")
 		w.wantRingAfter(time.Hour)
 	})
 }
 
 func TestAlarm_KeepsItsNamespace(t *testing.T) {
 	inShortDays(t, func(t *testing.T, w *world) {
-		h, _ := w.silentHousehold(10 * shortDay)
+		h, _ := w.namespaceWithAlarm(10 * shortDay)
 		w.wantRingAfter(10 * shortDay)
 		w.Sleep(6 * shortDay)
 		if g, err := w.operator().Show(t.Context(), admin.Request{ID: id(h)}); err != nil || g.Waiting != 1 {
@@ -163,14 +164,14 @@ func TestAlarm_KeepsItsNamespace(t *testing.T) {
 
 func TestAlarm_ARevocationDeletesTheCopy(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(2)
-		agent.setAlarm(newAlarm(1, time.Hour, w.parcel(1000), h.phones...), "ok")
+		h, agent := w.ackingNamespace(2)
+		agent.setAlarm(newAlarm(1, time.Hour, w.message(1000), h.phones...), "ok")
 		both := w.used(h, "stored-bytes")
 		agent.exchange(agent.wrap(authorizeEntry(h.phones[0])), "ok")
 		if one := w.used(h, "stored-bytes"); both < 2000 || one > both-1000 {
-			t.Errorf("%d bytes were stored, and now %d", both, one)
+			t.Errorf("stored bytes went from %d to %d, want one of two copies of 1000 bytes to be freed", both, one)
 		}
-		agent.setAlarm(newAlarm(2, time.Hour, w.parcel(10), h.phones[1]), "not_found")
+		agent.setAlarm(newAlarm(2, time.Hour, w.message(10), h.phones[1]), "not_found")
 		agent.close()
 		w.wantRingAfter(time.Hour)
 	})
@@ -178,24 +179,24 @@ func TestAlarm_ARevocationDeletesTheCopy(t *testing.T) {
 
 func TestAlarm_Bounds(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
-		agent.setAlarm(newAlarm(0, 59*time.Second, w.parcel(10), phone), "bad_request")
-		agent.setAlarm(newAlarm(0, 36*bubble.Day, w.parcel(10), phone), "bad_request")
-		agent.setAlarm(newAlarm(0, time.Hour, w.parcel(10)), "bad_request")
-		agent.setAlarm(newAlarm(0, time.Hour, w.parcel(25<<10), phone), "payload_too_large")
+		agent.setAlarm(newAlarm(0, 59*time.Second, w.message(10), phone), "bad_request")
+		agent.setAlarm(newAlarm(0, 36*bubble.Day, w.message(10), phone), "bad_request")
+		agent.setAlarm(newAlarm(0, time.Hour, w.message(10)), "bad_request")
+		agent.setAlarm(newAlarm(0, time.Hour, w.message(25<<10), phone), "payload_too_large")
 		agent.alarmCommand(&skaldpb.AlarmCommand{Cancel: []byte("short")}, "bad_request")
 		w.Sleep(time.Minute)
 		for name := range 50 {
-			agent.setAlarm(newAlarm(name, time.Hour, w.parcel(10), phone), "ok")
+			agent.setAlarm(newAlarm(name, time.Hour, w.message(10), phone), "ok")
 		}
-		another := newAlarm(50, time.Hour, w.parcel(10), phone)
+		another := newAlarm(50, time.Hour, w.message(10), phone)
 		agent.setAlarm(another, "queue_full")
-		agent.setAlarm(newAlarm(7, time.Hour, w.parcel(10), phone), "ok")
-		agent.alarmCommand(&skaldpb.AlarmCommand{Cancel: newAlarm(7, 0, parcel{}).GetId()}, "ok")
+		agent.setAlarm(newAlarm(7, time.Hour, w.message(10), phone), "ok")
+		agent.alarmCommand(&skaldpb.AlarmCommand{Cancel: newAlarm(7, 0, message{}).GetId()}, "ok")
 		agent.setAlarm(another, "ok")
 		if all := agent.alarmCommand(&skaldpb.AlarmCommand{}, "ok"); len(all) != 50 {
-			t.Errorf("%d are listed", len(all))
+			t.Errorf("the relay lists %d alarms, want 50", len(all))
 		}
 		phone.connectAcking().alarmCommand(&skaldpb.AlarmCommand{}, "bad_request")
 	})
@@ -204,14 +205,14 @@ func TestAlarm_Bounds(t *testing.T) {
 func TestAlarm_CountsInTheQuotas(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		w.SetQuota("stored-bytes=3000,messages-per-day=3")
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
-		agent.setAlarm(newAlarm(1, time.Hour, w.parcel(2000), phone), "ok")
-		agent.setAlarm(newAlarm(2, time.Hour, w.parcel(1000), phone), "queue_full")
-		agent.exchange(agent.wrap(stored(phone, w.parcel(1000), 1, 0)), "queue_full")
-		agent.setAlarm(newAlarm(1, time.Hour, w.parcel(2000), phone), "ok")
-		agent.setAlarm(newAlarm(1, time.Hour, w.parcel(2000), phone), "ok")
-		agent.setAlarm(newAlarm(1, time.Hour, w.parcel(2000), phone), "queue_full")
+		agent.setAlarm(newAlarm(1, time.Hour, w.message(2000), phone), "ok")
+		agent.setAlarm(newAlarm(2, time.Hour, w.message(1000), phone), "queue_full")
+		agent.exchange(agent.wrap(stored(phone, w.message(1000), 1, 0)), "queue_full")
+		agent.setAlarm(newAlarm(1, time.Hour, w.message(2000), phone), "ok")
+		agent.setAlarm(newAlarm(1, time.Hour, w.message(2000), phone), "ok")
+		agent.setAlarm(newAlarm(1, time.Hour, w.message(2000), phone), "queue_full")
 		agent.close()
 		w.wantRingAfter(time.Hour)
 	})
@@ -219,12 +220,12 @@ func TestAlarm_CountsInTheQuotas(t *testing.T) {
 
 func TestAlarm_InAFullMailbox(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		h, agent := w.ackingHousehold(2)
-		routine := stored(h.phones[0], w.parcel(10), 1, 0)
+		h, agent := w.ackingNamespace(2)
+		routine := stored(h.phones[0], w.message(10), 1, 0)
 		routine.Expendable = true
-		kept := w.parcel(10)
+		kept := w.message(10)
 		agent.exchange(agent.wrap(routine, stored(h.phones[1], kept, 2, 0)), "ok", "ok")
-		m := w.parcel(200)
+		m := w.message(200)
 		agent.setAlarm(newAlarm(1, time.Hour, m, h.phones...), "ok")
 		agent.close()
 		w.Pushes.Take()
@@ -243,7 +244,7 @@ func TestAlarm_InAFullMailbox(t *testing.T) {
 
 func TestAlarm_WaitsWhileItsNamespaceIsSuspended(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, _ := w.silentHousehold(time.Minute)
+		h, _ := w.namespaceWithAlarm(time.Minute)
 		_, err := w.operator().Suspend(t.Context(), admin.Request{ID: id(h)})
 		w.must(err)
 		w.Sleep(time.Hour)
@@ -257,7 +258,7 @@ func TestAlarm_WaitsWhileItsNamespaceIsSuspended(t *testing.T) {
 
 func TestAlarm_TheNextCheckInSaysOnceThatItIsBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		app := d.app()
 		service := inbox.Of(d.Inbox)
 		service.Remember(map[inbox.Key][]string{d.Phones()[0].Key: append([]string{"alarms"}, inboxtest.NoteFeatures...)}, nil)
@@ -276,7 +277,7 @@ func TestAlarm_TheNextCheckInSaysOnceThatItIsBack(t *testing.T) {
 		w.Sleep(time.Hour)
 		all, err := service.Alarms(w.within(time.Minute), inbox.Options{})
 		if err != nil || len(all) != 1 || all[0].Name != "nas" || !all[0].Rung || time.Since(all[0].LastHeard).Round(time.Minute) != 124*time.Minute {
-			t.Fatalf("the list is %+v: %v", all, err)
+			t.Fatalf("Alarms = %+v, %v, want only nas, rung and last heard 124 minutes ago", all, err)
 		}
 		var five sync.WaitGroup
 		for range 5 {
@@ -285,28 +286,28 @@ func TestAlarm_TheNextCheckInSaysOnceThatItIsBack(t *testing.T) {
 		five.Wait()
 		checkIn(time.Now())
 		if backs.Load() != 1 {
-			t.Errorf("%d check-ins have ended the silence", backs.Load())
+			t.Errorf("%d check-ins have ended the silence, want 1", backs.Load())
 		}
 		app.wake()
 		if got := app.read(); !slices.Equal(got, []string{"It was silent for 1h44m."}) {
-			t.Errorf("the phone has %q", got)
+			t.Errorf("the phone has %q, want one notification about a silence of 1h44m", got)
 		}
 	})
 }
 
-// Each household has all the alarms that it may have, and they are more than a sweep reads at a time.
+// Each namespace has all the alarms that it may have, and they are more than a sweep reads at a time.
 func TestAlarm_ManyFireInOneSweep(t *testing.T) {
-	const households, each = 17, 50
+	const namespaces, each = 17, 50
 	inBubble(t, func(_ *testing.T, w *world) {
-		for range households {
-			h, agent := w.ackingHousehold(1)
+		for range namespaces {
+			h, agent := w.ackingNamespace(1)
 			for name := range each {
-				agent.setAlarm(newAlarm(name, time.Minute, w.parcel(10), h.phones[0]), "ok")
+				agent.setAlarm(newAlarm(name, time.Minute, w.message(10), h.phones[0]), "ok")
 			}
 			agent.close()
 		}
 		w.Sleep(3 * time.Minute)
-		w.wantPushCount(households * each)
+		w.wantPushCount(namespaces * each)
 		w.WantAgrees()
 	})
 }

@@ -9,9 +9,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// All are connected, and the relay is off for longer than a namespace may be without
-// connections. Nobody could come, so nobody is deleted for that. The relay is there again
-// for a while before they come back; from then on their own absence counts.
+// The relay is down for longer than the namespace TTL. That deletes no namespace, because nobody
+// could connect. The TTL starts to run when the relay is back.
 func TestAway_NamespacesOutliveTheRelay(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		for _, back := range []struct {
@@ -21,10 +20,10 @@ func TestAway_NamespacesOutliveTheRelay(t *testing.T) {
 			t.Run(fmt.Sprintf("crash %t, back after %v", crash, back.after), func(t *testing.T) {
 				inShortDays(t, func(t *testing.T, w *world) {
 					w.Loud = true
-					h, agent := w.householdWith(1)
+					h, agent := w.namespaceWith(1)
 					phone := h.phones[0].connect()
 					agent.wantOnline(h.phones[0])
-					m := w.parcel(10)
+					m := w.message(10)
 					w.Sleep(time.Hour)
 					phone.Drop()
 					w.Settle()
@@ -54,7 +53,7 @@ func TestAway_NamespacesOutliveTheRelay(t *testing.T) {
 }
 
 // A machine starts with its clock 30 days ahead, and a time server sets it right after some
-// minutes, or hours. Nobody is deleted, neither then nor before their time.
+// minutes, or hours. No namespace expires early because of that.
 func TestAway_ClockAheadAtTheStart(t *testing.T) {
 	const ahead = 30 * shortDay
 	for _, right := range []time.Duration{10 * time.Second, 10 * time.Minute, 5 * time.Hour} {
@@ -66,7 +65,7 @@ func TestAway_ClockAheadAtTheStart(t *testing.T) {
 				var skew atomic.Int64
 				inShortDays(t, func(t *testing.T, w *world) {
 					w.Loud = true
-					h, agent := w.householdWith(1)
+					h, agent := w.namespaceWith(1)
 					h.phones[0].connect()
 					agent.wantOnline(h.phones[0])
 					w.Sleep(time.Hour)

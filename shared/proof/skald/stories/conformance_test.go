@@ -21,7 +21,7 @@ func TestConformance(t *testing.T) {
 	conformance.Run(t, openInProcess)
 }
 
-// And against the binary, which can be killed.
+// The same suite runs against the binary, which can also be killed.
 func TestConformanceBinary(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the binary")
@@ -32,8 +32,8 @@ func TestConformanceBinary(t *testing.T) {
 	})
 }
 
-// ours is what our own front can do.
-func ours(r *rig.Relay) conformance.Target {
+// targetOf describes the capabilities of the standalone relay to the suite.
+func targetOf(r *rig.Relay) conformance.Target {
 	target := conformance.Target{
 		URL:           "wss://" + r.Address + skald.Path,
 		TLS:           r.TLS(),
@@ -53,8 +53,8 @@ func ours(r *rig.Relay) conformance.Target {
 }
 
 func openInProcess(t *testing.T, o conformance.Settings) conformance.Target {
-	pushes := &pushBook{}
-	target := ours(rig.InProcess(t, standalone.Config{
+	pushes := &pushRecorder{}
+	target := targetOf(rig.InProcess(t, standalone.Config{
 		Limits:    limits(o),
 		Pusher:    pushes,
 		PushText:  push.Text{Title: "Skald", Body: "Action required"},
@@ -67,8 +67,8 @@ func openInProcess(t *testing.T, o conformance.Settings) conformance.Target {
 	return target
 }
 
-// limits are those of the specification, where o does not say otherwise. The
-// budget of control frames is our own and follows that of messages.
+// limits returns the limits of the specification, where o does not say otherwise. The budget of
+// control frames is our own and follows that of messages.
 func limits(o conformance.Settings) standalone.Limits {
 	l := standalone.DefaultLimits()
 	set(&l.Relay.MessagesPerMinute, int64(o.MessagesPerMinute))
@@ -111,23 +111,23 @@ func openBinary(t *testing.T, binary string, o conformance.Settings) conformance
 		flags = append(flags, "--idle-timeout", o.IdleTimeout.String())
 	}
 	r := rig.Binary(t, binary, flags...)
-	target := ours(r)
-	target.Lacks = append(target.Lacks, // nobody sees what it pushes
+	target := targetOf(r)
+	target.Lacks = append(target.Lacks, // the test cannot observe the binary's pushes
 		"Section5_RevokedTokenIsForgotten", "Section6_3_PushForWhoIsAway", "Section6_3_NoPushWithoutReason",
 		"Section6_3_PushOfALongMessageOnlyWakes", "Section4_3_DeviceTokenIsUpdated")
 	target.Kill = r.Kill
 	return target
 }
 
-// pushBook is a provider that keeps what it is given.
-type pushBook struct {
+// pushRecorder is a push provider that records the pushes.
+type pushRecorder struct {
 	mu     sync.Mutex
 	pushes []conformance.Push
 }
 
-var _ push.Sender = (*pushBook)(nil)
+var _ push.Sender = (*pushRecorder)(nil)
 
-func (b *pushBook) Send(_ context.Context, n push.Notification) error {
+func (b *pushRecorder) Send(_ context.Context, n push.Notification) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pushes = append(b.pushes, conformance.Push{
@@ -136,7 +136,7 @@ func (b *pushBook) Send(_ context.Context, n push.Notification) error {
 	return nil
 }
 
-func (b *pushBook) all() []conformance.Push {
+func (b *pushRecorder) all() []conformance.Push {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return append([]conformance.Push(nil), b.pushes...)

@@ -23,14 +23,15 @@ func (m *member) askToForget(change func(*skaldpb.Auth)) string {
 
 func TestAnAgentDeletesItsOwnNamespaceOnly(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		phone, request := h.phones[0], admin.Request{ID: id(h)}
-		agent.post(phone, w.parcel(50))
+		h, agent := w.namespaceWith(1)
+		phone := h.phones[0]
+		request := admin.Request{ID: id(h)}
+		agent.post(phone, w.message(50))
 		unchanged := func(*skaldpb.Auth) {}
 		want := func(what, got, code string, exists bool) {
 			t.Helper()
 			if _, err := w.operator().Show(t.Context(), request); got != code || (err == nil) != exists {
-				t.Fatalf("%s: the answer is %q, and the operator sees %v", what, got, err)
+				t.Fatalf("forget by %s: the answer is %q and Show returns %v; want %q, and that the namespace exists: %t", what, got, err, code, exists)
 			}
 		}
 		key := h.agent.Identity.PublicKey()

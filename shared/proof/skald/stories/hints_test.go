@@ -13,19 +13,22 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// A hint changes an entry.
+// hint sets a delivery hint on an envelope entry.
 type hint func(*skaldpb.Entry)
 
 func expendable(e *skaldpb.Entry) { e.Expendable = true }
-func transient(e *skaldpb.Entry)  { e.Expendable, e.Transient = true, true }
-func quiet(e *skaldpb.Entry)      { e.Urgency = skaldpb.Urgency_URGENCY_NONE }
-func ttl(seconds uint32) hint     { return func(e *skaldpb.Entry) { e.TtlSeconds = seconds } }
-func topic(n uint64) hint         { return func(e *skaldpb.Entry) { e.Topic = n } }
+func transient(e *skaldpb.Entry) {
+	e.Expendable = true
+	e.Transient = true
+}
+func quiet(e *skaldpb.Entry)  { e.Urgency = skaldpb.Urgency_URGENCY_NONE }
+func ttl(seconds uint32) hint { return func(e *skaldpb.Entry) { e.TtlSeconds = seconds } }
+func topic(n uint64) hint     { return func(e *skaldpb.Entry) { e.Topic = n } }
 
 // store sends one stored message, which has to be accepted.
-func (a *acking) store(to *member, hints ...hint) parcel {
+func (a *ackingPeer) store(to *member, hints ...hint) message {
 	a.w.T.Helper()
-	m := a.w.parcel(200)
+	m := a.w.message(200)
 	e := stored(to, m, a.envelopes+1, 0)
 	for _, h := range hints {
 		h(e)
@@ -35,22 +38,23 @@ func (a *acking) store(to *member, hints ...hint) parcel {
 }
 
 // wantRung expects exactly one push for each message, with its ciphertext.
-func (w *world) wantRung(ms ...parcel) []bubble.SentPush {
+func (w *world) wantRung(ms ...message) []bubble.SentPush {
 	w.T.Helper()
 	got := w.Pushes.Take()
 	for i, m := range ms {
-		n, text := 0, []byte(base64.StdEncoding.EncodeToString(m.ciphertext))
+		n := 0
+		text := []byte(base64.StdEncoding.EncodeToString(m.ciphertext))
 		for _, p := range got {
 			if bytes.Contains(p.Payload, text) {
 				n++
 			}
 		}
 		if n != 1 {
-			w.T.Fatalf("message %d of %d is in %d of %d pushes", i+1, len(ms), n, len(got))
+			w.T.Fatalf("message %d of %d is in %d of %d pushes, want exactly one", i+1, len(ms), n, len(got))
 		}
 	}
 	if len(got) != len(ms) {
-		w.T.Fatalf("%d pushes for %d messages", len(got), len(ms))
+		w.T.Fatalf("%d pushes for %d messages, want one each", len(got), len(ms))
 	}
 	return got
 }
@@ -61,13 +65,13 @@ func mailboxOf(n int64) func(*standalone.Config) {
 
 func TestEachOfManyRequestsRingsAtOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
 		failed := agent.store(phone, expendable)
 		w.wantRung(failed)
 		for range 300 {
 			if got := w.wantRung(agent.store(phone, transient, ttl(60))); got[0].TTL != time.Minute {
-				t.Fatalf("the push lives for %v", got[0].TTL)
+				t.Fatalf("the push has the TTL %v, want 1m", got[0].TTL)
 			}
 			w.Sleep(2 * time.Second)
 		}
@@ -81,8 +85,9 @@ func TestAnEvictedMessageStillRings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
 				w.Loud = true
-				h, agent := w.ackingHousehold(1)
-				phone, ms := h.phones[0], w.parcels(48, 200)
+				h, agent := w.ackingNamespace(1)
+				phone := h.phones[0]
+				ms := w.messages(48, 200)
 				if silent {
 					phone.connectAcking()
 				}
@@ -91,7 +96,8 @@ func TestAnEvictedMessageStillRings(t *testing.T) {
 				for i, m := range ms {
 					e := stored(phone, m, uint64(i+1), uint64(i))
 					transient(e)
-					entries, results = append(entries, e), append(results, "ok")
+					entries = append(entries, e)
+					results = append(results, "ok")
 				}
 				w.Pushes.Answer(func(push.Notification) error { return bubble.ErrProvider })
 				agent.exchange(agent.wrap(entries...), results...)
@@ -105,19 +111,19 @@ func TestAnEvictedMessageStillRings(t *testing.T) {
 }
 
 func TestEachUnacknowledgedMessageRingsOnce(t *testing.T) {
-	for name, then := range map[string]func(*testing.T, *world, *member, *acking){
-		"it stays silent": func(_ *testing.T, w *world, _ *member, _ *acking) { w.Sleep(10 * time.Second) },
-		"it leaves":       func(_ *testing.T, _ *world, _ *member, p *acking) { p.close() },
+	for name, then := range map[string]func(*testing.T, *world, *member, *ackingPeer){
+		"it stays silent": func(_ *testing.T, w *world, _ *member, _ *ackingPeer) { w.Sleep(10 * time.Second) },
+		"it leaves":       func(_ *testing.T, _ *world, _ *member, p *ackingPeer) { p.close() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.ackingHousehold(1)
+				h, agent := w.ackingNamespace(1)
 				phone := h.phones[0]
 				old := agent.store(phone)
 				w.wantRung(old)
 				p := phone.connectAcking()
 				p.ack(p.wantDeliveries(0, old))
-				ms := []parcel{agent.store(phone), agent.store(phone, ttl(60)), agent.store(phone, transient)}
+				ms := []message{agent.store(phone), agent.store(phone, ttl(60)), agent.store(phone, transient)}
 				agent.store(phone, quiet)
 				w.wantRung()
 				then(t, w, phone, p)
@@ -134,10 +140,11 @@ func TestEachUnacknowledgedMessageRingsOnce(t *testing.T) {
 
 func TestAReplacedConnectionLosesNoPush(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
 		phone.connectAcking()
-		first, second := agent.store(phone), agent.store(phone)
+		first := agent.store(phone)
+		second := agent.store(phone)
 		w.Sleep(5 * time.Second)
 		phone.connectAcking()
 		w.Sleep(5 * time.Second)
@@ -147,7 +154,7 @@ func TestAReplacedConnectionLosesNoPush(t *testing.T) {
 
 func TestAMessageBehindAStalledBacklogRings(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		for range 130 {
 			agent.store(h.phones[0], quiet)
 		}
@@ -160,12 +167,13 @@ func TestAMessageBehindAStalledBacklogRings(t *testing.T) {
 
 func TestAQuietMessageNeverRings(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(2)
-		ours, published := h.phones[0], h.phones[1]
+		h, agent := w.ackingNamespace(2)
+		ours := h.phones[0]
+		published := h.phones[1]
 		agent.store(ours, quiet)
 		agent.store(published, quiet)
 		p := ours.connectAcking()
-		published.connect(line{mode: deaf})
+		published.connect(dialOptions{mode: unresponsive})
 		agent.store(ours, quiet)
 		agent.store(published, quiet)
 		w.Sleep(time.Minute)
@@ -181,20 +189,21 @@ func TestAQuietMessageNeverRings(t *testing.T) {
 func TestRetriesKeepTheContentAndEndWithTheTTL(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.Loud = true
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
 		old := agent.store(phone, func(e *skaldpb.Entry) { e.Urgency = skaldpb.Urgency_URGENCY_LOW })
 		if got := w.wantRung(old); !got[0].LowUrgency {
-			t.Error("the push is urgent")
+			t.Error("the push is urgent, want low urgency")
 		}
 		w.Pushes.Answer(func(push.Notification) error { return bubble.ErrProvider })
-		short, long := agent.store(phone, ttl(20)), agent.store(phone, ttl(120))
+		short := agent.store(phone, ttl(20))
+		long := agent.store(phone, ttl(120))
 		w.Sleep(40 * time.Second)
 		w.Pushes.Take()
 		w.Pushes.Answer(nil)
 		w.Sleep(12 * time.Second)
 		if got := w.wantRung(long); got[0].TTL > 80*time.Second || got[0].LowUrgency {
-			t.Errorf("the push lives for %v", got[0].TTL)
+			t.Errorf("the retried push has the TTL %v and low urgency %t, want at most 80s and false", got[0].TTL, got[0].LowUrgency)
 		}
 		w.Sleep(time.Hour)
 		w.wantRung()
@@ -205,7 +214,7 @@ func TestRetriesKeepTheContentAndEndWithTheTTL(t *testing.T) {
 func TestAPushWithoutAnAnswerIsRepeatedTwice(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.Loud = true
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		w.Pushes.Answer(func(push.Notification) error {
 			return &push.Failure{Cause: push.Unavailable, Provider: "Web Push", Reason: "no answer in time", MaybeSent: true}
 		})
@@ -224,14 +233,14 @@ func TestWhatLeavesAFullMailboxFirst(t *testing.T) {
 	for n := 1; n <= len(leaving); n++ {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
-				h, agent := w.ackingHousehold(1)
-				var ms, want []parcel
+				h, agent := w.ackingNamespace(1)
+				var ms, want []message
 				for _, hints := range held {
 					ms = append(ms, agent.store(h.phones[0], hints...))
 				}
 				w.Sleep(time.Second)
 				for _, i := range leaving[:n] {
-					ms[i] = parcel{}
+					ms[i] = message{}
 					ms = append(ms, agent.store(h.phones[0], expendable))
 				}
 				for _, m := range ms {
@@ -248,12 +257,12 @@ func TestWhatLeavesAFullMailboxFirst(t *testing.T) {
 
 func TestANewMessageReplacesItsTopicInAFullMailbox(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
 		kept := agent.store(phone, expendable)
 		agent.store(phone, topic(7))
 		newer := agent.store(phone, topic(7))
-		agent.exchange(agent.wrap(stored(phone, w.parcel(20), 100, 0)), "queue_full")
+		agent.exchange(agent.wrap(stored(phone, w.message(20), 100, 0)), "queue_full")
 		phone.connect().wantMessages(h.agent, kept, newer)
 	}, mailboxOf(2))
 }

@@ -19,13 +19,14 @@ import (
 	"blindpost/shared/push"
 )
 
-// desk is a computer with an inbox, on a network that can change without a word.
-type desk struct {
+// computer is an agent with an inbox, whose network can change silently.
+type computer struct {
 	*skald.Inbox
-	*end
+	*endpoint
 	disk *disk
 	dial skald.DialOptions
-	// network is the current one; the connections of earlier ones carry nothing. With none, dialling hangs.
+	// network numbers the current network. Connections of earlier ones carry nothing, and with 0
+	// dialling hangs.
 	network atomic.Int64
 }
 
@@ -76,8 +77,8 @@ func (c networkConn) Read(b []byte) (int, error) {
 	}
 }
 
-func (w *world) desk(dial skald.DialOptions, store *skald.MemoryStore) *desk {
-	d := &desk{end: &end{w: w}, disk: &disk{MemoryStore: store}, dial: dial}
+func (w *world) computer(dial skald.DialOptions, store *skald.MemoryStore) *computer {
+	d := &computer{endpoint: &endpoint{w: w}, disk: &disk{MemoryStore: store}, dial: dial}
 	d.network.Store(1)
 	own := dial
 	own.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -98,10 +99,10 @@ func (w *world) desk(dial skald.DialOptions, store *skald.MemoryStore) *desk {
 	return d
 }
 
-// webApp is a phone that speaks cards.
+// webApp simulates a phone that understands cards.
 type webApp struct {
 	inboxtest.Phone
-	*end
+	*endpoint
 	client *skald.Client
 	clock  time.Duration
 
@@ -109,9 +110,10 @@ type webApp struct {
 	notes   []string
 }
 
-// app pairs a phone with a push token, lets it say what it understands, and locks it.
-func (d *desk) app() *webApp {
-	w, a := d.w, &webApp{end: &end{w: d.w}}
+// app pairs a phone with a push token, lets it announce its features, and disconnects it.
+func (d *computer) app() *webApp {
+	w := d.w
+	a := &webApp{endpoint: &endpoint{w: d.w}}
 	var err error
 	a.client, err = skald.NewClient(skald.ClientConfig{Platform: skald.PlatformAndroid, Config: skald.Config{Store: &a.store, Dial: d.dial, OnEvent: a.handle}})
 	w.must(err)
@@ -171,14 +173,14 @@ func (a *webApp) approve(title string) {
 	a.w.T.Helper()
 	cards := a.Cards()
 	if len(cards) != 1 || cards[0].Card.Title != title {
-		a.w.T.Fatalf("the phone shows %d cards", len(cards))
+		a.w.T.Fatalf("the phone shows %d cards, want only the one that was asked", len(cards))
 	}
 	a.send(cards[0].Answer(card.Response{Yes: true}))
 	a.w.Sleep(time.Second)
 }
 
-// asking is a call. Its fields may be read when the world has settled.
-type asking struct {
+// pendingCall holds the outcome of an inbox call that runs in the background.
+type pendingCall struct {
 	mu       sync.Mutex
 	done     bool
 	yes      bool
@@ -186,8 +188,9 @@ type asking struct {
 	problems []inbox.Problem
 }
 
-func (d *desk) call(timeout time.Duration, do func(context.Context, inbox.Options) (bool, error)) *asking {
-	c, ctx := &asking{}, d.w.within(timeout)
+func (d *computer) call(timeout time.Duration, do func(context.Context, inbox.Options) (bool, error)) *pendingCall {
+	c := &pendingCall{}
+	ctx := d.w.within(timeout)
 	go func() {
 		yes, err := do(ctx, inbox.Options{ConnectTimeout: timeout, Warn: func(w inbox.Warning) {
 			c.mu.Lock()
@@ -196,33 +199,36 @@ func (d *desk) call(timeout time.Duration, do func(context.Context, inbox.Option
 		}})
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.done, c.yes, c.err = true, yes, err
+		c.done = true
+		c.yes = yes
+		c.err = err
 	}()
 	d.w.Settle()
 	return c
 }
 
-func (c *asking) String() string {
+func (c *pendingCall) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return fmt.Sprintf("done %v, yes %v, error %v, warnings %v", c.done, c.yes, c.err, c.problems)
 }
 
-func (w *world) wantCall(c *asking, want string) {
+func (w *world) wantCall(c *pendingCall, want string) {
 	w.T.Helper()
-	if w.Settle(); !strings.Contains(c.String(), want) {
+	w.Settle()
+	if !strings.Contains(c.String(), want) {
 		w.T.Fatalf("the call: %v; want %s", c, want)
 	}
 }
 
-func (d *desk) ask(title string, timeout time.Duration) *asking {
+func (d *computer) ask(title string, timeout time.Duration) *pendingCall {
 	return d.call(timeout, func(ctx context.Context, o inbox.Options) (bool, error) {
 		a, err := inbox.Of(d).Ask(ctx, inbox.Request{Options: o, Card: card.Card{Type: card.Approval, Title: title}})
 		return a.Yes, err
 	})
 }
 
-func (d *desk) notify(text string, timeout time.Duration) *asking {
+func (d *computer) notify(text string, timeout time.Duration) *pendingCall {
 	return d.call(timeout, func(ctx context.Context, o inbox.Options) (bool, error) {
 		return false, inbox.Of(d).Notify(ctx, inbox.Notification{Body: text}, o)
 	})
@@ -239,7 +245,7 @@ func (w *world) wantPushWithText() {
 
 func TestEachOf300PromptsRingsWithItsText(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		d.app()
 		for i := range 300 {
 			d.ask(fmt.Sprint(i, strings.Repeat(" edit", 600)), time.Minute)
@@ -252,14 +258,16 @@ func TestEachOf300PromptsRingsWithItsText(t *testing.T) {
 
 func TestALongNotificationRingsOnceWithItsText(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
-		a, text := d.app(), strings.Repeat("a line of a log\n", 3000)
+		d := w.computer(w.binary(), &skald.MemoryStore{})
+		a := d.app()
+		text := strings.Repeat("a line of a log\n", 3000)
 		c := d.notify(text, time.Minute)
 		w.Sleep(time.Minute)
 		w.wantPushWithText()
 		w.wantCall(c, succeeded+", warnings []")
-		if a.wake(); !slices.Equal(a.read(), []string{text}) {
-			t.Errorf("the phone has %d notifications", len(a.read()))
+		a.wake()
+		if !slices.Equal(a.read(), []string{text}) {
+			t.Errorf("the phone has %d notifications, want one with the whole text", len(a.read()))
 		}
 	})
 }
@@ -267,7 +275,7 @@ func TestALongNotificationRingsOnceWithItsText(t *testing.T) {
 func TestTheCallerHearsOfADeadSubscription(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		w.Loud = true
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		d.app()
 		w.Pushes.FailNext(push.ErrTokenGone)
 		for range 2 {
@@ -281,7 +289,7 @@ func TestTheCallerHearsOfADeadSubscription(t *testing.T) {
 
 func TestASilentChangeOfNetwork(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()
 		d.network.Add(1)
 		c := d.ask("Deploy?", time.Minute)
@@ -310,10 +318,10 @@ func TestASilentChangeOfNetwork(t *testing.T) {
 
 func TestAQuestionOvertakes65Notifications(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()
 		a.wake()
-		var calls []*asking
+		var calls []*pendingCall
 		for i := range 65 {
 			calls = append(calls, d.notify(fmt.Sprint(i), 20*time.Second))
 		}
@@ -325,26 +333,27 @@ func TestAQuestionOvertakes65Notifications(t *testing.T) {
 		arrived := a.read()
 		for i, c := range calls {
 			if strings.Contains(c.String(), succeeded) != slices.Contains(arrived, fmt.Sprint(i)) {
-				t.Errorf("notification %d: %v; the phone has %v", i, c, arrived)
+				t.Errorf("notification %d: %v; the phone has %v; want success exactly if it arrived", i, c, arrived)
 			}
 		}
 		if len(arrived) < 35 || len(arrived) == 65 {
-			t.Errorf("%d notifications have arrived", len(arrived))
+			t.Errorf("%d notifications have arrived, want 35 to 64", len(arrived))
 		}
 	})
 }
 
 func TestANotificationOutlasts200ExpiredPrompts(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()
 		d.notify("BACKUP FAILED", time.Minute)
 		for range 210 {
 			d.ask("Edit?", time.Second)
 			w.Sleep(2 * time.Second)
 		}
-		if a.wake(); !slices.Equal(a.read(), []string{"BACKUP FAILED"}) || len(a.Cards()) > 0 {
-			t.Errorf("the phone has %q and %d cards", a.read(), len(a.Cards()))
+		a.wake()
+		if !slices.Equal(a.read(), []string{"BACKUP FAILED"}) || len(a.Cards()) > 0 {
+			t.Errorf("the phone has %q and %d cards, want only the notification", a.read(), len(a.Cards()))
 		}
 	})
 }
@@ -352,14 +361,14 @@ func TestANotificationOutlasts200ExpiredPrompts(t *testing.T) {
 // The computer does not notice that it was replaced, and seals its next message before it connects again.
 func TestACopyOfTheStateIsUsedElsewhere(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()
 		d.notify("before", time.Minute)
 		w.Sleep(time.Second)
 		d.network.Add(1)
 		state, err := d.disk.Load()
 		w.must(err)
-		copied := w.desk(w.binary(), skald.NewMemoryStore(state))
+		copied := w.computer(w.binary(), skald.NewMemoryStore(state))
 		copied.notify("elsewhere", time.Minute)
 		w.Sleep(5 * time.Second)
 		copied.stop()
@@ -368,8 +377,9 @@ func TestACopyOfTheStateIsUsedElsewhere(t *testing.T) {
 			w.Sleep(15 * time.Second)
 			w.wantCall(c, succeeded)
 		}
-		if a.wake(); !slices.Equal(a.read(), []string{"before", "elsewhere", "after", "after"}) {
-			t.Errorf("the phone has %q", a.read())
+		a.wake()
+		if !slices.Equal(a.read(), []string{"before", "elsewhere", "after", "after"}) {
+			t.Errorf("the phone has %q, want before, elsewhere, after, after", a.read())
 		}
 	})
 }
@@ -380,9 +390,9 @@ func TestALargeRequestIsShownWholeOnEveryFront(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
 				dial := w.binary()
 				if front == "text" {
-					dial = w.lossy(1).text()
+					dial = w.lossyProxy(1).text()
 				}
-				d := w.desk(dial, &skald.MemoryStore{})
+				d := w.computer(dial, &skald.MemoryStore{})
 				a := d.app()
 				a.wake()
 				for _, text := range []string{strings.Repeat("x", 27_000) + " rm -rf", strings.Repeat("\x01", card.MaxSize)} {
@@ -405,7 +415,7 @@ func TestALargeRequestIsShownWholeOnEveryFront(t *testing.T) {
 
 func TestAPhoneWhoseClockIsEightDaysOffIsNamed(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()
 		c := d.ask("Deploy?", time.Minute)
 		a.clock = -8 * 24 * time.Hour
@@ -416,7 +426,7 @@ func TestAPhoneWhoseClockIsEightDaysOffIsNamed(t *testing.T) {
 
 func TestAFullDisk(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		a := d.app()
 		d.disk.full.Store(true)
 		a.wake()
@@ -425,10 +435,11 @@ func TestAFullDisk(t *testing.T) {
 
 		t.Log("The next process repeats none of the counters that were not saved.")
 		d.stop()
-		next := w.desk(w.binary(), d.disk.MemoryStore)
+		next := w.computer(w.binary(), d.disk.MemoryStore)
 		next.notify("room again", time.Minute)
-		if w.Sleep(time.Second); !slices.Equal(a.read(), []string{"disk full", "room again"}) {
-			t.Errorf("the phone has %q", a.read())
+		w.Sleep(time.Second)
+		if !slices.Equal(a.read(), []string{"disk full", "room again"}) {
+			t.Errorf("the phone has %q, want both notifications", a.read())
 		}
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// journal is what is logged at info or above, from an offset on, as "message key=value ..." with the wanted keys.
-func (w *world) journal(keys ...string) (all []string) {
+// logLines returns the records at level info and above as "message key=value ...", with the given keys.
+func (w *world) logLines(keys ...string) (all []string) {
 	w.T.Helper()
 	w.Settle()
 	for line := range strings.Lines(string(w.Log.Bytes())) {
@@ -34,15 +34,15 @@ func (w *world) journal(keys ...string) (all []string) {
 	return all
 }
 
-// The log tells the life of a household, and nothing about its frames.
+// The log records the lifecycle of a namespace, and nothing about single frames.
 func TestJournal(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		phone := h.phones[0]
 		p := phone.connect()
 		agent.wantOnline(phone)
 		for range 5 {
-			agent.post(phone, w.parcel(10))
+			agent.post(phone, w.message(10))
 			p.want("a message")
 		}
 		w.Sleep(time.Minute)
@@ -51,7 +51,7 @@ func TestJournal(t *testing.T) {
 		again.Drop()
 		agent.wantOffline(phone)
 		for range 4 { // two more than the mailbox holds
-			agent.post(phone, w.parcel(10))
+			agent.post(phone, w.message(10))
 		}
 		agent.wantError("queue_full")
 		agent.wantError("queue_full")
@@ -65,18 +65,18 @@ func TestJournal(t *testing.T) {
 			"gone role=client why=replaced", "gone role=client why=the network broke", "refused by a limit limit=queue_full times=1",
 			"peer is revoked", "gone role=agent why=closed",
 		}
-		got := w.journal("role", "replaces", "why", "limit", "times")
-		// The order of what happens at one moment is open.
+		got := w.logLines("role", "replaces", "why", "limit", "times")
+		// Simultaneous events may be logged in any order.
 		for _, line := range want {
 			i := slices.Index(got, line)
 			if i < 0 {
-				t.Errorf("there is no %q in %q", line, got)
+				t.Errorf("the log lacks %q; it has %q", line, got)
 				continue
 			}
 			got = slices.Delete(got, i, i+1)
 		}
 		if len(got) > 0 {
-			t.Errorf("more is logged: %q", got)
+			t.Errorf("unexpected log records: %q", got)
 		}
 	}, func(c *standalone.Config) { c.Limits.Relay.MailboxCap = 2 })
 }

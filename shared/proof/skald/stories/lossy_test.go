@@ -18,9 +18,9 @@ import (
 // faults are what a lossy proxy does to a frame of the client, each in percent.
 type faults struct{ drop, refuse, repeat, late, cut int }
 
-// lossy is a proxy that speaks base64 text to clients, as API Gateway does. It reorders the frames
-// of both directions, and drops, refuses and repeats those of the client.
-type lossy struct {
+// lossyProxy is a proxy that speaks base64 text to clients, as API Gateway does. It reorders the
+// frames of both directions, and drops, refuses and repeats those of the client.
+type lossyProxy struct {
 	w      *world
 	faults atomic.Pointer[faults]
 	// frames counts those of clients. refuseNext and loseNext count down the frames of a client that
@@ -36,8 +36,8 @@ type lossy struct {
 	tasks sync.WaitGroup
 }
 
-func (w *world) lossy(seed uint64) *lossy {
-	p := &lossy{w: w, rand: rand.New(rand.NewPCG(seed, 1)), conns: make(chan net.Conn)}
+func (w *world) lossyProxy(seed uint64) *lossyProxy {
+	p := &lossyProxy{w: w, rand: rand.New(rand.NewPCG(seed, 1)), conns: make(chan net.Conn)}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.faults.Store(&faults{})
 	p.tasks.Go(func() { _ = (&http.Server{Handler: p, ReadHeaderTimeout: time.Minute}).Serve(p) })
@@ -48,7 +48,7 @@ func (w *world) lossy(seed uint64) *lossy {
 	return p
 }
 
-func (p *lossy) Accept() (net.Conn, error) {
+func (p *lossyProxy) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
 		return c, nil
@@ -57,10 +57,10 @@ func (p *lossy) Accept() (net.Conn, error) {
 	}
 }
 
-func (p *lossy) Close() error   { return nil }
-func (p *lossy) Addr() net.Addr { return &net.TCPAddr{} }
+func (p *lossyProxy) Close() error   { return nil }
+func (p *lossyProxy) Addr() net.Addr { return &net.TCPAddr{} }
 
-func (p *lossy) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+func (p *lossyProxy) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	client, server := net.Pipe()
 	select {
 	case p.conns <- server:
@@ -80,13 +80,13 @@ func (w *world) dialRelay(context.Context, string, string) (net.Conn, error) {
 
 var overTLS = http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {"198.18.0.1"}}
 
-func (p *lossy) intN(n int) int {
+func (p *lossyProxy) intN(n int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.rand.IntN(n)
 }
 
-func (p *lossy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
+func (p *lossyProxy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	p.tasks.Add(1)
 	defer p.tasks.Done()
 	relay, _, err := websocket.Dial(p.ctx, "ws://relay"+skald.Path, &websocket.DialOptions{
@@ -104,7 +104,8 @@ func (p *lossy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	client.SetReadLimit(-1)
 	ctx, end := context.WithCancel(p.ctx)
 	defer end()
-	down, up := p.line(ctx, client, websocket.MessageText), p.line(ctx, relay, websocket.MessageBinary)
+	down := p.delayedWriter(ctx, client, websocket.MessageText)
+	up := p.delayedWriter(ctx, relay, websocket.MessageBinary)
 	p.tasks.Go(func() {
 		defer time.AfterFunc(time.Second, end)
 		for n := 0; ; n++ {
@@ -136,10 +137,11 @@ func (p *lossy) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// pass does something to a frame of the client, and reports whether the connection goes on.
-func (p *lossy) pass(data []byte, up, down func([]byte, time.Duration)) bool {
+// pass applies a random fault to a frame of the client, and reports whether the connection goes on.
+func (p *lossyProxy) pass(data []byte, up, down func([]byte, time.Duration)) bool {
 	p.frames.Add(1)
-	f, refusal := p.faults.Load(), []byte(`{"message":"Internal server error"}`)
+	f := p.faults.Load()
+	refusal := []byte(`{"message":"Internal server error"}`)
 	happens := func(percent int) bool { return p.intN(100) < percent }
 	delay := time.Duration(p.intN(5000)) * time.Microsecond
 	switch {
@@ -161,9 +163,9 @@ func (p *lossy) pass(data []byte, up, down func([]byte, time.Duration)) bool {
 	return !happens(f.cut)
 }
 
-// line returns a function that writes a message after a delay. One goroutine writes: a second one would
+// delayedWriter returns a function that writes a message after a delay. One goroutine writes: a second one would
 // wait for a lock, which stops the clock of the bubble.
-func (p *lossy) line(ctx context.Context, to *websocket.Conn, kind websocket.MessageType) func([]byte, time.Duration) {
+func (p *lossyProxy) delayedWriter(ctx context.Context, to *websocket.Conn, kind websocket.MessageType) func([]byte, time.Duration) {
 	due := make(chan []byte)
 	p.tasks.Go(func() {
 		for {

@@ -23,13 +23,13 @@ import (
 
 // How a peer behaves.
 const (
-	alive    = iota // reads, and answers pings and closes
-	deaf            // reads, and answers nothing
-	vanished        // the network is gone: what is sent to it is swallowed
+	alive        = iota // reads, and answers pings and closes
+	unresponsive        // reads, and answers nothing
+	vanished            // the network is gone: what is sent to it is swallowed
 )
 
-// peer is one end of one connection. It reads all the time; what it has read
-// waits for the story to ask.
+// peer is the client end of one connection. It reads continuously, and queues the frames until the
+// test asks for them.
 type peer struct {
 	w     *world
 	name  string
@@ -58,9 +58,9 @@ type ending struct {
 	at     time.Time
 }
 
-// line says how a peer connects.
-type line struct {
-	from   string      // the address of the client as the proxy tells; "" is a new one
+// dialOptions says how a peer connects.
+type dialOptions struct {
+	from   string      // the client address that the proxy reports; "" picks a new one
 	direct string      // the address of the transport; "" is the proxy
 	pace   pace        // how fast it reads
 	mode   int32       // how the peer behaves, from the start
@@ -74,7 +74,7 @@ type pace struct {
 }
 
 // request dials and asks for an upgrade.
-func (w *world) request(l line) (net.Conn, *bufio.Reader, *http.Response) {
+func (w *world) request(l dialOptions) (net.Conn, *bufio.Reader, *http.Response) {
 	w.T.Helper()
 	if l.from == "" {
 		l.from = w.NewIP()
@@ -84,7 +84,7 @@ func (w *world) request(l line) (net.Conn, *bufio.Reader, *http.Response) {
 	}
 	nc, ok := w.Pipes.Dial(l.direct)
 	if !ok {
-		w.T.Fatal("nobody listens")
+		w.T.Fatal("failed to dial: the relay is not listening")
 	}
 	h := http.Header{
 		"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"},
@@ -131,7 +131,7 @@ func (r *slowReader) Read(b []byte) (int, error) {
 }
 
 // dial connects and takes the challenge.
-func (w *world) dial(name string, l line) *peer {
+func (w *world) dial(name string, l dialOptions) *peer {
 	w.T.Helper()
 	nc, br, res := w.request(l)
 	if res.StatusCode != http.StatusSwitchingProtocols {
@@ -150,7 +150,7 @@ func (w *world) dial(name string, l line) *peer {
 }
 
 // refused dials and expects an HTTP status instead of a connection.
-func (w *world) refused(status int, l line) *http.Response {
+func (w *world) refused(status int, l dialOptions) *http.Response {
 	w.T.Helper()
 	nc, _, res := w.request(l)
 	defer nc.Close()
@@ -168,7 +168,8 @@ func (p *peer) read() {
 			p.ended(ending{})
 			return
 		}
-		h, payload := f.Header, f.Payload
+		h := f.Header
+		payload := f.Payload
 		switch mode := p.mode.Load(); {
 		case mode == vanished, h.OpCode == ws.OpPong:
 		case h.OpCode == ws.OpPing:
@@ -193,7 +194,7 @@ func (p *peer) read() {
 			}
 		default:
 			f := new(skaldpb.RelayFrame)
-			if h.OpCode != ws.OpBinary || proto.Unmarshal(payload, f) != nil || f.GetFrame() == nil && f.GetResults() == nil && f.GetDelivery() == nil && f.GetClientStates() == nil {
+			if h.OpCode != ws.OpBinary || proto.Unmarshal(payload, f) != nil || (f.GetFrame() == nil && f.GetResults() == nil && f.GetDelivery() == nil && f.GetClientStates() == nil) {
 				p.w.T.Errorf("%s got a message that is no frame: opcode %#x, %d bytes", p.name, h.OpCode, len(payload))
 			}
 			p.mu.Lock()
@@ -227,7 +228,7 @@ func (p *peer) put(f ws.Frame) error {
 	return err
 }
 
-// send sends a frame and waits for what comes of it.
+// send sends a frame and waits until the relay has handled it.
 func (p *peer) send(f *skaldpb.RelayFrame) {
 	p.w.T.Helper()
 	if err := p.trySend(f); err != nil {
@@ -261,10 +262,10 @@ func (p *peer) vanish() { p.mode.Store(vanished) }
 // Done implements bubble.Peer.
 func (p *peer) Done() <-chan struct{} { return p.done }
 
-// drop breaks the transport.
+// Drop closes the transport without a close frame.
 func (p *peer) Drop() { _ = p.nc.Close() }
 
-// close says goodbye and waits until that is done.
+// close performs the WebSocket closing handshake.
 func (p *peer) close() {
 	p.control(ws.OpClose, ws.NewCloseFrameBody(ws.StatusNormalClosure, ""))
 	p.w.Settle()
@@ -288,7 +289,7 @@ func (p *peer) want(what string) *skaldpb.RelayFrame {
 	p.w.T.Helper()
 	a := p.next()
 	if a == nil {
-		p.w.T.Fatalf("%s got nothing, want %s; %s", p.name, what, p.fate())
+		p.w.T.Fatalf("%s got nothing, want %s; %s", p.name, what, p.describeState())
 	}
 	return a.frame
 }
@@ -299,7 +300,7 @@ func (p *peer) wantNothing() {
 		p.w.T.Fatalf("%s got %s, want nothing", p.name, describe(a.frame))
 	}
 	if p.end() != nil {
-		p.w.T.Fatalf("%s: %s", p.name, p.fate())
+		p.w.T.Fatalf("%s: %s, want it open", p.name, p.describeState())
 	}
 }
 
@@ -310,7 +311,7 @@ func (p *peer) end() *ending {
 	return p.over
 }
 
-func (p *peer) fate() string {
+func (p *peer) describeState() string {
 	e := p.end()
 	if e == nil {
 		return "the connection is open"
@@ -326,7 +327,7 @@ func (p *peer) wantEnd(code gateway.CloseCode) *ending {
 	}
 	e := p.end()
 	if e == nil || e.code != code {
-		p.w.T.Fatalf("%s: %s, want code %d", p.name, p.fate(), code)
+		p.w.T.Fatalf("%s: %s, want code %d", p.name, p.describeState(), code)
 	}
 	return e
 }

@@ -85,5 +85,8 @@ func TestPipeBudgetOfAnIPv6Site(t *testing.T) {
 		if n := upgrades(t, w, "2001:db8::1", "/v1/ws", 1); n != 1 {
 			t.Error("/v1/ws is locked out")
 		}
-	}, func(c *standalone.Config) { c.Limits.Relay.ConnectionsPerIP, c.Limits.Relay.ConnectionsPerSite = 4, 10 })
+	}, func(c *standalone.Config) {
+		c.Limits.Relay.ConnectionsPerIP = 4
+		c.Limits.Relay.ConnectionsPerSite = 10
+	})
 }

@@ -84,7 +84,7 @@ func (n *tcpLike) options() skald.DialOptions {
 	return skald.DialOptions{DialContext: n.dial, Header: http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {n.ip}}}
 }
 
-// pipeEndsIn are two ends of the library behind one address.
+// pipeEndsIn returns an agent and a client of the library behind one address.
 func pipeEndsIn(t *testing.T, w *bubble.World, ip string) (*pipeEnds, *tcpLike) {
 	n := newTCPLike(t, w, ip)
 	return pairPipeEnds(t, "ws://localhost", n.options()), n
@@ -131,7 +131,7 @@ func TestPipeDeliversItsTail(t *testing.T) {
 				a, b := e.open()
 				sent, done := upload(a, 4<<20)
 				if got, err := readSlowly(b, c.pause); err != nil || !bytes.Equal(got, sent) {
-					t.Errorf("%d of %d bytes arrived, %v", len(got), len(sent), err)
+					t.Errorf("%d of %d bytes arrived, %v; want all of them unchanged", len(got), len(sent), err)
 				}
 				if err := errors.Join(<-done, b.Close()); err != nil {
 					t.Error(err)
@@ -170,17 +170,18 @@ func TestPipeCloseReportsALostTail(t *testing.T) {
 				if c.before != nil {
 					c.before(n, a, b)
 				}
-				start, done := time.Now(), make(chan error, 1)
+				start := time.Now()
+				done := make(chan error, 1)
 				go func() { done <- a.Close() }()
 				w.Settle()
 				if c.during != nil {
 					c.during(n, a, b)
 				}
-				if err := <-done; err == nil || c.want != nil && !errors.Is(err, c.want) {
-					t.Errorf("Close returned %v", err)
+				if err := <-done; err == nil || (c.want != nil && !errors.Is(err, c.want)) {
+					t.Errorf("Close = %v, want an error (matching %v, unless that is nil)", err, c.want)
 				}
 				if d := time.Since(start); d > c.within {
-					t.Errorf("Close took %v", d)
+					t.Errorf("Close took %v, want at most %v", d, c.within)
 				}
 			})
 		})
@@ -209,13 +210,13 @@ func TestPipeCloseAfterAnExchange(t *testing.T) {
 		a, b := e.open()
 		sent, done := upload(a, 512<<10)
 		if err := <-done; err != nil {
-			t.Errorf("before the peer reads: %v", err)
+			t.Errorf("Write and Close before the peer reads = %v, want nil", err)
 		}
 		if got, err := io.ReadAll(b); err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("%d bytes arrived, %v", len(got), err)
+			t.Errorf("ReadAll = %d bytes, %v, want the %d that were sent", len(got), err, len(sent))
 		}
 		if d := time.Since(start); d != 0 {
-			t.Errorf("it took %v", d)
+			t.Errorf("closing took %v, want no wait", d)
 		}
 	})
 }
@@ -229,7 +230,7 @@ func TestPipeSurvivesAPingDuringABlockedWrite(t *testing.T) {
 		sent, done := upload(a, 6<<20)
 		w.Sleep(100 * time.Second)
 		if got, err := io.ReadAll(b); err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("%d of %d bytes arrived, %v", len(got), len(sent), err)
+			t.Errorf("%d of %d bytes arrived, %v; want all of them unchanged", len(got), len(sent), err)
 		}
 		if err := <-done; err != nil {
 			t.Error(err)

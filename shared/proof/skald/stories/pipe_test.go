@@ -48,7 +48,7 @@ func pairPipeEnds(t *testing.T, url string, dial skald.DialOptions) *pipeEnds {
 			case skald.PipeInvited:
 				invited <- ev
 			case skald.Dropped:
-				t.Errorf("dropped: %v", ev.Err)
+				t.Errorf("the library dropped a message: %v", ev.Err)
 			}
 		}
 	}
@@ -100,7 +100,7 @@ func (e *pipeEnds) open() (agent, client *skald.Pipe) {
 	opening.Go(func() {
 		i := <-e.invited
 		if i.StreamType != "test" || i.Headers["name"] != "value" || i.From != e.client.Identity().PublicKey() {
-			e.t.Errorf("the invite says %q %v", i.StreamType, i.Headers)
+			e.t.Errorf("the invite has the type %q and the headers %v, want those given to OpenPipe", i.StreamType, i.Headers)
 		}
 		var err error
 		if agent, err = e.agent.AcceptPipe(ctx, i); err != nil {
@@ -131,13 +131,13 @@ func TestPipeOfTheLibrary(t *testing.T) {
 	for _, way := range [][2]*skald.Pipe{{a, b}, {b, a}} {
 		both.Go(func() {
 			if n, err := way[0].Write(secret); n != len(secret) || err != nil {
-				t.Errorf("wrote %d, %v", n, err)
+				t.Errorf("Write = %d, %v, want %d, nil", n, err, len(secret))
 			}
 		})
 		both.Go(func() {
 			got := make([]byte, len(secret))
 			if _, err := io.ReadFull(way[1], got); err != nil || !bytes.Equal(got, secret) {
-				t.Errorf("what came is not what was sent: %v", err)
+				t.Errorf("ReadFull did not return the bytes that were sent: %v", err)
 			}
 		})
 	}
@@ -149,10 +149,10 @@ func TestPipeOfTheLibrary(t *testing.T) {
 		t.Error(err)
 	}
 	if rest, err := io.ReadAll(b); string(rest) != "last" || err != nil {
-		t.Errorf("at the end: %q, %v", rest, err)
+		t.Errorf("ReadAll after Close = %q, %v, want \"last\", nil", rest, err)
 	}
 	if strings.Contains(string(e.relay.Log.Bytes()), "only the two ends") {
-		t.Error("the log has it")
+		t.Error("the relay's log contains the pipe's plaintext")
 	}
 }
 
@@ -168,16 +168,16 @@ func TestPipeRejected(t *testing.T) {
 		t.Error(err)
 	}
 	if err := <-done; !errors.Is(err, skald.ErrPipeRejected) || !strings.Contains(err.Error(), `"busy"`) {
-		t.Errorf("got %v", err)
+		t.Errorf("OpenPipe = %v, want ErrPipeRejected with the reason busy", err)
 	}
 	tooMany := map[string]string{"long": strings.Repeat("x", 8<<10)}
 	if _, err := e.agent.OpenPipe(t.Context(), e.client.Identity().PublicKey(), "test", tooMany); !errors.Is(err, skald.ErrTooLarge) {
-		t.Errorf("headers that no peer takes: %v", err)
+		t.Errorf("OpenPipe with oversized headers = %v, want ErrTooLarge", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := e.agent.OpenPipe(ctx, e.client.Identity().PublicKey(), "test", nil); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v", err)
+		t.Errorf("OpenPipe without an answer = %v, want DeadlineExceeded", err)
 	}
 }
 
@@ -197,15 +197,16 @@ func TestPipeGibibyte(t *testing.T) {
 		}
 		_ = a.Close()
 	}()
-	got, want := sha256.New(), sha256.New()
+	got := sha256.New()
+	want := sha256.New()
 	n, err := io.Copy(got, b)
 	if err != nil || n != size {
-		t.Fatalf("%d bytes came, %v", n, err)
+		t.Fatalf("Copy = %d, %v, want %d, nil", n, err, size)
 	}
 	t.Logf("%d MiB in %v", size>>20, time.Since(start))
 	_, _ = io.Copy(want, noise())
 	if !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
-		t.Error("they are not the bytes that were sent")
+		t.Error("the received bytes differ from those that were sent")
 	}
 }
 
@@ -222,9 +223,9 @@ func TestPipeCountsForTheQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := carries(e.open()); err == nil || !strings.Contains(err.Error(), "1013") {
-		t.Errorf("a third connection: %v", err)
+		t.Errorf("Read on a third connection = %v, want close code 1013", err)
 	}
 	if err := carries(agent, client); err != nil {
-		t.Errorf("the first pipe: %v", err)
+		t.Errorf("Read on the first pipe = %v, want nil", err)
 	}
 }

@@ -45,9 +45,9 @@ func TestLowPriorityLeavesAFullMailboxFirstAndHighLast(t *testing.T) {
 	for n := 1; n <= len(leaving); n++ {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
-				h, agent := w.ackingHousehold(1)
+				h, agent := w.ackingNamespace(1)
 				phone := h.phones[0]
-				var want []parcel
+				var want []message
 				for i, hints := range held {
 					m := agent.store(phone, hints...)
 					if !slices.Contains(leaving[:n], i) {
@@ -67,15 +67,15 @@ func TestLowPriorityLeavesAFullMailboxFirstAndHighLast(t *testing.T) {
 
 func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
+		h, agent := w.ackingNamespace(1)
 		phone := h.phones[0]
-		alarms := []parcel{agent.store(phone, highPriority), agent.store(phone, highPriority), agent.store(phone, highPriority)}
+		alarms := []message{agent.store(phone, highPriority), agent.store(phone, highPriority), agent.store(phone, highPriority)}
 		w.wantRung(alarms...)
 
 		// Each message of the burst evicts the one before, while the provider is down.
 		w.Loud = true
 		w.Pushes.Answer(func(push.Notification) error { return bubble.ErrProvider })
-		routine := []parcel{agent.store(phone, expendable), agent.store(phone, lowPriority), agent.store(phone, expendable)}
+		routine := []message{agent.store(phone, expendable), agent.store(phone, lowPriority), agent.store(phone, expendable)}
 		w.Pushes.Take()
 		w.Pushes.Answer(nil)
 		w.Sleep(11 * time.Second)
@@ -87,7 +87,7 @@ func TestRoutineMessagesRingAndTakeOnePlaceAmongAlarms(t *testing.T) {
 
 func TestAnAlarmOutlasts230RoutineNotifications(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		phone := d.app()
 		notify := func(text, priority string) {
 			c := d.call(time.Minute, func(ctx context.Context, o inbox.Options) (bool, error) {
@@ -119,7 +119,7 @@ func TestAnAlarmOutlasts230RoutineNotifications(t *testing.T) {
 
 func TestTheLibrarySubmitsWithAPriority(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		d := w.desk(w.binary(), &skald.MemoryStore{})
+		d := w.computer(w.binary(), &skald.MemoryStore{})
 		phone := d.app()
 		submit := func(text string, options ...skald.SubmitOption) {
 			p, err := d.Agent().NewPayload(skald.KindNotification, skald.Notification{Body: text})

@@ -21,16 +21,18 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// cable is a network in a bubble: a listener and the way to it.
-type cable struct {
+// pipeListener is an in-memory listener with its dial function, for use in a bubble.
+type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 }
 
-func newCable() *cable { return &cable{conns: make(chan net.Conn), closed: make(chan struct{})} }
+func newPipeListener() *pipeListener {
+	return &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+}
 
-func (l *cable) Accept() (net.Conn, error) {
+func (l *pipeListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
@@ -39,10 +41,10 @@ func (l *cable) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *cable) Close() error   { l.once.Do(func() { close(l.closed) }); return nil }
-func (l *cable) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
+func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.closed) }); return nil }
+func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 443} }
 
-func (l *cable) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+func (l *pipeListener) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	client, server := net.Pipe()
 	select {
 	case l.conns <- server:
@@ -54,7 +56,7 @@ func (l *cable) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	}
 }
 
-// providers are the real senders with stand-ins of both providers, in a bubble.
+// providers are the real senders with mocks of both providers, in a bubble.
 type providers struct {
 	apple  *pushtest.APNs
 	google *pushtest.FCM
@@ -63,7 +65,7 @@ type providers struct {
 	mu     sync.Mutex
 	rand   *rand.Rand
 	faults int           // injected so far
-	clock  time.Duration // by which the clock of the relay is wrong
+	clock  time.Duration // the offset of the relay's clock
 }
 
 const manyFaults = 1000
@@ -80,7 +82,7 @@ func (p *providers) setClock(wrong time.Duration) {
 	p.clock = wrong
 }
 
-// fault is the next one, one answer in four is right.
+// fault draws a provider's next fault, which may be none.
 func (p *providers) fault() pushtest.Fault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,7 +103,7 @@ func (p *providers) fault() pushtest.Fault {
 	return f
 }
 
-// draw is a number below n. The stand-ins draw their faults at the same time.
+// draw returns a random number below n. The mocks draw their faults at the same time.
 func (p *providers) draw(n int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -125,7 +127,8 @@ func newProviders(t *testing.T, seed uint64, w *world, c *standalone.Config) *pr
 	}
 	must(err)
 	p := &providers{rand: rand.New(rand.NewPCG(seed, 1))}
-	toApple, toGoogle := newCable(), newCable()
+	toApple := newPipeListener()
+	toGoogle := newPipeListener()
 	p.apple, err = pushtest.NewAPNsOn(toApple, public, time.Now)
 	must(err)
 	p.google, err = pushtest.NewFCMOn(toGoogle, time.Now)
@@ -141,7 +144,8 @@ func newProviders(t *testing.T, seed uint64, w *world, c *standalone.Config) *pr
 	must(err)
 	android, err := fcm.New(fcm.Options{Account: account, URL: p.google.URL(), RootCAs: p.google.Roots(), Dial: toGoogle.dial, Now: p.now, Log: c.Log})
 	must(err)
-	c.Pusher, c.Now = push.ByPlatform{push.IOS: ios, push.Android: android}, p.now
+	c.Pusher = push.ByPlatform{push.IOS: ios, push.Android: android}
+	c.Now = p.now
 	p.close = func() {
 		ios.CloseIdle()
 		android.CloseIdle()
@@ -160,18 +164,20 @@ func TestThousandFaultsOfPush(t *testing.T) {
 	var w *world
 	inBubble(t, func(t *testing.T, in *world) {
 		w = in
-		w.Loud, w.Failing = true, true
+		w.Loud = true
+		w.Failing = true
 		w.Shutdown(0)
 		p = newProviders(t, first, w, &w.Cfg)
 		defer p.close()
 		w.Open()
-		h := w.household()
+		h := w.namespace()
 		agent := h.agent.connect()
 		for i := range 8 {
 			phone := h.phone()
 			phone.token = hex.EncodeToString(random(32))
 			if i%2 == 1 {
-				phone.platform, phone.token = skaldpb.Platform_PLATFORM_ANDROID, "registration:"+phone.token
+				phone.platform = skaldpb.Platform_PLATFORM_ANDROID
+				phone.token = "registration:" + phone.token
 				p.google.Install(phone.token)
 			} else {
 				p.apple.Install(phone.token)
@@ -196,13 +202,13 @@ func TestThousandFaultsOfPush(t *testing.T) {
 		crashes := 0
 		for round := 0; p.injected() < manyFaults; round++ {
 			if round > 5000 {
-				t.Fatalf("only %d faults", p.injected())
+				t.Fatalf("only %d faults were injected in 5000 rounds, want %d", p.injected(), manyFaults)
 			}
 			phone := h.phones[p.draw(len(h.phones))]
 			switch n := p.draw(40); {
 			case n < 12:
 				a := h.agent.connect()
-				a.post(phone, w.parcel(100+5000*p.draw(2)))
+				a.post(phone, w.message(100+5000*p.draw(2)))
 				w.Settle()
 				a.close()
 				w.Settle()
@@ -242,7 +248,9 @@ func TestThousandFaultsOfPush(t *testing.T) {
 		}
 		t.Logf("%d faults, %d crashes, %d pushes taken, %d phones waiting at the end", p.injected(), crashes, len(woken), len(waits))
 	}, func(c *standalone.Config) {
-		c.Limits.Relay.ConnectionsPerIP, c.Limits.Relay.ConnectionsPerSite, c.Limits.Relay.MessagesPerMinute = 0, 0, 0
+		c.Limits.Relay.ConnectionsPerIP = 0
+		c.Limits.Relay.ConnectionsPerSite = 0
+		c.Limits.Relay.MessagesPerMinute = 0
 		c.Limits.Relay.MailboxCap = 0
 	})
 }

@@ -16,11 +16,11 @@ import (
 func (w *world) quota(r admin.Request) admin.Quotas {
 	w.T.Helper()
 	q, err := w.operator().Quota(w.T.Context(), r)
-	w.wantSilent(q, err)
+	w.wantNoSecrets(q, err)
 	return q
 }
 
-func (w *world) used(h *household, name string) int64 {
+func (w *world) used(h *namespace, name string) int64 {
 	w.T.Helper()
 	for _, u := range w.quota(admin.Request{ID: id(h)}).Use {
 		if u.Name == name {
@@ -44,7 +44,7 @@ func (w *world) sendAtOnce(frames map[*peer]*skaldpb.RelayFrame) {
 	w.Settle()
 }
 
-func (m parcel) to(recipient *member) *skaldpb.RelayFrame {
+func (m message) to(recipient *member) *skaldpb.RelayFrame {
 	return &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 		Ciphertext: m.ciphertext, Nonce: m.nonce, Peer: recipient.key, Live: m.live}}}
 }
@@ -54,10 +54,11 @@ func (m parcel) to(recipient *member) *skaldpb.RelayFrame {
 func TestQuota_Members(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.SetQuota("family:members=2,members=1")
-		h, agent := w.householdWith(1)
-		second, token := h.phone(), h.openWindow(agent, 0, 300)
+		h, agent := w.namespaceWith(1)
+		second := h.phone()
+		token := h.openWindow(agent, 0, 300)
 		second.dialPairing(token).wantRefusal("rate_limited")
-		w.wantSilent(w.operator().Admit(t.Context(), admin.Request{ID: id(h), Label: "family"}))
+		w.wantNoSecrets(w.operator().Admit(t.Context(), admin.Request{ID: id(h), Label: "family"}))
 		second.dialPairing(token).wantAuthOk(h)
 		agent.wantPaired(second)
 		second.dialPairing(h.openWindow(agent, 0, 300)).wantAuthOk(h) // it has its place already
@@ -70,7 +71,7 @@ func TestQuota_Members(t *testing.T) {
 		h.phone().dialPairing(token).wantAuthOk(h)
 		w.quota(admin.Request{Rules: "family:members="})
 		if q := w.quota(admin.Request{ID: id(h)}); q.Label != "family" || q.Use[0] != (admin.Use{Name: "members", Used: 3, Limit: 2}) {
-			t.Errorf("quota: %+v", q)
+			t.Errorf("Quota = %+v, want the label family with 3 members and a limit of 2", q)
 		}
 		if !strings.Contains(string(w.Log.Bytes()), `"limit":"quota members","times":1,"group":"`+id(h)[:14]) {
 			t.Error("the log does not name the quota and the namespace")
@@ -81,16 +82,18 @@ func TestQuota_Members(t *testing.T) {
 // Of eight phones that come at once, three get in. A lower quota disconnects nobody.
 func TestQuota_Connections(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, _ := w.householdWith(8)
+		h, _ := w.namespaceWith(8)
 		w.SetQuota("connections=3")
-		auths, phones := map[*peer]*skaldpb.RelayFrame{}, map[*peer]*member{}
+		auths := map[*peer]*skaldpb.RelayFrame{}
+		phones := map[*peer]*member{}
 		for _, m := range h.phones {
 			p := m.dial()
 			auth, err := skald.ClientAuth(m.Identity, h.ns, m.token, m.platform)(p.nonce)
 			if err != nil {
 				t.Fatal(err)
 			}
-			auths[p], phones[p] = auth, m
+			auths[p] = auth
+			phones[p] = m
 		}
 		w.sendAtOnce(auths)
 		by := map[string][]*member{}
@@ -98,15 +101,16 @@ func TestQuota_Connections(t *testing.T) {
 			code := p.want("an answer").GetAuthError().GetCode()
 			by[code] = append(by[code], m)
 		}
-		in, out := by[""], by["rate_limited"]
+		in := by[""]
+		out := by["rate_limited"]
 		if len(in) != 3 || len(out) != 5 {
-			t.Fatalf("%d are in and %d are refused", len(in), len(out))
+			t.Fatalf("%d are in and %d are refused, want 3 and 5", len(in), len(out))
 		}
 		w.SetQuota("connections=1")
 		h.agent.connect()
 		p := in[0].connect()
 		if n := w.used(h, "connections"); n != 3 {
-			t.Errorf("%d are connected", n)
+			t.Errorf("%d are connected, want 3", n)
 		}
 		w.SetQuota("connections=3")
 		p.close()
@@ -118,33 +122,33 @@ func TestQuota_Connections(t *testing.T) {
 // recipients at once. Delivery and expiry make room.
 func TestQuota_StoredBytes(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(8)
-		agent.post(h.phones[0], w.parcel(1000))
+		h, agent := w.namespaceWith(8)
+		agent.post(h.phones[0], w.message(1000))
 		one := w.used(h, "stored-bytes")
 		w.SetQuota(fmt.Sprint("stored-bytes=", 3*one))
-		letters := map[*peer]*skaldpb.RelayFrame{}
+		frameByPeer := map[*peer]*skaldpb.RelayFrame{}
 		for i, m := range h.phones[4:] {
-			letters[m.connect()] = w.parcel(1000).to(h.phones[i])
+			frameByPeer[m.connect()] = w.message(1000).to(h.phones[i])
 			agent.wantOnline(m)
 		}
-		w.sendAtOnce(letters)
+		w.sendAtOnce(frameByPeer)
 		if got := w.used(h, "stored-bytes"); got != 3*one {
 			t.Fatalf("%d bytes are stored, want %d", got, 3*one)
 		}
-		agent.post(h.phones[1], w.parcel(10))
+		agent.post(h.phones[1], w.message(10))
 		agent.wantError("queue_full")
 		h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
 		w.Sleep(time.Minute)
-		agent.post(h.phones[1], w.parcel(1000))
+		agent.post(h.phones[1], w.message(1000))
 		agent.wantNothing()
 
 		w.Cfg.Limits.Relay.MessageTTL = time.Minute
 		w.SetQuota(fmt.Sprint("stored-bytes=", w.used(h, "stored-bytes")+one))
 		for range 2 {
-			agent.post(h.phones[1], w.parcel(1001))
+			agent.post(h.phones[1], w.message(1001))
 			agent.wantError("queue_full")
-			agent.post(h.phones[1], w.parcel(1000))
+			agent.post(h.phones[1], w.message(1000))
 			agent.wantNothing()
 			w.Sleep(2 * time.Minute)
 		}
@@ -156,10 +160,12 @@ func TestQuota_Day(t *testing.T) {
 	for _, rule := range []string{"messages-per-day=2", "bytes-per-day=2500"} {
 		t.Run(rule, func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
-				h, agent := w.householdWith(1)
-				other, neighbour := w.householdWith(1)
+				h, agent := w.namespaceWith(1)
+				other, neighbour := w.namespaceWith(1)
 				w.SetQuota(rule)
-				phone, stored, live := h.phones[0], w.parcel(1000), w.parcel(1000)
+				phone := h.phones[0]
+				stored := w.message(1000)
+				live := w.message(1000)
 				live.live = true
 				agent.post(phone, live) // it is not accepted, and does not count
 				agent.wantPeerOffline(phone)

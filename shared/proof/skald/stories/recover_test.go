@@ -15,26 +15,26 @@ import (
 	"blindpost/shared/table"
 )
 
-// After a crash the connections of before are history: nobody is online who is
-// not, and the first to come back is news.
+// After a crash everybody counts as offline, so each reconnect causes ONLINE.
 func TestCrash_StaleConnections(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(2)
-		a, b := h.phones[0], h.phones[1]
+		h, agent := w.namespaceWith(2)
+		a := h.phones[0]
+		b := h.phones[1]
 		a.connect()
 		b.connect()
-		agent.askPresenceIs(t, h.agent, a, b)
+		agent.wantOnlineSet(t, h.agent, a, b)
 		w.Crash()
 		w.Open()
 
 		agent = h.agent.connect()
-		agent.askPresenceIs(t, h.agent)
-		live := w.parcel(10)
+		agent.wantOnlineSet(t, h.agent)
+		live := w.message(10)
 		live.live = true
 		agent.post(a, live)
 		agent.wantPeerOffline(a)
 		w.Pushes.Take()
-		stored := w.parcel(10)
+		stored := w.message(10)
 		agent.post(a, stored)
 		if got := w.Pushes.Take(); len(got) != 1 || got[0].Token != a.token {
 			t.Errorf("%d pushes, want one", len(got))
@@ -47,7 +47,7 @@ func TestCrash_StaleConnections(t *testing.T) {
 		agent.wantOnline(b)
 		p.wantOnline(b)
 		q.wantNothing()
-		agent.askPresenceIs(t, h.agent, a, b)
+		agent.wantOnlineSet(t, h.agent, a, b)
 		w.Sleep(time.Hour)
 		agent.wantNothing()
 		p.wantNothing()
@@ -57,7 +57,7 @@ func TestCrash_StaleConnections(t *testing.T) {
 	})
 }
 
-func (p *peer) askPresenceIs(t *testing.T, want ...*member) {
+func (p *peer) wantOnlineSet(t *testing.T, want ...*member) {
 	t.Helper()
 	for p.next() != nil { // whatever came before
 	}
@@ -73,21 +73,25 @@ func (p *peer) askPresenceIs(t *testing.T, want ...*member) {
 }
 
 // After a crash each phone with something in its mailbox is woken once more, as
-// its push may have been lost; after a good end nobody is.
+// its push may have been lost; after a clean shutdown nobody is.
 func TestCrash_WakesOnceMore(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(4)
-		waiting, busy, empty, connected, noToken := h.phones[0], h.phones[1], h.phones[2], h.phones[3], h.phone()
+		h, agent := w.namespaceWith(4)
+		waiting := h.phones[0]
+		busy := h.phones[1]
+		empty := h.phones[2]
+		connected := h.phones[3]
+		noToken := h.phone()
 		noToken.token = "" // it has never given one
 		h.pair(agent, noToken)
 		for _, m := range []*member{waiting, busy, noToken} {
-			for _, p := range w.parcels(3, 10) {
+			for _, p := range w.messages(3, 10) {
 				agent.post(m, p)
 			}
 		}
-		b := busy.connect(line{mode: deaf}) // has them, says nothing
+		b := busy.connect(dialOptions{mode: unresponsive}) // it receives them, but confirms nothing
 		p := connected.connect()
-		agent.post(connected, w.parcel(10)) // confirmed
+		agent.post(connected, w.message(10)) // confirmed
 		b.want("a message")
 		p.want("a message")
 		_ = empty
@@ -103,7 +107,7 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 		for range 2 { // a process that crashes before it has done anything changes nothing
 			w.Crash()
 			if got := wakes(); len(got) != 0 {
-				t.Errorf("pushes of a process that is dead: %d", len(got))
+				t.Errorf("got %d pushes after the crash, want none before the restart", len(got))
 			}
 			w.Open()
 			if got := wakes(); len(got) != 2 || got[waiting.token] != 1 || got[busy.token] != 1 {
@@ -111,13 +115,13 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 			}
 			w.Sleep(time.Hour)
 			if got := wakes(); len(got) != 0 {
-				t.Errorf("%d phones were woken later", len(got))
+				t.Errorf("%d phones were woken later, want none", len(got))
 			}
 		}
 		w.Restart()
 		w.Sleep(time.Hour)
 		if got := wakes(); got[waiting.token] != 0 || got[noToken.token] != 0 {
-			t.Error("a phone was woken after a good end")
+			t.Error("a phone was woken after a clean shutdown")
 		}
 		waiting.connect().want("a message")
 		busy.connect().want("a message")
@@ -133,18 +137,18 @@ func TestCrash_WakesOnceMore(t *testing.T) {
 // has confirmed it does not; in order, and with what came later.
 func TestCrash_InTheMiddleOfADrain(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		ms := w.parcels(50, 60_000)
+		h, agent := w.namespaceWith(1)
+		ms := w.messages(50, 60_000)
 		for _, m := range ms {
 			agent.post(h.phones[0], m)
 		}
-		phone := h.phones[0].connect(line{pace: pace{64 << 10, time.Second}})
+		phone := h.phones[0].connect(dialOptions{pace: pace{64 << 10, time.Second}})
 		agent.wantOnline(h.phones[0])
 		w.Sleep(25 * time.Second)
-		live := w.parcel(10)
+		live := w.message(10)
 		live.live = true
-		agent.post(h.phones[0], live) // waits its turn, in vain
-		m := w.parcel(10)
+		agent.post(h.phones[0], live) // it is queued behind the mailbox, and lost in the crash
+		m := w.message(10)
 		agent.post(h.phones[0], m)
 		ms = append(ms, m)
 		w.Crash()
@@ -164,22 +168,22 @@ func TestCrash_InTheMiddleOfADrain(t *testing.T) {
 		phone = h.phones[0].connect()
 		first := find(ms, phone.want("a message").GetMessage().GetCiphertext())
 		if first <= 0 || first > seen {
-			t.Errorf("the first message after the crash is number %d, %d were seen", first, seen)
+			t.Errorf("the first message after the crash is number %d, %d were seen; want neither a gap nor a restart from 0", first, seen)
 		}
 		phone.wantMessages(h.agent, ms[first+1:]...)
 		phone.wantNothing()
-		if n := w.lane(h.phones[0]); n != 0 {
-			t.Errorf("%d entries are left in the mailbox", n)
+		if n := w.mailboxLen(h.phones[0]); n != 0 {
+			t.Errorf("%d entries are left in the mailbox, want none", n)
 		}
 	})
 }
 
-// lane counts what is in the mailbox of a member.
-func (w *world) lane(m *member) int {
+// mailboxLen counts what is in the mailbox of a member.
+func (w *world) mailboxLen(m *member) int {
 	w.T.Helper()
 	member, err := w.Node.Relay.GetMember(w.T.Context(), "skald/"+m.h.ns.Hex(), m.PublicKey().Hex())
 	if err != nil || member == nil {
-		w.T.Fatalf("no member: %v", err)
+		w.T.Fatalf("GetMember found no member: %v", err)
 	}
 	items, err := table.QueryAll(w.T.Context(), w.Node.Database(), table.Query{Partition: "l/" + member.Lane})
 	if err != nil {
@@ -202,11 +206,11 @@ func TestCrash_MailboxGauge(t *testing.T) {
 			w.Open()
 		}
 		check(0)
-		h, agent := w.householdWith(2)
-		for _, m := range w.parcels(5, 10) {
+		h, agent := w.namespaceWith(2)
+		for _, m := range w.messages(5, 10) {
 			agent.post(h.phones[0], m)
 		}
-		for _, m := range w.parcels(3, 10) {
+		for _, m := range w.messages(3, 10) {
 			agent.post(h.phones[1], m)
 		}
 		check(8)
@@ -222,7 +226,7 @@ func TestCrash_MailboxGauge(t *testing.T) {
 		h.phones = h.phones[:1]
 		h.authorize(agent) // the other one is revoked
 		check(0)
-		agent.post(h.phones[0], w.parcel(10))
+		agent.post(h.phones[0], w.message(10))
 		check(1)
 		w.Crash()
 		start()
@@ -245,15 +249,14 @@ func gauge(t *testing.T, m *metrics.Metrics, name string) float64 {
 			return f
 		}
 	}
-	t.Fatalf("there is no %s", name)
+	t.Fatalf("the metrics lack %s", name)
 	return 0
 }
 
-// runningKey is the item of a process that runs.
+// runningKey is the key of the marker item that a running relay keeps in its database.
 var runningKey = table.Key{Partition: "process", Sort: "running"}
 
-// The item that says that a process is running is there while one is, and after
-// one that did not end well.
+// The marker exists while the relay runs and after a crash, but not after a clean shutdown.
 func TestCrash_RunningItem(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		running := func(want bool) {
@@ -266,7 +269,7 @@ func TestCrash_RunningItem(t *testing.T) {
 		complains := func(want bool) {
 			t.Helper()
 			if got := strings.Contains(string(w.Log.Bytes()), "did not shut down cleanly"); got != want {
-				t.Errorf("the log says %v about the process before, want %v", got, want)
+				t.Errorf("the log warns of an unclean shutdown: %v, want %v", got, want)
 			}
 		}
 		running(true)
@@ -281,7 +284,7 @@ func TestCrash_RunningItem(t *testing.T) {
 		running(true)
 		w.Shutdown(0)
 		if keys := w.Stored(); len(keys) != 0 {
-			t.Errorf("%d items are left", len(keys))
+			t.Errorf("%d items are left after a clean shutdown, want none", len(keys))
 		}
 		w.Open()
 		complains(false)
@@ -304,7 +307,7 @@ func TestCrash_NamespaceStillExpires(t *testing.T) {
 	}{{7*bubble.Day - time.Second, true}, {7*bubble.Day + 2*time.Minute, false}} {
 		t.Run(fmt.Sprint(c.at), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(1)
+				h, agent := w.namespaceWith(1)
 				h.phones[0].connect()
 				agent.wantOnline(h.phones[0])
 				w.Sleep(time.Hour)

@@ -11,7 +11,7 @@ import (
 )
 
 // pendingPhone pairs a phone about which the agent has not decided.
-func (h *household) pendingPhone(agent *peer) *member {
+func (h *namespace) pendingPhone(agent *peer) *member {
 	h.w.T.Helper()
 	phone := h.phone()
 	p := phone.dialPairing(h.openWindow(agent, 0, 300))
@@ -22,7 +22,7 @@ func (h *household) pendingPhone(agent *peer) *member {
 }
 
 // reconnect closes the agent's connection, and expects the announcement of some phones on the next.
-func (h *household) reconnect(old *peer, announced ...*member) *peer {
+func (h *namespace) reconnect(old *peer, announced ...*member) *peer {
 	h.w.T.Helper()
 	old.close()
 	agent := h.agent.connect()
@@ -37,7 +37,7 @@ func TestRejection_ThePhoneIsNotAnnouncedAgain(t *testing.T) {
 	for _, afterReconnect := range []bool{false, true} {
 		t.Run(fmt.Sprint("after a reconnect: ", afterReconnect), func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
-				h, agent := w.householdWith(0)
+				h, agent := w.namespaceWith(0)
 				h.authorize(agent)
 				phone := h.pendingPhone(agent)
 				if afterReconnect {
@@ -61,7 +61,7 @@ func TestRejection_ThePhoneIsNotAnnouncedAgain(t *testing.T) {
 
 func TestRejection_NotByTheFirstListOfAConnection(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		h, agent := w.householdWith(0)
+		h, agent := w.namespaceWith(0)
 		phone := h.pendingPhone(agent)
 		for range 3 {
 			agent = h.reconnect(agent, phone)
@@ -73,11 +73,11 @@ func TestRejection_NotByTheFirstListOfAConnection(t *testing.T) {
 
 func TestRejection_NotBeforeThisConnectionHasConfirmed(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		h, agent := w.householdWith(0)
+		h, agent := w.namespaceWith(0)
 		phone := h.pendingPhone(agent)
 		agent.close()
 		agent = h.agent.dial()
-		agent.mode.Store(deaf)
+		agent.mode.Store(unresponsive)
 		agent.answer(skald.AgentAuth(h.agent.Identity))
 		agent.wantAuthOk(h)
 		agent.wantPaired(phone)
@@ -90,7 +90,7 @@ func TestRejection_NotBeforeThisConnectionHasConfirmed(t *testing.T) {
 
 func TestRejection_ThePhoneMayPairAgain(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		h, agent := w.householdWith(0)
+		h, agent := w.namespaceWith(0)
 		h.authorize(agent)
 		phone := h.pendingPhone(agent)
 		h.authorize(agent)
@@ -108,9 +108,10 @@ func TestRejection_APairingOfTheLibrarySurvives(t *testing.T) {
 	}{{false, 3}, {true, 2}} {
 		t.Run(fmt.Sprint("without acknowledgements: ", c.disableAcks), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				e := &end{w: w}
-				a := libAgent{end: e, dial: w.binary()}
-				first, second := a.newPhone(&end{w: w}), a.newPhone(&end{w: w})
+				e := &endpoint{w: w}
+				a := libAgent{endpoint: e, dial: w.binary()}
+				first := a.newPhone(&endpoint{w: w})
+				second := a.newPhone(&endpoint{w: w})
 				var reports atomic.Int64
 				cfg := skald.AgentConfig{Config: e.config(a.dial), URL: "ws://localhost"}
 				cfg.DisableAcks = c.disableAcks

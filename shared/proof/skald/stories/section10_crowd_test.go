@@ -10,39 +10,40 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// As many signatures as may be are being checked for one address. A stranger there is refused, a
-// member is not, and nobody elsewhere waits for more than one of them.
+// One address has reached its limit of concurrent signature checks. An unknown agent at that
+// address is refused, but a member is not. A client at another address waits for at most one of
+// those checks.
 func TestSection10_SignaturesOfOneAddress(t *testing.T) {
-	most := 4 * runtime.GOMAXPROCS(0) // twice the turns
+	most := 4 * runtime.GOMAXPROCS(0) // twice as many as can run at once
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		agent.close()
 		w.Settle()
 		const flood = "192.0.2.1"
 		next, end := suite.Crowd(t, w.Node.Relay, most, flood)
 
-		stranger := w.household().agent.authenticate(line{from: flood})
-		stranger.wantRefusal("rate_limited")
-		stranger.wantEnd(gateway.ClosePolicy)
+		newcomer := w.namespace().agent.authenticate(dialOptions{from: flood})
+		newcomer.wantRefusal("rate_limited")
+		newcomer.wantEnd(gateway.ClosePolicy)
 		token := skald.PairingToken(random(32))
 		w.Secrets.Add("a token", token[:])
-		pairing := w.dial("a phone that pairs", line{from: flood})
+		pairing := w.dial("a phone that pairs", dialOptions{from: flood})
 		phone := h.phone()
 		pairing.answer(skald.PairingAuth(phone.Identity, h.ns, token, phone.token, phone.platform))
 		pairing.wantRefusal("rate_limited")
 
-		elsewhere := w.household().agent.authenticate()
-		members := []*peer{h.agent.authenticate(line{from: flood}), h.phones[0].authenticate(line{from: flood})}
+		elsewhere := w.namespace().agent.authenticate()
+		members := []*peer{h.agent.authenticate(dialOptions{from: flood}), h.phones[0].authenticate(dialOptions{from: flood})}
 		next() // one more of the flood
 		elsewhere.wantNothing()
 		next() // elsewhere, and then the members at once
 		if f := elsewhere.want("AuthOk"); f.GetAuthOk() == nil {
-			t.Errorf("elsewhere gets %s", describe(f))
+			t.Errorf("the agent at another address got %s, want AuthOk", describe(f))
 		}
 		for _, p := range members {
 			p.wantAuthOk(h)
 		}
 		end()
-		w.household().agent.authenticate(line{from: flood}).want("AuthOk")
+		w.namespace().agent.authenticate(dialOptions{from: flood}).want("AuthOk")
 	}, func(c *standalone.Config) { c.HandshakesPerIP = most })
 }

@@ -15,16 +15,16 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// 60 messages a minute and connection: the minute begins with the first.
+// A connection may send 60 messages a minute, counted from its first message.
 func TestSection10_MessagesPerMinute(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		phone := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
 		w.Sleep(time.Hour + 333*time.Millisecond)
 		send := func(n int) {
 			t.Helper()
-			ms := w.parcels(n, 10)
+			ms := w.messages(n, 10)
 			for i, m := range ms {
 				m.live = i%3 == 0
 				ms[i] = m
@@ -35,7 +35,7 @@ func TestSection10_MessagesPerMinute(t *testing.T) {
 		refuse := func() {
 			t.Helper()
 			for _, live := range []bool{false, true} {
-				m := w.parcel(10)
+				m := w.message(10)
 				m.live = live
 				agent.post(h.phones[0], m)
 				agent.wantError("rate_limited")
@@ -55,7 +55,7 @@ func TestSection10_MessagesPerMinute(t *testing.T) {
 		send(60)
 		refuse()
 
-		// The budget of one connection is no other's, and a new one has a new one.
+		// Each connection has its own budget, and a new connection starts with a full one.
 		phone.askPresence()
 		agent = h.agent.connect()
 		send(60)
@@ -68,10 +68,10 @@ func TestSection10_MessagesPerMinute(t *testing.T) {
 	})
 }
 
-// Frames that are no messages have a budget of their own.
+// Control frames have a separate budget.
 func TestSection10_ControlFramesPerMinute(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		w.Sleep(time.Minute)
 		for range 60 {
 			h.openWindow(agent, 300, 300)
@@ -87,11 +87,11 @@ func TestSection10_ControlFramesPerMinute(t *testing.T) {
 	})
 }
 
-// An Authorize is never refused by a rate: an agent would only log that, and believe that its
-// list is in force. What it sends behind an Authorize over the rate waits, the relay does not.
+// The rate limit never refuses an Authorize, because an agent would only log the error and believe
+// that its list is in force. Instead, the relay delays the connection's following frames.
 func TestSection10_AuthorizeIsDelayed(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		w.Sleep(time.Minute)
 		phone := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
@@ -104,7 +104,7 @@ func TestSection10_AuthorizeIsDelayed(t *testing.T) {
 				agent.wantError("rate_limited")
 			}
 		}
-		// Whatever takes a right away is handled.
+		// Frames that withdraw a permission are always handled.
 		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
 		if f := agent.want("PairingStopOk"); f.GetPairingStopOk() == nil {
 			t.Fatalf("the window stays open: %s", describe(f))
@@ -127,21 +127,21 @@ func TestSection10_AuthorizeIsDelayed(t *testing.T) {
 				a = agent.next()
 			}
 			if a == nil || a.frame.GetAuthorizeOk() == nil {
-				t.Fatalf("%d of %d are answered, then %+v", answered, more, a)
+				t.Fatalf("%d of %d are answered, then %+v; want AuthorizeOk for each", answered, more, a)
 			}
 		}
 		if took := time.Since(began); took < more*time.Second || took > (more+10)*time.Second {
-			t.Errorf("%d of them took %v, wanted is one a second", more, took)
+			t.Errorf("%d Authorize frames took %v, want one a second", more, took)
 		}
 	})
 }
 
-// 30 connections a minute and address, of the client and not of the proxy: an
-// IPv4 address however it is written, the /64 of an IPv6 address.
+// Each client address, as opposed to the proxy's, may open 30 connections a minute. All spellings
+// of an IPv4 address count as one, and so does the /64 of an IPv6 address.
 func TestSection10_ConnectionsPerAddress(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		same  []string // take turns
+		same  []string // used in turn
 		other string
 	}{
 		{"v4", []string{"192.0.2.7"}, "192.0.2.8"},
@@ -152,25 +152,25 @@ func TestSection10_ConnectionsPerAddress(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h := w.household()
+				h := w.namespace()
 				for i := range 30 {
 					if i == 20 {
 						w.Sleep(50 * time.Second)
 					}
-					h.agent.dial(line{from: c.same[i%len(c.same)]}).close()
+					h.agent.dial(dialOptions{from: c.same[i%len(c.same)]}).close()
 				}
 				for i := range 2 * len(c.same) {
-					res := w.refused(http.StatusTooManyRequests, line{from: c.same[i%len(c.same)]})
+					res := w.refused(http.StatusTooManyRequests, dialOptions{from: c.same[i%len(c.same)]})
 					checkRefusal(t, res)
 				}
-				h.agent.dial(line{from: c.other})
+				h.agent.dial(dialOptions{from: c.other})
 				w.Sleep(9999 * time.Millisecond)
-				w.refused(http.StatusTooManyRequests, line{from: c.same[0]})
+				w.refused(http.StatusTooManyRequests, dialOptions{from: c.same[0]})
 				w.Sleep(time.Millisecond)
 				for i := range 30 { // the whole budget, though some have been refused
-					h.agent.dial(line{from: c.same[i%len(c.same)]}).close()
+					h.agent.dial(dialOptions{from: c.same[i%len(c.same)]}).close()
 				}
-				w.refused(http.StatusTooManyRequests, line{from: c.same[0]})
+				w.refused(http.StatusTooManyRequests, dialOptions{from: c.same[0]})
 			})
 		})
 	}
@@ -182,14 +182,14 @@ func checkRefusal(t *testing.T, res *http.Response) {
 	if b, err := io.ReadAll(res.Body); err != nil {
 		t.Error(err)
 	} else if err := json.Unmarshal(b, &body); err != nil || body.Error != "rate_limited" || body.Message == "" {
-		t.Errorf("the refusal says %s", b)
+		t.Errorf("the refusal says %s, want JSON with the error rate_limited and a message", b)
 	}
 	if res.Header.Get("Retry-After") == "" {
-		t.Error("the refusal does not say when to come again")
+		t.Error("the refusal has no Retry-After header")
 	}
 }
 
-// A peer without a trusted proxy can claim nothing.
+// X-Forwarded-For is ignored unless it comes from a trusted proxy.
 func TestSection10_ConnectionsPerAddressOverTLS(t *testing.T) {
 	cert := rig.NewCertificate(t)
 	server := &tls.Config{Certificates: []tls.Certificate{cert.Pair}}
@@ -199,7 +199,7 @@ func TestSection10_ConnectionsPerAddressOverTLS(t *testing.T) {
 			t.Helper()
 			raw, ok := w.Pipes.Dial(from)
 			if !ok {
-				t.Fatal("nobody listens")
+				t.Fatal("failed to dial: the relay is not listening")
 			}
 			nc := tls.Client(raw, client)
 			defer raw.Close()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// What was confirmed, revoked or has expired is nowhere in the database file two minutes
-// later; what was written and deleted just before the end is not in it after the end.
+// Confirmed, revoked and expired data is erased from the database file within two minutes, or at
+// shutdown if that comes first.
 func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 	inShortDays(t, func(t *testing.T, w *world) {
 		content := func() []byte {
@@ -26,7 +26,7 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 			raw  []byte
 		}
 		var token, address = map[*member][]secret{}, map[*member][]secret{}
-		of := func(what string, ps []parcel) (all []secret) {
+		of := func(what string, ps []message) (all []secret) {
 			for _, p := range ps {
 				// Every part of a payload, as a page may hold the middle of it alone.
 				for c := p.ciphertext; len(c) >= 32; c = c[min(len(c), 512):] {
@@ -38,7 +38,8 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 		}
 		present := func(when string, want bool, all ...secret) {
 			t.Helper()
-			file, found := content(), 0
+			file := content()
+			found := 0
 			for _, s := range all {
 				if bytes.Contains(file, s.raw) {
 					found++
@@ -48,16 +49,19 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 				}
 			}
 			if want && found != len(all) {
-				t.Errorf("%s: %d of %d secrets are in the file: what follows shows nothing", when, found, len(all))
+				t.Errorf("%s: %d of %d secrets are in the file, want all, or the later checks prove nothing", when, found, len(all))
 			}
 		}
-		h, agent := w.householdWith(8)
+		h, agent := w.namespaceWith(8)
 		for _, m := range h.phones {
 			token[m] = []secret{{m.name + "'s push token", []byte(m.token)}}
 			address[m] = []secret{{m.name + "'s address", m.key}, {m.name + "'s address in hex", []byte(hex.EncodeToString(m.key))}}
 		}
-		stays, reads, revoked := h.phones[0], h.phones[1], h.phones[2:]
-		kept, read := w.parcels(5, 3000), w.parcels(20, 3000)
+		stays := h.phones[0]
+		reads := h.phones[1]
+		revoked := h.phones[2:]
+		kept := w.messages(5, 3000)
+		read := w.messages(20, 3000)
 		for _, p := range kept {
 			agent.post(stays, p)
 		}
@@ -66,8 +70,8 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 		}
 		var purged []secret
 		for _, m := range revoked {
-			ps := w.parcels(10, 3000)
-			w.Sleep(time.Minute) // the limit of a connection
+			ps := w.messages(10, 3000)
+			w.Sleep(time.Minute) // resets the connection's rate limit
 			for _, p := range ps {
 				agent.post(m, p)
 			}
@@ -88,7 +92,7 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 		present("after a revocation", false, append(purged, of("a confirmed payload", read)...)...)
 		present("after a revocation", true, append(append(of("kept", kept), token[stays]...), token[reads]...)...)
 
-		late := w.parcels(10, 3000) // written and confirmed within a minute, then a stop
+		late := w.messages(10, 3000) // written and confirmed within a minute, then a stop
 		for _, p := range late {
 			agent.post(reads, p)
 		}
@@ -107,7 +111,7 @@ func TestSection11_WhatIsGoneIsNotInTheFile(t *testing.T) {
 		present("after a week", false, of("an expired payload", kept)...)
 		agent = h.agent.connect()
 		h.phones = h.phones[:1]
-		h.authorize(agent) // a revocation ends what is left of those before
+		h.authorize(agent) // a revocation removes the traces of earlier ones
 		w.Sleep(2 * time.Minute)
 		for _, m := range revoked {
 			present("after the next revocation", false, address[m]...)

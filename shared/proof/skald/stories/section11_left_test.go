@@ -10,19 +10,19 @@ import (
 	"blindpost/shared/proof/bubble"
 )
 
-// What stays of a household that came, talked and went, item by item: its members and what names
-// them, for the life of the namespace, and nothing of its connections, messages and limits.
+// After everybody has left, only a namespace's members, its root and its entry for the sweeper stay
+// stored, until it expires. Nothing stays of its connections, messages and rate limits.
 func TestSection11_WhatStaysOfAHousehold(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		for range 20 { // stored, and taken with the next connection
-			agent.post(h.phones[0], w.parcel(100))
+			agent.post(h.phones[0], w.message(100))
 		}
 		phone := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
 		for range 20 {
 			if f := phone.want("a message"); f.GetMessage() == nil {
-				t.Fatalf("the phone gets %s", describe(f))
+				t.Fatalf("the phone gets %s, want a message", describe(f))
 			}
 		}
 		w.Settle()
@@ -31,7 +31,7 @@ func TestSection11_WhatStaysOfAHousehold(t *testing.T) {
 		w.Settle()
 		w.Sleep(11 * time.Minute) // the longest life of a pairing window, the minute of a limit, and a sweep
 		if n := w.Node.Memory().Len(); n != 0 {
-			t.Errorf("%d items are in memory", n)
+			t.Errorf("%d items are in memory, want none", n)
 		}
 		want := []string{"due", "g/skald/NS m/AGENT", "g/skald/NS m/PHONE", "g/skald/NS x/root"}
 		for _, after := range []time.Duration{0, 3 * bubble.Day, 3 * bubble.Day} {
@@ -49,14 +49,14 @@ func TestSection11_WhatStaysOfAHousehold(t *testing.T) {
 			}
 			slices.Sort(kinds)
 			if !slices.Equal(kinds, want) {
-				t.Errorf("stored is %q, want %q", kinds, want)
+				t.Errorf("the stored keys are %q, want %q", kinds, want)
 			}
 			w.Open()
 		}
 		w.Sleep(bubble.Day + 2*time.Minute)
 		w.Shutdown(0)
 		if got := w.Stored(); len(got) != 0 {
-			t.Errorf("%q is left after a week", got)
+			t.Errorf("%q is left after a week, want nothing", got)
 		}
 	})
 }

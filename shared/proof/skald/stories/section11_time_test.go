@@ -10,34 +10,33 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// abandoned is a household that everybody has left just now: one phone that is
-// authorised, with a message in its mailbox, one that is pending, and an open
-// pairing window.
-func (w *world) abandoned() (h *household, left time.Time) {
+// abandoned returns a namespace that everybody has left just now: one phone that is authorised,
+// with a message in its mailbox, one that is pending, and an open pairing window.
+func (w *world) abandoned() (h *namespace, left time.Time) {
 	w.T.Helper()
-	h, agent := w.householdWith(1)
+	h, agent := w.namespaceWith(1)
 	pending := h.phone()
 	p := pending.dialPairing(h.openWindow(agent, 0, 300))
 	p.wantAuthOk(h)
 	p.close()
 	agent.wantPaired(pending)
 	h.openWindow(agent, 600, 600)
-	agent.post(h.phones[0], w.parcel(100))
+	agent.post(h.phones[0], w.message(100))
 	w.Sleep(777 * time.Millisecond)
-	phone := h.phones[0].connect(line{mode: deaf}) // so that the message stays
+	phone := h.phones[0].connect(dialOptions{mode: unresponsive}) // so that the message stays
 	phone.want("the message")
 	agent.wantOnline(h.phones[0])
 	agent.close()
 	phone.wantOffline(h.agent)
 	w.Sleep(time.Hour)
-	phone = h.phones[0].connect(line{mode: deaf})
+	phone = h.phones[0].connect(dialOptions{mode: unresponsive})
 	phone.want("the message")
 	phone.Drop()
 	w.Settle()
 	return h, time.Now()
 }
 
-// sleepUntil lets time pass in which the relay is there, with or without its sweeper.
+// sleepUntil advances the time while the relay runs, with or without its sweeper.
 func (w *world) sleepUntil(at time.Time, sweeps bool) {
 	if sweeps {
 		w.Sleep(time.Until(at))
@@ -66,7 +65,7 @@ func TestSection11_NamespaceExpires(t *testing.T) {
 				agent := h.agent.connect()
 				agent.want("ClientPaired for the one that is pending")
 				phone.wantOnline(h.agent)
-				m := w.parcel(10)
+				m := w.message(10)
 				agent.post(h.phones[0], m)
 				phone.wantMessages(h.agent, m)
 			})
@@ -87,7 +86,7 @@ func TestSection11_NamespaceExpires(t *testing.T) {
 					if online := agent.askPresence(); len(online) != 1 || !online[string(h.agent.key)] {
 						t.Errorf("%d are online, want only the agent", len(online))
 					}
-					agent.post(phone, w.parcel(10))
+					agent.post(phone, w.message(10))
 					agent.wantError("not_found")
 					h.phones = nil
 					h.authorize(agent)
@@ -95,7 +94,7 @@ func TestSection11_NamespaceExpires(t *testing.T) {
 					p := phone.connect()
 					agent.wantOnline(phone)
 					p.wantNothing() // the old mailbox is gone
-					m := w.parcel(10)
+					m := w.message(10)
 					agent.post(phone, m)
 					p.wantMessages(h.agent, m)
 				})
@@ -104,17 +103,17 @@ func TestSection11_NamespaceExpires(t *testing.T) {
 	}
 }
 
-// The sweeper leaves nothing of it: members, push tokens, mailboxes, windows.
+// The sweeper leaves nothing of an expired namespace: members, push tokens, mailboxes, windows.
 func TestSection11_NothingIsLeft(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		_, left := w.abandoned()
 		w.Sleep(time.Until(left.Add(7 * bubble.Day).Add(2 * time.Minute)))
 		if n := w.Node.Memory().Len(); n != 0 {
-			t.Errorf("%d items are in memory", n)
+			t.Errorf("%d items are in memory, want none", n)
 		}
 		w.Shutdown(0)
 		for _, key := range w.Stored() {
-			t.Errorf("still there: %.40q", key)
+			t.Errorf("the item %.40q is still stored, want it deleted", key)
 		}
 	}, keepMessages)
 }
@@ -123,8 +122,7 @@ func TestSection11_NothingIsLeft(t *testing.T) {
 // by themselves.
 func keepMessages(c *standalone.Config) { c.Limits.Relay.MessageTTL = 30 * bubble.Day }
 
-// The same where the agent comes back before the sweeper: of the life before
-// nothing is left, only of the new one.
+// If the agent returns before the sweeper has run, only the items of its new namespace remain.
 func TestSection11_NothingIsLeftOfTheLifeBefore(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		h, left := w.abandoned()
@@ -157,7 +155,7 @@ func TestSection11_ConnectedIsNotIdle(t *testing.T) {
 	for _, who := range []string{"client", "agent"} {
 		t.Run(who, func(t *testing.T) {
 			inShortDays(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(2)
+				h, agent := w.namespaceWith(2)
 				away := h.phones[1]
 				if who == "client" {
 					agent.close()
@@ -181,28 +179,27 @@ func TestSection11_ConnectedIsNotIdle(t *testing.T) {
 	}
 }
 
-// Attempts that are refused are no connections.
+// Refused attempts do not keep a namespace alive.
 func TestSection11_RefusedAttemptsDoNotCount(t *testing.T) {
 	inShortDays(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		stranger := h.member("stranger")
+		h, agent := w.namespaceWith(1)
+		newcomer := h.member("stranger")
 		agent.close()
 		left := time.Now()
 		for range 6 {
 			w.Sleep(shortDay)
-			stranger.authenticate().wantRefusal("unauthorized")
-			stranger.dialPairing([32]byte{1}).wantRefusal("pairing_closed")
+			newcomer.authenticate().wantRefusal("unauthorized")
+			newcomer.dialPairing([32]byte{1}).wantRefusal("pairing_closed")
 		}
 		w.Sleep(time.Until(left.Add(7 * shortDay)))
 		h.phones[0].authenticate().wantRefusal("not_found")
 	})
 }
 
-// The end of a relay is the end of its connections, and no more than that: the
-// days before and after a restart count together.
+// A restart ends all connections, but does not reset a namespace's idle time.
 func TestSection11_RestartDoesNotCount(t *testing.T) {
 	inShortDays(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		w.Sleep(2 * shortDay)
 		w.Restart()
 		agent.wantEnd(gateway.CloseGoingAway)
@@ -217,7 +214,7 @@ func TestSection11_RestartDoesNotCount(t *testing.T) {
 		w.Sleep(2 * time.Minute)
 		w.Shutdown(0)
 		if got := w.Stored(); len(got) != 0 {
-			t.Errorf("%d items are left", len(got))
+			t.Errorf("%d items are left, want none", len(got))
 		}
 	})
 }

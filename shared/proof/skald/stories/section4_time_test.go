@@ -10,11 +10,13 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// The challenge expires 30 s after the relay has spoken: 0.1 s earlier is in time.
+// The challenge expires 30 s after it was sent, so an Auth 0.1 s earlier succeeds.
 func TestSection4_ChallengeTimeout(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h := w.household()
-		silent, late, onTime := h.agent.dial(), h.agent.dial(), h.agent.dial()
+		h := w.namespace()
+		silent := h.agent.dial()
+		late := h.agent.dial()
+		onTime := h.agent.dial()
 		dialed := time.Now()
 
 		w.Sleep(29900 * time.Millisecond)
@@ -22,8 +24,7 @@ func TestSection4_ChallengeTimeout(t *testing.T) {
 		onTime.wantAuthOk(h)
 		silent.wantNothing()
 
-		// Not in time, at the very moment: whether the relay looks at its clock or
-		// at the frame first, the answer is the same.
+		// An Auth exactly at the deadline is late, whether the relay handles its timer or the frame first.
 		time.Sleep(100 * time.Millisecond)
 		if f, err := skald.AgentAuth(h.agent.Identity)(late.nonce); err != nil {
 			t.Fatal(err)
@@ -33,7 +34,7 @@ func TestSection4_ChallengeTimeout(t *testing.T) {
 		late.wantRefusal("challenge_timeout")
 		silent.wantRefusal("challenge_timeout")
 		if d := silent.end().at.Sub(dialed); d != 30*time.Second {
-			t.Errorf("the silent one was closed after %v", d)
+			t.Errorf("the silent connection was closed after %v, want 30s", d)
 		}
 
 		w.Sleep(time.Hour)
@@ -41,10 +42,10 @@ func TestSection4_ChallengeTimeout(t *testing.T) {
 	})
 }
 
-// What is not an Auth gains no time: neither pings nor half a frame.
+// Neither pings nor a partial frame extend the challenge timeout.
 func TestSection4_ChallengeTimeoutIsNotPutOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h := w.household()
+		h := w.namespace()
 		p := h.agent.dial()
 		w.Sleep(15 * time.Second)
 		p.control(ws.OpPing, []byte("here I am"))
@@ -62,8 +63,8 @@ func TestSection4_ChallengeTimeoutIsNotPutOff(t *testing.T) {
 // A peer that does not answer the close either is cut off soon.
 func TestSection4_TimedOutPeerIsCutOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		p := w.household().agent.dial()
-		p.mode.Store(deaf)
+		p := w.namespace().agent.dial()
+		p.mode.Store(unresponsive)
 		w.Sleep(40 * time.Second)
 		p.wantRefusal("challenge_timeout")
 		if err := p.put(ws.NewPingFrame(nil)); err == nil {
@@ -72,12 +73,13 @@ func TestSection4_TimedOutPeerIsCutOff(t *testing.T) {
 	})
 }
 
-// After AuthOk a pairing client closes. One that does not is closed 30 s later,
-// whatever it sends, and was of no use meanwhile.
+// After AuthOk a pairing client closes. One that does not is closed 30 s later, whatever it sends,
+// and its frames are refused meanwhile.
 func TestSection4_PairingConnectionIsClosed(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(0)
-		phone, polite := h.phone(), h.member("polite phone")
+		h, agent := w.namespaceWith(0)
+		phone := h.phone()
+		polite := h.member("polite phone")
 		w.Sleep(10 * time.Second)
 		p := phone.dialPairing(h.openWindow(agent, 0, 300))
 		p.wantAuthOk(h)
@@ -85,12 +87,12 @@ func TestSection4_PairingConnectionIsClosed(t *testing.T) {
 		agent.wantPaired(phone)
 
 		w.Sleep(29 * time.Second)
-		p.post(h.agent, w.parcel(10))
+		p.post(h.agent, w.message(10))
 		p.wantError("bad_request")
 		p.wantNothing()
 		w.Sleep(time.Second)
 		if at := p.wantEnd(gateway.CloseNormal).at; at.Sub(paired) != 30*time.Second {
-			t.Errorf("closed after %v", at.Sub(paired))
+			t.Errorf("the pairing connection was closed after %v, want 30s", at.Sub(paired))
 		}
 
 		q := polite.dialPairing(h.openWindow(agent, 0, 300))

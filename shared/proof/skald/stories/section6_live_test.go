@@ -15,18 +15,18 @@ func TestSection6_LiveDuringALongDrain(t *testing.T) {
 	}{{"the phone stays", false}, {"the phone goes", true}} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(2)
-				ms := w.parcels(170, 60_000)
+				h, agent := w.namespaceWith(2)
+				ms := w.messages(170, 60_000)
 				for i, m := range ms {
 					if i > 0 && i%50 == 0 {
 						w.Sleep(time.Minute)
 					}
 					agent.post(h.phones[0], m)
 				}
-				phone := h.phones[0].connect(line{pace: pace{12 << 10, time.Second}})
+				phone := h.phones[0].connect(dialOptions{pace: pace{12 << 10, time.Second}})
 				agent.wantOnline(h.phones[0])
 				w.Sleep(10 * time.Second)
-				live := w.parcel(100)
+				live := w.message(100)
 				live.live = true
 				agent.post(h.phones[0], live)
 				other := h.phones[1].connect()

@@ -7,8 +7,7 @@ import (
 	"blindpost/shared/proof/bubble"
 )
 
-// A stored message lives for 7 days. Namespaces do as well, so the agent looks in
-// between.
+// A stored message lives for 7 days. Namespaces do as well, so the agent reconnects in between.
 func TestSection6_MessageTTL(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -22,15 +21,15 @@ func TestSection6_MessageTTL(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(1)
-				old := w.parcels(2, 100)
+				h, agent := w.namespaceWith(1)
+				old := w.messages(2, 100)
 				for _, m := range old {
 					agent.post(h.phones[0], m)
 				}
 				agent.close()
 				w.Sleep(3 * bubble.Day)
 				agent = h.agent.connect()
-				fresh := w.parcel(100)
+				fresh := w.message(100)
 				agent.post(h.phones[0], fresh)
 				agent.close()
 				w.Sleep(c.wait - 3*bubble.Day)
@@ -48,26 +47,26 @@ func TestSection6_MessageTTL(t *testing.T) {
 // A mailbox that is full of expired messages is not full.
 func TestSection6_ExpiredMessagesMakeRoom(t *testing.T) {
 	inShortDays(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		for i := range 200 {
 			if i > 0 && i%60 == 0 {
 				w.Sleep(time.Minute) // the budget of the connection
 			}
-			agent.post(h.phones[0], w.parcel(10))
+			agent.post(h.phones[0], w.message(10))
 		}
 		agent.wantNothing()
 		w.Sleep(time.Minute)
-		agent.post(h.phones[0], w.parcel(10))
+		agent.post(h.phones[0], w.message(10))
 		agent.wantError("queue_full")
 
 		w.Sleep(7*shortDay - 4*time.Minute) // the oldest 60 have expired, the others not
-		ms := w.parcels(60, 10)
+		ms := w.messages(60, 10)
 		for _, m := range ms {
 			agent.post(h.phones[0], m)
 		}
 		agent.wantNothing()
 		w.Sleep(time.Minute) // and 60 more
-		agent.post(h.phones[0], w.parcel(10))
+		agent.post(h.phones[0], w.message(10))
 		agent.wantNothing()
 
 		w.Sleep(6 * shortDay)
@@ -79,12 +78,11 @@ func TestSection6_ExpiredMessagesMakeRoom(t *testing.T) {
 	})
 }
 
-// What has expired is not worth a push: after a message that nobody fetched, a
-// phone that comes and goes is left in peace.
+// An expired message causes no push when its phone connects and leaves again.
 func TestSection6_NoPushForExpiredMessages(t *testing.T) {
 	inShortDays(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		agent.post(h.phones[0], w.parcel(10))
+		h, agent := w.namespaceWith(1)
+		agent.post(h.phones[0], w.message(10))
 		w.Pushes.Take()
 		w.Sleep(7*shortDay + time.Minute)
 		phone := h.phones[0].connect()
@@ -92,18 +90,18 @@ func TestSection6_NoPushForExpiredMessages(t *testing.T) {
 		phone.close()
 		w.Sleep(time.Hour)
 		if got := w.Pushes.Take(); len(got) != 0 {
-			t.Errorf("%d pushes for a mailbox with nothing in it", len(got))
+			t.Errorf("got %d pushes for an empty mailbox, want none", len(got))
 		}
 	})
 }
 
-// A phone whose network is gone: what is posted to the dead connection comes back
-// when that is closed and is delivered in its place. The phone is woken ten seconds after
-// the first message, and again for what came after it when the connection is closed.
+// Stored messages that are posted to a dead connection stay in the mailbox, and are later delivered
+// in order. The phone is woken ten seconds after the first message, and again for what came after
+// it when the connection is closed.
 func TestSection6_VanishedPhone(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		before := w.parcel(100)
+		h, agent := w.namespaceWith(1)
+		before := w.message(100)
 		agent.post(h.phones[0], before)
 		phone := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
@@ -112,16 +110,16 @@ func TestSection6_VanishedPhone(t *testing.T) {
 		phone.vanish()
 		w.Pushes.Take()
 		w.Sleep(20 * time.Second)
-		posted := w.parcels(5, 100)
+		posted := w.messages(5, 100)
 		for _, m := range posted {
 			agent.post(h.phones[0], m)
 		}
-		live := w.parcel(100)
+		live := w.message(100)
 		live.live = true
 		agent.post(h.phones[0], live)
 		agent.wantNothing()
 
-		w.Sleep(80 * time.Second) // 145 s: its last word was at 30 s
+		w.Sleep(80 * time.Second) // now at 145 s; its last pong was at 30 s
 		if got := w.Pushes.Take(); len(got) != 1 {
 			t.Errorf("%d pushes to a phone that does not answer, want 1", len(got))
 		}
@@ -134,12 +132,12 @@ func TestSection6_VanishedPhone(t *testing.T) {
 		if got[0].Token != h.phones[0].token {
 			t.Error("the push has another token")
 		}
-		after := w.parcels(3, 100)
+		after := w.messages(3, 100)
 		for _, m := range after {
 			agent.post(h.phones[0], m)
 		}
 		if got := w.Pushes.Take(); len(got) != len(after) {
-			t.Errorf("%d pushes for %d messages", len(got), len(after))
+			t.Errorf("%d pushes for %d messages, want one each", len(got), len(after))
 		}
 
 		w.Sleep(time.Hour)
@@ -153,16 +151,16 @@ func TestSection6_VanishedPhone(t *testing.T) {
 	})
 }
 
-// The phone is back before the dead connection is noticed, woken by the push after ten
-// seconds: it gets what was posted into that, and no other push is needed.
+// The phone is back before the dead connection is noticed, woken by the push after ten seconds: it
+// gets what was posted to the dead connection, and no other push is needed.
 func TestSection6_VanishedPhoneComesBackFirst(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		old := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
 		w.Sleep(10 * time.Second)
 		old.vanish()
-		ms := w.parcels(4, 100)
+		ms := w.messages(4, 100)
 		for _, m := range ms[:3] {
 			agent.post(h.phones[0], m)
 		}
@@ -174,7 +172,7 @@ func TestSection6_VanishedPhoneComesBackFirst(t *testing.T) {
 		again.wantNothing()
 		agent.wantNothing()
 		if got := w.Pushes.Take(); len(got) != 1 {
-			t.Errorf("%d pushes", len(got))
+			t.Errorf("%d pushes, want 1", len(got))
 		}
 	})
 }
@@ -193,8 +191,8 @@ func TestSection6_DrainToASlowReader(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(1)
-				ms := w.parcels(200, 60_000)
+				h, agent := w.namespaceWith(1)
+				ms := w.messages(200, 60_000)
 				for i, m := range ms {
 					if i > 0 && i%60 == 0 {
 						w.Sleep(time.Minute)
@@ -202,12 +200,12 @@ func TestSection6_DrainToASlowReader(t *testing.T) {
 					agent.post(h.phones[0], m)
 				}
 				agent.wantNothing()
-				phone := h.phones[0].connect(line{pace: c.pace})
+				phone := h.phones[0].connect(dialOptions{pace: c.pace})
 				agent.wantOnline(h.phones[0])
 
 				total := time.Duration(200*60_000/c.pace.bytes) * c.pace.pause
 				w.Sleep(total / 2)
-				late := w.parcel(100)
+				late := w.message(100)
 				late.live = true
 				agent.post(h.phones[0], late)
 				w.Sleep(total)
@@ -226,15 +224,15 @@ func TestSection6_DrainToASlowReader(t *testing.T) {
 // time, and perhaps some of it twice, but in order and with nothing left out.
 func TestSection6_DrainIsInterrupted(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		ms := w.parcels(60, 60_000)
+		h, agent := w.namespaceWith(1)
+		ms := w.messages(60, 60_000)
 		for _, m := range ms {
 			agent.post(h.phones[0], m)
 		}
 		agent.close()
 		next := 0 // first message that has not been seen
 		for tries := 0; next < len(ms) && tries < 20; tries++ {
-			phone := h.phones[0].connect(line{pace: pace{64 << 10, time.Second}})
+			phone := h.phones[0].connect(dialOptions{pace: pace{64 << 10, time.Second}})
 			w.Sleep(10 * time.Second)
 			phone.Drop()
 			for first := true; ; first = false {
@@ -256,7 +254,7 @@ func TestSection6_DrainIsInterrupted(t *testing.T) {
 	})
 }
 
-func find(ms []parcel, ciphertext []byte) int {
+func find(ms []message, ciphertext []byte) int {
 	for i, m := range ms {
 		if string(m.ciphertext) == string(ciphertext) {
 			return i

@@ -7,36 +7,37 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// blindWindow is how late a silent death is noticed: 120 s of silence, and the
+// detectionDelay is how long the relay takes to notice a dead network: 120 s of silence, and the
 // second that the peer has to answer the close.
-const blindWindow = 121 * time.Second
+const detectionDelay = 121 * time.Second
 
-// A connection whose network is gone is noticed 120 s after its last word. Until
-// then the peer counts as online.
+// A connection whose network is gone is noticed 120 s after its last frame. Until then the peer
+// counts as online.
 func TestSection7_SilentDeath(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(2)
-		dead, other := h.phones[0].connect(), h.phones[1].connect()
+		h, agent := w.namespaceWith(2)
+		dead := h.phones[0].connect()
+		other := h.phones[1].connect()
 		agent.wantOnline(h.phones[0])
 		agent.wantOnline(h.phones[1])
 		dead.wantOnline(h.phones[1])
-		w.Sleep(50 * time.Second) // its last word is the pong at 30 s
+		w.Sleep(50 * time.Second) // its last frame is the pong at 30 s
 		dead.vanish()
 
 		w.Sleep(99 * time.Second)
 		if !agent.askPresence()[string(h.phones[0].key)] {
-			t.Error("it is not on the list any more, though nobody can know")
+			t.Error("the phone is offline before the idle timeout, want it online")
 		}
 		agent.wantNothing()
-		w.Sleep(blindWindow - 119*time.Second)
+		w.Sleep(detectionDelay - 119*time.Second)
 		agent.wantOffline(h.phones[0])
 		other.wantOffline(h.phones[0])
 		if agent.askPresence()[string(h.phones[0].key)] {
-			t.Error("it is on the list")
+			t.Error("the phone is online after the idle timeout, want it offline")
 		}
 
-		// Section 6.4: PeerOffline is what covers the blind window, from its end on.
-		m := w.parcel(10)
+		// Section 6.4: from now on, a live message gets PeerOffline.
+		m := w.message(10)
 		m.live = true
 		agent.post(h.phones[0], m)
 		agent.wantPeerOffline(h.phones[0])
@@ -46,11 +47,11 @@ func TestSection7_SilentDeath(t *testing.T) {
 	})
 }
 
-// A peer that comes back within the blind window was never away: nobody is told
-// anything, neither then nor when the old connection ends.
+// A peer that reconnects within detectionDelay causes no presence event, neither then nor when the
+// old connection ends.
 func TestSection7_BackBeforeTheEndIsNoticed(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		old := h.phones[0].connect()
 		agent.wantOnline(h.phones[0])
 		w.Sleep(10 * time.Second)
@@ -63,9 +64,9 @@ func TestSection7_BackBeforeTheEndIsNoticed(t *testing.T) {
 		agent.wantNothing()
 		again.wantNothing()
 		if !agent.askPresence()[string(h.phones[0].key)] {
-			t.Error("it is not on the list")
+			t.Error("the reconnected phone is offline, want it online")
 		}
-		ms := w.parcels(2, 10)
+		ms := w.messages(2, 10)
 		ms[1].live = true
 		for _, m := range ms {
 			agent.post(h.phones[0], m)
@@ -77,7 +78,7 @@ func TestSection7_BackBeforeTheEndIsNoticed(t *testing.T) {
 // The same for the agent, which has no push: its phones are not told either.
 func TestSection7_AgentIsReplaced(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, old := w.householdWith(1)
+		h, old := w.namespaceWith(1)
 		phone := h.phones[0].connect()
 		old.wantOnline(h.phones[0])
 		again := h.agent.connect()

@@ -16,7 +16,7 @@ func TestSection9_Window(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint("ttl ", c.ttl), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(0)
+				h, agent := w.namespaceWith(0)
 				w.Sleep(1234 * time.Millisecond) // not at the beginning of a second
 				open := time.Duration(c.want) * time.Second
 
@@ -41,8 +41,9 @@ func TestSection9_Window(t *testing.T) {
 // after the window.
 func TestSection9_ConsumedStaysConsumed(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(0)
-		first, second := h.phone(), h.phone()
+		h, agent := w.namespaceWith(0)
+		first := h.phone()
+		second := h.phone()
 		token := h.openWindow(agent, 300, 300)
 		p := first.dialPairing(token)
 		p.wantAuthOk(h)
@@ -57,7 +58,7 @@ func TestSection9_ConsumedStaysConsumed(t *testing.T) {
 		agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
 			PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: 10}}})
 		if agent.want("PairingReady").GetPairingReady() == nil {
-			t.Fatal("no new window")
+			t.Fatal("PairingStart with a used token was refused, want PairingReady")
 		}
 		p = second.dialPairing(token)
 		p.wantAuthOk(h)
@@ -68,7 +69,7 @@ func TestSection9_ConsumedStaysConsumed(t *testing.T) {
 // PairingStop closes the window; a new PairingStart replaces it, token and time.
 func TestSection9_StopAndReplace(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(0)
+		h, agent := w.namespaceWith(0)
 		stop := func() {
 			t.Helper()
 			agent.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}})
@@ -80,7 +81,7 @@ func TestSection9_StopAndReplace(t *testing.T) {
 		w.Sleep(time.Second)
 		stop()
 		h.phone().dialPairing(token).wantRefusal("pairing_closed")
-		stop() // nothing is open: as good
+		stop() // succeeds even without an open window
 
 		old := h.openWindow(agent, 600, 600)
 		w.Sleep(10 * time.Second)
@@ -101,7 +102,7 @@ func TestSection9_StopAndReplace(t *testing.T) {
 // The window is the agent's and outlives its connection, and a restart.
 func TestSection9_WindowOutlivesTheConnection(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(0)
+		h, agent := w.namespaceWith(0)
 		token := h.openWindow(agent, 300, 300)
 		agent.close()
 		w.Sleep(100 * time.Second)

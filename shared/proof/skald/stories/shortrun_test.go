@@ -33,7 +33,7 @@ func TestPairingsOutlastAShortRunAndALongPause(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, w *world) {
 				w.Loud = true // the relay warns that it was away
-				h, agent := w.householdWith(1)
+				h, agent := w.namespaceWith(1)
 				agent.close()
 				w.Sleep(30 * time.Second)
 				end(w)

@@ -24,13 +24,13 @@ func (w *world) get(path string, header http.Header) *httptest.ResponseRecorder 
 	return rec
 }
 
-// A relay that is shut down says goodbye to its peers one by one, works for those
-// that are still there, and loses nothing of what it has accepted.
+// A relay that shuts down closes its connections one by one, serves the remaining ones meanwhile,
+// and loses no accepted message.
 func TestShutdown(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		const spread = 20 * time.Second
-		h, agent := w.householdWith(8)
-		want := map[*member][]parcel{}
+		h, agent := w.namespaceWith(8)
+		want := map[*member][]message{}
 		conns := map[*member]*peer{}
 		for i, m := range h.phones {
 			if i == 0 {
@@ -48,11 +48,11 @@ func TestShutdown(t *testing.T) {
 		conns[lost].vanish()
 		w.Pushes.Take()
 		if rec := w.get("/readyz", nil); rec.Code != http.StatusOK {
-			t.Errorf("/readyz says %d before", rec.Code)
+			t.Errorf("GET /readyz before the shutdown = %d, want 200", rec.Code)
 		}
 		post := func() {
 			for i, m := range h.phones {
-				p := w.parcel(100 + i)
+				p := w.message(100 + i)
 				agent.post(m, p)
 				want[m] = append(want[m], p)
 			}
@@ -68,15 +68,15 @@ func TestShutdown(t *testing.T) {
 		}()
 		w.Settle()
 		if rec := w.get("/readyz", nil); rec.Code != http.StatusServiceUnavailable {
-			t.Errorf("/readyz says %d", rec.Code)
+			t.Errorf("GET /readyz during the shutdown = %d, want 503", rec.Code)
 		}
 		if rec := w.get("/healthz", nil); rec.Code != http.StatusOK {
-			t.Errorf("/healthz says %d", rec.Code)
+			t.Errorf("GET /healthz during the shutdown = %d, want 200", rec.Code)
 		}
 		rec := w.get("/v1/ws", http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {"198.51.100.1"},
 			"Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}})
 		if rec.Code != http.StatusServiceUnavailable {
-			t.Errorf("an upgrade is answered with %d", rec.Code)
+			t.Errorf("an upgrade is answered with %d, want 503", rec.Code)
 		}
 		for range 4 * spread / time.Second {
 			time.Sleep(time.Second / 4)
@@ -95,7 +95,7 @@ func TestShutdown(t *testing.T) {
 		}
 		w.Gone()
 
-		// The ends lie within the spread and are spread.
+		// The connections are closed at different times, all within the spread.
 		moments := map[time.Time]bool{}
 		for _, p := range append([]*peer{agent}, values(conns)...) {
 			if p == conns[lost] {
@@ -103,22 +103,22 @@ func TestShutdown(t *testing.T) {
 			}
 			e := p.end()
 			if e == nil || e.code != gateway.CloseGoingAway || e.at.Sub(start) > spread {
-				t.Errorf("%s: %s", p.name, p.fate())
+				t.Errorf("%s: %s, want code 1001 within %v", p.name, p.describeState(), spread)
 				continue
 			}
 			moments[e.at] = true
 		}
 		if len(moments) != 7 {
-			t.Errorf("7 peers were closed at %d moments", len(moments))
+			t.Errorf("7 peers were closed at %d moments, want 7 different ones", len(moments))
 		}
 
-		// Whoever sleeps was woken for each message before the process ended.
+		// The offline phone got a push for each message before the process ended.
 		woken := map[string]int{}
 		for _, s := range w.Pushes.Take() {
 			woken[s.Token]++
 		}
 		if n := woken[h.phones[0].token]; n != len(want[h.phones[0]]) {
-			t.Errorf("%d pushes for %d messages", n, len(want[h.phones[0]]))
+			t.Errorf("%d pushes for %d messages, want one each", n, len(want[h.phones[0]]))
 		}
 		if woken[lost.token] == 0 {
 			t.Error("the phone whose network is gone was not woken")
@@ -126,10 +126,10 @@ func TestShutdown(t *testing.T) {
 
 		w.Open()
 		if got := w.Pushes.Take(); len(got) != 0 {
-			t.Errorf("%d pushes after a good end", len(got))
+			t.Errorf("got %d pushes after a clean shutdown, want none", len(got))
 		}
 		for _, m := range h.phones {
-			var got []parcel
+			var got []message
 			for _, p := range []*peer{conns[m], m.connect()} {
 				for p != nil {
 					a := p.next()
@@ -137,7 +137,7 @@ func TestShutdown(t *testing.T) {
 						break
 					}
 					if msg := a.frame.GetMessage(); msg != nil {
-						got = append(got, parcel{ciphertext: msg.GetCiphertext()})
+						got = append(got, message{ciphertext: msg.GetCiphertext()})
 					}
 				}
 			}
@@ -161,23 +161,22 @@ func values[K comparable, V any](m map[K]V) (all []V) {
 	return all
 }
 
-// A shutdown that runs out of time cuts what is left, and does not pass for a good
-// end.
+// A shutdown that times out aborts the remaining work, and does not count as clean.
 func TestShutdownOutOfTime(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.Loud = true
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		w.Pushes.Delay.Store(int64(time.Hour)) // a handler that does not end
-		m := w.parcel(100)
+		m := w.message(100)
 		agent.post(h.phones[0], m)
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		start := time.Now()
 		if err := w.Node.Shutdown(ctx, time.Second); err == nil {
-			t.Error("no error")
+			t.Error("Shutdown = nil, want an error after its deadline")
 		}
 		if d := time.Since(start); d > 10*time.Second {
-			t.Errorf("it took %v", d)
+			t.Errorf("Shutdown took %v, want at most 10s", d)
 		}
 		w.Gone()
 		w.Sleep(2 * time.Hour) // the provider answers at last, to nobody
@@ -197,17 +196,17 @@ func TestShutdownOutOfTime(t *testing.T) {
 func TestShutdownBeforeTheNextAttemptOfAPush(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.Loud = true
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		w.Pushes.FailNext(bubble.ErrProvider, bubble.ErrProvider, bubble.ErrProvider)
-		agent.post(h.phones[0], w.parcel(100))
+		agent.post(h.phones[0], w.message(100))
 		w.Sleep(3 * time.Second) // three attempts
 		if got := w.Pushes.Take(); len(got) != 3 {
-			t.Fatalf("%d attempts", len(got))
+			t.Fatalf("%d attempts, want 3", len(got))
 		}
 		w.Restart()
 		w.Sleep(time.Hour)
 		if got := w.Pushes.Take(); len(got) == 0 {
-			t.Error("nobody wakes the phone")
+			t.Error("got no push after the restart, want at least one")
 		}
 	})
 }

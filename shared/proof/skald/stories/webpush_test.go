@@ -65,14 +65,15 @@ func (m *member) subscribe(host string) {
 	m.platform = skaldpb.Platform_PLATFORM_ANDROID
 }
 
-func (m *member) connectBrowser() (*acking, *skaldpb.AuthOk) {
+func (m *member) connectBrowser() (*ackingPeer, *skaldpb.AuthOk) {
 	p := m.dial()
 	p.answer(func(nonce []byte) (*skaldpb.RelayFrame, error) {
 		f, err := skald.ClientAuth(m.Identity, m.h.ns, m.token, m.platform)(nonce)
-		f.GetAuth().Acks, f.GetAuth().WebPush = true, true
+		f.GetAuth().Acks = true
+		f.GetAuth().WebPush = true
 		return f, err
 	})
-	return &acking{peer: p}, p.want("AuthOk").GetAuthOk()
+	return &ackingPeer{peer: p}, p.want("AuthOk").GetAuthOk()
 }
 
 func pushTest() *skaldpb.Entry {
@@ -82,24 +83,25 @@ func pushTest() *skaldpb.Entry {
 func TestABrowserIsWokenByWebPushOnly(t *testing.T) {
 	web := &bubble.Provider{}
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		phone, small := h.phones[0], w.parcel(2800)
+		h, agent := w.namespaceWith(1)
+		phone := h.phones[0]
+		small := w.message(2800)
 		phone.subscribe("push.example")
 		p, ok := phone.connectBrowser()
 		if len(ok.GetWebPushKey()) != 65 || ok.GetWebPushError() != "" {
-			t.Fatalf("AuthOk has %v", ok)
+			t.Fatalf("AuthOk has %v, want a Web Push key of 65 bytes and no error", ok)
 		}
 		p.close()
 		agent.post(phone, small)
-		agent.post(phone, w.parcel(2900))
+		agent.post(phone, w.message(2900))
 		got := web.Take()
 		if len(got) != 2 || got[0].Kind == got[1].Kind || got[0].Token != phone.token {
-			t.Fatalf("pushes: %v", got)
+			t.Fatalf("the pushes are %v, want one with content and one wake for the subscription", got)
 		}
 		for _, n := range got {
 			has := bytes.Contains(n.Payload, []byte(`"c":"`+base64.StdEncoding.EncodeToString(small.ciphertext)+`","title":"Skald"`))
 			if has != (n.Kind == push.Content) || len(n.Payload) > push.MaxWebPayload {
-				t.Errorf("the %v has %d bytes, with the message: %v", n, len(n.Payload), has)
+				t.Errorf("the %v has %d bytes, with the message: %v; want the message only in a content push, within MaxWebPayload", n, len(n.Payload), has)
 			}
 		}
 		w.wantPushCount(0)
@@ -115,17 +117,17 @@ func TestASubscriptionThatIsNotUsedIsExplained(t *testing.T) {
 	for want, change := range map[string]func(*standalone.Config){"web-push-hosts": withWebPush, "no Web Push": func(*standalone.Config) {}} {
 		t.Run(want, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(0)
+				h, agent := w.namespaceWith(0)
 				phone := h.phone()
 				phone.subscribe("elsewhere.example")
 				h.pair(agent, phone)
 				p, ok := phone.connectBrowser()
 				if !strings.Contains(ok.GetWebPushError(), want) {
-					t.Errorf("AuthOk has %v", ok)
+					t.Errorf("AuthOk has %v, want a Web Push error with %q", ok, want)
 				}
 				p.exchange(p.wrap(pushTest()), "push_failed")
 				p.close()
-				agent.post(phone, w.parcel(50))
+				agent.post(phone, w.message(50))
 				w.wantPushCount(0)
 			}, change)
 		})
@@ -135,17 +137,17 @@ func TestASubscriptionThatIsNotUsedIsExplained(t *testing.T) {
 func TestATestPushSaysWhatThePushServiceSaid(t *testing.T) {
 	web := &bubble.Provider{}
 	inBubble(t, func(t *testing.T, w *world) {
-		h, _ := w.householdWith(1)
+		h, _ := w.namespaceWith(1)
 		h.phones[0].subscribe("push.example")
 		p, _ := h.phones[0].connectBrowser()
 		r := p.exchange(p.wrap(pushTest()), "ok")
 		if got := web.Take(); r[0].GetAnswer().GetPushTest() == nil || len(got) != 1 || !bytes.Contains(got[0].Payload, []byte(`"test":true`)) {
-			t.Fatalf("the answer is %v after %v", r[0], got)
+			t.Fatalf("the result of PushTest is %v after the pushes %v, want success after one test push", r[0], got)
 		}
 		for range 5 {
 			web.FailNext(&push.Failure{Cause: push.Unavailable, Provider: "Web Push", Reason: "status 503"})
 			if r := p.exchange(p.wrap(pushTest()), "push_failed"); !strings.Contains(r[0].GetAnswer().GetError().GetMessage(), "503") {
-				t.Errorf("the answer is %v", r[0])
+				t.Errorf("the result of PushTest is %v, want an error that names status 503", r[0])
 			}
 		}
 		p.exchange(p.wrap(pushTest()), "rate_limited")
@@ -156,12 +158,12 @@ func TestATestPushSaysWhatThePushServiceSaid(t *testing.T) {
 func TestWebPushLeaksNeitherSubscriptionNorKey(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.Loud = true
-		h, agent := w.householdWith(1)
+		h, agent := w.namespaceWith(1)
 		h.phones[0].subscribe("push.example")
 		p, _ := h.phones[0].connectBrowser()
 		p.exchange(p.wrap(pushTest()), "push_failed")
 		p.close()
-		agent.post(h.phones[0], w.parcel(50))
+		agent.post(h.phones[0], w.message(50))
 		w.Sleep(time.Minute)
 		key, err := w.Node.Database().Get(t.Context(), vapidItem)
 		w.must(err)
@@ -174,8 +176,9 @@ func TestWebPushLeaksNeitherSubscriptionNorKey(t *testing.T) {
 
 func TestExpendableMessagesAlwaysRing(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.ackingHousehold(1)
-		phone, ms := h.phones[0], w.parcels(502, 20)
+		h, agent := w.ackingNamespace(1)
+		phone := h.phones[0]
+		ms := w.messages(502, 20)
 		agent.exchange(agent.wrap(stored(phone, ms[0], 1, 0)), "ok")
 		for i, m := range ms[1:] {
 			e := stored(phone, m, uint64(i+2), 0)
@@ -183,7 +186,7 @@ func TestExpendableMessagesAlwaysRing(t *testing.T) {
 			agent.exchange(agent.wrap(e), "ok")
 		}
 		w.wantPushCount(502)
-		agent.exchange(agent.wrap(stored(phone, w.parcel(20), 600, 0)), "queue_full")
+		agent.exchange(agent.wrap(stored(phone, w.message(20), 600, 0)), "queue_full")
 		p := phone.connect()
 		p.wantMessages(h.agent, append(ms[:1], ms[502-199:]...)...)
 		p.wantNothing()
@@ -206,7 +209,7 @@ func TestHowLongAnUnusedPairingLives(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				h, agent := w.householdWith(1)
+				h, agent := w.namespaceWith(1)
 				agent.close()
 				if c.acks {
 					h.agent.connectAcking().close()
@@ -220,11 +223,11 @@ func TestHowLongAnUnusedPairingLives(t *testing.T) {
 				w.sleepUntil(time.Now().Add(c.days*bubble.Day-time.Hour), false)
 				w.must(w.Node.Sweep(t.Context()))
 				if !exists() {
-					t.Fatal("it has expired early")
+					t.Fatal("the pairing has expired an hour before its TTL")
 				}
 				w.sleepUntil(time.Now().Add(2*time.Hour), false)
 				if exists() {
-					t.Error("it has not expired")
+					t.Error("the pairing still exists an hour after its TTL")
 				}
 			}, func(cfg *standalone.Config) { cfg.Limits.Skald = c.limits })
 		})

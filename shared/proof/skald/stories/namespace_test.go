@@ -12,36 +12,36 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// member is the agent or a phone of a household.
+// member is the agent or a phone of a namespace.
 type member struct {
 	*skald.Identity
-	h        *household
+	h        *namespace
 	name     string
 	key      []byte
 	token    string // push token
 	platform skaldpb.Platform
 }
 
-// household is a namespace: an agent and its phones.
-type household struct {
+// namespace is the fixture for an agent and its phones.
+type namespace struct {
 	w      *world
 	ns     skald.NamespaceID
 	agent  *member
 	phones []*member
 }
 
-func (w *world) household() *household {
+func (w *world) namespace() *namespace {
 	w.T.Helper()
-	h := &household{w: w}
+	h := &namespace{w: w}
 	h.agent = h.member("agent")
 	h.ns = h.agent.Namespace()
 	return h
 }
 
-// householdWith is a household whose agent is online and has paired n phones, which are not.
-func (w *world) householdWith(n int) (*household, *peer) {
+// namespaceWith returns a namespace with n paired, offline phones, and the connection of its agent.
+func (w *world) namespaceWith(n int) (*namespace, *peer) {
 	w.T.Helper()
-	h := w.household()
+	h := w.namespace()
 	agent := h.agent.connect()
 	for range n {
 		h.pair(agent, h.phone())
@@ -49,7 +49,7 @@ func (w *world) householdWith(n int) (*household, *peer) {
 	return h, agent
 }
 
-func (h *household) member(name string) *member {
+func (h *namespace) member(name string) *member {
 	h.w.T.Helper()
 	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
@@ -67,19 +67,19 @@ func (h *household) member(name string) *member {
 }
 
 // phone makes a phone that is not paired.
-func (h *household) phone() *member {
+func (h *namespace) phone() *member {
 	h.w.T.Helper()
 	return h.member(fmt.Sprint("phone ", len(h.phones)+1))
 }
 
 // dial connects without authenticating.
-func (m *member) dial(l ...line) *peer {
+func (m *member) dial(l ...dialOptions) *peer {
 	m.h.w.T.Helper()
-	return m.h.w.dial(m.name, append(l, line{})[0])
+	return m.h.w.dial(m.name, append(l, dialOptions{})[0])
 }
 
 // authenticate connects and answers the challenge.
-func (m *member) authenticate(l ...line) *peer {
+func (m *member) authenticate(l ...dialOptions) *peer {
 	m.h.w.T.Helper()
 	p := m.dial(l...)
 	if m == m.h.agent {
@@ -91,7 +91,7 @@ func (m *member) authenticate(l ...line) *peer {
 }
 
 // connect connects and is admitted.
-func (m *member) connect(l ...line) *peer {
+func (m *member) connect(l ...dialOptions) *peer {
 	m.h.w.T.Helper()
 	p := m.authenticate(l...)
 	p.wantAuthOk(m.h)
@@ -107,7 +107,7 @@ func (m *member) dialPairing(token skald.PairingToken) *peer {
 }
 
 // openWindow opens a pairing window and returns its token.
-func (h *household) openWindow(agent *peer, ttl, want uint32) skald.PairingToken {
+func (h *namespace) openWindow(agent *peer, ttl, want uint32) skald.PairingToken {
 	h.w.T.Helper()
 	token := skald.PairingToken(random(32))
 	h.w.Secrets.Add("a token", token[:])
@@ -121,7 +121,7 @@ func (h *household) openWindow(agent *peer, ttl, want uint32) skald.PairingToken
 }
 
 // pair pairs a phone and authorises it.
-func (h *household) pair(agent *peer, phone *member) {
+func (h *namespace) pair(agent *peer, phone *member) {
 	h.w.T.Helper()
 	p := phone.dialPairing(h.openWindow(agent, 0, 300))
 	p.wantAuthOk(h)
@@ -132,7 +132,7 @@ func (h *household) pair(agent *peer, phone *member) {
 }
 
 // authorize sends the list of phones.
-func (h *household) authorize(agent *peer) {
+func (h *namespace) authorize(agent *peer) {
 	h.w.T.Helper()
 	var keys [][]byte
 	for _, m := range h.phones {
@@ -145,7 +145,7 @@ func (h *household) authorize(agent *peer) {
 	}
 }
 
-func (p *peer) wantAuthOk(h *household) {
+func (p *peer) wantAuthOk(h *namespace) {
 	p.w.T.Helper()
 	if f := p.want("AuthOk"); !bytes.Equal(f.GetAuthOk().GetNamespaceId(), h.ns[:]) {
 		p.w.T.Fatalf("%s got %s, want AuthOk", p.name, describe(f))
@@ -201,37 +201,37 @@ func (p *peer) askPresence() map[string]bool {
 	return online
 }
 
-// parcel is the content of a message.
-type parcel struct {
+// message is the content of a Message frame, without its recipient.
+type message struct {
 	ciphertext []byte
 	nonce      []byte
 	live       bool
 }
 
-// parcel makes a new one with so many bytes of ciphertext.
-func (w *world) parcel(size int) parcel {
-	m := parcel{ciphertext: random(size), nonce: random(12)}
+// message returns a random stored message with size bytes of ciphertext.
+func (w *world) message(size int) message {
+	m := message{ciphertext: random(size), nonce: random(12)}
 	w.Secrets.Add("a payload", m.ciphertext[:min(size, 32)])
 	w.Secrets.Add("a nonce", m.nonce)
 	return m
 }
 
-func (w *world) parcels(n, size int) []parcel {
-	ms := make([]parcel, n)
+func (w *world) messages(n, size int) []message {
+	ms := make([]message, n)
 	for i := range ms {
-		ms[i] = w.parcel(size)
+		ms[i] = w.message(size)
 	}
 	return ms
 }
 
-// post sends a parcel; an answer is for the caller to read.
-func (p *peer) post(to *member, m parcel) {
+// post sends a message. The caller reads the answer, if there is one.
+func (p *peer) post(to *member, m message) {
 	p.w.T.Helper()
 	p.send(m.to(to))
 }
 
 // wantMessages expects exactly these next, byte for byte.
-func (p *peer) wantMessages(from *member, ms ...parcel) {
+func (p *peer) wantMessages(from *member, ms ...message) {
 	p.w.T.Helper()
 	for i, m := range ms {
 		f := p.want(fmt.Sprintf("message %d of %d", i+1, len(ms)))
@@ -249,11 +249,11 @@ func random(n int) []byte {
 	return b
 }
 
-// TestBubble is the least that a bubble can do.
+// TestBubble is a smoke test of the fixtures: one stored message is delivered.
 func TestBubble(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		h, agent := w.householdWith(1)
-		m := w.parcel(100)
+		h, agent := w.namespaceWith(1)
+		m := w.message(100)
 		agent.post(h.phones[0], m)
 		phone := h.phones[0].connect()
 		phone.wantMessages(h.agent, m)
