@@ -79,7 +79,7 @@ func TestAHostileRelaySwapsNoKeysOfAnIntroduction(t *testing.T) {
 	// The phone's keys: the relay reports its own, and the host lets nobody in.
 	lies.SwapKeys(true)
 	pair, _, request := introduce()
-	pair.Ends(1, "the relay has reported other keys")
+	pair.Ends(1, "the relay reported keys that do not match")
 	run("notify", "--state", "host.json", marker).Ends(4, "no phone is paired")
 
 	// The host's keys: even a relay that knows them finds them in no frame that it could change, and reads nothing.

@@ -32,7 +32,7 @@ var (
 	ErrNoAlarm          = errors.New("there is no such alarm")
 	ErrTooManyPhones    = fmt.Errorf("an alarm can ring at most %d phones", MaxAlarmPhones)
 	// ErrTooFast is the error of an [AlarmTransport] whose command has met the relay's rate limit.
-	ErrTooFast = errors.New("the relay limits the rate")
+	ErrTooFast = errors.New("the relay's rate limit was reached")
 )
 
 // NotToldBack says that an alarm had rung, and that the phones may not have been told that the silence is over.

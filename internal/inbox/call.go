@@ -216,7 +216,7 @@ func (m *Machine) unsent(c *Call) error {
 	case !m.connected:
 		return m.notConnected()
 	}
-	return fmt.Errorf("the relay is slow or limits the rate: %w", c.cancelled)
+	return fmt.Errorf("the relay is slow, or its rate limit was reached: %w", c.cancelled)
 }
 
 // end removes a call, and takes back the messages that no other call needs.

@@ -21,9 +21,9 @@ func (m *Machine) Notify(now, deadline time.Time, n Notification, options Option
 	size := n.Size()
 	switch url := strings.ToLower(n.URL); {
 	case size > MaxNotification:
-		return nil, fmt.Errorf("%w: the notification takes %d bytes, at most %d", ErrTooLarge, size, MaxNotification)
+		return nil, fmt.Errorf("%w: the notification has %d bytes, and the limit is %d", ErrTooLarge, size, MaxNotification)
 	case url != "" && !strings.HasPrefix(url, "https://") && !strings.HasPrefix(url, "http://"):
-		return nil, errors.New("the link of a notification begins with https:// or http://")
+		return nil, errors.New("the link of a notification must begin with https:// or http://")
 	case options.Repeat != 0 && (options.Repeat < MinRepeat || options.Repeat > MaxRepeat):
 		return nil, fmt.Errorf("the time between two rings must be from %v to %v", MinRepeat, MaxRepeat)
 	}

@@ -31,7 +31,7 @@ var ErrOutboxFull = fmt.Errorf("the outbox is full: it holds %d notifications or
 // The results of a queued notification that is not sent to all its phones.
 var (
 	errReplaced = errors.New("a later notification has replaced it")
-	errGivenUp  = errors.New("the outbox has given it up")
+	errGivenUp  = errors.New("the outbox has dropped it")
 )
 
 // Losses counts the notifications that the outbox has given up, for its bounds or for lack of a phone.

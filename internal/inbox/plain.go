@@ -78,7 +78,7 @@ func newPlainItem(r *request, label string) *plainItem {
 		return &plainItem{err: errors.New("a Skald app can give only a plain yes")}
 	}
 	if c.HasPicture() {
-		return &plainItem{err: errors.New("a Skald app shows no picture")}
+		return &plainItem{err: errors.New("a Skald app cannot show pictures")}
 	}
 	if c.Source != "" {
 		label += " · " + c.Source
@@ -100,7 +100,7 @@ func newPlainItem(r *request, label string) *plainItem {
 		p.ChoicesOnly = !c.FreeText
 		detail = &p.Context
 	default:
-		return &plainItem{err: errors.New("this type of card is not in Skald")}
+		return &plainItem{err: errors.New("Skald does not support this type of card")}
 	}
 	cuttable := 0
 	for i, b := range c.Blocks {

@@ -64,7 +64,7 @@ func FromPlain(p PlainRequest) (Request, error) {
 	}
 	if p.Command != "" {
 		if question {
-			return Request{}, errors.New("a question has no command")
+			return Request{}, errors.New("a question must not have a command")
 		}
 		c.Blocks = append(c.Blocks, card.Block{Type: card.Code, Label: card.CommandLabel, Text: p.Command})
 	}
@@ -90,7 +90,7 @@ func (m *Machine) Ask(now, deadline time.Time, id string, req Request) (*Call, e
 	}
 	r.body = encode(r.card)
 	if len(r.body) > maxBody {
-		return nil, fmt.Errorf("%w: the request takes %d bytes as JSON, at most %d", ErrTooLarge, len(r.body), maxBody)
+		return nil, fmt.Errorf("%w: the request has %d bytes as JSON, and the limit is %d", ErrTooLarge, len(r.body), maxBody)
 	}
 	sum := sha256.Sum256(r.body)
 	r.hash = base64.RawURLEncoding.EncodeToString(sum[:])
@@ -107,7 +107,7 @@ func fit(c card.Card, cutDetail bool) (card.Card, error) {
 	if over <= 0 {
 		return c, nil
 	}
-	tooLarge := fmt.Errorf("%w: the request has %d bytes, at most %d", ErrTooLarge, c.Size(), card.MaxSize)
+	tooLarge := fmt.Errorf("%w: the request has %d bytes, and the limit is %d", ErrTooLarge, c.Size(), card.MaxSize)
 	if !cutDetail {
 		return c, tooLarge
 	}

@@ -30,7 +30,7 @@ var (
 	// ErrUnsaved says that the state cannot be saved, so that no request is asked.
 	ErrUnsaved = errors.New("the state cannot be saved")
 	// ErrCancelled is in the [Result] of a message that was taken back.
-	ErrCancelled = errors.New("it was taken back")
+	ErrCancelled = errors.New("it was cancelled")
 	// ErrStopped is the result of the calls that were open when the inbox was told to stop.
 	ErrStopped = errors.New("the inbox has stopped")
 	// ErrAtTerminal is the cause with which a caller withdraws a request that was answered at the computer.

@@ -50,7 +50,7 @@ func PhonesFlags() *flag.FlagSet { return newPhones(cli.Env{}).FlagSet }
 // PhonesSubcommands are the words that may follow `blindpost phones`.
 func PhonesSubcommands() []cli.Subcommand {
 	return []cli.Subcommand{
-		{Name: "list", Summary: "list the paired phones, as it does without a word"},
+		{Name: "list", Summary: "list the paired phones (the default)"},
 		{Name: "remove", Args: "NAME", Summary: "revoke a phone"},
 		{Name: "add-passkey", Args: "NAME", Summary: "enrol or replace a phone's passkey, for ask --verify"},
 		{Name: "remove-passkey", Args: "NAME", Summary: "remove a phone's passkey"},
@@ -74,7 +74,7 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	case len(c.hosts.targets) > 0 && len(words) == 2 && words[0] == "remove":
 		return c.removeWithHosts(ctx, words[1])
 	case len(c.hosts.targets) > 0:
-		return c.Misuse(errors.New("--ssh and --via go with `remove NAME`"))
+		return c.Misuse(errors.New("--ssh and --via must be used with `remove NAME`"))
 	case len(words) == 0, len(words) == 1 && words[0] == "list":
 		err = c.list(ctx)
 	case len(words) == 2 && words[0] == "remove":
@@ -84,7 +84,7 @@ func RunPhones(ctx context.Context, e cli.Env, args []string) int {
 	case len(words) == 2 && words[0] == "remove-passkey":
 		err = c.removePasskey(ctx, words[1])
 	default:
-		return c.Misuse(errors.New("it takes `list`, `remove NAME`, `add-passkey NAME` or `remove-passkey NAME`; put a name with spaces in quotes"))
+		return c.Misuse(errors.New("the subcommand must be `list`, `remove NAME`, `add-passkey NAME` or `remove-passkey NAME`; put a name with spaces in quotes"))
 	}
 	status := 0
 	if err != nil {

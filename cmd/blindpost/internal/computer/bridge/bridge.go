@@ -28,7 +28,7 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-const about = `Take the requests of programs that publish to ntfy, to Gotify or to a webhook, and send
+const about = `Accept requests from programs that publish to ntfy, to Gotify or to a webhook, and send
 them on to the paired phones, end-to-end encrypted. Give a program this server's address,
 any topic, and the token that --print-token shows.
 ` + askcmd.AboutRepeats + ` The relay repeats an alarm.`
@@ -58,11 +58,11 @@ type command struct {
 
 func newCommand(e cli.Env) *command {
 	c := &command{Command: askcmd.New(e, "bridge", "[flags]", about)}
-	c.StringVar(&c.listen, "listen", "127.0.0.1:2586", "`address` to listen at, for plain HTTP")
-	c.StringVar(&c.tokenFile, "token-file", "", "`file` with the token (default: bridge.token beside the state, made at the first start)")
+	c.StringVar(&c.listen, "listen", "127.0.0.1:2586", "`address` to listen on, for plain HTTP")
+	c.StringVar(&c.tokenFile, "token-file", "", "`file` with the token (default: bridge.token beside the state, created at the first start)")
 	c.BoolVar(&c.printToken, "print-token", false, "print the token and exit")
-	c.IntVar(&c.perMinute, "rate", 30, "`number` of messages that it takes at once, and then in each minute; with --queue there is no limit unless this flag is given")
-	c.BoolVar(&c.queue, "queue", false, "answer once a message is on this computer's disk, and send it when the relay can be reached")
+	c.IntVar(&c.perMinute, "rate", 30, "`number` of messages to accept in a burst, and then per minute; with --queue there is no limit unless this flag is given")
+	c.BoolVar(&c.queue, "queue", false, "respond once a message is on this computer's disk, and send it when the relay can be reached")
 	c.BoolVar(&c.pictures, "pictures", false, "send an uploaded JPEG or PNG picture with its message, scaled down")
 	c.BoolVar(&c.check, "check", false, "ask the bridge at --listen whether it could deliver a message, and exit 0 if so")
 	c.AlarmRepeatFlag(&c.repeat, fmt.Sprintf("`time` after which a message of high priority, or an alarm, rings again until it is opened, at most %d times", inbox.Repeats))
@@ -83,7 +83,7 @@ func Run(ctx context.Context, e cli.Env, args []string) int {
 		return c.Misuse(errors.New("--rate must be at least 1"))
 	}
 	if _, _, err := net.SplitHostPort(c.listen); err != nil {
-		return c.Misuse(errors.New("--listen takes a host and a port, as in 127.0.0.1:2586"))
+		return c.Misuse(errors.New("--listen must be a host and a port, as in 127.0.0.1:2586"))
 	}
 	if c.queue && !c.Given("rate") {
 		c.perMinute = 0
@@ -163,11 +163,11 @@ func (c *command) resumeOutbox(ctx context.Context) {
 func (c *command) token() (string, error) {
 	if c.tokenFile == "" {
 		if c.dir == "" {
-			return "", errors.New("there is no place for a token: name one with --token-file FILE")
+			return "", errors.New("there is no default location for the token: name a file with --token-file FILE")
 		}
 		c.tokenFile = filepath.Join(c.dir, "bridge.token")
 		if err := makeToken(c.tokenFile); err != nil {
-			return "", fmt.Errorf("failed to make a token (or name one with --token-file): %w", err)
+			return "", fmt.Errorf("failed to create a token (or name one with --token-file): %w", err)
 		}
 	}
 	return readToken(c.tokenFile)
@@ -199,7 +199,7 @@ func (c *command) serve(ctx context.Context, token string) error {
 	}
 	c.Note("listening at http://%s; the token is in %s", listener.Addr(), c.tokenFile)
 	if address, ok := listener.Addr().(*net.TCPAddr); ok && !address.IP.IsLoopback() {
-		c.Note("warning: this is not loopback, and the token and the messages reach the bridge unencrypted")
+		c.Note("warning: this is not a loopback address, so the token and the messages reach the bridge unencrypted")
 	}
 	if err := c.client().CheckSetUp(c.phones); err != nil {
 		c.Note("warning: nothing can be delivered: %v", err)

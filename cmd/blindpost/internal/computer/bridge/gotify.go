@@ -69,7 +69,7 @@ func parseGotify(header http.Header, query url.Values, body *body) (*message, *r
 	}
 	text := rawjson.Text(valueOf(o.doc, "message"))
 	if text == "" {
-		return nil, refuse(http.StatusBadRequest*100, "the body must be a JSON object or a form, and its message must be a text that is not empty")
+		return nil, refuse(http.StatusBadRequest*100, "the body must be a JSON object or a form, and its message must be a non-empty string")
 	}
 	priority, ok := readGotifyPriority(valueOf(o.doc, "priority"))
 	if !ok {

@@ -104,7 +104,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	isAuthorized := hasToken(r, query, h.token)
 	switch {
 	case !isAuthorized && speaksOnlyGotify(r, query):
-		return nil, refuse(codeUnauthorized, "unauthorized: the token must be that of `blindpost bridge --print-token`")
+		return nil, refuse(codeUnauthorized, "unauthorized: the token must match the output of `blindpost bridge --print-token`")
 	case !isAuthorized:
 		// No WWW-Authenticate: a browser that had been given the token would send it for any page.
 		return nil, refuse(codeUnauthorized, "unauthorized: send the token of `blindpost bridge --print-token` as Bearer, as the password of Basic, or as ?auth=")
@@ -135,7 +135,7 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request) (any, *refusal)
 	switch {
 	case refused != nil:
 	case m.isResolved && m.delay > 0: // its source has died
-		h.logf("an alert that checks in is resolved, so its alarm is not renewed")
+		h.logf("the alert used for check-ins was resolved, so its alarm is not renewed")
 		return nil, nil
 	case m.delay > 0:
 		refused = h.checkIn(ctx, w.Header(), m)

@@ -21,7 +21,7 @@ func checkJSON(body string) *refusal {
 	}
 	offset := int(syntax.Offset) - 1
 	before := strings.TrimRight(body[:offset], " \t\r\n")
-	cause := "this character cannot stand there"
+	cause := "this character is not allowed here"
 	switch {
 	case offset == len(body):
 		cause = "it ends before all quotes and brackets are closed"

@@ -243,7 +243,7 @@ func headerValue(header http.Header, name string) string {
 func (p parameters) readJSON(body string) *refusal {
 	isObject := strings.HasPrefix(body, "{") || body == "null"
 	if !isObject || !json.Valid([]byte(body)) {
-		return refuse(codeJSON, "a request to / has a JSON object as its body; send plain text to /TOPIC")
+		return refuse(codeJSON, "a request to / must have a JSON object as its body; send plain text to /TOPIC")
 	}
 	members := map[string]string{}
 	for member, value := range rawjson.Members(body) {
@@ -295,9 +295,9 @@ func (p parameters) check() *refusal {
 	hasNoWords := p["message"] == "" && p["title"] == ""
 	switch {
 	case p["topic"] == "" || !isName(p["topic"]):
-		return refuse(codeTopic, "topic invalid: it has 1 to 64 letters, digits, - and _")
+		return refuse(codeTopic, "topic invalid: it must have 1 to 64 letters, digits, - and _")
 	case !isName(p["sequence-id"]):
-		return refuse(codeSequenceID, "sequence ID invalid: it has 1 to 64 letters, digits, - and _")
+		return refuse(codeSequenceID, "sequence ID invalid: it must have 1 to 64 letters, digits, - and _")
 	case p.on("delay") && !p.isCheckIn():
 		return refuse(codeDelay, "the bridge does not support delays without a sequence ID; with one, a delay sets an alarm")
 	case p.on("template"):
@@ -323,5 +323,5 @@ func readPriority(text string) (int, *refusal) {
 			return i, nil
 		}
 	}
-	return 0, refuse(codePriority, "invalid priority: it is 1 to 5, min, low, default, high, max or urgent")
+	return 0, refuse(codePriority, "invalid priority: it must be 1 to 5, min, low, default, high, max or urgent")
 }

@@ -25,7 +25,7 @@ const (
 
 var (
 	errLongUpload   = fmt.Errorf("%w: its file must have at most %d MiB", picture.ErrTooLarge, picture.MaxFileBytes>>20)
-	errManyUploads  = fmt.Errorf("the uploads that the bridge receives at once must have at most %d MiB together", uploadDisk>>20)
+	errManyUploads  = fmt.Errorf("concurrent uploads must not exceed %d MiB in total", uploadDisk>>20)
 	errBrokenUpload = errors.New("the upload is incomplete")
 )
 

@@ -78,7 +78,7 @@ func TestAFileThatCannotBeSentIsNamed(t *testing.T) {
 	wantNamed("at most 64 MiB", -1, strings.NewReader(file), io.LimitReader(filler{}, picture.MaxFileBytes))
 
 	b.uploads.disk.TryAcquire(uploadDisk)
-	wantNamed("256 MiB together", -1, strings.NewReader(file), io.LimitReader(filler{}, uploadMemory))
+	wantNamed("256 MiB in total", -1, strings.NewReader(file), io.LimitReader(filler{}, uploadMemory))
 	b.uploads.disk.Release(uploadDisk)
 
 	if w := b.do("PUT /t\n\n" + file[:1000]); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "damaged") {

@@ -134,7 +134,7 @@ func (c Client) ask(ctx context.Context, call *askCall, shown card.Card, deliver
 // answerTo decides what a reply means for the card that was shown.
 func answerTo(shown card.Card, r wireReply) (Answer, error) {
 	if r.Answer == nil {
-		return Answer{}, errors.New("the background process has given no answer")
+		return Answer{}, errors.New("the background process returned no answer")
 	}
 	// The first protocol has no Response.
 	response := card.Response{Yes: r.Answer.Approved || shown.Type == card.Question, Text: r.Answer.Text}
@@ -142,7 +142,7 @@ func answerTo(shown card.Card, r wireReply) (Answer, error) {
 		response = *r.Response
 	}
 	if !shown.Accepts(response) {
-		return Answer{}, errors.New("the background process has given an answer that the request does not offer")
+		return Answer{}, errors.New("the background process returned an answer that the request does not offer")
 	}
 	answer := Answer{Response: response, Decision: Answered, Phone: r.Phone, Cut: r.Answer.Cut}
 	switch {
@@ -172,7 +172,7 @@ func cleaned(q inbox.PlainRequest, warn func(Warning)) (inbox.PlainRequest, erro
 	for _, choice := range q.Choices {
 		choice = decode("a choice", choice, warn)
 		if strings.TrimSpace(choice) == "" || seen[choice] {
-			return q, invalid("a choice must not be empty or come twice")
+			return q, invalid("a choice must not be empty or repeated")
 		}
 		size += len(choice)
 		if size > card.MaxSize {

@@ -56,7 +56,7 @@ func (s *server) dispatch(ctx context.Context, c caller, call wireCall) (wireRep
 	case *removePasskeyCall:
 		return wireReply{}, s.removePasskey(n, call.PasskeyOf)
 	}
-	return wireReply{}, fmt.Errorf("the background process does not know the call %q", h.Op)
+	return wireReply{}, fmt.Errorf("the background process does not support the operation %q", h.Op)
 }
 
 func (s *server) list(n *session) wireReply {
@@ -223,7 +223,7 @@ func (s *server) rememberFeatures(n *session) {
 			c.Features = all
 		})
 		if err != nil {
-			slog.Warn("a phone's features are not stored", "error", err)
+			slog.Warn("failed to save a phone's features", "error", err)
 		}
 	})
 }

@@ -34,7 +34,7 @@ func (s *server) carryAlarmsInBackground(ctx context.Context, n *session) {
 			continue
 		}
 		if err := s.carryAlarms(ctx, n, inbox.Options{}); err != nil && ctx.Err() == nil {
-			slog.Warn("the alarms are not carried over to the present phones", "error", s.alarmFailure(err))
+			slog.Warn("failed to transfer the alarms to the current phones", "error", s.alarmFailure(err))
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (s *server) alarms(ctx context.Context, c caller, n *session, call *alarmsC
 	var all []inbox.Alarm
 	switch {
 	case call.Alarms == nil:
-		return wireReply{}, errors.New("the call does not say what to do with alarms")
+		return wireReply{}, errors.New("the call must specify an alarm operation")
 	case call.Alarms.CheckIn != nil:
 		all = make([]inbox.Alarm, 1)
 		all[0], err = s.checkIn(ctx, n, *call.Alarms.CheckIn, o)
@@ -245,7 +245,7 @@ func (s *server) alarmFailure(err error) error {
 		return &Failure{Text: err.Error() + ": `blindpost expect --list` shows them, and --cancel deletes one", BridgeFull: true}
 	}
 	if errors.Is(err, inbox.ErrTooFast) {
-		return &Failure{Text: "the relay limits the rate, and the call has not had its turn in time", RateLimited: true}
+		return &Failure{Text: "the call timed out while waiting for the relay's rate limit", RateLimited: true}
 	}
 	if errors.Is(err, inbox.ErrTooManyPhones) {
 		return &Failure{Text: err.Error() + ": choose some with --phone"}
@@ -285,5 +285,5 @@ func (p Place) describeCannotShowAlarms(phone string) string {
 }
 
 func (p Place) describeAlarmRingsOnce(phone string) string {
-	return fmt.Sprintf("the alarm is set, but rings only once on %s, whose app is of an older version: %s", phone, p.howToUpdateApp())
+	return fmt.Sprintf("the alarm is set, but rings only once on %s, whose app is an older version: %s", phone, p.howToUpdateApp())
 }

@@ -26,7 +26,7 @@ var (
 	// ErrUnknown says that the message of a failed call may still arrive.
 	ErrUnknown = inbox.ErrUnknown
 	// ErrRateLimited is the relay's refusal, both for its rate limits and for a computer that it has not admitted.
-	ErrRateLimited = errors.New("the relay limits or does not admit this computer")
+	ErrRateLimited = errors.New("the relay is rate-limiting this computer, or has not admitted it")
 	// ErrNotAdmitted says that the relay has named admission control as the cause of its refusal.
 	ErrNotAdmitted = errors.New("the relay has not admitted this computer")
 	// ErrUnavailable says that the relay was unreachable or too slow, which a queued notification would have outlasted.
@@ -50,7 +50,7 @@ var (
 		"or at once with `blindpost daemon stop`")
 )
 
-var errUnexpectedReply = errors.New("the background process has given an unexpected reply")
+var errUnexpectedReply = errors.New("the background process returned an unexpected reply")
 
 // invalid is an [ErrInvalid] with its own words.
 type invalid string
@@ -155,7 +155,7 @@ func failure(err error) *Failure {
 	case errors.Is(err, skald.ErrTooLarge):
 		return &Failure{Text: err.Error(), TooLarge: true}
 	case errors.Is(err, skald.ErrUnconfirmed):
-		return &Failure{Text: "it was sent, but this relay does not say what it accepts: it lacks acknowledged delivery"}
+		return &Failure{Text: "it was sent, but this relay cannot confirm that: it lacks acknowledged delivery"}
 	case skald.IsCode(err, skald.CodeNotFound):
 		return &Failure{Text: "the relay does not know the phone any more: `blindpost status` says how to pair it again or remove it"}
 	}

@@ -122,15 +122,15 @@ func (s *server) admitIntroduced(ctx context.Context, c caller, n *session, in I
 	select {
 	case r = <-n.pairings:
 	case <-time.After(time.Until(window.Expires)):
-		return errors.New("the phone has not come in time: keep the app open until it has paired")
+		return errors.New("the phone did not connect in time: keep the app open until it has paired")
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	if !in.hasKeysOf(r.Peer) {
-		return errors.New("the relay has reported other keys than the phone's, so nobody was let in")
+		return errors.New("the relay reported keys that do not match the phone's, so no phone was paired")
 	}
 	if r.Peer.Status != skald.StatusPending || r.Former != "" {
-		return errors.New("the phone has offered keys that were used here before, so nobody was let in")
+		return errors.New("the phone offered keys that were used here before, so it was not paired")
 	}
 	if err := s.recordIntroduction(ctx, n, in); err != nil {
 		return err
@@ -183,7 +183,7 @@ func (s *server) awaitFirstMessage(ctx context.Context, key skald.PublicKey) err
 			return nil
 		}
 		if backoff.Sleep(ctx, firstMessagePoll) != nil {
-			return errors.New("the phone is let in, but has not connected: open the app on it")
+			return errors.New("the phone is authorised, but has not connected: open the app on it")
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (m *alarmMove) finish(ctx context.Context) (r MovedAlarms, _ error) {
 		defer func() { _ = m.client.CancelAlarm(context.WithoutCancel(ctx), probe, Options{Timeout: cancelTime}) }() // its text says what to do
 		if _, err := m.client.CheckIn(ctx, in, Options{Timeout: cancelTime}); err != nil {
 			r.Left = m.old
-			r.Err = fmt.Errorf("failed to tell whether it is another relay: %w", err)
+			r.Err = fmt.Errorf("failed to check whether it is a different relay: %w", err)
 			return r, nil
 		}
 	}

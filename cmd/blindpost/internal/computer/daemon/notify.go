@@ -99,7 +99,7 @@ func (o Options) CheckForNotify() error {
 // Prepare returns what [Client.Notify] would send, without sending it. warn may be nil.
 func Prepare(n inbox.Notification, warn func(Warning)) (inbox.Notification, Receipt, error) {
 	if len(n.Replace) > maxReplaceKey || !utf8.ValidString(n.Replace) {
-		return n, Receipt{}, invalid(fmt.Sprintf("the key for replacing must be at most %d bytes of UTF-8", maxReplaceKey))
+		return n, Receipt{}, invalid(fmt.Sprintf("the replacement key must be at most %d bytes of UTF-8", maxReplaceKey))
 	}
 	if n.URL != "" {
 		link, err := readable.Link(n.URL)

@@ -43,7 +43,7 @@ func (s *server) noteConnected() {
 		return
 	}
 	if err := s.changeConfig(func(c *config) { c.Proxy = proxy }); err != nil {
-		slog.Warn("the proxy's host is not stored", "error", err)
+		slog.Warn("failed to save the proxy's host", "error", err)
 	}
 }
 

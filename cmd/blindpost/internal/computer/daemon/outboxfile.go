@@ -89,7 +89,7 @@ func (f *outboxFile) readIntact(doc []byte) bool {
 }
 
 func (f *outboxFile) laterVersionError() error {
-	return fmt.Errorf("%s is of a later version of Blindpost: upgrade, or remove the file", f.path)
+	return fmt.Errorf("%s was written by a later version of Blindpost: upgrade, or remove the file", f.path)
 }
 
 // readStart returns all of a file, or only its start if it is over maxOutboxFile.

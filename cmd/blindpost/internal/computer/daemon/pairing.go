@@ -157,7 +157,7 @@ func (s *server) admit(ctx context.Context, c caller, n *session, name string) (
 	// It fails if the relay has reported other keys while the person compared.
 	err = agent.Approve(ctx, key, r.Fingerprint)
 	if errors.Is(err, skald.ErrNotConnected) {
-		err = &Failure{Text: "the phone is allowed here, but the connection broke before the relay had confirmed it; it is told with the next one"}
+		err = &Failure{Text: "the phone is authorised here, but the connection broke before the relay confirmed it; the relay will be told on the next connection"}
 	}
 	if r.Peer.Status == skald.StatusAuthorized || r.Former == skald.StatusRevoked {
 		s.restoreAlarmCopies(n)

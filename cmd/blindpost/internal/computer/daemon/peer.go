@@ -7,7 +7,7 @@ import (
 )
 
 // errForeignPeer says that the other end of the socket is not known to be this user's.
-var errForeignPeer = errors.New("the socket is not this user's, so its answers cannot be trusted")
+var errForeignPeer = errors.New("the socket belongs to another user, so its answers cannot be trusted")
 
 // checkPeer checks the user at the other end of a connection. The check of the socket's directory is not enough:
 // whoever can write the directory above it can swap it between that check and the connection.

@@ -53,7 +53,7 @@ func (s *server) nameByHello(n *session, key skald.PublicKey, d skald.DeviceInfo
 	}
 	name := s.freeName(n, key, cmp.Or(terminal.SanitizeLine(d.Name), d.Model))
 	if err := s.changeConfig(func(c *config) { c.Names[key] = name }); err != nil {
-		slog.Warn("a phone stays without a name", "error", err)
+		slog.Warn("failed to save a phone's name", "error", err)
 	}
 }
 
@@ -118,7 +118,7 @@ func (s *server) removeByKey(ctx context.Context, n *session, key skald.PublicKe
 		}
 	}
 	if err != nil {
-		text := fmt.Sprintf("%s is removed here and its answers no longer count, but the relay has not confirmed it and is told with the next connection: %v",
+		text := fmt.Sprintf("%s is removed here and its answers no longer count, but the relay has not confirmed it and will be told on the next connection: %v",
 			name, failure(err))
 		return wireReply{}, &Failure{Text: text, Removed: true}
 	}

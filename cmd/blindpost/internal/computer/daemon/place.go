@@ -54,7 +54,7 @@ func (p Place) prepare() error {
 		return err
 	}
 	if err := os.MkdirAll(p.runDir(), 0o700); err != nil {
-		return p.explainDenied(fmt.Errorf("failed to make a directory for the background process: %w", err))
+		return p.explainDenied(fmt.Errorf("failed to create a directory for the background process: %w", err))
 	}
 	if p.secret != nil {
 		if err := p.reclaimRunDir(); err != nil {

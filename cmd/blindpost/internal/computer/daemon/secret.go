@@ -111,7 +111,7 @@ func (p Place) Chosen(e cli.Env) (Place, error) {
 	}
 	if !e.HasSecret() || !p.isDefault(e.Environ) {
 		if p.state == "" {
-			return p, errors.New("there is no place for the state: set HOME, or name one with --state FILE")
+			return p, errors.New("there is no default location for the state: set HOME, or name a file with --state FILE")
 		}
 		return p, nil
 	}

@@ -139,7 +139,7 @@ func (p Place) Serve(ctx context.Context, idle time.Duration) error {
 		}
 	}
 	if f := failure(context.Cause(s.ctx)); f != errStopped && f != errSignalled {
-		slog.Warn("the background process ends", "reason", f.Text)
+		slog.Warn("the background process is exiting", "reason", f.Text)
 	}
 	return nil
 }

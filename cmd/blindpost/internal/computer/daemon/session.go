@@ -101,7 +101,7 @@ func (s *server) currentSession() (*session, error) {
 	defer s.mu.Unlock()
 	switch {
 	case s.switching:
-		return nil, errors.New("`blindpost pair` is changing the settings just now")
+		return nil, errors.New("`blindpost pair` is currently changing the settings")
 	case s.session == nil:
 		return nil, ErrNotPaired
 	}

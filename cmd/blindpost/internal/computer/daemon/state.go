@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-var errStateChanged = &Failure{Text: "the state or its settings were changed under the background process", Again: true}
+var errStateChanged = &Failure{Text: "the state or its settings changed while the background process was running", Again: true}
 
 // heldState is the state file of a running process. It carries on when a backup or a tool for dotfiles puts a
 // copy of the same state in the file's place. Any other change is left to the next process.

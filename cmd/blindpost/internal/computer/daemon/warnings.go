@@ -76,18 +76,18 @@ func describe(w inbox.Warning, phone string) string {
 	case inbox.PushFailing:
 		return fmt.Sprintf("%s may not ring, because the last push to it failed%s: send a test notification from the app's settings, and see the relay's log", phone, reason)
 	case inbox.PushUnknown:
-		return fmt.Sprintf("the relay has not said in time whether %s rings: allow a longer --timeout, or upgrade a relay of an older version", phone)
+		return fmt.Sprintf("the relay did not report in time whether %s rings: allow a longer --timeout, or upgrade the relay if it is an older version", phone)
 	case inbox.NotAccepted:
 		return fmt.Sprintf("the relay has refused it for %s%s", phone, reason)
 	case inbox.PhoneClock:
-		return fmt.Sprintf("the clock of %s is %s this computer's, and from seven days on they drop each other's messages: set the clock", phone, offset(w.Offset))
+		return fmt.Sprintf("the clock of %s is %s this computer's, and at a difference of seven days they drop each other's messages: set the clock", phone, offset(w.Offset))
 	case inbox.ComputerClock:
-		return fmt.Sprintf("this computer's clock is %s the relay's, and from seven days on phones drop its messages: set the clock", offset(w.Offset))
+		return fmt.Sprintf("this computer's clock is %s the relay's, and at a difference of seven days phones drop its messages: set the clock", offset(w.Offset))
 	case inbox.SharedClock:
 		return fmt.Sprintf("this computer's clock is %s the relay's, so %s may drop the messages of jobs that share this secret: "+
 			"set the clock, or update the web app there (close it completely and open it again) and export again", offset(w.Offset), phone)
 	case inbox.Delayed:
-		return fmt.Sprintf("it has not left for %s yet, for lack of a connection or because of the relay's rate limit", phone)
+		return fmt.Sprintf("it has not been sent to %s yet, because of a missing connection or the relay's rate limit", phone)
 	case inbox.NotQueued:
 		return fmt.Sprintf("the notification cannot be queued%s, so this command waits for the relay", cmp.Or(reason, " (an exported secret has no outbox that outlives the job)"))
 	case inbox.CannotRepeat:
@@ -95,7 +95,7 @@ func describe(w inbox.Warning, phone string) string {
 	case inbox.RelayCannotRepeat:
 		return "the alarm is set, but rings only once, because the relay is of an older version: upgrade it"
 	case inbox.NotToldBack:
-		return fmt.Sprintf("the alarm had rung, and the phones may not know that the silence is over%s: the next check-in tells them", reason)
+		return fmt.Sprintf("the alarm had rung, and the phones may not know that check-ins have resumed%s: the next check-in tells them", reason)
 	case inbox.NotToldCancelled:
 		return fmt.Sprintf("the alarm is cancelled, but the phones may still show that it has rung%s: dismiss it there", reason)
 	case inbox.Unsaved:

@@ -201,7 +201,7 @@ func (in *introducer) warnOfOtherState(h *host) {
 	entry := in.entryFor(h)
 	for _, known := range in.list.Hosts {
 		if isSameCommand(known, entry) && !isSameWay(known, entry) {
-			in.note("warning: %s is another state than the one that this command paired in the folder %s: "+
+			in.note("warning: %s is a different state from the one that this command paired in the folder %s: "+
 				"run it there to change the phones of that one.", entry.Name, known.Folder)
 		}
 	}

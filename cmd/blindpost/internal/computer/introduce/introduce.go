@@ -133,7 +133,7 @@ func (in *introducer) pair(ctx context.Context) (err error) {
 		return context.Cause(ctx)
 	}
 	if failed := in.failedHosts(); len(failed) > 0 {
-		return fmt.Errorf("it has failed for %s; running it again does only what is missing", titles(failed))
+		return fmt.Errorf("pairing failed for %s; run the command again to finish the remaining steps", titles(failed))
 	}
 	return nil
 }

@@ -190,7 +190,7 @@ func (in *introducer) confirmPairings(ctx context.Context, phone daemon.Phone, p
 	}
 	in.questionMu.Lock()
 	in.printList("A phone that is paired twice counts twice for --approvals, so check these hosts:", reasons)
-	isConfirmed := in.Confirm(ctx, fmt.Sprintf("Is %s another phone than those, and may it pair there", phone.Name))
+	isConfirmed := in.Confirm(ctx, fmt.Sprintf("Is %s a different phone from those, and may it pair there", phone.Name))
 	in.questionMu.Unlock()
 	return in.runStep(ctx, pairings, func(ctx context.Context, p *pairing) error {
 		if p.confirmationReason != "" && !isConfirmed {

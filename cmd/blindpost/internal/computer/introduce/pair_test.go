@@ -104,7 +104,7 @@ func TestTheEndOfALoginIsExplained(t *testing.T) {
 		{1, "", banner + "blindpost: Command not found.\n", "blindpost was not found"},
 		{1, "", "blindpost: Befehl nicht gefunden.\n", "blindpost was not found"},
 		{1, "This account is currently not available.\n", banner, "the account has the shell nologin"},
-		{1, "", banner, "it has ended with the status 1 before blindpost started"},
+		{1, "", banner, "the command exited with status 1 before blindpost started"},
 		{255, "", banner + "Permission denied (publickey).\n", "Permission denied"},
 		{1, greeting + "\n", "the disk is full\n", "the disk is full"},
 	} {

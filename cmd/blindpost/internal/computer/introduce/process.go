@@ -164,15 +164,15 @@ func explainEnd(status int, stdout, stderr string) error {
 	case status == statusMisuse && lacksFlag:
 		return errors.New("its blindpost is too old: upgrade it to v0.5.0 or later")
 	case status == 0:
-		return errors.New("it has ended early: the command must pass standard input on to blindpost, as `docker exec -i` does")
+		return errors.New("the command exited early: the command must pass standard input on to blindpost, as `docker exec -i` does")
 	case strings.Contains(stdout+stderr, "account is currently not available"):
 		return errors.New("the account has the shell nologin, and cannot run commands: " +
 			"log in with another one, as in --via 'ssh HOST sudo -u ACCOUNT blindpost'")
 	case status == statusSSH || hasStarted:
-		return errors.New(cmp.Or(last, fmt.Sprintf("it has ended with the status %d", status)))
+		return errors.New(cmp.Or(last, fmt.Sprintf("the command exited with status %d", status)))
 	}
 	// The output may be only a banner, so it is not presented as the cause.
-	text := fmt.Sprintf("it has ended with the status %d before blindpost started: check the command, and that the account has a shell", status)
+	text := fmt.Sprintf("the command exited with status %d before blindpost started: check the command, and that the account has a shell", status)
 	if output := strings.TrimSpace(last + " " + lastLine(stdout)); output != "" {
 		text += ". Its last output was: " + output
 	}

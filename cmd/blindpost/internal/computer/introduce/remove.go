@@ -260,7 +260,7 @@ func (in *introducer) checkSameState(h *host, named namedPhone) error {
 		switch {
 		case !isSameCommand(known, entry) || known.ID == "":
 		case known.Folder != entry.Folder:
-			return fmt.Errorf("it is another state than the one that this command paired in the folder %s: run it there", known.Folder)
+			return fmt.Errorf("it is a different state from the one that this command paired in the folder %s: run it there", known.Folder)
 		default:
 			return errors.New("it no longer has the state that this computer has introduced, and a copy or secret of that state may still have the phone")
 		}

@@ -22,7 +22,7 @@ const relayWait = replyWait - 5*time.Second
 
 var (
 	errPhonesChanged = errors.New("another phone has been paired there meanwhile: run this again")
-	errRelaySilent   = errors.New("the relay does not answer it")
+	errRelaySilent   = errors.New("it gets no answer from the relay")
 )
 
 // hostEnd answers an introducer.

@@ -34,7 +34,7 @@ var destination = sync.OnceValue(func() *regexp.Regexp {
 func SSH(host string) (Target, error) {
 	parts := destination().FindStringSubmatch(host)
 	if parts == nil {
-		return Target{}, errors.New("it must be a host as ssh takes it, such as nas or deploy@web1; options belong into ssh's configuration or into --via")
+		return Target{}, errors.New("it must be an ssh destination, such as nas or deploy@web1; put options in ssh's configuration or in --via")
 	}
 	name, _, _ := strings.Cut(parts[3], ":")
 	_, err := netip.ParseAddr(name)
