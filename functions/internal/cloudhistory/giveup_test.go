@@ -5,6 +5,8 @@ package cloudhistory
 import (
 	"context"
 	"encoding/json"
+	"regexp"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,10 +68,12 @@ func check(t *testing.T, p history.Plan, planted Planted) []history.Finding {
 	return h.Check()
 }
 
-// forgetOwnCloses never marks a close as the relay's own.
+var givesUp = regexp.MustCompile(`\.(GiveUp|closedJob)\(`)
+
+// forgetOwnCloses does not mark the close after a given-up frame as the relay's own.
 func forgetOwnCloses(o *relay.Options, _ func() *relay.Relay) {
 	o.Table = &engine.MutantTable{Table: o.Table, OnWrite: func(_ context.Context, op table.Op) (table.Op, bool) {
-		if strings.HasPrefix(op.Key.Partition, relay.ConnPartition) && op.Set["cl"].Num() == 1 {
+		if strings.HasPrefix(op.Key.Partition, relay.ConnPartition) && op.Set["cl"].Num() == 1 && givesUp.Match(debug.Stack()) {
 			op.Set = table.Attrs{"cl": table.Number(0)}
 		}
 		return op, true

@@ -49,10 +49,17 @@ func (n *namespace) scene(s Step) {
 			h.after(slowest, func() { phone.suffer(Step{Do: "vanish", For: 3 * time.Minute}) })
 		})
 		h.within(2*time.Minute, func() { agent.send(phone.me, 1, 1) })
-	case "send and vanish": // a phone misses a message, sends two of its own into a fault, and loses its network
+	case "send and vanish": // a phone misses a message, sends into a fault, and loses its network
 		phone.strike(Step{Do: "deaf"})
 		agent.send(phone.me, 1, 0)
-		h.after(faultAfter+slowest, func() { phone.send(0, 2, 0) })
+		h.after(faultAfter+slowest, func() {
+			if s.N%2 == 0 {
+				phone.send(0, 2, 0)
+			} else if phone.sock != nil {
+				// One frame alone: the failed answer to a second one would tell the relay that the connection is lost.
+				phone.sock.binary(field(fPresenceRequest, nil))
+			}
+		})
 		h.after(faultAfter+3*slowest, func() { phone.suffer(Step{Do: "vanish", For: s.For - 20*time.Second}) })
 	case "doze": // a phone reads late, and connects again
 		phone.strike(Step{Do: "stall", For: s.For / 4})
