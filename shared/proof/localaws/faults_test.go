@@ -6,12 +6,11 @@ import (
 	"bytes"
 	"encoding/base64"
 	"math/rand/v2"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"blindpost/shared/gateway/apigw/record"
+	"blindpost/shared/gateway/apigw"
 	"blindpost/shared/proof/localaws"
 )
 
@@ -161,8 +160,8 @@ func (h *household) dialPhonePatiently() *member {
 	}
 }
 
-// A frame that can never be handled is tried as often as the queue says, then put
-// aside; its peer is told by the end of the connection, and nobody else notices.
+// A frame that can never be handled is tried ingress-attempts times, then given
+// up; its peer is told by the end of the connection, and nobody else notices.
 func TestPoison(t *testing.T) {
 	t.Parallel() // it mostly waits
 	f := open(t, plan{ingress: true, stack: localaws.Options{
@@ -193,23 +192,15 @@ func TestPoison(t *testing.T) {
 	if tries.Load() == 0 {
 		t.Fatal("the poison was never seen")
 	}
-	dead := f.Queues.Dead(f.Ingress)
-	for end := time.Now().Add(patience); len(dead) == 0 && time.Now().Before(end); dead = f.Queues.Dead(f.Ingress) {
-		time.Sleep(100 * time.Millisecond) // until the queue has looked
-	}
-	if len(dead) != 1 || dead[0].Group == "" {
-		t.Fatalf("%d messages were put aside", len(dead))
-	}
-	r, ok, err := record.Parse(dead[0].Body)
-	if err != nil || !ok {
-		t.Fatalf("%v, %v", ok, err)
-	}
-	if text, err := r.Text(); err != nil || !strings.Contains(text, "poison 12345") {
-		t.Error("another frame was put aside")
+	if _, _, err := f.Log.Await(apigw.GaveUpMessage, 0, nil, patience); err != nil {
+		t.Fatalf("no function has logged the frame that was given up: %v", err)
 	}
 	again := h.dialAgent()
 	again.send(h.letter(2))
 	phone.wantLetters(2, 2, false)
+	if dead := f.Queues.Dead(f.Ingress); len(dead) != 0 {
+		t.Errorf("the queue has %d dead letters, want none", len(dead))
+	}
 }
 
 // containsFrame reports whether a request to the table carries some bytes, in base64
