@@ -1,15 +1,15 @@
-// Package tcpproxy is a stretch of network between a peer and a relay, for tests of
-// what happens when it fails. It promises:
+// Package tcpproxy is a TCP proxy between a peer and a relay, for tests of what happens when the
+// network fails. It promises:
 //
-//   - While nothing is wrong, it carries all bytes in both directions, in order. Who
-//     says goodbye in one direction (a FIN) may still be told the rest of the other.
-//   - Frozen, it is a phone in a tunnel: neither end is told, nothing is closed, and
-//     nothing arrives but what was being handed on at that moment. It soon reads no
-//     more either, so that a sender's window fills up as it would in a real network. A
-//     connection that is made in that time is frozen from the start.
-//   - Thawed, what was under way arrives.
-//   - Cut, all its connections break with a reset, which both ends notice, also when
-//     it was frozen. New ones can be made.
+//   - While nothing is wrong, it carries all bytes in both directions, in order. A FIN in one
+//     direction leaves the other open.
+//   - After Freeze the network is silent: neither end is told, nothing is closed, and nothing
+//     arrives but what was being handed on at that moment. It soon reads no more either, so that a
+//     sender's window fills up as it would in a real network. A connection that is made in that
+//     time is frozen from the start.
+//   - After Thaw, what was under way arrives.
+//   - Cut breaks all connections with a reset, which both ends notice, also when it was frozen. New
+//     ones can be made.
 //   - When the target cannot be reached, a connection is closed at once.
 //   - It ends with the test, and leaves no connection and no goroutine.
 //
@@ -35,16 +35,16 @@ type Proxy struct {
 	pipes    sync.WaitGroup
 
 	mu       sync.Mutex
-	woken    *sync.Cond // something has changed for who waits
+	woken    *sync.Cond // signals a change of the fields below
 	up, down bool       // frozen towards the target, and from it
 	closed   bool
 	open     map[*link]bool
 }
 
-// link is one connection of a peer and the one that carries it on.
+// link is a peer's connection to the proxy (near), and the proxy's to the target (far).
 type link struct {
 	near, far *net.TCPConn
-	ended     int // directions
+	ended     int // number of directions that have ended
 }
 
 // New makes a proxy in front of the TCP address target.
@@ -83,7 +83,8 @@ func (x *Proxy) Thaw() { x.set(false, false) }
 func (x *Proxy) set(up, down bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.up, x.down = up, down
+	x.up = up
+	x.down = down
 	x.woken.Broadcast()
 }
 
@@ -92,7 +93,8 @@ func (x *Proxy) Cut() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for l := range x.open {
-		_, _ = l.near.SetLinger(0), l.far.SetLinger(0)
+		_ = l.near.SetLinger(0)
+		_ = l.far.SetLinger(0)
 	}
 	x.closeAll()
 }
@@ -107,10 +109,11 @@ func (x *Proxy) end() {
 	x.pipes.Wait()
 }
 
-// closeAll needs the lock.
+// closeAll closes all links. The caller holds mu.
 func (x *Proxy) closeAll() {
 	for l := range x.open {
-		_, _ = l.near.Close(), l.far.Close()
+		_ = l.near.Close()
+		_ = l.far.Close()
 	}
 	clear(x.open)
 	x.woken.Broadcast()
@@ -131,12 +134,13 @@ func (x *Proxy) accept() {
 	}
 }
 
-// adopt begins to carry, unless the proxy has ended meanwhile.
+// adopt starts forwarding on a link, unless the proxy has been closed.
 func (x *Proxy) adopt(l *link) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
-		_, _ = l.near.Close(), l.far.Close()
+		_ = l.near.Close()
+		_ = l.far.Close()
 		return
 	}
 	x.open[l] = true
@@ -160,10 +164,10 @@ func (x *Proxy) pipe(l *link, to, from *net.TCPConn, frozen *bool) {
 		switch {
 		case errors.Is(err, io.EOF): // the other side may still have something to say
 			_ = to.CloseWrite()
-			x.over(l, 1)
+			x.endDirections(l, 1)
 			return
 		case err != nil:
-			x.over(l, 2)
+			x.endDirections(l, 2)
 			return
 		}
 	}
@@ -180,14 +184,16 @@ func (x *Proxy) awaitThaw(l *link, frozen *bool) bool {
 	return x.open[l]
 }
 
-// over closes a link of which both directions have ended.
-func (x *Proxy) over(l *link, directions int) {
+// endDirections records that directions of a link have ended, and closes the link once both have.
+func (x *Proxy) endDirections(l *link, directions int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if l.ended += directions; l.ended < 2 || !x.open[l] {
+	l.ended += directions
+	if l.ended < 2 || !x.open[l] {
 		return
 	}
-	_, _ = l.near.Close(), l.far.Close()
+	_ = l.near.Close()
+	_ = l.far.Close()
 	delete(x.open, l)
 	x.woken.Broadcast()
 }

@@ -14,8 +14,8 @@ import (
 	"blindpost/shared/proof/port"
 )
 
-// patience is how long a test waits for what has to come.
-const patience = 20 * time.Second
+// waitTimeout is how long a test waits for what has to come.
+const waitTimeout = 20 * time.Second
 
 // pair is the two ends of a connection through the proxy.
 type pair struct{ peer, server *net.TCPConn }
@@ -41,7 +41,7 @@ func network(t *testing.T) (x *Proxy, connect func() pair) {
 		}
 		t.Cleanup(func() { _, _ = near.Close(), far.Close() })
 		for _, c := range []net.Conn{near, far} {
-			_ = c.SetDeadline(time.Now().Add(patience))
+			_ = c.SetDeadline(time.Now().Add(waitTimeout))
 		}
 		return pair{near.(*net.TCPConn), far.(*net.TCPConn)}
 	}
@@ -69,7 +69,7 @@ func wantRead(t *testing.T, c net.Conn, text string) {
 	}
 }
 
-// A goodbye in one direction does not end the other.
+// A FIN in one direction does not end the other.
 func TestCarriesBothWays(t *testing.T) {
 	_, connect := network(t)
 	p := connect()
@@ -90,8 +90,7 @@ func TestCarriesBothWays(t *testing.T) {
 	}
 }
 
-// stalled writes until the window is full, and returns how much that was. It is more
-// than any socket buffers.
+// stalled writes until the window is full, and returns how much that was. all must exceed the socket buffers.
 func stalled(t *testing.T, c *net.TCPConn, all []byte) int {
 	t.Helper()
 	_ = c.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
@@ -99,12 +98,12 @@ func stalled(t *testing.T, c *net.TCPConn, all []byte) int {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("all of %d bytes went into a frozen network: %d, %v", len(all), n, err)
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(patience))
+	_ = c.SetWriteDeadline(time.Now().Add(waitTimeout))
 	return n
 }
 
-// wantSilence wants that nothing more than what one direction holds has arrived, and
-// no end either. It returns what has.
+// wantSilence checks that at most one chunk arrives and that the connection stays open. It returns
+// what arrived.
 func wantSilence(t *testing.T, c *net.TCPConn) []byte {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -112,7 +111,7 @@ func wantSilence(t *testing.T, c *net.TCPConn) []byte {
 	if !errors.Is(err, os.ErrDeadlineExceeded) || len(got) > chunk {
 		t.Fatalf("a frozen network carried %d bytes, and then %v", len(got), err)
 	}
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(waitTimeout))
 	return got
 }
 
@@ -143,7 +142,7 @@ func TestFreezeAndThaw(t *testing.T) {
 	}
 }
 
-// A peer that hangs up in a tunnel is not heard of before it ends.
+// A close during a freeze reaches the other end only after the thaw.
 func TestGoodbyeInATunnel(t *testing.T) {
 	x, connect := network(t)
 	p := connect()
@@ -151,11 +150,11 @@ func TestGoodbyeInATunnel(t *testing.T) {
 	write(t, p.peer, "last words")
 	_ = p.peer.Close()
 	if got := wantSilence(t, p.server); len(got) != 0 {
-		t.Fatalf("%q came through", got)
+		t.Fatalf("%q passed the frozen proxy, want nothing", got)
 	}
 	x.Thaw()
 	if got, err := io.ReadAll(p.server); err != nil || string(got) != "last words" {
-		t.Fatalf("read %q, %v", got, err)
+		t.Fatalf("read %q, %v, want what the peer wrote before it closed", got, err)
 	}
 }
 
@@ -166,13 +165,13 @@ func TestConnectInATunnel(t *testing.T) {
 	p := connect()
 	write(t, p.peer, "hello")
 	if got := wantSilence(t, p.server); len(got) != 0 {
-		t.Fatalf("%q came through", got)
+		t.Fatalf("%q passed the frozen proxy, want nothing", got)
 	}
 	x.Thaw()
 	wantRead(t, p.server, "hello")
 }
 
-// Half a network: the peer hears, and is not heard.
+// After FreezeUp the peer still receives, but what it sends is held back.
 func TestFreezeUp(t *testing.T) {
 	x, connect := network(t)
 	p := connect()
@@ -193,7 +192,7 @@ func TestFreezeUp(t *testing.T) {
 	}
 }
 
-// Both ends notice, from a tunnel as well; and new connections are none of it.
+// Both ends notice a Cut, also during a freeze. New connections are unaffected.
 func TestCut(t *testing.T) {
 	for name, before := range map[string]func(*Proxy){
 		"flowing": func(*Proxy) {}, "frozen": (*Proxy).Freeze, "frozen up": (*Proxy).FreezeUp,
@@ -227,7 +226,7 @@ func TestServerThatBreaks(t *testing.T) {
 	_ = p.server.SetLinger(0)
 	_ = p.server.Close()
 	if n, err := p.peer.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("read %d bytes, %v", n, err)
+		t.Fatalf("read %d bytes, %v, want the end of the connection", n, err)
 	}
 }
 
@@ -239,15 +238,15 @@ func TestNoServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(waitTimeout))
 		if n, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("read %d bytes, %v", n, err)
+			t.Errorf("read %d bytes, %v, want the end of the connection", n, err)
 		}
 		_ = c.Close()
 	}
 }
 
-// What has ended on both sides is kept by nobody, and the end of the test ends the rest.
+// The proxy forgets connections that both sides have closed, and the test's cleanup closes the rest.
 func TestNothingIsLeft(t *testing.T) {
 	var x *Proxy
 	var p pair
@@ -260,10 +259,10 @@ func TestNothingIsLeft(t *testing.T) {
 		}
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		late := time.AfterFunc(patience, x.woken.Broadcast)
+		late := time.AfterFunc(waitTimeout, x.woken.Broadcast)
 		for began := time.Now(); len(x.open) > 0; x.woken.Wait() {
-			if time.Since(began) >= patience {
-				t.Fatalf("%d connections of nobody are open", len(x.open))
+			if time.Since(began) >= waitTimeout {
+				t.Fatalf("the proxy still holds %d closed connections", len(x.open))
 			}
 		}
 		late.Stop()
@@ -279,6 +278,6 @@ func TestNothingIsLeft(t *testing.T) {
 		t.Errorf("%d connections are left", len(x.open))
 	}
 	if _, err := net.Dial("tcp", x.Address()); err == nil {
-		t.Error("it still listens")
+		t.Error("the proxy still listens after the test has ended")
 	}
 }
