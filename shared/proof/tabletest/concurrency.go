@@ -12,9 +12,9 @@ import (
 
 const goroutines = 50
 
-// together runs do in many goroutines that start at the same moment and waits
+// concurrently runs do in many goroutines that start at the same moment and waits
 // for them. They report errors with f.Errorf, which may be called from anywhere.
-func together(do func(worker int)) {
+func concurrently(do func(worker int)) {
 	var wg sync.WaitGroup
 	start := make(chan struct{})
 	for worker := range goroutines {
@@ -32,15 +32,15 @@ var concurrencyCases = []testCase{
 		const limit, attempts = 200, 8 // 400 in all
 		f.put("n", table.Attrs{"n": table.Number(0)})
 		var done atomic.Int64
-		together(func(int) {
+		concurrently(func(int) {
 			for range attempts {
-				_, err := persistWrite(f.tbl, table.Op{Action: table.Update, Key: f.key("n"), Add: map[string]int64{"n": 1},
+				_, err := retryWrite(f.tbl, table.Op{Action: table.Update, Key: f.key("n"), Add: map[string]int64{"n": 1},
 					Conds: []table.Cond{table.IfLess("n", limit)}})
 				switch {
 				case err == nil:
 					done.Add(1)
 				case !errors.Is(err, table.ErrCondition):
-					f.Errorf("write: %v", err)
+					f.Errorf("Write = %v, want nil or ErrCondition", err)
 				}
 			}
 		})
@@ -53,9 +53,9 @@ var concurrencyCases = []testCase{
 		const limit, attempts = 200, 5 // 250 in all
 		f.put("n", table.Attrs{"n": table.Number(0)})
 		var done atomic.Int64
-		together(func(worker int) {
+		concurrently(func(worker int) {
 			for i := range attempts {
-				err := persistTransact(f.tbl,
+				err := retryTransact(f.tbl,
 					table.Op{Action: table.Update, Key: f.key("n"), Add: map[string]int64{"n": 1}, Conds: []table.Cond{table.IfLess("n", limit)}},
 					table.Op{Action: table.Put, Key: f.key(fmt.Sprintf("m/%02d/%d", worker, i)), Set: table.Attrs{"b": table.Bytes(filled(200, 1))},
 						Conds: []table.Cond{table.IfAbsent()}},
@@ -66,10 +66,10 @@ var concurrencyCases = []testCase{
 				case errors.Is(err, table.ErrCondition):
 					var condition *table.ConditionError
 					if !errors.As(err, &condition) || condition.Op != 0 {
-						f.Errorf("transact: %v", err)
+						f.Errorf("Transact = %v, want a ConditionError for operation 0", err)
 					}
 				default:
-					f.Errorf("transact: %v", err)
+					f.Errorf("Transact = %v, want nil or ErrCondition", err)
 				}
 			}
 		})
@@ -82,19 +82,19 @@ var concurrencyCases = []testCase{
 	{"only one of many creates an item", func(f *fixture) {
 		for round := range 10 {
 			var winner, winners atomic.Int64
-			together(func(worker int) {
-				_, err := persistWrite(f.tbl, table.Op{Action: table.Put, Key: f.key(fmt.Sprint(round)), Set: table.Attrs{"by": table.Number(int64(worker))},
+			concurrently(func(worker int) {
+				_, err := retryWrite(f.tbl, table.Op{Action: table.Put, Key: f.key(fmt.Sprint(round)), Set: table.Attrs{"by": table.Number(int64(worker))},
 					Conds: []table.Cond{table.IfAbsent()}})
 				switch {
 				case err == nil:
 					winners.Add(1)
 					winner.Store(int64(worker))
 				case !errors.Is(err, table.ErrCondition):
-					f.Errorf("write: %v", err)
+					f.Errorf("Write = %v, want nil or ErrCondition", err)
 				}
 			})
 			if winners.Load() != 1 {
-				f.Fatalf("%d winners", winners.Load())
+				f.Fatalf("%d conditional puts succeeded, want 1", winners.Load())
 			}
 			f.wantItem(fmt.Sprint(round), table.Attrs{"by": table.Number(winner.Load())}, time.Time{})
 		}
@@ -102,7 +102,7 @@ var concurrencyCases = []testCase{
 	{"transactions that race on a version form one history", func(f *fixture) {
 		const each = 4
 		f.put("head", table.Attrs{"version": table.Number(0)})
-		together(func(worker int) {
+		concurrently(func(worker int) {
 			for wins := 0; wins < each; {
 				it, err := f.tbl.Get(background(), f.key("head"))
 				if err != nil {
@@ -110,7 +110,7 @@ var concurrencyCases = []testCase{
 					return
 				}
 				version := it.Attrs["version"].Num()
-				err = persistTransact(f.tbl,
+				err = retryTransact(f.tbl,
 					table.Op{Action: table.Update, Key: f.key("head"), Set: table.Attrs{"version": table.Number(version + 1), "by": table.Number(int64(worker))},
 						Conds: []table.Cond{table.IfEqual("version", table.Number(version))}},
 					// No condition: if two won the same version, one would overwrite
@@ -121,7 +121,7 @@ var concurrencyCases = []testCase{
 				case err == nil:
 					wins++
 				case !errors.Is(err, table.ErrCondition):
-					f.Errorf("transact: %v", err)
+					f.Errorf("Transact = %v, want nil or ErrCondition", err)
 					return
 				}
 			}
@@ -133,7 +133,7 @@ var concurrencyCases = []testCase{
 		wins := map[int64]int{}
 		for i, it := range log {
 			if it.Key.Sort != fmt.Sprintf("log/%06d", i) {
-				f.Fatalf("entry %d is %s", i, describe(it))
+				f.Fatalf("entry %d is %s, want consecutive versions", i, describe(it))
 			}
 			wins[it.Attrs["by"].Num()]++
 		}
@@ -149,12 +149,12 @@ var concurrencyCases = []testCase{
 		f.put("n", table.Attrs{"n": table.Number(0)})
 		var begun, done atomic.Int64
 		seen := make([]atomic.Int64, goroutines*each)
-		together(func(worker int) {
+		concurrently(func(worker int) {
 			last := int64(-1)
 			for range each {
 				begun.Add(1)
 				atLeast := done.Load()
-				old, err := persistWrite(f.tbl, table.Op{Action: table.Update, Key: f.key("n"), Add: map[string]int64{"n": 1}})
+				old, err := retryWrite(f.tbl, table.Op{Action: table.Update, Key: f.key("n"), Add: map[string]int64{"n": 1}})
 				if err != nil {
 					f.Errorf("write: %v", err)
 					return
@@ -162,7 +162,7 @@ var concurrencyCases = []testCase{
 				done.Add(1)
 				n := old.Attrs["n"].Num()
 				if n < atLeast || n <= last || n >= begun.Load() {
-					f.Errorf("counted from %d; %d were done before, %d begun, my last was %d", n, atLeast, begun.Load(), last)
+					f.Errorf("Write returned the old count %d, want at least %d, less than %d, and more than this worker's last, %d", n, atLeast, begun.Load(), last)
 					return
 				}
 				last = n
@@ -172,28 +172,28 @@ var concurrencyCases = []testCase{
 				atLeast = done.Load()
 				it, err := f.tbl.Get(background(), f.key("n"))
 				if n := it.Attrs["n"].Num(); err != nil || n < atLeast || n > begun.Load() {
-					f.Errorf("get: %d, %v; %d were done before, %d begun", n, err, atLeast, begun.Load())
+					f.Errorf("Get = %d, %v, want a count from %d to %d", n, err, atLeast, begun.Load())
 					return
 				}
 			}
 		})
 		for n := range seen {
 			if seen[n].Load() != 1 {
-				f.Errorf("%d writes counted from %d", seen[n].Load(), n)
+				f.Errorf("%d writes saw the old count %d, want 1", seen[n].Load(), n)
 			}
 		}
 	}},
 	{"each reads what it wrote", func(f *fixture) {
-		together(func(worker int) {
+		concurrently(func(worker int) {
 			prefix := fmt.Sprintf("w/%02d/", worker)
 			for i := range 6 {
 				attrs := table.Attrs{"i": table.Number(int64(i))}
 				k := f.key(prefix + fmt.Sprint(i))
 				var err error
 				if i%2 == 0 {
-					_, err = persistWrite(f.tbl, table.Op{Action: table.Put, Key: k, Set: attrs})
+					_, err = retryWrite(f.tbl, table.Op{Action: table.Put, Key: k, Set: attrs})
 				} else {
-					err = persistTransact(f.tbl, table.Op{Action: table.Put, Key: k, Set: attrs})
+					err = retryTransact(f.tbl, table.Op{Action: table.Put, Key: k, Set: attrs})
 				}
 				if err != nil {
 					f.Errorf("put: %v", err)
@@ -201,21 +201,21 @@ var concurrencyCases = []testCase{
 				}
 				it, err := f.tbl.Get(background(), k)
 				if err != nil || it.Attrs["i"].Num() != int64(i) {
-					f.Errorf("get after put: %s, %v", describe(it), err)
+					f.Errorf("get after put: %s, %v, want i = %d", describe(it), err, i)
 					return
 				}
 				p, err := f.tbl.Query(background(), table.Query{Partition: f.partition, Prefix: prefix})
 				if err != nil || len(p.Items) != i+1 {
-					f.Errorf("query after %d puts: %s, %v", i+1, sorts(p.Items), err)
+					f.Errorf("query after %d puts: %s, %v, want all of them", i+1, sorts(p.Items), err)
 					return
 				}
 			}
 			k := f.key(prefix + "0")
-			if _, err := persistWrite(f.tbl, table.Op{Action: table.Delete, Key: k}); err != nil {
+			if _, err := retryWrite(f.tbl, table.Op{Action: table.Delete, Key: k}); err != nil {
 				f.Errorf("delete: %v", err)
 			}
 			if _, err := f.tbl.Get(background(), k); !errors.Is(err, table.ErrNotFound) {
-				f.Errorf("get after delete: %v", err)
+				f.Errorf("get after delete: %v, want ErrNotFound", err)
 			}
 		})
 	}},
@@ -227,15 +227,16 @@ var concurrencyCases = []testCase{
 		for i := range accounts {
 			f.write(table.Op{Action: table.Put, Key: account(i), Set: table.Attrs{"credit": table.Number(start), "debt": table.Number(0)}})
 		}
-		together(func(worker int) {
+		concurrently(func(worker int) {
 			for i := range 6 {
-				from, to := worker+i, worker+i+1+i%(accounts-1)
-				err := persistTransact(f.tbl,
+				from := worker + i
+				to := worker + i + 1 + i%(accounts-1)
+				err := retryTransact(f.tbl,
 					table.Op{Action: table.Update, Key: account(from), Add: map[string]int64{"credit": -1, "debt": 1}, Conds: []table.Cond{table.IfLess("debt", start)}},
 					table.Op{Action: table.Update, Key: account(to), Add: map[string]int64{"credit": 1}},
 				)
 				if err != nil && !errors.Is(err, table.ErrCondition) {
-					f.Errorf("transact: %v", err)
+					f.Errorf("Transact = %v, want nil or ErrCondition", err)
 				}
 			}
 		})

@@ -8,21 +8,21 @@ import (
 
 var expiryCases = []testCase{
 	{"present until just before, absent from the very moment", func(f *fixture) {
-		expires := f.soon(10)
+		expires := f.inSeconds(10)
 		f.putExpiring("s", table.Attrs{"a": table.Number(1)}, expires)
 		f.put("t", nil)
 		f.clock.AdvanceTo(expires.Add(-1))
 		f.wantItem("s", table.Attrs{"a": table.Number(1)}, expires)
-		f.wantSorts(table.Query{}, "s", "t")
+		f.wantSortKeys(table.Query{}, "s", "t")
 		f.clock.AdvanceTo(expires)
 		f.wantAbsent("s")
-		f.wantSorts(table.Query{}, "t")
+		f.wantSortKeys(table.Query{}, "t")
 		f.clock.Advance(time.Hour)
 		f.wantAbsent("s")
 		f.wantItem("t", table.Attrs{}, time.Time{})
 	}},
 	{"is rounded up to whole seconds", func(f *fixture) {
-		whole := f.soon(10)
+		whole := f.inSeconds(10)
 		f.putExpiring("s", nil, whole.Add(-time.Second+1))
 		f.wantItem("s", table.Attrs{}, whole)
 		f.write(table.Op{Action: table.Update, Key: f.key("t"), Expires: whole.Add(-time.Millisecond)})
@@ -30,21 +30,21 @@ var expiryCases = []testCase{
 		f.transact(table.Op{Action: table.Put, Key: f.key("u"), Expires: whole.Add(-time.Nanosecond)})
 		f.wantItem("u", table.Attrs{}, whole)
 		f.clock.AdvanceTo(whole.Add(-1))
-		f.wantSorts(table.Query{}, "s", "t", "u")
+		f.wantSortKeys(table.Query{}, "s", "t", "u")
 		f.clock.AdvanceTo(whole)
-		f.wantSorts(table.Query{})
+		f.wantSortKeys(table.Query{})
 	}},
 	{"any time zone", func(f *fixture) {
-		expires := f.soon(10)
+		expires := f.inSeconds(10)
 		f.putExpiring("s", nil, expires.In(time.FixedZone("east", 5*3600)))
 		f.wantItem("s", table.Attrs{}, expires)
 	}},
 	{"in the past is absent at once", func(f *fixture) {
 		f.put("s", table.Attrs{"a": table.Number(1)})
-		f.putExpiring("s", table.Attrs{"a": table.Number(2)}, f.soon(-10))
+		f.putExpiring("s", table.Attrs{"a": table.Number(2)}, f.inSeconds(-10))
 		f.wantAbsent("s")
 		f.wantNone(f.put("s", table.Attrs{"a": table.Number(3)}))
-		f.write(table.Op{Action: table.Update, Key: f.key("s"), Expires: f.soon(0)})
+		f.write(table.Op{Action: table.Update, Key: f.key("s"), Expires: f.inSeconds(0)})
 		f.wantAbsent("s")
 		f.putExpiring("t", nil, time.Unix(1, 0))
 		f.wantAbsent("t")
@@ -57,9 +57,9 @@ var expiryCases = []testCase{
 	{"an expired item is absent for every operation", func(f *fixture) {
 		attrs := table.Attrs{"n": table.Number(5), "x": table.String("x")}
 		for _, name := range []string{"put", "update", "delete", "if exists", "if absent", "if none", "if equal", "checked", "transacted"} {
-			f.putExpiring(name, attrs, f.soon(10))
+			f.putExpiring(name, attrs, f.inSeconds(10))
 		}
-		f.clock.AdvanceTo(f.soon(10))
+		f.clock.AdvanceTo(f.inSeconds(10))
 
 		f.wantNone(f.put("put", nil))
 		f.wantItem("put", table.Attrs{}, time.Time{})
@@ -85,17 +85,17 @@ var expiryCases = []testCase{
 		f.wantItem("transacted", table.Attrs{"y": table.Number(1)}, time.Time{})
 	}},
 	{"an update that only moves the expiry cannot revive", func(f *fixture) {
-		f.putExpiring("s", table.Attrs{"a": table.Number(1)}, f.soon(10))
-		f.putExpiring("t", table.Attrs{"a": table.Number(1)}, f.soon(10))
-		f.clock.AdvanceTo(f.soon(10))
-		f.write(table.Op{Action: table.Update, Key: f.key("s"), Expires: f.soon(100)})
-		f.wantItem("s", table.Attrs{}, f.soon(100))
+		f.putExpiring("s", table.Attrs{"a": table.Number(1)}, f.inSeconds(10))
+		f.putExpiring("t", table.Attrs{"a": table.Number(1)}, f.inSeconds(10))
+		f.clock.AdvanceTo(f.inSeconds(10))
+		f.write(table.Op{Action: table.Update, Key: f.key("s"), Expires: f.inSeconds(100)})
+		f.wantItem("s", table.Attrs{}, f.inSeconds(100))
 		f.write(table.Op{Action: table.Update, Key: f.key("t"), KeepForever: true})
 		f.wantItem("t", table.Attrs{}, time.Time{})
 	}},
 	{"what is deleted when it has expired does not come back with the clock", func(f *fixture) {
 		for _, sort := range []string{"written", "transacted", "together"} {
-			f.putExpiring(sort, nil, f.soon(10))
+			f.putExpiring(sort, nil, f.inSeconds(10))
 		}
 		f.clock.Advance(time.Minute)
 		f.write(table.Op{Action: table.Delete, Key: f.key("written")})
@@ -104,26 +104,26 @@ var expiryCases = []testCase{
 			table.Op{Action: table.Delete, Key: f.key("together")},
 		)
 		f.clock.Advance(-time.Minute)
-		f.wantSorts(table.Query{})
+		f.wantSortKeys(table.Query{})
 	}},
 	{"a moved expiry is the one that counts", func(f *fixture) {
-		first, second := f.soon(10), f.soon(20)
+		first, second := f.inSeconds(10), f.inSeconds(20)
 		for _, sort := range []string{"later", "forever", "replaced", "sooner"} {
 			f.putExpiring(sort, nil, first)
 		}
 		f.write(table.Op{Action: table.Update, Key: f.key("later"), Expires: second})
 		f.write(table.Op{Action: table.Update, Key: f.key("forever"), KeepForever: true})
 		f.put("replaced", nil)
-		f.write(table.Op{Action: table.Update, Key: f.key("sooner"), Expires: f.soon(5)})
-		f.clock.AdvanceTo(f.soon(5))
-		f.wantSorts(table.Query{}, "forever", "later", "replaced")
+		f.write(table.Op{Action: table.Update, Key: f.key("sooner"), Expires: f.inSeconds(5)})
+		f.clock.AdvanceTo(f.inSeconds(5))
+		f.wantSortKeys(table.Query{}, "forever", "later", "replaced")
 		f.clock.AdvanceTo(first)
-		f.wantSorts(table.Query{}, "forever", "later", "replaced")
+		f.wantSortKeys(table.Query{}, "forever", "later", "replaced")
 		f.clock.AdvanceTo(second)
-		f.wantSorts(table.Query{}, "forever", "replaced")
+		f.wantSortKeys(table.Query{}, "forever", "replaced")
 	}},
 	{"pages go on over expired items", func(f *fixture) {
-		expires := f.soon(10)
+		expires := f.inSeconds(10)
 		live := map[rune]bool{'Z': true, '[': true, 'i': true} // the first after 1.5 MB
 		for sort := 'A'; sort < 'A'+45; sort++ {
 			if live[sort] {
@@ -133,9 +133,9 @@ var expiryCases = []testCase{
 			}
 		}
 		f.clock.AdvanceTo(expires)
-		f.wantSorts(table.Query{}, "Z", "[", "i")
-		f.wantSorts(table.Query{Limit: 2}, "Z", "[")
-		f.wantSorts(table.Query{After: "[", Before: "i"})
+		f.wantSortKeys(table.Query{}, "Z", "[", "i")
+		f.wantSortKeys(table.Query{Limit: 2}, "Z", "[")
+		f.wantSortKeys(table.Query{After: "[", Before: "i"})
 		items, err := table.QueryAll(background(), f.tbl, table.Query{Partition: f.partition})
 		if err != nil {
 			f.Fatal(err)

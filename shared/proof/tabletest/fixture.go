@@ -12,8 +12,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// fixture is what a case works with: a partition of its own, and steps that
-// fail the test when they do not go as told.
+// fixture gives a test case its own partition, and helpers that fail the test on unexpected results.
 type fixture struct {
 	*testing.T
 	tbl       table.Table
@@ -24,14 +23,14 @@ type fixture struct {
 
 func (f *fixture) key(sort string) table.Key { return table.Key{Partition: f.partition, Sort: sort} }
 
-// soon is a whole second ahead of the clock.
-func (f *fixture) soon(seconds int) time.Time {
+// inSeconds returns the clock's time, truncated to a whole second, plus the given seconds.
+func (f *fixture) inSeconds(seconds int) time.Time {
 	return f.clock.Now().Truncate(time.Second).Add(time.Duration(seconds) * time.Second)
 }
 
 func (f *fixture) write(op table.Op) table.Item {
 	f.Helper()
-	old, err := persistWrite(f.tbl, op)
+	old, err := retryWrite(f.tbl, op)
 	if err != nil {
 		f.Fatalf("write: %v", err)
 	}
@@ -48,8 +47,8 @@ func (f *fixture) putExpiring(sort string, attrs table.Attrs, expires time.Time)
 	f.write(table.Op{Action: table.Put, Key: f.key(sort), Set: attrs, Expires: expires})
 }
 
-// persist repeats a write while the table is busy, as its users do.
-func persist(write func() error) error {
+// retryBusy repeats a write while the table is busy, as its users do.
+func retryBusy(write func() error) error {
 	for {
 		err := write()
 		if !errors.Is(err, table.ErrBusy) {
@@ -58,21 +57,21 @@ func persist(write func() error) error {
 	}
 }
 
-func persistWrite(tbl table.Table, op table.Op) (old table.Item, err error) {
-	err = persist(func() error {
+func retryWrite(tbl table.Table, op table.Op) (old table.Item, err error) {
+	err = retryBusy(func() error {
 		old, err = tbl.Write(background(), op)
 		return err
 	})
 	return old, err
 }
 
-func persistTransact(tbl table.Table, ops ...table.Op) error {
-	return persist(func() error { return tbl.Transact(background(), ops) })
+func retryTransact(tbl table.Table, ops ...table.Op) error {
+	return retryBusy(func() error { return tbl.Transact(background(), ops) })
 }
 
 func (f *fixture) transact(ops ...table.Op) {
 	f.Helper()
-	if err := persistTransact(f.tbl, ops...); err != nil {
+	if err := retryTransact(f.tbl, ops...); err != nil {
 		f.Fatalf("transact: %v", err)
 	}
 }
@@ -89,7 +88,7 @@ func (f *fixture) query(q table.Query) table.Page {
 	return p
 }
 
-// wantItem demands that Get returns exactly this item.
+// wantItem checks that Get returns exactly this item.
 func (f *fixture) wantItem(sort string, attrs table.Attrs, expires time.Time) {
 	f.Helper()
 	it, err := f.tbl.Get(background(), f.key(sort))
@@ -114,7 +113,7 @@ func (f *fixture) wantSame(what string, got, want table.Item) {
 	}
 }
 
-// wantNone demands the zero Item, as Write returns it when there was none.
+// wantNone checks for the zero Item, as Write returns it when there was none.
 func (f *fixture) wantNone(got table.Item) {
 	f.Helper()
 	if got.Attrs != nil || got.Key != (table.Key{}) || !got.Expires.IsZero() {
@@ -124,7 +123,7 @@ func (f *fixture) wantNone(got table.Item) {
 
 func (f *fixture) wantWriteError(op table.Op, want error) {
 	f.Helper()
-	old, err := persistWrite(f.tbl, op)
+	old, err := retryWrite(f.tbl, op)
 	if !errors.Is(err, want) {
 		f.Fatalf("write: error %v, want %v", err, want)
 	}
@@ -136,14 +135,14 @@ func (f *fixture) wantWriteError(op table.Op, want error) {
 
 func (f *fixture) wantTransactError(want error, ops ...table.Op) error {
 	f.Helper()
-	err := persistTransact(f.tbl, ops...)
+	err := retryTransact(f.tbl, ops...)
 	if !errors.Is(err, want) {
 		f.Fatalf("transact: error %v, want %v", err, want)
 	}
 	return err
 }
 
-// wantFailedOp demands a ConditionError about the operation with this index.
+// wantFailedOp checks for a ConditionError about the operation with this index.
 func (f *fixture) wantFailedOp(err error, index int) {
 	f.Helper()
 	var condition *table.ConditionError
@@ -155,8 +154,8 @@ func (f *fixture) wantFailedOp(err error, index int) {
 	}
 }
 
-// wantSorts reads all pages of a query and demands these sort keys.
-func (f *fixture) wantSorts(q table.Query, want ...string) {
+// wantSortKeys reads all pages of a query and checks for these sort keys.
+func (f *fixture) wantSortKeys(q table.Query, want ...string) {
 	f.Helper()
 	if q.Partition == "" {
 		q.Partition = f.partition
@@ -178,8 +177,8 @@ func sorts(items []table.Item) string {
 	return fmt.Sprintf("%q", list)
 }
 
-// describe writes an item in full, in one way for equal items. Long values are
-// shortened, but told apart.
+// describe formats an item so that equal items give equal strings. Long values are shortened, with
+// a checksum.
 func describe(it table.Item) string {
 	if it.Attrs == nil {
 		return "(no item)"
@@ -221,7 +220,7 @@ func checksum(b []byte) int {
 	return sum
 }
 
-// filled makes n bytes that differ from place to place.
+// filled returns n bytes in a pattern that varies with the position.
 func filled(n int, seed byte) []byte {
 	b := bytes.Repeat([]byte{seed}, n)
 	for i := range b {

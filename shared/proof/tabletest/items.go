@@ -20,7 +20,7 @@ var itemCases = []testCase{
 		f.put("b", table.Attrs{"n": table.Number(2)})
 		items, err := table.GetMany(f.Context(), f.tbl, f.key("b"), f.key("absent"), f.key("a"), f.key("b"))
 		if err != nil || len(items) != 4 {
-			f.Fatalf("%d items, %v", len(items), err)
+			f.Fatalf("GetMany returned %d items, %v, want 4", len(items), err)
 		}
 		b := table.Item{Key: f.key("b"), Attrs: table.Attrs{"n": table.Number(2)}}
 		f.wantSame("first", items[0], b)
@@ -28,10 +28,10 @@ var itemCases = []testCase{
 		f.wantSame("third", items[2], table.Item{Key: f.key("a"), Attrs: table.Attrs{"n": table.Number(1)}})
 		f.wantSame("fourth", items[3], b)
 		if _, err := table.GetMany(f.Context(), f.tbl, f.key("a"), table.Key{}); !errors.Is(err, table.ErrInvalid) {
-			f.Errorf("a key that is none: %v", err)
+			f.Errorf("GetMany with an empty key = %v, want ErrInvalid", err)
 		}
 		if none, err := table.GetMany(f.Context(), f.tbl); err != nil || len(none) != 0 {
-			f.Errorf("no keys: %d items, %v", len(none), err)
+			f.Errorf("GetMany without keys returned %d items, %v, want none", len(none), err)
 		}
 	}},
 	{"put and get", func(f *fixture) {
@@ -97,7 +97,7 @@ var itemCases = []testCase{
 		}
 	}},
 	{"put replaces the whole item and returns the old one", func(f *fixture) {
-		expires := f.soon(100)
+		expires := f.inSeconds(100)
 		first := table.Attrs{"a": table.Number(1), "b": table.String("x")}
 		f.putExpiring("s", first, expires)
 		old := f.put("s", table.Attrs{"c": table.Number(2)})
@@ -116,7 +116,7 @@ var itemCases = []testCase{
 		f.wantNone(f.write(table.Op{Action: table.Delete, Key: f.key("s")}))
 	}},
 	{"what was deleted can come back", func(f *fixture) {
-		f.putExpiring("s", table.Attrs{"a": table.Number(1)}, f.soon(100))
+		f.putExpiring("s", table.Attrs{"a": table.Number(1)}, f.inSeconds(100))
 		f.write(table.Op{Action: table.Delete, Key: f.key("s")})
 		f.wantNone(f.write(table.Op{Action: table.Update, Key: f.key("s"), Set: table.Attrs{"b": table.Number(2)}}))
 		f.wantItem("s", table.Attrs{"b": table.Number(2)}, time.Time{})

@@ -9,7 +9,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// invalidKeys break the rules of keys.
+// invalidKeys returns keys that every operation must refuse.
 func (f *fixture) invalidKeys() []table.Key {
 	var keys []table.Key
 	for _, part := range []string{"", "a\x00", "\n", "a\x7f", "\u0085", "\xff", "a\xe2\x82", strings.Repeat("k", table.MaxKey+1)} {
@@ -27,21 +27,21 @@ var limitCases = []testCase{
 			f.Fatal(err)
 		}
 		f.wantSame("item", it, table.Item{Key: k, Attrs: table.Attrs{"a": table.Number(1)}})
-		f.wantSorts(table.Query{Partition: k.Partition, Prefix: k.Sort}, k.Sort)
-		f.wantSorts(table.Query{Partition: k.Partition, After: k.Sort})
+		f.wantSortKeys(table.Query{Partition: k.Partition, Prefix: k.Sort}, k.Sort)
+		f.wantSortKeys(table.Query{Partition: k.Partition, After: k.Sort})
 		f.write(table.Op{Action: table.Delete, Key: k})
 	}},
 	{"invalid keys are refused everywhere", func(f *fixture) {
 		for _, k := range f.invalidKeys() {
 			if _, err := f.tbl.Get(background(), k); !errors.Is(err, table.ErrInvalid) {
-				f.Errorf("get: %v", err)
+				f.Errorf("Get with an invalid key = %v, want ErrInvalid", err)
 			}
 			f.wantWriteError(table.Op{Action: table.Put, Key: k}, table.ErrInvalid)
 			f.wantWriteError(table.Op{Action: table.Update, Key: k}, table.ErrInvalid)
 			f.wantWriteError(table.Op{Action: table.Delete, Key: k}, table.ErrInvalid)
 			f.wantTransactError(table.ErrInvalid, table.Op{Action: table.Put, Key: f.key("s")}, table.Op{Action: table.Put, Key: k})
 		}
-		f.wantSorts(table.Query{})
+		f.wantSortKeys(table.Query{})
 	}},
 	{"invalid queries are refused", func(f *fixture) {
 		for name, q := range map[string]table.Query{
@@ -54,14 +54,14 @@ var limitCases = []testCase{
 			"broken before":  {Partition: f.partition, Before: "\xff"},
 		} {
 			if _, err := f.tbl.Query(background(), q); !errors.Is(err, table.ErrInvalid) {
-				f.Errorf("%s: %v", name, err)
+				f.Errorf("%s: Query = %v, want ErrInvalid", name, err)
 			}
 		}
 	}},
 	{"invalid operations are refused and change nothing", func(f *fixture) {
 		before := table.Attrs{"a": table.Number(1)}
 		f.put("s", before)
-		soon := f.soon(10)
+		soon := f.inSeconds(10)
 		for name, op := range map[string]table.Op{
 			"no action":          {},
 			"unknown action":     {Action: 99},
@@ -102,7 +102,7 @@ var limitCases = []testCase{
 					op.Conds = nil
 					inner.wantTransactError(table.ErrInvalid, table.Op{Action: table.Put, Key: f.key("t")}, op)
 				}
-				inner.wantSorts(table.Query{}, "s")
+				inner.wantSortKeys(table.Query{}, "s")
 				inner.wantItem("s", before, time.Time{})
 			})
 		}
@@ -112,8 +112,7 @@ var limitCases = []testCase{
 		f.put("s", attrs)
 		f.wantItem("s", attrs, time.Time{})
 	}},
-	// Implementations may count a little beside the content, so these stay 1 KB away from
-	// the edge.
+	// Implementations may add some overhead to an item's size, so these cases stay 1 KB from the limit.
 	{"an item of nearly the largest size", func(f *fixture) {
 		attrs := table.Attrs{"b": table.Bytes(filled(table.MaxItemSize-2<<10-len(f.partition), 1))}
 		f.put("s", attrs)

@@ -166,10 +166,11 @@ func describeModel(k table.Key, it modelItem) string {
 	return strconv.Quote(k.Partition) + "/" + strconv.Quote(k.Sort) + " {" + strings.Join(parts, " ") + "} until " + strconv.FormatInt(it.expires, 10)
 }
 
-// acceptable says whether an error is right for operations with these outcomes.
-// When several operations fail for different reasons, either may be told.
+// acceptable says whether an error is right for operations with these outcomes. When several
+// operations fail for different reasons, either may be reported.
 func acceptable(err error, outcomes []outcome) bool {
-	firstCondition, anyError := -1, false
+	firstCondition := -1
+	anyError := false
 	for i, o := range outcomes {
 		if o.err == table.ErrCondition && firstCondition < 0 {
 			firstCondition = i

@@ -6,8 +6,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// spoil changes everything of an operation that can be changed after the call.
-func spoil(op *table.Op) {
+// mutateOp overwrites every part of an operation, to expose a table that has kept a reference to it.
+func mutateOp(op *table.Op) {
 	for name, v := range op.Set {
 		for i := range v.Raw() {
 			v.Raw()[i] ^= 0xff
@@ -32,8 +32,8 @@ func spoil(op *table.Op) {
 	op.Key = table.Key{Partition: "spoilt", Sort: "spoilt"}
 }
 
-// spoilItem changes everything of an item.
-func spoilItem(it table.Item) {
+// mutateItem overwrites every part of an item, to expose a table that shares memory with it.
+func mutateItem(it table.Item) {
 	for name, v := range it.Attrs {
 		raw := v.Raw()
 		for i := range raw {
@@ -56,13 +56,13 @@ var ownershipCases = []testCase{
 	{"what was passed to write is not kept", func(f *fixture) {
 		put := table.Op{Action: table.Put, Key: f.key("s"), Set: ownedAttrs(), Conds: []table.Cond{table.IfAbsent()}}
 		f.write(put)
-		spoil(&put)
+		mutateOp(&put)
 		f.wantItem("s", ownedAttrs(), time.Time{})
 
 		update := table.Op{Action: table.Update, Key: f.key("s"), Set: table.Attrs{"a": table.Bytes([]byte("new"))},
 			Add: map[string]int64{"n": 1}, Remove: []string{"s"}, Conds: []table.Cond{table.IfEqual("b", table.Bytes([]byte("bbbb")))}}
 		f.write(update)
-		spoil(&update)
+		mutateOp(&update)
 		f.wantItem("s", table.Attrs{"a": table.Bytes([]byte("new")), "b": table.Bytes([]byte("bbbb")), "c": table.Bytes([]byte("cccc")),
 			"n": table.Number(8)}, time.Time{})
 	}},
@@ -74,7 +74,7 @@ var ownershipCases = []testCase{
 		f.wantSame("set", table.Item{Attrs: update.Set}, table.Item{Attrs: ownedAttrs()})
 		if len(update.Add) != 1 || update.Add["x"] != 1 || len(update.Remove) != 2 || update.Remove[0] != "z" ||
 			len(update.Conds) != 2 || string(update.Conds[0].Value.Raw()) != "old" {
-			f.Fatalf("the operation is now %+v", update)
+			f.Fatalf("Write changed its argument to %+v", update)
 		}
 	}},
 	{"what was passed to transact is neither kept nor changed", func(f *fixture) {
@@ -86,7 +86,7 @@ var ownershipCases = []testCase{
 		f.transact(ops...)
 		f.wantSame("set", table.Item{Attrs: ops[0].Set}, table.Item{Attrs: ownedAttrs()})
 		for i := range ops {
-			spoil(&ops[i])
+			mutateOp(&ops[i])
 		}
 		f.wantItem("s", ownedAttrs(), time.Time{})
 		f.wantItem("t", table.Attrs{"a": table.Bytes([]byte("new")), "n": table.Number(2)}, time.Time{})
@@ -97,17 +97,17 @@ var ownershipCases = []testCase{
 		if err != nil {
 			f.Fatal(err)
 		}
-		spoilItem(it)
+		mutateItem(it)
 		f.wantItem("s", ownedAttrs(), time.Time{})
 
 		for _, it := range f.query(table.Query{}).Items {
-			spoilItem(it)
+			mutateItem(it)
 		}
 		f.wantItem("s", ownedAttrs(), time.Time{})
 
-		spoilItem(f.write(table.Op{Action: table.Update, Key: f.key("s"), Add: map[string]int64{"n": 0}}))
+		mutateItem(f.write(table.Op{Action: table.Update, Key: f.key("s"), Add: map[string]int64{"n": 0}}))
 		f.wantItem("s", ownedAttrs(), time.Time{})
-		spoilItem(f.put("s", ownedAttrs()))
+		mutateItem(f.put("s", ownedAttrs()))
 		f.wantItem("s", ownedAttrs(), time.Time{})
 	}},
 	{"what was handed out stays as it is", func(f *fixture) {

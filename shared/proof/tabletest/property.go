@@ -34,6 +34,7 @@ func (s *suite) property(t *testing.T) {
 	})
 }
 
+// history is one random sequence of operations on both the table and the model.
 type history struct {
 	*suite
 	model      *model
@@ -170,7 +171,7 @@ func (h *history) write(t *rapid.T) {
 	op := h.drawOp(t, h.drawKey(t), table.Delete)
 	before, existed := h.model.get(op.Key, h.clock.Now())
 	o := h.model.evaluate(op, h.clock.Now())
-	old, err := persistWrite(h.tbl, op)
+	old, err := retryWrite(h.tbl, op)
 	if !acceptable(err, []outcome{o}) {
 		t.Fatalf("write %+v: error %v, want %v", op, err, o.err)
 	}
@@ -194,9 +195,9 @@ func (h *history) transact(t *rapid.T) {
 		ops = append(ops, op)
 		outcomes = append(outcomes, h.model.evaluate(op, h.clock.Now()))
 	}
-	err := persistTransact(h.tbl, ops...)
+	err := retryTransact(h.tbl, ops...)
 	if !acceptable(err, outcomes) {
-		t.Fatalf("transact %+v: error %v; outcomes %+v", ops, err, outcomes)
+		t.Fatalf("transact %+v: error %v, want one that fits the model's outcomes %+v", ops, err, outcomes)
 	}
 	for i, k := range keys {
 		if err == nil {
@@ -210,7 +211,7 @@ func (h *history) advance(t *rapid.T) { h.clock.Advance(advances.Draw(t, "by")) 
 
 func (h *history) reopen(*rapid.T) { h.tbl = h.suite.reopen(h.outer, h.tbl) }
 
-// compare compares everything.
+// compare compares all of the history's partitions with the model.
 func (h *history) compare(t *rapid.T) {
 	for _, partition := range h.partitions {
 		h.compareQuery(t, table.Query{Partition: partition})

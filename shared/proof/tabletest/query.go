@@ -27,57 +27,58 @@ var queryCases = []testCase{
 	{"an empty partition has an empty page", func(f *fixture) {
 		p := f.query(table.Query{})
 		if len(p.Items) != 0 {
-			f.Fatalf("found %s", sorts(p.Items))
+			f.Fatalf("Query of an empty partition found %s, want nothing", sorts(p.Items))
 		}
-		f.wantSorts(table.Query{Prefix: "a", After: "b", Before: "c", Limit: 3})
+		f.wantSortKeys(table.Query{Prefix: "a", After: "b", Before: "c", Limit: 3})
 	}},
 	{"items come whole and in the order of the bytes of their sort keys", func(f *fixture) {
 		f.putInOrder()
-		expires := f.soon(100)
+		expires := f.inSeconds(100)
 		f.putExpiring("z", table.Attrs{"sort": table.String("z"), "n": table.Number(1)}, expires)
-		f.wantSorts(table.Query{}, inOrder...)
+		f.wantSortKeys(table.Query{}, inOrder...)
 		for _, it := range f.query(table.Query{}).Items {
 			want := table.Item{Key: f.key(it.Key.Sort), Attrs: table.Attrs{"sort": table.String(it.Key.Sort)}}
 			if it.Key.Sort == "z" {
-				want.Attrs["n"], want.Expires = table.Number(1), expires
+				want.Attrs["n"] = table.Number(1)
+				want.Expires = expires
 			}
 			f.wantSame("item", it, want)
 		}
 	}},
 	{"prefix", func(f *fixture) {
 		f.putInOrder()
-		f.wantSorts(table.Query{Prefix: "a"}, "a", "a ", "a/", "a/1", "a/10", "a/2", "a/b", "a0")
-		f.wantSorts(table.Query{Prefix: "a/"}, "a/", "a/1", "a/10", "a/2", "a/b")
-		f.wantSorts(table.Query{Prefix: "a/1"}, "a/1", "a/10")
-		f.wantSorts(table.Query{Prefix: "a/11"})
-		f.wantSorts(table.Query{Prefix: "B"})
-		f.wantSorts(table.Query{Prefix: "😀"}, "😀")
-		f.wantSorts(table.Query{Prefix: "\U0010ffff"})
-		f.wantSorts(table.Query{Prefix: "ж"}, "ж")
+		f.wantSortKeys(table.Query{Prefix: "a"}, "a", "a ", "a/", "a/1", "a/10", "a/2", "a/b", "a0")
+		f.wantSortKeys(table.Query{Prefix: "a/"}, "a/", "a/1", "a/10", "a/2", "a/b")
+		f.wantSortKeys(table.Query{Prefix: "a/1"}, "a/1", "a/10")
+		f.wantSortKeys(table.Query{Prefix: "a/11"})
+		f.wantSortKeys(table.Query{Prefix: "B"})
+		f.wantSortKeys(table.Query{Prefix: "😀"}, "😀")
+		f.wantSortKeys(table.Query{Prefix: "\U0010ffff"})
+		f.wantSortKeys(table.Query{Prefix: "ж"}, "ж")
 	}},
 	{"after skips up to and including", func(f *fixture) {
 		f.putInOrder()
-		f.wantSorts(table.Query{After: "b"}, "z", "é", "ж", "€", "\ufffd", "😀")
-		f.wantSorts(table.Query{After: "bb"}, "z", "é", "ж", "€", "\ufffd", "😀")
-		f.wantSorts(table.Query{After: "😀"})
-		f.wantSorts(table.Query{After: "\U0010ffff"})
-		f.wantSorts(table.Query{Prefix: "a/", After: "a/1"}, "a/10", "a/2", "a/b")
-		f.wantSorts(table.Query{Prefix: "a/", After: "A"}, "a/", "a/1", "a/10", "a/2", "a/b")
-		f.wantSorts(table.Query{Prefix: "a/", After: "a/"}, "a/1", "a/10", "a/2", "a/b")
-		f.wantSorts(table.Query{Prefix: "a/", After: "z"})
+		f.wantSortKeys(table.Query{After: "b"}, "z", "é", "ж", "€", "\ufffd", "😀")
+		f.wantSortKeys(table.Query{After: "bb"}, "z", "é", "ж", "€", "\ufffd", "😀")
+		f.wantSortKeys(table.Query{After: "😀"})
+		f.wantSortKeys(table.Query{After: "\U0010ffff"})
+		f.wantSortKeys(table.Query{Prefix: "a/", After: "a/1"}, "a/10", "a/2", "a/b")
+		f.wantSortKeys(table.Query{Prefix: "a/", After: "A"}, "a/", "a/1", "a/10", "a/2", "a/b")
+		f.wantSortKeys(table.Query{Prefix: "a/", After: "a/"}, "a/1", "a/10", "a/2", "a/b")
+		f.wantSortKeys(table.Query{Prefix: "a/", After: "z"})
 	}},
 	{"before stops at sort keys that are not less", func(f *fixture) {
 		f.putInOrder()
-		f.wantSorts(table.Query{Before: "a"}, " ", "!", "0", "A")
-		f.wantSorts(table.Query{Before: "Z"}, " ", "!", "0", "A")
-		f.wantSorts(table.Query{Before: " "})
-		f.wantSorts(table.Query{Prefix: "a/", Before: "a/2"}, "a/", "a/1", "a/10")
-		f.wantSorts(table.Query{Prefix: "a/", Before: "b"}, "a/", "a/1", "a/10", "a/2", "a/b")
-		f.wantSorts(table.Query{Prefix: "a/", Before: "a"})
-		f.wantSorts(table.Query{After: "a/1", Before: "a/2"}, "a/10")
-		f.wantSorts(table.Query{After: "a/2", Before: "a/1"})
-		f.wantSorts(table.Query{After: "a/2", Before: "a/2"})
-		f.wantSorts(table.Query{Prefix: "a/1", After: "a/1", Before: "a/11"}, "a/10")
+		f.wantSortKeys(table.Query{Before: "a"}, " ", "!", "0", "A")
+		f.wantSortKeys(table.Query{Before: "Z"}, " ", "!", "0", "A")
+		f.wantSortKeys(table.Query{Before: " "})
+		f.wantSortKeys(table.Query{Prefix: "a/", Before: "a/2"}, "a/", "a/1", "a/10")
+		f.wantSortKeys(table.Query{Prefix: "a/", Before: "b"}, "a/", "a/1", "a/10", "a/2", "a/b")
+		f.wantSortKeys(table.Query{Prefix: "a/", Before: "a"})
+		f.wantSortKeys(table.Query{After: "a/1", Before: "a/2"}, "a/10")
+		f.wantSortKeys(table.Query{After: "a/2", Before: "a/1"})
+		f.wantSortKeys(table.Query{After: "a/2", Before: "a/2"})
+		f.wantSortKeys(table.Query{Prefix: "a/1", After: "a/1", Before: "a/11"}, "a/10")
 	}},
 	{"limit, and on from Next", func(f *fixture) {
 		f.putInOrder()
@@ -94,8 +95,8 @@ var queryCases = []testCase{
 	}},
 	{"QueryAll respects the limit over pages", func(f *fixture) {
 		f.putInOrder()
-		f.wantSorts(table.Query{Limit: 5}, inOrder[:5]...)
-		f.wantSorts(table.Query{Limit: 100}, inOrder...)
+		f.wantSortKeys(table.Query{Limit: 5}, inOrder[:5]...)
+		f.wantSortKeys(table.Query{Limit: 100}, inOrder...)
 	}},
 	{"large results come in pages of about 1 MB", func(f *fixture) {
 		var want []string
@@ -106,10 +107,10 @@ var queryCases = []testCase{
 		}
 		p := f.query(table.Query{Prefix: "m/"})
 		if !p.More || len(p.Items) < 5 || len(p.Items) > 20 {
-			f.Fatalf("first page has %d items of 100 KB, more: %v", len(p.Items), p.More)
+			f.Fatalf("first page has %d items of 100 KB, more: %v, want 5 to 20 items and more", len(p.Items), p.More)
 		}
-		f.wantSorts(table.Query{Prefix: "m/"}, want...)
-		f.wantSorts(table.Query{Prefix: "m/", Limit: 25}, want[:25]...)
+		f.wantSortKeys(table.Query{Prefix: "m/"}, want...)
+		f.wantSortKeys(table.Query{Prefix: "m/", Limit: 25}, want[:25]...)
 		items, err := table.QueryAll(background(), f.tbl, table.Query{Partition: f.partition})
 		if err != nil {
 			f.Fatal(err)
@@ -124,14 +125,14 @@ var queryCases = []testCase{
 		f.put("a", table.Attrs{"n": table.Number(1)})
 		f.write(table.Op{Action: table.Put, Key: table.Key{Partition: other, Sort: "a"}, Set: table.Attrs{"n": table.Number(2)}})
 		f.write(table.Op{Action: table.Put, Key: table.Key{Partition: other, Sort: "b"}})
-		f.wantSorts(table.Query{}, "a")
-		f.wantSorts(table.Query{Partition: other}, "a", "b")
+		f.wantSortKeys(table.Query{}, "a")
+		f.wantSortKeys(table.Query{Partition: other}, "a", "b")
 		f.write(table.Op{Action: table.Delete, Key: table.Key{Partition: other, Sort: "a"}})
-		f.wantSorts(table.Query{}, "a")
+		f.wantSortKeys(table.Query{}, "a")
 	}},
 }
 
-// wantPages reads page by page and demands that together they are these items
+// wantPages reads page by page and checks that together they are these items
 // and that each keeps the promises of Page.
 func (f *fixture) wantPages(q table.Query, want []table.Item) {
 	f.Helper()
@@ -143,6 +144,7 @@ func (f *fixture) wantPages(q table.Query, want []table.Item) {
 	}
 }
 
+// pagesProblem reads q page by page and describes the first deviation from want, or returns "".
 func pagesProblem(tbl table.Table, q table.Query, want []table.Item) string {
 	first := q
 	fail := func(format string, args ...any) string {
@@ -175,7 +177,7 @@ func pagesProblem(tbl table.Table, q table.Query, want []table.Item) string {
 			return ""
 		}
 		if p.Next <= q.After {
-			return fail("Next is %q", p.Next)
+			return fail("Next is %q, want it to advance", p.Next)
 		}
 		if n := len(p.Items); n > 0 && p.Next < p.Items[n-1].Key.Sort {
 			return fail("Next is %q, before the last item %q", p.Next, p.Items[n-1].Key.Sort)

@@ -1,10 +1,9 @@
-// Package tabletest is the conformance suite of package table: whatever passes
-// it can stand under the relay. It assumes nothing beyond the contract, so it
-// runs against an embedded file as well as against a service.
+// Package tabletest is the conformance suite of package table: the relay can use any table that
+// passes it. It assumes nothing beyond the contract, so it runs against an embedded file as well as
+// against a service.
 //
-// It has four parts: one case for each sentence of the contract, a property
-// test that runs random histories against a model, tests with many goroutines,
-// and tests of who owns the values.
+// It has four parts: one case for each sentence of the contract, a property test that runs random
+// histories against a model, tests with many goroutines, and tests of who owns the values.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package tabletest
@@ -32,8 +31,8 @@ type Option func(*suite)
 // on the command line wins; without either it is rapid's default of 100.
 func Checks(n int) Option { return func(s *suite) { s.checks = n } }
 
-// PartitionPrefix is put in front of every partition key. Give a run of its own
-// to a table that keeps what earlier runs wrote.
+// PartitionPrefix is put in front of every partition key. Use a new prefix for each run if the
+// table keeps what earlier runs wrote.
 func PartitionPrefix(prefix string) Option { return func(s *suite) { s.prefix = prefix } }
 
 // Reopen makes a restart one of the steps of the property test: reopen closes
@@ -86,17 +85,17 @@ func (s *suite) freshPartition() string {
 	return fmt.Sprintf("%sp%d", s.prefix, s.partitions)
 }
 
-// testCase is a story about one partition.
+// testCase is one test, which runs in a partition of its own.
 type testCase struct {
 	name string
-	tell func(f *fixture)
+	run  func(f *fixture)
 }
 
 func (s *suite) run(t *testing.T, name string, cases []testCase) {
 	t.Run(name, func(t *testing.T) {
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) {
-				c.tell(&fixture{T: t, tbl: s.tbl, clock: s.clock, partition: s.freshPartition(), suite: s})
+				c.run(&fixture{T: t, tbl: s.tbl, clock: s.clock, partition: s.freshPartition(), suite: s})
 			})
 		}
 	})

@@ -7,8 +7,8 @@ import (
 	"blindpost/shared/table"
 )
 
-// counted makes n puts with different keys.
-func (f *fixture) counted(n int) []table.Op {
+// distinctPuts makes n puts with different keys.
+func (f *fixture) distinctPuts(n int) []table.Op {
 	var ops []table.Op
 	for i := range n {
 		ops = append(ops, table.Op{Action: table.Put, Key: f.key(fmt.Sprintf("m/%03d", i)), Set: table.Attrs{"i": table.Number(int64(i))}})
@@ -42,13 +42,13 @@ var transactCases = []testCase{
 	{"or none, and names the first operation that failed", func(f *fixture) {
 		f.put("there", table.Attrs{"n": table.Number(1)})
 		for failing := range 5 {
-			ops := f.counted(5)
+			ops := f.distinctPuts(5)
 			ops[failing] = table.Op{Action: table.Update, Key: f.key("there"), Add: map[string]int64{"n": 1}, Conds: []table.Cond{table.IfAbsent()}}
 			if failing < 4 { // a second failure behind it
 				ops[4].Conds = []table.Cond{table.IfExists()}
 			}
 			f.wantFailedOp(f.wantTransactError(table.ErrCondition, ops...), failing)
-			f.wantSorts(table.Query{}, "there")
+			f.wantSortKeys(table.Query{}, "there")
 			f.wantItem("there", table.Attrs{"n": table.Number(1)}, time.Time{})
 		}
 	}},
@@ -58,7 +58,7 @@ var transactCases = []testCase{
 			table.Op{Action: table.Delete, Key: f.key("a"), Conds: []table.Cond{table.IfExists()}},
 			table.Op{Action: table.Put, Key: f.key("b"), Conds: []table.Cond{table.IfAbsent()}},
 		)
-		f.wantSorts(table.Query{}, "b")
+		f.wantSortKeys(table.Query{}, "b")
 	}},
 	{"of checks alone writes nothing", func(f *fixture) {
 		f.put("a", table.Attrs{"n": table.Number(1)})
@@ -70,7 +70,7 @@ var transactCases = []testCase{
 			table.Op{Action: table.Check, Key: f.key("a"), Conds: []table.Cond{table.IfExists()}},
 			table.Op{Action: table.Check, Key: f.key("b"), Conds: []table.Cond{table.IfExists()}},
 		), 1)
-		f.wantSorts(table.Query{}, "a")
+		f.wantSortKeys(table.Query{}, "a")
 		f.wantItem("a", table.Attrs{"n": table.Number(1)}, time.Time{})
 	}},
 	{"of nothing does nothing", func(f *fixture) {
@@ -79,43 +79,43 @@ var transactCases = []testCase{
 		}
 	}},
 	{"of the largest number of operations", func(f *fixture) {
-		f.transact(f.counted(table.MaxTransaction)...)
+		f.transact(f.distinctPuts(table.MaxTransaction)...)
 		items, err := table.QueryAll(background(), f.tbl, table.Query{Partition: f.partition, Prefix: "m/"})
 		if err != nil || len(items) != table.MaxTransaction {
-			f.Fatalf("%d items, %v", len(items), err)
+			f.Fatalf("QueryAll returned %d items, %v, want %d", len(items), err, table.MaxTransaction)
 		}
 		for i, it := range items {
 			if it.Attrs["i"].Num() != int64(i) {
-				f.Fatalf("item %d is %s", i, describe(it))
+				f.Fatalf("item %d is %s, want i = %d", i, describe(it), i)
 			}
 		}
 	}},
 	{"of more is refused", func(f *fixture) {
-		f.wantTransactError(table.ErrInvalid, f.counted(table.MaxTransaction+1)...)
-		f.wantSorts(table.Query{})
+		f.wantTransactError(table.ErrInvalid, f.distinctPuts(table.MaxTransaction+1)...)
+		f.wantSortKeys(table.Query{})
 	}},
 	{"of too many bytes is refused", func(f *fixture) {
-		ops := f.counted(12)
+		ops := f.distinctPuts(12)
 		for i := range ops {
 			ops[i].Set = table.Attrs{"b": table.Bytes(filled(380<<10, byte(i)))}
 		}
 		f.wantTransactError(table.ErrTooLarge, ops...)
-		f.wantSorts(table.Query{})
+		f.wantSortKeys(table.Query{})
 		f.transact(ops[:10]...)
 	}},
 	{"of two operations on one item is refused", func(f *fixture) {
 		for _, n := range []int{2, 50} {
-			ops := f.counted(n)
+			ops := f.distinctPuts(n)
 			ops[n-1] = table.Op{Action: table.Check, Key: ops[0].Key, Conds: []table.Cond{table.IfAbsent()}}
 			f.wantTransactError(table.ErrInvalid, ops...)
-			f.wantSorts(table.Query{})
+			f.wantSortKeys(table.Query{})
 		}
 	}},
 	{"with one invalid operation is refused", func(f *fixture) {
-		ops := f.counted(3)
+		ops := f.distinctPuts(3)
 		ops[2].Set = table.Attrs{"": table.Number(1)}
 		f.wantTransactError(table.ErrInvalid, ops...)
-		f.wantSorts(table.Query{})
+		f.wantSortKeys(table.Query{})
 	}},
 	{"two with conditions on each other's items, one after the other", func(f *fixture) {
 		move := func(from, to string) table.Op {

@@ -9,7 +9,7 @@ import (
 
 var updateCases = []testCase{
 	{"creates an absent item", func(f *fixture) {
-		expires := f.soon(100)
+		expires := f.inSeconds(100)
 		f.wantNone(f.write(table.Op{Action: table.Update, Key: f.key("s"),
 			Set: table.Attrs{"a": table.String("x")}, Add: map[string]int64{"n": 3}, Remove: []string{"r"}, Expires: expires}))
 		f.wantItem("s", table.Attrs{"a": table.String("x"), "n": table.Number(3)}, expires)
@@ -48,7 +48,7 @@ var updateCases = []testCase{
 		}
 	}},
 	{"leaves the expiry, moves it, removes it", func(f *fixture) {
-		first, second := f.soon(100), f.soon(200)
+		first, second := f.inSeconds(100), f.inSeconds(200)
 		f.putExpiring("s", nil, first)
 		f.write(table.Op{Action: table.Update, Key: f.key("s"), Add: map[string]int64{"n": 1}})
 		f.wantItem("s", table.Attrs{"n": table.Number(1)}, first)
@@ -151,7 +151,8 @@ func (f *fixture) wantCondition(cond table.Cond, attrs table.Attrs, holds bool) 
 		if attrs != nil {
 			f.put(sort, attrs)
 		}
-		op.Key, op.Conds = f.key(sort), []table.Cond{cond}
+		op.Key = f.key(sort)
+		op.Conds = []table.Cond{cond}
 		check := table.Op{Action: table.Check, Key: op.Key, Conds: op.Conds}
 		other := table.Op{Action: table.Put, Key: f.key(sort + " written")}
 		if holds {
