@@ -1,6 +1,7 @@
 // Package strangers floods a running `blindpost serve` from many addresses at once, in every way
-// that a stranger has, while households live on it through the real client library. It needs the
-// Go tool and a loopback interface with all of 127.0.0.0/8, which Linux has.
+// that is open to an unknown client, while legitimate groups, each an agent with two phones, use it
+// through the real client library. It needs the Go tool and a loopback interface with all of
+// 127.0.0.0/8, which Linux has.
 //
 //	go test -tags strangers ./shared/proof/strangers -run TestStrangers -strangers 10m -count=1 -v -timeout 20m
 //
@@ -10,13 +11,12 @@
 //     where it is, and that it takes its metrics on another port.
 //   - It has 600 descriptors, a disk of 200 MB and 256 MB of memory. As root on Linux these are a
 //     file system of that size and a cgroup; elsewhere the report says what took their place.
-//   - Every household has an address of its own. Each live and each stored message of it is
+//   - Every group has an address of its own. Each live and each stored message of it is
 //     numbered, and must arrive once and in order; a refusal, a broken connection or an error of
 //     the relay is a fault.
-//   - Disk, descriptors and memory are looked at all the time. A flood counts only if it has
-//     done something.
-//   - Whether it passes does not depend on how fast the machine is. The latency of live messages
-//     is printed, and judged by whoever reads it.
+//   - Disk, descriptors and memory are monitored throughout. A flood counts only if it has done something.
+//   - Whether it passes does not depend on how fast the machine is. The latency of live messages is
+//     printed, but not checked.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package strangers

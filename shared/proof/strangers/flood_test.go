@@ -19,34 +19,34 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-// flood is a way to be a nuisance.
+// flood describes one kind of abusive traffic.
 type flood struct {
 	name      string
-	addresses int // from how many
-	each      int // strangers at each address
+	addresses int // number of source addresses
+	each      int // clients at each address
 	pause     time.Duration
-	once      func(ctx context.Context, s *stranger) error
+	once      func(ctx context.Context, s *floodClient) error
 }
 
-// crowd are the strangers of one flood.
-type crowd struct {
+// floodRun runs the clients of one flood, and counts their outcomes.
+type floodRun struct {
 	relay  *relay
 	number int
 	flood
 	done, refused atomic.Int64
 }
 
-// stranger is one of them. It does its thing again and again.
-type stranger struct {
-	*crowd
-	from net.IP
-	made any // what it keeps from one time to the next
+// floodClient is one client of a flood. It calls flood.once repeatedly.
+type floodClient struct {
+	*floodRun
+	from  net.IP
+	state any // kept between calls
 }
 
-func (c *crowd) run(ctx context.Context) {
+func (c *floodRun) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for i := range c.addresses * c.each {
-		s := &stranger{crowd: c, from: net.IPv4(127, byte(100+c.number), byte(i%c.addresses), 1)}
+		s := &floodClient{floodRun: c, from: net.IPv4(127, byte(100+c.number), byte(i%c.addresses), 1)}
 		all.Go(func() {
 			for pause(ctx, jitter(c.pause)) {
 				if err := c.once(ctx, s); err != nil {
@@ -65,7 +65,7 @@ func pause(ctx context.Context, d time.Duration) bool { return backoff.Sleep(ctx
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
 // tcp and tls dial. What they return is closed when ctx ends.
-func (s *stranger) tcp(ctx context.Context) (net.Conn, error) {
+func (s *floodClient) tcp(ctx context.Context) (net.Conn, error) {
 	nc, err := s.relay.dial(ctx, s.from)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (s *stranger) tcp(ctx context.Context) (net.Conn, error) {
 	return nc, nil
 }
 
-func (s *stranger) tls(ctx context.Context) (*tls.Conn, error) {
+func (s *floodClient) tls(ctx context.Context) (*tls.Conn, error) {
 	nc, err := s.tcp(ctx)
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (s *stranger) tls(ctx context.Context) (*tls.Conn, error) {
 }
 
 // upgrade opens a WebSocket.
-func (s *stranger) upgrade(ctx context.Context, path string, header ...string) (*tls.Conn, *bufio.Reader, error) {
+func (s *floodClient) upgrade(ctx context.Context, path string, header ...string) (*tls.Conn, *bufio.Reader, error) {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -125,8 +125,8 @@ func drip(ctx context.Context, nc net.Conn, b []byte, every time.Duration) error
 	return nil
 }
 
-// untilCut reads until the relay closes the connection, for d at most.
-func untilCut(nc net.Conn, d time.Duration) error {
+// readUntilClosed reads until the relay closes the connection, for d at most.
+func readUntilClosed(nc net.Conn, d time.Duration) error {
 	_ = nc.SetReadDeadline(time.Now().Add(d))
 	buf := make([]byte, 4096)
 	for {

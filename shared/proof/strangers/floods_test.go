@@ -18,8 +18,8 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// floods are all of them. A stranger of "filler" or "pairings" stores what it can; the others hold
-// sockets, or make the relay work.
+// floods lists all kinds of flood. "filler" and "pairings" store as much as they can. The others
+// hold sockets or use the relay's processor.
 var floods = []flood{
 	{name: "keep-alive", addresses: 1, each: 200, pause: 2 * time.Second, once: keepAlive},
 	{name: "bare", addresses: 1, each: 150, pause: 2 * time.Second, once: bare},
@@ -33,7 +33,7 @@ var floods = []flood{
 	{name: "fragments", addresses: 2, each: 3, pause: time.Second, once: fragments},
 	{name: "lists", addresses: 2, each: 2, pause: time.Second, once: lists},
 	{name: "filler", addresses: 12, each: 8, pause: 2 * time.Second, once: fill},
-	{name: "deaf", addresses: 4, each: 4, pause: time.Second, once: deaf},
+	{name: "deaf", addresses: 4, each: 4, pause: time.Second, once: stalledReader},
 	{name: "claims", addresses: 6, each: 3, pause: 200 * time.Millisecond, once: claims},
 	{name: "slow-claims", addresses: 2, each: 20, pause: time.Second, once: slowClaims},
 	{name: "pairings", addresses: 4, each: 4, pause: 500 * time.Millisecond, once: pairings},
@@ -52,8 +52,8 @@ var floods = []flood{
 	{name: "boats", addresses: 1, each: 2, pause: time.Second, once: boats},
 }
 
-// keepAlive asks for nothing of worth on a connection that stays.
-func keepAlive(ctx context.Context, s *stranger) error {
+// keepAlive holds an HTTP connection open with repeated health checks.
+func keepAlive(ctx context.Context, s *floodClient) error {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return err
@@ -75,17 +75,17 @@ func keepAlive(ctx context.Context, s *stranger) error {
 }
 
 // bare is a connection that says nothing.
-func bare(ctx context.Context, s *stranger) error {
+func bare(ctx context.Context, s *floodClient) error {
 	nc, err := s.tcp(ctx)
 	if err != nil {
 		return err
 	}
 	defer nc.Close()
-	return untilCut(nc, time.Minute)
+	return readUntilClosed(nc, time.Minute)
 }
 
 // slowHello sends a handshake byte by byte.
-func slowHello(ctx context.Context, s *stranger) error {
+func slowHello(ctx context.Context, s *floodClient) error {
 	nc, err := s.tcp(ctx)
 	if err != nil {
 		return err
@@ -94,8 +94,8 @@ func slowHello(ctx context.Context, s *stranger) error {
 	return drip(ctx, nc, append([]byte{22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3}, make([]byte, 500)...), time.Second)
 }
 
-// handshakes makes the relay sign, and goes.
-func handshakes(ctx context.Context, s *stranger) error {
+// handshakes completes a TLS handshake, which costs the relay a signature, and disconnects.
+func handshakes(ctx context.Context, s *floodClient) error {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func handshakes(ctx context.Context, s *stranger) error {
 	return c.Close()
 }
 
-func slowHeaders(ctx context.Context, s *stranger) error {
+func slowHeaders(ctx context.Context, s *floodClient) error {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func slowHeaders(ctx context.Context, s *stranger) error {
 	return drip(ctx, c, []byte("GET /v1/ws HTTP/1.1\r\nHost: relay\r\n"+strings.Repeat("A: b\r\n", 100)), time.Second)
 }
 
-func largeHeaders(ctx context.Context, s *stranger) error {
+func largeHeaders(ctx context.Context, s *floodClient) error {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return err
@@ -127,30 +127,30 @@ func largeHeaders(ctx context.Context, s *stranger) error {
 			return err
 		}
 	}
-	return untilCut(c, 10*time.Second)
+	return readUntilClosed(c, 10*time.Second)
 }
 
 // halfOpen asks for an upgrade and says nothing more.
-func halfOpen(ctx context.Context, s *stranger) error {
+func halfOpen(ctx context.Context, s *floodClient) error {
 	c, _, err := s.upgrade(ctx, "/v1/ws")
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return untilCut(c, 2*time.Minute)
+	return readUntilClosed(c, 2*time.Minute)
 }
 
 // pipes waits for the other side of a pipe that nobody knows.
-func pipes(ctx context.Context, s *stranger) error {
+func pipes(ctx context.Context, s *floodClient) error {
 	c, _, err := s.upgrade(ctx, "/v1/pipe")
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return untilCut(c, 2*time.Minute)
+	return readUntilClosed(c, 2*time.Minute)
 }
 
-func wrongKeys(ctx context.Context, s *stranger) error {
+func wrongKeys(ctx context.Context, s *floodClient) error {
 	c, err := s.skald(ctx)
 	if err != nil {
 		return err
@@ -160,25 +160,26 @@ func wrongKeys(ctx context.Context, s *stranger) error {
 	return err
 }
 
-// pings is a member of its own that sends nothing but pings.
-func pings(ctx context.Context, s *stranger) error {
+// pings authenticates as a new agent, and then sends only pings.
+func pings(ctx context.Context, s *floodClient) error {
 	return s.raw(ctx, func(c *tls.Conn) error { return ws.WriteFrame(c, ws.MaskFrame(ws.NewPingFrame(make([]byte, 100)))) }, time.Millisecond)
 }
 
 // fragments sends a message that never ends.
-func fragments(ctx context.Context, s *stranger) error {
+func fragments(ctx context.Context, s *floodClient) error {
 	first := true
 	return s.raw(ctx, func(c *tls.Conn) error {
 		code := ws.OpContinuation
 		if first {
-			code, first = ws.OpBinary, false
+			code = ws.OpBinary
+			first = false
 		}
 		return ws.WriteFrame(c, ws.MaskFrame(ws.NewFrame(code, false, make([]byte, 8<<10))))
 	}, 100*time.Millisecond)
 }
 
-// raw authenticates an agent, and then writes what it likes.
-func (s *stranger) raw(ctx context.Context, write func(*tls.Conn) error, every time.Duration) error {
+// raw authenticates as a new agent, and then calls write repeatedly.
+func (s *floodClient) raw(ctx context.Context, write func(*tls.Conn) error, every time.Duration) error {
 	c, br, err := s.upgrade(ctx, "/v1/ws")
 	if err != nil {
 		return err
@@ -199,16 +200,16 @@ func (s *stranger) raw(ctx context.Context, write func(*tls.Conn) error, every t
 }
 
 // claims claims devices.
-func claims(ctx context.Context, s *stranger) error { return s.knockDevice().Claim(ctx) }
+func claims(ctx context.Context, s *floodClient) error { return s.knockDevice().Claim(ctx) }
 
-// slowClaims begins a claim and does not end it, posts the same where there is nothing.
-func slowClaims(ctx context.Context, s *stranger) error {
+// slowClaims sends a claim whose body never ends. posts does the same to an unknown path.
+func slowClaims(ctx context.Context, s *floodClient) error {
 	return s.slowPost(ctx, s.knockDevice().Path()+"/claim")
 }
 
-func posts(ctx context.Context, s *stranger) error { return s.slowPost(ctx, "/nothing") }
+func posts(ctx context.Context, s *floodClient) error { return s.slowPost(ctx, "/nothing") }
 
-func (s *stranger) slowPost(ctx context.Context, path string) error {
+func (s *floodClient) slowPost(ctx context.Context, path string) error {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return err
@@ -222,16 +223,16 @@ func (s *stranger) slowPost(ctx context.Context, path string) error {
 }
 
 // viewers watch boats, with good tokens, and never read.
-func viewers(ctx context.Context, s *stranger) error {
+func viewers(ctx context.Context, s *floodClient) error {
 	return s.aelos(ctx, "viewer", aelos.ViewerClaims("org", "user", "boat", time.Now().Add(time.Hour)), time.Minute)
 }
 
 // boats take over from each other.
-func boats(ctx context.Context, s *stranger) error {
+func boats(ctx context.Context, s *floodClient) error {
 	return s.aelos(ctx, "boat", aelos.BoatClaims("org", "boat", time.Now().Add(time.Hour)), 5*time.Second)
 }
 
-func (s *stranger) aelos(ctx context.Context, role string, claims aelos.Claims, stay time.Duration) error {
+func (s *floodClient) aelos(ctx context.Context, role string, claims aelos.Claims, stay time.Duration) error {
 	token, err := aelos.Mint([]byte(s.relay.secret), claims)
 	if err != nil {
 		return err
@@ -250,7 +251,7 @@ func (s *stranger) aelos(ctx context.Context, role string, claims aelos.Claims, 
 }
 
 // skald dials with the library.
-func (s *stranger) skald(ctx context.Context) (*skald.Conn, error) {
+func (s *floodClient) skald(ctx context.Context) (*skald.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	return skald.Dial(ctx, "wss://"+s.relay.address, skald.DialOptions{

@@ -18,10 +18,10 @@ import (
 const (
 	others     = 8
 	askFor     = 10 * time.Second
-	askEvery   = 2 * time.Second       // each of the others, within its limit
-	wantsOpen  = 100                   // within its connections a minute
-	mayBeOpen  = 64 + 4                // its limit of open exchanges and a few, by default
-	resumeEach = 50 * time.Millisecond // its limit of frames on a connection, by default
+	askEvery   = 2 * time.Second       // for each other client, within its rate limit
+	wantsOpen  = 100                   // within the greedy client's connections per minute
+	mayBeOpen  = 64 + 4                // a few more than the default limit of open exchanges
+	resumeEach = 50 * time.Millisecond // the default frame rate of a connection
 )
 
 // TestGreedyClient measures what the other clients of a device notice of one that opens as many
@@ -33,7 +33,7 @@ func TestGreedyClient(t *testing.T) {
 	last := byte(0)
 	at := func() *agentknock.Relay {
 		last++
-		return (&stranger{crowd: &crowd{relay: r}, from: net.IPv4(127, 99, 0, last)}).knock()
+		return (&floodClient{floodRun: &floodRun{relay: r}, from: net.IPv4(127, 99, 0, last)}).agentknockRelay()
 	}
 	device := agentknock.NewDevice(at(), time.Now())
 	address := agentknock.NewAddress()
@@ -101,14 +101,15 @@ func TestGreedyClient(t *testing.T) {
 	fmt.Printf("strangers: exchanges of %d clients of a device: %v\n", others, quiet)
 	fmt.Printf("strangers: beside one of its clients that holds %d sockets, is refused %d, and asks on each 20 times a second: %v\n", sockets, refused, beside)
 	if sockets > mayBeOpen || sockets < mayBeOpen/2 || sockets+refused != wantsOpen {
-		t.Errorf("it holds %d sockets and was refused %d, want %d at most", sockets, refused, mayBeOpen)
+		t.Errorf("the greedy client holds %d sockets and was refused %d, want %d at most", sockets, refused, mayBeOpen)
 	}
 }
 
 // occupy opens as many connections as a client gets, and asks on each as often as it may.
 func occupy(ctx context.Context, t *testing.T, c *agentknock.Client) (open, refused int, end func()) {
 	t.Helper()
-	session, settled := c.Start(ctx, agentknock.SessionOptions{}), agentknock.NewID(time.Now())
+	session := c.Start(ctx, agentknock.SessionOptions{})
+	settled := agentknock.NewID(time.Now())
 	x := session.Begin(settled, []byte(`"may I?"`))
 	_, err := x.Response(ctx)
 	if err := errors.Join(err, x.Complete(ctx, []byte(`"thanks"`))); err != nil {
@@ -137,7 +138,7 @@ func occupy(ctx context.Context, t *testing.T, c *agentknock.Client) (open, refu
 						return
 					}
 					if err != nil || f.Type != agentknock.State {
-						t.Errorf("it hears %s, %v", f, err)
+						t.Errorf("the greedy client got %s, %v, want a state frame", f, err)
 						return
 					}
 				}

@@ -75,8 +75,8 @@ func readFrame(br *bufio.Reader) (*skaldpb.RelayFrame, error) {
 	return out, proto.Unmarshal(f.Payload, out)
 }
 
-// family is a stranger's agent with a phone that is away.
-type family struct {
+// pairedAgent is a flood client's agent, with a paired phone that is offline.
+type pairedAgent struct {
 	agent *skald.Conn
 	self  *skald.Identity
 	phone *skald.Identity
@@ -84,7 +84,7 @@ type family struct {
 
 var errRefused = errors.New("refused")
 
-// await reads until a frame fits. An error of the relay is one.
+// await reads until fits accepts a frame. It fails on an Error or a PeerOffline.
 func await(ctx context.Context, c *skald.Conn, fits func(*skaldpb.RelayFrame) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
@@ -101,9 +101,9 @@ func await(ctx context.Context, c *skald.Conn, fits func(*skaldpb.RelayFrame) bo
 	}
 }
 
-// newFamily connects an agent, and pairs a phone with it.
-func (s *stranger) newFamily(ctx context.Context) (*family, error) {
-	f := &family{self: newIdentity(), phone: newIdentity()}
+// newPairedAgent connects an agent, and pairs a phone with it.
+func (s *floodClient) newPairedAgent(ctx context.Context) (*pairedAgent, error) {
+	f := &pairedAgent{self: newIdentity(), phone: newIdentity()}
 	var err error
 	if f.agent, err = s.skald(ctx); err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (s *stranger) newFamily(ctx context.Context) (*family, error) {
 	return f, nil
 }
 
-func (s *stranger) pair(ctx context.Context, f *family) error {
+func (s *floodClient) pair(ctx context.Context, f *pairedAgent) error {
 	if _, err := f.agent.Authenticate(ctx, skald.AgentAuth(f.self)); err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (s *stranger) pair(ctx context.Context, f *family) error {
 	return await(ctx, f.agent, func(f *skaldpb.RelayFrame) bool { return f.GetAuthorizeOk() != nil })
 }
 
-func (f *family) post(ctx context.Context, size int, live bool) error {
+func (f *pairedAgent) post(ctx context.Context, size int, live bool) error {
 	key := f.phone.PublicKey()
 	return f.agent.Send(ctx, &skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 		Ciphertext: bytes.Repeat([]byte{7}, size), Nonce: make([]byte, 12), Peer: key[:], Live: live,
@@ -155,14 +155,15 @@ func (f *family) post(ctx context.Context, size int, live bool) error {
 }
 
 // fill stores as much as it may, for a phone that never comes.
-func fill(ctx context.Context, s *stranger) error {
-	f, ok := s.made.(*family)
+func fill(ctx context.Context, s *floodClient) error {
+	f, ok := s.state.(*pairedAgent)
 	if !ok {
-		made, err := s.newFamily(ctx)
+		made, err := s.newPairedAgent(ctx)
 		if err != nil {
 			return err
 		}
-		f, s.made = made, made
+		f = made
+		s.state = made
 	}
 	for range 4 {
 		err := f.post(ctx, 60_000, false)
@@ -174,16 +175,16 @@ func fill(ctx context.Context, s *stranger) error {
 		}
 		if err != nil {
 			f.agent.Abort()
-			s.made = nil // another namespace
+			s.state = nil // another namespace
 			return err
 		}
 	}
 	return nil
 }
 
-// deaf has a phone that does not read what its agent sends.
-func deaf(ctx context.Context, s *stranger) error {
-	f, err := s.newFamily(ctx)
+// stalledReader has a phone that does not read what its agent sends.
+func stalledReader(ctx context.Context, s *floodClient) error {
+	f, err := s.newPairedAgent(ctx)
 	if err != nil {
 		return err
 	}
@@ -205,7 +206,7 @@ func deaf(ctx context.Context, s *stranger) error {
 }
 
 // lists declares two thousand clients that nobody knows, again and again.
-func lists(ctx context.Context, s *stranger) error {
+func lists(ctx context.Context, s *floodClient) error {
 	c, err := s.skald(ctx)
 	if err != nil {
 		return err
@@ -231,29 +232,29 @@ func lists(ctx context.Context, s *stranger) error {
 	return nil
 }
 
-func (s *stranger) knock() *agentknock.Relay {
+func (s *floodClient) agentknockRelay() *agentknock.Relay {
 	return &agentknock.Relay{
 		URL: "wss://" + s.relay.address, TLS: s.relay.tls.Clone(),
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.relay.dial(ctx, s.from) },
 	}
 }
 
-func (s *stranger) knockDevice() *agentknock.Device {
-	return agentknock.NewDevice(s.knock(), time.Now())
+func (s *floodClient) knockDevice() *agentknock.Device {
+	return agentknock.NewDevice(s.agentknockRelay(), time.Now())
 }
 
 // pairings begins pairings with a device of its own, with large requests, and leaves them.
-func pairings(ctx context.Context, s *stranger) error {
-	address, ok := s.made.(string)
+func pairings(ctx context.Context, s *floodClient) error {
+	address, ok := s.state.(string)
 	if !ok {
 		d := s.knockDevice()
 		address = agentknock.NewAddress()
 		if err := errors.Join(d.Claim(ctx), d.SetAddress(ctx, address)); err != nil {
 			return err
 		}
-		s.made = address
+		s.state = address
 	}
-	client := agentknock.NewClient(s.knock(), address, time.Now())
+	client := agentknock.NewClient(s.agentknockRelay(), address, time.Now())
 	c, err := client.DialPairing(ctx, agentknock.Options{})
 	if err != nil {
 		return err

@@ -16,10 +16,10 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// Floods that look like a beginning, or like good manners.
+// These floods resemble the start of a legitimate connection, or stay within the protocol.
 
 // helloOnly sends a whole ClientHello, has the relay answer it, and says nothing more.
-func helloOnly(ctx context.Context, s *stranger) error {
+func helloOnly(ctx context.Context, s *floodClient) error {
 	return s.helloBy(ctx, func(nc net.Conn, hello []byte) error {
 		_, err := nc.Write(hello)
 		return err
@@ -27,22 +27,22 @@ func helloOnly(ctx context.Context, s *stranger) error {
 }
 
 // helloBytes sends a good ClientHello, each byte in a segment of its own.
-func helloBytes(ctx context.Context, s *stranger) error {
+func helloBytes(ctx context.Context, s *floodClient) error {
 	return s.helloBy(ctx, func(nc net.Conn, hello []byte) error { return drip(ctx, nc, hello, 2*time.Millisecond) })
 }
 
-func (s *stranger) helloBy(ctx context.Context, send func(nc net.Conn, hello []byte) error) error {
+func (s *floodClient) helloBy(ctx context.Context, send func(nc net.Conn, hello []byte) error) error {
 	nc, err := s.tcp(ctx)
 	if err != nil {
 		return err
 	}
 	defer nc.Close()
 	hello := &recorder{}
-	_ = tls.Client(hello, s.relay.tls).HandshakeContext(ctx) // ends after its first words
+	_ = tls.Client(hello, s.relay.tls).HandshakeContext(ctx) // fails after it has written the ClientHello
 	if err := send(nc, hello.Bytes()); err != nil {
 		return err
 	}
-	return untilCut(nc, 20*time.Second)
+	return readUntilClosed(nc, 20*time.Second)
 }
 
 // recorder keeps what is written, and ends reading.
@@ -55,8 +55,8 @@ func (r *recorder) Read([]byte) (int, error)    { return 0, io.EOF }
 func (r *recorder) Write(p []byte) (int, error) { return r.Buffer.Write(p) }
 func (r *recorder) Close() error                { return nil }
 
-// oldRequests asks as HTTP/1.0 does, to be kept alive, and has many answers on the way.
-func oldRequests(ctx context.Context, s *stranger) error {
+// oldRequests pipelines HTTP/1.0 keep-alive requests, and never reads the responses.
+func oldRequests(ctx context.Context, s *floodClient) error {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return err
@@ -71,8 +71,8 @@ func oldRequests(ctx context.Context, s *stranger) error {
 	return nil
 }
 
-// wideUpgrades asks for upgrades with as many headers as may be.
-func wideUpgrades(ctx context.Context, s *stranger) error {
+// wideUpgrades requests upgrades with as many headers as the relay allows.
+func wideUpgrades(ctx context.Context, s *floodClient) error {
 	c, _, err := s.upgrade(ctx, "/v1/ws", strings.Split(strings.Repeat("X: "+strings.Repeat("y", 60)+"\n", 240), "\n")[:240]...)
 	if err != nil {
 		return err
@@ -80,20 +80,21 @@ func wideUpgrades(ctx context.Context, s *stranger) error {
 	return c.Close()
 }
 
-// Of a member of its own: pings as large as may be, messages in fragments of a byte, and frames
-// that say that they are compressed.
-func largePings(ctx context.Context, s *stranger) error {
+// The next three floods authenticate as a new agent. They send pings of the maximum size, messages
+// in one-byte fragments, and frames that claim to be compressed.
+func largePings(ctx context.Context, s *floodClient) error {
 	return s.raw(ctx, func(c *tls.Conn) error { return ws.WriteFrame(c, ws.MaskFrame(ws.NewPingFrame(make([]byte, 125)))) }, time.Millisecond)
 }
 
-func tinyFragments(ctx context.Context, s *stranger) error {
+func tinyFragments(ctx context.Context, s *floodClient) error {
 	first := true
 	return s.raw(ctx, func(c *tls.Conn) error {
 		w := bufio.NewWriter(c)
 		for range 1000 {
 			code := ws.OpContinuation
 			if first {
-				code, first = ws.OpBinary, false
+				code = ws.OpBinary
+				first = false
 			}
 			if err := ws.WriteFrame(w, ws.MaskFrame(ws.NewFrame(code, false, []byte{8}))); err != nil {
 				return err
@@ -103,7 +104,7 @@ func tinyFragments(ctx context.Context, s *stranger) error {
 	}, 50*time.Millisecond)
 }
 
-func compressed(ctx context.Context, s *stranger) error {
+func compressed(ctx context.Context, s *floodClient) error {
 	return s.raw(ctx, func(c *tls.Conn) error {
 		f := ws.NewBinaryFrame(make([]byte, 1000))
 		f.Header.Rsv = ws.Rsv(true, false, false)
@@ -111,8 +112,8 @@ func compressed(ctx context.Context, s *stranger) error {
 	}, time.Millisecond)
 }
 
-// slowChains claims, byte by byte, with a chain of certificates that is none.
-func slowChains(ctx context.Context, s *stranger) error {
+// slowChains sends a claim with an invalid certificate chain, byte by byte.
+func slowChains(ctx context.Context, s *floodClient) error {
 	c, err := s.tls(ctx)
 	if err != nil {
 		return err
@@ -127,5 +128,5 @@ func slowChains(ctx context.Context, s *stranger) error {
 	if err := drip(ctx, c, []byte(body), 20*time.Millisecond); err != nil {
 		return err
 	}
-	return untilCut(c, 5*time.Second)
+	return readUntilClosed(c, 5*time.Second)
 }

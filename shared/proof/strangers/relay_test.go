@@ -22,7 +22,7 @@ import (
 	"blindpost/shared/proof/rig"
 )
 
-// relay is the binary with default settings in a small place.
+// relay is the binary, with default settings and tight resource limits.
 type relay struct {
 	rig.Process
 	t       *testing.T
@@ -33,7 +33,7 @@ type relay struct {
 	root    string // file of the certificate
 	secret  string // of Aelos
 	log     *rig.Log
-	place   place
+	limits  resourceLimits
 }
 
 func open(t *testing.T, binary string) *relay {
@@ -43,17 +43,19 @@ func open(t *testing.T, binary string) *relay {
 		t: t, address: port.Reserve(t), metrics: port.Reserve(t), log: &rig.Log{},
 		tls: clientTLS(cert.Roots), root: cert.Cert, secret: aelosSecret,
 	}
-	r.place = newPlace(t)
-	r.data = filepath.Join(r.place.folder, "data")
+	r.limits = newResourceLimits(t)
+	r.data = filepath.Join(r.limits.folder, "data")
 	secret := filepath.Join(t.TempDir(), "aelos.secret")
 	if err := os.WriteFile(secret, []byte(r.secret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r.Binary, r.Output, r.Command = binary, r.log, r.place.command(binary)
+	r.Binary = binary
+	r.Output = r.log
+	r.Command = r.limits.command(binary)
 	r.Args = append([]string{
 		"serve", "--listen", r.address, "--data-dir", r.data, "--metrics-listen", r.metrics,
 		"--tls-cert", cert.Cert, "--tls-key", cert.Key, "--aelos-secret-file", secret,
-	}, r.place.flags...)
+	}, r.limits.flags...)
 	if *profileFlag != "" {
 		r.Args = append(r.Args, "--pprof")
 	}
@@ -61,7 +63,7 @@ func open(t *testing.T, binary string) *relay {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.End(os.Kill) })
-	if _, _, err := r.log.Await(`"msg":"serving"`, 0, r.Ended(), settleWithin); err != nil {
+	if _, _, err := r.log.Await(`"msg":"serving"`, 0, r.Ended(), stepTimeout); err != nil {
 		t.Fatalf("the relay does not serve: %v\n%s", err, r.lastLog())
 	}
 	return r
@@ -76,7 +78,7 @@ func (r *relay) stop(t *testing.T) {
 	default:
 	}
 	if err := r.End(os.Interrupt); err != nil {
-		t.Errorf("the relay did not end well: %v", err)
+		t.Errorf("the relay exited with an error: %v", err)
 	}
 	if n := bytes.Count(r.log.Bytes(), []byte(`"level":"ERROR"`)); n > 0 {
 		t.Errorf("the relay has logged %d errors", n)
@@ -94,7 +96,7 @@ func (r *relay) dial(ctx context.Context, from net.IP) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", r.address)
 }
 
-// usage is the most that the relay had at any time.
+// usage is the relay's peak use of resources.
 type usage struct {
 	files                  int
 	resident, file         int64
@@ -119,12 +121,12 @@ func (r *relay) watch() *watcher {
 		for {
 			select {
 			case <-w.stop:
-				u.charged = r.place.charged()
+				u.charged = r.limits.charged()
 				w.done <- u
 				return
 			case <-time.After(500 * time.Millisecond):
 			}
-			u.look(r)
+			u.sample(r)
 		}
 	}()
 	return w
@@ -134,12 +136,12 @@ func (w *watcher) end() usage {
 	close(w.stop)
 	u := <-w.done
 	if u.scrapes == 0 || u.failedScrapes > u.scrapes/20 {
-		w.r.t.Errorf("%d of %d looks at the metrics have failed", u.failedScrapes, u.scrapes)
+		w.r.t.Errorf("%d of %d scrapes of the metrics failed, want at most one in twenty", u.failedScrapes, u.scrapes)
 	}
 	return u
 }
 
-func (u *usage) look(r *relay) {
+func (u *usage) sample(r *relay) {
 	if info, err := os.Stat(filepath.Join(r.data, "blindpost.db")); err == nil {
 		u.file = max(u.file, info.Size())
 	}
@@ -160,7 +162,7 @@ func (u *usage) look(r *relay) {
 	u.ceiling = u.usable + 8<<20
 }
 
-// profile writes a profile of so long.
+// profile records a CPU profile for d, and writes it to file.
 func (r *relay) profile(file string, d time.Duration) error {
 	resp, err := http.Get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", r.metrics, int(d.Seconds())))
 	if err != nil {

@@ -17,11 +17,11 @@ import (
 	"testing"
 )
 
-// The strangers are a process of their own: in one with the households, the households would
-// wait for its processors, and the latencies would say little about the relay.
+// The floods run in a process of their own. Otherwise they would delay the goroutines of the
+// legitimate clients, and the latencies would say little about the relay.
 
 var (
-	floodFlag = flag.String("flood", "", "the address of a relay: be the strangers")
+	floodFlag = flag.String("flood", "", "run as the flooding child process, against the relay at this address")
 	rootFlag  = flag.String("root", "", "with flood: the certificate of the relay")
 )
 
@@ -37,14 +37,14 @@ func TestMain(m *testing.M) {
 	if *floodFlag == "" {
 		os.Exit(m.Run())
 	}
-	if err := beStrangers(); err != nil {
+	if err := runFloods(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// beStrangers runs all floods, and says what they have done.
-func beStrangers() error {
+// runFloods runs all floods, and prints their tallies as JSON.
+func runFloods() error {
 	pem, err := os.ReadFile(*rootFlag)
 	if err != nil {
 		return err
@@ -54,11 +54,11 @@ func beStrangers() error {
 	r := &relay{address: *floodFlag, tls: clientTLS(roots), secret: aelosSecret}
 	ctx, stop := context.WithTimeout(context.Background(), *strangersFlag)
 	defer stop()
-	var crowds []*crowd
+	var crowds []*floodRun
 	var flooding sync.WaitGroup
 	for i, f := range floods {
 		if *onlyFlag == "" || *onlyFlag == f.name {
-			c := &crowd{relay: r, number: i, flood: f}
+			c := &floodRun{relay: r, number: i, flood: f}
 			crowds = append(crowds, c)
 			flooding.Go(func() { c.run(ctx) })
 		}
@@ -71,18 +71,18 @@ func beStrangers() error {
 	return json.NewEncoder(os.Stdout).Encode(all)
 }
 
-// flood has strangers flood the relay in a process of their own.
+// flood runs the floods against the relay in a child process.
 func (r *relay) flood() ([]tally, error) {
 	c := exec.Command(os.Args[0], "-flood", r.address, "-root", r.root, "-strangers", strangersFlag.String(), "-only", *onlyFlag)
 	var said strings.Builder
 	c.Stderr = &said
 	out, err := c.Output()
 	if err != nil {
-		return nil, fmt.Errorf("the strangers have failed: %w\n%s", err, said.String())
+		return nil, fmt.Errorf("the flooding process failed: %w\n%s", err, said.String())
 	}
 	var all []tally
 	if err := json.Unmarshal(out, &all); err != nil {
-		return nil, errors.New("the strangers do not say what they have done")
+		return nil, errors.New("the flooding process printed no valid tallies")
 	}
 	return all, nil
 }

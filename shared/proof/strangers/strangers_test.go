@@ -15,31 +15,31 @@ import (
 )
 
 var (
-	strangersFlag = flag.Duration("strangers", 45*time.Second, "flood a relay for so long")
+	strangersFlag = flag.Duration("strangers", 45*time.Second, "how long to flood the relay")
 	onlyFlag      = flag.String("only", "", "the name of one flood")
-	profileFlag   = flag.String("profile", "", "write a profile of the relay's processors here, of half of the time")
-	binaryFlag    = flag.String("binary", "", "a relay that is built already")
+	profileFlag   = flag.String("profile", "", "write a CPU profile of the relay for the first half of the run to this file")
+	binaryFlag    = flag.String("binary", "", "path of a prebuilt relay binary")
 )
 
 const (
-	descriptors  = 600
-	diskBytes    = 200 << 20
-	memoryBytes  = 256 << 20
-	someHomes    = 50
-	settleWithin = 90 * time.Second
+	descriptors = 600
+	diskBytes   = 200 << 20
+	memoryBytes = 256 << 20
+	groupCount  = 50
+	stepTimeout = 90 * time.Second
 )
 
-// TestStrangers is all floods at once.
+// TestStrangers runs all floods at once, and checks that legitimate clients lose nothing.
 func TestStrangers(t *testing.T) {
 	r := open(t, binary(t))
-	homes := settle(t, r, someHomes)
+	groups := newGroups(t, r, groupCount)
 	watch := r.watch()
 
 	ctx, stop := context.WithTimeout(t.Context(), *strangersFlag)
 	defer stop()
 	var living, flooding sync.WaitGroup
-	for _, h := range homes {
-		living.Go(func() { h.live(ctx) })
+	for _, h := range groups {
+		living.Go(func() { h.run(ctx) })
 	}
 	began := time.Now()
 	var tallies []tally
@@ -57,12 +57,12 @@ func TestStrangers(t *testing.T) {
 	living.Wait()
 	flooding.Wait()
 	took := time.Since(began)
-	live, login := wantAllArrived(t, homes)
+	live, login := wantAllArrived(t, groups)
 	used := watch.end()
 
-	fmt.Printf("strangers: %v on %s\n", took.Round(time.Second), r.place)
+	fmt.Printf("strangers: %v on %s\n", took.Round(time.Second), r.limits)
 	fmt.Printf("strangers: %d households, %d live messages (%v), %d stored, %d returns (%v); %d attempts too late, %d faults\n",
-		len(homes), len(live), live, sum(homes, func(h *home) int { return h.stored }), len(login), login, sum(homes, func(h *home) int { return h.retries }), sum(homes, func(h *home) int { return len(h.faults) }))
+		len(groups), len(live), live, sum(groups, func(h *group) int { return h.storedSent }), len(login), login, sum(groups, func(h *group) int { return h.retries }), sum(groups, func(h *group) int { return len(h.faults) }))
 	fmt.Printf("strangers: most at any time: %d of %d descriptors, %d MB resident (%s), file %.1f MB, %.1f of %.1f MB in use\n",
 		used.files, descriptors, used.resident>>20, used.charged, float64(used.file)/(1<<20), float64(used.inUse)/(1<<20), float64(used.usable)/(1<<20))
 	fmt.Printf("strangers: heap %d MB, runtime %d MB, unsent %d MB, %.0f s of processor\n", used.heap>>20, used.runtime>>20, used.unsent>>20, used.cpu)
@@ -73,7 +73,7 @@ func TestStrangers(t *testing.T) {
 		}
 	}
 	if used.files >= descriptors || used.resident > memoryBytes || used.file > used.ceiling {
-		t.Errorf("a ceiling does not hold: %+v", used)
+		t.Errorf("peak usage is %+v, want descriptors, memory and the file within their limits", used)
 	}
 	r.stop(t)
 	if t.Failed() {
@@ -88,8 +88,8 @@ func binary(t *testing.T) string {
 	return rig.Build(t)
 }
 
-func sum(homes []*home, of func(*home) int) (n int) {
-	for _, h := range homes {
+func sum(groups []*group, of func(*group) int) (n int) {
+	for _, h := range groups {
 		n += of(h)
 	}
 	return n

@@ -14,15 +14,15 @@ import (
 	"testing"
 )
 
-// place is where the relay runs: what disk, memory and descriptors it has.
-type place struct {
+// resourceLimits confines the relay's disk, memory and file descriptors.
+type resourceLimits struct {
 	folder string
 	flags  []string
-	cgroup string // of the first version, or the second; "" for none
-	disk   string // what the disk is
+	cgroup string // directory of a v1 or v2 cgroup; "" for none
+	disk   string // describes the disk in the report
 }
 
-func (p place) String() string {
+func (p resourceLimits) String() string {
 	memory := fmt.Sprintf("a cgroup of %d MB", memoryBytes>>20)
 	if p.cgroup == "" {
 		memory = fmt.Sprintf("GOMEMLIMIT of %d MB (no cgroup)", memoryBytes>>20)
@@ -30,9 +30,9 @@ func (p place) String() string {
 	return fmt.Sprintf("%s, %s, %d descriptors", p.disk, memory, descriptors)
 }
 
-func newPlace(t *testing.T) place {
+func newResourceLimits(t *testing.T) resourceLimits {
 	t.Helper()
-	p := place{folder: t.TempDir()}
+	p := resourceLimits{folder: t.TempDir()}
 	image := filepath.Join(t.TempDir(), "disk")
 	if err := p.mount(t, image); err != nil {
 		p.flags = []string{"--database-max", fmt.Sprint(diskBytes / 2)}
@@ -44,9 +44,9 @@ func newPlace(t *testing.T) place {
 	return p
 }
 
-// mount makes a small file system. It is taken away from the tree at once, and is there by its
-// descriptor as long as this process is.
-func (p *place) mount(t *testing.T, image string) error {
+// mount makes a small file system. It is detached at once, and stays reachable through a descriptor
+// until this process ends.
+func (p *resourceLimits) mount(t *testing.T, image string) error {
 	f, err := os.Create(image)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func newCgroup(t *testing.T) string {
 			continue
 		}
 		t.Cleanup(func() { _ = os.Remove(dir) })
-		// The system makes the file, where the folder is a cgroup.
+		// The kernel creates this file if the directory is a cgroup.
 		f, err := os.OpenFile(filepath.Join(dir, c.limit), os.O_WRONLY, 0)
 		if err != nil {
 			continue
@@ -93,7 +93,7 @@ func newCgroup(t *testing.T) string {
 }
 
 // charged is the most memory that the cgroup has counted.
-func (p place) charged() string {
+func (p resourceLimits) charged() string {
 	for _, name := range []string{"memory.peak", "memory.max_usage_in_bytes"} {
 		if b, err := os.ReadFile(filepath.Join(p.cgroup, name)); err == nil && p.cgroup != "" {
 			n, _ := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
@@ -103,8 +103,8 @@ func (p place) charged() string {
 	return "no cgroup"
 }
 
-// command runs the binary in the place.
-func (p place) command(binary string) func(args ...string) *exec.Cmd {
+// command returns a function that runs the binary under the limits.
+func (p resourceLimits) command(binary string) func(args ...string) *exec.Cmd {
 	script := fmt.Sprintf("ulimit -n %d && exec \"$0\" \"$@\"", descriptors)
 	if p.cgroup != "" {
 		script = fmt.Sprintf("echo $$ > %s/cgroup.procs && %s", p.cgroup, script)

@@ -17,22 +17,22 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// home is an agent with two phones, at an address of its own. One phone stays and gets live
+// group is an agent with two phones, at an address of its own. One phone stays and gets live
 // messages, the other comes and goes and gets stored ones.
-type home struct {
-	relay *relay
-	from  net.IP
-	agent *skald.Agent
-	stays *phone
-	goes  *phone
+type group struct {
+	relay        *relay
+	from         net.IP
+	agent        *skald.Agent
+	onlinePhone  *phone
+	roamingPhone *phone
 
-	mu      sync.Mutex
-	stored  int // messages sent to goes
-	lived   int // to stays
-	retries int // attempts to connect that timed out
-	ended   bool
-	faults  []string
-	returns latencies
+	mu         sync.Mutex
+	storedSent int // stored messages sent to roamingPhone
+	liveSent   int // live messages sent to onlinePhone
+	retries    int // attempts to connect that timed out
+	ended      bool
+	faults     []string
+	reconnects latencies
 }
 
 // phone is a real client.
@@ -45,15 +45,15 @@ type phone struct {
 	cancel  context.CancelFunc
 }
 
-// letter is the body of a message.
-type letter struct {
+// messageBody is the body of a message.
+type messageBody struct {
 	N  int   `json:"n"`
 	At int64 `json:"at"` // when it was sent, in nanoseconds of this process
 }
 
 var processBegan = time.Now()
 
-func (h *home) blame(format string, args ...any) {
+func (h *group) reportFault(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.ended {
@@ -61,31 +61,31 @@ func (h *home) blame(format string, args ...any) {
 	}
 }
 
-// settle sets up n households, some at a time.
-func settle(t *testing.T, r *relay, n int) []*home {
+// newGroups sets up n groups, some at a time.
+func newGroups(t *testing.T, r *relay, n int) []*group {
 	t.Helper()
-	homes := make([]*home, n)
+	groups := make([]*group, n)
 	slots := make(chan struct{}, 8)
 	var wg sync.WaitGroup
-	for i := range homes {
+	for i := range groups {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			h := &home{relay: r, from: net.IPv4(127, 1, byte(i/250), byte(1+i%250))}
-			homes[i] = h
+			h := &group{relay: r, from: net.IPv4(127, 1, byte(i/250), byte(1+i%250))}
+			groups[i] = h
 			if err := h.begin(t); err != nil {
-				t.Errorf("household %d: %v", i, err)
+				t.Errorf("group %d: %v", i, err)
 			}
 		})
 	}
 	wg.Wait()
 	if t.Failed() {
-		t.Fatalf("the households do not settle\n%s", r.lastLog())
+		t.Fatalf("failed to set up the groups\n%s", r.lastLog())
 	}
-	return homes
+	return groups
 }
 
-func (h *home) config(on func(context.Context, skald.Event)) skald.Config {
+func (h *group) config(on func(context.Context, skald.Event)) skald.Config {
 	return skald.Config{
 		Store: new(skald.MemoryStore), OnEvent: on,
 		Dial: skald.DialOptions{
@@ -95,10 +95,10 @@ func (h *home) config(on func(context.Context, skald.Event)) skald.Config {
 	}
 }
 
-func (h *home) begin(t *testing.T) error {
+func (h *group) begin(t *testing.T) error {
 	url := "wss://" + h.relay.address
 	var err error
-	h.agent, err = skald.NewAgent(skald.AgentConfig{Config: h.config(h.heard("the agent", nil)), URL: url, Policy: skald.TrustRelay})
+	h.agent, err = skald.NewAgent(skald.AgentConfig{Config: h.config(h.eventHandler("the agent", nil)), URL: url, Policy: skald.TrustRelay})
 	if err != nil {
 		return err
 	}
@@ -106,23 +106,23 @@ func (h *home) begin(t *testing.T) error {
 	ran := make(chan struct{})
 	go func() { defer close(ran); _ = h.agent.Run(ctx) }()
 	t.Cleanup(func() { cancel(); <-ran })
-	soon, over := context.WithTimeout(ctx, settleWithin)
+	soon, over := context.WithTimeout(ctx, stepTimeout)
 	defer over()
 	if err := h.agent.WaitConnected(soon); err != nil {
 		return err
 	}
-	for name, p := range map[string]**phone{"the phone that stays": &h.stays, "the phone that goes": &h.goes} {
+	for name, p := range map[string]**phone{"the phone that stays": &h.onlinePhone, "the phone that goes": &h.roamingPhone} {
 		if *p, err = h.pair(soon, name, url); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	t.Cleanup(func() { h.stays.stop(); h.goes.stop() })
+	t.Cleanup(func() { h.onlinePhone.stop(); h.roamingPhone.stop() })
 	return nil
 }
 
-func (h *home) pair(ctx context.Context, name, url string) (*phone, error) {
+func (h *group) pair(ctx context.Context, name, url string) (*phone, error) {
 	p := &phone{}
-	c, err := skald.NewClient(skald.ClientConfig{Config: h.config(h.heard(name, p)), URL: url})
+	c, err := skald.NewClient(skald.ClientConfig{Config: h.config(h.eventHandler(name, p)), URL: url})
 	if err != nil {
 		return nil, err
 	}
@@ -156,8 +156,8 @@ func refused(err error) bool {
 	return errors.As(err, &relay) || strings.Contains(err.Error(), "status code")
 }
 
-// heard judges what happens to a member of the household.
-func (h *home) heard(who string, p *phone) func(context.Context, skald.Event) {
+// eventHandler returns a handler that checks the events of one member, and records faults.
+func (h *group) eventHandler(who string, p *phone) func(context.Context, skald.Event) {
 	paired := false
 	return func(_ context.Context, e skald.Event) {
 		switch e := e.(type) {
@@ -165,33 +165,33 @@ func (h *home) heard(who string, p *phone) func(context.Context, skald.Event) {
 			paired = true
 		case skald.Disconnected:
 			switch {
-			case e.Err == nil || !paired: // until the agent has let it in, it tries
+			case e.Err == nil || !paired: // a phone retries until the agent has authorized it
 			case e.WasConnected || e.Final || refused(e.Err):
-				h.blame("%s is cut off: %v", who, e.Err)
+				h.reportFault("%s is cut off: %v", who, e.Err)
 			default: // a busy machine may be too late for a handshake; the client tries again
 				h.mu.Lock()
 				h.retries++
 				h.mu.Unlock()
 			}
 		case skald.Fault:
-			h.blame("%s is refused: %v", who, e.Err)
+			h.reportFault("%s is refused: %v", who, e.Err)
 		case skald.Dropped:
-			if errors.Is(e.Err, skald.ErrReplay) && p == h.goes {
-				return // it went before it had said that it has it
+			if errors.Is(e.Err, skald.ErrReplay) && p == h.roamingPhone {
+				return // the phone disconnected before it had acknowledged the message
 			}
-			h.blame("%s cannot take a message: %v", who, e.Err)
+			h.reportFault("%s cannot take a message: %v", who, e.Err)
 		case skald.PeerOffline:
-			h.blame("%s hears that a phone is offline that is not", who)
+			h.reportFault("%s hears that a phone is offline that is not", who)
 		case skald.Message:
-			h.took(who, p, e)
+			h.checkMessage(who, p, e)
 		}
 	}
 }
 
-func (h *home) took(who string, p *phone, m skald.Message) {
-	var l letter
+func (h *group) checkMessage(who string, p *phone, m skald.Message) {
+	var l messageBody
 	if err := json.Unmarshal(m.Payload.Body, &l); err != nil || p == nil {
-		h.blame("%s gets something else: %v", who, err)
+		h.reportFault("%s gets something else: %v", who, err)
 		return
 	}
 	now := time.Since(processBegan)
@@ -203,17 +203,17 @@ func (h *home) took(who string, p *phone, m skald.Message) {
 	}
 	h.mu.Unlock()
 	if l.N != want {
-		h.blame("%s gets message %d instead of %d", who, l.N, want)
+		h.reportFault("%s gets message %d instead of %d", who, l.N, want)
 	}
 }
 
-func (h *home) send(ctx context.Context, to *phone, n int, live bool) {
-	p, err := h.agent.NewPayload(skald.KindNotification, letter{N: n, At: int64(time.Since(processBegan))})
+func (h *group) send(ctx context.Context, to *phone, n int, live bool) {
+	p, err := h.agent.NewPayload(skald.KindNotification, messageBody{N: n, At: int64(time.Since(processBegan))})
 	if err == nil {
 		err = h.agent.Send(ctx, to.key, p, live)
 	}
 	if err != nil {
-		h.blame("message %d cannot be sent: %v", n, err)
+		h.reportFault("message %d cannot be sent: %v", n, err)
 	}
 }
 
@@ -223,59 +223,60 @@ const (
 	awayFor     = 12 * time.Second
 )
 
-// live lets the household do what it does until ctx ends.
-func (h *home) live(ctx context.Context) {
+// run sends the group's messages, and reconnects its roaming phone, until ctx ends.
+func (h *group) run(ctx context.Context) {
 	whole := context.WithoutCancel(ctx)
 	var both sync.WaitGroup
 	both.Go(func() {
 		for range ticks(ctx, liveEvery) {
 			h.mu.Lock()
-			n := h.lived
-			h.lived++
+			n := h.liveSent
+			h.liveSent++
 			h.mu.Unlock()
-			h.send(whole, h.stays, n, true)
+			h.send(whole, h.onlinePhone, n, true)
 		}
 	})
 	both.Go(func() {
 		for range ticks(ctx, storedEvery) {
 			h.mu.Lock()
-			n := h.stored
-			h.stored++
+			n := h.storedSent
+			h.storedSent++
 			h.mu.Unlock()
-			h.send(whole, h.goes, n, false)
+			h.send(whole, h.roamingPhone, n, false)
 		}
 	})
 	for range ticks(ctx, awayFor) {
-		h.goes.stop()
+		h.roamingPhone.stop()
 		time.Sleep(awayFor / 3)
 		began := time.Now()
-		h.goes.start()
-		soon, over := context.WithTimeout(whole, settleWithin)
-		if err := h.goes.WaitConnected(soon); err != nil {
-			h.blame("a phone does not come back: %v", err)
+		h.roamingPhone.start()
+		soon, over := context.WithTimeout(whole, stepTimeout)
+		if err := h.roamingPhone.WaitConnected(soon); err != nil {
+			h.reportFault("a phone does not come back: %v", err)
 		}
 		over()
 		h.mu.Lock()
-		h.returns = append(h.returns, time.Since(began))
+		h.reconnects = append(h.reconnects, time.Since(began))
 		h.mu.Unlock()
 	}
 	both.Wait()
 }
 
 // wantAllArrived waits until nothing is missing, and fails the test for all that went wrong.
-func wantAllArrived(t *testing.T, homes []*home) (live, login latencies) {
+func wantAllArrived(t *testing.T, groups []*group) (live, login latencies) {
 	t.Helper()
-	deadline := time.Now().Add(settleWithin)
-	for i, h := range homes {
+	deadline := time.Now().Add(stepTimeout)
+	for i, h := range groups {
 		for {
 			h.mu.Lock()
-			stored, lived := h.stored-h.goes.next, h.lived-h.stays.next
+			stored := h.storedSent - h.roamingPhone.next
+			lived := h.liveSent - h.onlinePhone.next
 			h.mu.Unlock()
 			if stored == 0 && lived == 0 {
 				break
 			}
 			if time.Now().After(deadline) {
-				h.blame("%d stored and %d live messages are lost", stored, lived)
+				h.reportFault("%d stored and %d live messages are lost", stored, lived)
 				break
 			}
 			time.Sleep(50 * time.Millisecond)
@@ -284,11 +285,11 @@ func wantAllArrived(t *testing.T, homes []*home) (live, login latencies) {
 		h.ended = true
 		for n, fault := range h.faults {
 			if n < 5 {
-				t.Errorf("household %d: %s", i, fault)
+				t.Errorf("group %d: %s", i, fault)
 			}
 		}
-		live = append(live, h.stays.took...)
-		login = append(login, h.returns...)
+		live = append(live, h.onlinePhone.took...)
+		login = append(login, h.reconnects...)
 		h.mu.Unlock()
 	}
 	return live, login
@@ -310,7 +311,7 @@ func ticks(ctx context.Context, every time.Duration) <-chan struct{} {
 	return c
 }
 
-// latencies can be sorted.
+// latencies prints as percentiles.
 type latencies []time.Duration
 
 func (l latencies) String() string {
