@@ -9,7 +9,7 @@ import (
 )
 
 // Binary runs `blindpost serve` with further flags. Its data folder, certificate and
-// log are the rig's.
+// log are provided by this package.
 func Binary(t *testing.T, binary string, flags ...string) *Relay {
 	t.Helper()
 	cert := NewCertificate(t)
@@ -18,7 +18,7 @@ func Binary(t *testing.T, binary string, flags ...string) *Relay {
 	return r
 }
 
-// Run makes a process the relay's, and starts it.
+// Run starts p as the relay's process, waits until it serves, and stops it when the test ends.
 func (r *Relay) Run(t *testing.T, p *Process) {
 	t.Helper()
 	p.Output = r.Log
@@ -35,7 +35,7 @@ func (r *Relay) Run(t *testing.T, p *Process) {
 	r.stop = func(t *testing.T) {
 		t.Helper()
 		if err := p.End(os.Interrupt); err != nil {
-			t.Errorf("the relay did not end well: %v\n%s", err, r.Log.Bytes())
+			t.Errorf("the relay exited with an error: %v\n%s", err, r.Log.Bytes())
 		}
 	}
 	r.kill = func() { _ = p.End(os.Kill) }

@@ -15,14 +15,14 @@ import (
 	"time"
 )
 
-// Certificate is one for 127.0.0.1 and the name relay, in memory and in files.
+// Certificate is a self-signed certificate for 127.0.0.1 and the name "relay", in memory and in files.
 type Certificate struct {
 	Pair      tls.Certificate
 	Cert, Key string // paths of PEM files
 	Roots     *x509.CertPool
 }
 
-// NewCertificate makes one that is valid at any time that a test may pretend.
+// NewCertificate returns a certificate that is also valid on the fake clocks of tests.
 func NewCertificate(t testing.TB) Certificate {
 	t.Helper()
 	must := func(err error) {
@@ -34,7 +34,7 @@ func NewCertificate(t testing.TB) Certificate {
 	must(err)
 	template := &x509.Certificate{
 		SerialNumber:          big.NewInt(1),
-		NotBefore:             time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), // a bubble begins in 2000
+		NotBefore:             time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), // a synctest bubble begins in 2000
 		NotAfter:              time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC),
 		DNSNames:              []string{"relay"},
 		IPAddresses:           []net.IP{net.IPv4(127, 0, 0, 1)},

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// DataDir makes a data folder that is deleted with the test: in memory where the machine has
-// room for it, because a story of thirty days writes thousands of times, and a disk takes
-// milliseconds for each. What a real disk does to the relay, chaos and bench show.
+// DataDir makes a data folder that is deleted with the test: in memory where the machine has room
+// for it, because a test that simulates thirty days writes thousands of times, and a disk takes
+// milliseconds for each. Packages chaos and bench cover real disks.
 func DataDir(t testing.TB) string {
 	t.Helper()
 	parent := memoryFolder()

@@ -29,8 +29,8 @@ func Build(t testing.TB) string {
 	return binary
 }
 
-// Serve are the arguments of a relay for tests, and further ones. Of two that say
-// different things, the last one counts.
+// Serve returns the arguments of `blindpost serve` for tests, followed by more. If a flag is
+// repeated, the last value wins.
 func Serve(address, dir string, cert Certificate, more ...string) []string {
 	return append([]string{
 		"serve", "--listen", address, "--data-dir", dir, "--metrics-listen", "off",
@@ -44,17 +44,17 @@ func Serve(address, dir string, cert Certificate, more ...string) []string {
 type Process struct {
 	Binary string
 	Args   []string
-	Env    []string // nil stands for our own, without settings of a relay
+	Env    []string // nil means this process's environment without the relay's settings
 	Output io.Writer
 	// Command, if set, makes the command in place of Binary.
 	Command func(args ...string) *exec.Cmd
 
 	cmd   *exec.Cmd     // nil after End
 	ended chan struct{} // closed when the process has ended
-	err   error         // how; readable when ended is closed
+	err   error         // the result of Wait; readable once ended is closed
 }
 
-// Start starts it and does not wait until it serves.
+// Start starts the process, and does not wait until it serves.
 func (p *Process) Start() (*exec.Cmd, error) {
 	cmd := exec.Command(p.Binary, p.Args...)
 	if p.Command != nil {
@@ -65,7 +65,8 @@ func (p *Process) Start() (*exec.Cmd, error) {
 	} else {
 		cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, settings.Prefix) })
 	}
-	cmd.Stdout, cmd.Stderr = p.Output, p.Output
+	cmd.Stdout = p.Output
+	cmd.Stderr = p.Output
 	dieWithParent(cmd)
 	started := make(chan error, 1)
 	ended := make(chan struct{})
@@ -83,14 +84,15 @@ func (p *Process) Start() (*exec.Cmd, error) {
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("failed to start %s: %w", filepath.Base(cmd.Path), err)
 	}
-	p.cmd, p.ended = cmd, ended
+	p.cmd = cmd
+	p.ended = ended
 	return cmd, nil
 }
 
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Err is how the process has ended.
+// Err waits for the process to exit, and returns its error.
 func (p *Process) Err() error {
 	<-p.ended
 	return p.err
@@ -112,6 +114,6 @@ func (p *Process) End(sig os.Signal) error {
 	case <-time.After(endWithin):
 		_ = p.cmd.Process.Kill()
 		<-p.ended
-		return errors.New("it does not end")
+		return errors.New("the process did not exit in time and was killed")
 	}
 }

@@ -4,7 +4,7 @@ package rig
 
 import "os/exec"
 
-// memoryFolder is for Linux alone.
+// memoryFolder returns "", because only Linux has /dev/shm.
 func memoryFolder() string { return "" }
 
 // dieWithParent needs Linux. Elsewhere the clean-up of a test ends its processes.

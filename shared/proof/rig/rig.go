@@ -27,17 +27,17 @@ type Relay struct {
 	kill  func() // nil where the relay is no process of its own
 }
 
-// TLS is how a peer dials it.
+// TLS returns a client configuration that trusts the relay.
 func (r *Relay) TLS() *tls.Config { return &tls.Config{RootCAs: r.Roots, MinVersion: tls.VersionTLS12} }
 
-// Restart ends the relay in good order and starts it again.
+// Restart ends the relay gracefully and starts it again.
 func (r *Relay) Restart(t *testing.T) {
 	t.Helper()
 	r.stop(t)
 	r.start(t)
 }
 
-// Stop ends the relay in good order.
+// Stop ends the relay gracefully.
 func (r *Relay) Stop(t *testing.T) { t.Helper(); r.stop(t) }
 
 // Kill ends the process with SIGKILL and starts it again.
