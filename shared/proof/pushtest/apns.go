@@ -20,7 +20,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// APNs is one environment of Apple's push service. It takes the provider tokens of one
+// APNs is a mock of one environment of Apple's push service. It takes the provider tokens of one
 // key of one team, for one topic.
 type APNs struct {
 	server
@@ -56,12 +56,12 @@ func APNsKey() (string, *ecdsa.PublicKey, error) {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), &key.PublicKey, nil
 }
 
-// NewAPNs starts a stand-in that takes tokens signed with key.
+// NewAPNs starts a mock that takes tokens signed with key.
 func NewAPNs(key *ecdsa.PublicKey, now func() time.Time) (*APNs, error) {
 	return NewAPNsOn(nil, key, now)
 }
 
-// NewAPNsOn is NewAPNs for a listener that there is already.
+// NewAPNsOn is NewAPNs for a listener that already exists.
 func NewAPNsOn(l net.Listener, key *ecdsa.PublicKey, now func() time.Time) (*APNs, error) {
 	return newAPNs(l, key, now, 0)
 }
@@ -74,17 +74,19 @@ func NewThrottledAPNs(key *ecdsa.PublicKey, streams int) (*APNs, error) {
 
 func newAPNs(l net.Listener, key *ecdsa.PublicKey, now func() time.Time, streams int) (*APNs, error) {
 	a := &APNs{TeamID: "TEAM123456", KeyID: "KEY1234567", Topic: "org.example.app", key: key, phones: map[string]phone{}}
-	a.now, a.listener, a.streams = now, l, streams
+	a.now = now
+	a.listener = l
+	a.streams = streams
 	return a, a.start(a)
 }
 
-// Install makes a device token known, for the topic of the stand-in.
+// Install makes a device token known, for the topic of the mock.
 func (a *APNs) Install(token string) { a.set(token, phone{topic: a.Topic}) }
 
 // InstallOther makes a device token known that is of another app.
 func (a *APNs) InstallOther(token string) { a.set(token, phone{topic: "org.example.other"}) }
 
-// Remove makes a device token die at a time; why is Unregistered or ExpiredToken.
+// Remove invalidates a device token as of at. why is Unregistered or ExpiredToken.
 func (a *APNs) Remove(token, why string, at time.Time) {
 	a.set(token, phone{topic: a.Topic, gone: at, why: why})
 }
@@ -104,15 +106,15 @@ func (a *APNs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
 	token := strings.TrimPrefix(r.URL.Path, "/3/device/")
 	w.Header().Set("Apns-Id", cmp.Or(r.Header.Get("Apns-Id"), "EC1BF194-B3B2-424A-89A9-5A918A6E6B5D"))
-	a.answer(w, r, func() (reply, string) { return a.judge(r, token, body), token })
+	a.answer(w, r, func() (reply, string) { return a.checkPush(r, token, body), token })
 }
 
 func refuse(status int, reason string) reply {
 	return reply{status: status, body: map[string]any{"reason": reason}}
 }
 
-// judge is the answer to a push.
-func (a *APNs) judge(r *http.Request, token string, body []byte) reply {
+// checkPush validates a push, and returns the answer that APNs would give.
+func (a *APNs) checkPush(r *http.Request, token string, body []byte) reply {
 	switch {
 	case r.ProtoMajor != 2:
 		return refuse(505, "HTTP2Required")
@@ -123,10 +125,10 @@ func (a *APNs) judge(r *http.Request, token string, body []byte) reply {
 	case token == "":
 		return refuse(400, "MissingDeviceToken")
 	}
-	if bad := a.credentials(r); bad != nil {
+	if bad := a.checkCredentials(r); bad != nil {
 		return *bad
 	}
-	if bad := headers(r); bad != nil {
+	if bad := checkHeaders(r); bad != nil {
 		return *bad
 	}
 	switch topic := r.Header.Get("Apns-Topic"); {
@@ -157,8 +159,8 @@ func (a *APNs) judge(r *http.Request, token string, body []byte) reply {
 	return reply{status: 200}
 }
 
-// credentials checks the provider token.
-func (a *APNs) credentials(r *http.Request) *reply {
+// checkCredentials checks the provider token.
+func (a *APNs) checkCredentials(r *http.Request) *reply {
 	no := func(status int, reason string) *reply { b := refuse(status, reason); return &b }
 	scheme, text, ok := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !ok || !strings.EqualFold(scheme, "bearer") {
@@ -194,7 +196,8 @@ func (a *APNs) credentials(r *http.Request) *reply {
 	if gap := iat.Unix() - a.issued; a.token != "" && gap > -20*60 && gap < 20*60 {
 		return no(429, "TooManyProviderTokenUpdates")
 	}
-	a.token, a.issued = text, iat.Unix()
+	a.token = text
+	a.issued = iat.Unix()
 	return nil
 }
 
@@ -208,8 +211,8 @@ var pushTypes = map[string]bool{
 	"fileprovider": true, "mdm": true, "liveactivity": true, "pushtotalk": true, "widgets": true,
 }
 
-// headers checks the other headers.
-func headers(r *http.Request) *reply {
+// checkHeaders checks the other headers.
+func checkHeaders(r *http.Request) *reply {
 	h := r.Header
 	for name := range h {
 		if strings.HasPrefix(name, "Apns-") && len(h[name]) > 1 {
@@ -240,10 +243,11 @@ func headers(r *http.Request) *reply {
 	return &b
 }
 
-// ForgetToken makes the stand-in forget which provider token it has seen last, as if 20
+// ForgetToken makes the mock forget which provider token it has seen last, as if 20
 // minutes had passed.
 func (a *APNs) ForgetToken() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.token, a.inUse = "", nil
+	a.token = ""
+	a.inUse = nil
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// FCM is Firebase Cloud Messaging for one project, with the token server of Google at
+// FCM is a mock of Firebase Cloud Messaging for one project, with the token server of Google at
 // /token. It takes the assertions of one service account.
 type FCM struct {
 	server
@@ -47,10 +47,10 @@ type target struct {
 	other bool // of another project
 }
 
-// NewFCM starts a stand-in. The key is made once for all of them: that takes a while.
+// NewFCM starts a mock. All mocks share one RSA key, because generating it is slow.
 func NewFCM(now func() time.Time) (*FCM, error) { return NewFCMOn(nil, now) }
 
-// NewFCMOn is NewFCM for a listener that there is already.
+// NewFCMOn is NewFCM for a listener that already exists.
 func NewFCMOn(l net.Listener, now func() time.Time) (*FCM, error) {
 	key, err := accountKey()
 	if err != nil {
@@ -60,7 +60,9 @@ func NewFCMOn(l net.Listener, now func() time.Time) (*FCM, error) {
 		Project: "example-project", Email: "push@example-project.iam.gserviceaccount.com", Life: time.Hour, key: key,
 		tokens: map[string]time.Time{}, phones: map[string]target{}, collapsible: map[string]time.Time{},
 	}
-	f.now, f.listener, f.streams = now, l, 100
+	f.now = now
+	f.listener = l
+	f.streams = 100
 	return f, f.start(f)
 }
 
@@ -117,7 +119,7 @@ func (f *FCM) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.issue(w, r, body)
 		return
 	}
-	f.answer(w, r, func() (reply, string) { return f.judge(r, body) })
+	f.answer(w, r, func() (reply, string) { return f.checkPush(r, body) })
 }
 
 // googleAudience is the audience that Google's own libraries name, whatever the account says.
@@ -198,8 +200,8 @@ func refusal(status int, word, text, code, field string) reply {
 	return reply{status: status, body: map[string]any{"error": map[string]any{"code": status, "message": text, "status": word, "details": details}}}
 }
 
-// judge is the answer to a push.
-func (f *FCM) judge(r *http.Request, body []byte) (reply, string) {
+// checkPush validates a push, and returns the answer that FCM would give, and the push's target.
+func (f *FCM) checkPush(r *http.Request, body []byte) (reply, string) {
 	if r.Method != http.MethodPost || r.URL.Path != "/v1/projects/"+f.Project+"/messages:send" {
 		return refusal(404, "NOT_FOUND", "Requested entity was not found.", "", ""), ""
 	}
@@ -215,10 +217,12 @@ func (f *FCM) judge(r *http.Request, body []byte) (reply, string) {
 	if err := d.Decode(&m); err != nil {
 		return refusal(400, "INVALID_ARGUMENT", "Invalid JSON payload received.", "", "message"), ""
 	}
-	targets, name := 0, ""
+	targets := 0
+	name := ""
 	for _, t := range []string{m.Message.Token, m.Message.FID, m.Message.Topic, m.Message.Condition} {
 		if t != "" {
-			targets, name = targets+1, t
+			targets = targets + 1
+			name = t
 		}
 	}
 	size := 0
@@ -229,7 +233,8 @@ func (f *FCM) judge(r *http.Request, body []byte) (reply, string) {
 	f.mu.Lock()
 	p, known := f.phones[name]
 	if !known && f.AnyFID && m.Message.FID != "" {
-		p, known = target{fid: true}, true
+		p = target{fid: true}
+		known = true
 	}
 	f.mu.Unlock()
 	switch {

@@ -1,6 +1,6 @@
-// Package pushtest has stand-ins of the push providers: APNs, and FCM with Google's token
-// server. They speak what the real ones speak, over TLS and HTTP/2, check what those
-// check, and keep what they are sent. Faults can be injected into their answers.
+// Package pushtest has mocks of the push providers: APNs, and FCM with Google's token server.
+// They speak the real protocols over TLS and HTTP/2, make the same checks, and record the requests.
+// Faults can be injected into their answers.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package pushtest
@@ -40,7 +40,7 @@ type Sent struct {
 
 // Fault is what goes wrong with one answer.
 type Fault struct {
-	// Delay comes before everything else, and so does what closes Until.
+	// Delay postpones the answer. If Until is set, the answer also waits until that is closed.
 	Delay time.Duration
 	Until <-chan struct{}
 	// Status and Body are answered in place of the right answer, if Status is not 0.
@@ -55,7 +55,7 @@ type Fault struct {
 	GoAway bool
 }
 
-// server is what the stand-ins share.
+// server is what the mocks share.
 type server struct {
 	http     *http.Server
 	listener net.Listener
@@ -77,7 +77,8 @@ func (s *server) start(h http.Handler) error {
 	if s.now == nil {
 		s.now = time.Now
 	}
-	s.keep, s.conns = true, map[net.Conn]bool{}
+	s.keep = true
+	s.conns = map[net.Conn]bool{}
 	certificate, err := s.certificate()
 	if err != nil {
 		return err
@@ -116,7 +117,7 @@ func (s *server) certificate() (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "stand-in " + rand.Text()}, SerialNumber: big.NewInt(1), NotBefore: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC), // a bubble begins in 2000
+		Subject: pkix.Name{CommonName: "stand-in " + rand.Text()}, SerialNumber: big.NewInt(1), NotBefore: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC), // a synctest bubble begins in 2000
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{"localhost"}, IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}
@@ -134,19 +135,19 @@ func (s *server) certificate() (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }
 
-// URL is where the stand-in is.
+// URL is where the mock is.
 func (s *server) URL() string { return "https://" + s.listener.Addr().String() }
 
 // Roots are the certificate authorities that a sender must trust.
 func (s *server) Roots() *x509.CertPool { return s.roots }
 
-// PEM is the certificate of the stand-in.
+// PEM is the certificate of the mock.
 func (s *server) PEM() []byte { return s.pem }
 
-// Close ends the stand-in.
+// Close ends the mock.
 func (s *server) Close() { _ = s.http.Close() }
 
-// Inject makes f say what goes wrong with each of the next answers; nil ends that.
+// Inject calls f for each following request to choose its fault. nil stops the injection.
 func (s *server) Inject(f func() Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +163,7 @@ func (s *server) Sent() []Sent {
 	return got
 }
 
-// Forget makes the stand-in keep nothing of what it is sent, for measurements.
+// Forget makes the mock keep nothing of what it is sent, for measurements.
 func (s *server) Forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -244,7 +245,7 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, right func() (re
 		return
 	}
 	a, target := right()
-	s.note(r, target, a.status)
+	s.record(r, target, a.status)
 	switch {
 	case f.Cut:
 		s.CutAll()
@@ -266,8 +267,8 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, right func() (re
 
 type bodyKey struct{}
 
-// note keeps a request.
-func (s *server) note(r *http.Request, target string, status int) {
+// record keeps a request.
+func (s *server) record(r *http.Request, target string, status int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.keep {
