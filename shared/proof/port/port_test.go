@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Whoever names a reserved port gets it, again and again, one at a time, and nobody else does.
+// A reserved port can be listened on repeatedly, by one listener at a time, and is not reserved twice.
 func TestReserve(t *testing.T) {
 	address := Reserve(t)
 	for range 3 {
@@ -15,7 +15,7 @@ func TestReserve(t *testing.T) {
 		}
 		if second, err := net.Listen("tcp", address); err == nil {
 			second.Close()
-			t.Error("two listen on one port")
+			t.Error("a second Listen on the port succeeded, want an error")
 		}
 		c, err := net.Dial("tcp", address)
 		if err != nil {
@@ -25,7 +25,7 @@ func TestReserve(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The side that ends first keeps the port for a minute: it is the server's.
+		// Close the server's side first, so that its port is in TIME_WAIT for the next round.
 		served.Close()
 		c.Close()
 		l.Close()
