@@ -13,7 +13,7 @@ import (
 	"blindpost/shared/table/mem"
 )
 
-// A metered table is the table that it meters.
+// A metered table behaves like the table that it wraps.
 func TestConformance(t *testing.T) {
 	tabletest.Run(t, func(_ *testing.T, now func() time.Time) table.Table { return New(mem.New(now)) }, tabletest.Checks(30))
 }
@@ -33,7 +33,7 @@ func sized(size int) table.Attrs {
 
 func TestSized(t *testing.T) {
 	if got := Size(table.Item{Key: key("s"), Attrs: sized(1024)}); got != 1024 {
-		t.Fatalf("%d bytes", got)
+		t.Fatalf("Size of sized(1024) = %d, want 1024", got)
 	}
 }
 
@@ -122,7 +122,8 @@ func put(sort string, size int, conds ...table.Cond) func(context.Context, table
 }
 
 func update(sort string, o table.Op) func(context.Context, table.Table) error {
-	o.Action, o.Key = table.Update, key(sort)
+	o.Action = table.Update
+	o.Key = key(sort)
 	return op(o)
 }
 
@@ -169,11 +170,11 @@ func TestTransactionOfNothingCostsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := tbl.Usage(); got != (Usage{}) {
-		t.Errorf("used %+v", got)
+		t.Errorf("Usage after an empty transaction = %+v, want zero", got)
 	}
 }
 
-// An expired item is not there, for its price neither.
+// An expired item costs the same as an absent one.
 func TestExpiredItems(t *testing.T) {
 	now := start
 	tbl := New(mem.New(func() time.Time { return now }))
@@ -190,7 +191,7 @@ func TestExpiredItems(t *testing.T) {
 		}
 	}
 	if got := tbl.Usage().Since(before).Total(); got != (Count{Calls: 2, Units: Units{1, 1}}) {
-		t.Errorf("used %+v", got)
+		t.Errorf("Usage = %+v, want 2 calls, 1 read unit and 1 write unit", got)
 	}
 }
 
@@ -208,28 +209,29 @@ func TestCountsOfManyAtOnce(t *testing.T) {
 	}
 	wg.Wait()
 	if got := tbl.Usage()[Update]; got != (Count{Calls: 1000, Units: write(1000)}) {
-		t.Errorf("used %+v", got)
+		t.Errorf("Usage of updates = %+v, want 1000 calls and 1000 write units", got)
 	}
 }
 
 func TestCost(t *testing.T) {
 	if got := (Units{Read: 2_000_000, Write: 1_000_000}).Cost(OnDemand); got != 0.875 {
-		t.Errorf("costs %v", got)
+		t.Errorf("Cost = %v, want 0.875", got)
 	}
 }
 
 func TestKinds(t *testing.T) {
 	if len(Kinds()) != int(numKinds) {
-		t.Fatalf("%d of %d kinds", len(Kinds()), numKinds)
+		t.Fatalf("Kinds returned %d kinds, want %d", len(Kinds()), numKinds)
 	}
 	var names []string
 	for _, k := range Kinds() {
 		names = append(names, k.String())
 	}
-	if got := strings.Join(names, " "); got != "get query put update delete transact" {
-		t.Error(got)
+	const want = "get query put update delete transact"
+	if got := strings.Join(names, " "); got != want {
+		t.Errorf("the names of the kinds are %q, want %q", got, want)
 	}
 	if got := Kind(200).String(); got != "unknown" {
-		t.Error(got)
+		t.Errorf("Kind(200).String() = %q, want unknown", got)
 	}
 }
