@@ -10,7 +10,7 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// post posts what must be taken.
+// post posts a message, and fails the test on an error.
 func (s *suite) post(id gateway.Conn, m gateway.Message) gateway.Outcome {
 	s.Helper()
 	out, err := s.Front.Post(s.Context(), id, m)
@@ -25,16 +25,16 @@ func binary(s string) gateway.Message { return gateway.Message{Data: []byte(s)} 
 func testPostBeforeConnectReturned(s *suite) {
 	s.rec.OnConnect = func(ctx context.Context, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
 		if _, err := s.Front.Post(ctx, e.Conn, binary("too early")); !errors.Is(err, gateway.ErrGone) {
-			s.Errorf("post: %v", err)
+			s.Errorf("Post during Connect = %v, want ErrGone", err)
 		}
 		if err := s.Front.Close(ctx, e.Conn, gateway.CloseNormal, ""); !errors.Is(err, gateway.ErrGone) {
-			s.Errorf("close: %v", err)
+			s.Errorf("Close during Connect = %v, want ErrGone", err)
 		}
 		if _, err := s.Front.Stat(ctx, e.Conn); !errors.Is(err, gateway.ErrGone) {
-			s.Errorf("stat: %v", err)
+			s.Errorf("Stat during Connect = %v, want ErrGone", err)
 		}
 		if s.Front.Gone(e.Conn) {
-			s.Error("known to be gone before it is open")
+			s.Error("Gone during Connect = true, want false")
 		}
 		return gateway.ConnectResult{}, nil
 	}
@@ -43,19 +43,19 @@ func testPostBeforeConnectReturned(s *suite) {
 	p.want(false, "now")
 }
 
-// testFirstPost has a job that speaks first and is as early as it can be.
+// testFirstPost posts from another goroutine as early as the front allows.
 func testFirstPost(s *suite) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	s.rec.OnConnect = func(_ context.Context, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
 		wg.Go(func() {
-			for start := time.Now(); time.Since(start) < patience; {
+			for start := time.Now(); time.Since(start) < waitTimeout; {
 				_, err := s.Front.Post(context.Background(), e.Conn, binary("challenge"))
 				if err == nil {
 					return
 				}
 				if !errors.Is(err, gateway.ErrGone) {
-					s.Errorf("post: %v", err)
+					s.Errorf("Post = %v, want nil or ErrGone", err)
 					return
 				}
 			}
@@ -90,7 +90,7 @@ func testPostOrder(s *suite) {
 			data = decode(data)
 		}
 		if _, err := fmt.Sscanf(string(data), "%d %d", &g, &i); err != nil || g >= posters {
-			s.Fatalf("got %q", data)
+			s.Fatalf("received %q, want the numbers of a poster and a message", data)
 		}
 		if i != next[g] {
 			s.Fatalf("message %d of poster %d came when %d was due", i, g, next[g])
@@ -154,11 +154,11 @@ func testCloseFlushes(s *suite) {
 	}
 	ce := p.wantClose()
 	if s.CloseCodes && (ce.Code != 4003 || ce.Reason != "no longer paired") {
-		s.Errorf("close frame says %d %q", ce.Code, ce.Reason)
+		s.Errorf("close frame says %d %q, want 4003 and the reason given to Close", ce.Code, ce.Reason)
 	}
 	if s.KnowsEnds {
 		if e := s.rec.WaitDisconnect(s.T, id); s.CloseCodes && (e.Code != gateway.CloseRevoked || e.Reason != "no longer paired") {
-			s.Errorf("disconnect says %d %q", e.Code, e.Reason)
+			s.Errorf("disconnect says %d %q, want 4003 and the reason given to Close", e.Code, e.Reason)
 		}
 	}
 }
@@ -168,20 +168,20 @@ func testCloseFlushes(s *suite) {
 func (s *suite) wantGone(id gateway.Conn) {
 	s.Helper()
 	if _, err := s.Front.Post(s.Context(), id, binary("x")); !errors.Is(err, gateway.ErrGone) {
-		s.Errorf("post: %v", err)
+		s.Errorf("Post on an ended connection = %v, want ErrGone", err)
 	}
 	if err := s.Front.Close(s.Context(), id, gateway.CloseNormal, ""); !errors.Is(err, gateway.ErrGone) {
-		s.Errorf("close: %v", err)
+		s.Errorf("Close on an ended connection = %v, want ErrGone", err)
 	}
 	if _, err := s.Front.Stat(s.Context(), id); !errors.Is(err, gateway.ErrGone) {
-		s.Errorf("stat: %v", err)
+		s.Errorf("Stat on an ended connection = %v, want ErrGone", err)
 	}
 }
 
 func testAfterClose(s *suite) {
 	p, id := s.dial("/")
 	if s.Front.Gone(id) {
-		s.Error("an open connection is known to be gone")
+		s.Error("Gone for an open connection = true, want false")
 	}
 	if err := s.Front.Close(s.Context(), id, gateway.CloseNormal, "done"); err != nil {
 		s.Fatalf("close: %v", err)
@@ -199,22 +199,22 @@ func testAfterClose(s *suite) {
 // does at the latest when Disconnect has returned.
 func (s *suite) wantKnownGone(id gateway.Conn) {
 	s.Helper()
-	for deadline := time.Now().Add(patience); !s.Front.Gone(id); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !s.Front.Gone(id); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.Error("not known to be gone")
+			s.Error("Gone after Disconnect = false, want true")
 			return
 		}
 	}
 }
 
-// testGoneWaitsForDisconnect: as long as the Disconnect of a connection has not
-// returned, the front does not say that it is gone, for whoever hears that takes
-// the member behind it for offline.
+// testGoneWaitsForDisconnect checks that Gone stays false until Disconnect has returned, because
+// callers of Gone conclude that the member is offline.
 func testGoneWaitsForDisconnect(s *suite) {
 	if !s.KnowsEnds {
 		return
 	}
-	entered, release := make(chan struct{}), make(chan struct{})
+	entered := make(chan struct{})
+	release := make(chan struct{})
 	s.rec.OnDisconnect = func(context.Context, gateway.DisconnectEvent) error {
 		close(entered)
 		<-release
@@ -224,18 +224,17 @@ func testGoneWaitsForDisconnect(s *suite) {
 	_ = p.ws.CloseNow()
 	<-entered
 	if s.Front.Gone(id) {
-		s.Error("known to be gone before its Disconnect has returned")
+		s.Error("Gone during Disconnect = true, want false")
 	}
 	if _, err := s.Front.Post(s.Context(), id, binary("x")); !errors.Is(err, gateway.ErrGone) {
-		s.Errorf("post: %v", err)
+		s.Errorf("Post during Disconnect = %v, want ErrGone", err)
 	}
 	close(release)
 	s.wantKnownGone(id)
 }
 
-// testFirstWords: what the handler wants to say first arrives first, whoever else
-// posts as soon as that is possible.
-func testFirstWords(s *suite) {
+// testFirstMessages checks that the messages in ConnectResult.First arrive before any that are posted.
+func testFirstMessages(s *suite) {
 	s.rec.OnConnect = func(ctx context.Context, e gateway.ConnectEvent) (gateway.ConnectResult, error) {
 		go func() {
 			for !s.FirstByJob {
@@ -269,7 +268,7 @@ func testCloseWhileHandling(s *suite) {
 		s.Fatalf("close: %v", err)
 	}
 	if ce := p.wantClose(); s.CloseCodes && ce.Code != 1008 {
-		s.Errorf("close frame says %d %q", ce.Code, ce.Reason)
+		s.Errorf("close frame says %d %q, want 1008", ce.Code, ce.Reason)
 	}
 	close(release)
 	if s.KnowsEnds {
@@ -289,15 +288,15 @@ func testCloseFromHandler(s *suite) {
 	p.send(false, []byte("one"))
 	p.want(false, "bye")
 	if ce := p.wantClose(); s.CloseCodes && ce.Code != 4001 {
-		s.Errorf("close frame says %d %q", ce.Code, ce.Reason)
+		s.Errorf("close frame says %d %q, want 4001", ce.Code, ce.Reason)
 	}
 	if s.KnowsEnds {
 		s.rec.WaitDisconnect(s.T, id)
 	}
 }
 
-// testPostToTheGone posts until the front has noticed that the peer vanished.
-func testPostToTheGone(s *suite) {
+// testPostToLostPeer posts until the front has noticed that the peer vanished.
+func testPostToLostPeer(s *suite) {
 	s.needs(s.KnowsEnds)
 	p, id := s.dial("/")
 	_ = p.ws.CloseNow()
@@ -306,8 +305,8 @@ func testPostToTheGone(s *suite) {
 		if errors.Is(err, gateway.ErrGone) {
 			break
 		}
-		if err != nil || time.Since(start) > patience {
-			s.Fatalf("post: %v", err)
+		if err != nil || time.Since(start) > waitTimeout {
+			s.Fatalf("Post to a lost peer = %v, want ErrGone", err)
 		}
 	}
 	s.rec.WaitDisconnect(s.T, id)
@@ -321,11 +320,11 @@ func testStat(s *suite) {
 	if err != nil {
 		s.Fatalf("stat: %v", err)
 	}
-	if d := first.ConnectedAt.Sub(before); d < -time.Second || d > patience {
-		s.Errorf("connected at %v", first.ConnectedAt)
+	if d := first.ConnectedAt.Sub(before); d < -time.Second || d > waitTimeout {
+		s.Errorf("ConnectedAt = %v, want about %v", first.ConnectedAt, before)
 	}
 	if first.LastActiveAt.Before(first.ConnectedAt) {
-		s.Errorf("active at %v, before it connected", first.LastActiveAt)
+		s.Errorf("LastActiveAt = %v, want at least ConnectedAt", first.LastActiveAt)
 	}
 	p.send(false, []byte("hello"))
 	frame := s.rec.WaitFrames(s.T, id, 1)[0]
@@ -334,10 +333,10 @@ func testStat(s *suite) {
 		s.Fatalf("stat: %v", err)
 	}
 	if !second.ConnectedAt.Equal(first.ConnectedAt) {
-		s.Errorf("connected at %v, then at %v", first.ConnectedAt, second.ConnectedAt)
+		s.Errorf("ConnectedAt changed from %v to %v", first.ConnectedAt, second.ConnectedAt)
 	}
 	if second.LastActiveAt.Before(frame.At.Add(-time.Second)) {
-		s.Errorf("active at %v, but a frame came at %v", second.LastActiveAt, frame.At)
+		s.Errorf("LastActiveAt = %v, want at least the time of the frame, %v", second.LastActiveAt, frame.At)
 	}
 }
 
@@ -345,7 +344,7 @@ func testTooLarge(s *suite) {
 	s.needs(s.MaxMessage > 0)
 	p, id := s.dial("/")
 	if _, err := s.Front.Post(s.Context(), id, gateway.Message{Data: make([]byte, s.MaxMessage+1)}); !errors.Is(err, gateway.ErrTooLarge) {
-		s.Errorf("post: %v", err)
+		s.Errorf("Post of an oversized message = %v, want ErrTooLarge", err)
 	}
 	s.post(id, binary("still here"))
 	p.want(false, "still here")

@@ -10,7 +10,7 @@ import (
 )
 
 func decode(b []byte) []byte {
-	out, _ := base64.StdEncoding.AppendDecode(nil, b) // a wrong one differs
+	out, _ := base64.StdEncoding.AppendDecode(nil, b) // invalid input fails the caller's comparison
 	return out
 }
 
@@ -25,11 +25,11 @@ func testOutcome(s *suite) {
 		want = gateway.Pending
 	}
 	if got := s.post(id, binary("one")); got != want {
-		s.Errorf("outcome is %d", got)
+		s.Errorf("Post = %d, want the outcome %d", got, want)
 	}
 	p.want(false, "one")
 	if got := s.post(id, marked("two", 7)); got != want {
-		s.Errorf("outcome with a mark is %d", got)
+		s.Errorf("Post with a mark = %d, want the outcome %d", got, want)
 	}
 	p.want(false, "two")
 }
@@ -39,7 +39,7 @@ func (s *suite) confirmedSoFar(id gateway.Conn) []uint64 {
 	return s.rec.WaitMarks(s.T, id, 0)
 }
 
-// testConfirmed uses that the client answers pings only while it reads.
+// testConfirmed relies on the client answering pings only while it reads.
 func testConfirmed(s *suite) {
 	s.needs(s.Confirms)
 	p, id := s.dial("/")
@@ -53,7 +53,7 @@ func testConfirmed(s *suite) {
 	p.want(false, "one")
 	p.readOn()
 	if got := s.rec.WaitMarks(s.T, id, 1); !slices.Equal(got, []uint64{11}) {
-		s.Errorf("confirmed %v", got)
+		s.Errorf("the confirmed marks are %v, want [11]", got)
 	}
 }
 
@@ -76,7 +76,7 @@ func testConfirmedOrder(s *suite) {
 	// Later posts do not bring an old mark again.
 	s.post(id, marked("last", 5))
 	if got := s.rec.WaitMarks(s.T, id, len(want)+1); got[len(got)-1] != 5 || len(got) != len(want)+1 {
-		s.Errorf("confirmed %d marks, the last %d", len(got), got[len(got)-1])
+		s.Errorf("confirmed %d marks, the last %d, want %d marks that end with 5", len(got), got[len(got)-1], len(want)+1)
 	}
 }
 

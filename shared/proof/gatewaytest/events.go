@@ -24,17 +24,17 @@ func testConnectEvent(s *suite) {
 	e := s.rec.Events()[0].Connect
 	switch {
 	case id == "" || e.Conn != id:
-		s.Errorf("connection id is %q", e.Conn)
+		s.Errorf("connection id is %q, want the non-empty id %q", e.Conn, id)
 	case !e.RemoteIP.IsValid():
 		s.Error("no remote address")
 	case s.Paths && e.Path != "/some/path":
-		s.Errorf("path is %q", e.Path)
+		s.Errorf("path is %q, want /some/path", e.Path)
 	case fmt.Sprint(e.Query["q"]) != "[1 2]" || e.Query.Get("r") != " ":
-		s.Errorf("query is %v", e.Query)
+		s.Errorf("query is %v, want q=1, q=2 and a space for r", e.Query)
 	case e.Header.Get("X-Suite") != "a value":
-		s.Errorf("header is %v", e.Header)
+		s.Errorf("header is %v, want it to include X-Suite", e.Header)
 	case e.At.Before(before.Add(-time.Second)) || e.At.After(time.Now().Add(time.Second)):
-		s.Errorf("time is %v", e.At)
+		s.Errorf("the event's time is %v, want about %v", e.At, before)
 	}
 }
 
@@ -59,7 +59,7 @@ func testRefusal(s *suite) {
 	}
 	res, body := s.dialRefused("/")
 	if res.StatusCode != http.StatusForbidden {
-		s.Errorf("status is %d", res.StatusCode)
+		s.Errorf("the refusal's status is %d, want 403", res.StatusCode)
 	}
 	var says struct{ Error, Message string }
 	if s.RefusalBody && (json.Unmarshal([]byte(body), &says) != nil || says.Error == "" || says.Message == "") {
@@ -72,15 +72,15 @@ func testRefusal(s *suite) {
 	}
 	res, body = s.dialRefused("/")
 	if res.StatusCode != http.StatusTooManyRequests {
-		s.Errorf("status is %d", res.StatusCode)
+		s.Errorf("the refusal's status is %d, want 429", res.StatusCode)
 	}
 	if s.RefusalBody && (body != "too fast" || res.Header.Get("Retry-After") != "17" || res.Header.Get("Content-Type") != "text/plain") {
-		s.Errorf("answer is %q with %v", body, res.Header)
+		s.Errorf("answer is %q with %v, want the handler's body and headers", body, res.Header)
 	}
 	if _, err := s.Front.Post(s.Context(), id, gateway.Message{Data: []byte("x")}); !errors.Is(err, gateway.ErrGone) {
-		s.Errorf("post to a refused connection: %v", err)
+		s.Errorf("post to a refused connection: %v, want ErrGone", err)
 	}
-	// A connection after it is the sign that no Disconnect is under way.
+	// Once a later connection is open, any Disconnect of the refused ones would have arrived.
 	s.rec.OnConnect = nil
 	s.dial("/")
 	for _, e := range s.rec.Events() {
@@ -95,7 +95,7 @@ func testConnectError(s *suite) {
 		return gateway.ConnectResult{}, errors.New("failed on purpose")
 	}
 	if res, body := s.dialRefused("/"); res.StatusCode < 500 || bytes.Contains([]byte(body), []byte("on purpose")) {
-		s.Errorf("status %d, body %q", res.StatusCode, body)
+		s.Errorf("a failed Connect gave the status %d and the body %q, want 5xx without the handler's error", res.StatusCode, body)
 	}
 }
 
@@ -107,12 +107,12 @@ func testFrameOrder(s *suite) {
 	}
 	for i, f := range s.rec.WaitFrames(s.T, id, n) {
 		if want := fmt.Sprintf("frame %d", i); string(f.Data) != want || f.Text != (i%3 == 0) {
-			s.Fatalf("frame %d is %q, text %v", i, f.Data, f.Text)
+			s.Fatalf("frame %d is %q, text %v, want %q, text %v", i, f.Data, f.Text, want, i%3 == 0)
 		}
 	}
 }
 
-// contents are messages of which bytes may get lost or changed on the way.
+// contents returns messages whose bytes or lengths a front could easily get wrong.
 func contents() [][]byte {
 	all := make([]byte, 256)
 	for i := range all {
@@ -143,15 +143,15 @@ func testFrameContent(s *suite) {
 		}
 	}
 	if f := got[len(cs)]; string(f.Data) != "grüße, 世界" || !f.Text {
-		s.Errorf("got %q, text %v", f.Data, f.Text)
+		s.Errorf("the handler got %q, text %v, want the text message unchanged", f.Data, f.Text)
 	}
-	// Nothing in base64 is nothing.
+	// With Base64, an empty text message is an empty binary one.
 	if f := got[len(cs)+1]; len(f.Data) != 0 || f.Text == s.Base64 {
-		s.Errorf("got %q, text %v", f.Data, f.Text)
+		s.Errorf("the handler got %q, text %v, want an empty message, text %v", f.Data, f.Text, !s.Base64)
 	}
 	for i, f := range got {
-		if age := time.Since(f.At); age < -time.Second || age > patience {
-			s.Errorf("frame %d came at %v", i, f.At)
+		if age := time.Since(f.At); age < -time.Second || age > waitTimeout {
+			s.Errorf("frame %d came at %v, want a recent time", i, f.At)
 		}
 	}
 }
@@ -174,7 +174,7 @@ func testParallel(s *suite) {
 	b.send(false, []byte("other"))
 	s.rec.WaitFrames(s.T, idB, 1)
 	if n := len(s.rec.WaitFrames(s.T, idA, 1)); n != 1 {
-		s.Errorf("%d frames of the blocked connection were handled", n)
+		s.Errorf("%d frames of the blocked connection were handled, want 1", n)
 	}
 	close(release)
 	s.rec.WaitFrames(s.T, idA, 2)
@@ -189,7 +189,7 @@ func testPeerCloses(s *suite) {
 	}
 	e := s.rec.WaitDisconnect(s.T, id)
 	if s.CloseCodes && (e.Code != 4321 || e.Reason != "had enough") {
-		s.Errorf("disconnect says %d %q", e.Code, e.Reason)
+		s.Errorf("disconnect says %d %q, want the peer's code 4321 and its reason", e.Code, e.Reason)
 	}
 	if len(s.rec.WaitFrames(s.T, id, 1)) != 1 {
 		s.Error("the frame before the close was lost")
@@ -204,7 +204,7 @@ func testPeerVanishes(s *suite) {
 	s.rec.WaitFrames(s.T, id, 1)
 	_ = p.ws.CloseNow()
 	if e := s.rec.WaitDisconnect(s.T, id); s.CloseCodes && e.Code != gateway.CloseAbnormal {
-		s.Errorf("disconnect says %d %q", e.Code, e.Reason)
+		s.Errorf("disconnect says %d %q, want CloseAbnormal", e.Code, e.Reason)
 	}
 	s.wantKnownGone(id)
 }
@@ -238,9 +238,9 @@ func testFrameError(s *suite) {
 	p, id := s.dial("/")
 	p.send(false, []byte("one"))
 	if ce := p.wantClose(); s.CloseCodes && (ce.Code != websocket.StatusInternalError || ce.Reason == "failed on purpose") {
-		s.Errorf("close frame says %d %q", ce.Code, ce.Reason)
+		s.Errorf("close frame says %d %q, want 1011 without the handler's error", ce.Code, ce.Reason)
 	}
 	if e := s.rec.WaitDisconnect(s.T, id); s.CloseCodes && e.Code != gateway.CloseInternal {
-		s.Errorf("disconnect says %d %q", e.Code, e.Reason)
+		s.Errorf("disconnect says %d %q, want CloseInternal", e.Code, e.Reason)
 	}
 }

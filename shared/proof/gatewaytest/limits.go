@@ -21,13 +21,13 @@ func (s *suite) limited(limit int64) {
 func (s *suite) wantOversize(p *peer, id gateway.Conn, f gateway.FrameEvent, size int64) {
 	s.Helper()
 	if !f.Oversize || f.Data != nil || f.Size != size {
-		s.Errorf("frame says oversize %v, %d bytes of data, size %d", f.Oversize, len(f.Data), f.Size)
+		s.Errorf("frame says oversize %v, %d bytes of data, size %d, want oversize, no data, size %d", f.Oversize, len(f.Data), f.Size, size)
 	}
 	if ce := p.wantClose(); s.CloseCodes && ce.Code != websocket.StatusMessageTooBig {
-		s.Errorf("close frame says %d %q", ce.Code, ce.Reason)
+		s.Errorf("close frame says %d %q, want 1009", ce.Code, ce.Reason)
 	}
 	if e := s.rec.WaitDisconnect(s.T, id); e.Code != gateway.CloseTooLarge {
-		s.Errorf("disconnect says %d %q", e.Code, e.Reason)
+		s.Errorf("disconnect says %d %q, want CloseTooLarge", e.Code, e.Reason)
 	}
 }
 
@@ -46,10 +46,10 @@ func testReadLimit(s *suite) {
 	p.send(true, []byte(strings.Repeat("x", 1001)))
 	frames := s.rec.WaitFrames(s.T, id, 2)
 	if frames[0].Oversize || len(frames[0].Data) != 1000 {
-		s.Errorf("a message of exactly the limit: oversize %v, %d bytes", frames[0].Oversize, len(frames[0].Data))
+		s.Errorf("a message of exactly the limit: oversize %v, %d bytes, want all 1000 bytes", frames[0].Oversize, len(frames[0].Data))
 	}
 	if !frames[1].Text {
-		s.Error("the oversize message was text")
+		s.Error("the oversize message has Text = false, want true")
 	}
 	p.want(false, "too large, sorry")
 	s.wantOversize(p, id, frames[1], 1001)
@@ -65,7 +65,7 @@ func testDefaultReadLimit(s *suite) {
 	go func() { _ = p.trySend(false, make([]byte, size)) }()
 	frames := s.rec.WaitFrames(s.T, id, 1)
 	if !frames[0].Oversize || frames[0].Data != nil {
-		s.Errorf("frame says oversize %v, %d bytes of data", frames[0].Oversize, len(frames[0].Data))
+		s.Errorf("frame says oversize %v, %d bytes of data, want oversize without data", frames[0].Oversize, len(frames[0].Data))
 	}
 	s.rec.WaitDisconnect(s.T, id)
 }
@@ -91,7 +91,7 @@ func testReadLimitChanges(s *suite) {
 	p.send(false, make([]byte, 51))
 	frames := s.rec.WaitFrames(s.T, id, 5)
 	if len(frames[1].Data) != 500<<10 || len(frames[3].Data) != 50 {
-		s.Errorf("got %d and %d bytes", len(frames[1].Data), len(frames[3].Data))
+		s.Errorf("the handler got %d and %d bytes, want 500 KiB and 50", len(frames[1].Data), len(frames[3].Data))
 	}
 	s.wantOversize(p, id, frames[4], 51)
 }

@@ -33,7 +33,7 @@ func (s *suite) dial(pathAndQuery string) (*peer, gateway.Conn) {
 // dialOnly is dial for tests that know the id otherwise.
 func (s *suite) dialOnly(pathAndQuery string) *peer {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	s.Cleanup(cancel)
 	ws, _, err := websocket.Dial(ctx, s.URL+pathAndQuery, s.dialOptions())
 	if err != nil {
@@ -47,12 +47,12 @@ func (s *suite) dialOnly(pathAndQuery string) *peer {
 // dialRefused expects a refusal and returns it with its body.
 func (s *suite) dialRefused(pathAndQuery string) (*http.Response, string) {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	ws, res, err := websocket.Dial(ctx, s.URL+pathAndQuery, s.dialOptions())
 	if err == nil {
 		_ = ws.CloseNow()
-		s.Fatal("connection was accepted")
+		s.Fatal("the connection was accepted, want a refusal")
 	}
 	if res == nil {
 		s.Fatalf("no HTTP answer: %v", err)
@@ -78,8 +78,7 @@ func (p *peer) trySend(text bool, data []byte) error {
 	return p.ws.Write(p.ctx, websocket.MessageBinary, data)
 }
 
-// read returns the next message; binary says that it must have come as binary
-// (or as what stands for it).
+// read returns the next message, and whether it came as text.
 func (p *peer) read() (text bool, data []byte) {
 	p.t.Helper()
 	kind, data, err := p.ws.Read(p.ctx)
@@ -95,7 +94,7 @@ func (p *peer) want(text bool, data string) {
 	gotText, got := p.read()
 	if !text && p.base64 {
 		gotText = !gotText
-		got, _ = base64.StdEncoding.AppendDecode(nil, got) // a wrong one differs
+		got, _ = base64.StdEncoding.AppendDecode(nil, got) // invalid input fails the comparison
 	}
 	if gotText != text || string(got) != data {
 		p.t.Fatalf("got text=%v %.40q (%d bytes), want text=%v %.40q (%d bytes)", gotText, got, len(got), text, data, len(data))

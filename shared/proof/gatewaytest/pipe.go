@@ -10,8 +10,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// pipes makes every connection a side of the pipe "id" by its first message, which is who it
-// is. The two sides are "a" and "b".
+// pipes makes every connection a side of the pipe "id" at its first message, which names the side.
+// The two sides are "a" and "b".
 func (s *suite) pipes() gateway.Piper {
 	front, ok := s.Front.(gateway.Piper)
 	s.needs(ok)
@@ -33,7 +33,7 @@ func testPipe(s *suite) {
 	a, idA := s.dial("/")
 	if !front.Pipes(idA) {
 		if err := front.Pipe(s.Context(), idA, gateway.Side{}); !errors.Is(err, gateway.ErrNoPipes) {
-			s.Errorf("a front without pipes: %v", err)
+			s.Errorf("Pipe on a front without pipes = %v, want ErrNoPipes", err)
 		}
 		return
 	}
@@ -48,10 +48,10 @@ func testPipe(s *suite) {
 	a.want(false, string(large))
 	for _, id := range []gateway.Conn{idA, idB} {
 		if frames := s.rec.WaitFrames(s.T, id, 1); len(frames) != 1 {
-			s.Errorf("the handler has seen %d frames of %s", len(frames), id)
+			s.Errorf("the handler has seen %d frames of %s, want 1", len(frames), id)
 		}
 		if _, err := s.Front.Post(s.Context(), id, binary("in between")); !errors.Is(err, gateway.ErrGone) {
-			s.Errorf("post to a side: %v", err)
+			s.Errorf("Post to a side of a pipe = %v, want ErrGone", err)
 		}
 	}
 	// Closing one side ends both.
@@ -59,15 +59,15 @@ func testPipe(s *suite) {
 		s.Error(err)
 	}
 	if ce := a.wantClose(); s.CloseCodes && ce.Code != websocket.StatusPolicyViolation {
-		s.Errorf("the one side was closed with %d", ce.Code)
+		s.Errorf("the one side was closed with %d, want 1008", ce.Code)
 	}
 	if ce := b.wantClose(); s.CloseCodes && ce.Code != websocket.StatusGoingAway {
-		s.Errorf("the other side was closed with %d", ce.Code)
+		s.Errorf("the other side was closed with %d, want 1001", ce.Code)
 	}
 	s.rec.WaitDisconnect(s.T, idA)
 	s.rec.WaitDisconnect(s.T, idB)
 	if err := front.Pipe(s.Context(), idA, gateway.Side{}); !errors.Is(err, gateway.ErrGone) {
-		s.Errorf("a side that is gone: %v", err)
+		s.Errorf("Pipe on an ended connection = %v, want ErrGone", err)
 	}
 }
 
@@ -77,6 +77,6 @@ func testPipeNotAccepted(s *suite) {
 	s.needs(ok)
 	_, id := s.dial("/")
 	if err := front.Pipe(s.Context(), id, gateway.Side{}); !errors.Is(err, gateway.ErrNoPipes) {
-		s.Error(err)
+		s.Errorf("Pipe on an ordinary connection = %v, want ErrNoPipes", err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// patience bounds every wait for something that must happen.
-const patience = 20 * time.Second
+// waitTimeout bounds every wait for something that must happen.
+const waitTimeout = 20 * time.Second
 
 // Event is one call of a handler; the field of its kind is set.
 type Event struct {
@@ -32,11 +32,11 @@ type Recorder struct {
 	OnConfirmed  func(context.Context, gateway.ConfirmedEvent) error
 	OnDisconnect func(context.Context, gateway.DisconnectEvent) error
 
-	mu      sync.Mutex
-	events  []Event
-	phases  map[gateway.Conn]phase
-	wrong   []string
-	changed chan struct{} // closed and replaced with each event
+	mu         sync.Mutex
+	events     []Event
+	phases     map[gateway.Conn]phase
+	violations []string
+	changed    chan struct{} // closed and replaced with each event
 }
 
 var _ gateway.Handler = (*Recorder)(nil)
@@ -96,13 +96,13 @@ func (r *Recorder) Disconnect(ctx context.Context, e gateway.DisconnectEvent) er
 	return nil
 }
 
-// begin notes an event and what is wrong with its time.
+// begin records an event, and a violation if the event is out of order.
 func (r *Recorder) begin(kind string, e Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p, known := r.phases[e.Conn]
 	complain := func(what string) {
-		r.wrong = append(r.wrong, fmt.Sprintf("%s of %s: %s", kind, e.Conn, what))
+		r.violations = append(r.violations, fmt.Sprintf("%s of %s: %s", kind, e.Conn, what))
 	}
 	switch {
 	case p.busy != "":
@@ -126,7 +126,8 @@ func (r *Recorder) end(c gateway.Conn, connected bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.phases[c]
-	p.busy, p.connected = "", p.connected || connected
+	p.busy = ""
+	p.connected = p.connected || connected
 	r.phases[c] = p
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -137,7 +138,7 @@ func (r *Recorder) Check(t testing.TB) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, w := range r.wrong {
+	for _, w := range r.violations {
 		t.Error(w)
 	}
 }
@@ -152,11 +153,12 @@ func (r *Recorder) Events() []Event {
 // Wait waits until the events so far satisfy ok, and returns them.
 func (r *Recorder) Wait(t testing.TB, what string, ok func([]Event) bool) []Event {
 	t.Helper()
-	late := time.NewTimer(patience)
+	late := time.NewTimer(waitTimeout)
 	defer late.Stop()
 	for {
 		r.mu.Lock()
-		events, changed := slices.Clone(r.events), r.changed
+		events := slices.Clone(r.events)
+		changed := r.changed
 		r.mu.Unlock()
 		if ok(events) {
 			return events

@@ -1,9 +1,10 @@
-// Package gatewaytest is the conformance suite of the gateway contract. Every
-// front passes it: Run holds a front against each sentence of package gateway,
-// from the outside, with a WebSocket client that is not the front's own library.
+// Package gatewaytest is the conformance suite of the gateway contract. A front is the WebSocket
+// server in front of the relay, such as ours or API Gateway. Run checks a front against each
+// sentence of package gateway, from the outside, with a WebSocket client that is not the front's
+// own library.
 //
-// What a front cannot do by its nature is said in its [Harness]; the rest of the
-// contract is tested all the same.
+// What a front cannot do by its nature is said in its [Harness]; the rest of the contract is tested
+// all the same.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package gatewaytest
@@ -45,8 +46,8 @@ type Harness struct {
 	Confirms bool
 	// Base64: binary messages travel as base64 text.
 	Base64 bool
-	// FirstByJob: a job says the first words. They come soon and in their order,
-	// but what others post meanwhile may come before.
+	// FirstByJob: a job posts the messages of ConnectResult.First. They come soon and in their
+	// order, but what others post meanwhile may come before.
 	FirstByJob bool
 	// MaxMessage, if not 0, is the longest message in bytes that Post takes; one
 	// more is ErrTooLarge.
@@ -68,7 +69,7 @@ func Run(t *testing.T, open Open) {
 		{"failed connect is refused", testConnectError},
 		{"nothing can be posted before connect has returned", testPostBeforeConnectReturned},
 		{"the first post comes after the upgrade", testFirstPost},
-		{"the first words come first", testFirstWords},
+		{"the first words come first", testFirstMessages},
 		{"frames come in order", testFrameOrder},
 		{"frames come unchanged", testFrameContent},
 		{"one connection one event at a time, connections in parallel", testParallel},
@@ -85,7 +86,7 @@ func Run(t *testing.T, open Open) {
 		{"gone waits for disconnect", testGoneWaitsForDisconnect},
 		{"close does not wait for a handler", testCloseWhileHandling},
 		{"close from a handler", testCloseFromHandler},
-		{"posting to a peer that has gone ends in gone", testPostToTheGone},
+		{"posting to a peer that has gone ends in gone", testPostToLostPeer},
 		{"stat", testStat},
 		{"too large to post", testTooLarge},
 		{"read limit", testReadLimit},
