@@ -14,8 +14,8 @@ import (
 
 var (
 	chaosFlag  = flag.Bool("chaos", false, "run the scenarios; with -short in under a minute")
-	seedFlag   = flag.Uint64("seed", 0, "of what is drawn by chance; 0 is START, or 1")
-	binaryFlag = flag.String("binary", "", "a relay that is built already")
+	seedFlag   = flag.Uint64("seed", 0, "seed of the random choices; 0 means $START, or 1")
+	binaryFlag = flag.String("binary", "", "path of a prebuilt relay binary")
 )
 
 func TestMain(m *testing.M) {
@@ -30,7 +30,7 @@ type run struct {
 	binary  string
 	files   string // folder of logs and scrapes
 	seed    uint64
-	press   *press
+	codec   *payloadCodec
 	secrets *suite.Secrets
 }
 
@@ -41,7 +41,7 @@ func TestChaos(t *testing.T) {
 	}
 	u := &run{
 		binary: *binaryFlag, files: t.TempDir(), seed: *seedFlag,
-		press: newPress(), secrets: suite.NewSecrets(),
+		codec: newPayloadCodec(), secrets: suite.NewSecrets(),
 	}
 	if u.seed == 0 {
 		u.seed = seeds.First(t)
@@ -50,49 +50,48 @@ func TestChaos(t *testing.T) {
 	if u.binary == "" {
 		u.binary = rig.Build(t)
 	}
-	u.secrets.Add("payload", u.press.body[:])
-	u.secrets.Add("a nonce", u.press.nonce[:])
-	t.Cleanup(func() { u.wantNothingTold(t) })
-	for _, scenario := range []struct {
+	u.secrets.Add("payload", u.codec.body[:])
+	u.secrets.Add("a nonce", u.codec.nonce[:])
+	t.Cleanup(func() { u.wantNoLeaks(t) })
+	for _, tt := range []struct {
 		name string
 		play func(*testing.T, *run)
-		// beside is for those that mostly wait: they run at the end, at once.
-		beside bool
+		// parallel is for those that mostly wait: they run at the end, at once.
+		parallel bool
 	}{
-		{"Kill", playKill, false},
-		{"FullDisk", playFullDisk, false},
-		{"HalfCommit", playHalfCommit, false},
-		{"Storm", playStorm, false},
-		{"Flood", playFlood, false},
-		{"Soak", playSoak, false},
-		{"Vanish", playVanish, true},
-		{"Stopped", playStopped, true},
-		{"BadDisk", playBadDisk, true},
-		{"SlowReader", playSlowReader, true},
+		{"Kill", testKill, false},
+		{"FullDisk", testFullDisk, false},
+		{"HalfCommit", testHalfCommit, false},
+		{"Storm", testStorm, false},
+		{"Flood", testFlood, false},
+		{"Soak", testSoak, false},
+		{"Vanish", testVanish, true},
+		{"Stopped", testStopped, true},
+		{"BadDisk", testBadDisk, true},
+		{"SlowReader", testSlowReader, true},
 	} {
-		t.Run(scenario.name, func(t *testing.T) {
-			if scenario.beside {
+		t.Run(tt.name, func(t *testing.T) {
+			if tt.parallel {
 				t.Parallel()
 			}
-			scenario.play(t, u)
+			tt.play(t, u)
 		})
 	}
 }
 
-// stage sets up a scenario with a relay that is not started.
-func (u *run) stage(t *testing.T, data string, flags ...string) *stage {
+// newScenario sets up a scenario with a relay that is not started.
+func (u *run) newScenario(t *testing.T, data string, flags ...string) *scenario {
 	t.Helper()
-	s := &stage{
+	s := &scenario{
 		t: t, relay: newRelay(t, u.binary, u.files, data, flags...),
-		book: newLedger(), press: u.press, secrets: u.secrets, people: people{secrets: u.secrets},
+		ledger: newLedger(), codec: u.codec, secrets: u.secrets, members: memberFactory{secrets: u.secrets},
 	}
 	s.init()
 	return s
 }
 
-// wantNothingTold searches everything that the relays have logged, and said in
-// their metrics.
-func (u *run) wantNothingTold(t *testing.T) {
+// wantNoLeaks searches all logs and metrics of the relays for secrets.
+func (u *run) wantNoLeaks(t *testing.T) {
 	began := time.Now()
 	files, err := filepath.Glob(filepath.Join(u.files, "*"))
 	if err != nil {
@@ -103,12 +102,14 @@ func (u *run) wantNothingTold(t *testing.T) {
 	for _, file := range files {
 		size, found := u.searchFile(t, file)
 		for _, f := range found {
-			t.Errorf("%s tells %s in line %d", filepath.Base(file), f.what, f.line)
+			t.Errorf("%s leaks %s in line %d", filepath.Base(file), f.what, f.line)
 		}
 		if filepath.Ext(file) == ".log" {
-			logs, logSize = logs+1, logSize+size
+			logs = logs + 1
+			logSize = logSize + size
 		} else {
-			scrapes, scrapeSize = scrapes+1, scrapeSize+size
+			scrapes = scrapes + 1
+			scrapeSize = scrapeSize + size
 		}
 	}
 	report("leak", began, "%d KB of %d logs and %d KB of %d scrapes searched for %d secrets in all their forms",
@@ -137,8 +138,8 @@ func report(name string, began time.Time, format string, args ...any) {
 	fmt.Printf("chaos %-11s %5.1f s  %s\n", name, time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// budget is n for the whole run and a share of it for the short one.
-func budget[T int | time.Duration](short, full T) T {
+// shortOrFull returns short with -short, and full otherwise.
+func shortOrFull[T int | time.Duration](short, full T) T {
 	if testing.Short() {
 		return short
 	}

@@ -17,28 +17,28 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// hoarder fills the mailboxes of phones that are away with large messages.
-type hoarder struct {
-	s         *stage
-	household *household
-	agent     *peer
-	next      int
+// mailboxFiller fills the mailboxes of phones that are away with large messages.
+type mailboxFiller struct {
+	s     *scenario
+	group *group
+	agent *peer
+	next  int
 }
 
 // errNoRoom says that the mailboxes of the phones are full, not the disk.
 var errNoRoom = errors.New("all mailboxes are full")
 
-// hoard stores messages until the relay fails to.
-func (h *hoarder) hoard(most int) (stored int, err error) {
-	if h.agent, err = h.s.enter(h.s.t.Context(), h.household.agent, way{}); err != nil {
+// fill stores messages until the relay fails to.
+func (h *mailboxFiller) fill(most int) (stored int, err error) {
+	if h.agent, err = h.s.connect(h.s.t.Context(), h.group.agent, dialOptions{}); err != nil {
 		return 0, err
 	}
 	defer h.agent.abort()
 	refusedBefore := 0
 	for range most {
-		phone := h.household.phones[h.next%len(h.household.phones)]
+		phone := h.group.phones[h.next%len(h.group.phones)]
 		h.next++
-		l := h.s.book.write(h.household.agent.id, phone.id, false)
+		l := h.s.ledger.write(h.group.agent.id, phone.id, false)
 		if err := h.agent.post(60<<10, l); err != nil {
 			<-h.agent.done
 			return stored, h.agent.err
@@ -50,18 +50,18 @@ func (h *hoarder) hoard(most int) (stored int, err error) {
 		if refused > refusedBefore {
 			return stored, errNoRoom
 		}
-		h.s.book.accept(l)
+		h.s.ledger.accept(l)
 		stored++
 	}
 	return stored, nil
 }
 
 // collect lets the phones take what is theirs.
-func (h *hoarder) collect() {
+func (h *mailboxFiller) collect() {
 	h.s.t.Helper()
-	for _, phone := range h.household.phones {
-		p := h.s.mustEnter(phone, way{})
-		h.s.eventually("a phone gets what was stored", func() bool { return h.s.book.arrivedAt(phone.id) })
+	for _, phone := range h.group.phones {
+		p := h.s.mustConnect(phone, dialOptions{})
+		h.s.eventually("a phone gets what was stored", func() bool { return h.s.ledger.arrivedAt(phone.id) })
 		if _, err := p.barrier(); err != nil {
 			h.s.t.Errorf("%s: %v", phone, err)
 		}
@@ -69,45 +69,46 @@ func (h *hoarder) collect() {
 	}
 }
 
-// The disk is full. Senders are told: their connection is closed with 1011, and the
-// log says why. What flows without the disk goes on. When there is space again,
-// everything works again, without a restart, and nothing is lost, also when the
-// relay has crashed meanwhile.
-func playFullDisk(t *testing.T, u *run) {
+// The disk is full. Senders are told: their connection is closed with 1011, and the log says why.
+// Live messages, which need no disk, still flow. When there is space again, everything works again,
+// without a restart, and nothing is lost, also when the relay has crashed meanwhile.
+func testFullDisk(t *testing.T, u *run) {
 	began := time.Now()
 	d := newDisk(t)
-	s := u.stage(t, d.folder, "--database-max", "1GiB") // the disk is smaller
-	fill, free := d.fill, d.free
+	s := u.newScenario(t, d.folder, "--database-max", "1GiB") // the disk is smaller
+	fill := d.fill
+	free := d.free
 	if d.refused != nil {
-		h := &hold{binary: u.binary}
+		h := &diskFaults{binary: u.binary}
 		h.apply(s.relay)
-		fill, free = func() { h.set(full) }, func() { h.set(nil) }
+		fill = func() { h.set(full) }
+		free = func() { h.set(nil) }
 	}
 	s.relay.serve()
-	households := s.settle(4, 2)
-	greedy := &hoarder{s: s, household: s.settle(1, 3)[0]}
-	live := s.converse(s.settle(1, 1)[0])
+	groups := s.newGroups(4, 2)
+	greedy := &mailboxFiller{s: s, group: s.newGroups(1, 3)[0]}
+	live := s.converse(s.newGroups(1, 1)[0])
 	live()
 
 	var isFull atomic.Bool
-	c := s.gather(households, habits{
-		size: 4 << 10, pause: 10 * time.Millisecond, leaving: 0.01, away: 200 * time.Millisecond, liveOnes: 0.2,
+	c := s.startTraffic(groups, workload{
+		size: 4 << 10, pause: 10 * time.Millisecond, leaving: 0.01, away: 200 * time.Millisecond, liveShare: 0.2,
 		failing: isFull.Load,
 	}, u.seed)
-	s.eventually("messages arrive", func() bool { return s.book.arrivals.Load() > 100 })
+	s.eventually("messages arrive", func() bool { return s.ledger.arrivals.Load() > 100 })
 
 	ready := 0
 	hoarded := 0
-	rounds := budget(2, 6)
+	rounds := shortOrFull(2, 6)
 	for round := range rounds {
-		n, err := greedy.hoard(40)
+		n, err := greedy.fill(40)
 		if err != nil {
 			t.Fatalf("failed to store messages: %v", err)
 		}
 		hoarded += n
 		isFull.Store(true)
 		fill()
-		n, err = greedy.hoard(1000)
+		n, err = greedy.fill(1000)
 		hoarded += n
 		if !closedWith(err, ws.StatusCode(gateway.CloseInternal)) {
 			t.Fatalf("after %d messages of 60 KB on a full disk: %v, instead of being closed with 1011", n, err)
@@ -116,7 +117,7 @@ func playFullDisk(t *testing.T, u *run) {
 		if s.relay.ready() == http.StatusOK {
 			ready++
 		}
-		time.Sleep(budget(200*time.Millisecond, time.Second))
+		time.Sleep(shortOrFull(200*time.Millisecond, time.Second))
 		if round == rounds-1 {
 			// The last time, the relay crashes on top of it.
 			s.relay.kill()
@@ -125,16 +126,16 @@ func playFullDisk(t *testing.T, u *run) {
 		} else {
 			free()
 		}
-		arrived := s.book.arrivals.Load()
-		s.eventually("messages arrive again", func() bool { return s.book.arrivals.Load() > arrived+50 })
-		s.eventually("everybody is back", c.allHere)
+		arrived := s.ledger.arrivals.Load()
+		s.eventually("messages arrive again", func() bool { return s.ledger.arrivals.Load() > arrived+50 })
+		s.eventually("everybody is back", c.allConnected)
 		s.eventually("the relay is ready again", func() bool { return s.relay.ready() == http.StatusOK })
 		isFull.Store(false)
 		greedy.collect()
 	}
-	c.hush()
+	c.stopSending()
 	sum := s.wantAllArrived()
-	s.wantEmptyMailboxes(c, households)
+	s.wantEmptyMailboxes(c, groups)
 	s.wantGauge()
 	s.relay.stop()
 	if s.relay.logged("no space left on device") == 0 {
@@ -149,7 +150,7 @@ func playFullDisk(t *testing.T, u *run) {
 type disk struct {
 	t       *testing.T
 	folder  string
-	refused error // of the mount
+	refused error // why the mount failed, if it did
 }
 
 // newDisk mounts one of 24 MB and unmounts it again at once: it lives on through a
@@ -157,7 +158,8 @@ type disk struct {
 func newDisk(t *testing.T) *disk {
 	t.Helper()
 	d := &disk{t: t, folder: t.TempDir()}
-	if d.refused = syscall.Mount("chaos", d.folder, "tmpfs", 0, "size=24m,mode=700"); d.refused != nil {
+	d.refused = syscall.Mount("chaos", d.folder, "tmpfs", 0, "size=24m,mode=700")
+	if d.refused != nil {
 		return d
 	}
 	root, err := os.Open(d.folder)
@@ -208,46 +210,46 @@ func fillUp(t *testing.T, file string) {
 	}
 }
 
-// The disk is slow: each wait for it takes tens of milliseconds, two in a commit, and
-// once it takes seconds.
-// Stored messages take as long, but share the waits; live ones do not wait; nobody
-// is cut off. Then it fails for a while, then it has no space at all, each time
-// with a crash on top.
-func playBadDisk(t *testing.T, u *run) {
+// The disk is slow: each of a commit's two syncs takes tens of milliseconds, and once it takes
+// seconds. Stored messages share commits, live ones do not wait, and no connection is closed. Then
+// the disk is full for a while, and then it fails, each with and without a crash.
+func testBadDisk(t *testing.T, u *run) {
 	began := time.Now()
-	s := u.stage(t, t.TempDir())
-	h := &hold{binary: u.binary}
+	s := u.newScenario(t, t.TempDir())
+	h := &diskFaults{binary: u.binary}
 	h.apply(s.relay)
 	s.relay.serve()
-	households := s.settle(budget(6, 10), 2)
-	probe := s.probe(s.settle(1, 2)[0])
+	groups := s.newGroups(shortOrFull(6, 10), 2)
+	probe := s.probe(s.newGroups(1, 2)[0])
 
 	var fails atomic.Bool
-	c := s.gather(households, habits{
-		size: 600, pause: 2 * time.Millisecond, leaving: 0.01, away: 300 * time.Millisecond, liveOnes: 0.2,
+	c := s.startTraffic(groups, workload{
+		size: 600, pause: 2 * time.Millisecond, leaving: 0.01, away: 300 * time.Millisecond, liveShare: 0.2,
 		failing: fails.Load,
 	}, u.seed)
-	s.eventually("everybody is there", c.allHere)
+	s.eventually("everybody is there", c.allConnected)
 
 	const least, most = 10 * time.Millisecond, 40 * time.Millisecond
-	hang := budget(2*time.Second, 5*time.Second)
-	before, _ := s.book.audit()
+	hang := shortOrFull(2*time.Second, 5*time.Second)
+	before, _ := s.ledger.audit()
 	slowSince := time.Now()
 	h.set(slow(least, most))
-	time.Sleep(budget(1500*time.Millisecond, 8*time.Second))
+	time.Sleep(shortOrFull(1500*time.Millisecond, 8*time.Second))
 	h.set(slow(hang, hang))
 	time.Sleep(hang / 2)
 	h.set(slow(least, most))
-	time.Sleep(budget(2*time.Second, 8*time.Second))
-	after, _ := s.book.audit()
-	took, waits, accepted := time.Since(slowSince), h.held.Load(), after.accepted-before.accepted
+	time.Sleep(shortOrFull(2*time.Second, 8*time.Second))
+	after, _ := s.ledger.audit()
+	took := time.Since(slowSince)
+	waits := h.held.Load()
+	accepted := after.accepted - before.accepted
 	live, login := probe.end()
 	if n := s.relay.peek()[`blindpost_closes_total{code="1011"}`]; n != 0 {
-		t.Errorf("%v connections were closed with 1011 on a slow disk", n)
+		t.Errorf("%v connections were closed with 1011 on a slow disk, want none", n)
 	}
 	s.relay.kill() // while it waits for the disk
 	s.relay.serve()
-	s.eventually("everybody is back", c.allHere)
+	s.eventually("everybody is back", c.allConnected)
 	h.set(nil)
 	s.relay.wantNoErrors()
 	if accepted < int(waits)/2 {
@@ -267,16 +269,16 @@ func playBadDisk(t *testing.T, u *run) {
 		}
 		recover := func() {
 			h.set(nil)
-			s.eventually("everybody is back", c.allHere)
-			arrived := s.book.arrivals.Load()
-			s.eventually("messages arrive again", func() bool { return s.book.arrivals.Load() > arrived+50 })
+			s.eventually("everybody is back", c.allConnected)
+			arrived := s.ledger.arrivals.Load()
+			s.eventually("messages arrive again", func() bool { return s.ledger.arrivals.Load() > arrived+50 })
 			fails.Store(false)
 		}
 		fail()
 		if s.relay.ready() != http.StatusOK {
 			notReady++
 		}
-		time.Sleep(budget(300*time.Millisecond, 2*time.Second))
+		time.Sleep(shortOrFull(300*time.Millisecond, 2*time.Second))
 		s.relay.kill()
 		h.set(bad.start)
 		s.relay.start()
@@ -288,9 +290,9 @@ func playBadDisk(t *testing.T, u *run) {
 		fail()
 		recover()
 	}
-	c.hush()
+	c.stopSending()
 	sum := s.wantAllArrived()
-	s.wantEmptyMailboxes(c, households)
+	s.wantEmptyMailboxes(c, groups)
 	s.wantGauge()
 	s.relay.stop()
 	for _, text := range []string{"input/output error", "no space left on device"} {
@@ -304,15 +306,15 @@ func playBadDisk(t *testing.T, u *run) {
 
 // wantStartRefused wants a relay that was started while its disk fails to end by
 // itself and to say why.
-func (s *stage) wantStartRefused() {
+func (s *scenario) wantStartRefused() {
 	s.t.Helper()
 	select {
 	case <-s.relay.Ended():
 		log := []byte(s.relay.lastLog())
-		if s.relay.Err() == nil || !bytes.Contains(log, []byte("no space left on device")) && !bytes.Contains(log, []byte("input/output error")) {
-			s.t.Errorf("a start on a bad disk ends with %v\n%s", s.relay.Err(), log)
+		if s.relay.Err() == nil || (!bytes.Contains(log, []byte("no space left on device")) && !bytes.Contains(log, []byte("input/output error"))) {
+			s.t.Errorf("a start on a bad disk ends with %v, want a failure that names the disk error\n%s", s.relay.Err(), log)
 		}
-	case <-time.After(patience):
+	case <-time.After(stepTimeout):
 		s.t.Error("a relay that was started on a bad disk goes on")
 	}
 	s.relay.kill()

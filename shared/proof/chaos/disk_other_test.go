@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-func playFullDisk(t *testing.T, _ *run) { notHere(t, "full disk") }
+func testFullDisk(t *testing.T, _ *run) { notHere(t, "full disk") }
 
-func playBadDisk(t *testing.T, _ *run) { notHere(t, "bad disk") }
+func testBadDisk(t *testing.T, _ *run) { notHere(t, "bad disk") }
 
-func playHalfCommit(t *testing.T, _ *run) { notHere(t, "half commit") }
+func testHalfCommit(t *testing.T, _ *run) { notHere(t, "half commit") }
 
 // notHere says that a scenario needs Linux.
 func notHere(t *testing.T, name string) {

@@ -13,5 +13,5 @@ func pause(*rig.Process) error { return errors.ErrUnsupported }
 
 func resume(*rig.Process) error { return errors.ErrUnsupported }
 
-// needFiles has nothing to ask here.
+// needFiles does nothing, because there is no limit to query on this system.
 func needFiles(*testing.T, int) {}

@@ -21,26 +21,26 @@ import (
 // upgrades with a wrong Auth. Hundreds more, from other addresses, are opened and
 // say nothing. Others, with addresses of their own, work on. Then everything
 // is as before.
-func playFlood(t *testing.T, u *run) {
+func testFlood(t *testing.T, u *run) {
 	began := time.Now()
 	if ownAddress(&member{}).from == nil {
 		report("flood", began, "NOT RUN: this system has one loopback address only")
 		t.Skip("one loopback address only")
 	}
-	s := u.stage(t, t.TempDir(), append(perAddress("30"), "--challenge-timeout", "3s")...)
-	s.ways = ownAddress
+	s := u.newScenario(t, t.TempDir(), append(perAddress("30"), "--challenge-timeout", "3s")...)
+	s.dialAs = ownAddress
 	s.relay.serve()
-	probe := s.probe(s.settle(1, 2)[0])
+	probe := s.probe(s.newGroups(1, 2)[0])
 	s.eventually("a visitor has been there", func() bool { return probe.logins() > 0 })
 	calm := s.relay.scrape()
 	calmGoroutines, _ := s.relay.goroutines()
 
-	// Those who say nothing.
+	// Open the silent connections.
 	const silent = 300
 	var quiet sync.WaitGroup
 	var timedOut atomic.Int64
 	for i := range silent {
-		w, err := dialWire(t.Context(), s.relay.address, s.relay.tls, way{from: net.IPv4(127, 254, 0, byte(i/20))})
+		w, err := dialWire(t.Context(), s.relay.address, s.relay.tls, dialOptions{from: net.IPv4(127, 254, 0, byte(i/20))})
 		if err != nil {
 			t.Fatalf("failed to open a silent connection: %v", err)
 		}
@@ -55,7 +55,7 @@ func playFlood(t *testing.T, u *run) {
 	// No deadline: it would end dials a moment before it ends the context.
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	time.AfterFunc(budget(3*time.Second, 10*time.Second), stop)
+	time.AfterFunc(shortOrFull(3*time.Second, 10*time.Second), stop)
 	f := &flood{s: s, from: net.IPv4(127, 0, 0, 9)}
 	f.run(ctx)
 	live, login := probe.end()
@@ -87,10 +87,9 @@ func playFlood(t *testing.T, u *run) {
 		f.total(), f.rate(), f.accepted.Load(), f.refused.Load(), f.bare.Load(), f.broken.Load(), timedOut.Load(), live, login)
 }
 
-// wantTimeout reads until the relay loses patience with somebody who says
-// nothing.
-func (s *stage) wantTimeout(w *wire) bool {
-	_ = w.nc.SetReadDeadline(time.Now().Add(patience))
+// wantTimeout reports whether the relay closes a silent connection with challenge_timeout.
+func (s *scenario) wantTimeout(w *wire) bool {
+	_ = w.nc.SetReadDeadline(time.Now().Add(stepTimeout))
 	told := false
 	for {
 		f, err := w.readFrame()
@@ -102,9 +101,9 @@ func (s *stage) wantTimeout(w *wire) bool {
 	}
 }
 
-// flood is an attacker.
+// flood opens connections from one address as fast as it can, and counts the outcomes.
 type flood struct {
-	s    *stage
+	s    *scenario
 	from net.IP
 
 	accepted, refused, bare, broken atomic.Int64
@@ -139,17 +138,16 @@ func (f *flood) run(ctx context.Context) {
 	f.took = time.Since(began)
 }
 
-// upgrade goes as far as it gets: if it is let in, it says that it is somebody
-// else.
+// upgrade opens a WebSocket, and if that is accepted, sends an Auth with a wrong signature.
 func (f *flood) upgrade(ctx context.Context) {
-	w, err := dialWire(ctx, f.s.relay.address, f.s.relay.tls, way{from: f.from})
+	w, err := dialWire(ctx, f.s.relay.address, f.s.relay.tls, dialOptions{from: f.from})
 	var status ws.StatusError
 	switch {
 	case errors.As(err, &status) && status == 429:
 		f.refused.Add(1)
 		return
 	case errors.As(err, &status):
-		f.s.book.blame("the flood is answered with %v", err)
+		f.s.ledger.reportFault("the flood is answered with %v, want status 429", err)
 		return
 	case err != nil:
 		if ctx.Err() == nil {
@@ -158,7 +156,7 @@ func (f *flood) upgrade(ctx context.Context) {
 		return
 	}
 	f.accepted.Add(1)
-	victim, liar := f.s.people.newAgent(), f.s.people.newAgent()
+	victim, liar := f.s.members.newAgent(), f.s.members.newAgent()
 	err = f.s.handshake(w, func(nonce []byte) (*skaldpb.RelayFrame, error) {
 		a, err := skald.AgentAuth(victim.Identity)(nonce)
 		if err != nil {
@@ -173,24 +171,24 @@ func (f *flood) upgrade(ctx context.Context) {
 	})
 	var refused *authError
 	if ctx.Err() == nil && (!errors.As(err, &refused) || refused.code != "invalid_signature") {
-		f.s.book.blame("a wrong signature is answered with %v", err)
+		f.s.ledger.reportFault("a wrong signature is answered with %v, want invalid_signature", err)
 	}
 	w.abort()
 }
 
 // openOnly connects and says nothing, or nothing that makes sense.
 func (f *flood) openOnly(ctx context.Context, hold time.Duration) {
-	nc, err := dialTCP(ctx, f.s.relay.address, way{from: f.from})
+	nc, err := dialTCP(ctx, f.s.relay.address, dialOptions{from: f.from})
 	if err != nil {
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			f.broken.Add(1)
 		}
-		every(ctx, 10*time.Millisecond)
+		sleep(ctx, 10*time.Millisecond)
 		return
 	}
 	defer nc.Close()
 	f.bare.Add(1)
 	_, _ = nc.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
-	every(ctx, hold)
+	sleep(ctx, hold)
 	_ = nc.(*net.TCPConn).SetLinger(0)
 }

@@ -7,24 +7,23 @@ import (
 	"time"
 )
 
-// The last step of a commit fails, and the commit is there in spite of it. The relay
-// finds that out, has the disk confirm it, and goes on: the sender is not told of a
-// failure that is none, and the phone, which is connected, gets the message at once
-// and in its place.
-func playHalfCommit(t *testing.T, u *run) {
+// The last sync of a commit fails, although the commit has been written. The relay detects that,
+// syncs again and continues. The sender gets no error, and the connected phone receives the message
+// at once and in order.
+func testHalfCommit(t *testing.T, u *run) {
 	began := time.Now()
-	s := u.stage(t, t.TempDir())
-	h := &hold{binary: u.binary}
+	s := u.newScenario(t, t.TempDir())
+	h := &diskFaults{binary: u.binary}
 	h.apply(s.relay)
 	s.relay.serve()
-	household := s.settle(1, 1)[0]
-	phone := s.mustEnter(household.phones[0], way{})
+	g := s.newGroups(1, 1)[0]
+	phone := s.mustConnect(g.phones[0], dialOptions{})
 	t.Cleanup(phone.w.abort)
-	rounds := budget(5, 20)
+	rounds := shortOrFull(5, 20)
 	for range rounds {
-		agent := s.mustEnter(household.agent, way{})
-		if _, err := agent.barrier(); err != nil { // behind all that a login writes
-			t.Fatalf("%s: %v", household.agent, err)
+		agent := s.mustConnect(g.agent, dialOptions{})
+		if _, err := agent.barrier(); err != nil { // waits for the writes of the login
+			t.Fatalf("%s: %v", g.agent, err)
 		}
 		s.eventually("everything is confirmed", func() bool { return s.unconfirmed.Load() == 0 })
 		var waits atomic.Int64
@@ -34,23 +33,23 @@ func playHalfCommit(t *testing.T, u *run) {
 			}
 			return 0, 0
 		})
-		half := s.book.write(household.agent.id, household.phones[0].id, false)
+		half := s.ledger.write(g.agent.id, g.phones[0].id, false)
 		if err := agent.post(300, half); err != nil {
-			t.Fatalf("%s: %v", household.agent, err)
+			t.Fatalf("%s: %v", g.agent, err)
 		}
 		if _, err := agent.barrier(); err != nil {
-			t.Fatalf("a commit that has half failed is answered with %v", err)
+			t.Fatalf("a commit that has half failed is answered with %v, want no error", err)
 		}
-		s.book.accept(half)
+		s.ledger.accept(half)
 		h.set(nil)
-		next := s.book.write(household.agent.id, household.phones[0].id, false)
+		next := s.ledger.write(g.agent.id, g.phones[0].id, false)
 		if err := agent.post(300, next); err != nil {
-			t.Fatalf("%s: %v", household.agent, err)
+			t.Fatalf("%s: %v", g.agent, err)
 		}
 		if _, err := agent.barrier(); err != nil {
-			t.Fatalf("%s: %v", household.agent, err)
+			t.Fatalf("%s: %v", g.agent, err)
 		}
-		s.book.accept(next)
+		s.ledger.accept(next)
 		agent.leave()
 	}
 	if n := h.failed.Load(); n != int64(rounds) {
@@ -58,10 +57,10 @@ func playHalfCommit(t *testing.T, u *run) {
 	}
 	s.wantAllArrived()
 	phone.leave()
-	phone = s.mustEnter(household.phones[0], way{})
+	phone = s.mustConnect(g.phones[0], dialOptions{})
 	t.Cleanup(phone.w.abort)
 	if _, err := phone.barrier(); err != nil {
-		t.Errorf("%s: %v", household.phones[0], err)
+		t.Errorf("%s: %v", g.phones[0], err)
 	}
 	sum := s.wantAudit()
 	s.wantGauge()

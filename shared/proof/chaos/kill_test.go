@@ -10,25 +10,25 @@ import (
 
 // The relay is killed with SIGKILL again and again while everybody talks, and
 // started again at once: same port, same data. Whatever was accepted arrives.
-func playKill(t *testing.T, u *run) {
+func testKill(t *testing.T, u *run) {
 	began := time.Now()
-	s := u.stage(t, t.TempDir())
+	s := u.newScenario(t, t.TempDir())
 	chance := rand.New(rand.NewPCG(u.seed, 1))
 	s.relay.serve()
-	households := s.settle(budget(4, 8), 2)
-	c := s.gather(households, habits{
-		size: 600, pause: 4 * time.Millisecond, leaving: 0.02, away: 300 * time.Millisecond, liveOnes: 0.25,
+	groups := s.newGroups(shortOrFull(4, 8), 2)
+	c := s.startTraffic(groups, workload{
+		size: 600, pause: 4 * time.Millisecond, leaving: 0.02, away: 300 * time.Millisecond, liveShare: 0.25,
 	}, u.seed)
 
-	changing := s.lifecycles(budget(2, 4), 300)
+	changing := s.lifecycles(shortOrFull(2, 4), 300)
 	stop := make(chan struct{})
 	var running sync.WaitGroup
 	for _, h := range changing {
-		running.Go(func() { h.live(stop) })
+		running.Go(func() { h.run(stop) })
 	}
 
 	var slowest time.Duration
-	kills := budget(18, 90)
+	kills := shortOrFull(18, 90)
 	for i := range kills {
 		// Mostly in the middle of the traffic, sometimes while everybody comes back,
 		// sometimes before the relay has begun to serve.
@@ -40,8 +40,8 @@ func playKill(t *testing.T, u *run) {
 			time.Sleep(time.Duration(chance.IntN(60)) * time.Millisecond)
 		default:
 			s.relay.awaitReady()
-			before := s.book.arrivals.Load()
-			s.eventually("somebody gets something", func() bool { return s.book.arrivals.Load() > before })
+			before := s.ledger.arrivals.Load()
+			s.eventually("somebody gets something", func() bool { return s.ledger.arrivals.Load() > before })
 			time.Sleep(time.Duration(chance.IntN(600)) * time.Millisecond)
 		}
 		s.relay.kill()
@@ -59,15 +59,15 @@ func playKill(t *testing.T, u *run) {
 	for _, h := range changing {
 		rounds += h.rounds.Load()
 	}
-	c.hush()
-	s.eventually("everybody comes back", c.allHere)
+	c.stopSending()
+	s.eventually("everybody comes back", c.allConnected)
 	sum := s.wantAllArrived()
-	s.wantEmptyMailboxes(c, households)
+	s.wantEmptyMailboxes(c, groups)
 	s.wantGauge()
-	s.wantExactCap(households[0], 200)
+	s.wantExactCap(groups[0], 200)
 
 	if status := s.relay.ready(); status != http.StatusOK {
-		t.Errorf("/readyz answers %d", status)
+		t.Errorf("/readyz answers %d, want 200", status)
 	}
 	s.relay.stop()
 	s.relay.wantNoErrors()
@@ -75,18 +75,18 @@ func playKill(t *testing.T, u *run) {
 		kills, slowest.Milliseconds(), c.logins.Load(), rounds, sum.sent, sum.accepted, sum.arrived, sum.repeated)
 }
 
-// wantEmptyMailboxes sends everybody away once the relay knows that all has
-// arrived, and lets everybody come back: there must be nothing more.
-func (s *stage) wantEmptyMailboxes(c *crowd, households []*household) {
+// wantEmptyMailboxes disconnects all members once every message is confirmed, reconnects them, and
+// checks that nothing more arrives.
+func (s *scenario) wantEmptyMailboxes(c *traffic, groups []*group) {
 	s.t.Helper()
 	s.eventually("everything is confirmed", func() bool { return s.unconfirmed.Load() == 0 })
 	// Messages whose senders were never told that they were accepted are not waited for above, and may still be draining.
 	s.eventually("the mailboxes are drained", func() bool { return s.relay.peek().one(s.t, "blindpost_mailbox_messages") == 0 })
-	c.dismiss()
-	before, _ := s.book.audit()
-	for _, h := range households {
+	c.disconnect()
+	before, _ := s.ledger.audit()
+	for _, h := range groups {
 		for _, m := range append([]*member{h.agent}, h.phones...) {
-			p := s.mustEnter(m, way{})
+			p := s.mustConnect(m, dialOptions{})
 			if _, err := p.barrier(); err != nil {
 				s.t.Errorf("%s: %v", m, err)
 			}
@@ -99,7 +99,7 @@ func (s *stage) wantEmptyMailboxes(c *crowd, households []*household) {
 }
 
 // wantGauge wants the metric to agree that all mailboxes are empty.
-func (s *stage) wantGauge() {
+func (s *scenario) wantGauge() {
 	s.t.Helper()
 	if n := s.relay.peek().one(s.t, "blindpost_mailbox_messages"); n != 0 {
 		s.t.Errorf("blindpost_mailbox_messages is %v, and all mailboxes are empty", n)
@@ -108,26 +108,26 @@ func (s *stage) wantGauge() {
 
 // wantExactCap fills the mailbox of a phone that is away: counters that a crash
 // has left wrong would show.
-func (s *stage) wantExactCap(h *household, mailboxCap int) {
+func (s *scenario) wantExactCap(h *group, mailboxCap int) {
 	s.t.Helper()
-	agent := s.mustEnter(h.agent, way{})
+	agent := s.mustConnect(h.agent, dialOptions{})
 	defer agent.leave()
 	phone := h.phones[0]
 	const more = 7
-	var letters []letter
+	var messages []message
 	for range mailboxCap + more {
-		letters = append(letters, s.book.write(h.agent.id, phone.id, false))
+		messages = append(messages, s.ledger.write(h.agent.id, phone.id, false))
 	}
-	if err := agent.post(100, letters...); err != nil {
+	if err := agent.post(100, messages...); err != nil {
 		s.t.Fatalf("%s: %v", h.agent, err)
 	}
 	refused, err := agent.barrier()
 	if err != nil || refused != more {
-		s.t.Errorf("of %d messages %d were refused instead of %d, %v", len(letters), refused, more, err)
+		s.t.Errorf("of %d messages %d were refused instead of %d, %v", len(messages), refused, more, err)
 		return
 	}
-	s.book.accept(letters[:mailboxCap]...)
-	p := s.mustEnter(phone, way{})
+	s.ledger.accept(messages[:mailboxCap]...)
+	p := s.mustConnect(phone, dialOptions{})
 	defer p.leave()
 	s.wantAllArrived()
 }

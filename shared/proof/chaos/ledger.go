@@ -16,7 +16,7 @@ import (
 //   - What arrives was sent.
 //
 // What was not accepted may arrive or not. All methods are safe for concurrent
-// use, but the letters of one sender to one recipient are written, and those of
+// use, but the messages of one sender to one recipient are written, and those of
 // one recipient are read, one after another.
 type ledger struct {
 	mu       sync.Mutex
@@ -35,15 +35,15 @@ type totals struct {
 
 type route struct{ from, to uint32 }
 
-// account is what is known about the letters on one route.
+// account is what is known about the messages on one route.
 type account struct {
 	marks []mark // by number, from 1
 	high  uint32 // the highest that was seen
-	// The same for the current connection of the recipient.
-	line, last uint32
+	// connID is the recipient's current connection, and last the latest number seen on it.
+	connID, last uint32
 }
 
-// mark is what is known about one letter.
+// mark is what is known about one message.
 type mark uint8
 
 const (
@@ -57,8 +57,8 @@ const maxFaults = 20
 
 func newLedger() *ledger { return &ledger{accounts: make(map[route]*account)} }
 
-// write gives out the next letter on a route.
-func (b *ledger) write(from, to uint32, live bool) letter {
+// write gives out the next message on a route.
+func (b *ledger) write(from, to uint32, live bool) message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := route{from, to}
@@ -74,14 +74,14 @@ func (b *ledger) write(from, to uint32, live bool) letter {
 	}
 	a.marks = append(a.marks, m)
 	b.sum.sent++
-	return letter{from: from, to: to, n: uint32(len(a.marks) - 1), live: live}
+	return message{from: from, to: to, n: uint32(len(a.marks) - 1), live: live}
 }
 
-// accept says that the relay has taken charge of stored letters.
-func (b *ledger) accept(letters ...letter) {
+// accept says that the relay has taken charge of stored messages.
+func (b *ledger) accept(messages ...message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, l := range letters {
+	for _, l := range messages {
 		m := b.mark(l)
 		if m == nil || *m&markLive != 0 {
 			b.fault("%v cannot be accepted", l)
@@ -94,9 +94,9 @@ func (b *ledger) accept(letters ...letter) {
 	}
 }
 
-// arrive notes a letter that has come over a connection of its recipient.
+// arrive notes a message that has come over a connection of its recipient.
 // Connections are numbered; a number stands for one connection in all the run.
-func (b *ledger) arrive(line uint32, l letter) {
+func (b *ledger) arrive(connID uint32, l message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	m := b.mark(l)
@@ -105,7 +105,7 @@ func (b *ledger) arrive(line uint32, l letter) {
 		return
 	}
 	a := b.accounts[route{l.from, l.to}]
-	if a.line == line && l.n <= a.last {
+	if a.connID == connID && l.n <= a.last {
 		b.fault("%v comes after number %d on one connection", l, a.last)
 	}
 	switch {
@@ -124,22 +124,22 @@ func (b *ledger) arrive(line uint32, l letter) {
 	}
 	*m |= markSeen
 	a.high = max(a.high, l.n)
-	a.line, a.last = line, l.n
+	a.connID = connID
+	a.last = l.n
 }
 
-// confirm says that the relay knows that the letters have arrived.
-func (b *ledger) confirm(letters ...letter) {
+// confirm says that the relay knows that the messages have arrived.
+func (b *ledger) confirm(messages ...message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, l := range letters {
+	for _, l := range messages {
 		if m := b.mark(l); m != nil {
 			*m |= markConfirmed
 		}
 	}
 }
 
-// forget takes everything for a member off the books: it is being revoked. From
-// then on nothing may arrive there.
+// forget removes all messages to a member that is being revoked. From then on nothing may arrive there.
 func (b *ledger) forget(to uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -150,8 +150,8 @@ func (b *ledger) forget(to uint32) {
 	}
 }
 
-// mark finds the mark of a letter, nil if it was never written.
-func (b *ledger) mark(l letter) *mark {
+// mark finds the mark of a message, nil if it was never written.
+func (b *ledger) mark(l message) *mark {
 	a := b.accounts[route{l.from, l.to}]
 	if a == nil || l.n == 0 || int(l.n) >= len(a.marks) {
 		return nil
@@ -167,15 +167,15 @@ func (b *ledger) fault(format string, args ...any) {
 	}
 }
 
-// blame notes what is wrong that only others can know.
-func (b *ledger) blame(format string, args ...any) {
+// reportFault records a fault that was found outside the ledger.
+func (b *ledger) reportFault(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.fault(format, args...)
 }
 
 // missing counts what was accepted and has not arrived, and names some of it.
-func (b *ledger) missing() (n int, some []letter) {
+func (b *ledger) missing() (n int, some []message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for r, a := range b.accounts {
@@ -185,7 +185,7 @@ func (b *ledger) missing() (n int, some []letter) {
 			}
 			n++
 			if len(some) < maxFaults {
-				some = append(some, letter{from: r.from, to: r.to, n: uint32(i)})
+				some = append(some, message{from: r.from, to: r.to, n: uint32(i)})
 			}
 		}
 	}

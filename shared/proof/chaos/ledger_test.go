@@ -8,8 +8,8 @@ import (
 // What the ledger calls a fault, and what it does not.
 func TestLedger(t *testing.T) {
 	const from, to = 1, 2
-	stored := func(n uint32) letter { return letter{from: from, to: to, n: n} }
-	live := func(n uint32) letter { return letter{from: from, to: to, n: n, live: true} }
+	stored := func(n uint32) message { return message{from: from, to: to, n: n} }
+	live := func(n uint32) message { return message{from: from, to: to, n: n, live: true} }
 	cases := []struct {
 		name string
 		tell func(b *ledger) // after 1, 2 and 4 were written as stored and 3 as live
@@ -61,7 +61,7 @@ func TestLedger(t *testing.T) {
 			b.arrive(2, stored(1))
 		}, "stored message 1 from 1 to 2 comes after number 2 on one connection"},
 		{"nobody sent it", func(b *ledger) { b.arrive(1, stored(5)) }, "was never sent"},
-		{"nobody sent it here", func(b *ledger) { b.arrive(1, letter{from: 2, to: 1, n: 1}) }, "was never sent"},
+		{"nobody sent it here", func(b *ledger) { b.arrive(1, message{from: 2, to: 1, n: 1}) }, "was never sent"},
 		{"number 0 does not exist", func(b *ledger) { b.arrive(1, stored(0)) }, "was never sent"},
 		{"the class has changed", func(b *ledger) { b.arrive(1, live(1)) }, "was never sent"},
 		{"a live one cannot be accepted", func(b *ledger) { b.accept(live(3)) }, "cannot be accepted"},
@@ -79,21 +79,21 @@ func TestLedger(t *testing.T) {
 			b.accept(stored(1))
 			b.forget(from)
 		}, "is lost"},
-		{"others may blame", func(b *ledger) { b.blame("%s", "the network") }, "the network"},
+		{"others may blame", func(b *ledger) { b.reportFault("%s", "the network") }, "the network"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			b := newLedger()
 			for n, isLive := range []bool{false, false, true, false} {
 				if l := b.write(from, to, isLive); int(l.n) != n+1 || l.live != isLive {
-					t.Fatalf("wrote %v", l)
+					t.Fatalf("write = %v, want number %d with live=%v", l, n+1, isLive)
 				}
 			}
 			c.tell(b)
 			_, faults := b.audit()
 			switch {
 			case c.want == "" && len(faults) > 0:
-				t.Errorf("faults: %q", faults)
+				t.Errorf("audit found %q, want no fault", faults)
 			case c.want != "" && (len(faults) != 1 || !strings.Contains(faults[0], c.want)):
 				t.Errorf("faults: %q, want only %q", faults, c.want)
 			}
@@ -103,7 +103,7 @@ func TestLedger(t *testing.T) {
 
 func TestLedgerCounts(t *testing.T) {
 	b := newLedger()
-	var all []letter
+	var all []message
 	for range 100 {
 		all = append(all, b.write(1, 2, false))
 	}
@@ -124,44 +124,44 @@ func TestLedgerCounts(t *testing.T) {
 		t.Errorf("%d are missing, want 90", n)
 	}
 	if len(faults) != maxFaults+1 || !strings.Contains(faults[maxFaults], "70 more are lost") {
-		t.Errorf("faults: %q", faults)
+		t.Errorf("audit found %q, want %d faults and a count of the other 70", faults, maxFaults)
 	}
 }
 
-// Every bit of a letter counts.
+// Decoding detects a change in any byte of a message.
 func TestPress(t *testing.T) {
-	p := newPress()
-	want := letter{from: 7, to: 9, n: 11, live: true}
-	for _, size := range []int{letterMin, 64, 100, 5000} {
-		ciphertext, nonce := p.print(want, size)
+	p := newPayloadCodec()
+	want := message{from: 7, to: 9, n: 11, live: true}
+	for _, size := range []int{minMessageSize, 64, 100, 5000} {
+		ciphertext, nonce := p.encode(want, size)
 		if len(ciphertext) != size || len(nonce) != nonceSize {
-			t.Fatalf("%d and %d bytes", len(ciphertext), len(nonce))
+			t.Fatalf("encode returned %d and %d bytes, want %d and %d", len(ciphertext), len(nonce), size, nonceSize)
 		}
-		if l, err := p.read(ciphertext, nonce); err != nil || l != want {
-			t.Fatalf("read %v, %v", l, err)
+		if l, err := p.decode(ciphertext, nonce); err != nil || l != want {
+			t.Fatalf("decode = %v, %v, want %v", l, err, want)
 		}
 		for i := range ciphertext {
 			ciphertext[i] ^= 1
-			if _, err := p.read(ciphertext, nonce); err == nil {
-				t.Fatalf("byte %d of %d does not count", i, size)
+			if _, err := p.decode(ciphertext, nonce); err == nil {
+				t.Fatalf("decode missed a change in byte %d of %d", i, size)
 			}
 			ciphertext[i] ^= 1
 		}
 		for i := range nonce {
 			nonce[i] ^= 1
-			if _, err := p.read(ciphertext, nonce); err == nil {
-				t.Fatalf("byte %d of the nonce does not count", i)
+			if _, err := p.decode(ciphertext, nonce); err == nil {
+				t.Fatalf("decode missed a change in byte %d of the nonce", i)
 			}
 			nonce[i] ^= 1
 		}
-		if _, err := p.read(ciphertext[:size-1], nonce); err == nil {
-			t.Error("it may be cut")
+		if _, err := p.decode(ciphertext[:size-1], nonce); err == nil {
+			t.Error("decode accepted a truncated ciphertext")
 		}
-		if _, err := newPress().read(ciphertext, nonce); err == nil {
-			t.Error("another press reads it")
+		if _, err := newPayloadCodec().decode(ciphertext, nonce); err == nil {
+			t.Error("decode accepted a message of another codec")
 		}
 	}
-	if _, err := p.read(nil, nil); err == nil {
-		t.Error("nothing was read")
+	if _, err := p.decode(nil, nil); err == nil {
+		t.Error("decode accepted empty input")
 	}
 }

@@ -14,19 +14,19 @@ import (
 // until the relay has said that it is done; from then on it holds, whatever
 // happens to the relay.
 type lifecycle struct {
-	s     *stage
+	s     *scenario
 	agent *member
 	stay  *member // a phone that stays authorised all the time
 	size  int
 
 	conn   *peer
-	last   error // of what was tried
+	last   error // the error of the last attempt
 	rounds atomic.Int64
 }
 
-// insist does something with a connection of the agent, again and again until it
+// retry does something with a connection of the agent, again and again until it
 // works. It reports false when ctx has ended before.
-func (h *lifecycle) insist(ctx context.Context, do func(agent *peer) error) bool {
+func (h *lifecycle) retry(ctx context.Context, do func(agent *peer) error) bool {
 	for ctx.Err() == nil {
 		err := h.withAgent(ctx, do)
 		if err == nil {
@@ -38,16 +38,16 @@ func (h *lifecycle) insist(ctx context.Context, do func(agent *peer) error) bool
 		}
 		if ctx.Err() == nil {
 			h.last = err
-			h.s.judge(h.agent, err, nil)
+			h.s.checkDisconnect(h.agent, err, nil)
 		}
-		every(ctx, 20*time.Millisecond)
+		sleep(ctx, 20*time.Millisecond)
 	}
 	return false
 }
 
 func (h *lifecycle) withAgent(ctx context.Context, do func(agent *peer) error) error {
 	if h.conn == nil {
-		conn, err := h.s.enter(ctx, h.agent, way{})
+		conn, err := h.s.connect(ctx, h.agent, dialOptions{})
 		if err != nil {
 			return err
 		}
@@ -56,10 +56,9 @@ func (h *lifecycle) withAgent(ctx context.Context, do func(agent *peer) error) e
 	return do(h.conn)
 }
 
-// visit is a connection of a phone that takes what is there: it stays until
-// everything that was accepted for it before has arrived.
+// visit connects a phone until it has received every message that was accepted for it.
 func (h *lifecycle) visit(ctx context.Context, phone *member) error {
-	p, err := h.s.enter(ctx, phone, way{})
+	p, err := h.s.connect(ctx, phone, dialOptions{})
 	if err != nil {
 		return err
 	}
@@ -67,14 +66,14 @@ func (h *lifecycle) visit(ctx context.Context, phone *member) error {
 	// Until the mailbox is empty, the relay answers each ping with more; the
 	// barrier is then behind all of it.
 	for {
-		before := h.s.book.arrivals.Load()
+		before := h.s.ledger.arrivals.Load()
 		if _, err := p.barrier(); err != nil {
 			return err
 		}
-		if h.s.book.arrivedAt(phone.id) {
+		if h.s.ledger.arrivedAt(phone.id) {
 			return nil
 		}
-		if h.s.book.arrivals.Load() == before {
+		if h.s.ledger.arrivals.Load() == before {
 			time.Sleep(time.Millisecond)
 		}
 		if ctx.Err() != nil {
@@ -85,16 +84,16 @@ func (h *lifecycle) visit(ctx context.Context, phone *member) error {
 
 // round does all of it once. It reports false when ctx has ended before.
 func (h *lifecycle) round(ctx context.Context) bool {
-	phone := h.s.know(h.s.people.newPhone(h.agent))
+	phone := h.s.register(h.s.members.newPhone(h.agent))
 	wasRevoked := false
 	var token skald.PairingToken
 	steps := []func(agent *peer) error{
 		func(agent *peer) (err error) {
-			token, err = h.s.pair(ctx, agent, phone, way{})
+			token, err = h.s.pair(ctx, agent, phone, dialOptions{})
 			return err
 		},
-		func(*peer) error { return h.usedUp(ctx, token) },
-		func(*peer) error { return h.refused(ctx, phone) }, // still pending
+		func(*peer) error { return h.checkTokenUsed(ctx, token) },
+		func(*peer) error { return h.checkRefused(ctx, phone) }, // still pending
 		func(agent *peer) error { return agent.authorize(h.stay, phone) },
 		func(agent *peer) error { return h.write(agent, phone) },
 		func(*peer) error { return h.visit(ctx, phone) },
@@ -103,15 +102,15 @@ func (h *lifecycle) round(ctx context.Context) bool {
 		func(agent *peer) error {
 			if !wasRevoked {
 				wasRevoked = true // from here on the relay may drop what waits
-				h.s.book.forget(phone.id)
+				h.s.ledger.forget(phone.id)
 			}
 			return agent.authorize(h.stay)
 		},
-		func(*peer) error { return h.refused(ctx, phone) },
+		func(*peer) error { return h.checkRefused(ctx, phone) },
 		func(*peer) error { return h.visit(ctx, h.stay) },
 	}
 	for _, step := range steps {
-		if !h.insist(ctx, step) {
+		if !h.retry(ctx, step) {
 			return false
 		}
 	}
@@ -119,16 +118,16 @@ func (h *lifecycle) round(ctx context.Context) bool {
 	return true
 }
 
-// write sends some stored letters.
+// write sends some stored messages.
 func (h *lifecycle) write(agent *peer, to *member) error {
 	agent.mu.Lock()
 	before := agent.refused
 	agent.mu.Unlock()
-	var letters []letter
+	var messages []message
 	for range 4 {
-		letters = append(letters, h.s.book.write(h.agent.id, to.id, false))
+		messages = append(messages, h.s.ledger.write(h.agent.id, to.id, false))
 	}
-	if err := agent.post(h.size, letters...); err != nil {
+	if err := agent.post(h.size, messages...); err != nil {
 		return err
 	}
 	refused, err := agent.barrier()
@@ -136,17 +135,17 @@ func (h *lifecycle) write(agent *peer, to *member) error {
 		return err
 	}
 	if refused == before {
-		h.s.book.accept(letters...)
+		h.s.ledger.accept(messages...)
 	}
 	return nil
 }
 
-// refused makes sure that a phone is not let in.
-func (h *lifecycle) refused(ctx context.Context, phone *member) error {
-	p, err := h.s.enter(ctx, phone, way{})
+// checkRefused makes sure that a phone is not let in.
+func (h *lifecycle) checkRefused(ctx context.Context, phone *member) error {
+	p, err := h.s.connect(ctx, phone, dialOptions{})
 	if err == nil {
 		p.abort()
-		h.s.book.blame("%s was let in without being authorised", phone)
+		h.s.ledger.reportFault("%s was let in without being authorised", phone)
 		return nil
 	}
 	var refusal *authError
@@ -156,14 +155,14 @@ func (h *lifecycle) refused(ctx context.Context, phone *member) error {
 	return err
 }
 
-// usedUp makes sure that a token that has paired a phone pairs no other.
-func (h *lifecycle) usedUp(ctx context.Context, token skald.PairingToken) error {
-	stranger := h.s.people.newPhone(h.agent)
-	err := h.s.introduce(ctx, stranger, token, way{})
+// checkTokenUsed makes sure that a token that has paired a phone pairs no other.
+func (h *lifecycle) checkTokenUsed(ctx context.Context, token skald.PairingToken) error {
+	other := h.s.members.newPhone(h.agent)
+	err := h.s.introduce(ctx, other, token, dialOptions{})
 	var refusal *authError
 	switch {
 	case err == nil:
-		h.s.book.blame("a pairing token of %s has paired two phones", h.agent)
+		h.s.ledger.reportFault("a pairing token of %s has paired two phones", h.agent)
 	case errors.As(err, &refusal) && refusal.code == "pairing_closed":
 	default:
 		return err
@@ -171,15 +170,15 @@ func (h *lifecycle) usedUp(ctx context.Context, token skald.PairingToken) error 
 	return nil
 }
 
-// live goes on, round after round, until stop is closed and the last round is
+// run goes on, round after round, until stop is closed and the last round is
 // finished; then it ends.
-func (h *lifecycle) live(stop <-chan struct{}) {
+func (h *lifecycle) run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(h.s.t.Context())
 	defer cancel()
 	go func() {
 		select {
 		case <-stop:
-			time.AfterFunc(patience, cancel)
+			time.AfterFunc(stepTimeout, cancel)
 		case <-ctx.Done():
 		}
 	}()
@@ -191,7 +190,7 @@ func (h *lifecycle) live(stop <-chan struct{}) {
 		default:
 		}
 		if !h.round(ctx) {
-			h.s.book.blame("the household of %s does not get anything done any more: %v", h.agent, h.last)
+			h.s.ledger.reportFault("the lifecycle of %s makes no progress: %v", h.agent, h.last)
 			return
 		}
 	}
@@ -209,12 +208,12 @@ func (h *lifecycle) end() {
 	}
 }
 
-// lifecycles sets up n of them, with messages of so many bytes.
-func (s *stage) lifecycles(n, size int) []*lifecycle {
+// lifecycles sets up n lifecycles that send messages of size bytes.
+func (s *scenario) lifecycles(n, size int) []*lifecycle {
 	s.t.Helper()
 	var all []*lifecycle
-	for _, household := range s.settle(n, 1) {
-		all = append(all, &lifecycle{s: s, agent: household.agent, stay: household.phones[0], size: size})
+	for _, g := range s.newGroups(n, 1) {
+		all = append(all, &lifecycle{s: s, agent: g.agent, stay: g.phones[0], size: size})
 	}
 	return all
 }

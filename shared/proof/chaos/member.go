@@ -16,7 +16,7 @@ import (
 // member is an agent or a phone.
 type member struct {
 	*skald.Identity
-	id     uint32 // names it in letters
+	id     uint32 // names it in messages
 	name   string
 	ns     skald.NamespaceID
 	agent  bool
@@ -26,26 +26,28 @@ type member struct {
 // Format prints the name, whatever the verb; the identity would print its key.
 func (m *member) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, m.name) }
 
-// household is an agent and its phones.
-type household struct {
+// group is an agent and its phones.
+type group struct {
 	agent  *member
 	phones []*member
 }
 
-// people makes members and knows them by their keys.
-type people struct {
+// memberFactory creates members, and registers their keys and tokens as secrets.
+type memberFactory struct {
 	secrets *suite.Secrets
 	last    atomic.Uint32
 }
 
-func (p *people) member(what string) *member {
+func (p *memberFactory) member(what string) *member {
 	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		panic(fmt.Sprintf("chaos: %v", err)) // crypto/rand does not fail
 	}
 	m := &member{Identity: id, id: p.last.Add(1)}
 	m.name = fmt.Sprintf("%s %d", what, m.id)
-	key, exchange, seed := id.PublicKey(), id.ExchangeKey(), id.Seed()
+	key := id.PublicKey()
+	exchange := id.ExchangeKey()
+	seed := id.Seed()
 	p.secrets.Add("the Ed25519 key of "+m.name, key[:])
 	p.secrets.Add("the X25519 key of "+m.name, exchange[:])
 	p.secrets.Add("the seed of "+m.name, seed[:])
@@ -53,7 +55,7 @@ func (p *people) member(what string) *member {
 }
 
 // newAgent makes an agent. The relay does not know it yet.
-func (p *people) newAgent() *member {
+func (p *memberFactory) newAgent() *member {
 	m := p.member("agent")
 	m.agent = true
 	m.ns = m.Namespace()
@@ -62,7 +64,7 @@ func (p *people) newAgent() *member {
 }
 
 // newPhone makes a phone that may become a client of an agent.
-func (p *people) newPhone(agent *member) *member {
+func (p *memberFactory) newPhone(agent *member) *member {
 	m := p.member("phone")
 	m.ns = agent.ns
 	var token [32]byte
@@ -73,7 +75,7 @@ func (p *people) newPhone(agent *member) *member {
 }
 
 // newToken makes a pairing token.
-func (p *people) newToken() (token skald.PairingToken) {
+func (p *memberFactory) newToken() (token skald.PairingToken) {
 	_, _ = rand.Read(token[:])
 	p.secrets.Add("a pairing token", token[:])
 	return token
@@ -95,9 +97,9 @@ func (m *member) introduce(token skald.PairingToken) skald.AuthFunc {
 // ownAddress gives each member a loopback address of its own, so that limits per
 // address hold as they do for clients all over the world. Only Linux has all of
 // 127.0.0.0/8 by itself; elsewhere the limit has to be lifted.
-func ownAddress(m *member) way {
+func ownAddress(m *member) dialOptions {
 	if runtime.GOOS != "linux" {
-		return way{}
+		return dialOptions{}
 	}
-	return way{from: net.IPv4(127, byte(1+m.id>>16), byte(m.id>>8), byte(m.id))}
+	return dialOptions{from: net.IPv4(127, byte(1+m.id>>16), byte(m.id>>8), byte(m.id))}
 }

@@ -15,16 +15,16 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// peer is one connection of a member. It reads all the time, enters what comes
-// into the ledger, answers pings, and after each that asks for a confirmation finds
-// out when the relay has taken note.
+// peer is one connection of a member. Its reader records arriving messages in the ledger and
+// answers pings. After a ping that asks for a confirmation, it finds out when the relay has handled
+// the pong.
 type peer struct {
-	s    *stage
-	m    *member
-	w    *wire
-	line uint32
-	// arrived, if set, hears of every letter, in the reader's goroutine.
-	arrived func(letter)
+	s      *scenario
+	m      *member
+	w      *wire
+	connID uint32
+	// arrived, if set, hears of every message, in the reader's goroutine.
+	arrived func(message)
 
 	asking sync.Mutex // held while a question is noted and sent, for their order
 	mu     sync.Mutex
@@ -35,9 +35,9 @@ type peer struct {
 	offline int // PeerOffline
 
 	// Owned by the reader.
-	unpinged, pinged []letter
+	unpinged, pinged []message
 	confirming       bool
-	unconfirmed      int64 // letters that have come and are not confirmed
+	unconfirmed      int64 // messages that have come and are not confirmed
 
 	done chan struct{} // closed when the reader has ended
 	err  error         // why it has; readable when done is closed
@@ -56,11 +56,11 @@ func (e *authError) Error() string { return "the relay refuses: " + e.code }
 
 var errSilent = errors.New("the relay does not answer")
 
-var lines atomic.Uint32
+var lastConnID atomic.Uint32
 
 // handshake takes the challenge and answers it.
-func (s *stage) handshake(w *wire, auth skald.AuthFunc) error {
-	if err := w.nc.SetReadDeadline(time.Now().Add(patience)); err != nil {
+func (s *scenario) handshake(w *wire, auth skald.AuthFunc) error {
+	if err := w.nc.SetReadDeadline(time.Now().Add(stepTimeout)); err != nil {
 		return fmt.Errorf("failed to begin: %w", err)
 	}
 	f, err := w.readFrame()
@@ -69,7 +69,7 @@ func (s *stage) handshake(w *wire, auth skald.AuthFunc) error {
 	}
 	nonce := f.GetChallenge().GetNonce()
 	if len(nonce) != 32 {
-		return fmt.Errorf("the first word is no challenge but %T", f.GetFrame())
+		return fmt.Errorf("the first frame is %T, want a challenge", f.GetFrame())
 	}
 	s.secrets.Add("a challenge", nonce)
 	reply, err := auth(nonce)
@@ -86,7 +86,7 @@ func (s *stage) handshake(w *wire, auth skald.AuthFunc) error {
 	case f.GetAuthError() != nil:
 		return &authError{f.GetAuthError().GetCode()}
 	case f.GetAuthOk() == nil:
-		return fmt.Errorf("the answer to Auth is %T", f.GetFrame())
+		return fmt.Errorf("the answer to Auth is %T, want AuthOk or AuthError", f.GetFrame())
 	}
 	return w.nc.SetReadDeadline(time.Time{})
 }
@@ -111,7 +111,7 @@ func (w *wire) readFrame() (*skaldpb.RelayFrame, error) {
 func decode(b []byte) (*skaldpb.RelayFrame, error) {
 	f := &skaldpb.RelayFrame{}
 	if err := proto.Unmarshal(b, f); err != nil {
-		return nil, errors.New("the relay sent what is no frame")
+		return nil, errors.New("the relay sent a malformed frame")
 	}
 	return f, nil
 }
@@ -124,13 +124,13 @@ func (w *wire) send(f *skaldpb.RelayFrame) error {
 	return w.write(ws.NewBinaryFrame(b))
 }
 
-// admit connects and authenticates, and reads no further.
-func (s *stage) admit(ctx context.Context, m *member, v way) (*peer, error) {
+// login connects and authenticates, and reads no further.
+func (s *scenario) login(ctx context.Context, m *member, v dialOptions) (*peer, error) {
 	w, err := dialWire(ctx, s.relay.address, s.relay.tls, v)
 	if err != nil {
 		return nil, err
 	}
-	p := &peer{s: s, m: m, w: w, line: lines.Add(1), done: make(chan struct{})}
+	p := &peer{s: s, m: m, w: w, connID: lastConnID.Add(1), done: make(chan struct{})}
 	if err := s.handshake(w, m.auth()); err != nil {
 		w.abort()
 		return nil, err
@@ -138,9 +138,9 @@ func (s *stage) admit(ctx context.Context, m *member, v way) (*peer, error) {
 	return p, nil
 }
 
-// enter connects, authenticates, and reads from then on.
-func (s *stage) enter(ctx context.Context, m *member, v way) (*peer, error) {
-	p, err := s.admit(ctx, m, v)
+// connect connects, authenticates, and reads from then on.
+func (s *scenario) connect(ctx context.Context, m *member, v dialOptions) (*peer, error) {
+	p, err := s.login(ctx, m, v)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (p *peer) listen() {
 		defer close(p.done)
 		p.err = p.read()
 		_ = p.w.nc.Close()
-		p.s.unconfirmed.Add(-p.unconfirmed) // it will not be
+		p.s.unconfirmed.Add(-p.unconfirmed) // these will never be confirmed
 	}()
 }
 
@@ -189,16 +189,17 @@ func (p *peer) ping(payload []byte) error {
 	return p.confirm()
 }
 
-// confirm asks behind the pong. When the answer is there the relay has handled
-// the pong, and what it confirms must never come again.
+// confirm sends a request after the pong. When the answer is there the relay has handled the pong,
+// and what it confirms must never come again.
 func (p *peer) confirm() error {
 	if p.confirming || len(p.pinged) == 0 {
 		return nil
 	}
 	batch := p.pinged
-	p.confirming, p.pinged = true, nil
+	p.confirming = true
+	p.pinged = nil
 	return p.ask(func() {
-		p.s.book.confirm(batch...)
+		p.s.ledger.confirm(batch...)
 		p.unconfirmed -= int64(len(batch))
 		p.s.unconfirmed.Add(-int64(len(batch)))
 		p.confirming = false
@@ -218,7 +219,7 @@ func (p *peer) frame(b []byte) error {
 		p.mu.Lock()
 		if len(p.asked) == 0 {
 			p.mu.Unlock()
-			return errors.New("the relay answers what nobody has asked")
+			return errors.New("the relay sent a PresenceList that was not requested")
 		}
 		answered := p.asked[0]
 		p.asked = p.asked[1:]
@@ -240,16 +241,16 @@ func (p *peer) frame(b []byte) error {
 }
 
 func (p *peer) message(m *skaldpb.Message) {
-	l, err := p.s.press.read(m.GetCiphertext(), m.GetNonce())
-	switch sender := p.s.who(m.GetPeer()); {
+	l, err := p.s.codec.decode(m.GetCiphertext(), m.GetNonce())
+	switch sender := p.s.memberByKey(m.GetPeer()); {
 	case err != nil:
-		p.s.book.blame("%s got a message that has changed: %v", p.m, err)
+		p.s.ledger.reportFault("%s got a message that has changed: %v", p.m, err)
 		return
 	case l.to != p.m.id || l.live != m.GetLive() || sender == nil || sender.id != l.from:
-		p.s.book.blame("%s got %v, with another address", p.m, l)
+		p.s.ledger.reportFault("%s got %v, with another address", p.m, l)
 		return
 	}
-	p.s.book.arrive(p.line, l)
+	p.s.ledger.arrive(p.connID, l)
 	if !l.live {
 		p.unpinged = append(p.unpinged, l)
 		p.unconfirmed++
@@ -273,7 +274,7 @@ func (p *peer) answer(f *skaldpb.RelayFrame) error {
 		}
 	}
 	if e := f.GetError(); e != nil {
-		p.s.book.blame("%s got an Error %s", p.m, e.GetCode())
+		p.s.ledger.reportFault("%s got an Error %s", p.m, e.GetCode())
 	}
 	return nil // ClientPaired comes again after each Auth of the agent
 }
@@ -289,7 +290,7 @@ func (p *peer) expect(is func(*skaldpb.RelayFrame) bool) *call {
 
 // await returns the frame. An Error in its place is an error.
 func (p *peer) await(c *call) (*skaldpb.RelayFrame, error) {
-	timeout := time.NewTimer(patience)
+	timeout := time.NewTimer(stepTimeout)
 	defer timeout.Stop()
 	select {
 	case f := <-c.reply:
@@ -335,13 +336,13 @@ func (p *peer) barrier() (refused int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	timeout := time.NewTimer(patience)
+	timeout := time.NewTimer(stepTimeout)
 	defer timeout.Stop()
 	select {
 	case n := <-answered:
 		return n, nil
 	case <-p.done:
-		select { // the answer may have been the last word
+		select { // the answer may have been the last frame
 		case n := <-answered:
 			return n, nil
 		default:
@@ -352,10 +353,10 @@ func (p *peer) barrier() (refused int, err error) {
 	}
 }
 
-// post writes letters. Nothing is known about them before the next barrier.
-func (p *peer) post(size int, letters ...letter) error {
-	frames := make([]ws.Frame, 0, len(letters))
-	for _, l := range letters {
+// post writes messages. Nothing is known about them before the next barrier.
+func (p *peer) post(size int, messages ...message) error {
+	frames := make([]ws.Frame, 0, len(messages))
+	for _, l := range messages {
 		f, err := p.s.encode(l, size)
 		if err != nil {
 			return err
@@ -367,8 +368,8 @@ func (p *peer) post(size int, letters ...letter) error {
 
 // leave says goodbye and waits for the end.
 func (p *peer) leave() {
-	p.w.farewell()
-	timeout := time.NewTimer(patience)
+	p.w.sendClose()
+	timeout := time.NewTimer(stepTimeout)
 	defer timeout.Stop()
 	select {
 	case <-p.done:

@@ -11,17 +11,16 @@ import (
 	"blindpost/shared/base/backoff"
 )
 
-// probe is two members who mind their own business while something happens to
-// others: one sends a live message every now and then, the other notes how long it
-// took. A second phone logs in and leaves again and again. Nothing may go wrong
-// for any of them.
+// probe measures what bystanders notice of a fault that hits others. An agent sends periodic live
+// messages to a phone, which records their latency. A second phone, the visitor, logs in and leaves
+// repeatedly. None of them may see an error.
 type probe struct {
-	s       *stage
+	s       *scenario
 	agent   *peer
 	phone   *peer
 	visitor *member
-	// insist lets the visitor try again when its transport breaks.
-	insist atomic.Bool
+	// retry lets the visitor try again when its transport breaks.
+	retry atomic.Bool
 
 	mu   sync.Mutex
 	sent map[uint32]time.Time
@@ -33,7 +32,7 @@ type probe struct {
 	running sync.WaitGroup
 }
 
-// latencies can be sorted.
+// latencies prints as percentiles.
 type latencies []time.Duration
 
 func (l latencies) String() string {
@@ -46,8 +45,8 @@ func (l latencies) String() string {
 	return fmt.Sprintf("p50 %s, p99 %s, most %s ms", at(0.5), at(0.99), at(1))
 }
 
-// visitorWay lets a phone that comes again and again come from many addresses.
-func visitorWay(n int) way {
+// visitorAddress lets a phone that comes again and again come from many addresses.
+func visitorAddress(n int) dialOptions {
 	return ownAddress(&member{id: 250<<16 | uint32(n/20)})
 }
 
@@ -64,13 +63,13 @@ const (
 	visitEvery = 200 * time.Millisecond
 )
 
-// probe starts with a household that has two phones and is nobody else's. It ends with
-// the test at the latest.
-func (s *stage) probe(h *household) *probe {
+// probe starts a probe on a group with two phones, which nothing else may use. It ends with the
+// test at the latest.
+func (s *scenario) probe(h *group) *probe {
 	s.t.Helper()
 	p := &probe{s: s, visitor: h.phones[1], sent: make(map[uint32]time.Time)}
-	p.agent = s.mustEnter(h.agent, s.wayOf(h.agent))
-	phone, err := s.admit(s.t.Context(), h.phones[0], s.wayOf(h.phones[0]))
+	p.agent = s.mustConnect(h.agent, s.dialOptionsOf(h.agent))
+	phone, err := s.login(s.t.Context(), h.phones[0], s.dialOptionsOf(h.phones[0]))
 	if err != nil {
 		s.t.Fatalf("%s: %v", h.phones[0], err)
 	}
@@ -90,7 +89,7 @@ func (s *stage) probe(h *household) *probe {
 	return p
 }
 
-func (p *probe) arrived(l letter) {
+func (p *probe) arrived(l message) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,29 +98,29 @@ func (p *probe) arrived(l letter) {
 }
 
 func (p *probe) send(ctx context.Context) {
-	for every(ctx, probeEvery) {
-		l := p.s.book.write(p.agent.m.id, p.phone.m.id, true)
+	for sleep(ctx, probeEvery) {
+		l := p.s.ledger.write(p.agent.m.id, p.phone.m.id, true)
 		p.mu.Lock()
 		p.sent[l.n] = time.Now()
 		p.mu.Unlock()
 		if err := p.agent.post(300, l); err != nil {
-			p.s.book.blame("%s, a bystander: %v", p.agent.m, err)
+			p.s.ledger.reportFault("%s, a bystander: %v", p.agent.m, err)
 			return
 		}
 	}
 }
 
 func (p *probe) visit(ctx context.Context) {
-	for n := 0; every(ctx, visitEvery); n++ {
+	for n := 0; sleep(ctx, visitEvery); n++ {
 		began := time.Now()
-		visitor, err := p.s.enter(ctx, p.visitor, visitorWay(n))
+		visitor, err := p.s.connect(ctx, p.visitor, visitorAddress(n))
 		if err != nil {
-			if p.insist.Load() {
-				p.s.judge(p.visitor, err, nil)
+			if p.retry.Load() {
+				p.s.checkDisconnect(p.visitor, err, nil)
 				continue
 			}
 			if ctx.Err() == nil {
-				p.s.book.blame("%s, a bystander: %v", p.visitor, err)
+				p.s.ledger.reportFault("%s, a bystander: %v", p.visitor, err)
 			}
 			return
 		}
@@ -156,23 +155,23 @@ func (p *probe) end() (live, login latencies) {
 	return p.live, p.login
 }
 
-// every waits, and reports false when ctx has ended.
-func every(ctx context.Context, d time.Duration) bool {
+// sleep waits, and reports false when ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
 	return backoff.Sleep(ctx, d) == nil
 }
 
-// converse connects an agent and a phone, and returns what sends a live message
-// from each to the other and waits for it.
-func (s *stage) converse(h *household) (once func()) {
+// converse connects an agent and a phone, and returns a function that sends a live message from
+// each to the other and waits for it.
+func (s *scenario) converse(h *group) (once func()) {
 	s.t.Helper()
-	heard := make(chan letter, 16)
+	heard := make(chan message, 16)
 	var ends []*peer
 	for _, m := range []*member{h.agent, h.phones[0]} {
-		p, err := s.admit(s.t.Context(), m, way{})
+		p, err := s.login(s.t.Context(), m, dialOptions{})
 		if err != nil {
 			s.t.Fatalf("%s: %v", m, err)
 		}
-		p.arrived = func(l letter) { heard <- l }
+		p.arrived = func(l message) { heard <- l }
 		p.listen()
 		s.t.Cleanup(p.abort)
 		ends = append(ends, p)
@@ -180,14 +179,14 @@ func (s *stage) converse(h *household) (once func()) {
 	return func() {
 		s.t.Helper()
 		for i, from := range ends {
-			l := s.book.write(from.m.id, ends[1-i].m.id, true)
+			l := s.ledger.write(from.m.id, ends[1-i].m.id, true)
 			if err := from.post(300, l); err != nil {
 				s.t.Errorf("%s: %v", from.m, err)
 				return
 			}
 			select {
 			case <-heard:
-			case <-time.After(patience):
+			case <-time.After(stepTimeout):
 				s.t.Errorf("%v does not arrive", l)
 			}
 		}

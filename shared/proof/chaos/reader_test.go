@@ -9,48 +9,47 @@ import (
 	"blindpost/shared/gateway"
 )
 
-// Phones stop reading while their agents send them live messages. Each is closed
-// with 4008 when more waits for it than the relay will hold, or when it takes too
-// long over what there is. Their senders and everybody else do not notice; and
-// what is stored for them waits until they read again.
-func playSlowReader(t *testing.T, u *run) {
+// Phones stop reading while their agents send them live messages. Each is closed with 4008 when
+// more waits for it than the relay will hold, or when it exceeds the write timeout. Their senders
+// and everybody else do not notice; and what is stored for them waits until they read again.
+func testSlowReader(t *testing.T, u *run) {
 	began := time.Now()
 	const sendBuffer = 1 << 20
-	s := u.stage(t, t.TempDir(), "--send-buffer", "1048576", "--write-timeout", "2s")
+	s := u.newScenario(t, t.TempDir(), "--send-buffer", "1048576", "--write-timeout", "2s")
 	s.relay.serve()
-	n := budget(2, 8)
-	households := s.settle(n, 2)
-	probe := s.probe(s.settle(1, 2)[0])
+	n := shortOrFull(2, 8)
+	groups := s.newGroups(n, 2)
+	probe := s.probe(s.newGroups(1, 2)[0])
 	slowReaders := func() float64 { return s.relay.peek().one(t, "blindpost_slow_readers_total") }
 
 	var toSlow, toGood latencies
 	posted := 0
 	most := 0.0
-	for i, h := range households {
-		slow, err := s.admit(t.Context(), h.phones[0], way{small: true})
+	for i, h := range groups {
+		slow, err := s.login(t.Context(), h.phones[0], dialOptions{smallBuffer: true})
 		if err != nil {
 			t.Fatalf("%s: %v", h.phones[0], err)
 		}
-		heard := make(chan letter, 1)
-		good, err := s.admit(t.Context(), h.phones[1], way{})
+		heard := make(chan message, 1)
+		good, err := s.login(t.Context(), h.phones[1], dialOptions{})
 		if err != nil {
 			t.Fatalf("%s: %v", h.phones[1], err)
 		}
-		good.arrived = func(l letter) { heard <- l }
+		good.arrived = func(l message) { heard <- l }
 		good.listen()
 		t.Cleanup(good.abort)
-		agent := s.mustEnter(h.agent, way{})
+		agent := s.mustConnect(h.agent, dialOptions{})
 		t.Cleanup(agent.abort)
 
-		// Every second one gets so much that it only fills the buffers of the system,
-		// and then takes too long.
+		// Every second reader gets only enough to fill the kernel's buffers, and hits the write timeout.
 		patient := i%2 == 1
 		for closed := false; !closed; {
-			if posted++; posted > 1000*n {
+			posted++
+			if posted > 1000*n {
 				t.Fatal("the slow reader is never closed")
 			}
 			start := time.Now()
-			if err := agent.post(200<<10, s.book.write(h.agent.id, h.phones[0].id, true)); err != nil {
+			if err := agent.post(200<<10, s.ledger.write(h.agent.id, h.phones[0].id, true)); err != nil {
 				t.Fatalf("%s: %v", h.agent, err)
 			}
 			if _, err := agent.barrier(); err != nil {
@@ -58,12 +57,12 @@ func playSlowReader(t *testing.T, u *run) {
 			}
 			toSlow = append(toSlow, time.Since(start))
 			start = time.Now()
-			if err := agent.post(200, s.book.write(h.agent.id, h.phones[1].id, true)); err != nil {
+			if err := agent.post(200, s.ledger.write(h.agent.id, h.phones[1].id, true)); err != nil {
 				t.Fatalf("%s: %v", h.agent, err)
 			}
 			select {
 			case <-heard:
-			case <-time.After(patience):
+			case <-time.After(stepTimeout):
 				t.Fatal("nothing gets to another phone")
 			}
 			toGood = append(toGood, time.Since(start))
@@ -77,9 +76,9 @@ func playSlowReader(t *testing.T, u *run) {
 				s.eventually("a reader that takes too long is closed", func() bool { return slowReaders() > before })
 			}
 		}
-		var stored []letter
+		var stored []message
 		for range 3 {
-			stored = append(stored, s.book.write(h.agent.id, h.phones[0].id, false))
+			stored = append(stored, s.ledger.write(h.agent.id, h.phones[0].id, false))
 		}
 		if err := agent.post(300, stored...); err != nil {
 			t.Fatalf("%s: %v", h.agent, err)
@@ -87,7 +86,7 @@ func playSlowReader(t *testing.T, u *run) {
 		if _, err := agent.barrier(); err != nil {
 			t.Fatalf("%s: %v", h.agent, err)
 		}
-		s.book.accept(stored...)
+		s.ledger.accept(stored...)
 
 		// It reads again: what had got through before, and then the end.
 		slow.listen()
@@ -96,12 +95,12 @@ func playSlowReader(t *testing.T, u *run) {
 			if !patient && !closedWith(slow.err, ws.StatusCode(gateway.CloseSlowReader)) {
 				t.Logf("the slow reader sees %v", slow.err)
 			}
-		case <-time.After(patience):
+		case <-time.After(stepTimeout):
 			t.Fatal("the slow reader is not cut off")
 		}
-		back := s.mustEnter(h.phones[0], way{})
+		back := s.mustConnect(h.phones[0], dialOptions{})
 		t.Cleanup(back.abort)
-		s.eventually("the slow reader gets what was stored", func() bool { return s.book.arrivedAt(h.phones[0].id) })
+		s.eventually("the slow reader gets what was stored", func() bool { return s.ledger.arrivedAt(h.phones[0].id) })
 	}
 	live, login := probe.end()
 	m := s.relay.scrape()
@@ -119,8 +118,8 @@ func playSlowReader(t *testing.T, u *run) {
 		n, most/1024, toSlow, toGood, live, login)
 }
 
-// staysBuffered reports whether something waits to be written and is not.
-func (s *stage) staysBuffered() bool {
+// staysBuffered reports whether the relay's send buffers fail to drain.
+func (s *scenario) staysBuffered() bool {
 	s.t.Helper()
 	for range 4 {
 		if s.relay.peek().one(s.t, "blindpost_send_buffer_bytes") < 100<<10 {

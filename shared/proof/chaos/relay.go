@@ -106,7 +106,7 @@ func (r *relay) serve() {
 
 func (r *relay) awaitReady() {
 	r.t.Helper()
-	for deadline := time.Now().Add(patience); r.ready() != http.StatusOK; time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(stepTimeout); r.ready() != http.StatusOK; time.Sleep(5 * time.Millisecond) {
 		select {
 		case <-r.Ended():
 			r.t.Fatalf("the relay has ended: %v\n%s", r.Err(), r.lastLog())
@@ -121,20 +121,19 @@ func (r *relay) awaitReady() {
 // kill ends the process with SIGKILL, if it runs.
 func (r *relay) kill() { _ = r.End(syscall.SIGKILL) }
 
-// stop ends the process in good order, looks at its last metrics before, and at
-// its file after.
+// stop checks the relay's metrics, shuts it down cleanly, and checks its database file.
 func (r *relay) stop() {
 	r.t.Helper()
 	if m := r.scrape(); m.sum("blindpost_handler_panics_total") > 0 {
 		r.t.Errorf("handlers have panicked\n%s", r.lastLog())
 	}
 	if err := r.End(syscall.SIGTERM); err != nil {
-		r.t.Errorf("the relay did not end well: %v\n%s", err, r.lastLog())
+		r.t.Errorf("the relay exited with an error: %v\n%s", err, r.lastLog())
 	}
 	r.wantSoundFile()
 }
 
-// wantSoundFile lets the database look over its own file.
+// wantSoundFile runs bbolt's consistency check on the database file.
 func (r *relay) wantSoundFile() {
 	r.t.Helper()
 	db, err := bbolt.Open(filepath.Join(r.data, "blindpost.db"), 0o600, &bbolt.Options{Timeout: time.Second, ReadOnly: true})
@@ -204,7 +203,7 @@ func (r *relay) scrape() metrics {
 	return m
 }
 
-// peek reads the metrics, for those who look again and again.
+// peek reads the metrics without keeping them, for polling.
 func (r *relay) peek() metrics {
 	r.t.Helper()
 	return r.parse(r.get("/metrics"))
@@ -220,11 +219,12 @@ func (r *relay) parse(b []byte) metrics {
 		}
 		// A label may contain a space; a value does not.
 		if i := strings.LastIndexByte(line, ' '); i > 0 {
-			name, value = line[:i], strings.TrimSpace(line[i+1:])
+			name = line[:i]
+			value = strings.TrimSpace(line[i+1:])
 		}
 		v, err := strconv.ParseFloat(value, 64)
 		if !ok || err != nil {
-			r.t.Fatalf("the metrics have a line %q", line)
+			r.t.Fatalf("malformed line in the metrics: %q", line)
 		}
 		m[name] = v
 	}
@@ -234,7 +234,7 @@ func (r *relay) parse(b []byte) metrics {
 // get asks for a page on the address of the metrics.
 func (r *relay) get(path string) []byte {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.metrics+path, nil)
 	if err != nil {

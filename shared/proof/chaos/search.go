@@ -8,7 +8,7 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// finding is a line that tells something.
+// finding is a line that leaks a secret.
 type finding struct {
 	line int
 	what string

@@ -9,17 +9,17 @@ import (
 // Traffic without a pause: everybody connects, pairs, is authorised, gets messages,
 // leaves, is revoked, again and again. Between two rounds everybody leaves; what the relay
 // holds then must not grow.
-func playSoak(t *testing.T, u *run) {
+func testSoak(t *testing.T, u *run) {
 	began := time.Now()
 	// Timers that last longer would grow in number over the first rounds. So would a longer
 	// trail, until it is full.
-	s := u.stage(t, t.TempDir(), "--challenge-timeout", "1s", "--push-silence", "1s", "--trail", "100", "--connections-per-ip", "1000000")
+	s := u.newScenario(t, t.TempDir(), "--challenge-timeout", "1s", "--push-silence", "1s", "--trail", "100", "--connections-per-ip", "1000000")
 	s.window = 3
 	s.relay.serve()
 	all := s.lifecycles(8, 2000)
-	talkers := s.settle(2, 3)
-	each := budget(850*time.Millisecond, 6400*time.Millisecond)
-	s.load(all, talkers, each, u.seed) // everything warm
+	talkers := s.newGroups(2, 3)
+	each := shortOrFull(850*time.Millisecond, 6400*time.Millisecond)
+	s.load(all, talkers, each, u.seed) // warm up
 	var held []usage
 	for n := range soakRounds() {
 		s.load(all, talkers, each, u.seed+1+uint64(n))
@@ -34,34 +34,34 @@ func playSoak(t *testing.T, u *run) {
 	}
 	s.relay.stop()
 	s.relay.wantNoErrors()
-	// A busy household: a phone looks in every four minutes, and its agent reconnects
+	// A busy group: a phone looks in every four minutes, and its agent reconnects
 	// twice an hour; in two hours that makes 34.
 	report("soak", began, "%.0f connections, as of %.0f busy households in two hours; %d phones paired, authorised, revoked; %d messages; first: %v; last: %v",
 		connections, connections/34, phones, sum.sent, held[0], held[len(held)-1])
 }
 
-// soakRounds is in how many rounds the soak looks; growth compares thirds of them.
-func soakRounds() int { return budget(6, 12) }
+// soakRounds returns the number of measured rounds. growth compares the first and the last third.
+func soakRounds() int { return shortOrFull(6, 12) }
 
-// load lets everybody do what they do for a while, and then leave.
-func (s *stage) load(all []*lifecycle, talkers []*household, d time.Duration, seed uint64) {
+// load runs the lifecycles and the traffic for d, and then disconnects everybody.
+func (s *scenario) load(all []*lifecycle, talkers []*group, d time.Duration, seed uint64) {
 	s.t.Helper()
 	stop := make(chan struct{})
-	c := s.gather(talkers, habits{
-		size: 500, pause: 10 * time.Millisecond, leaving: 0.1, away: 50 * time.Millisecond, liveOnes: 0.3,
+	c := s.startTraffic(talkers, workload{
+		size: 500, pause: 10 * time.Millisecond, leaving: 0.1, away: 50 * time.Millisecond, liveShare: 0.3,
 	}, seed)
 	var running sync.WaitGroup
 	for _, h := range all {
-		running.Go(func() { h.live(stop) })
+		running.Go(func() { h.run(stop) })
 	}
 	time.Sleep(d)
 	close(stop)
 	running.Wait()
-	c.hush()
-	s.eventually("everybody comes back", c.allHere)
+	c.stopSending()
+	s.eventually("everybody comes back", c.allConnected)
 	s.wantAllArrived()
 	s.eventually("all mailboxes are empty", func() bool { return s.relay.peek().one(s.t, "blindpost_mailbox_messages") == 0 })
-	c.dismiss()
+	c.disconnect()
 	s.eventually("everybody has left", func() bool {
 		m := s.relay.peek()
 		return m.one(s.t, "blindpost_sockets") == 0 && m.sum("blindpost_connections") == 0

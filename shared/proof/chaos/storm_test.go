@@ -26,71 +26,71 @@ const stormBound = 90 * time.Second
 // 2,000 clients come back at once, first because their connections broke, while
 // others are served; then because the relay was killed. Each has its own address,
 // and the limit of 30 connections a minute is in force.
-func playStorm(t *testing.T, u *run) {
+func testStorm(t *testing.T, u *run) {
 	began := time.Now()
-	s := u.stage(t, t.TempDir(), append(perAddress("30"), "--challenge-timeout", "2m")...)
-	s.ways = ownAddress
+	s := u.newScenario(t, t.TempDir(), append(perAddress("30"), "--challenge-timeout", "2m")...)
+	s.dialAs = ownAddress
 	s.relay.serve()
 	const clients = 2000
 	needFiles(t, 2*clients)
 	phonesN := 3
-	households := s.settle(budget(120, 500), phonesN)
+	groups := s.newGroups(shortOrFull(120, 500), phonesN)
 	var members []*member
-	for _, h := range households {
+	for _, h := range groups {
 		members = append(members, h.agent)
 		members = append(members, h.phones...)
 	}
 	for len(members) < clients { // agents without a phone
-		members = append(members, s.know(s.people.newAgent()))
+		members = append(members, s.register(s.members.newAgent()))
 	}
 	// Something waits for each phone.
-	err := s.each(len(households), func(i int) error {
-		agent, err := s.enter(t.Context(), households[i].agent, s.wayOf(households[i].agent))
+	err := s.each(len(groups), func(i int) error {
+		agent, err := s.connect(t.Context(), groups[i].agent, s.dialOptionsOf(groups[i].agent))
 		if err != nil {
 			return err
 		}
 		defer agent.leave()
-		var letters []letter
-		for _, ph := range households[i].phones {
+		var messages []message
+		for _, ph := range groups[i].phones {
 			for range 2 {
-				letters = append(letters, s.book.write(households[i].agent.id, ph.id, false))
+				messages = append(messages, s.ledger.write(groups[i].agent.id, ph.id, false))
 			}
 		}
-		if err := agent.post(300, letters...); err != nil {
+		if err := agent.post(300, messages...); err != nil {
 			return err
 		}
 		if _, err := agent.barrier(); err != nil {
 			return err
 		}
-		s.book.accept(letters...)
+		s.ledger.accept(messages...)
 		return nil
 	})
 	if err != nil {
 		t.Fatalf("failed to prepare: %v", err)
 	}
-	stored := len(households) * phonesN * 2
-	bystanders := s.settle(1, 2)[0]
+	stored := len(groups) * phonesN * 2
+	bystanders := s.newGroups(1, 2)[0]
 	prepared := time.Since(began)
 
 	// They come for the first time, to find their messages.
 	probe := s.probe(bystanders)
-	probe.insist.Store(true)
-	first := s.rush(members)
+	probe.retry.Store(true)
+	first := s.connectAll(members)
 	s.wantAllArrived()
 	// Their connections break in one moment.
-	first.scatter((*wire).abort)
-	second := s.rush(members)
+	first.closeAll((*wire).abort)
+	second := s.connectAll(members)
 	live, login := probe.end()
 	s.wantNoInternal()
 	s.relay.scrape()
 	// The relay is killed.
 	s.relay.kill()
 	s.relay.start()
-	second.scatter((*wire).abort)
-	third := s.rush(members)
+	second.closeAll((*wire).abort)
+	third := s.connectAll(members)
 	sum := s.wantAllArrived()
 	s.wantNoInternal()
-	third.scatter((*wire).farewell)
+	third.closeAll((*wire).sendClose)
 	s.relay.stop()
 	s.relay.wantNoErrors()
 	report("storm", began, "%d clients with TLS at once (prepared in %.1f s), back with %d messages waiting in %v, after a cut in %v, after a kill in %v, bound %v; bystanders: live %v, login %v; %d came again",
@@ -99,51 +99,52 @@ func playStorm(t *testing.T, u *run) {
 
 // wantNoInternal fails the test if a connection was closed for a fault of the
 // relay.
-func (s *stage) wantNoInternal() {
+func (s *scenario) wantNoInternal() {
 	s.t.Helper()
 	if n := s.relay.peek()[`blindpost_closes_total{code="1011"}`]; n != 0 {
-		s.t.Errorf("%v connections were closed with 1011", n)
+		s.t.Errorf("%v connections were closed with 1011, want none", n)
 	}
 }
 
-// rush is one return of everybody.
-type rush struct {
+// reconnectWave is the result of connecting all members at once.
+type reconnectWave struct {
 	peers []*peer
 	took  time.Duration
-	// again counts attempts that had to be repeated: nobody listened yet, or the
+	// retries counts attempts that had to be repeated: nobody listened yet, or the
 	// relay gave up a handshake that it had no time for.
-	again int64
+	retries int64
 }
 
-func (r rush) String() string {
-	return fmt.Sprintf("%.1f s (%d tries repeated)", r.took.Seconds(), r.again)
+func (r reconnectWave) String() string {
+	return fmt.Sprintf("%.1f s (%d tries repeated)", r.took.Seconds(), r.retries)
 }
 
-// rush lets all connect at once, each until it is in. It returns when the last is.
-func (s *stage) rush(members []*member) rush {
+// connectAll connects all members at once, with retries, and waits for the last one.
+func (s *scenario) connectAll(members []*member) reconnectWave {
 	s.t.Helper()
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(s.t.Context(), stormBound)
 	defer cancel()
-	r := rush{peers: make([]*peer, len(members))}
+	r := reconnectWave{peers: make([]*peer, len(members))}
 	var again atomic.Int64
 	var all sync.WaitGroup
 	for i, m := range members {
 		all.Go(func() {
 			for ctx.Err() == nil {
-				p, err := s.enter(ctx, m, s.wayOf(m))
+				p, err := s.connect(ctx, m, s.dialOptionsOf(m))
 				if err == nil {
 					r.peers[i] = p
 					return
 				}
 				again.Add(1)
-				s.judge(m, err, nil)
-				every(ctx, 50*time.Millisecond)
+				s.checkDisconnect(m, err, nil)
+				sleep(ctx, 50*time.Millisecond)
 			}
 		})
 	}
 	all.Wait()
-	r.took, r.again = time.Since(began), again.Load()
+	r.took = time.Since(began)
+	r.retries = again.Load()
 	late := 0
 	for _, p := range r.peers {
 		if p == nil {
@@ -153,13 +154,13 @@ func (s *stage) rush(members []*member) rush {
 		s.t.Cleanup(p.w.abort)
 	}
 	if late > 0 {
-		s.t.Fatalf("%d of %d clients are not back after %v, with %d tries repeated", late, len(members), stormBound, r.again)
+		s.t.Fatalf("%d of %d clients are not back after %v, with %d tries repeated", late, len(members), stormBound, r.retries)
 	}
 	return r
 }
 
-// scatter ends all connections at once.
-func (r rush) scatter(end func(*wire)) {
+// closeAll ends all connections at once.
+func (r reconnectWave) closeAll(end func(*wire)) {
 	for _, p := range r.peers {
 		go end(p.w)
 	}

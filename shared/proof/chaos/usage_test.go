@@ -26,7 +26,7 @@ func (u usage) String() string {
 }
 
 // measure collects garbage and looks at what is left.
-func (s *stage) measure() usage {
+func (s *scenario) measure() usage {
 	s.t.Helper()
 	time.Sleep(1100 * time.Millisecond) // timers of a second
 	s.relay.get("/debug/pprof/heap?gc=1")
@@ -54,8 +54,8 @@ func (s *stage) measure() usage {
 	}
 }
 
-// goroutines counts them in their profile. The metric go_goroutines counts those as well
-// that collect the metrics just then: five or nine, by chance.
+// goroutines counts the goroutines in the relay's profile. The metric go_goroutines would include
+// the five or nine that collect the metrics.
 func (r *relay) goroutines() (n float64, stacks []byte) {
 	r.t.Helper()
 	stacks = r.get("/debug/pprof/goroutine?debug=1")
@@ -65,11 +65,12 @@ func (r *relay) goroutines() (n float64, stacks []byte) {
 	return n, stacks
 }
 
-// growth says what has grown over rounds of the same kind: the least of the last third
-// against the least of the first. What one round happens to hold is no growth.
+// growth lists the resources that have grown. It compares the minimum of the last third of the
+// rounds with that of the first third, so that a spike in one round does not count.
 func growth(rounds []usage) (grown []string) {
 	third := len(rounds) / 3
-	early, late := rounds[:third], rounds[len(rounds)-third:]
+	early := rounds[:third]
+	late := rounds[len(rounds)-third:]
 	fresh := late[0].connections - early[0].connections
 	for _, c := range []struct {
 		what    string
@@ -79,7 +80,7 @@ func growth(rounds []usage) (grown []string) {
 		// A leak of one object per connection shows in the full run, where there are
 		// thousands. In the short run the number of pending timers still grows.
 		{"heap", func(u usage) float64 { return u.heap }, 1<<19 + 50*fresh},
-		{"objects in the heap", func(u usage) float64 { return u.objects }, float64(budget(6000, 1500)) + 0.5*fresh},
+		{"objects in the heap", func(u usage) float64 { return u.objects }, float64(shortOrFull(6000, 1500)) + 0.5*fresh},
 		{"goroutines", func(u usage) float64 { return u.goroutines }, 3},
 		{"open files", func(u usage) float64 { return u.fds }, 2},
 		{"resident memory", func(u usage) float64 { return u.resident }, 16 << 20},
@@ -92,7 +93,8 @@ func growth(rounds []usage) (grown []string) {
 			}
 			return v
 		}
-		if from, to := least(early), least(late); to > from+c.allowed {
+		from, to := least(early), least(late)
+		if to > from+c.allowed {
 			grown = append(grown, fmt.Sprintf("%s: from %.0f to %.0f", c.what, from, to))
 		}
 	}
@@ -101,8 +103,8 @@ func growth(rounds []usage) (grown []string) {
 
 func TestGrowth(t *testing.T) {
 	const goroutines = 11
-	// play makes the rounds of a run, in which leak is kept by each and held at the end
-	// of some of them.
+	// play simulates a run that leaks leak goroutines in each round, and has held[n] temporary ones
+	// in round n.
 	play := func(leak float64, held ...float64) (rounds []usage) {
 		for n := range soakRounds() {
 			u := usage{heap: 5 << 20, objects: 33_000, resident: 33 << 20, goroutines: goroutines, fds: 13, connections: 100 * float64(n)}
@@ -127,8 +129,8 @@ func TestGrowth(t *testing.T) {
 		{"one a round", play(1), true},
 	} {
 		grown := growth(tt.rounds)
-		if !tt.grown && len(grown) > 0 || tt.grown && (len(grown) != 1 || !strings.HasPrefix(grown[0], "goroutines: ")) {
-			t.Errorf("%s: %q", tt.name, grown)
+		if (!tt.grown && len(grown) > 0) || (tt.grown && (len(grown) != 1 || !strings.HasPrefix(grown[0], "goroutines: "))) {
+			t.Errorf("%s: growth = %q, want growth of goroutines: %v", tt.name, grown, tt.grown)
 		}
 	}
 }

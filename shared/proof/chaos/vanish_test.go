@@ -7,48 +7,47 @@ import (
 	"blindpost/shared/proof/tcpproxy"
 )
 
-// 200 phones vanish: their packets are dropped, and nobody is told; first those to
-// the relay, so that it hears of nothing that arrives, then all. What is sent to
-// them meanwhile is posted into the void. Half of them come back from elsewhere
-// while the relay still believes in their old connections, the others when it has
-// given these up. Each finds everything, in order.
-func playVanish(t *testing.T, u *run) {
+// 200 phones vanish: their packets are dropped, and nobody is told; first those to the relay, so
+// that it hears of nothing that arrives, then all. What is sent to them meanwhile does not arrive.
+// Half of them come back from elsewhere while the relay still believes in their old connections,
+// the others when it has given these up. Each finds everything, in order.
+func testVanish(t *testing.T, u *run) {
 	began := time.Now()
-	s := u.stage(t, t.TempDir(), "--ping-interval", "1s", "--idle-timeout", "5s")
+	s := u.newScenario(t, t.TempDir(), "--ping-interval", "1s", "--idle-timeout", "5s")
 	s.relay.serve()
-	const householdsN, phonesN, each = 20, 10, 4
-	households := s.settle(householdsN, phonesN)
+	const groupsN, phonesN, each = 20, 10, 4
+	groups := s.newGroups(groupsN, phonesN)
 	network := tcpproxy.New(t, s.relay.address)
 
-	agents := make([]*peer, householdsN)
+	agents := make([]*peer, groupsN)
 	before := make(map[*member]*peer)
-	for i, h := range households {
-		agents[i] = s.mustEnter(h.agent, way{})
+	for i, h := range groups {
+		agents[i] = s.mustConnect(h.agent, dialOptions{})
 		for _, ph := range h.phones {
-			before[ph] = s.mustEnter(ph, way{via: network.Address()})
+			before[ph] = s.mustConnect(ph, dialOptions{via: network.Address()})
 		}
 	}
 	send := func(live bool) {
 		t.Helper()
-		err := s.each(householdsN, func(i int) error {
-			var stored []letter
-			for _, ph := range households[i].phones {
-				var letters []letter
+		err := s.each(groupsN, func(i int) error {
+			var stored []message
+			for _, ph := range groups[i].phones {
+				var messages []message
 				for range each {
-					letters = append(letters, s.book.write(households[i].agent.id, ph.id, false))
+					messages = append(messages, s.ledger.write(groups[i].agent.id, ph.id, false))
 				}
-				stored = append(stored, letters...)
+				stored = append(stored, messages...)
 				if live {
-					letters = append(letters, s.book.write(households[i].agent.id, ph.id, true))
+					messages = append(messages, s.ledger.write(groups[i].agent.id, ph.id, true))
 				}
-				if err := agents[i].post(400, letters...); err != nil {
+				if err := agents[i].post(400, messages...); err != nil {
 					return err
 				}
 			}
 			if _, err := agents[i].barrier(); err != nil {
 				return err
 			}
-			s.book.accept(stored...)
+			s.ledger.accept(stored...)
 			return nil
 		})
 		if err != nil {
@@ -60,8 +59,8 @@ func playVanish(t *testing.T, u *run) {
 	send(true)
 	s.wantAllArrived()
 	s.eventually("everything is confirmed", func() bool { return waiting() == 0 })
-	if sockets := s.relay.peek().one(t, "blindpost_sockets"); sockets != householdsN*(1+phonesN) {
-		t.Errorf("the relay has %v connections", sockets)
+	if sockets := s.relay.peek().one(t, "blindpost_sockets"); sockets != groupsN*(1+phonesN) {
+		t.Errorf("the relay has %v connections, want %d", sockets, groupsN*(1+phonesN))
 	}
 
 	// What comes now arrives, but the relay does not hear of it.
@@ -71,17 +70,17 @@ func playVanish(t *testing.T, u *run) {
 	s.wantAllArrived()
 	network.Freeze()
 	send(true)
-	if n := waiting(); n != householdsN*phonesN*each*2 {
-		t.Errorf("%v messages wait for the phones that have vanished, want %d", n, householdsN*phonesN*each*2)
+	if n := waiting(); n != groupsN*phonesN*each*2 {
+		t.Errorf("%v messages wait for the phones that have vanished, want %d", n, groupsN*phonesN*each*2)
 	}
 	// The new connections of the first half; the relay replaces the old ones.
 	comeBack := func(first int) {
 		t.Helper()
-		err := s.each(householdsN, func(i int) error {
+		err := s.each(groupsN, func(i int) error {
 			for k := first; k < phonesN; k += 2 {
-				ph := households[i].phones[k]
+				ph := groups[i].phones[k]
 				before[ph].abort() // the network does not tell the relay
-				p, err := s.enter(t.Context(), ph, way{})
+				p, err := s.connect(t.Context(), ph, dialOptions{})
 				if err != nil {
 					return err
 				}
@@ -97,21 +96,21 @@ func playVanish(t *testing.T, u *run) {
 	early := time.Since(silence)
 	send(false)
 	s.eventually("the relay gives the silent connections up", func() bool {
-		return s.relay.peek().one(t, "blindpost_sockets") == householdsN*(1+phonesN/2)
+		return s.relay.peek().one(t, "blindpost_sockets") == groupsN*(1+phonesN/2)
 	})
 	gone := time.Since(silence)
 	send(false)
 	s.eventually("only what is for the other half waits", func() bool {
-		return waiting() == householdsN*phonesN/2*each*4
+		return waiting() == groupsN*phonesN/2*each*4
 	})
 	comeBack(1)
 	sum := s.wantAllArrived()
-	if sum.repeated != householdsN*phonesN*each {
-		t.Errorf("%d messages came again, want the %d that were never confirmed", sum.repeated, householdsN*phonesN*each)
+	if sum.repeated != groupsN*phonesN*each {
+		t.Errorf("%d messages came again, want the %d that were never confirmed", sum.repeated, groupsN*phonesN*each)
 	}
 	s.eventually("everything is confirmed", func() bool { return waiting() == 0 })
 	s.relay.stop()
 	s.relay.wantNoErrors()
 	report("vanish", began, "%d phones silent; half came back after %.1f s, the relay gave the others up after %.1f s and they came back then; %d stored messages accepted, 0 lost, the %d whose pong was dropped came again; order held",
-		householdsN*phonesN, early.Seconds(), gone.Seconds(), sum.accepted, sum.repeated)
+		groupsN*phonesN, early.Seconds(), gone.Seconds(), sum.accepted, sum.repeated)
 }

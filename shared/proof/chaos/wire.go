@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	// patience bounds whatever has to come. It is never waited for in full unless
+	// stepTimeout bounds whatever has to come. It is never waited for in full unless
 	// something is wrong.
-	patience = 30 * time.Second
+	stepTimeout = 30 * time.Second
 )
 
-// way is how a connection reaches the relay. The zero value is the straight way.
-type way struct {
+// dialOptions is how a connection reaches the relay. The zero value is a direct connection.
+type dialOptions struct {
 	// via is a TCP address to dial instead of the relay's.
 	via string
 	// from is the local IP address; nil lets the system choose.
 	from net.IP
-	// small asks the system for a small receive buffer, so that a peer that
+	// smallBuffer asks the system for a small receive buffer, so that a peer that
 	// does not read is noticed soon.
-	small bool
+	smallBuffer bool
 }
 
 // wire is a WebSocket connection. One goroutine reads; any may write.
@@ -58,8 +58,8 @@ func closedWith(err error, code ws.StatusCode) bool {
 }
 
 // dialTCP opens the transport.
-func dialTCP(ctx context.Context, address string, w way) (net.Conn, error) {
-	d := net.Dialer{Timeout: patience}
+func dialTCP(ctx context.Context, address string, w dialOptions) (net.Conn, error) {
+	d := net.Dialer{Timeout: stepTimeout}
 	if w.from != nil {
 		d.LocalAddr = &net.TCPAddr{IP: w.from}
 	}
@@ -67,16 +67,16 @@ func dialTCP(ctx context.Context, address string, w way) (net.Conn, error) {
 		address = w.via
 	}
 	nc, err := d.DialContext(ctx, "tcp", address)
-	if err == nil && w.small {
+	if err == nil && w.smallBuffer {
 		err = nc.(*net.TCPConn).SetReadBuffer(32 << 10)
 	}
 	return nc, err
 }
 
 // dialWire opens a connection. A refusal by the relay is a ws.StatusError.
-func dialWire(ctx context.Context, address string, config *tls.Config, w way) (*wire, error) {
+func dialWire(ctx context.Context, address string, config *tls.Config, w dialOptions) (*wire, error) {
 	d := ws.Dialer{
-		Timeout:        patience,
+		Timeout:        stepTimeout,
 		ReadBufferSize: 1 << 10,
 		NetDial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialTCP(ctx, address, w)
@@ -121,7 +121,7 @@ func (w *wire) write(frames ...ws.Frame) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.nc.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+	if err := w.nc.SetWriteDeadline(time.Now().Add(stepTimeout)); err != nil {
 		return fmt.Errorf("failed to write: %w", err)
 	}
 	if _, err := w.nc.Write(out); err != nil {
@@ -130,12 +130,12 @@ func (w *wire) write(frames ...ws.Frame) error {
 	return nil
 }
 
-// farewell says goodbye; the relay's answer comes to the reader.
-func (w *wire) farewell() {
+// sendClose sends a close frame. The reader receives the relay's answer.
+func (w *wire) sendClose() {
 	_ = w.write(ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusNormalClosure, "")))
 }
 
-// abort breaks the connection off with a reset, without a word.
+// abort ends the connection with a TCP reset.
 func (w *wire) abort() {
 	raw := rawConn(w.nc)
 	if t, ok := raw.(*net.TCPConn); ok {

@@ -18,19 +18,19 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// stage is where one scenario plays: a relay, those who use it, and the books.
-type stage struct {
+// scenario holds the state of one chaos test: a relay, its members and the ledger.
+type scenario struct {
 	t       *testing.T
 	relay   *relay
-	book    *ledger
-	press   *press
+	ledger  *ledger
+	codec   *payloadCodec
 	secrets *suite.Secrets
-	people  people
-	ways    func(*member) way // if set, says who comes from where
-	window  uint32            // seconds that a pairing window is open; 60 if not set
+	members memberFactory
+	dialAs  func(*member) dialOptions // if set, says who comes from where
+	window  uint32                    // seconds that a pairing window is open; 60 if not set
 
-	// unconfirmed counts stored letters that have come over connections that are
-	// open, and of which the relay does not know yet that they have.
+	// unconfirmed counts the stored messages that have arrived on open connections, and whose
+	// confirmation the relay has not handled yet.
 	unconfirmed atomic.Int64
 
 	mu    sync.Mutex
@@ -38,7 +38,7 @@ type stage struct {
 	byID  map[uint32]*member
 }
 
-func (s *stage) know(m *member) *member {
+func (s *scenario) register(m *member) *member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.byKey[m.PublicKey()] = m
@@ -46,8 +46,8 @@ func (s *stage) know(m *member) *member {
 	return m
 }
 
-// who finds a member by its key.
-func (s *stage) who(key []byte) *member {
+// memberByKey finds a member by its key.
+func (s *scenario) memberByKey(key []byte) *member {
 	if len(key) != skald.KeySize {
 		return nil
 	}
@@ -56,12 +56,12 @@ func (s *stage) who(key []byte) *member {
 	return s.byKey[skald.PublicKey(key)]
 }
 
-// encode makes the frame of a letter.
-func (s *stage) encode(l letter, size int) (ws.Frame, error) {
+// encode makes the frame of a message.
+func (s *scenario) encode(l message, size int) (ws.Frame, error) {
 	s.mu.Lock()
 	to := s.byID[l.to]
 	s.mu.Unlock()
-	ciphertext, nonce := s.press.print(l, size)
+	ciphertext, nonce := s.codec.encode(l, size)
 	key := to.PublicKey()
 	b, err := proto.Marshal(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_Message{Message: &skaldpb.Message{
 		Ciphertext: ciphertext, Nonce: nonce, Peer: key[:], Live: l.live,
@@ -72,33 +72,33 @@ func (s *stage) encode(l letter, size int) (ws.Frame, error) {
 	return ws.NewBinaryFrame(b), nil
 }
 
-// mustEnter is enter for those who must be let in.
-func (s *stage) mustEnter(m *member, v way) *peer {
+// mustConnect is like connect, but fails the test on an error.
+func (s *scenario) mustConnect(m *member, v dialOptions) *peer {
 	s.t.Helper()
-	p, err := s.enter(s.t.Context(), m, v)
+	p, err := s.connect(s.t.Context(), m, v)
 	if err != nil {
-		s.t.Fatalf("%s: %v", m, err)
+		s.t.Fatalf("%s failed to connect: %v", m, err)
 	}
 	return p
 }
 
-// settle sets up households, each with so many phones, all of them authorised and
+// newGroups sets up groups, each with so many phones, all of them authorised and
 // nobody connected.
-func (s *stage) settle(households, phones int) []*household {
+func (s *scenario) newGroups(groups, phones int) []*group {
 	s.t.Helper()
-	all := make([]*household, households)
-	err := s.each(households, func(i int) error {
-		h := &household{agent: s.know(s.people.newAgent())}
-		agent, err := s.enter(s.t.Context(), h.agent, s.wayOf(h.agent))
+	all := make([]*group, groups)
+	err := s.each(groups, func(i int) error {
+		h := &group{agent: s.register(s.members.newAgent())}
+		agent, err := s.connect(s.t.Context(), h.agent, s.dialOptionsOf(h.agent))
 		if err != nil {
 			return err
 		}
 		defer agent.leave()
 		for range phones {
-			h.phones = append(h.phones, s.know(s.people.newPhone(h.agent)))
+			h.phones = append(h.phones, s.register(s.members.newPhone(h.agent)))
 		}
 		for _, ph := range h.phones {
-			if _, err := s.pair(s.t.Context(), agent, ph, s.wayOf(ph)); err != nil {
+			if _, err := s.pair(s.t.Context(), agent, ph, s.dialOptionsOf(ph)); err != nil {
 				return err
 			}
 		}
@@ -106,13 +106,13 @@ func (s *stage) settle(households, phones int) []*household {
 		return agent.authorize(h.phones...)
 	})
 	if err != nil {
-		s.t.Fatalf("failed to set up households: %v", err)
+		s.t.Fatalf("failed to set up groups: %v", err)
 	}
 	return all
 }
 
 // each calls do for 0 to n-1, some at a time, and returns the first error.
-func (s *stage) each(n int, do func(i int) error) error {
+func (s *scenario) each(n int, do func(i int) error) error {
 	const atATime = 16
 	slots := make(chan struct{}, atATime)
 	var wg sync.WaitGroup
@@ -137,8 +137,8 @@ func (s *stage) each(n int, do func(i int) error) error {
 
 // pair introduces a phone to its agent, with a token of its own. It is pending
 // afterwards.
-func (s *stage) pair(ctx context.Context, agent *peer, ph *member, v way) (skald.PairingToken, error) {
-	token := s.people.newToken()
+func (s *scenario) pair(ctx context.Context, agent *peer, ph *member, v dialOptions) (skald.PairingToken, error) {
+	token := s.members.newToken()
 	ttl := cmp.Or(s.window, 60)
 	_, err := agent.request(
 		&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: ttl}}},
@@ -160,7 +160,7 @@ func (s *stage) pair(ctx context.Context, agent *peer, ph *member, v way) (skald
 }
 
 // introduce lets a phone ask to be paired.
-func (s *stage) introduce(ctx context.Context, ph *member, token skald.PairingToken, v way) error {
+func (s *scenario) introduce(ctx context.Context, ph *member, token skald.PairingToken, v dialOptions) error {
 	w, err := dialWire(ctx, s.relay.address, s.relay.tls, v)
 	if err != nil {
 		return err
@@ -172,12 +172,12 @@ func (s *stage) introduce(ctx context.Context, ph *member, token skald.PairingTo
 	return nil
 }
 
-// wayOf is how a member reaches the relay.
-func (s *stage) wayOf(m *member) way {
-	if s.ways == nil {
-		return way{}
+// dialOptionsOf is how a member reaches the relay.
+func (s *scenario) dialOptionsOf(m *member) dialOptions {
+	if s.dialAs == nil {
+		return dialOptions{}
 	}
-	return s.ways(m)
+	return s.dialAs(m)
 }
 
 // authorize declares exactly these phones as the list.
@@ -200,33 +200,33 @@ func (p *peer) authorize(phones ...*member) error {
 }
 
 // eventually waits for something that nobody is told about.
-func (s *stage) eventually(what string, happened func() bool) {
+func (s *scenario) eventually(what string, happened func() bool) {
 	s.t.Helper()
-	suite.Eventually(s.t, patience, what, happened)
+	suite.Eventually(s.t, stepTimeout, what, happened)
 }
 
 // wantAllArrived waits until nothing is missing, then says what is wrong.
-func (s *stage) wantAllArrived() totals {
+func (s *scenario) wantAllArrived() totals {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if n, _ := s.book.missing(); n == 0 {
+	for deadline := time.Now().Add(stepTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		if n, _ := s.ledger.missing(); n == 0 {
 			break
 		}
 	}
 	return s.wantAudit()
 }
 
-// wantAudit fails the test for everything that is wrong in the books.
-func (s *stage) wantAudit() totals {
+// wantAudit fails the test for everything that is wrong in the ledger.
+func (s *scenario) wantAudit() totals {
 	s.t.Helper()
-	sum, faults := s.book.audit()
+	sum, faults := s.ledger.audit()
 	for _, fault := range faults {
 		s.t.Error(fault)
 	}
 	return sum
 }
 
-func (s *stage) init() {
+func (s *scenario) init() {
 	s.byKey = make(map[skald.PublicKey]*member)
 	s.byID = make(map[uint32]*member)
 }

@@ -10,14 +10,14 @@ import (
 	mathrand "math/rand/v2"
 )
 
-// letter is one message: the n-th from a member to another.
-type letter struct {
+// message identifies the n-th message from one member to another.
+type message struct {
 	from, to uint32
 	n        uint32
 	live     bool
 }
 
-func (l letter) String() string {
+func (l message) String() string {
 	class := "stored"
 	if l.live {
 		class = "live"
@@ -25,34 +25,34 @@ func (l letter) String() string {
 	return fmt.Sprintf("%s message %d from %d to %d", class, l.n, l.from, l.to)
 }
 
-// The ciphertext of a letter begins with the canary and a header. All of it
-// follows from the header, so that whoever gets it can tell whether a single bit
-// has changed; and the canary comes again every canaryEvery bytes, so that
-// no longer piece of it can be anywhere without being found.
+// The ciphertext of a message begins with a canary, which is a random marker, and a header. All of
+// it follows from the header, so that whoever gets it can tell whether a single bit has changed;
+// and the canary comes again every canaryEvery bytes, so that a search finds any longer piece that
+// leaks.
 const (
-	canarySize  = 16
-	canaryEvery = 64
-	headerSize  = 4 + 4 + 4 + 4 + 1
-	letterMin   = canarySize + headerSize + 8 // some of what follows from the header
-	nonceSize   = 12
-	nonceCanary = 8
+	canarySize     = 16
+	canaryEvery    = 64
+	headerSize     = 4 + 4 + 4 + 4 + 1
+	minMessageSize = canarySize + headerSize + 8 // some of what follows from the header
+	nonceSize      = 12
+	nonceCanary    = 8
 )
 
-// press prints the letters of one run. Its canaries are in no other.
-type press struct {
+// payloadCodec generates and verifies the payloads of one run. Its canaries are unique to that run.
+type payloadCodec struct {
 	body  [canarySize]byte
 	nonce [nonceCanary]byte
 }
 
-func newPress() *press {
-	p := &press{}
+func newPayloadCodec() *payloadCodec {
+	p := &payloadCodec{}
 	_, _ = rand.Read(p.body[:]) // does not fail
 	_, _ = rand.Read(p.nonce[:])
 	return p
 }
 
-// print makes ciphertext and nonce of a letter; size is that of the ciphertext.
-func (p *press) print(l letter, size int) (ciphertext, nonce []byte) {
+// encode makes ciphertext and nonce of a message; size is that of the ciphertext.
+func (p *payloadCodec) encode(l message, size int) (ciphertext, nonce []byte) {
 	var header [headerSize]byte
 	binary.BigEndian.PutUint32(header[0:], l.from)
 	binary.BigEndian.PutUint32(header[4:], l.to)
@@ -61,7 +61,7 @@ func (p *press) print(l letter, size int) (ciphertext, nonce []byte) {
 	if l.live {
 		header[16] = 1
 	}
-	ciphertext = make([]byte, max(size, letterMin))
+	ciphertext = make([]byte, max(size, minMessageSize))
 	seed := sha256.Sum256(append(p.body[:], header[:]...))
 	_, _ = mathrand.NewChaCha8(seed).Read(ciphertext)
 	for at := 0; at < len(ciphertext); at += canaryEvery {
@@ -74,13 +74,13 @@ func (p *press) print(l letter, size int) (ciphertext, nonce []byte) {
 	return ciphertext, nonce
 }
 
-// read finds out which letter it is, and whether it is exactly that.
-func (p *press) read(ciphertext, nonce []byte) (letter, error) {
-	if len(ciphertext) < letterMin || !bytes.HasPrefix(ciphertext, p.body[:]) {
-		return letter{}, errors.New("it was not printed here")
+// decode identifies a message, and checks that every byte is as it was sent.
+func (p *payloadCodec) decode(ciphertext, nonce []byte) (message, error) {
+	if len(ciphertext) < minMessageSize || !bytes.HasPrefix(ciphertext, p.body[:]) {
+		return message{}, errors.New("the payload does not belong to this run")
 	}
 	header := ciphertext[canarySize:]
-	l := letter{
+	l := message{
 		from: binary.BigEndian.Uint32(header[0:]),
 		to:   binary.BigEndian.Uint32(header[4:]),
 		n:    binary.BigEndian.Uint32(header[8:]),
@@ -89,7 +89,7 @@ func (p *press) read(ciphertext, nonce []byte) (letter, error) {
 	if size := binary.BigEndian.Uint32(header[12:]); int(size) != len(ciphertext) {
 		return l, fmt.Errorf("%v has %d bytes instead of %d", l, len(ciphertext), size)
 	}
-	wantCiphertext, wantNonce := p.print(l, len(ciphertext))
+	wantCiphertext, wantNonce := p.encode(l, len(ciphertext))
 	if !bytes.Equal(ciphertext, wantCiphertext) {
 		return l, fmt.Errorf("%v has another ciphertext than was sent", l)
 	}

@@ -18,12 +18,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hold stands between a relay and its disk: each system call of the relay that
-// changes a file or waits for the disk is held up until we say what becomes of
-// it. It is carried out late, or not at all and answered with an error. The relay
-// is the same binary as ever: the kernel does this (seccomp user notification,
-// Linux 5.5), for a process that asks for it, without any privilege.
-type hold struct {
+// diskFaults injects faults between a relay and its disk. Each system call that writes or syncs a
+// file is held until the current rule delays it, fails it or lets it pass. The relay's binary is
+// unchanged: the kernel intercepts the calls (seccomp user notification, Linux 5.5), which needs no
+// privilege.
+type diskFaults struct {
 	binary string
 
 	mu      sync.Mutex
@@ -34,7 +33,7 @@ type hold struct {
 	failed atomic.Int64 // calls that were answered with an error
 }
 
-// rule says what becomes of a call; the zero value lets it pass.
+// rule returns the delay and the error for a system call. Zero values let the call pass.
 type rule func(call uintptr) (time.Duration, syscall.Errno)
 
 // The calls that are held.
@@ -45,7 +44,7 @@ var (
 
 func isSync(call uintptr) bool { return call == syncCalls[0] || call == syncCalls[1] }
 
-// slow delays each wait for the disk by a random time.
+// slow delays each sync by a random time.
 func slow(least, most time.Duration) rule {
 	return func(call uintptr) (time.Duration, syscall.Errno) {
 		if !isSync(call) {
@@ -55,7 +54,7 @@ func slow(least, most time.Duration) rule {
 	}
 }
 
-// full answers what would take space as a full disk does.
+// full fails all writes with ENOSPC.
 func full(call uintptr) (time.Duration, syscall.Errno) {
 	if isSync(call) {
 		return 0, 0
@@ -63,8 +62,8 @@ func full(call uintptr) (time.Duration, syscall.Errno) {
 	return 0, syscall.ENOSPC
 }
 
-// broken fails a share of the waits for the disk, by chance. A commit has two; if
-// the second fails, the commit may be there in spite of the error.
+// broken fails a random share of the syncs. A commit has two; if the second fails, the commit may
+// be there in spite of the error.
 func broken(share float64) rule {
 	return func(call uintptr) (time.Duration, syscall.Errno) {
 		if isSync(call) && rand.Float64() < share {
@@ -75,21 +74,22 @@ func broken(share float64) rule {
 }
 
 // set puts a rule in force; nil is none.
-func (h *hold) set(r rule) {
+func (h *diskFaults) set(r rule) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rule = r
 }
 
-// apply has the relay run under the hold from its next start.
-func (h *hold) apply(r *relay) {
-	r.Command, r.started = h.command, h.started
+// apply intercepts the relay's system calls from its next start on.
+func (h *diskFaults) apply(r *relay) {
+	r.Command = h.command
+	r.started = h.started
 }
 
-// envHeld, in the environment of this test binary, names what it shall become.
+// envHeld is the environment variable that tells this test binary which relay binary to exec.
 const envHeld = "CHAOS_HELD"
 
-func (h *hold) command(args ...string) *exec.Cmd {
+func (h *diskFaults) command(args ...string) *exec.Cmd {
 	exe, err := os.Executable()
 	if err != nil {
 		exe = os.Args[0]
@@ -106,8 +106,8 @@ func (h *hold) command(args ...string) *exec.Cmd {
 	return p
 }
 
-// started takes the hold over from the process that has just been started.
-func (h *hold) started(p *exec.Cmd) error {
+// started receives the seccomp listener from the process that has just been started.
+func (h *diskFaults) started(p *exec.Cmd) error {
 	_ = p.ExtraFiles[0].Close()
 	waiting := h.waiting
 	defer waiting.Close()
@@ -116,7 +116,7 @@ func (h *hold) started(p *exec.Cmd) error {
 		return fmt.Errorf("failed to use the socket: %w", err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(stepTimeout)); err != nil {
 		return err
 	}
 	oob := make([]byte, unix.CmsgSpace(4))
@@ -136,7 +136,7 @@ func (h *hold) started(p *exec.Cmd) error {
 	return nil
 }
 
-var errNoHold = errors.New("this system does not let a process be held")
+var errNoHold = errors.New("this system does not support seccomp user notification")
 
 // notification and response are struct seccomp_notif and seccomp_notif_resp.
 type notification struct {
@@ -157,7 +157,7 @@ type response struct {
 }
 
 // serve decides about calls until the process has ended.
-func (h *hold) serve(fd int) {
+func (h *diskFaults) serve(fd int) {
 	var deciding sync.WaitGroup
 	defer func() {
 		deciding.Wait()
@@ -182,7 +182,7 @@ func (h *hold) serve(fd int) {
 	}
 }
 
-func (h *hold) decide(fd int, n notification) {
+func (h *diskFaults) decide(fd int, n notification) {
 	h.mu.Lock()
 	r := h.rule
 	h.mu.Unlock()
@@ -195,7 +195,8 @@ func (h *hold) decide(fd int, n notification) {
 		}
 		if errno != 0 {
 			h.failed.Add(1)
-			out.errno, out.flags = -int32(errno), 0
+			out.errno = -int32(errno)
+			out.flags = 0
 		}
 	}
 	_ = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&out)) // the caller may be gone
@@ -206,15 +207,15 @@ func ioctl(fd int, request uintptr, arg unsafe.Pointer) syscall.Errno {
 	return errno
 }
 
-// runHeld turns this process into a held relay, if the environment asks for it.
+// runHeld installs the seccomp filter and execs the relay, if envHeld is set.
 func runHeld() bool {
 	binary := os.Getenv(envHeld)
 	if binary == "" {
 		return false
 	}
-	runtime.LockOSThread() // the filter is for this thread and what it becomes
+	runtime.LockOSThread() // the filter applies to this thread and survives its exec
 	if err := askToBeHeld(3); err != nil {
-		fmt.Fprintf(os.Stderr, "failed to be held: %v\n", err)
+		fmt.Fprintf(os.Stderr, "failed to intercept system calls: %v\n", err)
 		os.Exit(3)
 	}
 	var env []string
@@ -224,12 +225,12 @@ func runHeld() bool {
 		}
 	}
 	err := syscall.Exec(binary, append([]string{binary}, os.Args[1:]...), env)
-	fmt.Fprintf(os.Stderr, "failed to become %s: %v\n", binary, err)
+	fmt.Fprintf(os.Stderr, "failed to exec %s: %v\n", binary, err)
 	os.Exit(3)
 	return true
 }
 
-// askToBeHeld installs the filter and sends what controls it through a socket.
+// askToBeHeld installs the filter and sends its listener through a socket.
 func askToBeHeld(socket int) error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("failed to give up privileges: %w", err)
