@@ -25,16 +25,17 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// bare runs this program as a server with a goroutine for each connection.
+// bare returns a command that runs this program as a minimal reference server, with one goroutine
+// for each connection.
 func bare(kind string) command {
-	return func(p place, port string) ([]string, error) {
+	return func(p workspace, port string) ([]string, error) {
 		self, err := os.Executable()
 		return []string{self, kind, port, p.pem}, err
 	}
 }
 
-// calm is how long after the last connection the forwarder gives memory back, as the relay does.
-const calm = 250 * time.Millisecond
+// releaseDelay is how long after the last connection the forwarder gives memory back, as the relay does.
+const releaseDelay = 250 * time.Millisecond
 
 func serveBare(kind, port, pem string) error {
 	debug.SetGCPercent(200) // its heap is so small that the collector would run all the time
@@ -52,14 +53,14 @@ func serveBare(kind, port, pem string) error {
 	serve := authenticate
 	switch kind {
 	case "keep":
-		k, err := newKeeper("bare.db")
+		k, err := newFrameStore("bare.db")
 		if err != nil {
 			return err
 		}
 		serve = func(c net.Conn) error { return forward(c, k) }
 	case "forward":
-		tidy := time.AfterFunc(calm, func() { runtime.GC(); debug.FreeOSMemory() })
-		serve = func(c net.Conn) error { tidy.Reset(calm); return forward(c, nil) }
+		tidy := time.AfterFunc(releaseDelay, func() { runtime.GC(); debug.FreeOSMemory() })
+		serve = func(c net.Conn) error { tidy.Reset(releaseDelay); return forward(c, nil) }
 	}
 	for {
 		c, err := l.Accept()
@@ -132,9 +133,9 @@ func frame(kind byte, payload []byte) []byte {
 
 var clients [1 << 16]atomic.Pointer[net.Conn]
 
-// forward passes the frames of client n on to client n^1. What has come together leaves together.
-// With a keeper each frame is durable first.
-func forward(c net.Conn, k keeper) error {
+// forward passes the frames of client n on to client n^1. Frames that were read together are
+// written together. With a frameStore each frame is durable first.
+func forward(c net.Conn, k frameStore) error {
 	first := make([]byte, 2)
 	if _, err := io.ReadFull(c, first); err != nil {
 		return err
@@ -155,7 +156,7 @@ func forward(c net.Conn, k keeper) error {
 			f, err = in.Peek(int(binary.BigEndian.Uint16(f)))
 		}
 		if err == nil && k != nil {
-			err = k.keep(n, number, f)
+			err = k.store(n, number, f)
 		}
 		if err == nil && f[frameHead-1] == acknowledged {
 			_, err = c.Write(ack)
@@ -164,7 +165,8 @@ func forward(c net.Conn, k keeper) error {
 			return err
 		}
 		_, _ = out.Write(f) // Flush has the error
-		if _, _ = in.Discard(len(f)); in.Buffered() == 0 {
+		_, _ = in.Discard(len(f))
+		if in.Buffered() == 0 {
 			if err := out.Flush(); err != nil {
 				return err
 			}

@@ -16,19 +16,19 @@ import (
 // broker is a server without WebSocket, and as much of its protocol as an idle client needs.
 type broker struct {
 	command command
-	// enter returns when messages reach client n.
-	enter func(c net.Conn, n int) error
+	// subscribe returns when messages reach client n.
+	subscribe func(c net.Conn, n int) error
 }
 
 var forwarder = broker{
 	command: bare("forward"),
-	enter: func(c net.Conn, n int) error {
+	subscribe: func(c net.Conn, n int) error {
 		return ask(c, binary.BigEndian.AppendUint16(nil, uint16(n)), []byte{0})
 	},
 }
 
 var mosquitto = broker{
-	command: func(p place, port string) ([]string, error) {
+	command: func(p workspace, port string) ([]string, error) {
 		me, err := user.Current() // as root it would become another user, who cannot read the key
 		if err != nil {
 			return nil, err
@@ -40,7 +40,7 @@ var mosquitto = broker{
 		file := filepath.Join(p.dir, "mosquitto.conf")
 		return []string{"mosquitto", "-c", file}, os.WriteFile(file, conf, 0o600)
 	},
-	enter: func(c net.Conn, n int) error { // CONNECT and SUBSCRIBE of MQTT 3.1.1
+	subscribe: func(c net.Conn, n int) error { // CONNECT and SUBSCRIBE of MQTT 3.1.1
 		if err := ask(c, mqtt(0x10, "\x00\x04MQTT\x04\x02\x02\x58\x00\x05%05d", n), mqtt(0x20, "\x00\x00")); err != nil {
 			return err
 		}

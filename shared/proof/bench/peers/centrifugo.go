@@ -17,7 +17,7 @@ import (
 
 // centrifugoServer has its memory engine and its default settings, but lets anybody publish and
 // subscribe. It would report usage unless told not to. No run lasts until its first ping.
-func centrifugoServer(p place, port string) ([]string, error) {
+func centrifugoServer(p workspace, port string) ([]string, error) {
 	conf := fmt.Appendf(nil, `{
   "usage_stats": {"disabled": true},
   "http_server": {"address": "127.0.0.1", "port": %s, "tls": {"enabled": true, "cert_pem": %[2]q, "key_pem": %[2]q}},

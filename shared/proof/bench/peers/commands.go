@@ -65,9 +65,9 @@ func userComparisons(binary, released string) []comparison {
 	}
 }
 
-// offline guards a program that dials a public host by default.
+// offline refuses to run m unless only loopback is up, because its program dials a public host by default.
 func offline(m measurement) measurement {
-	return func(ctx context.Context, p place) (bench.Report, error) {
+	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		all, err := net.Interfaces()
 		if err != nil || slices.ContainsFunc(all, func(i net.Interface) bool { return i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp }) {
 			return nil, errors.Join(errors.New("this runs only where there is nothing but loopback, as in `make bench-peers`"), err)
@@ -79,13 +79,14 @@ func offline(m measurement) measurement {
 // inHome returns a command that knows no settings but those in home.
 func inHome(ctx context.Context, home string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Dir, cmd.Env = home, []string{"HOME=" + home}
+	cmd.Dir = home
+	cmd.Env = []string{"HOME=" + home}
 	return cmd
 }
 
 // commandCPU measures the median CPU time of a command. It must leave no file, as a background process would.
 func commandCPU(key bench.Key, input string, args ...string) measurement {
-	return func(ctx context.Context, p place) (bench.Report, error) {
+	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		home, err := os.MkdirTemp(p.dir, "home-")
 		if err != nil {
 			return nil, err
@@ -143,8 +144,8 @@ func wakeUps(binary string) measurement {
 	})
 }
 
-func ntfyWakeUps(ctx context.Context, p place) (bench.Report, error) {
-	s, err := p.start(ctx, func(_ place, port string) ([]string, error) {
+func ntfyWakeUps(ctx context.Context, p workspace) (bench.Report, error) {
+	s, err := p.start(ctx, func(_ workspace, port string) ([]string, error) {
 		return []string{"ntfy", "serve", "--listen-http", "127.0.0.1:" + port, "--log-level", "warn"}, nil
 	}, true)
 	if err != nil {
@@ -172,7 +173,7 @@ func interruptible(ctx context.Context, args ...string) *exec.Cmd {
 
 // timeToCard runs the app in Chromium. It needs the repository as its working directory.
 func timeToCard(binary string, unread int) measurement {
-	return func(ctx context.Context, _ place) (bench.Report, error) {
+	return func(ctx context.Context, _ workspace) (bench.Report, error) {
 		temp, err := os.MkdirTemp("", "peers-") // for the profile, which an interrupted browser leaves
 		if err != nil {
 			return nil, err

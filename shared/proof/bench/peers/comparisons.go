@@ -18,7 +18,9 @@ import (
 // sizes are the same for all servers.
 var sizes = func() bench.Config {
 	c := bench.Short()
-	c.Measure, c.Patience = time.Second, 5*time.Second // the relay returns memory only after some calm seconds
+	// The relay returns memory only after some calm seconds.
+	c.Measure = time.Second
+	c.Patience = 5 * time.Second
 	return c
 }()
 
@@ -110,7 +112,7 @@ func durable(c command, b *bench.Broker, perSender int) measurement {
 
 // pushing is the durable load on a relay that sends its pushes to a mock.
 func pushing(relay command, perSender int) measurement {
-	return func(ctx context.Context, p place) (bench.Report, error) {
+	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		service, err := p.newPushService()
 		if err != nil {
 			return nil, err
@@ -142,7 +144,7 @@ func (p pusher) AwaitPushes(ctx context.Context, count int) error {
 // onSlowDisk delays each fsync of a server by 2 ms, as the disk of a small server does. No other system call is traced,
 // and with -D the server stays the process that was started.
 func onSlowDisk(c command) command {
-	return func(p place, port string) ([]string, error) {
+	return func(p workspace, port string) ([]string, error) {
 		args, err := c(p, port)
 		if err != nil {
 			return nil, err
@@ -156,7 +158,7 @@ func onSlowDisk(c command) command {
 
 // against starts a server with TLS for one load.
 func against(c command, load func(context.Context, *server) (bench.Report, error)) measurement {
-	return func(ctx context.Context, p place) (bench.Report, error) {
+	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		s, err := p.start(ctx, c, false)
 		if err != nil {
 			return nil, err
@@ -168,7 +170,7 @@ func against(c command, load func(context.Context, *server) (bench.Report, error
 
 // part runs a part of `blindpost bench` against a server.
 func part(c command, name string) measurement {
-	return func(ctx context.Context, p place) (bench.Report, error) {
+	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		cfg := sizes
 		cfg.Only = []string{name}
 		return bench.Run(ctx, cfg, func(ctx context.Context, plain bool, _ string) (bench.Relay, error) {
@@ -179,7 +181,7 @@ func part(c command, name string) measurement {
 
 // relay is Blindpost without the limits that these loads would meet.
 func relay(binary string) command {
-	return func(p place, port string) ([]string, error) {
+	return func(p workspace, port string) ([]string, error) {
 		args := []string{
 			binary, "serve", "--listen", "127.0.0.1:" + port, "--metrics-listen", "off", "--data-dir", p.dir,
 			"--log-level", "warn", "--mailbox-cap", mailboxCap,

@@ -25,8 +25,8 @@ import (
 	"blindpost/shared/proof/bench"
 )
 
-// patience ends a measurement that hangs.
-const patience = 10 * time.Minute
+// measurementTimeout ends a measurement that hangs.
+const measurementTimeout = 10 * time.Minute
 
 // computer has the commands of one binary, a relay of the same binary, and paired phones.
 type computer struct {
@@ -38,8 +38,8 @@ type computer struct {
 
 // atComputer measures something at a new computer whose phones are connected.
 func atComputer(binary string, phones int, measure func(context.Context, *computer) (bench.Report, error)) measurement {
-	return func(ctx context.Context, p place) (report bench.Report, err error) {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+	return func(ctx context.Context, p workspace) (report bench.Report, err error) {
+		ctx, cancel := context.WithTimeout(ctx, measurementTimeout)
 		defer cancel()
 		c := &computer{binary: binary}
 		if c.home, err = os.MkdirTemp("", "peers-"); err != nil { // a socket needs a short path
@@ -98,7 +98,8 @@ func timeToPush(binary string, open int) measurement {
 		c.phones[0].Sleep()
 		var times []float64
 		for i := range open + 15 {
-			ask, began := c.command(ctx, "ask", "--detail", strings.Repeat("a changed line\n", 200), fmt.Sprintf("Edit file %d?", i)), time.Now()
+			ask := c.command(ctx, "ask", "--detail", strings.Repeat("a changed line\n", 200), fmt.Sprintf("Edit file %d?", i))
+			began := time.Now()
 			if err := ask.Start(); err != nil {
 				return nil, err
 			}

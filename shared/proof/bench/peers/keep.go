@@ -8,24 +8,24 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// keeper makes frames durable with the least that bbolt allows: one item for an exchange, which
+// frameStore makes frames durable with the least that bbolt allows: one item for an exchange, which
 // each of its frames overwrites. It has no index, reads nothing, and shares commits.
-type keeper chan kept
+type frameStore chan storeRequest
 
-type kept struct {
+type storeRequest struct {
 	key, value []byte
 	done       chan error
 }
 
-func newKeeper(path string) (keeper, error) {
+func newFrameStore(path string) (frameStore, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, NoStatistics: true})
 	if err != nil {
 		return nil, err
 	}
-	k := make(keeper, 2*sizes.Askers)
+	k := make(frameStore, 2*sizes.Askers)
 	go func() {
 		for first := range k {
-			batch := []kept{first}
+			batch := []storeRequest{first}
 			for range len(k) {
 				batch = append(batch, <-k)
 			}
@@ -44,9 +44,9 @@ func newKeeper(path string) (keeper, error) {
 	return k, nil
 }
 
-// keep returns when a frame of a client is on the disk. Each side has three frames in an exchange.
-func (k keeper) keep(client uint16, number uint32, frame []byte) error {
-	w := kept{binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(nil, client/2), number/3), frame, make(chan error, 1)}
+// store returns when a frame of a client is on the disk. Each side has three frames in an exchange.
+func (k frameStore) store(client uint16, number uint32, frame []byte) error {
+	w := storeRequest{binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(nil, client/2), number/3), frame, make(chan error, 1)}
 	k <- w
 	return <-w.done
 }

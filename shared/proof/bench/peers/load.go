@@ -18,9 +18,9 @@ import (
 	"blindpost/shared/proof/bench"
 )
 
-// with starts a broker, connects n clients and calls do. It returns what the server has used more
-// since before they came.
-func (p place) with(ctx context.Context, b broker, plain bool, n int, do func(*server, []net.Conn) error) (bench.Usage, error) {
+// withClients starts a broker, connects n clients and calls do. It returns how much the server's usage has
+// grown meanwhile.
+func (p workspace) withClients(ctx context.Context, b broker, plain bool, n int, do func(*server, []net.Conn) error) (bench.Usage, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s, err := p.start(ctx, b.command, plain)
@@ -57,34 +57,34 @@ func (b broker) dial(ctx context.Context, t bench.Target, n int) (net.Conn, erro
 	if t.TLS != nil {
 		c = tls.Client(raw, t.TLS)
 	}
-	return c, b.enter(c, n)
+	return c, b.subscribe(c, n)
 }
 
 // idle measures the memory of idle connections.
 func (b broker) idle(plain bool, key bench.Key) measurement {
-	return func(ctx context.Context, p place) (bench.Report, error) {
-		u, err := p.with(ctx, b, plain, sizes.Idle, func(*server, []net.Conn) error { return backoff.Sleep(ctx, 6*calm) })
+	return func(ctx context.Context, p workspace) (bench.Report, error) {
+		u, err := p.withClients(ctx, b, plain, sizes.Idle, func(*server, []net.Conn) error { return backoff.Sleep(ctx, 6*releaseDelay) })
 		return bench.Report{key: float64(u.Resident) / float64(sizes.Idle)}, err
 	}
 }
 
-// end is a client under load.
-type end struct {
+// loadClient is a client under load.
+type loadClient struct {
 	net.Conn
 	in *bufio.Reader
 }
 
-// work is what a pair does until a time. It returns how often it has done it, when nothing is under
-// way any more.
-type work func(from, to end, until time.Time) (int, error)
+// work runs one pair's load until a deadline, waits for what is in flight, and returns the number
+// of completed operations.
+type work func(from, to loadClient, until time.Time) (int, error)
 
 // bareTraffic measures the CPU time that a kind of bare program needs for the work of some pairs.
 func bareTraffic(kind string, key bench.Key, pairs int, w work) measurement {
-	return func(ctx context.Context, p place) (bench.Report, error) {
+	return func(ctx context.Context, p workspace) (bench.Report, error) {
 		r := bench.Report{}
-		_, err := p.with(ctx, broker{bare(kind), forwarder.enter}, false, 2*pairs, func(s *server, conns []net.Conn) error {
+		_, err := p.withClients(ctx, broker{bare(kind), forwarder.subscribe}, false, 2*pairs, func(s *server, conns []net.Conn) error {
 			var done atomic.Int64
-			at := func(n int) end { return end{conns[n], bufio.NewReaderSize(conns[n], 16<<10)} }
+			at := func(n int) loadClient { return loadClient{conns[n], bufio.NewReaderSize(conns[n], 16<<10)} }
 			u, err := s.during(func() error {
 				var g errgroup.Group
 				until := time.Now().Add(sizes.Measure)
@@ -105,7 +105,7 @@ func bareTraffic(kind string, key bench.Key, pairs int, w work) measurement {
 }
 
 // stream is the live load of 64 pairs: 64 messages under way, sent 16 at a time.
-func stream(from, to end, until time.Time) (done int, _ error) {
+func stream(from, to loadClient, until time.Time) (done int, _ error) {
 	const batches, each = 4, 16
 	message := frame(0, make([]byte, sizes.MessageBytes))
 	batch := bytes.Repeat(message, each)
@@ -129,9 +129,9 @@ func stream(from, to end, until time.Time) (done int, _ error) {
 
 // exchanges has the frames of Agentknock. Three messages are each acknowledged by the server and
 // by their recipient. So the server reads six frames and writes nine.
-func exchanges(client, device end, until time.Time) (done int, err error) {
+func exchanges(client, device loadClient, until time.Time) (done int, err error) {
 	message := frame(acknowledged, make([]byte, len(ack)+sizes.MessageBytes))
-	turn := func(e end, reads, writes [][]byte) {
+	turn := func(e loadClient, reads, writes [][]byte) {
 		for _, f := range reads {
 			if err == nil {
 				err = expect(e.in, f)

@@ -61,7 +61,7 @@ func run(binary, released, only string, rounds int) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	p, err := newPlace(dir)
+	p, err := newWorkspace(dir)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,8 @@ func fsync(dir string) (time.Duration, error) {
 		return 0, err
 	}
 	defer f.Close()
-	page, times := make([]byte, 4096), make([]time.Duration, 101)
+	page := make([]byte, 4096)
+	times := make([]time.Duration, 101)
 	for i := range times {
 		began := time.Now()
 		_, err := f.WriteAt(page, 0)

@@ -15,7 +15,7 @@ import (
 // natsServer has its default settings. It reports no usage. Its TCP port cannot be turned off, so
 // that is a free one on loopback.
 func natsServer(durable bool) command {
-	return func(p place, port string) ([]string, error) {
+	return func(p workspace, port string) ([]string, error) {
 		conf := fmt.Appendf(nil, `listen: "127.0.0.1:-1"
 websocket {
   listen: "127.0.0.1:%s"
@@ -89,7 +89,8 @@ func natsSplit(stream []byte) (bench.Event, int, error) {
 	if len(body)-len(crlf) < n {
 		return bench.Event{}, 0, nil
 	}
-	payload, size := body[:n], size+n+len(crlf)
+	payload := body[:n]
+	size += n + len(crlf)
 	switch {
 	case !bytes.HasPrefix(args, []byte("inbox.")):
 		return bench.Event{Kind: bench.Delivery, Payload: payload}, size, nil

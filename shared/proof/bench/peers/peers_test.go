@@ -28,15 +28,15 @@ func TestMedian(t *testing.T) {
 func TestRoundsAlternateAndRatiosArePaired(t *testing.T) {
 	var order string
 	server := func(name string, figures ...float64) measurement {
-		return func(context.Context, place) (bench.Report, error) {
+		return func(context.Context, workspace) (bench.Report, error) {
 			order += name
 			return bench.Report{"cpu": figures[strings.Count(order, name)-1]}, nil
 		}
 	}
 	c := comparison{"load", []row{{"cpu", "CPU"}}, server("a", 10, 20, 90), []contender{{"other", server("b", 5, 40, 30)}}, false}
-	lines, err := c.run(t.Context(), place{}, 3, io.Discard)
+	lines, err := c.run(t.Context(), workspace{}, 3, io.Discard)
 	if err != nil || order != "abbaab" {
-		t.Fatalf("the order is %q, with the error %v", order, err)
+		t.Fatalf("the order is %q, with the error %v, want abbaab", order, err)
 	}
 	var out strings.Builder
 	if err := printTable(&out, lines); err != nil {
@@ -63,9 +63,9 @@ func TestVerdicts(t *testing.T) {
 }
 
 func TestMissingFigureIsAnError(t *testing.T) {
-	nothing := func(context.Context, place) (bench.Report, error) { return bench.Report{}, nil }
+	nothing := func(context.Context, workspace) (bench.Report, error) { return bench.Report{}, nil }
 	c := comparison{"load", []row{{"cpu", "CPU"}}, nothing, nil, false}
-	if _, err := c.run(t.Context(), place{}, 1, io.Discard); err == nil {
+	if _, err := c.run(t.Context(), workspace{}, 1, io.Discard); err == nil {
 		t.Error("a measurement without its figure has passed")
 	}
 }
@@ -78,11 +78,11 @@ func TestChoose(t *testing.T) {
 		}
 	}
 	if chosen, err := choose(comparisons("new", "old"), ""); err != nil || len(chosen) != len(comparisons("new", "old")) {
-		t.Errorf("no prefix chooses %v, %v", names(chosen), err)
+		t.Errorf("no prefix chooses %v, %v, want all", names(chosen), err)
 	}
 	for _, only := range []string{"stroed", "live,stroed"} {
 		if _, err := choose(comparisons("new", "old"), only); err == nil || !strings.Contains(err.Error(), `"stroed"`) || !strings.Contains(err.Error(), "stored-fast") {
-			t.Errorf("%q gives the error %v", only, err)
+			t.Errorf("%q gives the error %v, want it to name the typo and the choices", only, err)
 		}
 	}
 }
@@ -99,7 +99,8 @@ func TestInterruptedScriptCleansUp(t *testing.T) {
 	lines := bufio.NewScanner(out)
 	lines.Scan()
 	cancel()
-	if lines.Scan(); lines.Text() != "cleaned" {
+	lines.Scan()
+	if lines.Text() != "cleaned" {
 		t.Error("the script was ended before it could clean up")
 	}
 	_ = cmd.Wait() // it was interrupted
@@ -112,7 +113,7 @@ func TestPublish(t *testing.T) {
 		"\x0b\x08\x07\x3a\x07\x0a\x013\x12\x02hi": centrifugo,
 	} {
 		if got := b.Publish(2, 3, []byte("hi")); string(got) != want {
-			t.Errorf("got %q, want %q", got, want)
+			t.Errorf("Publish = %q, want %q", got, want)
 		}
 	}
 }
@@ -136,11 +137,11 @@ func TestSplit(t *testing.T) {
 	} {
 		e, size, err := c.broker.Split([]byte(c.stream + c.stream))
 		if err != nil || size != len(c.stream) || e.Kind != c.kind || string(e.Payload) != c.payload {
-			t.Errorf("%q gives %v of %d bytes, %v", c.stream, e, size, err)
+			t.Errorf("Split(%q) = %v, %d, %v, want one whole event of kind %v with %q", c.stream, e, size, err, c.kind, c.payload)
 		}
 		for n := range len(c.stream) {
 			if _, size, err := c.broker.Split([]byte(c.stream[:n])); size != 0 || err != nil {
-				t.Errorf("the incomplete %q gives %d bytes, %v", c.stream[:n], size, err)
+				t.Errorf("the incomplete %q gives %d bytes, %v, want 0 and no error", c.stream[:n], size, err)
 			}
 		}
 	}
@@ -155,7 +156,7 @@ func TestRefusalsAreErrors(t *testing.T) {
 		"\x04\x22\x02\x3a\x00":                   centrifugo, // unsubscribed
 	} {
 		if _, _, err := b.Split([]byte(stream)); err == nil {
-			t.Errorf("%q is no error", stream)
+			t.Errorf("Split(%q) succeeded, want an error", stream)
 		}
 	}
 }

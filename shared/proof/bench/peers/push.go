@@ -27,7 +27,7 @@ type pushService struct {
 	arrivals chan time.Time
 }
 
-func (p place) newPushService() (*pushService, error) {
+func (p workspace) newPushService() (*pushService, error) {
 	cert, err := tls.LoadX509KeyPair(p.pem, p.pem)
 	if err != nil {
 		return nil, err
@@ -44,7 +44,8 @@ func (p place) newPushService() (*pushService, error) {
 			w.WriteHeader(http.StatusCreated)
 		}
 	}))
-	s.EnableHTTP2, s.TLS = true, &tls.Config{Certificates: []tls.Certificate{cert}}
+	s.EnableHTTP2 = true
+	s.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 	s.Config.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: 1000} // as at APNs
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)                 // a relay hangs up the connections that it has dialled in vain
 	s.StartTLS()
@@ -53,7 +54,7 @@ func (p place) newPushService() (*pushService, error) {
 
 // receives makes a relay send its pushes here.
 func (s *pushService) receives(relay command) command {
-	return func(p place, port string) ([]string, error) {
+	return func(p workspace, port string) ([]string, error) {
 		args, errArgs := relay(p, port)
 		key, _, errKey := pushtest.APNsKey()
 		file := filepath.Join(p.dir, "apns.p8")

@@ -18,7 +18,7 @@ import (
 )
 
 // measurement starts a server, loads it and stops it.
-type measurement func(context.Context, place) (bench.Report, error)
+type measurement func(context.Context, workspace) (bench.Report, error)
 
 type contender struct {
 	name    string
@@ -50,7 +50,7 @@ type line struct {
 
 // run measures each server once in a round. Each round begins with the next one, so that none
 // always follows the same.
-func (c comparison) run(ctx context.Context, p place, rounds int, progress io.Writer) ([]line, error) {
+func (c comparison) run(ctx context.Context, p workspace, rounds int, progress io.Writer) ([]line, error) {
 	all := append([]contender{{"Blindpost", c.ours}}, c.peers...)
 	figures := make([]map[bench.Key][]float64, len(all))
 	for i := range figures {
@@ -66,7 +66,8 @@ func (c comparison) run(ctx context.Context, p place, rounds int, progress io.Wr
 	for round := range rounds {
 		for turn := range all {
 			g.Go(func() error {
-				i, began := (round+turn)%len(all), time.Now()
+				i := (round + turn) % len(all)
+				began := time.Now()
 				r, err := all[i].measure(ctx, p)
 				if err != nil {
 					return fmt.Errorf("failed to measure %s of %s: %w", c.name, all[i].name, err)

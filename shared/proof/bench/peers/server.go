@@ -28,12 +28,12 @@ import (
 	"blindpost/shared/proof/port"
 )
 
-// place is a folder, and a file in it with a certificate and its key. They are of the kind that the
+// workspace is a folder, and a file in it with a certificate and its key. They are of the kind that the
 // relay makes for itself.
-type place struct{ dir, pem string }
+type workspace struct{ dir, pem string }
 
-func newPlace(dir string) (place, error) {
-	p := place{dir, filepath.Join(dir, "server.pem")}
+func newWorkspace(dir string) (workspace, error) {
+	p := workspace{dir, filepath.Join(dir, "server.pem")}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return p, err
@@ -59,7 +59,7 @@ func passOnFileLimit() error {
 
 // command is the command line of a server on a port of 127.0.0.1. p.dir is empty and its own.
 // Without p.pem it has no TLS.
-type command func(p place, port string) ([]string, error)
+type command func(p workspace, port string) ([]string, error)
 
 // server is a process that is measured. It is a bench.Relay that cannot be restarted.
 type server struct {
@@ -68,7 +68,7 @@ type server struct {
 	release func()
 }
 
-func (p place) start(ctx context.Context, c command, plain bool) (*server, error) {
+func (p workspace) start(ctx context.Context, c command, plain bool) (*server, error) {
 	addr, releasePort, err := port.Hold()
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (p place) start(ctx context.Context, c command, plain bool) (*server, error
 	}
 	release := func() {
 		releasePort()
-		_ = os.RemoveAll(p.dir) // the whole place is removed at the end
+		_ = os.RemoveAll(p.dir) // the whole workspace is removed at the end
 	}
 	s := &server{target: bench.Target{Addr: addr, Host: "localhost"}, release: release}
 	if plain {
@@ -92,9 +92,11 @@ func (p place) start(ctx context.Context, c command, plain bool) (*server, error
 	args, err := c(p, number)
 	if err == nil {
 		s.cmd = exec.CommandContext(ctx, args[0], args[1:]...)
-		s.cmd.Stdout, s.cmd.Stderr = &said, &said
+		s.cmd.Stdout = &said
+		s.cmd.Stderr = &said
 		// Variables and a .env file would override the configuration, with its address and usage reporting.
-		s.cmd.Dir, s.cmd.Env = p.dir, []string{"LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH"), "SSL_CERT_FILE=" + p.pem}
+		s.cmd.Dir = p.dir
+		s.cmd.Env = []string{"LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH"), "SSL_CERT_FILE=" + p.pem}
 		err = s.cmd.Start()
 	}
 	if err != nil {
@@ -132,7 +134,7 @@ func (s *server) Stop() error {
 	return err
 }
 
-// during is by how much the memory and the processor time of the server grow meanwhile.
+// during returns how much the server's memory and processor time grow while do runs.
 func (s *server) during(do func() error) (bench.Usage, error) {
 	before, known := s.Usage()
 	err := do()
