@@ -23,7 +23,7 @@ const tolerance = 0.1
 var (
 	// conditions say how the figures were measured.
 	conditions = []string{"go", "os", "arch", "cpus", "database_in_memory", "short", "measure_s", "message_bytes", "burst", "senders", "askers"}
-	// Of a rate more is better. A load follows from a rate and is not judged. All else is a cost.
+	// For a rate, more is better. A load follows from a rate and is not checked. Everything else is a cost.
 	rate = regexp.MustCompile(`_per_s(_|$)`)
 	load = regexp.MustCompile(`_load_|^drain_msgs$`)
 )
@@ -38,7 +38,7 @@ func main() {
 func run(w io.Writer, files []string) error {
 	var results [2]map[string]any
 	if len(files) != len(results) {
-		return errors.New("it needs two files: BEFORE and AFTER")
+		return errors.New("usage: compare BEFORE.json AFTER.json")
 	}
 	for i, name := range files {
 		b, err := os.ReadFile(name)
@@ -57,7 +57,7 @@ func compare(w io.Writer, before, after map[string]any) error {
 	maps.Copy(all, before)
 	maps.Copy(all, after)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	judged, bad := 0, 0
+	compared, bad := 0, 0
 	for _, k := range slices.Sorted(maps.Keys(all)) {
 		was, had := before[k].(float64)
 		is, has := after[k].(float64)
@@ -67,12 +67,15 @@ func compare(w io.Writer, before, after map[string]any) error {
 				fmt.Fprintf(t, "%s\t%12v\t%12v\tthe runs differ in this\n", k, before[k], after[k])
 			}
 		case had && has:
-			loss, mark := is-was, ""
+			loss := is - was
+			mark := ""
 			if rate.MatchString(k) {
 				loss = -loss
 			}
-			if judged++; loss > tolerance*math.Abs(was) && !load.MatchString(k) {
-				bad, mark = bad+1, "  WORSE"
+			compared++
+			if loss > tolerance*math.Abs(was) && !load.MatchString(k) {
+				bad = bad + 1
+				mark = "  WORSE"
 			}
 			fmt.Fprintf(t, "%s\t%12.2f\t%12.2f\t%+6.1f %%%s\n", k, was, is, 100*(is-was)/math.Abs(was), mark)
 		case had:
@@ -83,7 +86,7 @@ func compare(w io.Writer, before, after map[string]any) error {
 		}
 	}
 	switch err := t.Flush(); {
-	case judged == 0:
+	case compared == 0:
 		return errors.New("the results have no figure in common")
 	case bad > 0:
 		return fmt.Errorf("worse by more than a tenth, or missing: %d", bad)

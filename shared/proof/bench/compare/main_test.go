@@ -37,7 +37,7 @@ func TestMarks(t *testing.T) {
 		}
 		var out strings.Builder
 		if err := run(&out, files); (err != nil) != c.fails || !strings.HasSuffix(strings.TrimSpace(out.String()), c.ends) {
-			t.Errorf("%+v: %v\n%s", c, err, &out)
+			t.Errorf("want %+v, but run returned %v and printed\n%s", c, err, &out)
 		}
 	}
 	if compare(io.Discard, nil, nil) == nil {
@@ -50,7 +50,7 @@ func TestDirectionsAreThoseOfTheGoals(t *testing.T) {
 	for k, g := range bench.Goals {
 		less, more := map[string]any{string(k): 1.0}, map[string]any{string(k): 2.0}
 		if (compare(io.Discard, less, more) != nil) != g.Most || (compare(io.Discard, more, less) == nil) != g.Most {
-			t.Errorf("%s is judged the wrong way", k)
+			t.Errorf("compare and the goal disagree on whether more of %s is better", k)
 		}
 	}
 }
