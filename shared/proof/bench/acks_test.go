@@ -60,7 +60,9 @@ func compareAcks(b *testing.B, live bool, each int) {
 		var acked, plain, ratios []float64
 		for i := range rounds[with] {
 			x, y := of(rounds[with][i]), of(rounds[without][i])
-			acked, plain, ratios = append(acked, x), append(plain, y), append(ratios, x/y)
+			acked = append(acked, x)
+			plain = append(plain, y)
+			ratios = append(ratios, x/y)
 		}
 		b.ReportMetric(middle(acked), unit+"-acks")
 		b.ReportMetric(middle(plain), unit+"-plain")

@@ -14,18 +14,17 @@ import (
 	peer "blindpost/shared/client/aelos"
 )
 
-// vessel is a boat with viewers, who all have a session with it. What they say is
-// sealed and opened as by real peers; the generator pays for that, the relay does
-// not.
-type vessel struct {
+// benchBoat is an Aelos boat with viewers, each of which has a session with it. Payloads are really
+// encrypted and decrypted, which costs the load generator time, but not the relay.
+type benchBoat struct {
 	// set once
-	clock   time.Time // durations are since then
+	clock   time.Time // origin of all durations
 	conn    *conn
-	viewers []*watcher
+	viewers []*benchViewer
 	// arrived has a token when a viewer has got something.
 	arrived chan struct{}
 
-	// owned by who publishes
+	// owned by the publishing goroutine
 	boat  *peer.Boat
 	tags  []peer.Tag
 	plain []byte
@@ -34,9 +33,9 @@ type vessel struct {
 	sent atomic.Uint64 // snapshots, each to all viewers
 }
 
-// watcher is a viewer of a vessel.
-type watcher struct {
-	of         *vessel
+// benchViewer is a viewer of a benchBoat.
+type benchViewer struct {
+	boat       *benchBoat
 	conn       *conn
 	end        *peer.Viewer // the reader's
 	plain      []byte       // the reader's
@@ -47,13 +46,13 @@ type watcher struct {
 	latency   histogram
 }
 
-// aelosMachine is either end.
+// aelosMachine is the protocol state machine of a boat or a viewer.
 type aelosMachine interface {
 	Receive(peer.Message) ([]peer.Message, peer.Event, error)
 }
 
-// say sends messages of a peer.
-func (c *conn) say(all ...peer.Message) error {
+// sendAelos sends messages of a peer.
+func (c *conn) sendAelos(all ...peer.Message) error {
 	var out []byte
 	for _, m := range all {
 		op := ws.OpBinary
@@ -65,8 +64,8 @@ func (c *conn) say(all ...peer.Message) error {
 	return c.write(out)
 }
 
-// until lets a peer receive until what is wanted has happened to it.
-func until[E peer.Event](c *conn, end aelosMachine) (E, error) {
+// awaitEvent feeds received messages to end, and sends its replies, until it reports an event of type E.
+func awaitEvent[E peer.Event](c *conn, end aelosMachine) (E, error) {
 	for {
 		var none E
 		text, data, err := c.message()
@@ -75,7 +74,7 @@ func until[E peer.Event](c *conn, end aelosMachine) (E, error) {
 		}
 		replies, e, err := end.Receive(peer.Message{Text: text, Data: data})
 		if err == nil {
-			err = c.say(replies...)
+			err = c.sendAelos(replies...)
 		}
 		if err != nil {
 			return none, err
@@ -94,32 +93,32 @@ func until[E peer.Event](c *conn, end aelosMachine) (E, error) {
 // tokenLife is longer than any measurement.
 const tokenLife = 24 * time.Hour
 
-// embark opens a connection of a peer and waits for its welcome.
-func (f *fleet) embark(end aelosMachine, hello func(token string) peer.Message, claims peer.Claims) (*conn, error) {
-	token, err := peer.Mint(f.target.AelosSecret, claims)
+// connectAelos opens a connection of a peer and waits for its welcome.
+func (pool *connPool) connectAelos(end aelosMachine, hello func(token string) peer.Message, claims peer.Claims) (*conn, error) {
+	token, err := peer.Mint(pool.target.AelosSecret, claims)
 	if err != nil {
 		return nil, err
 	}
-	c, err := f.dial(aelosPath)
+	c, err := pool.dial(aelosPath)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.say(hello(token)); err != nil {
+	if err := c.sendAelos(hello(token)); err != nil {
 		return nil, err
 	}
-	_, err = until[peer.Welcomed](c, end)
+	_, err = awaitEvent[peer.Welcomed](c, end)
 	return c, err
 }
 
-// vessel makes one with n viewers, whose snapshots have size bytes.
-func (f *fleet) vessel(clock time.Time, name string, n, size int, recordFrom *atomic.Int64) (*vessel, error) {
+// newBoat connects a boat with n viewers. Its snapshots have size bytes.
+func (pool *connPool) newBoat(clock time.Time, name string, n, size int, recordFrom *atomic.Int64) (*benchBoat, error) {
 	keys, err := peer.GenerateKeyPair(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	v := &vessel{clock: clock, plain: make([]byte, size), arrived: make(chan struct{}, 1)}
+	v := &benchBoat{clock: clock, plain: make([]byte, size), arrived: make(chan struct{}, 1)}
 	if _, err := rand.Read(v.plain); err != nil {
-		return nil, fmt.Errorf("failed to draw a snapshot: %w", err)
+		return nil, fmt.Errorf("failed to generate a snapshot: %w", err)
 	}
 	cfg := peer.BoatConfig{Keys: keys, Random: rand.Reader}
 	apps := make([]peer.KeyPair, n)
@@ -131,56 +130,56 @@ func (f *fleet) vessel(clock time.Time, name string, n, size int, recordFrom *at
 	}
 	v.boat = peer.NewBoat(cfg)
 	end := time.Now().Add(tokenLife)
-	if v.conn, err = f.embark(v.boat, v.boat.Hello, peer.BoatClaims("bench", name, end)); err != nil {
-		return nil, f.because(fmt.Errorf("boat: %w", err))
+	if v.conn, err = pool.connectAelos(v.boat, v.boat.Hello, peer.BoatClaims("bench", name, end)); err != nil {
+		return nil, pool.rootCause(fmt.Errorf("boat: %w", err))
 	}
 	for i := range apps {
-		w := &watcher{of: v, recordFrom: recordFrom}
+		w := &benchViewer{boat: v, recordFrom: recordFrom}
 		w.end = peer.NewViewer(peer.ViewerConfig{Keys: apps[i], Boat: keys.Public, Random: rand.Reader})
-		if w.conn, err = f.embark(w.end, w.end.Hello, peer.ViewerClaims("bench", fmt.Sprint("user-", i), name, end)); err != nil {
-			return nil, f.because(fmt.Errorf("viewer: %w", err))
+		if w.conn, err = pool.connectAelos(w.end, w.end.Hello, peer.ViewerClaims("bench", fmt.Sprint("user-", i), name, end)); err != nil {
+			return nil, pool.rootCause(fmt.Errorf("viewer: %w", err))
 		}
-		if _, err = until[peer.BoatIs](w.conn, w.end); err == nil {
-			if _, err = until[peer.Secured](v.conn, v.boat); err == nil {
-				_, err = until[peer.Secured](w.conn, w.end)
+		if _, err = awaitEvent[peer.BoatIs](w.conn, w.end); err == nil {
+			if _, err = awaitEvent[peer.Secured](v.conn, v.boat); err == nil {
+				_, err = awaitEvent[peer.Secured](w.conn, w.end)
 			}
 		}
 		if err != nil {
-			return nil, f.because(fmt.Errorf("handshake: %w", err))
+			return nil, pool.rootCause(fmt.Errorf("handshake: %w", err))
 		}
-		w.conn.within(0)
+		w.conn.setTimeout(0)
 		v.viewers = append(v.viewers, w)
 	}
 	v.tags = v.boat.Secured()
-	v.conn.within(0)
+	v.conn.setTimeout(0)
 	return v, nil
 }
 
-// launch begins to read.
-func (f *fleet) launch(v *vessel) {
-	f.background(func() error {
+// startReaders starts the read goroutines of a boat and its viewers.
+func (pool *connPool) startReaders(v *benchBoat) {
+	pool.background(func() error {
 		_, data, err := v.conn.message()
 		if err == nil {
-			err = unasked(data)
+			err = unexpectedControl(data)
 		}
 		return fmt.Errorf("boat: %w", err)
 	})
 	for _, w := range v.viewers {
-		f.background(w.receive)
+		pool.background(w.receive)
 	}
 }
 
-// unasked is an error about what a boat hears that has nothing to hear.
-func unasked(data []byte) error {
+// unexpectedControl returns the error for a frame to a publishing boat, which expects none.
+func unexpectedControl(data []byte) error {
 	c, err := peer.ParseControl(data)
 	if e, ok := c.(peer.Error); ok {
 		return fmt.Errorf("relay refused: %s", e.Code)
 	}
-	return errors.Join(fmt.Errorf("an unexpected frame has come (%T)", c), err)
+	return errors.Join(fmt.Errorf("received an unexpected frame (%T)", c), err)
 }
 
 // publish sends n snapshots at once, each to every viewer.
-func (v *vessel) publish(n int, due time.Duration) error {
+func (v *benchBoat) publish(n int, due time.Duration) error {
 	v.out = v.out[:0]
 	for range n {
 		binary.BigEndian.PutUint64(v.plain, v.sent.Add(1))
@@ -199,9 +198,9 @@ func (v *vessel) publish(n int, due time.Duration) error {
 	return v.conn.write(v.out)
 }
 
-// receive is a viewer. A snapshot that is lost fails it: what is measured is only
-// what a viewer that keeps up can see.
-func (w *watcher) receive() error {
+// receive reads a viewer's snapshots. A lost snapshot is an error, because only viewers that keep
+// up are measured.
+func (w *benchViewer) receive() error {
 	n := uint64(0)
 	for {
 		text, b, err := w.conn.message()
@@ -211,23 +210,24 @@ func (w *watcher) receive() error {
 		if text {
 			c, err := peer.ParseControl(b)
 			if status, ok := c.(peer.BoatStatus); ok && !status.Online {
-				continue // why it is gone, the boat knows better
+				continue // the boat's reader reports the cause
 			}
-			return errors.Join(fmt.Errorf("viewer: an unexpected frame has come (%T)", c), err)
+			return errors.Join(fmt.Errorf("viewer: received an unexpected frame (%T)", c), err)
 		}
 		t, plain, err := w.end.Open(w.plain[:0], b)
 		if err != nil {
 			return fmt.Errorf("viewer: %w", err)
 		}
 		w.plain = plain
-		if t != peer.Snapshot || len(plain) != len(w.of.plain) {
-			return errors.New("viewer: what came is no snapshot of ours")
+		if t != peer.Snapshot || len(plain) != len(w.boat.plain) {
+			return errors.New("viewer: received a payload that is not one of our snapshots")
 		}
 		if seq := binary.BigEndian.Uint64(plain); seq != n+1 {
-			return fmt.Errorf("viewer: snapshot %d has come after %d", seq, n)
+			return fmt.Errorf("viewer: snapshot %d arrived after %d", seq, n)
 		}
 		n++
-		due, now := time.Duration(binary.BigEndian.Uint64(plain[8:])), time.Since(w.of.clock)
+		due := time.Duration(binary.BigEndian.Uint64(plain[8:]))
+		now := time.Since(w.boat.clock)
 		if due >= time.Duration(w.recordFrom.Load()) {
 			w.latencyMu.Lock()
 			w.latency.add(now - due)
@@ -235,14 +235,14 @@ func (w *watcher) receive() error {
 		}
 		w.received.Store(n)
 		select {
-		case w.of.arrived <- struct{}{}:
+		case w.boat.arrived <- struct{}{}:
 		default:
 		}
 	}
 }
 
 // slowest is how many snapshots all viewers have.
-func (v *vessel) slowest() uint64 {
+func (v *benchBoat) slowest() uint64 {
 	n := v.sent.Load()
 	for _, w := range v.viewers {
 		n = min(n, w.received.Load())

@@ -26,20 +26,20 @@ const (
 func (s *partRun) broadcast(size int, keys AelosKeys) error {
 	var recordFrom atomic.Int64
 	recordFrom.Store(int64(measureNothing))
-	v, err := s.fleet.vessel(time.Now(), "one", s.cfg.Viewers, size, &recordFrom)
+	v, err := s.pool.newBoat(time.Now(), "one", s.cfg.Viewers, size, &recordFrom)
 	if err != nil {
 		return err
 	}
-	s.fleet.launch(v)
-	ctx, enough := context.WithCancel(s.fleet.ctx)
+	s.pool.startReaders(v)
+	ctx, enough := context.WithCancel(s.pool.ctx)
 	defer enough()
 	sender := make(chan struct{})
-	s.fleet.background(func() error { defer close(sender); return v.flood(ctx, size) })
-	if err := s.fleet.pause(s.cfg.Warmup); err != nil {
+	s.pool.background(func() error { defer close(sender); return v.flood(ctx, size) })
+	if err := s.pool.pause(s.cfg.Warmup); err != nil {
 		return err
 	}
 	watch := start(s.relay, s.name, s.cfg.Measure)
-	n, err := s.fleet.count(s.cfg.Measure, v.slowest)
+	n, err := s.pool.count(s.cfg.Measure, v.slowest)
 	l := watch.stop()
 	enough()
 	<-sender
@@ -48,11 +48,11 @@ func (s *partRun) broadcast(size int, keys AelosKeys) error {
 	}
 	s.out[keys.Rate] = l.perSecond(n)
 	s.out.cpuPer(keys.CPU, l, n*uint64(s.cfg.Viewers))
-	return s.fleet.landed([]*vessel{v})
+	return s.pool.awaitSnapshots([]*benchBoat{v})
 }
 
 // flood publishes as fast as the slowest viewer reads, until ctx ends.
-func (v *vessel) flood(ctx context.Context, size int) error {
+func (v *benchBoat) flood(ctx context.Context, size int) error {
 	window := uint64(max(min(snapshotsInFlight, bytesInFlight/size), 2))
 	batch := max(min(int(window)/4, publishBytes/(size*len(v.viewers))), 1)
 	for {
@@ -74,9 +74,9 @@ func (v *vessel) flood(ctx context.Context, size int) error {
 	}
 }
 
-// landed waits until all that was published has arrived.
-func (f *fleet) landed(all []*vessel) error {
-	return f.settle(func() error {
+// awaitSnapshots waits until all that was published has arrived.
+func (pool *connPool) awaitSnapshots(all []*benchBoat) error {
+	return pool.settle(func() error {
 		missing := uint64(0)
 		for _, v := range all {
 			missing += v.sent.Load() - v.slowest()
@@ -88,35 +88,35 @@ func (f *fleet) landed(all []*vessel) error {
 	})
 }
 
-// cruise measures many boats that publish a snapshot a second each, at moments of
+// manyBoats measures many boats that publish a snapshot a second each, at moments of
 // their own, to one viewer each.
-func (s *partRun) cruise() error {
+func (s *partRun) manyBoats() error {
 	var recordFrom atomic.Int64
 	recordFrom.Store(int64(measureNothing))
 	clock := time.Now()
-	all := make([]*vessel, s.cfg.Boats)
-	err := s.fleet.each(len(all), openers, func(i int) (err error) {
-		all[i], err = s.fleet.vessel(clock, fmt.Sprint("boat-", i), 1, s.cfg.SmallSnapshot, &recordFrom)
+	all := make([]*benchBoat, s.cfg.Boats)
+	err := s.pool.each(len(all), setupConcurrency, func(i int) (err error) {
+		all[i], err = s.pool.newBoat(clock, fmt.Sprint("boat-", i), 1, s.cfg.SmallSnapshot, &recordFrom)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	for _, v := range all {
-		s.fleet.launch(v)
+		s.pool.startReaders(v)
 	}
 	begin := time.Since(clock)
 	recordFrom.Store(int64(begin + s.cfg.Warmup))
 	watch := start(s.relay, s.name, s.cfg.Warmup+s.cfg.Measure)
-	err = s.fleet.each(pacers, pacers, func(i int) error {
-		var mine []*vessel
+	err = s.pool.each(pacers, pacers, func(i int) error {
+		var mine []*benchBoat
 		for k := i; k < len(all); k += pacers {
 			mine = append(mine, all[k])
 		}
-		return s.fleet.tick(clock, mine, begin, begin+s.cfg.Warmup+s.cfg.Measure)
+		return s.pool.tick(clock, mine, begin, begin+s.cfg.Warmup+s.cfg.Measure)
 	})
 	if err == nil {
-		err = s.fleet.landed(all)
+		err = s.pool.awaitSnapshots(all)
 	}
 	l := watch.stop()
 	if err != nil {
@@ -137,29 +137,29 @@ func (s *partRun) cruise() error {
 	return nil
 }
 
-// second is how often a boat publishes.
-const second = time.Second
+// publishInterval is how often a boat publishes.
+const publishInterval = time.Second
 
 // tick has each boat publish once a second, from a random moment in the first one
 // on, until all that was due before the end is sent, however late it is by then.
-func (f *fleet) tick(clock time.Time, boats []*vessel, begin, end time.Duration) error {
+func (pool *connPool) tick(clock time.Time, boats []*benchBoat, begin, end time.Duration) error {
 	type phase struct {
 		at   time.Duration
-		boat *vessel
+		boat *benchBoat
 	}
 	var order []phase
 	for _, v := range boats {
-		order = append(order, phase{time.Duration(rand.Int64N(int64(second))), v})
+		order = append(order, phase{time.Duration(rand.Int64N(int64(publishInterval))), v})
 	}
 	slices.SortFunc(order, func(a, b phase) int { return cmp.Compare(a.at, b.at) })
-	for round := begin; round < end; round += second {
+	for round := begin; round < end; round += publishInterval {
 		for _, p := range order {
 			due := round + p.at
 			if due >= end {
 				break
 			}
 			if wait := due - time.Since(clock); wait > 0 {
-				if err := f.pause(wait); err != nil {
+				if err := pool.pause(wait); err != nil {
 					return err
 				}
 			}

@@ -57,9 +57,9 @@ type brokerConn struct {
 	joined []byte // holds rest when an event spans frames
 }
 
-// enterBroker connects client n.
-func (f *fleet) enterBroker(b *Broker, n, size int) (*brokerConn, error) {
-	raw, err := f.dial(b.Path)
+// connectBroker connects client n.
+func (pool *connPool) connectBroker(b *Broker, n, size int) (*brokerConn, error) {
+	raw, err := pool.dial(b.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (f *fleet) enterBroker(b *Broker, n, size int) (*brokerConn, error) {
 			return nil, fmt.Errorf("failed to subscribe: %w", err)
 		}
 	}
-	c.within(0)
+	c.setTimeout(0)
 	return c, nil
 }
 
@@ -100,10 +100,10 @@ func (c *brokerConn) event() (EventKind, error) {
 
 func (c *brokerConn) take(payload []byte) error {
 	if len(payload) != c.size {
-		return fmt.Errorf("a message has come with %d bytes instead of %d", len(payload), c.size)
+		return fmt.Errorf("a message arrived with %d bytes instead of %d", len(payload), c.size)
 	}
 	if seq := (message{ciphertext: payload}).seq(); seq != c.seq+1 {
-		return fmt.Errorf("message %d has come after message %d", seq, c.seq)
+		return fmt.Errorf("message %d arrived after message %d", seq, c.seq)
 	}
 	c.seq++
 	return nil
@@ -111,7 +111,7 @@ func (c *brokerConn) take(payload []byte) error {
 
 // call sends a frame and waits for its answer.
 func (c *brokerConn) call(frame []byte) error {
-	c.within(callTime)
+	c.setTimeout(callTime)
 	err := c.write(frame)
 	for kind := Ignored; err == nil && kind != Answer; {
 		kind, err = c.event()
@@ -146,8 +146,8 @@ func (c *brokerConn) watch() error {
 	}
 }
 
-// letter makes the messages from client n to client n+1.
-func (b *Broker) letter(n, size int) (*letter, error) {
+// template makes the messages from client n to client n+1.
+func (b *Broker) template(n, size int) (*messageTemplate, error) {
 	payload := make([]byte, size)
 	_, _ = rand.Read(payload) // never fails
 	frame := b.Publish(n, n+1, payload)
@@ -155,35 +155,36 @@ func (b *Broker) letter(n, size int) (*letter, error) {
 	if at < 0 {
 		return nil, errors.New("the protocol does not carry a payload unchanged")
 	}
-	return &letter{frame: frame, ciphertext: frame[at : at+size], nonce: make([]byte, skald.NonceSize)}, nil
+	return &messageTemplate{frame: frame, ciphertext: frame[at : at+size], nonce: make([]byte, skald.NonceSize)}, nil
 }
 
-// openLive is the function of that name for a broker.
-func (b *Broker) openLive(f *fleet, n, size int) (*liveRun, error) {
-	r := &liveRun{fleet: f, pairs: make([]*pair, n), clock: time.Now()}
-	return r, f.each(n, openers, func(i int) error {
-		from, errFrom := f.enterBroker(b, 2*i, size)
-		to, errTo := f.enterBroker(b, 2*i+1, size)
-		l, err := b.letter(2*i, size)
+// openLive is the broker's counterpart of the function openLive.
+func (b *Broker) openLive(pool *connPool, n, size int) (*liveRun, error) {
+	r := &liveRun{pool: pool, pairs: make([]*pair, n), clock: time.Now()}
+	return r, pool.each(n, setupConcurrency, func(i int) error {
+		from, errFrom := pool.connectBroker(b, 2*i, size)
+		to, errTo := pool.connectBroker(b, 2*i+1, size)
+		l, err := b.template(2*i, size)
 		if err := errors.Join(errFrom, errTo, err); err != nil {
 			return err
 		}
 		r.pairs[i] = &pair{
 			agent: from.conn, client: to.conn, clock: r.clock, looping: &r.looping, recordFrom: &r.recordFrom,
-			window: pairWindow(n), letter: l,
+			window: pairWindow(n), template: l,
 		}
-		f.background(from.watch)
-		f.background(func() error { return to.receive(r.pairs[i]) })
+		pool.background(from.watch)
+		pool.background(func() error { return to.receive(r.pairs[i]) })
 		return nil
 	})
 }
 
-// openDurable is the function of that name for a broker.
-func (b *Broker) openDurable(f *fleet, n, size int) (durableRun, error) {
-	senders, letters := make([]*brokerConn, n), make([]*letter, n)
-	err := f.each(n, openers, func(i int) (err error) {
-		if letters[i], err = b.letter(2*i, size); err == nil {
-			senders[i], err = f.enterBroker(b, 2*i, size)
+// openDurable is the broker's counterpart of the function openDurable.
+func (b *Broker) openDurable(pool *connPool, n, size int) (durableRun, error) {
+	senders := make([]*brokerConn, n)
+	templates := make([]*messageTemplate, n)
+	err := pool.each(n, setupConcurrency, func(i int) (err error) {
+		if templates[i], err = b.template(2*i, size); err == nil {
+			senders[i], err = pool.connectBroker(b, 2*i, size)
 		}
 		return err
 	})
@@ -191,21 +192,21 @@ func (b *Broker) openDurable(f *fleet, n, size int) (durableRun, error) {
 		return durableRun{}, err
 	}
 	fetch := func(i int) error {
-		c, err := f.enterBroker(b, 2*i+1, size)
+		c, err := pool.connectBroker(b, 2*i+1, size)
 		if err != nil {
 			return err
 		}
 		err = c.call(appendFrame(nil, ws.OpBinary, b.Fetch(2*i+1)))
-		for err == nil && c.seq < letters[i].seq {
+		for err == nil && c.seq < templates[i].seq {
 			_, err = c.event()
 		}
 		if err != nil {
-			return fmt.Errorf("fetching client, with %d of %d messages: %w", c.seq, letters[i].seq, err)
+			return fmt.Errorf("fetching client, with %d of %d messages: %w", c.seq, templates[i].seq, err)
 		}
 		return nil
 	}
 	return durableRun{
-		store: func(i int) error { return senders[i].call(letters[i].append(nil, 0)) },
-		check: func() error { return f.each(n, openers, fetch) },
+		store: func(i int) error { return senders[i].call(templates[i].append(nil, 0)) },
+		check: func() error { return pool.each(n, setupConcurrency, fetch) },
 	}, senders[0].call(appendFrame(nil, ws.OpBinary, b.CreateStore(0)))
 }

@@ -11,9 +11,9 @@ import (
 )
 
 // A million pairings would take an hour. So a large database is made of copies of what the relay
-// has written for some real households. A copy differs in the second eight digits of its namespace.
+// has written for some real pairs. A copy differs in the second eight digits of its namespace.
 // It therefore sorts beside its original: the file is written in the order of its keys, and the
-// real households lie far apart in it.
+// real pairs lie far apart in it.
 
 // namespaceInKey finds the first digits of a namespace, in the name of a group or of a lane.
 var namespaceInKey = regexp.MustCompile(`(?:skald/|~)([0-9a-f]{16})`)
@@ -33,30 +33,33 @@ func cloneName(name []byte, n int) []byte {
 	return fmt.Appendf(nil, "%s%08x%s", name[:8], n, name[16:])
 }
 
-// stretch is neighbouring keys of one namespace, or one key of none.
-type stretch struct {
+// keyRun is a run of adjacent keys of one namespace, or a single key that belongs to none.
+type keyRun struct {
 	name         []byte
 	keys, values [][]byte
 }
 
-func stretches(b *bbolt.Bucket) (all []stretch) {
+func keyRuns(b *bbolt.Bucket) (all []keyRun) {
 	var last []byte
 	c := b.Cursor()
 	for k, v := c.First(); k != nil; k, v = c.Next() {
 		var name, start []byte
 		if at := namespaceInKey.FindSubmatchIndex(k); at != nil {
-			name, start = k[at[2]:at[3]], k[:at[3]]
+			name = k[at[2]:at[3]]
+			start = k[:at[3]]
 		}
 		if name == nil || !bytes.Equal(start, last) {
-			all, last = append(all, stretch{name: name}), start
+			all = append(all, keyRun{name: name})
+			last = start
 		}
 		s := &all[len(all)-1]
-		s.keys, s.values = append(s.keys, k), append(s.values, v)
+		s.keys = append(s.keys, k)
+		s.values = append(s.values, v)
 	}
 	return all
 }
 
-// cloneDatabase writes a database that has each namespace of another one so many times.
+// cloneDatabase writes a database with the given number of copies of each namespace in from.
 func cloneDatabase(ctx context.Context, from, to string, times int) error {
 	src, err := bbolt.Open(from, 0o600, &bbolt.Options{ReadOnly: true, Timeout: callTime})
 	if err != nil {
@@ -69,7 +72,7 @@ func cloneDatabase(ctx context.Context, from, to string, times int) error {
 	}
 	err = src.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
-			for left := stretches(b); ; {
+			for left := keyRuns(b); ; {
 				err := dst.Update(func(tx *bbolt.Tx) (err error) {
 					left, err = cloneSome(tx, name, left, times)
 					return errors.Join(err, ctx.Err())
@@ -83,8 +86,8 @@ func cloneDatabase(ctx context.Context, from, to string, times int) error {
 	return errors.Join(err, dst.Sync(), dst.Close())
 }
 
-// cloneSome writes the first stretches, and returns the others.
-func cloneSome(tx *bbolt.Tx, bucket []byte, left []stretch, times int) ([]stretch, error) {
+// cloneSome writes the copies of about cloneBatch keys, and returns the remaining runs.
+func cloneSome(tx *bbolt.Tx, bucket []byte, left []keyRun, times int) ([]keyRun, error) {
 	b, err := tx.CreateBucketIfNotExists(bucket)
 	if err != nil {
 		return nil, err

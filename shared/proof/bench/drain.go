@@ -11,13 +11,13 @@ import (
 // that waited for it, in order, and the relay has taken note.
 func (r *storedRun) drain(relay Relay, what string) (n uint64, l lap, err error) {
 	for _, b := range r.boxes {
-		r.fleet.watch("storing agent", b.agentConn)
+		r.pool.watch("storing agent", b.agentConn)
 	}
 	n = r.total()
 	expect := time.Duration(n) * 50 * time.Microsecond
 	conns := make([]*conn, len(r.boxes))
 	watch := start(relay, what, min(max(expect, time.Second), 10*time.Second))
-	err = r.fleet.each(len(r.boxes), rush, func(i int) (err error) {
+	err = r.pool.each(len(r.boxes), measuredConcurrency, func(i int) (err error) {
 		conns[i], err = r.drainOne(r.boxes[i])
 		return err
 	})
@@ -25,23 +25,23 @@ func (r *storedRun) drain(relay Relay, what string) (n uint64, l lap, err error)
 	if err != nil {
 		return 0, lap{}, err
 	}
-	if err := r.fleet.leaveAll(conns); err != nil {
+	if err := r.pool.leaveAll(conns); err != nil {
 		return 0, lap{}, err
 	}
-	return n, l, r.fleet.each(len(r.boxes), openers, func(i int) error { return r.lookAgain(r.boxes[i]) })
+	return n, l, r.pool.each(len(r.boxes), setupConcurrency, func(i int) error { return r.checkEmpty(r.boxes[i]) })
 }
 
 // drainOne connects one client and empties its mailbox.
 func (r *storedRun) drainOne(b *mailbox) (*conn, error) {
-	c, err := r.fleet.enterClient(b.household)
+	c, err := r.pool.connectClient(b.pairedAgent)
 	if err != nil {
 		return nil, err
 	}
 	d := &drainer{conn: c, reader: reader{from: b.agent.PublicKey(), size: r.size}, want: b.stored.Load()}
 	if err := d.run(); err != nil {
-		return nil, r.fleet.because(fmt.Errorf("draining client, with %d of %d messages: %w", d.reader.seq, d.want, err))
+		return nil, r.pool.rootCause(fmt.Errorf("draining client, with %d of %d messages: %w", d.reader.seq, d.want, err))
 	}
-	c.within(0)
+	c.setTimeout(0)
 	return c, nil
 }
 
@@ -60,14 +60,13 @@ func (d *drainer) run() error {
 		}
 	}
 	for {
-		d.conn.within(callTime)
+		d.conn.setTimeout(callTime)
 		op, payload, err := d.conn.read()
 		if err != nil {
 			return err
 		}
 		if op == ws.OpPing {
-			// The pong, which is sent, confirms. An empty ping is one that
-			// keeps connections alive.
+			// read has already sent the pong, which confirms the messages. An empty ping is only a keepalive.
 			if d.reader.seq == d.want && len(payload) > 0 && !d.asked {
 				err = d.ask()
 			}
@@ -82,7 +81,7 @@ func (d *drainer) run() error {
 	}
 }
 
-// ask asks for an answer that says that all before it has been handled.
+// ask sends a request whose answer shows that the relay has handled the earlier frames.
 func (d *drainer) ask() error {
 	d.asked = true
 	return d.conn.send(presenceRequest())
@@ -97,19 +96,19 @@ func (d *drainer) other(b []byte) (bool, error) {
 	case isPresenceList(f) && d.asked:
 		return true, nil
 	case f.GetPresenceEvent() == nil:
-		return false, fmt.Errorf("an unexpected frame has come (%T)", f.GetFrame())
+		return false, fmt.Errorf("received an unexpected frame (%T)", f.GetFrame())
 	}
 	return false, nil
 }
 
-// lookAgain connects the client once more: its mailbox must be empty.
-func (r *storedRun) lookAgain(b *mailbox) error {
-	c, err := r.fleet.enterClient(b.household)
+// checkEmpty connects the client once more: its mailbox must be empty.
+func (r *storedRun) checkEmpty(b *mailbox) error {
+	c, err := r.pool.connectClient(b.pairedAgent)
 	if err != nil {
 		return err
 	}
-	defer r.fleet.leave(c)
-	c.within(callTime)
+	defer r.pool.leave(c)
+	c.setTimeout(callTime)
 	if err := c.barrier(); err != nil {
 		return fmt.Errorf("a mailbox was drained and is not empty: %w", err)
 	}

@@ -49,7 +49,8 @@ func TestQuantilesAreThoseOfTheValues(t *testing.T) {
 		slices.Sort(values)
 		for _, q := range []float64{0, 0.01, 0.5, 0.9, 0.99, 0.999, 1} {
 			rank := max(int(math.Ceil(q*float64(n))), 1)
-			exact, got := values[rank-1], h.quantile(q)
+			exact := values[rank-1]
+			got := h.quantile(q)
 			if got < exact || float64(got-exact) > max(1024, float64(exact)/32) {
 				t.Errorf("%d values: quantile %v is %v, want %v", n, q, got, exact)
 			}
@@ -63,6 +64,6 @@ func TestQuantilesAreThoseOfTheValues(t *testing.T) {
 func TestNothingHasNoQuantile(t *testing.T) {
 	var h histogram
 	if got := h.quantile(0.99); got != 0 {
-		t.Errorf("got %v, want 0", got)
+		t.Errorf("quantile of an empty histogram = %v, want 0", got)
 	}
 }

@@ -22,25 +22,25 @@ const (
 	quietShare = 0.02
 )
 
-var errNoUsage = errors.New("failed to measure memory: this system does not tell what a process uses")
+var errNoUsage = errors.New("failed to measure memory: this system does not report the resource usage of a process")
 
 // idle measures what n idle connections cost: agents, each in a namespace of its
 // own that is new. The relay has just been started. Nothing makes it tidy up; it
 // is given time to fall quiet, patience at most.
-func (f *fleet) idle(relay Relay, what string, n int, patience time.Duration) (idleResult, error) {
+func (pool *connPool) idle(relay Relay, what string, n int, patience time.Duration) (idleResult, error) {
 	before, ok := relay.Usage()
 	if !ok {
 		return idleResult{}, errNoUsage
 	}
-	if err := f.enterIdle(n); err != nil {
+	if err := pool.connectIdle(n); err != nil {
 		return idleResult{}, err
 	}
-	after, err := f.quiet(relay, patience)
+	after, err := pool.quiet(relay, patience)
 	if err != nil {
 		return idleResult{}, err
 	}
 	relay.Measuring(what, 0)()
-	if err := context.Cause(f.ctx); err != nil { // its memory would be missing
+	if err := context.Cause(pool.ctx); err != nil { // its memory would be missing
 		return idleResult{}, fmt.Errorf("an idle connection has ended: %w", err)
 	}
 	per := func(a, b int64) float64 { return float64(a-b) / float64(n) }
@@ -50,24 +50,24 @@ func (f *fleet) idle(relay Relay, what string, n int, patience time.Duration) (i
 	}, nil
 }
 
-// enterIdle connects n new agents that only answer pings.
-func (f *fleet) enterIdle(n int) error {
-	ids, err := f.agents(n)
+// connectIdle connects n new agents that only answer pings.
+func (pool *connPool) connectIdle(n int) error {
+	ids, err := pool.agents(n)
 	if err != nil {
 		return err
 	}
-	return f.each(n, openers, func(i int) error {
-		c, err := f.enter(skald.AgentAuth(ids[i]))
+	return pool.each(n, setupConcurrency, func(i int) error {
+		c, err := pool.connect(skald.AgentAuth(ids[i]))
 		if err == nil {
-			f.watch("idle agent", c)
+			pool.watch("idle agent", c)
 		}
 		return err
 	})
 }
 
-// quiet waits until the relay does next to nothing and its memory stays as it is,
-// and returns what it uses then; when patience is over, what it uses by then.
-func (f *fleet) quiet(relay Relay, patience time.Duration) (Usage, error) {
+// quiet waits until the relay is nearly idle and its memory is stable, or until patience has
+// passed. It returns the usage at that time.
+func (pool *connPool) quiet(relay Relay, patience time.Duration) (Usage, error) {
 	var last []Usage
 	for end := time.Now().Add(patience); ; {
 		u, ok := relay.Usage()
@@ -86,7 +86,7 @@ func (f *fleet) quiet(relay Relay, patience time.Duration) (Usage, error) {
 		if time.Now().After(end) {
 			return u, nil
 		}
-		if err := f.pause(quietStep); err != nil {
+		if err := pool.pause(quietStep); err != nil {
 			return Usage{}, err
 		}
 	}

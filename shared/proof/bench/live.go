@@ -13,32 +13,32 @@ const (
 	// inFlight is how many messages are on their way at most while the
 	// throughput is measured, in all pairs together; a pair has its share of
 	// that, but within bounds.
-	inFlight      = 4096
-	pairInFlight  = 64
-	pairInFlight0 = 4
+	inFlight        = 4096
+	maxPairInFlight = 64
+	minPairInFlight = 4
 )
 
 // pairWindow is how many messages each of n pairs has in flight.
-func pairWindow(n int) int { return min(max(inFlight/n, pairInFlight0), pairInFlight) }
+func pairWindow(n int) int { return min(max(inFlight/n, minPairInFlight), maxPairInFlight) }
 
 // pair sends live messages from an agent to its client.
 type pair struct {
 	// set once
 	agent, client *conn
-	clock         time.Time // durations are since then
+	clock         time.Time // origin of all durations
 	window        int
 	looping       *atomic.Bool  // each message that arrives lets another one be sent
 	recordFrom    *atomic.Int64 // latencies of messages that were due before are not counted
 
 	// guarded by sendMu
-	sendMu sync.Mutex
-	letter *letter
-	out    []byte
-	credit int
+	sendMu   sync.Mutex
+	template *messageTemplate
+	out      []byte
+	credit   int
 
 	sent, received atomic.Uint64
 
-	// owned by the reader, but latency, which is guarded by latencyMu
+	// owned by the reader, except for latency, which is guarded by latencyMu
 	reader    reader
 	dues      []time.Duration
 	latencyMu sync.Mutex
@@ -55,7 +55,7 @@ func (p *pair) send(n int, due time.Duration) error {
 func (p *pair) sendLocked(n int, due time.Duration) error {
 	p.out = p.out[:0]
 	for range n {
-		p.out = p.letter.append(p.out, due)
+		p.out = p.template.append(p.out, due)
 	}
 	p.sent.Add(uint64(n))
 	return p.agent.write(p.out)
@@ -70,11 +70,12 @@ func (p *pair) arrived(n int) error {
 	if p.credit < max(p.window/4, 1) {
 		return nil
 	}
-	n, p.credit = p.credit, 0
+	n = p.credit
+	p.credit = 0
 	return p.sendLocked(n, time.Since(p.clock))
 }
 
-// receive is the client.
+// receive is the client's read loop.
 func (p *pair) receive() error {
 	for {
 		b, err := p.client.next()
@@ -97,7 +98,7 @@ func (p *pair) receive() error {
 	}
 }
 
-// count takes note of what has come in one piece.
+// count records the messages that arrived in one read, and sends new ones if the run is looping.
 func (p *pair) count() error {
 	n := len(p.dues)
 	from := time.Duration(p.recordFrom.Load())
@@ -123,12 +124,12 @@ func unexpected(b []byte) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("an unexpected frame has come (%T)", f.GetFrame())
+	return fmt.Errorf("received an unexpected frame (%T)", f.GetFrame())
 }
 
 // liveRun is a number of pairs.
 type liveRun struct {
-	fleet      *fleet
+	pool       *connPool
 	pairs      []*pair
 	clock      time.Time
 	looping    atomic.Bool
@@ -136,31 +137,31 @@ type liveRun struct {
 }
 
 // openLive connects n pairs.
-func openLive(f *fleet, n, size int) (*liveRun, error) {
-	households, err := f.pairUpAll(n)
+func openLive(pool *connPool, n, size int) (*liveRun, error) {
+	paired, err := pool.pairUpAll(n)
 	if err != nil {
 		return nil, err
 	}
-	r := &liveRun{fleet: f, pairs: make([]*pair, n), clock: time.Now()}
-	err = f.each(n, openers, func(i int) error {
-		h := households[i]
-		c, err := f.enterClient(h)
+	r := &liveRun{pool: pool, pairs: make([]*pair, n), clock: time.Now()}
+	err = pool.each(n, setupConcurrency, func(i int) error {
+		h := paired[i]
+		c, err := pool.connectClient(h)
 		if err != nil {
 			return err
 		}
-		c.within(callTime)
+		c.setTimeout(callTime)
 		if err := c.barrier(); err != nil { // from here on it takes live messages
 			return err
 		}
-		c.within(0)
-		l, err := newLetter(h.client.PublicKey(), size, true, skald.AgentToClient)
+		c.setTimeout(0)
+		l, err := newMessageTemplate(h.client.PublicKey(), size, true, skald.AgentToClient)
 		if err != nil {
 			return err
 		}
 		r.pairs[i] = &pair{
 			agent: h.agentConn, client: c, clock: r.clock, looping: &r.looping, recordFrom: &r.recordFrom,
-			window: pairWindow(n),
-			letter: l, reader: reader{from: h.agent.PublicKey(), size: size},
+			window:   pairWindow(n),
+			template: l, reader: reader{from: h.agent.PublicKey(), size: size},
 		}
 		return nil
 	})
@@ -168,8 +169,8 @@ func openLive(f *fleet, n, size int) (*liveRun, error) {
 		return nil, err
 	}
 	for _, p := range r.pairs {
-		f.watch("live agent", p.agent)
-		f.background(p.receive)
+		pool.watch("live agent", p.agent)
+		pool.background(p.receive)
 	}
 	return r, nil
 }
@@ -192,18 +193,18 @@ func (r *liveRun) sent() (n uint64) {
 func (r *liveRun) throughput(relay Relay, what string, warmup, measure time.Duration) (n uint64, l lap, err error) {
 	r.recordFrom.Store(int64(measureNothing))
 	r.looping.Store(true)
-	err = r.fleet.each(len(r.pairs), openers, func(i int) error {
+	err = r.pool.each(len(r.pairs), setupConcurrency, func(i int) error {
 		p := r.pairs[i]
 		return p.send(p.window, 0)
 	})
 	if err != nil {
 		return 0, lap{}, err
 	}
-	if err := r.fleet.pause(warmup); err != nil {
+	if err := r.pool.pause(warmup); err != nil {
 		return 0, lap{}, err
 	}
 	watch := start(relay, what, measure)
-	n, err = r.fleet.count(measure, r.received)
+	n, err = r.pool.count(measure, r.received)
 	l = watch.stop()
 	r.looping.Store(false)
 	if err != nil {
@@ -216,8 +217,9 @@ const measureNothing = time.Duration(1<<63 - 1)
 
 // settle waits until all that was sent has arrived.
 func (r *liveRun) settle() error {
-	return r.fleet.settle(func() error {
-		sent, received := r.sent(), r.received()
+	return r.pool.settle(func() error {
+		sent := r.sent()
+		received := r.received()
 		if received == sent && sent == r.sent() {
 			return nil
 		}

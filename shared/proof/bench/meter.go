@@ -53,7 +53,8 @@ func startPart(r Relay) *stopwatch {
 
 func (w *stopwatch) begin() *stopwatch {
 	u, _ := w.relay.Usage()
-	w.cpu, w.at = u.CPU, time.Now()
+	w.cpu = u.CPU
+	w.at = time.Now()
 	return w
 }
 

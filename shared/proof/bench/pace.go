@@ -16,7 +16,7 @@ func (r *liveRun) latency(relay Relay, what string, rate float64, burst int, war
 	begin := time.Since(r.clock)
 	r.recordFrom.Store(int64(begin + warmup))
 	watch := start(relay, what, warmup+measure)
-	err := r.fleet.each(pacers, pacers, func(i int) error {
+	err := r.pool.each(pacers, pacers, func(i int) error {
 		var mine []*pair
 		for k := i; k < len(r.pairs); k += pacers {
 			mine = append(mine, r.pairs[k])
@@ -48,9 +48,9 @@ func (r *liveRun) latencies() (all histogram) {
 // pace sends one burst after another until all that was due before the end is
 // sent, however late it is by then.
 func (r *liveRun) pace(pairs []*pair, at, end time.Duration, gap float64, burst int) error {
-	for at := range moments(at, time.Duration(r.recordFrom.Load()), end, gap) {
+	for at := range sendTimes(at, time.Duration(r.recordFrom.Load()), end, gap) {
 		if wait := at - time.Since(r.clock); wait > 0 {
-			if err := r.fleet.pause(wait); err != nil {
+			if err := r.pool.pause(wait); err != nil {
 				return err
 			}
 		}
@@ -61,13 +61,13 @@ func (r *liveRun) pace(pairs []*pair, at, end time.Duration, gap float64, burst 
 	return nil
 }
 
-// moments are random times between at and end, gap nanoseconds apart on average. At least one
+// sendTimes are random times between at and end, gap nanoseconds apart on average. At least one
 // lies after from: at a low rate a short measurement would otherwise have no sample.
-func moments(at, from, end time.Duration, gap float64) iter.Seq[time.Duration] {
+func sendTimes(at, from, end time.Duration, gap float64) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
 		for sampled := false; ; sampled = at >= from {
 			at += time.Duration(rand.ExpFloat64() * gap)
-			if at >= end && sampled || !yield(min(at, end)) {
+			if (at >= end && sampled) || !yield(min(at, end)) {
 				return
 			}
 		}

@@ -68,9 +68,9 @@ func TestLatencyTellsOfAStall(t *testing.T) {
 	target := relay.Target()
 	var gate *sync.RWMutex
 	target.Addr, gate = gatedProxy(t, target.Addr)
-	f := newFleet(t.Context(), target)
-	defer f.end()
-	r, err := openLive(f, 4, 64)
+	pool := newConnPool(t.Context(), target)
+	defer pool.end()
+	r, err := openLive(pool, 4, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,9 +113,9 @@ func TestLatencyLeavesTheWarmUpOut(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	f := newFleet(t.Context(), relay.Target())
-	defer f.end()
-	r, err := openLive(f, 1, 64)
+	pool := newConnPool(t.Context(), relay.Target())
+	defer pool.end()
+	r, err := openLive(pool, 1, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,9 +133,9 @@ func TestEveryMeasurementHasASample(t *testing.T) {
 	const from, end = time.Second, 2 * time.Second
 	for _, gap := range []time.Duration{time.Millisecond, time.Second, time.Hour} {
 		for range 100 {
-			due := slices.Collect(moments(0, from, end, float64(gap)))
+			due := slices.Collect(sendTimes(0, from, end, float64(gap)))
 			if len(due) == 0 || slices.Max(due) < from || slices.Max(due) > end {
-				t.Fatalf("with a gap of %v, these are due: %v", gap, due)
+				t.Fatalf("sendTimes with a gap of %v = %v, want the last between %v and %v", gap, due, from, end)
 			}
 		}
 	}

@@ -11,13 +11,13 @@ import (
 // Live measures the rate and the CPU time of live messages between some pairs, as [Run] does. The
 // server is a broker, or a relay if b is nil. It fails unless every message arrives, in order.
 func Live(ctx context.Context, cfg Config, server Relay, b *Broker, pairs int, keys LiveKeys) (Report, error) {
-	f := newFleet(ctx, server.Target())
-	defer f.end()
+	pool := newConnPool(ctx, server.Target())
+	defer pool.end()
 	open := openLive
 	if b != nil {
 		open = b.openLive
 	}
-	r, err := open(f, pairs, cfg.MessageBytes)
+	r, err := open(pool, pairs, cfg.MessageBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -51,18 +51,18 @@ type Pusher interface {
 // of one message before they send the next. It sends a fixed number, so that servers of different
 // speed end with the same amount of data. The server is a broker, or a relay if b is nil.
 func Durable(ctx context.Context, cfg Config, server Relay, b *Broker, perSender int) (Report, error) {
-	f := newFleet(ctx, server.Target())
-	defer f.end()
+	pool := newConnPool(ctx, server.Target())
+	defer pool.end()
 	open := openDurable
 	if b != nil {
 		open = b.openDurable
 	}
-	r, err := open(f, cfg.Senders, cfg.MessageBytes)
+	r, err := open(pool, cfg.Senders, cfg.MessageBytes)
 	if err != nil {
 		return nil, err
 	}
 	send := func(messages int) error {
-		return f.each(cfg.Senders, cfg.Senders, func(i int) error {
+		return pool.each(cfg.Senders, cfg.Senders, func(i int) error {
 			for range messages {
 				if err := r.store(i); err != nil {
 					return fmt.Errorf("failed to store a message: %w", err)
@@ -81,7 +81,8 @@ func Durable(ctx context.Context, cfg Config, server Relay, b *Broker, perSender
 	if err := send(perSender); err != nil {
 		return nil, err
 	}
-	l, n := watch.stop(), uint64(cfg.Senders*perSender)
+	l := watch.stop()
+	n := uint64(cfg.Senders * perSender)
 	out := Report{StoredRate: l.perSecond(n)}
 	if err := awaitPushes(ctx, server, cfg.Senders*(durableWarmup+perSender)); err != nil {
 		return nil, err
@@ -98,21 +99,21 @@ func awaitPushes(ctx context.Context, server Relay, count int) error {
 }
 
 // openDurable connects n agents with acknowledged delivery.
-func openDurable(f *fleet, n, size int) (durableRun, error) {
-	r, err := openStored(f, n, size)
+func openDurable(pool *connPool, n, size int) (durableRun, error) {
+	r, err := openStored(pool, n, size)
 	if err != nil {
 		return durableRun{}, err
 	}
-	err = f.each(n, openers, func(i int) (err error) {
+	err = pool.each(n, setupConcurrency, func(i int) (err error) {
 		b := r.boxes[i]
-		f.leave(b.agentConn)
-		b.agentConn, err = f.enter(offerAcks(skald.AgentAuth(b.agent)))
+		pool.leave(b.agentConn)
+		b.agentConn, err = pool.connect(offerAcks(skald.AgentAuth(b.agent)))
 		return err
 	})
 	return durableRun{
 		store: func(i int) error { return r.boxes[i].storeAcknowledged() },
 		check: func() error {
-			return f.each(n, openers, func(i int) error {
+			return pool.each(n, setupConcurrency, func(i int) error {
 				_, err := r.drainOne(r.boxes[i])
 				return err
 			})
@@ -132,13 +133,13 @@ func offerAcks(auth skald.AuthFunc) skald.AuthFunc {
 
 // storeAcknowledged sends one message in an envelope and waits for its result.
 func (b *mailbox) storeAcknowledged() error {
-	b.letter.append(nil, 0) // numbers the frame
-	m, err := decode(b.letter.frame)
+	b.template.append(nil, 0) // numbers the frame
+	m, err := decode(b.template.frame)
 	if err != nil {
 		return err
 	}
-	id := b.letter.seq
-	b.agentConn.within(callTime)
+	id := b.template.seq
+	b.agentConn.setTimeout(callTime)
 	envelope := &skaldpb.Envelope{Number: id, Stream: 1, Entries: []*skaldpb.Entry{{Frame: m, Id: id}}}
 	if err := b.agentConn.send(&skaldpb.RelayFrame{Envelope: envelope}); err != nil {
 		return err

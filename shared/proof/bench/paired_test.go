@@ -14,7 +14,7 @@ func TestDurableStoresAndReadsBack(t *testing.T) {
 	}
 	r, err := Durable(t.Context(), Config{Senders: 2, MessageBytes: 256}, relay, nil, 3)
 	if errStop := relay.Stop(); err != nil || errStop != nil || !(r[StoredRate] > 0) {
-		t.Errorf("got %v, %v, and at the end %v", r, err, errStop)
+		t.Errorf("Durable = %v, %v, and Stop = %v; want a positive rate and no errors", r, err, errStop)
 	}
 }
 
@@ -27,9 +27,9 @@ func TestBrokerDeliveriesAreChecked(t *testing.T) {
 		return Event{Delivery, stream[:stampSize]}, stampSize, nil
 	}}
 	for want, numbers := range map[string][]uint64{
-		"closed the connection":              {1, 2, 3},
-		"message 3 has come after message 1": {1, 3},
-		"message 2 has come after message 2": {1, 2, 2},
+		"closed the connection":             {1, 2, 3},
+		"message 3 arrived after message 1": {1, 3},
+		"message 2 arrived after message 2": {1, 2, 2},
 	} {
 		var stream, frames []byte
 		for _, n := range numbers {

@@ -19,7 +19,7 @@ func (c *conn) send(f *skaldpb.RelayFrame) error {
 	return c.write(appendFrame(nil, ws.OpBinary, b))
 }
 
-// decode reads a frame and makes an error frame an error.
+// decode decodes a frame, and turns an Error or an AuthError into a Go error.
 func decode(b []byte) (*skaldpb.RelayFrame, error) {
 	f := &skaldpb.RelayFrame{}
 	if err := proto.Unmarshal(b, f); err != nil {
@@ -34,8 +34,7 @@ func decode(b []byte) (*skaldpb.RelayFrame, error) {
 	return f, nil
 }
 
-// await returns the next frame that is no news about others; it must be the one
-// that is wanted.
+// await skips presence events and returns the next frame, which must satisfy is.
 func (c *conn) await(what string, is func(*skaldpb.RelayFrame) bool) (*skaldpb.RelayFrame, error) {
 	for {
 		b, err := c.next()
@@ -50,7 +49,7 @@ func (c *conn) await(what string, is func(*skaldpb.RelayFrame) bool) (*skaldpb.R
 			return f, nil
 		}
 		if f.GetPresenceEvent() == nil {
-			return nil, fmt.Errorf("failed to wait for %s: another frame has come (%T)", what, f.GetFrame())
+			return nil, fmt.Errorf("failed to wait for %s: received another frame (%T)", what, f.GetFrame())
 		}
 	}
 }

@@ -29,10 +29,10 @@ const pipeMessage = 64 << 10
 // senders is how many goroutines keep the pipes busy.
 const senders = 4
 
-// pipesOfOne is how many pipes a namespace may have.
-const pipesOfOne = 8
+// pipesPerNamespace is how many pipes a namespace may have.
+const pipesPerNamespace = 8
 
-// stream is one way through a pipe, or through a proxy.
+// stream is one direction of a pipe, or of a proxy.
 type stream struct {
 	from, to *conn
 	piece    []byte // what is sent again and again
@@ -48,8 +48,8 @@ func (s *stream) send() error {
 	}
 }
 
-// sendInTurn keeps some streams busy from one goroutine: 200 that never block would keep the
-// live messages that are measured, in the same process, from their processor.
+// sendInTurn keeps some streams busy from one goroutine. With one goroutine each, 200 streams that
+// never block would starve the live messages that this process measures.
 func sendInTurn(streams []*stream) error {
 	for {
 		for _, s := range streams {
@@ -61,7 +61,7 @@ func sendInTurn(streams []*stream) error {
 	}
 }
 
-// take counts what comes.
+// take reads the stream and counts its bytes.
 func (s *stream) take() error {
 	buf := make([]byte, 64<<10)
 	for {
@@ -77,11 +77,11 @@ func (s *stream) take() error {
 // pipes measures how fast one pipe is, how fast a bare proxy is that does nothing but TLS,
 // and what many busy pipes do to the live messages of others.
 func (s *partRun) pipes() error {
-	households, err := s.fleet.pairUpAll((s.cfg.Pipes + pipesOfOne - 1) / pipesOfOne)
+	paired, err := s.pool.pairUpAll((s.cfg.Pipes + pipesPerNamespace - 1) / pipesPerNamespace)
 	if err != nil {
 		return err
 	}
-	one, err := s.fleet.pipe(households[0])
+	one, err := s.pool.pipe(paired[0])
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (s *partRun) pipes() error {
 		return err
 	}
 	s.out.pipe(l, n)
-	bare, stop, err := s.fleet.bareProxy()
+	bare, stop, err := s.pool.bareProxy()
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (s *partRun) pipes() error {
 		return err
 	}
 	s.out[ProxyRate] = l.perSecond(n) / (1 << 20)
-	return s.amongPipes(households)
+	return s.amongPipes(paired)
 }
 
 // pipe notes the rate and the processor time of n bytes through one pipe.
@@ -110,32 +110,32 @@ func (r Report) pipe(l lap, n uint64) {
 	}
 }
 
-// flow has a stream flow, and ends it.
+// flow measures the throughput of one stream, and then closes it.
 func (s *partRun) flow(one *stream, what string) (uint64, lap, error) {
 	done := make(chan struct{}, 2)
 	for _, f := range []func() error{one.send, one.take} {
-		s.fleet.wg.Go(func() {
+		s.pool.wg.Go(func() {
 			_ = f() // ends when it is cut
 			done <- struct{}{}
 		})
 	}
 	defer func() {
-		s.fleet.drop(one.from)
-		s.fleet.drop(one.to)
+		s.pool.drop(one.from)
+		s.pool.drop(one.to)
 		<-done
 		<-done
 	}()
-	if err := s.fleet.pause(s.cfg.Warmup); err != nil {
+	if err := s.pool.pause(s.cfg.Warmup); err != nil {
 		return 0, lap{}, err
 	}
 	watch := start(s.relay, what, s.cfg.Measure)
-	n, err := s.fleet.count(s.cfg.Measure, one.arrived.Load)
+	n, err := s.pool.count(s.cfg.Measure, one.arrived.Load)
 	return n, watch.stop(), err
 }
 
 // amongPipes measures the latency of live messages beside busy pipes.
-func (s *partRun) amongPipes(households []*household) error {
-	live, err := openLive(s.fleet, s.cfg.FewPairs, s.cfg.MessageBytes)
+func (s *partRun) amongPipes(paired []*pairedAgent) error {
+	live, err := openLive(s.pool, s.cfg.FewPairs, s.cfg.MessageBytes)
 	if err != nil {
 		return err
 	}
@@ -145,18 +145,18 @@ func (s *partRun) amongPipes(households []*household) error {
 	}
 	s.out[PipeAlone] = milliseconds(alone.quantile(0.99))
 	streams := make([]*stream, s.cfg.Pipes)
-	err = s.fleet.each(s.cfg.Pipes, openers, func(i int) (err error) {
-		streams[i], err = s.fleet.pipe(households[i/pipesOfOne])
+	err = s.pool.each(s.cfg.Pipes, setupConcurrency, func(i int) (err error) {
+		streams[i], err = s.pool.pipe(paired[i/pipesPerNamespace])
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	for part := range slices.Chunk(streams, (len(streams)+senders-1)/senders) {
-		s.fleet.background(func() error { return sendInTurn(part) })
+		s.pool.background(func() error { return sendInTurn(part) })
 	}
 	for _, one := range streams {
-		s.fleet.background(one.take)
+		s.pool.background(one.take)
 	}
 	total := func() (n uint64) {
 		for _, one := range streams {
@@ -164,7 +164,7 @@ func (s *partRun) amongPipes(households []*household) error {
 		}
 		return n
 	}
-	if err := s.fleet.pause(s.cfg.Warmup); err != nil {
+	if err := s.pool.pause(s.cfg.Warmup); err != nil {
 		return err
 	}
 	before := total()
@@ -174,7 +174,7 @@ func (s *partRun) amongPipes(households []*household) error {
 		return err
 	}
 	if total() == before { // a busy machine has held up all pipes
-		if _, err := s.fleet.count(s.cfg.Measure, total); err != nil {
+		if _, err := s.pool.count(s.cfg.Measure, total); err != nil {
 			return err
 		}
 	}
@@ -187,38 +187,40 @@ func (s *partRun) amongPipes(households []*household) error {
 // pipeOthers is how many live messages a second there are beside the pipes.
 const pipeOthers = 500
 
-// pipe opens a pipe from the agent of a household to its client.
-func (f *fleet) pipe(h *household) (*stream, error) {
+// pipe opens a pipe from the agent of a pair to its client.
+func (pool *connPool) pipe(h *pairedAgent) (*stream, error) {
 	var id [pipewire.Size]byte
 	if _, err := rand.Read(id[:]); err != nil {
 		return nil, err
 	}
 	s := &stream{}
 	var err error
-	if s.from, err = f.enterPipe(h, h.agent, h.client, id[:]); err != nil {
+	if s.from, err = pool.connectPipe(h, h.agent, h.client, id[:]); err != nil {
 		return nil, err
 	}
-	if s.to, err = f.enterPipe(h, h.client, h.agent, id[:]); err != nil {
+	if s.to, err = pool.connectPipe(h, h.client, h.agent, id[:]); err != nil {
 		return nil, err
 	}
 	s.piece = appendFrame(nil, ws.OpBinary, make([]byte, pipeMessage))
 	return s, nil
 }
 
-func (f *fleet) enterPipe(h *household, self, peer *skald.Identity, id []byte) (*conn, error) {
-	c, err := f.dial(pipewire.Path)
+func (pool *connPool) connectPipe(h *pairedAgent, self, peer *skald.Identity, id []byte) (*conn, error) {
+	c, err := pool.dial(pipewire.Path)
 	if err != nil {
 		return nil, err
 	}
 	b, err := c.next()
 	if err != nil {
-		return nil, f.because(err)
+		return nil, pool.rootCause(err)
 	}
 	challenge, err := pipewire.Decode[pipewire.Challenge](b)
 	if err != nil {
 		return nil, err
 	}
-	own, other, ns := self.PublicKey(), peer.PublicKey(), h.agent.Namespace()
+	own := self.PublicKey()
+	other := peer.PublicKey()
+	ns := h.agent.Namespace()
 	signature, err := self.SignPipe(challenge.Nonce, id)
 	if err != nil {
 		return nil, err
@@ -230,14 +232,14 @@ func (f *fleet) enterPipe(h *household, self, peer *skald.Identity, id []byte) (
 		return nil, err
 	}
 	if err := c.write(appendFrame(nil, ws.OpBinary, auth)); err != nil {
-		return nil, f.because(err)
+		return nil, pool.rootCause(err)
 	}
-	c.within(0)
+	c.setTimeout(0)
 	return c, nil
 }
 
 // bareProxy is a proxy in this process that ends TLS on both sides and copies.
-func (f *fleet) bareProxy() (s *stream, stop func(), err error) {
+func (pool *connPool) bareProxy() (s *stream, stop func(), err error) {
 	cert, roots, err := selfSigned()
 	if err != nil {
 		return nil, nil, err
@@ -258,7 +260,7 @@ func (f *fleet) bareProxy() (s *stream, stop func(), err error) {
 			return
 		}
 		defer to.Close()
-		_ = errors.Join(from.(*tls.Conn).HandshakeContext(f.ctx), to.(*tls.Conn).HandshakeContext(f.ctx))
+		_ = errors.Join(from.(*tls.Conn).HandshakeContext(pool.ctx), to.(*tls.Conn).HandshakeContext(pool.ctx))
 		_, _ = io.Copy(to, from)
 	})
 	stop = func() {
@@ -267,10 +269,10 @@ func (f *fleet) bareProxy() (s *stream, stop func(), err error) {
 	}
 	s = &stream{piece: make([]byte, pipeMessage)}
 	for _, c := range []**conn{&s.from, &s.to} {
-		nc, err := (&net.Dialer{}).DialContext(f.ctx, "tcp", l.Addr().String())
+		nc, err := (&net.Dialer{}).DialContext(pool.ctx, "tcp", l.Addr().String())
 		if err == nil {
 			*c = &conn{nc: tls.Client(nc, &tls.Config{RootCAs: roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS12})}
-			err = f.keep(*c)
+			err = pool.keep(*c)
 		}
 		if err != nil {
 			stop()

@@ -46,7 +46,7 @@ var (
 	ExchangesHalf = LiveKeys{
 		LatencyRate: "agentknock_half_load_exchanges_per_s", P50: "agentknock_half_p50_ms", P99: "agentknock_half_p99_ms", Most: "agentknock_half_max_ms",
 	}
-	// Wave are the waits of those who speak at once.
+	// Wave are the latencies when many idle connections send at the same moment.
 	Wave = LiveKeys{P50: "wave_p50_ms", P99: "wave_p99_ms", Most: "wave_max_ms"}
 
 	AuthPlain   = AuthKeys{"auth_per_s", "auth_relay_cpu_us"}
@@ -98,7 +98,7 @@ func scaleKeys(what Key) ScaleKeys {
 	return ScaleKeys{"scale_" + what + "_us_few", "scale_" + what + "_us_many", "scale_" + what + "_ratio"}
 }
 
-// What is compared.
+// The keys of the operations that are compared between few and many namespaces.
 var (
 	ScaleConnect = scaleKeys("connect")
 	ScaleStore   = scaleKeys("store")
@@ -154,7 +154,9 @@ func (r Report) cpuPer(k Key, l lap, n uint64) {
 
 // latency notes how long things took.
 func (r Report) latency(p50, p99, most Key, h *histogram) {
-	r[p50], r[p99], r[most] = milliseconds(h.quantile(0.5)), milliseconds(h.quantile(0.99)), milliseconds(h.most)
+	r[p50] = milliseconds(h.quantile(0.5))
+	r[p99] = milliseconds(h.quantile(0.99))
+	r[most] = milliseconds(h.most)
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -10,19 +10,19 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// RestartWaiting is how many messages wait in each household at the restart.
+// RestartWaiting is how many messages wait in each pair at the restart.
 const RestartWaiting = 4
 
-// originals makes the real households. They close their pairing windows, or those of all copies
+// originals makes the real pairs. They close their pairing windows, or those of all copies
 // would expire in the same minute.
 func (s *partRun) originals() (*storedRun, error) {
-	r, err := openStored(s.fleet, s.cfg.Households, s.cfg.MessageBytes)
+	r, err := openStored(s.pool, s.cfg.Households, s.cfg.MessageBytes)
 	if err != nil {
 		return nil, err
 	}
-	return r, s.fleet.each(len(r.boxes), openers, func(i int) error {
+	return r, s.pool.each(len(r.boxes), setupConcurrency, func(i int) error {
 		c := r.boxes[i].agentConn
-		c.within(callTime)
+		c.setTimeout(callTime)
 		if err := c.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStop{PairingStop: &skaldpb.PairingStop{}}}); err != nil {
 			return err
 		}
@@ -35,21 +35,21 @@ func (s *partRun) originals() (*storedRun, error) {
 func (b *mailbox) storeOn(c *conn, n int) error {
 	var batch []byte
 	for range n {
-		batch = b.letter.append(batch, 0)
+		batch = b.template.append(batch, 0)
 	}
 	b.stored.Add(uint64(n))
-	c.within(callTime)
+	c.setTimeout(callTime)
 	if err := c.write(batch); err != nil {
 		return err
 	}
 	return c.barrier()
 }
 
-// launchCloned starts a relay that has each namespace in a data folder so many times. It returns
-// when the start of the process began.
+// launchCloned starts a relay on a database with the given number of copies of each namespace in
+// dir. It also returns the time at which the process was started.
 func (s *partRun) launchCloned(dir string, times int, plain bool) (Relay, time.Time, error) {
 	file := filepath.Join(dir, "cloned.db")
-	if err := cloneDatabase(s.fleet.ctx, filepath.Join(dir, standalone.DatabaseFile), file, times); err != nil {
+	if err := cloneDatabase(s.pool.ctx, filepath.Join(dir, standalone.DatabaseFile), file, times); err != nil {
 		return nil, time.Time{}, err
 	}
 	began := time.Now()
@@ -64,9 +64,9 @@ func (s *partRun) restart() (err error) {
 	if err != nil {
 		return err
 	}
-	err = s.fleet.each(len(r.boxes), openers, func(i int) error {
+	err = s.pool.each(len(r.boxes), setupConcurrency, func(i int) error {
 		b := r.boxes[i]
-		if _, err := s.fleet.enterClient(b.household); err != nil { // it reads no further
+		if _, err := s.pool.connectClient(b.pairedAgent); err != nil { // it reads no further
 			return err
 		}
 		return b.storeOn(b.agentConn, RestartWaiting)
@@ -83,15 +83,15 @@ func (s *partRun) restart() (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, relay.Stop()) }()
-	r.fleet = newFleet(s.fleet.ctx, relay.Target())
-	defer r.fleet.end()
-	if _, err := r.fleet.enter(skald.AgentAuth(r.boxes[0].agent)); err != nil {
+	r.pool = newConnPool(s.pool.ctx, relay.Target())
+	defer r.pool.end()
+	if _, err := r.pool.connect(skald.AgentAuth(r.boxes[0].agent)); err != nil {
 		return err
 	}
 	took := time.Since(began)
 	u, known := relay.Usage()
 	// A fast start that has lost messages does not count.
-	err = r.fleet.each(len(r.boxes), openers, func(i int) error {
+	err = r.pool.each(len(r.boxes), setupConcurrency, func(i int) error {
 		_, err := r.drainOne(r.boxes[i])
 		return err
 	})

@@ -26,8 +26,8 @@ type Config struct {
 	Idle int
 	// Silent is how many connections are idle when Speakers of them send at once.
 	Silent, Speakers int
-	// Households is how many real households a large database is made of. That of the restart has
-	// each RestartTimes times, and that of the comparison ScaleTimes times.
+	// Households is how many real pairs of an agent and a phone a large database is cloned from.
+	// The restart part makes RestartTimes copies of each, and the scale part ScaleTimes.
 	Households, RestartTimes, ScaleTimes int
 	// OtherBinary says that the relays are not this binary. Their sweep cannot be measured then.
 	OtherBinary bool
@@ -52,7 +52,7 @@ type Config struct {
 	// Patience is how long a relay may take to fall quiet before its memory is
 	// measured.
 	Patience time.Duration
-	// Progress, if set, hears what is being done.
+	// Progress, if set, is called with a description of each part before it runs.
 	Progress func(string)
 }
 
@@ -67,11 +67,17 @@ func Default() Config {
 	}
 }
 
-// Short is Default in about a minute, with smaller crowds and databases.
+// Short is Default in about a minute, with fewer connections and smaller databases.
 func Short() Config {
 	c := Default()
-	c.Warmup, c.Measure, c.Patience = 500*time.Millisecond, 2*time.Second, 3*time.Second
-	c.Silent, c.Speakers, c.Households, c.RestartTimes, c.ScaleTimes = 600, 100, 100, 20, 50
+	c.Warmup = 500 * time.Millisecond
+	c.Measure = 2 * time.Second
+	c.Patience = 3 * time.Second
+	c.Silent = 600
+	c.Speakers = 100
+	c.Households = 100
+	c.RestartTimes = 20
+	c.ScaleTimes = 50
 	return c
 }
 
@@ -150,9 +156,9 @@ func allParts() []part {
 			func(s *partRun) error { return s.broadcast(s.cfg.LargeSnapshot, AelosLarge) }},
 		{"aelos-fleet", false, "many Aelos boats, once a second",
 			func(c Config) int { return 2 * c.Boats },
-			(*partRun).cruise},
+			(*partRun).manyBoats},
 		{"pipe", false, "Skald pipes, and live messages beside them",
-			func(c Config) int { return 2*c.Pipes + 2*c.FewPairs + c.Pipes/pipesOfOne + 1 },
+			func(c Config) int { return 2*c.Pipes + 2*c.FewPairs + c.Pipes/pipesPerNamespace + 1 },
 			(*partRun).pipes},
 		{"wave", false, "many idle connections, of which some speak at once",
 			func(c Config) int { return c.Silent },
@@ -166,7 +172,8 @@ func allParts() []part {
 	}
 }
 
-// Parts are the names of the parts. Their first words name all that begin so.
+// Parts returns the names of the parts. In Config.Only, the word before a hyphen selects all parts
+// that begin with it.
 func Parts() []string {
 	var names []string
 	for _, p := range allParts() {
@@ -186,11 +193,12 @@ func (c Config) parts() ([]part, error) {
 		for i, p := range all {
 			kind, _, _ := strings.Cut(p.name, "-")
 			if p.name == name || kind == name || (p.name == "stored" && name == "drain") {
-				wanted[i], found = true, true
+				wanted[i] = true
+				found = true
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("there is no part %q, only %s", name, strings.Join(Parts(), ", "))
+			return nil, fmt.Errorf("unknown part %q; choose from: %s", name, strings.Join(Parts(), ", "))
 		}
 	}
 	i := -1
@@ -204,7 +212,7 @@ func (c Config) Connections() (most int) {
 		return 0
 	}
 	for _, p := range parts {
-		most = max(most, p.conns(c)+rush) // those that are still pairing
+		most = max(most, p.conns(c)+measuredConcurrency) // those that are still pairing
 	}
 	return most
 }
@@ -214,7 +222,7 @@ type partRun struct {
 	cfg   Config
 	name  string
 	relay Relay
-	fleet *fleet
+	pool  *connPool
 	out   Report
 	// launch starts a further relay.
 	launch func(plain bool, database string) (Relay, error)
@@ -237,7 +245,7 @@ func Run(ctx context.Context, cfg Config, launch Launcher) (Report, error) {
 		}
 		err := runPart(ctx, cfg, p, launch, out)
 		if errors.Is(err, errNoUsage) && len(cfg.Only) == 0 {
-			continue // not asked for by name, and not to be had here
+			continue // the part was not requested by name, and this system cannot measure it
 		}
 		if err != nil {
 			return out, fmt.Errorf("failed to measure %s: %w", p.about, err)
@@ -252,14 +260,14 @@ func runPart(ctx context.Context, cfg Config, p part, launch Launcher, out Repor
 		return err
 	}
 	defer func() { err = errors.Join(err, relay.Stop()) }()
-	f := newFleet(ctx, relay.Target())
-	defer f.end()
+	pool := newConnPool(ctx, relay.Target())
+	defer pool.end()
 	further := func(plain bool, database string) (Relay, error) { return launch(ctx, plain, database) }
-	return p.run(&partRun{cfg: cfg, name: p.name, relay: relay, fleet: f, out: out, launch: further})
+	return p.run(&partRun{cfg: cfg, name: p.name, relay: relay, pool: pool, out: out, launch: further})
 }
 
 func (s *partRun) live(pairs int, keys LiveKeys) error {
-	r, err := openLive(s.fleet, pairs, s.cfg.MessageBytes)
+	r, err := openLive(s.pool, pairs, s.cfg.MessageBytes)
 	if err != nil {
 		return err
 	}
@@ -281,7 +289,7 @@ func (s *partRun) live(pairs int, keys LiveKeys) error {
 }
 
 func (s *partRun) stored() error {
-	r, err := openStored(s.fleet, s.cfg.Senders, s.cfg.MessageBytes)
+	r, err := openStored(s.pool, s.cfg.Senders, s.cfg.MessageBytes)
 	if err != nil {
 		return err
 	}
@@ -302,9 +310,9 @@ func (s *partRun) stored() error {
 }
 
 func (s *partRun) exchanges() error {
-	r, err := openKnocks(s.fleet, s.cfg.Askers, s.cfg.MessageBytes)
+	r, err := openExchanges(s.pool, s.cfg.Askers, s.cfg.MessageBytes)
 	if err != nil {
-		return s.fleet.because(err)
+		return s.pool.rootCause(err)
 	}
 	n, l, err := r.throughput(s.relay, "exchanges-rate", s.cfg.Warmup, s.cfg.Measure)
 	if err != nil {
@@ -329,7 +337,7 @@ func (s *partRun) exchanges() error {
 }
 
 func (s *partRun) auth(keys AuthKeys) error {
-	n, l, err := s.fleet.authRate(s.relay, s.name, s.cfg.Agents, keys == AuthResumed, s.cfg.Measure)
+	n, l, err := s.pool.authRate(s.relay, s.name, s.cfg.Agents, keys == AuthResumed, s.cfg.Measure)
 	if err != nil {
 		return err
 	}
@@ -339,7 +347,7 @@ func (s *partRun) auth(keys AuthKeys) error {
 }
 
 func (s *partRun) idle(keys IdleKeys) error {
-	r, err := s.fleet.idle(s.relay, s.name, s.cfg.Idle, s.cfg.Patience)
+	r, err := s.pool.idle(s.relay, s.name, s.cfg.Idle, s.cfg.Patience)
 	if err != nil {
 		return err
 	}

@@ -104,11 +104,22 @@ func (h *launcher) launch(ctx context.Context, plain bool, database string) (Rel
 		}
 	}
 	l := &cfg.Limits.Relay
-	l.MailboxCap, l.ConnectionsPerIP, l.MessagesPerMinute, l.ControlPerMinute = 0, 0, 0, 0
+	l.MailboxCap = 0
+	l.ConnectionsPerIP = 0
+	l.MessagesPerMinute = 0
+	l.ControlPerMinute = 0
 	a := &cfg.Limits.Agentknock
-	a.ClientExchangesPerMinute, a.DeviceExchangesPerMinute, a.ClientOpenExchanges, a.DeviceOpenExchanges, a.FramesPerMinute = 0, 0, 0, 0, 0
+	a.ClientExchangesPerMinute = 0
+	a.DeviceExchangesPerMinute = 0
+	a.ClientOpenExchanges = 0
+	a.DeviceOpenExchanges = 0
+	a.FramesPerMinute = 0
 	b := &cfg.Limits.Aelos
-	b.BoatFrames, b.ViewerFrames, b.Commands, b.CommandBytes, b.Handshakes = 0, 0, 0, 0, 0
+	b.BoatFrames = 0
+	b.ViewerFrames = 0
+	b.Commands = 0
+	b.CommandBytes = 0
+	b.Handshakes = 0
 	const secret = "the-minter-of-tokens-shares-this-with-the-relay"
 	cfg.Aelos.Secrets = func(context.Context) ([]string, error) { return []string{secret}, nil }
 	if h.limits != nil {
@@ -133,25 +144,39 @@ func (h *launcher) launch(ctx context.Context, plain bool, database string) (Rel
 	if err != nil {
 		return nil, errors.Join(err, r.node.Shutdown(ctx, 0))
 	}
-	r.target.Addr, r.target.Host = listener.Addr().String(), "localhost"
+	r.target.Addr = listener.Addr().String()
+	r.target.Host = "localhost"
 	go func() { r.served <- r.node.Serve(context.WithoutCancel(ctx), listener) }()
 	h.relays = append(h.relays, r)
 	return r, nil
 }
 
-// tiny takes no time; its numbers mean nothing.
+// tiny returns a configuration that runs quickly, and whose results are meaningless.
 func tiny() Config {
 	c := Default()
-	c.FewPairs, c.ManyPairs, c.Senders, c.Askers, c.Agents, c.Idle = 4, 6, 3, 6, 5, 7
+	c.FewPairs = 4
+	c.ManyPairs = 6
+	c.Senders = 3
+	c.Askers = 6
+	c.Agents = 5
+	c.Idle = 7
 	c.Pipes = 9
-	c.Silent, c.Speakers, c.Households, c.RestartTimes, c.ScaleTimes = 7, 2, 3, 4, 5
-	c.Boats, c.Viewers = 60, 3 // of the boats, a fifth has its moment within the time
+	c.Silent = 7
+	c.Speakers = 2
+	c.Households = 3
+	c.RestartTimes = 4
+	c.ScaleTimes = 5
+	// A fifth of the boats publish within the measured time.
+	c.Boats = 60
+	c.Viewers = 3
 	c.LatencyRate = 2000
-	c.Warmup, c.Measure, c.Patience = 20*time.Millisecond, 200*time.Millisecond, 0
+	c.Warmup = 20 * time.Millisecond
+	c.Measure = 200 * time.Millisecond
+	c.Patience = 0
 	return c
 }
 
-// counting is a process that grows with every look at it.
+// counting returns a fake Usage function whose figures grow with each call.
 func counting() func() (Usage, bool) {
 	var n int64
 	return func() (Usage, bool) {
@@ -160,7 +185,7 @@ func counting() func() (Usage, bool) {
 	}
 }
 
-// Everything is measured, against a relay that is real but for its process.
+// Run measures every part against a real relay in this process.
 func TestRunMeasuresAll(t *testing.T) {
 	h := &launcher{t: t, usage: counting()}
 	cfg := tiny()
@@ -190,14 +215,14 @@ func TestRunMeasuresAll(t *testing.T) {
 			t.Errorf("latencies are out of order: %v, %v, %v", report[k.P50], report[k.P99], report[k.Most])
 		}
 		if report[k.LatencyRate] > min(cfg.LatencyRate, cfg.LatencyShare*report[k.Rate]) {
-			t.Errorf("latency was measured at %v/s of %v/s", report[k.LatencyRate], report[k.Rate])
+			t.Errorf("latency was measured at %v/s of %v/s, want a load within LatencyRate and LatencyShare", report[k.LatencyRate], report[k.Rate])
 		}
 	}
 	if got := int(report[DrainMessages]) % storedBatch; got != 0 {
 		t.Errorf("%v messages were drained, which are no whole batches", report[DrainMessages])
 	}
 	if len(progress) != len(Parts()) || len(h.relays) != len(Parts())+3 { // restart and scale start further ones
-		t.Errorf("%d parts, %d relays, %d words of progress", len(Parts()), len(h.relays), len(progress))
+		t.Errorf("Run of %d parts started %d relays and reported progress %d times, want one each for a part and 3 more relays", len(Parts()), len(h.relays), len(progress))
 	}
 	var measured []string
 	for _, r := range h.relays {
@@ -246,7 +271,7 @@ func TestRunMeasuresOnlyWhatIsWanted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(report) != 5 || report[LiveFew.Rate] == 0 { // no processor time: this relay does not tell
-		t.Errorf("got %v", report)
+		t.Errorf("Run of live-few = %v, want its 5 figures", report)
 	}
 }
 
@@ -258,16 +283,15 @@ func TestRunWithoutUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := report[IdlePlain.Resident]; ok || report[AuthTLS.Rate] == 0 {
-		t.Errorf("got %v", report)
+		t.Errorf("Run without usage = %v, want rates but no memory figures", report)
 	}
 	cfg.Only = []string{"idle-plain"}
 	if _, err := Run(t.Context(), cfg, (&launcher{t: t}).launch); !errors.Is(err, errNoUsage) {
-		t.Errorf("got %v", err)
+		t.Errorf("Run of idle-plain without usage = %v, want %v", err, errNoUsage)
 	}
 }
 
-// A relay that refuses is no relay to measure: the code of its refusal is in the
-// error, and nothing hangs.
+// If the relay refuses something, Run fails with the refusal's code, and does not hang.
 func TestRunFailsWithTheRelay(t *testing.T) {
 	for _, c := range []struct {
 		only   string
@@ -311,7 +335,10 @@ func TestRunEndsWithItsContext(t *testing.T) {
 			t.Parallel() // it mostly waits
 			ctx, cancel := context.WithCancel(t.Context())
 			cfg := tiny()
-			cfg.Only, cfg.Warmup, cfg.Measure, cfg.Patience = []string{only}, time.Hour, time.Hour, time.Hour
+			cfg.Only = []string{only}
+			cfg.Warmup = time.Hour
+			cfg.Measure = time.Hour
+			cfg.Patience = time.Hour
 			cfg.Idle = 2
 			h := &launcher{t: t}
 			looks := counting()
@@ -323,7 +350,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 				return u, ok
 			}
 			launch := func(ctx context.Context, plain bool, database string) (Relay, error) {
-				if only == "restart" && database != "" { // it waits for no time
+				if only == "restart" && database != "" { // this part has no pause in which a timer could cancel it
 					cancel()
 				}
 				return h.launch(ctx, plain, database)
@@ -334,7 +361,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 			_, err := Run(ctx, cfg, launch)
 			cancel()
 			if !errors.Is(err, context.Canceled) {
-				t.Errorf("got %v", err)
+				t.Errorf("Run = %v, want context.Canceled", err)
 			}
 			if len(h.relays) == 0 || slices.ContainsFunc(h.relays, func(r *localRelay) bool { return !r.stopped }) {
 				t.Error("the relay was not stopped")
@@ -347,7 +374,7 @@ func TestRunStopsWhenNoRelayStarts(t *testing.T) {
 	sorry := errors.New("sorry")
 	_, err := Run(t.Context(), tiny(), func(context.Context, bool, string) (Relay, error) { return nil, sorry })
 	if !errors.Is(err, sorry) {
-		t.Errorf("got %v", err)
+		t.Errorf("Run = %v, want the launcher's error", err)
 	}
 }
 
@@ -384,11 +411,11 @@ func TestCheck(t *testing.T) {
 func TestConnections(t *testing.T) {
 	c := Default()
 	if got := c.Connections(); got < c.Idle {
-		t.Errorf("all parts: %d", got)
+		t.Errorf("Connections for all parts = %d, want at least %d", got, c.Idle)
 	}
 	c.Only = []string{"stored"}
 	if got := c.Connections(); got < 2*c.Senders || got >= c.Idle {
-		t.Errorf("stored: %d", got)
+		t.Errorf("Connections for the stored part = %d, want at least %d and less than %d", got, 2*c.Senders, c.Idle)
 	}
 }
 
@@ -403,10 +430,10 @@ func TestGoals(t *testing.T) {
 		{IdleTLS.Resident, 10_500, true}, {IdleTLS.Resident, 10_501, false},
 	} {
 		if got := Goals[c.key].Met(c.v); got != c.want {
-			t.Errorf("%s of %v: met is %v", c.key, c.v, got)
+			t.Errorf("Goals[%s].Met(%v) = %v, want %v", c.key, c.v, got, c.want)
 		}
 	}
 	if len(Goals) != 16 {
-		t.Errorf("%d goals", len(Goals))
+		t.Errorf("there are %d goals, want 16", len(Goals))
 	}
 }

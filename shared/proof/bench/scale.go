@@ -8,16 +8,16 @@ import (
 	"blindpost/shared/client/skald"
 )
 
-// scale compares two relays. The same real households use both, and the second has many more
+// scale compares two relays. The same real pairs use both, and the second has many more
 // namespaces that rest. The relays take turns, so other work on the machine disturbs both alike.
 func (s *partRun) scale() (err error) {
 	r, err := s.originals()
 	if err != nil {
 		return err
 	}
-	err = s.fleet.each(len(r.boxes), openers, func(i int) error {
+	err = s.pool.each(len(r.boxes), setupConcurrency, func(i int) error {
 		b := r.boxes[i]
-		defer s.fleet.leave(b.agentConn)
+		defer s.pool.leave(b.agentConn)
 		if i%10 != 0 { // most mailboxes are empty
 			return nil
 		}
@@ -37,11 +37,11 @@ func (s *partRun) scale() (err error) {
 			return errLaunch
 		}
 		defer func() { err = errors.Join(err, relay.Stop()) }()
-		sides[i] = side{relay, newFleet(s.fleet.ctx, relay.Target()), times, time.Since(began)}
-		defer sides[i].fleet.end()
+		sides[i] = side{relay, newConnPool(s.pool.ctx, relay.Target()), times, time.Since(began)}
+		defer sides[i].pool.end()
 	}
 	s.out[ScaleStart] = milliseconds(sides[1].start)
-	if err := s.fleet.pause(s.cfg.Warmup); err != nil {
+	if err := s.pool.pause(s.cfg.Warmup); err != nil {
 		return err
 	}
 	if u, ok := sides[1].relay.Usage(); ok {
@@ -59,26 +59,26 @@ func (s *partRun) scale() (err error) {
 // side is one of the two relays.
 type side struct {
 	relay Relay
-	fleet *fleet
-	times int // how often it has each namespace
+	pool  *connPool
+	times int // number of copies of each namespace
 	start time.Duration
 }
 
 // visit connects an agent, stores a message, and leaves.
 func (d side) visit(b *mailbox) (connect, store time.Duration, _ error) {
 	began := time.Now()
-	c, err := d.fleet.enter(skald.AgentAuth(b.agent))
+	c, err := d.pool.connect(skald.AgentAuth(b.agent))
 	if err != nil {
 		return 0, 0, err
 	}
-	defer d.fleet.leave(c)
-	c.within(callTime)
+	defer d.pool.leave(c)
+	c.setTimeout(callTime)
 	if err := c.barrier(); err != nil { // what the relay does after AuthOk belongs to the connect
-		return 0, 0, d.fleet.because(err)
+		return 0, 0, d.pool.rootCause(err)
 	}
 	connect = time.Since(began)
 	err = b.storeOn(c, 1)
-	return connect, time.Since(began) - connect, d.fleet.because(err)
+	return connect, time.Since(began) - connect, d.pool.rootCause(err)
 }
 
 // visitGap lets a relay finish with an agent that has left.
@@ -91,7 +91,7 @@ func (s *partRun) oneAtATime(sides [2]side, boxes []*mailbox) error {
 	for n, began := 0, time.Now(); n == 0 || time.Since(began) < s.cfg.Measure; n++ {
 		for i, d := range sides {
 			connect, store, err := d.visit(boxes[n%len(boxes)])
-			if err := errors.Join(err, d.fleet.pause(visitGap)); err != nil {
+			if err := errors.Join(err, d.pool.pause(visitGap)); err != nil {
 				return err
 			}
 			connects.add(i, connect)
@@ -103,7 +103,7 @@ func (s *partRun) oneAtATime(sides [2]side, boxes []*mailbox) error {
 	return nil
 }
 
-// manyAtATime takes processor time. Here writes share a commit, and no fsync hides their work.
+// manyAtATime compares processor time. Here writes share a commit, and no fsync hides their work.
 func (s *partRun) manyAtATime(sides [2]side, boxes []*mailbox) error {
 	done := sides[1].relay.Measuring("scale-many", s.cfg.Measure/2)
 	defer done()
@@ -111,7 +111,7 @@ func (s *partRun) manyAtATime(sides [2]side, boxes []*mailbox) error {
 	for began := time.Now(); len(cpu[0]) == 0 || time.Since(began) < s.cfg.Measure/2; {
 		for i, d := range sides {
 			watch := startPart(d.relay)
-			err := d.fleet.each(len(boxes), rush, func(n int) error {
+			err := d.pool.each(len(boxes), measuredConcurrency, func(n int) error {
 				_, _, err := d.visit(boxes[n])
 				return err
 			})
@@ -138,6 +138,8 @@ func (r Report) compare(k ScaleKeys, s samples) {
 		micros[i] = 1000 * milliseconds(times[len(times)/2])
 	}
 	if micros[0] > 0 {
-		r[k.Few], r[k.Many], r[k.Ratio] = micros[0], micros[1], micros[1]/micros[0]
+		r[k.Few] = micros[0]
+		r[k.Many] = micros[1]
+		r[k.Ratio] = micros[1] / micros[0]
 	}
 }

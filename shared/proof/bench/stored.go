@@ -9,41 +9,40 @@ import (
 )
 
 const (
-	// storedBatch is how many stored messages go out before the relay is asked
-	// whether it has handled them; storedBatches how many such batches are on
-	// their way at a time. The relay handles the messages of one connection one
-	// after another, so this only bridges the way there and back.
+	// storedBatch is how many stored messages go out before the relay is asked whether it has
+	// handled them; storedBatches how many such batches are on their way at a time. The relay
+	// handles the messages of one connection one after another, so this only hides the round trip.
 	storedBatch   = 8
 	storedBatches = 2
 )
 
-// mailbox is a household whose client is offline, and what waits for it.
+// mailbox is a pair whose client is offline, and what waits for it.
 type mailbox struct {
-	*household
-	letter *letter
-	stored atomic.Uint64 // confirmed by the relay
+	*pairedAgent
+	template *messageTemplate
+	stored   atomic.Uint64 // confirmed by the relay
 }
 
 // storedRun is a number of agents that write to clients which are offline.
 type storedRun struct {
-	fleet *fleet
+	pool  *connPool
 	boxes []*mailbox
 	size  int
 	stop  atomic.Bool
 }
 
-func openStored(f *fleet, n, size int) (*storedRun, error) {
-	households, err := f.pairUpAll(n)
+func openStored(pool *connPool, n, size int) (*storedRun, error) {
+	paired, err := pool.pairUpAll(n)
 	if err != nil {
 		return nil, err
 	}
-	r := &storedRun{fleet: f, size: size}
-	for _, h := range households {
-		l, err := newLetter(h.client.PublicKey(), size, false, skald.AgentToClient)
+	r := &storedRun{pool: pool, size: size}
+	for _, h := range paired {
+		l, err := newMessageTemplate(h.client.PublicKey(), size, false, skald.AgentToClient)
 		if err != nil {
 			return nil, err
 		}
-		r.boxes = append(r.boxes, &mailbox{household: h, letter: l})
+		r.boxes = append(r.boxes, &mailbox{pairedAgent: h, template: l})
 	}
 	return r, nil
 }
@@ -56,7 +55,7 @@ func (r *storedRun) store(b *mailbox) error {
 		for ; waiting < storedBatches && !r.stop.Load(); waiting++ {
 			batch = batch[:0]
 			for range storedBatch {
-				batch = b.letter.append(batch, 0)
+				batch = b.template.append(batch, 0)
 			}
 			if err := b.agentConn.write(batch); err != nil {
 				return fmt.Errorf("storing agent: %w", err)
@@ -88,12 +87,12 @@ func (r *storedRun) total() (n uint64) {
 func (r *storedRun) throughput(relay Relay, what string, warmup, measure time.Duration) (n uint64, l lap, err error) {
 	writers := make(chan error, 1)
 	go func() {
-		writers <- r.fleet.each(len(r.boxes), len(r.boxes), func(i int) error { return r.store(r.boxes[i]) })
+		writers <- r.pool.each(len(r.boxes), len(r.boxes), func(i int) error { return r.store(r.boxes[i]) })
 	}()
-	err = r.fleet.pause(warmup)
+	err = r.pool.pause(warmup)
 	watch := start(relay, what, measure)
 	if err == nil {
-		n, err = r.fleet.count(measure, r.total)
+		n, err = r.pool.count(measure, r.total)
 	}
 	l = watch.stop()
 	r.stop.Store(true)

@@ -15,13 +15,14 @@ import (
 )
 
 // sweepRounds is how many sweeps are measured of each kind. In each, a tenth of the number of real
-// households is due. A relay with a million namespaces that live for a week has that in a minute.
+// pairs is due. A relay with a million namespaces that live for a week has that in a minute.
 const sweepRounds = 9
 
 // sweeps measures the sweep on the databases of both relays. Nothing outside a relay can begin a
 // sweep or see its end. So this opens the files in this process, and measures this binary.
 func (s *partRun) sweeps(sides [2]side, boxes []*mailbox) (err error) {
-	ctx, limits := s.fleet.ctx, standalone.DefaultLimits()
+	ctx := s.pool.ctx
+	limits := standalone.DefaultLimits()
 	var nodes [2]*standalone.Node
 	for i, d := range sides {
 		cfg := standalone.Config{Limits: limits, MaxDatabase: min(1<<40, math.MaxInt)}
@@ -83,7 +84,7 @@ func sweepOnce(ctx context.Context, n *standalone.Node, groups []string, expire 
 		root, err := n.Relay.Root(ctx, g)
 		_, errDue := n.Database().Get(ctx, ops[i].Key)
 		if err != nil || (root == nil) != expire || !errors.Is(errDue, table.ErrNotFound) {
-			return 0, 0, errors.Join(errors.New("a namespace was not swept as it should be"), err)
+			return 0, 0, errors.Join(errors.New("a namespace was not swept correctly"), err)
 		}
 	}
 	return took, rest, nil

@@ -26,7 +26,7 @@ type Target struct {
 	AelosSecret []byte
 }
 
-// Where the relays of each protocol are.
+// The WebSocket paths of the protocols.
 const (
 	skaldPath = "/v1/ws"
 	aelosPath = "/v1/aelos"
@@ -34,16 +34,15 @@ const (
 
 const acceptGUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
-// dial opens a connection that has callTime for what it does next; see
-// conn.within.
+// dial opens a connection with a timeout of callTime for its next steps; see conn.setTimeout.
 func (t *Target) dial(ctx context.Context, path string) (*conn, error) {
 	var d net.Dialer
 	nc, err := d.DialContext(ctx, "tcp", t.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect: %w", err)
 	}
-	c := &conn{nc: nc, buf: make([]byte, readStart)}
-	c.within(callTime)
+	c := &conn{nc: nc, buf: make([]byte, initialReadBuffer)}
+	c.setTimeout(callTime)
 	if t.TLS != nil {
 		tc := tls.Client(nc, t.TLS)
 		if err := tc.Handshake(); err != nil {
@@ -62,7 +61,7 @@ func (t *Target) dial(ctx context.Context, path string) (*conn, error) {
 func (c *conn) upgrade(t *Target, path string) error {
 	var nonce [16]byte
 	if _, err := rand.Read(nonce[:]); err != nil {
-		return fmt.Errorf("failed to draw a key: %w", err)
+		return fmt.Errorf("failed to generate a key: %w", err)
 	}
 	key := base64.StdEncoding.EncodeToString(nonce[:])
 	request := fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"+
@@ -81,9 +80,9 @@ func (c *conn) upgrade(t *Target, path string) error {
 			return err
 		}
 		if c.w-c.r > 16<<10 {
-			return errors.New("relay answers the upgrade at too great length")
+			return errors.New("the relay's response to the upgrade is too long")
 		}
-		if err := c.more(c.w - c.r + 1); err != nil {
+		if err := c.fill(c.w - c.r + 1); err != nil {
 			return err
 		}
 	}
@@ -103,7 +102,7 @@ func checkAnswer(head []byte, key string) error {
 			return nil
 		}
 	}
-	return errors.New("relay answered the upgrade of someone else")
+	return errors.New("the relay's response to the upgrade has no valid Sec-WebSocket-Accept")
 }
 
 // rawConn is the transport under TLS.

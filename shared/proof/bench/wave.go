@@ -5,21 +5,21 @@ import "time"
 // wave lets many connections fall silent. Then some agents each send a live message at the same
 // moment. Every wait counts from that moment, so it includes the time that the generator needs.
 func (s *partRun) wave() error {
-	f := s.fleet
-	r, err := openLive(f, s.cfg.Speakers, s.cfg.MessageBytes)
+	pool := s.pool
+	r, err := openLive(pool, s.cfg.Speakers, s.cfg.MessageBytes)
 	if err != nil {
 		return err
 	}
-	if err := f.enterIdle(s.cfg.Silent - 2*s.cfg.Speakers); err != nil {
+	if err := pool.connectIdle(s.cfg.Silent - 2*s.cfg.Speakers); err != nil {
 		return err
 	}
-	if err := f.pause(s.cfg.Patience / 2); err != nil {
+	if err := pool.pause(s.cfg.Patience / 2); err != nil {
 		return err
 	}
 	due := time.Since(r.clock)
 	for _, p := range r.pairs {
 		if err := p.send(1, due); err != nil {
-			return f.because(err)
+			return pool.rootCause(err)
 		}
 	}
 	if err := r.settle(); err != nil {

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// readStart is the read buffer of a new connection, enough for the answer to
-	// an upgrade; readMost that of one with much to read: one TLS record.
-	readStart = 1 << 10
-	readMost  = 16 << 10
-	// frameMost is the largest frame that is taken, in bytes.
-	frameMost = 1 << 20
+	// initialReadBuffer is the read buffer of a new connection, enough for the answer to
+	// an upgrade; maxReadBuffer that of one with much to read: one TLS record.
+	initialReadBuffer = 1 << 10
+	maxReadBuffer     = 16 << 10
+	// maxFrame is the largest frame that is taken, in bytes.
+	maxFrame = 1 << 20
 	// callTime bounds what is not measured: a step of a handshake, a control
 	// frame and its answer.
 	callTime = 20 * time.Second
@@ -76,7 +76,9 @@ func serverFrame(b []byte) (op ws.OpCode, payload []byte, size int, ok bool, err
 	if len(b) < 2 {
 		return 0, nil, 0, false, nil
 	}
-	op, length, head := ws.OpCode(b[0]&0x0f), uint64(b[1]&0x7f), 2
+	op = ws.OpCode(b[0] & 0x0f)
+	length := uint64(b[1] & 0x7f)
+	head := 2
 	switch {
 	case b[0]&0xf0 != 0x80:
 		return 0, nil, 0, false, errors.New("relay sent a fragment or an extension")
@@ -97,7 +99,7 @@ func serverFrame(b []byte) (op ws.OpCode, payload []byte, size int, ok bool, err
 		}
 		length = binary.BigEndian.Uint64(b[2:])
 	}
-	if length > frameMost {
+	if length > maxFrame {
 		return 0, nil, 0, false, fmt.Errorf("relay sent a frame of %d bytes", length)
 	}
 	size = head + int(length)
@@ -116,7 +118,7 @@ func (c *conn) read() (ws.OpCode, []byte, error) {
 			return 0, nil, err
 		}
 		if !ok {
-			if err := c.more(size); err != nil {
+			if err := c.fill(size); err != nil {
 				return 0, nil, err
 			}
 			continue
@@ -134,7 +136,8 @@ func (c *conn) read() (ws.OpCode, []byte, error) {
 		case ws.OpClose:
 			closed := &closeError{code: 1005}
 			if len(payload) >= 2 {
-				closed.code, closed.reason = binary.BigEndian.Uint16(payload), string(payload[2:])
+				closed.code = binary.BigEndian.Uint16(payload)
+				closed.reason = string(payload[2:])
 			}
 			return 0, nil, closed
 		default:
@@ -168,16 +171,17 @@ func (c *conn) pending() bool {
 	return ok || err != nil
 }
 
-// more reads once, into a buffer that has room for size bytes in one piece. It
+// fill reads once, into a buffer that has room for size bytes in one piece. It
 // grows the buffer of a connection that has much to read.
-func (c *conn) more(size int) error {
+func (c *conn) fill(size int) error {
 	if c.r == c.w {
-		c.r, c.w = 0, 0
+		c.r = 0
+		c.w = 0
 	}
 	if c.w == len(c.buf) || size > len(c.buf)-c.r {
 		want := len(c.buf)
 		if c.r == 0 && c.w == len(c.buf) {
-			want = max(want, min(2*len(c.buf), readMost))
+			want = max(want, min(2*len(c.buf), maxReadBuffer))
 		}
 		for want < size {
 			want *= 2
@@ -187,17 +191,19 @@ func (c *conn) more(size int) error {
 			buf = make([]byte, want)
 		}
 		c.w = copy(buf, c.buf[c.r:c.w])
-		c.r, c.buf = 0, buf
+		c.r = 0
+		c.buf = buf
 	}
 	n, err := c.nc.Read(c.buf[c.w:])
 	c.w += n
-	if n > 0 && c.w == len(c.buf) && len(c.buf) < readMost {
-		buf := make([]byte, min(2*len(c.buf), readMost))
+	if n > 0 && c.w == len(c.buf) && len(c.buf) < maxReadBuffer {
+		buf := make([]byte, min(2*len(c.buf), maxReadBuffer))
 		c.w = copy(buf, c.buf[c.r:c.w])
-		c.r, c.buf = 0, buf
+		c.r = 0
+		c.buf = buf
 	}
 	if n > 0 {
-		return nil // an error comes again
+		return nil // the next read repeats any error
 	}
 	if err == nil {
 		err = errors.New("transport read nothing")
@@ -213,8 +219,8 @@ func (c *conn) write(frames []byte) error {
 	return nil
 }
 
-// within bounds all reads and writes from now on; 0 lifts the bound.
-func (c *conn) within(d time.Duration) {
+// setTimeout bounds all reads and writes from now on; 0 lifts the bound.
+func (c *conn) setTimeout(d time.Duration) {
 	var t time.Time
 	if d > 0 {
 		t = time.Now().Add(d)
@@ -222,17 +228,17 @@ func (c *conn) within(d time.Duration) {
 	_ = c.nc.SetDeadline(t) // what follows fails if this did
 }
 
-// close says goodbye and waits for the relay to end the connection, as a client
-// should: TCP then leaves no port behind on this side.
+// close sends a close frame and waits for the relay to end the connection, as a client should: TCP
+// then leaves no port behind on this side.
 func (c *conn) close() {
-	c.within(callTime)
+	c.setTimeout(callTime)
 	if c.write(appendFrame(nil, ws.OpClose, []byte{0x03, 0xe8})) == nil {
 		for {
 			if _, _, err := c.read(); err != nil {
 				break
 			}
 		}
-		for c.r, c.w = 0, 0; c.more(0) == nil; c.r, c.w = 0, 0 {
+		for c.r, c.w = 0, 0; c.fill(0) == nil; c.r, c.w = 0, 0 {
 		}
 	}
 	_ = c.nc.Close()

@@ -26,7 +26,7 @@ func TestClientFramesAreWellFormed(t *testing.T) {
 		payload := bytes.Repeat([]byte{0xa5, 1, 2}, n/3+1)[:n]
 		r := bytes.NewReader(appendFrame(appendFrame(nil, ws.OpPong, nil), ws.OpBinary, payload))
 		if f, err := wire.Read(r); err != nil || f.Header.OpCode != ws.OpPong || !f.Header.Masked {
-			t.Fatalf("%d bytes: the frame before: %+v, %v", n, f.Header, err)
+			t.Fatalf("%d bytes: the frame before: %+v, %v, want a masked pong", n, f.Header, err)
 		}
 		f, err := wire.Read(r)
 		if err != nil {
@@ -34,14 +34,14 @@ func TestClientFramesAreWellFormed(t *testing.T) {
 		}
 		masks[f.Header.Mask] = true
 		if !f.Header.Fin || f.Header.OpCode != ws.OpBinary || !bytes.Equal(f.Payload, payload) {
-			t.Errorf("%d bytes: read back %+v", n, f.Header)
+			t.Errorf("%d bytes: read back %+v, want a final binary frame with the same payload", n, f.Header)
 		}
 		if r.Len() != 0 {
 			t.Errorf("%d bytes: %d bytes are left", n, r.Len())
 		}
 	}
 	if len(masks) < 7 {
-		t.Errorf("8 frames have %d masking keys", len(masks))
+		t.Errorf("8 frames have %d masking keys, want at least 7", len(masks))
 	}
 }
 
@@ -69,7 +69,7 @@ func serverBytes(t *testing.T, frames ...ws.Frame) []byte {
 func TestReadTakesFramesHoweverTheyAreCut(t *testing.T) {
 	var frames []ws.Frame
 	var want [][]byte
-	for _, n := range []int{0, 1, 125, 126, 1000, readMost, 70_000, 3} {
+	for _, n := range []int{0, 1, 125, 126, 1000, maxReadBuffer, 70_000, 3} {
 		payload := make([]byte, n)
 		if _, err := rand.Read(payload); err != nil {
 			t.Fatal(err)
@@ -83,7 +83,7 @@ func TestReadTakesFramesHoweverTheyAreCut(t *testing.T) {
 		"byte by byte": iotest.OneByteReader(bytes.NewReader(data)),
 		"halves":       iotest.HalfReader(bytes.NewReader(data)),
 	} {
-		c := &conn{nc: &readerConn{r: r}, buf: make([]byte, readStart)}
+		c := &conn{nc: &readerConn{r: r}, buf: make([]byte, initialReadBuffer)}
 		for i, w := range want {
 			got, err := c.next()
 			if err != nil {
@@ -102,16 +102,16 @@ func TestReadTakesFramesHoweverTheyAreCut(t *testing.T) {
 func TestReadAnswersPings(t *testing.T) {
 	nc := &readerConn{r: bytes.NewReader(serverBytes(t,
 		ws.NewPingFrame([]byte("12345678")), ws.NewPongFrame(nil), ws.NewBinaryFrame([]byte("x"))))}
-	c := &conn{nc: nc, buf: make([]byte, readStart)}
+	c := &conn{nc: nc, buf: make([]byte, initialReadBuffer)}
 	if got, err := c.next(); err != nil || string(got) != "x" {
-		t.Fatalf("got %q, %v", got, err)
+		t.Fatalf("next = %q, %v, want x", got, err)
 	}
 	f, err := wire.Read(&nc.written)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if f.Header.OpCode != ws.OpPong || string(f.Payload) != "12345678" || nc.written.Len() != 0 {
-		t.Errorf("answered with %+v %q and %d more bytes", f.Header, f.Payload, nc.written.Len())
+		t.Errorf("answered with %+v %q and %d more bytes, want only a pong with the ping's payload", f.Header, f.Payload, nc.written.Len())
 	}
 }
 
@@ -130,7 +130,7 @@ func TestReadRefuses(t *testing.T) {
 		"half a frame":               {[]byte{0x82, 5, 'x'}, "EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conn := &conn{nc: &readerConn{r: bytes.NewReader(c.data)}, buf: make([]byte, readStart)}
+			conn := &conn{nc: &readerConn{r: bytes.NewReader(c.data)}, buf: make([]byte, initialReadBuffer)}
 			if _, err := conn.next(); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
@@ -141,7 +141,7 @@ func TestReadRefuses(t *testing.T) {
 func TestPendingSeesWholeFramesOnly(t *testing.T) {
 	data := serverBytes(t, ws.NewBinaryFrame([]byte("one")), ws.NewBinaryFrame([]byte("two")))
 	nc := &readerConn{r: bytes.NewReader(data[:len(data)-1])}
-	c := &conn{nc: nc, buf: make([]byte, readStart)}
+	c := &conn{nc: nc, buf: make([]byte, initialReadBuffer)}
 	if _, err := c.next(); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestPendingSeesWholeFramesOnly(t *testing.T) {
 	}
 	nc.r = bytes.NewReader(data[len(data)-1:])
 	if got, err := c.next(); err != nil || string(got) != "two" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("next = %q, %v, want two", got, err)
 	}
 }
 
@@ -162,8 +162,8 @@ func TestCheckAnswer(t *testing.T) {
 	}{
 		{"as it should be", "HTTP/1.1 101 Switching Protocols\r\nsec-websocket-accept: " + accept, ""},
 		{"another status", "HTTP/1.1 429 Too Many Requests\r\nSec-WebSocket-Accept: " + accept, "429"},
-		{"another key", "HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: c29tZWJvZHkgZWxzZQ==", "someone else"},
-		{"no key", "HTTP/1.1 101 Switching Protocols", "someone else"},
+		{"another key", "HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: c29tZWJvZHkgZWxzZQ==", "no valid Sec-WebSocket-Accept"},
+		{"no key", "HTTP/1.1 101 Switching Protocols", "no valid Sec-WebSocket-Accept"},
 	} {
 		err := checkAnswer([]byte(c.head), key)
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
@@ -172,13 +172,13 @@ func TestCheckAnswer(t *testing.T) {
 	}
 }
 
-func newTestLetter(t *testing.T, size int) (*letter, skald.PublicKey) {
+func newTestTemplate(t *testing.T, size int) (*messageTemplate, skald.PublicKey) {
 	t.Helper()
 	id, err := skald.GenerateIdentity(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := newLetter(id.PublicKey(), size, true, skald.AgentToClient)
+	l, err := newMessageTemplate(id.PublicKey(), size, true, skald.AgentToClient)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,10 +194,10 @@ func unmask(t *testing.T, frame []byte) []byte {
 	return f.Payload
 }
 
-// Letters are what the codec of the protocol reads, and what we read back.
+// Generated messages decode with both the protocol's codec and parseMessage.
 func TestLettersAreMessages(t *testing.T) {
-	l, to := newTestLetter(t, 300)
-	r := reader{from: to, size: 300} // nobody has changed "to" to "from"
+	l, to := newTestTemplate(t, 300)
+	r := reader{from: to, size: 300} // no relay has replaced the recipient's key with the sender's
 	for i := uint64(1); i <= 3; i++ {
 		b := unmask(t, l.append(nil, time.Duration(i)*time.Millisecond))
 		f, err := decode(b)
@@ -208,32 +208,34 @@ func TestLettersAreMessages(t *testing.T) {
 		direction, counter, err := skald.ParseNonce(m.GetNonce())
 		if err != nil || direction != skald.AgentToClient || counter != i || !m.GetLive() ||
 			!bytes.Equal(m.GetPeer(), to[:]) || binary.BigEndian.Uint64(m.GetCiphertext()) != i || len(m.GetCiphertext()) != 300 {
-			t.Fatalf("message %d: direction %d, counter %d, live %v, %d bytes, %v", i, direction, counter, m.GetLive(), len(m.GetCiphertext()), err)
+			t.Fatalf("message %d: direction %d, counter %d, live %v, %d bytes, %v; want a live message of 300 bytes to the client, with that number", i, direction, counter, m.GetLive(), len(m.GetCiphertext()), err)
 		}
 		got, ok := parseMessage(b)
 		if !ok || got.seq() != i || got.due() != time.Duration(i)*time.Millisecond {
-			t.Fatalf("message %d: read back as %d, %v, %v", i, got.seq(), got.due(), ok)
+			t.Fatalf("message %d: read back as %d, %v, %v, want its number and due time", i, got.seq(), got.due(), ok)
 		}
 		if err := r.take(got); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := newLetter(to, stampSize-1, true, skald.AgentToClient); err == nil {
-		t.Error("a message has no room for its stamp and was made")
+	if _, err := newMessageTemplate(to, stampSize-1, true, skald.AgentToClient); err == nil {
+		t.Error("newMessageTemplate accepted a size that is too small for the stamp")
 	}
 }
 
 func TestReaderNoticesWhatGoesWrong(t *testing.T) {
-	l, to := newTestLetter(t, 64)
+	l, to := newTestTemplate(t, 64)
 	take := func(r *reader, frame []byte, change func(message) message) error {
 		m, ok := parseMessage(unmask(t, frame))
 		if !ok {
-			t.Fatal("no message")
+			t.Fatal("parseMessage rejected a valid message")
 		}
 		return r.take(change(m))
 	}
 	same := func(m message) message { return m }
-	one, two, three := l.append(nil, 0), l.append(nil, 0), l.append(nil, 0)
+	one := l.append(nil, 0)
+	two := l.append(nil, 0)
+	three := l.append(nil, 0)
 	for _, c := range []struct {
 		name   string
 		frames [][]byte
@@ -243,9 +245,9 @@ func TestReaderNoticesWhatGoesWrong(t *testing.T) {
 		want   string
 	}{
 		{"all is well", [][]byte{one, two, three}, same, to, 64, ""},
-		{"lost", [][]byte{one, three}, same, to, 64, "message 3 has come after message 1"},
-		{"twice", [][]byte{one, one}, same, to, 64, "message 1 has come after message 1"},
-		{"overtaken", [][]byte{two, one}, same, to, 64, "message 2 has come after message 0"},
+		{"lost", [][]byte{one, three}, same, to, 64, "message 3 arrived after message 1"},
+		{"twice", [][]byte{one, one}, same, to, 64, "message 1 arrived after message 1"},
+		{"overtaken", [][]byte{two, one}, same, to, 64, "message 2 arrived after message 0"},
 		{"another sender", [][]byte{one}, same, skald.PublicKey{1}, 64, "another sender"},
 		{"cut", [][]byte{one}, same, to, 65, "64 bytes instead of 65"},
 		{"nonce", [][]byte{one}, func(m message) message { m.nonce = make([]byte, 12); return m }, to, 64, "another nonce"},
@@ -264,7 +266,7 @@ func TestReaderNoticesWhatGoesWrong(t *testing.T) {
 }
 
 func TestParseMessageRefusesOthers(t *testing.T) {
-	l, _ := newTestLetter(t, 64)
+	l, _ := newTestTemplate(t, 64)
 	whole := unmask(t, l.append(nil, 0))
 	if _, ok := parseMessage(whole); !ok {
 		t.Fatal("a message is refused")
@@ -295,11 +297,11 @@ func TestDecodeMakesErrorsOfErrorFrames(t *testing.T) {
 		_, err = decode(b)
 		var refused *skald.RelayError
 		if !errors.As(err, &refused) || refused.Code != c.code || refused.Auth != c.auth {
-			t.Errorf("%s: got %v", c.code, err)
+			t.Errorf("decode of the error %s = %v, want a RelayError with that code", c.code, err)
 		}
 	}
 	if _, err := decode([]byte{0xff}); err == nil {
-		t.Error("rubbish passes for a frame")
+		t.Error("decode accepted an invalid frame")
 	}
 }
 
@@ -314,7 +316,7 @@ func FuzzServerFrame(f *testing.F) {
 			return
 		}
 		if err != nil || size > len(b) || len(payload) > size {
-			t.Fatalf("frame of %d bytes in %d, %v", size, len(b), err)
+			t.Fatalf("serverFrame returned a frame of %d bytes from %d bytes, %v; want it within the input", size, len(b), err)
 		}
 		var again bytes.Buffer
 		if err := ws.WriteFrame(&again, ws.NewFrame(op, true, payload)); err != nil {
@@ -322,7 +324,7 @@ func FuzzServerFrame(f *testing.F) {
 		}
 		// The header may be longer than it needs to be, not the payload.
 		if got, err := wire.Read(&again); err != nil || !bytes.Equal(got.Payload, payload) {
-			t.Fatalf("does not come back: %v", err)
+			t.Fatalf("the payload does not survive a round trip: %v", err)
 		}
 		parseMessage(payload)
 	})

@@ -11,62 +11,62 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// knocker is an Agentknock client that asks its device, and counts how long it
-// takes until an exchange is over: request, response and completion are each stored
-// by the relay, delivered, and acknowledged by whom they are for.
-type knocker struct {
-	run    *knockRun
+// exchangeClient is an Agentknock client that asks its device, and counts how long it takes until an
+// exchange is over: request, response and completion are each stored by the relay, delivered, and
+// acknowledged by their recipient.
+type exchangeClient struct {
+	run    *exchangeRun
 	client *peer.Client
 	conn   *peer.Conn
 	began  atomic.Uint64
 	ended  atomic.Uint64
 
 	mu      sync.Mutex
-	open    map[string]*knock
+	open    map[string]*openExchange
 	latency histogram
 }
 
-// knock is an exchange that is not over.
-type knock struct {
+// openExchange is an exchange that is not over.
+type openExchange struct {
 	step int
 	due  time.Duration
 }
 
-// knockSteps are what a client gets in the course of an exchange, in this order.
-var knockSteps = [...]struct{ frame, kind string }{
+// exchangeSteps are what a client gets in the course of an exchange, in this order.
+var exchangeSteps = [...]struct{ frame, kind string }{
 	{peer.Ack, peer.Request}, {peer.Receipt, peer.Request}, {peer.Message, peer.Response}, {peer.Ack, peer.Completion}, {peer.Receipt, peer.Completion},
 }
 
-func (k *knocker) message(requestID, kind string) peer.Frame {
+func (k *exchangeClient) message(requestID, kind string) peer.Frame {
 	return peer.Frame{Type: peer.Message, ClientID: k.client.ID, RequestID: requestID, Kind: kind, Payload: k.run.payload}
 }
 
 // begin starts an exchange that was due at some time of the run.
-func (k *knocker) begin(due time.Duration) error {
+func (k *exchangeClient) begin(due time.Duration) error {
 	id := peer.NewID(time.Now())
 	k.mu.Lock()
-	k.open[id] = &knock{due: due}
+	k.open[id] = &openExchange{due: due}
 	k.mu.Unlock()
 	k.began.Add(1)
-	return k.conn.Send(k.run.fleet.ctx, k.message(id, peer.Request))
+	return k.conn.Send(k.run.pool.ctx, k.message(id, peer.Request))
 }
 
-// hear takes a frame. It is called by the reader of the connection.
-func (k *knocker) hear(f peer.Frame) {
+// onFrame takes a frame. It is called by the reader of the connection.
+func (k *exchangeClient) onFrame(f peer.Frame) {
 	if err := k.take(f); err != nil {
-		k.run.fleet.fail(fmt.Errorf("asking client: %w", err))
+		k.run.pool.fail(fmt.Errorf("asking client: %w", err))
 	}
 }
 
-func (k *knocker) take(f peer.Frame) error {
+func (k *exchangeClient) take(f peer.Frame) error {
 	k.mu.Lock()
 	x := k.open[f.RequestID]
-	if x == nil || f.Type != knockSteps[x.step].frame || f.Kind != knockSteps[x.step].kind || f.ClientID != k.client.ID {
+	if x == nil || f.Type != exchangeSteps[x.step].frame || f.Kind != exchangeSteps[x.step].kind || f.ClientID != k.client.ID {
 		k.mu.Unlock()
-		return fmt.Errorf("an unexpected frame has come: %s", f)
+		return fmt.Errorf("received an unexpected frame: %s", f)
 	}
 	x.step++
-	over := x.step == len(knockSteps)
+	over := x.step == len(exchangeSteps)
 	if over {
 		delete(k.open, f.RequestID)
 		if from := k.run.recordFrom.Load(); int64(x.due) >= from {
@@ -74,14 +74,15 @@ func (k *knocker) take(f peer.Frame) error {
 		}
 	}
 	k.mu.Unlock()
-	ctx := k.run.fleet.ctx
+	ctx := k.run.pool.ctx
 	switch {
 	case f.Type == peer.Message:
-		if err := k.run.same(f.Payload); err != nil {
+		if err := k.run.checkPayload(f.Payload); err != nil {
 			return err
 		}
 		ack := f
-		ack.Type, ack.Payload = peer.Ack, nil
+		ack.Type = peer.Ack
+		ack.Payload = nil
 		if err := k.conn.Send(ctx, ack); err != nil {
 			return err
 		}
@@ -95,29 +96,29 @@ func (k *knocker) take(f peer.Frame) error {
 	return nil
 }
 
-// answerer is a device that answers everything at once.
-type answerer struct {
-	run    *knockRun
+// exchangeDevice is a device that answers everything at once.
+type exchangeDevice struct {
+	run    *exchangeRun
 	device *peer.Device
 	conn   *peer.Conn
-	// What has come; all of them are equal when nothing is on its way.
+	// These count received frames. They are equal when nothing is in flight.
 	requests, acks, receipts, completions atomic.Uint64
 }
 
-func (a *answerer) hear(f peer.Frame) {
+func (a *exchangeDevice) onFrame(f peer.Frame) {
 	if err := a.take(f); err != nil {
-		a.run.fleet.fail(fmt.Errorf("answering device: %w", err))
+		a.run.pool.fail(fmt.Errorf("answering device: %w", err))
 	}
 }
 
-func (a *answerer) take(f peer.Frame) error {
+func (a *exchangeDevice) take(f peer.Frame) error {
 	switch f.Type {
 	case peer.Message:
-		if err := a.run.same(f.Payload); err != nil {
+		if err := a.run.checkPayload(f.Payload); err != nil {
 			return err
 		}
 		ack := peer.Frame{Type: peer.Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind}
-		if err := a.conn.Send(a.run.fleet.ctx, ack); err != nil {
+		if err := a.conn.Send(a.run.pool.ctx, ack); err != nil {
 			return err
 		}
 		if f.Kind == peer.Completion {
@@ -125,7 +126,7 @@ func (a *answerer) take(f peer.Frame) error {
 			return nil
 		}
 		a.requests.Add(1)
-		return a.conn.Send(a.run.fleet.ctx, peer.Frame{
+		return a.conn.Send(a.run.pool.ctx, peer.Frame{
 			Type: peer.Message, ClientID: f.ClientID, RequestID: f.RequestID, Kind: peer.Response, Payload: a.run.payload,
 		})
 	case peer.Ack:
@@ -133,55 +134,59 @@ func (a *answerer) take(f peer.Frame) error {
 	case peer.Receipt:
 		a.receipts.Add(1)
 	default:
-		return fmt.Errorf("an unexpected frame has come: %s", f)
+		return fmt.Errorf("received an unexpected frame: %s", f)
 	}
 	return nil
 }
 
-// knockRun is a number of devices with clients that ask them.
-type knockRun struct {
-	fleet   *fleet
+// exchangeRun is a number of devices with clients that ask them.
+type exchangeRun struct {
+	pool    *connPool
 	payload json.RawMessage
 	clock   time.Time
 
-	devices  []*answerer
-	knockers []*knocker
+	devices []*exchangeDevice
+	clients []*exchangeClient
 
 	looping    atomic.Bool
 	recordFrom atomic.Int64
 }
 
-// same reports a payload that is not the one that was sent.
-func (r *knockRun) same(payload json.RawMessage) error {
+// checkPayload returns an error if payload differs from the one that was sent.
+func (r *exchangeRun) checkPayload(payload json.RawMessage) error {
 	if string(payload) != string(r.payload) {
 		return fmt.Errorf("a payload of %d bytes is not what was sent", len(payload))
 	}
 	return nil
 }
 
-func (r *knockRun) sum(number func(*knocker) *atomic.Uint64) (n uint64) {
-	for _, k := range r.knockers {
+func (r *exchangeRun) sum(number func(*exchangeClient) *atomic.Uint64) (n uint64) {
+	for _, k := range r.clients {
 		n += number(k).Load()
 	}
 	return n
 }
 
-func (r *knockRun) began() uint64 { return r.sum(func(k *knocker) *atomic.Uint64 { return &k.began }) }
-func (r *knockRun) ended() uint64 { return r.sum(func(k *knocker) *atomic.Uint64 { return &k.ended }) }
+func (r *exchangeRun) began() uint64 {
+	return r.sum(func(k *exchangeClient) *atomic.Uint64 { return &k.began })
+}
+func (r *exchangeRun) ended() uint64 {
+	return r.sum(func(k *exchangeClient) *atomic.Uint64 { return &k.ended })
+}
 
 // throughput measures exchanges per second, while each client has one open.
-func (r *knockRun) throughput(relay Relay, what string, warmup, measure time.Duration) (n uint64, l lap, err error) {
+func (r *exchangeRun) throughput(relay Relay, what string, warmup, measure time.Duration) (n uint64, l lap, err error) {
 	r.recordFrom.Store(int64(measureNothing))
 	r.looping.Store(true)
-	err = r.fleet.each(len(r.knockers), openers, func(i int) error { return r.knockers[i].begin(0) })
+	err = r.pool.each(len(r.clients), setupConcurrency, func(i int) error { return r.clients[i].begin(0) })
 	if err == nil {
-		err = r.fleet.pause(warmup)
+		err = r.pool.pause(warmup)
 	}
 	if err != nil {
 		return 0, lap{}, err
 	}
 	watch := start(relay, what, measure)
-	n, err = r.fleet.count(measure, r.ended)
+	n, err = r.pool.count(measure, r.ended)
 	l = watch.stop()
 	r.looping.Store(false)
 	if err != nil {
@@ -192,21 +197,22 @@ func (r *knockRun) throughput(relay Relay, what string, warmup, measure time.Dur
 
 // latency begins exchanges at a fixed mean rate: at random times that do not depend
 // on the relay (a Poisson process), each of a random client.
-func (r *knockRun) latency(relay Relay, what string, rate float64, warmup, measure time.Duration) (histogram, error) {
+func (r *exchangeRun) latency(relay Relay, what string, rate float64, warmup, measure time.Duration) (histogram, error) {
 	at := time.Since(r.clock)
-	from, end := at+warmup, at+warmup+measure
+	from := at + warmup
+	end := at + warmup + measure
 	r.recordFrom.Store(int64(from))
 	watch := start(relay, what, warmup+measure)
 	var err error
-	for at := range moments(at, from, end, float64(time.Second)/rate) {
+	for at := range sendTimes(at, from, end, float64(time.Second)/rate) {
 		if err != nil {
 			break
 		}
 		if wait := at - time.Since(r.clock); wait > 0 {
-			err = r.fleet.pause(wait)
+			err = r.pool.pause(wait)
 		}
 		if err == nil {
-			err = r.knockers[rand.IntN(len(r.knockers))].begin(at)
+			err = r.clients[rand.IntN(len(r.clients))].begin(at)
 		}
 	}
 	if err == nil {
@@ -214,22 +220,23 @@ func (r *knockRun) latency(relay Relay, what string, rate float64, warmup, measu
 	}
 	watch.stop()
 	var all histogram
-	for _, k := range r.knockers {
+	for _, k := range r.clients {
 		k.mu.Lock()
 		all.merge(&k.latency)
 		k.latency = histogram{}
 		k.mu.Unlock()
 	}
-	return all, r.fleet.because(err)
+	return all, r.pool.rootCause(err)
 }
 
 // settle waits until all exchanges are over, for their devices too.
-func (r *knockRun) settle() error {
-	return r.fleet.settle(func() error {
-		began, ended := r.began(), r.ended()
+func (r *exchangeRun) settle() error {
+	return r.pool.settle(func() error {
+		began := r.began()
+		ended := r.ended()
 		missing := began - ended
 		if missing == 0 {
-			missing = r.unsaid(ended)
+			missing = r.missingDeviceFrames(ended)
 		}
 		if missing == 0 && began == r.began() {
 			return nil
@@ -238,8 +245,8 @@ func (r *knockRun) settle() error {
 	})
 }
 
-// unsaid is how many frames the devices lack after n exchanges.
-func (r *knockRun) unsaid(n uint64) (missing uint64) {
+// missingDeviceFrames is how many frames the devices lack after n exchanges.
+func (r *exchangeRun) missingDeviceFrames(n uint64) (missing uint64) {
 	var requests, acks, receipts, completions uint64
 	for _, a := range r.devices {
 		requests += a.requests.Load()

@@ -17,23 +17,23 @@ import (
 // random otherwise: its number and when it was due.
 const stampSize = 16
 
-// letter makes the messages of one sender to one recipient. They are encoded
+// messageTemplate makes the messages of one sender to one recipient. They are encoded
 // once; from one to the next only their numbers change.
-type letter struct {
+type messageTemplate struct {
 	frame      []byte // encoded
-	nonce      []byte // these three are parts of it
+	nonce      []byte // nonce and ciphertext are slices of frame
 	ciphertext []byte
 	seq        uint64 // of the last message
 }
 
-// newLetter makes messages whose ciphertext has size bytes.
-func newLetter(to skald.PublicKey, size int, live bool, d skald.Direction) (*letter, error) {
+// newMessageTemplate makes messages whose ciphertext has size bytes.
+func newMessageTemplate(to skald.PublicKey, size int, live bool, d skald.Direction) (*messageTemplate, error) {
 	if size < stampSize {
-		return nil, fmt.Errorf("a message needs %d bytes at least", stampSize)
+		return nil, fmt.Errorf("a message must have at least %d bytes", stampSize)
 	}
 	ciphertext := make([]byte, size)
 	if _, err := rand.Read(ciphertext); err != nil {
-		return nil, fmt.Errorf("failed to draw a message: %w", err)
+		return nil, fmt.Errorf("failed to generate a message: %w", err)
 	}
 	frame, err := skald.EncodeMessage(to, skald.Sealed{Nonce: skald.Nonce(d, 0), Ciphertext: ciphertext}, live)
 	if err != nil {
@@ -43,11 +43,11 @@ func newLetter(to skald.PublicKey, size int, live bool, d skald.Direction) (*let
 	if !ok {
 		return nil, errors.New("failed to read back an encoded message")
 	}
-	return &letter{frame: frame, nonce: m.nonce, ciphertext: m.ciphertext}, nil
+	return &messageTemplate{frame: frame, nonce: m.nonce, ciphertext: m.ciphertext}, nil
 }
 
 // append appends the next message, as a masked frame.
-func (l *letter) append(dst []byte, due time.Duration) []byte {
+func (l *messageTemplate) append(dst []byte, due time.Duration) []byte {
 	l.seq++
 	binary.BigEndian.PutUint64(l.nonce[4:], l.seq)
 	binary.BigEndian.PutUint64(l.ciphertext, l.seq)
@@ -89,7 +89,8 @@ func parseMessage(frame []byte) (m message, ok bool) {
 		}
 		b = b[n:]
 		if typ != protowire.BytesType {
-			if n = protowire.ConsumeFieldValue(num, typ, b); n < 0 {
+			n = protowire.ConsumeFieldValue(num, typ, b)
+			if n < 0 {
 				return m, false
 			}
 			b = b[n:]
@@ -125,11 +126,11 @@ func (r *reader) take(m message) error {
 	case skald.PublicKey(m.peer) != r.from:
 		return errors.New("a message names another sender")
 	case len(m.ciphertext) != r.size:
-		return fmt.Errorf("a message has come with %d bytes instead of %d", len(m.ciphertext), r.size)
+		return fmt.Errorf("a message arrived with %d bytes instead of %d", len(m.ciphertext), r.size)
 	case m.seq() != r.seq+1:
-		return fmt.Errorf("message %d has come after message %d", m.seq(), r.seq)
+		return fmt.Errorf("message %d arrived after message %d", m.seq(), r.seq)
 	case binary.BigEndian.Uint64(m.nonce[4:]) != m.seq():
-		return fmt.Errorf("message %d has come with another nonce", m.seq())
+		return fmt.Errorf("message %d arrived with another nonce", m.seq())
 	}
 	r.seq++
 	return nil

@@ -9,18 +9,18 @@ import (
 	"blindpost/shared/dialect/skald/skaldpb"
 )
 
-// household is an agent with one client, paired with it over the relay. Each has a
+// pair is an agent with one client, paired with it over the relay. Each has a
 // namespace and keys that nobody else has.
-type household struct {
+type pairedAgent struct {
 	agent, client *skald.Identity
 	deviceToken   string
 	agentConn     *conn
 }
 
-// pairUp makes a household: the agent connects and stays, the client has been
+// pairUp makes a pair: the agent connects and stays, the client has been
 // authorised and is offline.
-func (f *fleet) pairUp() (*household, error) {
-	h := &household{}
+func (pool *connPool) pairUp() (*pairedAgent, error) {
+	h := &pairedAgent{}
 	var err error
 	if h.agent, err = skald.GenerateIdentity(rand.Reader); err != nil {
 		return nil, err
@@ -32,22 +32,22 @@ func (f *fleet) pairUp() (*household, error) {
 	var device [32]byte
 	for _, b := range [][]byte{token[:], device[:]} {
 		if _, err := rand.Read(b); err != nil {
-			return nil, fmt.Errorf("failed to draw a token: %w", err)
+			return nil, fmt.Errorf("failed to generate a token: %w", err)
 		}
 	}
-	h.deviceToken = hex.EncodeToString(device[:]) // a phone that can be woken, as phones can
-	if h.agentConn, err = f.enter(skald.AgentAuth(h.agent)); err != nil {
+	h.deviceToken = hex.EncodeToString(device[:]) // real phones have a push token too
+	if h.agentConn, err = pool.connect(skald.AgentAuth(h.agent)); err != nil {
 		return nil, err
 	}
-	h.agentConn.within(callTime)
-	if err := f.authorise(h, token); err != nil {
-		return nil, f.because(fmt.Errorf("failed to pair: %w", err))
+	h.agentConn.setTimeout(callTime)
+	if err := pool.authorise(h, token); err != nil {
+		return nil, pool.rootCause(fmt.Errorf("failed to pair: %w", err))
 	}
-	h.agentConn.within(0)
+	h.agentConn.setTimeout(0)
 	return h, nil
 }
 
-func (f *fleet) authorise(h *household, token skald.PairingToken) error {
+func (pool *connPool) authorise(h *pairedAgent, token skald.PairingToken) error {
 	a := h.agentConn
 	err := a.send(&skaldpb.RelayFrame{Frame: &skaldpb.RelayFrame_PairingStart{
 		PairingStart: &skaldpb.PairingStart{PairingToken: token[:], Ttl: 60},
@@ -58,11 +58,11 @@ func (f *fleet) authorise(h *household, token skald.PairingToken) error {
 	if _, err := a.await("PairingReady", func(f *skaldpb.RelayFrame) bool { return f.GetPairingReady() != nil }); err != nil {
 		return err
 	}
-	c, err := f.enter(skald.PairingAuth(h.client, h.agent.Namespace(), token, h.deviceToken, skald.PlatformIOS))
+	c, err := pool.connect(skald.PairingAuth(h.client, h.agent.Namespace(), token, h.deviceToken, skald.PlatformIOS))
 	if err != nil {
 		return err
 	}
-	f.leave(c)
+	pool.leave(c)
 	if _, err := a.await("ClientPaired", func(f *skaldpb.RelayFrame) bool { return f.GetClientPaired() != nil }); err != nil {
 		return err
 	}
@@ -83,17 +83,17 @@ func (f *fleet) authorise(h *household, token skald.PairingToken) error {
 	return nil
 }
 
-// enterClient connects the client.
-func (f *fleet) enterClient(h *household) (*conn, error) {
-	return f.enter(skald.ClientAuth(h.client, h.agent.Namespace(), h.deviceToken, skald.PlatformIOS))
+// connectClient connects the client.
+func (pool *connPool) connectClient(h *pairedAgent) (*conn, error) {
+	return pool.connect(skald.ClientAuth(h.client, h.agent.Namespace(), h.deviceToken, skald.PlatformIOS))
 }
 
-// pairUpAll makes n households.
-func (f *fleet) pairUpAll(n int) ([]*household, error) {
-	households := make([]*household, n)
-	err := f.each(n, openers, func(i int) (err error) {
-		households[i], err = f.pairUp()
+// pairUpAll makes n pairs.
+func (pool *connPool) pairUpAll(n int) ([]*pairedAgent, error) {
+	paired := make([]*pairedAgent, n)
+	err := pool.each(n, setupConcurrency, func(i int) (err error) {
+		paired[i], err = pool.pairUp()
 		return err
 	})
-	return households, err
+	return paired, err
 }

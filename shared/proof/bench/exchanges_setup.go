@@ -12,8 +12,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// knockClients is how many clients ask one device.
-const knockClients = 4
+// clientsPerDevice is how many clients ask one device.
+const clientsPerDevice = 4
 
 // agentknock is where the relay's Agentknock endpoints are.
 func (t *Target) agentknock() *peer.Relay {
@@ -25,14 +25,14 @@ func (t *Target) agentknock() *peer.Relay {
 	return at
 }
 
-// openKnocks makes devices and pairs clients with them: n clients in all.
-func openKnocks(f *fleet, n, size int) (*knockRun, error) {
-	r := &knockRun{
-		fleet: f, clock: time.Now(), payload: json.RawMessage(`"` + strings.Repeat("x", size-2) + `"`),
-		devices: make([]*answerer, (n+knockClients-1)/knockClients), knockers: make([]*knocker, n),
+// openExchanges makes devices and pairs clients with them: n clients in all.
+func openExchanges(pool *connPool, n, size int) (*exchangeRun, error) {
+	r := &exchangeRun{
+		pool: pool, clock: time.Now(), payload: json.RawMessage(`"` + strings.Repeat("x", size-2) + `"`),
+		devices: make([]*exchangeDevice, (n+clientsPerDevice-1)/clientsPerDevice), clients: make([]*exchangeClient, n),
 	}
-	at := f.target.agentknock()
-	err := f.each(len(r.devices), openers, func(i int) error {
+	at := pool.target.agentknock()
+	err := pool.each(len(r.devices), setupConcurrency, func(i int) error {
 		if err := r.openDevice(at, i); err != nil {
 			return fmt.Errorf("failed to pair: %w", err)
 		}
@@ -42,10 +42,10 @@ func openKnocks(f *fleet, n, size int) (*knockRun, error) {
 }
 
 // openDevice makes one device and its clients.
-func (r *knockRun) openDevice(at *peer.Relay, i int) error {
-	ctx, cancel := context.WithTimeout(r.fleet.ctx, callTime)
+func (r *exchangeRun) openDevice(at *peer.Relay, i int) error {
+	ctx, cancel := context.WithTimeout(r.pool.ctx, callTime)
 	defer cancel()
-	a := &answerer{run: r, device: peer.NewDevice(at, time.Now())}
+	a := &exchangeDevice{run: r, device: peer.NewDevice(at, time.Now())}
 	address := peer.NewAddress()
 	err := a.device.Claim(ctx)
 	for _, call := range []func() error{
@@ -71,20 +71,20 @@ func (r *knockRun) openDevice(at *peer.Relay, i int) error {
 		case <-pairing.Done():
 		}
 	}()
-	for j := i * knockClients; j < min((i+1)*knockClients, len(r.knockers)); j++ {
-		k := &knocker{run: r, client: peer.NewClient(at, address, time.Now()), open: make(map[string]*knock)}
+	for j := i * clientsPerDevice; j < min((i+1)*clientsPerDevice, len(r.clients)); j++ {
+		k := &exchangeClient{run: r, client: peer.NewClient(at, address, time.Now()), open: make(map[string]*openExchange)}
 		k.client.DeviceID = a.device.ID
-		if err := r.pairKnocker(pairing, desk, k); err != nil {
+		if err := r.pairClient(pairing, desk, k); err != nil {
 			return err
 		}
-		r.knockers[j] = k
+		r.clients[j] = k
 	}
 	desk.Stop()
-	return r.connect(ctx, a, r.knockers[i*knockClients:min((i+1)*knockClients, len(r.knockers))])
+	return r.connect(ctx, a, r.clients[i*clientsPerDevice:min((i+1)*clientsPerDevice, len(r.clients))])
 }
 
-// pairKnocker goes through an initial pairing.
-func (r *knockRun) pairKnocker(ctx context.Context, desk *peer.Desk, k *knocker) error {
+// pairClient goes through an initial pairing.
+func (r *exchangeRun) pairClient(ctx context.Context, desk *peer.Desk, k *exchangeClient) error {
 	session := k.client.Start(ctx, peer.SessionOptions{Pairing: true, Impatient: true})
 	defer session.Stop()
 	x := session.Begin(k.client.ID, r.payload)
@@ -105,12 +105,13 @@ func (r *knockRun) pairKnocker(ctx context.Context, desk *peer.Desk, k *knocker)
 }
 
 // connect opens the connections that are measured.
-func (r *knockRun) connect(ctx context.Context, a *answerer, clients []*knocker) (err error) {
-	dialled, caught := make(chan struct{}), make(chan struct{})
-	ready := false // the reader's
+func (r *exchangeRun) connect(ctx context.Context, a *exchangeDevice, clients []*exchangeClient) (err error) {
+	dialled := make(chan struct{})
+	caught := make(chan struct{})
+	ready := false // owned by the read goroutine
 	a.conn, err = a.device.Dial(ctx, peer.Options{OnFrame: func(f peer.Frame) {
 		if ready {
-			a.hear(f)
+			a.onFrame(f)
 			return
 		}
 		<-dialled // the first frames may be here before a.conn is
@@ -130,10 +131,10 @@ func (r *knockRun) connect(ctx context.Context, a *answerer, clients []*knocker)
 	select {
 	case <-caught:
 	case <-ctx.Done():
-		return errors.New("the relay does not say that a device is caught up")
+		return errors.New("the relay did not send caught_up to a device")
 	}
 	for _, k := range clients {
-		if k.conn, err = k.client.Dial(ctx, peer.Options{OnFrame: k.hear}); err != nil {
+		if k.conn, err = k.client.Dial(ctx, peer.Options{OnFrame: k.onFrame}); err != nil {
 			return err
 		}
 		r.watch("asking client", k.conn)
@@ -141,10 +142,10 @@ func (r *knockRun) connect(ctx context.Context, a *answerer, clients []*knocker)
 	return nil
 }
 
-// watch makes the end of a connection the end of the fleet, and the other way round.
-func (r *knockRun) watch(who string, c *peer.Conn) {
-	context.AfterFunc(r.fleet.ctx, c.Drop)
-	r.fleet.background(func() error {
+// watch fails the pool when c ends, and drops c when the pool ends.
+func (r *exchangeRun) watch(who string, c *peer.Conn) {
+	context.AfterFunc(r.pool.ctx, c.Drop)
+	r.pool.background(func() error {
 		_, err := c.Next(context.Background())
 		return fmt.Errorf("%s: %w", who, err)
 	})
