@@ -1,5 +1,5 @@
-// Package attesttest makes key attestations as Android devices do, for tests: a maker
-// of devices with a root of its own, and chains that are good or wrong in one way.
+// Package attesttest makes key attestations as Android devices do, for tests: a device manufacturer
+// with its own root, and certificate chains that are valid or have one chosen defect.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package attesttest
@@ -66,7 +66,7 @@ func (d KeyDescription) Encode(t testing.TB) []byte {
 	return b
 }
 
-// Challenge is that of a claim.
+// Challenge returns the attestation challenge for the claim of a device with this token.
 func Challenge(device, token string) []byte {
 	h := sha256.New()
 	for i, s := range []string{"agentknock-device-claim-v1", device, token} {
@@ -78,20 +78,20 @@ func Challenge(device, token string) []byte {
 	return h.Sum(nil)
 }
 
-// Maker makes devices and gives them keys to attest with.
+// Maker is a device manufacturer, whose root certifies the attestation keys of its devices.
 type Maker struct {
 	now  time.Time
 	key  crypto.Signer
 	root []byte
 }
 
-// NewMaker makes one whose root is valid at that time.
+// NewMaker returns a Maker whose root is valid at now.
 func NewMaker(t testing.TB, now time.Time) *Maker {
 	t.Helper()
 	return MakerOf(t, now, NewKey(t))
 }
 
-// MakerOf makes one with a key for its root.
+// MakerOf is like NewMaker, but uses key for the root.
 func MakerOf(t testing.TB, now time.Time, key crypto.Signer) *Maker {
 	t.Helper()
 	m := &Maker{now: now, key: key}
@@ -113,7 +113,9 @@ func NewKey(t testing.TB) crypto.Signer {
 func (m *Maker) Root(t testing.TB, from, until time.Time) []byte {
 	t.Helper()
 	c := m.certificate("Root", from, until)
-	c.IsCA, c.BasicConstraintsValid, c.KeyUsage = true, true, x509.KeyUsageCertSign
+	c.IsCA = true
+	c.BasicConstraintsValid = true
+	c.KeyUsage = x509.KeyUsageCertSign
 	return Sign(t, c, c, m.key.Public(), m.key)
 }
 
@@ -128,7 +130,7 @@ func (m *Maker) certificate(name string, from, until time.Time) *x509.Certificat
 	}
 }
 
-// Sign makes a certificate, DER.
+// Sign returns the DER of certificate c for the public key of, signed with the key by.
 func Sign(t testing.TB, c, issuer *x509.Certificate, of crypto.PublicKey, by crypto.Signer) []byte {
 	t.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, c, issuer, of, by)
@@ -144,7 +146,7 @@ func Sign(t testing.TB, c, issuer *x509.Certificate, of crypto.PublicKey, by cry
 type Chain struct {
 	Description []byte // DER; nil for none
 	Change      func(index int, c *x509.Certificate)
-	// Keys are those of the first three; nil makes them.
+	// Keys are the keys of the first three certificates. Missing ones are generated.
 	Keys []crypto.Signer
 }
 
@@ -164,7 +166,9 @@ func (m *Maker) Make(t testing.TB, o Chain) [][]byte {
 	certs := []*x509.Certificate{leaf}
 	for _, name := range []string{"Attestation", "Intermediate"} {
 		c := m.certificate(name, m.now.Add(-year), m.now.Add(year))
-		c.IsCA, c.BasicConstraintsValid, c.KeyUsage = true, true, x509.KeyUsageCertSign
+		c.IsCA = true
+		c.BasicConstraintsValid = true
+		c.KeyUsage = x509.KeyUsageCertSign
 		certs = append(certs, c)
 	}
 	root, err := x509.ParseCertificate(m.root)
@@ -192,7 +196,7 @@ func (m *Maker) Attest(t testing.TB, device, token string) []string {
 	return Base64(m.Make(t, Chain{Description: Of(Challenge(device, token)).Encode(t)}))
 }
 
-// Base64 writes a chain as it stands in a claim.
+// Base64 encodes a chain as it appears in a claim.
 func Base64(chain [][]byte) []string {
 	text := make([]string, len(chain))
 	for i, der := range chain {
