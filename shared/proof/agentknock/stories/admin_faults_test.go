@@ -12,14 +12,14 @@ import (
 
 // waiting makes a device that is away, with two requests of one client.
 func (w *world) waiting() admin.Request {
-	k, dv, m := w.pair()
-	dv.Close()
+	device, deviceConn, m := w.pair()
+	deviceConn.Close()
 	w.Settle()
-	c := k.dial(m)
+	c := device.dial(m)
 	c.publish(m.ID, newID())
 	c.publish(m.ID, newID())
 	w.Settle()
-	return admin.Request{ID: k.group(), Peer: m.ID}
+	return admin.Request{ID: device.group(), Peer: m.ID}
 }
 
 // itemsOfDevices are the clients, counters, exchanges and payloads of all devices.
@@ -45,8 +45,8 @@ func TestAdmin_Killed(t *testing.T) {
 				w.KillAtEachStep(c.do, func() (admin.Request, func()) {
 					r := w.waiting()
 					return r, func() {
-						if g, err := w.operator().Show(t.Context(), r); err != nil && !errors.Is(err, admin.ErrNobody) || !c.done(w, g) {
-							t.Errorf("after the command: %+v, %v", g, err)
+						if g, err := w.operator().Show(t.Context(), r); (err != nil && !errors.Is(err, admin.ErrNobody)) || !c.done(w, g) {
+							t.Errorf("Show = %+v, %v, want the command to have taken full effect", g, err)
 						}
 					}
 				})
@@ -68,7 +68,8 @@ func TestAdmin_CheckFinds(t *testing.T) {
 		var open, bytes int64
 		for _, it := range w.itemsOfDevices() {
 			if strings.HasPrefix(it.Key.Sort, "o/") {
-				open, bytes = open+1, bytes+it.Attrs["b"].Num()
+				open = open + 1
+				bytes = bytes + it.Attrs["b"].Num()
 			}
 		}
 		for _, it := range w.itemsOfDevices() {
@@ -95,7 +96,7 @@ func TestAdmin_CheckFinds(t *testing.T) {
 				}
 			}
 			if got, err := w.operator().Check(t.Context()); err != nil || len(got.Faults) != 1 || !strings.Contains(got.Faults[0], c.say) {
-				t.Errorf("want %q, got %q: %v", c.say, got.Faults, err)
+				t.Errorf("Check: want one fault with %q, got %q, %v", c.say, got.Faults, err)
 			}
 			for _, it := range items {
 				write(table.Op{Action: table.Put, Key: it.Key, Set: it.Attrs, Expires: it.Expires})

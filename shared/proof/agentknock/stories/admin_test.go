@@ -12,11 +12,12 @@ import (
 
 func (w *world) operator() *admin.Admin { return w.Node.Admin(nil) }
 
+// operate runs an admin command and checks the count that it reports.
 func (w *world) operate(do func(*admin.Admin) (admin.Done, error), count int) {
 	w.T.Helper()
 	done, err := do(w.operator())
 	if err != nil || done.Count != count {
-		w.T.Fatalf("count %d, want %d: %v", done.Count, count, err)
+		w.T.Fatalf("the admin command reports a count of %d, want %d; error: %v", done.Count, count, err)
 	}
 }
 
@@ -24,25 +25,25 @@ func (w *world) operate(do func(*admin.Admin) (admin.Done, error), count int) {
 // back with what waited when it is resumed.
 func TestAdmin_Suspends(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
-		c := k.dial(m)
+		device, deviceConn, m := w.pair()
+		c := device.dial(m)
 		id := newID()
-		dv.Close()
+		deviceConn.Close()
 		w.Settle()
 		c.publish(m.ID, id)
-		dv, waited := k.open()
+		deviceConn, waited := device.open()
 		if len(waited) == 0 {
-			t.Fatal("nothing waits")
+			t.Fatal("no message waits for the device, want the request")
 		}
-		k.suspend(2)
+		device.suspend(2)
 		c.wantClosed(4004)
-		dv.wantClosed(4004)
+		deviceConn.wantClosed(4004)
 		refused := func() {
 			t.Helper()
-			_, err := m.Dial(w.within(), knockpeer.Options{})
-			_, also := k.device.Dial(w.within(), knockpeer.Options{})
-			for _, err := range []error{err, also, k.device.Delete(w.within())} { // it could claim its id again
-				if no, ok := errors.AsType[*knockpeer.Refusal](err); !ok || no.Status != 403 {
+			_, err := m.Dial(w.stepContext(), knockpeer.Options{})
+			_, also := device.peer.Dial(w.stepContext(), knockpeer.Options{})
+			for _, err := range []error{err, also, device.peer.Delete(w.stepContext())} { // it could claim its id again
+				if refusal, ok := errors.AsType[*knockpeer.Refusal](err); !ok || refusal.Status != 403 {
 					t.Errorf("refused with %v, want 403", err)
 				}
 			}
@@ -50,13 +51,15 @@ func TestAdmin_Suspends(t *testing.T) {
 		refused()
 		w.Restart()
 		refused()
-		w.operate(func(a *admin.Admin) (admin.Done, error) { return a.Resume(t.Context(), admin.Request{ID: k.group()}) }, 0)
-		dv, waited = k.open()
+		w.operate(func(a *admin.Admin) (admin.Done, error) {
+			return a.Resume(t.Context(), admin.Request{ID: device.group()})
+		}, 0)
+		deviceConn, waited = device.open()
 		if len(waited) == 0 {
-			t.Error("what waited is gone")
+			t.Error("the waiting request was lost during the suspension")
 		}
-		k.dial(m)
-		dv.wantNothing()
+		device.dial(m)
+		deviceConn.wantNothing()
 		log := string(w.Log.Bytes())
 		for _, say := range []string{`"peer is active"`, `"role":"client","why":"suspended by the operator","code":4004`, `"role":"device","why":"closed"`} {
 			if !strings.Contains(log, say) {
@@ -69,19 +72,19 @@ func TestAdmin_Suspends(t *testing.T) {
 // A client that the operator revokes is out as if its device had revoked it.
 func TestAdmin_Revokes(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
-		c := k.dial(m)
+		device, deviceConn, m := w.pair()
+		c := device.dial(m)
 		w.operate(func(a *admin.Admin) (admin.Done, error) {
-			return a.Revoke(t.Context(), admin.Request{ID: k.group(), Peer: m.ID})
+			return a.Revoke(t.Context(), admin.Request{ID: device.group(), Peer: m.ID})
 		}, 1)
 		c.wantClosed(4003)
-		if _, err := m.Dial(w.within(), knockpeer.Options{}); err == nil {
-			t.Error("a revoked client comes in")
+		if _, err := m.Dial(w.stepContext(), knockpeer.Options{}); err == nil {
+			t.Error("a revoked client was admitted")
 		}
-		dv.wantNothing()
-		g, err := w.operator().Show(t.Context(), admin.Request{ID: k.group()})
+		deviceConn.wantNothing()
+		g, err := w.operator().Show(t.Context(), admin.Request{ID: device.group()})
 		if err != nil || len(g.Who) != 2 || g.Who[1].State != "revoked" || g.Who[0].Connections != 1 {
-			t.Errorf("show: %+v, %v", g, err)
+			t.Errorf("Show = %+v, %v, want a connected device and a revoked client", g, err)
 		}
 	})
 }
@@ -89,18 +92,20 @@ func TestAdmin_Revokes(t *testing.T) {
 // Exchanges that the operator purges are over, for the client and for its device.
 func TestAdmin_Purges(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
-		dv.Close()
+		device, deviceConn, m := w.pair()
+		deviceConn.Close()
 		w.Settle()
-		c := k.dial(m)
+		c := device.dial(m)
 		id := newID()
 		c.publish(m.ID, id)
-		g, err := w.operator().Show(t.Context(), admin.Request{ID: k.group()})
+		g, err := w.operator().Show(t.Context(), admin.Request{ID: device.group()})
 		if err != nil || g.Waiting != 1 || g.Oldest == nil || time.Since(*g.Oldest) > time.Minute {
-			t.Errorf("show: %+v, %v", g, err)
+			t.Errorf("Show = %+v, %v, want one recent waiting message", g, err)
 		}
-		w.operate(func(a *admin.Admin) (admin.Done, error) { return a.Purge(t.Context(), admin.Request{ID: k.group()}) }, 1)
-		if _, waited := k.open(); len(waited) > 0 {
+		w.operate(func(a *admin.Admin) (admin.Done, error) {
+			return a.Purge(t.Context(), admin.Request{ID: device.group()})
+		}, 1)
+		if _, waited := device.open(); len(waited) > 0 {
 			t.Errorf("%v is delivered after it was purged", waited)
 		}
 		c.send(resume(m.ID, id))
@@ -111,22 +116,24 @@ func TestAdmin_Purges(t *testing.T) {
 // A device that is forgotten is gone, with its clients.
 func TestAdmin_Forgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
-		c := k.dial(m)
-		w.operate(func(a *admin.Admin) (admin.Done, error) { return a.Forget(t.Context(), admin.Request{ID: k.group()}) }, 0)
-		dv.wantClosed(1000)
+		device, deviceConn, m := w.pair()
+		c := device.dial(m)
+		w.operate(func(a *admin.Admin) (admin.Done, error) {
+			return a.Forget(t.Context(), admin.Request{ID: device.group()})
+		}, 0)
+		deviceConn.wantClosed(1000)
 		c.wantClosed(4003)
 		if left, err := w.operator().List(t.Context()); err != nil || len(left) > 0 {
-			t.Errorf("left: %v, %v", left, err)
+			t.Errorf("List after Forget = %v, %v, want no group", left, err)
 		}
 	})
 }
 
-func (k *knock) group() string { return "agentknock/" + k.device.ID }
+func (device *testDevice) group() string { return "agentknock/" + device.peer.ID }
 
-func (k *knock) suspend(conns int) {
-	k.w.T.Helper()
-	k.w.operate(func(a *admin.Admin) (admin.Done, error) {
-		return a.Suspend(k.w.T.Context(), admin.Request{ID: k.group()})
+func (device *testDevice) suspend(conns int) {
+	device.w.T.Helper()
+	device.w.operate(func(a *admin.Admin) (admin.Done, error) {
+		return a.Suspend(device.w.T.Context(), admin.Request{ID: device.group()})
 	}, conns)
 }

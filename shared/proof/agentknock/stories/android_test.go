@@ -13,14 +13,14 @@ import (
 
 // sync connects the app, lets it synchronize and disconnects it. It returns the longest wait for
 // a frame.
-func (k *knock) sync(app *android.App) (longest time.Duration) {
-	k.w.T.Helper()
-	ctx, cancel := context.WithTimeout(k.w.T.Context(), 10*time.Minute)
+func (device *testDevice) sync(app *android.App) (longest time.Duration) {
+	device.w.T.Helper()
+	ctx, cancel := context.WithTimeout(device.w.T.Context(), 10*time.Minute)
 	defer cancel()
-	c, err := k.device.Dial(ctx, knockpeer.Options{})
-	k.w.must(err)
+	c, err := device.peer.Dial(ctx, knockpeer.Options{})
+	device.w.must(err)
 	defer c.Close()
-	k.w.must(app.Sync(ctx, c, func() (knockpeer.Frame, error) {
+	device.w.must(app.Sync(ctx, c, func() (knockpeer.Frame, error) {
 		start := time.Now()
 		f, err := c.Next(ctx)
 		longest = max(longest, time.Since(start))
@@ -30,9 +30,9 @@ func (k *knock) sync(app *android.App) (longest time.Duration) {
 }
 
 // abandon has a client publish n requests and disconnect, as if it were killed.
-func (k *knock) abandon(m *knockpeer.Client, n int) {
-	k.w.T.Helper()
-	c := k.dial(m)
+func (device *testDevice) abandon(m *knockpeer.Client, n int) {
+	device.w.T.Helper()
+	c := device.dial(m)
 	for range n {
 		c.publish(m.ID, newID())
 	}
@@ -44,25 +44,32 @@ func (k *knock) abandon(m *knockpeer.Client, n int) {
 func TestKnockAppResumesRenewNothing(t *testing.T) {
 	const open = 3
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
-		dv.Close()
-		k.abandon(m, open)
+		device, deviceConn, m := w.pair()
+		deviceConn.Close()
+		device.abandon(m, open)
 		var app android.App
 		for hour := range 4 {
-			if k.sync(&app); app.Open() != open {
-				t.Fatalf("after %d hours the app has %d exchanges open", hour, app.Open())
+			device.sync(&app)
+			if app.Open() != open {
+				t.Fatalf("after %d hours the app has %d exchanges open, want %d", hour, app.Open(), open)
 			}
 			w.Sleep(time.Hour)
 		}
-		if k.sync(&app); app.Open() != 0 {
+		device.sync(&app)
+		if app.Open() != 0 {
 			t.Errorf("%d exchanges are open after their deadline", app.Open())
 		}
-		k.abandon(m, open)
-	}, knocking(func(l *agentknock.Limits) { l.ClientOpenExchanges, l.ExchangeTTL = open, 4*time.Hour-time.Minute }))
+		device.abandon(m, open)
+	}, withLimits(func(l *agentknock.Limits) {
+		l.ClientOpenExchanges = open
+		l.ExchangeTTL = 4*time.Hour - time.Minute
+	}))
 }
 
-var manyExchanges = knocking(func(l *agentknock.Limits) {
-	l.ClientExchangesPerMinute, l.ClientOpenExchanges, l.DeviceExchangesPerMinute = 0, 0, 0
+var manyExchanges = withLimits(func(l *agentknock.Limits) {
+	l.ClientExchangesPerMinute = 0
+	l.ClientOpenExchanges = 0
+	l.DeviceExchangesPerMinute = 0
 })
 
 // An app that waits for each answer is never left waiting for long, however fast it is.
@@ -70,18 +77,18 @@ func TestKnockAppSyncsWithoutAPause(t *testing.T) {
 	for _, pace := range []time.Duration{0, knockpeer.Published.Pace} {
 		t.Run(fmt.Sprint(pace), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, w *world) {
-				k, dv, m := w.pair()
-				dv.Close()
-				k.device.Relay.Inbox.Pace = pace
-				k.abandon(m, 200)
+				device, deviceConn, m := w.pair()
+				deviceConn.Close()
+				device.peer.Relay.Inbox.Pace = pace
+				device.abandon(m, 200)
 				var app android.App
-				k.sync(&app)
+				device.sync(&app)
 				for _, what := range []string{"resumes", "responses and resumes"} {
 					start := time.Now()
-					longest := k.sync(&app)
+					longest := device.sync(&app)
 					t.Logf("%s: %v, longest wait %v", what, time.Since(start), longest)
 					if longest > 250*time.Millisecond || app.Open() != 200 {
-						t.Errorf("%s: the app waits for %v, and has %d exchanges open", what, longest, app.Open())
+						t.Errorf("%s: the app waits for %v, and has %d exchanges open, want at most 250ms and 200", what, longest, app.Open())
 					}
 					app.RespondToAll([]byte(`1`))
 				}
@@ -94,28 +101,29 @@ func TestKnockAppSyncsWithoutAPause(t *testing.T) {
 // whether they arrive at once or one by one, each after the answer to the one before.
 func TestKnockOlderAppDoesNotOverflow(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
-		dv.Close()
-		k.abandon(m, 200)
+		device, deviceConn, m := w.pair()
+		deviceConn.Close()
+		device.abandon(m, 200)
 		app := android.App{Pipelined: true}
-		k.sync(&app)
+		device.sync(&app)
 		start := time.Now()
-		if k.sync(&app); app.Open() != 200 {
-			t.Errorf("the app has %d exchanges open", app.Open())
+		device.sync(&app)
+		if app.Open() != 200 {
+			t.Errorf("the app has %d exchanges open, want 200", app.Open())
 		}
 		t.Logf("200 resumes at once: %v", time.Since(start))
 
 		for _, gap := range []time.Duration{time.Millisecond, 40 * time.Millisecond, 250 * time.Millisecond} {
-			k.device.Relay.Inbox.Pace = 0 // so that Waiting has all that has arrived
-			dv, _ := k.open()
+			device.peer.Relay.Inbox.Pace = 0 // so that Waiting has all that has arrived
+			deviceConn, _ := device.open()
 			for start := time.Now(); time.Since(start) < min(100*gap, 9*time.Second); w.Sleep(gap) {
-				dv.send(resume(m.ID, newID()))
+				deviceConn.send(resume(m.ID, newID()))
 			}
 			w.Sleep(500 * time.Millisecond)
-			if n := len(dv.Waiting()); n > 32 {
-				t.Errorf("with a resume every %v the app is sent %d frames", gap, n)
+			if n := len(deviceConn.Waiting()); n > 32 {
+				t.Errorf("with a resume every %v the app is sent %d frames, want at most 32", gap, n)
 			}
-			dv.Close()
+			deviceConn.Close()
 		}
 	}, manyExchanges)
 }

@@ -14,35 +14,34 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// A relay that demands attestations knows no device without one: it can neither
-// connect nor be found. With one all is as ever, also after the key that attested it has
-// expired.
+// A relay that requires attestation refuses to claim a device without one. An attested device works
+// as usual, even after the key that attested it has expired.
 func TestKnockAttestation(t *testing.T) {
 	var maker *attesttest.Maker
 	inBubble(t, func(t *testing.T, w *world) {
-		k := &knock{w: w, relay: w.knockRelay(), addr: "0123456789abcdef0123456789abcdef"}
-		k.device = knockpeer.NewDevice(k.relay, time.Now())
-		w.Secrets.AddToken("a token", k.device.Token)
-		w.wantRefused(k.device.Claim(w.within()), http.StatusForbidden, "ATTESTATION_REQUIRED")
-		w.wantRefused(k.device.SetAddress(w.within(), k.addr), http.StatusNotFound, "NOT_FOUND")
-		stranger := knockpeer.NewDevice(k.relay, time.Now())
-		w.Secrets.AddToken("a token", stranger.Token)
-		w.wantRefused(k.claim(maker.Attest(t, stranger.ID, stranger.Token)), http.StatusForbidden, "ATTESTATION_INVALID")
-		w.wantRefused(k.device.SetAddress(w.within(), k.addr), http.StatusNotFound, "NOT_FOUND")
+		device := &testDevice{w: w, relay: w.knockRelay(), addr: "0123456789abcdef0123456789abcdef"}
+		device.peer = knockpeer.NewDevice(device.relay, time.Now())
+		w.Secrets.AddToken("a token", device.peer.Token)
+		w.wantRefused(device.peer.Claim(w.stepContext()), http.StatusForbidden, "ATTESTATION_REQUIRED")
+		w.wantRefused(device.peer.SetAddress(w.stepContext(), device.addr), http.StatusNotFound, "NOT_FOUND")
+		other := knockpeer.NewDevice(device.relay, time.Now())
+		w.Secrets.AddToken("a token", other.Token)
+		w.wantRefused(device.claim(maker.Attest(t, other.ID, other.Token)), http.StatusForbidden, "ATTESTATION_INVALID")
+		w.wantRefused(device.peer.SetAddress(w.stepContext(), device.addr), http.StatusNotFound, "NOT_FOUND")
 
-		chain := maker.Attest(t, k.device.ID, k.device.Token)
-		w.must(k.claim(chain))
-		w.must(k.claim(chain))
-		w.must(k.device.SetAddress(w.within(), k.addr))
-		dv, _ := k.open()
-		k.client(dv)
+		chain := maker.Attest(t, device.peer.ID, device.peer.Token)
+		w.must(device.claim(chain))
+		w.must(device.claim(chain))
+		w.must(device.peer.SetAddress(w.stepContext(), device.addr))
+		deviceConn, _ := device.open()
+		device.client(deviceConn)
 
 		w.Shutdown(0)
 		time.Sleep(3 * 365 * 24 * time.Hour)
 		w.Loud = true // the relay warns that it was away
 		w.Open()
-		w.must(k.claim(chain))
-		k.open()
+		w.must(device.claim(chain))
+		device.open()
 	}, func(c *standalone.Config) {
 		maker = attesttest.NewMaker(t, time.Now())
 		roots, err := attest.ParseRoots(maker.PEM())
@@ -53,20 +52,22 @@ func TestKnockAttestation(t *testing.T) {
 	})
 }
 
-// As many attestations as may be are being checked for one address. Its next claim is told when
-// to come again, and one from elsewhere waits for one of them.
+// One address has reached its limit of concurrent attestation checks. Its next claim is refused
+// with 429, and a claim from another address waits for only one of its checks.
 func TestKnockAttestationsOfOneAddress(t *testing.T) {
-	most := 4 * runtime.GOMAXPROCS(0) // twice the turns
+	most := 4 * runtime.GOMAXPROCS(0) // twice the number of checks that run at once
 	var maker *attesttest.Maker
 	inBubble(t, func(t *testing.T, w *world) {
-		from := func(ip string) *knock {
-			k := &knock{w: w, relay: w.knockRelay()}
-			k.relay.Header.Set("X-Forwarded-For", ip)
-			k.device = knockpeer.NewDevice(k.relay, time.Now())
-			w.Secrets.AddToken("a token", k.device.Token)
-			return k
+		from := func(ip string) *testDevice {
+			device := &testDevice{w: w, relay: w.knockRelay()}
+			device.relay.Header.Set("X-Forwarded-For", ip)
+			device.peer = knockpeer.NewDevice(device.relay, time.Now())
+			w.Secrets.AddToken("a token", device.peer.Token)
+			return device
 		}
-		attested := func(k *knock) error { return k.claim(maker.Attest(t, k.device.ID, k.device.Token)) }
+		attested := func(device *testDevice) error {
+			return device.claim(maker.Attest(t, device.peer.ID, device.peer.Token))
+		}
 		const flood = "192.0.2.1"
 		next, end := suite.Crowd(t, w.Node.Relay, most, flood)
 		second := from(flood)
@@ -100,17 +101,17 @@ func TestKnockAttestationsOfOneAddress(t *testing.T) {
 	})
 }
 
-func (k *knock) claim(chain []string) error {
-	_, err := k.relay.Post(k.w.within(), k.device.Path()+"/claim", map[string]any{
-		"device_token": k.device.Token, "attestation": map[string]any{"type": "android", "certificate_chain": chain},
+func (device *testDevice) claim(chain []string) error {
+	_, err := device.relay.Post(device.w.stepContext(), device.peer.Path()+"/claim", map[string]any{
+		"device_token": device.peer.Token, "attestation": map[string]any{"type": "android", "certificate_chain": chain},
 	})
 	return err
 }
 
 func (w *world) wantRefused(err error, status int, code string) {
 	w.T.Helper()
-	var no *knockpeer.Refusal
-	if !errors.As(err, &no) || no.Status != status || no.Code != code {
+	var refusal *knockpeer.Refusal
+	if !errors.As(err, &refusal) || refusal.Status != status || refusal.Code != code {
 		w.T.Errorf("got %v, want %d %s", err, status, code)
 	}
 }

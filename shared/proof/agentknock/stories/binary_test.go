@@ -33,8 +33,8 @@ func openAgentknockBinary(t *testing.T, binary string, o conformance.Settings) c
 		"--agentknock-frames-per-minute", fmt.Sprint(l.Agentknock.FramesPerMinute),
 		"--push-wake-interval", l.Relay.WakeInterval.String(),
 	)
-	target := oursAgentknock(r)
-	target.Lacks = []string{ // nobody sees what it pushes
+	target := standaloneTarget(r)
+	target.Lacks = []string{ // the test cannot observe the binary's pushes
 		"DevicePush_WakesADeviceThatIsAway", "DevicePush_CarriesNothingElse", "DevicePush_NotWhileConnected",
 		"DevicePush_NotWithoutRegistration", "DevicePush_InitialPairing", "DevicePush_Completion",
 	}

@@ -16,7 +16,7 @@ func (w *world) post(from, path string, size int) (net.Conn, *bufio.Reader) {
 	w.T.Helper()
 	nc, ok := w.Pipes.Dial("127.0.0.1")
 	if !ok {
-		w.T.Fatal("nobody listens")
+		w.T.Fatal("the relay is not listening")
 	}
 	w.T.Cleanup(func() { _ = nc.Close() })
 	_, err := fmt.Fprintf(nc, "POST %s HTTP/1.1\r\nHost: relay\r\nX-Forwarded-Proto: https\r\nX-Forwarded-For: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n", path, from, size)
@@ -34,8 +34,7 @@ func (w *world) wantStatus(r *bufio.Reader, status int) {
 	}
 }
 
-// A client that sends more than it may, and takes its time, hears why it is refused
-// instead of being cut off.
+// A client that slowly sends an oversized body receives the refusal instead of being disconnected.
 func TestKnockRefusedBody(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		const size = 400 << 10
@@ -43,7 +42,7 @@ func TestKnockRefusedBody(t *testing.T) {
 		go func() {
 			for range 8 {
 				if _, err := nc.Write([]byte(strings.Repeat(" ", size/8))); err != nil {
-					w.T.Errorf("it is cut off: %v", err)
+					w.T.Errorf("writing the body failed: %v", err)
 					return
 				}
 				time.Sleep(700 * time.Millisecond)
@@ -72,20 +71,20 @@ func TestKnockRefusedBeforeItsBody(t *testing.T) {
 			_, answer := w.post("198.18.0.2", c.path, 1000)
 			w.wantStatus(answer, c.status)
 			if took := time.Since(began); took > 0 {
-				w.T.Errorf("%s is answered after %v", c.path, took)
+				w.T.Errorf("%s is answered after %v, want no delay", c.path, took)
 			}
 			if _, err := io.Copy(io.Discard, answer); err != nil {
-				w.T.Errorf("%s: %v", c.path, err)
+				w.T.Errorf("%s: reading to the end of the connection: %v", c.path, err)
 			}
 			if took := time.Since(began); took > 7*time.Second {
-				w.T.Errorf("%s holds its connection for %v", c.path, took)
+				w.T.Errorf("%s holds its connection for %v, want at most 7s", c.path, took)
 			}
 		}
 	})
 }
 
-// A claim counts when it comes, not when its body has come: 400 slow ones held as many
-// connections for half a minute.
+// A claim counts towards the rate limit before its body arrives. Otherwise slow claims could each
+// hold a connection for half a minute.
 func TestKnockSlowClaims(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		for range 30 {
@@ -98,7 +97,7 @@ func TestKnockSlowClaims(t *testing.T) {
 			w.wantStatus(answer, http.StatusTooManyRequests)
 		}
 		if took := time.Since(began); took > 0 {
-			w.T.Errorf("they are refused after %v", took)
+			w.T.Errorf("the excess claims are refused after %v, want no delay", took)
 		}
 		_, answer := w.post("198.18.0.4", "/v1/device/"+newID()+"/claim", 0)
 		w.wantStatus(answer, http.StatusBadRequest)

@@ -13,9 +13,9 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// doorbell is a relay in a bubble, with a device and an active client. What time does
-// to Agentknock is told here; the rest is in the conformance suite.
-type doorbell struct {
+// pairedRelay is a relay in a synctest bubble, with a device and an active client. It serves the
+// tests that depend on time; the others are in the conformance suite.
+type pairedRelay struct {
 	*world
 	at      *knockpeer.Relay
 	device  *knockpeer.Device
@@ -23,126 +23,126 @@ type doorbell struct {
 	client  *knockpeer.Client
 }
 
-// inDoorbellBubble tells a story with the default limits, where change does not say
-// otherwise.
-func inDoorbellBubble(t *testing.T, story func(t *testing.T, k *doorbell), change ...func(*standalone.Config)) {
+// withPairedRelay runs a scenario on a pairedRelay with the default limits, as modified by change.
+func withPairedRelay(t *testing.T, scenario func(t *testing.T, env *pairedRelay), change ...func(*standalone.Config)) {
 	t.Helper()
 	inBubble(t, func(t *testing.T, w *world) {
-		k := &doorbell{world: w, address: knockpeer.NewAddress()}
-		k.at = &knockpeer.Relay{
+		env := &pairedRelay{world: w, address: knockpeer.NewAddress()}
+		env.at = &knockpeer.Relay{
 			URL:    "ws://relay",
 			Inbox:  knockpeer.Published,
 			Header: http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {"198.18.0.1"}},
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
 				conn, ok := w.Pipes.Dial("127.0.0.1")
 				if !ok {
-					return nil, errors.New("nobody listens")
+					return nil, errors.New("the relay is not listening")
 				}
 				return conn, nil
 			},
 		}
-		k.device = knockpeer.NewDevice(k.at, time.Now())
-		k.Secrets.AddToken("a token", k.device.Token)
+		env.device = knockpeer.NewDevice(env.at, time.Now())
+		env.Secrets.AddToken("a token", env.device.Token)
 		for _, call := range []func(context.Context) error{
-			k.device.Claim,
-			func(ctx context.Context) error { return k.device.SetAddress(ctx, k.address) },
-			func(ctx context.Context) error { return k.device.SetPairing(ctx, true) },
-			func(ctx context.Context) error { return k.device.SetPush(ctx, "the-fid-of-the-phone") },
+			env.device.Claim,
+			func(ctx context.Context) error { return env.device.SetAddress(ctx, env.address) },
+			func(ctx context.Context) error { return env.device.SetPairing(ctx, true) },
+			func(ctx context.Context) error { return env.device.SetPush(ctx, "the-fid-of-the-phone") },
 		} {
 			if err := call(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		k.client = k.newClient()
-		k.pair(k.client)
-		k.Pushes.Take()
-		story(t, k)
+		env.client = env.newClient()
+		env.pair(env.client)
+		env.Pushes.Take()
+		scenario(t, env)
 	}, append([]func(*standalone.Config){func(c *standalone.Config) { c.Limits.Relay.ConnectionsPerIP = 0 }}, change...)...)
 }
 
-func (k *doorbell) newClient() *knockpeer.Client {
-	c := knockpeer.NewClient(k.at, k.address, time.Now())
-	c.DeviceID = k.device.ID
-	k.Secrets.AddToken("a token", c.Token)
+func (env *pairedRelay) newClient() *knockpeer.Client {
+	c := knockpeer.NewClient(env.at, env.address, time.Now())
+	c.DeviceID = env.device.ID
+	env.Secrets.AddToken("a token", c.Token)
 	return c
 }
 
 // pair brings a client as far as being active, and its pairing to its end.
-func (k *doorbell) pair(c *knockpeer.Client) {
-	k.T.Helper()
-	cc, dv := k.open(c.DialPairing(k.T.Context(), knockpeer.Options{})), k.dial()
-	x := &asked{k, c, c.ID}
-	cc.says(x.message(knockpeer.Request))
-	dv.gets(x.message(knockpeer.Request))
-	dv.says(x.ack(knockpeer.Request), knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: c.ID, State: "active"})
-	dv.gets(knockpeer.Frame{Type: knockpeer.ClientState, ClientID: c.ID, State: "active"})
-	cc.gets(x.ack(knockpeer.Request), x.receipt(knockpeer.Request))
-	cc.says(x.message(knockpeer.Completion))
-	dv.gets(x.message(knockpeer.Completion))
-	dv.says(x.ack(knockpeer.Completion))
-	cc.gets(x.ack(knockpeer.Completion), x.receipt(knockpeer.Completion))
+func (env *pairedRelay) pair(c *knockpeer.Client) {
+	env.T.Helper()
+	cc := env.open(c.DialPairing(env.T.Context(), knockpeer.Options{}))
+	deviceConn := env.dialDevice()
+	x := &testExchange{env, c, c.ID}
+	cc.send(x.message(knockpeer.Request))
+	deviceConn.want(x.message(knockpeer.Request))
+	deviceConn.send(x.ack(knockpeer.Request), knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: c.ID, State: "active"})
+	deviceConn.want(knockpeer.Frame{Type: knockpeer.ClientState, ClientID: c.ID, State: "active"})
+	cc.want(x.ack(knockpeer.Request), x.receipt(knockpeer.Request))
+	cc.send(x.message(knockpeer.Completion))
+	deviceConn.want(x.message(knockpeer.Completion))
+	deviceConn.send(x.ack(knockpeer.Completion))
+	cc.want(x.ack(knockpeer.Completion), x.receipt(knockpeer.Completion))
 	cc.conn.Close()
-	dv.conn.Close()
-	k.Settle()
+	deviceConn.conn.Close()
+	env.Settle()
 }
 
-// caller is one end of a connection.
-type caller struct {
-	k    *doorbell
+// pairedConn is the test's side of a connection to a pairedRelay.
+type pairedConn struct {
+	env  *pairedRelay
 	conn *knockpeer.Conn
 }
 
-func (k *doorbell) open(conn *knockpeer.Conn, err error) *caller {
-	k.T.Helper()
+func (env *pairedRelay) open(conn *knockpeer.Conn, err error) *pairedConn {
+	env.T.Helper()
 	if err != nil {
-		k.T.Fatal(err)
+		env.T.Fatal(err)
 	}
-	k.T.Cleanup(conn.Drop)
-	return &caller{k, conn}
+	env.T.Cleanup(conn.Drop)
+	return &pairedConn{env, conn}
 }
 
-// dial connects the device, and takes what is said on connect: these frames wait.
-func (k *doorbell) dial(waiting ...frame) *caller {
-	k.T.Helper()
-	dv := k.open(k.device.Dial(k.T.Context(), knockpeer.Options{}))
-	dv.gets(knockpeer.Frame{Type: knockpeer.PushRegistration, State: "registered"})
-	dv.gets(waiting...)
-	dv.gets(frame{Type: knockpeer.CaughtUp})
-	return dv
+// dialDevice connects the device, and expects exactly the waiting frames before caught_up.
+func (env *pairedRelay) dialDevice(waiting ...frame) *pairedConn {
+	env.T.Helper()
+	deviceConn := env.open(env.device.Dial(env.T.Context(), knockpeer.Options{}))
+	deviceConn.want(knockpeer.Frame{Type: knockpeer.PushRegistration, State: "registered"})
+	deviceConn.want(waiting...)
+	deviceConn.want(frame{Type: knockpeer.CaughtUp})
+	return deviceConn
 }
 
-// call connects the client.
-func (k *doorbell) call() *caller {
-	k.T.Helper()
-	return k.open(k.client.Dial(k.T.Context(), knockpeer.Options{}))
+// dialClient connects the client.
+func (env *pairedRelay) dialClient() *pairedConn {
+	env.T.Helper()
+	return env.open(env.client.Dial(env.T.Context(), knockpeer.Options{}))
 }
 
 type frame = knockpeer.Frame
 
-func (c *caller) says(fs ...frame) {
-	c.k.T.Helper()
+func (c *pairedConn) send(fs ...frame) {
+	c.env.T.Helper()
 	for _, f := range fs {
-		if err := c.conn.Send(c.k.T.Context(), f); err != nil {
-			c.k.T.Fatal(err)
+		if err := c.conn.Send(c.env.T.Context(), f); err != nil {
+			c.env.T.Fatal(err)
 		}
 	}
 }
 
-// next takes the next frame, which comes now.
-func (c *caller) next() frame {
-	c.k.T.Helper()
+// next returns the next frame, which must arrive within a second.
+func (c *pairedConn) next() frame {
+	c.env.T.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	f, err := c.conn.Next(ctx)
 	if err != nil {
-		c.k.T.Fatal(err)
+		c.env.T.Fatal(err)
 	}
 	return f
 }
 
-// gets wants these frames; that a client is pending may be said in between.
-func (c *caller) gets(fs ...frame) {
-	c.k.T.Helper()
+// want expects these frames in order. It skips reports that a client is pending.
+func (c *pairedConn) want(fs ...frame) {
+	c.env.T.Helper()
 	for _, want := range fs {
 		got := c.next()
 		for got.Type == knockpeer.ClientState && got.State == "pending" {
@@ -152,48 +152,50 @@ func (c *caller) gets(fs ...frame) {
 			got.AddressID = "" // of initial pairings
 		}
 		if string(got.Encode()) != string(want.Encode()) {
-			c.k.T.Fatalf("got %s, not %s", got, want)
+			c.env.T.Fatalf("received %s, want %s", got, want)
 		}
 	}
 }
 
-// getsState wants a snapshot that is like this, or none if it is the zero value.
-func (c *caller) getsState(x *asked, want knockpeer.Snapshot) {
-	c.k.T.Helper()
-	c.says(x.frame(knockpeer.Resume, ""))
+// wantState resumes x and expects the given snapshot, or inactive if want is the zero value.
+func (c *pairedConn) wantState(x *testExchange, want knockpeer.Snapshot) {
+	c.env.T.Helper()
+	c.send(x.frame(knockpeer.Resume, ""))
 	f := c.next()
 	if want == (knockpeer.Snapshot{}) {
 		if f.Type != knockpeer.Inactive || f.Kind != "" {
-			c.k.T.Fatalf("got %s, not inactive", f)
+			c.env.T.Fatalf("received %s, want inactive", f)
 		}
 		return
 	}
 	if f.Type != knockpeer.State || f.Snapshot != want {
-		c.k.T.Fatalf("got %s, not %+v", f, want)
+		c.env.T.Fatalf("received %s, want %+v", f, want)
 	}
 }
 
-// asked is an exchange.
-type asked struct {
-	k      *doorbell
+// testExchange builds the frames of one exchange.
+type testExchange struct {
+	env    *pairedRelay
 	client *knockpeer.Client
 	id     string
 }
 
-func (k *doorbell) ask() *asked { return &asked{k, k.client, knockpeer.NewID(time.Now())} }
+func (env *pairedRelay) newExchange() *testExchange {
+	return &testExchange{env, env.client, knockpeer.NewID(time.Now())}
+}
 
-func (x *asked) frame(kind, of string) frame {
+func (x *testExchange) frame(kind, of string) frame {
 	return frame{Type: kind, ClientID: x.client.ID, RequestID: x.id, Kind: of}
 }
 
-func (x *asked) message(kind string) frame {
+func (x *testExchange) message(kind string) frame {
 	f := x.frame(knockpeer.Message, kind)
 	f.Payload = json.RawMessage(`{"sealed":"` + kind + `"}`)
 	return f
 }
 
-func (x *asked) ack(kind string) frame     { return x.frame(knockpeer.Ack, kind) }
-func (x *asked) receipt(kind string) frame { return x.frame(knockpeer.Receipt, kind) }
+func (x *testExchange) ack(kind string) frame     { return x.frame(knockpeer.Ack, kind) }
+func (x *testExchange) receipt(kind string) frame { return x.frame(knockpeer.Receipt, kind) }
 
 func snapshot(exchange, request, response, completion string) knockpeer.Snapshot {
 	return knockpeer.Snapshot{Exchange: exchange, Request: request, Response: response, Completion: completion}

@@ -17,18 +17,18 @@ func TestKnockWakeWhenTheClockIsSetBack(t *testing.T) {
 			t.Run(back.String(), func(t *testing.T) {
 				var skew atomic.Int64
 				inBubble(t, func(_ *testing.T, w *world) {
-					k, m, c := w.sleeping()
+					device, m, c := w.sleeping()
 					for range wakes {
 						c.publish(m.ID, newID())
 					}
 					w.Sleep(35 * time.Second)
-					k.wantPushes(wakes)
+					device.wantPushes(wakes)
 					skew.Store(-int64(back))
 					c.publish(m.ID, knockpeer.NewID(time.Now().Add(-back)))
 					w.Sleep(31 * time.Second)
-					k.wantPushes(1)
+					device.wantPushes(1)
 					w.Sleep(5 * time.Minute)
-					k.wantPushes(0)
+					device.wantPushes(0)
 				}, func(c *standalone.Config) {
 					c.Now = func() time.Time { return time.Now().Add(time.Duration(skew.Load())) }
 				})

@@ -17,8 +17,8 @@ func TestAgentknockConformance(t *testing.T) {
 	conformance.Run(t, openAgentknock)
 }
 
-// oursAgentknock is what our own front can do.
-func oursAgentknock(r *rig.Relay) conformance.Target {
+// standaloneTarget describes r, and the capabilities of our own WebSocket server, to the suite.
+func standaloneTarget(r *rig.Relay) conformance.Target {
 	return conformance.Target{
 		URL:           "wss://" + r.Address,
 		TLS:           r.TLS(),
@@ -33,8 +33,8 @@ func oursAgentknock(r *rig.Relay) conformance.Target {
 }
 
 func openAgentknock(t *testing.T, o conformance.Settings) conformance.Target {
-	pushes := &pushBook{}
-	target := oursAgentknock(rig.InProcess(t, standalone.Config{Limits: agentknockLimits(o), Pusher: pushes}))
+	pushes := &pushRecorder{}
+	target := standaloneTarget(rig.InProcess(t, standalone.Config{Limits: agentknockLimits(o), Pusher: pushes}))
 	target.Lacks = []string{
 		"Kill_AckMeansStored", "Kill_InTheMiddleOfABurst", "Kill_WhatHTTPHasAnsweredHolds", "Kill_PeersAtWork",
 	}
@@ -52,7 +52,7 @@ func agentknockLimits(o conformance.Settings) standalone.Limits {
 	set(&a.ClientExchangesPerMinute, int64(o.NewExchanges))
 	set(&a.ClientOpenExchanges, int64(o.OpenExchanges))
 	set(&l.Relay.WakeInterval, o.WakeInterval)
-	// What all clients of a device may do together follows.
+	// The per-device limits must not be lower than the per-client ones.
 	a.DeviceExchangesPerMinute = max(a.DeviceExchangesPerMinute, a.ClientExchangesPerMinute)
 	a.DeviceOpenExchanges = max(a.DeviceOpenExchanges, a.ClientOpenExchanges)
 	return l
@@ -65,15 +65,15 @@ func set[T comparable](limit *T, to T) {
 	}
 }
 
-// pushBook is a provider that keeps what it is given.
-type pushBook struct {
+// pushRecorder is a provider that keeps what it is given.
+type pushRecorder struct {
 	mu     sync.Mutex
 	pushes []conformance.Push
 }
 
-var _ push.Sender = (*pushBook)(nil)
+var _ push.Sender = (*pushRecorder)(nil)
 
-func (b *pushBook) Send(_ context.Context, n push.Notification) error {
+func (b *pushRecorder) Send(_ context.Context, n push.Notification) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pushes = append(b.pushes, conformance.Push{
@@ -82,7 +82,7 @@ func (b *pushBook) Send(_ context.Context, n push.Notification) error {
 	return nil
 }
 
-func (b *pushBook) all() []conformance.Push {
+func (b *pushRecorder) all() []conformance.Push {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return append([]conformance.Push(nil), b.pushes...)

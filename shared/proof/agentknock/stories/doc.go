@@ -1,5 +1,5 @@
-// Package stories tells what the whole relay does for Agentknock, in one process: the conformance
-// suite against it and against the binary, and what takes time, in a synctest bubble.
+// Package stories tests Agentknock on the whole relay. It runs the conformance suite in process and
+// against the binary, and tests time-dependent behaviour in a synctest bubble.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package stories

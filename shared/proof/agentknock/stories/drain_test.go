@@ -16,9 +16,9 @@ import (
 // order, without being taken for a slow reader; what arrives meanwhile comes after.
 func TestKnockDrainIsPaced(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, dv, m := w.pair()
-		dv.Close()
-		c := k.dial(m)
+		device, deviceConn, m := w.pair()
+		deviceConn.Close()
+		c := device.dial(m)
 		big := `"` + strings.Repeat("x", 100_000) + `"`
 		var ids []string
 		for i := range 60 {
@@ -33,10 +33,10 @@ func TestKnockDrainIsPaced(t *testing.T) {
 		}
 		var got []string
 		var late string
-		conn, err := k.device.Dial(w.within(), knockpeer.Options{})
-		dv = k.end("device", conn, err)
+		conn, err := device.peer.Dial(w.stepContext(), knockpeer.Options{})
+		deviceConn = device.wrapConn("device", conn, err)
 		for {
-			f := dv.next()
+			f := deviceConn.next()
 			if f.Type == knockpeer.CaughtUp {
 				break
 			}
@@ -48,7 +48,7 @@ func TestKnockDrainIsPaced(t *testing.T) {
 				c.send(message(m.ID, late, knockpeer.Request, big))
 			}
 			if f.Type == knockpeer.Message {
-				dv.send(ack(m.ID, f.RequestID, f.Kind))
+				deviceConn.send(ack(m.ID, f.RequestID, f.Kind))
 			}
 		}
 		var want []string
@@ -61,16 +61,18 @@ func TestKnockDrainIsPaced(t *testing.T) {
 		if len(got) == len(want)+1 {
 			want = append(want, late+" request") // it was accepted before the end
 		} else {
-			dv.wantMessage(late, knockpeer.Request)
+			deviceConn.wantMessage(late, knockpeer.Request)
 		}
 		if !slices.Equal(got, want) {
 			w.T.Errorf("the device is sent\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
-		dv.wantNothing()
+		deviceConn.wantNothing()
 	}, func(c *standalone.Config) {
 		c.MaxBuffered = 2 << 20
-		knocking(func(l *agentknock.Limits) {
-			l.ClientExchangesPerMinute, l.ClientStoredBytes, l.DeviceStoredBytes = 0, 0, 0
+		withLimits(func(l *agentknock.Limits) {
+			l.ClientExchangesPerMinute = 0
+			l.ClientStoredBytes = 0
+			l.DeviceStoredBytes = 0
 		})(c)
 	})
 }
@@ -78,52 +80,54 @@ func TestKnockDrainIsPaced(t *testing.T) {
 // A device that acks nothing is not sent more than it has room for, though it answers pings.
 func TestKnockDrainWaits(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, dv, m := w.pair()
-		dv.Close()
-		c := k.dial(m)
+		device, deviceConn, m := w.pair()
+		deviceConn.Close()
+		c := device.dial(m)
 		for i := range 200 {
 			c.send(message(m.ID, newID(), knockpeer.Request, fmt.Sprint(i)))
 			c.want(knockpeer.Ack)
 		}
-		conn, err := k.device.Dial(w.within(), knockpeer.Options{})
-		dv = k.end("device", conn, err)
-		dv.want(knockpeer.PushRegistration)
+		conn, err := device.peer.Dial(w.stepContext(), knockpeer.Options{})
+		deviceConn = device.wrapConn("device", conn, err)
+		deviceConn.want(knockpeer.PushRegistration)
 		w.Sleep(50 * time.Second)
-		if n := len(dv.Waiting()); n != 24 {
-			w.T.Errorf("a device that acks nothing is sent %d messages", n)
+		if n := len(deviceConn.Waiting()); n != 24 {
+			w.T.Errorf("a device that acks nothing is sent %d messages, want 24", n)
 		}
-	}, knocking(func(l *agentknock.Limits) {
-		l.ClientExchangesPerMinute, l.ClientOpenExchanges, l.DeviceExchangesPerMinute = 0, 0, 0
+	}, withLimits(func(l *agentknock.Limits) {
+		l.ClientExchangesPerMinute = 0
+		l.ClientOpenExchanges = 0
+		l.DeviceExchangesPerMinute = 0
 	}))
 }
 
 // Suspending closes what is open and keeps the exchanges; revoking ends them.
 func TestKnockClientStates(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, dv, m := w.pair()
-		c, c2 := k.dial(m), k.dial(m)
+		device, deviceConn, m := w.pair()
+		c, c2 := device.dial(m), device.dial(m)
 		a, b := newID(), newID()
 		for _, id := range []string{a, b} {
 			c.publish(m.ID, id)
-			dv.wantMessage(id, knockpeer.Request)
+			deviceConn.wantMessage(id, knockpeer.Request)
 		}
-		dv.send(ack(m.ID, a, knockpeer.Request))
+		deviceConn.send(ack(m.ID, a, knockpeer.Request))
 		c.want(knockpeer.Receipt)
 		set := func(state string) {
 			w.T.Helper()
-			dv.send(knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: m.ID, State: state})
-			if f := dv.want(knockpeer.ClientState); f.State != state {
-				w.T.Fatalf("the device is sent %s", f)
+			deviceConn.send(knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: m.ID, State: state})
+			if f := deviceConn.want(knockpeer.ClientState); f.State != state {
+				w.T.Fatalf("the device is sent %s, want the state %s", f, state)
 			}
 		}
 		set("suspended")
 		c.wantClosed(4002)
 		c2.wantClosed(4002)
-		dv.send(message(m.ID, a, knockpeer.Response, `"kept"`))
-		dv.want(knockpeer.Ack)
+		deviceConn.send(message(m.ID, a, knockpeer.Response, `"kept"`))
+		deviceConn.want(knockpeer.Ack)
 		set("active")
-		w.Sleep(time.Minute) // nothing that looks again closes what is open now
-		c = k.dial(m)
+		w.Sleep(time.Minute) // no delayed job may close the new connection
+		c = device.dial(m)
 		w.Sleep(time.Minute)
 		c.send(resume(m.ID, a))
 		c.wantState(a, "open delivered accepted absent")
@@ -131,12 +135,12 @@ func TestKnockClientStates(t *testing.T) {
 		set("revoked")
 		c.wantClosed(4003)
 		set("revoked")
-		dv.send(knockpeer.Frame{Type: knockpeer.Resume, ClientID: m.ID, RequestID: a})
-		dv.wantState(a, "expired delivered discarded absent")
-		dv.send(knockpeer.Frame{Type: knockpeer.Resume, ClientID: m.ID, RequestID: b})
-		dv.wantState(b, "expired discarded absent absent")
-		if _, waited := k.open(); len(waited) != 0 {
-			w.T.Errorf("the device is sent %v", waited)
+		deviceConn.send(knockpeer.Frame{Type: knockpeer.Resume, ClientID: m.ID, RequestID: a})
+		deviceConn.wantState(a, "expired delivered discarded absent")
+		deviceConn.send(knockpeer.Frame{Type: knockpeer.Resume, ClientID: m.ID, RequestID: b})
+		deviceConn.wantState(b, "expired discarded absent absent")
+		if _, waited := device.open(); len(waited) != 0 {
+			w.T.Errorf("the device is sent %v, want nothing", waited)
 		}
 	})
 }
@@ -144,14 +148,15 @@ func TestKnockClientStates(t *testing.T) {
 // The newest connection of a device wins, and what the older one still says counts.
 func TestKnockNewestDeviceWins(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, dv, m := w.pair()
-		c, id := k.dial(m), newID()
+		device, deviceConn, m := w.pair()
+		c := device.dial(m)
+		id := newID()
 		c.publish(m.ID, id)
-		dv.wantMessage(id, knockpeer.Request)
-		newer, waited := k.open()
-		dv.wantClosed(1000)
+		deviceConn.wantMessage(id, knockpeer.Request)
+		newer, waited := device.open()
+		deviceConn.wantClosed(1000)
 		if len(waited) != 1 || waited[0].RequestID != id {
-			w.T.Fatalf("the newer one is sent %v", waited)
+			w.T.Fatalf("the newer connection is sent %v, want the request %s", waited, id)
 		}
 		newer.send(ack(m.ID, id, knockpeer.Request))
 		c.want(knockpeer.Receipt)

@@ -13,46 +13,47 @@ import (
 // A relay whose database is gone says so in the ways that the specification has for
 // it, and acknowledges nothing.
 func TestAgentknockFaultOfTheRelay(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		k.Loud = true
-		c, dv := k.call(), k.dial()
-		if err := k.Node.Database().Close(context.Background()); err != nil {
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		env.Loud = true
+		c := env.dialClient()
+		deviceConn := env.dialDevice()
+		if err := env.Node.Database().Close(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		x := k.ask()
-		c.says(x.message(knockpeer.Request))
-		c.endsWithFault()
-		dv.says(x.message(knockpeer.Response))
-		dv.endsWithFault()
-		var no *knockpeer.Refusal
+		x := env.newExchange()
+		c.send(x.message(knockpeer.Request))
+		c.wantInternalError()
+		deviceConn.send(x.message(knockpeer.Response))
+		deviceConn.wantInternalError()
+		var refusal *knockpeer.Refusal
 		for who, err := range map[string]error{
-			"client": refused(k.client.Dial(t.Context(), knockpeer.Options{})),
-			"device": refused(k.device.Dial(t.Context(), knockpeer.Options{})),
-			"owner":  k.device.SetPairing(t.Context(), true),
+			"client": refused(env.client.Dial(t.Context(), knockpeer.Options{})),
+			"device": refused(env.device.Dial(t.Context(), knockpeer.Options{})),
+			"owner":  env.device.SetPairing(t.Context(), true),
 		} {
-			if !errors.As(err, &no) || no.Status != http.StatusInternalServerError || no.Code == "" || no.Text == "" {
-				t.Errorf("%s: %v", who, err)
+			if !errors.As(err, &refusal) || refusal.Status != http.StatusInternalServerError || refusal.Code == "" || refusal.Text == "" {
+				t.Errorf("the %s got %v, want status 500 with an error and a message", who, err)
 			}
 		}
-		k.Crash()
-		k.forgive()
-		k.World.Open()
-		c = k.call() // the same relay with its database back
-		c.getsState(x, knockpeer.Snapshot{})
-		c.says(x.message(knockpeer.Request))
-		c.gets(x.ack(knockpeer.Request))
+		env.Crash()
+		env.takeExpectedErrors()
+		env.World.Open()
+		c = env.dialClient() // the same relay with its database back
+		c.wantState(x, knockpeer.Snapshot{})
+		c.send(x.message(knockpeer.Request))
+		c.want(x.ack(knockpeer.Request))
 	})
 }
 
-// forgive makes the errors that were logged part of the story. They may not tell
-// secrets either.
-func (k *doorbell) forgive() {
-	k.T.Helper()
-	log := k.Log.Take()
-	k.Secrets.Add("a payload", []byte(`"sealed"`))
-	k.Secrets.WantSilentLog(k.T, log)
+// takeExpectedErrors removes the logged errors, so that they do not fail the test. It checks that
+// there are some, and that they contain no secret.
+func (env *pairedRelay) takeExpectedErrors() {
+	env.T.Helper()
+	log := env.Log.Take()
+	env.Secrets.Add("a payload", []byte(`"sealed"`))
+	env.Secrets.WantSilentLog(env.T, log)
 	if len(log) == 0 {
-		k.T.Error("the relay has not said a word about it")
+		env.T.Error("the log is empty, want the database errors")
 	}
 }
 
@@ -63,22 +64,22 @@ func refused(c *knockpeer.Conn, err error) error {
 	return err
 }
 
-// endsWithFault wants the connection to end because of the relay. An error that says
+// wantInternalError wants the connection to end because of the relay. An error that says
 // so, and when to try again, may come before.
-func (c *caller) endsWithFault() {
-	c.k.T.Helper()
+func (c *pairedConn) wantInternalError() {
+	c.env.T.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for {
 		f, err := c.conn.Next(ctx)
 		if err != nil {
 			if code := knockpeer.CodeOf(err); code != 1011 {
-				c.k.T.Fatalf("it ends with %d: %v", code, err)
+				c.env.T.Fatalf("the connection closed with %d (%v), want 1011", code, err)
 			}
 			return
 		}
 		if f.Type != knockpeer.Error || f.Code != "INTERNAL_ERROR" || !f.Retryable {
-			c.k.T.Fatalf("got %s", f)
+			c.env.T.Fatalf("received %s, want a retryable INTERNAL_ERROR", f)
 		}
 	}
 }

@@ -12,20 +12,21 @@ import (
 	knockpeer "blindpost/shared/client/agentknock"
 )
 
-// Of a deleted device neither its push token nor what waited for it is in the database file
-// two minutes later; its address and its clients are not when the pairing attempts are over.
+// Two minutes after a device is deleted, its push token and payloads are gone from the database
+// file. Its address and its clients' ids are gone once the pairing attempts have expired.
 func TestAgentknockDeletedIsNotInTheFile(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		payload := strings.Repeat("c2VjcmV0IG9mIGFuIGV4Y2hhbmdl", 100)
-		k.Secrets.Add("a payload", []byte(payload[:64]))
-		c, x := k.call(), k.ask()
+		env.Secrets.Add("a payload", []byte(payload[:64]))
+		c := env.dialClient()
+		x := env.newExchange()
 		f := x.message(knockpeer.Request)
 		f.Payload = json.RawMessage(`{"sealed":"` + payload + `"}`)
-		c.says(f)
-		c.gets(x.ack(knockpeer.Request))
+		c.send(f)
+		c.want(x.ack(knockpeer.Request))
 		wantInFile := func(want bool, what, secret string) {
 			t.Helper()
-			file, err := os.ReadFile(filepath.Join(k.Cfg.DataDir, "blindpost.db"))
+			file, err := os.ReadFile(filepath.Join(env.Cfg.DataDir, "blindpost.db"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -40,17 +41,17 @@ func TestAgentknockDeletedIsNotInTheFile(t *testing.T) {
 		}
 		names := func(want bool) {
 			t.Helper()
-			wantInFile(want, "the address", k.address)
-			wantInFile(want, "the client's id", k.client.ID)
+			wantInFile(want, "the address", env.address)
+			wantInFile(want, "the client's id", env.client.ID)
 		}
 		content(true)
 		names(true)
-		if err := k.device.Delete(t.Context()); err != nil {
+		if err := env.device.Delete(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		k.Sleep(2*time.Minute + 5*time.Second)
+		env.Sleep(2*time.Minute + 5*time.Second)
 		content(false)
-		k.Sleep(knockLimits.PairingTTL)
+		env.Sleep(knockLimits.PairingTTL)
 		names(false)
 	})
 }

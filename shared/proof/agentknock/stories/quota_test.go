@@ -12,82 +12,84 @@ import (
 
 func (w *world) wantOverQuota(_ *knockpeer.Conn, err error) {
 	w.T.Helper()
-	if no, ok := errors.AsType[*knockpeer.Refusal](err); !ok || no.Status != 429 || no.Header.Get("Retry-After") != "30" {
+	if refusal, ok := errors.AsType[*knockpeer.Refusal](err); !ok || refusal.Status != 429 || refusal.Header.Get("Retry-After") != "30" {
 		w.T.Fatalf("the upgrade is answered with %v, want 429 and a time to wait", err)
 	}
 }
 
-// stranger opens a connection for a pairing.
-func (k *knock) stranger() (*knockEnd, string) {
-	m := knockpeer.NewClient(k.relay, k.addr, time.Now())
-	c, err := m.DialPairing(k.w.within(), knockpeer.Options{})
-	return k.end("stranger", c, err), m.ID
+// dialPairing opens a connection for a pairing.
+func (device *testDevice) dialPairing() (*peerConn, string) {
+	m := knockpeer.NewClient(device.relay, device.addr, time.Now())
+	c, err := m.DialPairing(device.w.stepContext(), knockpeer.Options{})
+	return device.wrapConn("stranger", c, err), m.ID
 }
 
-// Pending and revoked clients take no place. A full device takes no pairing and activates nobody.
+// Pending and revoked clients do not count. A device at its quota can neither pair nor activate a client.
 func TestQuota_Members(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		w.SetQuota("members=2")
-		k, dv, first := w.pair()
-		p, late := k.stranger()
+		device, deviceConn, first := w.pair()
+		p, late := device.dialPairing()
 		p.publish(late, late)
-		dv.wantMessage(late, knockpeer.Request)
-		dv.send(ack(late, late, knockpeer.Request))
-		k.client(dv)
-		w.wantOverQuota(knockpeer.NewClient(k.relay, k.addr, time.Now()).DialPairing(w.within(), knockpeer.Options{}))
+		deviceConn.wantMessage(late, knockpeer.Request)
+		deviceConn.send(ack(late, late, knockpeer.Request))
+		device.client(deviceConn)
+		w.wantOverQuota(knockpeer.NewClient(device.relay, device.addr, time.Now()).DialPairing(w.stepContext(), knockpeer.Options{}))
 		activate := knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: late, State: "active"}
-		dv.send(activate)
-		dv.wantError("CAPACITY_EXCEEDED")
-		dv.send(knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: first.ID, State: "revoked"})
-		dv.want(knockpeer.ClientState)
-		dv.send(activate)
-		dv.want(knockpeer.ClientState)
+		deviceConn.send(activate)
+		deviceConn.wantError("CAPACITY_EXCEEDED")
+		deviceConn.send(knockpeer.Frame{Type: knockpeer.SetClientState, ClientID: first.ID, State: "revoked"})
+		deviceConn.want(knockpeer.ClientState)
+		deviceConn.send(activate)
+		deviceConn.want(knockpeer.ClientState)
 	})
 }
 
-// The clients of a device share its connections. Strangers take none of them.
+// The clients of a device share its connections. Unpaired clients take none of them.
 func TestQuota_Connections(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, dv, a := w.pair()
-		b := k.client(dv)
+		device, deviceConn, a := w.pair()
+		b := device.client(deviceConn)
 		w.Settle()
 		w.SetQuota("connections=2")
-		k.stranger()
-		c := k.dial(a)
-		k.dial(b)
-		w.wantOverQuota(b.Dial(w.within(), knockpeer.Options{}))
-		k.open()
+		device.dialPairing()
+		c := device.dial(a)
+		device.dial(b)
+		w.wantOverQuota(b.Dial(w.stepContext(), knockpeer.Options{}))
+		device.open()
 		c.Close()
 		w.Settle()
-		k.dial(b)
+		device.dial(b)
 	})
 }
 
-// A request here has 28 bytes. Strangers store only in the first half, and do not count for the day.
+// A request here has 28 bytes. Unpaired clients may fill only half of the storage quota, and do not count
+// towards the daily one.
 func TestQuota_StoredBytesAndDay(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
-		dv.Close()
+		device, deviceConn, m := w.pair()
+		deviceConn.Close()
 		w.Settle()
 		w.SetQuota("stored-bytes=84,messages-per-day=3")
-		refused := func(c *knockEnd, client, id, code string, after time.Duration) {
+		refused := func(c *peerConn, client, id, code string, after time.Duration) {
 			t.Helper()
 			c.send(message(client, id, knockpeer.Request, fmt.Sprintf("%q", id)))
 			if f := c.wantError(code); !f.Retryable || f.RetryAfter != after {
 				t.Errorf("%s says to wait %v, want %v", code, f.RetryAfter, after)
 			}
 		}
-		p, id := k.stranger()
+		p, id := device.dialPairing()
 		p.publish(id, id)
-		p, id = k.stranger()
+		p, id = device.dialPairing()
 		refused(p, id, id, "CAPACITY_EXCEEDED", 30*time.Second)
-		c := k.dial(m)
+		c := device.dial(m)
 		c.publish(m.ID, newID())
 		c.publish(m.ID, newID())
 		refused(c, m.ID, newID(), "CAPACITY_EXCEEDED", 30*time.Second)
-		q, err := w.operator().Quota(t.Context(), admin.Request{ID: k.group()})
-		if got := fmt.Sprint(q.Use); err != nil || got != "[{members 1 0} {connections 1 0} {stored-bytes 84 84} {messages-per-day 2 3} {bytes-per-day 56 0}]" {
-			t.Errorf("use: %s, %v", got, err)
+		q, err := w.operator().Quota(t.Context(), admin.Request{ID: device.group()})
+		const want = "[{members 1 0} {connections 1 0} {stored-bytes 84 84} {messages-per-day 2 3} {bytes-per-day 56 0}]"
+		if got := fmt.Sprint(q.Use); err != nil || got != want {
+			t.Errorf("Quota reports the use %s, %v, want %s", got, err, want)
 		}
 
 		_, err = w.operator().Quota(t.Context(), admin.Request{Rules: "stored-bytes=1KiB"})

@@ -17,184 +17,187 @@ var knockLimits = agentknock.DefaultLimits()
 // An exchange that nothing happens to expires: what waits is discarded, its state can
 // be asked for a while, and then it is gone.
 func TestAgentknockRequestExpires(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		c := k.call()
-		x, y := k.ask(), k.ask()
-		c.says(x.message(knockpeer.Request), y.message(knockpeer.Request), y.message(knockpeer.Completion))
-		c.gets(x.ack(knockpeer.Request), y.ack(knockpeer.Request), y.ack(knockpeer.Completion))
-		k.Sleep(knockLimits.ExchangeTTL - time.Minute)
-		k.dial(x.message(knockpeer.Request), y.message(knockpeer.Request), y.message(knockpeer.Completion)).conn.Drop()
-		k.Sleep(2 * time.Minute)
-		dv := k.dial() // nothing waits any more
-		c = k.call()
-		c.getsState(x, snapshot("expired", "discarded", "absent", "absent"))
-		c.getsState(y, snapshot("expired", "discarded", "absent", "discarded"))
-		dv.getsState(x, snapshot("expired", "discarded", "absent", "absent"))
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		c := env.dialClient()
+		x, y := env.newExchange(), env.newExchange()
+		c.send(x.message(knockpeer.Request), y.message(knockpeer.Request), y.message(knockpeer.Completion))
+		c.want(x.ack(knockpeer.Request), y.ack(knockpeer.Request), y.ack(knockpeer.Completion))
+		env.Sleep(knockLimits.ExchangeTTL - time.Minute)
+		env.dialDevice(x.message(knockpeer.Request), y.message(knockpeer.Request), y.message(knockpeer.Completion)).conn.Drop()
+		env.Sleep(2 * time.Minute)
+		deviceConn := env.dialDevice() // nothing waits any more
+		c = env.dialClient()
+		c.wantState(x, snapshot("expired", "discarded", "absent", "absent"))
+		c.wantState(y, snapshot("expired", "discarded", "absent", "discarded"))
+		deviceConn.wantState(x, snapshot("expired", "discarded", "absent", "absent"))
 		// What comes too late changes nothing.
-		dv.says(x.ack(knockpeer.Request))
-		c.getsState(x, snapshot("expired", "discarded", "absent", "absent"))
-		k.Sleep(knockLimits.RecoveryTTL + time.Minute)
-		c = k.call()
-		c.getsState(x, knockpeer.Snapshot{})
-		k.dial().getsState(x, knockpeer.Snapshot{})
+		deviceConn.send(x.ack(knockpeer.Request))
+		c.wantState(x, snapshot("expired", "discarded", "absent", "absent"))
+		env.Sleep(knockLimits.RecoveryTTL + time.Minute)
+		c = env.dialClient()
+		c.wantState(x, knockpeer.Snapshot{})
+		env.dialDevice().wantState(x, knockpeer.Snapshot{})
 	})
 }
 
 // A response that nobody fetches expires with its exchange.
 func TestAgentknockResponseExpires(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		c, dv := k.call(), k.dial()
-		x := k.ask()
-		c.says(x.message(knockpeer.Request))
-		c.gets(x.ack(knockpeer.Request))
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		c := env.dialClient()
+		deviceConn := env.dialDevice()
+		x := env.newExchange()
+		c.send(x.message(knockpeer.Request))
+		c.want(x.ack(knockpeer.Request))
 		c.conn.Close()
-		dv.gets(x.message(knockpeer.Request))
-		dv.says(x.ack(knockpeer.Request), x.message(knockpeer.Response))
-		dv.gets(x.ack(knockpeer.Response))
-		k.Sleep(knockLimits.ExchangeTTL - time.Minute)
-		c = k.call()
-		c.getsState(x, snapshot("open", "delivered", "accepted", "absent"))
-		c.gets(x.message(knockpeer.Response)) // and does not say that it has it
-		k.Sleep(knockLimits.ExchangeTTL + time.Minute)
-		c = k.call()
-		c.getsState(x, snapshot("expired", "delivered", "discarded", "absent"))
+		deviceConn.want(x.message(knockpeer.Request))
+		deviceConn.send(x.ack(knockpeer.Request), x.message(knockpeer.Response))
+		deviceConn.want(x.ack(knockpeer.Response))
+		env.Sleep(knockLimits.ExchangeTTL - time.Minute)
+		c = env.dialClient()
+		c.wantState(x, snapshot("open", "delivered", "accepted", "absent"))
+		c.want(x.message(knockpeer.Response)) // the client sends no ack
+		env.Sleep(knockLimits.ExchangeTTL + time.Minute)
+		c = env.dialClient()
+		c.wantState(x, snapshot("expired", "delivered", "discarded", "absent"))
 		// A completion is acknowledged all the same.
-		c.says(x.message(knockpeer.Completion))
-		c.gets(x.ack(knockpeer.Completion))
+		c.send(x.message(knockpeer.Completion))
+		c.want(x.ack(knockpeer.Completion))
 	})
 }
 
-// Whatever happens to an exchange gives it its time again.
+// Each step of an exchange renews its deadline.
 func TestAgentknockActivityProlongs(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		x, c := k.ask(), k.call()
-		c.says(x.message(knockpeer.Request))
-		c.gets(x.ack(knockpeer.Request))
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		x := env.newExchange()
+		c := env.dialClient()
+		c.send(x.message(knockpeer.Request))
+		c.want(x.ack(knockpeer.Request))
 		pause := knockLimits.ExchangeTTL / 10 * 9
-		k.Sleep(pause)
-		dv := k.dial(x.message(knockpeer.Request))
-		dv.says(x.ack(knockpeer.Request))
-		k.Sleep(pause)
-		dv = k.dial()
-		dv.says(x.message(knockpeer.Response))
-		dv.gets(x.ack(knockpeer.Response))
-		k.Sleep(pause)
-		c = k.call()
-		c.getsState(x, snapshot("open", "delivered", "accepted", "absent"))
-		c.gets(x.message(knockpeer.Response))
-		c.says(x.ack(knockpeer.Response))
-		k.Sleep(pause)
-		c = k.call()
-		c.getsState(x, snapshot("open", "delivered", "delivered", "absent"))
-		c.says(x.message(knockpeer.Completion))
-		c.gets(x.ack(knockpeer.Completion))
-		k.Sleep(pause)
-		dv = k.dial(x.message(knockpeer.Completion))
-		dv.says(x.ack(knockpeer.Completion))
-		k.Settle()
-		k.call().getsState(x, snapshot("settled", "delivered", "delivered", "delivered"))
+		env.Sleep(pause)
+		deviceConn := env.dialDevice(x.message(knockpeer.Request))
+		deviceConn.send(x.ack(knockpeer.Request))
+		env.Sleep(pause)
+		deviceConn = env.dialDevice()
+		deviceConn.send(x.message(knockpeer.Response))
+		deviceConn.want(x.ack(knockpeer.Response))
+		env.Sleep(pause)
+		c = env.dialClient()
+		c.wantState(x, snapshot("open", "delivered", "accepted", "absent"))
+		c.want(x.message(knockpeer.Response))
+		c.send(x.ack(knockpeer.Response))
+		env.Sleep(pause)
+		c = env.dialClient()
+		c.wantState(x, snapshot("open", "delivered", "delivered", "absent"))
+		c.send(x.message(knockpeer.Completion))
+		c.want(x.ack(knockpeer.Completion))
+		env.Sleep(pause)
+		deviceConn = env.dialDevice(x.message(knockpeer.Completion))
+		deviceConn.send(x.ack(knockpeer.Completion))
+		env.Settle()
+		env.dialClient().wantState(x, snapshot("settled", "delivered", "delivered", "delivered"))
 	})
 }
 
 // When the state is gone, the id is too old to be used for anything else.
 func TestAgentknockUsedIDStaysUsed(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		began := time.Now()
-		x, never := k.ask(), k.ask()
-		c, dv := k.call(), k.dial()
-		c.says(x.message(knockpeer.Request))
-		c.gets(x.ack(knockpeer.Request))
-		dv.gets(x.message(knockpeer.Request))
-		dv.says(x.ack(knockpeer.Request))
-		c.gets(x.receipt(knockpeer.Request))
-		c.says(x.message(knockpeer.Completion))
-		c.gets(x.ack(knockpeer.Completion))
-		dv.gets(x.message(knockpeer.Completion))
-		dv.says(x.ack(knockpeer.Completion))
-		c.gets(x.receipt(knockpeer.Completion))
-		c.says(never.message(knockpeer.Completion)) // before its request
-		c.gets(never.ack(knockpeer.Completion))
-		for ; time.Since(began) < 3*knockLimits.RecoveryTTL; k.Sleep(97 * time.Minute) {
-			for _, y := range []*asked{x, never} {
-				c = k.call()
-				c.says(y.message(knockpeer.Request))
+		x, never := env.newExchange(), env.newExchange()
+		c := env.dialClient()
+		deviceConn := env.dialDevice()
+		c.send(x.message(knockpeer.Request))
+		c.want(x.ack(knockpeer.Request))
+		deviceConn.want(x.message(knockpeer.Request))
+		deviceConn.send(x.ack(knockpeer.Request))
+		c.want(x.receipt(knockpeer.Request))
+		c.send(x.message(knockpeer.Completion))
+		c.want(x.ack(knockpeer.Completion))
+		deviceConn.want(x.message(knockpeer.Completion))
+		deviceConn.send(x.ack(knockpeer.Completion))
+		c.want(x.receipt(knockpeer.Completion))
+		c.send(never.message(knockpeer.Completion)) // before its request
+		c.want(never.ack(knockpeer.Completion))
+		for ; time.Since(began) < 3*knockLimits.RecoveryTTL; env.Sleep(97 * time.Minute) {
+			for _, y := range []*testExchange{x, never} {
+				c = env.dialClient()
+				c.send(y.message(knockpeer.Request))
 				switch f := c.next(); {
 				case y == x && f.Type == knockpeer.Ack && f.Kind == knockpeer.Request: // a duplicate
 				case f.Type == knockpeer.Inactive:
 				case f.Type == knockpeer.Error && f.Code == "INVALID_REQUEST_ID" && !f.Retryable:
 				default:
-					t.Fatalf("after %v the request is answered with %s", time.Since(began), f)
+					t.Fatalf("after %v the request is answered with %s, want an ack of a duplicate, inactive or INVALID_REQUEST_ID", time.Since(began), f)
 				}
 				c.conn.Close()
 			}
-			k.dial().conn.Close() // nothing waits for the device
+			env.dialDevice().conn.Close() // nothing waits for the device
 		}
 	})
 }
 
-// A pairing attempt that is not gone on with is forgotten; who became a client is
-// not.
+// An abandoned pairing attempt expires, but a paired client stays.
 func TestAgentknockPairingAttemptExpires(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		c := k.newClient()
-		k.open(c.DialPairing(t.Context(), knockpeer.Options{})).conn.Close()
-		k.Sleep(knockLimits.PairingTTL - time.Minute)
-		k.open(c.DialPairing(t.Context(), knockpeer.Options{})).conn.Close()
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		c := env.newClient()
+		env.open(c.DialPairing(t.Context(), knockpeer.Options{})).conn.Close()
+		env.Sleep(knockLimits.PairingTTL - time.Minute)
+		env.open(c.DialPairing(t.Context(), knockpeer.Options{})).conn.Close()
 		other := *c
 		other.Token = knockpeer.NewToken()
 		_, err := other.DialPairing(t.Context(), knockpeer.Options{})
-		var no *knockpeer.Refusal
-		if !errors.As(err, &no) || no.Status != 409 && no.Status != 401 {
-			t.Errorf("an attempt with another token: %v", err)
+		var refusal *knockpeer.Refusal
+		if !errors.As(err, &refusal) || (refusal.Status != 409 && refusal.Status != 401) {
+			t.Errorf("an attempt with another token: %v, want 409 or 401", err)
 		}
-		k.Sleep(2 * bubble.Day)
+		env.Sleep(2 * bubble.Day)
 		// It is gone, and its id too old to begin again.
-		if _, err := c.DialPairing(t.Context(), knockpeer.Options{}); !errors.As(err, &no) || no.Status/100 != 4 {
-			t.Errorf("an attempt of two days ago: %v", err)
+		if _, err := c.DialPairing(t.Context(), knockpeer.Options{}); !errors.As(err, &refusal) || refusal.Status/100 != 4 {
+			t.Errorf("an attempt of two days ago: %v, want a 4xx refusal", err)
 		}
-		k.call()
+		env.dialClient()
 	})
 }
 
 // Devices and clients stay, however long nobody hears of them.
 func TestAgentknockPairingsStay(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
 		for range 2 {
-			k.Sleep(40 * bubble.Day)
-			c, dv := k.call(), k.dial()
-			x := k.ask()
-			c.says(x.message(knockpeer.Request))
-			c.gets(x.ack(knockpeer.Request))
-			dv.gets(x.message(knockpeer.Request))
-			dv.says(x.ack(knockpeer.Request))
-			c.gets(x.receipt(knockpeer.Request))
+			env.Sleep(40 * bubble.Day)
+			c := env.dialClient()
+			deviceConn := env.dialDevice()
+			x := env.newExchange()
+			c.send(x.message(knockpeer.Request))
+			c.want(x.ack(knockpeer.Request))
+			deviceConn.want(x.message(knockpeer.Request))
+			deviceConn.send(x.ack(knockpeer.Request))
+			c.want(x.receipt(knockpeer.Request))
 			c.conn.Close()
-			dv.conn.Close()
+			deviceConn.conn.Close()
 		}
 	})
 }
 
-// What is over leaves nothing in the file.
+// Expired exchanges leave nothing in the database.
 func TestAgentknockLeavesNothing(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		c := k.call()
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		c := env.dialClient()
 		var ids []string
 		for i := range 10 {
-			x := k.ask()
-			c.says(x.message(knockpeer.Request))
-			c.gets(x.ack(knockpeer.Request))
+			x := env.newExchange()
+			c.send(x.message(knockpeer.Request))
+			c.want(x.ack(knockpeer.Request))
 			if i%2 == 0 {
-				c.says(x.message(knockpeer.Completion))
-				c.gets(x.ack(knockpeer.Completion))
+				c.send(x.message(knockpeer.Completion))
+				c.want(x.ack(knockpeer.Completion))
 			}
 			ids = append(ids, x.id)
 		}
 		c.conn.Close()
 		kept := 0
-		k.Sleep(2*(knockLimits.ExchangeTTL+knockLimits.RecoveryTTL) + 3*bubble.Day)
-		k.Shutdown(0)
-		for _, key := range k.Stored() {
-			if strings.Contains(key, k.client.ID) {
+		env.Sleep(2*(knockLimits.ExchangeTTL+knockLimits.RecoveryTTL) + 3*bubble.Day)
+		env.Shutdown(0)
+		for _, key := range env.Stored() {
+			if strings.Contains(key, env.client.ID) {
 				kept++
 			}
 			for _, id := range ids {
@@ -204,30 +207,30 @@ func TestAgentknockLeavesNothing(t *testing.T) {
 			}
 		}
 		if kept == 0 {
-			t.Error("the file does not even hold the client: the search is blind")
+			t.Error("the search does not even find the client, so it proves nothing")
 		}
 	})
 }
 
 // A client that waits as long as it was told gets through, with the same id.
 func TestAgentknockRetryAfter(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		c := k.call()
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		c := env.dialClient()
 		for range 30 {
-			x := k.ask()
-			c.says(x.message(knockpeer.Request))
+			x := env.newExchange()
+			c.send(x.message(knockpeer.Request))
 			f := c.next()
 			if f.Type == knockpeer.Ack {
 				continue
 			}
 			if f.Type != knockpeer.Error || f.Code != "RATE_LIMITED" || !f.Retryable || f.RetryAfter <= 0 || f.RetryAfter > time.Minute {
-				t.Fatalf("got %s", f)
+				t.Fatalf("received %s, want RATE_LIMITED with a retry delay of at most a minute", f)
 			}
 			c.conn.Close()
-			k.Sleep(f.RetryAfter)
-			c = k.call()
-			c.says(x.message(knockpeer.Request))
-			c.gets(x.ack(knockpeer.Request))
+			env.Sleep(f.RetryAfter)
+			c = env.dialClient()
+			c.send(x.message(knockpeer.Request))
+			c.want(x.ack(knockpeer.Request))
 			return
 		}
 		t.Error("nothing was refused")
@@ -236,15 +239,16 @@ func TestAgentknockRetryAfter(t *testing.T) {
 
 // Connections that answer pings stay, for hours.
 func TestAgentknockIdleConnectionsStay(t *testing.T) {
-	inDoorbellBubble(t, func(t *testing.T, k *doorbell) {
-		c, dv := k.call(), k.dial()
-		k.Sleep(5 * time.Hour)
-		x := k.ask()
-		c.says(x.message(knockpeer.Request))
-		c.gets(x.ack(knockpeer.Request))
-		dv.gets(x.message(knockpeer.Request))
-		if c.conn.Pings() < 100 || dv.conn.Pings() < 100 {
-			t.Errorf("%d and %d pings in five hours", c.conn.Pings(), dv.conn.Pings())
+	withPairedRelay(t, func(t *testing.T, env *pairedRelay) {
+		c := env.dialClient()
+		deviceConn := env.dialDevice()
+		env.Sleep(5 * time.Hour)
+		x := env.newExchange()
+		c.send(x.message(knockpeer.Request))
+		c.want(x.ack(knockpeer.Request))
+		deviceConn.want(x.message(knockpeer.Request))
+		if c.conn.Pings() < 100 || deviceConn.conn.Pings() < 100 {
+			t.Errorf("the client got %d pings and the device %d in five hours, want at least 100 each", c.conn.Pings(), deviceConn.conn.Pings())
 		}
 	})
 }

@@ -9,10 +9,10 @@ import (
 	"blindpost/shared/relay/admin"
 )
 
-// The trail follows each message of an exchange, and names the rule that has ended one.
+// The delivery log follows each message of an exchange, and names the rule that has ended one.
 func TestTrail(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, _, m := w.pair()
+		device, _, m := w.pair()
 		w.Settle()
 		w.Restart() // the trail begins here
 		var want []string
@@ -22,16 +22,17 @@ func TestTrail(t *testing.T) {
 				want = append(want, kind+" "+id[20:]+" "+what)
 			}
 		}
-		dv, _ := k.open()
-		c, id := k.dial(m), newID()
+		deviceConn, _ := device.open()
+		c := device.dial(m)
+		id := newID()
 		const secret = `"the words that only the client may read"`
 		w.Secrets.Add("a payload", []byte(secret))
 		for _, step := range []struct {
-			by *knockEnd
+			by *peerConn
 			f  knockpeer.Frame
 		}{
-			{c, message(m.ID, id, knockpeer.Request, secret)}, {dv, message(m.ID, id, knockpeer.Response, secret)},
-			{c, message(m.ID, id, knockpeer.Completion, secret)}, {dv, ack(m.ID, id, knockpeer.Completion)},
+			{c, message(m.ID, id, knockpeer.Request, secret)}, {deviceConn, message(m.ID, id, knockpeer.Response, secret)},
+			{c, message(m.ID, id, knockpeer.Completion, secret)}, {deviceConn, ack(m.ID, id, knockpeer.Completion)},
 		} {
 			w.Sleep(time.Second)
 			step.by.send(step.f)
@@ -39,8 +40,8 @@ func TestTrail(t *testing.T) {
 		then("request", id, "accepted", "posted", "confirmed")
 		then("response", id, "accepted", "posted", "dropped completed")
 		then("completion", id, "accepted", "posted", "confirmed")
-		w.WantTrail(admin.Request{ID: k.group(), Peer: m.ID}, want[3:6]...)
-		dv.Close()
+		w.WantTrail(admin.Request{ID: device.group(), Peer: m.ID}, want[3:6]...)
+		deviceConn.Close()
 		w.Settle()
 
 		waits := func(whats ...string) {
@@ -49,7 +50,7 @@ func TestTrail(t *testing.T) {
 			w.Settle()
 			then("request", id, whats...)
 		}
-		r := admin.Request{ID: k.group(), Peer: m.ID}
+		r := admin.Request{ID: device.group(), Peer: m.ID}
 		waits("accepted", "expired")
 		w.Sleep(2 * time.Minute)
 		c.send(resume(m.ID, id))
@@ -60,6 +61,6 @@ func TestTrail(t *testing.T) {
 		w.SetQuota("")
 		waits("accepted", "dropped revoked")
 		w.operate(func(a *admin.Admin) (admin.Done, error) { return a.Revoke(t.Context(), r) }, 1)
-		w.WantTrail(admin.Request{ID: k.group()}, want...)
-	}, knocking(func(l *agentknock.Limits) { l.ExchangeTTL = time.Minute }))
+		w.WantTrail(admin.Request{ID: device.group()}, want...)
+	}, withLimits(func(l *agentknock.Limits) { l.ExchangeTTL = time.Minute }))
 }

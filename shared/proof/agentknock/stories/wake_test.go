@@ -13,56 +13,56 @@ import (
 
 const wakePayload = `{"fcmV1Message":{"message":{"data":{"type":"wake"},"android":{"priority":"high"}}}}`
 
-func (k *knock) wantPushes(n int) {
-	k.w.T.Helper()
-	got := k.w.Pushes.Take()
+func (device *testDevice) wantPushes(n int) {
+	device.w.T.Helper()
+	got := device.w.Pushes.Take()
 	if len(got) != n {
-		k.w.T.Fatalf("%d pushes, want %d", len(got), n)
+		device.w.T.Fatalf("%d pushes, want %d", len(got), n)
 	}
 	for _, p := range got {
 		if string(p.Payload) != wakePayload || p.Platform != push.Android || p.Kind != push.Wake || p.Token != "the-fid-of-the-phone" {
-			k.w.T.Errorf("a push to %q is %s, a %v", p.Token, p.Payload, p)
+			device.w.T.Errorf("a push to %q is %s, a %v, want an Android wake to the device's token", p.Token, p.Payload, p)
 		}
 	}
 }
 
 // sleeping is a device that went to sleep, with a client that is connected.
-func (w *world) sleeping() (*knock, *knockpeer.Client, *knockEnd) {
+func (w *world) sleeping() (*testDevice, *knockpeer.Client, *peerConn) {
 	w.T.Helper()
-	k, dv, m := w.pair()
+	device, deviceConn, m := w.pair()
 	w.Secrets.Add("a token", []byte("the-fid-of-the-phone"))
-	w.must(k.device.SetPush(w.within(), "the-fid-of-the-phone"))
-	dv.Close()
+	w.must(device.peer.SetPush(w.stepContext(), "the-fid-of-the-phone"))
+	deviceConn.Close()
 	w.Settle()
-	return k, m, k.dial(m)
+	return device, m, device.dial(m)
 }
 
-// Work for a device that sleeps wakes it, once for much work.
+// Messages for an offline device wake it, and a burst of them shares one push.
 func TestKnockWake(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, m, c := w.sleeping()
-		k.wantPushes(0)
+		device, m, c := w.sleeping()
+		device.wantPushes(0)
 		for range 20 {
 			c.publish(m.ID, newID())
 		}
-		k.wantPushes(1)
-		// The first may have been lost.
+		device.wantPushes(1)
+		// A second push follows, because the first may have been lost.
 		w.Sleep(29 * time.Second)
-		k.wantPushes(0)
+		device.wantPushes(0)
 		w.Sleep(time.Second)
-		k.wantPushes(1)
+		device.wantPushes(1)
 		w.Sleep(time.Hour)
-		k.wantPushes(0)
-		// New work later, once again.
-		c = k.dial(m)
+		device.wantPushes(0)
+		// A later message causes a new push.
+		c = device.dial(m)
 		c.publish(m.ID, newID())
-		k.wantPushes(1)
-		_, waited := k.open()
+		device.wantPushes(1)
+		_, waited := device.open()
 		if len(waited) != 21 {
-			w.T.Errorf("%d messages waited", len(waited))
+			w.T.Errorf("%d messages waited, want 21", len(waited))
 		}
 		w.Sleep(time.Minute)
-		k.wantPushes(0)
+		device.wantPushes(0)
 	})
 }
 
@@ -70,25 +70,25 @@ func TestKnockWake(t *testing.T) {
 // work that it has not acknowledged is.
 func TestKnockWakeAfterLoss(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, dv, m := w.pair()
-		w.must(k.device.SetPush(w.within(), "the-fid-of-the-phone"))
-		c := k.dial(m)
+		device, deviceConn, m := w.pair()
+		w.must(device.peer.SetPush(w.stepContext(), "the-fid-of-the-phone"))
+		c := device.dial(m)
 		id := newID()
 		c.publish(m.ID, id)
-		dv.wantMessage(id, knockpeer.Request)
-		k.wantPushes(0)
-		dv.Drop()
+		deviceConn.wantMessage(id, knockpeer.Request)
+		device.wantPushes(0)
+		deviceConn.Drop()
 		w.Settle()
-		k.wantPushes(1)
-		dv, waited := k.open()
+		device.wantPushes(1)
+		deviceConn, waited := device.open()
 		if len(waited) != 1 || waited[0].RequestID != id {
-			w.T.Fatalf("the device is sent %v", waited)
+			w.T.Fatalf("the device is sent %v, want the request %s", waited, id)
 		}
-		dv.send(ack(m.ID, id, knockpeer.Request))
+		deviceConn.send(ack(m.ID, id, knockpeer.Request))
 		c.want(knockpeer.Receipt)
-		dv.Close()
+		deviceConn.Close()
 		w.Sleep(time.Hour)
-		k.wantPushes(0)
+		device.wantPushes(0)
 	})
 }
 
@@ -96,39 +96,39 @@ func TestKnockWakeAfterLoss(t *testing.T) {
 func TestKnockWakeFails(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
 		w.Loud = true
-		k, m, c := w.sleeping()
+		device, m, c := w.sleeping()
 		w.Pushes.FailNext(bubble.ErrProvider, bubble.ErrProvider)
 		w.Pushes.Delay.Store(int64(5 * time.Second))
 		c.publish(m.ID, newID()) // within a second
 		w.Sleep(20 * time.Second)
 		if got := w.Pushes.Take(); len(got) != 3 || got[2].Err != nil {
-			w.T.Errorf("%d pushes were tried", len(got))
+			w.T.Errorf("%d pushes were tried, want 3 with the last one succeeding", len(got))
 		}
-		_ = k
+		_ = device
 	})
 }
 
 // A token that the provider knows no more is forgotten, and the device hears of it.
 func TestKnockWakeTokenGone(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, m, c := w.sleeping()
+		device, m, c := w.sleeping()
 		w.Pushes.FailNext(push.ErrTokenGone)
 		c.publish(m.ID, newID())
-		k.wantPushes(1)
+		device.wantPushes(1)
 		w.Sleep(time.Hour)
-		c = k.dial(m)
+		c = device.dial(m)
 		c.publish(m.ID, newID())
-		k.wantPushes(0)
-		conn, err := k.device.Dial(w.within(), knockpeer.Options{})
-		dv := k.end("device", conn, err)
-		if f := dv.want(knockpeer.PushRegistration); f.State != "invalid" {
-			w.T.Errorf("the push registration is %s", f.State)
+		device.wantPushes(0)
+		conn, err := device.peer.Dial(w.stepContext(), knockpeer.Options{})
+		deviceConn := device.wrapConn("device", conn, err)
+		if f := deviceConn.want(knockpeer.PushRegistration); f.State != "invalid" {
+			w.T.Errorf("the push registration is %s, want invalid", f.State)
 		}
-		w.must(k.device.SetPush(w.within(), "the-fid-of-the-phone"))
-		conn, err = k.device.Dial(w.within(), knockpeer.Options{})
-		dv = k.end("device", conn, err)
-		if f := dv.want(knockpeer.PushRegistration); f.State != "registered" {
-			w.T.Errorf("the push registration is %s", f.State)
+		w.must(device.peer.SetPush(w.stepContext(), "the-fid-of-the-phone"))
+		conn, err = device.peer.Dial(w.stepContext(), knockpeer.Options{})
+		deviceConn = device.wrapConn("device", conn, err)
+		if f := deviceConn.want(knockpeer.PushRegistration); f.State != "registered" {
+			w.T.Errorf("the push registration is %s, want registered", f.State)
 		}
 	})
 }
@@ -136,7 +136,7 @@ func TestKnockWakeTokenGone(t *testing.T) {
 // After kill -9 a device is woken for what waits: the job that was to do so has died.
 func TestKnockWakeAfterCrash(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, m, c := w.sleeping()
+		device, m, c := w.sleeping()
 		w.Pushes.FailNext(bubble.ErrProvider, bubble.ErrProvider, bubble.ErrProvider)
 		id := newID()
 		c.publish(m.ID, id)
@@ -146,84 +146,83 @@ func TestKnockWakeAfterCrash(t *testing.T) {
 		w.Pushes.Take()
 		w.Open()
 		if got := w.Pushes.Take(); len(got) == 0 {
-			w.T.Error("nobody was woken")
+			w.T.Error("no push was sent after the restart")
 		}
-		if _, waited := k.open(); len(waited) != 1 || waited[0].RequestID != id || !strings.Contains(string(waited[0].Payload), id) {
-			w.T.Errorf("the device is sent %v", waited)
+		if _, waited := device.open(); len(waited) != 1 || waited[0].RequestID != id || !strings.Contains(string(waited[0].Payload), id) {
+			w.T.Errorf("the device is sent %v, want the request %s", waited, id)
 		}
 	}, func(c *standalone.Config) { c.Limits.Relay.WakeInterval = 0 })
 }
 
-// A device whose network has vanished is woken ten seconds after a message, once, and is not
-// given up for that. What it gets when it comes back is all that waits.
+// A device whose network has vanished is woken ten seconds after a message, once, and its
+// connection stays open. When it reconnects it receives all waiting messages.
 func TestKnockWakeOfASilentDevice(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, dv, m := w.pair()
+		device, deviceConn, m := w.pair()
 		w.Secrets.Add("a token", []byte("the-fid-of-the-phone"))
-		w.must(k.device.SetPush(w.within(), "the-fid-of-the-phone"))
-		c := k.dial(m)
+		w.must(device.peer.SetPush(w.stepContext(), "the-fid-of-the-phone"))
+		c := device.dial(m)
 		// It answers pings, and has not handled the message: it is there.
 		first, second := newID(), newID()
 		c.publish(m.ID, first)
-		dv.wantMessage(first, knockpeer.Request)
+		deviceConn.wantMessage(first, knockpeer.Request)
 		w.Sleep(30 * time.Second)
-		k.wantPushes(0)
-		k.vanish()
+		device.wantPushes(0)
+		device.vanish()
 		c.publish(m.ID, second)
 		w.Sleep(10*time.Second - time.Millisecond)
-		k.wantPushes(0)
+		device.wantPushes(0)
 		w.Sleep(10 * time.Millisecond)
-		k.wantPushes(1)
+		device.wantPushes(1)
 		w.Sleep(time.Minute)
-		k.wantPushes(0)
+		device.wantPushes(0)
 		c.send(resume(m.ID, second)) // the relay still takes it for connected
 		c.wantState(second, "open accepted absent absent")
-		w.Sleep(10 * time.Minute) // it is given up, and has been woken for all that waits
-		k.wantPushes(0)
-		dv, waited := k.open()
+		w.Sleep(10 * time.Minute) // the connection times out, and the push has covered all messages
+		device.wantPushes(0)
+		deviceConn, waited := device.open()
 		if len(waited) != 2 {
-			w.T.Errorf("%d messages waited", len(waited))
+			w.T.Errorf("%d messages waited, want 2", len(waited))
 		}
-		dv.Close()
+		deviceConn.Close()
 	})
 }
 
-// What comes after a silent device was woken wakes it again when it is given up, also if it
-// finds no place on the connection.
+// A message that arrives after a silent device was woken causes another push when the connection
+// times out, even if the message did not fit into the window.
 func TestKnockWakeOfASilentDeviceThatGetsMore(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, _, m := w.pair()
-		w.must(k.device.SetPush(w.within(), "the-fid-of-the-phone"))
-		c := k.dial(m)
-		k.vanish()
+		device, _, m := w.pair()
+		w.must(device.peer.SetPush(w.stepContext(), "the-fid-of-the-phone"))
+		c := device.dial(m)
+		device.vanish()
 		for range 24 {
 			c.publish(m.ID, newID())
 		}
 		w.Sleep(15 * time.Second)
-		k.wantPushes(1)
+		device.wantPushes(1)
 		c.publish(m.ID, newID())
 		w.Sleep(45 * time.Second)
-		k.wantPushes(0)
+		device.wantPushes(0)
 		w.Sleep(10 * time.Minute)
-		k.wantPushes(1)
+		device.wantPushes(1)
 	})
 }
 
-// A device that was woken, has come back and has gone silent at once is woken in its turn: the
-// wake that was due for it as an absent one is for it as a silent one.
+// A delayed wake for an offline device is still sent if the device has reconnected and then gone silent.
 func TestKnockWakeOfADeviceThatIsSilentWhenItsTurnComes(t *testing.T) {
 	inBubble(t, func(_ *testing.T, w *world) {
-		k, m, c := w.sleeping()
+		device, m, c := w.sleeping()
 		for range 2 {
 			c.publish(m.ID, newID())
 		}
-		k.wantPushes(1) // and one is due in 30 s
-		k.open()
-		k.vanish()
+		device.wantPushes(1) // and one is due in 30 s
+		device.open()
+		device.vanish()
 		c.publish(m.ID, newID())
 		w.Sleep(29 * time.Second)
-		k.wantPushes(0)
+		device.wantPushes(0)
 		w.Sleep(2 * time.Second)
-		k.wantPushes(1)
+		device.wantPushes(1)
 	})
 }

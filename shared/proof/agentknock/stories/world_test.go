@@ -10,7 +10,7 @@ import (
 // world is a relay in a bubble, with what its peers of Agentknock can do.
 type world struct{ *bubble.World }
 
-func inBubble(t *testing.T, story func(t *testing.T, w *world), change ...func(*standalone.Config)) {
+func inBubble(t *testing.T, scenario func(t *testing.T, w *world), change ...func(*standalone.Config)) {
 	t.Helper()
-	bubble.In(t, func(t *testing.T, w *bubble.World) { story(t, &world{w}) }, change...)
+	bubble.In(t, func(t *testing.T, w *bubble.World) { scenario(t, &world{w}) }, change...)
 }

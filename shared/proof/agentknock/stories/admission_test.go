@@ -32,40 +32,41 @@ func (w *world) newcomer() *knockpeer.Device {
 
 func (w *world) wantNotAdmitted(d *knockpeer.Device) {
 	w.T.Helper()
-	no, ok := errors.AsType[*knockpeer.Refusal](d.Claim(w.within()))
-	if !ok || no.Status != 429 || no.Header.Get("Retry-After") != "60" {
-		w.T.Errorf("the claim is answered with %v, want 429 and to wait a minute", no)
+	refusal, ok := errors.AsType[*knockpeer.Refusal](d.Claim(w.stepContext()))
+	if !ok || refusal.Status != 429 || refusal.Header.Get("Retry-After") != "60" {
+		w.T.Errorf("the claim is answered with %v, want 429 and to wait a minute", refusal)
 	}
 }
 
-// A new device is refused until the operator admits it; devices that are claimed, and their clients, are not asked.
+// A new device is refused until the operator admits it; devices that are claimed, and their
+// clients, are unaffected.
 func TestAdmission(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
-		k, dv, m := w.pair()
+		device, deviceConn, m := w.pair()
 		w.setAdmission("ask")
 		d := w.newcomer()
 		w.wantNotAdmitted(d)
 		w.wantNotAdmitted(d)
 		all, err := w.operator().Asking(t.Context())
 		if err != nil || len(all) != 1 || all[0].ID != "agentknock/"+d.ID || all[0].Times != 2 {
-			t.Errorf("asking: %+v, %v", all, err)
+			t.Errorf("Asking = %+v, %v, want the new device with 2 attempts", all, err)
 		}
-		k.client(dv)
-		k.dial(m)
-		w.must(k.device.Claim(w.within())) // again
+		device.client(deviceConn)
+		device.dial(m)
+		w.must(device.peer.Claim(w.stepContext())) // again
 		if _, err := w.operator().Admit(t.Context(), admin.Request{ID: d.ID[:20]}); err != nil {
 			t.Fatal(err)
 		}
-		w.must(d.Claim(w.within()))
+		w.must(d.Claim(w.stepContext()))
 
 		listed, never := w.newcomer(), w.newcomer()
 		w.setAdmission("list", "agentknock/"+listed.ID)
 		w.wantNotAdmitted(never)
-		w.must(listed.Claim(w.within()))
+		w.must(listed.Claim(w.stepContext()))
 		if all, err = w.operator().Asking(t.Context()); err != nil || len(all) > 0 {
-			t.Errorf("asking: %+v, %v", all, err)
+			t.Errorf("Asking = %+v, %v, want none", all, err)
 		}
 		w.setAdmission("open")
-		w.must(never.Claim(w.within()))
+		w.must(never.Claim(w.stepContext()))
 	})
 }
