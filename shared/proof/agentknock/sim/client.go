@@ -11,17 +11,17 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// client is one client of a device.
+// client is a simulated Agentknock client of one device.
 type client struct {
-	world    *world
-	device   *device
-	name     string
-	id       string
-	token    string
-	address  string // where it pairs
-	enrolled bool
-	lines    []*line
-	deals    []*deal
+	world     *world
+	device    *device
+	name      string
+	id        string
+	token     string
+	address   string // where it pairs
+	enrolled  bool
+	conns     []*connection
+	exchanges []*peerExchange
 	// attempted is when it has dialed first for its pairing.
 	attempted time.Time
 }
@@ -46,189 +46,194 @@ func (c *client) dial() {
 		}
 		path = "/v1/address/" + c.address + "/request/" + c.id
 	}
-	l := newLine(c.device, c)
-	l.pairing = !c.enrolled
-	c.lines = append(c.lines, l)
-	l.changes = w.store.changes[c.id]
-	l.sock = w.e.Dial(l, c.name, path, http.Header{"Authorization": {"Bearer " + c.token}}, network)
+	conn := newConnection(c.device, c)
+	conn.pairing = !c.enrolled
+	c.conns = append(c.conns, conn)
+	conn.changes = w.store.changes[c.id]
+	conn.sock = w.e.Dial(conn, c.name, path, http.Header{"Authorization": {"Bearer " + c.token}}, network)
 }
 
-func (c *client) connected(l *line, accepted bool, status int) {
+func (c *client) connected(conn *connection, accepted bool, status int) {
 	if !accepted {
 		// A client that was suspended for a moment meanwhile may be refused for that.
 		store := &c.world.store
-		if status == http.StatusTooManyRequests && !c.world.diligent {
-			return // the ends of its earlier connections have not come yet, and count
+		if status == http.StatusTooManyRequests && !c.world.wellBehaved {
+			return // its earlier connections count until their ends are reported
 		}
-		if store.clientState(c) == "active" && store.changes[c.id] == l.changes && c.enrolled && status/100 == 4 && !c.attemptMayBeOver(l) {
+		if store.clientState(c) == "active" && store.changes[c.id] == conn.changes && c.enrolled && status/100 == 4 && !c.attemptMayBeOver(conn) {
 			c.world.e.Violate(propAdmission, "%v is active and refused with %d", c, status)
 		}
-		if !c.enrolled && status/100 == 4 && len(c.lines) == 1 {
+		if !c.enrolled && status/100 == 4 && len(c.conns) == 1 {
 			c.startOver()
 		}
 		return
 	}
-	if c.world.diligent {
-		c.recover(l)
+	if c.world.wellBehaved {
+		c.recover(conn)
 	}
 }
 
-// attemptMayBeOver says that l was dialed for a pairing attempt which the relay may have forgotten.
-func (c *client) attemptMayBeOver(l *line) bool {
+// attemptMayBeOver says that conn was dialed for a pairing attempt which the relay may have forgotten.
+func (c *client) attemptMayBeOver(conn *connection) bool {
 	w := c.world
-	return l.pairing && (len(w.sets) > 0 || time.Since(c.attempted) >= w.limits.PairingTTL)
+	return conn.pairing && (len(w.clockSets) > 0 || time.Since(c.attempted) >= w.limits.PairingTTL)
 }
 
-// startOver is a new attempt to pair: the one before has come to nothing.
+// startOver abandons a failed pairing attempt, and takes a new id and token.
 func (c *client) startOver() {
-	for _, x := range c.deals {
+	for _, x := range c.exchanges {
 		x.over = true
 	}
-	c.deals, c.address = nil, ""
-	c.id, c.token = c.world.newID(c.world.e.Now()), c.world.newToken()
+	c.exchanges = nil
+	c.address = ""
+	c.id = c.world.newID(c.world.e.Now())
+	c.token = c.world.newToken()
 }
 
-func (c *client) ended(l *line) {
-	c.lines = slices.DeleteFunc(c.lines, func(x *line) bool { return x == l })
+func (c *client) ended(conn *connection) {
+	c.conns = slices.DeleteFunc(c.conns, func(x *connection) bool { return x == conn })
 }
 
-func (c *client) send(l *line, f peer.Frame) {
+func (c *client) send(conn *connection, f peer.Frame) {
 	switch f.Type {
 	case peer.Message:
-		l.sent[identity(f)] = cmp.Or(l.sent[identity(f)], c.world.e.Step)
-		x := c.world.deals[f.RequestID]
+		conn.sent[identity(f)] = cmp.Or(conn.sent[identity(f)], c.world.e.Step)
+		x := c.world.exchanges[f.RequestID]
 		if f.Kind == peer.Request {
 			x.requested = c.world.e.Step
 		}
-		if !slices.Contains(x.sentOn[f.Kind], l) {
-			x.sentOn[f.Kind] = append(x.sentOn[f.Kind], l)
+		if !slices.Contains(x.sentOn[f.Kind], conn) {
+			x.sentOn[f.Kind] = append(x.sentOn[f.Kind], conn)
 		}
 	case peer.Resume:
-		l.resumed[f.RequestID] = cmp.Or(l.resumed[f.RequestID], c.world.e.Step)
+		conn.resumed[f.RequestID] = cmp.Or(conn.resumed[f.RequestID], c.world.e.Step)
 	}
-	l.sock.Send(f.Encode(), true)
+	conn.sock.Send(f.Encode(), true)
 }
 
-// recover says on a new connection what the table of section "Reconnection and
-// recovery" says.
-func (c *client) recover(l *line) {
-	if !c.enrolled && len(c.deals) == 0 {
-		x := c.world.newDeal(c, c.id)
+// recover continues the client's exchanges on a new connection, as the specification's section
+// "Reconnection and recovery" prescribes.
+func (c *client) recover(conn *connection) {
+	if !c.enrolled && len(c.exchanges) == 0 {
+		x := c.world.newExchange(c, c.id)
 		x.pairing = true
-		c.deals = append(c.deals, x)
+		c.exchanges = append(c.exchanges, x)
 	}
-	for _, x := range c.deals {
-		if !x.finished() && (x.pairing || !l.pairing) {
-			c.proceed(l, x)
+	for _, x := range c.exchanges {
+		if !x.finished() && (x.pairing || !conn.pairing) {
+			c.proceed(conn, x)
 		}
 	}
 }
 
 // proceed does the next thing in an exchange.
-func (c *client) proceed(l *line, x *deal) {
+func (c *client) proceed(conn *connection, x *peerExchange) {
 	switch {
-	case x.phantom:
-		c.send(l, x.frame(peer.Message, peer.Completion))
+	case x.completionOnly:
+		c.send(conn, x.frame(peer.Message, peer.Completion))
 	case !x.acked && x.response == nil:
-		c.send(l, x.frame(peer.Message, peer.Request))
+		c.send(conn, x.frame(peer.Message, peer.Request))
 	case x.response != nil:
-		c.send(l, x.frame(peer.Ack, peer.Response))
-		c.send(l, x.frame(peer.Message, peer.Completion))
+		c.send(conn, x.frame(peer.Ack, peer.Response))
+		c.send(conn, x.frame(peer.Message, peer.Completion))
 	case x.abort:
-		c.send(l, x.frame(peer.Message, peer.Completion))
+		c.send(conn, x.frame(peer.Message, peer.Completion))
 	default:
-		c.send(l, x.frame(peer.Resume, ""))
+		c.send(conn, x.frame(peer.Resume, ""))
 	}
 }
 
-// open are its connections that are open.
-func (c *client) open() []*line {
-	var all []*line
-	for _, l := range c.lines {
-		if l.sock.Open() && l.sock.Attached() {
-			all = append(all, l)
+// open returns the client's open connections.
+func (c *client) open() []*connection {
+	var all []*connection
+	for _, conn := range c.conns {
+		if conn.sock.Open() && conn.sock.Attached() {
+			all = append(all, conn)
 		}
 	}
 	return all
 }
 
+// acts offers the engine the client's possible next actions, each with a weight.
 func (c *client) acts(add func(int, func())) {
 	w := c.world
 	open := c.open()
-	if len(c.lines) == 0 {
+	if len(c.conns) == 0 {
 		add(4, c.dial)
 		return
 	}
 	if len(open) == 0 {
 		return
 	}
-	if len(c.lines) < 3 {
+	if len(c.conns) < 3 {
 		add(w.e.Plan.Churn, c.dial)
 	}
-	pick := func() *line { return open[w.e.Rand.IntN(len(open))] }
+	pick := func() *connection { return open[w.e.Rand.IntN(len(open))] }
 	add(w.e.Plan.Churn, func() { pick().sock.HangUp() })
 	add(w.e.Plan.Churn, func() { pick().sock.Lose() })
-	if !slices.ContainsFunc(open, func(l *line) bool { return l.sock.Queued() < 4 }) {
+	if !slices.ContainsFunc(open, func(conn *connection) bool { return conn.sock.Queued() < 4 }) {
 		return
 	}
-	if !c.enrolled && len(c.deals) == 0 {
+	if !c.enrolled && len(c.exchanges) == 0 {
 		add(6, func() { c.recover(pick()) })
 	}
-	if c.enrolled && len(w.order) < w.plan.deals {
+	if c.enrolled && len(w.order) < w.plan.exchanges {
 		add(4, func() {
-			l := pick()
-			if l.pairing {
-				l.sock.HangUp()
+			conn := pick()
+			if conn.pairing {
+				conn.sock.HangUp()
 				return
 			}
-			x := w.newDeal(c, w.newID(w.e.Now()))
-			c.deals = append(c.deals, x)
-			c.send(l, x.frame(peer.Message, peer.Request))
+			x := w.newExchange(c, w.newID(w.e.Now()))
+			c.exchanges = append(c.exchanges, x)
+			c.send(conn, x.frame(peer.Message, peer.Request))
 		})
 	}
-	if len(c.deals) > 0 {
+	if len(c.exchanges) > 0 {
 		add(4, func() {
-			l, x := pick(), c.deals[w.e.Rand.IntN(len(c.deals))]
-			if !x.finished() && (x.pairing || !l.pairing) {
-				c.proceed(l, x)
+			conn := pick()
+			x := c.exchanges[w.e.Rand.IntN(len(c.exchanges))]
+			if !x.finished() && (x.pairing || !conn.pairing) {
+				c.proceed(conn, x)
 			}
 		})
 		add(w.plan.odd, func() {
-			if l := pick(); !l.pairing || w.e.Chance(50) {
-				c.odd(l)
+			if conn := pick(); !conn.pairing || w.e.Chance(50) {
+				c.misbehave(conn)
 			}
 		})
 	}
 }
 
-// odd sends something that is late, early, repeated or wrong.
-func (c *client) odd(l *line) {
+// misbehave sends something that is late, early, repeated or wrong.
+func (c *client) misbehave(conn *connection) {
 	w := c.world
-	x := c.deals[w.e.Rand.IntN(len(c.deals))]
+	x := c.exchanges[w.e.Rand.IntN(len(c.exchanges))]
 	switch w.e.Rand.IntN(10) {
 	case 0, 1:
-		c.send(l, x.frame(peer.Message, peer.Request))
+		c.send(conn, x.frame(peer.Message, peer.Request))
 	case 2:
-		c.send(l, x.frame(peer.Message, peer.Completion))
+		c.send(conn, x.frame(peer.Message, peer.Completion))
 	case 3:
 		if x.response != nil {
-			c.send(l, x.frame(peer.Ack, peer.Response))
+			c.send(conn, x.frame(peer.Ack, peer.Response))
 		}
 	case 4:
-		c.send(l, x.frame(peer.Resume, ""))
+		c.send(conn, x.frame(peer.Resume, ""))
 	case 5: // a completion without its request, which comes later
 		if c.enrolled {
 			ahead := time.Duration(w.e.Rand.IntN(3)) * 8 * time.Minute
-			y := w.newDeal(c, w.newID(w.e.Now().Add(ahead)))
-			y.phantom = true
-			c.deals = append(c.deals, y)
-			c.send(l, y.frame(peer.Message, peer.Completion))
+			y := w.newExchange(c, w.newID(w.e.Now().Add(ahead)))
+			y.completionOnly = true
+			c.exchanges = append(c.exchanges, y)
+			c.send(conn, y.frame(peer.Message, peer.Completion))
 		}
 	case 6: // an id that is too old
 		if c.enrolled {
-			y := w.newDeal(c, w.newID(w.e.Now().Add(-25*time.Hour)))
-			y.over, y.phantom = true, true
-			c.send(l, y.frame(peer.Message, peer.Request))
+			y := w.newExchange(c, w.newID(w.e.Now().Add(-25*time.Hour)))
+			y.over = true
+			y.completionOnly = true
+			c.send(conn, y.frame(peer.Message, peer.Request))
 		}
 	case 7: // somebody else's exchange
 		y := w.order[w.e.Rand.IntN(len(w.order))]
@@ -237,23 +242,23 @@ func (c *client) odd(l *line) {
 		if y.client.device == c.device && w.store.exchanges[y.id] != nil && !mayBeFree {
 			f := y.frame(peer.Message, peer.Request)
 			f.ClientID = c.id
-			l.sock.Send(f.Encode(), true)
+			conn.sock.Send(f.Encode(), true)
 		}
 	case 8:
-		l.sock.Send([]byte(`{"type":"message","client_id":"`+c.id+`"}`), true)
+		conn.sock.Send([]byte(`{"type":"message","client_id":"`+c.id+`"}`), true)
 	case 9:
-		l.sock.Send([]byte{1, 2, 3}, false)
+		conn.sock.Send([]byte{1, 2, 3}, false)
 	}
 }
 
-// hears takes a frame of the relay.
-func (c *client) hears(l *line, f peer.Frame) {
+// handleFrame checks a frame from the relay and reacts to it.
+func (c *client) handleFrame(conn *connection, f peer.Frame) {
 	w := c.world
 	if f.ClientID != "" && f.ClientID != c.id {
 		w.e.Violate(propOthers, "%v is sent %s", c, f)
 		return
 	}
-	x := w.deals[f.RequestID]
+	x := w.exchanges[f.RequestID]
 	if x == nil || x.clientID != c.id {
 		if f.Type != peer.Error && !(f.Type == peer.Inactive || f.Type == peer.Ack) {
 			w.e.Violate(propOthers, "%v is sent %s", c, f)
@@ -262,7 +267,7 @@ func (c *client) hears(l *line, f peer.Frame) {
 	}
 	switch f.Type {
 	case peer.Ack:
-		c.hearsAck(l, x, f)
+		c.handleAck(conn, x, f)
 	case peer.Receipt:
 		x.acked = true
 	case peer.Inactive:
@@ -280,9 +285,10 @@ func (c *client) hears(l *line, f peer.Frame) {
 		if !x.wasSent(peer.Response, f.Payload) {
 			w.e.Violate(propFrames, "%v: nobody has sent %s", x, f.Payload)
 		}
-		x.acked, x.response = true, f.Payload
-		if w.diligent || w.e.Chance(700) {
-			c.proceed(l, x)
+		x.acked = true
+		x.response = f.Payload
+		if w.wellBehaved || w.e.Chance(700) {
+			c.proceed(conn, x)
 		}
 	case peer.State:
 		x.acked = true
@@ -295,14 +301,14 @@ func (c *client) hears(l *line, f peer.Frame) {
 	}
 }
 
-func (c *client) hearsAck(l *line, x *deal, f peer.Frame) {
+func (c *client) handleAck(conn *connection, x *peerExchange, f peer.Frame) {
 	if f.Kind == peer.Completion {
 		x.completed = true
 		return
 	}
 	first := !x.acked
 	x.acked = true
-	if first && x.abort && (c.world.diligent || c.world.e.Chance(500)) {
-		c.proceed(l, x)
+	if first && x.abort && (c.world.wellBehaved || c.world.e.Chance(500)) {
+		c.proceed(conn, x)
 	}
 }

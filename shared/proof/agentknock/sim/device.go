@@ -18,23 +18,24 @@ import (
 // fidMark is in all push tokens and must never be seen in a log.
 const fidMark = "FID-OF-THE-SIMULATION"
 
-// device is one device.
+// device is a simulated Agentknock device, modelled on the Android app.
 type device struct {
 	world   *world
 	name    string
 	id      string
 	token   string
 	address string
-	lines   []*line
-	newest  *line       // that was admitted last, as far as it knows
+	conns   []*connection
+	newest  *connection // that was admitted last, as far as it knows
 	pushed  int         // step of the last push
 	push    bool        // it is registered
 	pushBad bool        // the provider has refused its token
 	moved   []time.Time // when it has asked for an address
 	counted int64       // its connections and push registrations, which share a rate
 	calling int         // calls of its endpoints that are not answered
-	// wants is what it has asked for a client to be, told what the relay said last, by id. It asks
-	// again as long as they differ: an answer can be lost.
+	// wants holds the state that the device has requested for each client, and told the state that
+	// the relay last reported, by client id. The device repeats its request while they differ,
+	// because an answer can be lost.
 	wants map[*client]string
 	told  map[string]string
 	// onConnect is what it does first on its next connection.
@@ -51,14 +52,14 @@ func newDevice(w *world, n int) *device {
 func (d *device) String() string { return d.name }
 
 func (d *device) dial() {
-	l := newLine(d, nil)
-	d.lines = append(d.lines, l)
+	conn := newConnection(d, nil)
+	d.conns = append(d.conns, conn)
 	d.counted++
 	header := http.Header{"Authorization": {"Bearer " + d.token}}
-	l.sock = d.world.e.Dial(l, d.name, "/v1/device/"+d.id, header, 1)
+	conn.sock = d.world.e.Dial(conn, d.name, "/v1/device/"+d.id, header, 1)
 }
 
-func (d *device) connected(l *line, accepted bool, status int) {
+func (d *device) connected(conn *connection, accepted bool, status int) {
 	if !accepted {
 		tooOften := status == http.StatusTooManyRequests && d.counted > d.world.limits.ConnectionsPerMinute
 		if status/100 == 4 && !tooOften {
@@ -66,68 +67,68 @@ func (d *device) connected(l *line, accepted bool, status int) {
 		}
 		return
 	}
-	d.newest = l
+	d.newest = conn
 	if do := d.onConnect; do != nil {
 		d.onConnect = nil
 		do()
 	}
-	if d.world.diligent {
+	if d.world.wellBehaved {
 		d.recover()
 	}
-	for _, x := range d.mine() {
+	for _, x := range d.exchanges() {
 		if x.stored && !x.ended {
 			d.send(x.frame(peer.Resume, ""))
 		}
 	}
 }
 
-func (d *device) ended(l *line) {
-	d.lines = slices.DeleteFunc(d.lines, func(x *line) bool { return x == l })
-	if d.newest == l {
+func (d *device) ended(conn *connection) {
+	d.conns = slices.DeleteFunc(d.conns, func(x *connection) bool { return x == conn })
+	if d.newest == conn {
 		d.newest = nil
 	}
 }
 
-func (d *device) line() *line {
+func (d *device) currentConn() *connection {
 	if d.newest != nil && d.newest.sock.Open() && d.newest.sock.Attached() {
 		return d.newest
 	}
 	return nil
 }
 
-// isThere reports whether the device reads on any connection.
-func (d *device) isThere() bool {
-	return slices.ContainsFunc(d.lines, func(l *line) bool { return l.sock.Open() && l.sock.Attached() })
+// isConnected reports whether the device reads on any connection.
+func (d *device) isConnected() bool {
+	return slices.ContainsFunc(d.conns, func(conn *connection) bool { return conn.sock.Open() && conn.sock.Attached() })
 }
 
 // send sends a frame on the newest connection, when it is its turn.
 func (d *device) send(f peer.Frame) {
-	if l := d.line(); l != nil {
-		d.write(l, l.ops.Submit(f))
+	if conn := d.currentConn(); conn != nil {
+		d.write(conn, conn.ops.Submit(f))
 	}
 }
 
-func (d *device) write(l *line, frames []peer.Frame) {
-	if l != d.line() {
+func (d *device) write(conn *connection, frames []peer.Frame) {
+	if conn != d.currentConn() {
 		return
 	}
 	for _, f := range frames {
 		switch f.Type {
 		case peer.Ack:
-			l.spoken[identity(f)] = true
+			conn.confirmed[identity(f)] = true
 		case peer.Message:
-			l.spoken[f.RequestID+"/"+peer.Request] = true
-			if x := d.world.deals[f.RequestID]; !slices.Contains(x.sentOn[f.Kind], l) {
-				x.sentOn[f.Kind] = append(x.sentOn[f.Kind], l)
+			conn.confirmed[f.RequestID+"/"+peer.Request] = true
+			if x := d.world.exchanges[f.RequestID]; !slices.Contains(x.sentOn[f.Kind], conn) {
+				x.sentOn[f.Kind] = append(x.sentOn[f.Kind], conn)
 			}
 		}
-		l.sock.Send(f.Encode(), true)
+		conn.sock.Send(f.Encode(), true)
 	}
 }
 
-// mine are the exchanges of its clients.
-func (d *device) mine() []*deal {
-	var all []*deal
+// exchanges returns the exchanges of the device's clients.
+func (d *device) exchanges() []*peerExchange {
+	var all []*peerExchange
 	for _, x := range d.world.order {
 		if x.client.device == d {
 			all = append(all, x)
@@ -136,7 +137,7 @@ func (d *device) mine() []*deal {
 	return all
 }
 
-// recover says again what it does not know to have arrived.
+// recover resends everything that the relay has not confirmed.
 func (d *device) recover() {
 	for _, c := range d.world.clients {
 		if c.device != d {
@@ -146,26 +147,26 @@ func (d *device) recover() {
 			d.setState(c, want)
 		}
 	}
-	for _, x := range d.mine() {
+	for _, x := range d.exchanges() {
 		for _, k := range []string{peer.Request, peer.Completion} {
-			if x.owes[k] {
+			if x.owesAck[k] {
 				d.acknowledge(x, k)
 			}
 		}
-		if x.taken[peer.Request] != nil && !x.answered {
+		if x.received[peer.Request] != nil && !x.answered {
 			d.respond(x)
 		}
 	}
 }
 
-func (d *device) acknowledge(x *deal, kind string) {
-	x.owes[kind] = false
-	x.told[kind] = true
+func (d *device) acknowledge(x *peerExchange, kind string) {
+	x.owesAck[kind] = false
+	x.sentAck[kind] = true
 	d.send(x.frame(peer.Ack, kind))
 }
 
-func (d *device) respond(x *deal) {
-	x.said = true
+func (d *device) respond(x *peerExchange) {
+	x.responded = true
 	d.send(x.frame(peer.Message, peer.Response))
 }
 
@@ -174,51 +175,53 @@ func (d *device) setState(c *client, state string) {
 	d.send(peer.Frame{Type: peer.SetClientState, ClientID: c.id, State: state})
 }
 
+// acts offers the engine the device's possible next actions, each with a weight.
 func (d *device) acts(add func(int, func())) {
 	w := d.world
-	l := d.line()
-	if l == nil {
-		if len(d.lines) == 0 || w.e.Plan.Churn > 0 {
+	conn := d.currentConn()
+	if conn == nil {
+		if len(d.conns) == 0 || w.e.Plan.Churn > 0 {
 			add(3, d.dial)
 		}
 		return
 	}
-	add(w.e.Plan.Churn, func() { l.sock.HangUp() })
-	add(w.e.Plan.Churn, func() { l.sock.Lose() })
+	add(w.e.Plan.Churn, func() { conn.sock.HangUp() })
+	add(w.e.Plan.Churn, func() { conn.sock.Lose() })
 	add(w.e.Plan.Churn, d.dial)
-	if l.sock.Queued() > 3 {
+	if conn.sock.Queued() > 3 {
 		return
 	}
-	if len(l.inbox) > 0 {
-		add(8, func() { d.handle(l) })
+	if len(conn.inbox) > 0 {
+		add(8, func() { d.processInbox(conn) })
 	}
-	mine := d.mine()
+	mine := d.exchanges()
 	for _, x := range mine {
 		for _, k := range []string{peer.Request, peer.Completion} {
-			if x.owes[k] {
+			if x.owesAck[k] {
 				add(2, func() { d.acknowledge(x, k) })
 			}
 		}
-		if x.taken[peer.Request] != nil && !x.answered {
+		if x.received[peer.Request] != nil && !x.answered {
 			add(2, func() { d.respond(x) })
 		}
-		if x.pairing && x.taken[peer.Request] != nil && d.wants[x.client] == "" && x.clientID == x.client.id {
+		if x.pairing && x.received[peer.Request] != nil && d.wants[x.client] == "" && x.clientID == x.client.id {
 			add(4, func() { d.setState(x.client, "active") })
 		}
 	}
 	if len(mine) > 0 {
-		add(w.plan.odd, func() { d.odd(mine[w.e.Rand.IntN(len(mine))]) })
+		add(w.plan.odd, func() { d.misbehave(mine[w.e.Rand.IntN(len(mine))]) })
 	}
 	add(w.plan.changing, d.change)
 	if w.e.Seed >= engine.Harsh {
-		add(4*w.plan.changing, d.waver)
+		add(4*w.plan.changing, d.flipStateAcrossReconnect)
 	}
 }
 
-// waver sets a state, dials again, and sets the other state on the new connection.
-func (d *device) waver() {
+// flipStateAcrossReconnect sets a state, dials again, and sets the other state on the new connection.
+func (d *device) flipStateAcrossReconnect() {
 	c := d.world.clients[d.world.e.Rand.IntN(len(d.world.clients))]
-	first, then := "active", "suspended"
+	first := "active"
+	then := "suspended"
 	if d.world.store.clientState(c) == then {
 		first, then = then, first
 	}
@@ -227,30 +230,30 @@ func (d *device) waver() {
 	d.dial()
 }
 
-// odd sends something that is late, early, repeated or wrong.
-func (d *device) odd(x *deal) {
+// misbehave sends something that is late, early, repeated or wrong.
+func (d *device) misbehave(x *peerExchange) {
 	switch d.world.e.Rand.IntN(6) {
 	case 0:
-		if x.taken[peer.Request] != nil {
+		if x.received[peer.Request] != nil {
 			d.respond(x)
 		}
 	case 1:
-		if x.taken[peer.Request] != nil {
+		if x.received[peer.Request] != nil {
 			d.send(x.frame(peer.Resume, ""))
 		}
 	case 2:
-		if x.told[peer.Request] {
+		if x.sentAck[peer.Request] {
 			d.send(x.frame(peer.Ack, peer.Request))
 		}
 	case 3:
-		if x.told[peer.Completion] {
+		if x.sentAck[peer.Completion] {
 			d.send(x.frame(peer.Ack, peer.Completion))
 		}
 	case 4:
 		d.setState(x.client, []string{"active", "suspended"}[d.world.e.Rand.IntN(2)])
 	case 5:
-		if l := d.line(); l != nil {
-			l.sock.Send([]byte(`{"type":"receipt"}`), true)
+		if conn := d.currentConn(); conn != nil {
+			conn.sock.Send([]byte(`{"type":"receipt"}`), true)
 		}
 	}
 }
@@ -282,12 +285,13 @@ func (d *device) change() {
 }
 
 func (d *device) registerPush() {
-	d.push, d.pushBad = true, false
+	d.push = true
+	d.pushBad = false
 	d.counted++
 	d.call("push", fmt.Sprintf(`{"fid":"%s-%d"}`, fidMark, d.world.next()))
 }
 
-// call calls one of its endpoints. What fails is asked for again.
+// call calls one of the device's HTTP endpoints, and retries after a crash or a server error.
 func (d *device) call(verb, body string) {
 	w := d.world
 	d.calling++
@@ -303,7 +307,7 @@ func (d *device) call(verb, body string) {
 		switch {
 		case w.e.Failed():
 		case t.Killed || status >= 500:
-			d.again(t, verb, body)
+			d.retryCall(t, verb, body)
 			return
 		case status != http.StatusOK:
 			w.e.Violate(propAdmission, "%v: %s is answered with %d", d, verb, status)
@@ -314,8 +318,8 @@ func (d *device) call(verb, body string) {
 	})
 }
 
-// checkWithdrawn: when a device has turned pairing off, or has a new address, and nothing has
-// changed since, no pairing is open that it has not acknowledged and does not take.
+// checkWithdrawn checks that turning pairing off, or changing the address, has ended the affected
+// pairings that the device has not acknowledged. It checks nothing while another call is under way.
 func (d *device) checkWithdrawn(verb string) {
 	w := d.world
 	if d.calling > 1 {
@@ -330,23 +334,23 @@ func (d *device) checkWithdrawn(verb string) {
 		off := verb == "pairing" && it.Attrs["x.pairing"].Num() == 0
 		moved := verb == "address" && it.Attrs["x.address"].Str() != x.address
 		if off || moved {
-			w.e.Violate(propStates, "%v does not take %v, and it is open", d, x)
+			w.e.Violate(propStates, "%v no longer accepts the pairing %v, which is still open", d, x)
 		}
 	}
 }
 
-// again repeats a call, once the relay runs again.
-func (d *device) again(_ *engine.Task, verb, body string) {
+// retryCall repeats a call, once the relay runs again.
+func (d *device) retryCall(_ *engine.Task, verb, body string) {
 	d.world.e.Soon(func() {
 		d.calling--
 		d.call(verb, body)
 	})
 }
 
-// hears handles a frame of the relay.
-func (d *device) hears(l *line, f peer.Frame) {
+// handleFrame handles a frame of the relay.
+func (d *device) handleFrame(conn *connection, f peer.Frame) {
 	w := d.world
-	defer func() { d.write(l, l.ops.Receive(f)) }()
+	defer func() { d.write(conn, conn.ops.Receive(f)) }()
 	switch f.Type {
 	case peer.PushRegistration, peer.CaughtUp:
 		return
@@ -362,7 +366,7 @@ func (d *device) hears(l *line, f peer.Frame) {
 		}
 		return
 	}
-	x := w.deals[f.RequestID]
+	x := w.exchanges[f.RequestID]
 	if x == nil || x.client.device != d || x.clientID != f.ClientID {
 		if f.Type != peer.Error && f.Type != peer.Inactive {
 			w.e.Violate(propOthers, "%v is sent %s", d, f)
@@ -375,36 +379,37 @@ func (d *device) hears(l *line, f peer.Frame) {
 	x.ended = x.ended || android.EndsExchange(f)
 	switch f.Type {
 	case peer.Message:
-		d.takes(x, f)
+		d.handleMessage(x, f)
 	case peer.Ack, peer.Inactive:
 		x.answered = true
 	}
 }
 
-// takes is a request or completion that arrives.
-func (d *device) takes(x *deal, f peer.Frame) {
+// handleMessage checks and records a request or a completion.
+func (d *device) handleMessage(x *peerExchange, f peer.Frame) {
 	w := d.world
-	if before := x.taken[f.Kind]; before != nil && !bytes.Equal(before, f.Payload) {
+	if before := x.received[f.Kind]; before != nil && !bytes.Equal(before, f.Payload) {
 		w.e.Violate(propFirst, "two %ss of %v: %s, then %s", f.Kind, x, before, f.Payload)
 	}
 	if !x.wasSent(f.Kind, f.Payload) {
 		w.e.Violate(propFrames, "%v: nobody has sent %s", x, f.Payload)
 	}
-	if f.Kind == peer.Completion && x.taken[peer.Request] == nil {
+	if f.Kind == peer.Completion && x.received[peer.Request] == nil {
 		w.e.Violate(propOrder, "the completion of %v comes before its request", x)
 	}
 	if has := f.AddressID != ""; has != x.pairing && (has || !x.mayBeginAgain()) {
 		w.e.Violate(propFrames, "the %s of %v has the address %q", f.Kind, x, f.AddressID)
 	}
-	if f.Kind == peer.Request && x.begunAgain && x.taken[peer.Request] == nil {
+	if f.Kind == peer.Request && x.begunAgain && x.received[peer.Request] == nil {
 		x.answered = false // what the relay has said about a response was about the earlier exchange
 	}
-	x.taken[f.Kind], x.stored = f.Payload, true
-	x.owes[f.Kind] = true
-	if w.diligent || !w.e.Chance(w.plan.lazy) {
+	x.received[f.Kind] = f.Payload
+	x.stored = true
+	x.owesAck[f.Kind] = true
+	if w.wellBehaved || !w.e.Chance(w.plan.lazy) {
 		d.acknowledge(x, f.Kind)
 	}
-	if w.diligent && f.Kind == peer.Request {
+	if w.wellBehaved && f.Kind == peer.Request {
 		if x.pairing && d.wants[x.client] == "" && x.clientID == x.client.id {
 			d.setState(x.client, "active")
 		}

@@ -10,14 +10,14 @@ import (
 	"blindpost/shared/table"
 )
 
-// sweeperWait is a time in which the sweeper visits each device that it takes for connected.
+// sweeperWait is long enough for the sweeper to visit each device that is recorded as connected.
 const sweeperWait = 45 * time.Minute
 
-// Finish lets the world come to rest, brings everybody back, and judges.
+// Finish lets pending work end, reconnects all peers, and runs the final checks.
 func (w *world) Finish() {
 	for _, d := range w.devices {
-		for _, l := range d.lines {
-			d.handle(l)
+		for _, conn := range d.conns {
+			d.processInbox(conn)
 		}
 	}
 	w.e.Rest(sweeperWait)
@@ -32,16 +32,16 @@ func (w *world) Finish() {
 	w.checkNewest()
 	w.checkFlowing()
 	w.checkSleeping()
-	for _, k := range w.e.Sockets() {
-		if k.Attached() && w.e.Chance(700) {
-			k.HangUp()
+	for _, socket := range w.e.Sockets() {
+		if socket.Attached() && w.e.Chance(700) {
+			socket.HangUp()
 		}
 	}
 	for _, d := range w.devices {
 		d.dial()
 	}
 	w.e.Rest(time.Minute)
-	w.diligent = true
+	w.wellBehaved = true
 	for _, d := range w.devices {
 		d.call("pairing", `{"enabled":true}`)
 	}
@@ -54,7 +54,7 @@ func (w *world) Finish() {
 	}
 	w.checkConnections()
 	w.checkTold()
-	w.checkDeals()
+	w.checkExchanges()
 	if w.e.Plan.Jumps {
 		w.checkWakes()
 	}
@@ -66,24 +66,24 @@ func (w *world) Finish() {
 	}
 }
 
-// awaitsSweeper says that the connection of d has ended, and that a leap of the clock may have
+// awaitsSweeper says that the connection of d has ended, and that a jump of the clock may have
 // expired its record before. Then its Disconnect has found nothing.
 func (w *world) awaitsSweeper(d *device) bool {
 	it, _ := w.e.Peek(memberKey(d))
-	k := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str()))
-	return k != nil && k.Closed() && lineOf(k).record.Forgotten(w.e, 0)
+	socket := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str()))
+	return socket != nil && socket.Closed() && connectionOf(socket).record.Forgotten(w.e, 0)
 }
 
-// comeBack connects whoever is not, and has everybody go on.
+// comeBack reconnects the offline peers, and makes all peers continue their exchanges.
 func (w *world) comeBack() {
-	for _, k := range w.e.Sockets() {
-		if k.Attached() && lineOf(k).record.Forgotten(w.e, 2*time.Minute) {
-			k.HangUp() // the functions would close it with its next frame
+	for _, socket := range w.e.Sockets() {
+		if socket.Attached() && connectionOf(socket).record.Forgotten(w.e, 2*time.Minute) {
+			socket.HangUp() // the functions would close it with its next frame
 		}
 	}
 	for _, d := range w.devices {
 		// An operation or its answer may have been lost, and the app repeats it only on a new connection.
-		if l := d.line(); l == nil || !l.ops.Pipelined && !l.ops.Idle() {
+		if conn := d.currentConn(); conn == nil || (!conn.ops.Pipelined && !conn.ops.Idle()) {
 			d.dial()
 		} else {
 			d.recover()
@@ -92,9 +92,9 @@ func (w *world) comeBack() {
 	for _, c := range w.clients {
 		open := c.open()
 		if c.enrolled {
-			for _, l := range open {
-				if l.pairing {
-					l.sock.HangUp()
+			for _, conn := range open {
+				if conn.pairing {
+					conn.sock.HangUp()
 				}
 			}
 			open = c.open()
@@ -112,11 +112,10 @@ func (w *world) mayConnect(c *client) bool {
 	return state == "" || state == "active" || state == "pending"
 }
 
-// checkSleeping: a device that is not connected and for which something waits has been
-// pushed since.
+// checkSleeping checks that an offline device has had a push since each waiting message was accepted.
 func (w *world) checkSleeping() {
 	for _, d := range w.devices {
-		if d.isThere() || !d.push {
+		if d.isConnected() || !d.push {
 			continue
 		}
 		it, _ := w.e.Peek(memberKey(d))
@@ -124,8 +123,8 @@ func (w *world) checkSleeping() {
 			continue // the provider has refused it
 		}
 		// Only the sweeper finds an end that was not reported, or whose report found no record
-		// after a leap of the clock. A clock that is set back makes the sweeper late.
-		if k := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str())); k != nil && w.e.SetBack() && (k.Unreported() || w.e.Leapt(engine.RecordTTL)) {
+		// after a jump of the clock. A clock that is set back makes the sweeper late.
+		if socket := w.e.Socket(gateway.Conn(it.Attrs["conn"].Str())); socket != nil && w.e.SetBack() && (socket.Unreported() || w.e.Leapt(engine.RecordTTL)) {
 			continue
 		}
 		for _, x := range w.waiting(d) {
@@ -141,15 +140,15 @@ func (w *world) checkSleeping() {
 	}
 }
 
-// checkWakes: a device that sleeps is woken in time for what comes, however far the clock is set
-// back: while a wake waits for its turn, and after one that the clock has not reached again.
+// checkWakes checks that an offline device is woken in time, however far the clock is set back. It
+// covers a wake that is still delayed, and a previous wake that now seems to lie in the future.
 func (w *world) checkWakes() {
 	w.limitOpen(64)
-	w.diligent = false
+	w.wellBehaved = false
 	for _, by := range []time.Duration{-time.Second, -time.Minute, -time.Hour} {
-		for _, k := range w.e.Sockets() {
-			if lineOf(k).client == nil && k.Attached() {
-				k.HangUp()
+		for _, socket := range w.e.Sockets() {
+			if connectionOf(socket).client == nil && socket.Attached() {
+				socket.HangUp()
 			}
 		}
 		w.e.Rest(2 * time.Minute)
@@ -165,13 +164,13 @@ func (w *world) checkWakes() {
 	}
 }
 
-// askAll has each client that may send one more request.
+// askAll sends one more request from each client that has an authenticated connection.
 func (w *world) askAll() {
 	for _, c := range w.clients {
-		for _, l := range c.open() {
-			if !l.pairing && !w.e.Failed() {
-				x := w.newDeal(c, w.newID(w.e.Now()))
-				c.send(l, x.frame(peer.Message, peer.Request))
+		for _, conn := range c.open() {
+			if !conn.pairing && !w.e.Failed() {
+				x := w.newExchange(c, w.newID(w.e.Now()))
+				c.send(conn, x.frame(peer.Message, peer.Request))
 				break
 			}
 		}
@@ -180,8 +179,8 @@ func (w *world) askAll() {
 }
 
 // waiting are the exchanges in which something waits for a device.
-func (w *world) waiting(d *device) []*stored {
-	var all []*stored
+func (w *world) waiting(d *device) []*storedExchange {
+	var all []*storedExchange
 	for _, x := range w.order {
 		s := w.store.exchanges[x.id]
 		if s == nil || x.client.device != d || w.store.states[s.client] == "revoked" {
@@ -194,26 +193,26 @@ func (w *world) waiting(d *device) []*stored {
 	return all
 }
 
-// checkNewest: of the connections of a device that it still reads, only the one that the
-// relay knows is open. One that could not be closed at once, because the front failed or
-// whoever had replaced it died, is closed later, though it says nothing.
+// checkNewest checks that a device's only open connection is the one that the relay has recorded.
+// One that could not be closed at once, because the front failed or whoever had replaced it died,
+// is closed later, even if it sends nothing.
 func (w *world) checkNewest() {
-	for _, k := range w.e.Sockets() {
-		l := lineOf(k)
-		if l.clockSet && l.record.Forgotten(w.e, 0) || k.MayBeStranded() {
+	for _, socket := range w.e.Sockets() {
+		conn := connectionOf(socket)
+		if (conn.clockSet && conn.record.Forgotten(w.e, 0)) || socket.MayBeStranded() {
 			continue // without its record, or a job, it is closed when it speaks
 		}
-		if it, _ := w.e.Peek(memberKey(l.device)); l.client == nil && !l.torn && k.Open() && k.Attached() && string(k.ID) != it.Attrs["conn"].Str() {
-			w.e.Violate(propNewest, "%v is open, and the relay speaks to %q", k, it.Attrs["conn"].Str())
+		if it, _ := w.e.Peek(memberKey(conn.device)); conn.client == nil && !conn.clockSetInUpgrade && socket.Open() && socket.Attached() && string(socket.ID) != it.Attrs["conn"].Str() {
+			w.e.Violate(propNewest, "%v is open, and the relay speaks to %q", socket, it.Attrs["conn"].Str())
 		}
 	}
 }
 
-// checkConnections: a device that has just connected is the one that the relay knows.
+// checkConnections checks that the relay has recorded each device's newest connection.
 func (w *world) checkConnections() {
 	for _, d := range w.devices {
 		it, _ := w.e.Peek(memberKey(d))
-		if l := d.line(); l == nil || string(l.sock.ID) != it.Attrs["conn"].Str() {
+		if conn := d.currentConn(); conn == nil || string(conn.sock.ID) != it.Attrs["conn"].Str() {
 			w.e.Violate(propNewest, "the relay does not speak to %v, but to %q", d, it.Attrs["conn"].Str())
 		}
 	}
@@ -223,7 +222,7 @@ func memberKey(d *device) table.Key {
 	return table.Key{Partition: "g/agentknock/" + d.id, Sort: memberSort}
 }
 
-// checkTold: a device has been told of each state of a client that it has asked for.
+// checkTold checks that a device has been told of each state of a client that it has asked for.
 func (w *world) checkTold() {
 	for _, c := range w.clients {
 		d := c.device
@@ -233,23 +232,23 @@ func (w *world) checkTold() {
 	}
 }
 
-// checkDeals: what was acked has arrived, unless a rule with a name has ended it, and
-// what could be brought to its end was.
-func (w *world) checkDeals() {
+// checkExchanges checks that every acknowledged message has arrived, unless a documented rule has
+// dropped it, and that every exchange that could finish has finished.
+func (w *world) checkExchanges() {
 	for _, x := range w.order {
 		s := w.store.exchanges[x.id]
 		state := w.store.states[x.clientID]
 		if s == nil || s.client != x.clientID {
-			if x.acked && !x.phantom {
+			if x.acked && !x.completionOnly {
 				w.e.Violate(propLost, "%v was acked and is not stored", x)
 			}
 			continue
 		}
 		gone := state == "revoked" || s.phase == expired || s.phase == 0 || s.lapsed || !w.e.Now().Before(s.deadline)
-		if s.of[peer.Request] != absent && x.taken[peer.Request] == nil && !gone {
+		if s.stateOf[peer.Request] != absent && x.received[peer.Request] == nil && !gone {
 			w.e.Violate(propLost, "the request of %v has not reached %v: %v", x, x.client.device, s)
 		}
-		if gone || x.clientID != x.client.id || !w.mayConnect(x.client) || x.over || x.phantom {
+		if gone || x.clientID != x.client.id || !w.mayConnect(x.client) || x.over || x.completionOnly {
 			continue
 		}
 		if !x.completed {
@@ -258,7 +257,7 @@ func (w *world) checkDeals() {
 		if s.live() && !x.mayBeginAgain() {
 			w.e.Violate(propLost, "%v is still open: %+v, stored: %v", x, x, s)
 		}
-		if s.of[peer.Response] == delivered && x.response == nil {
+		if s.stateOf[peer.Response] == delivered && x.response == nil {
 			w.e.Violate(propLost, "%v: the response counts as delivered and is not", x)
 		}
 	}
@@ -267,31 +266,34 @@ func (w *world) checkDeals() {
 // limitOpen sets how many exchanges a client may have open, and lifts the other limits.
 func (w *world) limitOpen(n int64) {
 	l := w.limits
-	l.ClientOpenExchanges, l.DeviceOpenExchanges = n, 256
-	l.ClientExchangesPerMinute, l.DeviceExchangesPerMinute = 0, 0
-	l.ClientStoredBytes, l.DeviceStoredBytes = 8<<20, 32<<20
-	for _, d := range w.made {
+	l.ClientOpenExchanges = n
+	l.DeviceOpenExchanges = 256
+	l.ClientExchangesPerMinute = 0
+	l.DeviceExchangesPerMinute = 0
+	l.ClientStoredBytes = 8 << 20
+	l.DeviceStoredBytes = 32 << 20
+	for _, d := range w.dialects {
 		d.SetLimits(l)
 	}
 }
 
-// checkLimits: whoever has nothing open can open as many exchanges as the limit says,
-// and no more.
+// checkLimits checks that a client can open exactly as many exchanges as its limit leaves room for.
 func (w *world) checkLimits() {
 	w.limitOpen(3)
-	w.diligent = false
+	w.wellBehaved = false
 	for _, c := range w.clients {
 		// A connection for pairing carries that one exchange, also after its client is active.
-		open := slices.DeleteFunc(c.open(), func(l *line) bool { return l.pairing })
+		open := slices.DeleteFunc(c.open(), func(conn *connection) bool { return conn.pairing })
 		if w.store.clientState(c) != "active" || len(open) == 0 || !c.enrolled {
 			continue
 		}
-		have, lapsed := 0, false
+		have := 0
+		lapsed := false
 		for _, x := range w.store.exchanges {
 			if x.client != c.id {
 				continue
 			}
-			lapsed = lapsed || x.live() && x.lapsed
+			lapsed = lapsed || (x.live() && x.lapsed)
 			if x.lasts(w.e.Now()) {
 				have++
 			}
@@ -301,7 +303,7 @@ func (w *world) checkLimits() {
 		}
 		before := len(w.order)
 		for range 4 {
-			x := w.newDeal(c, w.newID(w.e.Now()))
+			x := w.newExchange(c, w.newID(w.e.Now()))
 			x.abort = false
 			c.send(open[0], x.frame(peer.Message, peer.Request))
 			w.e.Rest(time.Second)
@@ -318,11 +320,11 @@ func (w *world) checkLimits() {
 	}
 }
 
-// checkNothingLeft: days later nothing is stored of any exchange.
+// checkNothingLeft checks that days later nothing is stored of any exchange.
 func (w *world) checkNothingLeft() {
-	for _, k := range w.e.Sockets() {
-		if k.Attached() {
-			k.HangUp()
+	for _, socket := range w.e.Sockets() {
+		if socket.Attached() {
+			socket.HangUp()
 		}
 	}
 	w.e.Rest(time.Minute)

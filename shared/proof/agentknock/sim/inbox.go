@@ -11,15 +11,15 @@ import (
 	"blindpost/shared/table"
 )
 
-// A device handles what it receives in its turn and takes its time for each frame. The published
-// application has room for 64 and hangs up when one more comes; here that is a violation.
+// A device handles its frames one at a time, and each takes a while. The published app buffers 64
+// frames and disconnects at the next one. The simulation reports an overflow as a violation.
 
 const (
-	// handling is how long a device takes for one frame.
-	handling = 50 * time.Millisecond
-	// young is how long every frame counts. What was on its way for longer, the relay need not
-	// expect to meet what it has sent since.
-	young = 10 * time.Second
+	// handlingTime is how long a device takes for one frame.
+	handlingTime = 50 * time.Millisecond
+	// recentAge is how long a posted frame counts towards the limit. The relay may assume that an
+	// older frame has been handled.
+	recentAge = 10 * time.Second
 )
 
 // received is a frame that a device has not handled.
@@ -28,63 +28,66 @@ type received struct {
 	posted time.Time // or a little earlier
 }
 
-// room is a few more than may be outstanding, for frames that are posted again because a handler
-// has died: that is less than the 64 of the application, so that a mistake shows sooner.
-// When the relay's clock is set forward, what was posted before counts no more.
-func (w *world) room() int {
+// inboxLimit returns how many recent frames may wait for a device. It allows two more than the
+// relay's window, for frames that are posted again after a handler died. That is less than the
+// app's 64, so a bug shows sooner. Each recent change of the clock adds a window, because a forward
+// jump makes the relay forget the frames that it has posted.
+func (w *world) inboxLimit() int {
 	n := int(w.limits.DeviceOutstanding) + 2
-	for _, at := range w.sets {
-		if time.Since(at) < young {
+	for _, at := range w.clockSets {
+		if time.Since(at) < recentAge {
 			n += int(w.limits.DeviceOutstanding)
 		}
 	}
 	return n
 }
 
-// receives takes a frame of the relay.
-func (d *device) receives(l *line, f peer.Frame) {
+// enqueue adds a frame to the device's inbox, and checks that the inbox does not overflow.
+func (d *device) enqueue(conn *connection, f peer.Frame) {
 	w := d.world
-	d.handle(l)
-	if len(l.inbox) == 0 {
-		l.next = time.Now().Add(handling)
+	d.processInbox(conn)
+	if len(conn.inbox) == 0 {
+		conn.next = time.Now().Add(handlingTime)
 	}
-	r := received{frame: f, posted: l.postedAt[0]}
-	l.inbox, l.postedAt = append(l.inbox, r), l.postedAt[1:]
+	r := received{frame: f, posted: conn.postedAt[0]}
+	conn.inbox = append(conn.inbox, r)
+	conn.postedAt = conn.postedAt[1:]
 	n := 0
-	for _, r := range l.inbox {
+	for _, r := range conn.inbox {
 		switch {
-		case r.frame.Type == peer.Message && l.spoken[identity(r.frame)]:
-			// It knows the message from before, and its word has crossed this copy. The relay
-			// must believe that it has come this far.
+		case r.frame.Type == peer.Message && conn.confirmed[identity(r.frame)]:
+			// The device's confirmation of an earlier copy was sent while this copy was on its way.
+			// The relay has to assume that the device has read this far.
 			n = 0
-		case time.Since(r.posted) < young:
+		case time.Since(r.posted) < recentAge:
 			n++
 		}
 	}
 	// The error before a close cannot wait for room, and the connection ends either way.
-	if n > w.room() && f.Code != "INVALID_FRAME" {
+	if n > w.inboxLimit() && f.Code != "INVALID_FRAME" {
 		w.e.Violate(propPace, "%d frames wait for %v, the last is %s", n, d, f)
 	}
 	if w.e.Calm() {
-		w.e.Soon(func() { d.handle(l) })
+		w.e.Soon(func() { d.processInbox(conn) })
 	}
 }
 
-// handle handles what the device has had the time for; in peace, all.
-func (d *device) handle(l *line) {
+// processInbox handles the frames that the device has had time for, or all once faults have stopped.
+func (d *device) processInbox(conn *connection) {
 	w := d.world
-	for now := time.Now(); len(l.inbox) > 0 && (w.e.Calm() || !now.Before(l.next)); {
-		f := l.inbox[0].frame
-		l.inbox, l.next = l.inbox[1:], l.next.Add(handling)
-		d.hears(l, f)
+	for now := time.Now(); len(conn.inbox) > 0 && (w.e.Calm() || !now.Before(conn.next)); {
+		f := conn.inbox[0].frame
+		conn.inbox = conn.inbox[1:]
+		conn.next = conn.next.Add(handlingTime)
+		d.handleFrame(conn, f)
 	}
 }
 
-// windowWritten notes a message that gets its place from a function of an older connection of the
-// device. That one runs beside the drain, and posts the message itself.
+// windowWritten notes a message that is added to the window by a handler of the device's older
+// connection. That handler runs concurrently with the drain, and posts the message itself.
 func (w *world) windowWritten(t *engine.Task, o *table.Op) {
-	k := w.e.Socket(gateway.Conn(strings.TrimPrefix(o.Key.Partition, windowPartition)))
-	if w.e.Plan.Mode != engine.Functions || k == nil || t.Socket == nil || t.Socket == k || lineOf(t.Socket).client != nil {
+	socket := w.e.Socket(gateway.Conn(strings.TrimPrefix(o.Key.Partition, windowPartition)))
+	if w.e.Plan.Mode != engine.Functions || socket == nil || t.Socket == nil || t.Socket == socket || connectionOf(t.Socket).client != nil {
 		return
 	}
 	var window struct {
@@ -97,18 +100,19 @@ func (w *world) windowWritten(t *engine.Task, o *table.Op) {
 		return
 	}
 	last := window.Frames[len(window.Frames)-1]
-	lineOf(k).takenByOlder[last.ID+"/"+last.Kind] = true
+	connectionOf(socket).takenByOlder[last.ID+"/"+last.Kind] = true
 }
 
-// checkFlowing: at rest, nothing waits for room on a connection while no job is to come. This is
-// checked before the peers speak again, because any frame of theirs would set it going.
+// checkFlowing checks that no frame waits for room in a window unless a job is scheduled to send
+// it. This is checked before the peers speak again, because any frame of theirs would restart the
+// delivery.
 func (w *world) checkFlowing() {
-	for _, k := range w.e.Sockets() {
-		l := lineOf(k)
-		if l.client != nil || l.torn || !k.Open() || !k.Attached() || k.MayBeStranded() || l.record.Forgotten(w.e, 0) {
+	for _, socket := range w.e.Sockets() {
+		conn := connectionOf(socket)
+		if conn.client != nil || conn.clockSetInUpgrade || !socket.Open() || !socket.Attached() || socket.MayBeStranded() || conn.record.Forgotten(w.e, 0) {
 			continue
 		}
-		body, ok := w.peekWindow(k.ID)
+		body, ok := w.peekWindow(socket.ID)
 		if !ok {
 			continue
 		}
@@ -120,8 +124,8 @@ func (w *world) checkFlowing() {
 		}
 		err := json.Unmarshal(body, &window)
 		blocked := len(window.Owed) > 0 || window.Waits || window.Rest
-		if err != nil || blocked && w.e.Now().Sub(time.UnixMilli(window.Timer)) > 10*time.Minute {
-			w.e.Violate(propLost, "frames wait for room on %v, and nothing goes on: %s", k, body)
+		if err != nil || (blocked && w.e.Now().Sub(time.UnixMilli(window.Timer)) > 10*time.Minute) {
+			w.e.Violate(propLost, "frames wait for room on %v, and nothing goes on: %s", socket, body)
 		}
 	}
 }

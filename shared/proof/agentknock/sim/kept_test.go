@@ -1,7 +1,7 @@
 package sim
 
-// kept are seeds that have failed once, each with what it has found. What they do
-// changes with the relay, so each bug has a test of its own too.
+// kept are seeds that once failed, each with the bug that it found. The schedule of a
+// seed changes with the relay's code, so each bug also has a test of its own.
 var kept = []uint64{
 	179816046400038, // the record of a replaced connection expires before a job has closed it
 	179815803800426, // a response crosses its request, which comes again on a new connection
@@ -30,18 +30,18 @@ var kept = []uint64{
 	1798167451109359,    // by a clock set back, a paired client may use the id of its pairing again
 	1798169325106690,    // the end of a device was not reported, and a clock set back made the sweeper late
 	1798170244106472,    // a handler stops in a read while it holds its member, and the next one waits for ever
-	1798170920106412,    // a response expired by a leap of the clock while its ack was under way
-	9000179818031200667, // a limit: by leaps of the clock all looks for a denied device come while it is denied
-	9000179818220900366, // the clock leaps while the ack of a request is under way
+	1798170920106412,    // a response expired by a jump of the clock while its ack was under way
+	9000179818031200667, // a limit: by jumps of the clock all looks for a denied device come while it is denied
+	9000179818220900366, // the clock jumps while the ack of a request is under way
 	1798193141069,       // a push address is registered while the device is offline
 	1798201248200444,    // the model: a device dialled more often in a minute than it may
 	1798201093101088,    // two drains at once posted the same messages, beyond the window
 	9000000000700002031, // the model: the end of a Connect that dies is not reported either
 	1838726128401179,    // a limit: caught_up overtakes a completion that a handler of an older connection posts
-	1880727971820341,    // the model: an exchange is forgotten by a leap of the clock while its ack waits for room
+	1880727971820341,    // the model: an exchange is forgotten by a jump of the clock while its ack waits for room
 	2049230210511972,    // the model: a completion takes the mark of a late request away while caught_up waits for room
 	2947237979490723,    // the model: it opened exchanges on a connection for pairing
-	2961238228631164,    // a limit: a record expires by a leap, and the clock is set back before the sweeper finds the end
+	2961238228631164,    // a limit: a record expires by a jump, and the clock is set back before the sweeper finds the end
 	7015556103,          // the model: a clock set back lets a forgotten exchange begin again, and the device did not respond
 	1798364857214940,    // the model: a clock set back lets another client use the id of a forgotten exchange
 	1798364857526298,    // the model: a receipt that the device has asked for again is posted by another client's handler

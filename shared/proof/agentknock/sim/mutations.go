@@ -17,7 +17,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Mutations are the faults that the simulation has to find.
+// Mutations returns the deliberate bugs that the simulation must detect.
 func Mutations() []engine.Mutation {
 	return slices.Concat([]engine.Mutation{engine.NoWake(), engine.WakeAhead(), engine.LateQueue()}, storeMutations(), connectionMutations(), paceMutations(), frontMutations())
 }
@@ -26,7 +26,8 @@ func isItem(k table.Key, sort string) bool {
 	return strings.HasPrefix(k.Partition, devicePartition) && strings.HasPrefix(k.Sort, sort)
 }
 
-// onOps changes the operations of transactions; what it reports false for is left out.
+// onOps returns a table wrapper that applies change to each operation of a transaction, and drops
+// the operation if change returns false.
 func onOps(change func(o table.Op) (table.Op, bool)) func(*engine.Engine, table.Table) table.Table {
 	return func(_ *engine.Engine, next table.Table) table.Table {
 		return &engine.MutantTable{Table: next, OnTransact: func(_ context.Context, ops []table.Op) []table.Op {
@@ -145,7 +146,7 @@ func storeMutations() []engine.Mutation {
 					Table: next,
 					OnGet: func(ctx context.Context, k table.Key, it table.Item, err error) (table.Item, error) {
 						sock := engine.TaskOf(ctx).Socket
-						if err == nil && isItem(k, clientSort) && sock != nil && lineOf(sock).client != nil && it.Attrs["st"].Str() == "revoked" {
+						if err == nil && isItem(k, clientSort) && sock != nil && connectionOf(sock).client != nil && it.Attrs["st"].Str() == "revoked" {
 							it.Attrs = maps.Clone(it.Attrs)
 							it.Attrs["st"] = table.String("active")
 						}
@@ -247,7 +248,7 @@ func onWindow(old, by string) func(*engine.Engine, table.Table) table.Table {
 	}
 }
 
-// isNotLater is false for the job that goes on with a drain when a time has come.
+// isNotLater reports false for the delayed job that continues a drain.
 func isNotLater(_ *engine.Engine, j queue.Job) bool { return j.Kind != drainJob || j.At.IsZero() }
 
 func paceMutations() []engine.Mutation {
@@ -307,7 +308,8 @@ func frontMutations() []engine.Mutation {
 			Front: func(e *engine.Engine, next gateway.Front) gateway.Front {
 				n := 0
 				return &engine.MutantFront{Front: next, OnPost: func(ctx context.Context, c gateway.Conn, m gateway.Message) (gateway.Outcome, error) {
-					if n++; n%7 == 0 {
+					n++
+					if n%7 == 0 {
 						c = otherClient(e, c)
 					}
 					return next.Post(ctx, c, m)
@@ -342,15 +344,15 @@ func frontMutations() []engine.Mutation {
 
 // otherClient is the connection of another client than c's, if there is one.
 func otherClient(e *engine.Engine, c gateway.Conn) gateway.Conn {
-	var own *line
-	for _, k := range e.Sockets() {
-		if k.ID == c {
-			own = lineOf(k)
+	var own *connection
+	for _, socket := range e.Sockets() {
+		if socket.ID == c {
+			own = connectionOf(socket)
 		}
 	}
-	for _, k := range e.Sockets() {
-		if l := lineOf(k); own != nil && own.client != nil && l.client != nil && l.client != own.client && k.Open() {
-			return k.ID
+	for _, socket := range e.Sockets() {
+		if conn := connectionOf(socket); own != nil && own.client != nil && conn.client != nil && conn.client != own.client && socket.Open() {
+			return socket.ID
 		}
 	}
 	return c

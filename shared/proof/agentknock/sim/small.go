@@ -9,28 +9,31 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Small are the worlds of which a search runs all schedules.
+// Small returns the scenarios that are small enough for an exhaustive search of their schedules.
 func Small() []engine.Small {
 	return []engine.Small{{Name: "exchange", Make: func(e *engine.Engine) (engine.World, func() []engine.Script) {
 		w := newWorld(e)
-		w.plan, w.limits, w.diligent = plan{}, agentknock.DefaultLimits(), true
+		w.plan = plan{}
+		w.limits = agentknock.DefaultLimits()
+		w.wellBehaved = true
 		return w, w.oneExchange
 	}}}
 }
 
-// oneExchange: a request, its response and its completion. Each side loses its network once, and
-// dials again at once.
+// oneExchange sets up a request, its response and its completion. Each side loses its network once,
+// and dials again at once.
 func (w *world) oneExchange() []engine.Script {
 	d := newDevice(w, 0)
 	c := newClient(w, d, 0)
-	w.devices, w.clients = []*device{d}, []*client{c}
+	w.devices = []*device{d}
+	w.clients = []*client{c}
 	for _, do := range []func(){
 		func() { d.call("claim", fmt.Sprintf(`{"device_token":%q}`, d.token)) },
 		func() { d.call("address", fmt.Sprintf(`{"address_id":%q}`, d.address)) },
 		d.registerPush, d.dial, c.dial,
 		func() {
-			for _, l := range c.open() {
-				l.sock.HangUp() // it was for the pairing only
+			for _, conn := range c.open() {
+				conn.sock.HangUp() // it was for the pairing only
 			}
 		},
 		c.dial,
@@ -39,13 +42,14 @@ func (w *world) oneExchange() []engine.Script {
 		w.e.Rest(0)
 	}
 	w.e.Rest(time.Second)
-	if !c.enrolled || len(c.open()) == 0 || d.line() == nil {
-		w.e.Violate(propAdmission, "%v could not be paired in peace", c)
+	if !c.enrolled || len(c.open()) == 0 || d.currentConn() == nil {
+		w.e.Violate(propAdmission, "%v could not be paired without faults", c)
 		return nil
 	}
-	ofClient, ofDevice := c.open()[0], d.line()
-	x := w.newDeal(c, w.newID(w.e.Now()))
-	c.deals = append(c.deals, x)
+	ofClient := c.open()[0]
+	ofDevice := d.currentConn()
+	x := w.newExchange(c, w.newID(w.e.Now()))
+	c.exchanges = append(c.exchanges, x)
 	c.send(ofClient, x.frame(peer.Message, peer.Request))
 	return []engine.Script{
 		{{Do: func() { ofClient.sock.Lose(); c.dial() }}},

@@ -29,21 +29,21 @@ const (
 type store struct {
 	w *world
 	// exchanges is the latest of each, by id; it stays when its item expires.
-	exchanges map[string]*stored
-	payloads  map[table.Key][]byte // first accepted
-	states    map[string]string    // of clients
-	changes   map[string]int       // how often they have changed
-	were      map[string]bool      // what they have been, by id and state
-	conns     map[string]gateway.Conn
+	exchanges  map[string]*storedExchange
+	payloads   map[table.Key][]byte // first accepted
+	states     map[string]string    // of clients
+	changes    map[string]int       // the number of state changes of each client
+	pastStates map[string]bool      // keyed by client id and state
+	conns      map[string]gateway.Conn
 	// told is the step at which the device was told that a client is revoked.
 	told map[string]int
-	// setOn is when the connection joined on which the state of a client was set last.
+	// setOn holds, for each client, the join step of the device connection that last set its state.
 	setOn map[string]int
 }
 
 func (s *store) init(w *world) {
 	*s = store{
-		w: w, exchanges: map[string]*stored{}, payloads: map[table.Key][]byte{}, states: map[string]string{}, changes: map[string]int{}, were: map[string]bool{},
+		w: w, exchanges: map[string]*storedExchange{}, payloads: map[table.Key][]byte{}, states: map[string]string{}, changes: map[string]int{}, pastStates: map[string]bool{},
 		conns: map[string]gateway.Conn{}, told: map[string]int{}, setOn: map[string]int{},
 	}
 }
@@ -82,14 +82,15 @@ func (w *world) Wrote(t *engine.Task, ops []table.Op) {
 
 // ClockSet notes what had expired when the clock is set back.
 func (w *world) ClockSet(before time.Time) {
-	w.sets = append(w.sets, time.Now())
+	w.clockSets = append(w.clockSets, time.Now())
 	for _, x := range w.store.exchanges {
 		x.lapsed = x.lapsed || !before.Before(x.deadline) || !w.e.Now().Before(x.deadline)
 	}
-	for _, k := range w.e.Sockets() {
-		l := lineOf(k)
-		l.clockSet, l.torn = true, l.torn || !l.answered
-		l.record.ClockSet(before, w.e.Now())
+	for _, socket := range w.e.Sockets() {
+		conn := connectionOf(socket)
+		conn.clockSet = true
+		conn.clockSetInUpgrade = conn.clockSetInUpgrade || !conn.answered
+		conn.record.ClockSet(before, w.e.Now())
 	}
 }
 
@@ -105,7 +106,7 @@ func (s *store) payloadWritten(t *engine.Task, k table.Key) {
 	}
 	s.payloads[k] = payload
 	id, kind, _ := strings.Cut(strings.TrimPrefix(k.Sort, payloadSort), "/")
-	if x := s.w.deals[id]; kind == peer.Response && x.firstResponse == nil {
+	if x := s.w.exchanges[id]; kind == peer.Response && x.firstResponse == nil {
 		x.firstResponse = payload
 	}
 }
@@ -117,12 +118,14 @@ func (s *store) clientWritten(t *engine.Task, k table.Key) {
 		e.Violate(propStates, "%v deletes a client", t)
 		return
 	}
-	id, now := strings.TrimPrefix(k.Sort, clientSort), it.Attrs["st"].Str()
+	id := strings.TrimPrefix(k.Sort, clientSort)
+	now := it.Attrs["st"].Str()
 	before := s.states[id]
-	s.states[id], s.were[id+" "+now] = now, true
+	s.states[id] = now
+	s.pastStates[id+" "+now] = true
 	if now != before {
 		s.changes[id]++
-		s.checkNewestWord(t, id, now)
+		s.checkNewestState(t, id, now)
 	}
 	may := map[string]string{
 		"": "pending", "pending": "pending active revoked", "active": "active suspended revoked",
@@ -136,12 +139,13 @@ func (s *store) clientWritten(t *engine.Task, k table.Key) {
 	}
 }
 
-// checkNewestWord: what a device has set on one connection, an older one can only revoke.
-func (s *store) checkNewestWord(t *engine.Task, client, state string) {
-	if t.Socket == nil || lineOf(t.Socket).client != nil {
+// checkNewestState checks that an older connection of a device does not override a client state
+// that a newer one has set, except by revoking the client.
+func (s *store) checkNewestState(t *engine.Task, client, state string) {
+	if t.Socket == nil || connectionOf(t.Socket).client != nil {
 		return
 	}
-	joined := lineOf(t.Socket).joined
+	joined := connectionOf(t.Socket).joined
 	if joined < s.setOn[client] && state != "revoked" {
 		s.w.e.Violate(propNewest, "%v makes a client %s, and undoes what a newer connection has set", t, state)
 	}
@@ -159,20 +163,20 @@ func (s *store) memberWritten(t *engine.Task, k table.Key) {
 	}
 	s.conns[k.Partition] = now
 	if now != "" && now != before {
-		lineOf(e.Socket(now)).joined = e.Step
+		connectionOf(e.Socket(now)).joined = e.Step
 	}
 	if before == "" || now == before {
 		return
 	}
 	for _, sock := range e.Sockets() {
-		if sock.ID == before && sock.Open() && !sock.Denied() && now == "" && !lineOf(sock).torn {
+		if sock.ID == before && sock.Open() && !sock.Denied() && now == "" && !connectionOf(sock).clockSetInUpgrade {
 			e.Violate(propNewest, "%v takes the device off %v, which is open", t, sock)
 		}
 	}
 }
 
-// checkPartition holds all that is stored of a device against each other. It runs
-// when a write has taken effect as a whole.
+// checkPartition checks that a device's items are consistent with each other. It runs when a write
+// has taken effect as a whole.
 func (s *store) checkPartition(t *engine.Task, partition string) {
 	e := s.w.e
 	now := e.Now()
@@ -187,7 +191,7 @@ func (s *store) checkPartition(t *engine.Task, partition string) {
 		}
 		listed[x.id] = true
 		for _, kind := range []string{peer.Request, peer.Completion} {
-			if (it.Attrs[kind].Num() == 1) != (x.of[kind] == accepted) {
+			if (it.Attrs[kind].Num() == 1) != (x.stateOf[kind] == accepted) {
 				e.Violate(propStates, "%v: the list and the exchange differ about the %s of %v", t, kind, x)
 			}
 		}
@@ -197,8 +201,10 @@ func (s *store) checkPartition(t *engine.Task, partition string) {
 		if !x.lasts(now) {
 			continue // it counts no more; the table keeps its items to the end of the second
 		}
-		openAll, bytesAll = openAll+1, bytesAll+x.bytes()
-		openOf[x.client], bytesOf[x.client] = openOf[x.client]+1, bytesOf[x.client]+x.bytes()
+		openAll = openAll + 1
+		bytesAll = bytesAll + x.bytes()
+		openOf[x.client] = openOf[x.client] + 1
+		bytesOf[x.client] = bytesOf[x.client] + x.bytes()
 		for kind := range x.sizes {
 			it, ok := e.Peek(table.Key{Partition: partition, Sort: payloadSort + x.id + "/" + kind})
 			if !ok || int64(len(it.Attrs["p"].Raw())) != x.sizes[kind] {
@@ -217,15 +223,17 @@ func (s *store) checkPartition(t *engine.Task, partition string) {
 	}
 }
 
-// checkCounters: they may be too high, since exchanges expire by themselves, but
-// never too low.
+// checkCounters checks the counters in item k. They may be too high, since exchanges expire by
+// themselves, but never too low.
 func (s *store) checkCounters(t *engine.Task, k table.Key, open, bytes int64) {
 	it, ok := s.w.e.Peek(k)
 	if !ok {
 		s.w.e.Violate(propCounters, "%v: there is no %s", t, k.Sort)
 		return
 	}
-	if n, b := it.Attrs["no"].Num(), it.Attrs["nb"].Num(); n < open || b < bytes {
+	n := it.Attrs["no"].Num()
+	b := it.Attrs["nb"].Num()
+	if n < open || b < bytes {
 		s.w.e.Violate(propCounters, "%v: %s counts %d exchanges with %d bytes, there are %d with %d", t, k.Sort, n, b, open, bytes)
 	}
 }

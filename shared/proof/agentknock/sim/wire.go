@@ -10,9 +10,9 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Posted judges each frame at the moment at which it is posted.
-func (w *world) Posted(t *engine.Task, k *engine.Socket, m gateway.Message, taken bool) {
-	if k == nil {
+// Posted checks each frame at the moment at which it is posted.
+func (w *world) Posted(t *engine.Task, socket *engine.Socket, m gateway.Message, taken bool) {
+	if socket == nil {
 		w.e.Violate(propFrames, "%v posts to a connection that was never there", t)
 		return
 	}
@@ -20,35 +20,35 @@ func (w *world) Posted(t *engine.Task, k *engine.Socket, m gateway.Message, take
 		w.e.Violate(propFrames, "%v posts a binary message", t)
 		return
 	}
-	l := lineOf(k)
-	f, err := w.decode(l, m.Data)
+	conn := connectionOf(socket)
+	f, err := w.decode(conn, m.Data)
 	if err != nil {
-		w.e.Violate(propFrames, "%v posts %s to %v: %v", t, m.Data, k, err)
+		w.e.Violate(propFrames, "%v posts %s to %v: %v", t, m.Data, socket, err)
 		return
 	}
 	if !taken {
 		if f.Type == peer.Ack {
-			l.refused[identity(f)] = true
+			conn.refused[identity(f)] = true
 		}
 		return
 	}
-	if l.client == nil {
+	if conn.client == nil {
 		// The relay counts from when it noted the frame, and its handler may be slow to post it.
-		l.postedAt = append(l.postedAt, t.Begun)
-		w.postedToDevice(t, l, f)
+		conn.postedAt = append(conn.postedAt, t.Begun)
+		w.postedToDevice(t, conn, f)
 	} else {
-		w.postedToClient(t, l, f)
+		w.postedToClient(t, conn, f)
 	}
 	if f.Type == peer.Message {
-		l.posted[identity(f)] = true
+		conn.posted[identity(f)] = true
 	}
 }
 
 // decode decodes a frame to a peer, the same bytes only once: most frames are seen twice,
 // and many are posted again.
-func (w *world) decode(l *line, data []byte) (peer.Frame, error) {
+func (w *world) decode(conn *connection, data []byte) (peer.Frame, error) {
 	role := peer.ClientRole
-	if l.client == nil {
+	if conn.client == nil {
 		role = peer.DeviceRole
 	}
 	if f, known := w.decoded[role][string(data)]; known {
@@ -61,57 +61,58 @@ func (w *world) decode(l *line, data []byte) (peer.Frame, error) {
 	return f, err
 }
 
-func (w *world) postedToClient(t *engine.Task, l *line, f peer.Frame) {
-	w.checkRevoked(t, l, f)
+func (w *world) postedToClient(t *engine.Task, conn *connection, f peer.Frame) {
+	w.checkRevoked(t, conn, f)
 	x := w.store.exchanges[f.RequestID]
 	switch f.Type {
 	case peer.Ack:
 		if f.Kind == peer.Request && (x == nil || x.client != f.ClientID || x.phase == 0) {
-			w.e.Violate(propStored, "%v acks a request of %v that is not stored: %s", t, l.client, f)
+			w.e.Violate(propStored, "%v acks a request of %v that is not stored: %s", t, conn.client, f)
 		}
 		if f.Kind == peer.Completion && x != nil && x.client == f.ClientID && x.phase == open && x.lasts(w.e.Now()) &&
 			w.store.states[x.client] != "revoked" {
 			w.e.Violate(propStored, "%v acks a completion of an exchange that is open: %v", t, x)
 		}
-		l.acked[identity(f)] = true
+		conn.acked[identity(f)] = true
 	case peer.Receipt:
-		if x == nil || x.client != f.ClientID || x.of[f.Kind] != delivered {
+		if x == nil || x.client != f.ClientID || x.stateOf[f.Kind] != delivered {
 			w.e.Violate(propStates, "%v posts a receipt of what was not delivered: %s of %v", t, f, x)
 		}
-		// Of a message that was sent on several connections another one may have the ack.
-		once := len(w.deals[f.RequestID].sentOn[f.Kind]) == 1
-		// A front that has taken its connection for gone, wrongly, may have refused the ack, and
-		// takes the receipt: the relay cannot know, and closes the connection a moment later.
-		if id := identity(f); once && l.sent[id] > 0 && !l.acked[id] && !l.refused[id] && l.resumed[f.RequestID] == 0 {
-			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
+		// If a message was sent on several connections, the ack may have gone to another one.
+		once := len(w.exchanges[f.RequestID].sentOn[f.Kind]) == 1
+		// A front that wrongly reported the connection as gone may have refused the ack and still
+		// accept the receipt. The relay cannot know that, and closes the connection a moment later.
+		if id := identity(f); once && conn.sent[id] > 0 && !conn.acked[id] && !conn.refused[id] && conn.resumed[f.RequestID] == 0 {
+			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, conn.sock, f)
 		}
 	case peer.Message:
-		if x == nil || x.client != f.ClientID || x.of[peer.Response] == absent {
+		if x == nil || x.client != f.ClientID || x.stateOf[peer.Response] == absent {
 			w.e.Violate(propStates, "%v posts a response that was not accepted: %s", t, f)
 		}
 	}
-	w.checkSnapshot(t, l, f, x)
+	w.checkSnapshot(t, conn, f, x)
 }
 
-func (w *world) postedToDevice(t *engine.Task, l *line, f peer.Frame) {
+func (w *world) postedToDevice(t *engine.Task, conn *connection, f peer.Frame) {
 	x := w.store.exchanges[f.RequestID]
 	switch f.Type {
 	case peer.Message:
-		w.checkRevoked(t, l, f)
+		w.checkRevoked(t, conn, f)
 	case peer.Receipt:
 		// As for a client, but another connection of the device may have had the ack.
-		if id, deal := identity(f), w.deals[f.RequestID]; deal != nil && slices.Equal(deal.sentOn[f.Kind], []*line{l}) && !l.acked[id] && !l.refused[id] {
-			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, l.sock, f)
+		id := identity(f)
+		if exchange := w.exchanges[f.RequestID]; exchange != nil && slices.Equal(exchange.sentOn[f.Kind], []*connection{conn}) && !conn.acked[id] && !conn.refused[id] {
+			w.e.Violate(propOrder, "%v posts a receipt to %v before the ack: %s", t, conn.sock, f)
 		}
-		// Otherwise it answers what the device has said again, at once or when there is room.
-		if t.Socket != l.sock && t.Kind != drainJob && !ofOtherClient(t, f) {
-			w.checkRevoked(t, l, f)
+		// In the other cases the receipt answers a frame that the device has repeated.
+		if t.Socket != conn.sock && t.Kind != drainJob && !ofOtherClient(t, f) {
+			w.checkRevoked(t, conn, f)
 		}
 	case peer.Ack:
-		l.acked[identity(f)] = true
-		// By a leap of the clock it may be forgotten since the handler read it, or while the ack has
+		conn.acked[identity(f)] = true
+		// By a jump of the clock it may be forgotten since the handler read it, or while the ack has
 		// waited for room.
-		if x == nil || x.of[peer.Response] == absent && !(x.lapsed && x.answered) {
+		if x == nil || (x.stateOf[peer.Response] == absent && !(x.lapsed && x.answered)) {
 			w.e.Violate(propStored, "%v acks a response that is not stored: %s", t, f)
 		}
 	case peer.ClientState:
@@ -121,16 +122,16 @@ func (w *world) postedToDevice(t *engine.Task, l *line, f peer.Frame) {
 			}
 		}
 		// It may have changed since: the answer may have waited, and another one comes behind it.
-		if !w.store.were[f.ClientID+" "+f.State] && w.e.Plan.Mode == engine.OneProcess {
+		if !w.store.pastStates[f.ClientID+" "+f.State] && w.e.Plan.Mode == engine.OneProcess {
 			w.e.Violate(propStates, "%v says that a client is %s, which it never was", t, f.State)
 		}
 	case peer.CaughtUp:
-		w.checkCaughtUp(t, l)
+		w.checkCaughtUp(t, conn)
 	}
-	if f.Type == peer.Message && (x == nil || x.of[f.Kind] == absent) {
+	if f.Type == peer.Message && (x == nil || x.stateOf[f.Kind] == absent) {
 		w.e.Violate(propStates, "%v posts a message that was not accepted: %s", t, f)
 	}
-	w.checkSnapshot(t, l, f, x)
+	w.checkSnapshot(t, conn, f, x)
 }
 
 // ofOtherClient says that t handles a frame of another client than that of f. It then posts f only
@@ -139,14 +140,14 @@ func ofOtherClient(t *engine.Task, f peer.Frame) bool {
 	if t.Socket == nil {
 		return false
 	}
-	c := lineOf(t.Socket).client
+	c := connectionOf(t.Socket).client
 	return c != nil && c.id != f.ClientID
 }
 
-// checkRevoked: once the device has been told that a client is revoked, nothing of its
-// exchanges reaches either side. In functions that is so for handlers which begin after
-// that: nothing can call back one that has looked before.
-func (w *world) checkRevoked(t *engine.Task, l *line, f peer.Frame) {
+// checkRevoked checks that, once the device has been told that a client is revoked, nothing of its
+// exchanges reaches either side. On Lambda that holds only for handlers that start later, because
+// one that has already read the state cannot be stopped.
+func (w *world) checkRevoked(t *engine.Task, conn *connection, f peer.Frame) {
 	at, revoked := w.store.told[f.ClientID]
 	if !revoked || f.Type == peer.Error || f.Type == peer.Inactive {
 		return
@@ -154,22 +155,22 @@ func (w *world) checkRevoked(t *engine.Task, l *line, f peer.Frame) {
 	if w.e.Plan.Mode == engine.Functions && t.Start <= at {
 		return
 	}
-	w.e.Violate(propRevoked, "%v posts %s to %v", t, f, l.sock)
+	w.e.Violate(propRevoked, "%v posts %s to %v", t, f, conn.sock)
 }
 
 var phases = map[string]int64{"open": open, "closing": closing, "settled": settled, "expired": expired}
 
 var deliveries = map[string]int64{"absent": absent, "accepted": accepted, "delivered": delivered, "discarded": discarded}
 
-// checkSnapshot: what one connection is told about an exchange goes forward only, and
-// is not ahead of what is stored.
-func (w *world) checkSnapshot(t *engine.Task, l *line, f peer.Frame, x *stored) {
+// checkSnapshot checks that the states reported on one connection only move forward, and are not
+// ahead of what is stored.
+func (w *world) checkSnapshot(t *engine.Task, conn *connection, f peer.Frame, x *storedExchange) {
 	id := f.RequestID
 	switch f.Type {
 	case peer.Inactive:
 		if f.Kind == "" && x != nil && x.client == f.ClientID {
-			if _, known := l.ended[id]; !known && !w.requestedSince(t, l, x) {
-				l.ended[id] = w.e.Step
+			if _, known := conn.ended[id]; !known && !w.requestedSince(t, conn, x) {
+				conn.ended[id] = w.e.Step
 			}
 			if x.lasts(w.e.Now()) && w.store.states[x.client] != "revoked" && x.since[peer.Request] < t.Start {
 				w.e.Violate(propStates, "%v calls an exchange inactive that is not: %v", t, x)
@@ -177,63 +178,63 @@ func (w *world) checkSnapshot(t *engine.Task, l *line, f peer.Frame, x *stored) 
 		}
 	case peer.State:
 		if x == nil || x.client != f.ClientID {
-			w.e.Violate(propStates, "%v tells the state of an exchange that there is not: %s", t, f)
+			w.e.Violate(propStates, "%v reports the state of an unknown exchange: %s", t, f)
 			return
 		}
 		now := [4]int64{phases[f.Exchange], deliveries[f.Request], deliveries[f.Response], deliveries[f.Completion]}
 		if !isValid(now[0], now[1], now[2], now[3]) {
-			w.e.Violate(propStates, "%v posts a combination that there is not: %s", t, f)
+			w.e.Violate(propStates, "%v posts an invalid combination of states: %s", t, f)
 		}
-		// In functions a handler that has looked before is not called back: a resume beside the
-		// call that ends pairings.
-		at, ended := l.ended[id]
+		// On Lambda, the handler of a resume may have read the state before a concurrent call ended
+		// the pairing.
+		at, ended := conn.ended[id]
 		if late := w.e.Plan.Mode == engine.Functions && t.Start <= at; ended && !late && !x.lapsed && (now[0] == open || now[0] == closing) {
 			w.e.Violate(propStates, "%v: an exchange that was inactive has a state again: %s", t, f)
 		}
-		if b, again := l.snaps[id]; again {
+		if b, again := conn.snaps[id]; again {
 			before := [4]int64{phases[b.Exchange], deliveries[b.Request], deliveries[b.Response], deliveries[b.Completion]}
 			for i := range now {
 				if x.lapsed {
 					break
 				}
-				if now[i] < before[i] || i > 0 && before[i] == delivered && now[i] != delivered {
+				if now[i] < before[i] || (i > 0 && before[i] == delivered && now[i] != delivered) {
 					w.e.Violate(propStates, "%v: the state of %s goes back: %v, then %v", t, id, b, f.Snapshot)
 				}
 			}
 		}
-		l.snaps[id] = f.Snapshot
+		conn.snaps[id] = f.Snapshot
 	}
 }
 
 // requestedSince reports that an exchange has begun while a handler ran, and that its request was
 // sent again after the frame which that handler answers. Then inactive was true for that frame.
-func (w *world) requestedSince(t *engine.Task, l *line, x *stored) bool {
-	asked := l.sent[x.id+"/"+peer.Request]
+func (w *world) requestedSince(t *engine.Task, conn *connection, x *storedExchange) bool {
+	asked := conn.sent[x.id+"/"+peer.Request]
 	if bytes.Contains(t.Data, []byte(`"type":"resume"`)) {
-		asked = l.resumed[x.id]
+		asked = conn.resumed[x.id]
 	}
-	return l.client != nil && x.began >= t.Start && w.deals[x.id].requested > asked
+	return conn.client != nil && x.began >= t.Start && w.exchanges[x.id].requested > asked
 }
 
-// checkCaughtUp: everything that was waiting when the device connected has been posted,
-// or waits no more. For strangers, and for what was late before, the relay waits a moment only.
-func (w *world) checkCaughtUp(t *engine.Task, l *line) {
-	if w.e.Beside(t, l.sock) {
-		return // the other one may have taken a message that it is about to post
+// checkCaughtUp checks that everything that was waiting when the device connected has been posted,
+// or waits no more. For unpaired clients, and for what was late before, the relay waits a moment only.
+func (w *world) checkCaughtUp(t *engine.Task, conn *connection) {
+	if w.e.Beside(t, conn.sock) {
+		return // a concurrent handler may be about to post a message
 	}
 	now := w.e.Now()
 	for _, x := range w.store.exchanges {
 		c := w.store.client(x.client)
-		if c == nil || c.device != l.device || w.store.states[x.client] == "revoked" {
+		if c == nil || c.device != conn.device || w.store.states[x.client] == "revoked" {
 			continue
 		}
 		for _, kind := range []string{peer.Request, peer.Completion} {
 			// caught_up may have waited for room since the message was late.
-			if (x.behind || x.behindUntil > l.sock.Dialed || x.address != "") && (time.Since(l.dialed) >= young-time.Second || l.clockSet) {
+			if (x.late || x.lateUntil > conn.sock.Dialed || x.address != "") && (time.Since(conn.dialed) >= recentAge-time.Second || conn.clockSet) {
 				continue
 			}
 			name := x.id + "/" + kind
-			if x.waits(kind, now) && x.since[kind] < l.sock.Dialed && !l.posted[name] && !l.takenByOlder[name] {
+			if x.waits(kind, now) && x.since[kind] < conn.sock.Dialed && !conn.posted[name] && !conn.takenByOlder[name] {
 				w.e.Violate(propCaughtUp, "%v has not posted the %s of %v", t, kind, x)
 			}
 		}

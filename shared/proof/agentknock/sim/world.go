@@ -41,34 +41,34 @@ const (
 	propEnd       = "nothing stays behind"
 )
 
-// world is a schedule's.
+// world holds the simulated peers and the model for one run. It implements engine.World.
 type world struct {
-	e       *engine.Engine
-	plan    plan
-	limits  agentknock.Limits
-	made    []*agentknock.Dialect
-	memory  *core.Memory // of the current process; nil for functions
-	devices []*device
-	clients []*client
-	serial  int
-	store   store
-	deals   map[string]*deal // by request id
-	order   []*deal
-	decoded map[peer.Role]map[string]peer.Frame // see decode
-	sets    []time.Time                         // when the relay's clock was set
-	// diligent peers do at once what the protocol wants of them.
-	diligent bool
+	e         *engine.Engine
+	plan      plan
+	limits    agentknock.Limits
+	dialects  []*agentknock.Dialect
+	memory    *core.Memory // of the current process; nil for functions
+	devices   []*device
+	clients   []*client
+	serial    int
+	store     store
+	exchanges map[string]*peerExchange // by request id
+	order     []*peerExchange
+	decoded   map[peer.Role]map[string]peer.Frame // see decode
+	clockSets []time.Time                         // when the relay's clock was set
+	// wellBehaved makes the peers follow the protocol without delay.
+	wellBehaved bool
 }
 
 // plan is what a seed decides on top of the engine's plan.
 type plan struct {
 	devices, clients int
-	deals            int
+	exchanges        int
 	large            bool
 	changing         int  // weight of what a device does to its clients and itself
 	abort            int  // permille of exchanges that are aborted
 	odd              int  // weight of frames at odds with the protocol
-	lazy             int  // permille: a device lets a message lie
+	lazy             int  // permille of messages that a device does not ack at once
 	pipelined        bool // devices are the older app, which does not wait for answers
 }
 
@@ -83,10 +83,10 @@ func World(e *engine.Engine) engine.World {
 func newWorld(e *engine.Engine) *world {
 	r := rand.New(rand.NewPCG(e.Seed, 0x6b6e6f636b))
 	pick := func(of ...int) int { return of[r.IntN(len(of))] }
-	w := &world{e: e, deals: make(map[string]*deal)}
+	w := &world{e: e, exchanges: make(map[string]*peerExchange)}
 	w.decoded = map[peer.Role]map[string]peer.Frame{peer.ClientRole: {}, peer.DeviceRole: {}}
 	w.plan = plan{
-		devices: pick(1, 1, 1, 2), clients: pick(1, 2, 2, 3), deals: pick(4, 10, 25, 40),
+		devices: pick(1, 1, 1, 2), clients: pick(1, 2, 2, 3), exchanges: pick(4, 10, 25, 40),
 		large: r.IntN(24) == 0 && e.Seed < engine.Harsh, changing: pick(0, 0, 1, 2), abort: pick(0, 200, 500),
 		odd: pick(0, 1, 2), lazy: pick(0, 100, 500),
 	}
@@ -100,7 +100,8 @@ func newWorld(e *engine.Engine) *world {
 		l.DeviceExchangesPerMinute = int64(pick(0, 5, 20))
 	}
 	if pick(0, 0, 0, 1) == 1 && !w.plan.large {
-		l.ClientStoredBytes, l.DeviceStoredBytes = 1500, 4000
+		l.ClientStoredBytes = 1500
+		l.DeviceStoredBytes = 4000
 	}
 	w.plan.pipelined = pick(0, 1) == 1
 	w.limits = l
@@ -113,7 +114,8 @@ func (w *world) Dialect(r *relay.Relay, _ push.Sender) relay.Dialect {
 		r.SetLimits(relay.Limits{WakeInterval: 30 * time.Second})
 	}
 	d := agentknock.New(r, agentknock.Options{Limits: w.limits})
-	w.made, w.memory = append(w.made, d), parts.Of(r).Memory
+	w.dialects = append(w.dialects, d)
+	w.memory = parts.Of(r).Memory
 	return d
 }
 
@@ -127,14 +129,14 @@ func (w *world) Groups() []string {
 	return all
 }
 
-// line is what the model knows about a connection.
-type line struct {
-	device *device // of either
+// connection is what the model knows about a connection.
+type connection struct {
+	device *device // the device itself, or the client's device
 	client *client // nil for a device
 	sock   *engine.Socket
 	// pairing says that it is about the exchange of an initial pairing only.
 	pairing bool
-	// changes are those of the state of the client when it dialed.
+	// changes is how often the client's state had changed when it dialed.
 	changes int
 	// joined is the step at which it became the connection of its device.
 	joined int
@@ -154,28 +156,28 @@ type line struct {
 	postedAt []time.Time
 	// ops are the operations of a device that wait for their answers or their turn.
 	ops android.Operations
-	// spoken are the messages that the device has acknowledged or answered on it.
-	spoken map[string]bool
+	// confirmed are the messages that the device has acknowledged or answered on it.
+	confirmed map[string]bool
 	// takenByOlder are those that a handler of an older connection is to post, see windowWritten.
 	takenByOlder map[string]bool
 	dialed       time.Time
-	// clockSet says that the relay's clock was set since then, torn that it was while the
-	// upgrade was not answered yet: in the functions it may be taken for lost.
-	clockSet, torn bool
-	record         engine.Record
-	answered       bool
+	// clockSet says that the relay's clock was set since the dial. clockSetInUpgrade says that this
+	// happened before the upgrade was answered, so the functions may consider the connection lost.
+	clockSet, clockSetInUpgrade bool
+	record                      engine.Record
+	answered                    bool
 }
 
-func newLine(d *device, c *client) *line {
-	return &line{
-		spoken: map[string]bool{}, takenByOlder: map[string]bool{}, ops: android.Operations{Pipelined: d.world.plan.pipelined},
+func newConnection(d *device, c *client) *connection {
+	return &connection{
+		confirmed: map[string]bool{}, takenByOlder: map[string]bool{}, ops: android.Operations{Pipelined: d.world.plan.pipelined},
 		device: d, client: c, dialed: time.Now(), record: engine.NewRecord(d.world.e),
 		sent: map[string]int{}, resumed: map[string]int{}, acked: map[string]bool{}, refused: map[string]bool{},
 		posted: map[string]bool{}, snaps: map[string]peer.Snapshot{}, ended: map[string]int{},
 	}
 }
 
-func lineOf(k *engine.Socket) *line { return k.Owner.(*line) }
+func connectionOf(socket *engine.Socket) *connection { return socket.Owner.(*connection) }
 
 // identity names a message.
 func identity(f peer.Frame) string { return f.RequestID + "/" + f.Kind }
@@ -201,8 +203,7 @@ func (w *world) newToken() string {
 // payloadMark is in all payloads and must never be seen in a log.
 const payloadMark = "PAYLOAD-OF-THE-SIMULATION"
 
-// newPayload makes one that is like no other, and that nobody who encodes JSON again
-// would write in the same way.
+// newPayload returns a unique payload that would change if it were decoded and encoded again.
 func (w *world) newPayload() []byte {
 	size := w.e.Rand.IntN(200)
 	if w.plan.large {
@@ -233,43 +234,43 @@ func (w *world) Describe(data []byte, _ bool) string {
 	return f.String()
 }
 
-func (w *world) Received(k *engine.Socket, f engine.Frame) {
+func (w *world) Received(socket *engine.Socket, f engine.Frame) {
 	if f.GatewayError {
 		// It is no frame of the protocol. Our peers dial again; what others do is not specified.
-		if k.Attached() && w.e.Chance(500) {
-			k.HangUp()
+		if socket.Attached() && w.e.Chance(500) {
+			socket.HangUp()
 		}
 		return
 	}
-	l := lineOf(k)
-	m, err := w.decode(l, f.Data)
+	conn := connectionOf(socket)
+	m, err := w.decode(conn, f.Data)
 	if err != nil || !f.Text {
-		w.e.Violate(propFrames, "%v is sent %s: %v", k, f.Data, err)
+		w.e.Violate(propFrames, "%v is sent %s: %v", socket, f.Data, err)
 		return
 	}
-	if l.client == nil {
-		l.device.receives(l, m)
+	if conn.client == nil {
+		conn.device.enqueue(conn, m)
 	} else {
-		l.client.hears(l, m)
+		conn.client.handleFrame(conn, m)
 	}
 }
 
-func (w *world) Ended(k *engine.Socket) {
-	l := lineOf(k)
-	if l.client == nil {
-		l.device.ended(l)
+func (w *world) Ended(socket *engine.Socket) {
+	conn := connectionOf(socket)
+	if conn.client == nil {
+		conn.device.ended(conn)
 	} else {
-		l.client.ended(l)
+		conn.client.ended(conn)
 	}
 }
 
-func (w *world) Connected(k *engine.Socket, accepted bool, r gateway.ConnectResult) {
-	l := lineOf(k)
-	l.answered = true
-	if l.client == nil {
-		l.device.connected(l, accepted, r.Status)
+func (w *world) Connected(socket *engine.Socket, accepted bool, r gateway.ConnectResult) {
+	conn := connectionOf(socket)
+	conn.answered = true
+	if conn.client == nil {
+		conn.device.connected(conn, accepted, r.Status)
 	} else {
-		l.client.connected(l, accepted, r.Status)
+		conn.client.connected(conn, accepted, r.Status)
 	}
 }
 
@@ -305,7 +306,7 @@ func (w *world) Begin() {
 	if w.e.Chance(300) {
 		return
 	}
-	w.diligent = true
+	w.wellBehaved = true
 	for _, d := range w.devices {
 		d.dial()
 	}
@@ -313,10 +314,10 @@ func (w *world) Begin() {
 		c.dial()
 	}
 	w.e.Rest(time.Minute)
-	w.diligent = false
+	w.wellBehaved = false
 	for _, c := range w.clients {
 		if !c.enrolled && !w.e.Failed() {
-			w.e.Violate(propAdmission, "%v could not be paired in peace", c)
+			w.e.Violate(propAdmission, "%v could not be paired without faults", c)
 		}
 	}
 }

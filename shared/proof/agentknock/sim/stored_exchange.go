@@ -13,29 +13,29 @@ import (
 
 var kinds = [...]string{peer.Request, peer.Response, peer.Completion}
 
-// stored is an exchange as its item says.
-type stored struct {
+// storedExchange is an exchange as decoded from its item in the table.
+type storedExchange struct {
 	id, client string
 	address    string // of an initial pairing
 	phase      int64
-	of         map[string]int64 // state of each message
+	stateOf    map[string]int64 // state of each message
 	sizes      map[string]int64
 	seq        int64
 	version    int64
 	deadline   time.Time
-	// behind says that its message was late before.
-	behind bool
+	// late says that the relay has marked the exchange's message as late.
+	late bool
 	// began is the step at which it was first written.
 	began int
 	// since is the step at which a message was accepted.
 	since map[string]int
-	// lapsed says that its deadline was over once, before the clock was set back: what had
-	// expired is there again, all of it or only what the table has kept.
+	// lapsed says that the deadline had passed before the clock was set back. The expired items are
+	// then visible again, unless the table has already deleted them.
 	lapsed bool
 	// answered says that a response was stored, also if the relay has forgotten that.
 	answered bool
-	// behindUntil is the last step at which a change took the mark of a late message away.
-	behindUntil int
+	// lateUntil is the last step at which a change took the mark of a late message away.
+	lateUntil int
 }
 
 const (
@@ -50,29 +50,32 @@ const (
 	discarded = 3
 )
 
-func (x *stored) live() bool { return x.phase == open || x.phase == closing }
+func (x *storedExchange) live() bool { return x.phase == open || x.phase == closing }
 
-// lasts reports whether it has not expired at a time, and had not before.
-func (x *stored) lasts(now time.Time) bool { return x.live() && now.Before(x.deadline) && !x.lapsed }
-
-// waits reports whether a message waits for its recipient, at a time.
-func (x *stored) waits(kind string, now time.Time) bool {
-	return x.lasts(now) && x.of[kind] == accepted
+// lasts reports whether the exchange is live at now, and has never expired.
+func (x *storedExchange) lasts(now time.Time) bool {
+	return x.live() && now.Before(x.deadline) && !x.lapsed
 }
 
-func (x *stored) bytes() (n int64) {
+// waits reports whether a message waits for its recipient, at a time.
+func (x *storedExchange) waits(kind string, now time.Time) bool {
+	return x.lasts(now) && x.stateOf[kind] == accepted
+}
+
+func (x *storedExchange) bytes() (n int64) {
 	for _, size := range x.sizes {
 		n += size
 	}
 	return n
 }
 
-func (x *stored) String() string {
+func (x *storedExchange) String() string {
 	return fmt.Sprintf("%s: phase %d, request %d, response %d, completion %d, version %d, sizes %v", x.id, x.phase,
-		x.of[peer.Request], x.of[peer.Response], x.of[peer.Completion], x.version, x.sizes)
+		x.stateOf[peer.Request], x.stateOf[peer.Response], x.stateOf[peer.Completion], x.version, x.sizes)
 }
 
-// valid are the combinations of the specification: of a phase and the three messages.
+// valid lists, for each phase, the states that the specification allows for the request, the
+// response and the completion.
 var valid = map[int64][3][]int64{
 	0:       {{absent}, {absent}, {absent}},
 	open:    {{accepted, delivered}, {absent, accepted, delivered}, {absent}},
@@ -95,8 +98,10 @@ func isValid(phase, request, response, completion int64) bool {
 	return ok && (response == absent || request == delivered)
 }
 
+// exchangeWritten checks a write to an exchange's item against its previous state, and records it.
 func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
-	e, k := s.w.e, o.Key
+	e := s.w.e
+	k := o.Key
 	it, ok := e.Peek(k)
 	a := it.Attrs
 	switch {
@@ -113,20 +118,21 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 		}
 		return
 	}
-	x := &stored{
+	x := &storedExchange{
 		id: strings.TrimPrefix(k.Sort, exchangeSort), client: a["c"].Str(), address: a["ad"].Str(), phase: a["ph"].Num(), seq: a["q"].Num(),
-		version: a["v"].Num(), behind: a["bh"].Num() == 1, deadline: time.UnixMilli(a["dl"].Num()), since: map[string]int{}, sizes: map[string]int64{},
-		of: map[string]int64{peer.Request: a["rq"].Num(), peer.Response: a["rs"].Num(), peer.Completion: a["cp"].Num()},
+		version: a["v"].Num(), late: a["bh"].Num() == 1, deadline: time.UnixMilli(a["dl"].Num()), since: map[string]int{}, sizes: map[string]int64{},
+		stateOf: map[string]int64{peer.Request: a["rq"].Num(), peer.Response: a["rs"].Num(), peer.Completion: a["cp"].Num()},
 	}
 	for _, kind := range kinds {
 		if v, ok := a["z."+kind]; ok {
 			x.sizes[kind] = v.Num()
 		}
 	}
-	if !isValid(x.phase, x.of[peer.Request], x.of[peer.Response], x.of[peer.Completion]) {
-		e.Violate(propStates, "%v writes a combination that there is not: %v", t, x)
+	if !isValid(x.phase, x.stateOf[peer.Request], x.stateOf[peer.Response], x.stateOf[peer.Completion]) {
+		e.Violate(propStates, "%v writes an invalid combination of states: %v", t, x)
 	}
-	x.lapsed, x.began = !ok, e.Step
+	x.lapsed = !ok
+	x.began = e.Step
 	before := s.exchanges[x.id]
 	if before != nil && before.lapsed {
 		if x.version == 0 {
@@ -136,13 +142,13 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 			x.lapsed = true
 		}
 	}
-	x.answered = x.of[peer.Response] != absent || before != nil && before.answered
+	x.answered = x.stateOf[peer.Response] != absent || (before != nil && before.answered)
 	s.exchanges[x.id] = x
 	for _, kind := range kinds {
-		if x.of[kind] == accepted {
+		if x.stateOf[kind] == accepted {
 			x.since[kind] = e.Step
 		}
-		if _, has := x.sizes[kind]; has != (x.live() && x.of[kind] == accepted) {
+		if _, has := x.sizes[kind]; has != (x.live() && x.stateOf[kind] == accepted) {
 			e.Violate(propStates, "%v: the sizes are not those of what waits: %v", t, x)
 		}
 	}
@@ -153,23 +159,24 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 		return
 	}
 	x.began = before.began
-	if x.behindUntil = before.behindUntil; before.behind {
-		x.behindUntil = e.Step
+	x.lateUntil = before.lateUntil
+	if before.late {
+		x.lateUntil = e.Step
 	}
 	for _, kind := range kinds {
-		if before.of[kind] == accepted && x.of[kind] == accepted {
+		if before.stateOf[kind] == accepted && x.stateOf[kind] == accepted {
 			x.since[kind] = before.since[kind]
 		}
-		back := x.of[kind] < before.of[kind] || before.of[kind] == delivered && x.of[kind] != delivered
+		back := x.stateOf[kind] < before.stateOf[kind] || (before.stateOf[kind] == delivered && x.stateOf[kind] != delivered)
 		if x.phase != 0 && back {
 			e.Violate(propStates, "%v: the %s goes back: %v, then %v", t, kind, before, x)
 		}
 	}
-	still := before.phase == x.phase && maps.Equal(before.of, x.of)
+	still := before.phase == x.phase && maps.Equal(before.stateOf, x.stateOf)
 	switch {
 	case x.address != "" && still && x.deadline.After(before.deadline):
 		e.Violate(propStates, "%v keeps a pairing open in which nothing has happened: %v", t, x)
-	case still && x.deadline.After(before.deadline) && t.Socket != nil && lineOf(t.Socket).client == nil:
+	case still && x.deadline.After(before.deadline) && t.Socket != nil && connectionOf(t.Socket).client == nil:
 		e.Violate(propStates, "%v renews an exchange for a device that has changed nothing: %v", t, x)
 	case x.client != before.client || x.seq != before.seq:
 		e.Violate(propStates, "%v begins an exchange again: %v, then %v", t, before, x)
@@ -177,22 +184,21 @@ func (s *store) exchangeWritten(t *engine.Task, o *table.Op) {
 		e.Violate(propStates, "%v overwrites what it has not read: %v, then %v", t, before, x)
 	case x.live() && !before.live():
 		e.Violate(propStates, "%v revives an exchange: %v, then %v", t, before, x)
-	case x.phase != 0 && x.phase < before.phase || before.phase == 0 && x.phase != 0:
+	case (x.phase != 0 && x.phase < before.phase) || (before.phase == 0 && x.phase != 0):
 		e.Violate(propStates, "%v: the exchange goes back: %v, then %v", t, before, x)
 	case x.live() && !e.Now().Before(before.deadline) && !e.SetSince(t.Start):
 		e.Violate(propStates, "%v revives an exchange after its deadline: %v, then %v", t, before, x)
 	}
 }
 
-// forget forgets an exchange that starts over: of the one that had the id the table has kept
-// nothing.
+// forget resets the model of an exchange whose id is reused after the table has deleted its items.
 func (s *store) forget(id string) {
 	for k := range s.payloads {
 		if strings.HasPrefix(k.Sort, payloadSort+id+"/") {
 			delete(s.payloads, k)
 		}
 	}
-	x := s.w.deals[id]
-	clear(x.taken)
+	x := s.w.exchanges[id]
+	clear(x.received)
 	x.begunAgain = true
 }

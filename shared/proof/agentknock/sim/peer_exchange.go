@@ -8,60 +8,59 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// deal is one exchange, as its client and its device know it.
-type deal struct {
+// peerExchange is one exchange, as its client and its device know it.
+type peerExchange struct {
 	id     string
 	client *client
-	// clientID is what the client was called when it began it.
+	// clientID is the id that the client had when it began the exchange.
 	clientID string
 	began    time.Time
 	pairing  bool
 	abort    bool // the client completes without waiting for a response
-	// phantom is an exchange of which the client has sent only the completion.
-	phantom bool
+	// completionOnly says that the client has sent the completion without the request.
+	completionOnly bool
 
-	// All payloads that were ever sent, by kind: which of them counts is for the relay
-	// to decide.
+	// sent holds all payloads that were ever sent, by kind. The relay decides which one counts.
 	sent map[string][][]byte
 	// sentOn are the connections on which a message was sent.
-	sentOn map[string][]*line
+	sentOn map[string][]*connection
 
 	// firstResponse is the response that the relay has stored. begunAgain says that the relay has forgotten
 	// the exchange and begun another one with its id; see mayBeginAgain.
 	firstResponse []byte
 	begunAgain    bool
 
-	// Of the client.
+	// The client's view.
 	requested        int // the step at which it has sent the request last
 	acked, completed bool
 	over             bool // inactive, or refused for good
 	response         []byte
 
-	// Of the device.
-	taken    map[string][]byte
-	owes     map[string]bool // messages that it has and has not acked
-	told     map[string]bool // acks that it has sent
-	said     bool            // its response
-	answered bool            // the relay has its response, or wants none
-	stored   bool            // it has had the request
-	ended    bool            // it resumes the exchange no more
+	// The device's view.
+	received  map[string][]byte
+	owesAck   map[string]bool // messages that it has and has not acked
+	sentAck   map[string]bool // acks that it has sent
+	responded bool            // it has sent its response
+	answered  bool            // the relay has its response, or wants none
+	stored    bool            // it has had the request
+	ended     bool            // it resumes the exchange no more
 }
 
-func (w *world) newDeal(c *client, id string) *deal {
-	x := &deal{
+func (w *world) newExchange(c *client, id string) *peerExchange {
+	x := &peerExchange{
 		id: id, client: c, clientID: c.id, began: w.e.Now(), abort: w.e.Chance(w.plan.abort),
-		sentOn: map[string][]*line{}, sent: map[string][][]byte{}, taken: map[string][]byte{}, owes: map[string]bool{}, told: map[string]bool{},
+		sentOn: map[string][]*connection{}, sent: map[string][][]byte{}, received: map[string][]byte{}, owesAck: map[string]bool{}, sentAck: map[string]bool{},
 	}
-	w.deals[id] = x
+	w.exchanges[id] = x
 	w.order = append(w.order, x)
 	return x
 }
 
-func (x *deal) String() string { return fmt.Sprintf("%s of %v", x.id, x.client) }
+func (x *peerExchange) String() string { return fmt.Sprintf("%s of %v", x.id, x.client) }
 
 // frame makes a frame about the exchange. A message has the payload that it had the
 // first time, or now and then another one.
-func (x *deal) frame(typ, kind string) peer.Frame {
+func (x *peerExchange) frame(typ, kind string) peer.Frame {
 	f := peer.Frame{Type: typ, ClientID: x.clientID, RequestID: x.id, Kind: kind}
 	if typ != peer.Message {
 		return f
@@ -80,7 +79,7 @@ func (x *deal) frame(typ, kind string) peer.Frame {
 }
 
 // wasSent reports whether a payload is one that the other side has sent.
-func (x *deal) wasSent(kind string, payload []byte) bool {
+func (x *peerExchange) wasSent(kind string, payload []byte) bool {
 	for _, p := range x.sent[kind] {
 		if bytes.Equal(p, payload) {
 			return true
@@ -92,10 +91,10 @@ func (x *deal) wasSent(kind string, payload []byte) bool {
 // mayBeginAgain says that the relay may have forgotten the exchange, and that a clock which was set
 // back has made its id fresh again. A request that is repeated then begins an ordinary exchange,
 // which nobody finishes.
-func (x *deal) mayBeginAgain() bool {
+func (x *peerExchange) mayBeginAgain() bool {
 	e := x.client.world.e
 	return e.SetBack() && e.Latest().Sub(x.began) > 24*time.Hour
 }
 
 // finished says that the client has nothing more to do with it.
-func (x *deal) finished() bool { return x.completed || x.over }
+func (x *peerExchange) finished() bool { return x.completed || x.over }
