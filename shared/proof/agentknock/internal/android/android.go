@@ -45,7 +45,9 @@ func (o *Operations) Idle() bool { return len(o.unanswered) == 0 }
 func (o *Operations) next() (send []peer.Frame) {
 	for len(o.queued) > 0 && (o.Pipelined || o.Idle()) {
 		op := o.queued[0]
-		o.queued, o.unanswered, send = o.queued[1:], append(o.unanswered, op), append(send, op)
+		o.queued = o.queued[1:]
+		o.unanswered = append(o.unanswered, op)
+		send = append(send, op)
 	}
 	return send
 }
@@ -54,7 +56,7 @@ func answers(f, op peer.Frame) bool {
 	same := f.ClientID == op.ClientID && f.RequestID == op.RequestID
 	switch f.Type {
 	case peer.Error:
-		return same || f.ClientID == "" && op.Type == peer.SetClientState
+		return same || (f.ClientID == "" && op.Type == peer.SetClientState)
 	case peer.ClientState, peer.Inactive:
 		return same
 	case peer.State:
@@ -72,9 +74,9 @@ func NeedsRequest(f peer.Frame) bool {
 
 // EndsExchange reports whether the app no longer resumes f's exchange after f.
 func EndsExchange(f peer.Frame) bool {
-	return f.Type == peer.Inactive && f.Kind == "" ||
-		f.Type == peer.State && (f.Exchange == "settled" || f.Exchange == "expired") ||
-		f.Type == peer.Message && f.Kind == peer.Completion
+	return (f.Type == peer.Inactive && f.Kind == "") ||
+		(f.Type == peer.State && (f.Exchange == "settled" || f.Exchange == "expired")) ||
+		(f.Type == peer.Message && f.Kind == peer.Completion)
 }
 
 // App is the app's database. It has no expiry of its own: an exchange stays open until the
@@ -94,7 +96,9 @@ func (a *App) Open() int { return len(a.open) }
 // RespondToAll has the next Sync send a response in each open exchange.
 func (a *App) RespondToAll(payload json.RawMessage) {
 	for _, f := range a.open {
-		f.Type, f.Kind, f.Payload = peer.Message, peer.Response, payload
+		f.Type = peer.Message
+		f.Kind = peer.Response
+		f.Payload = payload
 		a.responses = append(a.responses, f)
 	}
 }
@@ -142,11 +146,13 @@ func (a *App) handle(f peer.Frame) ([]peer.Frame, error) {
 		if a.stored == nil {
 			a.stored = map[string]bool{}
 		}
-		a.stored[f.RequestID], a.open = true, append(a.open, of)
+		a.stored[f.RequestID] = true
+		a.open = append(a.open, of)
 	}
 	if f.Type != peer.Message {
 		return nil, nil
 	}
-	of.Type, of.Kind = peer.Ack, f.Kind
+	of.Type = peer.Ack
+	of.Kind = f.Kind
 	return []peer.Frame{of}, nil
 }
