@@ -7,12 +7,12 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// clientErrors are the rows of "Error frame". INTERNAL_ERROR cannot be provoked from
-// outside, RATE_LIMITED and CAPACITY_EXCEEDED are told with the limits.
-// clientClosures are the rows of "WebSocket closure": 1011 cannot be provoked, and
-// nobody has told the relay to suspend its service (4004).
+// clientErrors covers the rows of "Error frame". INTERNAL_ERROR cannot be provoked from outside,
+// and limits.go has RATE_LIMITED and CAPACITY_EXCEEDED. clientClosures covers the rows of
+// "WebSocket closure", except for 1011, which cannot be provoked, and 4004, which needs an operator
+// to suspend the service.
 var (
-	clientErrors = []story{
+	clientErrors = []scenario{
 		{Name: "ClientError_INVALID_FRAME", Tell: errorInvalidFrame},
 		{Name: "ClientError_INVALID_REQUEST_ID", Tell: identifierTime},
 		{Name: "ClientError_REQUEST_ID_CONFLICT", Tell: errorConflict},
@@ -20,7 +20,7 @@ var (
 		{Name: "ClientError_RATE_LIMITED", Tell: limitRate, Own: &fewNew},
 		{Name: "ClientError_CAPACITY_EXCEEDED", Tell: limitCapacity, Own: &fewOpen},
 	}
-	clientClosures = []story{
+	clientClosures = []scenario{
 		{Name: "ClientClosure_1008_Binary", Tell: closureBinary, Needs: binary},
 		{Name: "ClientClosure_1008_Invalid", Tell: closureInvalid},
 		{Name: "ClientClosure_1009_TooLarge", Tell: closureTooLarge, Needs: carries(peer.MaxFrame + 1)},
@@ -31,153 +31,155 @@ var (
 	}
 )
 
-// An error, if there is one before the connection is closed, has its code.
+// If the relay sends an error before it closes the connection, the code is INVALID_FRAME.
 func errorInvalidFrame(t *testing.T, r *relay) {
-	_, _, m, _ := r.couple(t)
+	_, _, client, _ := r.connectedPair(t)
 	for _, text := range []string{"{}", `{"type":"nonsense"}`, `{"type":"resume"}`, "nonsense"} {
-		e := m.dial()
+		e := client.dial()
 		e.sendText(text)
 		f, err := e.frame()
 		switch {
 		case err != nil:
 			e.wantCode(err, 1008)
 		case f.Type != peer.Error || f.Code != "INVALID_FRAME" || f.Retryable:
-			t.Errorf("%s is answered with %s", text, f)
+			t.Errorf("%s is answered with %s, want a final INVALID_FRAME", text, f)
 		}
 	}
 }
 
-// Request ids are unique. What the relay makes of one that two clients use is open:
-// a conflict, or two exchanges that have nothing to do with each other.
+// Request ids are unique. If two clients use the same one, the specification allows either a
+// conflict or two independent exchanges.
 func errorConflict(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	other := h.pair(dv)
-	oc := other.dial()
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	y := other.dealWith(x.id)
-	oc.send(y.message(peer.Request))
-	switch f := oc.next("ack or REQUEST_ID_CONFLICT"); {
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	other := h.pair(deviceConn)
+	otherConn := other.dial()
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	y := other.exchangeWithID(x.id)
+	otherConn.send(y.message(peer.Request))
+	switch f := otherConn.next("ack or REQUEST_ID_CONFLICT"); {
 	case keyOf(f) == keyOf(y.ack(peer.Request)):
-		y.deliver(dv, oc)
-		y.answer(dv)
-		y.receive(oc, dv)
+		y.deliver(deviceConn, otherConn)
+		y.answer(deviceConn)
+		y.receive(otherConn, deviceConn)
 	case f.Type != peer.Error || f.Code != "REQUEST_ID_CONFLICT" || f.Retryable || f.RequestID != y.id || f.ClientID != other.ID:
-		t.Errorf("the id of another exchange is answered with %s", f)
+		t.Errorf("the id of another exchange is answered with %s, want an ack or REQUEST_ID_CONFLICT", f)
 	}
-	x.answer(dv)
-	x.receive(c, dv)
-	oc.settle()
-	// Nor has it been taken away by a completion.
-	oc = other.dial()
-	oc.send(y.message(peer.Completion))
-	_, _ = oc.frame()
-	c.wantState(x, "open", "delivered", "delivered", "absent")
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
+	otherConn.wantNoMoreFrames()
+	// The other client's completion does not end the first exchange either.
+	otherConn = other.dial()
+	otherConn.send(y.message(peer.Completion))
+	_, _ = otherConn.frame()
+	clientConn.wantState(x, "open", "delivered", "delivered", "absent")
 }
 
-// A client that is not active any more is told so, or just hung up on.
+// A client that is no longer active gets CLIENT_INACTIVE, or is just disconnected.
 func errorInactive(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	dv.send(peer.Frame{Type: peer.SetClientState, ClientID: m.ID, State: "suspended"})
-	x := m.deal()
-	_ = c.conn.Send(soon(t), x.message(peer.Request))
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	deviceConn.send(peer.Frame{Type: peer.SetClientState, ClientID: client.ID, State: "suspended"})
+	x := client.newExchange()
+	_ = clientConn.conn.Send(stepContext(t), x.message(peer.Request))
 	for {
-		f, err := c.frame()
+		f, err := clientConn.frame()
 		if err != nil {
-			c.wantCode(err, 4002)
+			clientConn.wantCode(err, 4002)
 			break
 		}
 		switch {
-		case keyOf(f) == keyOf(x.ack(peer.Request)): // it was quicker
+		case keyOf(f) == keyOf(x.ack(peer.Request)): // the request arrived before the suspension
 		case f.Type == peer.Error && f.Code == "CLIENT_INACTIVE" && !f.Retryable:
 		default:
-			t.Errorf("a suspended client gets %s", f)
+			t.Errorf("a suspended client gets %s, want an ack or CLIENT_INACTIVE", f)
 		}
 	}
 }
 
 func closureBinary(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
 	for _, data := range [][]byte{x.message(peer.Request).Encode(), {}, {0}, {0xff, 0xfe}} {
-		e := m.dial()
-		must(t, e.conn.SendBinary(soon(t), data))
+		e := client.dial()
+		must(t, e.conn.SendBinary(stepContext(t), data))
 		e.wantEnd(1008)
 	}
-	c.send(x.resume())
-	c.want(x.inactive(""))
-	must(t, dv.conn.SendBinary(soon(t), []byte("{}")))
-	dv.wantEnd(1008)
+	clientConn.send(x.resume())
+	clientConn.want(x.inactive(""))
+	must(t, deviceConn.conn.SendBinary(stepContext(t), []byte("{}")))
+	deviceConn.wantEnd(1008)
 	h.open()
 }
 
 func closureInvalid(t *testing.T, r *relay) {
-	h, _, m, _ := r.couple(t)
-	for _, text := range []string{`{"type":"nonsense"}`, "[]", "x", string(m.deal().message(peer.Response).Encode())} {
-		e := m.dial()
+	h, _, client, _ := r.connectedPair(t)
+	for _, text := range []string{`{"type":"nonsense"}`, "[]", "x", string(client.newExchange().message(peer.Response).Encode())} {
+		e := client.dial()
 		e.sendText(text)
 		e.wantEnd(1008)
 	}
-	dv := h.open()
-	dv.sendText(`{"type":"nonsense"}`)
-	dv.wantEnd(1008)
+	deviceConn := h.open()
+	deviceConn.sendText(`{"type":"nonsense"}`)
+	deviceConn.wantEnd(1008)
 }
 
-// One byte more than 256 KiB.
+// A frame of one byte more than 256 KiB closes the connection.
 func closureTooLarge(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
 	pad := func(f peer.Frame, size int) string {
 		text := string(f.Encode())
 		return text + strings.Repeat(" ", size-len(text))
 	}
-	e := m.dial()
+	e := client.dial()
 	e.sendText(pad(x.message(peer.Request), peer.MaxFrame+1))
 	e.wantEnd(1009)
-	c.send(x.resume())
-	c.want(x.inactive(""))
-	c.sendText(pad(x.message(peer.Request), peer.MaxFrame))
-	c.want(x.ack(peer.Request))
-	x.deliver(dv, c)
-	dv.sendText(pad(x.message(peer.Response), peer.MaxFrame+1))
-	dv.wantEnd(1009)
+	clientConn.send(x.resume())
+	clientConn.want(x.inactive(""))
+	clientConn.sendText(pad(x.message(peer.Request), peer.MaxFrame))
+	clientConn.want(x.ack(peer.Request))
+	x.deliver(deviceConn, clientConn)
+	deviceConn.sendText(pad(x.message(peer.Response), peer.MaxFrame+1))
+	deviceConn.wantEnd(1009)
 	h.open()
-	c.wantState(x, "open", "delivered", "absent", "absent")
+	clientConn.wantState(x, "open", "delivered", "absent", "absent")
 }
 
 // Suspending closes the client's sockets, all of them, and it cannot come back.
 func closureSuspended(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	other := h.pair(dv)
-	oc, c2 := other.dial(), m.dial()
-	m.set(dv, "suspended")
-	c.wantClosed(4002)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	other := h.pair(deviceConn)
+	otherConn := other.dial()
+	c2 := client.dial()
+	client.setState(deviceConn, "suspended")
+	clientConn.wantClosed(4002)
 	c2.wantClosed(4002)
-	r.refuses(t, "a suspended client", peer.ClientRole, m.Path(), m.Token, 403)
-	oc.settle()
-	m.set(dv, "active")
-	m.deal().whole(m.dial(), dv)
+	r.wantDialRefused(t, "a suspended client", peer.ClientRole, client.Path(), client.Token, 403)
+	otherConn.wantNoMoreFrames()
+	client.setState(deviceConn, "active")
+	client.newExchange().runAllSteps(client.dial(), deviceConn)
 }
 
 func closureRevoked(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	other := h.pair(dv)
-	oc, c2 := other.dial(), m.dial()
-	m.set(dv, "revoked")
-	c.wantClosed(4003)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	other := h.pair(deviceConn)
+	otherConn := other.dial()
+	c2 := client.dial()
+	client.setState(deviceConn, "revoked")
+	clientConn.wantClosed(4003)
 	c2.wantClosed(4003)
-	r.refuses(t, "a revoked client", peer.ClientRole, m.Path(), m.Token, 401, 403, 404)
-	r.refuses(t, "a revoked client that pairs", peer.ClientRole, m.PairingPath(), m.Token, 401, 403, 404, 409)
-	oc.settle()
-	dv.settle()
+	r.wantDialRefused(t, "a revoked client", peer.ClientRole, client.Path(), client.Token, 401, 403, 404)
+	r.wantDialRefused(t, "a revoked client that pairs", peer.ClientRole, client.PairingPath(), client.Token, 401, 403, 404, 409)
+	otherConn.wantNoMoreFrames()
+	deviceConn.wantNoMoreFrames()
 }
 
 func closureGoodbye(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	must(t, c.conn.Ping(soon(t))) // clients in the field give up without a pong
-	must(t, dv.conn.Ping(soon(t)))
-	c.close()
-	c = m.dial()
-	m.deal().whole(c, dv)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	must(t, clientConn.conn.Ping(stepContext(t))) // clients in the field give up without a pong
+	must(t, deviceConn.conn.Ping(stepContext(t)))
+	clientConn.close()
+	clientConn = client.dial()
+	client.newExchange().runAllSteps(clientConn, deviceConn)
 }

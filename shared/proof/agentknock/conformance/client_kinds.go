@@ -11,13 +11,13 @@ import (
 // clientKinds are the rows of "Message kinds and client role", clientFrames the
 // rules of "Frame encoding" for what a client sends.
 var (
-	clientKinds = []story{
+	clientKinds = []scenario{
 		{Name: "ClientKinds_Request", Tell: kindRequest},
 		{Name: "ClientKinds_Response", Tell: kindResponse},
 		{Name: "ClientKinds_Completion", Tell: kindCompletion},
 		{Name: "ClientKinds_Forbidden", Tell: kindForbidden},
 	}
-	clientFrames = []story{
+	clientFrames = []scenario{
 		{Name: "ClientFrames_Malformed", Tell: framesMalformed},
 		{Name: "ClientFrames_UnknownMembersAreIgnored", Tell: framesUnknownMembers},
 		{Name: "ClientFrames_MissingPayloadIsNotNull", Tell: framesNull},
@@ -28,73 +28,73 @@ var (
 
 // A client publishes a request, the device accepts it for delivery.
 func kindRequest(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	c.settle()
-	dv.settle()
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	clientConn.wantNoMoreFrames()
+	deviceConn.wantNoMoreFrames()
 }
 
 // The device publishes one response, the client accepts and acknowledges it.
 func kindResponse(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	x.answer(dv)
-	x.receive(c, dv)
-	c.settle()
-	dv.close()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
+	clientConn.wantNoMoreFrames()
+	deviceConn.close()
 	h.open()
 }
 
 // A completion may come after a response, before one, and before anything.
 func kindCompletion(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	m.deal().whole(c, dv)
-	x := m.deal() // aborted
-	x.publish(c)
-	x.deliver(dv, c)
-	x.complete(c)
-	x.finish(dv, c)
-	c.settle()
-	dv.settle()
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	client.newExchange().runAllSteps(clientConn, deviceConn)
+	x := client.newExchange() // aborted
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	x.complete(clientConn)
+	x.finish(deviceConn, clientConn)
+	clientConn.wantNoMoreFrames()
+	deviceConn.wantNoMoreFrames()
 }
 
-// forbidden are the frames that only others may send.
-func forbidden(x *deal, role peer.Role) []peer.Frame {
+// forbidden returns the frames that role must not send.
+func forbidden(x *testExchange, role peer.Role) []peer.Frame {
 	all := []peer.Frame{
 		x.receipt(peer.Request), x.receipt(peer.Response), x.receipt(peer.Completion), x.inactive(""), x.inactive(peer.Request),
-		x.state("open", "accepted", "absent", "absent"), x.refusal("INVALID_FRAME", false), x.m.stateFrame("active"),
+		x.state("open", "accepted", "absent", "absent"), x.refusal("INVALID_FRAME", false), x.client.stateFrame("active"),
 		{Type: peer.PushRegistration, State: "registered"}, {Type: peer.CaughtUp},
 	}
 	if role == peer.ClientRole {
 		return append(all, x.message(peer.Response), x.ack(peer.Request), x.ack(peer.Completion),
-			peer.Frame{Type: peer.SetClientState, ClientID: x.m.ID, State: "active"})
+			peer.Frame{Type: peer.SetClientState, ClientID: x.client.ID, State: "active"})
 	}
 	return append(all, x.message(peer.Request), x.message(peer.Completion), x.ack(peer.Response))
 }
 
 func kindForbidden(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
 	for _, f := range forbidden(x, peer.ClientRole) {
-		e := m.dial()
+		e := client.dial()
 		e.send(f)
 		e.wantRejected(f.Type + " " + f.Kind)
 		e.drop()
 	}
-	dv.settle()
-	c.settle()
-	c.send(x.resume())
-	c.want(x.state("open", "delivered", "absent", "absent"))
+	deviceConn.wantNoMoreFrames()
+	clientConn.wantNoMoreFrames()
+	clientConn.send(x.resume())
+	clientConn.want(x.state("open", "delivered", "absent", "absent"))
 }
 
-// malformed are texts that are no frames, for whatever role. ids is the members
-// client_id and request_id of an exchange that may be.
+// malformed returns texts that are invalid frames for every role, keyed by their defect. clientID
+// and requestID should be valid, so that each text has only that defect.
 func malformed(clientID, requestID string) map[string]string {
 	ids := fmt.Sprintf(`"client_id":%q,"request_id":%q`, clientID, requestID)
 	resume := `{"type":"resume",` + ids
@@ -146,85 +146,85 @@ func malformed(clientID, requestID string) map[string]string {
 }
 
 func framesMalformed(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	for what, text := range malformed(m.ID, newID()) {
-		e := m.dial()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	for what, text := range malformed(client.ID, newID()) {
+		e := client.dial()
 		e.sendText(text)
 		e.wantRejected(what)
 		e.drop()
 	}
-	dv.settle()
-	c.settle()
+	deviceConn.wantNoMoreFrames()
+	clientConn.wantNoMoreFrames()
 	h.open()
 }
 
 // A receiver ignores unknown members, whatever they look like.
 func framesUnknownMembers(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
 	with := func(f peer.Frame) string {
 		text := string(f.Encode())
 		return `{"future":{"type":"resume","deep":[[[]]]},"retry":null,"Type":"nonsense","KIND":7,"payloads":[1],` + text[1:len(text)-1] +
 			`,"type ":"ack","error":"no","state":"revoked","":"","ünïcode":"x"}`
 	}
-	c.sendText(with(x.message(peer.Request)))
-	c.want(x.ack(peer.Request))
-	dv.want(x.delivery(peer.Request))
-	dv.sendText(with(x.ack(peer.Request)))
-	c.want(x.receipt(peer.Request))
-	dv.sendText(with(x.message(peer.Response)))
-	dv.want(x.ack(peer.Response))
-	c.want(x.delivery(peer.Response))
-	c.sendText(with(x.ack(peer.Response)))
-	dv.want(x.receipt(peer.Response))
-	c.sendText(with(x.resume()))
-	c.want(x.state("open", "delivered", "delivered", "absent"))
+	clientConn.sendText(with(x.message(peer.Request)))
+	clientConn.want(x.ack(peer.Request))
+	deviceConn.want(x.delivery(peer.Request))
+	deviceConn.sendText(with(x.ack(peer.Request)))
+	clientConn.want(x.receipt(peer.Request))
+	deviceConn.sendText(with(x.message(peer.Response)))
+	deviceConn.want(x.ack(peer.Response))
+	clientConn.want(x.delivery(peer.Response))
+	clientConn.sendText(with(x.ack(peer.Response)))
+	deviceConn.want(x.receipt(peer.Response))
+	clientConn.sendText(with(x.resume()))
+	clientConn.want(x.state("open", "delivered", "delivered", "absent"))
 }
 
 // The presence of payload is significant, its value is not.
 func framesNull(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
 	for kind := range x.payloads {
 		x.payloads[kind] = raw("null")
 	}
-	x.whole(c, dv)
-	y := m.deal()
+	x.runAllSteps(clientConn, deviceConn)
+	y := client.newExchange()
 	bare := y.message(peer.Request)
 	bare.Payload = nil
-	c.send(bare)
-	if c.wantRejected("a message without payload") {
-		c = m.dial()
+	clientConn.send(bare)
+	if clientConn.wantRejected("a message without payload") {
+		clientConn = client.dial()
 	}
-	c.send(y.resume())
-	c.want(y.inactive(""))
-	dv.settle()
+	clientConn.send(y.resume())
+	clientConn.want(y.inactive(""))
+	deviceConn.wantNoMoreFrames()
 }
 
-// 256 KiB, to the byte, both ways.
+// A frame of exactly 256 KiB passes in both directions.
 func framesLargest(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
 	for _, kind := range []string{peer.Request, peer.Response, peer.Completion} {
 		x.payloads[kind] = raw(`""`)
 		room := peer.MaxFrame - len(x.message(kind).Encode())
 		x.payloads[kind] = raw(`"` + strings.Repeat("x", room) + `"`)
 		if size := len(x.message(kind).Encode()); size != peer.MaxFrame {
-			t.Fatalf("the frame has %d bytes", size)
+			t.Fatalf("the frame has %d bytes, want %d", size, peer.MaxFrame)
 		}
 	}
-	x.whole(c, dv)
+	x.runAllSteps(clientConn, deviceConn)
 }
 
-// A message may come in pieces; half of one is none.
+// A fragmented message that is never finished has no effect.
 func framesFragmented(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
-	e := m.dial()
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	e := client.dial()
 	text := x.message(peer.Request).Encode()
-	must(t, e.conn.SendPart(soon(t), text[:len(text)/2]))
+	must(t, e.conn.SendPart(stepContext(t), text[:len(text)/2]))
 	e.drop()
-	c.send(x.resume())
-	c.want(x.inactive(""))
-	dv.settle()
+	clientConn.send(x.resume())
+	clientConn.want(x.inactive(""))
+	deviceConn.wantNoMoreFrames()
 }

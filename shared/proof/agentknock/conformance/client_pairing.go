@@ -9,7 +9,7 @@ import (
 
 // clientPairing are the statements of "Initial-pairing connection" and
 // "Authenticated client connection".
-var clientPairing = []story{
+var clientPairing = []scenario{
 	{Name: "ClientPairing_WholeStory", Tell: pairingWhole},
 	{Name: "ClientPairing_OneExchangeOnly", Tell: pairingOnly},
 	{Name: "ClientPairing_IsResumed", Tell: pairingResumed},
@@ -23,155 +23,156 @@ var clientPairing = []story{
 }
 
 func pairingWhole(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
-	m.deal().whole(m.dial(), dv)
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	client.newExchange().runAllSteps(client.dial(), deviceConn)
 }
 
 // Every frame uses client_id = request_id.
 func pairingOnly(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m, c, x := h.introduce(dv)
-	other := m.deal()
-	c.send(other.message(peer.Request))
-	if c.wantRejected("another exchange on a pairing connection") {
-		c = m.dialPairing()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client, clientConn, x := h.startPairing(deviceConn)
+	other := client.newExchange()
+	clientConn.send(other.message(peer.Request))
+	if clientConn.wantRejected("another exchange on a pairing connection") {
+		clientConn = client.dialPairing()
 	}
-	foreign := h.newMember().pairing()
-	c.send(foreign.message(peer.Request))
-	if c.wantRejected("another client on a pairing connection") {
-		c = m.dialPairing()
+	foreign := h.newClient().pairing()
+	clientConn.send(foreign.message(peer.Request))
+	if clientConn.wantRejected("another client on a pairing connection") {
+		clientConn = client.dialPairing()
 	}
-	c.send(x.resume())
-	c.want(x.state("open", "delivered", "absent", "absent"))
-	dv.settle()
+	clientConn.send(x.resume())
+	clientConn.want(x.state("open", "delivered", "absent", "absent"))
+	deviceConn.wantNoMoreFrames()
 }
 
 func pairingResumed(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.newMember()
-	dv.mayGet(m.stateFrame("pending"))
-	x := m.pairing()
-	c := m.dialPairing()
-	c.drop() // before it has said anything
-	c = m.dialPairing()
-	x.publish(c)
-	c.drop()
-	dv.want(x.delivery(peer.Request))
-	dv.send(x.ack(peer.Request))
-	x.answer(dv)
-	m.set(dv, "active")
-	c = m.dialPairing()
-	c.send(x.resume())
-	c.want(x.state("open", "delivered", "accepted", "absent"))
-	x.receive(c, dv)
-	x.complete(c)
-	x.finish(dv, c)
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.newClient()
+	deviceConn.mayGet(client.stateFrame("pending"))
+	x := client.pairing()
+	clientConn := client.dialPairing()
+	clientConn.drop() // before it has said anything
+	clientConn = client.dialPairing()
+	x.publish(clientConn)
+	clientConn.drop()
+	deviceConn.want(x.delivery(peer.Request))
+	deviceConn.send(x.ack(peer.Request))
+	x.answer(deviceConn)
+	client.setState(deviceConn, "active")
+	clientConn = client.dialPairing()
+	clientConn.send(x.resume())
+	clientConn.want(x.state("open", "delivered", "accepted", "absent"))
+	x.receive(clientConn, deviceConn)
+	x.complete(clientConn)
+	x.finish(deviceConn, clientConn)
 	// The same exchange from the authenticated side.
-	c = m.dial()
-	c.send(x.resume())
-	c.want(x.state("settled", "delivered", "delivered", "delivered"))
+	clientConn = client.dial()
+	clientConn.send(x.resume())
+	clientConn.want(x.state("settled", "delivered", "delivered", "delivered"))
 }
 
 func pairingRefused(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	must(t, h.device.SetPairing(soon(t), false))
-	m := h.newMember()
-	r.refuses(t, "an attempt", peer.ClientRole, m.PairingPath(), m.Token, http.StatusForbidden)
-	must(t, h.device.SetPairing(soon(t), true))
-	// Nothing was fixed: the id is free, for another token too.
-	m.Token = h.newMember().Token
-	dv.mayGet(m.stateFrame("pending"))
-	c := m.dialPairing()
-	x := m.pairing()
-	x.publish(c)
-	x.deliver(dv, c)
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	must(t, h.device.SetPairing(stepContext(t), false))
+	client := h.newClient()
+	r.wantDialRefused(t, "an attempt", peer.ClientRole, client.PairingPath(), client.Token, http.StatusForbidden)
+	must(t, h.device.SetPairing(stepContext(t), true))
+	// The refusal reserved nothing, so the id is free, even with another token.
+	client.Token = h.newClient().Token
+	deviceConn.mayGet(client.stateFrame("pending"))
+	clientConn := client.dialPairing()
+	x := client.pairing()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
 }
 
-// While pairing is off, new attempts are refused. One that was admitted is none.
+// While pairing is off, new attempts are refused. An attempt that was already admitted continues.
 func pairingDisabled(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m, c, x := h.introduce(dv)
-	must(t, h.device.SetPairing(soon(t), false))
-	c.drop()
-	c = m.dialPairing()
-	c.send(x.resume())
-	c.want(x.state("open", "delivered", "absent", "absent"))
-	x.answer(dv)
-	x.receive(c, dv)
-	must(t, h.device.SetPairing(soon(t), true))
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client, clientConn, x := h.startPairing(deviceConn)
+	must(t, h.device.SetPairing(stepContext(t), false))
+	clientConn.drop()
+	clientConn = client.dialPairing()
+	clientConn.send(x.resume())
+	clientConn.want(x.state("open", "delivered", "absent", "absent"))
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
+	must(t, h.device.SetPairing(stepContext(t), true))
 }
 
-// Turning pairing off, or a new address, ends what the device has not acknowledged: strangers
-// could hold all places otherwise.
+// Turning pairing off, or a new address, ends what the device has not acknowledged. Otherwise
+// unknown clients could hold all pairing slots.
 func pairingWithdrawn(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for _, end := range []func() error{
-		func() error { return h.device.SetPairing(soon(t), false) },
+		func() error { return h.device.SetPairing(stepContext(t), false) },
 		func() error {
-			must(t, h.device.SetPairing(soon(t), true))
+			must(t, h.device.SetPairing(stepContext(t), true))
 			h.address = peer.AddressID("a", "place", "that", "is", "new", newID())
-			return h.device.SetAddress(soon(t), h.address)
+			return h.device.SetAddress(stepContext(t), h.address)
 		},
 	} {
-		m := h.newMember()
-		x, c := m.pairing(), m.dialPairing()
-		x.publish(c)
-		c.mayGet(x.inactive(""))
+		client := h.newClient()
+		x := client.pairing()
+		clientConn := client.dialPairing()
+		x.publish(clientConn)
+		clientConn.mayGet(x.inactive(""))
 		must(t, end())
-		c.send(x.resume())
-		c.want(x.state("expired", "discarded", "absent", "absent"))
-		must(t, h.device.SetPairing(soon(t), true))
+		clientConn.send(x.resume())
+		clientConn.want(x.state("expired", "discarded", "absent", "absent"))
+		must(t, h.device.SetPairing(stepContext(t), true))
 	}
 	h.pair(h.open())
 }
 
 func pairingAborted(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	_, c, x := h.introduce(dv)
-	x.complete(c)
-	x.finish(dv, c)
-	c.send(x.resume())
-	c.want(x.state("settled", "delivered", "absent", "delivered"))
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	_, clientConn, x := h.startPairing(deviceConn)
+	x.complete(clientConn)
+	x.finish(deviceConn, clientConn)
+	clientConn.send(x.resume())
+	clientConn.want(x.state("settled", "delivered", "absent", "delivered"))
 }
 
 func pairingToken(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
 	for what, token := range map[string]string{"a new one": peer.NewToken(), "the device's": h.device.Token} {
-		r.refuses(t, "the client with "+what, peer.ClientRole, m.Path(), token, http.StatusUnauthorized)
+		r.wantDialRefused(t, "the client with "+what, peer.ClientRole, client.Path(), token, http.StatusUnauthorized)
 	}
-	m.dial().settle()
+	client.dial().wantNoMoreFrames()
 }
 
 // A client_id inside a frame must match the connection.
 func connectionForeign(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	other := h.pair(dv)
-	x := other.deal()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	other := h.pair(deviceConn)
+	x := other.newExchange()
 	victim := other.dial()
 	x.publish(victim)
-	x.deliver(dv, victim)
-	x.answer(dv)
+	x.deliver(deviceConn, victim)
+	x.answer(deviceConn)
 	victim.want(x.delivery(peer.Response))
 	for _, f := range []peer.Frame{
-		x.message(peer.Completion), x.ack(peer.Response), x.resume(), other.deal().message(peer.Request),
+		x.message(peer.Completion), x.ack(peer.Response), x.resume(), other.newExchange().message(peer.Request),
 		{Type: peer.Message, ClientID: newID(), RequestID: newID(), Kind: peer.Request, Payload: raw("null")},
 	} {
-		c.send(f)
-		if c.wantRejected(f.Type + " of another client") {
-			c = m.dial()
+		clientConn.send(f)
+		if clientConn.wantRejected(f.Type + " of another client") {
+			clientConn = client.dial()
 		}
 	}
-	dv.settle()
-	victim.settle()
+	deviceConn.wantNoMoreFrames()
+	victim.wantNoMoreFrames()
 	victim.send(x.resume())
 	victim.want(x.state("open", "delivered", "accepted", "absent"))
 }
@@ -179,21 +180,21 @@ func connectionForeign(t *testing.T, r *relay) {
 // A client may have several connections: nothing says that a new one ends the old,
 // and each is associated with the exchanges that it has published or resumed.
 func connectionSeveral(t *testing.T, r *relay) {
-	_, dv, m, c1 := r.couple(t)
-	c2 := m.dial()
-	x, y := m.deal(), m.deal()
+	_, deviceConn, client, c1 := r.connectedPair(t)
+	c2 := client.dial()
+	x, y := client.newExchange(), client.newExchange()
 	x.publish(c1)
-	x.deliver(dv, c1)
+	x.deliver(deviceConn, c1)
 	y.publish(c2)
-	y.deliver(dv, c2)
-	y.answer(dv)
-	y.receive(c2, dv)
-	x.answer(dv)
-	x.receive(c1, dv)
+	y.deliver(deviceConn, c2)
+	y.answer(deviceConn)
+	y.receive(c2, deviceConn)
+	x.answer(deviceConn)
+	x.receive(c1, deviceConn)
 	x.complete(c1)
-	x.finish(dv, c1)
+	x.finish(deviceConn, c1)
 	y.complete(c2)
-	y.finish(dv, c2)
-	c1.settle()
-	c2.settle()
+	y.finish(deviceConn, c2)
+	c1.wantNoMoreFrames()
+	c2.wantNoMoreFrames()
 }

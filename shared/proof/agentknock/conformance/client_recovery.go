@@ -10,7 +10,7 @@ import (
 )
 
 // clientRecovery are the rows of "Reconnection and recovery".
-var clientRecovery = []story{
+var clientRecovery = []scenario{
 	{Name: "ClientRecovery_NoAcknowledgement", Tell: recoveryUnacked},
 	{Name: "ClientRecovery_AcknowledgementNoReceipt", Tell: recoveryAcked},
 	{Name: "ClientRecovery_Receipt", Tell: recoveryReceipt},
@@ -23,103 +23,103 @@ var clientRecovery = []story{
 
 // The client resends what was not acknowledged, whether the relay has it or not.
 func recoveryUnacked(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
-	c.send(x.message(peer.Request))
-	c.drop() // before the acknowledgement was read
-	c = m.dial()
-	c.mayGet(x.receipt(peer.Request))
-	x.publish(c)
-	dv.want(x.delivery(peer.Request)) // once, or once more
-	dv.send(x.ack(peer.Request))
-	dv.settle()
-	x.answer(dv)
-	x.receive(c, dv)
-	c.send(x.message(peer.Completion))
-	c.drop()
-	c = m.dial()
-	c.mayGet(x.receipt(peer.Completion))
-	x.complete(c)
-	dv.want(x.delivery(peer.Completion))
-	dv.send(x.ack(peer.Completion))
-	dv.settle()
-	c.wantState(x, "settled", "delivered", "delivered", "delivered")
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	clientConn.send(x.message(peer.Request))
+	clientConn.drop() // before the acknowledgement was read
+	clientConn = client.dial()
+	clientConn.mayGet(x.receipt(peer.Request))
+	x.publish(clientConn)
+	deviceConn.want(x.delivery(peer.Request)) // once, or once more
+	deviceConn.send(x.ack(peer.Request))
+	deviceConn.wantNoMoreFrames()
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
+	clientConn.send(x.message(peer.Completion))
+	clientConn.drop()
+	clientConn = client.dial()
+	clientConn.mayGet(x.receipt(peer.Completion))
+	x.complete(clientConn)
+	deviceConn.want(x.delivery(peer.Completion))
+	deviceConn.send(x.ack(peer.Completion))
+	deviceConn.wantNoMoreFrames()
+	clientConn.wantState(x, "settled", "delivered", "delivered", "delivered")
 }
 
-// What was acknowledged the client does not send again: it resumes.
+// A client resumes an acknowledged request instead of sending it again.
 func recoveryAcked(t *testing.T, r *relay) {
-	h, m, c, x := r.waiting(t)
-	c.drop()
-	c = m.dial()
-	c.wantState(x, "open", "accepted", "absent", "absent")
-	dv := h.open(x.delivery(peer.Request))
-	dv.send(x.ack(peer.Request))
-	c.want(x.receipt(peer.Request)) // the new socket is associated
-	x.answer(dv)
-	x.receive(c, dv)
+	h, client, clientConn, x := r.waitingRequest(t)
+	clientConn.drop()
+	clientConn = client.dial()
+	clientConn.wantState(x, "open", "accepted", "absent", "absent")
+	deviceConn := h.open(x.delivery(peer.Request))
+	deviceConn.send(x.ack(peer.Request))
+	clientConn.want(x.receipt(peer.Request)) // the new socket is associated
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
 }
 
 func recoveryReceipt(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	c.drop()
-	c = m.dial()
-	c.wantState(x, "open", "delivered", "absent", "absent")
-	x.answer(dv)
-	x.receive(c, dv)
-	x.complete(c)
-	x.finish(dv, c)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	clientConn.drop()
+	clientConn = client.dial()
+	clientConn.wantState(x, "open", "delivered", "absent", "absent")
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
+	x.complete(clientConn)
+	x.finish(deviceConn, clientConn)
 }
 
 func recoveryInactive(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
-	c.send(x.resume())
-	c.want(x.inactive(""))
-	c.settle()
-	dv.settle()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	clientConn.send(x.resume())
+	clientConn.want(x.inactive(""))
+	clientConn.wantNoMoreFrames()
+	deviceConn.wantNoMoreFrames()
 	h.open()
 }
 
 // The client loses its connection after every step, the device before every step.
 func recoverySteps(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	again := func(x *deal, request, response, completion string) {
-		c.drop()
-		c = m.dial()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	again := func(x *testExchange, request, response, completion string) {
+		clientConn.drop()
+		clientConn = client.dial()
 		exchange := map[string]string{"absent": "open", "accepted": "closing", "delivered": "settled"}[completion]
-		c.wantState(x, exchange, request, response, completion)
+		clientConn.wantState(x, exchange, request, response, completion)
 	}
 	for range 3 {
-		x := m.deal()
-		x.publish(c)
-		dv.want(x.delivery(peer.Request))
+		x := client.newExchange()
+		x.publish(clientConn)
+		deviceConn.want(x.delivery(peer.Request))
 		again(x, "accepted", "absent", "absent")
-		dv.drop()
-		dv = h.open(x.delivery(peer.Request))
-		dv.send(x.ack(peer.Request))
-		c.want(x.receipt(peer.Request))
+		deviceConn.drop()
+		deviceConn = h.open(x.delivery(peer.Request))
+		deviceConn.send(x.ack(peer.Request))
+		clientConn.want(x.receipt(peer.Request))
 		again(x, "delivered", "absent", "absent")
-		dv.drop()
-		dv = h.open()
-		x.answer(dv)
-		c.want(x.delivery(peer.Response))
+		deviceConn.drop()
+		deviceConn = h.open()
+		x.answer(deviceConn)
+		clientConn.want(x.delivery(peer.Response))
 		again(x, "delivered", "accepted", "absent")
-		dv.drop()
-		dv = h.open()
-		x.receive(c, dv)
+		deviceConn.drop()
+		deviceConn = h.open()
+		x.receive(clientConn, deviceConn)
 		again(x, "delivered", "delivered", "absent")
-		dv.drop()
-		dv = h.open()
-		x.complete(c)
-		dv.want(x.delivery(peer.Completion))
+		deviceConn.drop()
+		deviceConn = h.open()
+		x.complete(clientConn)
+		deviceConn.want(x.delivery(peer.Completion))
 		again(x, "delivered", "delivered", "accepted")
-		dv.drop()
-		dv = h.open(x.delivery(peer.Completion))
-		dv.send(x.ack(peer.Completion))
-		c.want(x.receipt(peer.Completion))
+		deviceConn.drop()
+		deviceConn = h.open(x.delivery(peer.Completion))
+		deviceConn.send(x.ack(peer.Completion))
+		clientConn.want(x.receipt(peer.Completion))
 		again(x, "delivered", "delivered", "delivered")
 	}
 }
@@ -127,50 +127,49 @@ func recoverySteps(t *testing.T, r *relay) {
 // The acknowledgement was lost, and by the time that the client sends its request
 // again, it has been answered. The client does not know, and does not resume.
 func recoveryAnswered(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
 	for range 3 {
-		x := m.deal()
-		c.send(x.message(peer.Request))
-		dv.want(x.delivery(peer.Request))
-		c.drop()
-		dv.send(x.ack(peer.Request))
-		x.answer(dv)
-		c = m.dial()
-		c.mayGet(x.receipt(peer.Request))
-		x.publish(c)
-		x.receive(c, dv)
-		x.complete(c)
-		x.finish(dv, c)
+		x := client.newExchange()
+		clientConn.send(x.message(peer.Request))
+		deviceConn.want(x.delivery(peer.Request))
+		clientConn.drop()
+		deviceConn.send(x.ack(peer.Request))
+		x.answer(deviceConn)
+		clientConn = client.dial()
+		clientConn.mayGet(x.receipt(peer.Request))
+		x.publish(clientConn)
+		x.receive(clientConn, deviceConn)
+		x.complete(clientConn)
+		x.finish(deviceConn, clientConn)
 	}
 }
 
-// A socket that has resumed an exchange stays associated with it, whatever an older
-// one, which is about to go, still brings: the frames of two connections may be
-// handled in any order.
+// A socket that has resumed an exchange stays associated with it, even if frames of an older socket
+// still arrive. The frames of two connections may be handled in any order.
 func recoveryAssociated(t *testing.T, r *relay) {
-	_, dv, m, old := r.couple(t)
+	_, deviceConn, client, old := r.connectedPair(t)
 	for range 3 {
-		x := m.deal()
+		x := client.newExchange()
 		x.publish(old)
-		x.deliver(dv, old)
-		c := m.dial()
-		c.wantState(x, "open", "delivered", "absent", "absent")
-		old.seeAgain()
+		x.deliver(deviceConn, old)
+		clientConn := client.dial()
+		clientConn.wantState(x, "open", "delivered", "absent", "absent")
+		old.forgetSeen()
 		old.mayGet(x.receipt(peer.Request))
 		x.publish(old)
-		old.settle()
+		old.wantNoMoreFrames()
 		old.drop()
-		x.answer(dv)
-		x.receive(c, dv)
-		x.complete(c)
-		x.finish(dv, c)
-		old = c
+		x.answer(deviceConn)
+		x.receive(clientConn, deviceConn)
+		x.complete(clientConn)
+		x.finish(deviceConn, clientConn)
+		old = clientConn
 	}
 }
 
-// autopsy is what the relay says about an exchange that did not get through.
-func (m *member) autopsy(ctx context.Context, x *deal) string {
-	c, err := m.Dial(ctx, peer.Options{})
+// describeState asks the relay for the state of an exchange, for use in a failure message.
+func (client *testClient) describeState(ctx context.Context, x *testExchange) string {
+	c, err := client.Dial(ctx, peer.Options{})
 	if err != nil {
 		return err.Error()
 	}
@@ -186,21 +185,21 @@ func (m *member) autopsy(ctx context.Context, x *deal) string {
 // Peers that keep to the rules get every exchange through, whatever happens to their
 // connections.
 func recoveryPeers(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
-	dv.close()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	deviceConn.close()
 	answers := make(map[string]peer.Frame)
-	var all []*deal
-	for range 24 { // for each the device handles four frames, and it takes its time
-		x := m.deal()
+	var all []*testExchange
+	for range 24 { // the device handles four frames for each, slowly
+		x := client.newExchange()
 		answers[x.id] = x.message(peer.Response)
 		all = append(all, x)
 	}
 	got := make(chan peer.Incoming, 3*len(all))
 	desk := h.device.Start(t.Context(), peer.DeskOptions{OnMessage: func(in peer.Incoming) { got <- in }, Pause: time.Millisecond})
 	defer desk.Stop()
-	session := m.Start(t.Context(), peer.SessionOptions{Pause: time.Millisecond})
+	session := client.Start(t.Context(), peer.SessionOptions{Pause: time.Millisecond})
 	defer session.Stop()
 
 	faults := make(chan error, 2*len(all)+1)
@@ -209,7 +208,7 @@ func recoveryPeers(t *testing.T, r *relay) {
 			in := <-got
 			if in.Kind == peer.Request {
 				answer := desk.Respond(in.ClientID, in.RequestID, answers[in.RequestID].Payload)
-				go func() { faults <- answer.Received(soon(t)) }()
+				go func() { faults <- answer.Received(stepContext(t)) }()
 			}
 		}
 		faults <- nil
@@ -217,28 +216,28 @@ func recoveryPeers(t *testing.T, r *relay) {
 	for i, x := range all {
 		deal := session.Begin(x.id, x.payloads[peer.Request])
 		go func() {
-			payload, err := deal.Response(soon(t))
+			payload, err := deal.Response(stepContext(t))
 			if err != nil {
-				err = fmt.Errorf("%w; %s", err, m.autopsy(soon(t), x))
+				err = fmt.Errorf("%w; %s", err, client.describeState(stepContext(t), x))
 			}
 			if err == nil && string(payload) != string(x.payloads[peer.Response]) {
-				t.Errorf("another response than was sent")
+				t.Errorf("the client got a different response than the device sent")
 			}
 			if err == nil {
-				err = deal.Complete(soon(t), x.payloads[peer.Completion])
+				err = deal.Complete(stepContext(t), x.payloads[peer.Completion])
 			}
 			faults <- err
 		}()
 		switch i % 3 {
 		case 1:
-			must(t, session.Opened(soon(t), i/3+1))
+			must(t, session.Opened(stepContext(t), i/3+1))
 			session.Drop()
 		case 2:
-			must(t, desk.Opened(soon(t), i/3+1))
+			must(t, desk.Opened(stepContext(t), i/3+1))
 			desk.Drop()
 		}
 	}
-	deadline := time.After(2 * patience)
+	deadline := time.After(2 * stepTimeout)
 	for range 2*len(all) + 1 {
 		select {
 		case err := <-faults:
@@ -248,7 +247,7 @@ func recoveryPeers(t *testing.T, r *relay) {
 		}
 	}
 	if session.Opens() <= len(all)/3 || desk.Opens() <= len(all)/3 {
-		t.Errorf("there were %d and %d connections", session.Opens(), desk.Opens())
+		t.Errorf("the client connected %d times and the device %d, want more than %d each", session.Opens(), desk.Opens(), len(all)/3)
 	}
 	t.Logf("%d exchanges over %d and %d connections", len(all), session.Opens(), desk.Opens())
 }

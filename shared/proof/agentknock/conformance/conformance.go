@@ -1,20 +1,18 @@
-// Package conformance is the test suite of Agentknock v1, seen from outside: it
-// speaks JSON over TLS WebSockets, and HTTP, to a relay that is running somewhere
-// and knows nothing of what is behind the URL. So the one binary, the same relay
-// inside the test process, and the AWS functions behind another front all answer to
-// the same suite.
+// Package conformance is the test suite of Agentknock v1, seen from outside: it speaks JSON over
+// TLS WebSockets, and HTTP, to a relay that is running somewhere and knows nothing of what is
+// behind the URL. So the one binary, the same relay inside the test process, and the AWS functions
+// behind another front all pass the same suite.
 //
-// It is written from the two pages of the specification: each row of their tables
-// has a story, named Client... after agentknock-client-relay-protocol.md or
-// Device... after agentknock-device-relay.md. Where the text leaves something open,
-// the stories leave it open too, and say so. Its peers (package peer) check every
-// frame that comes against what the relay may send to that role, whatever the story
-// is about.
+// It is written from the two pages of the specification: each row of their tables has a scenario,
+// named Client... after agentknock-client-relay-protocol.md or Device... after
+// agentknock-device-relay.md. Where the text leaves something open, the scenarios leave it open too,
+// and say so. Its peers (package peer) check every frame that comes against what the relay may send
+// to that role, whatever the scenario is about.
 //
-// Absence is never tested by sleeping. A peer that must not have been sent anything
-// resumes an exchange that has never been, and the answer, inactive, has to be the
-// next frame it gets ([end.settle]). Repeated frames are normal in this protocol, so
-// one that a story has seen on a connection is read over when it comes again.
+// Absence is never tested by sleeping. A peer that must not have been sent anything resumes an
+// exchange that does not exist, and the answer, inactive, has to be the next frame it gets
+// ([peerConn.wantNoMoreFrames]). Repeated frames are normal in this protocol, so one that a scenario
+// has seen on a connection is skipped when it comes again.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package conformance
@@ -28,14 +26,14 @@ import (
 	"blindpost/shared/proof/suite"
 )
 
-// Settings are the limits that a story needs to be different from the defaults. The
-// zero value of a field stands for that default. Limits that stand beside these, for
-// all clients of a device together, have to follow them.
+// Settings are the limits that a scenario needs to be different from the defaults. The zero value of a
+// field stands for that default. The target must raise the corresponding per-device limits to
+// match.
 type Settings struct {
-	ConnectionsPerIP int // new ones per minute
-	// Connections are new ones per minute of one client or device.
+	ConnectionsPerIP int // new connections per minute
+	// Connections limits the new connections per minute of one client or device.
 	Connections int
-	// FramesPerMinute are those of one connection.
+	// FramesPerMinute limits the frames of one connection.
 	FramesPerMinute int
 	// NewExchanges is how many a client may begin per minute: RATE_LIMITED.
 	NewExchanges int
@@ -70,16 +68,16 @@ type Target struct {
 	// MaxMessage is the size of the largest message in bytes that the front carries; 0
 	// for no limit below that of the specification.
 	MaxMessage int
-	// KnowsMethods says that what is no POST reaches the endpoints.
+	// KnowsMethods says that requests with methods other than POST reach the endpoints.
 	KnowsMethods bool
-	// Processes says that the frames of different connections are handled by different
-	// processes: what one of them was about to send may come after another one's word
-	// that ends it, as the specification allows.
+	// Processes says that the frames of different connections are handled by different processes. A
+	// frame from one process may then arrive after another process has ended its exchange, as the
+	// specification allows.
 	Processes bool
-	// Lacks names the stories that need what the target has not. They have to be exactly
-	// those: see package suite.
+	// Lacks names the scenarios that need a capability that the target lacks. The list must be exact;
+	// see package suite.
 	Lacks []string
-	// Skip names further stories that are not to run, with the reason.
+	// Skip names further scenarios that are not to run, with the reason.
 	Skip map[string]string
 
 	// Restart, if not nil, stops the relay and starts it again over the same data and
@@ -96,37 +94,37 @@ type Target struct {
 	Stored func(t *testing.T) []byte
 }
 
-// plenty stands for a limit that a story is not about and must not meet.
-const plenty = 1_000_000
+// highLimit is the value for a limit that a scenario must not reach.
+const highLimit = 1_000_000
 
-// roomy are the settings of a relay that many stories share.
-var roomy = Settings{
-	ConnectionsPerIP: plenty, Connections: plenty, FramesPerMinute: plenty, NewExchanges: plenty, OpenExchanges: plenty, WakeInterval: time.Millisecond,
+// highLimits are the settings of a relay that many scenarios share.
+var highLimits = Settings{
+	ConnectionsPerIP: highLimit, Connections: highLimit, FramesPerMinute: highLimit, NewExchanges: highLimit, OpenExchanges: highLimit, WakeInterval: time.Millisecond,
 }
 
-// story is one test.
-type story = suite.Story[Target, Settings, *relay]
+// scenario is one test.
+type scenario = suite.Story[Target, Settings, *relay]
 
 // Run runs the suite. open starts a relay with empty data and stops it with t.Cleanup.
 func Run(t *testing.T, open func(t *testing.T, o Settings) Target) {
 	t.Helper()
 	suite.Suite[Target, Settings, *relay]{
-		Stories: stories(), Shared: roomy, Enter: newRelay,
+		Stories: scenarios(), Shared: highLimits, Enter: newRelay,
 		Omits: func(target Target) suite.Omissions { return suite.Omissions{Lacks: target.Lacks, Skips: target.Skip} },
 	}.Run(t, open)
 }
 
-// stories is the table of contents.
-func stories() []story {
+// scenarios lists all tests of the suite.
+func scenarios() []scenario {
 	return slices.Concat(
 		clientIdentifiers, clientUpgrades, clientPairing, clientKinds, clientFrames, clientExchanges, clientStates, clientRecovery,
 		clientErrors, clientClosures,
 		deviceEndpoints, deviceHTTP, deviceFrames, deviceConnects, deviceClients, devicePushes,
-		payloads, hostile, races, limits, restarts,
+		payloads, misbehaving, races, limits, restarts,
 	)
 }
 
-// What a story may need.
+// These are the capabilities that a scenario may need from its target.
 var (
 	restart = suite.Need("a way to restart the relay", func(t Target) bool { return t.Restart != nil })
 	kill    = suite.Need("a way to kill the relay", func(t Target) bool { return t.Kill != nil })

@@ -7,7 +7,7 @@ import (
 )
 
 // deviceClients are the states of a client and what they mean.
-var deviceClients = []story{
+var deviceClients = []scenario{
 	{Name: "DeviceClients_Transitions", Tell: clientStatesAll},
 	{Name: "DeviceClients_Pending", Tell: clientPending},
 	{Name: "DeviceClients_SuspendedWithOpenExchanges", Tell: clientSuspended},
@@ -25,35 +25,35 @@ func clientStatesAll(t *testing.T, r *relay) {
 	for from, steps := range way {
 		for _, to := range []string{"pending", "active", "suspended", "revoked"} {
 			t.Run(from+" to "+to, func(t *testing.T) {
-				h := r.household(t)
-				dv := h.open()
-				m, _, _ := h.introduce(dv)
+				h := r.newDeviceGroup(t)
+				deviceConn := h.open()
+				client, _, _ := h.startPairing(deviceConn)
 				for _, state := range steps {
-					m.set(dv, state)
+					client.setState(deviceConn, state)
 				}
-				dv.may = nil
+				deviceConn.optional = nil
 				for _, state := range allowed[from] {
 					if state == to {
-						dv.seeAgain()
-						m.set(dv, to)
-						dv.settle()
+						deviceConn.forgetSeen()
+						client.setState(deviceConn, to)
+						deviceConn.wantNoMoreFrames()
 						return
 					}
 				}
-				dv.send(peer.Frame{Type: peer.SetClientState, ClientID: m.ID, State: to})
-				f, err := dv.frame()
+				deviceConn.send(peer.Frame{Type: peer.SetClientState, ClientID: client.ID, State: to})
+				f, err := deviceConn.frame()
 				switch {
 				case err != nil:
 					t.Fatalf("the device wants INVALID_CLIENT_STATE: %v", err)
 				case f.Type != peer.Error || f.ClientID != "" || f.RequestID != "" || f.Retryable:
-					t.Errorf("the device gets %s", f)
+					t.Errorf("the device gets %s, want a final error without ids", f)
 				case f.Code != "INVALID_CLIENT_STATE":
-					t.Errorf("the device gets %s", f)
+					t.Errorf("the device gets %s, want INVALID_CLIENT_STATE", f)
 				}
-				dv = h.open()
-				// And nothing has changed: the way on is that of the old state.
+				deviceConn = h.open()
+				// The state is unchanged, so a transition from the old state still works.
 				next := allowed[from][0]
-				m.set(dv, next)
+				client.setState(deviceConn, next)
 			})
 		}
 	}
@@ -61,77 +61,77 @@ func clientStatesAll(t *testing.T, r *relay) {
 
 // A pending client has its pairing connection and nothing else.
 func clientPending(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m, c, x := h.introduce(dv)
-	r.refuses(t, "a pending client", peer.ClientRole, m.Path(), m.Token, 403)
-	x.answer(dv)
-	x.receive(c, dv)
-	m.set(dv, "revoked")
-	c.wantEnd(4003)
-	r.refuses(t, "a client that was never active", peer.ClientRole, m.Path(), m.Token, 401, 403, 404)
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client, clientConn, x := h.startPairing(deviceConn)
+	r.wantDialRefused(t, "a pending client", peer.ClientRole, client.Path(), client.Token, 403)
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
+	client.setState(deviceConn, "revoked")
+	clientConn.wantEnd(4003)
+	r.wantDialRefused(t, "a client that was never active", peer.ClientRole, client.Path(), client.Token, 401, 403, 404)
 }
 
 // A suspended client has its sockets closed. Its exchanges stay what they are, and
 // go on when it is active again.
 func clientSuspended(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	unseen, taken := m.deal(), m.deal()
-	taken.publish(c)
-	taken.deliver(dv, c)
-	unseen.publish(c)
-	dv.want(unseen.delivery(peer.Request))
-	m.set(dv, "suspended")
-	c.wantClosed(4002)
-	r.refuses(t, "a suspended client", peer.ClientRole, m.Path(), m.Token, 403)
-	dv.settle()
-	// What the device may do meanwhile is open, but for leaving the rails.
-	dv.send(taken.resume())
-	if f := dv.next("state"); f.Type != peer.State && f.Type != peer.Inactive {
-		t.Errorf("a device that resumes gets %s", f)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	unseen, taken := client.newExchange(), client.newExchange()
+	taken.publish(clientConn)
+	taken.deliver(deviceConn, clientConn)
+	unseen.publish(clientConn)
+	deviceConn.want(unseen.delivery(peer.Request))
+	client.setState(deviceConn, "suspended")
+	clientConn.wantClosed(4002)
+	r.wantDialRefused(t, "a suspended client", peer.ClientRole, client.Path(), client.Token, 403)
+	deviceConn.wantNoMoreFrames()
+	// The specification leaves open whether the exchange survives the suspension.
+	deviceConn.send(taken.resume())
+	if f := deviceConn.next("state"); f.Type != peer.State && f.Type != peer.Inactive {
+		t.Errorf("a device that resumes gets %s, want state or inactive", f)
 	}
-	m.set(dv, "active")
-	c = m.dial()
-	c.send(taken.resume())
-	f := c.next("state")
+	client.setState(deviceConn, "active")
+	clientConn = client.dial()
+	clientConn.send(taken.resume())
+	f := clientConn.next("state")
 	switch {
 	case keyOf(f) == keyOf(taken.state("open", "delivered", "absent", "absent")):
-		taken.answer(dv)
-		taken.receive(c, dv)
-		taken.complete(c)
-		taken.finish(dv, c)
+		taken.answer(deviceConn)
+		taken.receive(clientConn, deviceConn)
+		taken.complete(clientConn)
+		taken.finish(deviceConn, clientConn)
 	case f.Type == peer.State && f.Exchange == "expired", f.Type == peer.Inactive:
 		t.Log("suspending ended its exchanges")
 	default:
-		t.Errorf("after a suspension the state is %s", f)
+		t.Errorf("after a suspension the state is %s, want open, expired or inactive", f)
 	}
-	dv.mayGet(unseen.delivery(peer.Request))
-	m.deal().whole(c, dv)
+	deviceConn.mayGet(unseen.delivery(peer.Request))
+	client.newExchange().runAllSteps(clientConn, deviceConn)
 	h.dial()
 }
 
 // Revoking forgets the client's token and ends its exchanges.
 func clientRevoked(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
-	x.publish(c)
-	dv.want(x.delivery(peer.Request))
-	dv.mayGet(x.inactive(""), x.inactive(peer.Request))
-	m.set(dv, "revoked")
-	c.wantClosed(4003)
-	r.refuses(t, "a revoked client", peer.ClientRole, m.Path(), m.Token, 401, 403, 404)
-	r.refuses(t, "a revoked client's pairing", peer.ClientRole, m.PairingPath(), m.Token, 401, 403, 404, 409)
-	dv.settle()
-	dv.may = nil
-	dv.send(x.message(peer.Response)) // nobody to give it to
-	if f := dv.next("inactive"); (f.Type != peer.Inactive && f.Type != peer.Error) || f.Retryable {
-		t.Errorf("a response to a revoked client is answered with %s", f)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	x.publish(clientConn)
+	deviceConn.want(x.delivery(peer.Request))
+	deviceConn.mayGet(x.inactive(""), x.inactive(peer.Request))
+	client.setState(deviceConn, "revoked")
+	clientConn.wantClosed(4003)
+	r.wantDialRefused(t, "a revoked client", peer.ClientRole, client.Path(), client.Token, 401, 403, 404)
+	r.wantDialRefused(t, "a revoked client's pairing", peer.ClientRole, client.PairingPath(), client.Token, 401, 403, 404, 409)
+	deviceConn.wantNoMoreFrames()
+	deviceConn.optional = nil
+	deviceConn.send(x.message(peer.Response)) // nobody to give it to
+	if f := deviceConn.next("inactive"); (f.Type != peer.Inactive && f.Type != peer.Error) || f.Retryable {
+		t.Errorf("a response to a revoked client is answered with %s, want inactive or a final error", f)
 	}
-	dv.seeAgain()
-	m.set(dv, "revoked") // again
+	deviceConn.forgetSeen()
+	client.setState(deviceConn, "revoked") // again
 	for _, state := range []string{"active", "suspended"} {
-		dv.send(peer.Frame{Type: peer.SetClientState, ClientID: m.ID, State: state})
-		dv.want(peer.Frame{Type: peer.Error, Code: "INVALID_CLIENT_STATE"})
+		deviceConn.send(peer.Frame{Type: peer.SetClientState, ClientID: client.ID, State: state})
+		deviceConn.want(peer.Frame{Type: peer.Error, Code: "INVALID_CLIENT_STATE"})
 	}
 	h.open()
 	// The same agent comes back as a new client.
@@ -139,15 +139,15 @@ func clientRevoked(t *testing.T, r *relay) {
 }
 
 func clientUnknown(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
 	for _, state := range []string{"active", "suspended", "revoked"} {
-		dv.send(peer.Frame{Type: peer.SetClientState, ClientID: newID(), State: state})
-		f := dv.next("an error")
+		deviceConn.send(peer.Frame{Type: peer.SetClientState, ClientID: newID(), State: state})
+		f := deviceConn.next("an error")
 		if f.Type != peer.Error || f.Retryable || f.ClientID != "" {
-			t.Errorf("the state of a client that there is not is answered with %s", f)
+			t.Errorf("setting the state of an unknown client is answered with %s, want a final error without ids", f)
 		}
 	}
-	dv.settle()
-	h.pair(dv)
+	deviceConn.wantNoMoreFrames()
+	h.pair(deviceConn)
 }

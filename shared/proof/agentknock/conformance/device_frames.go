@@ -12,7 +12,7 @@ import (
 // deviceFrames are the rows of the table of a device's frames, deviceConnects what
 // happens on connect.
 var (
-	deviceFrames = []story{
+	deviceFrames = []scenario{
 		{Name: "DeviceFrame_MessageOfInitialPairingNamesAddress", Tell: frameAddress},
 		{Name: "DeviceFrame_MessageResponse", Tell: kindResponse},
 		{Name: "DeviceFrame_Ack", Tell: exchangeAcks},
@@ -25,7 +25,7 @@ var (
 		{Name: "DeviceFrame_Malformed", Tell: frameMalformed},
 		{Name: "DeviceFrame_ResponseWithoutExchange", Tell: frameWithoutExchange},
 	}
-	deviceConnects = []story{
+	deviceConnects = []scenario{
 		{Name: "DeviceConnect_Order", Tell: exchangeOrder},
 		{Name: "DeviceConnect_UndeliveredUntilAcked", Tell: connectUndelivered},
 		{Name: "DeviceConnect_NewestSocketWins", Tell: connectNewest},
@@ -39,107 +39,107 @@ var (
 
 // address_id is there when it is an initial pairing, and only then.
 func frameAddress(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m, c, x := h.introduce(dv) // wants the request with address_id
-	x.complete(c)
-	dv.close()
-	dv = h.dial()
-	dv.want(peer.Frame{Type: peer.PushRegistration, State: "missing"}, x.delivery(peer.Completion), peer.Frame{Type: peer.CaughtUp})
-	m.set(dv, "active")
-	y := m.deal() // no address_id
-	c = m.dial()
-	y.publish(c)
-	y.deliver(dv, c)
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client, clientConn, x := h.startPairing(deviceConn) // wants the request with address_id
+	x.complete(clientConn)
+	deviceConn.close()
+	deviceConn = h.dial()
+	deviceConn.want(peer.Frame{Type: peer.PushRegistration, State: "missing"}, x.delivery(peer.Completion), peer.Frame{Type: peer.CaughtUp})
+	client.setState(deviceConn, "active")
+	y := client.newExchange() // no address_id
+	clientConn = client.dial()
+	y.publish(clientConn)
+	y.deliver(deviceConn, clientConn)
 }
 
 // The receipt comes when the client has acknowledged, not before.
 func frameReceipt(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	x.answer(dv)
-	c.want(x.delivery(peer.Response))
-	c.settle()
-	dv.settle() // no receipt
-	c.send(x.ack(peer.Response))
-	dv.want(x.receipt(peer.Response))
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	x.answer(deviceConn)
+	clientConn.want(x.delivery(peer.Response))
+	clientConn.wantNoMoreFrames()
+	deviceConn.wantNoMoreFrames() // no receipt
+	clientConn.send(x.ack(peer.Response))
+	deviceConn.want(x.receipt(peer.Response))
 	// A device that was away learns it from the state.
-	y := m.deal()
-	y.publish(c)
-	y.deliver(dv, c)
-	y.answer(dv)
-	c.want(y.delivery(peer.Response))
-	dv.close()
-	c.send(y.ack(peer.Response))
-	c.settle()
-	dv = h.dial()
-	dv.mayGet(y.receipt(peer.Response))
-	dv.wantOpening(false)
-	dv.wantState(y, "open", "delivered", "delivered", "absent")
+	y := client.newExchange()
+	y.publish(clientConn)
+	y.deliver(deviceConn, clientConn)
+	y.answer(deviceConn)
+	clientConn.want(y.delivery(peer.Response))
+	deviceConn.close()
+	clientConn.send(y.ack(peer.Response))
+	clientConn.wantNoMoreFrames()
+	deviceConn = h.dial()
+	deviceConn.mayGet(y.receipt(peer.Response))
+	deviceConn.wantOpening(false)
+	deviceConn.wantState(y, "open", "delivered", "delivered", "absent")
 }
 
 func frameInactive(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	never := m.deal()
-	dv.send(never.resume())
-	dv.want(never.inactive(""))
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	x.complete(c)
-	x.finish(dv, c)
-	dv.send(x.message(peer.Response)) // too late: only that is dead, or all is
-	f := dv.next("inactive, or an ack of what is discarded")
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	never := client.newExchange()
+	deviceConn.send(never.resume())
+	deviceConn.want(never.inactive(""))
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	x.complete(clientConn)
+	x.finish(deviceConn, clientConn)
+	deviceConn.send(x.message(peer.Response)) // too late: the response or the whole exchange is inactive
+	f := deviceConn.next("inactive, or an ack of what is discarded")
 	if keyOf(f) != keyOf(x.inactive(peer.Response)) && keyOf(f) != keyOf(x.inactive("")) && keyOf(f) != keyOf(x.ack(peer.Response)) {
-		t.Errorf("a response that is too late is answered with %s", f)
+		t.Errorf("a response that is too late is answered with %s, want inactive or an ack", f)
 	}
-	dv.settle()
-	c.settle()
+	deviceConn.wantNoMoreFrames()
+	clientConn.wantNoMoreFrames()
 }
 
-// An error has no scope, or a whole one; the peer checks that of every error.
+// An error names either a whole exchange or none. Package peer checks that for every error.
 func frameError(t *testing.T, r *relay) {
-	h, dv, m, _ := r.couple(t)
-	dv.send(peer.Frame{Type: peer.SetClientState, ClientID: newID(), State: "active"})
-	dv.want(peer.Frame{Type: peer.Error, Code: "INVALID_CLIENT_STATE"})
-	dv.settle()
+	h, deviceConn, client, _ := r.connectedPair(t)
+	deviceConn.send(peer.Frame{Type: peer.SetClientState, ClientID: newID(), State: "active"})
+	deviceConn.want(peer.Frame{Type: peer.Error, Code: "INVALID_CLIENT_STATE"})
+	deviceConn.wantNoMoreFrames()
 	for _, text := range []string{
-		fmt.Sprintf(`{"type":"ack","client_id":%q,"kind":"request"}`, m.ID),
-		fmt.Sprintf(`{"type":"resume","client_id":%q}`, m.ID),
-		fmt.Sprintf(`{"type":"message","client_id":%q,"request_id":%q,"kind":"response"}`, m.ID, newID()),
+		fmt.Sprintf(`{"type":"ack","client_id":%q,"kind":"request"}`, client.ID),
+		fmt.Sprintf(`{"type":"resume","client_id":%q}`, client.ID),
+		fmt.Sprintf(`{"type":"message","client_id":%q,"request_id":%q,"kind":"response"}`, client.ID, newID()),
 	} {
-		dv = h.open()
-		dv.sendText(text)
-		dv.wantRejected(text)
+		deviceConn = h.open()
+		deviceConn.sendText(text)
+		deviceConn.wantRejected(text)
 	}
 }
 
 func frameForbidden(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
 	for _, f := range forbidden(x, peer.DeviceRole) {
 		e := h.open()
 		e.send(f)
 		e.wantRejected(f.Type + " " + f.Kind)
 		e.drop()
 	}
-	c.settle()
-	c.wantState(x, "open", "delivered", "absent", "absent")
+	clientConn.wantNoMoreFrames()
+	clientConn.wantState(x, "open", "delivered", "absent", "absent")
 }
 
 func frameMalformed(t *testing.T, r *relay) {
-	h, _, m, c := r.couple(t)
-	all := malformed(m.ID, newID())
+	h, _, client, clientConn := r.connectedPair(t)
+	all := malformed(client.ID, newID())
 	for what, text := range map[string]string{
 		"a state without client": `{"type":"set_client_state","state":"active"}`,
-		"a client without state": fmt.Sprintf(`{"type":"set_client_state","client_id":%q}`, m.ID),
-		"state 7":                fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":7}`, m.ID),
-		"state null":             fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":null}`, m.ID),
-		"an unknown state":       fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":"nonsense"}`, m.ID),
+		"a client without state": fmt.Sprintf(`{"type":"set_client_state","client_id":%q}`, client.ID),
+		"state 7":                fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":7}`, client.ID),
+		"state null":             fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":null}`, client.ID),
+		"an unknown state":       fmt.Sprintf(`{"type":"set_client_state","client_id":%q,"state":"nonsense"}`, client.ID),
 		"a wrong client id":      `{"type":"set_client_state","client_id":"x","state":"revoked"}`,
 	} {
 		all[what] = text
@@ -150,130 +150,130 @@ func frameMalformed(t *testing.T, r *relay) {
 		e.wantRejected(what)
 		e.drop()
 	}
-	c.settle()
+	clientConn.wantNoMoreFrames()
 }
 
-// Responses to what there is not, and to what another client has asked.
+// The relay refuses a response to an unknown exchange, or to another client's request.
 func frameWithoutExchange(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	other := h.pair(dv)
-	oc := other.dial()
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	for what, y := range map[string]*deal{
-		"an exchange that there is not": m.deal(), "the exchange of another client": other.dealWith(x.id), "a client that there is not": h.newMember().deal(),
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	other := h.pair(deviceConn)
+	otherConn := other.dial()
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	for what, y := range map[string]*testExchange{
+		"an unknown exchange": client.newExchange(), "the exchange of another client": other.exchangeWithID(x.id), "an unknown client": h.newClient().newExchange(),
 	} {
-		dv.send(y.message(peer.Response))
-		f := dv.next("inactive")
+		deviceConn.send(y.message(peer.Response))
+		f := deviceConn.next("inactive")
 		if (f.Type != peer.Inactive && f.Type != peer.Error) || f.Retryable {
-			t.Errorf("the response to %s is answered with %s", what, f)
+			t.Errorf("the response to %s is answered with %s, want inactive or a final error", what, f)
 		}
 	}
-	c.settle()
-	oc.settle()
-	x.answer(dv)
-	x.receive(c, dv)
+	clientConn.wantNoMoreFrames()
+	otherConn.wantNoMoreFrames()
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
 
 	// Nor does a device reach the clients of another.
-	_, dv2, _, _ := r.couple(t)
-	y := m.deal()
-	y.publish(c)
-	dv2.send(y.message(peer.Response), y.ack(peer.Request), peer.Frame{Type: peer.SetClientState, ClientID: m.ID, State: "revoked"}, y.resume())
+	_, dv2, _, _ := r.connectedPair(t)
+	y := client.newExchange()
+	y.publish(clientConn)
+	dv2.send(y.message(peer.Response), y.ack(peer.Request), peer.Frame{Type: peer.SetClientState, ClientID: client.ID, State: "revoked"}, y.resume())
 	dv2.wantForeign(3)
-	y.deliver(dv, c)
-	c.settle()
+	y.deliver(deviceConn, clientConn)
+	clientConn.wantNoMoreFrames()
 }
 
-// wantForeign wants n answers that say that there is no such thing: the ack of what
-// there is not may be one of them.
-func (e *end) wantForeign(n int) {
+// wantForeign expects n answers about another device's client, each inactive or a final error. One
+// of them may be the answer to an ack.
+func (e *peerConn) wantForeign(n int) {
 	e.t.Helper()
 	for range n {
 		f := e.next("inactive or an error")
 		if (f.Type != peer.Inactive && f.Type != peer.Error) || f.Retryable {
-			e.t.Fatalf("%s gets %s about another device's client", e.name, f)
+			e.t.Fatalf("%s gets %s about another device's client, want inactive or a final error", e.name, f)
 		}
 	}
 }
 
 func connectUndelivered(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x, y := m.deal(), m.deal()
-	x.publish(c)
-	y.publish(c)
-	dv.want(x.delivery(peer.Request), y.delivery(peer.Request))
-	dv.drop() // it has read them, and not said so
-	dv = h.open(x.delivery(peer.Request), y.delivery(peer.Request))
-	dv.send(y.ack(peer.Request))
-	c.want(y.receipt(peer.Request))
-	dv.drop()
-	dv = h.open(x.delivery(peer.Request))
-	dv.send(x.ack(peer.Request))
-	c.want(x.receipt(peer.Request))
-	dv.drop()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x, y := client.newExchange(), client.newExchange()
+	x.publish(clientConn)
+	y.publish(clientConn)
+	deviceConn.want(x.delivery(peer.Request), y.delivery(peer.Request))
+	deviceConn.drop() // the device has read them, but sent no ack
+	deviceConn = h.open(x.delivery(peer.Request), y.delivery(peer.Request))
+	deviceConn.send(y.ack(peer.Request))
+	clientConn.want(y.receipt(peer.Request))
+	deviceConn.drop()
+	deviceConn = h.open(x.delivery(peer.Request))
+	deviceConn.send(x.ack(peer.Request))
+	clientConn.want(x.receipt(peer.Request))
+	deviceConn.drop()
 	h.open()
 }
 
 // The newest socket of a device wins, the older closes.
 func connectNewest(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
 	for range 5 {
 		newer := h.open()
-		dv.wantClosed()
-		dv = newer
-		m.deal().whole(c, dv)
+		deviceConn.wantClosed()
+		deviceConn = newer
+		client.newExchange().runAllSteps(clientConn, deviceConn)
 	}
-	dv.settle()
+	deviceConn.wantNoMoreFrames()
 }
 
 // What a client sends while the device drains comes after what waited.
 func connectOrder(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
-	dv.close()
-	c := m.dial()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	deviceConn.close()
+	clientConn := client.dial()
 	for range 3 {
-		var waiting []*deal
+		var waiting []*testExchange
 		for range 20 {
-			x := m.deal()
-			x.publish(c)
+			x := client.newExchange()
+			x.publish(clientConn)
 			waiting = append(waiting, x)
 		}
-		dv = h.dial()
+		deviceConn = h.dial()
 		for range 20 {
-			x := m.deal()
-			x.publish(c)
+			x := client.newExchange()
+			x.publish(clientConn)
 			waiting = append(waiting, x)
 		}
-		dv.want(peer.Frame{Type: peer.PushRegistration, State: "missing"})
-		// Somewhere, but not before the first twenty, it is caught up.
+		deviceConn.want(peer.Frame{Type: peer.PushRegistration, State: "missing"})
+		// caught_up may come at any point after the first twenty requests.
 		for i := 0; i < len(waiting); {
-			f := dv.next("a request")
+			f := deviceConn.next("a request")
 			if f.Type == peer.CaughtUp && i >= 20 {
 				continue
 			}
 			if keyOf(f) != keyOf(waiting[i].delivery(peer.Request)) {
-				t.Fatalf("request %d is %s", i, f)
+				t.Fatalf("request %d is %s, want %s", i, f, waiting[i].delivery(peer.Request))
 			}
-			dv.send(waiting[i].ack(peer.Request))
-			c.want(waiting[i].receipt(peer.Request))
+			deviceConn.send(waiting[i].ack(peer.Request))
+			clientConn.want(waiting[i].receipt(peer.Request))
 			i++
 		}
-		dv.close()
+		deviceConn.close()
 	}
 }
 
-// More waits for a device than it has room for, and more comes while it is busy. It hears of all
-// on one connection.
+// More waits for a device than it has room for, and more comes while it is busy. It receives
+// everything on one connection.
 func connectMuch(t *testing.T, r *relay) {
-	h, m, c, x := r.waiting(t)
-	all := []*deal{x}
+	h, client, clientConn, x := r.waitingRequest(t)
+	all := []*testExchange{x}
 	ask := func(n int) {
 		for range n {
-			x := m.deal()
-			x.publish(c)
+			x := client.newExchange()
+			x.publish(clientConn)
 			all = append(all, x)
 		}
 	}
@@ -281,29 +281,29 @@ func connectMuch(t *testing.T, r *relay) {
 	heard := make(chan string, 200)
 	desk := h.device.Start(t.Context(), peer.DeskOptions{OnMessage: func(in peer.Incoming) { heard <- in.RequestID }})
 	defer desk.Stop()
-	must(t, desk.Opened(soon(t), 1))
-	c.mayGet(receipts(all)...)
+	must(t, desk.Opened(stepContext(t), 1))
+	clientConn.mayGet(receipts(all)...)
 	ask(30)
 	for i, x := range all {
 		select {
 		case id := <-heard:
 			if id != x.id {
-				t.Fatalf("request %d is another one", i)
+				t.Fatalf("request %d has the id %s, want %s", i, id, x.id)
 			}
-		case <-soon(t).Done():
+		case <-stepContext(t).Done():
 			t.Fatalf("%d of %d requests have come, over %d connections", i, len(all), desk.Opens())
 		}
 	}
-	must(t, desk.CaughtUp(soon(t)))
+	must(t, desk.CaughtUp(stepContext(t)))
 	if n := desk.Opens(); n != 1 {
-		t.Errorf("it took %d connections", n)
+		t.Errorf("the device needed %d connections, want 1", n)
 	}
 	last := all[len(all)-1]
 	eventually(t, "the last ack", func() bool {
-		c.seeAgain()
-		c.mayGet(receipts(all)...)
-		c.send(last.resume())
-		return c.next("its state").Request == "delivered"
+		clientConn.forgetSeen()
+		clientConn.mayGet(receipts(all)...)
+		clientConn.send(last.resume())
+		return clientConn.next("its state").Request == "delivered"
 	})
 }
 
@@ -311,34 +311,34 @@ func connectMuch(t *testing.T, r *relay) {
 // while a completion and a new request wait for it.
 func connectApp(pipelined bool, n int) func(*testing.T, *relay) {
 	return func(t *testing.T, r *relay) {
-		h, m, c, first := r.waiting(t)
+		h, client, clientConn, first := r.waitingRequest(t)
 		h.device.Relay = r.over(nil)
 		h.device.Relay.Inbox.Pace = time.Millisecond
 		app := android.App{Pipelined: pipelined}
-		sync := func() *end {
-			dv := h.dial()
-			must(t, app.Sync(t.Context(), dv.conn, func() (peer.Frame, error) { return dv.conn.Next(soon(t)) }))
+		sync := func() *peerConn {
+			deviceConn := h.dial()
+			must(t, app.Sync(t.Context(), deviceConn.conn, func() (peer.Frame, error) { return deviceConn.conn.Next(stepContext(t)) }))
 			if app.Open() != n {
 				t.Fatalf("the app has %d exchanges open, want %d", app.Open(), n)
 			}
-			return dv
+			return deviceConn
 		}
-		all := []*deal{first}
+		all := []*testExchange{first}
 		for len(all) < n {
-			all = append(all, m.deal())
-			all[len(all)-1].publish(c)
+			all = append(all, client.newExchange())
+			all[len(all)-1].publish(clientConn)
 		}
-		dv := sync()
-		c.mayGet(receipts(all[:n-1])...)
-		c.want(all[n-1].receipt(peer.Request))
-		dv.close()
-		first.complete(c)
-		m.deal().publish(c)
+		deviceConn := sync()
+		clientConn.mayGet(receipts(all[:n-1])...)
+		clientConn.want(all[n-1].receipt(peer.Request))
+		deviceConn.close()
+		first.complete(clientConn)
+		client.newExchange().publish(clientConn)
 		sync()
 	}
 }
 
-func receipts(all []*deal) (fs []peer.Frame) {
+func receipts(all []*testExchange) (fs []peer.Frame) {
 	for _, x := range all {
 		fs = append(fs, x.receipt(peer.Request))
 	}
@@ -346,15 +346,15 @@ func receipts(all []*deal) (fs []peer.Frame) {
 }
 
 func connectOthers(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	_, dv2, m2, c2 := r.couple(t)
-	m.deal().whole(c, dv)
-	x := m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	m2.deal().whole(c2, dv2)
-	dv2.settle()
-	c2.settle()
-	dv.settle()
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	_, dv2, m2, c2 := r.connectedPair(t)
+	client.newExchange().runAllSteps(clientConn, deviceConn)
+	x := client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	m2.newExchange().runAllSteps(c2, dv2)
+	dv2.wantNoMoreFrames()
+	c2.wantNoMoreFrames()
+	deviceConn.wantNoMoreFrames()
 	h.open()
 }

@@ -11,10 +11,10 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// deviceEndpoints are the rows of the table of endpoints and of the credentials;
-// deviceHTTP is what HTTP asks for.
+// deviceEndpoints are the rows of the table of endpoints and of the credentials; deviceHTTP covers
+// the HTTP error statuses.
 var (
-	deviceEndpoints = []story{
+	deviceEndpoints = []scenario{
 		{Name: "DeviceEndpoint_Claim", Tell: endpointClaim},
 		{Name: "DeviceEndpoint_ClaimWithAttestation", Tell: endpointAttestation},
 		{Name: "DeviceEndpoint_Address", Tell: endpointAddress},
@@ -25,19 +25,19 @@ var (
 		{Name: "DeviceCredentials_Token", Tell: credentialsToken},
 		{Name: "DeviceCredentials_OnlyAHashIsStored", Tell: credentialsStored, Needs: stored},
 	}
-	deviceHTTP = []story{
+	deviceHTTP = []scenario{
 		{Name: "DeviceHTTP_404_UnknownDevice", Tell: httpUnknown},
 		{Name: "DeviceHTTP_405_WrongMethod", Tell: httpMethod, Needs: methods},
 		{Name: "DeviceHTTP_413_BodyTooLarge", Tell: httpTooLarge},
 		{Name: "DeviceHTTP_415_WrongContentType", Tell: httpContentType},
 		{Name: "DeviceHTTP_400_Malformed", Tell: httpMalformed},
-		{Name: "DeviceHTTP_429_SaysWhenToComeBack", Tell: httpLimited, Own: &Settings{ConnectionsPerIP: 8, FramesPerMinute: plenty, NewExchanges: plenty, OpenExchanges: plenty}},
+		{Name: "DeviceHTTP_429_SaysWhenToComeBack", Tell: httpLimited, Own: &Settings{ConnectionsPerIP: 8, FramesPerMinute: highLimit, NewExchanges: highLimit, OpenExchanges: highLimit}},
 		{Name: "DeviceHTTP_UnknownMembersAreIgnored", Tell: httpUnknownMembers},
 	}
 )
 
-// endpoints are all of them, with a body that is good.
-func (h *household) endpoints() map[string]string {
+// endpoints returns a valid request body for each endpoint except /delete.
+func (h *deviceGroup) endpoints() map[string]string {
 	return map[string]string{
 		"/claim":   fmt.Sprintf(`{"device_token":%q}`, h.device.Token),
 		"/address": fmt.Sprintf(`{"address_id":%q}`, h.address),
@@ -46,7 +46,7 @@ func (h *household) endpoints() map[string]string {
 }
 
 // call posts any body and returns the status and the answer.
-func (h *household) call(method, path, token, kind, body string) (int, []byte, http.Header) {
+func (h *deviceGroup) call(method, path, token, kind, body string) (int, []byte, http.Header) {
 	h.t.Helper()
 	header := http.Header{}
 	if token != "" {
@@ -55,27 +55,27 @@ func (h *household) call(method, path, token, kind, body string) (int, []byte, h
 	if kind != "" {
 		header.Set("Content-Type", kind)
 	}
-	resp, answer, err := h.r.at.Call(soon(h.t), method, path, header, strings.NewReader(body))
+	resp, answer, err := h.r.at.Call(stepContext(h.t), method, path, header, strings.NewReader(body))
 	if err != nil {
 		h.t.Fatalf("%s: %v", path, err)
 	}
 	if found := h.r.secrets.In(answer); found != "" {
-		h.t.Errorf("the answer of %s tells %s", path, found)
+		h.t.Errorf("the answer of %s leaks %s", path, found)
 	}
 	return resp.StatusCode, answer, resp.Header
 }
 
-// refusesCall wants a call to be refused with one of these statuses, and with a JSON
+// wantCallRefused wants a call to be refused with one of these statuses, and with a JSON
 // error.
-func (h *household) refusesCall(what, method, path, token, kind, body string, statuses ...int) string {
+func (h *deviceGroup) wantCallRefused(what, method, path, token, kind, body string, statuses ...int) string {
 	h.t.Helper()
 	status, answer, header := h.call(method, path, token, kind, body)
 	if !slices.Contains(statuses, status) {
-		h.t.Errorf("%s: %s is answered with %d, not %v: %.200s", what, path, status, statuses, answer)
+		h.t.Errorf("%s: %s is answered with %d, want one of %v: %.200s", what, path, status, statuses, answer)
 	}
 	code := jsonString(answer, "error")
 	if code == "" || jsonString(answer, "message") == "" || !strings.HasPrefix(header.Get("Content-Type"), "application/json") {
-		h.t.Errorf("%s: the refusal of %s is %q, %.200q", what, path, header.Get("Content-Type"), answer)
+		h.t.Errorf("%s: the refusal of %s is %q, %.200q, want JSON with an error and a message", what, path, header.Get("Content-Type"), answer)
 	}
 	return code
 }
@@ -96,36 +96,35 @@ const jsonType = "application/json"
 func endpointClaim(t *testing.T, r *relay) {
 	d := r.newDevice(r.at)
 	for range 3 {
-		m, err := d.Relay.Post(soon(t), d.Path()+"/claim", map[string]string{"device_token": d.Token})
+		m, err := d.Relay.Post(stepContext(t), d.Path()+"/claim", map[string]string{"device_token": d.Token})
 		must(t, err)
 		if string(m["claimed"]) != "true" || string(m["device_id"]) != `"`+d.ID+`"` {
-			t.Errorf("the answer is %s", m)
+			t.Errorf("/claim returned %s, want claimed and the device's id", m)
 		}
 	}
 	thief := r.newDevice(r.at)
 	thief.ID = d.ID
-	r.wantRefusal(t, "a claim with another token", thief.Claim(soon(t)), true, http.StatusConflict)
-	r.refuses(t, "the thief", peer.DeviceRole, thief.Path(), thief.Token, http.StatusUnauthorized)
-	must(t, d.Claim(soon(t)))
-	h := &household{t: t, r: r, name: "device", device: d}
+	r.wantRefusal(t, "a claim with another token", thief.Claim(stepContext(t)), true, http.StatusConflict)
+	r.wantDialRefused(t, "the thief", peer.DeviceRole, thief.Path(), thief.Token, http.StatusUnauthorized)
+	must(t, d.Claim(stepContext(t)))
+	h := &deviceGroup{t: t, r: r, name: "device", device: d}
 	h.open()
 	for what, body := range map[string]string{
 		"no token": `{}`, "null": `{"device_token":null}`, "a number": `{"device_token":7}`, "31 bytes": fmt.Sprintf(`{"device_token":%q}`, peer.TokenOf(31)),
 		"33 bytes": fmt.Sprintf(`{"device_token":%q}`, peer.TokenOf(33)), "padding": fmt.Sprintf(`{"device_token":"%s="}`, peer.NewToken()),
 		"empty": `{"device_token":""}`, "other letters": `{"device_token":"` + strings.Repeat("+", 43) + `"}`,
 	} {
-		h.refusesCall(what, "POST", r.newDevice(r.at).Path()+"/claim", "", jsonType, body, http.StatusBadRequest)
+		h.wantCallRefused(what, "POST", r.newDevice(r.at).Path()+"/claim", "", jsonType, body, http.StatusBadRequest)
 	}
 	for what, id := range wrongIDs() {
-		h.refusesCall(what, "POST", "/v1/device/"+strings.ReplaceAll(id, "É", "%C3%89")+"/claim", "", jsonType,
+		h.wantCallRefused(what, "POST", "/v1/device/"+strings.ReplaceAll(id, "É", "%C3%89")+"/claim", "", jsonType,
 			fmt.Sprintf(`{"device_token":%q}`, d.Token), http.StatusBadRequest, http.StatusNotFound)
 	}
 }
 
-// An attestation that is none must not upset anybody. Whether it is looked at is the
-// operator's setting.
+// An invalid attestation must not cause a server error. The operator decides whether it is checked.
 func endpointAttestation(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for what, attestation := range map[string]string{
 		"null": "null", "empty": "{}", "a string": `"x"`, "no chain": `{"type":"android"}`, "an empty chain": `{"type":"android","certificate_chain":[]}`,
 		"no certificates": `{"type":"android","certificate_chain":["","AAAA","!!"]}`, "numbers": `{"type":"android","certificate_chain":[1,2]}`,
@@ -134,157 +133,158 @@ func endpointAttestation(t *testing.T, r *relay) {
 		d := r.newDevice(r.at)
 		status, answer, _ := h.call("POST", d.Path()+"/claim", "", jsonType, fmt.Sprintf(`{"device_token":%q,"attestation":%s}`, d.Token, attestation))
 		if status != http.StatusOK && status != http.StatusBadRequest && status != http.StatusForbidden {
-			t.Errorf("%s: answered with %d: %.200s", what, status, answer)
+			t.Errorf("%s: /claim returned %d, want 200, 400 or 403: %.200s", what, status, answer)
 		}
 	}
 }
 
 func endpointAddress(t *testing.T, r *relay) {
-	h := r.household(t)
-	other := r.household(t)
-	for range 2 { // again is no conflict
-		m, err := h.device.Post(soon(t), "/address", map[string]string{"address_id": h.address})
+	h := r.newDeviceGroup(t)
+	other := r.newDeviceGroup(t)
+	for range 2 { // repeating the call is no conflict
+		m, err := h.device.Post(stepContext(t), "/address", map[string]string{"address_id": h.address})
 		must(t, err)
 		if string(m["address_id"]) != `"`+h.address+`"` {
-			t.Errorf("the answer is %s", m)
+			t.Errorf("/address returned %s, want the address %s", m, h.address)
 		}
 	}
-	no := r.wantRefusal(t, "another's address", h.device.SetAddress(soon(t), other.address), true, http.StatusConflict)
-	if no.Code != "ADDRESS_ALREADY_CLAIMED" {
-		t.Errorf("the code is %s", no.Code)
+	refusal := r.wantRefusal(t, "another's address", h.device.SetAddress(stepContext(t), other.address), true, http.StatusConflict)
+	if refusal.Code != "ADDRESS_ALREADY_CLAIMED" {
+		t.Errorf("the error code is %s, want ADDRESS_ALREADY_CLAIMED", refusal.Code)
 	}
-	dv, dv2 := h.open(), other.open()
-	h.pair(dv)
+	deviceConn := h.open()
+	dv2 := other.open()
+	h.pair(deviceConn)
 	other.pair(dv2)
 	for what, id := range map[string]string{
 		"upper case": strings.ToUpper(peer.AddressID("upper", "case")), "short": h.address[1:], "long": h.address + "0", "no hex": strings.Repeat("g", 32), "empty": "",
 	} {
-		r.wantRefusal(t, what, h.device.SetAddress(soon(t), id), true, http.StatusBadRequest)
+		r.wantRefusal(t, what, h.device.SetAddress(stepContext(t), id), true, http.StatusBadRequest)
 	}
 	// A device that moves is found at its new address.
 	h.address = peer.AddressID("correct", "horse", "battery", "staple", newID())
-	must(t, h.device.SetAddress(soon(t), h.address))
-	h.pair(dv)
+	must(t, h.device.SetAddress(stepContext(t), h.address))
+	h.pair(deviceConn)
 }
 
 func endpointPairing(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
 	for _, enabled := range []bool{false, false, true, true, false, true} {
-		m, err := h.device.Post(soon(t), "/pairing", map[string]bool{"enabled": enabled})
+		m, err := h.device.Post(stepContext(t), "/pairing", map[string]bool{"enabled": enabled})
 		must(t, err)
 		if string(m["pairing_enabled"]) != fmt.Sprint(enabled) {
-			t.Errorf("the answer is %s", m)
+			t.Errorf("/pairing returned %s, want pairing_enabled to be %v", m, enabled)
 		}
 		if enabled {
-			h.pair(dv)
+			h.pair(deviceConn)
 		} else {
-			c := h.newMember()
-			r.refuses(t, "a pairing", peer.ClientRole, c.PairingPath(), c.Token, http.StatusForbidden)
+			c := h.newClient()
+			r.wantDialRefused(t, "a pairing", peer.ClientRole, c.PairingPath(), c.Token, http.StatusForbidden)
 		}
 	}
 	for what, body := range map[string]string{"nothing": "{}", "null": `{"enabled":null}`, "a number": `{"enabled":1}`, "a string": `{"enabled":"true"}`} {
-		h.refusesCall(what, "POST", h.device.Path()+"/pairing", h.device.Token, jsonType, body, http.StatusBadRequest)
+		h.wantCallRefused(what, "POST", h.device.Path()+"/pairing", h.device.Token, jsonType, body, http.StatusBadRequest)
 	}
-	h.pair(dv)
+	h.pair(deviceConn)
 }
 
 func endpointPush(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	h.open() // push_registration says missing
 	for _, fid := range []string{"fid-one", "fid-one", "fid-two"} {
-		m, err := h.device.Post(soon(t), "/push", map[string]string{"fid": fid})
+		m, err := h.device.Post(stepContext(t), "/push", map[string]string{"fid": fid})
 		must(t, err)
 		if string(m["push_registration"]) != `"registered"` {
-			t.Errorf("the answer is %s", m)
+			t.Errorf("/push returned %s, want registered", m)
 		}
 	}
 	h.fid = "fid-two"
 	h.open() // and now registered
 	for what, body := range map[string]string{"nothing": "{}", "null": `{"fid":null}`, "a number": `{"fid":1}`, "empty": `{"fid":""}`, "too long": `{"fid":"` + strings.Repeat("x", 5000) + `"}`} {
-		h.refusesCall(what, "POST", h.device.Path()+"/push", h.device.Token, jsonType, body, http.StatusBadRequest)
+		h.wantCallRefused(what, "POST", h.device.Path()+"/push", h.device.Token, jsonType, body, http.StatusBadRequest)
 	}
 	h.open()
 }
 
-// All of the device's state goes, its sockets close.
+// Deleting a device removes all of its state and closes its sockets.
 func endpointDelete(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	pending, pc, _ := h.introduce(dv)
-	x := m.deal()
-	x.publish(c)
-	dv.want(x.delivery(peer.Request))
-	answer, err := h.device.Post(soon(t), "/delete", struct{}{})
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	pending, pc, _ := h.startPairing(deviceConn)
+	x := client.newExchange()
+	x.publish(clientConn)
+	deviceConn.want(x.delivery(peer.Request))
+	answer, err := h.device.Post(stepContext(t), "/delete", struct{}{})
 	must(t, err)
 	if string(answer["deleted"]) != "true" {
-		t.Errorf("the answer is %s", answer)
+		t.Errorf("/delete returned %s, want deleted to be true", answer)
 	}
-	dv.wantEnd()
-	c.wantEnd()
+	deviceConn.wantEnd()
+	clientConn.wantEnd()
 	pc.wantEnd()
-	r.refuses(t, "its device", peer.DeviceRole, h.device.Path(), h.device.Token, http.StatusNotFound, http.StatusUnauthorized)
-	r.refuses(t, "its client", peer.ClientRole, m.Path(), m.Token, http.StatusNotFound, http.StatusUnauthorized)
-	r.refuses(t, "its pairing", peer.ClientRole, pending.PairingPath(), pending.Token, http.StatusNotFound, http.StatusUnauthorized)
-	r.wantRefusal(t, "its token", h.device.SetPairing(soon(t), true), true, http.StatusNotFound, http.StatusUnauthorized)
-	// A device that has not heard so, and asks again, is told that there is none.
-	_, err = h.device.Post(soon(t), "/delete", struct{}{})
+	r.wantDialRefused(t, "its device", peer.DeviceRole, h.device.Path(), h.device.Token, http.StatusNotFound, http.StatusUnauthorized)
+	r.wantDialRefused(t, "its client", peer.ClientRole, client.Path(), client.Token, http.StatusNotFound, http.StatusUnauthorized)
+	r.wantDialRefused(t, "its pairing", peer.ClientRole, pending.PairingPath(), pending.Token, http.StatusNotFound, http.StatusUnauthorized)
+	r.wantRefusal(t, "its token", h.device.SetPairing(stepContext(t), true), true, http.StatusNotFound, http.StatusUnauthorized)
+	// A device that missed the answer and repeats the call is unknown.
+	_, err = h.device.Post(stepContext(t), "/delete", struct{}{})
 	r.wantRefusal(t, "a second deletion", err, true, http.StatusNotFound, http.StatusUnauthorized)
 
 	// The address is free, and so is the id, with nothing behind it.
-	other := r.household(t)
-	must(t, other.device.SetAddress(soon(t), h.address))
+	other := r.newDeviceGroup(t)
+	must(t, other.device.SetAddress(stepContext(t), h.address))
 	other.address = h.address
 	other.pair(other.open())
 	h.device.Token = r.newDevice(r.at).Token
-	must(t, h.device.Claim(soon(t)))
+	must(t, h.device.Claim(stepContext(t)))
 	h.open()
-	r.refuses(t, "its client", peer.ClientRole, m.Path(), m.Token, http.StatusNotFound, http.StatusUnauthorized)
+	r.wantDialRefused(t, "its client", peer.ClientRole, client.Path(), client.Token, http.StatusNotFound, http.StatusUnauthorized)
 }
 
 // The vendor's services are absent, so no subscription is active.
 func endpointSubscription(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for range 2 {
-		m, err := h.device.Post(soon(t), "/subscription/status", struct{}{})
+		m, err := h.device.Post(stepContext(t), "/subscription/status", struct{}{})
 		must(t, err)
 		if string(m["active"]) != "false" {
-			t.Errorf("the answer is %s", m)
+			t.Errorf("/subscription/status returned %s, want active to be false", m)
 		}
 	}
 	for _, path := range []string{"/subscription/update", "/review", "/nothing", "/subscription", "/subscription/", "/claim/", "/"} {
 		status, answer, _ := h.call("POST", h.device.Path()+path, h.device.Token, jsonType, "{}")
 		if status != http.StatusNotFound {
-			t.Errorf("%s answers %d: %.200s", path, status, answer)
+			t.Errorf("%s answers %d, want 404: %.200s", path, status, answer)
 		}
 	}
 	for _, path := range []string{"/subscription/update", "/review"} {
-		h.refusesCall("a service of the vendor", "POST", h.device.Path()+path, h.device.Token, jsonType, "{}", http.StatusNotFound)
+		h.wantCallRefused("a service of the vendor", "POST", h.device.Path()+path, h.device.Token, jsonType, "{}", http.StatusNotFound)
 	}
 }
 
 func credentialsToken(t *testing.T, r *relay) {
-	h := r.household(t)
-	other := r.household(t)
+	h := r.newDeviceGroup(t)
+	other := r.newDeviceGroup(t)
 	for what, token := range map[string]string{
 		"none": "", "another device's": other.device.Token, "one of 31 bytes": peer.TokenOf(31), "with padding": h.device.Token + "=",
 		"cut": h.device.Token[:40], "a new one": peer.NewToken(),
 	} {
 		for endpoint, body := range h.endpoints() {
 			if endpoint != "/claim" {
-				h.refusesCall("token: "+what, "POST", h.device.Path()+endpoint, token, jsonType, body, http.StatusUnauthorized)
+				h.wantCallRefused("token: "+what, "POST", h.device.Path()+endpoint, token, jsonType, body, http.StatusUnauthorized)
 			}
 		}
-		h.refusesCall("token: "+what, "POST", h.device.Path()+"/delete", token, jsonType, "{}", http.StatusUnauthorized)
-		r.refuses(t, "the device with token: "+what, peer.DeviceRole, h.device.Path(), token, http.StatusUnauthorized)
+		h.wantCallRefused("token: "+what, "POST", h.device.Path()+"/delete", token, jsonType, "{}", http.StatusUnauthorized)
+		r.wantDialRefused(t, "the device with token: "+what, peer.DeviceRole, h.device.Path(), token, http.StatusUnauthorized)
 	}
 	h.open()
 }
 
 func credentialsStored(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	m.deal().whole(c, dv)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	client.newExchange().runAllSteps(clientConn, deviceConn)
 	data := r.Stored(t)
-	if !bytes.Contains(data, []byte(m.ID)) {
+	if !bytes.Contains(data, []byte(client.ID)) {
 		t.Error("the files do not even hold the client's id: nothing can be said about its token")
 	}
 	if what := r.secrets.Find(data, "a client token"); what != "" {
@@ -296,53 +296,53 @@ func credentialsStored(t *testing.T, r *relay) {
 }
 
 func httpUnknown(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	nobody := r.newDevice(r.at)
 	for endpoint, body := range h.endpoints() {
 		if endpoint != "/claim" {
-			h.refusesCall("unknown device", "POST", nobody.Path()+endpoint, nobody.Token, jsonType, body, http.StatusNotFound)
+			h.wantCallRefused("unknown device", "POST", nobody.Path()+endpoint, nobody.Token, jsonType, body, http.StatusNotFound)
 		}
 	}
-	h.refusesCall("unknown device", "POST", nobody.Path()+"/delete", nobody.Token, jsonType, "{}", http.StatusNotFound)
+	h.wantCallRefused("unknown device", "POST", nobody.Path()+"/delete", nobody.Token, jsonType, "{}", http.StatusNotFound)
 }
 
 func httpMethod(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for endpoint, body := range h.endpoints() {
 		for _, method := range []string{"GET", "PUT", "DELETE", "PATCH"} {
-			h.refusesCall(method, method, h.device.Path()+endpoint, h.device.Token, jsonType, body, http.StatusMethodNotAllowed)
+			h.wantCallRefused(method, method, h.device.Path()+endpoint, h.device.Token, jsonType, body, http.StatusMethodNotAllowed)
 		}
 	}
 }
 
-// Bodies are bounded, and who sends more is told so.
+// An oversized body is refused with 413.
 func httpTooLarge(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for endpoint, body := range h.endpoints() {
 		large := body[:len(body)-1] + `,"more":"` + strings.Repeat("x", 240<<10) + `"}`
 		if body == "{}" {
 			large = `{"more":"` + strings.Repeat("x", 240<<10) + `"}`
 		}
-		h.refusesCall("240 KiB", "POST", h.device.Path()+endpoint, h.device.Token, jsonType, large, http.StatusRequestEntityTooLarge)
+		h.wantCallRefused("240 KiB", "POST", h.device.Path()+endpoint, h.device.Token, jsonType, large, http.StatusRequestEntityTooLarge)
 	}
 }
 
 func httpContentType(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for endpoint, body := range h.endpoints() {
 		for _, kind := range []string{"text/plain", "application/x-www-form-urlencoded", "application/jsonp", "multipart/form-data; boundary=x", ";", ""} {
-			h.refusesCall("type "+kind, "POST", h.device.Path()+endpoint, h.device.Token, kind, body, http.StatusUnsupportedMediaType)
+			h.wantCallRefused("type "+kind, "POST", h.device.Path()+endpoint, h.device.Token, kind, body, http.StatusUnsupportedMediaType)
 		}
 		for _, kind := range []string{jsonType, "application/json; charset=utf-8", "Application/JSON"} {
 			if status, answer, _ := h.call("POST", h.device.Path()+endpoint, h.device.Token, kind, body); status != http.StatusOK {
-				t.Errorf("%s with type %q is answered with %d: %.200s", endpoint, kind, status, answer)
+				t.Errorf("%s with type %q is answered with %d, want 200: %.200s", endpoint, kind, status, answer)
 			}
 		}
 	}
 }
 
 func httpMalformed(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for endpoint, body := range h.endpoints() {
 		for what, bad := range map[string]string{
 			"nothing": "", "half": body[:len(body)-1], "two": body + body, "an array": "[" + body + "]", "null": "null", "a string": `"x"`,
@@ -351,33 +351,33 @@ func httpMalformed(t *testing.T, r *relay) {
 			if endpoint == "/subscription/status" && what == "nothing" {
 				continue // it needs no body
 			}
-			h.refusesCall(what, "POST", h.device.Path()+endpoint, h.device.Token, jsonType, bad, http.StatusBadRequest, http.StatusRequestEntityTooLarge)
+			h.wantCallRefused(what, "POST", h.device.Path()+endpoint, h.device.Token, jsonType, bad, http.StatusBadRequest, http.StatusRequestEntityTooLarge)
 		}
 	}
 	h.pair(h.open())
 }
 
 func httpUnknownMembers(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	for endpoint, body := range h.endpoints() {
 		more := strings.Replace(body[:len(body)-1]+`,"future":[{"a":null}],"Enabled":7,"FID":7}`, "{,", "{", 1)
 		if status, answer, _ := h.call("POST", h.device.Path()+endpoint, h.device.Token, jsonType, more); status != http.StatusOK {
-			t.Errorf("%s is answered with %d: %.200s", endpoint, status, answer)
+			t.Errorf("%s is answered with %d, want 200: %.200s", endpoint, status, answer)
 		}
 	}
 }
 
-// Whether an address may claim any number of devices is open. One that may not is told
-// when to come back.
+// The specification does not require a limit on the claims from one address. If there is one, the
+// refusal must say when to retry.
 func httpLimited(t *testing.T, r *relay) {
 	for range 40 {
-		err := r.newDevice(r.at).Claim(soon(t))
+		err := r.newDevice(r.at).Claim(stepContext(t))
 		if err == nil {
 			continue
 		}
-		no := r.wantRefusal(t, "one claim too many", err, true, http.StatusTooManyRequests)
-		if no.RetryAfter <= 0 || no.Header.Get("Retry-After") == "" || !no.Retryable {
-			t.Errorf("it is not told when to come back: %v, %.200q", no.Header, no.Body)
+		refusal := r.wantRefusal(t, "one claim too many", err, true, http.StatusTooManyRequests)
+		if refusal.RetryAfter <= 0 || refusal.Header.Get("Retry-After") == "" || !refusal.Retryable {
+			t.Errorf("the refusal has the headers %v and the body %.200q, want it to be retryable with a delay", refusal.Header, refusal.Body)
 		}
 		return
 	}

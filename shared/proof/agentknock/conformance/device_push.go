@@ -9,7 +9,7 @@ import (
 )
 
 // devicePushes are about waking a device that has no socket.
-var devicePushes = []story{
+var devicePushes = []scenario{
 	{Name: "DevicePush_WakesADeviceThatIsAway", Tell: pushWakes, Needs: pushes},
 	{Name: "DevicePush_CarriesNothingElse", Tell: pushBare, Needs: pushes},
 	{Name: "DevicePush_NotWhileConnected", Tell: pushConnected, Needs: pushes},
@@ -19,7 +19,7 @@ var devicePushes = []story{
 }
 
 // pushesTo returns the pushes to a device so far.
-func (h *household) pushesTo() []Push {
+func (h *deviceGroup) pushesTo() []Push {
 	var got []Push
 	for _, p := range h.r.Pushes() {
 		if p.Token == h.fid {
@@ -29,16 +29,16 @@ func (h *household) pushesTo() []Push {
 	return got
 }
 
-// wantWake waits for a push that is more than those before.
-func (h *household) wantWake(before int) {
+// wantWake waits until the device has had more than before pushes, and checks that all are wakes.
+func (h *deviceGroup) wantWake(before int) {
 	h.t.Helper()
 	eventually(h.t, "a wake", func() bool { return len(h.pushesTo()) > before })
 	for _, p := range h.pushesTo() {
 		if !p.Android {
-			h.t.Error("the push goes to an iPhone")
+			h.t.Error("the push goes to an iPhone, want Android")
 		}
 		if !isWake(p.Payload) {
-			h.t.Errorf("the push is %.300q", p.Payload)
+			h.t.Errorf("the push is %.300q, want only a wake", p.Payload)
 		}
 	}
 }
@@ -81,131 +81,133 @@ func isWake(payload []byte) bool {
 }
 
 func pushWakes(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	h.registerPush()
-	dv := h.open()
-	m := h.pair(dv)
-	c := m.dial()
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	clientConn := client.dial()
 	for range 3 {
-		dv.close()
+		deviceConn.close()
 		before := len(h.pushesTo())
-		x := m.deal()
-		// Until the relay has seen it go, it may take it for present.
+		x := client.newExchange()
+		// The relay may consider the device online until it notices the close.
 		eventually(t, "a wake", func() bool {
-			y := m.deal()
-			y.publish(c)
-			y.complete(c)
+			y := client.newExchange()
+			y.publish(clientConn)
+			y.complete(clientConn)
 			return len(h.pushesTo()) > before
 		})
-		x.publish(c)
+		x.publish(clientConn)
 		h.wantWake(before)
-		dv = h.dial()
+		deviceConn = h.dial()
 		for {
-			f := dv.next("caught_up")
+			f := deviceConn.next("caught_up")
 			if f.Type == peer.CaughtUp {
 				break
 			}
 			if f.Type == peer.Message {
-				f.Type, f.Payload, f.AddressID = peer.Ack, nil, ""
-				dv.send(f)
+				f.Type = peer.Ack
+				f.Payload = nil
+				f.AddressID = ""
+				deviceConn.send(f)
 			}
 		}
-		dv.settle()
-		c = m.dial()
+		deviceConn.wantNoMoreFrames()
+		clientConn = client.dial()
 	}
 }
 
 func pushBare(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	h.registerPush()
-	m := h.newMember()
-	c := m.dialPairing()
-	x := m.pairing()
-	x.publish(c)
+	client := h.newClient()
+	clientConn := client.dialPairing()
+	x := client.pairing()
+	x.publish(clientConn)
 	h.wantWake(0)
 	for _, p := range h.pushesTo() {
-		for _, id := range []string{m.ID, h.device.ID, h.address} {
+		for _, id := range []string{client.ID, h.device.ID, h.address} {
 			if bytes.Contains(p.Payload, []byte(id)) {
-				t.Error("the push names who is behind it")
+				t.Error("the push leaks the client's id, the device's id or the address")
 			}
 		}
 		if what := r.secrets.In(p.Payload); what != "" {
-			t.Errorf("the push tells %s", what)
+			t.Errorf("the push leaks %s", what)
 		}
 	}
 }
 
 func pushConnected(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	h.registerPush()
-	dv := h.open()
-	m := h.pair(dv)
-	c := m.dial()
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	clientConn := client.dial()
 	for range 5 {
-		m.deal().whole(c, dv)
+		client.newExchange().runAllSteps(clientConn, deviceConn)
 	}
 	// Another device's push comes after any of this one's.
-	other := r.household(t)
+	other := r.newDeviceGroup(t)
 	other.registerPush()
-	om := other.newMember()
+	om := other.newClient()
 	om.pairing().publish(om.dialPairing())
 	other.wantWake(0)
 	if n := len(h.pushesTo()); n > 0 {
-		t.Errorf("%d pushes to a device that is there", n)
+		t.Errorf("a connected device got %d pushes, want none", n)
 	}
 }
 
 func pushMissing(t *testing.T, r *relay) {
-	h := r.household(t)
-	m := h.newMember()
-	c := m.dialPairing()
-	x := m.pairing()
-	x.publish(c)
-	dv := h.dial()
-	dv.mayGet(m.stateFrame("pending"))
-	dv.wantOpening(false, x.delivery(peer.Request))
-	dv.close()
+	h := r.newDeviceGroup(t)
+	client := h.newClient()
+	clientConn := client.dialPairing()
+	x := client.pairing()
+	x.publish(clientConn)
+	deviceConn := h.dial()
+	deviceConn.mayGet(client.stateFrame("pending"))
+	deviceConn.wantOpening(false, x.delivery(peer.Request))
+	deviceConn.close()
 	for _, p := range r.Pushes() {
 		if p.Token == "" {
-			t.Error("a push to nobody")
+			t.Error("the relay sent a push with an empty token")
 		}
 	}
 }
 
 func pushPairing(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	h.registerPush()
-	m := h.newMember()
-	c := m.dialPairing()
-	x := m.pairing()
-	x.publish(c)
+	client := h.newClient()
+	clientConn := client.dialPairing()
+	x := client.pairing()
+	x.publish(clientConn)
 	h.wantWake(0)
-	dv := h.dial()
-	dv.mayGet(m.stateFrame("pending"))
-	dv.wantOpening(true, x.delivery(peer.Request))
-	dv.send(x.ack(peer.Request))
-	c.want(x.receipt(peer.Request))
+	deviceConn := h.dial()
+	deviceConn.mayGet(client.stateFrame("pending"))
+	deviceConn.wantOpening(true, x.delivery(peer.Request))
+	deviceConn.send(x.ack(peer.Request))
+	clientConn.want(x.receipt(peer.Request))
 }
 
-// A completion is work, too.
+// A completion wakes the device too.
 func pushCompletion(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	h.registerPush()
-	dv := h.open()
-	m := h.pair(dv)
-	c := m.dial()
-	var all []*deal
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	clientConn := client.dial()
+	var all []*testExchange
 	for range 50 {
-		x := m.deal()
-		x.publish(c)
-		x.deliver(dv, c)
+		x := client.newExchange()
+		x.publish(clientConn)
+		x.deliver(deviceConn, clientConn)
 		all = append(all, x)
 	}
-	dv.close()
-	// The relay may take it for present for a moment yet.
+	deviceConn.close()
+	// The relay may consider the device online for a moment longer.
 	eventually(t, "a wake", func() bool {
 		if len(all) > 0 {
-			all[0].complete(c)
+			all[0].complete(clientConn)
 			all = all[1:]
 		}
 		return len(h.pushesTo()) > 0

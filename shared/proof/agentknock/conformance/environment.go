@@ -2,8 +2,8 @@ package conformance
 
 import "fmt"
 
-// Environment is the settings as variables of the functions. What all clients of a
-// device may do together is not limited.
+// Environment returns the settings as environment variables of the Lambda functions. It turns the
+// per-device limits off.
 func (o Settings) Environment() (env []string) {
 	for name, v := range map[string]int{
 		"CONNECTIONS_PER_IP": o.ConnectionsPerIP, "AGENTKNOCK_CONNECTIONS_PER_MINUTE": o.Connections, "AGENTKNOCK_FRAMES_PER_MINUTE": o.FramesPerMinute,

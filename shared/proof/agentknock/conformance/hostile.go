@@ -8,8 +8,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// hostile are peers that mean no good, or whose network does not.
-var hostile = []story{
+// misbehaving lists the scenarios in which a peer or its network misbehaves.
+var misbehaving = []scenario{
 	{Name: "Hostile_AcksOfWhatNeverCame", Tell: hostileAcks},
 	{Name: "Hostile_SilentNetworkLosesNothing", Tell: hostileSilent},
 	{Name: "Hostile_StalledDeviceBlocksNoOther", Tell: hostileStalled, Needs: carries(peer.MaxFrame)},
@@ -17,120 +17,120 @@ var hostile = []story{
 	{Name: "Hostile_LongPathsAndHeaders", Tell: hostilePaths},
 }
 
-// A device that acks what it never got: what has not been sent cannot be delivered.
+// An ack of a message that was never sent has no effect.
 func hostileAcks(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	x := m.deal()
-	dv.send(x.ack(peer.Request), x.ack(peer.Completion)) // before there is any
-	dv.mayGet(x.inactive(""), x.inactive(peer.Request), x.inactive(peer.Completion))
-	dv.settle()
-	x.publish(c)
-	dv.want(x.delivery(peer.Request))
-	c.settle() // no receipt
-	dv.send(x.ack(peer.Completion))
-	dv.settle()
-	c.wantState(x, "open", "accepted", "absent", "absent")
-	dv.close()
-	dv = h.open(x.delivery(peer.Request))
-	dv.send(x.ack(peer.Request))
-	c.want(x.receipt(peer.Request))
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	x := client.newExchange()
+	deviceConn.send(x.ack(peer.Request), x.ack(peer.Completion)) // before there is any
+	deviceConn.mayGet(x.inactive(""), x.inactive(peer.Request), x.inactive(peer.Completion))
+	deviceConn.wantNoMoreFrames()
+	x.publish(clientConn)
+	deviceConn.want(x.delivery(peer.Request))
+	clientConn.wantNoMoreFrames() // no receipt
+	deviceConn.send(x.ack(peer.Completion))
+	deviceConn.wantNoMoreFrames()
+	clientConn.wantState(x, "open", "accepted", "absent", "absent")
+	deviceConn.close()
+	deviceConn = h.open(x.delivery(peer.Request))
+	deviceConn.send(x.ack(peer.Request))
+	clientConn.want(x.receipt(peer.Request))
 
-	y := m.deal()
-	y.publish(c)
-	y.deliver(dv, c)
-	c.send(y.ack(peer.Response)) // the same from the client
-	c.settle()
-	c.wantState(y, "open", "delivered", "absent", "absent")
-	y.answer(dv)
-	y.receive(c, dv)
+	y := client.newExchange()
+	y.publish(clientConn)
+	y.deliver(deviceConn, clientConn)
+	clientConn.send(y.ack(peer.Response)) // the same from the client
+	clientConn.wantNoMoreFrames()
+	clientConn.wantState(y, "open", "delivered", "absent", "absent")
+	y.answer(deviceConn)
+	y.receive(clientConn, deviceConn)
 
 	// A device elsewhere cannot ack either.
-	_, dv2, _, _ := r.couple(t)
-	z := m.deal()
-	z.publish(c)
+	_, dv2, _, _ := r.connectedPair(t)
+	z := client.newExchange()
+	z.publish(clientConn)
 	dv2.mayGet(z.inactive(""), z.inactive(peer.Request))
 	dv2.send(z.ack(peer.Request))
-	dv2.settle()
-	c.settle()
-	c.wantState(z, "open", "accepted", "absent", "absent")
+	dv2.wantNoMoreFrames()
+	clientConn.wantNoMoreFrames()
+	clientConn.wantState(z, "open", "accepted", "absent", "absent")
 }
 
 // A device whose network vanishes finds everything after it reconnects; so does a
 // client.
 func hostileSilent(t *testing.T, r *relay) {
-	h := r.household(t)
+	h := r.newDeviceGroup(t)
 	wire := r.proxy(t)
 	first := h.open()
-	m := h.pair(first)
+	client := h.pair(first)
 	first.close()
-	dv := h.dial(wire)
-	dv.wantOpening(false)
-	c := m.dial()
+	deviceConn := h.dial(wire)
+	deviceConn.wantOpening(false)
+	clientConn := client.dial()
 	wire.Freeze()
-	var waiting []*deal
+	var waiting []*testExchange
 	var frames []peer.Frame
 	for range 20 {
-		x := m.deal()
-		x.publish(c)
+		x := client.newExchange()
+		x.publish(clientConn)
 		waiting = append(waiting, x)
 		frames = append(frames, x.delivery(peer.Request))
 	}
-	dv = h.open(frames...)
+	deviceConn = h.open(frames...)
 	for _, x := range waiting {
-		dv.send(x.ack(peer.Request))
-		c.want(x.receipt(peer.Request))
+		deviceConn.send(x.ack(peer.Request))
+		clientConn.want(x.receipt(peer.Request))
 	}
 
 	wire2 := r.proxy(t)
-	lost := m.dial(wire2)
-	x := m.deal()
+	lost := client.dial(wire2)
+	x := client.newExchange()
 	x.publish(lost)
-	dv.want(x.delivery(peer.Request))
+	deviceConn.want(x.delivery(peer.Request))
 	wire2.Freeze()
-	dv.send(x.ack(peer.Request))
-	x.answer(dv)
-	c.wantState(x, "open", "delivered", "accepted", "absent")
-	x.receive(c, dv)
+	deviceConn.send(x.ack(peer.Request))
+	x.answer(deviceConn)
+	clientConn.wantState(x, "open", "delivered", "accepted", "absent")
+	x.receive(clientConn, deviceConn)
 }
 
-// A device that does not read is its own problem.
+// A device that stops reading does not hold up other devices.
 func hostileStalled(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
-	dv.close()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	deviceConn.close()
 	wire := r.proxy(t)
-	dv = h.dial(wire)
-	dv.wantOpening(false)
+	deviceConn = h.dial(wire)
+	deviceConn.wantOpening(false)
 	wire.Freeze()
-	c := m.dial()
-	_, odv, om, oc := r.couple(t)
+	clientConn := client.dial()
+	_, odv, om, otherConn := r.connectedPair(t)
 	big := raw(`"` + strings.Repeat("x", 200<<10) + `"`)
 	for range 30 { // 6 MB
-		x := m.deal()
+		x := client.newExchange()
 		x.payloads[peer.Request] = big
-		x.publish(c)
-		om.deal().whole(oc, odv)
+		x.publish(clientConn)
+		om.newExchange().runAllSteps(otherConn, odv)
 	}
-	c.settle()
-	// By another network it has them all.
-	dv = h.dial()
-	dv.want(peer.Frame{Type: peer.PushRegistration, State: "missing"})
+	clientConn.wantNoMoreFrames()
+	// On a new connection the device receives all requests.
+	deviceConn = h.dial()
+	deviceConn.want(peer.Frame{Type: peer.PushRegistration, State: "missing"})
 	n := 0
-	for f := dv.next("a request"); f.Type != peer.CaughtUp; f = dv.next("a request") {
+	for f := deviceConn.next("a request"); f.Type != peer.CaughtUp; f = deviceConn.next("a request") {
 		if f.Type == peer.Message && len(f.Payload) == len(big) {
 			n++
-			dv.send(peer.Frame{Type: peer.Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
+			deviceConn.send(peer.Frame{Type: peer.Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
 		}
 	}
 	if n != 30 {
-		t.Errorf("%d of 30 came", n)
+		t.Errorf("the device received %d requests, want 30", n)
 	}
 }
 
 func hostileGarbage(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	bad := r.household(t)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	bad := r.newDeviceGroup(t)
 	bdv := bad.open()
 	bm := bad.pair(bdv)
 	for i := range 30 {
@@ -141,27 +141,27 @@ func hostileGarbage(t *testing.T, r *relay) {
 		if i%2 == 0 {
 			e.drop()
 		}
-		m.deal().whole(c, dv)
+		client.newExchange().runAllSteps(clientConn, deviceConn)
 	}
-	bm.deal().whole(bm.dial(), bdv)
+	bm.newExchange().runAllSteps(bm.dial(), bdv)
 }
 
 // Paths and headers of any length are refused without harm.
 func hostilePaths(t *testing.T, r *relay) {
-	h := r.household(t)
-	m := h.newMember()
+	h := r.newDeviceGroup(t)
+	client := h.newClient()
 	long := strings.Repeat("A", 4<<10)
 	for _, path := range []string{
-		"/v1/address/" + long + "/request/" + m.ID, "/v1/address/" + h.address + "/request/" + long, "/v1/device/" + long,
-		"/v1/device/" + h.device.ID + "/client/" + long, "/v1/device/%00", "/v1/device/..%2f..%2f" + h.device.ID, "/v1/address//request/" + m.ID,
+		"/v1/address/" + long + "/request/" + client.ID, "/v1/address/" + h.address + "/request/" + long, "/v1/device/" + long,
+		"/v1/device/" + h.device.ID + "/client/" + long, "/v1/device/%00", "/v1/device/..%2f..%2f" + h.device.ID, "/v1/address//request/" + client.ID,
 	} {
-		conn, err := r.at.Dial(soon(t), peer.ClientRole, path, m.Token, peer.Options{})
-		var no *peer.Refusal
+		conn, err := r.at.Dial(stepContext(t), peer.ClientRole, path, client.Token, peer.Options{})
+		var refusal *peer.Refusal
 		if err == nil {
 			conn.Drop()
 		}
-		if !errors.As(err, &no) || no.Status < 400 || no.Status >= 500 {
-			t.Errorf("%.60s: %v", path, err)
+		if !errors.As(err, &refusal) || refusal.Status < 400 || refusal.Status >= 500 {
+			t.Errorf("Dial(%.60s) = %v, want a 4xx refusal", path, err)
 		}
 	}
 	h.pair(h.open())

@@ -9,141 +9,141 @@ import (
 
 // Relays with small limits.
 var (
-	fewNew    = Settings{ConnectionsPerIP: plenty, Connections: plenty, FramesPerMinute: plenty, NewExchanges: 5, OpenExchanges: plenty}
-	fewOpen   = Settings{ConnectionsPerIP: plenty, Connections: plenty, FramesPerMinute: plenty, NewExchanges: plenty, OpenExchanges: 5}
-	fewFrames = Settings{ConnectionsPerIP: plenty, Connections: plenty, FramesPerMinute: 40, NewExchanges: plenty, OpenExchanges: plenty}
+	fewNew    = Settings{ConnectionsPerIP: highLimit, Connections: highLimit, FramesPerMinute: highLimit, NewExchanges: 5, OpenExchanges: highLimit}
+	fewOpen   = Settings{ConnectionsPerIP: highLimit, Connections: highLimit, FramesPerMinute: highLimit, NewExchanges: highLimit, OpenExchanges: 5}
+	fewFrames = Settings{ConnectionsPerIP: highLimit, Connections: highLimit, FramesPerMinute: 40, NewExchanges: highLimit, OpenExchanges: highLimit}
 )
 
-// limits are those stories about limits that are no row of a table.
-var limits = []story{
+// limits lists the scenarios about limits that match no table row of the specification.
+var limits = []scenario{
 	{Name: "Limit_RateIsTheClientsOwn", Tell: limitOwn, Own: &fewNew},
 	{Name: "Limit_CapacityIsTheClientsOwn", Tell: limitOwn, Own: &fewOpen},
 }
 
-// untilRefused publishes requests until one is refused, and returns those that were
-// accepted, the refusal, and whose it is.
-func (m *member) untilRefused(c *end) (accepted []*deal, refused *deal, refusal peer.Frame) {
-	c.t.Helper()
+// untilRefused publishes requests until one is refused, and returns the accepted exchanges, the
+// refused one and the refusal.
+func (client *testClient) untilRefused(clientConn *peerConn) (accepted []*testExchange, refused *testExchange, refusal peer.Frame) {
+	clientConn.t.Helper()
 	for range 30 {
-		x := m.deal()
-		c.send(x.message(peer.Request))
-		f := c.next("ack or refusal")
+		x := client.newExchange()
+		clientConn.send(x.message(peer.Request))
+		f := clientConn.next("ack or refusal")
 		if keyOf(f) != keyOf(x.ack(peer.Request)) {
 			return accepted, x, f
 		}
 		accepted = append(accepted, x)
 	}
-	c.t.Fatal("30 requests were accepted")
+	clientConn.t.Fatal("30 requests were accepted, want a refusal")
 	return nil, nil, peer.Frame{}
 }
 
-func (e *end) wantLimit(x *deal, f peer.Frame, code string) {
+func (e *peerConn) wantLimit(x *testExchange, f peer.Frame, code string) {
 	e.t.Helper()
-	if f.Type != peer.Error || f.Code != code || !f.Retryable || f.RetryAfter <= 0 || f.RequestID != x.id || f.ClientID != x.m.ID {
+	if f.Type != peer.Error || f.Code != code || !f.Retryable || f.RetryAfter <= 0 || f.RequestID != x.id || f.ClientID != x.client.ID {
 		e.t.Fatalf("%s wants %s, and when to come back, gets %s", e.name, code, f)
 	}
 }
 
-// New exchanges of a client per minute. What is open goes on, duplicates too.
+// The rate limit applies to a client's new exchanges, but not to open ones or to duplicates.
 func limitRate(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	accepted, refused, refusal := m.untilRefused(c)
-	c.wantLimit(refused, refusal, "RATE_LIMITED")
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	accepted, refused, refusal := client.untilRefused(clientConn)
+	clientConn.wantLimit(refused, refusal, "RATE_LIMITED")
 	if refusal.RetryAfter > 2*time.Minute {
-		t.Errorf("it is to wait for %v", refusal.RetryAfter)
+		t.Errorf("the retry delay is %v, want at most 2 minutes", refusal.RetryAfter)
 	}
 	if n := len(accepted); n < 3 || n > 2*fewNew.NewExchanges { // the minute may be over
-		t.Errorf("%d requests were accepted", n)
+		t.Errorf("%d requests were accepted, want 3 to %d", n, 2*fewNew.NewExchanges)
 	}
-	c.drop() // as it should
-	c = m.dial()
+	clientConn.drop() // as a refused client should
+	clientConn = client.dial()
 	for _, x := range accepted {
-		c.mayGet(x.receipt(peer.Request))
-		x.publish(c) // a duplicate is nothing new
-		dv.want(x.delivery(peer.Request))
+		clientConn.mayGet(x.receipt(peer.Request))
+		x.publish(clientConn) // a duplicate is nothing new
+		deviceConn.want(x.delivery(peer.Request))
 	}
 	for _, x := range accepted {
-		dv.send(x.ack(peer.Request))
+		deviceConn.send(x.ack(peer.Request))
 	}
-	dv.settle()
+	deviceConn.wantNoMoreFrames()
 	for _, x := range accepted {
-		x.answer(dv)
-		x.receive(c, dv)
-		x.complete(c)
-		dv.want(x.delivery(peer.Completion))
-		dv.send(x.ack(peer.Completion))
-		c.want(x.receipt(peer.Completion))
+		x.answer(deviceConn)
+		x.receive(clientConn, deviceConn)
+		x.complete(clientConn)
+		deviceConn.want(x.delivery(peer.Completion))
+		deviceConn.send(x.ack(peer.Completion))
+		clientConn.want(x.receipt(peer.Completion))
 	}
-	c.send(refused.resume())
-	c.want(refused.inactive(""))
+	clientConn.send(refused.resume())
+	clientConn.want(refused.inactive(""))
 }
 
-// What one client may not is not taken from another.
+// A client that reaches its limit does not affect another client.
 func limitOwn(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m, other := h.pair(dv), h.pair(dv)
-	c := m.dial()
-	accepted, _, _ := m.untilRefused(c)
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client, other := h.pair(deviceConn), h.pair(deviceConn)
+	clientConn := client.dial()
+	accepted, _, _ := client.untilRefused(clientConn)
 	for _, x := range accepted {
-		dv.want(x.delivery(peer.Request))
+		deviceConn.want(x.delivery(peer.Request))
 	}
-	other.deal().whole(other.dial(), dv)
+	other.newExchange().runAllSteps(other.dial(), deviceConn)
 }
 
-// Exchanges that are open. When one is over, there is room.
+// The number of open exchanges is limited, and one that ends frees its slot.
 func limitCapacity(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	accepted, refused, refusal := m.untilRefused(c)
-	c.wantLimit(refused, refusal, "CAPACITY_EXCEEDED")
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	accepted, refused, refusal := client.untilRefused(clientConn)
+	clientConn.wantLimit(refused, refusal, "CAPACITY_EXCEEDED")
 	if n := len(accepted); n < 3 || n > 6 {
-		t.Errorf("%d requests were accepted", n)
+		t.Errorf("%d requests were accepted, want 3 to 6", n)
 	}
 	for _, x := range accepted {
-		dv.want(x.delivery(peer.Request))
+		deviceConn.want(x.delivery(peer.Request))
 	}
-	c.drop()
-	c = m.dial()
+	clientConn.drop()
+	clientConn = client.dial()
 	for _, x := range accepted {
-		c.mayGet(x.receipt(peer.Request))
-		x.publish(c)
-		dv.send(x.ack(peer.Request))
+		clientConn.mayGet(x.receipt(peer.Request))
+		x.publish(clientConn)
+		deviceConn.send(x.ack(peer.Request))
 	}
-	dv.settle()
+	deviceConn.wantNoMoreFrames()
 	first := accepted[0]
-	first.complete(c)
-	dv.want(first.delivery(peer.Completion))
-	dv.send(first.ack(peer.Completion))
-	c.want(first.receipt(peer.Completion))
-	// The refused one may be tried again with its id: it was not its fault.
-	refused.publish(c)
-	refused.deliver(dv, c)
-	again := m.deal()
-	c.send(again.message(peer.Request))
-	c.wantLimit(again, c.next("CAPACITY_EXCEEDED"), "CAPACITY_EXCEEDED")
+	first.complete(clientConn)
+	deviceConn.want(first.delivery(peer.Completion))
+	deviceConn.send(first.ack(peer.Completion))
+	clientConn.want(first.receipt(peer.Completion))
+	// The refused request may be retried with the same id.
+	refused.publish(clientConn)
+	refused.deliver(deviceConn, clientConn)
+	again := client.newExchange()
+	clientConn.send(again.message(peer.Request))
+	clientConn.wantLimit(again, clientConn.next("CAPACITY_EXCEEDED"), "CAPACITY_EXCEEDED")
 }
 
 // A flood of frames ends with 1013, or is answered with RATE_LIMITED.
 func limitFrames(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
 	for range 300 {
-		if c.conn.Send(soon(t), m.deal().resume()) != nil {
+		if clientConn.conn.Send(stepContext(t), client.newExchange().resume()) != nil {
 			break
 		}
 	}
 	for {
-		f, err := c.frame()
+		f, err := clientConn.frame()
 		if err != nil {
-			c.wantCode(err, 1013)
+			clientConn.wantCode(err, 1013)
 			break
 		}
 		if f.Type == peer.Inactive {
 			continue
 		}
 		if f.Type != peer.Error || f.Code != "RATE_LIMITED" || !f.Retryable || f.RetryAfter <= 0 {
-			t.Errorf("a flood is answered with %s", f)
+			t.Errorf("a flood is answered with %s, want RATE_LIMITED with a retry delay", f)
 		}
 		break
 	}
-	m.deal().whole(m.dial(), dv)
+	client.newExchange().runAllSteps(client.dial(), deviceConn)
 }

@@ -9,8 +9,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// payloads are about what the relay must not look at: bytes are bytes.
-var payloads = []story{
+// payloads lists the scenarios that check that the relay passes payloads on byte for byte.
+var payloads = []scenario{
 	{Name: "Payload_BytesUnchanged", Tell: payloadBytes},
 	{Name: "Payload_ThousandsOfNestedArrays", Tell: payloadNested},
 	{Name: "Payload_IsNotRead", Tell: payloadNotRead},
@@ -28,41 +28,41 @@ var values = map[string]string{
 }
 
 func payloadBytes(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
 	for what, value := range values {
-		x := m.deal()
+		x := client.newExchange()
 		for kind := range x.payloads {
 			x.payloads[kind] = raw(value)
 		}
-		x.publish(c)
-		if f := dv.next(what); keyOf(f) != keyOf(x.delivery(peer.Request)) {
+		x.publish(clientConn)
+		if f := deviceConn.next(what); keyOf(f) != keyOf(x.delivery(peer.Request)) {
 			t.Fatalf("%s: %q became %q", what, value, f.Payload)
 		}
-		dv.send(x.ack(peer.Request))
-		c.want(x.receipt(peer.Request))
-		x.answer(dv)
-		x.receive(c, dv)
-		x.complete(c)
-		x.finish(dv, c)
+		deviceConn.send(x.ack(peer.Request))
+		clientConn.want(x.receipt(peer.Request))
+		x.answer(deviceConn)
+		x.receive(clientConn, deviceConn)
+		x.complete(clientConn)
+		x.finish(deviceConn, clientConn)
 	}
-	// Payload first, last, and in between; what comes behind it is no part of it.
+	// The payload may be the first, the last or a middle member of the frame.
 	for _, form := range []string{
 		`{"payload":%[3]s,"kind":"request","request_id":%[2]q,"client_id":%[1]q,"type":"message"}`,
 		"  {\n\"type\" : \"message\" , \"payload\" : %[3]s , \"client_id\":%[1]q, \"kind\":\"request\",\"request_id\":%[2]q}\r\n",
 		`{"typ\u0065":"message","client_id":%[1]q,"request_id":%[2]q,"kind":"requ\u0065st","\u0070ayload":%[3]s}`,
 	} {
-		x := m.deal()
+		x := client.newExchange()
 		x.payloads[peer.Request] = raw(`{"a":[1, 2 ,{"b":"}"}]}`)
-		c.sendText(fmt.Sprintf(form, m.ID, x.id, x.payloads[peer.Request]))
-		c.want(x.ack(peer.Request))
-		x.deliver(dv, c)
+		clientConn.sendText(fmt.Sprintf(form, client.ID, x.id, x.payloads[peer.Request]))
+		clientConn.want(x.ack(peer.Request))
+		x.deliver(deviceConn, clientConn)
 	}
 }
 
-// A payload may be any JSON value. A relay that cannot take one that is nested so
-// deep says so and lives; one that takes it, delivers it.
+// A payload may be any JSON value. A relay must either deliver a deeply nested one, or reject it
+// and keep running.
 func payloadNested(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
 	nested := func(open, end string, depth int) json.RawMessage {
 		return raw(strings.Repeat(open, depth) + strings.Repeat(end, depth))
 	}
@@ -70,68 +70,68 @@ func payloadNested(t *testing.T, r *relay) {
 		"100 arrays": nested("[", "]", 100), "9,000 arrays": nested("[", "]", 9_000), "10,000 arrays": nested("[", "]", 10_000),
 		"10,000 objects": raw(strings.Repeat(`{"a":`, 10_000) + "1" + strings.Repeat("}", 10_000)),
 	} {
-		x := m.deal()
+		x := client.newExchange()
 		x.payloads[peer.Request] = payload
-		_ = c.conn.Send(soon(t), x.message(peer.Request))
-		f, err := c.frame()
+		_ = clientConn.conn.Send(stepContext(t), x.message(peer.Request))
+		f, err := clientConn.frame()
 		switch {
 		case err == nil && keyOf(f) == keyOf(x.ack(peer.Request)):
-			x.deliver(dv, c)
+			x.deliver(deviceConn, clientConn)
 			continue
 		case what == "100 arrays" || what == "9,000 arrays":
-			t.Fatalf("%s: refused with %s, %v", what, f, err)
+			t.Fatalf("%s: refused with %s, %v, want an ack", what, f, err)
 		case err == nil && (f.Type != peer.Error || f.Retryable):
-			t.Fatalf("%s: answered with %s", what, f)
+			t.Fatalf("%s: answered with %s, want an ack or a final error", what, f)
 		case err != nil:
-			c.wantCode(err, 1008)
+			clientConn.wantCode(err, 1008)
 		}
 		t.Logf("%s are refused", what)
-		c = m.dial()
-		c.send(x.resume())
-		c.want(x.inactive(""))
+		clientConn = client.dial()
+		clientConn.send(x.resume())
+		clientConn.want(x.inactive(""))
 	}
 	// 100,000 are as deep as a frame can carry.
-	deep := m.deal()
+	deep := client.newExchange()
 	deep.payloads[peer.Request] = nested("[", "]", 100_000)
-	e := m.dial()
+	e := client.dial()
 	e.sendText(string(deep.message(peer.Request).Encode()))
 	_, _ = e.frame()
-	m.deal().refused(t, m.dial(), dv, deep)
+	client.newExchange().deliverAfter(t, client.dial(), deviceConn, deep)
 }
 
-// refused goes all the way while another exchange may be stuck before it.
-func (x *deal) refused(t *testing.T, c, dv *end, before *deal) {
+// deliverAfter publishes and delivers x's request, and skips the request of before if that arrives.
+func (x *testExchange) deliverAfter(t *testing.T, clientConn, deviceConn *peerConn, before *testExchange) {
 	t.Helper()
-	dv.may = append(dv.may, before.delivery(peer.Request))
-	x.publish(c)
+	deviceConn.optional = append(deviceConn.optional, before.delivery(peer.Request))
+	x.publish(clientConn)
 	for {
-		f, err := dv.frame()
+		f, err := deviceConn.frame()
 		if err == nil && keyOf(f) == keyOf(x.delivery(peer.Request)) {
 			break
 		}
 		if err == nil || peer.CodeOf(err) >= 0 {
-			t.Fatalf("the device gets %s, %v", f, err)
+			t.Fatalf("the device gets %s, %v, want the request", f, err)
 		}
 		// The peer itself cannot read what is nested deeper than it was built for.
 	}
-	dv.send(x.ack(peer.Request))
-	c.want(x.receipt(peer.Request))
+	deviceConn.send(x.ack(peer.Request))
+	clientConn.want(x.receipt(peer.Request))
 }
 
-// What an application says in its payload is no business of the relay's.
+// The relay does not interpret a payload, even one that looks like a frame.
 func payloadNotRead(t *testing.T, r *relay) {
-	_, dv, m, c := r.couple(t)
-	other := m.h.pair(dv)
+	_, deviceConn, client, clientConn := r.connectedPair(t)
+	other := client.group.pair(deviceConn)
 	for _, text := range []string{
-		`{"type":"set_client_state","state":"revoked","client_id":"` + m.ID + `"}`,
+		`{"type":"set_client_state","state":"revoked","client_id":"` + client.ID + `"}`,
 		`{"error":{"code":-32000,"message":"denied"}}`, `{"method":"pair","params":{"client_token":"x"}}`,
 		`[{"type":"error","error":"CLIENT_INACTIVE","message":"no","retryable":false}]`,
 		`{"client_id":"` + other.ID + `","request_id":"` + newID() + `","kind":"response"}`,
 	} {
-		x := m.deal()
+		x := client.newExchange()
 		for kind := range x.payloads {
 			x.payloads[kind] = raw(text)
 		}
-		x.whole(c, dv)
+		x.runAllSteps(clientConn, deviceConn)
 	}
 }

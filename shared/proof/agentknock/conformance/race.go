@@ -8,8 +8,8 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// races are several that want the same at once.
-var races = []story{
+// races lists the scenarios in which several peers act at the same time.
+var races = []scenario{
 	{Name: "Race_TwoDevicesClaimOneAddress", Tell: raceAddress},
 	{Name: "Race_TwoClaimsOfOneDevice", Tell: raceClaim},
 	{Name: "Race_TwoAttemptsWithOneID", Tell: raceAttempt},
@@ -24,14 +24,14 @@ func raceAddress(t *testing.T, r *relay) {
 	for range 4 {
 		address := peer.NewAddress()
 		const n = 8
-		households := make([]*household, n)
+		households := make([]*deviceGroup, n)
 		for i := range households {
-			households[i] = r.household(t)
+			households[i] = r.newDeviceGroup(t)
 		}
 		errs := make([]error, n)
 		var wg sync.WaitGroup
 		for i, h := range households {
-			wg.Go(func() { errs[i] = h.device.SetAddress(soon(t), address) })
+			wg.Go(func() { errs[i] = h.device.SetAddress(stepContext(t), address) })
 		}
 		wg.Wait()
 		winner := -1
@@ -43,8 +43,8 @@ func raceAddress(t *testing.T, r *relay) {
 				winner = i
 				continue
 			}
-			if no := r.wantRefusal(t, "the second", err, true, 409); no.Code != "ADDRESS_ALREADY_CLAIMED" {
-				t.Errorf("the code is %s", no.Code)
+			if refusal := r.wantRefusal(t, "the second", err, true, 409); refusal.Code != "ADDRESS_ALREADY_CLAIMED" {
+				t.Errorf("the error code is %s, want ADDRESS_ALREADY_CLAIMED", refusal.Code)
 			}
 		}
 		if winner < 0 {
@@ -66,39 +66,39 @@ func raceClaim(t *testing.T, r *relay) {
 		for i := range devices {
 			devices[i] = r.newDevice(r.at)
 			devices[i].ID = id
-			wg.Go(func() { errs[i] = devices[i].Claim(soon(t)) })
+			wg.Go(func() { errs[i] = devices[i].Claim(stepContext(t)) })
 		}
 		wg.Wait()
 		won := 0
 		for i, err := range errs {
 			if err == nil {
 				won++
-				(&household{t: t, r: r, name: "winner", device: devices[i]}).open()
+				(&deviceGroup{t: t, r: r, name: "winner", device: devices[i]}).open()
 				continue
 			}
 			r.wantRefusal(t, "the second", err, true, 409)
 		}
 		if won != 1 {
-			t.Fatalf("%d devices have the id", won)
+			t.Fatalf("%d devices have the id, want 1", won)
 		}
 	}
 }
 
-// Two strangers with one id: the token of one of them is fixed.
+// Of several pairing attempts with one id and different tokens, exactly one is admitted.
 func raceAttempt(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
 	for range 10 {
-		m := h.newMember()
-		dv.mayGet(m.stateFrame("pending"))
-		tokens := []string{m.Token, h.newMember().Token, h.newMember().Token}
+		client := h.newClient()
+		deviceConn.mayGet(client.stateFrame("pending"))
+		tokens := []string{client.Token, h.newClient().Token, h.newClient().Token}
 		conns := make([]*peer.Conn, len(tokens))
 		errs := make([]error, len(tokens))
 		var wg sync.WaitGroup
 		for i, token := range tokens {
-			c := *m.Client
+			c := *client.Client
 			c.Token = token
-			wg.Go(func() { conns[i], errs[i] = c.DialPairing(soon(t), peer.Options{}) })
+			wg.Go(func() { conns[i], errs[i] = c.DialPairing(stepContext(t), peer.Options{}) })
 		}
 		wg.Wait()
 		won := 0
@@ -108,17 +108,17 @@ func raceAttempt(t *testing.T, r *relay) {
 				continue
 			}
 			won++
-			m.Token = tokens[i]
-			c := m.end(conns[i], nil)
-			c.barrier = peer.Frame{Type: peer.Resume, ClientID: m.ID, RequestID: m.ID}
-			x := m.pairing()
-			x.publish(c)
-			x.deliver(dv, c)
-			m.set(dv, "active")
-			m.dial().settle()
+			client.Token = tokens[i]
+			clientConn := client.wrapConn(conns[i], nil)
+			clientConn.barrier = peer.Frame{Type: peer.Resume, ClientID: client.ID, RequestID: client.ID}
+			x := client.pairing()
+			x.publish(clientConn)
+			x.deliver(deviceConn, clientConn)
+			client.setState(deviceConn, "active")
+			client.dial().wantNoMoreFrames()
 		}
 		if won != 1 {
-			t.Fatalf("%d attempts were admitted", won)
+			t.Fatalf("%d attempts were admitted, want 1", won)
 		}
 	}
 }
@@ -126,32 +126,32 @@ func raceAttempt(t *testing.T, r *relay) {
 // One request on many connections at once, with different payloads: one wins, all
 // are acknowledged, the device sees one.
 func raceRequest(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
 	for range 10 {
-		x := m.deal()
+		x := client.newExchange()
 		const n = 6
 		var wg sync.WaitGroup
-		ends := make([]*end, n)
+		ends := make([]*peerConn, n)
 		for i := range ends {
-			ends[i] = m.dial()
-			other := m.dealWith(x.id)
-			wg.Go(func() { _ = ends[i].conn.Send(soon(t), other.message(peer.Request)) })
+			ends[i] = client.dial()
+			other := client.exchangeWithID(x.id)
+			wg.Go(func() { _ = ends[i].conn.Send(stepContext(t), other.message(peer.Request)) })
 		}
 		wg.Wait()
 		for _, e := range ends {
 			e.want(x.ack(peer.Request))
 		}
-		f := dv.next("the request")
+		f := deviceConn.next("the request")
 		if f.Type != peer.Message || f.RequestID != x.id {
-			t.Fatalf("the device gets %s", f)
+			t.Fatalf("the device gets %s, want the request %s", f, x.id)
 		}
 		x.payloads[peer.Request] = f.Payload
-		dv.settle()
-		dv.drop()
-		dv = h.open(x.delivery(peer.Request)) // that one, and no other
-		dv.send(x.ack(peer.Request))
-		dv.settle()
-		c.wantState(x, "open", "delivered", "absent", "absent")
+		deviceConn.wantNoMoreFrames()
+		deviceConn.drop()
+		deviceConn = h.open(x.delivery(peer.Request)) // that one, and no other
+		deviceConn.send(x.ack(peer.Request))
+		deviceConn.wantNoMoreFrames()
+		clientConn.wantState(x, "open", "delivered", "absent", "absent")
 		for _, e := range ends {
 			e.drop()
 		}
@@ -160,71 +160,71 @@ func raceRequest(t *testing.T, r *relay) {
 
 // The device answers while the client gives up.
 func raceCompletion(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
+	h, deviceConn, client, clientConn := r.connectedPair(t)
 	for range 20 {
-		x := m.deal()
-		x.publish(c)
-		x.deliver(dv, c)
+		x := client.newExchange()
+		x.publish(clientConn)
+		x.deliver(deviceConn, clientConn)
 		var wg sync.WaitGroup
-		wg.Go(func() { _ = dv.conn.Send(soon(t), x.message(peer.Response)) })
-		wg.Go(func() { _ = c.conn.Send(soon(t), x.message(peer.Completion)) })
+		wg.Go(func() { _ = deviceConn.conn.Send(stepContext(t), x.message(peer.Response)) })
+		wg.Go(func() { _ = clientConn.conn.Send(stepContext(t), x.message(peer.Completion)) })
 		wg.Wait()
-		c.mayGet(x.delivery(peer.Response))
-		c.want(x.ack(peer.Completion))
-		dv.mayGet(x.ack(peer.Response), x.inactive(peer.Response), x.inactive(""))
-		dv.want(x.delivery(peer.Completion))
-		dv.send(x.ack(peer.Completion))
-		c.want(x.receipt(peer.Completion))
-		c.send(x.resume())
-		f := c.next("state")
+		clientConn.mayGet(x.delivery(peer.Response))
+		clientConn.want(x.ack(peer.Completion))
+		deviceConn.mayGet(x.ack(peer.Response), x.inactive(peer.Response), x.inactive(""))
+		deviceConn.want(x.delivery(peer.Completion))
+		deviceConn.send(x.ack(peer.Completion))
+		clientConn.want(x.receipt(peer.Completion))
+		clientConn.send(x.resume())
+		f := clientConn.next("state")
 		if f.Type != peer.State || f.Exchange != "settled" || f.Response == "accepted" || f.Response == "delivered" {
-			t.Fatalf("the state is %s", f)
+			t.Fatalf("the state is %s, want settled without a response", f)
 		}
 	}
-	dv.settle()
+	deviceConn.wantNoMoreFrames()
 	h.open()
 }
 
 // After client_state revoked, nothing of the client reaches the device any more, but
 // for what was in flight; and nothing waits for it.
 func raceRevoked(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
 	for range 10 {
-		m := h.pair(dv)
-		c := m.dial()
-		ctx := soon(t)
+		client := h.pair(deviceConn)
+		clientConn := client.dial()
+		ctx := stepContext(t)
 		go func() {
 			for range 100 {
-				if c.conn.Send(ctx, m.deal().message(peer.Request)) != nil {
+				if clientConn.conn.Send(ctx, client.newExchange().message(peer.Request)) != nil {
 					return
 				}
 			}
 		}()
-		dv.next("the first")
-		dv.send(peer.Frame{Type: peer.SetClientState, ClientID: m.ID, State: "revoked"})
-		for keyOf(dv.next("client_state")) != keyOf(m.stateFrame("revoked")) {
+		deviceConn.next("the first")
+		deviceConn.send(peer.Frame{Type: peer.SetClientState, ClientID: client.ID, State: "revoked"})
+		for keyOf(deviceConn.next("client_state")) != keyOf(client.stateFrame("revoked")) {
 		}
-		c.wantEnd(4003)
-		never := m.deal()
-		dv.send(never.resume())
-		for f := dv.next("inactive"); keyOf(f) != keyOf(never.inactive("")); f = dv.next("inactive") {
+		clientConn.wantEnd(4003)
+		never := client.newExchange()
+		deviceConn.send(never.resume())
+		for f := deviceConn.next("inactive"); keyOf(f) != keyOf(never.inactive("")); f = deviceConn.next("inactive") {
 			if !r.Processes || f.Type != peer.Message {
-				t.Fatalf("after the revocation the device gets %s", f)
+				t.Fatalf("after the revocation the device gets %s, want inactive", f)
 			}
 		}
-		dv = h.open()
+		deviceConn = h.open()
 	}
 }
 
 // The device comes and goes while requests come in: none is lost, each is accepted
 // once it has been acknowledged.
 func raceDevices(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
-	dv.close()
-	session := m.Start(t.Context(), peer.SessionOptions{})
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	deviceConn.close()
+	session := client.Start(t.Context(), peer.SessionOptions{})
 	defer session.Stop()
 	const n = 40
 	var exchanges []*peer.Exchange
@@ -233,7 +233,7 @@ func raceDevices(t *testing.T, r *relay) {
 		for range n {
 			x := session.Begin(newID(), r.payload("request"))
 			exchanges = append(exchanges, x)
-			if err := x.Accepted(soon(t)); err != nil {
+			if err := x.Accepted(stepContext(t)); err != nil {
 				done <- err
 				return
 			}
@@ -246,7 +246,7 @@ func raceDevices(t *testing.T, r *relay) {
 		for range 5 + i%9 {
 			f, err := e.frame()
 			if err != nil {
-				t.Fatalf("after %d of %d: %v", len(seen), n, err)
+				t.Fatalf("reading failed after %d of %d requests: %v", len(seen), n, err)
 			}
 			if f.Type == peer.Message {
 				seen[f.RequestID] = true
@@ -275,19 +275,19 @@ func raceDevices(t *testing.T, r *relay) {
 // connection is there a completion before its request, unless the device has
 // acknowledged that.
 func raceOrder(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
-	dv.close()
-	conn, err := m.Dial(soon(t), peer.Options{OnFrame: func(peer.Frame) {}})
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	deviceConn.close()
+	conn, err := client.Dial(stepContext(t), peer.Options{OnFrame: func(peer.Frame) {}})
 	must(t, err)
 	defer conn.Drop()
 	const n = 60
-	var all []*deal
+	var all []*testExchange
 	for range n {
-		all = append(all, m.deal())
+		all = append(all, client.newExchange())
 	}
-	ctx := soon(t)
+	ctx := stepContext(t)
 	sent := make(chan error, 1)
 	go func() {
 		for _, x := range all {
@@ -300,7 +300,8 @@ func raceOrder(t *testing.T, r *relay) {
 		}
 		sent <- nil
 	}()
-	acked, done := make(map[string]bool), make(map[string]bool)
+	acked := make(map[string]bool)
+	done := make(map[string]bool)
 	for i := 0; len(done) < n; i++ {
 		e := h.dial()
 		here := make(map[string]bool)
@@ -308,7 +309,7 @@ func raceOrder(t *testing.T, r *relay) {
 		for range 3 + i%23 {
 			f, err := e.frame()
 			if err != nil {
-				t.Fatalf("connection %d, with %d of %d done: %v; it has had %v; %s", i, len(done), n, err, came, m.remains(all, done))
+				t.Fatalf("connection %d, with %d of %d done: %v; it has had %v; %s", i, len(done), n, err, came, client.remains(all, done))
 			}
 			came = append(came, f.Type+f.Kind)
 			if f.Type == peer.Message {
@@ -326,7 +327,7 @@ func raceOrder(t *testing.T, r *relay) {
 					acked[f.RequestID] = acked[f.RequestID] || f.Kind == peer.Request
 				}
 			}
-			if len(done) == n || f.Type == peer.CaughtUp && (i%2 == 0 || i%3 == 0) {
+			if len(done) == n || (f.Type == peer.CaughtUp && (i%2 == 0 || i%3 == 0)) {
 				break
 			}
 		}
@@ -336,10 +337,10 @@ func raceOrder(t *testing.T, r *relay) {
 }
 
 // remains is what the relay says about the first exchange that is not done.
-func (m *member) remains(all []*deal, done map[string]bool) string {
+func (client *testClient) remains(all []*testExchange, done map[string]bool) string {
 	for i, x := range all {
 		if !done[x.id] {
-			return fmt.Sprintf("number %d is %s", i, m.autopsy(soon(m.h.t), x))
+			return fmt.Sprintf("number %d is %s", i, client.describeState(stepContext(client.group.t), x))
 		}
 	}
 	return "nothing remains"

@@ -11,11 +11,11 @@ import (
 	"blindpost/shared/proof/tcpproxy"
 )
 
-// patience is how long a peer waits for what has to come. It is never waited for in
+// stepTimeout is how long a peer waits for what has to come. It is never waited for in
 // full unless a test fails.
-const patience = 20 * time.Second
+const stepTimeout = 20 * time.Second
 
-// relay is the target as the stories see it.
+// relay is the target as the scenarios see it.
 type relay struct {
 	Target
 	at      *peer.Relay
@@ -23,7 +23,7 @@ type relay struct {
 	serial  atomic.Int64
 }
 
-// newRelay looks at what the relay has logged when t is over.
+// newRelay wraps a target. When t ends, it searches the relay's log for secrets.
 func newRelay(t *testing.T, target Target) *relay {
 	r := &relay{Target: target, secrets: suite.NewSecrets()}
 	r.at = r.over(nil)
@@ -33,7 +33,7 @@ func newRelay(t *testing.T, target Target) *relay {
 	return r
 }
 
-// over is the way to the relay, through a proxy if there is one.
+// over returns the settings for dialing the relay, through the proxy x unless that is nil.
 func (r *relay) over(x *tcpproxy.Proxy) *peer.Relay {
 	at := &peer.Relay{URL: r.URL, HTTP: r.HTTP, TLS: r.TLS, Locate: r.Locate, Inbox: peer.Published}
 	if x != nil {
@@ -45,24 +45,24 @@ func (r *relay) over(x *tcpproxy.Proxy) *peer.Relay {
 // address is the relay's host and port.
 func (r *relay) address() string { return suite.Address(r.URL) }
 
-// proxy is a stretch of network in front of the relay that can fail.
+// proxy starts a TCP proxy in front of the relay, with which a test can break the network.
 func (r *relay) proxy(t *testing.T) *tcpproxy.Proxy {
 	t.Helper()
 	return tcpproxy.New(t, r.address())
 }
 
-// soon is the time that one step has.
-func soon(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
+// stepContext returns a context that expires after stepTimeout.
+func stepContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// newID makes an id of now.
+// newID returns an id with the current time.
 func newID() string { return peer.NewID(time.Now()) }
 
 // eventually waits for something that no peer is told about.
 func eventually(t *testing.T, what string, happened func() bool) {
 	t.Helper()
-	suite.Eventually(t, patience, what, happened)
+	suite.Eventually(t, stepTimeout, what, happened)
 }

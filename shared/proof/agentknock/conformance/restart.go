@@ -8,39 +8,39 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// restarts are about what an acknowledgement is worth.
-var restarts = []story{
-	{Name: "Restart_StateIsKept", Tell: restartState, Own: &roomy, Needs: restart},
-	{Name: "Kill_AckMeansStored", Tell: killStored, Own: &roomy, Needs: kill},
-	{Name: "Kill_InTheMiddleOfABurst", Tell: killBurst, Own: &roomy, Needs: kill},
-	{Name: "Kill_WhatHTTPHasAnsweredHolds", Tell: killHTTP, Own: &roomy, Needs: kill},
-	{Name: "Kill_PeersAtWork", Tell: killWorking, Own: &roomy, Needs: kill},
+// restarts lists the scenarios that check that acknowledged state survives a restart or a kill.
+var restarts = []scenario{
+	{Name: "Restart_StateIsKept", Tell: restartState, Own: &highLimits, Needs: restart},
+	{Name: "Kill_AckMeansStored", Tell: killStored, Own: &highLimits, Needs: kill},
+	{Name: "Kill_InTheMiddleOfABurst", Tell: killBurst, Own: &highLimits, Needs: kill},
+	{Name: "Kill_WhatHTTPHasAnsweredHolds", Tell: killHTTP, Own: &highLimits, Needs: kill},
+	{Name: "Kill_PeersAtWork", Tell: killWorking, Own: &highLimits, Needs: kill},
 }
 
-// A restart forgets nothing, and says goodbye in a way to come back from.
+// A restart loses nothing, and closes connections with a code that invites a reconnect.
 func restartState(t *testing.T, r *relay) {
-	h, dv, m, c := r.couple(t)
-	pending, pc, px := h.introduce(dv)
-	x, y := m.deal(), m.deal()
-	x.publish(c)
-	x.deliver(dv, c)
-	y.publish(c)
-	dv.want(y.delivery(peer.Request))
+	h, deviceConn, client, clientConn := r.connectedPair(t)
+	pending, pc, px := h.startPairing(deviceConn)
+	x, y := client.newExchange(), client.newExchange()
+	x.publish(clientConn)
+	x.deliver(deviceConn, clientConn)
+	y.publish(clientConn)
+	deviceConn.want(y.delivery(peer.Request))
 	r.Restart(t)
-	for _, e := range []*end{dv, c, pc} {
+	for _, e := range []*peerConn{deviceConn, clientConn, pc} {
 		e.wantEnd(1001, 1012)
 	}
-	dv = h.open(y.delivery(peer.Request))
-	c = m.dial()
-	c.wantState(x, "open", "delivered", "absent", "absent")
-	x.answer(dv)
-	x.receive(c, dv)
-	r.refuses(t, "a pending client", peer.ClientRole, pending.Path(), pending.Token, 403)
+	deviceConn = h.open(y.delivery(peer.Request))
+	clientConn = client.dial()
+	clientConn.wantState(x, "open", "delivered", "absent", "absent")
+	x.answer(deviceConn)
+	x.receive(clientConn, deviceConn)
+	r.wantDialRefused(t, "a pending client", peer.ClientRole, pending.Path(), pending.Token, 403)
 	pc = pending.dialPairing()
 	pc.wantState(px, "open", "delivered", "absent", "absent")
-	m.set(dv, "suspended")
+	client.setState(deviceConn, "suspended")
 	r.Restart(t)
-	r.refuses(t, "a suspended client", peer.ClientRole, m.Path(), m.Token, 403)
+	r.wantDialRefused(t, "a suspended client", peer.ClientRole, client.Path(), client.Token, 403)
 	h.fid = ""
 	h.registerPush()
 	r.Restart(t)
@@ -49,68 +49,68 @@ func restartState(t *testing.T, r *relay) {
 
 // kill -9 right after each acknowledgement of an exchange.
 func killStored(t *testing.T, r *relay) {
-	h, m, _, x := r.waiting(t)
+	h, client, _, x := r.waitingRequest(t)
 	r.Kill(t)
 
-	dv := h.open(x.delivery(peer.Request))
-	dv.send(x.ack(peer.Request))
-	dv.settle() // its ack was handled
+	deviceConn := h.open(x.delivery(peer.Request))
+	deviceConn.send(x.ack(peer.Request))
+	deviceConn.wantNoMoreFrames() // its ack was handled
 	r.Kill(t)
 
-	dv = h.open() // not again
-	c := m.dial()
-	c.wantState(x, "open", "delivered", "absent", "absent")
-	x.answer(dv)
+	deviceConn = h.open() // the request is not delivered again
+	clientConn := client.dial()
+	clientConn.wantState(x, "open", "delivered", "absent", "absent")
+	x.answer(deviceConn)
 	r.Kill(t)
 
-	c = m.dial()
-	c.wantState(x, "open", "delivered", "accepted", "absent")
-	c.want(x.delivery(peer.Response))
-	c.send(x.ack(peer.Response))
-	c.settle()
+	clientConn = client.dial()
+	clientConn.wantState(x, "open", "delivered", "accepted", "absent")
+	clientConn.want(x.delivery(peer.Response))
+	clientConn.send(x.ack(peer.Response))
+	clientConn.wantNoMoreFrames()
 	r.Kill(t)
 
-	c = m.dial()
-	c.wantState(x, "open", "delivered", "delivered", "absent")
-	x.complete(c)
+	clientConn = client.dial()
+	clientConn.wantState(x, "open", "delivered", "delivered", "absent")
+	x.complete(clientConn)
 	r.Kill(t)
 
-	dv = h.open(x.delivery(peer.Completion))
-	m.set(dv, "suspended")
+	deviceConn = h.open(x.delivery(peer.Completion))
+	client.setState(deviceConn, "suspended")
 	r.Kill(t)
 
-	r.refuses(t, "a suspended client", peer.ClientRole, m.Path(), m.Token, 403)
-	dv = h.open(x.delivery(peer.Completion))
-	m.set(dv, "revoked")
+	r.wantDialRefused(t, "a suspended client", peer.ClientRole, client.Path(), client.Token, 403)
+	deviceConn = h.open(x.delivery(peer.Completion))
+	client.setState(deviceConn, "revoked")
 	r.Kill(t)
 
-	r.refuses(t, "a revoked client", peer.ClientRole, m.Path(), m.Token, 401, 403, 404)
+	r.wantDialRefused(t, "a revoked client", peer.ClientRole, client.Path(), client.Token, 401, 403, 404)
 	h.open()
 }
 
 // Several clients write, the relay dies: every request that was acknowledged is
 // there, in the order of each client.
 func killBurst(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	var clients []*member
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	var clients []*testClient
 	for range 4 {
-		clients = append(clients, h.pair(dv))
+		clients = append(clients, h.pair(deviceConn))
 	}
-	dv.close()
+	deviceConn.close()
 	for range 3 {
 		acked := make([][]string, len(clients))
 		var count atomic.Int64
 		var wg sync.WaitGroup
-		for i, m := range clients {
-			c := m.dial()
+		for i, client := range clients {
+			clientConn := client.dial()
 			wg.Go(func() {
 				for {
-					x := m.deal()
-					if c.conn.Send(soon(t), x.message(peer.Request)) != nil {
+					x := client.newExchange()
+					if clientConn.conn.Send(stepContext(t), x.message(peer.Request)) != nil {
 						return
 					}
-					f, err := c.frame()
+					f, err := clientConn.frame()
 					if err != nil || f.Type != peer.Ack {
 						return
 					}
@@ -123,65 +123,65 @@ func killBurst(t *testing.T, r *relay) {
 		r.Kill(t)
 		wg.Wait()
 
-		dv = h.dial()
+		deviceConn = h.dial()
 		got := make(map[string][]string)
-		for f := dv.next("a request"); f.Type != peer.CaughtUp; f = dv.next("a request") {
+		for f := deviceConn.next("a request"); f.Type != peer.CaughtUp; f = deviceConn.next("a request") {
 			if f.Type == peer.Message {
 				got[f.ClientID] = append(got[f.ClientID], f.RequestID)
-				dv.send(peer.Frame{Type: peer.Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
+				deviceConn.send(peer.Frame{Type: peer.Ack, ClientID: f.ClientID, RequestID: f.RequestID, Kind: f.Kind})
 			}
 		}
-		for i, m := range clients {
-			came := got[m.ID]
+		for i, client := range clients {
+			came := got[client.ID]
 			for j, id := range acked[i] {
 				if j >= len(came) || came[j] != id {
-					t.Fatalf("%s: request %d of %d was acknowledged and is lost, or out of order", m.name, j, len(acked[i]))
+					t.Fatalf("%s: request %d of %d was acknowledged and is lost, or out of order", client.name, j, len(acked[i]))
 				}
 			}
 		}
 		t.Logf("%d requests were acknowledged before the kill", count.Load())
-		dv.settle()
-		dv.close()
+		deviceConn.wantNoMoreFrames()
+		deviceConn.close()
 	}
 }
 
-// What an endpoint has answered holds.
+// A change that an HTTP endpoint has confirmed survives a kill.
 func killHTTP(t *testing.T, r *relay) {
 	d := r.newDevice(r.at)
-	must(t, d.Claim(soon(t)))
+	must(t, d.Claim(stepContext(t)))
 	r.Kill(t)
-	h := &household{t: t, r: r, name: "device", device: d, address: peer.NewAddress()}
+	h := &deviceGroup{t: t, r: r, name: "device", device: d, address: peer.NewAddress()}
 	h.open()
-	must(t, d.SetAddress(soon(t), h.address))
+	must(t, d.SetAddress(stepContext(t), h.address))
 	r.Kill(t)
-	must(t, d.SetPairing(soon(t), true))
+	must(t, d.SetPairing(stepContext(t), true))
 	r.Kill(t)
-	m := h.newMember()
-	m.dialPairing() // admitted: its token is fixed
+	client := h.newClient()
+	client.dialPairing() // admitted: its token is fixed
 	r.Kill(t)
-	r.refuses(t, "the attempt with another token", peer.ClientRole, m.PairingPath(), peer.NewToken(), 401, 409)
-	m.dialPairing()
+	r.wantDialRefused(t, "the attempt with another token", peer.ClientRole, client.PairingPath(), peer.NewToken(), 401, 409)
+	client.dialPairing()
 	h.registerPush()
 	r.Kill(t)
 	h.dial().want(peer.Frame{Type: peer.PushRegistration, State: "registered"})
-	must(t, d.SetPairing(soon(t), false))
+	must(t, d.SetPairing(stepContext(t), false))
 	r.Kill(t)
-	late := h.newMember()
-	r.refuses(t, "a pairing", peer.ClientRole, late.PairingPath(), late.Token, 403)
-	must(t, d.Delete(soon(t)))
+	late := h.newClient()
+	r.wantDialRefused(t, "a pairing", peer.ClientRole, late.PairingPath(), late.Token, 403)
+	must(t, d.Delete(stepContext(t)))
 	r.Kill(t)
-	r.refuses(t, "a deleted device", peer.DeviceRole, d.Path(), d.Token, 404)
-	other := r.household(t)
-	must(t, other.device.SetAddress(soon(t), h.address))
+	r.wantDialRefused(t, "a deleted device", peer.DeviceRole, d.Path(), d.Token, 404)
+	other := r.newDeviceGroup(t)
+	must(t, other.device.SetAddress(stepContext(t), h.address))
 }
 
 // Peers that keep to the rules get their exchanges through while the relay dies
 // again and again.
 func killWorking(t *testing.T, r *relay) {
-	h := r.household(t)
-	dv := h.open()
-	m := h.pair(dv)
-	dv.close()
+	h := r.newDeviceGroup(t)
+	deviceConn := h.open()
+	client := h.pair(deviceConn)
+	deviceConn.close()
 	type answer struct {
 		client, request string
 	}
@@ -198,7 +198,7 @@ func killWorking(t *testing.T, r *relay) {
 		}
 	}()
 	defer close(asked)
-	session := m.Start(t.Context(), peer.SessionOptions{})
+	session := client.Start(t.Context(), peer.SessionOptions{})
 	defer session.Stop()
 	var wg sync.WaitGroup
 	var through atomic.Int64
@@ -212,12 +212,12 @@ func killWorking(t *testing.T, r *relay) {
 				default:
 				}
 				x := session.Begin(newID(), r.payload("request"))
-				payload, err := x.Response(soon(t))
+				payload, err := x.Response(stepContext(t))
 				if err == nil && string(payload) != `"`+x.ID()+`"` {
-					t.Errorf("the response is another's")
+					t.Errorf("the client got the response of another exchange")
 				}
 				if err == nil {
-					err = x.Complete(soon(t), raw("null"))
+					err = x.Complete(stepContext(t), raw("null"))
 				}
 				if err != nil {
 					t.Errorf("an exchange failed: %v", err)

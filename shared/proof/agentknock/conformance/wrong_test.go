@@ -6,7 +6,7 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// What a wake may look like, and what not.
+// isWake accepts a bare wake in any envelope, and nothing else.
 func TestWakesAreKnown(t *testing.T) {
 	for payload, ok := range map[string]bool{
 		`{"data":{"type":"wake"}}`:                                        true,
@@ -20,38 +20,37 @@ func TestWakesAreKnown(t *testing.T) {
 		`{}`: false, ``: false, `"wake"`: false,
 	} {
 		if isWake([]byte(payload)) != ok {
-			t.Errorf("%s", payload)
+			t.Errorf("isWake(%s) = %v, want %v", payload, !ok, ok)
 		}
 	}
 }
 
-// The stories' wrong ids are wrong, and their malformed frames are no frames that a
-// relay could take for good by its specification.
+// The ids and frames that the scenarios use as invalid input really are invalid.
 func TestWrongIsWrong(t *testing.T) {
 	for what, id := range wrongIDs() {
 		if peer.IsID(id) {
-			t.Errorf("%s is an id", what)
+			t.Errorf("IsID accepts the invalid id %q", what)
 		}
 	}
 	for what, text := range malformed(newID(), newID()) {
 		for _, role := range []peer.Role{peer.ClientRole, peer.DeviceRole} {
 			if f, err := peer.Decode([]byte(text), role); err == nil {
-				t.Errorf("%s is a frame to a %s: %s", what, role, f)
+				t.Errorf("Decode accepts the malformed frame %q for a %s: %s", what, role, f)
 			}
 		}
 	}
 }
 
-// Every story has a name of its own.
+// Every scenario has a name of its own.
 func TestStoriesHaveNames(t *testing.T) {
 	seen := make(map[string]bool)
-	for _, s := range stories() {
+	for _, s := range scenarios() {
 		if s.Name == "" || s.Tell == nil || seen[s.Name] {
-			t.Errorf("story %q", s.Name)
+			t.Errorf("scenario %q must have a unique name and a function", s.Name)
 		}
 		seen[s.Name] = true
 	}
 	if len(seen) < 100 {
-		t.Errorf("there are %d stories", len(seen))
+		t.Errorf("there are %d scenarios, want at least 100", len(seen))
 	}
 }

@@ -11,9 +11,9 @@ import (
 	peer "blindpost/shared/client/agentknock"
 )
 
-// end is one end of one connection, as a story has it. Its methods fail the test and
-// may be called only by the test's own goroutine.
-type end struct {
+// peerConn is the test's side of one connection, as a client or as a device. Its methods fail the
+// test and may be called only by the test's own goroutine.
+type peerConn struct {
 	t    *testing.T
 	r    *relay
 	name string
@@ -21,15 +21,14 @@ type end struct {
 	conn *peer.Conn
 	// seen are frames that may come again.
 	seen map[string]bool
-	// may are frames that may come, or not.
-	may []peer.Frame
-	// barrier is the exchange that settle asks for; one that has never been if its id is
-	// "".
+	// optional lists frames that the relay may send. They are skipped.
+	optional []peer.Frame
+	// barrier is the resume that wantNoMoreFrames sends. If it has no request id, a fresh one is used.
 	barrier peer.Frame
 }
 
-func (r *relay) newEnd(t *testing.T, name string, role peer.Role, conn *peer.Conn) *end {
-	e := &end{t: t, r: r, name: name, role: role, conn: conn, seen: make(map[string]bool)}
+func (r *relay) newPeerConn(t *testing.T, name string, role peer.Role, conn *peer.Conn) *peerConn {
+	e := &peerConn{t: t, r: r, name: name, role: role, conn: conn, seen: make(map[string]bool)}
 	t.Cleanup(func() {
 		if waiting := conn.Waiting(); t.Failed() && len(waiting) > 0 {
 			t.Logf("%s has unread:\n\t%s", name, strings.Join(waiting[:min(5, len(waiting))], "\n\t"))
@@ -40,23 +39,23 @@ func (r *relay) newEnd(t *testing.T, name string, role peer.Role, conn *peer.Con
 }
 
 // send sends a frame.
-func (e *end) send(fs ...peer.Frame) {
+func (e *peerConn) send(fs ...peer.Frame) {
 	e.t.Helper()
 	for _, f := range fs {
-		if err := e.conn.Send(soon(e.t), f); err != nil {
-			e.t.Fatalf("%s: %s: %v", e.name, f, err)
+		if err := e.conn.Send(stepContext(e.t), f); err != nil {
+			e.t.Fatalf("%s failed to send %s: %v", e.name, f, err)
 		}
 	}
 }
 
 // sendText sends any text. The relay may hang up in the middle of it, so an error is
-// no failure: the story goes on to say what the relay answers.
-func (e *end) sendText(text string) { _ = e.conn.SendText(soon(e.t), []byte(text)) }
+// no failure: the scenario goes on to say what the relay answers.
+func (e *peerConn) sendText(text string) { _ = e.conn.SendText(stepContext(e.t), []byte(text)) }
 
 // keyOf tells frames apart.
 func keyOf(f peer.Frame) string { return string(f.Encode()) }
 
-func (e *end) repeats(f peer.Frame) bool {
+func (e *peerConn) repeats(f peer.Frame) bool {
 	switch f.Type {
 	case peer.Message, peer.Ack, peer.Receipt, peer.ClientState:
 		return e.seen[keyOf(f)]
@@ -64,16 +63,16 @@ func (e *end) repeats(f peer.Frame) bool {
 	return false
 }
 
-// frame takes the next frame that is news.
-func (e *end) frame() (peer.Frame, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// frame returns the next frame that is neither a repeat nor optional.
+func (e *peerConn) frame() (peer.Frame, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	for {
 		f, err := e.conn.Next(ctx)
 		if err != nil {
 			return f, err
 		}
-		optional := slices.ContainsFunc(e.may, func(m peer.Frame) bool { return keyOf(m) == keyOf(f) })
+		optional := slices.ContainsFunc(e.optional, func(m peer.Frame) bool { return keyOf(m) == keyOf(f) })
 		if !e.repeats(f) && !optional {
 			e.seen[keyOf(f)] = true
 			return f, nil
@@ -81,14 +80,14 @@ func (e *end) frame() (peer.Frame, error) {
 	}
 }
 
-// seeAgain makes the end see frames again that it has seen.
-func (e *end) seeAgain() { clear(e.seen) }
+// forgetSeen clears the record of received frames, so that their repeats are not skipped.
+func (e *peerConn) forgetSeen() { clear(e.seen) }
 
 // mayGet allows frames that the specification leaves open.
-func (e *end) mayGet(fs ...peer.Frame) { e.may = append(e.may, fs...) }
+func (e *peerConn) mayGet(fs ...peer.Frame) { e.optional = append(e.optional, fs...) }
 
 // next takes the next frame, which has to be there.
-func (e *end) next(what string) peer.Frame {
+func (e *peerConn) next(what string) peer.Frame {
 	e.t.Helper()
 	f, err := e.frame()
 	if err != nil {
@@ -98,12 +97,12 @@ func (e *end) next(what string) peer.Frame {
 }
 
 // want wants exactly these frames, in this order.
-func (e *end) want(fs ...peer.Frame) {
+func (e *peerConn) want(fs ...peer.Frame) {
 	e.t.Helper()
 	for _, want := range fs {
 		got := e.next(want.String())
 		if want.Type == peer.Error {
-			e.wantReport(want, got)
+			e.wantError(want, got)
 			continue
 		}
 		if e.r.Processes && ackBefore(want, got) {
@@ -115,17 +114,17 @@ func (e *end) want(fs ...peer.Frame) {
 	}
 }
 
-// ackBefore reports whether a frame is the ack that goes before the receipt that is
-// wanted. Of several processes one does not know whether another has sent it, perhaps
-// on an earlier socket, and says it again.
+// ackBefore reports whether a frame is the ack that goes before the receipt that is wanted. A
+// process cannot know whether another one has sent the ack, perhaps on an earlier socket, so it
+// repeats it.
 func ackBefore(want, got peer.Frame) bool {
 	return want.Type == peer.Receipt && got.Type == peer.Ack &&
 		got.ClientID == want.ClientID && got.RequestID == want.RequestID && got.Kind == want.Kind
 }
 
-// wantReport compares what a peer may rely on in an error: all but the text, and the
+// wantError compares what a peer may rely on in an error: all but the text, and the
 // code only if it is named.
-func (e *end) wantReport(want, got peer.Frame) {
+func (e *peerConn) wantError(want, got peer.Frame) {
 	e.t.Helper()
 	if got.Type != peer.Error || got.ClientID != want.ClientID || got.RequestID != want.RequestID || got.Retryable != want.Retryable ||
 		(want.Code != "" && got.Code != want.Code) {
@@ -133,13 +132,13 @@ func (e *end) wantReport(want, got peer.Frame) {
 	}
 }
 
-// settle is the barrier: the relay has handled what this end sent, and has sent it
-// nothing that the story has not asked for yet.
-func (e *end) settle() {
+// wantNoMoreFrames is a barrier. It checks that the relay has handled all that this peer sent, and
+// has sent no frame that the scenario has not read.
+func (e *peerConn) wantNoMoreFrames() {
 	e.t.Helper()
 	if e.barrier.RequestID != "" {
 		e.send(e.barrier)
-		if f := e.next("state"); f.Type != peer.State && f.Type != peer.Inactive || f.RequestID != e.barrier.RequestID {
+		if f := e.next("state"); (f.Type != peer.State && f.Type != peer.Inactive) || f.RequestID != e.barrier.RequestID {
 			e.t.Fatalf("%s wants nothing but the answer to its resume, gets %s", e.name, f)
 		}
 		return
@@ -153,21 +152,21 @@ func (e *end) settle() {
 	e.want(never)
 }
 
-// wantClosed wants the relay to have closed the connection, nothing before that, and
-// on a front with close codes, one of these codes (any if none is named).
-func (e *end) wantClosed(codes ...int) {
+// wantClosed expects the relay to close the connection without sending another frame. On a front
+// with close codes, the code must be one of codes, if any are given.
+func (e *peerConn) wantClosed(codes ...int) {
 	e.t.Helper()
 	f, err := e.frame()
 	switch {
 	case err == nil:
-		e.t.Fatalf("%s wants to be hung up on, gets %s", e.name, f)
+		e.t.Fatalf("%s wants the connection to close, gets %s", e.name, f)
 	case !errors.Is(err, peer.ErrClosed):
-		e.t.Fatalf("%s wants to be hung up on: %v", e.name, err)
+		e.t.Fatalf("%s wants the connection to close: %v", e.name, err)
 	}
 	e.wantCode(err, codes...)
 }
 
-func (e *end) wantCode(err error, codes ...int) {
+func (e *peerConn) wantCode(err error, codes ...int) {
 	e.t.Helper()
 	if !e.r.CloseCodes {
 		return
@@ -177,12 +176,12 @@ func (e *end) wantCode(err error, codes ...int) {
 		e.t.Fatalf("%s wants close code %v, gets %v", e.name, codes, err)
 	}
 	if what := e.r.secrets.In([]byte(err.Error())); what != "" {
-		e.t.Fatalf("%s: the close reason tells %s", e.name, what)
+		e.t.Fatalf("%s: the close reason leaks %s", e.name, what)
 	}
 }
 
 // wantEnd wants the end of the connection, whatever comes before it.
-func (e *end) wantEnd(codes ...int) {
+func (e *peerConn) wantEnd(codes ...int) {
 	e.t.Helper()
 	for {
 		_, err := e.frame()
@@ -197,10 +196,9 @@ func (e *end) wantEnd(codes ...int) {
 	}
 }
 
-// wantRejected wants a frame to be rejected: an error that is no use to retry, or the
-// close code for an invalid frame, or both. It reports whether the connection is
-// over.
-func (e *end) wantRejected(what string) (over bool) {
+// wantRejected wants a frame to be rejected: an error that is not retryable, or the close code for
+// an invalid frame, or both. It reports whether the connection is over.
+func (e *peerConn) wantRejected(what string) (over bool) {
 	e.t.Helper()
 	f, err := e.frame()
 	switch {
@@ -213,10 +211,10 @@ func (e *end) wantRejected(what string) (over bool) {
 		e.t.Fatalf("%s wants %s to be rejected, gets %s", e.name, what, f)
 	}
 	if found := e.r.secrets.In([]byte(f.Text)); found != "" {
-		e.t.Errorf("%s: the error tells %s", e.name, found)
+		e.t.Errorf("%s: the error leaks %s", e.name, found)
 	}
-	// If it is going to hang up, it does so before it answers the next frame.
-	_ = e.conn.Send(soon(e.t), peer.Frame{Type: peer.Resume, ClientID: e.clientID(), RequestID: newID()})
+	// If the relay closes the connection, it does so before it answers the next frame.
+	_ = e.conn.Send(stepContext(e.t), peer.Frame{Type: peer.Resume, ClientID: e.clientID(), RequestID: newID()})
 	_, err = e.frame()
 	switch {
 	case errors.Is(err, peer.ErrClosed):
@@ -228,16 +226,16 @@ func (e *end) wantRejected(what string) (over bool) {
 	return false
 }
 
-func (e *end) clientID() string {
+func (e *peerConn) clientID() string {
 	if e.barrier.ClientID != "" {
 		return e.barrier.ClientID
 	}
 	return newID()
 }
 
-// close says goodbye, drop does not.
-func (e *end) close() { e.conn.Close() }
-func (e *end) drop()  { e.conn.Drop() }
+// close sends a close frame first. drop does not.
+func (e *peerConn) close() { e.conn.Close() }
+func (e *peerConn) drop()  { e.conn.Drop() }
 
 // raw is any JSON text as payload.
 func raw(text string) json.RawMessage { return json.RawMessage(text) }
