@@ -32,8 +32,8 @@ func TestAelosConformanceBinary(t *testing.T) {
 	})
 }
 
-// oursAelos is what our own front can do.
-func oursAelos(r *rig.Relay) conformance.Target {
+// standaloneTarget describes r, and the capabilities of our own WebSocket server, to the suite.
+func standaloneTarget(r *rig.Relay) conformance.Target {
 	return conformance.Target{
 		URL:        "wss://" + r.Address + aelos.Path,
 		TLS:        r.TLS(),
@@ -52,12 +52,16 @@ func aelosLimits(o conformance.Settings) standalone.Limits {
 	l := standalone.DefaultLimits()
 	l.Aelos.Leeway = 0
 	if o.PingInterval != 0 {
-		l.Aelos.PingEvery, l.Aelos.IdleAfter = o.PingInterval, o.IdleTimeout
+		l.Aelos.PingEvery = o.PingInterval
+		l.Aelos.IdleAfter = o.IdleTimeout
 	}
 	if o.Plenty {
 		l.Relay.ConnectionsPerIP = 0
-		l.Aelos.BoatFrames, l.Aelos.ViewerFrames, l.Aelos.Commands = 0, 0, 0
-		l.Aelos.CommandBytes, l.Aelos.Handshakes = 0, 0
+		l.Aelos.BoatFrames = 0
+		l.Aelos.ViewerFrames = 0
+		l.Aelos.Commands = 0
+		l.Aelos.CommandBytes = 0
+		l.Aelos.Handshakes = 0
 	}
 	return l
 }
@@ -70,7 +74,7 @@ func openAelosInProcess(t *testing.T, o conformance.Settings) conformance.Target
 		},
 	}
 	cfg.Transport.WriteTimeout = o.WriteTimeout
-	target := oursAelos(rig.InProcess(t, cfg))
+	target := standaloneTarget(rig.InProcess(t, cfg))
 	target.Lacks = []string{"Vanish_AnEndThatIsNeverTold", "Kill_EverybodyComesBack"}
 	return target
 }
@@ -99,7 +103,7 @@ func openAelosBinary(t *testing.T, binary string, o conformance.Settings) confor
 		flags = append(flags, "--write-timeout", o.WriteTimeout.String())
 	}
 	r := rig.Binary(t, binary, flags...)
-	target := oursAelos(r)
+	target := standaloneTarget(r)
 	target.Lacks = []string{"Vanish_AnEndThatIsNeverTold"}
 	target.Kill = r.Kill
 	return target

@@ -1,5 +1,5 @@
-// Package stories tells what the whole relay does for Aelos, in one process: the conformance
-// suite against it and against the binary, and what its settings do.
+// Package stories tests Aelos on the whole relay. It runs the conformance suite in process and
+// against the binary, and tests the settings.
 //
 // This package is test infrastructure of Blindpost, and is not meant for users.
 package stories

@@ -17,9 +17,8 @@ import (
 	"blindpost/shared/standalone"
 )
 
-// Aelos is spoken at the operator's path and with the operator's spelling of the
-// role; what it keeps is gone with the process and never reaches the file; without a
-// secret it is not spoken at all.
+// The relay serves Aelos at the configured path and with the configured controller claim, and keeps
+// its state only in memory. Without a secret it does not serve Aelos.
 func TestAelosSettings(t *testing.T) {
 	controller, err := aelos.ParseController("roles=controller")
 	if err != nil {
@@ -75,7 +74,7 @@ func TestAelosSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m := want(boat, "\x02"); m.Text || len(m.Data) != len(command)+4 {
-		t.Errorf("got %x", m.Data)
+		t.Errorf("the boat got %x, want the command with a tag of 4 bytes", m.Data)
 	}
 	boat.Abort()
 	viewer.Abort()
@@ -83,18 +82,19 @@ func TestAelosSettings(t *testing.T) {
 
 	file, err := os.ReadFile(filepath.Join(r.Dir, "blindpost.db"))
 	if err != nil || bytes.Contains(file, []byte(aelos.Partition)) {
-		t.Errorf("the file holds something of Aelos, or: %v", err)
+		t.Errorf("the database file must be readable and hold no Aelos item; read error: %v", err)
 	}
 
-	cfg.Aelos, cfg.Metrics = standalone.Aelos{}, metrics.New(metrics.Options{})
+	cfg.Aelos = standalone.Aelos{}
+	cfg.Metrics = metrics.New(metrics.Options{})
 	r = rig.InProcess(t, cfg)
 	client = &http.Client{Transport: &http.Transport{TLSClientConfig: r.TLS()}}
 	for _, path := range []string{aelos.Path, "/relay"} {
 		if _, res, err := peer.Dial(ctx, "wss://"+r.Address+path, peer.DialOptions{Client: client}); err == nil || res == nil || res.StatusCode != http.StatusNotFound {
-			t.Errorf("%s without a secret: %v", path, err)
+			t.Errorf("Dial(%s) without a secret = %v, want status 404", path, err)
 		}
 	}
 	if !strings.HasPrefix(aelos.Partition, "aelos") {
-		t.Error("the search above looks for something else")
+		t.Error("the partition prefix has changed, so the search of the file may be wrong")
 	}
 }
