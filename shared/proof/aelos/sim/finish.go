@@ -10,19 +10,19 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Finish lets the world come to rest, holds what everybody believes against what is so,
-// has everybody come back and talk, and lets all leave.
+// Finish lets pending work end, and checks each peer's view against the real state. Then all peers
+// reconnect, exchange frames and leave.
 func (w *world) Finish() {
 	if w.e.Plan.Mode == engine.OneProcess {
 		w.rest()
 	}
 	w.e.Rest(35 * time.Minute) // the sweeper has been by, and a denied peer was looked for again
 	w.awaitLateSweeper()
-	w.checkBeliefs()
+	w.checkPeerViews()
 	forgotten := false
-	for _, k := range w.e.Sockets() {
-		if k.Attached() && lineOf(k).record.Forgotten(w.e, 40*time.Minute) {
-			k.HangUp()
+	for _, socket := range w.e.Sockets() {
+		if socket.Attached() && connectionOf(socket).record.Forgotten(w.e, 40*time.Minute) {
+			socket.HangUp()
 			forgotten = true
 		}
 	}
@@ -31,16 +31,16 @@ func (w *world) Finish() {
 		w.awaitLateSweeper()
 	}
 	if w.e.Plan.Jumps {
-		w.checkHellos() // after that: it sets the clock back, which puts the sweeper off
+		w.checkHellos() // must come last: it sets the clock back, which delays the sweeper
 	}
-	w.diligent = true
+	w.wellBehaved = true
 	for range 3 {
-		for _, p := range w.ends() {
-			l := p.newest()
-			if l != nil && !l.stays() {
-				l.sock.HangUp()
+		for _, p := range w.peers() {
+			conn := p.newest()
+			if conn != nil && !conn.stays() {
+				conn.sock.HangUp()
 			}
-			if l == nil || !l.stays() {
+			if conn == nil || !conn.stays() {
 				p.dial()
 			}
 		}
@@ -49,15 +49,15 @@ func (w *world) Finish() {
 	if w.e.Failed() {
 		return
 	}
-	w.checkBeliefs()
+	w.checkPeerViews()
 	w.checkSessions()
 	w.checkWithoutBoats()
 	w.hangUpAll()
-	w.e.Pass(25*time.Hour + w.e.Latest().Sub(w.e.Now())) // what boats may still remember is remembered for a while
+	w.e.Pass(25*time.Hour + w.e.Latest().Sub(w.e.Now())) // the tags that a boat may still know are kept for a while
 	w.e.Rest(time.Minute)
 	for partition := range w.store.boats {
 		if left := w.e.PeekAll(partition, ""); len(left) > 0 && !w.e.Failed() {
-			w.e.Violate(propEnd, "of %s is left: %s", strings.TrimPrefix(partition, aelos.Partition), left[0].Attrs["r"].Raw())
+			w.e.Violate(propEnd, "the roster of %s remains: %s", strings.TrimPrefix(partition, aelos.Partition), left[0].Attrs["r"].Raw())
 		}
 	}
 }
@@ -71,10 +71,10 @@ func (w *world) awaitLateSweeper() {
 	}
 	missed := false
 	for _, b := range w.boats {
-		r := w.store.of(b)
-		missed = missed || r.Boat != nil && w.line(r.Boat.Conn).sock.Closed()
+		r := w.store.rosterOf(b)
+		missed = missed || (r.Boat != nil && w.connection(r.Boat.Conn).sock.Closed())
 		for _, v := range r.Viewers {
-			missed = missed || w.line(v.Conn).sock.Closed()
+			missed = missed || w.connection(v.Conn).sock.Closed()
 		}
 	}
 	if missed {
@@ -85,75 +85,75 @@ func (w *world) awaitLateSweeper() {
 }
 
 func (w *world) hangUpAll() {
-	for _, k := range w.e.Sockets() {
-		if k.Attached() {
-			k.HangUp()
+	for _, socket := range w.e.Sockets() {
+		if socket.Attached() {
+			socket.HangUp()
 		}
 	}
 	w.e.Rest(25 * time.Minute)
 }
 
-// checkHellos: a silent peer has to go in time, however far the clock is set back.
+// checkHellos checks that a peer that sends no hello is closed in time, however far the clock is set back.
 func (w *world) checkHellos() {
 	w.plan.late = 1000
 	for _, by := range []time.Duration{-time.Second, -time.Minute, -time.Hour} {
-		p := w.boats[0].end
+		p := w.boats[0].peer
 		p.dial()
-		l := p.lines[len(p.lines)-1]
+		conn := p.conns[len(p.conns)-1]
 		w.e.Rest(time.Second)
 		w.e.SetClock(by)
 		w.e.Rest(aelos.DefaultLimits().HelloTimeout + 5*time.Second)
-		if l.sock.Open() && !w.e.Failed() {
-			w.e.Violate(propTokens, "%v says nothing, and is still there", l)
+		if conn.sock.Open() && !w.e.Failed() {
+			w.e.Violate(propTokens, "%v says nothing, and is still there", conn)
 		}
 	}
 }
 
-// stays says that a connection has said hello, and that neither its token nor its front
-// ends it before the sessions have been looked at: that would be right, and not at rest.
-func (l *line) stays() bool {
+// stays reports whether the connection has said hello, and will outlast the check of the sessions.
+// Otherwise its token or its front could legitimately end it during that check.
+func (conn *connection) stays() bool {
 	const looked = 5 * time.Minute
-	if l.sock.MayBeStranded() {
+	if conn.sock.MayBeStranded() {
 		return false // its peer waits in vain, and redials
 	}
-	return l.said && !l.forgotten() && l.world.e.Now().Add(looked).Before(l.expires) && !l.sock.Lapses(looked)
+	return conn.sentHello && !conn.forgotten() && conn.world.e.Now().Add(looked).Before(conn.expires) && !conn.sock.Lapses(looked)
 }
 
-// checkBeliefs: a boat knows its viewers, and each viewer whether its boat is there;
-// nobody is there whose token has expired. Where the front has not noticed yet that a peer
-// is gone, nobody else can know. The functions end a connection that they have forgotten with
-// its next frame or job.
-func (w *world) checkBeliefs() {
+// checkPeerViews checks that each boat knows its viewers, that each viewer knows whether its boat
+// is online, and that no peer has outlasted its token. It skips a boat if the front has not yet
+// noticed the loss of one of its peers. The functions end a connection that they have forgotten
+// with its next frame or job.
+func (w *world) checkPeerViews() {
 	if w.e.Failed() {
 		return
 	}
-	for _, p := range w.ends() {
-		for _, l := range p.lines {
+	for _, p := range w.peers() {
+		for _, conn := range p.conns {
 			// A peer that was denied was taken out of the roster, and the front may deny each close too.
-			if l.open() && l.welcomed && !l.sock.Denied() && !w.e.Now().Before(l.expires) {
-				w.e.Violate(propTokens, "the token of %v has expired at %v", l, l.expires)
+			if conn.open() && conn.welcomed && !conn.sock.Denied() && !w.e.Now().Before(conn.expires) {
+				w.e.Violate(propTokens, "the token of %v has expired at %v", conn, conn.expires)
 			}
 		}
 	}
 	for _, b := range w.boats {
-		if slices.ContainsFunc(w.e.Sockets(), func(k *engine.Socket) bool {
-			return lineOf(k).of.boat == b && k.Open() && (!k.Attached() || lineOf(k).forgotten() || k.MayBeStranded())
+		if slices.ContainsFunc(w.e.Sockets(), func(socket *engine.Socket) bool {
+			return connectionOf(socket).peer.boat == b && socket.Open() && (!socket.Attached() || connectionOf(socket).forgotten() || socket.MayBeStranded())
 		}) {
 			continue
 		}
-		boat := b.settled()
+		boat := b.currentConn()
 		there := map[string]bool{}
 		for _, v := range b.viewers {
-			for _, l := range v.lines {
-				if !l.open() || !l.welcomed {
+			for _, conn := range v.conns {
+				if !conn.open() || !conn.welcomed {
 					continue
 				}
-				there[w.store.tagOf[l.sock.ID]] = true
-				if l.online != (boat != nil) {
-					w.e.Violate(propStatus, "%v believes that its boat is there: %t, and it is %v", l, l.online, boat)
+				there[w.store.tagOf[conn.sock.ID]] = true
+				if conn.online != (boat != nil) {
+					w.e.Violate(propStatus, "%v has the boat status online=%t, but the boat's connection is %v", conn, conn.online, boat)
 				}
 				if boat != nil {
-					w.checkTakeover(l, boat)
+					w.checkTakeover(conn, boat)
 				}
 			}
 		}
@@ -163,83 +163,83 @@ func (w *world) checkBeliefs() {
 		if boat == nil {
 			continue
 		}
-		if boat.picture.count != len(there) || len(boat.picture.tags) != len(there) {
-			w.e.Violate(propPicture, "%v believes in %d viewers, %v, there are %v", boat, boat.picture.count, boat.picture.tags, there)
+		if boat.viewers.count != len(there) || len(boat.viewers.tags) != len(there) {
+			w.e.Violate(propViewerList, "%v believes in %d viewers, %v, there are %v", boat, boat.viewers.count, boat.viewers.tags, there)
 		}
 		for t := range there {
-			if !boat.picture.tags[t] {
-				w.e.Violate(propPicture, "%v does not know of %s", boat, t)
+			if !boat.viewers.tags[t] {
+				w.e.Violate(propViewerList, "%v does not know of %s", boat, t)
 			}
 		}
 	}
 }
 
-// checkTakeover: the last that a viewer has heard is that its boat was away, unless that was
-// the first, and that it is there with the connection that it has.
-func (w *world) checkTakeover(l, boat *line) {
-	n := len(l.statuses)
-	if n > 1 && l.statuses[n-2] || l.toldAt < w.store.attached[boat.sock.ID] {
-		w.e.Violate(propTakeover, "%v does not know that %v is another connection of its boat: %v", l, boat, l.statuses)
+// checkTakeover checks that a viewer was told "online" after the boat's current connection
+// attached, and "offline" just before that, unless it was the viewer's first status.
+func (w *world) checkTakeover(conn, boat *connection) {
+	n := len(conn.statuses)
+	if (n > 1 && conn.statuses[n-2]) || conn.toldAt < w.store.attached[boat.sock.ID] {
+		w.e.Violate(propTakeover, "%v does not know that %v is another connection of its boat: %v", conn, boat, conn.statuses)
 	}
 }
 
-// settled is the connection of a boat that was welcomed and not replaced.
-func (b *boat) settled() *line {
-	var last *line
-	for _, l := range b.lines {
-		if l.open() && l.welcomed {
+// currentConn is the connection of a boat that was welcomed and not replaced.
+func (b *boat) currentConn() *connection {
+	var last *connection
+	for _, conn := range b.conns {
+		if conn.open() && conn.welcomed {
 			if last != nil {
-				b.world.e.Violate(propPicture, "%v has two connections: %v and %v", b, last, l)
+				b.world.e.Violate(propViewerList, "%v has two connections: %v and %v", b, last, conn)
 			}
-			last = l
+			last = conn
 		}
 	}
 	return last
 }
 
-// checkSessions: everybody is there; each says what it may, and it arrives.
+// checkSessions has every peer send each frame that its role allows, and checks that all arrive.
 func (w *world) checkSessions() {
 	for _, b := range w.boats {
-		boat := b.settled()
+		boat := b.currentConn()
 		if boat == nil {
 			w.e.Violate(propSessions, "%v could not come back", b)
 			continue
 		}
-		if n := len(boat.picture.tags); n != min(len(b.viewers), w.plan.seats) {
+		if n := len(boat.viewers.tags); n != min(len(b.viewers), w.plan.seats) {
 			w.e.Violate(propSessions, "%v has %d viewers of %d", boat, n, len(b.viewers))
 		}
-		sent := map[*line][]string{}
-		refused := map[*line]int{} // how often each was before
-		say := func(to, from *line, data func(mark string) []byte, text bool, name string) {
+		sent := map[*connection][]string{}
+		refused := map[*connection]int{} // each viewer's earlier refusals
+		say := func(to, from *connection, data func(mark string) []byte, text bool, name string) {
 			m := from.mark(name)
 			from.sock.Send(data(m), text)
 			sent[to] = append(sent[to], m)
 		}
 		for _, v := range b.viewers {
-			l := v.newest()
-			if l == nil || !l.welcomed {
+			conn := v.newest()
+			if conn == nil || !conn.welcomed {
 				continue
 			}
-			tag := w.store.tagOf[l.sock.ID]
+			tag := w.store.tagOf[conn.sock.ID]
 			raw, err := wire.ParseTag(tag)
 			if err != nil {
-				w.e.Violate(propTags, "%v has the tag %q", l, tag)
+				w.e.Violate(propTags, "%v has the tag %q", conn, tag)
 				continue
 			}
-			say(boat, l, func(m string) []byte { return marshal(map[string]any{"t": "hs1", "vs": "", "e": m}) }, true, "boat")
-			if v.proto == 2 && b.proto == 2 { // whoever it is
-				say(boat, l, func(m string) []byte { return payload(4, nil, m) }, false, "boat")
+			say(boat, conn, func(m string) []byte { return marshal(map[string]any{"t": "hs1", "vs": "", "e": m}) }, true, "boat")
+			if v.proto == 2 && b.proto == 2 { // any viewer may send identify
+				say(boat, conn, func(m string) []byte { return payload(4, nil, m) }, false, "boat")
 			}
 			switch {
 			case v.ctl && v.proto == 2 && b.proto == 2:
-				say(boat, l, func(m string) []byte { return payload(2, nil, m) }, false, "boat")
-				say(l, boat, func(m string) []byte { return payload(3, raw[:], m) }, false, tag)
+				say(boat, conn, func(m string) []byte { return payload(2, nil, m) }, false, "boat")
+				say(conn, boat, func(m string) []byte { return payload(3, raw[:], m) }, false, tag)
 			case v.proto == 2:
-				l.sock.Send(payload(2, nil, l.mark("boat")), false)
-				refused[l] = l.answers["result"]
+				conn.sock.Send(payload(2, nil, conn.mark("boat")), false)
+				refused[conn] = conn.answers["result"]
 			}
-			say(l, boat, func(m string) []byte { return payload(1, raw[:], m) }, false, tag)
-			say(l, boat, func(m string) []byte { return marshal(map[string]any{"t": "hs2", "vs": tag, "e": m, "s": "s"}) }, true, tag)
+			say(conn, boat, func(m string) []byte { return payload(1, raw[:], m) }, false, tag)
+			say(conn, boat, func(m string) []byte { return marshal(map[string]any{"t": "hs2", "vs": tag, "e": m, "s": "s"}) }, true, tag)
 		}
 		w.e.Rest(10 * time.Second)
 		for to, marks := range sent {
@@ -249,47 +249,46 @@ func (w *world) checkSessions() {
 				}
 			}
 		}
-		for l, before := range refused {
-			if l.answers["result"] != before+1 {
-				w.e.Violate(propAnswers, "%v may not command, and is not told so", l)
+		for conn, before := range refused {
+			if conn.answers["result"] != before+1 {
+				w.e.Violate(propAnswers, "%v may not command, and is not told so", conn)
 			}
 		}
 	}
 }
 
-// checkWithoutBoats: a viewer that shakes hands with a boat that is not there, or commands it, is
-// told that it was not heard.
+// checkWithoutBoats checks that a handshake or a command to an offline boat is refused.
 func (w *world) checkWithoutBoats() {
 	if w.e.Failed() {
 		return
 	}
 	for _, b := range w.boats {
-		if l := b.newest(); l != nil {
-			l.sock.HangUp()
+		if conn := b.newest(); conn != nil {
+			conn.sock.HangUp()
 		}
 	}
 	w.e.Rest(20 * time.Second)
-	w.checkBeliefs()
+	w.checkPeerViews()
 	type count struct{ offline, result int }
-	before := map[*line]count{}
+	before := map[*connection]count{}
 	for _, b := range w.boats {
 		for _, v := range b.viewers {
-			if l := v.newest(); l != nil && l.welcomed {
-				before[l] = count{l.answers["boat-offline"], l.answers["result"]}
-				l.handshake()
+			if conn := v.newest(); conn != nil && conn.welcomed {
+				before[conn] = count{conn.answers["boat-offline"], conn.answers["result"]}
+				conn.handshake()
 				if v.proto == 2 {
-					l.sock.Send(payload(2, nil, l.mark("boat")), false)
+					conn.sock.Send(payload(2, nil, conn.mark("boat")), false)
 				}
 			}
 		}
 	}
 	w.e.Rest(10 * time.Second)
-	for l, n := range before {
+	for conn, n := range before {
 		if w.e.Failed() {
 			return
 		}
-		if l.answers["boat-offline"] != n.offline+1 || l.of.proto == 2 && l.answers["result"] != n.result+1 {
-			w.e.Violate(propAnswers, "%v is not told that its boat is not there", l)
+		if conn.answers["boat-offline"] != n.offline+1 || (conn.peer.proto == 2 && conn.answers["result"] != n.result+1) {
+			w.e.Violate(propAnswers, "%v is not told that its boat is not there", conn)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"blindpost/shared/table"
 )
 
-// Mutations are the faults that the simulation has to find.
+// Mutations returns the deliberate bugs that the simulation must detect.
 func Mutations() []engine.Mutation {
 	return slices.Concat([]engine.Mutation{engine.LateQueue()}, rosterMutations(), frontMutations())
 }
@@ -205,9 +205,9 @@ func frontMutations() []engine.Mutation {
 			What: "a snapshot goes to another viewer",
 			Front: onPost(func(e *engine.Engine, c gateway.Conn, m gateway.Message) (gateway.Conn, gateway.Message, bool) {
 				if !m.Text && m.Droppable {
-					for _, k := range e.Sockets() {
-						if l := lineOf(k); l.of.viewer && l.greeted && k.Open() && k.ID != c {
-							return k.ID, m, true
+					for _, socket := range e.Sockets() {
+						if conn := connectionOf(socket); conn.peer.viewer && conn.welcomePosted && socket.Open() && socket.ID != c {
+							return socket.ID, m, true
 						}
 					}
 				}

@@ -12,16 +12,16 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// boat is a boat with all who may look at it.
+// boat is a simulated boat with its viewers.
 type boat struct {
-	*end
+	*peer
 	world   *world
 	org, id string
-	viewers []*end
+	viewers []*peer
 }
 
-// end is a boat or a viewer.
-type end struct {
+// peer is a boat or a viewer.
+type peer struct {
 	world  *world
 	name   string
 	boat   *boat
@@ -29,71 +29,71 @@ type end struct {
 	viewer bool
 	ctl    bool
 	proto  int
-	lines  []*line
-	dials  int // all the lines that it has had
+	conns  []*connection
+	dials  int // the number of connections that it has opened
 }
 
-func (p *end) String() string { return p.name }
+func (p *peer) String() string { return p.name }
 
-// line is a connection of an end.
-type line struct {
-	world *world
-	of    *end
-	sock  *engine.Socket
-	n     int // its number
-	seq   int // of what it has sent
-	said  bool
+// connection is what the model knows about one connection of a peer.
+type connection struct {
+	world     *world
+	peer      *peer
+	sock      *engine.Socket
+	n         int // its number
+	seq       int // the sequence number of its last frame
+	sentHello bool
 	// handled are the numbers of what it has sent, in the order in which handlers have got them.
 	handled []int
-	// strange says that it has sent what it must not.
-	strange bool
-	refused bool // the front has dropped a frame of it
-	endedAt int  // the step at which its peer has gone, 0 before
-	busy    int  // the step of the last end of a handler of its frames
-	began   int  // the step of the begin of the first one that has ended, which is that of its hello
-	spoke   int  // the step of the last begin of one that has ended well
-	ponged  int  // the step at which the front got its last pong
-	dialed  time.Time
+	// misbehaved says that it has sent what it must not.
+	misbehaved bool
+	refused    bool // the front has dropped a frame of it
+	endedAt    int  // the step at which its peer has gone, 0 before
+	busy       int  // the step at which a handler of its frames last ended
+	began      int  // the step at which the handler of its hello began
+	spoke      int  // the step at which its last successful handler began
+	ponged     int  // the step at which the front got its last pong
+	dialed     time.Time
 	// clockSet says that the relay's clock was set since then.
 	clockSet bool
 	record   engine.Record
-	// expires is when its token does.
+	// expires is when its token expires.
 	expires time.Time
 
-	// As its peer has read.
+	// What the peer has read.
 	heard    int
 	welcomed bool
 	online   bool
-	picture  picture
+	viewers  viewerList
 
-	// As it was posted.
-	posts    int
-	greeted  bool            // welcome was posted
-	admitted int             // the step at which that was, the first time
-	asked    int             // the step of the last question whether it is there
-	answers  map[string]int  // that it was not heard, by their kind
-	posted   picture         // of viewers
-	forgets  map[string]int  // tags that a boat was told to forget, with the step
-	statuses []bool          // that were posted
-	toldAt   int             // the step of the last of them
-	last     map[*line]int   // the number that was posted last, by sender
-	got      map[string]bool // everything that was posted, by mark
+	// What the relay has posted.
+	posts         int
+	welcomePosted bool                // welcome was posted
+	admitted      int                 // the step of the first welcome
+	asked         int                 // the step of the last ping
+	answers       map[string]int      // counts of errors and results, by kind
+	posted        viewerList          // of viewers
+	forgets       map[string]int      // tags that a boat was told to forget, with the step
+	statuses      []bool              // that were posted
+	toldAt        int                 // the step of the last of them
+	last          map[*connection]int // the number that was posted last, by sender
+	got           map[string]bool     // everything that was posted, by mark
 }
 
-func lineOf(k *engine.Socket) *line { return k.Owner.(*line) }
+func connectionOf(socket *engine.Socket) *connection { return socket.Owner.(*connection) }
 
 // forgotten reports whether the functions may have forgotten it.
-func (l *line) forgotten() bool { return l.record.Forgotten(l.world.e, 0) }
+func (conn *connection) forgotten() bool { return conn.record.Forgotten(conn.world.e, 0) }
 
-func (l *line) String() string { return l.sock.String() }
+func (conn *connection) String() string { return conn.sock.String() }
 
-// picture is what a boat believes about its viewers.
-type picture struct {
+// viewerList is what a boat believes about its viewers.
+type viewerList struct {
 	count int
 	tags  map[string]bool
 }
 
-func (p *picture) take(c wire.Viewers) {
+func (p *viewerList) apply(c wire.Viewers) {
 	if p.tags == nil {
 		p.tags = map[string]bool{}
 	}
@@ -106,85 +106,88 @@ func (p *picture) take(c wire.Viewers) {
 	}
 }
 
-func (p *end) dial() {
+func (p *peer) dial() {
 	w := p.world
 	w.serial++
-	l := &line{
-		world: w, of: p, n: w.serial, dialed: w.e.Now(), record: engine.NewRecord(w.e),
-		answers: map[string]int{}, forgets: map[string]int{}, last: map[*line]int{}, got: map[string]bool{},
+	conn := &connection{
+		world: w, peer: p, n: w.serial, dialed: w.e.Now(), record: engine.NewRecord(w.e),
+		answers: map[string]int{}, forgets: map[string]int{}, last: map[*connection]int{}, got: map[string]bool{},
 	}
-	p.lines = append(p.lines, l)
+	p.conns = append(p.conns, conn)
 	p.dials++
-	l.sock = w.e.Dial(l, p.name, "/v1/aelos", nil, 1)
+	conn.sock = w.e.Dial(conn, p.name, "/v1/aelos", nil, 1)
 }
 
-func (l *line) opened() {
-	w := l.world
-	if w.diligent || !w.e.Chance(w.plan.late) {
-		l.hello()
+func (conn *connection) opened() {
+	w := conn.world
+	if w.wellBehaved || !w.e.Chance(w.plan.late) {
+		conn.hello()
 	}
 }
 
-func (l *line) ended() {
-	p := l.of
-	l.endedAt = l.world.e.Step
-	p.lines = slices.DeleteFunc(p.lines, func(x *line) bool { return x == l })
+func (conn *connection) ended() {
+	p := conn.peer
+	conn.endedAt = conn.world.e.Step
+	p.conns = slices.DeleteFunc(p.conns, func(x *connection) bool { return x == conn })
 }
 
-// hello says hello, now and then with a token that lets nobody in.
-func (l *line) hello() {
-	l.said = true
-	w, p := l.world, l.of
+// hello says hello, sometimes with an invalid token.
+func (conn *connection) hello() {
+	conn.sentHello = true
+	w := conn.world
+	p := conn.peer
 	lives := []time.Duration{24 * time.Hour, 24 * time.Hour, time.Hour, time.Minute}[w.e.Rand.IntN(4)]
-	if w.diligent {
+	if w.wellBehaved {
 		lives = 24 * time.Hour
 	}
-	l.expires = w.e.Now().Add(lives).Truncate(time.Second) // as a token says it
-	claims := wire.BoatClaims(p.boat.org, p.boat.id, l.expires)
+	conn.expires = w.e.Now().Add(lives).Truncate(time.Second) // as a token says it
+	claims := wire.BoatClaims(p.boat.org, p.boat.id, conn.expires)
 	role := "boat"
 	if p.viewer {
 		role = "viewer"
-		claims = wire.ViewerClaims(p.boat.org, p.user, p.boat.id, l.expires)
+		claims = wire.ViewerClaims(p.boat.org, p.user, p.boat.id, conn.expires)
 		if p.ctl {
-			claims = wire.ControllerClaims(p.boat.org, p.user, p.boat.id, l.expires)
+			claims = wire.ControllerClaims(p.boat.org, p.user, p.boat.id, conn.expires)
 		}
 	}
 	key := secret
-	if !w.diligent && w.e.Chance(20) {
-		key, l.expires = strings.Repeat("x", 32), time.Time{}
+	if !w.wellBehaved && w.e.Chance(20) {
+		key = strings.Repeat("x", 32)
+		conn.expires = time.Time{}
 	}
 	token, err := wire.Mint([]byte(key), claims)
 	if err != nil {
 		panic(err)
 	}
-	l.sock.Send(marshal(map[string]any{"t": "hello", "proto": p.proto, "role": role, "token": token}), true)
+	conn.sock.Send(marshal(map[string]any{"t": "hello", "proto": p.proto, "role": role, "token": token}), true)
 }
 
 // mark makes a ciphertext that names its sender, its number and its recipient.
-func (l *line) mark(to string) string {
-	l.seq++
-	return fmt.Sprintf("%s %d %d %s .", cipherMark, l.n, l.seq, to)
+func (conn *connection) mark(to string) string {
+	conn.seq++
+	return fmt.Sprintf("%s %d %d %s .", cipherMark, conn.n, conn.seq, to)
 }
 
-// place is the position of a number among those that handlers have got, from 1.
-func (l *line) place(seq int) int {
-	if !slices.Contains(l.handled, seq) {
-		l.handled = append(l.handled, seq)
+// handlingOrder returns the position, from 1, at which the handlers received frame seq. It records
+// the frame if that is new.
+func (conn *connection) handlingOrder(seq int) int {
+	if !slices.Contains(conn.handled, seq) {
+		conn.handled = append(conn.handled, seq)
 	}
-	return slices.Index(l.handled, seq) + 1
+	return slices.Index(conn.handled, seq) + 1
 }
 
 // readMark takes a ciphertext apart.
-func (w *world) readMark(s string) (from *line, seq int, to string, ok bool) {
+func (w *world) readMark(s string) (from *connection, seq int, to string, ok bool) {
 	parts := strings.Split(strings.TrimPrefix(s, cipherMark+" "), " ")
 	if len(parts) != 4 || parts[3] != "." {
 		return nil, 0, "", false
 	}
 	n, _ := strconv.Atoi(parts[0])
 	seq, _ = strconv.Atoi(parts[1])
-	for _, k := range w.e.Sockets() {
-		if l := lineOf(k); l.n == n {
-			return l, seq, parts[2], true
+	for _, socket := range w.e.Sockets() {
+		if conn := connectionOf(socket); conn.n == n {
+			return conn, seq, parts[2], true
 		}
 	}
 	return nil, 0, "", false
@@ -198,68 +201,69 @@ func payload(kind byte, tag []byte, text string) []byte {
 
 func counterOf(kind byte) uint64 { return 0x0102030405060700 + uint64(kind) }
 
-func (l *line) open() bool { return l.sock.Open() && l.sock.Attached() }
+func (conn *connection) open() bool { return conn.sock.Open() && conn.sock.Attached() }
 
-// newest is the connection of an end that it uses.
-func (p *end) newest() *line {
-	for i := len(p.lines) - 1; i >= 0; i-- {
-		if p.lines[i].open() {
-			return p.lines[i]
+// newest returns the peer's newest open connection, or nil.
+func (p *peer) newest() *connection {
+	for i := len(p.conns) - 1; i >= 0; i-- {
+		if p.conns[i].open() {
+			return p.conns[i]
 		}
 	}
 	return nil
 }
 
-func (p *end) acts(add func(int, func())) {
+// acts offers the engine the peer's possible next actions, each with a weight.
+func (p *peer) acts(add func(int, func())) {
 	w := p.world
-	l := p.newest()
-	if l == nil {
-		if len(p.lines) == 0 {
+	conn := p.newest()
+	if conn == nil {
+		if len(p.conns) == 0 {
 			add(3, p.dial)
 		}
 		return
 	}
 	churn := w.e.Plan.Churn
-	add(churn, func() { l.sock.HangUp() })
-	add(churn, func() { l.sock.Lose() })
-	if !p.viewer && len(p.lines) < 3 {
-		add(churn, p.dial) // over a connection that it still has
+	add(churn, func() { conn.sock.HangUp() })
+	add(churn, func() { conn.sock.Lose() })
+	if !p.viewer && len(p.conns) < 3 {
+		add(churn, p.dial) // a takeover
 	}
-	if !l.said {
-		add(2, l.hello)
+	if !conn.sentHello {
+		add(2, conn.hello)
 		return
 	}
-	if l.sock.Queued() > 3 {
+	if conn.sock.Queued() > 3 {
 		return
 	}
-	if p.viewer && l.welcomed {
-		add(w.plan.frames, func() { l.handshake(); l.command() })
+	if p.viewer && conn.welcomed {
+		add(w.plan.frames, func() { conn.handshake(); conn.command() })
 	}
-	if !p.viewer && l.welcomed && len(l.picture.tags) > 0 {
-		add(w.plan.frames, func() { l.publish() })
+	if !p.viewer && conn.welcomed && len(conn.viewers.tags) > 0 {
+		add(w.plan.frames, func() { conn.publish() })
 	}
 	if w.plan.odd > 0 && w.e.Chance(100) {
-		add(w.plan.odd, l.odd)
+		add(w.plan.odd, conn.misbehave)
 	}
 }
 
-// handshake sends an hs1, in the name of whomever.
-func (l *line) handshake() {
-	l.sock.Send(marshal(map[string]any{"t": "hs1", "vs": "00000001", "e": l.mark("boat")}), true)
+// handshake sends an hs1 with a made-up tag, which the relay must replace.
+func (conn *connection) handshake() {
+	conn.sock.Send(marshal(map[string]any{"t": "hs1", "vs": "00000001", "e": conn.mark("boat")}), true)
 }
 
 // command sends a command, if the protocol has any.
-func (l *line) command() {
-	if l.of.proto == 2 {
-		kind := []byte{2, 4}[l.world.e.Rand.IntN(2)]
-		l.sock.Send(payload(kind, nil, l.mark("boat")), false)
+func (conn *connection) command() {
+	if conn.peer.proto == 2 {
+		kind := []byte{2, 4}[conn.world.e.Rand.IntN(2)]
+		conn.sock.Send(payload(kind, nil, conn.mark("boat")), false)
 	}
 }
 
 // publish sends something to each of the viewers that a boat believes in.
-func (l *line) publish() {
+func (conn *connection) publish() {
 	var tags []string
-	for t := range l.picture.tags {
+	for t := range conn.viewers.tags {
 		tags = append(tags, t)
 	}
 	slices.Sort(tags)
@@ -268,37 +272,37 @@ func (l *line) publish() {
 		if err != nil {
 			continue
 		}
-		switch n := l.world.e.Rand.IntN(4); {
+		switch n := conn.world.e.Rand.IntN(4); {
 		case n == 0:
-			l.sock.Send(marshal(map[string]any{"t": "hs2", "vs": t, "e": l.mark(t), "s": "s"}), true)
-		case n == 1 && l.of.proto == 2:
-			l.sock.Send(payload(3, tag[:], l.mark(t)), false)
+			conn.sock.Send(marshal(map[string]any{"t": "hs2", "vs": t, "e": conn.mark(t), "s": "s"}), true)
+		case n == 1 && conn.peer.proto == 2:
+			conn.sock.Send(payload(3, tag[:], conn.mark(t)), false)
 		default:
-			l.sock.Send(payload(1, tag[:], l.mark(t)), false)
+			conn.sock.Send(payload(1, tag[:], conn.mark(t)), false)
 		}
 	}
 }
 
-// odd sends what its role must not send, or what is none.
-func (l *line) odd() {
-	n := l.world.e.Rand.IntN(6)
-	l.strange = l.strange || n < 5
+// misbehave sends a malformed frame, one that its role must not send, or a ping.
+func (conn *connection) misbehave() {
+	n := conn.world.e.Rand.IntN(6)
+	conn.misbehaved = conn.misbehaved || n < 5
 	switch {
 	case n == 0:
-		l.sock.Send([]byte(`{"t":"welcome","proto":2}`), true)
+		conn.sock.Send([]byte(`{"t":"welcome","proto":2}`), true)
 	case n == 1:
-		l.sock.Send([]byte(`{"t":`), true)
+		conn.sock.Send([]byte(`{"t":`), true)
 	case n == 2:
-		l.sock.Send([]byte{1, 2, 3}, false)
-	case n == 3 && l.of.viewer:
-		l.sock.Send(payload(1, nil, l.mark("boat")), false)
-	case n == 4 && l.of.viewer:
-		l.sock.Send(marshal(map[string]any{"t": "hs2", "vs": "00000001", "e": l.mark("boat"), "s": "s"}), true)
+		conn.sock.Send([]byte{1, 2, 3}, false)
+	case n == 3 && conn.peer.viewer:
+		conn.sock.Send(payload(1, nil, conn.mark("boat")), false)
+	case n == 4 && conn.peer.viewer:
+		conn.sock.Send(marshal(map[string]any{"t": "hs2", "vs": "00000001", "e": conn.mark("boat"), "s": "s"}), true)
 	case n == 3:
-		l.sock.Send(payload(2, []byte{0, 0, 0, 1}, l.mark("00000001")), false)
+		conn.sock.Send(payload(2, []byte{0, 0, 0, 1}, conn.mark("00000001")), false)
 	case n == 4:
-		l.sock.Send(payload(1, []byte{0, 0, 0, 1}, l.mark("00000001")), false)
+		conn.sock.Send(payload(1, []byte{0, 0, 0, 1}, conn.mark("00000001")), false)
 	default:
-		l.sock.Send([]byte(`{"t":"ping"}`), true)
+		conn.sock.Send([]byte(`{"t":"ping"}`), true)
 	}
 }

@@ -43,7 +43,7 @@ func (r *roster) owes() bool {
 		}
 	}
 	for _, v := range r.Viewers {
-		if v.Said != now || r.Boat != nil && !slices.Contains(r.Told, v.Tag) {
+		if v.Said != now || (r.Boat != nil && !slices.Contains(r.Told, v.Tag)) {
 			return true
 		}
 	}
@@ -56,7 +56,7 @@ func (s *store) full(r *roster) bool { return len(r.Viewers) >= s.w.plan.seats }
 type store struct {
 	w       *world
 	rosters map[string]*roster // by partition
-	boats   map[string]*boat   // whose a partition is
+	boats   map[string]*boat   // the owner of each partition
 	expires map[string]time.Time
 	// tagOf and connOf are all tags that there ever were.
 	tagOf  map[gateway.Conn]string
@@ -81,16 +81,16 @@ func (s *store) init(w *world) {
 	}
 }
 
-// line finds a connection.
-func (w *world) line(c gateway.Conn) *line {
-	if k := w.e.Socket(c); k != nil {
-		return lineOf(k)
+// connection finds a connection.
+func (w *world) connection(c gateway.Conn) *connection {
+	if socket := w.e.Socket(c); socket != nil {
+		return connectionOf(socket)
 	}
 	return nil
 }
 
-// of is the roster of a boat, an empty one if there is none.
-func (s *store) of(b *boat) *roster {
+// rosterOf is the roster of a boat, an empty one if there is none.
+func (s *store) rosterOf(b *boat) *roster {
 	for partition, r := range s.rosters {
 		if s.boats[partition] == b {
 			return r
@@ -114,12 +114,14 @@ func (s *store) written(t *engine.Task, k table.Key) {
 			return
 		}
 	}
-	s.rosters[k.Partition], s.expires[k.Partition] = r, it.Expires
-	if s.writers[k.Partition] = append(s.writers[k.Partition], t); !r.owes() {
+	s.rosters[k.Partition] = r
+	s.expires[k.Partition] = it.Expires
+	s.writers[k.Partition] = append(s.writers[k.Partition], t)
+	if !r.owes() {
 		delete(s.writers, k.Partition)
 	}
 	if r.Boat != nil {
-		s.belongs(t, k.Partition, r.Boat.Conn, false)
+		s.checkMembership(t, k.Partition, r.Boat.Conn, false)
 		if before == nil || before.Boat == nil || before.Boat.Conn != r.Boat.Conn {
 			s.attached[r.Boat.Conn] = e.Step
 		}
@@ -128,12 +130,12 @@ func (s *store) written(t *engine.Task, k table.Key) {
 		e.Violate(propViewers, "%v: a boat has %d viewers", t, len(r.Viewers))
 	}
 	if before != nil {
-		s.seated(t, before, r)
+		s.checkEvictions(t, before, r)
 		s.noteDropped(t, before, r)
 	}
 	seen := map[string]bool{}
 	for _, v := range r.Viewers {
-		s.belongs(t, k.Partition, v.Conn, true)
+		s.checkMembership(t, k.Partition, v.Conn, true)
 		if seen[v.Tag] {
 			e.Violate(propTags, "%v: two viewers have the tag %s", t, v.Tag)
 		}
@@ -141,10 +143,11 @@ func (s *store) written(t *engine.Task, k table.Key) {
 		if c, used := s.connOf[v.Tag]; used && c != v.Conn {
 			e.Violate(propTags, "%v: tag %s was that of %s and is that of %s", t, v.Tag, c, v.Conn)
 		}
-		if before, has := s.tagOf[v.Conn]; has && before != v.Tag && s.holds(k.Partition, v.Conn) > 1 {
+		if before, has := s.tagOf[v.Conn]; has && before != v.Tag && s.occurrences(k.Partition, v.Conn) > 1 {
 			e.Violate(propTags, "%v: %s has two tags", t, v.Conn)
 		}
-		s.connOf[v.Tag], s.tagOf[v.Conn] = v.Conn, v.Tag
+		s.connOf[v.Tag] = v.Conn
+		s.tagOf[v.Conn] = v.Tag
 	}
 	if b := s.boats[k.Partition]; b != nil {
 		s.note(b, r)
@@ -160,18 +163,18 @@ func (r *roster) has(c gateway.Conn) bool {
 	return false
 }
 
-// seated looks at a viewer that lost its seat to a newcomer: a viewer of the same user that has said
-// nothing since it was asked.
-func (s *store) seated(t *engine.Task, before, now *roster) {
+// checkEvictions checks that a viewer loses its seat only to a newcomer of the same user, and only
+// after it has failed to answer a ping.
+func (s *store) checkEvictions(t *engine.Task, before, now *roster) {
 	for _, n := range now.Viewers {
 		if before.has(n.Conn) {
 			continue
 		}
 		for _, v := range before.Viewers {
-			x := s.w.line(v.Conn)
+			x := s.w.connection(v.Conn)
 			// The job asks the front for pongs before it writes, and one may come in between.
-			answered := x.spoke > x.asked || x.ponged > x.asked && x.ponged < t.Start
-			if !now.has(v.Conn) && !x.forgotten() && (x.of.user != s.w.line(n.Conn).of.user || x.asked == 0 || answered) {
+			answered := x.spoke > x.asked || (x.ponged > x.asked && x.ponged < t.Start)
+			if !now.has(v.Conn) && !x.forgotten() && (x.peer.user != s.w.connection(n.Conn).peer.user || x.asked == 0 || answered) {
 				s.w.e.Violate(propSeats, "%v gives away the seat of %v", t, x)
 			}
 		}
@@ -179,27 +182,27 @@ func (s *store) seated(t *engine.Task, before, now *roster) {
 }
 
 // noteDropped notes the living viewers that a handler takes out of a roster. Nothing reaches them
-// any more, so it has to see to their end; see checkDropped.
+// any more, so the handler must get them closed; see checkDropped.
 func (s *store) noteDropped(t *engine.Task, before, now *roster) {
 	for _, v := range before.Viewers {
-		if l := s.w.line(v.Conn); l.sock.Open() && !now.has(v.Conn) && !slices.Contains(now.Silent, v.Conn) {
-			dropped, _ := t.Owned.([]*line)
-			t.Owned = append(dropped, l)
+		if conn := s.w.connection(v.Conn); conn.sock.Open() && !now.has(v.Conn) && !slices.Contains(now.Silent, v.Conn) {
+			dropped, _ := t.Owned.([]*connection)
+			t.Owned = append(dropped, conn)
 		}
 	}
 }
 
 func (w *world) checkDropped(t *engine.Task) {
-	dropped, _ := t.Owned.([]*line)
-	for _, l := range dropped {
-		if k := l.sock; !t.Killed && t.Err == nil && k.Open() && !k.Unclosed() && !t.Attended(k) && !l.forgotten() {
-			w.e.Violate(propOwed, "%v takes %v for lost, and lets it listen for ever", t, l)
+	dropped, _ := t.Owned.([]*connection)
+	for _, conn := range dropped {
+		if socket := conn.sock; !t.Killed && t.Err == nil && socket.Open() && !socket.Unclosed() && !t.Attended(socket) && !conn.forgotten() {
+			w.e.Violate(propOwed, "%v takes %v for lost, and lets it listen for ever", t, conn)
 		}
 	}
 }
 
-// checkOwed: while nobody is at work, a job waits for whatever a roster still owes. A post
-// may have failed, or a handler may have died, and the sweeper comes much later.
+// checkOwed checks that, when no handler is running, a job is queued for each roster with pending
+// work. A post may have failed, or a handler may have died, and the sweeper comes much later.
 func (s *store) checkOwed() {
 	e := s.w.e
 	if !e.Quiet() {
@@ -221,9 +224,9 @@ func (s *store) checkOwed() {
 	}
 }
 
-// noteOvertaken: a handler sends its job first, for 20 s later. No real function runs so long, but
-// a clock that is set forward runs the job at once. If the handler fails after that, the sweeper
-// does what is left.
+// noteOvertaken records a handler that failed after its recovery job was due. A handler sends its
+// job first, for 20 s later. No real function runs so long, but a clock that is set forward runs
+// the job at once. If the handler fails after that, the sweeper does what is left.
 func (s *store) noteOvertaken(t *engine.Task) {
 	if t.Redo() && (t.Killed || t.Err != nil) && (s.w.e.SetSince(t.Start) || time.Since(t.Begun) >= 20*time.Second) {
 		s.overtaken[t] = true
@@ -237,14 +240,14 @@ func (s *store) endIsDue(r *roster) bool {
 		return false
 	}
 	for _, v := range r.Viewers {
-		if s.w.e.Ending(s.w.line(v.Conn).sock) {
+		if s.w.e.Ending(s.w.connection(v.Conn).sock) {
 			return true
 		}
 	}
-	return r.Boat != nil && s.w.e.Ending(s.w.line(r.Boat.Conn).sock)
+	return r.Boat != nil && s.w.e.Ending(s.w.connection(r.Boat.Conn).sock)
 }
 
-// note notes what is so at this step.
+// note records whether the boat is full or offline at this step.
 func (s *store) note(b *boat, r *roster) {
 	if s.full(r) {
 		s.wasFull[b] = s.w.e.Step
@@ -254,8 +257,8 @@ func (s *store) note(b *boat, r *roster) {
 	}
 }
 
-// holds is how often a connection is in a roster.
-func (s *store) holds(partition string, c gateway.Conn) (n int) {
+// occurrences is how often a connection is in a roster.
+func (s *store) occurrences(partition string, c gateway.Conn) (n int) {
 	for _, v := range s.rosters[partition].Viewers {
 		if v.Conn == c {
 			n++
@@ -264,17 +267,17 @@ func (s *store) holds(partition string, c gateway.Conn) (n int) {
 	return n
 }
 
-// belongs checks that a connection is in the roster of its own boat, in its role, and
+// checkMembership checks that a connection is in the roster of its own boat, in its role, and
 // not in another one.
-func (s *store) belongs(t *engine.Task, partition string, c gateway.Conn, viewer bool) {
-	l := s.w.line(c)
-	if l == nil || l.of.viewer != viewer {
-		s.w.e.Violate(propOthers, "%v: %s is in a roster as what it is not", t, c)
+func (s *store) checkMembership(t *engine.Task, partition string, c gateway.Conn, viewer bool) {
+	conn := s.w.connection(c)
+	if conn == nil || conn.peer.viewer != viewer {
+		s.w.e.Violate(propOthers, "%v: %s is in a roster in the wrong role", t, c)
 		return
 	}
-	if b := s.boats[partition]; b != nil && b != l.of.boat {
-		s.w.e.Violate(propOthers, "%v: %v is in the roster of %s/%s", t, l, b.org, b.id)
+	if b := s.boats[partition]; b != nil && b != conn.peer.boat {
+		s.w.e.Violate(propOthers, "%v: %v is in the roster of %s/%s", t, conn, b.org, b.id)
 		return
 	}
-	s.boats[partition] = l.of.boat
+	s.boats[partition] = conn.peer.boat
 }

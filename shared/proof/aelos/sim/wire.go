@@ -11,62 +11,63 @@ import (
 	"blindpost/shared/proof/engine"
 )
 
-// Posted judges each frame at the moment at which it is posted.
-func (w *world) Posted(t *engine.Task, k *engine.Socket, m gateway.Message, taken bool) {
-	if k == nil {
+// Posted checks each frame at the moment at which it is posted.
+func (w *world) Posted(t *engine.Task, socket *engine.Socket, m gateway.Message, taken bool) {
+	if socket == nil {
 		w.e.Violate(propFrames, "%v posts to a connection that was never there", t)
 		return
 	}
 	if !taken {
 		return
 	}
-	l := lineOf(k)
-	l.posts++
+	conn := connectionOf(socket)
+	conn.posts++
 	if !m.Text {
-		w.postedPayload(t, l, m.Data)
+		w.postedPayload(t, conn, m.Data)
 		return
 	}
 	c, err := parseControl(m.Data)
 	if err != nil {
-		w.e.Violate(propFrames, "%v posts %s to %v: %v", t, m.Data, l, err)
+		w.e.Violate(propFrames, "%v posts %s to %v: %v", t, m.Data, conn, err)
 		return
 	}
 	switch c := c.(type) {
 	case wire.Welcome:
-		l.statuses = nil // all starts over for a viewer that is welcomed twice
-		if !l.greeted {
-			l.greeted, l.admitted = true, w.e.Step
+		conn.statuses = nil // all starts over for a viewer that is welcomed twice
+		if !conn.welcomePosted {
+			conn.welcomePosted = true
+			conn.admitted = w.e.Step
 		}
 		return
 	case wire.Error:
-		w.checkError(t, l, c)
+		w.checkError(t, conn, c)
 		return
 	}
-	if !l.greeted {
-		w.e.Violate(propFrames, "%v posts %s to %v before welcome", t, m.Data, l)
+	if !conn.welcomePosted {
+		w.e.Violate(propFrames, "%v posts %s to %v before welcome", t, m.Data, conn)
 	}
 	switch c := c.(type) {
 	case wire.Viewers:
-		w.postedViewers(t, l, c)
+		w.postedViewers(t, conn, c)
 	case wire.BoatStatus:
-		w.postedStatus(t, l, c)
+		w.postedStatus(t, conn, c)
 	case wire.Hs1:
-		w.postedToBoat(t, l, c.VS, c.E)
+		w.postedToBoat(t, conn, c.VS, c.E)
 	case wire.Hs2:
 		if c.S != "s" {
-			w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, l)
+			w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, conn)
 		}
-		w.postedToViewer(t, l, c.VS, c.E)
+		w.postedToViewer(t, conn, c.VS, c.E)
 	case wire.Result:
-		l.answers["result"]++
-		if !l.of.viewer || (c.StatusCode != 429 && c.StatusCode != 503) {
-			w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, l)
+		conn.answers["result"]++
+		if !conn.peer.viewer || (c.StatusCode != 429 && c.StatusCode != 503) {
+			w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, conn)
 		}
 	case wire.Pong:
 	case wire.Ping:
-		l.asked = w.e.Step
+		conn.asked = w.e.Step
 	default:
-		w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, l)
+		w.e.Violate(propFrames, "%v posts %s to %v", t, m.Data, conn)
 	}
 }
 
@@ -76,191 +77,194 @@ func parseControl(data []byte) (wire.Control, error) {
 	return controls.Of(data, func() (wire.Control, error) { return wire.ParseControl(data) })
 }
 
-// unsure says that what a handler has told may have come late, or be told again.
-func (w *world) unsure() bool { return w.slow || w.e.Troubled(quickEnough) }
+// mayRepeat says that what a handler has told may have come late, or be told again.
+func (w *world) mayRepeat() bool { return w.slow || w.e.Troubled(quickEnough) }
 
-// postedViewers: what the boat knows adds up, and is about its own viewers.
-func (w *world) postedViewers(t *engine.Task, l *line, c wire.Viewers) {
-	if l.of.viewer {
-		w.e.Violate(propOthers, "%v tells %v about viewers", t, l)
+// postedViewers checks that a viewers frame is consistent with earlier ones, and names only the
+// boat's own viewers.
+func (w *world) postedViewers(t *engine.Task, conn *connection, c wire.Viewers) {
+	if conn.peer.viewer {
+		w.e.Violate(propOthers, "%v tells %v about viewers", t, conn)
 		return
 	}
-	l.posted.take(c)
-	// A handler that is held up in the middle of it may say something old after something new; then
-	// the truth is told once more, see finish.go.
-	if len(l.posted.tags) != c.Count && !w.unsure() {
-		w.e.Violate(propPicture, "%v tells %v a count of %d, and its deltas come to %v", t, l, c.Count, l.posted.tags)
+	conn.posted.apply(c)
+	// A delayed handler may post an old list after a newer one. The relay then sends the current
+	// list again, which finish.go checks.
+	if len(conn.posted.tags) != c.Count && !w.mayRepeat() {
+		w.e.Violate(propViewerList, "%v tells %v a count of %d, and its deltas come to %v", t, conn, c.Count, conn.posted.tags)
 	}
 	if c.Count > w.plan.seats {
-		w.e.Violate(propViewers, "%v tells %v a count of %d", t, l, c.Count)
+		w.e.Violate(propViewers, "%v tells %v a count of %d", t, conn, c.Count)
 	}
 	for _, tag := range c.Detach {
-		l.forgets[tag] = w.e.Step
+		conn.forgets[tag] = w.e.Step
 	}
 	for _, tag := range c.Attach {
-		v := w.line(w.store.connOf[tag])
-		if v == nil || v.of.boat != l.of.boat {
-			w.e.Violate(propOthers, "%v tells %v about the tag %s, which is of %v", t, l, tag, v)
+		v := w.connection(w.store.connOf[tag])
+		if v == nil || v.peer.boat != conn.peer.boat {
+			w.e.Violate(propOthers, "%v tells %v about the tag %s, which is of %v", t, conn, tag, v)
 			continue
 		}
-		if !v.greeted {
-			w.e.Violate(propFrames, "%v tells %v about %v, which was not welcomed", t, l, v)
+		if !v.welcomePosted {
+			w.e.Violate(propFrames, "%v tells %v about %v, which was not welcomed", t, conn, v)
 		}
 	}
 }
 
-// postedStatus: a viewer is not told the same twice, unless somebody may have been too
-// slow to be sure.
-func (w *world) postedStatus(t *engine.Task, l *line, c wire.BoatStatus) {
-	if !l.of.viewer {
-		w.e.Violate(propOthers, "%v tells %v that a boat is there", t, l)
+// postedStatus checks that a viewer does not get the same status twice, unless a handler was slow.
+func (w *world) postedStatus(t *engine.Task, conn *connection, c wire.BoatStatus) {
+	if !conn.peer.viewer {
+		w.e.Violate(propOthers, "%v tells %v that a boat is there", t, conn)
 		return
 	}
-	if n := len(l.statuses); n > 0 && l.statuses[n-1] == c.Online && !w.unsure() {
-		w.e.Violate(propStatus, "%v tells %v twice that the boat is there: %t", t, l, c.Online)
+	if n := len(conn.statuses); n > 0 && conn.statuses[n-1] == c.Online && !w.mayRepeat() {
+		w.e.Violate(propStatus, "%v tells %v twice that the boat is there: %t", t, conn, c.Online)
 	}
-	l.statuses, l.toldAt = append(l.statuses, c.Online), w.e.Step
+	conn.statuses = append(conn.statuses, c.Online)
+	conn.toldAt = w.e.Step
 }
 
 // postedPayload takes a payload frame apart as its recipient would.
-func (w *world) postedPayload(t *engine.Task, l *line, b []byte) {
-	if !l.greeted {
-		w.e.Violate(propFrames, "%v posts a payload to %v before welcome", t, l)
+func (w *world) postedPayload(t *engine.Task, conn *connection, b []byte) {
+	if !conn.welcomePosted {
+		w.e.Violate(propFrames, "%v posts a payload to %v before welcome", t, conn)
 	}
 	head := 9
-	if !l.of.viewer {
+	if !conn.peer.viewer {
 		head = 13
 	}
 	if len(b) < head {
-		w.e.Violate(propFrames, "%v posts %d bytes to %v", t, len(b), l)
+		w.e.Violate(propFrames, "%v posts %d bytes to %v", t, len(b), conn)
 		return
 	}
-	kind, text := b[0], string(b[head:])
+	kind := b[0]
+	text := string(b[head:])
 	if n := binary.BigEndian.Uint64(b[head-8:]); n != counterOf(kind) {
-		w.e.Violate(propFrames, "%v posts a payload of type %d to %v, with the counter %x", t, kind, l, n)
+		w.e.Violate(propFrames, "%v posts a payload of type %d to %v, with the counter %x", t, kind, conn, n)
 	}
 	switch {
-	case l.of.viewer && (kind == 1 || kind == 3):
-		w.postedToViewer(t, l, "", text)
-	case !l.of.viewer && (kind == 2 || kind == 4):
-		if from, _, _, ok := w.readMark(text); ok && (kind == 2 && !from.of.ctl || from.of.proto < 2) {
-			w.e.Violate(propRole, "%v: %v, which may not, sends a payload of type %d to %v", t, from, kind, l)
+	case conn.peer.viewer && (kind == 1 || kind == 3):
+		w.postedToViewer(t, conn, "", text)
+	case !conn.peer.viewer && (kind == 2 || kind == 4):
+		if from, _, _, ok := w.readMark(text); ok && ((kind == 2 && !from.peer.ctl) || from.peer.proto < 2) {
+			w.e.Violate(propRole, "%v: %v, which may not, sends a payload of type %d to %v", t, from, kind, conn)
 		}
-		if l.of.proto < 2 {
-			w.e.Violate(propRole, "%v: %v speaks version 1 and gets a command", t, l)
+		if conn.peer.proto < 2 {
+			w.e.Violate(propRole, "%v: %v speaks version 1 and gets a command", t, conn)
 		}
-		w.postedToBoat(t, l, hex.EncodeToString(b[1:5]), text)
+		w.postedToBoat(t, conn, hex.EncodeToString(b[1:5]), text)
 	default:
-		w.e.Violate(propFrames, "%v posts a payload of type %d to %v", t, kind, l)
+		w.e.Violate(propFrames, "%v posts a payload of type %d to %v", t, kind, conn)
 	}
 }
 
-// postedToBoat is something of a viewer.
-func (w *world) postedToBoat(t *engine.Task, l *line, tag, text string) {
+// postedToBoat checks a frame that is forwarded from a viewer to a boat.
+func (w *world) postedToBoat(t *engine.Task, conn *connection, tag, text string) {
 	from, seq, _, ok := w.readMark(text)
 	switch {
-	case l.of.viewer || !ok:
-		w.e.Violate(propFrames, "%v posts %q to %v", t, text, l)
+	case conn.peer.viewer || !ok:
+		w.e.Violate(propFrames, "%v posts %q to %v", t, text, conn)
 		return
-	case from.of.boat != l.of.boat || !from.of.viewer:
-		w.e.Violate(propOthers, "%v posts something of %v to %v", t, from, l)
+	case from.peer.boat != conn.peer.boat || !from.peer.viewer:
+		w.e.Violate(propOthers, "%v posts something of %v to %v", t, from, conn)
 	case w.store.tagOf[from.sock.ID] != tag:
 		w.e.Violate(propSender, "%v posts something of %v with the tag %s, it has %s", t, from, tag, w.store.tagOf[from.sock.ID])
-	case !l.posted.tags[tag] && !w.underWay(t, l, tag) && !w.unsure():
-		w.e.Violate(propPicture, "%v: %v hears from %s, and does not know it", t, l, tag)
+	case !conn.posted.tags[tag] && !w.underWay(t, conn, tag) && !w.mayRepeat():
+		w.e.Violate(propViewerList, "%v: %v hears from %s, and does not know it", t, conn, tag)
 	}
-	w.checkOrder(t, l, from, seq, text)
+	w.checkOrder(t, conn, from, seq, text)
 }
 
-// underWay says that a boat was told to forget a tag after a handler had begun that now
-// passes on something of it. Two handlers do that at the same time, and nothing orders
-// their posts; the boat drops what comes of a tag that it has forgotten. A handler that
-// begins later has no such excuse.
-func (w *world) underWay(t *engine.Task, l *line, tag string) bool {
-	step, forgotten := l.forgets[tag]
+// underWay reports whether a tag was detached after t, which forwards a frame of that tag, had
+// begun. Two handlers do that at the same time, and nothing orders their posts; the boat drops what
+// comes of a tag that it has forgotten. A handler that begins later has no such excuse.
+func (w *world) underWay(t *engine.Task, conn *connection, tag string) bool {
+	step, forgotten := conn.forgets[tag]
 	return forgotten && t.Start <= step
 }
 
-// postedToViewer is something of a boat.
-func (w *world) postedToViewer(t *engine.Task, l *line, vs, text string) {
+// postedToViewer checks a frame that is forwarded from a boat to a viewer.
+func (w *world) postedToViewer(t *engine.Task, conn *connection, vs, text string) {
 	from, seq, to, ok := w.readMark(text)
-	own := w.store.tagOf[l.sock.ID]
+	own := w.store.tagOf[conn.sock.ID]
 	switch {
-	case !l.of.viewer || !ok:
-		w.e.Violate(propFrames, "%v posts %q to %v", t, text, l)
+	case !conn.peer.viewer || !ok:
+		w.e.Violate(propFrames, "%v posts %q to %v", t, text, conn)
 		return
-	case from.of.boat != l.of.boat || from.of.viewer || to != own || (vs != "" && vs != own):
-		w.e.Violate(propOthers, "%v posts something of %v for %s to %v, which is %s", t, from, to, l, own)
+	case from.peer.boat != conn.peer.boat || from.peer.viewer || to != own || (vs != "" && vs != own):
+		w.e.Violate(propOthers, "%v posts something of %v for %s to %v, which is %s", t, from, to, conn, own)
 	}
-	w.checkOrder(t, l, from, seq, text)
+	w.checkOrder(t, conn, from, seq, text)
 }
 
-// checkOrder: between two connections nothing overtakes. Where the front has reordered the frames
-// of the sender, the relay keeps the order in which it has got them.
-func (w *world) checkOrder(t *engine.Task, l, from *line, seq int, text string) {
-	last, place := l.last[from], from.place(seq)
+// checkOrder checks that between two connections nothing overtakes. Where the front has reordered
+// the frames of the sender, the relay keeps the order in which it has got them.
+func (w *world) checkOrder(t *engine.Task, conn, from *connection, seq int, text string) {
+	last := conn.last[from]
+	place := from.handlingOrder(seq)
 	overtaken := seq < last
 	if from.sock.Overtook() && last != 0 {
-		overtaken = place < from.place(last)
+		overtaken = place < from.handlingOrder(last)
 	}
-	if overtaken || seq == last && w.e.Plan.Mode == engine.OneProcess {
-		w.e.Violate(propOrder, "%v posts number %d of %v to %v after number %d", t, seq, from, l, last)
+	if overtaken || (seq == last && w.e.Plan.Mode == engine.OneProcess) {
+		w.e.Violate(propOrder, "%v posts number %d of %v to %v after number %d", t, seq, from, conn, last)
 	}
-	l.last[from] = seq
-	l.got[text] = true
+	conn.last[from] = seq
+	conn.got[text] = true
 }
 
-// seatsAsked is how often in a minute newcomers of one user have its seats asked.
+// seatsAsked is how many times a minute the relay pings a user's viewers to find a stale seat.
 const seatsAsked = 20
 
-// checkGhosts: a viewer that is told that all seats are taken has none of its user's ghosts in one.
-func (w *world) checkGhosts(t *engine.Task, l *line) {
+// checkStaleSeats checks that a viewer is not refused while a dead connection of its user holds a seat.
+func (w *world) checkStaleSeats(t *engine.Task, conn *connection) {
 	newcomers := 0
-	for _, v := range l.of.boat.viewers {
-		if v.user == l.of.user {
+	for _, v := range conn.peer.boat.viewers {
+		if v.user == conn.peer.user {
 			newcomers += v.dials
 		}
 	}
-	if l.posts > 1 || w.unsure() || newcomers > seatsAsked {
+	if conn.posts > 1 || w.mayRepeat() || newcomers > seatsAsked {
 		return
 	}
 	asked := t.Start
 	if t.Socket == nil { // a job, long after the hello that has asked
-		asked = l.began
+		asked = conn.began
 	}
-	for _, v := range w.store.of(l.of.boat).Viewers {
-		x := w.line(v.Conn)
-		if x.of.user == l.of.user && x.greeted && x.admitted < asked && x.endedAt > 0 && x.endedAt < asked && x.busy < asked && x.sock.Queued() == 0 {
-			w.e.Violate(propSeats, "%v refuses %v, and %v has a seat", t, l, x)
+	for _, v := range w.store.rosterOf(conn.peer.boat).Viewers {
+		x := w.connection(v.Conn)
+		if x.peer.user == conn.peer.user && x.welcomePosted && x.admitted < asked && x.endedAt > 0 && x.endedAt < asked && x.busy < asked && x.sock.Queued() == 0 {
+			w.e.Violate(propSeats, "%v refuses %v, and %v has a seat", t, conn, x)
 		}
 	}
 }
 
-// checkError: what is said was so at some moment while the handler ran.
-func (w *world) checkError(t *engine.Task, l *line, c wire.Error) {
-	b, s := l.of.boat, &w.store
-	l.answers[c.Code]++
+// checkError checks that an error was justified at some moment while its handler ran.
+func (w *world) checkError(t *engine.Task, conn *connection, c wire.Error) {
+	b := conn.peer.boat
+	s := &w.store
+	conn.answers[c.Code]++
 	switch c.Code {
 	case "limit":
-		if l.of.viewer && !s.full(s.of(b)) && s.wasFull[b] < t.Start && l.posts == 1 {
-			w.e.Violate(propAnswers, "%v tells %v that the boat is full, which has %d viewers", t, l, len(s.of(b).Viewers))
+		if conn.peer.viewer && !s.full(s.rosterOf(b)) && s.wasFull[b] < t.Start && conn.posts == 1 {
+			w.e.Violate(propAnswers, "%v tells %v that the boat is full, which has %d viewers", t, conn, len(s.rosterOf(b).Viewers))
 		}
-		w.checkGhosts(t, l)
+		w.checkStaleSeats(t, conn)
 	case "boat-offline":
 		// (A peer that was denied meanwhile is not in the roster any more, and reaches no boat.)
-		if away, known := s.wasAway[b]; !l.sock.Denied() && s.of(b).Boat != nil && known && away < t.Start {
-			w.e.Violate(propAnswers, "%v tells %v that the boat is not there, which is", t, l)
+		if away, known := s.wasAway[b]; !conn.sock.Denied() && s.rosterOf(b).Boat != nil && known && away < t.Start {
+			w.e.Violate(propAnswers, "%v tells %v that the boat is not there, which is", t, conn)
 		}
 	case "proto":
-		late := (!l.greeted || t.Start <= l.admitted) && (l.clockSet || w.e.Now().Sub(l.dialed) >= aelos.DefaultLimits().HelloTimeout)
+		late := (!conn.welcomePosted || t.Start <= conn.admitted) && (conn.clockSet || w.e.Now().Sub(conn.dialed) >= aelos.DefaultLimits().HelloTimeout)
 		// A peer that does not wait for welcome: the front has put its next frame before the hello.
-		early := !l.greeted && (l.sock.Overtook() || l.refused) && t.What == "frame" && !bytes.Contains(t.Data, []byte(`"hello"`))
-		if !l.strange && !late && !early {
-			w.e.Violate(propAnswers, "%v finds fault with what %v has sent", t, l)
+		early := !conn.welcomePosted && (conn.sock.Overtook() || conn.refused) && t.What == "frame" && !bytes.Contains(t.Data, []byte(`"hello"`))
+		if !conn.misbehaved && !late && !early {
+			w.e.Violate(propAnswers, "%v finds fault with what %v has sent", t, conn)
 		}
 	case "auth":
-		if w.e.Now().Before(l.expires) && !w.e.SetSince(t.Start) {
-			w.e.Violate(propAnswers, "%v refuses the good token of %v", t, l)
+		if w.e.Now().Before(conn.expires) && !w.e.SetSince(t.Start) {
+			w.e.Violate(propAnswers, "%v refuses the good token of %v", t, conn)
 		}
 	}
 }

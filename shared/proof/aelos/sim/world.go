@@ -21,46 +21,46 @@ import (
 
 // The properties, as failures name them.
 const (
-	propViewers  = "at most as many viewers as there are seats"
-	propSeats    = "a ghost makes room for its user, and nobody else does"
-	propTags     = "a tag belongs to one connection"
-	propSender   = "a tag is that of the sender"
-	propOthers   = "nothing reaches somebody else"
-	propRole     = "only a controller commands"
-	propPicture  = "what the boat is told is so"
-	propStatus   = "what a viewer is told is so"
-	propOrder    = "order"
-	propFrames   = "frames"
-	propAnswers  = "an answer is true"
-	propTokens   = "nobody stays longer than its token"
-	propTakeover = "viewers hear of a takeover"
-	propSessions = "sessions carry what they should"
-	propOwed     = "whoever is to be told something will be"
-	propSecrets  = "secrets"
-	propEnd      = "nothing stays behind"
+	propViewers    = "at most as many viewers as there are seats"
+	propSeats      = "only a stale connection loses its seat, and only to its own user"
+	propTags       = "a tag belongs to one connection"
+	propSender     = "a tag is that of the sender"
+	propOthers     = "nothing reaches somebody else"
+	propRole       = "only a controller commands"
+	propViewerList = "what the boat is told is true"
+	propStatus     = "what a viewer is told is true"
+	propOrder      = "order"
+	propFrames     = "frames"
+	propAnswers    = "an answer is true"
+	propTokens     = "nobody stays longer than its token"
+	propTakeover   = "viewers hear of a takeover"
+	propSessions   = "sessions carry what they should"
+	propOwed       = "whoever is to be told something will be"
+	propSecrets    = "secrets"
+	propEnd        = "nothing stays behind"
 )
 
 const (
 	secret      = "the-minter-of-the-simulation-shares-this-with-the-relay"
 	cipherMark  = "CIPHERTEXT-OF-THE-SIMULATION"
 	quickEnough = 4 * time.Second
-	// seatTime is what who waits for a seat may take besides.
+	// seatTime is the extra time that a handler may spend waiting for a seat.
 	seatTime = 6 * time.Second
 )
 
-// world is a schedule's.
+// world holds the simulated peers and the model for one run. It implements engine.World.
 type world struct {
-	e      *engine.Engine
-	plan   plan
-	made   []*aelos.Dialect
-	boats  []*boat
-	store  store
-	serial int
+	e        *engine.Engine
+	plan     plan
+	dialects []*aelos.Dialect
+	boats    []*boat
+	store    store
+	serial   int
 	// slow says that a handler has taken so long, or has met such a fault, that what it
 	// has told may be told again.
 	slow bool
-	// diligent peers only do what finish.go asks of them.
-	diligent bool
+	// wellBehaved peers only do what finish.go asks of them.
+	wellBehaved bool
 }
 
 // plan is what a seed decides on top of the engine's plan.
@@ -103,13 +103,13 @@ func (w *world) Dialect(core *relay.Relay, _ push.Sender) relay.Dialect {
 		Limits:  l,
 		Secrets: func(context.Context) ([]string, error) { return []string{secret}, nil },
 	})
-	w.made = append(w.made, d)
+	w.dialects = append(w.dialects, d)
 	return d
 }
 
 func (w *world) Volatile() []string { return []string{aelos.Partition} }
 
-// Groups are none: the dialect has no members.
+// Groups returns nil, because the dialect has no members.
 func (w *world) Groups() []string { return nil }
 
 func (w *world) Text(where, text string) {
@@ -140,20 +140,20 @@ func (w *world) TaskEnded(t *engine.Task) {
 	if i := bytes.Index(t.Data, []byte(cipherMark)); t.What == "frame" && i >= 0 {
 		mark, _, _ := strings.Cut(string(t.Data[i:]), `"`)
 		if from, seq, _, ok := w.readMark(mark); ok {
-			from.place(seq)
+			from.handlingOrder(seq)
 		}
 	}
 	limit := quickEnough
-	if (t.What == "frame" || t.What == "confirmed") && lineOf(t.Socket).of.viewer {
-		l := lineOf(t.Socket)
-		l.busy = w.e.Step
-		if l.began == 0 {
-			l.began = t.Start
+	if (t.What == "frame" || t.What == "confirmed") && connectionOf(t.Socket).peer.viewer {
+		conn := connectionOf(t.Socket)
+		conn.busy = w.e.Step
+		if conn.began == 0 {
+			conn.began = t.Start
 		}
 		if t.What == "confirmed" {
-			l.ponged = t.Ponged() // a pong that came before the question is no answer, however late it is handled
+			conn.ponged = t.Ponged() // a pong that came before the question is no answer, however late it is handled
 		} else if t.Err == nil && !t.Killed && !strings.Contains(string(t.Data), `"hello"`) { // that may come again
-			l.spoke = t.Start
+			conn.spoke = t.Start
 		}
 		if w.plan.users > 0 {
 			limit += seatTime
@@ -175,10 +175,10 @@ func (w *world) ClockSet(before time.Time) {
 			delete(w.store.rosters, partition) // it has expired, and may be back or not
 		}
 	}
-	for _, k := range w.e.Sockets() {
-		l := lineOf(k)
-		l.clockSet = true
-		l.record.ClockSet(before, w.e.Now())
+	for _, socket := range w.e.Sockets() {
+		conn := connectionOf(socket)
+		conn.clockSet = true
+		conn.record.ClockSet(before, w.e.Now())
 	}
 }
 
@@ -200,7 +200,7 @@ func (w *world) Begin() {
 	names := [][2]string{{"north", "bianca"}, {"south", "bianca"}, {"south", "albatross"}}
 	for i := range w.plan.boats {
 		b := &boat{world: w, org: names[i][0], id: names[i][1]}
-		b.end = &end{world: w, name: "boat" + fmt.Sprint(i), boat: b, proto: 2}
+		b.peer = &peer{world: w, name: "boat" + fmt.Sprint(i), boat: b, proto: 2}
 		if w.e.Chance(200) {
 			b.proto = 1
 		}
@@ -210,7 +210,7 @@ func (w *world) Begin() {
 			n = min(n, 2)
 		}
 		for j := range n {
-			v := &end{world: w, name: fmt.Sprintf("viewer%d.%d", i, j), boat: b, viewer: true, proto: 2, ctl: w.e.Chance(500)}
+			v := &peer{world: w, name: fmt.Sprintf("viewer%d.%d", i, j), boat: b, viewer: true, proto: 2, ctl: w.e.Chance(500)}
 			v.user = v.name
 			if w.plan.users > 0 {
 				v.user = fmt.Sprint("user", j%w.plan.users)
@@ -223,17 +223,17 @@ func (w *world) Begin() {
 	}
 }
 
-func (w *world) ends() []*end {
-	var all []*end
+func (w *world) peers() []*peer {
+	var all []*peer
 	for _, b := range w.boats {
-		all = append(append(all, b.end), b.viewers...)
+		all = append(append(all, b.peer), b.viewers...)
 	}
 	return all
 }
 
 func (w *world) Acts(add func(weight int, do func())) {
 	w.store.checkOwed()
-	for _, p := range w.ends() {
+	for _, p := range w.peers() {
 		p.acts(add)
 	}
 	if w.plan.rests && w.e.Plan.Mode == engine.OneProcess {
@@ -241,55 +241,54 @@ func (w *world) Acts(add func(weight int, do func())) {
 	}
 }
 
-// rest is a moment in which nothing goes wrong and nobody does anything. Then everybody
-// believes what is so, whatever has gone wrong before. In the functions that may take until
-// the sweeper has been by, so this is for one process.
+// rest pauses faults and peers, and then checks that each peer's view is correct. It is only for
+// the single process, because the functions may need the sweeper to get there.
 func (w *world) rest() {
 	w.e.Trace("all is quiet for a moment")
 	w.e.Rest(30 * time.Second)
-	w.checkBeliefs()
+	w.checkPeerViews()
 }
 
-func (w *world) Connected(k *engine.Socket, accepted bool, r gateway.ConnectResult) {
-	l := lineOf(k)
+func (w *world) Connected(socket *engine.Socket, accepted bool, r gateway.ConnectResult) {
+	conn := connectionOf(socket)
 	if accepted {
-		l.opened()
-	} else if slow := l.clockSet || w.e.Now().Sub(l.dialed) >= aelos.DefaultLimits().HelloTimeout; r.Status != 0 && (r.Status != http.StatusServiceUnavailable || !slow) {
-		w.e.Violate(propAnswers, "%v is refused with %d", k, r.Status)
+		conn.opened()
+	} else if slow := conn.clockSet || w.e.Now().Sub(conn.dialed) >= aelos.DefaultLimits().HelloTimeout; r.Status != 0 && (r.Status != http.StatusServiceUnavailable || !slow) {
+		w.e.Violate(propAnswers, "%v is refused with %d", socket, r.Status)
 	}
 }
 
-func (w *world) Refused(k *engine.Socket, _ any) { lineOf(k).refused = true }
+func (w *world) Refused(socket *engine.Socket, _ any) { connectionOf(socket).refused = true }
 
-func (w *world) Ended(k *engine.Socket) { lineOf(k).ended() }
+func (w *world) Ended(socket *engine.Socket) { connectionOf(socket).ended() }
 
-func (w *world) Received(k *engine.Socket, f engine.Frame) {
+func (w *world) Received(socket *engine.Socket, f engine.Frame) {
 	if f.GatewayError {
 		// It is no frame of the protocol. Our peers dial again; what others do is not specified.
-		if k.Attached() && w.e.Chance(500) {
-			k.HangUp()
+		if socket.Attached() && w.e.Chance(500) {
+			socket.HangUp()
 		}
 		return
 	}
-	l := lineOf(k)
-	l.heard++
+	conn := connectionOf(socket)
+	conn.heard++
 	if !f.Text {
 		return
 	}
 	c, err := parseControl(f.Data)
 	if err != nil {
-		w.e.Violate(propFrames, "%v is sent %s: %v", k, f.Data, err)
+		w.e.Violate(propFrames, "%v is sent %s: %v", socket, f.Data, err)
 		return
 	}
 	switch c := c.(type) {
 	case wire.Welcome:
-		l.welcomed = true
+		conn.welcomed = true
 	case wire.Viewers:
-		l.picture.take(c)
+		conn.viewers.apply(c)
 	case wire.BoatStatus:
-		l.online = c.Online
+		conn.online = c.Online
 	case wire.Ping:
-		l.sock.Send([]byte(`{"t":"pong"}`), true)
+		conn.sock.Send([]byte(`{"t":"pong"}`), true)
 	}
 }
 
